@@ -138,16 +138,16 @@ func (n *Node) open() (err error) {
 		return err
 	}
 	if !n.cfg.InMemory {
-		n.users.Attach(n.node.Users())
+		n.users.Attach(n.node.Catalog().Users)
 	}
-	n.archived = archivedNode{n.node, &changes.ArchiveSource{Log: n.node.ChangeLog()}}
+	n.archived = archivedNode{n.node, n.node.Catalog().Versions, &changes.ArchiveSource{Log: n.node.ChangeLog()}}
 	n.cfg.Partitions = n.node.PartitionSet().Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
 	n.proxy = n.newProxy()
 	n.node.PartitionSet().Limiter.Evictor.SetEviction(n.cfg.Eviction)
 	facts := func() any { return n.Facts() }
 	err = n.serveClients(server.Options{
-		Local:           local.New(n.node, n.node.PartitionSet().Reader),
+		Local:           local.New(n.node, n.node.PartitionSet().Reader, n.node.TopologyCache()),
 		NewEngine:       func(env request.Environment) request.Engine { return engine.New(n.node, env) },
 		Live:            n.live,
 		UserManager:     n.users,
@@ -211,7 +211,9 @@ func (n *Node) nodeOptions() (node.Options, error) {
 func (n *Node) load(ctx context.Context) {
 	defer close(n.loaded)
 	began := time.Now()
-	n.node.Advertise(n.advertised(), n.advertisedRedisCluster(), n.AdminAddr())
+	if network := n.node.Network(); network != nil {
+		network.Advertise(n.advertised(), n.advertisedRedisCluster(), n.AdminAddr())
+	}
 	n.loadErr = n.node.Load(ctx)
 	if n.loadErr != nil {
 		return
@@ -250,7 +252,7 @@ func (n *Node) awaitUsers(ctx context.Context) {
 		case <-n.users.Accepting():
 			return
 		case <-time.After(majorityTimeout):
-			if n.node.Detached() != "" { // otherwise the node probably has a majority, and is only slow
+			if n.node.Status().Detached() != "" { // otherwise the node probably has a majority, and is only slow
 				return
 			}
 		case <-waiting.Done():

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -32,6 +33,7 @@ type archiver interface {
 // archivedNode is an archive.Node. Its fields are set when the node is open.
 type archivedNode struct {
 	*node.Node
+	*catalog.Versions
 	*changes.ArchiveSource
 }
 
@@ -51,7 +53,7 @@ func (n *archivedNode) Process() archive.Process {
 // DumpFunctions returns the revision of the function libraries. dump encodes them as FUNCTION DUMP does, or
 // returns nil if there are none.
 func (n *archivedNode) DumpFunctions(ctx context.Context) (revision uint64, dump func() []byte, err error) {
-	libraries, err := n.Libraries().Get(ctx)
+	libraries, err := n.Catalog().Libraries.Get(ctx)
 	if libraries == nil {
 		libraries = new(meta.Libraries)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/server/console"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
@@ -32,8 +33,10 @@ func (n *Node) askPeers(ctx context.Context, request []byte) map[string][]byte {
 	if !n.users.Known() {
 		return replies // a guest must not see the hot keys of other nodes
 	}
-	for id, reply := range n.node.AskPeers(ctx, request) {
-		replies[id.String()] = reply
+	if network := n.node.Network(); network != nil && n.node.Ready() {
+		for id, reply := range network.CallAll(ctx, peers.CallReport, request) {
+			replies[id.String()] = reply
+		}
 	}
 	return replies
 }

@@ -12,7 +12,7 @@ func (n *Node) State() stats.State {
 	p := n.node.Progress()
 	s := stats.State{
 		Ready:    n.node.Ready(),
-		Joining:  n.node.Joining(),
+		Joining:  p.Joining,
 		Stopping: n.server.Draining(),
 		What:     p.What,
 		Done:     p.Done,
@@ -22,7 +22,7 @@ func (n *Node) State() stats.State {
 		s.What = ""
 		s.Done = 0
 		s.Total = 0
-		s.Reason = n.node.Detached()
+		s.Reason = n.node.Status().Detached()
 		if s.Reason == "" && !n.users.Known() {
 			s.Reason = "waiting for the users from a majority of the nodes"
 		}

@@ -108,4 +108,4 @@ func (n *Node) advertised() string {
 }
 
 // PeerAddr returns the address at which other nodes reach this node, or "" without peers.
-func (n *Node) PeerAddr() string { return n.node.PeerAddr() }
+func (n *Node) PeerAddr() string { return n.node.Network().PeerAddr() }

@@ -34,7 +34,7 @@ func (n *Node) dialNode(ctx context.Context, _, addr string) (net.Conn, error) {
 		if !n.users.Known() {
 			return nil, auth.ErrLoading // the other node would trust the rights of a guest
 		}
-		return n.node.DialRequests(ctx, addr)
+		return n.node.Network().DialMember(ctx, addr)
 	}
 	here, there := net.Pipe()
 	n.server.ServeNode(there)

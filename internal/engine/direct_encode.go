@@ -21,7 +21,7 @@ func (w *write) encode(r *request.Request) ([]partition.Part, error) {
 	for _, check := range r.Checks {
 		n := w.entryIndex(r, e.Partitions[slots.Of(check.Key)])
 		part := &w.parts[n]
-		part.Entry = command.AppendCheck(part.Entry, check.Key, e.Node.VersionOffset().Index(check.Version))
+		part.Entry = command.AppendCheck(part.Entry, check.Key, e.Versions.VersionOffset().Index(check.Version))
 		w.sinks[n].items = append(w.sinks[n].items, noItem)
 	}
 	for i := range r.Commands {
@@ -279,7 +279,7 @@ func (e *Engine) appendOp(entry []byte, op *request.Op, now int64) []byte {
 	case op.Flags&wire.WriteExpireAt != 0:
 		expireAt = int64(op.Expiry)
 	}
-	ifVersion := e.Node.VersionOffset().Index(op.IfVersion)
+	ifVersion := e.Versions.VersionOffset().Index(op.IfVersion)
 	switch op.Code {
 	case wire.OpPut:
 		if restores(op.Code, op.Flags) {

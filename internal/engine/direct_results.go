@@ -174,7 +174,7 @@ func (w *write) appendVersions(reply []byte) bool {
 	w.replies.Array(len(indexes.Elements))
 	for _, text := range indexes.Elements {
 		index, _ := strconv.ParseUint(string(text.Bulk), 10, 64) // the command has formatted it
-		w.replies.BulkString(strconv.FormatUint(w.conn.engine.Node.VersionOffset().Version(index), 10))
+		w.replies.BulkString(strconv.FormatUint(w.conn.engine.Versions.VersionOffset().Version(index), 10))
 	}
 	return true
 }
@@ -318,7 +318,7 @@ func (w *write) writeBatch() {
 		out.Err = request.ErrOldValues
 		return
 	}
-	start, offset := len(out.W.Buf), w.conn.engine.Node.VersionOffset()
+	start, offset := len(out.W.Buf), w.conn.engine.Versions.VersionOffset()
 	body := wire.BeginBatch(out.W.Buf)
 	for i := range w.items {
 		it := &w.items[i]
@@ -335,7 +335,7 @@ func (w *write) reportWritten() {
 		partition := e.Partition(key)
 		for i := range w.sinks {
 			if s := &w.sinks[i]; s.partition == partition && s.index != 0 {
-				w.tracker.Wrote(key, e.Node.VersionOffset().Version(s.index))
+				w.tracker.Wrote(key, e.Versions.VersionOffset().Version(s.index))
 			}
 		}
 	}

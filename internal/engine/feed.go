@@ -133,7 +133,7 @@ func (f *feedReader) read(limit time.Duration) ([]byte, error) {
 	defer end.Stop()
 	leaderCheck := time.NewTicker(feedLeaderCheck)
 	defer leaderCheck.Stop()
-	f.offset = e.Node.VersionOffset()
+	f.offset = e.Versions.VersionOffset()
 	if f.offset > 0 && f.from.Index <= uint64(f.offset) { // the watch is older than a restore
 		return nil, errCompacted
 	}

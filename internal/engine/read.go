@@ -135,7 +135,7 @@ func (rd *reader) runCommands(r *request.Request) {
 	before := out.W.Buf
 	call.SetCheckpoint(rd)
 	call.Limits = rd.engine.ReadLimits()
-	call.VersionOffset = rd.engine.Node.VersionOffset()
+	call.VersionOffset = rd.engine.Versions.VersionOffset()
 	// A GET may have a reply of any size. It copies only one value, and a long read would copy that value twice.
 	isGet := r.Form == request.Single && r.Commands[0].Spec.ShortRead
 	rd.shortReply = rd.long == nil && !isGet && call.Limits.Reply > shortReplyBytes

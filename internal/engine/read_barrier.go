@@ -174,7 +174,7 @@ func (c *Conn) levelOf(r *request.Request, p *partition.Partition) (level wire.C
 		}
 		arg = c.seenIndex(p)
 	} else if level == wire.SessionReads {
-		arg -= min(arg, uint64(c.engine.Node.VersionOffset()))
+		arg -= min(arg, uint64(c.engine.Versions.VersionOffset()))
 	}
 	return level, arg
 }

@@ -153,5 +153,5 @@ func (rd *reader) appendItem(dst []byte, r *request.Request, key []byte, at data
 	case len(dst)+head+len(e.Value) > end:
 		return nil
 	}
-	return wire.AppendItem(dst, wire.OK, rd.engine.Node.VersionOffset().Version(e.Version), e.Value)
+	return wire.AppendItem(dst, wire.OK, rd.engine.Versions.VersionOffset().Version(e.Version), e.Value)
 }

@@ -34,7 +34,7 @@ func (e *Engine) addReceipt(o *request.Options, out *request.Reply, r receipt) {
 	if !o.Native {
 		return
 	}
-	head, offset := &out.Head, e.Node.VersionOffset()
+	head, offset := &out.Head, e.Versions.VersionOffset()
 	head.Version = offset.Version(head.Version)
 	if out.Err != nil {
 		return

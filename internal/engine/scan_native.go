@@ -52,7 +52,7 @@ func (c *Conn) scanPage(r *request.Request, out *request.Reply) *partition.Parti
 	}
 	start, frameBytes := len(out.W.Buf), int(e.Limits.MaxFrame)-wire.MaxReplyHeader
 	p := page{table: e.Commands, request: r, prefix: scan.Prefix, buf: wire.BeginScanPage(out.W.Buf)}
-	p.offset = e.Node.VersionOffset()
+	p.offset = e.Versions.VersionOffset()
 	p.end = start + min(request.ScanPageBytes, frameBytes)
 
 	// The scan takes small steps. A step that does not fit into the page is undone.

@@ -103,14 +103,14 @@ func TestBacklog_NobodyReliesOnANodeWhoseRecordsWaitForRoom(t *testing.T) {
 		})
 		release := c.holdRecords(0)
 		for _, kind := range []uint8{peers.CallInfo, peers.CallJoin} {
-			_, err := asker.Call(t.Context(), n.PeerAddr(), kind, join)
+			_, err := asker.Call(t.Context(), n.network.PeerAddr(), kind, join)
 			if err == nil || !strings.Contains(err.Error(), wal.ErrNoSpace.Error()) || n.dir.Clustered() {
 				t.Errorf("call %d is not told that the disk is full: %v, clustered: %v", kind, err, n.dir.Clustered())
 			}
 		}
 		release()
 		suite.Eventually(t, "there is room, and others may come", func() bool {
-			_, err := asker.Call(t.Context(), n.PeerAddr(), peers.CallJoin, join)
+			_, err := asker.Call(t.Context(), n.network.PeerAddr(), peers.CallJoin, join)
 			return err == nil
 		})
 		if !n.dir.Clustered() {

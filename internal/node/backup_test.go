@@ -206,7 +206,7 @@ func TestBackup_OpenBackupOutlivesItsFilesName(t *testing.T) {
 
 func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
-	info, err := beginBackupOf(t, n, n.partitions[0])
+	info, err := beginBackupOf(t, n, n.set.Partitions()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 	if _, _, err := n.backups.Read(t.Context(), info.Token, info.Partition, 0, make([]byte, 1)); !errors.Is(err, nodeapi.ErrBackupGone) {
 		t.Errorf("read: %v", err)
 	}
-	if _, err := beginBackupOf(t, n, n.partitions[0]); !errors.Is(err, nodeapi.ErrClosed) {
+	if _, err := beginBackupOf(t, n, n.set.Partitions()[0]); !errors.Is(err, nodeapi.ErrClosed) {
 		t.Errorf("begin: %v", err)
 	}
 }

@@ -53,7 +53,7 @@ func TestBootstrap_NodesWithOneListOfSeedsBeginOneCluster(t *testing.T) {
 					return
 				}
 				nodes[i] = n
-				n.Advertise(addr, "", "")
+				n.network.Advertise(addr, "", "")
 				if err := n.Load(t.Context()); err != nil {
 					t.Errorf("node %d: %v", i, err)
 				}
@@ -86,14 +86,14 @@ func TestBootstrap_LoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *tes
 		c.opts[0].FS = vfs.NewMem()
 		c.start(0)
 		n := c.nodes[0]
-		if why := n.Detached(); !strings.Contains(why, lost.String()[:8]) || !strings.Contains(why, "--join") {
+		if why := n.status.Detached(); !strings.Contains(why, lost.String()[:8]) || !strings.Contains(why, "--join") {
 			t.Errorf("it is ready, or says %q", why)
 		}
-		if _, err := n.set.Writer.Submit(n.partitions[0], n.Now(), nil, nil); !errors.Is(err, partition.ErrAddressClaimed) {
+		if _, err := n.set.Writer.Submit(n.set.Partitions()[0], n.Now(), nil, nil); !errors.Is(err, partition.ErrAddressClaimed) {
 			t.Errorf("a write: %v", err)
 		}
 		c.nodes[1].Close()
 		c.nodes[2].Close()
-		suite.Eventually(t, "the node serves when nobody claims its address any more", func() bool { return n.Detached() == "" })
+		suite.Eventually(t, "the node serves when nobody claims its address any more", func() bool { return n.status.Detached() == "" })
 	})
 }

@@ -50,9 +50,9 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		small := budget.New(func() int64 { return limit })
-		c.nodes[0].limit.Clients.ChargeTo(small)
+		c.nodes[0].set.Limiter.Clients.ChargeTo(small)
 		for _, n := range c.nodes[1:] {
-			n.limit.Clients.ChargeTo(budget.New(func() int64 { return 1 << 30 }))
+			n.set.Limiter.Clients.ChargeTo(budget.New(func() int64 { return 1 << 30 }))
 		}
 		began := c.nodes[0].Now()
 		const clients = 3 // they never acknowledge, and fill a quarter of the budget
@@ -86,9 +86,9 @@ func TestStoredReplies_StayWithinTheBudgetOfEveryReplica(t *testing.T) {
 func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 2})
 	defer closeNode(t, n)
-	n.limit.Clients.ChargeTo(budget.New(func() int64 { return 1 << 20 }))
+	n.set.Limiter.Clients.ChargeTo(budget.New(func() int64 { return 1 << 20 }))
 	mustPut(t, n, "k", strings.Repeat("j", 100<<10))
-	if n.limit.Clients.FreeReplies() {
+	if n.set.Limiter.Clients.FreeReplies() {
 		t.Error("there is no reply to free")
 	}
 	entry := command.BeginSession(nil, sessionAt(n.Now(), 1))
@@ -97,7 +97,7 @@ func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
 	if _, err := n.set.Writer.Submit(p, n.Now(), entry, nil); err != nil || p.Clients().MustReclaim() {
 		t.Fatalf("%v, or the reply has no room", err)
 	}
-	if !n.limit.Clients.FreeReplies() || !p.Clients().MustReclaim() {
+	if !n.set.Limiter.Clients.FreeReplies() || !p.Clients().MustReclaim() {
 		t.Error("the reply must give way to a request")
 	}
 }
@@ -129,7 +129,7 @@ func TestStoredReplies_AreFreedByAWriteToAnotherPartition(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 4})
 	defer closeNode(t, n)
 	b := budget.New(func() int64 { return 1 << 20 })
-	n.limit.Clients.ChargeTo(b)
+	n.set.Limiter.Clients.ChargeTo(b)
 	submit := func(p *partition.Partition, entry []byte) {
 		if _, err := n.set.Writer.Submit(p, n.Now(), entry, nil); err != nil {
 			t.Fatal(err)
@@ -143,7 +143,7 @@ func TestStoredReplies_AreFreedByAWriteToAnotherPartition(t *testing.T) {
 	}
 	suite.Eventually(t, "the reply is freed", func() bool {
 		id.Seq, id.Acked = id.Seq+1, id.Seq
-		submit(n.partitions[(p.Number+1)%4], command.AppendClock(command.BeginSession(nil, id)))
+		submit(n.set.Partitions()[(p.Number+1)%4], command.AppendClock(command.BeginSession(nil, id)))
 		return b.Used() < 10<<10
 	})
 }

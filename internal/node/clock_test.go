@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/sweeper"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -66,7 +67,10 @@ func expiry(n *Node, key string) (at int64, there bool) {
 }
 
 func sweepAll(n *Node) {
-	s := n.newSweeper() // the node's own is running
+	// The node's own sweeper is running.
+	s := sweeper.New(n.set, sweeper.Config{
+		Clock: &n.now, Ticks: n.clock, Standby: &n.standby, Budget: n.opts.SweepBudget, Logger: n.logger,
+	})
 	for range 20 {
 		for _, p := range n.set.Present() {
 			s.Sweep(p, n.opts.Clock())
@@ -207,7 +211,7 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 // mustSync makes everything accepted durable: the sweeper leaves the rest alone.
 func (n *Node) mustSync(t *testing.T) {
 	t.Helper()
-	if err := n.Sync(t.Context()); err != nil {
+	if err := n.syncIfOnDisk(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -223,12 +227,12 @@ func TestSweeper_GivesMemoryBackWithoutAnythingExpiring(t *testing.T) {
 	for i := range 500 {
 		mustPut(t, n, "key-"+string(rune('a'+i%26))+string(rune('a'+i/26)), value)
 	}
-	full := n.partitions[0].Table.Stats().Mapped
+	full := n.set.Partitions()[0].Table.Stats().Mapped
 	if err := n.Keyspace().Flush(t.Context(), database.All); err != nil {
 		t.Fatal(err)
 	}
 	sweepAll(n)
-	if now := n.partitions[0].Table.Stats().Mapped; now > full/2 {
+	if now := n.set.Partitions()[0].Table.Stats().Mapped; now > full/2 {
 		t.Errorf("%d bytes are mapped after FLUSHALL, %d before", now, full)
 	}
 }

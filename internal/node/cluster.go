@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
@@ -19,13 +21,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/copies/switchover"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/members"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/status"
-	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -58,7 +58,7 @@ type ClusterOptions struct {
 	// Requests serves a connection on which another node forwards requests of its clients; see
 	// transport.Options.
 	Requests func(conn net.Conn)
-	// Report answers [Node.AskPeers] of another node. It may be nil.
+	// Report answers peers.CallReport of another node. It may be nil.
 	Report func(request []byte) ([]byte, error)
 
 	// FirstUsers are the users of a cluster that this node begins: see UserStore.
@@ -67,6 +67,12 @@ type ClusterOptions struct {
 	UsersChanged func(document string, revision uint64)
 	// UsersProblem returns wire.NodeStatus.UsersProblem. It may be nil.
 	UsersProblem func() string
+}
+
+// mayBeClaimed reports whether members of another cluster could connect to a new node with these options, and
+// expect one of their own nodes: see members.ClaimWait. Nobody can connect if the port or the secret is new too.
+func (o *ClusterOptions) mayBeClaimed() bool {
+	return !o.SecretCreated && len(o.Join) == 0 && o.PeerAddr != "" && !strings.HasSuffix(o.PeerAddr, ":0")
 }
 
 // Archiver uploads the node's change log.
@@ -95,28 +101,26 @@ func (o *Options) findCluster(want *datadir.Want) error {
 	return members.Search{Seeds: c.Join, Addr: addr, Transport: o.transport(), Rand: o.Rand}.Find(exists, want)
 }
 
-// prepareCluster chooses the number of this run and creates the Raft loop, which the lowest parts need.
-func (n *Node) prepareCluster() error {
-	if n.opts.Cluster == nil {
-		return nil
-	}
+// openCluster creates the parts that deal with other nodes, and starts to listen for peers.
+func (n *Node) openCluster() error {
 	var boot [8]byte
 	if _, err := io.ReadFull(n.opts.Rand, boot[:]); err != nil {
 		return fmt.Errorf("draw a number for this start: %w", err)
 	}
-	n.boot = le.Uint64(boot[:]) | 1
-	n.loop = n.newLoop(n.boot >> 8)
-	return nil
-}
-
-// openCluster creates the parts that deal with other nodes, and starts to listen for peers.
-func (n *Node) openCluster() error {
-	o := n.opts.Cluster
-	if o == nil {
-		return nil
-	}
+	n.makeParts(le.Uint64(boot[:]) | 1)
 	n.makeClusterParts()
-	n.registerHandlers()
+
+	// Most parts have registered their own handlers. These are those of parts that do not know the network.
+	o := n.opts.Cluster
+	n.network.HandleFrame(peers.FrameMessages, func(from ring.NodeID, b []byte) { n.loop.Receive(from, slices.Clone(b)) })
+	n.network.HandleFrame(peers.FrameDamaged, n.supervisor.ReceiveDamaged)
+	n.network.HandleSnapshots(n.receiver.Receive)
+	n.network.HandleCatchUp(n.catalog.Users.Publish)
+	n.network.HandleCall(peers.CallStatus, peers.ReplyJSON(n.status.Report))
+	if o.Report != nil {
+		n.network.HandleCall(peers.CallReport, func(_ context.Context, b []byte) ([]byte, error) { return o.Report(b) })
+	}
+
 	t := n.opts.transport()
 	t.Cluster = n.dir.Cluster
 	t.NewestVersion = o.NewestVersion
@@ -133,14 +137,13 @@ func (n *Node) openCluster() error {
 // makeClusterParts creates the parts that deal with other nodes, from the lowest to the highest.
 func (n *Node) makeClusterParts() {
 	o := n.opts.Cluster
-	n.set.SetLoop(n.loop)
 	n.supervisor = new(replicas.Supervisor) // filled last, but earlier parts report to it
 	n.gossip = peers.NewGossip(peers.GossipConfig{
 		Network: n.network, Loop: n.loop, Leaders: n.leaders, Own: &n.own, LargeFrom: o.LargeFrom,
-		Standalone: n.supervisor.StandaloneGroups, LeadersChanged: n.TopologyCache.Invalidate,
-		PeerOverMemory: n.limit.Evictor.Wake,
+		Standalone: n.supervisor.StandaloneGroups, LeadersChanged: n.topology.Invalidate,
+		PeerOverMemory: n.set.Limiter.Evictor.Wake,
 	})
-	n.users = &catalog.Users{
+	n.catalog.Users = &catalog.Users{
 		Meta: n.meta, Network: n.network, Dir: n.dir, Rand: n.opts.Rand,
 		WriteSnapshot: n.files.WriteMeta, Changed: o.UsersChanged,
 	}
@@ -152,7 +155,7 @@ func (n *Node) makeClusterParts() {
 	n.splitter = split.New(split.Config{
 		Partitions: n.set, Loop: n.loop, View: n.meta.View, Network: n.network, Peers: n.peers,
 		Replicas: n.lost, Snapshots: n.files,
-		SlotsChanged: n.TopologyCache.Invalidate, MaintainSoon: n.supervisor.Wake, BeforeDrop: o.BeforeDrop,
+		SlotsChanged: n.topology.Invalidate, MaintainSoon: n.supervisor.Wake, BeforeDrop: o.BeforeDrop,
 		Context: n.ctx, Group: &n.wg, Logger: n.logger, Fatal: n.fatal,
 	})
 	n.sender = snapshots.NewSender(n.files, snapshots.SenderOptions{
@@ -162,30 +165,13 @@ func (n *Node) makeClusterParts() {
 		Loop: n.loop, Splitter: n.splitter, Clock: &n.now, Installed: n.supervisor.Changed,
 		Context: n.ctx, Go: n.wg.Go, Fatal: n.fatal,
 	})
-	n.switchover = &switchover.Switch{State: &n.standby, Meta: n.meta, Partitions: n.set, Network: n.network}
-	meters := traffic.Config{Partitions: n.set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
-	n.splitMeter = traffic.NewSplitMeter(meters, o.SplitPeriod)
 	n.controller = members.NewController(members.ControllerConfig{
 		Loop: n.loop, Meta: n.meta, Network: n.network, Peers: n.peers, Leaders: n.leaders,
 		Partitions: n.set, Usage: n.splitMeter, Clock: n.clock, Logger: n.logger,
 	})
-	n.makeReplicaParts()
-	n.status.Cluster = &status.Cluster{
-		Meta: n.meta, Leaders: n.leaders, Peers: n.peers, Network: n.network, Loop: n.loop, Member: n.member,
-		Topology: n.TopologyCache, Lost: n.lost, Sender: n.sender, Receiver: n.receiver,
-		Splits: n.splitMeter, Transactions: n.transactions.Meter,
-		Archiver: o.Archiver, Settings: o.Settings, UsersProblem: o.UsersProblem,
-	}
-	n.admin = &admin.Executor{
-		Meta: n.meta, Versions: n.Versions, Status: n.status.ClusterStatus, Transfer: n.mover.Transfer,
-		Standby: n.switchover.Execute, Archive: o.Archiver, Secret: o.Secret,
-	}
-}
 
-// makeReplicaParts creates the parts of package replicas.
-func (n *Node) makeReplicaParts() {
 	steps := reconfig.New(n.dir.Partitions)
-	steps.KeepLeaders = n.opts.Cluster.KeepLeaders
+	steps.KeepLeaders = o.KeepLeaders
 	n.mover = replicas.NewMover(replicas.MoverConfig{
 		Steps: steps, Loop: n.loop, Meta: n.meta, Network: n.network, Gossip: n.gossip,
 		Peers: n.peers, Leaders: n.leaders, Own: &n.own, Partitions: n.set, Logger: n.logger, Go: n.spawn,
@@ -199,35 +185,19 @@ func (n *Node) makeReplicaParts() {
 		Sideloads: n.sideloaded, Lost: n.lost, Mover: n.mover, Remover: n.remover, Splits: n.splitter,
 		Logger: n.logger, KeepBytes: n.opts.keepTotal(), OfferSnapshot: n.sender.Offer, Fatal: n.fatal,
 	}
-}
 
-// Advertise sets the addresses for clients, for clients of Redis Cluster and for the admin page. Call it
-// before Load.
-func (n *Node) Advertise(addr, redisClusterAddr, adminAddr string) {
-	if n.network != nil {
-		n.network.Advertise(addr, redisClusterAddr, adminAddr)
+	n.status.Cluster = &status.Cluster{
+		Meta: n.meta, Leaders: n.leaders, Peers: n.peers, Network: n.network, Loop: n.loop, Member: n.member,
+		Topology: n.topology, Lost: n.lost, Sender: n.sender, Receiver: n.receiver,
+		Splits: n.splitMeter, Transactions: n.transactions.Meter,
+		Archiver: o.Archiver, Settings: o.Settings, UsersProblem: o.UsersProblem,
 	}
-}
-
-// PeerAddr returns the address at which other nodes reach this one, or "" without a peer port.
-func (n *Node) PeerAddr() string {
-	if n.network == nil {
-		return ""
+	standbySwitch := &switchover.Switch{State: &n.standby, Meta: n.meta, Partitions: n.set, Network: n.network}
+	n.network.HandleCall(peers.CallStandby, standbySwitch.Handle)
+	n.admin = admin.Executor{
+		Meta: n.meta, Versions: n.catalog.Versions, Status: n.status.ClusterStatus, Transfer: n.mover.Transfer,
+		Standby: standbySwitch.Execute, Archive: o.Archiver, Secret: o.Secret,
 	}
-	return n.network.PeerAddr()
-}
-
-// DialRequests connects to the member whose clients use an address, to forward requests to it.
-func (n *Node) DialRequests(ctx context.Context, addr string) (net.Conn, error) {
-	return n.network.DialMember(ctx, addr)
-}
-
-// Detached is members.Member.Detached. It returns "" while the node is not ready, or can have no peers.
-func (n *Node) Detached() string {
-	if n.member == nil || !n.Ready() {
-		return ""
-	}
-	return n.member.Detached()
 }
 
 // HandOver is replicas.Mover.HandOver. It does nothing while the node is not ready, or has no peers.
@@ -237,15 +207,6 @@ func (n *Node) HandOver(ctx context.Context) {
 	}
 }
 
-// isolatedAfterMs is the time in which a node that has loaded its data would hear from a leader.
-const isolatedAfterMs = 1000
-
-// Isolated reports whether the node has loaded its data, and has not found a leader of any partition since.
-// Its replicas then have only writes from before its start.
-func (n *Node) Isolated() bool {
-	return n.gossip != nil && n.Ready() && !n.gossip.KnewLeader() && n.peers.NowMs()-n.loadedMs > isolatedAfterMs
-}
-
 // setUpGroups creates the Raft groups after recovery, starts their loop, and joins the cluster if necessary.
 func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 	if o := n.opts.Cluster; o == nil || o.PeerAddr == "" {
@@ -253,7 +214,7 @@ func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 			return err
 		}
 	}
-	if err := r.restoreGroups(ctx, n.firstMetaState); err != nil {
+	if err := r.restoreGroups(ctx, n.network.Describe(), n.byDefault); err != nil {
 		return err
 	}
 	n.meta.OnChange(n.metaChanged)
@@ -263,7 +224,7 @@ func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 	if n.Clustered() {
 		n.splitMeter.BeginCounting()
 	}
-	n.loadedMs = n.peers.NowMs()
+	n.gossip.Begin()
 	n.wg.Go(n.runLoop)
 	if n.meta.View() == nil {
 		n.joining.Store(true) // until Load has ended; other nodes send messages as soon as they can
@@ -280,19 +241,6 @@ func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 	return nil
 }
 
-// firstMetaState returns the state of a new cluster whose only member is this node.
-func (n *Node) firstMetaState() *meta.State {
-	d := n.network.Describe()
-	self := meta.Member{JoinedMs: n.now.Now()}
-	d.CopyTo(&self)
-	state := meta.Bootstrap(n.dir.Cluster, self, n.dir.Partitions, n.opts.Cluster.Replicas)
-	state.UsersDoc, state.UsersRevision = n.opts.Cluster.FirstUsers, 1
-	if n.byDefault {
-		state.Settings = []meta.Setting{{Key: metagroup.SettingAutoSplit, Value: metagroup.On}}
-	}
-	return state
-}
-
 // metaChanged passes a change of the meta state on to the parts that depend on it.
 func (n *Node) metaChanged(view *meta.State) {
 	if view != nil {
@@ -303,23 +251,14 @@ func (n *Node) metaChanged(view *meta.State) {
 			n.splitMeter.BeginCounting()
 		}
 	}
-	n.TopologyCache.Invalidate()
+	n.topology.Invalidate()
 	n.supervisor.Wake()
 	n.controller.Wake()
 }
 
 // applySettings takes the values from the meta state that requests check.
 func (n *Node) applySettings(view *meta.State) {
-	n.Versions.Observe(view.VersionOffset()) // before a promoted standby takes writes
+	n.catalog.Versions.Observe(view.VersionOffset()) // before a promoted standby takes writes
 	n.standby.Update(view)
-	n.users.Publish()
-}
-
-// AskPeers passes a request to [ClusterOptions.Report] of all other nodes, and returns their replies.
-// A node that fails, or does not answer within 2 s, is missing.
-func (n *Node) AskPeers(ctx context.Context, request []byte) map[ring.NodeID][]byte {
-	if n.network == nil || !n.Ready() || n.meta.View() == nil {
-		return nil
-	}
-	return n.network.CallAll(ctx, peers.CallReport, request)
+	n.catalog.Users.Publish()
 }

@@ -71,7 +71,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		left, gone := c.nodes[0], c.nodes[2]
-		if why := left.Detached(); why != "" {
+		if why := left.status.Detached(); why != "" {
 			t.Fatalf("in touch and detached: %s", why)
 		}
 		for i := 1; i < 3; i++ {
@@ -80,7 +80,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		c.nodes[1], c.nodes[2] = nil, nil
 		time.Sleep(2 * peers.SilentMs * time.Millisecond) // on the simulated clock
 		time.Sleep(time.Until(time.UnixMilli(left.member.LastContact()).Add(time.Minute)))
-		if why := left.Detached(); !strings.Contains(why, "for 1m0s") {
+		if why := left.status.Detached(); !strings.Contains(why, "for 1m0s") {
 			t.Errorf("out of touch for a minute: %q", why)
 		}
 		suite.Eventually(t, "two of three nodes are missed", func() bool {
@@ -89,7 +89,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		})
 
 		c.start(1)
-		suite.Eventually(t, "there is contact again", func() bool { return left.Detached() == "" })
+		suite.Eventually(t, "there is contact again", func() bool { return left.status.Detached() == "" })
 		suite.Eventually(t, "the node is removed", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
@@ -97,7 +97,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 			return err == nil
 		})
 		c.start(2)
-		suite.Eventually(t, "the removed node has been told", func() bool { return strings.Contains(c.nodes[2].Detached(), "removed") })
+		suite.Eventually(t, "the removed node has been told", func() bool { return strings.Contains(c.nodes[2].status.Detached(), "removed") })
 	})
 }
 

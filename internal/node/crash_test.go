@@ -86,7 +86,7 @@ func powerCuts(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 			snapshotNow(t, n)
 		}
 		if policy != wal.Always && step%50 == 49 {
-			if err := n.Sync(t.Context()); err != nil {
+			if err := n.syncIfOnDisk(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}

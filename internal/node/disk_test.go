@@ -69,7 +69,7 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 	o.OnFatal = func(err error) { fatal <- err }
 	n := open(t, o)
 	mustPut(t, n, "before", "kept")
-	if err := n.Sync(t.Context()); err != nil {
+	if err := n.syncIfOnDisk(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	want := contents(n)
@@ -82,7 +82,7 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 		return nil
 	})
 	pos, _ := submit(n, "after", "never acknowledged as durable")
-	if err := n.Sync(t.Context()); !errors.Is(err, syscall.EIO) {
+	if err := n.syncIfOnDisk(t.Context()); !errors.Is(err, syscall.EIO) {
 		t.Errorf("sync: %v", err)
 	}
 	if err := <-fatal; !errors.Is(err, syscall.EIO) {
@@ -391,7 +391,7 @@ func TestDisk_TenTimesTheLoadIsRefusedAndPasses(t *testing.T) {
 	}
 	wg.Wait()
 	s.clear()
-	if err := n.Sync(t.Context()); err != nil {
+	if err := n.syncIfOnDisk(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if busy.Load() == 0 {

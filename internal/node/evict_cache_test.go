@@ -27,7 +27,7 @@ type cacheNodes struct {
 func singleCache(t *testing.T, policy string, partitions int) *cacheNodes {
 	n := open(t, Options{Commands: types.Table(), Partitions: partitions, MemoryLimit: cacheLimit})
 	t.Cleanup(func() { n.Close() })
-	n.limit.Evictor.SetEviction(policy)
+	n.set.Limiter.Evictor.SetEviction(policy)
 	return &cacheNodes{t, []*Node{n}, func(string) *Node { return n }}
 }
 
@@ -35,8 +35,8 @@ func clusterCache(t *testing.T, policy string, limits ...int64) (*cacheNodes, *t
 	c := startPeers(t, len(limits), wal.Never)
 	c.settled(3)
 	for i, n := range c.nodes {
-		n.memory.SetLimit(limits[i])
-		n.limit.Evictor.SetEviction(policy)
+		n.set.Limiter.Usage.SetLimit(limits[i])
+		n.set.Limiter.Evictor.SetEviction(policy)
 	}
 	return &cacheNodes{t, c.nodes, func(key string) *Node { return c.leader(c.partitionOf(key)) }}, c
 }
@@ -64,7 +64,7 @@ func callEntry(t *testing.T, commands ...string) []byte {
 // try submits an entry once, and waits for its result.
 func (c *cacheNodes) try(key string, entry []byte) error {
 	n, o := c.leader(key), newOutcome()
-	if n.limit.Refuses() {
+	if n.set.Limiter.Refuses() {
 		return memory.ErrLimit
 	}
 	if _, err := n.set.Writer.Submit(n.set.Partition([]byte(key)), n.Now(), entry, o); err != nil || !n.Clustered() {
@@ -112,9 +112,9 @@ func (c *cacheNodes) churn(n *Node, kind, prefix string, keys int) {
 		c.fill(kind, fmt.Sprint(prefix, i))
 		evicted := uint64(0)
 		for _, other := range c.all {
-			evicted += other.limit.Evictor.Evicted()
+			evicted += other.set.Limiter.Evictor.Evicted()
 		}
-		if data := n.memory.Data(); evicted > 0 && data < cacheLimit/10*9 || data > memory.Ceiling(cacheLimit) {
+		if data := n.set.Limiter.Usage.Data(); evicted > 0 && data < cacheLimit/10*9 || data > memory.Ceiling(cacheLimit) {
 			c.t.Fatalf("after %d writes and %d evictions, the cache has %d bytes", i, evicted, data)
 		}
 	}
@@ -141,7 +141,7 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 	c := singleCache(t, "allkeys-lru", 1)
 	n := c.all[0]
 	c.churn(n, "hset", "old", 800)
-	image := n.partitions[0].Table.NewView()
+	image := n.set.Partitions()[0].Table.NewView()
 	defer image.Close()
 	c.churn(n, "hset", "new", 100)
 	if keys := n.Keys(); keys < cacheLimit/7000 {
@@ -149,12 +149,12 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 	}
 	// The open snapshot keeps evicted values in memory, so writes are refused as busy until it has been read.
 	var err error
-	for i := 0; !errors.Is(err, wal.ErrBusy) || n.memory.Used() < 2*cacheLimit; i++ {
+	for i := 0; !errors.Is(err, wal.ErrBusy) || n.set.Limiter.Usage.Used() < 2*cacheLimit; i++ {
 		key := fmt.Sprint("more", i)
 		if err = c.try(key, callEntry(t, fmt.Sprintf("rpush %s %06000d", key, 0))); errors.Is(err, memory.ErrLimit) {
 			t.Fatal("a write is refused")
 		}
-		if used := n.memory.Used(); used > cacheLimit+7<<20 {
+		if used := n.set.Limiter.Usage.Used(); used > cacheLimit+7<<20 {
 			t.Fatalf("%d bytes are in use", used)
 		}
 	}
@@ -169,7 +169,7 @@ func TestEviction_KeepsTheCacheFullInACluster(t *testing.T) {
 		c.churn(c.all[0], "hset", "old", 800)
 		cluster.split(0, 4)
 		cluster.divided(0, 4)
-		suite.Eventually(t, "a split evicts nothing", func() bool { return c.all[0].memory.Data() > cacheLimit/100*95 })
+		suite.Eventually(t, "a split evicts nothing", func() bool { return c.all[0].set.Limiter.Usage.Data() > cacheLimit/100*95 })
 		c.churn(c.all[0], "hset", "new", 100)
 		for i := range 100 {
 			if !c.has(fmt.Sprint("new", i)) {
@@ -246,7 +246,7 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 		for _, format := range []string{"copy {a} {a}%d", "setrange {a}%d 500000 x"} {
 			n := c.leader("{a}")
 			var outcomes []*outcome
-			for i := 0; i < 100 && !n.limit.Refuses(); i++ {
+			for i := 0; i < 100 && !n.set.Limiter.Refuses(); i++ {
 				o := newOutcome()
 				if _, err := n.set.Writer.Submit(n.set.Partition([]byte("a")), n.Now(), callEntry(t, fmt.Sprintf(format, i)), o); err == nil {
 					outcomes = append(outcomes, o)
@@ -255,7 +255,7 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 			for _, o := range outcomes {
 				<-o.done
 			}
-			if data := n.memory.Data(); data > memory.Ceiling(cacheLimit) {
+			if data := n.set.Limiter.Usage.Data(); data > memory.Ceiling(cacheLimit) {
 				t.Fatalf("%d times %q: %d bytes of data", len(outcomes), format, data)
 			}
 			for i := range 100 {

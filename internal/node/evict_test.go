@@ -28,12 +28,12 @@ func putPatiently(t *testing.T, n *Node, key, value []byte) (err error) {
 
 func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 4, MemoryLimit: 2 << 20})
-	n.limit.Evictor.SetEviction("allkeys-lru")
+	n.set.Limiter.Evictor.SetEviction("allkeys-lru")
 	value := make([]byte, 100)
 	put := func(key string) {
 		t.Helper()
-		if n.limit.Refuses() {
-			suite.Eventually(t, "the evictor makes room", func() bool { return !n.limit.Refuses() })
+		if n.set.Limiter.Refuses() {
+			suite.Eventually(t, "the evictor makes room", func() bool { return !n.set.Limiter.Refuses() })
 		}
 		if err := putPatiently(t, n, []byte(key), value); err != nil {
 			t.Fatal(err)
@@ -57,8 +57,8 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 	if s := n.status.Stats(); s.Node.Evicted < 50_000 || s.Node.Keys < 5000 {
 		t.Errorf("%d keys evicted, %d left in %d bytes", s.Node.Evicted, s.Node.Keys, s.Memory.UsedBytes)
 	}
-	n.limit.Evictor.SetEviction("volatile-lru") // no key expires, so nothing can be evicted
-	for i := 0; !n.limit.Refuses(); i++ {
+	n.set.Limiter.Evictor.SetEviction("volatile-lru") // no key expires, so nothing can be evicted
+	for i := 0; !n.set.Limiter.Refuses(); i++ {
 		if i > 100_000 {
 			t.Fatal("writes are not refused at the limit")
 		}
@@ -73,11 +73,11 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 func TestEviction_IsAsFastAsWrites(t *testing.T) {
 	for _, size := range []int{1 << 10, 200 << 10} {
 		n := open(t, Options{Commands: types.Table(), Partitions: 4, MemoryLimit: 4 << 20})
-		n.limit.Evictor.SetEviction("allkeys-lru")
+		n.set.Limiter.Evictor.SetEviction("allkeys-lru")
 		value := make([]byte, size)
 		for i := range 20_000 << 10 / size {
-			if n.limit.Refuses() {
-				t.Fatalf("values of %d bytes: write %d is refused with %d bytes in use", size, i, n.memory.Used())
+			if n.set.Limiter.Refuses() {
+				t.Fatalf("values of %d bytes: write %d is refused with %d bytes in use", size, i, n.set.Limiter.Usage.Used())
 			}
 			key := fmt.Appendf(nil, "k%d", i)
 			if err := putPatiently(t, n, key, value); err != nil {
@@ -101,8 +101,8 @@ func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 		for _, n := range c.nodes[:2] {
 			suite.Eventually(t, "the others notice that a node is dead", func() bool { return n.peers.Silent(c.ids[2]) })
 			n.peers.SetNewerFlags(c.ids[2], math.MaxUint64, peers.OverMemory)
-			n.limit.Evictor.SetEviction("allkeys-random")
-			n.limit.Evictor.Wake()
+			n.set.Limiter.Evictor.SetEviction("allkeys-random")
+			n.set.Limiter.Evictor.Wake()
 		}
 		time.Sleep(300 * time.Millisecond)
 		for _, n := range c.nodes[:2] {
@@ -133,10 +133,10 @@ func TestEviction_EvictedKeysHaveAnEventOfTheirOwn(t *testing.T) {
 	seen := &evictions{events: map[string]int{}}
 	n.set.Observation().Begin(seen)
 	n.set.Observation().Interest(1)
-	n.limit.Evictor.SetEviction("allkeys-random")
+	n.set.Limiter.Evictor.SetEviction("allkeys-random")
 	value := make([]byte, 10_000)
 	for i := range 500 {
-		suite.Eventually(t, "the evictor makes room", func() bool { return !n.limit.Refuses() })
+		suite.Eventually(t, "the evictor makes room", func() bool { return !n.set.Limiter.Refuses() })
 		key := []byte(fmt.Sprint(i))
 		if err := putPatiently(t, n, key, value); err != nil {
 			t.Fatal(err)

@@ -119,7 +119,7 @@ func writeAt(t testing.TB, n *Node, now int64, m *mutation) error {
 	w := make(waiter, len(m.ops))
 	var parts []partition.Part
 	for _, p := range slices.Sorted(maps.Keys(m.ops)) {
-		parts = append(parts, partition.Part{Partition: n.partitions[p], Entry: m.ops[p], Sink: w})
+		parts = append(parts, partition.Part{Partition: n.set.Partitions()[p], Entry: m.ops[p], Sink: w})
 	}
 	pos, err := n.set.Writer.SubmitAll(now, parts)
 	for deadline := time.Now().Add(time.Minute); errors.Is(err, wal.ErrBusy) && time.Now().Before(deadline); {
@@ -304,4 +304,12 @@ func (n *Node) Keys() (keys int64) {
 		keys += int64(p.Table.Len())
 	}
 	return keys
+}
+
+// syncIfOnDisk makes all accepted writes durable.
+func (n *Node) syncIfOnDisk(ctx context.Context) error {
+	if n.dir == nil {
+		return nil
+	}
+	return n.syncLog(ctx)
 }

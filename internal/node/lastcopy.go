@@ -58,7 +58,7 @@ func RecoverLastCopy(ctx context.Context, o Options, to string) (*LastCopy, erro
 	o.FS, o.Partitions = readOnly, dir.Partitions
 	n := newNode(o)
 	n.dir = dir
-	n.makeParts()
+	n.makeParts(0)
 	for _, p := range n.set.Partitions() {
 		p.Open()
 	}

@@ -94,9 +94,6 @@ func TestLifecycle_ClosedNodeTakesNothing(t *testing.T) {
 		if err := n.snapshots.Snapshot(t.Context()); !errors.Is(err, nodeapi.ErrClosed) && !errors.Is(err, nodeapi.ErrNotPersistent) {
 			t.Errorf("snapshot: %v", err)
 		}
-		if err := n.Sync(t.Context()); dir != "" && !errors.Is(err, nodeapi.ErrClosed) {
-			t.Errorf("sync: %v", err)
-		}
 	}
 }
 

@@ -52,7 +52,7 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		c.settled(3)
 		key := c.keyOf(0)
 		n, long, release := c.beginLongEntry(key)
-		p := n.partitions[0]
+		p := n.set.Partitions()[0]
 
 		answered := make(chan bool)
 		go func() { answered <- n.loop.DoAndWait(func() {}) }()
@@ -65,7 +65,7 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 			other := c.keyOf(partition)
 			c.put(other, "short")
 			suite.Eventually(t, "the busy node applies another partition", func() bool {
-				return lookUp(n.partitions[partition], other) == "short"
+				return lookUp(n.set.Partitions()[partition], other) == "short"
 			})
 		}
 

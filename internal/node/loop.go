@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
@@ -15,28 +16,28 @@ import (
 const spareDelayMs = 5
 
 // sharedBytes limits a shared entry. It must also be small within a segment of the log, because its members
-// have claimed their room there as small records.
+// have claimed their space there as small records.
 func (o *Options) sharedBytes() int {
 	const most = 64 << 10
 	return int(min(most, cmp.Or(o.LogSegmentBytes/16, most)))
 }
 
 // newLoop returns the loop that runs the node's Raft groups.
-func (n *Node) newLoop(seed uint64) *raftgroup.Loop {
+func (o *Options) newLoop(seed uint64, clock func() time.Duration, fatal func(error)) *raftgroup.Loop {
 	return raftgroup.NewLoop(raftgroup.Options{
-		KeepBytes:       n.opts.Cluster.KeepBytes,
-		TotalKeepBytes:  n.opts.keepTotal(),
+		KeepBytes:       o.Cluster.KeepBytes,
+		TotalKeepBytes:  o.keepTotal(),
 		SpareDelayMs:    spareDelayMs,
 		Classify:        statemachine.Classify,
 		Seed:            seed,
-		Logger:          n.logger,
-		Clock:           n.clock,
-		InboxBytes:      n.opts.messageBytes(),
-		Policy:          n.opts.Durability,
-		SegmentBytes:    n.opts.LogSegmentBytes,
-		Partitions:      n.opts.Partitions,
-		GroupCommitFrom: n.opts.Cluster.GroupCommitFrom,
-		Fatal:           func(err error) { n.fatal("replicate", err) },
+		Logger:          o.Logger,
+		Clock:           clock,
+		InboxBytes:      o.messageBytes(),
+		Policy:          o.Durability,
+		SegmentBytes:    o.LogSegmentBytes,
+		Partitions:      o.Partitions,
+		GroupCommitFrom: o.Cluster.GroupCommitFrom,
+		Fatal:           fatal,
 	})
 }
 
@@ -45,7 +46,7 @@ func (n *Node) newLoop(seed uint64) *raftgroup.Loop {
 func (o *Options) keepTotal() int64 { return max(raftgroup.TotalKeepBytes, 2*o.MaxRecordBytes) }
 
 // messageBytes limits the frames that wait for one peer, and the received frames that wait for the
-// worker. If peers send more, the node stops reading from them (backpressure).
+// loop. If peers send more, the node stops reading from them (backpressure).
 func (o *Options) messageBytes() int {
 	return int(min(max(o.LogQueueBytes, o.MaxValueBytes, 4<<20), 64<<20))
 }
@@ -57,7 +58,7 @@ func (n *Node) runLoop() {
 		*partition.Reader // names the leader in a refusal
 		*partition.Writer // refuses writes while disks are full
 	}{n.supervisor, n.set.Reader, n.set.Writer}
-	n.loop.Run(n.stop, raftgroup.Environment{
+	n.loop.Run(n.ctx.Done(), raftgroup.Environment{
 		Log:         n.log,
 		Transport:   n.network.Transport,
 		FramePrefix: []byte{peers.FrameMessages},

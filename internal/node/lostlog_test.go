@@ -108,7 +108,7 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 		var st raftgroup.Status
 		here := false
 		n.loop.DoAndWait(func() { st, here = n.loop.Host().Status(uint32(group)) })
-		if group > 0 && n.partitions[group-1].Mode() <= partition.ModeConverting || here && len(st.Conf.Voters) == 1 {
+		if group > 0 && n.set.Partitions()[group-1].Mode() <= partition.ModeConverting || here && len(st.Conf.Voters) == 1 {
 			alone = append(alone, group)
 		}
 	}
@@ -206,7 +206,7 @@ func TestLostLog_MemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer n.Close()
-			n.Advertise("client-2:1", "", "")
+			n.network.Advertise("client-2:1", "", "")
 			if err = n.Load(t.Context()); err == nil {
 				t.Fatal("it is taken back")
 			}

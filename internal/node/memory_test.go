@@ -20,7 +20,7 @@ func TestMemoryLimit_LeaderKeepsToTheMemoryLimitsOfItsFollowers(t *testing.T) {
 		const limit = 16 << 20
 		c := startPeers(t, 3, wal.EverySec)
 		c.settled(3)
-		c.nodes[1].memory.SetLimit(limit)
+		c.nodes[1].set.Limiter.Usage.SetLimit(limit)
 		value := strings.Repeat("x", 4000)
 		var refused, accepted []string
 		submit := func(key string, entry []byte) error {
@@ -45,7 +45,7 @@ func TestMemoryLimit_LeaderKeepsToTheMemoryLimitsOfItsFollowers(t *testing.T) {
 			case err == nil:
 				accepted = append(accepted, key)
 			}
-			if used := c.nodes[1].memory.Used(); used > 2*limit {
+			if used := c.nodes[1].set.Limiter.Usage.Used(); used > 2*limit {
 				t.Fatalf("the follower holds %d bytes, its limit is %d", used, limit)
 			}
 		}

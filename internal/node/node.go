@@ -18,7 +18,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
@@ -28,10 +27,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/copies/backups"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
-	"github.com/prakashpandey/vegadb/internal/node/copies/switchover"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/members"
-	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -123,74 +120,65 @@ type Options struct {
 // defaultQueueBytes limits the size of accepted entries that are not on disk yet.
 const defaultQueueBytes = 64 << 20
 
-// Node is a running node with its data directory. Its methods are safe for concurrent use.
+// Node is a running node: its data directory, and the parts that work on it. Its methods are safe for concurrent
+// use. Most of them return a part, which the caller should keep.
 type Node struct {
-	dir       *datadir.Dir // nil: nothing is stored on disk
-	log       *wal.Log     // nil: nothing is stored on disk; set by Load
-	opts      Options
-	logger    *slog.Logger
-	nodeID    string
-	clusterID string
-	timeline  changelog.Timeline // of the entries that this process adds to a log
-	byDefault bool               // nobody has chosen the number of partitions
-	startedAt time.Time
-	now       monoclock.Clock
+	opts              Options
+	logger            *slog.Logger
+	dir               *datadir.Dir // nil: nothing is stored on disk
+	log               *wal.Log     // nil: nothing is stored on disk; set by Load
+	nodeID, clusterID string
+	timeline          changelog.Timeline // of the entries that this process adds to a log
+	byDefault         bool               // nobody has chosen the number of partitions
+	now               monoclock.Clock
+	clock             timeutil.AlignedClock
 
-	set        *partition.Set
-	partitions []*partition.Partition
-	memory     *store.Memory
-	limit      *memory.Limiter
+	// The data, and what the node knows of its cluster.
+	set      *partition.Set
+	standby  standby.State
+	meta     *metagroup.Replica
+	peers    *peers.States
+	leaders  *peers.Leaders
+	own      peers.Own
+	lost     *replicas.Lost
+	jobs     members.StandaloneJobs
+	topology *members.TopologyCache
+	catalog  catalog.Catalog
+
+	// The parts that every node has.
 	sweeper    *sweeper.Sweeper
-	standby    standby.State
+	keyspace   *transactions.Keyspace
+	files      *snapshots.Store
+	snapshots  *snapshots.Scheduler
+	sideloaded *sideload.Files
+	backups    *backups.Manager
+	changeLog  *changes.Log
+	status     status.Collector
+	admin      admin.Executor
 
-	meta      *metagroup.Replica
-	peers     *peers.States
-	leaders   *peers.Leaders
-	own       peers.Own
-	libraries *catalog.Libraries
-	imported  [][]byte // see ImportedLibraries
-	jobs      members.StandaloneJobs
-	lost      *replicas.Lost
-	admin     *admin.Executor
-	*members.TopologyCache
-	*catalog.Versions
-
-	// The parts that deal with other nodes are nil without Options.Cluster.
-	boot         uint64 // identifies this run of the process
+	// The parts that deal with other nodes. They are nil without Options.Cluster.
 	loop         *raftgroup.Loop
 	network      *peers.Network
 	gossip       *peers.Gossip
 	member       *members.Member
 	controller   *members.Controller
-	users        *catalog.Users
 	supervisor   *replicas.Supervisor
 	mover        *replicas.Mover
 	remover      *replicas.Remover
 	splitter     *split.Splitter
 	sender       *snapshots.Sender
 	receiver     *snapshots.Receiver
-	switchover   *switchover.Switch
 	transactions *transactions.Manager
-	keyspace     *transactions.Keyspace
 	splitMeter   *traffic.SplitMeter
-	loadedMs     int64 // when the groups began to run, on the clock of peers; set before the node is ready
 
-	files      *snapshots.Store
-	snapshots  *snapshots.Scheduler
-	sideloaded *sideload.Files
-	backups    *backups.Manager
-	changeLog  *changes.Log
+	progress loadProgress
+	joining  atomic.Bool // Load is waiting for the cluster's state
+	imported [][]byte    // see ImportedLibraries
 
-	progress  loadProgress
-	joining   atomic.Bool // Load is waiting for the cluster's state
 	lifecycle lifecycle
-	status    status.Collector
-
-	clock     timeutil.AlignedClock
 	ctx       context.Context // ends with Close
 	cancel    context.CancelFunc
-	stop      chan struct{}
-	wg        sync.WaitGroup
+	wg        sync.WaitGroup // the goroutines for which Close waits
 	closeOnce sync.Once
 	closeErr  error
 	fatalOnce sync.Once
@@ -203,16 +191,19 @@ func Open(o Options) (*Node, error) {
 		o.Adjust(&o)
 	}
 	n := newNode(withDefaults(o))
-	if err := n.chooseTimeline(); err != nil {
-		return nil, err
+	// A node cannot know whether its directory is a copy, or was set back. So each start counts as a fork.
+	var timeline [4]byte
+	if _, err := io.ReadFull(n.opts.Rand, timeline[:]); err != nil {
+		return nil, fmt.Errorf("choose a timeline: %w", err)
 	}
+	n.timeline = max(changelog.Timeline(le.Uint32(timeline[:])), changelog.FirstTimeline+1)
 	if err := n.openDataDir(); err != nil {
 		return nil, err
 	}
-	if err := n.prepareCluster(); err != nil {
-		return nil, errors.Join(err, n.dir.Close())
+	if n.opts.Cluster == nil {
+		n.makeParts(0)
+		return n, nil
 	}
-	n.makeParts()
 	if err := n.openCluster(); err != nil {
 		return nil, errors.Join(err, n.dir.Close())
 	}
@@ -220,70 +211,68 @@ func Open(o Options) (*Node, error) {
 }
 
 func newNode(o Options) *Node {
-	ctx, cancel := context.WithCancel(context.Background())
-	return &Node{
-		ctx: ctx, cancel: cancel,
-		opts: o, logger: o.Logger,
-		memory:    store.NewMemory(o.MemoryLimit),
-		startedAt: o.Clock(),
-		clock:     o.stopwatch(),
-		stop:      make(chan struct{}),
-	}
+	n := &Node{opts: o, logger: o.Logger, clock: o.stopwatch()}
+	n.now = monoclock.Clock{Wall: o.Clock, Elapsed: o.Elapsed, Start: o.Clock()}
+	n.ctx, n.cancel = context.WithCancel(context.Background())
+	return n
 }
 
-// makeParts creates empty partitions and the parts that work on them. A node with a disk allocates
-// all partitions that splits can ever create, so that the slice never changes. The table of slots
-// has the number that exist now: see present.
-func (n *Node) makeParts() {
-	n.now.Wall = n.opts.Clock
-	n.now.Elapsed = n.opts.Elapsed
-	n.now.Start = n.startedAt
-	room := n.opts.Partitions
-	if n.opts.Dir != "" {
-		room = ring.MaxPartitionsFor(room)
+// makeParts creates empty partitions and the parts that work on them, from the lowest to the highest. boot
+// identifies this run of the process to peers; with 0, the node gets no Raft loop and no network.
+func (n *Node) makeParts(boot uint64) {
+	o := &n.opts
+	// A node with a disk allocates all partitions that splits can ever create, so that the slice never changes.
+	maxPartitions := o.Partitions
+	if o.Dir != "" {
+		maxPartitions = ring.MaxPartitionsFor(maxPartitions)
+	}
+	if boot != 0 {
+		n.loop = o.newLoop(boot>>8, n.clock, func(err error) { n.fatal("replicate", err) })
 	}
 	self, _ := ring.ParseNodeID(n.nodeID) // this node has formatted it
-	n.peers, n.leaders = peers.NewStates(), peers.NewLeaders(self, room+1)
-	n.meta = metagroup.New(n.loop, n.opts.Rand, n.now.Now)
+	n.peers, n.leaders = peers.NewStates(), peers.NewLeaders(self, maxPartitions+1)
+	n.meta = metagroup.New(n.loop, o.Rand, n.now.Now)
 	n.sideloaded = sideload.New()
 	n.set = partition.NewSet(partition.Config{
-		Commands: n.opts.Commands, Memory: n.memory, Clock: &n.now, Standby: &n.standby,
-		Founding: n.opts.Partitions, MaxPartitions: room,
+		Commands: o.Commands, Memory: store.NewMemory(o.MemoryLimit), Clock: &n.now, Standby: &n.standby,
+		Founding: o.Partitions, MaxPartitions: maxPartitions,
 		Timeline: n.timeline, Persistent: n.dir != nil, Restarted: n.dir != nil && !n.dir.Created,
-		Policy: n.opts.Durability, MaxRecordBytes: n.opts.MaxRecordBytes,
-		QueueBytes: n.opts.LogQueueBytes, KeepBytes: n.opts.keepTotal(), SharedBytes: n.opts.sharedBytes(),
+		Policy: o.Durability, MaxRecordBytes: o.MaxRecordBytes,
+		QueueBytes: o.LogQueueBytes, KeepBytes: o.keepTotal(), SharedBytes: o.sharedBytes(),
 		Leaders: n.leaders, Peers: n.peers, Own: &n.own, View: n.meta.View,
 		Sideloads: n.sideloaded, Fatal: n.fatal,
 		// These parts are created later, because they need the partitions.
 		CheckSpace: func(ctx context.Context, values []*sideload.Value) error { return n.files.CheckSpace(ctx, values) },
 		AtBarrier:  func(id txn.ID, view *partition.BackupView) { n.backups.AtBarrier(id, view) },
 	})
-	n.partitions, n.limit = n.set.Partitions(), n.set.Limiter
-	if c := n.opts.Cluster; n.loop != nil {
-		n.network = peers.NewNetwork(meta.Describe{
-			ID: self, Boot: n.boot, PeerAddr: c.AdvertisePeer, Zone: c.Zone, Capacity: max(c.Capacity, 1),
-			Version: c.Version,
-		}, n.meta, n.peers, n.Ready, n.Joining)
-	}
 	n.lost = replicas.NewLost()
 	n.jobs.Clustered = n.Clustered
-	n.TopologyCache = members.NewTopologyCache(n.clusterID, n.meta, n.leaders, n.set)
-	if n.network != nil {
+	n.topology = members.NewTopologyCache(n.clusterID, n.meta, n.leaders, n.set)
+	if c := o.Cluster; boot != 0 {
+		n.set.SetLoop(n.loop)
+		n.network = peers.NewNetwork(meta.Describe{
+			ID: self, Boot: boot, PeerAddr: c.AdvertisePeer, Zone: c.Zone, Capacity: max(c.Capacity, 1),
+			Version: c.Version,
+		}, n.meta, n.peers, n.Ready, n.joining.Load)
 		parts := traffic.Config{Partitions: n.set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
-		n.transactions = transactions.NewManager(transactions.Config{
-			Config: parts, MaxRecordBytes: n.opts.MaxRecordBytes,
-		})
-		n.OnTopology(n.transactions.TopologyChanged)
+		n.splitMeter = traffic.NewSplitMeter(parts, c.SplitPeriod)
+		n.transactions = transactions.NewManager(transactions.Config{Config: parts, MaxRecordBytes: o.MaxRecordBytes})
+		n.topology.OnTopology(n.transactions.TopologyChanged)
 	}
-	n.keyspace = &transactions.Keyspace{Partitions: n.set, Cluster: n.transactions, Rand: n.opts.Rand}
-	n.libraries = catalog.NewLibraries(n.meta, n.network, &n.standby)
-	n.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
-	n.admin = &admin.Executor{Versions: n.Versions}
+	n.keyspace = &transactions.Keyspace{Partitions: n.set, Cluster: n.transactions, Rand: o.Rand}
+	n.catalog.Libraries = catalog.NewLibraries(n.meta, n.network, &n.standby)
+	n.catalog.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
+	n.admin.Versions = n.catalog.Versions
 	n.makeStorageParts()
-	n.sweeper = n.newSweeper()
+	n.sweeper = sweeper.New(n.set, sweeper.Config{
+		Clock: &n.now, Ticks: n.clock, Standby: &n.standby, Budget: o.SweepBudget, Logger: n.logger,
+		EachRound: n.backups.Expire, // closes the backups that no client reads
+	})
 	n.status = status.Collector{
-		Identity: stats.Node{NodeID: n.nodeID, ClusterID: n.clusterID, StartedAt: n.startedAt, Durability: n.set.Log.DurabilityName()},
-		Commands: n.opts.Commands, Partitions: n.set, Sweeper: n.sweeper, Snapshots: n.snapshots,
+		Identity: stats.Node{
+			NodeID: n.nodeID, ClusterID: n.clusterID, StartedAt: n.now.Start, Durability: n.set.Log.DurabilityName(),
+		},
+		Commands: o.Commands, Partitions: n.set, Sweeper: n.sweeper, Snapshots: n.snapshots,
 		ChangeLog: n.changeLog, Standby: &n.standby,
 	}
 }
@@ -293,7 +282,7 @@ func (n *Node) makeStorageParts() {
 	o := &n.opts
 	pacer := snapshot.NewPacer(o.SnapshotRate, o.Clock) // snapshots and backups share the limit
 	n.files = snapshots.NewStore(snapshots.StoreOptions{
-		FS: n.opts.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Memory: n.memory, Sideloaded: n.sideloaded,
+		FS: o.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Memory: n.set.Limiter.Usage, Sideloaded: n.sideloaded,
 		Keep: o.SnapshotKeep, Pacer: pacer, Clock: o.Clock, Logger: n.logger,
 	})
 	rounds := snapshots.SchedulerOptions{LogBytes: o.SnapshotLogBytes, History: o.History}
@@ -311,9 +300,9 @@ func (n *Node) makeStorageParts() {
 		Cluster: cluster, Founding: o.Partitions, Rand: o.Rand, Clock: o.Clock,
 	})
 	n.changeLog = changes.NewLog(changes.LogOptions{
-		FS: n.opts.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Commands: o.Commands, Snapshots: n.files,
+		FS: o.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Commands: o.Commands, Snapshots: n.files,
 		Keep: o.History, DiskPercent: o.HistoryDiskPercent, FileBytes: o.HistoryFileBytes,
-		VersionOffset: n.VersionOffset, Logger: n.logger,
+		VersionOffset: n.catalog.Versions.VersionOffset, Logger: n.logger,
 	})
 }
 
@@ -344,17 +333,6 @@ func withDefaults(o Options) Options {
 	}
 	o.SnapshotKeep = max(o.SnapshotKeep, 1)
 	return o
-}
-
-// chooseTimeline sets n.timeline. A node cannot know whether its directory is a copy, or was set back. So each
-// start counts as a fork.
-func (n *Node) chooseTimeline() error {
-	var random [4]byte
-	if _, err := io.ReadFull(n.opts.Rand, random[:]); err != nil {
-		return fmt.Errorf("choose a timeline: %w", err)
-	}
-	n.timeline = max(changelog.Timeline(le.Uint32(random[:])), changelog.FirstTimeline+1)
-	return nil
 }
 
 // openDataDir opens or creates the data directory and locks it.
@@ -412,48 +390,35 @@ func (n *Node) fatal(doing string, err error) {
 // directory. It does not write a snapshot. It interrupts a running Load. If it is called several
 // times, each call returns when the node is closed.
 func (n *Node) Close() error {
-	n.closeOnce.Do(func() { n.closeErr = n.close() })
+	n.closeOnce.Do(func() {
+		n.lifecycle.close()
+		n.set.SetReady(false)
+		n.cancel()
+		n.backups.Close()
+		var errs []error
+		if n.network != nil {
+			errs = append(errs, n.network.Close())
+		}
+		if n.log != nil {
+			errs = append(errs, n.log.Close())
+		}
+		n.wg.Wait()
+		n.snapshots.Close()
+		n.sideloaded.Close()
+		if r := n.changeLog.Recorder(); r != nil {
+			r.Close()
+		}
+		n.set.CloseTables()
+		if n.dir != nil {
+			errs = append(errs, n.dir.Close())
+		}
+		n.closeErr = errors.Join(errs...)
+	})
 	return n.closeErr
 }
 
-func (n *Node) close() error {
-	n.lifecycle.close()
-	n.set.SetReady(false)
-	close(n.stop)
-	n.cancel()
-	n.backups.Close()
-	var errs []error
-	if n.network != nil {
-		errs = append(errs, n.network.Close())
-	}
-	if n.log != nil {
-		errs = append(errs, n.log.Close())
-	}
-	n.wg.Wait()
-	n.snapshots.Close()
-	n.sideloaded.Close()
-	if r := n.changeLog.Recorder(); r != nil {
-		r.Close()
-	}
-	n.set.CloseTables()
-	if n.dir != nil {
-		errs = append(errs, n.dir.Close())
-	}
-	return errors.Join(errs...)
-}
-
-// Sync makes all accepted writes durable.
-func (n *Node) Sync(ctx context.Context) error {
-	if n.dir == nil {
-		return nil
-	}
-	if !n.Ready() {
-		return nodeapi.ErrClosed
-	}
-	return n.log.Sync(ctx)
-}
-
-// syncLog is Sync for the parts, which also call it while the node loads its data. Recovery has opened the log.
+// syncLog makes everything durable that was appended to the log. Parts get this function when they are created,
+// which is before Load opens the log.
 func (n *Node) syncLog(ctx context.Context) error { return n.log.Sync(ctx) }
 
 // Admin executes an administrative request: see package admin.
@@ -461,11 +426,14 @@ func (n *Node) Admin(ctx context.Context, request []byte) ([]byte, error) {
 	return n.admin.Execute(ctx, request)
 }
 
-// Libraries returns the function libraries.
-func (n *Node) Libraries() *catalog.Libraries { return n.libraries }
+// Catalog returns the function libraries, the users and the offset of versions.
+func (n *Node) Catalog() catalog.Catalog { return n.catalog }
 
-// Users returns the users of the cluster; nil without Options.Cluster.
-func (n *Node) Users() *catalog.Users { return n.users }
+// TopologyCache returns the part that tells clients the members and the leaders.
+func (n *Node) TopologyCache() *members.TopologyCache { return n.topology }
+
+// Network returns the connections to other nodes; nil without Options.Cluster.
+func (n *Node) Network() *peers.Network { return n.network }
 
 // Transactions returns the part that commits writes across partitions; nil without Options.Cluster.
 func (n *Node) Transactions() *transactions.Manager { return n.transactions }
@@ -478,9 +446,6 @@ func (n *Node) Gossip() *peers.Gossip { return n.gossip }
 
 // StandaloneJobs counts the scripts and transactions that the node's first peer must wait for.
 func (n *Node) StandaloneJobs() *members.StandaloneJobs { return &n.jobs }
-
-// Joining reports whether Load is waiting to join a cluster.
-func (n *Node) Joining() bool { return n.joining.Load() }
 
 // Identity returns the ids of the node and its cluster, each with 32 hexadecimal digits.
 func (n *Node) Identity() (nodeID, clusterID string) { return n.nodeID, n.clusterID }
@@ -524,14 +489,6 @@ func (n *Node) Process() (timeline changelog.Timeline, addr string, boots []uint
 
 // Status returns the part that describes the node and its cluster.
 func (n *Node) Status() *status.Collector { return &n.status }
-
-// newSweeper returns a sweeper that also closes the backups which no client reads.
-func (n *Node) newSweeper() *sweeper.Sweeper {
-	return sweeper.New(n.set, sweeper.Config{
-		Clock: &n.now, Ticks: n.clock, Standby: &n.standby, Budget: n.opts.SweepBudget, Logger: n.logger,
-		EachRound: n.backups.Expire,
-	})
-}
 
 // PartitionSet returns the partitions, with the parts that write and read them.
 func (n *Node) PartitionSet() *partition.Set { return n.set }

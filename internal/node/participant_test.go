@@ -37,7 +37,7 @@ func (c *testCluster) nthKey(partition, n int) string {
 
 func participate(n *Node, partition int, m txn.Message) error {
 	done := make(chan error, 1)
-	err := n.set.Writer.Participate(n.partitions[partition], m, nil, func(a txn.Answer, err error) {
+	err := n.set.Writer.Participate(n.set.Partitions()[partition], m, nil, func(a txn.Answer, err error) {
 		if err == nil && a.Verdict != txn.Yes {
 			err = fmt.Errorf("the answer is %v", a.Verdict)
 		}
@@ -73,7 +73,7 @@ func TestParticipant_PendingBatchOutlivesSnapshotsAndPowerCuts(t *testing.T) {
 		inSnapshot, inLog := c.nthKey(1, 0), c.nthKey(2, 0)
 		c.mustParticipate(1, setting(1, inSnapshot, 0, 1, 2))
 		for _, n := range c.nodes {
-			suite.Eventually(t, "the replica has the batch", func() bool { return n.partitions[1].Locks() != nil })
+			suite.Eventually(t, "the replica has the batch", func() bool { return n.set.Partitions()[1].Locks() != nil })
 			snapshotNow(t, n)
 		}
 		c.mustParticipate(2, setting(1, inLog, 0, 1, 2))
@@ -86,7 +86,7 @@ func TestParticipant_PendingBatchOutlivesSnapshotsAndPowerCuts(t *testing.T) {
 		for _, key := range []string{inSnapshot, inLog} {
 			p := c.partitionOf(key)
 			suite.Eventually(t, "the leader has the lock", func() bool {
-				l := c.leader(p).partitions[p].Locks()
+				l := c.leader(p).set.Partitions()[p].Locks()
 				return l != nil && l.Writes([]byte(key))
 			})
 			c.mustParticipate(p, committing(1))
@@ -104,7 +104,7 @@ func TestBase_HasTheTimeOfAWriteBesideAPendingBatch(t *testing.T) {
 		suite.Eventually(t, "the clock goes on", func() bool { return c.leader(1).Now() > prepared+10 })
 		c.put(c.nthKey(1, 1), "later")
 		source := changes.ArchiveSource{Log: c.leader(1).changeLog}
-		base, err := source.OpenNewest(t.Context(), 1, c.leader(1).partitions[1].State().Index)
+		base, err := source.OpenNewest(t.Context(), 1, c.leader(1).set.Partitions()[1].State().Index)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -127,11 +127,11 @@ func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 		suite.Eventually(t, "the disks are full", func() bool {
 			n, o := c.leader(1), newOutcome()
 			entry := command.AppendPut(command.Begin(nil), []byte(filler), []byte(strings.Repeat("x", 4<<10)), command.PutOp{})
-			_, err := n.set.Writer.Submit(n.partitions[1], n.Now(), entry, o)
+			_, err := n.set.Writer.Submit(n.set.Partitions()[1], n.Now(), entry, o)
 			return errors.Is(err, wal.ErrNoSpace)
 		})
 		for _, n := range c.nodes {
-			n.limit.SetMemoryLimit(1)
+			n.set.Limiter.SetMemoryLimit(1)
 		}
 		if err := participate(c.leader(1), 1, setting(2, filler, 0, 1)); err == nil {
 			t.Error("a batch is prepared on full disks")
@@ -164,7 +164,7 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 		c.mustParticipate(1, setting(2, c.nthKey(1, 1), 0, 1, 2)) // it never reaches partition 2
 		c.mustParticipate(3, setting(3, three, 0, 3))
 		suite.Eventually(t, "the node has all batches", func() bool {
-			return n.partitions[1].High().Counter == 2 && n.partitions[2].Locks() != nil && n.partitions[3].Locks() != nil
+			return n.set.Partitions()[1].High().Counter == 2 && n.set.Partitions()[2].Locks() != nil && n.set.Partitions()[3].Locks() != nil
 		})
 		snapshotNow(t, n) // so that all of it is durable
 		c.stop(1)
@@ -221,7 +221,7 @@ func TestParticipant_EvictionSkipsLockedKeys(t *testing.T) {
 		cache.write(locked, fmt.Sprint("set ", locked, " old pxat ", c.nodes[0].Now()+3_600_000))
 		c.mustParticipate(1, setting(1, locked, 0, 1))
 		n := c.leader(1)
-		suite.Eventually(t, "the leader has the lock", func() bool { return n.partitions[1].Locks() != nil })
+		suite.Eventually(t, "the leader has the lock", func() bool { return n.set.Partitions()[1].Locks() != nil })
 		sources, _ := n.set.EvictionSources()
 		if protects := sources[1].Protects; !protects([]byte(locked)) || protects([]byte(free)) {
 			t.Error("only the key without a lock may be evicted")

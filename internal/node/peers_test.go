@@ -66,7 +66,7 @@ func (c *testCluster) add(policy wal.SyncPolicy) *Node {
 	disk, hook := vfs.NewMem(), new(switchable)
 	o := peerOptions(c.t, hook.on(disk), policy)
 	if len(c.nodes) > 0 {
-		o.Cluster.Join = []string{c.nodes[0].PeerAddr()}
+		o.Cluster.Join = []string{c.nodes[0].network.PeerAddr()}
 		o.Partitions = 0
 	}
 	o.Cluster.NewestVersion, o.Cluster.BeforeDrop = c.version, c.beforeDrop
@@ -104,7 +104,7 @@ func (c *testCluster) start(i int) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n.Advertise(fmt.Sprintf("client-%d:1", i), "", "")
+	n.network.Advertise(fmt.Sprintf("client-%d:1", i), "", "")
 	if err := n.Load(c.t.Context()); err != nil {
 		n.Close()
 		c.t.Fatal(err)
@@ -118,7 +118,7 @@ func (c *testCluster) stop(i int) {
 	n := c.nodes[i]
 	c.nodes[i] = nil
 	disk := c.disks[i].CutPower(nil)
-	c.opts[i].Cluster.PeerAddr = n.PeerAddr()
+	c.opts[i].Cluster.PeerAddr = n.network.PeerAddr()
 	n.Close()
 	c.disks[i], c.opts[i].FS = disk, c.hooks[i].on(disk)
 }
@@ -150,7 +150,7 @@ func leadsItsShare(n *Node) bool {
 		if pl.Target[0].Node != n.dir.Node {
 			continue
 		}
-		if !n.set.Reader.Leads(n.partitions[i]) {
+		if !n.set.Reader.Leads(n.set.Partitions()[i]) {
 			return false
 		}
 		led++
@@ -163,7 +163,7 @@ func (c *testCluster) leader(partition int) (n *Node) {
 	c.t.Helper()
 	suite.Eventually(c.t, fmt.Sprintf("partition %d has a leader", partition), func() bool {
 		for _, n = range c.nodes {
-			if n != nil && n.set.Reader.Leads(n.partitions[partition]) {
+			if n != nil && n.set.Reader.Leads(n.set.Partitions()[partition]) {
 				return true
 			}
 		}
@@ -344,7 +344,7 @@ func TestPeers_FollowerSaysWhoLeads(t *testing.T) {
 			}
 			suite.Eventually(t, fmt.Sprintf("node %d names the leader", i), func() bool {
 				var to *partition.NotLeaderError
-				_, err := n.set.Writer.Submit(n.partitions[p], n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome())
+				_, err := n.set.Writer.Submit(n.set.Partitions()[p], n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome())
 				return errors.As(err, &to) && to.Leader == leader.dir.Node && strings.HasPrefix(to.Addr, "client-")
 			})
 		}

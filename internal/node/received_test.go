@@ -75,7 +75,7 @@ func (c *testCluster) follower(number int) (*Node, *partition.Partition, *switch
 	c.t.Helper()
 	leader := c.leader(number)
 	for i, n := range c.nodes {
-		if p := n.partitions[number]; n != leader && n.set.Reader.Holds(p) {
+		if p := n.set.Partitions()[number]; n != leader && n.set.Reader.Holds(p) {
 			return n, p, c.hooks[i]
 		}
 	}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"strings"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -13,7 +12,8 @@ import (
 
 // Progress is the progress of Load.
 type Progress struct {
-	What        string `json:"what"` // "snapshots", "import", "log" or "ready"
+	What        string // "snapshots", "import", "log" or "ready"
+	Joining     bool   // Load is waiting to join a cluster
 	Done, Total int64  // bytes; Total 0: unknown
 }
 
@@ -34,7 +34,7 @@ func (l *loadProgress) set(done, total int64) {
 
 // Progress returns the progress of Load.
 func (n *Node) Progress() Progress {
-	p := Progress{What: "opening", Done: n.progress.done.Load(), Total: n.progress.total.Load()}
+	p := Progress{What: "opening", Joining: n.joining.Load(), Done: n.progress.done.Load(), Total: n.progress.total.Load()}
 	if what := n.progress.what.Load(); what != nil {
 		p.What = *what
 	}
@@ -53,29 +53,27 @@ func (n *Node) Load(ctx context.Context) error {
 	if err := n.load(ctx); err != nil {
 		return err
 	}
-	if err := n.awaitClaims(ctx); err != nil {
-		return err
+	if o := n.opts.Cluster; o != nil && n.dir.Created && o.mayBeClaimed() {
+		n.progress.begin("looking for members of another cluster that expect a node here")
+		if !timeutil.Sleep(ctx, members.ClaimWait) {
+			return ctx.Err()
+		}
 	}
 	return n.lifecycle.endLoad(func() {
 		n.progress.begin("ready")
 		n.set.SetReady(true)
 		n.joining.Store(false)
-		n.start()
+		n.wg.Go(func() { n.sweeper.Run(n.ctx.Done()) })
+		n.wg.Go(func() { n.set.Limiter.Evictor.Run(n.ctx.Done()) })
+		n.wg.Go(func() { n.set.Limiter.Maintain(n.ctx.Done()) })
+		if n.network != nil {
+			n.loop.Do(n.gossip.Broadcast) // for the peers that have connected during the load
+		}
+		if n.dir != nil {
+			n.spawn(n.snapshots.Run)
+			n.spawn(n.files.WriteSideloaded)
+		}
 	})
-}
-
-// start starts the node's goroutines.
-func (n *Node) start() {
-	n.wg.Go(func() { n.sweeper.Run(n.stop) })
-	n.wg.Go(func() { n.limit.Evictor.Run(n.stop) })
-	n.wg.Go(func() { n.limit.Maintain(n.stop) })
-	if n.network != nil {
-		n.loop.Do(n.gossip.Broadcast) // for the peers that greetPeer had to pass over during the load
-	}
-	if n.dir != nil {
-		n.spawn(n.snapshots.Run)
-		n.spawn(n.files.WriteSideloaded)
-	}
 }
 
 // load restores the data, and starts the Raft groups. A node without a disk has only what it imports.
@@ -87,7 +85,7 @@ func (n *Node) load(ctx context.Context) (err error) {
 		}
 	}
 	if n.opts.Import != "" {
-		n.imported, err = r.importData(ctx, n.memory, n.Versions)
+		n.imported, err = r.importData(ctx, n.set.Limiter.Usage, n.catalog.Versions)
 	}
 	if err != nil || n.dir == nil {
 		return err
@@ -95,7 +93,7 @@ func (n *Node) load(ctx context.Context) (err error) {
 	if err := n.recoverLog(ctx, r); err != nil {
 		return err
 	}
-	for _, p := range n.partitions {
+	for _, p := range n.set.Partitions() {
 		if timestamp := p.Group().State().Stamp; timestamp != 0 { // most partitions do not exist
 			n.now.Reached(timestamp)
 		}
@@ -114,7 +112,7 @@ func (n *Node) load(ctx context.Context) (err error) {
 		return err
 	}
 	if n.opts.Import != "" {
-		if err := r.endImport(ctx, n.Versions); err != nil {
+		if err := r.endImport(ctx, n.catalog.Versions); err != nil {
 			return err
 		}
 	}
@@ -165,19 +163,6 @@ func (n *Node) recoverLog(ctx context.Context, r *recovery) (err error) {
 		n.spawn(recorder.Run)
 	}
 	return err
-}
-
-// awaitClaims gives members of another cluster time to connect to a node with a new data directory: see
-// members.ClaimWait. It returns at once if the port or the secret is new too, because then nobody can connect.
-func (n *Node) awaitClaims(ctx context.Context) error {
-	o := n.opts.Cluster
-	if o == nil || !n.dir.Created || o.SecretCreated || len(o.Join) > 0 ||
-		o.PeerAddr == "" || strings.HasSuffix(o.PeerAddr, ":0") {
-		return nil
-	}
-	n.progress.begin("looking for members of another cluster that expect a node here")
-	timeutil.Sleep(ctx, members.ClaimWait)
-	return ctx.Err()
 }
 
 // ImportedLibraries returns the sources of the function libraries in the file of Options.Import.

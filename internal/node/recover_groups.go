@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
@@ -25,7 +26,7 @@ func (r *recovery) describe() *recoveredNode {
 
 // restoreGroups creates the replicas that the node had before it stopped. The Raft loop is not running yet. If the
 // node has neither a cluster nor one to join, it begins a cluster with the state that first returns.
-func (r *recovery) restoreGroups(ctx context.Context, first func() *meta.State) error {
+func (r *recovery) restoreGroups(ctx context.Context, self meta.Describe, autoSplit bool) error {
 	state := r.describe()
 	if err := state.CheckGroups(r.groups); err != nil {
 		return err
@@ -45,7 +46,7 @@ func (r *recovery) restoreGroups(ctx context.Context, first func() *meta.State) 
 		}
 		hard = raftgroup.HardState{Replica: raftgroup.FirstReplica}
 		if r.meta.View() == nil {
-			r.meta.Bootstrap(first(), raftgroup.Alone(r.dir.Node))
+			r.meta.Bootstrap(r.firstMetaState(self, autoSplit), raftgroup.Alone(r.dir.Node))
 			if err := r.files.WriteMeta(ctx); err != nil {
 				return fmt.Errorf("begin the cluster's state: %w", err)
 			}
@@ -110,4 +111,16 @@ func (r *recovery) quarantine(group int, why error) (damaged bool, refusal strin
 	}
 	g.Reset()
 	return true, ""
+}
+
+// firstMetaState returns the state of a new cluster whose only member is this node.
+func (r *recovery) firstMetaState(d meta.Describe, autoSplit bool) *meta.State {
+	self := meta.Member{JoinedMs: r.set.Now()}
+	d.CopyTo(&self)
+	state := meta.Bootstrap(r.dir.Cluster, self, r.dir.Partitions, r.opts.Cluster.Replicas)
+	state.UsersDoc, state.UsersRevision = r.opts.Cluster.FirstUsers, 1
+	if autoSplit {
+		state.Settings = []meta.Setting{{Key: metagroup.SettingAutoSplit, Value: metagroup.On}}
+	}
+	return state
 }

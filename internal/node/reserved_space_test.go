@@ -143,7 +143,7 @@ func TestSpareRoom_IsLeftFreeByTheLog(t *testing.T) {
 	}
 	appended := int64(n.log.Stats().RecordBytes)
 	before := n.files.ReservedBytesAt(appended)
-	if before < 2*min(appended, n.memory.Used()) {
+	if before < 2*min(appended, n.set.Limiter.Usage.Used()) {
 		t.Errorf("%d bytes are left free for two snapshots of %d", before, appended)
 	}
 	snapshotNow(t, n)

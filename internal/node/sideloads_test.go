@@ -47,7 +47,7 @@ func growList(t *testing.T, n *Node, partition, element int) {
 
 // moveList renames the list of one partition to that of another, if it exists. Without lent, the file is written first.
 func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
-	p, q, source := n.partitions[from], n.partitions[to], keyIn(n, from)
+	p, q, source := n.set.Partitions()[from], n.set.Partitions()[to], keyIn(n, from)
 	var e store.Entry
 	h := p.Table.Hash(source)
 	s := p.Table.Stripe(h)
@@ -127,7 +127,7 @@ func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
 		case 0:
 			growList(t, n, p, step)
 		case 1:
-			if _, err = n.files.Write(t.Context(), n.partitions[p]); err == nil {
+			if _, err = n.files.Write(t.Context(), n.set.Partitions()[p]); err == nil {
 				err = n.snapshots.Truncate(n.ctx)
 			}
 		default:
@@ -201,7 +201,7 @@ func TestSideload_PeersThatJoinGetSideloadedValues(t *testing.T) {
 			t.Errorf("a move in a cluster: %v", err)
 		}
 		n.loop.DoAndWait(func() {}) // its turn is over
-		if n.partitions[2].Mode() != partition.ModeStandalone {
+		if n.set.Partitions()[2].Mode() != partition.ModeStandalone {
 			t.Error("the partition has peers, although only its log has the list")
 		}
 		c.stop(0)

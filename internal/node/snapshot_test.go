@@ -163,7 +163,7 @@ func TestSnapshot_LogsGrowthAsksForASnapshot(t *testing.T) {
 	grown("25 writes later", true)
 	snapshotNow(t, n)
 	puts(60, func(i int) string { return fmt.Sprint("key-", i) })
-	if used := n.memory.Used(); used < 40_000 {
+	if used := n.set.Limiter.Usage.Used(); used < 40_000 {
 		t.Fatalf("%d bytes of data: the test proves nothing", used)
 	}
 	snapshotNow(t, n)

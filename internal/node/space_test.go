@@ -315,7 +315,7 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 			}
 		}
 		c.readAll(want)
-		if got := lookUp(full.partitions[p], "k"); got != "before" { // a local read
+		if got := lookUp(full.set.Partitions()[p], "k"); got != "before" { // a local read
 			t.Errorf("it reads %q", got)
 		}
 		c.emptyDisk(i)

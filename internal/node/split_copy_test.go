@@ -84,7 +84,7 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 		c.settled(3)
 		c.putMany(want, "before-", 30, "new")
 		for _, n := range c.nodes {
-			if _, err := n.files.Write(t.Context(), n.partitions[0]); err != nil {
+			if _, err := n.files.Write(t.Context(), n.set.Partitions()[0]); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -105,7 +105,7 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut(t *testing
 		}
 		for i, n := range c.nodes {
 			suite.Eventually(t, fmt.Sprintf("node %d has each key once, and all snapshots", i), func() bool {
-				return n.Keys() == int64(len(want)) && !n.partitions[0].Splits.LogNeeded()
+				return n.Keys() == int64(len(want)) && !n.set.Partitions()[0].Splits.LogNeeded()
 			})
 		}
 	})
@@ -126,7 +126,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 		}
 		c.holdEverywhere(want)
 		for _, n := range c.nodes {
-			n.memory.SetLimit(n.partitions[0].Table.Stats().Data * 5 / 4)
+			n.set.Limiter.Usage.SetLimit(n.set.Partitions()[0].Table.Stats().Data * 5 / 4)
 		}
 		into := c.reserveSplit(0)
 		for key := range want { // the parent goes on
@@ -139,7 +139,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 			}
 		}
 		for _, n := range c.nodes {
-			n.memory.SetLimit(0)
+			n.set.Limiter.Usage.SetLimit(0)
 		}
 		c.divided(0, into)
 		c.holdEverywhere(want)
@@ -235,7 +235,7 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		c.putMany(want, "last-", 30, "last")
 		expect("after FLUSHALL", want)
 
-		if !c.leader(0).partitions[0].Splits.HasMovedKeys() {
+		if !c.leader(0).set.Partitions()[0].Splits.HasMovedKeys() {
 			t.Fatal("the moved keys were deleted too early for this test")
 		}
 		close(mayDrop)

@@ -30,7 +30,7 @@ func (c *testCluster) split(parent, into int) {
 			return true
 		}
 		o := newOutcome()
-		if _, err := n.set.Writer.Submit(n.partitions[parent], n.Now(), command.AppendSplit(command.Begin(nil), command.Split{At: at, Into: into}), o); err == nil {
+		if _, err := n.set.Writer.Submit(n.set.Partitions()[parent], n.Now(), command.AppendSplit(command.Begin(nil), command.Split{At: at, Into: into}), o); err == nil {
 			<-o.done
 		}
 		return false
@@ -42,7 +42,7 @@ func (c *testCluster) divided(parent, into int) {
 	c.t.Helper()
 	suite.Eventually(c.t, "the split is complete", func() bool {
 		for _, n := range c.nodes {
-			if n != nil && (n.set.Slots().Load().Len() <= into || n.partitions[parent].Splits.HasMovedKeys() || n.partitions[into].Mode() != partition.ModeRaft) {
+			if n != nil && (n.set.Slots().Load().Len() <= into || n.set.Partitions()[parent].Splits.HasMovedKeys() || n.set.Partitions()[into].Mode() != partition.ModeRaft) {
 				return false
 			}
 		}
@@ -283,7 +283,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			_, err := n.meta.Propose(t.Context(), &meta.Split{Partition: parent, At: first + (last-first)/2})
 			return err == nil && len(n.meta.View().Placements) > into
 		})
-		m, img := n.partitions[parent].Capture(partition.NoSnapshot)
+		m, img := n.set.Partitions()[parent].Capture(partition.NoSnapshot)
 		m.Cluster, m.Partitions = n.dir.Cluster, uint32(n.dir.Partitions)
 		m.Group = partition.GroupID(into)
 		offered, written, err := snapshot.WriteForSend(t.Context(), vfs.NewMem(), "/", m, img, snapshot.WriteOptions{})
@@ -302,7 +302,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		disk, left := c.disks[2], make(chan *vfs.Mem, 1)
 		cut := sync.OnceFunc(func() { left <- disk.CutPower(nil) })
 		c.hooks[2].set(func(op vfs.Op) error {
-			if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.partitions[into].Mode() == partition.ModeRaft {
+			if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.set.Partitions()[into].Mode() == partition.ModeRaft {
 				cut()
 			}
 			return nil
@@ -311,7 +311,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			t.Fatal(err)
 		}
 		c.disks[2] = <-left
-		if keys := n.partitions[into].Table.Len(); keys != 1 {
+		if keys := n.set.Partitions()[into].Table.Len(); keys != 1 {
 			t.Errorf("the replica has begun with %d keys", keys)
 		}
 		c.hooks[2].clear()

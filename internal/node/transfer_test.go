@@ -69,14 +69,14 @@ func (c *testCluster) staysAt(number int, asked, to *Node) bool {
 	suite.Eventually(c.t, "the asked node knows the leader", func() bool {
 		known, _ := asked.leaders.Get(partition.GroupID(number))
 		leader := c.nodes[max(slices.Index(c.ids, known), 0)]
-		return !known.IsZero() && leader.set.Reader.Leads(leader.partitions[number])
+		return !known.IsZero() && leader.set.Reader.Leads(leader.set.Partitions()[number])
 	})
-	led := to.set.Reader.Leads(to.partitions[number])
+	led := to.set.Reader.Leads(to.set.Partitions()[number])
 	if reply := c.transfer(asked, number, to); !reply.Changed && !led {
 		return false
 	}
 	for range 40 {
-		if !to.set.Reader.Leads(to.partitions[number]) {
+		if !to.set.Reader.Leads(to.set.Partitions()[number]) {
 			return false
 		}
 		time.Sleep(10 * time.Millisecond)

@@ -27,7 +27,7 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
 		c.settled(2)
 		n := c.leader(0)
-		p := n.partitions[0]
+		p := n.set.Partitions()[0]
 		for i := range c.nodes {
 			if c.nodes[i] == n {
 				c.fatal = func(node int, err error) bool { return node == i && errors.Is(err, raftgroup.ErrAmnesia) }

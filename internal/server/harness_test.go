@@ -87,10 +87,10 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 		t.Fatal(err)
 	}
 	options := Options{Network: bubble.Network(t), Commands: types.Table(), Live: config.NewLive(settings), Clock: clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Status().Stats() }}
-	options.NewEngine, options.Local = engineOn(n), local.New(n, n.PartitionSet().Reader)
+	options.NewEngine, options.Local = engineOn(n), local.New(n, n.PartitionSet().Reader, n.TopologyCache())
 	if o.peer != nil {
 		o.peer.Node = n
-		options.NewEngine, options.Local = engineOn(o.peer), local.New(o.peer, o.peer)
+		options.NewEngine, options.Local = engineOn(o.peer), local.New(o.peer, o.peer, o.peer)
 	}
 	if o.server != nil {
 		o.server(&options)
@@ -114,7 +114,7 @@ func (h *harness) beforeLoad() *node.Node {
 		h.t.Fatal(err)
 	}
 	h.t.Cleanup(func() { n.Close() })
-	h.srv.shared.Local = local.New(n, n.PartitionSet().Reader)
+	h.srv.shared.Local = local.New(n, n.PartitionSet().Reader, n.TopologyCache())
 	return n
 }
 

@@ -284,11 +284,13 @@ func (p *peer) Topology() (*wire.Topology, uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.topology.Nodes) == 0 {
-		return p.Node.Topology()
+		return p.TopologyCache().Topology()
 	}
 	t := p.topology
 	return &t, p.version
 }
+
+func (p *peer) KeyspaceEvents() string { return p.TopologyCache().KeyspaceEvents() }
 
 func (p *peer) OnTopology(f func()) { p.onChange = f }
 

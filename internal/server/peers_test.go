@@ -44,7 +44,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 			OnFatal: func(err error) { t.Errorf("node %d: %v", i, err) },
 		}
 		if first != nil {
-			peers.Join, o.Partitions = []string{first.PeerAddr()}, 0
+			peers.Join, o.Partitions = []string{first.Network().PeerAddr()}, 0
 		}
 		n, err := node.Open(o)
 		if err != nil {
@@ -53,7 +53,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		if first == nil {
 			first = n
 		}
-		s := New(Options{Commands: types.Table(), NewEngine: engineOn(n), Local: local.New(n, n.PartitionSet().Reader), Network: bubble.Network(t), Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Status().Stats() }})
+		s := New(Options{Commands: types.Table(), NewEngine: engineOn(n), Local: local.New(n, n.PartitionSet().Reader, n.TopologyCache()), Network: bubble.Network(t), Live: config.NewLive(settings), Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Status().Stats() }})
 		servers[i] = s
 		t.Cleanup(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), timeout)
@@ -72,7 +72,7 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.Advertise(s.Addr().String(), redisCluster.String(), "")
+		n.Network().Advertise(s.Addr().String(), redisCluster.String(), "")
 		if err := n.Load(t.Context()); err != nil {
 			t.Fatal(err)
 		}

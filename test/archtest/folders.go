@@ -37,7 +37,7 @@ var mayImport = map[string]string{
 		"server/session",
 
 	"server/...":     "command/...",
-	"server/local":   "cluster/ring storage/store cluster/nodeapi node/copies/... node/snapshots node/memory node/status node node/partition",
+	"server/local":   "node/catalog node/peers cluster/ring storage/store cluster/nodeapi node/copies/... node/snapshots node/memory node/status node node/partition",
 	"server/netloop": "",
 	"server/metrics": "command/... server/otlp",
 	"server/pubsub":  "cluster/ring command/... auth request storage/store",

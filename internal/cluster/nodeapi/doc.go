@@ -4,7 +4,7 @@
 // It has only interfaces, plain data and errors. So the front ends can be read and tested without Raft,
 // the log or snapshots. Package server/local implements the interfaces.
 //
-//	withNode := server.Options{Local: local.New(n, n.PartitionSet().Reader)}
+//	withNode := server.Options{Local: local.New(n, n.PartitionSet().Reader, n.TopologyCache())}
 //	router := server.Options{} // the zero Local: no node
 //
 // Partitions are identified by their numbers. All methods are safe for concurrent use. An error that a client

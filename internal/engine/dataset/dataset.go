@@ -8,6 +8,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -21,6 +22,7 @@ type Dataset struct {
 	request.Environment
 	Node       Node
 	Set        *partition.Set
+	Versions   *catalog.Versions
 	Submitter  Submitter  // Set.Writer
 	Leadership Leadership // Set.Reader
 
@@ -44,6 +46,7 @@ func New(ctx context.Context, n Node, env request.Environment) *Dataset {
 		Environment: env,
 		Node:        n,
 		Set:         set,
+		Versions:    n.Catalog().Versions,
 		Submitter:   set.Writer,
 		Leadership:  set.Reader,
 		Partitions:  set.Partitions(),

@@ -237,7 +237,7 @@ func (c *copySet) versionOf(key []byte) (uint64, error) {
 	if err := c.ws.source.use(key, false); err != nil {
 		return 0, err
 	}
-	return c.runner.Node.VersionOffset().Version(c.used[c.usedAt[string(key)]].version), nil
+	return c.runner.Versions.VersionOffset().Version(c.used[c.usedAt[string(key)]].version), nil
 }
 
 // unchanged implements source. A key also counts as changed if an earlier job of the batch has written it.

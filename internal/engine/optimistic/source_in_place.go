@@ -72,7 +72,7 @@ func (s *inPlaceSource) unchanged(check request.Check) (bool, error) {
 	if _, _, found := s.Find(check.Key, e); !found {
 		e.Version = 0
 	}
-	return s.ws.runner.Node.VersionOffset().Version(e.Version) == check.Version, nil
+	return s.ws.runner.Versions.VersionOffset().Version(e.Version) == check.Version, nil
 }
 
 // read implements source.

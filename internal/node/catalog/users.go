@@ -12,6 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// Catalog has the three kinds of values of a node. Users is nil if the node has no meta group.
+type Catalog struct {
+	Libraries *Libraries
+	Users     *Users
+	Versions  *Versions
+}
+
 // Users keeps the users of the cluster in the meta group. It implements auth.Store, which describes the methods.
 // For this package, the users are a text with a revision.
 type Users struct {

@@ -44,7 +44,8 @@ type Gossip struct {
 	states *States
 	relay  relayer
 
-	knewLeader     atomic.Bool
+	beganMs        int64       // see Begin
+	knewLeader     atomic.Bool // the replica of some partition here has had a leader since the start
 	overdueScripts atomic.Int32
 
 	// The last frame that this node has broadcast, and its number. Only used by the loop.
@@ -129,8 +130,17 @@ func (g *Gossip) GroupChanged(st *raftgroup.Status) {
 	}
 }
 
-// KnewLeader reports whether the replica of some partition on this node has had a leader since the start.
-func (g *Gossip) KnewLeader() bool { return g.knewLeader.Load() }
+// Begin records that the node's groups begin to run. Call it before the node is ready.
+func (g *Gossip) Begin() { g.beganMs = g.states.NowMs() }
+
+// isolatedAfterMs is the time in which a node that has loaded its data would hear from a leader.
+const isolatedAfterMs = 1000
+
+// Isolated reports whether the node has loaded its data, and has not found a leader of any partition since.
+// Its replicas then have only writes from before its start. g may be nil.
+func (g *Gossip) Isolated() bool {
+	return g != nil && g.Network.ready() && !g.knewLeader.Load() && g.states.NowMs()-g.beganMs > isolatedAfterMs
+}
 
 // Broadcast makes this node's flags and the groups that it leads known to all other members: directly, or
 // through the relay. On the loop.

@@ -139,8 +139,13 @@ func (n *Network) admit(node ring.NodeID, _ uint64) error {
 // Self returns the id of this node.
 func (n *Network) Self() ring.NodeID { return n.self.ID }
 
-// PeerAddr returns the address at which other nodes reach this one, or "" without a peer port.
-func (n *Network) PeerAddr() string { return n.self.PeerAddr }
+// PeerAddr returns the address at which other nodes reach this one, or "" without a peer port. n may be nil.
+func (n *Network) PeerAddr() string {
+	if n == nil {
+		return ""
+	}
+	return n.self.PeerAddr
+}
 
 // Advertise sets the addresses for clients, for clients of Redis Cluster and for the admin page. Call it
 // before the node loads its data.

@@ -148,9 +148,7 @@ func (c *Collector) clusterStats() *stats.Cluster {
 		Raft: k.Loop.Stats(), Peers: k.Network.Stats(), Transactions: k.Transactions.Stats(),
 	}
 	ready := c.Partitions.Ready()
-	if ready {
-		s.Detached = k.Member.Detached()
-	}
+	s.Detached = c.Detached()
 	s.Raft.LogMemoryBytes = k.Loop.LogBytes()
 	s.Raft.Busy, _ = c.Partitions.Writer.Refused()
 	k.Sender.AddStats(&s.Snapshots)
@@ -186,4 +184,12 @@ func (k *Cluster) addView(s *stats.Cluster, view *meta.State) {
 		}
 		s.Moves = append(s.Moves, move)
 	}
+}
+
+// Detached is members.Member.Detached. It returns "" while the node is not ready, or can have no peers.
+func (c *Collector) Detached() string {
+	if c.Cluster == nil || !c.Partitions.Ready() {
+		return ""
+	}
+	return c.Cluster.Member.Detached()
 }

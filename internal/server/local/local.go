@@ -6,10 +6,12 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/copies/backups"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -23,13 +25,10 @@ type Node interface {
 	Now() int64
 	Ready() bool
 	Clustered() bool
-	Isolated() bool
-	Topology() (t *wire.Topology, version uint64)
-	OnTopology(f func())
-	KeyspaceEvents() string
-	VersionOffset() wire.VersionOffset
 
 	PartitionSet() *partition.Set
+	Catalog() catalog.Catalog
+	Gossip() *peers.Gossip
 	Status() *status.Collector
 	Admin(ctx context.Context, request []byte) ([]byte, error)
 	Snapshots() *snapshots.Scheduler
@@ -43,12 +42,19 @@ type Leadership interface {
 	Holds(p *partition.Partition) bool
 }
 
+// TopologySource is the part of a members.TopologyCache that this package uses.
+type TopologySource interface {
+	Topology() (t *wire.Topology, version uint64)
+	OnTopology(f func())
+	KeyspaceEvents() string
+}
+
 // New returns the interfaces of a node.
-func New(n Node, leadership Leadership) nodeapi.Local {
+func New(n Node, leadership Leadership, topology TopologySource) nodeapi.Local {
 	set := n.PartitionSet()
 	limiter := set.Limiter
 	return nodeapi.Local{
-		State: state{n, set}, Log: set.Log,
+		State: state{n, topology, n.Catalog().Versions, set}, Log: set.Log,
 		Memory:     limits{limiter, limiter.Evictor, limiter.Clients},
 		Partitions: &partitions{leadership, set.Partitions()},
 		Admin:      admin{n},
@@ -60,9 +66,12 @@ func New(n Node, leadership Leadership) nodeapi.Local {
 // state is a nodeapi.State.
 type state struct {
 	Node
+	TopologySource
+	*catalog.Versions
 	set *partition.Set
 }
 
+func (s state) Isolated() bool                     { return s.Gossip().Isolated() }
 func (s state) IsStandby() bool                    { return s.set.IsStandby() }
 func (s state) Slots() *atomic.Pointer[ring.Table] { return s.set.Slots() }
 func (s state) Observation() *store.Observation    { return s.set.Observation() }

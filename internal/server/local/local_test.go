@@ -19,7 +19,7 @@ func TestLocal_ErrorsMatchTheirCauseAndHaveAStatus(t *testing.T) {
 	if err := n.Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	l := New(n, n.PartitionSet().Reader)
+	l := New(n, n.PartitionSet().Reader, n.TopologyCache())
 	_, started := l.Snapshots.Start()
 	_, executed := l.Admin.Execute(t.Context(), (&wire.AdminRequest{Op: wire.AdminPause}).Append(nil))
 	for _, c := range []struct{ got, want error }{
