@@ -1,6 +1,7 @@
 package world
 
 import (
+	"hash/fnv"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -19,6 +20,14 @@ var features = slices.Concat(clusterFeatures, workloadFeatures)
 // random returns the random numbers for a purpose. More draws for one purpose do not change the others.
 func (c *Config) random(purpose string) *rand.Rand {
 	return c.stream(hashOf([]byte(purpose)))
+}
+
+func (c *Config) stream(purpose uint64) *rand.Rand { return rand.New(rand.NewPCG(c.Seed, purpose)) }
+
+func hashOf(b []byte) uint64 {
+	h := fnv.New64a()
+	h.Write(b)
+	return h.Sum64()
 }
 
 // drawFeatures returns the features of the seed.

@@ -3,7 +3,6 @@
 package world
 
 import (
-	"hash/fnv"
 	"slices"
 	"time"
 
@@ -240,12 +239,6 @@ func contents(t *store.Table, g *statemachine.Group) uint64 {
 }
 
 const fnvOffset = 14695981039346656037
-
-func hashOf(b []byte) uint64 {
-	h := fnv.New64a()
-	h.Write(b)
-	return h.Sum64()
-}
 
 func hashNumbers(hash uint64, numbers ...uint64) uint64 {
 	for _, n := range numbers {

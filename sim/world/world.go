@@ -103,8 +103,6 @@ func newWorld(cfg Config) *World {
 	return w
 }
 
-func (c *Config) stream(purpose uint64) *rand.Rand { return rand.New(rand.NewPCG(c.Seed, purpose)) }
-
 // uniqueClock returns a clock for the history on which no two events have the same time.
 func (w *World) uniqueClock() func() time.Duration {
 	last := time.Duration(0)
