@@ -3,24 +3,23 @@ package node
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"io"
-	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node/admin"
 	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/copies/switchover"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/members"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
@@ -28,58 +27,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/status"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
-
-// ClusterOptions allow a node to have peers. At first, the node is a cluster with one member.
-type ClusterOptions struct {
-	PeerAddr      string   // address of the peer port, host:port; "": no peer port, so no other node can join
-	AdvertisePeer string   // address at which other nodes reach it; default: PeerAddr
-	Join          []string // peer addresses of members; only used while the node has no cluster
-	Zone          string   // machines in the same zone may fail together
-	Capacity      uint32   // relative to other nodes; 0 counts as 1
-	Replicas      int      // wanted replicas of each partition, if this node creates the cluster
-	Version       string   // version of the program
-	Secret        []byte   // secret of the cluster, see transport.Options; nil: none
-
-	// highest peer protocol version to use; 0: that of this build. Tests of rolling upgrades set it
-	NewestVersion uint8
-
-	KeepBytes       int64         // log of each group in memory, for slow followers; 0: 256 KiB
-	GroupCommitFrom int           // see raftgroup.Options
-	LargeFrom       int           // members from which the cluster is large (relay.go); 0: 13
-	KeepLeaders     bool          // no transfers to preferred leaders; for the laboratory's scenarios
-	SecretCreated   bool          // Secret was created at this start, so no other node can have it
-	SplitPeriod     time.Duration // of the measurements for automatic splits; 0: crosspartition.Period
-	TLS             *tls.Config
-	Settings        func() map[string]string // returns the settings that should be equal on all nodes; may be nil
-	// Archiver uploads the history; nil: the node refuses the setting archive.
-	Archiver Archiver
-	// BeforeDrop is called before a split deletes the moved keys, so that tests can delay that. It may be nil.
-	BeforeDrop func(ctx context.Context)
-	// Requests serves a connection on which another node forwards requests of its clients; see
-	// transport.Options.
-	Requests func(conn net.Conn)
-	// Report answers peers.CallReport of another node. It may be nil.
-	Report func(request []byte) ([]byte, error)
-
-	// FirstUsers are the users of a cluster that this node begins: see UserStore.
-	FirstUsers string
-	// UsersChanged gets each revision of the users, perhaps more than once. It must not block, and may be nil.
-	UsersChanged func(document string, revision uint64)
-	// UsersProblem returns wire.NodeStatus.UsersProblem. It may be nil.
-	UsersProblem func() string
-}
-
-// mayBeClaimed reports whether members of another cluster could connect to a new node with these options, and
-// expect one of their own nodes: see members.ClaimWait. Nobody can connect if the port or the secret is new too.
-func (o *ClusterOptions) mayBeClaimed() bool {
-	return !o.SecretCreated && len(o.Join) == 0 && o.PeerAddr != "" && !strings.HasSuffix(o.PeerAddr, ":0")
-}
-
-// Archiver uploads the node's change log.
-type Archiver interface {
-	admin.Archive
-	status.Archive
-}
 
 // transport returns the options that all connections to other nodes have in common.
 func (o *Options) transport() transport.Options {
@@ -99,6 +46,28 @@ func (o *Options) findCluster(want *datadir.Want) error {
 	}
 	addr := cmp.Or(c.AdvertisePeer, c.PeerAddr)
 	return members.Search{Seeds: c.Join, Addr: addr, Transport: o.transport(), Rand: o.Rand}.Find(exists, want)
+}
+
+// spareDelayMs is raftgroup.Options.SpareDelayMs.
+const spareDelayMs = 5
+
+// newLoop returns the loop that runs the node's Raft groups.
+func (o *Options) newLoop(seed uint64, clock func() time.Duration, fatal func(error)) *raftgroup.Loop {
+	return raftgroup.NewLoop(raftgroup.Options{
+		KeepBytes:       o.Cluster.KeepBytes,
+		TotalKeepBytes:  o.keepTotal(),
+		SpareDelayMs:    spareDelayMs,
+		Classify:        statemachine.Classify,
+		Seed:            seed,
+		Logger:          o.Logger,
+		Clock:           clock,
+		InboxBytes:      o.messageBytes(),
+		Policy:          o.Durability,
+		SegmentBytes:    o.LogSegmentBytes,
+		Partitions:      o.Partitions,
+		GroupCommitFrom: o.Cluster.GroupCommitFrom,
+		Fatal:           fatal,
+	})
 }
 
 // openCluster creates the parts that deal with other nodes, and starts to listen for peers.
@@ -200,13 +169,6 @@ func (n *Node) makeClusterParts() {
 	}
 }
 
-// HandOver is replicas.Mover.HandOver. It does nothing while the node is not ready, or has no peers.
-func (n *Node) HandOver(ctx context.Context) {
-	if n.mover != nil && n.Ready() && n.Clustered() {
-		n.mover.HandOver(ctx)
-	}
-}
-
 // setUpGroups creates the Raft groups after recovery, starts their loop, and joins the cluster if necessary.
 func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 	if o := n.opts.Cluster; o == nil || o.PeerAddr == "" {
@@ -239,6 +201,26 @@ func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 	n.wg.Go(func() { n.splitMeter.Run(n.ctx, n.controller.Wake) })
 	n.spawn(n.controller.Run)
 	return nil
+}
+
+// runLoop runs the Raft groups until the node stops. Recovery has opened the log.
+func (n *Node) runLoop() {
+	owner := struct {
+		*replicas.Supervisor
+		*partition.Reader // names the leader in a refusal
+		*partition.Writer // refuses writes while disks are full
+	}{n.supervisor, n.set.Reader, n.set.Writer}
+	n.loop.Run(n.ctx.Done(), raftgroup.Environment{
+		Log:         n.log,
+		Transport:   n.network.Transport,
+		FramePrefix: []byte{peers.FrameMessages},
+		Supervisor:  owner,
+		Disk:        owner,
+		Snapshots: struct {
+			*snapshots.Sender
+			*snapshots.Receiver
+		}{n.sender, n.receiver},
+	})
 }
 
 // metaChanged passes a change of the meta state on to the parts that depend on it.

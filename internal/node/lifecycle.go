@@ -3,10 +3,101 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/node/members"
 )
+
+// Load restores the data from the newest valid snapshot of each partition and the log entries after it.
+// Then it starts the node's goroutines, and the node is ready. Call it once. If it returns an error, close
+// the node.
+func (n *Node) Load(ctx context.Context) error {
+	ctx, ended, err := n.lifecycle.beginLoad(ctx)
+	if err != nil {
+		return err
+	}
+	defer close(ended)
+	if err := n.load(ctx); err != nil {
+		return err
+	}
+	if o := n.opts.Cluster; o != nil && n.dir.Created && o.mayBeClaimed() {
+		n.progress.begin("looking for members of another cluster that expect a node here")
+		if !timeutil.Sleep(ctx, members.ClaimWait) {
+			return ctx.Err()
+		}
+	}
+	return n.lifecycle.endLoad(func() {
+		n.progress.begin("ready")
+		n.set.SetReady(true)
+		n.joining.Store(false)
+		n.wg.Go(func() { n.sweeper.Run(n.ctx.Done()) })
+		n.wg.Go(func() { n.set.Limiter.Evictor.Run(n.ctx.Done()) })
+		n.wg.Go(func() { n.set.Limiter.Maintain(n.ctx.Done()) })
+		if n.network != nil {
+			n.loop.Do(n.gossip.Broadcast) // for the peers that have connected during the load
+		}
+		if n.dir != nil {
+			n.spawn(n.snapshots.Run)
+			n.spawn(n.files.WriteSideloaded)
+		}
+	})
+}
+
+// HandOver is replicas.Mover.HandOver. It does nothing while the node is not ready, or has no peers.
+func (n *Node) HandOver(ctx context.Context) {
+	if n.mover != nil && n.Ready() && n.Clustered() {
+		n.mover.HandOver(ctx)
+	}
+}
+
+// Close stops the node's goroutines, makes all accepted writes durable, and unlocks the data
+// directory. It does not write a snapshot. It interrupts a running Load. If it is called several
+// times, each call returns when the node is closed.
+func (n *Node) Close() error {
+	n.closeOnce.Do(func() {
+		n.lifecycle.close()
+		n.set.SetReady(false)
+		n.cancel()
+		n.backups.Close()
+		var errs []error
+		if n.network != nil {
+			errs = append(errs, n.network.Close())
+		}
+		if n.log != nil {
+			errs = append(errs, n.log.Close())
+		}
+		n.wg.Wait()
+		n.snapshots.Close()
+		n.sideloaded.Close()
+		if r := n.changeLog.Recorder(); r != nil {
+			r.Close()
+		}
+		n.set.CloseTables()
+		if n.dir != nil {
+			errs = append(errs, n.dir.Close())
+		}
+		n.closeErr = errors.Join(errs...)
+	})
+	return n.closeErr
+}
+
+// spawn runs a task on a new goroutine. Close ends its context, and waits for it.
+func (n *Node) spawn(task func(context.Context)) { n.wg.Go(func() { task(n.ctx) }) }
+
+// fatal reports an error after which the node must not continue. Only the first one is reported, because
+// later ones are usually its consequences.
+func (n *Node) fatal(doing string, err error) {
+	n.fatalOnce.Do(func() {
+		err = fmt.Errorf("node cannot go on: %s: %w", doing, err)
+		n.logger.Error("fatal", "err", err)
+		if n.opts.OnFatal != nil {
+			n.opts.OnFatal(err)
+		}
+	})
+}
 
 // lifecycle ensures that Load is called once, and that Close can interrupt it.
 type lifecycle struct {

@@ -4,9 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/node/members"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -39,41 +37,6 @@ func (n *Node) Progress() Progress {
 		p.What = *what
 	}
 	return p
-}
-
-// Load restores the data from the newest valid snapshot of each partition and the log entries after it.
-// Then it starts the node's goroutines, and the node is ready. Call it once. If it returns an error, close
-// the node.
-func (n *Node) Load(ctx context.Context) error {
-	ctx, ended, err := n.lifecycle.beginLoad(ctx)
-	if err != nil {
-		return err
-	}
-	defer close(ended)
-	if err := n.load(ctx); err != nil {
-		return err
-	}
-	if o := n.opts.Cluster; o != nil && n.dir.Created && o.mayBeClaimed() {
-		n.progress.begin("looking for members of another cluster that expect a node here")
-		if !timeutil.Sleep(ctx, members.ClaimWait) {
-			return ctx.Err()
-		}
-	}
-	return n.lifecycle.endLoad(func() {
-		n.progress.begin("ready")
-		n.set.SetReady(true)
-		n.joining.Store(false)
-		n.wg.Go(func() { n.sweeper.Run(n.ctx.Done()) })
-		n.wg.Go(func() { n.set.Limiter.Evictor.Run(n.ctx.Done()) })
-		n.wg.Go(func() { n.set.Limiter.Maintain(n.ctx.Done()) })
-		if n.network != nil {
-			n.loop.Do(n.gossip.Broadcast) // for the peers that have connected during the load
-		}
-		if n.dir != nil {
-			n.spawn(n.snapshots.Run)
-			n.spawn(n.files.WriteSideloaded)
-		}
-	})
 }
 
 // load restores the data, and starts the Raft groups. A node without a disk has only what it imports.

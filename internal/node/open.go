@@ -1,0 +1,193 @@
+package node
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/node/catalog"
+	"github.com/prakashpandey/vegadb/internal/node/copies/backups"
+	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/members"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+	"github.com/prakashpandey/vegadb/internal/node/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/replicas"
+	"github.com/prakashpandey/vegadb/internal/node/sideload"
+	"github.com/prakashpandey/vegadb/internal/node/snapshots"
+	"github.com/prakashpandey/vegadb/internal/node/status"
+	"github.com/prakashpandey/vegadb/internal/node/sweeper"
+	"github.com/prakashpandey/vegadb/internal/node/traffic"
+	"github.com/prakashpandey/vegadb/internal/node/transactions"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+var le = binary.LittleEndian
+
+// Open opens the data directory and creates empty partitions. The node can execute requests only after
+// Load. If Open returns an error, it has changed nothing.
+func Open(o Options) (*Node, error) {
+	if o.Adjust != nil {
+		o.Adjust(&o)
+	}
+	n := newNode(withDefaults(o))
+	// A node cannot know whether its directory is a copy, or was set back. So each start counts as a fork.
+	var timeline [4]byte
+	if _, err := io.ReadFull(n.opts.Rand, timeline[:]); err != nil {
+		return nil, fmt.Errorf("choose a timeline: %w", err)
+	}
+	n.timeline = max(changelog.Timeline(le.Uint32(timeline[:])), changelog.FirstTimeline+1)
+	if err := n.openDataDir(); err != nil {
+		return nil, err
+	}
+	if n.opts.Cluster == nil {
+		n.makeParts(0)
+		return n, nil
+	}
+	if err := n.openCluster(); err != nil {
+		return nil, errors.Join(err, n.dir.Close())
+	}
+	return n, nil
+}
+
+func newNode(o Options) *Node {
+	n := &Node{opts: o, logger: o.Logger, clock: o.stopwatch()}
+	n.now = monoclock.Clock{Wall: o.Clock, Elapsed: o.Elapsed, Start: o.Clock()}
+	n.ctx, n.cancel = context.WithCancel(context.Background())
+	return n
+}
+
+// openDataDir opens or creates the data directory and locks it.
+func (n *Node) openDataDir() error {
+	if n.opts.Dir == "" {
+		if n.opts.Cluster != nil {
+			return errors.New("a node that keeps nothing on disk cannot have peers: it would forget whom it voted for")
+		}
+		var ids [2]datadir.ID
+		for i := range ids {
+			if _, err := io.ReadFull(n.opts.Rand, ids[i][:]); err != nil {
+				return fmt.Errorf("make a node identity: %w", err)
+			}
+		}
+		n.nodeID, n.clusterID = ids[0].String(), ids[1].String()
+		return nil
+	}
+	want := datadir.Want{
+		Partitions: n.opts.Partitions,
+		Default:    n.opts.defaultPartitions(),
+		Import:     n.opts.Import != "",
+		Rand:       n.opts.Rand,
+		Now:        n.opts.Clock,
+	}
+	if err := n.opts.findCluster(&want); err != nil {
+		return err
+	}
+	dir, err := datadir.Open(n.opts.FS, n.opts.Dir, want)
+	if err != nil {
+		return err
+	}
+	n.dir = dir
+	n.byDefault = n.opts.Partitions == 0 && dir.Partitions == want.Default
+	n.opts.Partitions = dir.Partitions
+	n.nodeID, n.clusterID = dir.Node.String(), dir.Cluster.String()
+	return nil
+}
+
+// makeParts creates empty partitions and the parts that work on them, from the lowest to the highest. boot
+// identifies this run of the process to peers; with 0, the node gets no Raft loop and no network.
+func (n *Node) makeParts(boot uint64) {
+	o := &n.opts
+	// A node with a disk allocates all partitions that splits can ever create, so that the slice never changes.
+	maxPartitions := o.Partitions
+	if o.Dir != "" {
+		maxPartitions = ring.MaxPartitionsFor(maxPartitions)
+	}
+	if boot != 0 {
+		n.loop = o.newLoop(boot>>8, n.clock, func(err error) { n.fatal("replicate", err) })
+	}
+	self, _ := ring.ParseNodeID(n.nodeID) // this node has formatted it
+	n.peers, n.leaders = peers.NewStates(), peers.NewLeaders(self, maxPartitions+1)
+	n.meta = metagroup.New(n.loop, o.Rand, n.now.Now)
+	n.sideloaded = sideload.New()
+	n.set = partition.NewSet(partition.Config{
+		Commands: o.Commands, Memory: store.NewMemory(o.MemoryLimit), Clock: &n.now, Standby: &n.standby,
+		Founding: o.Partitions, MaxPartitions: maxPartitions,
+		Timeline: n.timeline, Persistent: n.dir != nil, Restarted: n.dir != nil && !n.dir.Created,
+		Policy: o.Durability, MaxRecordBytes: o.MaxRecordBytes,
+		QueueBytes: o.LogQueueBytes, KeepBytes: o.keepTotal(), SharedBytes: o.sharedBytes(),
+		Leaders: n.leaders, Peers: n.peers, Own: &n.own, View: n.meta.View,
+		Sideloads: n.sideloaded, Fatal: n.fatal,
+		// These parts are created later, because they need the partitions.
+		CheckSpace: func(ctx context.Context, values []*sideload.Value) error { return n.files.CheckSpace(ctx, values) },
+		AtBarrier:  func(id txn.ID, view *partition.BackupView) { n.backups.AtBarrier(id, view) },
+	})
+	n.lost = replicas.NewLost()
+	n.jobs.Clustered = n.Clustered
+	n.topology = members.NewTopologyCache(n.clusterID, n.meta, n.leaders, n.set)
+	if c := o.Cluster; boot != 0 {
+		n.set.SetLoop(n.loop)
+		n.network = peers.NewNetwork(meta.Describe{
+			ID: self, Boot: boot, PeerAddr: c.AdvertisePeer, Zone: c.Zone, Capacity: max(c.Capacity, 1),
+			Version: c.Version,
+		}, n.meta, n.peers, n.Ready, n.joining.Load)
+		parts := traffic.Config{Partitions: n.set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
+		n.splitMeter = traffic.NewSplitMeter(parts, c.SplitPeriod)
+		n.transactions = transactions.NewManager(transactions.Config{Config: parts, MaxRecordBytes: o.MaxRecordBytes})
+		n.topology.OnTopology(n.transactions.TopologyChanged)
+	}
+	n.keyspace = &transactions.Keyspace{Partitions: n.set, Cluster: n.transactions, Rand: o.Rand}
+	n.catalog.Libraries = catalog.NewLibraries(n.meta, n.network, &n.standby)
+	n.catalog.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
+	n.admin.Versions = n.catalog.Versions
+	n.makeStorageParts()
+	n.sweeper = sweeper.New(n.set, sweeper.Config{
+		Clock: &n.now, Ticks: n.clock, Standby: &n.standby, Budget: o.SweepBudget, Logger: n.logger,
+		EachRound: n.backups.Expire, // closes the backups that no client reads
+	})
+	n.status = status.Collector{
+		Identity: stats.Node{
+			NodeID: n.nodeID, ClusterID: n.clusterID, StartedAt: n.now.Start, Durability: n.set.Log.DurabilityName(),
+		},
+		Commands: o.Commands, Partitions: n.set, Sweeper: n.sweeper, Snapshots: n.snapshots,
+		ChangeLog: n.changeLog, Standby: &n.standby,
+	}
+}
+
+// makeStorageParts creates the parts that write the data of the partitions to files.
+func (n *Node) makeStorageParts() {
+	o := &n.opts
+	pacer := snapshot.NewPacer(o.SnapshotRate, o.Clock) // snapshots and backups share the limit
+	n.files = snapshots.NewStore(snapshots.StoreOptions{
+		FS: o.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Memory: n.set.Limiter.Usage, Sideloaded: n.sideloaded,
+		Keep: o.SnapshotKeep, Pacer: pacer, Clock: o.Clock, Logger: n.logger,
+	})
+	rounds := snapshots.SchedulerOptions{LogBytes: o.SnapshotLogBytes, History: o.History}
+	if n.network != nil {
+		rounds.Cluster = &snapshots.ClusterParts{Loop: n.loop, Network: n.network, Lost: n.lost}
+	}
+	n.snapshots = snapshots.NewScheduler(n.files, rounds)
+	var disk backups.Disk
+	if n.dir != nil {
+		disk = n.files
+	}
+	cluster, _ := ring.ParseNodeID(n.clusterID) // this node has formatted it
+	n.backups = backups.NewManager(backups.ManagerOptions{
+		Partitions: n.set, Barrier: n.transactions.CommitBarrier, Disk: disk, Pacer: pacer,
+		Cluster: cluster, Founding: o.Partitions, Rand: o.Rand, Clock: o.Clock,
+	})
+	n.changeLog = changes.NewLog(changes.LogOptions{
+		FS: o.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Commands: o.Commands, Snapshots: n.files,
+		Keep: o.History, DiskPercent: o.HistoryDiskPercent, FileBytes: o.HistoryFileBytes,
+		VersionOffset: n.catalog.Versions.VersionOffset, Logger: n.logger,
+	})
+}
