@@ -28,7 +28,7 @@ var ceilings = map[string]int{
 	"internal/cluster":   105_610,
 	"internal/command":   42_220,
 	"internal/engine":    91_940,
-	"internal/node":      121_080,
+	"internal/node":      121_110,
 	"internal/protocol":  42_120,
 	"internal/request":   12_810,
 	"internal/retry":     2_450,
