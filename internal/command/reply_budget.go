@@ -7,7 +7,7 @@ import "math/bits"
 // The zero ReplyBudget limits nothing.
 type ReplyBudget struct {
 	// Small and Large limit the bytes of all stored replies up to SmallReplyBytes, and of the larger
-	// ones. A reply is admitted while fewer bytes are stored. 0 means no limit; see also NoRoom.
+	// ones. A reply is admitted while fewer bytes are stored. 0 means no limit; see also NoReplyBudget.
 	Small, Large int64
 	// FewerSessions lets the group forget old results and idle sessions.
 	FewerSessions bool
@@ -56,7 +56,7 @@ func ReplyBudgetOf(entry []byte) ReplyBudget {
 }
 
 // packBudget stores a size in 8 bits: 8 plus the lower 3 bits, shifted left by the upper 5. 0 means no
-// limit, and 1 NoRoom.
+// limit, and 1 NoReplyBudget.
 func packBudget(bytes int64) byte {
 	const least, most = 10, 15 << 31
 	switch {

@@ -239,7 +239,7 @@ func (c *Conn) locate(r *request.Request) error {
 		return nil
 	}
 	p, leadership := c.plan.Partition, c.engine.Leadership
-	if isRead && leadership.Holds(p) && !leadership.Leads(p) && !r.AtLeader {
+	if isRead && leadership.HasReplica(p) && !leadership.Leads(p) && !r.AtLeader {
 		return request.ErrOnePartition // a follower runs a read with patterns as a TwoStep job
 	}
 	if err := leadership.Leader(p); err != partition.ErrTransferring {

@@ -104,7 +104,7 @@ func (h *changeLogReader) content(maxBytes uint64) ([]byte, error) {
 		if _, err := h.confirm(); err != nil {
 			return nil, err
 		}
-		_, end, err := h.partition.History()
+		_, end, err := h.partition.ChangeLog()
 		return end.Append(nil), err
 	}
 	page, err := h.page()
@@ -136,12 +136,12 @@ func (h *changeLogReader) content(maxBytes uint64) ([]byte, error) {
 
 // page returns the records after the index. If there are none, it waits for the first one.
 func (h *changeLogReader) page() (changelog.Page, error) {
-	track, end, err := h.partition.History()
+	track, end, err := h.partition.ChangeLog()
 	if err != nil {
 		return changelog.Page{}, err
 	}
 	if h.flags&wire.HistoryHere != 0 {
-		page, _, err := h.partition.ReadHistory(h.After)
+		page, _, err := h.partition.ReadChangeLog(h.After)
 		if err == nil && page.Last == h.After {
 			err = &changelog.GapError{Partition: h.partition.Number, After: h.After}
 		}
@@ -154,7 +154,7 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 		return changelog.Page{}, err
 	}
 	if h.flags&wire.HistoryConfirm == 0 {
-		if page, _, err := h.partition.ReadHistory(h.After); err != nil || page.Last > h.After {
+		if page, _, err := h.partition.ReadChangeLog(h.After); err != nil || page.Last > h.After {
 			return page, err
 		}
 	}
@@ -163,10 +163,10 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 		return changelog.Page{}, err
 	}
 	// the first call has not failed, so this one does not
-	if _, end, _ = h.partition.History(); end.Index < h.After {
+	if _, end, _ = h.partition.ChangeLog(); end.Index < h.After {
 		return changelog.Page{}, errAhead
 	}
-	page, atEnd, err := h.partition.ReadHistory(h.After)
+	page, atEnd, err := h.partition.ReadChangeLog(h.After)
 	if atEnd {
 		page.Complete = complete
 	}

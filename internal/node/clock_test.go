@@ -93,11 +93,11 @@ func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 			}
 		}
 		expiring("before", time.Minute)
-		stamp := n.set.Partition([]byte("before")).Group().State().Stamp
+		stamp := n.set.Partition([]byte("before")).Group().State().Timestamp
 		clock.set(-5 * time.Second)
 		expiring("after", time.Minute)
 		for _, p := range n.set.Present() {
-			if s := p.Group().State().Stamp; s != 0 && s < stamp {
+			if s := p.Group().State().Timestamp; s != 0 && s < stamp {
 				t.Errorf("%v: a stamp went back by %d ms", policy, stamp-s)
 			}
 		}

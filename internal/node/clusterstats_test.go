@@ -117,7 +117,7 @@ func TestClusterStats_NodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T)
 		})
 		suite.Eventually(t, "the node is empty", func() bool {
 			for _, p := range n.set.Present() {
-				if n.set.Reader.Holds(p) || p.Mode() != partition.ModeAbsent {
+				if n.set.Reader.HasReplica(p) || p.Mode() != partition.ModeAbsent {
 					return false
 				}
 			}
@@ -134,7 +134,7 @@ func TestClusterStats_NodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T)
 			t.Error("it takes itself for a lone node")
 		}
 		for _, p := range n.set.Present() {
-			if _, err := n.set.Reader.BeginRead(p, wire.Local, 0, nil); err == nil || n.set.Reader.Leads(p) || n.set.Reader.Holds(p) {
+			if _, err := n.set.Reader.BeginRead(p, wire.Local, 0, nil); err == nil || n.set.Reader.Leads(p) || n.set.Reader.HasReplica(p) {
 				t.Fatalf("partition %d can be read: %v", p.Number, err)
 			}
 		}

@@ -40,7 +40,7 @@ func makeSending(t *testing.T, n *Node, p *partition.Partition, ahead uint64) se
 	term := st.Term + 10
 	fs := vfs.NewMem()
 	info, err := snapshot.Write(t.Context(), fs, "/", snapshot.Meta{
-		Group: partition.GroupID(p.Number), Term: term, Index: state.Index + ahead, Timestamp: state.Stamp,
+		Group: partition.GroupID(p.Number), Term: term, Index: state.Index + ahead, Timestamp: state.Timestamp,
 		Partitions: uint32(len(n.set.Present())), Cluster: n.dir.Cluster, State: replicated, Raft: true,
 	}, nil, snapshot.WriteOptions{})
 	if err != nil {
@@ -75,7 +75,7 @@ func (c *testCluster) follower(number int) (*Node, *partition.Partition, *switch
 	c.t.Helper()
 	leader := c.leader(number)
 	for i, n := range c.nodes {
-		if p := n.set.Partitions()[number]; n != leader && n.set.Reader.Holds(p) {
+		if p := n.set.Partitions()[number]; n != leader && n.set.Reader.HasReplica(p) {
 			return n, p, c.hooks[i]
 		}
 	}

@@ -57,7 +57,7 @@ func (n *Node) load(ctx context.Context) (err error) {
 		return err
 	}
 	for _, p := range n.set.Partitions() {
-		if timestamp := p.Group().State().Stamp; timestamp != 0 { // most partitions do not exist
+		if timestamp := p.Group().State().Timestamp; timestamp != 0 { // most partitions do not exist
 			n.now.Reached(timestamp)
 		}
 	}

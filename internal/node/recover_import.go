@@ -47,7 +47,7 @@ func (r *recovery) importData(
 		return nil, err
 	}
 	for _, p := range r.set.Present() {
-		first := statemachine.State{Term: p.Group().Term(), Index: importer.Index, Stamp: now}
+		first := statemachine.State{Term: p.Group().Term(), Index: importer.Index, Timestamp: now}
 		p.SetGroup(statemachine.NewGroup(r.opts.Commands, partition.GroupID(p.Number), first))
 		p.Table.SetTime(now)
 	}

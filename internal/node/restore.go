@@ -72,7 +72,7 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 		for _, problem := range l.Problems {
 			r.opts.Logger.Error("snapshot not used", "group", l.Group, "problem", problem.String())
 		}
-		state := statemachine.State{Term: l.Meta.Term, Index: l.Meta.Index, Stamp: l.Meta.Timestamp}
+		state := statemachine.State{Term: l.Meta.Term, Index: l.Meta.Index, Timestamp: l.Meta.Timestamp}
 		if l.Group == 0 {
 			if err := r.meta.Restore(state, l.Meta.State); err != nil {
 				return fmt.Errorf("%s: %w", l.Path, err)

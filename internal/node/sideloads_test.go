@@ -69,7 +69,7 @@ func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
 	if from > to {
 		slices.Reverse(parts)
 	}
-	pos, err := n.set.Writer.SubmitAlone(t.Context(), parts, []*partition.Sideload{load})
+	pos, err := n.set.Writer.SubmitAtomic(t.Context(), parts, []*partition.Sideload{load})
 	if err != nil {
 		return err
 	}

@@ -106,7 +106,7 @@ func (p *peer) Leader(q *partition.Partition) error {
 
 func (p *peer) Leads(q *partition.Partition) bool { return p.Leader(q) == nil }
 
-func (p *peer) Holds(q *partition.Partition) bool {
+func (p *peer) HasReplica(q *partition.Partition) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !p.missing[q.Number]
@@ -181,14 +181,14 @@ func (p *peer) SubmitAll(now int64, parts []partition.Part) (uint64, error) {
 	return 0, nil
 }
 
-func (p *peer) SubmitAlone(ctx context.Context, parts []partition.Part, loads []*partition.Sideload) (uint64, error) {
+func (p *peer) SubmitAtomic(ctx context.Context, parts []partition.Part, loads []*partition.Sideload) (uint64, error) {
 	if p.Clustered() {
 		if len(parts) > 1 || !parts[0].Sink.Later() {
 			return 0, partition.ErrClustered
 		}
 		return p.SubmitAll(p.Now(), parts)
 	}
-	return p.Node.PartitionSet().Writer.SubmitAlone(ctx, parts, loads)
+	return p.Node.PartitionSet().Writer.SubmitAtomic(ctx, parts, loads)
 }
 
 // atOnce is a Waiter that the inner node, which is alone, takes.

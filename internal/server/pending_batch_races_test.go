@@ -167,7 +167,7 @@ func TestListing_StopsNoWritesWhileItWaitsForAnotherPartition(t *testing.T) {
 			return strings.Contains(all, "engine/reserve.(*Table).A") || reserved.Load()
 		})
 		for _, s := range servers {
-			if engineOf(s).Partitions[0].Held() && time.Since(began) < reserve.Longest/2 {
+			if engineOf(s).Partitions[0].WriteLocked() && time.Since(began) < reserve.Longest/2 {
 				t.Error("partition 0 refuses writes, although the listing cannot run yet")
 			}
 		}
@@ -199,13 +199,13 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 		defer view.End()
 		began := time.Now()
 		view.Reserve(&remote.LockRequest{Keys: map[int][]string{partition: nil}, Whole: true, Slow: true, MayWrite: true})
-		if !other.PartitionSet().Partitions()[partition].Held() && time.Since(began) < reserve.Longest {
+		if !other.PartitionSet().Partitions()[partition].WriteLocked() && time.Since(began) < reserve.Longest {
 			t.Fatal("the partition is not reserved")
 		}
 
 		engineOf(first).node.(*node.Node).HandOver(t.Context())
 		inTime := time.Since(began) < reserve.Longest/4 // on a slower machine, it may expire first
-		h.await("the reservation ends", func() bool { return !other.PartitionSet().Partitions()[partition].Held() })
+		h.await("the reservation ends", func() bool { return !other.PartitionSet().Partitions()[partition].WriteLocked() })
 		if inTime && time.Since(began) >= reserve.Longest {
 			t.Error("the reservation has lasted until it expired")
 		}

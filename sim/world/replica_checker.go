@@ -222,7 +222,7 @@ func (v *replicaChecker) compare() {
 
 // contents returns a hash of the entries in a table that have neither expired nor gone to another partition.
 func contents(t *store.Table, g *statemachine.Group) uint64 {
-	now, moved := g.State().Stamp, g.Moved()
+	now, moved := g.State().Timestamp, g.Moved()
 	var sum uint64 // it does not depend on the order of the keys
 	for cursor := uint64(0); ; {
 		cursor = t.Scan(cursor, 256, func(e *store.Entry) {

@@ -396,7 +396,7 @@ func (m *machine) reset() {
 }
 
 func (m *machine) packer() Packer {
-	return statemachine.NewPacker(statemachine.PackerConfig{LogTime: func() int64 { return m.group.Stamp() }, TimestampAt: 8})
+	return statemachine.NewPacker(statemachine.PackerConfig{LogTime: func() int64 { return m.group.Timestamp() }, TimestampAt: 8})
 }
 
 func (m *machine) image() image {

@@ -203,7 +203,7 @@ func (tr *trace) addNodes(count, learners int) {
 		n.host().Now(tr.now)
 		if first {
 			// As all groups, it begins with a snapshot: see package node, startRaft.
-			g := statemachine.NewGroup(types.Table(), testGroup, statemachine.State{Term: 1, Index: 1, Stamp: tr.now})
+			g := statemachine.NewGroup(types.Table(), testGroup, statemachine.State{Term: 1, Index: 1, Timestamp: tr.now})
 			g.SetConfiguration(Among(replicas...))
 			n.add(g, table(tr.t), HardState{Replica: v.ID, Term: 1, Commit: 1}, false)
 		}

@@ -84,7 +84,7 @@ func newWorldOf(t *testing.T, voters, spare int, seed uint64, electionTicks, hea
 		}
 		w.admin.wanted[uint64(i)] = i
 		// The group begins with what it was on a lone node: one entry, as a snapshot.
-		n.machine.group = statemachine.NewGroup(types.Table(), testGroup, statemachine.State{Term: 1, Index: 1, Stamp: w.now})
+		n.machine.group = statemachine.NewGroup(types.Table(), testGroup, statemachine.State{Term: 1, Index: 1, Timestamp: w.now})
 		n.machine.group.SetConfiguration(conf)
 		n.disk.files = []image{n.machine.image()}
 		n.disk.records = append(n.disk.records, StateRecord(testGroup, HardState{Replica: uint64(i), Term: 1, Commit: 1}))

@@ -53,11 +53,11 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 		return err
 	}
 	// The group keeps the time of the entry only now, because a refused entry must not move its clock.
-	g.outline.Changed = max(g.outline.Changed, g.applier.Changed())
-	g.appliedStamp = max(g.appliedStamp, command.Timestamp(entry))
+	g.logSummary.Changed = max(g.logSummary.Changed, g.applier.Changed())
+	g.appliedTime = max(g.appliedTime, command.Timestamp(entry))
 	t.SetTime(g.tableTime())
 	if g.last == g.applied {
-		g.stamp = g.appliedStamp
+		g.timestamp = g.appliedTime
 	}
 	if s, ok := command.SplitOf(entry); ok {
 		return g.split(s)
@@ -99,7 +99,7 @@ func (g *Group) applyWrite(t *store.Table, index, term uint64, entry []byte, sin
 // A new refusal goes here, and into Refused. It may depend only on the entry and the replicated state, because all
 // replicas must decide alike. Limits of a single node belong to admit in package partition.
 func (g *Group) refuse(entry []byte) error {
-	if g.borders.end != 0 && g.applier.Uses(entry, g.borders.beyond) && !mutant.On(mutant.MovedWrite) {
+	if g.movedSlots.end != 0 && g.applier.Uses(entry, g.movedSlots.beyond) && !mutant.On(mutant.MovedWrite) {
 		return ErrMoved
 	}
 	if locks := g.Locks(); locks != nil {
@@ -119,27 +119,27 @@ func (g *Group) advanceClock(w *write) error {
 		return nil // it has no timestamp, and execute reports that it is damaged
 	}
 	timestamp := command.Timestamp(entry)
-	if command.StepsBack(entry) && timestamp < g.appliedStamp && g.Locks() == nil {
+	if command.StepsBack(entry) && timestamp < g.appliedTime && g.Locks() == nil {
 		if err := g.applier.Commands().Validate(entry); err != nil {
 			return err
 		}
 		g.stepBack(w.table, w.index, timestamp)
 	}
 	if command.HasClockJump(entry) {
-		g.sessions.leap(g.appliedStamp, timestamp)
+		g.sessions.clockJump(g.appliedTime, timestamp)
 	}
-	w.logTime = max(timestamp, g.appliedStamp)
+	w.logTime = max(timestamp, g.appliedTime)
 	g.sessions.tick(entry, w.term, w.logTime)
 	return nil
 }
 
 // stepBack sets the log time back, after a wrong clock has moved it far ahead.
 func (g *Group) stepBack(t *store.Table, index uint64, to int64) {
-	t.SetTime(g.appliedStamp) // so that every replica removes the same expired keys
-	g.appliedStamp = to
+	t.SetTime(g.appliedTime) // so that every replica removes the same expired keys
+	g.appliedTime = to
 	t.SetTime(to)
 	g.sessions.stepBack(to)
-	g.outline.Changed = index
+	g.logSummary.Changed = index
 	if g.watches != nil { // keys have disappeared without an entry of their own
 		g.watches.end()
 		g.watches = nil
@@ -166,7 +166,7 @@ func (g *Group) deduplicate(w *write) (isNew bool) {
 			return false
 		}
 		s.recording.at = w.logTime
-		if count != 1 || !s.hasRoomForAny(s.last) { // otherwise the reply need not be measured, which is expensive
+		if count != 1 || !s.canStoreAny(s.last) { // otherwise the reply need not be measured, which is expensive
 			replyBytes := g.applier.ReturnedBytes(w.table, w.index, w.entry)
 			if status := s.replyStatus(w.session, count, replyBytes); status != wire.OK {
 				s.refuseBegun(w.session, count, status)
@@ -197,7 +197,7 @@ func (g *Group) execute(w *write) error {
 	}
 	if w.hasSession {
 		// deduplicate has not measured results without values, such as those of a batch of puts.
-		if o := s.recording; o.at != 0 && o.extra != nil && !s.hasRoomFor(s.last, w.session, o.size()) {
+		if o := s.recording; o.at != 0 && o.extra != nil && !s.canStore(s.last, w.session, o.size()) {
 			o.dropResults()
 		}
 		s.end()

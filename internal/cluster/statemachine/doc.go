@@ -73,7 +73,7 @@
 // # Invariants
 //
 //   - last ≥ applied. Entries are applied one by one, without gaps.
-//   - The log time (the newest stamp, unix ms) never goes back within a group, except by an entry
+//   - The log time (the newest timestamp, unix ms) never goes back within a group, except by an entry
 //     with command.StepBack (docs/decisions/0023).
 //   - While a batch is pending, its keys do not change, and the time of the table stands still.
 //   - A record refused by the log leaves no trace.

@@ -24,12 +24,12 @@ var errState = errors.New("not a group's state")
 
 // groupState is the replicated state of a group besides the table.
 type groupState struct {
-	conf     *raftgroup.Configuration
-	sessions *Sessions
-	watches  *watches // nil: no key is watched
-	borders  borders
-	// outline is a page with only the splits of the group. Its field Changed is for the last applied entry.
-	outline changelog.Page
+	conf       *raftgroup.Configuration
+	sessions   *Sessions
+	watches    *watches // nil: no key is watched
+	movedSlots movedSlots
+	// logSummary is a page with only the splits of the group. Its field Changed is for the last applied entry.
+	logSummary changelog.Page
 
 	participant participant
 	logTime     int64 // only in an encoding with a pending batch; see participant.append
@@ -37,16 +37,16 @@ type groupState struct {
 
 // append encodes the part of a group's snapshot that is not keys and values:
 //
-//	format u8 | outline | conf index uvarint | configuration | sessions | watches | borders |
+//	format u8 | logSummary | conf index uvarint | configuration | sessions | watches | movedSlots |
 //	participant, after the first message of package txn
 //
 // Equal states have equal encodings.
 func (s *groupState) append(dst []byte) []byte {
-	dst = command.AppendBytes(append(dst, stateFormat), s.outline.Append(nil))
+	dst = command.AppendBytes(append(dst, stateFormat), s.logSummary.Append(nil))
 	dst = s.conf.Append(dst)
 	dst = s.sessions.append(dst)
 	dst = cmp.Or(s.watches, &watches{watchIndex: newWatchIndex(nil)}).append(dst)
-	dst = s.borders.append(dst)
+	dst = s.movedSlots.append(dst)
 	if !s.participant.high.IsZero() {
 		dst = s.participant.append(dst, s.logTime)
 	}
@@ -62,9 +62,9 @@ func decodeState(b []byte) (s groupState, err error) {
 			errState, b[0], stateFormat)
 	}
 	d := decoderOf(b[1:])
-	s.outline, err = changelog.DecodePage(bytes.Clone(d.Bytes()))
+	s.logSummary, err = changelog.DecodePage(bytes.Clone(d.Bytes()))
 	s.conf, s.sessions = raftgroup.DecodeConfiguration(&d.Reader), d.sessions()
-	s.watches, s.borders = d.watches(), d.borders()
+	s.watches, s.movedSlots = d.watches(), d.movedSlots()
 	if s.watches != nil && s.watches.none() {
 		s.watches = nil
 	}
@@ -138,7 +138,7 @@ func (d *decoder) watches() *watches {
 }
 
 func (s *Sessions) append(dst []byte) []byte {
-	dst = binary.AppendVarint(dst, s.floor)
+	dst = binary.AppendVarint(dst, s.lowWatermark)
 	dst = binary.AppendVarint(dst, s.purgedAt)
 	dst = binary.AppendUvarint(binary.AppendVarint(dst, s.maxValue), s.term)
 	dst = binary.AppendVarint(binary.AppendVarint(dst, s.since), s.reclaimedAt)
@@ -177,7 +177,7 @@ func decoderOf(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
 
 func (d *decoder) sessions() *Sessions {
 	s := NewSessions()
-	s.floor, s.purgedAt = d.Signed(), d.Signed()
+	s.lowWatermark, s.purgedAt = d.Signed(), d.Signed()
 	s.maxValue, s.term = d.Signed(), d.Number()
 	s.since, s.reclaimedAt = d.Signed(), d.Signed()
 	n := d.Count(18)

@@ -50,7 +50,7 @@ func someState() []byte {
 		}
 	}
 	state := groupState{conf: c, sessions: s, watches: g.watches,
-		borders: borders{9000, []command.Split{{At: 12000, Into: 7}, {At: 9000, Into: 8}}}}
+		movedSlots: movedSlots{9000, []command.Split{{At: 12000, Into: 7}, {At: 9000, Into: 8}}}}
 	return state.append(nil)
 }
 

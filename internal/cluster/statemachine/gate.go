@@ -20,7 +20,7 @@ import (
 // earlier leaders. It counts a Prepare as a yes until it is applied.
 
 // MaxLockWaitMs is how long a proposal waits for a batch. It is longer than a change of the coordinator, and
-// shorter than monoclock.Tolerance, because the entry keeps its stamp. It is also shorter than the default
+// shorter than monoclock.Tolerance, because the entry keeps its timestamp. It is also shorter than the default
 // timeout of clients and proxies, so that they learn that nothing was written.
 const MaxLockWaitMs = 4000
 

@@ -30,7 +30,7 @@ type gated struct {
 func newGated(t *testing.T) *gated {
 	g := &gated{group: NewGroup(types.Table(), 1, State{Term: 1, Index: 1}), table: table(t), lines: map[string]string{}}
 	g.packer = NewPacker(PackerConfig{
-		LogTime: func() int64 { return g.group.Stamp() }, TimestampAt: 8, Commands: types.Table(), Refusal: gatedMachine{g}.Refusal,
+		LogTime: func() int64 { return g.group.Timestamp() }, TimestampAt: 8, Commands: types.Table(), Refusal: gatedMachine{g}.Refusal,
 	})
 	g.byHand = newByHand(t, voters(3), func(c *raftgroup.RaftConfig) {
 		c.Machine, c.Gate, c.Packer = gatedMachine{g}, NewGate(types.Table(), &g.locks), g.packer

@@ -26,9 +26,9 @@ type Group struct {
 	last uint64
 	// applied is the index of the newest entry that is applied to the table, and appliedTerm its term.
 	applied, appliedTerm uint64
-	// stamp is the log time of the newest accepted entry, in unix ms, and appliedStamp that of the
+	// timestamp is the log time of the newest accepted entry, in unix ms, and appliedTime that of the
 	// newest applied entry. Only an entry with the flag of command.StepBack makes them go back.
-	stamp, appliedStamp int64
+	timestamp, appliedTime int64
 
 	groupState
 	applier  *command.Applier
@@ -41,23 +41,23 @@ type Group struct {
 // State is the state with which a group is restored from a snapshot or by recovery.
 type State struct {
 	Term, Index uint64 // of the last applied entry
-	// Stamp is the time of the table, in unix ms: the log time, unless a batch is pending.
-	Stamp int64
+	// Timestamp is the time of the table, in unix ms: the log time, unless a batch is pending.
+	Timestamp int64
 }
 
 // NewGroup returns a group with the given state. The zero State is a group without entries.
 // commands may be nil if Apply is never called, as in the meta group.
 func NewGroup(commands *command.Table, id uint32, s State) *Group {
 	return &Group{
-		id:           id,
-		term:         max(s.Term, firstTerm),
-		last:         s.Index,
-		applied:      s.Index,
-		appliedTerm:  s.Term,
-		stamp:        s.Stamp,
-		appliedStamp: s.Stamp,
-		groupState:   groupState{sessions: NewSessions(), conf: &raftgroup.Configuration{}, outline: newOutline(s.Index)},
-		applier:      command.NewApplier(commands),
+		id:          id,
+		term:        max(s.Term, firstTerm),
+		last:        s.Index,
+		applied:     s.Index,
+		appliedTerm: s.Term,
+		timestamp:   s.Timestamp,
+		appliedTime: s.Timestamp,
+		groupState:  groupState{sessions: NewSessions(), conf: &raftgroup.Configuration{}, logSummary: newLogSummary(s.Index)},
+		applier:     command.NewApplier(commands),
 	}
 }
 
@@ -68,22 +68,22 @@ func RestoreGroup(commands *command.Table, id uint32, s State, replicated []byte
 		return nil, err
 	}
 	g := NewGroup(commands, id, s)
-	if state.outline.Lineage == nil {
-		state.outline = g.outline
+	if state.logSummary.Lineage == nil {
+		state.logSummary = g.logSummary
 	}
 	g.groupState = state
 	if b := g.participant.pending; b != nil {
-		b.tableTime = s.Stamp
-		g.stamp, g.appliedStamp = state.logTime, state.logTime
+		b.tableTime = s.Timestamp
+		g.timestamp, g.appliedTime = state.logTime, state.logTime
 	}
 	return g, nil
 }
 
 // AppendState encodes the replicated state besides the table: the configuration, the sessions, the
-// watches, the borders, the outline and the state as a participant.
+// watches, the moved slots, the summary of the change log and the state as a participant.
 func (g *Group) AppendState(dst []byte) []byte {
 	state := g.groupState
-	state.logTime = g.appliedStamp
+	state.logTime = g.appliedTime
 	return state.append(dst)
 }
 
@@ -96,8 +96,8 @@ func (g *Group) Last() uint64 { return g.last }
 // Term returns the newest known term.
 func (g *Group) Term() uint64 { return g.term }
 
-// Stamp returns the log time of the newest accepted entry, in unix ms.
-func (g *Group) Stamp() int64 { return g.stamp }
+// Timestamp returns the log time of the newest accepted entry, in unix ms.
+func (g *Group) Timestamp() int64 { return g.timestamp }
 
 // Configuration returns the members of the group, as of the last applied entry.
 func (g *Group) Configuration() *raftgroup.Configuration { return g.conf }
@@ -107,20 +107,20 @@ func (g *Group) Sessions() int { return g.sessions.Len() }
 
 // State returns the position of the last applied entry. A snapshot that is taken now has this position.
 func (g *Group) State() State {
-	return State{Term: g.appliedTerm, Index: g.applied, Stamp: g.tableTime()}
+	return State{Term: g.appliedTerm, Index: g.applied, Timestamp: g.tableTime()}
 }
 
 // LogTime is the log time of a group's newest entry, in unix ms.
 type LogTime int64
 
-// LogTime is Stamp for a caller that stamps entries.
-func (g *Group) LogTime() LogTime { return LogTime(g.stamp) }
+// LogTime is Timestamp for a caller that sets the timestamps of entries.
+func (g *Group) LogTime() LogTime { return LogTime(g.timestamp) }
 
 // Ahead reports whether log time is so far ahead of now (unix ms) that one of the two comes from a wrong clock.
 func (t LogTime) Ahead(now int64) bool { return int64(t)-now > monoclock.Tolerance }
 
-// Behind reports whether an entry with the stamp now would be a leap: see command.MarkLeap.
-func (t LogTime) Behind(now int64) bool { return now-int64(t) > leapMs && t != 0 }
+// Behind reports whether an entry with the timestamp now would be a clock jump: see command.MarkClockJump.
+func (t LogTime) Behind(now int64) bool { return now-int64(t) > clockJumpMs && t != 0 }
 
 // SetTimestamp gives the next entry its timestamp. That is now, in unix ms, but not less than t, so that log time
 // does not follow a clock that goes back a little. If t is Ahead of now, the entry sets the log time back: see
@@ -150,7 +150,7 @@ func (g *Group) Prepare(rec *wal.Record, now int64, entry []byte) {
 // Accept uses the index from Prepare, after the log has accepted the record.
 func (g *Group) Accept(entry []byte) {
 	g.last++
-	g.stamp = command.Timestamp(entry)
+	g.timestamp = command.Timestamp(entry)
 }
 
 // Lock locks the stripes of t that an entry needs, so that Apply can be called for entries of
@@ -164,11 +164,11 @@ func (g *Group) Lock(t *store.Table, entry []byte) (passed bool, err error) {
 	if !passed || !command.HasSessions(entry) || !checkedByLock(entry) {
 		return passed, err
 	}
-	stamp := max(command.Timestamp(entry), g.appliedStamp)
+	timestamp := max(command.Timestamp(entry), g.appliedTime)
 	if id, ok := command.EntrySession(entry); ok {
-		return g.sessions.executes(id, stamp), err
+		return g.sessions.executes(id, timestamp), err
 	}
-	passed = g.sessions.allNew(entry, stamp)
+	passed = g.sessions.allNew(entry, timestamp)
 	return passed, err
 }
 

@@ -27,7 +27,7 @@ func table(t testing.TB) *store.Table {
 }
 
 func TestGroup_StampsNeverGoBackWhateverTheClockDoes(t *testing.T) {
-	g := NewGroup(types.Table(), 1, State{Term: 3, Index: 9, Stamp: 1000})
+	g := NewGroup(types.Table(), 1, State{Term: 3, Index: 9, Timestamp: 1000})
 	tab := table(t)
 	for _, step := range []struct{ now, want int64 }{{900, 1000}, {1001, 1001}, {-5, 1001}, {5000, 5000}, {1400, 5000}} {
 		e := entry()
@@ -39,7 +39,7 @@ func TestGroup_StampsNeverGoBackWhateverTheClockDoes(t *testing.T) {
 		if err := g.Apply(tab, rec.Index, rec.Term, e, nil); err != nil {
 			t.Fatal(err)
 		}
-		if s := g.State(); s.Stamp != step.want || s.Index != rec.Index || s.Term != 3 {
+		if s := g.State(); s.Timestamp != step.want || s.Index != rec.Index || s.Term != 3 {
 			t.Errorf("at %d: state %+v", step.now, s)
 		}
 	}
@@ -82,7 +82,7 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		apply(now, set("minute", now+60_000))
 		apply(now, set("day", now+24*hour))
 		apply(now, incr())
-		for at := now; at <= now+hour; at += leapMs {
+		for at := now; at <= now+hour; at += clockJumpMs {
 			apply(at, entry())
 		}
 		other := session
@@ -93,8 +93,8 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		}
 		e := set("new", now+10*60_000)
 		apply(now+1, e)
-		if !command.StepsBack(e) || g.State().Stamp != now+1 {
-			t.Errorf("swept %v: log time is %d ms ahead", swept, g.State().Stamp-now)
+		if !command.StepsBack(e) || g.State().Timestamp != now+1 {
+			t.Errorf("swept %v: log time is %d ms ahead", swept, g.State().Timestamp-now)
 		}
 		if r := apply(now+2, incr()); r.Status != wire.SessionExpired {
 			t.Errorf("swept %v: a retry of a write that was forgotten is answered with %v", swept, r.Status)
@@ -136,9 +136,9 @@ func TestGroup_RepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *t
 
 func TestGroup_WithRareWritesForgetsSessionsToo(t *testing.T) {
 	g, tab := NewGroup(types.Table(), 1, State{}), table(t)
-	for i := range int64(3 * leapSessions) {
-		at := 1_000_000_000 + i*2*leapMs
-		if incrementAt(t, g, tab, at, at); g.Sessions() > leapSessions+5 {
+	for i := range int64(3 * clockJumpSessions) {
+		at := 1_000_000_000 + i*2*clockJumpMs
+		if incrementAt(t, g, tab, at, at); g.Sessions() > clockJumpSessions+5 {
 			t.Fatalf("%d sessions", g.Sessions())
 		}
 	}

@@ -13,7 +13,7 @@ import (
 type Locks struct {
 	ID           txn.ID
 	Participants []int
-	Whole        bool // all keys are locked
+	AllKeys      bool // all keys are locked
 
 	// keys has the locked keys. The value is true for a written key: the batch changes it, or it expires.
 	keys       map[string]bool
@@ -32,11 +32,11 @@ func newLocks(m *txn.Prepare, body *command.CommitParts, replies []byte) *Locks 
 	l := &Locks{
 		ID:           m.ID,
 		Participants: m.Participants,
-		Whole:        m.AllKeys || body.AllKeys,
+		AllKeys:      m.AllKeys || body.AllKeys,
 		keys:         make(map[string]bool, len(body.Checks)),
 	}
 	// A key that the batch has only listed may expire, too.
-	l.allWritten = l.Whole && len(m.Body) > 0
+	l.allWritten = l.AllKeys && len(m.Body) > 0
 	for _, check := range body.Checks {
 		if !mutant.On(mutant.NoReadLocks) {
 			l.keys[string(check.Key)] = false
@@ -69,7 +69,7 @@ func eachSession(entry []byte, each func(command.Session)) {
 
 // HasKey reports whether a key is locked: a write that uses it must wait.
 func (l *Locks) HasKey(key []byte) bool {
-	if l.Whole && !mutant.On(mutant.MarkWithoutLocks) {
+	if l.AllKeys && !mutant.On(mutant.MarkWithoutLocks) {
 		return true
 	}
 	_, locked := l.keys[string(key)]

@@ -15,24 +15,24 @@ import (
 // if the result is no longer stored, or Busy if it has not executed the predecessor. isNew is true if
 // the write may be executed.
 func (g *Group) Outcome(id command.Session) (r command.Result, isNew bool) {
-	return g.sessions.lookup(id, g.appliedStamp)
+	return g.sessions.lookup(id, g.appliedTime)
 }
 
 // OutcomeAt is Outcome for the next entry of a single node, whose time is now (unix ms). The session may
 // have expired since the last entry.
 func (g *Group) OutcomeAt(id command.Session, now int64) (r command.Result, isNew bool) {
-	return g.sessions.lookup(id, max(now, g.appliedStamp))
+	return g.sessions.lookup(id, max(now, g.appliedTime))
 }
 
 // lookup returns the same decision as begin, and changes nothing.
-func (s *Sessions) lookup(id command.Session, stamp int64) (r command.Result, isNew bool) {
+func (s *Sessions) lookup(id command.Session, timestamp int64) (r command.Result, isNew bool) {
 	expired := command.Result{Status: wire.SessionExpired}
 	created := id.CreatedAt()
-	if created > stamp+lifetimeMs || created+lifetimeMs <= stamp || id.Seq == 0 {
+	if created > timestamp+lifetimeMs || created+lifetimeMs <= timestamp || id.Seq == 0 {
 		return expired, false
 	}
 	ses := s.byID[id.ID]
-	isNew = created > s.floor
+	isNew = created > s.lowWatermark
 	if ses != nil {
 		if at, known := ses.search(id.Seq); known {
 			ses.outcomes[at].replay(command.SinkFunc(func(_ int, kept *command.Result) { r = *kept }), 1)
@@ -48,17 +48,17 @@ func (s *Sessions) lookup(id command.Session, stamp int64) (r command.Result, is
 
 // allNew reports whether no write of an entry with AppendOnce is a repetition or lacks its predecessor.
 // It changes nothing, because Group.Lock also asks for entries that never reach the log.
-func (s *Sessions) allNew(entry []byte, stamp int64) bool {
+func (s *Sessions) allNew(entry []byte, timestamp int64) bool {
 	all := true
-	var room [16]command.Session
-	earlier := room[:0]
+	var buffer [16]command.Session
+	earlier := buffer[:0]
 	_ = command.EachOnce(entry, func(id command.Session, r *command.Result) { // Apply reports the error
 		for i := len(earlier) - 1; i >= 0 && id.After != 0; i-- {
 			if earlier[i].Seq == id.After && earlier[i].ID == id.ID {
 				id.After = 0
 			}
 		}
-		_, isNew := s.lookup(id, stamp)
+		_, isNew := s.lookup(id, timestamp)
 		all = all && isNew
 		if command.MayBeFollowed(r) {
 			earlier = append(earlier, id)
@@ -78,25 +78,25 @@ func checkedByLock(entry []byte) bool {
 }
 
 // executes reports whether begin would execute a write.
-func (s *Sessions) executes(id command.Session, stamp int64) bool {
-	_, isNew := s.lookup(id, stamp)
+func (s *Sessions) executes(id command.Session, timestamp int64) bool {
+	_, isNew := s.lookup(id, timestamp)
 	ses := s.byID[id.ID]
 	return isNew && (ses == nil || !s.atOutcomeLimit(ses) || id.Seq > ses.outcomes[ses.head].seq)
 }
 
 // recordAll stores the results of an entry with AppendOnce that was executed.
-func (s *Sessions) recordAll(entry []byte, stamp int64) {
-	s.purge(stamp)
+func (s *Sessions) recordAll(entry []byte, timestamp int64) {
+	s.purge(timestamp)
 	_ = command.EachOnce(entry, func(id command.Session, r *command.Result) {
 		id.After = 0 // allNew has checked it
 		// A session can expire while its batch is pending. If that was the effect of a wrong clock, the
 		// session becomes valid again, and must then know of this write.
-		alive := stamp
+		alive := timestamp
 		if s.find(id.ID) != nil {
-			alive = min(stamp, id.CreatedAt()+lifetimeMs-1)
+			alive = min(timestamp, id.CreatedAt()+lifetimeMs-1)
 		}
 		if record, isNew := s.begin(id, alive, 1, nil); isNew {
-			s.recording.at = stamp
+			s.recording.at = timestamp
 			record.Result(0, r)
 			s.end()
 		}

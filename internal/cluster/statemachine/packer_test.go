@@ -26,7 +26,7 @@ func TestPacker_LeadersTimestampsAreNotBehindThoseOfOthers(t *testing.T) {
 		"from a snapshot": func(g *gated) {
 			g.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
 			g.work()
-			g.group = NewGroup(types.Table(), 1, State{Term: 2, Index: 50, Stamp: ahead})
+			g.group = NewGroup(types.Table(), 1, State{Term: 2, Index: 50, Timestamp: ahead})
 			g.h.Installed(testGroup, 50, 2)
 			g.work()
 		},

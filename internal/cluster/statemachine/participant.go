@@ -46,12 +46,12 @@ func (g *Group) tableTime() int64 {
 	if b := g.participant.pending; b != nil && !mutant.On(mutant.TimeWhilePending) {
 		return b.tableTime
 	}
-	return g.appliedStamp
+	return g.appliedTime
 }
 
 // applyTransaction applies a message. sink gets one result, with the encoded txn.Answer.
 func (g *Group) applyTransaction(
-	t *store.Table, index, term uint64, stamp int64, message []byte, sink command.Sink,
+	t *store.Table, index, term uint64, timestamp int64, message []byte, sink command.Sink,
 ) error {
 	m, err := txn.Decode(message)
 	if err != nil {
@@ -65,12 +65,12 @@ func (g *Group) applyTransaction(
 		answer.Verdict = txn.Yes
 		switch m := m.(type) {
 		case *txn.Prepare:
-			answer.Verdict, err = g.prepare(t, index, stamp, m)
+			answer.Verdict, err = g.prepare(t, index, timestamp, m)
 			if sink == nil && s.pending != nil && mutant.On(mutant.LocksInMemory) {
 				s.pending.locks = &Locks{ID: s.pending.locks.ID, Participants: s.pending.locks.Participants}
 			}
 		case *txn.Finish:
-			err = g.finish(t, index, term, stamp, m)
+			err = g.finish(t, index, term, timestamp, m)
 		case *txn.Fence:
 			s.fence(m, &answer)
 		}
@@ -103,7 +103,7 @@ func splitBody(commands *command.Table, m *txn.Prepare) (command.CommitParts, er
 	return commands.SplitCommit(m.Body)
 }
 
-func (g *Group) prepare(t *store.Table, index uint64, stamp int64, m *txn.Prepare) (txn.Verdict, error) {
+func (g *Group) prepare(t *store.Table, index uint64, timestamp int64, m *txn.Prepare) (txn.Verdict, error) {
 	s := &g.participant
 	body, err := splitBody(g.applier.Commands(), m)
 	switch {
@@ -114,7 +114,7 @@ func (g *Group) prepare(t *store.Table, index uint64, stamp int64, m *txn.Prepar
 	case m.ID.Compare(s.high) <= 0:
 		return txn.Old, nil
 	}
-	b := &pendingBatch{replies: body.Replies(), tableTime: stamp}
+	b := &pendingBatch{replies: body.Replies(), tableTime: timestamp}
 	b.locks = newLocks(m, &body, b.replies)
 	verdict := g.vote(t, index, m, body.Checks, b)
 	if verdict == txn.Yes {
@@ -136,7 +136,7 @@ func (g *Group) vote(
 	switch {
 	case g.participant.pending != nil:
 		return txn.Occupied
-	case g.borders.end != 0 && g.hasMoved(m, b.locks) && !mutant.On(mutant.NoBorderCheck):
+	case g.movedSlots.end != 0 && g.hasMoved(m, b.locks) && !mutant.On(mutant.NoBorderCheck):
 		return txn.Moved
 	case b.replies != nil && !g.sessions.allNew(b.replies, b.tableTime):
 		return txn.Repeated
@@ -158,18 +158,18 @@ func (g *Group) vote(
 // hasMoved reports whether a split has taken a slot of a batch away.
 func (g *Group) hasMoved(m *txn.Prepare, l *Locks) bool {
 	for key := range l.keys {
-		if g.borders.beyond([]byte(key)) {
+		if g.movedSlots.beyond([]byte(key)) {
 			return true
 		}
 	}
-	return m.LastSlot >= g.borders.end
+	return m.LastSlot >= g.movedSlots.end
 }
 
-func (g *Group) finish(t *store.Table, index, term uint64, stamp int64, m *txn.Finish) error {
+func (g *Group) finish(t *store.Table, index, term uint64, timestamp int64, m *txn.Finish) error {
 	s := &g.participant
 	if b := s.pending; s.isPending(m.ID) {
 		if m.Commit {
-			if err := g.commit(t, index, term, stamp, b); err != nil {
+			if err := g.commit(t, index, term, timestamp, b); err != nil {
 				return err
 			}
 		}
@@ -181,17 +181,17 @@ func (g *Group) finish(t *store.Table, index, term uint64, stamp int64, m *txn.F
 }
 
 // commit applies the pending batch.
-func (g *Group) commit(t *store.Table, index, term uint64, stamp int64, b *pendingBatch) error {
+func (g *Group) commit(t *store.Table, index, term uint64, timestamp int64, b *pendingBatch) error {
 	if b.writes != nil {
 		if err := g.applyWatched(t, index, b.writes, nil); err != nil {
 			return err
 		}
 	}
 	if b.replies != nil {
-		g.sessions.tick(b.replies, term, stamp)
-		g.sessions.recordAll(b.replies, stamp)
+		g.sessions.tick(b.replies, term, timestamp)
+		g.sessions.recordAll(b.replies, timestamp)
 	}
-	if b.locks.Whole && !b.locks.allWritten {
+	if b.locks.AllKeys && !b.locks.allWritten {
 		g.barrier = b.locks.ID
 	}
 	s := &g.participant
@@ -231,10 +231,10 @@ func (g *Group) Shared() map[int]txn.ID { return g.participant.shared }
 func (g *Group) LeaveTransactions(t *store.Table, commit bool) error {
 	if b := g.participant.pending; b != nil && commit {
 		g.Advance(g.applied+1, g.appliedTerm, nil) // the keys get a new version
-		if err := g.commit(t, g.applied, g.appliedTerm, g.appliedStamp, b); err != nil {
+		if err := g.commit(t, g.applied, g.appliedTerm, g.appliedTime, b); err != nil {
 			return err
 		}
-		g.outline.Changed = g.applied
+		g.logSummary.Changed = g.applied
 	}
 	g.participant = participant{}
 	t.SetTime(g.tableTime())

@@ -15,7 +15,7 @@ import (
 // Flags of an encoded pending batch.
 const (
 	batchPending    = 1
-	batchWhole      = 2
+	batchAllKeys    = 2
 	batchAllWritten = 4
 )
 
@@ -34,7 +34,7 @@ func (s *participant) append(dst []byte, logTime int64) []byte {
 		return append(dst, 0)
 	}
 	l := s.pending.locks
-	dst = append(dst, batchPending|flagIf(l.Whole, batchWhole)|flagIf(l.allWritten, batchAllWritten))
+	dst = append(dst, batchPending|flagIf(l.AllKeys, batchAllKeys)|flagIf(l.allWritten, batchAllWritten))
 	dst = binary.AppendUvarint(appendID(dst, l.ID), uint64(len(l.Participants)))
 	for _, p := range l.Participants {
 		dst = binary.AppendUvarint(dst, uint64(p))
@@ -75,7 +75,7 @@ func (d *decoder) participant() (s participant, logTime int64) {
 	}
 	l := &Locks{
 		ID:         d.id(),
-		Whole:      flags&batchWhole != 0,
+		AllKeys:    flags&batchAllKeys != 0,
 		allWritten: flags&batchAllWritten != 0,
 		keys:       map[string]bool{},
 	}

@@ -199,7 +199,7 @@ func (p *participantTrace) apply(entry []byte) string {
 		command.StepBack(entry, p.now)
 	}
 	leader, follower := p.replicas[0], &p.replicas[1]
-	if LogTime(leader.group.appliedStamp).Behind(p.now) {
+	if LogTime(leader.group.appliedTime).Behind(p.now) {
 		command.MarkClockJump(entry)
 	}
 	index := leader.group.State().Index + 1
@@ -242,9 +242,9 @@ func (p *participantTrace) restart(r *tracedReplica) {
 	}
 	loaded, image := table(p.t), r.table.NewView()
 	defer image.Close()
-	loaded.SetTime(state.Stamp)
+	loaded.SetTime(state.Timestamp)
 	for some := image.Next(nil); len(some) > 0; some = image.Next(some) {
-		expired := func(e store.Entry) bool { return command.Expired(e.ExpireAt, state.Stamp) }
+		expired := func(e store.Entry) bool { return command.Expired(e.ExpireAt, state.Timestamp) }
 		if err := loaded.LoadAll(slices.DeleteFunc(some, expired)); err != nil {
 			p.t.Fatal(err)
 		}

@@ -11,16 +11,16 @@ import (
 )
 
 // The memory of stored replies (docs/decisions/0048). A reply may hold the only copy of a popped
-// job, so a write is refused unexecuted if there is no room for its reply. These rules depend
+// job, so a write is refused unexecuted if there is no space for its reply. These rules depend
 // only on the log, so all replicas decide alike. A
 // change of any number here needs a new version of the peer protocol. The limits for a whole node
-// come with each entry (command.Room).
+// come with each entry (command.ReplyBudget).
 
-// sizeClass separates replies by size, so that large ones cannot use up the room of small ones.
+// sizeClass separates replies by size, so that large ones cannot use up the budget of small ones.
 type sizeClass uint8
 
 const (
-	tinyReply  sizeClass = iota // there is always room, because the number of replies has a limit
+	tinyReply  sizeClass = iota // there is always space, because the number of replies has a limit
 	smallReply                  // up to command.SmallReplyBytes
 	largeReply
 	sizeClasses
@@ -28,23 +28,23 @@ const (
 
 const (
 	tinyReplyBytes = 64
-	// smallRoom is the room for small replies in a group. One session may use half of it.
-	smallRoom = 8 << 20
-	// minLargeRoom is the room for large replies in a group if max-value-bytes is smaller. One
-	// session may use a quarter of the room.
-	minLargeRoom = 4 << 20
+	// smallBudget is the budget for small replies in a group. One session may use half of it.
+	smallBudget = 8 << 20
+	// minLargeBudget is the budget for large replies in a group if max-value-bytes is smaller. One
+	// session may use a quarter of the budget.
+	minLargeBudget = 4 << 20
 	// resultBytes is the memory of one result of a batch, without its value.
 	resultBytes = 32
-	// ProtectedMs is how long a reply stays although other clients need its room, in log time. A
+	// ProtectedMs is how long a reply stays although other clients need its budget, in log time. A
 	// client repeats a write at once, and a waiting write has 5 s by default.
 	ProtectedMs = 4000
 	// reclaimEveryMs limits how often a full group searches for replies that it may drop.
 	reclaimEveryMs = 100
 )
 
-// replyRoom is the part of Sessions that limits the stored replies. All fields except stored and
+// replyBudget is the part of Sessions that limits the stored replies. All fields except stored and
 // node are replicated.
-type replyRoom struct {
+type replyBudget struct {
 	node     command.ReplyBudget // of the present entry
 	stored   [sizeClasses]int64  // bytes, in all sessions
 	maxValue int64               // max-value-bytes of the latest write; 0: no entry had a session
@@ -65,17 +65,17 @@ func classOf(bytes int64) sizeClass {
 	return largeReply
 }
 
-// limits returns the room of a class in bytes. The last reply that is admitted may exceed it.
-func (r *replyRoom) limits(class sizeClass) (perSession, total int64) {
+// limits returns the budget of a class in bytes. The last reply that is admitted may exceed it.
+func (r *replyBudget) limits(class sizeClass) (perSession, total int64) {
 	if class == smallReply {
-		return smallRoom / 2, smallRoom
+		return smallBudget / 2, smallBudget
 	}
-	total = max(r.maxValue, minLargeRoom)
+	total = max(r.maxValue, minLargeBudget)
 	return total / 4, total
 }
 
-// nodeLimit returns the limit of the present entry for a class, in bytes. It can be command.NoRoom.
-func (r *replyRoom) nodeLimit(class sizeClass) int64 {
+// nodeLimit returns the limit of the present entry for a class, in bytes. It can be command.NoReplyBudget.
+func (r *replyBudget) nodeLimit(class sizeClass) int64 {
 	limit := r.node.Large
 	if class == smallReply {
 		limit = r.node.Small
@@ -84,7 +84,7 @@ func (r *replyRoom) nodeLimit(class sizeClass) int64 {
 }
 
 // batchLimit returns the most bytes that the ops of one entry may return together.
-func (r *replyRoom) batchLimit() int64 {
+func (r *replyBudget) batchLimit() int64 {
 	const framing = 1 << 20
 	_, total := r.limits(largeReply)
 	return total + framing
@@ -111,8 +111,8 @@ func (o *outcome) dropResults() {
 	o.extra = nil
 }
 
-// hasRoomForAny reports whether there is room for every reply of a session. It is cheaper than hasRoomFor.
-func (s *Sessions) hasRoomForAny(ses *session) bool {
+// canStoreAny reports whether there is space for every reply of a session. It is cheaper than canStore.
+func (s *Sessions) canStoreAny(ses *session) bool {
 	for class := smallReply; class < sizeClasses; class++ {
 		perSession, total := s.limits(class)
 		if ses.stored[class] >= perSession || s.stored[class] >= min(total, s.nodeLimit(class)) {
@@ -122,8 +122,8 @@ func (s *Sessions) hasRoomForAny(ses *session) bool {
 	return true
 }
 
-// hasRoomFor reports whether there is room for a reply of this size to the write id of ses.
-func (s *Sessions) hasRoomFor(ses *session, id command.Session, bytes int64) bool {
+// canStore reports whether there is space for a reply of this size to the write id of ses.
+func (s *Sessions) canStore(ses *session, id command.Session, bytes int64) bool {
 	class := classOf(bytes)
 	if class == tinyReply {
 		return true
@@ -148,7 +148,7 @@ func (s *Sessions) hasRoomFor(ses *session, id command.Session, bytes int64) boo
 }
 
 // largestShare returns the most bytes of large replies in one session, if ses has own bytes. One
-// reply can fill the whole room of a group. This share does not count, so that a dead client cannot
+// reply can fill the whole budget of a group. This share does not count, so that a dead client cannot
 // block the others.
 func (s *Sessions) largestShare(ses *session, own int64) int64 {
 	largest := own
@@ -160,21 +160,21 @@ func (s *Sessions) largestShare(ses *session, own int64) int64 {
 	return largest
 }
 
-// HasRoom reports whether the group can store a reply of this size for a write with
+// CanStoreReply reports whether the group can store a reply of this size for a write with
 // command.AppendOnce. The leader asks before it proposes the entry, which is then always stored. It
-// is true for a write that is not new. After false, the next entries may make room.
-func (g *Group) HasRoom(id command.Session, bytes int, node command.ReplyBudget) bool {
+// is true for a write that is not new. After false, the next entries may make space.
+func (g *Group) CanStoreReply(id command.Session, bytes int, node command.ReplyBudget) bool {
 	s := g.sessions
 	s.node = node // the next entry sets its own
 	id.After = 0  // the predecessor may be in the same entry
-	if _, isNew := s.lookup(id, g.appliedStamp); !isNew {
+	if _, isNew := s.lookup(id, g.appliedTime); !isNew {
 		return true
 	}
 	ses := s.byID[id.ID]
 	if ses == nil {
 		ses = &session{}
 	}
-	return s.hasRoomFor(ses, id, int64(bytes))
+	return s.canStore(ses, id, int64(bytes))
 }
 
 // Acknowledgements returns those of acked (command.Session.Acked by ID) that would free a large reply.
@@ -194,7 +194,7 @@ func (g *Group) Acknowledgements(acked map[[16]byte]uint64) (useful []command.Se
 // NeedsPurge reports whether the group has large replies, and has been idle for so long that only
 // an entry without effect would free those of expired sessions. now is in unix ms.
 func (g *Group) NeedsPurge(now int64) bool {
-	return g.sessions.stored[largeReply] > 0 && now-g.stamp >= purgeEveryMs
+	return g.sessions.stored[largeReply] > 0 && now-g.timestamp >= purgeEveryMs
 }
 
 // replyStatus returns OK if the reply to the write that begin has started can be stored. The write has count
@@ -205,14 +205,14 @@ func (s *Sessions) replyStatus(id command.Session, count int, bytes int64) wire.
 		return wire.OK
 	case count > 1 && bytes > s.batchLimit():
 		return wire.TooLarge
-	case !s.hasRoomFor(s.last, id, bytes+resultBytes*int64(count-1)):
+	case !s.canStore(s.last, id, bytes+resultBytes*int64(count-1)):
 		return wire.Busy
 	}
 	return wire.OK
 }
 
-// tick is called before each entry with data. stamp is its log time.
-func (s *Sessions) tick(entry []byte, term uint64, stamp int64) {
+// tick is called before each entry with data. timestamp is its log time.
+func (s *Sessions) tick(entry []byte, term uint64, timestamp int64) {
 	s.node = command.ReplyBudgetOf(entry)
 	if command.HasSessions(entry) || command.HasReplyBudget(entry) {
 		s.maxValue = max(s.maxValue, 1)
@@ -226,24 +226,24 @@ func (s *Sessions) tick(entry []byte, term uint64, stamp int64) {
 	// since is also reset if a wrong clock has moved log time, in either direction.
 	if term != s.term || command.HasClockJump(entry) || command.StepsBack(entry) {
 		s.term = term
-		s.since = stamp
-		s.reclaimedAt = stamp
+		s.since = timestamp
+		s.reclaimedAt = timestamp
 	}
-	s.purge(stamp)
-	if stamp-s.since < ProtectedMs {
+	s.purge(timestamp)
+	if timestamp-s.since < ProtectedMs {
 		return
 	}
-	// Entries without a session are rare, and must not miss their turn.
+	// Entries without a session are rare, and must not be skipped.
 	if s.node.FewerSessions && !command.HasSessions(entry) {
-		s.shrink(stamp)
+		s.shrink(timestamp)
 	}
-	if stamp-s.reclaimedAt >= reclaimEveryMs {
-		s.reclaim(entry, stamp)
+	if timestamp-s.reclaimedAt >= reclaimEveryMs {
+		s.reclaim(entry, timestamp)
 	}
 }
 
 // reclaim drops the replies that are no longer protected, of each class that is full.
-func (s *Sessions) reclaim(entry []byte, stamp int64) {
+func (s *Sessions) reclaim(entry []byte, timestamp int64) {
 	var full [sizeClasses]bool
 	for class := smallReply; class < sizeClasses; class++ {
 		_, total := s.limits(class)
@@ -253,16 +253,16 @@ func (s *Sessions) reclaim(entry []byte, stamp int64) {
 	if !full[smallReply] && !full[largeReply] && !tooMany || checkedByLock(entry) {
 		return
 	}
-	s.reclaimedAt = stamp
+	s.reclaimedAt = timestamp
 	spared := s.admitsLarge()
 	for _, ses := range s.byID {
 		if tooMany {
-			s.dropOldOutcomes(ses, stamp)
+			s.dropOldOutcomes(ses, timestamp)
 		}
 		for i := ses.head; i < len(ses.outcomes); i++ {
 			o := &ses.outcomes[i]
 			class := classOf(o.size())
-			if full[class] && o.unprotected(stamp) && !(class == largeReply && spared) {
+			if full[class] && o.unprotected(timestamp) && !(class == largeReply && spared) {
 				s.account(ses, o, -1)
 				o.dropResults()
 			}
@@ -277,21 +277,23 @@ func (s *Sessions) admitsLarge() bool {
 }
 
 // unprotected reports whether a reply is no longer protected at this log time.
-func (o *outcome) unprotected(stamp int64) bool { return stamp-o.at >= ProtectedMs || o.at > stamp }
+func (o *outcome) unprotected(timestamp int64) bool {
+	return timestamp-o.at >= ProtectedMs || o.at > timestamp
+}
 
 // dropOldOutcomes removes the writes of a session that are no longer protected, except its last one.
-func (s *Sessions) dropOldOutcomes(ses *session, stamp int64) {
-	for ses.count() > 1 && ses.outcomes[ses.head].unprotected(stamp) {
+func (s *Sessions) dropOldOutcomes(ses *session, timestamp int64) {
+	for ses.count() > 1 && ses.outcomes[ses.head].unprotected(timestamp) {
 		s.acknowledge(ses, ses.outcomes[ses.head].seq)
 	}
 }
 
 // shrink frees memory of the sessions themselves. If there are many, it drops the idle ones among the
 // oldest eighth. Their clients begin new sessions.
-func (s *Sessions) shrink(stamp int64) {
+func (s *Sessions) shrink(timestamp int64) {
 	const manySessions = 64
 	for _, ses := range s.byID {
-		s.dropOldOutcomes(ses, stamp)
+		s.dropOldOutcomes(ses, timestamp)
 		s.capacity -= cap(ses.outcomes)
 		ses.outcomes, ses.head = append([]outcome(nil), ses.outcomes[ses.head:]...), 0
 		s.capacity += cap(ses.outcomes)
@@ -299,10 +301,10 @@ func (s *Sessions) shrink(stamp int64) {
 	if len(s.byID) < manySessions || s.outcomes > 2*len(s.byID) {
 		return
 	}
-	protected := func(o outcome) bool { return !o.unprotected(stamp) }
+	protected := func(o outcome) bool { return !o.unprotected(timestamp) }
 	for _, ses := range s.sorted()[:len(s.byID)/8] {
-		if stamp-ses.created >= ProtectedMs && !slices.ContainsFunc(ses.outcomes, protected) {
-			s.floor = max(s.floor, ses.created)
+		if timestamp-ses.created >= ProtectedMs && !slices.ContainsFunc(ses.outcomes, protected) {
+			s.lowWatermark = max(s.lowWatermark, ses.created)
 			s.drop(ses)
 		}
 	}

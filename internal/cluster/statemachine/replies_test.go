@@ -22,7 +22,7 @@ type replyGroup struct {
 	tables [2]*store.Table
 	term   uint64
 	now    int64
-	room   command.ReplyBudget
+	buffer command.ReplyBudget
 }
 
 const (
@@ -74,8 +74,8 @@ func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
 	r.t.Helper()
 	command.SetValueLimit(entry, 4*mebibyte)
 	command.SetTimestamp(entry, r.now)
-	if r.room != (command.ReplyBudget{}) {
-		command.SetReplyBudget(entry, r.room)
+	if r.buffer != (command.ReplyBudget{}) {
+		command.SetReplyBudget(entry, r.buffer)
 	}
 	restored, err := RestoreGroup(types.Table(), 1, r.groups[1].State(), r.groups[1].AppendState(nil))
 	if err != nil {
@@ -162,7 +162,7 @@ func TestSessions_AFullSessionStallsNobodyElse(t *testing.T) {
 	r.want("a small one", r.pop(1, 4, 0, 4000), wire.OK)
 	r.want("its oldest write", r.pop(1, 1, 0, 5000), wire.OK)
 	r.want("another session", r.pop(2, 1, 0, mebibyte), wire.OK)
-	if r.groups[0].HasRoom(writeOf(1, 5, 0), 5000, r.room) || !r.groups[0].HasRoom(writeOf(1, 5, 4), 5000, r.room) {
+	if r.groups[0].CanStoreReply(writeOf(1, 5, 0), 5000, r.buffer) || !r.groups[0].CanStoreReply(writeOf(1, 5, 4), 5000, r.buffer) {
 		t.Error("HasRoom must count the replies that the write does not acknowledge")
 	}
 	r.now += 10 * ProtectedMs
@@ -197,8 +197,8 @@ func TestSessions_SmallRepliesHaveRoomOfTheirOwn(t *testing.T) {
 	for client := range byte(3) {
 		for seq := uint64(1); ; seq++ {
 			id := writeOf(client, seq, 0)
-			g := &Group{groupState: groupState{sessions: s}, appliedStamp: replyEpoch}
-			if !g.HasRoom(id, len(value.Bytes), command.ReplyBudget{}) {
+			g := &Group{groupState: groupState{sessions: s}, appliedTime: replyEpoch}
+			if !g.CanStoreReply(id, len(value.Bytes), command.ReplyBudget{}) {
 				break
 			}
 			s.begin(id, replyEpoch, 1, nil)
@@ -206,11 +206,11 @@ func TestSessions_SmallRepliesHaveRoomOfTheirOwn(t *testing.T) {
 			s.Result(0, &value)
 			s.end()
 		}
-		if want := min(int64(client+1)*smallRoom/2, smallRoom); s.stored[smallReply] != want {
+		if want := min(int64(client+1)*smallBudget/2, smallBudget); s.stored[smallReply] != want {
 			t.Errorf("%d sessions hold %d bytes, want %d", client+1, s.stored[smallReply], want)
 		}
 	}
-	if !s.hasRoomFor(&session{}, writeOf(9, 1, 0), 10) || !s.hasRoomFor(&session{}, writeOf(9, 1, 0), mebibyte) {
+	if !s.canStore(&session{}, writeOf(9, 1, 0), 10) || !s.canStore(&session{}, writeOf(9, 1, 0), mebibyte) {
 		t.Error("small replies have used the room of others")
 	}
 }
@@ -257,7 +257,7 @@ func TestGroup_AnIdleOneFreesTheLargeRepliesOfExpiredSessions(t *testing.T) {
 
 func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
 	r := newReplyGroup(t)
-	r.room = command.ReplyBudget{Large: 8000}
+	r.buffer = command.ReplyBudget{Large: 8000}
 	r.want("the last reply may exceed the room", r.pop(1, 1, 0, mebibyte), wire.OK)
 	r.want("the next one", r.pop(2, 1, 0, 5000), wire.Busy)
 	r.now += ProtectedMs
@@ -265,9 +265,9 @@ func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
 	if !r.stored(1, 1) {
 		t.Error("a reply was dropped although the node has room")
 	}
-	r.room.Large, r.term = command.NoReplyBudget, 2
+	r.buffer.Large, r.term = command.NoReplyBudget, 2
 	r.want("without room", r.pop(2, 1, 0, 5000), wire.Busy)
-	if !r.stored(1, 1) || !r.groups[0].HasRoom(writeOf(1, 2, 1), mebibyte, r.room) {
+	if !r.stored(1, 1) || !r.groups[0].CanStoreReply(writeOf(1, 2, 1), mebibyte, r.buffer) {
 		t.Error("a reply must stay after an election, and its session may replace it")
 	}
 	r.now += ProtectedMs
@@ -275,7 +275,7 @@ func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
 	if kept := r.groups[1].Kept(); kept[KeptLarge] != 0 || !r.stored(2, 2) {
 		t.Errorf("only the large reply must be dropped: %v", kept)
 	}
-	r.room.Small = command.NoReplyBudget
+	r.buffer.Small = command.NoReplyBudget
 	r.want("a small one without room", r.pop(3, 1, 0, 4000), wire.Busy)
 	r.want("a tiny one", r.pop(3, 1, 0, 10), wire.OK)
 }
@@ -288,7 +288,7 @@ func TestSessions_IdleOnesAreDroppedIfTheNodeHasNoRoom(t *testing.T) {
 	r.now += ProtectedMs
 	r.do(new(writeOf(0, 2, 0)), "INCR n")
 	before := r.groups[0].Kept()[KeptSessions]
-	r.room.FewerSessions = true
+	r.buffer.FewerSessions = true
 	for range 10 {
 		r.do(nil, "SET a 1")
 	}
@@ -310,7 +310,7 @@ func TestWatches_DoNotGrowIfTheNodeHasNoRoom(t *testing.T) {
 		return r.groups[0].Kept()[KeptChanges], next
 	}
 	before, _ := write()
-	r.room.NoMoreChanges = true
+	r.buffer.NoMoreChanges = true
 	after, last := write()
 	if c, _ := r.groups[1].Changes("k", false, last, mebibyte); before < 10_000 || after > before || len(c.Bodies) != 1 {
 		t.Errorf("%d bytes, and then %d, with %d new changes", before, after, len(c.Bodies))

@@ -27,15 +27,15 @@ import (
 type Sessions struct {
 	byID map[[16]byte]*session
 	last *session // last used session; nil: none
-	// floor is the newest creation time of all sessions that were dropped because of the limit. An unknown
+	// lowWatermark is the newest creation time of all sessions that were dropped because of the limit. An unknown
 	// session that is not newer may be one of them.
-	floor int64
-	// purgedAt is the log time of the last removal of expired sessions. After a leap it is in the future.
+	lowWatermark int64
+	// purgedAt is the log time of the last removal of expired sessions. After a clock jump it is in the future.
 	purgedAt int64
 	outcomes int   // number in all sessions
 	extras   int64 // number of outcomes with an extra
 	capacity int   // of all lists of outcomes
-	replyRoom
+	replyBudget
 	// recording is the result that is being recorded, between begin and end. It belongs to the
 	// session last.
 	recording *outcome
@@ -79,13 +79,13 @@ type result struct {
 }
 
 const (
-	maxSessions      = 1 << 16
-	maxOutcomes      = 4096
-	maxOutcomesTotal = 1 << 17
-	reservedResults  = 1024 // memory that a batch gets in advance, because its count is not checked yet
-	purgeEveryMs     = 60_000
-	leapMs           = 120_000 // a larger step of the log time is a leap
-	leapSessions     = 1024    // see leap
+	maxSessions       = 1 << 16
+	maxOutcomes       = 4096
+	maxOutcomesTotal  = 1 << 17
+	reservedResults   = 1024 // memory that a batch gets in advance, because its count is not checked yet
+	purgeEveryMs      = 60_000
+	clockJumpMs       = 120_000 // a larger step of the log time is a clock jump
+	clockJumpSessions = 1024    // see clockJump
 )
 
 var lifetimeMs = command.SessionLifetime.Milliseconds()
@@ -96,21 +96,21 @@ func NewSessions() *Sessions { return &Sessions{byID: make(map[[16]byte]*session
 // Len returns the number of sessions.
 func (s *Sessions) Len() int { return len(s.byID) }
 
-// begin checks a write of a session. stamp is the log time of its entry. If execute is true, the write is
+// begin checks a write of a session. timestamp is the log time of its entry. If execute is true, the write is
 // new: apply it with the returned sink, then call end. Otherwise sink (which may be nil) has got the
 // earlier results, SessionExpired, or Busy if its predecessor was not executed.
 func (s *Sessions) begin(
-	id command.Session, stamp int64, count int, sink command.Sink,
+	id command.Session, timestamp int64, count int, sink command.Sink,
 ) (record command.Sink, execute bool) {
-	s.purge(stamp)
+	s.purge(timestamp)
 	created := id.CreatedAt()
-	if created > stamp+lifetimeMs || created+lifetimeMs <= stamp || id.Seq == 0 {
+	if created > timestamp+lifetimeMs || created+lifetimeMs <= timestamp || id.Seq == 0 {
 		refuse(sink, count)
 		return nil, false
 	}
 	ses := s.find(id.ID)
 	if ses == nil {
-		if created <= s.floor {
+		if created <= s.lowWatermark {
 			refuse(sink, count)
 			return nil, false
 		}
@@ -255,12 +255,12 @@ func (s *Sessions) create(id [16]byte, created int64) *session {
 // replica removes the same ones.
 func (s *Sessions) dropOldest() {
 	for _, ses := range s.sorted()[:len(s.byID)/8+1] {
-		s.floor = max(s.floor, ses.created)
+		s.lowWatermark = max(s.lowWatermark, ses.created)
 		s.drop(ses)
 	}
 	for _, ses := range s.byID {
-		// also remove sessions of the same age as a removed one, because floor cannot distinguish them
-		if ses.created <= s.floor {
+		// also remove sessions of the same age as a removed one, because lowWatermark cannot distinguish them
+		if ses.created <= s.lowWatermark {
 			s.drop(ses)
 		}
 	}
@@ -290,25 +290,25 @@ func (s *Sessions) sorted() []*session {
 // stepBack handles a log time that goes back to now. By the later time, purge may have forgotten
 // sessions that are still valid by the earlier time. So an unknown session that was created before
 // now is refused: its write may be a retry. Known sessions continue.
-func (s *Sessions) stepBack(now int64) { s.floor, s.purgedAt = now+monoclock.Tolerance, now }
+func (s *Sessions) stepBack(now int64) { s.lowWatermark, s.purgedAt = now+monoclock.Tolerance, now }
 
-// leap postpones the next purge by a session's lifetime. The log time may have jumped because of a
+// clockJump postpones the next purge by a session's lifetime. The log time may have jumped because of a
 // wrong clock, so clients may still repeat writes of sessions that appear expired. In a nearly idle
-// group every entry is a leap: there, purges resume when the group has leapSessions sessions.
-func (s *Sessions) leap(from, to int64) {
-	if postponed := s.purgedAt > from; !postponed || len(s.byID) < leapSessions {
+// group every entry is a clock jump: there, purges resume when the group has clockJumpSessions sessions.
+func (s *Sessions) clockJump(from, to int64) {
+	if postponed := s.purgedAt > from; !postponed || len(s.byID) < clockJumpSessions {
 		s.purgedAt = to + lifetimeMs
 	}
 }
 
 // purge removes expired sessions, once per minute of log time.
-func (s *Sessions) purge(stamp int64) {
-	if stamp-s.purgedAt < purgeEveryMs {
+func (s *Sessions) purge(timestamp int64) {
+	if timestamp-s.purgedAt < purgeEveryMs {
 		return
 	}
-	s.purgedAt = stamp
+	s.purgedAt = timestamp
 	for _, ses := range s.byID {
-		if ses.created+lifetimeMs <= stamp {
+		if ses.created+lifetimeMs <= timestamp {
 			s.drop(ses)
 		}
 	}

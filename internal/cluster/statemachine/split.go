@@ -11,31 +11,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// borders describes the slots that splits have moved to other groups. Splits cut slots off at the
+// movedSlots describes the slots that splits have moved to other groups. Splits cut slots off at the
 // end of a partition, so every slot from end on belongs to others. The slots before the partition's
 // first one need no check: requests only come to a partition that has or had their slots.
-type borders struct {
+type movedSlots struct {
 	end    uint16          // the first slot that is not the group's; 0: the group has all its original slots
 	splits []command.Split // oldest first
 }
 
 // beyond reports whether a key belongs to another group.
-func (b *borders) beyond(key []byte) bool { return ring.Slot(key) >= b.end }
+func (b *movedSlots) beyond(key []byte) bool { return ring.Slot(key) >= b.end }
 
 // Splits returns the splits of this group, oldest first.
-func (g *Group) Splits() []command.Split { return g.borders.splits }
+func (g *Group) Splits() []command.Split { return g.movedSlots.splits }
 
 // Moved returns a function that reports whether a split has moved a key to another group. It can be
 // called without a lock.
 func (g *Group) Moved() func(key []byte) bool {
-	b := g.borders
+	b := g.movedSlots
 	return func(key []byte) bool { return b.end != 0 && b.beyond(key) }
 }
 
 // MaySplit reports whether an entry with this split would have an effect now. A group does not
 // split while its replicas change.
 func (g *Group) MaySplit(s command.Split) bool {
-	return s.At > 0 && s.At < ring.Slots && (g.borders.end == 0 || s.At < g.borders.end) &&
+	return s.At > 0 && s.At < ring.Slots && (g.movedSlots.end == 0 || s.At < g.movedSlots.end) &&
 		s.Into >= 0 && s.Into < ring.Slots &&
 		!g.conf.Joint() && len(g.conf.Learners) == 0 &&
 		!g.HasSplit(s.Into)
@@ -43,7 +43,7 @@ func (g *Group) MaySplit(s command.Split) bool {
 
 // HasSplit reports whether a split of this group has made the partition into.
 func (g *Group) HasSplit(into int) bool {
-	return slices.ContainsFunc(g.borders.splits, func(s command.Split) bool { return s.Into == into })
+	return slices.ContainsFunc(g.movedSlots.splits, func(s command.Split) bool { return s.Into == into })
 }
 
 // split gives slots to a new group, which begins with the members, the sessions and the watches of
@@ -59,8 +59,8 @@ func (g *Group) split(s command.Split) error {
 		conf:        &conf,
 		sessions:    g.sessions,
 		watches:     g.watches,
-		borders:     borders{end: g.borders.end},
-		outline:     changelog.Page{Changed: g.Changed(), Lineage: g.Lineage()},
+		movedSlots:  movedSlots{end: g.movedSlots.end},
+		logSummary:  changelog.Page{Changed: g.Changed(), Lineage: g.Lineage()},
 		participant: participant{high: g.participant.high},
 	}
 	fork, err := RestoreGroup(g.applier.Commands(), uint32(s.Into)+1, g.State(), state.append(nil))
@@ -68,10 +68,10 @@ func (g *Group) split(s command.Split) error {
 		return err
 	}
 	g.fork = fork
-	g.borders = borders{s.At, append(slices.Clip(g.borders.splits), s)}
-	record := changelog.Record{Index: g.applied, Time: g.appliedStamp, Split: changelog.Split{Into: s.Into, At: s.At}}
-	g.outline.Records = append(slices.Clip(g.outline.Records), record)
-	g.outline.Last = g.applied
+	g.movedSlots = movedSlots{s.At, append(slices.Clip(g.movedSlots.splits), s)}
+	record := changelog.Record{Index: g.applied, Time: g.appliedTime, Split: changelog.Split{Into: s.Into, At: s.At}}
+	g.logSummary.Records = append(slices.Clip(g.logSummary.Records), record)
+	g.logSummary.Last = g.applied
 	if g.watches != nil {
 		g.splitWatches(s)
 	}
@@ -81,13 +81,13 @@ func (g *Group) split(s command.Split) error {
 // splitWatches ends the watches of the keys that have moved. Watches of prefixes get
 // a change that names the new partition, where their clients go on after this index.
 func (g *Group) splitWatches(s command.Split) {
-	g.watches.remove(func(w *keyWatch) bool { return !w.Prefix && g.borders.beyond([]byte(w.Key)) })
+	g.watches.remove(func(w *keyWatch) bool { return !w.Prefix && g.movedSlots.beyond([]byte(w.Key)) })
 	isPrefix := func(w *keyWatch) bool { return w.Prefix }
 	c := wire.Change{Type: wire.ChangeSplit, At: wire.WatchPosition{Index: g.applied}, Previous: uint64(s.Into)}
 	body := c.Append(nil)
 	for _, w := range g.watches.sorted() {
 		if w.Prefix && !mutant.On(mutant.UnannouncedSplit) {
-			g.watches.push(w, change{c.At, g.appliedStamp, body})
+			g.watches.push(w, change{c.At, g.appliedTime, body})
 		}
 	}
 	g.fork.watches.dropChanges(isPrefix, g.applied) // this partition has them
@@ -104,8 +104,8 @@ func (g *Group) Fork() *Group {
 	return fork
 }
 
-// append encodes the borders: end uvarint | number uvarint | at uvarint, into uvarint, for each split.
-func (b *borders) append(dst []byte) []byte {
+// append encodes the moved slots: end uvarint | number uvarint | at uvarint, into uvarint, for each split.
+func (b *movedSlots) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(b.end))
 	dst = binary.AppendUvarint(dst, uint64(len(b.splits)))
 	for _, s := range b.splits {
@@ -114,7 +114,7 @@ func (b *borders) append(dst []byte) []byte {
 	return dst
 }
 
-func (d *decoder) borders() (b borders) {
+func (d *decoder) movedSlots() (b movedSlots) {
 	slot := func() uint16 {
 		n := d.Number()
 		if n >= ring.Slots {

@@ -7,26 +7,26 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// What a group remembers of its history, so that a reader can continue without the files: its timelines, its
+// What a group remembers of its change log, so that a reader can continue without the files: its timelines, its
 // splits, and the index of its last change. See decision 0085.
 
-// newOutline returns the outline of a group whose entries up to an index are not known.
-func newOutline(index uint64) changelog.Page {
+// newLogSummary returns the summary of the change log of a group whose entries up to an index are not known.
+func newLogSummary(index uint64) changelog.Page {
 	return changelog.Page{Changed: index, Lineage: changelog.Lineage{{Timeline: changelog.FirstTimeline}}}
 }
 
 // Lineage returns the timelines of the applied entries.
-func (g *Group) Lineage() changelog.Lineage { return g.outline.Lineage }
+func (g *Group) Lineage() changelog.Lineage { return g.logSummary.Lineage }
 
 // Changed returns the index of the last entry that has changed the data.
-func (g *Group) Changed() uint64 { return g.outline.Changed }
+func (g *Group) Changed() uint64 { return g.logSummary.Changed }
 
 // SplitRecords returns the records of the group's splits, oldest first. Do not change them.
-func (g *Group) SplitRecords() []changelog.Record { return g.outline.Records }
+func (g *Group) SplitRecords() []changelog.Record { return g.logSummary.Records }
 
 // branch puts the entries from an index on onto a timeline.
 func (g *Group) branch(timeline changelog.Timeline, from uint64) {
-	g.outline.Lineage = g.outline.Lineage.With(changelog.Branch{Timeline: timeline, From: from})
+	g.logSummary.Lineage = g.logSummary.Lineage.With(changelog.Branch{Timeline: timeline, From: from})
 }
 
 // branchForTerm is called for the first entry of a term. Raft makes that entry itself, before the leader can

@@ -24,14 +24,14 @@ import (
 // the leader removes them with a log entry, see SweepLimit.Keep.
 type watches struct {
 	*watchIndex
-	ends     int64                 // log time at which the first watch ends
-	queue    fifo.Queue[*keyWatch] // the watch of each change, in the order of the changes
-	bytes    int                   // size of all changes
-	maxBytes int                   // limit of bytes for the present entry. The newest change stays in any case
-	keyBytes int                   // size of the watches themselves
-	used     []usedKey             // the watched keys of the present entry
-	stamp    int64                 // of the present entry
-	seen     uint32                // changes of the present entry
+	ends      int64                 // log time at which the first watch ends
+	queue     fifo.Queue[*keyWatch] // the watch of each change, in the order of the changes
+	bytes     int                   // size of all changes
+	maxBytes  int                   // limit of bytes for the present entry. The newest change stays in any case
+	keyBytes  int                   // size of the watches themselves
+	used      []usedKey             // the watched keys of the present entry
+	timestamp int64                 // of the present entry
+	seen      uint32                // changes of the present entry
 }
 
 // Limits of a partition.
@@ -168,12 +168,12 @@ func (s *watches) setAll(all []*keyWatch) {
 
 // add begins or extends a watch. If there are too many, it ends the one that was not extended for
 // the longest time.
-func (s *watches) add(o command.Watch, index uint64, stamp int64) {
+func (s *watches) add(o command.Watch, index uint64, timestamp int64) {
 	all := s.sorted()
 	if w := s.of(o.Key, o.Prefix); w != nil {
 		w.Until = max(w.Until, o.Until)
 	} else {
-		all = append(all, &keyWatch{Watch: o, began: stamp, from: wire.WatchPosition{Index: index + 1}})
+		all = append(all, &keyWatch{Watch: o, began: timestamp, from: wire.WatchPosition{Index: index + 1}})
 	}
 	s.setAll(all)
 	if len(all) > maxWatches {
@@ -185,9 +185,9 @@ func (s *watches) add(o command.Watch, index uint64, stamp int64) {
 }
 
 // expire ends the watches whose time is over.
-func (s *watches) expire(stamp int64) {
-	if stamp >= s.ends {
-		s.remove(func(w *keyWatch) bool { return w.Until <= stamp })
+func (s *watches) expire(timestamp int64) {
+	if timestamp >= s.ends {
+		s.remove(func(w *keyWatch) bool { return w.Until <= timestamp })
 	}
 }
 
@@ -228,13 +228,13 @@ func (w *keyWatch) drop(s *watches) {
 }
 
 // beforeApply saves the state of the watched keys of an entry that is about to be applied.
-func (s *watches) beforeApply(commands *command.Table, t *store.Table, entry []byte, stamp int64, locked bool) {
+func (s *watches) beforeApply(commands *command.Table, t *store.Table, entry []byte, timestamp int64, locked bool) {
 	s.used, s.seen = s.used[:0], 0
 	if a, b, ok := command.Swaps(entry); ok {
 		for _, w := range s.keys {
 			if db, _ := database.Split([]byte(w.Key)); db == a || db == b {
 				s.used = append(s.used, usedKey{
-					[]byte(w.Key), stateOfKey(t, []byte(w.Key), stamp, maxOldValue, locked),
+					[]byte(w.Key), stateOfKey(t, []byte(w.Key), timestamp, maxOldValue, locked),
 				})
 			}
 		}
@@ -245,14 +245,14 @@ func (s *watches) beforeApply(commands *command.Table, t *store.Table, entry []b
 		if s.has(key) &&
 			!slices.ContainsFunc(s.used, func(u usedKey) bool { return bytes.Equal(u.key, key) }) {
 			key = bytes.Clone(key)
-			s.used = append(s.used, usedKey{key, stateOfKey(t, key, stamp, maxOldValue, locked)})
+			s.used = append(s.used, usedKey{key, stateOfKey(t, key, timestamp, maxOldValue, locked)})
 		}
 	})
 }
 
 // afterApply records the changes of the entry.
-func (s *watches) afterApply(t *store.Table, entry []byte, index uint64, stamp int64, locked bool) {
-	s.stamp = stamp
+func (s *watches) afterApply(t *store.Table, entry []byte, index uint64, timestamp int64, locked bool) {
+	s.timestamp = timestamp
 	if db, ok := command.Flushes(entry); ok {
 		s.cleared(db, index)
 		return
@@ -261,7 +261,7 @@ func (s *watches) afterApply(t *store.Table, entry []byte, index uint64, stamp i
 		s.dropChanges(func(w *keyWatch) bool { return w.Prefix && (w.mayHave(a) || w.mayHave(b)) }, index)
 	}
 	for _, u := range s.used {
-		was, now := &u.before, stateOfKey(t, u.key, stamp, maxWatchedValue, locked)
+		was, now := &u.before, stateOfKey(t, u.key, timestamp, maxWatchedValue, locked)
 		if was.found == now.found && was.version == now.version {
 			continue
 		}
@@ -298,7 +298,7 @@ func (s *watches) afterApply(t *store.Table, entry []byte, index uint64, stamp i
 
 // stateOfKey returns the state of a key at a log time. It is equal on all replicas, also if the key
 // has expired: see SweepLimit.Keep.
-func stateOfKey(t *store.Table, key []byte, stamp int64, most int, locked bool) (k keyState) {
+func stateOfKey(t *store.Table, key []byte, timestamp int64, most int, locked bool) (k keyState) {
 	h := t.Hash(key)
 	s := t.Stripe(h)
 	if !locked {
@@ -311,7 +311,7 @@ func stateOfKey(t *store.Table, key []byte, stamp int64, most int, locked bool) 
 	if !k.found {
 		return k
 	}
-	k.live = k.live && !command.Expired(e.ExpireAt, stamp)
+	k.live = k.live && !command.Expired(e.ExpireAt, timestamp)
 	k.version = e.Version
 	k.expireAt = e.ExpireAt
 	k.kind = e.Kind
@@ -336,7 +336,7 @@ func (s *watches) record(c *wire.Change, index uint64, expired int64) {
 			body = c.Append(nil)
 			s.seen++
 		}
-		s.push(w, change{c.At, s.stamp, body})
+		s.push(w, change{c.At, s.timestamp, body})
 	})
 }
 
@@ -383,7 +383,7 @@ func (s *watches) cleared(db int, index uint64) {
 	body := c.Append(nil)
 	for _, w := range s.sorted() {
 		if of, _ := database.Split([]byte(w.Key)); db == database.All || db == of {
-			s.push(w, change{c.At, s.stamp, body})
+			s.push(w, change{c.At, s.timestamp, body})
 		}
 	}
 }
@@ -477,15 +477,15 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 	if g.watches == nil {
 		g.watches = &watches{watchIndex: newWatchIndex(nil)}
 	}
-	g.watches.add(o, index, max(command.Timestamp(entry), g.appliedStamp))
+	g.watches.add(o, index, max(command.Timestamp(entry), g.appliedTime))
 	return nil
 }
 
 // saveWatched saves the state of the watched keys that an entry is about to use.
 func (g *Group) saveWatched(t *store.Table, entry []byte) {
 	if g.watches != nil && len(entry) >= command.HeaderBytes {
-		stamp := max(command.Timestamp(entry), g.appliedStamp)
-		g.watches.beforeApply(g.applier.Commands(), t, entry, stamp, g.applier.Locked())
+		timestamp := max(command.Timestamp(entry), g.appliedTime)
+		g.watches.beforeApply(g.applier.Commands(), t, entry, timestamp, g.applier.Locked())
 	}
 }
 
@@ -494,17 +494,17 @@ func (g *Group) recordChanges(t *store.Table, index uint64, entry []byte) {
 	if g.watches == nil {
 		return
 	}
-	stamp := max(command.Timestamp(entry), g.appliedStamp)
+	timestamp := max(command.Timestamp(entry), g.appliedTime)
 	g.watches.maxBytes = watchBytes
 	if command.ReplyBudgetOf(entry).NoMoreChanges {
 		g.watches.maxBytes = g.watches.bytes
 	}
-	g.watches.afterApply(t, entry, index, stamp, g.applier.Locked())
+	g.watches.afterApply(t, entry, index, timestamp, g.applier.Locked())
 	// The changes of keys are found by their names, and a flush or swap among other ops has none.
 	if g.applier.ChangedAllKeys() {
 		g.watches.dropChanges(func(*keyWatch) bool { return true }, index)
 	}
-	g.watches.expire(stamp)
+	g.watches.expire(timestamp)
 	if g.watches.none() {
 		g.watches = nil
 	}

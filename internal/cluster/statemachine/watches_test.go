@@ -32,8 +32,8 @@ func (w *watcher) apply(t rapid.TB, index uint64, entry []byte) {
 
 // sweep removes expired keys as the node's sweeper does, and returns the watched ones.
 func (w *watcher) sweep() [][]byte {
-	limit := store.SweepLimit{Version: math.MaxUint64, Time: w.g.State().Stamp, Keep: w.g.Watched()}
-	return w.tab.SweepUntil(limit, w.g.State().Stamp, 1000).Kept
+	limit := store.SweepLimit{Version: math.MaxUint64, Time: w.g.State().Timestamp, Keep: w.g.Watched()}
+	return w.tab.SweepUntil(limit, w.g.State().Timestamp, 1000).Kept
 }
 
 // all returns what the group remembers of a watch, decoded.

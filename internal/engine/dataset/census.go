@@ -25,7 +25,7 @@ func (d *Dataset) visitAll(p *partition.Partition, now int64, visit func(*store.
 			visit(entry)
 		}
 	}
-	for cursor, more := uint64(0), true; more && d.Leadership.Holds(p); more = cursor != 0 {
+	for cursor, more := uint64(0), true; more && d.Leadership.HasReplica(p); more = cursor != 0 {
 		cursor = p.Table.Scan(cursor, request.KeyStep, live)
 		if d.Ctx.Err() != nil {
 			return request.ErrShutdown

@@ -47,10 +47,10 @@ func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
 		return d.Set.Writer.SubmitApplied(s.Now, s.Parts)
 	}
 	for try := 0; ; try++ {
-		if part := &s.Parts[0]; len(s.Parts) == 1 && !s.ChecksFirst && part.Hold == nil {
+		if part := &s.Parts[0]; len(s.Parts) == 1 && !s.ChecksFirst && part.WriteLock == nil {
 			position, err = d.Submitter.Submit(part.Partition, s.Now, part.Entry, part.Sink)
 		} else {
-			position, err = d.Submitter.SubmitAlone(d.Ctx, s.Parts, s.Sideloads)
+			position, err = d.Submitter.SubmitAtomic(d.Ctx, s.Parts, s.Sideloads)
 		}
 		if err == nil || try == tries || !errors.Is(err, wal.ErrBusy) || d.Node.Clustered() {
 			return position, err

@@ -43,7 +43,7 @@ func (l *Listing) Includes(p *partition.Partition) bool {
 	case !l.clustered:
 		return true
 	case l.fromReplicas:
-		return leadership.Holds(p)
+		return leadership.HasReplica(p)
 	case leadership.Leads(p):
 		return true
 	}

@@ -107,7 +107,7 @@ func (t *Transaction) unlock() {
 	for i := range t.locked {
 		p := &t.locked[i]
 		p.partition.Table.UnlockMask(p.stripes)
-		p.partition.UnlockSolo()
+		p.partition.UnlockStandalone()
 		if cap(p.entry) > keepBytes {
 			p.entry = nil
 		}

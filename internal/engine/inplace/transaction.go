@@ -168,7 +168,7 @@ func (t *Transaction) insertPartition(i int, p *partition.Partition) {
 // lockPartition locks the partition at an index of locked. If that fails, it removes this partition and those
 // after it.
 func (t *Transaction) lockPartition(i int, wait bool) bool {
-	index, ok := t.data.Set.Writer.LockSolo(t.locked[i].partition, t.request.Now, wait)
+	index, ok := t.data.Set.Writer.LockStandalone(t.locked[i].partition, t.request.Now, wait)
 	t.locked[i].index = index
 	if !ok {
 		t.locked = t.locked[:i]

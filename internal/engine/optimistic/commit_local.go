@@ -161,7 +161,7 @@ func (c *localCommitter) refuseOverReplyBudget() (refused bool) {
 		if !j.storesReply() || j.readOnly {
 			continue
 		}
-		fits := c.runner.Set.Writer.HasRoom(j.sessionPartition, *j.session, len(j.replyToStore()))
+		fits := c.runner.Set.Writer.CanStoreReply(j.sessionPartition, *j.session, len(j.replyToStore()))
 		if !fits && j.exceedReplyBudget() {
 			refused = true
 		}
@@ -186,7 +186,7 @@ func (c *localCommitter) submission() dataset.Submission {
 		c.releasePartitions()
 	}
 	for i := 0; c.partitions != nil && i < len(s.Parts); i++ {
-		s.Parts[i].Hold = c.partitions.Hold
+		s.Parts[i].WriteLock = c.partitions.WriteLock
 	}
 	return s
 }

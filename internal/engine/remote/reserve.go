@@ -353,15 +353,15 @@ func (s *Service) SetCoordinator(id ring.NodeID) {
 
 // Prepare implements transactions.LeaderService. A proposed PREPARE ends its reservation: later writes to its keys
 // wait in the leader, in the order of their arrival.
-func (s *Service) Prepare(p *partition.Partition, owner uint64, propose func(*partition.Hold) error) error {
+func (s *Service) Prepare(p *partition.Partition, owner uint64, propose func(*partition.WriteLock) error) error {
 	name := leaseName{owner, p.Number}
 	s.mu.Lock()
 	l := s.leases[name]
 	s.mu.Unlock()
-	var hold *partition.Hold
+	var hold *partition.WriteLock
 	switch {
 	case l != nil && l.isReady() && l.partition != nil && l.partition.Valid():
-		hold = l.partition.Hold
+		hold = l.partition.WriteLock
 	case owner == coordinator.Urgent:
 	case p.DelaysWrite(), owner == coordinator.Unreserved && s.reservations.HasKeysOf(p):
 		return partition.ErrCheckFailed // the next attempt asks for a reservation

@@ -25,7 +25,7 @@ type Lookup struct {
 
 func (l *Lookup) execute(data *dataset.Dataset) {
 	l.Result, l.New = l.Partition.OutcomeAt(l.Session, data.Node.Now())
-	l.ReplyFits = !l.New || data.Set.Writer.HasRoom(l.Partition, l.Session, l.ReplyBytes)
+	l.ReplyFits = !l.New || data.Set.Writer.CanStoreReply(l.Partition, l.Session, l.ReplyBytes)
 }
 
 func (l *Lookup) isLocked(locks *partition.Locks) bool { return locks.HasSession(l.Session) }

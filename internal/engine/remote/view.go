@@ -220,7 +220,7 @@ func (v *View) Open(p *partition.Partition) (local bool, err error) {
 	}
 	s.opened = true
 	leadership := v.client.data.Leadership
-	if !leadership.Holds(p) || !v.catchUp(p) {
+	if !leadership.HasReplica(p) || !v.catchUp(p) {
 		return false, nil
 	}
 	s.grant, err = leadership.BeginRead(p, wire.Local, 0, nil)

@@ -14,7 +14,7 @@ import (
 // Partitions is a reservation that stops all other writes: to one partition of a cluster, or to all partitions of
 // a single node.
 type Partitions struct {
-	*partition.Hold
+	*partition.WriteLock
 	Partition *partition.Partition // nil on a single node
 
 	deadline time.Time
@@ -63,13 +63,13 @@ func (t *Table) AddPartitions(
 		return nil, ErrReserved
 	}
 	began := time.Now()
-	hold, err := t.data.Set.Writer.HoldWrites(ctx, partitions)
+	hold, err := t.data.Set.Writer.LockWrites(ctx, partitions)
 	if err != nil {
 		<-semaphore
 		return nil, err
 	}
 	longest := time.Duration(t.longest.Load())
-	p := &Partitions{Hold: hold, Partition: only, deadline: began.Add(longest)}
+	p := &Partitions{WriteLock: hold, Partition: only, deadline: began.Add(longest)}
 	p.end = sync.OnceFunc(func() {
 		if !hold.Release() {
 			<-semaphore

@@ -90,7 +90,7 @@ func (r *Replica) SnapshotState() (statemachine.State, []byte) {
 	b := le.AppendUint32(nil, uint32(len(group)))
 	b = append(b, group...)
 	state := r.group.State()
-	state.Stamp = r.timestamp
+	state.Timestamp = r.timestamp
 	return state, append(b, r.state.Encode()...)
 }
 
@@ -111,7 +111,7 @@ func (r *Replica) Restore(at statemachine.State, b []byte) error {
 	if err != nil {
 		return err
 	}
-	r.replace(group, state, at.Stamp)
+	r.replace(group, state, at.Timestamp)
 	return nil
 }
 
@@ -119,7 +119,7 @@ func (r *Replica) Restore(at statemachine.State, b []byte) error {
 // node that joins gets the state as a snapshot.
 func (r *Replica) Bootstrap(state *meta.State, conf *raftgroup.Configuration) {
 	now := r.now()
-	group := statemachine.NewGroup(nil, 0, statemachine.State{Term: 1, Index: 1, Stamp: now})
+	group := statemachine.NewGroup(nil, 0, statemachine.State{Term: 1, Index: 1, Timestamp: now})
 	group.SetConfiguration(conf)
 	r.replace(group, state, now)
 }

@@ -12,13 +12,13 @@ import (
 )
 
 // admit decides whether a write may enter the log. It has all refusals of a write before it is appended or
-// proposed, so a new limit goes here. (The shortcut LockSolo must then step aside while that limit is near.) After an
+// proposed, so a new limit goes here. (The shortcut LockStandalone must then step aside while that limit is near.) After an
 // error, no part was executed. wal.ErrBusy is backpressure: the caller tries again after a moment.
 //
 // A refusal that depends on the entries before the write in the log cannot be decided here. It belongs to package
 // statemachine, where all replicas decide alike.
 //
-// The caller has called lockWrites for all partitions. So CloseTables cannot remove a table during an admitted write.
+// The caller has called lockForWrite for all partitions. So CloseTables cannot remove a table during an admitted write.
 func (w *Writer) admit(parts []Part) error {
 	s, c := w.set, &w.set.c
 	switch {
@@ -36,7 +36,7 @@ func (w *Writer) admit(parts []Part) error {
 			writes = message.writes
 		}
 
-		// Who may write? A standby takes only replayed writes, and a Hold only those of its owner.
+		// Who may write? A standby takes only replayed writes, and a WriteLock only those of its owner.
 		if i == 0 && (c.Standby.On() || part.Replayed) && isClientWrite(writes, part.Sink) {
 			if err := c.Standby.Admit(part.Replayed); err != nil {
 				return err
@@ -47,10 +47,10 @@ func (w *Writer) admit(parts []Part) error {
 			return ErrClockBehind
 		case message != nil && p.IsStandalone():
 			return wal.ErrBusy // the partition is about to become a Raft group
-		case part.Hold != nil && !part.Hold.protects(p):
+		case part.WriteLock != nil && !part.WriteLock.protects(p):
 			return ErrCheckFailed
-		case part.Hold != p.hold && !part.Internal:
-			return p.hold.refuseWrite()
+		case part.WriteLock != p.writeLock && !part.Internal:
+			return p.writeLock.refuseWrite()
 		}
 
 		// A standalone partition only needs memory. The log itself refuses a record that it has no space for.

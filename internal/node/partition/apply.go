@@ -27,10 +27,10 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 	p.raft.BeginApply(index, command.MayTakeLong(entry))
 	p.mu.Lock()
 	f, err := p.apply(index, term, entry, sink)
-	stamp := p.group.Stamp()
+	timestamp := p.group.Timestamp()
 	p.clients.Update(p.group.Kept())
 	p.mu.Unlock()
-	p.raft.EndApply(statemachine.LogTime(stamp))
+	p.raft.EndApply(statemachine.LogTime(timestamp))
 	p.endReservations(func() { p.admission.Applied(entry) })
 	if f != nil {
 		m.onSplit(p, f)
@@ -39,7 +39,7 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 		return fmt.Errorf("partition %d: written by a newer version? Start that version: %w", p.Number, err)
 	}
 	p.raft.SetApplied(index)
-	p.set.c.Clock.Reached(stamp)
+	p.set.c.Clock.Reached(timestamp)
 	return err
 }
 
@@ -47,7 +47,7 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 func (m *machine) logTime() int64 {
 	m.p.mu.Lock()
 	defer m.p.mu.Unlock()
-	return m.p.group.Stamp()
+	return m.p.group.Timestamp()
 }
 
 // Advance records an entry without data.

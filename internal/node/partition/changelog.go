@@ -8,11 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// ErrNoHistory is the error of a node that records no history. Never change it.
-var ErrNoHistory = wire.NewError(wire.Unsupported,
+// ErrNoChangeLog is the error of a node that keeps no change log. Never change it.
+var ErrNoChangeLog = wire.NewError(wire.Unsupported,
 	"this node keeps no history: it needs a data directory, and a setting history other than 0")
 
-// Track returns the partition's history; nil: the node records none.
+// Track returns the partition's change log; nil: the node records none.
 func (p *Partition) Track() *recorder.Track {
 	t := p.track.Load()
 	if t == nil && p.set.changeLog != nil {
@@ -35,12 +35,12 @@ func (p *Partition) advance(index, term uint64, conf *raftgroup.Configuration) {
 	p.Track().Advance(p.group)
 }
 
-// History returns the history of this node's replica, also of one that was removed, and the place that the
+// ChangeLog returns the change log of this node's replica, also of one that was removed, and the position that the
 // replica has reached. Records may not be safe in the log yet: see Latest. It waits for an entry that is being
-// applied. The error is ErrNoHistory.
-func (p *Partition) History() (t *recorder.Track, end changelog.End, err error) {
+// applied. The error is ErrNoChangeLog.
+func (p *Partition) ChangeLog() (t *recorder.Track, end changelog.End, err error) {
 	if t = p.Track(); t == nil {
-		return nil, end, ErrNoHistory
+		return nil, end, ErrNoChangeLog
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -72,10 +72,10 @@ func (p *Partition) lineage() changelog.Lineage {
 	return p.group.Lineage().With(changelog.Branch{Timeline: p.set.c.Timeline, From: p.group.Last() + 1})
 }
 
-// ReadHistory is recorder.Track.Read with what the replica knows without files. So there is no gap unless a change
+// ReadChangeLog is recorder.Track.Read with what the replica knows without files. So there is no gap unless a change
 // is missing. The page has a lineage, unless it ends after the replica's last entry.
-func (p *Partition) ReadHistory(after uint64) (page changelog.Page, atEnd bool, err error) {
-	track, _, err := p.History()
+func (p *Partition) ReadChangeLog(after uint64) (page changelog.Page, atEnd bool, err error) {
+	track, _, err := p.ChangeLog()
 	if err != nil {
 		return page, false, err
 	}

@@ -20,7 +20,7 @@ const (
 // Follows reports whether BeginRead with wire.AtFollower is worth a try. With an LRU or LFU policy it is not:
 // the leader chooses the keys to evict, so it must see which ones are read.
 func (r *Reader) Follows(p *Partition) bool {
-	return r.Holds(p) && !p.Leads() && !r.set.c.Memory.CountsUses() &&
+	return r.HasReplica(p) && !p.Leads() && !r.set.c.Memory.CountsUses() &&
 		p.raft.overdue.Load() == 0 && p.raft.nowMs() >= p.raft.pausedUntil.Load()
 }
 
@@ -36,7 +36,7 @@ func (p *Partition) LeaderTime() int64 {
 	return max(now, int64(logTime))
 }
 
-// followerWaiter is a ReadWaiter with a timeout. It has a timer of its own, because the worker does not
+// followerWaiter is a ReadWaiter with a timeout. It has a timer of its own, because the Raft loop does not
 // tick while it waits for a disk that hangs.
 type followerWaiter struct {
 	waiter ReadWaiter
@@ -44,7 +44,7 @@ type followerWaiter struct {
 	timer  *time.Timer
 }
 
-// readAtFollower passes a read with ReadGrant.AtFollower to the worker. w is always called.
+// readAtFollower passes a read with ReadGrant.AtFollower to the Raft loop. w is always called.
 func (r *Reader) readAtFollower(p *Partition, w ReadWaiter) {
 	group := GroupID(p.Number)
 	timed := &followerWaiter{waiter: w, p: p}

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// The worker of this test never runs, like one that waits for its disk.
+// The Raft loop of this test never runs, like one that waits for its disk.
 func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, s := time.Now(), newSet(t)
@@ -71,7 +71,7 @@ func TestFollowerRead_TimeIsNotBeforeTheLogsUnlessThatIsWrong(t *testing.T) {
 // A follower may apply an entry, and show it, before its leader has applied it.
 func TestLease_ReadWaitsForEntriesThatAreCommitted(t *testing.T) {
 	var r RaftState
-	r.Init(atReadTime, unled)
+	r.init(atReadTime, unled)
 	r.SetStatus(leaderStatus)
 	r.SetLease(2 * readTime)
 	r.SetApplied(6)

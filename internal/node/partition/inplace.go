@@ -7,16 +7,16 @@ import (
 // A single node can also change its tables first, and log the change afterwards. The caller keeps the
 // partitions and stripes locked in between, and undoes the change if the log refuses it:
 //
-//	index, ok := w.LockSolo(p, now, true)
+//	index, ok := w.LockStandalone(p, now, true)
 //	…                                  // lock stripes, change keys with the version index
 //	pos, err := w.SubmitApplied(now, parts)
 //	…                                  // unlock the stripes
-//	p.UnlockSolo()
+//	p.UnlockStandalone()
 
-// LockSolo locks a partition of a single node against all other writes, and returns the index of its
+// LockStandalone locks a partition of a single node against all other writes, and returns the index of its
 // next log entry. If wait is false, it does not wait for the lock. ok is false if the lock is busy, or if
 // Submit would do more with an entry than append and apply it: the caller must use Submit then.
-func (w *Writer) LockSolo(p *Partition, now int64, wait bool) (index uint64, ok bool) {
+func (w *Writer) LockStandalone(p *Partition, now int64, wait bool) (index uint64, ok bool) {
 	switch {
 	case p.Mode() != ModeStandalone:
 		return 0, false
@@ -26,7 +26,7 @@ func (w *Writer) LockSolo(p *Partition, now int64, wait bool) (index uint64, ok 
 		return 0, false
 	}
 	s := w.set
-	mayBeRefused := !s.Ready() || s.c.Own.AddressClaimed() || s.IsStandby() || p.hold != nil ||
+	mayBeRefused := !s.Ready() || s.c.Own.AddressClaimed() || s.IsStandby() || p.writeLock != nil ||
 		s.Limiter.UnderPressure() // see admit
 	if p.Mode() != ModeStandalone || mayBeRefused || p.group.LogTime().Ahead(now) || p.needsTimeline() {
 		p.mu.Unlock()
@@ -35,24 +35,24 @@ func (w *Writer) LockSolo(p *Partition, now int64, wait bool) (index uint64, ok 
 	return p.group.Last() + 1, true
 }
 
-// UnlockSolo ends LockSolo.
-func (p *Partition) UnlockSolo() { p.mu.Unlock() }
+// UnlockStandalone ends LockStandalone.
+func (p *Partition) UnlockStandalone() { p.mu.Unlock() }
 
 // Watches reports whether the change feed records a key. It compares the key before and after an entry
-// is applied, so SubmitApplied must not be used for that key. The caller has called LockSolo.
+// is applied, so SubmitApplied must not be used for that key. The caller has called LockStandalone.
 func (p *Partition) Watches(key []byte) bool { return p.group.Watches(key) }
 
-// MayStoreReply reports whether a write is new, and the partition has room for a reply of this many
-// bytes: see Outcome and HasRoom. The caller has called LockSolo. now is the time that the entry will get,
+// MayStoreReply reports whether a write is new, and the partition can store a reply of this many
+// bytes: see Outcome and CanStoreReply. The caller has called LockStandalone. now is the time that the entry will get,
 // because recovery checks the session again at that time.
 func (p *Partition) MayStoreReply(id command.Session, bytes int, now int64) bool {
 	budget := p.clients.Budget(id)
 	_, isNew := p.group.OutcomeAt(id, now)
-	return isNew && p.group.HasRoom(id, bytes, budget)
+	return isNew && p.group.CanStoreReply(id, bytes, budget)
 }
 
 // SubmitApplied is SubmitAll for entries whose ops the caller has executed already. It has called
-// LockSolo for each part. After an error the log has none of them, and the caller must undo the ops.
+// LockStandalone for each part. After an error the log has none of them, and the caller must undo the ops.
 func (w *Writer) SubmitApplied(now int64, parts []Part) (pos uint64, err error) {
 	if w.set.Clustered() {
 		return 0, ErrClustered

@@ -5,8 +5,8 @@ import "cmp"
 // Leads is Partition.Leads, for callers whose tests replace the Reader.
 func (r *Reader) Leads(p *Partition) bool { return p.Leads() }
 
-// Holds reports whether this node has a readable replica of p.
-func (r *Reader) Holds(p *Partition) bool {
+// HasReplica reports whether this node has a readable replica of p.
+func (r *Reader) HasReplica(p *Partition) bool {
 	mode := p.Mode()
 	return mode <= ModeConverting || mode == ModeRaft && p.raft.Readable()
 }

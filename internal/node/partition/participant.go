@@ -25,16 +25,16 @@ type Locks = statemachine.Locks
 // After an error, which is one of Submit or ErrClockBehind, the message was not proposed. Otherwise done
 // is called once, under the rules of Waiter.Done and Waiter.Failed. An error is never a vote.
 //
-// Only a txn.Prepare is refused for lack of memory, disk space or room in the queue, or because of a Hold.
-// hold is as Part.Hold.
-func (w *Writer) Participate(p *Partition, m txn.Message, hold *Hold, done func(txn.Answer, error)) error {
+// Only a txn.Prepare is refused for lack of memory, disk space or space in the queue, or because of a WriteLock.
+// lock is as Part.WriteLock.
+func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done func(txn.Answer, error)) error {
 	now := w.set.Now()
 	prepare, prepares := m.(*txn.Prepare)
 	message := &messageWaiter{done: done, unlimited: !prepares}
 	parts := []Part{{Partition: p, Entry: command.AppendTransaction(command.Begin(nil), m.Append(nil)), Sink: message}}
 	part := &parts[0]
 	if prepares {
-		part.Hold = hold
+		part.WriteLock = lock
 	} else {
 		part.Internal = true
 	}
@@ -48,7 +48,7 @@ func (w *Writer) Participate(p *Partition, m txn.Message, hold *Hold, done func(
 		now = max(now, body.Time) // the checks must not find a key alive that has expired for the jobs
 	}
 
-	defer p.lockWrites().Unlock()
+	defer p.lockForWrite().Unlock()
 	if err := w.admit(parts); err != nil {
 		return err
 	}

@@ -37,11 +37,11 @@ type Partition struct {
 	clients   *memory.ClientAccount // updated under mu
 
 	// proposing orders the writes of a Raft group. They do not take mu, because applying an entry can take
-	// seconds. lockWrites takes the one of the two locks that the mode needs.
+	// seconds. lockForWrite takes the one of the two locks that the mode needs.
 	proposing sync.Mutex
-	hold      *Hold              // guarded by lockWrites; nil: any writer may write
-	admission *memory.Admission  // guarded by lockWrites
-	admitted  memory.Reservation // guarded by lockWrites; passes from admit to propose
+	writeLock *WriteLock         // guarded by lockForWrite; nil: any writer may write
+	admission *memory.Admission  // guarded by lockForWrite
+	admitted  memory.Reservation // guarded by lockForWrite; passes from admit to propose
 
 	raft      RaftState
 	batch     pendingBatch
@@ -88,9 +88,9 @@ func (p *Partition) SetMode(mode Mode) {
 // IsStandalone reports whether p has not become a Raft group yet.
 func (p *Partition) IsStandalone() bool { return p.Mode() <= ModeConverting }
 
-// lockWrites takes the lock that orders the partition's writes, and returns it: mu without Raft, and
+// lockForWrite takes the lock that orders the partition's writes, and returns it: mu without Raft, and
 // proposing otherwise. A partition never returns to a mode without Raft.
-func (p *Partition) lockWrites() *sync.Mutex {
+func (p *Partition) lockForWrite() *sync.Mutex {
 	if p.IsStandalone() {
 		p.mu.Lock()
 		if p.IsStandalone() {

@@ -10,7 +10,7 @@ import (
 
 // Reads of a replica with peers. This file decides whether the replica may answer a read: by a
 // ReadIndex round, a leader lease, or the age of its data. The sessions' goroutines call
-// RaftState.Begin and End, while the worker reports changes of the replica.
+// RaftState.Begin and End, while the Raft loop reports changes of the replica.
 //
 // What the levels need:
 //
@@ -45,7 +45,7 @@ type RaftState struct {
 	transferUntil atomic.Int64  // after a leader transfer, requests may wait for the new leader until this time
 
 	shared raftgroup.SharedReadState
-	// For follower_reads.go. overdue counts the reads that the worker still has after their timeout.
+	// For follower_reads.go. overdue counts the reads that the Raft loop still has after their timeout.
 	overdue     atomic.Int32
 	pausedUntil atomic.Int64
 
@@ -68,9 +68,9 @@ const (
 	readNotHere                     // this replica may not answer
 )
 
-// Init sets the clock, and a function that reports whether the group has no known leader. Call it before
+// init sets the clock, and a function that reports whether the group has no known leader. Call it before
 // all other methods.
-func (r *RaftState) Init(nowMs func() int64, leaderUnknown func() bool) {
+func (r *RaftState) init(nowMs func() int64, leaderUnknown func() bool) {
 	r.nowMs = nowMs
 	r.leaderUnknown = leaderUnknown
 }
@@ -203,8 +203,8 @@ func (r *RaftState) Stalled() bool {
 	return true
 }
 
-// AfterApplying returns a grant that waits for the entry that is being applied, in place of g.
-func (r *RaftState) AfterApplying(g ReadGrant) ReadGrant {
+// afterApplying returns a grant that waits for the entry that is being applied, in place of g.
+func (r *RaftState) afterApplying(g ReadGrant) ReadGrant {
 	return ReadGrant{Wait: true, Level: g.Level, mark: r.applying.Load()}
 }
 

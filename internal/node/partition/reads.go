@@ -80,7 +80,7 @@ func (r *Reader) beginRead(p *Partition, level wire.Consistency, arg uint64, w R
 	mode := p.Mode()
 	answer, g := p.raft.Begin(level, arg)
 	if answer == readNow && w != nil && p.raft.Stalled() {
-		answer, g = readWait, p.raft.AfterApplying(g)
+		answer, g = readWait, p.raft.afterApplying(g)
 	}
 	switch {
 	case answer == readNow && mode == ModeRaft:

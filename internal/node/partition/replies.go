@@ -21,11 +21,11 @@ func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, is
 	return r, isNew
 }
 
-// HasRoom reports whether p can store a reply of this many bytes for a write with command.AppendOnce.
+// CanStoreReply reports whether p can store a reply of this many bytes for a write with command.AppendOnce.
 // If not, it advances the log time of p, so that the replies of dead clients are dropped soon.
-func (w *Writer) HasRoom(p *Partition, id command.Session, bytes int) bool {
+func (w *Writer) CanStoreReply(p *Partition, id command.Session, bytes int) bool {
 	p.mu.Lock()
-	ok := p.group.HasRoom(id, bytes, p.clients.Budget(id))
+	ok := p.group.CanStoreReply(id, bytes, p.clients.Budget(id))
 	p.mu.Unlock()
 	if !ok {
 		_, _ = w.Submit(p, w.set.Now(), command.AppendClock(command.Begin(nil)), nil) // the next attempt tries again

@@ -56,7 +56,7 @@ type Config struct {
 	View    func() *meta.State
 
 	// Sideloads has the files of sideloaded values. CheckSpace returns wal.ErrNoSpace if the disk has too
-	// little space for more of them. See Writer.SubmitAlone.
+	// little space for more of them. See Writer.SubmitAtomic.
 	Sideloads  *sideload.Files
 	CheckSpace func(context.Context, []*sideload.Value) error
 
@@ -107,7 +107,7 @@ func NewSet(c Config) *Set {
 		} else {
 			p.SetMode(ModeAbsent)
 		}
-		p.raft.Init(nowMs, func() bool { return c.Leaders.NoOther(GroupID(i)) })
+		p.raft.init(nowMs, func() bool { return c.Leaders.NoOther(GroupID(i)) })
 		s.all = append(s.all, p)
 	}
 	return s
@@ -139,8 +139,8 @@ func (s *Set) Clustered() bool { return s.clustered.Load() }
 // the sweeper.
 func (s *Set) TakeModeChange() bool { return s.modeChanged.Swap(false) }
 
-// Now returns the node's time in unix ms, usually that of the wall clock. Writes get it as their time
-// stamp, and expiry times are compared with it. It never goes back, and is never before a time stamp in the
+// Now returns the node's time in unix ms, usually that of the wall clock. Writes get it as their
+// timestamp, and expiry times are compared with it. It never goes back, and is never before a timestamp in the
 // log.
 func (s *Set) Now() int64 { return s.c.Clock.Now() }
 

@@ -36,10 +36,10 @@ func (s *Sideload) CopyOf(from *Partition, key []byte) {
 	s.source = key
 }
 
-// SubmitAlone is SubmitAll for a write that must be atomic, and that may take sideloaded values.
+// SubmitAtomic is SubmitAll for a write that must be atomic, and that may take sideloaded values.
 // With those, it can wait for the disk. If the node is Clustered, the write must have one part, whose
 // sink can get its result later. Otherwise the error is ErrClustered.
-func (w *Writer) SubmitAlone(ctx context.Context, parts []Part, loads []*Sideload) (pos uint64, err error) {
+func (w *Writer) SubmitAtomic(ctx context.Context, parts []Part, loads []*Sideload) (pos uint64, err error) {
 	var values []*sideload.Value
 	for _, s := range loads {
 		s.to.Table.Offer(s.Number, s.Held)
@@ -70,7 +70,7 @@ func (w *Writer) lendAndTake(parts []Part, loads []*Sideload) (pos uint64, err e
 		entry := command.AppendLend(command.Begin(nil), s.source, s.Number)
 		command.SetSideload(entry)
 		if _, err := w.submitAll(w.set.Now(),
-			[]Part{{Partition: s.from, Entry: entry, Hold: parts[0].Hold}}, true); err != nil {
+			[]Part{{Partition: s.from, Entry: entry, WriteLock: parts[0].WriteLock}}, true); err != nil {
 			return 0, err
 		}
 	}

@@ -45,7 +45,7 @@ func (p *Partition) Capture(known uint64) (snapshot.Meta, *store.TableView) {
 // position returns the last applied entry, in the form that a snapshot has. p.mu is held.
 func (p *Partition) position() snapshot.Meta {
 	state := p.group.State()
-	return snapshot.Meta{Group: GroupID(p.Number), Term: state.Term, Index: state.Index, Timestamp: state.Stamp}
+	return snapshot.Meta{Group: GroupID(p.Number), Term: state.Term, Index: state.Index, Timestamp: state.Timestamp}
 }
 
 // AcceptSnapshot reports whether a snapshot from the leader may replace the replica's log. It may not while a
@@ -97,7 +97,7 @@ func (p *Partition) Replace(m snapshot.Meta, load func() error, addSplit func(co
 
 // RestoreGroup decodes the replicated state in a snapshot. commands may be nil if no entry will be applied.
 func RestoreGroup(commands *command.Table, m snapshot.Meta) (*statemachine.Group, error) {
-	return statemachine.RestoreGroup(commands, m.Group, statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Timestamp}, m.State)
+	return statemachine.RestoreGroup(commands, m.Group, statemachine.State{Index: m.Index, Term: m.Term, Timestamp: m.Timestamp}, m.State)
 }
 
 // Clear empties the partition after its replica was removed from this node.

@@ -10,7 +10,7 @@ import (
 func (p *Partition) SetFork(f *fork.Fork) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.Table.SetTime(f.First.Stamp)
+	p.Table.SetTime(f.First.Timestamp)
 	p.group, p.forkedAt = f.Group, f.First.Index
 }
 

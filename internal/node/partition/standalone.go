@@ -33,7 +33,7 @@ func (w *standaloneWriter) beginTimeline(part *Part, pending *pendingCallbacks) 
 		return nil
 	}
 	entry := command.AppendTimeline(command.Begin(nil), uint32(w.set.c.Timeline))
-	_, err := w.writeEntry(&Part{Partition: p, Entry: entry, Internal: part.Internal}, p.group.Stamp(), pending)
+	_, err := w.writeEntry(&Part{Partition: p, Entry: entry, Internal: part.Internal}, p.group.Timestamp(), pending)
 	return err
 }
 
@@ -179,7 +179,7 @@ func unlockTables(parts []Part) {
 	}
 }
 
-// prepare sets the time stamp of the entry, and p.rec to its record. p.mu is held.
+// prepare sets the timestamp of the entry, and p.rec to its record. p.mu is held.
 func (p *Partition) prepare(now int64, entry []byte) {
 	p.group.Prepare(&p.rec, p.set.c.Standby.Timestamp(p.group.LogTime(), now), entry)
 	p.clients.SetBudget(entry)

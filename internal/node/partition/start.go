@@ -17,17 +17,17 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	p.mu.Lock()
 	st := p.group.State()
 	conf := p.group.Configuration()
-	stamp := p.group.Stamp()
+	timestamp := p.group.Timestamp()
 	p.batch.update(p.group)
 	p.mu.Unlock()
-	p.raft.Start(st.Index, conf, statemachine.LogTime(stamp))
+	p.raft.Start(st.Index, conf, statemachine.LogTime(timestamp))
 	p.raft.shared.Now = p.set.Now
 	p.SetMode(ModeRaft)
 	p.set.SetClustered()
 	m := &machine{p, onSplit}
 	packer := statemachine.NewPacker(statemachine.PackerConfig{
 		LogTime:     m.logTime,
-		TimestampAt: entryStampAt,
+		TimestampAt: entryTimestampAt,
 		Timeline:    p.set.c.Timeline,
 		SharedBytes: p.set.c.SharedBytes,
 		Commands:    p.set.c.Commands,
@@ -51,8 +51,8 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	})
 }
 
-// entryStampAt is the position of the log time in an entry of package command.
-const entryStampAt = 8
+// entryTimestampAt is the position of the log time in an entry of package command.
+const entryTimestampAt = 8
 
 // BeginConversion makes new writes to a standalone partition wait, and returns the log position of the last one.
 // A peer must not get an entry that this node can still lose, so EndConversion must wait for that position.

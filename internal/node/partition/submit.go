@@ -25,7 +25,7 @@ type Writer struct {
 // LargeEntryBytes is the size from which an entry is copied before a lock is taken.
 const LargeEntryBytes = 1 << 20
 
-// Submit gives an entry (encoded by package command) its place in the order of partition p and writes it to
+// Submit gives an entry (encoded by package command) its position in the order of partition p and writes it to
 // the log. now is the node's time, see Now.
 //
 // On a single node, the entry is applied at once, and sink gets its results before Submit returns.
@@ -48,7 +48,7 @@ func (w *Writer) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos
 	part.Partition = p
 	part.Entry, part.Sink = entry, sink
 
-	defer p.lockWrites().Unlock()
+	defer p.lockForWrite().Unlock()
 	if err := w.admit(parts[:]); err != nil {
 		return 0, err
 	}
@@ -59,7 +59,7 @@ func (w *Writer) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos
 }
 
 // propose passes an admitted write to its Raft group, which keeps the entry without a copy if owned is set. The
-// caller has called lockWrites, so the entries reach the loop in the order of their timestamps.
+// caller has called lockForWrite, so the entries reach the loop in the order of their timestamps.
 func (w *Writer) propose(part *Part, now int64, owned bool) error {
 	p, entry := part.Partition, part.Entry
 	logTime := p.raft.LogTime()
@@ -96,12 +96,12 @@ func (w *Writer) FlushProposals() {
 // Part is the part of a write for one partition.
 type Part struct {
 	Partition *Partition
-	Entry     []byte // each part needs its own, because each gets its own time stamp
+	Entry     []byte // each part needs its own, because each gets its own timestamp
 	Sink      Waiter
-	Hold      *Hold // if it is no longer valid, the error is ErrCheckFailed; may be nil
-	Replayed  bool  // it comes from the source of a standby
+	WriteLock *WriteLock // if it is no longer valid, the error is ErrCheckFailed; may be nil
+	Replayed  bool       // it comes from the source of a standby
 	// Internal marks an entry of the node itself, such as an eviction. It may use the log's reserve, because it
-	// helps to free space, and it does not wait for a Hold.
+	// helps to free space, and it does not wait for a WriteLock.
 	Internal bool
 	lock     *sync.Mutex // locked by submitAll
 }

@@ -21,7 +21,7 @@ func (w *Writer) submitAll(now int64, parts []Part, atomically bool) (pos uint64
 	for i := range parts {
 		invariants.Check(i == 0 || parts[i-1].Partition.Number < parts[i].Partition.Number,
 			"parts are in the order of their partitions")
-		parts[i].lock = parts[i].Partition.lockWrites()
+		parts[i].lock = parts[i].Partition.lockForWrite()
 	}
 	var pending pendingCallbacks
 	defer func() {

@@ -55,7 +55,7 @@ func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 		{"a standby", func(s *Set) {
 			s.c.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
 		}, standby.ErrReadOnly},
-		{"a write lock", func(s *Set) { s.Writer.HoldWrites(t.Context(), s.all[:1]) }, wal.ErrBusy},
+		{"a write lock", func(s *Set) { s.Writer.LockWrites(t.Context(), s.all[:1]) }, wal.ErrBusy},
 		{"a conversion", func(s *Set) { s.all[0].BeginConversion() }, wal.ErrBusy},
 		{"no leader", func(s *Set) { pretendRaft(s, false) }, ErrNoLeader},
 		{"a full queue", func(s *Set) { pretendRaft(s, true); s.c.QueueBytes = 0 }, wal.ErrBusy},
@@ -107,12 +107,12 @@ func TestSubmitAll_FailedCheckInOnePartitionStopsAllParts(t *testing.T) {
 
 func TestWriteLock_AdmitsOnlyItsOwnerUntilItEnds(t *testing.T) {
 	s := newSet(t)
-	lock, err := s.Writer.HoldWrites(t.Context(), s.all[:1])
+	lock, err := s.Writer.LockWrites(t.Context(), s.all[:1])
 	if err != nil {
 		t.Fatal(err)
 	}
-	submit := func(with *Hold) error {
-		_, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: s.all[0], Entry: incr("a"), Hold: with}})
+	submit := func(with *WriteLock) error {
+		_, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: s.all[0], Entry: incr("a"), WriteLock: with}})
 		return err
 	}
 	if owner, stranger := submit(lock), submit(nil); owner != nil || stranger != wal.ErrBusy || !lock.Release() {

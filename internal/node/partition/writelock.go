@@ -11,12 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Hold reserves some partitions for one writer. Submit refuses other writes with wal.ErrBusy, so
+// WriteLock reserves some partitions for one writer. Submit refuses other writes with wal.ErrBusy, so
 // that their clients wait. Reads, eviction and Raft's own messages continue. A transaction that
-// lists keys needs a Hold, because no version of a key shows that another key was created (a phantom).
+// lists keys needs a WriteLock, because no version of a key shows that another key was created (a phantom).
 //
-// The owner writes with Part.Hold. The methods are safe for concurrent use.
-type Hold struct {
+// The owner writes with Part.WriteLock. The methods are safe for concurrent use.
+type WriteLock struct {
 	set        *Set
 	partitions []*Partition
 	slots      *ring.Table
@@ -25,29 +25,29 @@ type Hold struct {
 	refused    atomic.Bool
 }
 
-// HoldWrites returns when the tables of the partitions have all earlier writes. partitions are in
-// ascending order; in a cluster, there is only one. A new Hold of a partition makes an earlier one invalid.
-func (w *Writer) HoldWrites(ctx context.Context, partitions []*Partition) (*Hold, error) {
-	h := &Hold{
+// LockWrites returns when the tables of the partitions have all earlier writes. partitions are in
+// ascending order; in a cluster, there is only one. A new WriteLock of a partition makes an earlier one invalid.
+func (w *Writer) LockWrites(ctx context.Context, partitions []*Partition) (*WriteLock, error) {
+	l := &WriteLock{
 		set:        w.set,
 		partitions: partitions,
 		slots:      w.set.slots.Load(),
 		clustered:  w.set.Clustered(),
 		term:       partitions[0].raft.Term(),
 	}
-	h.eachLocked(func(p *Partition) { p.hold = h })
-	if !h.clustered {
-		return h, nil
+	l.eachLocked(func(p *Partition) { p.writeLock = l })
+	if !l.clustered {
+		return l, nil
 	}
 	if err := w.AwaitUnlocked(ctx, partitions[0]); err != nil {
-		h.Release()
+		l.Release()
 		return nil, err
 	}
-	return h, nil
+	return l, nil
 }
 
 // AwaitProposed waits until this leader has applied all writes that were proposed before. It writes
-// nothing to the log, because the owner of a Hold may only read.
+// nothing to the log, because the owner of a WriteLock may only read.
 func (w *Writer) AwaitProposed(ctx context.Context, p *Partition) error {
 	if p.IsStandalone() {
 		return nil // its writes are applied at once
@@ -60,7 +60,7 @@ func (w *Writer) AwaitProposed(ctx context.Context, p *Partition) error {
 	if !w.set.raftLoop.Read(raftgroup.Read{Group: GroupID(p.Number), At: last, Waiter: done}) {
 		return wal.ErrClosed
 	}
-	return <-done // the worker always answers, also when it ends
+	return <-done // the Raft loop always answers, also when it ends
 }
 
 // lastProposed returns the end of p's log, as soon as all earlier proposals have an index.
@@ -88,60 +88,60 @@ func (w *Writer) lastProposed(ctx context.Context, p *Partition) (uint64, error)
 }
 
 // Wanted reports whether another write has had to wait.
-func (h *Hold) Wanted() bool { return h.refused.Load() }
+func (l *WriteLock) Wanted() bool { return l.refused.Load() }
 
-// Valid reports whether the owner has been the only writer since HoldWrites. A Hold ends with
+// Valid reports whether the owner has been the only writer since LockWrites. A WriteLock ends with
 // Release, an election or a split.
-func (h *Hold) Valid() bool {
+func (l *WriteLock) Valid() bool {
 	valid := true
-	h.eachLocked(func(p *Partition) { valid = valid && h.protects(p) })
+	l.eachLocked(func(p *Partition) { valid = valid && l.protects(p) })
 	return valid
 }
 
 // protects is Valid for one partition, which is locked.
-func (h *Hold) protects(p *Partition) bool {
-	return p.hold == h && h.set.slots.Load() == h.slots &&
-		h.set.Clustered() == h.clustered && (!h.clustered || p.raft.Term() == h.term)
+func (l *WriteLock) protects(p *Partition) bool {
+	return p.writeLock == l && l.set.slots.Load() == l.slots &&
+		l.set.Clustered() == l.clustered && (!l.clustered || p.raft.Term() == l.term)
 }
 
-// Release ends the Hold, and reports whether it has delayed another write.
-func (h *Hold) Release() (wanted bool) {
-	h.eachLocked(func(p *Partition) {
-		if p.hold == h {
-			p.hold = nil
+// Release ends the WriteLock, and reports whether it has delayed another write.
+func (l *WriteLock) Release() (wanted bool) {
+	l.eachLocked(func(p *Partition) {
+		if p.writeLock == l {
+			p.writeLock = nil
 		}
 	})
-	return h.refused.Load()
+	return l.refused.Load()
 }
 
 // eachLocked calls f for each partition. It unlocks none before it has locked all.
-func (h *Hold) eachLocked(f func(*Partition)) {
-	for _, p := range h.partitions {
-		defer p.lockWrites().Unlock()
+func (l *WriteLock) eachLocked(f func(*Partition)) {
+	for _, p := range l.partitions {
+		defer p.lockForWrite().Unlock()
 		f(p)
 	}
 }
 
 // refuseWrite returns the error for a write that does not come from the owner.
-func (h *Hold) refuseWrite() error {
-	h.refused.Store(true)
+func (l *WriteLock) refuseWrite() error {
+	l.refused.Store(true)
 	return wal.ErrBusy
 }
 
-// Held reports whether a Hold refuses other writes to p.
-func (p *Partition) Held() bool {
-	defer p.lockWrites().Unlock()
-	return p.hold != nil
+// WriteLocked reports whether a WriteLock refuses other writes to p.
+func (p *Partition) WriteLocked() bool {
+	defer p.lockForWrite().Unlock()
+	return p.writeLock != nil
 }
 
-// DelaysWrite is Held for a write that will wait if so. Hold.Wanted is true from then on.
+// DelaysWrite is WriteLocked for a write that will wait if so. WriteLock.Wanted is true from then on.
 func (p *Partition) DelaysWrite() bool {
-	defer p.lockWrites().Unlock()
-	return p.hold != nil && p.hold.refuseWrite() != nil
+	defer p.lockForWrite().Unlock()
+	return p.writeLock != nil && p.writeLock.refuseWrite() != nil
 }
 
 // AwaitUnlocked is AwaitProposed that also waits for the end of a pending batch, and for the writes that the
-// batch has delayed. The error is ErrLocked if that takes too long. The caller has a Hold, so that no
+// batch has delayed. The error is ErrLocked if that takes too long. The caller has a WriteLock, so that no
 // further batch is prepared.
 func (w *Writer) AwaitUnlocked(ctx context.Context, p *Partition) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, MaxLockWait, ErrLocked)
@@ -160,9 +160,9 @@ func (w *Writer) AwaitUnlocked(ctx context.Context, p *Partition) error {
 
 // FinishWrites waits for the writes that p has admitted so far.
 func (w *Writer) FinishWrites(ctx context.Context, p *Partition) error {
-	p.lockWrites().Unlock() // a write may have seen the old setting
+	p.lockForWrite().Unlock() // a write may have seen the old setting
 	if !p.Leads() {
-		return nil // the next leader decides about these writes before it permits a read
+		return nil // the next leader decides about these writes before it answers a read
 	}
 	if err := w.AwaitUnlocked(ctx, p); p.Leads() {
 		return err

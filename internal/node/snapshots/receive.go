@@ -223,7 +223,7 @@ func (r *Receiver) load(info snapshot.Info) error {
 	s, m := r.store, info.Meta
 	if m.Group == 0 {
 		defer s.SetNewest(0, m.Index)
-		return s.o.Meta.Restore(statemachine.State{Index: m.Index, Term: m.Term, Stamp: m.Timestamp}, m.State)
+		return s.o.Meta.Restore(statemachine.State{Index: m.Index, Term: m.Term, Timestamp: m.Timestamp}, m.State)
 	}
 	p := s.partitionOf(m.Group)
 	err := p.Replace(m, func() error {

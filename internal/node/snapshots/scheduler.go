@@ -156,7 +156,7 @@ func (s *Scheduler) Unsaved() (entries uint64) {
 		return 0 // recovery uses the partitions without their locks
 	}
 	for _, p := range s.store.o.Partitions.Present() {
-		if s.store.o.Partitions.Reader.Holds(p) {
+		if s.store.o.Partitions.Reader.HasReplica(p) {
 			applied := p.State().Index
 			entries += applied - min(applied, s.store.Newest(partition.GroupID(p.Number)))
 		}

@@ -179,7 +179,7 @@ func (s *Store) WriteMeta(ctx context.Context) error {
 		o.BeforePublish = s.log.Sync
 	}
 	_, err := snapshot.Write(ctx, s.o.FS, s.path, snapshot.Meta{
-		Term: at.Term, Index: at.Index, Timestamp: at.Stamp,
+		Term: at.Term, Index: at.Index, Timestamp: at.Timestamp,
 		Partitions: uint32(s.o.Dir.Partitions), Cluster: s.o.Dir.Cluster, State: encoded, Raft: true,
 	}, noEntries{}, o)
 	if err != nil {

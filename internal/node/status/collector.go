@@ -115,7 +115,7 @@ func (c *Collector) addPartitions(s *stats.Node) {
 		if p.Leads() {
 			s.Led++
 		}
-		if c.Partitions.Reader.Holds(p) {
+		if c.Partitions.Reader.HasReplica(p) {
 			s.Replicated++
 		}
 		p.Locked(func(g *statemachine.Group) {

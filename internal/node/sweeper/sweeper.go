@@ -259,7 +259,7 @@ func (s *sweepable) limit(log *partition.Log, p *partition.Partition, g *statema
 	limit := s.safeLimit(log, p, g)
 	limit.Keep = g.Watched()
 	// A watch that begins during the sweep must not miss a key that expires later.
-	limit.Time = min(limit.Time, g.State().Stamp)
+	limit.Time = min(limit.Time, g.State().Timestamp)
 	return limit
 }
 
@@ -270,7 +270,7 @@ func (s *sweepable) safeLimit(log *partition.Log, p *partition.Partition, g *sta
 	if log.Safe(s.pos) {
 		s.safe = s.later
 		state := g.State()
-		s.later, s.pos = store.SweepLimit{Version: state.Index, Time: state.Stamp}, p.Latest()
+		s.later, s.pos = store.SweepLimit{Version: state.Index, Time: state.Timestamp}, p.Latest()
 		if log.Safe(s.pos) {
 			s.safe = s.later
 		}

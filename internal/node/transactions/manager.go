@@ -22,7 +22,7 @@ type LeaderService interface {
 	Serve(p *partition.Partition, r exchange.Request, answer exchange.Answer)
 	// Prepare calls propose with the write lock that the batch has reserved, which may be nil. Or it returns why
 	// the batch must not be proposed. owner is coordinator.Batch.Owner.
-	Prepare(p *partition.Partition, owner uint64, propose func(*partition.Hold) error) error
+	Prepare(p *partition.Partition, owner uint64, propose func(*partition.WriteLock) error) error
 	// SetCoordinator tells the service which node leads partition 0. It is called at least after each change.
 	SetCoordinator(ring.NodeID)
 }
@@ -133,7 +133,7 @@ func (m *Manager) participate(p *partition.Partition, r exchange.Request, answer
 	if err != nil {
 		return err
 	}
-	propose := func(lock *partition.Hold) error {
+	propose := func(lock *partition.WriteLock) error {
 		return m.Partitions.Writer.Participate(p, message, lock, func(a txn.Answer, err error) {
 			answer(a.Append(nil), WireError(err))
 		})

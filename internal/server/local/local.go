@@ -39,7 +39,7 @@ type Node interface {
 // Leadership is the part of a partition.Reader that this package uses.
 type Leadership interface {
 	Leads(p *partition.Partition) bool
-	Holds(p *partition.Partition) bool
+	HasReplica(p *partition.Partition) bool
 }
 
 // TopologySource is the part of a members.TopologyCache that this package uses.
@@ -89,7 +89,7 @@ type partitions struct {
 
 func (p *partitions) MaxPartitions() int            { return len(p.all) }
 func (p *partitions) Leads(partition int) bool      { return p.leadership.Leads(p.all[partition]) }
-func (p *partitions) HasReplica(partition int) bool { return p.leadership.Holds(p.all[partition]) }
+func (p *partitions) HasReplica(partition int) bool { return p.leadership.HasReplica(p.all[partition]) }
 
 func (p *partitions) LogPosition(partition int, version uint64) uint64 {
 	return p.all[partition].Found(version)

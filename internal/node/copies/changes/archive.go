@@ -50,13 +50,13 @@ func (a *ArchiveSource) End(ctx context.Context, number int) (end changelog.End,
 	p := a.at(number)
 	// A transaction across partitions is acknowledged before it is applied, so wait for a pending one.
 	confirmed = a.o.Partitions.Reader.AwaitRead(ctx, p) == nil && p.Pending().Wait(ctx) == nil
-	_, end, err = p.History()
+	_, end, err = p.ChangeLog()
 	return end, confirmed, err
 }
 
 // ReadPage returns a partition's next records after an index. Call AwaitDurable before they leave the node.
 func (a *ArchiveSource) ReadPage(number int, after uint64) (page changelog.Page, atEnd bool, err error) {
-	return a.at(number).ReadHistory(after)
+	return a.at(number).ReadChangeLog(after)
 }
 
 // AwaitDurable waits until a power cut cannot undo the records of a standalone partition. With Raft it returns at

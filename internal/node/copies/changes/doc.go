@@ -9,7 +9,7 @@
 //	go l.Recorder().Run(ctx)
 //
 // A node without a disk, or with the setting history at 0, has no recorder. A Log then answers with
-// partition.ErrNoHistory or with empty results.
+// partition.ErrNoChangeLog or with empty results.
 //
 // The package has no goroutines and no locks. The recorder is in an atomic pointer, because requests for the
 // status can arrive while the node is loading.

@@ -123,7 +123,7 @@ func (l *Log) describe(m snapshot.Meta) (base changelog.BaseSnapshot, g *statema
 		return base, nil, err
 	}
 	// m.Timestamp would be wrong: it stands still while a transaction is pending, but writes to other keys go on.
-	base.Time = g.Stamp()
+	base.Time = g.Timestamp()
 	base.Holder = l.Holder()
 	base.Cursor = changelog.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: changelog.BatchID(g.Passed())}
 	base.Timeline = g.Lineage().At(m.Index)
@@ -140,7 +140,7 @@ func (l *Log) Holder() uint32 { return binary.BigEndian.Uint32(l.o.Dir.Node[:]) 
 func (l *Log) Inventory() (changelog.Inventory, error) {
 	r := l.Recorder()
 	if r == nil {
-		return changelog.Inventory{}, partition.ErrNoHistory
+		return changelog.Inventory{}, partition.ErrNoChangeLog
 	}
 	all := r.Inventory()
 	all.ClusterID, all.Roots = l.o.Dir.Cluster.String(), l.o.Dir.Partitions
@@ -195,7 +195,7 @@ func (l *Log) Stats() *stats.ChangeLog {
 	var since int64
 	newest := changelog.NewestSpans(r.Spans())
 	for _, p := range l.o.Partitions.Present() {
-		if !l.o.Partitions.Reader.Holds(p) {
+		if !l.o.Partitions.Reader.HasReplica(p) {
 			continue
 		}
 		if span := newest[p.Number]; span.Since == changelog.NoBaseSnapshot {

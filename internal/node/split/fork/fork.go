@@ -35,7 +35,7 @@ func MovingKeys(at uint16, g *statemachine.Group) func(key []byte) bool {
 // Fill copies the child's keys from View to its table, which is empty. It calls pause regularly, and ends
 // with its error.
 func (f *Fork) Fill(t *store.Table, pause func() error) error {
-	t.SetTime(f.First.Stamp)
+	t.SetTime(f.First.Timestamp)
 	moves := MovingKeys(f.At, f.Group)
 	var some []store.Entry
 	for some = f.View.Next(some); len(some) > 0; some = f.View.Next(some) {
