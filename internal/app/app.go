@@ -227,7 +227,8 @@ func (n *Node) load(ctx context.Context) {
 	if n.archiver != nil {
 		n.archiver.Start()
 	}
-	n.logger.Debug("ready", "keys", n.node.Status().Stats().Node.Keys, "took", time.Since(began).Round(time.Millisecond))
+	n.logger.Debug("ready", "keys", n.node.Status().Stats().Node.Keys,
+		"took", time.Since(began).Round(time.Millisecond))
 	n.servesPeers.Store(true)
 	n.awaitUsers(ctx)
 	if n.cfg.Import != "" {

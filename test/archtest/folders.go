@@ -57,7 +57,7 @@ var mayImport = map[string]string{
 	"engine/...": "engine/... auth cluster/coordinator cluster/crosspartition cluster/exchange cluster/ring command " +
 		"cluster/statemachine node/copies/changes " +
 		"changelog/... node/monoclock node/standby node node/partition request script storage/store storage/wal " +
-		"node/transactions cluster/meta node/catalog node/members node/peers",
+		"node/transactions cluster/meta node/catalog node/members node/memory node/peers node/traffic",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
 	"types/...":   "command types/internal/... storage/hyperloglog storage/store",
@@ -68,11 +68,12 @@ var mayImport = map[string]string{
 	"node":         "node/... cluster/... command changelog/... storage/...",
 	"node/sweeper": "cluster/statemachine command node/monoclock node/partition node/standby storage/store",
 	"node/partition": "cluster/meta cluster/nodeapi cluster/raftgroup cluster/reconfig cluster/ring " +
-		"cluster/statemachine cluster/txn changelog command node/memory node/traffic node/monoclock node/peers node/recorder " +
+		"cluster/statemachine cluster/txn changelog command node/memory node/monoclock node/peers node/recorder " +
 		"node/sideload node/split/fork node/standby storage/...",
 	"node/...": "cluster/raftgroup cluster/statemachine cluster/ring cluster/txn command changelog/... storage/...",
 
-	"node/memory": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command node/peers storage/store storage/wal",
+	"node/memory": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command node/peers " +
+		"storage/store storage/wal",
 	"node/split": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command node/memory " +
 		"node/partition node/peers node/split/fork storage/snapshot storage/store",
 	"node/transactions": "cluster/coordinator cluster/exchange cluster/ring cluster/txn command node/monoclock " +

@@ -28,7 +28,7 @@ var ceilings = map[string]int{
 	"internal/cluster":   105_610,
 	"internal/command":   42_220,
 	"internal/engine":    91_940,
-	"internal/node":      121_110,
+	"internal/node":      121_120,
 	"internal/protocol":  42_120,
 	"internal/request":   12_810,
 	"internal/retry":     2_450,
@@ -41,7 +41,7 @@ var ceilings = map[string]int{
 	"packaging":          10,
 	"scripts":            940,
 	"sim":                74_610,
-	"test":               14_890,
+	"test":               14_900,
 	"testkit":            31_440,
 	"vegadbtest":         500,
 }

@@ -85,7 +85,8 @@ func (c *ClientBudget) full() bool {
 // scarce reports whether half of the memory for large replies is used, or another node has none left.
 func (c *ClientBudget) scarce() bool {
 	b := c.buffers.Load()
-	return c.peers.AnyHasFlag(peers.RepliesFull) || b != nil && c.freeForLarge(b.Limit(), false) <= c.bytes[statemachine.KeptLarge].Load()
+	return c.peers.AnyHasFlag(peers.RepliesFull) ||
+		b != nil && c.freeForLarge(b.Limit(), false) <= c.bytes[statemachine.KeptLarge].Load()
 }
 
 // ClientAccount is the memory that one replica keeps for clients. A follower cannot refuse an entry, so
@@ -190,5 +191,6 @@ func (a *ClientAccount) SetBudget(entry []byte) {
 // MustReclaim reports whether an entry would let the replica drop replies or sessions, if they are old enough.
 func (a *ClientAccount) MustReclaim() bool {
 	r := a.budget(command.Session{})
-	return r.Large == command.NoReplyBudget && a.Keeps(statemachine.KeptLarge) || r.Small == command.NoReplyBudget || r.FewerSessions
+	largeFull := r.Large == command.NoReplyBudget && a.Keeps(statemachine.KeptLarge)
+	return largeFull || r.Small == command.NoReplyBudget || r.FewerSessions
 }

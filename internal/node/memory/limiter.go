@@ -70,7 +70,8 @@ func New(usage *store.Memory, tables Tables, parts Partitions, others *peers.Sta
 		wake: make(chan struct{}, 1), targets: map[ring.NodeID]peerTarget{},
 	}
 	return &Limiter{
-		Usage: usage, Evictor: evictor, Clients: &ClientBudget{peers: others}, tables: tables, peers: others, view: view,
+		Usage: usage, Evictor: evictor, Clients: &ClientBudget{peers: others},
+		tables: tables, peers: others, view: view,
 	}
 }
 

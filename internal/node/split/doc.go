@@ -11,36 +11,40 @@
 // The picture shows one node, and a write to a key that moves. Writes to the other keys notice nothing, except
 // that they wait for the entry of the split like for any other.
 //
-//		          reserved                 proposed      applied at i     child has       child has applied
-//		          (meta group)                |               |           a leader        an entry after i
-//		time ─────────┼───────────────────────┼───────────────┼───────────────┼───────────────┼──────────────▶
-//		              │ 1. copy               │ 2. commit     │ 3. election   │ 4. save       │ 5. drop
-//		parent   serves the key ──────────────────────────────┤ refuses it; its table still has it ── deletes it
-//		child         │ its table mirrors the moving keys ────┤ a Raft group ─┼ serves the key ────────────────▶
-//		a write       │ executed by the       │ before i: 1   │ waits for the │ executed by the child
-//		              │ parent, then mirrored │ after i: retry│ election      │
+//	       reserved in     entry           entry applied    child has       child has applied
+//	       the meta group  proposed        at index i       a leader        an entry after i
+//	time   ──┼───────────────┼───────────────┼────────────────┼───────────────┼────────────────────▶
+//	phase    │ 1. copy       │ 2. commit     │ 3. election    │ 4. save       │ 5. drop
+//	         │               │               │                │               │
+//	parent   │ serves the key                │ refuses the key, but still has it; then deletes it
+//	child    │ is a table with copies        │ is a Raft group│ serves the key
+//	         │               │               │                │               │
+//	write    │ executed by   │ before i: same│ waits for the  │ executed by the child
+//	         │ the parent    │ after i: retry│ child's leader │
 //
-//	 1. Copy. The meta group has reserved the child's number. Each replica copies the moving keys to the child's
-//	    table in small steps (earlycopy.go). A write is executed by the parent as usual, and its key is copied again.
-//	 2. Commit. When all reachable replicas have their copy, the parent's leader proposes the entry. The log
-//	    decides the fate of a write. Before index i, the parent executes it, and the child inherits the result.
-//	    After i, every replica refuses it (statemachine.ErrMoved): nothing was executed, and the client or its
-//	    proxy sends it again.
-//	 3. Election. A replica that applies the entry copies the keys that have changed last, starts the child's
-//	    replica, and routes the moved slots to it (Splitter.Begin). The node of the parent's leader starts the
-//	    election. A write waits in the child's queue, and is then proposed, or redirected to the winner. This is
-//	    the only phase in which the moved keys are unavailable.
-//	 4. Save. The child serves its keys, and the node writes its first snapshot in the background.
-//	 5. Drop. An applied entry after i proves that a majority has the child. The parent deletes the moved keys.
-//	    Phases 4 and 5 may overlap.
+// The phases in detail:
+//
+//  1. Copy. The meta group has reserved the child's number. Each replica copies the moving keys to the child's
+//     table in small steps (earlycopy.go). The parent executes a write as usual, and its key is copied again.
+//  2. Commit. When all reachable replicas have their copy, the parent's leader proposes the entry. A write goes
+//     into the parent's log, and its index decides. Before i, the parent executes it, and the child inherits the
+//     result. After i, every replica refuses it (statemachine.ErrMoved): nothing was executed, and the client or
+//     its proxy sends it again.
+//  3. Election. A replica that applies the entry copies the keys that have changed last, starts the child's
+//     replica, and routes the moved slots to it (Splitter.Begin). The node of the parent's leader starts the
+//     election. A write waits in the child's queue, and is then proposed, or redirected to the winner. This is
+//     the only phase in which the moved keys are unavailable.
+//  4. Save. The child executes writes, and the node writes the child's first snapshot in the background.
+//  5. Drop. An applied entry after i proves that a majority has the child. The parent deletes the moved keys.
+//     Phases 4 and 5 overlap, and neither delays a write.
 //
 // The child inherits the parent's sessions. So a retry of a write that the parent has executed gets the stored
 // result from the child, and takes effect only once. Versions do not go back, because the child's indexes
 // continue at i.
 //
 // A replica can meet the entry without a copy, after a restart or if it lags. Then it copies the keys from a
-// copy-on-write view, and saves the child before it starts the child's replica. The other replicas do not wait
-// for it. A replica that skips the entry, because it gets a snapshot of the parent, also gets a snapshot of the
+// copy-on-write view, and saves the child before it starts the child's replica. Only this replica is
+// delayed. A replica that skips the entry, because it gets a snapshot of the parent, also gets a snapshot of the
 // child: from the child's leader, or from any replica if there is none (Splitter.Misses).
 //
 // # Invariants

@@ -17,13 +17,14 @@ import (
 // awaitPeers sets allReady when this node leads the parent, and no other replica is still copying. A replica
 // that does not answer cannot delay the split.
 func (s *Splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
+	request := binary.AppendUvarint(nil, uint64(c.Into))
 	copying := func(r raftgroup.Replica) bool {
 		if r.Node == s.c.Network.Self() || s.c.Peers.Silent(r.Node) {
 			return false
 		}
 		call, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 		defer cancel()
-		ready, err := s.c.Network.CallNode(call, r.Node, peers.CallSplitReady, binary.AppendUvarint(nil, uint64(c.Into)))
+		ready, err := s.c.Network.CallNode(call, r.Node, peers.CallSplitReady, request)
 		return err == nil && string(ready) != "\x01"
 	}
 	var pause backoff.Pause

@@ -90,7 +90,8 @@ func (o observer) partitions(all reports) []wire.PartitionStatus {
 			p.Leader, p.Term = o.leaderOf(partition.GroupID(i))
 			p.Replicas = []wire.ReplicaStatus{} // not null in JSON
 			for _, r := range pl.Actual {
-				p.Replicas = append(p.Replicas, wire.ReplicaStatus{Node: r.Node.String(), ID: r.ID, Role: r.Role.String()})
+				replica := wire.ReplicaStatus{Node: r.Node.String(), ID: r.ID, Role: r.Role.String()}
+				p.Replicas = append(p.Replicas, replica)
 			}
 		}
 		for _, r := range pl.Target {

@@ -50,7 +50,8 @@ type clusterUsage struct {
 func NewSplitMeter(c Config, period time.Duration) *SplitMeter {
 	period = cmp.Or(period, crosspartition.Period)
 	m := &SplitMeter{
-		c: c, period: period, began: time.Now(), borders: crosspartition.NewBorders(period), wake: make(chan struct{}, 1),
+		c: c, period: period, began: time.Now(),
+		borders: crosspartition.NewBorders(period), wake: make(chan struct{}, 1),
 	}
 	c.Network.HandleCall(peers.CallUsage, peers.ReplyJSON(m.Report))
 	return m

@@ -69,7 +69,10 @@ func (m *TransactionMeter) lastPeriod() stats.TransactionCounts { return m.meter
 // Report returns this node's part of the cluster's status. Only leaders report pending batches, because a
 // follower that is cut off would do so for ever.
 func (m *TransactionMeter) Report() *wire.TransactionStatus {
-	s := &wire.TransactionStatus{Recent: m.meter.Recent(m.totals(), crosspartition.Minute), CrossPartition: m.meter.Top()}
+	s := &wire.TransactionStatus{
+		Recent:         m.meter.Recent(m.totals(), crosspartition.Minute),
+		CrossPartition: m.meter.Top(),
+	}
 	if view := m.c.Meta.View(); view != nil {
 		s.LeadersTogether = metagroup.LeadersTogether(view)
 	}
