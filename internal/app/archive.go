@@ -12,7 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
-	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/tools/archive"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
@@ -35,19 +34,6 @@ type archivedNode struct {
 	*node.Node
 	*catalog.Versions
 	*changes.ArchiveSource
-}
-
-func (n *archivedNode) OpenBase(
-	ctx context.Context, partition int, atLeast uint64,
-) (archive.Base, snapshot.File, error) {
-	b, err := n.OpenNewest(ctx, partition, atLeast)
-	base := archive.Base{BaseSnapshot: b.BaseSnapshot, Needs: b.Needs, Raft: b.Info.Raft, Bytes: b.Info.Bytes, Entries: b.Info.Entries}
-	return base, b.File, err
-}
-
-func (n *archivedNode) Process() archive.Process {
-	timeline, addr, boots := n.Node.Process()
-	return archive.Process{Timeline: timeline, Addr: addr, Boots: boots}
 }
 
 // DumpFunctions returns the revision of the function libraries. dump encodes them as FUNCTION DUMP does, or

@@ -140,10 +140,11 @@ func (n *Node) Backups() *backups.Manager { return n.backups }
 // ChangeLog returns the part that serves the change log.
 func (n *Node) ChangeLog() *changes.Log { return n.changeLog }
 
-// Process describes this run of the node for the archive: see archive.Process.
-func (n *Node) Process() (timeline changelog.Timeline, addr string, boots []uint64) {
+// Process describes this run of the node for the archive.
+func (n *Node) Process() changelog.Process {
 	self := n.network.Describe()
-	return n.timeline, self.Addr, append([]uint64{self.Boot}, n.peers.Boots()...)
+	boots := append([]uint64{self.Boot}, n.peers.Boots()...)
+	return changelog.Process{Timeline: n.timeline, Addr: self.Addr, Boots: boots}
 }
 
 // Status returns the part that describes the node and its cluster.

@@ -104,11 +104,11 @@ func TestBase_HasTheTimeOfAWriteBesideAPendingBatch(t *testing.T) {
 		suite.Eventually(t, "the clock goes on", func() bool { return c.leader(1).Now() > prepared+10 })
 		c.put(c.nthKey(1, 1), "later")
 		source := changes.ArchiveSource{Log: c.leader(1).changeLog}
-		base, err := source.OpenNewest(t.Context(), 1, c.leader(1).set.Partitions()[1].State().Index)
+		base, file, err := source.OpenNewest(t.Context(), 1, c.leader(1).set.Partitions()[1].State().Index)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer base.File.Close()
+		defer file.Close()
 		if base.Time <= prepared {
 			t.Errorf("the base has the time %d, but also a write from after %d", base.Time, prepared)
 		}

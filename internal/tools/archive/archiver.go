@@ -20,7 +20,7 @@ import (
 type Node interface {
 	Now() int64
 	Holder() uint32
-	Process() Process
+	Process() changelog.Process
 	PartitionCount() int
 	Clustered() bool
 	VersionOffset() wire.VersionOffset
@@ -31,7 +31,7 @@ type Node interface {
 	End(ctx context.Context, partition int) (end changelog.End, confirmed bool, err error)
 	ReadPage(partition int, after uint64) (page changelog.Page, atEnd bool, err error)
 	AwaitDurable(ctx context.Context, partition int) error
-	OpenBase(ctx context.Context, partition int, atLeast uint64) (Base, snapshot.File, error)
+	OpenNewest(ctx context.Context, partition int, atLeast uint64) (changelog.ArchivedSnapshot, snapshot.File, error)
 
 	FlushRequests() []changelog.Request
 	DumpFunctions(ctx context.Context) (revision uint64, dump func() []byte, err error)

@@ -116,7 +116,8 @@ func (s *session) uploadSnapshot(partition int, atLeast uint64) (Base, error) {
 		return Base{}, err
 	}
 	defer func() { <-s.baseSemaphore }()
-	base, f, err := s.node.OpenBase(s.ctx, partition, atLeast)
+	opened, f, err := s.node.OpenNewest(s.ctx, partition, atLeast)
+	base := Base(opened)
 	if err != nil {
 		return Base{}, err
 	}

@@ -116,20 +116,8 @@ func parseBaseName(name string) (b baseName, ok bool) {
 	return b, b.String() == name
 }
 
-// Base describes a snapshot in the archive. Its Holder is the process that has uploaded it.
-type Base struct {
-	changelog.BaseSnapshot
-	// Needs is a place after the other parts of each transaction of which the snapshot has a part. A state
-	// with this base snapshot is whole if it has reached both Index and Passed of each cursor.
-	Needs changelog.Position
-	// Raft is set if a replica of a cluster has written it. Needs then lacks the transactions from the time in which
-	// the cluster was a single node.
-	Raft bool
-	// At is a time from which on each state has reached Needs, unix ms.
-	At      int64
-	Bytes   int64
-	Entries uint64
-}
+// Base describes a snapshot in the archive.
+type Base changelog.ArchivedSnapshot
 
 func (b *Base) name() baseName { return baseName{snapshotOf(b.BaseSnapshot), b.At, b.Bytes} }
 

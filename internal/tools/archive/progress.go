@@ -11,15 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Process describes one run of a node's program.
-type Process struct {
-	Timeline changelog.Timeline // of the entries that it adds to a log
-	Addr     string
-	// Boots has a random number for this process, and one for the newest process of each other node that it has
-	// heard from. So two processes that share a number have run in the same cluster, and not in a copy of it.
-	Boots []uint64
-}
-
 // head says how far the archive has a partition.
 type head struct {
 	Index   uint64
@@ -48,7 +39,7 @@ func (h head) forkFrom(other head) (index uint64, forked bool) {
 
 // report is the progress of a process, which uploads it once a second.
 type report struct {
-	Process
+	changelog.Process
 	Started, Time int64        // unix ms
 	Heads         map[int]head // of the partitions that it leads, or has led
 	Functions     string       // the path of the libraries that it has uploaded last

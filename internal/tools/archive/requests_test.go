@@ -26,10 +26,12 @@ type idleNode struct {
 
 var firstLineage = changelog.Lineage{{Timeline: changelog.FirstTimeline}}
 
-func (*idleNode) Now() int64                               { return time.Now().UnixMilli() }
-func (*idleNode) Holder() uint32                           { return 1 }
-func (*idleNode) VersionOffset() wire.VersionOffset        { return 0 }
-func (*idleNode) Process() Process                         { return Process{Timeline: 7, Boots: []uint64{1}} }
+func (*idleNode) Now() int64                        { return time.Now().UnixMilli() }
+func (*idleNode) Holder() uint32                    { return 1 }
+func (*idleNode) VersionOffset() wire.VersionOffset { return 0 }
+func (*idleNode) Process() changelog.Process {
+	return changelog.Process{Timeline: 7, Boots: []uint64{1}}
+}
 func (*idleNode) PartitionCount() int                      { return 1 }
 func (*idleNode) Clustered() bool                          { return false }
 func (*idleNode) Led() []int                               { return []int{0} }
@@ -49,10 +51,10 @@ func (*idleNode) ReadPage(_ int, after uint64) (changelog.Page, bool, error) {
 	return changelog.Page{After: after, Last: after}, true, nil
 }
 
-func (n *idleNode) OpenBase(context.Context, int, uint64) (Base, snapshot.File, error) {
+func (n *idleNode) OpenNewest(context.Context, int, uint64) (changelog.ArchivedSnapshot, snapshot.File, error) {
 	n.bases.Add(1)
 	base := changelog.BaseSnapshot{Cursor: changelog.Cursor{Index: n.end, Timeline: changelog.FirstTimeline}}
-	return Base{BaseSnapshot: base}, backup.Pieces("empty", 0, nil), nil
+	return changelog.ArchivedSnapshot(Base{BaseSnapshot: base}), backup.Pieces("empty", 0, nil), nil
 }
 
 func (*idleNode) DumpFunctions(context.Context) (uint64, func() []byte, error) {

@@ -68,29 +68,24 @@ func (a *ArchiveSource) AwaitDurable(ctx context.Context, number int) error {
 	return a.wal.Sync(ctx)
 }
 
-// OpenedSnapshot is a verified base snapshot. The receiver closes File.
-type OpenedSnapshot struct {
-	changelog.BaseSnapshot
-	Needs changelog.Position // see archive.Base
-	Info  snapshot.Info
-	File  snapshot.File
-}
-
 // OpenNewest opens the newest snapshot of a partition. It first writes one if that has an index below atLeast. It
 // reads the whole file to verify it, because the archive will delete older snapshots in favour of this one.
-func (a *ArchiveSource) OpenNewest(ctx context.Context, number int, atLeast uint64) (b OpenedSnapshot, err error) {
-	if b.Info, err = a.o.Snapshots.VerifyNewest(ctx, a.at(number), atLeast); err != nil {
-		return b, err
-	}
-	base, g, err := a.describe(b.Info.Meta)
+func (a *ArchiveSource) OpenNewest(
+	ctx context.Context, number int, atLeast uint64,
+) (b changelog.ArchivedSnapshot, f snapshot.File, err error) {
+	info, err := a.o.Snapshots.VerifyNewest(ctx, a.at(number), atLeast)
 	if err != nil {
-		return b, err
+		return b, nil, err
 	}
-	b.BaseSnapshot = base
-	b.Created = b.Info.Created
-	b.Needs = a.needsOf(b.Info.Meta, g)
-	b.File, err = a.o.FS.Open(b.Info.Path)
-	return b, err
+	base, g, err := a.describe(info.Meta)
+	if err != nil {
+		return b, nil, err
+	}
+	base.Created = info.Created
+	f, err = a.o.FS.Open(info.Path)
+	return changelog.ArchivedSnapshot{
+		BaseSnapshot: base, Needs: a.needsOf(info.Meta, g), Raft: info.Raft, Bytes: info.Bytes, Entries: info.Entries,
+	}, f, err
 }
 
 // needsOf returns a position after all transactions of which a snapshot has a part. In a cluster, the group knows

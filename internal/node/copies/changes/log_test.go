@@ -90,9 +90,9 @@ func openLog(t *testing.T, keep time.Duration) *Log {
 func TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt(t *testing.T) {
 	a := ArchiveSource{openLog(t, time.Hour)}
 	put(t, a.o.Partitions, "a", "1")
-	base, err := a.OpenNewest(t.Context(), 0, 1)
+	base, file, err := a.OpenNewest(t.Context(), 0, 1)
 	check(t, err)
-	check(t, base.File.Close())
+	check(t, file.Close())
 	put(t, a.o.Partitions, "b", "2")
 
 	page, _, err := a.ReadPage(0, base.Index)
@@ -102,7 +102,7 @@ func TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt(t *testing.T) {
 	if all, err := a.Inventory(); err != nil || len(all.Bases) != 1 || all.VersionOffset != 7 {
 		t.Errorf("%+v, %v", all, err)
 	}
-	if _, size, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, 10); err != nil || size != base.Info.Bytes {
+	if _, size, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, 10); err != nil || size != base.Bytes {
 		t.Errorf("%d bytes, %v", size, err)
 	}
 	base.Holder++
