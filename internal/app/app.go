@@ -302,7 +302,7 @@ func (n *Node) Reload() error {
 func (n *Node) Settings() *config.Server { return n.live.Current() }
 
 // Snapshot writes a snapshot of every partition that has changed, and waits for it.
-func (n *Node) Snapshot(ctx context.Context) error { return n.node.Snapshots().Snapshot(ctx) }
+func (n *Node) Snapshot(ctx context.Context) error { return n.node.Snapshots().Write(ctx) }
 
 // ClusterStatus asks all nodes for their state; see status.Collector.ClusterStatus.
 func (n *Node) ClusterStatus(ctx context.Context) *wire.ClusterStatus {

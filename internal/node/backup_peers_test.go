@@ -22,7 +22,7 @@ func (c *testCluster) backUp() map[string]string {
 		var info nodeapi.BackupInfo
 		suite.Eventually(c.t, fmt.Sprintf("a backup of partition %d begins", p), func() bool {
 			var err error
-			token, _, err = c.leader(0).backups.Begin(c.t.Context(), token)
+			token, _, err = c.leader(0).backups.BeginAll(c.t.Context(), token)
 			if err == nil {
 				n = c.leader(p)
 				info, _, err = n.backups.Read(c.t.Context(), token, p, 0, nil)
@@ -81,7 +81,7 @@ func TestBackup_OnlyTheCoordinatorBeginsABackup(t *testing.T) {
 				continue
 			}
 			suite.Eventually(t, "a follower says who leads", func() bool {
-				_, _, err := n.backups.Begin(t.Context(), 0)
+				_, _, err := n.backups.BeginAll(t.Context(), 0)
 				var elsewhere *partition.NotLeaderError
 				return errors.As(err, &elsewhere)
 			})

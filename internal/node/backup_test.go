@@ -60,7 +60,7 @@ func entriesOf(t testing.TB, file []byte) (snapshot.Meta, map[string]string) {
 
 // beginBackupOf begins a backup of a single node, and keeps only the file of p open.
 func beginBackupOf(t testing.TB, n *Node, p *partition.Partition) (info nodeapi.BackupInfo, err error) {
-	token, partitions, err := n.backups.Begin(t.Context(), 0)
+	token, partitions, err := n.backups.BeginAll(t.Context(), 0)
 	if err != nil {
 		return info, err
 	}
@@ -229,7 +229,7 @@ func TestBackup_WhoseFileCouldNotBeWrittenIsGoneAfterItsError(t *testing.T) {
 	mustPut(t, n, "key", "value")
 	disk.SetLimit(1)
 	defer disk.SetLimit(1 << 30)
-	token, _, err := n.backups.Begin(t.Context(), 0)
+	token, _, err := n.backups.BeginAll(t.Context(), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

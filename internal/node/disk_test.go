@@ -91,7 +91,7 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 	if _, err := submit(n, "later", "refused"); !errors.Is(err, syscall.EIO) {
 		t.Errorf("a write after the failure: %v", err)
 	}
-	if err := n.snapshots.Snapshot(t.Context()); err == nil {
+	if err := n.snapshots.Write(t.Context()); err == nil {
 		t.Error("a snapshot after the failure succeeded")
 	}
 	if err := n.Close(); !errors.Is(err, syscall.EIO) {
@@ -156,7 +156,7 @@ func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 	if got := contents(n); got != canonical(model) {
 		t.Error("reads find something else on the full disk")
 	}
-	if err := n.snapshots.Snapshot(t.Context()); !errors.Is(err, syscall.ENOSPC) {
+	if err := n.snapshots.Write(t.Context()); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("a snapshot on the full disk: %v", err)
 	}
 	for range 3 {
@@ -225,7 +225,7 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 						}
 						return nil
 					})
-					if err := n.snapshots.Snapshot(t.Context()); !errors.Is(err, fault) {
+					if err := n.snapshots.Write(t.Context()); !errors.Is(err, fault) {
 						t.Errorf("the round ends with %v", err)
 					}
 					if st := n.snapshots.Status(); st.Failed != 1 || st.LastError == "" || st.Running {

@@ -173,7 +173,7 @@ func snapshotNow(t testing.TB, n *Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := n.snapshots.Snapshot(ctx); err != nil {
+	if err := n.snapshots.Write(ctx); err != nil {
 		t.Fatalf("snapshot: %v", err)
 	}
 }

@@ -91,7 +91,7 @@ func TestLifecycle_ClosedNodeTakesNothing(t *testing.T) {
 		if err := n.Load(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {
 			t.Errorf("load: %v", err)
 		}
-		if err := n.snapshots.Snapshot(t.Context()); !errors.Is(err, nodeapi.ErrClosed) && !errors.Is(err, nodeapi.ErrNotPersistent) {
+		if err := n.snapshots.Write(t.Context()); !errors.Is(err, nodeapi.ErrClosed) && !errors.Is(err, nodeapi.ErrNotPersistent) {
 			t.Errorf("snapshot: %v", err)
 		}
 	}
@@ -121,7 +121,7 @@ func TestLifecycle_BeforeLoadNothingIsTaken(t *testing.T) {
 			t.Fatal(err)
 		}
 		closeNode(t, n)
-		if err := <-done; !errors.Is(err, nodeapi.ErrClosed) {
+		if err := done(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {
 			t.Errorf("%v: the snapshot that was asked for before Load: %v", policy, err)
 		}
 	}
@@ -164,8 +164,8 @@ func TestClose_BreaksOffASnapshot(t *testing.T) {
 	if err := <-closed; err != nil {
 		t.Errorf("close: %v", err)
 	}
-	for _, done := range []<-chan error{running, queued} {
-		if err := <-done; !errors.Is(err, nodeapi.ErrClosed) {
+	for _, done := range []func(context.Context) error{running, queued} {
+		if err := done(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {
 			t.Errorf("who waited for the snapshot is told %v", err)
 		}
 	}

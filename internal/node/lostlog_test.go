@@ -26,7 +26,7 @@ func TestLostLog_NodeThatHasLostItsLogDoesNotStart(t *testing.T) {
 		n := open(t, smallOptions(disk, wal.Always))
 		mustPut(t, n, "key", "value")
 		if snapshots {
-			if err := n.snapshots.Snapshot(t.Context()); err != nil {
+			if err := n.snapshots.Write(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			mustPut(t, n, "key", "a value that no snapshot has")

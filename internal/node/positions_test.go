@@ -49,7 +49,7 @@ func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 		}
 		holds(t, disk.CrashClone(nil), wal.Always, "key=old\n")
 		release()
-		if err := <-done; err != nil {
+		if err := done(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		closeNode(t, n)

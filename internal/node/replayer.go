@@ -64,13 +64,12 @@ func newReplayer(
 		}
 		w.cur = &replayBatch{}
 		r.workers = append(r.workers, w)
-		r.wg.Add(1)
-		go r.run(w)
+		r.wg.Go(func() { r.run(w) })
 	}
 	return r
 }
 
-// add takes the next record of the log. The parts of a write wait for the last one, because the history needs
+// add takes the next record of the log. The parts of a write wait for the last one, because the change log needs
 // all their indexes.
 func (r *replayer) add(rec *wal.Record) error {
 	if raftgroup.Unjoin(rec) {
@@ -110,8 +109,8 @@ func (r *replayer) apply(rec *wal.Record, joined []changelog.Member, fetch func(
 // after the worker has finished its other records. Copies of several large values per worker could need
 // more memory than the data itself.
 func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
-	if failed := r.failed.Load(); failed != nil {
-		return *failed
+	if err := r.err(); err != nil {
+		return err
 	}
 	if int(rec.Group) >= len(r.groups) {
 		return fmt.Errorf("log record of group %d, but this data directory has %d partitions",
@@ -127,8 +126,8 @@ func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 	ops := statemachine.Sideloads(rec)
 	if len(rec.Payload) > replayBatchBytes || ops != nil {
 		w.drain()
-		if failed := r.failed.Load(); failed != nil {
-			return *failed
+		if err := r.err(); err != nil {
+			return err
 		}
 		if ops != nil {
 			return r.addSideloads(rec, joined, ops)
@@ -163,8 +162,8 @@ func (r *replayer) addFork(rec *wal.Record) error {
 	for _, w := range r.workers {
 		w.drain()
 	}
-	if failed := r.failed.Load(); failed != nil {
-		return *failed
+	if err := r.err(); err != nil {
+		return err
 	}
 	g, q := r.groups[rec.Group], r.partitions[rec.Group-1]
 	origin, err := raftgroup.DecodeOrigin(rec)
@@ -223,7 +222,6 @@ func (w *replayWorker) drain() {
 }
 
 func (r *replayer) run(w *replayWorker) {
-	defer r.wg.Done()
 	for b := range w.in {
 		for i := range b.recs {
 			if r.failed.Load() != nil {
@@ -246,6 +244,11 @@ func (r *replayer) finish() error {
 	}
 	r.wg.Wait()
 	r.sideloads.Close()
+	return r.err()
+}
+
+// err returns the first error of a worker.
+func (r *replayer) err() error {
 	if failed := r.failed.Load(); failed != nil {
 		return *failed
 	}

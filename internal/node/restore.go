@@ -7,7 +7,6 @@ import (
 	"runtime"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -72,9 +71,8 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 		for _, problem := range l.Problems {
 			r.opts.Logger.Error("snapshot not used", "group", l.Group, "problem", problem.String())
 		}
-		state := statemachine.State{Term: l.Meta.Term, Index: l.Meta.Index, Timestamp: l.Meta.Timestamp}
 		if l.Group == 0 {
-			if err := r.meta.Restore(state, l.Meta.State); err != nil {
+			if err := r.meta.Restore(partition.StateOf(l.Meta), l.Meta.State); err != nil {
 				return fmt.Errorf("%s: %w", l.Path, err)
 			}
 			r.files.SetNewest(0, l.Meta.Index)

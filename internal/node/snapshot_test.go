@@ -148,7 +148,7 @@ func TestSnapshot_LogsGrowthAsksForASnapshot(t *testing.T) {
 		}
 		return nil
 	})
-	if err := n.snapshots.Snapshot(t.Context()); !errors.Is(err, syscall.ENOSPC) {
+	if err := n.snapshots.Write(t.Context()); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
 	grown("after a snapshot that failed", true)
@@ -218,7 +218,7 @@ func TestCancelSnapshot_EndsTheRoundAndLosesNothing(t *testing.T) {
 	if !n.snapshots.Cancel() {
 		t.Fatal("no snapshot was running")
 	}
-	if err := <-done; err != snapshots.ErrCancelled {
+	if err := done(t.Context()); err != snapshots.ErrCancelled {
 		t.Errorf("result: %v", err)
 	}
 	if status := n.snapshots.Status(); status.Running || status.Failed > 0 {

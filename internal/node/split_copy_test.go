@@ -153,7 +153,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 func (c *testCluster) backUpAtOneMoment() (all map[string]string) {
 	c.t.Helper()
 	suite.Eventually(c.t, "a backup is read", func() bool {
-		token, partitions, err := c.leader(0).backups.Begin(c.t.Context(), 0)
+		token, partitions, err := c.leader(0).backups.BeginAll(c.t.Context(), 0)
 		if err != nil {
 			return false
 		}

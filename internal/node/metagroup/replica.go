@@ -99,20 +99,27 @@ func (r *Replica) Restore(at statemachine.State, b []byte) error {
 	if at.Index == 0 {
 		return nil
 	}
-	if len(b) < 4 || uint64(le.Uint32(b)) > uint64(len(b)-4) {
-		return errors.New("the state of the meta group is incomplete")
-	}
-	n := le.Uint32(b)
-	group, err := statemachine.RestoreGroup(nil, 0, at, b[4:4+n])
+	group, rest, err := RestoreGroup(at, b)
 	if err != nil {
 		return err
 	}
-	state, err := meta.Decode(b[4+n:])
+	state, err := meta.Decode(rest)
 	if err != nil {
 		return err
 	}
 	r.replace(group, state, at.Timestamp)
 	return nil
+}
+
+// RestoreGroup decodes the first part of a result of SnapshotState, which has the configuration of the Raft group.
+// rest is the encoded state of the cluster.
+func RestoreGroup(at statemachine.State, b []byte) (g *statemachine.Group, rest []byte, err error) {
+	if len(b) < 4 || uint64(le.Uint32(b)) > uint64(len(b)-4) {
+		return nil, nil, errors.New("the state of the meta group is incomplete")
+	}
+	end := 4 + le.Uint32(b)
+	g, err = statemachine.RestoreGroup(nil, 0, at, b[4:end])
+	return g, b[end:], err
 }
 
 // Bootstrap sets the state of a new cluster with one member. This counts as the entry at index 1, so a

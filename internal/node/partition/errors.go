@@ -117,3 +117,20 @@ func StatusOf(err error) (status wire.Status, text string, ok bool) {
 	}
 	return status, err.Error(), true
 }
+
+// WithStatus returns an error that matches err, and also the *wire.Error that a client gets for it.
+func WithStatus(err error) error {
+	status, text, ok := StatusOf(err)
+	if !ok {
+		return err
+	}
+	return &statusError{err, wire.NewError(status, text)}
+}
+
+type statusError struct {
+	cause  error
+	status *wire.Error
+}
+
+func (e *statusError) Error() string   { return e.cause.Error() }
+func (e *statusError) Unwrap() []error { return []error{e.cause, e.status} }

@@ -95,9 +95,14 @@ func (p *Partition) Replace(m snapshot.Meta, load func() error, addSplit func(co
 	return nil
 }
 
+// StateOf returns the last entry that a snapshot includes.
+func StateOf(m snapshot.Meta) statemachine.State {
+	return statemachine.State{Index: m.Index, Term: m.Term, Timestamp: m.Timestamp}
+}
+
 // RestoreGroup decodes the replicated state in a snapshot. commands may be nil if no entry will be applied.
 func RestoreGroup(commands *command.Table, m snapshot.Meta) (*statemachine.Group, error) {
-	return statemachine.RestoreGroup(commands, m.Group, statemachine.State{Index: m.Index, Term: m.Term, Timestamp: m.Timestamp}, m.State)
+	return statemachine.RestoreGroup(commands, m.Group, StateOf(m), m.State)
 }
 
 // Clear empties the partition after its replica was removed from this node.

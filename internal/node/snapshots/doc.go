@@ -12,7 +12,7 @@
 //	rounds := snapshots.NewScheduler(files, schedulerOptions)
 //	files.Begin(log, recorder, replayed) // after recovery
 //	go rounds.Run(ctx)
-//	err := rounds.Snapshot(ctx)
+//	err := rounds.Write(ctx)
 //
 // # A round
 //

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -176,14 +177,13 @@ func (r *Receiver) unwantedError(group uint32, to uint64) error {
 }
 
 // configurationOf returns the group's configuration in a snapshot.
-func configurationOf(m snapshot.Meta) (*raftgroup.Configuration, error) {
-	if m.Group == 0 { // the group's state has a length, because the state of the cluster follows it
-		if len(m.State) < 4 || uint64(binary.LittleEndian.Uint32(m.State)) > uint64(len(m.State)-4) {
-			return nil, errors.New("the state of the meta group is incomplete")
-		}
-		m.State = m.State[4:][:binary.LittleEndian.Uint32(m.State)]
+func configurationOf(m snapshot.Meta) (_ *raftgroup.Configuration, err error) {
+	var g *statemachine.Group
+	if m.Group == 0 {
+		g, _, err = metagroup.RestoreGroup(partition.StateOf(m), m.State)
+	} else {
+		g, err = partition.RestoreGroup(nil, m)
 	}
-	g, err := partition.RestoreGroup(nil, m)
 	if err != nil {
 		return nil, err
 	}
@@ -223,7 +223,7 @@ func (r *Receiver) load(info snapshot.Info) error {
 	s, m := r.store, info.Meta
 	if m.Group == 0 {
 		defer s.SetNewest(0, m.Index)
-		return s.o.Meta.Restore(statemachine.State{Index: m.Index, Term: m.Term, Timestamp: m.Timestamp}, m.State)
+		return s.o.Meta.Restore(partition.StateOf(m), m.State)
 	}
 	p := s.partitionOf(m.Group)
 	err := p.Replace(m, func() error {

@@ -23,7 +23,8 @@ type SchedulerOptions struct {
 }
 
 // Scheduler runs rounds of snapshots, each of which ends with a truncation of the log. It starts a round on
-// request, when the log has grown, when the disk is full, and when the change log needs base snapshots.
+// request, when the log has grown, when the disk is full, and when the change log needs base snapshots. It
+// implements nodeapi.Snapshots.
 type Scheduler struct {
 	o      SchedulerOptions
 	store  *Store
@@ -68,16 +69,19 @@ func (s *Scheduler) Truncate(ctx context.Context) error {
 	return s.truncator().truncate(ctx, s.store.o.Keep)
 }
 
-// Start requests a snapshot of every group, and returns at once. The channel gets the result of a round that has
-// started after the call. The errors are nodeapi.ErrNotPersistent and nodeapi.ErrClosed.
-func (s *Scheduler) Start() (<-chan error, error) { return s.request(false) }
+// Start requests a snapshot of every group, and returns at once. wait returns the result of a round that has started
+// after the call; call it at most once. The errors of Start match nodeapi.ErrNotPersistent or nodeapi.ErrClosed.
+func (s *Scheduler) Start() (wait func(context.Context) error, err error) { return s.request(false) }
 
-// StartErase is Start for a round that also removes deleted values from all files: see erase.go.
-func (s *Scheduler) StartErase() (<-chan error, error) { return s.request(true) }
+// Erase requests a round that also removes deleted values from all files: see erase.go. Status has its result.
+func (s *Scheduler) Erase() error {
+	_, err := s.request(true)
+	return err
+}
 
-func (s *Scheduler) request(erase bool) (<-chan error, error) {
+func (s *Scheduler) request(erase bool) (wait func(context.Context) error, err error) {
 	if s.store.o.Dir == nil {
-		return nil, nodeapi.ErrNotPersistent
+		return nil, partition.WithStatus(nodeapi.ErrNotPersistent)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,21 +92,23 @@ func (s *Scheduler) request(erase bool) (<-chan error, error) {
 	s.queued = append(s.queued, done)
 	s.wantsErase = s.wantsErase || erase
 	s.store.RequestRound()
-	return done, nil
+	return func(ctx context.Context) error {
+		select {
+		case err := <-done:
+			return partition.WithStatus(err)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}, nil
 }
 
-// Snapshot is Start that waits for the result.
-func (s *Scheduler) Snapshot(ctx context.Context) error {
-	done, err := s.Start()
+// Write is Start that waits for the result.
+func (s *Scheduler) Write(ctx context.Context) error {
+	wait, err := s.Start()
 	if err != nil {
 		return err
 	}
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return wait(ctx)
 }
 
 // Cancel ends the present round, and fails the requests for the next one. It reports whether there were any.

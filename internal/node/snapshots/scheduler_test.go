@@ -30,11 +30,11 @@ func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
 	for range 100 {
 		put(t, files.o.Partitions, "key", strings.Repeat("x", 1000))
 	}
-	check(t, s.Snapshot(t.Context()))
+	check(t, s.Write(t.Context()))
 	if files.log.FirstSegment() != first {
 		t.Error("the log is truncated behind a single snapshot")
 	}
-	check(t, s.Snapshot(t.Context()))
+	check(t, s.Write(t.Context()))
 	if got := files.o.Dir.LowWatermarks()[1]; got != 100 || files.log.FirstSegment() == first {
 		t.Errorf("low watermark %d, first segment %d", got, files.log.FirstSegment())
 	}
@@ -65,14 +65,14 @@ func TestScheduler_EraseRemovesAnOverwrittenValueFromAllFiles(t *testing.T) {
 		return found
 	}
 	put(t, files.o.Partitions, "key", "secret")
-	check(t, s.Snapshot(t.Context()))
+	check(t, s.Write(t.Context()))
 	put(t, files.o.Partitions, "key", "public")
 	if !onDisk() {
 		t.Fatal("the test does not find the value")
 	}
-	done, err := s.StartErase()
+	wait, err := s.request(true)
 	check(t, err)
-	check(t, <-done)
+	check(t, wait(t.Context()))
 	if onDisk() {
 		t.Error("the value is still on the disk")
 	}
@@ -80,15 +80,15 @@ func TestScheduler_EraseRemovesAnOverwrittenValueFromAllFiles(t *testing.T) {
 
 func TestScheduler_CancelAndCloseFailTheQueuedRequests(t *testing.T) {
 	s := NewScheduler(begunStore(t), SchedulerOptions{})
-	done, err := s.StartErase()
+	wait, err := s.request(true)
 	check(t, err)
-	if !s.Status().Erasing || !s.Cancel() || <-done != ErrCancelled || !s.Status().EraseFailed || s.Cancel() {
+	if !s.Status().Erasing || !s.Cancel() || wait(t.Context()) != ErrCancelled || !s.Status().EraseFailed || s.Cancel() {
 		t.Errorf("after Cancel: %+v", s.Status())
 	}
-	done, err = s.Start()
+	wait, err = s.Start()
 	check(t, err)
 	s.Close()
-	if _, err := s.Start(); err != nodeapi.ErrClosed || <-done != nodeapi.ErrClosed {
+	if _, err := s.Start(); err != nodeapi.ErrClosed || wait(t.Context()) != nodeapi.ErrClosed {
 		t.Errorf("after Close: %v", err)
 	}
 }

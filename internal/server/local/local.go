@@ -57,9 +57,9 @@ func New(n Node, leadership Leadership, topology TopologySource) nodeapi.Local {
 		State: state{n, topology, n.Catalog().Versions, set}, Log: set.Log,
 		Memory:     limits{limiter, limiter.Evictor, limiter.Clients},
 		Partitions: &partitions{leadership, set.Partitions()},
-		Admin:      admin{n},
-		Snapshots:  snapshotsAPI{n.Snapshots()},
-		Backups:    backupsAPI{n.Backups()},
+		Admin:      admin{n.ChangeLog(), n},
+		Snapshots:  n.Snapshots(),
+		Backups:    n.Backups(),
 	}
 }
 
@@ -102,74 +102,14 @@ func (p *partitions) Latest() (pos uint64) {
 	return pos
 }
 
-type admin struct{ node Node }
-
-func (a admin) NoteFlush(command, user, client string) {
-	a.node.ChangeLog().NoteFlush(command, user, client)
+type admin struct {
+	*changes.Log // for NoteFlush
+	node         Node
 }
 
 func (a admin) Execute(ctx context.Context, request []byte) ([]byte, error) {
 	reply, err := a.node.Admin(ctx, request)
-	return reply, withStatus(err)
+	return reply, partition.WithStatus(err)
 }
 
 func (a admin) Stats() stats.Facts { return a.node.Status().Stats() }
-
-type snapshotsAPI struct{ *snapshots.Scheduler }
-
-func (s snapshotsAPI) Write(ctx context.Context) error { return withStatus(s.Snapshot(ctx)) }
-
-func (s snapshotsAPI) Erase() error {
-	_, err := s.StartErase()
-	return withStatus(err)
-}
-
-func (s snapshotsAPI) Start() (wait func(context.Context) error, err error) {
-	done, err := s.Scheduler.Start()
-	if err != nil {
-		return nil, withStatus(err)
-	}
-	return func(ctx context.Context) error {
-		select {
-		case err := <-done:
-			return withStatus(err)
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}, nil
-}
-
-type backupsAPI struct{ *backups.Manager }
-
-func (b backupsAPI) Keep(ctx context.Context, token uint64, partition int) error {
-	return withStatus(b.Manager.Keep(ctx, token, partition))
-}
-
-func (b backupsAPI) BeginAll(ctx context.Context, replaced uint64) (token uint64, partitions int, err error) {
-	token, partitions, err = b.Manager.Begin(ctx, replaced)
-	return token, partitions, withStatus(err)
-}
-
-func (b backupsAPI) Read(
-	ctx context.Context, token uint64, partition int, off int64, buf []byte,
-) (nodeapi.BackupInfo, int, error) {
-	info, n, err := b.Manager.Read(ctx, token, partition, off, buf)
-	return info, n, withStatus(err)
-}
-
-// withStatus returns an error that matches err, and also the *wire.Error that a client gets for it.
-func withStatus(err error) error {
-	status, text, ok := partition.StatusOf(err)
-	if !ok {
-		return err
-	}
-	return &statusError{err, wire.NewError(status, text)}
-}
-
-type statusError struct {
-	cause  error
-	status *wire.Error
-}
-
-func (e *statusError) Error() string   { return e.cause.Error() }
-func (e *statusError) Unwrap() []error { return []error{e.cause, e.status} }

@@ -1,6 +1,6 @@
 // Package backups gives clients a copy of all partitions as they were at one moment.
 //
-//	token, partitions, err := m.Begin(ctx, 0)
+//	token, partitions, err := m.BeginAll(ctx, 0)
 //	info, n, err := m.Read(ctx, token, partition, offset, buf) // at the leader of each partition, until the end
 //	m.End(token, partition)
 //
@@ -14,7 +14,7 @@
 //
 // # Invariants
 //
-//   - A backup includes every write that was acknowledged before Begin, and none that a power cut can undo.
+//   - A backup includes every write that was acknowledged before BeginAll, and none that a power cut can undo.
 //   - At most maxBackups are open or being opened. A backup that no client reads is closed after a minute.
 //   - A backup is closed exactly once, and never during a read.
 //   - After Close no backup is open, and none can be opened.

@@ -215,8 +215,8 @@ func (s *backupParts) remove(number int) {
 	}
 }
 
-// Close closes all parts.
-func (s *backupParts) Close() error {
+// close closes all parts.
+func (s *backupParts) close() {
 	s.mu.Lock()
 	all := s.all
 	s.all = nil
@@ -224,7 +224,6 @@ func (s *backupParts) Close() error {
 	for _, part := range all {
 		part.close()
 	}
-	return nil
 }
 
 // filesInMemory limits the files that a node without a disk has at one time.

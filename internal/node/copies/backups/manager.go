@@ -39,7 +39,7 @@ type ManagerOptions struct {
 	Clock func() time.Time
 }
 
-// Manager has the open backups of a node. Its methods are safe for concurrent use.
+// Manager has the open backups of a node. It implements nodeapi.Backups. Its methods are safe for concurrent use.
 type Manager struct {
 	o        ManagerOptions
 	open     openBackups
@@ -69,19 +69,19 @@ func (m *Manager) Expire(now time.Time) { m.open.closeIdle(now, backupTimeout) }
 // Len returns the number of open backups.
 func (m *Manager) Len() int { return m.open.Len() }
 
-// Begin fixes the moment of a backup of all partitions, and returns its token and their number. The backup
+// BeginAll fixes the moment of a backup of all partitions, and returns its token and their number. The backup
 // includes every write that was acknowledged before the call. Read each partition at its leader, then call End
 // there. replaced is the token of a backup that the client has given up, or 0.
 //
 // In a cluster, this node must be the coordinator. Errors: those of the coordinator, nodeapi.ErrBackupBusy.
-func (m *Manager) Begin(ctx context.Context, replaced uint64) (token uint64, partitions int, err error) {
+func (m *Manager) BeginAll(ctx context.Context, replaced uint64) (token uint64, partitions int, err error) {
 	if !m.o.Partitions.Ready() {
 		return 0, 0, nodeapi.ErrClosed
 	}
 	m.open.End(replaced)
 	if m.o.Partitions.Clustered() {
 		id, partitions, err := m.o.Barrier(ctx)
-		return barrierToken(id), partitions, err
+		return barrierToken(id), partitions, partition.WithStatus(err)
 	}
 	if token, err = m.newToken(); err != nil {
 		return 0, 0, err
@@ -89,16 +89,16 @@ func (m *Manager) Begin(ctx context.Context, replaced uint64) (token uint64, par
 	if err := m.open.Reserve(maxBackups, m.o.Clock()); err != nil {
 		return 0, 0, err
 	}
-	parts := new(backupParts)
+	backup := &openBackup{Token: token}
 	views, err := m.o.Partitions.BackupViews()
 	for _, view := range views {
-		parts.add(m.newPart(view))
+		backup.add(m.newPart(view))
 	}
-	if err := m.open.Add(&openBackup{Token: token, Files: parts}, err, m.o.Clock()); err != nil {
-		return 0, 0, err
+	if err := m.open.Add(backup, err, m.o.Clock()); err != nil {
+		return 0, 0, partition.WithStatus(err)
 	}
 	for _, view := range views {
-		if part := parts.get(view.Partition); part != nil {
+		if part := backup.get(view.Partition); part != nil {
 			m.writeSoon(part)
 		}
 	}
@@ -130,7 +130,7 @@ func (m *Manager) AtBarrier(id txn.ID, view *partition.BackupView) {
 	token, now := barrierToken(id), m.o.Clock()
 	backup := m.open.Acquire(token)
 	if backup == nil && m.open.Reserve(maxBackups, now) == nil &&
-		m.open.Add(&openBackup{Token: token, Files: new(backupParts)}, nil, now) == nil {
+		m.open.Add(&openBackup{Token: token}, nil, now) == nil {
 		backup = m.open.Acquire(token)
 	}
 	if backup == nil {
@@ -138,7 +138,7 @@ func (m *Manager) AtBarrier(id txn.ID, view *partition.BackupView) {
 		return
 	}
 	defer m.open.Release(backup, now)
-	backup.parts().add(part)
+	backup.add(part)
 	m.writeSoon(part)
 }
 
@@ -179,18 +179,18 @@ func (m *Manager) use(ctx context.Context, token uint64, number int, f func(*bac
 			return false, nil
 		}
 		defer func() { m.open.Release(backup, m.o.Clock()) }()
-		part := backup.parts().get(number)
+		part := backup.get(number)
 		if part == nil {
 			return false, nil
 		}
-		return true, f(part)
+		return true, partition.WithStatus(f(part))
 	}
 	if found, err := try(); found {
 		return err
 	}
 	// A barrier is acknowledged before its Finish is applied, so the client may be here before the view.
 	if err := m.o.Partitions.Reader.AwaitAcknowledged(ctx, m.o.Partitions.Partitions()[number]); err != nil {
-		return err
+		return partition.WithStatus(err)
 	}
 	if found, err := try(); found {
 		return err
@@ -205,10 +205,10 @@ func (m *Manager) End(token uint64, number int) {
 		return
 	}
 	defer m.open.Release(backup, m.o.Clock())
-	backup.parts().remove(number)
+	backup.remove(number)
 	m.adding.Lock()
 	defer m.adding.Unlock()
-	if backup.parts().empty() {
+	if backup.empty() {
 		m.open.End(token)
 	}
 }

@@ -72,7 +72,7 @@ func newManager(t *testing.T) (*Manager, *atomic.Int64) {
 }
 
 func begin(t *testing.T, m *Manager) (token uint64, err error) {
-	token, _, err = m.Begin(t.Context(), 0)
+	token, _, err = m.BeginAll(t.Context(), 0)
 	return token, err
 }
 

@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"io"
 	"sync"
 	"time"
 
@@ -23,15 +22,11 @@ const (
 // openBackup is one open backup.
 type openBackup struct {
 	Token uint64
-	Files io.Closer // a *backupParts, except in tests
+	backupParts
 	used  time.Time // guarded by openBackups.mu; when the last read ended
 	busy  int       // guarded by openBackups.mu; number of reads in progress
 	ended bool      // guarded by openBackups.mu; the last read must close the file
 }
-
-func (b *openBackup) close() { _ = b.Files.Close() } // it cannot fail
-
-func (b *openBackup) parts() *backupParts { return b.Files.(*backupParts) }
 
 // openBackups keeps backups open while clients read them in pieces. The zero value is ready to use.
 type openBackups struct {
@@ -84,7 +79,7 @@ func (d *openBackups) Add(b *openBackup, err error, now time.Time) error {
 		d.open[b.Token] = b
 	}
 	d.mu.Unlock()
-	if err != nil && b != nil {
+	if err != nil {
 		b.close()
 	}
 	return err
@@ -115,32 +110,29 @@ func (d *openBackups) Release(b *openBackup, now time.Time) {
 
 // End closes a backup. It does nothing if the backup does not exist.
 func (d *openBackups) End(token uint64) {
-	if b := d.Acquire(token); b != nil {
-		d.mu.Lock()
-		b.ended = true
-		delete(d.open, token)
-		d.mu.Unlock()
-		d.Release(b, time.Time{})
-	}
+	d.end(func(b *openBackup) bool { return b.Token == token })
 }
 
 // closeIdle closes the backups that have not been read for longer than limit.
 func (d *openBackups) closeIdle(now time.Time, limit time.Duration) {
-	d.end(func(b *openBackup) bool { return now.Sub(b.used) > limit }, false)
+	d.end(func(b *openBackup) bool { return b.busy == 0 && now.Sub(b.used) > limit })
 }
 
 // Close closes all backups and prevents new ones. It waits for backups that are being opened.
 func (d *openBackups) Close() {
-	d.end(func(*openBackup) bool { return true }, true)
+	d.mu.Lock()
+	d.closed = true
+	d.mu.Unlock()
+	d.end(func(*openBackup) bool { return true })
 	d.working.Wait()
 }
 
-func (d *openBackups) end(which func(*openBackup) bool, closing bool) {
+// end removes the backups for which the function is true. One that is being read is closed by its last Release.
+func (d *openBackups) end(which func(*openBackup) bool) {
 	var idle []*openBackup
 	d.mu.Lock()
-	d.closed = d.closed || closing
 	for token, b := range d.open {
-		if b.busy > 0 && !closing || !which(b) {
+		if !which(b) {
 			continue
 		}
 		delete(d.open, token)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
 // countedFile counts how often it is closed.
@@ -19,7 +20,11 @@ func (f *countedFile) Close() error { f.closed++; return nil }
 
 func countedBackup(token uint64) (*openBackup, *countedFile) {
 	f := &countedFile{Reader: strings.NewReader("file")}
-	return &openBackup{Token: token, Files: f}, f
+	part := &backupPart{view: new(partition.BackupView), cancel: func() {}, file: f}
+	part.start.Do(func() {}) // the file is written
+	b := &openBackup{Token: token}
+	b.add(part)
+	return b, f
 }
 
 var firstRead = time.Unix(1_000_000, 0)

@@ -47,7 +47,9 @@ const standbyTimeout = time.Second
 func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
 	timeout := standbyTimeout
 	if r.Value != "" {
-		if err := s.commit(ctx, r.Value); err != nil {
+		ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
+		defer cancel()
+		if _, err := s.Meta.Commit(ctx, &meta.SetSetting{Key: meta.SettingStandby, Value: r.Value}); err != nil {
 			return nil, err
 		}
 	}
@@ -80,13 +82,6 @@ func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 		}
 	}
 	return json.Marshal(reply)
-}
-
-func (s *Switch) commit(ctx context.Context, value string) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
-	defer cancel()
-	_, err := s.Meta.Commit(ctx, &meta.SetSetting{Key: meta.SettingStandby, Value: value})
-	return err
 }
 
 func (s *Switch) callMember(ctx context.Context, m *meta.Member, body []byte, to *wire.StandbyStatus) (err error) {
