@@ -116,7 +116,7 @@ func TestBackup_HoldsEveryAcknowledgedWrite(t *testing.T) {
 }
 
 // TestBackup_OfABusyNodeIsOfOneMoment writes a = i, then b = i, to one partition: no
-// image may show b ahead of a, nor what was acknowledged before as missing.
+// snapshot may show b ahead of a, nor what was acknowledged before as missing.
 func TestBackup_OfABusyNodeIsOfOneMoment(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	defer n.Close()

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
-func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
+func TestChangeLog_GetsANewBaseSnapshotAfterAGap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		began := time.Now()
 		o := smallOptions(vfs.NewMem(), wal.Never)
@@ -35,12 +35,12 @@ func TestHistory_GetsANewBaseAfterAGap(t *testing.T) {
 			t.Errorf("undo was away for %v", took)
 		}
 		if since := n.status.Stats().ChangeLog.Since; since.Before(began.Truncate(time.Millisecond)) {
-			t.Errorf("the history claims to reach back to %v", since)
+			t.Errorf("the change log claims to reach back to %v", since)
 		}
 	})
 }
 
-func TestHistory_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
+func TestChangeLog_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := &testCluster{t: t, history: time.Hour}
 		for range 4 {
@@ -48,7 +48,7 @@ func TestHistory_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
 			c.settled(min(len(c.nodes), 3))
 		}
 		n := c.add(wal.Never)
-		suite.Eventually(t, "the node has a history of each of its replicas, and of no other partition", func() bool {
+		suite.Eventually(t, "the node has a change log of each of its replicas, and of no other partition", func() bool {
 			spans := changelog.NewestSpans(n.changeLog.Recorder().Inventory().Spans)
 			for _, p := range n.set.Present() {
 				if _, listed := spans[p.Number]; listed != (p.Mode() == partition.ModeRaft) {

@@ -31,7 +31,7 @@
 //	copies/...            backups, the import, the change log for its readers, the switchover of a standby
 //	admin, status         the requests of administrators; statistics and the status of the cluster
 //
-// open.go connects the parts that every node has, and cluster.go those that deal with other nodes. recover.go
+// open.go connects the parts that every node has, and cluster.go those that deal with other nodes. load.go
 // has the order of recovery; its steps are in restore.go, replay*.go and recover_*.go. lastcopy.go makes a new
 // cluster from the data of one node, after an emergency.
 //
@@ -68,7 +68,7 @@
 // # Invariants
 //
 //   - A node that was in a cluster does not start if its log lacks votes or acknowledged entries
-//     (recover_check.go). Otherwise it could vote twice, or serve old data.
+//     (recovery_check.go). Otherwise it could vote twice, or serve old data.
 //   - If all snapshots of a replica are damaged and the log cannot replace them, the node starts only if its
 //     peers can replace that replica (package replicas).
 //   - An error of the log or of a group is fatal: the node calls Options.OnFatal, and the process must end.

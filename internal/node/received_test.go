@@ -85,7 +85,7 @@ func (c *testCluster) follower(number int) (*Node, *partition.Partition, *switch
 
 // TestReceivedSnapshot_OfTwoSnapshotsThatArriveAtOnceOneIsInstalled: a leader that has lost its office
 // and does not know it sends one, and its successor another. Both are published before
-// the worker hears of either.
+// the Raft loop hears of either.
 func TestReceivedSnapshot_OfTwoSnapshotsThatArriveAtOnceOneIsInstalled(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -101,7 +101,7 @@ func TestReceivedSnapshot_OfTwoSnapshotsThatArriveAtOnceOneIsInstalled(t *testin
 					return nil
 				}
 				if published.Add(1) == 2 {
-					// The worker decides when both wait for it, should they.
+					// The Raft loop decides when both wait for it, should they.
 					n.loop.Do(func() { time.Sleep(50 * time.Millisecond) })
 					close(both)
 				}
@@ -293,7 +293,7 @@ func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 	})
 }
 
-// TestReceivedSnapshot_MetaGroupsSnapshotIsWrittenByOneAtATime: the snapshotter and those who send
+// TestReceivedSnapshot_MetaGroupsSnapshotIsWrittenByOneAtATime: the scheduler and those who send
 // it to laggards would use the same temporary file.
 func TestReceivedSnapshot_MetaGroupsSnapshotIsWrittenByOneAtATime(t *testing.T) {
 	t.Parallel()

@@ -11,7 +11,7 @@ import (
 
 // At a start, the node replays the log of each group on top of its snapshot, and checks that both
 // together are complete. Several goroutines do that, each for some of the groups (replayer.go).
-// Afterwards it compares the groups with each other (recover_check.go).
+// Afterwards it compares the groups with each other (recovery_check.go).
 //
 // The data of a removed replica is never mixed with that of a later replica of the same group:
 // Reset is called before the first record of the later replica.

@@ -95,18 +95,18 @@ func TestReplay_RemovedReplicasStateIsVoidBeforeALaterOnesFirstRecord(t *testing
 
 func TestReplay_WhatMustBeReachedIsTheHighestThatIsKnown(t *testing.T) {
 	for _, c := range []struct {
-		loaded snapshot.Loaded
-		floor  uint64
-		whole  bool
+		loaded   snapshot.Loaded
+		mark     uint64
+		complete bool
 	}{
 		{snapshot.Loaded{Group: 1}, 0, true},
 		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}}, 5, true},
 		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}}, 6, false},
 		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}, MustReach: 6}, 0, false},
 	} {
-		err := finishRecovery([]*recoveringGroup{recoveredFrom(t, 0), newRecoveringGroup(&c.loaded, c.floor, false)}, nil)
-		if err == nil != c.whole {
-			t.Errorf("%+v, floor %d: %v", c.loaded, c.floor, err)
+		err := finishRecovery([]*recoveringGroup{recoveredFrom(t, 0), newRecoveringGroup(&c.loaded, c.mark, false)}, nil)
+		if err == nil != c.complete {
+			t.Errorf("%+v, low watermark %d: %v", c.loaded, c.mark, err)
 		}
 	}
 	bad := newRecoveringGroup(&snapshot.Loaded{Group: 1, MustReach: 1}, 0, false)
@@ -117,7 +117,7 @@ func TestReplay_WhatMustBeReachedIsTheHighestThatIsKnown(t *testing.T) {
 	}
 }
 
-func TestReplay_PartitionIsSetApartOnlyIfTheMetaGroupIsWhole(t *testing.T) {
+func TestReplay_PartitionIsSetApartOnlyIfTheMetaGroupIsComplete(t *testing.T) {
 	incomplete := func(number uint32) *recoveringGroup {
 		return newRecoveringGroup(&snapshot.Loaded{Group: number, MustReach: 1}, 0, false)
 	}

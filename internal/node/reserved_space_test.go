@@ -16,13 +16,13 @@ import (
 	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
-// smallDisk has room for a dozen segments of the logs in these tests. What is written is many times that, and no
+// smallDisk has space for a dozen segments of the logs in these tests. What is written is many times that, and no
 // snapshot is due for the log's size.
 const smallDisk = 12 * 32 << 10
 
-// TestSpareRoom_LogThatFillsItsDiskIsShortenedByItself writes much more than the disk holds over a few keys: the log leaves room
+// TestReservedSpace_LogThatFillsItsDiskIsShortenedByItself writes much more than the disk holds over a few keys: the log leaves space
 // for snapshots, and they let it become shorter. A write may be refused meanwhile, but not for good.
-func TestSpareRoom_LogThatFillsItsDiskIsShortenedByItself(t *testing.T) {
+func TestReservedSpace_LogThatFillsItsDiskIsShortenedByItself(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fillByItself(t, policy) }) })
 	}
@@ -58,9 +58,9 @@ func fillByItself(t *testing.T, policy wal.SyncPolicy) {
 	holds(t, disk, policy, canonical(model))
 }
 
-// TestSpareRoom_FullLogIsShortenedOnceThereIsRoomForSnapshots fills the log to its reserve while no snapshot can be written, with
-// a partition in it that is not written to any more. Then there is room for snapshots and for nothing else.
-func TestSpareRoom_FullLogIsShortenedOnceThereIsRoomForSnapshots(t *testing.T) {
+// TestReservedSpace_FullLogIsShortenedOnceThereIsRoomForSnapshots fills the log to its reserve while no snapshot can be written, with
+// a partition in it that is not written to any more. Then there is space for snapshots and for nothing else.
+func TestReservedSpace_FullLogIsShortenedOnceThereIsRoomForSnapshots(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fillThenSnapshot(t, policy) }) })
 	}
@@ -97,7 +97,7 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 	if free, _, limited := n.log.FreeBytes(); !errors.Is(err, wal.ErrNoSpace) || !limited || free > 100 {
 		t.Fatalf("%v, %d bytes of the log are free", err, free)
 	}
-	disk.SetLimit(disk.Used() + 2*40_000) // two images of twenty keys
+	disk.SetLimit(disk.Used() + 2*40_000) // two snapshots of twenty keys
 	s.clear()
 	for deadline := time.Now().Add(10 * time.Minute); ; time.Sleep(time.Second) { // the bubble's clock
 		if err = write1(0, 1000); err == nil || time.Now().After(deadline) {
@@ -105,14 +105,14 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 		}
 	}
 	if err != nil {
-		t.Errorf("ten minutes after there is room for snapshots: %v", err)
+		t.Errorf("ten minutes after there is space for snapshots: %v", err)
 	}
 	closeNode(t, n)
 	holds(t, disk, policy, canonical(model))
 }
 
-// TestSpareRoom_LogsOfAClusterThatFillTheirDisksAreShortened is the same for a cluster.
-func TestSpareRoom_LogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T) {
+// TestReservedSpace_LogsOfAClusterThatFillTheirDisksAreShortened is the same for a cluster.
+func TestReservedSpace_LogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -135,8 +135,8 @@ func TestSpareRoom_LogsOfAClusterThatFillTheirDisksAreShortened(t *testing.T) {
 	})
 }
 
-// TestSpareRoom_IsLeftFreeByTheLog is as much as the snapshots take that are not there yet.
-func TestSpareRoom_IsLeftFreeByTheLog(t *testing.T) {
+// TestReservedSpace_IsLeftFreeByTheLog is as much as the snapshots take that are not there yet.
+func TestReservedSpace_IsLeftFreeByTheLog(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	for i := range 200 {
 		mustPut(t, n, fmt.Sprint("key-", i), strings.Repeat("x", 1000))

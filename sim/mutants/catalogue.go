@@ -103,7 +103,7 @@ var withinPartitions = []entry{
 		"raftgroup `replica.firstRecords`",
 		"node", "TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut"},
 	{mutant.EarlyParentSnapshot, "a partition writes a snapshot while a new one still needs its log",
-		"node `snapshotFiles.imageOf`",
+		"partition `Partition.Capture`",
 		"node", "TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesAPowerCut"},
 	{mutant.UnannouncedSplit, "a watch of a prefix does not learn of a new partition", "statemachine `Group.splitWatches`",
 		"cluster/statemachine", "TestSplit_WatchOfAPrefixGoesOnInBothPartitions"},

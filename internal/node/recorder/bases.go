@@ -122,9 +122,9 @@ func (r *Recorder) removeBase(old baseSnapshot) error {
 	return err
 }
 
-// ReadBase reads a part of the base snapshot at an index, and returns its size. The error is os.ErrNotExist
+// ReadBaseSnapshot reads a part of the base snapshot at an index, and returns its size. The error is os.ErrNotExist
 // without one.
-func (r *Recorder) ReadBase(partition int, index uint64, p []byte, offset int64) (n int, size int64, err error) {
+func (r *Recorder) ReadBaseSnapshot(partition int, index uint64, p []byte, offset int64) (n int, size int64, err error) {
 	// The node may keep an older snapshot for long, in case the newest one is damaged.
 	expired := r.cutoff(r.o.Keep) - marginMs
 	replaces := func(b baseSnapshot) bool { return b.Partition == partition && b.Index > index && b.Time < expired }

@@ -39,7 +39,7 @@ func (g *rig) expectBases(want ...uint64) {
 	g.Helper()
 	var got []uint64
 	for _, b := range g.Inventory().Bases {
-		if n, _, err := g.ReadBase(0, b.Index, make([]byte, 8), 0); n != 8 {
+		if n, _, err := g.ReadBaseSnapshot(0, b.Index, make([]byte, 8), 0); n != 8 {
 			g.Errorf("base %d: %v", b.Index, err)
 		}
 		got = append(got, b.Index)

@@ -97,7 +97,7 @@ type Log struct {
 	Fsync             Histogram `json:"fsync" metric:"log_fsync_duration_seconds" help:"Time of each fsync of the log, with the write before it."`
 }
 
-// Snapshot is the state of the snapshotter.
+// Snapshot is the state of the rounds of snapshots.
 type Snapshot struct {
 	Running             bool      `json:"running" metric:"snapshot_running" help:"1 while snapshots are being taken."`
 	Progress            float64   `json:"progress" metric:"snapshot_progress_ratio" help:"Progress of the running round of snapshots, 0 to 1."`

@@ -156,7 +156,7 @@ func (l *Log) ReadBaseSnapshot(b changelog.BaseSnapshot, offset int64, most int)
 		return nil, 0, os.ErrNotExist
 	}
 	data = make([]byte, most)
-	read, size, err := r.ReadBase(b.Partition, b.Index, data, offset)
+	read, size, err := r.ReadBaseSnapshot(b.Partition, b.Index, data, offset)
 	return data[:read], size, err
 }
 

@@ -111,19 +111,19 @@ func TestImport_InterruptedImportIsNeverTakenForTheData(t *testing.T) {
 	})
 }
 
-func TestImport_NeedsANewDirectoryAndAWholeFile(t *testing.T) {
+func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 	file, disk := snapshotOfRedis(t, 50), vfs.NewMem()
-	whole, err := os.ReadFile(file)
+	complete, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	cut := filepath.Join(t.TempDir(), "cut.rdb")
-	for n := 0; n < len(whole); n += 97 {
-		if err := os.WriteFile(cut, whole[:n], 0o600); err != nil {
+	for n := 0; n < len(complete); n += 97 {
+		if err := os.WriteFile(cut, complete[:n], 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := load(t, importing(disk, cut)); err == nil || !strings.Contains(err.Error(), "cut.rdb") {
-			t.Errorf("cut at %d of %d bytes: %v", n, len(whole), err)
+			t.Errorf("cut at %d of %d bytes: %v", n, len(complete), err)
 		}
 	}
 	want, err := load(t, importing(disk, file)) // the failures have left nothing
