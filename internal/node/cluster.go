@@ -135,7 +135,7 @@ func (n *Node) makeClusterParts() {
 		Context: n.ctx, Go: n.wg.Go, Fatal: n.fatal,
 	})
 	n.controller = members.NewController(members.ControllerConfig{
-		Loop: n.loop, Meta: n.meta, Network: n.network, Peers: n.peers, Leaders: n.leaders,
+		Loop: n.loop, Meta: n.meta, Network: n.network, Peers: n.peers,
 		Partitions: n.set, Usage: n.splitMeter, Clock: n.clock, Logger: n.logger,
 	})
 

@@ -2,7 +2,6 @@ package meta
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -26,8 +25,6 @@ type View struct {
 	// monotonic clock. A node that has just started knows of no long silence. A missing node counts as
 	// silent for ever.
 	SilentMs map[ring.NodeID]int64
-	// Leaderless contains the partitions without a known leader. Used only for the notes.
-	Leaderless map[int]bool
 	// MetaCaughtUp contains the ids of the meta group's replicas that have almost caught up with its
 	// leader, so that they can become voters.
 	MetaCaughtUp map[uint64]bool
@@ -47,8 +44,6 @@ type Decision struct {
 	// Commands should be proposed in this order. If some are lost, or refused because the state has
 	// changed, the next Plan takes this into account.
 	Commands []Op
-	// Notes explain to people why the controller is waiting.
-	Notes []string
 	// SplitReason belongs to the Split among the commands.
 	SplitReason SplitReason
 	// WantsUsage is set if a split waits for View.Usage.
@@ -143,10 +138,6 @@ type planner struct {
 	Decision
 }
 
-func (p *planner) note(format string, args ...any) {
-	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
-}
-
 // alive reports whether the node can get replicas, and counts for majorities.
 func (p *planner) alive(id ring.NodeID) bool {
 	m := p.s.Member(id)
@@ -210,12 +201,8 @@ func (p *planner) planMarks() {
 func (p *planner) planForgets() {
 	for i := range p.s.Members {
 		m := &p.s.Members[i]
-		if m.State == Leaving || m.State == Removed {
-			if what := p.s.remainingRole(m.ID); what != "" {
-				p.note("node %v is being removed; it still has %s", m.ID, what)
-			} else {
-				p.Commands = append(p.Commands, &Forget{m.ID})
-			}
+		if (m.State == Leaving || m.State == Removed) && p.s.remainingRole(m.ID) == "" {
+			p.Commands = append(p.Commands, &Forget{m.ID})
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -182,7 +181,7 @@ func TestPlan_RemovingByForceReplacesAtOnceAndEvenWhenPaused(t *testing.T) {
 	s.must(t, &Remove{Node: id, Force: true})
 	s.run(300)
 	if s.Member(id) != nil {
-		t.Fatalf("it is still a member: %v", Plan(s.State, s.view()).Notes)
+		t.Fatalf("it is still a member: %v", Plan(s.State, s.view()).Commands)
 	}
 	for g := range s.groups {
 		if onNode(s.groups[g].config, id) || len(votersOf(s.groups[g].config)) < 3 {
@@ -296,9 +295,6 @@ func TestPlan_PartitionWithoutALiveMajorityIsLeftAlone(t *testing.T) {
 	if !reflect.DeepEqual(s.Placements[2].Actual, lost) || !s.Placements[2].Converged() {
 		t.Fatalf("%v became %v, wanted %v", lost, s.Placements[2].Actual, s.Placements[2].Target)
 	}
-	if notes := strings.Join(Plan(s.State, s.view()).Notes, "\n"); !strings.Contains(notes, "have no live majority") {
-		t.Fatalf("nobody is told: %s", notes)
-	}
 }
 
 func TestPlan_NoMoreMovesAtATimeThanAllowed(t *testing.T) {
@@ -355,8 +351,8 @@ func TestPlan_ChoosesTheVotersOfTheMetaGroup(t *testing.T) {
 func TestController_KeepsTrackOfWhoIsUp(t *testing.T) {
 	s := grow(t, seeded(1), 3, 1, 3)
 	v := s.view()
-	if d := Plan(s.State, v); len(d.Commands) != 0 || len(d.Notes) != 0 {
-		t.Fatalf("nothing is to be done, and it wants %v and says %v", d.Commands, d.Notes)
+	if d := Plan(s.State, v); len(d.Commands) != 0 {
+		t.Fatalf("nothing is to be done, and it wants %v", d.Commands)
 	}
 	v.Alive[nodeID(1)] = false
 	if d := Plan(s.State, v); !reflect.DeepEqual(d.Commands, []Op{&MarkDown{nodeID(1), describe(1).Boot}}) {

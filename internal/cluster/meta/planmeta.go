@@ -21,7 +21,6 @@ func (p *planner) planMetaGroup() {
 	pl := &p.s.Meta
 	now := votersOf(pl.Actual)
 	if votersDiffer(now, votersOf(pl.Target)) {
-		p.note("the meta group is changing its voters")
 		if p.targetObsolete(pl) {
 			p.setVoters(now)
 		}
@@ -44,8 +43,7 @@ func (p *planner) planMetaGroup() {
 		return
 	}
 	if len(demote) > 0 && promote < 0 && !p.dead(demote[0].Node) && len(now) <= want {
-		p.note("node %v keeps its vote in the meta group until another node can take it", demote[0].Node)
-		return
+		return // the node keeps its vote until another node can take it
 	}
 	if len(demote) > 0 && (promote < 0 || len(now) >= len(desired) || p.dead(demote[0].Node)) {
 		voters = slices.DeleteFunc(voters, func(r Replica) bool { return r == demote[0] })
@@ -67,11 +65,7 @@ func (p *planner) setVoters(voters []Replica) {
 			target[i].Role = Voter
 		}
 	}
-	switch {
-	case slices.Equal(target, pl.Target):
-	case !p.majority(pl.Actual) || !p.majority(target):
-		p.note("the meta group cannot change its voters: too few of them are up")
-	default:
+	if !slices.Equal(target, pl.Target) && p.majority(pl.Actual) && p.majority(target) {
 		p.targets = append(p.targets, GroupTarget{
 			Group:       0,
 			Revision:    pl.Revision,

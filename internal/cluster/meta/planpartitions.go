@@ -43,11 +43,10 @@ type move struct {
 func (p *planner) planPartitions() {
 	members := p.members()
 	if len(members) == 0 {
-		p.note("no active node can store replicas: nothing is moved")
-		return
+		return // no active node can store replicas
 	}
 	present := make([][]ring.NodeID, len(p.s.Placements))
-	moving, stuck := 0, 0
+	moving := 0
 	for i := range p.s.Placements {
 		pl := &p.s.Placements[i]
 		present[i] = nodesOf(pl.Target)
@@ -59,10 +58,8 @@ func (p *planner) planPartitions() {
 			present[i] = nodesOf(votersOf(pl.Actual))
 			p.revertTarget(i)
 		case !votersDiffer(votersOf(pl.Actual), pl.Target): // only a learner has to be removed, which costs nothing
-		case p.majority(pl.Actual) && p.majority(pl.Target):
+		case p.majority(pl.Actual) && p.majority(pl.Target): // otherwise it waits for nodes, and blocks no other move
 			moving++
-		default:
-			stuck++ // it waits for nodes and does not block other moves
 		}
 	}
 	desired := ring.Place(members, len(present), p.s.Replicas, present)
@@ -72,7 +69,6 @@ func (p *planner) planPartitions() {
 
 	var moves [urgencies][]move
 	var reorders []move
-	blocked := 0
 	for i := range p.s.Placements {
 		pl := &p.s.Placements[i]
 		if !pl.Converged() || p.splitting[i] {
@@ -82,32 +78,26 @@ func (p *planner) planPartitions() {
 		switch {
 		case p.sameOrder(pl.Target, target) && !votersDiffer(pl.Target, target):
 		case p.s.Paused && why != purging:
-		case !p.majority(pl.Target) || !p.majority(target):
-			blocked++
+		case !p.majority(pl.Target) || !p.majority(target): // too few of its nodes are up
 		case !votersDiffer(pl.Target, target):
-			if !p.mayReorder(pl.Target, desired[i]) {
-				continue
+			if p.mayReorder(pl.Target, desired[i]) {
+				reorders = append(reorders, move{i, target})
 			}
-			reorders = append(reorders, move{i, target})
 		default:
 			moves[why] = append(moves[why], move{i, target})
 		}
 	}
-	left := 0
 	for _, list := range moves {
 		for _, m := range list {
 			if moving < p.maxMoves {
 				p.setTarget(m.partition, m.target)
 				moving++
-			} else {
-				left++
 			}
 		}
 	}
 	for _, m := range reorders[:min(len(reorders), maxReorders)] {
 		p.setTarget(m.partition, m.target)
 	}
-	p.notePartitions(moving, left, stuck, blocked)
 }
 
 // mayReorder reports whether a partition without a move may get another preferred leader, because its
@@ -120,36 +110,6 @@ func (p *planner) mayReorder(from []Replica, desired []ring.NodeID) bool {
 	}
 	return len(from) == len(desired) &&
 		!slices.ContainsFunc(from, func(r Replica) bool { return !slices.Contains(desired, r.Node) })
-}
-
-func (p *planner) notePartitions(moving, left, stuck, blocked int) {
-	if moving > 0 || left > 0 {
-		p.note("%d partitions are moving, %d are waiting", moving, left)
-	}
-	if stuck > 0 {
-		p.note("%d partitions cannot continue to move until nodes that are down come back", stuck)
-	}
-	if blocked > 0 {
-		p.note("%d partitions cannot move: too few of their replicas are on nodes that are up", blocked)
-	}
-	if lost := p.withoutMajority(); lost > 0 {
-		p.note("%d partitions have no live majority: bring nodes back", lost)
-	}
-	if n := len(p.v.Leaderless); n > 0 {
-		p.note("%d partitions have no known leader", n)
-	}
-	if p.s.Paused {
-		p.note("moves are paused")
-	}
-}
-
-func (p *planner) withoutMajority() (count int) {
-	for i := range p.s.Placements {
-		if pl := &p.s.Placements[i]; !pl.AwaitsSplit() && !p.majority(pl.Actual) {
-			count++
-		}
-	}
-	return count
 }
 
 // setTarget plans a partition's new target.

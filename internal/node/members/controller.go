@@ -38,7 +38,6 @@ type ControllerConfig struct {
 	Meta       *metagroup.Replica
 	Network    *peers.Network
 	Peers      *peers.States
-	Leaders    *peers.Leaders
 	Partitions *partition.Set
 	Usage      Usage
 	Clock      timeutil.AlignedClock
@@ -81,7 +80,6 @@ func (c *Controller) Run(ctx context.Context) {
 			NowMs:        c.Partitions.Now(),
 			Alive:        map[ring.NodeID]bool{},
 			SilentMs:     map[ring.NodeID]int64{},
-			Leaderless:   map[int]bool{},
 			MetaCaughtUp: map[uint64]bool{},
 		}
 		leads := false
@@ -123,11 +121,6 @@ func (c *Controller) fillView(v *meta.View) bool {
 	}
 	v.MetaCaughtUp[st.Replica] = true
 	c.Loop.Host().Progress(0, func(p raftgroup.Progress) { v.MetaCaughtUp[p.ID] = p.CaughtUp })
-	for i, p := range c.Partitions.Present() {
-		if leader, _ := c.Leaders.Get(partition.GroupID(i)); leader.IsZero() && !p.IsStandalone() {
-			v.Leaderless[i] = true
-		}
-	}
 	return true
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/node/sweeper"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -26,7 +27,7 @@ type Collector struct {
 	Identity   stats.Node // has the ids, the start and the durability
 	Commands   *command.Table
 	Partitions *partition.Set
-	Sweeper    Sweeper
+	Sweeper    *sweeper.Sweeper
 	Snapshots  *snapshots.Scheduler
 	ChangeLog  *changes.Log
 	Standby    *standby.State
@@ -53,12 +54,6 @@ type Cluster struct {
 	Archiver     Archive
 	Settings     func() map[string]string // the settings that should be equal on all nodes
 	UsersProblem func() string
-}
-
-// Sweeper deletes expired keys, and watches the clock.
-type Sweeper interface {
-	Expired() uint64
-	ClockJumps() uint64
 }
 
 // Archive uploads the change log.
