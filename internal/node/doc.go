@@ -32,7 +32,7 @@
 //	admin, status         the requests of administrators; statistics and the status of the cluster
 //
 // open.go connects the parts that every node has, and cluster.go those that deal with other nodes. load.go
-// has the order of recovery; its steps are in restore.go, replay*.go and recover_*.go. lastcopy.go makes a new
+// has the order of recovery; its steps are in recovery*.go and replay*.go. lastcopy.go makes a new
 // cluster from the data of one node, after an emergency.
 //
 // # Goroutines

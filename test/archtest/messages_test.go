@@ -31,7 +31,7 @@ var messages = []struct{ dir, names string }{
 	{"internal/node/peers", `^((Frame|Call)[A-Z]\w*[^r]|CallTransfer|CallPinLeader|Declining|DiskFull|OverMemory|Pressure|leadersAddrAt|leaderBytes)$`},
 	{"internal/node/members", `^(clusterInfo|verdict|joinReply|peerInfo)$`},
 	{"internal/node/replicas", `^(damagedBytes|transferRequest)$`},
-	{"internal/node", `^snapHeaderBytes`},
+	{"internal/node/snapshots", `^transferHeader$`},
 	{"internal/cluster/raftgroup", `^(isPeerMessage$|msg[A-Z]|type[A-Z]|Record[A-Z][a-z]+$|roundEntry$)`},
 	{"internal/cluster/meta", `^(newOp|envelope|CommandVersion|StateVersion|Describe|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Remove|Forget|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|SetLibraries|Library|SetReplicas|Replica)$`},
 	{"internal/cluster/relay", `^(Report|Update|Entry|Cursor)$`},
