@@ -5,35 +5,43 @@ import lua "github.com/yuin/gopher-lua"
 // The ways in which functions written in Go make values, so that the meter knows their size.
 
 // pushNumber pushes the only result of a function, and returns 1.
-func (vm *machine) pushNumber(L *lua.LState, f float64) int {
-	L.Push(vm.arena.number(f))
+func (L thread) pushNumber(f float64) int {
+	L.Push(L.arena.number(f))
 	return 1
+}
+
+// pushAll pushes values and returns their number, so that a function can return them as its results.
+func (L thread) pushAll(values ...lua.LValue) int {
+	for _, v := range values {
+		L.Push(v)
+	}
+	return len(values)
 }
 
 // substring returns a copy of a part of a longer string. Without the copy, one byte would keep the
 // whole string in memory.
-func (vm *machine) substring(L *lua.LState, part string) lua.LValue {
-	vm.meter.reserve(L, slotBytes+len(part))
-	return vm.arena.text(bytesOf(part))
+func (L thread) substring(part string) lua.LValue {
+	L.reserve(slotBytes + len(part))
+	return L.arena.text(bytesOf(part))
 }
 
-// pushBuffer pushes a string that was built in arena.buffer and with meter.grow, and returns 1.
-func (vm *machine) pushBuffer(L *lua.LState, b []byte) int {
-	vm.meter.reserve(L, min(len(b), len(vm.arena.buffer))) // grow has reserved the rest
-	L.Push(vm.arena.text(b))
+// pushBuffer pushes a string that was built in arena.buffer and with thread.grow, and returns 1.
+func (L thread) pushBuffer(b []byte) int {
+	L.reserve(min(len(b), len(L.arena.buffer))) // grow has reserved the rest
+	L.Push(L.arena.text(b))
 	return 1
 }
 
 // newTable returns a table with room for some elements of an array.
-func (vm *machine) newTable(L *lua.LState, elements int) *lua.LTable {
+func (L thread) newTable(elements int) *lua.LTable {
 	elements = min(elements, arrayLimit)
-	vm.meter.reserve(L, tableBytes+slotBytes*elements)
-	return vm.arena.table(elements)
+	L.reserve(tableBytes + slotBytes*elements)
+	return L.arena.table(elements)
 }
 
 // addElement sets element i of an array that is being filled from 1 on.
-func (vm *machine) addElement(L *lua.LState, t *lua.LTable, i int, v lua.LValue) {
-	vm.meter.reserve(L, elementBytes(i))
+func (L thread) addElement(t *lua.LTable, i int, v lua.LValue) {
+	L.reserve(elementBytes(i))
 	t.RawSetInt(i, v)
 }
 
@@ -46,7 +54,7 @@ func elementBytes(i int) int {
 }
 
 // addEntry sets an entry of a table that is being filled.
-func (vm *machine) addEntry(L *lua.LState, t *lua.LTable, key, v lua.LValue) {
+func (L thread) addEntry(t *lua.LTable, key, v lua.LValue) {
 	size := entryBytes + 8 // with a number as its value
 	if len(fieldsOf(t).keys) == 0 {
 		size += smallMapBytes
@@ -54,7 +62,7 @@ func (vm *machine) addEntry(L *lua.LState, t *lua.LTable, key, v lua.LValue) {
 	if n, ok := key.(lua.LNumber); ok && n >= 1 && n < arrayLimit {
 		size += slotBytes * max(int(n)-t.MaxN(), 0) // the array is filled up to the key
 	}
-	vm.meter.reserve(L, size)
+	L.reserve(size)
 	if _, ok := key.(lua.LString); ok {
 		setField(t, key, v, 4)
 	} else {
@@ -69,10 +77,10 @@ func (vm *machine) closure(f function, keeps ...lua.LValue) *lua.LFunction {
 
 // metered returns f for gopher-lua. When f returns, its values are reachable or garbage.
 func metered(f function) lua.LGFunction {
-	return func(L *lua.LState) int {
-		m := L.Context().(*meter)
+	return func(state *lua.LState) int {
+		m := state.Context().(*meter)
 		building := m.building
-		results := f(m.vm, L)
+		results := f(thread{m.vm, state})
 		m.building = building
 		return results
 	}

@@ -163,6 +163,11 @@ func (c *chunk) line(instruction int) int {
 	return int(c.lines[instruction])
 }
 
+// position returns the place of an instruction as messages show it: "user_script:3".
+func (c *chunk) position(instruction int) string {
+	return c.name + ":" + strconv.Itoa(c.line(instruction))
+}
+
 // locate returns the function that an instruction belongs to, and its index there.
 func (c *chunk) locate(instruction int) (*lua.FunctionProto, int) {
 	f := sort.SearchInts(c.first, instruction+1) - 1

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"crypto/sha1"
 	"encoding/hex"
 	"fmt"
@@ -37,7 +38,7 @@ type Engine struct {
 
 // New returns an engine with an empty cache.
 func New(o Options) *Engine {
-	setDefault(&o.MaxMemory, 256<<20)
+	o.MaxMemory = cmp.Or(o.MaxMemory, 256<<20)
 	if o.CacheBytes == nil {
 		o.CacheBytes = func() int { return 64 << 20 }
 	}
@@ -47,7 +48,7 @@ func New(o Options) *Engine {
 	if o.Budget == nil {
 		o.Budget = unlimited{}
 	}
-	setDefault(&o.IdleVMs, 4)
+	o.IdleVMs = cmp.Or(o.IdleVMs, 4)
 	if o.Version == "" {
 		o.Version = "7.2.0"
 	}
@@ -56,12 +57,6 @@ func New(o Options) *Engine {
 		natives: newNatives(),
 		cache:   newCache(o.CacheBytes, o.CacheChanged),
 		idle:    make([]atomic.Pointer[machine], o.IdleVMs),
-	}
-}
-
-func setDefault(value *int, otherwise int) {
-	if *value <= 0 {
-		*value = otherwise
 	}
 }
 

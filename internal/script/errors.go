@@ -10,7 +10,7 @@ import (
 
 // site returns the chunk and the instruction that a function of the call stack is at. Level 0 is the running
 // function, level 1 its caller. It is not ok for a function written in Go.
-func (vm *machine) site(L *lua.LState, level int) (c *chunk, instruction int, ok bool) {
+func (L thread) site(level int) (c *chunk, instruction int, ok bool) {
 	var frame *lua.Debug
 	for i := 0; i <= level; i++ {
 		if frame, ok = L.GetStack(i); !ok {
@@ -18,7 +18,7 @@ func (vm *machine) site(L *lua.LState, level int) (c *chunk, instruction int, ok
 		}
 		if fn, err := L.GetInfo("fSl", frame, lua.LNil); err != nil {
 			return nil, 0, false
-		} else if fn == vm.guard { // not there in Lua
+		} else if fn == L.guard { // not there in Lua
 			level++
 		}
 	}
@@ -27,25 +27,25 @@ func (vm *machine) site(L *lua.LState, level int) (c *chunk, instruction int, ok
 		return nil, 0, false
 	}
 	i, _ := strconv.Atoi(number)
-	if uint(i) >= uint(len(vm.chunks)) { // a function of this package, written in Lua
+	if uint(i) >= uint(len(L.chunks)) { // a function of this package, written in Lua
 		return nil, 0, false
 	}
-	return vm.chunks[i], frame.CurrentLine, true
+	return L.chunks[i], frame.CurrentLine, true
 }
 
 // where is the beginning of a message about the function at a level: "user_script:3: ". It is empty if that
 // function is written in Go.
-func (vm *machine) where(L *lua.LState, level int) string {
-	c, instruction, ok := vm.site(L, level)
+func (L thread) where(level int) string {
+	c, instruction, ok := L.site(level)
 	if !ok {
 		return ""
 	}
-	return c.name + ":" + strconv.Itoa(c.line(instruction)) + ": "
+	return c.position(instruction) + ": "
 }
 
 // fail raises an error in the function that called the running one.
-func (vm *machine) fail(L *lua.LState, format string, args ...any) {
-	vm.raise(L, lua.LString(vm.where(L, 1)+message(format, args)))
+func (L thread) fail(format string, args ...any) {
+	L.raiseText(L.where(1) + message(format, args))
 }
 
 // message formats a text. As in C, the texts in args end at their first zero byte.
@@ -59,45 +59,48 @@ func message(format string, args []any) string {
 }
 
 // raise raises any value as an error. It does not return.
-func (vm *machine) raise(L *lua.LState, value lua.LValue) {
+func (L thread) raise(value lua.LValue) {
 	L.Error(value, 0)
 }
 
+// raiseText raises a string as it is, without a position.
+func (L thread) raiseText(text string) { L.raise(lua.LString(text)) }
+
 // onError is called by the VM for each error, with the error value on top of the stack.
-func (vm *machine) onError(L *lua.LState) {
-	if vm.meter.stopped == ErrQuota { // nobody reads this error
+func (L thread) onError() {
+	if L.meter.stopped == ErrQuota { // nobody reads this error
 		panic(&lua.ApiError{Type: lua.ApiErrorRun, Object: lua.LNil, StackTrace: "-"})
 	}
 	value := L.Get(-1)
 	if text, ok := value.(lua.LString); ok && strings.HasPrefix(string(text), nameMark) {
-		value = lua.LString(vm.explain(L, string(text)))
+		value = lua.LString(L.explain(string(text)))
 	}
-	vm.failedAt(L)
+	L.failedAt()
 	// With a stack trace in place, gopher-lua does not make one, which takes long for a deep stack.
 	panic(&lua.ApiError{Type: lua.ApiErrorRun, Object: value, StackTrace: "-"})
 }
 
 // failedAt records the position for the end of the reply: "on @user_script:3.".
-func (vm *machine) failedAt(L *lua.LState) {
+func (L thread) failedAt() {
 	for level := range 2 {
-		if c, instruction, ok := vm.site(L, level); ok {
-			vm.position = "@" + c.name + ":" + strconv.Itoa(c.line(instruction))
+		if c, instruction, ok := L.site(level); ok {
+			L.position = "@" + c.position(instruction)
 			return
 		}
 	}
-	vm.position = "=[C]:-1"
+	L.position = "=[C]:-1"
 }
 
 // explain words an error of the VM as Lua 5.1 does.
-func (vm *machine) explain(L *lua.LState, raw string) string {
+func (L thread) explain(raw string) string {
 	_, text, _ := strings.Cut(raw, ": ")
-	c, instruction, ok := vm.site(L, 0)
+	c, instruction, ok := L.site(0)
 	if !ok { // raised on behalf of a function in Go
 		return plainText(text)
 	}
 	p, pc := c.locate(instruction)
 	inst := p.Code[pc]
-	o := operands{L: L, proto: p, pc: pc}
+	o := operands{L: L.LState, proto: p, pc: pc}
 	switch op := opcode(inst); {
 	case text == "attempt to call a non-function object":
 		text = o.raiseTypeError("call", argA(inst))
@@ -120,7 +123,7 @@ func (vm *machine) explain(L *lua.LState, raw string) string {
 	default:
 		text = plainText(text)
 	}
-	return c.name + ":" + strconv.Itoa(c.line(instruction)) + ": " + text
+	return c.position(instruction) + ": " + text
 }
 
 var plainTexts = map[string]string{
@@ -177,10 +180,10 @@ func (o operands) raiseTypeErrorOf(verb string, operand int, v lua.LValue) strin
 
 // badOperand raises the error for the n-th operand (from 1) of an operation that the running function
 // carries out: a helper that was called in the operation's place, or a metamethod of strings.
-func (vm *machine) badOperand(L *lua.LState, verb string, n int, v lua.LValue) {
-	c, instruction, ok := vm.site(L, 1)
+func (L thread) badOperand(verb string, n int, v lua.LValue) {
+	c, instruction, ok := L.site(1)
 	if !ok {
-		vm.raise(L, lua.LString(fmt.Sprintf("attempt to %s a %s value", verb, v.Type())))
+		L.raiseText(fmt.Sprintf("attempt to %s a %s value", verb, v.Type()))
 	}
 	p, pc := c.locate(instruction)
 	inst := p.Code[pc]
@@ -191,14 +194,14 @@ func (vm *machine) badOperand(L *lua.LState, verb string, n int, v lua.LValue) {
 	case n == 2 && op != lua.OP_UNM:
 		operand = argC(inst)
 	}
-	text := operands{L: L, level: 1, proto: p, pc: pc}.raiseTypeErrorOf(verb, operand, v)
-	vm.raise(L, lua.LString(vm.where(L, 1)+text))
+	text := operands{L: L.LState, level: 1, proto: p, pc: pc}.raiseTypeErrorOf(verb, operand, v)
+	L.raiseText(L.where(1) + text)
 }
 
 // badArgument raises the error for an argument (from 1) of the running function.
-func (vm *machine) badArgument(L *lua.LState, n int, format string, args ...any) {
+func (L thread) badArgument(n int, format string, args ...any) {
 	kind, name := "", ""
-	if c, instruction, ok := vm.site(L, 1); ok {
+	if c, instruction, ok := L.site(1); ok {
 		p, pc := c.locate(instruction)
 		switch inst := p.Code[pc]; opcode(inst) {
 		case lua.OP_CALL, lua.OP_TAILCALL, lua.OP_TFORLOOP:
@@ -209,11 +212,11 @@ func (vm *machine) badArgument(L *lua.LState, n int, format string, args ...any)
 	if kind == "method" {
 		n--
 		if n == 0 {
-			vm.fail(L, "calling '%s' on bad self (%s)", name, text)
+			L.fail("calling '%s' on bad self (%s)", name, text)
 		}
 	}
 	if kind == "" {
 		name = "?"
 	}
-	vm.fail(L, "bad argument #%d to '%s' (%s)", n, name, text)
+	L.fail("bad argument #%d to '%s' (%s)", n, name, text)
 }

@@ -3,8 +3,6 @@ package script
 import (
 	"strconv"
 	"strings"
-
-	lua "github.com/yuin/gopher-lua"
 )
 
 // directive is one %… of string.format.
@@ -15,7 +13,7 @@ type directive struct {
 }
 
 // parseDirective reads a directive after its '%'.
-func (vm *machine) parseDirective(L *lua.LState, s string) (d directive, n int) {
+func (L thread) parseDirective(s string) (d directive, n int) {
 	d.prec = -1
 	for ; n < len(s); n++ {
 		switch s[n] {
@@ -35,7 +33,7 @@ func (vm *machine) parseDirective(L *lua.LState, s string) (d directive, n int) 
 	}
 width:
 	if n > 5 {
-		vm.fail(L, "invalid format (repeated flags)")
+		L.fail("invalid format (repeated flags)")
 	}
 	two := func() int {
 		figures := min(span(s[n:], isDigit), 2)
@@ -49,7 +47,7 @@ width:
 		d.prec = two()
 	}
 	if n < len(s) && isDigit(s[n]) {
-		vm.fail(L, "invalid format (width or precision too long)")
+		L.fail("invalid format (width or precision too long)")
 	}
 	if n < len(s) {
 		d.verb = s[n]
@@ -57,12 +55,12 @@ width:
 	return d, n + 1
 }
 
-func stringFormat(vm *machine, L *lua.LState) int {
-	format := vm.text(L, 1)
-	b := vm.arena.buffer[:0]
+func stringFormat(L thread) int {
+	format := L.text(1)
+	b := L.arena.buffer[:0]
 	arg := 1
 	for i := 0; i < len(format); i++ {
-		b = vm.meter.grow(L, b, 1)
+		b = L.grow(b, 1)
 		if format[i] != '%' {
 			b = append(b, format[i])
 			continue
@@ -72,41 +70,41 @@ func stringFormat(vm *machine, L *lua.LState) int {
 			i++
 			continue
 		}
-		d, n := vm.parseDirective(L, format[i+1:])
+		d, n := L.parseDirective(format[i+1:])
 		i += n
 		arg++
 		if arg > L.GetTop() {
-			vm.badArgument(L, arg, "no value")
+			L.badArgument(arg, "no value")
 		}
 		switch { // other directives add a few hundred bytes at most
 		case d.verb == 's' && d.prec < 0:
-			b = vm.meter.grow(L, b, len(vm.text(L, arg)))
+			b = L.grow(b, len(L.text(arg)))
 		case d.verb == 'q':
-			b = vm.meter.grow(L, b, escapedBytes(vm.text(L, arg)))
+			b = L.grow(b, escapedBytes(L.text(arg)))
 		}
-		b = vm.format(L, b, d, arg)
+		b = L.format(b, d, arg)
 	}
-	return vm.pushBuffer(L, b)
+	return L.pushBuffer(b)
 }
 
-func (vm *machine) format(L *lua.LState, b []byte, d directive, arg int) []byte {
+func (L thread) format(b []byte, d directive, arg int) []byte {
 	switch d.verb {
 	case 'c':
-		if c := byte(vm.integer(L, arg)); c != 0 { // C's strlen ends there
+		if c := byte(L.integer(arg)); c != 0 { // C's strlen ends there
 			b = d.pad(b, "", string([]byte{c}))
 		}
 	case 'd', 'i':
-		v := toInt64(vm.number(L, arg))
+		v := toInt64(L.number(arg))
 		sign := d.sign(v < 0)
 		b = d.integer(b, sign, strconv.FormatUint(magnitude(v), 10))
 	case 'o', 'u', 'x', 'X':
-		b = d.unsigned(b, uint64(toUint64(vm.number(L, arg))))
+		b = d.unsigned(b, uint64(toUint64(L.number(arg))))
 	case 'e', 'E', 'f', 'g', 'G':
-		b = d.float(b, vm.number(L, arg))
+		b = d.float(b, L.number(arg))
 	case 'q':
-		b = appendQuoted(b, vm.text(L, arg))
+		b = appendQuoted(b, L.text(arg))
 	case 's':
-		s := vm.text(L, arg)
+		s := L.text(arg)
 		if d.prec < 0 && len(s) >= 100 { // Lua adds a long text as it is
 			return append(b, s...)
 		}
@@ -123,7 +121,7 @@ func (vm *machine) format(L *lua.LState, b []byte, d directive, arg int) []byte 
 		if d.verb != 0 {
 			option = string([]byte{d.verb})
 		}
-		vm.fail(L, "invalid option '%%%s' to 'format'", option)
+		L.fail("invalid option '%%%s' to 'format'", option)
 	}
 	return b
 }

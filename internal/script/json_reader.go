@@ -12,8 +12,7 @@ import (
 // jsonReader is cjson.decode. Its errors name the kinds of tokens as Lua CJSON does.
 type jsonReader struct {
 	*jsonOptions
-	vm    *machine
-	L     *lua.LState
+	thread
 	data  string
 	at    int
 	depth int
@@ -26,7 +25,7 @@ type jsonReader struct {
 
 func (r *jsonReader) document() lua.LValue {
 	if len(r.data) >= 2 && (r.data[0] == 0 || r.data[1] == 0) {
-		r.vm.fail(r.L, "JSON parser does not support UTF-16 or UTF-32")
+		r.fail("JSON parser does not support UTF-16 or UTF-32")
 	}
 	r.next()
 	v := r.parse()
@@ -38,14 +37,14 @@ func (r *jsonReader) document() lua.LValue {
 }
 
 func (r *jsonReader) expected(what string) {
-	r.vm.fail(r.L, "Expected %s but found %s at character %d", what, r.kind, r.start+1)
+	r.fail("Expected %s but found %s at character %d", what, r.kind, r.start+1)
 }
 
 func (r *jsonReader) descend() {
-	r.vm.meter.tick(r.L)
+	r.tick()
 	r.depth++
 	if r.depth > r.decodeDepth || r.depth > maxJSONDepth/2 {
-		r.vm.fail(r.L, "Found too many nested data structures (%d) at character %d", r.depth, r.at)
+		r.fail("Found too many nested data structures (%d) at character %d", r.depth, r.at)
 	}
 }
 
@@ -68,7 +67,7 @@ func (r *jsonReader) parse() lua.LValue {
 }
 
 func (r *jsonReader) object() lua.LValue {
-	t := r.vm.newTable(r.L, 0)
+	t := r.newTable(0)
 	r.next()
 	if r.kind == "T_OBJ_END" {
 		return t
@@ -83,7 +82,7 @@ func (r *jsonReader) object() lua.LValue {
 			r.expected("colon")
 		}
 		r.next()
-		r.vm.addEntry(r.L, t, key, r.parse())
+		r.addEntry(t, key, r.parse())
 		r.next()
 		if r.kind == "T_OBJ_END" {
 			return t
@@ -96,16 +95,16 @@ func (r *jsonReader) object() lua.LValue {
 }
 
 func (r *jsonReader) array() lua.LValue {
-	t := r.vm.newTable(r.L, 4)
+	t := r.newTable(4)
 	if r.markArrays {
-		t.Metatable = r.vm.arrayMark
+		t.Metatable = r.arrayMark
 	}
 	r.next()
 	if r.kind == "T_ARR_END" {
 		return t
 	}
 	for i := 1; ; i++ {
-		r.vm.addElement(r.L, t, i, r.parse())
+		r.addElement(t, i, r.parse())
 		r.next()
 		if r.kind == "T_ARR_END" {
 			return t
@@ -156,7 +155,7 @@ func (r *jsonReader) next() {
 	case strings.HasPrefix(rest, "false"):
 		r.word("T_BOOLEAN", lua.LFalse, 5)
 	case strings.HasPrefix(rest, "null"):
-		r.word("T_NULL", r.vm.null, 4)
+		r.word("T_NULL", r.null, 4)
 	case strings.IndexByte("+iInN", c) >= 0 && r.decodeInvalid == "on" && irregular(rest):
 		r.number()
 	default:
@@ -187,7 +186,7 @@ func (r *jsonReader) number() {
 		r.kind = "invalid number"
 		return
 	}
-	r.word("T_NUMBER", r.vm.arena.number(f), n)
+	r.word("T_NUMBER", r.arena.number(f), n)
 }
 
 func (r *jsonReader) text() {
@@ -195,7 +194,7 @@ func (r *jsonReader) text() {
 	rest := r.data[r.at:]
 	end := span(rest, func(c byte) bool { return c != '"' && c != '\\' && c != 0 })
 	if end < len(rest) && rest[end] == '"' {
-		r.word("T_STRING", r.vm.substring(r.L, rest[:end]), end+1)
+		r.word("T_STRING", r.substring(rest[:end]), end+1)
 		return
 	}
 	var b []byte
@@ -204,7 +203,7 @@ func (r *jsonReader) text() {
 			r.bad("unexpected end of string")
 			return
 		}
-		b = r.vm.meter.grow(r.L, b, utf8.UTFMax)
+		b = r.grow(b, utf8.UTFMax)
 		c := r.data[r.at]
 		r.at++
 		switch c {

@@ -11,7 +11,7 @@ var baseFunctions = map[string]function{
 	"assert":         baseAssert,
 	"collectgarbage": baseCollectGarbage,
 	"error":          baseError,
-	"gcinfo":         func(vm *machine, L *lua.LState) int { return vm.pushNumber(L, 0) },
+	"gcinfo":         func(L thread) int { return L.pushNumber(0) },
 	"getmetatable":   baseGetMetatable,
 	"ipairs":         baseIpairs,
 	"load":           baseLoad,
@@ -43,38 +43,31 @@ func (vm *machine) openBase() {
 	vm.state.Env, vm.state.G.Global = vm.environment, vm.environment
 }
 
-func missingGlobal(vm *machine, L *lua.LState) int {
+func missingGlobal(L thread) int {
 	name, ok := toText(L.Get(2))
 	if !ok {
-		vm.fail(L, "Second argument to luaProtectedTableError must be a string or number")
+		L.fail("Second argument to luaProtectedTableError must be a string or number")
 	}
-	vm.fail(L, "Script attempted to access nonexistent global variable '%s'", name)
+	L.fail("Script attempted to access nonexistent global variable '%s'", name)
 	return 0
 }
 
-func baseAssert(vm *machine, L *lua.LState) int {
-	if lua.LVIsFalse(vm.any(L, 1)) {
-		text := "assertion failed!"
-		if L.Get(2) != lua.LNil {
-			text = vm.text(L, 2)
-		}
-		vm.fail(L, "%s", text)
+func baseAssert(L thread) int {
+	if lua.LVIsFalse(L.any(1)) {
+		L.fail("%s", L.optText(2, "assertion failed!"))
 	}
 	return L.GetTop()
 }
 
 // baseCollectGarbage does nothing: the Go runtime collects garbage by itself.
-func baseCollectGarbage(vm *machine, L *lua.LState) int {
-	option := "collect"
-	if L.Get(1) != lua.LNil {
-		option = vm.text(L, 1)
-	}
+func baseCollectGarbage(L thread) int {
+	option := L.optText(1, "collect")
 	switch option {
 	case "collect", "count", "step", "stop", "restart", "setpause", "setstepmul":
 	default:
-		vm.badArgument(L, 1, "invalid option '%s'", option)
+		L.badArgument(1, "invalid option '%s'", option)
 	}
-	vm.optInteger(L, 2, 0)
+	L.optInteger(2, 0)
 	if option == "step" {
 		L.Push(lua.LTrue)
 	} else {
@@ -83,27 +76,27 @@ func baseCollectGarbage(vm *machine, L *lua.LState) int {
 	return 1
 }
 
-func baseError(vm *machine, L *lua.LState) int {
+func baseError(L thread) int {
 	value := L.Get(1)
-	level := int(int32(vm.optInteger(L, 2, 1)))
+	level := L.optInt32(2, 1)
 	if text, ok := toText(value); ok && level > 0 {
-		vm.meter.reserve(L, len(text))
-		value = lua.LString(vm.where(L, level) + text)
+		L.reserve(len(text))
+		value = lua.LString(L.where(level) + text)
 	}
-	vm.raise(L, value)
+	L.raise(value)
 	return 0
 }
 
-func baseGetMetatable(vm *machine, L *lua.LState) int {
+func baseGetMetatable(L thread) int {
 	meta := lua.LNil
-	switch v := vm.any(L, 1).(type) {
+	switch v := L.any(1).(type) {
 	case lua.LString:
-		meta = vm.stringMeta
+		meta = L.stringMeta
 	case *lua.LTable:
-		if v == vm.environment {
-			meta = vm.globalMeta
-		} else if vm.sealed[v] == nil {
-			meta = vm.protected(v.Metatable)
+		if v == L.environment {
+			meta = L.globalMeta
+		} else if L.sealed[v] == nil {
+			meta = L.protected(v.Metatable)
 		}
 	}
 	L.Push(meta)
@@ -120,50 +113,44 @@ func (vm *machine) protected(meta lua.LValue) lua.LValue {
 	return meta
 }
 
-func baseSetMetatable(vm *machine, L *lua.LState) int {
-	t := vm.table(L, 1)
+func baseSetMetatable(L thread) int {
+	t := L.table(1)
 	meta := L.Get(2)
 	if _, ok := meta.(*lua.LTable); !ok && (meta != lua.LNil || L.GetTop() < 2) {
-		vm.badArgument(L, 2, "nil or table expected")
+		L.badArgument(2, "nil or table expected")
 	}
-	vm.writable(L, t)
-	if vm.protected(t.Metatable) != t.Metatable {
-		vm.fail(L, "cannot change a protected metatable")
+	L.writable(t)
+	if L.protected(t.Metatable) != t.Metatable {
+		L.fail("cannot change a protected metatable")
 	}
 	t.Metatable = meta
 	L.SetTop(1)
 	return 1
 }
 
-func basePairs(vm *machine, L *lua.LState) int {
-	t := vm.table(L, 1)
-	L.Push(vm.pairsStep)
-	L.Push(t)
-	L.Push(lua.LNil)
-	return 3
+func basePairs(L thread) int {
+	t := L.table(1)
+	return L.pushAll(L.pairsStep, t, lua.LNil)
 }
 
-func baseIpairs(vm *machine, L *lua.LState) int {
-	t := vm.table(L, 1)
-	L.Push(vm.ipairsStep)
-	L.Push(t)
-	L.Push(lua.LNumber(0))
-	return 3
+func baseIpairs(L thread) int {
+	t := L.table(1)
+	return L.pushAll(L.ipairsStep, t, lua.LNumber(0))
 }
 
-func ipairsStep(vm *machine, L *lua.LState) int {
-	i := vm.int32(L, 2) + 1
-	v := tableGet(vm.open(vm.table(L, 1)), i)
+func ipairsStep(L thread) int {
+	i := L.int32(2) + 1
+	v := tableGet(L.open(L.table(1)), i)
 	if v == lua.LNil {
 		return 0
 	}
-	vm.pushNumber(L, float64(i))
+	L.pushNumber(float64(i))
 	L.Push(v)
 	return 2
 }
 
-func baseNext(vm *machine, L *lua.LState) int {
-	key, value := nextEntry(vm.open(vm.table(L, 1)), L.Get(2))
+func baseNext(L thread) int {
+	key, value := nextEntry(L.open(L.table(1)), L.Get(2))
 	L.Push(key)
 	if key == lua.LNil {
 		return 1
@@ -172,21 +159,21 @@ func baseNext(vm *machine, L *lua.LState) int {
 	return 2
 }
 
-func baseRawEqual(vm *machine, L *lua.LState) int {
-	L.Push(lua.LBool(L.RawEqual(vm.any(L, 1), vm.any(L, 2))))
+func baseRawEqual(L thread) int {
+	L.Push(lua.LBool(L.RawEqual(L.any(1), L.any(2))))
 	return 1
 }
 
-func baseRawGet(vm *machine, L *lua.LState) int {
-	L.Push(vm.open(vm.table(L, 1)).RawGet(vm.any(L, 2)))
+func baseRawGet(L thread) int {
+	L.Push(L.open(L.table(1)).RawGet(L.any(2)))
 	return 1
 }
 
-func baseRawSet(vm *machine, L *lua.LState) int {
-	t := vm.table(L, 1)
-	key, value := vm.any(L, 2), vm.any(L, 3)
-	vm.writable(L, t)
-	vm.meter.watchClosely() // like an assignment to an index
+func baseRawSet(L thread) int {
+	t := L.table(1)
+	key, value := L.any(2), L.any(3)
+	L.writable(t)
+	L.meter.watchClosely() // like an assignment to an index
 	L.RawSet(t, key, value)
 	L.SetTop(1)
 	return 1
@@ -194,12 +181,12 @@ func baseRawSet(vm *machine, L *lua.LState) int {
 
 // basePcall returns the text of an error that redis.call or redis.error_reply has made, as Redis does since
 // version 7: scripts from before expect text.
-func basePcall(vm *machine, L *lua.LState) int {
+func basePcall(L thread) int {
 	if L.GetTop() == 0 { // Redis does not check this
 		L.Push(lua.LFalse)
 		return 1
 	}
-	err := vm.protect(L, L.GetTop()-1, lua.MultRet)
+	err := L.protect(L.GetTop()-1, lua.MultRet)
 	if err == nil {
 		L.Insert(lua.LTrue, 1)
 		return L.GetTop()
@@ -210,41 +197,39 @@ func basePcall(vm *machine, L *lua.LState) int {
 			value = lua.LString(text)
 		}
 	}
-	L.Push(lua.LFalse)
-	L.Push(value)
-	return 2
+	return L.pushAll(lua.LFalse, value)
 }
 
-func baseXpcall(vm *machine, L *lua.LState) int {
-	handler := vm.any(L, 2)
+func baseXpcall(L thread) int {
+	handler := L.any(2)
 	L.SetTop(1)
-	err := vm.protect(L, 0, lua.MultRet)
+	err := L.protect(0, lua.MultRet)
 	if err == nil {
 		L.Insert(lua.LTrue, 1)
 		return L.GetTop()
 	}
 	L.Push(handler)
 	L.Push(err.Object)
-	if err := vm.protect(L, 1, 1); err != nil {
+	if err := L.protect(1, 1); err != nil {
 		L.Push(err.Object)
 	}
 	L.Insert(lua.LFalse, L.GetTop())
 	return 2
 }
 
-func baseSelect(vm *machine, L *lua.LState) int {
+func baseSelect(L thread) int {
 	top := L.GetTop()
 	if s, ok := L.Get(1).(lua.LString); ok && strings.HasPrefix(string(s), "#") {
-		return vm.pushNumber(L, float64(top-1))
+		return L.pushNumber(float64(top - 1))
 	}
-	n := vm.int32(L, 1)
+	n := L.int32(1)
 	if n < 0 {
 		n += top
 	} else if n > top {
 		n = top
 	}
 	if n < 1 {
-		vm.badArgument(L, 1, "index out of range")
+		L.badArgument(1, "index out of range")
 	}
 	return top - n
 }
@@ -260,27 +245,27 @@ var typeNames = [...]lua.LValue{
 	lua.LTTable:    lua.LString("table"),
 }
 
-func baseType(vm *machine, L *lua.LState) int {
-	L.Push(typeNames[vm.any(L, 1).Type()])
+func baseType(L thread) int {
+	L.Push(typeNames[L.any(1).Type()])
 	return 1
 }
 
-func baseToString(vm *machine, L *lua.LState) int {
-	v := vm.any(L, 1)
+func baseToString(L thread) int {
+	v := L.any(1)
 	switch typed := v.(type) {
 	case lua.LString:
 		L.Push(v)
 		return 1
 	case lua.LNumber:
-		return vm.pushBuffer(L, appendNumber(vm.arena.buffer[:0], float64(typed)))
+		return L.pushBuffer(appendNumber(L.arena.buffer[:0], float64(typed)))
 	}
 	if fn := metamethod(L, v, "__tostring"); fn != lua.LNil {
 		L.Push(fn)
 		L.Push(v)
-		vm.invoke(L, 1, 1)
+		L.invoke(1, 1)
 		return 1
 	}
-	L.Push(lua.LString(vm.describeValue(v)))
+	L.Push(lua.LString(L.describeValue(v)))
 	return 1
 }
 
@@ -307,20 +292,18 @@ func (vm *machine) describeValue(v lua.LValue) string {
 	return fmt.Sprintf("%s: 0x%012x", v.Type(), 16*number)
 }
 
-func baseToNumber(vm *machine, L *lua.LState) int {
-	base := vm.optInteger(L, 2, 10)
+func baseToNumber(L thread) int {
+	base := L.optInteger(2, 10)
 	if base == 10 {
-		n, ok := toNumber(vm.any(L, 1))
+		n, ok := toNumber(L.any(1))
 		if !ok {
-			L.Push(lua.LNil)
-		} else {
-			vm.pushNumber(L, float64(n))
+			return L.pushAll(lua.LNil)
 		}
-		return 1
+		return L.pushNumber(float64(n))
 	}
-	s := vm.text(L, 1)
+	s := L.text(1)
 	if base < 2 || base > 36 {
-		vm.badArgument(L, 2, "base out of range")
+		L.badArgument(2, "base out of range")
 	}
 	if n, ok := parseInteger(s, uint64(base)); ok {
 		L.Push(lua.LNumber(n))
@@ -369,75 +352,66 @@ func parseInteger(s string, base uint64) (float64, bool) {
 	return float64(n), true
 }
 
-func baseUnpack(vm *machine, L *lua.LState) int {
-	t := vm.open(vm.table(L, 1))
-	from := int(int32(vm.optInteger(L, 2, 1)))
+func baseUnpack(L thread) int {
+	t := L.open(L.table(1))
+	from := L.optInt32(2, 1)
 	var to int
 	if L.Get(3) == lua.LNil {
 		to = tableLength(t)
 	} else {
-		to = vm.int32(L, 3)
+		to = L.int32(3)
 	}
 	if from > to {
 		return 0
 	}
 	n := to - from + 1
 	if n+L.GetTop() > maxStack {
-		vm.fail(L, "too many results to unpack")
+		L.fail("too many results to unpack")
 	}
-	vm.meter.work(L, n)
+	L.work(n)
 	for i := from; i <= to; i++ {
 		L.Push(tableGet(t, i))
 	}
 	return n
 }
 
-func baseLoadString(vm *machine, L *lua.LState) int {
-	source := vm.text(L, 1)
-	name := source
-	if L.Get(2) != lua.LNil {
-		name = vm.text(L, 2)
-	}
-	return vm.load(L, source, name)
+func baseLoadString(L thread) int {
+	source := L.text(1)
+	return L.load(source, L.optText(2, source))
 }
 
-func baseLoad(vm *machine, L *lua.LState) int {
-	reader := vm.function(L, 1)
-	name := "=(load)"
-	if L.Get(2) != lua.LNil {
-		name = vm.text(L, 2)
-	}
+func baseLoad(L thread) int {
+	reader := L.function(1)
+	name := L.optText(2, "=(load)")
 	var source []byte
 	for {
-		vm.meter.tick(L)
+		L.tick()
 		L.Push(reader)
-		vm.invoke(L, 0, 1)
+		L.invoke(0, 1)
 		piece := L.Get(-1)
 		L.Pop(1)
 		text, ok := toText(piece)
 		if piece == lua.LNil || ok && text == "" {
-			return vm.load(L, string(source), name)
+			return L.load(string(source), name)
 		}
 		if !ok {
-			vm.raise(L, lua.LString("reader function must return a string"))
+			L.raiseText("reader function must return a string")
 		}
-		source = vm.meter.append(L, source, text)
+		source = L.append(source, text)
 	}
 }
 
 // load pushes the function of a chunk, or nil and an error message.
-func (vm *machine) load(L *lua.LState, source, name string) int {
-	vm.meter.reserve(L, compileCost(source, vm.meter.limit))
-	c, err := compile(source, chunkName(name), len(vm.chunks), linker{natives: vm.natives})
+func (L thread) load(source, name string) int {
+	L.reserve(compileCost(source, L.meter.limit))
+	c, err := compile(source, chunkName(name), len(L.chunks), linker{natives: L.natives})
 	if err != nil {
-		L.Push(lua.LNil)
-		L.Push(lua.LString(err.Error()))
-		return 2
+		return L.pushAll(lua.LNil, lua.LString(err.Error()))
 	}
-	vm.meter.watchClosely()
-	vm.chunks = append(vm.chunks, c)
-	vm.compiled += c.size()
-	main := vm.mainFunction(c)
+	L.meter.watchClosely()
+	L.chunks = append(L.chunks, c)
+	L.compiled += c.size()
+	main := L.mainFunction(c)
 	L.Push(&main)
 	return 1
 }

@@ -11,9 +11,9 @@ import (
 
 // The library bit of LuaJIT, for 32-bit numbers.
 var bitFunctions = map[string]function{
-	"tobit":   func(vm *machine, L *lua.LState) int { return pushBits(L, vm.bits(L, 1)) },
-	"bnot":    func(vm *machine, L *lua.LState) int { return pushBits(L, ^vm.bits(L, 1)) },
-	"bswap":   func(vm *machine, L *lua.LState) int { return pushBits(L, bits.ReverseBytes32(vm.bits(L, 1))) },
+	"tobit":   func(L thread) int { return pushBits(L, L.bits(1)) },
+	"bnot":    func(L thread) int { return pushBits(L, ^L.bits(1)) },
+	"bswap":   func(L thread) int { return pushBits(L, bits.ReverseBytes32(L.bits(1))) },
 	"band":    fold(func(a, b uint32) uint32 { return a & b }),
 	"bor":     fold(func(a, b uint32) uint32 { return a | b }),
 	"bxor":    fold(func(a, b uint32) uint32 { return a ^ b }),
@@ -27,33 +27,33 @@ var bitFunctions = map[string]function{
 
 // bits converts an argument: rounded to a whole number, modulo 2^32. Adding 1.5 · 2^52 moves these bits to the
 // end of the number's representation.
-func (vm *machine) bits(L *lua.LState, n int) uint32 {
-	return uint32(math.Float64bits(vm.number(L, n) + 3<<51))
+func (L thread) bits(n int) uint32 {
+	return uint32(math.Float64bits(L.number(n) + 3<<51))
 }
 
-func pushBits(L *lua.LState, v uint32) int {
+func pushBits(L thread, v uint32) int {
 	L.Push(lua.LNumber(int32(v)))
 	return 1
 }
 
 func fold(op func(a, b uint32) uint32) function {
-	return func(vm *machine, L *lua.LState) int {
-		v := vm.bits(L, 1)
+	return func(L thread) int {
+		v := L.bits(1)
 		for i := L.GetTop(); i > 1; i-- { // in LuaJIT's order, for errors
-			v = op(v, vm.bits(L, i))
+			v = op(v, L.bits(i))
 		}
 		return pushBits(L, v)
 	}
 }
 
 func shift(op func(v uint32, n int) uint32) function {
-	return func(vm *machine, L *lua.LState) int { return pushBits(L, op(vm.bits(L, 1), int(vm.bits(L, 2)&31))) }
+	return func(L thread) int { return pushBits(L, op(L.bits(1), int(L.bits(2)&31))) }
 }
 
-func bitToHex(vm *machine, L *lua.LState) int {
-	v, n := vm.bits(L, 1), int32(8)
+func bitToHex(L thread) int {
+	v, n := L.bits(1), int32(8)
 	if L.GetTop() > 1 {
-		n = int32(vm.bits(L, 2))
+		n = int32(L.bits(2))
 	}
 	upper := n < 0
 	if upper {

@@ -4,52 +4,42 @@ import lua "github.com/yuin/gopher-lua"
 
 // The coroutine library of the Lua 5.1 reference manual, section 5.2.
 var coroutineFunctions = map[string]function{
-	"create": func(vm *machine, L *lua.LState) int { L.Push(vm.newThread(L)); return 1 },
-	"resume": func(vm *machine, L *lua.LState) int {
-		th, ok := L.Get(1).(*lua.LState)
-		if !ok {
-			vm.badArgument(L, 1, "coroutine expected")
-		}
-		results, err := vm.resume(L, th, arguments(L, 2))
+	"create": func(L thread) int { L.Push(L.newThread()); return 1 },
+	"resume": func(L thread) int {
+		results, err := L.resume(L.coroutine(), arguments(L, 2))
 		if err != lua.LNil {
-			L.Push(lua.LFalse)
-			L.Push(err)
-			return 2
+			return L.pushAll(lua.LFalse, err)
 		}
 		L.Push(lua.LTrue)
-		return 1 + pushAll(L, results)
+		return 1 + L.pushAll(results...)
 	},
-	"running": func(vm *machine, L *lua.LState) int {
-		if L == vm.state {
+	"running": func(L thread) int {
+		if L.LState == L.state {
 			return 0
 		}
-		L.Push(L)
+		L.Push(L.LState)
 		return 1
 	},
-	"status": func(vm *machine, L *lua.LState) int {
-		th, ok := L.Get(1).(*lua.LState)
-		if !ok {
-			vm.badArgument(L, 1, "coroutine expected")
-		}
-		L.Push(lua.LString(status(L, th)))
+	"status": func(L thread) int {
+		L.Push(lua.LString(status(L.LState, L.coroutine())))
 		return 1
 	},
-	"wrap": func(vm *machine, L *lua.LState) int {
-		th := vm.newThread(L)
-		L.Push(vm.closure(func(vm *machine, L *lua.LState) int {
-			results, err := vm.resume(L, th, arguments(L, 1))
+	"wrap": func(L thread) int {
+		th := L.newThread()
+		L.Push(L.closure(func(L thread) int {
+			results, err := L.resume(th, arguments(L, 1))
 			if err != lua.LNil {
 				if text, ok := toText(err); ok {
-					vm.meter.reserve(L, len(text))
-					err = lua.LString(vm.where(L, 1) + text)
+					L.reserve(len(text))
+					err = lua.LString(L.where(1) + text)
 				}
-				vm.raise(L, err)
+				L.raise(err)
 			}
-			return pushAll(L, results)
+			return L.pushAll(results...)
 		}, th))
 		return 1
 	},
-	"yield": func(vm *machine, L *lua.LState) int {
+	"yield": func(L thread) int {
 		// gopher-lua cannot leave a function written in Go, such as pcall, and come back. Neither can Lua 5.1.
 		for level := 1; ; level++ {
 			frame, ok := L.GetStack(level)
@@ -57,26 +47,19 @@ var coroutineFunctions = map[string]function{
 				break
 			}
 			if fn, err := L.GetInfo("f", frame, lua.LNil); err != nil || fn.(*lua.LFunction).IsG {
-				vm.raise(L, lua.LString("attempt to yield across metamethod/C-call boundary"))
+				L.raiseText("attempt to yield across metamethod/C-call boundary")
 			}
 		}
 		return L.Yield(arguments(L, 1)...)
 	},
 }
 
-func arguments(L *lua.LState, from int) []lua.LValue {
+func arguments(L thread, from int) []lua.LValue {
 	var list []lua.LValue
 	for i := from; i <= L.GetTop(); i++ {
 		list = append(list, L.Get(i))
 	}
 	return list
-}
-
-func pushAll(L *lua.LState, values []lua.LValue) int {
-	for _, v := range values {
-		L.Push(v)
-	}
-	return len(values)
 }
 
 func status(L, th *lua.LState) string {
@@ -106,22 +89,20 @@ func (vm *machine) newStarter() *lua.LFunction {
 	return &main
 }
 
-func (vm *machine) newThread(L *lua.LState) *lua.LState {
+func (L thread) newThread() *lua.LState {
 	fn, ok := L.Get(1).(*lua.LFunction)
 	if !ok || fn.IsG {
-		vm.badArgument(L, 1, "Lua function expected")
+		L.badArgument(1, "Lua function expected")
 	}
-	vm.meter.reserve(L, 2*coroutineBytes)
-	th, _ := vm.state.NewThread()
-	th.SetContext(&vm.meter)
-	L.Push(vm.starter)
-	L.Push(vm.enter)
-	L.Push(fn)
+	L.reserve(2 * coroutineBytes)
+	th, _ := L.state.NewThread()
+	th.SetContext(&L.meter)
+	L.pushAll(L.starter, L.enter, fn)
 	L.Call(2, 1)
-	if vm.threads == nil {
-		vm.threads = map[*lua.LState]*lua.LFunction{}
+	if L.threads == nil {
+		L.threads = map[*lua.LState]*lua.LFunction{}
 	}
-	vm.threads[th] = L.Get(-1).(*lua.LFunction)
+	L.threads[th] = L.Get(-1).(*lua.LFunction)
 	L.Pop(1)
 	return th
 }
@@ -131,21 +112,21 @@ func (vm *machine) newThread(L *lua.LState) *lua.LState {
 const maxThreadDepth = 1000
 
 // resume returns the results of a coroutine, or the value of the error that ended it.
-func (vm *machine) resume(L, th *lua.LState, args []lua.LValue) ([]lua.LValue, lua.LValue) {
-	if s := status(L, th); s != "suspended" {
+func (L thread) resume(th *lua.LState, args []lua.LValue) ([]lua.LValue, lua.LValue) {
+	if s := status(L.LState, th); s != "suspended" {
 		return nil, lua.LString("cannot resume " + s + " coroutine")
 	}
-	if _, deep := L.GetStack(maxThreadDepth); deep || vm.nesting >= maxNesting {
+	if _, deep := L.GetStack(maxThreadDepth); deep || L.nesting >= maxNesting {
 		return nil, lua.LString("C stack overflow")
 	}
-	fn := vm.threads[th]
-	delete(vm.threads, th)
-	nesting, building := vm.nesting, vm.meter.building
-	vm.nesting++
+	fn := L.threads[th]
+	delete(L.threads, th)
+	nesting, building := L.nesting, L.meter.building
+	L.nesting++
 	state, err, results := L.Resume(th, fn, args...)
-	vm.nesting, vm.meter.building = nesting, building
-	if vm.meter.stopped != nil {
-		vm.raise(L, lua.LString(vm.meter.stopped.Error()))
+	L.nesting, L.meter.building = nesting, building
+	if L.meter.stopped != nil {
+		L.raiseText(L.meter.stopped.Error())
 	}
 	if state == lua.ResumeError {
 		th.Dead = true
@@ -156,4 +137,13 @@ func (vm *machine) resume(L, th *lua.LState, args []lua.LValue) ([]lua.LValue, l
 		return nil, value
 	}
 	return results, lua.LNil
+}
+
+// coroutine returns the first argument, which must be a coroutine.
+func (L thread) coroutine() *lua.LState {
+	th, ok := L.Get(1).(*lua.LState)
+	if !ok {
+		L.badArgument(1, "coroutine expected")
+	}
+	return th
 }

@@ -33,93 +33,93 @@ func (vm *machine) openJSON() {
 
 func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
 	limit := func(target *int, low, high int) function {
-		return func(vm *machine, L *lua.LState) int {
-			vm.most(L, 1)
-			return vm.integerOption(L, 1, target, low, high)
+		return func(L thread) int {
+			L.most(1)
+			return L.integerOption(1, target, low, high)
 		}
 	}
 	return vm.module(nativesOf(map[string]function{
-		"encode": func(vm *machine, L *lua.LState) int {
+		"encode": func(L thread) int {
 			if L.GetTop() != 1 {
-				vm.badArgument(L, 1, "expected 1 argument")
+				L.badArgument(1, "expected 1 argument")
 			}
-			w := jsonWriter{vm: vm, L: L, jsonOptions: o, buf: vm.arena.buffer[:0]}
+			w := jsonWriter{thread: L, jsonOptions: o, buf: L.arena.buffer[:0]}
 			w.value(L.Get(1), 0)
-			return vm.pushBuffer(L, w.buf)
+			return L.pushBuffer(w.buf)
 		},
-		"decode": func(vm *machine, L *lua.LState) int {
+		"decode": func(L thread) int {
 			if L.GetTop() != 1 {
-				vm.badArgument(L, 1, "expected 1 argument")
+				L.badArgument(1, "expected 1 argument")
 			}
-			r := jsonReader{vm: vm, L: L, jsonOptions: o, data: vm.text(L, 1)}
-			vm.meter.scan(L, len(r.data))
+			r := jsonReader{thread: L, jsonOptions: o, data: L.text(1)}
+			L.scan(len(r.data))
 			L.Push(r.document())
 			return 1
 		},
-		"encode_sparse_array": func(vm *machine, L *lua.LState) int {
-			vm.most(L, 3)
-			return vm.switchOption(L, 1, &o.sparseConvert) + vm.integerOption(L, 2, &o.sparseRatio, 0, math.MaxInt32) +
-				vm.integerOption(L, 3, &o.sparseSafe, 0, math.MaxInt32)
+		"encode_sparse_array": func(L thread) int {
+			L.most(3)
+			return L.switchOption(1, &o.sparseConvert) + L.integerOption(2, &o.sparseRatio, 0, math.MaxInt32) +
+				L.integerOption(3, &o.sparseSafe, 0, math.MaxInt32)
 		},
 		"encode_max_depth":        limit(&o.encodeDepth, 1, math.MaxInt32),
 		"decode_max_depth":        limit(&o.decodeDepth, 1, math.MaxInt32),
 		"encode_number_precision": limit(&o.precision, 1, 14),
-		"encode_keep_buffer": func(vm *machine, L *lua.LState) int {
-			vm.most(L, 1)
-			return vm.switchOption(L, 1, &o.keepBuffer)
+		"encode_keep_buffer": func(L thread) int {
+			L.most(1)
+			return L.switchOption(1, &o.keepBuffer)
 		},
-		"decode_array_with_array_mt": func(vm *machine, L *lua.LState) int {
-			vm.most(L, 1)
-			return vm.switchOption(L, 1, &o.markArrays)
+		"decode_array_with_array_mt": func(L thread) int {
+			L.most(1)
+			return L.switchOption(1, &o.markArrays)
 		},
-		"encode_invalid_numbers": func(vm *machine, L *lua.LState) int {
-			vm.most(L, 1)
-			return vm.choiceOption(L, 1, &o.encodeInvalid, "off", "on", "null")
+		"encode_invalid_numbers": func(L thread) int {
+			L.most(1)
+			return L.choiceOption(1, &o.encodeInvalid, "off", "on", "null")
 		},
-		"decode_invalid_numbers": func(vm *machine, L *lua.LState) int {
-			vm.most(L, 1)
-			return vm.choiceOption(L, 1, &o.decodeInvalid, "off", "on")
+		"decode_invalid_numbers": func(L thread) int {
+			L.most(1)
+			return L.choiceOption(1, &o.decodeInvalid, "off", "on")
 		},
-		"new": func(vm *machine, L *lua.LState) int {
+		"new": func(L thread) int {
 			own := defaultJSON
-			L.Push(vm.jsonModule(&own))
+			L.Push(L.jsonModule(&own))
 			return 1
 		},
 	}), field{"null", vm.null}, field{"_NAME", lua.LString("cjson")}, field{"_VERSION", lua.LString("2.1.0")})
 }
 
 // most checks the number of arguments, and adds nil for those that are missing.
-func (vm *machine) most(L *lua.LState, args int) {
+func (L thread) most(args int) {
 	if L.GetTop() > args {
-		vm.badArgument(L, args+1, "found too many arguments")
+		L.badArgument(args+1, "found too many arguments")
 	}
 	L.SetTop(args)
 }
 
 // The options set a value if there is an argument, and push the value.
 
-func (vm *machine) integerOption(L *lua.LState, n int, target *int, low, high int) int {
+func (L thread) integerOption(n int, target *int, low, high int) int {
 	if L.Get(n) != lua.LNil {
-		v := vm.int32(L, n)
+		v := L.int32(n)
 		if v < low || v > high {
-			vm.badArgument(L, 1, "expected integer between %d and %d", low, high)
+			L.badArgument(1, "expected integer between %d and %d", low, high)
 		}
 		*target = v
 	}
-	return vm.pushNumber(L, float64(*target))
+	return L.pushNumber(float64(*target))
 }
 
-func (vm *machine) switchOption(L *lua.LState, n int, target *bool) int {
+func (L thread) switchOption(n int, target *bool) int {
 	choice := "off"
 	if *target {
 		choice = "on"
 	}
-	pushed := vm.choiceOption(L, n, &choice, "off", "on")
+	pushed := L.choiceOption(n, &choice, "off", "on")
 	*target = choice == "on"
 	return pushed
 }
 
-func (vm *machine) choiceOption(L *lua.LState, n int, target *string, choices ...string) int {
+func (L thread) choiceOption(n int, target *string, choices ...string) int {
 	switch v := L.Get(n).(type) {
 	case *lua.LNilType:
 	case lua.LBool:
@@ -128,9 +128,9 @@ func (vm *machine) choiceOption(L *lua.LState, n int, target *string, choices ..
 			*target = "on"
 		}
 	default:
-		choice := vm.text(L, n)
+		choice := L.text(n)
 		if !slices.Contains(choices, choice) {
-			vm.badArgument(L, n, "invalid option '%s'", choice)
+			L.badArgument(n, "invalid option '%s'", choice)
 		}
 		*target = choice
 	}
@@ -144,40 +144,35 @@ func (vm *machine) choiceOption(L *lua.LState, n int, target *string, choices ..
 
 type jsonWriter struct {
 	*jsonOptions
-	vm  *machine
-	L   *lua.LState
+	thread
 	buf []byte
 }
 
 func (w *jsonWriter) refuse(v lua.LValue, reason string) {
-	w.vm.fail(w.L, "Cannot serialise %s: %s", v.Type(), reason)
+	w.fail("Cannot serialise %s: %s", v.Type(), reason)
 }
 
 // maxJSONDepth bounds the stack, whatever a script sets as its own limit.
 const maxJSONDepth = maxStack - 3
 
 func (w *jsonWriter) value(v lua.LValue, depth int) {
-	w.vm.meter.tick(w.L)
-	w.buf = w.vm.meter.grow(w.L, w.buf, 2*numberTextBytes)
+	w.tick()
+	w.buf = w.grow(w.buf, 2*numberTextBytes)
 	switch v := v.(type) {
 	case lua.LString:
 		w.text(string(v))
 	case lua.LNumber:
 		w.number(float64(v))
-	case lua.LBool, *lua.LNilType:
-		if v == lua.LNil {
-			w.buf = append(w.buf, "null"...)
-		} else {
-			w.buf = append(w.buf, v.String()...)
-		}
+	case lua.LBool:
+		w.buf = append(w.buf, v.String()...)
 	case *lua.LTable:
 		depth++
 		if depth > w.encodeDepth || depth > maxJSONDepth {
-			w.vm.fail(w.L, "Cannot serialise, excessive nesting (%d)", depth)
+			w.fail("Cannot serialise, excessive nesting (%d)", depth)
 		}
-		w.table(w.vm.open(v), depth)
+		w.table(w.open(v), depth)
 	default:
-		if v != w.vm.null {
+		if v != lua.LNil && v != w.null {
 			w.refuse(v, "type not supported")
 		}
 		w.buf = append(w.buf, "null"...)
@@ -187,7 +182,7 @@ func (w *jsonWriter) value(v lua.LValue, depth int) {
 func (w *jsonWriter) table(t *lua.LTable, depth int) {
 	n, marked := 0, false
 	if meta, ok := t.Metatable.(*lua.LTable); ok {
-		marked = lua.LVAsBool(w.vm.open(meta).RawGetString(arrayField))
+		marked = lua.LVAsBool(w.open(meta).RawGetString(arrayField))
 	}
 	if marked {
 		n = tableLength(t)
@@ -207,7 +202,7 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 	}
 	w.buf = append(w.buf, '{')
 	first := true
-	for key, value := range w.vm.entries(t) {
+	for key, value := range w.entries(t) {
 		if !first {
 			w.buf = append(w.buf, ',')
 		}
@@ -230,7 +225,7 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 
 // arrayLength returns the number of elements if all keys are positive whole numbers, else -1.
 func (w *jsonWriter) arrayLength(t *lua.LTable) int {
-	entries, key := w.vm.shape(w.L, t)
+	entries, key := w.shape(t)
 	largest := int(min(key, math.MaxInt32))
 	if w.sparseRatio > 0 && largest > entries*w.sparseRatio && largest > w.sparseSafe {
 		if !w.sparseConvert {
@@ -265,7 +260,7 @@ func (w *jsonWriter) number(f float64) {
 }
 
 func (w *jsonWriter) text(s string) {
-	w.buf = w.vm.meter.grow(w.L, w.buf, escapedBytes(s)+numberTextBytes)
+	w.buf = w.grow(w.buf, escapedBytes(s)+numberTextBytes)
 	w.buf = append(w.buf, '"')
 	for i := range len(s) {
 		switch c := s[i]; {

@@ -17,25 +17,25 @@ func (r *random) next() float64 {
 	return float64((*r>>17)%math.MaxInt32) / math.MaxInt32
 }
 
-func mathRandom(vm *machine, L *lua.LState) int {
-	r := vm.random.next()
+func mathRandom(L thread) int {
+	r := L.random.next()
 	switch L.GetTop() {
 	case 0:
 		L.Push(lua.LNumber(r))
 	case 1:
-		to := vm.int32(L, 1)
+		to := L.int32(1)
 		if to < 1 {
-			vm.badArgument(L, 1, "interval is empty")
+			L.badArgument(1, "interval is empty")
 		}
 		L.Push(lua.LNumber(math.Floor(r*float64(to)) + 1))
 	case 2:
-		from, to := vm.int32(L, 1), vm.int32(L, 2)
+		from, to := L.int32(1), L.int32(2)
 		if from > to {
-			vm.badArgument(L, 2, "interval is empty")
+			L.badArgument(2, "interval is empty")
 		}
 		L.Push(lua.LNumber(math.Floor(r*float64(int32(to-from+1))) + float64(from)))
 	default:
-		vm.fail(L, "wrong number of arguments")
+		L.fail("wrong number of arguments")
 	}
 	return 1
 }
@@ -44,31 +44,27 @@ func mathRandom(vm *machine, L *lua.LState) int {
 func mathFunctions() map[string]function {
 	functions := map[string]function{
 		"random":     mathRandom,
-		"randomseed": func(vm *machine, L *lua.LState) int { vm.random.seed(int32(vm.int32(L, 1))); return 0 },
-		"max": func(vm *machine, L *lua.LState) int {
-			return extreme(vm, L, func(a, b float64) bool { return a > b })
+		"randomseed": func(L thread) int { L.random.seed(int32(L.int32(1))); return 0 },
+		"max": func(L thread) int {
+			return extreme(L, func(a, b float64) bool { return a > b })
 		},
-		"min": func(vm *machine, L *lua.LState) int {
-			return extreme(vm, L, func(a, b float64) bool { return a < b })
+		"min": func(L thread) int {
+			return extreme(L, func(a, b float64) bool { return a < b })
 		},
-		"ldexp": func(vm *machine, L *lua.LState) int {
-			return vm.pushNumber(L, math.Ldexp(vm.number(L, 1), vm.int32(L, 2)))
+		"ldexp": func(L thread) int {
+			return L.pushNumber(math.Ldexp(L.number(1), L.int32(2)))
 		},
-		"frexp": func(vm *machine, L *lua.LState) int {
-			fraction, exponent := math.Frexp(vm.number(L, 1))
-			L.Push(lua.LNumber(fraction))
-			L.Push(lua.LNumber(exponent))
-			return 2
+		"frexp": func(L thread) int {
+			fraction, exponent := math.Frexp(L.number(1))
+			return L.pushAll(lua.LNumber(fraction), lua.LNumber(exponent))
 		},
-		"modf": func(vm *machine, L *lua.LState) int {
-			f := vm.number(L, 1)
+		"modf": func(L thread) int {
+			f := L.number(1)
 			whole, fraction := math.Trunc(f), 0.0
 			if !math.IsInf(f, 0) {
 				fraction = math.Copysign(f-whole, f)
 			}
-			L.Push(lua.LNumber(whole))
-			L.Push(lua.LNumber(fraction))
-			return 2
+			return L.pushAll(lua.LNumber(whole), lua.LNumber(fraction))
 		},
 	}
 	for name, f := range map[string]func(float64) float64{
@@ -91,25 +87,25 @@ func mathFunctions() map[string]function {
 		"tan":   math.Tan,
 		"tanh":  math.Tanh,
 	} {
-		functions[name] = func(vm *machine, L *lua.LState) int { return vm.pushNumber(L, f(vm.number(L, 1))) }
+		functions[name] = func(L thread) int { return L.pushNumber(f(L.number(1))) }
 	}
 	for name, f := range map[string]func(a, b float64) float64{
 		"atan2": math.Atan2, "fmod": math.Mod, "mod": math.Mod, "pow": math.Pow,
 	} {
-		functions[name] = func(vm *machine, L *lua.LState) int {
-			b := vm.number(L, 2) // checked first, as in Redis
-			return vm.pushNumber(L, f(vm.number(L, 1), b))
+		functions[name] = func(L thread) int {
+			b := L.number(2) // checked first, as in Redis
+			return L.pushNumber(f(L.number(1), b))
 		}
 	}
 	return functions
 }
 
-func extreme(vm *machine, L *lua.LState, better func(a, b float64) bool) int {
-	best := vm.number(L, 1)
+func extreme(L thread, better func(a, b float64) bool) int {
+	best := L.number(1)
 	for i := 2; i <= L.GetTop(); i++ {
-		if f := vm.number(L, i); better(f, best) {
+		if f := L.number(i); better(f, best) {
 			best = f
 		}
 	}
-	return vm.pushNumber(L, best)
+	return L.pushNumber(best)
 }

@@ -11,12 +11,12 @@ import (
 // Like Redis's, it writes tables that are nested deeper than 16 levels as nil.
 var messageFunctions = map[string]function{
 	"pack":   packMessage,
-	"unpack": func(vm *machine, L *lua.LState) int { return unpackMessage(vm, L, 0, 0) },
-	"unpack_one": func(vm *machine, L *lua.LState) int {
-		return unpackMessage(vm, L, 1, int(int32(vm.optInteger(L, 2, 0))))
+	"unpack": func(L thread) int { return unpackMessage(L, 0, 0) },
+	"unpack_one": func(L thread) int {
+		return unpackMessage(L, 1, L.optInt32(2, 0))
 	},
-	"unpack_limit": func(vm *machine, L *lua.LState) int {
-		return unpackMessage(vm, L, vm.int32(L, 2), int(int32(vm.optInteger(L, 3, 0))))
+	"unpack_limit": func(L thread) int {
+		return unpackMessage(L, L.int32(2), L.optInt32(3, 0))
 	},
 }
 
@@ -27,23 +27,23 @@ const (
 	messageHeadBytes = 9 // the most for a number, or for the type and length of another value
 )
 
-func packMessage(vm *machine, L *lua.LState) int {
+func packMessage(L thread) int {
 	if L.GetTop() == 0 {
-		vm.badArgument(L, 0, "MessagePack pack needs input.")
+		L.badArgument(0, "MessagePack pack needs input.")
 	}
-	b := vm.arena.buffer[:0]
+	b := L.arena.buffer[:0]
 	for i := 1; i <= L.GetTop(); i++ {
-		b = vm.appendMessage(L, b, L.Get(i), 0)
+		b = L.appendMessage(b, L.Get(i), 0)
 	}
-	return vm.pushBuffer(L, b)
+	return L.pushBuffer(b)
 }
 
-func (vm *machine) appendMessage(L *lua.LState, b []byte, v lua.LValue, depth int) []byte {
-	vm.meter.tick(L)
-	b = vm.meter.grow(L, b, messageHeadBytes)
+func (L thread) appendMessage(b []byte, v lua.LValue, depth int) []byte {
+	L.tick()
+	b = L.grow(b, messageHeadBytes)
 	switch v := v.(type) {
 	case lua.LString:
-		b = vm.meter.grow(L, b, messageHeadBytes+len(v))
+		b = L.grow(b, messageHeadBytes+len(v))
 		if len(v) >= 32 && len(v) <= math.MaxUint8 {
 			b = append(b, 0xd9, byte(len(v)))
 		} else {
@@ -59,7 +59,7 @@ func (vm *machine) appendMessage(L *lua.LState, b []byte, v lua.LValue, depth in
 		return append(b, 0xc2)
 	case *lua.LTable:
 		if depth < maxPackDepth {
-			return vm.appendMessageTable(L, b, vm.open(v), depth+1)
+			return L.appendMessageTable(b, L.open(v), depth+1)
 		}
 	}
 	return append(b, 0xc0)
@@ -106,37 +106,37 @@ func appendMessageNumber(b []byte, f float64) []byte {
 	return b
 }
 
-func (vm *machine) appendMessageTable(L *lua.LState, b []byte, t *lua.LTable, depth int) []byte {
-	entries, largest := vm.shape(L, t)
+func (L thread) appendMessageTable(b []byte, t *lua.LTable, depth int) []byte {
+	entries, largest := L.shape(t)
 	if largest == float64(entries) {
 		b = appendHeader(b, entries, 0x90, 16, 0xdc)
 		for i := 1; i <= entries; i++ {
-			b = vm.appendMessage(L, b, tableGet(t, i), depth)
+			b = L.appendMessage(b, tableGet(t, i), depth)
 		}
 		return b
 	}
 	b = appendHeader(b, entries, 0x80, 16, 0xde)
-	for key, value := range vm.entries(t) {
-		b = vm.appendMessage(L, b, key, depth)
-		b = vm.appendMessage(L, b, value, depth)
+	for key, value := range L.entries(t) {
+		b = L.appendMessage(b, key, depth)
+		b = L.appendMessage(b, value, depth)
 	}
 	return b
 }
 
-func unpackMessage(vm *machine, L *lua.LState, limit, from int) int {
-	data := vm.text(L, 1)
+func unpackMessage(L thread, limit, from int) int {
+	data := L.text(1)
 	if from < 0 || limit < 0 {
-		vm.fail(L, "Invalid request to unpack with offset of %d and limit of %d.", from, len(data))
+		L.fail("Invalid request to unpack with offset of %d and limit of %d.", from, len(data))
 	}
 	if from > len(data) {
-		vm.fail(L, "Start offset %d greater than input length %d.", from, len(data))
+		L.fail("Start offset %d greater than input length %d.", from, len(data))
 	}
 	all := limit == 0 && from == 0
-	r := messageReader{vm: vm, L: L, data: data, at: from}
+	r := messageReader{thread: L, data: data, at: from}
 	n := 0
 	for ; r.at < len(data) && (all || n < limit); n++ {
 		if n+2 > maxStack {
-			vm.fail(L, "stack overflow (too many return values at once; use unpack_one or unpack_limit instead.)")
+			L.fail("stack overflow (too many return values at once; use unpack_one or unpack_limit instead.)")
 		}
 		L.Push(r.value())
 	}
@@ -152,8 +152,7 @@ func unpackMessage(vm *machine, L *lua.LState, limit, from int) int {
 }
 
 type messageReader struct {
-	vm    *machine
-	L     *lua.LState
+	thread
 	data  string
 	at    int
 	depth int
@@ -163,7 +162,7 @@ const maxMessageDepth = maxStack/2 - 1
 
 func (r *messageReader) take(n int) string {
 	if n > len(r.data)-r.at {
-		r.vm.fail(r.L, "Missing bytes in input.")
+		r.fail("Missing bytes in input.")
 	}
 	s := r.data[r.at : r.at+n]
 	r.at += n
@@ -179,41 +178,41 @@ func (r *messageReader) unsigned(size int) uint64 {
 }
 
 func (r *messageReader) value() lua.LValue {
-	r.vm.meter.tick(r.L)
+	r.tick()
 	switch c := r.take(1)[0]; {
 	case c < 0x80:
-		return r.vm.arena.number(float64(c))
+		return r.arena.number(float64(c))
 	case c < 0x90:
 		return r.entries(int(c & 15))
 	case c < 0xa0:
 		return r.array(int(c & 15))
 	case c < 0xc0:
-		return r.vm.substring(r.L, r.take(int(c&31)))
+		return r.substring(r.take(int(c & 31)))
 	case c >= 0xe0:
-		return r.vm.arena.number(float64(int8(c)))
+		return r.arena.number(float64(int8(c)))
 	case c == 0xc0:
 		return lua.LNil
 	case c == 0xc2, c == 0xc3:
 		return lua.LBool(c == 0xc3)
 	case c == 0xca:
-		return r.vm.arena.number(float64(math.Float32frombits(uint32(r.unsigned(4)))))
+		return r.arena.number(float64(math.Float32frombits(uint32(r.unsigned(4)))))
 	case c == 0xcb:
-		return r.vm.arena.number(math.Float64frombits(r.unsigned(8)))
+		return r.arena.number(math.Float64frombits(r.unsigned(8)))
 	case c >= 0xcc && c <= 0xcf:
-		return r.vm.arena.number(float64(int64(r.unsigned(1 << (c - 0xcc))))) // Redis, too, reads 64 bits as signed
+		return r.arena.number(float64(int64(r.unsigned(1 << (c - 0xcc))))) // Redis, too, reads 64 bits as signed
 	case c >= 0xd0 && c <= 0xd3:
 		unused := 64 - 8<<(c-0xd0)
-		return r.vm.arena.number(float64(int64(r.unsigned(1<<(c-0xd0))<<unused) >> unused))
+		return r.arena.number(float64(int64(r.unsigned(1<<(c-0xd0))<<unused) >> unused))
 	case c == 0xd9:
-		return r.vm.substring(r.L, r.take(int(r.unsigned(1))))
+		return r.substring(r.take(int(r.unsigned(1))))
 	case c == 0xda, c == 0xdb:
-		return r.vm.substring(r.L, r.take(r.size(c-0xda)))
+		return r.substring(r.take(r.size(c - 0xda)))
 	case c == 0xdc, c == 0xdd:
 		return r.array(r.size(c - 0xdc))
 	case c == 0xde, c == 0xdf:
 		return r.entries(r.size(c - 0xde))
 	}
-	r.vm.fail(r.L, "Bad data format in input.")
+	r.fail("Bad data format in input.")
 	return nil
 }
 
@@ -223,15 +222,15 @@ func (r *messageReader) size(large byte) int { return int(r.unsigned(2 << large)
 func (r *messageReader) descend(function string) {
 	r.depth++
 	if r.depth > maxMessageDepth {
-		r.vm.fail(r.L, "stack overflow (in function %s)", function)
+		r.fail("stack overflow (in function %s)", function)
 	}
 }
 
 func (r *messageReader) array(n int) lua.LValue {
 	r.descend("mp_decode_to_lua_array")
-	t := r.vm.newTable(r.L, min(n, len(r.data)-r.at))
+	t := r.newTable(min(n, len(r.data)-r.at))
 	for i := range n {
-		r.vm.addElement(r.L, t, i+1, r.value())
+		r.addElement(t, i+1, r.value())
 	}
 	r.depth--
 	return t
@@ -239,10 +238,10 @@ func (r *messageReader) array(n int) lua.LValue {
 
 func (r *messageReader) entries(n int) lua.LValue {
 	r.descend("mp_decode_to_lua_hash")
-	t := r.vm.newTable(r.L, 0)
+	t := r.newTable(0)
 	for range n {
 		key := r.value()
-		r.vm.addEntry(r.L, t, key, r.value())
+		r.addEntry(t, key, r.value())
 	}
 	r.depth--
 	return t

@@ -12,13 +12,13 @@ import (
 
 var redisFunctions = map[string]function{
 	"acl_check_cmd":      redisAllowed,
-	"breakpoint":         func(vm *machine, L *lua.LState) int { L.Push(lua.LFalse); return 1 }, // there is no debugger
-	"call":               func(vm *machine, L *lua.LState) int { return redisCall(vm, L, true) },
-	"debug":              func(vm *machine, L *lua.LState) int { return 0 },
+	"breakpoint":         func(L thread) int { L.Push(lua.LFalse); return 1 }, // there is no debugger
+	"call":               func(L thread) int { return redisCall(L, true) },
+	"debug":              func(L thread) int { return 0 },
 	"error_reply":        redisErrorReply,
 	"log":                redisLog,
-	"pcall":              func(vm *machine, L *lua.LState) int { return redisCall(vm, L, false) },
-	"replicate_commands": func(vm *machine, L *lua.LState) int { L.Push(lua.LTrue); return 1 },
+	"pcall":              func(L thread) int { return redisCall(L, false) },
+	"replicate_commands": func(L thread) int { L.Push(lua.LTrue); return 1 },
 	"set_repl":           redisSetReplication,
 	"setresp":            redisSetVersion,
 	"sha1hex":            redisDigest,
@@ -56,12 +56,12 @@ func versionFields(version string) []field {
 }
 
 // osClock returns a time in seconds, for measuring.
-func osClock(vm *machine, L *lua.LState) int {
+func osClock(L thread) int {
 	elapsed := time.Duration(0)
-	if vm.input.Elapsed != nil {
-		elapsed = vm.input.Elapsed()
+	if L.input.Elapsed != nil {
+		elapsed = L.input.Elapsed()
 	}
-	return vm.pushNumber(L, elapsed.Seconds())
+	return L.pushNumber(elapsed.Seconds())
 }
 
 // versionNumber is 0x070200 for "7.2.0".
@@ -75,16 +75,16 @@ func versionNumber(version string) int {
 }
 
 // raiseTable raises an error as the table that errorTable makes.
-func (vm *machine) raiseTable(L *lua.LState, text string) { vm.raise(L, vm.errorTable(text)) }
+func (L thread) raiseTable(text string) { L.raise(L.errorTable(text)) }
 
 // commandLine returns the arguments of a command. They are valid until the next call.
-func (vm *machine) commandLine(L *lua.LState) ([][]byte, string) {
+func (L thread) commandLine() ([][]byte, string) {
 	n := L.GetTop()
 	if n == 0 {
 		return nil, "Please specify at least one argument for this redis lib call"
 	}
-	vm.dropCommandLine()
-	numbers, size := vm.arena.buffer[:0], 0
+	L.dropCommandLine()
+	numbers, size := L.arena.buffer[:0], 0
 	for i := 1; i <= n; i++ {
 		var word []byte
 		switch v := L.Get(i).(type) {
@@ -97,14 +97,14 @@ func (vm *machine) commandLine(L *lua.LState) ([][]byte, string) {
 		default:
 			return nil, "Lua redis lib command arguments must be strings or integers"
 		}
-		vm.words = append(vm.words, word)
+		L.words = append(L.words, word)
 		size += len(word)
 	}
 	if size > keepBytes { // the command may copy them
-		vm.meter.reserve(L, size)
+		L.reserve(size)
 	}
-	vm.meter.work(L, n+min(size, keepBytes)/bytesPerStep)
-	return vm.words, ""
+	L.work(n + min(size, keepBytes)/bytesPerStep)
+	return L.words, ""
 }
 
 // keepBytes is the size up to which the buffers of redis.call are used again.
@@ -120,65 +120,65 @@ func (vm *machine) dropCommandLine() {
 	}
 }
 
-func redisCall(vm *machine, L *lua.LState, raise bool) int {
-	result, failed := vm.command(L)
+func redisCall(L thread, raise bool) int {
+	result, failed := L.command()
 	if failed && raise {
-		vm.raise(L, result)
+		L.raise(result)
 	}
 	L.Push(result)
 	return 1
 }
 
 // command executes the command on the stack, and returns its reply or its error.
-func (vm *machine) command(L *lua.LState) (result lua.LValue, failed bool) {
-	building := vm.meter.building
-	args, problem := vm.commandLine(L)
+func (L thread) command() (result lua.LValue, failed bool) {
+	building := L.meter.building
+	args, problem := L.commandLine()
 	if problem != "" {
-		return vm.errorTable(problem), true
+		return L.errorTable(problem), true
 	}
-	reply := vm.input.Call(vm.reply[:0], vm.resp, args)
+	reply := L.input.Call(L.reply[:0], L.resp, args)
 	if cap(reply) <= keepBytes {
-		vm.reply = reply
+		L.reply = reply
 	}
-	vm.dropCommandLine()
-	vm.meter.building = building
-	vm.meter.afterCommand()
-	vm.meter.reserve(L, 0)
+	L.dropCommandLine()
+	L.meter.building = building
+	L.meter.afterCommand()
+	L.reserve(0)
 	failed = len(reply) == 0 || reply[0] == '-'
-	if !failed && resultsIgnored(L) {
+	if !failed && resultsIgnored(L.LState) {
 		return lua.LNil, false
 	}
-	r := replyReader{vm: vm, L: L, buf: reply}
+	r := replyReader{thread: L, buf: reply}
 	result, err := r.value()
 	if err != nil {
-		return vm.errorTable("-" + err.Error()), true
+		return L.errorTable("-" + err.Error()), true
 	}
 	return result, failed
 }
 
-func redisAllowed(vm *machine, L *lua.LState) int {
-	args, problem := vm.commandLine(L)
+func redisAllowed(L thread) int {
+	args, problem := L.commandLine()
 	if problem != "" {
-		vm.raiseTable(L, problem)
+		L.raiseTable(problem)
 	}
 	allowed, known := true, true
-	if vm.input.Allowed != nil {
-		allowed, known = vm.input.Allowed(args)
+	if L.input.Allowed != nil {
+		allowed, known = L.input.Allowed(args)
 	}
-	vm.dropCommandLine()
+	L.dropCommandLine()
 	if !known {
-		vm.raiseTable(L, "Invalid command passed to redis.acl_check_cmd()")
+		L.raiseTable("Invalid command passed to redis.acl_check_cmd()")
 	}
 	L.Push(lua.LBool(allowed))
 	return 1
 }
 
-func redisDigest(vm *machine, L *lua.LState) int {
+func redisDigest(L thread) int {
 	if L.GetTop() != 1 {
-		vm.raiseTable(L, "wrong number of arguments")
+		L.raiseTable("wrong number of arguments")
 	}
 	s, _ := toText(L.Get(1))
-	vm.meter.reserve(L, len(s))
+	L.reserve(len(s))
 	L.Push(lua.LString(Digest(s)))
 	return 1
 }
@@ -190,28 +190,28 @@ func Digest(source string) string {
 }
 
 // oneText returns the only argument of error_reply and status_reply.
-func oneText(L *lua.LState) (string, bool) {
+func oneText(L thread) (string, bool) {
 	s, ok := L.Get(1).(lua.LString)
 	return string(s), ok && L.GetTop() == 1
 }
 
-func redisErrorReply(vm *machine, L *lua.LState) int {
+func redisErrorReply(L thread) int {
 	text, ok := oneText(L)
-	vm.meter.reserve(L, 2*len(text))
+	L.reserve(2 * len(text))
 	if !ok {
 		text = "wrong number or type of arguments"
 	} else if !strings.HasPrefix(text, "-") {
 		text = "-" + text
 	}
-	L.Push(vm.errorTable(text))
+	L.Push(L.errorTable(text))
 	return 1
 }
 
-func redisStatusReply(vm *machine, L *lua.LState) int {
+func redisStatusReply(L thread) int {
 	if _, ok := oneText(L); ok {
-		L.Push(vm.record(okField, L.Get(1)))
+		L.Push(L.record(okField, L.Get(1)))
 	} else {
-		L.Push(vm.errorTable("wrong number or type of arguments"))
+		L.Push(L.errorTable("wrong number or type of arguments"))
 	}
 	return 1
 }
@@ -219,19 +219,19 @@ func redisStatusReply(vm *machine, L *lua.LState) int {
 // maxLogBytes limits the text of redis.log.
 const maxLogBytes = 1 << 10
 
-func redisLog(vm *machine, L *lua.LState) int {
+func redisLog(L thread) int {
 	if L.GetTop() < 2 {
-		vm.raiseTable(L, "redis.log() requires two arguments or more.")
+		L.raiseTable("redis.log() requires two arguments or more.")
 	}
 	n, ok := toNumber(L.Get(1))
 	if !ok {
-		vm.raiseTable(L, "First argument must be a number (log level).")
+		L.raiseTable("First argument must be a number (log level).")
 	}
 	level := toInt64(float64(n))
 	if level < LogDebug || level > LogWarning {
-		vm.raiseTable(L, "Invalid debug level.")
+		L.raiseTable("Invalid debug level.")
 	}
-	if vm.input.Log == nil {
+	if L.input.Log == nil {
 		return 0
 	}
 	var words []string
@@ -241,30 +241,30 @@ func redisLog(vm *machine, L *lua.LState) int {
 			remaining -= len(text) + 1
 		}
 	}
-	vm.input.Log(int(level), strings.Clone(strings.Join(words, " "))) // see arena
+	L.input.Log(int(level), strings.Clone(strings.Join(words, " "))) // see arena
 	return 0
 }
 
 // redisSetReplication checks its argument and does nothing else: all writes of a script are replicated.
-func redisSetReplication(vm *machine, L *lua.LState) int {
+func redisSetReplication(L thread) int {
 	if L.GetTop() != 1 {
-		vm.raiseTable(L, "redis.set_repl() requires one argument.")
+		L.raiseTable("redis.set_repl() requires one argument.")
 	}
 	if n, _ := toNumber(L.Get(1)); toInt64(float64(n))&^3 != 0 {
-		vm.raiseTable(L, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
+		L.raiseTable("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
 	}
 	return 0
 }
 
-func redisSetVersion(vm *machine, L *lua.LState) int {
+func redisSetVersion(L thread) int {
 	if L.GetTop() != 1 {
-		vm.raiseTable(L, "redis.setresp() requires one argument.")
+		L.raiseTable("redis.setresp() requires one argument.")
 	}
 	n, _ := toNumber(L.Get(1))
 	version := toInt64(float64(n))
 	if version != 2 && version != 3 {
-		vm.raiseTable(L, "RESP version must be 2 or 3.")
+		L.raiseTable("RESP version must be 2 or 3.")
 	}
-	vm.resp = int(version)
+	L.resp = int(version)
 	return 0
 }

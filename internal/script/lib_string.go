@@ -2,6 +2,7 @@ package script
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -12,24 +13,24 @@ var stringFunctions = map[string]function{
 	"byte":    stringByte,
 	"char":    stringChar,
 	"dump":    stringDump,
-	"find":    func(vm *machine, L *lua.LState) int { return stringFind(vm, L, true) },
+	"find":    func(L thread) int { return stringFind(L, true) },
 	"format":  stringFormat,
 	"gfind":   stringGmatch, // its name in Lua 5.0
 	"gmatch":  stringGmatch,
 	"gsub":    stringGsub,
-	"len":     func(vm *machine, L *lua.LState) int { return vm.pushNumber(L, float64(len(vm.text(L, 1)))) },
-	"lower":   func(vm *machine, L *lua.LState) int { return mapBytes(vm, L, isUpper) },
-	"match":   func(vm *machine, L *lua.LState) int { return stringFind(vm, L, false) },
+	"len":     func(L thread) int { return L.pushNumber(float64(len(L.text(1)))) },
+	"lower":   func(L thread) int { return mapBytes(L, isUpper) },
+	"match":   func(L thread) int { return stringFind(L, false) },
 	"rep":     stringRep,
 	"reverse": stringReverse,
 	"sub":     stringSub,
-	"upper":   func(vm *machine, L *lua.LState) int { return mapBytes(vm, L, isLower) },
+	"upper":   func(L thread) int { return mapBytes(L, isLower) },
 }
 
 // mapBytes changes the case of the letters for which change is true.
-func mapBytes(vm *machine, L *lua.LState, change func(byte) bool) int {
-	s := vm.text(L, 1)
-	vm.meter.reserve(L, len(s))
+func mapBytes(L thread, change func(byte) bool) int {
+	s := L.text(1)
+	L.reserve(len(s))
 	b := []byte(s)
 	for i, c := range b {
 		if change(c) {
@@ -48,42 +49,42 @@ func offset(i, length int) int {
 	return i
 }
 
-func stringSub(vm *machine, L *lua.LState) int {
-	s := vm.text(L, 1)
-	from := max(offset(vm.integer(L, 2), len(s)), 1)
-	to := min(offset(vm.optInteger(L, 3, -1), len(s)), len(s))
+func stringSub(L thread) int {
+	s := L.text(1)
+	from := max(offset(L.integer(2), len(s)), 1)
+	to := min(offset(L.optInteger(3, -1), len(s)), len(s))
 	if from > to {
 		L.Push(lua.LString(""))
 	} else {
-		L.Push(vm.substring(L, s[from-1:to]))
+		L.Push(L.substring(s[from-1 : to]))
 	}
 	return 1
 }
 
-func stringByte(vm *machine, L *lua.LState) int {
-	s := vm.text(L, 1)
-	from := offset(vm.optInteger(L, 2, 1), len(s))
-	to := offset(vm.optInteger(L, 3, from), len(s))
+func stringByte(L thread) int {
+	s := L.text(1)
+	from := offset(L.optInteger(2, 1), len(s))
+	to := offset(L.optInteger(3, from), len(s))
 	from, to = max(from, 1), min(to, len(s))
 	if from > to {
 		return 0
 	}
 	if to-from+1+L.GetTop() > maxStack {
-		vm.fail(L, "stack overflow (string slice too long)")
+		L.fail("stack overflow (string slice too long)")
 	}
-	vm.meter.work(L, to-from)
+	L.work(to - from)
 	for i := from; i <= to; i++ {
 		L.Push(lua.LNumber(s[i-1]))
 	}
 	return to - from + 1
 }
 
-func stringChar(vm *machine, L *lua.LState) int {
+func stringChar(L thread) int {
 	b := make([]byte, L.GetTop())
 	for i := range b {
-		c := vm.int32(L, i+1)
+		c := L.int32(i + 1)
 		if c < 0 || c > 255 {
-			vm.badArgument(L, i+1, "invalid value")
+			L.badArgument(i+1, "invalid value")
 		}
 		b[i] = byte(c)
 	}
@@ -91,48 +92,44 @@ func stringChar(vm *machine, L *lua.LState) int {
 	return 1
 }
 
-func stringDump(vm *machine, L *lua.LState) int {
-	vm.function(L, 1)
-	vm.fail(L, "unable to dump given function")
+func stringDump(L thread) int {
+	L.function(1)
+	L.fail("unable to dump given function")
 	return 0
 }
 
-func stringRep(vm *machine, L *lua.LState) int {
-	s := vm.text(L, 1)
-	n := max(vm.int32(L, 2), 0)
-	vm.meter.reserve(L, int(min(int64(len(s))*int64(n), math.MaxInt/4)))
+func stringRep(L thread) int {
+	s := L.text(1)
+	n := max(L.int32(2), 0)
+	L.reserve(int(min(int64(len(s))*int64(n), math.MaxInt/4)))
 	L.Push(lua.LString(strings.Repeat(s, n)))
 	return 1
 }
 
-func stringReverse(vm *machine, L *lua.LState) int {
-	s := vm.text(L, 1)
-	vm.meter.reserve(L, len(s))
-	b := make([]byte, len(s))
-	for i := range len(s) {
-		b[len(s)-1-i] = s[i]
-	}
+func stringReverse(L thread) int {
+	s := L.text(1)
+	L.reserve(len(s))
+	b := []byte(s)
+	slices.Reverse(b)
 	L.Push(lua.LString(b))
 	return 1
 }
 
 // stringFind is find, which returns positions, and match, which does not.
-func stringFind(vm *machine, L *lua.LState, find bool) int {
-	s, pattern := vm.text(L, 1), vm.text(L, 2)
-	from := min(max(offset(vm.optInteger(L, 3, 1), len(s))-1, 0), len(s))
+func stringFind(L thread, find bool) int {
+	s, pattern := L.text(1), L.text(2)
+	from := min(max(offset(L.optInteger(3, 1), len(s))-1, 0), len(s))
 	if find && (lua.LVAsBool(L.Get(4)) || !strings.ContainsAny(pattern, "^$*+?.([%-")) {
 		at := strings.Index(s[from:], pattern)
-		vm.meter.scan(L, len(pattern)+max(at, 0))
+		L.scan(len(pattern) + max(at, 0))
 		if at < 0 {
-			vm.meter.scan(L, len(s)-from)
+			L.scan(len(s) - from)
 			L.Push(lua.LNil)
 			return 1
 		}
-		L.Push(lua.LNumber(from + at + 1))
-		L.Push(lua.LNumber(from + at + len(pattern)))
-		return 2
+		return L.pushAll(lua.LNumber(from+at+1), lua.LNumber(from+at+len(pattern)))
 	}
-	m := &matcher{vm: vm, L: L, subject: s, pattern: pattern}
+	m := &matcher{thread: L, subject: s, pattern: pattern}
 	p := 0
 	if strings.HasPrefix(pattern, "^") {
 		p = 1
@@ -154,11 +151,11 @@ func stringFind(vm *machine, L *lua.LState, find bool) int {
 	return 1
 }
 
-func stringGmatch(vm *machine, L *lua.LState) int {
-	s, pattern := vm.text(L, 1), vm.text(L, 2)
+func stringGmatch(L thread) int {
+	s, pattern := L.text(1), L.text(2)
 	from := 0
-	L.Push(vm.closure(func(vm *machine, L *lua.LState) int {
-		m := &matcher{vm: vm, L: L, subject: s, pattern: pattern}
+	L.Push(L.closure(func(L thread) int {
+		m := &matcher{thread: L, subject: s, pattern: pattern}
 		for at := from; at <= len(s); at++ {
 			end := m.try(at, 0)
 			if end < 0 {
@@ -175,16 +172,16 @@ func stringGmatch(vm *machine, L *lua.LState) int {
 	return 1
 }
 
-func stringGsub(vm *machine, L *lua.LState) int {
-	s, pattern := vm.text(L, 1), vm.text(L, 2)
+func stringGsub(L thread) int {
+	s, pattern := L.text(1), L.text(2)
 	replacement := L.Get(3)
 	switch replacement.Type() {
 	case lua.LTNumber, lua.LTString, lua.LTTable, lua.LTFunction:
 	default:
-		vm.badArgument(L, 3, "string/function/table expected")
+		L.badArgument(3, "string/function/table expected")
 	}
-	most := vm.optInteger(L, 4, len(s)+1)
-	m := &matcher{vm: vm, L: L, subject: s, pattern: pattern}
+	most := L.optInteger(4, len(s)+1)
+	m := &matcher{thread: L, subject: s, pattern: pattern}
 	p := 0
 	if strings.HasPrefix(pattern, "^") {
 		p = 1
@@ -213,29 +210,27 @@ func stringGsub(vm *machine, L *lua.LState) int {
 	if at < len(s) {
 		b = m.append(b, s[at:])
 	}
-	L.Push(lua.LString(b))
-	L.Push(lua.LNumber(count))
-	return 2
+	return L.pushAll(lua.LString(b), lua.LNumber(count))
 }
 
 // replace appends what gsub puts in the place of a match.
 func (m *matcher) replace(b []byte, by lua.LValue, from, to int) []byte {
 	var value lua.LValue
-	building := m.vm.meter.building
+	building := m.meter.building
 	switch by := by.(type) {
 	case *lua.LTable:
-		value = m.L.GetTable(by, m.value(0, from, to))
+		value = m.GetTable(by, m.value(0, from, to))
 	case *lua.LFunction:
-		m.L.Push(by)
+		m.Push(by)
 		args := m.push(from, to, true)
-		m.vm.invoke(m.L, args, 1)
-		value = m.L.Get(-1)
-		m.L.Pop(1)
+		m.invoke(args, 1)
+		value = m.Get(-1)
+		m.Pop(1)
 	default:
 		text, _ := toText(by)
 		return m.expand(b, text, from, to)
 	}
-	m.vm.meter.building = building // the captures are reachable or garbage
+	m.meter.building = building // the captures are reachable or garbage
 	if lua.LVIsFalse(value) {
 		return m.append(b, m.subject[from:to])
 	}
@@ -246,11 +241,9 @@ func (m *matcher) replace(b []byte, by lua.LValue, from, to int) []byte {
 	return m.append(b, text)
 }
 
-func (m *matcher) append(b []byte, s string) []byte { return m.vm.meter.append(m.L, b, s) }
-
 // expand appends a replacement text with its %0 to %9.
 func (m *matcher) expand(b []byte, text string, from, to int) []byte {
-	m.vm.meter.work(m.L, len(text))
+	m.work(len(text))
 	for i := 0; i < len(text); i++ {
 		c := text[i]
 		if c != '%' {

@@ -22,22 +22,21 @@ const maxIntegerSize = 32
 
 // layout is a format string that is being read.
 type layout struct {
-	vm     *machine
-	L      *lua.LState
+	thread
 	format string
 	big    bool
 	align  int
 	sizing bool // size ignores letters that it does not know
 }
 
-func (vm *machine) layout(L *lua.LState) *layout {
-	return &layout{vm: vm, L: L, format: vm.text(L, 1), align: 1}
+func (L thread) layout() *layout {
+	return &layout{thread: L, format: L.text(1), align: 1}
 }
 
 // next returns the next option with its size. Options that set the byte order or the alignment are carried out
 // and returned as ' '.
 func (l *layout) next() (option byte, size int, ok bool) {
-	l.vm.meter.tick(l.L)
+	l.tick()
 	if l.format == "" || l.format[0] == 0 {
 		return 0, 0, false
 	}
@@ -59,7 +58,7 @@ func (l *layout) next() (option byte, size int, ok bool) {
 	case 'i', 'I':
 		n := l.count(4)
 		if n > maxIntegerSize {
-			l.vm.fail(l.L, "integral size %d is larger than limit of %d", n, maxIntegerSize)
+			l.fail("integral size %d is larger than limit of %d", n, maxIntegerSize)
 		}
 		return c, n, true
 	case ' ':
@@ -70,12 +69,12 @@ func (l *layout) next() (option byte, size int, ok bool) {
 	case '!':
 		n := l.count(8)
 		if n < 1 || n&(n-1) != 0 {
-			l.vm.fail(l.L, "alignment %d is not a power of 2", n)
+			l.fail("alignment %d is not a power of 2", n)
 		}
 		l.align = n
 	default:
 		if !l.sizing || !isAlnum(c) {
-			l.vm.badArgument(l.L, 1, "invalid format option '%c'", c)
+			l.badArgument(1, "invalid format option '%c'", c)
 		}
 	}
 	return ' ', 0, true
@@ -89,7 +88,7 @@ func (l *layout) count(otherwise int) int {
 	n := 0
 	for _, c := range []byte(l.format[:figures]) {
 		if n > (math.MaxInt32-9)/10 {
-			l.vm.fail(l.L, "integral size overflow")
+			l.fail("integral size overflow")
 		}
 		n = n*10 + int(c-'0')
 	}
@@ -106,8 +105,8 @@ func (l *layout) padding(option byte, offset, size int) int {
 	return (size - offset&(size-1)) & (size - 1)
 }
 
-func structPack(vm *machine, L *lua.LState) int {
-	l := vm.layout(L)
+func structPack(L thread) int {
+	l := L.layout()
 	L.Push(lua.LNil) // Redis calls a missing value nil
 	var b []byte
 	arg := 2
@@ -116,7 +115,7 @@ func structPack(vm *machine, L *lua.LState) int {
 		if !ok {
 			break
 		}
-		b = vm.meter.grow(L, b, 2*maxIntegerSize) // for the padding and a number
+		b = L.grow(b, 2*maxIntegerSize) // for the padding and a number
 		b = append(b, make([]byte, l.padding(option, len(b), size))...)
 		switch option {
 		case ' ':
@@ -125,24 +124,24 @@ func structPack(vm *machine, L *lua.LState) int {
 			b = append(b, 0)
 			continue
 		case 'f':
-			b = l.appendBytes(b, uint64(math.Float32bits(float32(vm.number(L, arg)))), size)
+			b = l.appendBytes(b, uint64(math.Float32bits(float32(L.number(arg)))), size)
 		case 'd':
-			b = l.appendBytes(b, math.Float64bits(vm.number(L, arg)), size)
+			b = l.appendBytes(b, math.Float64bits(L.number(arg)), size)
 		case 'c', 's':
-			s := vm.text(L, arg)
+			s := L.text(arg)
 			if size == 0 {
 				size = len(s)
 			}
 			if len(s) < size {
-				vm.badArgument(L, arg+1, "string too short") // Redis counts one too many
+				L.badArgument(arg+1, "string too short") // Redis counts one too many
 			}
-			b = vm.meter.grow(L, b, size+1)
+			b = L.grow(b, size+1)
 			b = append(b, s[:size]...)
 			if option == 's' {
 				b = append(b, 0)
 			}
 		default:
-			f := vm.number(L, arg)
+			f := L.number(arg)
 			v := uint64(toInt64(f))
 			if f >= 1<<63 {
 				v = toUint64(f)
@@ -165,8 +164,8 @@ func (l *layout) appendBytes(b []byte, v uint64, size int) []byte {
 	return b
 }
 
-func structSize(vm *machine, L *lua.LState) int {
-	l := vm.layout(L)
+func structSize(L thread) int {
+	l := L.layout()
 	l.sizing = true
 	total := 0
 	for {
@@ -176,26 +175,26 @@ func structSize(vm *machine, L *lua.LState) int {
 		}
 		total += l.padding(option, total, size)
 		if option == 's' {
-			vm.badArgument(L, 1, "option 's' has no fixed size")
+			L.badArgument(1, "option 's' has no fixed size")
 		} else if option == 'c' && size == 0 {
-			vm.badArgument(L, 1, "option 'c0' has no fixed size")
+			L.badArgument(1, "option 'c0' has no fixed size")
 		}
 		total += size
 	}
-	return vm.pushNumber(L, float64(total))
+	return L.pushNumber(float64(total))
 }
 
-func structUnpack(vm *machine, L *lua.LState) int {
-	l := vm.layout(L)
-	data := vm.text(L, 2)
-	at := vm.optInteger(L, 3, 1) - 1
+func structUnpack(L thread) int {
+	l := L.layout()
+	data := L.text(2)
+	at := L.optInteger(3, 1) - 1
 	if at == -1 {
-		vm.badArgument(L, 3, "offset must be 1 or greater")
+		L.badArgument(3, "offset must be 1 or greater")
 	}
 	L.SetTop(2)
 	need := func(size int) {
 		if size > len(data) || uint(at) > uint(len(data)-size) {
-			vm.badArgument(L, 2, "data string too short")
+			L.badArgument(2, "data string too short")
 		}
 	}
 	for {
@@ -207,7 +206,7 @@ func structUnpack(vm *machine, L *lua.LState) int {
 			break
 		}
 		if L.GetTop()+2 > maxStack {
-			vm.fail(L, "stack overflow (too many results)")
+			L.fail("stack overflow (too many results)")
 		}
 		at += l.padding(option, at, size)
 		need(size)
@@ -221,23 +220,23 @@ func structUnpack(vm *machine, L *lua.LState) int {
 			if size == 0 {
 				n, ok := toNumber(L.Get(-1))
 				if !ok || L.GetTop() < 3 {
-					vm.fail(L, "format 'c0' needs a previous size")
+					L.fail("format 'c0' needs a previous size")
 				}
 				size = int(min(toUint64(float64(n)), uint64(len(data)+1)))
 				L.Pop(1)
 				need(size)
 			}
-			L.Push(vm.substring(L, data[at:at+size]))
+			L.Push(L.substring(data[at : at+size]))
 		case 's':
 			for size = 0; ; size++ {
 				if at+size >= len(data) {
-					vm.fail(L, "unfinished string in data")
+					L.fail("unfinished string in data")
 				}
 				if data[at+size] == 0 {
 					break
 				}
 			}
-			L.Push(vm.substring(L, data[at:at+size]))
+			L.Push(L.substring(data[at : at+size]))
 			size++
 		default:
 			L.Push(l.integer(data[at:at+size], isLower(option)))

@@ -13,13 +13,13 @@ var tableFunctions = map[string]function{
 	"concat":   tableConcat,
 	"foreach":  tableForeach,
 	"foreachi": tableForeachi,
-	"getn": func(vm *machine, L *lua.LState) int {
-		return vm.pushNumber(L, float64(tableLength(vm.open(vm.table(L, 1)))))
+	"getn": func(L thread) int {
+		return L.pushNumber(float64(tableLength(L.open(L.table(1)))))
 	},
 	"insert": tableInsert,
 	"maxn":   tableMaxn,
 	"remove": tableRemove,
-	"setn":   func(vm *machine, L *lua.LState) int { vm.table(L, 1); vm.fail(L, "'setn' is obsolete"); return 0 },
+	"setn":   func(L thread) int { L.table(1); L.fail("'setn' is obsolete"); return 0 },
 	"sort":   tableSort,
 }
 
@@ -84,9 +84,9 @@ func (vm *machine) entries(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
 
 // shape returns the number of a table's entries, and its largest key if all keys are positive whole
 // numbers, else -1.
-func (vm *machine) shape(L *lua.LState, t *lua.LTable) (entries int, largest float64) {
+func (L thread) shape(t *lua.LTable) (entries int, largest float64) {
 	f := fieldsOf(t)
-	vm.meter.scan(L, slotBytes*(len(f.array)+len(f.keys)))
+	L.scan(slotBytes * (len(f.array) + len(f.keys)))
 	entries = len(f.strdict) + len(f.dict)
 	for i, value := range f.array {
 		if value != lua.LNil {
@@ -107,112 +107,112 @@ func (vm *machine) shape(L *lua.LState, t *lua.LTable) (entries int, largest flo
 	return entries, largest
 }
 
-func tableInsert(vm *machine, L *lua.LState) int {
-	t := vm.table(L, 1)
-	n := tableLength(vm.open(t))
+func tableInsert(L thread) int {
+	t := L.table(1)
+	n := tableLength(L.open(t))
 	at := n + 1
 	switch L.GetTop() {
 	case 2:
 	case 3:
-		at = vm.int32(L, 2)
-		vm.meter.watchClosely() // like an assignment to an index
+		at = L.int32(2)
+		L.meter.watchClosely() // like an assignment to an index
 	default:
-		vm.fail(L, "wrong number of arguments to 'insert'")
+		L.fail("wrong number of arguments to 'insert'")
 	}
-	vm.writable(L, t)
+	L.writable(t)
 	v := L.Get(L.GetTop())
 	if 0 < at && at <= n && n+1 < arrayLimit {
-		vm.meter.scan(L, slotBytes*(n-at))
+		L.scan(slotBytes * (n - at))
 		t.Insert(at, v)
 		return 0
 	}
 	for i := n + 1; i > at; i-- {
-		vm.meter.tick(L)
+		L.tick()
 		t.RawSetInt(i, tableGet(t, i-1))
 	}
 	t.RawSetInt(at, v)
 	return 0
 }
 
-func tableRemove(vm *machine, L *lua.LState) int {
-	t := vm.table(L, 1)
-	n := tableLength(vm.open(t))
-	at := int(int32(vm.optInteger(L, 2, n)))
+func tableRemove(L thread) int {
+	t := L.table(1)
+	n := tableLength(L.open(t))
+	at := L.optInt32(2, n)
 	if at < 1 || at > n {
 		return 0
 	}
-	vm.writable(L, t)
+	L.writable(t)
 	L.Push(tableGet(t, at))
 	if n == t.MaxN() && n < arrayLimit-1 {
-		vm.meter.scan(L, slotBytes*(n-at))
+		L.scan(slotBytes * (n - at))
 		t.Remove(at)
 		return 1
 	}
 	for ; at < n; at++ {
-		vm.meter.tick(L)
+		L.tick()
 		t.RawSetInt(at, tableGet(t, at+1))
 	}
 	t.RawSetInt(n, lua.LNil)
 	return 1
 }
 
-func tableMaxn(vm *machine, L *lua.LState) int {
+func tableMaxn(L thread) int {
 	largest := 0.0
-	t := vm.open(vm.table(L, 1))
+	t := L.open(L.table(1))
 	for key, _ := t.Next(lua.LNil); key != lua.LNil; key, _ = t.Next(key) {
-		vm.meter.tick(L)
+		L.tick()
 		if n, ok := key.(lua.LNumber); ok {
 			largest = math.Max(largest, float64(n))
 		}
 	}
-	return vm.pushNumber(L, largest)
+	return L.pushNumber(largest)
 }
 
-func tableConcat(vm *machine, L *lua.LState) int {
+func tableConcat(L thread) int {
 	separator := ""
 	if L.Get(2) != lua.LNil { // checked first, as in Lua
-		separator = vm.text(L, 2)
+		separator = L.text(2)
 	}
-	t := vm.open(vm.table(L, 1))
-	from := int(int32(vm.optInteger(L, 3, 1)))
+	t := L.open(L.table(1))
+	from := L.optInt32(3, 1)
 	var to int
 	if L.Get(4) == lua.LNil {
 		to = tableLength(t)
 	} else {
-		to = vm.int32(L, 4)
+		to = L.int32(4)
 	}
-	b := vm.arena.buffer[:0]
+	b := L.arena.buffer[:0]
 	for i := from; i <= to; i++ {
-		vm.meter.tick(L)
+		L.tick()
 		switch v := tableGet(t, i).(type) {
 		case lua.LString:
-			b = vm.meter.append(L, b, string(v))
+			b = L.append(b, string(v))
 		case lua.LNumber:
-			b = appendNumber(vm.meter.grow(L, b, numberTextBytes), float64(v))
+			b = appendNumber(L.grow(b, numberTextBytes), float64(v))
 		default:
-			vm.fail(L, "invalid value (%s) at index %d in table for 'concat'", v.Type(), i)
+			L.fail("invalid value (%s) at index %d in table for 'concat'", v.Type(), i)
 		}
 		if i < to {
-			b = vm.meter.append(L, b, separator)
+			b = L.append(b, separator)
 		}
 	}
-	return vm.pushBuffer(L, b)
+	return L.pushBuffer(b)
 }
 
-func tableForeach(vm *machine, L *lua.LState) int {
-	t, fn := vm.open(vm.table(L, 1)), vm.function(L, 2)
+func tableForeach(L thread) int {
+	t, fn := L.open(L.table(1)), L.function(2)
 	for key, value := t.Next(lua.LNil); key != lua.LNil; key, value = nextEntry(t, key) {
-		if vm.visit(L, fn, key, value) {
+		if L.visit(fn, key, value) {
 			return 1
 		}
 	}
 	return 0
 }
 
-func tableForeachi(vm *machine, L *lua.LState) int {
-	t, fn := vm.open(vm.table(L, 1)), vm.function(L, 2)
+func tableForeachi(L thread) int {
+	t, fn := L.open(L.table(1)), L.function(2)
 	for i, n := 1, tableLength(t); i <= n; i++ {
-		if vm.visit(L, fn, lua.LNumber(i), tableGet(t, i)) {
+		if L.visit(fn, lua.LNumber(i), tableGet(t, i)) {
 			return 1
 		}
 	}
@@ -220,12 +220,10 @@ func tableForeachi(vm *machine, L *lua.LState) int {
 }
 
 // visit calls fn for an entry. If it returns a value, that value stays on the stack and ends the loop.
-func (vm *machine) visit(L *lua.LState, fn *lua.LFunction, key, value lua.LValue) bool {
-	vm.meter.tick(L)
-	L.Push(fn)
-	L.Push(key)
-	L.Push(value)
-	vm.invoke(L, 2, 1)
+func (L thread) visit(fn *lua.LFunction, key, value lua.LValue) bool {
+	L.tick()
+	L.pushAll(fn, key, value)
+	L.invoke(2, 1)
 	if L.Get(-1) != lua.LNil {
 		return true
 	}
@@ -233,15 +231,15 @@ func (vm *machine) visit(L *lua.LState, fn *lua.LFunction, key, value lua.LValue
 	return false
 }
 
-func tableSort(vm *machine, L *lua.LState) int {
-	t := vm.table(L, 1)
-	n := tableLength(vm.open(t))
-	s := sorter{vm: vm, L: L}
+func tableSort(L thread) int {
+	t := L.table(1)
+	n := tableLength(L.open(t))
+	s := sorter{thread: L}
 	if L.Get(2) != lua.LNil {
-		s.less = vm.function(L, 2)
+		s.less = L.function(2)
 	}
-	vm.writable(L, t)
-	vm.meter.reserve(L, slotBytes*n)
+	L.writable(t)
+	L.reserve(slotBytes * n)
 	s.values = make([]lua.LValue, n+2) // a bad order function leads one element too far, on both sides
 	for i := range s.values {
 		s.values[i] = tableGet(t, i)
@@ -258,8 +256,7 @@ func tableSort(vm *machine, L *lua.LState) int {
 // sorter is a quicksort that takes the median of the first, the middle and the last element as its pivot. Lua's
 // does the same, so that elements that compare equal come in the same order, and as many comparisons are made.
 type sorter struct {
-	vm     *machine
-	L      *lua.LState
+	thread
 	less   *lua.LFunction
 	values []lua.LValue
 }
@@ -302,12 +299,12 @@ func (s *sorter) partition(low, high, middle int) int {
 	for {
 		for i++; s.before(v[i], pivot); i++ {
 			if i > high {
-				s.vm.fail(s.L, "invalid order function for sorting")
+				s.fail("invalid order function for sorting")
 			}
 		}
 		for j--; s.before(pivot, v[j]); j-- {
 			if j < low {
-				s.vm.fail(s.L, "invalid order function for sorting")
+				s.fail("invalid order function for sorting")
 			}
 		}
 		if j < i {
@@ -319,15 +316,13 @@ func (s *sorter) partition(low, high, middle int) int {
 }
 
 func (s *sorter) before(a, b lua.LValue) bool {
-	s.vm.meter.tick(s.L)
+	s.tick()
 	if s.less == nil {
-		return s.L.LessThan(a, b)
+		return s.LessThan(a, b)
 	}
-	s.L.Push(s.less)
-	s.L.Push(a)
-	s.L.Push(b)
-	s.vm.invoke(s.L, 2, 1)
-	less := lua.LVAsBool(s.L.Get(-1))
-	s.L.Pop(1)
+	s.pushAll(s.less, a, b)
+	s.invoke(2, 1)
+	less := lua.LVAsBool(s.Get(-1))
+	s.Pop(1)
 	return less
 }

@@ -155,7 +155,7 @@ func (vm *machine) registerFunctions(s *Script, into *registration) *lua.ApiErro
 	}()
 	vm.showLists(false)
 	vm.pushMain(s.chunk)
-	failure := vm.protectRun(vm.state, 0)
+	failure := thread{vm, vm.state}.protectRun(0)
 	vm.state.SetTop(0)
 	return failure
 }
@@ -185,8 +185,8 @@ func (vm *machine) openLibraries(version string, names []string) {
 	for _, api := range names {
 		content := vm.module(nativesOf(map[string]function{
 			"log": redisLog,
-			"register_function": func(vm *machine, L *lua.LState) int {
-				return registerFunction(vm, L, api+".register_function")
+			"register_function": func(L thread) int {
+				return registerFunction(L, api+".register_function")
 			},
 		}), append(logLevels(), versionFields(version)...)...)
 		content.Metatable = vm.globals.Metatable
@@ -195,17 +195,17 @@ func (vm *machine) openLibraries(version string, names []string) {
 }
 
 // registerFunction is redis.register_function(name, callback), or with one table of named arguments.
-func registerFunction(vm *machine, L *lua.LState, own string) int {
-	into := vm.registration
+func registerFunction(L thread, own string) int {
+	into := L.registration
 	if into == nil { // a function has kept it in a local variable
-		vm.raiseTable(L, own+" can only be called on FUNCTION LOAD command")
+		L.raiseTable(own + " can only be called on FUNCTION LOAD command")
 	}
 	f, callback := &Function{Script: Script{flags: Flags{Declared: true}}}, lua.LNil
 	problem := ""
 	switch L.GetTop() {
 	case 1:
 		if t, ok := L.Get(1).(*lua.LTable); ok {
-			callback, problem = f.readArguments(vm.open(t), own)
+			callback, problem = f.readArguments(L.open(t), own)
 		} else {
 			problem = "calling " + own +
 				" with a single argument is only applicable to Lua table (representing named arguments)."
@@ -238,10 +238,10 @@ func registerFunction(vm *machine, L *lua.LState, own string) int {
 		}
 	}
 	if problem != "" {
-		vm.raiseTable(L, problem)
+		L.raiseTable(problem)
 	}
 	size := 2*entryBytes + 2*len(f.Name) + len(f.Description) // its name is also kept in lower case
-	vm.meter.reserve(L, size)
+	L.reserve(size)
 	f.Name, f.Description = strings.Clone(f.Name), strings.Clone(f.Description) // see arena
 	into.bytes += size
 	into.functions = append(into.functions, f)

@@ -5,8 +5,6 @@ import (
 	"runtime/metrics"
 	"slices"
 	"time"
-
-	lua "github.com/yuin/gopher-lua"
 )
 
 // ErrMemory is the error of a script that needs more memory than Options.MaxMemory.
@@ -253,39 +251,39 @@ func (m *meter) fits(n int) bool {
 
 // reserve must be called before a function written in Go allocates n bytes. They count until the
 // function returns, and afterwards if the script can reach them.
-func (m *meter) reserve(L *lua.LState, n int) {
-	if !m.fits(n) {
-		m.vm.raise(L, lua.LString(m.stopped.Error()))
+func (L thread) reserve(n int) {
+	if !L.meter.fits(n) {
+		L.raiseText(L.meter.stopped.Error())
 	}
 }
 
 // grow returns b with room for n more bytes.
-func (m *meter) grow(L *lua.LState, b []byte, n int) []byte {
+func (L thread) grow(b []byte, n int) []byte {
 	if n <= cap(b)-len(b) {
 		return b
 	}
 	size := max(len(b)+n, cap(b)+cap(b)/2, 64)
-	m.reserve(L, size-cap(b))
+	L.reserve(size - cap(b))
 	return append(slices.Grow([]byte(nil), size), b...)
 }
 
 // append is the built-in append after grow.
-func (m *meter) append(L *lua.LState, b []byte, s string) []byte {
-	return append(m.grow(L, b, len(s)), s...)
+func (L thread) append(b []byte, s string) []byte {
+	return append(L.grow(b, len(s)), s...)
 }
 
 // tick is called by long loops of functions written in Go.
-func (m *meter) tick(L *lua.LState) { m.work(L, 1) }
+func (L thread) tick() { L.work(1) }
 
 // work is spend that raises the error.
-func (m *meter) work(L *lua.LState, steps int) {
-	if !m.spend(steps) {
-		m.vm.raise(L, lua.LString(m.stopped.Error()))
+func (L thread) work(steps int) {
+	if !L.meter.spend(steps) {
+		L.raiseText(L.meter.stopped.Error())
 	}
 }
 
 // scan is work for reading n bytes.
-func (m *meter) scan(L *lua.LState, n int) { m.work(L, n/bytesPerStep) }
+func (L thread) scan(n int) { L.work(n / bytesPerStep) }
 
 // The rest of context.Context.
 

@@ -3,7 +3,7 @@ package script
 import lua "github.com/yuin/gopher-lua"
 
 // function is a library function. As in gopher-lua, it pushes its results and returns their number.
-type function func(vm *machine, L *lua.LState) int
+type function func(L thread) int
 
 // native returns f as a Lua value, which works in any machine.
 func native(f function) *lua.LFunction { return &lua.LFunction{IsG: true, GFunction: metered(f)} }

@@ -14,9 +14,9 @@ var helperFunctions = map[string]function{
 }
 
 // newList is {a, b, c}.
-func newList(vm *machine, L *lua.LState) int {
+func newList(L thread) int {
 	n := L.GetTop()
-	t := vm.newTable(L, n)
+	t := L.newTable(n)
 	for i := 1; i <= n; i++ {
 		t.RawSetInt(i, L.Get(i))
 	}
@@ -26,19 +26,19 @@ func newList(vm *machine, L *lua.LState) int {
 
 // newRecord is {a = x, b = y}. Its arguments are the names and the values. Like the tables of the VM, its
 // table is small and is not reserved.
-func newRecord(vm *machine, L *lua.LState) int {
+func newRecord(L thread) int {
 	n := L.GetTop()
-	t := vm.arena.table(0)
+	t := L.arena.table(0)
 	for i := 1; i < n; i += 2 {
 		setField(t, L.Get(i), L.Get(i+1), n/2)
 	}
-	vm.meter.work(L, 2*n)
+	L.work(2 * n)
 	L.Push(t)
 	return 1
 }
 
 // concat is a .. b .. c, from right to left.
-func concat(vm *machine, L *lua.LState) int {
+func concat(L thread) int {
 	n := L.GetTop()
 	size := 0
 	for i := 1; i <= n; i++ {
@@ -48,11 +48,11 @@ func concat(vm *machine, L *lua.LState) int {
 		case lua.LNumber:
 			size += numberTextBytes
 		default:
-			return concatValues(vm, L, n)
+			return concatValues(L, n)
 		}
 	}
-	vm.meter.reserve(L, size)
-	b := vm.arena.buffer[:0]
+	L.reserve(size)
+	b := L.arena.buffer[:0]
 	large := size > cap(b)
 	if large {
 		b = make([]byte, 0, size)
@@ -68,7 +68,7 @@ func concat(vm *machine, L *lua.LState) int {
 	if large {
 		L.Push(lua.LString(stringOf(b)))
 	} else {
-		L.Push(vm.arena.text(b))
+		L.Push(L.arena.text(b))
 	}
 	return 1
 }
@@ -77,14 +77,14 @@ func concat(vm *machine, L *lua.LState) int {
 const numberTextBytes = 24
 
 // concatValues is concat where an operand is neither text nor a number: metamethods decide.
-func concatValues(vm *machine, L *lua.LState, n int) int {
+func concatValues(L thread, n int) int {
 	right := L.Get(n)
 	for i := n - 1; i > 0; i-- {
 		left := L.Get(i)
 		a, ok1 := toText(left)
 		b, ok2 := toText(right)
 		if ok1 && ok2 {
-			vm.meter.reserve(L, len(a)+len(b))
+			L.reserve(len(a) + len(b))
 			right = lua.LString(a + b)
 			continue
 		}
@@ -92,14 +92,14 @@ func concatValues(vm *machine, L *lua.LState, n int) int {
 		if ok1 {
 			bad, at = right, i+1
 		}
-		right = vm.binary(L, "__concat", left, right, func() { vm.badOperand(L, "concatenate", at, bad) })
+		right = L.binary("__concat", left, right, func() { L.badOperand("concatenate", at, bad) })
 	}
 	L.Push(right)
 	return 1
 }
 
 // binary calls the metamethod of one of the operands. Without one it calls raiseTypeError, which raises the error.
-func (vm *machine) binary(L *lua.LState, event string, a, b lua.LValue, raiseTypeError func()) lua.LValue {
+func (L thread) binary(event string, a, b lua.LValue, raiseTypeError func()) lua.LValue {
 	fn := metamethod(L, a, event)
 	if fn == lua.LNil {
 		fn = metamethod(L, b, event)
@@ -107,17 +107,15 @@ func (vm *machine) binary(L *lua.LState, event string, a, b lua.LValue, raiseTyp
 	if fn == lua.LNil {
 		raiseTypeError()
 	}
-	L.Push(fn)
-	L.Push(a)
-	L.Push(b)
-	vm.invoke(L, 2, 1)
+	L.pushAll(fn, a, b)
+	L.invoke(2, 1)
 	v := L.Get(-1)
 	L.Pop(1)
 	return v
 }
 
 // metamethod is that of a table or userdata. The metatable of strings has only this package's own ones.
-func metamethod(L *lua.LState, v lua.LValue, event string) lua.LValue {
+func metamethod(L thread, v lua.LValue, event string) lua.LValue {
 	switch v.Type() {
 	case lua.LTTable, lua.LTUserData:
 		return L.GetMetaField(v, event)
@@ -125,13 +123,13 @@ func metamethod(L *lua.LState, v lua.LValue, event string) lua.LValue {
 	return lua.LNil
 }
 
-func modulo(vm *machine, L *lua.LState) int {
+func modulo(L thread) int {
 	if a, ok := L.Get(1).(lua.LNumber); ok {
 		if b, ok := L.Get(2).(lua.LNumber); ok {
-			return vm.pushNumber(L, remainder(float64(a), float64(b)))
+			return L.pushNumber(remainder(float64(a), float64(b)))
 		}
 	}
-	L.Push(vm.arithmetic(L, "__mod", remainder))
+	L.Push(L.arithmetic("__mod", remainder))
 	return 1
 }
 
@@ -139,39 +137,39 @@ func remainder(a, b float64) float64 {
 	return a - float64(math.Floor(a/b)*b) // the conversion forbids a fused multiply-add
 }
 
-func length(vm *machine, L *lua.LState) int {
+func length(L thread) int {
 	switch v := L.Get(1).(type) {
 	case lua.LString:
-		vm.pushNumber(L, float64(len(v)))
+		L.pushNumber(float64(len(v)))
 	case *lua.LTable:
-		vm.pushNumber(L, float64(tableLength(vm.open(v)))) // Lua 5.1 ignores a table's __len
+		L.pushNumber(float64(tableLength(L.open(v)))) // Lua 5.1 ignores a table's __len
 	default:
-		vm.badOperand(L, "get length of", 1, v)
+		L.badOperand("get length of", 1, v)
 	}
 	return 1
 }
 
 // bound converts a limit or the step of a numeric for.
-func bound(vm *machine, L *lua.LState) int {
+func bound(L thread) int {
 	if n, ok := toNumber(L.Get(1)); ok {
-		vm.pushNumber(L, float64(n))
+		L.pushNumber(float64(n))
 	}
 	return 1 // anything else: the VM raises the error
 }
 
 // arithmetic applies op to two operands of which at least one may be text.
-func (vm *machine) arithmetic(L *lua.LState, event string, op func(a, b float64) float64) lua.LValue {
+func (L thread) arithmetic(event string, op func(a, b float64) float64) lua.LValue {
 	a, b := L.Get(1), L.Get(2)
 	x, ok1 := toNumber(a)
 	y, ok2 := toNumber(b)
 	if ok1 && ok2 {
-		return vm.arena.number(op(float64(x), float64(y)))
+		return L.arena.number(op(float64(x), float64(y)))
 	}
-	return vm.binary(L, event, a, b, func() {
+	return L.binary(event, a, b, func() {
 		if ok1 {
-			vm.badOperand(L, "perform arithmetic on", 2, b)
+			L.badOperand("perform arithmetic on", 2, b)
 		}
-		vm.badOperand(L, "perform arithmetic on", 1, a)
+		L.badOperand("perform arithmetic on", 1, a)
 	})
 }
 
@@ -189,15 +187,15 @@ var textArithmetic = map[string]func(a, b float64) float64{
 func (vm *machine) openStrings() {
 	meta := vm.state.NewTable()
 	for event, op := range textArithmetic {
-		meta.RawSetString(event, native(func(vm *machine, L *lua.LState) int {
-			L.Push(vm.arithmetic(L, event, op))
+		meta.RawSetString(event, native(func(L thread) int {
+			L.Push(L.arithmetic(event, op))
 			return 1
 		}))
 	}
-	meta.RawSetString("__unm", native(func(vm *machine, L *lua.LState) int {
+	meta.RawSetString("__unm", native(func(L thread) int {
 		n, ok := toNumber(L.Get(1))
 		if !ok {
-			vm.badOperand(L, "perform arithmetic on", 1, L.Get(1))
+			L.badOperand("perform arithmetic on", 1, L.Get(1))
 		}
 		L.Push(-n)
 		return 1

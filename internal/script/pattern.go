@@ -10,8 +10,7 @@ import (
 // Lua's own it goes back over alternatives, so that the time can grow exponentially with the
 // pattern. It therefore counts its steps with the meter, which can stop it.
 type matcher struct {
-	vm       *machine
-	L        *lua.LState
+	thread
 	subject  string
 	pattern  string
 	captures []capture
@@ -31,11 +30,9 @@ const (
 	maxPatternDepth = 20000 // bounds the stack; only a pattern with thousands of items gets there
 )
 
-func (m *matcher) fail(format string, args ...any) { m.vm.fail(m.L, format, args...) }
-
 // match returns the end of the match of the pattern from p at the subject's position s, or -1.
 func (m *matcher) match(s, p int) int {
-	m.vm.meter.tick(m.L)
+	m.tick()
 	m.depth++
 	if m.depth > maxPatternDepth {
 		m.fail("pattern too complex")
@@ -77,7 +74,7 @@ func (m *matcher) items(s, p int) int {
 			continue
 		case c == '%' && p+1 < len(m.pattern) && isDigit(m.pattern[p+1]):
 			text, ok := m.back(m.pattern[p+1])
-			m.vm.meter.scan(m.L, len(text))
+			m.scan(len(text))
 			if !ok || !strings.HasPrefix(m.subject[s:], text) {
 				return -1
 			}
@@ -86,7 +83,7 @@ func (m *matcher) items(s, p int) int {
 			continue
 		}
 		end := m.itemEnd(p)
-		m.vm.meter.tick(m.L)
+		m.tick()
 		suffix := byte(0)
 		if end < len(m.pattern) {
 			suffix = m.pattern[end]
@@ -133,7 +130,7 @@ func (m *matcher) longest(s, p, end int) int {
 	for s+n < len(m.subject) && m.fits(m.subject[s+n], p, end) {
 		n++
 	}
-	m.vm.meter.work(m.L, n/4)
+	m.work(n / 4)
 	for ; n >= 0; n-- {
 		if e := m.match(s+n, end+1); e >= 0 {
 			return e
@@ -200,7 +197,7 @@ func (m *matcher) balanced(s, p int) int {
 		return -1
 	}
 	for depth, i := 1, s+1; i < len(m.subject); i++ {
-		m.vm.meter.tick(m.L)
+		m.tick()
 		switch m.subject[i] {
 		case last:
 			depth--
@@ -270,7 +267,7 @@ func (m *matcher) fits(c byte, p, end int) bool {
 
 // inSet reports whether c is in the set between p, its '[', and end, which follows its ']'.
 func (m *matcher) inSet(c byte, p, end int) bool {
-	m.vm.meter.work(m.L, (end-p)/8)
+	m.work((end - p) / 8)
 	p++
 	end--
 	negated := p < end && m.pattern[p] == '^'
@@ -332,7 +329,7 @@ func inClass(c, class byte) bool {
 func (m *matcher) value(i, from, to int) lua.LValue {
 	v := m.view(i, from, to)
 	if part, ok := v.(lua.LString); ok {
-		return m.vm.substring(m.L, string(part))
+		return m.substring(string(part))
 	}
 	return v
 }
@@ -363,7 +360,7 @@ func (m *matcher) push(from, to int, whole bool) int {
 		n = 1
 	}
 	for i := range n {
-		m.L.Push(m.value(i, from, to))
+		m.Push(m.value(i, from, to))
 	}
 	return n
 }

@@ -61,7 +61,7 @@ func (w *walk) add(v lua.LValue) {
 			w.block = block
 			w.bytes += numberBlock
 		}
-	case lua.LString: // no string is a part of a longer one: see machine.substring
+	case lua.LString: // no string is a part of a longer one: see thread.substring
 		w.bytes += slotBytes
 		if len(typed) <= 64 || w.first(uintptr(unsafe.Pointer(unsafe.StringData(string(typed))))) {
 			w.bytes += len(typed)

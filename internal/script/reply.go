@@ -15,8 +15,7 @@ var errReply = errors.New("ERR malformed reply of a command")
 
 // A replyReader converts a command's reply to Lua values, as Redis documents it in "Data type conversion".
 type replyReader struct {
-	vm    *machine
-	L     *lua.LState
+	thread
 	buf   []byte
 	depth int
 }
@@ -37,7 +36,7 @@ func (r *replyReader) take(n int) ([]byte, error) {
 	if n < 0 || len(r.buf) < n+2 {
 		return nil, errReply
 	}
-	r.vm.meter.reserve(r.L, slotBytes+n)
+	r.reserve(slotBytes + n)
 	b := r.buf[:n]
 	r.buf = r.buf[n+2:]
 	return b, nil
@@ -57,22 +56,22 @@ func (r *replyReader) convert() (lua.LValue, error) {
 	}
 	kind, rest := line[0], line[1:]
 	if kind != '$' && kind != ':' && kind != '*' { // most of the others become a table with one field
-		r.vm.meter.reserve(r.L, tableBytes+smallMapBytes+entryBytes+len(rest))
+		r.reserve(tableBytes + smallMapBytes + entryBytes + len(rest))
 	}
 	switch kind {
 	case '+':
-		return r.vm.record(okField, r.vm.arena.text(rest)), nil
+		return r.record(okField, r.arena.text(rest)), nil
 	case '-':
-		return r.vm.commandError(string(rest)), nil
+		return r.commandError(string(rest)), nil
 	case '_':
 		return lua.LNil, nil
 	case '#':
 		return lua.LBool(string(rest) == "t"), nil
 	case ',':
 		f, err := strconv.ParseFloat(string(rest), 64)
-		return r.vm.record(lua.LString("double"), lua.LNumber(f)), err
+		return r.record(lua.LString("double"), lua.LNumber(f)), err
 	case '(':
-		return r.vm.record(lua.LString("big_number"), lua.LString(rest)), nil
+		return r.record(lua.LString("big_number"), lua.LString(rest)), nil
 	}
 	n, err := strconv.Atoi(stringOf(rest))
 	if err != nil {
@@ -80,21 +79,21 @@ func (r *replyReader) convert() (lua.LValue, error) {
 	}
 	switch kind {
 	case ':':
-		return r.vm.arena.number(float64(n)), nil
+		return r.arena.number(float64(n)), nil
 	case '$':
 		if n < 0 {
 			return lua.LFalse, nil
 		}
 		b, err := r.take(n)
-		return r.vm.arena.text(b), err
+		return r.arena.text(b), err
 	case '=':
 		b, err := r.take(n)
 		if err != nil || n < 4 {
 			return nil, errReply
 		}
-		text := r.vm.record(lua.LString("format"), lua.LString(b[:3]))
+		text := r.record(lua.LString("format"), lua.LString(b[:3]))
 		text.RawSetString("string", lua.LString(b[4:]))
-		return r.vm.record(lua.LString("verbatim_string"), text), nil
+		return r.record(lua.LString("verbatim_string"), text), nil
 	case '*', '>':
 		if n < 0 {
 			return lua.LFalse, nil
@@ -114,20 +113,20 @@ func (r *replyReader) convert() (lua.LValue, error) {
 }
 
 func (r *replyReader) array(n int) (lua.LValue, error) {
-	t := r.vm.newTable(r.L, min(n, len(r.buf)/3))
+	t := r.newTable(min(n, len(r.buf)/3))
 	for i := range n {
 		v, err := r.value()
 		if err != nil {
 			return nil, err
 		}
-		r.vm.addElement(r.L, t, i+1, v)
+		r.addElement(t, i+1, v)
 	}
 	return t, nil
 }
 
 // table reads a map, or a set as a table from each member to true.
 func (r *replyReader) table(kind string, n int, pairs bool) (lua.LValue, error) {
-	t := r.vm.newTable(r.L, 0)
+	t := r.newTable(0)
 	for range n {
 		key, err := r.value()
 		if err != nil {
@@ -140,10 +139,10 @@ func (r *replyReader) table(kind string, n int, pairs bool) (lua.LValue, error) 
 			}
 		}
 		if key != lua.LNil {
-			r.vm.addEntry(r.L, t, key, value)
+			r.addEntry(t, key, value)
 		}
 	}
-	return r.vm.record(lua.LString(kind), t), nil
+	return r.record(lua.LString(kind), t), nil
 }
 
 // record returns a table with one field.

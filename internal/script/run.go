@@ -13,7 +13,7 @@ import (
 func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 	vm.begin(s, in)
 	defer vm.end()
-	L := vm.state
+	L := thread{vm, vm.state}
 	var failure *lua.ApiError
 	arguments := 0
 	switch {
@@ -30,7 +30,7 @@ func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 		vm.meter.building = 0
 	}
 	if failure == nil {
-		failure = vm.protectRun(L, arguments)
+		failure = L.protectRun(arguments)
 	}
 	if failure == nil {
 		out, start := replyWriter{Writer: w, vm: vm}, len(w.Buf)
@@ -55,9 +55,9 @@ func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 }
 
 // protectRun calls the function on the stack, below its arguments.
-func (vm *machine) protectRun(L *lua.LState, arguments int) *lua.ApiError {
-	failure := vm.protect(L, arguments, 1)
-	vm.broken = vm.broken || failure != nil && failure.Type == lua.ApiErrorPanic
+func (L thread) protectRun(arguments int) *lua.ApiError {
+	failure := L.protect(arguments, 1)
+	L.broken = L.broken || failure != nil && failure.Type == lua.ApiErrorPanic
 	return failure
 }
 

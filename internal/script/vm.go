@@ -56,6 +56,14 @@ type machine struct {
 }
 
 // The limits of Lua 5.1.
+// A thread is a machine and the Lua state that is running in it: the main state or a coroutine.
+// Functions written in Go take their arguments from its stack, and push their results there. It is
+// passed by value and called L, as in Lua's C API.
+type thread struct {
+	*machine
+	*lua.LState
+}
+
 const (
 	maxCalls   = 20000 // LUAI_MAXCALLS
 	maxNesting = 199   // LUAI_MAXCCALLS, without the server's own call
@@ -75,7 +83,7 @@ func newVM(o Options, shared natives) *machine {
 	vm := &machine{state: L, natives: shared, sealed: map[*lua.LTable]*lua.LTable{}, null: L.NewUserData()}
 	vm.meter = meter{vm: vm, limit: o.MaxMemory}
 	vm.keys, vm.args = emptyTable(), emptyTable()
-	vm.errorHook = vm.onError
+	vm.errorHook = func(state *lua.LState) { thread{vm, state}.onError() }
 	L.SetContext(&vm.meter)
 	vm.openBase()
 	vm.library("string")
@@ -89,7 +97,7 @@ func newVM(o Options, shared natives) *machine {
 	vm.openRedis(o.Version)
 	vm.openStrings()
 	vm.guard = native(guard)
-	vm.enter = native(func(vm *machine, L *lua.LState) int { L.Panic = vm.errorHook; return 0 })
+	vm.enter = native(func(L thread) int { L.Panic = L.errorHook; return 0 })
 	vm.starter = vm.newStarter()
 	return vm
 }
@@ -128,8 +136,8 @@ func (vm *machine) seal(content *lua.LTable) *lua.LTable {
 	return facade
 }
 
-func refuseChange(vm *machine, L *lua.LState) int {
-	vm.fail(L, readOnly)
+func refuseChange(L thread) int {
+	L.fail(readOnly)
 	return 0
 }
 
@@ -147,43 +155,43 @@ func (vm *machine) open(t *lua.LTable) *lua.LTable {
 }
 
 // writable raises an error for a read-only table, with the text that Redis gives to functions in C.
-func (vm *machine) writable(L *lua.LState, t *lua.LTable) {
-	if t.Metatable != lua.LNil && vm.sealed[t] != nil {
-		vm.raise(L, lua.LString(readOnly))
+func (L thread) writable(t *lua.LTable) {
+	if t.Metatable != lua.LNil && L.sealed[t] != nil {
+		L.raiseText(readOnly)
 	}
 }
 
 // invoke calls a Lua value from Go. The function and its arguments are on the stack, as for L.Call.
-func (vm *machine) invoke(L *lua.LState, args, results int) {
+func (L thread) invoke(args, results int) {
 	switch v := L.Get(-1 - args).(type) {
 	case *lua.LFunction:
 	default:
 		if metamethod(L, v, "__call") == lua.LNil {
-			vm.raise(L, lua.LString("attempt to call a "+v.Type().String()+" value"))
+			L.raiseText("attempt to call a " + v.Type().String() + " value")
 		}
 	}
-	if vm.nesting >= maxNesting {
-		vm.raise(L, lua.LString("C stack overflow"))
+	if L.nesting >= maxNesting {
+		L.raiseText("C stack overflow")
 	}
-	vm.nesting++
+	L.nesting++
 	L.Call(args, results)
-	vm.nesting--
+	L.nesting--
 }
 
 // protect is invoke that returns an error instead of raising it.
-func (vm *machine) protect(L *lua.LState, args, results int) *lua.ApiError {
-	nesting, building := vm.nesting, vm.meter.building
-	L.Insert(vm.guard, L.GetTop()-args)
+func (L thread) protect(args, results int) *lua.ApiError {
+	nesting, building := L.nesting, L.meter.building
+	L.Insert(L.guard, L.GetTop()-args)
 	// An error makes gopher-lua close all upvalues of the list, also those of the callers, which go on.
-	callers := *openUpvalues(L)
-	*openUpvalues(L) = nil
+	callers := *openUpvalues(L.LState)
+	*openUpvalues(L.LState) = nil
 	err := L.PCall(args+1, results, nil)
-	*openUpvalues(L) = callers
-	vm.nesting, vm.meter.building = nesting, building
+	*openUpvalues(L.LState) = callers
+	L.nesting, L.meter.building = nesting, building
 	if err == nil {
 		return nil
 	}
-	if vm.meter.stopped != nil && nesting > 0 { // nothing in the script can handle this
+	if L.meter.stopped != nil && nesting > 0 { // nothing in the script can handle this
 		panic(err)
 	}
 	var api *lua.ApiError
@@ -194,23 +202,23 @@ func (vm *machine) protect(L *lua.LState, args, results int) *lua.ApiError {
 }
 
 // guard is called by protect with a function and its arguments. From here, errors go through onError.
-func guard(vm *machine, L *lua.LState) int {
-	L.Panic = vm.errorHook
-	defer vm.repair(L)
-	vm.invoke(L, L.GetTop()-1, lua.MultRet)
+func guard(L thread) int {
+	L.Panic = L.errorHook
+	defer L.repair()
+	L.invoke(L.GetTop()-1, lua.MultRet)
 	return L.GetTop()
 }
 
 // repair turns a panic of gopher-lua into an ordinary error. One is expected: a full call stack.
-func (vm *machine) repair(L *lua.LState) {
+func (L thread) repair() {
 	switch r := recover().(type) {
 	case nil:
 	case *lua.ApiError:
 		panic(r)
 	case string:
-		vm.raise(L, lua.LString(vm.where(L, 0)+strings.Replace(r, "lua callstack", "stack", 1)))
+		L.raiseText(L.where(0) + strings.Replace(r, "lua callstack", "stack", 1))
 	default:
-		vm.broken = true
-		vm.raise(L, lua.LString(fmt.Sprintf("internal error: %v", r)))
+		L.broken = true
+		L.raiseText(fmt.Sprintf("internal error: %v", r))
 	}
 }
