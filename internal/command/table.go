@@ -122,6 +122,7 @@ func (t *Table) addCommand(s *Spec) error {
 	for _, sub := range s.Subs {
 		sub.Parent, sub.Group = s, s.Group
 		sub.Categories = cmp.Or(sub.Categories, s.Categories)
+		sub.Since = cmp.Or(sub.Since, s.Since)
 		if err := t.add(sub); err != nil {
 			return fmt.Errorf("%s: %w", sub.Name, err)
 		}

@@ -38,16 +38,16 @@ func clusterSubcommands() []*command.Spec {
 	const flags = command.FlagStale
 	return []*command.Spec{
 		{
-			Name: "keyslot", Flags: flags, Since: "3.0.0", Complexity: "O(N), N being the length of the key",
+			Name: "keyslot", Flags: flags, Complexity: "O(N), N being the length of the key",
 			Syntax:  "key:string",
 			Summary: "Returns the slot of a key.",
 		},
 		{
-			Name: "info", Flags: flags, Since: "3.0.0", Complexity: "O(1)", Tips: tipsAnyOutput,
+			Name: "info", Flags: flags, Complexity: "O(1)", Tips: tipsAnyOutput,
 			Summary: "Describes the state of the cluster.",
 		},
 		{
-			Name: "slots", Flags: flags, Since: "3.0.0",
+			Name: "slots", Flags: flags,
 			Complexity: "O(N), N being the number of nodes", Tips: tipsAnyOutput,
 			Summary: "Returns the slots and the nodes that have them.",
 		},
@@ -60,7 +60,7 @@ func clusterSubcommands() []*command.Spec {
 			Summary: "Describes the nodes, a line for each.",
 		},
 		{
-			Name: "myid", Flags: flags, Since: "3.0.0", Complexity: "O(1)",
+			Name: "myid", Flags: flags, Complexity: "O(1)",
 			Summary: "Returns the node's ID.",
 		},
 		{
@@ -83,13 +83,13 @@ func clusterSubcommands() []*command.Spec {
 			Summary: "The old name of CLUSTER REPLICAS.",
 		},
 		{
-			Name: "countkeysinslot", Flags: flags, Since: "3.0.0",
+			Name: "countkeysinslot", Flags: flags,
 			Complexity: "O(N), N being the number of keys in the partition",
 			Syntax:     "slot:integer",
 			Summary:    "Returns the number of keys in a slot on this node.",
 		},
 		{
-			Name: "getkeysinslot", Flags: flags, Since: "3.0.0",
+			Name: "getkeysinslot", Flags: flags,
 			Complexity: "O(N), N being the number of keys in the partition",
 			Syntax:     "slot:integer count", Tips: tipsAnyOutput,
 			Summary: "Returns keys in a slot on this node.",

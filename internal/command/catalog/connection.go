@@ -95,10 +95,10 @@ func clientSubcommands() []*command.Spec {
 		},
 		{
 			Name: "list", Flags: flags | command.FlagAdmin,
-			Since: "2.4.0", Complexity: "O(N), N being the number of connections",
-			Syntax:  clientFilters(),
-			Summary: "Describes all connections, or those that meet all conditions.",
-			Tips:    tipsAnyOutput,
+			Complexity: "O(N), N being the number of connections",
+			Syntax:     clientFilters(),
+			Summary:    "Describes all connections, or those that meet all conditions.",
+			Tips:       tipsAnyOutput,
 		},
 		{
 			Name: "getname", Flags: flags, Since: "2.6.9", Complexity: "O(1)",
@@ -141,9 +141,9 @@ func clientSubcommands() []*command.Spec {
 		},
 		{
 			Name: "kill", Flags: flags | command.FlagAdmin,
-			Since: "2.4.0", Complexity: "O(N), N being the number of connections",
-			Syntax:  "filter:(ip-and-port | conditions:(" + clientFilters() + "))...",
-			Summary: "Closes the connection from an address, or those that meet all conditions.",
+			Complexity: "O(N), N being the number of connections",
+			Syntax:     "filter:(ip-and-port | conditions:(" + clientFilters() + "))...",
+			Summary:    "Closes the connection from an address, or those that meet all conditions.",
 		},
 		{
 			Name: "reply", Flags: flags, Since: "3.2.0",
@@ -187,7 +187,7 @@ func commandSubcommands() []*command.Spec {
 	const flags = command.AlwaysServed
 	return []*command.Spec{
 		{
-			Name: "count", Flags: flags, Since: "2.8.13", Complexity: "O(1)",
+			Name: "count", Flags: flags, Complexity: "O(1)",
 			Summary: "Returns the number of commands.",
 		},
 		{
@@ -197,7 +197,7 @@ func commandSubcommands() []*command.Spec {
 			Tips:    tipsAnyOrder,
 		},
 		{
-			Name: "getkeys", Flags: flags, Since: "2.8.13",
+			Name: "getkeys", Flags: flags,
 			Complexity: "O(N), N being the number of arguments",
 			Syntax:     "command [arg...]",
 			Summary:    "Returns the keys in a request.",
@@ -207,7 +207,7 @@ func commandSubcommands() []*command.Spec {
 			Summary: "Returns the keys in a request, and how the command uses them.",
 		},
 		{
-			Name: "info", Flags: flags, Since: "2.8.13", Complexity: "O(N), N being the number of commands",
+			Name: "info", Flags: flags, Complexity: "O(N), N being the number of commands",
 			Syntax:  "[command-name...]",
 			Summary: "Returns the documentation of commands.",
 			Tips:    tipsAnyOrder,

@@ -13,13 +13,13 @@ func memoryCommands() []*command.Spec {
 		Subs: []*command.Spec{
 			{
 				Name: "usage", Flags: command.FlagReadOnly, KeyFlags: "RO",
-				FirstKey: 2, LastKey: 2, Since: "4.0.0",
+				FirstKey: 2, LastKey: 2,
 				Complexity: "O(N), N being the number of samples", Syntax: "key [SAMPLES count]", Do: doMemoryUsage,
 				Uncounted: true,
 				Summary:   "Estimates the memory of a key, from some of its elements; 0 samples: from all.",
 			},
 			{
-				Name: "stats", Since: "4.0.0", Complexity: "O(1)",
+				Name: "stats", Complexity: "O(1)",
 				Tips:    "nondeterministic_output request_policy:all_shards response_policy:special",
 				Summary: "Describes how the server uses memory.",
 			},
@@ -28,7 +28,7 @@ func memoryCommands() []*command.Spec {
 				Summary: "Tells whether the server needs more memory.",
 			},
 			{
-				Name: "purge", Since: "4.0.0", Complexity: "O(N), N being the size of the Go heap",
+				Name: "purge", Complexity: "O(N), N being the size of the Go heap",
 				Tips:    tipsAllShardsSucceed,
 				Summary: "Returns unused memory to the operating system. The server also does this by itself.",
 			},

@@ -28,18 +28,18 @@ func monitoringCommands() []*command.Spec {
 			Summary: "Commands about the last commands that took 100 ms or more.",
 			Subs: []*command.Spec{
 				{
-					Name: "get", Flags: admin, Since: "2.2.12",
+					Name: "get", Flags: admin,
 					Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
 					Summary: "Returns the last slow commands, without their arguments.",
 					Tips:    "request_policy:all_nodes nondeterministic_output",
 				},
 				{
-					Name: "len", Flags: admin, Since: "2.2.12", Complexity: "O(1)",
+					Name: "len", Flags: admin, Complexity: "O(1)",
 					Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
 					Summary: "Returns the number of slow commands that the server remembers.",
 				},
 				{
-					Name: "reset", Flags: admin, Since: "2.2.12", Complexity: "O(1)",
+					Name: "reset", Flags: admin, Complexity: "O(1)",
 					Tips:    tipsAllNodesSucceed,
 					Summary: "Forgets the slow commands.",
 				},
@@ -69,18 +69,18 @@ func commandLogSubcommands(flags command.Flags) []*command.Spec {
 	const kind = "type:(SLOW | LARGE-REQUEST | LARGE-REPLY)"
 	return []*command.Spec{
 		{
-			Name: "get", Flags: flags, Since: "8.1.0",
+			Name: "get", Flags: flags,
 			Complexity: "O(N), N being the number of entries", Syntax: "count:integer " + kind,
 			Summary: "Returns the last commands of a log; with -1, all. The log SLOW is that of SLOWLOG.",
 			Tips:    "request_policy:all_nodes nondeterministic_output",
 		},
 		{
-			Name: "len", Flags: flags, Since: "8.1.0", Complexity: "O(1)", Syntax: kind,
+			Name: "len", Flags: flags, Complexity: "O(1)", Syntax: kind,
 			Summary: "Returns the number of commands in a log.",
 			Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
 		},
 		{
-			Name: "reset", Flags: flags, Since: "8.1.0", Complexity: "O(1)", Syntax: kind,
+			Name: "reset", Flags: flags, Complexity: "O(1)", Syntax: kind,
 			Summary: "Empties a log.",
 			Tips:    tipsAllNodesSucceed,
 		},
@@ -93,22 +93,22 @@ func hotKeysSubcommands() []*command.Spec {
 	tips := "request_policy:special"
 	return []*command.Spec{
 		{
-			Name: "start", Arity: -2, Flags: flags, Since: "8.6.0", Complexity: "O(1)", Tips: tips,
+			Name: "start", Arity: -2, Flags: flags, Complexity: "O(1)", Tips: tips,
 			Syntax: "metrics:(METRICS count:integer [CPU] [NET]) [COUNT k:integer] [DURATION seconds:integer] " +
 				"[SAMPLE ratio:integer] slots:[SLOTS count:integer slot:integer...]",
 			Summary: "Starts to measure commands, and to add up the results by key.",
 		},
 		{
-			Name: "stop", Flags: flags, Since: "8.6.0", Complexity: "O(1)", Tips: tips,
+			Name: "stop", Flags: flags, Complexity: "O(1)", Tips: tips,
 			Summary: "Stops measuring, and keeps the results.",
 		},
 		{
-			Name: "get", Flags: flags, Since: "8.6.0", Complexity: "O(1)",
+			Name: "get", Flags: flags, Complexity: "O(1)",
 			Tips:    "nondeterministic_output request_policy:special response_policy:special",
 			Summary: "Returns the totals, and the keys with most time and most bytes.",
 		},
 		{
-			Name: "reset", Flags: flags, Since: "8.6.0", Complexity: "O(1)", Tips: tips,
+			Name: "reset", Flags: flags, Complexity: "O(1)", Tips: tips,
 			Summary: "Forgets the results after a stop.",
 		},
 		command.HelpSubcommand("8.6.0"),
@@ -119,15 +119,15 @@ func latencySubcommands(flags command.Flags) []*command.Spec {
 	tips := "nondeterministic_output request_policy:all_nodes response_policy:special"
 	return []*command.Spec{
 		{
-			Name: "latest", Flags: flags, Since: "2.8.13", Complexity: "O(1)", Tips: tips,
+			Name: "latest", Flags: flags, Complexity: "O(1)", Tips: tips,
 			Summary: "Returns the latest and the longest slow command, as the event command.",
 		},
 		{
-			Name: "history", Flags: flags, Since: "2.8.13", Complexity: "O(1)", Syntax: "event", Tips: tips,
+			Name: "history", Flags: flags, Complexity: "O(1)", Syntax: "event", Tips: tips,
 			Summary: "Returns the times of the event command and how long each took, in milliseconds.",
 		},
 		{
-			Name: "reset", Flags: flags, Since: "2.8.13", Complexity: "O(1)", Syntax: "[event...]",
+			Name: "reset", Flags: flags, Complexity: "O(1)", Syntax: "[event...]",
 			Summary: "Forgets events, and returns of how many kinds. SLOWLOG keeps them.",
 			Tips:    "request_policy:all_nodes response_policy:agg_sum",
 		},
@@ -137,7 +137,7 @@ func latencySubcommands(flags command.Flags) []*command.Spec {
 			Summary: "Returns how many calls of each command took up to 1 µs, 4 µs, 16 µs and so on.",
 		},
 		{
-			Name: "doctor", Flags: flags, Since: "2.8.13", Complexity: "O(1)", Tips: tips,
+			Name: "doctor", Flags: flags, Complexity: "O(1)", Tips: tips,
 			Summary: "Describes the slow commands in a sentence.",
 		},
 		command.HelpSubcommand("2.8.13"),

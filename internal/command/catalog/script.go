@@ -13,7 +13,7 @@ func scriptCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "eval", Kind: command.KindEngine, Flags: flags,
-			FindKeys: scriptKeys(2), KeySpecs: writes,
+			FindKeys: scriptKeys, KeySpecs: writes,
 			Since: "2.6.0", Complexity: "Depends on the script", Syntax: "script numkeys:integer [key...] [arg...]",
 			Summary: "Executes a Lua script.",
 		},
@@ -67,30 +67,30 @@ func scriptSubcommands() []*command.Spec {
 		},
 		{
 			Name: "exists", Flags: command.FlagNoScript,
-			Since: "2.6.0", Complexity: "O(N), N being the number of digests",
-			Tips:    "request_policy:all_shards response_policy:agg_logical_and",
-			Syntax:  "sha1...",
-			Summary: "Returns whether the server has scripts, by their SHA-1 digests.",
+			Complexity: "O(N), N being the number of digests",
+			Tips:       "request_policy:all_shards response_policy:agg_logical_and",
+			Syntax:     "sha1...",
+			Summary:    "Returns whether the server has scripts, by their SHA-1 digests.",
 		},
 		{
 			Name: "flush", Flags: command.FlagNoScript,
-			Since: "2.6.0", Complexity: "O(N), N being the number of scripts",
-			Tips:    tipsAllNodesSucceed,
-			Syntax:  "[flush-type:(ASYNC | SYNC)]",
-			Summary: "Removes all scripts from the server.",
+			Complexity: "O(N), N being the number of scripts",
+			Tips:       tipsAllNodesSucceed,
+			Syntax:     "[flush-type:(ASYNC | SYNC)]",
+			Summary:    "Removes all scripts from the server.",
 		},
 		{
 			Name: "kill", Flags: command.FlagNoScript | command.FlagAllowBusy,
-			Since: "2.6.0", Complexity: "O(N), N being the number of running scripts",
-			Tips:    "request_policy:all_shards response_policy:one_succeeded",
-			Summary: "Ends the script that has run for the longest time, on each node. None of its writes happen.",
+			Complexity: "O(N), N being the number of running scripts",
+			Tips:       "request_policy:all_shards response_policy:one_succeeded",
+			Summary:    "Ends the script that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
 			Name: "load", Flags: command.FlagNoScript | command.FlagStale,
-			Since: "2.6.0", Complexity: "O(N), N being the length of the script",
-			Tips:    tipsAllNodesSucceed,
-			Syntax:  "script",
-			Summary: "Compiles a script for EVALSHA and returns its SHA-1 digest.",
+			Complexity: "O(N), N being the length of the script",
+			Tips:       tipsAllNodesSucceed,
+			Syntax:     "script",
+			Summary:    "Compiles a script for EVALSHA and returns its SHA-1 digest.",
 		},
 		{
 			Name: "show", Flags: command.FlagNoScript, Since: "8.0.0",
@@ -106,43 +106,43 @@ func functionSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "delete", Kind: command.KindEngine, Flags: command.FlagWrite | command.FlagNoScript,
-			Since: "7.0.0", Complexity: "O(N), N being the number of libraries",
-			Tips:    tipsAllShardsSucceed,
-			Syntax:  "library-name",
-			Summary: "Deletes a library with its functions.",
+			Complexity: "O(N), N being the number of libraries",
+			Tips:       tipsAllShardsSucceed,
+			Syntax:     "library-name",
+			Summary:    "Deletes a library with its functions.",
 		},
 		{
 			Name: "dump", Kind: command.KindEngine, Flags: command.FlagNoScript,
-			Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
-			Summary: "Returns all libraries in the format of FUNCTION RESTORE, also that of Redis.",
+			Complexity: "O(N), N being the size of all libraries",
+			Summary:    "Returns all libraries in the format of FUNCTION RESTORE, also that of Redis.",
 		},
 		{
 			Name: "flush", Kind: command.KindEngine, Flags: command.FlagWrite | command.FlagNoScript,
-			Since: "7.0.0", Complexity: "O(N), N being the number of functions",
-			Tips:    tipsAllShardsSucceed,
-			Syntax:  "[flush-type:(ASYNC | SYNC)]",
-			Summary: "Deletes all libraries.",
+			Complexity: "O(N), N being the number of functions",
+			Tips:       tipsAllShardsSucceed,
+			Syntax:     "[flush-type:(ASYNC | SYNC)]",
+			Summary:    "Deletes all libraries.",
 		},
 		{
 			Name: "kill", Flags: command.FlagNoScript | command.FlagAllowBusy,
-			Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
-			Tips:    "request_policy:all_shards response_policy:one_succeeded",
-			Summary: "Ends the function that has run for the longest time, on each node. None of its writes happen.",
+			Complexity: "O(N), N being the number of running scripts",
+			Tips:       "request_policy:all_shards response_policy:one_succeeded",
+			Summary:    "Ends the function that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
 			Name: "list", Kind: command.KindEngine, Flags: command.FlagNoScript,
-			Since: "7.0.0", Complexity: "O(N), N being the number of functions",
-			Tips:    tipsAnyOrder,
-			Syntax:  "[LIBRARYNAME library-name-pattern] [WITHCODE]",
-			Summary: "Returns the libraries with their functions.",
+			Complexity: "O(N), N being the number of functions",
+			Tips:       tipsAnyOrder,
+			Syntax:     "[LIBRARYNAME library-name-pattern] [WITHCODE]",
+			Summary:    "Returns the libraries with their functions.",
 		},
 		{
 			Name: "load", Kind: command.KindEngine,
-			Flags: command.GrowingWrite | command.FlagNoScript,
-			Since: "7.0.0", Complexity: "O(N), N being the size of all libraries",
-			Tips:    tipsAllShardsSucceed,
-			Syntax:  "[REPLACE] function-code",
-			Summary: "Adds a library and returns its name.",
+			Flags:      command.GrowingWrite | command.FlagNoScript,
+			Complexity: "O(N), N being the size of all libraries",
+			Tips:       tipsAllShardsSucceed,
+			Syntax:     "[REPLACE] function-code",
+			Summary:    "Adds a library and returns its name.",
 		},
 		{
 			Name: "restore", Like: "load",
@@ -151,8 +151,8 @@ func functionSubcommands() []*command.Spec {
 		},
 		{
 			Name: "stats", Kind: command.KindEngine, Flags: command.FlagNoScript | command.FlagAllowBusy,
-			Since: "7.0.0", Complexity: "O(N), N being the number of running scripts",
-			Tips: "nondeterministic_output request_policy:all_shards response_policy:special",
+			Complexity: "O(N), N being the number of running scripts",
+			Tips:       "nondeterministic_output request_policy:all_shards response_policy:special",
 			Summary: "Returns the function that has run for the longest time, " +
 				"and the number of libraries and functions.",
 		},
@@ -160,23 +160,22 @@ func functionSubcommands() []*command.Spec {
 	}
 }
 
-// scriptKeys returns a FindKeys for keys that follow their number, which may be 0 and is the
-// argument at this position. Example: EVAL script 2 a b x has the keys a and b.
-func scriptKeys(at int) func(args [][]byte) []int {
-	return func(args [][]byte) []int {
-		n, ok := resp.ParseInt(args[at])
-		if !ok || n < 0 || n > int64(len(args)-at-1) {
-			return nil
-		}
-		if end := at + 1 + int(n); end <= len(ascending) {
-			return ascending[at+1 : end : end]
-		}
-		places := make([]int, n)
-		for i := range places {
-			places[i] = at + 1 + i
-		}
-		return places
+// scriptKeys is Spec.FindKeys for keys that follow their number, which may be 0 and is the second
+// argument. Example: EVAL script 2 a b x has the keys a and b.
+func scriptKeys(args [][]byte) []int {
+	const at = 2
+	n, ok := resp.ParseInt(args[at])
+	if !ok || n < 0 || n > int64(len(args)-at-1) {
+		return nil
 	}
+	if end := at + 1 + int(n); end <= len(ascending) {
+		return ascending[at+1 : end : end]
+	}
+	places := make([]int, n)
+	for i := range places {
+		places[i] = at + 1 + i
+	}
+	return places
 }
 
 // ascending has the number i at place i. It saves the allocation of a script's places, and never changes.

@@ -22,7 +22,7 @@ func sentinelCommands() []*command.Spec {
 		Subs: []*command.Spec{
 			ofMaster("get-master-addr-by-name", "2.8.4", "O(1)", "Returns the address of a node for clients."),
 			{
-				Name: "masters", Flags: flags, Since: "2.8.4", Complexity: perNode,
+				Name: "masters", Flags: flags, Complexity: perNode,
 				Summary: "Describes the server under each of its names, see the setting sentinel-names.",
 			},
 			ofMaster("master", "2.8.4", perNode, "Describes the server under one name."),
@@ -32,7 +32,7 @@ func sentinelCommands() []*command.Spec {
 			ofMaster("sentinels", "2.8.4", perNode, "Lists the other nodes, which answer the same commands."),
 			ofMaster("ckquorum", "2.8.4", perNode, "Returns whether a majority of the nodes is up."),
 			{
-				Name: "failover", Flags: flags | command.FlagAdmin, Since: "2.8.4", Complexity: perNode,
+				Name: "failover", Flags: flags | command.FlagAdmin, Complexity: perNode,
 				Syntax:  "master-name",
 				Summary: "Transfers the leadership of the first partition, so that clients get another address.",
 			},

@@ -70,7 +70,6 @@ func serverCommands() []*command.Spec {
 				{
 					Name:       "list",
 					Flags:      command.FlagAdmin | command.FlagNoScript,
-					Since:      "4.0.0",
 					Complexity: "O(1)",
 					Summary:    "Names the modules bf and ReJSON. Their commands BF.* and JSON.* are built in.",
 					Tips:       tipsAnyOrder,
@@ -117,12 +116,12 @@ func configSubcommands() []*command.Spec {
 	const flags = command.FlagAdmin | command.FlagNoScript | command.AlwaysServed
 	return []*command.Spec{
 		{
-			Name: "get", Flags: flags, Since: "2.0.0", Complexity: "O(N), N being the number of settings",
+			Name: "get", Flags: flags, Complexity: "O(N), N being the number of settings",
 			Syntax:  "parameter...",
 			Summary: "Returns the settings that match patterns.",
 		},
 		{
-			Name: "set", Flags: flags, Since: "2.0.0",
+			Name: "set", Flags: flags,
 			Complexity: "O(N), N being the number of settings given",
 			Syntax:     "data:(parameter value)...",
 			Summary:    "Changes settings that can be changed while the server runs.",
@@ -134,7 +133,7 @@ func configSubcommands() []*command.Spec {
 			Tips:    tipsAllNodesSucceed,
 		},
 		{
-			Name: "resetstat", Flags: flags, Since: "2.0.0", Complexity: "O(1)",
+			Name: "resetstat", Flags: flags, Complexity: "O(1)",
 			Summary: "Resets the counters of INFO to zero.",
 			Tips:    tipsAllNodesSucceed,
 		},

@@ -176,9 +176,6 @@ func streamContainer(name, summary string, subs ...*command.Spec) *command.Spec 
 		s.FirstKey = 2
 		s.LastKey = 2
 		s.KeyStep = 1
-		if s.Since == "" {
-			s.Since = "5.0.0"
-		}
 	}
 	return &command.Spec{
 		Name: name, Since: "5.0.0", Summary: summary,
