@@ -41,7 +41,7 @@ func (c *Client) Do(ctx context.Context, command string, args ...any) (any, erro
 		return nil, invalidCommand(command, "the client's connections are shared: use "+instead)
 	}
 	if len(opts) > 0 {
-		return nil, invalidCommand(command, "option "+opts[0].kind.String()+" does not apply here")
+		return nil, invalidCommand(command, opts[0].misplaced())
 	}
 	return c.doInRESP(ctx, name, words)
 }
@@ -53,11 +53,16 @@ type commandShape struct {
 	reads             bool
 }
 
-// The shapes of most commands: their first argument is their only key. Read only.
-var (
-	readsKey  = commandShape{first: 1, last: 1, step: 1, reads: true}
-	writesKey = commandShape{first: 1, last: 1, step: 1}
-)
+// byName turns the lists of commands of each shape into the shape of each command.
+func byName(lists map[commandShape][]string) map[string]commandShape {
+	shapes := map[string]commandShape{}
+	for shape, names := range lists {
+		for _, name := range names {
+			shapes[name] = shape
+		}
+	}
+	return shapes
+}
 
 // connectionCommands change the state of their connection. The value is what to use instead. Read only.
 var connectionCommands = map[string]string{
@@ -69,7 +74,7 @@ var connectionCommands = map[string]string{
 }
 
 func invalidCommand(command, message string) error {
-	return &Error{Op: command, Status: Status(wire.InvalidArgument), Message: message}
+	return &Error{Op: command, Status: statusInvalidArgument, Message: message}
 }
 
 // commandWords converts the arguments of Do to text, and separates the options.
@@ -232,7 +237,7 @@ func (c *Client) exchange(ctx context.Context, name string, words []string) (rep
 	reply, _ = goValue(raw)
 	if failed, ok := reply.(*Error); ok {
 		if wire.UnknownText(failed.Message) == failed.Message { // the node got no answer from the leader
-			failed.Status = Status(wire.UnknownOutcome)
+			failed.Status = statusUnknownOutcome
 		}
 		return nil, rc.address, failed
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -77,9 +78,7 @@ func (b *Batch) Persist(key string) {
 func (b *Batch) add(op wire.Op, cl *call, opts []Option, allowed optionKind) {
 	cl.req.Op = op
 	if err := cl.apply(opts, allowed); err != nil {
-		if b.err == nil {
-			b.err = err
-		}
+		b.err = cmp.Or(b.err, err)
 		return
 	}
 	if len(b.items) == 0 {

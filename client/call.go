@@ -146,6 +146,11 @@ func (cl *call) allowsFollower() bool {
 		!cl.try.AtLeader && !cl.across()
 }
 
+// readsSession reports whether the call asks for session reads.
+func (cl *call) readsSession() bool {
+	return cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency == wire.SessionReads
+}
+
 // request describes the call for package retry.
 func (cl *call) request() retry.Request {
 	return retry.Request{
@@ -200,7 +205,7 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 	for i := range opts {
 		o := &opts[i]
 		if o.kind&allowed == 0 {
-			return cl.invalidArgument("option " + o.kind.String() + " does not apply here")
+			return cl.invalidArgument(o.misplaced())
 		}
 		cl.req.OpFlags |= o.flag
 		switch o.kind {
@@ -270,7 +275,7 @@ func (cl *call) setDurability() {
 }
 
 func (cl *call) invalidArgument(message string) error {
-	return &Error{Op: cl.opName(), Key: cl.errorKey(), Status: Status(wire.InvalidArgument), Message: message}
+	return &Error{Op: cl.opName(), Key: cl.errorKey(), Status: statusInvalidArgument, Message: message}
 }
 
 // opName returns the name of the operation for error messages and observers.

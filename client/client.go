@@ -23,17 +23,14 @@ type Entry struct {
 // Get returns the value of key, or ErrNotFound.
 func (c *Client) Get(ctx context.Context, key string, opts ...Option) ([]byte, error) {
 	cl := c.begin(wire.OpGet, c.stored(key))
+	defer c.release(cl)
 	if err := cl.apply(opts, readOptions); err != nil {
-		c.release(cl)
 		return nil, err
 	}
-	err := c.do(ctx, cl)
-	value := cl.dst
-	c.release(cl)
-	if err != nil {
+	if err := c.do(ctx, cl); err != nil {
 		return nil, err
 	}
-	return value, nil
+	return cl.dst, nil
 }
 
 // GetInto is like Get, but stores the value in dst and returns the resulting slice. It overwrites dst from
@@ -41,21 +38,18 @@ func (c *Client) Get(ctx context.Context, key string, opts ...Option) ([]byte, e
 // before GetInto returns.
 func (c *Client) GetInto(ctx context.Context, key string, dst []byte, opts ...Option) ([]byte, error) {
 	cl := c.begin(wire.OpGet, c.stored(key))
+	defer c.release(cl)
 	if err := cl.apply(opts, readOptions); err != nil {
-		c.release(cl)
 		return dst[:0], err
 	}
 	if dst == nil {
 		dst = []byte{}
 	}
 	cl.dst = dst[:0]
-	err := c.do(ctx, cl)
-	value := cl.dst
-	c.release(cl)
-	if err != nil {
+	if err := c.do(ctx, cl); err != nil {
 		return dst[:0], err
 	}
-	return value, nil
+	return cl.dst, nil
 }
 
 // GetEntry returns the value, version and expiry of key, or ErrNotFound.
@@ -82,14 +76,12 @@ func (c *Client) GetEntry(ctx context.Context, key string, opts ...Option) (Entr
 // WithDurability, WithAcks, WithReceipt.
 func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Option) (version uint64, err error) {
 	cl := c.begin(wire.OpPut, c.stored(key))
+	defer c.release(cl)
 	if err := cl.apply(opts, putOptions); err != nil {
-		c.release(cl)
 		return 0, err
 	}
 	cl.value = value
-	version, err = c.doWrite(ctx, cl)
-	c.release(cl)
-	return version, err
+	return c.doWrite(ctx, cl)
 }
 
 // doWrite executes a PUT or DELETE and returns the new version.

@@ -84,26 +84,13 @@ func (c *Client) Flush(ctx context.Context, opts ...Option) error {
 
 // Stats returns the statistics of one node as JSON. WithNode selects the node.
 func (c *Client) Stats(ctx context.Context, opts ...Option) (json.RawMessage, error) {
-	cl := c.begin(wire.OpStats, "")
-	defer c.release(cl)
-	if err := c.applyAt(cl, opts, optNode); err != nil {
-		return nil, err
-	}
-	if err := c.do(ctx, cl); err != nil {
-		return nil, err
-	}
-	return cl.dst, nil
+	return c.askNode(ctx, wire.OpStats, nil, opts)
 }
 
 // Ping checks that a node answers. Option: WithNode.
 func (c *Client) Ping(ctx context.Context, opts ...Option) error {
-	cl := c.begin(wire.OpPing, "")
-	defer c.release(cl)
-	if err := c.applyAt(cl, opts, optNode); err != nil {
-		return err
-	}
-	cl.dst = cl.scratch[:0]
-	return c.do(ctx, cl)
+	_, err := c.askNode(ctx, wire.OpPing, nil, opts)
+	return err
 }
 
 // Snapshot asks every node, or only that of WithNode, to write a snapshot. It returns when the snapshots
@@ -133,12 +120,11 @@ func (c *Client) Snapshot(ctx context.Context, opts ...Option) error {
 	for _, cl := range calls {
 		c.release(cl)
 	}
-	if failed := slices.DeleteFunc(errs, func(err error) bool { return err == nil }); len(failed) > 1 {
-		return errors.Join(failed...)
-	} else if len(failed) == 1 {
+	failed := slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	if len(failed) == 1 {
 		return failed[0]
 	}
-	return nil
+	return errors.Join(failed...)
 }
 
 // applyAt is like apply, for calls that accept WithNode.
@@ -238,9 +224,9 @@ func (c *Client) onLeaders(
 	ctx context.Context, opts []Option, allowed optionKind,
 	flags uint8, done func([]*call) error,
 ) error {
-	if _, ok := ctx.Deadline(); !ok && c.opts.Timeout > 0 && c.routes.Load() != nil {
+	if c.routes.Load() != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.opts.Timeout)
+		ctx, cancel = c.withTimeout(ctx)
 		defer cancel()
 	}
 	var pause backoff.Pause
@@ -271,7 +257,7 @@ func (c *Client) onLeadersOnce(
 	if !complete {
 		return true, &Error{
 			Op:      op.Name(),
-			Status:  Status(wire.Unavailable),
+			Status:  statusUnavailable,
 			Message: "the leader of a partition is not known",
 		}
 	}
@@ -319,12 +305,12 @@ func (c *Client) onLeadersOnce(
 	// discoverPartitions.
 	if r != nil &&
 		slices.ContainsFunc(calls, func(cl *call) bool { return !c.requestTopologyOn(ctx, cl.via) }) {
-		return true, &Error{Op: op.Name(), Status: Status(wire.Unavailable), Cause: errNoTopology}
+		return true, &Error{Op: op.Name(), Status: statusUnavailable, Cause: errNoTopology}
 	}
 	if after, _ := c.routes.Load().leaders(); !slices.Equal(leaders, after) {
 		return true, &Error{
 			Op:      op.Name(),
-			Status:  Status(wire.Unavailable),
+			Status:  statusUnavailable,
 			Message: "a leader changed during the call",
 		}
 	}

@@ -19,13 +19,17 @@ type collection struct {
 	opts []Option
 }
 
+func (c *Client) collection(key string, opts []Option) collection {
+	return collection{c: c, key: c.stored(key), opts: opts}
+}
+
 // read executes a command that only reads.
-func read[T any](ctx context.Context, v *collection, as func(*reply) T, args ...string) (T, error) {
+func read[T any](ctx context.Context, v collection, as func(*reply) T, args ...string) (T, error) {
 	return runCommand(ctx, v, wire.CommandReads, as, args)
 }
 
 // write executes a command that may write.
-func write[T any](ctx context.Context, v *collection, as func(*reply) T, args ...string) (T, error) {
+func write[T any](ctx context.Context, v collection, as func(*reply) T, args ...string) (T, error) {
 	return runCommand(ctx, v, 0, as, args)
 }
 
@@ -41,7 +45,7 @@ func keyCount(args []string) int {
 }
 
 func runCommand[T any](
-	ctx context.Context, v *collection, opFlags uint8, as func(*reply) T, args []string,
+	ctx context.Context, v collection, opFlags uint8, as func(*reply) T, args []string,
 ) (value T, err error) {
 	if args == nil {
 		return value, nil
@@ -106,7 +110,7 @@ const blockTimeout = 30 * time.Second
 // sent to a client that has stopped waiting.
 func popOrWait[T any](
 	ctx context.Context,
-	v *collection,
+	v collection,
 	opts []Option,
 	opFlags uint8,
 	as func(*reply) T,
@@ -119,8 +123,8 @@ func popOrWait[T any](
 			return none, &Error{
 				Op:      args[0],
 				Key:     v.key,
-				Status:  Status(wire.InvalidArgument),
-				Message: "option " + o.kind.String() + " does not apply here",
+				Status:  statusInvalidArgument,
+				Message: o.misplaced(),
 			}
 		}
 	}

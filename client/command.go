@@ -74,7 +74,13 @@ func (c *Client) describeRaw(cl *call, args [][]byte) {
 // describes the requests under ADMIN. WithNode selects the node; by default, any node is used. The user
 // must be an administrator.
 func (c *Client) Admin(ctx context.Context, request []byte, opts ...Option) ([]byte, error) {
-	cl := c.begin(wire.OpAdmin, "")
+	return c.askNode(ctx, wire.OpAdmin, request, opts)
+}
+
+// askNode sends a request that has no key to the node that WithNode names, or to any node, and returns
+// the body of the reply.
+func (c *Client) askNode(ctx context.Context, op wire.Op, request []byte, opts []Option) ([]byte, error) {
+	cl := c.begin(op, "")
 	defer c.release(cl)
 	if err := c.applyAt(cl, opts, optNode); err != nil {
 		return nil, err

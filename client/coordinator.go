@@ -61,7 +61,7 @@ func (c *Client) noteKeys(cl *call, keys []string) {
 	case !cl.spans:
 	case cl.req.Writes():
 		cl.req.OpFlags |= wire.CommandAcross
-	case cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency == wire.SessionReads:
+	case cl.readsSession():
 		cl.req.Consistency = wire.Linearizable // a request has room for the token of one partition
 	}
 }

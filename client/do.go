@@ -93,7 +93,7 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	if !cn.checkLimits(cl) {
 		return false
 	}
-	if cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency == wire.SessionReads && !cl.raw {
+	if cl.readsSession() && !cl.raw {
 		cl.req.ConsistencyArg = 0
 		if seen := c.tokens.Load(); seen != nil {
 			cl.req.ConsistencyArg = seen.of(cl.partition)
@@ -204,7 +204,7 @@ func (c *Client) failure(cl *call, cause error) error {
 	e := &Error{Cause: cl.cause}
 	switch cl.try.Outcome {
 	case retry.Untried:
-		e.Status = Status(wire.Unavailable)
+		e.Status = statusUnavailable
 	case retry.Replied:
 		e.Status = Status(cl.try.Status)
 		e.Message = cl.text
@@ -214,16 +214,16 @@ func (c *Client) failure(cl *call, cause error) error {
 		}
 		e.Cause = cause
 	case retry.LostUnsent, retry.LostSent, retry.Stalled:
-		e.Status = Status(wire.Unavailable)
+		e.Status = statusUnavailable
 		if c.isClosed() {
 			e.Status = statusClosed
 		}
 	case retry.TimedOut, retry.TimedOutSent:
-		e.Status, e.Cause = Status(wire.Timeout), context.DeadlineExceeded
+		e.Status, e.Cause = statusTimeout, context.DeadlineExceeded
 	case retry.Canceled, retry.CanceledSent:
 		e.Status = statusCanceled
 		if errors.Is(cl.cause, context.DeadlineExceeded) {
-			e.Status = Status(wire.Timeout)
+			e.Status = statusTimeout
 		}
 	}
 	return c.annotate(cl, e)
@@ -236,9 +236,9 @@ func (c *Client) annotate(cl *call, e *Error) error {
 	annotated.Op = cl.opName()
 	annotated.Key = c.shown(cl.errorKey())
 	annotated.Node = cl.node
-	if cl.outcomeUnknown() || annotated.Status.class() == Status(wire.UnknownOutcome) {
+	if cl.outcomeUnknown() || annotated.Status.class() == statusUnknownOutcome {
 		annotated.makeUnknown()
-		if e.Status == Status(wire.Unavailable) && errors.Is(e.Cause, context.DeadlineExceeded) {
+		if e.Status == statusUnavailable && errors.Is(e.Cause, context.DeadlineExceeded) {
 			annotated.Message = wire.UnknownText(cl.unavailablePart() + " was unavailable until the deadline")
 		}
 	}
@@ -250,5 +250,5 @@ func (cl *call) outcomeUnknown() bool { return cl.try.Unknown(cl.request()) }
 
 // malformed returns the error for a reply with an invalid body.
 func (c *Client) malformed(cl *call, cause error) error {
-	return c.annotate(cl, &Error{Status: Status(wire.ProtocolError), Cause: cause})
+	return c.annotate(cl, &Error{Status: statusProtocolError, Cause: cause})
 }

@@ -14,64 +14,66 @@ type sentinel struct {
 	text   string
 }
 
+func sentinelOf(status wire.Status, text string) error { return &sentinel{Status(status), text} }
+
 func (s *sentinel) Error() string { return "vegadb: " + s.text }
 
 // The errors to test for with errors.Is.
 var (
 	// ErrNotFound: the key does not exist.
-	ErrNotFound error = &sentinel{Status(wire.NotFound), "not found"}
+	ErrNotFound = sentinelOf(wire.NotFound, "not found")
 	// ErrAlreadyExists: the call has IfAbsent, but the key exists.
-	ErrAlreadyExists error = &sentinel{Status(wire.AlreadyExists), "already exists"}
+	ErrAlreadyExists = sentinelOf(wire.AlreadyExists, "already exists")
 	// ErrConditionFailed: another condition of the call is not met.
-	ErrConditionFailed error = &sentinel{Status(wire.ConditionFailed), "condition not met"}
+	ErrConditionFailed = sentinelOf(wire.ConditionFailed, "condition not met")
 	// ErrVersionMismatch: the call has IfVersion, but the entry has another version, which is in
 	// Error.Version.
-	ErrVersionMismatch error = &sentinel{Status(wire.VersionMismatch), "version mismatch"}
+	ErrVersionMismatch = sentinelOf(wire.VersionMismatch, "version mismatch")
 	// ErrInvalidArgument: an argument is invalid, or two arguments contradict each other.
-	ErrInvalidArgument error = &sentinel{Status(wire.InvalidArgument), "invalid argument"}
+	ErrInvalidArgument = sentinelOf(wire.InvalidArgument, "invalid argument")
 	// ErrWrongType: the value has another type than the operation needs.
-	ErrWrongType error = &sentinel{Status(wire.WrongType), "wrong type of value"}
+	ErrWrongType = sentinelOf(wire.WrongType, "wrong type of value")
 	// ErrNotInteger: Increment of a value that is not an integer.
-	ErrNotInteger error = &sentinel{Status(wire.NotInteger), "value is not an integer"}
+	ErrNotInteger = sentinelOf(wire.NotInteger, "value is not an integer")
 	// ErrOverflow: the result of Increment does not fit into an int64.
-	ErrOverflow error = &sentinel{Status(wire.Overflow), "integer overflow"}
+	ErrOverflow = sentinelOf(wire.Overflow, "integer overflow")
 	// ErrTooLarge: a key, value or batch exceeds the server's limit.
-	ErrTooLarge error = &sentinel{Status(wire.TooLarge), "too large"}
+	ErrTooLarge = sentinelOf(wire.TooLarge, "too large")
 	// ErrUnsupported: the server does not support this operation.
-	ErrUnsupported error = &sentinel{Status(wire.Unsupported), "not supported by the server"}
+	ErrUnsupported = sentinelOf(wire.Unsupported, "not supported by the server")
 	// ErrUnauthenticated: the user name or password is wrong or missing.
-	ErrUnauthenticated error = &sentinel{Status(wire.Unauthenticated), "unauthenticated"}
+	ErrUnauthenticated = sentinelOf(wire.Unauthenticated, "unauthenticated")
 	// ErrPermission: the user has no permission for this operation.
-	ErrPermission error = &sentinel{Status(wire.PermissionDenied), "permission denied"}
+	ErrPermission = sentinelOf(wire.PermissionDenied, "permission denied")
 	// ErrBusy: the server was overloaded until the deadline. Nothing was changed.
-	ErrBusy error = &sentinel{Status(wire.Busy), "server is busy"}
+	ErrBusy = sentinelOf(wire.Busy, "server is busy")
 	// ErrCompacted: the changes since the position of a Watcher or Feed are not remembered any more.
-	ErrCompacted error = &sentinel{Status(wire.Compacted), "changes are not remembered any more"}
+	ErrCompacted = sentinelOf(wire.Compacted, "changes are not remembered any more")
 	// ErrOtherTimeline: the position of a Watcher or Feed is after writes that the cluster no longer has. Its
 	// data was set back to a copy, or has lost them in a power cut or a repair.
-	ErrOtherTimeline error = &sentinel{Status(wire.OtherTimeline), "the position is on another timeline"}
+	ErrOtherTimeline = sentinelOf(wire.OtherTimeline, "the position is on another timeline")
 	// ErrMemoryLimit: the server has reached its memory limit. Nothing was changed.
-	ErrMemoryLimit error = &sentinel{Status(wire.MemoryLimit), "memory limit reached"}
+	ErrMemoryLimit = sentinelOf(wire.MemoryLimit, "memory limit reached")
 	// ErrNoSpace: the server's disk is full. Nothing was changed.
-	ErrNoSpace error = &sentinel{Status(wire.NoSpace), "no space on the server's disk"}
+	ErrNoSpace = sentinelOf(wire.NoSpace, "no space on the server's disk")
 	// ErrReadOnly: the cluster is a standby. Nothing was changed.
-	ErrReadOnly error = &sentinel{Status(wire.ReadOnly), "the cluster is a standby"}
+	ErrReadOnly = sentinelOf(wire.ReadOnly, "the cluster is a standby")
 	// ErrTimeout: the deadline passed before a read was answered, or before a write was executed. The write
 	// has not taken effect.
-	ErrTimeout error = &sentinel{Status(wire.Timeout), "timed out"}
+	ErrTimeout = sentinelOf(wire.Timeout, "timed out")
 	// ErrUnknownOutcome: a write was sent but not answered before the deadline passed or the context was
 	// cancelled. It may have taken effect, or may still do so. If the server does not support sessions, a
 	// broken connection also causes this error.
-	ErrUnknownOutcome error = &sentinel{Status(wire.UnknownOutcome), "unknown outcome"}
+	ErrUnknownOutcome = sentinelOf(wire.UnknownOutcome, "unknown outcome")
 	// ErrUnavailable: the client cannot reach a server, or no server can execute the request now. For
 	// example, the server is starting or stopping, or the partition has no leader. Nothing was changed.
-	ErrUnavailable error = &sentinel{Status(wire.Unavailable), "unavailable"}
+	ErrUnavailable = sentinelOf(wire.Unavailable, "unavailable")
 	// ErrCorrupt: the server found data with a wrong checksum.
-	ErrCorrupt error = &sentinel{Status(wire.Corrupt), "stored data is corrupt"}
+	ErrCorrupt = sentinelOf(wire.Corrupt, "stored data is corrupt")
 	// ErrInternal: a bug or fault in the server.
-	ErrInternal error = &sentinel{Status(wire.Internal), "internal server error"}
+	ErrInternal = sentinelOf(wire.Internal, "internal server error")
 	// ErrProtocol: the server does not speak the protocol, or no version that this client supports.
-	ErrProtocol error = &sentinel{Status(wire.ProtocolError), "protocol error"}
+	ErrProtocol = sentinelOf(wire.ProtocolError, "protocol error")
 	// ErrCanceled: the context was cancelled before a read was answered, or before a write was sent.
 	// errors.Is(err, context.Canceled) is true as well.
 	ErrCanceled error = &sentinel{statusCanceled, "canceled"}
@@ -121,19 +123,16 @@ func (e *Error) Error() string {
 // Is reports whether target is the Err… value for the status of e.
 func (e *Error) Is(target error) bool {
 	s, ok := target.(*sentinel)
-	if !ok {
-		return false
-	}
-	return s.status == e.Status.class()
+	return ok && s.status == e.Status.class()
 }
 
 // makeUnknown turns the error of the last attempt into that of a write with an unknown outcome. It
 // removes every statement that nothing was executed, because that is true of one attempt only.
 func (e *Error) makeUnknown() {
-	if e.Status != Status(wire.UnknownOutcome) {
+	if e.Status != statusUnknownOutcome {
 		e.Message = ""
 	}
-	e.Status = Status(wire.UnknownOutcome)
+	e.Status = statusUnknownOutcome
 	e.Message = wire.UnknownText(e.Message)
 	e.RetryAfter = 0
 	if _, refusal := errors.AsType[*Error](e.Cause); refusal {
@@ -145,11 +144,11 @@ func (e *Error) makeUnknown() {
 func (s Status) class() Status {
 	switch wire.Status(s) {
 	case wire.UnsupportedVersion:
-		return Status(wire.ProtocolError)
+		return statusProtocolError
 	case wire.ShuttingDown, wire.Loading, wire.NotLeader, wire.WrongEpoch, wire.NeedsCoordinator:
-		return Status(wire.Unavailable)
+		return statusUnavailable
 	case wire.SessionExpired:
-		return Status(wire.UnknownOutcome)
+		return statusUnknownOutcome
 	}
 	return s
 }

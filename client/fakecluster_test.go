@@ -497,7 +497,7 @@ func (fc *fakeCluster) executeScan(node int, fs *fakeSession, r *wire.Request) {
 	body := wire.BeginScanPage(nil)
 	for _, key := range keys[from:to] {
 		if r.OpFlags&wire.ScanKeysOnly != 0 {
-			body = wire.AppendScanKey(body, []byte(key))
+			body = wire.AppendSized(body, []byte(key))
 		} else {
 			e := fc.store.entries[key]
 			body = wire.AppendScanEntry(body, []byte(key), e.value, e.version, e.expireAt)

@@ -551,7 +551,7 @@ func (s *fakeServer) scan(r *wire.Request, lim *wire.Limits) ([]byte, error) {
 	for _, key := range keys[from:to] {
 		e := s.entries[key]
 		if r.OpFlags&wire.ScanKeysOnly != 0 {
-			body = wire.AppendScanKey(body, []byte(key))
+			body = wire.AppendSized(body, []byte(key))
 		} else {
 			body = wire.AppendScanEntry(body, []byte(key), e.value, e.version, e.expireAt)
 		}

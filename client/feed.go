@@ -56,7 +56,7 @@ func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 	begin := func() (changelog.Position, error) { return source.Newest(ctx) }
 	for _, o := range opts {
 		if o.kind != optAfter {
-			return nil, changeLogError(wire.InvalidArgument, "option "+o.kind.String()+" does not apply here")
+			return nil, changeLogError(wire.InvalidArgument, o.misplaced())
 		}
 		begin = func() (changelog.Position, error) {
 			position, err := source.ParsePosition(o.text)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"sync"
 )
@@ -34,10 +35,5 @@ func Gather[I, R any](ctx context.Context, items []I, fn func(ctx context.Contex
 	}
 	close(next)
 	wg.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return results, err
-		}
-	}
-	return results, nil
+	return results, cmp.Or(errs...)
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"strings"
@@ -25,7 +26,7 @@ type JSONReader struct{ collection }
 
 // JSON returns the document with this key, which need not exist yet. opts are as for Hash.
 func (c *Client) JSON(key string, opts ...Option) JSON {
-	return JSON{JSONReader{collection{c: c, key: c.stored(key), opts: opts}}}
+	return JSON{JSONReader{c.collection(key, opts)}}
 }
 
 // Get stores the first value at a path in to, as json.Unmarshal does. It returns ErrNotFound if
@@ -48,7 +49,7 @@ func (j JSONReader) GetAll(ctx context.Context, path string, to any) error {
 	if err != nil {
 		return err
 	}
-	text, err := read(ctx, &j.collection, asText, args...)
+	text, err := read(ctx, j.collection, asText, args...)
 	if err != nil {
 		return err
 	}
@@ -58,7 +59,7 @@ func (j JSONReader) GetAll(ctx context.Context, path string, to any) error {
 // request returns the arguments of a command, with the values as JSON text.
 func (j JSONReader) request(name, path string, values ...any) ([]string, error) {
 	invalid := func(message string) error {
-		return &Error{Op: name, Key: j.key, Status: Status(wire.InvalidArgument), Message: message}
+		return &Error{Op: name, Key: j.key, Status: statusInvalidArgument, Message: message}
 	}
 	// The server would take any other for a path in the old syntax, which has other replies.
 	if path != "$" && !strings.HasPrefix(path, "$.") && !strings.HasPrefix(path, "$[") {
@@ -82,7 +83,7 @@ func writeJSON[T any](
 	if err != nil {
 		return none, err
 	}
-	return write(ctx, &j.collection, as, args...)
+	return write(ctx, j.collection, as, args...)
 }
 
 // Set replaces the values at a path, or adds a member to an object. The path $ creates the key. Set
@@ -114,20 +115,15 @@ func (j JSON) Append(ctx context.Context, path string, value any) (int64, error)
 }
 
 // TxnJSON is a JSON document in a transaction.
-type TxnJSON struct {
-	JSONReader
-	tx *Txn
-}
+type TxnJSON struct{ JSONReader }
 
 // JSON returns the document with this key.
-func (tx *Txn) JSON(key string) TxnJSON { return TxnJSON{JSONReader{tx.collection(key)}, tx} }
+func (tx *Txn) JSON(key string) TxnJSON { return TxnJSON{JSONReader{tx.collection(key)}} }
 
 func queueJSON[T any](j TxnJSON, as func(*reply) T, name, path string, values ...any) *Later[T] {
 	args, err := j.request(name, path, values...)
-	if j.tx.err == nil {
-		j.tx.err = err
-	}
-	return queueWrite(j.tx, j.key, as, args...)
+	j.txn.err = cmp.Or(j.txn.err, err)
+	return queueWrite(j.collection, as, args...)
 }
 
 // Set replaces the values at a path, or adds a member to an object.

@@ -14,44 +14,44 @@ type ListReader struct{ collection }
 
 // List returns the list with this key, which need not exist yet. Options: see Hash.
 func (c *Client) List(key string, opts ...Option) List {
-	return List{ListReader{collection{c: c, key: c.stored(key), opts: opts}}}
+	return List{ListReader{c.collection(key, opts)}}
 }
 
 // Len returns the number of elements.
 func (l ListReader) Len(ctx context.Context) (int64, error) {
-	return read(ctx, &l.collection, asInt, "LLEN", l.key)
+	return read(ctx, l.collection, asInt, "LLEN", l.key)
 }
 
 // At returns the element at a place, or ErrNotFound.
 func (l ListReader) At(ctx context.Context, place int64) (string, error) {
-	return read(ctx, &l.collection, asText, "LINDEX", l.key, formatInt(place))
+	return read(ctx, l.collection, asText, "LINDEX", l.key, formatInt(place))
 }
 
 // Range returns the elements from one place to another, both included. Range(ctx, 0, -1) returns all.
 func (l ListReader) Range(ctx context.Context, from, to int64) ([]string, error) {
-	return read(ctx, &l.collection, asTexts, "LRANGE", l.key, formatInt(from), formatInt(to))
+	return read(ctx, l.collection, asTexts, "LRANGE", l.key, formatInt(from), formatInt(to))
 }
 
 // PushLeft adds elements at the left end, one after the other, and returns the new length.
 func (l List) PushLeft(ctx context.Context, elements ...string) (int64, error) {
-	return write(ctx, &l.collection, asInt, withList(elements, "LPUSH", l.key)...)
+	return write(ctx, l.collection, asInt, withList(elements, "LPUSH", l.key)...)
 }
 
 // PushRight adds elements at the right end and returns the new length.
 func (l List) PushRight(ctx context.Context, elements ...string) (int64, error) {
-	return write(ctx, &l.collection, asInt, withList(elements, "RPUSH", l.key)...)
+	return write(ctx, l.collection, asInt, withList(elements, "RPUSH", l.key)...)
 }
 
 // PopLeft removes the first element and returns it, or ErrNotFound if there is none. With the
 // option WithWait it waits for one until ctx ends. No element is lost if the wait is cancelled.
 // After ErrUnknownOutcome, one may have been removed.
 func (l List) PopLeft(ctx context.Context, opts ...Option) (string, error) {
-	return popOrWait(ctx, &l.collection, opts, 0, asText, []string{"LPOP", l.key}, []string{"BLPOP", l.key, "0"})
+	return popOrWait(ctx, l.collection, opts, 0, asText, []string{"LPOP", l.key}, []string{"BLPOP", l.key, "0"})
 }
 
 // PopRight is PopLeft for the last element.
 func (l List) PopRight(ctx context.Context, opts ...Option) (string, error) {
-	return popOrWait(ctx, &l.collection, opts, 0, asText, []string{"RPOP", l.key}, []string{"BRPOP", l.key, "0"})
+	return popOrWait(ctx, l.collection, opts, 0, asText, []string{"RPOP", l.key}, []string{"BRPOP", l.key, "0"})
 }
 
 // PopLeftTo removes the first element, adds it at the right end of another list, and returns it. So
@@ -59,21 +59,21 @@ func (l List) PopRight(ctx context.Context, opts ...Option) (string, error) {
 // Option: WithWait.
 func (l List) PopLeftTo(ctx context.Context, other string, opts ...Option) (string, error) {
 	// The request that waits is not executed. It names only the list, so that list's leader can answer it.
-	return popOrWait(ctx, &l.collection, opts, 0, asText, []string{"LMOVE", l.key, other, "LEFT", "RIGHT"},
+	return popOrWait(ctx, l.collection, opts, 0, asText, []string{"LMOVE", l.key, other, "LEFT", "RIGHT"},
 		[]string{"BLPOP", l.key, "0"})
 }
 
 // SetAt replaces the element at a place.
 func (l List) SetAt(ctx context.Context, place int64, element string) error {
-	return noResult(write(ctx, &l.collection, asNothing, "LSET", l.key, formatInt(place), element))
+	return noResult(write(ctx, l.collection, asNothing, "LSET", l.key, formatInt(place), element))
 }
 
 // Remove removes all elements that are equal to element, and returns how many there were.
 func (l List) Remove(ctx context.Context, element string) (int64, error) {
-	return write(ctx, &l.collection, asInt, "LREM", l.key, "0", element)
+	return write(ctx, l.collection, asInt, "LREM", l.key, "0", element)
 }
 
 // Trim removes all elements but those from one place to another, both included.
 func (l List) Trim(ctx context.Context, from, to int64) error {
-	return noResult(write(ctx, &l.collection, asNothing, "LTRIM", l.key, formatInt(from), formatInt(to)))
+	return noResult(write(ctx, l.collection, asNothing, "LTRIM", l.key, formatInt(from), formatInt(to)))
 }

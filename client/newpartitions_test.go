@@ -94,7 +94,7 @@ func TestSplit_ProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
 				case r.Op == wire.OpScan:
 					page, keys := wire.BeginScanPage(nil), 0
 					if node == 0 {
-						page, keys = wire.AppendScanKey(page, []byte("moved")), 1
+						page, keys = wire.AppendSized(page, []byte("moved")), 1
 					}
 					wire.FinishScanPage(page, 0, 0, keys)
 					fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, page)

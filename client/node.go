@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -77,8 +78,7 @@ func (n *node) startLocked() {
 	if !n.started.Load() {
 		n.started.Store(true)
 		for _, l := range n.links {
-			c.wg.Add(1)
-			go l.run()
+			c.wg.Go(l.run)
 		}
 	}
 	if n.retired.CompareAndSwap(true, false) {
@@ -135,7 +135,7 @@ func (n *node) firstAttempt(ctx context.Context) (ended bool, err error) {
 		return true, nil
 	}
 	if err = l.lastError(); err == nil && ctx.Err() != nil {
-		err = &Error{Op: "OPEN", Node: n.address, Status: Status(wire.Timeout), Cause: ctx.Err()}
+		err = &Error{Op: "OPEN", Node: n.address, Status: statusTimeout, Cause: ctx.Err()}
 	}
 	return err != nil, err
 }
@@ -237,7 +237,6 @@ func (l *link) park() {
 
 // run connects, reads and connects again until the node is removed.
 func (l *link) run() {
-	defer l.node.client.wg.Done()
 	var pause backoff.Pause
 	for l.park(); l.ctx.Err() == nil; l.park() {
 		cn, err := l.dial()
@@ -249,26 +248,23 @@ func (l *link) run() {
 			l.publish(nil, &Error{
 				Op:     "CONNECTION",
 				Node:   l.node.address,
-				Status: Status(wire.Unavailable),
+				Status: statusUnavailable,
 				Cause:  cn.cause(),
 			})
 			if cn.reads.Load() > 0 {
 				pause.Reset() // the connection was useful
 			}
 		}
-		var e *Error
 		wait := pause.Take(retry.DialPauses, rand.Uint64())
-		if errors.As(err, &e) && e.RetryAfter > wait {
-			wait = e.RetryAfter
+		if e, ok := errors.AsType[*Error](err); ok {
+			wait = max(wait, e.RetryAfter)
 		}
-		timer := time.NewTimer(wait)
 		select {
-		case <-timer.C:
+		case <-time.After(wait):
 		case <-l.needed:
 			pause.Reset()
 		case <-l.ctx.Done():
 		}
-		timer.Stop()
 	}
 	l.publish(nil, ErrClosed)
 }
@@ -349,7 +345,7 @@ func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err 
 			return hello, buf[n:], l.checkHello(&hello)
 		}
 		if len(buf) == cap(buf) {
-			buf = append(buf, make([]byte, len(buf))...)[:len(buf)]
+			buf = slices.Grow(buf, len(buf))
 		}
 		n, err = nc.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+n]

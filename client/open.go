@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,7 +75,7 @@ func (o Options) withDefaults() (Options, error) {
 			return o, fmt.Errorf("vegadb: address %q is not host:port: %w", a, err)
 		}
 	}
-	o.Addresses = append([]string(nil), o.Addresses...)
+	o.Addresses = slices.Clone(o.Addresses)
 	if o.Connections == 0 {
 		o.Connections = 1
 	}
@@ -123,9 +124,8 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	}
 	c.sweeper.init(opts.Timeout)
 	c.addSeeds()
-	c.wg.Add(2)
-	go c.sweep()
-	go c.refreshLoop()
+	c.wg.Go(c.sweep)
+	c.wg.Go(c.refreshLoop)
 	first, err := c.connectSeeds(ctx)
 	if err != nil {
 		c.Close()

@@ -278,3 +278,6 @@ func ttlMs(d time.Duration) uint64 {
 
 // unixMs returns at least 1, because 0 means "never". Times before 1970 are in the past anyway.
 func unixMs(t time.Time) uint64 { return uint64(max(t.UnixMilli(), 1)) }
+
+// misplaced returns the message for an option that was given to a method which does not take it.
+func (o *Option) misplaced() string { return "option " + o.kind.String() + " does not apply here" }

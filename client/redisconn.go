@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // redisConn is a connection in Redis's protocol (RESP3), for what the native protocol lacks:
@@ -107,9 +106,7 @@ func replyError(reply []byte) *Error {
 }
 
 func (rc *redisConn) send(args ...string) error {
-	var w resp.Writer
-	w.Strings(args)
-	_, err := rc.nc.Write(w.Buf)
+	_, err := rc.nc.Write(resp.AppendCommand(nil, args))
 	return err
 }
 
@@ -130,17 +127,17 @@ func (c *Client) interrupted(ctx context.Context, cause error) *Error {
 	case c.isClosed():
 		return &Error{Status: statusClosed}
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return &Error{Status: Status(wire.Timeout), Cause: ctx.Err()}
+		return &Error{Status: statusTimeout, Cause: ctx.Err()}
 	case ctx.Err() != nil:
 		return &Error{Status: statusCanceled, Cause: ctx.Err()}
 	}
-	return &Error{Status: Status(wire.Unavailable), Cause: cause}
+	return &Error{Status: statusUnavailable, Cause: cause}
 }
 
 // withTimeout applies Options.Timeout to a context without a deadline.
 func (c *Client) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok || c.opts.Timeout < 0 {
-		return context.WithCancel(ctx)
+		return ctx, func() {}
 	}
 	return context.WithTimeout(ctx, c.opts.Timeout)
 }

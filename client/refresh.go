@@ -21,7 +21,6 @@ func (c *Client) refreshSoon() {
 
 // refreshLoop is the goroutine that sends topology requests.
 func (c *Client) refreshLoop() {
-	defer c.wg.Done()
 	var pause backoff.Pause
 	var last time.Time
 	for {

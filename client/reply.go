@@ -33,7 +33,7 @@ func (r *reply) next() resp.Reply {
 func (r *reply) malformed() {
 	if r.err == nil {
 		r.err = &Error{
-			Status:  Status(wire.ProtocolError),
+			Status:  statusProtocolError,
 			Message: "the reply has another form than that of this command",
 		}
 	}
@@ -156,5 +156,5 @@ func commandError(text string) *Error {
 			return &Error{Status: Status(known.status), Message: text}
 		}
 	}
-	return &Error{Status: Status(wire.InvalidArgument), Message: text}
+	return &Error{Status: statusInvalidArgument, Message: text}
 }

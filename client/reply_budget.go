@@ -31,11 +31,9 @@ func (cn *conn) signalReplyBudget() {
 // an error shortly before the deadline, because an attempt that times out may pop a job that no
 // client receives.
 func (cn *conn) awaitReplyBudget(ctx context.Context, maxWait time.Duration, began time.Time) error {
-	timer := time.NewTimer(maxWait)
-	defer timer.Stop()
 	select {
 	case <-cn.replyBudgetFreed:
-	case <-timer.C:
+	case <-time.After(maxWait):
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -170,12 +170,10 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 			return nil, c.annotate(cl, e)
 		}
 		n.start()
-		var timer *time.Timer
 		var again <-chan time.Time
 		if clustered { // the leader may have changed
 			c.refreshSoon()
-			timer = time.NewTimer(poll.Take(retry.ElectPauses, rand.Uint64()))
-			again = timer.C
+			again = time.After(poll.Take(retry.ElectPauses, rand.Uint64()))
 		}
 		ended := false
 		select {
@@ -185,11 +183,8 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 		case <-ctx.Done():
 			ended = true
 		}
-		if timer != nil {
-			timer.Stop()
-		}
 		if ended {
-			e := &Error{Status: Status(wire.Unavailable), Cause: ctx.Err()}
+			e := &Error{Status: statusUnavailable, Cause: ctx.Err()}
 			if errors.Is(ctx.Err(), context.Canceled) {
 				e.Status = statusCanceled
 			}

@@ -47,7 +47,7 @@ func (c *Client) route(cl *call) *node {
 		cl.slots = r.slots
 		cl.placed = true
 	}
-	if cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency == wire.SessionReads && !cl.raw {
+	if cl.readsSession() && !cl.raw {
 		if seen := c.tokens.Load(); seen != nil {
 			seen.prepare(cl)
 		}

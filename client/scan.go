@@ -40,7 +40,7 @@ func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, erro
 			for {
 				ok, err := page.Next(&e)
 				if err != nil {
-					yield(Entry{}, &Error{Op: wire.OpScan.Name(), Status: Status(wire.ProtocolError), Cause: err})
+					yield(Entry{}, &Error{Op: wire.OpScan.Name(), Status: statusProtocolError, Cause: err})
 					return
 				}
 				if !ok {

@@ -23,37 +23,37 @@ type Scored struct {
 
 // SortedSet returns the sorted set with this key, which need not exist yet. Options: see Hash.
 func (c *Client) SortedSet(key string, opts ...Option) SortedSet {
-	return SortedSet{SortedSetReader{collection{c: c, key: c.stored(key), opts: opts}}}
+	return SortedSet{SortedSetReader{c.collection(key, opts)}}
 }
 
 // Score returns the score of a member, or ErrNotFound.
 func (s SortedSetReader) Score(ctx context.Context, member string) (float64, error) {
-	return read(ctx, &s.collection, asFloat, "ZSCORE", s.key, member)
+	return read(ctx, s.collection, asFloat, "ZSCORE", s.key, member)
 }
 
 // Rank returns the place of a member, or ErrNotFound. The lowest score has rank 0.
 func (s SortedSetReader) Rank(ctx context.Context, member string) (int64, error) {
-	return read(ctx, &s.collection, asRank, "ZRANK", s.key, member)
+	return read(ctx, s.collection, asRank, "ZRANK", s.key, member)
 }
 
 // RankFromTop is Rank from the other end: the highest score has rank 0.
 func (s SortedSetReader) RankFromTop(ctx context.Context, member string) (int64, error) {
-	return read(ctx, &s.collection, asRank, "ZREVRANK", s.key, member)
+	return read(ctx, s.collection, asRank, "ZREVRANK", s.key, member)
 }
 
 // Len returns the number of members.
 func (s SortedSetReader) Len(ctx context.Context) (int64, error) {
-	return read(ctx, &s.collection, asInt, "ZCARD", s.key)
+	return read(ctx, s.collection, asInt, "ZCARD", s.key)
 }
 
 // Count returns the number of members with scores from low to high, both included. math.Inf is "no limit".
 func (s SortedSetReader) Count(ctx context.Context, low, high float64) (int64, error) {
-	return read(ctx, &s.collection, asInt, "ZCOUNT", s.key, formatFloat(low), formatFloat(high))
+	return read(ctx, s.collection, asInt, "ZCOUNT", s.key, formatFloat(low), formatFloat(high))
 }
 
 // Range returns the members from one rank to another, both included, with the lowest score first.
 func (s SortedSetReader) Range(ctx context.Context, from, to int64) ([]Scored, error) {
-	return read(ctx, &s.collection, asScored, "ZRANGE", s.key, formatInt(from), formatInt(to), "WITHSCORES")
+	return read(ctx, s.collection, asScored, "ZRANGE", s.key, formatInt(from), formatInt(to), "WITHSCORES")
 }
 
 // Highest returns the n members with the highest scores, the highest first.
@@ -61,13 +61,13 @@ func (s SortedSetReader) Highest(ctx context.Context, n int64) ([]Scored, error)
 	if n <= 0 {
 		return nil, nil
 	}
-	return read(ctx, &s.collection, asScored, "ZRANGE", s.key, "0", formatInt(n-1), "REV", "WITHSCORES")
+	return read(ctx, s.collection, asScored, "ZRANGE", s.key, "0", formatInt(n-1), "REV", "WITHSCORES")
 }
 
 // Between returns up to limit members with scores from low to high, both included, with the lowest
 // score first. math.Inf is "no limit" for a score, and a negative limit for the number.
 func (s SortedSetReader) Between(ctx context.Context, low, high float64, limit int64) ([]Scored, error) {
-	return read(ctx, &s.collection, asScored, "ZRANGE", s.key, formatFloat(low),
+	return read(ctx, s.collection, asScored, "ZRANGE", s.key, formatFloat(low),
 		formatFloat(high), "BYSCORE", "LIMIT", "0", formatInt(limit), "WITHSCORES")
 }
 
@@ -78,36 +78,36 @@ func (s SortedSet) Add(ctx context.Context, member string, score float64) error 
 
 // AddMany stores several members at once.
 func (s SortedSet) AddMany(ctx context.Context, members ...Scored) error {
-	return noResult(write(ctx, &s.collection, asNothing, withList(scores(members), "ZADD", s.key)...))
+	return noResult(write(ctx, s.collection, asNothing, withList(scores(members), "ZADD", s.key)...))
 }
 
 // Increment adds delta to the score of a member, and returns the sum. If the member does not exist,
 // it starts at 0.
 func (s SortedSet) Increment(ctx context.Context, member string, delta float64) (float64, error) {
-	return write(ctx, &s.collection, asFloat, "ZINCRBY", s.key, formatFloat(delta), member)
+	return write(ctx, s.collection, asFloat, "ZINCRBY", s.key, formatFloat(delta), member)
 }
 
 // Remove removes members and returns how many there were.
 func (s SortedSet) Remove(ctx context.Context, members ...string) (int64, error) {
-	return write(ctx, &s.collection, asInt, withList(members, "ZREM", s.key)...)
+	return write(ctx, s.collection, asInt, withList(members, "ZREM", s.key)...)
 }
 
 // RemoveBetween removes all members with scores from low to high, both included, and returns how
 // many there were.
 func (s SortedSet) RemoveBetween(ctx context.Context, low, high float64) (int64, error) {
-	return write(ctx, &s.collection, asInt, "ZREMRANGEBYSCORE", s.key, formatFloat(low), formatFloat(high))
+	return write(ctx, s.collection, asInt, "ZREMRANGEBYSCORE", s.key, formatFloat(low), formatFloat(high))
 }
 
 // PopLowest removes the member with the lowest score and returns it, or ErrNotFound if there is
 // none. Option: WithWait, see List.PopLeft.
 func (s SortedSet) PopLowest(ctx context.Context, opts ...Option) (Scored, error) {
-	return popOrWait(ctx, &s.collection, opts, 0, asOneScored,
+	return popOrWait(ctx, s.collection, opts, 0, asOneScored,
 		[]string{"ZPOPMIN", s.key}, []string{"BZPOPMIN", s.key, "0"})
 }
 
 // PopHighest is PopLowest for the highest score.
 func (s SortedSet) PopHighest(ctx context.Context, opts ...Option) (Scored, error) {
-	return popOrWait(ctx, &s.collection, opts, 0, asOneScored,
+	return popOrWait(ctx, s.collection, opts, 0, asOneScored,
 		[]string{"ZPOPMAX", s.key}, []string{"BZPOPMAX", s.key, "0"})
 }
 

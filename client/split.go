@@ -71,9 +71,8 @@ func (c *Client) GetBatchInto(ctx context.Context, keys []string, buf *BatchBuff
 	prefetchKeys(keys)
 	run := batchRun{
 		c: c, op: wire.OpGetBatch, opts: opts, allowed: readOptions, buf: buf, results: buf.begin(len(keys)),
-		item:  func(dst []byte, i int) []byte { return wire.AppendBatchKey(dst, keys[i]) },
-		key:   func(i int) []byte { return viewOf(keys[i]) },
-		isInt: nil,
+		item: func(dst []byte, i int) []byte { return wire.AppendSized(dst, keys[i]) },
+		key:  func(i int) []byte { return viewOf(keys[i]) },
 	}
 	return run.do(ctx)
 }
@@ -143,7 +142,7 @@ func (b *batchRun) do(ctx context.Context) ([]Result, error) {
 			moved = b.send(ctx, b.split(r, moved, false))
 		}
 		for _, i := range moved {
-			b.fail(i, &Error{Op: b.op.Name(), Status: Status(wire.Unavailable), Cause: ctx.Err(),
+			b.fail(i, &Error{Op: b.op.Name(), Status: statusUnavailable, Cause: ctx.Err(),
 				Message: "the leader of the key's partition is not known"})
 		}
 	}
@@ -380,7 +379,7 @@ func (b *batchRun) outcome() ([]Result, error) {
 	text := fmt.Sprintf("%d of %d writes failed or have an unknown outcome: see the results", b.failed, len(b.results))
 	return b.results, &Error{
 		Op:      b.op.Name(),
-		Status:  Status(wire.UnknownOutcome),
+		Status:  statusUnknownOutcome,
 		Cause:   b.err,
 		Message: wire.UnknownText(text),
 	}
@@ -395,16 +394,13 @@ func (c *Client) awaitRoutes(ctx context.Context) *routes {
 			return r
 		}
 		c.refreshSoon()
-		timer := time.NewTimer(pause.Take(retry.ElectPauses, rand.Uint64()))
 		select {
 		case <-changed:
-		case <-timer.C:
+		case <-time.After(pause.Take(retry.ElectPauses, rand.Uint64())):
 		case <-ctx.Done():
 		case <-c.closing:
-			timer.Stop()
 			return nil
 		}
-		timer.Stop()
 	}
 }
 

@@ -6,6 +6,15 @@ import "github.com/prakashpandey/vegadb/internal/protocol/wire"
 // handle errors, use errors.Is with the Err… values.
 type Status uint16
 
+// Statuses of the protocol that the client also gives to errors of its own.
+const (
+	statusUnavailable     = Status(wire.Unavailable)
+	statusInvalidArgument = Status(wire.InvalidArgument)
+	statusUnknownOutcome  = Status(wire.UnknownOutcome)
+	statusTimeout         = Status(wire.Timeout)
+	statusProtocolError   = Status(wire.ProtocolError)
+)
+
 // Statuses that only this client uses; no server sends them.
 const (
 	statusClosed   Status = 0xFF00

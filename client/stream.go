@@ -26,46 +26,46 @@ type Message struct {
 
 // Stream returns the stream with this key, which need not exist yet. Options: see Hash.
 func (c *Client) Stream(key string, opts ...Option) Stream {
-	return Stream{StreamReader{collection{c: c, key: c.stored(key), opts: opts}}}
+	return Stream{StreamReader{c.collection(key, opts)}}
 }
 
 // Len returns the number of messages.
 func (s StreamReader) Len(ctx context.Context) (int64, error) {
-	return read(ctx, &s.collection, asInt, "XLEN", s.key)
+	return read(ctx, s.collection, asInt, "XLEN", s.key)
 }
 
 // Range returns up to limit messages whose IDs are from first to last, both included. "-" is the
 // first message of the stream and "+" its last.
 func (s StreamReader) Range(ctx context.Context, first, last string, limit int64) ([]Message, error) {
-	return read(ctx, &s.collection, asMessages, "XRANGE", s.key, first, last, "COUNT", formatInt(limit))
+	return read(ctx, s.collection, asMessages, "XRANGE", s.key, first, last, "COUNT", formatInt(limit))
 }
 
 // Newest returns the last n messages, the newest first.
 func (s StreamReader) Newest(ctx context.Context, n int64) ([]Message, error) {
-	return read(ctx, &s.collection, asMessages, "XREVRANGE", s.key, "+", "-", "COUNT", formatInt(n))
+	return read(ctx, s.collection, asMessages, "XREVRANGE", s.key, "+", "-", "COUNT", formatInt(n))
 }
 
 // After returns up to limit messages that follow the one with an ID; "0" is the beginning. If there
 // are none, it returns ErrNotFound. With the option WithWait, it waits for one until ctx ends.
 func (s StreamReader) After(ctx context.Context, id string, limit int64, opts ...Option) ([]Message, error) {
-	return popOrWait(ctx, &s.collection, opts, wire.CommandReads, asRead,
+	return popOrWait(ctx, s.collection, opts, wire.CommandReads, asRead,
 		[]string{"XREAD", "COUNT", formatInt(limit), "STREAMS", s.key, id},
 		[]string{"XREAD", "BLOCK", "0", "STREAMS", s.key, id})
 }
 
 // Add appends a message and returns its ID.
 func (s Stream) Add(ctx context.Context, fields map[string]string) (id string, err error) {
-	return write(ctx, &s.collection, asText, append([]string{"XADD", s.key, "*"}, pairs(fields)...)...)
+	return write(ctx, s.collection, asText, append([]string{"XADD", s.key, "*"}, pairs(fields)...)...)
 }
 
 // Trim removes the oldest messages until at most n are left, and returns how many it has removed.
 func (s Stream) Trim(ctx context.Context, n int64) (int64, error) {
-	return write(ctx, &s.collection, asInt, "XTRIM", s.key, "MAXLEN", formatInt(n))
+	return write(ctx, s.collection, asInt, "XTRIM", s.key, "MAXLEN", formatInt(n))
 }
 
 // Delete removes messages and returns how many there were.
 func (s Stream) Delete(ctx context.Context, ids ...string) (int64, error) {
-	return write(ctx, &s.collection, asInt, withList(ids, "XDEL", s.key)...)
+	return write(ctx, s.collection, asInt, withList(ids, "XDEL", s.key)...)
 }
 
 // Group is a group of consumers of a stream. Each message goes to one consumer, which acknowledges
@@ -88,14 +88,14 @@ func (s Stream) Group(name string) Group { return Group{collection: s.collection
 // the given ID: "0" is the beginning of the stream, and "$" its end. If the group exists, Create
 // returns ErrAlreadyExists.
 func (g Group) Create(ctx context.Context, after string) error {
-	return noResult(write(ctx, &g.collection, asNothing, "XGROUP", "CREATE", g.key, g.name, after, "MKSTREAM"))
+	return noResult(write(ctx, g.collection, asNothing, "XGROUP", "CREATE", g.key, g.name, after, "MKSTREAM"))
 }
 
 // Read returns up to limit messages that no consumer has received yet, and assigns them to
 // consumer, which can be any name. If there are none, it returns ErrNotFound. With the option
 // WithWait, it waits for one until ctx ends.
 func (g Group) Read(ctx context.Context, consumer string, limit int64, opts ...Option) ([]Message, error) {
-	return popOrWait(ctx, &g.collection, opts, 0, asRead,
+	return popOrWait(ctx, g.collection, opts, 0, asRead,
 		[]string{"XREADGROUP", "GROUP", g.name, consumer, "COUNT", formatInt(limit), "STREAMS", g.key, ">"},
 		[]string{"XREADGROUP", "GROUP", g.name, consumer, "BLOCK", "0", "STREAMS", g.key, ">"})
 }
@@ -103,13 +103,13 @@ func (g Group) Read(ctx context.Context, consumer string, limit int64, opts ...O
 // Ack acknowledges that messages have been processed. It returns how many of them were not
 // acknowledged before.
 func (g Group) Ack(ctx context.Context, ids ...string) (int64, error) {
-	return write(ctx, &g.collection, asInt, withList(ids, "XACK", g.key, g.name)...)
+	return write(ctx, g.collection, asInt, withList(ids, "XACK", g.key, g.name)...)
 }
 
 // Claim takes over up to limit messages that other consumers received at least idle ago and have
 // not acknowledged, for example because they have died. It assigns them to consumer.
 func (g Group) Claim(ctx context.Context, consumer string, idle time.Duration, limit int64) ([]Message, error) {
-	return write(ctx, &g.collection, func(r *reply) []Message {
+	return write(ctx, g.collection, func(r *reply) []Message {
 		if n, _ := r.array(); n < 2 {
 			r.malformed()
 			return nil

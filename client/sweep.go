@@ -68,7 +68,6 @@ func (s *sweeper) spent(cl *call) time.Duration {
 
 // sweep is the sweeper's goroutine.
 func (c *Client) sweep() {
-	defer c.wg.Done()
 	s := &c.sweeper
 	ticker := time.NewTicker(s.tick)
 	ticker.Stop()

@@ -59,11 +59,8 @@ type txnKey struct {
 // The keys may be in any partitions. In a cluster, a transaction is faster if they are in one, which a
 // common {tag} ensures.
 func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
-	if _, bounded := ctx.Deadline(); !bounded && c.opts.Timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.opts.Timeout)
-		defer cancel()
-	}
+	ctx, cancel := c.withTimeout(ctx)
+	defer cancel()
 	var pause backoff.Pause
 	for {
 		tx := &Txn{c: c}
@@ -73,7 +70,7 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 		}
 		if !pause.Sleep(ctx, txnPauses()) {
 			return tx.annotate(&Error{
-				Status:  Status(wire.Timeout),
+				Status:  statusTimeout,
 				Cause:   ctx.Err(),
 				Message: "other clients keep changing the keys",
 			})
@@ -125,12 +122,12 @@ func (tx *Txn) commit(ctx context.Context) (committed bool, err error) {
 	keys := scratch[:0]
 	for _, k := range tx.keys {
 		keys = append(keys, k.key)
-		cl.body = wire.AppendCommandArg(cl.body, k.key)
+		cl.body = wire.AppendSized(cl.body, k.key)
 		version := "*"
 		if k.read {
 			version = strconv.FormatUint(k.version, 10)
 		}
-		cl.body = wire.AppendCommandArg(cl.body, version)
+		cl.body = wire.AppendSized(cl.body, version)
 	}
 	cl.body = append(cl.body, tx.commands...)
 	wire.FinishCommand(cl.body, 0, 3+2*len(tx.keys)+tx.args)
@@ -161,7 +158,7 @@ func (tx *Txn) checkRequired(ctx context.Context) error {
 			continue
 		}
 		v := collection{c: tx.c, key: k.key}
-		version, err := read(ctx, &v, func(r *reply) uint64 {
+		version, err := read(ctx, v, func(r *reply) uint64 {
 			r.array()
 			version, _ := strconv.ParseUint(asText(r), 10, 64)
 			return version
@@ -216,7 +213,7 @@ func (tx *Txn) mayRead(key string) error {
 	return &Error{
 		Op:      txnName,
 		Key:     key,
-		Status:  Status(wire.InvalidArgument),
+		Status:  statusInvalidArgument,
 		Message: "the transaction has already written this key: read first, then write",
 	}
 }
@@ -235,16 +232,17 @@ func (l *Later[T]) Result() (T, error) { return l.value, l.err }
 var errNotCommitted = errors.New("vegadb: the transaction was not committed")
 
 // queueWrite adds a command to the transaction.
-func queueWrite[T any](tx *Txn, key string, as func(*reply) T, args ...string) *Later[T] {
+func queueWrite[T any](v collection, as func(*reply) T, args ...string) *Later[T] {
+	tx, key := v.txn, v.key
 	l := &Later[T]{err: errNotCommitted}
 	if args == nil { // nothing to do
 		l.err = nil
 		return l
 	}
 	tx.keyState(key).written = true
-	tx.commands = wire.AppendCommandArg(tx.commands, strconv.Itoa(len(args)))
+	tx.commands = wire.AppendSized(tx.commands, strconv.Itoa(len(args)))
 	for _, arg := range args {
-		tx.commands = wire.AppendCommandArg(tx.commands, arg)
+		tx.commands = wire.AppendSized(tx.commands, arg)
 	}
 	tx.args += 1 + len(args)
 	tx.results = append(tx.results, func(r *reply) {

@@ -126,38 +126,45 @@ func (o *Options) setDatabase(number string) error {
 	return nil
 }
 
-// urlParameters has a function for each parameter except those of TLS.
-var urlParameters = map[string]func(o *Options, value string) error{
-	"db":                  (*Options).setDatabase,
-	"client_name":         func(o *Options, v string) error { o.Name = v; return nil },
-	"zone":                func(o *Options, v string) error { o.Zone = v; return nil },
-	"connections":         func(o *Options, v string) error { return parse(&o.Connections, v, strconv.Atoi) },
-	"max_in_flight":       func(o *Options, v string) error { return parse(&o.MaxInFlight, v, strconv.Atoi) },
-	"max_in_flight_bytes": func(o *Options, v string) error { return parse(&o.MaxInFlightBytes, v, strconv.Atoi) },
-	"timeout":             func(o *Options, v string) error { return parse(&o.Timeout, v, time.ParseDuration) },
-	"dial_timeout":        func(o *Options, v string) error { return parse(&o.DialTimeout, v, time.ParseDuration) },
-	"no_sessions":         func(o *Options, v string) error { return parse(&o.NoSessions, v, strconv.ParseBool) },
-}
-
-func parse[T any](field *T, value string, by func(string) (T, error)) (err error) {
-	*field, err = by(value)
-	return err
+// set takes a parameter of a URL that is not about TLS.
+func (o *Options) set(name, value string) (known bool, err error) {
+	switch name {
+	case "db":
+		err = o.setDatabase(value)
+	case "client_name":
+		o.Name = value
+	case "zone":
+		o.Zone = value
+	case "connections":
+		o.Connections, err = strconv.Atoi(value)
+	case "max_in_flight":
+		o.MaxInFlight, err = strconv.Atoi(value)
+	case "max_in_flight_bytes":
+		o.MaxInFlightBytes, err = strconv.Atoi(value)
+	case "timeout":
+		o.Timeout, err = time.ParseDuration(value)
+	case "dial_timeout":
+		o.DialTimeout, err = time.ParseDuration(value)
+	case "no_sessions":
+		o.NoSessions, err = strconv.ParseBool(value)
+	default:
+		return false, nil
+	}
+	return true, err
 }
 
 func (o *Options) setParameters(values url.Values, wantsTLS bool) error {
 	secure := urlTLS{wanted: wantsTLS}
 	for name, list := range values {
-		var err error
-		set, known := urlParameters[name]
-		switch {
-		case len(list) > 1:
+		if len(list) > 1 {
 			return errURL("the parameter %q is there twice", name)
-		case known:
-			err = set(o, list[0])
-		default:
-			if known, err = secure.set(name, list[0]); !known {
-				return errURL("there is no parameter %q", name)
-			}
+		}
+		known, err := o.set(name, list[0])
+		if !known {
+			known, err = secure.set(name, list[0])
+		}
+		if !known {
+			return errURL("there is no parameter %q", name)
 		}
 		if err != nil {
 			return errURL("the parameter %s: %w", name, err)

@@ -118,7 +118,7 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 	after := ""
 	for i := range opts {
 		if opts[i].kind != optAfter {
-			return nil, w.invalidArgument("option " + opts[i].kind.String() + " does not apply here")
+			return nil, w.invalidArgument(opts[i].misplaced())
 		}
 		after = opts[i].text
 	}
@@ -162,7 +162,7 @@ func (w *Watcher) begin(ctx context.Context, p *watchedPartition) error {
 }
 
 func (w *Watcher) invalidArgument(message string) error {
-	return &Error{Op: wire.OpWatch.Name(), Key: w.key, Status: Status(wire.InvalidArgument), Message: message}
+	return &Error{Op: wire.OpWatch.Name(), Key: w.key, Status: statusInvalidArgument, Message: message}
 }
 
 // request sends a request to the leader of a partition.

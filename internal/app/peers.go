@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strconv"
@@ -101,10 +102,7 @@ func autoAddr(host, addr string, offset int) string {
 
 // advertised returns the address at which clients reach the node.
 func (n *Node) advertised() string {
-	if n.cfg.AdvertiseAddr != "" {
-		return n.cfg.AdvertiseAddr
-	}
-	return n.Addr()
+	return cmp.Or(n.cfg.AdvertiseAddr, n.Addr())
 }
 
 // PeerAddr returns the address at which other nodes reach this node, or "" without peers.

@@ -158,7 +158,7 @@ func TestNative_EveryNativeOperationIsAnswered(t *testing.T) {
 	batch := func(keys ...string) []byte {
 		b := wire.BeginBatch(nil)
 		for _, k := range keys {
-			b = wire.AppendBatchKey(b, k)
+			b = wire.AppendSized(b, k)
 		}
 		wire.FinishBatch(b, 0, len(keys))
 		return b
@@ -286,7 +286,7 @@ func TestNative_BatchIsCutByPartitionUnderItsSession(t *testing.T) {
 	f.mu.Unlock()
 	get := wire.BeginBatch(nil)
 	for _, k := range append(keys, "none") {
-		get = wire.AppendBatchKey(get, k)
+		get = wire.AppendSized(get, k)
 	}
 	wire.FinishBatch(get, 0, 41)
 	for i, r := range items(t, c.ask(wire.Request{Op: wire.OpGetBatch, ID: 6, Body: get})) {
@@ -400,7 +400,7 @@ func TestNative_ReplyThatFitsNoFrameIsRefused(t *testing.T) {
 	c := startRouter(t, f).native()
 	get := wire.BeginBatch(nil)
 	for i := range 3 {
-		get = wire.AppendBatchKey(get, f.keyIn(i, 0))
+		get = wire.AppendSized(get, f.keyIn(i, 0))
 	}
 	wire.FinishBatch(get, 0, 3)
 	if r := c.ask(wire.Request{Op: wire.OpGetBatch, Body: get}); r.Status != wire.TooLarge {

@@ -143,7 +143,7 @@ func (p *page) add(e *store.Entry) {
 	}
 	switch {
 	case keysOnly:
-		p.buf = wire.AppendScanKey(p.buf, e.Key)
+		p.buf = wire.AppendSized(p.buf, e.Key)
 	case isString:
 		p.buf = wire.AppendScanEntry(p.buf, e.Key, value, p.offset.Version(e.Version), uint64(e.ExpireAt))
 	default:

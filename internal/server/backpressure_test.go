@@ -80,7 +80,7 @@ func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
 	n := h.connectNative()
 	body := wire.BeginBatch(nil)
 	for range 11 {
-		body = wire.AppendBatchKey(body, "k")
+		body = wire.AppendSized(body, "k")
 	}
 	wire.FinishBatch(body, 0, 11)
 	if r := n.roundTrip(wire.Request{Op: wire.OpGetBatch, Body: body}); r.Status != wire.TooLarge {

@@ -459,7 +459,7 @@ func TestLease_ThatEndsMeanwhileIsNotShown(t *testing.T) {
 func keysBody(keys ...string) []byte {
 	body := wire.BeginBatch(nil)
 	for _, k := range keys {
-		body = wire.AppendBatchKey(body, k)
+		body = wire.AppendSized(body, k)
 	}
 	wire.FinishBatch(body, 0, len(keys))
 	return body

@@ -57,7 +57,7 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 	}
 	batch := wire.BeginBatch(nil)
 	for _, key := range []string{"other", "deleted"} {
-		batch = wire.AppendBatchKey(batch, key)
+		batch = wire.AppendSized(batch, key)
 	}
 	wire.FinishBatch(batch, 0, 2)
 	for what, req := range map[string]wire.Request{

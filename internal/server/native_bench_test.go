@@ -37,7 +37,7 @@ func batchOfPuts(n int) []byte {
 func batchOfGets(n int) []byte {
 	body := wire.BeginBatch(nil)
 	for range n {
-		body = wire.AppendBatchKey(body, fmt.Sprintf("key:%012d", rand.IntN(100_000)))
+		body = wire.AppendSized(body, fmt.Sprintf("key:%012d", rand.IntN(100_000)))
 	}
 	wire.FinishBatch(body, 0, n)
 	return frameOf(2, wire.OpGetBatch, 0, body)

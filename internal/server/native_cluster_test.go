@@ -372,7 +372,7 @@ func TestNative_SessionsGoIntoEntries(t *testing.T) {
 func commandOf(flags uint8, version uint8, args ...string) wire.Request {
 	body := wire.BeginCommand(nil, version)
 	for _, arg := range args {
-		body = wire.AppendCommandArg(body, arg)
+		body = wire.AppendSized(body, arg)
 	}
 	wire.FinishCommand(body, 0, len(args))
 	return wire.Request{Op: wire.OpCommand, OpFlags: flags, Body: body}

@@ -234,12 +234,12 @@ func TestNative_BatchesKeepTheOrderOfTheirItems(t *testing.T) {
 		gets := wire.BeginBatch(nil)
 		for i := range keys { // over all partitions, each key twice: the later one wins
 			items = append(items, put(fmt.Sprint("key-", i), "early"), put(fmt.Sprint("key-", (i*7)%keys), fmt.Sprint("late-", (i*7)%keys)))
-			gets = wire.AppendBatchKey(gets, fmt.Sprint("key-", i))
+			gets = wire.AppendSized(gets, fmt.Sprint("key-", i))
 		}
 		for i := range keys {
 			items = append(items, put(fmt.Sprint("key-", i), fmt.Sprint("last-", i)))
 		}
-		gets = wire.AppendBatchKey(gets, "absent")
+		gets = wire.AppendSized(gets, "absent")
 		wire.FinishBatch(gets, 0, keys+1)
 		items = append(items,
 			writeItem{op: wire.OpIncrement, body: wire.AppendIncrement(nil, 0, "counter", 4, 0)},
@@ -304,7 +304,7 @@ func TestNative_ReadBatchesOfEverySizeAnswerEachKeyInOrder(t *testing.T) {
 			}
 		}
 		wire.FinishBatch(gets, 0, n+1)
-		gets = wire.AppendBatchKey(gets, fmt.Sprint("key-", n))
+		gets = wire.AppendSized(gets, fmt.Sprint("key-", n))
 		expect(t, "a last key that is cut off", c.do(wire.OpGetBatch, 0, gets[:len(gets)-1]), wire.InvalidArgument, "")
 		c.put(fmt.Sprint("key-", n), fmt.Sprint(n))
 	}
@@ -441,7 +441,7 @@ func TestNative_OperationsAreHeldToTheUsersRights(t *testing.T) {
 			if seen := shop.scanAll(0, "", 10); len(seen) != 1 || seen["shop:1"] != 1 {
 				t.Errorf("shop scans %v", seen)
 			}
-			gets := wire.AppendBatchKey(wire.AppendBatchKey(wire.BeginBatch(nil), "other"), "shop:1")
+			gets := wire.AppendSized(wire.AppendSized(wire.BeginBatch(nil), "other"), "shop:1")
 			wire.FinishBatch(gets, 0, 2)
 			got := itemResults(t, shop.do(wire.OpGetBatch, 0, gets))
 			if got[0].Status != wire.PermissionDenied || string(got[1].Body) != "mine" {

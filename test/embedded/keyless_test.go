@@ -39,7 +39,7 @@ func newRetrier(t *testing.T, addr string) *retrier {
 func (r *retrier) send(sequence int, args ...string) string {
 	body := wire.BeginCommand(nil, 2)
 	for _, arg := range args {
-		body = wire.AppendCommandArg(body, []byte(arg))
+		body = wire.AppendSized(body, []byte(arg))
 	}
 	wire.FinishCommand(body, 0, len(args))
 	req := wire.Request{Op: wire.OpCommand, OpFlags: r.flags, Flags: wire.FlagSession, Body: body}

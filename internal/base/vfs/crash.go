@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"bytes"
 	"errors"
 	"maps"
 	"math/rand"
@@ -58,8 +59,7 @@ func (c *crash) coin() bool { return c.rng != nil && c.rng.Intn(2) == 0 }
 func (c *crash) survivors(d *memDir) map[string]any {
 	s, ok := c.dirs[d]
 	if !ok {
-		s = make(map[string]any, len(d.durable))
-		maps.Copy(s, d.durable)
+		s = maps.Clone(d.durable)
 		c.dirs[d] = s
 	}
 	return s
@@ -86,11 +86,11 @@ func (c *crash) cloneNode(n *memNode) *memNode {
 	if clone, ok := c.nodes[n]; ok {
 		return clone
 	}
-	contents := append([]byte(nil), n.durable...)
+	contents := bytes.Clone(n.durable)
 	for _, w := range n.pending {
 		contents = c.survive(w, contents)
 	}
-	clone := &memNode{data: contents, durable: append([]byte(nil), contents...)}
+	clone := &memNode{data: contents, durable: bytes.Clone(contents)}
 	c.nodes[n] = clone
 	c.out.used += int64(len(contents))
 	return clone

@@ -81,15 +81,8 @@ func (m *Mem) parent(name string) (*memDir, string, error) {
 	if len(parts) == 0 {
 		return nil, "", syscall.EISDIR
 	}
-	at, err := m.lookup(strings.Join(parts[:len(parts)-1], "/"))
-	if err != nil {
-		return nil, "", err
-	}
-	d, ok := at.(*memDir)
-	if !ok {
-		return nil, "", syscall.ENOTDIR
-	}
-	return d, parts[len(parts)-1], nil
+	d, err := m.dir(strings.Join(parts[:len(parts)-1], "/"))
+	return d, parts[len(parts)-1], err
 }
 
 // release frees the space of a file without names and open handles. Requires mu.

@@ -177,7 +177,7 @@ func (f *memFile) writeAt(p []byte, off int64) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	data := append(make([]byte, 0, len(p)), p...)
+	data := bytes.Clone(p)
 	if err := f.fs.do(f.node, memWrite{off: off, data: data}); err != nil {
 		return 0, pathError("write", f.name, err)
 	}

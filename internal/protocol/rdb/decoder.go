@@ -138,6 +138,15 @@ func (d *decoder) length() uint64 {
 	return n
 }
 
+// items reads a length, and yields that many times, or until the decoder has failed.
+func (d *decoder) items(yield func() bool) {
+	for n := d.length(); n > 0 && d.err == nil; n-- {
+		if !yield() {
+			return
+		}
+	}
+}
+
 // text reads a string.
 func (d *decoder) text() []byte {
 	if !d.mayRead(1) {

@@ -59,7 +59,7 @@ func (d *decoder) skip(shape string) {
 			}
 		case '(':
 			end := i + closing(shape[i:])
-			for n := d.length(); n > 0 && d.err == nil; n-- {
+			for range d.items {
 				d.skip(shape[i+1 : end])
 			}
 			i = end

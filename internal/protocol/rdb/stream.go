@@ -78,7 +78,7 @@ func (d *decoder) stream(code uint8) *Stream {
 		s = &Stream{}
 	}
 	*s = Stream{Entries: s.Entries[:0], Uncounted: code == codeStream}
-	for n := d.length(); n > 0 && d.err == nil; n-- {
+	for range d.items {
 		first := d.rawID(d.text())
 		d.streamBlock(s, first, d.text())
 	}
@@ -95,7 +95,7 @@ func (d *decoder) stream(code uint8) *Stream {
 	if size != uint64(len(s.Entries)) {
 		d.fail(errBad)
 	}
-	for n := d.length(); n > 0 && d.err == nil; n-- {
+	for range d.items {
 		g := d.group(code)
 		if code == codeStream { // Redis 6 did not count, so the count begins at the first entry that is left
 			g.Read = int64(sort.Search(len(s.Entries), func(i int) bool {
@@ -166,7 +166,7 @@ func (d *decoder) group(code uint8) (g Group) {
 	if code != codeStream {
 		g.Read = int64(d.length())
 	}
-	for n := d.length(); n > 0 && d.err == nil; n-- {
+	for range d.items {
 		g.Pending = append(g.Pending, Pending{
 			ID:        d.rawID(d.take(16)),
 			Consumer:  unassigned,
@@ -174,19 +174,19 @@ func (d *decoder) group(code uint8) (g Group) {
 			Count:     d.length(),
 		})
 	}
-	for n := d.length(); n > 0 && d.err == nil; n-- {
+	for range d.items {
 		c := Consumer{Name: d.text(), Seen: int64(d.u64())}
 		c.Active = c.Seen
 		if code >= codeStream3 {
 			c.Active = int64(d.u64())
 		}
-		for n := d.length(); n > 0 && d.err == nil; n-- {
+		for range d.items {
 			d.assign(&g, len(g.Consumers))
 		}
 		g.Consumers = append(g.Consumers, c)
 	}
 	if code >= codeStream5 {
-		for n := d.length(); n > 0 && d.err == nil; n-- {
+		for range d.items {
 			g.Released = append(g.Released, d.assign(&g, NoConsumer))
 		}
 	}

@@ -47,9 +47,9 @@ func (p *Producers) Unused() bool {
 
 func (d *decoder) producers() *Producers {
 	p := &Producers{Seconds: d.length(), MaxRequests: d.length()}
-	for n := d.length(); n > 0 && d.err == nil; n-- {
+	for range d.items {
 		producer := Producer{Name: d.text()}
-		for n := d.length(); n > 0 && d.err == nil; n-- {
+		for range d.items {
 			producer.Requests = append(producer.Requests, Request{d.text(), d.id()})
 		}
 		p.List = append(p.List, producer)

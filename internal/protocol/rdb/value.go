@@ -173,7 +173,7 @@ func (d *decoder) list(v *Value, code uint8) {
 		add(d.zipped(d.text()))
 		return
 	}
-	for n := d.length(); n > 0 && d.err == nil; n-- {
+	for range d.items {
 		switch code {
 		case codeList:
 			add([][]byte{d.text()})
@@ -319,12 +319,7 @@ func (v *Value) append(dst []byte) []byte {
 	case Module:
 		return v.Module.append(append(dst, codeModule))
 	}
-	first := int64(0) // the smallest expiry of a field
-	for i := range v.Elements {
-		if at := v.Elements[i].ExpireAt; at != 0 && (first == 0 || at < first) {
-			first = at
-		}
-	}
+	first := v.Soonest(0) // the smallest expiry of a field
 	code := [...]uint8{List: codeList, Set: codeSet, Sorted: codeSorted, Hash: codeHash}[v.Type]
 	if first != 0 {
 		dst = le.AppendUint64(append(dst, codeHashTimes), uint64(first))

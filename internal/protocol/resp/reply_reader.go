@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // ErrTooLarge means that replies exceed the budget of a [ReplyReader].
@@ -124,10 +125,7 @@ func (rr *ReplyReader) readBulk(out *Reply) error {
 	for left := int(out.N); left > 0; {
 		n := min(left, piece)
 		start := len(out.Bulk)
-		if cap(out.Bulk)-start < n {
-			out.Bulk = append(out.Bulk, make([]byte, n)...)
-		}
-		out.Bulk = out.Bulk[:start+n]
+		out.Bulk = slices.Grow(out.Bulk, n)[:start+n]
 		if _, err := io.ReadFull(rr.r, out.Bulk[start:]); err != nil {
 			return fmt.Errorf("read a value: %w", err)
 		}

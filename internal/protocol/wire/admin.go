@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"strings"
 )
 
 // The bodies of ADMIN requests and replies are JSON, not binary: they are rare, people and scripts read
@@ -175,15 +176,7 @@ func (r *AdminRequest) check() error {
 }
 
 func isNodeID(s string) bool {
-	if len(s) != 32 {
-		return false
-	}
-	for i := range len(s) {
-		if c := s[i]; (c < '0' || c > '9') && (c < 'a' || c > 'f') {
-			return false
-		}
-	}
-	return true
+	return len(s) == 32 && strings.Trim(s, "0123456789abcdef") == ""
 }
 
 // AdminReply is the reply to an operation that changes the cluster. The meta group has recorded the request

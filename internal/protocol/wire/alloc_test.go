@@ -19,7 +19,7 @@ func hotPath(buf []byte, lim *Limits) int {
 	command := Request{Op: OpCommand, OpFlags: CommandReads, ID: 3, Flags: FlagConsistency}
 	buf = command.AppendHeader(buf)
 	body := len(buf)
-	buf = AppendCommandArg(AppendCommandArg(BeginCommand(buf, 3), "GET"), "greeting")
+	buf = AppendSized(AppendSized(BeginCommand(buf, 3), "GET"), "greeting")
 	FinishCommand(buf, body, 2)
 	FinishFrame(buf, start)
 

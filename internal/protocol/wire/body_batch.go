@@ -11,12 +11,6 @@ func BeginBatch(dst []byte) []byte { return append(dst, 0, 0, 0, 0) }
 // FinishBatch writes the count of the batch that starts at dst[start:].
 func FinishBatch(dst []byte, start, items int) { le.PutUint32(dst[start:], uint32(items)) }
 
-// AppendBatchKey appends one item of GETBATCH.
-func AppendBatchKey[K Bytes](dst []byte, key K) []byte {
-	dst = le.AppendUint32(dst, uint32(len(key)))
-	return append(dst, key...)
-}
-
 // Keys iterates over the keys of a GETBATCH.
 type Keys struct{ list }
 

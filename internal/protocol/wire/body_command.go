@@ -18,12 +18,6 @@ func BeginCommand(dst []byte, respVersion uint8) []byte {
 	return append(dst, respVersion, 0, 0, 0, 0)
 }
 
-// AppendCommandArg appends one argument.
-func AppendCommandArg[B Bytes](dst []byte, arg B) []byte {
-	dst = le.AppendUint32(dst, uint32(len(arg)))
-	return append(dst, arg...)
-}
-
 // FinishCommand writes the count of the command that starts at dst[start:].
 func FinishCommand(dst []byte, start, args int) { le.PutUint32(dst[start+1:], uint32(args)) }
 
@@ -58,7 +52,7 @@ func (c *CommandArgs) Next() (arg []byte, ok bool, err error) { return c.nextByt
 func AppendCommand[B Bytes](dst []byte, respVersion uint8, args []B) []byte {
 	dst = le.AppendUint32(append(dst, respVersion), uint32(len(args)))
 	for _, arg := range args {
-		dst = AppendCommandArg(dst, arg)
+		dst = AppendSized(dst, arg)
 	}
 	return dst
 }

@@ -81,8 +81,7 @@ func AppendEvent(dst []byte, e *Event) []byte {
 	if e.Class != ClassFields {
 		return append(dst, e.Key...)
 	}
-	dst = le.AppendUint32(dst, uint32(len(e.Key)))
-	return append(append(dst, e.Key...), e.Fields...)
+	return append(AppendSized(dst, e.Key), e.Fields...)
 }
 
 // DecodeEvents reads and validates the reply. The keys point into body.

@@ -14,9 +14,7 @@ type PublishBody struct {
 
 // AppendPublish appends the body of PUBLISH.
 func AppendPublish[K, V Bytes](dst []byte, channel K, message V) []byte {
-	dst = le.AppendUint32(dst, uint32(len(channel)))
-	dst = append(dst, channel...)
-	return append(dst, message...)
+	return append(AppendSized(dst, channel), message...)
 }
 
 // Decode reads and validates the body. Channel and Message point into it.

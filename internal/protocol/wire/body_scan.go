@@ -60,12 +60,6 @@ func FinishScanPage(dst []byte, start int, next uint64, entries int) {
 	le.PutUint32(dst[start+8:], uint32(entries))
 }
 
-// AppendScanKey appends an entry of a page with ScanKeysOnly.
-func AppendScanKey(dst, key []byte) []byte {
-	dst = le.AppendUint32(dst, uint32(len(key)))
-	return append(dst, key...)
-}
-
 // AppendScanEntry appends an entry of a page without ScanKeysOnly.
 func AppendScanEntry(dst, key, value []byte, version, expireAt uint64) []byte {
 	dst = le.AppendUint32(dst, uint32(len(key)))

@@ -1,5 +1,7 @@
 package wire
 
+import "bytes"
+
 // magic is the first field that both sides of a connection send. No RESP client sends its first byte, so
 // one port can serve both protocols.
 var magic = [4]byte{MagicByte, 'V', 'D', 'B'}
@@ -77,10 +79,8 @@ func appendHello(dst []byte, fields []any) []byte {
 // as a view, and n, the number of consumed bytes. If n is 0 and err is nil, more bytes are needed. A wrong
 // magic is detected with the first wrong byte.
 func ParseHello(buf []byte) (payload []byte, n int, err error) {
-	for i := 0; i < len(magic) && i < len(buf); i++ {
-		if buf[i] != magic[i] {
-			return nil, 0, ErrMagic
-		}
+	if !bytes.HasPrefix(magic[:], buf[:min(len(buf), len(magic))]) {
+		return nil, 0, ErrMagic
 	}
 	if len(buf) < HelloPreamble {
 		return nil, 0, nil

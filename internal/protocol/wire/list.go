@@ -68,3 +68,10 @@ func (l *list) fail(err error) error {
 	l.left, l.rest = 0, nil
 	return err
 }
+
+// AppendSized appends b after its length. This is the form of a key in GETBATCH and in a page of SCAN
+// without values, and of an argument in COMMAND.
+func AppendSized[B Bytes](dst []byte, b B) []byte {
+	dst = le.AppendUint32(dst, uint32(len(b)))
+	return append(dst, b...)
+}

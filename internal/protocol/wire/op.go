@@ -39,51 +39,34 @@ const (
 
 // Name returns the documented name, such as "GET".
 func (o Op) Name() string {
-	switch o {
-	case OpGet:
-		return "GET"
-	case OpGetBatch:
-		return "GETBATCH"
-	case OpScan:
-		return "SCAN"
-	case OpCount:
-		return "COUNT"
-	case OpWatch:
-		return "WATCH"
-	case OpHistory:
-		return "HISTORY"
-	case OpPut:
-		return "PUT"
-	case OpDelete:
-		return "DELETE"
-	case OpIncrement:
-		return "INCREMENT"
-	case OpExpire:
-		return "EXPIRE"
-	case OpPersist:
-		return "PERSIST"
-	case OpWriteBatch:
-		return "WRITEBATCH"
-	case OpPing:
-		return "PING"
-	case OpStats:
-		return "STATS"
-	case OpTopology:
-		return "TOPOLOGY"
-	case OpSnapshot:
-		return "SNAPSHOT"
-	case OpFlush:
-		return "FLUSH"
-	case OpCommand:
-		return "COMMAND"
-	case OpAdmin:
-		return "ADMIN"
-	case OpBackup:
-		return "BACKUP"
-	case OpPublish:
-		return "PUBLISH"
+	if name := opNames[o]; name != "" {
+		return name
 	}
 	return "OP_" + strconv.Itoa(int(o))
+}
+
+var opNames = [256]string{
+	OpGet:        "GET",
+	OpGetBatch:   "GETBATCH",
+	OpScan:       "SCAN",
+	OpCount:      "COUNT",
+	OpWatch:      "WATCH",
+	OpHistory:    "HISTORY",
+	OpPut:        "PUT",
+	OpDelete:     "DELETE",
+	OpIncrement:  "INCREMENT",
+	OpExpire:     "EXPIRE",
+	OpPersist:    "PERSIST",
+	OpWriteBatch: "WRITEBATCH",
+	OpPing:       "PING",
+	OpStats:      "STATS",
+	OpTopology:   "TOPOLOGY",
+	OpSnapshot:   "SNAPSHOT",
+	OpFlush:      "FLUSH",
+	OpCommand:    "COMMAND",
+	OpAdmin:      "ADMIN",
+	OpBackup:     "BACKUP",
+	OpPublish:    "PUBLISH",
 }
 
 // String returns the name.

@@ -125,40 +125,25 @@ func BeginReply(dst []byte, id uint32, status Status, version uint64) []byte {
 
 // AppendErrorReply appends an error reply with a text. retryAfterMs is left out if it is 0.
 func AppendErrorReply(dst []byte, id uint32, status Status, retryAfterMs uint32, text string) []byte {
-	r := Response{ID: id, Status: status, RetryAfterMs: retryAfterMs}
+	r := Response{ID: id, Status: status, RetryAfterMs: retryAfterMs, Body: []byte(text)}
 	if retryAfterMs != 0 {
 		r.Flags = ReplyRetryAfter
 	}
-	start := len(dst)
-	dst = r.AppendHeader(dst)
-	dst = append(dst, text...)
-	FinishFrame(dst, start)
-	return dst
+	return r.Append(dst)
 }
 
 // AppendNotLeader appends a reply that redirects the client to the leader of the partition. An empty
 // address means that the leader is unknown. epoch is the server's topology epoch, and is left out if it is
 // 0.
 func AppendNotLeader(dst []byte, id uint32, leader string, epoch uint64, text string) []byte {
-	var flags ReplyFlags
+	r := Response{ID: id, Status: NotLeader, Epoch: epoch, Leader: []byte(leader), Body: []byte(text)}
 	if epoch != 0 {
-		flags |= ReplyEpoch
+		r.Flags |= ReplyEpoch
 	}
 	if leader != "" {
-		flags |= ReplyLeader
+		r.Flags |= ReplyLeader
 	}
-	start := len(dst)
-	dst = append(dst, 0, 0, 0, 0, KindReply, byte(flags), byte(NotLeader), byte(NotLeader>>8),
-		byte(id), byte(id>>8), byte(id>>16), byte(id>>24))
-	if epoch != 0 {
-		dst = le.AppendUint64(dst, epoch)
-	}
-	if leader != "" {
-		dst = appendString(dst, leader)
-	}
-	dst = append(dst, text...)
-	FinishFrame(dst, start)
-	return dst
+	return r.Append(dst)
 }
 
 // AppendTopologyPush appends a whole frame of KindTopology.

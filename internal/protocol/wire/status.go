@@ -146,17 +146,10 @@ func (s Status) Known() bool { return s.find() >= 0 }
 // find returns the index of s in the table, or -1. It is a hand-written binary search because the call must
 // not allocate.
 func (s Status) find() int {
-	lo, hi := 0, len(statusTable)
-	for lo < hi {
-		mid := (lo + hi) / 2
-		if statusTable[mid].Status < s {
-			lo = mid + 1
-		} else {
-			hi = mid
+	for i := range statusTable {
+		if statusTable[i].Status == s {
+			return i
 		}
-	}
-	if lo < len(statusTable) && statusTable[lo].Status == s {
-		return lo
 	}
 	return -1
 }

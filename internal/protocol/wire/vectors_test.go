@@ -198,7 +198,7 @@ func (v *vectorRequest) encode(t *testing.T) []byte {
 	case OpGetBatch:
 		dst = BeginBatch(dst)
 		for _, key := range v.Keys {
-			dst = AppendBatchKey(dst, key)
+			dst = AppendSized(dst, key)
 		}
 		FinishBatch(dst, start, len(v.Keys))
 	case OpWriteBatch:
@@ -222,7 +222,7 @@ func (v *vectorRequest) encode(t *testing.T) []byte {
 	case OpCommand:
 		dst = BeginCommand(dst, v.RESP)
 		for _, arg := range v.Args {
-			dst = AppendCommandArg(dst, arg)
+			dst = AppendSized(dst, arg)
 		}
 		FinishCommand(dst, start, len(v.Args))
 	default:
@@ -349,7 +349,7 @@ func (v *vectorReply) encodeBody(t *testing.T, dst []byte) []byte {
 		dst = BeginScanPage(dst)
 		for _, e := range v.Entries {
 			if v.ToOpFlags&ScanKeysOnly != 0 {
-				dst = AppendScanKey(dst, []byte(e.Key))
+				dst = AppendSized(dst, []byte(e.Key))
 			} else {
 				dst = AppendScanEntry(dst, []byte(e.Key), []byte(e.Value), e.Version, e.ExpireAt)
 			}

@@ -232,7 +232,7 @@ func TestLimits_AreInclusive(t *testing.T) {
 		}
 	}
 	var keys Keys
-	body := AppendBatchKey(AppendBatchKey(AppendBatchKey(BeginBatch(nil), "a"), "b"), "c")
+	body := AppendSized(AppendSized(AppendSized(BeginBatch(nil), "a"), "b"), "c")
 	FinishBatch(body, 0, 3)
 	if err := keys.Decode(body, &lim); err != ErrBatchTooLarge {
 		t.Error(err)

@@ -68,7 +68,7 @@ func (b *dividedBatch) add(index int, op *request.Op, partition int) {
 	s := b.subBatches[i]
 	s.itemIndexes = append(s.itemIndexes, index)
 	if b.reads {
-		s.body = wire.AppendBatchKey(s.body, op.Key)
+		s.body = wire.AppendSized(s.body, op.Key)
 		return
 	}
 	start := len(s.body)

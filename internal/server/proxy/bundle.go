@@ -141,7 +141,7 @@ func (f *forwardedRequest) beginEnvelope() {
 	first, _ := decodeArgs(bytes.Clone(req.Body), buffer[:0]) // cannot fail: this process has encoded them
 	body := wire.BeginCommand(req.Body[:0], uint8(f.proto))
 	for _, arg := range [envelopeArgs]string{"vega", request.BundleName, "0"} {
-		body = wire.AppendCommandArg(body, arg)
+		body = wire.AppendSized(body, arg)
 	}
 	f.args = envelopeArgs
 	req.Body = f.appendCommand(body, first)
@@ -151,9 +151,9 @@ func (f *forwardedRequest) beginEnvelope() {
 // appendCommand appends a command to the body of the transaction.
 func (b *bundle) appendCommand(body []byte, args [][]byte) []byte {
 	var digits [20]byte
-	body = wire.AppendCommandArg(body, strconv.AppendInt(digits[:0], int64(len(args)), 10))
+	body = wire.AppendSized(body, strconv.AppendInt(digits[:0], int64(len(args)), 10))
 	for _, arg := range args {
-		body = wire.AppendCommandArg(body, arg)
+		body = wire.AppendSized(body, arg)
 	}
 	b.args += 1 + len(args)
 	return body

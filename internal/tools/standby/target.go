@@ -85,7 +85,7 @@ func (t *target) commit(ctx context.Context, ops []byte, next state, divisible b
 	ops = command.AppendPut(ops, []byte(Key), value, command.PutOp{})
 	args := [][]byte{[]byte("VEGA"), []byte("REPLAY"), []byte(Key), before, ops}
 	for _, arg := range args {
-		t.body = wire.AppendCommandArg(t.body, arg)
+		t.body = wire.AppendSized(t.body, arg)
 	}
 	wire.FinishCommand(t.body, 0, len(args))
 	return t.retry(ctx, func() error {
