@@ -159,6 +159,21 @@ func TestDo_SendsNoWriteOnAnIdleConnectionThatIsBroken(t *testing.T) {
 	wantReply(t, c, "OK", "FLUSHALL")
 }
 
+func TestDatabase_AppliesToTheOtherKeysOfACollection(t *testing.T) {
+	ctx, address := t.Context(), vegadbtest.Start(t).Addr()
+	zero, c := openDatabase(t, address, 0), openDatabase(t, address, 3)
+	wantReply(t, zero, int64(1), "SADD", "b", "of database 0")
+	wantReply(t, c, int64(1), "SADD", "b", "of database 3")
+	if union, err := c.Set("a").Union(ctx, "b"); err != nil || !slices.Equal(union, []string{"of database 3"}) {
+		t.Errorf("Union: %q, %v", union, err)
+	}
+	wantReply(t, c, int64(1), "RPUSH", "jobs", "job")
+	_, err := c.List("jobs").PopLeftTo(ctx, "running")
+	must(t, err)
+	wantReply(t, c, int64(1), "LLEN", "running")
+	wantReply(t, zero, int64(0), "LLEN", "running")
+}
+
 func TestDatabase_AppliesToAllCalls(t *testing.T) {
 	ctx, address := t.Context(), vegadbtest.Start(t).Addr()
 	zero, c := openDatabase(t, address, 0), openDatabase(t, address, 3)

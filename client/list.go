@@ -59,8 +59,8 @@ func (l List) PopRight(ctx context.Context, opts ...Option) (string, error) {
 // Option: WithWait.
 func (l List) PopLeftTo(ctx context.Context, other string, opts ...Option) (string, error) {
 	// The request that waits is not executed. It names only the list, so that list's leader can answer it.
-	return popOrWait(ctx, l.collection, opts, 0, asText, []string{"LMOVE", l.key, other, "LEFT", "RIGHT"},
-		[]string{"BLPOP", l.key, "0"})
+	return popOrWait(ctx, l.collection, opts, 0, asText,
+		[]string{"LMOVE", l.key, l.c.stored(other), "LEFT", "RIGHT"}, []string{"BLPOP", l.key, "0"})
 }
 
 // SetAt replaces the element at a place.

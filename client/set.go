@@ -39,17 +39,17 @@ func (s SetReader) Random(ctx context.Context, n int64) ([]string, error) {
 
 // Union returns the members of this set and of the sets at other keys.
 func (s SetReader) Union(ctx context.Context, others ...string) ([]string, error) {
-	return read(ctx, s.collection, asTexts, append([]string{"SUNION", s.key}, others...)...)
+	return s.combine(ctx, "SUNION", others)
 }
 
 // Intersection returns the members that are in all sets.
 func (s SetReader) Intersection(ctx context.Context, others ...string) ([]string, error) {
-	return read(ctx, s.collection, asTexts, append([]string{"SINTER", s.key}, others...)...)
+	return s.combine(ctx, "SINTER", others)
 }
 
 // Difference returns the members that are in none of the other sets.
 func (s SetReader) Difference(ctx context.Context, others ...string) ([]string, error) {
-	return read(ctx, s.collection, asTexts, append([]string{"SDIFF", s.key}, others...)...)
+	return s.combine(ctx, "SDIFF", others)
 }
 
 // Add adds members and returns how many are new.
@@ -65,4 +65,9 @@ func (s Set) Remove(ctx context.Context, members ...string) (int64, error) {
 // Pop removes a random member and returns it, or ErrNotFound if the set is empty.
 func (s Set) Pop(ctx context.Context) (string, error) {
 	return write(ctx, s.collection, asText, "SPOP", s.key)
+}
+
+// combine sends a command that reads this set and others of the same database.
+func (s SetReader) combine(ctx context.Context, name string, others []string) ([]string, error) {
+	return read(ctx, s.collection, asTexts, append([]string{name, s.key}, s.c.storedKeys(others)...)...)
 }
