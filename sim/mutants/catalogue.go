@@ -91,7 +91,7 @@ var withinPartitions = []entry{
 	{mutant.NoPreVote, "a replica stands for election without asking first whether it could win",
 		"raftgroup `Host.raftConfig`",
 		"cluster/raftgroup", "TestCandidate_ReplicaThatHearsNobodyKeepsItsTerm"},
-	{mutant.EarlyRead, "a read shows a write that is not durable yet", "node `Partition.Found`",
+	{mutant.EarlyRead, "a read shows a write that is not durable yet", "partition `Partition.Found`",
 		"server", "TestDurability_NoReplyShowsAWriteBeforeItIsDurable"},
 	{mutant.MovedWrite, "a partition executes a write of a slot that it has given away", "statemachine `Group.Apply`",
 		"cluster/statemachine", "TestSplit_GroupRefusesTheSlotsThatItHasGivenAway"},

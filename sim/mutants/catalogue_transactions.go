@@ -79,7 +79,7 @@ var acrossPartitions = []entry{
 		"server", "TestSecondStep_FindsEachChangeSinceTheFirst"},
 	{mutant.TornHistory, "the records of a batch do not name each other", "recorder `Track.Apply`",
 		"../client", "TestFeed_HasWholeTransactionsAlsoAfterARestart"},
-	{mutant.SameTimeline, "a single node stays on its timeline after a start", "node `soloWriter.needsTimeline`",
+	{mutant.SameTimeline, "a single node stays on its timeline after a start", "partition `Partition.needsTimeline`",
 		"../test/tools", "TestPosition_IsRefusedOnlyIfItsWritesWereSetBack"},
 	{mutant.UncheckedArchive, "a leader does not notice that the archive has lost objects", "archive `uploader.check`",
 		"../test/tools", "TestArchive_ReplacesALostObjectWithinTenSeconds"},

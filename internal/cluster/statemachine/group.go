@@ -48,6 +48,7 @@ type State struct {
 // NewGroup returns a group with the given state. The zero State is a group without entries.
 // commands may be nil if Apply is never called, as in the meta group.
 func NewGroup(commands *command.Table, id uint32, s State) *Group {
+	state := groupState{sessions: NewSessions(), conf: &raftgroup.Configuration{}, logSummary: newLogSummary(s.Index)}
 	return &Group{
 		id:          id,
 		term:        max(s.Term, firstTerm),
@@ -56,7 +57,7 @@ func NewGroup(commands *command.Table, id uint32, s State) *Group {
 		appliedTerm: s.Term,
 		timestamp:   s.Timestamp,
 		appliedTime: s.Timestamp,
-		groupState:  groupState{sessions: NewSessions(), conf: &raftgroup.Configuration{}, logSummary: newLogSummary(s.Index)},
+		groupState:  state,
 		applier:     command.NewApplier(commands),
 	}
 }

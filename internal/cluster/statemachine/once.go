@@ -9,17 +9,12 @@ import (
 // An entry can hold the writes of several sessions (command.AppendOnce): scripts and transactions
 // that were executed one after the other before the entry was written. If one of them repeats an
 // earlier write, the results of those after it are wrong, so nothing of the entry is executed. The
-// leader then asks for the result of the earlier write (Outcome), and writes a new entry without it.
+// leader then asks for the result of the earlier write (OutcomeAt), and writes a new entry without it.
 
-// Outcome returns the result of a session's write if the group has executed it, or SessionExpired
-// if the result is no longer stored, or Busy if it has not executed the predecessor. isNew is true if
-// the write may be executed.
-func (g *Group) Outcome(id command.Session) (r command.Result, isNew bool) {
-	return g.sessions.lookup(id, g.appliedTime)
-}
-
-// OutcomeAt is Outcome for the next entry of a single node, whose time is now (unix ms). The session may
-// have expired since the last entry.
+// OutcomeAt returns the result of a session's write if the group has executed it, or SessionExpired if the result
+// is no longer stored, or Busy if it has not executed the predecessor. isNew is true if the write may be executed.
+// now is the time of the entry that would have the write, in unix ms, or 0 for the present log time. The session
+// may expire in between.
 func (g *Group) OutcomeAt(id command.Session, now int64) (r command.Result, isNew bool) {
 	return g.sessions.lookup(id, max(now, g.appliedTime))
 }

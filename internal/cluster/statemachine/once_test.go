@@ -41,7 +41,7 @@ func TestSession_EntryWithARepeatedWriteIsNotExecuted(t *testing.T) {
 	if got := apply("a", 7, 1, 2); got != wire.VersionMismatch {
 		t.Errorf("a check does not hold: %v", got)
 	}
-	if _, isNew := g.Outcome(write(1)); !isNew {
+	if _, isNew := g.OutcomeAt(write(1), 0); !isNew {
 		t.Error("a write that was refused by a check is remembered as executed")
 	}
 	if got := apply("a", 0, 1, 2); got != wire.OK {
@@ -51,11 +51,11 @@ func TestSession_EntryWithARepeatedWriteIsNotExecuted(t *testing.T) {
 		t.Errorf("with a repeated write: %v, %d keys", got, table.Len())
 	}
 	for seq, want := range map[uint64]string{1: "+1", 2: "+2"} {
-		if r, isNew := g.Outcome(write(seq)); isNew || string(r.Bytes) != want {
+		if r, isNew := g.OutcomeAt(write(seq), 0); isNew || string(r.Bytes) != want {
 			t.Errorf("the result of write %d: %q, new %v", seq, r.Bytes, isNew)
 		}
 	}
-	if _, isNew := g.Outcome(write(3)); !isNew {
+	if _, isNew := g.OutcomeAt(write(3), 0); !isNew {
 		t.Error("write 3 was never executed")
 	}
 }

@@ -109,7 +109,7 @@ func (r *replyGroup) pop(client byte, seq, acked uint64, size int) wire.Status {
 
 // stored reports whether a retry of the write would get its reply.
 func (r *replyGroup) stored(client byte, seq uint64) bool {
-	result, isNew := r.groups[0].Outcome(writeOf(client, seq, 0))
+	result, isNew := r.groups[0].OutcomeAt(writeOf(client, seq, 0), 0)
 	return !isNew && result.Status == wire.OK
 }
 
@@ -235,7 +235,7 @@ func TestSessions_BothHalvesOfASplitKeepLargeReplies(t *testing.T) {
 	r.pop(1, 1, 0, 50_000)
 	r.apply(command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slots / 2, Into: 1}), func(int, *command.Result) {})
 	for _, g := range []*Group{r.groups[0], r.groups[0].Fork()} {
-		if result, _ := g.Outcome(writeOf(1, 1, 0)); len(result.Bytes) < 50_000 {
+		if result, _ := g.OutcomeAt(writeOf(1, 1, 0), 0); len(result.Bytes) < 50_000 {
 			t.Errorf("group %d has %d bytes", g.ID(), len(result.Bytes))
 		}
 	}

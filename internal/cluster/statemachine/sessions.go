@@ -105,13 +105,13 @@ func (s *Sessions) begin(
 	s.purge(timestamp)
 	created := id.CreatedAt()
 	if created > timestamp+lifetimeMs || created+lifetimeMs <= timestamp || id.Seq == 0 {
-		refuse(sink, count)
+		answerExpired(sink, count)
 		return nil, false
 	}
 	ses := s.find(id.ID)
 	if ses == nil {
 		if created <= s.lowWatermark {
-			refuse(sink, count)
+			answerExpired(sink, count)
 			return nil, false
 		}
 		ses = s.create(id.ID, created)
@@ -125,7 +125,7 @@ func (s *Sessions) begin(
 		ses.outcomes[at].replay(sink, count)
 		return nil, false
 	case id.Seq <= ses.acked:
-		refuse(sink, count)
+		answerExpired(sink, count)
 		return nil, false
 	case orphan:
 		answerAll(sink, count, command.Result{Status: wire.Busy, Kind: command.ResultRefused})
@@ -134,7 +134,7 @@ func (s *Sessions) begin(
 	if s.atOutcomeLimit(ses) {
 		s.acknowledge(ses, ses.outcomes[ses.head].seq)
 		if at, _ = ses.search(id.Seq); id.Seq <= ses.acked {
-			refuse(sink, count)
+			answerExpired(sink, count)
 			return nil, false
 		}
 	}
@@ -420,8 +420,8 @@ func (o *outcome) replay(sink command.Sink, count int) {
 	}
 }
 
-// refuse answers all operations of an entry whose session has expired.
-func refuse(sink command.Sink, count int) {
+// answerExpired answers all operations of an entry whose session has expired.
+func answerExpired(sink command.Sink, count int) {
 	answerAll(sink, count, command.Result{Status: wire.SessionExpired})
 }
 

@@ -12,8 +12,8 @@ import (
 )
 
 // admit decides whether a write may enter the log. It has all refusals of a write before it is appended or
-// proposed, so a new limit goes here. (The shortcut LockStandalone must then step aside while that limit is near.) After an
-// error, no part was executed. wal.ErrBusy is backpressure: the caller tries again after a moment.
+// proposed, so a new limit goes here. The shortcut LockStandalone skips admit, and must return false while the
+// limit is near. After an error, no part was executed. wal.ErrBusy is backpressure: the caller tries again soon.
 //
 // A refusal that depends on the entries before the write in the log cannot be decided here. It belongs to package
 // statemachine, where all replicas decide alike.

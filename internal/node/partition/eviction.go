@@ -55,7 +55,8 @@ func (s *Set) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 		victims = victims[count:]
 		command.SetCount(entry, count)
 		o := &evictOutcome{p: p, done: make(chan struct{})}
-		if pos, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: p, Entry: entry, Sink: o, Internal: true}}); err == nil {
+		parts := []Part{{Partition: p, Entry: entry, Sink: o, Internal: true}}
+		if pos, err := s.Writer.SubmitAll(s.Now(), parts); err == nil {
 			outcomes, until = append(outcomes, o), max(until, pos)
 		}
 	}

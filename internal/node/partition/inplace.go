@@ -60,12 +60,11 @@ func (w *Writer) SubmitApplied(now int64, parts []Part) (pos uint64, err error) 
 	for i := range parts {
 		parts[i].Partition.prepare(now, parts[i].Entry)
 	}
-	pos, err = w.standalone.appendAll(parts)
+	pos, err = w.appendAll(parts)
 	for i := 0; i < len(parts) && err == nil; i++ {
 		p := parts[i].Partition
 		p.group.SetApplied(true)
-		p.group.Accept(parts[i].Entry)
-		err = w.standalone.apply(p, p.rec.Index, parts[i].Entry, nil)
+		err = p.applyPrepared(parts[i].Entry, nil)
 		p.group.SetApplied(false)
 	}
 	return pos, err

@@ -83,3 +83,11 @@ func (l *Log) DurabilityName() string {
 	}
 	return l.policy.String()
 }
+
+// append appends records at once. Those of an internal entry may use the space that the log keeps in reserve.
+func (l *Log) append(internal bool, records ...*wal.Record) (pos uint64, err error) {
+	if internal {
+		return l.wal.AppendReserved(records...)
+	}
+	return l.wal.Append(records...)
+}

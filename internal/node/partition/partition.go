@@ -3,13 +3,13 @@ package partition
 import (
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/recorder"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -51,10 +51,6 @@ type Partition struct {
 	receivedUpTo uint64 // used by the Raft loop; see ReceivedUpTo
 	// Recovered has the splits that recovery has replayed. Only the goroutine that recovers uses it.
 	Recovered RecoveredSplits
-
-	// Used by the Raft loop for splits.
-	LastLeaderAt time.Time
-	Offers       atomic.Int32
 
 	writes atomic.Uint64 // requests that were proposed to this partition alone
 	reads  readCounters
@@ -136,16 +132,11 @@ func (p *Partition) transferringLeadership() bool {
 	return p.Mode() == ModeRaft && p.raft.Transferring()
 }
 
-// Counters are the statistics of a partition since the start of the node.
-type Counters struct {
-	Writes       uint64 // requests that were proposed to this partition alone
-	Batches      uint64 // batches of cross-partition transactions that have ended
-	LockedMicros uint64 // the time for which these batches were pending
-}
-
-// Counters returns the present statistics.
-func (p *Partition) Counters() Counters {
-	return Counters{p.writes.Load(), p.batch.locks.Load(), p.batch.lockedMicros.Load()}
+// AddWriteStats adds the counters of p since the start of the node to s.
+func (p *Partition) AddWriteStats(s *stats.TransactionCounts) {
+	s.Within += p.writes.Load()
+	s.Locks += p.batch.locks.Load()
+	s.LockedMicros += p.batch.lockedMicros.Load()
 }
 
 // CountJobs tells the statistics that a proposed entry has several requests. The first is counted already.

@@ -31,8 +31,9 @@ import (
 //     data since Begin, or if the replica was dropped.
 //   - While a replica is being replaced or dropped, or has no data yet, it is not Readable.
 
-// RaftState is what the Raft loop has published about one replica. It decides about reads. The loop calls the methods that
-// change it; all other methods are safe for concurrent use. Times are in ms on the clock of the host.
+// RaftState is what the Raft loop has published about one replica: its role, its term and its progress. Requests
+// read it without a lock. Only the loop calls the methods that change it; all others are safe for concurrent use.
+// Times are in ms on the loop's clock.
 type RaftState struct {
 	nowMs         func() int64
 	leaderUnknown func() bool

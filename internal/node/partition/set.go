@@ -91,7 +91,7 @@ type Set struct {
 func NewSet(c Config) *Set {
 	s := &Set{c: c, unused: store.New(store.Options{Stripes: 1})}
 	s.Log = &Log{persistent: c.Persistent, policy: c.Policy, fatal: c.Fatal}
-	s.Writer = &Writer{set: s, standalone: standaloneWriter{s, s.Log}}
+	s.Writer = &Writer{set: s}
 	s.Reader = &Reader{s}
 	s.Limiter = memory.New(c.Memory, s, s, c.Peers, c.View)
 	s.Limiter.Clients.Tick(c.Founding, c.Founding)

@@ -23,8 +23,11 @@ type Sideload struct {
 // with its Number. The caller must Close it.
 func (w *Writer) NewSideload(to *Partition, e *store.Entry) *Sideload {
 	return &Sideload{
-		to:    to,
-		Value: sideload.Value{Number: w.set.c.Sideloads.Next(), Group: GroupID(to.Number), Held: to.Table.DetachValueFor(e)},
+		to: to,
+		Value: sideload.Value{
+			Number: w.set.c.Sideloads.Next(), Group: GroupID(to.Number),
+			Held: to.Table.DetachValueFor(e),
+		},
 	}
 }
 

@@ -12,12 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// standaloneWriter executes admitted writes to partitions without Raft. It appends them to the log and
-// applies them at once. The replies wait until the log is safe: see Log.
-type standaloneWriter struct {
-	set *Set
-	log *Log
-}
+// This file has the writes to partitions without Raft. An admitted write is appended to the log and applied at
+// once. Only its reply waits until the log is safe: see Log.
 
 // needsTimeline reports whether the next standalone entry of p must begin a timeline. That happens at the first
 // write after a restart, so that a start alone writes nothing, and needs no space. p.mu is held.
@@ -27,7 +23,7 @@ func (p *Partition) needsTimeline() bool {
 }
 
 // beginTimeline writes the entry that must precede a part, if any. The partition is locked.
-func (w *standaloneWriter) beginTimeline(part *Part, pending *pendingCallbacks) error {
+func (w *Writer) beginTimeline(part *Part, pending *pendingCallbacks) error {
 	p := part.Partition
 	if !p.needsTimeline() {
 		return nil
@@ -37,44 +33,35 @@ func (w *standaloneWriter) beginTimeline(part *Part, pending *pendingCallbacks) 
 	return err
 }
 
-// write executes one part. If pending will call Done of the part's sink, pos is 0. The partition is locked.
-func (w *standaloneWriter) write(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
+// writeStandalone executes one part. If pending will call Done of the part's sink, pos is 0. The partition is locked.
+func (w *Writer) writeStandalone(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
 	if err := w.beginTimeline(part, pending); err != nil {
 		return 0, err
 	}
 	return w.writeEntry(part, now, pending)
 }
 
-// writeEntry is write on the present timeline.
-func (w *standaloneWriter) writeEntry(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
+// writeEntry is writeStandalone on the present timeline.
+func (w *Writer) writeEntry(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
 	p := part.Partition
 	p.prepare(now, part.Entry)
-	index := p.rec.Index
-	if w.log.wal != nil {
-		if part.Internal {
-			pos, err = w.log.wal.AppendReserved(&p.rec)
-		} else {
-			pos, err = w.log.wal.Append(&p.rec)
-		}
+	if log := w.set.Log; log.wal != nil {
+		pos, err = log.append(part.Internal, &p.rec)
 		p.rec.Payload = nil // the payload belongs to the caller and may be large
 		if err != nil {
 			return 0, err
 		}
-		p.positions.record(index, pos, part.Entry)
+		p.positions.record(p.rec.Index, pos, part.Entry)
 	}
 	if command.MayTakeLong(part.Entry) { // for Stalled
-		p.raft.BeginApply(index, true)
+		p.raft.BeginApply(p.rec.Index, true)
 		defer p.raft.EndApply(p.group.LogTime())
 	}
-	deferred, err := w.accept(p, index, pos, part.Entry, part.Sink, pending)
-	if deferred {
-		pos = 0
-	}
-	return pos, err
+	return w.accept(part, pos, pending)
 }
 
-// writeAll executes all parts with one append, and lets readers see them together. The partitions are locked.
-func (w *standaloneWriter) writeAll(parts []Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
+// writeAllStandalone executes all parts with one append, and lets readers see them together. The partitions are locked.
+func (w *Writer) writeAllStandalone(parts []Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
 	for _, part := range parts {
 		p := part.Partition
 		if err := w.beginTimeline(&part, pending); err != nil {
@@ -82,7 +69,7 @@ func (w *standaloneWriter) writeAll(parts []Part, now int64, pending *pendingCal
 		}
 		if p.group.LogTime().Ahead(now) {
 			// setting log time back locks the whole table, so it needs an entry of its own
-			if _, err := w.write(&Part{
+			if _, err := w.writeStandalone(&Part{
 				Partition: p,
 				Entry:     command.AppendClock(command.Begin(nil)),
 				Internal:  part.Internal,
@@ -110,21 +97,15 @@ func (w *standaloneWriter) writeAll(parts []Part, now int64, pending *pendingCal
 		}
 		defer endApplying(parts)
 	}
-	deferred := false
-	for _, part := range parts {
-		p := part.Partition
-		if deferred, err = w.accept(p, p.rec.Index, pos, part.Entry, part.Sink, pending); err != nil {
-			return 0, err
-		}
+	var replyPos uint64
+	for i := 0; i < len(parts) && err == nil; i++ {
+		replyPos, err = w.accept(&parts[i], pos, pending)
 	}
-	if deferred {
-		pos = 0
-	}
-	return pos, nil
+	return replyPos, err
 }
 
 // appendAll appends the prepared records of all parts at once. The partitions are locked.
-func (w *standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
+func (w *Writer) appendAll(parts []Part) (pos uint64, err error) {
 	var few [64]*wal.Record // enough for most nodes, without an allocation
 	records := few[:0]
 	for i := range parts {
@@ -133,16 +114,13 @@ func (w *standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
 			records[i].Type = raftgroup.StandaloneRecordJoined
 		}
 	}
-	switch {
-	case w.log.wal == nil:
-	case parts[0].Internal:
-		pos, err = w.log.wal.AppendReserved(records...)
-	default:
-		pos, err = w.log.wal.Append(records...)
+	log := w.set.Log
+	if log.wal != nil {
+		pos, err = log.append(parts[0].Internal, records...)
 	}
 	for i, record := range records {
-		record.Payload = nil                // the payload belongs to the caller and may be large
-		if w.log.wal != nil && err == nil { // all, before a reader can see any part
+		record.Payload = nil              // the payload belongs to the caller and may be large
+		if log.wal != nil && err == nil { // all, before a reader can see any part
 			parts[i].Partition.positions.record(record.Index, pos, parts[i].Entry)
 		}
 	}
@@ -190,34 +168,28 @@ func (p *Partition) prepare(now int64, entry []byte) {
 	}
 }
 
-// accept applies an entry that the log has accepted. deferred reports whether pending will call
-// Done of the sink. p.mu is held.
-func (w *standaloneWriter) accept(
-	p *Partition, index, pos uint64, entry []byte, sink Waiter, pending *pendingCallbacks,
-) (deferred bool, err error) {
-	p.group.Accept(entry)
-	if err := w.apply(p, index, entry, sink); err != nil {
-		return false, err
+// accept applies a part that the log has accepted at pos. It returns the position that the caller's reply must wait
+// for, or 0 if pending will call Done of the part's sink instead. The partition is locked.
+func (w *Writer) accept(part *Part, pos uint64, pending *pendingCallbacks) (uint64, error) {
+	if err := part.Partition.applyPrepared(part.Entry, part.Sink); err != nil {
+		return 0, err
 	}
-	if !w.set.Clustered() || sink == nil || !sink.Later() {
-		return false, nil
+	if !w.set.Clustered() || part.Sink == nil || !part.Sink.Later() {
+		return pos, nil
 	}
-	*pending = append(*pending, pendingCallback{waiter: sink, pos: pos})
-	return true, nil
+	*pending = append(*pending, pendingCallback{waiter: part.Sink, pos: pos})
+	return 0, nil
 }
 
-// apply applies an accepted entry to the table. p.mu is held. If it returns an error, which was reported as
-// fatal, the write must not be acknowledged.
-func (w *standaloneWriter) apply(p *Partition, index uint64, entry []byte, sink Waiter) error {
-	var results command.Sink
-	if sink != nil {
-		results = sink // a nil Waiter must become a nil Sink
-	}
-	if err := p.applyAndRecord(index, p.group.Term(), entry, results); err != nil {
+// applyPrepared applies the entry of the last call of prepare, which the log has accepted. p.mu is held. If it
+// returns an error, which was reported as fatal, the write must not be acknowledged.
+func (p *Partition) applyPrepared(entry []byte, sink command.Sink) error {
+	p.group.Accept(entry)
+	if err := p.applyAndRecord(p.rec.Index, p.group.Term(), entry, sink); err != nil {
 		// This node has encoded the entry itself. So its memory is probably damaged, and continuing could
 		// cause more damage.
 		err = fmt.Errorf("partition %d: %w", p.Number, err)
-		w.set.c.Fatal("apply an entry", err)
+		p.set.c.Fatal("apply an entry", err)
 		return err
 	}
 	if command.HasSessions(entry) { // the sweeper counts the effects of other entries: watches and purged sessions

@@ -25,7 +25,12 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	p.SetMode(ModeRaft)
 	p.set.SetClustered()
 	m := &machine{p, onSplit}
-	packer := statemachine.NewPacker(statemachine.PackerConfig{
+	start.Group, start.Conf = p.group.ID(), conf
+	start.Applied, start.AppliedTerm = st.Index, st.Term
+	start.Machine, start.Reads = m, &p.raft.shared
+	start.Batches = true
+	start.Gate = statemachine.NewGate(p.set.c.Commands, &p.batch.PublishedLocks)
+	start.Packer = statemachine.NewPacker(statemachine.PackerConfig{
 		LogTime:     m.logTime,
 		TimestampAt: entryTimestampAt,
 		Timeline:    p.set.c.Timeline,
@@ -33,22 +38,10 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 		Commands:    p.set.c.Commands,
 		Refusal:     m.Refusal,
 	})
-	return p.set.raftLoop.Host().Add(raftgroup.RaftConfig{
-		Group:       p.group.ID(),
-		Hard:        start.Hard,
-		Conf:        conf,
-		Machine:     m,
-		Applied:     st.Index,
-		AppliedTerm: st.Term,
-		Entries:     start.Entries,
-		Diverged:    start.Diverged,
-		Parent:      start.Parent,
-		Gate:        statemachine.NewGate(p.set.c.Commands, &p.batch.PublishedLocks),
-		Packer:      packer,
-		Reads:       &p.raft.shared,
-		Batches:     true,
-		Campaign:    start.Campaign || slices.Equal(conf.Voters, []uint64{start.Hard.Replica}) && len(conf.Outgoing) == 0,
-	})
+	if slices.Equal(conf.Voters, []uint64{start.Hard.Replica}) && len(conf.Outgoing) == 0 {
+		start.Campaign = true // the only voter need not wait for an election timeout
+	}
+	return p.set.raftLoop.Host().Add(start)
 }
 
 // entryTimestampAt is the position of the log time in an entry of package command.

@@ -16,8 +16,7 @@ import (
 
 // Writer executes the writes to the partitions of a Set. Its methods are safe for concurrent use.
 type Writer struct {
-	set        *Set
-	standalone standaloneWriter
+	set *Set
 
 	busy, noSpace atomic.Uint64 // see Refused
 }
@@ -53,7 +52,7 @@ func (w *Writer) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos
 		return 0, err
 	}
 	if p.Mode() == ModeStandalone {
-		return w.standalone.write(part, now, &pending)
+		return w.writeStandalone(part, now, &pending)
 	}
 	return 0, w.propose(part, now, large)
 }

@@ -36,7 +36,7 @@ func (w *Writer) submitAll(now int64, parts []Part, atomically bool) (pos uint64
 	if err := w.admit(parts); err != nil || len(parts) == 0 {
 		return 0, err
 	}
-	return w.standalone.writeAll(parts, now, &pending)
+	return w.writeAllStandalone(parts, now, &pending)
 }
 
 // submitEach is submitAll for a node in a cluster, where each part is a separate write. If any part is not
@@ -58,7 +58,7 @@ func (w *Writer) submitEach(now int64, parts []Part, atomically bool, pending *p
 		part := &parts[i]
 		var err error
 		if part.Partition.Mode() == ModeStandalone {
-			_, err = w.standalone.write(part, now, pending)
+			_, err = w.writeStandalone(part, now, pending)
 		} else {
 			err = w.propose(part, now, false)
 		}

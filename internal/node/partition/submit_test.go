@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/prakashpandey/vegadb/internal/base/invariants"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -93,6 +94,22 @@ func TestSubmit_StandaloneWriteIsAppliedAtOnceAndSafeLater(t *testing.T) {
 	}
 	if err := s.Log.AwaitSafe(t.Context(), pos); err != nil || !s.Log.Safe(pos) {
 		t.Errorf("the log is not safe: %v", err)
+	}
+}
+
+func TestSubmit_StandaloneWriteAllocatesNothing(t *testing.T) {
+	if invariants.Enabled {
+		return // the checks allocate
+	}
+	s := newSet(t)
+	p, entry, o := s.all[0], incr("a"), newOutcome()
+	allocations := testing.AllocsPerRun(200, func() {
+		if _, err := s.Writer.Submit(p, s.Now(), entry, o); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if allocations != 0 {
+		t.Errorf("%v allocations for each write", allocations)
 	}
 }
 

@@ -43,10 +43,11 @@ type Config struct {
 
 // Sweeper deletes expired keys in small steps.
 type Sweeper struct {
-	c      Config
-	set    *partition.Set
-	list   sweepList
-	states []sweepState // index: partition
+	c       Config
+	set     *partition.Set
+	list    sweepList
+	states  []sweepState // index: partition
+	lastPos uint64       // the highest log position of the entries that the sweeper has written
 
 	expired, clockJumps atomic.Uint64
 }
@@ -156,6 +157,7 @@ func (l *sweepList) update(all []*partition.Partition, round int, modeChanged bo
 //
 // began is the start of the round, on the wall clock. Sweep must not be called while Run is running.
 func (s *Sweeper) Sweep(p *partition.Partition, began time.Time) {
+	defer s.flush()
 	state := &s.states[p.Number]
 	now := s.set.Now()
 	due := s.c.Standby.ExpiryTime(now)
@@ -180,13 +182,21 @@ func (s *Sweeper) Sweep(p *partition.Partition, began time.Time) {
 	if reclaims {
 		command.SetReplyBudget(entry, command.ReplyBudget{}) // Submit fills it in
 	}
+	s.submit(p, now, entry)
+}
+
+// submit writes an entry, and reports whether it was accepted. If not, a later round finds the same work again.
+func (s *Sweeper) submit(p *partition.Partition, now int64, entry []byte) bool {
 	pos, err := s.set.Writer.Submit(p, now, entry, nil)
 	if err != nil {
-		s.c.Logger.Debug("log time not moved on", "partition", p.Number, "err", err)
-		return
+		s.c.Logger.Debug("a write of the sweeper was refused; it is tried again", "partition", p.Number, "err", err)
 	}
-	s.set.Log.FlushLog(pos) // after an error, the process ends
+	s.lastPos = max(s.lastPos, pos)
+	return err == nil
 }
+
+// flush starts to make the submitted entries safe. After an error, the process ends.
+func (s *Sweeper) flush() { s.set.Log.FlushLog(s.lastPos) }
 
 // removeWatched removes expired keys that clients watch. The partition's leader does it with a
 // write, so that all replicas record the change at the same index.
@@ -200,13 +210,9 @@ func (s *Sweeper) removeWatched(p *partition.Partition, now int64, keys [][]byte
 		entry = command.AppendDelete(entry, key, command.DeleteOp{Flags: command.IfVersion})
 	}
 	command.SetCount(entry, len(keys))
-	pos, err := s.set.Writer.Submit(p, now, entry, nil)
-	if err != nil {
-		s.c.Logger.Debug("watched keys that have expired are not removed yet", "partition", p.Number, "err", err)
-		return
+	if s.submit(p, now, entry) {
+		s.expired.Add(uint64(len(keys)))
 	}
-	s.expired.Add(uint64(len(keys)))
-	s.set.Log.FlushLog(pos) // after an error, the process ends
 }
 
 // withoutLocked removes the keys that a pending batch has locked. Their writes would pile up.
@@ -233,16 +239,11 @@ func (s *Sweeper) sweepFields(p *partition.Partition, now int64) {
 	for range min((fields+command.ExpiredAtOnce-1)/command.ExpiredAtOnce, fieldWrites) {
 		keys = append(keys, found)
 	}
-	var until uint64
 	for _, key := range withoutLocked(p, keys) {
-		pos, err := s.set.Writer.Submit(p, now, command.AppendRemoveExpired(command.Begin(nil), key), nil)
-		if err != nil {
-			s.c.Logger.Debug("expired fields not removed", "partition", p.Number, "err", err)
+		if !s.submit(p, now, command.AppendRemoveExpired(command.Begin(nil), key)) {
 			break
 		}
-		until = max(until, pos)
 	}
-	s.set.Log.FlushLog(until) // after an error, the process ends
 }
 
 // sweepable tracks which entries of a partition the sweeper may remove: those that are safe in the
@@ -284,7 +285,7 @@ func (s *Sweeper) forwardAcks(all []*partition.Partition) {
 	if len(acks) == 0 {
 		return
 	}
-	var until uint64
+	defer s.flush()
 	for _, p := range all {
 		if !p.Clients().Keeps(statemachine.KeptLarge) || !p.Leads() || p.Stalled() {
 			continue
@@ -292,12 +293,9 @@ func (s *Sweeper) forwardAcks(all []*partition.Partition) {
 		var useful []command.Session
 		p.Locked(func(g *statemachine.Group) { useful = g.Acknowledgements(acks) })
 		for _, id := range useful {
-			pos, err := s.set.Writer.Submit(p, s.set.Now(), command.AppendClock(command.BeginSession(nil, id)), nil)
-			if err != nil {
-				break // the replies are dropped later
+			if !s.submit(p, s.set.Now(), command.AppendClock(command.BeginSession(nil, id))) {
+				break
 			}
-			until = max(until, pos)
 		}
 	}
-	s.set.Log.FlushLog(until) // after an error, the process ends
 }

@@ -55,10 +55,7 @@ func (m *TransactionMeter) totals() stats.TransactionCounts {
 		Committed: batches.Committed, Aborted: batches.Aborted, Unknown: batches.Unknown, Recovered: batches.Recovered,
 	}
 	for _, p := range m.c.Partitions.Present() {
-		own := p.Counters()
-		counts.Within += own.Writes
-		counts.Locks += own.Batches
-		counts.LockedMicros += own.LockedMicros
+		p.AddWriteStats(&counts)
 	}
 	return counts
 }
