@@ -48,13 +48,23 @@ func (discard) Later() bool                 { return false }
 func (discard) Done()                       {}
 func (discard) Failed(error)                {}
 
-// call executes a command such as "set key 1".
-func (b *sweepBench) call(format string, args ...any) {
+func (b *sweepBench) write(entry []byte) {
 	b.t.Helper()
-	entry := command.AppendCall(command.Begin(nil), bytes.Fields(fmt.Appendf(nil, format, args...)))
 	if _, err := b.set.Writer.Submit(b.p, b.set.Now(), entry, discard{}); err != nil {
 		b.t.Fatal(err)
 	}
+}
+
+// call executes a command such as "hget key field".
+func (b *sweepBench) call(format string, args ...any) {
+	b.t.Helper()
+	b.write(command.AppendCall(command.Begin(nil), bytes.Fields(fmt.Appendf(nil, format, args...))))
+}
+
+// putExpiring writes "key", which expires after 100 ms.
+func (b *sweepBench) putExpiring() {
+	b.t.Helper()
+	b.write(command.AppendPut(command.Begin(nil), []byte("key"), []byte("1"), command.PutOp{ExpireAt: b.set.Now() + 100}))
 }
 
 // sweepAfter lets time pass and sweeps once. It returns the number of entries that the sweeper has written.
@@ -67,7 +77,7 @@ func (b *sweepBench) sweepAfter(d time.Duration) (entries uint64) {
 
 func TestSweeper_MovesLogTimeOnWhenNobodyWrites(t *testing.T) {
 	b := newSweepBench(t)
-	b.call("set key 1 px 100")
+	b.putExpiring()
 	if b.sweepAfter(0) != 0 || b.p.Table.Len() != 1 {
 		t.Error("a key was swept before its time, or log time has moved on")
 	}
@@ -119,7 +129,7 @@ func TestSweeper_RemovesAnExpiredFieldThatWasRead(t *testing.T) {
 
 func TestSweeper_DoesNotWriteAKeyThatATransactionHasLocked(t *testing.T) {
 	b := newSweepBench(t)
-	b.call("set key 1 px 100")
+	b.putExpiring()
 	lockAll := &txn.Prepare{ID: txn.ID{Epoch: 1, Counter: 1}, Participants: []int{0, 1}, AllKeys: true}
 	entry := command.AppendTransaction(command.Begin(nil), lockAll.Append(nil))
 	err := b.p.Replay(raftgroup.Entry{Type: raftgroup.RecordEntry, Index: 2, Term: 1, Payload: entry})
