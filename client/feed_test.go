@@ -179,7 +179,7 @@ func TestFeed_RefusesWhatItCannotDeliver(t *testing.T) {
 		c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{vegadbtest.Start(t).Addr()}})
 		must(t, err)
 		defer c.Close()
-		if _, err := c.Feed(t.Context()); !strings.Contains(fmt.Sprint(err), "keeps no history") {
+		if _, err := c.Feed(t.Context()); !strings.Contains(fmt.Sprint(err), "keeps no change log") {
 			t.Errorf("in memory: %v", err)
 		}
 	})

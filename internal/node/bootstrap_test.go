@@ -76,7 +76,7 @@ func TestBootstrap_NodesWithOneListOfSeedsBeginOneCluster(t *testing.T) {
 }
 
 // Issue: the first node, started without seeds, came back with an empty disk and served a second cluster.
-func TestBootstrap_LoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *testing.T) {
+func TestBootstrap_SingleNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)

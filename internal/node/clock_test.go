@@ -78,7 +78,7 @@ func sweepAll(n *Node) {
 	}
 }
 
-// TestClock_SetBackALittleLosesNothing sets the clock back by five seconds: stamps do not
+// TestClock_SetBackALittleLosesNothing sets the clock back by five seconds: timestamps do not
 // follow, a key that is set with a time to live then stays for that time, for
 // writes, for the sweeper and after a restart (fault 20).
 func TestClock_SetBackALittleLosesNothing(t *testing.T) {
@@ -93,19 +93,19 @@ func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 			}
 		}
 		expiring("before", time.Minute)
-		stamp := n.set.Partition([]byte("before")).Group().State().Timestamp
+		timestamp := n.set.Partition([]byte("before")).Group().State().Timestamp
 		clock.set(-5 * time.Second)
 		expiring("after", time.Minute)
 		for _, p := range n.set.Present() {
-			if s := p.Group().State().Timestamp; s != 0 && s < stamp {
-				t.Errorf("%v: a stamp went back by %d ms", policy, stamp-s)
+			if s := p.Group().State().Timestamp; s != 0 && s < timestamp {
+				t.Errorf("%v: a timestamp went back by %d ms", policy, timestamp-s)
 			}
 		}
 		sweepAll(n)
 		closeNode(t, n)
 		n = open(t, clockedOptions(clock, disk, policy))
-		if n.Now() < stamp {
-			t.Errorf("%v: after a restart the node's time lies %d ms before the log's", policy, stamp-n.Now())
+		if n.Now() < timestamp {
+			t.Errorf("%v: after a restart the node's time lies %d ms before the log's", policy, timestamp-n.Now())
 		}
 		clock.pass(59 * time.Second)
 		sweepAll(n)

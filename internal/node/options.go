@@ -113,7 +113,7 @@ type ClusterOptions struct {
 	SplitPeriod     time.Duration // of the measurements for automatic splits; 0: crosspartition.Period
 	TLS             *tls.Config
 	Settings        func() map[string]string // returns the settings that should be equal on all nodes; may be nil
-	// Archiver uploads the history; nil: the node refuses the setting archive.
+	// Archiver uploads the change log; nil: the node refuses the setting archive.
 	Archiver Archiver
 	// BeforeDrop is called before a split deletes the moved keys, so that tests can delay that. It may be nil.
 	BeforeDrop func(ctx context.Context)
@@ -123,7 +123,7 @@ type ClusterOptions struct {
 	// Report answers peers.CallReport of another node. It may be nil.
 	Report func(request []byte) ([]byte, error)
 
-	// FirstUsers are the users of a cluster that this node begins: see UserStore.
+	// FirstUsers are the users of a cluster that this node begins: see catalog.Users.
 	FirstUsers string
 	// UsersChanged gets each revision of the users, perhaps more than once. It must not block, and may be nil.
 	UsersChanged func(document string, revision uint64)

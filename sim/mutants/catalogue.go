@@ -128,7 +128,7 @@ var withinPartitions = []entry{
 		"../client", "TestLostReply_MessageWhoseReplyIsLostIsNotSentAgain"},
 	{mutant.SecondCluster, "a node that has lost its disk serves a cluster of its own, although the old one expects it",
 		"members `Member.WrongCluster`",
-		"node", "TestBootstrap_LoneNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites"},
+		"node", "TestBootstrap_SingleNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites"},
 	{mutant.StuckClock, "a node's time never goes back, also after a wrong clock was corrected",
 		"monoclock `Clock.raise`",
 		"node", "TestClock_WrongClockHasNoEffectOnceItIsCorrected"},

@@ -24,7 +24,7 @@ const mostEvents = 1 << 20
 // observer records the events of a run. It never waits, starts no goroutine and draws no random
 // number, so the run is the same without it.
 type observer struct {
-	statemachine.Witness // the world's own
+	statemachine.Observer // the world's own
 
 	w           *World
 	events      []Event
@@ -43,7 +43,7 @@ func (w *World) observe() {
 	}
 	o := &observer{
 		applier:     command.NewApplier(types.Table()),
-		Witness:     statemachine.TheWitness,
+		Observer:     statemachine.SimObserver,
 		w:           w,
 		places:      map[ring.NodeID]int{},
 		frames:      map[frameID][]sentFrame{},
@@ -51,8 +51,8 @@ func (w *World) observe() {
 		clientConns: map[clientConnID]*clientConn{},
 	}
 	w.observer = o
-	statemachine.TheWitness = o
-	raftgroup.TheWitness = o
+	statemachine.SimObserver = o
+	raftgroup.SimObserver = o
 	exchange.SimObserver = exchangeObserver{o, map[exchangeID]*Exchange{}}
 	w.net.Tap(o.segment)
 }

@@ -153,12 +153,12 @@ func (o *observer) Applies(
 			return true
 		})
 	}
-	return o.Witness.Applies(g, t, index, term, entry, sink)
+	return o.Observer.Applies(g, t, index, term, entry, sink)
 }
 
 // Advances implements statemachine.Witness.
 func (o *observer) Advances(g *statemachine.Group, index, term uint64, conf *raftgroup.Configuration) {
-	o.Witness.Advances(g, index, term, conf)
+	o.Observer.Advances(g, index, term, conf)
 	n := o.caller()
 	if n == nil || g.ID() == 0 {
 		return

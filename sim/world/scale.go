@@ -33,7 +33,7 @@ func (w *World) scale() {
 	}
 	for range w.cfg.Clusters - 1 {
 		other := w.secondWorld(w.cfg.Nodes, w.cfg.Partitions)
-		statemachine.TheWitness = nil // it cannot tell the groups of different clusters apart
+		statemachine.SimObserver = nil // it cannot tell the groups of different clusters apart
 		if !other.startAll() {
 			return
 		}

@@ -38,7 +38,7 @@ func (w *World) restoreElsewhere() {
 		return
 	}
 	w.phase("restore")
-	raftgroup.TheWitness, exchange.SimObserver = nil, nil // events are recorded for the first cluster only
+	raftgroup.SimObserver, exchange.SimObserver = nil, nil // events are recorded for the first cluster only
 	second := w.secondWorld(pick(l.rng, []int{1, 3}), from.Partitions%3+1)
 	defer second.stop()
 	want, _ := l.read(from)

@@ -41,9 +41,9 @@ func (w *World) startStandby() {
 		return
 	}
 	l := &standbyWorkload{user: w.newUser(featureStandby, 1)}
-	observed := statemachine.TheWitness
+	observed := statemachine.SimObserver
 	l.second = w.secondWorld(pick(l.rng, []int{1, 3}), 1+l.rng.IntN(3))
-	statemachine.TheWitness = observed
+	statemachine.SimObserver = observed
 	w.workloads.standby = l
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop

@@ -90,7 +90,7 @@ func newWorld(cfg Config) *World {
 	w.outside = seeded.NewMachine()
 	w.configHistories = map[uint32]*configHistory{}
 	w.replicaChecker = newReplicaChecker(w)
-	statemachine.TheWitness = w.replicaChecker
+	statemachine.SimObserver = w.replicaChecker
 	for range cfg.Nodes {
 		w.addMachine()
 	}

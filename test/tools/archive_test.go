@@ -115,7 +115,7 @@ func TestSetting_RefusesAPlaceThatCannotWork(t *testing.T) {
 		w.start(t.TempDir(), func(c *vegadb.Config) { c.ObjectStore = nil })
 		w.expectError(w.trySet("archive", place), "cannot use object storage")
 		w.start(t.TempDir(), func(c *vegadb.Config) { c.History = 0 })
-		w.expectError(w.trySet("archive", place), "keeps no history")
+		w.expectError(w.trySet("archive", place), "keeps no change log")
 	})
 }
 

@@ -24,12 +24,12 @@ const (
 	Release
 	Fetch
 	Confirm
-	Redeem
+	ResolveTokens
 	Sessions
 	List
 	Count
 	Execute
-	AwaitTurn
+	AwaitReservable
 )
 
 const (

@@ -143,7 +143,7 @@ func (l *Loop) iterate() error {
 		if err := l.host.Work(&l.fx); err != nil {
 			return err
 		}
-		witnessWork(l)
+		observeWork(l)
 		persisted, err := l.executeEffects()
 		if err != nil {
 			return err

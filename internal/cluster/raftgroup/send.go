@@ -111,7 +111,7 @@ func (l *Loop) sendTo(node ring.NodeID) bool {
 func (l *Loop) sendFrames(node ring.NodeID, messages []byte) bool {
 	for len(messages) > 0 {
 		n, urgent := CutMessages(messages, SendBytes)
-		witnessSend(node, messages[:n])
+		observeSend(node, messages[:n])
 		l.frame = append(l.frame[:0], l.env.FramePrefix, messages[:n])
 		send := l.env.Transport.SendParts
 		if urgent {
@@ -157,7 +157,7 @@ func (in *Inbox) Receive(from ring.NodeID, frame []byte) {
 
 // receive passes the messages of a frame to the host.
 func (l *Loop) receive(f Frame) {
-	witnessReceive(f)
+	observeReceive(f)
 	err := DecodeMessages(f.Data, func(m *Message) {
 		if l.mustDrop(m) {
 			return

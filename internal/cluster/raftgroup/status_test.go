@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Node.broadcastLeaders asks for the status between Receive and Work, when Raft may know of a later term already.
+// peers.Gossip asks for the status between Receive and Work, when Raft may know of a later term already.
 func TestStatus_NeverSaysThatAReplicaLeadsInATermOfAnother(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.pass(1000)

@@ -30,7 +30,7 @@ var ErrLocked error = raftgroup.RefusedError("a transaction across partitions ha
 // The four steps of a write are in applyWrite. After an entry with command.AppendSplit, call Fork.
 func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink command.Sink) (err error) {
 	waiters, _ := sink.(*sharedWaiter)
-	if witnessed {
+	if simulated {
 		sink = applies(g, t, index, term, entry, sink)
 	}
 	invariants.Check(index == g.applied+1, "group %d applies its entries one by one: %d after %d",

@@ -197,7 +197,7 @@ func (g *Group) Advance(index, term uint64, conf *raftgroup.Configuration) {
 	if conf != nil {
 		g.conf = conf
 	}
-	if witnessed {
+	if simulated {
 		advances(g, index, term, conf)
 	}
 }

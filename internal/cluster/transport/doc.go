@@ -117,7 +117,7 @@
 // To add or change a message:
 //
 //  1. Raise [NewestVersion], and add a line to the list above.
-//  2. Keep reading the old form. Send the new one only when node.agreedVersion() has reached the
+//  2. Keep reading the old form. Send the new one only when metagroup.AgreedVersion has reached the
 //     new version; until then do what the old version did. An entry in a group's log counts as sent
 //     to every member. A call may be sent earlier if its caller can go on without it: an older node
 //     answers it with an error. A new command, option or type is a new message, too: a node halts

@@ -116,7 +116,7 @@ func (v *View) awaitAllFree(w *LockRequest) {
 		requests[partition] = nil
 	}
 	// After an error, the request for the reservation does the waiting.
-	_ = v.ask(exchange.AwaitTurn, requests, 2*reserve.Longest, func(int, *exchange.Reader) {})
+	_ = v.ask(exchange.AwaitReservable, requests, 2*reserve.Longest, func(int, *exchange.Reader) {})
 }
 
 // limitSemaphore ends the View's transactions.Manager.AllPartitions with its reservation, also if that expires.

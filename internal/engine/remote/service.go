@@ -68,7 +68,7 @@ func (s *Service) Serve(p *partition.Partition, r exchange.Request, answer excha
 	case exchange.Reserve:
 		s.reserve(p, r.From, in, answer)
 		return
-	case exchange.AwaitTurn:
+	case exchange.AwaitReservable:
 		s.awaitFree(p, answer)
 		return
 	case exchange.Release:
@@ -78,7 +78,7 @@ func (s *Service) Serve(p *partition.Partition, r exchange.Request, answer excha
 		execute = s.fetch
 	case exchange.Confirm:
 		execute = s.confirm
-	case exchange.Redeem:
+	case exchange.ResolveTokens:
 		execute = s.resolveAbsenceTokens
 	case exchange.Sessions:
 		execute = s.lookUpSessions

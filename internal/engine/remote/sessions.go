@@ -101,7 +101,7 @@ func (v *View) ResolveAbsenceTokens(checks []*request.Check) error {
 		requests[partition] = out
 		asked[partition] = append(asked[partition], check)
 	}
-	return v.ask(exchange.Redeem, requests, v.timeout, func(partition int, in *exchange.Reader) {
+	return v.ask(exchange.ResolveTokens, requests, v.timeout, func(partition int, in *exchange.Reader) {
 		for _, check := range asked[partition] {
 			if version := in.Number(); in.Err() == nil {
 				check.Version = version

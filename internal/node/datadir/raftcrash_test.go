@@ -47,8 +47,8 @@ func (l *raftLife) sync() {
 
 func (l *raftLife) state() wal.Record { return raftgroup.StateRecord(l.group, l.now.hard) }
 
-// soloStep makes one change of a group without peers.
-func (l *raftLife) soloStep() {
+// standaloneStep makes one change of a group without peers.
+func (l *raftLife) standaloneStep() {
 	n := &l.now
 	switch l.rng.Intn(4) {
 	case 0:
@@ -203,7 +203,7 @@ func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 		l.done() // nothing recorded
 		if seed%2 == 0 {
 			for range 8 {
-				l.soloStep()
+				l.standaloneStep()
 			}
 			l.givePeers()
 		} else {

@@ -122,7 +122,7 @@ func (m *Member) markClustered(ctx context.Context) error {
 // checkAppended returns wal.ErrNoSpace if records of the groups wait for space in the log.
 func (m *Member) checkAppended() error {
 	waits := false
-	for range 2 { // the first turn creates the record; the second appends it, unless the disk is full
+	for range 2 { // the first iteration creates the record; the second appends it, unless the disk is full
 		if !m.Loop.DoAndWait(func() { waits = m.Loop.HasBacklog() }) {
 			return nodeapi.ErrClosed
 		}

@@ -1,24 +1,24 @@
-// Package monoclock provides the clock of a node, in unix ms. Log entries get their stamp from it, and the
+// Package monoclock provides the clock of a node, in unix ms. Log entries get their timestamp from it, and the
 // expiry of keys is calculated and checked with it. It follows the wall clock, but hides small corrections.
 //
 //	c := &monoclock.Clock{Wall: time.Now, Start: time.Now()}
-//	c.Reached(lastStamp) // after replaying the log
-//	stamp := c.Now()
+//	c.Reached(lastTimestamp) // after replaying the log
+//	timestamp := c.Now()
 //
 // The clocks of healthy nodes differ by milliseconds, and are corrected by seconds at most. Within
-// [Tolerance], the clock never goes back and is never earlier than a stamp in the log. If the wall clock is
+// [Tolerance], the clock never goes back and is never earlier than a timestamp in the log. If the wall clock is
 // behind, this clock continues at half speed until the wall clock has caught up. The alternatives are worse.
-// If it stood still, no key would expire for that time. If it went back, it would contradict the stamps in
+// If it stood still, no key would expire for that time. If it went back, it would contradict the timestamps in
 // the log, and a new key could be expired from the start.
 //
 // A larger difference means that one of the clocks is wrong. Then this clock follows the wall clock at once,
-// also backwards, and ignores stamps that are too far ahead. The log time is corrected by the next entry
+// also backwards, and ignores timestamps that are too far ahead. The log time is corrected by the next entry
 // (statemachine.LogTime.SetTimestamp).
 //
 // Let m be the time since the start by the monotonic clock. Half speed is the line (m + c) / 2. Each call
 // of Now raises c, if necessary, so that the line is not below the wall clock.
 //
-// Call Reached with each stamp that is applied or replayed, before the next call of Now.
+// Call Reached with each timestamp that is applied or replayed, before the next call of Now.
 package monoclock
 
 import (
@@ -46,11 +46,11 @@ func (l *Clock) Now() int64 {
 	return l.raise(wall, wall, mono)
 }
 
-// Reached ensures that Now never returns a time before stamp, unless stamp is ahead of the wall clock by more
+// Reached ensures that Now never returns a time before timestamp, unless timestamp is ahead of the wall clock by more
 // than the tolerance.
-func (l *Clock) Reached(stamp int64) {
-	if wall, mono := l.read(); stamp-wall <= Tolerance || mutant.On(mutant.StuckClock) {
-		l.raise(stamp, wall, mono)
+func (l *Clock) Reached(timestamp int64) {
+	if wall, mono := l.read(); timestamp-wall <= Tolerance || mutant.On(mutant.StuckClock) {
+		l.raise(timestamp, wall, mono)
 	}
 }
 

@@ -30,11 +30,11 @@ func TestClock_StampFromAWrongClockDoesNotMoveTheNodes(t *testing.T) {
 	l := Clock{Wall: func() time.Time { return start }, Start: start}
 	l.Reached(10*hour + 2*second)
 	if got := l.Now(); got != 10*hour+2*second {
-		t.Errorf("%d after a stamp two seconds ahead", got-10*hour)
+		t.Errorf("%d after a timestamp two seconds ahead", got-10*hour)
 	}
 	l.Reached(11 * hour)
 	if got := l.Now(); got != 10*hour+2*second {
-		t.Errorf("%d after a stamp an hour ahead", got-10*hour)
+		t.Errorf("%d after a timestamp an hour ahead", got-10*hour)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 // ErrNoChangeLog is the error of a node that keeps no change log. Never change it.
 var ErrNoChangeLog = wire.NewError(wire.Unsupported,
-	"this node keeps no history: it needs a data directory, and a setting history other than 0")
+	"this node keeps no change log: it needs a data directory, and a setting history other than 0")
 
 // Track returns the partition's change log; nil: the node records none.
 func (p *Partition) Track() *recorder.Track {

@@ -65,7 +65,7 @@ func NewGossip(c GossipConfig) *Gossip {
 	return g
 }
 
-// Maintain does the periodic work of the relay, and reports overdue scripts. The loop calls it in each turn.
+// Maintain does the periodic work of the relay, and reports overdue scripts. The loop calls it in each iteration.
 func (g *Gossip) Maintain() {
 	g.relay.maintain()
 	g.SetFlag(ScriptOverdue, g.overdueScripts.Load() > 0)

@@ -77,7 +77,7 @@ func (r *relayer) lockTable() *relay.Table {
 }
 
 // maintain reacts to a new size of the cluster and to a new relay, and sends the news of this node's table.
-// The loop calls it in each turn.
+// The loop calls it in each iteration.
 func (r *relayer) maintain() {
 	if view := r.Network.meta.View(); view != r.view && view != nil {
 		r.view = view

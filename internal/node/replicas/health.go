@@ -21,7 +21,7 @@ func (s *Supervisor) reportMemory() {
 func (s *Supervisor) Full(full bool, freeBytes int64) {
 	if full {
 		s.Logger.Error("the disk is full: writes are refused here, and other nodes are to lead; reads go on",
-			"roomBytes", freeBytes, "do", "free some space: nothing else is needed")
+			"freeBytes", freeBytes, "do", "free some space: nothing else is needed")
 	} else {
 		s.Logger.Info("there is space on the disk again: writes are taken")
 	}

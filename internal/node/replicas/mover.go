@@ -57,7 +57,7 @@ type schedule struct {
 	soon atomic.Bool // a change needs a pass
 }
 
-// due makes the next turn of the loop do a pass. On the loop.
+// due makes the next iteration of the loop do a pass. On the loop.
 func (s *schedule) due() { s.last = time.Time{} }
 
 // begin reports whether a pass is due, and if so records it. On the loop.

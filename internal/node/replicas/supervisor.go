@@ -83,7 +83,7 @@ func (s *Supervisor) Changed(group uint32) {
 	s.Loop.Host().Redirect(group)
 }
 
-// Maintain is called in each turn of the loop. It reports this node's state to the peers. When a pass is due, it
+// Maintain is called in each iteration of the loop. It reports this node's state to the peers. When a pass is due, it
 // also does the periodic work of all groups: splits, moves, leader transfers, and the removal of replicas.
 func (s *Supervisor) Maintain() {
 	s.Gossip.Maintain()

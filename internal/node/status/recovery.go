@@ -34,7 +34,7 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	// A partition without any entry is being split off, or none of its nodes answers.
 	newest := changelog.NewestSpans(spans)
 	if slices.ContainsFunc(lacking, func(partition int) bool { return newest[partition].Last > 0 }) {
-		s.Problem = "the history has lost records, and has no snapshot since. " +
+		s.Problem = "the change log has lost records, and has no snapshot since. " +
 			"If this lasts, give the nodes larger or faster disks; their logs name the cause"
 	}
 	return s

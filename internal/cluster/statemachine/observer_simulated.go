@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Witness sees what the groups of all nodes in a simulation apply: see sim/world.
-type Witness interface {
+// Observer sees what the groups of all nodes in a simulation apply: see sim/world.
+type Observer interface {
 	// Applies is called before a group applies an entry to t. The result gets the results of the
 	// entry, and passes them on to sink if that is not nil.
 	Applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink
@@ -18,21 +18,21 @@ type Witness interface {
 	Advances(g *Group, index, term uint64, conf *raftgroup.Configuration)
 }
 
-const witnessed = true
+const simulated = true
 
-// TheWitness is the witness; nil: none. Only simulations have this variable, and set it before the
+// SimObserver gets the events, unless it is nil. Only simulations have this variable, and set it before the
 // first node starts.
-var TheWitness Witness
+var SimObserver Observer
 
 func applies(g *Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink) command.Sink {
-	if TheWitness == nil {
+	if SimObserver == nil {
 		return sink
 	}
-	return TheWitness.Applies(g, t, index, term, entry, sink)
+	return SimObserver.Applies(g, t, index, term, entry, sink)
 }
 
 func advances(g *Group, index, term uint64, conf *raftgroup.Configuration) {
-	if TheWitness != nil {
-		TheWitness.Advances(g, index, term, conf)
+	if SimObserver != nil {
+		SimObserver.Advances(g, index, term, conf)
 	}
 }

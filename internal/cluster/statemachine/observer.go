@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// witnessed reports whether a simulation sees what groups apply. The compiler removes everything behind it.
-const witnessed = false
+// simulated reports whether a simulation sees what groups apply. The compiler removes everything behind it.
+const simulated = false
 
 func applies(*Group, *store.Table, uint64, uint64, []byte, command.Sink) command.Sink { return nil }
 func advances(*Group, uint64, uint64, *raftgroup.Configuration)                       {}
