@@ -92,7 +92,7 @@
 //	18 lend         number of a sideloaded value u64
 //	19 take         [expire at i64: flag 32] kind u8 | number of a sideloaded value u64
 //	20 transaction  no key; must be the only op of its entry. Length uvarint, a message of package txn
-//	21 flushed      no key; a bit for each database, i64: the entry has a flush as deletes, and the change log lists it
+//	21 flushed      no key; a bit for each database, i64: the entry deletes for a flush, which the change log lists
 //	22 timeline     no key; must be the only op of its entry. The id of a new timeline, i64
 //
 // In the body of a txn.Prepare, flush and swap may follow a time among other ops (transaction.go).

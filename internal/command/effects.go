@@ -105,7 +105,9 @@ func (a *Applier) recordKeyed(existed bool) {
 
 // take adds the large collection that was just stored at key.
 func (e *Effects) take(key []byte, stored *store.Entry) {
-	e.Taken = append(e.Taken, Taken{store.DetachValue(stored), len(e.Ops), slices.Clone(key), stored.Kind, stored.ExpireAt})
+	e.Taken = append(e.Taken, Taken{
+		store.DetachValue(stored), len(e.Ops), slices.Clone(key), stored.Kind, stored.ExpireAt,
+	})
 }
 
 // recordAllKeys records the flush or swap in a.op.

@@ -46,7 +46,7 @@ type sentFrame struct {
 // burst is the time within which equal frames count as sent together.
 const burst = 10 * time.Millisecond
 
-// Sends implements raftgroup.Witness.
+// Sends implements raftgroup.Observer.
 func (o *observer) Sends(to ring.NodeID, messages []byte) {
 	n := o.caller()
 	if n == nil || o.places[to] == 0 {
@@ -58,7 +58,7 @@ func (o *observer) Sends(to ring.NodeID, messages []byte) {
 	o.add(n.place, f)
 }
 
-// Receives implements raftgroup.Witness. Frames have no numbers. Of equal ones, the first of the
+// Receives implements raftgroup.Observer. Frames have no numbers. Of equal ones, the first of the
 // newest burst counts as arrived: older ones are probably lost.
 func (o *observer) Receives(f raftgroup.Frame) {
 	n := o.caller()
@@ -73,7 +73,7 @@ func (o *observer) Receives(f raftgroup.Frame) {
 	}
 }
 
-// Worked implements raftgroup.Witness.
+// Worked implements raftgroup.Observer.
 func (o *observer) Worked(h *raftgroup.Host, records []wal.Record, log raftgroup.Log) {
 	n := o.caller()
 	if n == nil {
@@ -141,7 +141,7 @@ func (n *observed) state(group uint32, st *raftgroup.Status) Replica {
 	return r
 }
 
-// Applies implements statemachine.Witness.
+// Applies implements statemachine.Observer.
 func (o *observer) Applies(
 	g *statemachine.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
 ) command.Sink {
@@ -156,7 +156,7 @@ func (o *observer) Applies(
 	return o.Observer.Applies(g, t, index, term, entry, sink)
 }
 
-// Advances implements statemachine.Witness.
+// Advances implements statemachine.Observer.
 func (o *observer) Advances(g *statemachine.Group, index, term uint64, conf *raftgroup.Configuration) {
 	o.Observer.Advances(g, index, term, conf)
 	n := o.caller()

@@ -52,7 +52,7 @@ func newReplicaChecker(w *World) *replicaChecker {
 // ignores reports whether the calling goroutine applies another log than the one that the replicaChecker knows.
 func (v *replicaChecker) ignores() bool { return v.w.rewound || v.w.workloads.standby.runsHere() }
 
-// Applies implements statemachine.Witness.
+// Applies implements statemachine.Observer.
 func (v *replicaChecker) Applies(
 	g *statemachine.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
 ) command.Sink {
@@ -127,7 +127,7 @@ func (v *replicaChecker) note(g *statemachine.Group, index, term, hash uint64) *
 	return e
 }
 
-// Advances implements statemachine.Witness.
+// Advances implements statemachine.Observer.
 func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *raftgroup.Configuration) {
 	if conf != nil && !v.ignores() {
 		v.w.reconfigures(g.ID(), conf)

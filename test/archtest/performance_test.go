@@ -8,12 +8,12 @@ import (
 )
 
 // The benchmarks write their tables, and a person writes the reasons. This test keeps them in step.
-func TestPerformance_ExplainsExactlyTheRowsThatMissAPromise(t *testing.T) {
+func TestPerformance_ExplainsExactlyTheRowsThatMissATarget(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(root, "docs/performance.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	const heading = "## Missed promises, and why"
+	const heading = "## Missed targets, and why"
 	results, reasons, found := strings.Cut(string(text), heading)
 	if !found {
 		t.Fatalf("docs/performance.md has no heading %q", heading)
@@ -22,12 +22,12 @@ func TestPerformance_ExplainsExactlyTheRowsThatMissAPromise(t *testing.T) {
 	explained := rowsIn(reasons, "")
 	for row := range missed {
 		if !explained[row] {
-			t.Errorf("the row %s misses a promise: say why below %q", row, heading)
+			t.Errorf("the row %s misses a target: say why below %q", row, heading)
 		}
 	}
 	for row := range explained {
 		if !missed[row] {
-			t.Errorf("the row %s meets its promises: remove it below %q", row, heading)
+			t.Errorf("the row %s meets its targets: remove it below %q", row, heading)
 		}
 	}
 }

@@ -285,7 +285,8 @@ func (c *ConnBackend) requireSessionIndex(p *partitionRequest) {
 // recordSessionIndex records the index in a reply for later calls of requireSessionIndex.
 func (c *ConnBackend) recordSessionIndex(p *partitionRequest) {
 	f := p.parent
-	if p.partition == AnyPartition || f.crossPartition || f.unbundledReplies != nil || p.reply.Flags&wire.ReplyIndex == 0 {
+	if p.partition == AnyPartition || f.crossPartition || f.unbundledReplies != nil ||
+		p.reply.Flags&wire.ReplyIndex == 0 {
 		c.sessionIndexes = nil // the reply has no index for each partition, so the next read asks the leader
 		return
 	}

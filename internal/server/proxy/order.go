@@ -109,7 +109,8 @@ func (c *ConnBackend) joinScriptStream(r *request.Request, to *route) {
 	case to.scope == allPartitions && !reads:
 		o.joined = 0
 	case o.joined == maxJoined, slices.ContainsFunc(r.Commands, differsInJob):
-	case reads && c.window.Largest > command.SmallReplyBytes: // a large reply is not stored, so no request could follow it
+	case reads && c.window.Largest > command.SmallReplyBytes:
+		// A large reply is not stored, so no request could follow it.
 	case reads && r.Level >= wire.Bounded: // it needs no leader, so it must not fail with the stream
 	default:
 		o.joined++
