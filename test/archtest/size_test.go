@@ -25,7 +25,7 @@ var ceilings = map[string]int{
 	"internal/auth":      17_370,
 	"internal/base":      32_720,
 	"internal/changelog": 7_480,
-	"internal/cluster":   105_270,
+	"internal/cluster":   105_290,
 	"internal/command":   42_010,
 	"internal/engine":    91_940,
 	"internal/node":      120_830,

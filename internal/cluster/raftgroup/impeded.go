@@ -18,6 +18,8 @@ import (
 //
 // The fault may have been with a follower, such as a stalled disk. Then all nodes of a majority can be in a
 // pause at once. So a replica does stand for election if its group has found no other leader for a while.
+// That time begins again with each term: another replica has then won its pre-vote, so it can be elected, and
+// only split votes have prevented that.
 
 const (
 	impededMs    = 3000 // without progress, and more for large entries: see slowestBytesPerMs
@@ -36,7 +38,8 @@ type impediment struct {
 type commitProgress struct {
 	commit          uint64
 	changedAt       int64 // when commit has last changed, or there was nothing to commit
-	leaderlessSince int64 // first tick without a known leader; 0: there is one
+	term            uint64
+	leaderlessSince int64 // first tick in that term without a known leader; 0: there is one
 }
 
 // Impeded reports whether a leader here has recently failed to commit. This node should lead no
@@ -48,9 +51,10 @@ func (r *replica) checkCommitProgress() {
 	h := r.host
 	if r.lead != 0 {
 		r.progress.leaderlessSince = 0
-	} else if r.progress.leaderlessSince == 0 {
+	} else if r.progress.leaderlessSince == 0 || r.term != r.progress.term {
 		r.progress.leaderlessSince = h.now
 	}
+	r.progress.term = r.term
 	if r.role != raft.StateLeader || r.commit != r.progress.commit || r.log.last() <= r.commit {
 		r.progress.commit, r.progress.changedAt = r.commit, h.now
 		return

@@ -59,3 +59,23 @@ func TestLeader_ThatCannotCommitGivesUpItsGroupAndPausesLongerEachTime(t *testin
 		}
 	}
 }
+
+func TestLeader_ThatCannotCommitWaitsWhileTheOthersSplitTheirVotes(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	b.pass(1000)
+	b.lead()
+	b.ack()
+	b.h.Propose(Proposal{Group: testGroup, Entry: make([]byte, 16)})
+	for b.status().Leads {
+		b.deafen(50)
+	}
+	b.out = nil
+	for range 3 {
+		b.deafen(leaderlessMs / 2)
+		b.hear(newMessage(raftpb.MsgVote, 2, b.status().Term+1)) // an election that nobody wins
+		b.work()
+	}
+	if slices.ContainsFunc(b.out, isPreVote) {
+		t.Error("it stands for election although another replica can be elected")
+	}
+}
