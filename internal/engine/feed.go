@@ -83,8 +83,7 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 		}
 	}
 	if flags&wire.WatchBegin != 0 {
-		appendOp := func(entry []byte) []byte { return f.appendBegin(entry, r.Now) }
-		return c.writeOp(r, out, f.partition, item{code: wire.OpWatch}, appendOp), nil
+		return c.beginWatch(r, out, f), nil
 	}
 
 	limit := min(time.Duration(body.WaitMs)*time.Millisecond, feedMaxWait)

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -116,18 +115,6 @@ func (e *Engine) batchesToList(r *request.Request) (batches []partition.PendingB
 	return batches
 }
 
-// lockedSource returns the pending batch that writes a key of a blocking command.
-func (e *Engine) lockedSource(spec *command.Spec, args [][]byte) (batch partition.PendingBatch, locked bool) {
-	keys := spec.KeysOf(args)
-	for i := range keys.Len() {
-		p := e.Partition(keys.At(i))
-		if l := p.Locks(); l != nil && l.Writes(keys.At(i)) {
-			return p.Pending(), true
-		}
-	}
-	return batch, false
-}
-
 // awaitsBatch reports whether a pending batch has locked a key of a blocking command. The command is then woken
 // when the batch has ended. If that wait has timed out, the next call returns the error as refusal.
 func (w *blockedCommand) awaitsBatch() (waits bool, refusal []byte) {
@@ -138,16 +125,21 @@ func (w *blockedCommand) awaitsBatch() (waits bool, refusal []byte) {
 	if !e.Node.Clustered() {
 		return false, nil
 	}
-	batch, locked := e.lockedSource(w.cmd.Spec, w.cmd.Args)
-	if locked {
+	for key := range w.cmd.Keys {
+		p := e.Partition(key)
+		if l := p.Locks(); l == nil || !l.Writes(key) {
+			continue
+		}
+		batch := p.Pending()
 		e.Background.Go(func() {
 			if err := e.AwaitBatches(batch); err != nil {
 				w.lockErr.Store(&err)
 			}
 			w.queued.Wake()
 		})
+		return true, nil
 	}
-	return locked, nil
+	return false, nil
 }
 
 func errorReply(err error) []byte {

@@ -157,13 +157,13 @@ func (r *Request) decodeCommands(table *command.Table, args [][]byte) error {
 		if role := RoleInTransaction(spec); role == Refused || role == NeedsConnection {
 			return ErrNotInMulti
 		}
-		keys := spec.KeysOf(args[:n])
-		for i := range keys.Len() {
-			if database.IsStaging(keys.At(i)) {
+		cmd := Command{Spec: spec, Args: args[:n:n]}
+		for key := range cmd.Keys {
+			if database.IsStaging(key) {
 				return wire.ErrReservedKey
 			}
 		}
-		r.Commands = append(r.Commands, Command{Spec: spec, Args: args[:n:n]})
+		r.Commands = append(r.Commands, cmd)
 		args = args[n:]
 	}
 	return nil
@@ -193,9 +193,8 @@ func (r *Request) Wrap() [][]byte {
 	}
 	unchecked := []byte(anyVersion)
 	for _, c := range r.Commands {
-		keys := c.Spec.KeysOf(c.Args)
-		for i := range keys.Len() {
-			args = append(args, keys.At(i), unchecked)
+		for key := range c.Keys {
+			args = append(args, key, unchecked)
 		}
 	}
 	args[2] = number(uint64(len(args)-3) / 2)

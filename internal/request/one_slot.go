@@ -17,9 +17,7 @@ type OneSlot struct {
 // Add returns an error if a command with stored keys breaks the rule. The keys that SORT finds by a
 // pattern count, too: SORT {shop}ids BY {shop}price_* stays in one slot.
 func (s *OneSlot) Add(cmd Command) error {
-	keys := cmd.Spec.KeysOf(cmd.Args)
-	for i := range keys.Len() {
-		key := keys.At(i)
+	for key := range cmd.Keys {
 		if !s.Admits(ring.Slot(key)) {
 			return ErrCrossSlot
 		}

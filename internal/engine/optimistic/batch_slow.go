@@ -109,7 +109,7 @@ func (b *batch) abort(err error) error {
 // runLua implements supervisor. A script that raises an error keeps its earlier writes, as in Redis. A script
 // that is killed does not.
 func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call request.Command) error {
-	e, ws, m := b.runner, b.ws, &b.ws.memory
+	e, m := b.runner, &b.ws.memory
 	run, control := &b.scriptRun, &b.scriptRun.Control
 	run.Function, run.Command = "", call.Args
 	if callsFunction(call.Spec) {
@@ -125,7 +125,7 @@ func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call r
 		m.noteValue(len(arg))
 	}
 
-	in.Seed = ws.keyless.seed(ws.job)
+	in.Seed = b.ws.keyless.seed(b.ws.job)
 	in.Control = control
 	err := e.Scripts.Run(w, s, in)
 	e.Running.end(run)

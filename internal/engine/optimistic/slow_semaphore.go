@@ -79,9 +79,6 @@ func (ls *lanes) semaphoreOf(j *job) *slowSemaphore {
 // releaseSemaphore passes the semaphore from a job to the next one, and wakes the lane of that job.
 func (ls *lanes) releaseSemaphore(j *job) {
 	if next := ls.semaphoreOf(j).release(j); next != nil {
-		l := ls.of(next)
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		ls.wake(l)
+		ls.wakeEach(ls.all[next.lane : next.lane+1])
 	}
 }

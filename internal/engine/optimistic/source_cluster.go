@@ -3,6 +3,7 @@ package optimistic
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -134,13 +135,7 @@ func (s *clusterSource) Replace(key string, bytes int, load func() error) error 
 	return err
 }
 
-func declaredKeys(cmd request.Command) (all [][]byte) {
-	keys := cmd.Spec.KeysOf(cmd.Args)
-	for i := range keys.Len() {
-		all = append(all, keys.At(i))
-	}
-	return all
-}
+func keysOf(cmd request.Command) [][]byte { return slices.Collect(cmd.Keys) }
 
 // read implements source. It sends the command to the leader of a large value, if there is one. A command with
 // patterns always runs here, and Find fetches its values.
@@ -150,7 +145,7 @@ func (s *clusterSource) read(w *resp.Writer, cmd request.Command) error {
 		return ws.runRead(w, cmd)
 	}
 	c := &remote.Command{Args: cmd.Args, Proto: w.Proto, InScript: ws.inScript, Now: ws.now, Limits: ws.call.Limits}
-	outcome, err := s.Execute(c, declaredKeys(cmd), 0)
+	outcome, err := s.Execute(c, keysOf(cmd), 0)
 	switch {
 	case err != nil:
 		return s.endAttempt(err)
@@ -171,7 +166,7 @@ func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 	}
 	keys := [][]byte{op.key}
 	if op.cmd.Spec.Merge == command.MergeNone {
-		keys = declaredKeys(op.cmd)
+		keys = keysOf(op.cmd)
 	}
 	outcome, err := s.Execute(&remote.Command{Entry: op.entry, Now: ws.now, Limits: op.limits}, keys, s.version())
 	switch {
