@@ -11,10 +11,13 @@ import (
 // Outcome returns the result of a session's write with command.AppendOnce if p has executed it, or
 // SessionExpired if p can no longer tell. isNew is true if the write may be executed.
 func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, isNew bool) {
-	r, isNew = p.OutcomeAt(id, 0)
+	p.mu.Lock() // once for both lookups: each script of a session comes here
+	defer p.mu.Unlock()
+	r, isNew = p.group.OutcomeAt(id, 0)
 	if isNew && !w.set.Clustered() { // a refused entry does not reach the log, so it does not advance its time
-		return p.OutcomeAt(id, w.set.Now())
+		r, isNew = p.group.OutcomeAt(id, w.set.Now())
 	}
+	r.Bytes = bytes.Clone(r.Bytes)
 	return r, isNew
 }
 
