@@ -123,6 +123,9 @@ func (t *Table) addCommand(s *Spec) error {
 		sub.Parent, sub.Group = s, s.Group
 		sub.Categories = cmp.Or(sub.Categories, s.Categories)
 		sub.Since = cmp.Or(sub.Since, s.Since)
+		if sub.Name != "help" {
+			sub.Flags |= s.SubFlags
+		}
 		if err := t.add(sub); err != nil {
 			return fmt.Errorf("%s: %w", sub.Name, err)
 		}
@@ -143,8 +146,11 @@ func (t *Table) add(s *Spec) (err error) {
 		return fmt.Errorf("syntax: %w", err)
 	}
 	s.Arity = cmp.Or(s.Arity, s.arityOfSyntax())
-	if len(s.Subs) > 0 {
+	switch {
+	case len(s.Subs) > 0:
 		s.Complexity = cmp.Or(s.Complexity, "Depends on the subcommand")
+	case s.Flags&FlagFast != 0:
+		s.Complexity = cmp.Or(s.Complexity, "O(1)")
 	}
 	t.derive(s, t.groups[at])
 	if v := s.Variant; v != nil {
@@ -182,6 +188,9 @@ func (t *Table) derive(s *Spec, group Group) {
 	case s.Do == nil:
 	case s.Flags&FlagWrite == 0:
 		s.Kind = KindRead
+		if s.KeySpecs == nil {
+			s.KeyFlags = cmp.Or(s.KeyFlags, "RO access")
+		}
 	default:
 		s.Kind = KindWrite
 		s.Encode, s.Reply = encodeCall, replyCall

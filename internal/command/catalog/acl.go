@@ -3,14 +3,14 @@ package catalog
 import "github.com/prakashpandey/vegadb/internal/command"
 
 func aclCommands() []*command.Spec {
-	const admin = command.FlagAdmin | command.FlagNoScript | command.AlwaysServed
+	const admin = command.FlagAdmin
 	const perUser = "O(N), N being the number of users"
 	return []*command.Spec{{
-		Name: "acl", Group: "server", Since: "6.0.0",
+		Name: "acl", Group: "server", Since: "6.0.0", SubFlags: notInScripts,
 		Summary: "Commands about users and their rights.",
 		Subs: []*command.Spec{
 			{
-				Name: "whoami", Flags: command.FlagNoScript | command.AlwaysServed,
+				Name:       "whoami",
 				Complexity: "O(1)",
 				Summary:    "Returns the connection's user.",
 			},
@@ -21,7 +21,7 @@ func aclCommands() []*command.Spec {
 			{Name: "getuser", Flags: admin, Complexity: "O(1)",
 				Syntax: "username", Summary: "Describes a user by its rules."},
 			{
-				Name: "cat", Flags: command.FlagNoScript | command.AlwaysServed,
+				Name:       "cat",
 				Complexity: "O(N), N being the number of commands", Syntax: "[category]",
 				Summary: "Lists the categories of commands, or the commands of one.",
 			},
@@ -36,7 +36,7 @@ func aclCommands() []*command.Spec {
 				Summary: "Returns the last logins and commands that were refused.",
 			},
 			{
-				Name: "genpass", Flags: command.FlagNoScript | command.AlwaysServed,
+				Name:       "genpass",
 				Complexity: "O(1)", Syntax: "[bits:integer]",
 				Summary: "Returns a random password.",
 			},

@@ -6,6 +6,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
+// Flags that many commands have together.
+const (
+	forAdmins    = command.FlagAdmin | command.FlagNoScript
+	notInScripts = command.AlwaysServed | command.FlagNoScript
+	immediate    = command.AlwaysServed | command.FlagFast
+)
+
 // Commands returns the commands that belong to no data type.
 func Commands() command.Family {
 	return command.Family{

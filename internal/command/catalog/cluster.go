@@ -3,10 +3,10 @@ package catalog
 import "github.com/prakashpandey/vegadb/internal/command"
 
 func clusterCommands() []*command.Spec {
-	const flags = command.AlwaysServed | command.FlagFast
+	const flags = immediate
 	specs := []*command.Spec{
 		{
-			Name: "cluster", Since: "3.0.0",
+			Name: "cluster", Since: "3.0.0", SubFlags: command.FlagStale,
 			Summary: "Commands about slots and nodes.",
 			Subs:    clusterSubcommands(),
 		},
@@ -19,7 +19,7 @@ func clusterCommands() []*command.Spec {
 		},
 		{
 			Name: "asking", Flags: command.FlagFast,
-			Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
+			Categories: "connection", Since: "3.0.0",
 			Summary: "Marks the next request as redirected by ASK. VegaDB never sends ASK, so this has no effect.",
 		},
 		{
@@ -35,19 +35,18 @@ func clusterCommands() []*command.Spec {
 }
 
 func clusterSubcommands() []*command.Spec {
-	const flags = command.FlagStale
 	return []*command.Spec{
 		{
-			Name: "keyslot", Flags: flags, Complexity: "O(N), N being the length of the key",
+			Name: "keyslot", Complexity: "O(N), N being the length of the key",
 			Syntax:  "key:string",
 			Summary: "Returns the slot of a key.",
 		},
 		{
-			Name: "info", Flags: flags, Complexity: "O(1)", Tips: tipsAnyOutput,
+			Name: "info", Complexity: "O(1)", Tips: tipsAnyOutput,
 			Summary: "Describes the state of the cluster.",
 		},
 		{
-			Name: "slots", Flags: flags,
+			Name:       "slots",
 			Complexity: "O(N), N being the number of nodes", Tips: tipsAnyOutput,
 			Summary: "Returns the slots and the nodes that have them.",
 		},
@@ -60,11 +59,11 @@ func clusterSubcommands() []*command.Spec {
 			Summary: "Describes the nodes, a line for each.",
 		},
 		{
-			Name: "myid", Flags: flags, Complexity: "O(1)",
+			Name: "myid", Complexity: "O(1)",
 			Summary: "Returns the node's ID.",
 		},
 		{
-			Name: "myshardid", Flags: flags, Since: "7.2.0", Complexity: "O(1)",
+			Name: "myshardid", Since: "7.2.0", Complexity: "O(1)",
 			Tips:    tipsAnyOutput,
 			Summary: "Returns the ID of the node's shard, which is the ID of the node.",
 		},
@@ -73,7 +72,7 @@ func clusterSubcommands() []*command.Spec {
 			Summary: "Lists the nodes to which this node is connected.",
 		},
 		{
-			Name: "replicas", Flags: command.FlagAdmin | flags, Since: "5.0.0",
+			Name: "replicas", Flags: command.FlagAdmin, Since: "5.0.0",
 			Complexity: "O(N), N being the number of nodes", Tips: tipsAnyOutput,
 			Syntax:  "node-id:string",
 			Summary: "Describes the nodes with replicas of the partitions that a node leads.",
@@ -83,19 +82,19 @@ func clusterSubcommands() []*command.Spec {
 			Summary: "The old name of CLUSTER REPLICAS.",
 		},
 		{
-			Name: "countkeysinslot", Flags: flags,
+			Name:       "countkeysinslot",
 			Complexity: "O(N), N being the number of keys in the partition",
 			Syntax:     "slot:integer",
 			Summary:    "Returns the number of keys in a slot on this node.",
 		},
 		{
-			Name: "getkeysinslot", Flags: flags,
+			Name:       "getkeysinslot",
 			Complexity: "O(N), N being the number of keys in the partition",
 			Syntax:     "slot:integer count", Tips: tipsAnyOutput,
 			Summary: "Returns keys in a slot on this node.",
 		},
 		{
-			Name: "slot-stats", Flags: flags, Since: "8.2.0",
+			Name: "slot-stats", Since: "8.2.0",
 			Complexity: "O(N), N being the number of keys in the partitions of the slots",
 			Syntax: "filter:(orderby:(ORDERBY metric [LIMIT limit:integer] order:[ASC | DESC]) | " +
 				"slotsrange:(SLOTSRANGE start-slot:integer end-slot:integer))",

@@ -3,20 +3,19 @@ package catalog
 import "github.com/prakashpandey/vegadb/internal/command"
 
 // beforeLogin are the flags of commands that are allowed before authentication and while loading.
-const beforeLogin = command.FlagNoScript | command.AlwaysServed |
-	command.FlagFast | command.FlagNoAuth | command.FlagAllowBusy
+const beforeLogin = notInScripts | command.FlagFast | command.FlagNoAuth | command.FlagAllowBusy
 
 func connectionCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "ping", Arity: -1, Flags: command.FlagFast,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "[message]",
+			Since: "1.0.0", Syntax: "[message]",
 			Summary: "Returns PONG, or the given message.",
 			Tips:    tipsAllShardsSucceed,
 		},
 		{
-			Name: "echo", Flags: command.AlwaysServed | command.FlagFast,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "message",
+			Name: "echo", Flags: immediate,
+			Since: "1.0.0", Syntax: "message",
 			Summary: "Returns the given message.",
 		},
 		{
@@ -26,33 +25,33 @@ func connectionCommands() []*command.Spec {
 		},
 		{
 			Name: "hello", Flags: beforeLogin,
-			Since: "6.0.0", Complexity: "O(1)",
+			Since:   "6.0.0",
 			Syntax:  "arguments:[protover:integer [AUTH username password] [SETNAME clientname]]",
 			Summary: "Chooses the protocol version, authenticates, and describes the server.",
 		},
 		{
-			Name: "select", Flags: command.AlwaysServed | command.FlagFast,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "index:integer",
+			Name: "select", Flags: immediate,
+			Since: "1.0.0", Syntax: "index:integer",
 			Summary: "Selects the database of the next commands, 0 to 15; in cluster mode there is only 0.",
 		},
 		{
 			Name: "quit", Arity: -1, Flags: beforeLogin,
-			Since: "1.0.0", Complexity: "O(1)",
+			Since:   "1.0.0",
 			Summary: "Closes the connection.",
 		},
 		{
 			Name: "reset", Flags: beforeLogin,
-			Since: "6.2.0", Complexity: "O(1)",
+			Since:   "6.2.0",
 			Summary: "Resets the connection to the state of a new one.",
 		},
 		{
-			Name: "client", Since: "2.4.0",
+			Name: "client", Since: "2.4.0", SubFlags: notInScripts,
 			Summary: "Commands about connections.",
 			Subs:    clientSubcommands(),
 		},
 		{
-			Name: "command", Arity: -1, Flags: command.AlwaysServed, Categories: "connection",
-			Since: "2.8.13", Complexity: "O(N), N being the number of commands",
+			Name: "command", Arity: -1, Flags: command.AlwaysServed, SubFlags: command.AlwaysServed,
+			Categories: "connection", Since: "2.8.13", Complexity: "O(N), N being the number of commands",
 			Summary: "Describes all commands.",
 			Tips:    tipsAnyOrder,
 			Subs:    commandSubcommands(),
@@ -82,100 +81,99 @@ func clientFilters() (syntax string) {
 }
 
 func clientSubcommands() []*command.Spec {
-	const flags = command.FlagNoScript | command.AlwaysServed
 	return []*command.Spec{
 		{
-			Name: "id", Flags: flags, Since: "5.0.0", Complexity: "O(1)",
+			Name: "id", Since: "5.0.0", Complexity: "O(1)",
 			Summary: "Returns the connection's number.",
 		},
 		{
-			Name: "info", Flags: flags, Since: "6.2.0", Complexity: "O(1)",
+			Name: "info", Since: "6.2.0", Complexity: "O(1)",
 			Summary: "Describes the connection.",
 			Tips:    tipsAnyOutput,
 		},
 		{
-			Name: "list", Flags: flags | command.FlagAdmin,
+			Name: "list", Flags: command.FlagAdmin,
 			Complexity: "O(N), N being the number of connections",
 			Syntax:     clientFilters(),
 			Summary:    "Describes all connections, or those that meet all conditions.",
 			Tips:       tipsAnyOutput,
 		},
 		{
-			Name: "getname", Flags: flags, Since: "2.6.9", Complexity: "O(1)",
+			Name: "getname", Since: "2.6.9", Complexity: "O(1)",
 			Summary: "Returns the connection's name.",
 		},
 		{
-			Name: "setname", Flags: flags, Since: "2.6.9", Complexity: "O(1)", Syntax: "connection-name",
+			Name: "setname", Since: "2.6.9", Complexity: "O(1)", Syntax: "connection-name",
 			Tips:    tipsAllNodesSucceed,
 			Summary: "Sets the connection's name.",
 		},
 		{
-			Name: "setinfo", Flags: flags, Since: "7.2.0", Complexity: "O(1)",
+			Name: "setinfo", Since: "7.2.0", Complexity: "O(1)",
 			Tips:    tipsAllNodesSucceed,
 			Syntax:  "attr:(LIB-NAME libname | LIB-VER libver)",
 			Summary: "Sets the name or version of the client library.",
 		},
 		{
-			Name: "tracking", Flags: flags, Since: "6.0.0", Complexity: "O(1)",
+			Name: "tracking", Since: "6.0.0", Complexity: "O(1)",
 			Syntax: "status:(ON | OFF) [REDIRECT client-id:integer] [PREFIX prefix]... " +
 				"[BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
 			Summary: "Tells the client which of the keys that it has read have changed, so that it can cache them.",
 		},
 		{
-			Name: "caching", Flags: flags, Since: "6.0.0", Complexity: "O(1)", Syntax: "mode:(YES | NO)",
+			Name: "caching", Since: "6.0.0", Complexity: "O(1)", Syntax: "mode:(YES | NO)",
 			Summary: "Says whether the client will cache the keys of the next command.",
 		},
 		{
-			Name: "trackinginfo", Flags: flags, Since: "6.2.0", Complexity: "O(1)",
+			Name: "trackinginfo", Since: "6.2.0", Complexity: "O(1)",
 			Summary: "Returns the connection's settings of CLIENT TRACKING.",
 		},
 		{
-			Name: "getredir", Flags: flags, Since: "6.0.0", Complexity: "O(1)",
+			Name: "getredir", Since: "6.0.0", Complexity: "O(1)",
 			Summary: "Returns the number of the connection that gets the messages of CLIENT TRACKING.",
 		},
 		{
-			Name: "unblock", Flags: flags | command.FlagAdmin,
+			Name: "unblock", Flags: command.FlagAdmin,
 			Since: "5.0.0", Complexity: "O(N), N being the number of connections",
 			Syntax:  "client-id:integer [unblock-type:(TIMEOUT | ERROR)]",
 			Summary: "Ends the waiting of a client in a command such as BLPOP.",
 		},
 		{
-			Name: "kill", Flags: flags | command.FlagAdmin,
+			Name: "kill", Flags: command.FlagAdmin,
 			Complexity: "O(N), N being the number of connections",
 			Syntax:     "filter:(ip-and-port | conditions:(" + clientFilters() + "))...",
 			Summary:    "Closes the connection from an address, or those that meet all conditions.",
 		},
 		{
-			Name: "reply", Flags: flags, Since: "3.2.0",
+			Name: "reply", Since: "3.2.0",
 			Complexity: "O(1)", Syntax: "action:(ON | OFF | SKIP)",
 			Summary: "Says whether the client wants replies. Messages of its channels are always sent.",
 		},
 		{
-			Name: "pause", Flags: flags | command.FlagAdmin, Since: "3.0.0",
+			Name: "pause", Flags: command.FlagAdmin, Since: "3.0.0",
 			Complexity: "O(1)", Syntax: "timeout:integer mode:[WRITE | ALL]",
 			Summary: "Lets the commands of all RESP clients of this node wait, or only writes.",
 		},
 		{
-			Name: "unpause", Flags: flags | command.FlagAdmin,
+			Name: "unpause", Flags: command.FlagAdmin,
 			Since: "6.2.0", Complexity: "O(N), N being the number of connections",
 			Summary: "Ends CLIENT PAUSE.",
 		},
 		{
-			Name: "no-evict", Flags: flags | command.FlagAdmin,
+			Name: "no-evict", Flags: command.FlagAdmin,
 			Since: "7.0.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
 			Summary: "Has no effect: no client is disconnected to free memory.",
 		},
 		{
-			Name: "no-touch", Flags: flags, Since: "7.2.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
+			Name: "no-touch", Since: "7.2.0", Complexity: "O(1)", Syntax: "enabled:(ON | OFF)",
 			Summary: "Has no effect.",
 		},
 		{
-			Name: "capa", Flags: flags | command.FlagAllowBusy, Since: "8.0.0", Complexity: "O(1)",
+			Name: "capa", Flags: command.FlagAllowBusy, Since: "8.0.0", Complexity: "O(1)",
 			Syntax:  "capability...",
 			Summary: "Declares capabilities of the client, which CLIENT LIST shows.",
 		},
 		{
-			Name: "import-source", Flags: flags, Since: "8.1.0", Complexity: "O(1)",
+			Name: "import-source", Since: "8.1.0", Complexity: "O(1)",
 			Syntax:  "enabled:(ON | OFF)",
 			Summary: "Refuses ON, as Valkey does outside its import mode.",
 		},
@@ -184,20 +182,19 @@ func clientSubcommands() []*command.Spec {
 }
 
 func commandSubcommands() []*command.Spec {
-	const flags = command.AlwaysServed
 	return []*command.Spec{
 		{
-			Name: "count", Flags: flags, Complexity: "O(1)",
+			Name: "count", Complexity: "O(1)",
 			Summary: "Returns the number of commands.",
 		},
 		{
-			Name: "docs", Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of commands",
+			Name: "docs", Since: "7.0.0", Complexity: "O(N), N being the number of commands",
 			Syntax:  "[command-name...]",
 			Summary: "Documents commands.",
 			Tips:    tipsAnyOrder,
 		},
 		{
-			Name: "getkeys", Flags: flags,
+			Name:       "getkeys",
 			Complexity: "O(N), N being the number of arguments",
 			Syntax:     "command [arg...]",
 			Summary:    "Returns the keys in a request.",
@@ -207,13 +204,13 @@ func commandSubcommands() []*command.Spec {
 			Summary: "Returns the keys in a request, and how the command uses them.",
 		},
 		{
-			Name: "info", Flags: flags, Complexity: "O(N), N being the number of commands",
+			Name: "info", Complexity: "O(N), N being the number of commands",
 			Syntax:  "[command-name...]",
 			Summary: "Returns the documentation of commands.",
 			Tips:    tipsAnyOrder,
 		},
 		{
-			Name: "list", Flags: flags, Since: "7.0.0", Complexity: "O(N), N being the number of commands",
+			Name: "list", Since: "7.0.0", Complexity: "O(N), N being the number of commands",
 			Syntax:  "filterby:[FILTERBY (MODULE module-name | ACLCAT category | PATTERN pattern)]",
 			Summary: "Lists the names of commands.",
 			Tips:    tipsAnyOrder,

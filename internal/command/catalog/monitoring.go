@@ -12,11 +12,10 @@ const (
 
 // monitoringCommands show administrators and their tools what the server does.
 func monitoringCommands() []*command.Spec {
-	const admin = command.FlagAdmin | command.FlagNoScript | command.AlwaysServed
+	const admin = forAdmins | command.AlwaysServed
 	specs := []*command.Spec{
 		{
-			Name: "role", Flags: command.FlagNoScript | command.AlwaysServed |
-				command.FlagFast, Categories: "admin dangerous", Since: "2.8.12", Complexity: "O(1)",
+			Name: "role", Flags: notInScripts | command.FlagFast, Categories: "admin dangerous", Since: "2.8.12",
 			Summary: "Returns master, the number of log entries, and no replicas: each node can take writes.",
 		},
 		{
@@ -24,22 +23,22 @@ func monitoringCommands() []*command.Spec {
 			Summary: "Shows each command that RESP clients of this node execute, from now on.",
 		},
 		{
-			Name: "slowlog", Since: "2.2.12",
+			Name: "slowlog", Since: "2.2.12", SubFlags: admin,
 			Summary: "Commands about the last commands that took 100 ms or more.",
 			Subs: []*command.Spec{
 				{
-					Name: "get", Flags: admin,
+					Name:       "get",
 					Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
 					Summary: "Returns the last slow commands, without their arguments.",
 					Tips:    "request_policy:all_nodes nondeterministic_output",
 				},
 				{
-					Name: "len", Flags: admin, Complexity: "O(1)",
+					Name: "len", Complexity: "O(1)",
 					Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
 					Summary: "Returns the number of slow commands that the server remembers.",
 				},
 				{
-					Name: "reset", Flags: admin, Complexity: "O(1)",
+					Name: "reset", Complexity: "O(1)",
 					Tips:    tipsAllNodesSucceed,
 					Summary: "Forgets the slow commands.",
 				},
@@ -47,17 +46,17 @@ func monitoringCommands() []*command.Spec {
 			},
 		},
 		{
-			Name: "latency", Since: "2.8.13",
+			Name: "latency", Since: "2.8.13", SubFlags: admin,
 			Summary: "Commands about latency.",
-			Subs:    latencySubcommands(admin),
+			Subs:    latencySubcommands(),
 		},
 		{
-			Name: "commandlog", Since: "8.1.0",
+			Name: "commandlog", Since: "8.1.0", SubFlags: admin,
 			Summary: "Commands about the last commands that were slow, or had a large request or reply.",
-			Subs:    commandLogSubcommands(admin),
+			Subs:    commandLogSubcommands(),
 		},
 		{
-			Name: "hotkeys", Since: "8.6.0",
+			Name: "hotkeys", Since: "8.6.0", SubFlags: forAdmins,
 			Summary: "Commands that find the keys on which RESP clients of this node spend most time or bytes.",
 			Subs:    hotKeysSubcommands(),
 		},
@@ -65,22 +64,22 @@ func monitoringCommands() []*command.Spec {
 	return append(command.InGroup("server", specs), waitCommands()...)
 }
 
-func commandLogSubcommands(flags command.Flags) []*command.Spec {
+func commandLogSubcommands() []*command.Spec {
 	const kind = "type:(SLOW | LARGE-REQUEST | LARGE-REPLY)"
 	return []*command.Spec{
 		{
-			Name: "get", Flags: flags,
+			Name:       "get",
 			Complexity: "O(N), N being the number of entries", Syntax: "count:integer " + kind,
 			Summary: "Returns the last commands of a log; with -1, all. The log SLOW is that of SLOWLOG.",
 			Tips:    "request_policy:all_nodes nondeterministic_output",
 		},
 		{
-			Name: "len", Flags: flags, Complexity: "O(1)", Syntax: kind,
+			Name: "len", Complexity: "O(1)", Syntax: kind,
 			Summary: "Returns the number of commands in a log.",
 			Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
 		},
 		{
-			Name: "reset", Flags: flags, Complexity: "O(1)", Syntax: kind,
+			Name: "reset", Complexity: "O(1)", Syntax: kind,
 			Summary: "Empties a log.",
 			Tips:    tipsAllNodesSucceed,
 		},
@@ -89,55 +88,54 @@ func commandLogSubcommands(flags command.Flags) []*command.Spec {
 }
 
 func hotKeysSubcommands() []*command.Spec {
-	const flags = command.FlagAdmin | command.FlagNoScript
 	tips := "request_policy:special"
 	return []*command.Spec{
 		{
-			Name: "start", Arity: -2, Flags: flags, Complexity: "O(1)", Tips: tips,
+			Name: "start", Arity: -2, Complexity: "O(1)", Tips: tips,
 			Syntax: "metrics:(METRICS count:integer [CPU] [NET]) [COUNT k:integer] [DURATION seconds:integer] " +
 				"[SAMPLE ratio:integer] slots:[SLOTS count:integer slot:integer...]",
 			Summary: "Starts to measure commands, and to add up the results by key.",
 		},
 		{
-			Name: "stop", Flags: flags, Complexity: "O(1)", Tips: tips,
+			Name: "stop", Complexity: "O(1)", Tips: tips,
 			Summary: "Stops measuring, and keeps the results.",
 		},
 		{
-			Name: "get", Flags: flags, Complexity: "O(1)",
+			Name: "get", Complexity: "O(1)",
 			Tips:    "nondeterministic_output request_policy:special response_policy:special",
 			Summary: "Returns the totals, and the keys with most time and most bytes.",
 		},
 		{
-			Name: "reset", Flags: flags, Complexity: "O(1)", Tips: tips,
+			Name: "reset", Complexity: "O(1)", Tips: tips,
 			Summary: "Forgets the results after a stop.",
 		},
 		command.HelpSubcommand("8.6.0"),
 	}
 }
 
-func latencySubcommands(flags command.Flags) []*command.Spec {
+func latencySubcommands() []*command.Spec {
 	tips := "nondeterministic_output request_policy:all_nodes response_policy:special"
 	return []*command.Spec{
 		{
-			Name: "latest", Flags: flags, Complexity: "O(1)", Tips: tips,
+			Name: "latest", Complexity: "O(1)", Tips: tips,
 			Summary: "Returns the latest and the longest slow command, as the event command.",
 		},
 		{
-			Name: "history", Flags: flags, Complexity: "O(1)", Syntax: "event", Tips: tips,
+			Name: "history", Complexity: "O(1)", Syntax: "event", Tips: tips,
 			Summary: "Returns the times of the event command and how long each took, in milliseconds.",
 		},
 		{
-			Name: "reset", Flags: flags, Complexity: "O(1)", Syntax: "[event...]",
+			Name: "reset", Complexity: "O(1)", Syntax: "[event...]",
 			Summary: "Forgets events, and returns of how many kinds. SLOWLOG keeps them.",
 			Tips:    "request_policy:all_nodes response_policy:agg_sum",
 		},
 		{
-			Name: "histogram", Flags: flags, Since: "7.0.0",
+			Name: "histogram", Since: "7.0.0",
 			Complexity: "O(N), N being the number of commands", Syntax: "[command...]", Tips: tips,
 			Summary: "Returns how many calls of each command took up to 1 µs, 4 µs, 16 µs and so on.",
 		},
 		{
-			Name: "doctor", Flags: flags, Complexity: "O(1)", Tips: tips,
+			Name: "doctor", Complexity: "O(1)", Tips: tips,
 			Summary: "Describes the slow commands in a sentence.",
 		},
 		command.HelpSubcommand("2.8.13"),

@@ -9,8 +9,8 @@ import (
 // pubsubCommands are the commands of publish and subscribe. Channels are no keys: see
 // Spec.ChannelsOf.
 func pubsubCommands() []*command.Spec {
-	const flags = command.FlagPubSub | command.FlagNoScript | command.AlwaysServed
-	const publishes = command.FlagPubSub | command.AlwaysServed | command.FlagFast
+	const flags = command.FlagPubSub | notInScripts
+	const publishes = command.FlagPubSub | immediate
 	help := command.HelpSubcommand("6.2.0")
 	help.Categories = "-pubsub"
 	subscribe := func(name, since, syntax, complexity, summary string) *command.Spec {
@@ -52,16 +52,16 @@ func pubsubCommands() []*command.Spec {
 			Summary:    "Sends a message to the subscribers of a sharded channel, on all nodes.",
 		},
 		{
-			Name: "pubsub", Since: "2.8.0",
+			Name: "pubsub", Since: "2.8.0", SubFlags: flags,
 			Summary: "Commands about the subscriptions of this node's clients.",
 			Subs: []*command.Spec{
-				{Name: "channels", Flags: flags,
+				{Name: "channels",
 					Complexity: "O(N), N being the number of channels",
 					Syntax:     "[pattern:pattern]", Summary: "Lists channels with subscribers."},
-				{Name: "numsub", Flags: flags,
+				{Name: "numsub",
 					Complexity: "O(N), N being the number of channels", Syntax: "[channel...]",
 					Summary: "Returns how many subscribers channels have."},
-				{Name: "numpat", Flags: flags, Complexity: "O(1)",
+				{Name: "numpat", Complexity: "O(1)",
 					Summary: "Returns the number of patterns that clients have subscribed to."},
 				{Name: "shardchannels", Like: "channels", Since: "7.0.0",
 					Summary: "Lists sharded channels with subscribers."},

@@ -45,12 +45,12 @@ func scriptCommands() []*command.Spec {
 			Summary: "Calls a function of a library that may only read.",
 		},
 		{
-			Name: "function", Since: "7.0.0",
+			Name: "function", Since: "7.0.0", SubFlags: command.FlagNoScript,
 			Summary: "Commands about the libraries of functions, which all nodes of a cluster have.",
 			Subs:    functionSubcommands(),
 		},
 		{
-			Name: "script", Since: "2.6.0",
+			Name: "script", Since: "2.6.0", SubFlags: command.FlagNoScript,
 			Summary: "Commands about the scripts that the server has.",
 			Subs:    scriptSubcommands(),
 		},
@@ -61,39 +61,39 @@ func scriptCommands() []*command.Spec {
 func scriptSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "debug", Flags: command.FlagNoScript, Since: "3.2.0",
+			Name: "debug", Since: "3.2.0",
 			Complexity: "O(1)", Syntax: "mode:(YES | SYNC | NO)",
 			Summary: "Refuses to debug scripts.",
 		},
 		{
-			Name: "exists", Flags: command.FlagNoScript,
+			Name:       "exists",
 			Complexity: "O(N), N being the number of digests",
 			Tips:       "request_policy:all_shards response_policy:agg_logical_and",
 			Syntax:     "sha1...",
 			Summary:    "Returns whether the server has scripts, by their SHA-1 digests.",
 		},
 		{
-			Name: "flush", Flags: command.FlagNoScript,
+			Name:       "flush",
 			Complexity: "O(N), N being the number of scripts",
 			Tips:       tipsAllNodesSucceed,
 			Syntax:     "[flush-type:(ASYNC | SYNC)]",
 			Summary:    "Removes all scripts from the server.",
 		},
 		{
-			Name: "kill", Flags: command.FlagNoScript | command.FlagAllowBusy,
+			Name: "kill", Flags: command.FlagAllowBusy,
 			Complexity: "O(N), N being the number of running scripts",
 			Tips:       "request_policy:all_shards response_policy:one_succeeded",
 			Summary:    "Ends the script that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
-			Name: "load", Flags: command.FlagNoScript | command.FlagStale,
+			Name: "load", Flags: command.FlagStale,
 			Complexity: "O(N), N being the length of the script",
 			Tips:       tipsAllNodesSucceed,
 			Syntax:     "script",
 			Summary:    "Compiles a script for EVALSHA and returns its SHA-1 digest.",
 		},
 		{
-			Name: "show", Flags: command.FlagNoScript, Since: "8.0.0",
+			Name: "show", Since: "8.0.0",
 			Complexity: "O(N), N being the length of the script",
 			Syntax:     "sha1",
 			Summary:    "Returns the source of a script that the server has.",
@@ -105,32 +105,32 @@ func scriptSubcommands() []*command.Spec {
 func functionSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
-			Name: "delete", Kind: command.KindEngine, Flags: command.FlagWrite | command.FlagNoScript,
+			Name: "delete", Kind: command.KindEngine, Flags: command.FlagWrite,
 			Complexity: "O(N), N being the number of libraries",
 			Tips:       tipsAllShardsSucceed,
 			Syntax:     "library-name",
 			Summary:    "Deletes a library with its functions.",
 		},
 		{
-			Name: "dump", Kind: command.KindEngine, Flags: command.FlagNoScript,
+			Name: "dump", Kind: command.KindEngine,
 			Complexity: "O(N), N being the size of all libraries",
 			Summary:    "Returns all libraries in the format of FUNCTION RESTORE, also that of Redis.",
 		},
 		{
-			Name: "flush", Kind: command.KindEngine, Flags: command.FlagWrite | command.FlagNoScript,
+			Name: "flush", Kind: command.KindEngine, Flags: command.FlagWrite,
 			Complexity: "O(N), N being the number of functions",
 			Tips:       tipsAllShardsSucceed,
 			Syntax:     "[flush-type:(ASYNC | SYNC)]",
 			Summary:    "Deletes all libraries.",
 		},
 		{
-			Name: "kill", Flags: command.FlagNoScript | command.FlagAllowBusy,
+			Name: "kill", Flags: command.FlagAllowBusy,
 			Complexity: "O(N), N being the number of running scripts",
 			Tips:       "request_policy:all_shards response_policy:one_succeeded",
 			Summary:    "Ends the function that has run for the longest time, on each node. None of its writes happen.",
 		},
 		{
-			Name: "list", Kind: command.KindEngine, Flags: command.FlagNoScript,
+			Name: "list", Kind: command.KindEngine,
 			Complexity: "O(N), N being the number of functions",
 			Tips:       tipsAnyOrder,
 			Syntax:     "[LIBRARYNAME library-name-pattern] [WITHCODE]",
@@ -138,7 +138,7 @@ func functionSubcommands() []*command.Spec {
 		},
 		{
 			Name: "load", Kind: command.KindEngine,
-			Flags:      command.GrowingWrite | command.FlagNoScript,
+			Flags:      command.GrowingWrite,
 			Complexity: "O(N), N being the size of all libraries",
 			Tips:       tipsAllShardsSucceed,
 			Syntax:     "[REPLACE] function-code",
@@ -150,7 +150,7 @@ func functionSubcommands() []*command.Spec {
 			Summary: "Adds the libraries that FUNCTION DUMP has returned.",
 		},
 		{
-			Name: "stats", Kind: command.KindEngine, Flags: command.FlagNoScript | command.FlagAllowBusy,
+			Name: "stats", Kind: command.KindEngine, Flags: command.FlagAllowBusy,
 			Complexity: "O(N), N being the number of running scripts",
 			Tips:       "nondeterministic_output request_policy:all_shards response_policy:special",
 			Summary: "Returns the function that has run for the longest time, " +

@@ -7,7 +7,7 @@ func serverCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "dbsize", Flags: command.FastRead,
-			Categories: "keyspace", Since: "1.0.0", Complexity: "O(1)",
+			Categories: "keyspace", Since: "1.0.0",
 			Summary: "Returns the number of keys in the selected database.",
 			Tips:    "request_policy:all_shards response_policy:agg_sum",
 		},
@@ -24,43 +24,41 @@ func serverCommands() []*command.Spec {
 		},
 		{
 			Name: "swapdb", Flags: command.FastWrite,
-			Categories: "keyspace dangerous", Since: "4.0.0", Complexity: "O(1)",
+			Categories: "keyspace dangerous", Since: "4.0.0",
 			Syntax:  "index1:integer index2:integer",
 			Summary: "Exchanges the keys of two databases. A cluster needs to have a single partition.",
 			Reply:   command.ReplyOK,
 		},
 		{
 			Name:  "save",
-			Flags: command.FlagAdmin | command.FlagNoScript | command.FlagNoAsyncLoading | command.FlagNoMulti,
+			Flags: forAdmins | command.FlagNoAsyncLoading | command.FlagNoMulti,
 			Since: "1.0.0", Complexity: everyKey,
 			Summary: "Writes a snapshot and replies when it is complete.",
 		},
 		{
-			Name: "bgsave", Flags: command.FlagAdmin | command.FlagNoScript | command.FlagNoAsyncLoading,
+			Name: "bgsave", Flags: forAdmins | command.FlagNoAsyncLoading,
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "operation:[SCHEDULE | CANCEL]",
 			Summary: "Starts writing a snapshot in the background, or cancels it.",
 		},
 		{
-			Name: "bgrewriteaof", Flags: command.FlagAdmin | command.FlagNoScript |
-				command.FlagNoAsyncLoading, Since: "1.0.0", Complexity: "O(1)",
+			Name: "bgrewriteaof", Flags: forAdmins | command.FlagNoAsyncLoading, Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Starts writing a snapshot in the background, and erases deleted values from the files.",
 		},
 		{
 			Name:  "sync",
-			Flags: command.FlagAdmin | command.FlagNoScript | command.FlagNoAsyncLoading | command.FlagNoMulti,
+			Flags: forAdmins | command.FlagNoAsyncLoading | command.FlagNoMulti,
 			Since: "1.0.0", Complexity: everyKey,
 			Summary: "Sends the whole cluster as a snapshot file of Redis, for redis-cli --rdb.",
 		},
 		{
 			Name: "replconf", Since: "3.0.0", Complexity: "O(1)",
-			Flags: command.FlagAdmin | command.FlagNoScript | command.AlwaysServed |
-				command.FlagAllowBusy,
+			Flags:   forAdmins | command.AlwaysServed | command.FlagAllowBusy,
 			Syntax:  "[setting:(option value)]...",
 			Summary: "Sets the options of SYNC.",
 		},
 		{
 			Name: "lolwut", Flags: command.FastRead,
-			Since: "5.0.0", Complexity: "O(1)", Syntax: "[VERSION version:integer]",
+			Since: "5.0.0", Syntax: "[VERSION version:integer]",
 			Summary: "Returns the version of VegaDB.",
 		},
 		{
@@ -69,7 +67,7 @@ func serverCommands() []*command.Spec {
 			Subs: []*command.Spec{
 				{
 					Name:       "list",
-					Flags:      command.FlagAdmin | command.FlagNoScript,
+					Flags:      forAdmins,
 					Complexity: "O(1)",
 					Summary:    "Names the modules bf and ReJSON. Their commands BF.* and JSON.* are built in.",
 					Tips:       tipsAnyOrder,
@@ -78,8 +76,8 @@ func serverCommands() []*command.Spec {
 			},
 		},
 		{
-			Name: "lastsave", Flags: command.AlwaysServed | command.FlagFast,
-			Categories: "admin dangerous", Since: "1.0.0", Complexity: "O(1)",
+			Name: "lastsave", Flags: immediate,
+			Categories: "admin dangerous", Since: "1.0.0",
 			Summary: "Returns the time of the newest snapshot, in unix seconds.",
 			Tips:    tipsAnyOutput,
 		},
@@ -91,18 +89,18 @@ func serverCommands() []*command.Spec {
 			Tips:    "nondeterministic_output request_policy:all_shards response_policy:special",
 		},
 		{
-			Name: "config", Since: "2.0.0",
+			Name: "config", Since: "2.0.0", SubFlags: forAdmins | command.AlwaysServed,
 			Summary: "Commands about settings.",
 			Subs:    configSubcommands(),
 		},
 		{
-			Name: "time", Flags: command.AlwaysServed | command.FlagFast,
-			Since: "2.6.0", Complexity: "O(1)",
+			Name: "time", Flags: immediate,
+			Since:   "2.6.0",
 			Summary: "Returns the server's time.",
 			Tips:    tipsAnyOutput,
 		},
 		{
-			Name: "shutdown", Flags: command.FlagAdmin | command.FlagNoScript |
+			Name: "shutdown", Flags: forAdmins |
 				command.AlwaysServed | command.FlagNoMulti | command.FlagAllowBusy,
 			Since: "1.0.0", Complexity: "O(1); with SAVE as a snapshot takes",
 			Syntax:  "save-selector:[NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] [ABORT]",
@@ -113,27 +111,26 @@ func serverCommands() []*command.Spec {
 }
 
 func configSubcommands() []*command.Spec {
-	const flags = command.FlagAdmin | command.FlagNoScript | command.AlwaysServed
 	return []*command.Spec{
 		{
-			Name: "get", Flags: flags, Complexity: "O(N), N being the number of settings",
+			Name: "get", Complexity: "O(N), N being the number of settings",
 			Syntax:  "parameter...",
 			Summary: "Returns the settings that match patterns.",
 		},
 		{
-			Name: "set", Flags: flags,
+			Name:       "set",
 			Complexity: "O(N), N being the number of settings given",
 			Syntax:     "data:(parameter value)...",
 			Summary:    "Changes settings that can be changed while the server runs.",
 			Tips:       tipsAllNodesSucceed,
 		},
 		{
-			Name: "rewrite", Flags: flags, Since: "2.8.0", Complexity: "O(1)",
+			Name: "rewrite", Since: "2.8.0", Complexity: "O(1)",
 			Summary: "Writes the present settings into the configuration file with which the server was started.",
 			Tips:    tipsAllNodesSucceed,
 		},
 		{
-			Name: "resetstat", Flags: flags, Complexity: "O(1)",
+			Name: "resetstat", Complexity: "O(1)",
 			Summary: "Resets the counters of INFO to zero.",
 			Tips:    tipsAllNodesSucceed,
 		},

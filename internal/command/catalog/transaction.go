@@ -4,15 +4,15 @@ import "github.com/prakashpandey/vegadb/internal/command"
 
 // transactionCommands are the commands around a transaction.
 func transactionCommands() []*command.Spec {
-	const flags = command.FlagNoScript | command.AlwaysServed | command.FlagFast
+	const flags = notInScripts | command.FlagFast
 	specs := []*command.Spec{
 		{
-			Name: "multi", Flags: flags | command.FlagAllowBusy, Since: "1.2.0", Complexity: "O(1)",
+			Name: "multi", Flags: flags | command.FlagAllowBusy, Since: "1.2.0",
 			Summary: "Begins a transaction: the commands up to EXEC are executed together.",
 		},
 		{
-			Name: "exec", Flags: command.FlagNoScript | command.AlwaysServed |
-				command.FlagSkipSlowlog, Since: "1.2.0", Complexity: "Depends on the commands in the transaction",
+			Name: "exec", Flags: notInScripts | command.FlagSkipSlowlog,
+			Since: "1.2.0", Complexity: "Depends on the commands in the transaction",
 			Summary: "Executes all commands of the transaction, or none if a watched key has changed.",
 		},
 		{
@@ -27,7 +27,7 @@ func transactionCommands() []*command.Spec {
 			Summary: "Lets the next EXEC execute nothing if one of the keys has changed by then.",
 		},
 		{
-			Name: "unwatch", Flags: flags | command.FlagAllowBusy, Since: "2.2.0", Complexity: "O(1)",
+			Name: "unwatch", Flags: flags | command.FlagAllowBusy, Since: "2.2.0",
 			Summary: "Forgets the watched keys.",
 		},
 	}

@@ -7,10 +7,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-func hashCommands() []*command.Spec {
-	return command.InGroup("hash", hashWrites(), hashReads(), hashExpiryCommands())
-}
-
 func hashWrites() []*command.Spec {
 	const flags = command.FastGrowingWrite
 	return []*command.Spec{
@@ -62,20 +58,20 @@ func hashReads() []*command.Spec {
 	const all = "O(N), N being the number of fields in the hash"
 	return []*command.Spec{
 		{
-			Name: "hget", Flags: command.FastRead, KeyFlags: "RO access",
-			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field",
+			Name: "hget", Flags: command.FastRead,
+			Since: "2.0.0", Syntax: "key field",
 			Summary: "Returns the value of a field in a hash.",
 			Do:      doHGet,
 			Element: 2,
 		},
 		{
-			Name: "hmget", Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "hmget", Flags: command.FastRead,
 			Since: "2.0.0", Complexity: "O(N), N being the number of fields asked for", Syntax: "key field...",
 			Summary: "Returns the values of several fields in a hash.",
 			Do:      doHMGet,
 		},
 		{
-			Name: "hgetall", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "hgetall", Flags: command.FlagReadOnly,
 			Since: "2.0.0", Complexity: all, Syntax: "key",
 			Summary: "Returns all fields of a hash with their values.",
 			Tips:    "nondeterministic_output_order",
@@ -93,13 +89,13 @@ func hashReads() []*command.Spec {
 		},
 		{
 			Name: "hlen", Flags: command.FastRead, KeyFlags: "RO",
-			Since: "2.0.0", Complexity: "O(1)", Syntax: "key",
+			Since: "2.0.0", Syntax: "key",
 			Summary: "Returns the number of fields in a hash.",
 			Do:      doHLen,
 		},
 		{
 			Name: "hexists", Flags: command.FastRead, KeyFlags: "RO",
-			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field",
+			Since: "2.0.0", Syntax: "key field",
 			Summary: "Returns whether a hash has a field.",
 			Do:      doHExists,
 			Element: 2,
@@ -111,7 +107,7 @@ func hashReads() []*command.Spec {
 			Do:      doHStrLen,
 		},
 		{
-			Name: "hrandfield", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "hrandfield", Flags: command.FlagReadOnly,
 			Since: "6.2.0", Complexity: "O(N), N being the number of fields returned",
 			Syntax:  "key options:[count [WITHVALUES]]",
 			Summary: "Returns random fields of a hash; with a negative count, a field may be returned several times.",
@@ -119,7 +115,7 @@ func hashReads() []*command.Spec {
 			Do:      doHRandField,
 		},
 		{
-			Name: "hscan", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "hscan", Flags: command.FlagReadOnly,
 			Since: "2.8.0", Complexity: "O(1) per call", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
 			Summary: "Lists the fields of a hash page by page.",
 			Tips:    "nondeterministic_output",
@@ -142,7 +138,7 @@ func hashExpiryCommands() []*command.Spec {
 	}
 	read := func(name, summary string, do func(*command.Call)) *command.Spec {
 		return &command.Spec{
-			Name: name, Flags: command.FastRead, KeyFlags: "RO access",
+			Name: name, Flags: command.FastRead,
 			Since: "7.4.0", Complexity: perField, Syntax: "key" + fields,
 			Summary: "Returns " + summary + "; -1: no expiry, -2: no such field.",
 			Do:      do,

@@ -18,7 +18,7 @@ func Type() *command.Type {
 			Groups: []command.Group{
 				{Name: "hash", Title: "Hashes", Category: "hash"},
 			},
-			Commands: hashCommands(),
+			Commands: command.InGroup("hash", hashWrites(), hashReads(), hashExpiryCommands()),
 		},
 		Encoding:          encoding,
 		Format:            rdb.Hash,

@@ -48,13 +48,13 @@ func keyCommands() []*command.Spec {
 		},
 		{
 			Name: "type", Flags: command.FastRead, KeyFlags: "RO",
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+			Since: "1.0.0", Syntax: "key",
 			Summary: "Returns the type of a key's value.",
 			Do:      doType, ShortRead: true,
 		},
 		{
 			Name: "move", Flags: command.FastWrite, KeyFlags: "RW access update",
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key db:integer",
+			Since: "1.0.0", Syntax: "key db:integer",
 			Summary: "Moves a key to another database, unless that has the key. Returns whether it did.",
 		},
 		{

@@ -11,18 +11,18 @@ func listCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "llen", Flags: command.FastRead, KeyFlags: "RO",
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+			Since: "1.0.0", Syntax: "key",
 			Summary: "Returns the length of a list.",
 			Do:      collection.Len(store.KindList),
 		},
 		{
-			Name: "lindex", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "lindex", Flags: command.FlagReadOnly,
 			Since: "1.0.0", Complexity: "O(log N), N being the length of the list", Syntax: "key index:integer",
 			Summary: "Returns the element at a place of a list. Negative places count from the end.",
 			Do:      doLIndex,
 		},
 		{
-			Name: "lrange", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "lrange", Flags: command.FlagReadOnly,
 			Since:      "1.0.0",
 			Complexity: "O(log N + M), N being the length of the list and M the number of elements returned",
 			Syntax:     "key start:integer stop:integer",
@@ -30,7 +30,7 @@ func listCommands() []*command.Spec {
 			Do:         doLRange,
 		},
 		{
-			Name: "lpos", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "lpos", Flags: command.FlagReadOnly,
 			Since: "6.0.6", Complexity: "O(N), N being the number of elements that are compared",
 			Syntax:  "key element [RANK rank:integer] [COUNT num-matches:integer] [MAXLEN len:integer]",
 			Summary: "Returns the places of an element in a list.",

@@ -18,7 +18,6 @@ func setCombinations() []*command.Spec {
 		return &command.Spec{
 			Name:       name,
 			Flags:      command.FlagReadOnly,
-			KeyFlags:   "RO access",
 			LastKey:    -1,
 			Since:      "1.0.0",
 			Complexity: complexity,

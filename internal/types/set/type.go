@@ -19,7 +19,7 @@ func Type() *command.Type {
 			Groups: []command.Group{
 				{Name: "set", Title: "Sets", Category: "set"},
 			},
-			Commands: setCommands(),
+			Commands: command.InGroup("set", setWrites(), setReads(), setCombinations()),
 		},
 		Encoding:          encoding,
 		Format:            rdb.Set,

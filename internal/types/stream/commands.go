@@ -60,12 +60,12 @@ func streamCommands() []*command.Spec {
 		},
 		{
 			Name: "xlen", Flags: command.FastRead, KeyFlags: "RO",
-			Since: "5.0.0", Complexity: "O(1)", Syntax: "key",
+			Since: "5.0.0", Syntax: "key",
 			Summary: "Returns the number of entries in a stream.",
 			Do:      collection.Len(store.KindStream),
 		},
 		{
-			Name: "xrange", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "xrange", Flags: command.FlagReadOnly,
 			Since: "5.0.0", Complexity: "O(log(N)+M), M being the number of returned entries",
 			Syntax:  "key start end [COUNT count]",
 			Summary: "Returns the entries of a stream between two IDs.",
@@ -109,7 +109,7 @@ func streamCommands() []*command.Spec {
 			Event:   command.Silent,
 		},
 		{
-			Name: "xpending", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "xpending", Flags: command.FlagReadOnly,
 			Since: "5.0.0", Complexity: "O(log(N)+M), M being the number of returned entries or consumers",
 			Syntax:  "key group filters:[[IDLE min-idle-time:integer] start end count [consumer]]",
 			Summary: "Returns the entries that a group has delivered and that were not acknowledged.",
@@ -175,7 +175,6 @@ func streamContainer(name, summary string, subs ...*command.Spec) *command.Spec 
 	for _, s := range subs {
 		s.FirstKey = 2
 		s.LastKey = 2
-		s.KeyStep = 1
 	}
 	return &command.Spec{
 		Name: name, Since: "5.0.0", Summary: summary,

@@ -20,7 +20,7 @@ func comparingCommands() []*command.Spec {
 	const compared = "O(N), N being the length of the value"
 	return []*command.Spec{
 		{
-			Name: "digest", Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "digest", Flags: command.FastRead,
 			Since: "8.4.0", Complexity: compared, Syntax: "key",
 			Summary:   "Returns the hash (XXH3) of a value, for the options IFDEQ and IFDNE.",
 			Do:        doDigest,
@@ -37,7 +37,7 @@ func comparingCommands() []*command.Spec {
 		},
 		{
 			Name: "delifeq", Flags: command.FastWrite, KeyFlags: "RW delete",
-			Since: "9.0.0", Complexity: "O(1)", Syntax: "key value",
+			Since: "9.0.0", Syntax: "key value",
 			Summary: "Removes a key if it has this value, as in Valkey.",
 			Do:      doDelIfEqual,
 		},

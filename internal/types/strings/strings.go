@@ -24,7 +24,7 @@ func moreStringCommands() []*command.Spec {
 		{
 			Name: "incrbyfloat", Flags: command.FastGrowingWrite,
 			KeyFlags: "RW access update",
-			Since:    "2.6.0", Complexity: "O(1)", Syntax: "key increment:double",
+			Since:    "2.6.0", Syntax: "key increment:double",
 			Summary: "Adds a floating-point number to the number at a key.",
 			Do:      doIncrByFloat,
 		},
@@ -49,8 +49,8 @@ func moreStringCommands() []*command.Spec {
 		},
 		{
 			Name: "lcs", Flags: command.FlagReadOnly,
-			KeyFlags: "RO access", LastKey: 2,
-			Since: "7.0.0", Complexity: "O(N*M), N and M being the lengths of the strings",
+			LastKey: 2,
+			Since:   "7.0.0", Complexity: "O(N*M), N and M being the lengths of the strings",
 			Syntax:  "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]",
 			Summary: "Finds the longest common subsequence of two strings.",
 			Do:      doLCS,

@@ -17,7 +17,7 @@ const (
 func sortedRanges() []*command.Spec {
 	specs := []*command.Spec{
 		{
-			Name: "zrange", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "zrange", Flags: command.FlagReadOnly,
 			Since: "1.2.0", Complexity: rangeReads,
 			Syntax: "key start stop sortby:[BYSCORE | BYLEX] [REV] limit:[LIMIT offset:integer count] [WITHSCORES]",
 			Summary: "Returns the members in a range of ranks, " +
@@ -35,13 +35,13 @@ func sortedRanges() []*command.Spec {
 			Growth:  command.GrowthOfResult,
 		},
 		{
-			Name: "zcount", Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "zcount", Flags: command.FastRead,
 			Since: "2.0.0", Complexity: rangeCounts, Syntax: "key min:double max:double",
 			Summary: "Returns how many members have a score in a range.",
 			Do:      func(c *command.Call) { countRange(c, byScore) },
 		},
 		{
-			Name: "zlexcount", Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "zlexcount", Flags: command.FastRead,
 			Since: "2.8.9", Complexity: rangeCounts, Syntax: "key min max",
 			Summary: "Returns how many members are in a range of members, if all scores are equal.",
 			Do:      func(c *command.Call) { countRange(c, byMember) },
@@ -57,7 +57,6 @@ func sortedRangeForms() []*command.Spec {
 		return &command.Spec{
 			Name:       name,
 			Flags:      command.FlagReadOnly,
-			KeyFlags:   "RO access",
 			Since:      since,
 			Complexity: rangeReads,
 			Syntax:     syntax,

@@ -27,25 +27,25 @@ func sortedMembers() []*command.Spec {
 		},
 		{
 			Name: "zcard", Flags: command.FastRead, KeyFlags: "RO",
-			Since: "1.2.0", Complexity: "O(1)", Syntax: "key",
+			Since: "1.2.0", Syntax: "key",
 			Summary: "Returns the number of members in a sorted set.",
 			Do:      collection.Len(store.KindSorted),
 		},
 		{
-			Name: "zscore", Flags: command.FastRead, KeyFlags: "RO access",
-			Since: "1.2.0", Complexity: "O(1)", Syntax: "key member",
+			Name: "zscore", Flags: command.FastRead,
+			Since: "1.2.0", Syntax: "key member",
 			Summary: "Returns the score of a member.",
 			Do:      doZScore,
 			Element: 2,
 		},
 		{
-			Name: "zmscore", Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "zmscore", Flags: command.FastRead,
 			Since: "6.2.0", Complexity: "O(N), N being the number of members asked for", Syntax: "key member...",
 			Summary: "Returns the scores of several members.",
 			Do:      doZMScore,
 		},
 		{
-			Name: "zrank", Flags: command.FastRead, KeyFlags: "RO access",
+			Name: "zrank", Flags: command.FastRead,
 			Since: "2.0.0", Complexity: logarithmic, Syntax: "key member [WITHSCORE]",
 			Summary: "Returns the rank of a member: 0 for the lowest score.",
 			Do:      func(c *command.Call) { rankMember(c, false) },
@@ -57,7 +57,7 @@ func sortedMembers() []*command.Spec {
 			Do:      func(c *command.Call) { rankMember(c, true) },
 		},
 		{
-			Name: "zrandmember", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "zrandmember", Flags: command.FlagReadOnly,
 			Since: "6.2.0", Complexity: "O(N), N being the number of members returned",
 			Syntax: "key options:[count [WITHSCORES]]",
 			Summary: "Returns random members of a sorted set; " +
@@ -66,7 +66,7 @@ func sortedMembers() []*command.Spec {
 			Do:   doZRandMember,
 		},
 		{
-			Name: "zscan", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "zscan", Flags: command.FlagReadOnly,
 			Since: "2.8.0", Complexity: "O(1) per call", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
 			Summary: "Lists the members of a sorted set and their scores page by page.",
 			Tips:    "nondeterministic_output",

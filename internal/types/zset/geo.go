@@ -24,13 +24,13 @@ func geoCommands() []*command.Spec {
 			Event:      "zadd",
 		},
 		{
-			Name: "geodist", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "geodist", Flags: command.FlagReadOnly,
 			Since: "3.2.0", Complexity: "O(1)", Syntax: "key member1 member2 unit:[M | KM | FT | MI]",
 			Summary: "Returns the distance between two members.",
 			Do:      doGeoDist,
 		},
 		{
-			Name: "geohash", Flags: command.FlagReadOnly, KeyFlags: "RO access",
+			Name: "geohash", Flags: command.FlagReadOnly,
 			Since: "3.2.0", Complexity: "O(N), N being the number of members asked for", Syntax: "key [member...]",
 			Summary: "Returns the geohashes of members: texts that other programs understand.",
 			Do:      doGeoHash,

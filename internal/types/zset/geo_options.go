@@ -110,8 +110,6 @@ func (g *geoSearch) readPolygon(args [][]byte) (used int, err *resp.Error) {
 	return 1 + 2*len(vertices), nil
 }
 
-func isPolygon(word []byte) bool { return resp.EqualFold(word, "bypolygon") }
-
 func (g *geoSearch) readOptions(args [][]byte, z *store.Collection) *resp.Error {
 	for len(args) > 0 {
 		n, err := g.option(args)
@@ -165,7 +163,7 @@ func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 // areaOption reads the centre or the size of GEOSEARCH.
 func (g *geoSearch) areaOption(args [][]byte, z *store.Collection) (n int, err *resp.Error) {
 	switch word := args[0]; {
-	case isPolygon(word) && len(args) > 2 && (g.centre == centrePolygon || g.centre == 0 && !g.shaped):
+	case resp.EqualFold(word, "bypolygon") && len(args) > 2 && (g.centre == centrePolygon || g.centre == 0 && !g.shaped):
 		n, err = g.readPolygon(args[1:])
 		return 1 + n, err
 	case g.centre == centrePolygon:
