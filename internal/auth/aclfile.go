@@ -3,6 +3,7 @@ package auth
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -126,15 +127,11 @@ func cutQuoted(line string) (word, rest string, err error) {
 // joinWords is the reverse of splitWords. It quotes only what Redis could not read back either, or what
 // is not UTF-8.
 func joinWords(words []string) string {
-	var line strings.Builder
+	words = slices.Clone(words)
 	for i, word := range words {
-		if i > 0 {
-			line.WriteByte(' ')
-		}
 		if word[0] == '"' || !utf8.ValidString(word) || word[0] == '(' && strings.Contains(word, ") ") {
-			word = strconv.Quote(word)
+			words[i] = strconv.Quote(word)
 		}
-		line.WriteString(word)
 	}
-	return line.String()
+	return strings.Join(words, " ")
 }

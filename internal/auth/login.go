@@ -156,9 +156,7 @@ func (s *Users) check(mac [sha256.Size]byte, name, password string) (*User, erro
 // mac returns the cache key for a name and password. It contains neither of them.
 func (s *Users) mac(name, password string) (out [sha256.Size]byte) {
 	h := hmac.New(sha256.New, s.macKey[:])
-	var n [8]byte
-	binary.LittleEndian.PutUint64(n[:], uint64(len(name)))
-	h.Write(n[:])
+	h.Write(binary.LittleEndian.AppendUint64(nil, uint64(len(name))))
 	io.WriteString(h, name)
 	io.WriteString(h, password)
 	h.Sum(out[:0])

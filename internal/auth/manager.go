@@ -197,10 +197,7 @@ func (m *Manager) Changed(document string, revision uint64) {
 	} else if !m.Known() && document != m.FirstUsers() {
 		m.Forget() // the cluster has users now, so there are no guests any more
 	}
-	select {
-	case m.wake <- struct{}{}:
-	default: // Run will wake up anyway
-	}
+	timeutil.Signal(m.wake)
 }
 
 func (m *Manager) install(document string, revision uint64) {

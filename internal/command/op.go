@@ -179,7 +179,7 @@ func AppendAppend(dst, key, tail []byte) []byte {
 // the op removes the key.
 func AppendExpire(dst, key []byte, at int64, flags OpFlags) []byte {
 	dst = appendKey(dst, opExpire, flags, key)
-	return le.AppendUint64(dst, uint64(at))
+	return appendNumber(dst, at)
 }
 
 // AppendPersist appends an op that removes the expiry of key. flags may contain ReturnOld.
@@ -256,7 +256,7 @@ func encodeCall(dst []byte, args [][]byte, _ int64) ([]byte, error) {
 // now, in unix ms, which only on a standby may be after the entry's timestamp. A script uses it, because its
 // commands have had their results before their entry gets a timestamp.
 func AppendTime(dst []byte, now int64) []byte {
-	return le.AppendUint64(append(dst, opTime, 0), uint64(now))
+	return appendNumber(append(dst, opTime, 0), now)
 }
 
 // AppendStore appends an op that replaces key by a value of any kind. value is what
@@ -305,7 +305,7 @@ func appendExpiry(dst []byte, at int64) []byte {
 	if at == 0 {
 		return dst
 	}
-	return le.AppendUint64(dst, uint64(at))
+	return appendNumber(dst, at)
 }
 
 func appendNumber(dst []byte, n int64) []byte {

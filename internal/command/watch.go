@@ -17,7 +17,7 @@ func AppendWatch(dst []byte, w Watch) []byte {
 		flags = watchPrefix
 	}
 	dst = appendKey(dst, opWatch, flags, []byte(w.Key))
-	return le.AppendUint64(dst, uint64(w.Until))
+	return appendNumber(dst, w.Until)
 }
 
 // WatchOf returns the watch that an entry begins or extends.

@@ -2,6 +2,7 @@ package script
 
 import (
 	"errors"
+	"slices"
 	"strings"
 )
 
@@ -46,33 +47,27 @@ func parseShebang(source string) (Flags, string, error) {
 }
 
 // flagNames are the names of the flags, in the order in which Redis lists them.
-var flagNames = []struct {
-	name string
-	of   func(f *Flags) *bool
-}{
-	{"no-writes", func(f *Flags) *bool { return &f.NoWrites }},
-	{"allow-oom", func(f *Flags) *bool { return &f.AllowOOM }},
-	{"allow-stale", func(f *Flags) *bool { return &f.AllowStale }},
-	{"no-cluster", func(f *Flags) *bool { return &f.NoCluster }},
-	{"allow-cross-slot-keys", func(f *Flags) *bool { return &f.AllowCrossSlot }},
+var flagNames = []string{"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"}
+
+// fields returns the flags in the order of flagNames.
+func (f *Flags) fields() []*bool {
+	return []*bool{&f.NoWrites, &f.AllowOOM, &f.AllowStale, &f.NoCluster, &f.AllowCrossSlot}
 }
 
 // set sets a flag and reports whether there is one with that name.
 func (f *Flags) set(name string) bool {
-	for _, flag := range flagNames {
-		if flag.name == name {
-			*flag.of(f) = true
-			return true
-		}
+	i := slices.Index(flagNames, name)
+	if i >= 0 {
+		*f.fields()[i] = true
 	}
-	return false
+	return i >= 0
 }
 
 // Names returns the names of the flags that are set.
 func (f *Flags) Names() (names []string) {
-	for _, flag := range flagNames {
-		if *flag.of(f) {
-			names = append(names, flag.name)
+	for i, set := range f.fields() {
+		if *set {
+			names = append(names, flagNames[i])
 		}
 	}
 	return names

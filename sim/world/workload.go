@@ -56,7 +56,7 @@ func (w *World) startWorkloads(ctx context.Context) {
 		case featureDatabases:
 			start(&databases{w: w})
 		case featureLanes:
-			start(newLanes(w))
+			start(lanes{newObjects(w, featureLanes, laneModel, nil, readAccounts)})
 		case featureQueues:
 			start(newObjects(w, name, queueModel, queueStep, readQueue))
 			start(&blockedPops{w: w})

@@ -31,10 +31,6 @@ const (
 	laneGap   = 1 * time.Millisecond // between them, at most
 )
 
-func newLanes(w *World) lanes {
-	return lanes{newObjects(w, featureLanes, laneModel, nil, readAccounts)}
-}
-
 func (l lanes) run(ctx context.Context) {
 	var all sync.WaitGroup
 	start := func(u *user, step func(visit)) {

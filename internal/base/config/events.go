@@ -13,7 +13,7 @@ const AllKeyspaceEvents = "g$lshzxetd"
 const otherEventLetters = "nocKEmSTIV"
 
 // eventsValue is the value of notify-keyspace-events: letters in any order.
-type eventsValue struct{ p *string }
+type eventsValue struct{ stringValue }
 
 func (v eventsValue) Set(text string) error {
 	if other := strings.Trim(text, AllKeyspaceEvents+"Aa"+otherEventLetters); other != "" {
@@ -41,15 +41,12 @@ func (v eventsValue) Set(text string) error {
 }
 
 // CheckKeyspaceEvents returns an error unless text is a value of keyspace-events.
-func CheckKeyspaceEvents(text string) error { return eventsValue{new(string)}.Set(text) }
+func CheckKeyspaceEvents(text string) error {
+	return eventsValue{stringValue{p: new(string)}}.Set(text)
+}
 
 // ShortKeyspaceEvents returns a value of keyspace-events with each letter once; "" if it is invalid.
 func ShortKeyspaceEvents(text string) (letters string) {
-	_ = eventsValue{&letters}.Set(text)
+	_ = eventsValue{stringValue{p: &letters}}.Set(text)
 	return letters
 }
-
-func (v eventsValue) String() string { return *v.p }
-func (v eventsValue) Type() string   { return "letters" }
-func (v eventsValue) check() error   { return nil }
-func (v eventsValue) redis() string  { return *v.p }

@@ -61,12 +61,8 @@ func (t *Table[T]) ApplyFile(c *T, path string, data []byte) ([]string, error) {
 // scalarText converts a TOML value to the text of a flag.
 func scalarText(v any) (string, error) {
 	switch v := v.(type) {
-	case string:
-		return v, nil
-	case bool:
-		return strconv.FormatBool(v), nil
-	case int64:
-		return strconv.FormatInt(v, 10), nil
+	case string, bool, int64:
+		return fmt.Sprint(v), nil
 	case float64:
 		return strconv.FormatFloat(v, 'f', -1, 64), nil
 	default:

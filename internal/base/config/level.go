@@ -4,14 +4,7 @@ import "log/slog"
 
 // SlogLevel returns the slog level for a value of log-level.
 func SlogLevel(word string) slog.Level {
-	switch word {
-	case "debug":
-		return slog.LevelDebug
-	case "warn":
-		return slog.LevelWarn
-	case "error":
-		return slog.LevelError
-	default:
-		return slog.LevelInfo
-	}
+	level := slog.LevelInfo
+	_ = level.UnmarshalText([]byte(word)) // after an error it is unchanged
+	return level
 }

@@ -175,7 +175,7 @@ func (t *Table[T]) parameters(c *T, match func(name string) bool) []Pair {
 			own = append(own, Pair{s.Name, s.Get(c)})
 		}
 		if s.Redis != "" && match(s.Redis) {
-			redis = append(redis, Pair{s.Redis, s.RedisGet(c)})
+			redis = append(redis, Pair{s.Redis, s.bind(c).redis()})
 		}
 	}
 	return append(own, redis...)

@@ -40,10 +40,6 @@ func (s *SettingOf[T]) Type() string { return s.bind(new(T)).Type() }
 // Get returns the setting's value in c in its canonical form. Set converts it back to the same value.
 func (s *SettingOf[T]) Get(c *T) string { return s.bind(c).String() }
 
-// RedisGet returns the value in the form that Redis uses: sizes in bytes, durations in seconds, booleans as
-// yes or no.
-func (s *SettingOf[T]) RedisGet(c *T) string { return s.bind(c).redis() }
-
 // Set parses text and stores the value in c. After an error c is unchanged; the error names the setting and
 // the accepted values. Set does not check combinations of settings: Validate does.
 func (s *SettingOf[T]) Set(c *T, text string) error {

@@ -181,7 +181,7 @@ func dataSettings(c *Server) []*Setting {
 				"`o` (overwritten keys), `c` (changed types), `m` (reads of absent keys). `S`, `T`, `I`, `V`: " +
 				"in the channels `__subkey…`, with the fields of a hash. In a cluster, each node publishes the " +
 				"changes of the keys of which it has a replica, to its own subscribers.",
-			value: eventsValue{&c.KeyspaceEvents},
+			value: eventsValue{stringValue{&c.KeyspaceEvents, "letters"}},
 		},
 		{
 			Name: "max-value-bytes", Redis: "proto-max-bulk-len", Example: "1MiB",

@@ -148,15 +148,16 @@ func (c *Server) checkFront() error {
 	if c.AdminTLS && c.TLSCert == "" {
 		return errors.New("admin-tls: needs tls-cert and tls-key")
 	}
-	if c.MaxQueryBytes < c.MaxValueBytes+queryOverheadBytes {
+	request := c.MaxValueBytes + queryOverheadBytes
+	if c.MaxQueryBytes < request {
 		return fmt.Errorf(
 			"max-query-bytes: %s leaves no room for the largest value: raise it to %s or lower max-value-bytes (%s)",
-			FormatSize(c.MaxQueryBytes), FormatSize(c.MaxValueBytes+queryOverheadBytes), FormatSize(c.MaxValueBytes))
+			FormatSize(c.MaxQueryBytes), FormatSize(request), FormatSize(c.MaxValueBytes))
 	}
-	if c.OutputLimit < c.MaxValueBytes+queryOverheadBytes {
+	if c.OutputLimit < request {
 		return fmt.Errorf("output-limit: %s is too small to reply with the largest value: "+
 			"raise it to %s or lower max-value-bytes (%s)",
-			FormatSize(c.OutputLimit), FormatSize(c.MaxValueBytes+queryOverheadBytes), FormatSize(c.MaxValueBytes))
+			FormatSize(c.OutputLimit), FormatSize(request), FormatSize(c.MaxValueBytes))
 	}
 	if c.BufferLimit < c.OutputLimit {
 		return fmt.Errorf("buffer-limit: %s is below output-limit (%s)",

@@ -67,29 +67,32 @@ type injectFS struct {
 	hook func(Op) error
 }
 
+// ask calls the hook for an operation on one name.
+func (i *injectFS) ask(kind Kind, name string) error { return i.hook(Op{Kind: kind, Name: name}) }
+
 func (i *injectFS) Create(name string) (File, error) {
-	if err := i.hook(Op{Kind: OpCreate, Name: name}); err != nil {
+	if err := i.ask(OpCreate, name); err != nil {
 		return nil, err
 	}
 	return i.wrap(i.fs.Create(name))
 }
 
 func (i *injectFS) Open(name string) (File, error) {
-	if err := i.hook(Op{Kind: OpOpen, Name: name}); err != nil {
+	if err := i.ask(OpOpen, name); err != nil {
 		return nil, err
 	}
 	return i.wrap(i.fs.Open(name))
 }
 
 func (i *injectFS) OpenReadWrite(name string) (File, error) {
-	if err := i.hook(Op{Kind: OpOpen, Name: name}); err != nil {
+	if err := i.ask(OpOpen, name); err != nil {
 		return nil, err
 	}
 	return i.wrap(i.fs.OpenReadWrite(name))
 }
 
 func (i *injectFS) Remove(name string) error {
-	if err := i.hook(Op{Kind: OpRemove, Name: name}); err != nil {
+	if err := i.ask(OpRemove, name); err != nil {
 		return err
 	}
 	return i.fs.Remove(name)
@@ -103,42 +106,42 @@ func (i *injectFS) Rename(oldname, newname string) error {
 }
 
 func (i *injectFS) MkdirAll(dir string) error {
-	if err := i.hook(Op{Kind: OpMkdir, Name: dir}); err != nil {
+	if err := i.ask(OpMkdir, dir); err != nil {
 		return err
 	}
 	return i.fs.MkdirAll(dir)
 }
 
 func (i *injectFS) List(dir string) ([]string, error) {
-	if err := i.hook(Op{Kind: OpList, Name: dir}); err != nil {
+	if err := i.ask(OpList, dir); err != nil {
 		return nil, err
 	}
 	return i.fs.List(dir)
 }
 
 func (i *injectFS) Stat(name string) (Info, error) {
-	if err := i.hook(Op{Kind: OpStat, Name: name}); err != nil {
+	if err := i.ask(OpStat, name); err != nil {
 		return Info{}, err
 	}
 	return i.fs.Stat(name)
 }
 
 func (i *injectFS) SyncDir(dir string) error {
-	if err := i.hook(Op{Kind: OpSyncDir, Name: dir}); err != nil {
+	if err := i.ask(OpSyncDir, dir); err != nil {
 		return err
 	}
 	return i.fs.SyncDir(dir)
 }
 
 func (i *injectFS) Lock(name string) (io.Closer, error) {
-	if err := i.hook(Op{Kind: OpLock, Name: name}); err != nil {
+	if err := i.ask(OpLock, name); err != nil {
 		return nil, err
 	}
 	return i.fs.Lock(name)
 }
 
 func (i *injectFS) Free(dir string) (uint64, error) {
-	if err := i.hook(Op{Kind: OpFree, Name: dir}); err != nil {
+	if err := i.ask(OpFree, dir); err != nil {
 		return 0, err
 	}
 	return i.fs.Free(dir)

@@ -62,7 +62,7 @@ func (c *Collection) write(key, value []byte, order uint64) []byte {
 		b = append(binary.BigEndian.AppendUint64(b, order), key...)
 	default:
 		if order != 0 {
-			b = binary.LittleEndian.AppendUint64(append(b, expiring), order)
+			b = le.AppendUint64(append(b, expiring), order)
 		}
 		b = append(appendKey(b, key), value...)
 	}

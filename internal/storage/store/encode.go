@@ -12,7 +12,7 @@ func (c *Collection) AppendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(c.Len()))
 	for _, e := range c.From(0) {
 		if c.kind == KindSorted {
-			dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(e.Score))
+			dst = le.AppendUint64(dst, math.Float64bits(e.Score))
 		}
 		if c.kind != KindList {
 			dst = appendPart(dst, e.Key)
@@ -137,7 +137,7 @@ func (d *decoder) score() float64 {
 	if d.bad {
 		return 0
 	}
-	f := math.Float64frombits(binary.LittleEndian.Uint64(b))
+	f := math.Float64frombits(le.Uint64(b))
 	d.bad = f != f
 	return f
 }

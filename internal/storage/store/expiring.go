@@ -19,7 +19,7 @@ func expiryOf(e []byte) int64 {
 	if e[0] != expiring {
 		return 0
 	}
-	return int64(binary.LittleEndian.Uint64(e[1:]))
+	return int64(le.Uint64(e[1:]))
 }
 
 // SetExpiry sets when a field of a hash expires, in unix ms; 0: never. It returns false if the

@@ -1,7 +1,5 @@
 package store
 
-import "encoding/binary"
-
 // roots is the value of an entry whose collection has trees:
 //
 //	bytes u64 │ root u32 │ elements u32 │ root of members u32, if there can be any │ number of another heap u16
@@ -17,26 +15,26 @@ const (
 )
 
 func readRoots(v []byte) (r roots) {
-	r.bytes, v = int64(binary.LittleEndian.Uint64(v)), v[rootsAt:]
-	r.main, r.count = binary.LittleEndian.Uint32(v), binary.LittleEndian.Uint32(v[4:])
+	r.bytes, v = int64(le.Uint64(v)), v[rootsAt:]
+	r.main, r.count = le.Uint32(v), le.Uint32(v[4:])
 	if len(v) >= 12 {
-		r.members = binary.LittleEndian.Uint32(v[8:])
+		r.members = le.Uint32(v[8:])
 	}
 	if len(v)%4 != 0 {
-		r.far = binary.LittleEndian.Uint16(v[len(v)-2:])
+		r.far = le.Uint16(v[len(v)-2:])
 	}
 	return r
 }
 
 func (r *roots) append(dst []byte, kind uint8) []byte {
-	dst = binary.LittleEndian.AppendUint64(dst, uint64(r.bytes))
-	dst = binary.LittleEndian.AppendUint32(dst, r.main)
-	dst = binary.LittleEndian.AppendUint32(dst, r.count)
+	dst = le.AppendUint64(dst, uint64(r.bytes))
+	dst = le.AppendUint32(dst, r.main)
+	dst = le.AppendUint32(dst, r.count)
 	if kind == KindSorted || r.members != 0 {
-		dst = binary.LittleEndian.AppendUint32(dst, r.members)
+		dst = le.AppendUint32(dst, r.members)
 	}
 	if r.far != 0 {
-		dst = binary.LittleEndian.AppendUint16(dst, r.far)
+		dst = le.AppendUint16(dst, r.far)
 	}
 	return dst
 }

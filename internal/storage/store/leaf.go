@@ -1,9 +1,6 @@
 package store
 
-import (
-	"encoding/binary"
-	"math/bits"
-)
+import "math/bits"
 
 // A leaf contains elements in order, one after the other. starts are their offsets. tags are the
 // low bytes of their hashes, in hashed orders only: a search for a key compares eight tags at once,
@@ -40,11 +37,11 @@ func (n node) size(o order) int { return o.leafSize(n.len(), n.used()) }
 
 // start returns the offset of element i of a leaf that has l elements. It is not for lists.
 func (n node) start(o order, l, i int) int {
-	return int(binary.LittleEndian.Uint16(n.at(leafHead+o.tags()*l+2*i, 2)))
+	return int(le.Uint16(n.at(leafHead+o.tags()*l+2*i, 2)))
 }
 
 func (n node) setStart(o order, l, i, start int) {
-	binary.LittleEndian.PutUint16(n.at(leafHead+o.tags()*l+2*i, 2), uint16(start))
+	le.PutUint16(n.at(leafHead+o.tags()*l+2*i, 2), uint16(start))
 }
 
 // bounds returns where the elements from … to-1 begin and end.
@@ -169,7 +166,7 @@ func (n node) insertInto(dst node, o order, pos int, e []byte, tag uint8) {
 		from, to = leafHead+tags*l, leafHead+tags*(l+1)
 		n.moveStarts(dst, from+2*pos, to+2*pos+2, l-pos, size)
 		copy(dst.at(to, 2*pos), n.at(from, 2*pos))
-		binary.LittleEndian.PutUint16(dst.at(to+2*pos, 2), uint16(at))
+		le.PutUint16(dst.at(to+2*pos, 2), uint16(at))
 	}
 	if tags != 0 {
 		copy(dst.at(leafHead+pos+1, l-pos), n.at(leafHead+pos, l-pos))
@@ -244,7 +241,6 @@ func (n node) join(other node, o order) {
 // the first.
 func (n node) moveStarts(dst node, from, to, m, by int) {
 	const each = 0x0001_0001_0001_0001
-	le := binary.LittleEndian
 	if to > from { // by ≥ 0
 		for ; m >= 4; m -= 4 {
 			le.PutUint64(dst.at(to+2*m-8, 8), load8(n.at(from+2*m-8, 8))+uint64(by)*each)

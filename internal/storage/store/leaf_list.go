@@ -1,7 +1,5 @@
 package store
 
-import "encoding/binary"
-
 // Nobody searches in the leaf of a list, so the leaf needs no starts. The tag of an element is its
 // length, and its offset is the sum of the tags before it. A long element has the tag longElement,
 // and begins with its length:
@@ -28,7 +26,7 @@ func (o order) sizeOf(e []byte) int {
 // appendListElement appends an element to the data of a leaf, and returns its tag.
 func appendListElement(data, e []byte) (longer []byte, tag uint8) {
 	if len(e) >= longElement {
-		data = binary.LittleEndian.AppendUint16(data, uint16(len(e)))
+		data = le.AppendUint16(data, uint16(len(e)))
 	}
 	return append(data, e...), uint8(min(len(e), longElement))
 }
@@ -42,7 +40,7 @@ func (n node) listElem(i, start int) (e []byte, next int) {
 	case i == n.len()-1:
 		start, next = start+longHead, len(data)
 	default:
-		start, next = start+longHead, start+longHead+int(binary.LittleEndian.Uint16(data[start:]))
+		start, next = start+longHead, start+longHead+int(le.Uint16(data[start:]))
 	}
 	return data[start:next:next], next
 }

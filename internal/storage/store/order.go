@@ -30,7 +30,7 @@ func appendKey(dst, key []byte) []byte {
 	if len(key) < expiring {
 		dst = append(dst, uint8(len(key)))
 	} else {
-		dst = binary.LittleEndian.AppendUint32(append(dst, 255), uint32(len(key)))
+		dst = le.AppendUint32(append(dst, 255), uint32(len(key)))
 	}
 	return append(dst, key...)
 }
@@ -42,7 +42,7 @@ func cutKey(e []byte) (key, value []byte) {
 	}
 	l, at := int(e[0]), 1
 	if l == 255 {
-		l, at = int(binary.LittleEndian.Uint32(e[1:])), 5
+		l, at = int(le.Uint32(e[1:])), 5
 	}
 	return e[at : at+l : at+l], e[at+l:]
 }
@@ -162,5 +162,7 @@ func fold(a, b uint64) uint64 {
 	return hi ^ lo
 }
 
-func load8(b []byte) uint64 { return binary.LittleEndian.Uint64(b) }
-func load4(b []byte) uint64 { return uint64(binary.LittleEndian.Uint32(b)) }
+var le = binary.LittleEndian
+
+func load8(b []byte) uint64 { return le.Uint64(b) }
+func load4(b []byte) uint64 { return uint64(le.Uint32(b)) }

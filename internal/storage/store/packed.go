@@ -1,7 +1,5 @@
 package store
 
-import "encoding/binary"
-
 // packed is the value of an entry with a small collection: its elements, one after the other.
 //
 //	len: 7 bits, wide: 1 bit │ starts: u8 or, if wide, u16 × (len - 1) │ elements
@@ -61,7 +59,7 @@ func (v packed) offset(i int) int {
 	if v.width() == 1 {
 		return int(v[i])
 	}
-	return int(binary.LittleEndian.Uint16(v[2*i-1:]))
+	return int(le.Uint16(v[2*i-1:]))
 }
 
 func (v packed) elem(i int) []byte {
@@ -205,7 +203,7 @@ func (w *packedWriter) start(at int) {
 	case w.width == 1:
 		w.v[w.added] = uint8(at)
 	default:
-		binary.LittleEndian.PutUint16(w.v[2*w.added-1:], uint16(at))
+		le.PutUint16(w.v[2*w.added-1:], uint16(at))
 	}
 	w.added++
 }

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"encoding/binary"
 	"unsafe"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
@@ -82,7 +81,7 @@ func (h *heap) allocSmall(class uint8) uint32 {
 	if s.free != 0 {
 		block = uint32(s.free - 1)
 		ref := base + block*(shape.size>>unitShift)
-		s.free = binary.LittleEndian.Uint16(unsafe.Slice((*byte)(h.addr(ref)), 2))
+		s.free = le.Uint16(unsafe.Slice((*byte)(h.addr(ref)), 2))
 	} else {
 		block = uint32(s.fresh)
 		s.fresh++
@@ -154,7 +153,7 @@ func (h *heap) releaseSmall(ref uint32, r spanRef, s *span) int64 {
 		h.checkSpan(r)
 		invariants.Check(!h.isFree(r, block), "block %#x freed twice", ref)
 	}
-	binary.LittleEndian.PutUint16(unsafe.Slice((*byte)(h.addr(ref)), 2), s.free)
+	le.PutUint16(unsafe.Slice((*byte)(h.addr(ref)), 2), s.free)
 	s.free = uint16(block + 1)
 	h.filled -= int64(shape.size)
 	h.free[s.class]++
@@ -240,7 +239,7 @@ func (h *heap) freeBlocks(r spanRef, marks *[maxBlocks / 64]uint64) (n int) {
 		}
 		marks[block>>6] |= 1 << (block & 63)
 		p := h.addr(base + block*(shape.size>>unitShift))
-		next = binary.LittleEndian.Uint16(unsafe.Slice((*byte)(p), 2))
+		next = le.Uint16(unsafe.Slice((*byte)(p), 2))
 	}
 	return n
 }

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"encoding/binary"
 	"math/bits"
 	"sync/atomic"
 	"unsafe"
@@ -265,8 +264,8 @@ func (v *stripeView) put(ref uint32) int {
 		n = 0
 	}
 	w := v.extend(savedFixed + n)
-	binary.LittleEndian.PutUint32(w, uint32(n))
-	binary.LittleEndian.PutUint32(w[4:], ref)
+	le.PutUint32(w, uint32(n))
+	le.PutUint32(w[4:], ref)
 	copy(w[savedFixed:], b.bytes(0, n))
 	return len(w)
 }
@@ -350,7 +349,7 @@ func (b saved) next(at int) (savedRef, int) {
 		return savedRef{}, 0
 	}
 	w := unsafe.Slice((*byte)(unsafe.Add(b.p, at)), savedFixed)
-	r := savedRef{binary.LittleEndian.Uint32(w), binary.LittleEndian.Uint32(w[4:])}
+	r := savedRef{le.Uint32(w), le.Uint32(w[4:])}
 	return r, at + savedFixed + int(r.n)
 }
 

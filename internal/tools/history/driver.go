@@ -73,7 +73,7 @@ func (w Workload) withDefaults() Workload {
 // client; clients may share a Store.
 func (w Workload) Run(ctx context.Context, rec *Recorder, store func(client int) Store) {
 	w = w.withDefaults()
-	keys := newKeyring(w)
+	keys := &keyring{w, make([]atomic.Int64, w.Keys)}
 	var wg sync.WaitGroup
 	for i := range w.Clients {
 		c := &worker{w: w, number: i, rec: rec, store: store(i), keys: keys}
@@ -214,8 +214,6 @@ type keyring struct {
 	w    Workload
 	used []atomic.Int64
 }
-
-func newKeyring(w Workload) *keyring { return &keyring{w, make([]atomic.Int64, w.Keys)} }
 
 // pick chooses a random register or counter.
 func (k *keyring) pick(rng *rand.Rand, counter bool) string {

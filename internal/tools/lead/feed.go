@@ -24,7 +24,7 @@ func (r *replica) feed(ctx context.Context, mark bool) error {
 	if err != nil {
 		return fmt.Errorf("watch all keys: %w", err)
 	}
-	changed := newChanged()
+	changed := &changed{last: map[string]int{}, some: make(chan struct{}, 1)}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() { cancel(changed.collect(ctx, watcher)) }()
@@ -224,8 +224,6 @@ type changed struct {
 	last map[string]int  // place in list; guarded by mu
 	some chan struct{}   // has an element if there is a change
 }
-
-func newChanged() *changed { return &changed{last: map[string]int{}, some: make(chan struct{}, 1)} }
 
 // errFlushed ends a replica's connection. Each partition reports a flush at its own time, so a
 // FLUSHALL for the replica would delete later writes.
