@@ -38,7 +38,7 @@ func (d *Denial) Error() string { return d.Unwrap().Error() }
 func (d *Denial) Unwrap() error {
 	switch {
 	case d.option != "":
-		return resp.Errorf("ERR", "%s option of SORT denied due to insufficient ACL permissions.", d.option)
+		return resp.Errf("%s option of SORT denied due to insufficient ACL permissions.", d.option)
 	case d.Reason == NoCommand:
 		return resp.Errorf("NOPERM", "%s", d.Explain())
 	case d.Reason == NoDatabase:

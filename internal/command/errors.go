@@ -20,7 +20,7 @@ var (
 )
 
 func (s *Spec) errArity() *resp.Error {
-	return resp.Errorf("ERR", "wrong number of arguments for '%s' command", s.FullName())
+	return resp.Errf("wrong number of arguments for '%s' command", s.FullName())
 }
 
 // QuoteLimit is the maximum number of bytes of a client's request that an error repeats.
@@ -65,19 +65,19 @@ func unknownCommand(args [][]byte) *resp.Error {
 		quoted.Write(CString(arg, remaining))
 		quoted.WriteString("' ")
 	}
-	name := strings.ToLower(string(CString(args[0], QuoteLimit)))
+	name := strings.ToLower(string(Quoted(args[0])))
 	if slices.Contains(strings.Fields(missing), name) {
 		quoted.WriteString("(VegaDB does not have this command)")
 	} else if feature := missingFeature(name); feature != "" {
 		quoted.WriteString("(not supported: VegaDB has no " + feature + ")")
 	}
-	return resp.Errorf("ERR", "unknown command '%s', with args beginning with: %s",
-		CString(args[0], QuoteLimit), quoted.String())
+	return resp.Errf("unknown command '%s', with args beginning with: %s",
+		Quoted(args[0]), quoted.String())
 }
 
 func unknownSubcommand(container *Spec, name []byte) *resp.Error {
-	return resp.Errorf("ERR", "unknown subcommand '%s'. Try %s HELP.",
-		CString(name, QuoteLimit), strings.ToUpper(container.Name))
+	return resp.Errf("unknown subcommand '%s'. Try %s HELP.",
+		Quoted(name), strings.ToUpper(container.Name))
 }
 
 // CString returns b as C prints it: up to the first NUL and at most limit bytes.
@@ -86,10 +86,13 @@ func CString(b []byte, limit int) []byte {
 	return text
 }
 
+// Quoted returns an argument as errors repeat it.
+func Quoted(arg []byte) []byte { return CString(arg, QuoteLimit) }
+
 // QuotedKey returns a key as errors repeat it: without the prefix of its database.
 func QuotedKey(stored []byte) []byte {
 	_, key := database.Split(stored)
-	return CString(key, QuoteLimit)
+	return Quoted(key)
 }
 
 // WriteFailure writes the error for a status for which the command has no reply of its own.

@@ -80,13 +80,13 @@ func writeKeysOf(t *command.Table, w *resp.Writer, request [][]byte, flags bool)
 	}
 	switch {
 	case s == nil:
-		w.Errorf("ERR", "Invalid command specified")
+		w.Errf("Invalid command specified")
 	case !s.Keyed():
-		w.Errorf("ERR", "The command has no key arguments")
+		w.Errf("The command has no key arguments")
 	case !s.ArityOK(len(request)):
-		w.Errorf("ERR", "Invalid number of arguments specified for command")
+		w.Errf("Invalid number of arguments specified for command")
 	case !numKeysMatches(s, request):
-		w.Errorf("ERR", "Invalid arguments specified for command")
+		w.Errf("Invalid arguments specified for command")
 	default:
 		keys := s.KeysOf(request)
 		w.Array(keys.Len())

@@ -72,7 +72,7 @@ func (x *Executor) Run(args [][]byte) string {
 		case spec.Name == "command" || spec.Parent != nil && spec.Parent.Name == "command":
 			catalog.WriteCommand(x.Commands, &x.W, args)
 		default:
-			err = resp.Errorf("ERR", "%s needs a server", spec.FullName())
+			err = resp.Errf("%s needs a server", spec.FullName())
 		}
 	}
 	if err != nil {

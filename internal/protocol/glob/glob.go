@@ -79,7 +79,7 @@ type (
 // ? or sets occur.
 const maxSearched = 256
 
-var errPattern = resp.Errorf("ERR",
+var errPattern = resp.Errf(
 	"the pattern is too complex: parts with ? or [...] between two * may have %d characters in all", maxSearched)
 
 func (s *byteSet) add(low, high byte) {

@@ -22,6 +22,9 @@ func NewError(code, text string) *Error { return &Error{Code: code, Text: text} 
 // Err returns an error with the general code ERR.
 func Err(text string) *Error { return &Error{Code: "ERR", Text: text} }
 
+// Errf is Err with a formatted text.
+func Errf(format string, args ...any) *Error { return Errorf("ERR", format, args...) }
+
 // ErrHTTP means that the client speaks HTTP. Most likely it is a browser that an attacker has misled. Close
 // the connection without a reply.
 var ErrHTTP = errors.New("resp: the peer sent an HTTP request; HTTP is served on the admin address")
@@ -29,5 +32,5 @@ var ErrHTTP = errors.New("resp: the peer sent an HTTP request; HTTP is served on
 // protocolError returns an error after which the connection must be closed, because the position of the
 // next command is unknown.
 func protocolError(text string) *Error {
-	return &Error{Code: "ERR", Text: "Protocol error: " + text}
+	return Err("Protocol error: " + text)
 }

@@ -234,6 +234,9 @@ func (w *Writer) Errorf(code, format string, args ...any) {
 	w.Error(Errorf(code, format, args...))
 }
 
+// Errf writes an error with the general code ERR and a formatted text.
+func (w *Writer) Errf(format string, args ...any) { w.Error(Errf(format, args...)) }
+
 func (w *Writer) errorText(s string) {
 	for i := range len(s) {
 		c := s[i]

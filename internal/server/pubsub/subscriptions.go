@@ -23,7 +23,7 @@ const (
 
 // Errors of SUBSCRIBE and its relatives. They are shared, so never change them.
 var (
-	errTooManySubscriptions = resp.Errorf("ERR",
+	errTooManySubscriptions = resp.Errf(
 		"too many subscriptions: those of a client may take %d MiB", maxSubscriptionBytes>>20)
 	errBufferLimit = resp.NewError("OOM", "more subscriptions would exceed buffer-limit")
 	errRouter      = resp.Err(

@@ -32,7 +32,7 @@ var (
 	errCachingNo    = refusal("CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.")
 	errCachingMode  = refusal("CLIENT CACHING can be called only when the client is in tracking mode " +
 		"with OPTIN or OPTOUT mode enabled")
-	errManyPrefixes = resp.Errorf("ERR", "too many prefixes: a client may have %d, with %d KiB in all",
+	errManyPrefixes = resp.Errf("too many prefixes: a client may have %d, with %d KiB in all",
 		maxPrefixes, maxPrefixBytes>>10)
 )
 
@@ -120,12 +120,12 @@ func (o *TrackingOptions) check(old *TrackingOptions) *resp.Error {
 		}
 		if old != nil {
 			if k := slices.IndexFunc(old.prefixes, overlaps); k >= 0 {
-				return resp.Errorf("ERR", overlapText, prefix, "an existing", old.prefixes[k])
+				return resp.Errf(overlapText, prefix, "an existing", old.prefixes[k])
 			}
 		}
 		later := o.prefixes[i+1:]
 		if k := slices.IndexFunc(later, overlaps); k >= 0 {
-			return resp.Errorf("ERR", overlapText, prefix, "another provided", later[k])
+			return resp.Errf(overlapText, prefix, "another provided", later[k])
 		}
 	}
 	return nil

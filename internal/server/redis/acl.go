@@ -42,7 +42,7 @@ func aclHandlers() map[string]handler {
 }
 
 func errACLArguments(args [][]byte) *resp.Error {
-	return resp.Errorf("ERR", "unknown subcommand or wrong number of arguments for '%s'. Try ACL HELP.", args[1])
+	return resp.Errf("unknown subcommand or wrong number of arguments for '%s'. Try ACL HELP.", args[1])
 }
 
 // handleACLGetUser adds Valkey's field databases where it disturbs no client of Redis: at the end, and in
@@ -96,7 +96,7 @@ func handleACLCat(s *frontEnd, cmd call) {
 	if len(cmd.args) > 2 {
 		var known bool
 		if names, known = s.shared.Table.NamesInCategory(strings.ToLower(string(cmd.args[2]))); !known {
-			s.out.Errorf("ERR", "Unknown category '%s'", cmd.args[2])
+			s.out.Errf("Unknown category '%s'", cmd.args[2])
 			return
 		}
 	}
@@ -106,14 +106,14 @@ func handleACLCat(s *frontEnd, cmd call) {
 func handleACLDryRun(s *frontEnd, cmd call) {
 	u := s.shared.Users.Find(string(cmd.args[2]))
 	if u == nil {
-		s.out.Errorf("ERR", "User '%s' not found", cmd.args[2])
+		s.out.Errf("User '%s' not found", cmd.args[2])
 		return
 	}
 	asked := slices.Clone(cmd.args[3:])
 	spec, err := s.shared.Table.Resolve(asked)
 	switch known := s.shared.Table.Lookup(asked[0]); {
 	case known == nil, len(known.Subs) > 0 && len(asked) > 1 && known.Sub(asked[1]) == nil:
-		s.out.Errorf("ERR", "Command '%s' not found", asked[0])
+		s.out.Errf("Command '%s' not found", asked[0])
 		return
 	case err != nil:
 		request.WriteError(s.out, err)
@@ -143,7 +143,7 @@ func handleACLGenPass(s *frontEnd, cmd call) {
 		bits = n
 	}
 	if bits <= 0 || bits > 4096 {
-		s.out.Errorf("ERR",
+		s.out.Errf(
 			"ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
 		return
 	}

@@ -106,7 +106,7 @@ func changeUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 			if coded, isCoded := errors.AsType[*wire.Error](err); isCoded {
 				reply = request.RESPError(coded)
 			} else if !ok {
-				reply = resp.Errorf("ERR", "%s", err)
+				reply = resp.Errf("%s", err)
 			}
 			w.Buf = w.Buf[:0]
 			w.Error(reply)

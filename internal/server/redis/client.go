@@ -122,7 +122,7 @@ type clientNames struct{ Name, LibName, LibVersion string }
 // MaxNameBytes limits the names of a client and its library. SLOWLOG and ACL LOG keep copies.
 const MaxNameBytes = 1 << 10
 
-var ErrLongName = resp.Errorf("ERR", "a name may have at most %d bytes", MaxNameBytes)
+var ErrLongName = resp.Errf("a name may have at most %d bytes", MaxNameBytes)
 
 // validName reports whether every byte is a visible ASCII character.
 func validName(name []byte) bool {
@@ -155,9 +155,9 @@ func (n *clientNames) SetInfo(args [][]byte) *resp.Error {
 	attribute := strings.ToLower(string(args[2]))
 	switch {
 	case attribute != "lib-name" && attribute != "lib-ver":
-		return resp.Errorf("ERR", "Unrecognized option '%s'", args[2])
+		return resp.Errf("Unrecognized option '%s'", args[2])
 	case !validName(args[3]):
-		return resp.Errorf("ERR", "%s cannot contain spaces, newlines or special characters.", attribute)
+		return resp.Errf("%s cannot contain spaces, newlines or special characters.", attribute)
 	case len(args[3]) > MaxNameBytes:
 		return ErrLongName
 	case attribute == "lib-name":

@@ -36,7 +36,7 @@ func handleClientCapa(s *frontEnd, cmd call) {
 // handleImportSource answers as Valkey does without import-mode, which VegaDB cannot turn on.
 func handleImportSource(s *frontEnd, cmd call) {
 	if !resp.EqualFold(cmd.args[2], "off") {
-		s.out.Errorf("ERR", "Server is not in import mode")
+		s.out.Errf("Server is not in import mode")
 		return
 	}
 	s.out.OK()
@@ -49,7 +49,7 @@ func handleClientPause(s *frontEnd, cmd call) {
 	case len(cmd.args) > 4:
 		s.out.Error(request.ErrSyntax)
 	case !all && !resp.EqualFold(cmd.args[3], "write"):
-		s.out.Errorf("ERR", "CLIENT PAUSE mode must be WRITE or ALL")
+		s.out.Errf("CLIENT PAUSE mode must be WRITE or ALL")
 	case err != nil:
 		s.out.Error(err)
 	default:
@@ -85,7 +85,7 @@ func handleClientKill(s *frontEnd, cmd call) {
 	case !old:
 		s.out.Int(killed)
 	case killed == 0:
-		s.out.Errorf("ERR", "No such client")
+		s.out.Errf("No such client")
 	default:
 		s.out.OK()
 	}
@@ -150,6 +150,6 @@ func handleScriptDebug(s *frontEnd, cmd call) {
 	case "yes", "sync":
 		s.out.Error(errNoDebugger)
 	default:
-		s.out.Errorf("ERR", "Use SCRIPT DEBUG YES/SYNC/NO")
+		s.out.Errf("Use SCRIPT DEBUG YES/SYNC/NO")
 	}
 }

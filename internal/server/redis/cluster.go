@@ -36,7 +36,7 @@ func clusterHandlers() map[string]handler {
 func unlessStandalone(h handler) handler {
 	return func(s *frontEnd, cmd call) {
 		if !s.conn.RedisCluster && !s.service.mayHavePeers() {
-			s.out.Errorf("ERR", "This instance has cluster support disabled")
+			s.out.Errf("This instance has cluster support disabled")
 			return
 		}
 		h(s, cmd)

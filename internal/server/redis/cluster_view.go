@@ -121,12 +121,12 @@ func (v clusterView) WriteReplicas(w *resp.Writer, master []byte) {
 	t := v.Topology
 	at := slices.IndexFunc(t.Nodes, func(n wire.TopologyNode) bool { return redisNodeID(n.ID) == string(master) })
 	if at < 0 {
-		w.Errorf("ERR", "Unknown node %.100s", master)
+		w.Errf("Unknown node %.100s", master)
 		return
 	}
 	m := shardsOf(t)
 	if m.masterOf(uint16(at)) != uint16(at) {
-		w.Errorf("ERR", "The specified node is not a master")
+		w.Errf("The specified node is not a master")
 		return
 	}
 	var replicas []uint16

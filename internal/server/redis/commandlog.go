@@ -26,7 +26,7 @@ func commandLogHandlers() map[string]handler {
 			if log := s.service.commandLog(cmd.args[last]); log != nil {
 				execute(s.out, log, cmd.args[2:last])
 			} else {
-				s.out.Errorf("ERR", "type should be one of the following: slow, large-request, large-reply")
+				s.out.Errf("type should be one of the following: slow, large-request, large-reply")
 			}
 		}
 	}
@@ -52,7 +52,7 @@ func writeCommandLog(w *resp.Writer, log *metrics.CommandLog, args [][]byte) {
 	if len(args) > 0 {
 		n, ok := resp.ParseInt(args[0])
 		if !ok || n < -1 || len(args) > 1 {
-			w.Errorf("ERR", "count should be greater than or equal to -1")
+			w.Errf("count should be greater than or equal to -1")
 			return
 		}
 		count = n

@@ -68,11 +68,11 @@ func handleConfigRewrite(s *frontEnd, cmd call) {
 // rewriteHere executes CONFIG REWRITE for this node.
 func rewriteHere(s *Service, w *resp.Writer, _ *command.Spec, _ [][]byte) {
 	if s.Options.RewriteSettings == nil {
-		w.Errorf("ERR", "The server is running without a config file")
+		w.Errf("The server is running without a config file")
 		return
 	}
 	if err := s.Live.WhileUnchanged(s.Options.RewriteSettings); err != nil {
-		w.Errorf("ERR", "Rewriting config file: %s", err)
+		w.Errf("Rewriting config file: %s", err)
 		return
 	}
 	s.Options.UserManager.Rewritten(s.Ctx)

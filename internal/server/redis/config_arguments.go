@@ -21,7 +21,7 @@ func parseSettings(args [][]byte) (pairs []config.Pair, err *resp.Error) {
 		pairs = append(pairs, config.Pair{Name: strings.ToLower(string(args[i])), Value: string(args[i+1])})
 	}
 	if name := repeatedName(pairs); name != "" {
-		return nil, resp.Errorf("ERR", configFailed, name, "duplicate parameter")
+		return nil, resp.Errf(configFailed, name, "duplicate parameter")
 	}
 	return pairs, nil
 }
@@ -66,11 +66,11 @@ func settingError(name string, err error) *resp.Error {
 	case err == nil:
 		return nil
 	case errors.Is(err, config.ErrUnknown):
-		return resp.Errorf("ERR", "Unknown option or number of arguments for CONFIG SET - '%s'", name)
+		return resp.Errf("Unknown option or number of arguments for CONFIG SET - '%s'", name)
 	case errors.Is(err, config.ErrFixed):
-		return resp.Errorf("ERR", configFailed, name, "can't set immutable config")
+		return resp.Errf(configFailed, name, "can't set immutable config")
 	default:
-		return resp.Errorf("ERR", configFailed, name, err)
+		return resp.Errf(configFailed, name, err)
 	}
 }
 

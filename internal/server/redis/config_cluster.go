@@ -12,7 +12,7 @@ import (
 // The commands of this file are for package settings, and for the processes that use it.
 
 var (
-	errRouterSettings = resp.Errorf("ERR",
+	errRouterSettings = resp.Errf(
 		"the settings of a router can only be changed at its start: see vega-router --help")
 	errRequirePassForwarded = resp.Err("requirepass can only be set by a Redis client of a node")
 )

@@ -98,7 +98,7 @@ func (x *settingsSender) setOnNodes(ctx context.Context, pairs []config.Pair) *r
 // maxRounds limits how often setUntilEqual sends a change.
 const maxRounds = 8
 
-var errContended = resp.Errorf("ERR",
+var errContended = resp.Errf(
 	"the nodes have different values, because other clients change the same setting; repeat the command")
 
 // setUntilEqual sends the CONFIG SET in args to all nodes. The changes of two processes can reach the
@@ -150,9 +150,9 @@ func (x *settingsSender) Execute(ctx context.Context, args [][]byte, all bool) *
 	case refusal != nil && done == 0:
 		return refusal
 	case refusal != nil:
-		return resp.Errorf("ERR", partly, done, max(nodes, len(replies)), refusal.Text)
+		return resp.Errf(partly, done, max(nodes, len(replies)), refusal.Text)
 	case all && done < nodes:
-		return resp.Errorf("ERR", partly, done, nodes, "the others did not answer; repeat it when all nodes are up")
+		return resp.Errf(partly, done, nodes, "the others did not answer; repeat it when all nodes are up")
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func (x *settingsSender) sendError(err error) *resp.Error {
 	if !x.Shared.HasNode() {
 		return cause
 	}
-	return resp.Errorf("ERR", "some nodes may have executed the command, but a request to the others has failed (%s)",
+	return resp.Errf("some nodes may have executed the command, but a request to the others has failed (%s)",
 		cause.Text)
 }
 

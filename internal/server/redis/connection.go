@@ -160,7 +160,7 @@ func parseHello(args [][]byte, proto int) (h helloArgs, err *resp.Error) {
 				return h, ErrLongName
 			}
 		default:
-			return h, resp.Errorf("ERR", "Syntax error in HELLO option '%s'", rest[0])
+			return h, resp.Errf("Syntax error in HELLO option '%s'", rest[0])
 		}
 	}
 	return h, nil
@@ -187,7 +187,7 @@ func writePing(w *resp.Writer, spec *command.Spec, args [][]byte) {
 	case 2:
 		w.Bulk(args[1])
 	default:
-		w.Errorf("ERR", "wrong number of arguments for '%s' command", spec.FullName())
+		w.Errf("wrong number of arguments for '%s' command", spec.FullName())
 	}
 }
 
@@ -208,7 +208,7 @@ func loginError(err error) *resp.Error {
 		return errNoUsers
 	}
 	if limited, ok := errors.AsType[*auth.LimitedError](err); ok {
-		return resp.Errorf("ERR", "too many failed logins from this address, try again in %d s",
+		return resp.Errf("too many failed logins from this address, try again in %d s",
 			int(limited.RetryAfter.Seconds())+1)
 	}
 	return errWrongPassword

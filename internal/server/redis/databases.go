@@ -8,7 +8,7 @@ import (
 
 func handleMove(s *frontEnd, cmd call) {
 	if s.conn.RedisCluster {
-		s.out.Errorf("ERR", "MOVE is not allowed in cluster mode")
+		s.out.Errf("MOVE is not allowed in cluster mode")
 		return
 	}
 	_, invalid := request.RewriteMove(s.shared.Table, cmd.args) // dispatch has rewritten every valid MOVE
@@ -17,7 +17,7 @@ func handleMove(s *frontEnd, cmd call) {
 
 func handleSwap(s *frontEnd, cmd call) {
 	if s.conn.RedisCluster {
-		s.out.Errorf("ERR", "SWAPDB is not allowed in cluster mode")
+		s.out.Errf("SWAPDB is not allowed in cluster mode")
 		return
 	}
 	handleOnBackend(s, cmd)

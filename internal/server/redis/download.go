@@ -71,7 +71,7 @@ func (d *download) Configure(out *resp.Writer, args [][]byte) {
 		case resp.EqualFold(name, "rdb-filter-only") && resp.EqualFold(value, "functions"):
 			d.functionsOnly = true
 		default:
-			out.Errorf("ERR", "Unrecognized REPLCONF option: %.40s", resp.OneLine(name))
+			out.Errf("Unrecognized REPLCONF option: %.40s", resp.OneLine(name))
 			return
 		}
 	}
@@ -131,7 +131,7 @@ func (d *download) send(conn *session.Session, piece []byte, err error) {
 	conn.Postponed = false
 	switch {
 	case !t.begun:
-		out.Errorf("ERR", "%s", resp.OneLine([]byte(err.Error())))
+		out.Errf("%s", resp.OneLine([]byte(err.Error())))
 	case err == io.EOF:
 		out.Buf = append(out.Buf, t.mark...)
 		conn.Closing = true

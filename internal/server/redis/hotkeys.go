@@ -23,7 +23,7 @@ func hotKeysHandlers() map[string]handler {
 			if s.service.hotKeys.Reset(now) {
 				s.out.OK()
 			} else {
-				s.out.Errorf("ERR", "hotkey tracking session in progress, stop tracking first")
+				s.out.Errf("hotkey tracking session in progress, stop tracking first")
 			}
 		},
 		"get": func(s *frontEnd, _ [][]byte, now time.Time) {

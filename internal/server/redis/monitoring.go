@@ -107,14 +107,14 @@ func handleWaitAOF(s *frontEnd, cmd call) {
 	case !ok1 || !ok2:
 		s.out.Error(request.ErrNotInteger)
 	case local < 0 || local > 1:
-		s.out.Errorf("ERR", "value is out of range, value must between 0 and 1")
+		s.out.Errf("value is out of range, value must between 0 and 1")
 	case replicas < 0:
-		s.out.Errorf("ERR", "value is out of range, must be positive")
+		s.out.Errf("value is out of range, must be positive")
 	case err != nil:
 		s.out.Error(err)
 	case !s.shared.Local.Persistent():
 		if local > 0 {
-			s.out.Errorf("ERR", "WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
+			s.out.Errf("WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 			return
 		}
 		s.out.List(0, 0)

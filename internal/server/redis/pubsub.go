@@ -29,7 +29,7 @@ func refuseWhileSubscribed(spec *command.Spec) error {
 		return nil
 	}
 	const allowed = "(P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET"
-	return resp.Errorf("ERR", "Can't execute '%s': only %s are allowed in this context", spec.FullName(), allowed)
+	return resp.Errf("Can't execute '%s': only %s are allowed in this context", spec.FullName(), allowed)
 }
 
 func subscribeHandler(kind pubsub.Kind) handler {

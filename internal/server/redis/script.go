@@ -32,7 +32,7 @@ func (s *Service) loadScript(w *resp.Writer, source string) {
 
 func flushScripts(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
 	if request.CheckFlush(args[1:]) != nil {
-		w.Errorf("ERR", "SCRIPT FLUSH only support SYNC|ASYNC option")
+		w.Errf("SCRIPT FLUSH only support SYNC|ASYNC option")
 		return
 	}
 	s.Scripts.Flush()

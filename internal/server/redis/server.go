@@ -41,7 +41,7 @@ func handleBGSave(s *frontEnd, cmd call) {
 		if s.shared.Local.Snapshots.Cancel() {
 			s.out.Simple("Background saving cancelled")
 		} else {
-			s.out.Errorf("ERR", "Background saving is currently not in progress or scheduled")
+			s.out.Errf("Background saving is currently not in progress or scheduled")
 		}
 		return
 	}
@@ -50,7 +50,7 @@ func handleBGSave(s *frontEnd, cmd call) {
 		return
 	}
 	if s.shared.Local.Snapshots.Status().Running && len(cmd.args) == 1 {
-		s.out.Errorf("ERR", "Background save already in progress")
+		s.out.Errf("Background save already in progress")
 		return
 	}
 	if _, err := s.shared.Local.Snapshots.Start(); err != nil {

@@ -56,7 +56,7 @@ func (s *Service) refuseShutdown(options map[string]bool) *resp.Error {
 		t, _ := s.Local.Topology()
 		self, _ := s.Identity()
 		if n := partitionsNeeding(t, self); n > 0 {
-			return resp.Errorf("ERR",
+			return resp.Errf(
 				"Errors trying to SHUTDOWN: %d partitions would have no majority without this node", n)
 		}
 	}

@@ -62,7 +62,7 @@ var (
 	errWatchInMulti        = resp.Err("WATCH inside MULTI is not allowed")
 	errExecAbort           = resp.NewError("EXECABORT", "Transaction discarded because of previous errors.")
 	errTransactionTooLarge = resp.Err("the transaction is too large: see max-query-bytes")
-	errTooManyWatched      = resp.Errorf("ERR", "too many watched keys: a connection may have %d", maxWatchedKeys)
+	errTooManyWatched      = resp.Errf("too many watched keys: a connection may have %d", maxWatchedKeys)
 )
 
 // reset ends the transaction. The watched keys are forgotten with it.

@@ -81,7 +81,7 @@ const maxReadAgeMs = 3_600_000
 func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 	level, ok := wire.LevelOf(strings.ToLower(string(args[2])))
 	if !ok {
-		return r, resp.Errorf("ERR",
+		return r, resp.Errf(
 			"unknown level '%.50s': linearizable, lease, session, bounded <ms>, local or default", args[2])
 	}
 	r.Level = level
@@ -95,7 +95,7 @@ func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 	if level == wire.Bounded {
 		ms, ok := resp.ParseInt(args[3])
 		if !ok || ms < 0 || ms > maxReadAgeMs {
-			return r, resp.Errorf("ERR", "the age is not a number of milliseconds up to %d", maxReadAgeMs)
+			return r, resp.Errf("the age is not a number of milliseconds up to %d", maxReadAgeMs)
 		}
 		r.MaxAgeMs = uint64(ms)
 	}

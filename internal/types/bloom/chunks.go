@@ -109,7 +109,7 @@ func decodeFirstChunk(chunk []byte, maxBytes int64) (o outline, err *resp.Error)
 func doLoadChunk(c *command.Call) {
 	iterator, ok := resp.ParseInt(c.Args[2])
 	if !ok {
-		c.W.Errorf("ERR", "Second argument must be numeric")
+		c.W.Errf("Second argument must be numeric")
 		return
 	}
 	chunk := c.Args[3]
@@ -128,9 +128,9 @@ func doLoadChunk(c *command.Call) {
 	start := iterator - int64(len(chunk))
 	switch from, to := f.bitsFrom(start); {
 	case from == to:
-		c.W.Errorf("ERR", "invalid offset - no link found")
+		c.W.Errf("invalid offset - no link found")
 	case len(chunk) > to-from:
-		c.W.Errorf("ERR", "invalid chunk - Too big for current filter")
+		c.W.Errf("invalid chunk - Too big for current filter")
 	default:
 		c.EditBlob(c.Args[1], 0, len(chunk)).Write(from, chunk)
 		c.W.OK()

@@ -85,7 +85,7 @@ func parseReserve(args [][]byte) (s settings, err *resp.Error) {
 	case !isCapacity:
 		return s, redisError("ERR bad capacity")
 	case !validCapacity(capacity):
-		return s, resp.Errorf("ERR", "capacity must be in the range [1, %d]", maxCapacity)
+		return s, resp.Errf("capacity must be in the range [1, %d]", maxCapacity)
 	}
 	options := args[4:]
 	find := func(word string) int {
@@ -107,7 +107,7 @@ func parseReserve(args [][]byte) (s settings, err *resp.Error) {
 	case expansion != 0 && s.nonScaling:
 		return s, redisError("Nonscaling filters cannot expand")
 	case !validExpansion(expansion):
-		return s, resp.Errorf("ERR", "expansion must be in the range [0, %d]", maxExpansion)
+		return s, resp.Errf("expansion must be in the range [0, %d]", maxExpansion)
 	}
 	s.expansion = expansion
 	return s, nil

@@ -73,7 +73,7 @@ func parseFields(
 				return nil, err
 			}
 			if used == 0 {
-				return nil, resp.Errorf("ERR", "unknown argument: %s", command.CString(args[0], command.QuoteLimit))
+				return nil, resp.Errf("unknown argument: %s", command.Quoted(args[0]))
 			}
 			args = args[used:]
 			continue
@@ -157,7 +157,7 @@ func (x *fieldExpiry) option(name []byte, args [][]byte, now int64) (used int, e
 	case unit == parse.NoExpiry && !other:
 		return 0, nil
 	case x.given:
-		return 0, resp.Errorf("ERR", "Only one of EX, PX, EXAT, PXAT or %s arguments can be specified",
+		return 0, resp.Errf("Only one of EX, PX, EXAT, PXAT or %s arguments can be specified",
 			strings.ToUpper(x.other))
 	case other:
 		x.given, x.chosen = true, true

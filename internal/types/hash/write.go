@@ -88,7 +88,7 @@ func doHIncrBy(c *command.Call) {
 	e, found := h.Get(c.Args[2])
 	if found {
 		if v, ok = resp.ParseInt(e.Value); !ok {
-			c.W.Errorf("ERR", "hash value is not an integer")
+			c.W.Errf("hash value is not an integer")
 			return
 		}
 	}
@@ -108,7 +108,7 @@ func doHIncrByFloat(c *command.Call) {
 		c.W.Error(parse.ErrNotFloat)
 		return
 	case by.IsInf():
-		c.W.Errorf("ERR", "value is NaN or Infinity")
+		c.W.Errf("value is NaN or Infinity")
 		return
 	}
 	h := openHash(c)
@@ -120,7 +120,7 @@ func doHIncrByFloat(c *command.Call) {
 	if found {
 		old = e.Value
 		if _, ok = parse.LongFloat(old); !ok {
-			c.W.Errorf("ERR", "hash value is not a float")
+			c.W.Errf("hash value is not a float")
 			return
 		}
 	}

@@ -67,7 +67,7 @@ func (p *parser) failAt(problem string) bool {
 	before := p.text[:p.at]
 	line := 1 + bytes.Count(before, []byte{'\n'})
 	column := min(p.at+1, len(p.text)) - (bytes.LastIndexByte(before, '\n') + 1)
-	return p.fail(resp.Errorf("ERR", "%s at line %d column %d", problem, line, column))
+	return p.fail(resp.Errf("%s at line %d column %d", problem, line, column))
 }
 
 // peek skips white space, and returns the next byte; 0 at the end.

@@ -99,7 +99,7 @@ func (p *pathParser) parse(text []byte, to *path) bool {
 
 // expected reports an error at the present byte. Positions count bytes from 1.
 func (p *pathParser) expected(what string) bool {
-	return p.fail(resp.Errorf("ERR", "invalid path: expected %s at position %d", what, p.at+1))
+	return p.fail(resp.Errf("invalid path: expected %s at position %d", what, p.at+1))
 }
 
 // next returns the next byte; 0 at the end.

@@ -122,7 +122,7 @@ func doCopy(c *command.Call) {
 	}
 	from, to := c.Args[1], c.Args[2]
 	if bytes.Equal(from, to) {
-		c.W.Errorf("ERR", "source and destination objects are the same")
+		c.W.Errf("source and destination objects are the same")
 		return
 	}
 	if !o.replace && c.Peek(to) != nil {

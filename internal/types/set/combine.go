@@ -189,7 +189,7 @@ func countCombination(c *command.Call, combine combination, approx bool) {
 	}
 	rest := c.Args[2:]
 	if count > int64(len(rest)) {
-		c.W.Errorf("ERR", "Number of keys can't be greater than number of args")
+		c.W.Errf("Number of keys can't be greater than number of args")
 		return
 	}
 	keys, rest := rest[:count], rest[count:]

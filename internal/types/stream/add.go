@@ -2,7 +2,6 @@ package stream
 
 import (
 	"math"
-	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -34,7 +33,7 @@ func parseAddition(c *command.Call) (t trimming, id newID, fields [][]byte) {
 	case n < 2 || n%2 != 0:
 		parse.RefuseArity(c)
 	case id == newID{}:
-		c.W.Errorf("ERR", "The ID specified in XADD must be greater than 0-0")
+		c.W.Errf("The ID specified in XADD must be greater than 0-0")
 	default:
 		fields = c.Args[at+1:]
 	}
@@ -92,7 +91,7 @@ func doXAdd(c *command.Call) {
 // recordAddition lets the history have the ID that the entry has got. It is the argument at a place.
 func recordAddition(c *command.Call, id streamID, place int) {
 	var scratch [41]byte
-	text := strconv.AppendUint(append(strconv.AppendUint(scratch[:0], id.ms, 10), '-'), id.seq, 10)
+	text := id.text(scratch[:0])
 	command.EffectIsCommand(c, "xadd", c.Args[1], len(c.Args)-2)
 	for i := 2; i < len(c.Args); i++ {
 		if i == place {

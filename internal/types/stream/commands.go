@@ -171,7 +171,7 @@ func recentCommands() []*command.Spec {
 	}
 }
 
-func streamContainer(name, summary string, subs ...*command.Spec) *command.Spec {
+func streamContainer(name, summary string, subs []*command.Spec) *command.Spec {
 	for _, s := range subs {
 		s.FirstKey = 2
 		s.LastKey = 2
@@ -184,8 +184,8 @@ func streamContainer(name, summary string, subs ...*command.Spec) *command.Spec 
 
 func groupCommand() *command.Spec {
 	const flags, logarithmic = command.FlagWrite, "O(log(N))"
-	return streamContainer("xgroup", "Commands about the consumer groups of a stream.",
-		&command.Spec{
+	return streamContainer("xgroup", "Commands about the consumer groups of a stream.", []*command.Spec{
+		{
 			Name:       "create",
 			Flags:      flags | command.FlagDenyOOM,
 			KeyFlags:   "RW insert",
@@ -195,7 +195,7 @@ func groupCommand() *command.Spec {
 			Do:         doXGroupCreate,
 			Event:      "xgroup-create",
 		},
-		&command.Spec{
+		{
 			Name:       "createconsumer",
 			Flags:      flags | command.FlagDenyOOM,
 			KeyFlags:   "RW insert",
@@ -206,7 +206,7 @@ func groupCommand() *command.Spec {
 			Do:         doXGroupCreateConsumer,
 			Event:      "xgroup-createconsumer",
 		},
-		&command.Spec{
+		{
 			Name:       "delconsumer",
 			Flags:      flags,
 			KeyFlags:   "RW delete",
@@ -216,51 +216,48 @@ func groupCommand() *command.Spec {
 			Do:         doXGroupDelConsumer,
 			Event:      "xgroup-delconsumer",
 		},
-		&command.Spec{
+		{
 			Name: "destroy", Flags: flags, KeyFlags: "RW delete", Complexity: logarithmic,
 			Syntax: "key group", Summary: "Removes a group.", Do: doXGroupDestroy,
 			Event: "xgroup-destroy",
 		},
-		&command.Spec{
+		{
 			Name: "setid", Flags: flags, KeyFlags: "RW update", Complexity: logarithmic,
 			Syntax:  "key group id-selector:(id | new-id) [ENTRIESREAD entries-read:integer]",
 			Summary: "Sets the ID after which a group goes on reading.", Do: doXGroupSetID,
 			Event: "xgroup-setid",
 		},
-	)
+	})
 }
 
 func infoCommand() *command.Spec {
 	const flags = command.FlagReadOnly
-	return streamContainer("xinfo", "Commands that describe a stream.",
-		&command.Spec{
+	return streamContainer("xinfo", "Commands that describe a stream.", []*command.Spec{
+		{
 			Name:       "consumers",
 			Flags:      flags,
-			KeyFlags:   "RO access",
 			Complexity: "O(M*log(N)), M being the number of consumers",
 			Syntax:     "key group",
 			Summary:    "Lists the consumers of a group.",
 			Tips:       "nondeterministic_output",
 			Do:         doXInfoConsumers,
 		},
-		&command.Spec{
+		{
 			Name:       "groups",
 			Flags:      flags,
-			KeyFlags:   "RO access",
 			Complexity: "O(M*log(N)), M being the number of groups",
 			Syntax:     "key",
 			Summary:    "Lists the groups of a stream.",
 			Do:         doXInfoGroups,
 		},
-		&command.Spec{
+		{
 			Name:       "stream",
 			Flags:      flags,
-			KeyFlags:   "RO access",
 			Complexity: "O(log(N)), with FULL also the number of returned entries",
 			Syntax:     "key detail:[full-block:(FULL [COUNT count]) | REQUESTS]",
 			Summary: "Describes a stream, with FULL also its first entries, groups and consumers. " +
 				"REQUESTS lists the idempotent requests that it remembers.",
 			Do: doXInfoStream,
 		},
-	)
+	})
 }

@@ -1,8 +1,6 @@
 package stream
 
 import (
-	"encoding/binary"
-
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
@@ -44,11 +42,11 @@ type pending struct {
 
 func groupOf(s *stream, name, v []byte) *group {
 	g := &group{
-		stream: s, name: name, number: binary.BigEndian.Uint32(v), last: streamIDOf(v[4:]),
-		read: int64(binary.BigEndian.Uint64(v[20:])), newest: binary.BigEndian.Uint32(v[28:]),
+		stream: s, name: name, number: be.Uint32(v), last: streamIDOf(v[4:]),
+		read: int64(be.Uint64(v[20:])), newest: be.Uint32(v[28:]),
 	}
 	if len(v) > 32 {
-		g.indexed, g.releases = true, int64(binary.BigEndian.Uint64(v[32:]))
+		g.indexed, g.releases = true, int64(be.Uint64(v[32:]))
 	}
 	return g
 }
@@ -84,11 +82,11 @@ func (s *stream) create(name []byte, last streamID, read int64) *group {
 
 func (g *group) save() {
 	var scratch [40]byte
-	v := g.last.append(binary.BigEndian.AppendUint32(scratch[:0], g.number))
-	v = binary.BigEndian.AppendUint64(v, uint64(g.read))
-	v = binary.BigEndian.AppendUint32(v, g.newest)
+	v := g.last.append(be.AppendUint32(scratch[:0], g.number))
+	v = be.AppendUint64(v, uint64(g.read))
+	v = be.AppendUint32(v, g.newest)
 	if g.indexed {
-		v = binary.BigEndian.AppendUint64(v, uint64(g.releases))
+		v = be.AppendUint64(v, uint64(g.releases))
 	}
 	g.put(append(g.key(sideGroup), g.name...), v)
 }
@@ -103,8 +101,8 @@ func (g *group) destroy() {
 
 func consumerOf(g *group, name, v []byte) *consumer {
 	return &consumer{
-		group: g, name: name, number: binary.BigEndian.Uint32(v),
-		seen: int64(binary.BigEndian.Uint64(v[4:])), active: int64(binary.BigEndian.Uint64(v[12:])),
+		group: g, name: name, number: be.Uint32(v),
+		seen: int64(be.Uint64(v[4:])), active: int64(be.Uint64(v[12:])),
 	}
 }
 
@@ -160,8 +158,8 @@ func (g *group) addConsumer(name []byte) *consumer {
 
 func (r *consumer) save() {
 	var scratch [20]byte
-	v := binary.BigEndian.AppendUint32(scratch[:0], r.number)
-	v = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(v, uint64(r.seen)), uint64(r.active))
+	v := be.AppendUint32(scratch[:0], r.number)
+	v = be.AppendUint64(be.AppendUint64(v, uint64(r.seen)), uint64(r.active))
 	g := r.group
 	g.put(append(g.key(sideConsumer, g.number), r.name...), v)
 }
@@ -196,7 +194,7 @@ func (g *group) nameOf(number uint32) []byte {
 
 func pendingOf(id streamID, v []byte) pending {
 	return pending{
-		id, binary.BigEndian.Uint32(v), int64(binary.BigEndian.Uint64(v[4:])), int64(binary.BigEndian.Uint64(v[12:])),
+		id, be.Uint32(v), int64(be.Uint64(v[4:])), int64(be.Uint64(v[12:])),
 	}
 }
 
@@ -239,8 +237,8 @@ func (g *group) pending(id streamID) (p pending, ok bool) {
 // assign makes p a pending entry of its consumer. before is the consumer that it had, or 0.
 func (g *group) assign(p pending, before uint32) {
 	var scratch [20]byte
-	v := binary.BigEndian.AppendUint32(scratch[:0], p.consumer)
-	v = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(v, uint64(p.at)), uint64(p.times))
+	v := be.AppendUint32(scratch[:0], p.consumer)
+	v = be.AppendUint64(be.AppendUint64(v, uint64(p.at)), uint64(p.times))
 	if g.indexed {
 		g.unindex(p.id)
 		g.put(g.deliveredKey(p), nil)

@@ -2,7 +2,6 @@ package stream
 
 import (
 	"bytes"
-	"encoding/binary"
 	"math"
 	"strconv"
 
@@ -45,11 +44,11 @@ func (a streamID) previous() (b streamID, ok bool) {
 
 // append appends the ID as 16 bytes, which have the order of IDs.
 func (a streamID) append(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, a.ms), a.seq)
+	return be.AppendUint64(be.AppendUint64(dst, a.ms), a.seq)
 }
 
 func streamIDOf(key []byte) streamID {
-	return streamID{binary.BigEndian.Uint64(key), binary.BigEndian.Uint64(key[8:])}
+	return streamID{be.Uint64(key), be.Uint64(key[8:])}
 }
 
 func writeStreamID(w *resp.Writer, a streamID) {

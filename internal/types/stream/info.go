@@ -12,8 +12,8 @@ import (
 
 // refuseArguments replies with the error for arguments that a subcommand does not have.
 func refuseArguments(c *command.Call) {
-	c.W.Errorf("ERR", "unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.",
-		command.CString(c.Args[1], command.QuoteLimit), bytes.ToUpper(c.Args[0]))
+	c.W.Errf("unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.",
+		command.Quoted(c.Args[1]), bytes.ToUpper(c.Args[0]))
 }
 
 // namedGroup finds the group that an XINFO or XGROUP names. If there is none, it replies with an
@@ -25,7 +25,7 @@ func namedGroup(c *command.Call, s *stream) *group {
 	g := s.group(c.Args[3])
 	if g == nil {
 		c.W.Errorf("NOGROUP", "No such consumer group '%s' for key name '%s'",
-			command.CString(c.Args[3], command.QuoteLimit), command.QuotedKey(c.Args[2]))
+			command.Quoted(c.Args[3]), command.QuotedKey(c.Args[2]))
 	}
 	return g
 }
@@ -56,7 +56,7 @@ func parseGroupOptions(c *command.Call, mayCreate bool) (o groupOptions, ok bool
 				return o, false
 			}
 			if o.read < 0 && o.read != unknownRead {
-				c.W.Errorf("ERR", "value for ENTRIESREAD must be positive or -1")
+				c.W.Errf("value for ENTRIESREAD must be positive or -1")
 				return o, false
 			}
 		default:
@@ -72,8 +72,8 @@ func parseGroupOptions(c *command.Call, mayCreate bool) (o groupOptions, ok bool
 func openForXGroup(c *command.Call, create bool) *stream {
 	s := openStream(c, c.Args[2])
 	if s != nil && !s.exists && !create {
-		c.W.Errorf("ERR",
-			"The XGROUP subcommand requires the key to exist. Note that for CREATE you may "+
+		c.W.Errf(
+			"The XGROUP subcommand requires the key to exist. Note that for CREATE you may " +
 				"want to use the MKSTREAM option to create an empty stream automatically.")
 		return nil
 	}

@@ -39,7 +39,7 @@ func openGroup(c *command.Call, key, name []byte) *group {
 	g := s.group(name)
 	if g == nil {
 		c.W.Errorf("NOGROUP", "No such key '%s' or consumer group '%s'",
-			command.QuotedKey(key), command.CString(name, command.QuoteLimit))
+			command.QuotedKey(key), command.Quoted(name))
 	}
 	return g
 }
@@ -200,7 +200,7 @@ func doXClaim(c *command.Call) {
 	var ok bool
 	t.idle, ok = resp.ParseInt(c.Args[4])
 	if !ok {
-		c.W.Errorf("ERR", "Invalid min-idle-time argument for XCLAIM")
+		c.W.Errf("Invalid min-idle-time argument for XCLAIM")
 		return
 	}
 	var ids []streamID
@@ -251,7 +251,7 @@ func (t *claim) parse(options [][]byte, now int64) (force bool, last streamID, e
 	number := func(i int, name string) (v int64) {
 		v, ok := resp.ParseInt(options[i])
 		if !ok {
-			err = resp.Errorf("ERR", "Invalid %s option argument for XCLAIM", name)
+			err = resp.Errf("Invalid %s option argument for XCLAIM", name)
 		}
 		return v
 	}
@@ -275,7 +275,7 @@ func (t *claim) parse(options [][]byte, now int64) (force bool, last streamID, e
 			i++
 			last, err = parseStreamID(options[i], 0)
 		default:
-			err = resp.Errorf("ERR", "Unrecognized XCLAIM option '%s'", command.CString(word, command.QuoteLimit))
+			err = resp.Errf("Unrecognized XCLAIM option '%s'", command.Quoted(word))
 		}
 	}
 	if t.at < 0 || t.at > now { // clients calculate with their own clocks
@@ -292,7 +292,7 @@ func doXAutoClaim(c *command.Call) {
 	var ok bool
 	t.idle, ok = resp.ParseInt(c.Args[4])
 	if !ok {
-		c.W.Errorf("ERR", "Invalid min-idle-time argument for XAUTOCLAIM")
+		c.W.Errf("Invalid min-idle-time argument for XAUTOCLAIM")
 		return
 	}
 	first, err := parseRangeStart(c.Args[5])
@@ -305,7 +305,7 @@ func doXAutoClaim(c *command.Call) {
 		case resp.EqualFold(word, "count") && i+1 < len(c.Args):
 			i++
 			if count, ok = resp.ParseInt(c.Args[i]); !ok || count < 1 || count > math.MaxInt64/16 {
-				c.W.Errorf("ERR", "COUNT must be > 0")
+				c.W.Errf("COUNT must be > 0")
 				return
 			}
 		case resp.EqualFold(word, "justid"):

@@ -54,7 +54,7 @@ func (s *stream) producers(now int64) *producers {
 	p := &producers{stream: s, Producers: *rdb.NewProducers()}
 	if e, ok := s.side.Get(s.key(sideProducers)); ok {
 		for i, field := range p.numbers() {
-			*field = binary.BigEndian.Uint64(e.Value[8*i:])
+			*field = be.Uint64(e.Value[8*i:])
 		}
 	}
 	p.oldest.ms = uint64(max(now-1000*int64(p.Seconds)+1, 0))
@@ -68,7 +68,7 @@ func (p *producers) numbers() [4]*uint64 {
 func (p *producers) save() {
 	var scratch [32]byte
 	for i, field := range p.numbers() {
-		binary.BigEndian.PutUint64(scratch[8*i:], *field)
+		be.PutUint64(scratch[8*i:], *field)
 	}
 	p.put(p.key(sideProducers), scratch[:])
 }
@@ -223,7 +223,7 @@ func (x *idempotence) parse(args [][]byte) (used int, err *resp.Error) {
 	case x.given:
 		err = resp.Err("syntax error, IDMP/IDMPAUTO specified multiple times")
 	case len(args[1]) == 0:
-		err = resp.Errorf("ERR", "syntax error, %s requires a non-empty producer ID", name)
+		err = resp.Errf("syntax error, %s requires a non-empty producer ID", name)
 	case used == 3 && len(args[2]) == 0:
 		err = resp.Err("syntax error, IDMP requires a non-empty idempotent ID")
 	case used == 3:
@@ -253,9 +253,9 @@ func doXIdmpRecord(c *command.Call) {
 	p := s.producers(c.Now)
 	switch known, found := p.find(r); {
 	case !s.has(id):
-		c.W.Errorf("ERR", "No such message in stream")
+		c.W.Errf("No such message in stream")
 	case found && known != id:
-		c.W.Errorf("ERR", "IID already exists for this producer with a different stream ID")
+		c.W.Errf("IID already exists for this producer with a different stream ID")
 	case found:
 		c.W.OK()
 	default:
@@ -307,9 +307,9 @@ func parseSetting(to *uint64, arg []byte, name string, most int64, unit string) 
 	n, err := parse.Integer(arg)
 	switch {
 	case *to != 0:
-		return resp.Errorf("ERR", "%s specified multiple times", name)
+		return resp.Errf("%s specified multiple times", name)
 	case err == nil && (n < 1 || n > most):
-		return resp.Errorf("ERR", "%s must be between 1 and %d %s", name, most, unit)
+		return resp.Errf("%s must be between 1 and %d %s", name, most, unit)
 	}
 	*to = uint64(n)
 	return err

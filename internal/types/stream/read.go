@@ -89,7 +89,7 @@ func (r *streamRead) parse(args [][]byte) *resp.Error {
 				if isGroup {
 					symbols = " or '>'"
 				}
-				return resp.Errorf("ERR",
+				return resp.Errf(
 					"Unbalanced '%s' list of streams: for each stream key an ID%s must be specified.",
 					name, symbols)
 			}
@@ -140,7 +140,7 @@ func (r *streamRead) parseRecent(word, number []byte, isGroup bool) *resp.Error 
 	case !ok:
 		return command.ErrNotInteger
 	case n < 1:
-		return resp.Errorf("ERR", "%s must be a positive integer", bytes.ToUpper(word))
+		return resp.Errf("%s must be a positive integer", bytes.ToUpper(word))
 	case resp.EqualFold(word, "maxcount"):
 		r.quota.entries, r.quota.given = n, true
 	default:
@@ -205,7 +205,7 @@ func (r *streamRead) open(c *command.Call) (sources []streamSource, ok bool) {
 			x.group = x.stream.group(r.group)
 			if x.group == nil {
 				c.W.Errorf("NOGROUP", "No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option",
-					command.QuotedKey(key), command.CString(r.group, command.QuoteLimit))
+					command.QuotedKey(key), command.Quoted(r.group))
 				return nil, false
 			}
 		}
@@ -225,7 +225,7 @@ func (x *streamSource) parse(id []byte) (err *resp.Error) {
 	switch string(id) {
 	case "$", "+": // after the last entry; the last entry, since Redis 7.4
 		if x.group != nil {
-			return resp.Errorf("ERR",
+			return resp.Errf(
 				"The %s ID is meaningless in the context of XREADGROUP: "+
 					"you want to read the history of this consumer by specifying a proper ID, "+
 					"or use the > ID to get new messages. The %[1]s ID would just return an empty result set.", id)
@@ -236,7 +236,7 @@ func (x *streamSource) parse(id []byte) (err *resp.Error) {
 		}
 	case ">":
 		if x.group == nil {
-			return resp.Errorf("ERR",
+			return resp.Errf(
 				"The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
 		}
 		x.after, x.new = x.group.last, true

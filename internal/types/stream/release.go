@@ -2,7 +2,6 @@ package stream
 
 import (
 	"cmp"
-	"encoding/binary"
 	"iter"
 	"math"
 	"slices"
@@ -57,7 +56,7 @@ func oneMore(times int64) int64 {
 // deliveredKey returns the key of an entry in the index, which is valid as that of key is.
 func (g *group) deliveredKey(p pending) []byte {
 	ordered := uint64(p.at) ^ 1<<63 // negative times come first
-	return p.id.append(binary.BigEndian.AppendUint64(g.key(sideDelivered, g.number), ordered))
+	return p.id.append(be.AppendUint64(g.key(sideDelivered, g.number), ordered))
 }
 
 // unindex removes a pending entry from the index, if there are both.
@@ -160,7 +159,7 @@ func (r *refusal) parse(args [][]byte) (err *resp.Error) {
 				return err
 			}
 		default:
-			return resp.Errorf("ERR", "Unrecognized XNACK option '%s'", command.CString(word, command.QuoteLimit))
+			return resp.Errf("Unrecognized XNACK option '%s'", command.Quoted(word))
 		}
 	}
 	if r.ids == nil {

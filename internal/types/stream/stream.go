@@ -43,6 +43,9 @@ const (
 	sideExpiring
 )
 
+// be is the byte order of the records beside the entries: their keys sort like the numbers in them.
+var be = binary.BigEndian
+
 // streamBytes is the size of the value of sideStream, if the stream is not compact.
 const streamBytes = 44
 
@@ -109,10 +112,10 @@ func (s *stream) open(col *store.Collection) *stream {
 		s.exists = true
 		s.last = streamIDOf(v)
 		s.deleted = streamIDOf(v[16:])
-		s.added, s.newest = int64(binary.BigEndian.Uint64(v[32:])), binary.BigEndian.Uint32(v[40:])
+		s.added, s.newest = int64(be.Uint64(v[32:])), be.Uint32(v[40:])
 		if v = v[streamBytes:]; len(v) > 0 {
 			s.hasBase = true
-			s.base = binary.BigEndian.Uint64(v)
+			s.base = be.Uint64(v)
 			s.shapes = append(shapes, v[8:]...)
 		}
 	}
@@ -122,9 +125,9 @@ func (s *stream) open(col *store.Collection) *stream {
 // save stores the stream's own numbers. It creates the stream if it is absent.
 func (s *stream) save() {
 	v := s.deleted.append(s.last.append(s.valueScratch[:0]))
-	v = binary.BigEndian.AppendUint64(v, uint64(s.added))
-	if v = binary.BigEndian.AppendUint32(v, s.newest); s.hasBase {
-		v = append(binary.BigEndian.AppendUint64(v, s.base), s.shapes...)
+	v = be.AppendUint64(v, uint64(s.added))
+	if v = be.AppendUint32(v, s.newest); s.hasBase {
+		v = append(be.AppendUint64(v, s.base), s.shapes...)
 	}
 	s.put([]byte{sideStream}, v)
 	s.exists = true
@@ -143,7 +146,7 @@ func (s *stream) put(key, value []byte) {
 func (s *stream) key(kind byte, numbers ...uint32) []byte {
 	s.scratch = append(s.scratch[:0], kind)
 	for _, n := range numbers {
-		s.scratch = binary.BigEndian.AppendUint32(s.scratch, n)
+		s.scratch = be.AppendUint32(s.scratch, n)
 	}
 	return s.scratch
 }

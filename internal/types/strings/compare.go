@@ -137,9 +137,9 @@ func doDelEX(c *command.Call) {
 		c.Delete(c.Args[1])
 		c.W.Int(1)
 	case e.Kind != command.KindString:
-		c.W.Errorf("ERR", "Key should be of string type if conditions are specified")
+		c.W.Errf("Key should be of string type if conditions are specified")
 	case testOf(c.Args[2]) == noTest:
-		c.W.Errorf("ERR", "Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
+		c.W.Errf("Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
 	default:
 		deleteIf(c, comparison{testOf(c.Args[2]), c.Args[3]}, e.Value)
 	}

@@ -114,9 +114,9 @@ func (x *boundedIncrement) bounds() (lower, upper *big.Float, err *resp.Error) {
 	upper, upperOK := x.number(x.upper, upper)
 	switch {
 	case !lowerOK:
-		err = resp.Errorf("ERR", "LBOUND is not %s", fault)
+		err = resp.Errf("LBOUND is not %s", fault)
 	case !upperOK:
-		err = resp.Errorf("ERR", "UBOUND is not %s", fault)
+		err = resp.Errf("UBOUND is not %s", fault)
 	case lower.Cmp(upper) > 0:
 		err = errBounds
 	}
@@ -183,7 +183,7 @@ func (x *boundedIncrement) oldValue(c *command.Call) (old *big.Float, ok bool) {
 	case !valid:
 		c.W.Error(command.ErrNotInteger)
 	case old.IsInf():
-		c.W.Errorf("ERR", "value cannot be Infinity")
+		c.W.Errf("value cannot be Infinity")
 	default:
 		return old, true
 	}

@@ -42,7 +42,7 @@ func doLCS(c *command.Call) {
 	for i := range texts {
 		if e := c.Entry(c.Args[1+i]); e != nil {
 			if e.Kind != command.KindString {
-				c.W.Errorf("ERR", "The specified keys must contain string values")
+				c.W.Errf("The specified keys must contain string values")
 				return
 			}
 			texts[i] = e.Value
@@ -55,7 +55,7 @@ func doLCS(c *command.Call) {
 	}
 	a, b := texts[0], texts[1]
 	if int64(len(a)+1)*int64(len(b)+1) > command.MaxValueBytes/4 { // Redis's limit; here it bounds the time
-		c.W.Errorf("ERR", "Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
+		c.W.Errf("Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 		return
 	}
 	cells := len(a) * len(b)

@@ -64,7 +64,7 @@ func doSetRange(c *command.Call) {
 		return
 	}
 	if offset < 0 {
-		c.W.Errorf("ERR", "offset is out of range")
+		c.W.Errf("offset is out of range")
 		return
 	}
 	old, _, ok := c.Blob(c.Args[1], command.KindString)
@@ -132,12 +132,12 @@ func msetexKeys(args [][]byte) (places []int) {
 func doMSetEX(c *command.Call) {
 	n, ok := resp.ParseInt(c.Args[1])
 	if !ok || n <= 0 || n > 1<<31-1 {
-		c.W.Errorf("ERR", "invalid numkeys value")
+		c.W.Errf("invalid numkeys value")
 		return
 	}
 	places := msetexKeys(c.Args)
 	if int64(len(places)) < n {
-		c.W.Errorf("ERR", "wrong number of key-value pairs")
+		c.W.Errf("wrong number of key-value pairs")
 		return
 	}
 	o, err := parseStringOptions(c.Args[0], c.Args[2+2*len(places):], allowedMSetEX, c.Now)

@@ -115,7 +115,7 @@ func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
 	case !ok:
 		return false
 	case number < 1:
-		c.W.Errorf("ERR", "at least 1 input key is needed for '%s' command", bytes.ToLower(c.Args[0]))
+		c.W.Errf("at least 1 input key is needed for '%s' command", bytes.ToLower(c.Args[0]))
 		return false
 	case number > int64(len(rest)):
 		c.W.Error(command.ErrSyntax)

@@ -187,13 +187,13 @@ func (g *geoSearch) check(name []byte) *resp.Error {
 		if g.modern {
 			what = "GEOSEARCHSTORE"
 		}
-		return resp.Errorf("ERR", "%s is not compatible with WITHDIST, WITHHASH and WITHCOORD options", what)
+		return resp.Errf("%s is not compatible with WITHDIST, WITHHASH and WITHCOORD options", what)
 	case g.modern && g.centre == 0:
-		return resp.Errorf("ERR", "exactly one of FROMMEMBER or FROMLONLAT can be specified for %s",
-			command.CString(name, command.QuoteLimit))
+		return resp.Errf("exactly one of FROMMEMBER or FROMLONLAT can be specified for %s",
+			command.Quoted(name))
 	case g.modern && !g.shaped:
-		return resp.Errorf("ERR", "exactly one of BYRADIUS and BYBOX can be specified for %s",
-			command.CString(name, command.QuoteLimit))
+		return resp.Errf("exactly one of BYRADIUS and BYBOX can be specified for %s",
+			command.Quoted(name))
 	case g.any && g.count == 0:
 		return errGeoAny
 	}

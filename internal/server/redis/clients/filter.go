@@ -105,12 +105,12 @@ func (x *Scope) parseText(name, value string) (condition, *resp.Error) {
 	case "type":
 		kind, known := clientTypes[strings.ToLower(value)]
 		if !known {
-			return nil, resp.Errorf("ERR", "Unknown client type '%s'", value)
+			return nil, resp.Errf("Unknown client type '%s'", value)
 		}
 		field, value = (*Entry).kind, kind
 	case "user":
 		if !x.HasUser(value) {
-			return nil, resp.Errorf("ERR", "No such user '%s'", value)
+			return nil, resp.Errf("No such user '%s'", value)
 		}
 		field = func(c *Entry) string { return c.User }
 	case "addr":
@@ -137,9 +137,9 @@ func (x *Scope) parseAge(name string, arg []byte) (condition, *resp.Error) {
 	seconds, ok := resp.ParseInt(arg)
 	switch {
 	case !ok:
-		return nil, resp.Errorf("ERR", "%s is not an integer or out of range", name)
+		return nil, resp.Errf("%s is not an integer or out of range", name)
 	case seconds < 1:
-		return nil, resp.Errorf("ERR", "%s should be greater than 0", name)
+		return nil, resp.Errf("%s should be greater than 0", name)
 	case name == "idle":
 		return func(c *Entry) bool { return (x.Now-c.LastActive)/1000 >= seconds }, nil
 	}
@@ -166,9 +166,9 @@ func parseDatabaseCondition(name string, arg []byte) (condition, *resp.Error) {
 	db, ok := resp.ParseInt(arg)
 	switch {
 	case !ok:
-		return nil, resp.Errorf("ERR", "%s is not an integer or out of range", name)
+		return nil, resp.Errf("%s is not an integer or out of range", name)
 	case db < 0 || db >= database.Count:
-		return nil, resp.Errorf("ERR", "%s number should be between 0 and %d", name, database.Count-1)
+		return nil, resp.Errf("%s number should be between 0 and %d", name, database.Count-1)
 	}
 	return func(c *Entry) bool { return c.Database == int(db) }, nil
 }
@@ -184,7 +184,7 @@ func parseLetters(name string, negated bool, letters string) (condition, *resp.E
 		if negated {
 			filter = "NOT-" + strings.ToUpper(name)
 		}
-		return nil, resp.Errorf("ERR", "Unknown %s found in the %s filter: %s", name, filter, letters)
+		return nil, resp.Errf("Unknown %s found in the %s filter: %s", name, filter, letters)
 	}
 	return func(c *Entry) bool { return letters != "" && strings.Trim(letters, field(c)) == "" }, nil
 }

@@ -41,7 +41,7 @@ func parseMetrics(o *Options, args [][]byte) (rest [][]byte, err *resp.Error) {
 		switch metric := chosen[name]; {
 		case metric == nil: // ignored, as in Redis
 		case *metric:
-			return nil, resp.Errorf("ERR", "METRICS %s defined more than once!", name)
+			return nil, resp.Errf("METRICS %s defined more than once!", name)
 		default:
 			*metric = true
 		}
@@ -64,12 +64,12 @@ func parseOption(o *Options, args [][]byte, asCluster bool) (rest [][]byte, err 
 	switch strings.ToLower(string(args[0])) {
 	case "count":
 		if !upTo(mostKeys) {
-			return nil, resp.Errorf("ERR", "COUNT must be between 1 and %d", mostKeys)
+			return nil, resp.Errf("COUNT must be between 1 and %d", mostKeys)
 		}
 		o.Count = int(n)
 	case "duration":
 		if !upTo(mostSeconds) {
-			return nil, resp.Errorf("ERR", "DURATION must be between 1 and %d", mostSeconds)
+			return nil, resp.Errf("DURATION must be between 1 and %d", mostSeconds)
 		}
 		o.Duration = time.Duration(n) * time.Second
 	case "sample":

@@ -21,7 +21,7 @@ const patternSteps = 8
 func Scan(c *command.Call, kind uint8) {
 	cursor, bad := strconv.ParseUint(string(c.Args[2]), 10, 64)
 	if bad != nil {
-		c.W.Errorf("ERR", "invalid cursor")
+		c.W.Errf("invalid cursor")
 		return
 	}
 	s := c.Open(c.Args[1], kind)

@@ -14,7 +14,7 @@ var errExpireGTLT = resp.Err("GT and LT options at the same time are not compati
 
 // ErrExpireTime returns the error for a time that is out of range for the named command.
 func ErrExpireTime(name []byte) *resp.Error {
-	return resp.Errorf("ERR", "invalid expire time in '%s' command", bytes.ToLower(name))
+	return resp.Errf("invalid expire time in '%s' command", bytes.ToLower(name))
 }
 
 // ExpiryUnit is the meaning of a number in an expiry option.
@@ -74,7 +74,7 @@ func ExpireConditions(args [][]byte) (flags command.OpFlags, err error) {
 		case resp.EqualFold(word, "lt"):
 			flags |= command.ExpireLT
 		default:
-			return 0, resp.Errorf("ERR", "Unsupported option %s", command.CString(word, command.QuoteLimit))
+			return 0, resp.Errf("Unsupported option %s", command.Quoted(word))
 		}
 	}
 	switch {

@@ -23,7 +23,7 @@ var (
 
 // ErrArity returns the error for a wrong number of arguments that Spec.Arity cannot express.
 func ErrArity[Name string | []byte](name Name) *resp.Error {
-	return resp.Errorf("ERR", "wrong number of arguments for '%s' command", bytes.ToLower([]byte(name)))
+	return resp.Errf("wrong number of arguments for '%s' command", bytes.ToLower([]byte(name)))
 }
 
 // RefuseArity replies with ErrArity.
