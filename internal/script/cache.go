@@ -35,10 +35,6 @@ func frontIndex[T string | []byte](digest T) int {
 	return (int(digest[0])*529 + int(digest[1])*23 + int(digest[2])) % frontSize
 }
 
-func newCache(limit func() int, changed func(bytes int)) *cache {
-	return &cache{limit: limit, changed: changed, scripts: map[string]*cached{}}
-}
-
 // get returns the script with a digest in upper or lower case, or nil.
 func (c *cache) get(digest []byte) *Script {
 	if len(digest) != digestBytes {

@@ -55,7 +55,7 @@ func New(o Options) *Engine {
 	return &Engine{
 		options: o,
 		natives: newNatives(),
-		cache:   newCache(o.CacheBytes, o.CacheChanged),
+		cache:   &cache{limit: o.CacheBytes, changed: o.CacheChanged, scripts: map[string]*cached{}},
 		idle:    make([]atomic.Pointer[machine], o.IdleVMs),
 	}
 }

@@ -26,10 +26,6 @@ type operator struct {
 	moves   int            // changes of addresses
 }
 
-func newOperator(w *World) *operator {
-	return &operator{w: w, rng: w.cfg.random("operator"), network: w.net.Start("10.0.9.1")}
-}
-
 // actions are all that an operator does while faults happen. Each gets a random machine.
 var actions = []struct {
 	feature string

@@ -86,7 +86,7 @@ func newWorld(cfg Config) *World {
 	w.net.SetDefault(normal)
 	w.log = slog.New(&logs{w: w})
 	w.rec = history.NewRecorder(w.uniqueClock())
-	w.operator = newOperator(w)
+	w.operator = &operator{w: w, rng: w.cfg.random("operator"), network: w.net.Start("10.0.9.1")}
 	w.outside = seeded.NewMachine()
 	w.configHistories = map[uint32]*configHistory{}
 	w.replicaChecker = newReplicaChecker(w)

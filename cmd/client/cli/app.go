@@ -39,6 +39,8 @@ type Env struct {
 	Interruptible func(context.Context) (context.Context, context.CancelFunc)
 }
 
+func (e *Env) since(t time.Time) time.Duration { return e.Now().Sub(t) }
+
 // DefaultAddress is the default address of a server.
 const DefaultAddress = "127.0.0.1:8342"
 

@@ -151,7 +151,7 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 		}
 		return err
 	}
-	took := a.env.Now().Sub(begin)
+	took := a.env.since(begin)
 	words := fmt.Sprintf("%s with %s (%s) backed up to %s in %s\nposition in the change feed: %s",
 		countOf(m.Partitions, "partition"), countOf(m.Entries, "entry"),
 		byteSize(m.Bytes), dir, span(took), m.Position)

@@ -77,7 +77,7 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 			return false, name + " has not begun"
 		}
 		total = max(total, n.Replicas)
-		return n.Replicas == 0 && n.Leads == 0 && !remove, drainText(v, n, total, a.env.Now().Sub(begin))
+		return n.Replicas == 0 && n.Leads == 0 && !remove, drainText(v, n, total, a.env.since(begin))
 	})
 	switch {
 	case undone:
@@ -88,7 +88,7 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 		}
 		return err
 	}
-	took := a.env.Now().Sub(begin)
+	took := a.env.since(begin)
 	format := "%s is empty: %s moved in %s"
 	switch {
 	case request.Force:
@@ -274,7 +274,7 @@ by itself: see "vega-client cluster settings auto-split".`,
 			if err != nil {
 				return err
 			}
-			words = fmt.Sprintf("partition %d was split in %s", p, span(a.env.Now().Sub(begin)))
+			words = fmt.Sprintf("partition %d was split in %s", p, span(a.env.since(begin)))
 			return a.printResult(words, map[string]any{"partition": p})
 		},
 	}
@@ -348,7 +348,7 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 		return err
 	}
 	words := fmt.Sprintf("the cluster is balanced: %s moved in %s",
-		countOf(moved, "replica"), span(a.env.Now().Sub(begin)))
+		countOf(moved, "replica"), span(a.env.since(begin)))
 	if moved == 0 {
 		words = "the cluster is balanced: no moves were necessary"
 	}

@@ -127,7 +127,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	if count, err := db.Count(ctx); err == nil {
 		gone = max(p.Loaded.Load()-count, 0)
 	}
-	return a.restoreSummary(dir, b.Libraries(), gone, &p, a.env.Now().Sub(begin))
+	return a.restoreSummary(dir, b.Libraries(), gone, &p, a.env.since(begin))
 }
 
 // storeEntries is like loader.StoreIn, but its errors name the key.

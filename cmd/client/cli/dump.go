@@ -116,7 +116,7 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 		a.notef("hashes or streams use newer features, so only Redis %s and later load this file; "+
 			"Valkey 9 needs --format valkey", version)
 	}
-	return a.summary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.env.Now().Sub(begin),
+	return a.summary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.env.since(begin),
 		fmt.Sprintf("dumped %s to %s", countOf(n, "entry"), name), "")
 }
 

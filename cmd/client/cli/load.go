@@ -171,7 +171,7 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	})
 	err = loader.Load(ctx, in, o, &p)
 	stop()
-	sumErr := a.loadSummary(name, in.Format, &p, a.env.Now().Sub(begin))
+	sumErr := a.loadSummary(name, in.Format, &p, a.env.since(begin))
 	if sure := p.Sure(); err != nil && sure > 0 {
 		advice := fmt.Sprintf("to continue there: --skip %d", sure)
 		if errors.Is(err, rdb.ErrCutOff) {

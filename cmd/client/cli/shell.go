@@ -201,7 +201,7 @@ func (s *session) line(ctx context.Context, a *app, typed *lineHistory, line str
 	defer stop()
 	begin := s.env.Now()
 	a.runLine(lineCtx, words)
-	if took := s.env.Now().Sub(begin); took > time.Second && s.env.ErrTerminal {
+	if took := s.env.since(begin); took > time.Second && s.env.ErrTerminal {
 		fmt.Fprintf(s.env.Err, "(%s)\n", span(took))
 	}
 	return true

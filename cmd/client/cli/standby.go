@@ -83,7 +83,7 @@ func (a *app) followCluster(ctx context.Context, source, target *client.Client, 
 }
 
 func (a *app) showStandby(line *statusLine, s standby.Status) {
-	lag := max(a.env.Now().Sub(s.Complete), 0)
+	lag := max(a.env.since(s.Complete), 0)
 	switch {
 	case a.json:
 		out := standbyLine{s.Copying, s.Keys, s.Transactions, preciseTime(s.Complete), nil}

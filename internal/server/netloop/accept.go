@@ -3,6 +3,7 @@ package netloop
 import (
 	"context"
 	"errors"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"io"
 	"log/slog"
 	"math"
@@ -28,11 +29,7 @@ func acceptAll(ctx context.Context, ln net.Listener, logger *slog.Logger,
 		}
 		if err != nil {
 			logger.Warn("cannot accept connections", "err", err)
-			pause := time.NewTimer(acceptPause)
-			select {
-			case <-pause.C:
-			case <-ctx.Done():
-				pause.Stop()
+			if !timeutil.Sleep(ctx, acceptPause) {
 				return
 			}
 			continue

@@ -70,13 +70,13 @@ func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 		var before []config.Pair
 		for _, p := range pairs {
 			if setting := config.Lookup(p.Name); setting != nil {
-				before = append(before, config.Pair{Name: setting.Name, Value: setting.Get(s.shared.Live.Current())})
+				before = append(before, config.Pair{Name: setting.Name, Value: setting.Get(s.settings())})
 			}
 		}
 		if err := s.service.changeSettings(pairs); err != nil {
 			return err
 		}
-		password := s.shared.Live.Current().RequirePass
+		password := s.settings().RequirePass
 		err := users.RequirePass(ctx, by, password)
 		if err != nil {
 			s.service.changeSettings(before)

@@ -70,7 +70,7 @@ func newAnswers(table *command.Table) []answer {
 // handleQuestion is the handler of the commands that have only an answer.
 func handleQuestion(s *frontEnd, cmd call) {
 	// The reply to COMMAND grows by kilobytes with each name in the request.
-	request.BeginLimit(s.out, &s.limit, s.shared.Live.Current().OutputLimit, s.conn.Client())
+	request.BeginLimit(s.out, &s.limit, s.settings().OutputLimit, s.conn.Client())
 	q := question{
 		Command: request.Command{Spec: cmd.spec, Args: cmd.args},
 		user:    s.conn.Login.User,

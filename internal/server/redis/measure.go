@@ -55,7 +55,7 @@ func measureDeferred(s *frontEnd, w *session.PendingReply, replyBytes int) {
 	if note.use != nil {
 		recordUse(s, note.use, replyBytes)
 	}
-	c := s.shared.Live.Current()
+	c := s.settings()
 	if note.spec == nil || !reaches(replyBytes, c.LargeReplyBytes) {
 		return
 	}
@@ -91,7 +91,7 @@ func noteLarge(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
 
 // noteSizes adds a command to the logs whose limits it has reached. replyBytes is 0 for a deferred reply.
 func noteSizes(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
-	shared, c := s.shared, s.shared.Live.Current()
+	shared, c := s.shared, s.settings()
 	if size := requestBytes(args); reaches(size, c.LargeRequestBytes) {
 		shared.NoteLarge(s.conn, &shared.LargeRequests, c.LargeRequestsKept, metrics.SlowWords(spec, args), size)
 	}

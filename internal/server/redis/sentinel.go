@@ -94,7 +94,7 @@ func (s *Service) masterAddr() string {
 }
 
 func (s *frontEnd) masterAddr() (host, port string) {
-	if addr := cmp.Or(s.service.masterAddr(), s.shared.Live.Current().AdvertiseAddr); addr != "" {
+	if addr := cmp.Or(s.service.masterAddr(), s.settings().AdvertiseAddr); addr != "" {
 		return request.SplitAddress(addr)
 	}
 	host, port = request.SplitAddress(s.conn.LocalAddr.String())

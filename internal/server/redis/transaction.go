@@ -135,7 +135,7 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 	role := request.RoleInTransaction(spec)
 	if role != request.OnData {
 		r := s.newRequest(request.Queued)
-		if err := r.Check(spec, args, s.shared.Live.Current().MaxValueBytes); err != nil {
+		if err := r.Check(spec, args, s.settings().MaxValueBytes); err != nil {
 			return err
 		}
 	} else if err := s.admitQueued(spec, args); err != nil {
@@ -148,7 +148,7 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 	switch {
 	case role == request.Refused:
 		return request.ErrNotInMulti
-	case t.bytes+size > int(s.shared.Live.Current().MaxQueryBytes), len(t.queue) == maxQueuedCommands:
+	case t.bytes+size > int(s.settings().MaxQueryBytes), len(t.queue) == maxQueuedCommands:
 		return errTransactionTooLarge
 	}
 	t.bytes += size
@@ -243,7 +243,7 @@ func handleExec(s *frontEnd, cmd call) {
 	var here []bool // for each command, whether this session executes it
 	var err error
 	if t.keyless > 0 {
-		r.Commands, here, err = t.divide(r, s.shared.Live.Current().MaxValueBytes)
+		r.Commands, here, err = t.divide(r, s.settings().MaxValueBytes)
 	}
 	if err == nil {
 		err = s.conn.Admit(r, false) // rights, memory and leader may have changed since the commands were queued

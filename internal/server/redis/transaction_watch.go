@@ -39,7 +39,7 @@ func handleWatch(s *frontEnd, cmd call) {
 	case len(t.watched)+len(cmd.args) > maxWatchedKeys:
 		s.out.Error(errTooManyWatched)
 		return
-	case t.bytes+size > int(s.shared.Live.Current().MaxQueryBytes):
+	case t.bytes+size > int(s.settings().MaxQueryBytes):
 		s.out.Error(errTransactionTooLarge)
 		return
 	}

@@ -28,7 +28,7 @@ func handleVegaConsistency(s *frontEnd, cmd call) {
 func (s *frontEnd) readLevel() readLevel {
 	level := s.reads
 	if level.Level == wire.ConsistencyDefault && !s.conn.UsesProxy() {
-		level.Level, level.MaxAgeMs = request.DefaultLevel(s.shared.Live.Current())
+		level.Level, level.MaxAgeMs = request.DefaultLevel(s.settings())
 		if s.fromReplicas {
 			level.Level = wire.Local
 		}

@@ -35,7 +35,7 @@ func (f *Follower) apply(u *unit) error {
 func (f *Follower) applyWhole(u *unit) error {
 	first := &u.requests[0]
 	switch {
-	case first.is("ping"), first.is("replconf"), first.is("select"):
+	case first.is("ping", "replconf", "select"):
 		f.target.skip(u)
 		return nil
 	case first.flushes():
@@ -114,7 +114,7 @@ func (f *Follower) examine(r *request) (places []databaseKey, repeatable bool, e
 			continue
 		}
 		repeatable = false
-		if _, replaces := expiryOf(r); replaces || r.is("set") || r.is("rename") || r.is("renamenx") || r.is("move") {
+		if _, replaces := expiryOf(r); replaces || r.is("set", "rename", "renamenx", "move") {
 			f.omitted.remove(p) // it is gone or has a new value, so it is worth another attempt
 		}
 	}

@@ -21,24 +21,25 @@ type request struct {
 	inexact bool
 }
 
-func (r *request) is(name string) bool { return resp.EqualFold(r.args[0], name) }
+func (r *request) is(names ...string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return resp.EqualFold(r.args[0], name) })
+}
 
-func (r *request) flushes() bool { return r.is("flushall") || r.is("flushdb") }
+func (r *request) flushes() bool { return r.is("flushall", "flushdb") }
 
 // standsAlone reports whether VegaDB cannot execute the command in a transaction, or only within limits.
 func (r *request) standsAlone() bool {
-	return r.flushes() || r.is("swapdb") || r.is("function") || r.is("script")
+	return r.flushes() || r.is("swapdb", "function", "script")
 }
 
 // changesNoData reports whether VegaDB has the same data with and without the command.
 func (r *request) changesNoData() bool {
-	names := [...]string{"ping", "replconf", "select", "multi", "exec", "publish", "spublish", "script"}
-	return slices.ContainsFunc(names[:], r.is)
+	return r.is("ping", "replconf", "select", "multi", "exec", "publish", "spublish", "script")
 }
 
 // otherDatabase returns the database to which MOVE or COPY writes, or -1.
 func (r *request) otherDatabase() int {
-	if !r.is("move") && !r.is("copy") {
+	if !r.is("move", "copy") {
 		return -1
 	}
 	for i, arg := range r.args {

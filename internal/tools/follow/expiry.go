@@ -86,10 +86,10 @@ func (e *expiries) note(r *request, places []databaseKey) (before int64) {
 		}
 	}
 	switch {
-	case r.is("rename"), r.is("renamenx"), r.is("copy"), r.is("move"):
+	case r.is("rename", "renamenx", "copy", "move"):
 		e.set(places[len(places)-1], e.get(first))
 	case at == keepExpiry:
-	case replaces, r.is("set"), r.is("msetex"):
+	case replaces, r.is("set", "msetex"):
 		for _, p := range places {
 			e.set(p, at)
 		}
@@ -148,7 +148,7 @@ func expiryOf(r *request) (at int64, replaces bool) {
 			at += now
 		}
 		return at, true
-	case r.is("del"), r.is("unlink"), r.is("mset"):
+	case r.is("del", "unlink", "mset"):
 		return 0, true
 	case r.is("hpexpireat"):
 		return -number(2), false
@@ -159,7 +159,7 @@ func expiryOf(r *request) (at int64, replaces bool) {
 			}
 		}
 		return -1, false
-	case r.is("hexpireat"), r.is("hpexpire"), r.is("hexpire"), r.is("hgetex"):
+	case r.is("hexpireat", "hpexpire", "hexpire", "hgetex"):
 		return -1, false // as for RESTORE
 	}
 	return keepExpiry, false

@@ -12,7 +12,7 @@ func (r *request) simplify() {
 	switch {
 	case r.is("set"):
 		r.dropCondition()
-	case r.is("xadd"), r.is("xtrim"):
+	case r.is("xadd", "xtrim"):
 		r.adaptStreamOptions()
 	case r.is("function") && len(r.args) == 3 && resp.EqualFold(r.args[1], "load"):
 		r.replace(r.args[0], r.args[1], []byte("REPLACE"), r.args[2])

@@ -96,7 +96,7 @@ var errMoved = errors.New("the slots of the old cluster have changed")
 // movesSlots reports whether the command belongs to a move of slots: CLUSTER SYNCSLOTS and
 // TRIMSLOTS to an atomic one, RESTORE-ASKING to one with MIGRATE.
 func (r *request) movesSlots() bool {
-	return r.is("cluster") || r.is("trimslots") || r.is("restore-asking")
+	return r.is("cluster", "trimslots", "restore-asking")
 }
 
 func sameShards(a, b []Shard) bool {

@@ -141,13 +141,11 @@ func typedPayload(name string, readable json.RawMessage) ([]byte, error) {
 		}
 		v.Type = rdb.List
 		for _, s := range values {
-			v.Elements = append(v.Elements, rdb.Element{Value: []byte(s)})
-		}
-		if name == "set" {
-			v.Type = rdb.Set
-			for i := range v.Elements {
-				v.Elements[i].Key, v.Elements[i].Value = v.Elements[i].Value, nil
+			e := rdb.Element{Value: []byte(s)}
+			if name == "set" {
+				v.Type, e = rdb.Set, rdb.Element{Key: e.Value}
 			}
+			v.Elements = append(v.Elements, e)
 		}
 	case "zset":
 		var members [][2]string
