@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -63,10 +64,7 @@ func (c *Client) describeRaw(cl *call, args [][]byte) {
 	if shape := knownCommands[name]; shape.first == shape.last && !slices.Contains(scriptCommands, name) {
 		return
 	}
-	words := make([]string, len(args))
-	for i, arg := range args {
-		words[i] = string(arg)
-	}
+	words := resp.Words(args)
 	c.describe(cl, name, words, keyPlaces(name, words))
 }
 

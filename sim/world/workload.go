@@ -4,6 +4,7 @@ package world
 
 import (
 	"context"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"strings"
 	"sync"
 	"time"
@@ -100,7 +101,7 @@ func (w *World) startWorkloads(ctx context.Context) {
 				start(w.workloads.archives)
 			}
 		case featureBackups:
-			w.workloads.backups = newBackups(book())
+			w.workloads.backups = &backups{ledger: book(), user: w.newUser(featureBackups, 2), disk: vfs.NewMem()}
 			start(w.workloads.backups)
 		}
 	}

@@ -32,10 +32,6 @@ type backups struct {
 	newest string // complete backup; "": none
 }
 
-func newBackups(l *ledger) *backups {
-	return &backups{user: l.w.newUser(featureBackups, 2), ledger: l, disk: vfs.NewMem()}
-}
-
 func (l *backups) run(ctx context.Context) {
 	for sleepAbout(ctx, l.rng, 1200) {
 		cutAt := 0

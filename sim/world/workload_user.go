@@ -77,15 +77,11 @@ func (u *user) send(ctx context.Context, key string, readOnly bool, args ...stri
 	if u.redis != nil {
 		return u.redis.do(ctx, args...)
 	}
-	words := make([][]byte, len(args))
-	for i, arg := range args {
-		words[i] = []byte(arg)
-	}
 	routingKey := []byte(key)
 	if args[0] == "eval" && args[2] == "0" {
 		routingKey = nil
 	}
-	raw, err := u.client.DoKey(ctx, routingKey, words, readOnly, 2)
+	raw, err := u.client.DoKey(ctx, routingKey, resp.Args(args...), readOnly, 2)
 	if err != nil {
 		return replyOf("", err)
 	}

@@ -17,7 +17,7 @@ func WriteCommand(t *command.Table, w *resp.Writer, args [][]byte) {
 	names := args[2:]
 	switch container := t.Lookup(args[0]); container.Sub(args[1]).Name {
 	case "count":
-		w.Int(int64(len(t.All())))
+		w.Count(len(t.All()))
 	case "docs":
 		writeDocsOf(t, w, names)
 	case "getkeys":
@@ -96,7 +96,7 @@ func writeKeysOf(t *command.Table, w *resp.Writer, request [][]byte, flags bool)
 			}
 			w.Bulk(keys.At(i))
 			if flags {
-				writeWords(w, "", flagsOfKey(s, request, i))
+				writeWords(w, "", strings.Fields(strings.TrimSuffix(s.FlagsOfKey(request, i), " incomplete")))
 			}
 		}
 	}

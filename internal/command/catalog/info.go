@@ -177,8 +177,3 @@ func writeKeySpec(w *resp.Writer, k command.KeySpec) {
 	flags := func() { writeWords(w, "", strings.Fields(k.Flags)) }
 	w.Pairs("flags", flags, "begin_search", begin, "find_keys", find)
 }
-
-// flagsOfKey returns the flags of the i-th key of a request, for COMMAND GETKEYSANDFLAGS.
-func flagsOfKey(s *command.Spec, request [][]byte, i int) []string {
-	return strings.Fields(strings.TrimSuffix(s.FlagsOfKey(request, i), " incomplete"))
-}

@@ -27,6 +27,9 @@ func (w *Writer) Simple(s string) {
 // Int writes an integer.
 func (w *Writer) Int(v int64) { w.header(':', v) }
 
+// Count writes a length or a number of things as an integer.
+func (w *Writer) Count(n int) { w.header(':', int64(n)) }
+
 // Bulk writes a binary-safe string.
 func (w *Writer) Bulk(b []byte) {
 	if w.lacks(len(b)) && w.skips(headerSize(int64(len(b)))+len(b)+2) {

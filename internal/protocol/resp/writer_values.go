@@ -63,3 +63,21 @@ func (w *Writer) values(values []any) {
 		}
 	}
 }
+
+// Args converts strings to the arguments of a command.
+func Args(words ...string) [][]byte {
+	args := make([][]byte, len(words))
+	for i, word := range words {
+		args[i] = []byte(word)
+	}
+	return args
+}
+
+// Words converts the arguments of a command to strings.
+func Words(args [][]byte) []string {
+	words := make([]string, len(args))
+	for i, arg := range args {
+		words[i] = string(arg)
+	}
+	return words
+}

@@ -50,7 +50,7 @@ func (c *Console) connect(r *http.Request, db int) (*connection, error) {
 	cn := &connection{console: c, conn: conn, reader: resp.NewReplyReader(conn)}
 	cn.reader.SetBudget(maxReplyBytes)
 	if db != 0 {
-		if _, err := cn.ask(words("SELECT", strconv.Itoa(db))...); err != nil {
+		if _, err := cn.ask(resp.Args("SELECT", strconv.Itoa(db))...); err != nil {
 			cn.close()
 			return nil, err
 		}
@@ -115,13 +115,4 @@ func (cn *connection) all(commands [][][]byte) ([]reply, error) {
 		}
 	}
 	return replies, <-sent
-}
-
-// words converts strings to the arguments of a command.
-func words(args ...string) [][]byte {
-	out := make([][]byte, len(args))
-	for i, arg := range args {
-		out[i] = []byte(arg)
-	}
-	return out
 }

@@ -77,9 +77,9 @@ func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor
 	began, visits := c.opts.Clock(), scanLeast
 	foundBytes := 0
 	for cursor = max(r.Cursor, "0"); ; {
-		args := words("SCAN", cursor, "MATCH", cmp.Or(r.Pattern, "*"), "COUNT", strconv.Itoa(visits))
+		args := resp.Args("SCAN", cursor, "MATCH", cmp.Or(r.Pattern, "*"), "COUNT", strconv.Itoa(visits))
 		if r.Type != "" {
-			args = append(args, words("TYPE", r.Type)...)
+			args = append(args, resp.Args("TYPE", r.Type)...)
 		}
 		cn.reader.SetBudget(scanReplyBytes)
 		answer, err := cn.ask(args...)

@@ -19,7 +19,7 @@ import (
 // in memory, it lasts until the node stops.
 
 func handleACLSetUser(s *frontEnd, cmd call) {
-	words := asStrings(cmd.args[2:])
+	words := resp.Words(cmd.args[2:])
 	changeUsers(s, cmd.spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
 		w.OK()
 		return users.SetUser(ctx, by, words[0], words[1:])
@@ -29,14 +29,14 @@ func handleACLSetUser(s *frontEnd, cmd call) {
 var errDefaultUser = resp.Err("The 'default' user cannot be removed")
 
 func handleACLDelUser(s *frontEnd, cmd call) {
-	names := asStrings(cmd.args[2:])
+	names := resp.Words(cmd.args[2:])
 	if slices.Contains(names, auth.DefaultName) {
 		s.out.Error(errDefaultUser)
 		return
 	}
 	changeUsers(s, cmd.spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
 		deleted, err := users.Delete(ctx, by, names)
-		w.Int(int64(deleted))
+		w.Count(deleted)
 		return err
 	})
 }
@@ -118,12 +118,4 @@ func changeUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 			s.conn.Fail(metrics.ClosedKilled, errors.New(session.Revoked))
 		}
 	})
-}
-
-func asStrings(args [][]byte) []string {
-	all := make([]string, len(args))
-	for i, arg := range args {
-		all[i] = string(arg)
-	}
-	return all
 }

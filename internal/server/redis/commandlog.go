@@ -12,7 +12,7 @@ func commandLogHandlers() map[string]handler {
 	handlers := map[string]handler{}
 	for name, execute := range map[string]func(w *resp.Writer, log *metrics.CommandLog, args [][]byte){
 		"get": writeCommandLog,
-		"len": func(w *resp.Writer, log *metrics.CommandLog, _ [][]byte) { w.Int(int64(len(log.Commands()))) },
+		"len": func(w *resp.Writer, log *metrics.CommandLog, _ [][]byte) { w.Count(len(log.Commands())) },
 		"reset": func(w *resp.Writer, log *metrics.CommandLog, _ [][]byte) {
 			log.Reset()
 			w.OK()

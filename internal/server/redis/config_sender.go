@@ -66,7 +66,7 @@ func (x *settingsSender) setOnNodes(ctx context.Context, pairs []config.Pair) *r
 	if len(pairs) == 0 {
 		return nil
 	}
-	args := [][]byte{[]byte("config"), []byte("set")}
+	args := resp.Args("config", "set")
 	for i, p := range pairs {
 		if isEventsSetting(p) {
 			// The cluster stores only short values.
@@ -104,7 +104,7 @@ var errContended = resp.Errf(
 // setUntilEqual sends the CONFIG SET in args to all nodes. The changes of two processes can reach the
 // nodes in different orders. So each process then reads the values, and the last one sees a difference.
 func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs []config.Pair) *resp.Error {
-	get := [][]byte{[]byte("config"), []byte("get")}
+	get := resp.Args("config", "get")
 	for _, p := range pairs {
 		// The cluster orders the changes of eventsSetting. Derived parameters depend on each node's other settings.
 		if config.Lookup(p.Name) != nil && !isEventsSetting(p) && !isRequirePass(p) {

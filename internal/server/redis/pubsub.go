@@ -142,7 +142,7 @@ func countSubscribers(s *Service, w *resp.Writer, spec *command.Spec, args [][]b
 }
 
 func countPatterns(s *Service, w *resp.Writer, _ *command.Spec, _ [][]byte) {
-	w.Int(int64(s.Hub.Patterns()))
+	w.Count(s.Hub.Patterns())
 }
 
 // subscriber connects a RESP session with package pubsub. It implements pubsub.Connection.

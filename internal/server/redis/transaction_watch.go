@@ -49,7 +49,7 @@ func handleWatch(s *frontEnd, cmd call) {
 	r.AtLeader = true
 	r.Commands = []request.Command{{
 		Spec: s.shared.Table.Find("vega|version"),
-		Args: append([][]byte{[]byte("vega"), []byte("version")}, keys...),
+		Args: append(resp.Args("vega", "version"), keys...),
 	}}
 	if err := admitWatch(s, r, cmd.spec, cmd.args); err != nil {
 		request.WriteError(s.out, err)

@@ -169,14 +169,8 @@ const fetchAhead = 2
 // split replaces a segment by two halves. It saves nothing for views: each range of a half lies within one
 // range of the whole, and inherits its view number.
 func (s *shard) split(g segment, at segmentPosition) {
-	depth := at.shift - s.bits
-	if depth == s.depth {
-		s.double()
-	}
-	s.atDepth[depth]--
-	old := whole{g: g, at: at}
-	s.rebuild(&old, segmentPosition{at.start, at.shift + 1})
-	s.rebuild(&old, segmentPosition{at.start + 1<<(cellBits-at.shift-1), at.shift + 1})
+	s.atDepth[at.shift-s.bits]--
+	s.rebuildHalves(&whole{g, at}, at)
 	s.freeSegment(g)
 }
 
@@ -210,6 +204,10 @@ func (s *shard) rebuild(old *whole, at segmentPosition) {
 		return
 	}
 	s.freeSegment(g)
+	s.rebuildHalves(old, at)
+}
+
+func (s *shard) rebuildHalves(old *whole, at segmentPosition) {
 	if at.shift-s.bits == s.depth {
 		s.double()
 	}

@@ -154,9 +154,9 @@ func (s *Stripe) sweepSegment(
 			}
 			t := d.block(ref).expireAt()
 			expired := t != 0 && t < min(logTime, limit.Time) && d.version(ref) <= limit.Version
-			kept := expired && limit.Keep != nil && limit.Keep(d.layout.shown(d.block(ref).key()))
+			kept := expired && limit.Keep != nil && limit.Keep(d.shownKey(ref))
 			if kept && len(r.Kept) < maxKept {
-				r.Kept = append(r.Kept, bytes.Clone(d.layout.shown(d.block(ref).key())))
+				r.Kept = append(r.Kept, bytes.Clone(d.shownKey(ref)))
 			}
 			switch {
 			case t == 0:
@@ -173,11 +173,11 @@ func (s *Stripe) sweepSegment(
 					s.save(g, at, f.rangeIndex)
 				}
 				if s.mirror != nil {
-					s.mirror.record(d.layout.shown(d.block(ref).key()))
+					s.mirror.record(d.shownKey(ref))
 				}
 				if o := s.table.Observer(); o != nil {
 					o.KeyChanged(&Change{
-						Key:   d.layout.shown(d.block(ref).key()),
+						Key:   d.shownKey(ref),
 						Event: "expired",
 						Class: 'x',
 						Gone:  true,
@@ -197,3 +197,5 @@ func (s *Stripe) sweepSegment(
 	g.header().minExpire = earliest
 	return removed
 }
+
+func (s *shard) shownKey(ref uint32) []byte { return s.layout.shown(s.block(ref).key()) }

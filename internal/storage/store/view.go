@@ -79,7 +79,6 @@ func (t *Table) NewView() *TableView {
 	i := &TableView{table: t, views: make([]stripeView, len(t.stripes))}
 	for n := range i.views {
 		s := &t.stripes[n]
-		unit := uint64(1) << (cellBits - s.shard.bits)
 		v := &i.views[n]
 		*v = stripeView{
 			view:   i,
@@ -88,9 +87,8 @@ func (t *Table) NewView() *TableView {
 			bit:    1 << n,
 			number: t.lastView,
 			layout: s.shard.layout,
-			pos:    uint64(n) * unit,
-			end:    uint64(n+1) * unit,
 		}
+		v.pos, v.end = s.shard.stripeRange(n)
 		s.shard.holds++
 		i.len += s.shard.count
 		s.views = append(s.views, v)

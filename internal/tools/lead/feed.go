@@ -194,7 +194,7 @@ func (r *replica) pass(list []client.Change, payloads []string) {
 
 // dump returns the present value of a key as DUMP does; "": it does not exist.
 func (r *replica) dump(ctx context.Context, key string) (string, error) {
-	reply, err := r.o.Client.DoRaw(ctx, [][]byte{[]byte("DUMP"), []byte(key)}, true, 2)
+	reply, err := r.o.Client.DoRaw(ctx, resp.Args("DUMP", key), true, 2)
 	if err != nil {
 		return "", err
 	}

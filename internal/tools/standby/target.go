@@ -170,10 +170,7 @@ func codeOf(err error) string {
 
 // do executes a command whose reply is a string or nothing.
 func do(ctx context.Context, db *client.Client, reads bool, words ...string) ([]byte, error) {
-	var args [][]byte
-	for _, word := range words {
-		args = append(args, []byte(word))
-	}
+	args := resp.Args(words...)
 	var options []client.Option
 	if reads {
 		options = append(options, client.WithConsistency(client.Linearizable))

@@ -12,11 +12,11 @@ type records struct {
 	known atomic.Int64 // all lower records are finished
 
 	mu       sync.Mutex
-	finished map[int64]struct{} // guarded by mu: finished records ≥ known
+	finished map[int64]bool // guarded by mu: finished records ≥ known
 }
 
 func newRecords(loaded int64) *records {
-	r := &records{finished: make(map[int64]struct{})}
+	r := &records{finished: map[int64]bool{}}
 	r.next.Store(loaded)
 	r.known.Store(loaded)
 	return r
@@ -31,12 +31,9 @@ func (r *records) claim() int64 { return r.next.Add(1) - 1 }
 func (r *records) finish(record int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.finished[record] = struct{}{}
+	r.finished[record] = true
 	known := r.known.Load()
-	for {
-		if _, ok := r.finished[known]; !ok {
-			break
-		}
+	for r.finished[known] {
 		delete(r.finished, known)
 		known++
 	}

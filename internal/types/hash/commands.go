@@ -25,7 +25,7 @@ func hashWrites() []*command.Spec {
 		},
 		{
 			Name: "hsetnx", Flags: flags, KeyFlags: "RW insert",
-			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field value",
+			Since: "2.0.0", Syntax: "key field value",
 			Summary: "Sets a field of a hash if the field does not exist.",
 			Do:      doHSetNX,
 			Event:   "hset",
@@ -40,14 +40,14 @@ func hashWrites() []*command.Spec {
 		},
 		{
 			Name: "hincrby", Flags: flags, KeyFlags: "RW access update",
-			Since: "2.0.0", Complexity: "O(1)", Syntax: "key field increment",
+			Since: "2.0.0", Syntax: "key field increment",
 			Summary: "Adds a number to the integer in a field of a hash.",
 			Do:      doHIncrBy,
 			Element: 2,
 		},
 		{
 			Name: "hincrbyfloat", Flags: flags, KeyFlags: "RW access update",
-			Since: "2.6.0", Complexity: "O(1)", Syntax: "key field increment:double",
+			Since: "2.6.0", Syntax: "key field increment:double",
 			Summary: "Adds a number to the number in a field of a hash, which may have decimals.",
 			Do:      doHIncrByFloat,
 		},

@@ -60,7 +60,7 @@ func writeFields(c *command.Call, header func(n int), write func(store.Element))
 
 func doHLen(c *command.Call) {
 	if h := c.Open(c.Args[1], store.KindHash); h != nil {
-		c.W.Int(int64(h.Len() - h.Expired(c.Now)))
+		c.W.Count(h.Len() - h.Expired(c.Now))
 	}
 }
 
@@ -74,7 +74,7 @@ func doHExists(c *command.Call) {
 func doHStrLen(c *command.Call) {
 	if h := c.Open(c.Args[1], store.KindHash); h != nil {
 		e, _ := liveField(c, h, c.Args[2])
-		c.W.Int(int64(len(e.Value)))
+		c.W.Count(len(e.Value))
 	}
 }
 

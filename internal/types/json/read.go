@@ -75,7 +75,7 @@ func (x *execution) replyNullOr(err *resp.Error) {
 	x.call.W.Null()
 }
 
-func replyLength(x *execution, v value) { x.call.W.Int(int64(x.doc.length(v))) }
+func replyLength(x *execution, v value) { x.call.W.Count(x.doc.length(v)) }
 
 func strLen() *typedRead {
 	return &typedRead{

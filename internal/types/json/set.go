@@ -201,7 +201,7 @@ func doDel(x *execution) {
 			x.doc.clear()
 		}
 	}
-	x.call.W.Int(int64(removed))
+	x.call.W.Count(removed)
 }
 
 // remove removes the value that some steps lead to, and reports whether there was one.
@@ -239,5 +239,5 @@ func doClear(x *execution) {
 			cleared++
 		}
 	})
-	x.call.W.Int(int64(cleared))
+	x.call.W.Count(cleared)
 }

@@ -84,8 +84,7 @@ func keyCommands() []*command.Spec {
 			Tips:    "request_policy:all_shards nondeterministic_output_order",
 		},
 	}
-	specs = append(specs, renameCommands()...)
-	specs = append(specs, sortCommands()...)
+	specs = slices.Concat(specs, renameCommands(), sortCommands())
 	specs = append(specs, objectCommand(), &command.Spec{
 		Name: "randomkey", Flags: command.FlagReadOnly,
 		Since: "1.0.0", Complexity: "O(1)",
@@ -100,7 +99,7 @@ func expiryCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "expire", Flags: flags, KeyFlags: "RW update",
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key seconds" + parse.ConditionSyntax,
+			Since: "1.0.0", Syntax: "key seconds" + parse.ConditionSyntax,
 			Summary: "Sets the expiry of a key, in seconds from now.",
 			Encode:  encodeExpiry(parse.InSeconds), Reply: command.ReplyInt,
 		},
@@ -124,7 +123,7 @@ func expiryCommands() []*command.Spec {
 		},
 		{
 			Name: "persist", Flags: flags, KeyFlags: "RW update",
-			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
+			Since: "2.2.0", Syntax: "key",
 			Summary: "Removes the expiry of a key.",
 			Encode:  encodePersist, Reply: command.ReplyInt,
 		},
@@ -136,8 +135,8 @@ func expiryReads() []*command.Spec {
 	const flags = command.FastRead
 	return []*command.Spec{
 		{
-			Name: "ttl", Flags: flags, KeyFlags: "RO access",
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+			Name: "ttl", Flags: flags,
+			Since: "1.0.0", Syntax: "key",
 			Summary: "Returns the remaining time to live of a key in seconds; -1: no expiry, -2: no such key.",
 			Tips:    "nondeterministic_output",
 			Do:      doTTL, ShortRead: true,
@@ -149,8 +148,8 @@ func expiryReads() []*command.Spec {
 			Do:      doPTTL,
 		},
 		{
-			Name: "expiretime", Flags: flags, KeyFlags: "RO access",
-			Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
+			Name: "expiretime", Flags: flags,
+			Since: "7.0.0", Syntax: "key",
 			Summary: "Returns the time at which a key expires, in unix seconds; -1: no expiry, -2: no such key.",
 			Do:      doExpireTime, ShortRead: true,
 		},

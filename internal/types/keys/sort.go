@@ -312,7 +312,7 @@ func (r *sortRequest) storeResult(c *command.Call, items []sortItem) {
 	for i, value := range values {
 		list.Insert(i, value)
 	}
-	c.W.Int(int64(len(values)))
+	c.W.Count(len(values))
 }
 
 // lookUpPattern returns the value at the key that results from a pattern with the element in place

@@ -72,7 +72,7 @@ func pushElements(c *command.Call, end listEnd, onlyExisting bool) {
 	for _, value := range c.Args[2:] {
 		end.push(list, value)
 	}
-	c.W.Int(int64(list.Len()))
+	c.W.Count(list.Len())
 }
 
 // popElements executes LPOP and RPOP.

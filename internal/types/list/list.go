@@ -118,7 +118,7 @@ func doLInsert(c *command.Call) {
 				i++
 			}
 			list.Insert(i, c.Args[4])
-			c.W.Int(int64(list.Len()))
+			c.W.Count(list.Len())
 			return
 		}
 	}
@@ -149,7 +149,7 @@ func doLRem(c *command.Call) {
 	}
 	slices.Sort(found)
 	removeAt(list, found)
-	c.W.Int(int64(len(found)))
+	c.W.Count(len(found))
 }
 
 // removeAt removes the elements at these places, which ascend. Neighbours are removed together.

@@ -178,7 +178,7 @@ func storeCombination(c *command.Call, combine combination) {
 		result.Set(member, nil)
 		return true
 	})
-	c.W.Int(int64(result.Len()))
+	c.W.Count(result.Len())
 }
 
 // countCombination executes SINTERCARD and its relatives. approx says that the option APPROX is allowed.

@@ -53,7 +53,7 @@ func streamCommands() []*command.Spec {
 		},
 		{
 			Name: "xsetid", Flags: write | command.FlagDenyOOM, KeyFlags: "RW update",
-			Since: "5.0.0", Complexity: "O(1)",
+			Since:   "5.0.0",
 			Syntax:  "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]",
 			Summary: "Sets the last ID of a stream. It is for tools that copy streams.",
 			Do:      doXSetID,

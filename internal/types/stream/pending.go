@@ -108,7 +108,7 @@ func doXPending(c *command.Call) {
 func (g *group) summary(w *resp.Writer) {
 	from, to := g.span(g.key(sidePending, g.number))
 	w.Array(4)
-	w.Int(int64(to - from))
+	w.Count(to - from)
 	if from == to {
 		w.Null()
 		w.Null()

@@ -65,7 +65,7 @@ func doLCS(c *command.Call) {
 	table := newLCSTable(a, b)
 	switch {
 	case o.length:
-		c.W.Int(int64(table.length))
+		c.W.Count(table.length)
 	case o.ranges:
 		o.write(c.W, table.ranges(), table.length)
 	default:

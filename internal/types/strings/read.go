@@ -73,6 +73,6 @@ func doMGet(c *command.Call) {
 
 func doStrLen(c *command.Call) {
 	if value, _, ok := c.Blob(c.Args[1], command.KindString); ok {
-		c.W.Int(int64(value.Len()))
+		c.W.Count(value.Len())
 	}
 }

@@ -72,7 +72,7 @@ func doSetRange(c *command.Call) {
 	switch {
 	case !ok:
 	case len(part) == 0:
-		c.W.Int(int64(old.Len()))
+		c.W.Count(old.Len())
 	case offset > c.MaxValue-int64(len(part)):
 		c.W.Error(command.ErrStringTooLarge)
 	case c.MayExtend(old, offset+int64(len(part))):

@@ -136,7 +136,7 @@ func doZRangeStore(c *command.Call) {
 			return
 		}
 	}
-	c.W.Int(int64(to - from))
+	c.W.Count(to - from)
 }
 
 // openRange reads a range without options and opens the sorted set. It returns nil after an error,
@@ -155,13 +155,13 @@ func openRange(c *command.Call, unit rangeUnit) (z *store.Collection, from, to i
 
 func countRange(c *command.Call, unit rangeUnit) {
 	if z, from, to := openRange(c, unit); z != nil {
-		c.W.Int(int64(to - from))
+		c.W.Count(to - from)
 	}
 }
 
 func removeRange(c *command.Call, unit rangeUnit) {
 	if z, from, to := openRange(c, unit); z != nil && c.MayWork(to-from) {
 		z.Cut(from, to)
-		c.W.Int(int64(to - from))
+		c.W.Count(to - from)
 	}
 }

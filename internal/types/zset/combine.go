@@ -333,7 +333,7 @@ func storeCombined(c *command.Call, op setOperation) {
 			return
 		}
 	}
-	c.W.Int(int64(len(found)))
+	c.W.Count(len(found))
 }
 
 // storeMember adds a member to a sorted set of Replace. It returns false if the command is refused.

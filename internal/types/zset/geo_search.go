@@ -220,7 +220,7 @@ func (g *geoSearch) storeAll(c *command.Call, found []geoPoint) {
 			return
 		}
 	}
-	c.W.Int(int64(len(found)))
+	c.W.Count(len(found))
 }
 
 func (g *geoSearch) writeAll(w *resp.Writer, found []geoPoint) {

@@ -72,7 +72,7 @@ const maxRepeated = 64 << 20
 func Len(kind uint8) func(*command.Call) {
 	return func(c *command.Call) {
 		if all := c.Open(c.Args[1], kind); all != nil {
-			c.W.Int(int64(all.Len()))
+			c.W.Count(all.Len())
 		}
 	}
 }
