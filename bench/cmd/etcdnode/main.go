@@ -10,42 +10,65 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
-	"log"
+	"fmt"
 	"net/url"
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"go.etcd.io/etcd/server/v3/embed"
 )
 
+type options struct{ name, dir, client, peer, cluster string }
+
 func main() {
-	c := embed.NewConfig()
-	client, peer := []url.URL{{Scheme: "http"}}, []url.URL{{Scheme: "http"}}
-	flag.StringVar(&c.Name, "name", "", "of this node")
-	flag.StringVar(&c.Dir, "data-dir", "", "for its files")
-	flag.StringVar(&client[0].Host, "client", "", "host:port for clients")
-	flag.StringVar(&peer[0].Host, "peer", "", "host:port for the other nodes")
-	flag.StringVar(&c.InitialCluster, "cluster", "", "all nodes: name=http://host:port,…")
+	var o options
+	flag.StringVar(&o.name, "name", "", "of this node")
+	flag.StringVar(&o.dir, "data-dir", "", "for its files")
+	flag.StringVar(&o.client, "client", "", "host:port for clients")
+	flag.StringVar(&o.peer, "peer", "", "host:port for the other nodes")
+	flag.StringVar(&o.cluster, "cluster", "", "all nodes: name=http://host:port,…")
 	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, o); err != nil {
+		fmt.Fprintln(os.Stderr, "etcdnode:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, o options) error {
+	c := embed.NewConfig()
+	c.Name = o.name
+	c.Dir = o.dir
+	c.InitialCluster = o.cluster
 	c.ClusterState = embed.ClusterStateFlagNew
+	client, peer := []url.URL{{Scheme: "http", Host: o.client}}, []url.URL{{Scheme: "http", Host: o.peer}}
 	c.ListenClientUrls, c.AdvertiseClientUrls = client, client
 	c.ListenPeerUrls, c.AdvertisePeerUrls = peer, peer
 	c.LogLevel, c.LogOutputs = "error", []string{"stderr"}
 	c.QuotaBackendBytes = 8 << 30
-
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
 	node, err := embed.StartEtcd(c)
 	if err != nil {
-		log.Fatal(err)
+		return err
 	}
 	defer node.Close()
-	// The comparison asks /health until the cluster is ready, with a time limit.
+	select {
+	case <-node.Server.ReadyNotify():
+	case err := <-node.Err():
+		return err
+	case <-ctx.Done():
+		return nil
+	case <-time.After(time.Minute):
+		return errors.New("the cluster is not ready within a minute")
+	}
 	select {
 	case err := <-node.Err():
-		log.Fatal(err)
+		return err
 	case <-ctx.Done():
+		return nil
 	}
 }
