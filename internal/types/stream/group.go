@@ -95,7 +95,7 @@ func (g *group) save() {
 func (g *group) destroy() {
 	g.side.Delete(append(g.key(sideGroup), g.name...))
 	for _, kind := range []byte{sideConsumer, sideName, sidePending, sideOwned, sideDelivered} {
-		g.side.Cut(g.span(g.key(kind, g.number)))
+		g.side.Cut(g.span(g.groupKey(kind)))
 	}
 }
 
@@ -108,7 +108,7 @@ func consumerOf(g *group, name, v []byte) *consumer {
 
 // consumer finds a consumer by its name. It returns nil if there is none.
 func (g *group) consumer(name []byte) *consumer {
-	e, ok := g.side.Get(append(g.key(sideConsumer, g.number), name...))
+	e, ok := g.side.Get(append(g.groupKey(sideConsumer), name...))
 	if !ok {
 		return nil
 	}
@@ -117,7 +117,7 @@ func (g *group) consumer(name []byte) *consumer {
 
 // consumers returns all consumers in the order of their names.
 func (g *group) consumers() (all []*consumer) {
-	from, to := g.span(g.key(sideConsumer, g.number))
+	from, to := g.span(g.groupKey(sideConsumer))
 	g.addWork(to - from)
 	for e := range collection.Range(g.side, from, to, false) {
 		all = append(all, consumerOf(g, e.Key[5:], e.Value))
@@ -152,7 +152,7 @@ func readingConsumer(c *command.Call, key []byte, g *group, name []byte) *consum
 func (g *group) addConsumer(name []byte) *consumer {
 	g.newest = g.newNumber(g.newest, g.number)
 	g.save()
-	g.put(g.key(sideName, g.number, g.newest), name)
+	g.put(g.groupKey(sideName, g.newest), name)
 	return &consumer{group: g, name: name, number: g.newest, active: -1}
 }
 
@@ -161,18 +161,18 @@ func (r *consumer) save() {
 	v := be.AppendUint32(scratch[:0], r.number)
 	v = be.AppendUint64(be.AppendUint64(v, uint64(r.seen)), uint64(r.active))
 	g := r.group
-	g.put(append(g.key(sideConsumer, g.number), r.name...), v)
+	g.put(append(g.groupKey(sideConsumer), r.name...), v)
 }
 
 // pending returns the number of the consumer's pending entries.
 func (r *consumer) pending() int64 {
-	return r.group.count(r.group.key(sideOwned, r.group.number, r.number))
+	return r.group.count(r.group.groupKey(sideOwned, r.number))
 }
 
 // remove removes a consumer with its pending entries.
 func (r *consumer) remove() {
 	g := r.group
-	from, to := g.span(g.key(sideOwned, g.number, r.number))
+	from, to := g.span(g.groupKey(sideOwned, r.number))
 	ids := make([]streamID, 0, to-from)
 	for e := range collection.Range(g.side, from, to, false) {
 		ids = append(ids, streamIDOf(e.Key[9:]))
@@ -180,15 +180,15 @@ func (r *consumer) remove() {
 	g.side.Cut(from, to)
 	for _, id := range ids {
 		g.unindex(id)
-		g.side.Delete(id.append(g.key(sidePending, g.number)))
+		g.side.Delete(id.append(g.groupKey(sidePending)))
 	}
-	g.side.Delete(g.key(sideName, g.number, r.number))
-	g.side.Delete(append(g.key(sideConsumer, g.number), r.name...))
+	g.side.Delete(g.groupKey(sideName, r.number))
+	g.side.Delete(append(g.groupKey(sideConsumer), r.name...))
 }
 
 // nameOf returns the name of a consumer by its number; nil for noConsumer.
 func (g *group) nameOf(number uint32) []byte {
-	e, _ := g.side.Get(g.key(sideName, g.number, number))
+	e, _ := g.side.Get(g.groupKey(sideName, number))
 	return e.Value
 }
 
@@ -206,9 +206,9 @@ func (g *group) places(owner *consumer, first, last streamID) (from, to int) {
 	}
 	prefix := func() []byte {
 		if owner == nil {
-			return g.key(sidePending, g.number)
+			return g.groupKey(sidePending)
 		}
-		return g.key(sideOwned, g.number, owner.number)
+		return g.groupKey(sideOwned, owner.number)
 	}
 	from = g.side.BelowKey(first.append(prefix()), false)
 	return from, g.side.BelowKey(last.append(prefix()), true)
@@ -227,7 +227,7 @@ func (g *group) pendingAt(i int) pending {
 
 // pending finds a pending entry.
 func (g *group) pending(id streamID) (p pending, ok bool) {
-	e, ok := g.side.Get(id.append(g.key(sidePending, g.number)))
+	e, ok := g.side.Get(id.append(g.groupKey(sidePending)))
 	if !ok {
 		return p, false
 	}
@@ -243,14 +243,14 @@ func (g *group) assign(p pending, before uint32) {
 		g.unindex(p.id)
 		g.put(g.deliveredKey(p), nil)
 	}
-	g.put(p.id.append(g.key(sidePending, g.number)), v)
+	g.put(p.id.append(g.groupKey(sidePending)), v)
 	if before == p.consumer {
 		return
 	}
 	if before != 0 {
-		g.side.Delete(p.id.append(g.key(sideOwned, g.number, before)))
+		g.side.Delete(p.id.append(g.groupKey(sideOwned, before)))
 	}
-	g.put(p.id.append(g.key(sideOwned, g.number, p.consumer)), nil)
+	g.put(p.id.append(g.groupKey(sideOwned, p.consumer)), nil)
 }
 
 // acknowledge removes a pending entry.
@@ -258,8 +258,8 @@ func (g *group) acknowledge(id streamID) bool {
 	p, ok := g.pending(id)
 	if ok {
 		g.unindex(id)
-		g.side.Delete(id.append(g.key(sidePending, g.number)))
-		g.side.Delete(id.append(g.key(sideOwned, g.number, p.consumer)))
+		g.side.Delete(id.append(g.groupKey(sidePending)))
+		g.side.Delete(id.append(g.groupKey(sideOwned, p.consumer)))
 	}
 	return ok
 }
@@ -317,4 +317,13 @@ func (g *group) lag() any {
 		return g.added - read
 	}
 	return nil
+}
+
+// groupKey returns the key of a record of this group. Like key, it reuses the scratch buffer.
+func (g *group) groupKey(kind byte, consumer ...uint32) []byte {
+	key := g.key(kind, g.number)
+	for _, n := range consumer {
+		key = be.AppendUint32(key, n)
+	}
+	return key
 }

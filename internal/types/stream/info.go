@@ -207,8 +207,8 @@ func doXInfoGroups(c *command.Call) {
 	for _, g := range all {
 		w.Pairs(
 			"name", g.name,
-			"consumers", g.count(g.key(sideConsumer, g.number)),
-			"pending", g.count(g.key(sidePending, g.number)),
+			"consumers", g.count(g.groupKey(sideConsumer)),
+			"pending", g.count(g.groupKey(sidePending)),
 			"last-delivered-id", g.last,
 			"entries-read", knownOrNull(g.read),
 			"lag", g.lag(),
@@ -301,8 +301,8 @@ func (s *stream) writeGroups(w *resp.Writer, count int64) {
 			"last-delivered-id", g.last,
 			"entries-read", knownOrNull(g.read),
 			"lag", g.lag(),
-			"pel-count", g.count(g.key(sidePending, g.number)),
-			"nacked-count", g.count(g.key(sideOwned, g.number, noConsumer)),
+			"pel-count", g.count(g.groupKey(sidePending)),
+			"nacked-count", g.count(g.groupKey(sideOwned, noConsumer)),
 			"pending", func() { g.writePending(w, nil, count) },
 			"consumers", func() { g.writeConsumers(w, count) },
 		)

@@ -31,7 +31,8 @@ func doXAck(c *command.Call) {
 }
 
 // openGroup finds a group. If there is none, it replies with an error and returns nil.
-func openGroup(c *command.Call, key, name []byte) *group {
+func openGroup(c *command.Call) *group {
+	key, name := c.Args[1], c.Args[2]
 	s := openStream(c, key)
 	if s == nil {
 		return nil
@@ -46,7 +47,7 @@ func openGroup(c *command.Call, key, name []byte) *group {
 
 func doXPending(c *command.Call) {
 	if len(c.Args) == 3 {
-		if g := openGroup(c, c.Args[1], c.Args[2]); g != nil {
+		if g := openGroup(c); g != nil {
 			g.summary(c.W)
 		}
 		return
@@ -75,7 +76,7 @@ func doXPending(c *command.Call) {
 	if c.ReplyIfError(err) {
 		return
 	}
-	g := openGroup(c, c.Args[1], c.Args[2])
+	g := openGroup(c)
 	if g == nil {
 		return
 	}
@@ -106,7 +107,7 @@ func doXPending(c *command.Call) {
 
 // summary writes the short reply of XPENDING.
 func (g *group) summary(w *resp.Writer) {
-	from, to := g.span(g.key(sidePending, g.number))
+	from, to := g.span(g.groupKey(sidePending))
 	w.Array(4)
 	w.Count(to - from)
 	if from == to {
@@ -192,7 +193,7 @@ func (t *claim) claimEntry(w *resp.Writer, p pending, now int64) {
 }
 
 func doXClaim(c *command.Call) {
-	g := openGroup(c, c.Args[1], c.Args[2])
+	g := openGroup(c)
 	if g == nil {
 		return
 	}
@@ -315,7 +316,7 @@ func doXAutoClaim(c *command.Call) {
 			return
 		}
 	}
-	g := openGroup(c, c.Args[1], c.Args[2])
+	g := openGroup(c)
 	if g == nil {
 		return
 	}
@@ -333,7 +334,7 @@ func doXAutoClaim(c *command.Call) {
 func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 	g := t.group
 	i, _ := g.places(nil, first, maxStreamID)
-	_, end := g.span(g.key(sidePending, g.number))
+	_, end := g.span(g.groupKey(sidePending))
 	var next streamID // 0-0: everything was looked at
 	var gone []streamID
 	c.W.Array(3)

@@ -56,7 +56,7 @@ func oneMore(times int64) int64 {
 // deliveredKey returns the key of an entry in the index, which is valid as that of key is.
 func (g *group) deliveredKey(p pending) []byte {
 	ordered := uint64(p.at) ^ 1<<63 // negative times come first
-	return p.id.append(be.AppendUint64(g.key(sideDelivered, g.number), ordered))
+	return p.id.append(be.AppendUint64(g.groupKey(sideDelivered), ordered))
 }
 
 // unindex removes a pending entry from the index, if there are both.
@@ -85,7 +85,7 @@ func (g *group) index() (steps int) {
 
 // allPending returns the pending entries in the order of the index.
 func (g *group) allPending() (all []pending) {
-	from, to := g.span(g.key(sidePending, g.number))
+	from, to := g.span(g.groupKey(sidePending))
 	for e := range collection.Range(g.side, from, to, false) {
 		all = append(all, pendingOf(streamIDOf(e.Key[5:]), e.Value))
 	}
@@ -103,7 +103,7 @@ func (g *group) longestIdle(c *command.Call) iter.Seq[pending] {
 		return slices.Values(all)
 	}
 	return func(yield func(pending) bool) {
-		for i, to := g.span(g.key(sideDelivered, g.number)); i < to; i++ {
+		for i, to := g.span(g.groupKey(sideDelivered)); i < to; i++ {
 			key := g.side.At(i).Key
 			p, _ := g.pending(streamIDOf(key[len(key)-16:]))
 			c.AddWork(1)
@@ -182,7 +182,7 @@ func (r *refusal) deliveries(before int64) int64 {
 }
 
 func doXNack(c *command.Call) {
-	g := openGroup(c, c.Args[1], c.Args[2])
+	g := openGroup(c)
 	if g == nil {
 		return
 	}
