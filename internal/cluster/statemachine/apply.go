@@ -162,7 +162,8 @@ func (g *Group) deduplicate(w *write) (isNew bool) {
 	w.hasSession = w.hasSession && !mutant.On(mutant.RetryWithoutSession) // bug: every entry is a new write
 	if w.hasSession {
 		count := command.Count(w.entry)
-		if w.sink, isNew = s.begin(w.session, w.logTime, count, w.sink); !isNew {
+		w.sink, isNew = s.begin(w.session, w.logTime, count, w.sink)
+		if !isNew {
 			return false
 		}
 		s.recording.at = w.logTime
