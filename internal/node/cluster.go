@@ -81,7 +81,9 @@ func (n *Node) openCluster() error {
 
 	// Most parts have registered their own handlers. These are those of parts that do not know the network.
 	o := n.opts.Cluster
-	n.network.HandleFrame(peers.FrameMessages, func(from ring.NodeID, b []byte) { n.loop.Receive(from, slices.Clone(b)) })
+	n.network.HandleFrame(peers.FrameMessages, func(from ring.NodeID, b []byte) {
+		n.loop.Receive(from, slices.Clone(b))
+	})
 	n.network.HandleFrame(peers.FrameDamaged, n.supervisor.ReceiveDamaged)
 	n.network.HandleSnapshots(n.receiver.Receive)
 	n.network.HandleCatchUp(n.catalog.Users.Publish)

@@ -15,11 +15,11 @@ import (
 // Then it starts the node's goroutines, and the node is ready. Call it once. If it returns an error, close
 // the node.
 func (n *Node) Load(ctx context.Context) error {
-	ctx, ended, err := n.lifecycle.beginLoad(ctx)
+	ctx, err := n.lifecycle.beginLoad(ctx)
 	if err != nil {
 		return err
 	}
-	defer close(ended)
+	defer n.lifecycle.loading.Done()
 	if err := n.load(ctx); err != nil {
 		return err
 	}
@@ -102,24 +102,24 @@ func (n *Node) fatal(doing string, err error) {
 // lifecycle ensures that Load is called once, and that Close can interrupt it.
 type lifecycle struct {
 	mu      sync.Mutex
-	loading chan struct{}      // guarded by mu; closed when Load has ended, nil before Load
-	cancel  context.CancelFunc // guarded by mu; interrupts Load
+	cancel  context.CancelFunc // guarded by mu; interrupts Load, and is nil before Load
 	closing bool               // guarded by mu
+	loading sync.WaitGroup     // counts a running Load
 }
 
-// beginLoad records that Load is running. Load closes the channel when it ends.
-func (l *lifecycle) beginLoad(ctx context.Context) (context.Context, chan<- struct{}, error) {
+// beginLoad records that Load is running. Load calls loading.Done when it ends.
+func (l *lifecycle) beginLoad(ctx context.Context) (context.Context, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closing {
-		return nil, nil, nodeapi.ErrClosed
+		return nil, nodeapi.ErrClosed
 	}
-	if l.loading != nil {
-		return nil, nil, errors.New("the node has been loaded before")
+	if l.cancel != nil {
+		return nil, errors.New("the node has been loaded before")
 	}
-	l.loading = make(chan struct{})
+	l.loading.Add(1)
 	ctx, l.cancel = context.WithCancel(ctx)
-	return ctx, l.loading, nil
+	return ctx, nil
 }
 
 // endLoad calls start, unless Close was called in the meantime.
@@ -137,12 +137,9 @@ func (l *lifecycle) endLoad(start func()) error {
 func (l *lifecycle) close() {
 	l.mu.Lock()
 	l.closing = true
-	loading := l.loading
-	if loading != nil {
+	if l.cancel != nil {
 		l.cancel()
 	}
 	l.mu.Unlock()
-	if loading != nil {
-		<-loading
-	}
+	l.loading.Wait()
 }

@@ -28,7 +28,7 @@ var ceilings = map[string]int{
 	"internal/cluster":   105_290,
 	"internal/command":   41_610,
 	"internal/engine":    91_790,
-	"internal/node":      120_860,
+	"internal/node":      120_800,
 	"internal/protocol":  41_830,
 	"internal/request":   12_790,
 	"internal/retry":     2_450,

@@ -82,3 +82,13 @@ func Parallel(ctx context.Context, count, limit int, do func(ctx context.Context
 	all.Wait()
 	return context.Cause(ctx)
 }
+
+// AlignedClock is the monotonic time since a node was opened. It aligns all periodic work of a
+// node to the same moments. An idle node spends most of its CPU time on waking up, and with a
+// ticker for each goroutine it would wake a third more often.
+type AlignedClock func() time.Duration
+
+// Next returns a channel that delivers at the next multiple of period, but not sooner than in a millisecond.
+func (p AlignedClock) Next(period time.Duration) <-chan time.Time {
+	return time.After(max(period-p()%period, time.Millisecond))
+}

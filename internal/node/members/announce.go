@@ -102,8 +102,8 @@ func (m *Member) announceTo(ctx context.Context, known *meta.Member, d meta.Desc
 		return v, err
 	}
 	reply, err := m.Network.CallNode(ctx, known.ID, peers.CallAnnounce, body)
-	if err != nil {
-		return v, err
+	if err == nil {
+		err = json.Unmarshal(reply, &v)
 	}
-	return v, json.Unmarshal(reply, &v)
+	return v, err
 }

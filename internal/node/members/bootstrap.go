@@ -69,11 +69,8 @@ func (o Search) Find(exists bool, want *datadir.Want) error {
 		return nil
 	}
 	info, err := s.run()
-	if err != nil {
+	if err != nil || info == nil { // without info, this node creates the cluster
 		return err
-	}
-	if info == nil { // this node creates the cluster
-		return nil
 	}
 	if want.Partitions != 0 && want.Partitions != info.Partitions {
 		return fmt.Errorf("the cluster %v began with %d partitions, not %d: leave --partitions out",
@@ -259,12 +256,9 @@ func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, answered map[rin
 // certificate is not trusted.
 func isPermanent(err error) bool {
 	var refused *transport.RefusedError
-	var authority x509.UnknownAuthorityError
-	var certificate x509.CertificateInvalidError
-	var alert tls.AlertError
-	var record tls.RecordHeaderError
 	return errors.As(err, &refused) && refused.Code != transport.Busy ||
-		errors.As(err, &authority) || errors.As(err, &certificate) || errors.As(err, &alert) || errors.As(err, &record)
+		errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.CertificateInvalidError)) ||
+		errors.As(err, new(tls.AlertError)) || errors.As(err, new(tls.RecordHeaderError))
 }
 
 // withAddress adds the address to err, if err does not contain it.

@@ -40,10 +40,10 @@ func (m *Member) WrongCluster(other, expected ring.NodeID) {
 
 // claimReason returns the reason why the node must not accept clients, or "".
 func (m *Member) claimReason() string {
-	last := m.claim.Load()
-	if !m.Own.AddressClaimed() || last == nil {
+	if !m.Own.AddressClaimed() {
 		return ""
 	}
+	last := m.claim.Load() // WrongCluster has stored it before it set the flag
 	return fmt.Sprintf(
 		"members of cluster %.8s expect their node %.8s at this peer address, and this is the new cluster %.8s. "+
 			"If this node has lost its disk, start it with an empty data directory and --join; "+

@@ -87,9 +87,8 @@ func (m *Member) Detached() string {
 // clock of Peers. While it does, it is on the side of a network partition that has a majority.
 func (m *Member) LastContact() (at int64) {
 	leader, _ := m.Leaders.Get(0)
-	now := m.Peers.NowMs()
 	if leader == m.Network.Self() || !leader.IsZero() && !m.Peers.Silent(leader) {
-		m.contactAt.Store(now)
+		m.contactAt.Store(m.Peers.NowMs())
 	}
 	return m.contactAt.Load()
 }

@@ -106,8 +106,8 @@ func (m *Member) requestJoin(ctx context.Context, body []byte) (*joinReply, erro
 			m.Logger.Warn("cannot join yet", "seed", addr, "err", err)
 			// A seed that is new itself has no cluster yet. Search.Find has already detected seeds
 			// of another cluster.
-			refused := (*transport.RefusedError)(nil)
-			if errors.As(err, &refused) && refused.Code != transport.WrongCluster && refused.Code != transport.Busy {
+			refused, ok := errors.AsType[*transport.RefusedError](err)
+			if ok && refused.Code != transport.WrongCluster && refused.Code != transport.Busy {
 				return nil, err
 			}
 			continue

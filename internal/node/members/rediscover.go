@@ -26,8 +26,8 @@ func (m *Member) rediscoverPeers(ctx context.Context) {
 		m.Peers.ClearHints() // the meta state has the current addresses again
 		return
 	}
-	if now := time.Now(); now.Sub(m.lastRediscovery) >= rediscoverEvery {
-		m.lastRediscovery = now
+	if time.Since(m.lastRediscovery) >= rediscoverEvery {
+		m.lastRediscovery = time.Now()
 		for _, addr := range m.Seeds {
 			m.identifyPeer(ctx, addr)
 		}

@@ -74,7 +74,8 @@ func Definitions() []Definition {
 		{SettingLeaders, PlaceAuto,
 			"together: on the coordinator's node; spread; auto: together while many writes cross partitions",
 			checkOneOf(PlaceAuto, PlaceTogether, PlaceSpread)},
-		{SettingEvents, "", "if not empty, it replaces the setting of this name on each node", config.CheckKeyspaceEvents},
+		{SettingEvents, "", "if not empty, it replaces the setting of this name on each node",
+			config.CheckKeyspaceEvents},
 		{SettingArchive, "", "s3://BUCKET/PREFIX or a shared directory that gets all writes", checkArchivePlace},
 		{SettingArchiveKeep, "168h", "how far back a restore from the archive can go", checkDuration},
 	}

@@ -178,18 +178,33 @@ func (n *Network) DialMember(ctx context.Context, addr string) (net.Conn, error)
 // CallAll calls all other reachable members in parallel, and returns their replies. A node that fails, or does
 // not answer within 2 s, is missing. The node must have the meta state.
 func (n *Network) CallAll(ctx context.Context, kind uint8, body []byte) map[ring.NodeID][]byte {
+	return n.callEach(ctx, 2*time.Second, kind, body, func(m *meta.Member) bool { return n.states.Alive(m.ID, m.Boot) })
+}
+
+// AwaitPeers waits until the other nodes have applied the same commands of the meta group as this one. A
+// client can then call a new function, or log in as a new user, at each of them. It gives up after
+// CatchUpTimeout: a node that does not answer cannot lead a partition for long either.
+func (n *Network) AwaitPeers(ctx context.Context) {
+	n.callEach(ctx, CatchUpTimeout, CallCatchUp, strconv.AppendUint(nil, n.meta.View().Index, 10), (*meta.Member).Up)
+}
+
+// callEach calls the other members for which include returns true, and returns the replies that arrive in time.
+func (n *Network) callEach(
+	ctx context.Context, timeout time.Duration, kind uint8, body []byte, include func(*meta.Member) bool,
+) map[ring.NodeID][]byte {
 	replies := map[ring.NodeID][]byte{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, m := range n.meta.View().Members {
-		if m.ID == n.self.ID || !n.states.Alive(m.ID, m.Boot) {
+		if m.ID == n.self.ID || !include(&m) {
 			continue
 		}
 		all.Go(func() {
 			reply, err := n.CallNode(ctx, m.ID, kind, body)
 			if err != nil {
+				n.logger.Debug("a node does not answer a call", "node", m.ID, "call", kind, "err", err)
 				return
 			}
 			mu.Lock()
@@ -211,27 +226,6 @@ func AskAll[T any](ctx context.Context, n *Network, kind uint8, own T) map[ring.
 		}
 	}
 	return answers
-}
-
-// AwaitPeers waits until the other nodes have applied the same commands of the meta group as this one. A
-// client can then call a new function, or log in as a new user, at each of them. It gives up after
-// CatchUpTimeout: a node that does not answer cannot lead a partition for long either.
-func (n *Network) AwaitPeers(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, CatchUpTimeout)
-	defer cancel()
-	view := n.meta.View()
-	var others sync.WaitGroup
-	for _, m := range view.Members {
-		if m.ID != n.self.ID && m.Up() {
-			others.Go(func() {
-				_, err := n.CallNode(ctx, m.ID, CallCatchUp, strconv.AppendUint(nil, view.Index, 10))
-				if err != nil {
-					n.logger.Debug("a node lags behind the meta group", "node", m.ID, "err", err)
-				}
-			})
-		}
-	}
-	others.Wait()
 }
 
 // HandleCatchUp answers AwaitPeers of other nodes. When this node has applied the commands, and before it
@@ -274,46 +268,46 @@ func (n *Network) RaiseVersion(view *meta.State) meta.Op {
 var errStarting = errors.New("this node is still starting")
 
 // dispatcher implements transport.Handler. It passes each message to the handler of its kind.
-type dispatcher struct{ n *Network }
+type dispatcher struct{ *Network }
 
-func (d dispatcher) running() bool { return d.n.ready() || d.n.joining() }
+func (d dispatcher) running() bool { return d.ready() || d.joining() }
 
 func (d dispatcher) Frame(from ring.NodeID, frame []byte) {
-	d.n.states.recordContact(from)
+	d.states.recordContact(from)
 	if len(frame) == 0 {
 		return
 	}
 	kind, body := frame[0], frame[1:]
-	if handle := d.n.frames[kind]; handle != nil && d.running() {
+	if handle := d.frames[kind]; handle != nil && d.running() {
 		handle(from, body)
 	} else if kind == FrameLeaders {
 		// A peer that has moved and finds no leader may repeat its address only after many seconds. So keep
 		// the address, although this node is still loading its data.
 		if addr, ok := senderAddress(body); ok {
-			d.n.states.setAddr(from, addr)
+			d.states.setAddr(from, addr)
 		}
 	}
 }
 
 func (d dispatcher) PeerUp(node ring.NodeID, boot uint64) {
-	d.n.states.Connected(node, boot)
-	d.n.gossip.greet(node)
+	d.states.Connected(node, boot)
+	d.gossip.greet(node)
 }
 
-func (d dispatcher) PeerDown(node ring.NodeID) { d.n.logger.Debug("peer disconnected", "node", node) }
+func (d dispatcher) PeerDown(node ring.NodeID) { d.logger.Debug("peer disconnected", "node", node) }
 
 func (d dispatcher) Snapshot(ctx context.Context, from ring.NodeID, header []byte, size int64, body io.Reader) error {
 	if !d.running() {
 		return errStarting
 	}
-	return d.n.snapshots(ctx, from, header, size, body)
+	return d.snapshots(ctx, from, header, size, body)
 }
 
 func (d dispatcher) Call(ctx context.Context, _ ring.NodeID, kind uint8, body []byte) ([]byte, error) {
-	if !d.n.ready() || d.n.meta.View() == nil {
+	if !d.ready() || d.meta.View() == nil {
 		return nil, errStarting
 	}
-	if handle := d.n.calls[kind]; handle != nil {
+	if handle := d.calls[kind]; handle != nil {
 		return handle(ctx, body)
 	}
 	return nil, fmt.Errorf("unknown call %d: is this node of an older version?", kind)

@@ -45,7 +45,7 @@ func (l *Lost) damagedIn(group uint32) *damagedReplica {
 }
 
 // DamagedGroups returns the groups with a damaged replica here, in ascending order.
-func (l *Lost) DamagedGroups() (groups []uint32) {
+func (l *Lost) DamagedGroups() []uint32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Sorted(maps.Keys(l.damaged))
