@@ -23,10 +23,10 @@ func TestRefusals_InTheBodyOfAReplyReachTheRetryPolicy(t *testing.T) {
 		return string(body)
 	}
 	for name, c := range map[string]struct {
-		op    wire.Op
+		op              wire.Op
 		mayHaveExecuted bool
-		body  string
-		want  wire.Status
+		body            string
+		want            wire.Status
 	}{
 		"a refused command":             {wire.OpCommand, false, "-TRYAGAIN later\r\n", wire.OK},
 		"the same after a lost reply":   {wire.OpCommand, true, "-TRYAGAIN later\r\n", wire.UnknownOutcome},

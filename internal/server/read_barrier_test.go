@@ -78,8 +78,8 @@ func TestReadBarrier_IsSharedByTheFramesOfAnInput(t *testing.T) {
 	p.wantReadBarriers(t, 0, 1)
 	for _, step := range []struct {
 		readBarrier int
-		err    error
-		want   wire.Status
+		err         error
+		want        wire.Status
 	}{{1, nil, wire.NotFound}, {0, partition.ErrNoLeader, wire.Unavailable}, {0, nil, wire.NotFound}, {0, nil, wire.NotFound}} {
 		p.grant(step.readBarrier, step.err)
 		c.bring()

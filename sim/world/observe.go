@@ -43,7 +43,7 @@ func (w *World) observe() {
 	}
 	o := &observer{
 		applier:     command.NewApplier(types.Table()),
-		Observer:     statemachine.SimObserver,
+		Observer:    statemachine.SimObserver,
 		w:           w,
 		places:      map[ring.NodeID]int{},
 		frames:      map[frameID][]sentFrame{},

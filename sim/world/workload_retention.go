@@ -21,9 +21,9 @@ import (
 
 const (
 	shortRetention = 20 * time.Second // the setting history
-	counterKey   = "retention"
-	secretKey    = "secret"
-	secretValue  = "q7Zp-please-erase-K3xw9"
+	counterKey     = "retention"
+	secretKey      = "secret"
+	secretValue    = "q7Zp-please-erase-K3xw9"
 )
 
 // retention is a workload for small disks. It overwrites a key with rising numbers, and restores the oldest

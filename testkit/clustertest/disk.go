@@ -33,7 +33,7 @@ func newDisk(under string, size int64) (*disk, error) {
 	sweepMounts()
 	d := &disk{
 		backingFile: filepath.Join(under, "disk.img"),
-		dir:   filepath.Join(under, mountPrefix+strconv.Itoa(os.Getpid())),
+		dir:         filepath.Join(under, mountPrefix+strconv.Itoa(os.Getpid())),
 	}
 	if err := os.WriteFile(d.backingFile, nil, 0o600); err != nil {
 		return nil, err

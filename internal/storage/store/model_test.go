@@ -360,7 +360,7 @@ func TestTable_BehavesLikeAMapWithViewsScansAndExpiry(t *testing.T) {
 		o := Options{
 			Stripes: rapid.SampledFrom([]int{1, 2, 4}).Draw(t, "stripes"), Memory: NewMemory(0),
 			SizeHint: rapid.SampledFrom([]int{0, 0, 1000}).Draw(t, "hint"),
-			lastView:    rapid.SampledFrom([]uint32{0, maxView - 2}).Draw(t, "views"),
+			lastView: rapid.SampledFrom([]uint32{0, maxView - 2}).Draw(t, "views"),
 			shape:    rapid.SampledFrom([]shape{tiny(), {ranges: 1, stash: 1, walk: 1}, {ranges: 7, stash: 2, walk: 5}}).Draw(t, "shape"),
 		}
 		m := &tableModel{t: New(o), mem: o.Memory, want: map[string]modelEntry{}, clock: 1000, time: 1000}

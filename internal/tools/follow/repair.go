@@ -57,9 +57,9 @@ type repairs struct {
 
 	wrong   map[databaseKey]int64 // keys that are not right yet → the offset of the value that is on its way, or unfetched
 	wanted  []databaseKey         // those with unfetched
-	fetched []restored      // by ascending offset
+	fetched []restored            // by ascending offset
 	refused map[databaseKey]bool  // keys whose RESTORE has failed: see Follower.loadValue
-	cluster bool            // a transaction may only have the keys of one slot
+	cluster bool                  // a transaction may only have the keys of one slot
 }
 
 const (

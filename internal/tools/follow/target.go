@@ -15,12 +15,12 @@ import (
 
 // sent is something that VegaDB was asked to execute, until its reply is there.
 type sent struct {
-	unit               // of the old server's stream; without requests: something else
-	places   []databaseKey   // the keys that it uses
-	restored *restored // the value that was written; nil: none
-	state    bool      // the state of this follower
-	replies  int       // that belong to it
-	before   int64     // the effect is only right if it was executed before this time, in unix ms of VegaDB; 0: always
+	unit                   // of the old server's stream; without requests: something else
+	places   []databaseKey // the keys that it uses
+	restored *restored     // the value that was written; nil: none
+	state    bool          // the state of this follower
+	replies  int           // that belong to it
+	before   int64         // the effect is only right if it was executed before this time, in unix ms of VegaDB; 0: always
 }
 
 // failure is what did not take effect as on the old server.
