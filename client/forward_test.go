@@ -99,3 +99,34 @@ func TestOffer_IsWhatTheServerHasTold(t *testing.T) {
 		t.Errorf("%+v, %v", o, ok)
 	}
 }
+
+// A node may be the only one with the base snapshot that an undo needs.
+func TestForwardToAll_AsksAgainForTheInventoryOfANodeThatHasRestarted(t *testing.T) {
+	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
+		var restarted atomic.Bool
+		fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {
+			switch {
+			case r.Op != wire.OpHistory:
+				return false
+			case node == 2 && !restarted.Swap(true): // the client learns of a power cut only when it sends
+				fc.nodes[node].dropConnections()
+			default:
+				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte{byte(node)})
+			}
+			return true
+		}, nil)
+		req := wire.Request{Op: wire.OpHistory, OpFlags: wire.HistoryInventory | wire.HistoryHere}
+		replies, err := c.ForwardToAll(t.Context(), &req)
+		must(t, err)
+		if want := [][]byte{{0}, {1}, {2}}; !reflect.DeepEqual(replies, want) {
+			t.Errorf("replies %v, want %v", replies, want)
+		}
+
+		fc.kill(2)
+		replies, err = c.ForwardToAll(t.Context(), &req)
+		must(t, err)
+		if want := [][]byte{{0}, {1}}; !reflect.DeepEqual(replies, want) {
+			t.Errorf("with a dead node: replies %v, want %v", replies, want)
+		}
+	})
+}

@@ -59,17 +59,20 @@ func (c *Client) publish(
 	return 0, errors.Join(errs...)
 }
 
-// callsToAll returns the same call for each reachable node.
+// callsToAll returns the same call for each node that is not known to be down. A call gets one attempt,
+// unless it asks for the inventory of the change log. That is repeated until ctx ends, because a node may
+// be the only one with a base snapshot, and the connection to it may be from before its restart.
 func (c *Client) callsToAll(ctx context.Context, op wire.Op, flags uint8, body []byte) (calls []*call) {
 	nodes := c.nodesNotDown()
 	awaitConnections(ctx, nodes)
+	repeated := op == wire.OpHistory && flags&wire.HistoryInventory != 0
 	for _, n := range nodes {
 		cl := c.begin(op, "")
 		cl.req.OpFlags = flags
 		cl.value = body
 		cl.raw = true
 		cl.target = n
-		cl.singleAttempt = n != nil
+		cl.singleAttempt = n != nil && !repeated
 		cl.dst = cl.scratch[:0]
 		calls = append(calls, cl)
 	}

@@ -18,7 +18,7 @@ import (
 var ceilings = map[string]int{
 	".":                  1_770,
 	"bench":              12_000,
-	"client":             52_360,
+	"client":             52_370,
 	"cmd":                55_280,
 	"examples":           350,
 	"internal/app":       7_820,
@@ -33,7 +33,7 @@ var ceilings = map[string]int{
 	"internal/request":   12_790,
 	"internal/retry":     2_450,
 	"internal/script":    42_490,
-	"internal/server":    140_760,
+	"internal/server":    140_780,
 	"internal/storage":   87_690,
 	"internal/tools":     122_050,
 	"internal/types":     104_340,

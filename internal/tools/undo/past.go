@@ -18,7 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// askWithin limits a request to all nodes. One that hangs delays it so long.
+// askWithin limits a request to all nodes. One that hangs delays it so long. One that has died does the
+// same to a request for the inventory, until the cluster has marked it as down.
 const askWithin = 10 * time.Second
 
 // Source has the records and the base snapshots of a cluster.
