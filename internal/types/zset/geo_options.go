@@ -163,7 +163,8 @@ func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 // areaOption reads the centre or the size of GEOSEARCH.
 func (g *geoSearch) areaOption(args [][]byte, z *store.Collection) (n int, err *resp.Error) {
 	switch word := args[0]; {
-	case resp.EqualFold(word, "bypolygon") && len(args) > 2 && (g.centre == centrePolygon || g.centre == 0 && !g.shaped):
+	case resp.EqualFold(word, "bypolygon") && len(args) > 2 &&
+		(g.centre == centrePolygon || g.centre == 0 && !g.shaped):
 		n, err = g.readPolygon(args[1:])
 		return 1 + n, err
 	case g.centre == centrePolygon:
