@@ -13,7 +13,7 @@
 // Each part is a package in this folder, with its own tests. None of them knows the Node. A part imports only
 // parts that stand above it in this list, and reaches later ones through small interfaces and functions.
 //
-//	datadir, monoclock    the data directory and its lock; a clock that never goes back
+//	datadir               the data directory and its lock
 //	recorder, sideload    the files of the change log, and those of large collections that move
 //	standby, split/fork   whether the cluster is a standby; how the table of a partition is divided
 //	metagroup             this node's replica of the meta group, and the settings of the cluster

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -16,7 +17,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/members"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
-	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"

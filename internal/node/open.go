@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -17,7 +18,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/members"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
-	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"

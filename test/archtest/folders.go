@@ -56,7 +56,7 @@ var mayImport = map[string]string{
 	"request":  "auth cluster/ring command script storage/store",
 	"engine/...": "engine/... auth cluster/coordinator cluster/crosspartition cluster/exchange cluster/ring command " +
 		"cluster/statemachine node/copies/changes " +
-		"changelog/... node/monoclock node/standby node node/partition request script storage/store storage/wal " +
+		"changelog/... node/standby node node/partition request script storage/store storage/wal " +
 		"node/transactions cluster/meta node/catalog node/members node/memory node/peers node/traffic",
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
@@ -66,9 +66,9 @@ var mayImport = map[string]string{
 
 	// Replication and storage.
 	"node":         "node/... cluster/... command changelog/... storage/...",
-	"node/sweeper": "cluster/statemachine command node/monoclock node/partition node/standby storage/store",
+	"node/sweeper": "cluster/statemachine command node/partition node/standby storage/store",
 	"node/partition": "cluster/meta cluster/nodeapi cluster/raftgroup cluster/reconfig cluster/ring " +
-		"cluster/statemachine cluster/txn changelog command node/memory node/monoclock node/peers node/recorder " +
+		"cluster/statemachine cluster/txn changelog command node/memory node/peers node/recorder " +
 		"node/sideload node/split/fork node/standby storage/...",
 	"node/...": "cluster/raftgroup cluster/statemachine cluster/ring cluster/txn command changelog/... storage/...",
 
@@ -76,18 +76,18 @@ var mayImport = map[string]string{
 		"storage/store storage/wal",
 	"node/split": "cluster/meta cluster/raftgroup cluster/ring cluster/statemachine command node/memory " +
 		"node/partition node/peers node/split/fork storage/snapshot storage/store",
-	"node/transactions": "cluster/coordinator cluster/exchange cluster/ring cluster/txn command node/monoclock " +
+	"node/transactions": "cluster/coordinator cluster/exchange cluster/ring cluster/txn command " +
 		"node/partition node/peers node/traffic",
 	"node/split/fork": "cluster/ring cluster/statemachine command storage/store",
 	"node/status":     "changelog cluster/... command node/... storage/wal",
 	"node/traffic": "cluster/coordinator cluster/crosspartition cluster/meta cluster/ring node/memory " +
 		"node/metagroup node/partition node/peers storage/store",
 
-	"node/snapshots": "cluster/... changelog command node/datadir node/metagroup node/monoclock node/partition " +
+	"node/snapshots": "cluster/... changelog command node/datadir node/metagroup node/partition " +
 		"node/peers node/recorder node/sideload storage/...",
 	"node/copies/...": "cluster/... changelog command node/datadir node/metagroup node/partition node/peers " +
 		"node/recorder node/snapshots node/standby storage/...",
-	"node/standby": "cluster/meta cluster/statemachine node/monoclock",
+	"node/standby": "cluster/meta cluster/statemachine",
 
 	"node/members": "cluster/... node/datadir node/metagroup node/partition node/peers storage/wal",
 	"node/catalog": "cluster/meta command node/datadir node/metagroup node/partition node/peers node/standby",
@@ -102,7 +102,7 @@ var mayImport = map[string]string{
 	"cluster/nodeapi":     "cluster/ring storage/store",
 	"cluster/reconfig":    "cluster/meta cluster/raftgroup cluster/ring",
 	"cluster/raftgroup":   "cluster/ring storage/wal",
-	"cluster/statemachine": "cluster/raftgroup cluster/ring cluster/txn command changelog node/monoclock " +
+	"cluster/statemachine": "cluster/raftgroup cluster/ring cluster/txn command changelog " +
 		"storage/store storage/wal",
 	"cluster/txn": "cluster/exchange cluster/ring",
 

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/store"

@@ -1,12 +1,12 @@
 package partition
 
 import (
+	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
-	"github.com/prakashpandey/vegadb/internal/node/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
