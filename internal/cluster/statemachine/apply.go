@@ -205,3 +205,27 @@ func (g *Group) execute(w *write) error {
 	}
 	return nil
 }
+
+// applyWatched changes the table, and records the changes that clients watch.
+func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink command.Sink) error {
+	if upTo, ok := command.ForgetOf(entry); ok {
+		g.forget(upTo)
+	}
+	o, begins := command.WatchOf(entry)
+	if !begins && g.watches == nil || g.inShared {
+		return g.applier.Apply(t, index, entry, sink) // nearly always
+	}
+	g.saveWatched(t, entry)
+	if err := g.applier.Apply(t, index, entry, sink); err != nil {
+		return err
+	}
+	if !begins {
+		g.recordChanges(t, index, entry)
+		return nil
+	}
+	if g.watches == nil {
+		g.watches = &watches{watchIndex: newWatchIndex(nil)}
+	}
+	g.watches.add(o, index, max(command.Timestamp(entry), g.appliedTime))
+	return nil
+}
