@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -74,6 +75,7 @@ func Example() {
 		if _, err := nodes[i%3].Propose([]byte("colour=blue")); err == nil {
 			break
 		}
+		time.Sleep(10 * time.Millisecond) // An election may be under way.
 	}
 	for _, n := range nodes {
 		_ = n.Close()
@@ -83,6 +85,7 @@ func Example() {
 		defer n.Close()
 		show := func() { fmt.Println("node", i+1, "has", n.data) }
 		for n.Read(show) != nil { // A read fails while there is no leader.
+			time.Sleep(10 * time.Millisecond)
 		}
 	}
 	// Output:
