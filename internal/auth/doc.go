@@ -9,7 +9,7 @@
 // # Rights
 //
 // A user has one or more selectors. Each is a set of commands, with the keys, channels and databases that
-// they may use (selector.go). A command is allowed if one selector allows all of it (read_barrier.go, quick.go).
+// they may use (selector.go). A command is allowed if one selector allows all of it (authorize.go, quick.go).
 // What a client does without a command counts as one (action.go). Rules such as +@read and %R~shop:*
 // build the selectors (rules.go).
 //

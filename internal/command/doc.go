@@ -60,7 +60,7 @@
 //	...     8    Limits: reply, scratch, work, growth, each packed like the value above
 //	             (only with flag bit 6)
 //
-// Apply ignores the session. Package replica uses it, before it calls Apply, to detect a retry and return
+// Apply ignores the session. Package statemachine uses it, before it calls Apply, to detect a retry and return
 // the result of the first attempt (session and sequence are an idempotency key).
 //
 // A shared entry has the header's first 16 bytes, with 65 as its version, and only the timestamp and its flag

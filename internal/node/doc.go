@@ -23,7 +23,7 @@
 //	sweeper               active expiry
 //	traffic               measures requests, for automatic splits and for the place of the leaders
 //	transactions          writes across partitions; flushes and swaps of databases
-//	catalog               function libraries, users, and the offset of versions
+//	catalog               function libraries, users, and the offset that turns a log index into a key's version
 //	members               finds and joins the cluster; the controller; the topology for clients
 //	replicas              creates, moves and removes replicas, and transfers leadership
 //	snapshots             writes, sends and receives snapshots, and truncates the log
@@ -42,8 +42,8 @@
 //	every node        the sweeper, the evictor, and one that returns free memory to the system
 //	with a disk       the scheduler of snapshots, the writer of sideloaded values, and the recorder of the
 //	                  change log if there is one
-//	with a cluster    the Raft loop, the member, the controller, the coordinator of transactions, and the
-//	                  two meters of package traffic
+//	with a cluster    the Raft loop, one that keeps this node's membership (package members), the controller,
+//	                  the coordinator of transactions, and the two meters of package traffic
 //
 // The log and the transport have their own goroutines, and some parts start short-lived ones. The package
 // comment of each part lists them.
@@ -61,9 +61,9 @@
 //	a partition's locks → the inbox of the loop, peers.Leaders, peers.States
 //	members.TopologyCache → peers.Leaders
 //
-// Two rules prevent deadlocks with the loop. No goroutine waits for the loop while it holds a partition's lock.
-// And the loop never takes a lock of package snapshots whose holder may wait for the loop. lifecycle.mu, which
-// orders Load and Close, is never taken while another lock is held.
+// Two rules prevent deadlocks with the loop. No goroutine waits for the loop while it holds one of a partition's
+// locks. And the loop never takes a lock of package snapshots whose holder may wait for the loop. lifecycle.mu,
+// which orders Load and Close, is never taken while another lock is held.
 //
 // # Invariants
 //

@@ -107,7 +107,7 @@ type ClusterOptions struct {
 
 	KeepBytes       int64         // log of each group in memory, for slow followers; 0: 256 KiB
 	GroupCommitFrom int           // see raftgroup.Options
-	LargeFrom       int           // members from which the cluster is large (relay.go); 0: 13
+	LargeFrom       int           // members from which the cluster is large (peers/relay.go); 0: 13
 	KeepLeaders     bool          // no transfers to preferred leaders; for the laboratory's scenarios
 	SecretCreated   bool          // Secret was created at this start, so no other node can have it
 	SplitPeriod     time.Duration // of the measurements for automatic splits; 0: crosspartition.Period

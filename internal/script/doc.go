@@ -31,8 +31,7 @@
 //     address or map order. A run that is repeated makes the same calls and has the same result.
 //   - Nothing of a run is visible to the next one. Globals and libraries are read-only
 //     (machine.seal); settings of cjson and the seed of math.random are reset.
-//   - Control.Kill stops a script only before its first write. It ends any script, also one that catches
-//     errors or is inside a long pattern match (meter.go).
+//   - Control.Stop ends any script, also one that catches errors or is inside a long pattern match (meter.go).
 //   - A Quota ends a run in the same way, without a timer or a second goroutine.
 //   - A call stack, a nesting of calls between Go and Lua, and the source's nesting are bounded as
 //     in Redis, or by the stack of a goroutine.

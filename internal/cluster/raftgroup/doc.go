@@ -5,8 +5,8 @@
 //
 // # Use
 //
-// The simplest use is one group with fixed members. Give [Open] a directory, a function that applies entries,
-// and a [Transport]. The example does so for a Go map.
+// The simplest use is one group on a fixed set of nodes. On each node, give [Open] a directory, a function that
+// applies entries, and a [Transport]. It returns a [Member]: that node's replica. The example replicates a Go map.
 //
 //	m, err := raftgroup.Open(raftgroup.MemberConfig{Dir: dir, Self: a, Members: abc, Apply: apply, Transport: t})
 //	m.Receive(from, frame)           // for each frame from another member
@@ -14,7 +14,7 @@
 //	err = m.Read(func() { … })       // a linearizable read, at any member
 //
 // A [Member] is a thin layer. A VegaDB node uses the same parts directly, for hundreds of groups that share one
-// log and one goroutine, with snapshots and changing members:
+// log and one goroutine, with snapshots and changing sets of replicas:
 //
 //	loop := raftgroup.NewLoop(options)
 //	log, err := wal.Open(…)                  // pass each record to the Recovery of its group
@@ -37,23 +37,26 @@
 //   - All replicas of a group apply the same entries in the same order, one by one, without gaps.
 //   - Every proposal gets one answer: Done when it is committed and applied here, a refusal if it certainly
 //     will not take effect, or ErrUnknown. With the policy wal.Always, a write that is Done survives any
-//     crashes, as long as a majority of the disks do.
-//   - A replica acknowledges entries, sends its vote and asks for votes only after its records are durable.
+//     crashes, as long as a majority of the disks do. Two options give up this promise: Proposal.Early answers
+//     before the commit, and with RaftConfig.Forward a proposal that Raft has accepted gets no answer.
+//   - A replica sends its vote and asks for votes only after its records are durable. With wal.Always, the same
+//     holds for acknowledging entries. With a weaker policy, it is enough that the operating system has them.
 //     Records reach the log in the order in which they were made.
 //   - A linearizable read is executed only if two conditions are met. After the read arrived, a majority has
 //     confirmed that it follows this leader in this term. And everything that was committed by then is applied
 //     here (docs/decisions/0020 and 0091).
 //   - A lease ends before a leadership transfer begins. Its time counts from before the messages that confirm
 //     it were sent. After a start, a replica gives no vote for one election timeout.
-//   - The first record of a replica is a hard state, or a RecordFork that stands for one. It is durable before
-//     a snapshot of the group is put in place. So a snapshot without a hard state shows that records are lost.
+//   - The first record of a replica is a hard state (its term and vote). A group that a split has created begins
+//     with a RecordFork instead, which also names the parent group. That first record is durable before a
+//     snapshot of the group is put in place. So a snapshot without a hard state shows that records are lost.
 //   - Messages of other replicas cannot make Raft panic. Impossible messages are refused. If such a message
 //     shows that a replica has lost data, the loop ends.
 //   - Neither a full disk nor an entry that takes long to apply stops heartbeats and reads of other groups.
 //     With wal.Always, a disk that hangs does not either.
 //
 // It leaves out the content and transfer of snapshots ([Snapshots]), the truncation of the log, the choice of
-// members and leaders ([Supervisor]), and the deduplication of repeated writes.
+// replicas and leaders ([Supervisor]), and the deduplication of repeated writes.
 //
 // # Reading the code
 //
@@ -68,9 +71,10 @@
 //
 //	interfaces       machine, environment, options, member
 //	the loop         loop, inbox, full_disk
-//	the groups       host, replica, effects, receive, ordered, impeded, status, stats, memlog
+//	the groups       host, replica, effects, receive, ordered, status, stats, memlog
+//	bad networks     impeded: a leader that cannot commit steps down, although its heartbeats arrive
 //	reads            reads, lease
-//	members          configuration, reconfigure, snapshots
+//	membership       configuration, reconfigure, snapshots
 //	formats          records, hardstate, message
 //	after a crash    recovery, damage
 //	optimisations    group_commit, spare, commit_notices, heartbeats, large, early, rounds, follower_reads
@@ -81,9 +85,9 @@
 // out. So tests drive it message by message.
 //
 // [Loop] owns one goroutine, the only one that uses its Host. During a long apply, a new goroutine takes its
-// place, and the old one only finishes its [Batch]. Run returns when all of them are done. The loop waits for
-// nothing but the log: while its queue is full, while it prepares a segment, and for the writes and fsyncs that
-// a weak policy needs at once.
+// place, and the old one only finishes its [Batch], the committed entries of one group. Run returns when all these
+// goroutines are done. The loop waits for nothing but the log: while its queue is full, while it prepares a
+// segment, and for the writes and fsyncs that a weak policy needs at once.
 //
 // The only lock is that of the [Inbox]. Nothing outside is called while it is held, so a caller may hold its
 // own locks, except around DoAndWait and Receive, which wait for the loop.

@@ -28,9 +28,10 @@ import (
 // follower. So the cost of a write falls as the load rises, and a lone write waits for no timer.
 
 // Waiter gets the outcome of a proposal or a read. Exactly one of its methods is called, once. They run on the
-// loop or in a Batch, so they must not block.
+// loop or in Batch.Apply, so they must not block. Proposal.Early and RaftConfig.Forward make exceptions: they
+// take the Waiter of a proposal away from the host.
 type Waiter interface {
-	// Done is called when the entry has been applied here, or when the read may be executed.
+	// Done is called when the entry is committed and has been applied here, or when the read may be executed.
 	Done()
 	// Failed is called otherwise. The error is usually a result of Machine.Refusal.
 	Failed(error)
@@ -328,6 +329,9 @@ func (r *replica) assignIndex(e *raftpb.Entry) {
 //   - A refusal (ErrNotLeader, ErrTimeout, a RefusedError): the write has had no effect, and never will. The
 //     client may simply send it again.
 //   - ErrUnknown: the write may have taken effect, may take effect later, or may be lost.
+//
+// There are two exceptions. With Proposal.Early, the client can be answered before the commit, so that write can
+// still be lost. With RaftConfig.Forward, the Waiter is dropped as soon as Raft has accepted the proposal.
 //
 // A proposal that Raft has not accepted is easy to refuse, because no other node has seen it. Afterwards, the
 // entry may be in the logs of other replicas, and only the future of the group decides on it. Suppose that

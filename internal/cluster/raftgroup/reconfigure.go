@@ -109,7 +109,9 @@ func (r *replica) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfSta
 	return r.rn.ApplyConfChange(cc)
 }
 
-// proposeSeal proposes the empty entry that seals the configuration: see Status.Sealed.
+// proposeSeal proposes an empty entry after a configuration change. A commit index alone is not synced, so after a
+// crash the replicas might not know that the change was committed. When the empty entry is committed, a majority
+// has that knowledge on disk, and the configuration is called sealed: see Status.Sealed.
 func (r *replica) proposeSeal() {
 	if !r.seal || r.role != raft.StateLeader || r.transferring != 0 {
 		return

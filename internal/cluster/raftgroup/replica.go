@@ -42,9 +42,10 @@ type replica struct {
 	large         largeAppends
 	spare         spareChoice
 
-	// Receiving (receive.go). mayEndAt is where Raft's log may end now, because messages since the last Work
-	// overwrite later entries. unknownReplicas has the nodes of senders that are not in conf, so that they
-	// can get an answer.
+	// Receiving (receive.go). A new leader's append can cut off the end of the log. Raft knows that at once,
+	// but the field log changes only in the next Work. Until then, mayEndAt is the lowest index at which Raft's
+	// log may end (MaxUint64: nothing was cut off). A heartbeat that commits more is dropped, because Raft would
+	// panic. unknownReplicas has the nodes of senders that are not in conf, so that they can get an answer.
 	mayEndAt        uint64
 	readContexts    readContexts
 	unknownReplicas map[uint64]ring.NodeID
@@ -67,9 +68,10 @@ type replica struct {
 	lastActive map[uint64]int64
 	progress   commitProgress
 
-	// Snapshots (snapshots.go). pins are the log positions from which slow followers must continue after a
-	// snapshot, by replica id. incoming is the configuration of a received snapshot, installing is set while
-	// it is being loaded, and afterInstall has the messages that Raft gets afterwards.
+	// Snapshots (snapshots.go). pins has a log index for each follower that is being sent a snapshot, by replica
+	// id. compact keeps the later entries in memory while it can, or the follower would need another snapshot at
+	// once. incoming is the configuration of a received snapshot, installing is set while it is being loaded, and
+	// afterInstall has the messages that Raft gets afterwards.
 	pins         map[uint64]uint64
 	incoming     *Configuration
 	installing   bool
@@ -90,8 +92,10 @@ type RaftConfig struct {
 	Packer Packer
 	// Reads is shared with the readers of the Machine; it may be nil.
 	Reads *SharedReadState
-	// Forward lets followers forward proposals to the leader. The proposers learn the outcome from the
-	// Machine.
+	// Forward lets a follower pass proposals on to the leader, instead of refusing them. The meta group uses it,
+	// so that any node can propose. A follower does not learn which index its entry gets. So once Raft has
+	// accepted a proposal, its Waiter is never called, not even at the leader. The proposer must recognize its
+	// entry when the Machine applies it, and needs a timeout, because the entry can be lost.
 	Forward bool
 	// MinEntryBytes is the size below which a forwarded entry is dropped, because no replica could apply it.
 	MinEntryBytes int

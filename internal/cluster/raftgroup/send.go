@@ -25,9 +25,11 @@ import (
 // Nothing here waits, and nothing is sent again. If the transport drops a frame, the loop only tells Raft that
 // the node is unreachable. Raft then finds out what the follower has, and continues from there.
 //
-// The plain path is the last branch of replica.send. The branches before it are optimisations, each in a file
-// of its own: heartbeats.go, spare.go and large.go. They only delay a message or drop a repeated one, as a
-// network may do at any time, so none of them matters for safety.
+// The plain path is the call of AppendMessage near the end of replica.send. Two of the other branches are needed:
+// a follower that is behind the start of the log gets a snapshot (snapshots.go), and a node whose leader could not
+// commit stays out of elections for a while (impeded.go). The rest are optimisations: heartbeats.go, spare.go and
+// large.go. They only delay a message or drop a repeated one, as a network may do at any time, so none of them
+// matters for safety.
 
 // send encodes a message to another replica, or requests that a snapshot be sent.
 func (r *replica) send(m *raftpb.Message, fx *Effects) {
@@ -42,7 +44,7 @@ func (r *replica) send(m *raftpb.Message, fx *Effects) {
 		return
 	}
 	if m.GetType() == raftpb.MsgSnap {
-		r.pins[m.GetTo()] = r.log.offset
+		r.pins[m.GetTo()] = r.log.offset // keep the entries that the follower needs after the snapshot
 		fx.Snapshots = append(fx.Snapshots, SendSnapshot{
 			Group: r.c.Group,
 			To:    m.GetTo(),

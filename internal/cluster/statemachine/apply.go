@@ -18,13 +18,13 @@ func Refused(err error) bool { return err == ErrMoved || err == ErrLocked }
 // entry was executed.
 var ErrMoved error = raftgroup.RefusedError("the key belongs to another partition now")
 
-// ErrLocked refuses an entry that uses a key or a session of the pending batch. Nothing of the entry was
-// executed. The leader normally delays such an entry until the batch ends: see gate.go.
+// ErrLocked refuses an entry that uses a key or a session of the pending batch of transactions. Nothing of
+// the entry was executed. The leader normally delays such an entry until the transactions end: see gate.go.
 var ErrLocked error = raftgroup.RefusedError("a transaction across partitions has locked the key")
 
 // Apply applies the next entry to t. If a session has already sent the same write, the table does
 // not change, and sink gets the earlier results. ErrMoved and ErrLocked mean that the entry has no
-// effect, because another group has its keys now or a batch has locked them. After any other error
+// effect, because another group has its keys now or a transaction has locked them. After any other error
 // nothing has changed, and the node must stop. A shared entry is never refused as a whole.
 //
 // The four steps of a write are in applyWrite. After an entry with command.AppendSplit, call Fork.
@@ -65,7 +65,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	return nil
 }
 
-// write is an entry, or a member of a shared entry, on its way through the four steps of applyWrite.
+// write is one write on its way through the four steps of applyWrite.
 type write struct {
 	table       *store.Table
 	index, term uint64
@@ -77,7 +77,7 @@ type write struct {
 	hasSession bool
 }
 
-// applyWrite applies an entry that is not shared, or one member of a shared entry.
+// applyWrite applies an entry that is not shared, or one of the writes in a shared entry (shared.go).
 func (g *Group) applyWrite(t *store.Table, index, term uint64, entry []byte, sink command.Sink) error {
 	if err := g.refuse(entry); err != nil {
 		return err
@@ -103,7 +103,7 @@ func (g *Group) refuse(entry []byte) error {
 		return ErrMoved
 	}
 	if locks := g.Locks(); locks != nil {
-		// The messages of transactions pass, because only they can end the pending batch.
+		// The messages of transactions pass, because only they can release the locks.
 		if _, isMessage := command.TransactionOf(entry); !isMessage && locks.blocks(g.applier, entry) {
 			return ErrLocked
 		}
@@ -152,7 +152,7 @@ func (g *Group) stepBack(t *store.Table, index uint64, to int64) {
 //	the stored results   the write was executed before
 //	SessionExpired       the group can no longer tell whether it was
 //	Busy                 its predecessor was not executed, or the budget for replies is used up at present
-//	TooLarge             the replies of its batch can never be stored
+//	TooLarge             it has several ops, whose replies together are too large to be stored
 //
 // The budget is checked here and not in refuse, because a retry must get its stored results even if the budget
 // is used up.
@@ -166,6 +166,8 @@ func (g *Group) deduplicate(w *write) (isNew bool) {
 		if !isNew {
 			return false
 		}
+		// begin has added an empty outcome to the session s.last. That is s.recording, and the new sink fills it
+		// with the results. Its time decides how long the reply is protected from being dropped (ProtectedMs).
 		s.recording.at = w.logTime
 		if count != 1 || !s.canStoreAny(s.last) { // otherwise the reply need not be measured, which is expensive
 			replyBytes := g.applier.ReturnedBytes(w.table, w.index, w.entry)
@@ -197,7 +199,9 @@ func (g *Group) execute(w *write) error {
 		s.recordAll(w.entry, w.logTime)
 	}
 	if w.hasSession {
-		// deduplicate has not measured results without values, such as those of a batch of puts.
+		// deduplicate has measured only the values that the write returns. But many results without values, such
+		// as those of 1,000 puts, need memory too (o.extra; nil for one result without a value). If they exceed the
+		// budget, only the fact that the write was executed is kept, and a retry gets UnknownOutcome.
 		if o := s.recording; o.at != 0 && o.extra != nil && !s.canStore(s.last, w.session, o.size()) {
 			o.dropResults()
 		}
@@ -206,7 +210,8 @@ func (g *Group) execute(w *write) error {
 	return nil
 }
 
-// applyWatched changes the table, and records the changes that clients watch.
+// applyWatched changes the table, by command.Applier.Apply. If clients watch keys of this group, it also compares
+// these keys before and after the entry, and records their changes (watches.go).
 func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink command.Sink) error {
 	if upTo, ok := command.ForgetOf(entry); ok {
 		g.forget(upTo)

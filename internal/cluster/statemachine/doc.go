@@ -42,8 +42,13 @@
 // The stored results (Sessions) are part of the replicated state, and of its snapshots. So a new leader has them,
 // and so does a node after a restart. A result is dropped when a later write of the session acknowledges it, when
 // the session expires, or at a limit. A retry that the group can no longer judge gets SessionExpired or
-// UnknownOutcome, and is never executed again. A new write whose reply cannot be stored is not executed either
-// (replies.go), and neither is one whose predecessor was not (command.Session.After).
+// UnknownOutcome, and is never executed again. A write whose predecessor was not executed is not executed either
+// (command.Session.After).
+//
+// Stored results need memory, so a group has a budget for them (replies.go). It cannot simply execute a write and
+// forget the result: the reply of LPOP may be the only copy of the element. So step 3 measures the reply in advance.
+// If the budget is used up, the write is not executed, and the client gets Busy. The leader puts its node's limit
+// into the entry (command.ReplyBudget), so that all replicas decide alike.
 //
 // A write without an idempotency key skips step 3. If its leader fails, the client learns that the outcome is
 // unknown.
@@ -63,18 +68,34 @@
 //
 // # Timelines
 //
-// A new leader's first proposal names its timeline, and a group remembers where each one began (timeline.go).
+// A reader of the change log remembers the index that it has reached. But an index can be used twice. Suppose that
+// the reader is at index 100, and the cluster starts again from a copy of its files that ends at index 80. New
+// writes get the indexes 81 to 100, and the reader would skip them without an error.
+//
+// So a position also names a timeline: the random id of the process that wrote the entry. A new leader's first
+// proposal has that id, and the group remembers at which index each timeline began (timeline.go). In the example,
+// the reader's timeline now ends at index 80, so its position is refused (docs/decisions/0085).
 //
 // # Transactions across partitions
 //
-// A group applies the messages of package txn (participant.go; testdata/participant has traces). A prepared batch
-// locks keys and sessions (locks.go), and the leader delays the writes that meet a lock (gate.go).
+// Such transactions use two-phase commit, in which each group is a participant (participant.go;
+// testdata/participant has traces). The coordinator commits several transactions together, as a batch. Its
+// messages (package txn) are entries of the log, so a new leader knows every vote of the old one:
+//
+//	index 7   Prepare   checks the versions of the keys, stores the writes, locks the keys, and votes
+//	index 8   SET b 1   executed, if b is not locked
+//	index 9   Finish    applies the stored writes or drops them, and unlocks
+//
+// Between Prepare and Finish, the batch is pending. A group has at most one pending batch. It also locks the
+// sessions of its transactions (locks.go), because their retries cannot be judged before the outcome is known. The
+// leader delays a write that meets a lock until after the Finish (gate.go). Step 1 refuses one that is in the log
+// all the same.
 //
 // # Invariants
 //
 //   - last ≥ applied. Entries are applied one by one, without gaps.
 //   - The log time (the newest timestamp, unix ms) never goes back within a group, except by an entry
 //     with command.StepBack (docs/decisions/0023).
-//   - While a batch is pending, its keys do not change, and the time of the table stands still.
+//   - While a batch of transactions is pending, its keys do not change, and the time of the table stands still.
 //   - A record refused by the log leaves no trace.
 package statemachine

@@ -8,7 +8,7 @@
 //	Finish    applies or drops the stored writes, and unlocks. It cannot fail
 //	Fence     refuses older coordinators from now on, and reports what recovery needs
 //
-// Package replica applies the entries (participant.go), and partition.Writer.Participate proposes them.
+// Package statemachine applies the entries, and partition.Writer.Participate proposes them.
 // Each of them may be applied late or several times.
 //
 // # Encoding

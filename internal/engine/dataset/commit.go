@@ -32,7 +32,8 @@ func SortParts(parts []partition.Part) {
 	}
 }
 
-// Commit passes a write to the node. It is the only way from the engine to the log.
+// Commit passes a write to the node. All writes of the engine take this way to the log, except those of a
+// two-phase commit: package node/transactions proposes them with partition.Writer.Participate.
 //
 // On a single node, the entries are applied before Commit returns, and replies must wait until the log
 // is safe up to position. In a cluster, the entry is proposed to its Raft group, and its sink gets the

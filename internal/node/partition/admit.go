@@ -11,12 +11,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// admit decides whether a write may enter the log. It has all refusals of a write before it is appended or
-// proposed, so a new limit goes here. The shortcut LockStandalone skips admit, and must return false while the
-// limit is near. After an error, no part was executed. wal.ErrBusy is backpressure: the caller tries again soon.
+// admit decides whether a write may enter the log. It has the refusals that depend on the present state of the
+// node and the partition: shutdown, a claimed address, the role of a standby, a clock that is behind, a WriteLock,
+// leadership, and the limits of queue, entry size, disks and memory. A new limit of that kind goes here. The
+// shortcut LockStandalone skips admit, and must return false while the limit is near. After an error, no part was
+// executed. wal.ErrBusy is backpressure: the caller tries again soon.
 //
-// A refusal that depends on the entries before the write in the log cannot be decided here. It belongs to package
-// statemachine, where all replicas decide alike.
+// The other refusals of a write are, in the order of its way:
+//
+//	engine/admit.go          the request: rights, sizes, options; an early check of leader and memory
+//	engine/direct.go         a key that a job has reserved; a bundle that reads too much (Conn.write)
+//	submit_all.go            a write that was planned for a single node, which has joined a cluster since
+//	wal.Log.Append           on a single node: a full queue or disk, or a record that is too large
+//	raftgroup/full_disk.go   a disk that has no space when the loop takes the proposal
+//	raftgroup/propose.go     leadership was lost meanwhile; a transaction has locked a key for too long
+//	statemachine/apply.go    all that depends on earlier entries of the log, which all replicas decide alike
 //
 // The caller has called lockForWrite for all partitions. So CloseTables cannot remove a table during an admitted write.
 func (w *Writer) admit(parts []Part) error {
@@ -72,7 +81,7 @@ func (w *Writer) admit(parts []Part) error {
 			return wal.ErrBusy
 		case !p.raft.Leads() && !p.transferringLeadership():
 			return s.Reader.Leader(p)
-		case message != nil && message.unlimited:
+		case message != nil && message.unlimited: // it ends a transaction, and so frees locked keys
 			continue
 		case pendingBytes >= 2*c.QueueBytes, s.raftLoop.LogBytes() > c.QueueBytes+c.KeepBytes,
 			// A partition that makes no progress leaves the rest of the queue to the others.
@@ -98,8 +107,10 @@ func (w *Writer) admit(parts []Part) error {
 	return s.Limiter.Admit(growth)
 }
 
-// isClientWrite reports whether an entry changes keys for a client. The node's own entries have no sink, and
-// change only what has expired. A barrier has no writes, and the beginning of a watch changes no key.
+// isClientWrite reports whether an entry changes keys for a client. Three kinds of entries do not. The node's own
+// entries have no sink, and change only what has expired. Some messages of two-phase commit have no writes, such
+// as the empty transaction that marks the moment of a backup (its barrier). And the beginning of a watch changes
+// no key.
 func isClientWrite(writes []byte, sink Waiter) bool {
 	_, watches := command.WatchOf(writes)
 	return writes != nil && sink != nil && !watches

@@ -80,6 +80,9 @@ func (m *machine) Refusal(err error) error {
 
 // apply applies an entry to p. f is the partition that the entry creates; nil: none. p.mu is held,
 // or no other goroutine uses p.
+//
+// The entry passes three layers: recorder.Track.Apply records its effects for the change log,
+// statemachine.Group.Apply advances the log time and detects retries, and command.Applier.Apply changes the table.
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork.Fork, err error) {
 	err = p.applyAndRecord(index, term, entry, sink)
 	f = p.Splits.AfterApply(p.group, p.Table, p.set.c.Memory, entry)

@@ -14,7 +14,7 @@
 // # A replicated write
 //
 //  1. The client's goroutine calls Writer.Submit (submit.go). It takes Partition.proposing, and calls admit, which
-//     has every reason to refuse or delay a write: a new limit goes there (admit.go).
+//     checks the leadership and the node's limits. Its comment lists where else a write can be refused (admit.go).
 //  2. Writer.propose gives the entry its timestamp, and puts it into the inbox of the Raft loop. Submit returns.
 //  3. The loop appends the entry to the log, and sends it to the followers. It is committed when a majority of the
 //     replicas has stored it as durably as the fsync policy requires.
@@ -33,7 +33,7 @@
 // (standalone.go). That takes microseconds. Making the log safe takes longer, so only the reply waits for it:
 //
 //	pos, err := writer.Submit(p, now, entry, sink)  // applied; sink has the results
-//	log.FlushLog(pos)                               // once for a batch: start to make the log safe
+//	log.FlushLog(pos)                               // once for many writes: start to make the log safe
 //	log.Safe(pos)                                   // true: replies that depend on pos may be sent
 //	log.NotifyDurable(pos, f)                       // otherwise f is called later
 //

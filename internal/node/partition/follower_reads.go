@@ -7,7 +7,7 @@ import (
 )
 
 // A follower's read is only a shortcut, because the leader can execute the read, too. So the read never waits
-// for long, and after a failure the follower does not try again for a while. Package replica has the
+// for long, and after a failure the follower does not try again for a while. Package raftgroup has the
 // protocol (follower_reads.go).
 
 const (

@@ -61,8 +61,9 @@ type messageWaiter struct {
 	// For admit: the writes in a txn.Prepare, or nil; and how far their time is ahead of this node's clock.
 	writes  []byte
 	aheadMs int64
-	// unlimited is set for a message that ends a transaction. The transaction's locks stop other requests, so no
-	// limit may delay the message.
+	// unlimited exempts the message from the limits of queue, size, disk and memory. It is set for txn.Finish
+	// and txn.Fence, which are small and are needed to end a transaction. If a limit refused them, the
+	// transaction's keys would stay locked.
 	unlimited bool
 
 	done   func(txn.Answer, error)

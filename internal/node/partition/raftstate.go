@@ -32,7 +32,9 @@ import (
 //   - While a replica is being replaced or dropped, or has no data yet, it is not Readable.
 
 // RaftState is what the Raft loop has published about one replica: its role, its term and its progress. Requests
-// read it without a lock. Only the loop calls the methods that change it; all others are safe for concurrent use.
+// read it without a lock. The loop calls the methods that change it, with one exception: if another goroutine has
+// taken over the loop during a long entry, the former one still calls BeginApply, EndApply and SetApplied for the
+// rest of its raftgroup.Batch. The other methods are safe for concurrent use.
 // Times are in ms on the loop's clock.
 type RaftState struct {
 	nowMs         func() int64

@@ -28,13 +28,17 @@ const LargeEntryBytes = 1 << 20
 // the log. now is the node's time, see Now.
 //
 // On a single node, the entry is applied at once, and sink gets its results before Submit returns.
-// The caller calls FlushLog when its batch is complete, and sends no reply that depends on the write
+// The caller calls FlushLog after the last write at hand, and sends no reply that depends on the write
 // before it is Safe(pos). If the node is Clustered, Submit copies entry. sink gets the results and
 // Done, or Failed, later; pos is 0.
 //
-// After an error (wal.ErrBusy, wal.ErrNoSpace, wal.ErrTooLarge, wal.ErrClosed, memory.ErrLimit) the
-// write was not executed and will not be. If the log or the node has failed, Submit returns that
-// error: the process is about to end.
+// After one of these errors, the write was not executed and will not be:
+//
+//	*NotLeaderError, ErrNoLeader, ErrTransferring                   this node does not lead p
+//	wal.ErrBusy, wal.ErrNoSpace, wal.ErrTooLarge, memory.ErrLimit   a limit is reached
+//	wal.ErrClosed, ErrAddressClaimed, standby.ErrReadOnly           the node takes no writes
+//
+// If the log or the node has failed, Submit returns that error: the process is about to end.
 func (w *Writer) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
 	var pending pendingCallbacks
 	defer pending.run(w.set.Log) // after the lock is released

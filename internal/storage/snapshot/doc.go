@@ -114,7 +114,7 @@
 // has no suitable snapshot. The receiver calls [Receive]. They transfer the file byte for byte.
 //
 // At start, a node calls [Clean], then [LoadAll] with one table per group. Then it passes every record of
-// the log to the replica.Recovery of its group, which decides which records to apply and detects missing
+// the log to the raftgroup.Recovery of its group, which decides which records to apply and detects missing
 // records.
 //
 // # What it leaves out

@@ -73,7 +73,7 @@ type Loaded struct {
 // failed, a damaged file cannot be renamed, or ctx is done.
 //
 // Using an older snapshot is safe only if the log still has all later records. Pass the result and the log
-// to a replica.Recovery to check this.
+// to a raftgroup.Recovery to check this.
 func LoadAll(ctx context.Context, fs vfs.FS, dir string, groups []uint32, o LoadOptions) ([]Loaded, error) {
 	l, err := newLoader(fs, dir, groups, o)
 	if err != nil {

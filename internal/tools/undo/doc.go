@@ -33,7 +33,7 @@
 // # The age of a target
 //
 // The nodes refuse records that are older than the setting history, except to this package, because
-// its base snapshot is older than its target. So a caller first checks Past.Allows. It then calls Past.Hold,
+// its base snapshot is older than its target. So a caller first checks Past.Allows. It then calls Past.Retain,
 // because its own writes could push the base snapshot out of the change log.
 //
 // # Left out
