@@ -28,7 +28,7 @@ func (t *Table) NewDetachedValue() *DetachedValue {
 	v := newDetachedValue()
 	t.stripes[0].Lock()
 	defer t.stripes[0].Unlock()
-	v.table.rangeIndex = t.nodes
+	v.table.loadNodes = t.nodes
 	t.nodes.lend()
 	return v
 }
@@ -76,8 +76,8 @@ func (v *DetachedValue) MaxBytes() int64 {
 // Close gives up the value. Call it once.
 func (v *DetachedValue) Close() {
 	v.table.Close()
-	if rangeIndex := v.table.rangeIndex; rangeIndex != nil {
-		rangeIndex.takeBack()
+	if nodes := v.table.loadNodes; nodes != nil {
+		nodes.takeBack()
 	}
 }
 

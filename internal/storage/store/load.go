@@ -114,7 +114,7 @@ func (s *Stripe) Load(h uint64, e *Entry) error {
 		return errPart
 	}
 	if !c.large {
-		c.setNodes(cmp.Or(s.table.rangeIndex, s.shard.nodes))
+		c.setNodes(cmp.Or(s.table.loadNodes, s.shard.nodes))
 		c.grow()
 	}
 	c.take()
