@@ -346,7 +346,7 @@ func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
 			}
 			return nil
 		})
-		w.awaitError("upload a base of partition 2")
+		w.awaitError("upload a base snapshot of partition 2")
 		for end := time.Now().Add(1500 * time.Millisecond); time.Now().Before(end); { // one round of each partition
 			w.awaitStatus(func(s *wire.ArchiveStatus) bool {
 				if s.Complete {
