@@ -27,6 +27,9 @@ type replicaChecker struct {
 	open     map[*statemachine.Group]*hashingSink // the entry that a replica is applying
 	batches  batches
 	splitAt  time.Time // when a replica has last applied a split
+	// besideBatch has the writes that were applied between the PREPARE and the FINISH of a batch. A batch's writes
+	// get the index of its FINISH as their version, although its client may have had the reply before.
+	besideBatch []string
 	// duration returns how long a replica needs for an entry; nil: no time. See long_entries.go.
 	duration func(entry []byte) time.Duration
 }
@@ -82,6 +85,9 @@ func (v *replicaChecker) Applies(
 	v.reachSplitSteps(g, entry)
 	m := messageOf(entry)
 	if m == nil {
+		if g.Locks() != nil {
+			v.besideBatch = append(v.besideBatch, string(entry))
+		}
 		return o
 	}
 	if e.early {

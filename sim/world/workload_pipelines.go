@@ -5,6 +5,7 @@ package world
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -19,7 +20,8 @@ import (
 // once and in their order, without a hole behind an unknown outcome. Another connection only reads.
 //
 // Some pushes are followed by a SET of a new key in the same partition, and by an LLEN. The versions of these
-// keys must ascend, and each LLEN must have seen the earlier pushes and no later one.
+// keys must ascend, unless a SET has passed the FINISH of a batch (see replicaChecker.besideBatch). Each LLEN must
+// have seen the earlier pushes and no later one.
 //
 // Half of the connections mix commands with transactions and scripts whose first keys are in any partition.
 type pipelines struct {
@@ -230,7 +232,10 @@ func (l *pipelines) check(ctx context.Context) {
 				continue
 			}
 			version := integer(strings.Trim(got.Got, "[]"))
-			if version < max(newest, 1) {
+			passedBatch := slices.ContainsFunc(l.w.replicaChecker.besideBatch, func(entry string) bool {
+				return strings.Contains(entry, p.marker)
+			})
+			if version == 0 || version < newest && !passedBatch {
 				l.w.fail("%s has the version %d, but an earlier write has %d", p.marker, version, newest)
 			}
 			newest = version

@@ -40,7 +40,7 @@ var ceilings = map[string]int{
 	"lab":                22_200,
 	"packaging":          10,
 	"scripts":            940,
-	"sim":                74_540,
+	"sim":                74_600,
 	"test":               14_900,
 	"testkit":            31_440,
 	"vegadbtest":         500,
