@@ -23,7 +23,7 @@ type divided struct {
 func newDivided(t *testing.T) *divided {
 	d := &divided{t, NewGroup(types.Table(), 1, State{}), store.New(store.Options{}), 0}
 	t.Cleanup(d.table.Close)
-	d.SetConfiguration(raftgroup.Among(raftgroup.Replica{1, ring.NodeID{1}, raftgroup.Voter}, raftgroup.Replica{2, ring.NodeID{2}, raftgroup.Voter}))
+	d.SetConfiguration(raftgroup.Among(raftgroup.Replica{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}, raftgroup.Replica{ID: 2, Node: ring.NodeID{2}, Role: raftgroup.Voter}))
 	return d
 }
 
@@ -117,10 +117,10 @@ func TestSplit_ThatIsImpossibleHasNoEffect(t *testing.T) {
 		members []raftgroup.Replica
 		split   command.Split
 	}{
-		"while a replica is new":  {[]raftgroup.Replica{{1, ring.NodeID{1}, raftgroup.Voter}, {2, ring.NodeID{2}, raftgroup.Learner}}, command.Split{At: 100, Into: 9}},
-		"of slots that have gone": {[]raftgroup.Replica{{1, ring.NodeID{1}, raftgroup.Voter}}, command.Split{At: 9000, Into: 9}},
-		"into one that exists":    {[]raftgroup.Replica{{1, ring.NodeID{1}, raftgroup.Voter}}, command.Split{At: 100, Into: 5}},
-		"of all slots":            {[]raftgroup.Replica{{1, ring.NodeID{1}, raftgroup.Voter}}, command.Split{At: 0, Into: 9}},
+		"while a replica is new":  {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}, {ID: 2, Node: ring.NodeID{2}, Role: raftgroup.Learner}}, command.Split{At: 100, Into: 9}},
+		"of slots that have gone": {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 9000, Into: 9}},
+		"into one that exists":    {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 100, Into: 5}},
+		"of all slots":            {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 0, Into: 9}},
 	} {
 		d := newDivided(t)
 		if err := d.apply(split(9000, 5), nil); err != nil || d.Fork() == nil {
