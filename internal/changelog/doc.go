@@ -17,7 +17,8 @@
 //
 // That order is not always the order of real time. If a client writes a, and then b in another partition,
 // the Merger may deliver b first. A flush, a swap and the barrier of a backup are batches of all
-// partitions, so exactly the earlier writes come before them.
+// partitions, so exactly the earlier writes come before them. A batch across partitions is acknowledged before
+// its FINISH, and has the place of that entry. So a later write to another key may come before it.
 //
 // # Timelines
 //

@@ -10,7 +10,7 @@ import (
 )
 
 // epoch is the state of the coordinator during one term. It is only in memory: the next coordinator rebuilds
-// what it needs from the answers to FENCE.
+// this state from the partitions' answers to FENCE.
 type epoch struct {
 	*Coordinator
 	number uint64

@@ -32,7 +32,7 @@ type Inbox struct {
 	roundPending bool
 }
 
-// requests are what has arrived for one iteration.
+// requests are the events that have arrived for one iteration of the loop.
 type requests struct {
 	frames    []Frame
 	proposals []Proposal

@@ -178,7 +178,7 @@ func (r *Recovery) covered(rec *wal.Record) {
 	}
 }
 
-// dropTail forgets the entries that were held back, and what they have shown about the snapshot.
+// dropTail forgets the entries that were held back, and any conflict or gap between them and the snapshot.
 func (r *Recovery) dropTail() {
 	r.tail, r.last = r.tail[:0], r.returned
 	r.termAtBase, r.diverged = 0, false
