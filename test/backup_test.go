@@ -32,10 +32,10 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 	from, into := clustertest.Start(t, clustertest.Options{Nodes: 3}), clustertest.Start(t, clustertest.Options{Partitions: 4})
 	all := fill(within(t), t, from.Client(t), 200, 100)
 	dir := filepath.Join(t.TempDir(), "backup")
-	if code, said := vegaClient(t, from, "cluster", "backup", dir); code != 0 {
+	if code, said := vegaClient(t, from, "backup", dir); code != 0 {
 		t.Fatalf("backup: %s", said)
 	}
-	if code, said := vegaClient(t, into, "cluster", "restore", dir); code == 0 || !strings.Contains(said, "--into-other-cluster") {
+	if code, said := vegaClient(t, into, "restore", dir); code == 0 || !strings.Contains(said, "--into-other-cluster") {
 		t.Errorf("a restore into another cluster: %d %s", code, said)
 	}
 	whole := readFiles(t, dir)
@@ -46,21 +46,21 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 		}
 	}
 	whole.but(largest, damaged(whole[largest])).write(t, dir)
-	if code, said := vegaClient(t, into, "cluster", "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(said, largest) {
+	if code, said := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(said, largest) {
 		t.Errorf("a restore of a damaged backup: %d %s", code, said)
 	}
 	whole.write(t, dir)
 	if err := os.Remove(filepath.Join(dir, largest)); err != nil {
 		t.Fatal(err)
 	}
-	if code, said := vegaClient(t, into, "cluster", "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(said, largest) {
+	if code, said := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(said, largest) {
 		t.Errorf("a restore of a backup with a file missing: %d %s", code, said)
 	}
 	whole.write(t, dir)
 	if n, err := into.Client(t).Count(within(t)); err != nil || n != 0 {
 		t.Errorf("refused restores have written %d entries, %v", n, err)
 	}
-	if code, said := vegaClient(t, into, "cluster", "restore", dir, "--into-other-cluster"); code != 0 {
+	if code, said := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code != 0 {
 		t.Fatalf("a restore that is meant: %s", said)
 	}
 	shows(t, into.Node(1), all)

@@ -80,7 +80,7 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from imp
 	}
 	plan, err := undo.FromArchive(r).Plan(ctx, undo.Latest())
 	if err != nil {
-		return from, fmt.Errorf("%w; vega-client cluster undo --archive may restore an earlier moment", err)
+		return from, fmt.Errorf("%w; vega-client undo --archive may restore an earlier moment", err)
 	}
 	c.Logger.Info("importing " + plan.Describe())
 	if warning := plan.Warning(); warning != "" {

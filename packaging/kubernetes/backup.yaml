@@ -19,7 +19,7 @@ spec:
             - name: vega-client
               image: vegadb
               command: [/usr/local/bin/vega-client]
-              args: [cluster, backup, /backups, --keep=14]
+              args: [backup, /backups, --keep=14]
               env:
                 - {name: VEGA_ADDR, value: "vega:8342"}
                 - {name: VEGA_USER, value: ops}

@@ -99,7 +99,7 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: ticket}
             exp_annotations:
-              summary: "a has found a gap in the archive: run vega-client cluster backup verify"
+              summary: "a has found a gap in the archive: run vega-client backup verify"
               runbook: docs/operations.md#a-continuous-archive
       - {eval_time: 70m, alertname: VegaDBArchiveGap, exp_alerts: []}
 

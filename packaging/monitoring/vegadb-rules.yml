@@ -86,7 +86,7 @@ groups:
         expr: increase(vegadb_archive_gaps_total[1h]) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has found a gap in the archive: run vega-client cluster backup verify"
+          summary: "{{ $labels.instance }} has found a gap in the archive: run vega-client backup verify"
           runbook: docs/operations.md#a-continuous-archive
 
       # Memory and connections

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 )
 
-// backups is a workload that takes backups while the ledger changes, as vega-client cluster backup
+// backups is a workload that takes backups while the ledger changes, as vega-client backup
 // does. The power of its disk may be cut.
 //
 // A backup is either complete, or marked as incomplete. Each partition of a complete one is the

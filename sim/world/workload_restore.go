@@ -85,7 +85,7 @@ func largeEntries(rng *rand.Rand) (all []backup.Entry) {
 	return all
 }
 
-// restore loads a backup and more entries as vega-client cluster restore does, while a partition splits. The
+// restore loads a backup and more entries as vega-client restore does, while a partition splits. The
 // first attempt is interrupted. After a failure it begins again, as an operator would.
 func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Rand) bool {
 	ctx, cancel := timeLimit(time.Minute)

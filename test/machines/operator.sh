@@ -29,7 +29,7 @@ install -m 644 certs/ca.crt /etc/vegadb/ca.crt
 install -m 600 ops.password /etc/vegadb/backup.password
 systemctl enable --now vega-backup.timer
 systemctl restart vega-backup
-vega-client cluster backup verify /var/backups/vegadb/*Z
+vega-client backup verify /var/backups/vegadb/*Z
 
 # Upgrade without a pause: no acknowledged write is lost.
 vega-client bench --records 1000 --duration 1m --rate 100 --callers 4 --verify > bench.log 2>&1 &

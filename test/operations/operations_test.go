@@ -85,7 +85,7 @@ var steps = map[string]step{
 	"A backup every night": {before: func(p *player) {
 		p.sh(operator, "cp ops.password backup.password")
 	}, after: func(p *player) {
-		p.sh(operator, "vega-client cluster backup verify /var/backups/vegadb/*Z && grep vegadb_backup_last_success /var/lib/prometheus/node-exporter/vegadb-backup.prom")
+		p.sh(operator, "vega-client backup verify /var/backups/vegadb/*Z && grep vegadb_backup_last_success /var/lib/prometheus/node-exporter/vegadb-backup.prom")
 	}},
 	"Restore":           {before: func(p *player) { p.startOther("other", "10.1.0.1") }},
 	"A standby cluster": {before: func(p *player) { p.startOther("standby", "10.1.0.2") }},

@@ -28,7 +28,7 @@ func (a *app) openArchive(ctx context.Context, place string) (*archive.Reader, e
 	}
 	r, err := archive.Open(ctx, dir, a.timeline)
 	if errors.Is(err, archive.ErrFork) {
-		return nil, checkFailed(err.Error(), "name one with --timeline, or for good with: cluster backup choose")
+		return nil, checkFailed(err.Error(), "name one with --timeline, or for good with: vega-client backup choose")
 	}
 	return r, err
 }
@@ -42,12 +42,12 @@ func (a *app) backupChooseCommand() *cobra.Command {
 		Use:   "choose PLACE TIMELINE",
 		Short: "Choose the timeline of an archive that has forked",
 		Long: `An archive forks if a copy of the data is started, or if the data is set back. This command
-makes one timeline the one that verify, restore, undo and --import take. cluster backup
-verify lists the timelines, and cluster status names that of a running cluster.
+makes one timeline the one that verify, restore, undo and --import take. backup verify
+lists the timelines, and cluster status names that of a running cluster.
 
 It needs no server, and deletes nothing: --timeline reaches the others until archive-keep
 has passed. Stop their nodes first, or the fork returns.`,
-		Example: `  vega-client cluster backup choose s3://my-bucket/vegadb 9f3c01aa`,
+		Example: `  vega-client backup choose s3://my-bucket/vegadb 9f3c01aa`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, err := a.backupFolder(cmd.Context(), args[0])
 			if err == nil {
@@ -98,7 +98,7 @@ func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, targ
 	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
 		hint := status.ChangeLogReach(reachOf(past), a.env.Now())
 		if r != nil && len(r.Gaps()) > 0 {
-			hint = "cluster history --archive lists the gaps; cluster undo --archive restores a moment outside of them"
+			hint = "history --archive lists the gaps; undo --archive restores a moment outside of them"
 		}
 		return nil, refused("that moment cannot be restored: "+gap.Error(), hint)
 	}

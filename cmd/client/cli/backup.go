@@ -22,15 +22,15 @@ const s3Help = `DIR can be s3://BUCKET/PREFIX. Credentials come from AWS_ACCESS_
 AWS_SECRET_ACCESS_KEY, from ~/.aws/credentials, or from the role of the machine or pod. For
 another store than Amazon's, set AWS_ENDPOINT_URL.`
 
-func (a *app) clusterBackupCommand() *cobra.Command {
+func (a *app) backupCommand() *cobra.Command {
 	job := backupJob{options: backup.Options{Parallel: 2}}
 	cmd := &cobra.Command{
 		Use:   "backup DIR",
-		Short: "Back up all partitions into a directory while the cluster runs",
-		Long: `Back up all partitions into DIR. DIR must be empty or must not exist. The cluster continues
-to serve clients. The backup is the state of all partitions at one moment, and it includes
-every write that was acknowledged before the command started. Function libraries are
-included. This also works for a single server.
+		Short: "Back up all data into a directory while clients are served",
+		Long: `Back up a single server or a whole cluster into DIR. DIR must be empty or must not exist.
+Clients are served meanwhile. The backup is the state of all partitions at one moment, and it
+includes every write that was acknowledged before the command started. Function libraries
+are included. The user must be an administrator.
 
 DIR/BACKUP.json is written last. Without it, a backup is incomplete, and --resume continues
 it. The nodes keep its moment for a minute; after that, --resume receives all files again.
@@ -40,11 +40,11 @@ With --keep N, DIR is a directory of backups. Each run adds one, named after its
 them are left. The systemd timer vega-backup.timer uses this.
 
 ` + s3Help,
-		Example: `  vega-client cluster backup /backups/2030-01-31
-  vega-client cluster backup /backups/2030-01-31 --resume
-  vega-client cluster backup /backups --keep 14
-  vega-client cluster backup s3://my-bucket/vegadb --keep 14
-  vega-client cluster backup verify /backups/2030-01-31`,
+		Example: `  vega-client backup /backups/2030-01-31
+  vega-client backup /backups/2030-01-31 --resume
+  vega-client backup /backups --keep 14
+  vega-client backup s3://my-bucket/vegadb --keep 14
+  vega-client backup verify /backups/2030-01-31`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			job.dir = args[0]
 			switch {
@@ -83,7 +83,7 @@ func localPaths(paths ...string) error {
 	return nil
 }
 
-// backupJob is one run of cluster backup.
+// backupJob is one run of backup.
 type backupJob struct {
 	dir     string
 	keep    int    // 0: dir is the directory of this backup alone
@@ -206,7 +206,7 @@ an archive (cluster settings archive). Its gaps are listed, too, and a fork fail
 The result names the last moment that all partitions have.
 
 ` + s3Help,
-		Example: `  vega-client cluster backup verify /backups/2030-01-31`,
+		Example: `  vega-client backup verify /backups/2030-01-31`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			b, r, err := a.openBackupOrArchive(ctx, args[0])
@@ -246,7 +246,7 @@ func (a *app) openBackup(ctx context.Context, place string) (*backup.Backup, err
 	b, err := backup.Open(dir)
 	switch {
 	case errors.Is(err, backup.ErrIncomplete):
-		return nil, checkFailed(err.Error(), "vega-client cluster backup DIR --resume continues it")
+		return nil, checkFailed(err.Error(), "vega-client backup DIR --resume continues it")
 	case errors.Is(err, backup.ErrDamaged):
 		return nil, checkFailed(err.Error(), backupHint)
 	}

@@ -43,9 +43,9 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 	in := from
 	in.stdin = `{"key":"a list","value_type":"list","value":["first","second"]}` + "\n"
 	in.run(t, "load", "-", "--format", "jsonl").want(t, exitOK, "", "~loaded 1 record")
-	from.run(t, "cluster", "backup", dir).want(t, exitOK, "~7 partitions with 1,00", "")
-	from.run(t, "cluster", "backup", "verify", dir).want(t, exitOK, "~is complete and correct: 7 partitions, 1,00", "")
-	from.run(t, "--json", "cluster", "backup", "verify", dir).want(t, exitOK, `~"whole":true`, "")
+	from.run(t, "backup", dir).want(t, exitOK, "~7 partitions with 1,00", "")
+	from.run(t, "backup", "verify", dir).want(t, exitOK, "~is complete and correct: 7 partitions, 1,00", "")
+	from.run(t, "--json", "backup", "verify", dir).want(t, exitOK, `~"whole":true`, "")
 	for _, n := range []int{1, 7, 32} {
 		to := serve(t, partitions(n))
 		// What expires while the backup lies there is left out.
@@ -58,7 +58,7 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 				t.Fatal(r)
 			}
 		}
-		to.run(t, "cluster", "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1,003 entries (")
+		to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1,003 entries (")
 		to.run(t, "dbsize").want(t, exitOK, "1003\n", "")
 		to.run(t, "dump", "-", "--prefix", "a list").want(t, exitOK, `~"value":["first","second"]`, "~")
 		to.run(t, "get", "key-299").want(t, exitOK, strings.Repeat("v", 299)+"\n", "")
@@ -67,7 +67,7 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 		to.run(t, "ttl", "short").want(t, exitOK, "~35", "")
 		to.run(t, "ttl", "key-1").want(t, exitOK, "-1\n", "")
 		// Once more: nothing changes.
-		to.run(t, "--json", "cluster", "restore", dir, "--into-other-cluster", "--overwrite").want(t, exitOK, `~"restored":1003`, `~"open":true`)
+		to.run(t, "--json", "restore", dir, "--into-other-cluster", "--overwrite").want(t, exitOK, `~"restored":1003`, `~"open":true`)
 		to.run(t, "dbsize").want(t, exitOK, "1003\n", "")
 	}
 }
@@ -77,21 +77,21 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 func TestRestore_IntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
 	from, dir := serve(t, partitions(3)), filepath.Join(t.TempDir(), "b")
 	from.run(t, "set", "k", "old").want(t, exitOK, "OK\n", "")
-	from.run(t, "cluster", "backup", dir).want(t, exitOK, "~", "")
+	from.run(t, "backup", dir).want(t, exitOK, "~", "")
 	to := serve(t, partitions(3))
-	r := to.run(t, "cluster", "restore", dir)
+	r := to.run(t, "restore", dir)
 	r.want(t, exitCondition, "", "~the backup is from cluster ")
 	r.want(t, exitCondition, "", "~--into-other-cluster")
 	to.run(t, "dbsize").want(t, exitOK, "0\n", "")
-	to.run(t, "--json", "cluster", "restore", dir, "--overwrite").want(t, exitCondition, "", `~"status":"REFUSED"`)
-	to.run(t, "cluster", "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1 entry ")
+	to.run(t, "--json", "restore", dir, "--overwrite").want(t, exitCondition, "", `~"status":"REFUSED"`)
+	to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1 entry ")
 
 	// Its own cluster takes it back, once it is said that it may overwrite.
 	from.run(t, "set", "k", "new").want(t, exitOK, "OK\n", "")
 	from.run(t, "set", "other", "stays").want(t, exitOK, "~\n", "")
-	from.run(t, "cluster", "restore", dir).want(t, exitCondition, "", "~the cluster is not empty: it holds 2 entries")
+	from.run(t, "restore", dir).want(t, exitCondition, "", "~the cluster is not empty: it holds 2 entries")
 	from.run(t, "get", "k").want(t, exitOK, "new\n", "")
-	from.run(t, "cluster", "restore", dir, "--overwrite").want(t, exitOK, "", "~restored 1 entry ")
+	from.run(t, "restore", dir, "--overwrite").want(t, exitOK, "", "~restored 1 entry ")
 	from.run(t, "get", "k").want(t, exitOK, "old\n", "")
 	from.run(t, "get", "other").want(t, exitOK, "stays\n", "")
 }
@@ -99,7 +99,7 @@ func TestRestore_IntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
 func TestRestore_DamagedBackupIsNamedAndNothingIsWritten(t *testing.T) {
 	from, dir := serve(t, partitions(4)), filepath.Join(t.TempDir(), "b")
 	someData(t, from)
-	from.run(t, "cluster", "backup", dir).want(t, exitOK, "~", "")
+	from.run(t, "backup", dir).want(t, exitOK, "~", "")
 	last, gone := filepath.Join(dir, "partition-00003.snap"), filepath.Join(dir, "partition-00002.snap")
 	text, err := os.ReadFile(last)
 	if err != nil {
@@ -114,13 +114,13 @@ func TestRestore_DamagedBackupIsNamedAndNothingIsWritten(t *testing.T) {
 	}
 	to := serve(t, partitions(4))
 	for _, args := range [][]string{{"backup", "verify", dir}, {"restore", dir, "--into-other-cluster"}} {
-		r := to.run(t, append([]string{"cluster"}, args...)...)
+		r := to.run(t, args...)
 		r.want(t, exitCheck, "", "~"+last+" is damaged")
 		r.want(t, exitCheck, "", "~"+gone+" is missing")
 		r.want(t, exitCheck, "", "~2 files of 4 damaged, missing or unreadable")
 	}
 	to.run(t, "dbsize").want(t, exitOK, "0\n", "")
-	to.run(t, "--json", "cluster", "backup", "verify", dir).want(t, exitCheck, "", `~"status":"CHECK_FAILED"`)
+	to.run(t, "--json", "backup", "verify", dir).want(t, exitCheck, "", `~"status":"CHECK_FAILED"`)
 }
 
 func TestBackup_InterruptedBackupIsSaidToBeOne(t *testing.T) {
@@ -136,13 +136,13 @@ func TestBackup_InterruptedBackupIsSaidToBeOne(t *testing.T) {
 	if _, err := backup.Take(ctx, interrupted{c, cancel}, backup.Local(vfs.OS(), dir), backup.Options{Parallel: 1}); err == nil {
 		t.Fatal("not interrupted")
 	}
-	w.run(t, "cluster", "restore", dir).want(t, exitCheck, "", "~contains an incomplete backup of ")
-	w.run(t, "cluster", "backup", "verify", dir).want(t, exitCheck, "", "~1 of 2 partitions")
-	w.run(t, "cluster", "backup", dir).want(t, exitUsage, "", "~--resume")
-	w.run(t, "cluster", "backup", dir, "--resume").want(t, exitOK, "~2 partitions with 0 entries", "")
-	w.run(t, "cluster", "backup", dir).want(t, exitUsage, "", "~already contains a complete backup: choose another directory")
-	w.run(t, "cluster", "restore", t.TempDir()).want(t, exitError, "", "~contains no backup")
-	w.run(t, "cluster", "backup", filepath.Dir(dir)).want(t, exitUsage, "", "~is not empty")
+	w.run(t, "restore", dir).want(t, exitCheck, "", "~contains an incomplete backup of ")
+	w.run(t, "backup", "verify", dir).want(t, exitCheck, "", "~1 of 2 partitions")
+	w.run(t, "backup", dir).want(t, exitUsage, "", "~--resume")
+	w.run(t, "backup", dir, "--resume").want(t, exitOK, "~2 partitions with 0 entries", "")
+	w.run(t, "backup", dir).want(t, exitUsage, "", "~already contains a complete backup: choose another directory")
+	w.run(t, "restore", t.TempDir()).want(t, exitError, "", "~contains no backup")
+	w.run(t, "backup", filepath.Dir(dir)).want(t, exitUsage, "", "~is not empty")
 }
 
 // interrupted is a cluster of which partition 1 makes somebody press Ctrl-C.
@@ -161,7 +161,7 @@ func (c interrupted) Forward(ctx context.Context, partition int, req *wire.Reque
 func TestBackup_ManifestsAreForMachinesToo(t *testing.T) {
 	w, dir := serve(t, partitions(2)), filepath.Join(t.TempDir(), "b")
 	w.run(t, "set", "k", "v").want(t, exitOK, "OK\n", "")
-	w.run(t, "--json", "cluster", "backup", dir, "--parallel", "1").want(t, exitOK, `~"entries":1,"partitions":2`, "")
+	w.run(t, "--json", "backup", dir, "--parallel", "1").want(t, exitOK, `~"entries":1,"partitions":2`, "")
 	text, err := os.ReadFile(filepath.Join(dir, "BACKUP.json"))
 	var m struct {
 		Files []struct{ Name, SHA256 string }
@@ -175,12 +175,12 @@ func TestRestore_IgnoresALowerValueLimitAndNamesARefusedEntry(t *testing.T) {
 	from, dir := serve(t, func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 }), filepath.Join(t.TempDir(), "b")
 	from.stdin = strings.Repeat("x", 3<<19)
 	from.run(t, "-x", "set", "large").want(t, exitOK, "OK\n", "")
-	from.run(t, "cluster", "backup", dir).want(t, exitOK, "~", "")
+	from.run(t, "backup", dir).want(t, exitOK, "~", "")
 	to := serve(t) // its limit is 1 MiB
-	to.run(t, "cluster", "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1 entry")
+	to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1 entry")
 	to.run(t, "strlen", "large").want(t, exitOK, "1572864\n", "")
 	to.run(t, "acl", "setuser", "default", "resetkeys", "~other")
-	r := to.run(t, "cluster", "restore", dir, "--into-other-cluster", "--overwrite")
+	r := to.run(t, "restore", dir, "--into-other-cluster", "--overwrite")
 	if r.code == exitOK || !strings.Contains(r.err, "entry large: ") {
 		t.Errorf("without the right to the key: %+v", r)
 	}
@@ -189,7 +189,7 @@ func TestRestore_IgnoresALowerValueLimitAndNamesARefusedEntry(t *testing.T) {
 func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 	from, dir := serve(t, partitions(2)), t.TempDir()
 	folder, metrics := filepath.Join(dir, "backups"), filepath.Join(dir, "textfile", "vegadb-backup.prom")
-	from.run(t, "cluster", "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitOK, "~2 partitions with ", "")
+	from.run(t, "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitOK, "~2 partitions with ", "")
 	text, err := os.ReadFile(metrics)
 	if err != nil || !strings.Contains(string(text), "vegadb_backup_last_success_timestamp_seconds{") {
 		t.Errorf("%v: %s", err, text)
@@ -201,12 +201,12 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 		t.Errorf("temporary files are left: %v %v", files, err)
 	}
 	// A failure leaves the metrics as they were, so their age grows.
-	world{flags: []string{"--addr", "127.0.0.1:1", "--timeout", "100ms"}}.run(t, "cluster", "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitUnreachable, "", "~")
+	world{flags: []string{"--addr", "127.0.0.1:1", "--timeout", "100ms"}}.run(t, "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitUnreachable, "", "~")
 	if after, err := os.ReadFile(metrics); err != nil || string(after) != string(text) {
 		t.Errorf("%v: %s", err, after)
 	}
-	from.run(t, "cluster", "backup", folder, "--keep", "0").want(t, exitUsage, "", "~--keep must be at least 1")
-	from.run(t, "cluster", "backup", folder, "--keep", "3", "--resume").want(t, exitUsage, "", "~--resume needs")
+	from.run(t, "backup", folder, "--keep", "0").want(t, exitUsage, "", "~--keep must be at least 1")
+	from.run(t, "backup", folder, "--keep", "3", "--resume").want(t, exitUsage, "", "~--resume needs")
 }
 
 func TestRestore_SaysIfACacheHasEvictedItsEntries(t *testing.T) {
@@ -215,9 +215,9 @@ func TestRestore_SaysIfACacheHasEvictedItsEntries(t *testing.T) {
 		for i := range 60 {
 			from.run(t, "setrange", strconv.Itoa(i), "100000", "x")
 		}
-		from.run(t, "cluster", "backup", dir).want(t, exitOK, "~60 entries", "")
+		from.run(t, "backup", dir).want(t, exitOK, "~60 entries", "")
 		cache := serve(t, partitions(1), func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 4<<20, "allkeys-lru" })
-		cache.run(t, "cluster", "restore", dir, "--into-other-cluster", "--concurrency", "1").
+		cache.run(t, "restore", dir, "--into-other-cluster", "--concurrency", "1").
 			want(t, exitOK, "", "~evicted at the memory limit")
 	})
 }

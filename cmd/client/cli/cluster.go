@@ -19,15 +19,18 @@ import (
 func (a *app) clusterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "Show or change a cluster: nodes, placement, backups",
-		Long: `Show or change a cluster: nodes, placement of replicas, backups. Any node can execute
-these commands. --addr accepts several addresses, separated by commas, and uses the first
-that answers. The user must be an administrator.
+		Short: "Show or change a cluster: nodes, placement, shared settings",
+		Long: `Show or change a cluster: nodes, placement of replicas, shared settings. A single server
+is a cluster of one node, so status, settings and users work there, too. backup, restore,
+history and undo are commands of their own.
+
+Any node can execute these commands. --addr accepts several addresses, separated by commas,
+and uses the first that answers. The user must be an administrator.
 
 A NODE is an id, the first digits of an id, or an address of the node (host:port).`,
 		Example: `  vega-client cluster status
   vega-client cluster drain 3f2a --wait
-  vega-client cluster backup /backups/2030-01-31`,
+  vega-client cluster settings archive s3://my-bucket/vegadb`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return unknownCommand(cmd, args[0])
@@ -42,7 +45,6 @@ A NODE is an id, the first digits of an id, or an address of the node (host:port
 		a.clusterTransferCommand(), a.clusterSplitCommand(),
 		a.clusterRebalanceCommand(), a.clusterPauseCommand(), a.clusterResumeCommand(),
 		a.clusterSettingsCommand(), a.clusterUsersCommand(), a.clusterTokenCommand(),
-		a.clusterBackupCommand(), a.clusterRestoreCommand(), a.clusterHistoryCommand(), a.clusterUndoCommand(),
 	)
 	return cmd
 }

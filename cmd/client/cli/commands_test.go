@@ -81,16 +81,16 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		message string
 		args    []string
 	}{
-		{"want s3://BUCKET/PREFIX", []string{"cluster", "backup", "s3://key:secret@bucket/x"}},
-		{"URLs (gs://…) are not supported: give a local path or s3://", []string{"cluster", "backup", "verify", "gs://bucket/x"}},
+		{"want s3://BUCKET/PREFIX", []string{"backup", "s3://key:secret@bucket/x"}},
+		{"URLs (gs://…) are not supported: give a local path or s3://", []string{"backup", "verify", "gs://bucket/x"}},
 		{"URLs (https://…) are not supported", []string{"load", "https://example.com/dump.rdb"}},
 		{"URLs (s3://…) are not supported", []string{"dump", "s3://bucket/x.rdb"}},
-		{"the path is empty", []string{"cluster", "backup", ""}},
-		{"other machines (me@nas:…)", []string{"cluster", "backup", "me@nas:/backups"}},
+		{"the path is empty", []string{"backup", ""}},
+		{"other machines (me@nas:…)", []string{"backup", "me@nas:/backups"}},
 		{"other machines (10.0.0.7:…)", []string{"dump", "10.0.0.7:x.rdb"}},
 		{"--max-value-bytes: ", []string{"survey", "redis://127.0.0.1:1", "--max-value-bytes", "much"}},
-		{"is not supported here", []string{"cluster", "backup", "-"}},
-		{"is not supported here", []string{"cluster", "restore", "-"}},
+		{"is not supported here", []string{"backup", "-"}},
+		{"is not supported here", []string{"restore", "-"}},
 		{"write --addr before the command", []string{"del", "k", "--addr", "db:1"}},
 		{"a database is a number from 0 to 15", []string{"-n", "16", "get", "k"}},
 		{"--url: it does not begin with", []string{"-u", "http://db", "get", "k"}},

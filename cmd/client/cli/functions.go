@@ -58,7 +58,7 @@ func (a *app) dumpFunctions(ctx context.Context, out *loader.Output) error {
 	}
 	leftOut, err := out.AddFunctions(all)
 	if leftOut > 0 {
-		a.notef("left out: %s; the format rdb and cluster backup include them", countOf(leftOut,
+		a.notef("left out: %s; the format rdb and vega-client backup include them", countOf(leftOut,
 			"function library"))
 	}
 	return err

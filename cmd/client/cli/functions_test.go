@@ -35,8 +35,8 @@ func TestBackup_CarriesFunctionLibraries(t *testing.T) {
 		for w, answer := range map[*world]string{&from: "42", &to: "1"} {
 			w.run(t, "function", "load", library(answer)).want(t, exitOK, "one\n", "")
 		}
-		from.run(t, "cluster", "backup", dir).want(t, exitOK, "~backed up", "")
-		restore := []string{"cluster", "restore", dir, "--into-other-cluster"}
+		from.run(t, "backup", dir).want(t, exitOK, "~backed up", "")
+		restore := []string{"restore", dir, "--into-other-cluster"}
 		to.run(t, restore...).want(t, exitCondition, "", "~already has a function library")
 		to.run(t, append(restore, "--overwrite")...).want(t, exitOK, "", "~1 function library")
 		to.run(t, "fcall", "answer", "0").want(t, exitOK, "42\n", "")

@@ -17,19 +17,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-func (a *app) clusterHistoryCommand() *cobra.Command {
+func (a *app) historyCommand() *cobra.Command {
 	var place string
 	cmd := &cobra.Command{
 		Use:   "history",
-		Short: "List the flushes and swaps that cluster undo can take back",
-		Long: `Print how far back cluster undo reaches, and list each FLUSHALL, FLUSHDB and SWAPDB with
+		Short: "List the flushes and swaps that undo can take back",
+		Long: `Print how far back undo reaches, and list each FLUSHALL, FLUSHDB and SWAPDB with
 its time and user. The user is missing if the node that had the request does not answer.
 
 The state before a flush in a script or transaction is the state before all its writes.
 
 With --archive, no server is needed, and the gaps of the archive are listed, too.`,
-		Example: `  vega-client cluster history
-  vega-client cluster history --archive s3://my-bucket/vegadb`,
+		Example: `  vega-client history
+  vega-client history --archive s3://my-bucket/vegadb`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.listHistory(cmd.Context(), place) },
 	}
 	cmd.Flags().StringVar(&place, "archive", "", archiveFlagHelp)

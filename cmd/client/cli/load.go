@@ -115,7 +115,7 @@ func checkInput(file *os.File) (size int64, err error) {
 	case err != nil:
 		return 0, err
 	case info.IsDir():
-		return 0, fmt.Errorf("this is a directory. A backup needs cluster restore, and %w", rdb.ErrAppendOnly)
+		return 0, fmt.Errorf("this is a directory. A backup needs vega-client restore, and %w", rdb.ErrAppendOnly)
 	case !info.Mode().IsRegular():
 		return 0, nil
 	case loader.CommandsFollow(file, info.Size()):

@@ -39,15 +39,15 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		}
 
 		// A backup while it serves, and again when a node is gone.
-		w.run(t, "cluster", "backup", dir).want(t, exitOK, "~6 partitions with 1,00", "")
+		w.run(t, "backup", dir).want(t, exitOK, "~6 partitions with 1,00", "")
 		stop, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if err := c.Stop(stop, 2); err != nil {
 			t.Fatal(err)
 		}
 		w.run(t, "set", "later", "entry").want(t, exitOK, "~\n", "")
-		w.run(t, "cluster", "backup", dir+"2").want(t, exitOK, "~6 partitions with 1,00", "")
-		w.run(t, "cluster", "backup", "verify", dir+"2").want(t, exitOK, "~is complete and correct: 6 partitions", "")
+		w.run(t, "backup", dir+"2").want(t, exitOK, "~6 partitions with 1,00", "")
+		w.run(t, "backup", "verify", dir+"2").want(t, exitOK, "~is complete and correct: 6 partitions", "")
 		w.run(t, "cluster", "status", "--check").want(t, exitNotYet, "~ is down", "")
 		if _, err := c.Restart(2); err != nil {
 			t.Fatal(err)
@@ -56,13 +56,13 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 
 		// Back into a node alone, and into the cluster itself.
 		to := serve(t, partitions(3))
-		to.run(t, "cluster", "restore", dir+"2", "--into-other-cluster").want(t, exitOK, "", "~restored 1,003 entries (")
+		to.run(t, "restore", dir+"2", "--into-other-cluster").want(t, exitOK, "", "~restored 1,003 entries (")
 		to.run(t, "get", "later").want(t, exitOK, "entry\n", "")
 		to.run(t, "get", "key-299").want(t, exitOK, strings.Repeat("v", 299)+"\n", "")
 		w.run(t, "set", "later", "changed").want(t, exitOK, "~\n", "")
 		w.run(t, "del", "key-299").want(t, exitOK, "1\n", "")
-		w.run(t, "cluster", "restore", dir+"2").want(t, exitCondition, "", "~the cluster is not empty")
-		w.run(t, "cluster", "restore", dir+"2", "--overwrite").want(t, exitOK, "", "~restored 1,003 entries (")
+		w.run(t, "restore", dir+"2").want(t, exitCondition, "", "~the cluster is not empty")
+		w.run(t, "restore", dir+"2", "--overwrite").want(t, exitOK, "", "~restored 1,003 entries (")
 		w.run(t, "get", "later").want(t, exitOK, "entry\n", "")
 		w.run(t, "get", "key-299").want(t, exitOK, strings.Repeat("v", 299)+"\n", "")
 		w.run(t, "dbsize").want(t, exitOK, "1003\n", "")

@@ -77,6 +77,23 @@ func servesAllData(t *testing.T, w world) {
 	w.run(t, "CLUSTER", "NODES").want(t, exitOK, "~connected 0-16383", "")
 }
 
+func TestRestore_IsTheCommandOfRedisWithAKeyAndAValue(t *testing.T) {
+	tree := (&session{env: world{}.build(nil, nil, nil), shell: true}).tree()
+	for line, want := range map[string]bool{
+		"restore k 0 payload":         true,
+		"restore k 0":                 true, // with -x
+		"RESTORE -k 0 payload":        true,
+		"restore":                     false,
+		"restore dir":                 false,
+		"restore dir --overwrite":     false,
+		"restore --concurrency 2 dir": false,
+	} {
+		if got := isRedisCommand(tree, strings.Fields(line)); got != want {
+			t.Errorf("%s goes to the server: %v, want %v", line, got, want)
+		}
+	}
+}
+
 func TestRedisFlags_NameServerUserAndDatabase(t *testing.T) {
 	hash, err := auth.Hash("right")
 	if err != nil {

@@ -111,8 +111,8 @@ func flagError(_ *cobra.Command, err error) error {
 }
 
 // isRedisCommand reports whether words go to the server as they are. The others are a command of this
-// program. Three names are both: SCAN has a cursor, and dump and cluster nodes in lower case are the
-// program's.
+// program. Four names are both: SCAN has a cursor, RESTORE has more than one argument, and otherwise
+// dump, restore and cluster nodes in lower case are the program's.
 func isRedisCommand(root *cobra.Command, words []string) bool {
 	own := subcommand(root, words[0])
 	spec, length := specOf(words)
@@ -122,9 +122,17 @@ func isRedisCommand(root *cobra.Command, words []string) bool {
 	case spec.Name == "dump":
 		return words[0] != spec.Name
 	case spec.Name == "scan":
-		return len(words) > 1 && !strings.HasPrefix(words[1], "-")
+		return hasArguments(words, 1)
+	case spec.Name == "restore":
+		return words[0] != spec.Name || hasArguments(words, 2)
 	}
 	return length == 2 && (subcommand(own, words[1]) == nil || words[1] != strings.ToLower(words[1]))
+}
+
+// hasArguments reports whether n words that are no flags follow the name of a command.
+func hasArguments(words []string, n int) bool {
+	isFlag := func(word string) bool { return strings.HasPrefix(word, "-") }
+	return len(words) > n && !slices.ContainsFunc(words[1:n+1], isFlag)
 }
 
 // subcommand finds a command by its name, in any case.

@@ -23,12 +23,12 @@ type restoreFlags struct {
 	concurrency             int
 }
 
-func (a *app) clusterRestoreCommand() *cobra.Command {
+func (a *app) restoreCommand() *cobra.Command {
 	var r restoreFlags
 	cmd := &cobra.Command{
 		Use:   "restore DIR",
-		Short: "Write a backup's entries into a cluster of any size",
-		Long: `Write the entries and function libraries of a backup into a cluster of any size.
+		Short: "Write a backup's entries into a server or a cluster",
+		Long: `Write the entries and function libraries of a backup into a server or a cluster of any size.
 All files are verified first; if one is damaged, nothing is written. Entries keep their
 expiry, and each appears whole. All versions in the cluster rise above those of the backup,
 so fencing tokens stay valid. Expired entries are skipped. If a restore was interrupted,
@@ -41,9 +41,11 @@ key are replaced, and all others stay.
 DIR can also be an archive (cluster settings archive). Its newest state is then first
 written to the directory for temporary files (TMPDIR).
 
+With a key, a time to live and a value, or in capitals, RESTORE is the command of Redis.
+
 ` + s3Help,
-		Example: `  vega-client cluster restore /backups/2030-01-31 --into-other-cluster    into a new cluster
-  vega-client cluster restore /backups/2030-01-31 --overwrite             back to what it was`,
+		Example: `  vega-client restore /backups/2030-01-31 --into-other-cluster    into a new cluster
+  vega-client restore /backups/2030-01-31 --overwrite             back to what it was`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if r.concurrency < 1 {
 				return usagef("--concurrency must be at least 1")

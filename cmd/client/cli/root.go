@@ -13,6 +13,7 @@ import (
 const (
 	groupData   = "data"
 	groupBulk   = "bulk"
+	groupBackup = "backup"
 	groupServer = "server"
 )
 
@@ -56,6 +57,7 @@ the lines of standard input as commands.`,
 	root.AddGroup(
 		&cobra.Group{ID: groupData, Title: "Keys and values:"},
 		&cobra.Group{ID: groupBulk, Title: "Files and load:"},
+		&cobra.Group{ID: groupBackup, Title: "Backups and undo:"},
 		&cobra.Group{ID: groupServer, Title: "Server and cluster:"},
 	)
 	plainHelp(root)
@@ -78,6 +80,7 @@ the lines of standard input as commands.`,
 			a.dumpCommand(), a.loadCommand(), a.surveyCommand(), a.followCommand(), a.promoteCommand(),
 			a.leadCommand(), a.benchCommand(), a.checkCommand(),
 		},
+		groupBackup: {a.backupCommand(), a.restoreCommand(), a.historyCommand(), a.undoCommand()},
 		groupServer: {a.clusterCommand(), a.versionCommand(), a.licensesCommand()},
 	} {
 		for _, c := range commands {

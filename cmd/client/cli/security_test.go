@@ -113,8 +113,8 @@ func TestRestoreAndPromote_SayWhichUsersApply(t *testing.T) {
 			c.InMemory, c.DataDir, c.RequirePass, c.ACLPasswordHash = false, t.TempDir(), password, "sha256"
 		})
 		w.env["VEGA_PASSWORD"] = password
-		w.run(t, "cluster", "backup", dir).want(t, exitOK, "~backed up", "")
-		w.run(t, "cluster", "restore", dir).want(t, exitOK, "", want)
+		w.run(t, "backup", dir).want(t, exitOK, "~backed up", "")
+		w.run(t, "restore", dir).want(t, exitOK, "", want)
 
 		db := inprocess.Open(t, client.Options{Addresses: []string{w.env["VEGA_ADDR"]}, Password: password})
 		if _, err := db.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`)); err != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 )
 
-// undoJob is one run of cluster undo.
+// undoJob is one run of undo.
 type undoJob struct {
 	to, before       string
 	into, archive    string
@@ -30,18 +30,18 @@ type undoJob struct {
 	dryRun           bool
 }
 
-func (a *app) clusterUndoCommand() *cobra.Command {
+func (a *app) undoCommand() *cobra.Command {
 	var job undoJob
 	cmd := &cobra.Command{
 		Use:   "undo (--to TIME | --before EVENT)",
 		Short: "Bring back the keys of an earlier moment",
 		Long: `Make the state of an earlier moment from the change log on the nodes' disks. No transaction
-is torn, and the state before a flush or a swap is exact. cluster history lists the events.
+is torn, and the state before a flush or a swap is exact. vega-client history lists the events.
 
-The keys go into the running cluster, not at one moment. Without --overwrite or --exact,
-only missing keys are written. As with any write, a full cache evicts others for them.
-With --into, the cluster stays as it is, and the state becomes a backup for cluster restore
-or vega-server --import. With --archive and --into, no server is needed.
+The keys go into the running server or cluster, not at one moment. Without --overwrite or
+--exact, only missing keys are written. As with any write, a full cache evicts others for
+them. With --into, the data stays as it is, and the state becomes a backup for vega-client
+restore or vega-server --import. With --archive and --into, no server is needed.
 
 Functions, users and settings have no change log. The cluster keeps them, and a backup gets
 the newest functions.
@@ -51,11 +51,11 @@ for another run: for an hour, or until a run for all keys has succeeded.
 
 The client needs the memory of the largest partition. Without --into, it also keeps a
 backup of the selected keys in the directory for temporary files (TMPDIR).`,
-		Example: `  vega-client cluster undo --before last --dry-run        what would come back?
-  vega-client cluster undo --before 4711                  undo the flush with this id
-  vega-client cluster undo --to 5m --prefix cart: --overwrite
-  vega-client cluster undo --to 2030-01-31T04:00:00Z --into /backups/at-four
-  vega-client cluster undo --archive s3://my-bucket/vegadb --before last --into /backups/b`,
+		Example: `  vega-client undo --before last --dry-run        what would come back?
+  vega-client undo --before 4711                  undo the flush with this id
+  vega-client undo --to 5m --prefix cart: --overwrite
+  vega-client undo --to 2030-01-31T04:00:00Z --into /backups/at-four
+  vega-client undo --archive s3://my-bucket/vegadb --before last --into /backups/b`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := job.check(a.session.conn.database); err != nil {
@@ -81,7 +81,7 @@ backup of the selected keys in the directory for temporary files (TMPDIR).`,
 func (j *undoJob) check(selected int) error {
 	switch {
 	case (j.to == "") == (j.before == ""):
-		return usagef("give either --to or --before; cluster history lists the events")
+		return usagef("give either --to or --before; vega-client history lists the events")
 	case j.into != "" && (j.overwrite || j.exact || j.dryRun):
 		return usagef("--into does not change the cluster: leave out --overwrite, --exact and --dry-run")
 	case selected != 0:
@@ -123,13 +123,13 @@ func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (u
 	for _, e := range slices.Backward(events) {
 		switch {
 		case j.before == "last" && e.GapFollows:
-			hint := "a later one may be in the gap: give an id from cluster history"
+			hint := "a later one may be in the gap: give an id from vega-client history"
 			return undo.Target{}, refused("the change log has a gap after the last known flush or swap", hint)
 		case j.before == "last", j.before == strconv.FormatUint(e.ID, 10):
 			return e.Before(), nil
 		}
 	}
-	return undo.Target{}, refused("the change log has no event "+j.before, "see cluster history")
+	return undo.Target{}, refused("the change log has no event "+j.before, "see vega-client history")
 }
 
 func (a *app) undo(ctx context.Context, job *undoJob) error {
@@ -177,7 +177,7 @@ func (a *app) undoTo(
 			return err
 		}
 		if topology.ClusterID != archived.ClusterID {
-			return refused("the archive is from another cluster", "use --into, and then cluster restore")
+			return refused("the archive is from another cluster", "use --into, and then vega-client restore")
 		}
 	}
 	return a.undoInPlace(ctx, db, plan, job)

@@ -17,14 +17,14 @@ func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
 		c.Fsync, c.Partitions = "never", 2
 	})
 	undo := func(args ...string) result {
-		return w.run(t, append([]string{"cluster", "undo", "--before", "last"}, args...)...)
+		return w.run(t, append([]string{"undo", "--before", "last"}, args...)...)
 	}
 	undo().want(t, exitCondition, "", "~no event last")
 	w.run(t, "mset", "a:1", "old", "a:2", "old", "b:1", "old")
 	w.run(t, "-n", "3", "hset", "a:h", "f", "old")
 	w.run(t, "flushall")
 	w.run(t, "mset", "a:2", "new", "a:3", "new")
-	w.run(t, "cluster", "history").want(t, exitOK, "~FLUSHALL  default", "")
+	w.run(t, "history").want(t, exitOK, "~FLUSHALL  default", "")
 
 	undo("--dry-run", "--exact").want(t, exitOK, "~missing now: 3 keys, would be written\n"+
 		"  still there: 1 key, would be replaced\n  made later: 1 key, would be deleted\n", "")
@@ -40,8 +40,8 @@ func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
 
 	into := filepath.Join(t.TempDir(), "before")
 	undo("--into", into).want(t, exitOK, "~4 entries\nit has no function libraries", "")
-	w.run(t, "cluster", "backup", "verify", into).want(t, exitOK, "~complete and correct", "")
-	w.run(t, "cluster", "undo", "--to", "-5m").want(t, exitUsage, "", "~want a past time")
+	w.run(t, "backup", "verify", into).want(t, exitOK, "~complete and correct", "")
+	w.run(t, "undo", "--to", "-5m").want(t, exitUsage, "", "~want a past time")
 
 	lost, _ := filepath.Glob(filepath.Join(dir, "history", "p00001-*"))
 	for _, path := range lost {
@@ -65,8 +65,8 @@ func TestUndo_FindsAFlushInAScript(t *testing.T) {
 	w.run(t, "set", "d", "new")
 	w.run(t, "set", "e", "new")
 	w.run(t, "flushall", "nonsense") // it fails
-	w.run(t, "cluster", "history").want(t, exitOK, "~FLUSHDB 0 (script or transaction)  default", "")
-	w.run(t, "cluster", "undo", "--before", "last", "--exact").want(t, exitOK, "~made later: 4 keys, deleted", "")
+	w.run(t, "history").want(t, exitOK, "~FLUSHDB 0 (script or transaction)  default", "")
+	w.run(t, "undo", "--before", "last", "--exact").want(t, exitOK, "~made later: 4 keys, deleted", "")
 	w.run(t, "get", "a").want(t, exitOK, "old\n", "")
 }
 
@@ -87,7 +87,7 @@ func TestUndo_AtTheMemoryLimit(t *testing.T) {
 			})
 			w.run(t, "eval", fillScript, "0", "old").want(t, exitOK, "\n", "")
 			w.run(t, "swapdb", "0", "1").want(t, exitOK, "OK\n", "")
-			w.run(t, "cluster", "undo", "--before", "last", tc.flag).want(t, exitOK, tc.want, "")
+			w.run(t, "undo", "--before", "last", tc.flag).want(t, exitOK, tc.want, "")
 		})
 	}
 }
@@ -107,7 +107,7 @@ func TestUndo_NamesKeptKeysAndLeavesAnAuditLine(t *testing.T) {
 	w.run(t, "-n", "3", "rpush", "queue", "1", "2")
 	w.run(t, "flushall")
 	w.run(t, "-n", "3", "rpush", "queue", "3")
-	undo := []string{"cluster", "undo", "--before", "last"}
+	undo := []string{"undo", "--before", "last"}
 	w.run(t, undo...).want(t, exitOK, "~1 key, kept (see --overwrite)\n    \"queue\" in database 3\n", "")
 	w.run(t, append(undo, "--json")...).want(t, exitOK, `~"kept":[{"database":3,"key":"queue"}]`, "")
 	w.run(t, append(undo, "--exact", "--dry-run")...)
@@ -118,8 +118,8 @@ func TestUndo_NamesKeptKeysAndLeavesAnAuditLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.run(t, "load", lines)
-	w.run(t, "cluster", "backup", saved)
-	w.run(t, "cluster", "restore", saved, "--overwrite")
+	w.run(t, "backup", saved)
+	w.run(t, "restore", saved, "--overwrite")
 	if r := w.run(t, "vega", "version", "key"); len(r.out) < len("1000000000") {
 		t.Errorf("the version after a restore has no margin: %s", r.out)
 	}

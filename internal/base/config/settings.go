@@ -334,7 +334,7 @@ func logSettings(c *Server) []*Setting {
 		{
 			Name: "history", Example: "24h",
 			Help:   "how long to keep the committed changes on the disk; 0 to record none",
-			Detail: "The change feed and cluster undo read them, and get nothing older. Use the same value on all nodes.",
+			Detail: "The change feed and undo read them, and get nothing older. Use the same value on all nodes.",
 			value:  durationValue{&c.History, time.Minute, maxDuration, true},
 		},
 		{

@@ -85,7 +85,7 @@ func (s *surveyor) reportFork(own *timeline) error {
 	other := own.others[0].named
 	s.rivals.Store(&rivals)
 	problem := fmt.Sprintf("it has forked: this cluster is on timeline %v, but node %s has uploaded timeline %v. "+
-		"Stop the copy, if one runs. To keep this cluster's timeline: vega-client cluster backup choose %s %[1]v",
+		"Stop the copy, if one runs. To keep this cluster's timeline: vega-client backup choose %s %[1]v",
 		own.named.Timeline, other.Addr, other.Timeline, s.root)
 	s.update(jobSurvey, func(j *job) { j.whole, j.problem = false, problem })
 	return errors.New(problem)

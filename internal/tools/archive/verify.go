@@ -48,7 +48,7 @@ func (t *track) spans(partition int) (joined []span) {
 	return joined
 }
 
-// FormatTime formats unix ms as cluster undo --to takes them.
+// FormatTime formats unix ms as undo --to takes them.
 func FormatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
 
 // Gaps returns an error for each time after a partition's first base snapshot that cannot be restored.

@@ -1,5 +1,5 @@
 // Package backup writes a backup of a running cluster to a Folder, and reads it back. It implements
-// vega-client cluster backup.
+// vega-client backup.
 //
 //	dir := backup.Local(vfs.OS(), "backup-monday") // or s3.Open
 //	manifest, err := backup.Take(ctx, client, dir, backup.Options{})

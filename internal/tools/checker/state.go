@@ -34,7 +34,7 @@ func StateOf(ctx context.Context, b *backup.Backup) (State, error) {
 	return s, nil
 }
 
-// Restored returns the state that vega-client cluster undo makes for a target.
+// Restored returns the state that vega-client undo makes for a target.
 func Restored(ctx context.Context, past *undo.Past, target undo.Target) (State, error) {
 	plan, err := past.Plan(ctx, target)
 	if err != nil {

@@ -129,7 +129,7 @@ func (k *remoteKey) withExpiries(fields []rdb.Element) []rdb.Element {
 	return kept
 }
 
-var errListChanges = errors.New("the list changes faster than it can be read: stop its writers, or use cluster backup")
+var errListChanges = errors.New("the list changes faster than it can be read: stop its writers, or take a backup")
 
 // list reads all elements. A change moves their positions, so the list must have the same version
 // before and after.

@@ -1,5 +1,5 @@
 // Package undo makes an earlier state of a cluster from its change log. It implements vega-client cluster
-// history and cluster undo.
+// history and undo.
 //
 //	past, err := undo.Open(ctx, client)
 //	events, err := past.Events(ctx)                // flushes and swaps

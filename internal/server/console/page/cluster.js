@@ -55,7 +55,7 @@ function backup() {
   if (!rights.backup) return null;
   const form = h('form', { method: 'post', action: '/console/backup', hidden: true });
   return [form, h('button', { onclick: () => ask({ question: 'Back up all partitions?', button: 'Download',
-    text: 'Your browser downloads a tar archive with the state of every partition, while clients are served. To restore it: tar x, then vega-client cluster restore DIR.' }, () => form.submit()) }, 'Back up')];
+    text: 'Your browser downloads a tar archive with the state of every partition, while clients are served. To restore it: tar x, then vega-client restore DIR.' }, () => form.submit()) }, 'Back up')];
 }
 
 function drawNodes() {
