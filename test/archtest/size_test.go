@@ -19,7 +19,7 @@ var ceilings = map[string]int{
 	".":                  1_770,
 	"bench":              12_000,
 	"client":             52_370,
-	"cmd":                55_280,
+	"cmd":                55_770,
 	"examples":           350,
 	"internal/app":       7_820,
 	"internal/auth":      17_340,

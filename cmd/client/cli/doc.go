@@ -20,10 +20,10 @@
 //
 // # Output
 //
-// Standard output holds only results. On a terminal, unprintable bytes are quoted, and colours are used
-// unless NO_COLOR or --no-color is set. In a pipe or a file, replies are raw, as those of redis-cli. With --json,
-// every result is one line of JSON; entries have the fields of dump files. Progress, hints and errors go
-// to standard error.
+// Standard output holds only results. On a terminal, unprintable bytes are quoted, JSON values are indented,
+// and colours are used unless NO_COLOR or --no-color is set. In a pipe or a file, replies are raw, as those
+// of redis-cli. With --json, every result is one line of JSON; entries have the fields of dump files. Progress,
+// hints and errors go to standard error.
 //
 // # Exit codes
 //

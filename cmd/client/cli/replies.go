@@ -38,7 +38,7 @@ var textCommands = []string{
 	"latency|graph", "memory|doctor", "memory|malloc-stats", "vega|info",
 }
 
-// formatReply returns a reply as it is printed. spec may be nil.
+// formatReply returns a reply as it is printed. It may change v. spec may be nil.
 func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
 	f := &a.session.replies
 	isText := v.Kind == '=' || v.Kind == '$' && spec != nil && slices.Contains(textCommands, spec.FullName())
@@ -52,6 +52,7 @@ func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
 	case f.raw:
 		return append(appendRaw(nil, v, f.between), f.after...)
 	}
+	indentJSON(v, spec != nil && slices.Contains(jsonCommands, spec.Name))
 	return appendReadable(nil, v, "", a.outStyle())
 }
 
@@ -105,7 +106,7 @@ func appendRaw(dst []byte, v *resp.Value, between string) []byte {
 // appendReadable appends a reply for people, with a line end. All lines but the first begin with indent.
 func appendReadable(dst []byte, v *resp.Value, indent string, s style) []byte {
 	if len(v.Elements) == 0 {
-		return append(append(dst, describe(v, s)...), '\n')
+		return append(dst, strings.ReplaceAll(describe(v, s), "\n", "\n"+indent)+"\n"...)
 	}
 	mark, step := ")", 1
 	switch v.Kind {
@@ -138,7 +139,7 @@ func appendReadable(dst []byte, v *resp.Value, indent string, s style) []byte {
 func spansLines(v *resp.Value) bool {
 	switch n := len(v.Elements); {
 	case n == 0:
-		return false
+		return v.Kind == kindJSON && slices.Contains(v.Bulk, '\n')
 	case n == 1, n == 2 && v.Kind == '%':
 		return spansLines(&v.Elements[n-1])
 	}
