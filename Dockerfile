@@ -1,4 +1,5 @@
 # vega-server, vega-client and vega-router as static binaries in an otherwise empty image, run by a user without rights.
+# No image is published: build it in a clone.
 #
 #   docker build -t vegadb .
 #   docker run -p 127.0.0.1:8342:8342 -v vega-data:/data vegadb

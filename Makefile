@@ -8,6 +8,7 @@ STAMP       ?= -X github.com/prakashpandey/vegadb/internal/base/version.commit=$
 PGO         ?= packaging/vega-server.pgo
 TIME        ?= 30s
 FROM        ?= HEAD~1
+PREFIX      ?= /usr/local
 ARGS        ?=
 RUN         ?= .
 ROWS        ?= all
@@ -23,6 +24,9 @@ KEYS        ?= 100000
 SEAWEED     ?= $(CURDIR)/dist/seaweedfs
 VALKEY      ?= $(CURDIR)/dist/valkey
 PROGRAMS    ?= $(CURDIR)/dist/programs
+
+INSTALLED  = $(DESTDIR)$(PREFIX)
+MONITORING = $(addprefix packaging/monitoring/,prometheus.yml vegadb-rules.yml grafana-dashboard.json)
 
 # Packages with goroutines that share memory; the race detector is slow, so it runs where it can find something.
 RACE ?= ./client ./internal/server ./internal/server/session ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
@@ -42,6 +46,16 @@ build: ## build vega-server, vega-client and vega-router into the current direct
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -pgo $(PGO) -o vega-server ./cmd/server
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -o vega-client ./cmd/client
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "$(STAMP)" -o vega-router ./cmd/router
+
+# It does not depend on build, because root often has no Go.
+.PHONY: install
+install: ## after build: copy the programs, systemd units and examples to PREFIX (/usr/local), below DESTDIR if that is set
+	@test -f vega-server -a -f vega-client -a -f vega-router || { echo "run make build first"; exit 1; }
+	install -d "$(INSTALLED)/bin" "$(INSTALLED)/lib/systemd/system" "$(INSTALLED)/share/doc/vegadb/monitoring"
+	install -m 755 vega-server vega-client vega-router "$(INSTALLED)/bin"
+	install -m 644 packaging/*.service packaging/*.timer "$(INSTALLED)/lib/systemd/system"
+	install -m 644 packaging/*.conf packaging/*.toml packaging/users.acl "$(INSTALLED)/share/doc/vegadb"
+	install -m 644 $(MONITORING) "$(INSTALLED)/share/doc/vegadb/monitoring"
 
 .PHONY: lint
 lint: ## gofmt, vet, staticcheck, and a build for other systems
@@ -101,7 +115,7 @@ test-packaging: ## the release, the alerts in a real Prometheus, every command o
 	$(GO) vet -tags release ./test/release
 	$(GO) test -count=1 -timeout 30m -tags release ./test/release
 	@command -v prometheus >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq prometheus; }
-	cd packaging/monitoring && promtool check config prometheus.yml && promtool test rules vegadb-rules-test.yml
+	cd packaging/monitoring && promtool check config --syntax-only prometheus.yml && promtool test rules vegadb-rules-test.yml
 	$(GO) test -count=1 -tags prometheus ./packaging/monitoring
 	$(GO) vet -tags operations ./test/operations
 	$(GO) test -count=1 -timeout 30m -tags operations ./test/operations
@@ -179,11 +193,11 @@ fuzz: ## every fuzz target for TIME each (TIME=30s)
 	./scripts/fuzz.sh $(TIME)
 
 .PHONY: bench-peers
-bench-peers: build ## measure beside Redis, Valkey and etcd (ROWS=readme ROUNDS=5 ARGS=--quick, --update-docs or "--against FILE")
+bench-peers: build ## measure beside Redis, Valkey and etcd (ROWS=readme ROUNDS=5 ARGS=--quick, --update-docs or "--against FILE"; bench-cluster: the rows of three nodes)
 	$(GO) -C bench run ./cmd/compare --rows '$(ROWS)' --rounds $(ROUNDS) --libraries $(PROGRAMS) $(ARGS)
 
 .PHONY: bench-cluster
-bench-cluster: ## bench-peers with the rows of three nodes
+bench-cluster:
 	$(MAKE) bench-peers ROWS=quorum-writes,linearizable-reads,limiter,queue,queue-slow-disk,cluster-jobs,failover,pipelined-writes,pipelined-reads,follower,12-partitions
 
 .PHONY: endurance

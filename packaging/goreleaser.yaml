@@ -58,7 +58,8 @@ nfpms:
       - {src: packaging/*.timer, dst: /usr/lib/systemd/system/, file_info: *readable}
       - {src: packaging/vega-server-cluster.conf, dst: /usr/share/doc/vegadb/, file_info: *readable}
       - {src: packaging/users.acl, dst: /usr/share/doc/vegadb/, file_info: *readable}
-      - {src: packaging/vega-server.toml, dst: /usr/share/doc/vegadb/, file_info: *readable}
+      - {src: packaging/*.toml, dst: /usr/share/doc/vegadb/, file_info: *readable}
+      - {src: "packaging/monitoring/{prometheus.yml,vegadb-rules.yml,grafana-dashboard.json}", dst: /usr/share/doc/vegadb/monitoring/, file_info: *readable}
       - {src: internal/base/licenses/LICENSES.txt, dst: /usr/share/doc/vegadb/copyright, file_info: *readable}
 
 sboms:

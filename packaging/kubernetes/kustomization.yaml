@@ -6,6 +6,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: vegadb
+# No image is published. Build one (docker build -t REGISTRY/vegadb:TAG .), push it, and put its name and tag here.
 images:
-  - {name: vegadb, newName: vegadb, newTag: latest}   # where your image is
+  - {name: vegadb, newName: vegadb, newTag: latest}
 resources: [vega.yaml, backup.yaml]

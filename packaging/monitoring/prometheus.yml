@@ -1,9 +1,9 @@
-# Prometheus watches the nodes of a VegaDB cluster. Put the rules file beside this one.
+# Prometheus watches the cluster of docs/operations.md, which has TLS and users.
 #
 #   prometheus --config.file=prometheus.yml
 #
-# The targets are the nodes' admin addresses (--admin-addr). A node that runs with a users file asks for
-# a password there too: add basic_auth with a user who may run INFO.
+# Put three files beside this one: vegadb-rules.yml, the cluster's ca.crt, and prometheus.password
+# with the password of the user prometheus. That user needs one right: +info.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -13,5 +13,11 @@ rule_files:
 
 scrape_configs:
   - job_name: vegadb
+    # For nodes without admin-tls, remove these two lines.
+    scheme: https
+    tls_config: {ca_file: ca.crt}
+    # For nodes without users, remove this line.
+    basic_auth: {username: prometheus, password_file: prometheus.password}
     static_configs:
-      - targets: ["127.0.0.1:8343"]
+      # The nodes' admin addresses. A host name must be in the node's certificate and in admin-hosts.
+      - targets: ["10.0.0.1:8343", "10.0.0.2:8343", "10.0.0.3:8343"]

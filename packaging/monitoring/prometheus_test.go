@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -109,6 +110,10 @@ func dashboardQueries(t *testing.T) map[string][]string {
 // prometheus is the address of a running server's API.
 type prometheus string
 
+// security matches the lines of prometheus.yml that are to be removed for nodes without TLS and users.
+// Package test/operations runs the file with them.
+var security = regexp.MustCompile(`(?m)^ *(scheme|tls_config|basic_auth):.*\n`)
+
 // startPrometheus runs it with the configuration of this folder, but for the targets and a shorter interval.
 func startPrometheus(t *testing.T, cluster *vegadb.DevCluster) prometheus {
 	config, err := os.ReadFile("prometheus.yml")
@@ -123,7 +128,11 @@ func startPrometheus(t *testing.T, cluster *vegadb.DevCluster) prometheus {
 	for _, node := range cluster.Nodes() {
 		targets = append(targets, fmt.Sprintf("%q", node.AdminAddr()))
 	}
-	text := strings.NewReplacer("15s", "1s", `"127.0.0.1:8343"`, strings.Join(targets, ", "), "vegadb-rules.yml", rules).Replace(string(config))
+	text := strings.NewReplacer(
+		"15s", "1s",
+		`"10.0.0.1:8343", "10.0.0.2:8343", "10.0.0.3:8343"`, strings.Join(targets, ", "),
+		"vegadb-rules.yml", rules,
+	).Replace(security.ReplaceAllString(string(config), ""))
 	dir := t.TempDir()
 	file := filepath.Join(dir, "prometheus.yml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {

@@ -13,6 +13,6 @@
 // an application, in a network namespace of its own, so the test needs root and iproute2. Paths and
 // addresses in commands are replaced (world.translate), and replaced back in their output. Small
 // stand-ins on PATH play the programs that need real machines: ssh, scp, sudo and systemctl. The
-// stand-in of systemctl reads the real unit files of packaging/, with drop-ins, environment files
-// and credentials.
+// stand-in of systemctl reads the unit files that the page has installed, with drop-ins, environment
+// files and credentials. `make install` and Prometheus are real.
 package operations

@@ -47,7 +47,7 @@ func newWorld(t testing.TB) *world {
 	w.makeStandIns()
 	w.serveSystemctl()
 	for _, machine := range []string{operator, app, "db1", "db2", "db3", "db4", "other", "standby"} {
-		w.install(machine)
+		w.create(machine)
 	}
 	t.Cleanup(w.stopAll)
 	return w
@@ -78,15 +78,11 @@ func (w *world) connect() {
 // root returns the folder of a machine.
 func (w *world) root(machine string) string { return filepath.Join(w.dir, machine) }
 
-// install creates a machine with the programs.
-func (w *world) install(machine string) {
+// create creates a machine without VegaDB.
+func (w *world) create(machine string) {
 	root := w.root(machine)
 	for _, dir := range []string{"etc/vegadb", "etc/default", "etc/systemd/system", "var/lib", "usr/local/bin", "home"} {
 		w.must(os.MkdirAll(filepath.Join(root, dir), 0o755))
-	}
-	w.must(os.Symlink(clustertest.Client(w.t), filepath.Join(root, "usr/local/bin/vega-client")))
-	if machine != operator { // there, a stand-in ends servers that run in the foreground
-		w.must(os.Symlink(clustertest.Server(w.t), filepath.Join(root, "usr/local/bin/vega-server")))
 	}
 }
 

@@ -43,6 +43,13 @@ type step struct {
 
 // steps by heading. Blocks without a step run on the operator's machine.
 var steps = map[string]step{
+	"Install": {before: func(p *player) {
+		p.clone()
+		p.sh(operator, `printf 'VEGA_ADDR=%s:8342\nVEGA_ADMIN_ADDR=\n' $OPS_ADDRESS > /etc/default/vega-server`)
+	}, after: func(p *player) {
+		p.sh(operator, "until vega-client --addr $OPS_ADDRESS:8342 set installed yes; do sleep 0.1; done")
+		p.sh(operator, "systemctl stop vega-server && systemctl clean --what=state vega-server")
+	}},
 	"Start and stop": {before: func(p *player) {
 		p.copy("packaging/vega-server.toml", "../etc/vegadb/vega-server.toml", func(text string) string { return p.w.translate(operator, text) })
 	}},
@@ -56,6 +63,7 @@ var steps = map[string]step{
 		p.sh(operator, "scp certs/ca.crt app: && scp ops.password app:shop.password")
 	}, after: (*player).connectAfterFailovers},
 	"Look at it": {before: func(p *player) {
+		p.sh(operator, "vega-client config get maxmemory | grep 4294967296")
 		p.sh(operator, "vega-client cluster status --wait && seq 2000 | vega-client load - --prefix key-")
 		p.w.learnIDs()
 	}},
@@ -71,17 +79,12 @@ var steps = map[string]step{
 		before: func(p *player) { p.w.must(p.w.stop("db2", "vega-server.service")) },
 		after:  func(p *player) { p.w.must(p.w.start("db2", "vega-server.service")) },
 	},
-	"Upgrade without a pause": {before: func(p *player) {
-		p.copyFile(clustertest.Server(p.t), "vegadb.deb") // what the stand-in of dpkg installs
-	}},
 	"Settings and users of all nodes": {after: func(p *player) {
 		p.sh(operator, "vega-client cluster settings replicas 3 && vega-client cluster status --wait")
 	}},
-	"Kubernetes": {before: func(p *player) {
-		packaging, err := filepath.Abs("../../packaging")
-		p.w.must(err)
-		p.w.must(os.Symlink(packaging, filepath.Join(p.w.root(operator), "home/packaging")))
-	}},
+	"Watch": {before: func(p *player) {
+		p.sh(operator, "cp ops.password prometheus.password")
+	}, after: (*player).scrape},
 	"A backup every night": {before: func(p *player) {
 		p.sh(operator, "cp ops.password backup.password")
 	}, after: func(p *player) {
@@ -112,7 +115,9 @@ type player struct {
 func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 	p := &player{t: t, blocks: readPage(t, page)}
 	p.w = newWorld(t)
-	t.Setenv("OPS_SERVER", clustertest.Server(t))
+	realMake, err := exec.LookPath("make")
+	p.w.must(err)
+	t.Setenv("OPS_MAKE", realMake)
 	t.Setenv("OPS_ADDRESS", fmt.Sprintf("127.%d.%d.100", 1+rand.IntN(250), rand.IntN(250)))
 	done := map[string]bool{}
 	heading := ""
@@ -224,8 +229,19 @@ func (p *player) copy(from, to string, change func(string) string) {
 	p.w.must(os.WriteFile(filepath.Join(p.w.root(operator), "home", to), []byte(change(string(text))), 0o600))
 }
 
-func (p *player) copyFile(from, to string) {
-	p.sh(operator, "cp "+from+" "+to)
+// clone makes the operator's home look like a clone of the repository after `make build`.
+func (p *player) clone() {
+	repository, err := filepath.Abs("../..")
+	p.w.must(err)
+	for name, target := range map[string]string{
+		"Makefile":    filepath.Join(repository, "Makefile"),
+		"packaging":   filepath.Join(repository, "packaging"),
+		"vega-server": clustertest.Server(p.t),
+		"vega-client": clustertest.Client(p.t),
+		"vega-router": clustertest.Router(p.t),
+	} {
+		p.w.must(os.Symlink(target, filepath.Join(p.w.root(operator), "home", name)))
+	}
 }
 
 // writeUsers writes the page's users file, with a real hash, and the user for backups that the page asks for.
@@ -280,6 +296,8 @@ func (p *player) addNode(n string) {
 func (p *player) startOther(machine, address string) {
 	p.sh(operator, fmt.Sprintf(`vega-server certs certs %s=%s
 ssh %[1]s mkdir -p /etc/systemd/system/vega-server.service.d
+scp /usr/local/bin/vega-server %[1]s:/usr/local/bin/
+scp /usr/local/lib/systemd/system/vega-server.service %[1]s:/etc/systemd/system/
 scp certs/%[1]s/* users.acl %[1]s:/etc/vegadb/
 sed 's/10.0.0.2/%[2]s/; /VEGA_JOIN/d' vega-server-cluster.conf | ssh %[1]s 'cat > /etc/systemd/system/vega-server.service.d/cluster.conf'
 ssh %[1]s systemctl start vega-server

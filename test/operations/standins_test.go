@@ -28,7 +28,7 @@ import (
 // name. They find themselves by the variables OPS_….
 var standIns = map[string]func(args []string) error{
 	"ssh": ssh, "scp": scp, "systemctl": systemctl, "vega-server": foreground, "redis-cli": redisCLI, "kubectl": kubectl,
-	"dpkg": dpkg,
+	"make": makeTarget,
 	"sudo": func(args []string) error { return run(exec.Command(args[0], args[1:]...)) },
 }
 
@@ -46,8 +46,9 @@ func (w *world) makeStandIns() {
 func environment(dir, bin, machine string) []string {
 	root := filepath.Join(dir, machine)
 	return []string{
-		"PATH=" + filepath.Join(root, "usr/local/bin") + ":" + bin + ":" + os.Getenv("PATH"), "HOME=" + filepath.Join(root, "home"),
-		"NO_COLOR=1", "OPS_DIR=" + dir, "OPS_BIN=" + bin, "OPS_MACHINE=" + machine, "OPS_SERVER=" + os.Getenv("OPS_SERVER"), "OPS_ADDRESS=" + os.Getenv("OPS_ADDRESS"),
+		"PATH=" + bin + ":" + filepath.Join(root, "usr/local/bin") + ":" + os.Getenv("PATH"), "HOME=" + filepath.Join(root, "home"),
+		"NO_COLOR=1", "OPS_DIR=" + dir, "OPS_BIN=" + bin, "OPS_MACHINE=" + machine, "OPS_ADDRESS=" + os.Getenv("OPS_ADDRESS"),
+		"OPS_MAKE=" + os.Getenv("OPS_MAKE"),
 	}
 }
 
@@ -88,13 +89,13 @@ func scp(args []string) error {
 	return run(exec.Command("cp", append(args[:len(args)-1:len(args)-1], to)...))
 }
 
-// dpkg installs a package that is the server alone.
-func dpkg(args []string) error {
-	if len(args) != 2 || args[0] != "--install" {
-		return fmt.Errorf("this stand-in does not know dpkg %s", strings.Join(args, " "))
-	}
-	to := filepath.Join(os.Getenv("OPS_DIR"), os.Getenv("OPS_MACHINE"), "usr/local/bin/vega-server")
-	return run(exec.Command("install", "-m", "755", args[1], to))
+// thisMachine returns the folder of the machine on which a stand-in runs.
+func thisMachine() string { return filepath.Join(os.Getenv("OPS_DIR"), os.Getenv("OPS_MACHINE")) }
+
+// makeTarget runs the real make, which installs into this machine's folder. The test has built the
+// programs already (player.clone).
+func makeTarget(args []string) error {
+	return run(exec.Command(os.Getenv("OPS_MAKE"), append(args, "GO=true", "DESTDIR="+thisMachine())...))
 }
 
 // systemctl lets the test do the work: services outlive this process.
@@ -173,10 +174,10 @@ func kubectl(args []string) error {
 	return nil
 }
 
-// foreground runs vega-server. If it serves, it gets SIGTERM as soon as it is ready, like a Ctrl-C of the operator, and must end
+// foreground runs the installed vega-server. If it serves, it gets SIGTERM as soon as it is ready, like a Ctrl-C of the operator, and must end
 // without an error. It uses an address of its own, because the default one may be in use.
 func foreground(args []string) error {
-	cmd := exec.Command(os.Getenv("OPS_SERVER"), args...)
+	cmd := exec.Command(filepath.Join(thisMachine(), "usr/local/bin/vega-server"), args...)
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		return run(cmd)
 	}

@@ -25,7 +25,7 @@ type unit struct {
 	oneshot bool
 }
 
-// loadUnit reads a unit of packaging/ as systemd does: with the drop-ins, environment files and credentials of a machine.
+// loadUnit reads an installed unit as systemd does: with the drop-ins, environment files and credentials of a machine.
 func (w *world) loadUnit(machine, name string) (*unit, error) {
 	files, err := filepath.Glob(filepath.Join(w.root(machine), "etc/systemd/system", name+".d", "*.conf"))
 	if err != nil {
@@ -36,7 +36,11 @@ func (w *world) loadUnit(machine, name string) (*unit, error) {
 		return nil, err
 	}
 	var late []string // EnvironmentFile overrides Environment
-	for _, file := range append([]string{filepath.Join("../../packaging", name)}, files...) {
+	installed := filepath.Join(w.root(machine), "etc/systemd/system", name)
+	if _, err := os.Stat(installed); err != nil {
+		installed = filepath.Join(w.root(machine), "usr/local/lib/systemd/system", name)
+	}
+	for _, file := range append([]string{installed}, files...) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err

@@ -1,0 +1,59 @@
+//go:build operations
+
+package operations
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
+)
+
+// scrape starts a real Prometheus with the folder that the page has prepared. Only the network of the
+// targets and the interval are changed. It must get the metrics of all three nodes, as a user that
+// cannot read keys.
+func (p *player) scrape() {
+	dir := filepath.Join(p.w.root(operator), "home/monitoring")
+	file := filepath.Join(dir, "prometheus.yml")
+	text, err := os.ReadFile(file)
+	p.w.must(err)
+	config := strings.ReplaceAll(p.w.nets.Replace(string(text)), "15s", "2s")
+	p.w.must(os.WriteFile(file, []byte(config), 0o600))
+
+	log, err := os.Create(filepath.Join(dir, "log"))
+	p.w.must(err)
+	defer log.Close()
+	addr := os.Getenv("OPS_ADDRESS") + ":9090"
+	prometheus, err := clustertest.StartProgram([]string{
+		"prometheus", "--config.file", file, "--web.listen-address", addr,
+		"--storage.tsdb.path", filepath.Join(dir, "data"), "--log.level", "debug",
+	}, nil, log)
+	p.w.must(err)
+	defer prometheus.Wait()
+	defer prometheus.Signal(syscall.SIGKILL)
+
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit)
+	defer cancel()
+	const query = `count(up{job="vegadb"} == 1 and on (instance) vegadb_node_info)`
+	err = clustertest.Poll(ctx, func() error {
+		output, err := exec.Command("promtool", "query", "instant", "http://"+addr, query).CombinedOutput()
+		if !strings.Contains(string(output), "=> 3 @") {
+			return fmt.Errorf("%s is %s (%v)", query, output, err)
+		}
+		return nil
+	})
+	if err != nil {
+		last, _ := exec.Command("tail", log.Name()).Output()
+		p.t.Errorf("Prometheus does not scrape three nodes: %v\n%s", err, last)
+	}
+
+	output, err := p.run(operator, "vega-client --user prometheus get key-1")
+	if err == nil || !strings.Contains(output, "may not") {
+		p.t.Errorf("the user prometheus was not refused a key: %v\n%s", err, output)
+	}
+}
