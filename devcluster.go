@@ -30,8 +30,8 @@ type DevCluster struct {
 
 // DevConfig configures a DevCluster.
 type DevConfig struct {
-	// Node is the configuration of all nodes. The addresses and the data directory are replaced. If no setting
-	// is given, it is that of DefaultConfig.
+	// Node is the configuration of all nodes. The addresses and the data directory are replaced, and the name
+	// gets the node's number: by default node1, node2, … If no setting is given, it is that of DefaultConfig.
 	Node Config
 	// Dir contains the nodes' data directories, node1, node2, …, and is kept. If it is "", the cluster
 	// uses a temporary directory, which Close removes.
@@ -88,6 +88,7 @@ func (c *DevCluster) Add() (*Node, error) {
 func (c *DevCluster) Restart(i int) (*Node, error) {
 	cfg := c.cfg.Node
 	cfg.InMemory = false
+	cfg.Name = fmt.Sprint(cmp.Or(cfg.Name, "node"), i+1)
 	cfg.DataDir = filepath.Join(c.dir, fmt.Sprintf("node%d", i+1))
 	cfg.Addr = "127.0.0.1:0"
 	cfg.AdminAddr = "127.0.0.1:0"

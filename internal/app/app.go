@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -49,6 +50,7 @@ func (c *Config) simulated() bool { return c.Machine != nil && c.Machine.FS != n
 type Node struct {
 	ports
 	cfg      Config
+	name     string // the setting, or its default
 	live     *config.Live
 	node     *node.Node
 	console  *console.Console // nil: no admin port
@@ -97,7 +99,10 @@ func Launch(cfg Config) (*Node, error) {
 	}
 	n := &Node{cfg: cfg, ready: make(chan struct{}), loaded: make(chan struct{}), closed: make(chan struct{})}
 	n.archiver = n.newArchiver()
-	if cfg.Machine == nil {
+	n.name = cfg.Name
+	if cfg.Machine == nil { // a simulated machine has no host name
+		host, _ := os.Hostname() // without one, the node has no name
+		n.name = cmp.Or(cfg.Name, config.NameOfHost(host))
 		n.cfg.Machine = &node.Machine{Network: network.OS()}
 	}
 	n.settings = new(cfg.Server)

@@ -24,7 +24,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 	}
 	o := &node.ClusterOptions{
 		PeerAddr: c.PeerAddr, AdvertisePeer: c.AdvertisePeerAddr, Join: c.Seeds(), Zone: c.Zone,
-		Capacity: uint32(c.Capacity), Replicas: c.Replicas, Version: version.Build(),
+		Name: n.name, Capacity: uint32(c.Capacity), Replicas: c.Replicas, Version: version.Build(),
 		Settings: func() map[string]string { return config.Common(n.live.Current()) },
 		Requests: n.serveNode,
 		Report:   n.report,

@@ -138,7 +138,7 @@ func (n *Node) makeParts(boot uint64) {
 		n.set.SetLoop(n.loop)
 		n.network = peers.NewNetwork(meta.Describe{
 			ID: self, Boot: boot, PeerAddr: c.AdvertisePeer, Zone: c.Zone, Capacity: max(c.Capacity, 1),
-			Version: c.Version,
+			Name: c.Name, Version: c.Version,
 		}, n.meta, n.peers, n.Ready, n.joining.Load)
 		parts := traffic.Config{Partitions: n.set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
 		n.splitMeter = traffic.NewSplitMeter(parts, c.SplitPeriod)

@@ -96,6 +96,7 @@ type ClusterOptions struct {
 	PeerAddr      string   // address of the peer port, host:port; "": no peer port, so no other node can join
 	AdvertisePeer string   // address at which other nodes reach it; default: PeerAddr
 	Join          []string // peer addresses of members; only used while the node has no cluster
+	Name          string   // for people; see meta.State.NameOf
 	Zone          string   // machines in the same zone may fail together
 	Capacity      uint32   // relative to other nodes; 0 counts as 1
 	Replicas      int      // wanted replicas of each partition, if this node creates the cluster

@@ -45,6 +45,7 @@ type Server struct {
 
 	AdvertiseRedisClusterAddr string // the same for clients of Redis Cluster
 
+	Name              string // "": the host name
 	Join              string // peer addresses, comma-separated
 	Zone              string
 	Capacity          int

@@ -272,6 +272,14 @@ func peerSettings(c *Server) []*Setting {
 			value: intValue{&c.Replicas, 1, 9},
 		},
 		{
+			Name: "name", Example: "db1",
+			Help: "name of this node in status, events, logs and commands; default: the host name",
+			Detail: "At most 64 letters, digits, `.`, `-` and `_`. " +
+				"Nodes with the same name are shown with their client port (`db1:7012`), " +
+				"or, if that is the same too, with the first digits of their id (`db1/3f2a`).",
+			value: stringValue{&c.Name, "name"},
+		},
+		{
 			Name: "zone", Example: "rack-4",
 			Help:  "failure zone of this node, such as a rack; replicas are spread over zones",
 			value: stringValue{&c.Zone, "name"},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -28,8 +29,19 @@ func (c *Server) Validate() error {
 	if c.DataDir == "" && !c.InMemory {
 		return &ValueError{"data-dir", errors.New("must not be empty unless in-memory is set")}
 	}
+	if c.Name != NameOfHost(c.Name) {
+		return &ValueError{"name", fmt.Errorf("%q is not a name: use at most 64 letters, digits, "+
+			"'.', '-' and '_', and begin with a letter or a digit", excerpt(c.Name))}
+	}
 	return c.checkPeers()
 }
+
+// nodeName matches the name of a node. Its first character is not '-', which would look like a flag.
+var nodeName = regexp.MustCompile(`[A-Za-z0-9][\w.-]{0,63}`)
+
+// NameOfHost returns the default name of a node: the first part of the host name that is a valid name.
+// That is nearly always the whole host name.
+func NameOfHost(host string) string { return nodeName.FindString(host) }
 
 // HasPeers reports whether the node has peers, or may get some, according to its settings.
 func (c *Server) HasPeers() bool {

@@ -51,6 +51,26 @@ func TestValidate_BindingBeyondLoopbackNeedsAPasswordOrTheFlagThatAllowsIt(t *te
 	}
 }
 
+func TestValidate_NameIsOneShortWord(t *testing.T) {
+	for _, name := range []string{"", "7", "db-1.eu_west.Example", strings.Repeat("a", 64)} {
+		expect(t, func(c *Server) { c.Name = name }, "")
+	}
+	for _, name := range []string{"-db", "db 1", "db:7012", "db/3f2a", "dé", strings.Repeat("a", 65)} {
+		expect(t, func(c *Server) { c.Name = name }, "is not a name")
+	}
+}
+
+func TestNameOfHost_IsValidForEveryHostName(t *testing.T) {
+	for host, want := range map[string]string{
+		"db1.example.com": "db1.example.com", "(none)": "none", "Ana's laptop": "Ana", "": "",
+		strings.Repeat("a", 200): strings.Repeat("a", 64),
+	} {
+		if got := NameOfHost(host); got != want {
+			t.Errorf("the host %q gets the name %q, want %q", host, got, want)
+		}
+	}
+}
+
 func TestValidate_SettingsThatContradictEachOtherAreRefused(t *testing.T) {
 	for _, tc := range []struct {
 		name   string

@@ -69,7 +69,7 @@ func (s *State) check() error {
 		}
 		m := &s.Members[i]
 		if max(len(m.Addr), len(m.PeerAddr), len(m.AdminAddr), len(m.RedisClusterAddr)) > maxAddress ||
-			len(m.Zone) > maxZone || len(m.Version) > maxVersion {
+			len(m.Name) > maxName || len(m.Zone) > maxZone || len(m.Version) > maxVersion {
 			return fmt.Errorf("the description of the node %v is too long", m.ID)
 		}
 		if s.Tombstoned(m.ID) != (m.State == Removed) {

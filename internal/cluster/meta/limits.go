@@ -17,6 +17,7 @@ const (
 	maxLibraryName    = 256
 	maxLibrariesBytes = 1 << 20 // names and code of all function libraries
 	maxAddress        = 256     // host:port
+	maxName           = 64
 	maxZone           = 64
 	maxVersion        = 64
 	maxResultText     = 256

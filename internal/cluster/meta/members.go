@@ -22,12 +22,14 @@ type Describe struct {
 	Version   string      `json:"version"`
 	Boot      uint64      `json:"boot"`
 
+	Name             string `json:"name,omitempty"`
 	RedisClusterAddr string `json:"redis_cluster_addr,omitempty"`
 }
 
 // CopyTo sets the fields of m that a node reports about itself.
 func (d *Describe) CopyTo(m *Member) {
 	m.ID = d.ID
+	m.Name = d.Name
 	m.Addr = d.Addr
 	m.PeerAddr = d.PeerAddr
 	m.AdminAddr = d.AdminAddr
@@ -42,6 +44,8 @@ func (d *Describe) check() error {
 	switch {
 	case d.ID.IsZero():
 		return fmt.Errorf("a node's id cannot be zero")
+	case !validText(d.Name, maxName) || strings.ContainsAny(d.Name, " :/"):
+		return fmt.Errorf("the name %.32q is not one word of at most %d bytes without : and /", d.Name, maxName)
 	case !validText(d.Zone, maxZone):
 		return fmt.Errorf("the zone %.32q is not text of at most %d bytes", d.Zone, maxZone)
 	case !validText(d.Version, maxVersion):

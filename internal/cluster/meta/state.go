@@ -66,6 +66,8 @@ type Member struct {
 	Capacity  uint32      `json:"capacity"`   // relative to other nodes; 0 counts as 1
 	Version   string      `json:"version"`    // of its program
 	Boot      uint64      `json:"boot"`       // identifies one run of the node's process
+	// Name need not be unique; "": none. Show State.NameOf to people.
+	Name string `json:"name,omitempty"`
 	// RedisClusterAddr is host:port for clients of Redis Cluster; "": that port is closed.
 	RedisClusterAddr string `json:"redis_cluster_addr,omitempty"`
 

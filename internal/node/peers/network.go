@@ -249,6 +249,9 @@ func (n *Network) HandleCatchUp(publish func()) {
 	})
 }
 
+// NewestVersion returns the newest version of the peer protocol that this node supports.
+func (n *Network) NewestVersion() uint8 { return n.newestVersion }
+
 // RaiseVersion returns the command that stores a higher version of the peer protocol, if all members
 // support one; otherwise nil. The version of a member that this node has not heard from since its start
 // is unknown.

@@ -1,6 +1,8 @@
 package status
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
@@ -106,7 +108,7 @@ func (o observer) partitions(all reports) []wire.PartitionStatus {
 	return parts
 }
 
-// nodes returns the status of each member.
+// nodes returns the status of each member, in the order of their names.
 func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 	shares := sharesOf(o.view)
 	for _, m := range o.view.Members {
@@ -119,6 +121,7 @@ func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 		node.Meta, node.Target = shares.metaRoles[m.ID], shares.targets[m.ID]
 		nodes = append(nodes, node)
 	}
+	slices.SortFunc(nodes, func(a, b wire.NodeStatus) int { return cmp.Compare(a.Name, b.Name) })
 	return nodes
 }
 
@@ -149,6 +152,7 @@ func sharesOf(view *meta.State) shares {
 // report a healthy cluster too early.
 func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, answers bool) {
 	s.ID = m.ID.String()
+	s.Name = o.view.NameOf(m)
 	s.Addr = m.Addr
 	s.PeerAddr = m.PeerAddr
 	s.AdminAddr = m.AdminAddr

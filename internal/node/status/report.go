@@ -48,6 +48,9 @@ func (c *Collector) Report() Report {
 	if rules := metagroup.SplitRules(k.Meta.View()); rules.Auto || rules.PerNode > 0 {
 		r.Usage = k.Splits.Report()
 	}
+	if newest := k.Network.NewestVersion(); newest > metagroup.AgreedVersion(k.Meta.View()) {
+		r.Node.NewerProtocol = int(newest)
+	}
 	if k.Settings != nil {
 		r.Node.Settings = k.Settings()
 	}

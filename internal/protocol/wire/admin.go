@@ -208,6 +208,7 @@ const (
 // between nodes and may be some seconds old.
 type NodeStatus struct {
 	ID        string `json:"id"`
+	Name      string `json:"name,omitempty"`       // for people; unique among the members: db1, db1:7012 or db1/3f2a
 	Addr      string `json:"addr"`                 // for clients, host:port
 	PeerAddr  string `json:"peer_addr"`            // address for other nodes
 	AdminAddr string `json:"admin_addr,omitempty"` // address for metrics and health
@@ -239,6 +240,9 @@ type NodeStatus struct {
 
 	// partitions whose replica on this node is damaged and will be replaced
 	Damaged []int `json:"damaged,omitempty"`
+	// NewerProtocol is the newest version of the peer protocol that the node knows, if the cluster still uses
+	// an older one (ClusterStatus.PeerProtocol).
+	NewerProtocol int `json:"newer_protocol,omitempty"`
 	// UsersProblem says why the node has not applied its edited users file, or accepts no login.
 	UsersProblem string `json:"users_problem,omitempty"`
 }

@@ -1,0 +1,55 @@
+package meta
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+func TestNameOf_TellsAllMembersApart(t *testing.T) {
+	member := func(id byte, name, addr string) Member {
+		return Member{ID: ring.NodeID{0x3f, id}, Name: name, Addr: addr}
+	}
+	twin := member(1, "db1", "b:8342")
+	twin.ID[15] = 1
+	for _, c := range []struct {
+		members []Member
+		want    string
+	}{
+		{[]Member{member(1, "db1", "a:8342"), member(2, "db2", "b:8342"), member(3, "", "c:8342")}, "db1 db2 node"},
+		{[]Member{member(1, "pc", "[::1]:7012"), member(2, "pc", "[::1]:7022"), member(3, "db", "a:7012")}, "pc:7012 pc:7022 db"},
+		{[]Member{member(1, "db1", "a:8342"), member(2, "db1", "a:8342"), member(3, "db2", "b:8342")}, "db1/3f01 db1/3f02 db2"},
+		{[]Member{member(1, "pc", "a:7012"), member(2, "pc", "a:7022"), member(3, "pc", "a:7012")}, "pc:7012/3f01 pc:7022 pc:7012/3f03"},
+		{
+			[]Member{member(1, "db1", "a:8342"), twin, member(2, "db1", "c:8342")},
+			"db1/3f010000000000000000000000000000 db1/3f010000000000000000000000000001 db1/3f02",
+		},
+	} {
+		s := State{Members: c.members}
+		var names []string
+		for _, m := range s.Members {
+			names = append(names, s.NameOf(&m))
+		}
+		if got := strings.Join(names, " "); got != c.want {
+			t.Errorf("the names are %s, want %s", got, c.want)
+		}
+	}
+}
+
+func TestUpdateMember_ChangesTheNameUnlessItIsInvalid(t *testing.T) {
+	d := Describe{ID: nodeID(1), Name: "old", Addr: "a:1", PeerAddr: "a:2"}
+	var first Member
+	d.CopyTo(&first)
+	s := Bootstrap(nodeID(9), first, 1, 3)
+	for _, d.Name = range []string{"new", "a b", "a:1", "a/b", "a\n", strings.Repeat("a", maxName+1)} {
+		_, result := (&UpdateMember{d}).apply(s)
+		restored, err := Decode(s.Encode())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := restored.Members[0].Name; got != "new" || (result.Code == OK) != (d.Name == "new") {
+			t.Errorf("after the update to %q (%v), the name is %q", d.Name, result.Code, got)
+		}
+	}
+}
