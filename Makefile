@@ -185,8 +185,8 @@ sim-scale:
 	$(GO) test -count=1 -timeout 0 -v -tags simulator,scale -run '^TestScale_' ./sim/runner
 
 .PHONY: mutants
-mutants: ## known bugs put into the product, one by one: what notices each, and after how many seeds (ARGS="-only NAME" or "-update-docs")
-	$(GO) run -tags mutants ./sim/mutants $(ARGS)
+mutants: ## put each known bug into the product, and check that its test fails (ARGS="-v NAME", "-seeds 50" or "-update-docs")
+	$(GO) run ./sim/mutants/run $(ARGS)
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for TIME each (TIME=30s)

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -37,10 +35,6 @@ func (c *Client) publish(
 	defer cancel()
 	calls := c.callsToAll(ctx, wire.OpPublish, flags, wire.AppendPublish(nil, channel, message))
 	errs := c.doAll(ctx, calls)
-	if mutant.On(mutant.RepeatedMessage) && errors.Is(errors.Join(errs...), ErrUnknownOutcome) &&
-		timeutil.Sleep(ctx, 50*time.Millisecond) {
-		return c.publish(ctx, flags, channel, message) // bug: subscribers may have got it already
-	}
 	answered := false
 	for i, cl := range calls {
 		if errs[i] == nil {

@@ -10,6 +10,6 @@
 //	run        the program that runs one world
 //	seeded     builds that program with a Go runtime whose runs repeat exactly
 //	runner     runs it, in one process for each seed
-//	mutants    proves that the simulator and the tests find known bugs
+//	mutants    known bugs as patches, and the proof that the tests and the simulator find them
 //	txnmodel   a model of two-phase commit that shares no code with the server
 package main

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/sim/runner"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
@@ -18,7 +17,7 @@ const help = `Run simulated clusters, and sum up what they did.
   go run ./sim -seeds 1000 -from 1 -workers 2  a thousand, on two cores
   go run ./sim -time 5m -json                  fresh ones for five minutes; the sums as JSON
   go run ./sim -seeds 100 -nodes 3 -faults power,links -features none
-  go run ./sim -seeds 100 -mutant early-ack    with a known bug in the product
+  go run ./sim -seeds 100 -faults power,stalls -mutant early-ack    with a known bug
 
 The report of a failed seed ends with the command that repeats it.
 Exit codes: 0 all promises were kept, 1 one was broken, 2 it could not run.
@@ -52,11 +51,8 @@ func parse(args []string) (o options, err error) {
 	case o.seeds.First == 0:
 		o.seeds.First = uint64(time.Now().UnixNano()) % 1_000_000_000 * 1000
 	}
-	if b, _ := mutant.Named(c.Mutant); b != mutant.None {
-		o.flags = world.MutantFlags(b)
-		if !strings.Contains(o.program.Tags, "mutants") {
-			o.program.Tags = strings.Trim(o.program.Tags+",mutants", ",")
-		}
+	if c.Mutant != "" && !strings.Contains(o.program.Tags, "mutants") {
+		o.program.Tags = strings.Trim(o.program.Tags+",mutants", ",")
 	}
 	fs.Visit(func(f *flag.Flag) {
 		if ofRuns.Lookup(f.Name) != nil {

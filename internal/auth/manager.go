@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -121,9 +120,6 @@ func (m *Manager) Attach(store Store) {
 	if m.first.unprotected() && (m.record.unprotected || beginsCluster) {
 		m.admitGuests()
 	}
-	if mutant.On(mutant.UsersOfTheFile) {
-		m.install(m.FirstUsers(), 1)
-	}
 }
 
 // Run gets the present users from a majority, applies an edited users file, and only then lets clients
@@ -136,7 +132,7 @@ func (m *Manager) Run(ctx context.Context) {
 	if password != "" {
 		m.operatorPassword.Store(&password)
 	}
-	for attempt := 0; !mutant.On(mutant.UnconfirmedUsers) && m.store.SyncUsers(ctx) != nil; attempt++ {
+	for attempt := 0; m.store.SyncUsers(ctx) != nil; attempt++ {
 		if !timeutil.Sleep(ctx, 10*time.Millisecond) {
 			return
 		}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -115,9 +114,6 @@ func Stage(c *Call, key []byte, sum int64, chunk []byte) bool {
 	if _, h, found := c.data.Find(s.value, &c.entry); found {
 		m.Kind = c.entry.Kind
 		stripe.SetMeta(h, s.value, m)
-		if mutant.On(mutant.EarlyInstall) { // bug: clients see the value grow
-			c.Copy(s.value, key, 0)
-		}
 	}
 	return true
 }

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -27,7 +26,7 @@ func (p *readBarrier) isLocked(r *request.Request) bool {
 
 func readsWrittenKey(r *request.Request, l *partition.Locks) bool {
 	if r.Form == request.NativeQuery {
-		return l.WritesAny() && !mutant.On(mutant.ScanPastLock)
+		return l.WritesAny()
 	}
 	for key := range r.Keys() {
 		if l.Writes(key) {
@@ -40,7 +39,7 @@ func readsWrittenKey(r *request.Request, l *partition.Locks) bool {
 // meetsLock reports whether the current read must wait for a pending batch. The reader holds all its stripes.
 func (rd *reader) meetsLock(r *request.Request) bool {
 	for _, p := range rd.pending.barriers {
-		if p.isLocked(r) && !mutant.On(mutant.CheckBeforeRead) {
+		if p.isLocked(r) {
 			rd.pending.batches = append(rd.pending.batches, p.partition.Pending())
 			return true
 		}
@@ -51,12 +50,11 @@ func (rd *reader) meetsLock(r *request.Request) bool {
 // findEarlierBatches finds the pending batches that a scan or a GETBATCH must wait for. Such a read does not show
 // one moment, so it waits only once. Otherwise it might never find all its keys unlocked.
 func (rd *pendingRead) findEarlierBatches(r *request.Request) {
-	waitsOnce := r.Form == request.MultiOp || r.Form == request.NativeQuery
-	if waitsOnce && rd.waited {
-		return
-	}
-	if !waitsOnce && !mutant.On(mutant.CheckBeforeRead) {
+	if r.Form != request.MultiOp && r.Form != request.NativeQuery {
 		return // other reads check the locks while they hold their stripes: see meetsLock
+	}
+	if rd.waited {
+		return
 	}
 	for _, p := range rd.barriers {
 		if p.isLocked(r) {
@@ -104,7 +102,7 @@ func (c *Conn) listInBackground(r *request.Request, batches []partition.PendingB
 
 // batchesToList returns the pending batches that may change the result of a listing.
 func (e *Engine) batchesToList(r *request.Request) (batches []partition.PendingBatch) {
-	if !r.Clustered || r.FromReplicas || mutant.On(mutant.ScanPastLock) {
+	if !r.Clustered || r.FromReplicas {
 		return nil
 	}
 	for _, p := range e.Present() {

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
 // root is the module's directory.
@@ -41,9 +39,9 @@ func TestTexts_WhatTheTextsNameIsThere(t *testing.T) {
 				t.Errorf("experiment %d: there is no %s", e.Number, page)
 			}
 		}
-		for _, b := range e.Paper().Break {
-			if _, known := mutant.Named(b.Bug); !known || !has(b.Package+"/*_test.go", "func "+b.Test+"(") {
-				t.Errorf("experiment %d: %+v is not there", e.Number, b)
+		for _, name := range e.Paper().Mutants {
+			if !has("sim/mutants/patches/"+name+".patch", "") {
+				t.Errorf("experiment %d: there is no mutant %s", e.Number, name)
 			}
 		}
 	}

@@ -2,17 +2,9 @@ package experiments
 
 // Paper contains the background and the exercises of an experiment.
 type Paper struct {
-	Behind  []string `json:"behind"` // paragraphs: the answer behind the question
-	Break   []Break  `json:"break,omitempty"`
-	Puzzles []string `json:"puzzles"` // for free play, or for paper and pencil
-}
-
-// Break is a known bug that the reader puts into the product, and the test that fails then.
-type Break struct {
-	Bug     string `json:"bug"`  // of package mutant
-	Func    string `json:"func"` // where it is
-	Package string `json:"package"`
-	Test    string `json:"test"`
+	Behind  []string `json:"behind"`            // paragraphs: the answer behind the question
+	Mutants []string `json:"mutants,omitempty"` // known bugs for the reader to try: patches in sim/mutants
+	Puzzles []string `json:"puzzles"`           // for free play, or for paper and pencil
 }
 
 // papers are in the order of the experiments.
@@ -29,10 +21,7 @@ var papers = []Paper{
 			"A change that is not committed may survive or vanish. That is why Ana's " +
 				"app was not told “done” before, and why “unknown” is an honest answer.",
 		},
-		Break: []Break{
-			{"early-ack", "Host.respond", "./internal/cluster/raftgroup",
-				"TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls"},
-		},
+		Mutants: []string{"early-ack"},
 		Puzzles: []string{
 			"With five nodes, how many disks must have a change before " +
 				"it is committed? How many nodes may fail at the same time?",
@@ -49,9 +38,7 @@ var papers = []Paper{
 				"For a **linearizable** read that is not enough, since somebody else may have changed " +
 				"the value. The leader answers those, after it has made sure that it still leads.",
 		},
-		Break: []Break{
-			{"lease-checked-first", "LeaseHolds", "./internal/node/partition", "TestLease_IsCheckedAfterTheValueIsRead"},
-		},
+		Mutants: []string{"lease-checked-first"},
 		Puzzles: []string{
 			"A page shows how many people have read it. " +
 				"Which level would you choose? Which one for the balance of an account?",
@@ -67,10 +54,7 @@ var papers = []Paper{
 				"VegaDB lets many clients share one (**group commit**): while the disk is busy, " +
 				"their changes gather, and the next fsync takes all of them.",
 		},
-		Break: []Break{
-			{"skipped-fsync", "Log.syncSegment", "./internal/storage/wal",
-				"TestCrash_NothingPromisedIsLostInACrashAtAnyBoundary"},
-		},
+		Mutants: []string{"skipped-fsync"},
 		Puzzles: []string{
 			"Three nodes stand in three cities, each with its own power. Does `never` still lose Ana's note?",
 			"In free play, let the power of only one node fail, with `never`. What happens to the note, and why?",
@@ -86,11 +70,7 @@ var papers = []Paper{
 				"and the leader answers at once. The price is an assumption: " +
 				"that clocks run about equally fast. VegaDB allows for a difference of ten percent.",
 		},
-		Break: []Break{
-			{"local-read", "Host.Read", "./internal/cluster/raftgroup",
-				"TestGroup_CutOffLeaderNeitherCommitsNorConfirmsReads"},
-			{"long-lease", "Host.leaseMs", "./internal/cluster/raftgroup", "TestLease_EndsBeforeAVoterForgetsTheLeader"},
-		},
+		Mutants: []string{"local-read", "long-lease"},
 		Puzzles: []string{
 			"With the bug, how long after the cut can Ben still read an old price? " +
 				"Find the moment in free play, to a hundredth of a second. What ends it?",
@@ -104,11 +84,7 @@ var papers = []Paper{
 				"Each client has a **session** with an id, and numbers its changes. All nodes remember the " +
 				"answers to recent numbers. That memory is part of the replicated data: a new leader has it too.",
 		},
-		Break: []Break{
-			{"retry-without-session", "Group.Apply", "./internal/cluster/raftgroup",
-				"TestGroup_IncrementsRetriedThroughFaultsCountOnce"},
-			{"repeat-as-new", "State.Resend", "./internal/retry", "TestRetry_NothingIsExecutedTwice"},
-		},
+		Mutants: []string{"retry-without-session", "repeat-as-new"},
 		Puzzles: []string{
 			"Why does `SET likes 1` need no number, and `INCR likes` does? (Careful: think of a second client.)",
 			"The cluster cannot remember all numbers for ever. " +
@@ -124,10 +100,7 @@ var papers = []Paper{
 				"which everybody could reach all the time, steps down. **Pre-vote** asks first: " +
 				"“would you vote for me?” Only if a majority would, the term goes up.",
 		},
-		Break: []Break{
-			{"no-pre-vote", "Host.raftConfig", "./internal/cluster/raftgroup",
-				"TestCandidate_ReplicaThatHearsNobodyKeepsItsTerm"},
-		},
+		Mutants: []string{"no-pre-vote"},
 		Puzzles: []string{
 			"In free play, turn pre-vote off, and cut the **leader** off for two seconds. " +
 				"Does Ana wait longer than with pre-vote? Why not?",
@@ -140,10 +113,7 @@ var papers = []Paper{
 			"Two rules keep the cluster calm. A node asks before it begins an election, and a node that " +
 				"hears its leader refuses to help another one. The second rule is also what makes leases safe.",
 		},
-		Break: []Break{
-			{"vote-after-restart", "replica.acceptable", "./internal/cluster/raftgroup",
-				"TestLease_ReplicaThatHasJustStartedGivesNoVote"},
-		},
+		Mutants: []string{"vote-after-restart"},
 		Puzzles: []string{
 			"The leader hears nobody, but everybody hears the leader. " +
 				"What should it do? Look for `CheckQuorum` in experiment 4.",
@@ -159,10 +129,7 @@ var papers = []Paper{
 				"Only when that state is committed itself, the old list is dropped. " +
 				"A new node is a **learner** before that: it receives the data and does not count.",
 		},
-		Break: []Break{
-			{"naive-swap", "replica.applyConfChange", "./internal/cluster/raftgroup",
-				"TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities"},
-		},
+		Mutants: []string{"naive-swap"},
 		Puzzles: []string{
 			"Adding a single node to three (and removing none) is safe without a joint configuration. " +
 				"Draw all majorities of three and of four nodes, and see why.",
@@ -177,11 +144,7 @@ var papers = []Paper{
 			"Snapshots are written while the node serves. And the order matters: " +
 				"the old log may be deleted only when the snapshot is safely on the disk.",
 		},
-		Break: []Break{
-			{"unsynced-snapshot", "fileWriter.finish", "./internal/storage/snapshot",
-				"TestCrash_LeavesTheOldSnapshotOrTheNew"},
-			{"log-truncated-first", "Log.pinned", "./internal/storage/wal", "TestTruncate_FollowsTheLowWatermarks"},
-		},
+		Mutants: []string{"unsynced-snapshot", "log-truncated-first"},
 		Puzzles: []string{
 			"A follower was away for a week, and the leader has deleted the log that it needs. How does it catch up?",
 		},
@@ -195,9 +158,7 @@ var papers = []Paper{
 				"the node may have promised that it has those changes, and a majority may depend on it. So it stops, " +
 				"and says which file is damaged. The others have copies, and the operator can give it a new one.",
 		},
-		Break: []Break{
-			{"no-checksum", "verifyBatch", "./internal/node", "TestDamage_FlippedBitInTheLogIsRefusedAndNamed"},
-		},
+		Mutants: []string{"no-checksum"},
 		Puzzles: []string{
 			"A crash can also leave half a batch at the end of the log. " +
 				"How can a node tell that from damage? The comment of package `wal` has the answer.",
@@ -231,9 +192,7 @@ var papers = []Paper{
 				"and the cluster compares it at the moment of the change, as part of the same step. A lock is still " +
 				"useful, so that people do not waste their time. But it is the version that protects the data.",
 		},
-		Break: []Break{
-			{"local-expiry", "Table.Sweep", "./internal/storage/store", "TestSweep_AgreesWithTheLogsTime"},
-		},
+		Mutants: []string{"local-expiry"},
 		Puzzles: []string{
 			"The lock has a version, too. How could a **printer**, " +
 				"which has no versions, refuse a job that comes too late?",
@@ -249,9 +208,7 @@ var papers = []Paper{
 			"The price is the lock. While no coordinator is there, a read of checking waits: " +
 				"it may not show 0, because Ana has been told “done”, and node 3 does not know that it may show 30.",
 		},
-		Break: []Break{
-			{"successor-times-out", "decide", "./internal/cluster/coordinator", "TestDecide_CommitsEveryBatchThatMayHaveBeenAcknowledged"},
-		},
+		Mutants: []string{"successor-times-out"},
 		Puzzles: []string{
 			"Savings answers “prepared”, and checking does not answer at all. " +
 				"What may the new coordinator do? Think of a run in which each choice is wrong.",

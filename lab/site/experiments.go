@@ -53,6 +53,9 @@ func copySources(dir string, e *experiments.Experiment) error {
 			names = append(names, name)
 		}
 	}
+	for _, name := range e.Paper().Mutants {
+		names = append(names, "sim/mutants/patches/"+name+".patch")
+	}
 	for _, name := range names {
 		text, err := os.ReadFile(name)
 		if err != nil {

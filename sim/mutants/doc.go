@@ -1,12 +1,21 @@
-// Command mutants proves that the tests find known bugs (package mutant). For each bug it shows after how
-// many simulated clusters it is found, and by which test.
+// Package mutants reads the known bugs with which the project tests its tests (mutation testing).
 //
-//	go run -tags mutants ./sim/mutants                   # all of them; make mutants
-//	go run -tags mutants ./sim/mutants -only early-ack
-//	go run -tags mutants ./sim/mutants -update-docs      # and write their rows into docs/reliability.md
+// Each mutant is one file in the folder patches: a header, and a unified diff that makes the mistake.
 //
-// With -only, -update-docs leaves the rows of the other mutants as they are.
+//	A partition executes a write of a slot that it has given away.
 //
-// First it runs the same clusters and tests without a bug, because a test that fails then proves nothing.
-// The exit code is 1 if this fails, or if a bug is not found.
-package main
+//	Test: go test -run TestSplit_GroupRefusesTheSlotsThatItHasGivenAway ./internal/cluster/statemachine
+//	Simulator: -partitions 1 -nodes 3 -faults stalls -features neighbours,splits
+//
+//	--- a/internal/cluster/statemachine/apply.go
+//	+++ b/internal/cluster/statemachine/apply.go
+//	@@ ...
+//
+// The test must fail with the patch. The line Simulator is optional: it has the flags of the simulated
+// clusters that find the bug soonest. The command in the folder run checks both, without changing the source.
+// To study a bug in an editor or a debugger, use git apply, and afterwards git apply -R.
+//
+// To add or mend a mutant, make the mistake in the source, put the output of git diff -U2 below the header,
+// and undo the mistake. This package finds a hunk by its text and ignores its line numbers, so a patch becomes
+// stale only when its own lines change. go test ./sim/mutants reports that within a second.
+package mutants

@@ -29,6 +29,8 @@ const scaleTimeout = time.Hour
 type Program struct {
 	Path string
 	Tags string // its build tags, with commas
+	// Replace has changed copies of source files for the build: see seeded.BuildReplacing.
+	Replace map[string]string
 }
 
 // Build builds the simulator in a temporary directory. Tags are separated by commas.
@@ -37,7 +39,7 @@ func Build(ctx context.Context, tags string) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Program{filepath.Join(dir, "world"), tags}
+	p := &Program{Path: filepath.Join(dir, "world"), Tags: tags}
 	if err := p.Build(ctx); err != nil {
 		p.Remove()
 		return nil, err
@@ -47,7 +49,7 @@ func Build(ctx context.Context, tags string) (*Program, error) {
 
 // Build writes the program to p.Path, unless it is up to date.
 func (p *Program) Build(ctx context.Context) error {
-	return seeded.Build(ctx, p.Path, "github.com/prakashpandey/vegadb/sim/run", p.Tags)
+	return seeded.BuildReplacing(ctx, p.Path, "github.com/prakashpandey/vegadb/sim/run", p.Replace, p.Tags)
 }
 
 // Remove removes the temporary directory of [Build].

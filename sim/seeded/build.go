@@ -11,6 +11,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -36,11 +37,17 @@ var mapsAddition []byte
 // library too, which can take a minute; then Go's build cache has it. The build tags are faketime,
 // noasm and tags.
 func Build(ctx context.Context, out, pkg string, tags ...string) error {
+	return BuildReplacing(ctx, out, pkg, nil, tags...)
+}
+
+// BuildReplacing is like Build, but compiles other files in place of some source files. replace maps the path
+// of a source file to that of its replacement, as in go build's flag -overlay.
+func BuildReplacing(ctx context.Context, out, pkg string, replace map[string]string, tags ...string) error {
 	if runtime.GOOS != "linux" {
 		return fmt.Errorf("%w, not %s", ErrUnsupported, runtime.GOOS)
 	}
 	// Debug information would only cost time: stack traces and profiles do not need it.
-	return build(ctx, nil, tags, "-gcflags=all=-dwarf=false", "-ldflags=-w", "-o", out, pkg)
+	return build(ctx, nil, tags, replace, "-gcflags=all=-dwarf=false", "-ldflags=-w", "-o", out, pkg)
 }
 
 // BuildWasm is like Build, but writes WebAssembly for the system interface WASI (preview 1), and
@@ -48,10 +55,11 @@ func Build(ctx context.Context, out, pkg string, tags ...string) error {
 // and its output only.
 func BuildWasm(ctx context.Context, out, pkg string, tags ...string) error {
 	// -l turns inlining off, which makes the compressed code smaller.
-	return build(ctx, []string{"GOOS=wasip1", "GOARCH=wasm"}, tags, "-gcflags=all=-l", "-ldflags=-s -w", "-o", out, pkg)
+	env := []string{"GOOS=wasip1", "GOARCH=wasm"}
+	return build(ctx, env, tags, nil, "-gcflags=all=-l", "-ldflags=-s -w", "-o", out, pkg)
 }
 
-func build(ctx context.Context, env, tags []string, args ...string) error {
+func build(ctx context.Context, env, tags []string, replace map[string]string, args ...string) error {
 	if lock := awaitOtherBuilds(ctx); lock != nil {
 		defer lock.Close()
 	}
@@ -64,7 +72,7 @@ func build(ctx context.Context, env, tags []string, args ...string) error {
 	if err != nil {
 		return err
 	}
-	overlay, err := writeOverlay(filepath.Join(root, "src"), dir)
+	overlay, err := writeOverlay(filepath.Join(root, "src"), dir, replace)
 	if err != nil {
 		return err
 	}
@@ -143,9 +151,10 @@ func goRoot(ctx context.Context, dir string) (string, error) {
 }
 
 // writeOverlay writes edited copies of the files below src to dir, and a file for go build's flag
-// -overlay that names them.
-func writeOverlay(src, dir string) (string, error) {
+// -overlay that names them and the replacements in more.
+func writeOverlay(src, dir string, more map[string]string) (string, error) {
 	replace := map[string]string{}
+	maps.Copy(replace, more)
 	add := func(name string, text []byte) error {
 		copied := filepath.Join(dir, strings.ReplaceAll(name, "/", "_"))
 		replace[filepath.Join(src, filepath.FromSlash(name))] = copied

@@ -29,7 +29,7 @@ type Config struct {
 	Rate    int // operations on single keys per second, of all clients together; 60, and in one run of 16 300
 	// Features are the optional parts of the run, separated by commas; "none": none; "": the seed chooses.
 	Features string
-	Mutant   string // the name of a known bug to switch on; needs the build tag mutants
+	Mutant   string // one of the laboratory's known bugs (package mutant); needs the build tag mutants
 	Verbose  bool
 	// Scale replaces the drawn faults by joins, the loss of a zone and drains, and measures the idle
 	// cluster. The defaults are then 100 nodes, ten partitions for each, and transactions across them.
@@ -60,7 +60,7 @@ func (c *Config) Bind(fs *flag.FlagSet) {
 	fs.IntVar(&c.Rate, "rate", c.Rate, "operations on single keys per simulated second; 0: by the seed")
 	fs.StringVar(&c.Features, "features", c.Features,
 		"optional `parts` of a run, with commas; none; empty: by the seed. "+strings.Join(featureNames(), " "))
-	fs.StringVar(&c.Mutant, "mutant", c.Mutant, "put a known bug into the product")
+	fs.StringVar(&c.Mutant, "mutant", c.Mutant, fmt.Sprint("switch on one of the laboratory's bugs: ", mutant.All()))
 	fs.BoolVar(&c.Scale, "scale", c.Scale,
 		"a large cluster (default: 100 nodes) through joins, the loss of a zone and drains, and its idle cost")
 	fs.IntVar(&c.Clusters, "clusters", c.Clusters, "with -scale: measure only the idle cost, of this many equal clusters")
@@ -70,7 +70,7 @@ func (c *Config) Bind(fs *flag.FlagSet) {
 // Check returns an error if c names something that does not exist.
 func (c *Config) Check() error {
 	if _, known := mutant.Named(c.Mutant); !known && c.Mutant != "" {
-		return fmt.Errorf("there is no mutant %q: %v", c.Mutant, mutant.All())
+		return fmt.Errorf("there is no switch for a bug %q, only for %v", c.Mutant, mutant.All())
 	}
 	if err := checkNames("kind of faults", c.Faults, kinds); err != nil {
 		return err

@@ -1,7 +1,5 @@
 package world
 
-import "github.com/prakashpandey/vegadb/internal/base/mutant"
-
 // Features that add a workload: see workload.go.
 const (
 	featureTransactions = "transactions"
@@ -59,53 +57,4 @@ var workloadFeatures = []feature{
 	{featureRetention, 5, "large,feed,serial,databases,watches,backups,cache"},
 	{featureStandby, 5, "large,limits,wrong-clock,cache,retention"},
 	{featureRewind, 5, "everysec,never,retention"},
-}
-
-// small is a cluster with little to do besides its workloads.
-const small = "-nodes 3 -partitions 1 -clients 3 "
-
-// across is a small cluster with several partitions.
-const across = "-nodes 3 -partitions 3 -clients 3 -rate 1 "
-
-// workloadMutants are the flags of the runs that find a bug fastest, if it needs a workload.
-var workloadMutants = map[mutant.Bug]string{
-	mutant.UncheckedCommit:    small + "-faults none -features transactions",
-	mutant.RepeatedScript:     small + "-faults links -features scripts",
-	mutant.IncompleteUndo:     "-nodes 1 -clients 3 -faults none -features scripts",
-	mutant.UnchainedBatch:     small + "-faults none -features lanes",
-	mutant.PredictedIndex:     small + "-faults none -features lanes",
-	mutant.UncommittedRead:    small + "-faults none -features lanes",
-	mutant.ForgottenReply:     small + "-faults links -features queues",
-	mutant.LargeReplyLost:     small + "-faults links -features queues",
-	mutant.StaleRank:          small + "-faults none -features sorted",
-	mutant.RepeatedDelivery:   small + "-faults none -features streams",
-	mutant.RepeatedMessage:    small + "-faults links -features pubsub",
-	mutant.UnnamedPredecessor: small + "-faults links -features pipelines",
-	mutant.ResentAsNew:        small + "-faults links -features pipelines",
-	mutant.SentAfterFailure:   small + "-faults links -features pipelines",
-	mutant.FollowerReadsEarly: small + "-faults links -features serial",
-	mutant.OrderByKey:         small + "-faults none -features pipelines",
-	mutant.OrphanWrite:        small + "-faults links -features pipelines",
-	mutant.OrphanScript:       small + "-faults links -features pipelines",
-	mutant.OrphanAcross:       "-nodes 3 -partitions 3 -clients 3 -faults links -features pipelines",
-	mutant.AfterNoScript:      small + "-faults none -features pipelines",
-	mutant.HalvedBatch:        small + "-faults none -features batches",
-	mutant.SharedVersion:      small + "-faults none -features pipelines",
-	mutant.SkippingScan:       small + "-faults none -features scans",
-	mutant.LocalExpiry:        small + "-faults clocks -features expiry",
-	mutant.StaleBackup:        small + "-faults none -features backups",
-	mutant.UncountedCopy:      small + "-faults none -features cache",
-	mutant.UsersOfTheFile:     small + "-faults kill -features logins",
-	mutant.UnconfirmedUsers:   small + "-faults kill -features logins",
-	mutant.EvictsNewest:       small + "-faults none -features cache",
-	mutant.CollectOnce:        across + "-faults none -features serial,across,long-entries",
-	mutant.TornHistory:        across + "-faults none -features feed",
-	mutant.SameTimeline:       "-nodes 1 -clients 3 -faults none -features rewind",
-	mutant.UncheckedArchive:   across + "-faults none -features serial,across,archive",
-	mutant.FutureBase:         across + "-faults none -features serial,across,undo",
-	mutant.LateBase:           across + "-faults clocks,links -features serial,across,traps,undo",
-	mutant.ShareFirst:         small + "-faults none -features retention",
-	mutant.KeptSegment:        small + "-faults none -features retention",
-	mutant.EarlyInstall:       small + "-faults none -features backups",
-	mutant.UnsyncedBackup:     small + "-faults none -features backups",
 }

@@ -14,8 +14,8 @@ import (
 // know only requests and replies, and share no code with the product. So they also find commands
 // that do the same wrong thing on all replicas.
 //
-// To add one, write a file workload_NAME.go, and add it to startWorkloads, and with a mutant to
-// features_workload.go.
+// To add one, write a file workload_NAME.go, and add it to startWorkloads and features_workload.go.
+// Prove with a patch in sim/mutants that its checker can fail.
 type workload interface {
 	// run works until ctx ends. Requests in progress may take longer.
 	run(ctx context.Context)

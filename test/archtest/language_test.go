@@ -75,7 +75,6 @@ var exempt = strings.NewReplacer(
 // exemptNames are declared names with such a word, by package.
 var exemptNames = map[string]string{
 	"client":                "Gather maxGatherCalls",
-	"internal/base/mutant":  "SplitWithoutRoom",
 	"internal/cluster/ring": "floor shareFloor", // of a fraction
 	"sim/seeded/_runtime":   "seededGather",
 }

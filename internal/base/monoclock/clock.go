@@ -24,8 +24,6 @@ package monoclock
 import (
 	"sync/atomic"
 	"time"
-
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
 // Tolerance is the largest difference, in ms, between two clocks that both count as right.
@@ -49,7 +47,7 @@ func (l *Clock) Now() int64 {
 // Reached ensures that Now never returns a time before timestamp, unless timestamp is ahead of the wall clock by more
 // than the tolerance.
 func (l *Clock) Reached(timestamp int64) {
-	if wall, mono := l.read(); timestamp-wall <= Tolerance || mutant.On(mutant.StuckClock) {
+	if wall, mono := l.read(); timestamp-wall <= Tolerance {
 		l.raise(timestamp, wall, mono)
 	}
 }
@@ -78,7 +76,7 @@ func (l *Clock) raise(ms, wall, mono int64) int64 {
 	want := 2*ms - mono
 	for {
 		c := l.c.Load()
-		if now := (mono + c) / 2; c >= want && (now-wall <= Tolerance || mutant.On(mutant.StuckClock)) {
+		if now := (mono + c) / 2; c >= want && now-wall <= Tolerance {
 			return now
 		}
 		if l.c.CompareAndSwap(c, want) {

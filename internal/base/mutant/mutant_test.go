@@ -41,22 +41,22 @@ func TestMutant_NothingBehindAMutantIsInABuildWithoutTheTag(t *testing.T) {
 	}
 }
 
-func TestSwitch_TurnsOneOnAndPutsBackWhatWas(t *testing.T) {
+func TestSwitch_TurnsOneBugOn(t *testing.T) {
 	if !Enabled {
 		defer func() {
 			if recover() == nil {
 				t.Error("a mutant can be asked for where there are none")
 			}
 		}()
-		Switch(None)()
+		Switch(None)
 		Switch(EarlyAck)
 		return
 	}
-	back := Switch(EarlyAck)
+	Switch(EarlyAck)
 	if !On(EarlyAck) || On(SkippedFsync) {
 		t.Error("not the one that was asked for")
 	}
-	if back(); On(EarlyAck) {
+	if Switch(None); On(EarlyAck) {
 		t.Error("still on")
 	}
 }

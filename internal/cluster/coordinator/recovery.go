@@ -25,7 +25,7 @@ const (
 // pending. It is aborted if one participant has neither. In any other case, decide must wait for more answers.
 func decide(id txn.ID, answers []*txn.Answer) outcome {
 	if mutant.On(mutant.SuccessorAborts) {
-		return aborted
+		return aborted // bug: a client may have the reply of this batch
 	}
 	var silent, unprepared bool
 	for _, a := range answers {
@@ -39,8 +39,8 @@ func decide(id txn.ID, answers []*txn.Answer) outcome {
 		}
 	}
 	switch {
-	case mutant.On(mutant.SuccessorCommits):
-	case unprepared, silent && mutant.On(mutant.SuccessorTimesOut):
+	case mutant.On(mutant.SuccessorCommits): // bug: a partition may never have seen the batch
+	case unprepared:
 		return aborted
 	case silent:
 		return undecided // all may have voted yes, and a client may have its reply

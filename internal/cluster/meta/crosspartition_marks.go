@@ -1,10 +1,6 @@
 package meta
 
-import (
-	"math/big"
-
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
-)
+import "math/big"
 
 // A split cannot be undone. So the cluster marks the partitions in which many requests use keys of both halves,
 // because after a split those requests would need the coordinator. The mark is replicated. So such a partition
@@ -36,7 +32,7 @@ func (p *planner) planCrossedMarks() {
 		switch r := u.Minute; {
 		case r.CrossPartition >= markFrom && r.cross(crossPartitionPercent):
 			marks.SetBit(marks, i, 1)
-		case r.All >= unmarkFrom && !r.cross(crossPartitionPercent/2), mutant.On(mutant.SplitInPause):
+		case r.All >= unmarkFrom && !r.cross(crossPartitionPercent/2):
 			marks.SetBit(marks, i, 0)
 		}
 	}

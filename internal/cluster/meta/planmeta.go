@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -106,7 +105,7 @@ func onlyFewSurviveAZone(inZone map[string]int) bool {
 	for _, nodes := range inZone {
 		places += min(nodes, manyVoters/2)
 	}
-	return len(inZone) >= fewVoters && places < manyVoters && !mutant.On(mutant.MetaInOneZone)
+	return len(inZone) >= fewVoters && places < manyVoters
 }
 
 func (p *planner) caughtUp(id ring.NodeID) bool {

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -157,7 +156,7 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	drops := slices.DeleteFunc(slices.Clone(from), func(r Replica) bool { return slices.Contains(desired, r.Node) })
 	slices.SortStableFunc(drops, func(a, b Replica) int { return cmp.Compare(p.urgencyOf(a), p.urgencyOf(b)) })
 	add, drop := len(adds) > 0, len(drops) > 0
-	if add && drop && !mutant.On(mutant.StepIgnoresZones) {
+	if add && drop {
 		p.keepZones(from, adds, drops)
 	}
 	why = growing

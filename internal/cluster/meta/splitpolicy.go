@@ -1,9 +1,6 @@
 package meta
 
-import (
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-)
+import "github.com/prakashpandey/vegadb/internal/cluster/ring"
 
 // This file decides when and at which slot a partition is split automatically. docs/decisions/0069 has the
 // reasons.
@@ -48,7 +45,7 @@ func (r *Requests) Add(o Requests) {
 
 // cross reports whether at least a percentage of the requests has keys in both halves.
 func (r Requests) cross(percent int64) bool {
-	return r.CrossPartition > 0 && 100*r.CrossPartition >= percent*r.All && !mutant.On(mutant.SplitCrossed)
+	return r.CrossPartition > 0 && 100*r.CrossPartition >= percent*r.All
 }
 
 // SplitReason is the reason why a partition should be split.
@@ -146,29 +143,24 @@ func (c *splitPolicy) reason(first uint16, width int, u *Usage) SplitReason {
 // partition of that width is halved, so the partitions stay equal. If every node has all data, there is nothing
 // to balance.
 func (c *splitPolicy) tooWide(width int) bool {
-	if c.nodes <= c.replicas && !mutant.On(mutant.SplitSmallCluster) {
+	if c.nodes <= c.replicas {
 		return false
 	}
 	wanted := max(c.nodes, (replicasPerNode*c.nodes+c.replicas-1)/c.replicas)
-	if mutant.On(mutant.SplitTooFew) {
-		wanted = c.nodes
-	}
 	return (width-1)*wanted >= ring.Slots // the widths of equal partitions differ by one
 }
 
 // tooLarge is false for a partition whose keys would stay together, such as those of one hash tag.
 func (c *splitPolicy) tooLarge(middle uint16, u *Usage) bool {
-	divides := divided(u.keysFrom(middle), int64(len(u.Slots))) || mutant.On(mutant.SplitOneTag)
-	return c.Bytes > 0 && u.Bytes >= c.Bytes && divides
+	return c.Bytes > 0 && u.Bytes >= c.Bytes && divided(u.keysFrom(middle), int64(len(u.Slots)))
 }
 
 // tooHot reports whether a partition has been busy for a minute, and another node could take a part of
 // its requests: it has more than one node's share of them, and they are not for one key.
 func (c *splitPolicy) tooHot(u *Usage) bool {
 	busy := c.PerSecond > 0 && min(u.Recent.PerSecond, u.Minute.PerSecond) >= c.PerSecond
-	aboveShare := u.Minute.PerSecond*int64(c.nodes) > c.perSecond*5/4 || mutant.On(mutant.SplitEvenLoad)
-	divides := divided(u.Minute.Upper, u.Minute.All) || mutant.On(mutant.SplitHotKey)
-	return busy && aboveShare && divides
+	aboveShare := u.Minute.PerSecond*int64(c.nodes) > c.perSecond*5/4
+	return busy && aboveShare && divided(u.Minute.Upper, u.Minute.All)
 }
 
 // divided reports whether a split would leave at least halfPercent of all in each half. upper is the share of
@@ -183,7 +175,7 @@ func (u *Usage) obstacle() SplitObstacle {
 	switch {
 	case u.Recent.cross(crossPartitionPercent) || u.Minute.cross(crossPartitionPercent):
 		return RequestsCross
-	case !u.Observed && (len(u.Slots) > 0 || u.Minute.All > 0) && !mutant.On(mutant.SplitUnobserved):
+	case !u.Observed && (len(u.Slots) > 0 || u.Minute.All > 0):
 		return Unobserved
 	}
 	return NoObstacle
@@ -197,7 +189,7 @@ func (u *Usage) border(last uint16, width int) (uint16, SplitObstacle) {
 		if len(u.Slots) > 0 { // hash tags can put more keys there
 			bytes = max(bytes, u.Bytes*u.keysFrom(at)/int64(len(u.Slots)))
 		}
-		if bytes+bytes/4 <= u.FreeBytes || mutant.On(mutant.SplitWithoutRoom) { // the size is an estimate
+		if bytes+bytes/4 <= u.FreeBytes { // the size is an estimate
 			return at, NoObstacle
 		}
 	}

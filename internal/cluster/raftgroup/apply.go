@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/prakashpandey/vegadb/internal/base/fifo"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
 // The last step of a replicated write (after send.go): the committed entry changes the Machine, on every
@@ -136,10 +135,6 @@ func (l *Loop) apply(until int64) (applied bool, err error) {
 
 // applyWatched applies a batch, and reports whether the calling goroutine is still the loop's afterwards.
 func (l *Loop) applyWatched(b *Batch) (owner bool) {
-	if mutant.On(mutant.ApplyStopsRaft) { // bug: no heartbeat is sent until the entries are applied
-		b.Apply()
-		return true
-	}
 	step := l.watchdog.Begin()
 	b.Apply()
 	return l.watchdog.End(step)

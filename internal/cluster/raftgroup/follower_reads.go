@@ -5,8 +5,6 @@ import (
 	"sync/atomic"
 
 	"go.etcd.io/raft/v3"
-
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
 // Optimisation: a follower answers a linearizable read after one question to its leader.
@@ -115,9 +113,6 @@ func (r *replica) leaderAnswered(round uint64, e *roundEntry) {
 		if e.index == 0 {
 			r.reads.failFollowing()
 			return
-		}
-		if mutant.On(mutant.FollowerReadsEarly) {
-			e.index = r.applied // bug: does not wait for what the leader has committed
 		}
 		expires := r.host.now + r.host.electionMs()
 		q.waiting = append(q.waiting, waitingRead{index: e.index, expires: expires, w: read.w, leaderTime: e.time})

@@ -1,9 +1,6 @@
 package raftgroup
 
-import (
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
-)
+import "github.com/prakashpandey/vegadb/internal/storage/wal"
 
 // StateRecords returns the hard state of every group. Append these records again before the beginning of
 // the log is deleted.
@@ -25,7 +22,7 @@ func (h *Host) StateRecords() []wal.Record {
 
 // firstRecords appends the records that must come before all others of this replica or this start.
 func (r *replica) firstRecords(recs []wal.Record) []wal.Record {
-	if parent := r.host.replicas[r.c.Parent]; r.c.Parent != 0 && !mutant.On(mutant.UnrecordedFork) {
+	if parent := r.host.replicas[r.c.Parent]; r.c.Parent != 0 {
 		// Recovery must apply the split before it reads the records of this replica.
 		hard := parent.written
 		hard.Commit = max(hard.Commit, r.c.Applied)

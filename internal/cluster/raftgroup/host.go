@@ -74,7 +74,7 @@ const MaxTicks = 3
 func (h *Host) leaseMs() int64 {
 	ms := int64(h.o.ElectionTicks-MaxTicks-1) * h.o.TickMs * 9 / 10
 	if mutant.On(mutant.LongLease) {
-		ms *= 10
+		ms *= 10 // bug: another leader may be elected meanwhile
 	}
 	return ms
 }

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
 // A leader may be unable to commit although its heartbeats reach the followers, for example when a
@@ -83,7 +82,7 @@ func (r *replica) checkCommitProgress() {
 // beginPause begins a pause, unless one is running.
 func (h *Host) beginPause() {
 	i := &h.impediment
-	if h.now < i.until || mutant.On(mutant.LeaderAgain) {
+	if h.now < i.until {
 		return
 	}
 	if h.now > i.until+lastPauseMs { // the last one was long ago

@@ -1,7 +1,5 @@
 package raftgroup
 
-import "github.com/prakashpandey/vegadb/internal/base/mutant"
-
 // A client may propose an entry that depends on an earlier one which is not committed yet, for example the next
 // batch of a pipeline of scripts. The second entry must then not be committed without the first. Raft
 // guarantees that for two entries that one leader appends in one term.
@@ -18,7 +16,7 @@ type OrderedWaiter interface {
 
 // onlyTerm returns the only term in which the entry of w may be appended; 0: any.
 func onlyTerm(w Waiter) uint64 {
-	if ordered, ok := w.(OrderedWaiter); ok && !mutant.On(mutant.BatchInLaterTerm) {
+	if ordered, ok := w.(OrderedWaiter); ok {
 		return ordered.OnlyInTerm()
 	}
 	return 0

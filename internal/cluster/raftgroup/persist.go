@@ -212,7 +212,7 @@ func (h *Host) respond(r *replica, msgs []*raftpb.Message, fx *Effects) {
 	if len(fx.Records) > 0 {
 		batch++ // the batch that this Work will return
 	}
-	if batch <= h.durable || mutant.On(mutant.EarlyAck) { // the mutant acknowledges before the records are durable
+	if batch <= h.durable || mutant.On(mutant.EarlyAck) { // bug: acknowledges records that are not durable
 		h.deliver(r, msgs)
 		return
 	}

@@ -64,7 +64,7 @@ func (h *Host) Read(group uint32, w Waiter, lease bool) bool {
 		return false
 	}
 	if mutant.On(mutant.LocalRead) && r.role == raft.StateLeader {
-		// wrong on purpose: the leader answers without asking
+		// bug: the leader answers without asking
 		w.Done()
 		return true
 	}

@@ -7,7 +7,6 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -27,7 +26,7 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		// After a restart, this replica does not know which leader it has supported. That leader's lease
 		// may still be valid, so the replica gives no vote until the lease has expired.
-		return h.now >= h.noVotesUntil || mutant.On(mutant.VoteAfterRestart)
+		return h.now >= h.noVotesUntil
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:
 		// A follower does not need these answers. With a higher term, they would make it forget its leader,
 		// and that the leader's lease may still be valid.

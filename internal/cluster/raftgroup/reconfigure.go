@@ -62,10 +62,8 @@ func (h *Host) Transfer(group uint32, to uint64) {
 		return
 	}
 	r.transferring = h.now
-	if !mutant.On(mutant.LeaseInHandover) { // the other replica starts an election without regard to the lease
-		r.c.Machine.Lease(0)
-		r.transferTerm = r.term
-	}
+	r.c.Machine.Lease(0) // the other replica starts an election without regard to the lease
+	r.transferTerm = r.term
 	h.counters.Transfers++
 	r.rn.TransferLeader(to)
 	r.markDirty()
@@ -100,7 +98,7 @@ func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 // applyConfChange applies a configuration change to Raft.
 func (r *replica) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState) {
 	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 {
-		// wrong on purpose: single changes without a joint configuration
+		// bug: single changes without a joint configuration
 		for _, one := range cc.Changes {
 			next = r.rn.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{one}})
 		}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -38,7 +37,7 @@ func (c Cursor) After(u *Update) (next Cursor, complete bool) {
 	if c.Source != u.Source {
 		c = Cursor{Source: u.Source}
 	}
-	if u.From > c.Version && !mutant.On(mutant.RelaySkipsGap) || u.To < c.Version {
+	if u.From > c.Version || u.To < c.Version {
 		return c, false
 	}
 	return Cursor{u.Source, u.To}, true
@@ -102,9 +101,6 @@ func (t *Table) Heard(node ring.NodeID) {
 // Since returns the changes that a node with this cursor lacks. The caller must not change them.
 func (t *Table) Since(c Cursor) Update {
 	u := Update{Source: t.source, To: t.version, Silent: t.silent}
-	if mutant.On(mutant.RelayHidesSilent) {
-		u.Silent = nil
-	}
 	if c.Source == t.source {
 		u.From = min(c.Version, t.version)
 	}

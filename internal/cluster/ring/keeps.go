@@ -1,14 +1,12 @@
 package ring
 
-import "github.com/prakashpandey/vegadb/internal/base/mutant"
-
 // Keeps reports whether partition p may still answer a read. before is the table of slots from
 // before the partition was chosen, and now that from after the value was read.
 //
 // A read barrier is for a partition, not for a slot. If the partition has given the key's slot
 // away since, the new one may have newer values, and the parent may have deleted its entry.
 func Keeps(before, now *Table, p int) bool {
-	if before == now || mutant.On(mutant.MovedRead) {
+	if before == now {
 		return true
 	}
 	if p >= before.Len() {

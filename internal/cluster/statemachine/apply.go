@@ -2,7 +2,6 @@ package statemachine
 
 import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -99,7 +98,7 @@ func (g *Group) applyWrite(t *store.Table, index, term uint64, entry []byte, sin
 // A new refusal goes here, and into Refused. It may depend only on the entry and the replicated state, because all
 // replicas must decide alike. Limits of a single node belong to admit in package partition.
 func (g *Group) refuse(entry []byte) error {
-	if g.movedSlots.end != 0 && g.applier.Uses(entry, g.movedSlots.beyond) && !mutant.On(mutant.MovedWrite) {
+	if g.movedSlots.end != 0 && g.applier.Uses(entry, g.movedSlots.beyond) {
 		return ErrMoved
 	}
 	if locks := g.Locks(); locks != nil {
@@ -159,7 +158,6 @@ func (g *Group) stepBack(t *store.Table, index uint64, to int64) {
 func (g *Group) deduplicate(w *write) (isNew bool) {
 	s := g.sessions
 	w.session, w.hasSession = command.EntrySession(w.entry)
-	w.hasSession = w.hasSession && !mutant.On(mutant.RetryWithoutSession) // bug: every entry is a new write
 	if w.hasSession {
 		count := command.Count(w.entry)
 		w.sink, isNew = s.begin(w.session, w.logTime, count, w.sink)
@@ -181,7 +179,7 @@ func (g *Group) deduplicate(w *write) (isNew bool) {
 		// The entry has the writes of several sessions (once.go). If one is repeated, the applier executes none,
 		// and reports that like a failed check.
 		s.purge(w.logTime)
-		g.applier.SetRefused(!s.allNew(w.entry, w.logTime) && !mutant.On(mutant.RepeatedScript))
+		g.applier.SetRefused(!s.allNew(w.entry, w.logTime))
 	}
 	return true
 }

@@ -3,7 +3,6 @@ package statemachine
 import (
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
@@ -38,9 +37,7 @@ func newLocks(m *txn.Prepare, body *command.CommitParts, replies []byte) *Locks 
 	// A key that the batch has only listed may expire, too.
 	l.allWritten = l.AllKeys && len(m.Body) > 0
 	for _, check := range body.Checks {
-		if !mutant.On(mutant.NoReadLocks) {
-			l.keys[string(check.Key)] = false
-		}
+		l.keys[string(check.Key)] = false
 	}
 	for _, key := range body.Written {
 		l.keys[string(key)] = true
@@ -50,7 +47,7 @@ func newLocks(m *txn.Prepare, body *command.CommitParts, replies []byte) *Locks 
 }
 
 func (l *Locks) lockSessions(replies []byte) {
-	if replies == nil || mutant.On(mutant.SessionNotLocked) {
+	if replies == nil {
 		return
 	}
 	l.sessions = make(map[sessionWrite]struct{}, command.Count(replies))
@@ -69,7 +66,7 @@ func eachSession(entry []byte, each func(command.Session)) {
 
 // HasKey reports whether a key is locked: a write that uses it must wait.
 func (l *Locks) HasKey(key []byte) bool {
-	if l.AllKeys && !mutant.On(mutant.MarkWithoutLocks) {
+	if l.AllKeys {
 		return true
 	}
 	_, locked := l.keys[string(key)]
@@ -78,7 +75,7 @@ func (l *Locks) HasKey(key []byte) bool {
 
 // Writes reports whether a read of a key must wait, because the batch changes it or it may expire.
 func (l *Locks) Writes(key []byte) bool {
-	return (l.allWritten || l.keys[string(key)]) && !mutant.On(mutant.ReadPastLock)
+	return l.allWritten || l.keys[string(key)]
 }
 
 // WritesAny reports whether Writes is true for any key.
@@ -110,9 +107,6 @@ func usesSession(set map[sessionWrite]struct{}, entry []byte) (uses bool) {
 
 // blocks reports whether an ordinary entry must wait for the end of the batch.
 func (l *Locks) blocks(a *command.Applier, entry []byte) bool {
-	if _, splits := command.SplitOf(entry); splits && mutant.On(mutant.SplitWhilePending) {
-		return false
-	}
 	return command.StepsBack(entry) || a.Touches(entry, l.HasKey) || usesSession(l.sessions, entry)
 }
 

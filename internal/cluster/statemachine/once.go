@@ -1,7 +1,6 @@
 package statemachine
 
 import (
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -35,7 +34,7 @@ func (s *Sessions) lookup(id command.Session, timestamp int64) (r command.Result
 		}
 		isNew = id.Seq > ses.acked
 	}
-	if isNew && id.After != 0 && !ses.mayFollow(id.After) && !mutant.On(mutant.OrphanScript) {
+	if isNew && id.After != 0 && !ses.mayFollow(id.After) {
 		return command.Result{Status: wire.Busy}, false
 	}
 	return expired, isNew

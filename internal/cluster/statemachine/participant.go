@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -43,7 +42,7 @@ func (g *Group) Locks() *Locks {
 
 // tableTime returns the argument for store.Table.SetTime.
 func (g *Group) tableTime() int64 {
-	if b := g.participant.pending; b != nil && !mutant.On(mutant.TimeWhilePending) {
+	if b := g.participant.pending; b != nil {
 		return b.tableTime
 	}
 	return g.appliedTime
@@ -60,15 +59,11 @@ func (g *Group) applyTransaction(
 	g.barrier = txn.ID{}
 	s := &g.participant
 	answer := txn.Answer{Verdict: txn.Stale, Index: index, Before: s.high}
-	_, finishes := m.(*txn.Finish)
-	if m.SenderEpoch() >= s.high.Epoch || finishes && mutant.On(mutant.FinishIgnoresEpoch) {
+	if m.SenderEpoch() >= s.high.Epoch {
 		answer.Verdict = txn.Yes
 		switch m := m.(type) {
 		case *txn.Prepare:
 			answer.Verdict, err = g.prepare(t, index, timestamp, m)
-			if sink == nil && s.pending != nil && mutant.On(mutant.LocksInMemory) {
-				s.pending.locks = &Locks{ID: s.pending.locks.ID, Participants: s.pending.locks.Participants}
-			}
 		case *txn.Finish:
 			err = g.finish(t, index, term, timestamp, m)
 		case *txn.Fence:
@@ -122,9 +117,7 @@ func (g *Group) prepare(t *store.Table, index uint64, timestamp int64, m *txn.Pr
 		s.pending = b
 	}
 	// A no is final too: a copy of this message must not get a yes after the coordinator has given up.
-	if verdict == txn.Yes || !mutant.On(mutant.ForgetNo) {
-		s.high = m.ID
-	}
+	s.high = m.ID
 	return verdict, nil
 }
 
@@ -136,11 +129,11 @@ func (g *Group) vote(
 	switch {
 	case g.participant.pending != nil:
 		return txn.Occupied
-	case g.movedSlots.end != 0 && g.hasMoved(m, b.locks) && !mutant.On(mutant.NoBorderCheck):
+	case g.movedSlots.end != 0 && g.hasMoved(m, b.locks):
 		return txn.Moved
 	case b.replies != nil && !g.sessions.allNew(b.replies, b.tableTime):
 		return txn.Repeated
-	case m.AfterIndex != 0 && index != m.AfterIndex+1 && !mutant.On(mutant.NoPhantomCheck):
+	case m.AfterIndex != 0 && index != m.AfterIndex+1:
 		return txn.Conflict
 	}
 	for _, check := range checks {
@@ -148,7 +141,7 @@ func (g *Group) vote(
 		if !holds {
 			return txn.Conflict
 		}
-		if expires && !mutant.On(mutant.ExpireReadLocked) {
+		if expires {
 			b.locks.keys[string(check.Key)] = true
 		}
 	}
@@ -195,7 +188,7 @@ func (g *Group) commit(t *store.Table, index, term uint64, timestamp int64, b *p
 		g.barrier = b.locks.ID
 	}
 	s := &g.participant
-	if s.shared == nil || mutant.On(mutant.LastOutcomeOnly) {
+	if s.shared == nil {
 		s.shared = map[int]txn.ID{}
 	}
 	for _, other := range b.locks.Participants {
@@ -242,9 +235,7 @@ func (g *Group) LeaveTransactions(t *store.Table, commit bool) error {
 }
 
 func (s *participant) fence(m *txn.Fence, answer *txn.Answer) {
-	if !mutant.On(mutant.AskWithoutFence) {
-		s.raise(txn.ID{Epoch: m.Epoch})
-	}
+	s.raise(txn.ID{Epoch: m.Epoch})
 	if s.pending != nil {
 		answer.Participants = s.pending.locks.Participants
 	}

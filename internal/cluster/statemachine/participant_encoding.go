@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -30,7 +29,7 @@ func (s *participant) append(dst []byte, logTime int64) []byte {
 	for _, other := range slices.Sorted(maps.Keys(s.shared)) {
 		dst = appendID(binary.AppendUvarint(dst, uint64(other)), s.shared[other])
 	}
-	if s.pending == nil || mutant.On(mutant.SnapshotWithoutPending) {
+	if s.pending == nil {
 		return append(dst, 0)
 	}
 	l := s.pending.locks

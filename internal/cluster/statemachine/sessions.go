@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -117,7 +116,7 @@ func (s *Sessions) begin(
 		ses = s.create(id.ID, created)
 		s.last = ses
 	}
-	orphan := id.After != 0 && !ses.mayFollow(id.After) && !mutant.On(mutant.OrphanWrite)
+	orphan := id.After != 0 && !ses.mayFollow(id.After)
 	s.acknowledge(ses, id.Acked)
 	at, known := ses.search(id.Seq)
 	switch {
@@ -337,10 +336,7 @@ func (s *Sessions) acknowledge(ses *session, seq uint64) {
 func (o *outcome) keep(r *command.Result) {
 	kept := result{status: r.Status, kind: r.Kind, int: r.Int, version: r.Version, expireAt: r.ExpireAt}
 	var value []byte
-	switch {
-	case mutant.On(mutant.LargeReplyLost) && len(r.Bytes) > command.SmallReplyBytes:
-		kept.cut = true
-	case len(r.Bytes) > 0:
+	if len(r.Bytes) > 0 {
 		value = bytes.Clone(r.Bytes)
 	}
 	o.add(kept, value)
@@ -402,9 +398,6 @@ func (o *outcome) replay(sink command.Sink, count int) {
 	}
 	for i := range o.n {
 		kept, value := o.get(i)
-		if mutant.On(mutant.ForgottenReply) {
-			value = nil // bug: an element that was popped is lost with the first reply
-		}
 		r := command.Result{
 			Status:   kept.status,
 			Kind:     kept.kind,

@@ -3,7 +3,6 @@ package statemachine
 import (
 	"hash/maphash"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -82,7 +81,7 @@ func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 			hash := maphash.Bytes(keySeed, key)
 			user := pipelineOfKey[hash]
 			pipelineOfKey[hash] = pipeline
-			return user != nil && user != pipeline && !mutant.On(mutant.SharedVersion)
+			return user != nil && user != pipeline
 		}
 		if k.applier.Uses(p.Entry, usedByOther) {
 			return n

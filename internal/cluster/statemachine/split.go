@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -86,7 +85,7 @@ func (g *Group) splitWatches(s command.Split) {
 	c := wire.Change{Type: wire.ChangeSplit, At: wire.WatchPosition{Index: g.applied}, Previous: uint64(s.Into)}
 	body := c.Append(nil)
 	for _, w := range g.watches.sorted() {
-		if w.Prefix && !mutant.On(mutant.UnannouncedSplit) {
+		if w.Prefix {
 			g.watches.push(w, change{c.At, g.appliedTime, body})
 		}
 	}

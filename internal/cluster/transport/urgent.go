@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
@@ -26,8 +25,7 @@ func (t *Transport) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
 	p := t.peers[to]
 	t.mu.RUnlock()
 	size := sizeOf(parts)
-	if p != nil && size > 0 && size <= urgentBytes &&
-		!mutant.On(mutant.QueuedHeartbeats) && p.urgent.add(size, parts) == added {
+	if p != nil && size > 0 && size <= urgentBytes && p.urgent.add(size, parts) == added {
 		return true
 	}
 	return t.SendParts(to, parts...)

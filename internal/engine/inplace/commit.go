@@ -3,7 +3,6 @@ package inplace
 import (
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -96,9 +95,6 @@ func (t *Transaction) Commit() (position uint64, err error) {
 // Rollback takes all changes back, and ends the transaction.
 func (t *Transaction) Rollback() {
 	t.undo.Restore()
-	if mutant.On(mutant.UndoneEvent) {
-		t.events.release() // bug: subscribers hear of changes that never took effect
-	}
 	t.events.reset()
 	t.unlock()
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/cluster/crosspartition"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -206,7 +205,7 @@ func (c *clusterCommitter) lookUpSessions() (err error) {
 		own := remote.Lookup{Partition: j.sessionPartition, Session: j.key, ReplyBytes: len(j.replyToStore())}
 		own.Session.After = 0
 		lookups, asking = append(lookups, own), append(asking, i)
-		if j.key.After != 0 && !mutant.On(mutant.OrphanAcross) {
+		if j.key.After != 0 {
 			other := c.runner.Partitions[j.request.PredecessorPartition]
 			lookups, asking = append(lookups, remote.Lookup{Partition: other, Session: j.key}), append(asking, i)
 		}

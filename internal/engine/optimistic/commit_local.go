@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
@@ -106,13 +105,6 @@ func (c *localCommitter) commit(again bool) error {
 	n := len(c.jobs)
 	again = again || c.refuseOverReplyBudget()
 	if !again && c.mayBeInFlight() && c.pipeline.propose(c) { // a shortcut: see pipeline.go
-		c.taken = c.taken[n:]
-		return errPostponed
-	}
-	if !again && mutant.On(mutant.UncommittedRead) && !c.pipeline.empty() && !c.needsEntry() {
-		for _, j := range c.jobs {
-			c.runner.lanes.answer(j) // bug: the writes that these jobs have seen may still fail
-		}
 		c.taken = c.taken[n:]
 		return errPostponed
 	}

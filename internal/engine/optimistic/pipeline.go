@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -124,7 +123,7 @@ func (p *pipeline) changesKey(key string) bool {
 // acceptsBatch reports whether another batch may follow as soon as the newest one has its index.
 func (p *pipeline) acceptsBatch() bool {
 	before := p.dependency()
-	guarded := before == nil || before.guardKey.Partition != nil || mutant.On(mutant.UnchainedBatch)
+	guarded := before == nil || before.guardKey.Partition != nil
 	return guarded && p.proposed-p.ended < maxInFlight && p.bytes+p.grown < maxInFlightBytes
 }
 
@@ -219,11 +218,8 @@ func (p *pipeline) propose(c *localCommitter) bool {
 	} else {
 		f.onlyTerm = p.newest().term
 	}
-	if before := p.dependency(); before != nil && !mutant.On(mutant.UnchainedBatch) {
+	if before := p.dependency(); before != nil {
 		b.checkGuardKey(before.guardKey, before.index.Load())
-	}
-	if mutant.On(mutant.PredictedIndex) { // bug: the entries of other lanes may get an index first
-		f.index.Store(p.runner.Set.Reader.Applied(c.partition) + 1 + p.proposed - p.ended)
 	}
 	s := c.submission()
 	s.Parts[0].Sink = f
@@ -260,9 +256,6 @@ func (f *inFlightBatch) OnlyInTerm() uint64 { return f.onlyTerm }
 
 // Appended implements partition.OrderedWaiter.
 func (f *inFlightBatch) Appended(index, term uint64) {
-	if mutant.On(mutant.PredictedIndex) {
-		return
-	}
 	p := f.pipeline
 	f.term = term
 	f.index.Store(index)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -77,8 +76,8 @@ func (j *job) noteUse(k *usedKey) {
 		k.lastUser = j
 		j.used = append(j.used, k.key)
 	}
-	if j.sessionPartition == nil || mutant.On(mutant.SessionWithWrites) {
-		j.sessionPartition = k.Partition // bug of the mutant: the last key, which the job has probably written
+	if j.sessionPartition == nil {
+		j.sessionPartition = k.Partition
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -41,9 +40,6 @@ func (h confirmHead) encode() (out exchange.Writer) {
 // the jobs depend on all keys, as for Commit. Then any write since the reservation makes current false, although
 // stale may be empty. The error is never ErrStalled: the keys of a partition that does not answer count as stale.
 func (v *View) Confirm(reads []Read, listed bool) (stale map[string]bool, current bool, err error) {
-	if mutant.On(mutant.CollectOnce) && !listed {
-		return nil, true, nil
-	}
 	requests, keys := map[int]exchange.Writer{}, map[int][]string{}
 	for partition := 0; listed && partition < v.Slots.Len(); partition++ {
 		_, last := v.Slots.Range(partition)
@@ -105,8 +101,7 @@ func (s *Service) confirm(
 	// A batch that is pending now may have been acknowledged already, so the read must wait for it. A batch that
 	// begins later counts as coming after the read.
 	err := awaitFinish(ctx, p, func(l *partition.Locks) bool {
-		written := slices.ContainsFunc(checks, func(c command.KeyVersion) bool { return l.Writes(c.Key) })
-		return head.idle || written && !mutant.On(mutant.ValidatePastLock)
+		return head.idle || slices.ContainsFunc(checks, func(c command.KeyVersion) bool { return l.Writes(c.Key) })
 	})
 	if err != nil {
 		return err
@@ -151,5 +146,5 @@ func isCurrent(p *partition.Partition, check command.KeyVersion, since uint64, n
 		return false
 	}
 	removed, _ := stripe.HighestRemoved()
-	return removed <= since || mutant.On(mutant.AbsentIsVersionZero)
+	return removed <= since
 }

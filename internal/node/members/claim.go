@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -29,7 +28,7 @@ type claim struct {
 
 // WrongCluster is transport.Options.WrongCluster: a peer expects a node of another cluster here.
 func (m *Member) WrongCluster(other, expected ring.NodeID) {
-	if m.Clustered() || other == m.Dir.Former || mutant.On(mutant.SecondCluster) {
+	if m.Clustered() || other == m.Dir.Former {
 		return // the node has peers of its own, or was recovered from the last copy of that cluster
 	}
 	m.claim.Store(&claim{cluster: other, node: expected, at: m.Peers.NowMs()})

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -112,9 +111,6 @@ func (p *evictionPolicy) rank(c *store.Candidate, index uint64, now int64) float
 	}
 	// Within a generation, the earliest write goes first. After a restart, only this order is known.
 	written := float64(c.Version) / float64(max(index, c.Version)+1)
-	if mutant.On(mutant.EvictsNewest) {
-		return float64(c.Age) - written
-	}
 	return written - float64(c.Age)
 }
 

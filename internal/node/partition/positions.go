@@ -3,7 +3,6 @@ package partition
 import (
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
@@ -44,9 +43,6 @@ func (s *positions) record(index, pos uint64, entry []byte) {
 // version. For an entry that is older than the last 16 of the partition, it may return a later position than
 // necessary. Call it after the entry was found.
 func (p *Partition) Found(version uint64) uint64 {
-	if mutant.On(mutant.EarlyRead) {
-		return 0 // bug: a read shows a write that a power cut can undo
-	}
 	return p.positions.of(version)
 }
 
@@ -61,9 +57,6 @@ func (s *positions) of(version uint64) uint64 {
 // Missing is like Found, for a reply that shows that the partition has no entry for a key. Call it after the
 // search.
 func (p *Partition) Missing() uint64 {
-	if mutant.On(mutant.EarlyRead) {
-		return 0
-	}
 	return p.positions.removed.Load()
 }
 

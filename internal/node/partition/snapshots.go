@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -28,7 +27,7 @@ func (p *Partition) Capture(known uint64) (snapshot.Meta, *store.TableView) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m := p.position()
-	logNeeded := known != NoSnapshot && p.Splits.LogNeeded() && !mutant.On(mutant.EarlyParentSnapshot)
+	logNeeded := known != NoSnapshot && p.Splits.LogNeeded()
 	if p.replacing || p.Splits.HasMovedKeys() || logNeeded || m.Index == known {
 		return m, nil
 	}

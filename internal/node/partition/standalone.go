@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -19,7 +18,7 @@ import (
 // write after a restart, so that a start alone writes nothing, and needs no space. p.mu is held.
 func (p *Partition) needsTimeline() bool {
 	c := &p.set.c
-	return c.Restarted && p.group.Lineage().Newest() != c.Timeline && !mutant.On(mutant.SameTimeline)
+	return c.Restarted && p.group.Lineage().Newest() != c.Timeline
 }
 
 // beginTimeline writes the entry that must precede a part, if any. The partition is locked.

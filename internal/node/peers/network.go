@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -258,7 +257,7 @@ func (n *Network) NewestVersion() uint8 { return n.newestVersion }
 func (n *Network) RaiseVersion(view *meta.State) meta.Op {
 	all := n.newestVersion
 	for i := range view.Members {
-		if m := &view.Members[i]; m.ID != n.self.ID && m.State != meta.Removed && !mutant.On(mutant.EarlyVersion) {
+		if m := &view.Members[i]; m.ID != n.self.ID && m.State != meta.Removed {
 			all = min(all, n.Version(m.ID))
 		}
 	}

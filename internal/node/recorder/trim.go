@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
@@ -102,7 +101,7 @@ func (r *Recorder) trimTo(most int64) {
 		switch {
 		case old.until < expired && r.running.Load():
 			limit = 0
-		case old.until < lastMinute && !old.inLog, mutant.On(mutant.ShareFirst):
+		case old.until < lastMinute && !old.inLog:
 			limit = min(most, r.share())
 		}
 		if r.used() <= limit {

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
@@ -131,7 +130,7 @@ const damagedBytes = 12
 func (r *Remover) BroadcastDamaged() {
 	groups := r.Lost.DamagedGroups()
 	view := r.Meta.View()
-	if len(groups) == 0 || view == nil || mutant.On(mutant.UntoldDamage) {
+	if len(groups) == 0 || view == nil {
 		return
 	}
 	frame := []byte{peers.FrameDamaged}

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -41,9 +40,7 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 	// Only complete segments can be deleted.
 	var segment uint64
 	err = retryErase(ctx, "the log is busy", func() (_ bool, err error) {
-		if !mutant.On(mutant.KeptSegment) {
-			segment, err = log.EndSegment()
-		}
+		segment, err = log.EndSegment()
 		if errors.Is(err, wal.ErrBusy) {
 			return false, nil
 		}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"path/filepath"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
@@ -71,7 +70,7 @@ func (s *Store) writeTemporary(
 func (s *Store) OpenForBackup(
 	ctx context.Context, m snapshot.Meta, entries snapshot.Source,
 ) (io.ReadCloser, snapshot.Info, error) {
-	if newest := s.Newest(m.Group); servesAsBackup(newest, m.Index) {
+	if newest := s.Newest(m.Group); newest != 0 && newest == m.Index {
 		if file, info, err := s.open(s.pathOf(m.Group, newest)); err == nil { // or it was just pruned
 			return file, info, nil
 		}
@@ -80,11 +79,6 @@ func (s *Store) OpenForBackup(
 		return nil, snapshot.Info{}, err
 	}
 	return s.writeTemporary(ctx, m, entries)
-}
-
-// servesAsBackup reports whether the newest snapshot of a partition has its state at a log index.
-func servesAsBackup(newest, index uint64) bool {
-	return newest != 0 && (newest == index || mutant.On(mutant.StaleBackup))
 }
 
 // VerifyNewest checks the whole file of p's newest snapshot, and describes it. It first writes a snapshot if the

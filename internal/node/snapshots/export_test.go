@@ -1,13 +1,31 @@
 package snapshots
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+)
 
 func TestStore_BackupIsNotOlderThanItsBeginning(t *testing.T) {
-	for newest := range uint64(5) {
-		for applied := uint64(1); applied < 5; applied++ {
-			if got := servesAsBackup(newest, applied); got != (newest == applied) {
-				t.Errorf("a snapshot at %d serves as the backup at %d: %v", newest, applied, got)
-			}
+	s := begunStore(t)
+	p := s.partitionOf(1)
+	wantBackupAt := func(index uint64) {
+		t.Helper()
+		m, view := p.Capture(partition.NoSnapshot)
+		defer view.Close()
+		file, info, err := s.OpenForBackup(t.Context(), m, view)
+		check(t, err)
+		check(t, file.Close())
+		if info.Index != index {
+			t.Errorf("the backup at index %d is a snapshot at index %d", index, info.Index)
 		}
+	}
+	// The partition has no snapshot, then a current one, then an old one, and a current one again.
+	for index := uint64(1); index <= 2; index++ {
+		put(t, s.o.Partitions, "key", "value")
+		wantBackupAt(index)
+		_, err := s.Write(t.Context(), p)
+		check(t, err)
+		wantBackupAt(index)
 	}
 }

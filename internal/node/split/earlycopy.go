@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
@@ -53,7 +52,7 @@ const (
 
 // mayCopy reports whether this node should copy for a reserved split. On the loop.
 func (s *Splitter) mayCopy(parent *partition.Partition, child int) bool {
-	return parent.Mode() == partition.ModeRaft && !mutant.On(mutant.LateCopy) &&
+	return parent.Mode() == partition.ModeRaft &&
 		s.mayCreate(child, parent.Raft().Configuration().ReplicaOn(s.c.Network.Self()))
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
@@ -34,8 +33,7 @@ func (s *Splitter) ReservedBytes() int64 { return s.reserved.Load() }
 func (s *Splitter) fits(bytes int64) bool {
 	usage := s.c.Partitions.Limiter.Usage
 	limit := usage.Limit()
-	return limit < memory.MinLimit || mutant.On(mutant.RoomlessSplit) ||
-		usage.Data()+s.ReservedBytes()+bytes <= memory.Ceiling(limit)
+	return limit < memory.MinLimit || usage.Data()+s.ReservedBytes()+bytes <= memory.Ceiling(limit)
 }
 
 // reserve waits for the memory for a copy, and reserves it. It returns false if ctx ends first.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -155,7 +154,7 @@ func (p *partitionRequest) recordFailure() {
 		p.needsCoordinator = true
 		p.redirectToCoordinator()
 	case status.Retry() == wire.RetryUnknown && p.req.Writes():
-		p.mayHaveExecuted = !mutant.On(mutant.ResentAsNew)
+		p.mayHaveExecuted = true
 	}
 	if p.viaCoordinator && status != wire.Busy {
 		p.failedViaCoordinator = true

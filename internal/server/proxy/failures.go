@@ -1,9 +1,6 @@
 package proxy
 
-import (
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-)
+import "github.com/prakashpandey/vegadb/internal/protocol/wire"
 
 // Within a partition, a failure must not leave a gap in a pipeline. Example: a client sends RPUSH q 1 ... RPUSH
 // q 9, and the cluster does not answer the fourth. Then the last five get no further attempt. They would leave
@@ -67,7 +64,7 @@ func (c *ConnBackend) skipSuccessors(f *forwardedRequest) {
 		return
 	}
 	if f.next != nil {
-		f.next.skipped = !mutant.On(mutant.SentAfterFailure)
+		f.next.skipped = true
 	}
 	if !f.parts[0].req.Writes() || c.client.State().Unread.Load() == 0 {
 		return

@@ -3,7 +3,6 @@ package proxy
 import (
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -61,9 +60,6 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 	if onData && spec.OneKey() {
 		to.partition = slots.Of(args[1])
 		to.scope = scope(to.partition)
-		if mutant.On(mutant.OrderByKey) {
-			to.scope += scope(len(args[1]) * ring.Slots) // bug: some keys of a partition get another queue
-		}
 		return to
 	}
 	to.partition, to.crossPartition = r.Locate(slots)

@@ -2,7 +2,6 @@ package proxy
 
 import (
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -88,9 +87,6 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 	}
 	p.req.Flags |= wire.FlagAfter
 	p.req.After, p.req.AfterPartition = before.key.sequence, uint16(before.partition)
-	if mutant.On(mutant.UnnamedPredecessor) {
-		p.req.After = 0 // bug: relies on the order of the connection
-	}
 	f.prevAttempt, f.depth = before.count, prev.depth+1
 	p.attempt()
 	return true

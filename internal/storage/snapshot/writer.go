@@ -6,7 +6,6 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -178,7 +177,7 @@ func (w *fileWriter) finish() error {
 	w.foot.fileBytes += footerBytes
 	b := w.foot.encode()
 	w.foot.fileBytes -= footerBytes // write has counted it already
-	if err := w.write(b); err != nil || w.syncEvery == 0 || mutant.On(mutant.UnsyncedSnapshot) {
+	if err := w.write(b); err != nil || w.syncEvery == 0 {
 		return err
 	}
 	return w.f.Sync()

@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
 // Mirror copies some keys of a table to another one, while the first table is written.
@@ -174,7 +173,7 @@ func (m *Mirror) put(key []byte, e *Entry) (bytes int) {
 // counting with the bytes by which Memory.Data is about to grow: see Memory.Discount.
 func (m *Mirror) Complete(counting func(bytes int64)) {
 	m.detach()
-	for !mutant.On(mutant.StaleCopy) && m.CopyChanged() > 0 {
+	for m.CopyChanged() > 0 {
 	}
 	counting(m.to.Stats().Data)
 	m.to.eachShard(func(d *shard) {

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
 // Scan visits entries in the order of their hash, starting at cursor (0: the beginning). It returns the
@@ -119,9 +118,6 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 			return until
 		}
 		if left.spent() {
-			if mutant.On(mutant.SkippingScan) { // bug: the page ends after a range that was not visited
-				rangeIndex++
-			}
 			return max(cell, at.rangeStart(rangeIndex, s.ranges))
 		}
 		if mixed {

@@ -1,10 +1,6 @@
 package store
 
-import (
-	"bytes"
-
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
-)
+import "bytes"
 
 // A large sorted set has two trees: main has its elements by score, members has the scores by
 // member. A score in members lacks the zero bytes at its end, which are most of an integer's. That
@@ -27,9 +23,7 @@ func (c *Collection) SetScore(member []byte, score float64) (created bool) {
 			if ok {
 				c.splice(i, to)
 			}
-			if !ok || !mutant.On(mutant.StaleRank) {
-				i, _ = c.packed.place(byScore, &target{bits, e[8:]})
-			}
+			i, _ = c.packed.place(byScore, &target{bits, e[8:]})
 			c.splice(i, i, e)
 			return !ok
 		}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"math"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 )
 
@@ -81,9 +80,6 @@ func (t *Table) SweepUntil(limit SweepLimit, wall int64, budget int) (r SweepRes
 	t.sweepMu.Lock()
 	defer t.sweepMu.Unlock()
 	logTime := t.time.Load()
-	if mutant.On(mutant.LocalExpiry) {
-		logTime, limit.Time = wall, wall // bug: entries expire by the wall clock
-	}
 	t.emptyRetired()
 	t.unmapQueued(unmapChunks)
 	t.useNodes(func(h *nodeHeap) {

@@ -6,7 +6,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
@@ -139,7 +138,7 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	if err == nil {
 		l.bypassCache(s.f)
 	}
-	full := isNoSpace(err) || vfs.OutOfDescriptors(err) && !mutant.On(mutant.FatalShortage)
+	full := isNoSpace(err) || vfs.OutOfDescriptors(err)
 	if err != nil && !full {
 		return false, fmt.Errorf("prepare log: %w", err)
 	}

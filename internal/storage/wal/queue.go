@@ -1,10 +1,6 @@
 package wal
 
-import (
-	"fmt"
-
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
-)
+import "fmt"
 
 // batch is a sequence of records that one commit record will close. Its place on disk is fixed when it is
 // opened.
@@ -39,11 +35,7 @@ func (l *Log) Append(recs ...*Record) (pos uint64, err error) {
 // [FormatRecordBytes] does. The queue takes some of the largest records more: a caller that runs
 // many groups and waits here for the disk would lose their leaderships.
 func (l *Log) AppendReserved(recs ...*Record) (pos uint64, err error) {
-	largest := int64(FormatRecordBytes)
-	if mutant.On(mutant.FollowerLimit) {
-		largest = l.o.MaxRecordBytes
-	}
-	return l.append(largest, 0, l.o.QueueBytes+extraRecords*l.o.MaxRecordBytes, recs)
+	return l.append(FormatRecordBytes, 0, l.o.QueueBytes+extraRecords*l.o.MaxRecordBytes, recs)
 }
 
 // extraRecords is how many records of maximum size the queue takes beyond its limit from AppendReserved.

@@ -59,11 +59,10 @@ func (l *Log) syncSegment(s *segment) error {
 	l.mu.Lock()
 	f := s.f
 	l.mu.Unlock()
-	var err error
-	if !mutant.On(mutant.SkippedFsync) {
-		err = f.Sync()
+	if mutant.On(mutant.SkippedFsync) {
+		return nil // bug: the data is not durable
 	}
-	if err != nil {
+	if err := f.Sync(); err != nil {
 		return fmt.Errorf("fsync log: %w: the content of the disk is now unknown", err)
 	}
 	return nil

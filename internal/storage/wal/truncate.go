@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
 // SetLowWatermark records that a published snapshot contains the records of a group up to index, so the log no
@@ -84,7 +83,7 @@ func (l *Log) Truncatable() bool { return l.oldest() != nil && !l.pinned() }
 
 // pinned reports whether a group needs the oldest segment because no snapshot covers its records.
 func (l *Log) pinned() bool {
-	return len(l.GroupsBlockingTruncation()) > 0 && !mutant.On(mutant.LogTruncatedFirst)
+	return len(l.GroupsBlockingTruncation()) > 0
 }
 
 // TruncateBefore is Truncate, but keeps every segment that has a record appended after position pos. It

@@ -9,7 +9,6 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
@@ -182,7 +181,7 @@ func (u *uploader) check() error {
 			u.bases.weight += max(o.bytes, minWeight)
 		}
 	}
-	if intact || mutant.On(mutant.UncheckedArchive) {
+	if intact {
 		return nil
 	}
 	u.count(Counts{Gaps: 1})

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
@@ -96,7 +95,7 @@ func (d directory) Put(name string, write func(io.Writer) error) error {
 		return err
 	}
 	err = write(&syncingWriter{file: f})
-	if err == nil && !mutant.On(mutant.UnsyncedBackup) { // bug: written data counts as durable
+	if err == nil {
 		err = f.Sync()
 	}
 	if closeErr := f.Close(); err == nil {

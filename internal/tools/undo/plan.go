@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
@@ -37,8 +36,7 @@ func (t Target) allows(b *changelog.BaseSnapshot) bool {
 	if slices.ContainsFunc(t.batch.Members, hasEvent) {
 		return false
 	}
-	early := b.Time <= t.time || mutant.On(mutant.FutureBase)
-	return early && (t.event == 0 || b.Partition != 0 || b.Index < t.event)
+	return b.Time <= t.time && (t.event == 0 || b.Partition != 0 || b.Index < t.event)
 }
 
 // Plan says how to make a state. Its records have been read once.
@@ -166,7 +164,7 @@ func (p *Plan) cut(ctx context.Context, target Target) (late []int, err error) {
 			late = append(late, c.Partition)
 		}
 	}
-	if late != nil || mutant.On(mutant.LateBase) {
+	if late != nil {
 		return late, nil
 	}
 	if p.past.archive != nil {

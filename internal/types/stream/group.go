@@ -1,7 +1,6 @@
 package stream
 
 import (
-	"github.com/prakashpandey/vegadb/internal/base/mutant"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
@@ -271,9 +270,6 @@ func (g *group) advance(id, first streamID) {
 		g.read++
 	case g.added != 0:
 		g.read = g.distance(id, first)
-	}
-	if mutant.On(mutant.RepeatedDelivery) {
-		return // bug: the next consumer gets the same entries
 	}
 	g.last = id
 }

@@ -88,8 +88,8 @@ const sources = () => `<ul class="links">
   ${exp.read.map(l => `<li>${link(l.to, escape(l.text))}</li>`).join('')}</ul>`;
 
 const exercises = p => `<details><summary>More about this, and exercises</summary>${p.behind.map(t => `<p>${rich(t)}</p>`).join('')}<ol>
-  ${(p.break ?? []).map(b => `<li>Put a known bug into <code>${escape(b.func)}</code>, and explain the message of the test that notices:
-    <code>${escape(`VEGADB_MUTANT=${b.bug} go test -count=1 -tags mutants -run ${b.test} ${b.package}`)}</code></li>`).join('')}
+  ${(p.mutants ?? []).map(name => `<li>Put ${link(`sim/mutants/patches/${name}.patch`, 'a known bug')} into the product, and explain the message of the test that notices:
+    <code>go run ./sim/mutants/run -v ${escape(name)}</code></li>`).join('')}
   ${p.puzzles.map(t => `<li>${rich(t)}</li>`).join('')}</ol></details>`;
 
 // start runs the cell of the present dial, and plays it from where it differs from what was seen last.

@@ -3,7 +3,7 @@ import { escape } from './text.js';
 
 const [, path = '', place = ''] = location.hash.split('#'), list = document.getElementById('source');
 document.title = document.getElementById('name').textContent = path;
-const answer = /^\w[\w/-]*\.(go|md)$/.test(path) && await fetch(`source/${path}.txt`);
+const answer = /^\w[\w/-]*\.(go|md|patch)$/.test(path) && await fetch(`source/${path}.txt`);
 const lines = answer.ok ? (await answer.text()).trimEnd().split('\n') : ['The laboratory does not have this file.'];
 
 const [name, type] = place.replace(/[^\w.]/g, '').split('.').reverse();

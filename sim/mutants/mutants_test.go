@@ -1,0 +1,143 @@
+package mutants
+
+import (
+	"go/parser"
+	"go/token"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/mutant"
+)
+
+const root = "../.."
+
+func load(t *testing.T) []*Mutant {
+	t.Helper()
+	all, err := Load(root)
+	if err != nil || len(all) == 0 {
+		t.Fatalf("%d mutants: %v", len(all), err)
+	}
+	return all
+}
+
+// contain reports whether one of the module's files with a glob pattern has a match of a regular expression.
+func contain(t *testing.T, pattern, expression string) bool {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(root, pattern))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return slices.ContainsFunc(files, func(file string) bool {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return regexp.MustCompile(expression).Match(content)
+	})
+}
+
+func TestPatches_ApplyAndNameATestThatExists(t *testing.T) {
+	for _, m := range load(t) {
+		patch := Folder + "/" + m.Name + ".patch"
+		if !contain(t, m.Package+"/*_test.go", "func "+m.Test+`\(`) {
+			t.Errorf("%s: %s has no %s. Name the test that finds this bug now.", patch, m.Package, m.Test)
+		}
+		files, err := m.Apply()
+		if err != nil {
+			t.Errorf("%s no longer applies: %v\nMake the same mistake in the present code, replace the diff by "+
+				"the output of git diff -U2, undo the mistake, and check with: make mutants ARGS=%s", patch, err, m.Name)
+		}
+		for name, text := range files {
+			if _, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution); err != nil {
+				t.Errorf("%s: %v", patch, err)
+			}
+		}
+	}
+}
+
+// A switch in the product's code needs a constant of package mutant, so this test keeps new ones out.
+func TestSwitches_AreOnlyThoseOfTheLaboratory(t *testing.T) {
+	all := load(t)
+	for _, bug := range mutant.All() {
+		name := bug.String()
+		inExperiment := contain(t, "lab/experiments/*.go", `o\.Bug = .*"`+name+`"`)
+		if !inExperiment && !contain(t, "lab/site/page/free.js", "'"+name+"':") {
+			t.Errorf("the laboratory does not offer %s: replace its switch by a patch in %s", name, Folder)
+		}
+		if !slices.ContainsFunc(all, func(m *Mutant) bool { return m.Name == name }) {
+			t.Errorf("%s has no patch in %s, so no test is known to find it", name, Folder)
+		}
+	}
+}
+
+const example = `The sum is wrong.
+
+Test: go test -run TestSum ./sum
+Simulator: -nodes 3
+
+diff --git a/a.go b/a.go
+--- a/a.go
++++ b/a.go
+@@ -90,3 +90,3 @@ func sum
+ one
+-two
++2
+
+@@ -95,2 +95,1 @@
+-four
+ five
+--- a/b.go
++++ b/b.go
+@@ -2,1 +2,2 @@
+ six
++seven
+`
+
+// apply applies a patch to a module with the files a.go and b.go.
+func apply(t *testing.T, patch, a string) (map[string]string, error) {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.MkdirAll(filepath.Join(dir, Folder), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{Folder + "/sum.patch": patch, "a.go": a, "b.go": "b\nsix\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	all, err := Load(dir)
+	if err != nil {
+		return nil, err
+	}
+	return all[0].Apply()
+}
+
+func TestApply_FindsHunksByTheirText(t *testing.T) {
+	got, err := apply(t, example, "a\none\ntwo\n\nthree\nfour\nfive\n")
+	want := map[string]string{"a.go": "a\none\n2\n\nthree\nfive\n", "b.go": "b\nsix\nseven\n"}
+	if err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
+}
+
+func TestApply_RefusesAPatchThatDoesNotFit(t *testing.T) {
+	const fits = "a\none\ntwo\n\nfour\nfive\n"
+	head, _, _ := strings.Cut(example, "diff")
+	for name, c := range map[string]struct{ patch, file, want string }{
+		"changed line":   {example, "a\none\nTWO\n\nfour\nfive\n", "0 times"},
+		"part of a line": {example, "a\nnone\ntwo\n\nfour\nfive\n", "0 times"},
+		"two places":     {example, fits + fits, "2 times"},
+		"wrong count":    {strings.Replace(example, "-90,3", "-90,4", 1), fits, "must count 3 lines before"},
+		"no test":        {strings.Replace(example, "Test:", "Try:", 1), fits, "header"},
+		"no diff":        {head, fits, "no unified diff"},
+	} {
+		if _, err := apply(t, c.patch, c.file); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want an error with %q", name, err, c.want)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/sim/mutants"
+)
+
+// docsSeeds is the default of -seeds with -update-docs.
+const docsSeeds = 50
+
+type options struct {
+	seeds               int
+	verbose, updateDocs bool
+}
+
+func main() {
+	var o options
+	flag.IntVar(&o.seeds, "seeds", 0, "also search this many simulated clusters; builds the simulator for each mutant")
+	flag.BoolVar(&o.verbose, "v", false, "print each patch, and the output of its test")
+	flag.BoolVar(&o.updateDocs, "update-docs", false, "search, and write the results into "+page)
+	flag.Parse()
+	if o.updateDocs && o.seeds == 0 {
+		o.seeds = docsSeeds
+	}
+	missed, err := run(o, flag.Args())
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(2)
+	}
+	if missed > 0 {
+		os.Exit(1)
+	}
+}
+
+// run tries the mutants with these names, or all. It returns how many were not caught.
+func run(o options, names []string) (missed int, err error) {
+	chosen, err := choose(names)
+	if err != nil {
+		return 0, err
+	}
+	dir, err := os.MkdirTemp("", "vegadb-mutants-")
+	if err != nil {
+		return 0, err
+	}
+	defer os.RemoveAll(dir)
+	t := newTrials(dir)
+	for _, m := range chosen {
+		if err := try(o, t, m); err != nil {
+			fmt.Printf("%-25s NOT CAUGHT: %v\n", m.Name, err)
+			missed++
+		}
+	}
+	fmt.Printf("%d of %d mutants caught\n", len(chosen)-missed, len(chosen))
+	return missed, nil
+}
+
+func choose(names []string) (chosen []*mutants.Mutant, err error) {
+	all, err := mutants.Load(".")
+	if err != nil || len(names) == 0 {
+		return all, err
+	}
+	for _, name := range names {
+		at := slices.IndexFunc(all, func(m *mutants.Mutant) bool { return m.Name == name })
+		if at < 0 {
+			return nil, fmt.Errorf("there is no %s/%s.patch", mutants.Folder, name)
+		}
+		chosen = append(chosen, all[at])
+	}
+	return chosen, nil
+}
+
+// try runs a mutant's test, and the search if the options ask for it. It prints the results.
+func try(o options, t *trials, m *mutants.Mutant) error {
+	if o.verbose {
+		fmt.Println(m.Text)
+	}
+	output, err := t.test(m)
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, output)
+	}
+	if o.verbose {
+		fmt.Println(output)
+	}
+	fmt.Printf("%-25s caught by %s\n", m.Name, m.Test)
+	if o.seeds == 0 || m.Simulator == nil {
+		return nil
+	}
+	failure, err := t.search(m, o.seeds)
+	if err != nil {
+		return err
+	}
+	seed, why := fmt.Sprint("none of ", o.seeds), ""
+	if failure != nil {
+		seed, why = fmt.Sprint(failure.Seed), failure.Why()
+	}
+	fmt.Printf("%-25s first failing seed: %s\t%s\n", "", seed, why)
+	if o.updateDocs {
+		return writeDocs(m.Name, seed)
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/sim/mutants"
+	"github.com/prakashpandey/vegadb/sim/world"
+)
+
+const root = "../../.."
+
+// The trials run in a module with one constant and one test.
+func TestTrial_CountsOnlyAFailureThatThePatchCauses(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write := func(name, text string) {
+		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const source = "package sum\nconst two = 2\n"
+	write("go.mod", "module example\n")
+	write("sum/sum.go", source)
+	write("sum/sum_test.go", `package sum
+import "testing"
+func TestTwo_IsTwo(t *testing.T) { if two != 2 { t.Error("not two") } }
+func TestTwo_IsBroken(t *testing.T) { t.Error("always") }
+`)
+	trials := newTrials(t.TempDir())
+	for _, c := range []struct{ test, value, want string }{
+		{"TestTwo_IsTwo", "3", ""},
+		{"TestTwo_IsTwo", "1 + 1", "passes with the patch"},
+		{"TestTwo_IsTwo", "three", "the build fails"},
+		{"TestTwo_IsBroken", "3", "does not pass without the patch"},
+		{"TestTwo_IsMissing", "3", "does not pass without the patch"},
+	} {
+		write(mutants.Folder+"/two.patch", "Two is wrong.\n\nTest: go test -run "+c.test+" ./sum\n\n"+
+			"+++ b/sum/sum.go\n@@ -2,1 +2,1 @@\n-const two = 2\n+const two = "+c.value+"\n")
+		chosen, err := choose([]string{"two"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		output, err := trials.test(chosen[0])
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s with %s: got %v, want %q\n%s", c.test, c.value, err, c.want, output)
+		}
+	}
+	if text, err := os.ReadFile("sum/sum.go"); string(text) != source {
+		t.Errorf("the source has changed: %q, %v", text, err)
+	}
+}
+
+func TestTable_MovesOneMutantAndKeepsTheOthers(t *testing.T) {
+	const head = "before\n| searched on | first failing seed | mutants |\n| --- | --: | --- |\n"
+	got, err := updateTable(head+"| 2026-01-01 | 10 | a |\n| 2026-01-01 | 9 | b, c |\n\nafter\n", "b", "2026-02-02 | 12")
+	want := head + "| 2026-02-02 | 12 | b |\n| 2026-01-01 | 9 | c |\n| 2026-01-01 | 10 | a |\n\nafter\n"
+	if got != want || err != nil {
+		t.Errorf("got %v:\n%s\nwant:\n%s", err, got, want)
+	}
+	if _, err := updateTable("no table", "b", "2026-02-02 | 12"); err == nil {
+		t.Error("a page without the table is accepted")
+	}
+}
+
+func TestTable_HasEachMutantWithValidFlagsOfTheSimulator(t *testing.T) {
+	t.Chdir(root)
+	all, err := choose(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(page)
+	if err != nil || !table.Match(text) {
+		t.Fatalf("%s has no table of searches: %v", page, err)
+	}
+	var listed []string
+	for _, cells := range row.FindAllStringSubmatch(table.FindStringSubmatch(string(text))[2], -1) {
+		listed = append(listed, strings.Split(cells[2], ", ")...)
+	}
+	for _, m := range all {
+		if m.Simulator == nil {
+			continue
+		}
+		var c world.Config
+		flags := flag.NewFlagSet(m.Name, flag.ContinueOnError)
+		c.Bind(flags)
+		if err := flags.Parse(m.Simulator); err != nil || c.Check() != nil {
+			t.Errorf("%s has wrong flags of the simulator: %v, %v", m.Name, err, c.Check())
+		}
+		if !slices.Contains(listed, m.Name) {
+			t.Errorf(`%s lacks %s: make mutants ARGS="-update-docs %[2]s"`, page, m.Name)
+		}
+		listed = slices.DeleteFunc(listed, func(name string) bool { return name == m.Name })
+	}
+	if len(listed) > 0 {
+		t.Errorf("%s lists %v, which no patch with flags of the simulator has as its name", page, listed)
+	}
+}

@@ -1,0 +1,24 @@
+//go:build long
+
+package main
+
+import "testing"
+
+func TestFaults_FromTheFieldAreFoundWhenTheyComeBack(t *testing.T) {
+	t.Chdir(root)
+	chosen, err := choose([]string{
+		"second-cluster", "stuck-clock", "follower-limit", "fatal-shortage",
+		"queued-heartbeats", "leader-again", "untold-damage",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	trials := newTrials(t.TempDir())
+	for _, m := range chosen {
+		t.Run(m.Name, func(t *testing.T) {
+			if failure, err := trials.search(m, 200); failure == nil {
+				t.Errorf("no seed finds it (error: %v)", err)
+			}
+		})
+	}
+}

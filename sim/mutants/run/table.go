@@ -1,0 +1,63 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// page has the table with the results of the searches.
+const page = "docs/reliability.md"
+
+var (
+	// table matches the head of the table, and its rows.
+	table = regexp.MustCompile(`(\| searched on \| first failing seed \| mutants \|\n.*\n)((?:\|.*\n)*)`)
+	// row matches the result of a search (the first two cells), and the names of the mutants with that result.
+	row = regexp.MustCompile(`\| (.+ \| .+) \| (.+) \|`)
+)
+
+// writeDocs records the result of today's search for a mutant.
+func writeDocs(name, seed string) error {
+	text, err := os.ReadFile(page)
+	if err != nil {
+		return err
+	}
+	changed, err := updateTable(string(text), name, time.Now().Format(time.DateOnly)+" | "+seed)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(page, []byte(changed), 0o644)
+}
+
+// updateTable moves a mutant to the row of a result. The other mutants keep their results and dates.
+func updateTable(text, name, result string) (string, error) {
+	old := table.FindStringSubmatch(text)
+	if old == nil {
+		return "", fmt.Errorf("%s has no table of searches", page)
+	}
+	names := map[string][]string{result: {name}}
+	for _, cells := range row.FindAllStringSubmatch(old[2], -1) {
+		for other := range strings.SplitSeq(cells[2], ", ") {
+			if other != name {
+				names[cells[1]] = append(names[cells[1]], other)
+			}
+		}
+	}
+	changed := old[1]
+	for _, result := range slices.SortedFunc(maps.Keys(names), byDateAndSeed) {
+		slices.Sort(names[result])
+		changed += fmt.Sprintf("| %s | %s |\n", result, strings.Join(names[result], ", "))
+	}
+	return strings.Replace(text, old[0], changed, 1), nil
+}
+
+// byDateAndSeed puts the newest date first, and seed 9 before seed 10.
+func byDateAndSeed(a, b string) int {
+	const date = len(time.DateOnly)
+	return cmp.Or(cmp.Compare(b[:date], a[:date]), len(a)-len(b), cmp.Compare(a, b))
+}

@@ -1,0 +1,111 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/sim/mutants"
+	"github.com/prakashpandey/vegadb/sim/runner"
+)
+
+// trials builds and runs tests and simulators, with and without patches.
+type trials struct {
+	dir    string          // for patched files and programs
+	passed map[string]bool // the tests that have passed without a patch, by package and name
+}
+
+func newTrials(dir string) *trials { return &trials{dir: dir, passed: map[string]bool{}} }
+
+// path returns a path in the folder of t. name may be a path itself.
+func (t *trials) path(name string) string {
+	return filepath.Join(t.dir, strings.ReplaceAll(name, "/", "_"))
+}
+
+// patch writes patched copies of a mutant's files. It returns their paths by the paths of the originals.
+func (t *trials) patch(m *mutants.Mutant) (replace map[string]string, err error) {
+	files, err := m.Apply()
+	replace = map[string]string{}
+	for name, text := range files {
+		replace[name] = t.path(name)
+		err = errors.Join(err, os.WriteFile(t.path(name), []byte(text), 0o600))
+	}
+	return replace, err
+}
+
+// test returns no error if a mutant's test passes without the patch and fails with it. output is that of the
+// last command.
+func (t *trials) test(m *mutants.Mutant) (output string, err error) {
+	replace, err := t.patch(m)
+	if err != nil {
+		return "", fmt.Errorf("the patch does not apply: %w", err)
+	}
+	if !t.passed[m.Package+m.Test] {
+		// Each package has its own program, which go links only once.
+		output, err = t.runTest(m, t.path(m.Package+".test"), nil)
+		if err != nil || !strings.Contains(output, "--- PASS: "+m.Test+" ") {
+			return output, errors.New("the test does not pass without the patch")
+		}
+		t.passed[m.Package+m.Test] = true
+	}
+	output, err = t.runTest(m, t.path("mutant.test"), replace)
+	switch {
+	case err == nil:
+		return "", fmt.Errorf("%s passes with the patch", m.Test)
+	case strings.Contains(output, "panic: test timed out"):
+		return output, errors.New("the test hangs with the patch")
+	case strings.Contains(output, "--- FAIL: "+m.Test+" "), strings.Contains(output, "\npanic: "):
+		return output, nil
+	}
+	return output, err
+}
+
+// runTest builds the program of a mutant's test with some files replaced, and runs the test.
+func (t *trials) runTest(m *mutants.Mutant, program string, replace map[string]string) (string, error) {
+	overlay, err := json.Marshal(map[string]any{"Replace": replace})
+	if err != nil {
+		return "", err
+	}
+	if err := os.WriteFile(t.path("overlay.json"), overlay, 0o600); err != nil {
+		return "", err
+	}
+	// Neither vet nor debug information is worth its time here.
+	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", t.path("overlay.json"),
+		"-o", program, m.Package)
+	if output, err := build.CombinedOutput(); err != nil {
+		return string(output), fmt.Errorf("the build fails: %w", err)
+	}
+	test := exec.Command(program, "-test.v", "-test.timeout=3m", "-test.run=^"+m.Test+"$")
+	test.Dir = m.Package
+	output, err := test.CombinedOutput()
+	return string(output), err
+}
+
+// search runs simulated clusters with a mutant, from seed 1 on. It returns the first run that fails, or nil.
+func (t *trials) search(m *mutants.Mutant, seeds int) (*runner.Run, error) {
+	replace, err := t.patch(m)
+	if err != nil {
+		return nil, err
+	}
+	ctx := context.Background()
+	control := runner.Program{Path: t.path("simulator")}
+	patched := runner.Program{Path: t.path("mutant.simulator"), Replace: replace}
+	if err := errors.Join(control.Build(ctx), patched.Build(ctx)); err != nil {
+		return nil, err
+	}
+	for r := range patched.Runs(ctx, runner.Seeds{First: 1, Count: seeds}, m.Simulator...) {
+		if !r.Failed() {
+			continue
+		}
+		if without := control.Run(ctx, r.Seed, m.Simulator...); without.Failed() {
+			return nil, fmt.Errorf("seed %d also fails without the patch:\n%s", r.Seed, without.Report)
+		}
+		return r, nil
+	}
+	return nil, nil
+}
