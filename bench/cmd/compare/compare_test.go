@@ -17,14 +17,14 @@ func TestTableLine_JudgesTheMedianOfTheRatiosToTheBestPeer(t *testing.T) {
 		targets targets
 		want    string
 	}{
-		{rate, targets{rate: {ratio: 1}}, "| 0.50 (0.25–3.00); 2.00 (1.00–3.00) | ≥ 1 × | **missed** |"},
+		{rate, targets{rate: {ratio: 1}}, "| 2.00 op/s | high: 0.50 (0.25–3.00); low: 2.00 (1.00–3.00) | ≥ 1 × | **missed** |"},
 		{rate, targets{rate: {ratio: 0.5}}, "| ≥ 0.5 × | met |"},
-		{cpu, targets{cpu: {ratio: 1}}, "| 2.00 (1.00–3.00); 0.50 (0.25–3.00) | ≤ 1 × | **missed** |"},
+		{cpu, targets{cpu: {ratio: 1}}, "| low: 2.00 (1.00–3.00); high: 0.50 (0.25–3.00) | ≤ 1 × | **missed** |"},
 		{cpu, targets{cpu: {absolute: 2}}, "| ≤ 2 | met |"},
-		{cpu, targets{rate: {ratio: 1}}, "| – | – |"},
+		{cpu, targets{rate: {ratio: 1}}, ") |  |  |"},
 	} {
 		r := result{test{targets: c.targets}, c.metric,
-			[]measured{{"ours", series{1, 3, 2}}, {"low", series{1, 1, 1}}, {"high", series{2, 1, 8}}}}
+			[]measured{{"ours", series{1, 3, 2}}, {"low", series{1, 1, 1}}, {"high 8.8.0", series{2, 1, 8}}}}
 		r.sortPeers()
 		if got := r.tableLine("row"); !strings.HasSuffix(got, c.want+"\n") {
 			t.Errorf("%swant the end %s", got, c.want)

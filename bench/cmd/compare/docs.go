@@ -6,26 +6,18 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
 )
 
-// publish replaces the lines of a row in the docs.
+// publish replaces the lines of a row in the docs. The page names the machine in its first sentence.
 func (b *bench) publish(ctx context.Context, row string, results []result) error {
 	version, err := output(ctx, b.server, "version")
 	if err != nil {
 		return err
 	}
-	cpuInfo, err := os.ReadFile("/proc/cpuinfo")
-	if err != nil {
-		return err
-	}
-	_, model, _ := strings.Cut(string(cpuInfo), "model name\t: ")
-	model, _, _ = strings.Cut(model, "\n")
-	origin := fmt.Sprintf("%s · %d × %s · %s · %d rounds",
-		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), model, version, b.rounds)
+	origin := fmt.Sprintf("%s, %s, %d rounds", time.Now().UTC().Format(time.DateOnly), version, b.rounds)
 	return updateDocs(repository, row, origin, results)
 }
 
@@ -33,7 +25,10 @@ func (b *bench) publish(ctx context.Context, row string, results []result) error
 func updateDocs(root, row, origin string, results []result) error {
 	table, readme := root+"/docs/performance.md", root+"/README.md"
 	var lines string
-	for _, r := range results {
+	for i, r := range results {
+		if i > 0 && r.work == results[i-1].work {
+			r.work = "" // the line above names it
+		}
 		lines += r.tableLine(row)
 		if r.headline != "" && r.metric == results[0].metric {
 			if err := replaceLines(readme, "| "+r.headline+" |", r.readmeLine()); err != nil {

@@ -4,20 +4,21 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
-// metric is a measured quantity with its unit. Only for rate is a higher value better.
+// metric is a measured quantity, named by its unit. Only for rate is a higher value better.
 type metric string
 
 const (
-	rate          metric = "throughput (op/s)"
-	cpu           metric = "CPU of all servers per op (µs)"
-	seconds       metric = "time (s)"
-	bytesPerEntry metric = "resident memory per entry (B)"
+	rate          metric = "op/s"
+	cpu           metric = "µs CPU" // of all servers, for one operation
+	seconds       metric = "s"
+	bytesPerEntry metric = "B per entry" // resident memory
 )
 
 type sample struct {
@@ -109,7 +110,7 @@ const met, missed = "| met |", "| **missed** |"
 func (r result) verdict() string {
 	target, ok := r.targets[r.metric]
 	if !ok {
-		return "– | – |"
+		return " |  |"
 	}
 	values, limit := r.sides[0].values, target.absolute
 	text := fmt.Sprint(limit)
@@ -127,16 +128,19 @@ func (r result) verdict() string {
 	return sign + text + " " + missed
 }
 
+// releaseNumber matches the version in the name of a peer. docs/performance.md names each version once.
+var releaseNumber = regexp.MustCompile(` \d+\.\d+\.\d+$`)
+
 // tableLine returns the line for docs/performance.md.
 func (r result) tableLine(row string) string {
 	ours := r.sides[0].values
-	var peers, ratios []string
+	var ratios []string
 	for _, peer := range r.sides[1:] {
-		peers = append(peers, peer.name+" "+peer.values.String())
-		ratios = append(ratios, ours.over(peer.values).String())
+		name := releaseNumber.ReplaceAllString(peer.name, "")
+		ratios = append(ratios, name+": "+ours.over(peer.values).String())
 	}
-	return fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s | %s\n",
-		row, r.work, r.metric, ours, strings.Join(peers, "; "), strings.Join(ratios, "; "), r.verdict())
+	return fmt.Sprintf("| `%s` | %s | %s %s | %s | %s\n",
+		row, r.work, format(ours.median()), r.metric, strings.Join(ratios, "; "), r.verdict())
 }
 
 // readmeLine returns the line that says how many times as fast as each peer we are.
