@@ -72,8 +72,8 @@ func serve(ctx context.Context, cl *client.Client, keys []string) served {
 	return all
 }
 
-// Two of three nodes do not hear each other, while both talk with the third; at the end one is cut off from both, for comparison. The figures are those of docs/reliability.md; what is
-// demanded here leaves room for a busy machine.
+// Two of three nodes do not hear each other, while both talk with the third; at the end one is cut off from both, for
+// comparison. What is demanded here leaves room for a busy machine.
 func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)

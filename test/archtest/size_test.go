@@ -17,7 +17,7 @@ import (
 // commit, and say why in the message.
 var ceilings = map[string]int{
 	".":                  1_790,
-	"bench":              12_000,
+	"bench":              11_980,
 	"client":             52_320,
 	"cmd":                55_770,
 	"examples":           350,
