@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"math"
@@ -35,6 +36,9 @@ type MemberConfig struct {
 	// state needs no lock.
 	Apply     func(entry []byte) (result any)
 	Transport Transport
+	// FramePrefix is sent before each frame, so that several groups can share a Transport. The receiver finds
+	// the Member by it, and removes it before Receive.
+	FramePrefix []byte
 	// Options may be empty. Open sets KeepBytes and Seed itself.
 	Options Options
 }
@@ -82,7 +86,7 @@ func Open(c MemberConfig) (*Member, error) {
 		return nil, errors.Join(err, log.Close())
 	}
 	m := &Member{loop, log, make(chan struct{})}
-	go loop.Run(m.stop, Environment{Log: log, Transport: c.Transport})
+	go loop.Run(m.stop, Environment{Log: log, Transport: c.Transport, FramePrefix: c.FramePrefix})
 	return m, nil
 }
 
@@ -119,8 +123,9 @@ func (m *Member) Leader() ring.NodeID {
 	return s.LeaderNode
 }
 
-// Receive takes a frame that another member has sent through its Transport: see Inbox.Receive.
-func (m *Member) Receive(from ring.NodeID, frame []byte) { m.loop.Receive(from, frame) }
+// Receive takes a frame that another member has sent through its Transport: see Inbox.Receive. It copies the
+// frame, because package transport reuses its memory.
+func (m *Member) Receive(from ring.NodeID, frame []byte) { m.loop.Receive(from, bytes.Clone(frame)) }
 
 // Close fails the waiting calls, and closes the log. Call it once.
 func (m *Member) Close() error {

@@ -35,7 +35,9 @@ func (c *counter) SendLarge(to ring.NodeID, head, data []byte) bool {
 func (c *counter) SendParts(to ring.NodeID, parts ...[]byte) bool {
 	peer, ok := c.peers.Load(to)
 	if ok && !c.cutOff.Load() && !peer.(*counter).cutOff.Load() {
-		peer.(*counter).Receive(c.id, slices.Concat(parts...))
+		frame := slices.Concat(parts...)
+		peer.(*counter).Receive(c.id, frame)
+		clear(frame) // as package transport reuses it
 	}
 	return ok
 }

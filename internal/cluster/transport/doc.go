@@ -9,7 +9,7 @@
 //	t.Call(ctx, "seed:7401", kind, request)             // a small request and its reply
 //	t.Close()
 //
-// Received messages are passed to the Handler.
+// Received messages are passed to the Handler. A [FrameFunc] is enough for frames alone.
 //
 // # Invariants
 //

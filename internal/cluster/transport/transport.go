@@ -35,6 +35,28 @@ type Handler interface {
 	Call(ctx context.Context, from ring.NodeID, kind uint8, body []byte) ([]byte, error)
 }
 
+// FrameFunc is the Handler of a node that only receives frames. It refuses snapshots and calls.
+type FrameFunc func(from ring.NodeID, frame []byte)
+
+// Frame calls f.
+func (f FrameFunc) Frame(from ring.NodeID, frame []byte) { f(from, frame) }
+
+// PeerUp does nothing.
+func (FrameFunc) PeerUp(ring.NodeID, uint64) {}
+
+// PeerDown does nothing.
+func (FrameFunc) PeerDown(ring.NodeID) {}
+
+// Snapshot returns errors.ErrUnsupported.
+func (FrameFunc) Snapshot(context.Context, ring.NodeID, []byte, int64, io.Reader) error {
+	return errors.ErrUnsupported
+}
+
+// Call returns errors.ErrUnsupported.
+func (FrameFunc) Call(context.Context, ring.NodeID, uint8, []byte) ([]byte, error) {
+	return nil, errors.ErrUnsupported
+}
+
 // Options identify this node and configure how it reaches the others.
 type Options struct {
 	Cluster ring.NodeID // zero: no cluster yet
