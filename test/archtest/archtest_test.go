@@ -116,6 +116,8 @@ func TestRules_CatchEachKindOfViolation(t *testing.T) {
 		{"the list of data types", file("internal/types", module+"/internal/types/hash"), ""},
 		{"a front end reaching the node", file("internal/server/redis", module+"/internal/node"), "may only import"},
 		{"the client reaching the server", file("client", module+"/internal/server"), "may only import"},
+		{"the course reaching the node", file("learn/09-cluster", module+"/internal/node"), "may only import"},
+		{"the product reaching the course", file("internal/node", module+"/learn/02-table/table"), "may only import"},
 		{"an unknown folder", file("internal/shiny", module+"/internal/node"), "has no rule"},
 		{"an unknown import", file("internal/node", module+"/internal/shiny"), "may only import"},
 		{"a socket in the replicated core", file("internal/cluster/raftgroup", "net"), "do without"},

@@ -124,6 +124,9 @@ var mayImport = map[string]string{
 
 	"tools/survey": "tools/... client command command/syntax storage/store types",
 
+	// The course. Its own tests check the order of the steps.
+	"learn/...": "learn/... cluster/raftgroup cluster/ring cluster/transport storage/wal",
+
 	// Tests and helpers for the build.
 	"testkit/...":          testedProduct + "testkit/... vegadbtest",
 	"testkit/faultyserver": ". cmd/server/servercmd node testkit/faultfs",

@@ -191,7 +191,7 @@ func textsAndNames(file *ast.File) (texts []string, names map[string]bool) {
 // TestLanguage_PagesAndTheConsoleUseTheFieldsWords leaves out the decisions, which are kept as they were written.
 func TestLanguage_PagesAndTheConsoleUseTheFieldsWords(t *testing.T) {
 	patterns := []string{
-		"README.md", "CONTRIBUTING.md", "CHANGELOG.md", "docs/*.md",
+		"README.md", "CONTRIBUTING.md", "CHANGELOG.md", "docs/*.md", "learn/*.md", "learn/*/*.md",
 		"internal/server/console/page/*.js", "internal/server/console/page/*.html",
 	}
 	finder := newPhraseFinder(riddles, privateWords)

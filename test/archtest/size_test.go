@@ -25,7 +25,7 @@ var ceilings = map[string]int{
 	"internal/auth":      17_310,
 	"internal/base":      32_450,
 	"internal/changelog": 7_480,
-	"internal/cluster":   104_900,
+	"internal/cluster":   105_040,
 	"internal/command":   41_550,
 	"internal/engine":    91_530,
 	"internal/node":      120_390,

@@ -18,7 +18,7 @@ const (
 	tabColumns = 4
 
 	// strictFolders have no line above maxColumns.
-	strictFolders = "auth command/... engine/... request server/... types/..."
+	strictFolders = "auth command/... engine/... learn/... request server/... types/..."
 
 	// maxLongLines limits the longer lines in all other folders together. They are for rows of tables,
 	// drawings and texts.

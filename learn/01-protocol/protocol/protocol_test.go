@@ -1,0 +1,84 @@
+package protocol
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+)
+
+func TestReadFrame_FindsTheBordersHoweverTheBytesArrive(t *testing.T) {
+	const stream = "\x00\x00\x00\x03one" + "\x00\x00\x00\x00" + "\x00\x00\x00\x05three"
+	for _, c := range []struct {
+		network io.Reader
+		advice  string
+	}{
+		{strings.NewReader(stream), "Read 4 bytes, take them as a big-endian length, and read exactly so many more."},
+		{iotest.OneByteReader(strings.NewReader(stream)), "Here each Read returns one byte. Use io.ReadFull."},
+	} {
+		for _, want := range []string{"one", "", "three"} {
+			if got, err := ReadFrame(c.network); string(got) != want || err != nil {
+				t.Fatalf("ReadFrame returned %q, %v; want %q.\n%s", got, err, want, c.advice)
+			}
+		}
+		if _, err := ReadFrame(c.network); !errors.Is(err, io.EOF) {
+			t.Fatalf("after the last frame, the error is %v; want io.EOF, so that a server sees a clean end", err)
+		}
+	}
+}
+
+func TestReadFrame_ReportsAFrameThatIsCutOff(t *testing.T) {
+	const frame = "\x00\x00\x00\x03one"
+	for length := 1; length < len(frame); length++ {
+		if _, err := ReadFrame(strings.NewReader(frame[:length])); !errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Fatalf("the stream ends after %d of 7 bytes, and the error is %v; want io.ErrUnexpectedEOF.\n"+
+				"Note that io.ReadFull returns io.EOF if it gets no byte at all.", length, err)
+		}
+	}
+}
+
+func TestReadFrame_ChecksTheLengthBeforeItReadsOn(t *testing.T) {
+	if _, err := ReadFrame(strings.NewReader("\x00\x01\x00\x01")); !errors.Is(err, ErrTooLarge) {
+		t.Fatalf("a header announces MaxFrameBytes+1 bytes, and the error is %v; want ErrTooLarge.\n"+
+			"Compare the length with the limit before you allocate or read the payload.", err)
+	}
+	var stream bytes.Buffer
+	if err := WriteFrame(&stream, make([]byte, MaxFrameBytes+1)); !errors.Is(err, ErrTooLarge) {
+		t.Fatalf("WriteFrame of too many bytes: %v", err)
+	}
+	if err := WriteFrame(&stream, make([]byte, MaxFrameBytes)); err != nil {
+		t.Fatal(err)
+	}
+	if payload, err := ReadFrame(&stream); len(payload) != MaxFrameBytes || err != nil {
+		t.Fatalf("a frame of exactly MaxFrameBytes is allowed, but ReadFrame returned %d bytes, %v", len(payload), err)
+	}
+}
+
+func TestRequest_SurvivesItsEncoding(t *testing.T) {
+	longest := strings.Repeat("k", MaxFrameBytes-requestHeaderBytes)
+	for _, want := range []Request{{Get, "", ""}, {Put, "a\x00b", "\n\xff"}, {Delete, longest, ""}} {
+		if got, err := DecodeRequest(want.Encode()); got != want || err != nil {
+			t.Errorf("%.40v came back as %.40v, %v", want, got, err)
+		}
+	}
+	if err := (Request{Put, longest, "v"}).Check(); !errors.Is(err, ErrTooLarge) {
+		t.Errorf("a request above the limit: %v", err)
+	}
+}
+
+// Whatever the bytes are, a decoder returns an error, or a message that has exactly these bytes.
+func FuzzDecode(f *testing.F) {
+	for _, seed := range []string{"", "\x01", "\x00\x00\x00", "\x02\x00\x01kv", "\x02\x00\x09k", "\x06"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if request, err := DecodeRequest(b); err == nil && !bytes.Equal(request.Encode(), b) {
+			t.Errorf("%q was decoded as %v", b, request)
+		}
+		if reply, err := DecodeReply(b); err == nil && !bytes.Equal(reply.Encode(), b) {
+			t.Errorf("%q was decoded as %v", b, reply)
+		}
+	})
+}

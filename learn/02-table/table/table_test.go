@@ -1,0 +1,63 @@
+package table
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+)
+
+func TestTable_RemembersTheLastWrite(t *testing.T) {
+	table := New()
+	for _, c := range []struct {
+		op         protocol.Op
+		key, value string
+		want       string
+		advice     string
+	}{
+		{protocol.Get, "sky", "", "not found", "A key that is not in t.values has the status NotFound."},
+		{protocol.Put, "sky", "blue", "OK", "A Put stores the value, and returns OK without a value."},
+		{protocol.Get, "sky", "", `OK "blue"`, "A Get returns the stored value in Reply.Value."},
+		{protocol.Put, "sky", "", "OK", "A Put replaces the old value."},
+		{protocol.Get, "sky", "", "OK", "An empty value is a value. Use the second result of the map lookup."},
+		{protocol.Delete, "sky", "", "OK", "A Delete of an existing key returns OK."},
+		{protocol.Get, "sky", "", "not found", "A Delete removes the key from the map."},
+		{protocol.Delete, "sky", "", "not found", "A Delete of a missing key returns NotFound."},
+	} {
+		request := protocol.Request{Op: c.op, Key: c.key, Value: c.value}
+		if got := table.Do(request); got.String() != c.want {
+			t.Fatalf("%v returned: %v; want: %s.\n%s", request, got, c.want, c.advice)
+		}
+	}
+	if got := table.Do(protocol.Request{Op: 99}); got.Status != protocol.Invalid {
+		t.Fatalf("an unknown operation returned: %v; want the status Invalid", got)
+	}
+}
+
+// Without the lock, Go usually ends this test with "fatal error: concurrent map writes".
+func TestTable_LetsOnlyOneOfManyClientsDeleteAKey(t *testing.T) {
+	const keys = 10_000
+	table := New()
+	var deleted atomic.Int64
+	for _, op := range []protocol.Op{protocol.Put, protocol.Delete} {
+		var clients sync.WaitGroup
+		for range 4 {
+			clients.Go(func() {
+				for i := range keys {
+					table.Do(protocol.Request{Op: protocol.Get, Key: fmt.Sprint(i)})
+					reply := table.Do(protocol.Request{Op: op, Key: fmt.Sprint(i)})
+					if op == protocol.Delete && reply.Status == protocol.OK {
+						deleted.Add(1)
+					}
+				}
+			})
+		}
+		clients.Wait()
+	}
+	if deleted.Load() != keys {
+		t.Fatalf("%d keys were put, and %d deletions returned OK.\n"+
+			"Hold the write lock from the lookup until the removal.", keys, deleted.Load())
+	}
+}

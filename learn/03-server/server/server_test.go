@@ -1,0 +1,140 @@
+package server
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/02-table/table"
+)
+
+var (
+	put = protocol.Request{Op: protocol.Put, Key: "sky", Value: "blue"}.Encode()
+	get = protocol.Request{Op: protocol.Get, Key: "sky"}.Encode()
+)
+
+// withConn runs a test against serveConn. The connection and the clock are simulated, so waiting takes no time.
+// result waits for the end of serveConn.
+func withConn(t *testing.T, test func(t *testing.T, conn net.Conn, result func() error)) {
+	synctest.Test(t, func(t *testing.T) {
+		clientSide, serverSide := net.Pipe()
+		defer clientSide.Close()
+		ended := make(chan error, 1)
+		go func() {
+			defer serverSide.Close()
+			ended <- serveConn(serverSide, table.New())
+		}()
+		test(t, clientSide, func() error {
+			select {
+			case err := <-ended:
+				return err
+			case <-time.After(2 * idleTimeout):
+				return errors.New("serveConn does not return")
+			}
+		})
+	})
+}
+
+// send writes the frames of all payloads in one piece, and does not wait for the server.
+func send(conn net.Conn, payloads ...[]byte) {
+	var frames bytes.Buffer
+	for _, payload := range payloads {
+		protocol.WriteFrame(&frames, payload)
+	}
+	go conn.Write(frames.Bytes())
+}
+
+func expect(t *testing.T, conn net.Conn, want protocol.Status, advice string) {
+	t.Helper()
+	conn.SetReadDeadline(time.Now().Add(time.Minute))
+	payload, err := protocol.ReadFrame(conn)
+	if err != nil {
+		t.Fatalf("the client got no reply: %v.\n%s", err, advice)
+	}
+	if reply, err := protocol.DecodeReply(payload); err != nil || reply.Status != want {
+		t.Fatalf("the client got %q; want a reply with status %d.\n%s", payload, want, advice)
+	}
+}
+
+func TestServeConn_AnswersEachRequestInOrder(t *testing.T) {
+	withConn(t, func(t *testing.T, conn net.Conn, result func() error) {
+		send(conn, get)
+		expect(t, conn, protocol.NotFound, "Read a frame, decode it, call store.Do, and write the reply as a frame.")
+		send(conn, put, get)
+		expect(t, conn, protocol.OK, "A connection carries many requests: loop.")
+		expect(t, conn, protocol.OK, "Two requests arrived together. Create a bufio.Reader once, before the loop.")
+		synctest.Wait()
+		conn.Close()
+		if err := result(); err != nil {
+			t.Fatalf("the client has closed the connection, and the result is: %v; want nil.\nio.EOF is no failure.", err)
+		}
+	})
+}
+
+func TestServeConn_SurvivesABadRequestButNotABadFrame(t *testing.T) {
+	withConn(t, func(t *testing.T, conn net.Conn, result func() error) {
+		send(conn, []byte("?"), put)
+		expect(t, conn, protocol.Invalid, "If DecodeRequest fails, reply with protocol.Failure(protocol.Invalid, err).")
+		expect(t, conn, protocol.OK, "After an invalid request, go on with the next one.")
+		go conn.Write([]byte{0xff, 0xff, 0xff, 0xff})
+		if err := result(); !errors.Is(err, protocol.ErrTooLarge) {
+			t.Fatalf("after a frame of 4 GiB, the result is: %v.\nReturn the error of ReadFrame.", err)
+		}
+	})
+}
+
+func TestServeConn_DropsOnlyASilentClient(t *testing.T) {
+	withConn(t, func(t *testing.T, conn net.Conn, result func() error) {
+		for range 3 {
+			send(conn, put)
+			expect(t, conn, protocol.OK, "A client that keeps sending may stay. Set a new deadline for each request.")
+			time.Sleep(idleTimeout - time.Second) // of the simulated clock
+		}
+		if err := result(); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatalf("the client is silent, and the result is: %v.\nCall conn.SetDeadline before each request.", err)
+		}
+	})
+}
+
+func TestServe_ServesOthersWhileOneClientStalls(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	ended := make(chan error, 1)
+	go func() { ended <- Serve(listener, table.New()) }()
+	dial := func() net.Conn {
+		conn, err := net.Dial("tcp", listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		return conn
+	}
+
+	dial().Write([]byte{0, 0}) // half a header
+	var conn net.Conn
+	for range maxConnections - 1 {
+		conn = dial()
+		send(conn, put)
+		expect(t, conn, protocol.OK, "Each connection is served by serveConn, so make its tests pass first.")
+	}
+	if _, err := protocol.ReadFrame(dial()); !errors.Is(err, io.EOF) {
+		t.Errorf("a connection above the limit: %v; want it closed", err)
+	}
+
+	listener.Close()
+	if err := <-ended; err != nil {
+		t.Errorf("Serve returned %v", err)
+	}
+	if _, err := protocol.ReadFrame(conn); !errors.Is(err, io.EOF) {
+		t.Errorf("a connection after the end of Serve: %v; want it closed", err)
+	}
+}

@@ -1,0 +1,99 @@
+package client
+
+import (
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/03-server/server"
+)
+
+// echo replies with the key. For the key "slow", it first waits until release is closed.
+type echo struct {
+	net.Listener
+	release     chan struct{}
+	connections atomic.Int64
+}
+
+func (e *echo) Do(request protocol.Request) protocol.Reply {
+	if request.Key == "slow" {
+		<-e.release
+	}
+	return protocol.Reply{Status: protocol.OK, Value: request.Key}
+}
+
+func (e *echo) Accept() (net.Conn, error) {
+	conn, err := e.Listener.Accept()
+	e.connections.Add(1)
+	return conn, err
+}
+
+// start returns a server, and a client that has made its first request.
+func start(t *testing.T) (*echo, *Client) {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	e := &echo{Listener: listener, release: make(chan struct{})}
+	go server.Serve(e, e)
+	c := New(listener.Addr().String(), time.Minute)
+	if reply := c.Do(put("first")); reply.Value != "first" {
+		t.Fatalf("the first request returned: %v.\nIf c.conn is nil, dial. Then return the reply of c.exchange.", reply)
+	}
+	return e, c
+}
+
+func put(key string) protocol.Request { return protocol.Request{Op: protocol.Put, Key: key} }
+
+func TestClient_SharesOneConnectionAmongGoroutines(t *testing.T) {
+	e, c := start(t)
+	var wrong atomic.Int64
+	var callers sync.WaitGroup
+	for _, key := range []string{"a", "b", "c", "d"} {
+		callers.Go(func() {
+			for i := 0; i < 100 && wrong.Load() == 0; i++ {
+				if c.Do(put(key)).Value != key {
+					wrong.Add(1)
+					c.Close() // wakes the others, which may wait for a reply that is gone
+				}
+			}
+		})
+	}
+	callers.Wait()
+	if wrong.Load() > 0 {
+		t.Fatal("a goroutine did not get its own reply.\nHold c.mu from the request until the reply.")
+	}
+	if n := e.connections.Load(); n != 1 {
+		t.Fatalf("the client has opened %d connections.\nKeep the connection in c.conn for the next request.", n)
+	}
+}
+
+func TestClient_KnowsWhenNothingWasSent(t *testing.T) {
+	c := New("127.0.0.1:1", time.Minute) // Nobody listens there.
+	if reply := c.Do(put("a")); reply.Status != protocol.Refused {
+		t.Fatalf("without a server, Do returned: %v.\nIf the dial fails, nothing was sent: that is Refused.", reply)
+	}
+	if reply := c.Do(put(strings.Repeat("k", protocol.MaxFrameBytes))); reply.Status != protocol.Invalid {
+		t.Fatalf("a huge request returned: %v.\nIf request.Check fails, return Invalid before anything else.", reply)
+	}
+}
+
+func TestClient_NeverTakesALateReplyForTheNextOne(t *testing.T) {
+	e, c := start(t)
+	c.timeout = 10 * time.Millisecond
+	reply := c.Do(put("slow"))
+	close(e.release)
+	if reply.Status != protocol.Unknown {
+		t.Fatalf("after a timeout, Do returned: %v.\nThe server may still execute the request: that is Unknown.", reply)
+	}
+	c.timeout = time.Minute
+	if reply := c.Do(put("next")); reply.Value != "next" {
+		t.Fatalf("the request \"next\" returned: %v.\nAfter a failed exchange, call c.disconnect.", reply)
+	}
+}

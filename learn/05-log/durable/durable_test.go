@@ -1,0 +1,109 @@
+package durable
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/02-table/table"
+)
+
+func open(t *testing.T, fs vfs.FS) *Store {
+	t.Helper()
+	s, err := Open(fs, "data", table.New(), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close() })
+	return s
+}
+
+func put(key, value string) protocol.Request {
+	return protocol.Request{Op: protocol.Put, Key: key, Value: value}
+}
+
+func mustWrite(t *testing.T, s *Store, request protocol.Request) {
+	t.Helper()
+	if reply := s.Do(request); reply.Status != protocol.OK {
+		t.Fatalf("%.30v returned: %v; want OK.\nAppend the record, sync the log, and return the table's reply.",
+			request, reply)
+	}
+}
+
+func TestStore_KeepsEachAcknowledgedWriteInAPowerCut(t *testing.T) {
+	disk := vfs.NewMem()
+	s := open(t, disk)
+	for _, c := range []struct {
+		request protocol.Request
+		want    map[string]string
+	}{
+		{put("sky", "blue"), map[string]string{"sky": "blue"}},
+		{put("sky", "grey"), map[string]string{"sky": "grey"}},
+		{put("sea", "green"), map[string]string{"sky": "grey", "sea": "green"}},
+		{protocol.Request{Op: protocol.Delete, Key: "sky"}, map[string]string{"sea": "green"}},
+	} {
+		mustWrite(t, s, c.request)
+		afterPowerCut := disk.CrashClone(nil) // has only what an fsync has covered
+		if got := s.table.Copy(); !maps.Equal(got, c.want) {
+			t.Fatalf("after %v, the table has %v; want %v.\nExecute the request on s.table, too.", c.request, got, c.want)
+		}
+		s = open(t, afterPowerCut)
+		disk = afterPowerCut
+		if got := s.table.Copy(); !maps.Equal(got, c.want) {
+			t.Fatalf("%v returned OK, but after a power cut the table has %v; want %v.\n"+
+				"appendRecord only fills a queue in memory. Call s.log.Sync before you reply.", c.request, got, c.want)
+		}
+	}
+}
+
+func TestStore_RefusesAWriteThatTheLogDoesNotTake(t *testing.T) {
+	s := open(t, vfs.NewMem())
+	s.log.Close() // A closed log refuses records, as a full one does.
+	if reply := s.Do(put("sky", "red")); reply.Status != protocol.Refused || len(s.table.Copy()) > 0 {
+		t.Fatalf("appendRecord failed; the reply is: %v, and the table has %v.\n"+
+			"Leave the table unchanged, and return Refused.", reply, s.table.Copy())
+	}
+}
+
+func TestStore_ShowsNoWriteWhoseSyncHasFailed(t *testing.T) {
+	var opened atomic.Pointer[Store]
+	var lastGood atomic.Uint64 // the disk breaks once the log has a record after this position
+	s := open(t, vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {
+		if s := opened.Load(); s != nil && op.Kind == vfs.OpSync && s.log.AppendedPos() > lastGood.Load() {
+			return errors.New("the disk is broken")
+		}
+		return nil
+	}))
+	lastGood.Store(s.log.AppendedPos())
+	opened.Store(s)
+	if reply := s.Do(put("sky", "grey")); reply.Status != protocol.Unknown {
+		t.Fatalf("the fsync fails, and the reply is: %v.\n"+
+			"After an error of s.log.Sync, the record may be on the disk or not: that is Unknown.", reply)
+	}
+	if got := s.table.Copy(); len(got) > 0 {
+		t.Fatalf("readers see %v, which a restart may take back.\nChange the table only after the fsync.", got)
+	}
+}
+
+func TestOpen_RefusesALogWhoseBeginningIsMissing(t *testing.T) {
+	disk := vfs.NewMem()
+	s := open(t, disk)
+	if _, err := Open(disk, "data", table.New(), 0); !errors.Is(err, vfs.ErrLocked) {
+		t.Fatalf("a second store in the same directory: %v", err)
+	}
+	for i := range 10 {
+		mustWrite(t, s, put(fmt.Sprint(i), strings.Repeat("x", 60_000)))
+	}
+	if removed, err := s.Truncate(s.Index()); removed == 0 || err != nil {
+		t.Fatalf("Truncate removed %d segments, %v", removed, err)
+	}
+	_, err := Open(disk.CrashClone(nil), "data", table.New(), 0)
+	if err == nil || !strings.Contains(err.Error(), "are missing") {
+		t.Fatalf("Open without the first writes: %v", err)
+	}
+}

@@ -1,0 +1,170 @@
+package snapshot
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"math/rand"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/02-table/table"
+)
+
+func TestMain(m *testing.M) {
+	log.SetOutput(io.Discard)
+	os.Exit(m.Run())
+}
+
+// contentOf returns the content of the file "snapshot", or an error's text.
+func contentOf(disk vfs.FS) string {
+	file, err := disk.Open("snapshot")
+	if err != nil {
+		return err.Error()
+	}
+	defer file.Close()
+	content, err := io.ReadAll(file)
+	if err != nil {
+		return err.Error()
+	}
+	return string(content)
+}
+
+// diskWith returns a disk on which the file "snapshot" is durable.
+func diskWith(t *testing.T, content string) *vfs.Mem {
+	disk := vfs.NewMem()
+	if err := vfs.ReplaceFile(disk, "snapshot", content); err != nil {
+		t.Fatal(err)
+	}
+	return disk
+}
+
+func TestReplaceFile_LeavesTheOldOrTheNewFileInAPowerCut(t *testing.T) {
+	disk := diskWith(t, "old")
+	var problem string
+	cutPower := func(when string) {
+		for seed := range int64(50) { // Each seed keeps other changes that no fsync has covered.
+			got := contentOf(disk.CrashClone(rand.New(rand.NewSource(seed))))
+			if got != "old" && got != "new" && problem == "" {
+				problem = fmt.Sprintf("a power cut %s leaves %q", when, got)
+			}
+		}
+	}
+	watched := vfs.Inject(disk, func(op vfs.Op) error {
+		cutPower(fmt.Sprintf("before the %v of %q", op.Kind, op.Name))
+		return nil
+	})
+	err := replaceFile(watched, "snapshot", []byte("new"))
+	if got := contentOf(disk); got != "new" || err != nil {
+		t.Fatalf("replaceFile returned %v, and the file has %q; want \"new\".\n"+
+			"Write the content to a temporary file, and rename that file.", err, got)
+	}
+	cutPower("at the end")
+	if problem != "" {
+		t.Fatalf("%s; want \"old\" or \"new\".\nWrite under another name, and sync that file before the rename.", problem)
+	}
+	if got := contentOf(disk.CrashClone(nil)); got != "new" {
+		t.Fatalf("replaceFile has returned, but a power cut brings back %q.\nSync the directory after the rename.", got)
+	}
+}
+
+func TestReplaceFile_ReportsEachFailure(t *testing.T) {
+	broken := errors.New("the disk is broken")
+	for _, kind := range []vfs.Kind{vfs.OpCreate, vfs.OpWrite, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir} {
+		disk := diskWith(t, "old")
+		failing := vfs.Inject(disk, func(op vfs.Op) error {
+			if op.Kind == kind {
+				return broken
+			}
+			return nil
+		})
+		if err := replaceFile(failing, "snapshot", []byte("new")); !errors.Is(err, broken) {
+			t.Fatalf("the %v fails, and replaceFile returns: %v.\n"+
+				"Make this call, and return its error: after nil, the caller truncates the log.", kind, err)
+		}
+		if got := contentOf(disk); got != "old" && kind != vfs.OpSyncDir {
+			t.Fatalf("the %v fails, and the file has %q.\nStop at the first error.", kind, got)
+		}
+	}
+}
+
+func TestStore_TruncatesItsLogAndLosesNothingInAPowerCut(t *testing.T) {
+	type crash struct {
+		disk         *vfs.Mem
+		acknowledged int
+	}
+	var mu sync.Mutex // guards the next two, because the log has goroutines of its own
+	var crashes []crash
+	acknowledged := 0
+
+	disk := vfs.NewMem()
+	s, err := Open(vfs.Inject(disk, func(op vfs.Op) error {
+		if op.Kind == vfs.OpRename || op.Kind == vfs.OpRemove || op.Kind == vfs.OpSyncDir {
+			mu.Lock()
+			defer mu.Unlock()
+			crashes = append(crashes, crash{disk.CrashClone(nil), acknowledged})
+		}
+		return nil
+	}), "data", 6)
+	if err != nil {
+		t.Fatal(err)
+	}
+	value := strings.Repeat("x", 50_000) // Five of them fill a segment of the log.
+	for i := range 15 {
+		if reply := s.Do(protocol.Request{Op: protocol.Put, Key: fmt.Sprint(i), Value: value}); !reply.Executed() {
+			t.Fatal(reply)
+		}
+		mu.Lock()
+		acknowledged++
+		mu.Unlock()
+	}
+	last := crash{disk.CrashClone(nil), 15}
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if files, err := disk.List("data/log"); err != nil || strings.HasSuffix(files[0], "01.wal") {
+		t.Fatalf("the log has the files %v, %v; want the first one removed.\nMake replaceFile work first.", files, err)
+	}
+
+	for _, c := range append(crashes, last) {
+		recovered, err := Open(c.disk, "data", 6)
+		if err != nil {
+			t.Fatalf("after %d writes and a power cut: %v", c.acknowledged, err)
+		}
+		for i := range c.acknowledged {
+			if recovered.Do(protocol.Request{Op: protocol.Get, Key: fmt.Sprint(i)}).Value != value {
+				t.Fatalf("after %d writes and a power cut, key %d is lost", c.acknowledged, i)
+			}
+		}
+		recovered.Close()
+	}
+}
+
+func TestOpen_RefusesADamagedSnapshot(t *testing.T) {
+	content, err := encode(map[string]string{"sky": "blue"}, 7)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range content {
+		flipped := []byte(string(content))
+		flipped[i] ^= 1
+		for _, damaged := range [][]byte{flipped, content[:i]} {
+			if _, err := Open(diskWith(t, string(damaged)), ".", 1); err == nil {
+				t.Fatalf("the snapshot %q is accepted", damaged)
+			}
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	content, _ := encode(map[string]string{"sky": "blue"}, 7)
+	f.Add(content)
+	f.Fuzz(func(t *testing.T, content []byte) {
+		decode(content, table.New()) // must not panic
+	})
+}

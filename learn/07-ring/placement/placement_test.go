@@ -1,0 +1,72 @@
+package placement
+
+import (
+	"slices"
+	"testing"
+)
+
+func mustPlace(t *testing.T, replicas int, nodes ...string) *Map {
+	t.Helper()
+	m, err := New(nodes, 1000, replicas)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func TestNodes_WalksClockwiseFromThePartition(t *testing.T) {
+	at := positionOf(0)
+	for _, c := range []struct {
+		points []point
+		want   []string
+		advice string
+	}{
+		{[]point{{at - 1, "A"}, {at + 1, "B"}, {at + 2, "C"}}, []string{"B"},
+			"Begin at the first point whose position is at least positionOf(partition)."},
+		{[]point{{at - 1, "A"}, {at, "B"}, {at + 1, "C"}}, []string{"B", "C"},
+			"A point at exactly that position counts. Go on until you have m.replicas nodes."},
+		{[]point{{at + 1, "A"}, {at + 2, "A"}, {at + 3, "B"}}, []string{"A", "B"},
+			"Skip the points of a node that you have already."},
+		{[]point{{at - 2, "A"}, {at - 1, "B"}, {at + 1, "C"}}, []string{"C", "A"},
+			"After the last point comes the first: take the index modulo len(m.points)."},
+		{[]point{{at - 2, "A"}, {at - 1, "B"}}, []string{"A"},
+			"If no point follows the position, begin at the first point."},
+	} {
+		m := &Map{points: c.points, replicas: len(c.want)}
+		func() {
+			defer func() {
+				if failure := recover(); failure != nil {
+					t.Fatalf("Nodes panics: %v.\n%s", failure, c.advice)
+				}
+			}()
+			if got := m.Nodes(0); !slices.Equal(got, c.want) {
+				t.Fatalf("the partition is at %d, and the ring is\n%v.\nNodes returned %v; want %v.\n%s",
+					at, c.points, got, c.want, c.advice)
+			}
+		}()
+	}
+}
+
+func TestNodes_MovesAboutAFifthToAFifthNode(t *testing.T) {
+	before, after := mustPlace(t, 1, "A", "B", "C", "D"), mustPlace(t, 1, "E", "D", "C", "B", "A")
+	moved := 0
+	for partition := range before.Partitions() {
+		from, to := before.Nodes(partition), after.Nodes(partition)
+		if slices.Equal(from, to) {
+			continue
+		}
+		moved++
+		if !slices.Equal(to, []string{"E"}) {
+			t.Fatalf("partition %d moves from %v to %v, but only the new node E may gain", partition, from, to)
+		}
+	}
+	if moved < 150 || moved > 250 {
+		t.Fatalf("the new node gets %d of 1000 partitions; want about 200", moved)
+	}
+}
+
+func TestNew_RefusesMoreReplicasThanNodes(t *testing.T) {
+	if _, err := New([]string{"A", "B", "A"}, 8, 3); err == nil {
+		t.Fatal("three replicas were placed on two nodes")
+	}
+}

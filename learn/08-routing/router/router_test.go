@@ -1,0 +1,102 @@
+package router
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/07-ring/placement"
+)
+
+type storeFunc func(protocol.Request) protocol.Reply
+
+func (f storeFunc) Do(request protocol.Request) protocol.Reply { return f(request) }
+
+// newRouter returns a router for three nodes. answer gives their replies. Its timeout is one second.
+func newRouter(t *testing.T, replicas int, answer func(node string) protocol.Status) *Router {
+	m, err := placement.New([]string{"A", "B", "C"}, 16, replicas)
+	if err != nil {
+		t.Fatal(err)
+	}
+	attempts := 0
+	connect := func(node string) protocol.Store {
+		return storeFunc(func(protocol.Request) protocol.Reply {
+			attempts++
+			if attempts > 1000 {
+				t.Fatal("the router makes more than 1000 attempts.\nSleep for retryPause, and stop after r.timeout.")
+			}
+			return protocol.Reply{Status: answer(node), Value: node}
+		})
+	}
+	return New(m, connect, time.Second)
+}
+
+func TestRouter_SendsEachKeyToItsNode(t *testing.T) {
+	r := newRouter(t, 1, func(string) protocol.Status { return protocol.OK })
+	for i := range 50 {
+		key := fmt.Sprint("key", i)
+		want := r.placement.Nodes(r.placement.Partition(key))[0]
+		if reply := r.Do(protocol.Request{Op: protocol.Get, Key: key}); reply.Value != want {
+			t.Fatalf("%s belongs to node %s, and the reply is: %v.\n"+
+				"Pass the request to a node of r.routes[r.placement.Partition(request.Key)].", key, want, reply)
+		}
+	}
+}
+
+// In these tests, the nodes of the key "sky" are called 0, 1 and 2. The clock is simulated.
+func TestRouter_RepeatsOnlyWhatIsSafe(t *testing.T) {
+	const ok, notFound, refused, unknown = protocol.OK, protocol.NotFound, protocol.Refused, protocol.Unknown
+	for _, c := range []struct {
+		op      protocol.Op
+		answers [3]protocol.Status
+		want    string // the nodes that two requests reach
+		advice  string
+	}{
+		{protocol.Get, [3]protocol.Status{notFound, ok, ok}, "0 | 0", "NotFound is an answer: use reply.Executed."},
+		{protocol.Put, [3]protocol.Status{refused, refused, ok}, "0 1 2 | 2",
+			"After Refused, try the next node. Keep the one that works in route.preferred, and begin there."},
+		{protocol.Get, [3]protocol.Status{unknown, ok, ok}, "0 1 | 1", "A Get changes nothing: repeat it after Unknown."},
+		{protocol.Put, [3]protocol.Status{unknown, ok, ok}, "0 | 1",
+			"Never repeat a write after Unknown. When you give up, make the next node the preferred one."},
+		{protocol.Delete, [3]protocol.Status{refused, unknown, ok}, "0 1 | 2", "A Delete is a write, too."},
+		{protocol.Get, [3]protocol.Status{protocol.Invalid, ok, ok}, "0 | 1", "Give up after Invalid."},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var nodes, reached []string
+			var last protocol.Status
+			r := newRouter(t, 3, func(node string) protocol.Status {
+				i := slices.Index(nodes, node)
+				reached = append(reached, fmt.Sprint(i))
+				last = c.answers[i]
+				return last
+			})
+			nodes = r.placement.Nodes(r.placement.Partition("sky"))
+			request := protocol.Request{Op: c.op, Key: "sky"}
+			reply := r.Do(request)
+			if reply.Status != last {
+				t.Fatalf("Do returned: %v.\nReturn the reply of the last node that you have tried.", reply)
+			}
+			reached = append(reached, "|")
+			r.Do(request)
+			if got := strings.Join(reached, " "); got != c.want {
+				t.Fatalf("two times %v reached the nodes %.40s; want %s.\n%s", request, got, c.want, c.advice)
+			}
+		})
+	}
+}
+
+func TestRouter_KeepsTryingUntilItsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRouter(t, 3, func(string) protocol.Status { return protocol.Refused })
+		began := time.Now()
+		reply := r.Do(protocol.Request{Op: protocol.Put, Key: "sky"})
+		if took := time.Since(began); reply.Status != protocol.Refused || (took-r.timeout).Abs() > 2*retryPause {
+			t.Fatalf("all nodes refuse, and after %v the reply is: %v.\n"+
+				"Go round the nodes until r.timeout is over: an election takes time.", took, reply)
+		}
+	})
+}

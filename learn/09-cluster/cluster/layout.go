@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/learn/07-ring/placement"
+)
+
+const (
+	// Each partition has a leader of its own, so the nodes can share the work. A partition's number must fit
+	// into one byte: see Node.receive.
+	partitions = 4
+	// Two of three are a majority. So one replica may fail, and any two majorities have a replica in common.
+	replicas = 3
+)
+
+// Layout is what all nodes and clients of a cluster must agree on. It follows from the list of nodes.
+type Layout struct {
+	Placement *placement.Map
+
+	name          string // the sorted addresses
+	peerAddresses map[ring.NodeID]string
+}
+
+// NewLayout returns the layout of three or more nodes. A node is named by its address for clients, such as
+// "127.0.0.1:7101". It listens for the other nodes on the next port, 7102.
+func NewLayout(nodes []string) (*Layout, error) {
+	m, err := placement.New(nodes, partitions, replicas)
+	if err != nil {
+		return nil, err
+	}
+	l := &Layout{
+		Placement:     m,
+		name:          strings.Join(slices.Sorted(slices.Values(nodes)), ","),
+		peerAddresses: map[ring.NodeID]string{},
+	}
+	for _, node := range nodes {
+		address, err := netip.ParseAddrPort(node)
+		if err != nil {
+			return nil, fmt.Errorf("node %q needs an IP address and a port: %w", node, err)
+		}
+		l.peerAddresses[idOf(node)] = netip.AddrPortFrom(address.Addr(), address.Port()+1).String()
+	}
+	return l, nil
+}
+
+// peerAddress returns the address at which a node listens for the other nodes.
+func (l *Layout) peerAddress(id ring.NodeID) (address string, ok bool) {
+	address, ok = l.peerAddresses[id]
+	return address, ok
+}
+
+// idOf turns a name into the 16 bytes by which the product's packages know nodes and clusters.
+func idOf(name string) ring.NodeID {
+	sum := sha256.Sum256([]byte(name))
+	return ring.NodeID(sum[:16])
+}

@@ -1,0 +1,42 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/testkit/testports"
+)
+
+func TestNode_HasOnlyItsOwnPartitionsAndItsOwnDirectory(t *testing.T) {
+	var nodes []string
+	for i, first := 0, testports.Take(t, 14); i < 7; i++ {
+		nodes = append(nodes, fmt.Sprint("127.0.0.1:", first+2*i))
+	}
+	layout, err := NewLayout(nodes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	owners := layout.Placement.Nodes(layout.Placement.Partition(get.Key))
+	other := nodes[slices.IndexFunc(nodes, func(node string) bool { return !slices.Contains(owners, node) })]
+	dir := t.TempDir()
+	n, err := Open(layout, other, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := n.Do(get); got.Status != protocol.Refused || !strings.Contains(got.Value, "on other nodes") {
+		t.Errorf("a Get at a node without the key returned: %v", got)
+	}
+	if err := n.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := Open(layout, owners[0], dir); err == nil || !strings.Contains(err.Error(), "belongs to node") {
+		t.Errorf("a start with another node's directory: %v", err)
+	}
+	if _, err := Open(layout, "127.0.0.1:1", dir); err == nil || !strings.Contains(err.Error(), "not one of") {
+		t.Errorf("a start of a node that is not in the list: %v", err)
+	}
+}

@@ -1,0 +1,129 @@
+package cluster
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+)
+
+// testReplica is a replica with a simulated disk, and a network cable that the test can pull.
+type testReplica struct {
+	*replica
+	id     ring.NodeID
+	group  *sync.Map // the *testReplica of each id
+	cutOff atomic.Bool
+}
+
+func (r *testReplica) SendParts(to ring.NodeID, parts ...[]byte) bool {
+	other, ok := r.group.Load(to)
+	if ok && !r.cutOff.Load() && !other.(*testReplica).cutOff.Load() {
+		other.(*testReplica).member.Receive(r.id, slices.Concat(parts...))
+	}
+	return ok
+}
+
+func (r *testReplica) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
+	return r.SendParts(to, parts...)
+}
+func (r *testReplica) SendLarge(to ring.NodeID, head, data []byte) bool {
+	return r.SendParts(to, head, data)
+}
+
+// startGroup starts three replicas, and writes sky=blue.
+func startGroup(t *testing.T) (all []*testReplica) {
+	t.Helper()
+	ids, group := []ring.NodeID{{1}, {2}, {3}}, new(sync.Map)
+	for _, id := range ids {
+		r := &testReplica{id: id, group: group}
+		var err error
+		r.replica, err = openReplica(raftgroup.MemberConfig{
+			Dir: "log", FS: vfs.NewMem(), Self: id, Members: ids, Transport: r,
+			Options: raftgroup.Options{SegmentBytes: 1 << 20},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { r.member.Close() })
+		group.Store(id, r)
+		all = append(all, r)
+	}
+	if reply := leaderOf(all).Do(put("blue")); reply.Status != protocol.OK {
+		t.Fatalf("a Put at the leader returned: %v.\n"+
+			"Pass request.Encode() to r.member.Propose, and return its result.", reply)
+	}
+	return all
+}
+
+func leaderOf(all []*testReplica) *testReplica {
+	time.Sleep(10 * time.Second) // of the simulated clock: time for an election
+	return all[slices.IndexFunc(all, func(r *testReplica) bool { return r.member.Leader() == r.id })]
+}
+
+func put(value string) protocol.Request {
+	return protocol.Request{Op: protocol.Put, Key: "sky", Value: value}
+}
+
+var get = protocol.Request{Op: protocol.Get, Key: "sky"}
+
+func TestReplica_WritesAtTheLeaderAndReadsAnywhere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := startGroup(t)
+		leader := leaderOf(all)
+		for _, r := range all {
+			if got := r.table.Do(get); got.Value != "blue" {
+				t.Fatalf("a replica's table has: %v.\nOnly r.apply may change the table: use r.member.Propose.", got)
+			}
+			if got := r.Do(get); got.Value != "blue" {
+				t.Fatalf("a Get returned: %v.\nRead the table in the function that you pass to r.member.Read.", got)
+			}
+			if r == leader {
+				continue
+			}
+			if got := r.Do(put("red")); got.Status != protocol.Refused {
+				t.Fatalf("a Put at a follower returned: %v.\nIt has had no effect, so that is Refused.", got)
+			}
+		}
+		if got := leader.Do(protocol.Request{Op: protocol.Delete, Key: "sea"}); got.Status != protocol.NotFound {
+			t.Fatalf("a Delete of a missing key returned: %v.\nThe result of Propose is the table's reply.", got)
+		}
+	})
+}
+
+func TestReplica_DoesNotGuessTheOutcomeOfAWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old := leaderOf(startGroup(t))
+		old.cutOff.Store(true)
+		if got := old.Do(put("red")); got.Status != protocol.Unknown {
+			t.Fatalf("a Put at a leader that is cut off returned: %v.\n"+
+				"After raftgroup.ErrUnknown, the entry may still be committed: that is Unknown.", got)
+		}
+	})
+}
+
+func TestReplica_NeverReturnsAnOldValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := startGroup(t)
+		old := leaderOf(all)
+		old.cutOff.Store(true)
+		if got := leaderOf(all).Do(put("grey")); got.Status != protocol.OK {
+			t.Fatalf("a Put at the new leader returned: %v", got)
+		}
+		if got := old.Do(get); got.Status != protocol.Refused {
+			t.Fatalf("the sky is grey now, and a replica that is cut off returned: %v.\n"+
+				"Read the table only through r.member.Read. If that fails, return Refused.", got)
+		}
+		old.cutOff.Store(false)
+		leaderOf(all)
+		if got := old.Do(get); got.Value != "grey" {
+			t.Fatalf("the replica is back, and a Get returned: %v", got)
+		}
+	})
+}

@@ -1,0 +1,197 @@
+// Exercise takes the heart out of a step, so that you can write it yourself.
+//
+//	go run ./learn/exercise 3            replace the heart of step 3 by a hint
+//	go run ./learn/exercise 3 solution   print the original function
+//	go run ./learn/exercise 3 restore    put the original back, and keep a copy of your version
+//
+// The heart is the body of one function. While it is out, the original file is in the step's folder, as
+// solution.txt. The command never removes or overwrites anything that you have written.
+package main
+
+import (
+	"bytes"
+	"embed"
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+)
+
+// step names the heart of one step.
+type step struct {
+	number   int
+	folder   string // in learn
+	file     string // in folder
+	function string
+}
+
+var steps = []step{
+	{1, "01-protocol", "protocol/frame.go", "ReadFrame"},
+	{2, "02-table", "table/table.go", "Do"},
+	{3, "03-server", "server/server.go", "serveConn"},
+	{4, "04-client", "client/client.go", "Do"},
+	{5, "05-log", "durable/durable.go", "write"},
+	{6, "06-snapshot", "snapshot/file.go", "replaceFile"},
+	{7, "07-ring", "placement/placement.go", "Nodes"},
+	{8, "08-routing", "router/router.go", "Do"},
+	{9, "09-cluster", "cluster/replica.go", "Do"},
+}
+
+// hints has the body that replaces each heart.
+//
+//go:embed hints
+var hints embed.FS
+
+func main() {
+	log.SetFlags(0)
+	if err := run(os.Args[1:], os.Stdout); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(args []string, out io.Writer) error {
+	usage := errors.New("usage: go run ./learn/exercise STEP [solution | restore], with a STEP from 1 to 9")
+	if len(args) == 0 {
+		return usage
+	}
+	number, err := strconv.Atoi(args[0])
+	if err != nil || number < 1 || number > len(steps) {
+		return usage
+	}
+	s := steps[number-1]
+	if _, err := os.Stat(s.path(s.file)); err != nil {
+		return fmt.Errorf("run this command in the top folder of the repository: %w", err)
+	}
+	switch {
+	case len(args) == 1:
+		return s.takeOut(out)
+	case len(args) == 2 && args[1] == "solution":
+		return s.printSolution(out)
+	case len(args) == 2 && args[1] == "restore":
+		return s.restore(out)
+	}
+	return usage
+}
+
+// path returns the path of a file in the step's folder.
+func (s step) path(name string) string {
+	return filepath.Join("learn", s.folder, name)
+}
+
+// takeOut saves the original file, and only then replaces the heart.
+func (s step) takeOut(out io.Writer) error {
+	source, err := os.ReadFile(s.path(s.file))
+	if err != nil {
+		return err
+	}
+	hint, err := hints.ReadFile(fmt.Sprintf("hints/%d.txt", s.number))
+	if err != nil {
+		return err
+	}
+	heart, err := s.findHeart(source)
+	if err != nil {
+		return err
+	}
+	err = createFile(s.path("solution.txt"), source)
+	if errors.Is(err, os.ErrExist) {
+		return fmt.Errorf("the heart of step %d is out already, and nothing was changed.\n"+
+			"To begin again, first run: go run ./learn/exercise %[1]d restore", s.number)
+	}
+	if err != nil {
+		return err
+	}
+	hollow := slices.Concat(source[:heart.body], []byte("{\n"), hint, []byte("}"), source[heart.end:])
+	if err := os.WriteFile(s.path(s.file), hollow, 0o644); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "Write %s in %s.\n", s.function, s.path(s.file))
+	fmt.Fprintf(out, "  test it:     go test ./learn/%s/...\n", s.folder)
+	fmt.Fprintf(out, "  look it up:  go run ./learn/exercise %d solution\n", s.number)
+	fmt.Fprintf(out, "  put it back: go run ./learn/exercise %d restore\n", s.number)
+	return nil
+}
+
+func (s step) printSolution(out io.Writer) error {
+	source, err := os.ReadFile(s.path("solution.txt"))
+	if errors.Is(err, os.ErrNotExist) { // The heart is in its place.
+		source, err = os.ReadFile(s.path(s.file))
+	}
+	if err != nil {
+		return err
+	}
+	heart, err := s.findHeart(source)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "%s\n", source[heart.start:heart.end])
+	return err
+}
+
+// restore saves the student's file, and only then puts the original back.
+func (s step) restore(out io.Writer) error {
+	original, err := os.ReadFile(s.path("solution.txt"))
+	if errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("the heart of step %d is not out, and nothing was changed", s.number)
+	}
+	if err != nil {
+		return err
+	}
+	attempt, err := os.ReadFile(s.path(s.file))
+	if err != nil {
+		return err
+	}
+	for n := 1; !bytes.Equal(attempt, original); n++ {
+		name := s.path(fmt.Sprintf("attempt-%d.txt", n))
+		err := createFile(name, attempt)
+		if err == nil {
+			fmt.Fprintln(out, "Your version is now in", name)
+			break
+		}
+		if !errors.Is(err, os.ErrExist) {
+			return err
+		}
+	}
+	if err := os.WriteFile(s.path(s.file), original, 0o644); err != nil {
+		return err
+	}
+	fmt.Fprintln(out, "The original is back in", s.path(s.file))
+	return os.Remove(s.path("solution.txt"))
+}
+
+// span has the offsets of a function in its file: of "func", of the body's "{", and after the body's "}".
+type span struct{ start, body, end int }
+
+func (s step) findHeart(source []byte) (span, error) {
+	positions := token.NewFileSet()
+	file, err := parser.ParseFile(positions, s.path(s.file), source, 0)
+	if err != nil {
+		return span{}, err
+	}
+	offset := positions.File(file.Pos()).Offset
+	for _, declaration := range file.Decls {
+		if f, ok := declaration.(*ast.FuncDecl); ok && f.Name.Name == s.function && f.Body != nil {
+			return span{offset(f.Pos()), offset(f.Body.Pos()), offset(f.End())}, nil
+		}
+	}
+	return span{}, fmt.Errorf("%s has no function %s", s.path(s.file), s.function)
+}
+
+// createFile writes a new file. If the name is taken, the error is os.ErrExist.
+func createFile(name string, content []byte) error {
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(content)
+	if err = errors.Join(err, file.Close()); err != nil {
+		return errors.Join(err, os.Remove(name)) // Half a copy must never replace the original.
+	}
+	return nil
+}

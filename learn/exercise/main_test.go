@@ -1,0 +1,128 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"go/format"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// inCopy moves the test into a copy of the folder learn, and returns the root of the real repository.
+func inCopy(t *testing.T) (root string) {
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	if err := os.CopyFS(filepath.Join(dir, "learn"), os.DirFS("..")); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(dir)
+	return root
+}
+
+func mustRun(t *testing.T, args ...string) string {
+	t.Helper()
+	var out strings.Builder
+	if err := run(args, &out); err != nil {
+		t.Fatalf("exercise %v: %v", args, err)
+	}
+	return out.String()
+}
+
+func read(t *testing.T, name string) []byte {
+	t.Helper()
+	content, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return content
+}
+
+func write(t *testing.T, name string, content []byte) {
+	t.Helper()
+	if err := os.WriteFile(name, content, 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
+	advice := []string{
+		"take them as a big-endian length",
+		"has the status NotFound",
+		"Read a frame, decode it",
+		"If c.conn is nil, dial",
+		"Append the record, sync the log",
+		"Write the content to a temporary file",
+		"Begin at the first point",
+		"Pass the request to a node",
+		"to r.member.Propose",
+	}
+	root := inCopy(t)
+	for i, s := range steps {
+		number, file := fmt.Sprint(s.number), s.path(s.file)
+		original, solution := read(t, file), mustRun(t, number, "solution")
+		mustRun(t, number)
+		hollow := read(t, file)
+		if formatted, err := format.Source(hollow); err != nil || !bytes.Equal(formatted, hollow) {
+			t.Errorf("step %d: gofmt would change the file with the hint (%v)", s.number, err)
+		}
+
+		// The overlay shows the changed file to the compiler. The real tree stays as it is.
+		changed, _ := filepath.Abs(file)
+		overlay, _ := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(root, file): changed}})
+		overlayFile := filepath.Join(t.TempDir(), "overlay.json")
+		write(t, overlayFile, overlay)
+		test := exec.Command("go", "test", "-overlay", overlayFile, "-timeout=1m", "./learn/"+s.folder+"/...")
+		test.Dir = root
+		output, err := test.CombinedOutput()
+		text := string(output)
+		if err == nil || !strings.Contains(text, advice[i]) || strings.Contains(text, "panic") ||
+			strings.Contains(text, "build failed") || strings.Contains(text, "# github.com") {
+			t.Errorf("step %d: want a failure with the advice %q, and got %v:\n%s", s.number, advice[i], err, text)
+		}
+
+		if got := mustRun(t, number, "solution"); got != solution || !bytes.Contains(original, []byte(got)) {
+			t.Errorf("step %d: the solution is\n%s", s.number, got)
+		}
+		mustRun(t, number, "restore")
+		if !bytes.Equal(read(t, file), original) {
+			t.Errorf("step %d: restore has not brought back the original", s.number)
+		}
+	}
+}
+
+func TestExercise_NeverDestroysAStudentsWork(t *testing.T) {
+	inCopy(t)
+	s := steps[2]
+	file := s.path(s.file)
+	original := read(t, file)
+	var kept []string
+	for _, work := range []string{"my first attempt, which does not even parse", string(original) + "// my second"} {
+		mustRun(t, "3")
+		write(t, file, []byte(work))
+		if err := run([]string{"3"}, io.Discard); err == nil || string(read(t, file)) != work {
+			t.Fatalf("taking the heart out twice: %v", err)
+		}
+		_, name, _ := strings.Cut(mustRun(t, "3", "restore"), "Your version is now in ")
+		name, _, _ = strings.Cut(name, "\n")
+		if string(read(t, name)) != work || !bytes.Equal(read(t, file), original) {
+			t.Fatalf("restore has not moved the work to %s", name)
+		}
+		kept = append(kept, name)
+	}
+	if kept[0] == kept[1] {
+		t.Errorf("the second attempt has overwritten the first one, in %s", kept[0])
+	}
+	for _, args := range [][]string{{"3", "restore"}, {}, {"0"}, {"10"}, {"3", "undo"}} {
+		if err := run(args, io.Discard); err == nil || !bytes.Equal(read(t, file), original) {
+			t.Errorf("exercise %v: %v", args, err)
+		}
+	}
+}

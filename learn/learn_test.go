@@ -1,0 +1,207 @@
+// These tests are about the course as a whole: its size, its imports and its pages.
+package learn
+
+import (
+	"bufio"
+	"fmt"
+	"go/parser"
+	"go/scanner"
+	"go/token"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/testkit/testports"
+)
+
+const module = "github.com/prakashpandey/vegadb/"
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
+// steps returns the folders of the steps, in their order.
+func steps(t *testing.T) []string {
+	folders, err := filepath.Glob("0[1-9]-*")
+	if err != nil || len(folders) != 9 {
+		t.Fatalf("the steps are %v (%v)", folders, err)
+	}
+	return folders
+}
+
+// sources returns the Go files in and below dir, without tests.
+func sources(t *testing.T, dir string) (paths []string) {
+	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
+			paths = append(paths, path)
+		}
+		return err
+	})
+	if err != nil || len(paths) < 2 {
+		t.Fatalf("%s has the files %v (%v)", dir, paths, err)
+	}
+	return paths
+}
+
+// The count includes the programs and the command exercise. A line counts if it has more than a comment.
+func TestCourse_HasAtMost1500Lines(t *testing.T) {
+	total := 0
+	for _, path := range sources(t, ".") {
+		source := []byte(read(t, path))
+		file := token.NewFileSet().AddFile(path, -1, len(source))
+		var s scanner.Scanner
+		s.Init(file, source, nil, 0)
+		lines := map[int]bool{}
+		for position, kind, _ := s.Scan(); kind != token.EOF; position, kind, _ = s.Scan() {
+			lines[file.Line(position)] = true
+		}
+		total += len(lines)
+	}
+	t.Log(total, "lines")
+	if total > 1500 {
+		t.Errorf("the course has %d lines of code", total)
+	}
+}
+
+func TestSteps_BuildOnEarlierOnesAndAtFirstOnlyOnTheStandardLibrary(t *testing.T) {
+	for i, step := range steps(t) {
+		for _, path := range sources(t, step) {
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, spec := range file.Imports {
+				imported := strings.Trim(spec.Path.Value, `"`)
+				host, _, _ := strings.Cut(imported, "/")
+				if other, ok := strings.CutPrefix(imported, module+"learn/"); ok {
+					if other[:2] > step[:2] {
+						t.Errorf("%s imports %s, which comes later", path, other)
+					}
+				} else if i < 4 && strings.Contains(host, ".") {
+					t.Errorf("%s imports %s, which is not in the standard library", path, imported)
+				}
+			}
+		}
+	}
+}
+
+// blocks returns the contents of a page's code blocks in one language.
+func blocks(t *testing.T, step, language string) (contents []string) {
+	block := regexp.MustCompile("(?ms)^```" + language + "\n(.*?)^```$")
+	for _, match := range block.FindAllStringSubmatch(read(t, filepath.Join(step, "README.md")), -1) {
+		contents = append(contents, match[1])
+	}
+	return contents
+}
+
+// An excerpt is from one file of its step. A line with three dots stands for any lines.
+func TestPages_QuoteTheSource(t *testing.T) {
+	gap := regexp.MustCompile(`(?m)^\t*\\\.\\\.\\\.\n`)
+	for _, step := range steps(t) {
+		excerpts := blocks(t, step, "go")
+		if len(excerpts) < 2 {
+			t.Errorf("%s has %d excerpts", step, len(excerpts))
+		}
+		for _, excerpt := range excerpts {
+			pattern := regexp.MustCompile("(?m)^" + gap.ReplaceAllString(regexp.QuoteMeta(excerpt), `(.*\n)*?`))
+			found := false
+			for _, path := range sources(t, step) {
+				found = found || pattern.MatchString(read(t, path))
+			}
+			if !found {
+				t.Errorf("%s/README.md quotes code that is not in the step:\n%s", step, excerpt)
+			}
+		}
+	}
+}
+
+func TestPages_NameOnlyCodeThatExists(t *testing.T) {
+	var code strings.Builder
+	for _, path := range sources(t, ".") {
+		code.WriteString(read(t, path))
+	}
+	name := regexp.MustCompile("`([a-zA-Z]\\w*(?:\\.\\w+)+|[a-zA-Z]*[a-z][A-Z]\\w*)[`(]") // a.b, or camel case
+	for _, step := range steps(t) {
+		for _, match := range name.FindAllStringSubmatch(read(t, filepath.Join(step, "README.md")), -1) {
+			if !strings.Contains(code.String(), match[1]) {
+				t.Errorf("%s/README.md names %s, which is not in the code", step, match[1])
+			}
+		}
+	}
+}
+
+// This test types the commands of the blocks marked "console", and compares their output. A command that prints
+// "listening on" keeps running until a line "^C", or until the end of its page.
+//
+// Output that differs from run to run is in blocks marked "text". That is all of step 9, which has kill_test.go.
+func TestPages_ShowTheRealOutput(t *testing.T) {
+	bin := t.TempDir()
+	build := exec.Command("go", "build", "-o", bin)
+	for _, step := range steps(t)[:8] {
+		build.Args = append(build.Args, "./"+step)
+	}
+	if output, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	for _, step := range steps(t)[:8] {
+		t.Run(step, func(t *testing.T) {
+			port := fmt.Sprint(testports.Take(t, 1))
+			text := strings.Join(blocks(t, step, "console"), "")
+			text = regexp.MustCompile(`go run \./learn/0[345]-\w+`).ReplaceAllString(text, "$0 -addr 127.0.0.1:7101")
+			text = strings.NewReplacer("go run ./learn", "exec "+bin, "7101", port, "^C\n", "$ ^C\n").Replace(text)
+			commands := regexp.MustCompile(`(?m)^\$ `).Split(text, -1)[1:]
+			if len(commands) == 0 {
+				t.Fatal("the page runs no program")
+			}
+			dir, stopServer := t.TempDir(), func() {}
+			for _, command := range commands {
+				command, want, _ := strings.Cut(command, "\n")
+				if command == "^C" {
+					stopServer()
+					continue
+				}
+				got, stop := run(t, dir, command)
+				if got != want {
+					t.Fatalf("%s printed\n%sand the page has\n%s", command, got, want)
+				}
+				if strings.Contains(got, "listening on") {
+					stopServer = stop
+				}
+			}
+		})
+	}
+}
+
+// run returns the output of a command, up to its end or up to the line "listening on". stop kills the command.
+func run(t *testing.T, dir, command string) (output string, stop func()) {
+	cmd := exec.Command("bash", "-c", command)
+	cmd.Dir = dir
+	pipe, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd.Stderr = cmd.Stdout
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	stop = func() {
+		cmd.Process.Kill()
+		cmd.Wait()
+	}
+	t.Cleanup(stop)
+	defer time.AfterFunc(5*time.Minute, func() { cmd.Process.Kill() }).Stop()
+	for lines := bufio.NewScanner(pipe); !strings.Contains(output, "listening on") && lines.Scan(); {
+		output += lines.Text() + "\n"
+	}
+	return output, stop
+}
