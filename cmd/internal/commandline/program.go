@@ -97,7 +97,9 @@ func (p *Program[T]) Root(run func(cmd *cobra.Command, settings T) error) *cobra
 // help returns the output of --help.
 func (p *Program[T]) help(root *cobra.Command) string {
 	var b strings.Builder
+	main, others := p.Table.Help()
 	b.WriteString(p.Help.Usage)
+	b.WriteString(main)
 	b.WriteString("\nCommands:\n")
 	for _, c := range root.Commands() {
 		if !c.Hidden && c.Name() != "help" {
@@ -109,8 +111,8 @@ func (p *Program[T]) help(root *cobra.Command) string {
 	b.WriteString("\n  --config file                       TOML file of settings\n")
 	b.WriteString("  --bind host, --port number          the parts of --addr; Redis's names of settings are flags too\n")
 	b.WriteString(p.Help.Flags)
-	b.WriteString("  --help                              print this help\n\n")
-	b.WriteString(p.Table.Help())
+	b.WriteString("  --help                              print this help\n")
+	b.WriteString(others)
 	return b.String()
 }
 

@@ -62,7 +62,7 @@ Usage:
   vega-server --peer-addr 10.0.0.2:8344 --join 10.0.0.1:8344 --cluster-secret-file cluster.secret …
                                                         one more node of a cluster
 
-Every setting below can be a flag, a line of the file (memory-limit = "2GiB") or a
+Every setting can be a flag, a line of the file (memory-limit = "2GiB") or a
 variable (VEGA_MEMORY_LIMIT=2GiB); a flag overrides a variable, and a variable overrides the file.
 `,
 		Flags: `  --dev n                             run n nodes in this process, on loopback, as one cluster, for experiments. Data is

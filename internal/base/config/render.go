@@ -2,22 +2,48 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// Help returns the list of settings for --help: in groups, with type and default.
-func (t *Table[T]) Help() string {
+// section is a list of settings under a heading.
+type section[T any] struct {
+	heading string
+	rows    []*SettingOf[T]
+}
+
+// sections returns each setting once, in the order of --help and the documentation: first those of Main, then
+// the others by group.
+func (t *Table[T]) sections() []section[T] {
+	all := []section[T]{{heading: headingMain}}
+	for _, name := range t.Main {
+		i := slices.IndexFunc(t.Rows, func(s *SettingOf[T]) bool { return s.Name == name })
+		all[0].rows = append(all[0].rows, t.Rows[i])
+	}
+	for _, group := range t.Groups {
+		rows := slices.DeleteFunc(slices.Clone(t.Rows), func(s *SettingOf[T]) bool {
+			return s.Group != group || slices.Contains(t.Main, s.Name)
+		})
+		all = append(all, section[T]{group, rows})
+	}
+	return all
+}
+
+// Help returns the settings for --help, with type and default: those of Main, and the others. Each section
+// begins with an empty line.
+func (t *Table[T]) Help() (main, others string) {
+	all := t.sections()
+	return t.help(all[:1]), t.help(all[1:])
+}
+
+func (t *Table[T]) help(sections []section[T]) string {
 	c := t.defaults()
 	var b strings.Builder
-	for i, group := range t.Groups {
-		if i > 0 {
-			b.WriteByte('\n')
-		}
-		fmt.Fprintf(&b, "%s:\n", group)
-		for _, s := range t.Rows {
-			if s.Group != group {
-				continue
+	for _, section := range sections {
+		for i, s := range section.rows {
+			if i == 0 {
+				fmt.Fprintf(&b, "\n%s:\n", section.heading)
 			}
 			name := "--" + s.Name
 			if t := s.Type(); t != "bool" {
@@ -42,104 +68,6 @@ func shownDefault[T any](s *SettingOf[T], c *T) string {
 		return ""
 	default:
 		return " (default " + text + ")"
-	}
-}
-
-// Markdown returns the text of docs/configuration.md.
-func Markdown() string {
-	var b strings.Builder
-	b.WriteString(`# Configuration
-
-<!-- Generated from the table in internal/base/config/settings.go: change it there, then run
-     go test ./internal/base/config -run TestDocumentation -update -->
-
-Every setting can be given in four ways; each overrides those before it:
-
-1. its default,
-2. a line of the file named by ` + "`--config FILE` or `VEGA_CONFIG`" +
-		`: ` + "`memory-limit = \"2GiB\"`" + ` (TOML, flat),
-3. an environment variable: ` + "`VEGA_MEMORY_LIMIT=2GiB`" + `,
-4. a flag: ` + "`--memory-limit 2GiB`" + `.
-
-` + "`vega-server config`" + ` prints what came out of it and where each value came from, in the form of a file. A name
-that is not in this list is refused, wherever it is written. Ignored are variables
-that only vega-client has (` + "`VEGA_USER`, `VEGA_TLS_CA`" +
-		` …), and what Kubernetes makes for services (` + "`VEGA_SERVICE_HOST`, `VEGA_PORT_…`" + `).
-
-**Sizes** are a number of bytes or carry a unit: ` + "`KiB`, `MiB`, `GiB`" +
-		` and ` + "`kb`, `mb`, `gb`" + ` are powers of 1024,
-` + "`k`, `m`, `g`" + ` powers of 1000, as in a redis.conf. **Durations** are ` +
-		"`500ms`, `30s`, `5m`, `1h`" + `; a bare number is seconds.
-**Booleans** are ` + "`true`/`false`" + ` or ` + "`yes`/`no`" + `; as a flag the name alone is enough.
-
-Settings marked *live* can be changed with ` + "`CONFIG SET`" +
-		` while the server runs; the change lasts until it ends. ` + "`CONFIG REWRITE`" + `
-writes the present settings into the file with which the server was started. It keeps comments and order. Variables and flags still override the file.
-` + "`CONFIG GET`" + ` knows each setting by its own name and, where there is one, by the name Redis or Valkey gives it. That name is a flag too, and so are
-` + "`--bind` and `--port`: `vega-server --port 6379 --maxmemory 2gb --maxmemory-policy allkeys-lru`" + `.
-`)
-	b.WriteString(ServerTable().markdown("##"))
-	return b.String()
-}
-
-// markdown returns one table per group, under headings of the given level.
-func (t *Table[T]) markdown(level string) string {
-	var b strings.Builder
-	c := t.defaults()
-	for _, group := range t.Groups {
-		fmt.Fprintf(&b, "\n%s %s\n\n| setting | type | default | meaning |\n| --- | --- | --- | --- |\n", level, group)
-		for _, s := range t.Rows {
-			if s.Group == group {
-				fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n",
-					s.Name, strings.ReplaceAll(s.Type(), "|", ", "), code(s.Get(&c)), meaning(s, &c))
-			}
-		}
-	}
-	return b.String()
-}
-
-func code(text string) string {
-	if text == "" {
-		return ""
-	}
-	return "`" + text + "`"
-}
-
-// meaning returns the text of the last column: Help, the limits, Detail and the Redis name.
-func meaning[T any](s *SettingOf[T], c *T) string {
-	parts := []string{strings.ToUpper(s.Help[:1]) + s.Help[1:] + "."}
-	if l := limits(s.bind(c)); l != "" {
-		parts = append(parts, l+".")
-	}
-	if s.Detail != "" {
-		parts = append(parts, s.Detail)
-	}
-	parts = append(parts, fmt.Sprintf("Example: `%s`.", s.Example))
-	if s.Redis != "" && s.Redis != s.Name {
-		parts = append(parts, fmt.Sprintf("Redis name: `%s`.", s.Redis))
-	}
-	if s.Runtime {
-		parts = append(parts, "*Live.*")
-	}
-	return strings.Join(parts, " ")
-}
-
-func limits(v value) string {
-	between := func(lo, hi string, open bool) string {
-		if open {
-			return "At least " + lo
-		}
-		return lo + " to " + hi
-	}
-	switch v := v.(type) {
-	case intValue:
-		return fmt.Sprintf("%d to %d", v.min, v.max)
-	case sizeValue:
-		return between(FormatSize(v.min), FormatSize(v.max), v.max == maxSize)
-	case durationValue:
-		return between(formatDuration(v.min), formatDuration(v.max), v.max == maxDuration)
-	default:
-		return ""
 	}
 }
 

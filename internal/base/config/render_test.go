@@ -11,16 +11,25 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files and docs/configuration.md")
 
-func TestDocumentation_IsWhatTheTableSays(t *testing.T) {
-	golden(t, filepath.Join("..", "..", "..", "docs", "configuration.md"), Markdown())
-}
-
 func TestHelp_IsWhatTheTableSays(t *testing.T) {
-	help := ServerTable().Help()
+	main, others := ServerTable().Help()
+	help := main + others
 	golden(t, filepath.Join("testdata", "help.golden"), help)
 	for _, line := range strings.Split(help, "\n") {
 		if len(line) > 150 {
 			t.Errorf("help line of %d columns: %s", len(line), line)
+		}
+	}
+}
+
+func TestHelp_BeginsWithTenSettingsAndHasEachSettingOnce(t *testing.T) {
+	main, others := ServerTable().Help()
+	if n := strings.Count(main, "\n  --"); n != 10 {
+		t.Errorf("the first section has %d settings:%s", n, main)
+	}
+	for _, s := range Settings() {
+		if n := strings.Count(main+others, "\n  --"+s.Name+" "); n != 1 {
+			t.Errorf("%s is listed %d times", s.Name, n)
 		}
 	}
 }

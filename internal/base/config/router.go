@@ -200,9 +200,6 @@ func (r *Router) Validate() error {
 // UsesTLS reports whether the router connects to the nodes with TLS.
 func (r *Router) UsesTLS() bool { return r.ClusterTLS || r.ClusterTLSCA != "" }
 
-// RouterMarkdown returns the table of settings in docs/router.md.
-func RouterMarkdown() string { return RouterTable().markdown("###") }
-
 // RouterParameters returns the parameters of a router for CONFIG GET whose name match accepts: first
 // settings in their canonical form, then the Redis names.
 func RouterParameters(r *Router, match func(name string) bool) []Pair {

@@ -136,9 +136,10 @@ func TestRouters_DocumentationIsWhatTheTableSays(t *testing.T) {
 	if !ok || !ok2 {
 		t.Fatalf("%s has no place for the settings", path)
 	}
-	golden(t, path, before+begin+RouterMarkdown()+"\n"+end+after)
+	golden(t, path, before+begin+RouterTable().markdown("###")+"\n"+end+after)
 }
 
 func TestRouters_HelpIsWhatTheTableSays(t *testing.T) {
-	golden(t, filepath.Join("testdata", "router-help.golden"), RouterTable().Help())
+	main, others := RouterTable().Help()
+	golden(t, filepath.Join("testdata", "router-help.golden"), main+others)
 }

@@ -16,6 +16,9 @@ const (
 	groupProcess  = "Process"
 )
 
+// headingMain is the heading of the settings in Table.Main.
+const headingMain = "The settings that matter most"
+
 // Groups returns the headings in order.
 func Groups() []string {
 	return []string{groupListen, groupData, groupCluster, groupLog, groupSecurity, groupLimits, groupProcess}
@@ -43,31 +46,29 @@ func listenSettings(c *Server) []*Setting {
 		{
 			Name: "addr", Example: "127.0.0.1:7000",
 			Help: "address for clients; one port serves both the native protocol and RESP",
-			Detail: "Redis clients find all data here, at any node. With port 0 the system chooses a free port. " +
-				"An address other than loopback needs `users-file`, `requirepass` or `tls-client-ca`, " +
-				"or an explicit `allow-no-auth`.",
+			Detail: "With port 0 the system chooses a free port. An address other than loopback needs " +
+				"`users-file`, `requirepass`, `tls-client-ca` or `allow-no-auth`.",
 			value: stringValue{&c.Addr, "host:port"},
 		},
 		{
 			Name: "redis-cluster-addr", Example: "127.0.0.1:7003",
 			Help: "address for clients of Redis Cluster, which find the leaders themselves; none: no such port",
-			Detail: "It answers `MOVED` and `CROSSSLOT`, and has only database 0. " +
-				"`auto` uses the host of `addr` and its port plus 3; if that is taken, the node logs a warning. Users, " +
-				"TLS and limits are those of `addr`, and so is the rule for addresses other than loopback.",
+			Detail: "`auto` is the port of `addr` plus 3, if that is free. Users, TLS and limits are those of " +
+				"`addr`.",
 			value: stringValue{&c.RedisClusterAddr, "host:port"},
 		},
 		{
 			Name: "proxy-timeout", Example: "30s",
 			Help: "timeout for a request that this node forwards to another one, including retries",
-			Detail: "An election takes up to two seconds. If a write gets no answer in time, its outcome is " +
-				"unknown, and the client gets that error. Raise it for scripts that run for seconds.",
+			Detail: "After a timeout, the outcome of a write is unknown. An election takes up to two seconds. " +
+				"Raise the setting for scripts that run for seconds.",
 			value: durationValue{&c.ProxyTimeout, 10 * time.Millisecond, 10 * time.Minute, false},
 		},
 		{
 			Name: "unix-socket", Redis: "unixsocket", Example: "/run/vegadb/vega.sock",
 			Help: "path of a Unix socket for clients on this machine; empty for none",
-			Detail: "Its clients find all data. Users and limits apply, TLS does not: " +
-				"with `tls-client-ca` and no password, only `unix-socket-mode` protects it.",
+			Detail: "Users and limits apply, TLS does not: with `tls-client-ca` and no password, only " +
+				"`unix-socket-mode` protects it.",
 			value: stringValue{&c.UnixSocket, "file"},
 		},
 		{
@@ -78,9 +79,8 @@ func listenSettings(c *Server) []*Setting {
 		{
 			Name: "sentinel-names", Example: "mymaster,sessions", Runtime: true,
 			Help: "names, separated by commas, under which clients of Redis Sentinel find this server",
-			Detail: "Each port answers the commands of Redis Sentinel. Give clients the `addr` of some nodes " +
-				"as the addresses of their sentinels: see [Sentinel clients](redis-compatibility.md#sentinel-clients). " +
-				"Empty: `SENTINEL` is refused.",
+			Detail: "See [Sentinel clients](redis-compatibility.md#sentinel-clients). Empty: `SENTINEL` is " +
+				"refused.",
 			value: stringValue{&c.SentinelNames, "name,…"},
 		},
 		{
@@ -92,28 +92,23 @@ func listenSettings(c *Server) []*Setting {
 		{
 			Name: "admin-hosts", Example: "db1.example.com,vega",
 			Help: "host names, separated by commas, that HTTP requests to admin-addr may use",
-			Detail: "IP addresses, `localhost` and the names in `admin-addr`, " +
-				"`advertise-addr` and `advertise-peer-addr` are always allowed. " +
-				"Other names are refused, because a web page could read the statistics through a name of its " +
-				"own that points to this address (DNS rebinding). `/healthz` and `/readyz` allow all names.",
+			Detail: "Other names are refused, to prevent DNS rebinding. IP addresses, `localhost` and the names " +
+				"in `admin-addr`, `advertise-addr` and `advertise-peer-addr` are always allowed. `/healthz` " +
+				"and `/readyz` allow all names.",
 			value: stringValue{&c.AdminHosts, "name,…"},
 		},
 		{
 			Name: "console", Example: ConsoleWrite, Runtime: true,
 			Help: "what the console on admin-addr may do for its users: show statistics, read data, or everything",
-			Detail: "`none` shows statistics only. " +
-				"`read` also shows keys and values and executes commands that change nothing. " +
-				"`write` allows everything that the user's rules allow: writes, " +
-				"and the administration of the cluster. Without `users-file`, everybody who can reach " +
-				"`admin-addr` is an administrator; if `tls-client-ca` is set then, `none` applies.",
+			Detail: "The user's rights apply, too. Without `users-file`, everybody who can reach `admin-addr` is " +
+				"an administrator; if `tls-client-ca` is set then, `none` applies.",
 			value: enumValue{&c.Console, []string{ConsoleNone, ConsoleRead, ConsoleWrite}, nil},
 		},
 		{
 			Name: "allow-no-auth", Example: "true",
-			Help: "allow access without a password from other machines",
-			Detail: "Every machine that can reach the server can then read and write everything. " +
-				"Use this only in networks where every host is trusted.",
-			value: boolValue{&c.AllowNoAuth},
+			Help:   "allow access without a password from other machines",
+			Detail: "They can then read and write everything, so use it only in a trusted network.",
+			value:  boolValue{&c.AllowNoAuth},
 		},
 	}
 }
@@ -123,21 +118,20 @@ func dataSettings(c *Server) []*Setting {
 		{
 			Name: "data-dir", Redis: "dir", Example: "/var/lib/vegadb",
 			Help:   "directory for the log and the snapshots; created if it does not exist",
-			Detail: "Only one server at a time can use a directory. A second one does not start.",
+			Detail: "Only one server at a time can use it.",
 			value:  stringValue{&c.DataDir, "dir"},
 		},
 		{
 			Name: "in-memory", Example: "true",
-			Help:   "store nothing on disk; all data is lost when the server stops",
-			Detail: "`data-dir`, `fsync` and the settings of the log and the snapshots then have no effect.",
-			value:  boolValue{&c.InMemory},
+			Help:  "store nothing on disk; all data is lost when the server stops",
+			value: boolValue{&c.InMemory},
 		},
 		{
 			Name: "fsync", Redis: "appendfsync", Example: FsyncEverySec,
 			Help: "when writes reach the disk: before the reply, within a second, or when the system decides",
-			Detail: "In a power cut, `always` loses no acknowledged write, " +
-				"`everysec` may lose the last second, and `never` may lose everything that the operating " +
-				"system had not yet written. If only the process dies, no policy loses a write.",
+			Detail: "A power cut loses no acknowledged write with `always`, about a second with `everysec`, and " +
+				"all that the system had not written with `never`. If only the process dies, no policy loses " +
+				"a write.",
 			value: enumValue{
 				&c.Fsync, []string{FsyncAlways, FsyncEverySec, FsyncNever}, map[string]string{"no": FsyncNever},
 			},
@@ -145,31 +139,27 @@ func dataSettings(c *Server) []*Setting {
 		{
 			Name: "partitions", Example: "16",
 			Help: "number of partitions, without automatic splits; 0: the cluster decides",
-			Detail: "Leave it out. A new node then begins with one partition, and the cluster splits it when that helps. " +
-				"Two kinds of node cannot split, and begin with 16: one without a peer address on more than 8 CPUs, " +
-				"and one with replicas 1. With a number, the cluster's setting auto-split begins as off. " +
-				"The server does not start if its directory or its cluster began with another number.",
+			Detail: "Leave it out: the cluster then begins with one partition and [splits " +
+				"it](operations.md#split-partitions). Two kinds of node cannot split, and begin with 16: one " +
+				"without a peer address on more than 8 CPUs, and one with replicas 1. The number cannot be " +
+				"changed later.",
 			value: intValue{&c.Partitions, 0, 4096},
 		},
 		{
 			Name: "memory-limit", Redis: "maxmemory", Example: "2GiB", Runtime: true,
 			Help: "memory limit for data; above it writes fail and reads still work; 0 for none",
-			Detail: "Counts keys, values and the overhead of the table, " +
-				"as a restart would need them ([details](operations.md#the-memory-limit-and-eviction)). " +
-				"Less than 1 MiB refuses all writes that add data. `eviction` can free memory instead. " +
-				"If the cgroup has a memory limit (a container, systemd's `MemoryMax`), 0 means 60 % of that. " +
-				"In a cluster, writes fail when any node with a copy of the key is above its limit.",
+			Detail: "The process can need [more than twice as " +
+				"much](operations.md#the-most-memory-that-a-node-uses). Less than 1 MiB refuses all new data. " +
+				"In a container or cgroup with a memory limit, 0 means 60 % of that. In a cluster, writes " +
+				"fail when any replica's node is above its limit.",
 			value: sizeValue{&c.MemoryLimit, 1, maxSize, true},
 		},
 		{
 			Name: "eviction", Redis: "maxmemory-policy", Example: "allkeys-lru", Runtime: true,
-			Help: "keys to delete at the memory limit: allkeys-lru, volatile-ttl …",
-			Detail: "`noeviction`: none, so writes fail. `allkeys-…` chooses among all keys, " +
-				"`volatile-…` among those that expire. `lru`: " +
-				"keys that were not read or written for longest; `lfu`: " +
-				"first those that were used only once ([how](decisions/0047-eviction-by-generations.md)); " +
-				"`random`: any; `ttl`: those that expire first. In a cluster, " +
-				"the leader of a partition chooses, so set it on all nodes.",
+			Help: "which keys to delete at the memory limit; with noeviction, writes fail instead",
+			Detail: "`allkeys-…` chooses among all keys, `volatile-…` among those that expire. `lru`: unused for " +
+				"longest; `lfu`: [used only once](decisions/0047-eviction-by-generations.md); `ttl`: next to " +
+				"expire. In a cluster, set it on all nodes.",
 			value: enumValue{&c.Eviction, EvictionPolicies(), nil},
 		},
 		{
@@ -186,22 +176,15 @@ func dataSettings(c *Server) []*Setting {
 		{
 			Name: "max-value-bytes", Redis: "proto-max-bulk-len", Example: "1MiB",
 			Help: "largest value of one key",
-			Detail: "The limit of a string, and of each element or field of a collection; " +
-				"a key may have 512 KiB. Each node checks only the writes of its own clients, " +
-				"so nodes may have different values while you change the setting.",
+			Detail: "It applies to a string, and to each element of a collection; a key may have 512 KiB. Each " +
+				"node checks only its own clients' writes.",
 			value: sizeValue{&c.MaxValueBytes, 1 << 10, 512 << 20, false},
 		},
 		{
 			Name: "read-consistency", Example: "lease", Runtime: true,
 			Help: "default consistency level of reads in a cluster",
-			Detail: "One of `linearizable`, `lease`, `session`, `bounded`, `local`. `linearizable`: " +
-				"the read sees every write that was acknowledged before it. `lease`: " +
-				"the same without a round trip to other nodes, " +
-				"as long as the clocks run at about the same speed. `session`: " +
-				"it sees everything that its connection has already read or written. `bounded`: " +
-				"it sees every write older than `read-max-age`. `local`: " +
-				"it sees the present data of the node, which may be old. Any replica can answer the last three. " +
-				"A connection or a request may choose another level. A single node is always linearizable.",
+			Detail: "See [the levels](consistency.md). A connection or a request may choose another one. A single " +
+				"node is always linearizable.",
 			value: enumValue{&c.ReadConsistency, ReadLevels(), nil},
 		},
 		{
@@ -212,7 +195,7 @@ func dataSettings(c *Server) []*Setting {
 		{
 			Name: "sweep-budget", Example: "5ms",
 			Help:   "time spent every 100 ms on removing expired keys from memory",
-			Detail: "Clients never see an expired key. This setting only limits how long such keys still use memory.",
+			Detail: "Clients never see an expired key.",
 			value:  durationValue{&c.SweepBudget, 10 * time.Microsecond, 50 * time.Millisecond, false},
 		},
 	}
@@ -222,31 +205,25 @@ func peerSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
 			Name: "peer-addr", Example: "127.0.0.1:8344",
-			Help: "address for other nodes; auto: only if a setting below needs it; none: single node without peers",
-			Detail: "`auto` opens a port on loopback if `cluster-secret-file`, `peer-tls-cert`, " +
-				"`join` or `advertise-peer-addr` is set. It uses the port of `addr` plus 2 or, " +
-				"if that is taken, any free port. Peers must authenticate: set `cluster-secret-file`, " +
-				"or `peer-tls-cert`, `peer-tls-key` and `peer-tls-ca`, " +
-				"or `allow-no-auth`. A node with `in-memory` has no peers.",
+			Help: "address for other nodes; auto: only if another setting needs it; none: single node without peers",
+			Detail: "`auto` listens on loopback if `cluster-secret-file`, `peer-tls-cert`, `join` or " +
+				"`advertise-peer-addr` is set. It takes the port of `addr` plus 2, or else any free port. " +
+				"Peers need the secret, certificates or `allow-no-auth`. A node with `in-memory` has no " +
+				"peers.",
 			value: stringValue{&c.PeerAddr, "host:port"},
 		},
 		{
 			Name: "join", Example: "10.0.0.1:8344,10.0.0.2:8344",
 			Help: "peer addresses of the cluster that a new node joins; may include its own",
-			Detail: "All nodes can have the same list, with their own address in it. " +
-				"If all of them are new, the first one of the list begins the cluster. " +
-				"Needed only with a new data directory. Later the node remembers its peers. " +
-				"It uses this list again only if all peers have changed their addresses at the same time.",
+			Detail: "All nodes can have the same list. If all are new, the first one creates the cluster. Later, " +
+				"a node needs the list only if all its peers have changed their addresses.",
 			value: stringValue{&c.Join, "host:port,…"},
 		},
 		{
 			Name: "cluster-secret-file", Example: "/etc/vegadb/cluster.secret",
 			Help: "file with the secret that all nodes of a cluster share; created if it does not exist",
-			Detail: "Nodes authenticate each other with this secret: 64 hexadecimal digits, " +
-				"the same on every node. A node with `join` does not create the file. " +
-				"`vega-client cluster token` prints the secret of a running cluster. " +
-				"The secret does not encrypt the traffic between nodes; " +
-				"in a network where others can read or change it, use `peer-tls-cert` instead.",
+			Detail: "It has 64 hexadecimal digits. A node with `join` needs a copy, which `vega-client cluster " +
+				"token` prints. The secret [does not encrypt](operations.md#who-is-a-peer).",
 			value: stringValue{&c.ClusterSecretFile, "file"},
 		},
 		{
@@ -266,10 +243,9 @@ func peerSettings(c *Server) []*Setting {
 		},
 		{
 			Name: "replicas", Example: "5",
-			Help: "replicas of each partition, when this node creates a cluster",
-			Detail: "A cluster with fewer nodes has fewer replicas. Later, " +
-				"change the number with `vega-client cluster settings replicas`.",
-			value: intValue{&c.Replicas, 1, 9},
+			Help:   "replicas of each partition, when this node creates a cluster",
+			Detail: "Later it is [a setting of the whole cluster](#settings-of-the-whole-cluster).",
+			value:  intValue{&c.Replicas, 1, 9},
 		},
 		{
 			Name: "name", Example: "db1",
@@ -312,10 +288,9 @@ func logSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
 			Name: "log-segment-bytes", Example: "256MiB",
-			Help: "size of one file of the log",
-			Detail: "The space is allocated in advance. The server uses a larger size " +
-				"if `max-value-bytes`, or a larger value from another node, needs it.",
-			value: sizeValue{&c.LogSegmentBytes, 1 << 20, 4 << 30, false},
+			Help:   "size of one file of the log",
+			Detail: "It is allocated in advance, and is larger if a value needs that.",
+			value:  sizeValue{&c.LogSegmentBytes, 1 << 20, 4 << 30, false},
 		},
 		{
 			Name: "log-queue-bytes", Example: "128MiB",
@@ -385,17 +360,15 @@ func securitySettings(c *Server) []*Setting {
 		},
 		{
 			Name: "admin-tls", Example: "true",
-			Help: "serve HTTPS on the admin address, with tls-cert and tls-key",
-			Detail: "All paths then need HTTPS, also those of health checks and metrics. " +
-				"Clients need no certificate: they log in with a password.",
-			value: boolValue{&c.AdminTLS},
+			Help:   "serve HTTPS on the admin address, with tls-cert and tls-key",
+			Detail: "It applies to health checks, too. Clients need no certificate.",
+			value:  boolValue{&c.AdminTLS},
 		},
 		{
 			Name: "debug-endpoints", Example: "true",
-			Help: "serve /debug/pprof on the admin address",
-			Detail: "Profiles show memory contents and slow the server down. " +
-				"Turn this on only while you investigate a problem.",
-			value: boolValue{&c.DebugEndpoints},
+			Help:   "serve /debug/pprof on the admin address",
+			Detail: "Profiles show memory contents and slow the server down.",
+			value:  boolValue{&c.DebugEndpoints},
 		},
 	}
 }
@@ -407,10 +380,9 @@ func limitSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
 			Name: "max-connections", Redis: "maxclients", Example: "500", Runtime: true,
-			Help: "maximum number of connections",
-			Detail: "The limit on open files (`ulimit -n`) can allow fewer: " +
-				"some are kept for the log, snapshots and peers. The log says so at the start.",
-			value: intValue{&c.MaxConnections, 1, 10_000_000},
+			Help:   "maximum number of connections",
+			Detail: "`ulimit -n` can allow fewer; the log says so at the start.",
+			value:  intValue{&c.MaxConnections, 1, 10_000_000},
 		},
 		{
 			Name: "max-connections-per-address", Example: "100", Runtime: true,
@@ -420,22 +392,20 @@ func limitSettings(c *Server) []*Setting {
 		{
 			Name: "max-query-bytes", Redis: "client-query-buffer-limit", Example: "128MiB",
 			Help:   "maximum size of one command with all its arguments",
-			Detail: "At least `max-value-bytes` plus 64 KiB, so that the largest value can be written.",
+			Detail: "At least `max-value-bytes` plus 64 KiB.",
 			value:  sizeValue{&c.MaxQueryBytes, 64 << 10, 2 << 30, false},
 		},
 		{
 			Name: "max-pipeline-bytes", Example: "16MiB",
-			Help: "maximum input of one connection that waits for earlier commands; above it: closed",
-			Detail: "One command of up to `max-query-bytes` is not counted. " +
-				"Commands wait while earlier writes are being written to the disk.",
-			value: sizeValue{&c.MaxPipelineBytes, 64 << 10, 2 << 30, false},
+			Help:   "maximum input of one connection that waits for earlier commands; above it: closed",
+			Detail: "One command of up to `max-query-bytes` is not counted.",
+			value:  sizeValue{&c.MaxPipelineBytes, 64 << 10, 2 << 30, false},
 		},
 		{
 			Name: "output-limit", Example: "32MiB", Runtime: true,
-			Help: "maximum size of unsent replies of one connection; above it: closed",
-			Detail: "A client may send a whole pipeline before it reads the first reply, if the replies fit. " +
-				"Above the limit it gets an error. A client that only reads slowly is slowed down.",
-			value: sizeValue{&c.OutputLimit, 64 << 10, maxSize, false},
+			Help:   "maximum size of unsent replies of one connection; above it: closed",
+			Detail: "A client that only reads slowly is slowed down.",
+			value:  sizeValue{&c.OutputLimit, 64 << 10, maxSize, false},
 		},
 		{
 			Name: "buffer-limit", Example: "2GiB", Runtime: true,
@@ -447,8 +417,8 @@ func limitSettings(c *Server) []*Setting {
 		{
 			Name: "work-limit", Example: "500000000", Runtime: true,
 			Help: "elements that one command, or the writes of one transaction or script, may visit",
-			Detail: "A command above the limit gets an error and changes nothing. A union of 30 sets with a million " +
-				"members each visits 30 million. Other writes to the partition wait meanwhile, on every replica.",
+			Detail: "Above it, a command fails and changes nothing. A union of 30 sets with a million members " +
+				"each visits 30 million, and other writes to the partition wait meanwhile.",
 			value: intValue{&c.WorkLimit, 1000, math.MaxInt32},
 		},
 		{
@@ -458,9 +428,8 @@ func limitSettings(c *Server) []*Setting {
 		},
 		{
 			Name: "frame-timeout", Example: "1m", Runtime: true,
-			Help:   "timeout for receiving one complete command, from its first byte",
-			Detail: "It applies to the whole command, so a client cannot hold memory by sending one byte at a time.",
-			value:  durationValue{&c.FrameTimeout, 100 * time.Millisecond, maxDuration, false},
+			Help:  "timeout for receiving one complete command, from its first byte",
+			value: durationValue{&c.FrameTimeout, 100 * time.Millisecond, maxDuration, false},
 		},
 		{
 			Name: "write-timeout", Example: "10s", Runtime: true,

@@ -4,8 +4,9 @@ import "strings"
 
 // Table contains the settings of one program, and the program's names in texts about them.
 type Table[T any] struct {
-	Program   string // "vega-server"
-	EnvPrefix string // of its environment variables: "VEGA_"
+	Program   string   // "vega-server"
+	EnvPrefix string   // of its environment variables: "VEGA_"
+	Main      []string // names of the settings that matter most; they come before the groups
 	Groups    []string
 	Rows      []*SettingOf[T]
 
@@ -17,6 +18,10 @@ type Table[T any] struct {
 func ServerTable() *Table[Server] {
 	return &Table[Server]{
 		Program: "vega-server", EnvPrefix: EnvPrefix, Groups: Groups(), Rows: Settings(),
+		Main: []string{
+			"addr", "data-dir", "memory-limit", "eviction", "fsync",
+			"requirepass", "users-file", "peer-addr", "join", "cluster-secret-file",
+		},
 		defaults: Default, validate: (*Server).Validate,
 	}
 }

@@ -1,0 +1,79 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// ServerMarkdown and Golden are for reference_test.go, which imports a package that imports this one.
+func ServerMarkdown() string { return ServerTable().markdown("##") }
+
+func Golden(t *testing.T, path, got string) { golden(t, path, got) }
+
+// markdown returns one table per section, under headings of the given level.
+func (t *Table[T]) markdown(level string) string {
+	var b strings.Builder
+	c := t.defaults()
+	for _, section := range t.sections() {
+		for i, s := range section.rows {
+			if i == 0 {
+				fmt.Fprintf(&b, "\n%s %s\n\n", level, section.heading)
+				b.WriteString("| setting | type | default | meaning |\n| --- | --- | --- | --- |\n")
+			}
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n",
+				s.Name, strings.ReplaceAll(s.Type(), "|", ", "), code(s.Get(&c)), meaning(s, &c))
+		}
+	}
+	return b.String()
+}
+
+func code(text string) string {
+	if text == "" {
+		return ""
+	}
+	return "`" + text + "`"
+}
+
+// meaning returns the text of the last column: Help, the limits, Detail and the Redis name.
+func meaning[T any](s *SettingOf[T], c *T) string {
+	parts := []string{strings.ToUpper(s.Help[:1]) + s.Help[1:] + "."}
+	if l := limits(s.bind(c)); l != "" {
+		parts = append(parts, l+".")
+	}
+	if s.Detail != "" {
+		parts = append(parts, s.Detail)
+	}
+	if s.Get(c) == "" && s.Type() != "file" && s.Type() != "password" { // else the default or the type shows the form
+		parts = append(parts, fmt.Sprintf("Example: `%s`.", s.Example))
+	}
+	if s.Redis != "" && s.Redis != s.Name {
+		parts = append(parts, fmt.Sprintf("Redis name: `%s`.", s.Redis))
+	}
+	if s.Runtime {
+		parts = append(parts, "*Live.*")
+	}
+	return strings.Join(parts, " ")
+}
+
+func limits(v value) string {
+	between := func(lo, hi string, open bool) string {
+		if open {
+			return "At least " + lo
+		}
+		return lo + " to " + hi
+	}
+	switch v := v.(type) {
+	case intValue:
+		return fmt.Sprintf("%d to %d", v.min, v.max)
+	case sizeValue:
+		if v.min == 1 && v.max == maxSize {
+			return ""
+		}
+		return between(FormatSize(v.min), FormatSize(v.max), v.max == maxSize)
+	case durationValue:
+		return between(formatDuration(v.min), formatDuration(v.max), v.max == maxDuration)
+	default:
+		return ""
+	}
+}

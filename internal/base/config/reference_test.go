@@ -1,0 +1,68 @@
+package config_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+)
+
+// The texts of docs/configuration.md between its tables. An apostrophe stands for a backtick.
+const (
+	introduction = `# Configuration
+
+<!-- Generated: go test ./internal/base/config -update -->
+
+Most servers need only the first ten settings. A flag ('--memory-limit 2GiB') overrides a variable ('VEGA_MEMORY_LIMIT=2GiB'), which overrides
+the TOML file of '--config' or 'VEGA_CONFIG' ('memory-limit = "2GiB"'). Unknown names are refused, except the variables of 'vega-client' and Kubernetes. 'vega-server config' prints the result.
+See also [how to write and change values](#values), and [the settings of the whole cluster](#settings-of-the-whole-cluster).
+`
+	clusterIntroduction = `
+## Settings of the whole cluster
+
+These are not flags. 'vega-client cluster settings' lists them, and 'vega-client cluster settings NAME VALUE' changes one on all nodes, permanently.
+
+| setting | values | default | meaning |
+| --- | --- | --- | --- |
+`
+	values = `
+## Values
+
+**Sizes** are bytes, or have a unit: 'KiB', 'MiB', 'GiB', 'kb', 'mb' and 'gb' are powers of 1024; 'k', 'm' and 'g' of 1000.
+**Durations** look like '500ms' or '1h'; a bare number is seconds. **Booleans** are 'true' or 'false', 'yes' or 'no'.
+
+'CONFIG SET' changes a *live* setting on one node, until its next start. 'CONFIG REWRITE' saves the settings in the file of '--config', if its directory is writable.
+Redis names work in 'CONFIG' and as flags, as do '--bind' and '--port'.
+`
+)
+
+func TestDocumentation_IsWhatTheTableSays(t *testing.T) {
+	prose := strings.NewReplacer("'", "`").Replace
+	page := prose(introduction) + config.ServerMarkdown() + prose(clusterIntroduction)
+	for _, d := range metagroup.Definitions() {
+		shown := ""
+		if d.Default != "" {
+			shown = "`" + d.Default + "`"
+		}
+		page += fmt.Sprintf("| `%s` | %s | %s | %s |\n", d.Key, allowedValues(d.Key), shown, d.About)
+	}
+	config.Golden(t, "../../../docs/configuration.md", page+prose(values))
+}
+
+// allowedValues reads the values of a cluster's setting from the error for a wrong one. They are "text" if the
+// error has no range or list.
+func allowedValues(key string) string {
+	_, err := metagroup.ChangeSetting(key, "?")
+	for _, phrase := range []string{"is not a number from ", "is not a time from ", "is not one of "} {
+		if _, allowed, ok := strings.Cut(err.Error(), phrase); ok {
+			allowed, _, _ = strings.Cut(allowed, ", such as")
+			if list, ok := strings.CutPrefix(allowed, "["); ok {
+				return strings.ReplaceAll(strings.TrimSuffix(list, "]"), " ", ", ")
+			}
+			return allowed
+		}
+	}
+	return "text"
+}
