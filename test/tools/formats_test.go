@@ -1,0 +1,180 @@
+package tools
+
+import (
+	"archive/zip"
+	"context"
+	"flag"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	vnode "github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// Each release leaves a zip file in releasedFiles, and every later build must read it: see "Formats" in
+// docs/architecture.md. It has the data directories of a single node and of a cluster, a backup and an archive.
+// Never record the file of a published release again.
+const releasedFiles = "testdata/releases"
+
+var recordFormats = flag.Bool("record-formats", false, "record the files of this version in "+releasedFiles)
+
+// releasedValues are written twice: before a snapshot, and into the log after it. KEY stands for the key.
+var releasedValues = []struct{ key, write, read, reply string }{
+	{"string", "SET KEY text", "GET KEY", "$4 text"},
+	{"counter", "INCRBY KEY 7", "GET KEY", "$1 7"},
+	{"expiring", "SET KEY text EXAT 4000000000", "EXPIRETIME KEY", ":4000000000"},
+	{"hash", "HSET KEY a 1 b 2", "HMGET KEY a b", "*2 $1 1 $1 2"},
+	{"field", "HSETEX KEY EXAT 4000000000 FIELDS 1 a 1", "HEXPIRETIME KEY FIELDS 1 a", "*1 :4000000000"},
+	{"list", "RPUSH KEY a b", "LRANGE KEY 0 -1", "*2 $1 a $1 b"},
+	{"set", "SADD KEY a b", "SMISMEMBER KEY a b c", "*3 :1 :1 :0"},
+	{"zset", "ZADD KEY 2 a 1.5 b", "ZRANGE KEY 0 -1 WITHSCORES", "*4 $1 b $3 1.5 $1 a $1 2"},
+	{"stream", "XADD KEY 5-1 a 1", "XRANGE KEY - +", "*1 *2 $3 5-1 *2 $1 a $1 1"},
+	{"json", `JSON.SET KEY $ {"a":[1,true]}`, "JSON.GET KEY", `$14 {"a":[1,true]}`},
+	{"bloom", "BF.ADD KEY a", "BF.MEXISTS KEY a b", "*2 :1 :0"},
+	{"hyperloglog", "PFADD KEY a b c", "PFCOUNT KEY", ":3"},
+}
+
+func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
+	t.Parallel()
+	if *recordFormats {
+		bubble.Run(t, "record", recordRelease)
+	}
+	releases := must(filepath.Glob(releasedFiles + "/*.zip"))
+	if len(releases) == 0 {
+		t.Fatal("no release is recorded in", releasedFiles)
+	}
+	for _, release := range releases {
+		// read gives a test its own copy of the files.
+		read := func(name string, test func(w *world, dir string)) {
+			bubble.Run(t, filepath.Base(release)+" "+name, func(t *testing.T) {
+				files := must(zip.OpenReader(release))
+				defer files.Close()
+				dir := t.TempDir()
+				must(0, os.CopyFS(dir, files))
+				// Every bubble's clock begins at the same time. This one must be past the recording.
+				time.Sleep(10 * time.Minute)
+				w := worldIn(t, dir)
+				test(w, dir)
+				w.expectReleasedValues()
+			})
+		}
+		read("single node", func(w *world, dir string) {
+			w.expectReleasedNode(w.start(dir+"/single", smallLog).Addr())
+		})
+		read("cluster", func(w *world, dir string) {
+			w.expectReleasedNode(w.startClusterIn(dir + "/cluster").Addrs()[0])
+			w.awaitUploads() // the cluster still has the setting archive
+		})
+		for _, name := range []string{"backup", "archive"} {
+			read(name, func(w *world, dir string) {
+				w.start(w.TempDir(), func(c *vegadb.Config) { c.Import = dir + "/" + name })
+			})
+		}
+	}
+}
+
+// expectReleasedValues checks the keys and the library of writeReleasedData.
+func (w *world) expectReleasedValues() {
+	for _, prefix := range []string{"snapshot:", "log:"} {
+		for _, v := range releasedValues {
+			reply := w.do(strings.Fields(strings.ReplaceAll(v.read, "KEY", prefix+v.key))...)
+			if got := strings.Join(strings.Fields(reply), " "); got != v.reply {
+				w.Errorf("%s%s: %q, want %q", prefix, v.key, got, v.reply)
+			}
+		}
+		if got := w.do("LINDEX", prefix+"large", "39"); got != "$1002\r\n"+strings.Repeat("x", 1000)+"40\r\n" {
+			w.Errorf("%slarge: %q", prefix, got)
+		}
+	}
+	got := w.do("MGET", "a", "b", "flushed") + w.do("FCALL", "hello", "0")
+	if want := "*3\r\n$4\r\nlog:\r\n$4\r\nlog:\r\n$-1\r\n$5\r\nworld\r\n"; got != want {
+		w.Errorf("%q, want %q", got, want)
+	}
+}
+
+// expectReleasedNode checks what only a data directory has: users, and the change log.
+func (w *world) expectReleasedNode(address string) {
+	if _, err := dial(w.T, address).Do("AUTH", "shop", "password"); err != nil {
+		w.Errorf("the user cannot log in: %v", err)
+	}
+	events := must(must(undo.Open(w.Context(), w.db)).Events(w.Context()))
+	if len(events) != 1 || events[0].Command != "FLUSHALL" {
+		w.Errorf("the change log has the events %+v", events)
+	}
+}
+
+func recordRelease(t *testing.T) {
+	dir := t.TempDir()
+	w := worldIn(t, dir)
+	single := w.start(dir+"/single", smallLog)
+	w.writeReleasedData(single)
+	vegadbtest.Stop(t, single)
+
+	cluster := w.startClusterIn(dir + "/cluster")
+	w.set("archive", place)
+	w.writeReleasedData(cluster.Nodes()...)
+	must(backup.Take(t.Context(), w.db, backup.Local(vfs.OS(), dir+"/backup"), backup.Options{}))
+	w.awaitUploads()
+	must(0, cluster.Close(t.Context()))
+
+	must(0, os.MkdirAll(releasedFiles, 0o755))
+	file := must(os.Create(releasedFiles + "/" + strings.TrimSuffix(vegadb.Version, "-dev") + ".zip"))
+	files := zip.NewWriter(file)
+	must(0, files.AddFS(os.DirFS(dir)))
+	must(0, files.Close())
+	must(0, file.Close())
+}
+
+func (w *world) writeReleasedData(nodes ...*vegadb.Node) {
+	w.do("SET", "flushed", "1")
+	must(0, w.db.Flush(w.Context()))
+	w.do("FUNCTION", "LOAD", archivedLibrary)
+	must(dial(w.T, nodes[0].Addr()).Do("ACL", "SETUSER", "shop", "on", ">password", "~shop:*", "+get"))
+	w.writeReleasedValues("snapshot:")
+	time.Sleep(time.Second) // on the bubble's clock: the followers apply the writes
+	for _, n := range nodes {
+		must(0, n.Snapshot(w.Context()))
+	}
+	w.writeReleasedValues("log:")
+}
+
+func (w *world) writeReleasedValues(prefix string) {
+	for _, v := range releasedValues {
+		w.do(strings.Fields(strings.ReplaceAll(v.write, "KEY", prefix+v.key))...)
+	}
+	const largeList = "for i = 1, 40 do redis.call('RPUSH', KEYS[1], string.rep('x', 1000) .. i) end"
+	w.do("EVAL", largeList, "1", prefix+"large")
+	w.write(prefix) // a transaction across partitions
+}
+
+// worldIn returns a world whose archive is in a directory.
+func worldIn(t *testing.T, dir string) *world {
+	w := newWorld(t)
+	w.dir = backup.Local(vfs.OS(), dir+"/archive")
+	return w
+}
+
+func smallLog(c *vegadb.Config) { c.LogSegmentBytes, c.MaxValueBytes = 4<<20, 64<<10 }
+
+// startClusterIn starts three nodes with the data in a directory, which may be new, and connects to them.
+func (w *world) startClusterIn(dir string) *vegadb.DevCluster {
+	c := vegadb.DefaultConfig()
+	w.useStore(&c)
+	smallLog(&c)
+	c.AdminAddr = ""
+	c.Machine = &vnode.Machine{Network: bubble.Network(w.T)}
+	ctx, cancel := context.WithTimeout(w.Context(), time.Minute)
+	defer cancel()
+	cluster := must(vegadb.StartDevCluster(ctx, 3, vegadb.DevConfig{Node: c, Dir: dir}))
+	w.Cleanup(func() { must(0, cluster.Close(context.Background())) })
+	w.connect(cluster.Addrs()...)
+	return cluster
+}
