@@ -83,7 +83,7 @@ check: lint test-race ## beside `go test ./...`: lint, the race detector, assert
 check-all: export RAPID_SEED := $(or $(RAPID_SEED),$(shell date +%s))
 check-all: check test-packaging test-browser ## before a release: check, packaging, browsers, the long form of the tests and the exercises, with fresh seeds
 	$(GO) test -count=1 -timeout 1h -tags long ./...
-	$(GO) test -count=1 -timeout 1h -tags exercises ./test/exercises
+	$(GO) run ./sim/mutants/run $$(grep -oh 'mutants/run -v [a-z-]*' docs/tour.md docs/learn/*.md | cut -d' ' -f3 | sort -u)
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants"
 
 .PHONY: test-race

@@ -19,6 +19,9 @@ var (
 	otherFile     = regexp.MustCompile(`\.(md|txt|json|rdb|js|sh|mod|html|wasm)$`)
 )
 
+// mutantCommand matches the command with which a reader tries a known bug. `make check-all` tries each.
+var mutantCommand = regexp.MustCompile(`go run \./sim/mutants/run -v ([\w-]+)`)
+
 // foreignNames are in the pages, but belong to the Raft paper, to Lua or to a library.
 const foreignNames = "currentTerm votedFor commitIndex lastApplied nextIndex matchIndex " +
 	"CheckQuorum redis.call f.Sync"
@@ -47,6 +50,43 @@ func TestTour_NamesOnlyCodeThatExists(t *testing.T) {
 	}
 	if checked < 100 {
 		t.Errorf("only %d names were found: the patterns are broken", checked)
+	}
+}
+
+func TestTour_LinksAtMostTwelveFilesOfTheProduct(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(root, "docs/tour.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := map[string]bool{}
+	for _, match := range link.FindAllStringSubmatch(string(text), -1) {
+		target, _, _ := strings.Cut(match[1], "#")
+		if strings.HasSuffix(target, ".go") && !strings.HasPrefix(target, "../learn/") {
+			files[target] = true
+		}
+	}
+	if len(files) == 0 || len(files) > 12 {
+		t.Errorf("the tour links %d files, want 1 to 12", len(files))
+	}
+}
+
+func TestPages_NameOnlyMutantsThatExist(t *testing.T) {
+	pages, _ := filepath.Glob(filepath.Join(root, "docs/learn/*.md")) // the pattern is valid
+	named := 0
+	for _, page := range append(pages, filepath.Join(root, "docs/tour.md")) {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range mutantCommand.FindAllStringSubmatch(string(text), -1) {
+			named++
+			if _, err := os.Stat(filepath.Join(root, "sim/mutants/patches", match[1]+".patch")); err != nil {
+				t.Errorf("%s: %v", page, err)
+			}
+		}
+	}
+	if named < 10 {
+		t.Errorf("only %d commands were found: the pattern is broken", named)
 	}
 }
 
