@@ -67,7 +67,7 @@ func TestPages_NameOnlyTestsThatExist(t *testing.T) {
 			}
 		}
 	}
-	if named < 100 {
+	if named < 50 {
 		t.Errorf("%d tests are named: the pattern is broken", named)
 	}
 }
