@@ -8,8 +8,7 @@
 //	VEGA_NAME        environment (VEGA_ROUTER_NAME)      Resolve
 //	name = value     the TOML file of --config           ApplyFile
 //	CONFIG GET/SET   own names and Redis's               Parameters, Live
-//	docs/configuration.md                                reference_test.go
-//	the table in docs/router.md                           RouterMarkdown
+//	docs/configuration.md, docs/router.md                reference_test.go, router_test.go
 //
 // For settings that a router shares with a server (addresses, users, TLS, limits), the router uses the rows
 // of the server's table, with fields in Router.Front.

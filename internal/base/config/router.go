@@ -135,24 +135,14 @@ func frontRows() []*SettingOf[Router] {
 		"log-format", "log-level", "shutdown-timeout",
 	}
 	// Texts that differ from the server's.
-	details := map[string]string{
-		"max-pipeline-bytes": "A larger request is sent alone. " +
-			"At the limit the router stops reading from the connection (backpressure).",
-		"shutdown-timeout": "Connections that are still busy are then closed.",
-		"max-value-bytes":  "The router refuses larger values. The nodes have their own limit.",
-	}
 	helps := map[string]string{"max-pipeline-bytes": "maximum size of the requests in progress from one connection"}
-	examples := map[string]string{
-		"tls-cert": "/etc/vegadb/front.crt", "tls-key": "/etc/vegadb/front.key",
-	}
 	var rows []*SettingOf[Router]
 	for _, name := range names {
 		s := Lookup(name)
 		row := &SettingOf[Router]{
 			Name: s.Name, Redis: s.Redis, Group: s.Group,
 			Help:    cmp.Or(helps[name], s.Help),
-			Detail:  cmp.Or(details[name], s.Detail),
-			Example: cmp.Or(examples[name], s.Example),
+			Example: s.Example,
 			bind:    func(r *Router) value { return s.bind(&r.Front) },
 		}
 		if row.Group == groupData {

@@ -136,7 +136,14 @@ func TestRouters_DocumentationIsWhatTheTableSays(t *testing.T) {
 	if !ok || !ok2 {
 		t.Fatalf("%s has no place for the settings", path)
 	}
-	golden(t, path, before+begin+RouterTable().markdown("###")+"\n"+end+after)
+	own := RouterTable()
+	own.Groups = []string{groupCluster}
+	var shared []string
+	for _, s := range frontRows() {
+		shared = append(shared, "`"+s.Name+"`")
+	}
+	others := "\n### Clients and the process\n\nThese are [as in a server](configuration.md): " + strings.Join(shared, ", ") + ".\n\n"
+	golden(t, path, before+begin+own.markdown("###")+others+end+after)
 }
 
 func TestRouters_HelpIsWhatTheTableSays(t *testing.T) {
