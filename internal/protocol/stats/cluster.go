@@ -34,7 +34,7 @@ type Transactions struct {
 	Totals          TransactionCounts `json:"totals"`
 	LeadersTogether bool              `json:"leaders_together" metric:"cluster_leaders_together" help:"1 while the leaders are kept on the coordinator's node."`
 	Pending         int               `json:"pending" metric:"transaction_pending_batches" help:"Batches that have locked keys in partitions led here."`
-	OldestSeconds   float64           `json:"oldest_pending_seconds" metric:"transaction_oldest_pending_seconds" help:"Age of the oldest of them; 0: there is none."`
+	OldestSeconds   float64           `json:"oldest_pending_seconds" metric:"transaction_oldest_pending_seconds" help:"Age of the oldest pending batch; 0: there is none."`
 	CrossPartition  map[string]uint64 `json:"crossings" metric:"transaction_recent_writes request" help:"Writes across partitions in the last minute, for at most 10 commands and scripts; an estimate."`
 }
 

@@ -59,7 +59,7 @@ type Node struct {
 	ClockJumps uint64           `json:"clock_jumps_total" metric:"clock_jumps_total" help:"Times that the system clock was set by more than 10 s, or the machine was suspended. Keys expire by the new time."`
 	Evicted    uint64           `json:"evicted_keys_total" metric:"evicted_keys_total" help:"Keys deleted because of the memory limit, by the setting eviction."`
 	Watched    int              `json:"watched" metric:"watched_keys" help:"Keys and prefixes whose changes are remembered because clients watch them, in each partition."`
-	WatchBytes int              `json:"watch_bytes" metric:"watch_bytes" help:"Memory for these changes, at most 8 MiB for each partition."`
+	WatchBytes int              `json:"watch_bytes" metric:"watch_bytes" help:"Memory of the changes kept for watches, at most 8 MiB for each partition."`
 	Unusable   map[string]int64 `json:"safety_net_unusable,omitempty" metric:"safety_net_unusable net" help:"1 while this node cannot do its part of a safety net that is switched on: undo, archive or standby. vega-client cluster status says why."`
 	StandbyLag *float64         `json:"standby_lag_seconds,omitempty" metric:"standby_lag_seconds" help:"Only on a standby: it has all writes that its source has acknowledged this long ago. Until a follower reports, the time since the node's start."`
 }
@@ -102,8 +102,8 @@ type Snapshot struct {
 	Running             bool      `json:"running" metric:"snapshot_running" help:"1 while snapshots are being taken."`
 	Progress            float64   `json:"progress" metric:"snapshot_progress_ratio" help:"Progress of the running round of snapshots, 0 to 1."`
 	LastOK              time.Time `json:"last_ok" metric:"snapshot_last_success_timestamp_seconds" help:"Time of the last successful round of snapshots; 0: none since the start."`
-	LastDurationSeconds float64   `json:"last_duration_seconds" metric:"snapshot_last_duration_seconds" help:"Time the last round took."`
-	LastBytes           int64     `json:"last_bytes" metric:"snapshot_last_size_bytes" help:"Size of the last round's files."`
+	LastDurationSeconds float64   `json:"last_duration_seconds" metric:"snapshot_last_duration_seconds" help:"Duration of the last round of snapshots."`
+	LastBytes           int64     `json:"last_bytes" metric:"snapshot_last_size_bytes" help:"Size of the last round of snapshots."`
 	Erasing             bool      `json:"erasing,omitempty"`      // BGREWRITEAOF runs or waits
 	EraseFailed         bool      `json:"erase_failed,omitempty"` // the last one has not removed everything
 	LastError           string    `json:"last_error,omitempty"`

@@ -4,7 +4,7 @@ package stats
 type TransactionCounts struct {
 	Within   uint64 `json:"writes_within" metric:"cluster_writes_total partitions=one" help:"Writes that this node has led or coordinated, by their partitions."`
 	Across   uint64 `json:"writes_across" metric:"cluster_writes_total partitions=several"`
-	Attempts uint64 `json:"attempts" metric:"transaction_attempts_total" help:"Writes in these batches; a write in an aborted batch is tried again."`
+	Attempts uint64 `json:"attempts" metric:"transaction_attempts_total" help:"Writes in batches across partitions; a write in an aborted batch is tried again."`
 	// Batches by outcome. Recovered counts the batches of earlier coordinators, once for each partition.
 	Committed uint64 `json:"committed" metric:"transaction_batches_total outcome=committed" help:"Batches of writes across partitions that this node has coordinated."`
 	Aborted   uint64 `json:"aborted" metric:"transaction_batches_total outcome=aborted"`

@@ -170,6 +170,6 @@ func reportCluster(s Scrape, c *stats.Cluster) {
 	s.Counter("lease_reads_total", "Reads with level lease, by whether they needed a ReadIndex round.",
 		float64(hits), "result", "hit")
 	s.Counter("lease_reads_total", "", float64(leases-min(hits, leases)), "result", "round")
-	s.Counter("transaction_locked_seconds_total", "Time for which these batches have locked keys.",
+	s.Counter("transaction_locked_seconds_total", "Time for which batches have locked keys here.",
 		float64(c.Transactions.Totals.LockedMicros)/1e6)
 }

@@ -48,17 +48,18 @@ const metricsHead = `# Metrics
 <!-- Generated from what /metrics says: change the texts in internal/protocol/stats, then run
      go test ./internal/server/admin -run TestMetrics_AreAllDocumented -update -->
 
-Every metric of ` + "`vega-server`" + `, as its admin address serves them at ` + "`/metrics`" + ` for Prometheus; those of the Go runtime (` + "`go_…`" + `) and
-of the process (` + "`process_…`" + `) come with them. What deserves an alert, and why, is in [operations.md](operations.md#watch); the router's
-metrics are in [router.md](router.md). What concerns a cluster is there on nodes with peers only.
+` + "`vega-server` serves these metrics for Prometheus at `/metrics` of its `admin-addr`, beside `go_…` and `process_…`." + `
+Those about a cluster exist only on nodes with peers. [Operations](operations.md#watch) has the alerts, and [the router](router.md#run-it) its own metrics.
 
-| metric | type | labels | is |
-| --- | --- | --- | --- |
+Names that end in ` + "`_total` are counters, histograms are marked, and all others are gauges." + `
+
+| metric and labels | meaning |
+| --- | --- |
 `
 
 // metricsTable is the documentation of every metric of the node's in text, which is
 // what Prometheus reads.
-func metricsTable(text string) string {
+func metricsTable(t *testing.T, text string) string {
 	type metric struct {
 		kind, help string
 		labels     []string
@@ -92,17 +93,22 @@ func metricsTable(text string) string {
 	var b strings.Builder
 	for _, name := range names {
 		m := metrics[name]
-		labels := ""
-		if len(m.labels) > 0 {
-			labels = "`" + strings.Join(m.labels, "`, `") + "`"
+		if (m.kind == "counter") != strings.HasSuffix(name, "_total") {
+			t.Errorf("%s is a %s, but exactly the names of counters end in _total", name, m.kind)
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", name, m.kind, labels, m.help)
+		if len(m.labels) > 0 {
+			name += "{" + strings.Join(m.labels, ",") + "}"
+		}
+		if m.kind == "histogram" {
+			m.help = "Histogram. " + m.help
+		}
+		fmt.Fprintf(&b, "| `%s` | %s |\n", name, m.help)
 	}
 	return b.String()
 }
 
 func TestMetrics_AreAllDocumented(t *testing.T) {
-	want := metricsHead + metricsTable(get(t, newHandler(options(busyNode())), "/metrics", "", "").Body.String())
+	want := metricsHead + metricsTable(t, get(t, newHandler(options(busyNode())), "/metrics", "", "").Body.String())
 	name := filepath.Join("..", "..", "..", "docs", "metrics.md")
 	if *update {
 		if err := os.WriteFile(name, []byte(want), 0o644); err != nil {
