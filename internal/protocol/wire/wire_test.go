@@ -53,16 +53,12 @@ func statusMarkdown() string {
 
 // opMarkdown is the list of operations likewise.
 func opMarkdown() string {
-	var b strings.Builder
-	b.WriteString("| number | name | may write |\n| ---: | --- | --- |\n")
+	byWrites := map[bool][]string{}
 	for _, op := range Ops() {
-		writes := "no"
-		if op.Writes() {
-			writes = "yes"
-		}
-		fmt.Fprintf(&b, "| %d | `%s` | %s |\n", op, op, writes)
+		byWrites[op.Writes()] = append(byWrites[op.Writes()], fmt.Sprintf("%d `%s`", op, op))
 	}
-	return b.String()
+	return fmt.Sprintf("| reads | %s |\n| may write | %s |\n",
+		strings.Join(byWrites[false], ", "), strings.Join(byWrites[true], ", "))
 }
 
 func TestDocs_ShowTheTablesOfTheCode(t *testing.T) {
