@@ -13,9 +13,9 @@ import (
 
 // redisCommand is a line of testdata/redis.txt.
 type redisCommand struct {
-	group, name string
-	has         bool   // VegaDB has it
-	note        string // how it differs, or why it is missing
+	name string
+	has  bool   // VegaDB has it
+	note string // how it differs, or why it is missing
 }
 
 func redisCommands(t *testing.T) (all []redisCommand) {
@@ -23,23 +23,16 @@ func redisCommands(t *testing.T) (all []redisCommand) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	group := ""
 	for line := range strings.Lines(string(data)) {
 		line = strings.TrimSpace(line)
-		switch {
-		case line == "" || line[0] == '#':
-		case line[0] == '[':
-			group = strings.Trim(line, "[]")
-		default:
-			c := redisCommand{group: group, has: true}
-			var missing bool
-			if c.name, c.note, missing = strings.Cut(line, " ! "); missing {
-				c.has = false
-			} else {
-				c.name, c.note, _ = strings.Cut(line, " ~ ")
-			}
-			all = append(all, c)
+		if line == "" || line[0] == '#' || line[0] == '[' { // a comment, or the name of a group
+			continue
 		}
+		name, note, missing := strings.Cut(line, " ! ")
+		if !missing {
+			name, note, _ = strings.Cut(line, " ~ ")
+		}
+		all = append(all, redisCommand{name: name, has: !missing, note: note})
 	}
 	return all
 }
@@ -78,13 +71,7 @@ func TestCompatibility_TableOfDifferencesIsThatOfTheList(t *testing.T) {
 	if !found || !ends {
 		t.Fatalf("%s lacks the marks of the table", compatibilityPath)
 	}
-	all := redisCommands(t)
-	table := compatibilityTable(all)
-	for _, c := range all {
-		if !strings.Contains(table, "`"+strings.ToUpper(strings.ReplaceAll(c.name, "|", " "))+"`") {
-			t.Errorf("%s is in group %q, which the documentation leaves out", c.name, c.group)
-		}
-	}
+	table := compatibilityTables(redisCommands(t))
 	if *update {
 		page := slices.Concat(before, []byte(commandsBegin), []byte(table), []byte(commandsEnd), after)
 		if err := os.WriteFile(compatibilityPath, page, 0o644); err != nil {
@@ -95,37 +82,36 @@ func TestCompatibility_TableOfDifferencesIsThatOfTheList(t *testing.T) {
 	}
 }
 
-// compatibilityTable lists every command: first those that are as in Redis, by group, then the others.
-func compatibilityTable(all []redisCommand) string {
-	var same, others strings.Builder
-	counts := map[string]int{}
-	for _, g := range types.Table().Groups() {
-		var asInRedis []string
-		notes := map[string][]string{} // rows of the second table, by their end
-		var order []string
-		for _, c := range all {
-			if c.group != g.Name {
-				continue
-			}
-			state := "differs"
-			if !c.has {
-				state = "no"
-			}
-			shown, row := "`"+strings.ToUpper(strings.ReplaceAll(c.name, "|", " "))+"`", state+" | "+c.note
-			if c.note == "" {
-				state, asInRedis = "same", append(asInRedis, shown)
-			} else if notes[row] = append(notes[row], shown); len(notes[row]) == 1 {
-				order = append(order, row)
-			}
-			counts[state]++
-		}
-		if len(asInRedis) > 0 {
-			fmt.Fprintf(&same, "| %s | %s |\n", g.Title, strings.Join(asInRedis, " "))
-		}
-		for _, row := range order {
-			fmt.Fprintf(&others, "| %s | %s |\n", strings.Join(notes[row], " "), row)
+// compatibilityTables lists the commands that differ, and then those that are missing.
+func compatibilityTables(all []redisCommand) string {
+	var differing, missing []redisCommand
+	for _, c := range all {
+		if !c.has {
+			missing = append(missing, c)
+		} else if c.note != "" {
+			differing = append(differing, c)
 		}
 	}
-	return fmt.Sprintf("Of the %d commands and subcommands of Redis 8.8 (without modules and arrays), %d work as in Redis, %d differ, and %d are missing.\n\n| group | as in Redis |\n| --- | --- |\n%s\n| command | VegaDB | how |\n| --- | --- | --- |\n%s",
-		len(all), counts["same"], counts["differs"], counts["no"], same.String(), others.String())
+	return fmt.Sprintf("Of the %d commands and subcommands of Redis 8.8 (without modules and arrays), "+
+		"%d work as in Redis, %d differ, and %d are missing.\n\n"+
+		"| command | difference |\n| --- | --- |\n%s\n| missing | why |\n| --- | --- |\n%s",
+		len(all), len(all)-len(differing)-len(missing), len(differing), len(missing),
+		rowsByNote(differing), rowsByNote(missing))
+}
+
+// rowsByNote returns the rows of a table in which commands with the same note share a row.
+func rowsByNote(commands []redisCommand) string {
+	var notes []string
+	names := map[string][]string{}
+	for _, c := range commands {
+		if names[c.note] == nil {
+			notes = append(notes, c.note)
+		}
+		names[c.note] = append(names[c.note], "`"+strings.ToUpper(strings.ReplaceAll(c.name, "|", " "))+"`")
+	}
+	var rows strings.Builder
+	for _, note := range notes {
+		fmt.Fprintf(&rows, "| %s | %s |\n", strings.Join(names[note], " "), note)
+	}
+	return rows.String()
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 )
@@ -47,7 +46,10 @@ const (
 	end   = "<!-- programs:end -->"
 )
 
-var row = regexp.MustCompile(`(?m)^\| ([a-z0-9-]+) \|.*\| (yes|no) \| (yes|no) \|$`)
+var row = regexp.MustCompile(`(?m)^\| ([a-z0-9-]+) \|.*`)
+
+// failureMark is what the row of a program says if it fails on a server.
+func failureMark(server string) string { return " **Fails: " + server + ".**" }
 
 // readRecord returns the servers on which each program passes according to the docs.
 func readRecord() (map[string][]string, error) {
@@ -57,8 +59,8 @@ func readRecord() (map[string][]string, error) {
 	}
 	record := map[string][]string{}
 	for _, cells := range row.FindAllStringSubmatch(string(text), -1) {
-		for i, server := range []string{oneNode, cluster} {
-			if cells[2+i] == "yes" {
+		for _, server := range []string{oneNode, cluster} {
+			if !strings.Contains(cells[0], failureMark(server)) {
 				record[cells[1]] = append(record[cells[1]], server)
 			}
 		}
@@ -79,18 +81,17 @@ func writeRecord(programs []program, version string) error {
 	}
 	var table strings.Builder
 	fmt.Fprintf(&table,
-		"Run on %s with VegaDB %s.\n\n| program | version | what it checks | one node | cluster |\n"+
-			"| --- | --- | --- | --- | --- |\n",
+		"Run on %s with VegaDB %s. A program has passed on one node and in the cluster, unless its row says otherwise."+
+			"\n\n| program | version | what it checks |\n| --- | --- | --- |\n",
 		time.Now().UTC().Format(time.DateOnly), version)
 	for _, p := range programs {
-		passes := func(server string) string {
-			if slices.ContainsFunc(p.Results, func(r result) bool { return r.Server == server && r.Pass }) {
-				return "yes"
+		checks := p.Checks
+		for _, r := range p.Results {
+			if !r.Pass {
+				checks += failureMark(r.Server)
 			}
-			return "no"
 		}
-		fmt.Fprintf(&table, "| %s | %s | %s | %s | %s |\n",
-			p.Name, p.Version, p.Checks, passes(oneNode), passes(cluster))
+		fmt.Fprintf(&table, "| %s | %s | %s |\n", p.Name, p.Version, checks)
 	}
 	return os.WriteFile(docs, []byte(before+begin+table.String()+end+after), 0o644)
 }
