@@ -9,59 +9,73 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
 )
 
+const referenceHead = `# RESP commands
+
+<!-- Written from the command table by go test ./internal/types -update; do not edit. -->
+
+Replies and error texts are those of Redis 8.8, with [some differences](redis-compatibility.md).
+The keys of a command change together, [also in a cluster](transactions.md). *Write* marks the ACL category ` + "`@write`" + `.
+Each command with subcommands also has ` + "`HELP`" + `.
+
+A table after each group has the costs other than O(1). ` + "`vega-client help COMMAND`" + ` also shows those of subcommands.
+
+`
+
 // writeReference writes docs/commands.md: every command with its arguments.
 func writeReference(t *command.Table, out io.Writer) error {
-	var b strings.Builder
-	b.WriteString(`# RESP commands
-
-Written from the command table by ` + "`go test ./internal/types -update`" + `; do not edit.
-
-Replies and error texts are those of Redis 8.8. "Since" names the Redis version that brought the
-command. A *read* or *write* concerns the keys it names and nothing else; a write is logged before it
-is acknowledged. The keys of a command change together, [also in a cluster](transactions.md).
-
-A transaction (MULTI … EXEC) can contain all commands with keys, scripts too, and PING, ECHO, TIME, SELECT
-and PUBLISH.
-
-| | commands |
-| --- | --- |
-`)
+	var links []string
+	var groups strings.Builder
+	toAnchor := strings.NewReplacer(" ", "-", "'", "")
 	for _, g := range t.Groups() {
-		var names []string
+		links = append(links, fmt.Sprintf("[%s](#%s)", g.Title, toAnchor.Replace(strings.ToLower(g.Title))))
+		var specs []*command.Spec
 		for _, s := range t.All() {
 			if s.Group == g.Name {
-				anchor := strings.ReplaceAll(s.Name, ".", "") // a heading's anchor has no dots
-				names = append(names, fmt.Sprintf("[%s](#%s)", strings.ToUpper(s.Name), anchor))
+				specs = append(specs, s)
 			}
 		}
-		fmt.Fprintf(&b, "| %s | %s |\n", g.Title, strings.Join(names, " "))
-	}
-	for _, g := range t.Groups() {
-		fmt.Fprintf(&b, "\n## %s\n", g.Title)
-		for _, s := range t.All() {
-			if s.Group == g.Name {
-				writeMarkdown(s, &b)
-			}
+		fmt.Fprintf(&groups, "\n## %s\n\n", g.Title)
+		for _, s := range specs {
+			writeCommand(&groups, "", s)
 		}
+		writeCosts(&groups, specs)
 	}
-	_, err := io.WriteString(out, b.String())
+	_, err := io.WriteString(out, referenceHead+strings.Join(links, ", ")+"\n"+groups.String())
 	return err
 }
 
-func writeMarkdown(s *command.Spec, b *strings.Builder) {
-	fmt.Fprintf(b, "\n### %s\n\n", strings.ToUpper(s.Name))
-	if len(s.Subs) == 0 || s.Arity == -1 {
-		fmt.Fprintf(b, "`%s`\n\n", usage(s))
+func writeCommand(b *strings.Builder, indent string, s *command.Spec) {
+	fmt.Fprintf(b, "%s- `%s`: %s", indent, usage(s), s.Summary)
+	if s.Flags&command.FlagWrite != 0 {
+		b.WriteString(" *Write.*")
 	}
-	fmt.Fprintf(b, "%s\n", s.Summary)
-	if len(s.Subs) > 0 {
-		b.WriteString("\n| | | since |\n| --- | --- | --- |\n")
-		for _, sub := range s.Subs {
-			fmt.Fprintf(b, "| `%s` | %s | %s |\n", strings.ReplaceAll(usage(sub), "|", `\|`), sub.Summary, sub.Since)
+	b.WriteString("\n")
+	for _, sub := range s.Subs {
+		if sub.Name != "help" {
+			writeCommand(b, indent+"  ", sub)
 		}
-		return
 	}
-	fmt.Fprintf(b, "%s. %s. Since %s.\n", kindOfCommand(s), s.Complexity, s.Since)
+}
+
+// writeCosts writes a table with one row for each complexity other than O(1).
+func writeCosts(b *strings.Builder, specs []*command.Spec) {
+	var costs []string
+	names := map[string][]string{}
+	for _, s := range specs {
+		if s.Complexity == "O(1)" || len(s.Subs) > 0 {
+			continue
+		}
+		if names[s.Complexity] == nil {
+			costs = append(costs, s.Complexity)
+		}
+		names[s.Complexity] = append(names[s.Complexity], "`"+strings.ToUpper(s.Name)+"`")
+	}
+	if len(costs) > 0 {
+		b.WriteString("\n| commands | cost |\n| --- | --- |\n")
+	}
+	for _, cost := range costs {
+		fmt.Fprintf(b, "| %s | %s |\n", strings.Join(names[cost], " "), cost)
+	}
 }
 
 // usage returns the command line as a user types it.
@@ -71,16 +85,4 @@ func usage(s *command.Spec) string {
 		words += " " + syntax.Print(s.Args)
 	}
 	return words
-}
-
-func kindOfCommand(s *command.Spec) string {
-	switch {
-	case s.Flags&command.FlagWrite != 0:
-		return "Write"
-	case s.Flags&command.FlagReadOnly != 0:
-		return "Read"
-	case s.Flags&command.FlagAdmin != 0:
-		return "For administrators"
-	}
-	return "No keys"
 }

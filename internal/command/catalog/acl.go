@@ -51,7 +51,7 @@ func aclCommands() []*command.Spec {
 			{
 				Name: "save", Flags: admin, Complexity: "O(1)",
 				Tips:    tipsAllNodesSucceed,
-				Summary: "Writes the users into the users file, if it is an ACL file. Changes are stored without it.",
+				Summary: "Writes the users into the users file. Changes are stored without it.",
 			},
 			{
 				Name: "deluser", Flags: admin, Complexity: "O(1)", Syntax: "username...",

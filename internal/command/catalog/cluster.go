@@ -24,7 +24,7 @@ func clusterCommands() []*command.Spec {
 		},
 		{
 			Name: "readonly", Flags: flags, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Allows reads from any replica, even if its data is old, unless VEGA CONSISTENCY has set a level.",
+			Summary: "At the Redis Cluster port, allows stale reads from any replica, unless VEGA CONSISTENCY is set.",
 		},
 		{
 			Name: "readwrite", Flags: flags, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",

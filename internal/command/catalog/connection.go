@@ -32,7 +32,7 @@ func connectionCommands() []*command.Spec {
 		{
 			Name: "select", Flags: immediate,
 			Since: "1.0.0", Syntax: "index:integer",
-			Summary: "Selects the database of the next commands, 0 to 15; in cluster mode there is only 0.",
+			Summary: "Selects the database of the next commands, 0 to 15; the Redis Cluster port has only 0.",
 		},
 		{
 			Name: "quit", Arity: -1, Flags: beforeLogin,
@@ -140,7 +140,7 @@ func clientSubcommands() []*command.Spec {
 		{
 			Name: "kill", Flags: command.FlagAdmin,
 			Complexity: "O(N), N being the number of connections",
-			Syntax:     "filter:(ip-and-port | conditions:(" + clientFilters() + "))...",
+			Syntax:     "filter:(ip-and-port | conditions:(" + clientFilters() + "))",
 			Summary:    "Closes the connection from an address, or those that meet all conditions.",
 		},
 		{
@@ -190,7 +190,7 @@ func commandSubcommands() []*command.Spec {
 		{
 			Name: "docs", Since: "7.0.0", Complexity: "O(N), N being the number of commands",
 			Syntax:  "[command-name...]",
-			Summary: "Documents commands.",
+			Summary: "Returns the summary and the arguments of commands.",
 			Tips:    tipsAnyOrder,
 		},
 		{
@@ -206,7 +206,7 @@ func commandSubcommands() []*command.Spec {
 		{
 			Name: "info", Complexity: "O(N), N being the number of commands",
 			Syntax:  "[command-name...]",
-			Summary: "Returns the documentation of commands.",
+			Summary: "Returns the arity, the flags and the keys of commands.",
 			Tips:    tipsAnyOrder,
 		},
 		{

@@ -24,12 +24,12 @@ func monitoringCommands() []*command.Spec {
 		},
 		{
 			Name: "slowlog", Since: "2.2.12", SubFlags: admin,
-			Summary: "Commands about the last commands that took 100 ms or more.",
+			Summary: "Commands about the last commands that were slow: by default, 100 ms or more.",
 			Subs: []*command.Spec{
 				{
 					Name:       "get",
 					Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
-					Summary: "Returns the last slow commands, without their arguments.",
+					Summary: "Returns the last slow commands; by default, without their arguments.",
 					Tips:    "request_policy:all_nodes nondeterministic_output",
 				},
 				{

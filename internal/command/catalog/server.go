@@ -26,7 +26,7 @@ func serverCommands() []*command.Spec {
 			Name: "swapdb", Flags: command.FastWrite,
 			Categories: "keyspace dangerous", Since: "4.0.0",
 			Syntax:  "index1:integer index2:integer",
-			Summary: "Exchanges the keys of two databases. A cluster needs to have a single partition.",
+			Summary: "Exchanges the keys of two databases.",
 			Reply:   command.ReplyOK,
 		},
 		{
@@ -102,7 +102,7 @@ func serverCommands() []*command.Spec {
 		{
 			Name: "shutdown", Flags: forAdmins |
 				command.AlwaysServed | command.FlagNoMulti | command.FlagAllowBusy,
-			Since: "1.0.0", Complexity: "O(1); with SAVE as a snapshot takes",
+			Since: "1.0.0", Complexity: "O(1); with SAVE, that of SAVE",
 			Syntax:  "save-selector:[NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] [ABORT]",
 			Summary: "Stops the server after finishing running commands and flushing the log.",
 		},

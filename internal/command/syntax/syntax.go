@@ -46,7 +46,7 @@ var typeOfName = map[string]Type{
 //	[ ... ]        may be left out
 //	( ... )        belongs together
 //	a | b          either a or b, inside [ ] or ( )
-//	x...           may be repeated
+//	x...           may be repeated: [GET pattern]... with its token, [ID id...] without
 //	name:[ ... ]   names a group, as does name:( ... )
 func Parse(syntax string) ([]Arg, error) {
 	p := syntaxParser{rest: syntax}
@@ -57,8 +57,8 @@ func Parse(syntax string) ([]Arg, error) {
 	return args, err
 }
 
-// Count returns how many words a request needs for args, and whether it may have more. Of a choice, the
-// first alternative counts.
+// Count returns how many words a request needs for args, and whether it may have more. A choice needs the
+// words of its first alternative, and may have more if any alternative may.
 func Count(args []Arg) (least int, more bool) {
 	for _, a := range args {
 		words, open := 1, false
@@ -66,7 +66,8 @@ func Count(args []Arg) (least int, more bool) {
 		case Block:
 			words, open = Count(a.Args)
 		case OneOf:
-			words, open = Count(a.Args[:1])
+			words, _ = Count(a.Args[:1])
+			_, open = Count(a.Args)
 		}
 		if a.Token != "" && a.Type != Token {
 			words++
@@ -136,9 +137,15 @@ func (p *syntaxParser) item() (arg Arg, err error) {
 			arg.Type = Type(p.word())
 		}
 	}
-	if p.take("...") {
-		arg.Multiple = true
+	if !p.take("...") {
+		return arg, nil
 	}
+	if arg.Token != "" { // Multiple alone would repeat only what follows the token
+		once := arg
+		once.Optional = false
+		arg = Arg{Name: arg.Name, Type: Block, Optional: arg.Optional, Args: []Arg{once}}
+	}
+	arg.Multiple = true
 	return arg, nil
 }
 

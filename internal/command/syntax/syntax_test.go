@@ -29,6 +29,8 @@ func TestSyntax_BecomesArguments(t *testing.T) {
 			{Name: "username", Type: String}, {Name: "password", Type: String}}}}, "[AUTH username password]"},
 		{"index:integer", []Arg{{Name: "index", Type: Integer}}, "index"},
 		{"[ID id:integer...]", []Arg{{Name: "id", Type: Integer, Token: "ID", Optional: true, Multiple: true}}, "[ID id [id ...]]"},
+		{"[GET key]...", []Arg{{Name: "key", Type: Block, Optional: true, Multiple: true, Args: []Arg{
+			{Name: "key", Type: Key, Token: "GET"}}}}, "[GET key [GET key ...]]"},
 		{"[TYPE kind:(A | B)]", []Arg{{Name: "kind", Type: OneOf, Token: "TYPE", Optional: true, Args: []Arg{token("A"), token("B")}}}, "[TYPE <A | B>]"},
 	} {
 		got, err := Parse(c.syntax)

@@ -58,7 +58,7 @@ func writes() []*command.Spec {
 			Name: "bf.insert", Complexity: perItems,
 			Syntax: "key [CAPACITY capacity:integer] [ERROR error:double] [EXPANSION expansion:integer] " +
 				"[NOCREATE] [NONSCALING] ITEMS item...",
-			Summary: "Is BF.MADD with the options for a new filter.",
+			Summary: "Like BF.MADD, with the options for a new filter.",
 			Do:      doInsert(parseInsert), Growth: insertGrowth(parseInsert),
 		},
 		{
@@ -92,7 +92,7 @@ func reads() []*command.Spec {
 		},
 		{
 			Name: "bf.card", Complexity: "O(1)", Syntax: "key",
-			Summary: "Returns how many items a Bloom filter has taken for new.",
+			Summary: "Returns how many items were new when they were added to a Bloom filter.",
 			Do:      doCard,
 		},
 		{

@@ -34,7 +34,7 @@ func Type() *command.Type {
 const (
 	since    = "8.0.0"
 	perPath  = "O(log N) for each step of the path; O(N) for a path with wildcards or filters"
-	perValue = "That of the path, and O(M), M being the size of the values"
+	perValue = "The cost of the path plus O(M), M being the size of the values"
 	adds     = command.GrowingWrite
 )
 
@@ -65,7 +65,7 @@ func writes() []*command.Spec {
 				"If none is left, it removes the key.",
 			Do: execute(doDel),
 		},
-		{Name: "json.forget", Like: "json.del", Summary: "Is JSON.DEL."},
+		{Name: "json.forget", Like: "json.del", Summary: "Another name of JSON.DEL."},
 		{
 			Name: "json.clear", Flags: command.FlagWrite, Complexity: perValue,
 			Syntax:  "key [path]",

@@ -19,7 +19,7 @@ func streamCommands() []*command.Spec {
 			Name: "xadd", Flags: write | command.FlagDenyOOM, KeyFlags: "RW update",
 			Since: "5.0.0", Complexity: "O(log(N)), N being the number of entries",
 			Syntax: "key [NOMKSTREAM] " + refs + " idmp:[IDMPAUTO pid [FORCE] | IDMP pid iid [FORCE]] trim:[" +
-				bounds + "] [LIMIT count] id-selector:(auto-id | id) data:(field value)...",
+				bounds + "] [LIMIT count] id-selector:(auto-id:(*) | id) data:(field value)...",
 			Summary: "Appends an entry to a stream, and may remove old ones. With IDMP, a retry adds nothing.",
 			Tips:    "nondeterministic_output",
 			Do:      doXAdd, Unbounded: trimsReferences,
@@ -190,7 +190,7 @@ func groupCommand() *command.Spec {
 			Flags:      flags | command.FlagDenyOOM,
 			KeyFlags:   "RW insert",
 			Complexity: logarithmic,
-			Syntax:     "key group id-selector:(id | new-id) [MKSTREAM] [ENTRIESREAD entries-read:integer]",
+			Syntax:     "key group id-selector:(id | new-id:($)) [MKSTREAM] [ENTRIESREAD entries-read:integer]",
 			Summary:    "Creates a group, which begins after an ID, or with $ after the last entry.",
 			Do:         doXGroupCreate,
 			Event:      "xgroup-create",
@@ -223,7 +223,7 @@ func groupCommand() *command.Spec {
 		},
 		{
 			Name: "setid", Flags: flags, KeyFlags: "RW update", Complexity: logarithmic,
-			Syntax:  "key group id-selector:(id | new-id) [ENTRIESREAD entries-read:integer]",
+			Syntax:  "key group id-selector:(id | new-id:($)) [ENTRIESREAD entries-read:integer]",
 			Summary: "Sets the ID after which a group goes on reading.", Do: doXGroupSetID,
 			Event: "xgroup-setid",
 		},
