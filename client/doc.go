@@ -10,7 +10,7 @@
 // sends their requests together automatically. For high throughput, use many goroutines, Gather or
 // a Batch; there is no explicit pipeline.
 //
-// docs/go-client.md introduces the client with examples, and compares it with others.
+// docs/go-client.md introduces the client with examples.
 //
 // # Data types and transactions
 //

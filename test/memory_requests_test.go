@@ -79,11 +79,8 @@ func (s *shape) words(a syntax.Arg) []string {
 	default:
 		value = []string{s.word(a)}
 	}
-	switch {
-	case !a.Multiple:
+	if !a.Multiple {
 		return append(words, value...)
-	case a.Token == "GET": // SORT repeats it with each pattern
-		return slices.Repeat(append(words, value...), repetitions)
 	}
 	return append(words, slices.Repeat(value, repetitions)...)
 }
