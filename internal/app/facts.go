@@ -36,6 +36,7 @@ func (n *Node) Facts() stats.Facts {
 	f, srv := n.node.Status().Stats(), n.server.Stats()
 	f.State = n.State()
 	f.Node.Version, f.Node.Addr = version.Build(), srv.Addr
+	f.Node.Name = n.name
 	f.Archive = n.archiveFacts()
 	f.Server, f.Commands = srv.Server, srv.Commands
 	f.Server.CertificateExpiry = n.certificateExpiry()

@@ -118,6 +118,8 @@ func (n *Node) makeParts(boot uint64) {
 	self, _ := ring.ParseNodeID(n.nodeID) // this node has formatted it
 	n.peers, n.leaders = peers.NewStates(), peers.NewLeaders(self, maxPartitions+1)
 	n.meta = metagroup.New(n.loop, o.Rand, n.now.Now)
+	n.logger = n.meta.Logger(o.Logger)
+	o.Logger = n.logger
 	n.sideloaded = sideload.New()
 	n.set = partition.NewSet(partition.Config{
 		Commands: o.Commands, Memory: store.NewMemory(o.MemoryLimit), Clock: &n.now, Standby: &n.standby,

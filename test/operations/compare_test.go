@@ -24,16 +24,15 @@ var changing = []struct {
 	{regexp.MustCompile(`\d[\d,.]* (B|KiB|MiB|GiB)\b`), "SIZE"},
 	{regexp.MustCompile(`\b\d[\d.]*(ms|s|m|h)\b`), "DURATION"},
 	{regexp.MustCompile(`\d[\d,]*( keys| entries| files| objects| records| segments| bytes)`), "N$1"},
-	{regexp.MustCompile(`(epoch|keys:) \d+`), "$1 N"},
+	{regexp.MustCompile(`(keys:) \d+`), "$1 N"},
 	{regexp.MustCompile(`^group \d+: raft, .*$`), "group N: raft, …"},
 	{regexp.MustCompile(`\d+ replicas? moved`), "N replicas moved"},
 	{regexp.MustCompile(`: \d[\d,]* per second`), ": N per second"},
-	{regexp.MustCompile(`^(ID \d.* (active|down)) .*$`), "$1 …"}, // the nodes' figures
-	{regexp.MustCompile(`(voters )ID( ID)*`), "${1}IDs"},
+	{regexp.MustCompile(`^(db\d \d.* (active|down)) .*$`), "$1 …"}, // the nodes' figures
+	{regexp.MustCompile(`(led by) db\d`), "$1 NODE"},
 }
 
-// masked returns the lines of an output without what changes. The order of nodes follows their ids, which are random, so the lines
-// are sorted.
+// masked returns the lines of an output without what changes. Their order does not count, so they are sorted.
 func masked(output string) []string {
 	var lines []string
 	for line := range strings.Lines(output) {

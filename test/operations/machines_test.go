@@ -31,14 +31,10 @@ type world struct {
 
 	mu       sync.Mutex
 	services map[string]*clustertest.Program // guarded by mu; by machine and unit
-	ids      map[string]string               // the page's node ids, with the real ones
 }
 
-// pageIDs are the ids of db1, db2 … in the page.
-var pageIDs = []string{"95920cc8", "b7a6dd08", "88247f71", "11ea281b"}
-
 func newWorld(t testing.TB) *world {
-	w := &world{t: t, dir: t.TempDir(), services: map[string]*clustertest.Program{}, ids: map[string]string{}}
+	w := &world{t: t, dir: t.TempDir(), services: map[string]*clustertest.Program{}}
 	w.bin = filepath.Join(w.dir, "bin")
 	// Networks of its own, so that two tests at the same time can use the page's ports.
 	n := 2 * rand.IntN(128)
@@ -97,11 +93,10 @@ var (
 	// machinePath finds absolute paths that belong to a machine.
 	machinePath = regexp.MustCompile(`(^|[\s'"=:>-])(/(?:etc|var|usr/local|backups)\b)`)
 	// missed finds paths that machinePath does not find.
-	missed  = regexp.MustCompile(`(^|\W)/(etc|var|usr/local|backups)\b`)
-	shortID = regexp.MustCompile(`\b(?:95920cc8|b7a6dd08|88247f71|8824|11ea281b|11ea)\b`)
+	missed = regexp.MustCompile(`(^|\W)/(etc|var|usr/local|backups)\b`)
 )
 
-// translate replaces addresses, paths and node ids of the page by real ones.
+// translate replaces addresses and paths of the page by real ones.
 func (w *world) translate(machine, text string) string {
 	root := w.root(machine)
 	text = machinePath.ReplaceAllString(w.nets.Replace(text), "${1}"+root+"${2}")
@@ -109,14 +104,7 @@ func (w *world) translate(machine, text string) string {
 		w.t.Errorf("a path of the machine that runs this test would be used, so nothing is run:\n%s", text)
 		return ""
 	}
-	return shortID.ReplaceAllStringFunc(text, func(short string) string {
-		for id, real := range w.ids {
-			if strings.HasPrefix(id, short) {
-				return real
-			}
-		}
-		return short
-	})
+	return text
 }
 
 // untranslate replaces real addresses and paths in an output by those of the page.
@@ -126,14 +114,4 @@ func (w *world) untranslate(text string) string {
 		text = strings.ReplaceAll(text, w.nets.Replace(net), net)
 	}
 	return text
-}
-
-// learnIDs reads the ids of new nodes.
-func (w *world) learnIDs() {
-	for i, id := range pageIDs {
-		text, err := os.ReadFile(filepath.Join(w.dir, fmt.Sprint("db", i+1), "var/lib/vegadb/VEGA"))
-		if m := regexp.MustCompile(`(?m)^node (\w{8})`).FindSubmatch(text); err == nil && m != nil && w.ids[id] == "" {
-			w.ids[id] = string(m[1])
-		}
-	}
 }

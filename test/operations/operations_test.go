@@ -65,7 +65,6 @@ var steps = map[string]step{
 	"Look at it": {before: func(p *player) {
 		p.sh(operator, "vega-client config get maxmemory | grep 4294967296")
 		p.sh(operator, "vega-client cluster status --wait && seq 2000 | vega-client load - --prefix key-")
-		p.w.learnIDs()
 	}},
 	"Shrink": {before: func(p *player) {
 		p.addNode("4")
@@ -289,7 +288,6 @@ func (p *player) addNode(n string) {
 	loop := strings.Replace(script[i:], "for n in 1 2 3;", "for n in "+n+";", 1)
 	p.sh(operator, fmt.Sprintf("vega-server certs certs db%s=db.example,db%[1]s.example,10.0.0.%[1]s%s", n, loop))
 	p.sh(operator, "until vega-client cluster nodes | grep -q 10.0.0."+n+"; do sleep 0.1; done; vega-client cluster status --wait")
-	p.w.learnIDs()
 }
 
 // startOther starts a single node with the users and CA of the cluster.

@@ -77,6 +77,9 @@ func (w *world) loadUnit(machine, name string) (*unit, error) {
 	}
 	u.command[0] = filepath.Join(w.root(machine), "usr/local/bin", u.command[0])
 	u.env = append(u.env, late...)
+	if filepath.Base(u.command[0]) == "vega-server" {
+		u.env = append(u.env, "VEGA_NAME="+machine) // in place of a host name of its own
+	}
 	return u, nil
 }
 

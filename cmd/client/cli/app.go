@@ -93,6 +93,7 @@ type app struct {
 	session *session
 	json    bool
 	noColor bool
+	verbose bool // of the commands that show a cluster
 	timeout time.Duration
 	// hasTimeLimit is set if the user has chosen timeout. Otherwise a Redis command may take any time.
 	hasTimeLimit bool

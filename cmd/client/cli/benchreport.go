@@ -105,7 +105,7 @@ func latencyTable(out *strings.Builder, p *workload.PhaseReport, s style) {
 		}
 		rows = append(rows, plainCells(row...))
 	}
-	out.WriteString(layout{s, math.MaxInt}.table(columns, rows))
+	out.WriteString(layout{style: s, width: math.MaxInt}.table(columns, rows))
 }
 
 // milliseconds formats microseconds as milliseconds with three significant digits.

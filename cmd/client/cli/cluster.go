@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -27,9 +28,9 @@ history and undo are commands of their own.
 Any node can execute these commands. --addr accepts several addresses, separated by commas,
 and uses the first that answers. The user must be an administrator.
 
-A NODE is an id, the first digits of an id, or an address of the node (host:port).`,
+A NODE is a name as in cluster nodes, an address (host:port), or at least 4 digits of an id.`,
 		Example: `  vega-client cluster status
-  vega-client cluster drain 3f2a --wait
+  vega-client cluster drain db3 --wait
   vega-client cluster settings archive s3://my-bucket/vegadb`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -40,7 +41,8 @@ A NODE is an id, the first digits of an id, or an address of the node (host:port
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(
-		a.clusterStatusCommand(), a.clusterNodesCommand(), a.clusterPartitionsCommand(),
+		a.withVerbose(a.clusterStatusCommand()), a.withVerbose(a.clusterNodesCommand()),
+		a.withVerbose(a.clusterPartitionsCommand()),
 		a.clusterDrainCommand(), a.clusterUndrainCommand(), a.clusterRemoveCommand(),
 		a.clusterTransferCommand(), a.clusterSplitCommand(),
 		a.clusterRebalanceCommand(), a.clusterPauseCommand(), a.clusterResumeCommand(),
@@ -82,43 +84,45 @@ func (a *app) clusterStatus(ctx context.Context) (*wire.ClusterStatus, error) {
 	return &st, err
 }
 
-// resolve finds the node for a NODE argument. An address can match two nodes: one that is down, and its
-// replacement at the same address.
-func resolve(v *view, name string) (*wire.NodeStatus, error) {
-	var found []*wire.NodeStatus
+// resolve finds the node for a NODE argument. A name or an address can match several nodes, for example one
+// that is down and its replacement.
+func resolve(v *view, arg string) (*wire.NodeStatus, error) {
+	var found *wire.NodeStatus
+	var all, candidates []string
 	for i := range v.Status.Nodes {
 		n := &v.Status.Nodes[i]
-		switch {
-		case n.ID == strings.ToLower(name):
-			return n, nil
-		case name == "":
-		case strings.HasPrefix(n.ID, strings.ToLower(name)),
-			(n.Addr == name || n.PeerAddr == name || n.AdminAddr == name) && n.State != wire.NodeRemoved:
-			found = append(found, n)
+		all = append(all, n.Name)
+		if describes(n, arg) {
+			found = n
+			candidates = append(candidates, fmt.Sprintf("%s (%s, %s)", n.Name, n.Addr, n.State))
 		}
 	}
-	switch len(found) {
-	case 1:
-		return found[0], nil
+	switch len(candidates) {
 	case 0:
-		var names []string
-		for _, n := range v.Status.Nodes {
-			names = append(names, v.Name(n.ID))
-		}
-		return nil, notFoundf("there is no node %q; the nodes are %s", name, strings.Join(names, ", "))
+		return nil, notFoundf("there is no node %q; the nodes are %s", arg, strings.Join(all, ", "))
+	case 1:
+		return found, nil
 	}
-	names := make([]string, len(found))
-	for i, n := range found {
-		names[i] = v.Name(n.ID)
-		if n.State == wire.NodeDown {
-			names[i] += ", which is down,"
-		}
+	return nil, notFoundf("%q may be %s: give one of these names", arg, strings.Join(candidates, " or "))
+}
+
+// leastIDDigits keeps a short name such as db1 from matching the id of another node.
+const leastIDDigits = 4
+
+// describes reports whether a NODE argument describes a node. It accepts each form that meta.State.NameOf may
+// give the node's name, so a name from an earlier status still works when other nodes have come or gone.
+func describes(n *wire.NodeStatus, arg string) bool {
+	name, _, _ := strings.Cut(n.Name, "/")
+	name, _, _ = strings.Cut(name, ":")
+	_, port, _ := net.SplitHostPort(n.Addr)
+	before, digits, _ := strings.Cut(arg, "/")
+	switch {
+	case before == name, before == name+":"+port:
+		return strings.HasPrefix(n.ID, digits)
+	case strings.Contains(arg, ":"):
+		return n.State != wire.NodeRemoved && (arg == n.Addr || arg == n.PeerAddr || arg == n.AdminAddr)
 	}
-	advice := "give more digits"
-	if strings.Contains(name, ":") {
-		advice = "give the id"
-	}
-	return nil, notFoundf("%q may be %s: %s", name, strings.Join(names, " or "), advice)
+	return len(arg) >= leastIDDigits && strings.HasPrefix(n.ID, strings.ToLower(arg))
 }
 
 // findNode requests the status and finds the node in it.

@@ -17,11 +17,29 @@ import (
 func TestStatus_ShowsAHealthyCluster(t *testing.T) {
 	_, w := newFakeCluster(t)
 	r := w.run(t, "cluster", "status", "--check")
-	r.want(t, exitOK, "~cluster c0ffee00 at epoch 12 is healthy", "")
+	r.want(t, exitOK, "~the cluster is healthy\n", "")
 	r.want(t, exitOK, "~3 nodes, 8 partitions, 3 replicas wanted of each; 12,000 keys, 9.0 MiB of memory", "")
-	r.want(t, exitOK, "~meta group led by 3f2a11c0, voters 3f2a11c0 3f2a99d1 91bc77aa", "")
-	r.want(t, exitOK, "~3f2a11c0  10.0.0.1:8342  rack-1  active", "")
+	r.want(t, exitOK, "~meta group led by db1, voters db1 db2 db3", "")
+	r.want(t, exitOK, "~db1   10.0.0.1:8342  rack-1  active", "")
 	w.run(t, "cluster", "status", "--wait").want(t, exitOK, "~is healthy", "")
+}
+
+func TestStatus_HasInternalNumbersOnlyWhenAskedFor(t *testing.T) {
+	f, w := newFakeCluster(t)
+	f.change(func(f *fakeCluster) { f.status.PeerProtocol = 1 })
+	for command, internal := range map[string][]string{
+		"status": {"c0ffee00", "epoch", "protocol", nodeA[:4]}, "nodes": {nodeA[:4]}, "partitions": {"term"},
+	} {
+		plain, verbose := w.run(t, "cluster", command).out, w.run(t, "cluster", command, "--verbose").out
+		for _, text := range internal {
+			if strings.Contains(plain, text) || !strings.Contains(verbose, text) {
+				t.Errorf("%q belongs only in the second output:\n%s\n%s", text, plain, verbose)
+			}
+		}
+	}
+	w.run(t, "--json", "cluster", "nodes").want(t, exitOK, `~{"id":"`+nodeA+`","name":"db1"`, "")
+	f.change(func(f *fakeCluster) { f.status.Nodes[1].NewerProtocol = 2 })
+	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~1 node can use a newer protocol between nodes", "")
 }
 
 func TestStatus_SaysWhatIsWrong(t *testing.T) {
@@ -32,7 +50,7 @@ func TestStatus_SaysWhatIsWrong(t *testing.T) {
 		want []string
 	}{
 		{"a node is down", func(st *wire.ClusterStatus) { st.Nodes[2].State = wire.NodeDown },
-			[]string{"is unavailable", "2 partitions without a leader: 2, 5", "6 partitions with fewer live replicas than wanted: 0–1, 3–4, 6–7", "node 91bc77aa (10.0.0.3:8342) is down"}},
+			[]string{"is unavailable", "2 partitions without a leader: 2, 5", "6 partitions with fewer live replicas than wanted: 0–1, 3–4, 6–7", "node db3 is down"}},
 		{"two nodes are down", func(st *wire.ClusterStatus) { st.Nodes[1].State, st.Nodes[2].State = wire.NodeDown, wire.NodeDown },
 			[]string{"is unavailable", "8 partitions without a majority of replicas: 0–7"}},
 		{"a leader is missing", func(st *wire.ClusterStatus) { st.Partitions[4].Leader = "" }, []string{"is unavailable", "1 partition without a leader: number 4"}},
@@ -81,11 +99,11 @@ func TestStatus_NotesWhatIsUnderWay(t *testing.T) {
 		f.status.Moves = []wire.MoveStatus{{Partition: 3, From: nodeA, To: nodeC, Step: wire.MoveCatchingUp, Percent: 45, BytesDone: 12 << 20,
 			BytesTotal: 27 << 20, BytesPerSecond: 4 << 20, SecondsLeft: 4}, {Partition: 5, To: nodeB, Step: wire.MoveLearner, SecondsLeft: -1}}
 	})
-	for _, text := range []string{"is healthy", "node 3f2a11c0 (10.0.0.1:8342) is draining: 8 replicas left", "placement is paused", "2 replicas on the way",
-		"the clock of node 3f2a11c0 (10.0.0.1:8342) has jumped 2 times since the node started", "accepts any other node without a proof: give the cluster a secret", "joined", " ago",
+	for _, text := range []string{"is healthy", "node db1 is draining: 8 replicas left", "placement is paused", "2 replicas on the way",
+		"the clock of node db1 has jumped 2 times since the node started", "accepts any other node without a proof: give the cluster a secret", "joined", " ago",
 		"nodes run different versions: 0.4.0 on 2 nodes, 0.5.0 on 1 node", "nodes have different settings: fsync is always on 1 node, everysec on 1 node", "5 replicas wanted of each partition, but the cluster has only 2 nodes",
-		"3  3f2a11c0  91bc77aa  catching-up  ███░░░░░  45 %  12.0 MiB of 27.0 MiB  4.0 MiB/s    4s",
-		"5  –         3f2a99d1  learner      ░░░░░░░░   0 %"} {
+		"3  db1   db3  catching-up  ███░░░░░  45 %  12.0 MiB of 27.0 MiB  4.0 MiB/s    4s",
+		"5  –     db2  learner      ░░░░░░░░   0 %"} {
 		w.run(t, "cluster", "status", "--check").want(t, exitOK, "~"+text, "")
 	}
 }
@@ -117,7 +135,7 @@ func TestStatus_SaysHowManyReplicasAreYetToMove(t *testing.T) {
 
 // summary is a status's first lines.
 func summary(st *wire.ClusterStatus) string {
-	return newView(st).summaryText(style{}, status.Judge(st))
+	return newView(st).summaryText(layout{}, status.Judge(st))
 }
 
 func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
@@ -127,8 +145,8 @@ func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
 		f.status.Partitions[1].Replicas[1].Role, f.status.Partitions[1].Moving = wire.ReplicaLearner, true
 	})
 	w.run(t, "cluster", "nodes").want(t, exitOK, "~down ", "")
-	w.run(t, "cluster", "partitions").want(t, exitOK, "~  0       0–2047  3f2a11c0     3  1,500  400 KiB  3f2a99d1 !91bc77aa  2 of 3 replicas", "")
-	w.run(t, "cluster", "partitions").want(t, exitOK, "~!91bc77aa 3f2a11c0", "")
+	w.run(t, "cluster", "partitions").want(t, exitOK, "~  0       0–2047  db1     1,500  400 KiB  db2 !db3   2 of 3 replicas", "")
+	w.run(t, "cluster", "partitions").want(t, exitOK, "~!db3 db1", "")
 	if r := w.run(t, "cluster", "partitions", "--node", "10.0.0.1:8342"); strings.Count(r.out, "\n") != 9 {
 		t.Errorf("%s", r.out)
 	}
@@ -146,35 +164,38 @@ func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
 	}
 }
 
-func TestCluster_NodeIsNamedByPrefixOrAddress(t *testing.T) {
+func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
 	f, w := newFakeCluster(t)
-	for _, name := range []string{nodeB, "3f2a9", "3F2A9", "10.0.0.2:8342", "10.0.0.2:8344"} {
-		w.run(t, "cluster", "undrain", name).want(t, exitOK, "3f2a99d1 (10.0.0.2:8342) was not being drained\n", "")
+	for _, name := range []string{"db2", "db2:8342", "db2/3f2a", "db2:8342/3f2a", nodeB, "3f2a9", "3F2A9", "10.0.0.2:8342", "10.0.0.2:8344"} {
+		w.run(t, "cluster", "undrain", name).want(t, exitOK, "db2 was not being drained\n", "")
 	}
 	for _, r := range f.asked() {
 		if r.Op != wire.AdminUndrain || r.Node != nodeB {
 			t.Errorf("asked for %+v", r)
 		}
 	}
-	w.run(t, "cluster", "drain", "3f2a").want(t, exitNotFound, "", "~\"3f2a\" may be 3f2a11c0 (10.0.0.1:8342) or 3f2a99d1 (10.0.0.2:8342): give more digits")
-	w.run(t, "cluster", "drain", "10.0.0.9:8342").want(t, exitNotFound, "", "~there is no node \"10.0.0.9:8342\"; the nodes are 3f2a11c0")
+	w.run(t, "cluster", "drain", "3f2a").want(t, exitNotFound, "", "~\"3f2a\" may be db1 (10.0.0.1:8342, active) or db2 (10.0.0.2:8342, active): give one of these names")
+	for _, other := range []string{"db", "91b", "db2:7012", "db2/91bc", "/3f2a"} {
+		w.run(t, "cluster", "drain", other).want(t, exitNotFound, "", "~there is no node")
+	}
+	w.run(t, "cluster", "drain", "10.0.0.9:8342").want(t, exitNotFound, "", "~there is no node \"10.0.0.9:8342\"; the nodes are db1, db2, db3")
 	w.run(t, "--json", "cluster", "drain", "").want(t, exitNotFound, "", `~"status":"NOT_FOUND"`)
 }
 
 func TestCluster_ChangesAreAskedForAndSaid(t *testing.T) {
 	f, w := newFakeCluster(t)
-	w.run(t, "cluster", "drain", "91").want(t, exitOK, "91bc77aa (10.0.0.3:8342) is being drained\n", "~warning: without it there are 2 nodes: each partition will have 2 replicas instead of 3\n"+
-		"to see the progress: vega-client cluster status; to wait until it is empty: vega-client cluster drain 91bc77aa --wait\n")
-	w.run(t, "cluster", "drain", "91").want(t, exitOK, "~was being drained already", "~warning")
-	w.run(t, "cluster", "undrain", "91").want(t, exitOK, "~may hold replicas again", "")
+	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "db3 is being drained\n", "~warning: without it there are 2 nodes: each partition will have 2 replicas instead of 3\n"+
+		"to see the progress: vega-client cluster status; to wait until it is empty: vega-client cluster drain db3 --wait\n")
+	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "~was being drained already", "~warning")
+	w.run(t, "cluster", "undrain", "db3").want(t, exitOK, "~may hold replicas again", "")
 	w.run(t, "cluster", "pause").want(t, exitOK, "placement is paused\n", "")
 	w.run(t, "cluster", "pause").want(t, exitOK, "placement was already paused\n", "")
 	w.run(t, "cluster", "resume").want(t, exitOK, "placement continues\n", "")
 	w.run(t, "cluster", "rebalance").want(t, exitOK, "the cluster checks the placement and starts the necessary moves\n", "~rebalance --wait\n")
 	w.run(t, "--json", "cluster", "rebalance").want(t, exitOK, `{"epoch":13,"changed":true}`+"\n", "")
-	w.run(t, "cluster", "transfer", "7", "91").want(t, exitOK, "~the leadership of partition 7 moves to 91bc77aa", "")
-	w.run(t, "cluster", "remove", "91").want(t, exitOK, "~is being removed", "~to wait until it is no longer a member: vega-client cluster remove 91bc77aa --wait\n")
-	w.run(t, "cluster", "remove", "91", "--force").want(t, exitOK, "91bc77aa (10.0.0.3:8342) is no longer a member\n", "~to wait until all replicas exist again: vega-client cluster status --wait\n")
+	w.run(t, "cluster", "transfer", "7", "db3").want(t, exitOK, "~the leadership of partition 7 moves to db3", "")
+	w.run(t, "cluster", "remove", "db3").want(t, exitOK, "~is being removed", "~to wait until it is no longer a member: vega-client cluster remove db3 --wait\n")
+	w.run(t, "cluster", "remove", "db3", "--force").want(t, exitOK, "db3 is no longer a member\n", "~to wait until all replicas exist again: vega-client cluster status --wait\n")
 	asked := f.asked()
 	if last := asked[len(asked)-1]; last.Op != wire.AdminRemove || !last.Force || last.Node != nodeC {
 		t.Errorf("asked for %+v", last)
@@ -183,7 +204,7 @@ func TestCluster_ChangesAreAskedForAndSaid(t *testing.T) {
 		t.Errorf("asked for %+v", transfer)
 	}
 	f.change(func(f *fakeCluster) { f.status.Nodes[0].State = wire.NodeDown })
-	w.run(t, "cluster", "remove", "91", "--force").want(t, exitOK, "~", "~warning: 8 partitions without a majority when 91bc77aa (10.0.0.3:8342) is gone: 0–7")
+	w.run(t, "cluster", "remove", "db3", "--force").want(t, exitOK, "~", "~warning: 8 partitions without a majority when db3 is gone: 0–7")
 }
 
 func TestCluster_RefusalIsShownWithItsText(t *testing.T) {
@@ -191,7 +212,7 @@ func TestCluster_RefusalIsShownWithItsText(t *testing.T) {
 	f.change(func(f *fakeCluster) {
 		f.refuse = &wire.Error{Status: wire.InvalidArgument, Text: "the node still has 8 replicas: drain it first"}
 	})
-	w.run(t, "cluster", "remove", "91").want(t, exitError, "", "~vega-client: the node still has 8 replicas: drain it first")
+	w.run(t, "cluster", "remove", "db3").want(t, exitError, "", "~vega-client: the node still has 8 replicas: drain it first")
 	f.change(func(f *fakeCluster) { f.refuse = &wire.Error{Status: wire.PermissionDenied, Text: "not you"} })
 	w.run(t, "cluster", "pause").want(t, exitDenied, "", "~not you")
 }
@@ -220,8 +241,8 @@ func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 			}
 		})
 		w.terminal = true
-		r := w.run(t, "cluster", "drain", "91", "--wait", "--no-color")
-		r.want(t, exitOK, "~OK 91bc77aa (10.0.0.3:8342) is empty: 3 replicas moved in ", "~")
+		r := w.run(t, "cluster", "drain", "db3", "--wait", "--no-color")
+		r.want(t, exitOK, "~OK db3 is empty: 3 replicas moved in ", "~")
 		w.terminal = false
 		f.change(func(f *fakeCluster) {
 			f.status = threeNodes()
@@ -233,10 +254,10 @@ func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 				}
 			}
 		})
-		w.run(t, "cluster", "remove", "91", "--wait").want(t, exitOK, "~91bc77aa (10.0.0.3:8342) is no longer a member: ", "~")
+		w.run(t, "cluster", "remove", "db3", "--wait").want(t, exitOK, "~db3 is no longer a member: ", "~")
 		f.change(func(f *fakeCluster) { f.status, f.look = threeNodes(), nil })
-		w.run(t, "cluster", "drain", "91", "--wait", "--within", "1ms").want(t, exitNotYet, "", "~not yet after")
-		w.run(t, "cluster", "drain", "91", "--within", "1ms").want(t, exitUsage, "", "~is the time limit for --wait")
+		w.run(t, "cluster", "drain", "db3", "--wait", "--within", "1ms").want(t, exitNotYet, "", "~not yet after")
+		w.run(t, "cluster", "drain", "db3", "--within", "1ms").want(t, exitUsage, "", "~is the time limit for --wait")
 	})
 }
 
@@ -256,7 +277,7 @@ func TestRemoveByForce_WaitsUntilTheCopiesAreMadeAnew(t *testing.T) {
 				}
 			}
 		})
-		w.run(t, "cluster", "remove", "91", "--force", "--wait").want(t, exitOK, "~91bc77aa (10.0.0.3:8342) is no longer a member: 3 replicas created in ", "~")
+		w.run(t, "cluster", "remove", "db3", "--force", "--wait").want(t, exitOK, "~db3 is no longer a member: 3 replicas created in ", "~")
 	})
 }
 
@@ -271,7 +292,7 @@ func TestDrain_ThatIsTakenBackEndsTheWaitForIt(t *testing.T) {
 				}
 			}
 		})
-		w.run(t, "cluster", "drain", "91", "--wait").want(t, exitNotYet, "", "~somebody has cancelled this")
+		w.run(t, "cluster", "drain", "db3", "--wait").want(t, exitNotYet, "", "~somebody has cancelled this")
 	})
 }
 
@@ -280,10 +301,10 @@ func TestCluster_PauseIsSaidWhereItHoldsThingsUp(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) { f.status.Paused = true })
 	const warning = "~warning: placement is paused: nothing is moved until vega-client cluster resume\n"
-	w.run(t, "cluster", "drain", "91").want(t, exitOK, "~", warning)
+	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "~", warning)
 	w.run(t, "cluster", "rebalance").want(t, exitOK, "~", warning)
-	w.run(t, "cluster", "remove", "91").want(t, exitOK, "~", warning)
-	w.run(t, "cluster", "remove", "91", "--wait", "--within", "1ms").want(t, exitNotYet, "", warning)
+	w.run(t, "cluster", "remove", "db3").want(t, exitOK, "~", warning)
+	w.run(t, "cluster", "remove", "db3", "--wait", "--within", "1ms").want(t, exitNotYet, "", warning)
 }
 
 func TestCluster_StatesOfNodesAreShownWithTheTimeByTheClusterSClock(t *testing.T) {
@@ -326,16 +347,20 @@ func TestCluster_StatesOfNodesAreShownWithTheTimeByTheClusterSClock(t *testing.T
 	}
 }
 
-func TestCluster_AddressThatTwoNodesHaveNamesNeither(t *testing.T) {
+func TestCluster_NameOrAddressOfTwoNodesIsRefused(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
 		f.status.Nodes[0].State, f.status.Nodes[0].Addr = wire.NodeDown, f.status.Nodes[2].Addr
+		f.status.Nodes[0].Name, f.status.Nodes[2].Name = "db3/3f2a", "db3/91bc"
 	})
-	w.run(t, "cluster", "remove", "10.0.0.3:8342").want(t, exitNotFound, "",
-		`~"10.0.0.3:8342" may be 3f2a11c0 (10.0.0.3:8342), which is down, or 91bc77aa (10.0.0.3:8342): give the id`)
+	for _, both := range []string{"db3", "db3:8342", "10.0.0.3:8342"} {
+		w.run(t, "cluster", "remove", both).want(t, exitNotFound, "",
+			`~"`+both+`" may be db3/3f2a (10.0.0.3:8342, down) or db3/91bc (10.0.0.3:8342, active): give one of these names`)
+	}
 	if n := len(f.asked()); n != 0 {
 		t.Errorf("asked for %+v", f.asked())
 	}
+	w.run(t, "cluster", "remove", "db3/3f2a", "--force").want(t, exitOK, "db3/3f2a is no longer a member\n", "~")
 }
 
 func TestDrain_ProgressCountsMovesThatAreHalfDone(t *testing.T) {
@@ -411,7 +436,7 @@ func TestCluster_ReportsUsageErrors(t *testing.T) {
 		{"NODE is missing", []string{"transfer", "1"}},
 		{"unexpected argument", []string{"settings", "a", "b", "c"}},
 		{"--within is the time limit", []string{"rebalance", "--within", "1s"}},
-		{"--within is the time limit", []string{"remove", "91", "--within", "1s"}},
+		{"--within is the time limit", []string{"remove", "db3", "--within", "1s"}},
 	} {
 		r := w.run(t, append([]string{"cluster"}, c.args...)...)
 		r.want(t, exitUsage, "", "~"+c.message)

@@ -21,7 +21,7 @@ func (a *app) clusterDrainCommand() *cobra.Command {
 of its machine. The node stays a member, and clients are not interrupted. The cluster does the
 work, so you may interrupt this command; undrain cancels the drain. To remove a node for good,
 use remove.`,
-		Example: `  vega-client cluster drain 3f2a --wait
+		Example: `  vega-client cluster drain db3 --wait
   vega-client cluster drain 10.0.0.3:8342`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.emptyNode(cmd.Context(), args[0], wire.AdminRequest{Op: wire.AdminDrain}, wait)
@@ -84,7 +84,7 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 		return notYet(name + " is no longer being emptied: somebody has cancelled this")
 	case err != nil:
 		if ctx.Err() != nil && !a.json {
-			a.sayItGoesOn(&request)
+			a.sayItGoesOn(&request, name)
 		}
 		return err
 	}
@@ -99,16 +99,17 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 	words := fmt.Sprintf(format, name, countOf(total, "replica"), span(took))
 	return a.printResult(words, map[string]any{
 		"node":           node,
+		"name":           name,
 		"replicas_moved": total,
 		"seconds":        took.Truncate(time.Millisecond).Seconds(),
 	})
 }
 
 // sayItGoesOn prints a hint after the user has interrupted a wait.
-func (a *app) sayItGoesOn(request *wire.AdminRequest) {
+func (a *app) sayItGoesOn(request *wire.AdminRequest, name string) {
 	back := ""
 	if !request.Force {
-		back = "; vega-client cluster undrain " + request.Node[:min(status.ShortID, len(request.Node))] + " cancels it"
+		back = "; vega-client cluster undrain " + name + " cancels it"
 	}
 	a.notef("it continues without this command%s", back)
 }
@@ -138,14 +139,14 @@ func (a *app) clusterUndrainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "undrain NODE",
 		Short:   "Cancel a drain: the node may hold replicas again",
-		Example: `  vega-client cluster undrain 3f2a`,
+		Example: `  vega-client cluster undrain db3`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			v, n, err := a.findNode(cmd.Context(), args[0])
+			_, n, err := a.findNode(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
 			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminUndrain, Node: n.ID},
-				v.Name(n.ID)+" may hold replicas again", v.Name(n.ID)+" was not being drained")
+				n.Name+" may hold replicas again", n.Name+" was not being drained")
 		},
 	}
 }
@@ -163,8 +164,8 @@ With --force, a node that is down and will not come back is removed at once, for
 disk is lost. Its partitions get new replicas from the remaining copies. With --wait, the command
 waits until that is done. If a partition has no majority left, this does not help: start the node
 again, or restore a backup.`,
-		Example: `  vega-client cluster remove 3f2a --wait
-  vega-client cluster remove 10.0.0.3:8342 --force     its disk is lost`,
+		Example: `  vega-client cluster remove db3 --wait
+  vega-client cluster remove db3 --force     its disk is lost`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.emptyNode(cmd.Context(), args[0], wire.AdminRequest{Op: wire.AdminRemove, Force: force}, wait)
 		},
@@ -193,18 +194,18 @@ func (a *app) emptyNode(ctx context.Context, node string, request wire.AdminRequ
 	}
 	request.Node = n.ID
 	a.warn(v, &request)
-	switch name := v.Name(n.ID); {
+	switch name := n.Name; {
 	case wait.on:
 		return a.changeAndWait(ctx, request, name, wait.within)
 	case request.Op == wire.AdminDrain:
 		return a.begin(ctx, request, name+" is being drained:", name+" was being drained already",
-			"it is empty", "drain "+v.ID(n.ID)+" --wait")
+			"it is empty", "drain "+name+" --wait")
 	case request.Force:
 		return a.begin(ctx, request, name+" is no longer a member:", name+" was not a member",
 			"all replicas exist again", "status --wait")
 	default:
 		return a.begin(ctx, request, name+" is being removed:", name+" was being removed already",
-			"it is no longer a member", "remove "+v.ID(n.ID)+" --wait")
+			"it is no longer a member", "remove "+name+" --wait")
 	}
 }
 
@@ -214,7 +215,7 @@ func (a *app) clusterTransferCommand() *cobra.Command {
 		Short: "Transfer the leadership of a partition to a node",
 		Long: `Make a node the leader of a partition. It must have an up-to-date replica. Later, the cluster
 may move the leadership again to balance the nodes.`,
-		Example: `  vega-client cluster transfer 12 3f2a
+		Example: `  vega-client cluster transfer 12 db3
   vega-client cluster transfer 12 10.0.0.3:8342`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := strconv.Atoi(args[0])
@@ -229,8 +230,8 @@ may move the leadership again to balance the nodes.`,
 				return usagef("PARTITION %d: the cluster has partitions 0 to %d", p, len(v.Status.Partitions)-1)
 			}
 			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminTransfer, Node: n.ID, Partition: &p},
-				fmt.Sprintf("the leadership of partition %d moves to %s", p, v.Name(n.ID)),
-				fmt.Sprintf("partition %d was already led by %s", p, v.Name(n.ID)))
+				fmt.Sprintf("the leadership of partition %d moves to %s", p, n.Name),
+				fmt.Sprintf("partition %d was already led by %s", p, n.Name))
 		},
 	}
 }

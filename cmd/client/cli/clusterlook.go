@@ -72,7 +72,7 @@ func (a *app) printStatus(st *wire.ClusterStatus) error {
 
 // statusText returns the whole status as text.
 func statusText(v *view, l layout, now time.Time) string {
-	text := v.summaryText(l.style, status.Judge(v.Status)) + "\n" + v.nodesTable(l, now)
+	text := v.summaryText(l, status.Judge(v.Status)) + "\n" + v.nodesTable(l, now)
 	if len(v.Status.Moves) > 0 {
 		text += "\n" + v.movesTable(l)
 	}
@@ -82,15 +82,22 @@ func statusText(v *view, l layout, now time.Time) string {
 // layout has what a table needs to know of the output.
 type layout struct {
 	style
-	width int
+	width   int
+	verbose bool // with ids, epochs, terms and protocol versions
 }
 
 // layout returns that of standard output. In a pipe, nothing is shortened.
 func (a *app) layout() layout {
 	if a.env.OutTerminal {
-		return layout{a.outStyle(), a.env.Width()}
+		return layout{a.outStyle(), a.env.Width(), a.verbose}
 	}
-	return layout{width: math.MaxInt}
+	return layout{width: math.MaxInt, verbose: a.verbose}
+}
+
+// withVerbose adds the flag --verbose to a command.
+func (a *app) withVerbose(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolVar(&a.verbose, "verbose", false, "also print internal numbers, such as ids and terms")
+	return cmd
 }
 
 func (a *app) clusterNodesCommand() *cobra.Command {
@@ -101,7 +108,7 @@ func (a *app) clusterNodesCommand() *cobra.Command {
 memory, and how many log entries it has not applied yet (lag). With --json, each node is an
 object with more fields, such as its peer address and admin address.`,
 		Example: `  vega-client cluster nodes
-  vega-client --json cluster nodes | jq -r 'select(.state == "down") | .id'`,
+  vega-client --json cluster nodes | jq -r 'select(.state == "down") | .name'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			st, err := a.clusterStatus(cmd.Context())
 			if err != nil {
@@ -125,7 +132,7 @@ func (a *app) clusterPartitionsCommand() *cobra.Command {
 has no vote yet. ! marks a replica on a node that is down.`,
 		Example: `  vega-client cluster partitions
   vega-client cluster partitions --problems
-  vega-client cluster partitions --node 10.0.0.3:8342
+  vega-client cluster partitions --node db3
   vega-client --json cluster partitions | jq -r 'select(.moving) | .number'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			st, err := a.clusterStatus(cmd.Context())

@@ -29,11 +29,13 @@ func (s style) verdict(v status.Verdict, text string) string {
 }
 
 // summaryText returns the first lines of a status.
-func (v *view) summaryText(s style, h status.Health) string {
+func (v *view) summaryText(s layout, h status.Health) string {
 	st := v.Status
 	var out strings.Builder
-	fmt.Fprintf(&out, "cluster %s at epoch %d is %s\n", s.bold(st.ClusterID[:min(status.ShortID, len(st.ClusterID))]),
-		st.Epoch, s.verdict(h.Verdict, h.Verdict.String()))
+	fmt.Fprintf(&out, "the cluster is %s\n", s.verdict(h.Verdict, h.Verdict.String()))
+	if s.verbose {
+		fmt.Fprintf(&out, "  id %s, epoch %d, peer protocol %d\n", st.ClusterID, st.Epoch, st.PeerProtocol)
+	}
 	keys := int64(0)
 	bytes := int64(0)
 	members := 0
@@ -49,16 +51,13 @@ func (v *view) summaryText(s style, h status.Health) string {
 	fmt.Fprintf(&out, "  %s, %s, %s wanted of each; %s, %s of memory\n", countOf(members, "node"),
 		countOf(len(st.Partitions), "partition"), countOf(max(st.Replicas, 1), "replica"),
 		countOf(keys, "key"), byteSize(bytes))
-	leader := v.idOr(st.Meta.Leader, "nobody")
+	leader := v.nameOr(st.Meta.Leader, "nobody")
 	voters := make([]string, len(st.Meta.Voters))
 	for i, id := range st.Meta.Voters {
-		voters[i] = v.ID(id)
+		voters[i] = v.Name(id)
 	}
-	fmt.Fprintf(&out, "  meta group led by %s, voters %s", leader, strings.Join(voters, " "))
-	if st.PeerProtocol > 0 {
-		fmt.Fprintf(&out, "; peer protocol %d", st.PeerProtocol)
-	}
-	fmt.Fprintln(&out)
+	slices.Sort(voters)
+	fmt.Fprintf(&out, "  meta group led by %s, voters %s\n", leader, strings.Join(voters, " "))
 	if st.ChangeLog != nil {
 		fmt.Fprintf(&out, "  %s\n", status.ChangeLogReach(st.ChangeLog, time.UnixMilli(st.TimeMs)))
 	}
@@ -86,33 +85,39 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 		leftAligned("node"), flexible("address", 15),
 		flexible("zone", 4), flexible("state", 8),
 		{head: "leads"}, {head: "replicas"}, {head: "keys"}, {head: "memory"}, {head: "lag"}, {head: "joined"},
-		flexible("version", 7),
+		flexible("version", 7), leftAligned("id"),
 	}
 	var rows [][]cell
 	zones, joined := false, false
 	for i := range v.Status.Nodes {
 		n := &v.Status.Nodes[i]
 		zones, joined = zones || n.Zone != "", joined || n.Joined > 0
-		row := plainCells(v.ID(n.ID), cmp.Or(n.Addr, "–"), n.Zone, n.State,
+		row := plainCells(n.Name, cmp.Or(n.Addr, "–"), n.Zone, n.State,
 			status.Thousands(n.Leads), status.Thousands(n.Replicas),
-			compact(n.Keys), byteSize(n.Bytes), compact(int64(n.AppliedLag)), v.joined(n, now), n.Version)
+			compact(n.Keys), byteSize(n.Bytes), compact(int64(n.AppliedLag)), v.joined(n, now),
+			n.Version, n.ID)
 		row[0].paint = style.bold
 		row[3] = v.nodeState(n, now)
 		rows = append(rows, row)
 	}
-	omit := func(column int) {
-		columns = slices.Delete(columns, column, column+1)
-		for i := range rows {
-			rows[i] = slices.Delete(rows[i], column, column+1)
-		}
+	if !l.verbose {
+		columns = omit(columns, rows, 11)
 	}
 	if !joined {
-		omit(9)
+		columns = omit(columns, rows, 9)
 	}
 	if !zones {
-		omit(2)
+		columns = omit(columns, rows, 2)
 	}
 	return l.table(columns, rows)
+}
+
+// omit deletes a column from the rows, and returns the remaining columns.
+func omit(columns []column, rows [][]cell, at int) []column {
+	for i := range rows {
+		rows[i] = slices.Delete(rows[i], at, at+1)
+	}
+	return slices.Delete(columns, at, at+1)
 }
 
 // joined returns how long ago a node became a member.
@@ -170,11 +175,14 @@ func (v *view) partitionsTable(l layout, partitions []*wire.PartitionStatus) str
 	var rows [][]cell
 	for _, p := range partitions {
 		row := plainCells(strconv.Itoa(p.Number), status.Slots(p),
-			v.idOr(p.Leader, "–"), strconv.FormatUint(p.Term, 10),
+			v.nameOr(p.Leader, "–"), strconv.FormatUint(p.Term, 10),
 			compact(p.Keys), byteSize(p.Bytes), v.followers(p), "")
 		text, state := v.PartitionState(p)
 		row[7] = cell{text, func(s style, text string) string { return s.verdict(state, text) }}
 		rows = append(rows, row)
+	}
+	if !l.verbose {
+		columns = omit(columns, rows, 3)
 	}
 	return l.table(columns, rows)
 }
@@ -194,7 +202,7 @@ func (v *view) followers(p *wire.PartitionStatus) string {
 		case r.Role == wire.ReplicaLearner:
 			mark = "+"
 		}
-		list = append(list, mark+v.ID(r.Node))
+		list = append(list, mark+v.Name(r.Node))
 	}
 	return strings.Join(list, " ")
 }
@@ -226,7 +234,7 @@ func (v *view) movesTable(l layout) string {
 		if m.BytesTotal > 0 {
 			moved = byteSize(m.BytesDone) + " of " + byteSize(m.BytesTotal)
 		}
-		row := plainCells(strconv.Itoa(m.Partition), v.idOr(m.From, "–"), v.idOr(m.To, "–"), m.Step,
+		row := plainCells(strconv.Itoa(m.Partition), v.nameOr(m.From, "–"), v.nameOr(m.To, "–"), m.Step,
 			shortBar(m.Percent/100), fmt.Sprintf("%.0f %%", m.Percent),
 			moved, byteSize(m.BytesPerSecond)+"/s", left)
 		row[4].paint = style.cyan
@@ -283,12 +291,12 @@ func shortBar(share float64) string {
 	return strings.Repeat("█", full) + strings.Repeat("░", width-full)
 }
 
-// idOr returns the short id of a node, or none if id is empty.
-func (v *view) idOr(id, none string) string {
+// nameOr returns the name of a node, or none if id is empty.
+func (v *view) nameOr(id, none string) string {
 	if id == "" {
 		return none
 	}
-	return v.ID(id)
+	return v.Name(id)
 }
 
 // since formats the time since a moment in unix ms, in whole seconds.

@@ -46,7 +46,7 @@ func threeNodes() wire.ClusterStatus {
 	ids := []string{nodeA, nodeB, nodeC}
 	for i, id := range ids {
 		port := string(rune('1' + i))
-		st.Nodes = append(st.Nodes, wire.NodeStatus{ID: id, Addr: "10.0.0." + port + ":8342", PeerAddr: "10.0.0." + port + ":8344", Capacity: 1,
+		st.Nodes = append(st.Nodes, wire.NodeStatus{ID: id, Name: "db" + port, Addr: "10.0.0." + port + ":8342", PeerAddr: "10.0.0." + port + ":8344", Capacity: 1,
 			Zone: "rack-" + port, State: wire.NodeActive, Version: "0.4.0", Meta: wire.ReplicaVoter, Replicas: 8, Target: 8, Keys: 12000, Bytes: 3 << 20})
 	}
 	for p := range 8 {

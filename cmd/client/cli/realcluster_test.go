@@ -48,7 +48,7 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		w.run(t, "set", "later", "entry").want(t, exitOK, "~\n", "")
 		w.run(t, "backup", dir+"2").want(t, exitOK, "~6 partitions with 1,00", "")
 		w.run(t, "backup", "verify", dir+"2").want(t, exitOK, "~is complete and correct: 6 partitions", "")
-		w.run(t, "cluster", "status", "--check").want(t, exitNotYet, "~ is down", "")
+		w.run(t, "cluster", "status", "--check").want(t, exitNotYet, "~node node3 is down", "")
 		if _, err := c.Restart(2); err != nil {
 			t.Fatal(err)
 		}
@@ -74,12 +74,12 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		}
 		w.run(t, "cluster", "rebalance", "--wait").want(t, exitOK, "~the cluster is balanced", "")
 		w.run(t, "cluster", "status", "--wait", "--within", "2m").want(t, exitOK, "~4 nodes", "")
-		r := w.run(t, "--json", "cluster", "partitions", "--node", added.Addr())
+		r := w.run(t, "--json", "cluster", "partitions", "--node", "node4")
 		var p wire.PartitionStatus
 		if err := json.NewDecoder(strings.NewReader(r.out)).Decode(&p); err != nil || len(p.Replicas) != 3 {
 			t.Fatalf("%v %+v %s", err, p, r.err)
 		}
-		w.run(t, "cluster", "transfer", strconv.Itoa(p.Number), added.Addr()).want(t, exitOK, "~partition ", "")
+		w.run(t, "cluster", "transfer", strconv.Itoa(p.Number), "node4").want(t, exitOK, "~partition ", "")
 		w.run(t, "cluster", "remove", added.Addr(), "--wait", "--within", "2m").want(t, exitOK, "~is no longer a member", "")
 		w.run(t, "cluster", "status", "--wait", "--within", "2m").want(t, exitOK, "~3 nodes", "")
 		w.run(t, "dbsize").want(t, exitOK, "1003\n", "")

@@ -77,9 +77,10 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	if inCluster {
 		replicas := min(f.Cluster.Replicas, len(f.Cluster.Members))
 		fmt.Fprintf(w,
-			"Ready after %s: one of %d nodes of the cluster %.8s. "+
+			"Ready after %s: %s is one of %d nodes of the cluster. "+
 				"A write is acknowledged when %d of the %d replicas of its partition have it.",
-			took.Round(time.Millisecond), len(f.Cluster.Members), f.Node.ClusterID, replicas/2+1, replicas)
+			took.Round(time.Millisecond), f.Cluster.NameOf(f.Node.NodeID), len(f.Cluster.Members),
+			replicas/2+1, replicas)
 	} else {
 		fmt.Fprintf(w, "Ready after %s with %s in %s.", took.Round(time.Millisecond),
 			status.CountOf(f.Node.Keys, "key"), status.CountOf(f.Node.Partitions, "partition"))

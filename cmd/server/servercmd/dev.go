@@ -80,8 +80,8 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 	w := env.Stdout
 	fmt.Fprintf(w, "VegaDB %s: a cluster of %d nodes in one process, for experiments\n",
 		vegadb.Build(), len(cluster.Nodes()))
-	for i, node := range cluster.Nodes() {
-		fmt.Fprintf(w, "  node %d   %s", i+1, node.Addr())
+	for _, node := range cluster.Nodes() {
+		fmt.Fprintf(w, "  %-8s %s", node.Facts().Node.Name, node.Addr())
 		if a := node.RedisClusterAddr(); a != "" {
 			fmt.Fprintf(w, ", Redis Cluster %s", a)
 		}

@@ -56,7 +56,7 @@ func (n *fakeNode) AdminAddr() string        { return n.cfg.AdminAddr }
 func (n *fakeNode) PeerAddr() string         { return "127.0.0.1:8344" }
 func (n *fakeNode) RedisClusterAddr() string { return "127.0.0.1:8345" }
 func (n *fakeNode) Facts() stats.Facts {
-	return stats.Facts{Node: stats.Node{Keys: 1, Partitions: 64, ClusterID: "0b7d3f1e9a8c4d6fb1a2c3d4e5f60718"}, Cluster: n.cluster}
+	return stats.Facts{Node: stats.Node{Keys: 1, Partitions: 64, NodeID: "0b7d"}, Cluster: n.cluster}
 }
 func (n *fakeNode) Progress() (string, int64, int64) {
 	if n.progress == nil {

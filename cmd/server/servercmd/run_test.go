@@ -241,7 +241,7 @@ func TestBanner_SaysWhereAndWhatIsPromised(t *testing.T) {
 		"alone":         {func(*config.Server) {}, []string{"peers    127.0.0.1:8344; other nodes join with --join 127.0.0.1:8344\n", "with 1 key in 64 partitions"}, []string{"cluster status"}},
 		"with a secret": {func(c *config.Server) { c.ClusterSecretFile = "the.secret" }, []string{"other nodes join with --join 127.0.0.1:8344 and a copy of the.secret\n"}, nil},
 		"member": {func(c *config.Server) { c.Join = "10.0.0.1:8344" }, []string{
-			"peers    127.0.0.1:8344, of the cluster at 10.0.0.1:8344\n", "one of 4 nodes of the cluster 0b7d3f1e.", "when 2 of the 3 replicas of its partition have it",
+			"peers    127.0.0.1:8344, of the cluster at 10.0.0.1:8344\n", "db1 is one of 4 nodes of the cluster.", "when 2 of the 3 replicas of its partition have it",
 			"vega-client cluster status\n", "redis-cli -p 8342 get greeting\n",
 		}, []string{"others join"}},
 		"open": {func(c *config.Server) { c.AllowNoAuth, c.Fsync = true, "everysec" }, []string{"allow-no-auth", "may lose that second"}, nil},
@@ -253,7 +253,7 @@ func TestBanner_SaysWhereAndWhatIsPromised(t *testing.T) {
 			node.cfg.Server = c
 			node.cluster = &stats.Cluster{Replicas: 3, Members: make([]stats.Member, 1)}
 			if name == "member" {
-				node.cluster.Members = make([]stats.Member, 4)
+				node.cluster.Members = []stats.Member{{}, {ID: "0b7d", Name: "db1"}, {}, {}}
 			}
 			var b strings.Builder
 			writeBanner(&b, c, node)

@@ -37,7 +37,7 @@ func ReplicasPlaced(st *wire.ClusterStatus) error {
 	active := map[string]bool{}
 	for _, n := range st.Nodes {
 		if n.UsersProblem != "" {
-			return fmt.Errorf("node %s: %s", n.ID, n.UsersProblem)
+			return fmt.Errorf("node %s: %s", n.Name, n.UsersProblem)
 		}
 		if MayHold(&n) && n.State != wire.NodeDown {
 			active[n.ID] = true

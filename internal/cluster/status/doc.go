@@ -3,7 +3,7 @@
 // console share it.
 //
 //	v := status.New(st)       // st is the reply to the administrative operation status
-//	h := status.Judge(st)     // "degraded: node 3f2a11c0 (10.0.0.1:8342) is down"
+//	h := status.Judge(st)     // "degraded: node db1 is down"
 //	v.Warnings(&request)      // "without it there are 2 nodes: each partition will have 2 replicas instead of 3"
 //
 // It does no I/O and has no clock.

@@ -131,32 +131,40 @@ func (h *Health) becauseOf(partitions []int, v Verdict, problem string) {
 }
 
 func (h *Health) judgeNodes(v *View) {
+	upgraded := 0
 	for i := range v.Status.Nodes {
 		n := &v.Status.Nodes[i]
 		switch n.State {
 		case wire.NodeRemoved:
 			continue
 		case wire.NodeDown:
-			h.because(Degraded, "node %s is down", v.Name(n.ID))
+			h.because(Degraded, "node %s is down", n.Name)
 		case wire.NodeDraining:
-			h.noteEmptying(v, n)
+			h.noteEmptying(n)
 		case wire.NodeJoining:
-			h.note("node %s is joining", v.Name(n.ID))
+			h.note("node %s is joining", n.Name)
+		}
+		if n.NewerProtocol > v.Status.PeerProtocol {
+			upgraded++
 		}
 		if len(n.Damaged) > 0 {
 			h.because(Degraded, "node %s has damaged replicas, which the other nodes will replace: %s",
-				v.Name(n.ID), partitionList(n.Damaged))
+				n.Name, partitionList(n.Damaged))
 		}
 		if n.UsersProblem != "" {
-			h.because(Degraded, "node %s has an error: %s", v.Name(n.ID), n.UsersProblem)
+			h.because(Degraded, "node %s has an error: %s", n.Name, n.UsersProblem)
 		}
 		if n.ClockJumps > 0 {
 			h.note("the clock of node %s has jumped %s since the node started; its log says when",
-				v.Name(n.ID), CountOf(n.ClockJumps, "time"))
+				n.Name, CountOf(n.ClockJumps, "time"))
 		}
 		if n.Admission == wire.AdmitAnyone {
-			h.note("node %s accepts any other node without a proof: give the cluster a secret", v.Name(n.ID))
+			h.note("node %s accepts any other node without a proof: give the cluster a secret", n.Name)
 		}
+	}
+	if upgraded > 0 {
+		h.note("%s can use a newer protocol between nodes: the cluster changes to it when all nodes can",
+			CountOf(upgraded, "node"))
 	}
 	for _, d := range v.Differences() {
 		if d.Name == Version {
@@ -168,14 +176,14 @@ func (h *Health) judgeNodes(v *View) {
 }
 
 // noteEmptying adds how many replicas a drained node still has.
-func (h *Health) noteEmptying(v *View, n *wire.NodeStatus) {
+func (h *Health) noteEmptying(n *wire.NodeStatus) {
 	switch {
 	case n.Leaving:
-		h.note("node %s is being removed: %s left", v.Name(n.ID), CountOf(n.Replicas, "replica"))
+		h.note("node %s is being removed: %s left", n.Name, CountOf(n.Replicas, "replica"))
 	case n.Replicas == 0:
-		h.note("node %s is drained: it is empty, until vega-client cluster undrain", v.Name(n.ID))
+		h.note("node %s is drained: it is empty, until vega-client cluster undrain", n.Name)
 	default:
-		h.note("node %s is draining: %s left", v.Name(n.ID), CountOf(n.Replicas, "replica"))
+		h.note("node %s is draining: %s left", n.Name, CountOf(n.Replicas, "replica"))
 	}
 }
 

@@ -75,7 +75,7 @@ func (v *View) Transactions() (lines []string) {
 	}
 	coordinator, leaders := "nobody", "spread over the nodes"
 	if p := v.Status.Partitions; len(p) > 0 && p[0].Leader != "" {
-		coordinator = v.ID(p[0].Leader)
+		coordinator = v.Name(p[0].Leader)
 	}
 	if t.LeadersTogether {
 		leaders = "kept together on its node"

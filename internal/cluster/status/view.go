@@ -3,56 +3,36 @@ package status
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// View is a status with its nodes by id, and short names for them.
+// View is a status with its nodes by id.
 type View struct {
 	Status *wire.ClusterStatus
 	nodes  map[string]*wire.NodeStatus
-	short  map[string]string
 }
 
-// ShortID is the minimum number of digits that are shown of a node id.
+// ShortID is the number of digits that are shown of an id.
 const ShortID = 8
 
 // New prepares a status.
 func New(st *wire.ClusterStatus) *View {
-	v := &View{Status: st, nodes: map[string]*wire.NodeStatus{}, short: map[string]string{}}
-	var ids []string
+	v := &View{Status: st, nodes: map[string]*wire.NodeStatus{}}
 	for i := range st.Nodes {
 		v.nodes[st.Nodes[i].ID] = &st.Nodes[i]
-		ids = append(ids, st.Nodes[i].ID)
-	}
-	for _, id := range ids {
-		n := min(ShortID, len(id))
-		for n < len(id) && slices.ContainsFunc(ids, func(other string) bool {
-			return other != id && strings.HasPrefix(other, id[:n])
-		}) {
-			n++
-		}
-		v.short[id] = id[:n]
 	}
 	return v
 }
 
-// ID returns the shortest unique prefix of a node id.
-func (v *View) ID(node string) string {
-	if s, ok := v.short[node]; ok {
-		return s
+// Name returns the name of the node with an id. If the status lacks the node, it returns the first digits of
+// the id.
+func (v *View) Name(id string) string {
+	if n := v.nodes[id]; n != nil {
+		return n.Name
 	}
-	return node[:min(ShortID, len(node))]
-}
-
-// Name returns the id and address of a node.
-func (v *View) Name(node string) string {
-	if n := v.nodes[node]; n != nil && n.Addr != "" {
-		return v.ID(node) + " (" + n.Addr + ")"
-	}
-	return v.ID(node)
+	return id[:min(ShortID, len(id))]
 }
 
 // Node returns a node, or nil if the status does not contain it.

@@ -213,7 +213,7 @@ func (t *Transport) checkHello(h hello) (*peer, *RefusedError) {
 	case h.to.IsZero() && h.purpose != purposeCall:
 		return refuse(BadRequest, "the hello does not say who is expected here")
 	case !h.to.IsZero() && h.to != self:
-		return refuse(WrongNode, "node %s lives at this address, not %s", self, h.to)
+		return refuse(WrongNode, "node %s lives at this address, not node %s", self, h.to)
 	case nonMember:
 		return nil, nil
 	}

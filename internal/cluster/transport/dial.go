@@ -91,7 +91,7 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 		return answer{}, fmt.Errorf("%s: chose version %d of the peer protocol, versions %d to %d were offered",
 			addr, a.version, h.lowest, h.highest)
 	case !to.IsZero() && a.node != to:
-		return answer{}, fmt.Errorf("%s: node %s answered, not %s", addr, a.node, to)
+		return answer{}, fmt.Errorf("%s: node %s answered, not node %s", addr, a.node, to)
 	case !h.cluster.IsZero() && a.cluster != h.cluster:
 		return answer{}, fmt.Errorf("%s: a node of another cluster answered", addr)
 	}

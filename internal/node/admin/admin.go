@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -88,6 +89,9 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 		return a.change(ctx, &meta.Resume{}, "")
 	case wire.AdminTransfer:
 		changed, err := a.Transfer(ctx, *r.Partition, node)
+		if refusal, ok := errors.AsType[*wire.Error](err); ok {
+			err = wire.NewError(refusal.Status, a.Meta.WithNames(refusal.Text))
+		}
 		if err != nil {
 			return nil, err
 		}

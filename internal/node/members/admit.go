@@ -34,14 +34,15 @@ func (m *Member) handleJoin(ctx context.Context, body []byte) ([]byte, error) {
 	if known != nil && known.Boot != op.Node.Boot && m.Peers.Alive(known.ID, known.Boot) {
 		// At the same address, the node was restarted while it joined.
 		return json.Marshal(joinReply{verdict: verdict{Conflict: known.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
-			"a node with the id %v is running at %s: is this a copy of its data directory? Start it with a new one",
-			known.ID, known.PeerAddr)}})
+			"the node %s has the same id, and is running at %s: is this a copy of its data directory? "+
+				"Start it with a new one",
+			m.Meta.NameOf(known.ID), known.PeerAddr)}})
 	}
 	if group, voter := findVote(m.Meta.View(), op.Node.ID); voter {
 		return json.Marshal(joinReply{verdict: verdict{Text: fmt.Sprintf(
 			"the node %v votes in group %d already, and "+lostDataText+": its data directory has lost what was in it; "+
 				"remove that node from the cluster, and start it with a new, empty data directory",
-			op.Node.ID, group)}})
+			m.Meta.NameOf(op.Node.ID), group)}})
 	}
 	resume := m.Jobs.drain(ctx)
 	defer resume()

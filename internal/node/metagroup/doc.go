@@ -7,6 +7,8 @@
 //	result, err := r.Propose(ctx, &meta.Pause{})  // on any member: Raft forwards it to the leader
 //	ok := r.Sync(ctx, time.Second)                // a linearizable read: View is current afterwards
 //
+// Lower layers know nodes only by id. Logger and WithNames put the names into their texts (names.go).
+//
 // A log entry is the log time (8 bytes) and a command, encoded by package meta. A snapshot has:
 //
 //	length u32 | the group's Raft configuration, of that length | meta.State

@@ -36,6 +36,8 @@ type Replica struct {
 
 	view    atomic.Pointer[meta.State] // a copy of state
 	current atomic.Bool
+
+	formerNames sync.Map // ring.NodeID → string: the last names of removed members
 }
 
 // New returns a replica without a state. rand makes the idempotency keys of proposals, and now their log
@@ -136,7 +138,7 @@ func (r *Replica) replace(group *statemachine.Group, state *meta.State, timestam
 	r.group = group
 	r.state = state
 	r.timestamp = timestamp
-	r.view.Store(state.Clone())
+	r.publish()
 	r.mu.Unlock()
 	r.changed(r.View())
 }
@@ -185,7 +187,7 @@ func (r *Replica) Apply(index, term uint64, entry []byte, _ raftgroup.Waiter) er
 		return err
 	}
 	r.group.Advance(index, term, nil)
-	r.view.Store(r.state.Clone())
+	r.publish()
 	r.answerProposer(entry[timestampBytes:], result)
 	r.mu.Unlock()
 	r.changed(r.View())

@@ -51,6 +51,7 @@ func (r *Replica) ProposeAs(ctx context.Context, id meta.RequestID, op meta.Op) 
 			r.loop.Do(func() { r.loop.ProposeMeta(entry) })
 			again.Reset(time.Second)
 		case result := <-outcome:
+			result.Text = r.WithNames(result.Text)
 			return result, nil
 		case <-ctx.Done():
 			return meta.Result{}, fmt.Errorf(

@@ -129,8 +129,8 @@ func (n *Network) Admission() string { return n.admission }
 // admit refuses removed members.
 func (n *Network) admit(node ring.NodeID, _ uint64) error {
 	if view := n.meta.View(); view != nil && view.Tombstoned(node) {
-		return fmt.Errorf(
-			"the node %v was removed from the cluster: it can come back with a new data directory and --join", node)
+		return fmt.Errorf("the node %s was removed from the cluster: "+
+			"it can come back with a new data directory and --join", n.meta.NameOf(node))
 	}
 	return nil
 }

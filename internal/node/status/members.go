@@ -18,6 +18,7 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 		self := m.ID == o.leaders.Self()
 		member := stats.Member{
 			ID:        m.ID.String(),
+			Name:      o.view.NameOf(&m),
 			Self:      self,
 			Addr:      m.Addr,
 			PeerAddr:  m.PeerAddr,

@@ -117,6 +117,7 @@ func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 		if !answers {
 			node.Replicas = shares.replicas[m.ID]
 		}
+		node.Name = o.view.NameOf(&m)
 		o.describeMember(&node, &m, answers)
 		node.Meta, node.Target = shares.metaRoles[m.ID], shares.targets[m.ID]
 		nodes = append(nodes, node)
@@ -152,7 +153,6 @@ func sharesOf(view *meta.State) shares {
 // report a healthy cluster too early.
 func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, answers bool) {
 	s.ID = m.ID.String()
-	s.Name = o.view.NameOf(m)
 	s.Addr = m.Addr
 	s.PeerAddr = m.PeerAddr
 	s.AdminAddr = m.AdminAddr

@@ -53,13 +53,13 @@ func archiveStatus(view *meta.State, partitions []wire.PartitionStatus, all repo
 		case !answers:
 			continue
 		case r.Archive == nil:
-			s.Error = fmt.Sprintf("node %s uploads nothing: it lacks the setting so far", m.Addr)
+			s.Error = fmt.Sprintf("node %s uploads nothing: it lacks the setting so far", view.NameOf(&m))
 			continue
 		case r.Archive.Error != "":
-			s.Error = fmt.Sprintf("node %s: %s", m.Addr, r.Archive.Error)
+			s.Error = fmt.Sprintf("node %s: %s", view.NameOf(&m), r.Archive.Error)
 		}
 		if r.Archive.Problem != "" {
-			s.Problem = fmt.Sprintf("node %s: %s", m.Addr, r.Archive.Problem)
+			s.Problem = fmt.Sprintf("node %s: %s", view.NameOf(&m), r.Archive.Problem)
 		}
 		s.LagMs = max(s.LagMs, r.Archive.LagMs)
 		for _, p := range r.Partitions {

@@ -19,8 +19,8 @@ var self, second, third = ring.NodeID{1}, ring.NodeID{2}, ring.NodeID{3}
 
 // threeNodes returns the first of three nodes that all have a replica of two partitions. It has heard no peer.
 func threeNodes() observer {
-	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: self}, 2, 3)
-	view.Members = append(view.Members, meta.Member{ID: second, Addr: "second:6379"}, meta.Member{ID: third})
+	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: self, Name: "db1"}, 2, 3)
+	view.Members = append(view.Members, meta.Member{ID: second, Name: "db2"}, meta.Member{ID: third, Name: "db3"})
 	replicas := []meta.Replica{{Node: self, ID: 1}, {Node: second, ID: 2}, {Node: third, ID: 3}}
 	for i := range view.Placements {
 		view.Placements[i] = meta.Placement{Target: replicas, Actual: replicas, NextID: 4}
@@ -72,7 +72,7 @@ func TestMerge_ArchiveIsCompleteOnlyIfThatOfEveryLeaderIs(t *testing.T) {
 	a, b := leading(self, 1, 0), leading(second, 1, 1)
 	a.Archive = &wire.ArchiveStatus{Place: "/archive", Complete: true, LagMs: 10}
 	b.Archive = &wire.ArchiveStatus{Place: "/archive", LagMs: 30, Error: "no space"}
-	if s := o.merge(reports{self: a, second: b}).Archive; s.Complete || s.LagMs != 30 || s.Error != "node second:6379: no space" {
+	if s := o.merge(reports{self: a, second: b}).Archive; s.Complete || s.LagMs != 30 || s.Error != "node db2: no space" {
 		t.Errorf("%+v", s)
 	}
 	b.Archive = a.Archive

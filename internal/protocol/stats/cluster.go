@@ -41,6 +41,7 @@ type Transactions struct {
 // Member is a node of the cluster.
 type Member struct {
 	ID        string    `json:"id"`
+	Name      string    `json:"name"`           // unique among the members
 	Self      bool      `json:"self,omitempty"` // it is the node that answers this request
 	Addr      string    `json:"addr"`
 	PeerAddr  string    `json:"peer_addr"`
@@ -65,6 +66,18 @@ func (c *Cluster) CountMembers(state string) (n int) {
 		}
 	}
 	return n
+}
+
+// NameOf returns the name of the member with an id, or else the id. c may be nil.
+func (c *Cluster) NameOf(id string) string {
+	if c != nil {
+		for i := range c.Members {
+			if c.Members[i].ID == id {
+				return c.Members[i].Name
+			}
+		}
+	}
+	return id
 }
 
 // Move is a partition that is being moved from one node to another.

@@ -44,6 +44,7 @@ type Facts struct {
 // Node describes the node and its data.
 type Node struct {
 	Version    string           `json:"version"`
+	Name       string           `json:"name"` // the setting, or the host name; other members may have it too
 	NodeID     string           `json:"node_id"`
 	ClusterID  string           `json:"cluster_id"`
 	Addr       string           `json:"addr"`

@@ -14,7 +14,7 @@ import (
 func About(f stats.Facts, now time.Time) (rows [][2]string) {
 	row := func(name, text string) { rows = append(rows, [2]string{name, text}) }
 	row("version", f.Node.Version)
-	row("node", f.Node.NodeID)
+	row("name", f.Node.Name)
 	row("client port", f.Node.Addr)
 	row("up for", now.Sub(f.Node.StartedAt).Round(time.Second).String())
 	row("a write is acknowledged", promiseOf(&f))
@@ -35,7 +35,6 @@ func About(f stats.Facts, now time.Time) (rows [][2]string) {
 		}
 	}
 	if c := f.Cluster; c != nil && len(c.Members) > 0 {
-		row("cluster", f.Node.ClusterID)
 		row("groups", groupsText(&c.Raft))
 	}
 	return rows

@@ -142,7 +142,8 @@ func NodeMetrics(source Source) Collector {
 		s.Gauge("build_info", "Always 1; the labels say which version runs.", 1,
 			"version", f.Node.Version, "go_version", runtime.Version())
 		s.Gauge("node_info", "Always 1; the labels show the node and its guarantees for a write.", 1,
-			"node_id", f.Node.NodeID, "cluster_id", f.Node.ClusterID, "durability", f.Node.Durability)
+			"name", f.Node.Name, "node_id", f.Node.NodeID, "cluster_id", f.Node.ClusterID,
+			"durability", f.Node.Durability)
 		s.Gauge("loading_ratio", "Progress of loading at start, 0 to 1.", f.State.Percent()/100)
 		if f.Cluster != nil {
 			reportCluster(s, f.Cluster)

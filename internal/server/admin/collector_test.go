@@ -43,7 +43,7 @@ func TestMetrics_ShowTheFacts(t *testing.T) {
 	w := get(t, newHandler(options(busyNode())), "/metrics", "", "")
 	wantContains(t, w.Body.String(),
 		"vegadb_ready 1\n", "vegadb_keys 1.234567e+06\n", "vegadb_keys_by_type{type=\"hash\"} 34567\n", "vegadb_memory_limit_bytes 2.147483648e+09\n", "vegadb_memory_refused_writes_total 3\n",
-		`vegadb_node_info{cluster_id="c-11",durability="always",node_id="n-7f"} 1`, `vegadb_build_info{go_version="go`,
+		`vegadb_node_info{cluster_id="c-11",durability="always",name="db1",node_id="n-7f"} 1`, `vegadb_build_info{go_version="go`,
 		`vegadb_tls_certificate_expiry_timestamp_seconds{port="data"} 1.8e+09`,
 		`vegadb_connections{protocol="resp"} 40`, `vegadb_connections_closed_total{reason="idle_timeout"} 1`,
 		`vegadb_log_refused_writes_total{reason="no_space"} 2`, `vegadb_snapshots_total{result="failed"} 1`,

@@ -25,7 +25,7 @@ func busyNode() *fake {
 	latency := stats.Histogram{BoundsSeconds: []float64{1e-6, 4e-6, 16e-6}, Counts: []uint64{900_000, 330_000, 4_560, 7}, SumSeconds: 2.5}
 	return &fake{stats.Facts{
 		State: stats.State{Ready: true},
-		Node: stats.Node{Version: "v1.2.3", NodeID: "n-7f", ClusterID: "c-11", Addr: "127.0.0.1:8342", StartedAt: time.Now().Add(-90 * time.Minute),
+		Node: stats.Node{Version: "v1.2.3", Name: "db1", NodeID: "n-7f", ClusterID: "c-11", Addr: "127.0.0.1:8342", StartedAt: time.Now().Add(-90 * time.Minute),
 			Durability: "always", Partitions: 64, Keys: 1234567, Types: map[string]int64{"hash": 34567, "string": 1200000}, Expiring: 89, Expired: 12, ClockJumps: 3, StandbyLag: new(0.25), Unusable: map[string]int64{"undo": 0}, Evicted: 4},
 		Memory: stats.Memory{UsedBytes: 300 << 20, LimitBytes: 2 << 30, RefusedWrites: 3},
 		Log: stats.Log{Segments: 3, DiskBytes: 192 << 20, LiveBytes: 100 << 20, Records: 55, Commits: 44, RefusedBusy: 1, RefusedNoSpace: 2,

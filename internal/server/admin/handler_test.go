@@ -71,11 +71,11 @@ func TestAbout_DescribesANode(t *testing.T) {
 		}
 		return all
 	}
-	wantContains(t, text(busyNode().facts), "1\u00a0234\u00a0567", "300.0 MiB of 2.0 GiB", "1h30m0s", "c-11", "when 2 of 3 replicas have it on disk",
+	wantContains(t, text(busyNode().facts), "1\u00a0234\u00a0567", "300.0 MiB of 2.0 GiB", "1h30m0s", "name: db1", "when 2 of 3 replicas have it on disk",
 		"leads 34 of its 65 groups (partitions and meta group); follows in 31; 33 replicas elsewhere yet to catch up")
 	alone := busyNode()
 	alone.facts.Cluster = nil
-	if all := text(alone.facts); strings.Contains(all, "cluster") || !strings.Contains(all, "when it is on disk") {
+	if all := text(alone.facts); strings.Contains(all, "groups") || !strings.Contains(all, "when it is on disk") {
 		t.Errorf("a node without peers shows a cluster:\n%s", all)
 	}
 	wantContains(t, text(stats.Facts{}), "none since the start")

@@ -43,6 +43,7 @@ func (c *Console) admin(w http.ResponseWriter, r *http.Request) {
 	if !c.readAdmin(w, r, &request) {
 		return
 	}
+	node := c.recorder.lastFacts().Cluster.NameOf(request.Node) // before the request removes it
 	body := request.Append(nil)
 	reply, err := c.opts.Admin(r.Context(), userOf(r), body)
 	var coded *wire.Error
@@ -51,13 +52,13 @@ func (c *Console) admin(w http.ResponseWriter, r *http.Request) {
 	}
 	if !request.Reads() {
 		c.opts.Logger.Info("a user has changed the cluster in the console",
-			"operation", string(request.Op), "node", request.Node, "user", userOf(r).Name,
+			"operation", string(request.Op), "node", node, "user", userOf(r).Name,
 			"remote", r.RemoteAddr, "error", err)
 	}
 	if !request.Reads() && err == nil { // so the node has checked the texts
 		c.recorder.events.Add(metrics.Event{
 			At: c.opts.Clock().UnixMilli(), Kind: "command", Text: "cluster " + string(request.Op),
-			Subject: request.Key + request.Node, User: userOf(r).Name, Remote: r.RemoteAddr,
+			Subject: request.Key + node, User: userOf(r).Name, Remote: r.RemoteAddr,
 		})
 	}
 	respond(w, json.RawMessage(reply), err)

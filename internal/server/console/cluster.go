@@ -50,8 +50,6 @@ type Cluster struct {
 // Node is a member of the cluster.
 type Node struct {
 	wire.NodeStatus
-	Short string `json:"short"`          // the first digits of its id
-	Name  string `json:"name"`           // with its address
 	Self  bool   `json:"self"`           // the node that answers
 	Leads bool   `json:"leads_meta"`     // it leads the meta group
 	Link  string `json:"link,omitempty"` // its console, if other machines can reach it
@@ -143,8 +141,6 @@ func describe(v *status.View) *Cluster {
 		place[n.ID] = len(out.Nodes)
 		out.Nodes = append(out.Nodes, Node{
 			NodeStatus: *n,
-			Short:      v.ID(n.ID),
-			Name:       v.Name(n.ID),
 			Self:       n.ID == st.Node,
 			Leads:      n.ID == st.Meta.Leader,
 			Link:       link(n),

@@ -32,7 +32,7 @@ func seenByAll(e metrics.Event) bool {
 // the time of the next sample, and a state that ends before that sample is missed.
 type eventFinder struct {
 	metrics.Events
-	members    map[string]string // the state by id; nil: the node has not been a ready member yet
+	members    map[string]stats.Member // by id; nil: the node has not been a ready member yet
 	partitions int
 	won        uint64
 }
@@ -45,7 +45,7 @@ func (e *eventFinder) look(f *stats.Facts, now time.Time) {
 	add := func(kind, format string, args ...any) {
 		e.Add(metrics.Event{At: now.UnixMilli(), Kind: kind, Text: fmt.Sprintf(format, args...)})
 	}
-	won, members := f.Cluster.Raft.ElectionsWon, map[string]string{}
+	won, members := f.Cluster.Raft.ElectionsWon, map[string]stats.Member{}
 	if won > e.won {
 		add(eventElection, "won %s (each partition and the meta group elect their own leader)",
 			status.CountOf(won-e.won, "election"))
@@ -55,22 +55,28 @@ func (e *eventFinder) look(f *stats.Facts, now time.Time) {
 			f.Node.Partitions, status.CountOf(f.Node.Partitions-e.partitions, "split"))
 	}
 	for _, m := range f.Cluster.Members {
-		state := m.State
-		if !m.Self && state != wire.NodeRemoved && !m.LastHeard.IsZero() && now.Sub(m.LastHeard) > downAfter {
-			state = wire.NodeDown
+		if m.State == wire.NodeRemoved {
+			continue
 		}
-		members[m.ID] = state
-		name := fmt.Sprintf("node %.*s (%s)", status.ShortID, m.ID, m.Addr)
+		if !m.Self && !m.LastHeard.IsZero() && now.Sub(m.LastHeard) > downAfter {
+			m.State = wire.NodeDown
+		}
+		members[m.ID] = m
 		switch before, known := e.members[m.ID]; {
-		case e.members == nil || state == before:
-		case state == wire.NodeDown:
-			add(eventDown, "%s is down", name)
-		case !known && state != wire.NodeRemoved:
-			add(eventMember, "%s has joined", name)
-		case before == wire.NodeDown && state != wire.NodeRemoved:
-			add(eventMember, "%s is back", name)
+		case e.members == nil || m.State == before.State:
+		case m.State == wire.NodeDown:
+			add(eventDown, "node %s is down", m.Name)
+		case !known:
+			add(eventMember, "node %s has joined", m.Name)
+		case before.State == wire.NodeDown:
+			add(eventMember, "node %s is back", m.Name)
 		default:
-			add(eventMember, "%s is %s", name, state)
+			add(eventMember, "node %s is %s", m.Name, m.State)
+		}
+	}
+	for id, m := range e.members {
+		if _, stays := members[id]; !stays {
+			add(eventMember, "node %s is removed", m.Name)
 		}
 	}
 	e.members = members

@@ -142,19 +142,21 @@ func TestRecorder_ChangesOfTheClusterBecomeEvents(t *testing.T) {
 	c := &stats.Cluster{Member: true, Members: []stats.Member{{ID: nodeA, Self: true, State: "active"}}}
 	s.facts = stats.Facts{State: stats.State{Ready: true}, Node: stats.Node{Partitions: 4}, Cluster: c}
 	r := newRecorder(s, s.clock)
-	const b = "node b2b2b2b2 (b:1) "
+	const b = "node db2 "
 	for i, step := range []struct {
 		change func()
 		want   string
 	}{
 		{func() {}, ""},
-		{func() { c.Members = append(c.Members, stats.Member{ID: nodeB, Addr: "b:1", State: "active"}) }, b + "has joined"},
+		{func() { c.Members = append(c.Members, stats.Member{ID: nodeB, Name: "db2", State: "active"}) }, b + "has joined"},
 		{func() { c.Raft.ElectionsWon = 3 }, "won 3 elections (each partition and the meta group elect their own leader)"},
 		{func() { s.facts.Node.Partitions = 5 }, "the cluster has 5 partitions, after 1 split"},
 		{func() { c.Members[1].LastHeard = s.now.Add(-time.Minute) }, b + "is down"},
 		{func() { c.Members[1].State = "down" }, ""},
 		{func() { c.Members[1].State, c.Members[1].LastHeard = "active", s.now }, b + "is back"},
 		{func() { c.Members[1].State = "removed" }, b + "is removed"},
+		{func() { c.Members[1] = stats.Member{ID: nodeGone, Name: "db3", State: "draining"} }, "node db3 has joined"},
+		{func() { c.Members = c.Members[:1] }, "node db3 is removed"},
 	} {
 		s.now = s.now.Add(time.Second)
 		step.change()

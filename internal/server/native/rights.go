@@ -20,6 +20,9 @@ func (s *frontEnd) auditOp(req *wire.Request) {
 		if r.Decode(req.Body) != nil || r.Reads() || r.CompleteMs != 0 { // a follower reports several times a second
 			return
 		}
+		if r.Node != "" && s.conn.Shared.HasNode() {
+			r.Node = s.conn.Shared.Local.Admin.Stats().Cluster.NameOf(r.Node)
+		}
 		subject := strings.TrimSpace(string(r.Op) + " " + r.Key + r.Node) // the value of a setting may be a secret
 		switch r.Op {
 		case wire.AdminStandby:

@@ -40,7 +40,7 @@ func member(dir, name, join string) vegadb.Config {
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr, cfg.AdminAddr, cfg.PeerAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.DataDir, cfg.ClusterSecretFile = filepath.Join(dir, name), filepath.Join(dir, "secret")
-	cfg.Join, cfg.Partitions = join, 4
+	cfg.Name, cfg.Join, cfg.Partitions = name, join, 4
 	return cfg
 }
 
@@ -104,13 +104,14 @@ func TestConsole_FirstPageShowsErrorsOfAllNodesAndAKilledNodeWithinFiveSeconds(t
 	}
 	killed := time.Now()
 	says("#state:not(.good)", "2 of 3 nodes up")
-	says(".summary .reasons", "is down")
+	says(".summary .reasons", "node killed is down")
 	if took := time.Since(killed); took > 5*time.Second {
 		t.Errorf("the page shows the dead node after %s", took)
 	} else {
 		t.Logf("the page shows the dead node after %s", took)
 	}
-	says(".missing", "No figures from")
-	says(".events", "is down")
+	says(".missing", "No figures from killed")
+	says(".events", "node killed is down")
+	says(".events", "at node killed")
 	says("#errors", "3 errors") // the page keeps the past of the dead node
 }

@@ -65,7 +65,7 @@ function drawNodes() {
     button('Remove', { op: 'remove', node: n.id, force: n.state === 'down' }, one)];
   const state = n => [h('span', { class: n.state === 'active' ? 'good' : n.state === 'down' ? 'bad' : 'odd' }, n.state), n.since_ms && n.state !== 'active' ? ` ${span((cluster.now - n.since_ms) / 1000)}` : ''];
   renew(nodes, h('h2', {}, 'Nodes'), table(['node', 'address', 'state', '#leads', '#replicas', '#keys', '#memory', '#lag', 'version', ...rights.admin ? [''] : []], cluster.nodes.map(n => [
-    [n.link && !n.self ? h('a', { href: n.link, title: `Console of ${n.name}` }, n.short) : h('b', {}, n.short), n.self && ' · this node', n.leads_meta && h('span', { class: 'tag', title: 'Leads the meta group, which stores members, placement and settings' }, 'meta')],
+    [n.link && !n.self ? h('a', { href: n.link, title: `Console of ${n.name}` }, n.name) : h('b', {}, n.name), n.self && ' · this node', n.leads_meta && h('span', { class: 'tag', title: 'Leads the meta group, which stores members, placement and settings' }, 'meta')],
     [n.addr, n.zone && ` · ${n.zone}`], state(n), count(n.leads), n.replicas === n.target_replicas ? count(n.replicas) : `${n.replicas} → ${n.target_replicas}`,
     ...n.state === 'down' ? ['–', '–', '–'] : [count(n.keys), latest(n.id) ? bytes(latest(n.id).memory) : '–', count(n.applied_lag)],
     h('span', { class: 'version' }, n.version),
@@ -75,7 +75,7 @@ function drawNodes() {
 function detail() {
   const p = map.partition();
   if (!p) { renew(picked, 'Choose a partition to see its replicas.'); return; }
-  const name = i => cluster.nodes[i]?.short ?? '–';
+  const name = i => cluster.nodes[i]?.name ?? '–';
   renew(picked, h('b', {}, `Partition ${p.n}`), ` · led by ${p.l < 0 ? 'nobody' : name(p.l)} · followers ${p.r.filter(i => i !== p.l).map(name).join(', ') || 'none'}`, p.s && [' · ', h('span', { class: p.v ? 'bad' : '' }, p.s)],
     rights.admin && p.r.filter(i => i !== p.l).map(i => button(`Let ${name(i)} lead`, { op: 'transfer', partition: p.n, node: cluster.nodes[i].id })));
 }
@@ -94,7 +94,7 @@ function drawTransactions() {
 }
 
 function drawMoves() {
-  const name = id => cluster.nodes.find(n => n.id === id)?.short ?? '–';
+  const name = id => cluster.nodes.find(n => n.id === id)?.name ?? '–';
   const bar = m => { const e = h('i'); e.style.width = `${m.percent}%`; return h('span', { class: 'progress', role: 'progressbar', 'aria-valuenow': Math.round(m.percent) }, e); };
   renew(moves, h('h2', {}, 'Moves', cluster.moves_more > 0 && h('small', {}, ` and ${count(cluster.moves_more)} to come`)),
     table(['partition', 'from → to', 'step', 'done', '#copied', '#rate', '#time left'], (cluster.moves ?? []).map(m => [
@@ -105,7 +105,7 @@ function drawMoves() {
 function drawDifferences() {
   const list = [...cluster.differences ?? []], jumps = cluster.nodes.some(n => n.clock_jumps);
   if (jumps) list.push({ name: 'clock jumps since the start', values: Object.fromEntries(cluster.nodes.map(n => [n.id, n.clock_jumps ?? 0])) });
-  renew(differences, h('h2', {}, 'Differences between nodes'), table(['', ...cluster.nodes.map(n => n.short)], list.map(d => [d.name, ...cluster.nodes.map(n => d.values[n.id] ?? '–')]),
+  renew(differences, h('h2', {}, 'Differences between nodes'), table(['', ...cluster.nodes.map(n => n.name)], list.map(d => [d.name, ...cluster.nodes.map(n => d.values[n.id] ?? '–')]),
     { empty: 'None: all nodes that answer have the same version and settings, and none of their clocks has jumped.' }));
 }
 

@@ -8,7 +8,7 @@ import * as keys from './keys.js';
 import * as memory from './memory.js';
 import * as overview from './overview.js';
 import { every } from './server.js';
-import { errors, fetchCluster, fetchLive, health, state } from './state.js';
+import { errors, fetchCluster, fetchLive, health, nameOf, state } from './state.js';
 
 const pages = { overview, cluster, keys, memory, activity, commands }, names = Object.keys(pages);
 let shown, leave;
@@ -35,7 +35,7 @@ function draw() {
   $('state').className = tone;
   $('state').title = [...reasons, `${facts.node.addr}, as ${rights.user}`].join('\n');
   renew($('errors'), failed > 0 && [counted(failed, 'error'), h('span', {}, ' in 5 min')]);
-  document.title = `${tone === 'bad' || tone === 'odd' ? `${text} · ` : ''}${facts.node.addr} · VegaDB`;
+  document.title = `${tone === 'bad' || tone === 'odd' ? `${text} · ` : ''}${nameOf(facts.node.node_id)} · VegaDB`;
   if (shown) pages[shown].show?.();
   else route();
 }

@@ -38,7 +38,7 @@ export class ReplicaMap {
         e.preventDefault();
         this.pick(Math.min(Math.max((this.at ?? -step) + step, 0), count - 1));
       };
-      return h('div', { class: 'lane' }, h('span', { title: node.name, class: node.state === 'down' && 'bad' }, node.short), h('div', { class: 'strip', tabindex: n ? -1 : 0, role: 'img',
+      return h('div', { class: 'lane' }, h('span', { title: `${node.name} at ${node.addr}`, class: node.state === 'down' && 'bad' }, node.name), h('div', { class: 'strip', tabindex: n ? -1 : 0, role: 'img',
         'aria-label': `${node.name} leads ${node.leads} partitions and has replicas of ${node.replicas}`, onclick: e => this.pick(cell(e)), onkeydown: move }, picture));
     });
     renew(this.root, strips);

@@ -60,9 +60,9 @@ export function show() {
   if ($('overview').hidden) return;
   const nodes = members(), silent = nodes.filter(n => !state.nodes.get(n.id)?.reports);
   choice.forEach((b, i) => b.setAttribute('aria-pressed', spans[i] === minutes));
-  renew(only, h('option', { value: '' }, 'All nodes'), nodes.map(n => h('option', { value: n.id }, `${n.short} · ${n.addr}`)));
+  renew(only, h('option', { value: '' }, 'All nodes'), nodes.map(n => h('option', { value: n.id }, `${n.name} · ${n.addr}`)));
   only.hidden = nodes.length < 2;
-  missing.textContent = silent.length ? `No figures from ${silent.map(n => n.short).join(', ')}` : '';
+  missing.textContent = silent.length ? `No figures from ${silent.map(n => n.name).join(', ')}` : '';
   drawSummary(nodes);
   drawEvents();
   const { samples, from, to } = series(minutes, only.value);
@@ -82,7 +82,7 @@ function drawSummary(nodes) {
   const figure = (value, name, tone) => h('li', {}, h('strong', { class: tone }, value), name);
   const row = n => {
     const s = latest(n.id), figures = s ? [rate(operations(s)), bytes(s.memory), percent(s.cpu), s.free_disk === null ? '–' : bytes(s.free_disk)] : ['–', '–', '–', '–'];
-    return [[h('b', {}, n.short), ` ${n.addr}`], h('span', { class: { active: 'good', down: 'bad' }[n.state] ?? 'odd' }, n.state), ...figures];
+    return [[h('b', {}, n.name), ` ${n.addr}`], h('span', { class: { active: 'good', down: 'bad' }[n.state] ?? 'odd' }, n.state), ...figures];
   };
   const subject = nodes.length > 1 ? 'The cluster' : 'The node';
   summary.className = `card summary is-${tone}`;

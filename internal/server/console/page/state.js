@@ -3,6 +3,8 @@ import { get } from './server.js';
 
 const samplesKept = 3700, eventsKept = 500;
 
+const names = new Map(); // by id: the last name of each node that the page has seen
+
 export const state = {
   live: null, // the last reply of /console/live
   cluster: null, // the last reply of /console/cluster
@@ -27,6 +29,7 @@ export async function fetchLive() {
 export async function fetchCluster() {
   try {
     state.cluster = await get('/console/cluster');
+    for (const n of state.cluster.nodes ?? []) names.set(n.id, n.name);
     state.unknown = '';
   } catch (error) {
     state.unknown = error.message;
@@ -56,10 +59,11 @@ function take(id, report) {
 // members returns the nodes of the cluster. A node that is alone is its only member.
 export function members() {
   const { node } = state.live.facts;
-  return state.cluster?.nodes ?? [{ id: node.node_id, short: node.node_id.slice(0, 8), addr: node.addr, state: 'active', self: true }];
+  return state.cluster?.nodes ?? [{ id: node.node_id, name: node.name, addr: node.addr, state: 'active', self: true }];
 }
 
-export const nameOf = id => members().find(n => n.id === id)?.short ?? id.slice(0, 8);
+// nameOf also knows the nodes that were removed while the page was open, because their events stay.
+export const nameOf = id => members().find(n => n.id === id)?.name ?? names.get(id) ?? id.slice(0, 8);
 export const total = values => values.reduce((sum, v) => sum + v, 0);
 
 // latest returns the last sample of a node, unless the node does not report now.

@@ -1,0 +1,43 @@
+package metagroup
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+func TestLogger_NamesANodeAlsoAfterItsRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := start(t)
+		id := ring.NodeID{2}
+		var out strings.Builder
+		logger := r.Logger(slog.New(slog.NewTextHandler(&out, nil))).With("part", "test")
+		logs := func(name string, after ...meta.Op) {
+			t.Helper()
+			for _, op := range after {
+				if _, err := r.Commit(t.Context(), op); err != nil {
+					t.Fatal(err)
+				}
+			}
+			out.Reset()
+			logger.Info("lost", "peer", id, "err", fmt.Errorf("node %v: no file %[1]v.log", id), "tries", 3,
+				"said", "node "+id.String())
+			want := fmt.Sprintf(`part=test peer=%s err="node %[1]s: no file %v.log" tries=3 said="node %[1]s"`, name, id)
+			if !strings.Contains(out.String(), want) {
+				t.Errorf("the line is %swant %s", out.String(), want)
+			}
+		}
+		logs("02000000")
+		node := meta.Describe{ID: id, Name: "db2", Addr: "b:1", PeerAddr: "b:2"}
+		logs("db2", &meta.Join{Cluster: r.View().Cluster, Node: node})
+		logs("db2", &meta.Remove{Node: id}, &meta.Forget{Node: id})
+		if r.View().Member(id) != nil {
+			t.Error("the node is still a member")
+		}
+	})
+}
