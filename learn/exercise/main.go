@@ -115,6 +115,12 @@ func (s step) takeOut(out io.Writer) error {
 	fmt.Fprintf(out, "  test it:     go test ./learn/%s/...\n", s.folder)
 	fmt.Fprintf(out, "  look it up:  go run ./learn/exercise %d solution\n", s.number)
 	fmt.Fprintf(out, "  put it back: go run ./learn/exercise %d restore\n", s.number)
+	for _, earlier := range steps[:s.number-1] {
+		if _, err := os.Stat(earlier.path("solution.txt")); err == nil {
+			fmt.Fprintf(out, "Step %d has your version. Later steps may need it, so its test should pass.\n",
+				earlier.number)
+		}
+	}
 	return nil
 }
 

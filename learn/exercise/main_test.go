@@ -98,6 +98,15 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 	}
 }
 
+func TestExercise_NamesEarlierStepsThatAreStillOut(t *testing.T) {
+	inCopy(t)
+	mustRun(t, "1")
+	mustRun(t, "4")
+	if got := mustRun(t, "3"); !strings.Contains(got, "Step 1 has your version") || strings.Contains(got, "Step 4") {
+		t.Errorf("exercise 3 printed:\n%s", got)
+	}
+}
+
 func TestExercise_NeverDestroysAStudentsWork(t *testing.T) {
 	inCopy(t)
 	s := steps[2]

@@ -9,6 +9,17 @@ import (
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 )
 
+// do executes a request. A lock that is still held afterwards would make the next request wait forever.
+func do(t *testing.T, table *Table, request protocol.Request) protocol.Reply {
+	t.Helper()
+	reply := table.Do(request)
+	if !table.mu.TryLock() {
+		t.Fatalf("after %v, the table is still locked.\nUnlock it before each return, or use defer.", request)
+	}
+	table.mu.Unlock()
+	return reply
+}
+
 func TestTable_RemembersTheLastWrite(t *testing.T) {
 	table := New()
 	for _, c := range []struct {
@@ -27,11 +38,11 @@ func TestTable_RemembersTheLastWrite(t *testing.T) {
 		{protocol.Delete, "sky", "", "not found", "A Delete of a missing key returns NotFound."},
 	} {
 		request := protocol.Request{Op: c.op, Key: c.key, Value: c.value}
-		if got := table.Do(request); got.String() != c.want {
+		if got := do(t, table, request); got.String() != c.want {
 			t.Fatalf("%v returned: %v; want: %s.\n%s", request, got, c.want, c.advice)
 		}
 	}
-	if got := table.Do(protocol.Request{Op: 99}); got.Status != protocol.Invalid {
+	if got := do(t, table, protocol.Request{Op: 99}); got.Status != protocol.Invalid {
 		t.Fatalf("an unknown operation returned: %v; want the status Invalid", got)
 	}
 }
@@ -40,6 +51,9 @@ func TestTable_RemembersTheLastWrite(t *testing.T) {
 func TestTable_LetsOnlyOneOfManyClientsDeleteAKey(t *testing.T) {
 	const keys = 10_000
 	table := New()
+	for _, op := range []protocol.Op{protocol.Get, protocol.Delete, protocol.Put, protocol.Get, protocol.Delete} {
+		do(t, table, protocol.Request{Op: op, Key: "first alone"})
+	}
 	var deleted atomic.Int64
 	for _, op := range []protocol.Op{protocol.Put, protocol.Delete} {
 		var clients sync.WaitGroup

@@ -88,7 +88,7 @@ func serveConn(conn net.Conn, store protocol.Store) error {
 	// next request, so it must live as long as the connection.
 	reader := bufio.NewReader(conn)
 	for {
-		// A client whose machine has lost power never closes its connection. Only a deadline ends the wait.
+		// A client that hangs neither sends anything nor closes its connection. Only a deadline ends the wait.
 		if err := conn.SetDeadline(time.Now().Add(idleTimeout)); err != nil {
 			return err
 		}

@@ -43,10 +43,21 @@ func start(t *testing.T) (*echo, *Client) {
 	e := &echo{Listener: listener, release: make(chan struct{})}
 	go server.Serve(e, e)
 	c := New(listener.Addr().String(), time.Minute)
-	if reply := c.Do(put("first")); reply.Value != "first" {
+	if reply := do(t, c, put("first")); reply.Value != "first" {
 		t.Fatalf("the first request returned: %v.\nIf c.conn is nil, dial. Then return the reply of c.exchange.", reply)
 	}
 	return e, c
+}
+
+// do sends a request. A lock that is still held afterwards would make the next request wait forever.
+func do(t *testing.T, c *Client, request protocol.Request) protocol.Reply {
+	t.Helper()
+	reply := c.Do(request)
+	if !c.mu.TryLock() {
+		t.Fatalf("Do has returned %v, and c.mu is still locked.\nUnlock it before each return, or use defer.", reply)
+	}
+	c.mu.Unlock()
+	return reply
 }
 
 func put(key string) protocol.Request { return protocol.Request{Op: protocol.Put, Key: key} }
@@ -76,10 +87,10 @@ func TestClient_SharesOneConnectionAmongGoroutines(t *testing.T) {
 
 func TestClient_KnowsWhenNothingWasSent(t *testing.T) {
 	c := New("127.0.0.1:1", time.Minute) // Nobody listens there.
-	if reply := c.Do(put("a")); reply.Status != protocol.Refused {
+	if reply := do(t, c, put("a")); reply.Status != protocol.Refused {
 		t.Fatalf("without a server, Do returned: %v.\nIf the dial fails, nothing was sent: that is Refused.", reply)
 	}
-	if reply := c.Do(put(strings.Repeat("k", protocol.MaxFrameBytes))); reply.Status != protocol.Invalid {
+	if reply := do(t, c, put(strings.Repeat("k", protocol.MaxFrameBytes))); reply.Status != protocol.Invalid {
 		t.Fatalf("a huge request returned: %v.\nIf request.Check fails, return Invalid before anything else.", reply)
 	}
 }
@@ -87,13 +98,13 @@ func TestClient_KnowsWhenNothingWasSent(t *testing.T) {
 func TestClient_NeverTakesALateReplyForTheNextOne(t *testing.T) {
 	e, c := start(t)
 	c.timeout = 10 * time.Millisecond
-	reply := c.Do(put("slow"))
+	reply := do(t, c, put("slow"))
 	close(e.release)
 	if reply.Status != protocol.Unknown {
 		t.Fatalf("after a timeout, Do returned: %v.\nThe server may still execute the request: that is Unknown.", reply)
 	}
 	c.timeout = time.Minute
-	if reply := c.Do(put("next")); reply.Value != "next" {
+	if reply := do(t, c, put("next")); reply.Value != "next" {
 		t.Fatalf("the request \"next\" returned: %v.\nAfter a failed exchange, call c.disconnect.", reply)
 	}
 }
