@@ -305,6 +305,21 @@ func denied(reply string) bool {
 	return containsAny(reply, "NOPERM ", "PERMISSION_DENIED", "ACL failure in script")
 }
 
+// namesCause reports whether a refusal names the user and the command, and the key or channel "other" if that is
+// its cause. The command may be one that carries the request.
+func namesCause(reply, user string, spec *command.Spec) bool {
+	reply = strings.ReplaceAll(reply, `\"`, `"`) // the console answers in JSON
+	for _, name := range []string{spec.CheckedAs().FullName(), spec.FullName(), "eval", "exec", "multi"} {
+		if containsAny(reply,
+			fmt.Sprintf("User %s has no permissions to run the '%s' command", user, name),
+			fmt.Sprintf(`(user %s may not run '%s' on the key "other`, user, name),
+			fmt.Sprintf(`(user %s may not run '%s' on the channel "other`, user, name)) {
+			return true
+		}
+	}
+	return false
+}
+
 // unavailable reports whether a way refuses a command for all users. On a slow machine, the leader may
 // have changed.
 func unavailable(reply string) bool {
@@ -363,6 +378,8 @@ func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 							t.Errorf("%s may run %q at the %s, but gets %.150q", u.name, args, wayName, reply)
 						case !allowed && !denied(reply) && !unavailable(reply):
 							t.Errorf("%s must not run %q at the %s, but gets %.150q", u.name, args, wayName, reply)
+						case denied(reply) && !namesCause(reply, u.name, spec):
+							t.Errorf("the refusal of %q to %s at the %s is %.200q", args, u.name, wayName, reply)
 						}
 					}
 				})
@@ -387,11 +404,56 @@ func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
 				for _, op := range wire.Ops() { // the role is checked before the body
 					var reply wire.Response
 					err := db.Forward(t.Context(), 0, &wire.Request{Op: op}, &reply)
-					refused := strings.Contains(fmt.Sprint(string(reply.Body), err), "rules do not allow")
+					text := fmt.Sprint(string(reply.Body), err)
+					refused := strings.Contains(text, "User "+u.name+" has no permissions to run the 'native."+op.Name()+"'") &&
+						!strings.Contains(text, "on all keys") // the keys of HISTORY come after the role
 					if refused != (u.role < least[op]) {
 						t.Errorf("%s of %s at the %s: %v %q, %v", op, u.name, port, reply.Status, reply.Body, err)
 					}
 				}
+			}
+		}
+	})
+}
+
+func TestRefusals_NameUserOperationAndKeyOutsideOfRedisCommands(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, ctx := startGuarded(t), t.Context()
+		for port, addr := range c.ports {
+			db := c.open(addr, "shop")
+			_, getErr := db.Get(ctx, "other")
+			_, putErr := db.Put(ctx, "other", nil)
+			_, publishErr := db.Publish(ctx, "other", nil)
+			raw := func(op wire.Op, flags uint8, body []byte) error {
+				var reply wire.Response
+				err := db.Forward(ctx, 0, &wire.Request{Op: op, OpFlags: flags, Body: body}, &reply)
+				return fmt.Errorf("%v %s %v", reply.Status, reply.Body, err)
+			}
+			watch := (&wire.WatchBody{Key: []byte("sho")}).Append(nil)
+			for want, err := range map[string]error{
+				`(user shop may not run 'native.GET' on the key "other")`:                                               getErr,
+				`(user shop may not run 'native.PUT' on the key "other")`:                                               putErr,
+				`(user shop may not run 'native.PUBLISH' on the channel "other")`:                                       publishErr,
+				`(user shop may not run 'native.WATCH' on the key "sho*")`:                                              raw(wire.OpWatch, wire.WatchPrefix, watch),
+				"User shop has no permissions to run the 'native.HISTORY' command (it needs +get and +dump on all keys": raw(wire.OpHistory, 0, nil),
+			} {
+				if text := fmt.Sprint(err); !strings.Contains(text, want) || !strings.Contains(text, "PERMISSION_DENIED") {
+					t.Errorf("at the %s: %s, want %s", port, text, want)
+				}
+			}
+		}
+		browser := &http.Client{Transport: &http.Transport{DialContext: bubble.Dialer(t)}}
+		for _, path := range []string{"/console/admin", "/console/backup"} {
+			reply, err := browser.Post("http://shop:shop@"+c.follower.AdminAddr()+path, "application/json", strings.NewReader("{}"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			text, _ := io.ReadAll(reply.Body)
+			reply.Body.Close()
+			want := "User shop has no permissions to run the '" + path + "' command (it needs an administrator"
+			if reply.StatusCode != http.StatusForbidden || !strings.Contains(string(text), want) {
+				t.Errorf("%s: %s, %s", path, reply.Status, text)
 			}
 		}
 	})

@@ -83,8 +83,8 @@ func TestAuth_UsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	c.ask("CONFIG GET addr", "-NOPERM User default has no permissions to run the 'config|get' command")
 	c.ask("AUTH app secret", "OK")
 	c.ask("SET app:2 1", "OK")
-	c.ask("GET other", "-NOPERM No permissions to access a key")
-	c.ask("MGET app:1 other", "-NOPERM No permissions to access a key")
+	c.ask("GET other", `-NOPERM No permissions to access a key (user app may not run 'get' on the key "other")`)
+	c.ask("MGET app:1 other", `-NOPERM No permissions to access a key (user app may not run 'mget' on the key "other")`)
 	c.ask("FLUSHALL", "-NOPERM User app has no permissions to run the 'flushall' command")
 	c.send("KEYS *")
 	if got := c.reply(); !strings.Contains(got, "app:1") || strings.Contains(got, "other") {

@@ -1,62 +1,12 @@
 package auth
 
 import (
-	"fmt"
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
-
-// Reason says which right a user lacks. If all selectors refuse a command, the highest reason counts.
-type Reason uint8
-
-// The reasons.
-const (
-	permitted Reason = iota
-	NoDatabase
-	NoCommand
-	NoKey
-	NoChannel
-)
-
-// String returns the reason's name in ACL LOG.
-func (r Reason) String() string { return [...]string{"", "database", "command", "key", "channel"}[r] }
-
-// Denial is the error for a command that a user may not run. It wraps the *resp.Error for the client.
-type Denial struct {
-	Reason Reason
-	User   string
-	Object string // the command, key, channel or database
-	option string // of SORT, if Object is its pattern
-}
-
-func (d *Denial) Error() string { return d.Unwrap().Error() }
-
-// Unwrap returns the reply of Redis. It names no key or channel, because clients write errors to logs.
-func (d *Denial) Unwrap() error {
-	switch {
-	case d.option != "":
-		return resp.Errf("%s option of SORT denied due to insufficient ACL permissions.", d.option)
-	case d.Reason == NoCommand:
-		return resp.Errorf("NOPERM", "%s", d.Explain())
-	case d.Reason == NoDatabase:
-		return resp.Errorf("NOPERM", "No permissions to access database")
-	}
-	return resp.Errorf("NOPERM", "No permissions to access a %s", d.Reason)
-}
-
-// Explain returns the reply of ACL DRYRUN.
-func (d *Denial) Explain() string {
-	switch d.Reason {
-	case NoCommand:
-		return fmt.Sprintf("User %s has no permissions to run the '%s' command", d.User, d.Object)
-	case NoDatabase:
-		return fmt.Sprintf("User %s has no permissions to access database %s", d.User, d.Object)
-	}
-	return fmt.Sprintf("User %s has no permissions to access the '%s' %s", d.User, d.Object, d.Reason)
-}
 
 // AnyDatabase lets Authorize skip the database of a command without keys.
 const AnyDatabase = -1
@@ -111,12 +61,12 @@ func (u *User) refusal(spec *command.Spec, args [][]byte, db int) refusal {
 }
 
 func (r refusal) denial(user string, spec *command.Spec, args [][]byte) *Denial {
-	d := &Denial{Reason: r.reason, User: user, Object: string(r.object)}
+	d := &Denial{Reason: r.reason, User: user, Command: spec.CheckedAs().FullName(), Object: string(r.object)}
 	switch {
 	case r.reason == NoDatabase && r.db != AnyDatabase:
 		d.Object = strconv.Itoa(r.db)
 	case r.reason == NoDatabase, r.reason == NoCommand:
-		d.Object = spec.CheckedAs().FullName()
+		d.Object = d.Command
 	case r.sort:
 		d.option = "BY"
 		for i := 2; i < len(args); i++ {

@@ -164,7 +164,7 @@ func (c *Conn) admitToStream(r *request.Request) error {
 // admitOp checks a native write. In a WRITEBATCH, its error fails only this op.
 func (c *Conn) admitOp(r *request.Request, op *request.Op, p *partition.Partition) error {
 	if !r.MayExecute(op) {
-		return request.ErrKeyDenied
+		return r.Deny(op)
 	}
 	if r.Clustered {
 		if err := c.engine.Leadership.Leader(p); err != nil {

@@ -48,7 +48,7 @@ func (c *Conn) readChangeLog(r *request.Request) (pending bool, err error) {
 		later.W.Buf, err = h.reply()
 		later.Waited = true
 		later.Position = h.partition.Latest()
-		return cmp.Or(request.MayStillWatch(c.client, nil, true), err)
+		return cmp.Or(request.MayStillWatch(c.client, wire.OpHistory, nil, true), err)
 	})
 	return true, nil
 }

@@ -103,7 +103,7 @@ func (c *Conn) readFeed(r *request.Request, out *request.Reply) (pending bool, e
 		later.Head.Version = uint64(f.timeline)
 		later.Waited = true
 		later.Position = f.partition.Latest()
-		return cmp.Or(request.MayStillWatch(c.client, []byte(f.key), f.prefix), err)
+		return cmp.Or(request.MayStillWatch(c.client, wire.OpWatch, []byte(f.key), f.prefix), err)
 	})
 	return true, nil
 }

@@ -192,7 +192,7 @@ func (c *Conn) manageFunctions(r *request.Request) {
 		Name:       r.Commands[0].Spec.Name,
 		Args:       request.CloneArgs(r.Commands[0].Args),
 		Session:    idempotencyKeyOf(r),
-		Admin:      r.Rights().MayAdmin(),
+		User:       r.Rights(),
 		ToEachNode: r.Clustered && r.RedisCluster,
 	}
 	c.inBackground(func(later *request.Reply) error {

@@ -20,7 +20,7 @@ func (rd *reader) get(r *request.Request, client request.Client) *partition.Part
 	out := rd.out
 	e := &rd.entry
 	if !r.MayGet(op.Key) {
-		out.Err = request.ErrKeyDenied
+		out.Err = r.Deny(op)
 		return nil
 	}
 	at := rd.engine.LocateWithHint(rd.slots, nil, op.Key, op.Hint)

@@ -77,8 +77,7 @@ func (r *Request) Unwrap(table *command.Table, users *auth.Users) error {
 	}
 	for _, check := range r.Checks {
 		if r.User != nil && !r.User.SeesKey(check.Key) {
-			_, key := database.Split(check.Key)
-			return &auth.Denial{Reason: auth.NoKey, User: r.User.Name, Object: string(key)}
+			return r.User.DenyKey(outer.Spec.FullName(), check.Key)
 		}
 	}
 	return r.decodeCommands(table, rest)

@@ -128,9 +128,13 @@ func (q *Query) Decode(f *wire.Request, user *auth.User, limits *wire.Limits) (e
 		return cmp.Or(q.Watch.Decode(f.Body, limits), q.checkWatch(user))
 	case wire.OpHistory:
 		const forAdmins = wire.HistoryInventory | wire.HistoryBase | wire.HistoryUndo
-		readsAll := user.MayOnPrefix(auth.Get, nil) && user.MayOnPrefix(auth.Dump, nil)
-		if !readsAll || q.Flags&forAdmins != 0 && !user.MayAdmin() {
-			return ErrKeyDenied
+		if q.Flags&forAdmins != 0 && !user.MayAdmin() {
+			return user.Deny(NameOf(f.Op), auth.Administer)
+		}
+		if !user.MayOnPrefix(auth.Get, nil) || !user.MayOnPrefix(auth.Dump, nil) {
+			denial := user.Deny(NameOf(f.Op), auth.Dump)
+			denial.Needs = "+get and +dump on all keys of all databases"
+			return denial
 		}
 		return q.ChangeLog.Decode(f.Body)
 	}
@@ -140,9 +144,9 @@ func (q *Query) Decode(f *wire.Request, user *auth.User, limits *wire.Limits) (e
 
 func (q *Query) checkWatch(user *auth.User) error {
 	key := q.Watch.Key
-	switch {
-	case !mayWatch(user, key, q.Flags&wire.WatchPrefix != 0):
-		return ErrKeyDenied
+	switch err := authorizeWatch(user, q.Code, key, q.Flags&wire.WatchPrefix != 0); {
+	case err != nil:
+		return err
 	case len(key) > maxWatchedKeyBytes:
 		return errWatchedKey
 	case q.Flags&wire.WatchEvents != 0 && (q.Flags != wire.WatchEvents|wire.WatchPrefix || len(key) > 0):

@@ -16,7 +16,7 @@ import (
 func (r *Request) Check(spec *command.Spec, args [][]byte, maxValue int64) error {
 	// The ops inside a VEGA REPLAY are not checked one by one, so only an administrator may send it.
 	if spec.Kind == command.KindEngine && isReplay(spec) && !r.Rights().MayAdmin() {
-		return ErrKeyDenied
+		return r.User.Deny(spec.FullName(), auth.Administer)
 	}
 	if r.User != nil && !r.User.AllowsOnFastPath(spec, args) {
 		db := r.Database
@@ -49,6 +49,12 @@ func (c *Caller) MayGet(key []byte) bool { return c.User == nil || c.User.MayOnK
 // MayExecute reports whether the caller has the rights for a native operation on a key.
 func (c *Caller) MayExecute(op *Op) bool { return c.User == nil || mayExecute(c.User, op) }
 
+// Deny returns the error for an op that MayGet or MayExecute has refused.
+func (c *Caller) Deny(op *Op) error { return c.User.DenyKey(NameOf(op.Code), op.Key) }
+
+// NameOf returns the name of a native operation in refusals and logs, such as "native.PUT".
+func NameOf(op wire.Op) string { return "native." + op.Name() }
+
 func mayExecute(user *auth.User, op *Op) bool {
 	var more auth.KeyUse
 	if op.Flags&wire.WriteReturnOld != 0 {
@@ -68,7 +74,7 @@ func ActionOf(op wire.Op) auth.Action {
 		return auth.Get
 	case wire.OpHistory: // it shows values of all types
 		return auth.Dump
-	case wire.OpPut:
+	case wire.OpPut, wire.OpWriteBatch:
 		return auth.Set
 	case wire.OpDelete:
 		return auth.Delete
@@ -86,6 +92,8 @@ func ActionOf(op wire.Op) auth.Action {
 		return auth.Flush
 	case wire.OpSnapshot:
 		return auth.Snapshot
+	case wire.OpPublish:
+		return auth.Publish
 	case wire.OpStats:
 		return auth.Statistics
 	}
@@ -104,22 +112,20 @@ func ScanShows(user *auth.User, flags uint8, key []byte, typed bool) bool {
 	return user.MayOnKey(auth.Get, key, 0)
 }
 
-// mayWatch reports whether a user may read all keys that a native WATCH can show.
-func mayWatch(user *auth.User, key []byte, isPrefix bool) bool {
-	if isPrefix {
-		return user.MayOnPrefix(auth.Get, key)
-	}
-	return user.MayOnKey(auth.Get, key, 0)
-}
-
-// MayStillWatch checks a client's right to a key or prefix again, after its native WATCH has waited.
-func MayStillWatch(client Client, key []byte, isPrefix bool) error {
-	user := client.PresentUser()
+// authorizeWatch returns an error unless a user may read all keys that a native WATCH or HISTORY can show.
+func authorizeWatch(user *auth.User, op wire.Op, key []byte, isPrefix bool) error {
 	switch {
 	case user == nil:
 		return ErrUserRemoved
-	case !mayWatch(user, key, isPrefix):
-		return ErrKeyDenied
+	case isPrefix && !user.MayOnPrefix(auth.Get, key):
+		return user.DenyKey(NameOf(op), []byte(string(key)+"*"))
+	case !isPrefix && !user.MayOnKey(auth.Get, key, 0):
+		return user.DenyKey(NameOf(op), key)
 	}
 	return nil
+}
+
+// MayStillWatch checks a client's right to a key or prefix again, after its native WATCH or HISTORY has waited.
+func MayStillWatch(client Client, op wire.Op, key []byte, isPrefix bool) error {
+	return authorizeWatch(client.PresentUser(), op, key, isPrefix)
 }

@@ -494,7 +494,7 @@ func TestNative_InFlightIsLimited(t *testing.T) {
 func TestNative_ReloadedUsersFileAppliesToOpenConnections(t *testing.T) {
 	h := guarded(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.Always})
 	c := h.connect()
-	if got := c.send("AUTH shop shop\r\nSET shop:1 v\r\nSET other v\r\n"); got != "+OK\r\n+OK\r\n-NOPERM No permissions to access a key\r\n" {
+	if got := c.send("AUTH shop shop\r\nSET shop:1 v\r\nSET other v\r\n"); got != "+OK\r\n+OK\r\n-NOPERM No permissions to access a key (user shop may not run 'set' on the key \"other\")\r\n" {
 		t.Fatalf("before: %q", got)
 	}
 	native := h.connect()

@@ -8,7 +8,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // as returns a RESP3 connection of a user of testUsers.
@@ -147,7 +146,7 @@ func TestWatch_ShowsNoChangeToAUserWhoHasLostTheKey(t *testing.T) {
 	})
 	h.setUsers([2]string{"viewer", authtest.Reader("shop:")})
 	h.as("root").send("SET k secret\r\n")
-	if got := c.send(""); strings.Contains(got, "secret") || !strings.Contains(got, request.ErrKeyDenied.Text) {
+	if got := c.send(""); strings.Contains(got, "secret") || !strings.Contains(got, `(user viewer may not run 'native.WATCH' on the key "k")`) {
 		t.Errorf("%q", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -34,8 +35,9 @@ type Call struct {
 	Name    string           // of the subcommand, in lower case
 	Args    [][]byte         // beginning with FUNCTION
 	Session *command.Session // the idempotency key; nil if the client will not repeat the call
-	// Admin is set if the user may see the arguments of other clients' calls, and write to a standby.
-	Admin bool
+	// User is the caller. Only an administrator may see the arguments of other clients' calls, and write to a
+	// standby.
+	User *auth.User
 	// ToEachNode is set for a client of Redis Cluster, which sends a change to every primary. The first node
 	// makes it for the whole cluster, so a change that is already made counts as a success.
 	ToEachNode bool
@@ -142,8 +144,8 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 		policy, f.replays = "flush", true
 	}
 	switch {
-	case f.replays && !f.Admin:
-		return resp.NewError("NOPERM", "only an administrator may write to a standby")
+	case f.replays && !f.User.MayAdmin():
+		return f.User.Deny("function|restore replay", auth.Administer)
 	case len(args) > 4:
 		return functionArguments(args)
 	case policy != "append" && policy != "flush" && policy != "replace":
@@ -264,7 +266,7 @@ func functionStats(ctx context.Context, f access, w *resp.Writer, _ [][]byte) er
 			_, shown := database.Split(arg)
 			words = append(words, string(shown))
 		}
-		if !f.Admin { // the keys and arguments belong to another client
+		if !f.User.MayAdmin() { // the keys and arguments belong to another client
 			words = words[:min(len(words), 2)]
 		}
 		running = func() { w.Pairs("name", run.Name, "command", words, "duration_ms", run.Duration.Milliseconds()) }

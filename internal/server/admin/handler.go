@@ -87,10 +87,8 @@ func (h *handler) guardedFor(
 		switch {
 		case err == nil && user.May(action):
 			next(w, r, user)
-		case err == nil && action == auth.Statistics:
-			http.Error(w, "this requires a user who may run INFO", http.StatusForbidden)
 		case err == nil:
-			http.Error(w, "this requires an administrator: a user who may run ACL SETUSER", http.StatusForbidden)
+			http.Error(w, user.Deny(r.URL.EscapedPath(), action).Error(), http.StatusForbidden)
 		case err == auth.ErrLoading:
 			http.Error(w, auth.ErrLoading.Text, http.StatusServiceUnavailable)
 		case errors.As(err, &limited):

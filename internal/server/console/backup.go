@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/auth"
 )
 
 // pieceWithin is the time in which the browser must take each part of a backup.
@@ -15,8 +15,11 @@ const pieceWithin = time.Minute
 // of the page and no script's request, so that the browser need not keep it in memory.
 func (c *Console) backup(w http.ResponseWriter, r *http.Request) {
 	user := userOf(r)
-	if !user.MayAdmin() || c.opts.Access() == config.ConsoleNone {
-		http.Error(w, errNoAdmin.Error(), http.StatusForbidden)
+	if !user.MayAdmin() {
+		http.Error(w, user.Deny(r.URL.Path, auth.Administer).Error(), http.StatusForbidden)
+		return
+	}
+	if !c.mayRead(w) {
 		return
 	}
 	select {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -25,7 +26,7 @@ func (c *Console) readAdmin(w http.ResponseWriter, r *http.Request, to *wire.Adm
 	var refusal error
 	switch access := c.opts.Access(); {
 	case !userOf(r).MayAdmin():
-		refusal = errNoAdmin
+		refusal = userOf(r).Deny(r.URL.Path, auth.Administer)
 	case access == config.ConsoleNone:
 		refusal = errStatisticsOnly
 	case !to.Reads() && access != config.ConsoleWrite:

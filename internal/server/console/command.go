@@ -19,7 +19,6 @@ var (
 	errStatisticsOnly = errors.New("the console shows statistics only: see the setting console")
 	errReadOnly       = errors.New(
 		"the console only reads: CONFIG SET console write allows this command until the next start")
-	errNoAdmin      = errors.New("NOPERM this needs an administrator: a user who may run ACL SETUSER")
 	errIncomplete   = errors.New("the command is not complete")
 	errNeedsSession = errors.New(
 		"each command here has a connection of its own: " +

@@ -85,11 +85,8 @@ func (s *frontEnd) executeFrame(frame []byte) {
 	req.Body = nil
 }
 
-// Errors of requests. They are shared, so never change them.
-var (
-	errNotReady = wire.NewError(wire.Loading, "the node is loading its data")
-	errOpDenied = wire.NewError(wire.PermissionDenied, "the user's rules do not allow this operation")
-)
+// errNotReady refuses a request during the start. Never change it.
+var errNotReady = wire.NewError(wire.Loading, "the node is loading its data")
 
 // admitHeader checks the header of a request before its body is decoded.
 func (s *frontEnd) admitHeader(req *wire.Request) error {

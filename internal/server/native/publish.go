@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
@@ -23,7 +24,9 @@ func (s *frontEnd) publish(req *wire.Request) error {
 		action = auth.PublishSharded
 	}
 	if user := s.conn.Login.User; !user.MayOnChannel(action, body.Channel) {
-		return &auth.Denial{Reason: auth.NoChannel, User: user.Name, Object: string(body.Channel)}
+		return &auth.Denial{
+			Reason: auth.NoChannel, User: user.Name, Command: request.NameOf(req.Op), Object: string(body.Channel),
+		}
 	}
 	kind, onlyCount := session.ChannelKind(sharded), req.OpFlags&wire.PublishCount != 0
 	if !s.conn.UsesProxy() {

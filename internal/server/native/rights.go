@@ -7,14 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 // auditOp logs a native request that flushes, or changes the cluster.
 func (s *frontEnd) auditOp(req *wire.Request) {
 	switch req.Op {
 	case wire.OpFlush, wire.OpSnapshot:
-		s.conn.Login.AuditOperation("native."+req.Op.Name(), "")
+		s.conn.Login.AuditOperation(request.NameOf(req.Op), "")
 	case wire.OpAdmin:
 		var r wire.AdminRequest
 		if r.Decode(req.Body) != nil || r.Reads() || r.CompleteMs != 0 { // a follower reports several times a second
@@ -52,9 +51,7 @@ func (s *frontEnd) authorizeOp(op wire.Op) error {
 	case user == nil:
 		return request.ErrUserRemoved
 	case !allowed:
-		s.conn.Login.NoteDenial(&auth.Denial{Reason: auth.NoCommand, User: user.Name, Object: "native." + op.Name()},
-			session.AtTopLevel)
-		return errOpDenied
+		return user.Deny(request.NameOf(op), request.ActionOf(op))
 	}
 	return nil
 }
