@@ -286,6 +286,25 @@ func TestBusy_IsRetriedAfterTheHint(t *testing.T) {
 	})
 }
 
+func TestBusy_KeepsItsCauseIfTheLastAttemptOfAReadTimesOut(t *testing.T) {
+	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
+		answered := false
+		s.on(func(fs *fakeSession, r *wire.Request) bool {
+			if !answered {
+				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 5, "queue is full")
+			}
+			answered = true
+			return true
+		})
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_, err := c.Get(ctx, "k")
+		if e := wantErr(t, err, ErrBusy); e.Message != "queue is full" {
+			t.Errorf("%+v", e)
+		}
+	})
+}
+
 func TestBusy_UntilTheDeadlineIsErrBusy(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.on(func(fs *fakeSession, r *wire.Request) bool {

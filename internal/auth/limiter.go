@@ -18,7 +18,8 @@ const (
 type LimitedError struct{ RetryAfter time.Duration }
 
 func (e *LimitedError) Error() string {
-	return fmt.Sprintf("too many failed logins from this address: try again in %s", e.RetryAfter.Round(time.Second))
+	return fmt.Sprintf("too many failed logins from this address (auth-failures-per-minute): try again in %s",
+		e.RetryAfter.Round(time.Second))
 }
 
 // Limiter allows a number of failed logins per minute for each address. It uses a token bucket per address,

@@ -27,7 +27,7 @@ var (
 		"the sequence numbers of a session start at 1 and must be above the acknowledged ones")
 	errPredecessor = wire.NewError(wire.InvalidArgument,
 		"only a COMMAND with keys and a session can have a predecessor, which must be an earlier write")
-	errPredecessorMissing = wire.NewError(wire.Busy, "the predecessor was not executed, so this write was not either")
+	errPredecessorMissing = wire.NewError(wire.Busy, command.PredecessorMissing)
 	errSessionAhead       = wire.NewError(wire.SessionExpired,
 		"the session's start time is in the future: use the time in the server's hello")
 )

@@ -55,7 +55,7 @@ func (s *sink) take(i int, r *command.Result) {
 	}
 	switch {
 	case r.Kind == command.ResultRefused, r.Status == wire.SessionExpired, r.Status == wire.UnknownOutcome:
-		w.refusal = r.Status
+		w.refusal, w.reason = r.Status, r.Reason()
 	case r.Status == wire.VersionMismatch:
 		w.checkFailed = true
 	case s.items[i] != noItem:
@@ -222,6 +222,8 @@ func restoreStatus(r *command.Result) wire.Status {
 // appendBody appends the body of the reply to a native write.
 func (it *item) appendBody(dst []byte, r *command.Result) []byte {
 	switch {
+	case it.status == wire.Busy:
+		return append(dst, r.Reason()...)
 	case it.status > wire.VersionMismatch:
 		return append(dst, it.status.Description()...)
 	case it.code == wire.OpIncrement:
@@ -249,7 +251,7 @@ func (w *write) finish() {
 		out.W.Error(errRepliesTooLarge) // the partition has stored this refusal, so retries get it, too
 	case w.refusal != wire.OK:
 		out.Head.Status = w.refusal
-		out.W.Buf = append(out.W.Buf, w.refusal.Description()...)
+		out.W.Buf = append(out.W.Buf, w.reason...)
 	case w.checkFailed:
 		out.Position = w.conn.engine.LatestPosition() // the reply shows that another write has happened
 		out.W.NullArray()

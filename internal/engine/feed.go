@@ -37,7 +37,7 @@ var (
 	errCompacted = wire.NewError(wire.Compacted,
 		"the changes since this place are not known any more, or were never watched: "+
 			"read the keys again, and begin a new watch")
-	errFeedMemory = wire.NewError(wire.Busy, "buffer-limit has no room for another watch")
+	errFeedMemory = wire.NewError(wire.Busy, "buffer-limit has no room for another watch; try again, or raise it")
 )
 
 type feedCounters struct {

@@ -72,7 +72,7 @@ func (c *Conn) readAfterBarrier(r *request.Request, out *request.Reply) (pending
 		return true
 	}
 	if pending {
-		out.Err = request.ErrBusy
+		out.Err = request.ErrProxyWaits
 	}
 	rd.recycle()
 	return false

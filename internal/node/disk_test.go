@@ -17,6 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -283,8 +285,13 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 			refusals[err]++
 		}
 	}
-	if refusals[wal.ErrBusy] == 0 || len(refusals) != 1 {
-		t.Errorf("refused: %v, want only %v", refusals, wal.ErrBusy)
+	if len(refusals) == 0 {
+		t.Error("no write was refused")
+	}
+	for err := range refusals {
+		if status, text, _ := partition.StatusOf(err); status != wire.Busy || !strings.Contains(text, "the disk") {
+			t.Errorf("refused with %v: %s", status, text)
+		}
 	}
 	if waits := n.log.Stats().QueueBytes; waits > n.opts.LogQueueBytes {
 		t.Errorf("%d bytes wait for the disk, the bound is %d", waits, n.opts.LogQueueBytes)

@@ -431,7 +431,7 @@ type busyBackend struct {
 
 func (b *busyBackend) Execute(r *request.Request, out *request.Reply) (pending bool) {
 	if b.engine.refusals.Add(-1) >= 0 {
-		out.Err = request.ErrBusy
+		out.Err = request.ErrKeyReserved
 		return false
 	}
 	return b.LocalBackend.Execute(r, out)

@@ -164,7 +164,8 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 				proxy.Send(0, 0, &req, &reply, done)
 				return <-done == nil && (reply.Status == wire.OK || reply.Status == wire.Busy)
 			})
-			if reply.Status != want || want == wire.OK && string(reply.Body) != ":1\r\n" {
+			body := map[wire.Status]string{wire.OK: ":1\r\n", wire.Busy: "the predecessor was not executed"}[want]
+			if reply.Status != want || !strings.HasPrefix(string(reply.Body), body) {
 				t.Fatalf("write %d: %v, %q", req.Sequence, reply.Status, reply.Body)
 			}
 		}

@@ -112,7 +112,7 @@ func (k *Disks) Refusal(conf *Configuration) error {
 	case most && !k.Full:
 		return nil
 	case most && k.FullMs < k.TransferMs:
-		return wal.ErrBusy
+		return wal.BusyError("the leader's disk is full, and another node is taking over; try again, and free space")
 	}
 	return wal.ErrNoSpace
 }

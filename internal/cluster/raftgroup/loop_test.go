@@ -355,7 +355,7 @@ func TestDisks_RefuseWritesThatCannotBeCommitted(t *testing.T) {
 	} {
 		disks := Disks{Self: ring.NodeID{1}, Full: slices.Contains(c.full, 1), FullMs: c.fullMs, TransferMs: 1000,
 			PeerFull: func(n ring.NodeID) bool { return slices.Contains(c.full, n[0]) }}
-		if got := disks.Refusal(conf); got != c.want {
+		if got := disks.Refusal(conf); !errors.Is(got, c.want) {
 			t.Errorf("full: %v for %d ms: %v, want %v", c.full, c.fullMs, got, c.want)
 		}
 	}

@@ -35,7 +35,7 @@ func (s *Sessions) lookup(id command.Session, timestamp int64) (r command.Result
 		isNew = id.Seq > ses.acked
 	}
 	if isNew && id.After != 0 && !ses.mayFollow(id.After) {
-		return command.Result{Status: wire.Busy}, false
+		return command.Result{Status: wire.Busy, Orphan: true}, false
 	}
 	return expired, isNew
 }

@@ -127,7 +127,7 @@ func (s *Sessions) begin(
 		answerExpired(sink, count)
 		return nil, false
 	case orphan:
-		answerAll(sink, count, command.Result{Status: wire.Busy, Kind: command.ResultRefused})
+		answerAll(sink, count, command.Result{Status: wire.Busy, Kind: command.ResultRefused, Orphan: true})
 		return nil, false
 	}
 	if s.atOutcomeLimit(ses) {

@@ -83,7 +83,7 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	// Behind a long entry, the estimate could block on a stripe, and reservations would delay other partitions.
 	small := len(entry) <= smallEntry && a.bytes <= slack(limit)/4 && a.commands.Plain(entry)
 	if !small && a.group.Stalled() {
-		return r, wal.ErrBusy
+		return r, wal.BusyError("the partition is executing a long write; try again, and look for it in SLOWLOG")
 	}
 	g := a.estimator.Estimate(table, entry, a.bytes)
 	if !g.Adds {
@@ -96,9 +96,9 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	}
 	switch {
 	case l.Usage.UnderPressure(), farOver(l.Usage) && l.Evictor.canEvict():
-		return r, wal.ErrBusy
+		return r, errFreeing
 	case pending > 0 && l.Usage.Data()+pending > limit+slack(limit):
-		return r, wal.ErrBusy
+		return r, wal.BusyError("the writes in progress may use up memory-limit; try again, or raise it")
 	case !l.fits(g.Least):
 		return r, ErrLimit
 	}

@@ -125,6 +125,9 @@ func (l *Limiter) UnderPressure() bool {
 	return limit >= MinLimit && (l.Usage.UnderPressure() || l.Usage.Data() > Ceiling(limit) && l.Evictor.canEvict())
 }
 
+// errFreeing delays a write while the evictor or the tables' upkeep lags behind.
+const errFreeing = wal.BusyError("memory-limit is reached, and memory is being freed; try again, or raise it")
+
 // Admit returns wal.ErrBusy if a write to standalone partitions must wait, and ErrLimit if it is refused.
 // growth is the sum of Admission.Estimate for its entries.
 func (l *Limiter) Admit(growth command.Growth) error {
@@ -134,7 +137,7 @@ func (l *Limiter) Admit(growth command.Growth) error {
 	case growth.Offered: // the offered value may itself cause the shortage, and only this write releases it
 		return nil
 	case l.UnderPressure():
-		return wal.ErrBusy
+		return errFreeing
 	case !l.fits(growth.Least):
 		return ErrLimit
 	}

@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -186,7 +187,7 @@ func TestAdmission_DelaysWritesWhileProposedOnesWouldExceedTheLimit(t *testing.T
 		return err
 	}
 	for i, want := range []error{nil, nil, nil, nil, wal.ErrBusy} {
-		if err := propose(int64(i + 1)); err != want {
+		if err := propose(int64(i + 1)); !errors.Is(err, want) {
 			t.Fatalf("proposal %d: %v, want %v", i+1, err, want)
 		}
 	}
@@ -206,7 +207,7 @@ func TestAdmission_RefusesForAFullFollowerExceptJustAfterTheLimitWasRaised(t *te
 		a := n.NewAdmission(n, types.Table())
 		expect := func(when string, want error) {
 			t.Helper()
-			if _, err := a.AdmitProposal(n.table, putEntry(1, 10)); err != want {
+			if _, err := a.AdmitProposal(n.table, putEntry(1, 10)); !errors.Is(err, want) {
 				t.Errorf("%s: %v, want %v", when, err, want)
 			}
 		}

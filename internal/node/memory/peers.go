@@ -106,7 +106,7 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 		case silent:
 		case full && l.Evictor.enabled(): // nothing can be evicted, so waiting would not help
 		case flags&peers.Pressure != 0, evicts && stepOf(flags) >= laggingStep:
-			err = wal.ErrBusy
+			err = wal.BusyError("a follower has reached its memory-limit, and is freeing memory; try again, or raise it")
 		}
 	}
 	return err

@@ -55,7 +55,7 @@ func (w *Writer) admit(parts []Part) error {
 		case message != nil && message.aheadMs > monoclock.Tolerance:
 			return ErrClockBehind
 		case message != nil && p.IsStandalone():
-			return wal.ErrBusy // the partition is about to become a Raft group
+			return ErrJoining // the partition is about to become a Raft group
 		case part.WriteLock != nil && !part.WriteLock.protects(p):
 			return ErrCheckFailed
 		case part.WriteLock != p.writeLock && !part.Internal:
@@ -78,16 +78,21 @@ func (w *Writer) admit(parts []Part) error {
 			w.noSpace.Add(1)
 			return wal.ErrNoSpace
 		case mode == ModeConverting, part.Sink != nil && !part.Sink.Later():
-			return wal.ErrBusy
+			return ErrJoining
 		case !p.raft.Leads() && !p.transferringLeadership():
 			return s.Reader.Leader(p)
 		case message != nil && message.unlimited: // it ends a transaction, and so frees locked keys
 			continue
-		case pendingBytes >= 2*c.QueueBytes, s.raftLoop.LogBytes() > c.QueueBytes+c.KeepBytes,
+		case pendingBytes >= 2*c.QueueBytes:
+			return w.queueFull("the writes that wait for a majority have filled twice log-queue-bytes; " +
+				"try again, and check the nodes' disks and network")
+		case s.raftLoop.LogBytes() > c.QueueBytes+c.KeepBytes:
+			return w.queueFull("the Raft logs in memory exceed their share by log-queue-bytes; " +
+				"try again, and look for a node that lags in vega-client cluster status")
+		case pendingBytes >= c.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):
 			// A partition that makes no progress leaves the rest of the queue to the others.
-			pendingBytes >= c.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):
-			w.busy.Add(1)
-			return wal.ErrBusy
+			return w.queueFull("the partition makes no progress, and half of log-queue-bytes is in use; " +
+				"try again, and see vega-client cluster status")
 		case w.tooLarge(writes):
 			return wal.ErrTooLarge
 		case writes == nil:
@@ -105,6 +110,12 @@ func (w *Writer) admit(parts []Part) error {
 		}
 	}
 	return s.Limiter.Admit(growth)
+}
+
+// queueFull counts a write that a Raft group has no space for, and returns its error.
+func (w *Writer) queueFull(cause wal.BusyError) error {
+	w.busy.Add(1)
+	return cause
 }
 
 // isClientWrite reports whether an entry changes keys for a client. Three kinds of entries do not. The node's own

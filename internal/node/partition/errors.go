@@ -66,6 +66,9 @@ var ErrCheckFailed = errors.New("a key has changed")
 // ErrClustered refuses a write that only a single node can execute.
 var ErrClustered = errors.New("the node has joined a cluster")
 
+// ErrJoining delays a request while a single node becomes a member of a cluster.
+const ErrJoining = wal.BusyError("the node is becoming part of a cluster; try again in a moment")
+
 // ErrLocked refuses a request that has waited too long for a pending batch. It was not executed.
 var ErrLocked = errors.New(
 	"a transaction across partitions has locked the key, and waits for a partition without a leader; try again")
@@ -94,7 +97,7 @@ func StatusOf(err error) (status wire.Status, text string, ok bool) {
 	var elsewhere *NotLeaderError
 	switch {
 	case errors.Is(err, wal.ErrBusy):
-		return wire.Busy, "the log's queue is full, or memory is being freed; try again in a moment", true
+		status = wire.Busy
 	case errors.Is(err, wal.ErrNoSpace):
 		return wire.NoSpace, "no disk space for the log; reads work, and writes work again when there is space", true
 	case errors.Is(err, wal.ErrTooLarge):

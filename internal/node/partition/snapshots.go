@@ -11,7 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // This file has what snapshots and backups need of a partition: a consistent view of its state, and the
@@ -157,14 +156,14 @@ func (p *Partition) backupView() *BackupView {
 }
 
 // BackupViews returns views of all partitions of a standalone node at one moment. It locks them together for an
-// instant. The error is wal.ErrBusy if the node has got a peer, because a cluster needs a barrier instead.
+// instant. The error is ErrJoining if the node has got a peer, because a cluster needs a barrier instead.
 func (s *Set) BackupViews() (views []*BackupView, err error) {
 	all := s.Present()
 	for _, p := range all {
 		p.mu.Lock()
 	}
 	if s.Clustered() { // otherwise no table is being replaced
-		err = wal.ErrBusy
+		err = ErrJoining
 	}
 	for _, p := range all {
 		if err == nil {

@@ -2,7 +2,6 @@ package partition
 
 import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // SubmitAll is like Submit for a write to several partitions. parts must have one part per
@@ -48,7 +47,7 @@ func (w *Writer) submitEach(now int64, parts []Part, atomically bool, pending *p
 		case atomically && (len(parts) > 1 || part.Sink == nil || !part.Sink.Later()):
 			return ErrClustered
 		case part.Sink != nil && !part.Sink.Later():
-			return wal.ErrBusy
+			return ErrJoining
 		}
 	}
 	if err := w.admit(parts); err != nil {

@@ -56,8 +56,8 @@ func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 		{"a standby", func(s *Set) {
 			s.c.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
 		}, standby.ErrReadOnly},
-		{"a write lock", func(s *Set) { s.Writer.LockWrites(t.Context(), s.all[:1]) }, wal.ErrBusy},
-		{"a conversion", func(s *Set) { s.all[0].BeginConversion() }, wal.ErrBusy},
+		{"a write lock", func(s *Set) { s.Writer.LockWrites(t.Context(), s.all[:1]) }, errWriteLocked},
+		{"a conversion", func(s *Set) { s.all[0].BeginConversion() }, ErrJoining},
 		{"no leader", func(s *Set) { pretendRaft(s, false) }, ErrNoLeader},
 		{"a full queue", func(s *Set) { pretendRaft(s, true); s.c.QueueBytes = 0 }, wal.ErrBusy},
 		{"a large entry", func(s *Set) { pretendRaft(s, true); s.c.MaxRecordBytes = 8 }, wal.ErrTooLarge},
@@ -132,7 +132,7 @@ func TestWriteLock_AdmitsOnlyItsOwnerUntilItEnds(t *testing.T) {
 		_, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: s.all[0], Entry: incr("a"), WriteLock: with}})
 		return err
 	}
-	if owner, stranger := submit(lock), submit(nil); owner != nil || stranger != wal.ErrBusy || !lock.Release() {
+	if owner, stranger := submit(lock), submit(nil); owner != nil || !errors.Is(stranger, wal.ErrBusy) || !lock.Release() {
 		t.Errorf("with the lock: %v for its owner, %v for others", owner, stranger)
 	}
 	if owner, stranger := submit(lock), submit(nil); owner != ErrCheckFailed || stranger != nil {

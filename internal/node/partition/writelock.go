@@ -122,10 +122,12 @@ func (l *WriteLock) eachLocked(f func(*Partition)) {
 	}
 }
 
+const errWriteLocked = wal.BusyError("a script or transaction has locked the partition; try again in a moment")
+
 // refuseWrite returns the error for a write that does not come from the owner.
 func (l *WriteLock) refuseWrite() error {
 	l.refused.Store(true)
-	return wal.ErrBusy
+	return errWriteLocked
 }
 
 // WriteLocked reports whether a WriteLock refuses other writes to p.

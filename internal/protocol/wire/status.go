@@ -109,7 +109,7 @@ var statusTable = [...]StatusInfo{
 	{Unauthenticated, "UNAUTHENTICATED", RetryNone, "NOAUTH", "Wrong or missing credentials."},
 	{PermissionDenied, "PERMISSION_DENIED", RetryNone, "NOPERM", "The user has no right to run this operation, or no right to access this key."},
 
-	{Busy, "BUSY", RetrySafe, "BUSY", "A queue is full. Nothing was executed. Try again after the time in the reply."},
+	{Busy, "BUSY", RetrySafe, "BUSY", "A limit is reached for the moment. Nothing was executed. Try again after the time in the reply."},
 	{MemoryLimit, "MEMORY_LIMIT", RetrySafe, "OOM", "The memory limit is reached. Writes that need more memory are refused; reads and deletes still work."},
 	{NoSpace, "NO_SPACE", RetrySafe, "MISCONF", "The disk has no space for the log. Writes are refused; reads still work."},
 	{Timeout, "TIMEOUT", RetrySafe, "ERR", "The request's deadline passed before it was executed. Nothing was done."},

@@ -38,7 +38,8 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 		}
 		return errNoPartition
 	case s.backups >= backupsPerSession:
-		return nodeapi.ErrBackupBusy
+		return wire.Errorf(wire.Busy, "a connection may have %d BACKUP requests in progress; wait for a reply",
+			backupsPerSession)
 	}
 	flags, deadline := req.OpFlags, time.Duration(0)
 	if req.Flags&wire.FlagDeadline != 0 {

@@ -127,7 +127,7 @@ func (c *ConnBackend) Admit(r *request.Request) error {
 
 // errTooManyRequests refuses a native request while max-requests are in progress. Never change it.
 var errTooManyRequests = wire.NewError(wire.Busy,
-	"as many requests as max-requests allows wait for the cluster; try again in a moment")
+	"as many requests as max-requests allows wait for the cluster; try again, or raise it")
 
 // Execute implements request.Backend.
 func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending bool) {
@@ -139,7 +139,7 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 	var err error
 	switch {
 	case view == nil && r.Ordered() && c.cluster.Connecting():
-		err = request.ErrBusy
+		err = request.ErrProxyWaits
 	case view == nil:
 		err = ErrNotConnected
 	case c.cluster.Acquire():
@@ -148,7 +148,7 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 			c.cluster.Release(1)
 		}
 	case r.Ordered():
-		err = request.ErrBusy
+		err = request.ErrProxyWaits
 	default:
 		err = errTooManyRequests
 	}
@@ -175,7 +175,7 @@ func (c *ConnBackend) startForwarding(
 	c.joinScriptStream(r, &to)
 	switch {
 	case !c.mayEnter(to.scope, slots):
-		return false, request.ErrBusy // the front end repeats it after the earlier replies
+		return false, request.ErrProxyWaits // the front end repeats it after the earlier replies
 	case r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindServer:
 		return c.forwardKeyspace(r, to, slots)
 	}
@@ -283,7 +283,7 @@ func (c *ConnBackend) Close() {
 // clientError converts an error to the type that a RESP client or a native client expects. It keeps the text
 // from the other node, because that has the details, such as which partition has no leader.
 func clientError(err error, forRESP bool) error {
-	if _, isReply := errors.AsType[*resp.Error](err); isReply || err == request.ErrBusy {
+	if _, isReply := errors.AsType[*resp.Error](err); isReply || request.IsBusy(err) {
 		return err
 	}
 	status, text := StatusOf(err)

@@ -56,7 +56,7 @@ func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (hand
 	if run.length <= maxForwardedRun || c.pending == 0 {
 		return false
 	}
-	out.Err = request.ErrBusy // the front end repeats it after the earlier replies
+	out.Err = request.ErrProxyWaits // the front end repeats it after the earlier replies
 	return true
 }
 

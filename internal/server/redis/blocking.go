@@ -235,7 +235,7 @@ func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 	}
 	switch {
 	case b.over:
-	case reply.Err == request.ErrBusy:
+	case request.IsBusy(reply.Err):
 		b.repeat = true
 		b.beginWaiting()
 		time.AfterFunc(session.RetryDelay, func() { b.signal(eventWoken) })

@@ -250,8 +250,8 @@ func TestDisk_StalledDiskAcknowledgesNothingAndBoundsWhatEverySecCanLose(t *test
 			t.Fatal(err) // writing goes on while the sync hangs
 		}
 		<-time.After(10 * time.Second)
-		if _, err := l.Append(rec(1, 3, 10)); !errors.Is(err, ErrBusy) {
-			t.Fatalf("append after ten seconds without a sync: %v, want ErrBusy", err)
+		if _, err := l.Append(rec(1, 3, 10)); !errors.Is(err, ErrBusy) || !strings.Contains(err.Error(), "fsync") {
+			t.Fatalf("append after ten seconds without a sync: %v, want ErrBusy with that cause", err)
 		}
 		if l.DurablePos() >= pos {
 			t.Fatal("acknowledged on a disk that has not synced")

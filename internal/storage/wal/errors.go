@@ -7,9 +7,9 @@ import (
 )
 
 var (
-	// ErrBusy means that the queue is full, because the disk is slower than the appenders. Nothing was
-	// appended. The caller may retry after a short time.
-	ErrBusy = errors.New("log queue is full because the disk is slow: try again")
+	// ErrBusy is backpressure: nothing was appended, and the caller may retry after a short time. The error
+	// is a [BusyError], which names the cause.
+	ErrBusy = errors.New("the write has to wait; try again in a moment")
 	// ErrNoSpace means that the disk has no space for another segment. Nothing was appended. The log keeps
 	// trying to prepare a segment, and accepts appends again when there is space.
 	ErrNoSpace = errors.New("no space left for the log: free disk space or let a snapshot truncate it")
@@ -22,6 +22,13 @@ var (
 	// ErrVersion means that a segment has a format that this version of the program does not know.
 	ErrVersion = errors.New("unknown log format version")
 )
+
+// BusyError is the cause of an [ErrBusy], which it matches. Clients get this text, so it names the limit and
+// what to do. Returning a constant does not allocate.
+type BusyError string
+
+func (e BusyError) Error() string { return string(e) }
+func (e BusyError) Unwrap() error { return ErrBusy }
 
 // CorruptError contains the position of the damage. It matches [ErrCorrupt].
 type CorruptError struct {

@@ -116,7 +116,11 @@ func (l *Log) admit(size, reserve, queue int64) error {
 	case l.queued > 0 && l.queued+size > queue, l.stalled:
 		l.busy++
 		l.wakeRun()
-		return ErrBusy
+		if l.stalled {
+			return BusyError("an fsync of the log has taken more than 2 s; try again, and check the disk")
+		}
+		return BusyError("the writes that wait for the disk have filled log-queue-bytes; " +
+			"try again, write more slowly, or use a faster disk")
 	}
 	if l.open != nil && int64(len(l.open.buf))+size > maxBatchBytes && len(l.open.buf) > 0 {
 		l.seal()
@@ -251,7 +255,7 @@ func (l *Log) refuseForSpace(size int64) error {
 		return ErrNoSpace
 	}
 	l.busy++
-	return ErrBusy
+	return BusyError("the next file of the log (log-segment-bytes) is not ready yet; try again in a moment")
 }
 
 // take removes the batches that wait to be written and appends them to into. Requires mu.

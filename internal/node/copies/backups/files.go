@@ -80,7 +80,8 @@ func (m *Manager) awaitFile(ctx context.Context, part *backupPart) error {
 	}
 	if m.o.Disk == nil && !m.inMemory.claim(part) {
 		m.open.closeIdle(m.o.Clock(), backupIdle) // for the next attempt
-		return nodeapi.ErrBackupBusy
+		return wire.Errorf(wire.Busy, "a node without a disk keeps only %d files of backups; "+
+			"try again when one has been read", maxBackupsInMemory)
 	}
 	go m.writeOnce(part)
 	select {
