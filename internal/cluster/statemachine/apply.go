@@ -96,7 +96,7 @@ func (g *Group) applyWrite(t *store.Table, index, term uint64, entry []byte, sin
 // not applied yet. A refused write changes nothing, not even its session, so the client can send it again.
 //
 // A new refusal goes here, and into Refused. It may depend only on the entry and the replicated state, because all
-// replicas must decide alike. Limits of a single node belong to admit in package partition.
+// replicas must decide alike. Any other limit belongs to admit in package partition, which comes before the log.
 func (g *Group) refuse(entry []byte) error {
 	if g.movedSlots.end != 0 && g.applier.Uses(entry, g.movedSlots.beyond) {
 		return ErrMoved

@@ -11,24 +11,39 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// admit decides whether a write may enter the log. It has the refusals that depend on the present state of the
-// node and the partition: shutdown, a claimed address, the role of a standby, a clock that is behind, a WriteLock,
-// leadership, and the limits of queue, entry size, disks and memory. A new limit of that kind goes here. The
-// shortcut LockStandalone skips admit, and must return false while the limit is near. After an error, no part was
-// executed. wal.ErrBusy is backpressure: the caller tries again soon.
+// writeKind says what the caller of admit is going to do with the parts.
+type writeKind uint8
+
+const (
+	// separateWrites: in a cluster, each part is a write of its own.
+	separateWrites writeKind = iota
+	// atomicWrite: all parts take effect, or none. In a cluster, that is possible only for one part with a sink.
+	atomicWrite
+	// inPlaceWrite changes the tables of a single node before it is logged (inplace.go). admit sees it twice:
+	// without an entry before the change, and with its entry afterwards. The caller holds stripes, so admit must
+	// not read the tables.
+	inPlaceWrite
+)
+
+// admit decides whether a write may enter the log. Every write passes it, on a single node and in a cluster, also
+// on the shortcuts. So a new limit of a node or a partition goes here. After an error, no part was executed.
+// wal.ErrBusy is backpressure: the caller tries again soon.
 //
-// The other refusals of a write are, in the order of its way:
+// A refusal stands elsewhere only if it needs something that admit cannot know. In the order of a write's way:
 //
-//	engine/admit.go          the request: rights, sizes, options; an early check of leader and memory
-//	engine/direct.go         a key that a job has reserved; a bundle that reads too much (Conn.write)
-//	submit_all.go            a write that was planned for a single node, which has joined a cluster since
-//	wal.Log.Append           on a single node: a full queue or disk, or a record that is too large
-//	raftgroup/full_disk.go   a disk that has no space when the loop takes the proposal
-//	raftgroup/propose.go     leadership was lost meanwhile; a transaction has locked a key for too long
-//	statemachine/apply.go    all that depends on earlier entries of the log, which all replicas decide alike
+//	engine/admit.go          needs the request: the user's rights, the sizes of arguments, a key that a job has
+//	                         reserved. It also checks leader and memory early
+//	engine/optimistic        needs a job's commands as they run: the same rights and sizes (workspace.admit), and
+//	                         the memory for the job's copies and for its stored reply
+//	sideloads.go             disk space for a large value, whose file is written before the partitions are locked
+//	wal.Log.Append           on a single node: the log's queue, disk and record size, which all partitions share.
+//	                         Only the log's own lock makes the check and the append one step
+//	raftgroup                what has changed while the proposal waited for the loop: the leader and a
+//	                         transaction's locks (propose.go), and disk space (full_disk.go, which calls NoSpace)
+//	statemachine/apply.go    depends on earlier entries of the log, so all replicas must decide alike: see refuse
 //
 // The caller has called lockForWrite for all partitions. So CloseTables cannot remove a table during an admitted write.
-func (w *Writer) admit(parts []Part) error {
+func (w *Writer) admit(parts []Part, kind writeKind) error {
 	s, c := w.set, &w.set.c
 	switch {
 	case !s.Ready():
@@ -45,8 +60,17 @@ func (w *Writer) admit(parts []Part) error {
 			writes = message.writes
 		}
 
+		// The rules from here to the check of the mode hold for standalone and replicated partitions alike.
+
+		// The caller may have planned its write before the first peer joined. It must plan again then.
+		inPlace := kind == inPlaceWrite
+		indivisible := kind == atomicWrite && (len(parts) > 1 || part.Sink == nil)
+		if s.Clustered() && (inPlace || indivisible || part.Sink != nil && !part.Sink.Later()) {
+			return ErrClustered
+		}
+
 		// Who may write? A standby takes only replayed writes, and a WriteLock only those of its owner.
-		if i == 0 && (c.Standby.On() || part.Replayed) && isClientWrite(writes, part.Sink) {
+		if i == 0 && (c.Standby.On() || part.Replayed) && (inPlace || isClientWrite(writes, part.Sink)) {
 			if err := c.Standby.Admit(part.Replayed); err != nil {
 				return err
 			}
@@ -58,6 +82,10 @@ func (w *Writer) admit(parts []Part) error {
 			return ErrJoining // the partition is about to become a Raft group
 		case part.WriteLock != nil && !part.WriteLock.protects(p):
 			return ErrCheckFailed
+		case inPlace && writes == nil && (p.writeLock != nil || s.Limiter.UnderPressure()):
+			// The request may turn out to write, and to need memory. It may also only read, so it must not set
+			// WriteLock.Wanted.
+			return wal.ErrBusy
 		case part.WriteLock != p.writeLock && !part.Internal:
 			return p.writeLock.refuseWrite()
 		}
@@ -65,7 +93,7 @@ func (w *Writer) admit(parts []Part) error {
 		// A standalone partition only needs memory. The log itself refuses a record that it has no space for.
 		mode := p.Mode()
 		if mode == ModeStandalone {
-			if p.admission.NeedsEstimate(writes, len(parts)) {
+			if !inPlace && p.admission.NeedsEstimate(writes, len(parts)) {
 				p.admission.Estimate(&growth, p.Table, writes)
 			}
 			continue
@@ -77,7 +105,7 @@ func (w *Writer) admit(parts []Part) error {
 		case mode == ModeConverting && c.Own.HasFlag(peers.DiskFull):
 			w.noSpace.Add(1)
 			return wal.ErrNoSpace
-		case mode == ModeConverting, part.Sink != nil && !part.Sink.Later():
+		case mode == ModeConverting:
 			return ErrJoining
 		case !p.raft.Leads() && !p.transferringLeadership():
 			return s.Reader.Leader(p)

@@ -13,8 +13,8 @@
 //
 // # A replicated write
 //
-//  1. The client's goroutine calls Writer.Submit (submit.go). It takes Partition.proposing, and calls admit, which
-//     checks the leadership and the node's limits. Its comment lists where else a write can be refused (admit.go).
+//  1. The client's goroutine calls Writer.Submit (submit.go). It takes Partition.proposing, and calls admit, the
+//     one function that decides whether a write may enter the log. A new limit goes there (admit.go).
 //  2. Writer.propose gives the entry its timestamp, and puts it into the inbox of the Raft loop. Submit returns.
 //  3. The loop appends the entry to the log, and sends it to the followers. It is committed when a majority of the
 //     replicas has stored it as durably as the fsync policy requires.

@@ -14,8 +14,8 @@ import (
 //	p.UnlockStandalone()
 
 // LockStandalone locks a partition of a single node against all other writes, and returns the index of its
-// next log entry. If wait is false, it does not wait for the lock. ok is false if the lock is busy, or if
-// Submit would do more with an entry than append and apply it: the caller must use Submit then.
+// next log entry. If wait is false, it does not wait for the lock. ok is false if the lock is busy, if admit
+// refuses, or if Submit would have to write an entry of its own first. The caller must use Submit then.
 func (w *Writer) LockStandalone(p *Partition, now int64, wait bool) (index uint64, ok bool) {
 	switch {
 	case p.Mode() != ModeStandalone:
@@ -25,10 +25,9 @@ func (w *Writer) LockStandalone(p *Partition, now int64, wait bool) (index uint6
 	case !p.mu.TryLock():
 		return 0, false
 	}
-	s := w.set
-	mayBeRefused := !s.Ready() || s.c.Own.AddressClaimed() || s.IsStandby() || p.writeLock != nil ||
-		s.Limiter.UnderPressure() // see admit
-	if p.Mode() != ModeStandalone || mayBeRefused || p.group.LogTime().Ahead(now) || p.needsTimeline() {
+	// The mode may have changed meanwhile, and p.mu orders the writes of a standalone partition only.
+	if p.Mode() != ModeStandalone || w.admit([]Part{{Partition: p}}, inPlaceWrite) != nil ||
+		p.group.LogTime().Ahead(now) || p.needsTimeline() {
 		p.mu.Unlock()
 		return 0, false
 	}
@@ -54,8 +53,8 @@ func (p *Partition) MayStoreReply(id command.Session, bytes int, now int64) bool
 // SubmitApplied is SubmitAll for entries whose ops the caller has executed already. It has called
 // LockStandalone for each part. After an error the log has none of them, and the caller must undo the ops.
 func (w *Writer) SubmitApplied(now int64, parts []Part) (pos uint64, err error) {
-	if w.set.Clustered() {
-		return 0, ErrClustered
+	if err := w.admit(parts, inPlaceWrite); err != nil {
+		return 0, err
 	}
 	for i := range parts {
 		parts[i].Partition.prepare(now, parts[i].Entry)

@@ -50,7 +50,7 @@ func (w *Writer) SubmitAtomic(ctx context.Context, parts []Part, loads []*Sidelo
 		values = append(values, &s.Value)
 	}
 	if len(loads) == 0 || !w.set.c.Persistent {
-		return w.submitAll(w.set.Now(), parts, true)
+		return w.submitAll(w.set.Now(), parts, atomicWrite)
 	}
 	if err = w.set.c.CheckSpace(ctx, values); err == nil {
 		err = w.set.c.Sideloads.Commit(ctx, values, func() (err error) {
@@ -73,14 +73,14 @@ func (w *Writer) lendAndTake(parts []Part, loads []*Sideload) (pos uint64, err e
 		entry := command.AppendLend(command.Begin(nil), s.source, s.Number)
 		command.SetSideload(entry)
 		if _, err := w.submitAll(w.set.Now(),
-			[]Part{{Partition: s.from, Entry: entry, WriteLock: parts[0].WriteLock}}, true); err != nil {
+			[]Part{{Partition: s.from, Entry: entry, WriteLock: parts[0].WriteLock}}, atomicWrite); err != nil {
 			return 0, err
 		}
 	}
 	for _, part := range parts {
 		command.SetSideload(part.Entry)
 	}
-	pos, err = w.submitAll(w.set.Now(), parts, true)
+	pos, err = w.submitAll(w.set.Now(), parts, atomicWrite)
 	for _, s := range loads {
 		s.Index = s.to.State().Index
 	}

@@ -22,8 +22,8 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	p.mu.Unlock()
 	p.raft.Start(st.Index, conf, statemachine.LogTime(timestamp))
 	p.raft.shared.Now = p.set.Now
+	p.set.SetClustered() // first, because admit relies on it for every Raft group
 	p.SetMode(ModeRaft)
-	p.set.SetClustered()
 	m := &machine{p, onSplit}
 	start.Group, start.Conf = p.group.ID(), conf
 	start.Applied, start.AppliedTerm = st.Index, st.Term

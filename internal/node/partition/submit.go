@@ -37,6 +37,7 @@ const LargeEntryBytes = 1 << 20
 //	*NotLeaderError, ErrNoLeader, ErrTransferring                   this node does not lead p
 //	wal.ErrBusy, wal.ErrNoSpace, wal.ErrTooLarge, memory.ErrLimit   a limit is reached
 //	wal.ErrClosed, ErrAddressClaimed, standby.ErrReadOnly           the node takes no writes
+//	ErrClustered                                                    sink cannot wait for Raft: see Waiter.Later
 //
 // If the log or the node has failed, Submit returns that error: the process is about to end.
 func (w *Writer) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
@@ -52,7 +53,7 @@ func (w *Writer) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos
 	part.Entry, part.Sink = entry, sink
 
 	defer p.lockForWrite().Unlock()
-	if err := w.admit(parts[:]); err != nil {
+	if err := w.admit(parts[:], separateWrites); err != nil {
 		return 0, err
 	}
 	if p.Mode() == ModeStandalone {

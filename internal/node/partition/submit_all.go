@@ -1,8 +1,6 @@
 package partition
 
-import (
-	"github.com/prakashpandey/vegadb/internal/base/invariants"
-)
+import "github.com/prakashpandey/vegadb/internal/base/invariants"
 
 // SubmitAll is like Submit for a write to several partitions. parts must have one part per
 // partition, in ascending order.
@@ -12,11 +10,11 @@ import (
 // any part does not hold, nothing is executed, and the error is ErrCheckFailed. If the node is
 // Clustered, each part is a write of its own.
 func (w *Writer) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
-	return w.submitAll(now, parts, false)
+	return w.submitAll(now, parts, separateWrites)
 }
 
-// submitAll is SubmitAll. With atomically, it refuses a write that a cluster would have to divide.
-func (w *Writer) submitAll(now int64, parts []Part, atomically bool) (pos uint64, err error) {
+// submitAll is SubmitAll for separateWrites or an atomicWrite.
+func (w *Writer) submitAll(now int64, parts []Part, kind writeKind) (pos uint64, err error) {
 	for i := range parts {
 		invariants.Check(i == 0 || parts[i-1].Partition.Number < parts[i].Partition.Number,
 			"parts are in the order of their partitions")
@@ -29,30 +27,21 @@ func (w *Writer) submitAll(now int64, parts []Part, atomically bool) (pos uint64
 		}
 		pending.run(w.set.Log)
 	}()
-	if w.set.Clustered() {
-		return 0, w.submitEach(now, parts, atomically, &pending)
-	}
-	if err := w.admit(parts); err != nil || len(parts) == 0 {
+	// Read this before admit does. If the node gets its first peer in between, the locked partitions are still
+	// standalone. In the other order, an atomic write that was admitted for a single node could be divided.
+	clustered := w.set.Clustered()
+	if err := w.admit(parts, kind); err != nil || len(parts) == 0 {
 		return 0, err
+	}
+	if clustered {
+		return 0, w.submitEach(now, parts, &pending)
 	}
 	return w.writeAllStandalone(parts, now, &pending)
 }
 
-// submitEach is submitAll for a node in a cluster, where each part is a separate write. If any part is not
-// admitted, none is executed. If a part fails later, only its own sink gets the error. The partitions are locked.
-func (w *Writer) submitEach(now int64, parts []Part, atomically bool, pending *pendingCallbacks) error {
-	// A caller may have planned its write before the first peer joined. It must plan again then.
-	for _, part := range parts {
-		switch {
-		case atomically && (len(parts) > 1 || part.Sink == nil || !part.Sink.Later()):
-			return ErrClustered
-		case part.Sink != nil && !part.Sink.Later():
-			return ErrJoining
-		}
-	}
-	if err := w.admit(parts); err != nil {
-		return err
-	}
+// submitEach submits admitted parts in a cluster, where each is a separate write. If a later part fails, only its
+// own sink gets the error. The partitions are locked.
+func (w *Writer) submitEach(now int64, parts []Part, pending *pendingCallbacks) error {
 	for i := range parts {
 		part := &parts[i]
 		var err error

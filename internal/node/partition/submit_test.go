@@ -74,6 +74,69 @@ func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 	}
 }
 
+// immediate is a Waiter that cannot wait for Raft.
+type immediate struct{ *outcome }
+
+func (immediate) Later() bool { return false }
+
+func TestAdmit_RefusesOnEveryWayToTheLogOfASingleNode(t *testing.T) {
+	parts := func(s *Set) []Part {
+		return []Part{{Partition: s.all[0], Entry: incr("a"), Sink: immediate{newOutcome()}}}
+	}
+	for _, c := range []struct {
+		name   string
+		change func(s *Set)
+		want   error
+	}{
+		{"the node closes", func(s *Set) { s.SetReady(false) }, wal.ErrClosed},
+		{"its address is claimed", func(s *Set) { s.c.Own.SetAddressClaimed(true) }, ErrAddressClaimed},
+		{"it has joined a cluster", (*Set).SetClustered, ErrClustered},
+		{"it has become a standby", func(s *Set) {
+			s.c.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
+		}, standby.ErrReadOnly},
+	} {
+		s := newSet(t)
+		w, p, now := s.Writer, s.all[0], s.Now()
+		if _, ok := w.LockStandalone(p, now, true); !ok {
+			t.Fatalf("%s: LockStandalone refuses before the change", c.name)
+		}
+		c.change(s)
+		errs := map[string]error{}
+		_, errs["SubmitApplied"] = w.SubmitApplied(now, parts(s))
+		p.UnlockStandalone()
+		_, errs["Submit"] = w.Submit(p, now, incr("a"), immediate{newOutcome()})
+		_, errs["SubmitAll"] = w.SubmitAll(now, parts(s))
+		_, errs["SubmitAtomic"] = w.SubmitAtomic(t.Context(), parts(s), nil)
+		for way, err := range errs {
+			if !errors.Is(err, c.want) {
+				t.Errorf("%s: %s returns %v, want %v", c.name, way, err, c.want)
+			}
+		}
+		if _, ok := w.LockStandalone(p, now, true); ok {
+			p.UnlockStandalone()
+			t.Errorf("%s: LockStandalone lets a write begin", c.name)
+		}
+		if p.State().Index != 0 {
+			t.Errorf("%s: a write has gone on", c.name)
+		}
+	}
+}
+
+func TestLockStandalone_YieldsToAWriteLockWithoutEndingIt(t *testing.T) {
+	s := newSet(t)
+	lock, err := s.Writer.LockWrites(t.Context(), s.all[:1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, ok := s.Writer.LockStandalone(s.all[0], s.Now(), true)
+	if ok {
+		s.all[0].UnlockStandalone()
+	}
+	if ok || lock.Wanted() {
+		t.Errorf("locked: %v, wanted: %v", ok, lock.Wanted())
+	}
+}
+
 func TestAdmit_FollowerNamesTheLeader(t *testing.T) {
 	s := newSet(t)
 	pretendRaft(s, false)

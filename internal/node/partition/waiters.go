@@ -15,9 +15,9 @@ import (
 // Waiter gets the result of a write that is not complete when Submit returns.
 type Waiter interface {
 	command.Sink
-	// Later reports whether the waiter can get its result after Submit has returned. If it cannot, but the
-	// write must wait, Submit refuses it with wal.ErrBusy. This happens if the node has got its first peer
-	// since the caller checked.
+	// Later reports whether the waiter can get its result after Submit has returned. If it cannot, a node
+	// in a cluster refuses the write with ErrClustered. This happens if the node has got its first peer since
+	// the caller checked.
 	Later() bool
 	// Done is called once after the entry was applied, on a goroutine of the node. It can also be called
 	// during Submit, if this partition has no other replicas but others do. Locks of the node may be held.
