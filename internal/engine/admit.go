@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
+// This file has the refusals that need the request itself: its user, its arguments, its options and its keys. A
+// limit of the node or of a partition belongs to admit in package partition, which every write passes. The checks
+// of leader and memory here only anticipate that function, so that a hopeless request is not encoded. They also
+// apply Redis's rule that a full memory refuses some commands but not others.
+
 // The errors of this file are shared, so never change them.
 var (
 	errMemoryLimit = wire.NewError(wire.MemoryLimit,
@@ -94,6 +99,18 @@ func (c *Conn) admit(r *request.Request) error {
 	c.plan.strategy = c.choose(r)
 	if c.pending > 0 && r.Ordered() && !c.mayFollow(r) {
 		return request.ErrNotYet
+	}
+	return nil
+}
+
+// admitDirect checks a write of the direct strategy against the present state of its keys. Execute calls it, because
+// a front end repeats a request after request.Busy only if that comes from Execute.
+func (c *Conn) admitDirect(r *request.Request) error {
+	switch {
+	case c.engine.Reserves(r):
+		return request.ErrKeyReserved
+	case r.Bundled && r.Native && c.readsLargeValues(r):
+		return errLargeBundle
 	}
 	return nil
 }
