@@ -199,14 +199,20 @@ func (c *Conn) noteSeen(p *partition.Partition) {
 // renew prepares a read whose barrier has arrived. The data is at least as new as the barrier requires. But the
 // node may have lost its leadership during the wait, and a snapshot may be replacing the replica's data. So renew
 // begins a local read, whose end will notice that.
-func (c *Conn) renew(p *readBarrier, r *request.Request) error {
+func (c *Conn) renew(p *readBarrier) error {
 	if p.err == nil && p.grant.Wait && !p.used {
 		p.renewed, p.err = c.engine.Leadership.BeginRead(p.partition, wire.Local, 0, nil)
 	}
-	if p.grant.AtFollower {
-		r.Now = p.partition.LeaderTime()
-	}
 	return p.err
+}
+
+// readTime returns the time by which a read behind the barrier judges expiry, in unix ms. That is now, the time of
+// this node, unless a follower answers for its leader.
+func (p *readBarrier) readTime(now int64) int64 {
+	if p.grant.AtFollower {
+		return p.partition.LeaderTime()
+	}
+	return now
 }
 
 // endRead returns an error if the values that were read behind a barrier must not be sent: the lease has ended, a

@@ -182,6 +182,9 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 		return false
 	}
 	c.reader.begin(r, &rd.plan, rd, out)
+	for _, p := range rd.barriers {
+		c.reader.now = p.readTime(c.reader.now)
+	}
 	if rd.isLong {
 		var long *longRead
 		long, info.partition = c.pin(r, rd.plan.Partition)
@@ -230,7 +233,7 @@ func (rd *pendingRead) confirm(r *request.Request, out *request.Reply, info *rec
 func (rd *pendingRead) refusal(r *request.Request) error {
 	readable := len(rd.barriers) == 0
 	for _, p := range rd.barriers {
-		readable = rd.conn.renew(p, r) == nil || readable
+		readable = rd.conn.renew(p) == nil || readable
 	}
 	if !readable {
 		return rd.barriers[0].err

@@ -27,6 +27,7 @@ var (
 type page struct {
 	table   *command.Table
 	request *request.Request
+	now     int64 // unix ms, for expiry
 	offset  wire.VersionOffset
 	prefix  []byte
 	buf     []byte
@@ -51,7 +52,7 @@ func (c *Conn) scanPage(r *request.Request, out *request.Reply) *partition.Parti
 		only.Database, _ = database.Split(scan.Prefix)
 	}
 	start, frameBytes := len(out.W.Buf), int(e.Limits.MaxFrame)-wire.MaxReplyHeader
-	p := page{table: e.Commands, request: r, prefix: scan.Prefix, buf: wire.BeginScanPage(out.W.Buf)}
+	p := page{table: e.Commands, request: r, now: c.reader.now, prefix: scan.Prefix, buf: wire.BeginScanPage(out.W.Buf)}
 	p.offset = e.Versions.VersionOffset()
 	p.end = start + min(request.ScanPageBytes, frameBytes)
 
@@ -109,7 +110,7 @@ func (p *page) visit(e *store.Entry) {
 	flags := p.request.Query.Flags
 	p.visited++
 	if p.full || !bytes.HasPrefix(e.Key, p.prefix) || !wire.ScanWants(flags, e.Kind) ||
-		command.Expired(e.ExpireAt, p.request.Now) ||
+		command.Expired(e.ExpireAt, p.now) ||
 		!request.ScanShows(p.request.Rights(), flags, e.Key, e.Kind != command.KindString) {
 		return
 	}

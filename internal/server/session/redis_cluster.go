@@ -36,7 +36,6 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 		if r.Level == wire.SessionReads {
 			r.Level = wire.Linearizable
 		}
-		r.Clustered = false
 		s.RequestReusable = false
 	}
 	return s.Backend.Admit(r)
