@@ -58,8 +58,9 @@ var (
 type batch struct {
 	copySet
 	batchState
-	local   localCommitter
-	cluster clusterCommitter
+	standalone standaloneCommitter
+	replicated partitionCommitter
+	cluster    clusterCommitter
 
 	budget    bufferBudget
 	scriptRun scriptRun
@@ -79,7 +80,7 @@ type batchState struct {
 
 	running      int           // the index of the running job in taken
 	jobBegan     time.Time     // when that job began
-	waitedBefore time.Duration // committer.waited at that time
+	waitedBefore time.Duration // batch.waited at that time
 
 	jobs     []*job          // the jobs of the last attempt, which share its commit
 	outcomes []commitOutcome // one for each entry of that commit
@@ -91,8 +92,8 @@ type batchState struct {
 	partitions   *reserve.Partitions
 }
 
-// committer has the steps of batch.runAttempts that depend on where the keys are. localCommitter writes to the
-// log of this node, and clusterCommitter uses two-phase commit.
+// committer has the steps of batch.runAttempts that depend on where the keys are. standaloneCommitter writes
+// to the log of a single node, partitionCommitter to one Raft group, and clusterCommitter uses two-phase commit.
 type committer interface {
 	// beginAttempt prepares empty copies. It may lower batch.maxJobs, also to 0, and reorder batch.taken.
 	beginAttempt()
@@ -101,15 +102,11 @@ type committer interface {
 	// beginJob and endJob surround the run of a job. endJob gets the job's error, and may replace it.
 	beginJob(j *job) error
 	endJob(j *job, err error) error
-	// waited returns how long the attempt has waited for other nodes.
-	waited() time.Duration
 	// commit makes batch.jobs take effect. If again is set, their copies are useless, and it only prepares the
 	// next attempt. The error may be errConflict, errRunAgain or errPostponed.
 	commit(again bool) error
 	// resolveConflict follows errConflict. It returns errRunAgain, errPostponed, or the error of the jobs.
 	resolveConflict(conflict error) error
-
-	keyScanner
 }
 
 func newBatch(e *Runner) *batch {
@@ -117,7 +114,8 @@ func newBatch(e *Runner) *batch {
 	b.budget.account.Open(e.Buffers)
 	ws := newWorkspace(e, b, &b.budget)
 	b.init(ws)
-	b.local.batch = b
+	b.standalone.batch = b
+	b.replicated.batch = b
 	b.cluster.batch = b
 	b.cluster.View = e.remote.NewView(&b.cluster)
 
@@ -138,18 +136,29 @@ func newBatch(e *Runner) *batch {
 //
 // This is the one place that chooses the source and the committer of a job.
 func (b *batch) execute() (ended int) {
-	if len(b.taken) == 0 {
+	b.reservations, b.timeLimit = b.runner.reservations, batchTime // clusterCommitter has its own
+	switch {
+	case len(b.taken) == 0:
 		return 0
+	case b.taken[0].scope != OnePartition:
+		return b.cluster.execute()
+	case b.runner.Node.Clustered(): // also for a job that has arrived before the node's first peer
+		return b.replicated.execute()
 	}
-	if b.taken[0].scope == OnePartition {
-		return b.local.execute()
-	}
-	return b.cluster.execute()
+	return b.runAttempts(&b.standalone.standaloneSource, &b.standalone)
 }
 
+// mayJoin implements committer for a commit that can include any partitions.
+func (b *batch) mayJoin(*job) bool { return true }
+
+// waited returns how long the attempt has waited for other nodes. Only a clusterSource does.
+func (b *batch) waited() time.Duration { return b.cluster.Waited }
+
 // runAttempts repeats the first jobs until they commit, fail or go back to the lane. It returns like execute.
-func (b *batch) runAttempts(c committer) (ended int) {
+func (b *batch) runAttempts(from copySource, c committer) (ended int) {
+	b.source, b.ws.source = from, from
 	b.committer = c
+	b.adoptReservation()
 	b.maxJobs = batchJobs
 	for b.maxJobs > 0 && b.mayRunFirstJob() {
 		b.maxJobs = min(b.maxJobs, len(b.taken))
@@ -157,9 +166,9 @@ func (b *batch) runAttempts(c committer) (ended int) {
 		if b.maxJobs == 0 {
 			break
 		}
-		began, waited := time.Now(), c.waited()
+		began, waited := time.Now(), b.waited()
 		n, again := b.attempt()
-		tookLong := time.Since(began)-(c.waited()-waited) > slowAfter
+		tookLong := time.Since(began)-(b.waited()-waited) > slowAfter
 		b.maxJobs = n
 		b.jobs = b.taken[:n]
 		b.outcomes = nil
@@ -305,7 +314,7 @@ func (b *batch) runJob(j *job) error {
 	j.statistics = statistics{calls: j.statistics.calls[:0]}
 	ws.jobState = jobState{}
 	ws.applier.SetCheckpoint(b)
-	b.jobBegan, b.waitedBefore = time.Now(), c.waited()
+	b.jobBegan, b.waitedBefore = time.Now(), b.waited()
 	if err := c.beginJob(j); err != nil {
 		return err
 	}
@@ -320,7 +329,7 @@ func (b *batch) runJob(j *job) error {
 		err = ws.chargeReply(j)
 	}
 	j.hasEffects = err == nil && (ws.writes != writes || len(ws.messages) != messages)
-	if b.listed && c.listingExpired() {
+	if b.listed && b.source.listingExpired() {
 		ws.abortErr = reserve.ErrTooLong
 	}
 	if ws.abortErr != nil && (err == nil || errors.Is(err, errRolledBack) || endsAttempt(ws.abortErr)) {

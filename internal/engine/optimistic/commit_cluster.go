@@ -44,14 +44,13 @@ const (
 // execute is batch.execute for jobs of the scopes Coordinated and TwoStep.
 func (c *clusterCommitter) execute() (ended int) {
 	defer c.End()
-	c.ws.source = &c.clusterSource
 	c.reservations = c.runner.coordinatorKeys
 	c.timeLimit = longBatchTime
-	c.adoptReservation()
+	c.adoptReservation() // before failUnreachable changes the order of the jobs
 	if ended := c.failUnreachable(); ended > 0 {
 		return ended
 	}
-	return c.runAttempts(c)
+	return c.runAttempts(&c.clusterSource, c)
 }
 
 // beginAttempt implements committer. It reserves and fetches the keys that the jobs will probably use, with one
@@ -81,7 +80,7 @@ func (c *clusterCommitter) beginAttempt() {
 	c.Prefetch(keys)
 	c.resolveAbsenceTokens(jobs)
 	c.deferBlockedJobs(&refused)
-	c.begin()
+	c.copySet.beginAttempt()
 	c.ws.now = max(c.ws.now, c.Clock)
 }
 
@@ -112,12 +111,6 @@ func (c *clusterCommitter) resolveAbsenceTokens(jobs []*job) {
 	}
 	_ = c.ResolveAbsenceTokens(tokens) // a token that remains matches no version, so its EXEC does nothing
 }
-
-// mayJoin implements committer. One commit can include any partitions.
-func (c *clusterCommitter) mayJoin(*job) bool { return true }
-
-// waited implements committer.
-func (c *clusterCommitter) waited() time.Duration { return c.Waited }
 
 // beginJob implements committer.
 func (c *clusterCommitter) beginJob(j *job) error {

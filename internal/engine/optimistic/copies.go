@@ -19,10 +19,11 @@ import (
 //
 // A copy of a large value shares all unchanged memory with its original (store.Table.PutShared).
 //
-// localSource and clusterSource both embed a copySet. They differ in where they fetch a key from.
+// Each copySource embeds a copySet, and gets most methods of source from it.
 type copySet struct {
 	runner *Runner
 	ws     *workspace
+	source copySource // of the running batch
 	// pipeline has the earlier batches that Raft has not committed yet. Their copies stay in table.
 	pipeline pipeline
 	sample   dataset.Sample
@@ -31,6 +32,8 @@ type copySet struct {
 	tableSize store.Memory
 	used      []usedKey
 	usedAt    map[string]int // the index of a key in used
+	// confirmed is the number of used keys that are known to show one moment: see takeSnapshotForReader.
+	confirmed int
 	// position is the position in the log of the newest write that the jobs have seen.
 	position uint64
 	// unwritten is the highest version of a copy that this attempt has not changed.
@@ -70,9 +73,10 @@ func (c *copySet) newTable() *store.Table {
 	return store.New(store.Options{Stripes: 1, Memory: &c.tableSize, Admit: c.ws.borrow})
 }
 
-// begin starts an attempt with no copies, and with the present time.
-func (c *copySet) begin() {
+// beginAttempt implements committer. It starts with no copies, and with the present time.
+func (c *copySet) beginAttempt() {
 	c.reset()
+	c.confirmed = 0
 	c.ws.now = c.runner.Node.Now()
 	c.ws.time = c.runner.Clock()
 }
@@ -161,31 +165,42 @@ func (c *copySet) dropCopy(key string) {
 // version returns the version that the latest write has given to the copies that it has changed.
 func (c *copySet) version() uint64 { return c.unwritten + c.ws.writes }
 
-// copy returns the record of a key. At the key's first use it calls fetch, which puts the value into the
-// table and sets the version.
-func (c *copySet) copy(key []byte, write bool, fetch func(k *usedKey, key []byte) error) (*usedKey, error) {
-	c.sample.Use(key)
-	if i, ok := c.usedAt[string(key)]; ok {
-		k := &c.used[i]
+// admit implements source for a source that can execute every command.
+func (c *copySet) admit(request.Command) error { return nil }
+
+// use implements source.
+func (b *batch) use(key []byte, write bool) error {
+	_, err := b.copy(key, write)
+	return err
+}
+
+// copy returns the record of a key, and fetches the key at its first use.
+func (b *batch) copy(key []byte, write bool) (*usedKey, error) {
+	if err := b.checkReservation(key, write); err != nil {
+		return nil, err
+	}
+	b.sample.Use(key)
+	if i, ok := b.usedAt[string(key)]; ok {
+		k := &b.used[i]
 		k.written = k.written || write
 		return k, nil
 	}
-	if err := c.ws.charge(usedKeyBytes + 2*len(key)); err != nil { // the commit contains the key, too
+	if err := b.ws.charge(usedKeyBytes + 2*len(key)); err != nil { // the commit contains the key, too
 		return nil, err
 	}
-	n, at := len(c.used), c.runner.Locate(c.runner.Slots.Load(), key)
-	c.used = append(c.used, usedKey{key: string(key), KeyLocation: at, written: write})
-	k := &c.used[n]
-	if err := fetch(k, key); err != nil {
-		c.used = slices.Delete(c.used, n, n+1)
+	n, at := len(b.used), b.runner.Locate(b.runner.Slots.Load(), key)
+	b.used = append(b.used, usedKey{key: string(key), KeyLocation: at, written: write})
+	k := &b.used[n]
+	if err := b.source.fetch(k, key); err != nil {
+		b.used = slices.Delete(b.used, n, n+1)
 		return nil, err
 	}
 	if k.version != 0 && !k.inFlight {
-		c.position = max(c.position, at.Partition.Found(k.version))
+		b.position = max(b.position, at.Partition.Found(k.version))
 	} else {
-		c.position = max(c.position, at.Partition.Latest()) // any recent write may have removed the key
+		b.position = max(b.position, at.Partition.Latest()) // any recent write may have removed the key
 	}
-	c.usedAt[k.key] = n
+	b.usedAt[k.key] = n
 	return k, nil
 }
 
@@ -279,6 +294,14 @@ func (c *copySet) Log(key, entry []byte) {
 	c.logs.AddAt(c.runner.Partition(key), entry[command.HeaderBytes:], now)
 }
 
+// executeUndeclared implements source for a source whose jobs can use all partitions.
+func (c *copySet) executeUndeclared(w *resp.Writer, cmd request.Command) error {
+	if cmd.Spec.Kind == command.KindWrite {
+		return c.writeWithPatterns(w, cmd, false)
+	}
+	return listing{c, c.source}.execute(w, cmd)
+}
+
 // writeWithPatterns executes a write that finds keys by patterns. If they may be in several partitions, no
 // partition could find them all when it applies the entry. So the log gets the result instead of the command,
 // unless onePartition is set.
@@ -308,11 +331,8 @@ func (c *copySet) writeWithPatterns(w *resp.Writer, cmd request.Command, onePart
 	return ws.log(keys.At(0), entry)
 }
 
-// encodeCopy is source.valueEntry for copies. If the key has a new value, encodeCopy leaves the entry to put.
-// put can call encode to get the plain entry, which contains the whole value.
-func (c *copySet) encodeCopy(
-	key []byte, put func(e *store.Entry, encode func() []byte) ([]byte, error),
-) ([]byte, error) {
+// valueEntry implements source.
+func (c *copySet) valueEntry(key []byte) ([]byte, error) {
 	e := &c.ws.entry
 	s, h, found := c.lookUp(key, e)
 	switch {
@@ -321,7 +341,13 @@ func (c *copySet) encodeCopy(
 	case e.Version != c.version():
 		return nil, nil
 	}
-	return put(e, func() []byte { return storeEntry(key, s, h, e) })
+	return c.source.newValueEntry(key, e, func() []byte { return storeEntry(key, s, h, e) })
+}
+
+// newValueEntry implements copySource for a value that goes into the log as a whole.
+func (c *copySet) newValueEntry(_ []byte, e *store.Entry, encode func() []byte) ([]byte, error) {
+	entry := encode()
+	return entry, c.rebuild(e, entry)
 }
 
 // rebuild gives a copy the form that an entry with its whole value will give to the key. A tree with few

@@ -3,12 +3,14 @@
 // engine explains why it works.
 //
 // A workspace executes the commands. It gets their keys from a source, and a supervisor decides how long it
-// may run. A committer makes the writes of a batch take effect. There are three combinations:
+// may run. A committer makes the writes of a batch take effect. batch.execute chooses one of the first three
+// combinations:
 //
-//	                          source         supervisor      committer
-//	one node's tables         localSource    batch           localCommitter
-//	partitions of a cluster   clusterSource  batch           clusterCommitter
-//	in place (a shortcut)     inPlaceSource  inPlaceAttempt  (inplace.Transaction)
+//	                            source            supervisor      committer
+//	a single node               standaloneSource  batch           standaloneCommitter
+//	one partition of a cluster  partitionSource   batch           partitionCommitter
+//	across partitions           clusterSource     batch           clusterCommitter
+//	in place (a shortcut)       inPlaceSource     inPlaceAttempt  (inplace.Transaction)
 //
 // Read the files in this order. The first group is the plain path:
 //
@@ -16,10 +18,11 @@
 //	lane.go            which jobs run together, and which wait
 //	batch.go           the loop: attempt, commit, and what follows a conflict
 //	workspace*.go      the commands of a job, and their memory
-//	source.go          the interfaces source and supervisor
+//	source.go          the interfaces source, copySource and supervisor
 //	copies.go          the copies of the keys
-//	source_local.go    copies from this node
-//	commit_local.go    the commit to this node's log; batch_commit.go builds the entries
+//	*_standalone.go    the source and the committer of a single node
+//	*_partition.go     those of one partition of a cluster
+//	*_local.go         the steps that these two share; batch_commit.go builds the entries
 //
 //	batch_reserve.go   reservations after conflicts
 //	batch_slow.go      slow jobs; slow_semaphore.go limits their number

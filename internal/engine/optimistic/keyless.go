@@ -39,7 +39,7 @@ func (k *keylessState) seed(j *job) int32 {
 // noteVaryingInput records that the job has got a value which another attempt may not get. That matters only
 // before its first key.
 func (ws *workspace) noteVaryingInput() {
-	if ws.source.sessionPartition() == nil {
+	if ws.job.sessionPartition == nil {
 		ws.keyless.firstKeyVaries = true
 	}
 }

@@ -208,7 +208,7 @@ func (e *Runner) prepareRerun(jobs []*job, err error) {
 }
 
 // propose passes the entry of a batch to Raft. If it returns false, nothing was proposed.
-func (p *pipeline) propose(c *localCommitter) bool {
+func (p *pipeline) propose(c *partitionCommitter) bool {
 	b, ws := c.batch, c.ws
 	f := p.numbered(p.proposed)
 	*f = inFlightBatch{pipeline: p, jobs: f.jobs[:0], messages: f.messages[:0]}
@@ -221,7 +221,7 @@ func (p *pipeline) propose(c *localCommitter) bool {
 	if before := p.dependency(); before != nil {
 		b.checkGuardKey(before.guardKey, before.index.Load())
 	}
-	s := c.submission()
+	s := dataset.Submission{Now: p.runner.Node.Now(), Parts: c.parts([]*partition.Partition{c.partition})}
 	s.Parts[0].Sink = f
 	if _, err := p.runner.Commit(&s); err != nil {
 		return false

@@ -2,18 +2,19 @@ package optimistic
 
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // source provides the keys for the commands of a workspace, and keeps their writes. The workspace runs the
-// same code on all three sources:
+// same code on all four sources:
 //
-//	localSource    source_local.go     copies from this node's tables (the plain path)
-//	clusterSource  source_cluster.go   copies from any partition of a cluster, also from other nodes
-//	inPlaceSource  source_in_place.go  the tables of a single node themselves (a shortcut)
+//	standaloneSource  source_standalone.go  copies from any partition of a single node
+//	partitionSource   source_partition.go   copies from one partition of a cluster, which this node leads
+//	clusterSource     source_cluster.go     copies from any partition of a cluster, also from other nodes
+//	inPlaceSource     source_in_place.go    the tables of a single node themselves (a shortcut)
 //
 // For each command, the workspace calls admit, then use for each declared key, and then read or apply.
 type source interface {
@@ -21,9 +22,6 @@ type source interface {
 	admit(cmd request.Command) error
 	// overMemoryLimit reports whether the partition of the first key refuses more data. keys may be empty.
 	overMemoryLimit(keys command.KeyList) bool
-	// sessionPartition returns the partition of a cluster that will store the job's reply for retries. It
-	// returns nil as long as no key has determined that partition.
-	sessionPartition() *partition.Partition
 
 	// use makes a key available to the job: the source copies it or locks it.
 	use(key []byte, write bool) error
@@ -47,6 +45,16 @@ type source interface {
 	// executeUndeclared executes a command that uses keys which are not among its arguments: KEYS, SCAN, DBSIZE,
 	// RANDOMKEY, a flush, or a write with patterns such as SORT ids BY price_* STORE sorted.
 	executeUndeclared(w *resp.Writer, cmd request.Command) error
+}
+
+// copySource is a source that works on copies (copySet). All but inPlaceSource do.
+type copySource interface {
+	source
+	keyScanner
+	// fetch is called at the first use of a key. It puts the value into the copySet, and sets k.version.
+	fetch(k *usedKey, key []byte) error
+	// newValueEntry is valueEntry for a key whose copy has the new value e. encode returns an entry with all of e.
+	newValueEntry(key []byte, e *store.Entry, encode func() []byte) ([]byte, error)
 }
 
 // writeOp is one write of a command. MSET and DEL have one for each key.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/remote"
-	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -21,9 +20,6 @@ type clusterSource struct {
 	*remote.View
 }
 
-// admit implements source. This source can execute every command.
-func (s *clusterSource) admit(request.Command) error { return nil }
-
 // overMemoryLimit implements source. It cannot know the memory of a partition without a replica on this node.
 // The leader of that partition refuses the PREPARE instead.
 func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
@@ -36,9 +32,6 @@ func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
 	return runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p) ||
 		runner.Leadership.HasReplica(p) && runner.Limiter.Refuses()
 }
-
-// sessionPartition implements source.
-func (s *clusterSource) sessionPartition() *partition.Partition { return s.ws.job.sessionPartition }
 
 // endAttempt is workspace.endAttempt for an error of the View.
 func (s *clusterSource) endAttempt(err error) error {
@@ -59,10 +52,7 @@ func (s *clusterSource) endAttempt(err error) error {
 
 // use implements source.
 func (s *clusterSource) use(key []byte, write bool) error {
-	if err := s.checkReservation(key, write); err != nil {
-		return err
-	}
-	k, err := s.copy(key, write, s.fetch)
+	k, err := s.copy(key, write)
 	if err == nil {
 		s.ws.job.noteUse(k) // an earlier job of the batch may have fetched the key
 	}
@@ -81,7 +71,7 @@ func (j *job) noteUse(k *usedKey) {
 	}
 }
 
-// fetch gets the value of a key at its first use.
+// fetch implements copySource.
 func (s *clusterSource) fetch(k *usedKey, key []byte) error {
 	s.ws.job.noteUse(k) // if the partition does not answer, the job must know which one to wait for
 	local, err := s.Open(k.Partition)
@@ -184,23 +174,13 @@ func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 	return err == nil && !outcome.Refused, err
 }
 
-// valueEntry implements source.
-func (s *clusterSource) valueEntry(key []byte) ([]byte, error) {
-	return s.encodeCopy(key, func(e *store.Entry, encode func() []byte) ([]byte, error) {
-		entry, err := s.Move(e, encode)
-		if err != nil {
-			return nil, s.endAttempt(err)
-		}
-		return entry, s.rebuild(e, entry)
-	})
-}
-
-// executeUndeclared implements source.
-func (s *clusterSource) executeUndeclared(w *resp.Writer, cmd request.Command) error {
-	if cmd.Spec.Kind == command.KindWrite {
-		return s.writeWithPatterns(w, cmd, false)
+// newValueEntry implements copySource. It refuses a value that is too large to change its partition.
+func (s *clusterSource) newValueEntry(_ []byte, e *store.Entry, encode func() []byte) ([]byte, error) {
+	entry, err := s.Move(e, encode)
+	if err != nil {
+		return nil, s.endAttempt(err)
 	}
-	return listing{&s.copySet, s}.execute(w, cmd)
+	return entry, s.rebuild(e, entry)
 }
 
 // reserveAll implements keyScanner. Partitions can be reserved only at the start of an attempt. So the first

@@ -4,7 +4,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/inplace"
-	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
@@ -47,9 +46,6 @@ func (s *inPlaceSource) admit(cmd request.Command) error {
 
 // overMemoryLimit implements source. TryInPlace has checked the memory before the attempt took a lock.
 func (s *inPlaceSource) overMemoryLimit(command.KeyList) bool { return false }
-
-// sessionPartition implements source. A single node knows all its stored replies, in whatever partition.
-func (s *inPlaceSource) sessionPartition() *partition.Partition { return nil }
 
 // use implements source.
 func (s *inPlaceSource) use(key []byte, write bool) error {

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -86,6 +87,9 @@ func (w *Writer) lastProposed(ctx context.Context, p *Partition) (uint64, error)
 		}
 	}
 }
+
+// Covers reports whether p is one of the lock's partitions.
+func (l *WriteLock) Covers(p *Partition) bool { return slices.Contains(l.partitions, p) }
 
 // Wanted reports whether another write has had to wait.
 func (l *WriteLock) Wanted() bool { return l.refused.Load() }

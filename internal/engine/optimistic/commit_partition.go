@@ -1,0 +1,148 @@
+package optimistic
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// partitionCommitter commits the jobs of a partitionSource. It proposes one entry to the partition's Raft group.
+type partitionCommitter struct{ partitionSource }
+
+// execute is batch.execute for the jobs of one partition.
+func (c *partitionCommitter) execute() (ended int) {
+	first := c.taken[0]
+	mayFollowInFlight := first.partition == c.pipeline.partition && !first.runsAlone()
+	if !mayFollowInFlight && !c.pipeline.drain() {
+		return 0
+	}
+	return c.runAttempts(&c.partitionSource, c)
+}
+
+// beginAttempt implements committer.
+func (c *partitionCommitter) beginAttempt() {
+	c.copySet.beginAttempt()
+	c.partition = c.taken[0].partition
+}
+
+// mayJoin implements committer.
+func (c *partitionCommitter) mayJoin(j *job) bool { return j.partition == c.partition }
+
+// beginJob implements committer.
+func (c *partitionCommitter) beginJob(j *job) error {
+	if j.request.IsReplay() { // its ops may have keys in any partition
+		return c.needsCoordinator()
+	}
+	if j.slot == request.NoSlot {
+		j.sessionPartition = c.partition
+	}
+	if err := c.takeSnapshotForReader(j, c.confirmCopies); err != nil {
+		return err
+	}
+	c.sample.Begin(j.request.Clustered)
+	return nil
+}
+
+// endJob implements committer.
+func (c *partitionCommitter) endJob(j *job, err error) error {
+	if err == nil && j.hasEffects && j.session != nil && c.partition == nil {
+		// This job has published without using a key. Some partition must remember it, or a retry
+		// would publish again.
+		err = c.pinPartition(c.runner.Partitions[0], 0)
+	}
+	if c.wasSplit(j) {
+		return errSplitMeanwhile
+	}
+	return err
+}
+
+// wasSplit reports whether the partition has given slots away since a job was sent to it.
+func (c *partitionCommitter) wasSplit(j *job) bool {
+	return c.partition != nil && !ring.Keeps(j.slots, c.runner.Slots.Load(), c.partition.Number)
+}
+
+// commit implements committer. The plain path, at the end, waits for the outcome. If the pipeline takes the jobs
+// instead, the error is errPostponed.
+func (c *partitionCommitter) commit(again bool) error {
+	n := len(c.jobs)
+	for _, j := range c.jobs { // a job without declared keys may have used none
+		j.sessionPartition = cmp.Or(c.partition, j.sessionPartition, c.runner.Partitions[0])
+	}
+	again = again || c.refuseOverReplyBudget()
+	if !again && c.mayBeInFlight() && c.pipeline.propose(c) { // a shortcut: see pipeline.go
+		c.taken = c.taken[n:]
+		return errPostponed
+	}
+	// A new attempt must also wait for the batches in flight, because this one may have changed their copies.
+	if !c.pipeline.drain() {
+		return errPostponed
+	}
+	if again {
+		return errRunAgain
+	}
+	return c.commitJobs(c.needsEntry(), c.writeEntry, c.confirmReads)
+}
+
+// mayBeInFlight reports whether the lane can run its next batch before this one has its outcome.
+func (c *partitionCommitter) mayBeInFlight() bool {
+	switch {
+	case c.pipeline.failed, !c.needsEntry():
+		return false
+	case c.leftLane, c.keys != nil, c.partitions != nil, c.writesReservedKey():
+		return false
+	case c.claim != memory.Claim{}, c.ws.memory.bytes > maxInFlightBytes:
+		return false
+	}
+	return !slices.ContainsFunc(c.jobs, func(j *job) bool { return j.awaitsCommit || j.conflicts > 0 })
+}
+
+// needsEntry reports whether the jobs must go into the log. A job that has only published does, so that its retry
+// does not publish again. Jobs that have used no partition have no log to go into.
+func (c *partitionCommitter) needsEntry() bool {
+	return c.partition != nil && (c.ws.writes > 0 || len(c.ws.messages) > 0 || c.storesReplies())
+}
+
+// writeEntry proposes the entry of the jobs, and waits until it is applied.
+func (c *partitionCommitter) writeEntry() error {
+	done := make(chan error, 1)
+	if err := c.submit(dataset.Submission{}, []*partition.Partition{c.partition}, done); err != nil {
+		return err
+	}
+	c.partition.CountJobs(len(c.jobs))
+	return <-done // the node always answers, even when it stops
+}
+
+// confirmReads ends jobs that need no log entry.
+func (c *partitionCommitter) confirmReads() error {
+	err := c.confirmWithoutEntry(c.confirmCopies)
+	if err == nil && slices.ContainsFunc(c.jobs, c.wasSplit) {
+		return dataset.ErrReadBarrierExpired
+	}
+	return err
+}
+
+// confirmCopies checks that the used keys still have the versions of their copies, at a moment at which this
+// node leads their partition.
+func (c *partitionCommitter) confirmCopies() (err error) {
+	var grant partition.ReadGrant
+	if c.partition != nil && (len(c.used) > 0 || c.ws.mustConfirm) {
+		grant, err = c.runner.AwaitReadBarrier(c.partition)
+		if err != nil {
+			return err
+		}
+	}
+	if err := c.compareVersions(); err != nil || !grant.Recheck {
+		return err
+	}
+	return c.runner.Leadership.EndRead(c.partition, grant)
+}
+
+// resolveConflict implements committer.
+func (c *partitionCommitter) resolveConflict(conflict error) error {
+	return c.reserveAfter(conflict, c.partition)
+}

@@ -1,0 +1,94 @@
+package optimistic
+
+import (
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// standaloneSource copies keys from the tables of a single node. Its jobs can use all partitions.
+type standaloneSource struct{ localSource }
+
+// checkStandalone postpones the running job if the node has joined a cluster since the batch began, because other
+// nodes may change its keys from then on. The job's next batch uses a partitionSource.
+func (s *standaloneSource) checkStandalone() error {
+	if s.runner.Node.Clustered() {
+		return s.ws.endAttempt(errPostponed)
+	}
+	return nil
+}
+
+// overMemoryLimit implements source.
+func (s *standaloneSource) overMemoryLimit(command.KeyList) bool { return s.runner.Limiter.Refuses() }
+
+// fetch implements copySource.
+func (s *standaloneSource) fetch(k *usedKey, key []byte) error {
+	if err := s.checkStandalone(); err != nil {
+		return err
+	}
+	return s.copyValue(k, key)
+}
+
+// These are the largest collections that go into the log as a whole. Other clients wait while the partition
+// builds them, about 0.2 µs for each element. The limits are higher for a computed result (SUNIONSTORE) than
+// for a copy (RENAME), because the client of a result has to wait until its file is written.
+const (
+	copyElements, copyBytes     = 2048, 256 << 10
+	resultElements, resultBytes = 32 << 10, 1 << 20
+)
+
+// newValueEntry implements copySource. It keeps a large collection out of the log: see package sideload.
+func (s *standaloneSource) newValueEntry(key []byte, e *store.Entry, encode func() []byte) ([]byte, error) {
+	if !e.Exceeds(copyElements, copyBytes) {
+		return s.copySet.newValueEntry(key, e, encode)
+	}
+	original := s.originalOf(e)
+	if original == nil && !e.Exceeds(resultElements, resultBytes) {
+		return s.copySet.newValueEntry(key, e, encode)
+	}
+	load := s.runner.Set.Writer.NewSideload(s.runner.Partition(key), e)
+	if original != nil {
+		load.CopyOf(original.Partition, []byte(original.key))
+	}
+	s.sideloads = append(s.sideloads, load)
+	return command.AppendTake(command.Begin(nil), key, e.Kind, load.Number, e.ExpireAt), nil
+}
+
+// originalOf returns the key of which a large collection is an unchanged copy, or nil. It also returns a key
+// that another client has changed. The commit then fails anyway, and should not write a file first.
+func (s *standaloneSource) originalOf(e *store.Entry) *usedKey {
+	var original store.Entry
+	for i := range s.used {
+		k := &s.used[i]
+		if !k.large {
+			continue
+		}
+		stripe := k.Stripe()
+		stripe.Lock()
+		version := dataset.LiveVersion(k.KeyLocation, []byte(k.key), &original, s.ws.now)
+		found := version != k.version || e.Shares(&original)
+		stripe.Unlock()
+		if found {
+			return k
+		}
+	}
+	return nil
+}
+
+// executeUndeclared implements source.
+func (s *standaloneSource) executeUndeclared(w *resp.Writer, cmd request.Command) error {
+	if cmd.Spec.Name == "randomkey" && !s.runner.Node.Clustered() {
+		return s.randomKey(w, cmd, false)
+	}
+	return s.copySet.executeUndeclared(w, cmd)
+}
+
+// reserveAll implements keyScanner.
+func (s *standaloneSource) reserveAll(request.Command) error {
+	if err := s.checkStandalone(); err != nil {
+		return err
+	}
+	return s.beginListing(nil)
+}
