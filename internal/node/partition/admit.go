@@ -15,10 +15,10 @@ import (
 type writeKind uint8
 
 const (
-	// separateWrites: in a cluster, each part is a write of its own.
-	separateWrites writeKind = iota
-	// atomicWrite: all parts take effect, or none. In a cluster, that is possible only for one part with a sink.
-	atomicWrite
+	// plainWrite is appended to the log, and then applied.
+	plainWrite writeKind = iota
+	// sideloadedWrite takes large values from files of this node, which no other replica has (sideloads.go).
+	sideloadedWrite
 	// inPlaceWrite changes the tables of a single node before it is logged (inplace.go). admit sees it twice:
 	// without an entry before the change, and with its entry afterwards. The caller holds stripes, so admit must
 	// not read the tables.
@@ -62,14 +62,14 @@ func (w *Writer) admit(parts []Part, kind writeKind) error {
 
 		// The rules from here to the check of the mode hold for standalone and replicated partitions alike.
 
-		// The caller may have planned its write before the first peer joined. It must plan again then.
-		inPlace := kind == inPlaceWrite
-		indivisible := kind == atomicWrite && (len(parts) > 1 || part.Sink == nil)
-		if s.Clustered() && (inPlace || indivisible || part.Sink != nil && !part.Sink.Later()) {
+		// Only a single node can do the following. The caller has planned its write before the first peer joined,
+		// and must plan again.
+		if s.Clustered() && (kind != plainWrite || len(parts) > 1 || part.Sink != nil && !part.Sink.Later()) {
 			return ErrClustered
 		}
 
 		// Who may write? A standby takes only replayed writes, and a WriteLock only those of its owner.
+		inPlace := kind == inPlaceWrite
 		if i == 0 && (c.Standby.On() || part.Replayed) && (inPlace || isClientWrite(writes, part.Sink)) {
 			if err := c.Standby.Admit(part.Replayed); err != nil {
 				return err

@@ -24,8 +24,7 @@
 //
 // Each Waiter is notified once, by Done or by Failed. ErrUnknownOutcome means that the write may still take effect;
 // after any other error it was not executed. A LeaderWaiter can choose to be acknowledged as soon as the leader's
-// own record is durable. A write to several partitions is a separate write for each, unless it is a transaction
-// (participant.go).
+// own record is durable. A write to several partitions needs a transaction (participant.go).
 //
 // # A standalone write
 //

@@ -49,7 +49,7 @@ func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done 
 	}
 
 	defer p.lockForWrite().Unlock()
-	if err := w.admit(parts, separateWrites); err != nil {
+	if err := w.admit(parts, plainWrite); err != nil {
 		return err
 	}
 	message.writes = nil // they belong to the caller, and may be large

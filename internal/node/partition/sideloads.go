@@ -39,9 +39,8 @@ func (s *Sideload) CopyOf(from *Partition, key []byte) {
 	s.source = key
 }
 
-// SubmitAtomic is SubmitAll for a write that must be atomic, and that may take sideloaded values.
-// With those, it can wait for the disk. If the node is Clustered, the write must have one part, whose
-// sink can get its result later. Otherwise the error is ErrClustered.
+// SubmitAtomic is SubmitAll for a write that may take sideloaded values. With those, it can wait for the disk, and
+// it needs a single node.
 func (w *Writer) SubmitAtomic(ctx context.Context, parts []Part, loads []*Sideload) (pos uint64, err error) {
 	var values []*sideload.Value
 	for _, s := range loads {
@@ -50,7 +49,7 @@ func (w *Writer) SubmitAtomic(ctx context.Context, parts []Part, loads []*Sidelo
 		values = append(values, &s.Value)
 	}
 	if len(loads) == 0 || !w.set.c.Persistent {
-		return w.submitAll(w.set.Now(), parts, atomicWrite)
+		return w.SubmitAll(w.set.Now(), parts)
 	}
 	if err = w.set.c.CheckSpace(ctx, values); err == nil {
 		err = w.set.c.Sideloads.Commit(ctx, values, func() (err error) {
@@ -73,14 +72,14 @@ func (w *Writer) lendAndTake(parts []Part, loads []*Sideload) (pos uint64, err e
 		entry := command.AppendLend(command.Begin(nil), s.source, s.Number)
 		command.SetSideload(entry)
 		if _, err := w.submitAll(w.set.Now(),
-			[]Part{{Partition: s.from, Entry: entry, WriteLock: parts[0].WriteLock}}, atomicWrite); err != nil {
+			[]Part{{Partition: s.from, Entry: entry, WriteLock: parts[0].WriteLock}}, sideloadedWrite); err != nil {
 			return 0, err
 		}
 	}
 	for _, part := range parts {
 		command.SetSideload(part.Entry)
 	}
-	pos, err = w.submitAll(w.set.Now(), parts, atomicWrite)
+	pos, err = w.submitAll(w.set.Now(), parts, sideloadedWrite)
 	for _, s := range loads {
 		s.Index = s.to.State().Index
 	}

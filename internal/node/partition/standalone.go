@@ -205,17 +205,13 @@ type pendingCallbacks []pendingCallback
 type pendingCallback struct {
 	waiter Waiter
 	pos    uint64 // Done is called when the log is safe up to here
-	err    error  // nil: success
 }
 
 func (ts *pendingCallbacks) run(log *Log) {
 	for _, t := range *ts {
-		if t.err == nil {
-			t.err = log.FlushLog(t.pos)
-		}
-		switch {
-		case t.err != nil:
-			t.waiter.Failed(t.err)
+		switch err := log.FlushLog(t.pos); {
+		case err != nil:
+			t.waiter.Failed(err)
 		case log.Safe(t.pos):
 			t.waiter.Done()
 		default:

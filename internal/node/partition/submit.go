@@ -53,7 +53,7 @@ func (w *Writer) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos
 	part.Entry, part.Sink = entry, sink
 
 	defer p.lockForWrite().Unlock()
-	if err := w.admit(parts[:], separateWrites); err != nil {
+	if err := w.admit(parts[:], plainWrite); err != nil {
 		return 0, err
 	}
 	if p.Mode() == ModeStandalone {

@@ -185,6 +185,16 @@ func TestSubmitAll_FailedCheckInOnePartitionStopsAllParts(t *testing.T) {
 	}
 }
 
+func TestSubmitAll_NeverDividesAWriteWhenTheNodeHasJoinedACluster(t *testing.T) {
+	s := newSet(t)
+	s.SetClustered()
+	err := s.Writer.SubmitAndWait(t.Context(),
+		Part{Partition: s.all[0], Entry: incr("a")}, Part{Partition: s.all[1], Entry: incr("b")})
+	if err != ErrClustered || s.all[0].Len()+s.all[1].Len() != 0 {
+		t.Errorf("%v, and %d + %d keys", err, s.all[0].Len(), s.all[1].Len())
+	}
+}
+
 func TestWriteLock_AdmitsOnlyItsOwnerUntilItEnds(t *testing.T) {
 	s := newSet(t)
 	lock, err := s.Writer.LockWrites(t.Context(), s.all[:1])

@@ -68,15 +68,12 @@ func (w *Writer) SubmitAndWait(ctx context.Context, parts ...Part) error {
 	if pos != 0 || !w.set.Clustered() {
 		return w.set.Log.AwaitSafe(ctx, pos)
 	}
-	for range parts {
-		select {
-		case failed := <-done:
-			err = errors.Join(err, failed)
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	select {
+	case err := <-done: // in a cluster, there is only one part
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-	return err
 }
 
 // entryWaiter is the Waiter of the node's own entries. Its capacity is the number of entries.

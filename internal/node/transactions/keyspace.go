@@ -49,12 +49,15 @@ func (k *Keyspace) SwapDatabases(ctx context.Context, a, b int, by *command.Sess
 }
 
 func (k *Keyspace) change(ctx context.Context, c databaseChange, by *command.Session) error {
-	switch {
-	case !k.Partitions.Clustered():
-		return k.changeStandalone(ctx, c, by)
-	case by != nil:
+	if !k.Partitions.Clustered() {
+		// After ErrClustered, the first peer has joined meanwhile, and nothing was written.
+		if err := k.changeStandalone(ctx, c, by); !errors.Is(err, partition.ErrClustered) {
+			return err
+		}
+	}
+	if by != nil {
 		c.Session = *by
-	default: // this node itself repeats the change if the coordinator fails, so it needs a session of its own
+	} else { // this node itself repeats the change if the coordinator fails, so it needs a session of its own
 		c.Session.Seq = 1
 		binary.BigEndian.PutUint64(c.Session.ID[:], uint64(k.Partitions.Now()))
 		if _, err := io.ReadFull(k.Rand, c.Session.ID[8:]); err != nil {
