@@ -16,8 +16,6 @@ type Submission struct {
 	// write with several parts is always checked first.
 	ChecksFirst bool
 	Sideloads   []*partition.Sideload // large values that the parts take; only with ChecksFirst
-	// Applied says that the tables of a single node have the changes already: see package inplace.
-	Applied bool
 }
 
 // SortParts puts parts into the order of their partitions. There are few of them and each is a large struct, so
@@ -33,7 +31,7 @@ func SortParts(parts []partition.Part) {
 }
 
 // Commit passes a write to the node. All writes of the engine take this way to the log, except those of a
-// two-phase commit: package node/transactions proposes them with partition.Writer.Participate.
+// two-phase commit (partition.Writer.Participate), and those in place (partition.Writer.SubmitApplied).
 //
 // On a single node, the entries are applied before Commit returns, and replies must wait until the log
 // is safe up to position. In a cluster, the entry is proposed to its Raft group, and its sink gets the
@@ -44,9 +42,6 @@ func SortParts(parts []partition.Part) {
 // node has joined a cluster since the write was planned.
 func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
 	const tries = 8 // other connections fill the queue, too
-	if s.Applied {  // the caller holds locks, so it must not wait for the log
-		return d.Set.Writer.SubmitApplied(s.Now, s.Parts)
-	}
 	for try := 0; ; try++ {
 		if part := &s.Parts[0]; len(s.Parts) == 1 && !s.ChecksFirst && part.WriteLock == nil {
 			position, err = d.Submitter.Submit(part.Partition, s.Now, part.Entry, part.Sink)

@@ -78,7 +78,7 @@ func (t *Transaction) Commit() (position uint64, err error) {
 	}
 	dataset.SortParts(parts)
 	if len(parts) > 0 {
-		position, err = t.data.Commit(&dataset.Submission{Now: t.request.Now, Parts: parts, Applied: true})
+		position, err = t.data.Set.Writer.SubmitApplied(t.request.Now, parts)
 		clear(parts)
 		t.submitted = parts
 	}
