@@ -80,7 +80,7 @@ type batchState struct {
 
 	running      int           // the index of the running job in taken
 	jobBegan     time.Time     // when that job began
-	waitedBefore time.Duration // batch.waited at that time
+	waitedBefore time.Duration // remote.View.Waited at that time; only a clusterSource waits for other nodes
 
 	jobs     []*job          // the jobs of the last attempt, which share its commit
 	outcomes []commitOutcome // one for each entry of that commit
@@ -151,9 +151,6 @@ func (b *batch) execute() (ended int) {
 // mayJoin implements committer for a commit that can include any partitions.
 func (b *batch) mayJoin(*job) bool { return true }
 
-// waited returns how long the attempt has waited for other nodes. Only a clusterSource does.
-func (b *batch) waited() time.Duration { return b.cluster.Waited }
-
 // runAttempts repeats the first jobs until they commit, fail or go back to the lane. It returns like execute.
 func (b *batch) runAttempts(from copySource, c committer) (ended int) {
 	b.source, b.ws.source = from, from
@@ -166,9 +163,9 @@ func (b *batch) runAttempts(from copySource, c committer) (ended int) {
 		if b.maxJobs == 0 {
 			break
 		}
-		began, waited := time.Now(), b.waited()
+		began, waited := time.Now(), b.cluster.Waited
 		n, again := b.attempt()
-		tookLong := time.Since(began)-(b.waited()-waited) > slowAfter
+		tookLong := time.Since(began)-(b.cluster.Waited-waited) > slowAfter
 		b.maxJobs = n
 		b.jobs = b.taken[:n]
 		b.outcomes = nil
@@ -314,7 +311,7 @@ func (b *batch) runJob(j *job) error {
 	j.statistics = statistics{calls: j.statistics.calls[:0]}
 	ws.jobState = jobState{}
 	ws.applier.SetCheckpoint(b)
-	b.jobBegan, b.waitedBefore = time.Now(), b.waited()
+	b.jobBegan, b.waitedBefore = time.Now(), b.cluster.Waited
 	if err := c.beginJob(j); err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ func (b *batch) MayContinue(steps int) bool {
 // runsLong reports whether the running job has run for longer than slowAfter. A short wait for another node
 // does not count, because it would delay any other job just as much.
 func (b *batch) runsLong() bool {
-	excused := min(b.waited()-b.waitedBefore, longBatchTime)
+	excused := min(b.cluster.Waited-b.waitedBefore, longBatchTime)
 	return time.Since(b.jobBegan)-excused > slowAfter
 }
 

@@ -11,9 +11,13 @@ import (
 // and their committers write to its log (commit_local.go).
 type localSource struct{ *batch }
 
-// randomKey executes RANDOMKEY. It may return any key that other clients see, so it needs no reservation.
-func (s *localSource) randomKey(w *resp.Writer, cmd request.Command, clustered bool) error {
-	return s.ws.list(w, cmd, s.runner.NewListing(clustered, false, false))
+// executeUndeclared implements source. RANDOMKEY may return any key that other clients see, so it needs no
+// reservation.
+func (s *localSource) executeUndeclared(w *resp.Writer, cmd request.Command) error {
+	if cmd.Spec.Name != "randomkey" {
+		return s.copySet.executeUndeclared(w, cmd)
+	}
+	return s.ws.list(w, cmd, s.runner.NewListing(s.runner.Node.Clustered(), false, false))
 }
 
 // beginListing reserves partitions as reservePartitions does. scan and count then show their keys.

@@ -138,12 +138,10 @@ func (s *partitionSource) executeUndeclared(w *resp.Writer, cmd request.Command)
 	switch {
 	case cmd.Spec.Kind == command.KindWrite:
 		return s.writeWithPatterns(w, cmd, true)
-	case cmd.Spec.Name != "randomkey":
-		return s.copySet.executeUndeclared(w, cmd)
-	case s.runner.Slots.Load().Len() > 1:
+	case cmd.Spec.Name == "randomkey" && s.runner.Slots.Load().Len() > 1:
 		return s.needsCoordinator()
 	}
-	return s.randomKey(w, cmd, true)
+	return s.localSource.executeUndeclared(w, cmd)
 }
 
 // reserveAll implements keyScanner. The command's pattern must have a hash tag.

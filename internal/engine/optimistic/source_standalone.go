@@ -3,7 +3,6 @@ package optimistic
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -18,6 +17,14 @@ func (s *standaloneSource) checkStandalone() error {
 		return s.ws.endAttempt(errPostponed)
 	}
 	return nil
+}
+
+// admit implements source. A command such as KEYS uses the tables without fetch.
+func (s *standaloneSource) admit(cmd request.Command) error {
+	if cmd.Spec.OneKey() {
+		return nil
+	}
+	return s.checkStandalone()
 }
 
 // overMemoryLimit implements source.
@@ -77,18 +84,5 @@ func (s *standaloneSource) originalOf(e *store.Entry) *usedKey {
 	return nil
 }
 
-// executeUndeclared implements source.
-func (s *standaloneSource) executeUndeclared(w *resp.Writer, cmd request.Command) error {
-	if cmd.Spec.Name == "randomkey" && !s.runner.Node.Clustered() {
-		return s.randomKey(w, cmd, false)
-	}
-	return s.copySet.executeUndeclared(w, cmd)
-}
-
 // reserveAll implements keyScanner.
-func (s *standaloneSource) reserveAll(request.Command) error {
-	if err := s.checkStandalone(); err != nil {
-		return err
-	}
-	return s.beginListing(nil)
-}
+func (s *standaloneSource) reserveAll(request.Command) error { return s.beginListing(nil) }
