@@ -104,12 +104,8 @@ func (d *Dataset) MaxNativeReplyBytes() int64 {
 
 // AwaitReadBarrier blocks until this node's replica of p is new enough for a linearizable read.
 func (d *Dataset) AwaitReadBarrier(p *partition.Partition) (partition.ReadGrant, error) {
-	answer := make(readWaiter, 1)
-	grant, err := d.Leadership.BeginRead(p, wire.Linearizable, 0, answer)
-	if err == nil && grant.Wait {
-		err = <-answer // the node always answers, even when it stops
-	}
-	return grant, err
+	// The node always answers, even when it stops.
+	return partition.AwaitGrant(context.Background(), d.Leadership, p, wire.Linearizable, 0)
 }
 
 // AwaitBatches blocks until pending batches have ended. The error is partition.ErrLocked after partition.MaxLockWait.
@@ -127,27 +123,6 @@ func (d *Dataset) AwaitBatches(batches ...partition.PendingBatch) error {
 	}
 	return nil
 }
-
-// AwaitIndex blocks until this node's replica of p has applied an index, or until ctx ends.
-func (d *Dataset) AwaitIndex(ctx context.Context, p *partition.Partition, index uint64) error {
-	answer := make(readWaiter, 1)
-	grant, err := d.Leadership.BeginRead(p, wire.SessionReads, index, answer)
-	if err != nil || !grant.Wait {
-		return err
-	}
-	select {
-	case err = <-answer:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// readWaiter implements partition.ReadWaiter.
-type readWaiter chan error
-
-func (c readWaiter) Done()            { c <- nil }
-func (c readWaiter) Failed(err error) { c <- err }
 
 // RetryDelay is how long a request waits for a partition that is busy for a moment.
 const RetryDelay = time.Millisecond

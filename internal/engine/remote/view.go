@@ -115,7 +115,6 @@ func (c *Client) NewView(w Workspace) *View {
 
 // Begin ends the last attempt, and begins the next.
 func (v *View) Begin() {
-	v.movedBytes = 0
 	v.End()
 	v.Slots = v.client.data.Slots.Load()
 	v.timeout = v.client.timeout()
@@ -245,7 +244,7 @@ func (v *View) catchUp(p *partition.Partition) bool {
 	}
 	ctx, end := v.beginWait(v.timeout)
 	defer end()
-	if v.client.data.AwaitIndex(ctx, p, lowWatermark) == nil {
+	if _, err := partition.AwaitGrant(ctx, v.client.data.Leadership, p, wire.SessionReads, lowWatermark); err == nil {
 		return true
 	}
 	r.laggingUntil.Store(time.Now().Add(lagTime).UnixNano())

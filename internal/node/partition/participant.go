@@ -134,13 +134,13 @@ type PendingBatch struct {
 	Ended <-chan struct{}
 }
 
-// Wait returns when Ended is closed, or with the error of ctx.
+// Wait returns when Ended is closed, or with the cause for which ctx has ended.
 func (b PendingBatch) Wait(ctx context.Context) error {
 	select {
 	case <-b.Ended:
 		return nil
 	case <-ctx.Done():
-		return ctx.Err()
+		return context.Cause(ctx)
 	}
 }
 

@@ -147,25 +147,30 @@ func (r *Reader) AwaitAcknowledged(ctx context.Context, p *Partition) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, MaxLockWait, ErrLocked)
 	defer cancel()
-	if p.Pending().Wait(ctx) != nil {
-		return context.Cause(ctx)
-	}
-	return nil
+	return p.Pending().Wait(ctx)
 }
 
 // AwaitRead waits until a linearizable read of p may be executed.
 func (r *Reader) AwaitRead(ctx context.Context, p *Partition) error {
-	signal := make(entryWaiter, 1)
-	grant, err := r.BeginRead(p, wire.Linearizable, 0, signal)
-	if err != nil || !grant.Wait {
-		return err
+	_, err := AwaitGrant(ctx, r, p, wire.Linearizable, 0)
+	return err
+}
+
+// ReadGranter is a Reader, or the substitute of a test.
+type ReadGranter interface {
+	BeginRead(p *Partition, level wire.Consistency, arg uint64, w ReadWaiter) (ReadGrant, error)
+}
+
+// AwaitGrant is BeginRead for a caller that can block. It returns when p may be read, or when ctx ends.
+func AwaitGrant(
+	ctx context.Context, r ReadGranter, p *Partition, level wire.Consistency, arg uint64,
+) (ReadGrant, error) {
+	done := make(entryWaiter, 1)
+	grant, err := r.BeginRead(p, level, arg, done)
+	if err == nil && grant.Wait {
+		err = done.wait(ctx)
 	}
-	select {
-	case err := <-signal:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return grant, err
 }
 
 // Complete returns an index up to which all entries are in p's table. Unlike Applied, it is never too

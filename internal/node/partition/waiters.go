@@ -68,12 +68,7 @@ func (w *Writer) SubmitAndWait(ctx context.Context, parts ...Part) error {
 	if pos != 0 || !w.set.Clustered() {
 		return w.set.Log.AwaitSafe(ctx, pos)
 	}
-	select {
-	case err := <-done: // in a cluster, there is only one part
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return done.wait(ctx) // in a cluster, there is only one part
 }
 
 // entryWaiter is the Waiter of the node's own entries. Its capacity is the number of entries.
@@ -90,3 +85,13 @@ func (w entryWaiter) Done() { w <- nil }
 
 // Failed is called when an entry will not be applied, because another node leads now.
 func (w entryWaiter) Failed(err error) { w <- err }
+
+// wait returns the outcome of one entry or read, or the error of ctx.
+func (w entryWaiter) wait(ctx context.Context) error {
+	select {
+	case err := <-w:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -158,8 +158,8 @@ func (w *Writer) AwaitUnlocked(ctx context.Context, p *Partition) error {
 		if err := w.AwaitProposed(ctx, p); err != nil || before == nil && p.Locks() == nil {
 			return err
 		}
-		if p.Pending().Wait(ctx) != nil {
-			return context.Cause(ctx)
+		if err := p.Pending().Wait(ctx); err != nil {
+			return err
 		}
 	}
 }
