@@ -63,7 +63,7 @@ func (c *Conn) Admit(r *request.Request) error {
 		c.plan.strategy = strategyDirect
 	}
 	c.plan.oneKey = true
-	return r.Check(spec, cmd.Args, e.Live.Current().MaxValueBytes)
+	return r.Check(spec, cmd.Args, e.MaxValueBytes())
 }
 
 func (c *Conn) admit(r *request.Request) error {
@@ -73,7 +73,7 @@ func (c *Conn) admit(r *request.Request) error {
 			return err
 		}
 	}
-	maxValue := e.Live.Current().MaxValueBytes
+	maxValue := e.MaxValueBytes()
 	grows := false
 	for i := range r.Commands {
 		cmd := &r.Commands[i]
@@ -252,7 +252,7 @@ func (c *Conn) locate(r *request.Request) error {
 		return nil
 	}
 	isRead := r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindRead || r.DeclaresReads
-	if isRead && !r.AtLeader && !slices.ContainsFunc(r.Commands, hasPatterns) {
+	if isRead && !r.AtLeader && !slices.ContainsFunc(r.Commands, request.Command.HasPatterns) {
 		return nil
 	}
 	p, leadership := c.plan.Partition, c.engine.Leadership
@@ -267,11 +267,9 @@ func (c *Conn) locate(r *request.Request) error {
 	return nil
 }
 
-func hasPatterns(cmd request.Command) bool { return len(cmd.Spec.PatternsOf(cmd.Args)) > 0 }
-
 func (c *Conn) locateCommand(r *request.Request, cmd *request.Command) error {
 	spec, slots := cmd.Spec, c.plan.Slots
-	keys := spec.KeysOf(cmd.Args)
+	keys := cmd.KeyList()
 	if keys.Len() == 0 {
 		if r.Form == request.Single || !request.AboutAllKeys(spec) {
 			return nil

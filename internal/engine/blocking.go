@@ -325,7 +325,7 @@ func (a *await) poll(now int64) (ended bool) {
 func (a *await) check() error {
 	e := a.conn.engine
 	if e.Node.Clustered() {
-		keys := a.cmd.Spec.KeysOf(a.cmd.Args)
+		keys := a.cmd.KeyList()
 		partition := e.Partition(keys.At(0))
 		if err := e.Leadership.Leader(partition); err != nil {
 			return err

@@ -71,7 +71,7 @@ func (w *write) entryIndex(r *request.Request, p *partition.Partition) int {
 	} else {
 		part.Entry = command.Begin(part.Entry[:0])
 	}
-	command.SetValueLimit(part.Entry, w.conn.engine.Live.Current().MaxValueBytes)
+	command.SetValueLimit(part.Entry, w.conn.engine.MaxValueBytes())
 	s := &w.sinks[n]
 	s.write = w
 	s.partition = p
@@ -109,7 +109,7 @@ func (w *write) encodeCommand(r *request.Request, cmd *request.Command) error {
 	case spec.OneKey():
 		p = e.Partitions[plan.Slots.Of(cmd.Args[1])]
 	default:
-		keys := spec.KeysOf(cmd.Args)
+		keys := cmd.KeyList()
 		p = e.Partitions[plan.Slots.Of(keys.At(0))]
 	}
 	return w.encodeInto(w.entryIndex(r, p), index, spec, cmd.Args, r.Now)
@@ -257,7 +257,7 @@ func (e *Engine) checkOpSize(op *request.Op) error {
 		err = command.CheckKey(op.Key)
 	}
 	if err == nil && restores(op.Code, op.Flags) {
-		err = command.CheckPayload(op.Value, e.Live.Current().MaxValueBytes)
+		err = command.CheckPayload(op.Value, e.MaxValueBytes())
 	}
 	if err == nil {
 		return nil

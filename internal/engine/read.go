@@ -164,7 +164,7 @@ func (rd *reader) runSingle(r *request.Request) {
 		rd.runCommand(cmd)
 	}
 	if r.Native {
-		if keys := cmd.Spec.KeysOf(cmd.Args); keys.Len() == 1 {
+		if keys := cmd.KeyList(); keys.Len() == 1 {
 			rd.out.Head.Version = rd.version
 		}
 	}
@@ -228,7 +228,7 @@ const minReplyBytes = 128
 
 // addLocks adds the stripes that a command needs.
 func (rd *reader) addLocks(cmd *request.Command) {
-	keys := cmd.Spec.KeysOf(cmd.Args)
+	keys := cmd.KeyList()
 	for i := range keys.Len() {
 		at := rd.engine.Locate(rd.slots, keys.At(i))
 		rd.locks.Add(at)

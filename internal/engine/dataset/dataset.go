@@ -66,9 +66,7 @@ func (d *Dataset) Present() []*partition.Partition {
 }
 
 // Partition returns the partition of a key.
-func (d *Dataset) Partition(key []byte) *partition.Partition {
-	return d.Partitions[d.Slots.Load().Of(key)]
-}
+func (d *Dataset) Partition(key []byte) *partition.Partition { return d.Set.Partition(key) }
 
 // LatestPosition returns the log position of the newest write to any partition. A reply that shows
 // something about all keys depends on it.
@@ -78,6 +76,9 @@ func (d *Dataset) LatestPosition() (position uint64) {
 	}
 	return position
 }
+
+// MaxValueBytes returns the present value of the setting max-value-bytes.
+func (d *Dataset) MaxValueBytes() int64 { return d.Live.Current().MaxValueBytes }
 
 // ReadLimits returns the limits of a read. Its reply and its scratch memory are also charged to the
 // account of its connection.

@@ -15,7 +15,7 @@ func CheckPatterns(slots *ring.Table, cmd *request.Command) error {
 		return nil
 	}
 	for _, pattern := range cmd.Spec.PatternsOf(cmd.Args) {
-		keys := cmd.Spec.KeysOf(cmd.Args)
+		keys := cmd.KeyList()
 		before, _, _ := bytes.Cut(pattern, []byte("*"))
 		if !ring.HasTag(before) || slots.Of(before) != slots.Of(keys.At(0)) {
 			return request.ErrOnePartition

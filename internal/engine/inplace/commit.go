@@ -40,7 +40,7 @@ func (t *Transaction) beginEntry(p *lockedPartition) {
 		return
 	}
 	p.entry = command.Begin(p.entry[:0])
-	command.SetValueLimit(p.entry, t.data.Live.Current().MaxValueBytes)
+	command.SetValueLimit(p.entry, t.data.MaxValueBytes())
 	p.entry = command.AppendTime(p.entry, t.request.Now)
 	p.ops = 1
 }

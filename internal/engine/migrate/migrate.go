@@ -61,7 +61,7 @@ func New(c request.Command, n network.Network, step Step) (*Migration, error) {
 	if err := m.parse(c.Args); err != nil {
 		return nil, err
 	}
-	keys := c.Spec.KeysOf(c.Args)
+	keys := c.KeyList()
 	m.keys = make([]migrant, keys.Len())
 	for i := range m.keys {
 		m.keys[i].key = keys.At(i)

@@ -311,7 +311,7 @@ func (c *copySet) writeWithPatterns(w *resp.Writer, cmd request.Command, onePart
 	ws.finder = finder{ws: ws, cmd: cmd}
 	ws.call.SetCheckpoint(ws.supervisor)
 	ws.call.Limits = ws.writeLimits(w)
-	maxValue := c.runner.Live.Current().MaxValueBytes
+	maxValue := c.runner.MaxValueBytes()
 	start := len(w.Buf)
 	ws.call.Write(cmd.Spec, cmd.Args, w, &ws.finder, ws.now, maxValue, c.version())
 	ws.spend(ws.call.Used())
@@ -319,7 +319,7 @@ func (c *copySet) writeWithPatterns(w *resp.Writer, cmd request.Command, onePart
 		ws.abortErr = err
 		return err
 	}
-	keys := cmd.Spec.KeysOf(cmd.Args)
+	keys := cmd.KeyList()
 	if !onePartition && c.runner.Slots.Load().Len() > 1 || w.Buf[start] == '-' {
 		return ws.logValues(&keys)
 	}

@@ -130,7 +130,7 @@ func keysOf(cmd request.Command) [][]byte { return slices.Collect(cmd.Keys) }
 // patterns always runs here, and Find fetches its values.
 func (s *clusterSource) read(w *resp.Writer, cmd request.Command) error {
 	ws := s.ws
-	if !s.HasPlaceholders() || len(cmd.Spec.PatternsOf(cmd.Args)) > 0 {
+	if !s.HasPlaceholders() || cmd.HasPatterns() {
 		return ws.runRead(w, cmd)
 	}
 	c := &remote.Command{Args: cmd.Args, Proto: w.Proto, InScript: ws.inScript, Now: ws.now, Limits: ws.call.Limits}

@@ -26,7 +26,7 @@ func (s *inPlaceSource) admit(cmd request.Command) error {
 	case spec.Access == command.AccessAdmin:
 		suits = false
 	case spec.Kind == command.KindRead, spec.Kind == command.KindWrite:
-		suits = len(spec.PatternsOf(cmd.Args)) == 0
+		suits = !cmd.HasPatterns()
 	case callsFunction(spec):
 		suits = !s.HoldsLocks() // the search for a function may compile its library
 	case request.IsScript(spec):

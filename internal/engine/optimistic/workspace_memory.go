@@ -86,7 +86,7 @@ func (m *jobMemory) reset(inFlight int) {
 // noteValue raises the limit of the running script for a value of n bytes.
 func (m *jobMemory) noteValue(n int) {
 	if n > m.largest {
-		m.largest = min(n, int(m.runner.Live.Current().MaxValueBytes))
+		m.largest = min(n, int(m.runner.MaxValueBytes()))
 	}
 }
 

@@ -15,13 +15,13 @@ func (ws *workspace) write(w *resp.Writer, cmd request.Command) error {
 	if spec.Merge != command.MergeNone {
 		return ws.writeEachKey(w, cmd)
 	}
-	if len(spec.PatternsOf(cmd.Args)) > 0 {
+	if cmd.HasPatterns() {
 		if err := ws.useKeys(cmd); err != nil {
 			return err
 		}
 		return ws.source.executeUndeclared(w, cmd)
 	}
-	keys := spec.KeysOf(cmd.Args)
+	keys := cmd.KeyList()
 	op := writeOp{cmd: cmd, key: keys.At(0)}
 	for i := 1; i < keys.Len() && !op.spans; i++ {
 		op.spans = e.Partition(keys.At(i)) != e.Partition(op.key)
@@ -101,7 +101,7 @@ func (ws *workspace) encode(spec *command.Spec, args [][]byte, proto int) ([]byt
 		ws.encoded = nil
 	}
 	entry := command.Begin(ws.encoded[:0])
-	command.SetValueLimit(entry, ws.runner.Live.Current().MaxValueBytes)
+	command.SetValueLimit(entry, ws.runner.MaxValueBytes())
 	command.SetProto(entry, proto)
 	command.SetTimestamp(entry, ws.now)
 	entry, err := spec.Encode(entry, args, ws.now)
