@@ -143,8 +143,7 @@ func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
 // would run twice.
 func (ws *workspace) answerUnknownScript(w *resp.Writer) error {
 	j := ws.job
-	keyless := j.partition == nil && j.slot == request.NoSlot
-	if j.session != nil && keyless && ws.runner.Node.Clustered() && j.request.Form == request.Single {
+	if j.session != nil && j.sessionPartition == nil && j.request.Form == request.Single { // see keyless.go
 		return ws.runner.answerFromAnyPartition(j, request.ErrNoScript)
 	}
 	w.Error(request.ErrNoScript)
