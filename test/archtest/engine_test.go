@@ -10,6 +10,12 @@ import (
 // frameUse matches the native frame of a request, its type, and the flags of its header.
 var frameUse = regexp.MustCompile(`\.(Set)?Frame\b|\bwire\.(Request\b|Flag[A-Z]|Command[A-Z])`)
 
+// bodyEncoding matches the encoders of native reply bodies. bodyFiles are the files of the engine that may use them.
+var (
+	bodyEncoding = regexp.MustCompile(`\bwire\.((Append|Begin|Finish)\w+|EntryMeta|HistoryPiece|Change)\b`)
+	bodyFiles    = regexp.MustCompile(`^(\w+_native|feed|change_log\w*)\.go$`)
+)
+
 func TestEngine_NeverSeesANativeFrame(t *testing.T) {
 	files, err := moduleFiles()
 	if err != nil {
@@ -26,6 +32,9 @@ func TestEngine_NeverSeesANativeFrame(t *testing.T) {
 		}
 		if use := frameUse.Find(text); use != nil {
 			t.Errorf("%s uses %s: add a field to request.Options, and set it in Request.SetFrame", f.Path, use)
+		}
+		if use := bodyEncoding.Find(text); use != nil && !bodyFiles.MatchString(filepath.Base(f.Path)) {
+			t.Errorf("%s uses %s: the bodies of native replies belong into the files *_native.go", f.Path, use)
 		}
 		checked++
 	}
