@@ -2,6 +2,7 @@ package table
 
 import (
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -44,6 +45,56 @@ func TestTable_RemembersTheLastWrite(t *testing.T) {
 	}
 	if got := do(t, table, protocol.Request{Op: 99}); got.Status != protocol.Invalid {
 		t.Fatalf("an unknown operation returned: %v; want the status Invalid", got)
+	}
+}
+
+// whileLocked starts a request on several goroutines while the test holds lock, and then releases it. It returns
+// how many requests have ended before the release, and how many have returned OK.
+func whileLocked(lock sync.Locker, table *Table, request protocol.Request, clients int) (early, ok int64) {
+	var ended, succeeded atomic.Int64
+	var started, running sync.WaitGroup
+	started.Add(clients)
+	lock.Lock()
+	for range clients {
+		running.Go(func() {
+			started.Done()
+			if table.Do(request).Status == protocol.OK {
+				succeeded.Add(1)
+			}
+			ended.Add(1)
+		})
+	}
+	started.Wait()
+	runtime.Gosched()
+	early = ended.Load()
+	lock.Unlock()
+	running.Wait()
+	return early, succeeded.Load()
+}
+
+// A mistake with the lock shows only if requests meet at the wrong moment. This test arranges that moment.
+func TestTable_HoldsTheRightLockForTheWholeRequest(t *testing.T) {
+	get := protocol.Request{Op: protocol.Get, Key: "sky"}
+	put := protocol.Request{Op: protocol.Put, Key: "sky", Value: "blue"}
+	remove := protocol.Request{Op: protocol.Delete, Key: "sky"}
+	table := New()
+	for _, request := range []protocol.Request{get, remove, put, get, remove} {
+		do(t, table, request)
+	}
+	for range 100 {
+		if early, _ := whileLocked(&table.mu, table, get, 1); early > 0 {
+			t.Fatal("a Get has not waited for a writer.\nA read needs a lock, too: t.mu.RLock.")
+		}
+		for _, write := range []protocol.Request{put, remove} {
+			if early, _ := whileLocked(table.mu.RLocker(), table, write, 1); early > 0 {
+				t.Fatalf("%v has not waited for a reader.\nA write needs t.mu.Lock. RLock is not enough.", write)
+			}
+		}
+		do(t, table, put)
+		if _, ok := whileLocked(&table.mu, table, remove, 4); ok != 1 {
+			t.Fatalf("4 clients delete the same key, and %d get OK; want 1.\n"+
+				"Hold the write lock from the lookup until the removal.", ok)
+		}
 	}
 }
 

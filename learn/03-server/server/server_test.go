@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"log"
 	"net"
 	"os"
 	"testing"
@@ -103,6 +104,8 @@ func TestServeConn_DropsOnlyASilentClient(t *testing.T) {
 }
 
 func TestServe_ServesOthersWhileOneClientStalls(t *testing.T) {
+	log.SetOutput(io.Discard) // The server's "too many connections" would look like a mistake of yours.
+	defer log.SetOutput(os.Stderr)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

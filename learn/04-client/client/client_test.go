@@ -64,6 +64,15 @@ func put(key string) protocol.Request { return protocol.Request{Op: protocol.Put
 
 func TestClient_SharesOneConnectionAmongGoroutines(t *testing.T) {
 	e, c := start(t)
+	wantOneConnection := func() {
+		t.Helper()
+		if n := e.connections.Load(); n != 1 {
+			t.Fatalf("the client has opened %d connections.\nKeep the connection in c.conn for the next request.", n)
+		}
+	}
+	do(t, c, put("second"))
+	wantOneConnection()
+
 	var wrong atomic.Int64
 	var callers sync.WaitGroup
 	for _, key := range []string{"a", "b", "c", "d"} {
@@ -80,9 +89,7 @@ func TestClient_SharesOneConnectionAmongGoroutines(t *testing.T) {
 	if wrong.Load() > 0 {
 		t.Fatal("a goroutine did not get its own reply.\nHold c.mu from the request until the reply.")
 	}
-	if n := e.connections.Load(); n != 1 {
-		t.Fatalf("the client has opened %d connections.\nKeep the connection in c.conn for the next request.", n)
-	}
+	wantOneConnection()
 }
 
 func TestClient_KnowsWhenNothingWasSent(t *testing.T) {

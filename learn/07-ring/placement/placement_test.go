@@ -14,6 +14,16 @@ func mustPlace(t *testing.T, replicas int, nodes ...string) *Map {
 	return m
 }
 
+// nodesOf calls m.Nodes, and turns a panic into a failure with advice.
+func nodesOf(t *testing.T, m *Map, partition int, advice string) []string {
+	defer func() {
+		if failure := recover(); failure != nil {
+			t.Fatalf("Nodes panics: %v.\n%s", failure, advice)
+		}
+	}()
+	return m.Nodes(partition)
+}
+
 func TestNodes_WalksClockwiseFromThePartition(t *testing.T) {
 	at := positionOf(0)
 	for _, c := range []struct {
@@ -33,25 +43,19 @@ func TestNodes_WalksClockwiseFromThePartition(t *testing.T) {
 			"If no point follows the position, begin at the first point."},
 	} {
 		m := &Map{points: c.points, replicas: len(c.want)}
-		func() {
-			defer func() {
-				if failure := recover(); failure != nil {
-					t.Fatalf("Nodes panics: %v.\n%s", failure, c.advice)
-				}
-			}()
-			if got := m.Nodes(0); !slices.Equal(got, c.want) {
-				t.Fatalf("the partition is at %d, and the ring is\n%v.\nNodes returned %v; want %v.\n%s",
-					at, c.points, got, c.want, c.advice)
-			}
-		}()
+		if got := nodesOf(t, m, 0, c.advice); !slices.Equal(got, c.want) {
+			t.Fatalf("the partition is at %d, and the ring is\n%v.\nNodes returned %v; want %v.\n%s",
+				at, c.points, got, c.want, c.advice)
+		}
 	}
 }
 
 func TestNodes_MovesAboutAFifthToAFifthNode(t *testing.T) {
 	before, after := mustPlace(t, 1, "A", "B", "C", "D"), mustPlace(t, 1, "E", "D", "C", "B", "A")
+	const advice = "After the last point comes the first."
 	moved := 0
 	for partition := range before.Partitions() {
-		from, to := before.Nodes(partition), after.Nodes(partition)
+		from, to := nodesOf(t, before, partition, advice), nodesOf(t, after, partition, advice)
 		if slices.Equal(from, to) {
 			continue
 		}

@@ -16,6 +16,10 @@ type storeFunc func(protocol.Request) protocol.Reply
 
 func (f storeFunc) Do(request protocol.Request) protocol.Reply { return f(request) }
 
+func name(status protocol.Status) string {
+	return strings.TrimSuffix(protocol.Reply{Status: status}.String(), ": ")
+}
+
 // newRouter returns a router for three nodes. answer gives their replies. Its timeout is one second.
 func newRouter(t *testing.T, replicas int, answer func(node string) protocol.Status) *Router {
 	m, err := placement.New([]string{"A", "B", "C"}, 16, replicas)
@@ -83,7 +87,9 @@ func TestRouter_RepeatsOnlyWhatIsSafe(t *testing.T) {
 			reached = append(reached, "|")
 			r.Do(request)
 			if got := strings.Join(reached, " "); got != c.want {
-				t.Fatalf("two times %v reached the nodes %.40s; want %s.\n%s", request, got, c.want, c.advice)
+				t.Fatalf("node 0 answers %q, node 1 %q, and node 2 %q. Do is called twice with %v.\n"+
+					"It has tried these nodes (first call | second call): %.40s; want %s.\n%s",
+					name(c.answers[0]), name(c.answers[1]), name(c.answers[2]), request, got, c.want, c.advice)
 			}
 		})
 	}
