@@ -66,7 +66,7 @@ func run(args []string, out io.Writer) error {
 		return usage
 	}
 	s := steps[number-1]
-	if _, err := os.Stat(s.path(s.file)); err != nil {
+	if _, err := os.Stat(s.path(".")); err != nil {
 		return fmt.Errorf("run this command in the top folder of the repository: %w", err)
 	}
 	switch {
@@ -85,8 +85,18 @@ func (s step) path(name string) string {
 	return filepath.Join("learn", s.folder, name)
 }
 
+// isOut reports whether the heart has been taken out.
+func (s step) isOut() bool {
+	_, err := os.Stat(s.path("solution.txt"))
+	return err == nil
+}
+
 // takeOut saves the original file, and only then replaces the heart.
 func (s step) takeOut(out io.Writer) error {
+	if s.isOut() {
+		return fmt.Errorf("the heart of step %d is out already, and nothing was changed.\n"+
+			"To begin again, first run: go run ./learn/exercise %[1]d restore", s.number)
+	}
 	source, err := os.ReadFile(s.path(s.file))
 	if err != nil {
 		return err
@@ -99,12 +109,7 @@ func (s step) takeOut(out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	err = createFile(s.path("solution.txt"), source)
-	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("the heart of step %d is out already, and nothing was changed.\n"+
-			"To begin again, first run: go run ./learn/exercise %[1]d restore", s.number)
-	}
-	if err != nil {
+	if err := createFile(s.path("solution.txt"), source); err != nil {
 		return err
 	}
 	hollow := slices.Concat(source[:heart.body], []byte("{\n"), hint, []byte("}"), source[heart.end:])
@@ -116,7 +121,7 @@ func (s step) takeOut(out io.Writer) error {
 	fmt.Fprintf(out, "  look it up:  go run ./learn/exercise %d solution\n", s.number)
 	fmt.Fprintf(out, "  put it back: go run ./learn/exercise %d restore\n", s.number)
 	for _, earlier := range steps[:s.number-1] {
-		if _, err := os.Stat(earlier.path("solution.txt")); err == nil {
+		if earlier.isOut() {
 			fmt.Fprintf(out, "Step %d has your version. Later steps may need it, so its test should pass.\n",
 				earlier.number)
 		}
@@ -150,10 +155,10 @@ func (s step) restore(out io.Writer) error {
 		return err
 	}
 	attempt, err := os.ReadFile(s.path(s.file))
-	if err != nil {
+	if err != nil && !errors.Is(err, os.ErrNotExist) { // A deleted file leaves nothing to save.
 		return err
 	}
-	for n := 1; !bytes.Equal(attempt, original); n++ {
+	for n := 1; len(attempt) > 0 && !bytes.Equal(attempt, original); n++ {
 		name := s.path(fmt.Sprintf("attempt-%d.txt", n))
 		err := createFile(name, attempt)
 		if err == nil {

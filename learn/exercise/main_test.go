@@ -107,6 +107,20 @@ func TestExercise_NamesEarlierStepsThatAreStillOut(t *testing.T) {
 	}
 }
 
+func TestExercise_RestoresAFileThatWasDeleted(t *testing.T) {
+	inCopy(t)
+	file := steps[0].path(steps[0].file)
+	original := read(t, file)
+	mustRun(t, "1")
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	mustRun(t, "1", "restore")
+	if !bytes.Equal(read(t, file), original) {
+		t.Error("restore has not brought back the original")
+	}
+}
+
 func TestExercise_NeverDestroysAStudentsWork(t *testing.T) {
 	inCopy(t)
 	s := steps[2]
@@ -116,7 +130,8 @@ func TestExercise_NeverDestroysAStudentsWork(t *testing.T) {
 	for _, work := range []string{"my first attempt, which does not even parse", string(original) + "// my second"} {
 		mustRun(t, "3")
 		write(t, file, []byte(work))
-		if err := run([]string{"3"}, io.Discard); err == nil || string(read(t, file)) != work {
+		err := run([]string{"3"}, io.Discard)
+		if err == nil || !strings.Contains(err.Error(), "out already") || string(read(t, file)) != work {
 			t.Fatalf("taking the heart out twice: %v", err)
 		}
 		_, name, _ := strings.Cut(mustRun(t, "3", "restore"), "Your version is now in ")
