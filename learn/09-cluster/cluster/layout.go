@@ -44,7 +44,11 @@ func NewLayout(nodes []string) (*Layout, error) {
 		if err != nil {
 			return nil, fmt.Errorf("node %q needs an IP address and a port: %w", node, err)
 		}
-		l.peerAddresses[idOf(node)] = netip.AddrPortFrom(address.Addr(), address.Port()+1).String()
+		next := netip.AddrPortFrom(address.Addr(), address.Port()+1).String()
+		if slices.Contains(nodes, next) {
+			return nil, fmt.Errorf("node %s also needs the next port, so %s cannot be a node", node, next)
+		}
+		l.peerAddresses[idOf(node)] = next
 	}
 	return l, nil
 }

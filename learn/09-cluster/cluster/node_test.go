@@ -40,3 +40,10 @@ func TestNode_HasOnlyItsOwnPartitionsAndItsOwnDirectory(t *testing.T) {
 		t.Errorf("a start of a node that is not in the list: %v", err)
 	}
 }
+
+func TestNewLayout_RefusesNodesThatNeedTheSamePort(t *testing.T) {
+	_, err := NewLayout([]string{"127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7301"})
+	if err == nil || !strings.Contains(err.Error(), "next port") {
+		t.Errorf("two nodes with neighbouring ports: %v", err)
+	}
+}
