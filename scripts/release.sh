@@ -17,10 +17,11 @@ COMMIT=$(git rev-parse HEAD)
 SOURCE_DATE_EPOCH=$(git show --no-patch --format=%ct)
 DATE=$(TZ=UTC git show --no-patch --format=%cd --date=iso-strict-local)
 export RELEASE COMMIT SOURCE_DATE_EPOCH DATE
+part=$RELEASE
+[[ $RELEASE != *-dev* ]] || part=Unreleased
 case "$*" in
---snapshot) part=Unreleased ;;
+--snapshot) ;;
 "")
-	part=$RELEASE
 	[[ $RELEASE != *-dev* ]] || fail "the version is $RELEASE: set Release in internal/base/version, or use --snapshot"
 	# GoReleaser refuses changed files, and a commit that does not have this tag.
 	export GORELEASER_CURRENT_TAG=v$RELEASE
