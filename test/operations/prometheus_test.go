@@ -53,7 +53,7 @@ func (p *player) scrape() {
 	}
 
 	output, err := p.run(operator, "vega-client --user prometheus get key-1")
-	if err == nil || !strings.Contains(output, "may not") {
+	if err == nil || !strings.Contains(output, "NOPERM") {
 		p.t.Errorf("the user prometheus was not refused a key: %v\n%s", err, output)
 	}
 }

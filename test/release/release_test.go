@@ -58,6 +58,9 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 			t.Errorf("%s: a list of %d libraries, %v", program, len(list.Components), err)
 		}
 	}
+	for _, example := range []string{"vega-server-cluster.conf", "vega-router.toml", "monitoring/prometheus.yml", "monitoring/vegadb-rules.yml"} {
+		single(t, filepath.Join(root, "usr/share/doc/vegadb", example))
+	}
 	command(t, "dpkg", "--root="+root, "--purge", "vegadb")
 	filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() && !strings.Contains(path, "var/lib/dpkg") {
