@@ -29,34 +29,31 @@ func indentJSON(v *resp.Value, scalars bool) {
 			indentJSON(&v.Elements[i], scalars)
 		}
 	}
-	text := bytes.TrimSpace(v.Bulk)
-	if v.Kind != '$' || !scalars && bytes.IndexAny(text, "{[") != 0 || !utf8.Valid(text) || !json.Valid(v.Bulk) {
+	text := bytes.Trim(v.Bulk, " \t\r\n")
+	if v.Kind != '$' || !scalars && bytes.IndexAny(text, "{[") != 0 || !utf8.Valid(text) || isTooDeep(text) {
 		return
 	}
 	var out bytes.Buffer
-	if isShallow(text) {
-		_ = json.Indent(&out, text, "", "  ") // the text is valid
-	} else {
-		_ = json.Compact(&out, text)
+	if json.Indent(&out, text, "", "  ") == nil {
+		v.Kind, v.Bulk = kindJSON, escapeUnprintable(out.String())
 	}
-	v.Kind, v.Bulk = kindJSON, escapeUnprintable(out.String())
 }
 
-// isShallow reports whether valid JSON has at most maxJSONDepth levels.
-func isShallow(text []byte) bool {
+// isTooDeep reports whether a text has more than maxJSONDepth levels before its end or its first error.
+func isTooDeep(text []byte) bool {
 	tokens := json.NewDecoder(bytes.NewReader(text))
 	tokens.UseNumber() // 1e999 is no float64
 	for depth := 0; depth <= maxJSONDepth; {
 		switch token, err := tokens.Token(); {
 		case err != nil:
-			return true
+			return false
 		case token == json.Delim('{'), token == json.Delim('['):
 			depth++
 		case token == json.Delim('}'), token == json.Delim(']'):
 			depth--
 		}
 	}
-	return false
+	return true
 }
 
 // escapeUnprintable writes the characters that JSON allows in a string, but that could control a terminal,

@@ -10,7 +10,7 @@ func TestReplies_ShowJSONReadablyOnlyOnATerminal(t *testing.T) {
 	terminal := pipe
 	terminal.terminal = true
 	terminal.flags = append(terminal.flags, "--no-color")
-	deep := strings.Repeat("[", maxJSONDepth+1) + "1e999" + strings.Repeat("]", maxJSONDepth+1)
+	deep := "[1e999," + strings.Repeat("[", maxJSONDepth) + strings.Repeat("]", maxJSONDepth+1)
 	for value, want := range map[string]string{
 		`{"z":1.50,"a":[12345678901234567890123,"<\"é\n"],"z":{}}`: `{
   "z": 1.50,
@@ -21,7 +21,7 @@ func TestReplies_ShowJSONReadablyOnlyOnATerminal(t *testing.T) {
   "z": {}
 }`,
 		"[\"\x7f\u009b2J\u202e\U000e0001\"]\r\n": "[\n  \"\\u007f\\u009b2J\\u202e\\udb40\\udc01\"\n]",
-		deep:                                     deep,
+		deep:                                     `"` + deep + `"`,
 		"[\"\x1b[2J\"]":                          `"[\"\x1b[2J\"]"`,
 		"[\"\x9b\"]":                             `"[\"\x9b\"]"`,
 		`{"a":1} x`:                              `"{\"a\":1} x"`,
