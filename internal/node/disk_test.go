@@ -288,8 +288,8 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 	if len(refusals) == 0 {
 		t.Error("no write was refused")
 	}
-	for err := range refusals {
-		if status, text, _ := partition.StatusOf(err); status != wire.Busy || !strings.Contains(text, "the disk") {
+	for err := range refusals { // the queue is full, or the next segment waits for the disk: each names its setting
+		if status, text, _ := partition.StatusOf(err); status != wire.Busy || !strings.Contains(text, "log-") {
 			t.Errorf("refused with %v: %s", status, text)
 		}
 	}

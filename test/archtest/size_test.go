@@ -19,7 +19,7 @@ var ceilings = map[string]int{
 	".":                  1_790,
 	"bench":              11_980,
 	"client":             52_340,
-	"cmd":                55_860,
+	"cmd":                55_830,
 	"examples":           350,
 	"internal/app":       7_870,
 	"internal/auth":      17_560,

@@ -25,7 +25,7 @@ const maxJSONDepth = 32
 // JSON. Numbers, escapes and the order of members stay as they are.
 func indentJSON(v *resp.Value, scalars bool) {
 	for i := range v.Elements {
-		if isName := v.Kind == '%' && i%2 == 0; !isName {
+		if v.Kind != '%' || i%2 == 1 { // not the name of a field
 			indentJSON(&v.Elements[i], scalars)
 		}
 	}

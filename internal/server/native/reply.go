@@ -109,8 +109,7 @@ const busyRetryMs = 5
 func (s *frontEnd) writeFailure(id *frameID, err error) {
 	if denial, ok := err.(*auth.Denial); ok {
 		s.conn.Login.NoteDenial(denial, session.AtTopLevel)
-		status, text := request.StatusOf(denial)
-		err = wire.NewError(status, text)
+		err = wire.NewError(request.StatusOf(denial))
 	}
 	if own, ok := errors.AsType[*resp.Error](err); ok && id.command { // it is the command's reply
 		var reply request.Reply
