@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"sync"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -14,6 +15,8 @@ func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	sendUntilHeard(t, a, z, "first")
 	suite.Eventually(t, "a connection for urgent frames", func() bool { return a.peer(z.id).urgent.isOpen() })
 	hold, stuck := make(chan struct{}), make(chan struct{}, 1)
+	release := sync.OnceFunc(func() { close(hold) })
+	defer release() // after a failure, too: Close waits for the handler
 	z.frames(func(_ ring.NodeID, frame []byte) {
 		if len(frame) < 1<<20 {
 			z.add(string(frame))
@@ -36,7 +39,7 @@ func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	if z.count("behind") > 0 {
 		t.Error("the other frames were not held")
 	}
-	close(hold)
+	release()
 	z.waitFor(t, "behind", 1)
 }
 
