@@ -113,7 +113,7 @@ func (s *session) similarCommands(word string) string {
 	word = strings.ToLower(word)
 	usual := map[string]string{
 		"put": "set", "delete": "del", "rm": "del", "count": "dbsize", "snapshot": "bgsave", "stats": "info",
-		"status": "cluster status", "settings": "cluster settings", "users": "cluster users",
+		"status": "cluster status", "settings": "cluster settings",
 	}
 	names := &cobra.Command{SuggestionsMinimumDistance: 1}
 	for _, name := range s.firstWords() {
