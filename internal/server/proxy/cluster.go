@@ -215,12 +215,12 @@ func (c *Cluster) storeView(v *View, err error) {
 	c.failure.Store(nil)
 	switch {
 	case old == nil:
-		c.o.Logger.Info("cluster reached",
-			"cluster_id", v.ClusterID, "nodes", v.Nodes, "partitions", v.Slots.Len(), "epoch", v.Epoch)
+		c.o.Logger.Info("cluster reached", "cluster_id", v.ClusterID, "nodes", v.Nodes, "partitions", v.Slots.Len())
 	case before != nil:
-		c.o.Logger.Info("the cluster answers again", "epoch", v.Epoch)
-	case old.Epoch != v.Epoch || old.NodesDown != v.NodesDown || (old.Leaderless == 0) != (v.Leaderless == 0):
-		c.o.Logger.Info("the cluster has changed", "epoch", v.Epoch, "nodes", v.Nodes,
+		c.o.Logger.Info("the cluster answers again")
+	case old.Nodes != v.Nodes, old.Slots.Len() != v.Slots.Len(), old.NodesDown != v.NodesDown,
+		(old.Leaderless == 0) != (v.Leaderless == 0):
+		c.o.Logger.Info("the cluster has changed", "nodes", v.Nodes, "partitions", v.Slots.Len(),
 			"down", v.NodesDown, "partitions_without_leader", v.Leaderless)
 	}
 }

@@ -1,0 +1,30 @@
+package proxy
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+func TestCluster_LogsOnlyChangesThatAnOperatorCanSee(t *testing.T) {
+	var log strings.Builder
+	c := &Cluster{o: Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}}
+	c.storeView(&View{Epoch: 1, Nodes: 3, Slots: ring.Even(1)}, nil)
+	for _, step := range []struct {
+		view View
+		want string // empty: nothing is logged
+	}{
+		{View{Epoch: 2, Nodes: 3, Slots: ring.Even(1)}, ""},
+		{View{Epoch: 3, Nodes: 4, Slots: ring.Even(1)}, `changed" nodes=4 partitions=1 down=0`},
+		{View{Epoch: 4, Nodes: 4, Slots: ring.Even(2)}, `changed" nodes=4 partitions=2 down=0`},
+		{View{Epoch: 4, Nodes: 4, Slots: ring.Even(2), NodesDown: 1}, `changed" nodes=4 partitions=2 down=1`},
+	} {
+		log.Reset()
+		c.storeView(&step.view, nil)
+		if got := log.String(); !strings.Contains(got, step.want) || step.want == "" && got != "" {
+			t.Errorf("the log has %q, want %q", got, step.want)
+		}
+	}
+}
