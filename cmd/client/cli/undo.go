@@ -129,7 +129,12 @@ func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (u
 			return e.Before(), nil
 		}
 	}
-	return undo.Target{}, refused("the change log has no event "+j.before, "see vega-client history")
+	missing := "flush or swap"
+	if j.before != "last" {
+		missing = "event " + j.before
+	}
+	hint := "see vega-client history; for any other mistake, give a time such as --to 5m"
+	return undo.Target{}, refused("the change log has no "+missing, hint)
 }
 
 func (a *app) undo(ctx context.Context, job *undoJob) error {

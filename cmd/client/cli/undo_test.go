@@ -19,7 +19,7 @@ func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
 	undo := func(args ...string) result {
 		return w.run(t, append([]string{"undo", "--before", "last"}, args...)...)
 	}
-	undo().want(t, exitCondition, "", "~no event last")
+	undo().want(t, exitCondition, "", "~the change log has no flush or swap\n")
 	w.run(t, "mset", "a:1", "old", "a:2", "old", "b:1", "old")
 	w.run(t, "-n", "3", "hset", "a:h", "f", "old")
 	w.run(t, "flushall")
