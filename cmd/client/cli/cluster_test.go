@@ -42,6 +42,18 @@ func TestStatus_HasInternalNumbersOnlyWhenAskedFor(t *testing.T) {
 	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~1 node can use a newer protocol between nodes", "")
 }
 
+func TestNodes_ClaimsNoKeysMemoryOrLagOfANodeThatIsDown(t *testing.T) {
+	f, w := newFakeCluster(t)
+	f.change(func(f *fakeCluster) { f.status.Nodes[2].State = wire.NodeDown })
+	out := w.run(t, "cluster", "nodes").out
+	for line := range strings.Lines(out) {
+		unknown := strings.Contains(strings.Join(strings.Fields(line), " "), "– – –")
+		if unknown != strings.Contains(line, "db3") {
+			t.Errorf("only db3 should have no figures:\n%s", out)
+		}
+	}
+}
+
 func TestStatus_SaysWhatIsWrong(t *testing.T) {
 	f, w := newFakeCluster(t)
 	for _, c := range []struct {
@@ -431,6 +443,10 @@ func TestCluster_ReportsUsageErrors(t *testing.T) {
 		args    []string
 	}{
 		{`unknown command "statsu"; did you mean status`, []string{"statsu"}},
+		{`unknown command "statsu"; did you mean status`, []string{"statsu", "--wait"}},
+		{"unknown flag: --nope", []string{"status", "--nope"}},
+		{"did you mean vega-client history?", []string{"history"}},
+		{"did you mean vega-client undo?", []string{"undo", "--before", "last"}},
 		{"NODE is missing", []string{"drain"}},
 		{"PARTITION \"x\" is not the number", []string{"transfer", "x", "y"}},
 		{"NODE is missing", []string{"transfer", "1"}},

@@ -92,10 +92,13 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 	for i := range v.Status.Nodes {
 		n := &v.Status.Nodes[i]
 		zones, joined = zones || n.Zone != "", joined || n.Joined > 0
+		keys, memory, lag := compact(n.Keys), byteSize(n.Bytes), compact(int64(n.AppliedLag))
+		if n.State == wire.NodeDown {
+			keys, memory, lag = "–", "–", "–" // only the node itself knows them
+		}
 		row := plainCells(n.Name, cmp.Or(n.Addr, "–"), n.Zone, n.State,
 			status.Thousands(n.Leads), status.Thousands(n.Replicas),
-			compact(n.Keys), byteSize(n.Bytes), compact(int64(n.AppliedLag)), v.joined(n, now),
-			n.Version, n.ID)
+			keys, memory, lag, v.joined(n, now), n.Version, n.ID)
 		row[0].paint = style.bold
 		row[3] = v.nodeState(n, now)
 		rows = append(rows, row)

@@ -103,9 +103,12 @@ func (s *session) applyAddressFlags() error {
 }
 
 // flagError is the error for wrong flags.
-func flagError(_ *cobra.Command, err error) error {
+func flagError(cmd *cobra.Command, err error) error {
 	if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && missing.GetSpecifiedName() == "h" {
 		return pflag.ErrHelp // -h without a host
+	}
+	if words := cmd.Flags().Args(); cmd.Name() == "cluster" && len(words) > 0 {
+		return unknownCommand(cmd, words[0]) // the first mistake: the flag may be right for the command that was meant
 	}
 	return &usageError{err: err}
 }

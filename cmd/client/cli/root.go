@@ -131,9 +131,13 @@ func plainHelp(root *cobra.Command) {
 	})
 }
 
-func unknownCommand(root *cobra.Command, name string) error {
-	root.SuggestionsMinimumDistance = 2
-	if s := root.SuggestionsFor(name); len(s) > 0 {
+// unknownCommand returns the error for a name that is no subcommand of parent.
+func unknownCommand(parent *cobra.Command, name string) error {
+	if own := subcommand(parent.Root(), name); own != nil && own.GroupID == groupBackup {
+		return usagef("%s is no subcommand of %s; did you mean vega-client %[1]s?", name, parent.Name())
+	}
+	parent.SuggestionsMinimumDistance = 2
+	if s := parent.SuggestionsFor(name); len(s) > 0 {
 		return usagef("unknown command %q; did you mean %s?", name, strings.Join(s, " or "))
 	}
 	return usagef("unknown command %q", name)
