@@ -156,6 +156,7 @@ func (n *Node) open() (err error) {
 		NewEngine:       func(env request.Environment) request.Engine { return engine.New(n.node, env) },
 		Live:            n.live,
 		UserManager:     n.users,
+		Removal:         n.removal,
 		Shutdown:        n.cfg.OnShutdown,
 		SettingsChanged: n.cfg.OnSettings,
 		RewriteSettings: n.cfg.OnRewrite,

@@ -140,6 +140,26 @@ func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 	})
 }
 
+func TestUsers_ARemovedNodeSaysSoInsteadOfLoading(t *testing.T) {
+	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+		remove := wire.AdminRequest{Op: wire.AdminRemove, Node: c.Nodes()[2].Facts().Node.NodeID, Force: true}
+		c.stop(2)
+		ops := client.Options{Addresses: c.Addrs()[:1], Username: "ops", Password: "old", Dial: bubble.Dialer(t)}
+		db := inprocess.Open(t, ops)
+		suite.Eventually(t, "the node is removed", func() bool {
+			_, err := db.Admin(t.Context(), remove.Append(nil))
+			return err == nil
+		})
+		n := c.start(2)
+		suite.Eventually(t, "the node knows it", func() bool { return strings.Contains(n.State().Reason, "removed") })
+		ops.Addresses = []string{n.Addr()}
+		_, err := client.Open(t.Context(), ops)
+		if text := fmt.Sprint(err); !strings.Contains(text, "was removed") || strings.Contains(text, "LOADING") {
+			t.Errorf("a login: %s", text)
+		}
+	})
+}
+
 func TestUsers_APasswordThatWasSetWhileANodeWasDownCountsThere(t *testing.T) {
 	withUsersCluster(t, "", func(t *testing.T, c usersCluster) {
 		c.talk(c.Nodes()[0].Addr(), "SET k public", "+OK")

@@ -39,6 +39,8 @@ type Options struct {
 	// nil: nothing is forwarded.
 	Cluster *proxy.Cluster
 	Live    *config.Live
+	// Removal returns an error if the node was removed from its cluster. It may be nil.
+	Removal func() error
 	// Users are those that clients log in as; nil: those of UserManager. UserManager changes them, and
 	// vega-router has none. Without both, there is only the user default, without a password.
 	Users       *auth.Users
