@@ -99,6 +99,7 @@ type app struct {
 	hasTimeLimit bool
 	sending      sendFlags
 	timeline     string // of an archive; "": its only one
+	command      string // that has failed, such as "cluster drain"; "": a Redis command
 }
 
 // Run runs the command in env.Args and returns the exit code.
@@ -127,9 +128,12 @@ func (s *session) run(ctx context.Context, args []string) int {
 	if err == nil {
 		return exitOK
 	}
+	if cmd != nil {
+		a.command = strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), "vega-client"))
+	}
 	var usage *usageError
-	if errors.As(err, &usage) && usage.command == "" && cmd != nil {
-		usage.command = strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), "vega-client"))
+	if errors.As(err, &usage) && usage.command == "" {
+		usage.command = a.command
 	}
 	var silent *silentError
 	e, explained := errors.AsType[*explanation](err)

@@ -99,7 +99,8 @@ func resolve(v *view, arg string) (*wire.NodeStatus, error) {
 	}
 	switch len(candidates) {
 	case 0:
-		return nil, notFoundf("there is no node %q; the nodes are %s", arg, strings.Join(all, ", "))
+		return nil, notFoundf("there is no node %q; the nodes are %s (a node whose removal is complete is not listed)",
+			arg, strings.Join(all, ", "))
 	case 1:
 		return found, nil
 	}

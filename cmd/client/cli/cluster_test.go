@@ -24,6 +24,17 @@ func TestStatus_ShowsAHealthyCluster(t *testing.T) {
 	w.run(t, "cluster", "status", "--wait").want(t, exitOK, "~is healthy", "")
 }
 
+func TestStatus_ShowsTransactionsAcrossPartitionsOnlyIfThereAreSeveral(t *testing.T) {
+	st := threeNodes()
+	st.Transactions = &wire.TransactionStatus{LeadersTogether: true}
+	for _, partitions := range []int{2, 1} {
+		st.Partitions = st.Partitions[:partitions]
+		if text := newView(&st).transactionsText(layout{}); (text != "") != (partitions > 1) {
+			t.Errorf("%d partitions: %q", partitions, text)
+		}
+	}
+}
+
 func TestStatus_HasInternalNumbersOnlyWhenAskedFor(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) { f.status.PeerProtocol = 1 })
@@ -191,6 +202,7 @@ func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
 		w.run(t, "cluster", "drain", other).want(t, exitNotFound, "", "~there is no node")
 	}
 	w.run(t, "cluster", "drain", "10.0.0.9:8342").want(t, exitNotFound, "", "~there is no node \"10.0.0.9:8342\"; the nodes are db1, db2, db3")
+	w.run(t, "cluster", "remove", "db4", "--force").want(t, exitNotFound, "", "~a node whose removal is complete is not listed")
 	w.run(t, "--json", "cluster", "drain", "").want(t, exitNotFound, "", `~"status":"NOT_FOUND"`)
 }
 

@@ -253,7 +253,7 @@ func (v *view) movesTable(l layout) string {
 // transactionsText describes the transactions across partitions, if there are any.
 func (v *view) transactionsText(l layout) string {
 	lines := v.Transactions()
-	if len(lines) == 0 {
+	if len(lines) == 0 || len(v.Status.Partitions) == 1 {
 		return ""
 	}
 	text := fmt.Sprintf("\ntransactions across partitions\n  %s\n", strings.Join(lines, "\n  "))

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"strings"
 	"syscall"
 
@@ -243,7 +244,11 @@ func hint(err error, code int) string {
 	case errors.Is(err, client.ErrUnauthenticated):
 		return loginHint
 	case errors.Is(err, client.ErrPermission):
-		return "an administrator sees the rules of each user with vega-client cluster users"
+		const rules = "an administrator sees the rules of each user with vega-client cluster users"
+		if strings.Contains(err.Error(), "No permissions to access a key") {
+			return "the user needs a rule ~PATTERN that matches the key, and its database; " + rules
+		}
+		return rules
 	case errors.Is(err, client.ErrProtocol), errors.Is(err, resp.ErrMalformed):
 		return "is this VegaDB's client port? A server with TLS needs --tls"
 	case errors.Is(err, client.ErrMemoryLimit):
@@ -282,6 +287,9 @@ func hint(err error, code int) string {
 	return ""
 }
 
+// refusedOperation finds the native operation in a refusal. The user knows only the command that has sent it.
+var refusedOperation = regexp.MustCompile(`(may not run |to run the )'native\.\w+'`)
+
 // report prints an error to standard error and returns the exit code.
 func (a *app) report(err error) int {
 	var silent *silentError
@@ -292,6 +300,9 @@ func (a *app) report(err error) int {
 		return exitOK // the reader of the output has closed it, as in: scan | head
 	}
 	e := explain(err, a.session.conn.address)
+	if e.Exit == exitDenied && a.command != "" {
+		e.Message = refusedOperation.ReplaceAllString(e.Message, "$1'"+a.command+"'")
+	}
 	a.session.broken = e.endsScript || e.Exit == exitUnreachable && a.session.client == nil
 	if a.json {
 		writeJSON(a.env.Err, map[string]explanation{"error": e})

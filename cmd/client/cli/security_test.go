@@ -32,7 +32,7 @@ func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 		t.Fatal(err)
 	}
 	users := filepath.Join(dir, "users.acl")
-	write(t, users, fmt.Sprintf("user default off\nuser reader on %s #%s\n", authtest.Reader(""), hash), 0o600)
+	write(t, users, fmt.Sprintf("user default off\nuser reader on %s #%s\nuser shop on ~shop:* +set #%[2]s\n", authtest.Reader(""), hash), 0o600)
 	w := serve(t, func(c *vegadb.Config) { c.UsersFile = users })
 
 	w.run(t, "--timeout", "1m", "get", "k").want(t, exitDenied, "", "~VEGA_PASSWORD")
@@ -41,6 +41,10 @@ func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 	w.env["VEGA_PASSWORD"] = "right"
 	w.run(t, "--timeout", "1m", "--user", "reader", "get", "k").want(t, exitOK, "\n", "")
 	w.run(t, "--timeout", "1m", "--user", "reader", "set", "k", "v").want(t, exitDenied, "", "~NOPERM")
+	w.run(t, "--timeout", "1m", "--user", "reader", "cas", "k", "0", "v").want(t, exitDenied, "", "~to run the 'cas' command (it needs +set)")
+	for _, want := range []string{`~user shop may not run 'cas' on the key "k"`, "~needs a rule ~PATTERN"} {
+		w.run(t, "--timeout", "1m", "--user", "shop", "cas", "k", "0", "v").want(t, exitDenied, "", want)
+	}
 	w.run(t, "--timeout", "1m", "--user", "reader", "bench", "--protocol", "resp", "--no-load", "--records", "10", "--count", "10", "-c", "1", "-w", "c").want(t, exitOK, "~run ", "~")
 
 	delete(w.env, "VEGA_PASSWORD")

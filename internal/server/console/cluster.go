@@ -126,8 +126,10 @@ func describe(v *status.View) *Cluster {
 		MovesMore:   max(0, len(st.Moves)-movesMost) + st.MovesWaiting,
 		Differences: v.Differences(),
 
-		Transactions:     st.Transactions,
-		TransactionLines: v.Transactions(),
+		Transactions: st.Transactions,
+	}
+	if len(st.Partitions) > 1 {
+		out.TransactionLines = v.Transactions()
 	}
 	for _, reason := range h.Reasons {
 		out.Reasons = append(out.Reasons, reason.Text)

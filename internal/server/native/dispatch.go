@@ -96,7 +96,7 @@ func (s *frontEnd) admitHeader(req *wire.Request) error {
 	case !s.conn.Ready && req.Op != wire.OpPing && req.Op != wire.OpStats:
 		return errNotReady
 	case s.conn.Login.Early:
-		return s.authorizeGuest(req)
+		return s.unlessRemoved(s.authorizeGuest(req))
 	case s.conn.Login.Rights != nil:
 		return s.authorizeOp(req.Op)
 	}
@@ -141,9 +141,9 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 	return wire.ErrUnknownOp
 }
 
-// errAskANode refuses operations on a single node for a client that sees one server. Never change it.
+// errAskANode refuses snapshots, backups and administration to a client that sees one server. Never change it.
 var errAskANode = wire.NewError(wire.Unsupported,
-	"this operation is about a single node: connect to that node's addr, not to a router or a Unix socket")
+	"a router or a Unix socket does not serve this operation: connect to the addr of a node instead")
 
 // async answers the present request on a goroutine of its own. work appends the body of the reply.
 func (s *frontEnd) async(work func(ctx context.Context, w *resp.Writer) error) *session.PendingReply {
