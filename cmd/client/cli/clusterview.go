@@ -92,9 +92,11 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 	for i := range v.Status.Nodes {
 		n := &v.Status.Nodes[i]
 		zones, joined = zones || n.Zone != "", joined || n.Joined > 0
-		keys, memory, lag := compact(n.Keys), byteSize(n.Bytes), compact(int64(n.AppliedLag))
+		keys, memory := compact(n.Keys), byteSize(n.Bytes)
+		lag := compact(int64(n.AppliedLag))
 		if n.State == wire.NodeDown {
-			keys, memory, lag = "–", "–", "–" // only the node itself knows them
+			keys, memory = "–", "–" // only the node itself knows them
+			lag = "–"
 		}
 		row := plainCells(n.Name, cmp.Or(n.Addr, "–"), n.Zone, n.State,
 			status.Thousands(n.Leads), status.Thousands(n.Replicas),
