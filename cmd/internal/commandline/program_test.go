@@ -72,7 +72,9 @@ func TestHelp_IsMadeOfTheProgramsTextsItsCommandsAndItsSettings(t *testing.T) {
 	_, out, _ := run([]string{"--help"}, nil, nil)
 	at := 0
 	for _, want := range []string{
-		"USAGE\n\nCommands:\n", "  config [settings]", "  version ", "\nExamples:\nEXAMPLES\n", "--config file", "--more n", "--help ", "--addr ",
+		"USAGE\n\nThe settings that matter most:\n", "--addr ", "--memory-limit ",
+		"\nCommands:\n", "  config [settings]", "  version ", "\nExamples:\nEXAMPLES\n",
+		"--config file", "--more n", "--help ", "--unix-socket ",
 	} {
 		i := strings.Index(out[at:], want)
 		if i < 0 {
