@@ -101,7 +101,7 @@ func TestHandshake_DialledSideMustBeWhoItIsTakenFor(t *testing.T) {
 		answer answer
 		want   string
 	}{
-		"another node":         {answer{version: OldestVersion, node: nodeID(8), cluster: testCluster}, "not " + nodeID(3).String()},
+		"another node":         {answer{version: OldestVersion, node: nodeID(8), cluster: testCluster}, "not node " + nodeID(3).String()},
 		"another cluster":      {answer{version: OldestVersion, node: nodeID(3), cluster: ring.NodeID{1}}, "another cluster"},
 		"a version not wanted": {answer{version: 99, node: nodeID(3), cluster: testCluster}, "version 99"},
 	} {
