@@ -76,7 +76,7 @@ var steps = map[string]step{
 	"Go on from the last copy": {
 		on:     "db2",
 		before: func(p *player) { p.w.must(p.w.stop("db2", "vega-server.service")) },
-		after:  func(p *player) { p.w.must(p.w.start("db2", "vega-server.service")) },
+		after:  func(p *player) { p.startAgain("db2", "10.0.0.2") },
 	},
 	"Settings and users of all nodes": {after: func(p *player) {
 		p.sh(operator, "vega-client cluster settings replicas 3 && vega-client cluster status --wait")
@@ -100,7 +100,7 @@ var steps = map[string]step{
 	"Check and repair": {
 		on:     "db1",
 		before: func(p *player) { p.w.must(p.w.stop("db1", "vega-server.service")) },
-		after:  func(p *player) { p.w.must(p.w.start("db1", "vega-server.service")) },
+		after:  func(p *player) { p.startAgain("db1", "10.0.0.1") },
 	},
 }
 
@@ -208,6 +208,15 @@ func (p *player) sh(machine, text string) {
 	if output, err := p.run(machine, text); err != nil {
 		p.t.Fatalf("%s\n%v\n%s", text, err, output)
 	}
+}
+
+// startAgain starts a stopped node, and waits until it serves. Until then it answers LOADING, and the page's
+// next command could be the one that gets this reply.
+func (p *player) startAgain(machine, address string) {
+	p.t.Helper()
+	p.w.must(p.w.start(machine, "vega-server.service"))
+	p.sh(operator, "until vega-client --addr "+address+":8342 dbsize; do sleep 0.1; done")
+	p.sh(operator, "vega-client cluster status --wait")
 }
 
 // find returns the first block below a heading in a language.
