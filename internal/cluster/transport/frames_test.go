@@ -94,7 +94,8 @@ func TestFrames_FrameOfTheLargestSizeArrivesAndALargerOneIsNotSent(t *testing.T)
 
 func TestSend_NeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
 	b := newBook()
-	a := startNode(t, b, 1, withLimits(func(l *Limits) { l.QueueBytes = 1 << 20 }))
+	// The queue may fill before the connection is up, so both limits matter.
+	a := startNode(t, b, 1, withLimits(func(l *Limits) { l.QueueBytes, l.OfflineBytes = 1<<20, 1<<20 }))
 	z := startNode(t, b, 2)
 	release := make(chan struct{})
 	z.frames(func(ring.NodeID, []byte) { <-release })
