@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,8 @@ type testCluster struct {
 	beforeDrop func(context.Context)
 	// history is Options.History of the nodes that are added.
 	history time.Duration
+	// partitions is the number of partitions with which the cluster begins; 0: that of smallOptions.
+	partitions int
 }
 
 func peerOptions(t *testing.T, fs vfs.FS, policy wal.SyncPolicy, join ...string) Options {
@@ -65,6 +68,7 @@ func startPeers(t *testing.T, n int, policy wal.SyncPolicy) *testCluster {
 func (c *testCluster) add(policy wal.SyncPolicy) *Node {
 	disk, hook := vfs.NewMem(), new(switchable)
 	o := peerOptions(c.t, hook.on(disk), policy)
+	o.Partitions = cmp.Or(c.partitions, o.Partitions)
 	if len(c.nodes) > 0 {
 		o.Cluster.Join = []string{c.nodes[0].network.PeerAddr()}
 		o.Partitions = 0

@@ -64,7 +64,8 @@ func (w *Writer) admit(parts []Part, kind writeKind) error {
 
 		// Only a single node can do the following. The caller has planned its write before the first peer joined,
 		// and must plan again.
-		if s.Clustered() && (kind != plainWrite || len(parts) > 1 || part.Sink != nil && !part.Sink.Later()) {
+		if s.Clustered() &&
+			(kind != plainWrite || len(parts) > 1 || part.Standalone || part.Sink != nil && !part.Sink.Later()) {
 			return ErrClustered
 		}
 

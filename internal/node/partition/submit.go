@@ -107,5 +107,8 @@ type Part struct {
 	// Internal marks an entry of the node itself, such as an eviction. It may use the log's reserve, because it
 	// helps to free space, and it does not wait for a WriteLock.
 	Internal bool
-	lock     *sync.Mutex // locked by submitAll
+	// Standalone marks an entry that is only right on a node without peers, such as a flush of its only partition,
+	// which may be split in a cluster. If the node is Clustered, the error is ErrClustered.
+	Standalone bool
+	lock       *sync.Mutex // locked by submitAll
 }

@@ -72,7 +72,7 @@ func (k *Keyspace) changeStandalone(ctx context.Context, c databaseChange, by *c
 	set, all := k.Partitions, k.Partitions.Present()
 	parts := make([]partition.Part, len(all))
 	for i, p := range all {
-		parts[i] = partition.Part{Partition: p, Entry: c.appendOp(command.Begin(nil))}
+		parts[i] = partition.Part{Partition: p, Entry: c.appendOp(command.Begin(nil)), Standalone: true}
 	}
 	if by != nil {
 		parts[0].Entry = command.SetSession(parts[0].Entry, *by)
