@@ -526,6 +526,23 @@ func TestAudit_NamesUserAndAddressOnEveryWayIn(t *testing.T) {
 	})
 }
 
+func TestAudit_HasTheChangesOfAStandbyButNotTheReportsOfItsFollower(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startGuarded(t)
+		db := c.open(c.leader.Addr(), "ops")
+		c.takeLog()
+		for _, r := range []wire.AdminRequest{{CompleteMs: 1}, {Problem: "the source is down"}, {Value: "off"}} {
+			r.Op = wire.AdminStandby
+			db.Admin(t.Context(), r.Append(nil)) // the line does not depend on the result
+		}
+		log := strings.Join(c.takeLog(), "\n")
+		if strings.Count(log, "command=native.admin") != 1 || !strings.Contains(log, ` subject="standby off" `) {
+			t.Errorf("want one line, about standby off:\n%s", log)
+		}
+	})
+}
+
 func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -16,8 +16,11 @@ func (s *frontEnd) auditOp(req *wire.Request) {
 		s.conn.Login.AuditOperation(request.NameOf(req.Op), "")
 	case wire.OpAdmin:
 		var r wire.AdminRequest
-		if r.Decode(req.Body) != nil || r.Reads() || r.CompleteMs != 0 { // a follower reports several times a second
+		if r.Decode(req.Body) != nil || r.Reads() {
 			return
+		}
+		if r.Op == wire.AdminStandby && r.Value == "" {
+			return // a follower repeats its report of progress or of a problem, which changes no data and no role
 		}
 		if r.Node != "" && s.conn.Shared.HasNode() {
 			r.Node = s.conn.Shared.Local.Admin.Stats().Cluster.NameOf(r.Node)
