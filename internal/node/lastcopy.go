@@ -23,10 +23,11 @@ import (
 
 // LastCopy describes the data on one node of a cluster that has permanently lost its majority.
 type LastCopy struct {
-	Node, Cluster string
-	Partitions    int
-	Keys          int64
-	Missing       []int // partitions without a copy on this node: their data is lost
+	Node       string // its name, as in metagroup.Replica.NameOf
+	Cluster    string
+	Partitions int
+	Keys       int64
+	Missing    []int // partitions without a copy on this node: their data is lost
 
 	// Behind lists the partitions whose other replicas could commit writes without this one. Their
 	// latest writes may be lost.
@@ -38,8 +39,7 @@ type LastCopy struct {
 
 	Unconfirmed int    // number of writes that may not have been committed; they are kept
 	Users       string // an ACL file; "": the first start takes the users from its settings
-	NewNode     string // "": nothing was written
-	NewCluster  string
+	NewCluster  string // "": nothing was written
 
 	splitOff []*meta.SplitFrom // partitions that splits have created
 }
@@ -90,12 +90,13 @@ func (r *recovery) readLastCopy(ctx context.Context) (*LastCopy, error) {
 	if _, err := r.replayLog(ctx, wal.Options{}); err != nil {
 		return nil, err
 	}
-	report := &LastCopy{Node: r.dir.Node.String(), Cluster: r.dir.Cluster.String()}
+	report := &LastCopy{Cluster: r.dir.Cluster.String()}
 	for _, e := range r.groups[0].Tail() { // the last change of a password may be among them
 		if err := r.meta.Replay(e); err != nil {
 			return nil, err
 		}
 	}
+	report.Node = r.meta.NameOf(r.dir.Node)
 	if state := r.meta.View(); state != nil && state.Member(r.dir.Node) != nil {
 		report.Users = state.UsersDoc
 	}
@@ -248,7 +249,7 @@ func (r *recovery) writeLastCopy(ctx context.Context, fs vfs.FS, to string, repo
 			return err
 		}
 	}
-	report.NewNode, report.NewCluster = dir.Node.String(), dir.Cluster.String()
+	report.NewCluster = dir.Cluster.String()
 	state := r.nextMetaState(dir, report.splitOff)
 	if state == nil {
 		return nil // the first start creates the state

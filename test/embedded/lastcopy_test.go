@@ -52,6 +52,8 @@ func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 			t.Fatal(err)
 		}
 		former := lost.Nodes()[0].Facts().Node.ClusterID
+		facts := lost.Nodes()[0].Facts()
+		name := facts.Cluster.NameOf(facts.Node.NodeID)
 		db, err := client.Open(ctx, client.Options{Dial: bubble.Dialer(t), Addresses: lost.Addrs()})
 		if err != nil {
 			t.Fatal(err)
@@ -75,6 +77,9 @@ func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 		report, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, "")
 		if err != nil || report.Keys != int64(len(keys)) || len(report.Missing)+len(report.Behind) > 0 || report.NewCluster != "" {
 			t.Fatalf("%+v, %v", report, err)
+		}
+		if report.Node != name {
+			t.Errorf("the report is about the node %s, want %s", report.Node, name)
 		}
 		if _, err := os.Stat(to); err == nil {
 			t.Error("a report writes something")

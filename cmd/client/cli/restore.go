@@ -91,7 +91,8 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	if err := b.Readable(); err != nil {
 		return refused(err.Error(), "nothing was written")
 	}
-	_, err = loader.Announce(ctx, db, "restore a backup of cluster "+b.ClusterID, b.NextVersionOffset(a.env.Now()))
+	subject := fmt.Sprintf("restore a backup of cluster %.8s", b.ClusterID)
+	_, err = loader.Announce(ctx, db, subject, b.NextVersionOffset(a.env.Now()))
 	if errors.Is(err, client.ErrPermission) {
 		a.warnf("only an administrator can raise the versions of keys, so fencing tokens may fall")
 	} else if err != nil {

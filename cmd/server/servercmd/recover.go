@@ -48,7 +48,7 @@ reports, and take the one with the most data.`,
 }
 
 func writeLastCopy(w io.Writer, c *node.LastCopy, from, to string) {
-	fmt.Fprintf(w, "%s: node %s of cluster %s\n", from, c.Node, c.Cluster)
+	fmt.Fprintf(w, "%s: node %s of cluster %.8s\n", from, c.Node, c.Cluster)
 	fmt.Fprintf(w, "  keys: %d, in %d of %d partitions\n", c.Keys, c.Partitions-len(c.Missing), c.Partitions)
 	if len(c.Missing) > 0 {
 		fmt.Fprintf(w, "  LOST: partitions %s have no copy here\n", strings.Join(status.AllRanges(c.Missing), ", "))
@@ -83,7 +83,7 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, from, to string) {
 		return
 	}
 	fmt.Fprintf(w,
-		"OK %s: node %s, alone in the new cluster %s. Start it with --data-dir %s; "+
+		"OK %s: the only node of the new cluster %.8s. Start it with --data-dir %s; "+
 			"other nodes join it with empty data directories\n",
-		to, c.NewNode, c.NewCluster, to)
+		to, c.NewCluster, to)
 }

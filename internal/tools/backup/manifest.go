@@ -289,7 +289,7 @@ func Open(dir Folder) (*Backup, error) {
 type ForeignError struct{ Backup, Cluster string }
 
 func (e *ForeignError) Error() string {
-	return fmt.Sprintf("the backup is from cluster %s, but this is cluster %s", e.Backup, e.Cluster)
+	return fmt.Sprintf("the backup is from cluster %.8s, but this is cluster %.8s", e.Backup, e.Cluster)
 }
 
 // Fits returns a *ForeignError if the backup does not belong to the cluster with this id.

@@ -153,8 +153,8 @@ func (t *taker) resume(ctx context.Context, topology *client.Topology) error {
 		return err
 	}
 	if m.ClusterID != topology.ClusterID {
-		return fmt.Errorf("%s contains a backup of cluster %s with %d partitions, "+
-			"but this is cluster %s with %d: choose another directory",
+		return fmt.Errorf("%s contains a backup of cluster %.8s with %d partitions, "+
+			"but this is cluster %.8s with %d: choose another directory",
 			t.dir, m.ClusterID, m.Partitions, topology.ClusterID, len(topology.Partitions))
 	}
 	// Damaged files will be received again.
