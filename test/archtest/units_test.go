@@ -1,0 +1,31 @@
+package archtest
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// unitProgram matches the program of a command in a systemd unit.
+var unitProgram = regexp.MustCompile(`(?m)^Exec\w+=(\S+)`)
+
+// The packages depend on no others, and a minimal Debian lacks even /bin/kill.
+func TestUnits_RunOnlyOurProgramsAndTheShell(t *testing.T) {
+	units, err := filepath.Glob(filepath.Join(root, "packaging/*.service"))
+	if err != nil || len(units) == 0 {
+		t.Fatalf("no units found (%v)", err)
+	}
+	for _, unit := range units {
+		text, err := os.ReadFile(unit)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range unitProgram.FindAllStringSubmatch(string(text), -1) {
+			if program := match[1]; program != "/bin/sh" && !strings.HasPrefix(program, "vega-") {
+				t.Errorf("%s runs %s, which a machine may lack", unit, program)
+			}
+		}
+	}
+}
