@@ -36,9 +36,11 @@ archives:
       - {src: README.md, info: &document {owner: root, group: root, mode: 0644, mtime: "{{ .Env.DATE }}"}}
       - {src: CHANGELOG.md, info: *document}
       - {src: internal/base/licenses/LICENSES.txt, strip_parent: true, info: *document}
-      - src: '{{ if eq .Os "linux" }}packaging/*.{service,timer,conf}{{ end }}'
-        dst: systemd
-        info: *document
+      # These keep their paths, by which the README, the pages and the examples name each other.
+      - {src: docs, info: *document}
+      - {src: "packaging/*.{toml,acl}", info: *document}
+      - {src: &monitoring "packaging/monitoring/{prometheus.yml,vegadb-rules.yml,grafana-dashboard.json}", info: *document}
+      - {src: '{{ if eq .Os "linux" }}packaging/*.{service,timer,conf}{{ end }}', info: *document}
 
 nfpms:
   - formats: [deb, rpm]
@@ -59,7 +61,9 @@ nfpms:
       - {src: packaging/vega-server-cluster.conf, dst: /usr/share/doc/vegadb/, file_info: *readable}
       - {src: packaging/users.acl, dst: /usr/share/doc/vegadb/, file_info: *readable}
       - {src: packaging/*.toml, dst: /usr/share/doc/vegadb/, file_info: *readable}
-      - {src: "packaging/monitoring/{prometheus.yml,vegadb-rules.yml,grafana-dashboard.json}", dst: /usr/share/doc/vegadb/monitoring/, file_info: *readable}
+      - {src: *monitoring, dst: /usr/share/doc/vegadb/monitoring/, file_info: *readable}
+      - {src: docs/*.md, dst: /usr/share/doc/vegadb/docs/, file_info: *readable}
+      - {src: CHANGELOG.md, dst: /usr/share/doc/vegadb/, file_info: *readable}
       - {src: internal/base/licenses/LICENSES.txt, dst: /usr/share/doc/vegadb/copyright, file_info: *readable}
 
 sboms:

@@ -35,6 +35,13 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 		t.Errorf("the notes are not one part of the changelog: %q", notes)
 	}
 
+	archive := command(t, "tar", "--list", "--file", single(t, "*.tar.gz")) + "\n"
+	for _, file := range []string{"docs/operations.md", "packaging/vega-router.service", "packaging/vega-router.toml"} {
+		if !strings.Contains(archive, "/"+file+"\n") {
+			t.Errorf("the archive lacks %s", file)
+		}
+	}
+
 	root := t.TempDir()
 	for _, folder := range []string{"updates", "info", "triggers"} {
 		if err := os.MkdirAll(filepath.Join(root, "var/lib/dpkg", folder), 0o755); err != nil {
@@ -58,7 +65,8 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 			t.Errorf("%s: a list of %d libraries, %v", program, len(list.Components), err)
 		}
 	}
-	for _, example := range []string{"vega-server-cluster.conf", "vega-router.toml", "monitoring/prometheus.yml", "monitoring/vegadb-rules.yml"} {
+	for _, example := range []string{"vega-server-cluster.conf", "vega-router.toml", "monitoring/prometheus.yml", "monitoring/vegadb-rules.yml",
+		"docs/configuration.md"} {
 		single(t, filepath.Join(root, "usr/share/doc/vegadb", example))
 	}
 	command(t, "dpkg", "--root="+root, "--purge", "vegadb")
