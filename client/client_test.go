@@ -470,6 +470,10 @@ func TestError_TextSaysWhatWhereAndWhy(t *testing.T) {
 	if e.Error() != want {
 		t.Fatalf("%s", e)
 	}
+	e.Message = e.Cause.Error()
+	if strings.Count(e.Error(), e.Message) != 1 {
+		t.Fatalf("the cause is not named once: %s", e)
+	}
 	long := &Error{Op: "GET", Key: strings.Repeat("k", 1000), Status: Status(wire.NotFound)}
 	if len(long.Error()) > 200 {
 		t.Fatalf("%d bytes of text", len(long.Error()))

@@ -111,7 +111,7 @@ func (e *Error) Error() string {
 	if e.Message != "" {
 		text += ": " + e.Message
 	}
-	if e.Cause != nil {
+	if e.Cause != nil && e.Cause.Error() != e.Message { // a cause may be the typed form of the message
 		text += ": " + e.Cause.Error()
 	}
 	if e.RetryAfter > 0 {

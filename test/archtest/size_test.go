@@ -18,7 +18,7 @@ import (
 var ceilings = map[string]int{
 	".":                  1_790,
 	"bench":              11_980,
-	"client":             52_340,
+	"client":             52_360,
 	"cmd":                56_040,
 	"examples":           350,
 	"internal/app":       7_920,
