@@ -28,7 +28,7 @@ It follows from the file's name or from --format. If the name ends in .gz or .zs
 is compressed. FILE - is standard output.
 
 The file appears only when it is complete. Entries that are written during the dump may or
-may not be in it. For the state of one moment, use vega-client backup: each partition in it is the state of one moment.`,
+may not be in it. For the state of one moment, use vega-client backup.`,
 		Example: `  vega-client dump backup.jsonl.gz
   vega-client dump users.jsonl --prefix user:
   vega-client dump - | jq -r .key
