@@ -38,8 +38,8 @@ go -C bench build -o "$work/etcdnode" ./cmd/etcdnode
 mkdir -p "$work/image/data" "$work/volumes"
 for program in server client router; do CGO_ENABLED=0 go build -o "$work/image/vega-$program" "./cmd/$program"; done
 sed -n '/^FROM scratch/,$p' Dockerfile | sed 's/--from=build //; s,/out/,,g' >"$work/image/Dockerfile"
-podman --cgroup-manager cgroupfs build --quiet --format docker --tag docker.io/library/vegadb:latest "$work/image"
-podman --cgroup-manager cgroupfs save --quiet --format docker-archive --output "$work/vegadb.tar" docker.io/library/vegadb:latest
+podman --cgroup-manager cgroupfs build --quiet --format docker --tag localhost/vegadb:latest "$work/image"
+podman --cgroup-manager cgroupfs save --quiet --format docker-archive --output "$work/vegadb.tar" localhost/vegadb:latest
 cat >"$work/pause.go" <<END
 package main
 
@@ -114,7 +114,7 @@ daemon scheduler kube-scheduler --kubeconfig "$KUBECONFIG" --leader-elect=false 
 daemon containerd containerd --config "$work/containerd.toml"
 until ctr --address "$state/containerd.sock" version >/dev/null 2>&1; do sleep 0.5; done
 for image in pause vegadb; do ctr --address "$state/containerd.sock" --namespace k8s.io images import "$work/$image.tar"; done
-ctr --address "$state/containerd.sock" --namespace k8s.io images tag docker.io/library/vegadb:latest docker.io/library/vegadb:next
+ctr --address "$state/containerd.sock" --namespace k8s.io images tag localhost/vegadb:latest localhost/vegadb:next
 daemon kubelet kubelet --config "$work/kubelet.yaml" --kubeconfig "$KUBECONFIG" --hostname-override test --root-dir "$work/kubelet"
 daemon proxy kube-proxy --kubeconfig "$KUBECONFIG" --hostname-override test --conntrack-max-per-core 0 --healthz-bind-address 127.0.0.1:26256 --metrics-bind-address 127.0.0.1:26249
 daemon dns coredns -conf "$work/Corefile"

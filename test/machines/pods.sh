@@ -36,6 +36,7 @@ kubectl -n vegadb create secret generic vega --from-file=certs/vega --from-file=
 mkdir own && cp -r "$packaging" own/base
 cat > own/kustomization.yaml <<'END'
 resources: [base]
+images: [{name: vegadb, newName: localhost/vegadb}]
 patches:
   - target: {kind: StatefulSet}
     patch: |
@@ -62,14 +63,14 @@ spec:
   enableServiceLinks: false
   containers:
     - name: client
-      image: vegadb
+      image: localhost/vegadb
       imagePullPolicy: IfNotPresent
       command: [/usr/local/bin/vega-client, --addr, "vega.vegadb.svc:8342", bench, --records, "1000", --duration, 150s, --rate, "100", --callers, "4", --verify]
       env: [{name: VEGA_USER, value: ops}, {name: VEGA_PASSWORD_FILE, value: /secrets/ops.password}, {name: VEGA_TLS_CA, value: /secrets/ca.crt}]
       volumeMounts: [{name: secrets, mountPath: /secrets}]
   volumes: [{name: secrets, secret: {secretName: vega}}]
 END
-kubectl -n vegadb set image statefulset/vega vega-server=vegadb:next
+kubectl -n vegadb set image statefulset/vega vega-server=localhost/vegadb:next
 kubectl -n vegadb rollout status statefulset/vega --timeout 5m
 kubectl -n vegadb wait --for jsonpath='{.status.phase}'=Succeeded --timeout 3m pod/load
 set +x
