@@ -195,6 +195,9 @@ func (c *Conn) count(r *request.Request, out *request.Reply) error {
 	if listing.HasGap() || slices.ContainsFunc(listed, func(number int) bool { return !counted[number] }) {
 		return dataset.ClientError(partition.ErrNoLeader, request.NoSlot)
 	}
+	if err := listing.Failure(); err != nil {
+		return err
+	}
 	out.W.Buf = reply
 	out.Position = e.LatestPosition()
 	return nil

@@ -77,6 +77,8 @@ func (l *Listing) Failure() error {
 		return l.moved
 	case l.gap:
 		return errGap
+	case !l.clustered && l.data.Node.Clustered(): // a partition may have moved to the first peer meanwhile
+		return partition.ErrJoining
 	case l.data.Ctx.Err() != nil:
 		return request.ErrShutdown
 	}

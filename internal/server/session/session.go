@@ -110,8 +110,8 @@ type Status struct {
 const KeepBufferBytes = 4 << 10
 
 // Refresh reads the clock, the user and the node's state once for all available input. The state may change
-// in the meantime. That is safe: a node that gets its first peer still leads all its partitions for a much
-// longer time, and refuses writes that were planned for a single node.
+// in the meantime. That is safe: a node that has got its first peer refuses the reads and writes that were
+// planned for a single node, and they are repeated.
 func (s *Session) Refresh() {
 	shared := s.Shared
 	s.Now = shared.NowMs()
