@@ -84,5 +84,11 @@ func (s *standaloneSource) originalOf(e *store.Entry) *usedKey {
 	return nil
 }
 
-// reserveAll implements keyScanner.
-func (s *standaloneSource) reserveAll(request.Command) error { return s.beginListing(nil) }
+// reserveAll implements keyScanner. The reservation may have to wait, and lacks a partition that is split off
+// meanwhile. If the first peer joins only after the check here, the reservation becomes invalid.
+func (s *standaloneSource) reserveAll(request.Command) error {
+	if err := s.beginListing(nil); err != nil {
+		return err
+	}
+	return s.checkStandalone()
+}
