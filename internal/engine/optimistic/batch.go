@@ -312,6 +312,9 @@ func (b *batch) runJob(j *job) error {
 	ws.jobState = jobState{}
 	ws.applier.SetCheckpoint(b)
 	b.jobBegan, b.waitedBefore = time.Now(), b.cluster.Waited
+	if b.runner.answerFromFirstPartition(j) {
+		return errEnded
+	}
 	if err := c.beginJob(j); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
@@ -48,6 +49,17 @@ func (ws *workspace) noteVaryingInput() {
 // that has just run.
 func (k *keylessState) mayHaveRunElsewhere(j *job) bool {
 	return k.firstKeyVaries && j.session != nil && j.request.MayBeRetry && !j.readOnly && j.request.Clustered
+}
+
+// answerFromFirstPartition answers a retry whose first attempt was executed before the first peer joined. A single
+// node stores the replies of all jobs without declared keys in partition 0, whose leader gets the retry first.
+func (e *Runner) answerFromFirstPartition(j *job) (found bool) {
+	if j.session == nil || j.slot != request.NoSlot || !j.request.MayBeRetry {
+		return false
+	}
+	// Any other status, such as an expired session, is for the partition of the job's first key to decide.
+	r, isNew := e.Set.Writer.Outcome(e.Partitions[0], j.key)
+	return !isNew && r.Status == wire.OK && e.answerFrom(e.Partitions[0], j, nil)
 }
 
 // answerFromAnyPartition answers a job if one of the partitions that this node leads has executed it
