@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"errors"
+
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
@@ -86,7 +88,7 @@ func (w *Writer) admit(parts []Part, kind writeKind) error {
 		case inPlace && writes == nil && (p.writeLock != nil || s.Limiter.UnderPressure()):
 			// The request may turn out to write, and to need memory. It may also only read, so it must not set
 			// WriteLock.Wanted.
-			return wal.ErrBusy
+			return errNotInPlace
 		case part.WriteLock != p.writeLock && !part.Internal:
 			return p.writeLock.refuseWrite()
 		}
@@ -140,6 +142,9 @@ func (w *Writer) admit(parts []Part, kind writeKind) error {
 	}
 	return s.Limiter.Admit(growth)
 }
+
+// errNotInPlace reaches no client: LockStandalone only reports a refusal, and its caller then uses Submit.
+var errNotInPlace = errors.New("the write cannot be executed in place")
 
 // queueFull counts a write that a Raft group has no space for, and returns its error.
 func (w *Writer) queueFull(cause wal.BusyError) error {
