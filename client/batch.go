@@ -97,6 +97,8 @@ type Result struct {
 	Value   []byte // GetBatch: the value; all results of a batch share memory
 	Version uint64 // version of the entry that was read or written
 	Int     int64  // Increment: the new value
+
+	denial *Error // set if the user has no right to the item
 }
 
 // Found reports whether the item succeeded and its key exists.
@@ -107,6 +109,9 @@ func (r *Result) Found() bool { return r.Status.OK() }
 func (r *Result) Err() error {
 	if r.Status.OK() {
 		return nil
+	}
+	if r.denial != nil {
+		return r.denial
 	}
 	return &Error{Op: "batch item", Status: r.Status, Version: r.Version}
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -349,6 +350,8 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 			if cl.partition < 0 || cl.singleAttempt {
 				moved = append(moved, i)
 			}
+		case item.Status == wire.PermissionDenied:
+			r.denial = b.denial(i, cl.node)
 		case item.Status != wire.OK:
 		case b.isInt == nil:
 			r.Value = item.Body
@@ -364,6 +367,19 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 		}
 	}
 	return moved, nil
+}
+
+// denial returns the error of an item that the user has no right to. The reply has only a status, so the client
+// adds the user, the operation and the key, in the words of the server's other refusals.
+func (b *batchRun) denial(i int, node string) *Error {
+	op := wire.OpGet
+	if b.op == wire.OpWriteBatch {
+		op = wire.Op(b.item(nil, i)[0])
+	}
+	key := b.c.shown(string(b.key(i)))
+	user := cmp.Or(b.c.opts.Username, "default")
+	text := fmt.Sprintf("user %s may not run 'native.%s' on the key %.100q", user, op.Name(), key)
+	return &Error{Op: op.Name(), Key: key, Node: node, Status: Status(wire.PermissionDenied), Message: text}
 }
 
 // outcome returns the results and the error of the whole batch.

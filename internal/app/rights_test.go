@@ -431,9 +431,19 @@ func TestRefusals_NameUserOperationAndKeyOutsideOfRedisCommands(t *testing.T) {
 				return fmt.Errorf("%v %s %v", reply.Status, reply.Body, err)
 			}
 			watch := (&wire.WatchBody{Key: []byte("sho")}).Append(nil)
+			var batch client.Batch
+			batch.Put("shop:1", nil)
+			batch.Delete("second")
+			written, writeErr := db.Batch(ctx, &batch)
+			read, readErr := db.GetBatch(ctx, []string{"shop:1", "second"})
+			if writeErr != nil || readErr != nil || written[0].Err() != nil || read[0].Err() != nil {
+				t.Fatalf("batches at the %s: %v %v, %v %v", port, written, writeErr, read, readErr)
+			}
 			for want, err := range map[string]error{
 				`(user shop may not run 'native.GET' on the key "other")`:                                               getErr,
 				`(user shop may not run 'native.PUT' on the key "other")`:                                               putErr,
+				`user shop may not run 'native.DELETE' on the key "second"`:                                             written[1].Err(),
+				`user shop may not run 'native.GET' on the key "second"`:                                                read[1].Err(),
 				`(user shop may not run 'native.PUBLISH' on the channel "other")`:                                       publishErr,
 				`(user shop may not run 'native.WATCH' on the key "sho*")`:                                              raw(wire.OpWatch, wire.WatchPrefix, watch),
 				"User shop has no permissions to run the 'native.HISTORY' command (it needs +get and +dump on all keys": raw(wire.OpHistory, 0, nil),
