@@ -2,7 +2,9 @@ package node
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -111,5 +113,29 @@ func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 			}
 			return left == 0 && leads > 0
 		})
+	})
+}
+
+func TestTransfer_ToANodeWithoutAReplicaIsNotWorthARetryAtAnyNode(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 4, wal.Never)
+		c.settled(3)
+		refusals := 0
+		for _, to := range c.nodes {
+			for _, asked := range c.nodes {
+				request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID, Partition: new(0)}
+				_, err := asked.Admin(t.Context(), request.Append(nil))
+				if e, ok := errors.AsType[*wire.Error](err); ok && strings.Contains(e.Text, "no voting replica") {
+					refusals++
+					if e.Status.Retry() == wire.RetrySafe {
+						t.Errorf("%v: %s", e.Status, e.Text)
+					}
+				}
+			}
+		}
+		if refusals < 2 { // the leader's, and one that has crossed the network
+			t.Errorf("%d refusals", refusals)
+		}
 	})
 }

@@ -61,7 +61,10 @@ func TestNames_FollowANodeThroughItsDeathRenamingAndReplacement(t *testing.T) {
 
 		vegadbtest.Stop(t, third)
 		shows("node old is down")
-		w.run(t, "cluster", "transfer", "0", "old").want(t, exitBusy, "", "~the node old does not answer")
+		w.run(t, "cluster", "transfer", "0", "old").want(t, exitError, "", "~the node old does not answer")
+		if n := strings.Count(log.String(), `subject="transfer old"`); n != 1 {
+			t.Errorf("the log has %d transfers to the dead node", n)
+		}
 		third = start("db3", "3", "127.0.0.1:7032")
 		shows("voters db3 pc:7012 pc:7022")
 

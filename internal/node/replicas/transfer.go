@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -27,6 +28,9 @@ type transferRequest struct {
 
 // Transfer makes a node the leader of a partition, and keeps it that for pinLeaderFor. It returns when this node
 // knows of the new leader. changed is false if the node was the leader already.
+//
+// Clients repeat a request with the status Unavailable until their deadline. So a node that is down, or has no
+// replica, is an invalid argument: only an operator can change that.
 func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (changed bool, err error) {
 	if number >= len(m.Partitions.Present()) {
 		return false, wire.Errorf(wire.InvalidArgument, "there are partitions 0 to %d", len(m.Partitions.Present())-1)
@@ -46,20 +50,22 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 	if node == m.Leaders.Self() {
 		err = m.handlePinLeader(body)
 	} else {
-		_, err = m.Network.CallNode(ctx, node, peers.CallPinLeader, body)
+		pinning, cancel := context.WithTimeout(ctx, pinTimeout)
+		defer cancel()
+		_, err = m.Network.CallNode(pinning, node, peers.CallPinLeader, body)
 	}
 	if err != nil {
-		return false, wire.Errorf(wire.Unavailable, "the node %v does not answer: %v", node, err)
+		return false, wire.Errorf(wire.InvalidArgument, "the node %v does not answer, so it cannot lead: %v", node, err)
 	}
 	var to *partition.NotLeaderError
 	switch err := m.Partitions.Reader.Leader(m.Partitions.Partitions()[number]); {
 	case err == nil:
 		if err := m.handleTransfer(body); err != nil {
-			return false, wire.NewError(wire.InvalidArgument, err.Error())
+			return false, transferRefusal(err)
 		}
 	case errors.As(err, &to):
 		if _, err := m.Network.CallNode(ctx, to.Leader, peers.CallTransfer, body); err != nil {
-			return false, wire.NewError(wire.Unavailable, err.Error())
+			return false, transferRefusal(err)
 		}
 	default:
 		return false, err
@@ -74,6 +80,21 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 		}
 	}
 	return true, nil
+}
+
+// pinTimeout is how long Transfer waits for a silent node. It is shorter than a client's default timeout, so that
+// the client gets the cause.
+const pinTimeout = 2 * time.Second
+
+// noVoter is part of an error of handleTransfer. Only the text of an error reaches another node.
+const noVoter = "has no voting replica"
+
+// transferRefusal gives an error of the leader's handleTransfer its status.
+func transferRefusal(err error) error {
+	if strings.Contains(err.Error(), noVoter) {
+		return wire.NewError(wire.InvalidArgument, err.Error())
+	}
+	return wire.NewError(wire.Unavailable, err.Error())
 }
 
 // decodeTransfer decodes a transferRequest.
@@ -120,7 +141,7 @@ func (m *Mover) handleTransfer(body []byte) error {
 				return
 			}
 		}
-		err = fmt.Errorf("node %v has no voting replica of partition %d", r.Node, r.Partition)
+		err = fmt.Errorf("node %v %s of partition %d", r.Node, noVoter, r.Partition)
 	})
 	if !ran {
 		return nodeapi.ErrClosed
