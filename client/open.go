@@ -107,8 +107,8 @@ func (o Options) withDefaults() (Options, error) {
 }
 
 // Open connects to the first server in opts.Addresses that answers. It tries the next address when one has
-// failed, or has been silent for a second. It fails if every address has failed once, or if ctx ends before.
-// Later, the client reconnects automatically until it is closed.
+// failed, is still starting, or has been silent for a second. It fails if every address has failed once,
+// or if ctx ends before. Later, the client reconnects automatically until it is closed.
 func Open(ctx context.Context, opts Options) (*Client, error) {
 	opts, err := opts.withDefaults()
 	if err != nil {
@@ -132,7 +132,9 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 		return nil, err
 	}
 	c.preferred.Store(int32(first))
-	c.firstTopology(ctx, c.seeds[first])
+	if !c.firstTopology(ctx, c.seeds[first]) {
+		c.preferOtherSeed(ctx, first)
+	}
 	return c, nil
 }
 
@@ -180,6 +182,23 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 		case <-next.C:
 			due = true
 		case <-ctx.Done():
+		}
+	}
+}
+
+// preferOtherSeed looks for a seed that sends the topology, after the seed at index first has not. That node is
+// starting or was removed, and would refuse all calls. If no other seed serves either, the calls wait for it.
+func (c *Client) preferOtherSeed(ctx context.Context, first int) {
+	for i, n := range c.seeds {
+		if i == first {
+			continue
+		}
+		connecting, cancel := context.WithTimeout(ctx, nextSeedAfter)
+		err := n.connectFirst(connecting)
+		cancel()
+		if err == nil && c.firstTopology(ctx, n) {
+			c.preferred.Store(int32(i))
+			return
 		}
 	}
 }

@@ -124,3 +124,21 @@ func TestOpen_AnotherClustersServerIsRefused(t *testing.T) {
 		t.Fatalf("%v; %d requests went to another cluster", err, second.requests.Load())
 	}
 }
+
+func TestOpen_PassesOverANodeThatIsLoading(t *testing.T) {
+	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, _ *Client) {
+		fc.lead(1, 0)
+		fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {
+			if node == 0 {
+				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Loading, 0, "loading")
+			}
+			return node == 0
+		}, nil)
+		c := fc.open(t, func(o *Options) { o.Addresses = []string{fakeAddress(0), fakeAddress(2)} })
+		defer c.Close()
+		for partition := range 3 {
+			_, err := c.Put(t.Context(), fc.keyIn(partition), nil)
+			must(t, err)
+		}
+	})
+}

@@ -94,10 +94,9 @@ func (c *Client) requestTopologyOn(ctx context.Context, cn *conn) bool {
 	return c.receiveTopology(cl.dst, cn)
 }
 
-// firstTopology requests the topology from the first server. A server that does not send topologies is a
-// single server.
-func (c *Client) firstTopology(ctx context.Context, n *node) {
-	if cn := n.link(0).conn.Load(); cn != nil && cn.pushes {
-		c.requestTopology(ctx, n)
-	}
+// firstTopology requests the topology from a seed, and reports whether the client now knows where to send calls.
+// A server that does not send topologies is a single server.
+func (c *Client) firstTopology(ctx context.Context, n *node) bool {
+	cn := n.link(0).conn.Load()
+	return cn != nil && (!cn.pushes || c.requestTopology(ctx, n))
 }

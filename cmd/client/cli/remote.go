@@ -46,8 +46,8 @@ func (r *remote) closedByServer() bool {
 // nextAddressAfter is how long an address may be silent before the next one is tried, too.
 const nextAddressAfter = time.Second
 
-// dial connects to the first address that answers. A node of a cluster forwards commands
-// to the others, so no command is redirected.
+// dial connects to the first address that serves, or else to a node that is starting: some commands work
+// there. A node of a cluster forwards commands to the others, so no command is redirected.
 func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, error) {
 	o, err := s.options(timeout)
 	if err != nil {
@@ -55,21 +55,26 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 	}
 	type attempt struct {
 		remote
-		err error
+		starting bool
+		err      error
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the slower attempts
 	attempts := make(chan attempt)
 	setup := s.setupCommands()
+	mustProbe := len(o.Addresses) > 1 && o.Password == "" // a login shows that the node has started
 	try := func(address string) {
 		server := redisServer(o, address)
 		r, err := dialOne(ctx, &server, setup)
+		starting := err == nil && mustProbe && r.isStarting(ctx)
 		select {
-		case attempts <- attempt{r, err}:
+		case attempts <- attempt{r, starting, err}:
 		case <-ctx.Done():
 			r.close()
 		}
 	}
+	var spare remote // the connection to a starting node
+	var refusal error
 	for started, failed := 0, 0; failed < len(o.Addresses); {
 		if started < len(o.Addresses) {
 			go try(o.Addresses[started])
@@ -77,20 +82,53 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 		}
 		select {
 		case a := <-attempts:
-			if a.err == nil {
-				return a.remote, nil
+			reply, refused := errors.AsType[resp.ServerError](a.err)
+			switch {
+			case a.err == nil:
+				spare.close()
+				if !a.starting {
+					return a.remote, nil
+				}
+				spare = a.remote
+			case !refused:
+				err = a.err
+			case isOutOfService(reply):
+				refusal = s.replyError(string(reply), nil)
+			default: // other nodes would refuse, too
+				spare.close()
+				return remote{}, s.replyError(string(reply), nil)
 			}
-			if refusal, ok := errors.AsType[resp.ServerError](a.err); ok {
-				return remote{}, s.replyError(string(refusal), nil)
-			}
-			err = a.err
 			failed++
 		case <-time.After(nextAddressAfter):
 		case <-ctx.Done():
+			spare.close()
 			return remote{}, ctx.Err()
 		}
 	}
+	switch {
+	case spare.conn != nil:
+		return spare, nil
+	case refusal != nil:
+		return remote{}, refusal
+	}
 	return remote{}, &client.Error{Op: "CONNECT", Status: client.Status(wire.Unavailable), Cause: err}
+}
+
+// isOutOfService reports whether an error reply to a login or to INFO comes from a node that is starting, or
+// was removed from its cluster.
+func isOutOfService(reply resp.ServerError) bool {
+	return reply.Class() == "LOADING" || reply.Class() == "CLUSTERDOWN"
+}
+
+// isStarting reports whether the node has not begun to serve data. PING does not show that, because a node
+// without a majority may answer it.
+func (r *remote) isStarting(ctx context.Context) bool {
+	defer context.AfterFunc(ctx, r.abort)()
+	info, err := r.conn.Do("INFO", "persistence")
+	if reply, ok := errors.AsType[resp.ServerError](err); ok {
+		return isOutOfService(reply)
+	}
+	return err != nil || strings.Contains(string(info.Bulk), "\nloading:1")
 }
 
 // redisServer returns how to reach an address in Redis's protocol, with the options of the Go client.

@@ -64,8 +64,14 @@ func (s *frontEnd) authorizeGuest(req *wire.Request) error {
 	local := req.Flags&wire.FlagConsistency != 0 && req.Consistency == wire.Local
 	allowed := false
 	switch req.Op {
-	case wire.OpPing, wire.OpStats, wire.OpTopology:
+	case wire.OpPing, wire.OpStats:
 		return nil
+	case wire.OpTopology:
+		// Until a starting node knows the other members, its topology is that of a single server. A client that
+		// believed this would not try its other addresses.
+		if t, _ := s.conn.Topology(); len(t.Nodes) > 1 || s.conn.UsesProxy() {
+			return nil
+		}
 	case wire.OpGet, wire.OpGetBatch, wire.OpScan:
 		allowed = local
 	case wire.OpCommand:
