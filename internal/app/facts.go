@@ -3,7 +3,6 @@ package app
 import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/version"
-	"github.com/prakashpandey/vegadb/internal/node/members"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -35,10 +34,10 @@ func (n *Node) State() stats.State {
 
 // removal returns the refusal for clients if the node knows that it was removed from its cluster, or else nil.
 func (n *Node) removal() error {
-	if n.node.Status().Detached() != members.RemovedReason {
+	if n.node.Status().Detached() != wire.RemovedText {
 		return nil
 	}
-	return wire.NewError(wire.Unavailable, members.RemovedReason)
+	return wire.NewError(wire.Unavailable, wire.RemovedText)
 }
 
 // Facts returns all statistics of the node. The admin API and the native operation STATS return them.

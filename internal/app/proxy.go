@@ -17,7 +17,7 @@ const proxyRequests = 1 << 16
 // when a client first needs it.
 func (n *Node) newProxy() *proxy.Cluster {
 	return proxy.New(proxy.Options{
-		RequestTimeout: n.cfg.ProxyTimeout, MaxRequests: proxyRequests, Logger: n.logger,
+		RequestTimeout: n.cfg.ProxyTimeout, MaxRequests: proxyRequests, Logger: n.logger, Removal: n.removal,
 		Open: func(ctx context.Context) (proxy.Client, error) {
 			return proxy.Dial(ctx, client.Options{
 				Addresses: []string{n.advertised()}, Name: "proxy", Connections: 1, Timeout: n.cfg.ProxyTimeout,

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,6 +44,7 @@ func withUsersCluster(t *testing.T, users string, test func(t *testing.T, c user
 		}
 		c.DevCluster = vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
 			cfg.Partitions, cfg.UsersFile, cfg.ACLPasswordHash = 1, c.file, "sha256"
+			cfg.AdminAddr = "127.0.0.1:0"
 		})
 		test(t, c)
 	})
@@ -156,6 +158,18 @@ func TestUsers_ARemovedNodeSaysSoInsteadOfLoading(t *testing.T) {
 		_, err := client.Open(t.Context(), ops)
 		if text := fmt.Sprint(err); !strings.Contains(text, "was removed") || strings.Contains(text, "LOADING") {
 			t.Errorf("a login: %s", text)
+		}
+		for _, addr := range []string{n.RedisClusterAddr(), n.Addr()} {
+			for _, command := range []string{"AUTH ops old", "HELLO 3 AUTH ops old", "HELLO 3", "GET k", "MULTI"} {
+				c.talk(addr, command, "-CLUSTERDOWN this node was removed")
+			}
+		}
+		browser := &http.Client{Transport: &http.Transport{DialContext: bubble.Dialer(t), DisableKeepAlives: true}}
+		reply, err := browser.Get("http://ops:old@" + n.AdminAddr() + "/metrics")
+		c.must(err)
+		defer reply.Body.Close()
+		if text, _ := io.ReadAll(reply.Body); !strings.Contains(string(text), "was removed") {
+			t.Errorf("HTTP: %s", text)
 		}
 	})
 }

@@ -241,6 +241,8 @@ func hint(err error, code int) string {
 		return "the certificate has another name: use that name in --addr or --tls-server-name"
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return "this port does not use TLS: remove --tls"
+	case strings.Contains(err.Error(), wire.RemovedText):
+		return "use the address of another node: --addr HOST:PORT or VEGA_ADDR"
 	case errors.Is(err, client.ErrUnauthenticated):
 		return loginHint
 	case errors.Is(err, client.ErrPermission):

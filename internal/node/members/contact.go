@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // refusals are the recent messages of peers that have refused this node.
@@ -55,10 +56,6 @@ func (r *refusals) recent(now time.Time) (text string, recent bool) {
 // of the meta group takes about a second.
 const contactTimeout = 5 * time.Second
 
-// RemovedReason is what Detached returns on a node that was removed.
-const RemovedReason = "this node was removed from its cluster: stop it; " +
-	"it can come back with a new data directory and --join"
-
 // Detached returns the reason why clients should not be sent to this node: it was removed from its cluster,
 // or has no contact with the leader of the meta group. It returns "" if the node is fine. The node still
 // executes the requests that it can.
@@ -70,7 +67,7 @@ func (m *Member) Detached() string {
 		return ""
 	}
 	if view := m.Meta.View(); m.removed.Load() || view != nil && view.Tombstoned(m.Network.Self()) {
-		return RemovedReason
+		return wire.RemovedText
 	}
 	at := m.LastContact()
 	if at == 0 {

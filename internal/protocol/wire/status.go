@@ -166,6 +166,11 @@ func (s Status) Retry() Retry { return s.Info().Retry }
 // RESPCode returns the first word of the RESP error for this status.
 func (s Status) RESPCode() string { return s.Info().RESPCode }
 
+// RemovedText is the message of a node that refuses a request, with the status Unavailable, because it was removed
+// from its cluster.
+const RemovedText = "this node was removed from its cluster: stop it; " +
+	"it can come back with a new data directory and --join"
+
 // UnknownText returns the message for a write with an unknown outcome. Every such message has the
 // words "may or may not have taken effect", which programs may look for. reason may be empty.
 // A reason that begins with "executed, but" knows more, and stays as it is.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // handler routes requests. The package comment lists the paths and the necessary rights.
@@ -89,6 +90,8 @@ func (h *handler) guardedFor(
 			next(w, r, user)
 		case err == nil:
 			http.Error(w, user.Deny(r.URL.EscapedPath(), action).Error(), http.StatusForbidden)
+		case err == auth.ErrLoading && h.opts.State().Reason == wire.RemovedText:
+			http.Error(w, wire.RemovedText, http.StatusServiceUnavailable)
 		case err == auth.ErrLoading:
 			http.Error(w, auth.ErrLoading.Text, http.StatusServiceUnavailable)
 		case errors.As(err, &limited):

@@ -96,7 +96,7 @@ func (s *frontEnd) admitHeader(req *wire.Request) error {
 	case !s.conn.Ready && req.Op != wire.OpPing && req.Op != wire.OpStats:
 		return errNotReady
 	case s.conn.Login.Early:
-		return s.unlessRemoved(s.authorizeGuest(req))
+		return s.shared.UnlessRemoved(s.authorizeGuest(req))
 	case s.conn.Login.Rights != nil:
 		return s.authorizeOp(req.Op)
 	}

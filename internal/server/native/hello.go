@@ -1,7 +1,6 @@
 package native
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -52,16 +51,8 @@ func (s *frontEnd) readHello(data []byte) int {
 // connectRetryMs is the suggested retry delay for a client that connects before the cluster is reachable.
 const connectRetryMs = 500
 
-// unlessRemoved returns err, except that a removed node does not say LOADING: it will never get the users.
-func (s *frontEnd) unlessRemoved(err error) error {
-	if removal := s.shared.Options.Removal; err == auth.ErrLoading && removal != nil {
-		return cmp.Or(removal(), err)
-	}
-	return err
-}
-
 func (s *frontEnd) refuseHello(err error) {
-	status, text := request.StatusOf(s.unlessRemoved(err))
+	status, text := request.StatusOf(s.shared.UnlessRemoved(err))
 	reply := wire.ServerHello{Status: status, Message: text}
 	var limited *auth.LimitedError
 	switch {

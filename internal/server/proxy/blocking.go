@@ -320,7 +320,7 @@ func (w *waiter) send(ctx context.Context, timeout time.Duration, key []byte, re
 	defer cancel()
 	cluster := w.conn.cluster
 	if cluster.awaitView(ctx) == nil {
-		return nil, ErrNotConnected
+		return nil, cluster.notConnected()
 	}
 	p := partitionRequest{req: req}
 	p.err = cluster.Forward(ctx, w.conn.Slots().Of(key), &p.req, &p.reply)

@@ -69,6 +69,8 @@ type Options struct {
 	Logger      *slog.Logger
 	// Poll is the interval between two calls of Client.View; 0: one second.
 	Poll time.Duration
+	// Removal returns an error if this process is a node that was removed from its cluster. It may be nil.
+	Removal func() error
 }
 
 // Cluster is the connection to a cluster. It can exist before the cluster answers. It is safe for

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,14 @@ import (
 
 // ErrNotConnected refuses requests until the cluster has answered. Never change it.
 var ErrNotConnected = wire.NewError(wire.Unavailable, "the cluster has not been reached yet")
+
+// notConnected returns ErrNotConnected, or the refusal of a removed node, which will never reach the cluster.
+func (c *Cluster) notConnected() error {
+	if c.o.Removal == nil {
+		return ErrNotConnected
+	}
+	return cmp.Or[error](c.o.Removal(), ErrNotConnected)
+}
 
 // noStableLeader returns the error for a request that nodes still redirect after all retries of the Go client.
 // The proxy's client could not follow a redirection, because it sees only one server.
@@ -89,7 +98,7 @@ func (c *Cluster) forward(
 ) (err error) {
 	switch to := c.client.Load(); {
 	case to == nil:
-		return ErrNotConnected
+		return c.notConnected()
 	case mayHaveExecuted:
 		err = (*to).ForwardAgain(ctx, partition, req, reply)
 	default:
@@ -116,7 +125,7 @@ func statusOf(reply *wire.Response, err error) wire.Status {
 func (c *Cluster) Count(ctx context.Context, db int) (int64, error) {
 	to := c.client.Load()
 	if to == nil {
-		return 0, ErrNotConnected
+		return 0, c.notConnected()
 	}
 	return (*to).Count(ctx, db)
 }
@@ -127,7 +136,7 @@ func (c *Cluster) CountByDatabase(ctx context.Context) ([]wire.DatabaseCount, er
 	c.awaitView(ctx)
 	to := c.client.Load()
 	if to == nil {
-		return nil, ErrNotConnected
+		return nil, c.notConnected()
 	}
 	return (*to).CountByDatabase(ctx)
 }
@@ -136,7 +145,7 @@ func (c *Cluster) CountByDatabase(ctx context.Context) ([]wire.DatabaseCount, er
 func (c *Cluster) Flush(ctx context.Context, db int) error {
 	to := c.client.Load()
 	if to == nil {
-		return ErrNotConnected
+		return c.notConnected()
 	}
 	return (*to).Flush(ctx, db)
 }
@@ -147,7 +156,7 @@ func (c *Cluster) Publish(
 ) (receivers int64, err error) {
 	to := c.awaitClient()
 	if to == nil {
-		return 0, ErrNotConnected
+		return 0, c.notConnected()
 	}
 	return (*to).Publish(ctx, sharded, channel, message)
 }
@@ -157,7 +166,7 @@ func (c *Cluster) Publish(
 func (c *Cluster) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
 	to := c.awaitClient()
 	if to == nil {
-		return nil, ErrNotConnected
+		return nil, c.notConnected()
 	}
 	return (*to).ForwardToAll(ctx, req)
 }

@@ -141,7 +141,7 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 	case view == nil && r.Ordered() && c.cluster.Connecting():
 		err = request.ErrProxyWaits
 	case view == nil:
-		err = ErrNotConnected
+		err = c.cluster.notConnected()
 	case c.cluster.Acquire():
 		pending, err = c.startForwarding(r, view.Slots, out)
 		if !pending {

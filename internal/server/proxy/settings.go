@@ -35,11 +35,11 @@ func (c *Cluster) Admin(ctx context.Context, r wire.AdminRequest) ([]byte, error
 func (c *Cluster) ForwardToEach(ctx context.Context, req *wire.Request) (replies [][]byte, nodes int, err error) {
 	to := c.awaitClient()
 	if to == nil {
-		return nil, 0, ErrNotConnected
+		return nil, 0, c.notConnected()
 	}
 	view := c.recentView(ctx, *to)
 	if view == nil {
-		return nil, 0, ErrNotConnected
+		return nil, 0, c.notConnected()
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.RequestTimeout())
 	defer cancel()

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
@@ -72,7 +73,7 @@ func authenticate(s *frontEnd, spec *command.Spec, name, password string, succes
 		var err error
 		user, err = s.conn.Login.Authenticate(strings.ToUpper(spec.Name), name, password)
 		if err != nil {
-			w.Error(loginError(err))
+			w.Error(loginError(s.shared.UnlessRemoved(err)))
 		}
 	}, nil)
 	w.Then = func() {
@@ -105,7 +106,7 @@ func handleHello(s *frontEnd, cmd call) {
 	case h.User != nil:
 		authenticate(s, cmd.spec, string(h.User), string(h.Password), finish)
 	case s.conn.Login.User == nil && s.conn.Login.Early:
-		s.out.Error(errNoUsers)
+		request.WriteError(s.out, s.shared.UnlessRemoved(auth.ErrLoading))
 	case s.conn.Login.User == nil:
 		s.out.Error(errHelloNoAuth)
 	default:
@@ -204,8 +205,8 @@ func parseAuth(args [][]byte) (name, password string, err *resp.Error) {
 
 // loginError returns the reply for an error of auth.Users.Login.
 func loginError(err error) *resp.Error {
-	if err == auth.ErrLoading {
-		return errNoUsers
+	if _, hasStatus := errors.AsType[*wire.Error](err); hasStatus { // the node is loading, or was removed
+		return request.RESPError(err)
 	}
 	if limited, ok := errors.AsType[*auth.LimitedError](err); ok {
 		return resp.Errf("too many failed logins from this address, try again in %d s",
@@ -216,7 +217,6 @@ func loginError(err error) *resp.Error {
 
 // Errors of RESP commands, with the texts of Redis. They are shared, so never change them.
 var (
-	errNoUsers       = resp.NewError("LOADING", auth.ErrLoading.Text)
 	errNoAuth        = resp.NewError("NOAUTH", "Authentication required.")
 	errWrongPassword = resp.NewError("WRONGPASS", "invalid username-password pair or user is disabled.")
 	// errHelloNoAuth is the reply to a HELLO without the necessary AUTH.

@@ -27,7 +27,7 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 		err = wire.NewError(wire.InvalidArgument, err.Error())
 	}
 	if err != nil {
-		return nil, err
+		return nil, s.UnlessRemoved(err)
 	}
 	return json.Marshal(reply)
 }

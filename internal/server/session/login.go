@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -102,6 +103,15 @@ func (l *Login) Authenticate(command, name, password string) (*auth.User, error)
 		l.recordRefusal(Refusal{Reason: "auth", Context: AtTopLevel, Object: command, User: name})
 	}
 	return user, err
+}
+
+// UnlessRemoved returns err, except that a removed node does not answer auth.ErrLoading: it will never get the
+// users. Both protocols call it before they send that error.
+func (s *Shared) UnlessRemoved(err error) error {
+	if removal := s.Options.Removal; err == auth.ErrLoading && removal != nil {
+		return cmp.Or(removal(), err)
+	}
+	return err
 }
 
 // LogIn sets the session's user.
