@@ -121,6 +121,9 @@ func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 		for _, r := range pl.Actual {
 			if i, ok := at[r.Node]; ok && !slices.Contains(part.Replicas, i) {
 				part.Replicas = append(part.Replicas, i)
+				if r.Role == meta.Learner {
+					part.Learners = append(part.Learners, i)
+				}
 			}
 		}
 	}

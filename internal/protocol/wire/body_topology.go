@@ -56,6 +56,15 @@ type TopologyPartition struct {
 	Leader   uint16   `json:"leader"` // index of the leader, or NoLeader
 	Replicas []uint16 `json:"replicas"`
 	Term     uint64   `json:"term,omitempty"` // Raft term of Leader; 0 if unknown
+
+	// Learners are the Replicas that do not vote yet, and may have no data. Only nodes know them: they are not
+	// encoded.
+	Learners []uint16 `json:"-"`
+}
+
+// Voters returns the replicas that count for a majority.
+func (p *TopologyPartition) Voters() []uint16 {
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(n uint16) bool { return slices.Contains(p.Learners, n) })
 }
 
 // Topology is the reply to TOPOLOGY: the nodes of the cluster, the placement of the partitions, and

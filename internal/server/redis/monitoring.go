@@ -53,7 +53,7 @@ func handleRole(s *frontEnd, _ call) {
 func (s *Service) logOffset() int64 { return int64(s.Local.Stats().Log.RecordBytes) }
 
 // acknowledgedReplicas returns how many replicas certainly have an acknowledged write: a majority
-// of its group without the leader.
+// of its group's voters, without the leader.
 func (s *Service) acknowledgedReplicas() int64 {
 	if !s.HasNode() || !s.Local.Clustered() {
 		return 0
@@ -61,7 +61,7 @@ func (s *Service) acknowledgedReplicas() int64 {
 	t, _ := s.Local.Topology()
 	least := len(t.Nodes)
 	for i := range t.Partitions {
-		least = min(least, len(t.Partitions[i].Replicas))
+		least = min(least, len(t.Partitions[i].Voters()))
 	}
 	return int64(least / 2)
 }
