@@ -63,11 +63,12 @@ func (s *Service) refuseShutdown(options map[string]bool) *resp.Error {
 	return nil
 }
 
-// partitionsNeeding counts the partitions with a replica on a node whose other replicas are no majority.
+// partitionsNeeding counts the partitions with a voter on a node whose other voters are no majority.
 func partitionsNeeding(t *wire.Topology, nodeID string) (n int) {
 	for _, p := range t.Partitions {
+		voters := p.Voters()
 		here, others := false, 0
-		for _, replica := range p.Replicas {
+		for _, replica := range voters {
 			switch node := &t.Nodes[replica]; {
 			case node.ID == nodeID:
 				here = true
@@ -75,7 +76,7 @@ func partitionsNeeding(t *wire.Topology, nodeID string) (n int) {
 				others++
 			}
 		}
-		if here && others <= len(p.Replicas)/2 {
+		if here && others <= len(voters)/2 {
 			n++
 		}
 	}

@@ -1,0 +1,19 @@
+package redis
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func TestShutdownSafe_DoesNotCountALearnerForTheMajority(t *testing.T) {
+	topology := &wire.Topology{
+		Nodes:      []wire.TopologyNode{{ID: "first"}, {ID: "second"}, {ID: "learner"}},
+		Partitions: []wire.TopologyPartition{{Replicas: []uint16{0, 1, 2}, Learners: []uint16{2}}},
+	}
+	for node, want := range map[string]int{"first": 1, "second": 1, "learner": 0} {
+		if got := partitionsNeeding(topology, node); got != want {
+			t.Errorf("%d partitions need the node %s, want %d", got, node, want)
+		}
+	}
+}
