@@ -111,7 +111,8 @@ const KeepBufferBytes = 4 << 10
 
 // Refresh reads the clock, the user and the node's state once for all available input. The state may change
 // in the meantime. That is safe: a node that has got its first peer refuses the reads and writes that were
-// planned for a single node, and they are repeated.
+// planned for a single node. They are repeated, unless they ran in the background like KEYS: then a RESP client
+// gets the error.
 func (s *Session) Refresh() {
 	shared := s.Shared
 	s.Now = shared.NowMs()
