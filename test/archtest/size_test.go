@@ -33,7 +33,7 @@ var ceilings = map[string]int{
 	"internal/request":   13_030,
 	"internal/retry":     2_450,
 	"internal/script":    42_490,
-	"internal/server":    141_030,
+	"internal/server":    141_060,
 	"internal/storage":   87_580,
 	"internal/tools":     122_000,
 	"internal/types":     104_330,

@@ -90,7 +90,15 @@ func (c *Connection) HangUp() { c.Session.hangUp() }
 
 func (c *Connection) Resume() { c.Session.Resume() }
 
-func (c *Connection) Close() { c.Session.Drain() }
+// Close also drops the session's buffers. Its account no longer pays for them, but a timer or a request that still
+// runs can keep the session in memory for a while.
+func (c *Connection) Close() {
+	s := c.Session
+	s.Drain()
+	s.Out.Buf = nil
+	s.Gate.Delayed = nil
+	s.input = inputBuffer{}
+}
 
 func (c *Connection) Input(data []byte) {
 	s := c.Session

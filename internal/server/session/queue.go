@@ -153,11 +153,11 @@ func (s *Session) endPending(w *PendingReply) {
 	s.Shared.InFlight.Add(-1)
 	s.ChargeOutput(&w.Reply.Charged, 0)
 	w.release()
+	if cap(w.Buf.Buf) > request.SmallReplyBytes {
+		w.Buf.Buf = nil // nobody pays for it any more, and its request may still refer to w
+	}
 	if q.freeCount >= maxFreeReplies || q.freeCount >= fewFreeReplies && s.Shared.LowOnBuffers() {
 		return
-	}
-	if cap(w.Buf.Buf) > request.SmallReplyBytes {
-		w.Buf.Buf = nil
 	}
 	// These may refer to the arguments of a job or a transaction.
 	w.Reply.Step = nil

@@ -1,0 +1,40 @@
+package session
+
+import (
+	"runtime"
+	"testing"
+	"weak"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
+)
+
+// An evicted connection returns its share of buffer-limit at once, and other connections take it.
+func TestClose_FreesTheBuffersOfASessionThatIsStillReferredTo(t *testing.T) {
+	buffers := map[string]weak.Pointer[byte]{}
+	allocate := func(name string) []byte {
+		buf := make([]byte, 1<<20)
+		buffers[name] = weak.Make(&buf[0])
+		return buf
+	}
+	s := &Session{Shared: &Shared{Buffers: budget.New(func() int64 { return 1 << 20 })}}
+	s.Meter.Counts = new(metrics.Counters)
+	s.Account.Open(s.Shared.Buffers)
+	s.Out.Buf = allocate("the output")
+	s.input.buf = allocate("the input")
+	s.Gate.Delayed = []delayedReplies{{buf: allocate("the delayed output")}}
+	late := s.NewPendingReply()
+	late.Buf.Buf = allocate("a reply that is not kept for reuse")
+	s.Queue.freeCount = maxFreeReplies
+
+	(&Connection{Session: s}).Close()
+	s.endPending(late)
+
+	runtime.GC()
+	for name, buf := range buffers {
+		if buf.Value() != nil {
+			t.Errorf("%s is still in memory", name)
+		}
+	}
+	runtime.KeepAlive(late)
+}
