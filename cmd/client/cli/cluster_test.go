@@ -418,6 +418,8 @@ func TestRebalance_WaitsAndSoDoesStatus(t *testing.T) {
 		w.run(t, "cluster", "rebalance", "--wait").want(t, exitOK, "~the cluster is balanced: 6 replicas moved", "")
 		f.change(func(f *fakeCluster) { f.status.Partitions[1].Leader = "" })
 		w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "~is unavailable", "~not yet after 1ms: unavailable: 1 partition without a leader: number 1")
+		f.listener.Close()
+		w.run(t, "cluster", "status", "--wait", "--within", "1ms").want(t, exitNotYet, "", "~no answer for")
 	})
 }
 

@@ -217,7 +217,8 @@ func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*vie
 		case !transient(err) || now.Sub(lastGood) > pollTimeout:
 			return err
 		default:
-			line.show("no answer for " + span(now.Sub(lastGood).Truncate(time.Second)) + ": " + plainMessage(err))
+			last = "no answer for " + span(now.Sub(lastGood).Truncate(time.Second)) + ": " + plainMessage(err)
+			line.show(last)
 		}
 		if within > 0 && now.Sub(begin) >= within {
 			return notYet(fmt.Sprintf("not yet after %s: %s", span(within), withoutBar(last)))
