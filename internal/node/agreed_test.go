@@ -1,9 +1,15 @@
 package node
 
 import (
+	"slices"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -11,12 +17,12 @@ import (
 )
 
 // nextVersion stands for the peer protocol of a later release.
-const nextVersion = transport.NewestVersion + 1
+const nextVersion = clusterversion.Newest + 1
 
 func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := &testCluster{t: t, version: transport.OldestVersion}
+		c := &testCluster{t: t, version: clusterversion.Oldest}
 		for range 3 {
 			c.add(wal.Always)
 		}
@@ -24,7 +30,7 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 		c.put("key", "value")
 		for i := range c.nodes {
 			for _, n := range c.nodes {
-				if v := metagroup.AgreedVersion(n.meta.View()); v != transport.OldestVersion {
+				if v := metagroup.AgreedVersion(n.meta.View()); v != clusterversion.Oldest {
 					t.Fatalf("version %d is agreed on after %d of 3 upgrades", v, i)
 				}
 			}
@@ -33,7 +39,7 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 			c.start(i)
 			// Any node may lead the meta group, so the test does not wait for the controller.
 			view := c.nodes[i].meta.View()
-			if op := c.nodes[i].network.RaiseVersion(view); i < 2 && (op != nil || metagroup.AgreedVersion(view) != transport.OldestVersion) {
+			if op := c.nodes[i].network.RaiseVersion(view); i < 2 && (op != nil || metagroup.AgreedVersion(view) != clusterversion.Oldest) {
 				t.Fatalf("after %d of 3 upgrades, version %d is agreed on, and the upgraded node would propose %v", i+1, metagroup.AgreedVersion(view), op)
 			}
 			c.settled(3)
@@ -59,6 +65,62 @@ func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.
 		view := c.nodes[0].meta.View()
 		if v := metagroup.AgreedVersion(view); v != nextVersion {
 			t.Errorf("%d members, and the agreed version is %d", len(view.Members), v)
+		}
+	})
+}
+
+// The oldest node joins last, when the two others could already agree on a newer version.
+func TestAgreedVersion_NodesOfTwoVersionsFoundOneClusterFromOneListOfSeeds(t *testing.T) {
+	t.Parallel()
+	for _, versions := range [][]uint8{{2, 2, 2}, {2, 2, 1}, {1, 2, 2}} {
+		bubble.Test(t, func(t *testing.T) {
+			addrs := freeAddrs(t, len(versions))
+			var all sync.WaitGroup
+			for i, addr := range addrs {
+				all.Go(func() {
+					o := seeded(t, addr, addrs)
+					o.Cluster.NewestVersion = versions[i]
+					n, err := Open(o)
+					if err != nil {
+						t.Errorf("versions %v: node %d cannot open: %v", versions, i, err)
+						return
+					}
+					t.Cleanup(func() { n.Close() })
+					if i == 2 {
+						timeutil.Sleep(t.Context(), 20*time.Second)
+					}
+					n.network.Advertise(addr, "", "")
+					if err := n.Load(t.Context()); err != nil {
+						t.Errorf("versions %v: node %d cannot join: %v", versions, i, err)
+						return
+					}
+					if got, want := metagroup.AgreedVersion(n.meta.View()), slices.Min(versions); got != want {
+						t.Errorf("versions %v: node %d starts at version %d, want %d", versions, i, got, want)
+					}
+				})
+			}
+			all.Wait()
+		})
+	}
+}
+
+func TestAgreedVersion_OnlyMemberRunsAtTheNewVersionAsSoonAsItIsReady(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := &testCluster{t: t, version: clusterversion.Oldest}
+		c.add(wal.Always)
+		c.stop(0)
+		c.opts[0].Cluster.NewestVersion = 0
+		c.start(0)
+		if got := metagroup.AgreedVersion(c.nodes[0].meta.View()); got != clusterversion.Newest {
+			t.Errorf("the upgraded node runs at version %d, want %d", got, clusterversion.Newest)
+		}
+
+		older := peerOptions(t, vfs.NewMem(), wal.Always, c.nodes[0].network.PeerAddr())
+		older.Cluster.NewestVersion = clusterversion.Oldest
+		const want = "start this node with a newer release"
+		if _, err := Open(older); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("an older node that wants to join gets %v, want %q", err, want)
 		}
 	})
 }

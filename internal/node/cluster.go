@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
@@ -19,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/copies/switchover"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/members"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
@@ -31,18 +34,30 @@ import (
 // transport returns the options that all connections to other nodes have in common.
 func (o *Options) transport() transport.Options {
 	c := o.Cluster
-	return transport.Options{Listen: c.PeerAddr, Network: o.Network, Secret: c.Secret, TLS: c.TLS, Logger: o.Logger}
+	return transport.Options{
+		Listen: c.PeerAddr, Network: o.Network, Secret: c.Secret, TLS: c.TLS, Logger: o.Logger,
+		NewestVersion: o.newestVersion(),
+	}
+}
+
+// newestVersion returns the highest cluster version that the node supports.
+func (o *Options) newestVersion() clusterversion.Version {
+	if o.Cluster == nil {
+		return clusterversion.Newest
+	}
+	return cmp.Or(o.Cluster.NewestVersion, clusterversion.Newest)
 }
 
 // findCluster asks the --join addresses, if there are any, which cluster the data directory must belong to.
-func (o *Options) findCluster(want *datadir.Want) error {
+// If the node founds a cluster, that cluster starts at the returned version.
+func (o *Options) findCluster(want *datadir.Want) (clusterversion.Version, error) {
 	c := o.Cluster
 	if c == nil || len(c.Join) == 0 {
-		return nil
+		return o.newestVersion(), nil
 	}
 	exists, err := datadir.Exists(o.FS, o.Dir)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	addr := cmp.Or(c.AdvertisePeer, c.PeerAddr)
 	return members.Search{Seeds: c.Join, Addr: addr, Transport: o.transport(), Rand: o.Rand}.Find(exists, want)
@@ -94,7 +109,6 @@ func (n *Node) openCluster() error {
 
 	t := n.opts.transport()
 	t.Cluster = n.dir.Cluster
-	t.NewestVersion = o.NewestVersion
 	t.Requests = o.Requests
 	t.Refused, t.WrongCluster = n.member.Refused, n.member.WrongCluster
 	// After frames were lost, the leaders on this node must probe the log of the peer.
@@ -137,7 +151,7 @@ func (n *Node) makeClusterParts() {
 		Context: n.ctx, Go: n.wg.Go, Fatal: n.fatal,
 	})
 	n.controller = members.NewController(members.ControllerConfig{
-		Loop: n.loop, Meta: n.meta, Network: n.network, Peers: n.peers,
+		Loop: n.loop, Meta: n.meta, Member: n.member, Network: n.network, Peers: n.peers,
 		Partitions: n.set, Usage: n.splitMeter, Clock: n.clock, Logger: n.logger,
 	})
 
@@ -178,7 +192,7 @@ func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 			return err
 		}
 	}
-	if err := r.restoreGroups(ctx, n.network.Describe(), n.byDefault); err != nil {
+	if err := r.restoreGroups(ctx, n.network.Describe(), n.firstSettings()); err != nil {
 		return err
 	}
 	n.meta.OnChange(n.metaChanged)
@@ -197,12 +211,24 @@ func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 			return err
 		}
 	}
+	if err := n.member.RaiseVersionIfAlone(ctx); err != nil {
+		n.logger.Warn("cannot raise the cluster version yet", "err", err)
+	}
 	n.wg.Go(func() { n.member.Run(n.ctx, n.remover.BroadcastDamaged) })
 	n.spawn(n.transactions.Coordinator.Run)
 	n.wg.Go(func() { n.transactions.Meter.Run(n.ctx, n.logger) })
 	n.wg.Go(func() { n.splitMeter.Run(n.ctx, n.controller.Wake) })
 	n.spawn(n.controller.Run)
 	return nil
+}
+
+// firstSettings returns the settings of a cluster that this node founds, sorted by key.
+func (n *Node) firstSettings() (settings []meta.Setting) {
+	if n.byDefault {
+		settings = append(settings, meta.Setting{Key: metagroup.SettingAutoSplit, Value: metagroup.On})
+	}
+	version := strconv.Itoa(int(n.firstVersion))
+	return append(settings, meta.Setting{Key: metagroup.SettingAgreedVersion, Value: version})
 }
 
 // runLoop runs the Raft groups until the node stops. Recovery has opened the log.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
@@ -39,8 +40,9 @@ type Node struct {
 	dir               *datadir.Dir // nil: nothing is stored on disk
 	log               *wal.Log     // nil: nothing is stored on disk; set by Load
 	nodeID, clusterID string
-	timeline          changelog.Timeline // of the entries that this process adds to a log
-	byDefault         bool               // nobody has chosen the number of partitions
+	timeline          changelog.Timeline     // of the entries that this process adds to a log
+	byDefault         bool                   // nobody has chosen the number of partitions
+	firstVersion      clusterversion.Version // of a cluster that this node founds
 	now               monoclock.Clock
 	clock             timeutil.AlignedClock
 

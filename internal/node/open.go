@@ -89,9 +89,11 @@ func (n *Node) openDataDir() error {
 		Rand:       n.opts.Rand,
 		Now:        n.opts.Clock,
 	}
-	if err := n.opts.findCluster(&want); err != nil {
+	version, err := n.opts.findCluster(&want)
+	if err != nil {
 		return err
 	}
+	n.firstVersion = version
 	dir, err := datadir.Open(n.opts.FS, n.opts.Dir, want)
 	if err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
@@ -26,7 +25,7 @@ func (r *recovery) describe() *recoveredNode {
 
 // restoreGroups creates the replicas that the node had before it stopped. The Raft loop is not running yet. If the
 // node has neither a cluster nor one to join, it begins a cluster with the state that first returns.
-func (r *recovery) restoreGroups(ctx context.Context, self meta.Describe, autoSplit bool) error {
+func (r *recovery) restoreGroups(ctx context.Context, self meta.Describe, settings []meta.Setting) error {
 	state := r.describe()
 	if err := state.CheckGroups(r.groups); err != nil {
 		return err
@@ -46,7 +45,7 @@ func (r *recovery) restoreGroups(ctx context.Context, self meta.Describe, autoSp
 		}
 		hard = raftgroup.HardState{Replica: raftgroup.FirstReplica}
 		if r.meta.View() == nil {
-			r.meta.Bootstrap(r.firstMetaState(self, autoSplit), raftgroup.Alone(r.dir.Node))
+			r.meta.Bootstrap(r.firstMetaState(self, settings), raftgroup.Alone(r.dir.Node))
 			if err := r.files.WriteMeta(ctx); err != nil {
 				return fmt.Errorf("begin the cluster's state: %w", err)
 			}
@@ -114,13 +113,11 @@ func (r *recovery) quarantine(group int, why error) (damaged bool, refusal strin
 }
 
 // firstMetaState returns the state of a new cluster whose only member is this node.
-func (r *recovery) firstMetaState(d meta.Describe, autoSplit bool) *meta.State {
+func (r *recovery) firstMetaState(d meta.Describe, settings []meta.Setting) *meta.State {
 	self := meta.Member{JoinedMs: r.set.Now()}
 	d.CopyTo(&self)
 	state := meta.Bootstrap(r.dir.Cluster, self, r.dir.Partitions, r.opts.Cluster.Replicas)
 	state.UsersDoc, state.UsersRevision = r.opts.Cluster.FirstUsers, 1
-	if autoSplit {
-		state.Settings = []meta.Setting{{Key: metagroup.SettingAutoSplit, Value: metagroup.On}}
-	}
+	state.Settings = settings
 	return state
 }

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
 var updateMessages = flag.Bool("update-messages", false, "write testdata/messages.txt anew, for a new version of the peer protocol")
@@ -48,16 +48,17 @@ func TestMessagesBetweenNodes_ChangeOnlyWithTheVersionOfThePeerProtocol(t *testi
 	first, list, _ := strings.Cut(string(old), "\n")
 	recorded, _ := strconv.Atoi(strings.TrimPrefix(first, "version "))
 	switch {
-	case list == now && recorded == transport.NewestVersion:
+	case list == now && recorded == int(clusterversion.Newest):
 		return
-	case recorded >= transport.NewestVersion:
-		t.Errorf("what nodes send each other has changed:\n%sRaise transport.NewestVersion: see \"Versions\" in internal/cluster/transport/doc.go", difference(list, now))
+	case clusterversion.Newest == clusterversion.Released:
+		t.Errorf("what nodes send each other has changed:\n%sA release has this version, so add one to package clusterversion", difference(list, now))
 	case *updateMessages:
-		if err := os.WriteFile(messagesFile, fmt.Appendf(nil, "version %d\n%s", transport.NewestVersion, now), 0o644); err != nil {
+		if err := os.WriteFile(messagesFile, fmt.Appendf(nil, "version %d\n%s", clusterversion.Newest, now), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("record the messages of version %d: go test ./test/archtest -run MessagesBetweenNodes -update-messages", transport.NewestVersion)
+		t.Errorf("what nodes send each other has changed:\n%sSend it only at cluster version %d, and record it: "+
+			"go test ./test/archtest -run MessagesBetweenNodes -update-messages", difference(list, now), clusterversion.Newest)
 	}
 }
 

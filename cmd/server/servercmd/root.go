@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 )
 
 // Run runs the command in env.Args and returns the exit code.
@@ -37,7 +37,7 @@ func Run(env *Env) int {
 	timeline = root.Flags().String("import-timeline", "", "with --import of an archive that has forked: the timeline")
 	root.AddCommand(newCheck(env), newRepair(env), newRecover(env),
 		newHashPassword(env), newCerts(env), newHealth(env), newConfig(env, p),
-		p.Version(fmt.Sprintf("peer protocol %d", transport.NewestVersion)), p.Licenses())
+		p.Version(fmt.Sprintf("peer protocol %d", clusterversion.Newest)), p.Licenses())
 	return p.Execute(root, env.Args)
 }
 

@@ -106,17 +106,16 @@
 // The version of the peer protocol covers everything that one node sends and another must
 // understand: the layouts above, the frames and calls of package node, the messages of package
 // replica, and the entries that packages meta and command put into the groups' logs.
-//
-//	1  the first
+// It is the cluster version: see package clusterversion.
 //
 // Two nodes speak the highest version that both know ([Transport.Version]). The meta group records
 // the highest version that all members speak (peers.Network.RaiseVersion). From then on a node that
 // does not speak it is refused, with the reason. So is a node that speaks only versions below
-// [OldestVersion].
+// clusterversion.Oldest.
 //
 // To add or change a message:
 //
-//  1. Raise [NewestVersion], and add a line to the list above.
+//  1. Raise clusterversion.Newest, if a release has that version already.
 //  2. Keep reading the old form. Send the new one only when metagroup.AgreedVersion has reached the
 //     new version; until then do what the old version did. An entry in a group's log counts as sent
 //     to every member. A call may be sent earlier if its caller can go on without it: an older node

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/testkit/suite"
 )
@@ -214,7 +215,7 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 			conns.Go(func() {
 				defer c.Close()
 				if _, err := readHello(c); err == nil {
-					c.Write((&answer{version: OldestVersion, node: nodeID(3), cluster: testCluster}).append(nil))
+					c.Write((&answer{version: clusterversion.Oldest, node: nodeID(3), cluster: testCluster}).append(nil))
 					io.Copy(io.Discard, c)
 				}
 			})

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/testkit/suite"
 )
@@ -28,7 +29,7 @@ func TestHandshake_EveryRefusalSaysWhyToTheOneRefused(t *testing.T) {
 		code   RefusalCode
 		text   string
 	}{
-		"a version from the future":    {func(h *hello) { h.lowest, h.highest = NewestVersion+1, 99 }, WrongVersion, "upgrade this node first"},
+		"a version from the future":    {func(h *hello) { h.lowest, h.highest = clusterversion.Newest+1, 99 }, WrongVersion, "upgrade this node first"},
 		"a version that is too old":    {func(h *hello) { h.lowest, h.highest = 0, 0 }, WrongVersion, "this cluster needs 1: start this node with a newer release"},
 		"no node id":                   {func(h *hello) { h.from = ring.NodeID{} }, BadRequest, "node id"},
 		"an unknown purpose":           {func(h *hello) { h.purpose = 9 }, BadRequest, "purpose"},
@@ -101,8 +102,8 @@ func TestHandshake_DialledSideMustBeWhoItIsTakenFor(t *testing.T) {
 		answer answer
 		want   string
 	}{
-		"another node":         {answer{version: OldestVersion, node: nodeID(8), cluster: testCluster}, "not node " + nodeID(3).String()},
-		"another cluster":      {answer{version: OldestVersion, node: nodeID(3), cluster: ring.NodeID{1}}, "another cluster"},
+		"another node":         {answer{version: clusterversion.Oldest, node: nodeID(8), cluster: testCluster}, "not node " + nodeID(3).String()},
+		"another cluster":      {answer{version: clusterversion.Oldest, node: nodeID(3), cluster: ring.NodeID{1}}, "another cluster"},
 		"a version not wanted": {answer{version: 99, node: nodeID(3), cluster: testCluster}, "version 99"},
 	} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -405,12 +406,12 @@ func TestHandshake_FrameThatDripsIsCutOff(t *testing.T) {
 
 func TestHandshake_NodesSpeakTheHighestVersionThatBothKnow(t *testing.T) {
 	b := newBook()
-	older := startNode(t, b, 1, func(o *Options) { o.NewestVersion = OldestVersion })
-	newer := startNode(t, b, 2, func(o *Options) { o.NewestVersion = NewestVersion + 1 })
+	older := startNode(t, b, 1, func(o *Options) { o.NewestVersion = clusterversion.Oldest })
+	newer := startNode(t, b, 2, func(o *Options) { o.NewestVersion = clusterversion.Newest + 1 })
 	sendUntilHeard(t, older, newer, "hello")
 	sendUntilHeard(t, newer, older, "hello")
-	if a, z := older.Version(newer.id), newer.Version(older.id); a != OldestVersion || z != OldestVersion {
-		t.Errorf("they speak versions %d and %d, want %d", a, z, OldestVersion)
+	if a, z := older.Version(newer.id), newer.Version(older.id); a != clusterversion.Oldest || z != clusterversion.Oldest {
+		t.Errorf("they speak versions %d and %d, want %d", a, z, clusterversion.Oldest)
 	}
 	if v := newer.Version(nodeID(9)); v != 0 {
 		t.Errorf("version %d of a node that was never met", v)
@@ -421,7 +422,7 @@ func TestHandshake_NodeThatDoesNotSpeakWhatTheClusterHasAgreedOnIsToldToBeUpgrad
 	b := newBook()
 	refused := make(chan *RefusedError, 100)
 	older := startNode(t, b, 1, func(o *Options) {
-		o.NewestVersion = OldestVersion
+		o.NewestVersion = clusterversion.Oldest
 		o.Refused = func(err *RefusedError) {
 			select {
 			case refused <- err:

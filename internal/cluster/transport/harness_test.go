@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -217,7 +218,7 @@ func dialRaw(t *testing.T, addr string) net.Conn {
 
 // validHello is one that the node takes.
 func validHello(to *testNode, what purpose) hello {
-	return hello{lowest: OldestVersion, highest: NewestVersion, purpose: what, cluster: testCluster, from: nodeID(0xee), to: to.id, boot: 9}
+	return hello{lowest: clusterversion.Oldest, highest: clusterversion.Newest, purpose: what, cluster: testCluster, from: nodeID(0xee), to: to.id, boot: 9}
 }
 
 // shake says hello and returns the answer.

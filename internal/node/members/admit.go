@@ -15,15 +15,15 @@ import (
 
 // handleInfo tells a node which cluster this is. This call comes first, so a node that is too old is refused
 // before it can ask to join.
-func (m *Member) handleInfo(ctx context.Context, _ []byte) ([]byte, error) {
-	if err := m.recordOwnVersion(ctx, m.Meta.View()); err != nil {
+func (m *Member) handleInfo(context.Context, []byte) ([]byte, error) {
+	if err := m.checkCanAdmit(); err != nil {
 		return nil, err
 	}
 	return json.Marshal(clusterInfo{Cluster: m.Dir.Cluster, Partitions: m.Dir.Partitions, Node: m.Network.Self()})
 }
 
 func (m *Member) handleJoin(ctx context.Context, body []byte) ([]byte, error) {
-	if err := m.recordOwnVersion(ctx, m.Meta.View()); err != nil {
+	if err := m.checkCanAdmit(); err != nil {
 		return nil, err
 	}
 	var op meta.Join
@@ -85,23 +85,13 @@ func findVote(view *meta.State, node ring.NodeID) (group int, voter bool) {
 	return 0, false
 }
 
-// recordOwnVersion stores this node's version as the agreed one, if the node is the only member. It
-// runs before another node is admitted. The controller alone would be too late for a node that has
-// just started: until it has heard from the new member, the cluster would refuse commands that the
-// single node has executed a moment ago.
-func (m *Member) recordOwnVersion(ctx context.Context, view *meta.State) error {
-	if len(view.Members) > 1 {
+// checkCanAdmit returns an error if this node is the only member and its disk is full. The proposal
+// to admit another node would only time out.
+func (m *Member) checkCanAdmit() error {
+	if len(m.Meta.View().Members) > 1 {
 		return nil
 	}
-	if err := m.checkAppended(); err != nil { // this proposal, or that of the join, would only time out
-		return err
-	}
-	op := m.Network.RaiseVersion(view)
-	if op == nil {
-		return nil
-	}
-	_, err := m.Meta.Propose(ctx, op)
-	return err
+	return m.checkAppended()
 }
 
 // markClustered makes it durable that other nodes rely on this one. Before that, it makes the hard state of

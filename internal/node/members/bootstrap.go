@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
@@ -38,6 +39,8 @@ type clusterInfo struct {
 	Partitions int         `json:"partitions"`
 	Node       ring.NodeID `json:"node"`           // the answering node
 	Join       []string    `json:"join,omitempty"` // the --join list of a new node
+	// Version is the newest cluster version that a new node supports. Release 0.1.0 leaves it out.
+	Version clusterversion.Version `json:"version,omitempty"`
 }
 
 // Search describes a node that looks for its cluster, before it opens its data directory.
@@ -45,17 +48,19 @@ type Search struct {
 	Seeds []string // the peer addresses of --join
 	// Addr is the address at which other nodes reach this one. Seeds may contain it.
 	Addr string
-	// Transport has the options for the connections, of which Listen, Network, Secret, TLS and Logger are needed.
+	// Transport has the options for the connections, of which Listen, Network, Secret, TLS, Logger
+	// and NewestVersion are needed.
 	Transport transport.Options
 	Rand      io.Reader
 }
 
 // Find asks the seeds for the cluster that a new node must join, and stores it in want. If this node must
-// create the cluster, want does not change. exists reports whether the node has a data directory.
-func (o Search) Find(exists bool, want *datadir.Want) error {
+// create the cluster, want does not change, and common is the highest cluster version that all seeds
+// support. exists reports whether the node has a data directory.
+func (o Search) Find(exists bool, want *datadir.Want) (common clusterversion.Version, err error) {
 	s, err := o.start(exists)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer s.transport.Close()
 	if exists {
@@ -66,18 +71,18 @@ func (o Search) Find(exists bool, want *datadir.Want) error {
 		if info, _ := s.querySeeds(ctx); info != nil {
 			want.Cluster = info.Cluster
 		}
-		return nil
+		return s.version, nil // its log may already hold entries of this version
 	}
 	info, err := s.run()
 	if err != nil || info == nil { // without info, this node creates the cluster
-		return err
+		return s.common, err
 	}
 	if want.Partitions != 0 && want.Partitions != info.Partitions {
-		return fmt.Errorf("the cluster %v began with %d partitions, not %d: leave --partitions out",
+		return 0, fmt.Errorf("the cluster %v began with %d partitions, not %d: leave --partitions out",
 			info.Cluster, info.Partitions, want.Partitions)
 	}
 	want.Cluster, want.Partitions = info.Cluster, info.Partitions
-	return nil
+	return s.common, nil
 }
 
 func call(ctx context.Context, t *transport.Transport, addr string, kind uint8, body []byte) ([]byte, error) {
@@ -98,16 +103,21 @@ type seedSearch struct {
 	seeds     []string
 	own       int     // position of this node in the --join list; -1: not in the list
 	failed    []error // by address: why it does not count as a new node with the same list; nil: it does
+
+	version clusterversion.Version // the newest that this node supports
+	common  clusterversion.Version // the newest that all seeds which have answered support too
 }
 
 // start listens at the peer address, unless the node already has a data directory.
 func (o Search) start(exists bool) (s *seedSearch, err error) {
 	t := o.Transport
 	s = &seedSearch{
-		logger: t.Logger,
-		seeds:  o.Seeds,
-		own:    slices.Index(o.Seeds, o.Addr),
-		failed: make([]error, len(o.Seeds)),
+		logger:  t.Logger,
+		seeds:   o.Seeds,
+		own:     slices.Index(o.Seeds, o.Addr),
+		failed:  make([]error, len(o.Seeds)),
+		version: t.NewestVersion,
+		common:  t.NewestVersion,
 	}
 	if _, err := io.ReadFull(o.Rand, s.id[:]); err != nil {
 		return nil, err
@@ -128,7 +138,7 @@ func (s *seedSearch) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte
 	if kind != peers.CallInfo {
 		return nil, errors.New("this node does not belong to a cluster yet")
 	}
-	return json.Marshal(clusterInfo{Node: s.id, Join: s.seeds})
+	return json.Marshal(clusterInfo{Node: s.id, Join: s.seeds, Version: s.version})
 }
 
 // The other methods of transport.Handler ignore frames and refuse snapshots.
@@ -207,6 +217,7 @@ func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 			return info, nil
 		}
 		if err == nil {
+			s.common = min(s.common, max(info.Version, clusterversion.V1))
 			err = s.checkSeeds(info, addr, answered)
 		}
 		if ctx.Err() == nil || s.failed[i] == nil { // otherwise keep the earlier error, which is more helpful

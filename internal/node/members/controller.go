@@ -36,6 +36,7 @@ type Usage interface {
 type ControllerConfig struct {
 	Loop       *raftgroup.Loop
 	Meta       *metagroup.Replica
+	Member     *Member
 	Network    *peers.Network
 	Peers      *peers.States
 	Partitions *partition.Set
@@ -105,7 +106,7 @@ func (c *Controller) Run(ctx context.Context) {
 			askedAt = view.Epoch
 			c.Usage.Wake()
 		}
-		if op := c.Network.RaiseVersion(view); op != nil {
+		if op := c.Member.RaiseVersion(view); op != nil {
 			plan.Commands = append(plan.Commands, op)
 		}
 		c.executePlan(ctx, plan)

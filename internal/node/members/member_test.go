@@ -62,7 +62,7 @@ func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 		founder := found(t, listen(t, seeds[2], ring.NodeID{}))
 		startSearch(t, seeds[0], seeds)
 		var want datadir.Want
-		if err := newSearch(t, seeds[1], seeds).Find(false, &want); err != nil || want.Cluster != founder.Dir.Cluster {
+		if _, err := newSearch(t, seeds[1], seeds).Find(false, &want); err != nil || want.Cluster != founder.Dir.Cluster {
 			t.Fatalf("%+v, %v", want, err)
 		}
 		joiner := listen(t, seeds[1], want.Cluster, seeds...)

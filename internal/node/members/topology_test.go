@@ -57,7 +57,7 @@ func TestController_MarksASilentMemberAsDownOnlyAfterItsOwnGracePeriod(t *testin
 		m, joiner := startPair(t)
 		joiner.Network.Close()
 		c := NewController(ControllerConfig{
-			Loop: m.Loop, Meta: m.Meta, Network: m.Network, Peers: m.Peers,
+			Loop: m.Loop, Meta: m.Meta, Member: m, Network: m.Network, Peers: m.Peers,
 			Partitions: newPartitions(t), Usage: noUsage{}, Clock: m.Clock, Logger: discard,
 		})
 		began := time.Now()

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 )
 
 // The settings of the whole cluster that an administrator can change. Definitions describes them.
@@ -135,10 +135,10 @@ func LeadersTogether(view *meta.State) bool {
 // versions must not be sent to peers or proposed to a group. view may be nil.
 func AgreedVersion(view *meta.State) uint8 {
 	if view == nil {
-		return transport.OldestVersion
+		return clusterversion.Oldest
 	}
 	v, _ := strconv.ParseUint(view.Setting(SettingAgreedVersion), 10, 8) // error: not set yet
-	return max(uint8(v), transport.OldestVersion)
+	return max(uint8(v), clusterversion.Oldest)
 }
 
 func checkInt(least, most int) func(string) error {

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -96,7 +97,7 @@ func (n *Network) Listen(o transport.Options) (err error) {
 	o.Connected = n.gossip.greet
 	o.ManyPeers = n.gossip.relay.large.Load
 	n.logger, n.admission = o.Logger, admission(&o)
-	n.newestVersion = cmp.Or(o.NewestVersion, transport.NewestVersion)
+	n.newestVersion = cmp.Or(o.NewestVersion, clusterversion.Newest)
 	n.Transport, err = transport.New(o)
 	if err != nil || n.self.PeerAddr != "" || o.Listen == "" {
 		return err

@@ -1,0 +1,19 @@
+package clusterversion
+
+// Version is a cluster version. The handshake of the peer protocol carries the same number.
+type Version = uint8
+
+// Each release that changes a message or a write adds one version.
+const (
+	V1 Version = 1 // release 0.1.0
+	V2 Version = 2 // release 0.2.0
+)
+
+const (
+	// Oldest is the lowest version at which this build can be a member of a cluster.
+	Oldest = V1
+	// Newest is the highest version that this build supports.
+	Newest = V2
+	// Released is the version of the latest release. Its meaning must never change.
+	Released = V1
+)
