@@ -148,7 +148,9 @@ func (n *Node) open() (err error) {
 	n.archived = archivedNode{n.node, n.node.Catalog().Versions, &changes.ArchiveSource{Log: n.node.ChangeLog()}}
 	n.cfg.Partitions = n.node.PartitionSet().Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
-	n.proxy = n.newProxy()
+	if n.node.Clustered() {
+		n.proxy = n.newProxy()
+	}
 	n.node.PartitionSet().Limiter.Evictor.SetEviction(n.cfg.Eviction)
 	facts := func() any { return n.Facts() }
 	err = n.serveClients(server.Options{

@@ -31,7 +31,7 @@ type ports struct {
 	adminLn net.Listener // nil: no admin port
 	admin   *admin.HTTP
 	server  *server.Server
-	proxy   *proxy.Cluster
+	proxy   *proxy.Cluster // nil on a standalone node
 
 	stopWatchers context.CancelFunc
 	watchers     sync.WaitGroup // of certificates and users
@@ -156,7 +156,10 @@ func (p *ports) certificateExpiry() map[string]time.Time {
 func (p *ports) close(ctx context.Context) error {
 	p.stopWatchers()
 	p.watchers.Wait()
-	err := errors.Join(p.server.Stop(ctx), p.proxy.Close())
+	err := p.server.Stop(ctx)
+	if p.proxy != nil {
+		err = errors.Join(err, p.proxy.Close())
+	}
 	if p.admin != nil {
 		err = errors.Join(err, p.admin.Close(ctx))
 	}

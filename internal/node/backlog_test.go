@@ -104,8 +104,8 @@ func TestBacklog_NobodyReliesOnANodeWhoseRecordsWaitForRoom(t *testing.T) {
 		release := c.holdRecords(0)
 		for _, kind := range []uint8{peers.CallInfo, peers.CallJoin} {
 			_, err := asker.Call(t.Context(), n.network.PeerAddr(), kind, join)
-			if err == nil || !strings.Contains(err.Error(), wal.ErrNoSpace.Error()) || n.dir.Clustered() {
-				t.Errorf("call %d is not told that the disk is full: %v, clustered: %v", kind, err, n.dir.Clustered())
+			if err == nil || !strings.Contains(err.Error(), wal.ErrNoSpace.Error()) || n.dir.HadPeers() {
+				t.Errorf("call %d is not told that the disk is full: %v, clustered: %v", kind, err, n.dir.HadPeers())
 			}
 		}
 		release()
@@ -113,7 +113,7 @@ func TestBacklog_NobodyReliesOnANodeWhoseRecordsWaitForRoom(t *testing.T) {
 			_, err := asker.Call(t.Context(), n.network.PeerAddr(), peers.CallJoin, join)
 			return err == nil
 		})
-		if !n.dir.Clustered() {
+		if !n.dir.HadPeers() {
 			t.Error("it is not noted that others rely on the node")
 		}
 	})

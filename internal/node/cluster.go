@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
@@ -125,8 +126,7 @@ func (n *Node) makeClusterParts() {
 	n.supervisor = new(replicas.Supervisor) // filled last, but earlier parts report to it
 	n.gossip = peers.NewGossip(peers.GossipConfig{
 		Network: n.network, Loop: n.loop, Leaders: n.leaders, Own: &n.own, LargeFrom: o.LargeFrom,
-		Standalone: n.supervisor.StandaloneGroups, LeadersChanged: n.topology.Invalidate,
-		PeerOverMemory: n.set.Limiter.Evictor.Wake,
+		LeadersChanged: n.topology.Invalidate, PeerOverMemory: n.set.Limiter.Evictor.Wake,
 	})
 	n.catalog.Users = &catalog.Users{
 		Meta: n.meta, Network: n.network, Dir: n.dir, Rand: n.opts.Rand,
@@ -134,8 +134,8 @@ func (n *Node) makeClusterParts() {
 	}
 	n.member = members.New(members.Config{
 		Dir: n.dir, Loop: n.loop, Meta: n.meta, Network: n.network, Gossip: n.gossip,
-		Peers: n.peers, Leaders: n.leaders, Own: &n.own, Jobs: &n.jobs, Clock: n.clock, Logger: n.logger,
-		Seeds: o.Join, Clustered: n.Clustered, SyncLog: n.syncLog,
+		Peers: n.peers, Leaders: n.leaders, Own: &n.own, Clock: n.clock, Logger: n.logger,
+		Seeds: o.Join, SyncLog: n.syncLog,
 	})
 	n.splitter = split.New(split.Config{
 		Partitions: n.set, Loop: n.loop, View: n.meta.View, Network: n.network, Peers: n.peers,
@@ -167,7 +167,7 @@ func (n *Node) makeClusterParts() {
 	}
 	*n.supervisor = replicas.Supervisor{
 		Self: n.dir.Node, Loop: n.loop, Meta: n.meta, Gossip: n.gossip, Peers: n.peers, Partitions: n.set,
-		Sideloads: n.sideloaded, Lost: n.lost, Mover: n.mover, Remover: n.remover, Splits: n.splitter,
+		Lost: n.lost, Mover: n.mover, Remover: n.remover, Splits: n.splitter,
 		Logger: n.logger, KeepBytes: n.opts.keepTotal(), OfferSnapshot: n.sender.Offer, Fatal: n.fatal,
 	}
 
@@ -187,21 +187,20 @@ func (n *Node) makeClusterParts() {
 
 // setUpGroups creates the Raft groups after recovery, starts their loop, and joins the cluster if necessary.
 func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
-	if o := n.opts.Cluster; o == nil || o.PeerAddr == "" {
-		if err := r.refusePeers(); err != nil || o == nil {
-			return err
-		}
+	if !n.opts.hasPeerAddr() && r.hadPeers() {
+		return errHadPeers
 	}
-	if err := r.restoreGroups(ctx, n.network.Describe(), n.firstSettings()); err != nil {
+	if n.opts.Cluster == nil {
+		return r.convert(ctx, n.log)
+	}
+	if err := r.restoreGroups(ctx, n.log, n.network.Describe(), n.firstSettings()); err != nil {
 		return err
 	}
 	n.meta.OnChange(n.metaChanged)
 	if view := n.meta.View(); view != nil {
 		n.applySettings(view) // before the node is ready; the next change of the meta state needs a majority
 	}
-	if n.Clustered() {
-		n.splitMeter.BeginCounting()
-	}
+	n.splitMeter.BeginCounting()
 	n.gossip.Begin()
 	n.wg.Go(n.runLoop)
 	if n.meta.View() == nil {
@@ -219,6 +218,9 @@ func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 	n.wg.Go(func() { n.transactions.Meter.Run(n.ctx, n.logger) })
 	n.wg.Go(func() { n.splitMeter.Run(n.ctx, n.controller.Wake) })
 	n.spawn(n.controller.Run)
+	if !n.dir.HadPeers() {
+		n.awaitLeadership(ctx)
+	}
 	return nil
 }
 
@@ -229,6 +231,17 @@ func (n *Node) firstSettings() (settings []meta.Setting) {
 	}
 	version := strconv.Itoa(int(n.firstVersion))
 	return append(settings, meta.Setting{Key: metagroup.SettingAgreedVersion, Value: version})
+}
+
+// awaitLeadership lets a node that is the only voter of all groups win its elections before the first client comes.
+// That takes one sync of the log. If the disk is full, the node starts all the same, so that it can be inspected.
+func (n *Node) awaitLeadership(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	for _, p := range n.set.Present() {
+		for !p.Leads() && timeutil.Sleep(ctx, time.Millisecond) {
+		}
+	}
 }
 
 // runLoop runs the Raft groups until the node stops. Recovery has opened the log.
@@ -256,10 +269,6 @@ func (n *Node) metaChanged(view *meta.State) {
 	if view != nil {
 		n.applySettings(view)
 		n.splitter.AddSplitsFrom(view)
-		if len(view.Members) > 1 {
-			n.set.SetClustered()
-			n.splitMeter.BeginCounting()
-		}
 	}
 	n.topology.Invalidate()
 	n.supervisor.Wake()

@@ -130,7 +130,7 @@ func TestClusterStats_NodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T)
 		}
 		c.start(2)
 		n = c.nodes[2]
-		if !n.Clustered() {
+		if !n.dir.HadPeers() {
 			t.Error("it takes itself for a lone node")
 		}
 		for _, p := range n.set.Present() {

@@ -35,6 +35,12 @@
 // has the order of recovery; its steps are in recovery*.go and replay*.go. lastcopy.go makes a new
 // cluster from the data of one node, after an emergency.
 //
+// # Modes
+//
+// The options fix the mode for the life of the process. With a peer address, each partition is a Raft group, even
+// if this node is its only voter. Without one, the node is standalone: it applies a write immediately, and the
+// reply waits for the log. If the directory was written in the other mode, recovery converts it (convert.go).
+//
 // # Goroutines
 //
 // Load starts these goroutines. Close ends them and waits for them:
@@ -67,6 +73,8 @@
 //
 // # Invariants
 //
+//   - The tables belong to recovery until Load publishes them with partition.Set.SetReady. Before that, callers
+//     must not read or write them, and the peer port answers no call that would.
 //   - A node that was in a cluster does not start if its log lacks votes or acknowledged entries
 //     (recovery_check.go). Otherwise it could vote twice, or serve old data.
 //   - If all snapshots of a replica are damaged and the log cannot replace them, the node starts only if its

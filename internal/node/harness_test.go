@@ -104,7 +104,6 @@ func randomMutation(rng *rand.Rand, n *Node) *mutation {
 type waiter chan struct{}
 
 func (waiter) Result(int, *command.Result) {}
-func (waiter) Later() bool                 { return true }
 func (w waiter) Done()                     { w <- struct{}{} }
 func (waiter) Failed(error)                {}
 

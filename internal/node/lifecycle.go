@@ -48,7 +48,7 @@ func (n *Node) Load(ctx context.Context) error {
 
 // HandOver is replicas.Mover.HandOver. It does nothing while the node is not ready, or has no peers.
 func (n *Node) HandOver(ctx context.Context) {
-	if n.mover != nil && n.Ready() && n.Clustered() {
+	if n.mover != nil && n.Ready() && n.dir.HadPeers() {
 		n.mover.HandOver(ctx)
 	}
 }

@@ -65,7 +65,7 @@ func (n *Node) load(ctx context.Context) (err error) {
 		return err
 	}
 	if err := n.dir.MarkInUse(); err != nil {
-		if n.dir.Clustered() {
+		if n.dir.HadPeers() {
 			return err // the node must not vote before a lost log would be detected
 		}
 		n.logger.Warn("it is not noted that the log is in use: should it vanish, the next start would not notice",
@@ -102,7 +102,7 @@ func (n *Node) recoverLog(ctx context.Context, r *recovery) (err error) {
 		OnNoSpace:      n.files.RequestRound,
 		FreeDiskSpace:  recorder.FreeSpace,
 		Policy:         n.opts.Durability,
-		Replicated:     n.Clustered,
+		Replicated:     n.opts.hasPeerAddr(),
 		Clock:          n.opts.Clock,
 		Logger:         n.logger,
 		OnDurable: func(pos uint64) {

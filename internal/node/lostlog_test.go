@@ -12,7 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
-	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -108,7 +107,7 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 		var st raftgroup.Status
 		here := false
 		n.loop.DoAndWait(func() { st, here = n.loop.Host().Status(uint32(group)) })
-		if group > 0 && n.set.Partitions()[group-1].Mode() <= partition.ModeConverting || here && len(st.Conf.Voters) == 1 {
+		if here && len(st.Conf.Voters) == 1 {
 			alone = append(alone, group)
 		}
 	}

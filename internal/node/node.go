@@ -161,5 +161,5 @@ func (n *Node) Now() int64 { return n.now.Now() }
 // Ready reports whether Load has ended and Close was not called.
 func (n *Node) Ready() bool { return n.set.Ready() }
 
-// Clustered reports whether the node has, or once had, peers.
+// Clustered reports whether the partitions are Raft groups, because the node has a peer address. It never changes.
 func (n *Node) Clustered() bool { return n.set.Clustered() }

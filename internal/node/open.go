@@ -125,7 +125,7 @@ func (n *Node) makeParts(boot uint64) {
 	n.sideloaded = sideload.New()
 	n.set = partition.NewSet(partition.Config{
 		Commands: o.Commands, Memory: store.NewMemory(o.MemoryLimit), Clock: &n.now, Standby: &n.standby,
-		Founding: o.Partitions, MaxPartitions: maxPartitions,
+		Raft: o.hasPeerAddr(), Founding: o.Partitions, MaxPartitions: maxPartitions,
 		Timeline: n.timeline, Persistent: n.dir != nil, Restarted: n.dir != nil && !n.dir.Created,
 		Policy: o.Durability, MaxRecordBytes: o.MaxRecordBytes,
 		QueueBytes: o.LogQueueBytes, KeepBytes: o.keepTotal(), SharedBytes: o.sharedBytes(),
@@ -136,8 +136,7 @@ func (n *Node) makeParts(boot uint64) {
 		AtBarrier:  func(id txn.ID, view *partition.BackupView) { n.backups.AtBarrier(id, view) },
 	})
 	n.lost = replicas.NewLost()
-	n.jobs.Clustered = n.Clustered
-	n.topology = members.NewTopologyCache(n.clusterID, n.meta, n.leaders, n.set)
+	n.topology = members.NewTopologyCache(n.clusterID, n.meta, n.leaders, n.set, n.dir)
 	if c := o.Cluster; boot != 0 {
 		n.set.SetLoop(n.loop)
 		n.network = peers.NewNetwork(meta.Describe{

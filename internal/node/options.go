@@ -93,7 +93,7 @@ type Options struct {
 
 // ClusterOptions allow a node to have peers. At first, the node is a cluster with one member.
 type ClusterOptions struct {
-	PeerAddr      string   // address of the peer port, host:port; "": no peer port, so no other node can join
+	PeerAddr      string   // address of the peer port, host:port; "": the node is standalone
 	AdvertisePeer string   // address at which other nodes reach it; default: PeerAddr
 	Join          []string // peer addresses of members; only used while the node has no cluster
 	Name          string   // for people; see meta.State.NameOf
@@ -180,12 +180,15 @@ const (
 // defaultPartitions returns the number of partitions with which a new node or cluster begins: one, because
 // that is fastest, unless it cannot split when it needs more. See docs/decisions/0069.
 func (o *Options) defaultPartitions() int {
-	hasPeers := o.Cluster != nil && o.Cluster.PeerAddr != ""
-	if hasPeers && o.Cluster.Replicas == 1 || !hasPeers && o.CPUs > onePartitionCPUs {
+	hasPeers := o.hasPeerAddr()
+	if (hasPeers && o.Cluster.Replicas == 1) || (!hasPeers && o.CPUs > onePartitionCPUs) {
 		return severalPartitions
 	}
 	return 1
 }
+
+// hasPeerAddr decides the mode of the process: with a peer address, the partitions are Raft groups.
+func (o *Options) hasPeerAddr() bool { return o.Cluster != nil && o.Cluster.PeerAddr != "" }
 
 // sharedBytes limits a shared entry. It must also be small within a segment of the log, because its members
 // have claimed their space there as small records.

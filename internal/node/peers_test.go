@@ -184,7 +184,6 @@ type outcome struct {
 
 func newOutcome() *outcome                         { return &outcome{done: make(chan error, 1)} }
 func (o *outcome) Result(_ int, r *command.Result) { o.result = *r }
-func (o *outcome) Later() bool                     { return true }
 func (o *outcome) Done()                           { o.done <- nil }
 func (o *outcome) Failed(err error)                { o.done <- err }
 

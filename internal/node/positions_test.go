@@ -4,14 +4,10 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
-	"github.com/prakashpandey/vegadb/testkit/bubble"
-	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 // hangLog lets the syncs of the log hang until release is called.
@@ -54,32 +50,6 @@ func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 		}
 		closeNode(t, n)
 		holds(t, disk, wal.Always, "key=new\n")
-	})
-}
-
-// TestPositions_PartitionGetsNoPeerBeforeItsEntriesAreDurable: the peer would keep an entry that this node can still lose.
-func TestPositions_PartitionGetsNoPeerBeforeItsEntriesAreDurable(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		c := startPeers(t, 1, wal.Always)
-		n := c.nodes[0]
-		p := n.set.Partition([]byte("key"))
-		release := c.hooks[0].hangLog()
-		pos, err := submit(n, "key", "new")
-		if err != nil {
-			t.Fatal(err)
-		}
-		n.set.SetClustered()
-		suite.Eventually(t, "the conversion begins", func() bool { return p.Mode() != partition.ModeStandalone })
-		time.Sleep(time.Second) // on the simulated clock
-		if mode := p.Mode(); mode != partition.ModeConverting || n.set.Log.Safe(pos) {
-			t.Errorf("mode %d while the log hangs", mode)
-		}
-		release()
-		suite.Eventually(t, "it becomes a Raft group", func() bool { return p.Mode() == partition.ModeRaft })
-		if !n.set.Log.Safe(pos) {
-			t.Error("its last entry is not durable")
-		}
 	})
 }
 

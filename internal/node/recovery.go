@@ -119,7 +119,7 @@ func (r *recovery) prepareGroups() {
 	marks := r.dir.LowWatermarks()
 	for i := range r.loaded {
 		group := r.loaded[i].Group
-		g := newRecoveringGroup(&r.loaded[i], marks[group], group == 0 && r.alone())
+		g := newRecoveringGroup(&r.loaded[i], marks[group], r.alone() && (group == 0 || r.onlyReplica(group)))
 		r.groups = append(r.groups, g)
 		if group == 0 {
 			g.Apply, g.Reset = r.meta.Replay, r.meta.Reset
@@ -138,7 +138,7 @@ func (r *recovery) prepareGroups() {
 // snapshot of the meta group.
 func (r *recovery) alone() bool {
 	view := r.meta.View()
-	return !r.dir.Clustered() && (view == nil || len(view.Members) == 1)
+	return !r.dir.HadPeers() && (view == nil || len(view.Members) == 1)
 }
 
 // replayLog opens the log with these options, and applies its records on top of the snapshots. It fails unless
@@ -181,8 +181,8 @@ func (r *recovery) isRaft(group uint32) bool {
 	return raft
 }
 
-// addSplits adds the partitions that splits have created to the table of slots. On a single node that was
-// recovered from the last copy of a cluster, they start in standalone mode like all others.
+// addSplits adds the partitions that splits have created to the table of slots. A standalone node has such
+// partitions if it was recovered from the last copy of a cluster.
 func (r *recovery) addSplits() error {
 	for _, p := range r.partitions {
 		for _, split := range p.Group().Splits() {
@@ -190,7 +190,7 @@ func (r *recovery) addSplits() error {
 				return err
 			}
 		}
-		if p.Number >= r.dir.Partitions && p.Group().Configuration().IsAlone(r.dir.Node) {
+		if !r.opts.hasPeerAddr() && r.onlyReplica(partition.GroupID(p.Number)) {
 			p.SetMode(partition.ModeStandalone)
 		}
 	}

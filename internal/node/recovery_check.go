@@ -18,10 +18,10 @@ import (
 
 // recoveredNode contains the information about the whole node after the recovery of its groups.
 type recoveredNode struct {
-	ID        ring.NodeID
-	Joined    bool // the node joined an existing cluster; otherwise it created one
-	Clustered bool // the data directory records that other nodes rely on this one
-	Founding  int  // number of partitions with which the cluster began; 0: all. The others were split off
+	ID       ring.NodeID
+	Joined   bool // the node joined an existing cluster; otherwise it created one
+	HadPeers bool // the data directory records that other nodes rely on this one
+	Founding int  // number of partitions with which the cluster began; 0: all. The others were split off
 
 	// replicated state of the cluster, as known to this node's replica of the meta group; may be nil
 	View *meta.State
@@ -36,7 +36,7 @@ type recoveredNode struct {
 // groups are in the order of their numbers, the meta group first.
 func (n *recoveredNode) CheckGroups(groups []*recoveringGroup) error {
 	var errs []error
-	hasPeers := n.Clustered && !n.Joined
+	hasPeers := n.HadPeers && !n.Joined
 	for _, g := range groups[1:] {
 		if n.StatusOf(g) == statusDamaged {
 			hasPeers = true
@@ -89,9 +89,9 @@ type replicaStatus uint8
 
 // The states.
 const (
-	statusRaft       replicaStatus = iota // a replica of a group with peers
+	statusRaft       replicaStatus = iota // a replica of a Raft group
 	statusAbsent                          // this node has no replica; its remaining files are removed
-	statusStandalone                      // the group of a single node
+	statusStandalone                      // a group without Raft
 
 	// A damaged replica in quarantine: it does not change until its peers have replaced it.
 	statusDamaged

@@ -170,8 +170,8 @@ func TestImport_LeavesANodeAlone(t *testing.T) {
 			if err := n.Load(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if n.Clustered() || n.Keys() == 0 {
-				t.Errorf("import %q: %d keys, clustered: %v", o.Import, n.Keys(), n.Clustered())
+			if n.dir.HadPeers() || n.Keys() == 0 {
+				t.Errorf("import %q: %d keys, had peers: %v", o.Import, n.Keys(), n.dir.HadPeers())
 			}
 			closeNode(t, n)
 		}

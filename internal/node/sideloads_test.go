@@ -19,7 +19,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
-	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
@@ -182,36 +181,4 @@ func TestSideload_FileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
 	if left := files(t, disk, "sideloaded", ""); len(left) > 0 {
 		t.Errorf("no snapshot needs %v", left)
 	}
-}
-
-func TestSideload_PeersThatJoinGetSideloadedValues(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		c := startPeers(t, 1, wal.Always)
-		n := c.nodes[0]
-		c.hooks[0].set(refuseSideloaded)
-		growList(t, n, 2, 0)
-		if err := moveList(t, n, 2, 1, true); err != nil {
-			t.Fatal(err)
-		}
-		want := lists(n)
-		c.add(wal.Always)
-		c.add(wal.Always)
-		suite.Eventually(t, "the node has peers", n.Clustered)
-		if err := moveList(t, n, 1, 0, true); !errors.Is(err, partition.ErrClustered) {
-			t.Errorf("a move in a cluster: %v", err)
-		}
-		n.loop.DoAndWait(func() {}) // its turn is over
-		if n.set.Partitions()[2].Mode() != partition.ModeStandalone {
-			t.Error("the partition has peers, although only its log has the list")
-		}
-		c.stop(0)
-		c.hooks[0].clear()
-		c.start(0)
-		c.settled(3)
-		c.stop(0)
-		c.start(0)
-		for i, n := range c.nodes {
-			suite.Eventually(t, fmt.Sprintf("node %d has the list", i), func() bool { return lists(n) == want })
-		}
-	})
 }

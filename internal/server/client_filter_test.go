@@ -47,7 +47,10 @@ func TestClientList_TakesTheFiltersOfValkey(t *testing.T) {
 
 func TestShutdown_SafeKeepsTheMajorities(t *testing.T) {
 	stopped := false
-	h, p := clustered(t, harnessOptions{server: func(o *Options) { o.Shutdown = func() { stopped = true } }})
+	h, p := clustered(t, harnessOptions{server: func(o *Options) {
+		withProxy(t, o)
+		o.Shutdown = func() { stopped = true }
+	}})
 	p.name = nodeIDs[0]
 	topology := threeNodes(8)
 	topology.Nodes[2].State = wire.StateDown

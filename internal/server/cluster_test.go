@@ -13,7 +13,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/testkit/property"
 )
@@ -282,26 +281,6 @@ func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	}
 }
 
-// A write of several partitions on a node that gets its first peer meanwhile must not be executed in part.
-func TestCluster_WriteOfSeveralPartitionsThatMeetsTheFirstPeerIsRefusedWhole(t *testing.T) {
-	h, p := clustered(t, harnessOptions{})
-	h.redisCluster = false
-	c := h.connect()
-	a, b := h.keyIn(0), h.keyIn(1)
-	h.preload(a, 1)
-	for _, command := range []string{"MSET " + a + " 1 " + b + " 2", "DEL " + a + " " + b} {
-		p.setLone(true)
-		c.ses.Refresh() // and then the peer comes
-		p.setLone(false)
-		before := entriesOf(h)
-		c.ses.Meter.Batch.Begin()
-		c.ses.FrontEnd.Consume([]byte(command + "\r\n"))
-		if got := c.send(""); !strings.Contains(got, request.ErrCrossSlot.Text) || len(p.entries) > 0 || entriesOf(h) != before {
-			t.Errorf("%s: %q, %d entries proposed, %d applied", command, got, len(p.entries), entriesOf(h)-before)
-		}
-	}
-}
-
 // A replica that has got leave for a read may be replaced, or go, before the read's
 // turn comes.
 func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.T) {
@@ -335,54 +314,6 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 		} else if text != "-CLUSTERDOWN "+string(reply.Body)+"\r\n" || reply.Status != wire.Unavailable {
 			t.Errorf("%s: %q, %+v", what, text, reply)
 		}
-	}
-}
-
-// Between the look at the node and the write the node may have got its first peer.
-func TestCluster_WriteMayMeetANodeThatHasJustGotItsFirstPeer(t *testing.T) {
-	h, p := clustered(t, harnessOptions{})
-	p.lone, h.redisCluster = true, false
-	c, n := h.connect(), h.connectNative()
-	if got := c.input("SET a 1\r\nMSET a 1 b 2\r\n"); got != "+OK\r\n+OK\r\n" {
-		t.Fatalf("%q", got)
-	}
-	turn := func() { // the sessions have looked, and then
-		c.ses.Refresh()
-		n.ses.Refresh()
-		p.setLone(false)
-		if c.ses.Clustered || n.ses.Clustered {
-			t.Fatal("the sessions know already")
-		}
-	}
-	turn()
-	c.ses.Meter.Batch.Begin()
-	pipeline := []byte("SET a 2\r\nMSET {a}1 1 {a}2 2\r\nINCR a\r\n")
-	c.ses.Input(pipeline[c.ses.FrontEnd.Consume(pipeline):])
-	frames := [][]byte{
-		frameOf(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "b", "1", 0, 0)),
-		frameOf(2, wire.OpWriteBatch, 0, writeBatchBody(writeItem{op: wire.OpIncrement, body: wire.AppendIncrement(nil, 0, "b", 1, 0)})),
-	}
-	for _, frame := range frames {
-		n.ses.FrontEnd.Consume(frame)
-		if r := n.one(n.frames()); r.Status != wire.Busy {
-			t.Errorf("planned for a single node: %+v", r)
-		}
-	}
-	n.ses.Input(slices.Concat(frames...))
-	h.await("five writes under way", func() bool {
-		if got := c.ready() + n.ready(); got != "" {
-			t.Fatalf("answered before they are committed: %q", got)
-		}
-		_, writes := p.waiting()
-		return writes == 5
-	})
-	p.commit(5)
-	if got := c.ready(); got != "+OK\r\n+OK\r\n:3\r\n" {
-		t.Errorf("%q", got)
-	}
-	n.bring()
-	if frames := n.frames(); len(frames) != 2 || frames[0].Status != wire.OK || itemResults(t, frames[1])[0].Status != wire.OK {
-		t.Errorf("%+v", frames)
 	}
 }
 

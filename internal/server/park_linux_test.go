@@ -40,7 +40,7 @@ func onOneLoop(t *testing.T, h *harness) (ping func()) {
 }
 
 func TestEventLoop_OfAClusterKeepsNoProcessorWhileIdle(t *testing.T) {
-	h, _ := clustered(t, harnessOptions{})
+	h, _ := clustered(t, harnessOptions{server: func(o *Options) { withProxy(t, o) }})
 	before := epollDescriptors(t)
 	ping := onOneLoop(t, h)
 	for range 3 {

@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -15,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
 // peer stands in for one node of a cluster. The data is that of a lone node, but who
@@ -27,7 +28,6 @@ type peer struct {
 
 	name      string // its identity; "": the inner node's
 	mu        sync.Mutex
-	lone      bool          // it has no company yet
 	leaders   map[int]error // by partition: what Leader says; missing: this node leads
 	missing   map[int]bool  // partitions of which it has no replica
 	recheck   error         // what EndRead says
@@ -83,17 +83,7 @@ func (p *peer) Identity() (nodeID, clusterID string) {
 	return nodeID, clusterID
 }
 
-func (p *peer) Clustered() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return !p.lone
-}
-
-func (p *peer) setLone(lone bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.lone = lone
-}
+func (p *peer) Clustered() bool { return true }
 
 func (p *peer) Leader(q *partition.Partition) error {
 	if p.transferring.Load() {
@@ -152,26 +142,16 @@ func (p *peer) signal() {
 }
 
 func (p *peer) Submit(q *partition.Partition, now int64, entry []byte, sink partition.Waiter) (uint64, error) {
-	if p.Clustered() {
-		return p.SubmitAll(now, []partition.Part{{Partition: q, Entry: entry, Sink: sink}})
-	}
-	return p.Node.PartitionSet().Writer.Submit(q, now, entry, sink)
+	return p.SubmitAll(now, []partition.Part{{Partition: q, Entry: entry, Sink: sink}})
 }
 
 func (p *peer) SubmitAll(now int64, parts []partition.Part) (uint64, error) {
 	p.mu.Lock()
-	if p.lone {
-		p.mu.Unlock()
-		return p.Node.PartitionSet().Writer.SubmitAll(now, parts)
-	}
 	defer p.mu.Unlock()
 	own := make([]partition.Part, len(parts))
 	for i, part := range parts {
 		if err := p.leaders[part.Partition.Number]; err != nil {
 			return 0, err
-		}
-		if !part.Sink.Later() {
-			return 0, wal.ErrBusy
 		}
 		own[i] = partition.Part{Partition: part.Partition, Entry: bytes.Clone(part.Entry), Sink: part.Sink}
 		p.entries = append(p.entries, own[i].Entry)
@@ -181,20 +161,12 @@ func (p *peer) SubmitAll(now int64, parts []partition.Part) (uint64, error) {
 	return 0, nil
 }
 
-func (p *peer) SubmitAtomic(ctx context.Context, parts []partition.Part, loads []*partition.Sideload) (uint64, error) {
-	if p.Clustered() {
-		if len(parts) > 1 || !parts[0].Sink.Later() {
-			return 0, partition.ErrClustered
-		}
-		return p.SubmitAll(p.Now(), parts)
+func (p *peer) SubmitAtomic(_ context.Context, parts []partition.Part, _ []*partition.Sideload) (uint64, error) {
+	if len(parts) > 1 {
+		return 0, errors.New("a write to several Raft groups needs a transaction")
 	}
-	return p.Node.PartitionSet().Writer.SubmitAtomic(ctx, parts, loads)
+	return p.SubmitAll(p.Now(), parts)
 }
-
-// atOnce is a Waiter that the inner node, which is alone, takes.
-type atOnce struct{ partition.Waiter }
-
-func (atOnce) Later() bool { return false }
 
 // commit commits the first n writes that wait.
 func (p *peer) commit(n int) {
@@ -204,7 +176,7 @@ func (p *peer) commit(n int) {
 		p.writes = p.writes[1:]
 		p.mu.Unlock()
 		for _, part := range w.parts {
-			if _, err := p.Node.PartitionSet().Writer.Submit(part.Partition, w.now, part.Entry, atOnce{part.Sink}); err != nil {
+			if _, err := p.Node.PartitionSet().Writer.Submit(part.Partition, w.now, part.Entry, part.Sink); err != nil {
 				part.Sink.Failed(err)
 			} else {
 				part.Sink.Done()
@@ -228,7 +200,7 @@ func (p *peer) fail(err error, partitions ...int) {
 			part.Sink.Failed(err)
 			continue
 		}
-		if _, err := p.Node.PartitionSet().Writer.Submit(part.Partition, w.now, part.Entry, atOnce{part.Sink}); err != nil {
+		if _, err := p.Node.PartitionSet().Writer.Submit(part.Partition, w.now, part.Entry, part.Sink); err != nil {
 			panic(err)
 		}
 		part.Sink.Done()
@@ -329,6 +301,18 @@ func (p *peer) levels() (asked []askedRead) {
 func clustered(t testing.TB, o harnessOptions) (*harness, *peer) {
 	o.peer = newPeer()
 	return newHarness(t, o), o.peer
+}
+
+// withProxy gives a server the proxy of a node with a peer address. It never reaches the cluster.
+func withProxy(t testing.TB, o *Options) {
+	o.Cluster = proxy.New(proxy.Options{
+		Open: func(ctx context.Context) (proxy.Client, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		},
+		RequestTimeout: timeout, MaxRequests: 100,
+	})
+	t.Cleanup(func() { o.Cluster.Close() })
 }
 
 // SplitMeter returns nil, so the engine reports every request.

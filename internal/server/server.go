@@ -204,7 +204,7 @@ func (h engineHost) Receivers(ctx context.Context, sharded bool, channel []byte)
 
 // Publish implements request.Host. In a cluster, a message may be lost if a node fails, as always.
 func (h engineHost) Publish(ctx context.Context, sharded bool, channel, payload []byte, position uint64) {
-	if !h.Local.Clustered() {
+	if !h.HasProxy() {
 		h.Hub.Publish(session.ChannelKind(sharded), channel, payload, position)
 		return
 	}

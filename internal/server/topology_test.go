@@ -117,7 +117,11 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 		"a node without a peer's port": {func(c *config.Server) { c.PeerAddr = config.PeerNone }, nil, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := newHarness(t, harnessOptions{settings: tc.settings, peer: tc.peer})
+			h := newHarness(t, harnessOptions{settings: tc.settings, peer: tc.peer, server: func(o *Options) {
+				if o.Live.Current().HasPeers() {
+					withProxy(t, o)
+				}
+			}})
 			h.redisCluster = tc.cluster
 			c := h.connect()
 			mode, enabled := "standalone", "cluster_enabled:0\r\n"
@@ -127,7 +131,7 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 			if got := c.input("HELLO 2\r\n"); !strings.Contains(got, bulk("mode")+bulk(mode)) {
 				t.Errorf("HELLO: %q", got)
 			}
-			if got := c.input("INFO\r\n"); !strings.Contains(got, "redis_mode:"+mode+"\r\n") || !strings.Contains(got, enabled) {
+			if got := c.input("INFO server cluster\r\n"); !strings.Contains(got, "redis_mode:"+mode+"\r\n") || !strings.Contains(got, enabled) {
 				t.Errorf("INFO: %q", got)
 			}
 			for _, command := range []string{"CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES", "CLUSTER INFO", "CLUSTER MYID", "READONLY", "READWRITE", "ASKING"} {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/sim/seeded"
 	"github.com/prakashpandey/vegadb/testkit/simnet"
 )
@@ -47,6 +48,7 @@ type processRun struct {
 	network    *simnet.Process
 	node       *vegadb.Node // nil: not launched yet
 	ready      bool         // the node has its data
+	standalone bool         // the node has no peer address
 }
 
 func newMachine(w *World, number int) *machine {
@@ -64,6 +66,7 @@ func (m *machine) start() {
 	}
 	m.w.result.Figures.NodeStarts++
 	l := &processRun{goroutines: seeded.NewMachine(), network: m.w.net.Start(m.address)}
+	l.standalone = m.startsStandalone()
 	m.running = l
 	m.w.workloads.logins.tryAtStart(m)
 	l.goroutines.Go(func() {
@@ -84,6 +87,12 @@ func (m *machine) start() {
 	})
 }
 
+// startsStandalone draws the mode of the next process. The only machine of a run is mostly standalone, and sometimes
+// has a peer address, so that recovery converts its directory in both directions.
+func (m *machine) startsStandalone() bool {
+	return len(m.w.machines) == 1 && (m.w.stage != nil || m.disk.rng.IntN(4) > 0)
+}
+
 // ready reports whether the node runs and has its data.
 func (m *machine) ready() bool { return m.running != nil && m.running.ready }
 
@@ -100,6 +109,7 @@ func (m *machine) fatal(l *processRun, err error) {
 	}
 	switch {
 	case m.disk.failed, !l.ready && errors.Is(err, syscall.ENOSPC), vfs.OutOfDescriptors(err) && !l.ready:
+	case errors.Is(err, node.ErrPendingTransaction): // a later start has a peer address
 	case m.disk.damaged && !l.ready:
 		m.w.countEvent("damaged disk refused")
 		m.gone = true

@@ -45,6 +45,10 @@ func (o *operator) join(*machine) {
 	if len(o.w.machines) < o.w.cfg.Nodes+mostJoins {
 		o.w.countEvent("join")
 		o.w.addMachine().start()
+		if first := o.w.machines[0]; first.running != nil && first.running.standalone {
+			first.kill() // it starts again with a peer address
+			first.startSoon()
+		}
 	}
 }
 

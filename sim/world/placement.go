@@ -82,7 +82,7 @@ func (w *World) wrongMembers(v *status.View) string {
 			return fmt.Sprintf("node %d is not ready", m.number)
 		case n == nil || n.Leaving:
 			return fmt.Sprintf("node %d has not joined or not left", m.number)
-		case n.Addr != m.at(clientPort) || n.PeerAddr != m.at(peerPort):
+		case n.Addr != m.at(clientPort) || (n.PeerAddr != m.at(peerPort) && !m.running.standalone):
 			return fmt.Sprintf("node %d is at %s, not at %s", m.number, m.address, n.PeerAddr)
 		case n.Replicas != n.Target:
 			return fmt.Sprintf("node %d has %d replicas instead of %d", m.number, n.Replicas, n.Target)

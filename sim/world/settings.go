@@ -33,6 +33,9 @@ func (m *machine) config(l *processRun) vegadb.Config {
 	if m.withoutJoin {
 		c.Join = ""
 	}
+	if l.standalone {
+		c.PeerAddr, c.Join = "none", ""
+	}
 	c.LogSegmentBytes = 32 << 10
 	c.LogQueueBytes = 256 << 10
 	c.SnapshotLogBytes = 32 << 10

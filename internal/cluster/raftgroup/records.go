@@ -22,7 +22,7 @@ const (
 	// RecordEmpty is the empty entry with which a leader begins its term.
 	RecordEmpty uint8 = 3
 	// RecordState is the replica's hard state. Only groups that use Raft have this record; the groups of a
-	// single node without a cluster do not.
+	// standalone node do not.
 	RecordState uint8 = 4
 	// RecordReset records that a snapshot from the leader has replaced the replica's state. Entries before
 	// it no longer count.
@@ -36,6 +36,9 @@ const (
 	// StandaloneRecordJoined is a RecordEntry of a single node whose write goes on in the next record, of another
 	// partition. The change log needs that link. Peers never see it: see Unjoin.
 	StandaloneRecordJoined uint8 = 8
+	// RecordStandalone records that the only replica that a group ever had no longer uses Raft. It follows a hard
+	// state that commits all entries, and later entries need none. Peers never see it.
+	RecordStandalone uint8 = 9
 )
 
 // Unjoin changes a StandaloneRecordJoined from the log to a RecordEntry, and reports whether it was one. All other

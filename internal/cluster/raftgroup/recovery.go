@@ -24,7 +24,7 @@ type BaseSnapshot struct {
 	// snapshot covers that part of the log.
 	Raft bool
 	// Alone is set if no other replica has ever relied on this one. Then it may have no hard state: the
-	// snapshot with which a cluster begins is older than the first hard state.
+	// snapshot with which a cluster begins is older than the first hard state, and a repair may cut the log.
 	Alone  bool
 	Source string // path of the snapshot, for error messages; "": none
 	// MustReach is an index that the group had certainly reached: an earlier part of the log was deleted up
@@ -44,7 +44,7 @@ type BaseSnapshot struct {
 // its snapshots and a part of its log were deleted on purpose. After a gap, Recovery returns no more
 // entries.
 //
-// In the group of a single node without a cluster, every entry in the log is committed. In a Raft group, an
+// In the group of a standalone node, every entry in the log is committed. In a Raft group, an
 // entry may be overwritten until a hard state shows that it is committed. The entries that are left at the
 // end are the uncommitted tail, with which Raft continues.
 type Recovery struct {
@@ -111,6 +111,8 @@ func (r *Recovery) Add(rec *wal.Record) (apply bool, err error) {
 		err = r.fork(rec)
 	case rec.Type == RecordReset:
 		err = r.reset(rec)
+	case rec.Type == RecordStandalone:
+		r.raft, r.hard = false, HardState{}
 	default:
 		err = unknown(rec)
 	}
@@ -310,6 +312,9 @@ func (r *Recovery) Finish() error {
 			"%s and the log reach index %d, but the group had reached at least %d: the newest writes are missing; %s",
 			r.source(), r.seen, r.base.MustReach, advice)
 	}
+	if r.base.Alone {
+		r.hard.Commit = min(r.hard.Commit, r.last) // a repair has given up the entries beyond MustReach
+	}
 	if r.raft && r.hard.Replica != 0 && r.hard.Commit > max(r.last, r.base.Index) {
 		return r.gapError(
 			"%s and the log reach index %d, but index %d was committed here: the newest writes are missing; %s",
@@ -332,6 +337,10 @@ func (r *Recovery) SetMissingFile(err error) {
 
 // Raft returns the hard state of the group's replica, and whether there is one.
 func (r *Recovery) Raft() (HardState, bool) { return r.hard, r.raft && r.hard.Replica != 0 }
+
+// NeedsCommits reports whether the group uses Raft, so that its entries wait for a hard state that commits them.
+// Unlike the result of Raft, it is also true if the log has no hard state.
+func (r *Recovery) NeedsCommits() bool { return r.raft }
 
 // Diverged reports whether the log belongs to a different history than the snapshot. Then the caller must
 // write a RecordReset before any other record.

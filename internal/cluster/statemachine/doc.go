@@ -15,8 +15,8 @@
 //
 // In a cluster, package raftgroup orders and commits the entries. It knows nothing of their content, and asks
 // this package through LockGate (gate.go), EntryPacker (packer.go, shared.go) and Classify. Both kinds of
-// groups write the same log records. So a single node's group becomes a Raft group without copying data: the
-// first hard state in the log marks the change.
+// groups write the same log records. So recovery can make a standalone group a Raft group without copying data:
+// the first hard state in the log marks the change.
 //
 // # Applying an entry
 //

@@ -151,7 +151,7 @@ func (in *inspection) readWatermarks() error {
 		in.add(Finding{
 			Severity: SevRepairable, File: path, What: err.Error(),
 			Repair: []string{"move it to " + damagedDir + "/; the next snapshot makes a new one"},
-		}, in.moveAside(path), in.markClustered)
+		}, in.moveAside(path), in.markHadPeers)
 	case err != nil:
 		return err
 	}

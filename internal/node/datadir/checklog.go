@@ -34,17 +34,15 @@ type groupCheck struct {
 	// replica is true if the log says that the node had a replica of the group, even if some records are
 	// missing.
 	replica bool
+	// reconfigured is true if the log has a record that only a group with several replicas writes.
+	reconfigured bool
 }
 
 // id returns the group's number.
 func (g *groupCheck) id() uint32 { return g.loaded.Group }
 
-// lone reports whether the group belongs to a single node: no other node relies on its data, and it has
-// never voted.
-func (g *groupCheck) lone() bool {
-	_, raft := g.recovery.Raft()
-	return g.id() != metaGroup && !raft && !g.replica && g.recovery.Gone() == 0 && !g.loaded.Meta.Raft
-}
+// usesRaft reports whether a partition is or was a Raft group on this node.
+func (g *groupCheck) usesRaft() bool { return g.replica || g.loaded.Meta.Raft }
 
 // group returns the group with a number, or nil if the directory does not have it.
 func (in *inspection) group(id uint32) *groupCheck {
@@ -111,7 +109,7 @@ func (in *inspection) noLog(dir string) {
 	switch {
 	case !in.inUse:
 		in.add(Finding{Severity: Note, File: dir, What: "there is no log yet; a server would create one"})
-	case in.clustered():
+	case in.hadPeers():
 		f.Advice = startAnew
 		in.add(f)
 	default:
@@ -142,7 +140,7 @@ func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
 		Offset:   damage.Offset,
 		What:     "the log is damaged: " + damage.Reason,
 	}
-	if in.clustered() {
+	if in.hadPeers() {
 		f.Advice = startAnew
 		in.add(f)
 		return nil
@@ -161,20 +159,28 @@ func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
 	return nil
 }
 
-// clustered reports whether the node is or was a member of a cluster with other nodes. FLOORS contains
-// this. If FLOORS is damaged, a partition with peers proves it too. The meta group proves nothing, because
-// also a node without peers may have it.
-func (in *inspection) clustered() bool {
-	return in.watermarks.clustered || !in.manifest.Joined.IsZero() ||
-		slices.ContainsFunc(in.groups, func(g *groupCheck) bool {
-			return g.id() != metaGroup && !g.lone()
-		})
+// hadPeers reports whether the node is or was a member of a cluster with other nodes. FLOORS contains
+// this. Without FLOORS, any partition that uses Raft may have had peers. The meta group proves nothing, because
+// also a standalone node has it.
+func (in *inspection) hadPeers() bool {
+	if in.watermarks.clustered || !in.manifest.Joined.IsZero() {
+		return true
+	}
+	return slices.ContainsFunc(in.groups, func(g *groupCheck) bool {
+		return g.id() != metaGroup && (g.reconfigured || (!in.inUse && g.usesRaft()))
+	})
 }
 
-// markClustered is the step after FLOORS was moved aside: it saves the information that the node was a
+// hasVotes reports whether a repair must not give up a part of a group's log, because the log may have votes and
+// acknowledgements on which other nodes rely.
+func (in *inspection) hasVotes(g *groupCheck) bool {
+	return g.id() == metaGroup || (g.usesRaft() && in.hadPeers())
+}
+
+// markHadPeers is the step after FLOORS was moved aside: it saves the information that the node was a
 // member of a cluster.
-func (in *inspection) markClustered(fs vfs.FS) error {
-	if !in.clustered() {
+func (in *inspection) markHadPeers(fs vfs.FS) error {
+	if !in.hadPeers() {
 		return nil
 	}
 	f := watermarks{clustered: true}
@@ -187,15 +193,14 @@ func (in *inspection) mustReach(g *groupCheck) uint64 {
 }
 
 func (in *inspection) startRecovery() {
-	alone := !in.watermarks.clustered && in.manifest.Joined.IsZero() &&
-		!slices.ContainsFunc(in.groups, func(g *groupCheck) bool { return g.id() != metaGroup && g.loaded.Meta.Raft })
+	alone := !in.hadPeers()
 	for _, g := range in.groups {
 		m := &g.loaded.Meta
 		g.recovery = raftgroup.NewRecovery(g.id(), raftgroup.BaseSnapshot{
 			Index:     m.Index,
 			Term:      m.Term,
 			Raft:      m.Raft,
-			Alone:     g.id() == metaGroup && alone,
+			Alone:     alone,
 			Source:    g.loaded.Path,
 			MustReach: in.mustReach(g),
 		})
@@ -253,8 +258,12 @@ func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 	if g.unreadable != nil {
 		return
 	}
-	g.replica = g.replica || r.Type == raftgroup.RecordState || r.Type == raftgroup.RecordReset ||
-		r.Type == raftgroup.RecordFork
+	switch r.Type {
+	case raftgroup.RecordState:
+		g.replica = true
+	case raftgroup.RecordConf, raftgroup.RecordReset, raftgroup.RecordFork, raftgroup.RecordGone:
+		g.replica, g.reconfigured = true, true
+	}
 	if g.damage != nil {
 		g.damage.Add(r)
 	}

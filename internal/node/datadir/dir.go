@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -72,6 +73,8 @@ type Dir struct {
 	mu         sync.Mutex
 	watermarks watermarks // guarded by mu; same content as on disk
 	marked     bool       // guarded by mu; FLOORS exists on disk
+
+	hadPeers atomic.Bool // watermarks.clustered, for callers that must not wait for mu
 }
 
 // Open creates or opens the data directory at path, and locks it until Close. If it returns an error, it
@@ -264,8 +267,7 @@ func (d *Dir) reopen() (err error) {
 	if err := d.fs.SyncDir(d.path); err != nil {
 		return err
 	}
-	d.watermarks, d.marked, err = readWatermarks(d.fs, d.file(watermarksFile))
-	if err != nil {
+	if err := d.readWatermarks(); err != nil {
 		return err
 	}
 	// Both exist since before the manifest, unless an operator has removed an empty directory.
@@ -371,10 +373,10 @@ func (d *Dir) MarkInUse() error {
 	return d.write(d.next())
 }
 
-// MarkClustered durably records that the node is a member of a cluster with other nodes. Call it before
+// MarkHadPeers durably records that the node is a member of a cluster with other nodes. Call it before
 // another node may rely on this one. The mark is permanent. Repair never gives up the log of such a node,
 // because the log contains its votes.
-func (d *Dir) MarkClustered() error {
+func (d *Dir) MarkHadPeers() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.watermarks.clustered {
@@ -385,12 +387,15 @@ func (d *Dir) MarkClustered() error {
 	return d.write(next)
 }
 
-// Clustered reports whether the node was created to join a cluster, or whether MarkClustered was ever
-// called for the directory.
-func (d *Dir) Clustered() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.watermarks.clustered || !d.Joined.IsZero()
+// HadPeers reports whether the node was created to join a cluster, or whether MarkHadPeers was ever
+// called for the directory. It does not wait for the disk.
+func (d *Dir) HadPeers() bool { return d.hadPeers.Load() || !d.Joined.IsZero() }
+
+// readWatermarks reads FLOORS when the directory is opened.
+func (d *Dir) readWatermarks() (err error) {
+	d.watermarks, d.marked, err = readWatermarks(d.fs, d.file(watermarksFile))
+	d.hadPeers.Store(d.watermarks.clustered)
+	return err
 }
 
 // next returns a copy of the low watermarks, to be changed. Requires mu.
@@ -404,6 +409,7 @@ func (d *Dir) write(next watermarks) error {
 		return d.named(err)
 	}
 	d.watermarks, d.marked = next, true
+	d.hadPeers.Store(next.clustered)
 	return nil
 }
 

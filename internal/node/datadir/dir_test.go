@@ -281,12 +281,12 @@ func TestLowWatermark_GoesWithItsReplica(t *testing.T) {
 	d := open(t, fs, want(0, 1))
 	beginLog(t, fs, d)
 	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 10, 7: 3}))
-	check(t, d.MarkClustered())
+	check(t, d.MarkHadPeers())
 	for _, group := range []uint32{7, 7, 5} {
 		check(t, d.DropLowWatermark(group))
 	}
 	want1 := map[uint32]uint64{1: 10}
-	if got := d.LowWatermarks(); !maps.Equal(got, want1) || !d.Clustered() {
+	if got := d.LowWatermarks(); !maps.Equal(got, want1) || !d.HadPeers() {
 		t.Errorf("low watermarks are %v", got)
 	}
 	check(t, d.SetLowWatermarks(map[uint32]uint64{7: 1}))

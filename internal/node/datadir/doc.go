@@ -32,8 +32,8 @@
 //     too, a snapshot proves that there was a log. A cluster node must then start with a new directory and a
 //     new identity. For a single node, [Repair] can restore the data in its snapshots.
 //  6. If a replica of a Raft group may have lost a vote or an acknowledged write, Repair does not change
-//     it: only a new identity is safe. The group of a single node can be repaired, because no other node
-//     relies on it.
+//     it: only a new identity is safe. The groups of a node that never had peers can be repaired, with or
+//     without Raft, because no other node relies on them.
 //  7. [Check], and [Repair] without Apply, change nothing. [Repair] with Apply moves files aside and never
 //     deletes them.
 //
@@ -59,13 +59,13 @@
 // that has joined a cluster has a line "joined" with the time. If 'vega-server recover' has made the
 // directory from the last copy of another cluster, a line "former" has the id of that cluster.
 // FLOORS has the line "clustered yes" after a node that was created as a single node
-// has become a member of a larger cluster ([Dir.MarkClustered]).
+// has become a member of a larger cluster ([Dir.MarkHadPeers]).
 //
 // # Use
 //
 //	d, err := datadir.Open(fs, "vega-data", datadir.Want{Partitions: 64, …}) // creates or opens, and locks
 //	err = d.MarkInUse()        // after opening the log
-//	err = d.MarkClustered()    // before another node relies on this one
+//	err = d.MarkHadPeers()    // before another node relies on this one
 //	err = d.SetLowWatermarks(marks)   // before truncating the log
 //	err = d.Close()
 package datadir

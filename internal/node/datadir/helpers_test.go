@@ -253,7 +253,7 @@ func restart(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 	groups := make([]*raftgroup.Recovery, len(loaded))
 	for i, l := range loaded {
 		groups[i] = raftgroup.NewRecovery(l.Group, raftgroup.BaseSnapshot{
-			Index: l.Meta.Index, Term: l.Meta.Term, Raft: l.Meta.Raft, Alone: l.Group == metaGroup && !d.Clustered(),
+			Index: l.Meta.Index, Term: l.Meta.Term, Raft: l.Meta.Raft, Alone: !d.HadPeers(),
 			Source: l.Path, MustReach: max(l.MustReach, watermarks[l.Group]),
 		})
 	}

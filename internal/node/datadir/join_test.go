@@ -15,7 +15,7 @@ func TestJoin_DirectoryThatJoinsIsItsClustersAndSaysSo(t *testing.T) {
 	w := want(16, 1)
 	w.Cluster = ID{7, 7}
 	d := open(t, fs, w)
-	if d.Cluster != w.Cluster || d.Node == (ID{}) || d.Joined != d.Manifest.Created || d.Joined.IsZero() || !d.Clustered() {
+	if d.Cluster != w.Cluster || d.Node == (ID{}) || d.Joined != d.Manifest.Created || d.Joined.IsZero() || !d.HadPeers() {
 		t.Errorf("created %+v", d.Manifest)
 	}
 	check(t, d.Close())
@@ -28,7 +28,7 @@ func TestJoin_DirectoryThatJoinsIsItsClustersAndSaysSo(t *testing.T) {
 		again := want(0, 2)
 		again.Cluster = cluster
 		e := open(t, fs, again)
-		if e.Manifest != d.Manifest || e.Created || !e.Clustered() {
+		if e.Manifest != d.Manifest || e.Created || !e.HadPeers() {
 			t.Errorf("opened %+v, created %+v", e.Manifest, d.Manifest)
 		}
 		check(t, e.Close())
@@ -43,7 +43,7 @@ func TestJoin_DirectoryThatIsCreatedAloneIsAsItWas(t *testing.T) {
 	if text := string(readAll(t, fs, testDir+"/VEGA")); !strings.HasPrefix(text, "vega-directory 1\n") || strings.Contains(text, "joined") {
 		t.Errorf("the manifest is\n%s", text)
 	}
-	if !d.Joined.IsZero() || d.Clustered() {
+	if !d.Joined.IsZero() || d.HadPeers() {
 		t.Errorf("created %+v", d.Manifest)
 	}
 }
@@ -68,18 +68,18 @@ func TestJoin_ThatANodeIsClusteredStays(t *testing.T) {
 	d := open(t, fs, want(16, 1))
 	beginLog(t, fs, d)
 	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 10}))
-	check(t, d.MarkClustered())
-	check(t, d.MarkClustered())
+	check(t, d.MarkHadPeers())
+	check(t, d.MarkHadPeers())
 	check(t, d.SetLowWatermarks(map[uint32]uint64{0: 5, 1: 12}))
-	check(t, d.MarkClustered())
-	if !d.Clustered() || d.LowWatermarks()[0] != 5 {
-		t.Errorf("clustered %v, low watermarks %v", d.Clustered(), d.LowWatermarks())
+	check(t, d.MarkHadPeers())
+	if !d.HadPeers() || d.LowWatermarks()[0] != 5 {
+		t.Errorf("clustered %v, low watermarks %v", d.HadPeers(), d.LowWatermarks())
 	}
 	check(t, d.Close())
 	d = open(t, fs, want(16, 1))
 	defer d.Close()
-	if !d.Clustered() || d.LowWatermarks()[0] != 5 || d.LowWatermarks()[1] != 12 {
-		t.Errorf("after a restart: clustered %v, low watermarks %v", d.Clustered(), d.LowWatermarks())
+	if !d.HadPeers() || d.LowWatermarks()[0] != 5 || d.LowWatermarks()[1] != 12 {
+		t.Errorf("after a restart: clustered %v, low watermarks %v", d.HadPeers(), d.LowWatermarks())
 	}
 }
 
@@ -89,7 +89,7 @@ func TestJoin_DirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
 		refused bool
 	}{
 		"in use":        {(*Dir).MarkInUse, true},
-		"clustered":     {(*Dir).MarkClustered, true},
+		"clustered":     {(*Dir).MarkHadPeers, true},
 		"some given up": {func(d *Dir) error { return d.SetLowWatermarks(map[uint32]uint64{3: 9}) }, true},
 		// Nor can it be known of an older server's that had not come to a snapshot.
 		"not yet in use": {func(*Dir) error { return nil }, false},

@@ -28,7 +28,7 @@ func (in *inspection) joins() error {
 		case g.unreadable != nil:
 			in.add(Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.id(), What: g.unreadable.Error(),
 				Advice: "use the version of VegaDB that wrote it, or a later one"})
-		case !g.lone():
+		case in.hasVotes(g):
 			in.lost(g, ends)
 		case g.recovery.Gap() != nil:
 			in.gap(g)
@@ -55,7 +55,7 @@ func (in *inspection) state(g *groupCheck) []GroupState {
 		s.Replica = hard.Replica
 		s.Term = hard.Term
 		s.Commit = max(hard.Commit, s.Applied)
-	} else if !g.lone() {
+	} else if r.NeedsCommits() || in.hasVotes(g) {
 		s.Kind = None
 		if r.Gone() == 0 { // its data came as a snapshot, and it has not voted yet
 			s.Kind = Raft
@@ -70,12 +70,12 @@ func (in *inspection) state(g *groupCheck) []GroupState {
 // lost reports that acknowledged writes or votes of a Raft replica are missing.
 func (in *inspection) lost(g *groupCheck, err error) {
 	f := Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.id(), What: err.Error(), Advice: startAnew}
-	if g.damage != nil && in.clustered() {
+	if g.damage != nil && in.hadPeers() {
 		if _, only := g.damage.Lost(); only {
 			f.Advice = letOthersReplace
 		}
 	}
-	if !in.clustered() {
+	if !in.hadPeers() {
 		f.Advice = "restore the missing snapshots or log segments from a copy, if there is one"
 	}
 	in.add(f)

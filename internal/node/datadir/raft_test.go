@@ -71,7 +71,7 @@ func (w *world) snapshotOf(group uint32, index, term uint64, raft bool) {
 func buildRaft(t testing.TB, fs vfs.FS) {
 	w := newWorld(t, fs, 4)
 	check(t, w.dir.MarkInUse())
-	check(t, w.dir.MarkClustered())
+	check(t, w.dir.MarkHadPeers())
 	w.snapshotAt(0, 1, 1)
 	w.record(hard(0, 1, 1, 1, 1))
 	w.record(append(entries(0, 1, 2, 6), hard(0, 1, 1, 1, 5))...)
@@ -294,7 +294,7 @@ func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.
 	fs := newMem(t)
 	w := newWorld(t, fs, 1)
 	check(t, w.dir.MarkInUse())
-	check(t, w.dir.MarkClustered())
+	check(t, w.dir.MarkHadPeers())
 	w.snapshotAt(0, 1, 1)
 	w.record(hard(0, 1, 1, 1, 1))
 	w.record(entries(1, 3, 46, 50)...) // those before are in the snapshot, and gone
@@ -377,7 +377,7 @@ func TestRepair_OfLowWatermarksKeepsThatTheNodeHasPeers(t *testing.T) {
 	}
 	d := open(t, fs, want(4, 1))
 	defer d.Close()
-	if !d.Clustered() {
+	if !d.HadPeers() {
 		t.Error("it is forgotten")
 	}
 }

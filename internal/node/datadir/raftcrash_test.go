@@ -198,7 +198,7 @@ func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 		w.log, err = wal.Open(wal.Options{FS: fs, Dir: w.dir.LogDir(), SegmentBytes: segmentBytes, MaxRecordBytes: 4 << 10},
 			func(wal.Record) error { return nil })
 		check(t, err)
-		check(t, w.dir.MarkClustered())
+		check(t, w.dir.MarkHadPeers())
 		l := &raftLife{w: w, rng: rand.New(rand.NewSource(seed)), cuts: p, group: 2, terms: map[uint64]uint64{}}
 		l.done() // nothing recorded
 		if seed%2 == 0 {

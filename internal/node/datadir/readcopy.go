@@ -21,7 +21,7 @@ func OpenCopy(fs vfs.FS, path string) (*Dir, vfs.FS, error) {
 		err = fmt.Errorf("data directory %s: no data", path)
 	}
 	if err == nil {
-		d.watermarks, d.marked, err = readWatermarks(d.fs, d.file(watermarksFile))
+		err = d.readWatermarks()
 	}
 	if err != nil {
 		lock.Close()

@@ -169,7 +169,7 @@ func cases(t testing.TB) map[string]struct {
 			damage: func(fs vfs.FS) {
 				d, err := Open(fs, testDir, want(4, 1))
 				check(t, err)
-				check(t, d.MarkClustered())
+				check(t, d.MarkHadPeers())
 				check(t, d.Close())
 				remove(t, fs, logFiles(t, fs)...)
 			},

@@ -44,10 +44,8 @@ func (m *Member) handleJoin(ctx context.Context, body []byte) ([]byte, error) {
 				"remove that node from the cluster, and start it with a new, empty data directory",
 			m.Meta.NameOf(op.Node.ID), group)}})
 	}
-	resume := m.Jobs.drain(ctx)
-	defer resume()
 	// From now on, other nodes rely on this node's votes, so its log must not be lost.
-	if err := m.markClustered(ctx); err != nil {
+	if err := m.markHadPeers(ctx); err != nil {
 		return nil, err
 	}
 	result, err := m.Meta.Propose(ctx, &op)
@@ -94,11 +92,11 @@ func (m *Member) checkCanAdmit() error {
 	return m.checkAppended()
 }
 
-// markClustered makes it durable that other nodes rely on this one. Before that, it makes the hard state of
+// markHadPeers makes it durable that other nodes rely on this one. Before that, it makes the hard state of
 // the meta group's replica durable. With the marker but without the hard state, the next start would report
 // a damaged log.
-func (m *Member) markClustered(ctx context.Context) error {
-	if m.Dir.Clustered() {
+func (m *Member) markHadPeers(ctx context.Context) error {
+	if m.Dir.HadPeers() {
 		return nil
 	}
 	if err := m.checkAppended(); err != nil {
@@ -107,7 +105,7 @@ func (m *Member) markClustered(ctx context.Context) error {
 	if err := m.SyncLog(ctx); err != nil {
 		return err
 	}
-	return m.Dir.MarkClustered()
+	return m.Dir.MarkHadPeers()
 }
 
 // checkAppended returns wal.ErrNoSpace if records of the groups wait for space in the log.

@@ -28,7 +28,7 @@ type claim struct {
 
 // WrongCluster is transport.Options.WrongCluster: a peer expects a node of another cluster here.
 func (m *Member) WrongCluster(other, expected ring.NodeID) {
-	if m.Clustered() || other == m.Dir.Former {
+	if m.Dir.HadPeers() || other == m.Dir.Former {
 		return // the node has peers of its own, or was recovered from the last copy of that cluster
 	}
 	m.claim.Store(&claim{cluster: other, node: expected, at: m.Peers.NowMs()})
@@ -54,7 +54,7 @@ func (m *Member) claimReason() string {
 // expireClaim lets the node accept clients when no other cluster expects its node here any more.
 func (m *Member) expireClaim() {
 	if m.Own.AddressClaimed() &&
-		(m.Clustered() || m.Peers.NowMs()-m.claim.Load().at > claimDuration.Milliseconds()) {
+		(m.Dir.HadPeers() || m.Peers.NowMs()-m.claim.Load().at > claimDuration.Milliseconds()) {
 		m.Own.SetAddressClaimed(false)
 		m.Logger.Info("no other cluster claims this node's peer address any more: it takes writes")
 	}

@@ -63,7 +63,7 @@ func (m *Member) Detached() string {
 	if why := m.claimReason(); why != "" {
 		return why
 	}
-	if !m.Clustered() {
+	if !m.Dir.HadPeers() {
 		return ""
 	}
 	if view := m.Meta.View(); m.removed.Load() || view != nil && view.Tombstoned(m.Network.Self()) {

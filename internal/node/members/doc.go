@@ -8,7 +8,6 @@
 //	Controller       on the leader of the meta group: marks nodes as down or up, and changes the placement, as
 //	                 meta.Plan proposes. Package replicas then moves the replicas
 //	TopologyCache    the nodes, replicas and leaders, for clients
-//	StandaloneJobs   the scripts that must end before a single node admits its first peer
 //
 // A node starts in this order:
 //

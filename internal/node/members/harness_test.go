@@ -67,14 +67,14 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 	began, yes, no := time.Now(), func() bool { return true }, func() bool { return false }
 	c := Config{
 		Dir: dir, Loop: raftgroup.NewLoop(raftgroup.Options{}), Peers: peers.NewStates(), Own: new(peers.Own),
-		Leaders: peers.NewLeaders(dir.Node, 2), Jobs: &StandaloneJobs{Clustered: no}, Logger: discard, Seeds: seeds,
-		Clustered: dir.Clustered, SyncLog: func(context.Context) error { return nil },
-		Clock: func() time.Duration { return time.Since(began) },
+		Leaders: peers.NewLeaders(dir.Node, 2), Logger: discard, Seeds: seeds,
+		SyncLog: func(context.Context) error { return nil },
+		Clock:   func() time.Duration { return time.Since(began) },
 	}
 	c.Meta = metagroup.New(c.Loop, rand.Reader, nowMs)
 	c.Network = peers.NewNetwork(meta.Describe{ID: dir.Node, Boot: 1, Addr: "client-" + addr, Capacity: 1}, c.Meta, c.Peers, yes, no)
 	c.Gossip = peers.NewGossip(peers.GossipConfig{
-		Network: c.Network, Loop: c.Loop, Leaders: c.Leaders, Own: c.Own, Standalone: func(*meta.State) []uint32 { return nil },
+		Network: c.Network, Loop: c.Loop, Leaders: c.Leaders, Own: c.Own,
 	})
 	m := New(c)
 	err = c.Network.Listen(transport.Options{Cluster: dir.Cluster, Listen: addr, Network: bubble.Network(t), Logger: discard})

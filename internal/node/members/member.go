@@ -23,14 +23,10 @@ type Config struct {
 	Peers   *peers.States
 	Leaders *peers.Leaders
 	Own     *peers.Own
-	// Jobs is drained before the node admits its first peer.
-	Jobs   *StandaloneJobs
-	Clock  timeutil.AlignedClock
-	Logger *slog.Logger
+	Clock   timeutil.AlignedClock
+	Logger  *slog.Logger
 
 	Seeds []string // the peer addresses of --join
-	// Clustered reports whether the node has, or once had, peers.
-	Clustered func() bool
 	// SyncLog makes everything durable that was appended to the node's log.
 	SyncLog func(context.Context) error
 }

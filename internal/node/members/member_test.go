@@ -5,7 +5,6 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -69,7 +68,7 @@ func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 		if reply, err := askToJoin(t, joiner, joiner.Network.Describe()); err != nil || reply == nil || len(reply.Peers) != 2 {
 			t.Fatalf("%+v, %v", reply, err)
 		}
-		if !founder.Dir.Clustered() {
+		if !founder.Dir.HadPeers() {
 			t.Error("it is not noted that others rely on the founder")
 		}
 	})
@@ -119,22 +118,6 @@ func TestClaim_NodeRefusesWritesUntilNobodyHasClaimedItsAddressForAWhile(t *test
 		time.Sleep(time.Millisecond)
 		if m.expireClaim(); m.Own.AddressClaimed() || m.Detached() != "" {
 			t.Errorf("afterwards: %q", m.Detached())
-		}
-	})
-}
-
-func TestStandaloneJobs_FirstPeerWaitsForRunningJobsAndStopsNewOnes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		jobs := StandaloneJobs{Clustered: func() bool { return false }}
-		began := time.Now()
-		jobs.Begin()
-		time.AfterFunc(time.Second, jobs.End)
-		resume := jobs.drain(t.Context())
-		if waited := time.Since(began); waited < time.Second || waited >= drainTimeout || jobs.Begin() {
-			t.Errorf("it has waited for %v, or a job has begun", waited)
-		}
-		if resume(); !jobs.Begin() {
-			t.Error("no job begins after the join has failed")
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
@@ -20,6 +21,7 @@ type TopologyCache struct {
 	meta       *metagroup.Replica
 	leaders    *peers.Leaders
 	partitions *partition.Set
+	dir        *datadir.Dir // nil without a disk; then the meta group has no state
 
 	changes   atomic.Uint64
 	listeners []func()
@@ -30,8 +32,10 @@ type TopologyCache struct {
 }
 
 // NewTopologyCache returns the topology of a node. Its meta group may have no state.
-func NewTopologyCache(clusterID string, m *metagroup.Replica, l *peers.Leaders, set *partition.Set) *TopologyCache {
-	return &TopologyCache{clusterID: clusterID, meta: m, leaders: l, partitions: set}
+func NewTopologyCache(
+	clusterID string, m *metagroup.Replica, l *peers.Leaders, set *partition.Set, dir *datadir.Dir,
+) *TopologyCache {
+	return &TopologyCache{clusterID: clusterID, meta: m, leaders: l, partitions: set, dir: dir}
 }
 
 // OnTopology adds a function that is called after each change of the topology, on a goroutine of the node.
@@ -77,10 +81,12 @@ func (c *TopologyCache) build() *wire.Topology {
 	if view != nil {
 		t.Epoch = view.Epoch
 	}
-	if view != nil && c.partitions.Clustered() {
+	if view != nil && c.dir.HadPeers() {
 		c.addMembers(t, view)
 		return t
 	}
+	// A node that has always been alone announces no address. Clients keep the one that they have dialed, which
+	// also works behind a port mapping.
 	t.Nodes = []wire.TopologyNode{{ID: c.leaders.Self().String()}}
 	for p := range t.Partitions {
 		t.Partitions[p].Replicas = []uint16{0}
@@ -111,8 +117,6 @@ func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 			if i, ok := at[leader]; ok {
 				part.Leader, part.Term = i, term
 			}
-		} else if c.partitions.OfGroup(group).IsStandalone() {
-			part.Leader = at[c.leaders.Self()]
 		}
 		pl := view.Group(uint64(group))
 		if pl == nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -27,13 +28,16 @@ func newPartitions(t *testing.T) *partition.Set {
 func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		founder, joiner := startPair(t)
-		c, told := NewTopologyCache("", founder.Meta, founder.Leaders, newPartitions(t)), 0
+		dir := listen(t, "127.0.0.1:0", ring.NodeID{}).Dir // has had no peers
+		c, told := NewTopologyCache("", founder.Meta, founder.Leaders, newPartitions(t), dir), 0
 		c.OnTopology(func() { told++ })
 		alone, first := c.Topology()
 		if len(alone.Nodes) != 1 || alone.Nodes[0].Address != "" {
-			t.Errorf("before the node is clustered: %+v", alone)
+			t.Errorf("before the node has had peers: %+v", alone)
 		}
-		c.partitions.SetClustered()
+		if err := dir.MarkHadPeers(); err != nil {
+			t.Fatal(err)
+		}
 		c.leaders.Set(partition.GroupID(0), 7, joiner.Network.Self())
 		if cached, _ := c.Topology(); cached != alone {
 			t.Error("the topology is not cached")

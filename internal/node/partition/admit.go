@@ -1,8 +1,6 @@
 package partition
 
 import (
-	"errors"
-
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
@@ -13,23 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// writeKind says what the caller of admit is going to do with the parts.
-type writeKind uint8
-
-const (
-	// plainWrite is appended to the log, and then applied.
-	plainWrite writeKind = iota
-	// sideloadedWrite takes large values from files of this node, which no other replica has (sideloads.go).
-	sideloadedWrite
-	// inPlaceWrite changes the tables of a single node before it is logged (inplace.go). admit sees it twice:
-	// without an entry before the change, and with its entry afterwards. The caller holds stripes, so admit must
-	// not read the tables.
-	inPlaceWrite
-)
-
-// admit decides whether a write may enter the log. Every write passes it, on a single node and in a cluster, also
-// on the shortcuts. So a new limit of a node or a partition goes here. After an error, no part was executed.
-// wal.ErrBusy is backpressure: the caller tries again soon.
+// This file decides whether a write may enter the log. Every write passes the method admit of its sequencer, also on
+// the shortcuts. So a new limit of a node or a partition goes here: into admitWriter if it holds in both modes.
+// After an error, nothing was executed. wal.ErrBusy is backpressure: the caller tries again soon.
 //
 // A refusal stands elsewhere only if it needs something that admit cannot know. In the order of a write's way:
 //
@@ -38,118 +22,116 @@ const (
 //	engine/optimistic        needs a job's commands as they run: the same rights and sizes (workspace.admit), and
 //	                         the memory for the job's copies and for its stored reply
 //	sideloads.go             disk space for a large value, whose file is written before the partitions are locked
-//	wal.Log.Append           on a single node: the log's queue, disk and record size, which all partitions share.
-//	                         Only the log's own lock makes the check and the append one step
+//	wal.Log.Append           on a standalone node: the log's queue, disk and record size, which all partitions
+//	                         share. Only the log's own lock makes the check and the append one step
 //	raftgroup                what has changed while the proposal waited for the loop: the leader and a
 //	                         transaction's locks (propose.go), and disk space (full_disk.go, which calls NoSpace)
 //	statemachine/apply.go    depends on earlier entries of the log, so all replicas must decide alike: see refuse
 //
-// The caller has called lockForWrite for all partitions. So CloseTables cannot remove a table during an admitted write.
-func (w *Writer) admit(parts []Part, kind writeKind) error {
-	s, c := w.set, &w.set.c
-	switch {
-	case !s.Ready():
+// The caller holds the locks that order the writes of all partitions involved. So CloseTables cannot remove a
+// table during an admitted write.
+
+// admitWriter has the rules of both modes about who may write: nobody on a node that is starting or closing, only
+// the source on a standby, and only the owner during a WriteLock. writes has the ops of the part.
+func (s *Set) admitWriter(part *Part, writes []byte) error {
+	if !s.Ready() {
 		return wal.ErrClosed
-	case c.Own.AddressClaimed():
-		return ErrAddressClaimed
 	}
-	var growth command.Growth // of the standalone partitions
-	for i := range parts {
-		part := &parts[i]
-		p, writes := part.Partition, part.Entry
-		message, _ := part.Sink.(*messageWaiter) // nil unless Participate is the caller
-		if message != nil {
-			writes = message.writes
-		}
-
-		// The rules from here to the check of the mode hold for standalone and replicated partitions alike.
-
-		// Only a single node can do the following. The caller has planned its write before the first peer joined,
-		// and must plan again.
-		if s.Clustered() &&
-			(kind != plainWrite || len(parts) > 1 || part.Standalone || part.Sink != nil && !part.Sink.Later()) {
-			return ErrClustered
-		}
-
-		// Who may write? A standby takes only replayed writes, and a WriteLock only those of its owner.
-		inPlace := kind == inPlaceWrite
-		if i == 0 && (c.Standby.On() || part.Replayed) && (inPlace || isClientWrite(writes, part.Sink)) {
-			if err := c.Standby.Admit(part.Replayed); err != nil {
-				return err
-			}
-		}
-		switch {
-		case message != nil && message.aheadMs > monoclock.Tolerance:
-			return ErrClockBehind
-		case message != nil && p.IsStandalone():
-			return ErrJoining // the partition is about to become a Raft group
-		case part.WriteLock != nil && !part.WriteLock.protects(p):
-			return ErrCheckFailed
-		case inPlace && writes == nil && (p.writeLock != nil || s.Limiter.UnderPressure()):
-			// The request may turn out to write, and to need memory. It may also only read, so it must not set
-			// WriteLock.Wanted.
-			return errNotInPlace
-		case part.WriteLock != p.writeLock && !part.Internal:
-			return p.writeLock.refuseWrite()
-		}
-
-		// A standalone partition only needs memory. The log itself refuses a record that it has no space for.
-		mode := p.Mode()
-		if mode == ModeStandalone {
-			if !inPlace && p.admission.NeedsEstimate(writes, len(parts)) {
-				p.admission.Estimate(&growth, p.Table, writes)
-			}
-			continue
-		}
-
-		// A Raft group needs its leader, and space in the queue.
-		pendingBytes := s.raftLoop.PendingBytes()
-		switch {
-		case mode == ModeConverting && c.Own.HasFlag(peers.DiskFull):
-			w.noSpace.Add(1)
-			return wal.ErrNoSpace
-		case mode == ModeConverting:
-			return ErrJoining
-		case !p.raft.Leads() && !p.transferringLeadership():
-			return s.Reader.Leader(p)
-		case message != nil && message.unlimited: // it ends a transaction, and so frees locked keys
-			continue
-		case pendingBytes >= 2*c.QueueBytes:
-			return w.queueFull("the writes that wait for a majority have filled twice log-queue-bytes; " +
-				"try again, and check the nodes' disks and network")
-		case s.raftLoop.LogBytes() > c.QueueBytes+c.KeepBytes:
-			return w.queueFull("the Raft logs in memory exceed their share by log-queue-bytes; " +
-				"try again, and look for a node that lags in vega-client cluster status")
-		case pendingBytes >= c.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):
-			// A partition that makes no progress leaves the rest of the queue to the others.
-			return w.queueFull("the partition makes no progress, and half of log-queue-bytes is in use; " +
-				"try again, and see vega-client cluster status")
-		case w.tooLarge(writes):
-			return wal.ErrTooLarge
-		case writes == nil:
-			p.admitted = memory.Reservation{}
-			continue
-		}
-
-		// Its replicas need disk space and memory.
-		err := w.spaceFor(p)
-		if err == nil {
-			p.admitted, err = p.admission.AdmitProposal(p.Table, writes)
-		}
-		if err != nil {
+	standby := s.c.Standby
+	if (standby.On() || part.Replayed) && isClientWrite(writes, part.Sink) {
+		if err := standby.Admit(part.Replayed); err != nil {
 			return err
 		}
 	}
-	return s.Limiter.Admit(growth)
+	switch p := part.Partition; {
+	case part.WriteLock != nil && !part.WriteLock.protects(p):
+		return ErrCheckFailed
+	case part.WriteLock != p.writeLock && !part.Internal:
+		return p.writeLock.refuseWrite()
+	}
+	return nil
 }
 
-// errNotInPlace reaches no client: LockStandalone only reports a refusal, and its caller then uses Submit.
-var errNotInPlace = errors.New("the write cannot be executed in place")
+// admit checks a write on a standalone node, which only needs memory. The log itself refuses a record that it
+// has no space for.
+func (w standaloneWriter) admit(parts []Part) error {
+	var growth command.Growth
+	for i := range parts {
+		p, entry := parts[i].Partition, parts[i].Entry
+		if err := w.set.admitWriter(&parts[i], entry); err != nil {
+			return err
+		}
+		if p.admission.NeedsEstimate(entry, len(parts)) {
+			p.admission.Estimate(&growth, p.Table, entry)
+		}
+	}
+	return w.set.Limiter.Admit(growth)
+}
 
-// queueFull counts a write that a Raft group has no space for, and returns its error.
-func (w *Writer) queueFull(cause wal.BusyError) error {
-	w.busy.Add(1)
-	return cause
+// admitsInPlace reports whether a request may change a table before it is logged (inplace.go). The request may turn
+// out to write, and to need memory. It may also only read, so it must not set WriteLock.Wanted. If the answer is no,
+// the request takes the plain path, which gives the reason.
+func (w standaloneWriter) admitsInPlace(p *Partition) bool {
+	s := w.set
+	return s.Ready() && !s.c.Standby.On() && p.writeLock == nil && !s.Limiter.UnderPressure()
+}
+
+// admit checks a write to a Raft group, which needs its leader, space in the queue, and disk space and memory
+// on its replicas.
+func (w raftWriter) admit(part *Part) (err error) {
+	s, p := w.set, part.Partition
+	writes := part.Entry
+	message, _ := part.Sink.(*messageWaiter) // nil unless Participate is the caller
+	if message != nil {
+		writes = message.writes
+	}
+	if err := s.admitWriter(part, writes); err != nil {
+		return err
+	}
+	switch {
+	case s.c.Own.AddressClaimed():
+		return ErrAddressClaimed
+	case message != nil && message.aheadMs > monoclock.Tolerance:
+		return ErrClockBehind
+	case !p.raft.Leads() && !p.transferringLeadership():
+		return s.Reader.Leader(p)
+	case message != nil && message.unlimited: // it ends a transaction, and so frees locked keys
+		return nil
+	}
+	if err := w.queueSpaceFor(p); err != nil {
+		s.Writer.busy.Add(1)
+		return err
+	}
+	if w.tooLarge(writes) {
+		return wal.ErrTooLarge
+	}
+	p.admitted = memory.Reservation{}
+	if writes == nil {
+		return nil
+	}
+	if err := s.Writer.spaceFor(p); err != nil {
+		return err
+	}
+	p.admitted, err = p.admission.AdmitProposal(p.Table, writes)
+	return err
+}
+
+// queueSpaceFor returns a wal.BusyError if too many bytes wait for a majority or for slow followers.
+func (w raftWriter) queueSpaceFor(p *Partition) error {
+	c, loop := &w.set.c, w.set.raftLoop
+	switch pendingBytes := loop.PendingBytes(); {
+	case pendingBytes >= 2*c.QueueBytes:
+		return wal.BusyError("the writes that wait for a majority have filled twice log-queue-bytes; " +
+			"try again, and check the nodes' disks and network")
+	case loop.LogBytes() > c.QueueBytes+c.KeepBytes:
+		return wal.BusyError("the Raft logs in memory exceed their share by log-queue-bytes; " +
+			"try again, and look for a node that lags in vega-client cluster status")
+	case pendingBytes >= c.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):
+		// A partition that makes no progress leaves the rest of the queue to the others.
+		return wal.BusyError("the partition makes no progress, and half of log-queue-bytes is in use; " +
+			"try again, and see vega-client cluster status")
+	}
+	return nil
 }
 
 // isClientWrite reports whether an entry changes keys for a client. Three kinds of entries do not. The node's own
@@ -163,7 +145,7 @@ func isClientWrite(writes []byte, sink Waiter) bool {
 
 // tooLarge reports whether an entry exceeds MaxRecordBytes. Stored replies may add as much again,
 // because a script can both write and return a value of the largest size.
-func (w *Writer) tooLarge(entry []byte) bool {
+func (w raftWriter) tooLarge(entry []byte) bool {
 	size, limit := int64(len(entry)), w.set.c.MaxRecordBytes
 	if size <= limit || limit <= 0 {
 		return false
@@ -201,6 +183,3 @@ func (w *Writer) NoSpace(group uint32, lacks bool) error {
 	}
 	return err
 }
-
-// Refused returns how many writes to Raft groups were refused because the queue was full, and because disks were.
-func (w *Writer) Refused() (busy, noSpace uint64) { return w.busy.Load(), w.noSpace.Load() }

@@ -7,15 +7,15 @@
 //	pos, err := set.Writer.Submit(p, set.Now(), entry, waiter) // a write
 //	grant, err := set.Reader.BeginRead(p, level, 0, waiter)    // a read barrier; then read p.Table
 //
-// A Partition joins a table (package store) with its state machine (package statemachine). Its Mode says who
-// orders the writes: a lock on a standalone node, and a Raft group (package raftgroup) in a cluster. Other
+// A Partition joins a table (package store) with its state machine (package statemachine). Config.Raft says who
+// orders the writes of all partitions: a Raft group (package raftgroup), or on a standalone node a lock. Other
 // packages decide which replicas a node has, and when they are split, saved or replaced.
 //
 // # A replicated write
 //
-//  1. The client's goroutine calls Writer.Submit (submit.go). It takes Partition.proposing, and calls admit, the
-//     one function that decides whether a write may enter the log. A new limit goes there (admit.go).
-//  2. Writer.propose gives the entry its timestamp, and puts it into the inbox of the Raft loop. Submit returns.
+//  1. The client's goroutine calls raftWriter.Submit (propose.go). It takes Partition.proposing, and calls admit,
+//     which decides whether the write may enter the log. A new limit goes there (admit.go).
+//  2. raftWriter.propose gives the entry its timestamp, and puts it into the inbox of the Raft loop. Submit returns.
 //  3. The loop appends the entry to the log, and sends it to the followers. It is committed when a majority of the
 //     replicas has stored it as durably as the fsync policy requires.
 //  4. On each replica, the loop calls machine.Apply (apply.go), which takes Partition.mu and changes the table.
@@ -28,7 +28,7 @@
 //
 // # A standalone write
 //
-// On a single node, Submit takes Partition.mu, calls admit, appends the entry to the log, and applies it at once
+// standaloneWriter.Submit takes Partition.mu, calls admit, appends the entry to the log, and applies it immediately
 // (standalone.go). That takes microseconds. Making the log safe takes longer, so only the reply waits for it:
 //
 //	pos, err := writer.Submit(p, now, entry, sink)  // applied; sink has the results
@@ -82,7 +82,6 @@
 //     until the log is durable. In a Raft group, an entry is applied only when it is durable on a majority.
 //   - The position of an entry is stored before the entry is applied. So no reader can find an entry and
 //     treat it as safe.
-//   - A partition gets peers only when all of its entries are safe in the log (start.go).
 //   - An entry that failed to be written or applied is never acknowledged. Such an error is fatal.
 //   - Set.Now is the time for timestamps, expiry times and reads. It never goes back, and is never before a
 //     timestamp that was applied here, unless a clock was wrong (package monoclock).

@@ -64,7 +64,7 @@ func (s *Set) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 		return 0, false
 	}
 	for _, o := range outcomes {
-		if o.later.Load() {
+		if !o.p.IsStandalone() {
 			o.await()
 		}
 		deleted += o.evicted.Load()
@@ -79,7 +79,6 @@ type evictOutcome struct {
 	done    chan struct{}
 	evicted atomic.Int64
 	applied atomic.Bool
-	later   atomic.Bool // the node has called Later, so it will call Done or Failed
 }
 
 // await waits until the entry is applied or has failed, but not behind a long entry or a lock:
@@ -100,11 +99,6 @@ func (o *evictOutcome) await() {
 func (o *evictOutcome) Result(_ int, r *command.Result) {
 	o.evicted.Add(r.Int)
 	o.applied.Store(true)
-}
-
-func (o *evictOutcome) Later() bool {
-	o.later.Store(true)
-	return true
 }
 
 func (o *evictOutcome) Done()        { close(o.done) }

@@ -14,7 +14,7 @@ import (
 //	p.UnlockStandalone()
 
 // LockStandalone locks a partition of a single node against all other writes, and returns the index of its
-// next log entry. If wait is false, it does not wait for the lock. ok is false if the lock is busy, if admit
+// next log entry. If wait is false, it does not wait for the lock. ok is false if the lock is busy, if admitsInPlace
 // refuses, or if Submit would have to write an entry of its own first. The caller must use Submit then.
 func (w *Writer) LockStandalone(p *Partition, now int64, wait bool) (index uint64, ok bool) {
 	switch {
@@ -25,9 +25,7 @@ func (w *Writer) LockStandalone(p *Partition, now int64, wait bool) (index uint6
 	case !p.mu.TryLock():
 		return 0, false
 	}
-	// The mode may have changed meanwhile, and p.mu orders the writes of a standalone partition only.
-	if p.Mode() != ModeStandalone || w.admit([]Part{{Partition: p}}, inPlaceWrite) != nil ||
-		p.group.LogTime().Ahead(now) || p.needsTimeline() {
+	if !(standaloneWriter{w.set}).admitsInPlace(p) || p.group.LogTime().Ahead(now) || p.needsTimeline() {
 		p.mu.Unlock()
 		return 0, false
 	}
@@ -53,13 +51,18 @@ func (p *Partition) MayStoreReply(id command.Session, bytes int, now int64) bool
 // SubmitApplied is SubmitAll for entries whose ops the caller has executed already. It has called
 // LockStandalone for each part. After an error the log has none of them, and the caller must undo the ops.
 func (w *Writer) SubmitApplied(now int64, parts []Part) (pos uint64, err error) {
-	if err := w.admit(parts, inPlaceWrite); err != nil {
+	for i := range parts {
+		if err := w.set.admitWriter(&parts[i], nil); err != nil {
+			return 0, err
+		}
+	}
+	if err := w.set.c.Standby.Admit(false); err != nil {
 		return 0, err
 	}
 	for i := range parts {
 		parts[i].Partition.prepare(now, parts[i].Entry)
 	}
-	pos, err = w.appendAll(parts)
+	pos, err = standaloneWriter{w.set}.appendAll(parts)
 	for i := 0; i < len(parts) && err == nil; i++ {
 		p := parts[i].Partition
 		p.group.SetApplied(true)

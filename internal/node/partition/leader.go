@@ -8,7 +8,7 @@ func (r *Reader) Leads(p *Partition) bool { return p.Leads() }
 // HasReplica reports whether this node has a readable replica of p.
 func (r *Reader) HasReplica(p *Partition) bool {
 	mode := p.Mode()
-	return mode <= ModeConverting || mode == ModeRaft && p.raft.Readable()
+	return mode == ModeStandalone || (mode == ModeRaft && p.raft.Readable())
 }
 
 // Leader returns nil if this node leads p. Otherwise it returns a *NotLeaderError with the leader's

@@ -31,8 +31,7 @@ func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done 
 	now := w.set.Now()
 	prepare, prepares := m.(*txn.Prepare)
 	message := &messageWaiter{done: done, unlimited: !prepares}
-	parts := []Part{{Partition: p, Entry: command.AppendTransaction(command.Begin(nil), m.Append(nil)), Sink: message}}
-	part := &parts[0]
+	part := &Part{Partition: p, Entry: command.AppendTransaction(command.Begin(nil), m.Append(nil)), Sink: message}
 	if prepares {
 		part.WriteLock = lock
 	} else {
@@ -47,13 +46,7 @@ func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done 
 		part.Replayed = body.Time == standby.ReplayTime
 		now = max(now, body.Time) // the checks must not find a key alive that has expired for the jobs
 	}
-
-	defer p.lockForWrite().Unlock()
-	if err := w.admit(parts, plainWrite); err != nil {
-		return err
-	}
-	message.writes = nil // they belong to the caller, and may be large
-	return w.propose(part, now, true)
+	return raftWriter{w.set}.submit(part, now, true)
 }
 
 // messageWaiter is the Waiter of Participate.
@@ -73,9 +66,6 @@ type messageWaiter struct {
 
 // Result decodes the answer.
 func (w *messageWaiter) Result(_ int, r *command.Result) { w.answer, w.err = txn.DecodeAnswer(r.Bytes) }
-
-// Later returns true, because a message can wait.
-func (w *messageWaiter) Later() bool { return true }
 
 // Done passes the answer on.
 func (w *messageWaiter) Done() { w.done(w.answer, w.err) }

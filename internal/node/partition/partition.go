@@ -62,11 +62,10 @@ func GroupID(number int) uint32 { return uint32(number) + 1 }
 // Mode determines how the writes of a partition are ordered.
 type Mode int32
 
-// A node begins with standalone partitions. When the first other node joins, they become Raft groups one by
-// one, and never change back.
+// The partitions of a standalone node never change their mode. Those of a node with a peer address move between the
+// other three.
 const (
-	ModeStandalone Mode = iota // on a single node, without Raft
-	ModeConverting             // changing to Raft; new writes wait until all earlier ones are safe in the log
+	ModeStandalone Mode = iota // without Raft
 	ModeRaft                   // a replica of a Raft group
 	ModeAbsent                 // this node has no replica, or only a damaged one
 	ModeForming                // this node is making its replica from another partition, which was split
@@ -75,24 +74,21 @@ const (
 // Mode returns the present mode.
 func (p *Partition) Mode() Mode { return Mode(p.mode.Load()) }
 
-// SetMode changes the mode. Use BeginConversion and StartRaft for the way from standalone to Raft.
+// SetMode changes the mode. Use StartRaft for ModeRaft.
 func (p *Partition) SetMode(mode Mode) {
 	p.mode.Store(int32(mode))
 	p.set.modeChanged.Store(true)
 }
 
-// IsStandalone reports whether p has not become a Raft group yet.
-func (p *Partition) IsStandalone() bool { return p.Mode() <= ModeConverting }
+// IsStandalone reports whether p has data, and no Raft group.
+func (p *Partition) IsStandalone() bool { return p.Mode() == ModeStandalone }
 
 // lockForWrite takes the lock that orders the partition's writes, and returns it: mu without Raft, and
-// proposing otherwise. A partition never returns to a mode without Raft.
+// proposing otherwise.
 func (p *Partition) lockForWrite() *sync.Mutex {
 	if p.IsStandalone() {
 		p.mu.Lock()
-		if p.IsStandalone() {
-			return &p.mu
-		}
-		p.mu.Unlock()
+		return &p.mu
 	}
 	p.proposing.Lock()
 	return &p.proposing
@@ -123,7 +119,7 @@ func (p *Partition) Raft() *RaftState { return &p.raft }
 // Leads reports whether this node leads p, so that it executes p's writes and linearizable reads.
 func (p *Partition) Leads() bool {
 	mode := p.Mode()
-	return mode <= ModeConverting || mode == ModeRaft && p.raft.Leads()
+	return mode == ModeStandalone || (mode == ModeRaft && p.raft.Leads())
 }
 
 // transferringLeadership reports whether this node has just transferred the leadership of p, and

@@ -56,7 +56,7 @@ func (r *Reader) BeginRead(p *Partition, level wire.Consistency, arg uint64, w R
 		level = wire.Linearizable
 	}
 	grant, err := ReadGrant{Level: wire.Linearizable}, error(nil) // single node: every applied write is visible
-	if p.Mode() > ModeConverting {
+	if !p.IsStandalone() {
 		grant, err = r.beginRead(p, level, arg, w)
 	}
 	if w != nil && err == nil {
@@ -174,7 +174,7 @@ func AwaitGrant(
 }
 
 // Complete returns an index up to which all entries are in p's table. Unlike Applied, it is never too
-// high. The node is Clustered.
+// high. p must be a Raft replica.
 func (p *Partition) Complete() uint64 { return p.raft.Applied() }
 
 // BoundRemovals gives the table of a leader what it needs for store.Stripe.HighestRemoved.

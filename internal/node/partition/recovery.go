@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// The methods of this file take no lock. They are for recovery, while no other goroutine uses the partition.
+// The methods of this file take no lock. They are for recovery, to which the partitions belong until
+// Set.SetReady publishes them.
 
 // RecoveredSplits are the splits that recovery has found in the log. They go on when the Raft groups run.
 type RecoveredSplits struct {

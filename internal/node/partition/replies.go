@@ -14,7 +14,7 @@ func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, is
 	p.mu.Lock() // once for both lookups: each script of a session comes here
 	defer p.mu.Unlock()
 	r, isNew = p.group.OutcomeAt(id, 0)
-	if isNew && !w.set.Clustered() { // a refused entry does not reach the log, so it does not advance its time
+	if isNew && p.IsStandalone() { // a refused entry does not reach the log, so it does not advance its time
 		r, isNew = p.group.OutcomeAt(id, w.set.Now())
 	}
 	r.Bytes = bytes.Clone(r.Bytes)

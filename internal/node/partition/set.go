@@ -32,6 +32,10 @@ type Config struct {
 	Clock    *monoclock.Clock
 	Standby  *standby.State
 
+	// Raft is set on a node with a peer address. Its partitions are Raft groups, also while it is their only voter.
+	// Otherwise the node is standalone.
+	Raft bool
+
 	// Founding is the number of partitions with which the cluster began. MaxPartitions is the most that
 	// splits can lead to.
 	Founding, MaxPartitions int
@@ -83,15 +87,18 @@ type Set struct {
 	raftLoop    *raftgroup.Loop    // nil: the node cannot have peers
 	changeLog   *recorder.Recorder // nil: the node keeps no change log
 
-	ready, clustered, modeChanged atomic.Bool
+	ready, modeChanged atomic.Bool
 }
 
-// NewSet returns empty partitions, of which the founding ones are open and standalone. It starts no goroutine.
-// Writes are refused until SetReady is called.
+// NewSet returns empty partitions, of which the founding ones are open. With Config.Raft, they are absent until
+// StartRaft. NewSet starts no goroutine. Writes are refused until SetReady is called.
 func NewSet(c Config) *Set {
 	s := &Set{c: c, unused: store.New(store.Options{Stripes: 1})}
 	s.Log = &Log{persistent: c.Persistent, policy: c.Policy, fatal: c.Fatal}
-	s.Writer = &Writer{set: s}
+	s.Writer = &Writer{sequencer: standaloneWriter{s}, set: s}
+	if c.Raft {
+		s.Writer.sequencer = raftWriter{s}
+	}
 	s.Reader = &Reader{s}
 	s.Limiter = memory.New(c.Memory, s, s, c.Peers, c.View)
 	s.Limiter.Clients.Tick(c.Founding, c.Founding)
@@ -104,7 +111,8 @@ func NewSet(c Config) *Set {
 		p.clients = s.Limiter.Clients.NewAccount(p)
 		if i < c.Founding {
 			p.Open()
-		} else {
+		}
+		if c.Raft || i >= c.Founding {
 			p.SetMode(ModeAbsent)
 		}
 		p.raft.init(nowMs, func() bool { return c.Leaders.NoOther(GroupID(i)) })
@@ -122,18 +130,16 @@ func (s *Set) SetLoop(loop *raftgroup.Loop) {
 // SetRecorder makes the partitions record their changes. Call it before the first entry is applied.
 func (s *Set) SetRecorder(r *recorder.Recorder) { s.changeLog = r }
 
-// SetReady lets the partitions accept writes after recovery, or refuse them again before CloseTables.
+// SetReady publishes the tables that recovery has built, and lets the partitions accept writes. With false, they
+// refuse writes again before CloseTables.
 func (s *Set) SetReady(ready bool) { s.ready.Store(ready) }
 
 // Ready reports whether recovery has ended, and the node is not closing.
 func (s *Set) Ready() bool { return s.ready.Load() }
 
-// SetClustered records that the node has peers. It cannot be undone.
-func (s *Set) SetClustered() { s.clustered.Store(true) }
-
-// Clustered reports whether the node has, or once had, peers. Then clients may be redirected, and a write
-// to several partitions needs the coordinator.
-func (s *Set) Clustered() bool { return s.clustered.Load() }
+// Clustered reports whether the partitions are Raft groups: see Config.Raft. Then clients may be redirected, and a
+// write to several partitions needs the coordinator. The result never changes.
+func (s *Set) Clustered() bool { return s.c.Raft }
 
 // TakeModeChange reports whether a partition has changed its mode since the last call. It has one caller,
 // the sweeper.

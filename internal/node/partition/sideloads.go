@@ -40,7 +40,7 @@ func (s *Sideload) CopyOf(from *Partition, key []byte) {
 }
 
 // SubmitAtomic is SubmitAll for a write that may take sideloaded values. With those, it can wait for the disk, and
-// it needs a single node.
+// it needs a standalone node.
 func (w *Writer) SubmitAtomic(ctx context.Context, parts []Part, loads []*Sideload) (pos uint64, err error) {
 	var values []*sideload.Value
 	for _, s := range loads {
@@ -71,15 +71,15 @@ func (w *Writer) lendAndTake(parts []Part, loads []*Sideload) (pos uint64, err e
 		}
 		entry := command.AppendLend(command.Begin(nil), s.source, s.Number)
 		command.SetSideload(entry)
-		if _, err := w.submitAll(w.set.Now(),
-			[]Part{{Partition: s.from, Entry: entry, WriteLock: parts[0].WriteLock}}, sideloadedWrite); err != nil {
+		if _, err := w.SubmitAll(w.set.Now(),
+			[]Part{{Partition: s.from, Entry: entry, WriteLock: parts[0].WriteLock}}); err != nil {
 			return 0, err
 		}
 	}
 	for _, part := range parts {
 		command.SetSideload(part.Entry)
 	}
-	pos, err = w.submitAll(w.set.Now(), parts, sideloadedWrite)
+	pos, err = w.SubmitAll(w.set.Now(), parts)
 	for _, s := range loads {
 		s.Index = s.to.State().Index
 	}

@@ -156,20 +156,15 @@ func (p *Partition) backupView() *BackupView {
 }
 
 // BackupViews returns views of all partitions of a standalone node at one moment. It locks them together for an
-// instant. The error is ErrJoining if the node has got a peer, because a cluster needs a barrier instead.
-func (s *Set) BackupViews() (views []*BackupView, err error) {
+// instant. Raft groups need a barrier instead.
+func (s *Set) BackupViews() (views []*BackupView) {
 	all := s.Present()
 	for _, p := range all {
 		p.mu.Lock()
 	}
-	if s.Clustered() { // otherwise no table is being replaced
-		err = ErrJoining
-	}
 	for _, p := range all {
-		if err == nil {
-			views = append(views, p.backupView())
-		}
+		views = append(views, p.backupView())
 		p.mu.Unlock()
 	}
-	return views, err
+	return views
 }

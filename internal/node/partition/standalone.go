@@ -14,6 +14,43 @@ import (
 // This file has the writes to partitions without Raft. An admitted write is appended to the log and applied at
 // once. Only its reply waits until the log is safe: see Log.
 
+// standaloneWriter is the sequencer of a node without a peer address. Partition.mu orders the writes.
+type standaloneWriter struct{ set *Set }
+
+func (w standaloneWriter) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
+	var parts [1]Part // a literal would be copied here, which stalls the processor
+	part := &parts[0]
+	part.Partition = p
+	part.Entry, part.Sink = entry, sink
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := w.admit(parts[:]); err != nil {
+		return 0, err
+	}
+	if err := w.beginTimeline(part); err != nil {
+		return 0, err
+	}
+	return w.write(part, now)
+}
+
+func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
+	for i := range parts {
+		invariants.Check(i == 0 || parts[i-1].Partition.Number < parts[i].Partition.Number,
+			"parts are in the order of their partitions")
+		parts[i].Partition.mu.Lock()
+	}
+	defer func() {
+		for i := range parts {
+			parts[i].Partition.mu.Unlock()
+		}
+	}()
+	if err := w.admit(parts); err != nil || len(parts) == 0 {
+		return 0, err
+	}
+	return w.writeAll(parts, now)
+}
+
 // needsTimeline reports whether the next standalone entry of p must begin a timeline. That happens at the first
 // write after a restart, so that a start alone writes nothing, and needs no space. p.mu is held.
 func (p *Partition) needsTimeline() bool {
@@ -22,26 +59,18 @@ func (p *Partition) needsTimeline() bool {
 }
 
 // beginTimeline writes the entry that must precede a part, if any. The partition is locked.
-func (w *Writer) beginTimeline(part *Part, pending *pendingCallbacks) error {
+func (w standaloneWriter) beginTimeline(part *Part) error {
 	p := part.Partition
 	if !p.needsTimeline() {
 		return nil
 	}
 	entry := command.AppendTimeline(command.Begin(nil), uint32(w.set.c.Timeline))
-	_, err := w.writeEntry(&Part{Partition: p, Entry: entry, Internal: part.Internal}, p.group.Timestamp(), pending)
+	_, err := w.write(&Part{Partition: p, Entry: entry, Internal: part.Internal}, p.group.Timestamp())
 	return err
 }
 
-// writeStandalone executes one part. If pending will call Done of the part's sink, pos is 0. The partition is locked.
-func (w *Writer) writeStandalone(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
-	if err := w.beginTimeline(part, pending); err != nil {
-		return 0, err
-	}
-	return w.writeEntry(part, now, pending)
-}
-
-// writeEntry is writeStandalone on the present timeline.
-func (w *Writer) writeEntry(part *Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
+// write appends one part to the log, and applies it. The partition is locked.
+func (w standaloneWriter) write(part *Part, now int64) (pos uint64, err error) {
 	p := part.Partition
 	p.prepare(now, part.Entry)
 	if log := w.set.Log; log.wal != nil {
@@ -56,23 +85,23 @@ func (w *Writer) writeEntry(part *Part, now int64, pending *pendingCallbacks) (p
 		p.raft.BeginApply(p.rec.Index, true)
 		defer p.raft.EndApply(p.group.LogTime())
 	}
-	return w.accept(part, pos, pending)
+	return pos, p.applyPrepared(part.Entry, part.Sink)
 }
 
-// writeAllStandalone executes all parts with one append, and lets readers see them together. The partitions are locked.
-func (w *Writer) writeAllStandalone(parts []Part, now int64, pending *pendingCallbacks) (pos uint64, err error) {
+// writeAll executes all parts with one append, and lets readers see them together. The partitions are locked.
+func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err error) {
 	for _, part := range parts {
 		p := part.Partition
-		if err := w.beginTimeline(&part, pending); err != nil {
+		if err := w.beginTimeline(&part); err != nil {
 			return 0, err
 		}
 		if p.group.LogTime().Ahead(now) {
 			// setting log time back locks the whole table, so it needs an entry of its own
-			if _, err := w.writeStandalone(&Part{
+			if _, err := w.write(&Part{
 				Partition: p,
 				Entry:     command.AppendClock(command.Begin(nil)),
 				Internal:  part.Internal,
-			}, now, pending); err != nil {
+			}, now); err != nil {
 				return 0, err
 			}
 		}
@@ -96,15 +125,14 @@ func (w *Writer) writeAllStandalone(parts []Part, now int64, pending *pendingCal
 		}
 		defer endApplying(parts)
 	}
-	var replyPos uint64
 	for i := 0; i < len(parts) && err == nil; i++ {
-		replyPos, err = w.accept(&parts[i], pos, pending)
+		err = parts[i].Partition.applyPrepared(parts[i].Entry, parts[i].Sink)
 	}
-	return replyPos, err
+	return pos, err
 }
 
 // appendAll appends the prepared records of all parts at once. The partitions are locked.
-func (w *Writer) appendAll(parts []Part) (pos uint64, err error) {
+func (w standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
 	var few [64]*wal.Record // enough for most nodes, without an allocation
 	records := few[:0]
 	for i := range parts {
@@ -167,19 +195,6 @@ func (p *Partition) prepare(now int64, entry []byte) {
 	}
 }
 
-// accept applies a part that the log has accepted at pos. It returns the position that the caller's reply must wait
-// for, or 0 if pending will call Done of the part's sink instead. The partition is locked.
-func (w *Writer) accept(part *Part, pos uint64, pending *pendingCallbacks) (uint64, error) {
-	if err := part.Partition.applyPrepared(part.Entry, part.Sink); err != nil {
-		return 0, err
-	}
-	if !w.set.Clustered() || part.Sink == nil || !part.Sink.Later() {
-		return pos, nil
-	}
-	*pending = append(*pending, pendingCallback{waiter: part.Sink, pos: pos})
-	return 0, nil
-}
-
 // applyPrepared applies the entry of the last call of prepare, which the log has accepted. p.mu is held. If it
 // returns an error, which was reported as fatal, the write must not be acknowledged.
 func (p *Partition) applyPrepared(entry []byte, sink command.Sink) error {
@@ -195,29 +210,6 @@ func (p *Partition) applyPrepared(entry []byte, sink command.Sink) error {
 		p.clients.Update(p.group.Kept())
 	}
 	return nil
-}
-
-// pendingCallbacks collects the outcomes of writes to partitions without peers in a cluster, while
-// partitions are locked. The waiters are called after the locks are released, because they may need
-// a lock.
-type pendingCallbacks []pendingCallback
-
-type pendingCallback struct {
-	waiter Waiter
-	pos    uint64 // Done is called when the log is safe up to here
-}
-
-func (ts *pendingCallbacks) run(log *Log) {
-	for _, t := range *ts {
-		switch err := log.FlushLog(t.pos); {
-		case err != nil:
-			t.waiter.Failed(err)
-		case log.Safe(t.pos):
-			t.waiter.Done()
-		default:
-			log.NotifyDurable(t.pos, t.waiter.Done)
-		}
-	}
 }
 
 // join links the records of a single node's write to several partitions. These are locked and prepared.

@@ -40,7 +40,7 @@ func attachLog(t *testing.T, s *Set) *wal.Log {
 
 // pretendRaft makes partition 0 look like a replica of a Raft group. The loop never takes its proposals.
 func pretendRaft(s *Set, leads bool) {
-	s.SetClustered()
+	s.Writer.sequencer = raftWriter{s}
 	s.all[0].SetMode(ModeRaft)
 	s.all[0].raft.SetStatus(&raftgroup.Status{Term: 2, Leads: leads, Conf: raftgroup.Alone(self)})
 }
@@ -52,12 +52,11 @@ func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 		want    error
 	}{
 		{"the node closes", func(s *Set) { s.SetReady(false) }, wal.ErrClosed},
-		{"its address is claimed", func(s *Set) { s.c.Own.SetAddressClaimed(true) }, ErrAddressClaimed},
+		{"its address is claimed", func(s *Set) { pretendRaft(s, true); s.c.Own.SetAddressClaimed(true) }, ErrAddressClaimed},
 		{"a standby", func(s *Set) {
 			s.c.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
 		}, standby.ErrReadOnly},
 		{"a write lock", func(s *Set) { s.Writer.LockWrites(t.Context(), s.all[:1]) }, errWriteLocked},
-		{"a conversion", func(s *Set) { s.all[0].BeginConversion() }, ErrJoining},
 		{"no leader", func(s *Set) { pretendRaft(s, false) }, ErrNoLeader},
 		{"a full queue", func(s *Set) { pretendRaft(s, true); s.c.QueueBytes = 0 }, wal.ErrBusy},
 		{"a large entry", func(s *Set) { pretendRaft(s, true); s.c.MaxRecordBytes = 8 }, wal.ErrTooLarge},
@@ -74,14 +73,9 @@ func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 	}
 }
 
-// immediate is a Waiter that cannot wait for Raft.
-type immediate struct{ *outcome }
-
-func (immediate) Later() bool { return false }
-
 func TestAdmit_RefusesOnEveryWayToTheLogOfASingleNode(t *testing.T) {
 	parts := func(s *Set) []Part {
-		return []Part{{Partition: s.all[0], Entry: incr("a"), Sink: immediate{newOutcome()}}}
+		return []Part{{Partition: s.all[0], Entry: incr("a"), Sink: newOutcome()}}
 	}
 	for _, c := range []struct {
 		name   string
@@ -89,8 +83,6 @@ func TestAdmit_RefusesOnEveryWayToTheLogOfASingleNode(t *testing.T) {
 		want   error
 	}{
 		{"the node closes", func(s *Set) { s.SetReady(false) }, wal.ErrClosed},
-		{"its address is claimed", func(s *Set) { s.c.Own.SetAddressClaimed(true) }, ErrAddressClaimed},
-		{"it has joined a cluster", (*Set).SetClustered, ErrClustered},
 		{"it has become a standby", func(s *Set) {
 			s.c.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
 		}, standby.ErrReadOnly},
@@ -104,7 +96,7 @@ func TestAdmit_RefusesOnEveryWayToTheLogOfASingleNode(t *testing.T) {
 		errs := map[string]error{}
 		_, errs["SubmitApplied"] = w.SubmitApplied(now, parts(s))
 		p.UnlockStandalone()
-		_, errs["Submit"] = w.Submit(p, now, incr("a"), immediate{newOutcome()})
+		_, errs["Submit"] = w.Submit(p, now, incr("a"), newOutcome())
 		_, errs["SubmitAll"] = w.SubmitAll(now, parts(s))
 		_, errs["SubmitAtomic"] = w.SubmitAtomic(t.Context(), parts(s), nil)
 		for way, err := range errs {
@@ -185,12 +177,11 @@ func TestSubmitAll_FailedCheckInOnePartitionStopsAllParts(t *testing.T) {
 	}
 }
 
-func TestSubmitAll_NeverDividesAWriteWhenTheNodeHasJoinedACluster(t *testing.T) {
-	s := newSet(t)
-	s.SetClustered()
+func TestSubmitAll_NeverDividesAWriteAmongRaftGroups(t *testing.T) {
+	s := newSet(t, func(c *Config) { c.Raft = true })
 	err := s.Writer.SubmitAndWait(t.Context(),
 		Part{Partition: s.all[0], Entry: incr("a")}, Part{Partition: s.all[1], Entry: incr("b")})
-	if err != ErrClustered || s.all[0].Len()+s.all[1].Len() != 0 {
+	if err != errSeveralGroups || s.all[0].Len()+s.all[1].Len() != 0 {
 		t.Errorf("%v, and %d + %d keys", err, s.all[0].Len(), s.all[1].Len())
 	}
 }
@@ -224,9 +215,9 @@ func (s supervisor) Changed(group uint32) {
 	s.set.all[group-1].Raft().SetStatus(&status)
 }
 
-func TestSubmit_PartitionKeepsItsKeysWhenItBecomesARaftGroup(t *testing.T) {
+func TestSubmit_OnlyVoterOfARaftGroupAcknowledgesAfterApplying(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSet(t)
+		s := newSet(t, func(c *Config) { c.Raft = true })
 		log := attachLog(t, s)
 		defer log.Close()
 		p, loop, stop := s.all[0], s.raftLoop, make(chan struct{})
@@ -234,15 +225,9 @@ func TestSubmit_PartitionKeepsItsKeysWhenItBecomesARaftGroup(t *testing.T) {
 		go loop.Run(stop, raftgroup.Environment{Log: log, Supervisor: supervisor{s.Reader}})
 		defer func() { close(stop); <-loop.Done() }()
 
-		_, err := s.Writer.Submit(p, s.Now(), incr("a"), nil)
-		if err = errors.Join(err, s.Log.AwaitSafe(t.Context(), p.BeginConversion())); err != nil {
-			t.Fatal(err)
-		}
+		var err error
 		loop.DoAndWait(func() {
-			var hard raftgroup.HardState
-			if hard, err = p.EndConversion(); err == nil {
-				err = p.StartRaft(raftgroup.RaftConfig{Hard: hard}, nil)
-			}
+			err = p.StartRaft(raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: raftgroup.FirstReplica}}, nil)
 		})
 		if synctest.Wait(); err != nil || !p.Leads() {
 			t.Fatalf("the only voter does not lead: %v", err)
@@ -252,7 +237,7 @@ func TestSubmit_PartitionKeepsItsKeysWhenItBecomesARaftGroup(t *testing.T) {
 		if pos, err := s.Writer.Submit(p, s.Now(), incr("a"), o); pos != 0 || err != nil {
 			t.Fatalf("position %d, %v", pos, err)
 		}
-		if err := <-o.entryWaiter; err != nil || o.result.Int != 2 {
+		if err := <-o.entryWaiter; err != nil || o.result.Int != 1 {
 			t.Fatalf("%+v, %v", o.result, err)
 		}
 		if err := s.Reader.AwaitRead(t.Context(), p); err != nil || s.Reader.Applied(p) < o.result.Version {

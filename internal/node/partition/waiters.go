@@ -12,16 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Waiter gets the result of a write that is not complete when Submit returns.
+// Waiter gets the result of a write.
 type Waiter interface {
 	command.Sink
-	// Later reports whether the waiter can get its result after Submit has returned. If it cannot, a node
-	// in a cluster refuses the write with ErrClustered. This happens if the node has got its first peer since
-	// the caller checked.
-	Later() bool
-	// Done is called once after the entry was applied, on a goroutine of the node. It can also be called
-	// during Submit, if this partition has no other replicas but others do. Locks of the node may be held.
-	// So Result, Done and Failed must not block and must not call the node.
+	// Done is called once after a Raft group has applied the entry, on a goroutine of the node. Locks of the node
+	// may be held. So Result, Done and Failed must not block and must not call the node. A standalone node only
+	// calls Result, during Submit.
 	Done()
 	// Failed is called instead of Result and Done if an accepted write has failed. ErrUnknownOutcome means
 	// that the write may still take effect. All other errors, such as *NotLeaderError, ErrNoLeader and
@@ -65,10 +61,10 @@ func (w *Writer) SubmitAndWait(ctx context.Context, parts ...Part) error {
 	if err != nil {
 		return err
 	}
-	if pos != 0 || !w.set.Clustered() {
+	if parts[0].Partition.IsStandalone() {
 		return w.set.Log.AwaitSafe(ctx, pos)
 	}
-	return done.wait(ctx) // in a cluster, there is only one part
+	return done.wait(ctx) // with Raft, there is only one part
 }
 
 // entryWaiter is the Waiter of the node's own entries. Its capacity is the number of entries.
@@ -76,9 +72,6 @@ type entryWaiter chan error
 
 // Result does nothing; these entries have no results.
 func (entryWaiter) Result(int, *command.Result) {}
-
-// Later returns true, because these entries can wait.
-func (entryWaiter) Later() bool { return true }
 
 // Done is called when an entry was applied.
 func (w entryWaiter) Done() { w <- nil }

@@ -21,8 +21,7 @@ type WriteLock struct {
 	set        *Set
 	partitions []*Partition
 	slots      *ring.Table
-	clustered  bool
-	term       uint64 // of the partition's leader, in a cluster
+	term       uint64 // of the partition's leader; 0 without Raft
 	refused    atomic.Bool
 }
 
@@ -33,13 +32,9 @@ func (w *Writer) LockWrites(ctx context.Context, partitions []*Partition) (*Writ
 		set:        w.set,
 		partitions: partitions,
 		slots:      w.set.slots.Load(),
-		clustered:  w.set.Clustered(),
 		term:       partitions[0].raft.Term(),
 	}
 	l.eachLocked(func(p *Partition) { p.writeLock = l })
-	if !l.clustered {
-		return l, nil
-	}
 	if err := w.AwaitUnlocked(ctx, partitions[0]); err != nil {
 		l.Release()
 		return nil, err
@@ -104,8 +99,7 @@ func (l *WriteLock) Valid() bool {
 
 // protects is Valid for one partition, which is locked.
 func (l *WriteLock) protects(p *Partition) bool {
-	return p.writeLock == l && l.set.slots.Load() == l.slots &&
-		l.set.Clustered() == l.clustered && (!l.clustered || p.raft.Term() == l.term)
+	return p.writeLock == l && l.set.slots.Load() == l.slots && p.raft.Term() == l.term
 }
 
 // Release ends the WriteLock, and reports whether it has delayed another write.

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
@@ -31,8 +30,6 @@ type GossipConfig struct {
 	// LargeFrom is the number of members from which the cluster uses a relay; 0: 13.
 	LargeFrom int
 
-	// Standalone returns the groups that this node leads without Raft. It is called on the loop.
-	Standalone func(view *meta.State) []uint32
 	// LeadersChanged is called after each change of Leaders, and PeerOverMemory for each frame with the flag
 	// OverMemory. They must not block.
 	LeadersChanged, PeerOverMemory func()
@@ -149,10 +146,10 @@ func (g *Gossip) Broadcast() {
 	if view == nil {
 		return
 	}
-	changed := !bytes.Equal(g.encode(view), g.frame)
+	changed := !bytes.Equal(g.encode(), g.frame)
 	if changed {
 		g.sequence++
-		g.frame = g.encode(view)
+		g.frame = g.encode()
 	}
 	for i := range view.Members {
 		if id := view.Members[i].ID; id != g.Leaders.self && g.relay.sendsDirectly(id, changed) {
@@ -171,7 +168,7 @@ func (g *Gossip) greet(to ring.NodeID) {
 	g.Loop.Do(func() {
 		switch view := g.Network.meta.View(); {
 		case view == nil || view.Member(to) == nil:
-		case bytes.Equal(g.encode(view), g.frame):
+		case bytes.Equal(g.encode(), g.frame):
 			g.Network.SendUrgent(to, g.frame)
 		default:
 			g.Broadcast()
@@ -180,7 +177,7 @@ func (g *Gossip) greet(to ring.NodeID) {
 }
 
 // encode returns this node's frame of leaders, with the present number. On the loop.
-func (g *Gossip) encode(view *meta.State) []byte {
+func (g *Gossip) encode() []byte {
 	frame := le.AppendUint16([]byte{FrameLeaders}, g.Own.reported())
 	frame = le.AppendUint64(frame, g.sequence)
 	addr := g.Network.PeerAddr()
@@ -193,10 +190,6 @@ func (g *Gossip) encode(view *meta.State) []byte {
 			frame = le.AppendUint64(frame, st.Term)
 		}
 	})
-	for _, group := range g.Standalone(view) {
-		frame = le.AppendUint32(frame, group)
-		frame = le.AppendUint64(frame, 0) // a partition that has not become a Raft group yet has no term
-	}
 	return frame
 }
 

@@ -28,7 +28,8 @@ type testNode struct {
 // idle is the owner of a loop without groups.
 type idle struct{ raftgroup.Supervisor }
 
-func (idle) Maintain() {}
+func (idle) Maintain()      {}
+func (idle) Changed(uint32) {}
 
 // startNodes returns connected nodes that are ready. Node i leads the standalone partition i. register may add
 // handlers.
@@ -40,7 +41,6 @@ func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
 		network := NewNetwork(self, metagroup.New(nil, nil, func() int64 { return 1 }), NewStates(), n.ready.Load, n.ready.Load)
 		n.Gossip = NewGossip(GossipConfig{
 			Network: network, Loop: runLoop(t), Leaders: NewLeaders(self.ID, count+1), Own: new(Own),
-			Standalone:     func(*meta.State) []uint32 { return []uint32{uint32(i + 1)} },
 			LeadersChanged: func() {}, PeerOverMemory: func() {},
 		})
 		register(network)
@@ -58,8 +58,8 @@ func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
 		n.Network.meta.Bootstrap(state, raftgroup.Alone(n.Leaders.Self()))
 		n.ready.Store(true)
 	}
-	for _, n := range nodes {
-		n.Loop.Do(n.Broadcast)
+	for i, n := range nodes {
+		n.lead(t, uint32(i+1))
 	}
 	for _, n := range nodes {
 		for i, other := range nodes {
@@ -70,6 +70,31 @@ func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
 		}
 	}
 	return nodes
+}
+
+// emptyMachine is the state machine of a group that gets no writes.
+type emptyMachine struct{ raftgroup.Machine }
+
+func (emptyMachine) Advance(uint64, uint64, *raftgroup.Configuration) {}
+func (emptyMachine) Lease(int64)                                      {}
+
+// lead makes the node the only voter of a group, and tells the peers.
+func (n *testNode) lead(t *testing.T, group uint32) {
+	var status raftgroup.Status
+	n.Loop.DoAndWait(func() {
+		err := n.Loop.Host().Add(raftgroup.RaftConfig{
+			Group: group, Conf: raftgroup.Alone(n.Leaders.Self()), Machine: emptyMachine{}, Campaign: true,
+			Hard: raftgroup.HardState{Replica: raftgroup.FirstReplica},
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+	suite.Eventually(t, "the node leads its group", func() bool {
+		n.Loop.DoAndWait(func() { status, _ = n.Loop.Host().Status(group) })
+		return status.Leads
+	})
+	n.Loop.Do(n.Broadcast)
 }
 
 func runLoop(t *testing.T) *raftgroup.Loop {

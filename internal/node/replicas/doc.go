@@ -1,9 +1,9 @@
 // Package replicas makes the replicas of Raft groups on this node match the placement in the meta state. The
 // controller of package members decides where replicas and leaders should be. This package gets them there.
 //
-//	Supervisor   the Raft loop calls it. It turns a standalone partition into a Raft group when the first peer
-//	             joins, creates an empty replica when a group first contacts this node, and regularly passes
-//	             over all groups. It also tells the peers when this node's disk or memory is in trouble
+//	Supervisor   the Raft loop calls it. It creates an empty replica when a group first contacts this node, and
+//	             regularly passes over all groups. It also tells the peers when this node's disk or memory is
+//	             in trouble
 //	Mover        for groups that this node leads: adds and removes replicas, and transfers the leadership
 //	Remover      deletes the replicas that their groups have removed, and replaces damaged ones
 //	Lost         the damaged and the removed replicas of this node

@@ -46,10 +46,9 @@ func newSupervisor(t *testing.T, placements []meta.Placement) *Supervisor {
 	group.Bootstrap(&meta.State{Placements: placements}, raftgroup.Alone(self))
 	set := partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: store.NewMemory(0), Clock: clock, Standby: new(standby.State),
-		Founding: 1, MaxPartitions: len(placements), Leaders: peers.NewLeaders(self, len(placements)+1),
+		Raft: true, Founding: 1, MaxPartitions: len(placements), Leaders: peers.NewLeaders(self, len(placements)+1),
 	})
 	set.SetLoop(loop)
-	set.Partitions()[0].SetMode(partition.ModeAbsent)
 	t.Cleanup(set.CloseTables)
 	return &Supervisor{
 		Self: self, Loop: loop, Meta: group, Partitions: set, Lost: NewLost(), Splits: new(fakeSplits),
@@ -66,7 +65,6 @@ func TestMaintain_VisitsGroupsOfOtherNodesOnlyWhileTheyCanNeedWork(t *testing.T)
 		{"at rest", func(*Supervisor, *meta.State) {}, 0},
 		{"a split", func(_ *Supervisor, v *meta.State) { v.Placements[899].From = new(meta.SplitFrom) }, 901},
 		{"a copy for a split", func(s *Supervisor, _ *meta.State) { s.Splits = &fakeSplits{copying: true} }, 901},
-		{"a conversion", func(s *Supervisor, _ *meta.State) { s.Partitions.OfGroup(8).SetMode(partition.ModeStandalone) }, 901},
 		{"damage", func(s *Supervisor, _ *meta.State) { s.Lost.setDamaged(7, new(damagedReplica)) }, 901},
 	} {
 		view := &meta.State{Placements: make([]meta.Placement, 900)}

@@ -2,7 +2,6 @@ package replicas
 
 import (
 	"encoding/binary"
-	"errors"
 	"log/slog"
 	"slices"
 	"time"
@@ -16,9 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
-	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // Splits is the part of the node that splits partitions. All methods are called on the loop.
@@ -43,7 +40,6 @@ type Supervisor struct {
 	Gossip     *peers.Gossip
 	Peers      *peers.States
 	Partitions *partition.Set
-	Sideloads  *sideload.Files
 	Lost       *Lost
 	Mover      *Mover
 	Remover    *Remover
@@ -58,7 +54,6 @@ type Supervisor struct {
 	// Fatal reports an error after which the process must end.
 	Fatal func(doing string, err error)
 
-	onlyRaft  bool        // no partition is left to convert, so a pass need not look at each
 	view      *meta.State // at the last pass
 	splitting bool        // view has a split that has not happened yet
 }
@@ -105,10 +100,6 @@ func (s *Supervisor) Maintain() {
 		if pl.From != nil {
 			s.Splits.Maintain(int(group)-1, pl, now)
 		}
-		if group > 0 && !s.onlyRaft && s.Partitions.OfGroup(group).IsStandalone() {
-			s.convertToRaft(s.Partitions.OfGroup(group), pl)
-			continue
-		}
 		st, here := s.Loop.Host().Status(group)
 		if here && pl.From != nil {
 			s.OfferSnapshot(&st, now)
@@ -139,21 +130,20 @@ func (s *Supervisor) Maintain() {
 }
 
 // groupsToMaintain returns the groups with a replica on this node, which are few in a large cluster. It
-// returns all groups while one without a replica can need work: a split, a conversion or a damaged replica.
+// returns all groups while one without a replica can need work: a split or a damaged replica.
 func (s *Supervisor) groupsToMaintain(view *meta.State) (groups []uint32) {
 	if view != s.view {
 		s.view = view
 		s.splitting = slices.ContainsFunc(view.Placements, func(pl meta.Placement) bool { return pl.AwaitsSplit() })
 	}
 	all := s.Partitions.Partitions()
-	s.onlyRaft = s.onlyRaft || !slices.ContainsFunc(all, (*partition.Partition).IsStandalone)
 	last := uint32(min(len(view.Placements), len(all)))
 	add := func(group uint32) {
 		if group <= last { // the meta state here may not have a new partition yet
 			groups = append(groups, group)
 		}
 	}
-	if s.onlyRaft && !s.splitting && !s.Splits.Copying() && len(s.Lost.DamagedGroups()) == 0 {
+	if !s.splitting && !s.Splits.Copying() && len(s.Lost.DamagedGroups()) == 0 {
 		s.Loop.Host().Groups(add)
 		return groups
 	}
@@ -161,39 +151,6 @@ func (s *Supervisor) groupsToMaintain(view *meta.State) (groups []uint32) {
 		add(group)
 	}
 	return groups
-}
-
-// convertToRaft changes a partition of a single node to a Raft group, before it gets more replicas. New
-// writes wait until all earlier ones are safe in the log: a peer must not get an entry that this
-// node can still lose.
-func (s *Supervisor) convertToRaft(p *partition.Partition, pl *meta.Placement) {
-	alone := len(pl.Target) == 1 && pl.Target[0].Node == s.Self && pl.Target[0].ID == raftgroup.FirstReplica
-	if alone && !s.Partitions.Clustered() { // in a cluster, only Raft groups can take part in transactions
-		return
-	}
-	s.Partitions.SetClustered()
-	if s.Sideloads.Unwritten() {
-		return // recovery still needs this partition's log for another one; try again later
-	}
-	pos := p.BeginConversion()
-	if s.Partitions.Log.FlushLog(pos) != nil {
-		return // the process ends
-	}
-	if !s.Partitions.Log.Safe(pos) {
-		s.Mover.schedule.due()
-		time.AfterFunc(time.Millisecond, s.Loop.Wake)
-		return
-	}
-	hard, err := p.EndConversion()
-	if err == nil {
-		err = p.StartRaft(raftgroup.RaftConfig{Hard: hard}, s.Splits.Begin)
-	}
-	if errors.Is(err, wal.ErrNoSpace) {
-		return // try again later
-	}
-	if err != nil && !errors.Is(err, wal.ErrClosed) {
-		s.Fatal("give a partition peers", err)
-	}
 }
 
 // UnknownGroup creates an empty replica when a group first contacts this node, if the
@@ -218,21 +175,6 @@ func (s *Supervisor) UnknownGroup(m *raftgroup.Message) {
 	if err := p.StartRaft(raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: to}}, s.Splits.Begin); err != nil {
 		s.Fatal("create a replica", err)
 	}
-}
-
-// StandaloneGroups returns the partitions that this node leads without Raft. On the loop.
-func (s *Supervisor) StandaloneGroups(view *meta.State) (groups []uint32) {
-	if s.onlyRaft {
-		return nil
-	}
-	all := s.Partitions.Partitions()
-	for i, p := range all[:min(len(view.Placements), len(all))] {
-		target := view.Placements[i].Target
-		if len(target) == 1 && target[0].Node == s.Self && p.Mode() == partition.ModeStandalone {
-			groups = append(groups, partition.GroupID(i))
-		}
-	}
-	return groups
 }
 
 // ReceiveDamaged processes a frame of Remover.BroadcastDamaged.

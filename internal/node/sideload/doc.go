@@ -15,9 +15,9 @@
 //  1. No snapshot is published before the values of all earlier entries are in durable files
 //     ([Files.Flush]). So each partition can start from any of its snapshots, whichever the others
 //     start from.
-//  2. No partition gets peers while a file is missing ([Files.Unwritten]), because its replica
-//     could then be replaced or removed. A node with peers sideloads nothing. Peers get the entries
-//     of a single node only as a snapshot, so they never see these ops.
+//  2. Recovery writes all missing files before it converts the partitions to Raft groups, whose replicas
+//     can be replaced or removed. Only a standalone node sideloads values. Peers get its entries only as a
+//     snapshot, so they never see these ops.
 //  3. A file is removed only when the low watermark of its partition has passed the entry, when the replica
 //     is gone, or when the log has no such entry.
 //  4. No number is used again while the log or the directory contains it.

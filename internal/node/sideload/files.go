@@ -71,9 +71,6 @@ func New() *Files { return &Files{Due: make(chan struct{}, 1), writing: make(cha
 // Next returns the number for a new value.
 func (f *Files) Next() uint64 { return f.last.Add(1) }
 
-// Unwritten reports whether an entry may be in the log whose value has no file yet.
-func (f *Files) Unwritten() bool { return f.unwritten.Load() > 0 }
-
 // Reserved returns how many bytes the missing files take at most.
 func (f *Files) Reserved() int64 { return f.reserved.Load() }
 

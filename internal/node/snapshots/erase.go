@@ -67,7 +67,7 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 	err = errors.Join(err, s.store.recorder.Erase(upTo))
 	// A replica without peers needs a second snapshot again, in case one is damaged.
 	for _, group := range s.groups.list() {
-		if index, _, _ := s.groups.idle(group); index > 0 && t.keep > 1 && !partitions.Clustered() {
+		if index, hasPeers, _ := s.groups.idle(group); index > 0 && t.keep > 1 && !hasPeers {
 			size, failed := s.groups.appendEmpty(ctx, group)
 			bytes += size
 			err = errors.Join(err, failed)
@@ -99,7 +99,7 @@ func (s *Scheduler) dropCopies(ctx context.Context, upTo int64) (done bool, err 
 	if partitions.Now()-upTo < statemachine.ProtectedMs { // a client may still repeat its write
 		return false, nil
 	}
-	if partitions.Clustered() {
+	if s.o.Cluster != nil {
 		s.o.Cluster.Network.CallAll(ctx, peers.CallForget, strconv.AppendInt(nil, upTo, 10))
 	}
 	s.forget(upTo)

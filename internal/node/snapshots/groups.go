@@ -58,7 +58,7 @@ func (g *localGroups) idle(group uint32) (index uint64, hasPeers, idle bool) {
 		index = state.Index
 	} else {
 		p := g.store.partitionOf(group)
-		index, hasPeers = p.State().Index, p.Mode() == partition.ModeRaft
+		index, hasPeers = p.State().Index, len(p.Replicas()) > 1
 	}
 	return index, hasPeers, index == g.store.Newest(group)
 }
@@ -110,8 +110,8 @@ func (g *localGroups) appendEmpty(ctx context.Context, group uint32) (bytes int6
 		return g.writeSnapshot(ctx, group)
 	}
 	p := g.store.partitionOf(group)
-	if p.Mode() != partition.ModeStandalone {
-		return 0, nil // a Raft replica has already given up its log: see truncator.releaseIdle
+	if len(p.Replicas()) > 1 || !p.Leads() {
+		return 0, nil // a replica with peers has already given up its log: see truncator.releaseIdle
 	}
 	entry := command.AppendClock(command.Begin(nil))
 	err = g.store.o.Partitions.Writer.SubmitAndWait(ctx, partition.Part{Partition: p, Entry: entry, Internal: true})

@@ -52,7 +52,7 @@ func newFixture(t *testing.T) *fixture {
 		Commands: types.Table(), Memory: store.NewMemory(0), Standby: new(standby.State),
 		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},
 		Founding: 1, MaxPartitions: 2, QueueBytes: 64 << 20,
-		Leaders: peers.NewLeaders(self, 3), Peers: states, Own: new(peers.Own), View: view, Fatal: fatal,
+		Leaders: peers.NewLeaders(self, 3), Peers: states, Own: new(peers.Own), View: view, Fatal: fatal, Raft: true,
 	})
 	f.parent, f.child = f.set.Partitions()[0], f.set.Partitions()[1]
 	loop := raftgroup.NewLoop(raftgroup.Options{})

@@ -44,7 +44,6 @@ func newSweepBench(t *testing.T) *sweepBench {
 type discard struct{}
 
 func (discard) Result(int, *command.Result) {}
-func (discard) Later() bool                 { return false }
 func (discard) Done()                       {}
 func (discard) Failed(error)                {}
 

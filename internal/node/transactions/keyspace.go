@@ -50,10 +50,7 @@ func (k *Keyspace) SwapDatabases(ctx context.Context, a, b int, by *command.Sess
 
 func (k *Keyspace) change(ctx context.Context, c databaseChange, by *command.Session) error {
 	if !k.Partitions.Clustered() {
-		// After ErrClustered, the first peer has joined meanwhile, and nothing was written.
-		if err := k.changeStandalone(ctx, c, by); !errors.Is(err, partition.ErrClustered) {
-			return err
-		}
+		return k.changeStandalone(ctx, c, by)
 	}
 	if by != nil {
 		c.Session = *by
@@ -72,7 +69,7 @@ func (k *Keyspace) changeStandalone(ctx context.Context, c databaseChange, by *c
 	set, all := k.Partitions, k.Partitions.Present()
 	parts := make([]partition.Part, len(all))
 	for i, p := range all {
-		parts[i] = partition.Part{Partition: p, Entry: c.appendOp(command.Begin(nil)), Standalone: true}
+		parts[i] = partition.Part{Partition: p, Entry: c.appendOp(command.Begin(nil))}
 	}
 	if by != nil {
 		parts[0].Entry = command.SetSession(parts[0].Entry, *by)

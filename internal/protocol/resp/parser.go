@@ -30,6 +30,18 @@ type span struct{ from, to int }
 // maxKeptSpans limits the memory that a Parser keeps after a huge command that arrived in pieces.
 const maxKeptSpans = 1024
 
+// These errors refuse a valid command that exceeds UnauthenticatedLimits. Never change them.
+var (
+	errUnauthenticatedArgs = protocolError("unauthenticated multibulk length")
+	errUnauthenticatedBulk = protocolError("unauthenticated bulk length")
+)
+
+// NeedsLogin reports whether an error of Next refuses a command only because the client has not logged in. A Skipper
+// can then pass over the command.
+func NeedsLogin(err error) bool {
+	return err == errUnauthenticatedArgs || err == errUnauthenticatedBulk
+}
+
 // Next parses one command at the start of buf. It appends the arguments to args and returns them with n,
 // the number of consumed bytes.
 //
@@ -227,7 +239,7 @@ func (p *Parser) arrayHeader(buf []byte) (count int64, next int, err error) {
 	case !ok || count > int64(p.Limits.MaxArgs) && !p.Limits.Unauthenticated:
 		return 0, 0, protocolError("invalid multibulk length")
 	case count > int64(p.Limits.MaxArgs):
-		return 0, 0, protocolError("unauthenticated multibulk length")
+		return 0, 0, errUnauthenticatedArgs
 	}
 	return count, next, nil
 }
@@ -252,7 +264,7 @@ func (p *Parser) bulkHeader(buf []byte) (size, next int, err error) {
 	case !ok || length < 0 || length > int64(p.Limits.MaxBulk) && !p.Limits.Unauthenticated:
 		return 0, 0, protocolError("invalid bulk length")
 	case length > int64(p.Limits.MaxBulk):
-		return 0, 0, protocolError("unauthenticated bulk length")
+		return 0, 0, errUnauthenticatedBulk
 	case length+2 > int64(p.Limits.MaxQuery)-int64(next):
 		return 0, 0, protocolError("too big query")
 	}

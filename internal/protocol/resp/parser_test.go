@@ -352,3 +352,27 @@ func BenchmarkNext(b *testing.B) {
 		})
 	}
 }
+
+func TestSkipper_EndsExactlyAfterTheCommandHoweverItIsDivided(t *testing.T) {
+	const command, next = "*3\r\n$3\r\nSET\r\n$0\r\n\r\n$12\r\n$1\r\n*2\r\n$0\r\n\r\n", "*1\r\n$4\r\nPING\r\n"
+	for step := 1; step <= len(command+next); step++ {
+		var s Skipper
+		consumed, done := 0, false
+		for arrived := 0; !done && arrived < len(command+next); {
+			arrived = min(arrived+step, len(command+next))
+			n, ended, err := s.Skip([]byte((command + next)[consumed:arrived]))
+			if err != nil {
+				t.Fatalf("in pieces of %d bytes: %v", step, err)
+			}
+			consumed, done = consumed+n, ended
+		}
+		if !done || consumed != len(command) {
+			t.Errorf("in pieces of %d bytes: skipped %d bytes (complete: %v), want %d", step, consumed, done, len(command))
+		}
+	}
+	for _, invalid := range []string{"*1\r\n:3\r\n", "*1\r\n$-1\r\n", "*1\r\n$x\r\n", "*1\r\n$9223372036854775807\r\n"} {
+		if _, _, err := new(Skipper).Skip([]byte(invalid)); err == nil {
+			t.Errorf("Skip(%q) returns no error", invalid)
+		}
+	}
+}

@@ -33,7 +33,7 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 	}
 	switch {
 	case int(body.Partition) >= s.shared.PartitionCount():
-		if s.conn.Clustered && int(body.Partition) < s.shared.PartitionCount()+2 {
+		if s.shared.HasProxy() && int(body.Partition) < s.shared.PartitionCount()+2 {
 			return errNotHereYet
 		}
 		return errNoPartition

@@ -85,16 +85,13 @@ func (s *frontEnd) executeFrame(frame []byte) {
 	req.Body = nil
 }
 
-// errNotReady refuses a request during the start. Never change it.
-var errNotReady = wire.NewError(wire.Loading, "the node is loading its data")
-
 // admitHeader checks the header of a request before its body is decoded.
 func (s *frontEnd) admitHeader(req *wire.Request) error {
 	switch {
 	case req.Flags&wire.FlagDeadline != 0 && req.DeadlineMs == 0:
 		return request.ErrDeadline
 	case !s.conn.Ready && req.Op != wire.OpPing && req.Op != wire.OpStats:
-		return errNotReady
+		return session.ErrNativeLoading
 	case s.conn.Login.Early:
 		return s.shared.UnlessRemoved(s.authorizeGuest(req))
 	case s.conn.Login.Rights != nil:
@@ -164,7 +161,7 @@ var prefetchPool = sync.Pool{New: func() any { return new(prefetched) }}
 // runPrefetched prefetches the keys of the first frames in data, and executes these. It returns how many
 // bytes they had, or 0 if there are not at least two complete frames.
 func (s *frontEnd) runPrefetched(data []byte) (took int) {
-	if !s.conn.Ready || !s.conn.Backend.WantsPrefetch() {
+	if !s.conn.Backend.WantsPrefetch() {
 		return 0
 	}
 	a := prefetchPool.Get().(*prefetched)

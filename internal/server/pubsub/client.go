@@ -46,7 +46,7 @@ type Client struct {
 	inbox        inbox      // guarded by mu
 }
 
-// NewClient returns the state of a connection. proxied is set at the client port and in a router.
+// NewClient returns the state of a connection. proxied is set for a client that sees a cluster as one server.
 func (h *Hub) NewClient(conn Connection, proxied bool) *Client {
 	c := &Client{hub: h, conn: conn, proxied: proxied}
 	c.subscriptions.memory.Open(h.subscribed)
@@ -81,14 +81,14 @@ func (c *Client) isClosed() bool {
 // while they are not on their way yet, for at most three seconds. CLIENT TRACKING ON, and SUBSCRIBE
 // to a channel for which IsEventChannel is true, should then be tried again in a moment.
 func (c *Client) JoinCluster() (ready bool) {
-	if !c.proxied || c.hub.cluster == nil {
+	if !c.proxied {
 		return true
 	}
 	if !c.usesRelay {
 		c.usesRelay = true
 		c.hub.relay.acquire()
 	}
-	return !c.hub.forwards() || !c.hub.relay.starting()
+	return !c.hub.relay.starting()
 }
 
 // releaseRelay reverses JoinCluster if the client needs no events any more.

@@ -96,11 +96,9 @@ func (r *relay) supervise(ctx context.Context, run *relayRun) {
 	polled := map[int]bool{}
 	for ctx.Err() == nil {
 		pause := superviseEvery
-		if r.hub.forwards() { // a single node can become a cluster
-			r.pollNewPartitions(ctx, run, polled)
-			if len(polled) == 0 && r.starting() {
-				pause = connectEvery
-			}
+		r.pollNewPartitions(ctx, run, polled)
+		if len(polled) == 0 && r.starting() {
+			pause = connectEvery
 		}
 		select {
 		case <-ctx.Done():

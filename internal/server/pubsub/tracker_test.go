@@ -25,7 +25,6 @@ import (
 // testNode is a single node with one partition.
 type testNode struct{ observation store.Observation }
 
-func (*testNode) Clustered() bool                   { return false }
 func (*testNode) MaxPartitions() int                { return 1 }
 func (*testNode) PartitionOf([]byte) int            { return 0 }
 func (*testNode) Leads(int) bool                    { return true }

@@ -50,7 +50,7 @@ func newAnswers(table *command.Table) []answer {
 	for name, c := range broadcastCommands {
 		if c.everywhere == nil {
 			named[name] = func(s *Service, w *resp.Writer, q question) {
-				s.Broadcast(s.Ctx, w, q.user, q.Spec, q.Args, s.Local.Clustered())
+				s.Broadcast(s.Ctx, w, q.user, q.Spec, q.Args, s.HasProxy())
 			}
 		}
 	}

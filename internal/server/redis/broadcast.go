@@ -62,7 +62,8 @@ func broadcastHandlers() map[string]handler {
 }
 
 func handleBroadcast(s *frontEnd, cmd call) {
-	if c := broadcastOf(cmd.spec); !s.conn.UsesProxy() && !(c.kills && s.conn.Clustered) {
+	toAll := s.conn.UsesProxy() || (broadcastOf(cmd.spec).kills && s.shared.HasProxy())
+	if !toAll {
 		s.service.Broadcast(s.shared.Ctx, s.out, s.conn.Login.User, cmd.spec, cmd.args, false)
 		return
 	}
@@ -87,7 +88,7 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 		w.Buf = append(w.Buf, proxy.Filter(all.Buf, user.SeesChannel)...)
 		return
 	}
-	if !toAll || s.Options.Cluster == nil {
+	if !toAll {
 		c.here(s, w, spec, args)
 		return
 	}

@@ -35,17 +35,12 @@ func clusterHandlers() map[string]handler {
 // If it succeeds, they refuse keys of several slots in one request.
 func unlessStandalone(h handler) handler {
 	return func(s *frontEnd, cmd call) {
-		if !s.conn.RedisCluster && !s.service.mayHavePeers() {
+		if !s.conn.RedisCluster && !s.shared.HasProxy() {
 			s.out.Errf("This instance has cluster support disabled")
 			return
 		}
 		h(s, cmd)
 	}
-}
-
-// mayHavePeers reports whether this process is a router, or a node that is or can be part of a cluster.
-func (s *Service) mayHavePeers() bool {
-	return !s.HasNode() || s.Local.Clustered() || s.Live.Current().HasPeers()
 }
 
 func (s *Service) MyRedisID() string {

@@ -55,9 +55,6 @@ func (s *Service) logOffset() int64 { return int64(s.Local.Stats().Log.RecordByt
 // acknowledgedReplicas returns how many replicas certainly have an acknowledged write: a majority
 // of its group's voters, without the leader.
 func (s *Service) acknowledgedReplicas() int64 {
-	if !s.HasNode() || !s.Local.Clustered() {
-		return 0
-	}
 	t, _ := s.Local.Topology()
 	least := len(t.Nodes)
 	for i := range t.Partitions {
@@ -120,7 +117,7 @@ func handleWaitAOF(s *frontEnd, cmd call) {
 		s.out.List(0, 0)
 	case policy == "always":
 		s.out.List(1, s.service.acknowledgedReplicas())
-	case local == 0 || s.conn.InCluster():
+	case local == 0 || s.shared.HasProxy():
 		s.out.List(0, 0) // nobody knows when the others have synced
 	default:
 		waitForDisk(s, cmd.spec, timeout)

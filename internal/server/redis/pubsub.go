@@ -96,7 +96,7 @@ func resetPubSub(s *frontEnd) {
 
 func publishHandler(kind pubsub.Kind) handler {
 	return func(s *frontEnd, cmd call) {
-		if !s.conn.InCluster() {
+		if !s.shared.HasProxy() {
 			s.out.Int(int64(s.shared.Hub.Publish(kind, cmd.args[1], cmd.args[2], s.conn.Gate.Until)))
 			return
 		}

@@ -77,9 +77,6 @@ func (s *Service) sentinelNames() []string {
 // process is alone. It announces each change itself. So every address that a client has got is followed by
 // a message, even if that node has led only for a moment.
 func (s *Service) masterAddr() string {
-	if !s.HasNode() || !s.Local.Clustered() {
-		return ""
-	}
 	s.masterMu.Lock()
 	defer s.masterMu.Unlock()
 	t, _ := s.Local.Topology()
@@ -139,9 +136,6 @@ func writeMaster(s *frontEnd, name string) {
 
 // sentinels returns the other nodes.
 func sentinels(s *frontEnd) (others []wire.TopologyNode) {
-	if !s.shared.HasNode() || !s.shared.Local.Clustered() {
-		return nil
-	}
 	t, _ := s.shared.Local.Topology()
 	self, _ := s.shared.Identity()
 	for _, n := range t.Nodes {
@@ -192,7 +186,7 @@ func handleFailover(s *frontEnd, cmd call) {
 		return
 	}
 	t, _ := s.shared.Local.Topology()
-	if !s.shared.Local.Clustered() || len(t.Partitions) == 0 {
+	if len(t.Nodes) < 2 {
 		s.out.Error(errNoReplica)
 		return
 	}

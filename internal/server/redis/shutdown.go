@@ -48,14 +48,14 @@ func (s *Service) refuseShutdown(options map[string]bool) *resp.Error {
 		return request.ErrSyntax
 	case options["abort"]:
 		return resp.Err("No shutdown in progress.")
-	case options["failover"] && !s.mayHavePeers():
+	case options["failover"] && !s.HasProxy():
 		return resp.Err("SHUTDOWN FAILOVER is only supported in cluster mode.")
 	case s.Options.Shutdown == nil:
 		return resp.Err("this server is part of another program: only that program can stop it")
-	case options["safe"] && !options["force"] && s.Local.Clustered():
+	case options["safe"] && !options["force"]:
 		t, _ := s.Local.Topology()
 		self, _ := s.Identity()
-		if n := partitionsNeeding(t, self); n > 0 {
+		if n := partitionsNeeding(t, self); n > 0 && len(t.Nodes) > 1 {
 			return resp.Errf(
 				"Errors trying to SHUTDOWN: %d partitions would have no majority without this node", n)
 		}

@@ -117,7 +117,7 @@ func watchedKeysMoved(s *frontEnd) bool {
 // nearWatchedKeys reports whether a command of a cluster client is for a partition of its watched keys.
 func (s *frontEnd) nearWatchedKeys(spec *command.Spec, args [][]byte) bool {
 	t := &s.transaction
-	if len(t.watched) == 0 || t.open || !s.conn.Clustered {
+	if len(t.watched) == 0 || t.open || !s.conn.RedisCluster {
 		return false
 	}
 	keys := spec.KeysOf(args)

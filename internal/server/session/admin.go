@@ -19,6 +19,9 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 	if !s.HasNode() {
 		return s.Options.Cluster.Admin(ctx, r)
 	}
+	if !s.Local.Ready() { // the console calls Admin without a session
+		return nil, ErrNativeLoading
+	}
 	if r.Op != wire.AdminUsers {
 		return s.Local.Admin.Execute(ctx, body)
 	}

@@ -70,7 +70,7 @@ func (h *driverHost) IdleFor(c netloop.Session) time.Duration {
 }
 
 func (h *driverHost) Background() (loading, perRequest bool) {
-	return !h.srv.Local.Ready(), h.srv.Local.Clustered() || !h.srv.HasNode()
+	return !h.srv.Local.Ready(), h.srv.HasProxy()
 }
 
 // Connection joins a session and its driver. It implements netloop.Session and Link.

@@ -40,7 +40,6 @@ func (s *Shared) CheckLeaders() {
 		return
 	}
 	s.Engine.LeadersChanged()
-	// A single node records its partitions, too, because its first peer can take one before the next call.
 	slots := s.Slots.Load()
 	lost := s.ledBy != nil && s.ledBy != slots // another node may lead a partition that was split off
 	led := make([]bool, slots.Len())

@@ -46,6 +46,10 @@ func (s *Shared) PartitionCount() int {
 // HasNode reports whether this process has its own partitions. vega-router has none.
 func (s *Shared) HasNode() bool { return s.Local.Exists() }
 
+// HasProxy reports whether other processes may have data or subscribers: this is a router, or a node with a peer
+// address.
+func (s *Shared) HasProxy() bool { return s.Options.Cluster != nil }
+
 // IsStandby reports whether the cluster refuses the writes of clients. A router learns that within a second.
 func (s *Shared) IsStandby() bool {
 	if s.HasNode() {

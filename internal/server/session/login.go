@@ -96,7 +96,7 @@ func (l *Login) Authenticate(command, name, password string) (*auth.User, error)
 	began := shared.NowMs()
 	status.hashing.Store(true)
 	user, err := shared.Users.Login(shared.LoginLimiter, l.session.RemoteAddr.Addr(), name, password)
-	status.hashedMs.Add(shared.NowMs() - began)
+	status.excusedMs.Add(shared.NowMs() - began)
 	status.hashing.Store(false)
 	if err != nil && err != auth.ErrLoading {
 		shared.Counters.AuthFailures.Add(1)

@@ -82,8 +82,12 @@ func (s *Shared) Reap(ses *Session, now int64) {
 	over := func(since int64, limit time.Duration) bool {
 		return since > 0 && limit > 0 && now-since > limit.Milliseconds()
 	}
-	switch m := &ses.Status; {
-	case !m.LoggedIn.Load() && !m.hashing.Load() && over(m.OpenedAt+m.hashedMs.Load(), c.HandshakeTimeout):
+	m := &ses.Status
+	if !m.LoggedIn.Load() && !s.Users.Known() {
+		m.excusedMs.Store(now - m.OpenedAt) // nobody can log in yet
+	}
+	switch {
+	case !m.LoggedIn.Load() && !m.hashing.Load() && over(m.OpenedAt+m.excusedMs.Load(), c.HandshakeTimeout):
 		s.Disconnect(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
 	case over(m.frameSince.Load(), c.FrameTimeout):
 		s.Disconnect(ses, metrics.ClosedFrameTimeout, "a command was not complete in time (frame-timeout)")

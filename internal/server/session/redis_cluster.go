@@ -16,7 +16,7 @@ import (
 // Admit is request.Backend.Admit for a RESP request. It may change the session's Backend: see Switched.
 // nearWatchedKeys is set for a command between WATCH and MULTI that is about their partitions.
 func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
-	if !s.RedisCluster {
+	if !s.RedisCluster || !s.Ready {
 		return s.Backend.Admit(r)
 	}
 	if err := checkSlots(r); err != nil {
@@ -28,7 +28,7 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 		return err
 	}
 	inTransaction := r.Form != request.Single || r.AtLeader || nearWatchedKeys
-	forwards := inTransaction && s.Clustered && s.Shared.Options.Cluster != nil
+	forwards := inTransaction && s.Shared.HasProxy()
 	s.useProxy(forwards)
 	if forwards {
 		// Neither backend knows what the connection has seen through the other one.
@@ -55,7 +55,7 @@ func checkSlots(r *request.Request) error {
 
 // trackLedKeys prepares a request of a caching client that may read on other nodes.
 func (s *Session) trackLedKeys(r *request.Request) {
-	if s.Clustered && (s.Backend == s.Proxy || r.Form != request.Single || !r.Commands[0].Spec.OneKey()) {
+	if s.Shared.HasProxy() && (s.Backend == s.Proxy || r.Form != request.Single || !r.Commands[0].Spec.OneKey()) {
 		r.Tracker = ledKeys{r.Tracker, s.Engine}
 	}
 }

@@ -49,18 +49,18 @@ type Session struct {
 
 	// RedisCluster is set for a client of the Redis Cluster port: see redis_cluster.go.
 	RedisCluster bool
-	// Backend executes the requests for data. It is Engine or Proxy: see useProxy.
+	// Backend executes the requests for data. It is Engine or Proxy as soon as Ready is set: see chooseBackend.
 	Backend request.Backend
 	Engine  request.LocalBackend // nil in a router
 	Proxy   request.Backend      // nil until it is needed
-	// Switched is set while requests are pending that an earlier backend executes.
+	// Switched is set at the Redis Cluster port while requests are pending that the other backend executes.
 	Switched bool
 	State    request.ClientState
 
 	// Values that Refresh has read.
-	Now              int64 // unix ms
-	Ready, Clustered bool
-	Busy             Busy
+	Now   int64 // unix ms
+	Ready bool
+	Busy  Busy
 
 	// The present request. These are fields, so that they need no allocation.
 	Request request.Request
@@ -95,7 +95,7 @@ type Status struct {
 	refused    atomic.Bool  // see refuseOutput
 	LoggedIn   atomic.Bool  // logged in, or no login necessary
 	hashing    atomic.Bool  // the server is checking a password
-	hashedMs   atomic.Int64 // the time of all earlier checks
+	excusedMs  atomic.Int64 // time that handshake-timeout does not count: earlier checks, and the start
 	Subscribed atomic.Bool  // the client has subscribed to channels
 	Proxied    atomic.Bool  // the client sees one server: see AttachProxy
 	Protocol   atomic.Uint32
@@ -109,22 +109,16 @@ type Status struct {
 // KeepBufferBytes is the maximum size of a buffer that an idle connection keeps.
 const KeepBufferBytes = 4 << 10
 
-// Refresh reads the clock, the user and the node's state once for all available input. The state may change
-// in the meantime. That is safe: a node that has got its first peer refuses the reads and writes that were
-// planned for a single node. They are repeated, unless they ran in the background like KEYS: then a RESP client
-// gets the error.
+// Refresh reads the clock, the user and the node's state once for all available input.
 func (s *Session) Refresh() {
 	shared := s.Shared
 	s.Now = shared.NowMs()
-	s.Ready = shared.Local.Ready()
-	s.Clustered = shared.Local.Clustered()
-	proxied := s.Status.Proxied.Load()
-	s.Busy.update(shared.Engine != nil && shared.Engine.ScriptOverdue(proxied), s.Now)
-	s.RequestReusable = false
-	s.Login.CurrentUser()
-	if proxied {
+	if !s.Ready {
 		s.chooseBackend()
 	}
+	s.Busy.update(s.Ready && shared.Engine != nil && shared.Engine.ScriptOverdue(s.Status.Proxied.Load()), s.Now)
+	s.RequestReusable = false
+	s.Login.CurrentUser()
 }
 
 // Idle reports whether everything that was asked for has been answered.

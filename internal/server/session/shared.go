@@ -36,7 +36,7 @@ type Options struct {
 	Local     nodeapi.Local
 	NewEngine func(request.Environment) request.Engine
 	// Cluster executes the requests of clients that see one server, and all requests if there is no Node.
-	// nil: nothing is forwarded.
+	// It is nil on a standalone node.
 	Cluster *proxy.Cluster
 	Live    *config.Live
 	// Removal returns an error if the node was removed from its cluster. It may be nil.
@@ -231,7 +231,7 @@ func (s *Shared) newSession(l Link, from, to netip.AddrPort, traffic *metrics.Co
 	ses.Out.Proto = 2
 	if s.Engine != nil {
 		ses.Engine = s.Engine.Connect(backendClient{ses})
-		ses.Backend = ses.Engine
+		ses.Backend = loadingBackend{shared: s}
 	}
 	ses.Refresh()
 	ses.Status.Activity.Queued.Store(-1)

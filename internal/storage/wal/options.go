@@ -69,9 +69,9 @@ type Options struct {
 	// less importance before it returns. It runs like OnNoSpace. May be nil.
 	FreeDiskSpace func(bytes int64)
 	Policy        SyncPolicy
-	// Replicated reports whether the node is in a cluster. With a slow disk, policy Always then waits
+	// Replicated is set if the node runs Raft groups. With a slow disk, policy Always then waits
 	// longer for more appends. May be nil.
-	Replicated func() bool
+	Replicated bool
 	// OnDurable is called after everything up to pos has become durable. The positions ascend, and there is
 	// one call at a time, from the log's goroutine or from SyncHere. The next sync waits for OnDurable to
 	// return, so it must not wait for the log. May be nil.

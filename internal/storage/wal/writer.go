@@ -122,7 +122,7 @@ func (l *Log) collect() {
 	l.syncMu.Unlock()
 	done := l.durable.Load()
 	pending := int(l.appended.Load() - done)
-	if pause := g.pause(); pause > 0 && pending > 0 && l.replicated() && l.hasSmallBatches() {
+	if pause := g.pause(); pause > 0 && pending > 0 && l.o.Replicated && l.hasSmallBatches() {
 		time.Sleep(pause)
 		return
 	}
@@ -254,8 +254,6 @@ func (l *Log) writeBatch(b *batch) error {
 	}
 	return nil
 }
-
-func (l *Log) replicated() bool { return l.o.Replicated != nil && l.o.Replicated() }
 
 // hasSmallBatches reports whether the time of a sync is the disk's latency, and not its bandwidth.
 func (l *Log) hasSmallBatches() bool {

@@ -90,11 +90,11 @@ func (m *Manager) BeginAll(ctx context.Context, replaced uint64) (token uint64, 
 		return 0, 0, err
 	}
 	backup := &openBackup{Token: token}
-	views, err := m.o.Partitions.BackupViews()
+	views := m.o.Partitions.BackupViews()
 	for _, view := range views {
 		backup.add(m.newPart(view))
 	}
-	if err := m.open.Add(backup, err, m.o.Clock()); err != nil {
+	if err := m.open.Add(backup, m.o.Clock()); err != nil {
 		return 0, 0, partition.WithStatus(err)
 	}
 	for _, view := range views {
@@ -130,7 +130,7 @@ func (m *Manager) AtBarrier(id txn.ID, view *partition.BackupView) {
 	token, now := barrierToken(id), m.o.Clock()
 	backup := m.open.Acquire(token)
 	if backup == nil && m.open.Reserve(maxBackups, now) == nil &&
-		m.open.Add(&openBackup{Token: token}, nil, now) == nil {
+		m.open.Add(&openBackup{Token: token}, now) == nil {
 		backup = m.open.Acquire(token)
 	}
 	if backup == nil {

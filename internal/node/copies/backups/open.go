@@ -63,15 +63,14 @@ func (d *openBackups) Reserve(limit int, now time.Time) error {
 	return nil
 }
 
-// Add uses the reserved place for b, or frees it if err is not nil. It returns the error.
-func (d *openBackups) Add(b *openBackup, err error, now time.Time) error {
+// Add uses the reserved place for b. If the node is closing, it closes b and returns nodeapi.ErrClosed.
+func (d *openBackups) Add(b *openBackup, now time.Time) (err error) {
 	defer d.working.Done()
 	d.mu.Lock()
 	d.opening--
-	if err == nil && d.closed {
+	if d.closed {
 		err = nodeapi.ErrClosed
-	}
-	if err == nil {
+	} else {
 		if d.open == nil {
 			d.open = map[uint64]*openBackup{}
 		}

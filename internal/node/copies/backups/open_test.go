@@ -36,7 +36,7 @@ func addBackup(t *testing.T, d *openBackups, token uint64, at time.Time) *counte
 		t.Fatal(err)
 	}
 	b, f := countedBackup(token)
-	if err := d.Add(b, nil, at); err != nil {
+	if err := d.Add(b, at); err != nil {
 		t.Fatal(err)
 	}
 	return f
@@ -82,19 +82,5 @@ func TestOpenBackups_FileIsClosedOnceAndNotWhileItIsRead(t *testing.T) {
 	}
 	if err := d.Reserve(2, firstRead); !errors.Is(err, nodeapi.ErrClosed) {
 		t.Errorf("after Close: %v", err)
-	}
-}
-
-func TestOpenBackups_PlaceIsGivenUpWhenNothingComesOfIt(t *testing.T) {
-	var d openBackups
-	failed := errors.New("no space")
-	for range 5 {
-		if err := d.Reserve(1, firstRead); err != nil {
-			t.Fatal(err)
-		}
-		b, f := countedBackup(1)
-		if err := d.Add(b, failed, firstRead); err != failed || f.closed != 1 || d.Len() != 0 {
-			t.Fatalf("%v, closed %d", err, f.closed)
-		}
 	}
 }

@@ -103,7 +103,7 @@ func (l *Log) EndRecovery(log *wal.Log, isRaft func(group uint32) bool) (err err
 		if l.o.Dir.Joined.IsZero() {
 			p.Track()
 		}
-		if !isRaft(partition.GroupID(p.Number)) && !l.o.Dir.Clustered() {
+		if !isRaft(partition.GroupID(p.Number)) && !l.o.Dir.HadPeers() {
 			err = errors.Join(err, p.Track().Rewind(p.State().Index))
 		}
 	}

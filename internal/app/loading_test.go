@@ -1,0 +1,234 @@
+package app_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/app"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+)
+
+// startingNode is a node whose recovery is held at the snapshot of its last partition.
+type startingNode struct {
+	*app.Node
+	t       *testing.T
+	ports   map[string]net.Addr
+	release func()
+}
+
+// holdInRecovery stores the key "k" in a node, and starts the node again.
+func holdInRecovery(t *testing.T, peerAddr, password string) *startingNode {
+	t.Helper()
+	cfg := app.Config{Server: config.Default()}
+	cfg.DataDir, cfg.Partitions, cfg.LogSegmentBytes = "data", 2, 1<<20
+	cfg.Addr, cfg.AdminAddr, cfg.RedisClusterAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.UnixSocket = filepath.Join(shortTempDir(t), "s")
+	cfg.PeerAddr, cfg.RequirePass, cfg.Console = peerAddr, password, config.ConsoleWrite
+	disk := vfs.NewMem()
+	cfg.Machine = &node.Machine{FS: disk, Network: network.OS()}
+	first, err := app.Start(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := redis.Server{Address: first.Addr(), Password: password, Timeout: time.Minute}
+	for _, args := range [][]string{{"MSET", "k", "precious", "b", "1", "a", "in the last partition"}, {"SAVE"}} {
+		if _, err := server.Do(t.Context(), args...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := first.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	held, released := make(chan struct{}), make(chan struct{})
+	hold := sync.OnceFunc(func() { close(held) })
+	lastPartition, _, _ := strings.Cut(snapshot.FileName(2, 0), "-")
+	cfg.Machine = &node.Machine{Network: network.OS(), FS: vfs.Inject(disk, func(op vfs.Op) error {
+		if op.Kind == vfs.OpRead && strings.HasPrefix(filepath.Base(op.Name), lastPartition) {
+			hold()
+			<-released
+		}
+		return nil
+	})}
+	n := &startingNode{t: t, release: sync.OnceFunc(func() { close(released) })}
+	if n.Node, err = app.Launch(cfg); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		n.release()
+		if err := n.Close(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	select {
+	case <-held:
+	case <-n.Ready():
+		t.Fatal("the recovery was not held")
+	}
+	n.ports = map[string]net.Addr{"Unix socket": &net.UnixAddr{Name: cfg.UnixSocket, Net: "unix"}}
+	n.ports["client port"], _ = net.ResolveTCPAddr("tcp", n.Addr())
+	n.ports["Redis Cluster port"], _ = net.ResolveTCPAddr("tcp", n.RedisClusterAddr())
+	return n
+}
+
+// shortTempDir is t.TempDir with a name that leaves room for that of a Unix socket.
+func shortTempDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	return dir
+}
+
+func (n *startingNode) dial(addr net.Addr) *redis.Conn {
+	n.t.Helper()
+	dial := func(context.Context, string, string) (net.Conn, error) {
+		return net.Dial(addr.Network(), addr.String())
+	}
+	conn, err := (&redis.Server{Address: "127.0.0.1:1", Timeout: time.Minute, Dialer: dial}).Dial(n.t.Context())
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return conn
+}
+
+func TestLoading_NoRequestAtAnyPortReachesTheData(t *testing.T) {
+	for _, peerAddr := range []string{config.PeerNone, "127.0.0.1:0"} {
+		for _, password := range []string{"", "secret"} {
+			t.Run(fmt.Sprintf("peer address %s, password %q", peerAddr, password), func(t *testing.T) {
+				t.Parallel()
+				n := holdInRecovery(t, peerAddr, password)
+				for port, addr := range n.ports {
+					n.sendEveryCommand(port, addr)
+					n.sendEveryNativeOperation(port, addr)
+				}
+				n.requestEveryPage()
+
+				// The same connection serves before and after the recovery.
+				conn := n.dial(n.ports["client port"])
+				defer conn.Close()
+				n.sendLongInput(conn)
+				n.release()
+				if err := n.WaitReady(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				if password != "" {
+					exchange(conn, []string{"AUTH", password})
+				}
+				if got := exchange(conn, []string{"MGET", "k", "b"}); strings.Join(strings.Fields(got), " ") != "precious 1" {
+					t.Errorf("after the recovery, MGET returns %q, want the stored values", got)
+				}
+			})
+		}
+	}
+}
+
+// sendEveryCommand sends each command alone and in a transaction.
+func (n *startingNode) sendEveryCommand(port string, addr net.Addr) {
+	eachRequest(n.t, "k", func(spec *command.Spec, args []string, _ bool) {
+		conn := n.dial(addr)
+		defer conn.Close()
+		needsData := spec.Kind != command.KindServer || spec.Flags&command.FlagLoading == 0 || spec.Name == "watch"
+		reply := exchange(conn, args)
+		switch {
+		case !needsData && strings.Contains(reply, "precious"):
+			n.t.Errorf("%q at the %s shows data: %.200q", args, port, reply)
+		case !needsData:
+		case !strings.HasPrefix(reply, "LOADING "):
+			n.t.Errorf("%q at the %s gets %.200q, want LOADING", args, port, reply)
+		case spec.Name != "watch":
+			reply = exchange(conn, []string{"MULTI"}, args, []string{"EXEC"})
+			if !strings.HasPrefix(reply, "OK LOADING ") || !strings.Contains(reply, "EXECABORT") {
+				n.t.Errorf("%q in a transaction at the %s gets %.200q, want LOADING and EXECABORT", args, port, reply)
+			}
+		}
+	})
+}
+
+// sendLongInput sends what a client without a user could not send to a node that is ready.
+func (n *startingNode) sendLongInput(conn *redis.Conn) {
+	commands := [][]string{
+		append([]string{"HSET", "h"}, strings.Fields(strings.Repeat("field value ", 500))...),
+		{"SET", "k", strings.Repeat("v", 3<<20)},
+	}
+	for range 200 {
+		commands = append(commands, []string{"GET", "k"})
+	}
+	if reply := exchange(conn, commands...); strings.Count(reply, "LOADING ") != len(commands) {
+		n.t.Errorf("long commands and a long pipeline get %.300q, want LOADING for each", reply)
+	}
+}
+
+func (n *startingNode) sendEveryNativeOperation(port string, addr net.Addr) {
+	conn, err := net.Dial(addr.Network(), addr.String())
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	defer conn.Close()
+	requests := (&wire.ClientHello{MinVersion: 1, MaxVersion: 1}).Append(nil)
+	for _, op := range wire.Ops() {
+		requests = (&wire.Request{ID: uint32(op), Op: op, Body: []byte("k")}).Append(requests)
+	}
+	if _, err := conn.Write(requests); err != nil {
+		n.t.Fatal(err)
+	}
+	_ = conn.(interface{ CloseWrite() error }).CloseWrite() // the server may have closed the connection already
+	replies, _ := io.ReadAll(conn)
+	payload, took, _ := wire.ParseHello(replies)
+	var hello wire.ServerHello
+	if err := hello.Decode(payload); err != nil || (hello.Status != wire.OK && hello.Status != wire.Loading) {
+		n.t.Fatalf("the hello at the %s has the status %v (%v), want OK or LOADING", port, hello.Status, err)
+	}
+	if hello.Status == wire.Loading {
+		return
+	}
+	for range wire.Ops() {
+		replies = replies[took:]
+		var reply wire.Response
+		payload, took, _ = wire.ParseFrame(replies, 1<<20)
+		if err := reply.Decode(payload); err != nil {
+			n.t.Fatalf("a native reply at the %s: %v", port, err)
+		}
+		if op := wire.Op(reply.ID); reply.Status != wire.Loading && op != wire.OpPing && op != wire.OpStats {
+			n.t.Errorf("%s at the %s gets %v, want LOADING", op, port, reply.Status)
+		}
+	}
+}
+
+func (n *startingNode) requestEveryPage() {
+	for _, request := range []string{
+		"GET /healthz", "GET /readyz", "GET /metrics", "GET /api/v1/stats", "GET /console/cluster", "GET /console/activity",
+		"POST /console/keys", "POST /console/command", "POST /console/admin", "POST /console/backup",
+	} {
+		method, path, _ := strings.Cut(request, " ")
+		r, _ := http.NewRequestWithContext(n.t.Context(), method, "http://"+n.AdminAddr()+path, strings.NewReader(`{"line":"GET k"}`))
+		r.Header.Set("Content-Type", "application/json")
+		r.Close = true
+		reply, err := http.DefaultClient.Do(r)
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		body, _ := io.ReadAll(reply.Body)
+		reply.Body.Close()
+		if strings.Contains(string(body), `"precious`) || (path == "/readyz" && reply.StatusCode == http.StatusOK) {
+			n.t.Errorf("%s answers %d %.200q during recovery", request, reply.StatusCode, body)
+		}
+	}
+}

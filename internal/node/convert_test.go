@@ -1,0 +1,218 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	mathrand "math/rand"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+// modeOptions are those of a node that is alone, with or without a peer address.
+func modeOptions(t *testing.T, disk vfs.FS, raft bool) Options {
+	o := peerOptions(t, disk, wal.Always)
+	if !raft {
+		o.Cluster.PeerAddr = ""
+	}
+	return o
+}
+
+// startsInBothModesWith starts copies of a disk with and without a peer address, and compares their keys.
+func startsInBothModesWith(t *testing.T, disk *vfs.Mem, want string) {
+	t.Helper()
+	for _, raft := range []bool{false, true} {
+		n := open(t, modeOptions(t, disk.CrashClone(nil), raft))
+		for _, p := range n.set.Present() {
+			if err := n.set.Reader.AwaitRead(t.Context(), p); err != nil || p.IsStandalone() == raft {
+				t.Errorf("with a peer address: %v; partition %d has mode %d, and a read gets %v", raft, p.Number, p.Mode(), err)
+			}
+		}
+		if got := contents(n); got != want {
+			t.Errorf("with a peer address: %v; the node has\n%s\nwant\n%s", raft, got, want)
+		}
+		closeNode(t, n)
+	}
+}
+
+// The node changes its mode at each start. Each start is also cut off at every write, sync and rename.
+func TestConvert_LosesNothingInEitherDirectionWhateverCrashes(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cuts := mathrand.New(mathrand.NewSource(int64(suite.Seed(t))))
+		disk, model := vfs.NewMem(), map[string]string{}
+		for start := range 6 {
+			c := &crasher{mem: disk, rng: cuts, every: 1, enabled: start > 0}
+			n := open(t, modeOptions(t, vfs.Inject(disk, c.hook), start%2 == 1))
+			c.mu.Lock()
+			c.enabled = false
+			c.mu.Unlock()
+			for _, crash := range c.crashes {
+				startsInBothModesWith(t, crash.disk, canonical(model))
+			}
+			for i := range 20 {
+				key := fmt.Sprint("key", (7*start+i)%30)
+				model[key] = fmt.Sprint("value", start)
+				mustPut(t, n, key, model[key])
+				if i == 10 && start >= 2 { // so later starts begin with a snapshot of either mode
+					snapshotNow(t, n)
+				}
+			}
+			disk = disk.CrashClone(nil)
+			closeNode(t, n)
+		}
+		startsInBothModesWith(t, disk, canonical(model))
+	})
+}
+
+func TestConvert_PeersGetSideloadedValuesOfTheStandaloneNode(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 1, wal.Always)
+		c.stop(0)
+		o := c.opts[0]
+		o.Cluster = &ClusterOptions{}
+		n := open(t, o)
+		c.hooks[0].set(refuseSideloaded)
+		growList(t, n, 2, 0)
+		if err := moveList(t, n, 2, 1, true); err != nil {
+			t.Fatal(err)
+		}
+		want := lists(n)
+		closeNode(t, n)
+
+		// Only the log of partition 2 has the list, so that partition must not be able to move.
+		if err := loadError(t, c.opts[0]); !errors.Is(err, syscall.EIO) {
+			t.Errorf("a conversion that cannot write the list's file returns %v, want the disk's error", err)
+		}
+		c.hooks[0].clear()
+		c.start(0)
+		c.add(wal.Always)
+		c.add(wal.Always)
+		c.settled(3)
+		c.stop(0)
+		c.start(0)
+		for i, n := range c.nodes {
+			suite.Eventually(t, fmt.Sprintf("node %d has the list", i), func() bool { return lists(n) == want })
+		}
+	})
+}
+
+func loadError(t *testing.T, o Options) error {
+	t.Helper()
+	n, err := Open(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	return n.Load(t.Context())
+}
+
+func TestConvert_NodeThatHadPeersDoesNotStartStandalone(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 2, wal.Always)
+		c.settled(2)
+		for i := range c.nodes {
+			c.stop(i)
+			if err := loadError(t, modeOptions(t, c.disks[i], false)); err != errHadPeers {
+				t.Errorf("node %d without a peer address: %v, want %v", i, err, errHadPeers)
+			}
+		}
+	})
+}
+
+// Only the coordinator can end a transaction, and a standalone node has none.
+func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		n := open(t, modeOptions(t, disk, true))
+		p, prepared := n.set.Partitions()[1], make(chan error, 1)
+		_, last := n.set.Slots().Load().Range(1)
+		prepare := &txn.Prepare{
+			ID: txn.ID{Epoch: 1, Counter: 1 << 20}, Participants: []int{1, 2}, LastSlot: uint16(last),
+			AllKeys: true,
+		}
+		err := n.set.Writer.Participate(p, prepare, nil, func(_ txn.Answer, err error) { prepared <- err })
+		if err != nil || <-prepared != nil || p.Locks() == nil {
+			t.Fatalf("the transaction is not pending: %v", err)
+		}
+		crashed := disk.CrashClone(nil)
+		closeNode(t, n)
+		if err := loadError(t, modeOptions(t, crashed, false)); !errors.Is(err, ErrPendingTransaction) {
+			t.Fatalf("a standalone start returns %v, want %v", err, ErrPendingTransaction)
+		}
+
+		n = open(t, modeOptions(t, crashed, true)) // as the error advises
+		suite.Eventually(t, "the transaction ends", func() bool { return n.set.Partitions()[1].Locks() == nil })
+		closeNode(t, n)
+		startsInBothModesWith(t, crashed, "")
+	})
+}
+
+// No peer could replace the data of a node that is alone, so the repair must work on its Raft groups too.
+func TestRepair_WorksOnALoneNodeWithAPeerAddress(t *testing.T) {
+	for name, harm := range map[string]func(t *testing.T, disk vfs.FS){
+		"a damaged log": func(t *testing.T, disk vfs.FS) {
+			overwrite(t, disk, files(t, disk, "log", ".wal")[0], 4200, []byte(strings.Repeat("damage", 1000)))
+		},
+		"no log": func(t *testing.T, disk vfs.FS) {
+			for _, path := range files(t, disk, "log", ".wal") {
+				_ = disk.Remove(path)
+			}
+		},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			disk := vfs.NewMem()
+			n := open(t, modeOptions(t, disk, true))
+			mustPut(t, n, "saved", "1")
+			snapshotNow(t, n)
+			saved := contents(n)
+			for range 100 {
+				mustPut(t, n, "saved", "1")
+			}
+			closeNode(t, n)
+			harm(t, disk)
+			if err := loadError(t, modeOptions(t, disk, true)); err == nil {
+				t.Fatal("the node starts without a repair")
+			}
+			if report, err := datadir.Repair(disk, "data", datadir.Options{Apply: true}); err != nil {
+				t.Fatalf("repair: %v, %+v", err, report)
+			}
+			startsInBothModesWith(t, disk, saved)
+		})
+	}
+}
+
+// Such a node has no peer that could send a snapshot, so it keeps the log between its snapshots.
+func TestSnapshot_OfALoneRaftGroupMayBeDamaged(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		n := open(t, modeOptions(t, disk, true))
+		mustPut(t, n, "idle", "1")
+		idle := n.set.Partition([]byte("idle")).Number
+		busy := string(keyIn(n, (idle+1)%4))
+		for range 4 {
+			for range 40 {
+				mustPut(t, n, busy, strings.Repeat("v", 4<<10))
+			}
+			snapshotNow(t, n)
+		}
+		want := contents(n)
+		closeNode(t, n)
+		var newest string
+		for _, path := range files(t, disk, "snapshots", ".snap") {
+			if strings.Contains(path, fmt.Sprintf("p%05d-", partition.GroupID(idle))) {
+				newest = path
+			}
+		}
+		damage(t, disk, newest)
+		startsInBothModesWith(t, disk, want)
+	})
+}
