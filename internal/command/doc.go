@@ -94,6 +94,7 @@
 //	20 transaction  no key; must be the only op of its entry. Length uvarint, a message of package txn
 //	21 flushed      no key; a bit for each database, i64: the entry deletes for a flush, which the change log lists
 //	22 timeline     no key; must be the only op of its entry. The id of a new timeline, i64
+//	23 verify       no key; must be the only op of its entry. The replicas hash their data at this index
 //
 // In the body of a txn.Prepare, flush and swap may follow a time among other ops (transaction.go).
 //

@@ -33,6 +33,7 @@ const (
 	opTransaction = 20
 	opFlushed     = 21
 	opTimeline    = 22
+	opVerify      = 23
 )
 
 // OpFlags are the options of an op. They are part of the log's format.
@@ -123,6 +124,7 @@ var formats = [...]struct {
 	opTransaction: {0, hasValue},
 	opFlushed:     {0, hasDelta},
 	opTimeline:    {0, hasDelta},
+	opVerify:      {0, 0},
 }
 
 // PutOp are the options of AppendPut.
@@ -228,6 +230,16 @@ func TimelineOf(entry []byte) uint32 {
 		return 0
 	}
 	return le.Uint32(entry[HeaderBytes+2:])
+}
+
+// AppendVerify appends an op that changes nothing. It marks the index at which all replicas hash
+// their data. It must be the only op of an entry without a session.
+func AppendVerify(dst []byte) []byte { return append(dst, opVerify, 0) }
+
+// IsVerify reports whether an entry is that of AppendVerify.
+func IsVerify(entry []byte) bool {
+	const opBytes = 2
+	return len(entry) == HeaderBytes+opBytes && entry[0] == EncodingVersion && entry[HeaderBytes] == opVerify
 }
 
 // AppendCheck appends an op that changes nothing. If key does not have this version (0: absent), no

@@ -29,6 +29,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/node/status"
+	"github.com/prakashpandey/vegadb/internal/node/verifier"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -171,6 +172,12 @@ func (n *Node) makeClusterParts() {
 		Logger: n.logger, KeepBytes: n.opts.keepTotal(), OfferSnapshot: n.sender.Offer, Fatal: n.fatal,
 	}
 
+	n.hasher.Partitions, n.hasher.Go = n.set, n.spawn
+	n.network.HandleCall(peers.CallHash, n.hasher.Handle)
+	n.verifier = &verifier.Coordinator{
+		Hasher: &n.hasher, Meta: n.meta, Network: n.network, Leaders: n.leaders, Clock: n.clock, Logger: n.logger,
+	}
+
 	n.status.Cluster = &status.Cluster{
 		Meta: n.meta, Leaders: n.leaders, Peers: n.peers, Network: n.network, Loop: n.loop, Member: n.member,
 		Topology: n.topology, Lost: n.lost, Sender: n.sender, Receiver: n.receiver,
@@ -181,7 +188,7 @@ func (n *Node) makeClusterParts() {
 	n.network.HandleCall(peers.CallStandby, standbySwitch.Handle)
 	n.admin = admin.Executor{
 		Meta: n.meta, Versions: n.catalog.Versions, Status: n.status.ClusterStatus, Transfer: n.mover.Transfer,
-		Standby: standbySwitch.Execute, Archive: o.Archiver, Secret: o.Secret,
+		Standby: standbySwitch.Execute, Archive: o.Archiver, Secret: o.Secret, Now: n.Now,
 	}
 }
 
@@ -218,6 +225,7 @@ func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 	n.wg.Go(func() { n.transactions.Meter.Run(n.ctx, n.logger) })
 	n.wg.Go(func() { n.splitMeter.Run(n.ctx, n.controller.Wake) })
 	n.spawn(n.controller.Run)
+	n.spawn(n.verifier.Run)
 	if !n.dir.HadPeers() {
 		n.awaitLeadership(ctx)
 	}
@@ -230,7 +238,10 @@ func (n *Node) firstSettings() (settings []meta.Setting) {
 		settings = append(settings, meta.Setting{Key: metagroup.SettingAutoSplit, Value: metagroup.On})
 	}
 	version := strconv.Itoa(int(n.firstVersion))
-	return append(settings, meta.Setting{Key: metagroup.SettingAgreedVersion, Value: version})
+	builds := verifier.Builds(n.firstVersion, n.opts.Cluster.Version) // a new cluster is not an upgrade
+	return append(settings,
+		meta.Setting{Key: metagroup.SettingAgreedVersion, Value: version},
+		meta.Setting{Key: meta.SettingVerifiedBuilds, Value: builds})
 }
 
 // awaitLeadership lets a node that is the only voter of all groups win its elections before the first client comes.

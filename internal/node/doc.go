@@ -28,6 +28,7 @@
 //	replicas              creates, moves and removes replicas, and transfers leadership
 //	snapshots             writes, sends and receives snapshots, and truncates the log
 //	split                 executes the splits of partitions
+//	verifier              checks that the replicas of each partition hold the same data
 //	copies/...            backups, the import, the change log for its readers, the switchover of a standby
 //	admin, status         the requests of administrators; statistics and the status of the cluster
 //
@@ -49,7 +50,7 @@
 //	with a disk       the scheduler of snapshots, the writer of sideloaded values, and the recorder of the
 //	                  change log if there is one
 //	with a cluster    the Raft loop, one that keeps this node's membership (package members), the controller,
-//	                  the coordinator of transactions, and the two meters of package traffic
+//	                  the coordinator of transactions, the verifier, and the two meters of package traffic
 //
 // The log and the transport have their own goroutines, and some parts start short-lived ones. The package
 // comment of each part lists them.

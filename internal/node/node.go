@@ -29,6 +29,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/sweeper"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/node/transactions"
+	"github.com/prakashpandey/vegadb/internal/node/verifier"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -83,6 +84,8 @@ type Node struct {
 	receiver     *snapshots.Receiver
 	transactions *transactions.Manager
 	splitMeter   *traffic.SplitMeter
+	hasher       verifier.Hasher
+	verifier     *verifier.Coordinator
 
 	progress loadProgress
 	joining  atomic.Bool // Load is waiting for the cluster's state

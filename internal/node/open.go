@@ -134,6 +134,7 @@ func (n *Node) makeParts(boot uint64) {
 		// These parts are created later, because they need the partitions.
 		CheckSpace: func(ctx context.Context, v []*sideload.Value) error { return n.files.CheckSpace(ctx, v) },
 		AtBarrier:  func(id txn.ID, view *partition.BackupView) { n.backups.AtBarrier(id, view) },
+		AtMarker:   n.hasher.AtMarker,
 	})
 	n.lost = replicas.NewLost()
 	n.topology = members.NewTopologyCache(n.clusterID, n.meta, n.leaders, n.set, n.dir)

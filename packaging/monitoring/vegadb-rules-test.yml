@@ -143,3 +143,18 @@ tests:
             exp_annotations:
               summary: "archive does not work on a: vega-client cluster status says why, and what to do"
               runbook: docs/operations.md#look-at-it
+
+  - interval: 1m
+    input_series: # every node reports the same difference, from minute 2 until the repair in minute 6
+      - {series: 'vegadb_cluster_partitions_differing{job="vegadb", instance="a"}', values: '0 0 2x3 0x5'}
+      - {series: 'vegadb_cluster_partitions_differing{job="vegadb", instance="b"}', values: '0 0 2x3 0x5'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: VegaDBReplicasDiffer, exp_alerts: []}
+      - eval_time: 2m
+        alertname: VegaDBReplicasDiffer
+        exp_alerts:
+          - exp_labels: {job: vegadb, severity: page}
+            exp_annotations:
+              summary: "the replicas of 2 partitions hold different data: vega-client cluster status names them"
+              runbook: docs/operations.md#replicas-that-differ
+      - {eval_time: 7m, alertname: VegaDBReplicasDiffer, exp_alerts: []}

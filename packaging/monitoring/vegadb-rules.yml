@@ -140,6 +140,12 @@ groups:
         annotations:
           summary: "{{ $value }} partitions have lost their majority: they stay unavailable until nodes come back"
           runbook: docs/operations.md#replace-a-dead-node
+      - alert: VegaDBReplicasDiffer
+        expr: max by (job) (vegadb_cluster_partitions_differing) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "the replicas of {{ $value }} partitions hold different data: vega-client cluster status names them"
+          runbook: docs/operations.md#replicas-that-differ
       - alert: VegaDBTransactionPending
         expr: max by (job) (vegadb_transaction_oldest_pending_seconds) > 15
         labels: {severity: page}

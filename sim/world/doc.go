@@ -55,14 +55,16 @@
 //     learner. Its id is used once (configurations.go).
 //     A batch across partitions is committed only if all its partitions have prepared it, and then
 //     in all of them (batches.go).
+//  5. The product's own consistency check, which the operator starts about twice a second, never
+//     finds replicas that differ (verify.go).
 //
 // These rules hold after the faults have ended:
 //
-//  5. Within 90 seconds, the members are exactly the running nodes, at their present addresses.
+//  6. Within 90 seconds, the members are exactly the running nodes, at their present addresses.
 //     Every partition has the wanted number of replicas, on active nodes, in as many zones as
 //     possible. Moves and splits have ended (placement.go).
 //     With automatic splits, there are enough partitions for the nodes (autosplits.go).
-//  6. All replicas of a partition hold the same data. No batch is pending for more than 5 seconds.
+//  7. The consistency check reaches every replica of every partition. No batch is pending for more than 5 seconds.
 //
 // # Not in the model
 //

@@ -4,7 +4,6 @@ package world
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -28,13 +27,15 @@ type operator struct {
 
 // actions are all that an operator does while faults happen. Each gets a random machine.
 var actions = []struct {
-	feature string
-	everyMs int64 // on average
+	feature string // "": in every run
+	everyMs int64  // on average
 	do      func(o *operator, m *machine)
 }{
+	{"", 500, (*operator).verify},
 	{featureMembers, 3000, (*operator).join},
 	{featureMembers, 2500, (*operator).drain},
 	{featureMembers, 10000, (*operator).lose},
+	{featureMembers, 2500, (*operator).replaceReplica},
 	{featureSettings, 2500, (*operator).changeSetting},
 	{featureAddresses, 3000, (*operator).readdress},
 	{featureTransfers, 1000, (*operator).transfer},
@@ -49,7 +50,7 @@ func (o *operator) operate(ctx context.Context) {
 		o.w.startNeighbours(ctx)
 	}
 	for _, a := range actions {
-		if o.w.cfg.uses(a.feature) {
+		if a.feature == "" || o.w.cfg.uses(a.feature) {
 			o.busy.Go(func() {
 				for sleepAbout(ctx, o.rng, a.everyMs) {
 					a.do(o, pick(o.rng, o.w.present()))
@@ -106,11 +107,7 @@ func (o *operator) ask(r wire.AdminRequest) error {
 func (o *operator) status() (*wire.ClusterStatus, error) {
 	st := new(wire.ClusterStatus)
 	return st, o.with(askTimeout, func(ctx context.Context, db *client.Client) error {
-		reply, err := db.Admin(ctx, (&wire.AdminRequest{Op: wire.AdminStatus}).Append(nil))
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal(reply, st)
+		return askAt(ctx, db, wire.AdminStatus, st)
 	})
 }
 

@@ -3,7 +3,6 @@
 package world
 
 import (
-	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -13,20 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types"
-	"github.com/prakashpandey/vegadb/sim/seeded"
 )
 
 // replicaChecker sees every entry that any replica applies. It reports at once when two replicas differ.
 type replicaChecker struct {
-	w        *World
-	entries  map[logPlace]*seenEntry
-	tables   []*store.Table                       // in the order in which they were first seen
-	byGroup  map[uint32][]*store.Table            // the same for each group
-	replicas map[*store.Table]*statemachine.Group // the replica that uses a table
-	owners   map[*store.Table]seeded.Machine      // its process
-	open     map[*statemachine.Group]*hashingSink // the entry that a replica is applying
-	batches  batches
-	splitAt  time.Time // when a replica has last applied a split
+	w       *World
+	entries map[logPlace]*seenEntry
+	open    map[*statemachine.Group]*hashingSink // the entry that a replica is applying
+	batches batches
+	splitAt time.Time // when a replica has last applied a split
 	// besideBatch has the writes that were applied between the PREPARE and the FINISH of a batch. A batch's writes
 	// get the index of its FINISH as their version, although its client may have had the reply before.
 	besideBatch []string
@@ -42,13 +36,10 @@ type seenEntry struct {
 
 func newReplicaChecker(w *World) *replicaChecker {
 	return &replicaChecker{
-		w:        w,
-		entries:  map[logPlace]*seenEntry{},
-		byGroup:  map[uint32][]*store.Table{},
-		replicas: map[*store.Table]*statemachine.Group{},
-		owners:   map[*store.Table]seeded.Machine{},
-		open:     map[*statemachine.Group]*hashingSink{},
-		batches:  batches{w: w, byID: map[txn.ID]*batch{}, early: map[txn.ID][]int{}},
+		w:       w,
+		entries: map[logPlace]*seenEntry{},
+		open:    map[*statemachine.Group]*hashingSink{},
+		batches: batches{w: w, byID: map[txn.ID]*batch{}, early: map[txn.ID][]int{}},
 	}
 }
 
@@ -65,11 +56,6 @@ func (v *replicaChecker) Applies(
 	if v.duration != nil && len(g.Configuration().Voters) > 1 {
 		time.Sleep(v.duration(entry))
 	}
-	if v.replicas[t] == nil {
-		v.tables, v.owners[t] = append(v.tables, t), seeded.Current()
-		v.byGroup[g.ID()] = append(v.byGroup[g.ID()], t)
-	}
-	v.replicas[t] = g
 	e := v.note(g, index, term, hashOf(entry))
 	o := &hashingSink{entry: e, inner: sink, hash: fnvOffset, halfway: func() { v.checkHidden(t, index, entry) }}
 	if command.HasSessions(entry) && command.Count(entry) == 1 { // no workload exhausts the reply budget
@@ -109,10 +95,8 @@ func (v *replicaChecker) Applies(
 // operation can be a part of a batch whose first attempt had more. The session cannot tell which of
 // its results belongs to that part, so an unknown outcome is correct.
 func (v *replicaChecker) checkUnknownOutcome(g *statemachine.Group, index uint64) {
-	for _, t := range v.tables {
-		if len(v.replicas[t].Splits()) > 0 {
-			return
-		}
+	if !v.splitAt.IsZero() {
+		return
 	}
 	v.w.fail("group %d has not stored the reply that a retry at index %d needs", g.ID(), index)
 }
@@ -174,73 +158,6 @@ func (o *hashingSink) Result(i int, r *command.Result) {
 	}
 	if o.inner != nil {
 		o.inner.Result(i, r)
-	}
-}
-
-// newest returns the tables of a group's replicas that have applied the newest entry.
-func (v *replicaChecker) newest(group uint32) (tables []*store.Table) {
-	last := uint64(0)
-	for _, t := range v.byGroup[group] {
-		if at := v.replicas[t].State().Index; at >= last && v.alive(t) {
-			if at > last {
-				last, tables = at, nil
-			}
-			tables = append(tables, t)
-		}
-	}
-	return tables
-}
-
-// alive reports whether the process of a table still runs. A crash of a single node can undo what
-// the table shows.
-func (v *replicaChecker) alive(t *store.Table) bool {
-	return slices.ContainsFunc(v.w.machines, func(m *machine) bool {
-		return m.running != nil && m.running.goroutines == v.owners[t]
-	})
-}
-
-// compare waits until all replicas of each partition have applied everything, and checks that they
-// hold the same data.
-func (v *replicaChecker) compare() {
-	ctx, cancel := v.w.liveness()
-	defer cancel()
-	for _, p := range v.w.placed.Partitions {
-		group := uint32(p.Number) + 1
-		tables := v.newest(group)
-		for ; len(tables) < len(p.Replicas); tables = v.newest(group) {
-			if ctx.Err() != nil {
-				v.w.fail("group %d: not all replicas have applied the newest entry within %d ms",
-					group, v.w.cfg.LivenessMs)
-				return
-			}
-			// The replicaChecker does not see what a replica gets by a snapshot.
-			_, _ = v.w.clients[0].client.Put(ctx, keyIn(&p), nil)
-			time.Sleep(150 * time.Millisecond)
-		}
-		first := contents(tables[0], v.replicas[tables[0]])
-		for _, t := range tables[1:] {
-			if g := v.replicas[t]; contents(t, g) != first {
-				v.w.fail("two replicas of group %d have different data at index %d", group, g.State().Index)
-			}
-		}
-	}
-}
-
-// contents returns a hash of the entries in a table that have neither expired nor gone to another partition.
-func contents(t *store.Table, g *statemachine.Group) uint64 {
-	now, moved := g.State().Timestamp, g.Moved()
-	var sum uint64 // it does not depend on the order of the keys
-	for cursor := uint64(0); ; {
-		cursor = t.Scan(cursor, 256, func(e *store.Entry) {
-			if command.Expired(e.ExpireAt, now) || moved(e.Key) { // may be deleted at any time
-				return
-			}
-			value := valueOf(e)
-			sum += hashNumbers(hashOf(e.Key), hashOf(value), e.Version, uint64(e.ExpireAt))
-		})
-		if cursor == 0 {
-			return sum
-		}
 	}
 }
 

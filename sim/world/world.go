@@ -160,8 +160,8 @@ func (w *World) end() {
 	w.checkWorkloads()
 	w.readAll()
 	w.replicaChecker.batches.awaitFinished()
-	if w.serves() { // the replicaChecker learns of a restarted replica by its first write
-		w.replicaChecker.compare()
+	if w.serves() {
+		w.verifyAll()
 	}
 }
 
@@ -262,6 +262,7 @@ func (l *logs) Handle(_ context.Context, r slog.Record) error {
 	if l.w.cfg.Verbose {
 		fmt.Fprintln(os.Stderr, b.String())
 	}
+	l.w.checkComparison(r.Message, b.String())
 	return nil
 }
 

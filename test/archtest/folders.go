@@ -89,9 +89,10 @@ var mayImport = map[string]string{
 		"node/recorder node/snapshots node/standby storage/...",
 	"node/standby": "cluster/meta cluster/statemachine",
 
-	"node/members": "cluster/... node/datadir node/metagroup node/partition node/peers storage/wal",
-	"node/catalog": "cluster/meta command node/datadir node/metagroup node/partition node/peers node/standby",
-	"node/admin":   "cluster/... node/catalog node/metagroup node/peers",
+	"node/members":  "cluster/... node/datadir node/metagroup node/partition node/peers storage/wal",
+	"node/catalog":  "cluster/meta command node/datadir node/metagroup node/partition node/peers node/standby",
+	"node/admin":    "cluster/... node/catalog node/metagroup node/peers node/verifier",
+	"node/verifier": "cluster/meta cluster/ring command node/metagroup node/partition node/peers storage/...",
 	"node/replicas": "cluster/... node/datadir node/metagroup node/partition node/peers node/sideload " +
 		"node/split/fork storage/...",
 	"node/metagroup": "cluster/... command",

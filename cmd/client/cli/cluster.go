@@ -44,7 +44,7 @@ A NODE is a name as in cluster nodes, an address (host:port), or at least 4 digi
 		a.withVerbose(a.clusterStatusCommand()), a.withVerbose(a.clusterNodesCommand()),
 		a.withVerbose(a.clusterPartitionsCommand()),
 		a.clusterDrainCommand(), a.clusterUndrainCommand(), a.clusterRemoveCommand(),
-		a.clusterTransferCommand(), a.clusterSplitCommand(),
+		a.clusterTransferCommand(), a.clusterSplitCommand(), a.clusterVerifyCommand(), a.clusterReplaceCommand(),
 		a.clusterRebalanceCommand(), a.clusterPauseCommand(), a.clusterResumeCommand(),
 		a.clusterSettingsCommand(), a.clusterUsersCommand(), a.clusterTokenCommand(),
 	)

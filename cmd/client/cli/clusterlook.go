@@ -23,7 +23,7 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 		Long: `Print the state of the cluster, its nodes, and the replicas that are being moved:
 
   healthy      every partition works and has all its replicas
-  degraded     every partition works, but nodes or replicas are missing
+  degraded     every partition works, but nodes or replicas are missing, or replicas differ
   unavailable  some partition does not work
 
 If writes have crossed partitions in the last minute, it also lists the scripts and keys

@@ -56,7 +56,7 @@ func ExitCodes() []ExitCode {
 		{exitUnreachable, "no server could be reached; nothing was done"},
 		{exitDenied, "wrong credentials, or the user does not have this right"},
 		{exitBusy, "refused or timed out, and nothing was executed: a retry is safe"},
-		{exitCheck, "a verification found wrong or lost data (bench --verify, check, backup verify)"},
+		{exitCheck, "a verification found wrong or lost data (bench --verify, check, backup verify, cluster verify)"},
 		{exitNotYet, "the cluster is not in the requested state (cluster --check, --within)"},
 		{exitUndecided, "a check has no verdict"},
 		{exitInterrupted, "ended by Ctrl-C"},

@@ -46,6 +46,7 @@ func newOp(kind string) Op {
 		&Join{}, &UpdateMember{}, &MarkDown{}, &MarkUp{}, &Drain{}, &Undrain{}, &Remove{}, &Forget{},
 		&SetTargets{}, &Split{}, &Report{}, &Pause{}, &Resume{}, &SetReplicas{}, &RequestRebalance{},
 		&SetSetting{}, &RaiseVersionOffset{}, &SetUsers{}, &SetLibraries{},
+		&StartVerification{}, &RecordHashes{}, &ReplaceReplica{},
 	} {
 		if op.Type() == kind {
 			return op

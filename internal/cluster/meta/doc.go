@@ -44,7 +44,7 @@
 //     field is an error and changes nothing. The node must then halt, because its state would differ from the
 //     others. A known command that is not allowed is not an error: it has a Result with a code and a text.
 //   - Epoch increases with every command that changes something visible to clients or nodes, and with no
-//     other command.
+//     other command. The progress of a verification does not count, because clients need not reload anything.
 //   - A replica id is used only once per group: it comes from NextID, which only increases. A removed
 //     replica never returns with its old id. If the target still contains it, it gets a new id.
 //   - A target differs from the reported configuration by at most one voter more and one voter less. (If a

@@ -3,6 +3,7 @@ package meta
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -89,6 +90,11 @@ func (m *machine) apply(t tb, command []byte) Result {
 func visiblePart(s *State) string {
 	c := *s
 	c.Index, c.TimestampMs, c.Epoch, c.recent = 0, 0, 0, nil
+	c.VerifyRound, c.VerifyStartedMs = 0, 0
+	c.Placements = slices.Clone(c.Placements)
+	for i := range c.Placements {
+		c.Placements[i].Verification = Verification{}
+	}
 	return string(c.Encode())
 }
 

@@ -33,6 +33,9 @@ type State struct {
 	UsersDoc      string // an ACL file with all users
 	UsersRevision uint64 // 1 for the first users, and one more for each SetUsers
 
+	VerifyRound     uint64 `json:",omitzero"` // counts the commands StartVerification
+	VerifyStartedMs int64  `json:",omitzero"` // time of the last one, unix ms
+
 	recent []request // the latest requests, oldest first
 }
 
@@ -141,6 +144,10 @@ type Placement struct {
 	// From is the split that makes this partition; nil: it was there at the beginning. Until the
 	// split has happened, Actual is empty, and the partition has no slots.
 	From *SplitFrom
+	// Verification says whether the replicas of a partition hold the same data.
+	Verification Verification `json:",omitzero"`
+	// Replace is the id of the replica that the last ReplaceReplica has named. It may be gone already.
+	Replace uint64 `json:",omitzero"`
 }
 
 // Converged reports whether the group has exactly the desired replicas.

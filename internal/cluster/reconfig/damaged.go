@@ -1,6 +1,10 @@
 package reconfig
 
-import "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+)
 
 // damaged returns the id of a replica that its own node has reported as damaged, if the group can work
 // without it, or 0. Such a replica neither votes nor acknowledges writes. So it can be removed before there
@@ -33,4 +37,16 @@ func damaged(st *raftgroup.Status, v *View) uint64 {
 		return 0
 	}
 	return found
+}
+
+// mayReplace reports whether the group can now remove the replica that meta.ReplaceReplica has named.
+// That replica still votes, so all other voters must be available.
+func mayReplace(st *raftgroup.Status, id uint64, v *View) bool {
+	if !slices.Contains(st.Conf.Voters, id) || len(st.Conf.Voters) < 2 {
+		return false
+	}
+	progress := v.progress(st)
+	return !slices.ContainsFunc(st.Conf.Voters, func(other uint64) bool {
+		return other != id && !progress[other].Active
+	})
 }

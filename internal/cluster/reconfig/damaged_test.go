@@ -89,3 +89,20 @@ func TestDamagedReplica_ReplacementOnASilentNodeDoesNotBlockASplit(t *testing.T)
 	s.v.Heard = func(ring.NodeID) bool { return true }
 	s.wants(t, "until its node answers", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
 }
+
+func TestReplacedReplica_IsRemovedOnlyWhileAllOtherVotersAreAvailable(t *testing.T) {
+	s := newScene([]int{1, 2, 3})
+	s.pl.Replace = 3
+	s.progress(2).Active = false
+	s.wants(t, "another voter is away", Action{})
+	s.progress(2).Active = true
+	s.wants(t, "all others are back", Action{Change: &raftgroup.Change{Remove: []uint64{3}, Revision: 3}})
+
+	s = newScene([]int{1, 2})
+	s.pl.Replace = 3
+	s.wants(t, "it is gone already", Action{})
+
+	s = newScene([]int{1, 2, 3})
+	s.pl.Replace = 1
+	s.wants(t, "it is the leader", Action{Transfer: 2})
+}

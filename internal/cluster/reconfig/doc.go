@@ -5,7 +5,8 @@
 // replica.
 //
 // A replica that its own node reports as damaged is removed at once (damaged.go). The meta group then gives
-// the replica in the target a new id, and it is added like any other. While a split is reserved, a silent node
+// the replica in the target a new id, and it is added like any other. The same happens to a replica that an
+// administrator wants replaced (meta.ReplaceReplica). While a split is reserved, a silent node
 // gets no learner, because the split would wait for it.
 //
 // All state that must survive a crash is in the group's configuration and in the meta state, so the next

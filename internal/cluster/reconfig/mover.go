@@ -130,6 +130,15 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 		s.conf, s.at = st.Conf.Index, now
 		return Action{Change: &raftgroup.Change{Remove: []uint64{id}, Revision: pl.Revision}, Damaged: id}
 	}
+	if mayReplace(st, pl.Replace, v) {
+		if pl.Replace == st.Replica { // a leader cannot remove itself
+			declining := *v
+			declining.Declines = true
+			return m.nextTransfer(st, pl, &declining, now)
+		}
+		s.conf, s.at = st.Conf.Index, now
+		return Action{Change: &raftgroup.Change{Remove: []uint64{pl.Replace}, Revision: pl.Revision}}
+	}
 	change, lost, wait := m.next(st, pl, v, now)
 	switch {
 	case st.Group != metaGroup && len(change.Add) > 0 && isRebalancing(st, pl, v) && !m.moves.take(now):

@@ -13,7 +13,7 @@ type Verdict int
 // The verdicts, from good to bad.
 const (
 	Healthy     Verdict = iota // every partition works and has all its replicas
-	Degraded                   // every partition works, but replicas or nodes are missing
+	Degraded                   // every partition works, but replicas or nodes are missing, or replicas differ
 	Unavailable                // some partition does not work
 )
 
@@ -61,6 +61,7 @@ func Judge(st *wire.ClusterStatus) Health {
 	var h Health
 	v := New(st)
 	h.judgePartitions(v)
+	h.judgeVerification(v)
 	h.judgeNodes(v)
 	h.judgeTransactions(v)
 	if st.Meta.Leader == "" && h.Verdict == Unavailable {

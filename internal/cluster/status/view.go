@@ -120,6 +120,8 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 		return fmt.Sprintf("no majority: %d of %d", c.live, c.voters), Unavailable
 	case p.Leader == "" || v.Down(p.Leader):
 		return "no leader", Unavailable
+	case len(p.Verification.Differing) > 0:
+		return "replicas differ", Degraded
 	}
 	for i := range v.Status.Moves {
 		if m := &v.Status.Moves[i]; m.Partition == p.Number {

@@ -7,12 +7,14 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/node/verifier"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -29,8 +31,9 @@ type Executor struct {
 	Transfer func(ctx context.Context, partition int, to ring.NodeID) (changed bool, err error)
 	// Standby executes wire.AdminStandby.
 	Standby func(context.Context, *wire.AdminRequest) ([]byte, error)
-	Archive Archive // nil: the node refuses the setting archive
-	Secret  []byte  // of the cluster; nil: it has none
+	Now     func() int64 // the node's time in unix ms
+	Archive Archive      // nil: the node refuses the setting archive
+	Secret  []byte       // of the cluster; nil: it has none
 }
 
 // Archive is the part of the server that uploads the change log.
@@ -98,6 +101,13 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 		return json.Marshal(wire.AdminReply{Epoch: a.Meta.View().Epoch, Changed: changed})
 	case wire.AdminSplit:
 		return a.split(ctx, *r.Partition, r.Force)
+	case wire.AdminVerify:
+		return a.verify(ctx)
+	case wire.AdminReplace:
+		if err := a.checkVerifiable(ctx); err != nil {
+			return nil, err
+		}
+		return a.change(ctx, &meta.ReplaceReplica{Partition: *r.Partition, Node: node, Force: r.Force}, "")
 	case wire.AdminSettings:
 		return a.settings(ctx, r)
 	case wire.AdminToken:
@@ -144,6 +154,34 @@ func (a *Executor) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 		})
 	}
 	return json.Marshal(reply)
+}
+
+// verify starts a round of comparisons. The status has the results later.
+func (a *Executor) verify(ctx context.Context) ([]byte, error) {
+	if err := a.checkVerifiable(ctx); err != nil {
+		return nil, err
+	}
+	if _, err := a.Meta.Commit(ctx, verifier.NewRound(a.Meta.View(), a.Now())); err != nil {
+		return nil, err
+	}
+	return json.Marshal(wire.AdminVerifyReply{Round: a.Meta.View().VerifyRound})
+}
+
+// checkVerifiable returns an error unless the cluster can compare and replace replicas.
+func (a *Executor) checkVerifiable(ctx context.Context) error {
+	view := a.Meta.View()
+	if len(view.Members) < 2 {
+		return wire.NewError(wire.Unsupported, "this is the only node, so the data has no other replicas")
+	}
+	if metagroup.AgreedVersion(view) >= clusterversion.V2 {
+		return nil
+	}
+	for _, n := range a.Status(ctx).Nodes {
+		if n.NewerProtocol == 0 && n.State != wire.NodeRemoved {
+			return wire.Errorf(wire.Unsupported, "this needs cluster version 2: upgrade or start node %s", n.Name)
+		}
+	}
+	return wire.NewError(wire.Busy, "the cluster is about to change to version 2: try again")
 }
 
 // token returns the secret that a node needs to join.

@@ -28,6 +28,8 @@ const (
 	SettingEvents       = "keyspace-events"
 	SettingArchive      = "archive"
 	SettingArchiveKeep  = "archive-keep"
+
+	SettingVerifyInterval = "verify-interval"
 )
 
 // The settings that only the nodes themselves change.
@@ -78,6 +80,8 @@ func Definitions() []Definition {
 			config.CheckKeyspaceEvents},
 		{SettingArchive, "", "s3://BUCKET/PREFIX or a shared directory that gets all writes", checkArchivePlace},
 		{SettingArchiveKeep, "168h", "how far back a restore from the archive can go", checkDuration},
+		{SettingVerifyInterval, "24h", "how often the replicas compare their data; off: not on a schedule",
+			checkDurationOrOff},
 	}
 }
 
@@ -157,6 +161,13 @@ func checkDuration(value string) error {
 		return fmt.Errorf("%q is not a time from 1s to a year, such as 10m", value)
 	}
 	return nil
+}
+
+func checkDurationOrOff(value string) error {
+	if value == Off {
+		return nil
+	}
+	return checkDuration(value)
 }
 
 func checkOneOf(values ...string) func(string) error {

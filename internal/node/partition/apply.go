@@ -27,6 +27,9 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 	p.raft.BeginApply(index, command.MayTakeLong(entry))
 	p.mu.Lock()
 	f, err := p.apply(index, term, entry, sink)
+	if err == nil && command.IsVerify(entry) {
+		p.set.c.AtMarker(p.backupView())
+	}
 	timestamp := p.group.Timestamp()
 	p.clients.Update(p.group.Kept())
 	p.mu.Unlock()

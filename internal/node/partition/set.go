@@ -67,6 +67,8 @@ type Config struct {
 	// AtBarrier gets a view of a partition whose leader has just applied the barrier of a backup. The
 	// partition is locked during the call.
 	AtBarrier func(txn.ID, *BackupView)
+	// AtMarker is the same for each replica that has applied command.AppendVerify. Recovery does not call it.
+	AtMarker func(*BackupView)
 	// Fatal reports an error after which the process must end.
 	Fatal func(doing string, err error)
 }

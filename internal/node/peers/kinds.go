@@ -27,6 +27,7 @@ const (
 	CallUsage           = 16 // the sizes and request rates of the node's partitions
 	CallStandby         = 17 // the node's state as part of a standby cluster
 	CallForget          = 20 // remove deleted values from the node's files
+	CallHash            = 21 // the hash of a replica at a log index
 )
 
 // Flags that a node reports about itself, as 16 bits.

@@ -45,6 +45,9 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 		} else if i := int(t.Partitions[p].Leader); i < len(s.Members) { // a single node has only one member
 			s.Members[i].Leads++
 		}
+		if len(pl.Suspects()) > 0 {
+			s.Partitions.Differing++
+		}
 		voters, alive := countVoters(pl.Actual, up)
 		if alive < wanted {
 			s.Partitions.Degraded++

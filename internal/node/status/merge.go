@@ -85,6 +85,7 @@ func (o observer) partitions(all reports) []wire.PartitionStatus {
 	for i := range parts {
 		p, pl := &parts[i], &o.view.Placements[i]
 		p.Number, p.Moving = i, !pl.Converged()
+		p.Verification = verificationOf(pl)
 		if first, last := slots.Range(i); first <= last {
 			p.Slots = [2]int{int(first), int(last)}
 		}
@@ -106,6 +107,22 @@ func (o observer) partitions(all reports) []wire.PartitionStatus {
 		}
 	}
 	return parts
+}
+
+func verificationOf(pl *meta.Placement) wire.Verification {
+	v := &pl.Verification
+	s := wire.Verification{Round: v.Round, TimeMs: v.TimeMs, Index: v.Index, NoMajority: v.NoMajority}
+	for _, h := range v.Hashes {
+		if h.Skipped == "" {
+			s.Checked = append(s.Checked, h.Node.String())
+		} else {
+			s.Unchecked = append(s.Unchecked, wire.UncheckedReplica{Node: h.Node.String(), Reason: h.Skipped})
+		}
+	}
+	for _, r := range pl.Suspects() {
+		s.Differing = append(s.Differing, r.Node.String())
+	}
+	return s
 }
 
 // nodes returns the status of each member, in the order of their names.

@@ -100,6 +100,7 @@ type Partitions struct {
 	WithoutLeader   int `json:"without_leader" metric:"cluster_partitions_without_leader" help:"Partitions without a known leader."`
 	Degraded        int `json:"degraded" metric:"cluster_partitions_degraded" help:"Partitions with fewer replicas on nodes that are up than are wanted."`
 	WithoutMajority int `json:"without_majority" metric:"cluster_partitions_without_majority" help:"Partitions without a majority of replicas, which cannot be written."`
+	Differing       int `json:"differing" metric:"cluster_partitions_differing" help:"Partitions whose replicas were found to hold different data. vega-client cluster status names them."`
 }
 
 // Raft holds statistics of all Raft groups on this node, including the meta group, and of the worker that

@@ -34,6 +34,8 @@ const (
 	AdminUsers     AdminOp = "users"     // reply: AdminUsersReply; with document: replaces all users first
 	AdminToken     AdminOp = "token"     // reply: AdminTokenReply
 	AdminStandby   AdminOp = "standby"   // reply: AdminStandbyReply; with value "on" or "off": first changes that
+	AdminVerify    AdminOp = "verify"    // reply: AdminVerifyReply; starts to compare the replicas of all partitions
+	AdminReplace   AdminOp = "replace"   // partition, node, force; the node gets a fresh copy of the partition
 	// AdminRestore announces that a client puts data back: value describes it for the audit log. With
 	// version_offset, it raises the versions of keys. Reply: AdminRestoreReply.
 	AdminRestore AdminOp = "restore"
@@ -43,7 +45,7 @@ const (
 func AdminOps() []AdminOp {
 	return []AdminOp{AdminStatus, AdminDrain, AdminUndrain, AdminRemove, AdminRebalance,
 		AdminPause, AdminResume, AdminTransfer, AdminSplit, AdminSettings, AdminUsers, AdminToken, AdminStandby,
-		AdminRestore}
+		AdminRestore, AdminVerify, AdminReplace}
 }
 
 // AdminRequest is the body of an ADMIN request. Operations without a reply type above are answered with an
@@ -53,7 +55,8 @@ type AdminRequest struct {
 	Node      string  `json:"node,omitempty"`      // id of 32 hexadecimal digits
 	Partition *int    `json:"partition,omitempty"` // number of a partition
 	// Force removes a node at once. It is for a node that is down and will not come back: the cluster
-	// replaces its replicas by copies of the remaining ones. It also splits the only partition of a cluster.
+	// replaces its replicas by copies of the remaining ones. It also splits the only partition of a cluster,
+	// and replaces a replica that no majority differs from.
 	Force    bool   `json:"force,omitempty"`
 	Key      string `json:"key,omitempty"`      // name of a setting
 	Value    string `json:"value,omitempty"`    // as in the configuration file, without quotes
@@ -129,15 +132,18 @@ func (r *AdminRequest) Decode(body []byte) error {
 func (r *AdminRequest) check() error {
 	may := AdminRequest{Op: r.Op}
 	switch r.Op {
-	case AdminStatus, AdminRebalance, AdminPause, AdminResume, AdminToken:
+	case AdminStatus, AdminRebalance, AdminPause, AdminResume, AdminToken, AdminVerify:
 	case AdminDrain, AdminUndrain:
 		may.Node = r.Node
 	case AdminRemove:
 		may.Node, may.Force = r.Node, r.Force
-	case AdminTransfer, AdminSplit:
-		may.Partition, may.Force = r.Partition, r.Force
-		if r.Op == AdminTransfer {
-			may.Node, may.Force = r.Node, false
+	case AdminTransfer, AdminSplit, AdminReplace:
+		may.Partition = r.Partition
+		if r.Op != AdminSplit {
+			may.Node = r.Node
+		}
+		if r.Op != AdminTransfer {
+			may.Force = r.Force
 		}
 		if r.Partition == nil || *r.Partition < 0 || *r.Partition >= maxPartitions {
 			return ErrAdminPartition
@@ -167,7 +173,7 @@ func (r *AdminRequest) check() error {
 		return ErrAdminExtra
 	}
 	switch r.Op {
-	case AdminDrain, AdminUndrain, AdminRemove, AdminTransfer:
+	case AdminDrain, AdminUndrain, AdminRemove, AdminTransfer, AdminReplace:
 		if !isNodeID(r.Node) {
 			return ErrAdminNode
 		}
@@ -282,6 +288,33 @@ type PartitionStatus struct {
 	Splitting int `json:"splitting,omitempty"`
 	// Slots is the first and the last slot.
 	Slots [2]int `json:"slots"`
+	// Verification is absent until the replicas have been compared.
+	Verification Verification `json:"verification,omitzero"`
+}
+
+// Verification is the result of the latest comparison of a partition's replicas.
+type Verification struct {
+	Round     uint64             `json:"round"`             // see AdminVerifyReply
+	TimeMs    int64              `json:"time_ms"`           // unix ms
+	Index     uint64             `json:"index"`             // log index at which the data was hashed
+	Checked   []string           `json:"checked,omitempty"` // nodes that have sent a hash
+	Unchecked []UncheckedReplica `json:"unchecked,omitempty"`
+	// Differing are the nodes that this or an earlier comparison has found in the minority. If
+	// NoMajority is set, they differ from each other, and any of them may be right.
+	Differing  []string `json:"differing,omitempty"`
+	NoMajority bool     `json:"no_majority,omitempty"`
+}
+
+// UncheckedReplica is a replica that has sent no hash.
+type UncheckedReplica struct {
+	Node   string `json:"node"`
+	Reason string `json:"reason"`
+}
+
+// AdminVerifyReply answers the operation verify. The check has ended when the Verification of
+// every partition has at least this round.
+type AdminVerifyReply struct {
+	Round uint64 `json:"round"`
 }
 
 // Steps of moving a replica.

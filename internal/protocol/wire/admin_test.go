@@ -24,6 +24,9 @@ func TestAdminRequests_HaveTheFieldsOfTheirOperationAndNoOthers(t *testing.T) {
 		{`{"op":"remove","node":"` + someNode + `","force":true}`, nil},
 		{`{"op":"transfer","node":"` + someNode + `","partition":0}`, nil},
 		{`{"op":"split","partition":3}`, nil},
+		{`{"op":"verify"}`, nil},
+		{`{"op":"replace","node":"` + someNode + `","partition":3,"force":true}`, nil},
+		{`{"op":"replace","partition":3}`, ErrAdminNode},
 		{`{"op":"split"}`, ErrAdminPartition},
 		{`{"op":"split","node":"` + someNode + `","partition":3}`, ErrAdminExtra},
 		{`{"op":"settings"}`, nil},
@@ -62,7 +65,7 @@ func TestAdminRequests_DecodeToWhatWasEncoded(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		r := AdminRequest{Op: rapid.SampledFrom(AdminOps()).Draw(t, "op")}
 		switch r.Op {
-		case AdminDrain, AdminUndrain, AdminRemove, AdminTransfer:
+		case AdminDrain, AdminUndrain, AdminRemove, AdminTransfer, AdminReplace:
 			r.Node = rapid.StringMatching(`[0-9a-f]{32}`).Draw(t, "node")
 		case AdminSettings:
 			r.Key = rapid.StringN(1, 20, -1).Draw(t, "key")
@@ -73,7 +76,7 @@ func TestAdminRequests_DecodeToWhatWasEncoded(t *testing.T) {
 		switch r.Op {
 		case AdminRemove:
 			r.Force = rapid.Bool().Draw(t, "force")
-		case AdminTransfer, AdminSplit:
+		case AdminTransfer, AdminSplit, AdminReplace:
 			p := rapid.IntRange(0, maxPartitions-1).Draw(t, "partition")
 			r.Partition = &p
 		}

@@ -146,6 +146,15 @@ func explain(v *status.View, r *wire.AdminRequest) *Consequences {
 		return &Consequences{Question: fmt.Sprintf("Split partition %d?", *r.Partition), Button: "Split",
 			Text: "A new partition gets the upper half of its slots. Requests for these " +
 				"keys wait until their nodes have copied them. A split cannot be undone."}
+	case wire.AdminVerify:
+		return &Consequences{Question: "Compare all replicas now?", Button: "Verify",
+			Text: "The replicas hash their data in the background. The status shows any difference."}
+	case wire.AdminReplace:
+		return &Consequences{
+			Question: fmt.Sprintf("Replace the replica of partition %d on %s?", *r.Partition, name),
+			Button:   "Replace",
+			Text:     "The node deletes its copy of the partition, and gets a new one from the leader.",
+		}
 	case wire.AdminSettings:
 		return &Consequences{Question: fmt.Sprintf("Set %s to %q on all nodes?", r.Key, r.Value), Button: "Set",
 			Text: "The setting applies at once to all nodes, and to those that join later."}

@@ -73,7 +73,7 @@ func TestCluster_EveryChangeSaysWhatItDoes(t *testing.T) {
 		switch op {
 		case wire.AdminDrain, wire.AdminUndrain, wire.AdminRemove:
 			r.Node = nodeA
-		case wire.AdminTransfer:
+		case wire.AdminTransfer, wire.AdminReplace:
 			r.Node, r.Partition = nodeA, &partition
 		case wire.AdminSplit:
 			r.Partition = &partition

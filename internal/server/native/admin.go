@@ -35,10 +35,14 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 	return nil
 }
 
-// announcesRestore reports whether a request is the one ADMIN that proxies take too. Data can be put back there.
-func announcesRestore(req *wire.Request) bool {
+// servedByProxy reports whether a request is an ADMIN that proxies accept too. A client can restore
+// and verify data there, and read the results in the status.
+func servedByProxy(req *wire.Request) bool {
 	var r wire.AdminRequest
-	return req.Op == wire.OpAdmin && r.Decode(req.Body) == nil && r.Op == wire.AdminRestore
+	if req.Op != wire.OpAdmin || r.Decode(req.Body) != nil {
+		return false
+	}
+	return r.Op == wire.AdminRestore || r.Op == wire.AdminVerify || r.Op == wire.AdminStatus
 }
 
 func serveStats(s *frontEnd, req *wire.Request) error {

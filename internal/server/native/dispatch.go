@@ -124,7 +124,7 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 	case wire.OpPublish:
 		return s.publish(req)
 	}
-	if s.conn.UsesProxy() && !announcesRestore(req) {
+	if s.conn.UsesProxy() && !servedByProxy(req) {
 		return errAskANode
 	}
 	switch req.Op {

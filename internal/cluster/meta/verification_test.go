@@ -1,0 +1,122 @@
+package meta
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// withReplicas returns a cluster whose only partition has the voters 1, 2, …, replica i on node i-1.
+func withReplicas(t *testing.T, count int) *machine {
+	m := boot(1, count)
+	for i := 1; i < count; i++ {
+		m.join(t, i)
+		pl := &m.Placements[0]
+		pl.Actual = append(slices.Clip(pl.Actual), Replica{Node: nodeID(i), ID: pl.NextID})
+		pl.Target = pl.Actual
+		pl.NextID++
+	}
+	return m
+}
+
+// answers returns the result of a comparison. Each letter is the hash of a replica; "-" is no
+// answer, and a capital letter is that of a learner.
+func (m *machine) answers(letters string) *RecordHashes {
+	pl := &m.Placements[0]
+	c := &RecordHashes{SeenMs: pl.Verification.TimeMs, TimeMs: pl.Verification.TimeMs + 1}
+	for i, letter := range strings.ToLower(letters) {
+		h := ReplicaHash{Replica: pl.Actual[i], Hash: uint64(letter)}
+		if letter == '-' {
+			h.Hash, h.Skipped = 0, "no answer"
+		} else if byte(letter) != letters[i] {
+			h.Role = Learner
+		}
+		c.Hashes = append(c.Hashes, h)
+	}
+	return c
+}
+
+func TestRecordHashes_KeepsASuspectUntilAMajorityAgreesWithIt(t *testing.T) {
+	for _, c := range []struct {
+		comparisons string
+		suspects    []uint64
+		noMajority  bool
+	}{
+		{"aaa", nil, false},
+		{"aa-", nil, false},
+		{"a--", nil, false},
+		{"---", nil, false},
+		{"baa", []uint64{1}, false},
+		{"aabcb", []uint64{1, 2, 3, 4, 5}, true},
+		{"aabca", []uint64{3, 4}, false},
+		{"ab", []uint64{1, 2}, true},
+		{"ab-", []uint64{1, 2}, true},
+		{"abc", []uint64{1, 2, 3}, true},
+		{"baaB", []uint64{1, 4}, false},
+		{"aab aa-", []uint64{3}, false},
+		{"aab --a", []uint64{3}, false},
+		{"aab ---", []uint64{3}, false},
+		{"aab -cc", nil, false},
+		{"aab ccc", nil, false},
+		{"ab- ---", []uint64{1, 2}, true},
+		{"ab- c-c", []uint64{2}, false},
+		{"abc ddd", nil, false},
+	} {
+		comparisons := strings.Fields(c.comparisons)
+		m := withReplicas(t, len(comparisons[0]))
+		for _, letters := range comparisons {
+			m.must(t, m.answers(letters))
+		}
+		restored, err := Decode(m.Encode())
+		if err != nil {
+			t.Fatal(err)
+		}
+		v := restored.Placements[0].Verification
+		if !slices.Equal(v.Suspects, c.suspects) || v.NoMajority != c.noMajority {
+			t.Errorf("after %q, the suspects are %v (no majority: %v), want %v (%v)",
+				c.comparisons, v.Suspects, v.NoMajority, c.suspects, c.noMajority)
+		}
+	}
+}
+
+func TestRecordHashes_OfAFormerCoordinatorCannotClearADifference(t *testing.T) {
+	m := withReplicas(t, 3)
+	late := m.answers("aaa")
+	m.must(t, m.answers("aab"))
+	m.refused(t, Stale, late)
+	m.refused(t, Invalid, &RecordHashes{Partition: 1})
+}
+
+func TestReplaceReplica_NeedsAMajorityAgainstItOrForce(t *testing.T) {
+	m := withReplicas(t, 3)
+	m.refused(t, Invalid, &ReplaceReplica{Node: nodeID(2)})
+	m.must(t, m.answers("abc"))
+	m.refused(t, Invalid, &ReplaceReplica{Node: nodeID(2)})
+	m.must(t, m.answers("aab"))
+	m.refused(t, Invalid, &ReplaceReplica{Node: nodeID(1)})
+	m.refused(t, Invalid, &ReplaceReplica{Node: nodeID(7), Force: true})
+	m.refused(t, Invalid, &ReplaceReplica{Partition: 1, Node: nodeID(2)})
+	m.must(t, &ReplaceReplica{Node: nodeID(2)})
+	m.must(t, &ReplaceReplica{Node: nodeID(2)})
+	m.refused(t, NotNow, &ReplaceReplica{Node: nodeID(1), Force: true})
+
+	m.must(t, &Report{Groups: []GroupReport{{Group: 1, Index: 9, Replicas: m.Placements[0].Actual[:2]}}})
+	if suspects := m.Placements[0].Suspects(); len(suspects) > 0 {
+		t.Errorf("the suspects are %v after the removal, want none", suspects)
+	}
+	m.converge(t)
+	m.must(t, &ReplaceReplica{Node: nodeID(1), Force: true})
+
+	withReplicas(t, 1).refused(t, Invalid, &ReplaceReplica{Node: nodeID(0), Force: true})
+}
+
+// Release 0.1.0 refuses a state with a field that it does not know.
+func TestEncode_HasNoFieldOfTheVerificationBeforeItsFirstCommand(t *testing.T) {
+	encoded := withReplicas(t, 3).Encode()
+	for _, field := range []string{"Verif", "Replace"} {
+		if bytes.Contains(encoded, []byte(field)) {
+			t.Errorf("the state contains %q: %s", field, encoded)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// judgeVerification reports the replicas that hold different data, and those that were not checked.
+func (h *Health) judgeVerification(v *View) {
+	var incomplete []int
+	for i := range v.Status.Partitions {
+		p := &v.Status.Partitions[i]
+		if text := v.ReplicaDifference(p); text != "" {
+			h.because(Degraded, "%s", text)
+		} else if len(p.Verification.Unchecked) > 0 && len(p.Replicas) > 1 {
+			incomplete = append(incomplete, p.Number)
+		}
+	}
+	if len(incomplete) > 0 {
+		h.note("the last check could not compare all replicas of %s: try vega-client cluster verify",
+			partitionList(incomplete))
+	}
+}
+
+// ReplicaDifference names the replicas of a partition that hold different data, and the next step.
+// It returns "" if none is known to differ.
+func (v *View) ReplicaDifference(p *wire.PartitionStatus) string {
+	var names []string
+	for _, node := range p.Verification.Differing {
+		names = append(names, v.Name(node))
+	}
+	list := strings.Join(names, ", ")
+	switch {
+	case len(names) == 0:
+		return ""
+	case p.Verification.NoMajority:
+		return fmt.Sprintf("the replicas of partition %d differ, and no majority agrees (%s): "+
+			"see vega-client cluster replace --help", p.Number, list)
+	}
+	return fmt.Sprintf("partition %d has different data on %s than on the majority of its replicas: "+
+		"run vega-client cluster replace %d %s", p.Number, list, p.Number, names[0])
+}

@@ -1,0 +1,158 @@
+package verifier
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+const (
+	// maxWait is how long a call waits for the marker or the hash. It is below peers.CallTimeout.
+	maxWait = 3 * time.Second
+	// keepView is how long a view waits for the first request for its hash.
+	keepView  = 10 * time.Second
+	pollEvery = 5 * time.Millisecond
+)
+
+// The reasons why a replica was not checked.
+var (
+	errBehind     = errors.New("it is behind the log")
+	errMissed     = errors.New("it has restarted, received a snapshot, or started another check")
+	errMemory     = errors.New("its node is short of memory")
+	errNoAnswer   = errors.New("its node does not answer")
+	errOnlyMember = errors.New("it is the only replica")
+)
+
+// hashRequest is the body of peers.CallHash, as JSON.
+type hashRequest struct {
+	Partition int    `json:"partition"`
+	Index     uint64 `json:"index"` // of the marker; 0: append one, and answer with its index
+}
+
+// hashReply answers a hashRequest.
+type hashReply struct {
+	Index   uint64 `json:"index"`
+	Done    bool   `json:"done"` // Hash is valid. Otherwise ask again, unless Skipped is set
+	Hash    uint64 `json:"hash"`
+	Skipped string `json:"skipped"` // why there will be no hash
+}
+
+// Hasher hashes the replicas on this node. Its methods are safe for concurrent use.
+type Hasher struct {
+	Partitions *partition.Set
+	// Go runs a task on a new goroutine. Its context ends when the node stops.
+	Go func(task func(context.Context))
+
+	latest atomic.Pointer[job]
+}
+
+// job is the hash of one replica at one marker.
+type job struct {
+	partition int
+	index     uint64
+	asked     atomic.Bool
+	result    atomic.Pointer[hashReply] // nil: not finished yet
+}
+
+// AtMarker takes over the view of a replica that has just applied a marker. It does not block.
+func (h *Hasher) AtMarker(view *partition.BackupView) {
+	j := &job{partition: view.Partition, index: view.Meta.Index}
+	h.latest.Store(j)
+	h.Go(func(ctx context.Context) {
+		hash, err := h.hash(ctx, j, view)
+		view.Close()
+		reply := hashReply{Index: j.index, Done: true, Hash: hash}
+		if err != nil {
+			reply = skipped(err)
+		}
+		j.result.Store(&reply)
+	})
+}
+
+func (h *Hasher) hash(ctx context.Context, j *job, view *partition.BackupView) (uint64, error) {
+	duty := snapshot.NewDutyCycle(time.Now)
+	pause := func() error {
+		switch {
+		case h.latest.Load() != j || ctx.Err() != nil:
+			return errMissed
+		case h.Partitions.Limiter.Usage.NearPressure():
+			return errMemory
+		}
+		return duty.Rest(ctx)
+	}
+	for deadline := time.Now().Add(keepView); !j.asked.Load(); {
+		if !timeutil.Sleep(ctx, pollEvery) || time.Now().After(deadline) {
+			return 0, errMissed
+		}
+		if err := pause(); err != nil {
+			return 0, err
+		}
+	}
+	return store.Checksum(view.Next, view.Meta.Timestamp, pause)
+}
+
+// Handle answers peers.CallHash.
+func (h *Hasher) Handle(ctx context.Context, body []byte) ([]byte, error) {
+	var r hashRequest
+	if err := json.Unmarshal(body, &r); err != nil {
+		return nil, err
+	}
+	all := h.Partitions.Partitions()
+	if r.Partition < 0 || r.Partition >= len(all) {
+		return nil, fmt.Errorf("there is no partition %d", r.Partition)
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	if r.Index == 0 {
+		return json.Marshal(h.appendMarker(ctx, all[r.Partition]))
+	}
+	return json.Marshal(h.awaitHash(ctx, all[r.Partition], r.Index))
+}
+
+// appendMarker proposes a marker, and waits until this node has applied one.
+func (h *Hasher) appendMarker(ctx context.Context, p *partition.Partition) hashReply {
+	before := p.Raft().Applied()
+	entry := command.AppendVerify(command.Begin(nil))
+	// Without a waiter, this is an entry of the node itself, which a standby accepts too.
+	if _, err := h.Partitions.Writer.Submit(p, h.Partitions.Now(), entry, nil); err != nil {
+		return skipped(err)
+	}
+	for timeutil.Sleep(ctx, pollEvery) {
+		if j := h.latest.Load(); j != nil && j.partition == p.Number && j.index > before {
+			return hashReply{Index: j.index}
+		}
+	}
+	return skipped(errors.New("a majority has not answered in time"))
+}
+
+// awaitHash waits for the marker at an index and for its hash, until ctx ends.
+func (h *Hasher) awaitHash(ctx context.Context, p *partition.Partition, index uint64) hashReply {
+	for {
+		applied := p.Raft().Applied() // first, because the job exists before its index counts as applied
+		j := h.latest.Load()
+		reply := skipped(errBehind)
+		if j != nil && j.partition == p.Number && j.index == index {
+			j.asked.Store(true)
+			if result := j.result.Load(); result != nil {
+				return *result
+			}
+			reply = hashReply{Index: index}
+		} else if applied >= index {
+			return skipped(errMissed)
+		}
+		if !timeutil.Sleep(ctx, pollEvery) {
+			return reply
+		}
+	}
+}
+
+func skipped(why error) hashReply { return hashReply{Skipped: fmt.Sprintf("%.200v", why)} }

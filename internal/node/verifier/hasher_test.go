@@ -1,0 +1,135 @@
+package verifier
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/monoclock"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/standby"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// replica is a Hasher with one partition, whose log the test plays.
+type replica struct {
+	*Hasher
+	t *testing.T
+	p *partition.Partition
+}
+
+func newReplica(t *testing.T, memoryLimit int64) replica {
+	set := partition.NewSet(partition.Config{
+		Memory: store.NewMemory(memoryLimit), Clock: &monoclock.Clock{Wall: time.Now}, Standby: new(standby.State),
+		Founding: 1, MaxPartitions: 1,
+	})
+	t.Cleanup(set.CloseTables)
+	spawn := func(task func(context.Context)) { go task(t.Context()) }
+	return replica{&Hasher{Partitions: set, Go: spawn}, t, set.Partitions()[0]}
+}
+
+func (r replica) put(key, value []byte) {
+	if err := r.p.Table.Load(&store.Entry{Key: key, Value: value}); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r replica) applyMarker(index uint64) {
+	view := r.Partitions.BackupViews()[0]
+	view.Meta.Index = index
+	r.AtMarker(view)
+	r.p.Raft().SetApplied(index)
+}
+
+func (r replica) ask(index uint64) (reply hashReply) {
+	body, err := r.Handle(r.t.Context(), fmt.Appendf(nil, `{"index":%d}`, index))
+	if err == nil {
+		err = json.Unmarshal(body, &reply)
+	}
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return reply
+}
+
+func (r replica) wantSkipped(index uint64, why error) {
+	r.t.Helper()
+	if got := r.ask(index); got != skipped(why) {
+		r.t.Errorf("the answer for index %d is %+v, want %q", index, got, why)
+	}
+}
+
+func TestHasher_AnswersForTheMomentOfTheMarker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, 0)
+		r.put([]byte("key"), []byte("first"))
+		r.applyMarker(5)
+		want := r.ask(5)
+
+		staged, _ := database.StagingKeys([]byte("key"))
+		r.put(staged, []byte("invisible"))
+		r.applyMarker(6)
+		r.put([]byte("key"), []byte("second"))
+		if got := r.ask(6); !got.Done || got.Hash != want.Hash {
+			t.Errorf("the answer is %+v, want the hash %d from before the write", got, want.Hash)
+		}
+		r.applyMarker(7)
+		if got := r.ask(7); !got.Done || got.Hash == want.Hash {
+			t.Errorf("the answer is %+v, want another hash after the write", got)
+		}
+	})
+}
+
+func TestHasher_GivesNoHashForAnotherIndex(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, 0)
+		r.applyMarker(5)
+		r.wantSkipped(6, errBehind)
+		r.p.Raft().SetApplied(9) // as by a snapshot
+		r.wantSkipped(6, errMissed)
+		if _, err := r.Handle(t.Context(), []byte(`{"partition":1}`)); err == nil {
+			t.Error("a request for an unknown partition gets no error")
+		}
+	})
+}
+
+func TestHasher_KeepsOneViewAndOnlyForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, 0)
+		for index := range uint64(10) {
+			r.applyMarker(1 + index)
+		}
+		time.Sleep(time.Second)
+		if views := r.p.Table.Stats().Views; views != 1 {
+			t.Errorf("%d views are open after ten markers, want 1", views)
+		}
+		time.Sleep(keepView)
+		if views := r.p.Table.Stats().Views; views != 0 {
+			t.Errorf("%d views are open although nobody has asked, want none", views)
+		}
+		r.wantSkipped(10, errMissed)
+	})
+}
+
+func TestHasher_GivesUpWhenItsViewTakesTooMuchMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 8 << 20
+		r := newReplica(t, limit)
+		fill := func() {
+			for i := range 8 {
+				r.put(fmt.Append(nil, i), make([]byte, limit/8))
+			}
+		}
+		fill()
+		r.applyMarker(5)
+		fill()
+		r.wantSkipped(5, errMemory)
+		if r.Partitions.Limiter.Usage.NearPressure() {
+			t.Error("the memory of the view was not freed")
+		}
+	})
+}

@@ -1,0 +1,96 @@
+package verifier
+
+import (
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
+)
+
+const (
+	start = int64(1_900_000_000_000)
+	day   = int64(24 * time.Hour / time.Millisecond)
+)
+
+// verifiedCluster has two nodes and three partitions, which were all found equal at start.
+func verifiedCluster() *meta.State {
+	a, b := ring.NodeID{1}, ring.NodeID{2}
+	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: a, Version: "old"}, 3, 2)
+	view.Members = append(view.Members, meta.Member{ID: b, Version: "old", JoinedMs: start})
+	view.Settings = []meta.Setting{
+		{Key: metagroup.SettingAgreedVersion, Value: "2"},
+		{Key: meta.SettingVerifiedBuilds, Value: Builds(2, "old")},
+	}
+	view.VerifyRound, view.VerifyStartedMs = 5, start
+	for i := range view.Placements {
+		both := []meta.Replica{{Node: a, ID: 1}, {Node: b, ID: 2}}
+		view.Placements[i] = meta.Placement{
+			Target: both, Actual: both, Verification: meta.Verification{Round: 5, TimeMs: start},
+		}
+	}
+	return view
+}
+
+func turnOff(view *meta.State) {
+	view.Settings = append(view.Settings, meta.Setting{Key: metagroup.SettingVerifyInterval, Value: metagroup.Off})
+}
+
+func TestRound_StartsAfterAnUpgradeAndOnTheSchedule(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(*meta.State)
+		now    int64
+		want   string
+	}{
+		{"within the interval", func(*meta.State) {}, start + day - 1, ""},
+		{"after the interval", func(*meta.State) {}, start + day, "schedule"},
+		{"turned off", turnOff, start + 9*day, ""},
+		{"the last round had a clock far ahead", func(*meta.State) {}, start - 9*day, "schedule"},
+		{"a new cluster", func(s *meta.State) { s.VerifyStartedMs = 0 }, start + day - 1, ""},
+		{"a new cluster, a day later", func(s *meta.State) { s.VerifyStartedMs = 0 }, start + day, "schedule"},
+		{"another build", func(s *meta.State) { turnOff(s); s.Members[1].Version = "new" }, start, "upgrade"},
+		{"another cluster version", func(s *meta.State) { s.Settings[0].Value = "3" }, start, "upgrade"},
+		{"a cluster of release 0.1.0", func(s *meta.State) { s.Settings = s.Settings[:1] }, start, "upgrade"},
+		{"one more node", func(s *meta.State) { s.Members = append(s.Members, s.Members[1]) }, start, ""},
+	} {
+		view := verifiedCluster()
+		c.change(view)
+		if got := roundDue(view, c.now); got != c.want {
+			t.Errorf("%s: the reason for a round is %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestNextPartition_IsTheOneThatHasWaitedLongest(t *testing.T) {
+	const none = -1
+	later := start + retryAfter.Milliseconds()
+	skip := func(s *meta.State) { s.Placements[1].Verification.Hashes = []meta.ReplicaHash{{Skipped: "down"}} }
+	for _, c := range []struct {
+		name   string
+		change func(*meta.State)
+		now    int64
+		want   int
+	}{
+		{"all are done", func(*meta.State) {}, later, none},
+		{"a new round", func(s *meta.State) { s.VerifyRound++ }, start, 0},
+		{"an unfinished round", func(s *meta.State) { s.VerifyRound++; s.Placements[2].Verification.Round-- }, start, 2},
+		{"a known difference", func(s *meta.State) { s.Placements[1].Verification.Suspects = []uint64{2} }, later, none},
+		{"a suspect has left", func(s *meta.State) { s.Placements[1].Verification.Suspects = []uint64{7} }, start, 1},
+		{"just skipped", skip, later - 1, none},
+		{"skipped a while ago", skip, later, 1},
+		{"skipped, and still down", func(s *meta.State) { skip(s); s.Members[1].DownSinceMs = start }, later, none},
+		{"skipped, and turned off", func(s *meta.State) { skip(s); turnOff(s) }, later, none},
+	} {
+		view := verifiedCluster()
+		c.change(view)
+		got, ok := nextPartition(view, c.now)
+		if !ok {
+			got = none
+		}
+		if got != c.want {
+			t.Errorf("%s: the next partition is %d, want %d", c.name, got, c.want)
+		}
+	}
+}

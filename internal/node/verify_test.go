@@ -1,0 +1,271 @@
+package node
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+// administer executes a request at node 0.
+func (c *testCluster) administer(r wire.AdminRequest) []byte {
+	c.t.Helper()
+	reply, err := c.nodes[0].Admin(c.t.Context(), r.Append(nil))
+	if err != nil {
+		c.t.Fatalf("%s: %v", r.Op, err)
+	}
+	return reply
+}
+
+// verify runs a round of the consistency check, and returns the status with its results.
+func (c *testCluster) verify() *wire.ClusterStatus {
+	c.t.Helper()
+	var started wire.AdminVerifyReply
+	if err := json.Unmarshal(c.administer(wire.AdminRequest{Op: wire.AdminVerify}), &started); err != nil {
+		c.t.Fatal(err)
+	}
+	return c.awaitRound(started.Round)
+}
+
+func (c *testCluster) awaitRound(round uint64) *wire.ClusterStatus {
+	c.t.Helper()
+	pending := func(pl meta.Placement) bool { return pl.Verification.Round < round }
+	suite.Eventually(c.t, fmt.Sprintf("all nodes have the results of round %d", round), func() bool {
+		return !slices.ContainsFunc(c.nodes, func(n *Node) bool {
+			return n != nil && slices.ContainsFunc(n.meta.View().Placements, pending)
+		})
+	})
+	return c.nodes[0].status.ClusterStatus(c.t.Context())
+}
+
+func (c *testCluster) wantAllEqual(st *wire.ClusterStatus) {
+	c.t.Helper()
+	for _, p := range st.Partitions {
+		if v := p.Verification; len(v.Checked) != 3 || len(v.Differing) > 0 {
+			c.t.Errorf("partition %d has the result %+v, want three equal replicas", p.Number, v)
+		}
+	}
+}
+
+// corrupt changes a value in the table of one node, without a log entry.
+func corrupt(n *Node, key, value string) {
+	table := n.set.Partition([]byte(key)).Table
+	h := table.Hash([]byte(key))
+	s := table.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	var e store.Entry
+	s.Find(h, []byte(key), &e)
+	s.Put(h, []byte(key), []byte(value), store.Meta{Version: e.Version})
+}
+
+// wantProblem checks what cluster status --check and the alert would say at each running node.
+func (c *testCluster) wantProblem(text string) {
+	c.t.Helper()
+	for i, n := range c.nodes {
+		if n == nil {
+			continue
+		}
+		health := status.Judge(n.status.ClusterStatus(c.t.Context()))
+		if health.Passes() || !strings.Contains(health.Line(), text) {
+			c.t.Errorf("node %d says %q, want a failure with %q", i, health.Line(), text)
+		}
+		if got := n.status.Stats().Cluster.Partitions.Differing; got != 1 {
+			c.t.Errorf("node %d counts %d differing partitions, want 1", i, got)
+		}
+	}
+}
+
+func TestVerify_ChangedReplicaIsReportedUntilItIsReplaced(t *testing.T) {
+	t.Parallel()
+	for _, role := range []string{"follower", "leader"} {
+		t.Run(role, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := startPeers(t, 3, wal.Always)
+				c.settled(3)
+				c.put("key", "right")
+				c.wantAllEqual(c.verify())
+
+				number := c.partitionOf("key")
+				bad := slices.Index(c.nodes, c.leader(number))
+				if role == "follower" {
+					bad = (bad + 1) % 3
+				}
+				corrupt(c.nodes[bad], "key", "wrong")
+				snapshotNow(t, c.nodes[bad])
+				c.verify()
+				problem := fmt.Sprintf("partition %d has different data on %s than",
+					number, c.nodes[0].meta.NameOf(c.ids[bad]))
+				c.wantProblem(problem)
+
+				for i := range c.nodes {
+					c.stop(i)
+				}
+				for i := range c.nodes {
+					c.start(i)
+				}
+				c.settled(3)
+				c.wantProblem(problem)
+				if got := lookUp(c.nodes[bad].set.Partitions()[number], "key"); got != "wrong" {
+					t.Fatalf("the changed replica has %q before anybody has asked for a repair", got)
+				}
+
+				before := c.nodes[0].meta.View().Placements[number].Verification.Index
+				c.administer(wire.AdminRequest{Op: wire.AdminReplace, Partition: &number, Node: c.ids[bad].String()})
+				suite.Eventually(t, "the new replica is compared without a request", func() bool {
+					return c.nodes[0].meta.View().Placements[number].Verification.Index > before
+				})
+				c.settled(3)
+				st := c.nodes[0].status.ClusterStatus(t.Context())
+				c.wantAllEqual(st)
+				if health := status.Judge(st); !health.Passes() {
+					t.Errorf("after the repair, the status is %q", health.Line())
+				}
+				c.holdEverywhere(map[string]string{"key": "right"})
+			})
+		})
+	}
+}
+
+func TestVerify_SilentReplicaIsNeitherEqualNorDifferent(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		c.put("key", "right")
+		c.verify() // all replicas have the key now
+		c.stop(2)
+		for _, p := range c.verify().Partitions {
+			v := p.Verification
+			if len(v.Checked) != 2 || len(v.Differing) > 0 || v.Unchecked[0].Node != c.ids[2].String() {
+				t.Errorf("partition %d has the result %+v, want two hashes and none from node 2", p.Number, v)
+			}
+		}
+
+		corrupt(c.nodes[1], "key", "wrong")
+		c.verify()
+		c.wantProblem("no majority agrees")
+
+		// The skipped replica is checked when it is back, and decides the vote.
+		c.start(2)
+		time.Sleep(6 * time.Minute)
+		c.wantProblem("different data on " + c.nodes[0].meta.NameOf(c.ids[1]))
+
+		c.put("key", "overwritten")
+		c.wantAllEqual(c.verify())
+	})
+}
+
+func TestVerify_ReplicasFromTheLogASnapshotAndARestartAreEqual(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 1, wal.Always)
+		for i := range 20 {
+			c.put(fmt.Sprint("key-", i), "value")
+		}
+		first := c.nodes[0]
+		for _, lifetime := range []int64{100, 3_600_000} {
+			key := fmt.Sprint("expires-", lifetime)
+			entry := command.AppendPut(command.Begin(nil), []byte(key), nil, command.PutOp{ExpireAt: first.Now() + lifetime})
+			if _, err := first.set.Writer.Submit(first.set.Partition([]byte(key)), first.Now(), entry, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.add(wal.Always)
+		c.add(wal.Always)
+		c.settled(3)
+		c.stop(2)
+		c.start(2)
+		c.settled(3)
+		c.administer(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0)})
+		suite.Eventually(t, "the split is complete", func() bool { return first.meta.View().Slots().Len() == 5 })
+		c.settled(3)
+		c.wantAllEqual(c.verify())
+	})
+}
+
+func TestVerify_RunsAfterAnUpgradeAndNeverBeforeVersion2(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := &testCluster{t: t, version: clusterversion.V1}
+		for range 3 {
+			c.add(wal.Always)
+		}
+		c.settled(3)
+		c.put("key", "value")
+		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "verify-interval", Value: "1s"})
+		upgrade := func(i int) {
+			c.stop(i)
+			c.opts[i].Cluster.NewestVersion = clusterversion.V2
+			c.start(i)
+			c.settled(3)
+		}
+		upgrade(0)
+		upgrade(1)
+		time.Sleep(3 * time.Second)
+		last := c.nodes[0].meta.NameOf(c.ids[2])
+		for _, r := range []wire.AdminRequest{
+			{Op: wire.AdminVerify},
+			{Op: wire.AdminReplace, Partition: new(0), Node: c.ids[1].String(), Force: true},
+		} {
+			if _, err := c.nodes[0].Admin(t.Context(), r.Append(nil)); err == nil || !strings.Contains(err.Error(), last) {
+				t.Errorf("%s returns %v, want an error that names %s", r.Op, err, last)
+			}
+		}
+		if round := c.nodes[0].meta.View().VerifyRound; round != 0 {
+			t.Fatalf("round %d has started at version 1", round)
+		}
+
+		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "verify-interval", Value: "off"})
+		upgrade(2)
+		c.wantAllEqual(c.awaitRound(1))
+	})
+}
+
+func TestVerify_ScheduleSurvivesRestartsAndIsQuietInBetween(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "verify-interval", Value: "40s"})
+		for restarts := 0; c.nodes[0].meta.View().VerifyRound == 0; restarts++ {
+			if restarts == 5 {
+				t.Fatal("no round has started, because no process has run for a whole interval")
+			}
+			time.Sleep(15 * time.Second)
+			for i := range c.nodes {
+				c.stop(i)
+			}
+			for i := range c.nodes {
+				c.start(i)
+			}
+			c.settled(3)
+		}
+		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "verify-interval", Value: "off"})
+		c.wantAllEqual(c.verify())
+
+		indexes := func() (sum uint64) {
+			for _, p := range c.nodes[0].set.Present() {
+				sum += p.State().Index
+			}
+			return sum + c.nodes[0].meta.View().Index
+		}
+		before := indexes()
+		time.Sleep(time.Minute)
+		if after := indexes(); after != before {
+			t.Errorf("the logs of an idle cluster have grown by %d entries", after-before)
+		}
+	})
+}

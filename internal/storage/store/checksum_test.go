@@ -1,0 +1,317 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/testkit/property"
+)
+
+// checksumTime is the log time of these tests. Live keys and fields expire after it.
+const checksumTime = 1000
+
+// logicalKey is a key as clients see it.
+type logicalKey struct {
+	db       int
+	name     string
+	meta     Meta
+	elements []logicalElement // a blob has one, with only a value
+}
+
+type logicalElement struct {
+	key, value string
+	expireAt   int64 // of a hash's field
+	side       bool  // it belongs to a stream's groups
+}
+
+func drawKey(t *rapid.T, name string, kind uint8) logicalKey {
+	expiry := rapid.SampledFrom([]int64{0, checksumTime + 1, checksumTime + 500})
+	k := logicalKey{db: rapid.IntRange(0, 3).Draw(t, "db"), name: name}
+	k.meta = Meta{Kind: kind, Version: rapid.Uint64Range(2, 99).Draw(t, "version"), ExpireAt: expiry.Draw(t, "expiry")}
+	count := rapid.SampledFrom([]int{2, 3, 50, 200}).Draw(t, "elements")
+	padding := rapid.SampledFrom([]int{0, 0, 700}).Draw(t, "padding") // 200 × 700 bytes are several parts
+	if IsBlob(kind) {
+		k.elements = []logicalElement{{value: string(bytes.Repeat([]byte("x"), count*padding))}}
+		return k
+	}
+	for i := range count {
+		e := logicalElement{key: fmt.Sprint("\x00", i), value: fmt.Sprintf("%*d", padding, i)}
+		e.side = kind == KindStream && i%2 == 1
+		if kind == KindHash && i < 3 {
+			e.expireAt = expiry.Draw(t, "field expiry")
+		}
+		k.elements = append(k.elements, e)
+	}
+	return k
+}
+
+// drawKeys returns keys of all kinds.
+func drawKeys(t *rapid.T) (keys []logicalKey) {
+	for kind := range uint8(Kinds) {
+		keys = append(keys, drawKey(t, fmt.Sprint("key-", kind), kind))
+	}
+	return keys
+}
+
+// put stores a key. With a detour, it adds the elements in reverse order, and first grows the
+// collection into a tree.
+func (k logicalKey) put(table *Table, detour bool) {
+	key := database.AppendKey(nil, k.db, []byte(k.name))
+	h := table.Hash(key)
+	s := table.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	if IsBlob(k.meta.Kind) {
+		s.Put(h, key, []byte(k.elements[0].value), k.meta)
+		return
+	}
+	var c Collection
+	c.Open(s, h, key, k.meta.Kind, false)
+	elements := slices.Clone(k.elements)
+	filler := logicalElement{key: "\x00" + string(make([]byte, 2000)), value: string(make([]byte, 2000))}
+	if detour {
+		slices.Reverse(elements)
+		filler.add(&c, false)
+	}
+	for _, e := range elements {
+		e.add(&c, detour)
+	}
+	if detour && c.Kind() == KindList {
+		c.Cut(c.Len()-1, c.Len())
+	} else if detour {
+		c.Delete([]byte(filler.key))
+	}
+	c.Close(k.meta)
+}
+
+func (e logicalElement) add(c *Collection, atFront bool) {
+	key, value := []byte(e.key), []byte(e.value)
+	switch {
+	case c.Kind() == KindList && atFront:
+		c.Insert(0, value)
+	case c.Kind() == KindList:
+		c.Insert(c.Len(), value)
+	case c.Kind() == KindSet:
+		c.Set(key, nil)
+	case c.Kind() == KindSorted:
+		c.SetScore(key, float64(len(value)))
+	case e.side:
+		c.Side().Set(key, value)
+	default:
+		c.Set(key, value)
+	}
+	if e.expireAt != 0 {
+		c.SetExpiry(key, e.expireAt)
+	}
+}
+
+func tableWith(keys []logicalKey) *Table {
+	table := New(Options{})
+	for _, k := range keys {
+		k.put(table, false)
+	}
+	return table
+}
+
+// checksumOf closes the table.
+func checksumOf(table *Table) uint64 {
+	defer table.Close()
+	view := table.NewView()
+	defer view.Close()
+	sum, _ := Checksum(view.Next, checksumTime, func() error { return nil })
+	return sum
+}
+
+func TestChecksum_IsEqualForEqualDataWithAnotherHistory(t *testing.T) {
+	property.Check(t, func(t *rapid.T) {
+		keys := drawKeys(t)
+		want := checksumOf(tableWith(keys))
+
+		other := New(Options{Stripes: 1 << rapid.IntRange(0, 4).Draw(t, "stripe bits")})
+		other.SwapLocked(0, 2, 1) // nobody else uses the table
+		for _, k := range rapid.Permutation(keys).Draw(t, "order") {
+			if k.meta.Kind == KindHash {
+				k.elements = append(slices.Clip(k.elements), logicalElement{key: "expired", expireAt: checksumTime})
+			}
+			k.put(other, true)
+		}
+		expired := drawKey(t, "expired", rapid.Uint8Range(0, Kinds-1).Draw(t, "kind"))
+		expired.meta.ExpireAt = checksumTime
+		expired.put(other, false)
+		onlyExpiredFields := []logicalElement{{key: "field", expireAt: 1}}
+		logicalKey{name: "empty", meta: Meta{Kind: KindHash}, elements: onlyExpiredFields}.put(other, false)
+
+		loaded := New(Options{}) // as from a snapshot
+		view := other.NewView()
+		for batch := view.Next(nil); len(batch) > 0; batch = view.Next(batch) {
+			if err := loaded.LoadAll(batch); err != nil {
+				t.Fatal(err)
+			}
+		}
+		view.Close()
+		if got := checksumOf(other); got != want {
+			t.Errorf("after another history, the checksum is %x, want %x", got, want)
+		}
+		if got := checksumOf(loaded); got != want {
+			t.Errorf("after loading a view, the checksum is %x, want %x", got, want)
+		}
+	})
+}
+
+func TestChecksum_IsEqualForAPackedValueAndATree(t *testing.T) {
+	for _, kind := range []uint8{KindHash, KindSet, KindSorted, KindList, KindStream, KindDocument} {
+		k := logicalKey{name: "key", meta: Meta{Kind: kind}}
+		for i := range 50 { // few enough to stay packed, and too many to be packed again
+			k.elements = append(k.elements, logicalElement{key: fmt.Sprint("\x00", i), value: fmt.Sprint(i)})
+		}
+		var sums []uint64
+		for _, tree := range []bool{false, true} {
+			table := New(Options{})
+			k.put(table, tree)
+			table.Scan(0, 10, func(e *Entry) {
+				if e.Large() != tree {
+					t.Errorf("kind %d: the value is a tree: %v, want %v", kind, e.Large(), tree)
+				}
+			})
+			sums = append(sums, checksumOf(table))
+		}
+		if sums[0] != sums[1] {
+			t.Errorf("kind %d: the checksum is %x when packed, and %x as a tree", kind, sums[0], sums[1])
+		}
+	}
+}
+
+func TestChecksum_ChangesWithEverythingThatClientsCanSee(t *testing.T) {
+	all := func(uint8) bool { return true }
+	of := func(kinds ...uint8) func(uint8) bool { return func(k uint8) bool { return slices.Contains(kinds, k) } }
+	changes := []struct {
+		name    string
+		applies func(kind uint8) bool
+		change  func(k *logicalKey, e *logicalElement)
+	}{
+		{"database", all, func(k *logicalKey, _ *logicalElement) { k.db++ }},
+		{"name", all, func(k *logicalKey, _ *logicalElement) { k.name += "x" }},
+		{"version", all, func(k *logicalKey, _ *logicalElement) { k.meta.Version++ }},
+		{"expiry", all, func(k *logicalKey, _ *logicalElement) { k.meta.ExpireAt += checksumTime + 1 }},
+		{"existence", all, func(k *logicalKey, _ *logicalElement) { k.meta.ExpireAt = 1 }},
+		{"type of a blob", of(KindString), func(k *logicalKey, _ *logicalElement) { k.meta.Kind = KindBloom }},
+		{"type of a collection", of(KindDocument), func(k *logicalKey, _ *logicalElement) { k.meta.Kind = KindHash }},
+		{"value or score", func(k uint8) bool { return k != KindSet },
+			func(_ *logicalKey, e *logicalElement) { e.value += "!" }},
+		{"field or member", of(KindHash, KindSet, KindSorted, KindStream, KindDocument),
+			func(_ *logicalKey, e *logicalElement) { e.key += "!" }},
+		{"number of elements", func(k uint8) bool { return !IsBlob(k) },
+			func(k *logicalKey, _ *logicalElement) { k.elements = k.elements[1:] }},
+		{"order", of(KindList), func(k *logicalKey, _ *logicalElement) { slices.Reverse(k.elements[:2]) }},
+		{"expiry of a field", of(KindHash), func(_ *logicalKey, e *logicalElement) { e.expireAt += checksumTime + 1 }},
+		{"stream or its groups", of(KindStream), func(_ *logicalKey, e *logicalElement) { e.side = !e.side }},
+	}
+	property.Check(t, func(t *rapid.T) {
+		for _, k := range drawKeys(t) {
+			before := checksumOf(tableWith([]logicalKey{k}))
+			at := rapid.IntRange(0, len(k.elements)-1).Draw(t, "element")
+			for _, c := range changes {
+				if !c.applies(k.meta.Kind) {
+					continue
+				}
+				changed := k
+				changed.elements = slices.Clone(k.elements)
+				c.change(&changed, &changed.elements[at])
+				if checksumOf(tableWith([]logicalKey{changed})) == before {
+					t.Fatalf("kind %d: the checksum has not changed with the %s", k.meta.Kind, c.name)
+				}
+			}
+		}
+	})
+}
+
+func TestChecksum_ChangesWhenTwoKeysExchangeTheirValues(t *testing.T) {
+	sum := func(first, second string) uint64 {
+		return checksumOf(tableWith([]logicalKey{
+			{name: "a", meta: Meta{Kind: KindSet}, elements: []logicalElement{{key: first}}},
+			{name: "b", meta: Meta{Kind: KindSet}, elements: []logicalElement{{key: second}}},
+		}))
+	}
+	if sum("1", "2") == sum("2", "1") {
+		t.Error("the checksum does not depend on which key has which member")
+	}
+}
+
+// Builds of one cluster version compare their results.
+func TestChecksum_IsPartOfTheClusterVersion(t *testing.T) {
+	var keys []logicalKey
+	for kind := range uint8(Kinds) {
+		elements := []logicalElement{{key: "\x00a", value: "1"}, {key: "\x00b", value: "2"}}
+		keys = append(keys, logicalKey{int(kind), "key", Meta{Kind: kind, Version: 7, ExpireAt: 2000}, elements})
+	}
+	const want = 0x1a76045075d0d6c5
+	if got := checksumOf(tableWith(keys)); got != want {
+		t.Errorf("the checksum is %#x, want %#x: nodes of different builds would report a difference", got, uint64(want))
+	}
+}
+
+func TestChecksum_PausesWithinLargeValuesAndHoldsNoLock(t *testing.T) {
+	const size = 20 * partBytes
+	for _, kind := range []uint8{KindString, KindList} {
+		k := logicalKey{name: "large", meta: Meta{Kind: kind}, elements: []logicalElement{{value: string(make([]byte, size))}}}
+		if kind == KindList {
+			k.elements = slices.Repeat([]logicalElement{{value: string(make([]byte, 1024))}}, size/1024)
+		}
+		table := tableWith([]logicalKey{k})
+		view := table.NewView()
+		pauses := 0
+		got, err := Checksum(view.Next, checksumTime, func() error {
+			pauses++
+			table.LockMask(table.AllStripes()) // this would hang if Checksum held a stripe
+			table.UnlockMask(table.AllStripes())
+			logicalKey{name: "large", elements: []logicalElement{{value: "overwritten"}}}.put(table, false)
+			return nil
+		})
+		view.Close()
+		if want := checksumOf(tableWith([]logicalKey{k})); err != nil || got != want || pauses < size/partBytes {
+			t.Errorf("kind %d: checksum %x (%v) after %d pauses, want %x after at least %d",
+				kind, got, err, pauses, want, size/partBytes)
+		}
+
+		stop := errors.New("stop")
+		view = table.NewView()
+		if _, err := Checksum(view.Next, checksumTime, func() error { return stop }); err != stop {
+			t.Errorf("Checksum returns %v, want the error of pause", err)
+		}
+		view.Close()
+		table.Close()
+	}
+}
+
+// A hash gives up at NearPressure, so that no write waits for its view.
+func TestNearPressure_ComesBeforeAViewMakesWritesWait(t *testing.T) {
+	const limit = 32 << 20
+	mem := NewMemory(limit)
+	table := New(Options{Memory: mem})
+	defer table.Close()
+	k := logicalKey{elements: []logicalElement{{value: string(make([]byte, 16<<10))}}}
+	write := func(i int) {
+		k.name = fmt.Sprint(i)
+		k.put(table, false)
+	}
+	keys := 0
+	for ; !mem.Over(); keys++ {
+		write(keys)
+	}
+	view := table.NewView()
+	defer view.Close()
+	if mem.NearPressure() {
+		t.Fatal("a full table is near the pressure before its view has any copy")
+	}
+	for i := 0; !mem.NearPressure(); i++ {
+		if write(i); mem.holdsTooMuchGarbage(limit) || i == keys {
+			t.Fatalf("no warning after %d of %d keys were overwritten", i, keys)
+		}
+	}
+}
