@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // The stored replies of sessions, for callers that execute a write before they submit it: see command.AppendOnce.
@@ -14,7 +15,9 @@ func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, is
 	p.mu.Lock() // once for both lookups: each script of a session comes here
 	defer p.mu.Unlock()
 	r, isNew = p.group.OutcomeAt(id, 0)
-	if isNew && p.IsStandalone() { // a refused entry does not reach the log, so it does not advance its time
+	// On a single node, a refused entry does not reach the log, so it does not advance the log's time. By that time,
+	// an expired session may look valid, and a new one may seem to start in the future.
+	if (isNew || r.Status == wire.SessionExpired) && p.IsStandalone() {
 		r, isNew = p.group.OutcomeAt(id, w.set.Now())
 	}
 	r.Bytes = bytes.Clone(r.Bytes)
