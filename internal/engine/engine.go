@@ -2,16 +2,16 @@ package engine
 
 import (
 	"context"
-	"runtime"
-	"sync"
-	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/blocking"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/engine/feed"
 	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
 	"github.com/prakashpandey/vegadb/internal/engine/optimistic"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/engine/read"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // Engine executes requests on the partitions of one node. It implements request.Engine, and is safe for
@@ -19,53 +19,48 @@ import (
 type Engine struct {
 	*dataset.Dataset
 	*optimistic.Runner
-	durability wire.Durability
+	*blocking.Waiters
+	*feed.Feeds
+	reads  *read.Service
+	queues keyqueue.Queues // has the blocking commands
 
-	specs    knownSpecs
-	queues   keyqueue.Queues // has the blocking commands
-	awaiting atomic.Int64    // see AwaitingClients
-	feeds    feedCounters
-	absences absences
-	// namedAwaits has the *await for each awaitName. It belongs to the engine, because any connection may
-	// withdraw an await.
-	namedAwaits sync.Map
-	// longReadSemaphore has one element for each long read that is using its time slice: see read_long.go.
-	longReadSemaphore chan struct{}
-	// longStepSemaphore replaces longReadSemaphore for a single step that exceeds a time slice, such as one match
-	// of a regular expression. Nothing can interrupt such a step, so other long reads must not wait for it.
-	longStepSemaphore chan struct{}
+	// connect is connectStandalone or connectCluster.
+	connect func(*Engine, request.Client) request.LocalBackend
 
-	cancel   context.CancelFunc
-	draining context.Context // ends with Drain
-	drain    context.CancelFunc
-}
-
-// knownSpecs are the commands that need special treatment in the engine.
-type knownSpecs struct {
-	get, migrate, swap, version *command.Spec
+	cancel context.CancelFunc
+	drain  context.CancelFunc
 }
 
 // New returns the Engine of a node. Close ends it.
 func New(n dataset.Node, env request.Environment) *Engine {
 	ctx, cancel := context.WithCancel(context.Background())
-	find := env.Commands.Find
-	e := &Engine{
-		Dataset:    dataset.New(ctx, n, env),
-		durability: durabilityOf(n.PartitionSet().Log.DurabilityName()),
-		specs: knownSpecs{
-			get:     find("get"),
-			migrate: find("migrate"),
-			swap:    find("swapdb"),
-			version: find("vega|version"),
-		},
-		longReadSemaphore: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2)),
-		longStepSemaphore: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/4)),
-		cancel:            cancel,
+	draining, drain := context.WithCancel(ctx)
+	data := dataset.New(ctx, n, env)
+	e := &Engine{Dataset: data, reads: read.New(data), connect: connectStandalone, cancel: cancel, drain: drain}
+	if data.Clustered {
+		e.connect = connectCluster
 	}
-	e.absences.init(e.Set.Observation())
-	e.Runner = optimistic.New(e.Dataset, e.absences.resolve)
-	e.draining, e.drain = context.WithCancel(ctx)
+	e.Runner = optimistic.New(data, e.reads.Absences.Resolve)
+	e.Waiters = blocking.New(draining, data, &e.queues)
+	e.Feeds = feed.New(draining, data)
 	return e
+}
+
+// Connect returns the Backend of a new connection.
+func (e *Engine) Connect(client request.Client) request.LocalBackend { return e.connect(e, client) }
+
+// KeyChanged wakes the blocking commands that wait for a key. Its stripe is locked.
+func (e *Engine) KeyChanged(c *store.Change) {
+	e.reads.Absences.Revoke(c)
+	if !command.IsSecondaryEvent(c.Class) {
+		e.queues.Changed(c.Kind, c.Key, c.Len, c.Gone)
+	}
+}
+
+// Swapped is called after SWAPDB.
+func (e *Engine) Swapped() {
+	e.NoteSwap()
+	e.Cleared()
 }
 
 // ScriptOverdue reports whether a script has run for longer than the setting busy-reply-threshold.
@@ -91,21 +86,10 @@ func (e *Engine) Close() {
 	e.cancel()
 	e.Background.Wait()
 	e.Runner.Close()
-	e.absences.stop()
+	e.reads.Absences.Stop()
 }
 
 // RestoreFunctions adds libraries of functions by their sources, and replaces those with the same name.
 func (e *Engine) RestoreFunctions(ctx context.Context, sources [][]byte) error {
 	return e.Functions.Restore(ctx, sources)
-}
-
-// durabilityOf converts the name of an fsync policy.
-func durabilityOf(name string) wire.Durability {
-	switch name {
-	case "always":
-		return wire.DurabilityAlways
-	case "everysec":
-		return wire.DurabilityEverySec
-	}
-	return wire.DurabilityNever
 }

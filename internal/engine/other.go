@@ -8,160 +8,119 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file has the requests that are not about given keys: listings, flushes, libraries of functions, and
-// requests that only wait.
+// This file has the requests that are not about given keys: flushes, libraries of functions, and requests that only
+// wait. Listings are in listing.go.
+
+// task is the part of a request that may block. It runs on a goroutine of its own, and writes the deferred reply.
+// After an error, the reply is dropped.
+type task func(later *request.Reply) error
 
 // executeOther executes a request of strategyOther.
-func (c *Conn) executeOther(r *request.Request, out *request.Reply) (pending bool) {
-	var err error
+func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending bool) {
+	var rest task // is nil if the reply is complete
 	switch {
 	case r.Form == request.NativeQuery:
-		pending, err = c.executeQuery(r, out)
+		rest, out.Err = c.executeQuery(r, out)
 	case r.Awaits:
-		return c.startAwait(r, out)
+		return c.awaits.Start(r, out)
 	default:
-		pending, err = c.executeCommand(r, out)
+		rest, out.Err = c.executeCommand(r, out)
 	}
-	if err != nil {
-		out.Err = err
+	if rest == nil {
+		return false
 	}
-	return pending
-}
-
-func (c *Conn) executeQuery(r *request.Request, out *request.Reply) (pending bool, err error) {
-	switch r.Query.Code {
-	case wire.OpWatch:
-		return c.readFeed(r, out)
-	case wire.OpHistory:
-		return c.readChangeLog(r)
-	case wire.OpCount:
-		return c.afterBatches(r, out, c.count)
-	}
-	e, db := c.engine, r.Query.Database
-	c.inBackground(func(*request.Reply) error { return e.Node.Keyspace().Flush(e.Ctx, db) })
-	return true, nil
-}
-
-func (c *Conn) executeCommand(r *request.Request, out *request.Reply) (pending bool, err error) {
-	e, cmd := c.engine, &r.Commands[0]
-	switch spec := cmd.Spec; {
-	case spec == e.specs.swap:
-		return c.swapDatabases(r, out)
-	case spec == e.specs.migrate:
-		return c.migrate(r)
-	case spec.Kind == command.KindEngine:
-		c.manageFunctions(r)
-		return true, nil
-	case spec.Name == "flushdb", spec.Name == "flushall":
-		db, err := request.FlushedDatabase(spec, cmd.Args, r.Database)
-		if err != nil {
-			return false, err
-		}
-		c.inBackground(func(later *request.Reply) error {
-			later.W.OK()
-			return e.Node.Keyspace().Flush(e.Ctx, db)
-		})
-		return true, nil
-	}
-	return c.executeListing(r, out)
-}
-
-// executeListing executes the commands that list or count keys.
-func (c *Conn) executeListing(r *request.Request, out *request.Reply) (pending bool, err error) {
-	switch r.Commands[0].Spec.Name {
-	case "dbsize", "randomkey", "scan", "clusterscan":
-		return c.afterBatches(r, out, c.list)
-	}
-	// The other commands, such as KEYS, look through whole partitions. That must not block other connections.
-	c.listInBackground(r, c.engine.batchesToList(r), c.list)
-	return true, nil
-}
-
-// list executes a command of executeListing, without waiting for transactions. It may run on any goroutine.
-func (c *Conn) list(r *request.Request, out *request.Reply) error {
-	e, cmd := c.engine, &r.Commands[0]
-	listing := e.NewListing(r.Clustered, r.FromReplicas, true)
-	defer func() { out.Position = e.LatestPosition() }()
-	switch cmd.Spec.Name {
-	case "dbsize":
-		n := e.CountKeys(r.Database, listing.Includes)
-		if err := listing.Failure(); err != nil {
-			return err
-		}
-		out.W.Int(n)
-		return nil
-	case "slot-stats":
-		return e.SlotStats(out.W, cmd.Args, &r.Caller, listing)
-	case "clusterscan":
-		listing.Redirects = true
-	case "countkeysinslot", "getkeysinslot": // any replica of the slot may answer
-		listing = e.NewListing(r.Clustered, true, false)
-	}
-	lister := e.NewLister(listing, r.Caller, c.client)
-	err := lister.Execute(out.W, *cmd)
-	return dataset.ClientError(err, lister.Args.Slot)
-}
-
-// inBackground completes a deferred reply on a goroutine of its own. After an error, the reply is dropped.
-func (c *Conn) inBackground(work func(later *request.Reply) error) {
 	later, slot := c.client.Defer(), c.plan.Slot
-	later.Step = backgroundStep{c}
+	later.Step = taskStep{c}
 	c.engine.Background.Go(func() {
-		if err := work(later); err != nil {
+		if err := rest(later); err != nil {
 			later.W.Buf = nil
 			later.Err = dataset.ClientError(err, slot)
 		}
 		later.Charge(c.client)
 		later.Done()
 	})
+	return true
 }
 
-// backgroundStep is the request.Step of inBackground.
-type backgroundStep struct{ conn *Conn }
+// taskStep is the request.Step of a task.
+type taskStep struct{ conn *conn }
 
-func (s backgroundStep) Resume(*request.Reply, int64) (complete bool) {
+func (s taskStep) Resume(*request.Reply, int64) (complete bool) {
 	s.conn.pending--
 	return true
 }
 
-// swapDatabases executes SWAPDB.
-func (c *Conn) swapDatabases(r *request.Request, out *request.Reply) (pending bool, err error) {
+func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error) {
 	e := c.engine
+	switch r.Query.Code {
+	case wire.OpCount:
+		return c.afterBatches(r, out, c.count)
+	case wire.OpWatch:
+		return e.Watch(r.Query, c.client)
+	case wire.OpHistory:
+		return e.History(r.Query, c.client)
+	}
+	db := r.Query.Database
+	return func(*request.Reply) error { return e.Node.Keyspace().Flush(e.Ctx, db) }, nil
+}
+
+func (c *conn) executeCommand(r *request.Request, out *request.Reply) (task, error) {
+	e, cmd := c.engine, &r.Commands[0]
+	switch spec := cmd.Spec; {
+	case spec == e.Specs.Swap:
+		return e.swapDatabases(r, out)
+	case spec == e.Specs.Migrate:
+		return c.connectJobs().Migrate(r, c.plan.Target)
+	case spec.Kind == command.KindEngine:
+		return e.manageFunctions(r), nil
+	case spec.Name == "flushdb", spec.Name == "flushall":
+		db, err := request.FlushedDatabase(spec, cmd.Args, r.Database)
+		if err != nil {
+			return nil, err
+		}
+		return func(later *request.Reply) error {
+			later.W.OK()
+			return e.Node.Keyspace().Flush(e.Ctx, db)
+		}, nil
+	}
+	return c.executeListing(r, out)
+}
+
+// swapDatabases executes SWAPDB.
+func (e *Engine) swapDatabases(r *request.Request, out *request.Reply) (task, error) {
 	a, b, invalid := request.ParseSwap(r.Commands[0].Args)
 	switch {
 	case invalid != nil:
-		return false, invalid
+		return nil, invalid
 	case a == b:
 		out.W.OK()
-		return false, nil
+		return nil, nil
 	}
 	session := idempotencyKeyOf(r)
-	c.inBackground(func(later *request.Reply) error {
+	return func(later *request.Reply) error {
 		later.W.OK()
 		return e.Node.Keyspace().SwapDatabases(e.Ctx, a, b, session)
-	})
-	return true, nil
+	}, nil
 }
 
 // idempotencyKeyOf returns nil if the request has none.
 func idempotencyKeyOf(r *request.Request) *command.Session {
-	if key, ok := r.IdempotencyKey(); ok {
-		return new(key)
+	if r.Repeatable {
+		return new(r.Session)
 	}
 	return nil
 }
 
 // manageFunctions executes a subcommand of FUNCTION.
-func (c *Conn) manageFunctions(r *request.Request) {
-	e := c.engine
+func (e *Engine) manageFunctions(r *request.Request) task {
 	call := functions.Call{
 		Name:       r.Commands[0].Spec.Name,
 		Args:       request.CloneArgs(r.Commands[0].Args),
 		Session:    idempotencyKeyOf(r),
 		User:       r.Rights(),
-		ToEachNode: r.Clustered && r.RedisCluster,
+		ToEachNode: e.Clustered && r.RedisCluster,
 	}
-	c.inBackground(func(later *request.Reply) error {
+	return func(later *request.Reply) error {
 		if err := e.Functions.Execute(e.Ctx, later.W, call); err != nil {
 			request.WriteError(later.W, dataset.ClientError(err, request.NoSlot))
 			if call.Session != nil {
@@ -169,18 +128,5 @@ func (c *Conn) manageFunctions(r *request.Request) {
 			}
 		}
 		return nil
-	})
-}
-
-// migrate executes MIGRATE.
-func (c *Conn) migrate(r *request.Request) (pending bool, err error) {
-	run, err := c.connectJobs().Migrate(r, c.plan.Target)
-	if err != nil {
-		return false, err
 	}
-	c.inBackground(func(later *request.Reply) error {
-		run(later)
-		return nil
-	})
-	return true, nil
 }

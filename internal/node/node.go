@@ -55,7 +55,6 @@ type Node struct {
 	leaders  *peers.Leaders
 	own      peers.Own
 	lost     *replicas.Lost
-	jobs     members.StandaloneJobs
 	topology *members.TopologyCache
 	catalog  catalog.Catalog
 
@@ -126,9 +125,6 @@ func (n *Node) Keyspace() *transactions.Keyspace { return n.keyspace }
 
 // Gossip returns what the node tells its peers about itself; nil without Options.Cluster.
 func (n *Node) Gossip() *peers.Gossip { return n.gossip }
-
-// StandaloneJobs counts the scripts and transactions that the node's first peer must wait for.
-func (n *Node) StandaloneJobs() *members.StandaloneJobs { return &n.jobs }
 
 // Identity returns the ids of the node and its cluster, each with 32 hexadecimal digits.
 func (n *Node) Identity() (nodeID, clusterID string) { return n.nodeID, n.clusterID }

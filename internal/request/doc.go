@@ -1,6 +1,6 @@
 // Package request is the contract between the front ends and the backends of a server.
 //
-//	RESP    (server/redis)  ─┐                ┌─▶ engine.Conn        the data of this node
+//	RESP    (server/redis)  ─┐                ┌─▶ engine             the data of this node
 //	                         ├─▶  Request  ───┤
 //	native  (server/native) ─┘                └─▶ proxy.ConnBackend  the data of a whole cluster
 //

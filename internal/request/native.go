@@ -17,7 +17,7 @@ type Options struct {
 	// Timeout is how long the client waits for the reply. 0 means without a limit.
 	Timeout time.Duration
 
-	// Session is the idempotency key, if Repeatable is set: see IdempotencyKey.
+	// Session is the idempotency key, if Repeatable is set: the client may repeat the request under it.
 	Session    command.Session
 	Repeatable bool
 	// MayBeRetry is set for a command without declared keys of which an earlier attempt may have been executed.

@@ -297,4 +297,6 @@ func fieldOf(b request.Backend, name string) reflect.Value {
 }
 
 // readBytes returns the size of the copies of the connection's waiting reads.
-func (c *testConn) readBytes() int { return int(fieldOf(c.ses.Engine, "readBytes").Int()) }
+func (c *testConn) readBytes() int {
+	return int(fieldOf(c.ses.Engine, "reader").FieldByName("copiedBytes").Int())
+}

@@ -35,7 +35,7 @@ func TestPendingBatch_ReadLooksAtTheLocksWhileItHoldsItsStripes(t *testing.T) {
 	reading := l.send("MGET #a #b")
 	stacks := make([]byte, 8<<20)
 	l.await("the read waits for the stripe", func() bool {
-		return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "engine.(*reader).lock")
+		return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "read.(*executor).lock")
 	})
 	body := command.NewCommit(command.MaxValueBytes)
 	body.Execute(l.node.Now(), command.AppendPut(nil, []byte(l.tag+"a"), []byte("new"), command.PutOp{}), 1)

@@ -13,7 +13,7 @@ var frameUse = regexp.MustCompile(`\.(Set)?Frame\b|\bwire\.(Request\b|Flag[A-Z]|
 // bodyEncoding matches the encoders of native reply bodies. bodyFiles are the files of the engine that may use them.
 var (
 	bodyEncoding = regexp.MustCompile(`\bwire\.((Append|Begin|Finish)\w+|EntryMeta|HistoryPiece|Change)\b`)
-	bodyFiles    = regexp.MustCompile(`^(\w+_native|feed|change_log\w*)\.go$`)
+	bodyFiles    = regexp.MustCompile(`(_native|/feed/\w+)\.go$`)
 )
 
 func TestEngine_NeverSeesANativeFrame(t *testing.T) {
@@ -33,7 +33,7 @@ func TestEngine_NeverSeesANativeFrame(t *testing.T) {
 		if use := frameUse.Find(text); use != nil {
 			t.Errorf("%s uses %s: add a field to request.Options, and set it in Request.SetFrame", f.Path, use)
 		}
-		if use := bodyEncoding.Find(text); use != nil && !bodyFiles.MatchString(filepath.Base(f.Path)) {
+		if use := bodyEncoding.Find(text); use != nil && !bodyFiles.MatchString(filepath.ToSlash(f.Path)) {
 			t.Errorf("%s uses %s: the bodies of native replies belong into the files *_native.go", f.Path, use)
 		}
 		checked++

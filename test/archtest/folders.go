@@ -52,12 +52,15 @@ var mayImport = map[string]string{
 	"server/redis/hotkeys": "cluster/ring request server/metrics",
 
 	// The middle: from a request to the log. Data types do not import each other.
-	"auth/...": "command",
-	"request":  "auth cluster/ring command script storage/store",
-	"engine/...": "engine/... auth cluster/coordinator cluster/crosspartition cluster/exchange cluster/ring command " +
-		"cluster/statemachine node/copies/changes " +
-		"changelog/... node/standby node node/partition request script storage/store storage/wal " +
-		"node/transactions cluster/meta node/catalog node/members node/memory node/peers node/traffic",
+	"auth/...":        "command",
+	"request":         "auth cluster/ring command script storage/store",
+	"engine":          belowEngine + "engine/...",
+	"engine/...":      belowEngine + "engine/functions engine/inplace engine/migrate engine/remote engine/reserve",
+	"engine/read":     belowEngine,
+	"engine/direct":   belowEngine + "engine/feed",
+	"engine/blocking": belowEngine,
+	"engine/feed":     belowEngine,
+
 	"script/...":  "script/...",
 	"types":       "types/... command/...",
 	"types/...":   "command types/internal/... storage/hyperloglog storage/store",
@@ -130,6 +133,7 @@ var mayImport = map[string]string{
 
 	// Tests and helpers for the build.
 	"testkit/...":          testedProduct + "testkit/... vegadbtest",
+	"testkit/enginetest":   testedProduct + "testkit/... auth engine/dataset request script",
 	"testkit/faultyserver": ". cmd/server/servercmd node testkit/faultfs",
 	"sim/...":              testedProduct + "testkit/... sim/...",
 	"lab/...":              testedProduct + "testkit/... sim/... lab/...",
@@ -140,6 +144,12 @@ var mayImport = map[string]string{
 
 // testedProduct is what the means of testing may import of the product.
 const testedProduct = ". app client cluster/... command/... changelog/... node/... storage/... tools/... types/... "
+
+// belowEngine is what the engine and all its strategies may import. No strategy may import package engine.
+const belowEngine = "engine/dataset engine/keyqueue auth cluster/coordinator cluster/crosspartition " +
+	"cluster/exchange cluster/ring command cluster/statemachine node/copies/changes changelog/... node/standby node " +
+	"node/partition request script storage/store storage/wal node/transactions cluster/meta node/catalog " +
+	"node/memory node/peers node/traffic "
 
 // belowSessions is what a session and the front ends of both protocols may import.
 const belowSessions = "auth cluster/nodeapi cluster/ring command/... request script server/metrics " +

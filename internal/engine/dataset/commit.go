@@ -38,8 +38,7 @@ func SortParts(parts []partition.Part) {
 // results later.
 //
 // After an error nothing was written. With wal.ErrBusy the caller may try again: the log's queue is
-// full, or a partition is reserved. Other errors are partition.ErrCheckFailed, and partition.ErrClustered if the
-// node has joined a cluster since the write was planned.
+// full, or a partition is reserved. With ChecksFirst, the error may be partition.ErrCheckFailed.
 func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
 	const tries = 8 // other connections fill the queue, too
 	for try := 0; ; try++ {
@@ -48,7 +47,7 @@ func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
 		} else {
 			position, err = d.Submitter.SubmitAtomic(d.Ctx, s.Parts, s.Sideloads)
 		}
-		if err == nil || try == tries || !errors.Is(err, wal.ErrBusy) || d.Node.Clustered() {
+		if err == nil || try == tries || !errors.Is(err, wal.ErrBusy) || d.Clustered {
 			return position, err
 		}
 		// Unless every write is synced, the log empties its queue only on request. The error can be ignored,

@@ -25,6 +25,9 @@ type Dataset struct {
 	Versions   *catalog.Versions
 	Submitter  Submitter  // Set.Writer
 	Leadership Leadership // Set.Reader
+	Specs      KnownSpecs
+	// Clustered is set if the node's writes go through Raft. It is constant while the process runs.
+	Clustered bool
 
 	// These are parts of Set that most requests use.
 	Partitions []*partition.Partition // includes those that future splits may create
@@ -36,12 +39,18 @@ type Dataset struct {
 	Ctx        context.Context
 	Background sync.WaitGroup
 
-	swaps atomic.Uint64 // calls of NoteSwap
+	durability wire.Durability // the node's fsync policy
+	swaps      atomic.Uint64   // calls of NoteSwap
+}
+
+// KnownSpecs are the commands that need special treatment in the engine.
+type KnownSpecs struct {
+	Get, Migrate, Swap, Version *command.Spec
 }
 
 // New returns the Dataset of a node.
 func New(ctx context.Context, n Node, env request.Environment) *Dataset {
-	set := n.PartitionSet()
+	set, find := n.PartitionSet(), env.Commands.Find
 	return &Dataset{
 		Environment: env,
 		Node:        n,
@@ -49,11 +58,14 @@ func New(ctx context.Context, n Node, env request.Environment) *Dataset {
 		Versions:    n.Catalog().Versions,
 		Submitter:   set.Writer,
 		Leadership:  set.Reader,
+		Specs:       KnownSpecs{find("get"), find("migrate"), find("swapdb"), find("vega|version")},
+		Clustered:   n.Clustered(),
 		Partitions:  set.Partitions(),
 		Slots:       set.Slots(),
 		Memory:      set.Limiter.Usage,
 		Limiter:     set.Limiter,
 		Ctx:         ctx,
+		durability:  durabilityOf(set.Log.DurabilityName()),
 	}
 }
 
@@ -124,6 +136,16 @@ func (d *Dataset) AwaitBatches(batches ...partition.PendingBatch) error {
 	}
 	return nil
 }
+
+// PrefetchKeys is the number of keys from which one command prefetches them itself.
+const PrefetchKeys = 4
+
+// PrefetchesReads reports whether the data is so much larger than the processor's cache that prefetching helps.
+func (d *Dataset) PrefetchesReads() bool { return d.Memory.Used() > 4<<20 }
+
+// PrefetchesWrites is PrefetchesReads for writes. Prefetching cannot help a write that goes through Raft, because
+// another goroutine applies it later.
+func (d *Dataset) PrefetchesWrites() bool { return !d.Clustered && d.PrefetchesReads() }
 
 // RetryDelay is how long a request waits for a partition that is busy for a moment.
 const RetryDelay = time.Millisecond

@@ -11,15 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Listing is the request.KeySource of the node's tables. In a cluster, it includes the partitions that this
-// node leads, so that the results of all nodes add up to everything.
+// Listing is the request.KeySource of the node's tables. It includes the partitions that this node leads, so
+// that the results of all nodes add up to everything. A single node leads all partitions.
 type Listing struct {
 	// Redirects is for CLUSTERSCAN: Walk stays in one partition, and fails if the listing lacks it.
 	Redirects bool
 	moved     error
 
 	data         *Dataset
-	clustered    bool
 	fromReplicas bool // include all partitions that this node has
 	// If strict is set, a partition without a known leader is a gap, and makes the listing fail. For example, a
 	// node that is cut off from the others leads nothing, and its empty result would be wrong.
@@ -32,16 +31,14 @@ var errGap = resp.NewError("CLUSTERDOWN",
 		"try again in a moment, or read from replicas (READONLY)")
 
 // NewListing returns a Listing. The arguments are explained at its fields.
-func (d *Dataset) NewListing(clustered, fromReplicas, strict bool) *Listing {
-	return &Listing{data: d, clustered: clustered, fromReplicas: fromReplicas, strict: strict}
+func (d *Dataset) NewListing(fromReplicas, strict bool) *Listing {
+	return &Listing{data: d, fromReplicas: fromReplicas, strict: strict}
 }
 
 // Includes reports whether the keys of p belong to the listing.
 func (l *Listing) Includes(p *partition.Partition) bool {
 	leadership := l.data.Leadership
 	switch {
-	case !l.clustered:
-		return true
 	case l.fromReplicas:
 		return leadership.HasReplica(p)
 	case leadership.Leads(p):
@@ -77,8 +74,6 @@ func (l *Listing) Failure() error {
 		return l.moved
 	case l.gap:
 		return errGap
-	case !l.clustered && l.data.Node.Clustered(): // a partition may have moved to the first peer meanwhile
-		return partition.ErrJoining
 	case l.data.Ctx.Err() != nil:
 		return request.ErrShutdown
 	}

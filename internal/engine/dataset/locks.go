@@ -8,6 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// Route says where the keys of a request are. The engine computes it once, when it admits the request.
+type Route struct {
+	// Partition has all keys of a request in a cluster. It is nil on a single node, for a request without keys,
+	// for native ops, and for a job across partitions.
+	Partition *partition.Partition
+	// Slots is the table by which the partitions were chosen.
+	Slots *ring.Table
+	Slot  uint16 // of the first key, in a cluster; otherwise request.NoSlot
+	// ForProxy marks a read that must not be deferred. If it would have to wait, the proxy forwards it.
+	ForProxy bool
+}
+
 // KeyLocation is the location of a key: its partition, and its hash in the partition's table.
 type KeyLocation struct {
 	Partition *partition.Partition

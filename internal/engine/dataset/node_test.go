@@ -3,17 +3,10 @@ package dataset
 import (
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
-
-func TestClientError_RepeatsAWriteThatWasPlannedForASingleNode(t *testing.T) {
-	if err := ClientError(partition.ErrClustered, request.NoSlot); !request.IsBusy(err) {
-		t.Errorf("got %v", err)
-	}
-}
 
 func TestClientError_KeepsTheCauseOfBackpressure(t *testing.T) {
 	err := ClientError(wal.BusyError("the cause"), request.NoSlot)

@@ -4,10 +4,19 @@ import (
 	"bytes"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
+
+// Finished tells the user of a strategy that a deferred reply is complete. It is called once for each such reply,
+// on the goroutine that has started the request. written is the partition that the request may have written, or
+// nil.
+type Finished func(written *partition.Partition)
+
+// MinReplyBytes is the size up to which a reply in a transaction is never refused, in bytes.
+const MinReplyBytes = 128
 
 // Merged is the result of a command that has an op for each key, such as DEL.
 type Merged struct {

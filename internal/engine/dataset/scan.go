@@ -113,7 +113,7 @@ func (d *Dataset) belongs(entry *store.Entry, partition int) bool {
 	if database.IsStaging(entry.Key) {
 		return false
 	}
-	return !d.Node.Clustered() || d.Slots.Load().Of(entry.Key) == partition
+	return !d.Clustered || d.Slots.Load().Of(entry.Key) == partition
 }
 
 // CountKeys returns the number of keys of one database, or of all (database.All), in the partitions for

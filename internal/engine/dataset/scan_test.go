@@ -71,15 +71,10 @@ func TestScan_ThatChangesTheNodeLeavesNothingOut(t *testing.T) {
 	}
 }
 
-// singleNode is a Node that only knows that it has no peers.
-type singleNode struct{ Node }
-
-func (singleNode) Clustered() bool { return false }
-
 // datasetWith returns a Dataset that can scan one table. It has room for 4,096 partitions, so its cursors
 // lose their last 7 bits.
 func datasetWith(table *store.Table) *Dataset {
-	d := &Dataset{Node: singleNode{}, Partitions: make([]*partition.Partition, 4096), Slots: new(atomic.Pointer[ring.Table])}
+	d := &Dataset{Partitions: make([]*partition.Partition, 4096), Slots: new(atomic.Pointer[ring.Table])}
 	d.Partitions[0] = &partition.Partition{Table: table}
 	d.Slots.Store(onePartition)
 	return d

@@ -1,5 +1,5 @@
 // Package keyqueue holds the queues of requests that wait for keys, such as BLPOP: first come, first served. It
-// knows nothing of data, connections and timeouts. Package engine executes the requests.
+// knows nothing of data, connections and timeouts. Package blocking executes the requests.
 //
 // In this example, the caller holds the key's lock where the comments say so:
 //

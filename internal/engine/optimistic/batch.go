@@ -99,6 +99,8 @@ type committer interface {
 	beginAttempt()
 	// mayJoin reports whether a job can share the commit of the jobs that have run in this attempt.
 	mayJoin(j *job) bool
+	// hasFixedPartition reports whether the same partition gets all attempts of a job's request.
+	hasFixedPartition(j *job) bool
 	// beginJob and endJob surround the run of a job. endJob gets the job's error, and may replace it.
 	beginJob(j *job) error
 	endJob(j *job, err error) error
@@ -142,7 +144,7 @@ func (b *batch) execute() (ended int) {
 		return 0
 	case b.taken[0].scope != OnePartition:
 		return b.cluster.execute()
-	case b.runner.Node.Clustered(): // also for a job that has arrived before the node's first peer
+	case b.runner.Clustered:
 		return b.replicated.execute()
 	}
 	return b.runAttempts(&b.standalone.standaloneSource, &b.standalone)
@@ -150,6 +152,10 @@ func (b *batch) execute() (ended int) {
 
 // mayJoin implements committer for a commit that can include any partitions.
 func (b *batch) mayJoin(*job) bool { return true }
+
+// hasFixedPartition implements committer in a cluster, where any partition could get a delayed attempt of a job
+// without declared keys.
+func (b *batch) hasFixedPartition(j *job) bool { return j.partition != nil || j.slot != request.NoSlot }
 
 // runAttempts repeats the first jobs until they commit, fail or go back to the lane. It returns like execute.
 func (b *batch) runAttempts(from copySource, c committer) (ended int) {
@@ -272,7 +278,7 @@ func (b *batch) attempt() (n int, again bool) {
 			return 1, false
 		default:
 			j.fail(err)
-			if j.outcome == outcomeFailed && j.mayStoreError() {
+			if j.outcome == outcomeFailed && b.mayStoreError(j) {
 				j.outcome = outcomeErrorToStore
 			}
 			ws.messages = ws.messages[:messages]

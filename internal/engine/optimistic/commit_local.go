@@ -78,8 +78,6 @@ func (s *localSource) submit(write dataset.Submission, always []*partition.Parti
 		switch {
 		case errors.Is(err, partition.ErrCheckFailed):
 			return errConflict
-		case errors.Is(err, partition.ErrClustered):
-			return errJoinedMeanwhile
 		case !errors.Is(err, wal.ErrBusy) || e.Ctx.Err() != nil:
 			return err
 		}

@@ -40,16 +40,11 @@ func (c *partitionCommitter) beginJob(j *job) error {
 	}
 	if j.slot == request.NoSlot {
 		j.sessionPartition = c.partition
-	} else if j.partition == nil && j.session != nil {
-		// The job has arrived before the first peer. Its other attempts use the partition of its declared key.
-		if err := c.pinPartition(c.runner.Partitions[j.slots.OfSlot(j.slot)], j.slot); err != nil {
-			return err
-		}
 	}
 	if err := c.takeSnapshotForReader(j, c.confirmCopies); err != nil {
 		return err
 	}
-	c.sample.Begin(j.request.Clustered)
+	c.sample.Begin(true)
 	return nil
 }
 

@@ -12,6 +12,9 @@ import (
 // node applies them at once, and together.
 type standaloneCommitter struct{ standaloneSource }
 
+// hasFixedPartition implements committer. Partition 0 gets all jobs without declared keys.
+func (c *standaloneCommitter) hasFixedPartition(*job) bool { return true }
+
 // beginJob implements committer.
 func (c *standaloneCommitter) beginJob(j *job) error {
 	return c.takeSnapshotForReader(j, c.confirmCopies)

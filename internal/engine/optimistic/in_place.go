@@ -137,8 +137,7 @@ func (a *inPlaceAttempt) run(r *request.Request) error {
 	if len(a.reply.Buf) > budget.Small { // only a job can charge a larger reply to buffer-limit
 		return inplace.ErrUnsuitable
 	}
-	id, repeatable := r.IdempotencyKey()
-	if !repeatable || !ws.mayWrite {
+	if !r.Repeatable || !ws.mayWrite {
 		return nil
 	}
 	// A retry may run as a job, so the reply must be in the partition where a job would look for it.
@@ -146,7 +145,7 @@ func (a *inPlaceAttempt) run(r *request.Request) error {
 	if key, ok := a.job.firstKey(); ok {
 		p = ws.runner.Partition(key)
 	}
-	return a.tables.StoreReply(p, id, a.reply.Buf)
+	return a.tables.StoreReply(p, r.Session, a.reply.Buf)
 }
 
 // finish completes the reply of an attempt that has committed.

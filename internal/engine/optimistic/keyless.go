@@ -48,11 +48,12 @@ func (ws *workspace) noteVaryingInput() {
 // mayHaveRunElsewhere reports whether another partition may have executed an earlier attempt of a job
 // that has just run.
 func (k *keylessState) mayHaveRunElsewhere(j *job) bool {
-	return k.firstKeyVaries && j.session != nil && j.request.MayBeRetry && !j.readOnly && j.request.Clustered
+	return k.firstKeyVaries && j.session != nil && j.request.MayBeRetry && !j.readOnly
 }
 
-// answerFromFirstPartition answers a retry whose first attempt was executed before the first peer joined. A single
-// node stores the replies of all jobs without declared keys in partition 0, whose leader gets the retry first.
+// answerFromFirstPartition answers a retry whose first attempt was executed before the node was restarted
+// with a peer address. A single node stores the replies of all jobs without declared keys in partition 0, whose
+// leader gets the retry first.
 func (e *Runner) answerFromFirstPartition(j *job) (found bool) {
 	if j.session == nil || j.slot != request.NoSlot || !j.request.MayBeRetry {
 		return false

@@ -11,7 +11,7 @@ import (
 
 // Migrate checks the arguments of MIGRATE, and returns a function that executes it. That function blocks,
 // because each of its steps is a job.
-func (c *Conn) Migrate(r *request.Request, at Target) (run func(out *request.Reply), err error) {
+func (c *Conn) Migrate(r *request.Request, at Target) (run func(*request.Reply) error, err error) {
 	e := c.runner
 	template := c.newJob(r, at)
 	repeatable := template.session != nil
@@ -30,7 +30,7 @@ func (c *Conn) Migrate(r *request.Request, at Target) (run func(out *request.Rep
 	if err != nil {
 		return nil, err
 	}
-	return func(out *request.Reply) {
+	return func(out *request.Reply) error {
 		if err := m.Run(e.Ctx, out.W); err != nil {
 			request.WriteError(out.W, dataset.ClientError(err, template.slot))
 		}
@@ -38,6 +38,7 @@ func (c *Conn) Migrate(r *request.Request, at Target) (run func(out *request.Rep
 		if repeatable {
 			out.MarkUnrecorded()
 		}
+		return nil // a failure is in the reply, because earlier steps may have taken effect
 	}, nil
 }
 

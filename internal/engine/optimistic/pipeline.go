@@ -267,9 +267,6 @@ func (f *inFlightBatch) Appended(index, term uint64) {
 // Result implements partition.Waiter.
 func (f *inFlightBatch) Result(i int, r *command.Result) { f.outcome[0].Result(i, r) }
 
-// Later implements partition.Waiter.
-func (f *inFlightBatch) Later() bool { return true }
-
 // Done implements partition.Waiter.
 func (f *inFlightBatch) Done() { f.Failed(f.outcome[0].err()) }
 

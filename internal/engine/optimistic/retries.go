@@ -3,7 +3,6 @@ package optimistic
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
-	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // A client repeats a request whose reply it has lost, with the same idempotency key. The commit of a job stores
@@ -41,9 +40,7 @@ func (e *Runner) awaitSession(p *partition.Partition, id command.Session) error 
 	return e.AwaitBatches(p.Pending())
 }
 
-// mayStoreError reports whether one partition gets all attempts of the job, so that it can store the job's error
-// for them. In a cluster, any partition could get a delayed attempt of a job without declared keys.
-func (j *job) mayStoreError() bool {
-	fixed := j.partition != nil || !j.conn.runner.Node.Clustered() || j.slot != request.NoSlot && j.request.Clustered
-	return fixed && j.session != nil && !j.readOnly
+// mayStoreError reports whether a partition can store the error of a job for all attempts of its request.
+func (b *batch) mayStoreError(j *job) bool {
+	return j.session != nil && !j.readOnly && b.committer.hasFixedPartition(j)
 }

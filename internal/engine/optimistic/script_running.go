@@ -142,7 +142,7 @@ func (s *Scripts) Kill(function bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	run := s.oldest(function)
-	if run != nil && s.runner.Node.Clustered() {
+	if run != nil && s.runner.Clustered {
 		number, wait := run.number, killAfter-time.Since(run.Since)
 		s.mu.Unlock()
 		time.Sleep(wait)

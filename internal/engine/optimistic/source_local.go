@@ -17,7 +17,7 @@ func (s *localSource) executeUndeclared(w *resp.Writer, cmd request.Command) err
 	if cmd.Spec.Name != "randomkey" {
 		return s.copySet.executeUndeclared(w, cmd)
 	}
-	return s.ws.list(w, cmd, s.runner.NewListing(s.runner.Node.Clustered(), false, false))
+	return s.ws.list(w, cmd, s.runner.NewListing(false, false))
 }
 
 // beginListing reserves partitions as reservePartitions does. scan and count then show their keys.

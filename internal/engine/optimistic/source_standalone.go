@@ -10,33 +10,14 @@ import (
 // standaloneSource copies keys from the tables of a single node. Its jobs can use all partitions.
 type standaloneSource struct{ localSource }
 
-// checkStandalone postpones the running job if the node has joined a cluster since the batch began, because other
-// nodes may change its keys from then on. The job's next batch uses a partitionSource.
-func (s *standaloneSource) checkStandalone() error {
-	if s.runner.Node.Clustered() {
-		return s.ws.endAttempt(errPostponed)
-	}
-	return nil
-}
-
-// admit implements source. A command such as KEYS uses the tables without fetch.
-func (s *standaloneSource) admit(cmd request.Command) error {
-	if cmd.Spec.OneKey() {
-		return nil
-	}
-	return s.checkStandalone()
-}
+// admit implements source.
+func (s *standaloneSource) admit(request.Command) error { return nil }
 
 // overMemoryLimit implements source.
 func (s *standaloneSource) overMemoryLimit(command.KeyList) bool { return s.runner.Limiter.Refuses() }
 
 // fetch implements copySource.
-func (s *standaloneSource) fetch(k *usedKey, key []byte) error {
-	if err := s.checkStandalone(); err != nil {
-		return err
-	}
-	return s.copyValue(k, key)
-}
+func (s *standaloneSource) fetch(k *usedKey, key []byte) error { return s.copyValue(k, key) }
 
 // These are the largest collections that go into the log as a whole. Other clients wait while the partition
 // builds them, about 0.2 µs for each element. The limits are higher for a computed result (SUNIONSTORE) than
@@ -84,11 +65,5 @@ func (s *standaloneSource) originalOf(e *store.Entry) *usedKey {
 	return nil
 }
 
-// reserveAll implements keyScanner. The reservation may have to wait, and lacks a partition that is split off
-// meanwhile. If the first peer joins only after the check here, the reservation becomes invalid.
-func (s *standaloneSource) reserveAll(request.Command) error {
-	if err := s.beginListing(nil); err != nil {
-		return err
-	}
-	return s.checkStandalone()
-}
+// reserveAll implements keyScanner.
+func (s *standaloneSource) reserveAll(request.Command) error { return s.beginListing(nil) }

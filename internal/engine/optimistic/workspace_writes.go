@@ -26,7 +26,7 @@ func (ws *workspace) write(w *resp.Writer, cmd request.Command) error {
 	for i := 1; i < keys.Len() && !op.spans; i++ {
 		op.spans = e.Partition(keys.At(i)) != e.Partition(op.key)
 	}
-	ws.movesValue = op.spans && ws.caller.Clustered
+	ws.movesValue = op.spans && e.Clustered
 	var err error
 	op.entry, err = ws.encode(spec, cmd.Args, w.Proto)
 	if err == nil {

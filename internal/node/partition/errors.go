@@ -63,12 +63,6 @@ var ErrLeaseEnded = errors.New("leadership could not be confirmed in time; try a
 // ErrCheckFailed means that a write to several partitions was not executed, because a check in it failed.
 var ErrCheckFailed = errors.New("a key has changed")
 
-// ErrClustered refuses a write that only a single node can execute.
-var ErrClustered = errors.New("the node has joined a cluster")
-
-// ErrJoining delays a request while a single node becomes a member of a cluster.
-const ErrJoining = wal.BusyError("the node is becoming part of a cluster; try again in a moment")
-
 // ErrLocked refuses a request that has waited too long for a pending batch. It was not executed.
 var ErrLocked = errors.New(
 	"a transaction across partitions has locked the key, and waits for a partition without a leader; try again")

@@ -111,7 +111,6 @@ func (e *localEngine) execute(p *partitionRequest) (pending bool) {
 	*r = request.Request{Commands: e.command[:]}
 	r.SetFrame(&p.req)
 	r.Now = c.nowMs
-	r.Clustered = true
 	r.QueuedHere = c.blocked != nil && c.blocked.local != nil
 	if p.suitsFollower() && !c.nodeBackend.Leads(p.partition) {
 		r.Level, r.LevelArg = wire.Linearizable, wire.AtFollower

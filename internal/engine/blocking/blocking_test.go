@@ -1,0 +1,169 @@
+package blocking
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/enginetest"
+)
+
+// fixture is the Waiters of a node. It implements store.Observer, and passes on the changes as the engine does.
+type fixture struct {
+	*Waiters
+	client *enginetest.Client
+	woken  []string // the names of the commands that were woken
+}
+
+func newFixture(t *testing.T, data *dataset.Dataset) *fixture {
+	f := &fixture{Waiters: New(t.Context(), data, new(keyqueue.Queues)), client: enginetest.NewClient(data)}
+	data.Set.Observation().Begin(f)
+	return f
+}
+
+func (f *fixture) KeyChanged(c *store.Change) { f.queues.Changed(c.Kind, c.Key, c.Len, c.Gone) }
+func (f *fixture) Swapped()                   {}
+
+// block starts a command that must find nothing.
+func (f *fixture) block(t *testing.T, name, line string) request.Waiter {
+	t.Helper()
+	w := f.Wait(f.client, &f.client.Request(line).Commands[0], func() { f.woken = append(f.woken, name) })
+	if args, refusal := w.Next(f.data.Node.Now()); args != nil || refusal != nil || !w.Waits() {
+		t.Fatalf("%s: got the command %q and the refusal %q, want a wait", line, args, refusal)
+	}
+	return w
+}
+
+func (f *fixture) expectWoken(t *testing.T, want ...string) {
+	t.Helper()
+	if !slices.Equal(f.woken, want) {
+		t.Fatalf("the woken commands are %q, want %q", f.woken, want)
+	}
+}
+
+func TestWait_OffersAnElementInOrderOfArrival(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFixture(t, enginetest.Standalone(t))
+		first := f.block(t, "first", "BLPOP other list 0")
+		second := f.block(t, "second", "BLPOP list 0")
+		enginetest.Write(t, f.data, "RPUSH list x")
+		f.expectWoken(t, "first")
+
+		first.Leave(false) // its client has left, so the element goes to the next one
+		f.expectWoken(t, "first", "second")
+		if args, _ := second.Next(f.data.Node.Now()); args == nil {
+			t.Error("the second command has not found the element")
+		}
+		second.Leave(true)
+		if keys, _ := f.AwaitedKeys(0); keys != 0 {
+			t.Errorf("%d keys are still awaited, want none", keys)
+		}
+	})
+}
+
+func TestWait_RefusesAKeyOfAnotherTypeUnlessItHasExpired(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFixture(t, enginetest.Standalone(t))
+		enginetest.Write(t, f.data, "SET k v PX 50")
+		r := f.client.Request("BLPOP k 0")
+		for after, refused := range map[int64]bool{0: true, 100: false} {
+			w := f.Wait(f.client, &r.Commands[0], func() {})
+			if _, refusal := w.Next(r.Now + after); bytes.HasPrefix(refusal, []byte("-WRONGTYPE")) != refused {
+				t.Errorf("after %d ms: got the refusal %q; want WRONGTYPE: %v", after, refusal, refused)
+			}
+			w.Leave(false)
+		}
+	})
+}
+
+func TestFailChecksOfTargets_LetsAWokenMoveGoFirst(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFixture(t, enginetest.Standalone(t))
+		f.block(t, "move", "BLMOVE source target LEFT LEFT 0")
+		passes := func() bool {
+			checks := []request.Check{{Key: []byte("target")}}
+			f.FailChecksOfTargets(checks)
+			return checks[0].Version == 0
+		}
+		if !passes() {
+			t.Error("the check fails although the source is empty")
+		}
+		enginetest.Write(t, f.data, "RPUSH source x")
+		if passes() {
+			t.Error("the check passes although an element is about to move to its key")
+		}
+	})
+}
+
+// await starts a native request that waits for at most a second.
+func (f *fixture) await(t *testing.T) *Awaits {
+	t.Helper()
+	awaits := new(f.NewAwaits(f.client, f.client.Finish))
+	r := f.client.Request("BLPOP list 0")
+	r.Timeout = time.Second
+	if !awaits.Start(r, enginetest.NewReply()) || len(f.client.Delivered) > 0 || f.AwaitingClients() != 1 {
+		t.Fatal("the request does not wait for an empty list")
+	}
+	return awaits
+}
+
+func TestAwait_RepliesWhetherThereIsAnElement(t *testing.T) {
+	for name, c := range map[string]struct {
+		event   func(*testing.T, *fixture, *Awaits)
+		want    string
+		elapsed time.Duration
+	}{
+		"push":      {func(t *testing.T, f *fixture, _ *Awaits) { enginetest.Write(t, f.data, "RPUSH list x") }, ":1", 0},
+		"interrupt": {func(_ *testing.T, _ *fixture, a *Awaits) { a.Interrupt() }, ":0", 0},
+		"deadline":  {func(*testing.T, *fixture, *Awaits) {}, ":0", 990 * time.Millisecond},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			f := newFixture(t, enginetest.Standalone(t))
+			awaits := f.await(t)
+			began := time.Now()
+			c.event(t, f, awaits)
+			got := strings.TrimSpace(string(f.client.Next().W.Buf))
+			if elapsed := time.Since(began).Round(10 * time.Millisecond); got != c.want || elapsed != c.elapsed {
+				t.Errorf("got %q after %v, want %q after %v", got, elapsed, c.want, c.elapsed)
+			}
+			if f.AwaitingClients() != 0 || f.client.Finished != 1 {
+				t.Errorf("got %d waiting clients and %d calls of Finish, want 0 and 1",
+					f.AwaitingClients(), f.client.Finished)
+			}
+		})
+	}
+}
+
+// follower leads no partition.
+type follower struct{ dataset.Leadership }
+
+func (follower) Leads(*partition.Partition) bool { return false }
+func (follower) Leader(*partition.Partition) error {
+	return &partition.NotLeaderError{Addr: "leader:1"}
+}
+
+func TestAwait_IsRedirectedWhenTheLeaderChanges(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFixture(t, enginetest.Replicated(t))
+		f.await(t)
+		f.LeadersChanged()
+		if len(f.client.Delivered) > 0 {
+			t.Fatal("the request was woken although this node still leads")
+		}
+		f.data.Leadership = follower{}
+		f.LeadersChanged()
+		err := f.client.Next().Err
+		if moved, ok := errors.AsType[*request.MovedError](err); !ok || moved.Address != "leader:1" {
+			t.Errorf("got the error %v, want a redirection to leader:1", err)
+		}
+	})
+}

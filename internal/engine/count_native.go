@@ -1,0 +1,44 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// count executes a native COUNT. During a leader transfer, two nodes may both believe that they lead a partition,
+// or neither does. So a client that adds up the counts of the nodes tells each node which partitions to count.
+func (c *conn) count(r *request.Request, out *request.Reply) error {
+	e := c.engine
+	db, listed := r.Query.Database, r.Query.Partitions
+	counted := make(map[int]bool, len(listed))
+	for _, number := range listed {
+		counted[number] = false
+	}
+	listing := e.NewListing(false, listed == nil)
+	includes := func(p *partition.Partition) bool {
+		if _, wanted := counted[p.Number]; listed != nil && !wanted {
+			return false
+		}
+		counted[p.Number] = listing.Includes(p)
+		return counted[p.Number]
+	}
+	reply := out.W.Buf
+	if r.Query.Flags&wire.CountByDatabase != 0 {
+		reply = wire.AppendDatabaseCounts(reply, e.DatabasesIn(includes))
+	} else {
+		reply = wire.AppendInt(reply, e.CountKeys(db, includes))
+	}
+	if listing.HasGap() || slices.ContainsFunc(listed, func(number int) bool { return !counted[number] }) {
+		return dataset.ClientError(partition.ErrNoLeader, request.NoSlot)
+	}
+	if err := listing.Failure(); err != nil {
+		return err
+	}
+	out.W.Buf = reply
+	out.Position = e.LatestPosition()
+	return nil
+}

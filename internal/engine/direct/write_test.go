@@ -1,0 +1,208 @@
+package direct
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/enginetest"
+)
+
+// fixture is a Writer or a Proposer with its node and its client.
+type fixture struct {
+	*enginetest.Client
+	data  *dataset.Dataset
+	write func(*request.Request, *dataset.Route, *request.Reply) bool
+	flush func()
+}
+
+func newWriter(t *testing.T) (fixture, *Writer) {
+	data := enginetest.Standalone(t)
+	c := enginetest.NewClient(data)
+	w := new(NewWriter(data, new(keyqueue.Queues), c, c.Finish))
+	return fixture{c, data, w.Write, func() {}}, w
+}
+
+func newProposer(t *testing.T) fixture {
+	data := enginetest.Replicated(t)
+	c := enginetest.NewClient(data)
+	p := new(NewProposer(data, new(keyqueue.Queues), c, c.Finish))
+	return fixture{c, data, p.Write, p.Flush}
+}
+
+func inBothModes(t *testing.T, test func(*testing.T, fixture)) {
+	bubble.Run(t, "Writer", func(t *testing.T) {
+		f, _ := newWriter(t)
+		test(t, f)
+	})
+	bubble.Run(t, "Proposer", func(t *testing.T) { test(t, newProposer(t)) })
+}
+
+func (f fixture) do(r *request.Request) *request.Reply {
+	out := enginetest.NewReply()
+	if !f.write(r, f.Route(r), out) {
+		return out
+	}
+	f.flush()
+	return f.Next()
+}
+
+// text returns a reply with spaces instead of line breaks.
+func text(out *request.Reply) string {
+	if out.Err != nil {
+		return "error: " + out.Err.Error()
+	}
+	return strings.Join(strings.Fields(string(out.W.Buf)), " ")
+}
+
+func TestWrite_MakesATransactionOneEntry(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f fixture) {
+		got := text(f.do(f.Request("SET {t}a 1", "GET {t}a", "LPOP {t}a", "INCR {t}b")))
+		if !strings.HasPrefix(got, "*4 +OK $1 1 -WRONGTYPE") || !strings.HasSuffix(got, " :1") {
+			t.Errorf("got %q, want a read of the first write, an error, and the last write", got)
+		}
+		_, a := enginetest.Lookup(f.data, "{t}a")
+		if _, b := enginetest.Lookup(f.data, "{t}b"); a == 0 || a != b {
+			t.Errorf("the keys have the versions %d and %d, want the index of one entry", a, b)
+		}
+	})
+}
+
+func TestWrite_ExecutesNothingAfterAFailedCheck(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f fixture) {
+		enginetest.Write(t, f.data, "SET k 1")
+		_, version := enginetest.Lookup(f.data, "k")
+		r := f.Request("INCR k", "INCR k")
+		r.Checks = []request.Check{{Key: []byte("k"), Version: version}}
+		for _, want := range []string{"*2 :2 :3", "*-1"} {
+			got := text(f.do(r))
+			if value, _ := enginetest.Lookup(f.data, "k"); got != want || value != "3" {
+				t.Errorf("got %q and the value %s, want %q and 3", got, value, want)
+			}
+		}
+	})
+}
+
+func TestWrite_AnswersARetryWithTheFirstResult(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f fixture) {
+		r := f.Request("INCR k")
+		r.Native, r.Repeatable = true, true
+		binary.BigEndian.PutUint64(r.Session.ID[:], uint64(r.Now))
+		for _, seq := range []uint64{1, 1, 2, 1} {
+			r.Session.Seq = seq
+			if got, want := text(f.do(r)), fmt.Sprint(":", seq); got != want {
+				t.Errorf("write %d: got %q, want %q", seq, got, want)
+			}
+		}
+	})
+}
+
+// putEach returns a WRITEBATCH with keys in all partitions.
+func (f fixture) putEach(keys int) *request.Request {
+	r := f.Request()
+	r.Form, r.Native = request.MultiOp, true
+	for i := range keys {
+		r.Ops = append(r.Ops, request.Op{Code: wire.OpPut, Key: fmt.Append(nil, "key", i), Value: []byte("v")})
+	}
+	return r
+}
+
+// expectBatch checks the status and the effect of each item of putEach.
+func (f fixture) expectBatch(t *testing.T, r *request.Request, want func(key []byte) wire.Status) {
+	t.Helper()
+	out := f.do(r)
+	var results wire.ItemResults
+	if err := cmp.Or(out.Err, results.Decode(out.W.Buf)); err != nil {
+		t.Fatal(err)
+	}
+	for _, op := range r.Ops {
+		var got wire.ItemResult
+		if ok, err := results.Next(&got); !ok {
+			t.Fatalf("%s has no result: %v", op.Key, err)
+		}
+		_, version := enginetest.Lookup(f.data, string(op.Key))
+		if got.Status != want(op.Key) || got.Version != version || (version != 0) != (got.Status == wire.OK) {
+			t.Errorf("%s: got %v with version %d, want %v; the table has version %d",
+				op.Key, got.Status, got.Version, want(op.Key), version)
+		}
+	}
+}
+
+func TestWriteBatch_RepliesInTheOrderOfTheRequest(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f fixture) {
+		f.expectBatch(t, f.putEach(20), func([]byte) wire.Status { return wire.OK })
+	})
+}
+
+// lostLeader refuses the entries of one partition.
+type lostLeader struct {
+	dataset.Submitter
+	of *partition.Partition
+}
+
+func (l lostLeader) Submit(p *partition.Partition, now int64, entry []byte, sink partition.Waiter) (uint64, error) {
+	if p == l.of {
+		return 0, &partition.NotLeaderError{Partition: p.Number, Addr: "leader:1"}
+	}
+	return l.Submitter.Submit(p, now, entry, sink)
+}
+
+func TestProposer_FailsOnlyTheItemsOfARefusedPartition(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newProposer(t)
+		lost := f.data.Partitions[2]
+		f.data.Submitter = lostLeader{f.data.Submitter, lost}
+		f.expectBatch(t, f.putEach(20), func(key []byte) wire.Status {
+			if f.data.Partition(key) == lost {
+				return wire.NotLeader
+			}
+			return wire.OK
+		})
+	})
+}
+
+func TestProposer_AppliesAPipelineInItsOrder(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newProposer(t)
+		const writes = 10
+		for i := range writes {
+			r := f.Request(fmt.Sprint("APPEND k ", i))
+			if !f.write(r, f.Route(r), enginetest.NewReply()) {
+				t.Fatal("a write was answered before Raft had applied it")
+			}
+		}
+		f.flush()
+		for range writes {
+			f.Next()
+		}
+		if got, _ := enginetest.Lookup(f.data, "k"); got != "0123456789" || f.Finished != writes {
+			t.Errorf("got %q after %d calls of Finish, want 0123456789 after %d", got, f.Finished, writes)
+		}
+	})
+}
+
+func TestWriteOneKey_RepliesLikeThePlainPath(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		plain, _ := newWriter(t)
+		short, writer := newWriter(t)
+		for _, line := range []string{
+			"SET k 1", "SET k 2 NX", "SET k 3 GET", "INCR k", "LPUSH k x", "HSET h f v", "SETRANGE k 5 x", "SET k 1 EX 0",
+		} {
+			r, got := short.Request(line), enginetest.NewReply()
+			writer.WriteOneKey(r, short.Route(r), got)
+			want := plain.do(plain.Request(line))
+			if text(got) != text(want) || (got.Position == 0) != (want.Position == 0) {
+				t.Errorf("%s: got %q at position %d, want %q at %d",
+					line, text(got), got.Position, text(want), want.Position)
+			}
+		}
+	})
+}

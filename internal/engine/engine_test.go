@@ -1,0 +1,145 @@
+package engine
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/engine/optimistic"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/enginetest"
+)
+
+// fixture is an Engine with one connection. The hash tags {a} and {b} belong to different partitions.
+type fixture struct {
+	*enginetest.Client
+	backend request.LocalBackend
+	conn    *conn
+}
+
+func newFixture(t *testing.T, data *dataset.Dataset) fixture {
+	e := New(data.Node, data.Environment)
+	t.Cleanup(e.Close)
+	f := fixture{Client: enginetest.NewClient(data)}
+	f.backend = e.Connect(f.Client)
+	switch c := f.backend.(type) {
+	case *standaloneConn:
+		f.conn = &c.conn
+	case *clusterConn:
+		f.conn = &c.conn
+	}
+	return f
+}
+
+// do executes a request unless it is refused, and waits for its reply.
+func (f fixture) do(r *request.Request) {
+	if f.backend.Admit(r) == nil && f.backend.Execute(r, enginetest.NewReply()) {
+		f.backend.Flush()
+		f.Next()
+	}
+}
+
+// choice admits a request, and describes its strategy or its refusal.
+func (f fixture) choice(lines string) string {
+	switch err := f.backend.Admit(f.Request(strings.Split(lines, ";")...)); {
+	case err == request.ErrNeedsCoordinator:
+		return "coordinator"
+	case err == request.ErrNotYet:
+		return "not yet"
+	case err != nil:
+		return err.Error()
+	case f.conn.plan.Scope == optimistic.TwoStep:
+		return "two steps"
+	}
+	return map[strategy]string{
+		strategyRead: "read", strategyDirect: "direct", strategyOptimistic: "job", strategyScript: "script",
+		strategyOther: "other",
+	}[f.conn.plan.strategy]
+}
+
+func TestAdmit_ChoosesTheCheapestStrategyThatIsAtomic(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		single, cluster := newFixture(t, enginetest.Standalone(t)), newFixture(t, enginetest.Replicated(t))
+		for _, c := range []struct{ lines, single, cluster string }{
+			{"GET {a}", "read", "read"},
+			{"GET {a}; LRANGE {a}list 0 -1", "read", "read"},
+			{"MGET {a} {b}", "read", "two steps"},
+			{"SORT {a} BY {a}weight*", "job", "job"},
+			{"SET {a} 1", "direct", "direct"},
+			{"RENAME {a}1 {a}2", "direct", "direct"},
+			{"INCR {a}; GET {a}", "direct", "direct"},
+			{"MSET {a} 1 {b} 2", "direct", "coordinator"},
+			{"INCR {a}; INCR {b}", "direct", "coordinator"},
+			{"RENAME {a} {b}", "job", "coordinator"},
+			{"INCR {a}; LRANGE {a}list 0 -1", "job", "job"},
+			{"INCR {a}; PUBLISH channel message", "direct", "job"},
+			{"INCR {a}; EVAL return 0", "job", "job"},
+			{"EVAL return 1 {a}", "script", "script"},
+			{"DBSIZE", "other", "other"},
+		} {
+			if got := single.choice(c.lines); got != c.single {
+				t.Errorf("%s on a single node: got %q, want %q", c.lines, got, c.single)
+			}
+			if got := cluster.choice(c.lines); got != c.cluster {
+				t.Errorf("%s in a cluster: got %q, want %q", c.lines, got, c.cluster)
+			}
+		}
+	})
+}
+
+func TestAdmit_LetsARequestFollowOnlyThoseThatItCannotOvertake(t *testing.T) {
+	for pending, followers := range map[string]map[string]string{
+		"SET {a} 1":         {"SET {b} 2": "direct", "GET {a}": "not yet", "EVAL return 1 {a}": "not yet"},
+		"EVAL return 1 {a}": {"EVAL return 1 {a}2": "script", "EVAL return 1 {b}": "not yet", "SET {a} 1": "not yet"},
+	} {
+		bubble.Run(t, pending, func(t *testing.T) {
+			f := newFixture(t, enginetest.Replicated(t))
+			for range 2 { // the window for pending scripts opens with each reply
+				f.do(f.Request("EVAL return 1 {a}"))
+			}
+			r := f.Request(pending)
+			if err := f.backend.Admit(r); err != nil || !f.backend.Execute(r, enginetest.NewReply()) {
+				t.Fatalf("the request is not pending; Admit has returned %v", err)
+			}
+			for line, want := range followers {
+				if got := f.choice(line); got != want {
+					t.Errorf("%s: got %q, want %q", line, got, want)
+				}
+			}
+			f.backend.Flush()
+			f.Next()
+			if got := f.choice("GET {a}"); got != "read" {
+				t.Errorf("GET after the reply: got %q, want a read", got)
+			}
+		})
+	}
+}
+
+func TestStream_RefusesAWriteBeforeItsPredecessor(t *testing.T) {
+	for name, open := range map[string]func(testing.TB) *dataset.Dataset{
+		"standalone": enginetest.Standalone, "replicated": enginetest.Replicated,
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			data := open(t)
+			f := newFixture(t, data)
+			var id [16]byte
+			binary.BigEndian.PutUint64(id[:], uint64(data.Node.Now()))
+			for _, seq := range []uint64{2, 1, 2} {
+				r := f.Request(fmt.Sprint("APPEND k ", seq))
+				r.Options = request.Options{
+					Native: true, DeclaresWrite: true, Repeatable: true, InStream: true, NamesPredecessor: true,
+					Session:              command.Session{ID: id, Seq: seq, After: seq - 1},
+					PredecessorPartition: uint16(data.Partition([]byte("k")).Number),
+				}
+				f.do(r)
+			}
+			if got, _ := enginetest.Lookup(data, "k"); got != "12" {
+				t.Errorf("got the value %q, want 12", got)
+			}
+		})
+	}
+}

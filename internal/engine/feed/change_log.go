@@ -1,0 +1,205 @@
+package feed
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/changelog/redo"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// A native HISTORY reads the change log: it returns the committed changes of a partition after an index. Every
+// node that has recorded them may answer. But only the leader knows that there are no further changes, so only
+// the leader waits for new ones.
+
+// errAhead is shared, so never change it.
+var errAhead = wire.NewError(wire.Compacted,
+	"the position is ahead of the partition's log: it is from another cluster, or writes were lost")
+
+// changeLogReader answers one HISTORY request.
+type changeLogReader struct {
+	*Feeds
+	partition *partition.Partition
+	flags     uint8
+	wire.HistoryBody
+}
+
+// History checks a native HISTORY. The caller must call the returned function, which blocks until the reply is
+// complete.
+func (s *Feeds) History(q *request.Query, client request.Client) (run func(*request.Reply) error, err error) {
+	p, err := numbered(s.data, q.ChangeLog.Partition)
+	if err != nil {
+		return nil, err
+	}
+	h := &changeLogReader{Feeds: s, partition: p, flags: q.Flags, HistoryBody: q.ChangeLog}
+	if !client.Take(feedRequestBytes) {
+		return nil, errFeedMemory
+	}
+	return func(out *request.Reply) (err error) {
+		defer client.Give(feedRequestBytes)
+		out.W.Buf, err = h.reply()
+		out.Waited = true
+		out.Position = p.Latest()
+		return cmp.Or(request.MayStillWatch(client, wire.OpHistory, nil, true), err)
+	}, nil
+}
+
+// reply returns an encoded wire.HistoryPiece.
+func (h *changeLogReader) reply() ([]byte, error) {
+	piece, err := h.piece()
+	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
+		err = wire.NewError(wire.Compacted, gap.Error())
+	}
+	if err != nil {
+		return nil, err
+	}
+	_, cluster := h.data.Node.Identity()
+	_, _ = hex.Decode(piece.Cluster[:], []byte(cluster)) // cannot fail: the node has formatted it
+	return piece.Append(nil), nil
+}
+
+// piece returns the reply from the requested offset on. A client reads a large page in several pieces.
+func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
+	if h.flags&wire.HistoryBase != 0 {
+		return h.basePiece()
+	}
+	large := &h.large
+	key := pageKey{h.Partition, h.After, h.flags &^ (wire.HistoryConfirm | wire.HistoryHere)}
+	var all []byte
+	if h.Offset > 0 {
+		all = large.find(key)
+	}
+	if all == nil {
+		if all, err = h.content(changeLogPieceBytes); err != nil {
+			return piece, err
+		}
+	}
+	piece = wire.HistoryPiece{Size: uint64(len(all)), Data: all[min(h.Offset, uint64(len(all))):]}
+	if len(piece.Data) > changeLogPieceBytes {
+		piece.Data = piece.Data[:changeLogPieceBytes]
+		large.keep(key, all)
+	} else if h.Offset > 0 {
+		large.drop(key)
+	}
+	return piece, nil
+}
+
+// content returns the encoded inventory, end of the log, or page, as the flags say. A page is larger than
+// maxBytes only if it has a single record.
+func (h *changeLogReader) content(maxBytes uint64) ([]byte, error) {
+	if h.flags&wire.HistoryInventory != 0 {
+		return h.inventory()
+	}
+	if h.flags&wire.HistoryEnd != 0 {
+		if _, err := h.confirm(); err != nil {
+			return nil, err
+		}
+		_, end, err := h.partition.ChangeLog()
+		return end.Append(nil), err
+	}
+	page, err := h.page()
+	first := slices.IndexFunc(page.Records, func(r changelog.Record) bool { return len(r.Ops) > 0 })
+	if first >= 0 && h.flags&wire.HistoryUndo == 0 && h.data.Node.ChangeLog().TooOld(page.Records[first].Time) {
+		err = &changelog.GapError{Partition: h.partition.Number, After: h.After}
+	}
+	if err == nil && h.flags&wire.HistoryEvents != 0 {
+		h.onlyEvents(&page)
+	}
+	if err == nil && h.flags&wire.HistoryCommands != 0 {
+		err = redo.AsCommands(h.data.Commands, &page)
+	}
+	if err != nil {
+		return nil, err
+	}
+	encoded := page.Append(nil)
+	for n := len(page.Records); n > 0 && (uint64(len(encoded)) > maxBytes || h.Offset > 0); {
+		n = max(n/2, 1)
+		page.Last, page.Complete = page.Records[n-1].Index, 0
+		page.Records = page.Records[:n]
+		encoded = page.Append(encoded[:0])
+		if n == 1 {
+			break
+		}
+	}
+	return encoded, nil
+}
+
+// page returns the records after the index. If there are none, it waits for the first one.
+func (h *changeLogReader) page() (changelog.Page, error) {
+	track, end, err := h.partition.ChangeLog()
+	if err != nil {
+		return changelog.Page{}, err
+	}
+	if h.flags&wire.HistoryHere != 0 {
+		page, _, err := h.partition.ReadChangeLog(h.After)
+		if err == nil && page.Last == h.After {
+			err = &changelog.GapError{Partition: h.partition.Number, After: h.After}
+		}
+		return page, err
+	}
+	if end.Index < h.After {
+		h.WaitMs = 0 // this replica lags, or the client's position is wrong, so waiting is useless
+	}
+	if err := h.await(track.Changed(h.After)); err != nil {
+		return changelog.Page{}, err
+	}
+	if h.flags&wire.HistoryConfirm == 0 {
+		if page, _, err := h.partition.ReadChangeLog(h.After); err != nil || page.Last > h.After {
+			return page, err
+		}
+	}
+	complete, err := h.confirm()
+	if err != nil {
+		return changelog.Page{}, err
+	}
+	// the first call has not failed, so this one does not
+	if _, end, _ = h.partition.ChangeLog(); end.Index < h.After {
+		return changelog.Page{}, errAhead
+	}
+	page, atEnd, err := h.partition.ReadChangeLog(h.After)
+	if atEnd {
+		page.Complete = complete
+	}
+	return page, err
+}
+
+// await waits until the channel news reports a new record. It waits at most for the request's time limit, and
+// only while this node leads the partition.
+func (h *changeLogReader) await(news <-chan struct{}) error {
+	end := time.NewTimer(min(time.Duration(h.WaitMs)*time.Millisecond, feedMaxWait))
+	defer end.Stop()
+	leaderCheck := time.NewTicker(feedLeaderCheck)
+	defer leaderCheck.Stop()
+	for h.data.Leadership.Leads(h.partition) {
+		select {
+		case <-news:
+			return nil
+		case <-end.C:
+			return nil
+		case <-h.draining.Done():
+			return dataset.ErrShuttingDown // after an empty reply, the client would ask again at once
+		case <-leaderCheck.C:
+		}
+	}
+	return nil
+}
+
+// confirm waits until this replica has applied every write that was acknowledged before the call. It returns the
+// time of the call, in unix ms.
+func (h *changeLogReader) confirm() (complete int64, err error) {
+	complete = h.data.Node.Now()
+	if _, err := h.data.AwaitReadBarrier(h.partition); err != nil {
+		return 0, err
+	}
+	if h.partition.Locks() != nil { // a transaction across partitions is acknowledged before it is applied
+		err = h.data.AwaitBatches(h.partition.Pending())
+	}
+	return complete, err
+}

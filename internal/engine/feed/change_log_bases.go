@@ -1,0 +1,63 @@
+package feed
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// This file has the forms of HISTORY that a restore needs beside the records: the inventory, base snapshots, and
+// the search for flushes and swaps.
+
+const (
+	basePieceBytes = 1 << 20
+	// eventPages is how many pages one request searches for events.
+	eventPages = 64
+)
+
+// errNoBase is shared, so never change it.
+var errNoBase = wire.NewError(wire.Compacted, "this node does not have the base")
+
+// inventory returns this node's changelog.Inventory as JSON.
+func (h *changeLogReader) inventory() ([]byte, error) {
+	if h.flags&wire.HistoryUndo != 0 {
+		hold := changelog.RetentionHold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0}
+		h.data.Node.ChangeLog().Recorder().Hold(hold, h.WaitMs&wire.HoldBegin != 0)
+	}
+	all, err := h.data.Node.ChangeLog().Inventory()
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(all)
+}
+
+// basePiece returns a piece of a base snapshot.
+func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
+	at := changelog.Cursor{Partition: h.partition.Number, Index: h.After}
+	base := changelog.BaseSnapshot{Cursor: at, Holder: h.WaitMs}
+	data, size, err := h.data.Node.ChangeLog().ReadBaseSnapshot(base, int64(min(h.Offset, 1<<62)), basePieceBytes)
+	if errors.Is(err, os.ErrNotExist) {
+		err = errNoBase
+	}
+	return wire.HistoryPiece{Size: uint64(size), Data: data}, err
+}
+
+// onlyEvents removes all records from a page except flushes and swaps. If none remains, it searches the following
+// pages, too.
+func (h *changeLogReader) onlyEvents(page *changelog.Page) {
+	for left := eventPages; ; left-- {
+		page.KeepEvents()
+		if len(page.Records) > 0 || left == 0 {
+			return
+		}
+		next, _, err := h.partition.ReadChangeLog(page.Last)
+		if err != nil || next.Last == page.Last { // the client's next request gets the error
+			return
+		}
+		page.Last, page.Records = next.Last, next.Records
+		page.Lineage = nil // it does not cover the added pages, so the client must ask for it
+	}
+}

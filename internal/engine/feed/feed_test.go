@@ -1,0 +1,177 @@
+package feed
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/enginetest"
+)
+
+type fixture struct {
+	*Feeds
+	client *enginetest.Client
+	drain  context.CancelFunc
+}
+
+func inBothModes(t *testing.T, test func(*testing.T, fixture)) {
+	for name, open := range map[string]func(testing.TB) *dataset.Dataset{
+		"standalone": enginetest.Standalone, "replicated": enginetest.Replicated,
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			data := open(t)
+			draining, drain := context.WithCancel(t.Context())
+			defer drain()
+			f := fixture{New(draining, data), enginetest.NewClient(data), drain}
+			test(t, f)
+			if held := f.client.Account.Held(); held != 0 {
+				t.Errorf("%d bytes are still charged to the client, want none", held)
+			}
+		})
+	}
+}
+
+func watchOf(key string) *request.Query {
+	return &request.Query{Code: wire.OpWatch, Watch: wire.WatchBody{Key: []byte(key), WaitMs: 5000}}
+}
+
+// begin starts the feed of a key, and returns the query for its first change.
+func (f fixture) begin(t *testing.T, key string) *request.Query {
+	t.Helper()
+	q := watchOf(key)
+	op, p, err := Begin(f.data, q, f.data.Node.Now())
+	if err == nil {
+		part := partition.Part{Partition: p, Entry: command.AppendWatch(command.Begin(nil), op)}
+		err = f.data.Set.Writer.SubmitAndWait(t.Context(), part)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	q.Watch.From.Index = f.data.Set.Reader.Applied(p) + 1
+	return q
+}
+
+// next returns the new values of the next changes, and moves q behind them.
+func (f fixture) next(q *request.Query) (values []string, err error) {
+	run, err := f.Watch(q, f.client)
+	if err != nil {
+		return nil, err
+	}
+	out := enginetest.NewReply()
+	if err := run(out); err != nil {
+		return nil, err
+	}
+	var changes []byte
+	q.Watch.From, changes, err = wire.DecodeWatchReply(out.W.Buf)
+	for err == nil && len(changes) > 0 {
+		var c wire.Change
+		changes, err = c.Decode(changes)
+		values = append(values, string(c.Value))
+	}
+	return values, err
+}
+
+func (f fixture) expect(t *testing.T, q *request.Query, after time.Duration, want ...string) {
+	t.Helper()
+	began := time.Now()
+	got, err := f.next(q)
+	if elapsed := time.Since(began).Round(time.Second); err != nil || !slices.Equal(got, want) || elapsed != after {
+		t.Errorf("got the changes %q and the error %v after %v, want %q after %v", got, err, elapsed, want, after)
+	}
+}
+
+func TestWatch_ReturnsEachChangeOfItsKeyOnce(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f fixture) {
+		q := f.begin(t, "k")
+		for _, line := range []string{"SET k 1", "SET {k}other 2", "SET k 3"} {
+			enginetest.Write(t, f.data, line)
+		}
+		f.expect(t, q, 0, "1", "3")
+		f.expect(t, q, 5*time.Second)
+	})
+}
+
+func TestWatch_WaitsUntilAChangeOrADrain(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f fixture) {
+		q := f.begin(t, "k")
+		time.AfterFunc(2*time.Second, func() { enginetest.Write(t, f.data, "SET k 1") })
+		f.expect(t, q, 2*time.Second, "1")
+		time.AfterFunc(3*time.Second, f.drain)
+		f.expect(t, q, 3*time.Second)
+	})
+}
+
+func TestWatch_RefusesAPositionWhoseChangesWereNotKept(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f fixture) {
+		enginetest.Write(t, f.data, "SET k 1")
+		_, version := enginetest.Lookup(f.data, "k")
+		q := f.begin(t, "k")
+		q.Watch.From.Index = version
+		_, err := f.next(q)
+		if _, _, compacted := f.FeedStats(); dataset.StatusOf(err) != wire.Compacted || compacted != 1 {
+			t.Errorf("got the error %v and %d counted refusals, want Compacted and 1", err, compacted)
+		}
+	})
+}
+
+func TestWatch_TellsAnUnknownPartitionFromARecentSplit(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f fixture) {
+		q := watchOf("")
+		q.Flags = wire.WatchPrefix
+		q.Watch.Partition = uint32(len(f.data.Present()))
+		want := error(request.ErrNoPartition)
+		if f.data.Clustered {
+			want = partition.ErrNotHere
+		}
+		if _, err := f.next(q); err != want {
+			t.Errorf("got the error %v, want %v", err, want)
+		}
+	})
+}
+
+// history returns the page of the change log after an index.
+func (f fixture) history(p *partition.Partition, after uint64) (changelog.Page, error) {
+	body := wire.HistoryBody{Partition: uint32(p.Number), After: after}
+	run, err := f.History(&request.Query{Code: wire.OpHistory, Flags: wire.HistoryConfirm, ChangeLog: body}, f.client)
+	if err != nil {
+		return changelog.Page{}, err
+	}
+	var piece wire.HistoryPiece
+	out := enginetest.NewReply()
+	if err := cmp.Or(run(out), piece.Decode(out.W.Buf)); err != nil {
+		return changelog.Page{}, err
+	}
+	return changelog.DecodePage(piece.Data)
+}
+
+func TestHistory_ReturnsTheWritesAfterAnIndex(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f fixture) {
+		var versions []uint64
+		for range 3 {
+			enginetest.Write(t, f.data, "INCR k")
+			_, version := enginetest.Lookup(f.data, "k")
+			versions = append(versions, version)
+		}
+		p := f.data.Partition([]byte("k"))
+		page, err := f.history(p, versions[0])
+		var got []uint64
+		for _, r := range page.Records {
+			got = append(got, r.Index)
+		}
+		if err != nil || !slices.Equal(got, versions[1:]) {
+			t.Errorf("got the records %v and the error %v, want %v", got, err, versions[1:])
+		}
+		if _, err := f.history(p, versions[2]+1000); err != errAhead {
+			t.Errorf("ahead of the log: got the error %v, want %v", err, errAhead)
+		}
+	})
+}

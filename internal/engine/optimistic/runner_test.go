@@ -1,0 +1,176 @@
+package optimistic
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/enginetest"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+// fixture is a Runner with one client. It is also the server: a PING in a script calls onPing, so that a test can
+// act in the middle of an attempt.
+type fixture struct {
+	request.Host
+	*Runner
+	client *enginetest.Client
+	conn   *Conn
+	onPing func()
+}
+
+func (f *fixture) Answer(w *resp.Writer, _ *request.Caller, _ request.Command, _ time.Time) bool {
+	f.onPing()
+	w.OK()
+	return true
+}
+
+func inBothModes(t *testing.T, test func(*testing.T, *fixture)) {
+	for name, open := range map[string]func(testing.TB) *dataset.Dataset{
+		"standalone": enginetest.Standalone, "replicated": enginetest.Replicated,
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			data := open(t)
+			f := &fixture{Host: data.Host, client: enginetest.NewClient(data)}
+			data.Host = f
+			f.Runner = New(data, func([]request.Check) {})
+			f.conn = f.Connect(f.client, f.client.Finish)
+			t.Cleanup(func() {
+				data.Background.Wait()
+				f.Close()
+			})
+			test(t, f)
+		})
+	}
+}
+
+// eval returns the request for a script with one key.
+func (f *fixture) eval(source, key string) *request.Request {
+	r := f.client.Request("EVAL source 1 " + key)
+	r.Commands[0].Args[1] = []byte(source)
+	return r
+}
+
+func (f *fixture) start(t *testing.T, r *request.Request) {
+	t.Helper()
+	at := Target{Route: *f.client.Route(r)}
+	if !f.Clustered {
+		f.conn.Start(r, at)
+	} else if err := f.conn.Enqueue(r, at); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// next returns the next reply, without its line break.
+func (f *fixture) next() string {
+	f.conn.Flush()
+	out := f.client.Next()
+	if out.Err != nil {
+		return "error: " + out.Err.Error()
+	}
+	return strings.TrimSpace(string(out.W.Buf))
+}
+
+// double reads a key, lets the test act, and then writes a value that depends on the read.
+const double = `local n = 2 * redis.call('GET', KEYS[1]); redis.call('PING'); redis.call('SET', KEYS[1], n); return n`
+
+func TestJob_RunsAgainAfterAConflict(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		enginetest.Write(t, f.Dataset, "SET k 1")
+		attempts := 0
+		f.onPing = func() {
+			attempts++
+			if attempts == 1 {
+				enginetest.Write(t, f.Dataset, "SET k 5")
+			}
+		}
+		f.start(t, f.eval(double, "k"))
+		got := f.next()
+		if value, _ := enginetest.Lookup(f.Dataset, "k"); got != ":10" || value != "10" || attempts != 2 {
+			t.Errorf("got %q and the value %s after %d attempts, want 10 after 2", got, value, attempts)
+		}
+	})
+}
+
+func TestJob_ReservesItsKeysAfterTwoConflicts(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		enginetest.Write(t, f.Dataset, "SET k 1")
+		rival := f.client.Request("INCR k")
+		f.onPing = func() { // writes whenever the engine would allow it
+			if !f.Reserves(rival) {
+				enginetest.Write(t, f.Dataset, "INCR k")
+			}
+		}
+		f.start(t, f.eval(double, "k"))
+		if got, want := f.next(), ":6"; got != want {
+			t.Errorf("got %q, want %q: two increments, and then the script", got, want)
+		}
+		suite.Eventually(t, "the reservation ends", func() bool { return !f.Reserves(rival) })
+	})
+}
+
+func TestJob_ChangesNothingIfItIsKilled(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		f.onPing = func() {
+			if err := f.Running.Kill(false); err != nil {
+				t.Errorf("kill the script: %v", err)
+			}
+		}
+		f.start(t, f.eval(`redis.call('SET', KEYS[1], 1); redis.call('PING'); while true do end`, "k"))
+		got := f.next()
+		if _, version := enginetest.Lookup(f.Dataset, "k"); !strings.Contains(got, "killed") || version != 0 {
+			t.Errorf("got %q and a key with version %d, want an error and no key", got, version)
+		}
+	})
+}
+
+func TestJob_TakesEffectOnceIfItsClientRepeatsIt(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		r := f.eval(`return redis.call('INCR', KEYS[1])`, "k")
+		r.Native, r.Repeatable = true, true
+		binary.BigEndian.PutUint64(r.Session.ID[:], uint64(r.Now))
+		for _, seq := range []uint64{1, 1, 2, 1} {
+			r.Session.Seq = seq
+			f.start(t, r)
+			if got, want := f.next(), fmt.Sprint(":", seq); got != want {
+				t.Errorf("request %d: got %q, want %q", seq, got, want)
+			}
+		}
+	})
+}
+
+func TestLane_CommitsItsWaitingJobsInOrderAsOneEntry(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		release := make(chan struct{})
+		f.onPing = func() { <-release }
+		f.start(t, f.eval(`return redis.call('PING')`, "{lane}"))
+		f.conn.Flush()
+		synctest.Wait() // the lane is busy, so the next jobs wait together
+
+		const jobs = 10
+		for i := range jobs {
+			source := `return redis.call('SET', KEYS[1], redis.call('INCR', '{lane}count'))`
+			f.start(t, f.eval(source, fmt.Sprint("{lane}", i)))
+		}
+		f.conn.Flush()
+		close(release)
+		for range jobs + 1 {
+			f.next()
+		}
+		_, entry := enginetest.Lookup(f.Dataset, "{lane}count")
+		for i := range jobs {
+			value, version := enginetest.Lookup(f.Dataset, fmt.Sprint("{lane}", i))
+			if value != strconv.Itoa(i+1) || version != entry {
+				t.Errorf("job %d ran as number %s in entry %d, want number %d in entry %d", i, value, version, i+1, entry)
+			}
+		}
+	})
+}

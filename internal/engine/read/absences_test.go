@@ -1,0 +1,42 @@
+package read
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+func TestAbsences_FailOnlyTheTicketsFromBeforeAChange(t *testing.T) {
+	var a Absences
+	a.init(&store.Observation{})
+	defer a.Stop()
+	key := []byte("k")
+	expect := func(what string, ticket uint64, passes bool) {
+		t.Helper()
+		checks := []request.Check{{Key: key, Version: ticket}}
+		a.Resolve(checks)
+		if (checks[0].Version == 0) != passes {
+			t.Errorf("%s: the version is %d", what, checks[0].Version)
+		}
+	}
+	early := a.issue(key)
+	a.Revoke(&store.Change{Key: key, Event: "expired", Gone: true})
+	expect("after the sweep of an older value", early, true)
+	a.Revoke(&store.Change{Key: key, Event: "set"})
+	late := a.issue(key)
+	expect("before the change", early, false)
+	expect("after the change", late, true)
+	expect("a real version", 7, false)
+
+	for i := range 2 * absenceShards * absencesPerShard {
+		a.issue(fmt.Append(nil, i))
+	}
+	for i := range a.shards {
+		if n := len(a.shards[i].valid); n > absencesPerShard {
+			t.Fatalf("a shard has %d tickets", n)
+		}
+	}
+	expect("forgotten", late, true)
+}

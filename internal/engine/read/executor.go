@@ -1,0 +1,295 @@
+package read
+
+import (
+	"bytes"
+	"cmp"
+	"math/rand/v2"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// executor runs one read at a time on the tables. It implements command.Data and command.Checkpoint.
+type executor struct {
+	service *Service
+	account request.Client
+	call    *command.Call // is large, so it is nil until a command needs it
+	entry   store.Entry
+
+	// These fields belong to the current request.
+	out     *request.Reply
+	now     int64
+	slots   *ring.Table
+	pending *pendingRead // is nil if the read needs no barrier and has not been deferred
+	// only is the location of the key if the request has only one. Otherwise locks has the stripes of all keys.
+	only  dataset.KeyLocation
+	locks dataset.StripeLocks
+	// located remembers the locations of the locked keys. Commands usually look their keys up in the same order,
+	// so Find first tries the one at the index next.
+	located []locatedKey
+	next    int
+	// version is the version of the key that was looked up last. It is 0 if the key was absent.
+	version uint64
+	// counts is false for lookups that are not hits or misses of a client, such as those of WATCH.
+	counts bool
+	// missed has the keys for the event keymiss. They are reported only at the end, because the read may begin
+	// again.
+	missed     [][]byte
+	shortReply bool // the reply is limited to shortReplyBytes instead of output-limit
+	// stopped is set if the read has no reply because it takes too long.
+	stopped bool
+	long    *longRead // is nil unless the executor uses pinned entries instead of the tables
+}
+
+type locatedKey struct {
+	key []byte
+	dataset.KeyLocation
+}
+
+// maxLocated limits executor.located. The locations of further keys are computed twice.
+const maxLocated = 128
+
+// begin prepares for a request. pending may be nil.
+func (x *executor) begin(r *request.Request, slots *ring.Table, pending *pendingRead, out *request.Reply) {
+	x.out = out
+	x.now = r.Now
+	x.slots = slots
+	x.pending = pending
+	x.counts = true
+	x.stopped = false
+}
+
+// run reads the tables. It returns the partition of the keys, or nil if they are in several.
+func (x *executor) run(r *request.Request, partition *partition.Partition) *partition.Partition {
+	switch r.Form {
+	case request.SingleOp:
+		partition = x.get(r)
+	case request.MultiOp:
+		partition = x.getBatch(r)
+	case request.NativeQuery:
+		return x.scanPage(r, partition)
+	default:
+		partition = x.lock(r, partition)
+		if x.pending == nil || !x.meetsLock(r) {
+			x.runCommands(r)
+		}
+		x.unlock()
+	}
+	if x.missed != nil {
+		x.reportMisses()
+	}
+	return partition
+}
+
+// lock locks the stripes of a command or transaction, and returns their partition, like run.
+func (x *executor) lock(r *request.Request, partition *partition.Partition) *partition.Partition {
+	if r.Form == request.Single && r.Commands[0].Spec.OneKey() {
+		cmd := &r.Commands[0]
+		x.only = x.service.LocateWithHint(x.slots, partition, cmd.Args[1], cmd.Hint)
+		x.only.Stripe().Lock()
+		return x.only.Partition
+	}
+	x.only = dataset.KeyLocation{}
+	for _, check := range r.Checks {
+		x.locks.Add(x.service.Locate(x.slots, check.Key))
+	}
+	for i := range r.Commands {
+		x.addLocks(&r.Commands[i])
+	}
+	x.locks.Lock()
+	x.prefetch()
+	return cmp.Or(x.locks.Only(), partition)
+}
+
+// runCommands executes a command or transaction. If that sets stopped, it leaves no reply.
+func (x *executor) runCommands(r *request.Request) {
+	out, call := x.out, x.commandCall()
+	before := out.W.Buf
+	call.SetCheckpoint(x)
+	call.Limits = x.service.ReadLimits()
+	call.VersionOffset = x.service.Versions.VersionOffset()
+	// A GET may have a reply of any size. It copies only one value, and a long read would copy that value twice.
+	isGet := r.Form == request.Single && r.Commands[0].Spec.ShortRead
+	x.shortReply = x.long == nil && !isGet && call.Limits.Reply > shortReplyBytes
+	if x.shortReply {
+		call.Limits.Reply = shortReplyBytes
+	}
+	if r.Form == request.Single {
+		x.runSingle(r)
+	} else {
+		x.runTransaction(r)
+	}
+	if x.stopped {
+		out.W.Buf = before // drop a buffer that has grown since, because no account pays for it
+		out.Hits, out.Misses = 0, 0
+		x.missed = nil
+	}
+}
+
+func (x *executor) runSingle(r *request.Request) {
+	cmd := &r.Commands[0]
+	x.version = 0
+	if cmd.Spec == x.service.Specs.Version && r.IsWatch() {
+		x.counts = false
+		x.watch(cmd.Args[2:])
+	} else {
+		x.runCommand(cmd)
+	}
+	if r.Native {
+		if keys := cmd.KeyList(); keys.Len() == 1 {
+			x.out.Head.Version = x.version
+		}
+	}
+}
+
+func (x *executor) runCommand(cmd *request.Command) {
+	spec := cmd.Spec
+	var seed uint64
+	if !spec.ShortRead {
+		seed = rand.Uint64() | 1
+	}
+	x.counts = spec != x.service.Specs.Version && !spec.Uncounted
+	x.call.Read(spec, cmd.Args, x.out.W, x, x.now, seed)
+	if x.shortReply && x.call.Refusal() == command.ErrReplyLimit {
+		x.stopped = true
+	}
+}
+
+// runTransaction executes the commands of a transaction, which share the limits.
+func (x *executor) runTransaction(r *request.Request) {
+	w, limits := x.out.W, &x.call.Limits
+	x.counts = false
+	for _, check := range r.Checks {
+		x.Find(check.Key, &x.entry)
+		if x.call.VersionOffset.Version(x.version) != check.Version {
+			w.NullArray()
+			return
+		}
+	}
+	w.Array(len(r.Commands))
+	failed := make([]uint8, 0, 128) // 1 for each error
+	for i := range r.Commands {
+		start := len(w.Buf)
+		x.runCommand(&r.Commands[i])
+		if x.long != nil {
+			x.long.chargeReply()
+		}
+		if x.stopped {
+			return
+		}
+		used := x.call.Used()
+		limits.Reply = max(limits.Reply-used.Reply, dataset.MinReplyBytes)
+		limits.Work = max(limits.Work-used.Work, 1)
+		failed = append(failed, uint8(request.CountError(w.Buf[start:])))
+	}
+	for i, n := range failed {
+		x.account.CountCalls(r.Commands[i].Spec, 1, uint64(n), false)
+	}
+}
+
+// reportMisses sends the events keymiss of a read that has ended.
+func (x *executor) reportMisses() {
+	for _, key := range x.missed {
+		x.service.Host.KeyMissed(key)
+	}
+	x.missed = nil
+}
+
+// addLocks adds the stripes that a command needs.
+func (x *executor) addLocks(cmd *request.Command) {
+	keys := cmd.KeyList()
+	for i := range keys.Len() {
+		at := x.service.Locate(x.slots, keys.At(i))
+		x.locks.Add(at)
+		if len(x.located) < maxLocated {
+			x.located = append(x.located, locatedKey{keys.At(i), at})
+		}
+	}
+}
+
+// prefetch loads the entries of several keys into the processor's cache together, so that the waits overlap.
+// Their stripes are locked.
+func (x *executor) prefetch() {
+	if len(x.located) < dataset.PrefetchKeys || !x.service.PrefetchesReads() {
+		return
+	}
+	loads := store.Prefetcher{Locked: true}
+	for i := range x.located {
+		loads.Add(x.located[i].Partition.Table, x.located[i].Hash)
+	}
+	loads.Flush()
+}
+
+// Find implements command.Data. It locates keys with the table of slots by which the stripes were locked, even if
+// a split has happened since.
+func (x *executor) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
+	at := x.only
+	switch {
+	case at.Partition != nil:
+	case x.long != nil:
+		return nil, 0, x.count(key, e, x.long.find(key, e))
+	case x.next < len(x.located) && bytes.Equal(key, x.located[x.next].key):
+		at = x.located[x.next].KeyLocation
+		x.next++
+	default:
+		at = x.service.Locate(x.slots, key)
+	}
+	return at.Stripe(), at.Hash, x.lookUp(at, key, e)
+}
+
+// lookUp finds the live entry of a key whose stripe is locked. The reply must not be sent before the write that
+// it shows is durable. For an entry, even an expired one, that is the write that has set it. For an absent key,
+// it is the last write that may have removed it.
+func (x *executor) lookUp(at dataset.KeyLocation, key []byte, e *store.Entry) (found bool) {
+	out := x.out
+	e.ExpireAt = 0
+	found = at.Stripe().Find(at.Hash, key, e)
+	if found || e.ExpireAt != 0 {
+		out.Position = max(out.Position, at.Partition.Found(e.Version))
+	} else {
+		out.Position = max(out.Position, at.Partition.Missing())
+	}
+	return x.count(key, e, found && !command.Expired(e.ExpireAt, x.now))
+}
+
+// count records a hit or a miss, and returns found.
+func (x *executor) count(key []byte, e *store.Entry, found bool) bool {
+	x.version = 0
+	if found {
+		x.version = e.Version
+	}
+	switch {
+	case !x.counts:
+	case found:
+		x.out.Hits++
+	default:
+		x.out.Misses++
+		if x.service.Host.ReportsMisses() {
+			x.missed = append(x.missed, key)
+		}
+	}
+	return found
+}
+
+func (x *executor) unlock() {
+	if x.only.Partition != nil {
+		x.only.Stripe().Unlock()
+		return
+	}
+	x.locks.Unlock()
+	clear(x.located)
+	x.located = x.located[:0]
+	x.next = 0
+}
+
+// commandCall returns the executor's Call, and allocates it if necessary.
+func (x *executor) commandCall() *command.Call {
+	if x.call == nil {
+		x.call = &command.Call{Account: x.account}
+	}
+	return x.call
+}

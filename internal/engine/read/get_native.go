@@ -1,0 +1,157 @@
+package read
+
+import (
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// errWrongType refuses a read of a value that the native protocol cannot show. Never change it.
+var errWrongType = wire.NewError(wire.WrongType,
+	"the value is not a byte string: use the Redis commands of its type")
+
+// get executes a native GET, and returns the key's partition.
+func (x *executor) get(r *request.Request) *partition.Partition {
+	op := &r.Ops[0]
+	out := x.out
+	e := &x.entry
+	if !r.MayGet(op.Key) {
+		out.Err = r.Deny(op)
+		return nil
+	}
+	at := x.service.LocateWithHint(x.slots, nil, op.Key, op.Hint)
+	stripe := at.Stripe()
+	stripe.Lock()
+	defer stripe.Unlock()
+	if x.pending != nil && x.meetsLock(r) {
+		return nil
+	}
+	if !x.lookUp(at, op.Key, e) {
+		out.Head.Status = wire.NotFound
+		return at.Partition
+	}
+	wantsValue := op.Flags&wire.GetNoValue == 0
+	if wantsValue && e.Kind != command.KindString {
+		out.Err = errWrongType
+		return nil
+	}
+	if wantsValue && len(e.Value) > budget.Small {
+		charge := len(e.Value) + len(e.Value)/4 // the output buffer grows in steps
+		if err := x.account.Reserve(charge); err != nil {
+			out.Err = err
+			return nil
+		}
+	}
+	out.Head.Version = e.Version
+	if op.Flags&wire.GetMeta != 0 {
+		meta := wire.EntryMeta{RemainingMs: -1, ExpireAt: uint64(e.ExpireAt), ValueLen: uint64(len(e.Value))}
+		if e.ExpireAt > 0 {
+			meta.RemainingMs = e.ExpireAt - x.now
+		}
+		out.W.Buf = meta.Append(out.W.Buf)
+	}
+	if wantsValue {
+		out.W.Buf = append(out.W.Buf, e.Value...)
+	}
+	return at.Partition
+}
+
+// getBatch executes a GETBATCH. Each key is read at a moment of its own. getBatch returns the partition of the
+// keys, or nil if they are in several.
+func (x *executor) getBatch(r *request.Request) *partition.Partition {
+	data, out := x.service, x.out
+	start := len(out.W.Buf)
+	end := start + int(data.Limits.MaxFrame) - wire.MaxReplyHeader
+	body := wire.BeginBatch(out.W.Buf)
+	refused := x.refusals()
+
+	// The memory of a key is prefetched two steps of the store.Prefetcher before the key is looked up.
+	const distance = 2 * store.StepLookups
+	prefetch := data.PrefetchesReads()
+	var loads store.Prefetcher
+	var locations [2 * distance]dataset.KeyLocation
+	var only *partition.Partition
+	for i := range len(r.Ops) + distance {
+		if i < len(r.Ops) {
+			at := data.Locate(x.slots, r.Ops[i].Key)
+			locations[i%len(locations)] = at
+			if prefetch {
+				loads.Add(at.Partition.Table, at.Hash)
+			}
+		}
+		if prefetch && i%store.StepLookups == store.StepLookups-1 {
+			loads.Step()
+		}
+		n := i - distance
+		if n < 0 {
+			continue
+		}
+		at, capacity := locations[n%len(locations)], cap(body)
+		body = x.appendItem(body, r, r.Ops[n].Key, at, refused, end)
+		if body == nil {
+			out.Err = request.ErrFrameSize
+			return nil
+		}
+		if cap(body) != capacity && cap(body) > budget.Small {
+			if err := x.account.Reserve(cap(body) + cap(body)/4); err != nil {
+				out.Err = err
+				return nil
+			}
+		}
+		if n == 0 {
+			only = at.Partition
+		} else if only != at.Partition {
+			only = nil
+		}
+	}
+	wire.FinishBatch(body, start, len(r.Ops))
+	out.W.Buf = body
+	return only
+}
+
+// refusals returns the status of each partition whose read barrier has failed. It returns nil if none has.
+func (x *executor) refusals() (refused map[*partition.Partition]wire.Status) {
+	if x.pending == nil {
+		return nil
+	}
+	for _, p := range x.pending.barriers {
+		if p.err != nil {
+			if refused == nil {
+				refused = map[*partition.Partition]wire.Status{}
+			}
+			refused[p.partition] = dataset.StatusOf(p.err)
+		}
+	}
+	return refused
+}
+
+// appendItem appends the result for one key of a GETBATCH. It returns nil if dst would grow beyond end.
+func (x *executor) appendItem(dst []byte, r *request.Request, key []byte, at dataset.KeyLocation,
+	refused map[*partition.Partition]wire.Status, end int,
+) []byte {
+	const head = 16
+	switch {
+	case len(dst)+head > end:
+		return nil
+	case !r.MayGet(key):
+		return wire.AppendItem(dst, wire.PermissionDenied, 0, nil)
+	case refused != nil && refused[at.Partition] != wire.OK:
+		return wire.AppendItem(dst, refused[at.Partition], 0, nil)
+	}
+	stripe, e := at.Stripe(), &x.entry
+	stripe.Lock()
+	defer stripe.Unlock()
+	switch {
+	case !x.lookUp(at, key, e):
+		return wire.AppendItem(dst, wire.NotFound, 0, nil)
+	case e.Kind != command.KindString:
+		return wire.AppendItem(dst, wire.WrongType, 0, nil)
+	case len(dst)+head+len(e.Value) > end:
+		return nil
+	}
+	return wire.AppendItem(dst, wire.OK, x.service.Versions.VersionOffset().Version(e.Version), e.Value)
+}

@@ -1,0 +1,168 @@
+package read
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/enginetest"
+)
+
+// do executes a read, waits for its reply, and returns it with spaces instead of line breaks.
+func do(c *enginetest.Client, read readFunc, r *request.Request) string {
+	out := enginetest.NewReply()
+	if read(r, c.Route(r), out) {
+		out = c.Next()
+	}
+	return text(out)
+}
+
+type readFunc func(*request.Request, *dataset.Route, *request.Reply) bool
+
+func text(out *request.Reply) string {
+	if out.Err != nil {
+		return "error: " + out.Err.Error() + string(out.W.Buf)
+	}
+	return strings.Join(strings.Fields(string(out.W.Buf)), " ")
+}
+
+func newReader(t *testing.T) (*dataset.Dataset, *enginetest.Client, *Reader) {
+	data := enginetest.Standalone(t)
+	c := enginetest.NewClient(data)
+	service := New(data)
+	t.Cleanup(service.Absences.Stop)
+	return data, c, new(service.NewReader(c, c.Finish))
+}
+
+func TestReader_ShowsLiveKeysOfAllPartitions(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		data, c, reader := newReader(t)
+		for _, line := range []string{"SET a 1", "SET b 2", "SET c 3 PX 50", "RPUSH list x"} {
+			enginetest.Write(t, data, line)
+		}
+		r, out := c.Request("MGET a b c absent"), enginetest.NewReply()
+		r.Now += 100 // c has expired, but is still in the table
+		if reader.Read(r, c.Route(r), out) {
+			t.Fatal("a short read was deferred")
+		}
+		if got, want := text(out), "*4 $1 1 $1 2 $-1 $-1"; got != want || out.Hits != 2 || out.Misses != 2 {
+			t.Errorf("got %q with %d hits and %d misses, want %q with 2 of each", got, out.Hits, out.Misses, want)
+		}
+		if out.Position == 0 {
+			t.Error("the reply does not wait for the log, although it shows writes")
+		}
+	})
+}
+
+func TestReadOneKey_RepliesLikeThePlainPath(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		data, c, reader := newReader(t)
+		large := "SET large " + strings.Repeat("x", budget.Small+1)
+		for _, line := range []string{"SET small 1", "SET expired 1 PX 50", "RPUSH list x", large} {
+			enginetest.Write(t, data, line)
+		}
+		for _, line := range []string{"GET small", "GET large", "GET expired", "GET absent", "GET list", "LLEN list"} {
+			r := c.Request(line)
+			r.Now += 100
+			got, want := enginetest.NewReply(), enginetest.NewReply()
+			reader.ReadOneKey(r, c.Route(r), got)
+			reader.Read(r, c.Route(r), want)
+			describe := func(out *request.Reply) string {
+				return fmt.Sprintf("%.40q, %d bytes, %d hits, %d misses, position %d",
+					text(out), len(out.W.Buf), out.Hits, out.Misses, out.Position)
+			}
+			if describe(got) != describe(want) {
+				t.Errorf("%s: got %s, want %s", line, describe(got), describe(want))
+			}
+		}
+	})
+}
+
+func TestReader_FailsATransactionWhoseWatchedKeyHasChanged(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		data, c, reader := newReader(t)
+		enginetest.Write(t, data, "SET k 1")
+		_, version := enginetest.Lookup(data, "k")
+		r := c.Request("GET k", "EXISTS k")
+		r.Checks = []request.Check{{Key: []byte("k"), Version: version}}
+		if got, want := do(c, reader.Read, r), "*2 $1 1 :1"; got != want {
+			t.Errorf("before the change: got %q, want %q", got, want)
+		}
+		enginetest.Write(t, data, "SET k 2")
+		if got, want := do(c, reader.Read, r), "*-1"; got != want {
+			t.Errorf("after the change: got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestLongRead_ShowsOneMomentAndDelaysNoWrite(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		data, c, reader := newReader(t)
+		const elements = 200_000
+		for range 4 {
+			enginetest.Write(t, data, "RPUSH list"+strings.Repeat(" x", elements/4))
+		}
+		// Without a free time slice, the read stops in the middle of the list.
+		slots := reader.service.longReadSemaphore
+		for range cap(slots) {
+			slots <- struct{}{}
+		}
+		r := c.Request("LRANGE list 0 -1", "LLEN list")
+		if !reader.Read(r, c.Route(r), enginetest.NewReply()) {
+			t.Fatal("a long read was answered while it held its stripes")
+		}
+		out := <-c.Delivered
+		if out.Step.Resume(out, r.Now) {
+			t.Fatal("a long read was answered on the client's goroutine")
+		}
+		synctest.Wait()
+		enginetest.Write(t, data, "DEL list")
+		if len(c.Delivered) > 0 {
+			t.Fatal("the read has ended without a time slice")
+		}
+		<-slots
+
+		want := fmt.Sprintf("*2 *%d %s:%d", elements, strings.Repeat("$1 x ", elements), elements)
+		if got := text(c.Next()); got != want {
+			t.Errorf("got %d bytes that start with %.30q, want the list from before the DEL", len(got), got)
+		}
+		if c.Finished != 1 || c.Account.Held() != 0 {
+			t.Errorf("got %d calls of Finish and %d charged bytes, want 1 and 0", c.Finished, c.Account.Held())
+		}
+	})
+}
+
+func TestScan_StaysInThePartitionOfItsBarrier(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newReplica(t)
+		const keys = 40
+		for i := range keys - 1 { // the fixture has one key
+			enginetest.Write(t, f.data, fmt.Sprintf("SET key%d v", i))
+		}
+		scan := func(read readFunc) (page wire.ScanPage) {
+			r, out := f.client.Request(), enginetest.NewReply()
+			r.Form, r.Native = request.NativeQuery, true
+			r.Level = wire.Local
+			r.Query = &request.Query{Code: wire.OpScan, Scan: wire.ScanBody{Limit: 1000}}
+			read(r, f.client.Route(r), out)
+			if err := cmp.Or(out.Err, page.Decode(0, out.W.Buf)); err != nil {
+				t.Fatal(err)
+			}
+			return page
+		}
+		if page := scan(f.reader.Reader.Read); page.Len() != keys || page.NextCursor != 0 {
+			t.Errorf("without a barrier: got %d keys and cursor %d, want %d and 0", page.Len(), page.NextCursor, keys)
+		}
+		page, want := scan(f.reader.Read), f.data.Partitions[0].Len()
+		if next := request.CursorPartition(page.NextCursor); page.Len() != int(want) || next != 1 {
+			t.Errorf("behind a barrier: got %d keys and a cursor in partition %d, want %d and 1", page.Len(), next, want)
+		}
+	})
+}

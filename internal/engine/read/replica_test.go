@@ -1,0 +1,147 @@
+package read
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/enginetest"
+)
+
+// replica is a ReplicaReader whose test decides when read barriers arrive. It implements dataset.Leadership.
+type replica struct {
+	dataset.Leadership
+	data   *dataset.Dataset
+	client *enginetest.Client
+	reader ReplicaReader
+
+	waiters []partition.ReadWaiter // one for each ReadIndex round
+	endErr  error                  // the result of EndRead
+	arg     uint64                 // of the last BeginRead
+}
+
+func newReplica(t *testing.T) *replica {
+	data := enginetest.Replicated(t)
+	f := &replica{Leadership: data.Leadership, data: data, client: enginetest.NewClient(data)}
+	data.Leadership = f
+	f.reader = New(data).NewReplicaReader(f.client, f.client.Finish)
+	f.client.State().Input = 1
+	enginetest.Write(t, data, "SET k old")
+	return f
+}
+
+func (f *replica) BeginRead(
+	_ *partition.Partition, level wire.Consistency, arg uint64, w partition.ReadWaiter,
+) (partition.ReadGrant, error) {
+	f.arg = arg
+	if level != wire.Linearizable {
+		return partition.ReadGrant{Level: level, Recheck: true}, nil
+	}
+	f.waiters = append(f.waiters, w)
+	return partition.ReadGrant{Level: level, Wait: true}, nil
+}
+
+func (f *replica) EndRead(*partition.Partition, partition.ReadGrant) error { return f.endErr }
+
+func (f *replica) get(level wire.Consistency) *request.Request {
+	r := f.client.Request("GET k")
+	r.Level = level
+	return r
+}
+
+// startNative starts a linearizable read that cannot wait in the input of its connection.
+func (f *replica) startNative(t *testing.T) {
+	t.Helper()
+	r := f.get(wire.Linearizable)
+	r.Native = true
+	if !f.reader.Read(r, f.client.Route(r), enginetest.NewReply()) {
+		t.Fatal("a read was answered before its barrier")
+	}
+}
+
+func TestReplicaReader_LooksAtTheKeysOnlyAfterTheBarrier(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newReplica(t)
+		f.startNative(t)
+		enginetest.Write(t, f.data, "SET k new")
+		if len(f.client.Delivered) > 0 {
+			t.Fatal("the reply was delivered before the barrier")
+		}
+		f.waiters[0].Done()
+		if got, want := text(f.client.Next()), "$3 new"; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestReplicaReader_SharesABarrierOnlyWithinOneInput(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newReplica(t)
+		f.startNative(t)
+		f.startNative(t)
+		f.client.State().Input++
+		f.startNative(t)
+		if len(f.waiters) != 2 {
+			t.Fatalf("got %d barriers for three reads in two inputs, want 2", len(f.waiters))
+		}
+		f.waiters[0].Failed(&partition.NotLeaderError{Addr: "leader:1"})
+		for range 2 {
+			if _, moved := errors.AsType[*request.MovedError](f.client.Next().Err); !moved {
+				t.Error("a read behind a failed barrier was not redirected")
+			}
+		}
+		f.waiters[1].Done()
+		if got, want := text(f.client.Next()), "$3 old"; got != want || f.client.Finished != 3 {
+			t.Errorf("got %q after %d calls of Finish, want %q after 3", got, f.client.Finished, want)
+		}
+	})
+}
+
+func TestReplicaReader_LetsARESPCommandWaitInItsInput(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newReplica(t)
+		r, out := f.get(wire.Linearizable), enginetest.NewReply()
+		if f.reader.ReadOneKey(r, f.client.Route(r), out) || out.Err != request.ErrReadBarrierPending {
+			t.Fatalf("got %q, want ErrReadBarrierPending", text(out))
+		}
+		f.reader.AwaitBarriers(f.client.Defer())
+		if len(f.client.Delivered) > 0 {
+			t.Fatal("AwaitBarriers has ended before the barrier")
+		}
+		f.waiters[0].Done()
+		f.client.Next()
+		if got, want := do(f.client, f.reader.ReadOneKey, r), "$3 old"; got != want || len(f.waiters) != 1 {
+			t.Errorf("got %q after %d barriers, want %q after 1", got, len(f.waiters), want)
+		}
+	})
+}
+
+func TestReplicaReader_DropsAValueWhoseLeaseHasEnded(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newReplica(t)
+		f.endErr = partition.ErrLeaseEnded
+		want := "error: " + dataset.ErrReadBarrierExpired.Error()
+		for name, read := range map[string]readFunc{"Read": f.reader.Read, "ReadOneKey": f.reader.ReadOneKey} {
+			if got := do(f.client, read, f.get(wire.Lease)); got != want {
+				t.Errorf("%s: got %q, want %q", name, got, want)
+			}
+		}
+	})
+}
+
+func TestReplicaReader_SessionReadsIncludeTheClientsOwnWrites(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newReplica(t)
+		do(f.client, f.reader.Read, f.get(wire.SessionReads))
+		enginetest.Write(t, f.data, "SET k new")
+		f.reader.NoteSeen(f.data.Partition([]byte("k")))
+		do(f.client, f.reader.Read, f.get(wire.SessionReads))
+		if _, written := enginetest.Lookup(f.data, "k"); f.arg < written {
+			t.Errorf("the read has asked for log index %d, want at least %d", f.arg, written)
+		}
+	})
+}

@@ -1,0 +1,170 @@
+package read
+
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// The errors of a native SCAN. They are shared, so never change them.
+var (
+	errScanFrame = wire.NewError(wire.TooLarge,
+		"the entries at this cursor exceed the maximum frame size: raise max-value-bytes and "+
+			"output-limit of the server, or scan only the keys and get the values one by one")
+	// Without this error, a client that copies the data would silently miss the entry.
+	errScanType = wire.NewError(wire.WrongType,
+		"a value at this cursor is not a byte string: set the flag AllTypes, or scan only the keys "+
+			"and use the Redis commands of the value's type")
+)
+
+// page is the reply to a native SCAN while it is built.
+type page struct {
+	table   *command.Table
+	request *request.Request
+	now     int64 // unix ms, for expiry
+	offset  wire.VersionOffset
+	prefix  []byte
+	buf     []byte
+	end     int // buf must not grow beyond it
+	entries int
+	visited int
+	// large are the large collections of the current step. They are dumped after the step, when no lock is held.
+	large []*store.Pinned
+
+	full       bool
+	unreadable bool // a value has a type that the client has not asked for
+}
+
+// scanPage executes a native SCAN. A scan behind a read barrier must stay within the barrier's
+// partition. If within is nil, the page may span partitions.
+func (x *executor) scanPage(r *request.Request, within *partition.Partition) *partition.Partition {
+	const maxVisits = 4096 // ends a page with few matches early, so that it does not block the event loop
+	data, out := x.service, x.out
+	scan := &r.Query.Scan
+	only := store.Filter{Database: database.All}
+	if r.Query.Flags&wire.ScanOneDatabase != 0 {
+		only.Database, _ = database.Split(scan.Prefix)
+	}
+	start, frameBytes := len(out.W.Buf), int(data.Limits.MaxFrame)-wire.MaxReplyHeader
+	p := page{table: data.Commands, request: r, now: x.now, prefix: scan.Prefix}
+	p.buf = wire.BeginScanPage(out.W.Buf)
+	p.offset = data.Versions.VersionOffset()
+	p.end = start + min(request.ScanPageBytes, frameBytes)
+
+	// The scan takes small steps. A step that does not fit into the page is undone.
+	cursor := scan.Cursor
+	step := request.KeyStep
+	limit := int(scan.Limit)
+	for done := false; !done; {
+		size, entries := len(p.buf), p.entries
+		var next uint64
+		if within != nil {
+			next = data.ScanPartition(&only, cursor, min(limit-entries, step), p.visit)
+		} else {
+			next = data.Scan(&only, cursor, min(limit-entries, step), dataset.AllPartitions, p.visit)
+		}
+		for _, pinned := range p.large {
+			p.add(&pinned.Entry)
+			pinned.Release()
+		}
+		p.large = nil
+		if p.unreadable {
+			out.Err = errScanType
+			return nil
+		}
+		if !p.full {
+			leftPartition := within != nil && request.CursorPartition(next) != within.Number
+			tooLong := p.visited >= max(limit, maxVisits) || only.Skipped > request.MaxSkippedInPage
+			large := len(p.buf)-start > request.ScanPageBytes
+			done = next == 0 || leftPartition || tooLong || large || p.entries >= limit
+			cursor = next
+			continue
+		}
+		p.buf, p.entries = p.buf[:size], entries
+		p.full = false
+		switch {
+		case entries > 0:
+			done = true
+		case step > 1:
+			step = 1
+		case p.end < start+frameBytes:
+			p.end = start + frameBytes // the result of one step may fill a whole frame
+		default:
+			out.Err = errScanFrame
+			return nil
+		}
+	}
+	wire.FinishScanPage(p.buf, start, cursor, p.entries)
+	out.W.Buf = p.buf
+	out.Position = data.LatestPosition()
+	return nil
+}
+
+// visit adds an entry to the page, if the client wants it.
+func (p *page) visit(e *store.Entry) {
+	flags := p.request.Query.Flags
+	p.visited++
+	if p.full || !bytes.HasPrefix(e.Key, p.prefix) || !wire.ScanWants(flags, e.Kind) ||
+		command.Expired(e.ExpireAt, p.now) ||
+		!request.ScanShows(p.request.Rights(), flags, e.Key, e.Kind != command.KindString) {
+		return
+	}
+	if e.Large() && flags&wire.ScanKeysOnly == 0 {
+		p.large = append(p.large, store.PinCollection(e))
+	} else {
+		p.add(e)
+	}
+}
+
+func (p *page) add(e *store.Entry) {
+	const head = 24
+	flags := p.request.Query.Flags
+	keysOnly, isString := flags&wire.ScanKeysOnly != 0, e.Kind == command.KindString
+	var value []byte
+	switch {
+	case p.full:
+		return
+	case keysOnly:
+	case isString:
+		value = e.Value
+	case flags&wire.ScanAllTypes == 0:
+		p.unreadable = true
+		return
+	case flags&wire.ScanNoLarge == 0 || !isLarge(e):
+		value = p.table.Dump(e)
+	}
+	if len(p.buf)+head+len(e.Key)+len(value) > p.end {
+		p.full = true
+		return
+	}
+	switch {
+	case keysOnly:
+		p.buf = wire.AppendSized(p.buf, e.Key)
+	case isString:
+		p.buf = wire.AppendScanEntry(p.buf, e.Key, value, p.offset.Version(e.Version), uint64(e.ExpireAt))
+	default:
+		p.buf = wire.AppendScanTyped(p.buf, e.Key, value, p.offset.Version(e.Version), uint64(e.ExpireAt))
+	}
+	p.entries++
+}
+
+// isLarge reports whether a collection has more than 64 MiB. Each element counts 64 bytes extra, for the work on
+// it.
+func isLarge(e *store.Entry) bool {
+	var c store.Collection
+	c.View(e)
+	maxBytes := 64<<20 - 64*int64(c.Len())
+	for _, element := range c.From(0) {
+		maxBytes -= int64(len(element.Key) + len(element.Value))
+		if maxBytes < 0 {
+			return true
+		}
+	}
+	return false
+}
