@@ -7,7 +7,7 @@ COMMIT      := $(shell test -z "$$(git status --porcelain 2>/dev/null)" && git r
 STAMP       ?= -X github.com/prakashpandey/vegadb/internal/base/version.commit=$(COMMIT)
 PGO         ?= packaging/vega-server.pgo
 TIME        ?= 30s
-FROM        ?= HEAD~1
+FROM        ?= 5f104624
 PREFIX      ?= /usr/local
 ARGS        ?=
 RUN         ?= .
@@ -98,11 +98,11 @@ test-cluster: ## built servers under kills, cut networks and bad disks, TIME for
 	VEGADB_TEST_REQUIRE=1 $(GO) test -tags long -count=1 -timeout 0 -v -p 1 -parallel 1 ./test -lasting $(TIME) -seed $(SEED) -run '$(RUN)' $(ARGS)
 
 .PHONY: test-upgrade
-test-upgrade: ## a rolling upgrade from the build of another commit, under load (FROM=HEAD~1; a tag or a commit)
-	@dir="$$(mktemp -d)"; trap 'git worktree remove --force "$$dir/source"; rm -rf "$$dir"' EXIT; \
-	git worktree add --quiet --detach "$$dir/source" $(FROM) && \
-	(cd "$$dir/source" && CGO_ENABLED=0 $(GO) build -o "$$dir/" ./cmd/server) && \
-	$(GO) test -tags long -count=1 -v ./test -run RollingUpgrade -older "$$dir/server" -seed $(SEED)
+test-upgrade: ## a rolling upgrade from the build of another commit: under load, with kills, new commands and a rollback (FROM=5f104624; a tag or a commit)
+	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
+	git archive --output "$$dir/source.tar" $(FROM) && tar -xf "$$dir/source.tar" -C "$$dir" && \
+	(cd "$$dir" && CGO_ENABLED=0 $(GO) build -o older ./cmd/server) && \
+	$(GO) test -tags long -count=1 -timeout 30m -v ./test -run RollingUpgrade -older "$$dir/older" -seed $(SEED)
 
 .PHONY: test-browser
 test-browser: ## the console and the laboratory in Chromium, every experiment to its verdict; it installs Chromium on Debian (root) if there is none

@@ -110,6 +110,7 @@ var knownCommands = byName(map[commandShape][]string{
 		"pfadd",
 		"psetex",
 		"restore",
+		"restore-asking",
 		"rpop",
 		"rpush",
 		"rpushx",

@@ -149,7 +149,7 @@ func (n *Node) open() (err error) {
 	n.cfg.Partitions = n.node.PartitionSet().Slots().Load().Len() // the number in the directory, if the setting is 0
 	n.live = config.NewLive(n.cfg.Server)
 	if n.node.Clustered() {
-		n.proxy = n.newProxy()
+		n.proxy = n.newProxy(n.node.PartitionSet().ClusterVersion())
 	}
 	n.node.PartitionSet().Limiter.Evictor.SetEviction(n.cfg.Eviction)
 	facts := func() any { return n.Facts() }

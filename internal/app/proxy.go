@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
@@ -15,9 +16,10 @@ const proxyRequests = 1 << 16
 
 // newProxy returns the connection to the other nodes for the requests that this node forwards. It connects
 // when a client first needs it.
-func (n *Node) newProxy() *proxy.Cluster {
+func (n *Node) newProxy(version *clusterversion.Gate) *proxy.Cluster {
 	return proxy.New(proxy.Options{
 		RequestTimeout: n.cfg.ProxyTimeout, MaxRequests: proxyRequests, Logger: n.logger, Removal: n.removal,
+		Version: version,
 		Open: func(ctx context.Context) (proxy.Client, error) {
 			return proxy.Dial(ctx, client.Options{
 				Addresses: []string{n.advertised()}, Name: "proxy", Connections: 1, Timeout: n.cfg.ProxyTimeout,

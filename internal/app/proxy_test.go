@@ -11,7 +11,7 @@ import (
 func TestProxy_UsesTheTimeoutOfTheSettings(t *testing.T) {
 	n := &Node{cfg: Config{Server: config.Default(), Logger: slog.New(slog.DiscardHandler)}}
 	n.cfg.ProxyTimeout = time.Minute
-	cluster := n.newProxy()
+	cluster := n.newProxy(nil)
 	defer cluster.Close()
 	if got := cluster.RequestTimeout(); got != time.Minute {
 		t.Errorf("forwarded requests time out after %v", got)

@@ -11,7 +11,7 @@ import (
 
 const absentNames = `
 	@array @cms @cuckoo @search @tdigest @timeseries @topk @vectorset debug failover pfdebug pfselftest
-	psync replconf replicaof restore-asking slaveof sync trimslots arcount ardel ardelrange arget
+	psync replconf replicaof slaveof sync trimslots arcount ardel ardelrange arget
 	argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek
 	arset vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
 	latency|graph memory|malloc-stats module|load module|loadex module|unload cluster|addslots

@@ -1,11 +1,15 @@
 package command
 
+import (
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+)
+
 // Commit builds the entry with which scripts or transactions take effect that the leader has
 // executed on copies of their keys: see docs/decisions/0033. Its operations are executed only if
 // all keys are still as they were copied, and no write of a session was executed before. Otherwise
 // the result of each is VersionMismatch.
 //
-//	c := command.NewCommit(limit)
+//	c := command.NewCommit(limit, clusterVersion)
 //	c.Check(key, version)      // for each key that was read or written
 //	c.Once(session, reply)     // for each script that its client may repeat
 //	c.Execute(now, ops, count) // at the end
@@ -14,10 +18,12 @@ type Commit struct {
 	count int
 }
 
-// NewCommit returns an empty Commit. For maxValue see SetValueLimit.
-func NewCommit(maxValue int64) *Commit {
+// NewCommit returns an empty Commit. For maxValue see SetValueLimit. v must be the version at which
+// the ops were executed on the copies, or the replicas could get other results.
+func NewCommit(maxValue int64, v clusterversion.Version) *Commit {
 	c := &Commit{entry: Begin(nil)}
 	SetValueLimit(c.entry, maxValue)
+	SetVersion(c.entry, v)
 	return c
 }
 

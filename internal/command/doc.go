@@ -32,12 +32,19 @@
 // Apply can also collect the ops that have taken effect, for the change log: see Effects. A value that is too large for
 // an entry is written in steps: see Stage.
 //
+// # Versions
+//
+// An entry means the same in every release. Its first byte is the cluster version under which it runs.
+// Spec.CheckVersion refuses a request with a newer command or option, and Table.CheckEntry a newer op.
+// A command asks Call.IsOption and Call.Fixed, so that it treats an old entry as the old release did.
+// The file fixes.go lists these old behaviours. The node's own entries stay at version 1.
+//
 // # Entry
 //
 // Little-endian.
 //
 //	offset  size
-//	0       1    encoding version, 1; plus 128 if the session has a predecessor
+//	0       1    cluster version (SetVersion); plus 128 if the session has a predecessor
 //	1       1    flags: bit 0, a session follows the header;
 //	             bit 1, the log time goes back to the timestamp (StepBack);
 //	             bit 2, calls write their replies in RESP3;
@@ -63,7 +70,7 @@
 // Apply ignores the session. Package statemachine uses it, before it calls Apply, to detect a retry and return
 // the result of the first attempt (session and sequence are an idempotency key).
 //
-// A shared entry has the header's first 16 bytes, with 65 as its version, and only the timestamp and its flag
+// A shared entry has the header's first 16 bytes, with 65 as its first byte, and only the timestamp and its flag
 // count. The entries of several requests follow, each after its length as a uvarint (shared.go).
 //
 // # Op

@@ -19,10 +19,14 @@ import (
 //	INCR n             put 8 at n
 //	SPOP s             call SREM s apple, because the order of a set depends on its past
 //	HSET h f v         call HSET h f v
+//
+// Effects always have cluster version 1, so every release reads every change log alike. A call that
+// has used anything newer is recorded as the new values of its keys, unless it uses EffectIsCommand.
 type Effects struct {
-	Ops     []byte
-	AllKeys bool   // Ops flush or swap
-	Flushed uint16 // has a bit for each database that a script or transaction has flushed, key by key
+	Ops      []byte
+	ExtraOps int    // calls that were recorded as several ops have added this many, beyond one each
+	AllKeys  bool   // Ops flush or swap
+	Flushed  uint16 // has a bit for each database that a script or transaction has flushed, key by key
 	// Taken has the sideloaded and staged values, which are not in Ops yet. The owner must close them.
 	Taken []Taken
 	now   int64 // the time of the last op
@@ -42,6 +46,7 @@ func (e *Effects) Reset(timestamp int64) {
 	e.Ops = e.Ops[:0]
 	e.AllKeys, e.Flushed = false, 0
 	e.Taken = nil
+	e.ExtraOps = 0
 	e.now = timestamp
 }
 
@@ -137,14 +142,27 @@ func (a *Applier) recordCall() {
 		return
 	}
 	e.at(a.now)
-	if c.valueKey == nil {
+	switch {
+	case c.valueKey != nil:
+		a.recordValue(c.valueKey)
+	case c.usesNewer:
+		keys := a.op.spec.KeysOf(a.op.args)
+		for i := range keys.Len() {
+			a.recordValue(keys.At(i))
+		}
+		e.ExtraOps += keys.Len() - 1
+	default:
 		e.Ops = AppendCall(e.Ops, a.op.args)
-		return
 	}
-	if s, h, found := a.Find(c.valueKey, &a.old); found {
-		e.Ops = AppendStore(e.Ops, c.valueKey, a.old.Kind, s.AppendValue(nil, h, &a.old), a.old.ExpireAt)
+}
+
+// recordValue records the whole value of a key, or that the key is absent.
+func (a *Applier) recordValue(key []byte) {
+	e := a.effects
+	if s, h, found := a.Find(key, &a.old); found {
+		e.Ops = AppendStore(e.Ops, key, a.old.Kind, s.AppendValue(nil, h, &a.old), a.old.ExpireAt)
 	} else {
-		e.Ops = AppendDelete(e.Ops, c.valueKey, DeleteOp{})
+		e.Ops = AppendDelete(e.Ops, key, DeleteOp{})
 	}
 }
 

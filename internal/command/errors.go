@@ -27,7 +27,7 @@ func (s *Spec) errArity() *resp.Error {
 const QuoteLimit = 128
 
 // missing are the commands of Redis that VegaDB does not have.
-const missing = "debug failover pfdebug pfselftest psync replicaof slaveof restore-asking trimslots"
+const missing = "debug failover pfdebug pfselftest psync replicaof slaveof trimslots"
 
 // missingFeature returns the part of Redis 8 that a command belongs to, if VegaDB lacks all of it.
 func missingFeature(name string) string {

@@ -239,7 +239,7 @@ func AppendVerify(dst []byte) []byte { return append(dst, opVerify, 0) }
 // IsVerify reports whether an entry is that of AppendVerify.
 func IsVerify(entry []byte) bool {
 	const opBytes = 2
-	return len(entry) == HeaderBytes+opBytes && entry[0] == EncodingVersion && entry[HeaderBytes] == opVerify
+	return len(entry) == HeaderBytes+opBytes && !IsShared(entry) && entry[HeaderBytes] == opVerify
 }
 
 // AppendCheck appends an op that changes nothing. If key does not have this version (0: absent), no

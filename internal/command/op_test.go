@@ -14,7 +14,7 @@ import (
 )
 
 // The bytes are those of the package comment's drawing. They are in logs on
-// disks: a change here needs a new EncodingVersion.
+// disks: a change here needs a new cluster version.
 func TestEntry_EncodingIsWhatTheFormatSays(t *testing.T) {
 	key, value := []byte("key"), []byte("va")
 	long := []byte(strings.Repeat("x", 200))
@@ -158,7 +158,7 @@ func TestEntry_WhatThisVersionDoesNotKnowIsNamed(t *testing.T) {
 		entry []byte
 		want  string
 	}{
-		{"encoding version", changed(0, 3), "encoding version 3"},
+		{"version", changed(0, 33), "has version 33"},
 		{"code 0", changed(16, 0), "operation 0 is unknown"},
 		{"code 99", changed(16, 99), "operation 99 is unknown"},
 		{"call of no command", AppendCall(Begin(nil), [][]byte{[]byte("nosuch")}), "\"nosuch\" is unknown to this version"},

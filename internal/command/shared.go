@@ -9,7 +9,7 @@ import (
 // encodingShared is the first byte of a shared entry. Instead of ops, such an entry has members: the whole
 // entries of several requests, each after its length (AppendBytes). Package statemachine builds and applies it.
 // For Apply and for all functions that do not mention members, a shared entry is invalid.
-const encodingShared = EncodingVersion | 0x40
+const encodingShared = 0x41
 
 // BeginShared appends the header of a shared entry to dst, which must be empty. It gets the log time and
 // the ReplyBudget of its first member.

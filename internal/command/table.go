@@ -109,8 +109,8 @@ func (t *Table) addFamily(family Family) {
 }
 
 func (t *Table) addCommand(s *Spec) error {
-	if s.Name == "" || strings.Trim(s.Name, "abcdefghijklmnopqrstuvwxyz_.") != "" {
-		return errors.New("a name consists of lower-case letters, underscores and dots")
+	if s.Name == "" || strings.Trim(s.Name, "abcdefghijklmnopqrstuvwxyz_.-") != "" {
+		return errors.New("a name consists of lower-case letters, underscores, dots and hyphens")
 	}
 	if t.index.find([]byte(s.Name)) != nil {
 		return errors.New("the table has this name twice")
@@ -123,6 +123,7 @@ func (t *Table) addCommand(s *Spec) error {
 		sub.Parent, sub.Group = s, s.Group
 		sub.Categories = cmp.Or(sub.Categories, s.Categories)
 		sub.Since = cmp.Or(sub.Since, s.Since)
+		sub.Introduced = max(sub.Introduced, s.Introduced)
 		if sub.Name != "help" {
 			sub.Flags |= s.SubFlags
 		}
@@ -145,7 +146,11 @@ func (t *Table) add(s *Spec) (err error) {
 	if err != nil {
 		return fmt.Errorf("syntax: %w", err)
 	}
-	s.Arity = cmp.Or(s.Arity, s.arityOfSyntax())
+	s.Arity = cmp.Or(s.Arity, s.arityOf(s.Args))
+	s.newest = s.Introduced
+	for _, v := range s.NewOptions {
+		s.newest = max(s.newest, v)
+	}
 	switch {
 	case len(s.Subs) > 0:
 		s.Complexity = cmp.Or(s.Complexity, "Depends on the subcommand")
@@ -156,18 +161,20 @@ func (t *Table) add(s *Spec) (err error) {
 	if v := s.Variant; v != nil {
 		v.ID, v.Name = s.ID, s.Name
 		v.Arity, v.Group = s.Arity, s.Group
-		v.Categories = s.Categories
+		v.Categories, v.Args = s.Categories, s.Args
+		v.Introduced, v.NewOptions = s.Introduced, s.NewOptions
+		v.newest = s.newest
 		t.derive(v, t.groups[at])
 	}
 	return s.check()
 }
 
-// arityOfSyntax returns 3 for HGET key field, and -3 for HDEL key field...
-func (s *Spec) arityOfSyntax() int {
+// arityOf returns 3 for HGET key field, and -3 for HDEL key field...
+func (s *Spec) arityOf(args []syntax.Arg) int {
 	if len(s.Subs) > 0 {
 		return -2
 	}
-	words, more := syntax.Count(s.Args)
+	words, more := syntax.Count(args)
 	words++ // the name
 	if s.Parent != nil {
 		words++

@@ -81,7 +81,7 @@ func TestNewTable_RefusesAnIncompleteType(t *testing.T) {
 		"lacks Preview.Size":      func(typ *Type) { typ.Preview = Preview{} },
 		"the same Kind":           func(typ *Type) { typ.Kind = store.KindString },
 		"this name twice":         func(typ *Type) { typ.Commands[0].Name = "other" },
-		"lower-case letters":      func(typ *Type) { typ.Commands[0].Name = "t-size" },
+		"lower-case letters":      func(typ *Type) { typ.Commands[0].Name = "t size" },
 		"does not come before it": func(typ *Type) { typ.Commands[0].Like = "other" },
 		"declares the group":      func(typ *Type) { typ.Commands[0].Group = "nothing" },
 	} {

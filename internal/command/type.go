@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -18,6 +19,8 @@ import (
 type Type struct {
 	// Kind is the number of the type in logs and snapshots, so it never changes.
 	Kind uint8
+	// Introduced is the cluster version that added the type; 0: the first. Its commands need it too.
+	Introduced clusterversion.Version
 	// Name is the reply of TYPE. SCAN, INFO and the console use it too.
 	Name string
 	// EventClass is the letter of the type's events in notify-keyspace-events.

@@ -46,7 +46,7 @@ func (c *conn) mayUseShortcut(r *request.Request) bool {
 func (c *conn) checkCommands(r *request.Request) (grows bool, err error) {
 	for i := range r.Commands {
 		cmd := &r.Commands[i]
-		if err := r.Check(cmd.Spec, cmd.Args, c.engine.MaxValueBytes()); err != nil {
+		if err := r.CheckAt(c.engine.ClusterVersion, cmd, c.engine.MaxValueBytes()); err != nil {
 			return false, err
 		}
 		grows = grows || cmd.Spec.Flags&command.FlagDenyOOM != 0

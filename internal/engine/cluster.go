@@ -42,7 +42,7 @@ func (c *clusterConn) Admit(r *request.Request) error {
 	c.plan.strategy = strategyRead
 	c.plan.oneKey = true
 	c.plan.Partition = e.Partitions[c.plan.Slots.Of(cmd.Args[1])]
-	return r.Check(cmd.Spec, cmd.Args, e.MaxValueBytes())
+	return r.CheckAt(e.ClusterVersion, cmd, e.MaxValueBytes())
 }
 
 func (c *clusterConn) admit(r *request.Request) error {

@@ -45,7 +45,7 @@ func (c *standaloneConn) Admit(r *request.Request) error {
 		c.plan.strategy = strategyDirect
 	}
 	c.plan.oneKey = true
-	return r.Check(cmd.Spec, cmd.Args, e.MaxValueBytes())
+	return r.CheckAt(e.ClusterVersion, cmd, e.MaxValueBytes())
 }
 
 func (c *standaloneConn) admit(r *request.Request) error {

@@ -130,7 +130,7 @@ func (n *Node) makeParts(boot uint64) {
 		Policy: o.Durability, MaxRecordBytes: o.MaxRecordBytes,
 		QueueBytes: o.LogQueueBytes, KeepBytes: o.keepTotal(), SharedBytes: o.sharedBytes(),
 		Leaders: n.leaders, Peers: n.peers, Own: &n.own, View: n.meta.View,
-		Sideloads: n.sideloaded, Fatal: n.fatal,
+		Version: n.meta.Version, Sideloads: n.sideloaded, Fatal: n.fatal,
 		// These parts are created later, because they need the partitions.
 		CheckSpace: func(ctx context.Context, v []*sideload.Value) error { return n.files.CheckSpace(ctx, v) },
 		AtBarrier:  func(id txn.ID, view *partition.BackupView) { n.backups.AtBarrier(id, view) },

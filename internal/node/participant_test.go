@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
@@ -57,7 +58,7 @@ func (c *testCluster) mustParticipate(partition int, m txn.Message) {
 
 // setting returns a batch that sets a key to "new".
 func setting(counter uint64, key string, now int64, participants ...int) *txn.Prepare {
-	body := command.NewCommit(command.MaxValueBytes)
+	body := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
 	body.Execute(now, command.AppendPut(nil, []byte(key), []byte("new"), command.PutOp{}), 1)
 	return &txn.Prepare{ID: txn.ID{Epoch: 1, Counter: counter}, Participants: participants, Body: body.Entry()}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -28,6 +29,14 @@ func (r *Request) Check(spec *command.Spec, args [][]byte, maxValue int64) error
 		}
 	}
 	return spec.Validate(args, maxValue)
+}
+
+// CheckAt is Check for a backend. It also refuses a command that is too new for the cluster.
+func (r *Request) CheckAt(version *clusterversion.Gate, cmd *Command, maxValue int64) error {
+	if err := r.Check(cmd.Spec, cmd.Args, maxValue); err != nil {
+		return err
+	}
+	return cmd.Spec.CheckVersion(cmd.Args, version.Current(), version)
 }
 
 // CheckIn is Request.Check for a command that runs while the database db is selected.

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -37,7 +38,7 @@ func TestPendingBatch_ReadLooksAtTheLocksWhileItHoldsItsStripes(t *testing.T) {
 	l.await("the read waits for the stripe", func() bool {
 		return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "read.(*executor).lock")
 	})
-	body := command.NewCommit(command.MaxValueBytes)
+	body := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
 	body.Execute(l.node.Now(), command.AppendPut(nil, []byte(l.tag+"a"), []byte("new"), command.PutOp{}), 1)
 	l.id.Counter++
 	l.participate(&txn.Prepare{ID: l.id, Participants: []int{1}, Body: body.Entry()})

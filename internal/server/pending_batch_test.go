@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node"
@@ -58,7 +59,7 @@ func (l *lockedPartition) participate(m txn.Message) {
 
 // prepare prepares a batch that finds the key "absent" absent, sets "a" to "new" and pushes "new" to "list".
 func (l *lockedPartition) prepare() {
-	body := command.NewCommit(command.MaxValueBytes)
+	body := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
 	body.Check([]byte(l.tag+"absent"), 0)
 	ops := command.AppendPut(nil, []byte(l.tag+"a"), []byte("new"), command.PutOp{})
 	ops = command.AppendCall(ops, [][]byte{[]byte("rpush"), []byte(l.tag + "list"), []byte("new")})

@@ -9,15 +9,15 @@
 // Add a command.Spec with a function Do to the list in its folder; see command.Call. With
 // Spec.Like, it has only what differs from another command. Add cases to testdata/conformance there,
 // and let a real Redis write the replies (see commandtest.Conformance).
-// Then go test ./internal/types -update writes docs/commands.md. A write needs a new version of the
-// peer protocol (package transport). If the command can cause much more work, reply or data than its
+// Then go test ./internal/types -update writes docs/commands.md. A new command or option needs a cluster
+// version: see CONTRIBUTING.md. If the command can cause much more work, reply or data than its
 // request has bytes, it must count them: see command.Limits.
 //
 // # Adding a type
 //
 // Make a folder with a function that returns a command.Type. Outside it, these change: the list in
-// all.go, the kinds in package store (all eight are in use: see docs/decisions/0052), the version of
-// the peer protocol in package transport, and the list of modules in package rdb. The log, snapshots,
+// all.go, the kinds in package store (all eight are in use: see docs/decisions/0052), and the list
+// of modules in package rdb. The type needs a cluster version. The log, snapshots,
 // backups and the console need no change. TestSmallChange in test/embedded demands a row for the new
 // type, and checks that no request copies a value to use a small part.
 // Folder bloom is the example of a blob, json of a collection.

@@ -139,10 +139,12 @@ func RollingUpgrade(server string) Fault {
 	return rolling("rolling upgrade", server)
 }
 
-// Upgrade stops the node, and starts it with another program.
+// Upgrade stops the node if it is running, and starts it with another program.
 func (n *Node) Upgrade(ctx context.Context, server string) error {
-	if err := n.Terminate(ctx); err != nil {
-		return err
+	if n.Running() {
+		if err := n.Terminate(ctx); err != nil {
+			return err
+		}
 	}
 	n.binary = server
 	return n.Start(ctx)

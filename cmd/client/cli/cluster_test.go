@@ -39,7 +39,7 @@ func TestStatus_HasInternalNumbersOnlyWhenAskedFor(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) { f.status.PeerProtocol = 1 })
 	for command, internal := range map[string][]string{
-		"status": {"c0ffee00", "epoch", "protocol", nodeA[:4]}, "nodes": {nodeA[:4]}, "partitions": {"term"},
+		"status": {"c0ffee00", "epoch", nodeA[:4]}, "nodes": {nodeA[:4]}, "partitions": {"term"},
 	} {
 		plain, verbose := w.run(t, "cluster", command).out, w.run(t, "cluster", command, "--verbose").out
 		for _, text := range internal {
@@ -50,7 +50,8 @@ func TestStatus_HasInternalNumbersOnlyWhenAskedFor(t *testing.T) {
 	}
 	w.run(t, "--json", "cluster", "nodes").want(t, exitOK, `~{"id":"`+nodeA+`","name":"db1"`, "")
 	f.change(func(f *fakeCluster) { f.status.Nodes[1].NewerProtocol = 2 })
-	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~1 node can use a newer protocol between nodes", "")
+	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~cluster version 1\n", "")
+	w.run(t, "cluster", "status").want(t, exitOK, "~new features need version 2: upgrade nodes db1, db3", "")
 }
 
 func TestNodes_ClaimsNoKeysMemoryOrLagOfANodeThatIsDown(t *testing.T) {

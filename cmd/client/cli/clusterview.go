@@ -34,7 +34,7 @@ func (v *view) summaryText(s layout, h status.Health) string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "the cluster is %s\n", s.verdict(h.Verdict, h.Verdict.String()))
 	if s.verbose {
-		fmt.Fprintf(&out, "  id %s, epoch %d, peer protocol %d\n", st.ClusterID, st.Epoch, st.PeerProtocol)
+		fmt.Fprintf(&out, "  id %s, epoch %d\n", st.ClusterID, st.Epoch)
 	}
 	keys := int64(0)
 	bytes := int64(0)
@@ -57,7 +57,8 @@ func (v *view) summaryText(s layout, h status.Health) string {
 		voters[i] = v.Name(id)
 	}
 	slices.Sort(voters)
-	fmt.Fprintf(&out, "  meta group led by %s, voters %s\n", leader, strings.Join(voters, " "))
+	fmt.Fprintf(&out, "  meta group led by %s, voters %s; cluster version %d\n",
+		leader, strings.Join(voters, " "), st.PeerProtocol)
 	if st.ChangeLog != nil {
 		fmt.Fprintf(&out, "  %s\n", status.ChangeLogReach(st.ChangeLog, time.UnixMilli(st.TimeMs)))
 	}

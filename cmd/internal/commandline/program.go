@@ -137,7 +137,7 @@ func (p *Program[T]) Config(long, example string) *cobra.Command {
 	return cmd
 }
 
-// Version returns the command that prints the version. details, such as "peer protocol 8", may be "".
+// Version returns the command that prints the version. details, such as "cluster version 2", may be "".
 func (p *Program[T]) Version(details string) *cobra.Command {
 	if details != "" {
 		details += ", "

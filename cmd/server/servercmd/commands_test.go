@@ -87,7 +87,7 @@ func TestConfig_PrintsAFileThatGivesTheSameSettings(t *testing.T) {
 
 func TestVersion_IsPrinted(t *testing.T) {
 	w := newWorld("version")
-	if code := Run(&w.Env); code != 0 || !strings.HasPrefix(w.out.String(), "vega-server "+vegadb.Build()+" (peer protocol ") {
+	if code := Run(&w.Env); code != 0 || !strings.HasPrefix(w.out.String(), "vega-server "+vegadb.Build()+" (cluster version ") {
 		t.Errorf("%d: %q", code, w.out.String())
 	}
 }

@@ -37,7 +37,7 @@ func Run(env *Env) int {
 	timeline = root.Flags().String("import-timeline", "", "with --import of an archive that has forked: the timeline")
 	root.AddCommand(newCheck(env), newRepair(env), newRecover(env),
 		newHashPassword(env), newCerts(env), newHealth(env), newConfig(env, p),
-		p.Version(fmt.Sprintf("peer protocol %d", clusterversion.Newest)), p.Licenses())
+		p.Version(fmt.Sprintf("cluster version %d", clusterversion.Newest)), p.Licenses())
 	return p.Execute(root, env.Args)
 }
 

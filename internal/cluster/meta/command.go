@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
 // CommandVersion is the version of the commands that this program writes. It understands no other version.
@@ -38,6 +40,15 @@ type Op interface {
 	// apply changes s, or refuses and changes nothing. changed reports whether anything visible has
 	// changed.
 	apply(s *State) (changed bool, r Result)
+}
+
+// VersionOf returns the cluster version that an Op needs. An Op that is newer than version 1, or has
+// newer fields, says so with a method Needs.
+func VersionOf(op Op) clusterversion.Version {
+	if newer, ok := op.(interface{ Needs() clusterversion.Version }); ok {
+		return newer.Needs()
+	}
+	return clusterversion.V1
 }
 
 // newOp returns an empty Op of that type, or nil if this version does not know the type.

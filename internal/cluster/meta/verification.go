@@ -3,6 +3,7 @@ package meta
 import (
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -57,6 +58,9 @@ type StartVerification struct {
 // Type is "start-verification".
 func (c *StartVerification) Type() string { return "start-verification" }
 
+// Needs is for VersionOf.
+func (c *StartVerification) Needs() clusterversion.Version { return clusterversion.V2 }
+
 func (c *StartVerification) apply(s *State) (bool, Result) {
 	changed, result := (&SetSetting{Key: SettingVerifiedBuilds, Value: c.Builds}).apply(s)
 	if result.Code == OK {
@@ -78,6 +82,9 @@ type RecordHashes struct {
 
 // Type is "record-hashes".
 func (c *RecordHashes) Type() string { return "record-hashes" }
+
+// Needs is for VersionOf.
+func (c *RecordHashes) Needs() clusterversion.Version { return clusterversion.V2 }
 
 func (c *RecordHashes) apply(s *State) (bool, Result) {
 	if c.Partition < 0 || c.Partition >= len(s.Placements) || len(c.Hashes) > maxActual {
@@ -142,6 +149,9 @@ type ReplaceReplica struct {
 
 // Type is "replace-replica".
 func (c *ReplaceReplica) Type() string { return "replace-replica" }
+
+// Needs is for VersionOf.
+func (c *ReplaceReplica) Needs() clusterversion.Version { return clusterversion.V2 }
 
 func (c *ReplaceReplica) apply(s *State) (bool, Result) {
 	if c.Partition < 0 || c.Partition >= len(s.Placements) {

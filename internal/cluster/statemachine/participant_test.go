@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -159,7 +160,7 @@ func parseMessage(words []string, now int64) txn.Message {
 		return m
 	}
 	m := &txn.Prepare{ID: parseID(words[1]), Participants: []int{0, 1}}
-	body := command.NewCommit(command.MaxValueBytes)
+	body := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
 	var ops []byte
 	count, empty := 0, true
 	for _, word := range words[2:] {

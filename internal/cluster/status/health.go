@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -132,7 +133,7 @@ func (h *Health) becauseOf(partitions []int, v Verdict, problem string) {
 }
 
 func (h *Health) judgeNodes(v *View) {
-	upgraded := 0
+	newest := 0 // the highest cluster version that a node is waiting for
 	for i := range v.Status.Nodes {
 		n := &v.Status.Nodes[i]
 		switch n.State {
@@ -145,9 +146,7 @@ func (h *Health) judgeNodes(v *View) {
 		case wire.NodeJoining:
 			h.note("node %s is joining", n.Name)
 		}
-		if n.NewerProtocol > v.Status.PeerProtocol {
-			upgraded++
-		}
+		newest = max(newest, n.NewerProtocol)
 		if len(n.Damaged) > 0 {
 			h.because(Degraded, "node %s has damaged replicas, which the other nodes will replace: %s",
 				n.Name, partitionList(n.Damaged))
@@ -163,9 +162,9 @@ func (h *Health) judgeNodes(v *View) {
 			h.note("node %s accepts any other node without a proof: give the cluster a secret", n.Name)
 		}
 	}
-	if upgraded > 0 {
-		h.note("%s can use a newer protocol between nodes: the cluster changes to it when all nodes can",
-			CountOf(upgraded, "node"))
+	if current := v.Status.PeerProtocol; newest > current {
+		h.note("the cluster runs at version %d, and new features need version %d: %s",
+			current, newest, clusterversion.Advice(v.Status.NodesBehind(uint8(newest))))
 	}
 	for _, d := range v.Differences() {
 		if d.Name == Version {

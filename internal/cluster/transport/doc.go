@@ -113,17 +113,8 @@
 // does not speak it is refused, with the reason. So is a node that speaks only versions below
 // clusterversion.Oldest.
 //
-// To add or change a message:
-//
-//  1. Raise clusterversion.Newest, if a release has that version already.
-//  2. Keep reading the old form. Send the new one only when metagroup.AgreedVersion has reached the
-//     new version; until then do what the old version did. An entry in a group's log counts as sent
-//     to every member. A call may be sent earlier if its caller can go on without it: an older node
-//     answers it with an error. A new command, option or type is a new message, too: a node halts
-//     at an entry that it cannot apply.
-//  3. Record the messages: go test ./test/archtest -run MessagesBetweenNodes
-//     -update-messages. That test fails while the messages have changed and the version has not.
-//  4. Upgrade a cluster from the commit before: make test-upgrade.
+// CONTRIBUTING.md explains how to add or change a message. An entry in a group's log counts as sent to
+// every member.
 //
 // # Authentication
 //

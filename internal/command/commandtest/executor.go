@@ -2,9 +2,11 @@ package commandtest
 
 import (
 	"bytes"
+	"cmp"
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/catalog"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -13,6 +15,7 @@ import (
 
 // Executor executes data commands: one partition, no log, and a clock that is set by hand.
 type Executor struct {
+	Version  clusterversion.Version // of the entries; 0: the newest
 	Commands *command.Table
 	Data     *store.Table
 	Applier  *command.Applier
@@ -127,6 +130,7 @@ func (x *Executor) write(spec *command.Spec, args [][]byte) (err error) {
 func (x *Executor) Apply(sink command.Sink) {
 	x.Index++
 	command.SetTimestamp(x.Entry, x.Now)
+	command.SetVersion(x.Entry, cmp.Or(x.Version, clusterversion.Newest))
 	if err := x.Applier.Apply(x.Data, x.Index, x.Entry, sink); err != nil {
 		panic(err) // we encoded it ourselves
 	}

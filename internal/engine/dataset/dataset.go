@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/catalog"
@@ -28,6 +29,8 @@ type Dataset struct {
 	Specs      KnownSpecs
 	// Clustered is set if the node's writes go through Raft. It is constant while the process runs.
 	Clustered bool
+	// ClusterVersion decides which commands may run, and is recorded in their entries.
+	ClusterVersion *clusterversion.Gate
 
 	// These are parts of Set that most requests use.
 	Partitions []*partition.Partition // includes those that future splits may create
@@ -52,20 +55,21 @@ type KnownSpecs struct {
 func New(ctx context.Context, n Node, env request.Environment) *Dataset {
 	set, find := n.PartitionSet(), env.Commands.Find
 	return &Dataset{
-		Environment: env,
-		Node:        n,
-		Set:         set,
-		Versions:    n.Catalog().Versions,
-		Submitter:   set.Writer,
-		Leadership:  set.Reader,
-		Specs:       KnownSpecs{find("get"), find("migrate"), find("swapdb"), find("vega|version")},
-		Clustered:   n.Clustered(),
-		Partitions:  set.Partitions(),
-		Slots:       set.Slots(),
-		Memory:      set.Limiter.Usage,
-		Limiter:     set.Limiter,
-		Ctx:         ctx,
-		durability:  durabilityOf(set.Log.DurabilityName()),
+		Environment:    env,
+		Node:           n,
+		Set:            set,
+		Versions:       n.Catalog().Versions,
+		Submitter:      set.Writer,
+		Leadership:     set.Reader,
+		Specs:          KnownSpecs{find("get"), find("migrate"), find("swapdb"), find("vega|version")},
+		Clustered:      n.Clustered(),
+		Partitions:     set.Partitions(),
+		Slots:          set.Slots(),
+		Memory:         set.Limiter.Usage,
+		Limiter:        set.Limiter,
+		Ctx:            ctx,
+		ClusterVersion: set.ClusterVersion(),
+		durability:     durabilityOf(set.Log.DurabilityName()),
 	}
 }
 

@@ -121,6 +121,7 @@ func (w *write) entryIndex(r *request.Request, p *partition.Partition) int {
 		part.Entry = command.Begin(part.Entry[:0])
 	}
 	command.SetValueLimit(part.Entry, w.data.MaxValueBytes())
+	command.SetVersion(part.Entry, w.data.ClusterVersion.Current())
 	s := &w.sinks[n]
 	s.write = w
 	s.partition = p

@@ -38,6 +38,7 @@ func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *re
 		out.Err = err
 		return
 	}
+	command.SetVersion(entry, data.ClusterVersion.Current())
 	if spec.Do != nil {
 		command.SetProto(entry, out.W.Proto)
 		if spec.NeedsLimits(cmd.Args) {

@@ -26,7 +26,7 @@ func (t *Transaction) logEffect(p *lockedPartition) {
 	t.beginEntry(p)
 	if len(t.effects.Ops) > 0 {
 		p.entry = append(p.entry, t.effects.Ops...)
-		p.ops++
+		p.ops += 1 + t.effects.ExtraOps
 	}
 	if cap(t.effects.Ops) > keepBytes {
 		t.effects.Ops = nil

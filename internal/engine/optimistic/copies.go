@@ -79,6 +79,7 @@ func (c *copySet) beginAttempt() {
 	c.confirmed = 0
 	c.ws.now = c.runner.Node.Now()
 	c.ws.time = c.runner.Clock()
+	c.ws.clusterVersion = c.runner.ClusterVersion.Current()
 }
 
 // reset frees everything of the last attempt, except the copies that batches in flight have changed.
@@ -313,6 +314,7 @@ func (c *copySet) writeWithPatterns(w *resp.Writer, cmd request.Command, onePart
 	ws.call.Limits = ws.writeLimits(w)
 	maxValue := c.runner.MaxValueBytes()
 	start := len(w.Buf)
+	ws.call.ClusterVersion = ws.clusterVersion
 	ws.call.Write(cmd.Spec, cmd.Args, w, &ws.finder, ws.now, maxValue, c.version())
 	ws.spend(ws.call.Used())
 	if err := cmp.Or(ws.finder.err, c.chargeGrowth()); err != nil {

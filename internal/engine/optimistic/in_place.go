@@ -122,6 +122,7 @@ func (a *inPlaceAttempt) begin(c *Conn, r *request.Request) {
 	ws.caller = j.request.Caller
 	ws.jobState = jobState{}
 	ws.now = r.Now
+	ws.clusterVersion = ws.runner.ClusterVersion.Current()
 	ws.time = time.Time{}
 	ws.writes = 0
 	ws.mayWrite = false

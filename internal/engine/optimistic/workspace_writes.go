@@ -102,6 +102,7 @@ func (ws *workspace) encode(spec *command.Spec, args [][]byte, proto int) ([]byt
 	}
 	entry := command.Begin(ws.encoded[:0])
 	command.SetValueLimit(entry, ws.runner.MaxValueBytes())
+	command.SetVersion(entry, ws.clusterVersion)
 	command.SetProto(entry, proto)
 	command.SetTimestamp(entry, ws.now)
 	entry, err := spec.Encode(entry, args, ws.now)

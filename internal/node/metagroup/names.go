@@ -32,6 +32,9 @@ func (r *Replica) publish() {
 			}
 		}
 	}
+	if r.Version != nil {
+		r.Version.Raise(AgreedVersion(r.state))
+	}
 	r.view.Store(r.state.Clone())
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
@@ -22,6 +23,9 @@ const timestampBytes = 8
 // Replica is this node's replica of the meta group. It implements raftgroup.Machine. It is safe for
 // concurrent use.
 type Replica struct {
+	// Version follows AgreedVersion. It is nil without a Raft loop, because such a node has no peers.
+	Version *clusterversion.Gate
+
 	loop    *raftgroup.Loop
 	rand    io.Reader
 	now     func() int64
@@ -47,6 +51,9 @@ func New(loop *raftgroup.Loop, rand io.Reader, now func() int64) *Replica {
 		loop: loop, rand: rand, now: now,
 		changed: func(*meta.State) {},
 		waiting: make(map[meta.RequestID]chan meta.Result),
+	}
+	if loop != nil {
+		r.Version = new(clusterversion.Gate)
 	}
 	r.Reset()
 	return r

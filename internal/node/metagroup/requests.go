@@ -26,6 +26,9 @@ func (r *Replica) Propose(ctx context.Context, op meta.Op) (meta.Result, error) 
 // ProposeAs is Propose with an idempotency key: if the group has executed a command with this id,
 // it returns that result.
 func (r *Replica) ProposeAs(ctx context.Context, id meta.RequestID, op meta.Op) (meta.Result, error) {
+	if err := r.checkVersion(op); err != nil {
+		return meta.Result{Code: meta.Invalid, Text: err.Error()}, nil
+	}
 	b, err := meta.EncodeCommand(id, op)
 	if err != nil {
 		return meta.Result{}, err
@@ -119,3 +122,11 @@ func (w syncWaiter) Done() {
 }
 
 func (w syncWaiter) Failed(error) { w.ok <- false }
+
+// checkVersion returns an error if a member could not apply a command, or would ignore a setting.
+func (r *Replica) checkVersion(op meta.Op) error {
+	if set, ok := op.(*meta.SetSetting); ok {
+		return r.Version.Check("the setting "+set.Key, newerSettings[set.Key])
+	}
+	return r.Version.Check("the command "+op.Type(), meta.VersionOf(op))
+}

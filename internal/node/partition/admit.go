@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -97,6 +98,9 @@ func (w raftWriter) admit(part *Part) (err error) {
 		return s.Reader.Leader(p)
 	case message != nil && message.unlimited: // it ends a transaction, and so frees locked keys
 		return nil
+	}
+	if err := s.c.Commands.CheckEntry(writes, s.c.Version); err != nil {
+		return wire.NewError(wire.Unsupported, err.Error())
 	}
 	if err := w.queueSpaceFor(p); err != nil {
 		s.Writer.busy.Add(1)

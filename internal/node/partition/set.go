@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
@@ -31,6 +32,7 @@ type Config struct {
 	Memory   *store.Memory  // counts the memory of all tables, and has the limit
 	Clock    *monoclock.Clock
 	Standby  *standby.State
+	Version  *clusterversion.Gate // nil: the node can have no peers
 
 	// Raft is set on a node with a peer address. Its partitions are Raft groups, also while it is their only voter.
 	// Otherwise the node is standalone.
@@ -242,3 +244,6 @@ func (s *Set) CloseTables() {
 
 // IsOpen reports whether Open was called.
 func (p *Partition) IsOpen() bool { return p.Table != p.set.unused }
+
+// ClusterVersion returns the gate for features that not all members of the cluster may support.
+func (s *Set) ClusterVersion() *clusterversion.Gate { return s.c.Version }

@@ -1,5 +1,9 @@
 package peers
 
+import (
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+)
+
 // Kinds of frames, which get no answer. The kind is the first byte of a frame.
 const (
 	FrameMessages = 1 // messages of Raft groups
@@ -28,6 +32,12 @@ const (
 	CallStandby         = 17 // the node's state as part of a standby cluster
 	CallForget          = 20 // remove deleted values from the node's files
 	CallHash            = 21 // the hash of a replica at a log index
+)
+
+// The cluster version of each kind that is newer than version 1. Read only.
+var (
+	newerFrames = [256]clusterversion.Version{}
+	newerCalls  = [256]clusterversion.Version{CallHash: clusterversion.V2}
 )
 
 // Flags that a node reports about itself, as 16 bits.

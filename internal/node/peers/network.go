@@ -74,7 +74,11 @@ type Network struct {
 // Calls reach their handlers only while ready returns true and the node has the meta state. Frames and
 // snapshots also do while joining returns true, because a node that joins gets the meta state through them.
 func NewNetwork(self meta.Describe, m *metagroup.Replica, states *States, ready, joining func() bool) *Network {
-	return &Network{self: self, meta: m, states: states, ready: ready, joining: joining}
+	n := &Network{self: self, meta: m, states: states, ready: ready, joining: joining}
+	if m != nil && m.Version != nil {
+		m.Version.Behind = n.nodesBehind
+	}
+	return n
 }
 
 // HandleFrame sets the handler of a kind of frames.
@@ -247,25 +251,6 @@ func (n *Network) HandleCatchUp(publish func()) {
 		publish()
 		return nil, nil
 	})
-}
-
-// NewestVersion returns the newest version of the peer protocol that this node supports.
-func (n *Network) NewestVersion() uint8 { return n.newestVersion }
-
-// RaiseVersion returns the command that stores a higher version of the peer protocol, if all members
-// support one; otherwise nil. The version of a member that this node has not heard from since its start
-// is unknown.
-func (n *Network) RaiseVersion(view *meta.State) meta.Op {
-	all := n.newestVersion
-	for i := range view.Members {
-		if m := &view.Members[i]; m.ID != n.self.ID && m.State != meta.Removed {
-			all = min(all, n.Version(m.ID))
-		}
-	}
-	if all <= metagroup.AgreedVersion(view) {
-		return nil
-	}
-	return &meta.SetSetting{Key: metagroup.SettingAgreedVersion, Value: strconv.Itoa(int(all))}
 }
 
 var errStarting = errors.New("this node is still starting")

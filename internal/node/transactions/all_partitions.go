@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/coordinator"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
@@ -178,7 +179,7 @@ func (m *Manager) commitChange(ctx context.Context, c databaseChange) error {
 		return partition.ErrNoLeader
 	}
 	body := func(number int) []byte {
-		commit := command.NewCommit(command.MaxValueBytes)
+		commit := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
 		if number == 0 {
 			commit.Once(c.Session, []byte("+OK\r\n"))
 		}

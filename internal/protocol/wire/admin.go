@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"strings"
 )
 
@@ -463,4 +464,15 @@ type AdminUsersReply struct {
 // AdminTokenReply answers the operation token.
 type AdminTokenReply struct {
 	Token string `json:"token"` // the cluster's secret, which a node needs to join
+}
+
+// NodesBehind returns the names of the members that are not known to support a version above PeerProtocol.
+func (s *ClusterStatus) NodesBehind(version uint8) (names []string) {
+	for _, n := range s.Nodes {
+		if n.State != NodeRemoved && n.NewerProtocol < int(version) {
+			names = append(names, n.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -71,15 +72,18 @@ type Options struct {
 	Poll time.Duration
 	// Removal returns an error if this process is a node that was removed from its cluster. It may be nil.
 	Removal func() error
+	// Version is the gate of this node. A router has none, and follows the cluster's status.
+	Version *clusterversion.Gate
 }
 
 // Cluster is the connection to a cluster. It can exist before the cluster answers. It is safe for
 // concurrent use.
 type Cluster struct {
 	o       Options
-	client  atomic.Pointer[Client] // nil until the cluster was reached
-	view    atomic.Pointer[View]   // the latest; nil until the cluster was reached
-	failure atomic.Pointer[error]  // the error of the latest Client.View; nil: none
+	client  atomic.Pointer[Client]              // nil until the cluster was reached
+	view    atomic.Pointer[View]                // the latest; nil until the cluster was reached
+	failure atomic.Pointer[error]               // the error of the latest Client.View; nil: none
+	version atomic.Pointer[clusterversion.Gate] // nil: no command is refused here
 
 	begin sync.Once
 	began atomic.Int64 // unix ms of Connect
@@ -116,6 +120,7 @@ func New(o Options) *Cluster {
 		o.Poll = pollEvery
 	}
 	c := &Cluster{o: o, tasks: make(chan Task)}
+	c.version.Store(o.Version)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
@@ -178,6 +183,9 @@ func (c *Cluster) connect() {
 		client, err := c.o.Open(c.ctx)
 		if err == nil {
 			c.client.Store(&client)
+			if d, ok := client.(dialed); ok && c.o.Version == nil {
+				c.work.Go(func() { c.followVersion(d.Client) })
+			}
 			c.pollView(client)
 			return
 		}

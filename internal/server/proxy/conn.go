@@ -107,8 +107,8 @@ func (p *Proxy) Connect(
 // Admit implements request.Backend. The leader checks the memory limit.
 func (c *ConnBackend) Admit(r *request.Request) error {
 	maxValue := c.proxy.Live.Current().MaxValueBytes
-	for _, cmd := range r.Commands {
-		if err := r.Check(cmd.Spec, cmd.Args, maxValue); err != nil {
+	for i := range r.Commands {
+		if err := r.CheckAt(c.cluster.version.Load(), &r.Commands[i], maxValue); err != nil {
 			return err
 		}
 	}

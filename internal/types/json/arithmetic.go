@@ -5,6 +5,7 @@ import (
 	"math/big"
 	"strconv"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -17,10 +18,8 @@ const (
 	raise
 )
 
-// apply appends the result for two numbers. As in Redis, it is an integer if both are int64 and the
-// result fits into 64 bits, with or without a sign. Example: 2^63-1 plus 1 is the integer 2^63, and
-// 2^63 plus 1 is a float64.
-func (op operation) apply(dst []byte, a, b value) ([]byte, *resp.Error) {
+// apply appends the result for two numbers. As in Redis, the result of two int64 must be an int64.
+func (op operation) apply(c *command.Call, dst []byte, a, b value) ([]byte, *resp.Error) {
 	var scratch [maxNumberBytes]byte
 	x, xFits := intOf(a)
 	y, yFits := intOf(b)
@@ -31,7 +30,12 @@ func (op operation) apply(dst []byte, a, b value) ([]byte, *resp.Error) {
 	case op == raise && y < 0:
 		return nil, errOverflow
 	default:
-		if n := op.onIntegers(big.NewInt(x), big.NewInt(y)); n != nil && (n.IsInt64() || n.IsUint64()) {
+		n := op.onIntegers(big.NewInt(x), big.NewInt(y))
+		fits := n != nil && n.IsInt64()
+		if !fits && c.Fixed(command.FixJSONOverflow) {
+			return nil, errOverflow
+		}
+		if fits || (n != nil && n.IsUint64()) {
 			return appendValue(dst, tagLiteral, n.Append(nil, 10)), nil
 		}
 	}

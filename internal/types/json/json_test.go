@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -471,7 +472,7 @@ func TestMSet_ResolvesAllPathsBeforeItWrites(t *testing.T) {
 	newDatabase(t).want("-ERR new objects must be created at the root\r\n", "JSON.MSET", "k", "$", "{}", "k", "$.a", "1")
 }
 
-func TestArithmetic_LetsAnIntegerBecomeUnsignedAndThenAFloat(t *testing.T) {
+func TestArithmetic_RefusesAnIntegerOverflowExceptInEntriesOfVersion1(t *testing.T) {
 	db := newDatabase(t)
 	for _, c := range [][4]string{
 		{"9223372036854775807", "JSON.NUMINCRBY", "1", "9223372036854775808"},
@@ -484,9 +485,25 @@ func TestArithmetic_LetsAnIntegerBecomeUnsignedAndThenAFloat(t *testing.T) {
 		{"2", "JSON.NUMPOWBY", "64", "1.8446744073709552e19"},
 	} {
 		db.want(ok, "JSON.SET", "k", "$", c[0])
+		if _, err := strconv.ParseInt(c[0], 10, 64); err == nil { // a larger number counts as a float
+			db.Version = clusterversion.V2
+			db.want("-ERR numeric overflow\r\n", c[1], "k", ".", c[2])
+			db.wantDocument("k", c[0])
+		}
+		db.Version = clusterversion.V1
 		db.want(bulk(c[3]), c[1], "k", ".", c[2])
 		db.wantDocument("k", c[3])
 	}
+}
+
+func TestMerge_AcceptsTheOptionFormatFromVersion2(t *testing.T) {
+	db := newDatabase(t)
+	db.want(ok, "JSON.MERGE", "k", "$", `{"a":1}`, "FORMAT", "json")
+	db.want("-ERR syntax error\r\n", "JSON.MERGE", "k", "$", `{"a":2}`, "NX")
+	db.want("-ERR wrong number of arguments for 'json.merge' command\r\n", "JSON.MERGE", "k", "$", "3", "FORMAT")
+	db.Version = clusterversion.V1
+	db.want("-ERR syntax error\r\n", "JSON.MERGE", "k", "$", `{"a":4}`, "FORMAT", "json")
+	db.wantDocument("k", `{"a":1}`)
 }
 
 func TestFilter_MayLeaveOutTheFirstDot(t *testing.T) {

@@ -105,7 +105,17 @@ func (x *execution) setAt(steps []step, v value, only precondition) (changed boo
 }
 
 func doMerge(x *execution) {
-	if !x.pathArg(2) {
+	for args := x.args[4:]; len(args) > 0 && x.ok(); args = args[min(2, len(args)):] {
+		switch {
+		case !x.call.IsOption(args[0], "FORMAT"):
+			x.fail(command.ErrSyntax)
+		case len(args) == 1:
+			x.fail(parse.ErrArity(x.args[0]))
+		default:
+			x.checkFormat(args[1])
+		}
+	}
+	if !x.ok() || !x.pathArg(2) {
 		return
 	}
 	patch := x.parser.parse(x.args[3])

@@ -1,6 +1,7 @@
 package json
 
 import (
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -54,9 +55,10 @@ func writes() []*command.Spec {
 		},
 		{
 			Name: "json.merge", Flags: adds, Complexity: perValue,
-			Syntax:  "key path value",
-			Summary: "Applies a JSON Merge Patch (RFC 7396) to the values at a path.",
-			Do:      execute(doMerge),
+			Syntax:     "key path value [FORMAT format:(JSON | STRING)]",
+			NewOptions: map[string]clusterversion.Version{"FORMAT": clusterversion.V2},
+			Summary:    "Applies a JSON Merge Patch (RFC 7396) to the values at a path.",
+			Do:         execute(doMerge),
 		},
 		{
 			Name: "json.del", Flags: command.FlagWrite, Complexity: perValue,

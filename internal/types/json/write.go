@@ -26,7 +26,7 @@ func calculate(op operation) func(x *execution) {
 			start := len(x.parser.out)
 			x.convert(old.body())
 			x.convert(operand.body())
-			out, err := op.apply(x.parser.out, old, operand)
+			out, err := op.apply(x.call, x.parser.out, old, operand)
 			if err != nil {
 				x.fail(err)
 				return nil

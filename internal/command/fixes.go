@@ -1,0 +1,20 @@
+package command
+
+import (
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+)
+
+// Fix is a change in what an existing write does. Its value is the cluster version that introduced
+// it. Entries of earlier versions keep the old behaviour, also when they are replayed years later.
+type Fix clusterversion.Version
+
+// This is the complete list of old behaviours that logs still depend on.
+const (
+	// FixJSONOverflow makes JSON.NUMINCRBY, JSON.NUMMULTBY and JSON.NUMPOWBY fail if the result of two
+	// integers does not fit into an int64. Before, it became an unsigned integer or a float.
+	FixJSONOverflow = Fix(clusterversion.V2)
+)
+
+// Fixed reports whether the call runs with a fix. Ask only where the old and the new behaviour
+// differ, because the change log then gets whole values instead of the command: see Effects.
+func (c *Call) Fixed(fix Fix) bool { return c.uses(clusterversion.Version(fix)) }

@@ -1,0 +1,147 @@
+package command
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+func TestOps_EachOneThatRelease010LacksHasAVersion(t *testing.T) {
+	// The flags of each op in release 0.1.0, by code. Never change this table.
+	first := map[int]OpFlags{
+		1: 0x3f, 2: 0x54, 3: 0x20, 4: 0, 5: 0x1f, 6: 0x10, 7: 0, 8: 0x1f, 9: 0x20, 10: 0x04, 11: 0,
+		12: 0, 13: 0x20, 14: 0x03, 15: 0x01, 16: 0xff, 17: 0, 18: 0, 19: 0x20, 20: 0, 21: 0, 22: 0,
+	}
+	for code := 1; code < len(formats); code++ {
+		flags, known := first[code]
+		for _, newer := range newerOps {
+			if int(newer.code) != code || newer.introduced <= clusterversion.V1 {
+				continue
+			}
+			flags |= newer.flags
+			if newer.flags == 0 {
+				flags, known = formats[code].flags, true
+			}
+		}
+		if !known || flags != formats[code].flags {
+			t.Errorf("op %d has the flags %#x, but only %#x have a version (the op has one: %v): add it to newerOps",
+				code, formats[code].flags, flags, known)
+		}
+	}
+}
+
+// laterTable has a type of version 2, and commands that have changed in version 2.
+func laterTable(t *testing.T) *Table {
+	mark := func(c *Call) { // T.MARK key value [LOUD], as a release would extend it
+		value := c.Args[2]
+		for _, arg := range c.Args[3:] {
+			switch {
+			case c.IsOption(arg, "LOUD"):
+				value = bytes.ToUpper(value)
+			case !strings.EqualFold(string(arg), "quiet"):
+				c.W.Error(ErrSyntax)
+				return
+			}
+		}
+		c.PutBlob(c.Args[1], store.KindBloom, value, 0)
+		c.W.OK()
+	}
+	move := func(c *Call) { c.Move(c.Args[1], c.Args[2], 0); c.W.OK() }
+	loud := map[string]clusterversion.Version{"LOUD": clusterversion.V2}
+	typ := completeType("t.size")
+	typ.Introduced = clusterversion.V2
+	typ.Commands = append(typ.Commands, InGroup("things", []*Spec{
+		{Name: "t.mark", Flags: FlagWrite, KeyFlags: "OW", Syntax: "key value [QUIET] [LOUD]", NewOptions: loud, Do: mark},
+		{Name: "t.plain", Like: "t.mark", Syntax: "key value [LOUD]"},
+		{Name: "t.move", Flags: FlagWrite, KeyFlags: "RW", LastKey: 2, Syntax: "key key", Do: move, Introduced: clusterversion.V2},
+	})...)
+	table, err := NewTable([]*Type{typ})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return table
+}
+
+func callAt(v clusterversion.Version, line string) []byte {
+	entry := AppendCall(Begin(nil), bytes.Fields([]byte(line)))
+	SetVersion(entry, v)
+	return entry
+}
+
+func TestCheckEntry_RefusesWhatAnOlderMemberCouldNotApply(t *testing.T) {
+	table := laterTable(t)
+	gate := &clusterversion.Gate{Behind: func(clusterversion.Version) []string { return []string{"a", "b"} }}
+	const advice = " needs cluster version 2: upgrade nodes a, b"
+	for _, c := range []struct {
+		entry []byte
+		want  string
+	}{
+		{callAt(1, "t.mark loud loud QUIET"), ""},
+		{callAt(1, "t.mark k v quiet loud"), "the option LOUD of T.MARK" + advice},
+		{callAt(1, "t.plain k v nonsense"), "wrong number of arguments"},
+		{callAt(1, "t.move a b"), "T.MOVE" + advice},
+		{callAt(2, "t.move a b"), ""}, // from a node that knows of the raise already
+		{AppendStore(Begin(nil), []byte("k"), store.KindBloom, nil, 0), "the type something" + advice},
+	} {
+		err := table.CheckEntry(c.entry, gate)
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
+			t.Errorf("the entry %q gets %v, want %q", c.entry, err, c.want)
+		}
+		if err := table.CheckEntry(c.entry, nil); err != nil {
+			t.Errorf("at the newest version, the entry %q gets %v", c.entry, err)
+		}
+	}
+}
+
+func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.T) {
+	a, data := NewApplier(laterTable(t)), store.New(store.Options{})
+	defer data.Close()
+	var effects Effects
+	a.SetEffects(&effects)
+	for i, c := range []struct {
+		entry   []byte
+		reply   string
+		effects []string
+	}{
+		{callAt(1, "t.mark k v loud"), "-ERR syntax error\r\n", nil},
+		{callAt(2, "t.mark k v quiet"), "+OK\r\n", []string{"call  "}},
+		{callAt(2, "t.mark k v loud"), "+OK\r\n", []string{"store k V"}},
+		{callAt(2, "t.move k other"), "+OK\r\n", []string{"delete k ", "store other V"}},
+	} {
+		effects.Reset(0)
+		var reply string
+		if err := a.Apply(data, uint64(i+1), c.entry, SinkFunc(func(_ int, r *Result) { reply = string(r.Bytes) })); err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for ops := effects.Ops; len(ops) > 0; {
+			var e Effect
+			var err error
+			if ops, err = e.Decode(ops); err != nil {
+				t.Fatal(err)
+			}
+			got = append(got, e.Name+" "+string(e.Key)+" "+string(e.Value))
+		}
+		if reply != c.reply || !slices.Equal(got, c.effects) || effects.ExtraOps != max(len(got)-1, 0) {
+			t.Errorf("the entry %q has the reply %q and the effects %q (%d extra), want %q and %q",
+				c.entry, reply, got, effects.ExtraOps, c.reply, c.effects)
+		}
+	}
+}
+
+func TestSetVersion_SurvivesASessionAndATransaction(t *testing.T) {
+	entry := SetSession(callAt(2, "get k"), Session{Seq: 2, After: 1})
+	if s, _ := EntrySession(entry); VersionOf(entry) != 2 || s.After != 1 {
+		t.Errorf("the entry has version %d and the predecessor %d, want 2 and 1", VersionOf(entry), s.After)
+	}
+	commit := NewCommit(MaxValueBytes, clusterversion.V2)
+	commit.Execute(1, AppendClock(nil), 1)
+	parts, err := theTable.SplitCommit(commit.Entry())
+	if err != nil || VersionOf(parts.Writes()) != 2 {
+		t.Errorf("the writes of a transaction of version 2 are %q (%v)", parts.Writes(), err)
+	}
+}

@@ -1,0 +1,43 @@
+package metagroup
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+)
+
+func TestDefinitions_EachSettingThatRelease010LacksHasAVersion(t *testing.T) {
+	// The settings of release 0.1.0. Never change this list.
+	first := strings.Fields(`replicas move-rate max-moves replace-after auto-split split-bytes split-rate
+		partitions-per-node leaders keyspace-events archive archive-keep`)
+	for _, d := range Definitions() {
+		if v := newerSettings[d.Key]; slices.Contains(first, d.Key) == (v > clusterversion.V1) {
+			t.Errorf("the setting %s has version %d: list exactly the new settings in newerSettings", d.Key, v)
+		}
+	}
+}
+
+// laterOp is the op "pause", as if version 2 had added it.
+type laterOp struct{ meta.Pause }
+
+func (*laterOp) Needs() clusterversion.Version { return clusterversion.V2 }
+
+func TestPropose_RefusesANewerOpUntilTheVersionIsRaised(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, _ := start(t)
+		_, err := r.Commit(t.Context(), &laterOp{})
+		if err == nil || !strings.Contains(err.Error(), "pause needs cluster version 2") || r.View().Paused {
+			t.Errorf("at version 1, the op gets %v (paused: %v), want a refusal", err, r.View().Paused)
+		}
+		if _, err := r.Commit(t.Context(), &meta.SetSetting{Key: SettingAgreedVersion, Value: "2"}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := r.Commit(t.Context(), &laterOp{}); err != nil || !r.View().Paused {
+			t.Errorf("at version 2, the op gets %v (paused: %v), want it executed", err, r.View().Paused)
+		}
+	})
+}

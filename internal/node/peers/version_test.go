@@ -1,0 +1,45 @@
+package peers
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+)
+
+func TestKinds_EachOneThatRelease010LacksHasAVersion(t *testing.T) {
+	file, err := parser.ParseFile(token.NewFileSet(), "kinds.go", nil, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, kinds := range []struct {
+		prefix string
+		first  []int // the kinds of release 0.1.0; never change them
+		newer  *[256]clusterversion.Version
+	}{
+		{"Frame", []int{1, 2, 3, 4, 8, 9}, &newerFrames},
+		{"Call", []int{1, 2, 3, 4, 5, 6, 9, 10, 11, 12, 13, 16, 17, 20}, &newerCalls},
+	} {
+		found := 0
+		ast.Inspect(file, func(n ast.Node) bool {
+			spec, ok := n.(*ast.ValueSpec)
+			if !ok || !strings.HasPrefix(spec.Names[0].Name, kinds.prefix) {
+				return true
+			}
+			found++
+			kind, _ := strconv.Atoi(spec.Values[0].(*ast.BasicLit).Value)
+			if slices.Contains(kinds.first, kind) == (kinds.newer[kind] > clusterversion.V1) {
+				t.Errorf("%s has version %d: list exactly the new kinds in newer%ss", spec.Names[0], kinds.newer[kind], kinds.prefix)
+			}
+			return true
+		})
+		if found < len(kinds.first) {
+			t.Errorf("kinds.go has %d kinds of %s, want at least %d", found, kinds.prefix, len(kinds.first))
+		}
+	}
+}

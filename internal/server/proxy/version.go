@@ -1,0 +1,36 @@
+package proxy
+
+import (
+	"encoding/json"
+	"errors"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// followVersion lets a router refuse new commands as a node does, because an old leader could not
+// name the nodes to upgrade. It reads the cluster's status until the upgrade is complete. If the
+// router's user may not read the status, the leaders refuse the commands.
+func (c *Cluster) followVersion(cluster *client.Client) {
+	request := (&wire.AdminRequest{Op: wire.AdminStatus}).Append(nil)
+	for {
+		var status wire.ClusterStatus
+		reply, err := cluster.Admin(c.ctx, request)
+		if err == nil {
+			err = json.Unmarshal(reply, &status)
+		}
+		if err == nil && status.PeerProtocol < int(clusterversion.Newest) {
+			gate := &clusterversion.Gate{Behind: status.NodesBehind}
+			gate.Raise(clusterversion.Version(status.PeerProtocol))
+			c.version.Store(gate)
+		} else if err == nil || errors.Is(err, client.ErrPermission) {
+			c.version.Store(nil)
+			return
+		}
+		if !timeutil.Sleep(c.ctx, c.o.Poll) {
+			return
+		}
+	}
+}

@@ -1,0 +1,115 @@
+package types_test
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/command/syntax"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// specs returns the commands and subcommands.
+func specs() (all []*command.Spec) {
+	for id := range types.Table().MaxID() + 1 {
+		all = append(all, types.Table().ByID(uint16(id)))
+	}
+	return all
+}
+
+func tokensOf(args []syntax.Arg) (tokens []string) {
+	for _, a := range args {
+		if a.Token != "" {
+			tokens = append(tokens, a.Token)
+		}
+		tokens = append(tokens, tokensOf(a.Args)...)
+	}
+	return tokens
+}
+
+// describeVersion lists the types, and the commands that can enter a log with their arity and options.
+// Reads are among them, because a transaction takes them into its entry.
+func describeVersion(v clusterversion.Version) (lines []string) {
+	for kind := range store.Kinds {
+		if typ := types.Table().TypeOf(uint8(kind)); typ != nil && typ.Introduced <= v {
+			lines = append(lines, fmt.Sprintf("type %d %s", kind, typ.Name))
+		}
+	}
+	for _, s := range specs() {
+		if s.Introduced > v || (s.Kind == command.KindServer && s.Flags&command.FlagWrite == 0) {
+			continue
+		}
+		tokens := slices.DeleteFunc(tokensOf(s.Args), func(token string) bool { return s.NewOptions[token] > v })
+		slices.Sort(tokens)
+		line := fmt.Sprintf("%s %d %s", s.FullName(), s.ArityAt(v), strings.Join(slices.Compact(tokens), " "))
+		lines = append(lines, strings.TrimSpace(line))
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// The file of a released version never changes. -update only writes that of a new release.
+func TestVersions_EveryCommandAndOptionHasTheVersionThatIntroducedIt(t *testing.T) {
+	for v := clusterversion.V1; v <= clusterversion.Released; v++ {
+		path, got := fmt.Sprintf("testdata/version%d.txt", v), describeVersion(v)
+		text, err := os.ReadFile(path)
+		if os.IsNotExist(err) && *update {
+			text = []byte(strings.Join(got, "\n") + "\n")
+			err = os.WriteFile(path, text, 0o644)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		released := strings.Split(strings.TrimSpace(string(text)), "\n")
+		for _, line := range got {
+			if !slices.Contains(released, line) {
+				t.Errorf("version %d did not have %q: set Introduced or NewOptions, see CONTRIBUTING.md", v, line)
+			}
+		}
+		for _, line := range released {
+			if !slices.Contains(got, line) {
+				t.Errorf("version %d had %q, which old logs may still contain", v, line)
+			}
+		}
+	}
+}
+
+// newOptionExamples has a valid request for each entry of a Spec.NewOptions.
+var newOptionExamples = map[string]string{
+	"json.merge FORMAT": "JSON.MERGE k $ 1 FORMAT JSON",
+}
+
+func TestVersions_NewOptionIsRefusedAndIsNoOptionInOlderEntries(t *testing.T) {
+	for _, s := range specs() {
+		for token, introduced := range s.NewOptions {
+			example, ok := newOptionExamples[s.FullName()+" "+token]
+			if !ok {
+				t.Errorf("newOptionExamples lacks the option %s of %s", token, s.FullName())
+				continue
+			}
+			err := s.CheckVersion(bytes.Fields([]byte(example)), introduced-1, nil)
+			if err == nil || !strings.Contains(err.Error(), "the option "+token) {
+				t.Errorf("before version %d, %s gets %v, want a refusal of the option", introduced, example, err)
+			}
+			if s.Do == nil || s.Kind != command.KindWrite {
+				continue // Executor puts only the arguments of such a write into an entry
+			}
+			x := commandtest.New(t, types.Table(), 2)
+			x.Version = introduced - 1
+			if reply := x.Line(example); !strings.HasPrefix(reply, "-") {
+				t.Errorf("in an older entry, %s has the reply %q: use Call.IsOption", example, reply)
+			}
+			x.Version = introduced
+			if reply := x.Line(example); strings.HasPrefix(reply, "-") {
+				t.Errorf("in version %d, %s has the reply %q", introduced, example, reply)
+			}
+		}
+	}
+}

@@ -1,0 +1,235 @@
+package tools
+
+import (
+	"archive/zip"
+	"bytes"
+	"encoding/json"
+	"flag"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/command"
+	vnode "github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/testkit/testports"
+)
+
+// testdata/logs/N.zip has a data directory without a snapshot, which the real server of the release with
+// cluster version N has written, and the data that this server had. Never record a published one again.
+//
+//	go test ./test/tools -run ReleasedLog_ -record-log /path/to/vega-server
+//
+// The server gets the conformance cases of all types, valid or not, and moreWrites. After each write,
+// COPY saves the keys in another database, so the final data shows the result of every single write.
+var recordLog = flag.String("record-log", "", "path of the released vega-server whose log is to be recorded")
+
+// moreWrites are what the conformance cases lack. Add requests here that a later release treats differently.
+var moreWrites = []string{
+	"JSON.SET n $ [9223372036854775807,-9223372036854775808,4611686018427387904,2]",
+	"JSON.NUMINCRBY n $[0] 1", "JSON.NUMINCRBY n $[1] -1", "JSON.NUMMULTBY n $[2] 2", "JSON.NUMPOWBY n $[3] 64",
+	"JSON.MERGE n $ 1 FORMAT JSON",
+	`JSON.SET b $ '[{"on":true},{"on":false}]'`, "JSON.DEL b $[?(@.on<true)]", "JSON.DEL b $[-3]",
+	"JSON.SET s $ 9223372036854775807", `EVAL "return redis.call('JSON.NUMINCRBY', KEYS[1], '.', 1)" 1 s`,
+	"MSETEX 2 x 1 y 2 EX 100000", "DELIFEQ x 2", "DELIFEQ x 1", "RPUSH l a b c d e f g", "ZADD z 1 a 2 b 3 c 4 d",
+	"BLPOP l 0", "BRPOP l 0", "BLMPOP 0 1 l LEFT", "BLMOVE l l2 LEFT RIGHT 0", "BRPOPLPUSH l l2 0",
+	"BZPOPMIN z 0", "BZPOPMAX z 0", "BZMPOP 0 1 z MIN", "BF.ADD filter a",
+	"SET m v", "MOVE m 1", "SET m w", "VEGA MOVE m n2", "SWAPDB 1 2",
+	`VEGA STAGE staged 0 "\x00\x00\x01v"`,
+	"VEGA INSTALL staged " + strconv.FormatInt(command.StagedSum(0, []byte("\x00\x00\x01v")), 10) + " 0 NX",
+}
+
+// recordedLog describes what the released server has done.
+type recordedLog struct {
+	EndMs    int64
+	Commands []string // the names of the writes that it was sent
+	Keys     []recordedKey
+}
+
+type recordedKey struct {
+	Database  int
+	Key, Dump []byte
+	ExpireAt  int64
+}
+
+func TestReleasedLog_ReplayGivesTheDataThatTheReleaseHad(t *testing.T) {
+	t.Parallel()
+	for v := clusterversion.V1; v <= clusterversion.Released; v++ {
+		path := "testdata/logs/" + strconv.Itoa(int(v)) + ".zip"
+		if *recordLog != "" && v == clusterversion.Released {
+			recordReleasedLog(t, path)
+		}
+		bubble.Run(t, filepath.Base(path), func(t *testing.T) {
+			files, dir := must(zip.OpenReader(path)), t.TempDir()
+			defer files.Close()
+			must(0, os.CopyFS(dir, files))
+			var want recordedLog
+			must(0, json.Unmarshal(must(fs.ReadFile(files, "recorded.json")), &want))
+			for _, s := range loggedWrites() {
+				if s.Introduced <= v && !slices.Contains(want.Commands, s.FullName()) {
+					t.Errorf("the log lacks %s", s.FullName())
+				}
+			}
+
+			sinceStart := time.Until(time.UnixMilli(want.EndMs))
+			node := newWorld(t).start(dir+"/data", smallLog, func(c *vegadb.Config) {
+				c.Partitions = 1
+				c.Machine = &vnode.Machine{Network: bubble.Network(t), Clock: func() time.Time { return time.Now().Add(sinceStart) }}
+			})
+			got := map[string]recordedKey{}
+			for _, k := range dumpKeys(dial(t, node.Addr()), want.EndMs) {
+				got[k.name()] = k
+			}
+			for _, k := range want.Keys {
+				replayed, found := got[k.name()]
+				same := found && types.Table().Equal(must(rdb.Restore(k.Dump)), must(rdb.Restore(replayed.Dump)))
+				if !same || replayed.ExpireAt != k.ExpireAt {
+					t.Errorf("%s is %q and expires at %d, want %q and %d", k.name(), replayed.Dump, replayed.ExpireAt, k.Dump, k.ExpireAt)
+				}
+				delete(got, k.name())
+			}
+			for name := range got {
+				t.Errorf("%s exists only after the replay", name)
+			}
+		})
+	}
+}
+
+func (k *recordedKey) name() string {
+	return strconv.Itoa(k.Database) + ":" + strconv.Quote(string(k.Key))
+}
+
+// loggedWrites returns the commands that write to the log of a partition.
+func loggedWrites() (writes []*command.Spec) {
+	for id := range types.Table().MaxID() + 1 {
+		s := types.Table().ByID(uint16(id))
+		if s.Flags&command.FlagWrite != 0 && s.Kind != command.KindEngine {
+			writes = append(writes, s)
+		}
+	}
+	return writes
+}
+
+// dumpKeys returns the keys of all databases, except those that expire around the end of the recording.
+func dumpKeys(c *redis.Conn, endMs int64) (keys []recordedKey) {
+	for db := range 16 {
+		must(c.Do("SELECT", strconv.Itoa(db)))
+		for _, e := range must(c.Do("KEYS", "*")).Elements {
+			key := string(e.Bulk)
+			k := recordedKey{Database: db, Key: []byte(key), ExpireAt: must(c.Do("PEXPIRETIME", key)).N}
+			if k.ExpireAt == -1 || k.ExpireAt > endMs+5000 {
+				k.Dump = bytes.Clone(must(c.Do("DUMP", key)).Bulk)
+				keys = append(keys, k)
+			}
+		}
+	}
+	return keys
+}
+
+func recordReleasedLog(t *testing.T, path string) {
+	dir, address := t.TempDir(), "127.0.0.1:"+strconv.Itoa(testports.Take(t, 4))
+	server := exec.Command(*recordLog, "--addr", address, "--admin-addr", "", "--data-dir", dir+"/data",
+		"--partitions", "1", "--log-segment-bytes", "4194304", "--max-value-bytes", "65536", "--history", "0", "--log-level", "warn")
+	server.Stderr = os.Stderr
+	must(0, server.Start())
+	defer server.Process.Kill()
+	var r recorder
+	suite.EventuallySucceeds(t, func() (err error) {
+		if r.conn, err = (&redis.Server{Address: address, Timeout: waitLimit}).Dial(t.Context()); err == nil {
+			_, err = r.conn.Do("FLUSHALL")
+		}
+		return err
+	})
+	r.log.Commands = []string{"flushall"}
+	for _, file := range must(filepath.Glob("../../internal/types/*/testdata/conformance/*.txt")) {
+		r.send("FLUSHDB")
+		inRun := false
+		for line := range strings.Lines(string(must(os.ReadFile(file)))) {
+			line = strings.TrimSpace(line)
+			if inRun = line == "run" || (inRun && line != "----"); inRun {
+				r.send(line)
+			}
+		}
+	}
+	r.send("FLUSHDB")
+	for _, line := range moreWrites {
+		r.send(line)
+	}
+	payload := must(r.conn.Do("DUMP", "l")).Bulk
+	r.sendArgs([]byte("RESTORE"), []byte("restored"), []byte("0"), payload)
+	r.sendArgs([]byte("RESTORE-ASKING"), []byte("refused"), []byte("0"), payload)
+	for cursor := "0"; ; {
+		chunk := must(r.conn.Do("BF.SCANDUMP", "filter", cursor)).Elements
+		if cursor = strconv.FormatInt(chunk[0].N, 10); cursor == "0" {
+			break
+		}
+		r.sendArgs([]byte("BF.LOADCHUNK"), []byte("loaded"), []byte(cursor), chunk[1].Bulk)
+	}
+	r.log.EndMs = time.Now().UnixMilli()
+	r.log.Keys = dumpKeys(r.conn, r.log.EndMs)
+	must(0, server.Process.Kill()) // so that it writes no snapshot
+	_ = server.Wait()
+
+	must(0, os.WriteFile(dir+"/recorded.json", must(json.Marshal(r.log)), 0o644))
+	must(0, os.Remove(dir+"/data/OPERATOR"))
+	must(0, os.MkdirAll(filepath.Dir(path), 0o755))
+	file := must(os.Create(path))
+	files := zip.NewWriter(file)
+	must(0, files.AddFS(os.DirFS(dir)))
+	must(0, files.Close())
+	must(0, file.Close())
+}
+
+// recorder sends writes to the released server.
+type recorder struct {
+	conn   *redis.Conn
+	log    recordedLog
+	writes int
+}
+
+// send is sendArgs for an inline command.
+func (r *recorder) send(line string) {
+	parser := resp.Parser{Limits: resp.DefaultLimits()}
+	args, _, err := parser.Next([]byte(line+"\r\n"), nil)
+	if err == nil && len(args) > 0 {
+		r.sendArgs(args...)
+	}
+}
+
+// sendArgs sends a command, unless it only reads. Then it copies the command's keys.
+func (r *recorder) sendArgs(args ...[]byte) {
+	spec, err := types.Table().Resolve(args)
+	if err != nil || spec.Kind == command.KindRead {
+		return
+	}
+	if spec.Wait != nil { // in a transaction, it does not block
+		must(r.conn.Do("MULTI"))
+	}
+	r.conn.SendBytes(string(args[0]), args[1:]...)
+	_, err = r.conn.Answer()
+	if spec.Wait != nil {
+		_, _ = r.conn.Do("EXEC") // errors are welcome
+	}
+	if err == nil && !slices.Contains(r.log.Commands, spec.FullName()) {
+		r.log.Commands = append(r.log.Commands, spec.FullName())
+	}
+	r.writes++
+	keys := spec.KeysOf(args)
+	for i := range keys.Len() {
+		copyName := strconv.Itoa(r.writes) + " " + spec.FullName() + " " + string(keys.At(i))
+		must(r.conn.Do("COPY", string(keys.At(i)), copyName, "DB", "15"))
+	}
+}
