@@ -109,7 +109,7 @@ func loadError(t *testing.T, o Options) error {
 	t.Helper()
 	n, err := Open(o)
 	if err != nil {
-		t.Fatal(err)
+		return err
 	}
 	defer n.Close()
 	return n.Load(t.Context())
@@ -133,10 +133,10 @@ func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		n := open(t, modeOptions(t, disk, true))
-		p, prepared := n.set.Partitions()[1], make(chan error, 1)
-		_, last := n.set.Slots().Load().Range(1)
+		p, prepared := n.set.Partitions()[0], make(chan error, 1)
+		_, last := n.set.Slots().Load().Range(0)
 		prepare := &txn.Prepare{
-			ID: txn.ID{Epoch: 1, Counter: 1 << 20}, Participants: []int{1, 2}, LastSlot: uint16(last),
+			ID: txn.ID{Epoch: 1, Counter: 1 << 20}, Participants: []int{0, 1}, LastSlot: uint16(last),
 			AllKeys: true,
 		}
 		err := n.set.Writer.Participate(p, prepare, nil, func(_ txn.Answer, err error) { prepared <- err })
@@ -150,7 +150,7 @@ func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing
 		}
 
 		n = open(t, modeOptions(t, crashed, true)) // as the error advises
-		suite.Eventually(t, "the transaction ends", func() bool { return n.set.Partitions()[1].Locks() == nil })
+		suite.Eventually(t, "the transaction ends", func() bool { return n.set.Partitions()[0].Locks() == nil })
 		closeNode(t, n)
 		startsInBothModesWith(t, crashed, "")
 	})
