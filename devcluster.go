@@ -105,6 +105,9 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 		cfg.AdminAddr = loopbackAddr(port + 1)
 		cfg.PeerAddr = loopbackAddr(port + app.PeerPortOffset)
 	}
+	if c.cfg.Node.PeerAddr == config.PeerNone && i == 0 { // a standalone node, which no other can join
+		cfg.PeerAddr = config.PeerNone
+	}
 	if c.cfg.Node.AdminAddr == "" {
 		cfg.AdminAddr = ""
 	}

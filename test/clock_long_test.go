@@ -33,7 +33,7 @@ func TestClock_ClusterWhoseClocksJumpKeepsItsPromises(t *testing.T) {
 func TestClock_WritesAreNormalOnceAWrongClockIsCorrected(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
-		c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Faulty: true})
+		c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Standalone: nodes == 1, Faulty: true})
 		cl := c.Client(t)
 		write := func(when string) {
 			for i := range 20 {

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"bytes"
 	"cmp"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -15,8 +16,7 @@ import (
 // Every command passes it or CheckIn, whether it arrives alone, in a transaction or in a script.
 // maxValue is the setting max-value-bytes.
 func (r *Request) Check(spec *command.Spec, args [][]byte, maxValue int64) error {
-	// The ops inside a VEGA REPLAY are not checked one by one, so only an administrator may send it.
-	if spec.Kind == command.KindEngine && isReplay(spec) && !r.Rights().MayAdmin() {
+	if spec.Kind == command.KindEngine && writesToStandby(spec, args) && !r.Rights().MayAdmin() {
 		return r.User.Deny(spec.FullName(), auth.Administer)
 	}
 	if r.User != nil && !r.User.AllowsOnFastPath(spec, args) {
@@ -47,6 +47,13 @@ func (c *Caller) CheckIn(db int, spec *command.Spec, args [][]byte, maxValue int
 		}
 	}
 	return spec.Validate(args, maxValue)
+}
+
+// writesToStandby reports whether a command is one with which a follower writes to a standby. Only an administrator
+// may send these. For example, the ops inside a VEGA REPLAY are not checked one by one.
+func writesToStandby(spec *command.Spec, args [][]byte) bool {
+	restoresFunctions := len(args) == 4 && spec.Name == "restore" && spec.FullName() == "function|restore"
+	return isReplay(spec) || (restoresFunctions && bytes.EqualFold(args[3], []byte("replay")))
 }
 
 // Rights returns the caller's user, or one with all rights if the caller needs no checks.

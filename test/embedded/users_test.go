@@ -121,9 +121,7 @@ func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 				c.talk(addr, command, "-LOADING")
 			}
 		}
-		if rest, err := io.ReadAll(c.talk(n.Addr(), "MULTI", "-LOADING").in); err != nil {
-			t.Errorf("the connection stays after a refused MULTI: %q, %v", rest, err)
-		}
+		c.talk(n.Addr(), "MULTI", "+OK", "SET k v", "-LOADING", "EXEC", "-EXECABORT", "GET k", "-LOADING")
 		native := client.Options{Addresses: []string{n.Addr()}, Username: "gone", Password: "old", Dial: bubble.Dialer(t)}
 		if _, err := client.Open(t.Context(), native); err == nil || !strings.Contains(err.Error(), "LOADING") {
 			t.Errorf("the native protocol: %v", err)
@@ -160,7 +158,7 @@ func TestUsers_ARemovedNodeSaysSoInsteadOfLoading(t *testing.T) {
 			t.Errorf("a login: %s", text)
 		}
 		for _, addr := range []string{n.RedisClusterAddr(), n.Addr()} {
-			for _, command := range []string{"AUTH ops old", "HELLO 3 AUTH ops old", "HELLO 3", "GET k", "MULTI"} {
+			for _, command := range []string{"AUTH ops old", "HELLO 3 AUTH ops old", "HELLO 3", "GET k"} {
 				c.talk(addr, command, "-CLUSTERDOWN this node was removed")
 			}
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/testkit/suite"
 	"github.com/prakashpandey/vegadb/testkit/traffic"
 	"github.com/prakashpandey/vegadb/vegadbtest"
@@ -401,7 +402,7 @@ func TestRestore_NamesTheLastMomentThatAllPartitionsHave(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		bubble.Run(t, fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			w := newWorld(t)
-			w.connect(vegadbtest.StartCluster(t, nodes, w.useStore).Addrs()...)
+			w.connect(vegadbtest.StartCluster(t, nodes, w.useStore, inprocess.StandaloneIfAlone(nodes)).Addrs()...)
 			w.set("archive", place)
 			w.write("1")
 			w.awaitUploads()

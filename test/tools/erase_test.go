@@ -15,6 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -48,7 +49,7 @@ func rewriteAOF(t *testing.T, node *vegadb.Node) {
 
 // startWithHistory starts nodes whose log segments are small enough to be searched.
 func startWithHistory(t *testing.T, nodes int, history time.Duration) (*vegadb.DevCluster, *client.Client) {
-	cluster := vegadbtest.StartCluster(t, nodes, func(c *vegadb.Config) {
+	cluster := vegadbtest.StartCluster(t, nodes, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) {
 		c.Partitions, c.History = 2, history
 		c.LogSegmentBytes, c.MaxValueBytes = 1<<20, 64<<10
 	})

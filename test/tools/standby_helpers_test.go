@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
@@ -25,7 +26,7 @@ const waitLimit = 2 * time.Minute
 // start starts a cluster, which may have one node.
 func start(t *testing.T, nodes, partitions int, options ...func(*vegadb.Config)) (*vegadb.DevCluster, *client.Client) {
 	t.Helper()
-	c := vegadbtest.StartCluster(t, nodes, append(options, func(c *vegadb.Config) { c.Partitions = partitions })...)
+	c := vegadbtest.StartCluster(t, nodes, append(options, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) { c.Partitions = partitions })...)
 	return c, connect(t, c.Addrs()...)
 }
 

@@ -128,16 +128,14 @@ func TestReplay_IsForAdministratorsOfAStandby(t *testing.T) {
 			refuses(put[:5], "cannot replay")
 			refuses("\x0b\x00\x02\x04EVAL\x01x", "cannot replay")
 			refuses("\x0b\x00\x01\x04PING", "cannot replay")
-			if nodes == 1 {
-				for _, line := range []string{"ACL SETUSER w on >password ~* +@all -acl", "AUTH w password"} {
-					if _, err := conn.Do(strings.Fields(line)...); err != nil {
-						t.Fatal(err)
-					}
+			for _, line := range []string{"ACL SETUSER w on >password ~* +@all -acl", "AUTH w password"} {
+				if _, err := conn.Do(strings.Fields(line)...); err != nil {
+					t.Fatal(err)
 				}
-				refuses(put, "NOPERM")
-				if _, err := conn.Do("FUNCTION", "RESTORE", "", "REPLAY"); !strings.Contains(fmt.Sprint(err), "NOPERM") {
-					t.Errorf("FUNCTION RESTORE REPLAY: %v", err)
-				}
+			}
+			refuses(put, "NOPERM")
+			if _, err := conn.Do("FUNCTION", "RESTORE", "", "REPLAY"); !strings.Contains(fmt.Sprint(err), "NOPERM") {
+				t.Errorf("FUNCTION RESTORE REPLAY: %v", err)
 			}
 			if n := run(t, db, words("EXISTS", "k")); n != int64(0) {
 				t.Errorf("%d nodes: the key was written", nodes)

@@ -67,6 +67,7 @@ type Cluster struct {
 // Start is Open for a test. The cluster ends with the test.
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
+	o.Standalone = o.Standalone || o.Nodes == 0 // as a server with default settings is
 	if o.Network == Namespaces {
 		need(t, "network namespaces", canUseNamespaces())
 	}

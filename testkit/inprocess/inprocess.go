@@ -28,6 +28,16 @@ func OneServer(t testing.TB, nodes int, options ...func(*vegadb.Config)) (addres
 	return cluster.Nodes()[nodes-1].Addr()
 }
 
+// StandaloneIfAlone is an option of vegadbtest.StartCluster. It takes the peer address from the only node, so that a
+// test of one node and of three covers both modes.
+func StandaloneIfAlone(nodes int) func(*vegadb.Config) {
+	return func(c *vegadb.Config) {
+		if nodes == 1 {
+			c.PeerAddr = config.PeerNone
+		}
+	}
+}
+
 // StartRouter starts a router in front of the nodes at these addresses, and waits until it has reached them.
 func StartRouter(t testing.TB, nodes []string, options ...func(*config.Router)) *app.Router {
 	t.Helper()

@@ -140,12 +140,10 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 	if len(args) > 3 {
 		policy = strings.ToLower(string(args[3]))
 	}
-	if policy == "replay" { // the same as FLUSH, but allowed on a standby
+	if policy == "replay" { // the same as FLUSH, but allowed on a standby; see request.Request.Check
 		policy, f.replays = "flush", true
 	}
 	switch {
-	case f.replays && !f.User.MayAdmin():
-		return f.User.Deny("function|restore replay", auth.Administer)
 	case len(args) > 4:
 		return functionArguments(args)
 	case policy != "append" && policy != "flush" && policy != "replace":
