@@ -172,7 +172,11 @@ func TestRestore_UsesNoBaseWithAPartOfALostTransaction(t *testing.T) {
 	for name, nodes := range map[string]int{"a single node": 1, "a cluster": 2, "a node joins": 1} {
 		bubble.Run(t, name, func(t *testing.T) {
 			w := newWorld(t)
-			cluster := vegadbtest.StartCluster(t, nodes, w.useStore)
+			mode := inprocess.StandaloneIfAlone(nodes)
+			if name == "a node joins" {
+				mode = func(*vegadb.Config) {}
+			}
+			cluster := vegadbtest.StartCluster(t, nodes, w.useStore, mode)
 			w.connect(cluster.Addrs()...)
 			w.set("archive", place)
 			w.awaitUploads()

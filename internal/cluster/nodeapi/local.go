@@ -29,7 +29,7 @@ func (l *Local) Exists() bool { return l.State != nil }
 // Ready is false while a node loads its data.
 func (l *Local) Ready() bool { return l.State == nil || l.State.Ready() }
 
-// Clustered reports whether there is a node, and it has or once had peers.
+// Clustered reports whether there is a node, and it runs Raft groups because it has a peer address.
 func (l *Local) Clustered() bool { return l.State != nil && l.State.Clustered() }
 
 // Topology is State.Topology. It is empty without a node.

@@ -13,7 +13,7 @@ type Cluster struct {
 	MetaTerm    uint64    `json:"meta_term" metric:"cluster_meta_term" help:"Term of the meta group."`
 	MetaContact time.Time `json:"meta_contact" metric:"cluster_meta_contact_timestamp_seconds" help:"Time of the last message from the leader of the meta group; 0: none since the start."`
 
-	Clustered bool   `json:"-"` // the cluster has, or once had, other members
+	Clustered bool   `json:"-"` // the node has a peer address
 	Detached  string `json:"-"` // why clients should not be sent here; "": they may
 
 	Members    []Member   `json:"members"`
