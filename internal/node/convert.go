@@ -14,11 +14,12 @@ import (
 // The mode of a node depends on its options, and the directory may have been written in the other mode. Then
 // recovery converts it before the node is ready, by appending a few records for each partition:
 //
-//	to Raft         an entry without effect, and the first hard state
-//	to standalone   a hard state that commits the whole log, RecordStandalone, and an entry without effect
+//	to Raft         the entry that starts the timeline of this process, and the first hard state
+//	to standalone   a hard state that commits the whole log, RecordStandalone, and that same entry
 //
 // The entry keeps the other records from being truncated until a snapshot has the new mode. It also puts a new
-// replica with an empty log behind the leader, so that peers get the standalone entries only as a snapshot.
+// replica with an empty log behind the leader, so that peers get the standalone entries only as a snapshot. It must
+// start the timeline, because the directory may be an old copy, and a lost write may have had its index.
 //
 // The records of a partition are appended together. After a crash, the next start converts the other partitions.
 // See docs/decisions/0099.
@@ -86,7 +87,7 @@ func (r *recovery) conversionOf(g *recoveringGroup, toRaft bool) (records []*wal
 	}
 	entry := new(wal.Record)
 	logTime := cmp.Or(machine.Timestamp(), r.set.Now()) // a standby must not advance its log time
-	machine.Prepare(entry, logTime, command.AppendClock(command.Begin(nil)))
+	machine.Prepare(entry, logTime, command.AppendTimeline(command.Begin(nil), uint32(r.timeline)))
 	records = append(records, entry)
 	if toRaft {
 		first := raftgroup.HardState{Replica: raftgroup.FirstReplica, Term: entry.Term, Commit: entry.Index}

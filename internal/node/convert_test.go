@@ -73,6 +73,23 @@ func TestConvert_LosesNothingInEitherDirectionWhateverCrashes(t *testing.T) {
 	})
 }
 
+// A feed knows a position by its index and timeline. So no entry of a process may be on an earlier timeline.
+func TestConvert_EntryIsOnTheTimelineOfItsProcess(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		disk, last := vfs.NewMem(), uint64(0)
+		for start := range 3 {
+			n := open(t, modeOptions(t, disk, start == 1))
+			mustPut(t, n, "key", "value")
+			p := n.set.Partition([]byte("key"))
+			if got := p.Lineage().At(last + 1); start > 0 && got != n.timeline {
+				t.Errorf("start %d: entry %d is on timeline %v, want %v", start, last+1, got, n.timeline)
+			}
+			last = p.State().Index
+			closeNode(t, n)
+		}
+	})
+}
+
 func TestConvert_PeersGetSideloadedValuesOfTheStandaloneNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)

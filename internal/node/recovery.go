@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
@@ -23,6 +24,7 @@ import (
 // the records of the log. Node.load calls its steps in order. It exists only during a start.
 type recovery struct {
 	opts       *Options
+	timeline   changelog.Timeline // of this process
 	dir        *datadir.Dir
 	set        *partition.Set
 	partitions []*partition.Partition // all of set
@@ -43,7 +45,8 @@ type recovery struct {
 
 func (n *Node) newRecovery() *recovery {
 	return &recovery{
-		opts: &n.opts, dir: n.dir, set: n.set, partitions: n.set.Partitions(), meta: n.meta, files: n.files,
+		opts: &n.opts, timeline: n.timeline, dir: n.dir,
+		set: n.set, partitions: n.set.Partitions(), meta: n.meta, files: n.files,
 		sideloaded: n.sideloaded, progress: &n.progress, lost: n.lost, remover: n.remover, splitter: n.splitter,
 	}
 }
