@@ -56,10 +56,18 @@ func (n *Node) load(ctx context.Context) (err error) {
 	if err := n.recoverLog(ctx, r); err != nil {
 		return err
 	}
+	var newest int64
 	for _, p := range n.set.Partitions() {
 		if timestamp := p.Group().State().Timestamp; timestamp != 0 { // most partitions do not exist
 			n.now.Reached(timestamp)
+			newest = max(newest, timestamp)
 		}
+	}
+	if newest != 0 {
+		n.now.Resume(newest)
+	}
+	if recorder := n.changeLog.Recorder(); recorder != nil { // it deletes by age, so it needs Resume
+		n.spawn(recorder.Run)
 	}
 	if err := r.addSplits(); err != nil {
 		return err
@@ -121,11 +129,7 @@ func (n *Node) recoverLog(ctx context.Context, r *recovery) (err error) {
 	if err := n.sideloaded.Clean(); err != nil {
 		return err
 	}
-	err = n.changeLog.EndRecovery(n.log, r.isRaft)
-	if err == nil && recorder != nil {
-		n.spawn(recorder.Run)
-	}
-	return err
+	return n.changeLog.EndRecovery(n.log, r.isRaft)
 }
 
 // ImportedLibraries returns the sources of the function libraries in the file of Options.Import.

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
@@ -156,6 +157,9 @@ func (n *Node) PartitionSet() *partition.Set { return n.set }
 
 // Now returns the node's time in unix ms: see partition.Set.Now.
 func (n *Node) Now() int64 { return n.now.Now() }
+
+// Ago returns the time before which files may be deleted as older than age: see monoclock.Clock.Ago.
+func (n *Node) Ago(age time.Duration) int64 { return n.set.Ago(age) }
 
 // Ready reports whether Load has ended and Close was not called.
 func (n *Node) Ready() bool { return n.set.Ready() }

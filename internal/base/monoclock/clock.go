@@ -22,6 +22,8 @@
 package monoclock
 
 import (
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -36,7 +38,19 @@ type Clock struct {
 	Start   time.Time
 	c       atomic.Int64
 	offset  atomic.Int64 // wall clock minus monotonic clock at the last call of Jumped; 0: never called
+
+	mu       sync.Mutex
+	settings []setting // guarded by mu; see observe
 }
+
+// setting is a position of the wall clock against the monotonic one. Each jump starts another setting.
+type setting struct {
+	offset   int64 // wall clock minus monotonic clock
+	lastSeen int64 // on the monotonic clock
+}
+
+// maxSettings limits the jumps ahead that a Clock remembers.
+const maxSettings = 64
 
 // Now returns the time in unix ms.
 func (l *Clock) Now() int64 {
@@ -56,11 +70,48 @@ func (l *Clock) Reached(timestamp int64) {
 // tolerance. A machine that was suspended also has its wall clock set.
 func (l *Clock) Jumped() int64 {
 	wall, mono := l.read()
+	l.observe(wall, mono)
 	before := l.offset.Swap(wall - mono)
 	if by := wall - mono - before; before != 0 && (by > Tolerance || by < -Tolerance) {
 		return by
 	}
 	return 0
+}
+
+// Ago returns a time, in unix ms, that is at least age ago by the wall clock and by the monotonic clock. Use it to
+// delete by age. If the wall clock was set in either direction, nobody knows which reading is right. So Ago uses the
+// one that deletes less, until age has passed. It only notices settings during which it or Jumped was called.
+func (l *Clock) Ago(age time.Duration) int64 {
+	wall, mono := l.read()
+	l.observe(wall, mono)
+	then := mono - age.Milliseconds()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i := slices.IndexFunc(l.settings, func(s setting) bool { return s.lastSeen >= then })
+	if i < 0 { // another goroutine has observed an earlier moment
+		i = len(l.settings) - 1
+	}
+	return then + l.settings[i].offset
+}
+
+// Resume tells Ago the last timestamp of the process before. The node cannot tell a long downtime from a clock
+// that is wrong at the start, so the time since then counts as a jump.
+func (l *Clock) Resume(timestamp int64) {
+	_, mono := l.read()
+	l.observe(timestamp, mono)
+}
+
+// observe records a reading of both clocks. The offsets of the settings ascend with their times, because a lower
+// offset replaces all higher ones before it. So the first setting since a moment has the lowest offset since then.
+func (l *Clock) observe(wall, mono int64) {
+	now := setting{offset: wall - mono, lastSeen: mono}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.settings = slices.DeleteFunc(l.settings, func(s setting) bool { return s.offset >= now.offset-Tolerance })
+	if len(l.settings) == maxSettings {
+		l.settings = slices.Delete(l.settings, 0, 1)
+	}
+	l.settings = append(l.settings, now)
 }
 
 func (l *Clock) read() (wall, mono int64) {

@@ -49,3 +49,34 @@ func TestClock_ThatIsSetIsNoticedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestAgo_IgnoresAJumpUntilTheAgeHasPassed(t *testing.T) {
+	const start = 1_800_000_000_000
+	var running, wrongBy time.Duration
+	c := &Clock{
+		Wall:    func() time.Time { return time.UnixMilli(start).Add(running + wrongBy) },
+		Elapsed: func() time.Duration { return running },
+	}
+	c.Resume(start - 3*time.Hour.Milliseconds())
+	for _, step := range []struct {
+		name            string
+		passes, wrongBy time.Duration
+		want            time.Duration // Ago(time.Hour), from the right time
+	}{
+		{"after three hours of downtime", time.Second, 0, -4 * time.Hour},
+		{"an hour later", time.Hour, 0, -time.Hour},
+		{"two hours ahead", time.Second, 2 * time.Hour, -time.Hour},
+		{"corrected", 15 * time.Second, 0, -time.Hour},
+		{"two hours behind", time.Second, -2 * time.Hour, -3 * time.Hour},
+		{"corrected again", 15 * time.Second, 0, -3 * time.Hour},
+		{"an hour after that", time.Hour, 0, -time.Hour},
+		{"set ahead for good", time.Second, 5 * time.Hour, -time.Hour},
+		{"the new time has lasted", time.Hour, 5 * time.Hour, 4 * time.Hour},
+	} {
+		running += step.passes
+		wrongBy = step.wrongBy
+		if got := time.Duration(c.Ago(time.Hour)-start)*time.Millisecond - running; got != step.want {
+			t.Errorf("%s: Ago(1h) is %v from the right time, want %v", step.name, got, step.want)
+		}
+	}
+}

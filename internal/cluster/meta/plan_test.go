@@ -135,8 +135,8 @@ func TestPlan_DeadNodeIsReplacedAfterTheGraceAndNotBefore(t *testing.T) {
 	if _, after := s.leadsAndHolds(); after[id] != 0 || s.created != before[id] {
 		t.Fatalf("%d replicas of the dead node are still wanted there, %d were made", after[id], s.created)
 	}
-	if v := votersOf(s.Meta.Target); onNode(v, id) || len(v) != 3 {
-		t.Fatalf("voters of the meta group: %v", v)
+	if v := votersOf(s.Meta.Target); len(v) != 5 {
+		t.Fatalf("the meta group has the voters %v, want five, because no node can take the fifth vote", v)
 	}
 	// It comes back and gets its share again.
 	s.up[id] = true
@@ -263,20 +263,17 @@ func TestPlan_ReplicasThatNobodyCanReplaceAreKept(t *testing.T) {
 		t.Fatalf("it is the preferred leader of %d partitions", leads[id])
 	}
 
-	// Two dead of five: three voters can lose one, five with two dead cannot.
+	if voters := votersOf(s.Meta.Actual); len(voters) != 3 {
+		t.Fatalf("with one dead node of three, the meta group has the voters %v, want all three", voters)
+	}
+
+	// Five voters with two dead ones recover from the loss of any two others when these return. Three would not.
 	s = grow(t, seeded(1), 5, 6, 5)
 	s.up[nodeID(1)], s.up[nodeID(2)] = false, false
 	s.run(200)
-	for _, pl := range s.Placements {
-		if len(pl.Actual) != 3 || !s.live(pl.Actual) {
-			t.Fatalf("%v", pl.Actual)
-		}
-	}
-	s.up[nodeID(1)], s.up[nodeID(2)] = true, true
-	s.converged()
-	for _, pl := range s.Placements {
-		if len(pl.Actual) != 5 {
-			t.Fatalf("%v", pl.Actual)
+	for group, g := range s.groups {
+		if voters := votersOf(g.config); len(voters) != 5 {
+			t.Fatalf("with two dead nodes of five, group %d has the voters %v, want all five", group, voters)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (p *planner) planMetaGroup() {
 	if p.s.Paused && (len(demote) == 0 || !p.gone(demote[0].Node)) {
 		return
 	}
-	if len(demote) > 0 && promote < 0 && !p.dead(demote[0].Node) && len(now) <= want {
+	if len(demote) > 0 && promote < 0 && !p.mayShrink(now, demote[0], want) {
 		return // the node keeps its vote until another node can take it
 	}
 	if len(demote) > 0 && (promote < 0 || len(now) >= len(desired) || p.dead(demote[0].Node)) {
@@ -76,26 +76,26 @@ func (p *planner) setVoters(voters []Replica) {
 
 // desiredMetaVoters returns the nodes that should be voters: different zones first, then present
 // voters. A node can become a voter only if it is up and its learner has caught up. want is the
-// final number of voters.
+// final number of voters. It counts dead members too, so that their death does not shrink the group.
 func (p *planner) desiredMetaVoters(now []Replica) (desired []ring.NodeID, want int) {
 	var eligible []ring.Member
-	nodes, inZone := 0, map[string]int{}
+	inZone := map[string]int{}
 	for i := range p.s.Members {
 		m := &p.s.Members[i]
-		if !p.wanted(m.ID) {
+		if m.State != Active {
 			continue
 		}
-		nodes++
 		inZone[m.Zone]++
-		if onNode(now, m.ID) || p.alive(m.ID) && p.caughtUp(m.ID) {
+		canVote := onNode(now, m.ID) || (p.alive(m.ID) && p.caughtUp(m.ID))
+		if canVote && !p.dead(m.ID) {
 			eligible = append(eligible, ring.Member{ID: m.ID, Zone: m.Zone})
 		}
 	}
-	count := fewVoters
-	if nodes >= manyVoters && !onlyFewSurviveAZone(inZone) {
-		count = manyVoters
+	want = fewVoters
+	if p.s.ActiveMembers() >= manyVoters && !onlyFewSurviveAZone(inZone) {
+		want = manyVoters
 	}
-	return ring.Place(eligible, 1, count, [][]ring.NodeID{nodesOf(now)})[0], min(count, nodes)
+	return ring.Place(eligible, 1, want, [][]ring.NodeID{nodesOf(now)})[0], want
 }
 
 // onlyFewSurviveAZone reports whether manyVoters would have their majority in one zone, while fewVoters

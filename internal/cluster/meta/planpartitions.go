@@ -169,7 +169,7 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	case add && drop && why == rebalancing && !p.allAlive(from):
 		add, drop = false, false // this can wait until all nodes are back
 	case drop && !add:
-		drop = p.mayShrink(from, drops[0])
+		drop = p.mayShrink(from, drops[0], p.s.Replicas)
 	}
 	target = slices.Clone(from)
 	if drop {
@@ -221,26 +221,13 @@ func (p *planner) allAlive(list []Replica) bool {
 	return !slices.ContainsFunc(list, func(r Replica) bool { return !p.alive(r.Node) })
 }
 
-// mayShrink reports whether r can be removed without a replacement.
+// mayShrink reports whether a group that wants so many voters can give up r without a replacement. It is the rule
+// for all groups: only if an operator has removed r's node for good, or the group has more voters than it wants.
 //
-// A dead replica without a possible replacement is worth keeping, because its node may come back and then
-// needs only the latest changes. It is removed if the others can then survive one more failure: if the
-// number of voters is even, or if two are dead. A drained node keeps its replica while the node that should
-// take it is down.
-func (p *planner) mayShrink(from []Replica, r Replica) bool {
-	switch {
-	case len(from) == 1:
-		return false
-	case p.gone(r.Node), len(from) > min(p.s.Replicas, p.s.ActiveMembers()):
-		return true
-	case p.dead(r.Node):
-		dead := 0
-		for _, r := range from {
-			if p.dead(r.Node) {
-				dead++
-			}
-		}
-		return len(from)%2 == 0 || dead >= 2
-	}
-	return false
+// A dead voter that no node can replace stays, because its node may return. Three voters of which one is dead can
+// still recover from the loss of another; two voters cannot. A drained node keeps its replica while the node that
+// should take it is down.
+func (p *planner) mayShrink(voters []Replica, r Replica, want int) bool {
+	tooMany := len(voters) > min(want, p.s.ActiveMembers())
+	return len(voters) > 1 && (p.gone(r.Node) || tooMany)
 }

@@ -321,6 +321,34 @@ func TestController_ClusterComesToRestAfterAnything(t *testing.T) {
 	}
 }
 
+// Nodes fail, stay away for longer than replace-after, and return. No operator acts.
+func TestController_NeverTakesAVoteWithoutGivingItToAnotherNode(t *testing.T) {
+	for seed := range *seeds {
+		t, draw := labelled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed))
+		s := grow(t, draw, 2+draw(6), 1+draw(6), 1+draw(5))
+		var before []int
+		for _, g := range s.groups {
+			before = append(before, len(votersOf(g.config)))
+		}
+		s.check = func() {
+			for group, g := range s.groups {
+				if voters := votersOf(g.config); len(voters) < before[group] {
+					t.Fatalf("group %d had %d voters, and now has only %v", group, before[group], voters)
+				}
+			}
+		}
+		for range 30 {
+			s.up[s.Members[draw(len(s.Members))].ID] = draw(5) < 3
+			s.nowMs += int64(draw(2)) * s.graceMs
+			s.run(draw(30))
+		}
+		for id := range s.up {
+			s.up[id] = true
+		}
+		s.converged()
+	}
+}
+
 // labelled says which seed failed.
 type labelled struct {
 	*testing.T

@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
@@ -153,6 +154,9 @@ func (s *Set) TakeModeChange() bool { return s.modeChanged.Swap(false) }
 // timestamp, and expiry times are compared with it. It never goes back, and is never before a timestamp in the
 // log.
 func (s *Set) Now() int64 { return s.c.Clock.Now() }
+
+// Ago is monoclock.Clock.Ago of the node's clock.
+func (s *Set) Ago(age time.Duration) int64 { return s.c.Clock.Ago(age) }
 
 // OfGroup returns the partition whose GroupID is group.
 func (s *Set) OfGroup(group uint32) *Partition { return s.all[group-1] }

@@ -36,6 +36,7 @@ type Options struct {
 	Created     int64                    // when the data directory was, unix ms
 
 	Now     func() int64                    // unix ms
+	Ago     func(age time.Duration) int64   // the time before which files are older than age: see monoclock.Clock.Ago
 	SyncLog func(ctx context.Context) error // makes the log durable
 	Logger  *slog.Logger
 

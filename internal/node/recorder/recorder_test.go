@@ -38,7 +38,8 @@ func newRig(t *testing.T, fs *vfs.Mem, change func(*Options)) *rig {
 	o := Options{
 		FS: fs, Dir: "/data/history", Keep: time.Hour, DiskPercent: 10, Logger: slog.New(slog.DiscardHandler),
 		SnapshotDir: snapshotDir, Describe: describe, Reserved: func() int64 { return 0 },
-		Now: func() int64 { return g.now }, SyncLog: func(context.Context) error { return nil },
+		Now: func() int64 { return g.now }, Ago: func(age time.Duration) int64 { return g.now - age.Milliseconds() },
+		SyncLog: func(context.Context) error { return nil },
 	}
 	if change != nil {
 		change(&o)
@@ -236,6 +237,20 @@ func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
 	if g.expect(); g.Stats().DiskBytes != 0 {
 		t.Errorf("%d bytes are left: %+v", g.fs.Used(), g.Stats())
 	}
+}
+
+func TestTrim_DeletesNothingThatIsOldOnlyByAClockThatHasJumped(t *testing.T) {
+	g := newRig(t, vfs.NewMem(), nil)
+	for range 3 {
+		g.put(1, make([]byte, 40<<10))
+		g.snapshot()
+	}
+	right := g.now
+	g.o.Ago = func(age time.Duration) int64 { return right - age.Milliseconds() }
+	g.now += 2 * time.Hour.Milliseconds()
+	g.trim()
+	g.now = right
+	g.expect(Range{0, 3})
 }
 
 func TestRewind_LetsNewWritesTakeTheIndexesOfACutLog(t *testing.T) {

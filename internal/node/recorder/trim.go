@@ -95,7 +95,8 @@ func (r *Recorder) trim() {
 // trimTo is trim with a limit in bytes instead of Capacity. r.trimming is held.
 func (r *Recorder) trimTo(most int64) {
 	defer r.measure()
-	expired, lastMinute := r.cutoff(r.o.Keep)-marginMs, r.cutoff(recent)-marginMs
+	expired := min(r.cutoff(r.o.Keep), r.o.Ago(r.o.Keep)) - marginMs // a jump of the clock must delete nothing
+	lastMinute := min(r.cutoff(recent), r.o.Ago(recent)) - marginMs
 	for _, old := range r.inDeletionOrder() {
 		limit := most
 		switch {

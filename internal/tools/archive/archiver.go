@@ -19,6 +19,7 @@ import (
 // Node is the node whose change log is uploaded. Package node describes the methods.
 type Node interface {
 	Now() int64
+	Ago(age time.Duration) int64
 	Holder() uint32
 	Process() changelog.Process
 	PartitionCount() int

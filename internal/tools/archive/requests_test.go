@@ -27,6 +27,7 @@ type idleNode struct {
 var firstLineage = changelog.Lineage{{Timeline: changelog.FirstTimeline}}
 
 func (*idleNode) Now() int64                        { return time.Now().UnixMilli() }
+func (n *idleNode) Ago(age time.Duration) int64     { return n.Now() - age.Milliseconds() }
 func (*idleNode) Holder() uint32                    { return 1 }
 func (*idleNode) VersionOffset() wire.VersionOffset { return 0 }
 func (*idleNode) Process() changelog.Process {

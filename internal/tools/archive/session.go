@@ -296,7 +296,7 @@ func (s *session) startRetention() {
 			return false, nil
 		}
 		if err == nil && all.others == nil { // after a fork, this cluster may be the copy
-			err = s.trim(s.ctx, all, reports, s.node.Now()-keep.Milliseconds())
+			err = s.trim(s.ctx, all, reports, s.node.Ago(keep))
 		}
 		if err != nil {
 			return false, fmt.Errorf("delete old objects: %w", err)

@@ -78,6 +78,7 @@ func (l *Log) Open() error {
 		Removed: func(number int) bool { return number >= len(all) || all[number].Mode() == partition.ModeAbsent },
 		Created: o.Dir.Manifest.Created.UnixMilli(),
 		Now:     o.Partitions.Now,
+		Ago:     o.Partitions.Ago,
 		SyncLog: func(ctx context.Context) error { return l.wal.Sync(ctx) },
 		Logger:  o.Logger,
 	})
