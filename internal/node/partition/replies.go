@@ -18,7 +18,8 @@ func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, is
 	// On a single node, a refused entry does not reach the log, so it does not advance the log's time. By that time,
 	// an expired session may look valid, and a new one may seem to start in the future.
 	if (isNew || r.Status == wire.SessionExpired) && p.IsStandalone() {
-		r, isNew = p.group.OutcomeAt(id, w.set.Now())
+		next := w.set.c.Standby.Timestamp(p.group.LogTime(), w.set.Now()) // the time that the entry would get
+		r, isNew = p.group.OutcomeAt(id, next)
 	}
 	r.Bytes = bytes.Clone(r.Bytes)
 	return r, isNew
