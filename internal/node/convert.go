@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -86,8 +85,11 @@ func (r *recovery) conversionOf(g *recoveringGroup, toRaft bool) (records []*wal
 		records = append(records, &committed, &wal.Record{Group: g.Group(), Type: raftgroup.RecordStandalone})
 	}
 	entry := new(wal.Record)
-	logTime := cmp.Or(machine.Timestamp(), r.set.Now()) // a standby must not advance its log time
-	machine.Prepare(entry, logTime, command.AppendTimeline(command.Begin(nil), uint32(r.timeline)))
+	if r.dir.Created { // no other process has written here, and the log needs a time
+		machine.Prepare(entry, r.set.Now(), command.AppendClock(command.Begin(nil)))
+	} else {
+		machine.Prepare(entry, machine.Timestamp(), command.AppendTimeline(command.Begin(nil), uint32(r.timeline)))
+	}
 	records = append(records, entry)
 	if toRaft {
 		first := raftgroup.HardState{Replica: raftgroup.FirstReplica, Term: entry.Term, Commit: entry.Index}

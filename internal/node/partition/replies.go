@@ -15,11 +15,9 @@ func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, is
 	p.mu.Lock() // once for both lookups: each script of a session comes here
 	defer p.mu.Unlock()
 	r, isNew = p.group.OutcomeAt(id, 0)
-	// On a single node, a refused entry does not reach the log, so it does not advance the log's time. By that time,
-	// an expired session may look valid, and a new one may seem to start in the future.
-	if (isNew || r.Status == wire.SessionExpired) && p.IsStandalone() {
-		next := w.set.c.Standby.Timestamp(p.group.LogTime(), w.set.Now()) // the time that the entry would get
-		r, isNew = p.group.OutcomeAt(id, next)
+	// By the time of the last entry, an expired session may look valid, and a new one may seem to start in the future.
+	if r.Status == wire.SessionExpired {
+		r, isNew = p.group.OutcomeAt(id, p.nextTimestamp(w.set.Now()))
 	}
 	r.Bytes = bytes.Clone(r.Bytes)
 	return r, isNew
@@ -41,7 +39,11 @@ func (w *Writer) CanStoreReply(p *Partition, id command.Session, bytes int) bool
 func (p *Partition) OutcomeAt(id command.Session, now int64) (r command.Result, isNew bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r, isNew = p.group.OutcomeAt(id, now)
+	r, isNew = p.group.OutcomeAt(id, p.nextTimestamp(now))
 	r.Bytes = bytes.Clone(r.Bytes)
 	return r, isNew
 }
+
+// nextTimestamp returns the time by which an entry that is written now is judged. On a standby, that is earlier than
+// now. p.mu is held.
+func (p *Partition) nextTimestamp(now int64) int64 { return p.set.c.Standby.Timestamp(p.group.LogTime(), now) }

@@ -186,7 +186,7 @@ func unlockTables(parts []Part) {
 
 // prepare sets the timestamp of the entry, and p.rec to its record. p.mu is held.
 func (p *Partition) prepare(now int64, entry []byte) {
-	p.group.Prepare(&p.rec, p.set.c.Standby.Timestamp(p.group.LogTime(), now), entry)
+	p.group.Prepare(&p.rec, p.nextTimestamp(now), entry)
 	p.clients.SetBudget(entry)
 	if invariants.Enabled {
 		// Check the entry now, because every later start must be able to apply it.
