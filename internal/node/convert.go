@@ -100,7 +100,7 @@ func (r *recovery) conversionOf(g *recoveringGroup, toRaft bool) (records []*wal
 
 // ErrPendingTransaction refuses a standalone start, because only the coordinator of Raft groups can end a transaction.
 var ErrPendingTransaction = errors.New("the node stopped during a transaction across partitions: " +
-	"start it with its --peer-addr once more, and stop it when it is ready")
+	"start it with its --peer-addr once more, and let it run for a few seconds")
 
 // errHadPeers refuses a standalone start, because other nodes may still run and rely on this one.
 var errHadPeers = errors.New("the data directory belongs to a cluster of several nodes: " +

@@ -167,7 +167,10 @@ func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing
 		}
 
 		n = open(t, modeOptions(t, crashed, true)) // as the error advises
-		suite.Eventually(t, "the transaction ends", func() bool { return n.set.Partitions()[0].Locks() == nil })
+		p = n.set.Partitions()[0]
+		suite.Eventually(t, "the transaction ends", func() bool {
+			return n.set.Reader.AwaitRead(t.Context(), p) == nil && p.Locks() == nil
+		})
 		closeNode(t, n)
 		startsInBothModesWith(t, crashed, "")
 	})
