@@ -164,6 +164,13 @@ func (n *startingNode) sendEveryCommand(port string, addr net.Addr) {
 
 // sendLongInput sends what a client without a user could not send to a node that is ready.
 func (n *startingNode) sendLongInput(conn *redis.Conn) {
+	conn.SendRaw([]byte("MSET" + strings.Repeat(` k "line\n"`, 20) + "\r\n"))
+	if err := conn.Flush(); err != nil {
+		n.t.Fatal(err)
+	}
+	if v, err := conn.ReadValue(); !strings.Contains(flatten(v), "LOADING ") {
+		n.t.Errorf("a long inline command gets %q and the error %v, want LOADING", flatten(v), err)
+	}
 	commands := [][]string{
 		append([]string{"HSET", "h"}, strings.Fields(strings.Repeat("field value ", 500))...),
 		{"SET", "k", strings.Repeat("v", 3<<20)},

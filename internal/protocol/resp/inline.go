@@ -32,10 +32,12 @@ func (p *Parser) nextInline(buf []byte, args [][]byte) ([][]byte, int, error) {
 	switch {
 	case !ok:
 		return args[:before], 0, protocolError("unbalanced quotes in request")
-	case len(args)-before > p.Limits.MaxArgs:
-		return args[:before], 0, protocolError("invalid multibulk length")
 	case looksLikeHTTP(args[before:]):
 		return args[:before], 0, ErrHTTP
+	case len(args)-before > p.Limits.MaxArgs && p.Limits.Unauthenticated:
+		return args[:before], n, errUnauthenticatedArgs
+	case len(args)-before > p.Limits.MaxArgs:
+		return args[:before], 0, protocolError("invalid multibulk length")
 	}
 	return args, n, nil
 }

@@ -37,7 +37,7 @@ var (
 )
 
 // NeedsLogin reports whether an error of Next refuses a command only because the client has not logged in. A Skipper
-// can then pass over the command.
+// can then pass over the command. With such an error, Next returns the size of an inline command, or else 0.
 func NeedsLogin(err error) bool {
 	return err == errUnauthenticatedArgs || err == errUnauthenticatedBulk
 }

@@ -10,6 +10,9 @@ type Skipper struct {
 	bytes   int64 // of the current argument and its CR LF
 }
 
+// NewSkipper returns a Skipper for a command for which Next has returned n and an error of NeedsLogin.
+func NewSkipper(n int) *Skipper { return &Skipper{started: n > 0, bytes: int64(n)} }
+
 // Skip returns how many bytes at the start of buf belong to the command, and whether they complete it. The next
 // call gets the bytes after them. An error is an *Error, which the caller sends before it closes the connection.
 func (s *Skipper) Skip(buf []byte) (n int, done bool, err error) {
