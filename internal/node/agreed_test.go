@@ -1,6 +1,7 @@
 package node
 
 import (
+	"math/rand"
 	"slices"
 	"strings"
 	"sync"
@@ -121,6 +122,43 @@ func TestAgreedVersion_OnlyMemberRunsAtTheNewVersionAsSoonAsItIsReady(t *testing
 		const want = "start this node with a newer release"
 		if _, err := Open(older); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("an older node that wants to join gets %v, want %q", err, want)
+		}
+	})
+}
+
+// After a crash, the entry that has admitted an older node may be in the log, but not applied yet.
+func TestAgreedVersion_StaysIfAnOlderNodeHasJoinedJustBeforeACrash(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		c := &crasher{mem: disk, rng: rand.New(rand.NewSource(int64(suite.Seed(t)))), every: 1}
+		o := peerOptions(t, vfs.Inject(disk, c.hook), wal.Always)
+		o.Cluster.NewestVersion = clusterversion.Oldest
+		n := open(t, o)
+		c.mu.Lock()
+		c.enabled = true
+		c.mu.Unlock()
+		older := peerOptions(t, vfs.NewMem(), wal.Always, n.network.PeerAddr())
+		older.Cluster.NewestVersion = clusterversion.Oldest
+		joiner, err := Open(older)
+		if err != nil {
+			t.Fatal(err)
+		}
+		joiner.network.Advertise("client:1", "", "")
+		if err := joiner.Load(t.Context()); err != nil {
+			t.Error(err)
+		}
+		closeNode(t, joiner)
+		closeNode(t, n)
+
+		for i, crash := range c.crashes {
+			n := open(t, peerOptions(t, crash.disk, wal.Always))
+			time.Sleep(3 * time.Second) // for the controller
+			view := n.meta.View()
+			if v := metagroup.AgreedVersion(view); len(view.Members) > 1 && v != clusterversion.Oldest {
+				t.Errorf("after crash %d, the cluster runs at version %d, which locks a member out", i, v)
+			}
+			closeNode(t, n)
 		}
 	})
 }

@@ -106,7 +106,7 @@ func (c *Controller) Run(ctx context.Context) {
 			askedAt = view.Epoch
 			c.Usage.Wake()
 		}
-		if op := c.Member.RaiseVersion(view); op != nil {
+		if op := c.Member.RaiseVersion(); op != nil {
 			plan.Commands = append(plan.Commands, op)
 		}
 		c.executePlan(ctx, plan)

@@ -2,6 +2,7 @@ package members
 
 import (
 	"context"
+	"errors"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 )
@@ -10,7 +11,11 @@ import (
 //
 // Some of the nodes that found a cluster together may run an older release. They could not join
 // after a raise, so the version stays for a while if the cluster has fewer members than --join lists.
-func (m *Member) RaiseVersion(view *meta.State) meta.Op {
+func (m *Member) RaiseVersion() meta.Op {
+	if !m.Meta.Current() {
+		return nil // the log may admit an older member that the view does not have yet
+	}
+	view := m.Meta.View()
 	justStarted := m.Peers.NowMs()-m.startedMs < joinTimeout.Milliseconds()
 	if justStarted && len(view.Members) < len(m.Seeds) {
 		return nil
@@ -23,8 +28,7 @@ func (m *Member) RaiseVersion(view *meta.State) meta.Op {
 // the controller raises the version later.
 func (m *Member) RaiseVersionIfAlone(ctx context.Context) error {
 	view := m.Meta.View()
-	op := m.RaiseVersion(view)
-	if op == nil || len(view.Members) > 1 {
+	if len(view.Members) > 1 || m.Network.RaiseVersion(view) == nil {
 		return nil
 	}
 	if err := m.checkAppended(); err != nil { // the proposal would only time out
@@ -32,6 +36,13 @@ func (m *Member) RaiseVersionIfAlone(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
+	if !m.Meta.Sync(ctx, helloTimeout) {
+		return errors.New("the meta group has not elected its leader in time")
+	}
+	op := m.RaiseVersion()
+	if op == nil {
+		return nil
+	}
 	_, err := m.Meta.Propose(ctx, op)
 	return err
 }
