@@ -1,17 +1,22 @@
 package node
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -205,7 +210,6 @@ func TestVerify_RunsAfterAnUpgradeAndNeverBeforeVersion2(t *testing.T) {
 		}
 		c.settled(3)
 		c.put("key", "value")
-		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "verify-interval", Value: "1s"})
 		upgrade := func(i int) {
 			c.stop(i)
 			c.opts[i].Cluster.NewestVersion = clusterversion.V2
@@ -218,6 +222,7 @@ func TestVerify_RunsAfterAnUpgradeAndNeverBeforeVersion2(t *testing.T) {
 		last := c.nodes[0].meta.NameOf(c.ids[2])
 		for _, r := range []wire.AdminRequest{
 			{Op: wire.AdminVerify},
+			{Op: wire.AdminSettings, Key: "verify-interval", Value: "1s"},
 			{Op: wire.AdminReplace, Partition: new(0), Node: c.ids[1].String(), Force: true},
 		} {
 			if _, err := c.nodes[0].Admin(t.Context(), r.Append(nil)); err == nil || !strings.Contains(err.Error(), last) {
@@ -228,7 +233,6 @@ func TestVerify_RunsAfterAnUpgradeAndNeverBeforeVersion2(t *testing.T) {
 			t.Fatalf("round %d has started at version 1", round)
 		}
 
-		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "verify-interval", Value: "off"})
 		upgrade(2)
 		c.wantAllEqual(c.awaitRound(1))
 	})
@@ -266,6 +270,30 @@ func TestVerify_ScheduleSurvivesRestartsAndIsQuietInBetween(t *testing.T) {
 		time.Sleep(time.Minute)
 		if after := indexes(); after != before {
 			t.Errorf("the logs of an idle cluster have grown by %d entries", after-before)
+		}
+	})
+}
+
+// A change of the leader may drop a marker. The node that has proposed it then waits in vain.
+func TestVerify_LostMarkerIsProposedAgain(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		synctest.Wait()
+		var lost atomic.Bool
+		for _, n := range c.nodes {
+			n.network.HandleCall(peers.CallHash, func(ctx context.Context, body []byte) ([]byte, error) {
+				if bytes.Contains(body, []byte(`"index":0`)) && lost.CompareAndSwap(false, true) {
+					time.Sleep(4 * time.Second)
+					return []byte(`{"skipped":"the marker was lost"}`), nil
+				}
+				return n.hasher.Handle(ctx, body)
+			})
+		}
+		c.wantAllEqual(c.verify())
+		if !lost.Load() {
+			t.Error("no marker was lost, so the test proves nothing")
 		}
 	})
 }

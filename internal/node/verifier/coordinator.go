@@ -111,9 +111,10 @@ func (c *Coordinator) compare(ctx context.Context, view *meta.State, number int)
 	return c.propose(ctx, record)
 }
 
-// appendMarker asks the leader of a partition for a marker. It allows some time for an election.
+// appendMarker asks the leader of a partition for a marker. It allows some time for an election,
+// also after a call that has waited in vain because a change of the leader has dropped its marker.
 func (c *Coordinator) appendMarker(ctx context.Context, number int) hashReply {
-	for deadline := time.Now().Add(maxWait); ; {
+	for deadline := time.Now().Add(peers.CallTimeout + maxWait); ; {
 		reply := skipped(partition.ErrNoLeader)
 		if leader, _ := c.Leaders.Get(partition.GroupID(number)); !leader.IsZero() {
 			reply = c.ask(ctx, leader, hashRequest{Partition: number})

@@ -131,7 +131,7 @@ func (h *Hasher) appendMarker(ctx context.Context, p *partition.Partition) hashR
 			return hashReply{Index: j.index}
 		}
 	}
-	return skipped(errors.New("a majority has not answered in time"))
+	return skipped(errors.New("its log entry was not committed in time"))
 }
 
 // awaitHash waits for the marker at an index and for its hash, until ctx ends.
