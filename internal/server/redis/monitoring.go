@@ -100,6 +100,7 @@ func handleWaitAOF(s *frontEnd, cmd call) {
 	replicas, ok2 := resp.ParseInt(cmd.args[2])
 	timeout, err := parseTimeout(cmd.args[3])
 	policy := s.shared.Local.DurabilityName()
+	topology, _ := s.shared.Local.Topology()
 	switch {
 	case !ok1 || !ok2:
 		s.out.Error(request.ErrNotInteger)
@@ -117,7 +118,7 @@ func handleWaitAOF(s *frontEnd, cmd call) {
 		s.out.List(0, 0)
 	case policy == "always":
 		s.out.List(1, s.service.acknowledgedReplicas())
-	case local == 0 || s.shared.HasProxy():
+	case local == 0 || len(topology.Nodes) > 1:
 		s.out.List(0, 0) // nobody knows when the others have synced
 	default:
 		waitForDisk(s, cmd.spec, timeout)
@@ -127,8 +128,12 @@ func handleWaitAOF(s *frontEnd, cmd call) {
 // waitForDisk replies when all that the connection's output depends on is on the disk, or after the
 // timeout; 0: none.
 func waitForDisk(s *frontEnd, spec *command.Spec, timeout time.Duration) {
+	log, pos := s.shared.Local.Log, s.conn.Gate.Until
+	if s.shared.HasProxy() { // a Raft group does not tell a connection the positions of its writes
+		pos = log.AppendedPos()
+	}
 	durable := make(chan struct{})
-	s.shared.Local.Log.NotifyDurable(s.conn.Gate.Until, func() { close(durable) })
+	log.NotifyDurable(pos, func() { close(durable) })
 	s.async(spec, func(ctx context.Context, w *resp.Writer) {
 		if timeout > 0 {
 			var cancel context.CancelFunc

@@ -1,0 +1,44 @@
+package app_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/app"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+)
+
+func TestWaitAOF_WriteOfALoneRaftNodeSurvivesAPowerCut(t *testing.T) {
+	start := func(disk *vfs.Mem) *redis.Conn {
+		cfg := app.Config{Server: config.Default()}
+		cfg.DataDir, cfg.LogSegmentBytes, cfg.Fsync = "data", 1<<20, config.FsyncNever
+		cfg.Addr, cfg.AdminAddr, cfg.RedisClusterAddr = "127.0.0.1:0", "", "127.0.0.1:0"
+		cfg.PeerAddr = "127.0.0.1:0"
+		cfg.Machine = &node.Machine{FS: disk, Network: network.OS()}
+		n, err := app.Start(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { n.Close(context.Background()) })
+		conn, err := (&redis.Server{Address: n.Addr(), Timeout: time.Minute}).Dial(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		return conn
+	}
+	disk := vfs.NewMem()
+	conn := start(disk)
+	exchange(conn, []string{"SET", "k", "precious"})
+	if v, err := conn.Do("WAITAOF", "1", "0", "0"); err != nil || v.Elements[0].N != 1 {
+		t.Fatalf("WAITAOF returns %v and the error %v, want 1 for the local disk", v, err)
+	}
+	if v, err := start(disk.CrashClone(nil)).Do("GET", "k"); err != nil || string(v.Bulk) != "precious" {
+		t.Errorf("after a power cut, GET returns %v and the error %v, want the value", v, err)
+	}
+}
