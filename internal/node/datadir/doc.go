@@ -65,7 +65,7 @@
 //
 //	d, err := datadir.Open(fs, "vega-data", datadir.Want{Partitions: 64, …}) // creates or opens, and locks
 //	err = d.MarkInUse()        // after opening the log
-//	err = d.MarkHadPeers()    // before another node relies on this one
+//	err = d.MarkHadPeers()     // before another node relies on this one
 //	err = d.SetLowWatermarks(marks)   // before truncating the log
 //	err = d.Close()
 package datadir
