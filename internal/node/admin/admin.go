@@ -104,7 +104,7 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 	case wire.AdminVerify:
 		return a.verify(ctx)
 	case wire.AdminReplace:
-		if err := a.checkVerifiable(ctx); err != nil {
+		if err := a.checkVerifiable(); err != nil {
 			return nil, err
 		}
 		return a.change(ctx, &meta.ReplaceReplica{Partition: *r.Partition, Node: node, Force: r.Force}, "")
@@ -158,7 +158,7 @@ func (a *Executor) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 
 // verify starts a round of comparisons. The status has the results later.
 func (a *Executor) verify(ctx context.Context) ([]byte, error) {
-	if err := a.checkVerifiable(ctx); err != nil {
+	if err := a.checkVerifiable(); err != nil {
 		return nil, err
 	}
 	if _, err := a.Meta.Commit(ctx, verifier.NewRound(a.Meta.View(), a.Now())); err != nil {
@@ -168,20 +168,14 @@ func (a *Executor) verify(ctx context.Context) ([]byte, error) {
 }
 
 // checkVerifiable returns an error unless the cluster can compare and replace replicas.
-func (a *Executor) checkVerifiable(ctx context.Context) error {
-	view := a.Meta.View()
-	if len(view.Members) < 2 {
+func (a *Executor) checkVerifiable() error {
+	if len(a.Meta.View().Members) < 2 {
 		return wire.NewError(wire.Unsupported, "this is the only node, so the data has no other replicas")
 	}
-	if metagroup.AgreedVersion(view) >= clusterversion.V2 {
-		return nil
+	if err := a.Meta.Version.Check("comparing and replacing replicas", clusterversion.V2); err != nil {
+		return wire.NewError(wire.Unsupported, err.Error())
 	}
-	for _, n := range a.Status(ctx).Nodes {
-		if n.NewerProtocol == 0 && n.State != wire.NodeRemoved {
-			return wire.Errorf(wire.Unsupported, "this needs cluster version 2: upgrade or start node %s", n.Name)
-		}
-	}
-	return wire.NewError(wire.Busy, "the cluster is about to change to version 2: try again")
+	return nil
 }
 
 // token returns the secret that a node needs to join.
