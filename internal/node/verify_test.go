@@ -274,7 +274,7 @@ func TestVerify_ScheduleSurvivesRestartsAndIsQuietInBetween(t *testing.T) {
 	})
 }
 
-// A change of the leader may drop a marker. The node that has proposed it then waits in vain.
+// A change of the leader may drop a marker. The node that has proposed it then times out.
 func TestVerify_LostMarkerIsProposedAgain(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -209,7 +209,7 @@ func peerSettings(c *Server) []*Setting {
 			Detail: "`auto` listens on loopback if `cluster-secret-file`, `peer-tls-cert`, `join` or " +
 				"`advertise-peer-addr` is set. It takes the port of `addr` plus 2, or else any free port. " +
 				"Peers need the secret, certificates or `allow-no-auth`. A node with `in-memory` has no " +
-				"peers.",
+				"peers. A node with a peer address runs Raft even while it is alone, which costs more CPU.",
 			value: stringValue{&c.PeerAddr, "host:port"},
 		},
 		{

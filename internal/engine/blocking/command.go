@@ -120,9 +120,6 @@ func (w *blockedCommand) stopTimer() {
 // Attempted implements request.Waiter.
 func (w *blockedCommand) Attempted() { w.waiters.queues.WakeNext(&w.queued) }
 
-// Args implements request.Waiter.
-func (w *blockedCommand) Args() [][]byte { return w.cmd.Args }
-
 // Waits implements request.Waiter.
 func (w *blockedCommand) Waits() bool { return w.observes }
 

@@ -112,7 +112,7 @@ func (c *Coordinator) compare(ctx context.Context, view *meta.State, number int)
 }
 
 // appendMarker asks the leader of a partition for a marker. It allows some time for an election,
-// also after a call that has waited in vain because a change of the leader has dropped its marker.
+// also after a call that has timed out because a change of the leader has dropped its marker.
 func (c *Coordinator) appendMarker(ctx context.Context, number int) hashReply {
 	for deadline := time.Now().Add(peers.CallTimeout + maxWait); ; {
 		reply := skipped(partition.ErrNoLeader)

@@ -228,9 +228,6 @@ func (w *waiter) Attempted() {
 	}
 }
 
-// Args implements request.Waiter.
-func (w *waiter) Args() [][]byte { return w.cmd.Args }
-
 // Waits implements request.Waiter.
 func (w *waiter) Waits() bool { return w.tried || w.local != nil && w.local.Waits() }
 

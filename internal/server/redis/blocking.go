@@ -19,7 +19,6 @@ type blocked struct {
 	spec    *command.Spec
 	args    [][]byte
 	pending *session.PendingReply // takes the reply
-	backend request.Backend
 	waiter  request.Waiter
 
 	deadline time.Time   // zero: none
@@ -77,16 +76,10 @@ func (s *frontEnd) block(spec *command.Spec, args [][]byte) bool {
 	s.enqueue(b.pending, spec)
 	s.stopUntil(b.pending, nil)
 	s.blocked.Store(b)
-	b.join()
+	b.waiter = s.conn.Backend.Await(&s.conn.Request, func() { b.signal(eventWoken) })
 	b.try()
 	s.conn.Drain()
 	return true
-}
-
-// join asks the session's backend for a place among the waiters. The command was just admitted.
-func (b *blocked) join() {
-	b.backend = b.s.conn.Backend
-	b.waiter = b.backend.Await(&b.s.conn.Request, func() { b.signal(eventWoken) })
 }
 
 // signal passes an event to the session's goroutine. It is safe for concurrent use.
@@ -148,11 +141,6 @@ func (b *blocked) handleEvents() {
 		b.end(false)
 	case !b.admit(b.args): // the user's rights or the partition's leader may have changed
 	default:
-		if b.backend != b.s.conn.Backend { // the node has joined a cluster
-			b.s.conn.Request.Commands[0].Args = b.waiter.Args()
-			b.waiter.Leave(false)
-			b.join()
-		}
 		b.try()
 	}
 }
