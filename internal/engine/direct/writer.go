@@ -32,13 +32,13 @@ func NewWriter(
 
 // Write executes a request. It works like request.Backend.Execute. It defers the reply only if the client has asked
 // to wait for the disk. Otherwise out.Position says how far the log must be safe before the reply is sent.
-func (s *Writer) Write(r *request.Request, at *dataset.Route, out *request.Reply) (pending bool) {
-	awaitsSync := s.data.AwaitsSync(&r.Options)
-	w := &s.immediate
+func (writer *Writer) Write(r *request.Request, at *dataset.Route, out *request.Reply) (pending bool) {
+	awaitsSync := writer.data.AwaitsSync(&r.Options)
+	w := &writer.immediate
 	if awaitsSync || len(r.Commands)+len(r.Ops) > 1 || r.Form == request.MultiOp {
 		w = writes.Get().(*write)
 	}
-	w.begin(&s.sender, r, at, out)
+	w.begin(&writer.sender, r, at, out)
 	if err := w.encode(r); err != nil || len(w.parts) == 0 {
 		w.end(out, err)
 		return false
@@ -49,11 +49,11 @@ func (s *Writer) Write(r *request.Request, at *dataset.Route, out *request.Reply
 	// A failed check needs no log entry, so the node checks first. It cannot do that for a request with an
 	// idempotency key: the first attempt may have changed the watched keys, and only the partition can tell.
 	checksFirst := len(r.Checks) > 0 && !r.Repeatable
-	position, err := s.data.Commit(&dataset.Submission{Now: r.Now, Parts: w.parts, ChecksFirst: checksFirst})
+	position, err := writer.data.Commit(&dataset.Submission{Now: r.Now, Parts: w.parts, ChecksFirst: checksFirst})
 	if err == nil {
 		w.noteAttempt(r)
 		if awaitsSync {
-			s.data.Set.Log.NotifyDurable(position, w.out.Done)
+			writer.data.Set.Log.NotifyDurable(position, w.out.Done)
 			return true
 		}
 		out.Position = position
@@ -63,4 +63,4 @@ func (s *Writer) Write(r *request.Request, at *dataset.Route, out *request.Reply
 }
 
 // Trim frees the buffers of an idle client.
-func (s *Writer) Trim() { s.immediate = write{} }
+func (writer *Writer) Trim() { writer.immediate = write{} }
