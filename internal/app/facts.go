@@ -46,6 +46,7 @@ func (n *Node) Facts() stats.Facts {
 	f.State = n.State()
 	f.Node.Version, f.Node.Addr = version.Build(), srv.Addr
 	f.Node.Name = n.name
+	f.Node.UsersFileRefused = n.users.Known() && n.users.Problem() != ""
 	f.Archive = n.archiveFacts()
 	f.Server, f.Commands = srv.Server, srv.Commands
 	f.Server.CertificateExpiry = n.certificateExpiry()

@@ -215,11 +215,16 @@ func TestAuth_RouterHasTheUsersOfTheClusterOrDoesNotServe(t *testing.T) {
 func TestAuth_FailedLoginsAreLimited(t *testing.T) {
 	r, _ := guardedRouter(t, usersFile(t), func(s *config.Router) { s.Front.AuthFailuresPerMinute = 2 })
 	c := r.dial()
-	c.ask("AUTH a", "-WRONGPASS invalid username-password pair or user is disabled.")
+	for range 5 { // one token in all
+		r.dial().ask("AUTH a", "-WRONGPASS invalid username-password pair or user is disabled.")
+	}
 	c.ask("AUTH b", "-WRONGPASS invalid username-password pair or user is disabled.")
 	c.send("AUTH secret")
 	if got := c.reply(); !strings.Contains(got, "too many failed logins") {
 		t.Errorf("%q", got)
+	}
+	if n := r.Server().Stats().AuthLockouts; n != 1 {
+		t.Errorf("%d refusals by the limit are counted, want 1", n)
 	}
 }
 

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
@@ -23,8 +25,9 @@ import (
 //	none    B    A       the node has joined. Its first file is no edit
 //
 // Suppose that all nodes get the file B, one of them applies it, and a client changes the users back to A.
-// No other node may then apply B again. So a node reads its file after each change of the users, and a node
-// that has missed a change applies no edit.
+// No other node may then apply B again. Such a node cannot tell when its file was edited: systemd shows it a
+// copy from its start, and the file may also arrive late. So it records which users have changed in the
+// cluster since its own file last changed, and applies no edit to one of them. See docs/decisions/0108.
 
 // record is what a node remembers about users from one start to the next. It is not replicated: if a
 // machine is set back, its old users file must return together with its old record.
@@ -35,8 +38,24 @@ type record struct {
 	unprotected bool    // of these users: see User.Guest
 }
 
-// recordHead is the first line of a record. An ACL file follows.
-const recordHead = "revision %d unprotected %t requirepass %s\n"
+// recordHead is the first line of a record. An ACL file follows, which starts with the comment recordChanged.
+// Release 0.1.0 does not write that comment.
+const (
+	recordHead    = "revision %d unprotected %t requirepass %s\n"
+	recordChanged = "# changed %x\n"
+)
+
+// filterOf returns a Bloom filter of user names. Its size is fixed, although any number of users may come and
+// go. After a false positive, an edit needs a person's decision.
+func filterOf(names []string) (filter uint64) {
+	for _, name := range names {
+		filter |= 1 << (crc32.ChecksumIEEE([]byte(name)) % 64)
+	}
+	return filter
+}
+
+// anyUser is the filter that matches all names.
+const anyUser = math.MaxUint64
 
 func (m *Manager) loadRecord() error {
 	text, err := m.store.LoadUsersRecord()
@@ -52,6 +71,11 @@ func (m *Manager) loadRecord() error {
 	}
 	m.saved = text
 	_, users, _ := strings.Cut(text, "\n")
+	var changed uint64
+	if _, err := fmt.Sscanf(users, recordChanged, &changed); err != nil {
+		m.recordIncomplete = r.revision > 1
+	}
+	m.changedUsers.Store(changed)
 	m.record.configured, err = m.parseStored(users)
 	return err
 }
@@ -60,7 +84,7 @@ func (m *Manager) loadRecord() error {
 // the next start sees an edit that is applied already, or a conflict. The caller holds changing.
 func (m *Manager) saveRecord(ctx context.Context) {
 	stored, revision, err := m.latest()
-	if err != nil || m.store == nil || m.missedChanges { // the next start must notice them, too
+	if err != nil || m.store == nil || m.recordIncomplete { // the next start must notice that, too
 		return
 	}
 	if revision < m.record.revision {
@@ -69,7 +93,7 @@ func (m *Manager) saveRecord(ctx context.Context) {
 	}
 	m.record.revision = revision
 	text := fmt.Sprintf(recordHead, revision, stored.unprotected(), m.record.requirePass) +
-		m.record.configured.String()
+		fmt.Sprintf(recordChanged, m.changedUsers.Load()) + m.record.configured.String()
 	if text == m.saved {
 		return
 	}
@@ -158,13 +182,16 @@ func (m *Manager) applyFile(ctx context.Context) error {
 
 // accept records that the cluster lacks no edit of the configured users. The caller holds changing.
 func (m *Manager) accept(file, configured userSet) {
+	if len(m.record.configured.differing(configured)) > 0 {
+		m.changedUsers.Store(0)
+	}
 	m.file = file
 	m.record.configured = configured
 	if m.required.edited && m.required.password != "" && file.usesRequirePass() {
 		m.record.requirePass = configured.defaultPasswords()[0].text()
 		m.required.edited = false
 	}
-	m.missedChanges = false
+	m.recordIncomplete = false
 	m.problem.Store(nil)
 }
 
@@ -178,32 +205,36 @@ func (m *Manager) compare(
 		return stored, false, nil
 	case unset:
 		return before, false, nil // a forgotten setting must not delete the users
-	case len(before) == 0 && !m.missedChanges:
+	case len(before) == 0 && !m.recordIncomplete:
 		configured, err = m.complete(file, required, stored, stored)
 		// This is no edit. But an operator who has configured passwords must learn that none apply.
 		return configured, stored.open() && !configured.open(), err
 	}
 	configured, err = m.complete(file, required, before, stored)
-	lacking := stored.differing(configured)
-	pending = slices.ContainsFunc(before.differing(configured), func(edited string) bool {
-		_, found := slices.BinarySearch(lacking, edited)
+	return configured, overlap(before.differing(configured), stored.differing(configured)), err
+}
+
+// overlap reports whether two sorted lists have a name in common.
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(name string) bool {
+		_, found := slices.BinarySearch(b, name)
 		return found
 	})
-	return configured, pending, err
 }
 
 // checkEdit returns an error if only a person may replace the stored users by the configured ones.
 func (m *Manager) checkEdit(stored, configured userSet) error {
 	var why string
-	switch before := m.record.configured; {
-	case len(before) == 0 && m.missedChanges:
+	before, affected := m.record.configured, stored.differing(configured)
+	switch {
+	case len(before) == 0 && m.recordIncomplete:
 		why = "the file USERS in the data directory is damaged"
 	case len(before) == 0:
 		why = "a node that joins never applies its own users, and the cluster needs no password"
-	case len(before.differing(stored)) > 0:
+	case overlap(before.differing(stored), affected):
 		why = fmt.Sprintf("the cluster's users have changed since its last version (%s)", before.changesTo(stored))
-	case m.missedChanges:
-		why = "the cluster's users have changed while this node was down"
+	case m.recordIncomplete, m.changedUsers.Load()&filterOf(affected) != 0:
+		why = "the cluster may have applied this edit before, and then changed the users again"
 	case configured.open() && !stored.open():
 		why = "clients would need no password"
 	case m.checkAdministrator(stored, configured) != nil:
@@ -214,7 +245,9 @@ func (m *Manager) checkEdit(stored, configured userSet) error {
 	if m.started.UsersFile == "" {
 		return fmt.Errorf("requirepass is not applied, because %s. CONFIG SET requirepass applies it", why)
 	}
-	return fmt.Errorf("the users file %s is not applied, because %s. ACL LOAD at this node would %s",
+	// The text does not advise ACL LOAD, which would bring back a deleted user or a replaced password.
+	return fmt.Errorf("the users file %s is not applied, because %s. It would %s. "+
+		"Correct the file (ACL LIST shows the current users), or make that change with an ACL command",
 		m.started.UsersFile, why, stored.changesTo(configured))
 }
 
@@ -256,6 +289,7 @@ func (m *Manager) adoptFile(ctx context.Context, file, stored userSet) error {
 		return err
 	}
 	m.accept(file, configured)
+	m.changedUsers.Store(0)
 	m.saveRecord(ctx)
 	return nil
 }

@@ -29,9 +29,10 @@
 //
 //   - Only hashes of passwords are stored or returned. Errors do not quote text of a file that could be a
 //     password.
-//   - Every failed login needs the same number of PBKDF2 iterations: the most that a user needs. It does
-//     not matter whether the user exists. So its time tells an attacker nothing. Hashes are compared in
-//     constant time.
+//   - Every new wrong guess needs the same number of PBKDF2 iterations: the most that a user needs. A
+//     repeated one needs none. It does not matter whether the user exists. So its time tells an attacker
+//     nothing. Hashes are compared in constant time.
+//   - An address that is locked out gets the same refusal for right, wrong and repeated passwords.
 //   - Password checks use at most half of the CPUs, so that many logins cannot slow down the existing
 //     connections too much.
 //   - No request is checked against a users file, requirepass, or stored users from before the start.
@@ -42,8 +43,8 @@
 //
 // Checking a password takes tens to hundreds of milliseconds. Logins and changes block for that
 // time, so do not call them from an event loop. Successful logins are cached until the users change, so a
-// client can reconnect within a microsecond. The cache holds only a MAC of the password. Its key exists
-// only in this process.
+// client can reconnect within a microsecond. So are wrong logins, for the address that has sent them. The
+// caches hold only a MAC of name and password. Its key exists only in this process.
 //
-// There are no password policies, and no logins by certificates. See docs/decisions/0065 and 0079.
+// There are no password policies, and no logins by certificates. See docs/decisions/0065, 0079 and 0108.
 package auth

@@ -31,26 +31,40 @@ func (e *LimitedError) Error() string {
 type Limiter struct {
 	perMinute float64
 	clock     func() time.Time
+	refused   RefusedFunc
 
 	mu      sync.Mutex
 	buckets map[netip.Addr]bucket // guarded by mu
 }
 
+// RefusedFunc is told of each attempt that a Limiter refuses. report is set for at most one refusal a minute of
+// each address, so that a lockout cannot flood the log. The function must not use the Limiter.
+type RefusedFunc func(addr netip.Addr, report bool)
+
 type bucket struct {
-	tokens float64
-	at     time.Time // time of the last update of tokens
+	tokens   float64
+	at       time.Time // time of the last update of tokens
+	reported time.Time // see RefusedFunc
 }
 
 // NewLimiter returns a Limiter for perMinute failures. If perMinute is 0, it returns nil: no limit.
-func NewLimiter(perMinute int, clock func() time.Time) *Limiter {
+// refused may be nil.
+func NewLimiter(perMinute int, clock func() time.Time, refused RefusedFunc) *Limiter {
 	if perMinute <= 0 {
 		return nil
 	}
-	return &Limiter{perMinute: float64(perMinute), clock: clock, buckets: map[netip.Addr]bucket{}}
+	return &Limiter{perMinute: float64(perMinute), clock: clock, refused: refused, buckets: map[netip.Addr]bucket{}}
 }
 
 // Take counts an attempt, or returns a *LimitedError.
-func (l *Limiter) Take(addr netip.Addr) error {
+func (l *Limiter) Take(addr netip.Addr) error { return l.spend(addr, 1) }
+
+// Refund removes an attempt from the count, because the login succeeded.
+func (l *Limiter) Refund(addr netip.Addr) { _ = l.spend(addr, -1) }
+
+// spend removes tokens from the bucket of an address. Unless it puts one back, it returns a *LimitedError if the
+// bucket has no whole token.
+func (l *Limiter) spend(addr netip.Addr, tokens float64) error {
 	if l == nil {
 		return nil
 	}
@@ -58,24 +72,21 @@ func (l *Limiter) Take(addr netip.Addr) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.clock()
-	tokens := l.level(addr, now)
-	if tokens < 1 {
-		return &LimitedError{RetryAfter: time.Duration((1 - tokens) / l.perMinute * float64(time.Minute))}
+	b := bucket{l.level(addr, now), now, l.buckets[addr].reported}
+	if b.tokens >= 1 || tokens < 0 {
+		b.tokens -= tokens
+		l.store(addr, b)
+		return nil
 	}
-	l.store(addr, bucket{tokens - 1, now})
-	return nil
-}
-
-// Refund removes an attempt from the count, because the login succeeded.
-func (l *Limiter) Refund(addr netip.Addr) {
-	if l == nil {
-		return
+	report := now.Sub(b.reported) >= time.Minute
+	if report {
+		b.reported = now
+		l.store(addr, b)
 	}
-	addr = network(addr)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	now := l.clock()
-	l.store(addr, bucket{l.level(addr, now) + 1, now})
+	if l.refused != nil {
+		l.refused(addr, report)
+	}
+	return &LimitedError{RetryAfter: time.Duration((1 - b.tokens) / l.perMinute * float64(time.Minute))}
 }
 
 // level returns the number of tokens in the address's bucket. The caller holds mu.

@@ -12,7 +12,7 @@ import (
 )
 
 func TestLimiter_NoLimitMeansNoLimit(t *testing.T) {
-	l := NewLimiter(0, time.Now)
+	l := NewLimiter(0, time.Now, nil)
 	for range 1000 {
 		if err := l.Take(netip.MustParseAddr("192.0.2.1")); err != nil {
 			t.Fatal(err)
@@ -32,7 +32,7 @@ func TestLimiter_AddressesOfOneNetworkShareALimit(t *testing.T) {
 		{"2001:db8::1", "2001:db8:0:1::1", false},
 		{"fe80::1%eth0", "fe80::2%eth1", true},
 	} {
-		l := NewLimiter(1, func() time.Time { return time.Unix(0, 0) })
+		l := NewLimiter(1, func() time.Time { return time.Unix(0, 0) }, nil)
 		l.Take(netip.MustParseAddr(tc.a))
 		if refused := l.Take(netip.MustParseAddr(tc.b)) != nil; refused != tc.same {
 			t.Errorf("%s and %s share a limit: %v, want %v", tc.a, tc.b, refused, tc.same)
@@ -42,7 +42,7 @@ func TestLimiter_AddressesOfOneNetworkShareALimit(t *testing.T) {
 
 func TestLimiter_MemoryOfTheLimiterIsBounded(t *testing.T) {
 	now := time.Unix(0, 0)
-	l := NewLimiter(10, func() time.Time { return now })
+	l := NewLimiter(10, func() time.Time { return now }, nil)
 	guilty := netip.MustParseAddr("192.0.2.1")
 	for range 10 {
 		l.Take(guilty)
@@ -66,7 +66,7 @@ func TestLimiter_AddressNeverGetsMoreThanItsShare(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		perMinute := rapid.IntRange(1, 20).Draw(t, "perMinute")
 		now := time.Unix(1_000_000, 0)
-		l := NewLimiter(perMinute, func() time.Time { return now })
+		l := NewLimiter(perMinute, func() time.Time { return now }, nil)
 		addr := netip.MustParseAddr("192.0.2.1")
 		failures, forward := 0, time.Duration(0)
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
@@ -86,4 +86,24 @@ func TestLimiter_AddressNeverGetsMoreThanItsShare(t *testing.T) {
 			t.Fatalf("%d failures were heard, at most %.1f may be", failures, most)
 		}
 	})
+}
+
+func TestLimiter_ReportsALockoutOnceAMinute(t *testing.T) {
+	now, refusals, reports := time.Unix(0, 0), 0, 0
+	l := NewLimiter(2, func() time.Time { return now }, func(_ netip.Addr, report bool) {
+		refusals++
+		if report {
+			reports++
+		}
+	})
+	taken := 0
+	for range 150 {
+		now = now.Add(time.Second)
+		if l.Take(netip.MustParseAddr("192.0.2.1")) == nil {
+			taken++
+		}
+	}
+	if refusals != 150-taken || reports != 3 {
+		t.Errorf("150 s of attempts have %d refusals and %d reports, want %d and 3", refusals, reports, 150-taken)
+	}
 }

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
@@ -18,11 +19,13 @@ var ErrWrong = errors.New("wrong user name or password")
 var ErrLoading = wire.NewError(wire.Loading,
 	"VegaDB is loading the dataset in memory, or waits for the users from a majority of the nodes")
 
-// maxRemembered is the maximum number of cached logins. Above it, a random one is removed; then that
-// client's next login needs a full password check.
+// maxRemembered is the maximum number of cached right logins, and that of wrong ones. Their size is fixed, so
+// each cache stays below 2 MiB. Above it, a random one is removed; then that client's next login needs a full
+// password check.
 const maxRemembered = 4096
 
-// attempt is a login in progress. user and err are set before done is closed.
+// attempt is a login that is in progress, or that was checked and found wrong. user and err are set before done
+// is closed.
 type attempt struct {
 	done chan struct{}
 	user *User
@@ -67,9 +70,11 @@ func (s *Users) Authenticate(name, password string) (*User, error) {
 }
 
 // Login is like Authenticate, but limits failures from addr. Every attempt counts as a failure until it
-// succeeds, so simultaneous attempts cannot exceed the limit. Simultaneous attempts with the same address,
-// name and password count as one, because a connection pool opens many connections at once. The error is
-// ErrWrong, ErrLoading or a *LimitedError. l may be nil.
+// succeeds, so simultaneous attempts cannot exceed the limit. Attempts with the same address, name and
+// password count as one while they are simultaneous, because a connection pool opens many connections
+// together. If they are wrong, they count as one until the users change: a program with an old password must
+// not lock out the other clients of its load balancer. The error is ErrWrong, ErrLoading or a *LimitedError.
+// l may be nil.
 func (s *Users) Login(l *Limiter, addr netip.Addr, name, password string) (*User, error) {
 	for {
 		if s.isOperator(addr, name, password) {
@@ -92,7 +97,7 @@ func (s *Users) Login(l *Limiter, addr netip.Addr, name, password string) (*User
 	}
 }
 
-// attempt checks a password, or waits for the result of an equal check.
+// attempt checks a password, or takes the result of an equal check.
 func (s *Users) attempt(l *Limiter, addr netip.Addr, name, password string) (*User, error) {
 	if len(password) > maxPassword || len(name) > maxNameBytes {
 		return nil, ErrWrong // no user has such a long name or password, so this reveals nothing
@@ -100,36 +105,43 @@ func (s *Users) attempt(l *Limiter, addr netip.Addr, name, password string) (*Us
 	if name == OperatorName {
 		return nil, ErrWrong // its client also tries the other nodes, which must not lock its address out
 	}
-	key := attemptKey{network(addr), s.mac(name, password)}
-	s.mu.Lock()
-	if other := s.attempts[key]; other != nil {
-		s.mu.Unlock()
-		<-other.done
-		return other.user, other.err
+	t, key := s.table.Load(), attemptKey{network(addr), s.mac(name, password)}
+	t.mu.Lock()
+	a, repeated := t.attempts[key]
+	if !repeated {
+		a = &attempt{done: make(chan struct{})}
+		putBounded(t.attempts, key, a)
 	}
-	a := &attempt{done: make(chan struct{})}
-	s.attempts[key] = a
-	s.mu.Unlock()
+	t.mu.Unlock()
+	if repeated {
+		<-a.done
+		if a.err == ErrWrong {
+			// An address that is locked out gets one reply for all passwords. Otherwise it could try any
+			// number of them, to find the wrong ones that others have sent from the same address.
+			return nil, cmp.Or(l.spend(addr, 0), ErrWrong)
+		}
+		return a.user, a.err
+	}
 
-	a.user, a.err = nil, l.Take(addr)
+	a.err = l.Take(addr)
 	if a.err == nil {
-		a.user, a.err = s.check(key.mac, name, password)
+		a.user, a.err = s.check(t, key.mac, name, password)
 	}
 	if a.err == nil {
 		l.Refund(addr)
 	}
-
-	s.mu.Lock()
-	delete(s.attempts, key)
-	s.mu.Unlock()
+	if a.err != ErrWrong { // an attempt that the limiter has refused may have the right password
+		t.mu.Lock()
+		delete(t.attempts, key)
+		t.mu.Unlock()
+	}
 	close(a.done)
 	return a.user, a.err
 }
 
 // check compares the password with those of the user. It costs the same for all users, known or not,
 // unless a password with a fast hash is right.
-func (s *Users) check(mac [sha256.Size]byte, name, password string) (*User, error) {
-	t := s.table.Load()
+func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*User, error) {
 	if u := t.recall(mac); u != nil {
 		return u, nil
 	}
@@ -172,11 +184,16 @@ func (t *table) recall(mac [sha256.Size]byte) *User {
 func (t *table) remember(mac [sha256.Size]byte, u *User) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.remembered) >= maxRemembered {
-		for k := range t.remembered {
-			delete(t.remembered, k)
+	putBounded(t.remembered, mac, u)
+}
+
+// putBounded adds an entry to a cache. If the cache is full, a random entry is removed first.
+func putBounded[K comparable, V any](cache map[K]V, key K, value V) {
+	if len(cache) >= maxRemembered {
+		for k := range cache {
+			delete(cache, k)
 			break
 		}
 	}
-	t.remembered[mac] = u
+	cache[key] = value
 }

@@ -40,6 +40,8 @@ type Manager struct {
 	started *config.Server // the settings at the start of the process
 	live    atomic.Pointer[config.Server]
 	first   userSet // the configured users at the start
+	// revisionAtStart is record.revision as Attach has found it.
+	revisionAtStart uint64
 
 	wake      chan struct{}          // tells Run that there is a new revision
 	accepting chan struct{}          // closed when the node begins to accept logins
@@ -51,10 +53,14 @@ type Manager struct {
 	file     userSet     // guarded by changing; as last read; nil: the file is unreadable
 	record   record      // guarded by changing
 	required requirePass // guarded by changing
-	// missedChanges is set from a start after which the record is out of date, until the cluster has the
-	// edits of the file. Guarded by changing.
-	missedChanges bool
-	saved         string // guarded by changing; record as it is on the disk
+	// recordIncomplete is set from a start with a damaged record, or with one of release 0.1.0, until the cluster
+	// has the edits of the file. Guarded by changing.
+	recordIncomplete bool
+	saved            string // guarded by changing; record as it is on the disk
+
+	// changedUsers is filterOf the users that have changed in the cluster since record.configured has. It belongs
+	// to the record. Changed adds to it before Document returns the new revision.
+	changedUsers atomic.Uint64
 
 	latestMu sync.Mutex
 	document string // guarded by latestMu; the newest users that this node has seen
@@ -96,8 +102,8 @@ func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, log
 		logger.Warn("requirepass has no effect, because the users file says how default logs in")
 	}
 	if settings.InMemory {
-		m.accept(m.file, m.first)
 		m.Changed(m.FirstUsers(), 1)
+		m.accept(m.file, m.first)
 		m.acceptLogins()
 	}
 	return m, nil
@@ -114,8 +120,9 @@ func (m *Manager) Attach(store Store) {
 	m.store = store
 	if err := m.loadRecord(); err != nil {
 		m.logger.Error("this node does not know which users file it had before, so it cannot apply an edit", "err", err)
-		m.missedChanges = true
+		m.recordIncomplete = true
 	}
+	m.revisionAtStart = m.record.revision
 	beginsCluster := m.saved == "" && m.started.Join == ""
 	if m.first.unprotected() && (m.record.unprotected || beginsCluster) {
 		m.admitGuests()
@@ -140,12 +147,7 @@ func (m *Manager) Run(ctx context.Context) {
 			m.logger.Warn("clients get LOADING until a majority of the nodes confirms the users")
 		}
 	}
-	err = m.exclusively(ctx, func(ctx context.Context) error {
-		if _, revision := m.Document(); len(m.record.configured) > 0 && revision > m.record.revision {
-			m.missedChanges = true
-		}
-		return m.applyFile(ctx)
-	})
+	err = m.exclusively(ctx, m.applyFile)
 	if err != nil {
 		m.logger.Error("the cluster keeps its users", "err", err)
 	}
@@ -187,6 +189,7 @@ func (m *Manager) Changed(document string, revision uint64) {
 	if revision <= m.revision {
 		return
 	}
+	m.noteChanges(document, revision)
 	m.document, m.revision = document, revision
 	if m.serving {
 		m.install(document, revision)
@@ -194,6 +197,17 @@ func (m *Manager) Changed(document string, revision uint64) {
 		m.Forget() // the cluster has users now, so there are no guests any more
 	}
 	timeutil.Signal(m.wake)
+}
+
+// noteChanges adds the users that a new revision changes to changedUsers. The caller holds latestMu.
+func (m *Manager) noteChanges(document string, revision uint64) {
+	switch {
+	case !m.serving && revision <= m.revisionAtStart: // the record has these changes
+	case revision == m.revision+1:
+		m.changedUsers.Or(filterOf(differingLines(m.document, document)))
+	default: // the node has skipped revisions, for example by a snapshot
+		m.changedUsers.Store(anyUser)
+	}
 }
 
 func (m *Manager) install(document string, revision uint64) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -441,7 +442,7 @@ func TestFile_AnEditThatAClientHasUndoneIsNotAppliedAgain(t *testing.T) {
 			running.wantProblem("")
 			down.restart()
 			down.reconnect()
-			down.wantProblem("while this node was down")
+			down.wantProblem("may have applied this edit before")
 			r.want("tmp", "")
 		}
 	})
@@ -522,5 +523,91 @@ func TestRequirePass_AfterConfigSet(t *testing.T) {
 			}
 			r.want(DefaultName, want)
 		})
+	}
+}
+
+// Under systemd, a node sees a copy of its file from its start. So it never sees that the cluster has got the
+// edit that it will find next.
+func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
+	edited := opsWith("a") + "user visitor on >a ~* &* +@all\n"
+	for name, meanwhile := range map[string]func(*testNode){
+		"the node runs":                    func(*testNode) {},
+		"it restarts with its old file":    (*testNode).restart,
+		"it has a record of release 0.1.0": nil,
+	} {
+		bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+			t.Log(name)
+			first, late := r.add(opsWith("a"), ""), r.add(opsWith("a"), "")
+			first.edit(edited)
+			apply(first)
+			r.want("visitor", "a")
+			_, err := first.Delete(t.Context(), everybody, []string{"visitor"})
+			must(t, err)
+			synctest.Wait()
+			if meanwhile == nil {
+				late.record = regexp.MustCompile("# changed .*\n").ReplaceAllString(late.record, "")
+				apply = (*testNode).restart
+			} else {
+				meanwhile(late)
+			}
+			late.edit(edited)
+			for range 2 {
+				apply(late)
+				late.wantProblem("It would add visitor")
+				r.want("visitor", "")
+			}
+
+			late.edit(opsWith("a"))
+			apply(late)
+			late.edit(opsWith("b")) // a new edit of another user
+			apply(late)
+			late.wantProblem("")
+			r.want("ops", "b")
+		})
+	}
+}
+
+func TestFile_NoEditIsAppliedAfterRevisionsThatTheNodeHasSkipped(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		first, late := r.add(opsWith("a"), ""), r.add(opsWith("a"), "")
+		late.cutOff = true
+		first.set("ops resetpass >b")
+		first.set("ops resetpass >a")
+		late.applied = len(r.revisions) // by a snapshot
+		late.edit(opsWith("b"))
+		late.restart()
+		late.reconnect()
+		late.wantProblem("may have applied this edit before")
+		r.want("ops", "a")
+	})
+}
+
+func TestFile_AfterAChangedPasswordIsRefusedUntilItHasThatPassword(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+		const app = "user app on >c\n"
+		n := r.add(opsWith("a"), "")
+		n.set("ops resetpass >b")
+		n.edit(opsWith("a") + app)
+		apply(n)
+		n.wantProblem("Correct the file")
+		if strings.Contains(n.Problem(), "ACL LOAD") {
+			t.Errorf("the advice would bring back the old password: %s", n.Problem())
+		}
+		n.edit(opsWith("b") + app)
+		apply(n)
+		n.wantProblem("")
+		r.want("ops", "b")
+		r.want("app", "c")
+	})
+}
+
+func TestDifferingUsers_NamesEachKindOfDifferenceOnce(t *testing.T) {
+	const same, source = "user same on #1 +get\n", "user gone on\nuser password on #1\nuser rights on +get\n"
+	const standby = "user extra on\nuser password on #2\nuser rights on +set\n"
+	if got, want := DifferingUsers(same+source, same+standby), "extra, gone, password, rights"; got != want {
+		t.Errorf("the differing users are %q, want %q", got, want)
+	}
+	if got := DifferingUsers(source, source); got != "none" {
+		t.Errorf("equal users differ in %q, want none", got)
 	}
 }

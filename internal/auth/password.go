@@ -105,8 +105,9 @@ const errHash = reason("The password hash must be exactly 64 characters and " +
 
 // parseHash decodes the hash in a rule: SHA-256 as in Redis, or a result of Hash.
 func parseHash(text string) (stored, error) {
-	if strings.HasPrefix(text, scheme) {
-		return parseStored(text)
+	// hash-password prints a whole rule. Scripts for release 0.1.0 put a second # before it, and ! removes it.
+	if slow := strings.TrimPrefix(text, "#"); strings.HasPrefix(slow, scheme) {
+		return parseStored(slow)
 	}
 	hash, err := hex.DecodeString(text)
 	if err != nil || len(hash) != hashBytes || text != strings.ToLower(text) {

@@ -54,6 +54,25 @@ func (s userSet) differing(other userSet) (names []string) {
 	return names
 }
 
+// differingLines is differing for two results of String, which it need not parse.
+func differingLines(document, other string) (names []string) {
+	count := map[string]int{}
+	for line := range strings.Lines(document + other) {
+		count[line]++
+	}
+	for line, n := range count {
+		if words, _ := splitWords(line); n == 1 && len(words) > 1 {
+			names = append(names, words[1])
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// DifferingUsers names the users whose rights or password hashes differ between two results of
+// Manager.Document, or who are in only one. It returns "none" if there are no such users.
+func DifferingUsers(document, other string) string { return shortList(differingLines(document, other)) }
+
 // changesTo describes the step to other users, without a secret. Example: "add ann, remove bob".
 func (s userSet) changesTo(next userSet) string {
 	var changes []string

@@ -28,9 +28,6 @@ type Users struct {
 	operatorPassword atomic.Pointer[string] // nil: the operator cannot log in
 
 	delegations delegations
-
-	mu       sync.Mutex
-	attempts map[attemptKey]*attempt // guarded by mu; logins in progress
 }
 
 // table holds the users between two changes.
@@ -42,6 +39,7 @@ type table struct {
 
 	mu         sync.Mutex
 	remembered map[[sha256.Size]byte]*User // guarded by mu; key: MAC of name and password
+	attempts   map[attemptKey]*attempt     // guarded by mu
 }
 
 // NewUsers returns Users that accept no login until Install is called. If protected is set, the user
@@ -53,10 +51,9 @@ func NewUsers(commands *command.Table, protected bool) *Users {
 		protected: protected,
 		derive:    derive,
 		slots:     make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
-		attempts:  map[attemptKey]*attempt{},
 	}
 	rand.Read(s.macKey[:]) // never fails: see its documentation
-	s.table.Store(&table{})
+	s.table.Store(&table{attempts: map[attemptKey]*attempt{}})
 	return s
 }
 
@@ -100,6 +97,7 @@ func (s *Users) replace(users userSet, revision uint64) {
 		revision:   revision,
 		users:      users,
 		remembered: map[[sha256.Size]byte]*User{},
+		attempts:   map[attemptKey]*attempt{},
 	}
 	// As in Redis, a connection outlives a change of its user's password, but not the user's removal. If
 	// this server has missed revisions, a user may have been removed and created again in them. Then

@@ -84,7 +84,7 @@ func TestLogin_UnknownUserCostsAsMuchAsAWrongPassword(t *testing.T) {
 	}
 }
 
-func TestLogin_RepeatedLoginIsRememberedAndAFailureIsNot(t *testing.T) {
+func TestLogin_RepeatedLoginIsRememberedAndANewGuessIsNot(t *testing.T) {
 	s, _, spent := someUsers(t)
 	for i := range 3 {
 		spent.Store(0)
@@ -95,7 +95,7 @@ func TestLogin_RepeatedLoginIsRememberedAndAFailureIsNot(t *testing.T) {
 			t.Errorf("login %d cost %d iterations", i, spent.Load())
 		}
 		spent.Store(0)
-		s.Authenticate("alice", "bad")
+		s.Authenticate("alice", fmt.Sprint("bad", i))
 		if spent.Load() == 0 {
 			t.Error("a wrong password cost nothing: it can be guessed fast")
 		}
@@ -103,12 +103,97 @@ func TestLogin_RepeatedLoginIsRememberedAndAFailureIsNot(t *testing.T) {
 }
 
 func TestLogin_RememberedLoginsAreBounded(t *testing.T) {
-	tab := &table{remembered: map[[32]byte]*User{}}
+	s := NewUsers(types.Table(), false)
+	must(t, s.Install("user ann on >right", 1))
+	tab := s.table.Load()
 	for i := range 2 * maxRemembered {
 		tab.remember([32]byte{byte(i), byte(i >> 8), byte(i >> 16)}, &User{})
+		s.Authenticate("ann", fmt.Sprint(i))
 	}
-	if len(tab.remembered) != maxRemembered {
-		t.Errorf("%d logins are remembered", len(tab.remembered))
+	if len(tab.remembered) != maxRemembered || len(tab.attempts) != maxRemembered {
+		t.Errorf("%d right and %d wrong logins are remembered, want %d of each",
+			len(tab.remembered), len(tab.attempts), maxRemembered)
+	}
+}
+
+var balancer = netip.MustParseAddr("192.0.2.1")
+
+func frozenLimiter(perMinute int) *Limiter {
+	return NewLimiter(perMinute, func() time.Time { return time.Unix(1000, 0) }, nil)
+}
+
+func TestLogin_OneStalePasswordCostsOneTokenAndOneHash(t *testing.T) {
+	for _, name := range []string{"alice", "nobody"} { // the same, whether the user exists or not
+		s, _, spent := someUsers(t)
+		l := frozenLimiter(2)
+		for range 3 { // a pool that reconnects all its connections, again and again
+			var pool sync.WaitGroup
+			for range 50 {
+				pool.Go(func() {
+					if _, err := s.Login(l, balancer, name, "stale"); err != ErrWrong {
+						t.Errorf("%s with the stale password gets %v, want ErrWrong", name, err)
+					}
+				})
+			}
+			pool.Wait()
+		}
+		if got := spent.Swap(0); got != 2*minIterations {
+			t.Errorf("150 attempts of %s cost %d iterations, want %d", name, got, 2*minIterations)
+		}
+		if _, err := s.Login(l, balancer, "bob", "build"); err != nil {
+			t.Errorf("another client of the same address gets %v, want a login", err)
+		}
+		spent.Store(0)
+		if s.Login(l, netip.MustParseAddr("192.0.2.2"), name, "stale"); spent.Load() == 0 {
+			t.Error("another address can see that this password was tried before")
+		}
+	}
+}
+
+func TestLogin_LockedOutAddressLearnsNothingAboutAnyPassword(t *testing.T) {
+	s, _, _ := someUsers(t)
+	now := time.Unix(1000, 0)
+	l := NewLimiter(2, func() time.Time { return now }, nil)
+	for _, password := range []string{"wonder", "first guess", "second guess"} {
+		s.Login(l, balancer, "alice", password)
+	}
+	for _, login := range [][2]string{
+		{"alice", "wonder"}, {"alice", "first guess"}, {"alice", "third guess"}, {"bob", "build"},
+	} {
+		_, err := s.Login(l, balancer, login[0], login[1])
+		if _, limited := errors.AsType[*LimitedError](err); !limited {
+			t.Errorf("during the lockout, %q gets %v, want a LimitedError", login, err)
+		}
+	}
+	now = now.Add(30 * time.Second)
+	if _, err := s.Login(l, balancer, "bob", "build"); err != nil {
+		t.Errorf("a right password that the limiter had refused gets %v later, want a login", err)
+	}
+}
+
+func TestLogin_WrongPasswordWorksAsSoonAsItIsSet(t *testing.T) {
+	s, _, _ := someUsers(t)
+	l := frozenLimiter(5)
+	if _, err := s.Login(l, balancer, "alice", "next"); err != ErrWrong {
+		t.Fatalf("before the change, the login gets %v, want ErrWrong", err)
+	}
+	must(t, s.SetUser(t.Context(), everybody, "alice", []string{"#" + hash(t, "next")}))
+	if _, err := s.Login(l, balancer, "alice", "next"); err != nil {
+		t.Errorf("after the change, the login gets %v, want none", err)
+	}
+}
+
+func TestHash_OfARuleMayHaveTheSignThatHashPasswordPrints(t *testing.T) {
+	s, _, _ := someUsers(t)
+	rule := "#" + hash(t, "next")
+	for _, step := range []struct {
+		rule   string
+		logsIn bool
+	}{{rule, true}, {"!" + rule, false}, {"#" + rule, true}} {
+		must(t, s.SetUser(t.Context(), everybody, "alice", []string{step.rule}))
+		if _, err := s.Authenticate("alice", "next"); (err == nil) != step.logsIn {
+			t.Errorf("after the rule %.10s, the login gets %v, want success: %v", step.rule, err, step.logsIn)
+		}
 	}
 }
 
@@ -159,7 +244,7 @@ func TestLogin_ConcurrentEqualLoginsAreOneAttempt(t *testing.T) {
 		<-release
 		return derive(password, salt, n)
 	}
-	l := NewLimiter(1, time.Now)
+	l := NewLimiter(1, time.Now, nil)
 	addr := netip.MustParseAddr("192.0.2.1")
 	var wg sync.WaitGroup
 	login := func() {
@@ -174,23 +259,23 @@ func TestLogin_ConcurrentEqualLoginsAreOneAttempt(t *testing.T) {
 	}
 	close(release)
 	wg.Wait()
-	if len(s.attempts) != 0 {
-		t.Errorf("%d attempts are left over", len(s.attempts))
+	if n := len(s.table.Load().attempts); n != 0 {
+		t.Errorf("%d attempts are left over", n)
 	}
 }
 
 func TestLogin_FailuresLockAnAddressOutEvenWithTheRightPassword(t *testing.T) {
 	s, _, spent := someUsers(t)
 	now := time.Unix(1000, 0)
-	l := NewLimiter(3, func() time.Time { return now })
+	l := NewLimiter(3, func() time.Time { return now }, nil)
 	bad, good := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
 	for range 10 {
 		if _, err := s.Login(l, good, "alice", "wonder"); err != nil {
 			t.Fatalf("logins that succeed are limited: %v", err)
 		}
 	}
-	for range 3 {
-		if _, err := s.Login(l, bad, "alice", "guess"); !errors.Is(err, ErrWrong) {
+	for i := range 3 {
+		if _, err := s.Login(l, bad, "alice", fmt.Sprint("guess", i)); !errors.Is(err, ErrWrong) {
 			t.Fatal(err)
 		}
 	}

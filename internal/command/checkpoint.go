@@ -12,6 +12,10 @@ type Checkpoint interface {
 // CheckpointSteps is the work between two calls of a Checkpoint: up to about a millisecond.
 const CheckpointSteps = 10_000
 
+// KeysPerLock is the number of keys that a request which only reads or waits may open, copy or register while it
+// holds a lock that writers need. That also takes up to about a millisecond.
+const KeysPerLock = 256
+
 // SetCheckpoint sets the Checkpoint of the next commands, which count their steps together; nil: none.
 func (c *Call) SetCheckpoint(to Checkpoint) { c.checkpoint, c.unchecked = to, 0 }
 

@@ -44,8 +44,8 @@ func (w *Wait) SourcesOf(spec *Spec, args [][]byte) (sources [][]byte) {
 // Narrow returns a valid request of a command that waits for only some of the keys. keep has their
 // numbers among the keys, ascending. Example: BLPOP a b c 0 with 0 and 2 becomes BLPOP a c 0. Keys that
 // are no sources are replaced with the first source, so such a request is only good for waiting.
-func (w *Wait) Narrow(spec *Spec, args [][]byte, keep []int) [][]byte {
-	keys := spec.KeysOf(args)
+func (w *Wait) Narrow(keys KeyList, keep []int) [][]byte {
+	args := keys.args
 	first, n := keys.Place(0), keys.Len()
 	if w.Sources > 0 {
 		narrow := slices.Clone(args)
@@ -79,9 +79,9 @@ type Found struct {
 	// At is when the request will find something without a change of its keys, in unix ms; 0: never.
 	// Example: XREADGROUP with CLAIM.
 	At int64
-	// Later replaces the request while it waits, if its meaning depends on the present data; nil:
-	// it stays. Example: XREAD with the ID $.
-	Later [][]byte
+	// IDs replace those of the streams while the request waits, because the meaning of $ depends on the
+	// current data; nil: they stay.
+	IDs [][]byte
 }
 
 // Ready calls Wait.Ready of a command. The stripes of its keys are locked. If there is nothing yet,

@@ -52,6 +52,7 @@ func (e *Engine) Connect(client request.Client) request.LocalBackend { return e.
 // KeyChanged wakes the blocking commands that wait for a key. Its stripe is locked.
 func (e *Engine) KeyChanged(c *store.Change) {
 	e.reads.Absences.Revoke(c)
+	e.NoteChange(c.Key)
 	if !command.IsSecondaryEvent(c.Class) {
 		e.queues.Changed(c.Kind, c.Key, c.Len, c.Gone)
 	}

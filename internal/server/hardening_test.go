@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -179,6 +180,33 @@ func TestAuth_WrongPasswordsAreRefusedAndLimited(t *testing.T) {
 	}
 }
 
+func TestAuth_StalePasswordLocksNobodyOutAndALockoutIsReported(t *testing.T) {
+	var log strings.Builder
+	users, _ := testUsers(t)
+	h := newHarness(t, harnessOptions{
+		settings: func(c *config.Server) { c.AuthFailuresPerMinute = 2 },
+		server: func(o *Options) {
+			o.UserManager, o.Logger = users, slog.New(slog.NewTextHandler(&log, nil))
+		},
+	})
+	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root", Password: "stale"}
+	for range 5 {
+		for _, input := range []string{"AUTH root stale\r\n", "HELLO 3 AUTH root stale\r\n", string(hello.Append(nil))} {
+			h.connect().send(input)
+		}
+	}
+	if got := h.connect().send("AUTH root root\r\n"); got != "+OK\r\n" {
+		t.Errorf("beside one stale password, the right one gets %q, want OK", got)
+	}
+	for _, password := range []string{"guess", "another-guess", "root"} {
+		h.connect().send("AUTH root " + password + "\r\n")
+	}
+	lockouts, lines := h.srv.Stats().AuthLockouts, strings.Count(log.String(), "is locked out")
+	if lockouts != 2 || lines != 1 || strings.Contains(log.String(), "guess") {
+		t.Errorf("%d refusals are counted, want 2, and one line without a password in the log:\n%s", lockouts, &log)
+	}
+}
+
 func TestAuth_NativeHandshakeChecksCredentials(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	for password, want := range map[string]wire.Status{"root": wire.OK, "wrong": wire.Unauthenticated} {
@@ -234,7 +262,7 @@ func TestHandshakeTimeout_StandsStillWhileThePasswordIsChecked(t *testing.T) {
 			hold()
 		}
 		return time.Now()
-	})
+	}, nil)
 	armed.Store(true)
 	c := h.connect()
 	c.input("AUTH root wrong\r\n")

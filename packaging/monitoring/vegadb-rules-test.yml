@@ -158,3 +158,25 @@ tests:
               summary: "the replicas of 2 partitions hold different data: vega-client cluster status names them"
               runbook: docs/operations.md#replicas-that-differ
       - {eval_time: 7m, alertname: VegaDBReplicasDiffer, exp_alerts: []}
+
+  - interval: 1m
+    input_series: # a lockout in minute 2, and a users file that is refused from minute 1 on
+      - {series: 'vegadb_auth_lockouts_total{instance="a"}', values: '0 0 40x10'}
+      - {series: 'vegadb_users_file_refused{instance="a"}', values: '0 1x11'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: VegaDBUsersFileRefused, exp_alerts: []}
+      - eval_time: 3m
+        alertname: VegaDBLoginsLockedOut
+        exp_alerts:
+          - exp_labels: {instance: a, severity: ticket}
+            exp_annotations:
+              summary: "a refuses all logins from an address after too many wrong passwords: its log names the address"
+              runbook: docs/operations.md#let-others-in-users-and-tls
+      - {eval_time: 10m, alertname: VegaDBLoginsLockedOut, exp_alerts: []}
+      - eval_time: 10m
+        alertname: VegaDBUsersFileRefused
+        exp_alerts:
+          - exp_labels: {instance: a, severity: ticket}
+            exp_annotations:
+              summary: "a has not applied its edited users file: vega-client cluster status says why"
+              runbook: docs/operations.md#let-others-in-users-and-tls

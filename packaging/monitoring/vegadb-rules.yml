@@ -111,6 +111,21 @@ groups:
           summary: "{{ $labels.instance }} closes connections of clients that ask for more than they read"
           runbook: docs/operations.md#when-something-is-wrong
 
+      # Users
+      - alert: VegaDBLoginsLockedOut
+        expr: increase(vegadb_auth_lockouts_total[5m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} refuses all logins from an address after too many wrong passwords: its log names the address"
+          runbook: docs/operations.md#let-others-in-users-and-tls
+      - alert: VegaDBUsersFileRefused
+        expr: vegadb_users_file_refused == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has not applied its edited users file: vega-client cluster status says why"
+          runbook: docs/operations.md#let-others-in-users-and-tls
+
       # Certificates and clocks
       - alert: VegaDBCertificateExpires
         expr: vegadb_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400

@@ -125,6 +125,7 @@ var mayImport = map[string]string{
 	"tools/...": "tools/... client cluster/ring cluster/status command changelog/... storage/snapshot " +
 		"storage/store types",
 	"tools/redisconf": "auth types",
+	"tools/standby":   "tools/... auth client command changelog/... storage/snapshot storage/store types",
 
 	"tools/survey": "tools/... client command command/syntax storage/store types",
 

@@ -29,6 +29,7 @@ type slowKey struct {
 	name             string
 	reached, release chan struct{}
 	runs             atomic.Int32
+	work             int // that each read counts
 }
 
 var (
@@ -61,14 +62,14 @@ func hookReads() (reads []*command.Spec) {
 }
 
 func newSlowKey(tag string) *slowKey {
-	k := &slowKey{name: fmt.Sprint(tag, "slow", slowKeyCount.Add(1))}
+	k := &slowKey{name: fmt.Sprint(tag, "slow", slowKeyCount.Add(1)), work: 1_000_000}
 	k.reached, k.release = make(chan struct{}), make(chan struct{})
 	slowKeys.Store(k.name, k)
 	return k
 }
 
 func (k *slowKey) delay(c *command.Call) {
-	c.AddWork(1_000_000)
+	c.AddWork(k.work)
 	if k.runs.Add(1) == 1 {
 		close(k.reached)
 	}

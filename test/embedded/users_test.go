@@ -236,3 +236,24 @@ func TestUsers_AndFunctionsSurviveTheRecoveryOfALastCopy(t *testing.T) {
 		c.talk(n.Addr(), "AUTH ops old", "-WRONGPASS", "AUTH ops new", "+OK", "FCALL one 0", ":1")
 	})
 }
+
+func TestUsers_ADeletedUserDoesNotReturnWithALateFile(t *testing.T) {
+	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+		write := func(users string) { c.must(os.WriteFile(c.file, []byte(users), 0o600)) }
+		edited := firstUsers + "user visitor on >old ~* &* +@all\n"
+		c.talk(c.Addrs()[0], "AUTH ops old", "+OK",
+			"ACL SETUSER visitor on >old ~* &* +@all", "+OK", "ACL DELUSER visitor", ":1")
+		c.stop(2)
+		write(edited)
+		n := c.start(2)
+		suite.Eventually(t, "the metric shows the refused file", func() bool { return n.Facts().Node.UsersFileRefused })
+		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
+		c.talk(n.Addr(), "AUTH visitor old", "-WRONGPASS")
+
+		write(firstUsers)
+		c.must(n.Reload())
+		if n.Facts().Node.UsersFileRefused {
+			t.Error("the metric still shows a refusal after the file was corrected")
+		}
+	})
+}

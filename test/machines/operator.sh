@@ -7,7 +7,7 @@ printf 'StrictHostKeyChecking accept-new\nLogLevel ERROR\n' > .ssh/config
 # Start a cluster.
 sed "s/10\.0\.0\./$net./g" /usr/share/doc/vegadb/vega-server-cluster.conf > cluster.conf
 (umask 077 && echo secret > ops.password)
-printf 'user default off\nuser ops on #%s ~* &* +@all\n' "$(vega-server hash-password < ops.password)" > users.acl
+printf 'user default off\nuser ops on %s ~* &* +@all\n' "$(vega-server hash-password < ops.password)" > users.acl
 vega-server certs certs "db1=db1.example,$net.1" "db2=db2.example,$net.2" "db3=db3.example,$net.3"
 for n in 1 2 3; do
 	scp certs/db$n/* users.acl root@db$n.example:/etc/vegadb/

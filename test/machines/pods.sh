@@ -30,7 +30,7 @@ done
 # As the page tells.
 image/vega-server certs certs 'vega=vega,vega.vegadb.svc,*.vega-nodes.vegadb.svc'
 echo secret > ops.password
-printf 'user default off\nuser ops on #%s ~* &* +@all\n' "$(image/vega-server hash-password < ops.password)" > users.acl
+printf 'user default off\nuser ops on %s ~* &* +@all\n' "$(image/vega-server hash-password < ops.password)" > users.acl
 kubectl create namespace vegadb
 kubectl -n vegadb create secret generic vega --from-file=certs/vega --from-file=certs/ca.crt --from-file=users.acl --from-file=ops.password
 mkdir own && cp -r "$packaging" own/base

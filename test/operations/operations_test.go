@@ -81,11 +81,20 @@ var steps = map[string]step{
 	"Settings and users of all nodes": {after: func(p *player) {
 		p.sh(operator, "vega-client cluster settings replicas 3 && vega-client cluster status --wait")
 	}},
+	"Rotate a password": {
+		// Logins take twice as long while a user has two hashes, which matters on a busy machine.
+		before: func(p *player) { p.sh(operator, "export VEGA_TIMEOUT=1m") },
+		after:  func(p *player) { p.checkNewPassword("shop") },
+	},
+	"Replace a lost password": {
+		before: func(p *player) { p.sh(operator, "rm ops.password") },
+		after:  func(p *player) { p.checkNewPassword("ops") },
+	},
 	"Watch": {before: func(p *player) {
-		p.sh(operator, "cp ops.password prometheus.password")
+		p.sh(operator, "cp first.password prometheus.password")
 	}, after: (*player).scrape},
 	"A backup every night": {before: func(p *player) {
-		p.sh(operator, "cp ops.password backup.password")
+		p.sh(operator, "cp first.password backup.password")
 	}, after: func(p *player) {
 		p.sh(operator, "vega-client backup verify /var/backups/vegadb/*Z && grep vegadb_backup_last_success /var/lib/prometheus/node-exporter/vegadb-backup.prom")
 	}},
@@ -260,10 +269,38 @@ func (p *player) writeUsers() {
 	p.w.must(err)
 	users := strings.Join(p.find("Let others in: users and TLS", "acl").lines, "\n")
 	users += "\nuser backup on #pbkdf2-sha256$600000$… ~* &* +@all\n"
-	users = strings.ReplaceAll(users, "pbkdf2-sha256$600000$…", strings.TrimSpace(string(hashed)))
+	users = strings.ReplaceAll(users, "#pbkdf2-sha256$600000$…", strings.TrimSpace(string(hashed)))
 	home := filepath.Join(p.w.root(operator), "home")
 	p.w.must(os.WriteFile(filepath.Join(home, "users.acl"), []byte(users), 0o600))
-	p.w.must(os.WriteFile(filepath.Join(home, "ops.password"), []byte("secret\n"), 0o600))
+	for _, name := range []string{"ops.password", "first.password"} {
+		p.w.must(os.WriteFile(filepath.Join(home, name), []byte("secret\n"), 0o600))
+	}
+}
+
+// checkNewPassword checks that a user's first password is gone for good: now, after a restart of each node, after
+// another edit of the users file, and after ACL LOAD.
+func (p *player) checkNewPassword(user string) {
+	check := func() {
+		p.sh(operator, "until vega-client cluster status --wait; do sleep 0.1; done")
+		for n := 1; n <= 3; n++ {
+			login := fmt.Sprintf("VEGA_USER=%s VEGA_ADDR=10.0.0.%d:8342 VEGA_PASSWORD_FILE=", user, n)
+			p.sh(operator, "until "+login+user+".password vega-client ping; do sleep 0.1; done")
+			p.sh(operator, login+"first.password vega-client ping 2>&1 | grep -i 'wrong.*password'")
+		}
+	}
+	check()
+	p.sh(operator, "echo 'user after-"+user+" off' >> users.acl")
+	for n := 1; n <= 3; n++ {
+		p.sh(operator, fmt.Sprintf("ssh db%d systemctl restart vega-server", n))
+		check()
+		if n == 1 { // the others restart with the recipe's change and this edit together
+			p.sh(operator, "for n in 1 2 3; do scp users.acl db$n:/etc/vegadb/; done")
+		}
+	}
+	p.sh(operator, "vega-client cluster users | grep after-"+user+" && ssh db1 systemctl restart vega-server")
+	check()
+	p.sh(operator, "vega-client acl load")
+	check()
 }
 
 // loginToCluster returns the page's command that exports the variables of vega-client.

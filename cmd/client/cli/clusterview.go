@@ -67,6 +67,7 @@ func (v *view) summaryText(s layout, h status.Health) string {
 	}
 	if st.Standby != nil {
 		fmt.Fprintf(&out, "  %s\n", status.Standby(st.Standby, time.UnixMilli(st.TimeMs)))
+		fmt.Fprintf(&out, "  %s\n", status.StandbyUsers(st.Standby.DifferingUsers))
 	}
 	for _, r := range h.Reasons {
 		fmt.Fprintf(&out, "  %s %s\n", s.verdict(r.Verdict, "!"), r.Text)

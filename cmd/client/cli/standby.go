@@ -148,7 +148,8 @@ func (a *app) promote(ctx context.Context, force bool) error {
 			Complete string   `json:"complete,omitempty"`
 			Position string   `json:"position,omitempty"`
 			Silent   []string `json:"silent,omitempty"`
-		}{preciseTime(p.Complete), p.Position, p.Silent})
+			Users    string   `json:"differing_users,omitempty"`
+		}{preciseTime(p.Complete), p.Position, p.Silent, p.DifferingUsers})
 	}
 	text := "The cluster takes writes now.\n"
 	if !p.Complete.IsZero() {
@@ -158,6 +159,7 @@ func (a *app) promote(ctx context.Context, force bool) error {
 	if p.Position != "" {
 		text += fmt.Sprintf("If the source returns, this lists the rest there: vega-client changes --from %s\n", p.Position)
 	}
+	text += fmt.Sprintf("The %s\n", status.StandbyUsers(p.DifferingUsers))
 	for _, node := range p.Silent {
 		text += fmt.Sprintf("A node has not answered: %s\n", node)
 	}

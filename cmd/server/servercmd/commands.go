@@ -17,7 +17,8 @@ func newHashPassword(env *Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "hash-password",
 		Short: "create the password hash for the users file",
-		Long: `Asks for a password on the terminal, or reads one line from standard input, and prints its salted hash.
+		Long: `Asks for a password on the terminal, or reads one line from standard input, and prints its salted hash
+as a rule for the users file or ACL SETUSER, with the leading #.
 The password cannot be an argument, because every user of the machine could see it.`,
 		Example: "  vega-server hash-password\n  printf '%s' \"$PASSWORD\" | vega-server hash-password",
 		Args:    commandline.NoArgs,
@@ -32,9 +33,9 @@ The password cannot be an argument, because every user of the machine could see 
 			}
 			if env.ReadPassword != nil {
 				fmt.Fprint(env.Stderr,
-					"\nPut it into the users file:\n\n  user NAME on #HASH ~* &* +@all -@dangerous\n\n")
+					"\nPaste the last line, with its #, into the users file:\n\n  user NAME on #… ~* &* +@all -@dangerous\n\n")
 			}
-			_, err = fmt.Fprintln(env.Stdout, text)
+			_, err = fmt.Fprintln(env.Stdout, "#"+text)
 			return err
 		},
 	}

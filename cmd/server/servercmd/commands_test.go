@@ -130,7 +130,7 @@ func TestHashPassword_MakesWhatTheUsersFileWants(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			fmt.Fprintf(f, "user default off\nuser a on %s #%s\n", authtest.Admin, strings.TrimSpace(w.out.String()))
+			fmt.Fprintf(f, "user default off\nuser a on %s %s\n", authtest.Admin, strings.TrimSpace(w.out.String()))
 			f.Close()
 			users, err := auth.NewManager(types.Table(), w.FS, &config.Server{UsersFile: "users", InMemory: true}, nil)
 			if err != nil {

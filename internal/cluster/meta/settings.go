@@ -81,6 +81,10 @@ func (s *State) Setting(key string) string {
 // SettingStandby is "on" while the cluster is a standby, and "off" when it has been one.
 const SettingStandby = "standby"
 
+// SettingStandbyUsers is wire.StandbyStatus.DifferingUsers. It is stored, because it matters most when the source
+// is lost.
+const SettingStandbyUsers = "standby-users"
+
 // Standby reports whether the cluster refuses the writes of clients.
 func (s *State) Standby() bool { return s.Setting(SettingStandby) == "on" }
 

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -14,4 +15,9 @@ func Standby(s *wire.StandbyStatus, now time.Time) string {
 	}
 	lag := max(now.Sub(time.UnixMilli(s.CompleteMs)), 0)
 	return fmt.Sprintf("standby: refuses writes, and is at most %v behind its source", lag.Round(100*time.Millisecond))
+}
+
+// StandbyUsers returns a line, without its end, about StandbyStatus.DifferingUsers.
+func StandbyUsers(differing string) string {
+	return "users that differ from the source's: " + cmp.Or(differing, "not compared yet")
 }

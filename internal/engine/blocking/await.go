@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 )
@@ -94,8 +95,7 @@ func (s *Awaits) Start(r *request.Request, out *request.Reply) (pending bool) {
 		return false
 	}
 	a := &await{owner: s, later: s.client.Defer()}
-	a.init(s.waiters, s.client, cmd, a.deliver)
-	a.queued.KeepsOrder = cmd.Spec.Kind == command.KindWrite
+	a.init(s.waiters, s.client, cmd, keyqueue.Waiter{Wake: a.deliver, KeepsOrder: cmd.Spec.Kind == command.KindWrite})
 	a.later.Step = a
 	a.later.Waited = true
 	a.observe()
@@ -148,7 +148,7 @@ func (a *await) withdraw() {
 // release offers the reserved element to the next blocked client. It is safe for concurrent use.
 func (a *await) release() {
 	a.waiters.namedAwaits.CompareAndDelete(a.name, a)
-	a.waiters.queues.Leave(&a.queued, true)
+	a.waiters.queues.Leave(a.queued, true)
 }
 
 // Resume implements request.Step.
@@ -183,7 +183,7 @@ func (a *await) poll(now int64) (ended bool) {
 	a.later.W.Int(1)
 	// The client will now send the command itself. If it does not within keepTime, the next client gets the
 	// element.
-	if a.waiters.queues.Keep(&a.queued) {
+	if a.waiters.queues.Keep(a.queued) {
 		a.keeps.Store(true)
 		time.AfterFunc(a.keepTime(), a.release)
 		if a.stopped.Load() {

@@ -3,11 +3,13 @@ package blocking
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/engine/keyqueue"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -164,6 +166,57 @@ func TestAwait_IsRedirectedWhenTheLeaderChanges(t *testing.T) {
 		err := f.client.Next().Err
 		if moved, ok := errors.AsType[*request.MovedError](err); !ok || moved.Address != "leader:1" {
 			t.Errorf("got the error %v, want a redirection to leader:1", err)
+		}
+	})
+}
+
+// manyKeys returns the names of three groups of keys, each after a space.
+func manyKeys() (names string, n int) {
+	n = 2*command.KeysPerLock + 1
+	for i := range n {
+		names += fmt.Sprint(" k", i)
+	}
+	return names, n
+}
+
+func TestWait_ForManyKeysPassesOnTheElementsThatItDoesNotTake(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFixture(t, enginetest.Standalone(t))
+		keys, n := manyKeys()
+		last := fmt.Sprint("k", n-1)
+		many := f.block(t, "many", "BLMPOP 0 "+fmt.Sprint(n)+keys+" LEFT")
+		one := f.block(t, "one", "BLPOP "+last+" 0")
+		enginetest.Write(t, f.data, "RPUSH "+last+" x")
+		enginetest.Write(t, f.data, "RPUSH k300 x")
+		f.expectWoken(t, "many", "many")
+
+		args, _ := many.Next(f.data.Node.Now())
+		if got, want := string(bytes.Join(args, []byte(" "))), "BLMPOP 0 1 k300 LEFT"; got != want {
+			t.Errorf("the attempt is %q, want %q", got, want)
+		}
+		many.Leave(true)
+		f.expectWoken(t, "many", "many", "one")
+		one.Leave(false)
+		if keys, _ := f.AwaitedKeys(0); keys != 0 {
+			t.Errorf("%d keys are still awaited, want none", keys)
+		}
+	})
+}
+
+func TestWait_ForManyStreamsReadsAllFromTheirEndsAtItsStart(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFixture(t, enginetest.Standalone(t))
+		keys, n := manyKeys()
+		enginetest.Write(t, f.data, "XADD k300 5-0 f v")
+		w := f.block(t, "reader", "XREAD BLOCK 0 STREAMS"+keys+strings.Repeat(" $", n))
+		defer w.Leave(true)
+		enginetest.Write(t, f.data, "XADD k300 6-0 f v")
+		f.expectWoken(t, "reader")
+
+		args, _ := w.Next(f.data.Node.Now())
+		want := "XREAD BLOCK 0 STREAMS" + keys + strings.Repeat(" 0-0", 300) + " 5-0" + strings.Repeat(" 0-0", n-301)
+		if got := string(bytes.Join(args, []byte(" "))); got != want {
+			t.Errorf("the attempt is %q, want %q", got, want)
 		}
 	})
 }

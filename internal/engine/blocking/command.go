@@ -2,6 +2,9 @@ package blocking
 
 import (
 	"bytes"
+	"cmp"
+	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,8 +23,11 @@ import (
 type blockedCommand struct {
 	waiters *Waiters
 	client  request.Client
-	queued  keyqueue.Waiter
 	cmd     request.Command
+	// groups has one waiter for each command.KeysPerLock keys. Each group is locked and queued like a command of
+	// its own, so that a command with very many keys does not hold up writers.
+	groups []keyqueue.Waiter
+	queued *keyqueue.Waiter // the group that has found the latest element, or else the first
 	// observes is set once the node reports changes of keys. Only then may the command join the queues, or it
 	// could miss its element.
 	observes bool
@@ -36,22 +42,25 @@ type blockedCommand struct {
 // Wait begins to wait for the keys of a blocking command. It works like request.Backend.Await.
 func (all *Waiters) Wait(client request.Client, cmd *request.Command, wake func()) request.Waiter {
 	w := new(blockedCommand)
-	w.init(all, client, cmd, wake)
-	w.queued.KeepsOrder = all.data.Clustered && cmd.Spec.Kind == command.KindWrite
+	w.init(all, client, cmd, keyqueue.Waiter{
+		Wake: wake, KeepsOrder: all.data.Clustered && cmd.Spec.Kind == command.KindWrite,
+	})
 	return w
 }
 
-func (w *blockedCommand) init(all *Waiters, client request.Client, cmd *request.Command, wake func()) {
+// init prepares the command. Each of its groups is a copy of group.
+func (w *blockedCommand) init(all *Waiters, client request.Client, cmd *request.Command, group keyqueue.Waiter) {
 	w.waiters = all
 	w.client = client
 	w.cmd = request.Command{Spec: cmd.Spec, Args: request.CloneArgs(cmd.Args)}
-	w.queued.Wake = wake
 	// Target is the destination of a BLMOVE. A command that Wait.Narrow has made names its source as the
 	// destination, and has no target.
 	keys, sources := cmd.Spec.KeysOf(w.cmd.Args), cmd.Spec.Wait.Sources
 	if sources > 0 && keys.Len() > sources && !bytes.Equal(keys.At(sources), keys.At(0)) {
-		w.queued.Target = keys.At(sources)
+		group.Target = keys.At(sources)
 	}
+	w.groups = slices.Repeat([]keyqueue.Waiter{group}, 1+max(keys.Len()-1, 0)/command.KeysPerLock)
+	w.queued = &w.groups[0]
 }
 
 // Next implements request.Waiter.
@@ -76,38 +85,62 @@ func (w *blockedCommand) observe() {
 // look returns the command that would find an element now. If there is none, the command joins the queues of its
 // keys.
 func (w *blockedCommand) look(now int64) (args [][]byte, refusal []byte) {
-	data, queues := w.waiters.data, w.waiters.queues
-	spec := w.cmd.Spec
 	// A standby refuses the command at once. So a worker that waits for tasks leaves the old site after a
 	// switchover.
-	if spec.Kind == command.KindWrite && data.Set.IsStandby() {
+	if w.cmd.Spec.Kind == command.KindWrite && w.waiters.data.Set.IsStandby() {
 		return nil, errorReply(dataset.ClientError(standby.ErrReadOnly, request.NoSlot))
 	}
+	w.stopTimer()
+	keys := w.cmd.KeyList()
+	due := int64(math.MaxInt64)
+	for i := range w.groups {
+		found, refusal := w.lookAtGroup(keys, i, now)
+		if found.Args != nil || refusal != nil {
+			return found.Args, refusal
+		}
+		due = min(due, cmp.Or(found.At, due))
+	}
+	if due != math.MaxInt64 && w.observes {
+		const longest = int64(time.Hour / time.Millisecond) // more could overflow a Duration
+		w.due = time.AfterFunc(time.Duration(min(due-now, longest))*time.Millisecond, w.queued.Wake)
+	}
+	return nil, nil
+}
+
+// lookAtGroup is look for the keys of one group. found.Args is nil unless the command may run now.
+func (w *blockedCommand) lookAtGroup(keys command.KeyList, i int, now int64) (found command.Found, refusal []byte) {
+	queues, wait := w.waiters.queues, w.cmd.Spec.Wait
+	group, first := &w.groups[i], i*command.KeysPerLock
+	cmd := w.cmd
+	if len(w.groups) > 1 {
+		var keep []int
+		for n := first; n < min(first+command.KeysPerLock, keys.Len()); n++ {
+			keep = append(keep, n)
+		}
+		cmd.Args = wait.Narrow(keys, keep)
+	}
 	view := views.Get().(*lockedKeys)
-	view.lock(data, &w.cmd, now)
+	view.lock(w.waiters.data, &cmd, now)
 	defer view.release()
 	view.call.Account = w.client
 
-	w.stopTimer()
-	found, refusal := view.call.Ready(spec, w.cmd.Args, view, now, w.observes || w.tried)
-	if found.Args != nil && queues.Take(&w.queued, spec.Wait.Kind, found.Key, found.N) {
-		return found.Args, nil
+	found, refusal = view.call.Ready(cmd.Spec, cmd.Args, view, now, w.observes || w.tried)
+	if found.Args != nil && queues.Take(group, wait.Kind, found.Key, found.N) {
+		w.queued = group
+		if wait.Kind == store.KindStream { // the reply has the entries of all streams
+			found.Args = w.cmd.Args
+		}
+		return found, nil
 	}
-	if found.Later != nil {
-		w.cmd.Args = found.Later
+	copy(w.cmd.Args[len(w.cmd.Args)-keys.Len()+first:], found.IDs)
+	if refusal == nil && w.observes {
+		queues.Wait(group, wait.Kind, wait.SourcesOf(cmd.Spec, cmd.Args))
+		if found.Args == nil && found.N > 0 {
+			queues.Decline(group, found.N)
+		}
 	}
-	if refusal != nil || !w.observes {
-		return nil, refusal
-	}
-	queues.Wait(&w.queued, spec.Wait.Kind, spec.Wait.SourcesOf(spec, w.cmd.Args))
-	if found.Args == nil && found.N > 0 {
-		queues.Decline(&w.queued, found.N)
-	}
-	if found.At != 0 {
-		const longest = int64(time.Hour / time.Millisecond) // more could overflow a Duration
-		w.due = time.AfterFunc(time.Duration(min(found.At-now, longest))*time.Millisecond, w.queued.Wake)
-	}
-	return nil, nil
+	found.Args = nil
+	return found, refusal
 }
 
 func (w *blockedCommand) stopTimer() {
@@ -118,18 +151,24 @@ func (w *blockedCommand) stopTimer() {
 }
 
 // Attempted implements request.Waiter.
-func (w *blockedCommand) Attempted() { w.waiters.queues.WakeNext(&w.queued) }
+func (w *blockedCommand) Attempted() { w.waiters.queues.WakeNext(w.queued) }
 
 // Waits implements request.Waiter.
 func (w *blockedCommand) Waits() bool { return w.observes }
 
 // Leave implements request.Waiter.
 func (w *blockedCommand) Leave(served bool) {
-	w.waiters.queues.Leave(&w.queued, !served)
+	w.waiters.queues.Leave(w.queued, !served)
 	w.stopObserving()
 }
 
+// stopObserving ends the wait of all groups except queued.
 func (w *blockedCommand) stopObserving() {
+	for i := range w.groups {
+		if group := &w.groups[i]; group != w.queued {
+			w.waiters.queues.Leave(group, true)
+		}
+	}
 	w.stopTimer()
 	if w.observes {
 		w.observes = false
@@ -149,12 +188,12 @@ func (w *blockedCommand) awaitsBatch() (waits bool, refusal []byte) {
 		if l := p.Locks(); l == nil || !l.Writes(key) {
 			continue
 		}
-		batch := p.Pending()
+		batch, wake := p.Pending(), w.queued.Wake
 		data.Background.Go(func() {
 			if err := data.AwaitBatches(batch); err != nil {
 				w.lockErr.Store(&err)
 			}
-			w.queued.Wake()
+			wake()
 		})
 		return true, nil
 	}

@@ -17,6 +17,7 @@
 // # Invariants
 //
 //   - A command joins the queues while it holds the stripes of its keys, so it misses no change.
+//   - It locks at most command.KeysPerLock keys at a time.
 //   - The waiters for a key are woken in the order of their arrival.
 //   - An await is answered before its deadline. It is redirected if this node no longer leads its partition.
 //

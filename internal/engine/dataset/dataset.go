@@ -44,6 +44,7 @@ type Dataset struct {
 
 	durability wire.Durability // the node's fsync policy
 	swaps      atomic.Uint64   // calls of NoteSwap
+	visits     sync.Map        // has a *visit as a key for each call of VisitKeys that may pause
 }
 
 // KnownSpecs are the commands that need special treatment in the engine.

@@ -1,6 +1,8 @@
 package dataset
 
 import (
+	"runtime"
+
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -99,10 +101,29 @@ func (l *StripeLocks) Lock() {
 
 // Unlock unlocks all stripes, and empties the set.
 func (l *StripeLocks) Unlock() {
+	l.unlock()
+	l.partitions = l.partitions[:0]
+}
+
+func (l *StripeLocks) unlock() {
 	for _, p := range l.partitions {
 		p.partition.Table.UnlockMask(p.stripes)
 	}
-	l.partitions = l.partitions[:0]
+}
+
+// Pause unlocks the stripes for a moment, so that waiting writers can pass.
+func (l *StripeLocks) Pause() {
+	l.unlock()
+	runtime.Gosched()
+	l.Lock()
+}
+
+// resets returns the sum of store.Table.Resets. The stripes are locked.
+func (l *StripeLocks) resets() (n uint64) {
+	for _, p := range l.partitions {
+		n += p.partition.Table.Resets()
+	}
+	return n
 }
 
 // LiveVersion returns the version of a key, or 0 if it is absent or expired at now. The caller has

@@ -122,18 +122,16 @@ func (q *Queues) Decline(t *Waiter, n int) {
 // Keys returns the number of keys for which requests wait. ofKind counts those in which they expect a value of
 // this kind.
 func (q *Queues) Keys(kind uint8) (all, ofKind int) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	keys := make(map[string]struct{}, len(q.queues))
-	for n, of := range q.queues {
+	keys := map[string]struct{}{}
+	q.each(func(of *queue) {
 		if of.first == nil {
-			continue
+			return
 		}
-		keys[n.key] = struct{}{}
-		if n.kind == kind {
+		keys[of.key] = struct{}{}
+		if of.kind == kind {
 			ofKind++
 		}
-	}
+	})
 	return len(keys), ofKind
 }
 
@@ -275,13 +273,23 @@ func (q *Queues) Changed(kind uint8, key []byte, n int, gone bool) {
 
 // WakeIf wakes all waiters of the keys for which f is true.
 func (q *Queues) WakeIf(f func(key string) bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for _, of := range q.queues {
+	q.each(func(of *queue) {
 		if f(of.key) {
 			of.changes++
 			of.wake(All)
 		}
+	})
+}
+
+// each calls f for each queue, with mu held. It may miss queues that are created meanwhile. There can be millions,
+// so it lets writers take the lock between two queues.
+func (q *Queues) each(f func(*queue)) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, of := range q.queues {
+		f(of)
+		q.mu.Unlock()
+		q.mu.Lock()
 	}
 }
 

@@ -112,23 +112,22 @@ func (s *localSource) confirmWithoutEntry(confirmCopies func() error) error {
 
 // compareVersions returns errConflict unless all copies are current at one moment. A key that a transaction across
 // partitions is about to write counts as changed, because that transaction may be acknowledged already.
-func (s *localSource) compareVersions() error {
+func (s *localSource) compareVersions() (conflict error) {
 	var locks dataset.StripeLocks
 	for i := range s.used {
 		locks.Add(s.used[i].KeyLocation)
 	}
-	locks.Lock()
-	defer locks.Unlock()
-	for i := range s.used {
+	keyAt := func(i int) []byte { return []byte(s.used[i].key) }
+	s.runner.VisitKeys(&locks, len(s.used), keyAt, func(i int, _ bool) {
 		k := &s.used[i]
-		if l := k.Partition.Locks(); l != nil && l.Writes([]byte(k.key)) {
-			return errConflict
+		l := k.Partition.Locks()
+		pending := l != nil && l.Writes([]byte(k.key))
+		if pending || dataset.LiveVersion(k.KeyLocation, []byte(k.key), &s.ws.entry, s.ws.now) != k.version {
+			conflict = errConflict
 		}
-		if dataset.LiveVersion(k.KeyLocation, []byte(k.key), &s.ws.entry, s.ws.now) != k.version {
-			return errConflict
-		}
-	}
-	return nil
+	})
+	locks.Unlock()
+	return conflict
 }
 
 // reserveAfter is resolveConflict. After repeated conflicts it reserves the keys of the jobs, and then their

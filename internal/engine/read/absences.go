@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -140,11 +141,15 @@ func (a *Absences) Stop() {
 	a.observation.Interest(-1)
 }
 
-// watch answers VEGA VERSION, with tokens for the absent keys. The caller has locked their stripes.
+// watch answers VEGA VERSION, with tokens for the absent keys. The caller has locked their stripes. The
+// versions need not show one moment, because EXEC compares each of them again.
 func (x *executor) watch(keys [][]byte) {
 	w := x.out.W
 	w.Array(len(keys))
-	for _, key := range keys {
+	for i, key := range keys {
+		if (i+1)%command.KeysPerLock == 0 {
+			x.locks.Pause()
+		}
 		_, _, found := x.Find(key, &x.entry)
 		version := x.call.VersionOffset.Version(x.version)
 		if !found {

@@ -26,8 +26,9 @@ type executor struct {
 	slots   *ring.Table
 	pending *pendingRead // is nil if the read needs no barrier and has not been deferred
 	// only is the location of the key if the request has only one. Otherwise locks has the stripes of all keys.
-	only  dataset.KeyLocation
-	locks dataset.StripeLocks
+	only     dataset.KeyLocation
+	locks    dataset.StripeLocks
+	keyCount int // of the keys in locks
 	// located remembers the locations of the locked keys. Commands usually look their keys up in the same order,
 	// so Find first tries the one at the index next.
 	located []locatedKey
@@ -61,6 +62,7 @@ func (x *executor) begin(r *request.Request, slots *ring.Table, pending *pending
 	x.pending = pending
 	x.counts = true
 	x.stopped = false
+	x.keyCount = len(r.Checks)
 }
 
 // run reads the tables. It returns the partition of the keys, or nil if they are in several.
@@ -74,7 +76,9 @@ func (x *executor) run(r *request.Request, partition *partition.Partition) *part
 		return x.scanPage(r, partition)
 	default:
 		partition = x.lock(r, partition)
-		if x.pending == nil || !x.meetsLock(r) {
+		if x.keyCount > command.CheckpointSteps && !x.isWatch(r) {
+			x.stopped = true // commands such as MGET count no work for their keys
+		} else if x.pending == nil || !x.meetsLock(r) {
 			x.runCommands(r)
 		}
 		x.unlock()
@@ -130,10 +134,15 @@ func (x *executor) runCommands(r *request.Request) {
 	}
 }
 
+// isWatch reports whether a request is the one by which WATCH gets the versions of its keys.
+func (x *executor) isWatch(r *request.Request) bool {
+	return r.IsWatch() && r.Form == request.Single && r.Commands[0].Spec == x.service.Specs.Version
+}
+
 func (x *executor) runSingle(r *request.Request) {
 	cmd := &r.Commands[0]
 	x.version = 0
-	if cmd.Spec == x.service.Specs.Version && r.IsWatch() {
+	if x.isWatch(r) {
 		x.counts = false
 		x.watch(cmd.Args[2:])
 	} else {
@@ -202,6 +211,7 @@ func (x *executor) reportMisses() {
 // addLocks adds the stripes that a command needs.
 func (x *executor) addLocks(cmd *request.Command) {
 	keys := cmd.KeyList()
+	x.keyCount += keys.Len()
 	for i := range keys.Len() {
 		at := x.service.Locate(x.slots, keys.At(i))
 		x.locks.Add(at)

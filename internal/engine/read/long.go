@@ -2,6 +2,7 @@ package read
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -14,10 +15,10 @@ import (
 
 // A stripe has many keys, and a writer that waits for it keeps the other writers of its partition waiting. So a
 // read may hold its stripes only for command.CheckpointSteps of work and shortReplyBytes of reply. Then it is
-// stopped, and begins again as a long read:
+// stopped, and begins again as a long read. A read with more keys than these steps is a long read from its start.
 //
 //   - After the earlier requests of its connection, it locks its stripes again, pins its keys, and unlocks. The
-//     read shows the data of that moment.
+//     read shows the data of that moment. If it has many keys, writers pass meanwhile: see Dataset.VisitKeys.
 //   - A goroutine of its own runs the commands on the pinned entries. The connection's goroutine must not,
 //     because a native connection carries the requests of many clients.
 //
@@ -36,6 +37,8 @@ const (
 	hangUpTimeout = 5 * time.Second
 	// pinnedKeyBytes is the memory of a pinned key, in addition to store.Pinned.Copied.
 	pinnedKeyBytes = 192
+	// visitedKeyBytes is the memory that each key of the request needs during the pinning, also an absent one.
+	visitedKeyBytes = 64
 	// pinChargeBytes is the unit in which that memory is charged. The first unit is free.
 	pinChargeBytes = 64 << 10
 )
@@ -45,6 +48,7 @@ type longRead struct {
 	executor
 	reader     *Reader
 	entries    map[string]*store.Pinned // has the keys that exist
+	pins       []*store.Pinned          // also has the entries that writers have replaced during the pinning
 	charged    int                      // bytes for the entries, the copies of their blobs, and the replies
 	replyBytes int                      // the part of charged for the replies
 	stepsLeft  int                      // until the end of its time slice
@@ -58,31 +62,35 @@ func (x *executor) pin(r *request.Request, partition *partition.Partition) (*lon
 	e := &x.entry
 	l := &longRead{reader: x.pending.reader, entries: map[string]*store.Pinned{}, stepsLeft: freeSteps}
 	l.executor = executor{service: x.service, account: x.account, out: x.out, now: x.now, long: l}
-	partition = x.lock(r, partition)
-	defer x.unlock()
-	if x.meetsLock(r) {
-		return l, partition
-	}
 	x.counts = false
-	bytes := 0
-	for key := range r.Keys() {
-		at := x.service.Locate(x.slots, key)
-		if l.entries[string(key)] != nil || !x.lookUp(at, key, e) {
-			continue
-		}
-		pinned := at.Stripe().Pin(e, l.take)
-		l.entries[string(key)] = pinned
-		bytes += pinnedKeyBytes + len(key) + pinned.Copied
-		if bytes-l.charged < pinChargeBytes {
-			continue
-		}
-		if !x.account.Take(bytes - l.charged) {
-			x.out.Err = command.ErrBufferLimit
-			break
-		}
-		l.charged = bytes
+	keys := slices.Collect(r.Keys())
+	unpaid := 0
+	for _, key := range keys {
+		x.locks.Add(x.service.Locate(x.slots, key))
+		unpaid += visitedKeyBytes + len(key)
 	}
-	return l, partition
+	keyAt := func(i int) []byte { return keys[i] }
+	x.service.VisitKeys(&x.locks, len(keys), keyAt, func(i int, changed bool) {
+		key := keys[i]
+		if changed {
+			delete(l.entries, string(key))
+		}
+		if l.stopped || l.entries[string(key)] != nil {
+			return
+		}
+		if at := x.service.Locate(x.slots, key); x.lookUp(at, key, e) {
+			pinned := at.Stripe().Pin(e, l.take)
+			l.entries[string(key)] = pinned
+			l.pins = append(l.pins, pinned)
+			unpaid += pinnedKeyBytes + pinned.Copied
+		}
+		if unpaid >= pinChargeBytes && l.take(unpaid) {
+			unpaid = 0
+		}
+	})
+	defer x.locks.Unlock()
+	x.meetsLock(r) // if it does, pendingRead.confirm refuses the entries
+	return l, cmp.Or(x.locks.Only(), partition)
 }
 
 func (l *longRead) find(key []byte, e *store.Entry) (found bool) {
@@ -174,10 +182,10 @@ func (l *longRead) releaseSemaphore() {
 
 func (l *longRead) release() {
 	l.releaseSemaphore()
-	for _, pinned := range l.entries {
+	for _, pinned := range l.pins {
 		pinned.Release()
 	}
-	l.entries = nil
+	l.entries, l.pins = nil, nil
 	l.account.Give(l.charged)
 }
 

@@ -42,7 +42,10 @@ const (
 )
 
 // newerSettings has the cluster version of each setting that is newer than version 1. Read only.
-var newerSettings = map[string]clusterversion.Version{SettingVerifyInterval: clusterversion.V2}
+var newerSettings = map[string]clusterversion.Version{
+	SettingVerifyInterval:    clusterversion.V2,
+	meta.SettingStandbyUsers: clusterversion.V2,
+}
 
 // Values of the settings auto-split and leaders.
 const (

@@ -35,6 +35,7 @@ type State struct {
 	complete atomic.Int64
 	// problem is why the follower cannot keep the standby usable; nil: it has made progress since it said so.
 	problem atomic.Pointer[string]
+	view    atomic.Pointer[meta.State] // is not nil while on is set
 }
 
 // maxLag is the lag from which a standby counts as unusable. A failover at either site takes less.
@@ -45,6 +46,9 @@ func (s *State) On() bool { return s.on.Load() }
 
 // Update takes the setting from the meta state, which may be nil.
 func (s *State) Update(view *meta.State) {
+	if view != nil {
+		s.view.Store(view)
+	}
 	if on := view != nil && view.Standby(); on != s.on.Load() {
 		s.complete.Store(0)
 		s.problem.Store(nil)
@@ -72,6 +76,7 @@ func (s *State) Status(now int64) *wire.StandbyStatus {
 	}
 	const advice = "does vega-client follow run, and what does it print?"
 	status := &wire.StandbyStatus{CompleteMs: s.complete.Load()}
+	status.DifferingUsers = s.view.Load().Setting(meta.SettingStandbyUsers)
 	lag := time.Duration(now-status.CompleteMs) * time.Millisecond
 	switch problem := s.problem.Load(); {
 	case problem != nil:

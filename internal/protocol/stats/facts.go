@@ -43,26 +43,27 @@ type Facts struct {
 
 // Node describes the node and its data.
 type Node struct {
-	Version    string           `json:"version"`
-	Name       string           `json:"name"` // the setting, or the host name; other members may have it too
-	NodeID     string           `json:"node_id"`
-	ClusterID  string           `json:"cluster_id"`
-	Addr       string           `json:"addr"`
-	StartedAt  time.Time        `json:"started_at"`
-	Durability string           `json:"durability"` // always, everysec, never or in-memory
-	Led        int              `json:"-"`          // partitions that the node leads
-	Replicated int              `json:"-"`          // partitions of which it has a replica
-	Partitions int              `json:"partitions" metric:"partitions" help:"Partitions of the node."`
-	Keys       int64            `json:"keys" metric:"keys" help:"Keys, including expired ones that are not deleted yet."`
-	Types      map[string]int64 `json:"types,omitempty" metric:"keys_by_type type" help:"Keys by type, including expired ones that are not deleted yet."`
-	Expiring   int64            `json:"expiring_keys" metric:"expiring_keys" help:"Keys with an expiry."`
-	Expired    uint64           `json:"expired_keys_total" metric:"expired_keys_total" help:"Expired keys deleted."`
-	ClockJumps uint64           `json:"clock_jumps_total" metric:"clock_jumps_total" help:"Times that the system clock was set by more than 10 s, or the machine was suspended. Keys expire by the new time."`
-	Evicted    uint64           `json:"evicted_keys_total" metric:"evicted_keys_total" help:"Keys deleted because of the memory limit, by the setting eviction."`
-	Watched    int              `json:"watched" metric:"watched_keys" help:"Keys and prefixes whose changes are remembered because clients watch them, in each partition."`
-	WatchBytes int              `json:"watch_bytes" metric:"watch_bytes" help:"Memory of the changes kept for watches, at most 8 MiB for each partition."`
-	Unusable   map[string]int64 `json:"safety_net_unusable,omitempty" metric:"safety_net_unusable net" help:"1 while this node cannot do its part of a safety net that is switched on: undo, archive or standby. vega-client cluster status says why."`
-	StandbyLag *float64         `json:"standby_lag_seconds,omitempty" metric:"standby_lag_seconds" help:"Only on a standby: it has all writes that its source has acknowledged this long ago. Until a follower reports, the time since the node's start."`
+	Version          string           `json:"version"`
+	Name             string           `json:"name"` // the setting, or the host name; other members may have it too
+	NodeID           string           `json:"node_id"`
+	ClusterID        string           `json:"cluster_id"`
+	Addr             string           `json:"addr"`
+	StartedAt        time.Time        `json:"started_at"`
+	Durability       string           `json:"durability"` // always, everysec, never or in-memory
+	Led              int              `json:"-"`          // partitions that the node leads
+	Replicated       int              `json:"-"`          // partitions of which it has a replica
+	Partitions       int              `json:"partitions" metric:"partitions" help:"Partitions of the node."`
+	Keys             int64            `json:"keys" metric:"keys" help:"Keys, including expired ones that are not deleted yet."`
+	Types            map[string]int64 `json:"types,omitempty" metric:"keys_by_type type" help:"Keys by type, including expired ones that are not deleted yet."`
+	Expiring         int64            `json:"expiring_keys" metric:"expiring_keys" help:"Keys with an expiry."`
+	Expired          uint64           `json:"expired_keys_total" metric:"expired_keys_total" help:"Expired keys deleted."`
+	ClockJumps       uint64           `json:"clock_jumps_total" metric:"clock_jumps_total" help:"Times that the system clock was set by more than 10 s, or the machine was suspended. Keys expire by the new time."`
+	Evicted          uint64           `json:"evicted_keys_total" metric:"evicted_keys_total" help:"Keys deleted because of the memory limit, by the setting eviction."`
+	Watched          int              `json:"watched" metric:"watched_keys" help:"Keys and prefixes whose changes are remembered because clients watch them, in each partition."`
+	WatchBytes       int              `json:"watch_bytes" metric:"watch_bytes" help:"Memory of the changes kept for watches, at most 8 MiB for each partition."`
+	Unusable         map[string]int64 `json:"safety_net_unusable,omitempty" metric:"safety_net_unusable net" help:"1 while this node cannot do its part of a safety net that is switched on: undo, archive or standby. vega-client cluster status says why."`
+	UsersFileRefused bool             `json:"users_file_refused" metric:"users_file_refused" help:"1 while this node has not applied its edited users file or requirepass. vega-client cluster status says why."`
+	StandbyLag       *float64         `json:"standby_lag_seconds,omitempty" metric:"standby_lag_seconds" help:"Only on a standby: it has all writes that its source has acknowledged this long ago. Until a follower reports, the time since the node's start."`
 }
 
 // Archive describes the node's uploads to the archive.
@@ -137,6 +138,7 @@ type Server struct {
 	Compacted     uint64            `json:"watch_compacted_total" metric:"watch_compacted_total" help:"Requests for changes that were not remembered any more, for example because a client reads too slowly."`
 	Undone        uint64            `json:"undone_attempts_total" metric:"undone_attempts_total" help:"Scripts and transactions of a single node that could not run at once, and took the slower way."`
 	AuthFailures  uint64            `json:"auth_failures_total" metric:"auth_failures_total" help:"Logins that failed."`
+	AuthLockouts  uint64            `json:"auth_lockouts_total" metric:"auth_lockouts_total" help:"Logins that were refused without a check, because their address had reached auth-failures-per-minute. The log names the address."`
 	SlowCommands  uint64            `json:"slow_commands_total" metric:"slow_commands_total" help:"Commands that took 100 ms or more. The log and the console name them."`
 	Hits          uint64            `json:"hits_total" metric:"lookup_hits_total" help:"Reads that found their key."`
 	Misses        uint64            `json:"misses_total" metric:"lookup_misses_total" help:"Reads that did not find their key."`

@@ -64,9 +64,10 @@ type AdminRequest struct {
 	Document string `json:"document,omitempty"` // an ACL file
 	// Seen is UsersMark of the users that a router has. If the cluster has others, the reply has them.
 	Seen string `json:"seen,omitempty"`
-	// CompleteMs and Problem are a follower's report to its standby: see StandbyStatus.
-	CompleteMs int64  `json:"complete_ms,omitempty"`
-	Problem    string `json:"problem,omitempty"`
+	// CompleteMs, Problem and DifferingUsers are a follower's report to its standby: see StandbyStatus.
+	CompleteMs     int64  `json:"complete_ms,omitempty"`
+	Problem        string `json:"problem,omitempty"`
+	DifferingUsers string `json:"differing_users,omitempty"`
 	// VersionOffset is the least number that the cluster adds to log indexes to make versions.
 	VersionOffset uint64 `json:"version_offset,omitempty"`
 }
@@ -106,7 +107,7 @@ func (r *AdminRequest) Reads() bool {
 	case AdminRestore:
 		return r.Value == "" && r.VersionOffset == 0
 	case AdminStandby:
-		return r.Value == "" && r.CompleteMs == 0 && r.Problem == ""
+		return *r == AdminRequest{Op: AdminStandby}
 	}
 	return false
 }
@@ -166,6 +167,7 @@ func (r *AdminRequest) check() error {
 			may.Value = r.Value
 		} else {
 			may.CompleteMs, may.Problem = r.CompleteMs, r.Problem
+			may.DifferingUsers = r.DifferingUsers
 		}
 	default:
 		return ErrAdminOp
@@ -393,6 +395,9 @@ type StandbyStatus struct {
 	CompleteMs int64 `json:"complete_ms"`
 	// Problem says why the standby cannot be used, and what to do; "": it can.
 	Problem string `json:"problem,omitempty"`
+	// DifferingUsers names the users that differed from the source's when a follower last compared them, or is
+	// "none". It is empty before the first comparison.
+	DifferingUsers string `json:"differing_users,omitempty"`
 }
 
 // AdminRestoreReply answers the operation restore.

@@ -155,10 +155,13 @@ func TestHandler_UsersGuardAllButHealth(t *testing.T) {
 func TestHandler_FailedLoginsAreLimited(t *testing.T) {
 	o := options(busyNode())
 	o.Users = threeUsers(t)
-	o.Limiter = auth.NewLimiter(2, func() time.Time { return time.Unix(0, 0) })
+	o.Limiter = auth.NewLimiter(2, func() time.Time { return time.Unix(0, 0) }, nil)
 	h := newHandler(o)
-	for i, want := range []int{401, 401, 429} {
-		if w := get(t, h, "/metrics", "rea", "guess"); w.Code != want {
+	for range 10 { // one token in all
+		get(t, h, "/metrics", "rea", "stale")
+	}
+	for i, want := range []int{401, 429} {
+		if w := get(t, h, "/metrics", "rea", strings.Repeat("guess", i+1)); w.Code != want {
 			t.Errorf("attempt %d: %d, want %d", i, w.Code, want)
 		}
 	}

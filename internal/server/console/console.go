@@ -80,7 +80,7 @@ func New(o Options) *Console {
 		opts:     o,
 		mux:      http.NewServeMux(),
 		recorder: newRecorder(o.Source, o.Clock),
-		requests: auth.NewLimiter(requestsPerMinute, o.Clock),
+		requests: auth.NewLimiter(requestsPerMinute, o.Clock, nil),
 		running:  make(chan struct{}, commandsAtOnce),
 		backups:  make(chan struct{}, 1),
 		guard:    http.NewCrossOriginProtection(),

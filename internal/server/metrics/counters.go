@@ -20,6 +20,7 @@ type Counters struct {
 	BytesIn      atomic.Uint64
 	BytesOut     atomic.Uint64
 	AuthFailures atomic.Uint64
+	AuthLockouts atomic.Uint64
 	// Denied counts refused commands by the right that their user lacks.
 	Denied       struct{ Commands, Keys, Channels, Databases atomic.Uint64 }
 	Hits, Misses atomic.Uint64 // keys that reads have found, and not found
@@ -62,7 +63,7 @@ type Stats struct {
 // Stats returns a copy of the counters. The caller fills in the fields that have no counter here.
 func (c *Counters) Stats() Stats {
 	out := Stats{StartedAt: c.StartedAt, Server: stats.Server{
-		Accepted: c.Accepted.Load(), AuthFailures: c.AuthFailures.Load(),
+		Accepted: c.Accepted.Load(), AuthFailures: c.AuthFailures.Load(), AuthLockouts: c.AuthLockouts.Load(),
 		Connections: map[string]int64{}, Closed: map[string]uint64{},
 		ReceivedBytes: c.BytesIn.Load(), SentBytes: c.BytesOut.Load(),
 		Hits: c.Hits.Load(), Misses: c.Misses.Load(),

@@ -183,7 +183,7 @@ func (w *waiter) findSources(slots *ring.Table) {
 		groups[groupOf[partition]] = append(groups[groupOf[partition]], i)
 	}
 	for _, group := range groups {
-		s := &source{waiter: w, ctx: ctx, args: spec.Wait.Narrow(spec, args, group), key: keys.At(group[0])}
+		s := &source{waiter: w, ctx: ctx, args: spec.Wait.Narrow(keys, group), key: keys.At(group[0])}
 		s.reservesElement = spec.Kind == command.KindWrite
 		w.sources = append(w.sources, s)
 	}
@@ -192,7 +192,7 @@ func (w *waiter) findSources(slots *ring.Table) {
 		for leading < len(groups[0]) && groups[0][leading] == leading {
 			leading++
 		}
-		w.shortcut = spec.Wait.Narrow(spec, args, groups[0][:leading])
+		w.shortcut = spec.Wait.Narrow(keys, groups[0][:leading])
 	}
 }
 

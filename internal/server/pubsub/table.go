@@ -130,13 +130,13 @@ func (t *table) invalidateAll() {
 
 // register adds the keys that a request has read. A key that has changed since the change with the
 // number since is invalidated instead.
-func (t *table) register(reader *Tracker, keys map[string]struct{}, since uint64) {
+func (t *table) register(reader *Tracker, keys []string, since uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	reader.active.Store(true)
 	changes := t.changes.Load()
 	if changes-since > recentChanges {
-		for key := range keys {
+		for _, key := range keys {
 			reader.invalidate(invalidation{key: key, after: t.after})
 		}
 		return
@@ -145,7 +145,7 @@ func (t *table) register(reader *Tracker, keys map[string]struct{}, since uint64
 	if changes > since {
 		invalid = t.invalidateChanged(reader, keys, since)
 	}
-	for key := range keys {
+	for _, key := range keys {
 		if !invalid[key] {
 			t.add(key, reader)
 		}
@@ -153,9 +153,9 @@ func (t *table) register(reader *Tracker, keys map[string]struct{}, since uint64
 }
 
 // invalidateChanged returns the keys that need no registration any more. t.mu is held.
-func (t *table) invalidateChanged(reader *Tracker, keys map[string]struct{}, since uint64) map[string]bool {
+func (t *table) invalidateChanged(reader *Tracker, keys []string, since uint64) map[string]bool {
 	byHash := make(map[uint64]string, len(keys))
-	for key := range keys {
+	for _, key := range keys {
 		byHash[t.hash(key)] = key
 	}
 	invalid := map[string]bool{}

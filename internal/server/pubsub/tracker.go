@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -129,8 +130,9 @@ func (r *Request) Finish(w *resp.Writer, start int) {
 		t.noteWrites(r.written)
 	}
 	if r.caches {
-		if len(r.read) > 0 {
-			t.table.register(t, r.read, r.since)
+		// Writers need the table's lock, so a request with many keys takes it several times.
+		for keys := range slices.Chunk(slices.Collect(maps.Keys(r.read)), command.KeysPerLock) {
+			t.table.register(t, keys, r.since)
 		}
 		t.counted--
 		t.table.requests.Add(-1)

@@ -2,6 +2,7 @@ package session
 
 import (
 	"cmp"
+	"net/netip"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -103,6 +104,15 @@ func (l *Login) Authenticate(command, name, password string) (*auth.User, error)
 		l.recordRefusal(Refusal{Reason: "auth", Context: AtTopLevel, Object: command, User: name})
 	}
 	return user, err
+}
+
+// noteLockout is the auth.RefusedFunc of all ports. It logs no user name, which may be a misplaced password.
+func (s *Shared) noteLockout(addr netip.Addr, report bool) {
+	s.Counters.AuthLockouts.Add(1)
+	if report {
+		s.Logger.Warn("an address is locked out after too many failed logins (auth-failures-per-minute): "+
+			"ACL LOG names the users", "address", addr)
+	}
 }
 
 // UnlessRemoved returns err, except that a removed node does not answer auth.ErrLoading: it will never get the

@@ -131,13 +131,13 @@ func NewShared(o Options, redisVersion string) *Shared {
 	c := o.Live.Current()
 	s := &Shared{
 		Options: o, Local: o.Local, Live: o.Live, Logger: o.Logger, Users: o.Users, Table: o.Commands,
-		Limits:       nativeLimits(c),
-		Durability:   durabilityOf(o.Local.DurabilityName()),
-		LoginLimiter: auth.NewLimiter(c.AuthFailuresPerMinute, o.Clock),
-		Descriptors:  netloop.DivideDescriptors(netloop.DescriptorLimit()),
-		Buffers:      budget.New(func() int64 { return o.Live.Current().BufferLimit }),
+		Limits:      nativeLimits(c),
+		Durability:  durabilityOf(o.Local.DurabilityName()),
+		Descriptors: netloop.DivideDescriptors(netloop.DescriptorLimit()),
+		Buffers:     budget.New(func() int64 { return o.Live.Current().BufferLimit }),
 	}
 	s.Ctx, s.Cancel = context.WithCancel(context.Background())
+	s.LoginLimiter = auth.NewLimiter(c.AuthFailuresPerMinute, o.Clock, s.noteLockout)
 	s.Hub = s.newHub()
 	s.Users.OnChange(func() { s.EndRevoked(nil) })
 	s.Scripts = script.New(script.Options{

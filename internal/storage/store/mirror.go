@@ -76,6 +76,16 @@ func (m *Mirror) record(key []byte) {
 	}
 }
 
+// noteReset is called before all keys of a database change. All stripes are locked.
+func (t *Table) noteReset() {
+	t.resets++
+	t.breakMirror()
+}
+
+// Resets counts the flushes and swaps of databases, which change keys without Observer.KeyChanged. The caller has
+// locked a stripe.
+func (t *Table) Resets() uint64 { return t.resets }
+
 // breakMirror ends the recording of changes, because all keys change. All stripes are locked.
 func (t *Table) breakMirror() {
 	if m := t.stripes[0].mirror; m != nil {

@@ -44,6 +44,8 @@ type Follower struct {
 	// groupLimit is the most transactions in the next group. It is halved when the standby refuses a group, and
 	// doubled when it takes a full one. Few bytes of ops can need much memory, as in COPY.
 	groupLimit int64
+	// reportedUsers is the last result of compareUsers that the standby has stored.
+	reportedUsers string
 }
 
 // Status is how far a Follower is.
@@ -126,7 +128,8 @@ func (f *Follower) followUntilError(ctx context.Context, t *target) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var others sync.WaitGroup
 	others.Go(func() { cancel(f.report(ctx)) })
-	others.Go(func() { f.followFunctions(ctx) })
+	others.Go(func() { f.repeat(ctx, f.copyFunctions) })
+	others.Go(func() { f.repeat(ctx, f.compareUsers) })
 	f.groupLimit = maxGroupCount
 	err := errOvertaken
 	for (err == errOvertaken || err == errGroupRefused) && t.state.Position != "" {

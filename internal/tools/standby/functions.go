@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// functionsEvery is how often the function libraries are compared. They have no change log.
+// functionsEvery is how often the function libraries and the users are compared. They have no change log.
 const functionsEvery = 500 * time.Millisecond
 
 // libraries are the function libraries of a cluster.
@@ -57,14 +57,16 @@ func (f *Follower) copyFunctions(ctx context.Context) error {
 	return nil
 }
 
-// followFunctions copies the libraries until ctx ends. Its errors do not stop the data, but they stop a Switch.
-func (f *Follower) followFunctions(ctx context.Context) {
+// repeat runs a task until ctx ends. It is for the state that has no change log. Its errors do not stop the data,
+// and each is told once.
+func (f *Follower) repeat(ctx context.Context, task func(context.Context) error) {
 	told := ""
-	for timeutil.Sleep(ctx, functionsEvery) {
-		err := f.copyFunctions(ctx)
+	for ctx.Err() == nil {
+		err := task(ctx)
 		if err != nil && !passes(err) && ctx.Err() == nil && err.Error() != told {
 			told = err.Error()
 			f.tell("%s", told)
 		}
+		timeutil.Sleep(ctx, functionsEvery)
 	}
 }

@@ -26,7 +26,9 @@ type Promoted struct {
 	Complete time.Time
 	Position string   // in the source's change feed, after the last transaction that the cluster has; "": none
 	Silent   []string // the nodes that take writes only when they are back
-	opened   time.Time
+	// DifferingUsers is as in wire.StandbyStatus.
+	DifferingUsers string
+	opened         time.Time
 }
 
 // Promote lets a standby take writes, and ends its Follower. It does not ask the source. With force, it also
@@ -45,6 +47,7 @@ func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, er
 	case t.state != state{} && t.state.Position == "" && !force:
 		return p, ErrIncomplete
 	case role.Standby != nil:
+		p.DifferingUsers = role.Standby.DifferingUsers
 		if err := t.raiseVersions(ctx); err != nil {
 			return p, err
 		}
@@ -53,7 +56,7 @@ func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, er
 	if err != nil {
 		return p, err
 	}
-	p = Promoted{Silent: opened.Silent, opened: time.Now()}
+	p.Silent, p.opened = opened.Silent, time.Now()
 	if err := t.load(ctx); err != nil { // the Follower can no longer change it
 		return p, err
 	}

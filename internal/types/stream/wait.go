@@ -2,7 +2,6 @@ package stream
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -58,11 +57,11 @@ func readyStreams(c *command.Call, again bool) command.Found {
 	case r.group != nil:
 		return command.Found{}
 	}
-	request := slices.Clone(c.Args)
+	ids := make([][]byte, len(sources))
 	for i := range sources { // $ means the end of the stream at this moment
-		request[len(request)-len(sources)+i] = sources[i].after.text(nil)
+		ids[i] = sources[i].after.text(nil)
 	}
-	return command.Found{Later: request}
+	return command.Found{IDs: ids}
 }
 
 // nextIdle returns when the first pending entry has been idle for so many ms, in unix ms;

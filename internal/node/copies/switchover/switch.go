@@ -46,10 +46,14 @@ const standbyTimeout = time.Second
 // report to all members.
 func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
 	timeout := standbyTimeout
-	if r.Value != "" {
+	set := &meta.SetSetting{Key: meta.SettingStandby, Value: r.Value}
+	if r.DifferingUsers != "" {
+		set = &meta.SetSetting{Key: meta.SettingStandbyUsers, Value: r.DifferingUsers}
+	}
+	if set.Value != "" {
 		ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 		defer cancel()
-		if _, err := s.Meta.Commit(ctx, &meta.SetSetting{Key: meta.SettingStandby, Value: r.Value}); err != nil {
+		if _, err := s.Meta.Commit(ctx, set); err != nil {
 			return nil, err
 		}
 	}

@@ -1,0 +1,58 @@
+package tools
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/standby"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+func TestStandby_NamesTheUsersThatDifferEvenAfterARestart(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		fastHash := func(c *vegadb.Config) { c.ACLPasswordHash = "sha256" }
+		source, target := startNode(t, 1), startNode(t, 1)
+		source.restart(fastHash)
+		target.restart(fastHash)
+		setUser := func(n *node, args ...string) {
+			t.Helper()
+			if _, err := dial(t, n.Addr()).Do(append([]string{"ACL", "SETUSER"}, args...)...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		expect := func(want string) {
+			t.Helper()
+			suite.EventuallySucceeds(t, func() error {
+				var status wire.ClusterStatus
+				text, err := target.db.Admin(t.Context(), []byte(`{"op":"status"}`))
+				if err == nil {
+					err = json.Unmarshal(text, &status)
+				}
+				if err != nil || status.Standby == nil || status.Standby.DifferingUsers != want {
+					return fmt.Errorf("the status has %+v (%v), want the differing users %q", status.Standby, err, want)
+				}
+				return nil
+			})
+		}
+		setUser(source, "shop", "on", ">old")
+		setUser(target, "shop", "on", ">old")
+		f := startFollower(t, &standby.Follower{Source: source.db, Target: target.db})
+		f.await()
+		expect("none")
+
+		setUser(source, "shop", "resetpass", ">new")
+		setUser(target, "former", "on", ">old")
+		expect("former, shop")
+		f.stop()
+		target.restart()
+		expect("former, shop")
+		if p, err := standby.Promote(t.Context(), target.db, false); err != nil || p.DifferingUsers != "former, shop" {
+			t.Errorf("the promotion names the users %q (%v), want former and shop", p.DifferingUsers, err)
+		}
+	})
+}
