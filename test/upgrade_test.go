@@ -57,6 +57,9 @@ var newWrites = []newWrite{
 	{version: clusterversion.V2, name: "fixed write", isFix: true,
 		setup: strings.Fields("JSON.SET KEY $ 9223372036854775807"), request: strings.Fields("JSON.NUMINCRBY KEY . 1"),
 		read: "JSON.GET", before: "9223372036854775808", after: "9223372036854775807", newError: "numeric overflow"},
+	{version: clusterversion.V2, name: "fixed filter", isFix: true,
+		setup: strings.Fields("JSON.SET KEY $ [[1]]"), request: strings.Fields("JSON.SET KEY $[?(@<=@)] 2"),
+		read: "JSON.GET", before: "[2]", after: "[[1]]", newError: "wrong static path"},
 }
 
 type newWrite struct {

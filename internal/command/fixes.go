@@ -13,6 +13,12 @@ const (
 	// FixJSONOverflow makes JSON.NUMINCRBY, JSON.NUMMULTBY and JSON.NUMPOWBY fail if the result of two
 	// integers does not fit into an int64. Before, it became an unsigned integer or a float.
 	FixJSONOverflow = Fix(clusterversion.V2)
+	// FixJSONOrder makes false less than true in the filters of JSON paths, and makes <= and >= false for
+	// arrays and objects. Before, <= and >= held for any two equal values, and < and > for no booleans.
+	FixJSONOrder = Fix(clusterversion.V2)
+	// FixJSONStaticPath makes JSON.SET with NX fail if its path can select several values. Before, it
+	// answered nil if the path had a match.
+	FixJSONStaticPath = Fix(clusterversion.V2)
 )
 
 // Fixed reports whether the call runs with a fix. Ask only where the old and the new behaviour

@@ -1,6 +1,10 @@
 package json
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+)
 
 // condition is a filter, or a part of one. Example: @.price < 10 && @.isbn.
 type condition struct {
@@ -160,6 +164,10 @@ func (s *selection) compare(c *condition, a, b value) bool {
 		order = bytes.Compare(unescape(d.text(a)), unescape(d.text(b)))
 	case a.is(typeNumber) && b.is(typeNumber):
 		order = d.compareNumbers(a, b)
+	case a.is(typeBoolean) && b.is(typeBoolean) && d.call.Fixed(command.FixJSONOrder):
+		order = bytes.Compare(a.body(), b.body()) // "false" sorts before "true"
+	case a.isContainer() && b.isContainer() && d.call.Fixed(command.FixJSONOrder):
+		return false
 	default:
 		return (c.op == opAtMost || c.op == opAtLeast) && d.equal(a, b, false)
 	}

@@ -496,6 +496,39 @@ func TestArithmetic_RefusesAnIntegerOverflowExceptInEntriesOfVersion1(t *testing
 	}
 }
 
+func TestFilter_OrdersBooleansButNoContainersExceptInEntriesOfVersion1(t *testing.T) {
+	db := newDatabase(t)
+	const document = `[false,true,[1],{"a":1},null]`
+	for _, c := range []struct{ filter, inVersion1, inVersion2 string }{
+		{"@<true", document, `[true,[1],{"a":1},null]`},
+		{"@>false", document, `[false,[1],{"a":1},null]`},
+		{"@>=false", `[true,[1],{"a":1},null]`, `[[1],{"a":1},null]`},
+		{"@<=false", `[true,[1],{"a":1},null]`, `[true,[1],{"a":1},null]`},
+		{"@<false", document, document},
+		{"@<=$[2]", `[false,true,{"a":1},null]`, document},
+		{"@>=$[3]", `[false,true,[1],null]`, document},
+		{"@==$[2]", `[false,true,{"a":1},null]`, `[false,true,{"a":1},null]`},
+	} {
+		left := map[clusterversion.Version]string{clusterversion.V1: c.inVersion1, clusterversion.V2: c.inVersion2}
+		for version, want := range left {
+			db.Version = version
+			db.want(ok, "JSON.SET", "k", "$", document)
+			db.do("JSON.DEL", "k", "$[?("+c.filter+")]")
+			db.wantDocument("k", want)
+		}
+	}
+}
+
+func TestSet_WithNXNeedsASingularPathExceptInEntriesOfVersion1(t *testing.T) {
+	db := newDatabase(t)
+	db.want(ok, "JSON.SET", "k", "$", `{"a":1}`)
+	db.Version = clusterversion.V2
+	db.want("-ERR wrong static path\r\n", "JSON.SET", "k", "$.*", "2", "NX")
+	db.Version = clusterversion.V1
+	db.want("$-1\r\n", "JSON.SET", "k", "$.*", "2", "NX")
+	db.wantDocument("k", `{"a":1}`)
+}
+
 func TestMerge_AcceptsTheOptionFormatFromVersion2(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.MERGE", "k", "$", `{"a":1}`, "FORMAT", "json")

@@ -69,6 +69,8 @@ func (x *execution) set(v value, only precondition) (changed bool) {
 		return only.allows(present) && d.replace(v)
 	case !present:
 		return only != ifPresent && x.fail(errNotAtRoot)
+	case only == ifAbsent && !x.path.singular() && x.call.Fixed(command.FixJSONStaticPath):
+		return x.fail(errNotStatic)
 	case only != ifAbsent && x.path.singular() && d.replaceScalar(x.path.steps, v):
 		return true
 	}
