@@ -64,7 +64,7 @@ type call struct {
 	// Position of the call. Guarded by the connection's mu.
 	state         callState
 	slot          uint32
-	position      uint64 // end of its frame in the connection's stream of bytes
+	position      uint64 // end of its frame in the connection's stream of bytes, once it is sent
 	expires       uint32 // sweeper tick at which it times out
 	mayExpire     bool
 	sharesContext bool   // the connection cancels it with its context, see sharedContext
@@ -153,8 +153,10 @@ func (cl *call) readsSession() bool {
 
 // request describes the call for package retry.
 func (cl *call) request() retry.Request {
+	// A server does not recognize a repeated message: see publisher.
+	numbered := cl.req.Flags&wire.FlagSession != 0 && cl.req.Op != wire.OpPublish
 	return retry.Request{
-		Writes: cl.req.Writes(), Numbered: cl.req.Flags&wire.FlagSession != 0, Own: cl.session != nil,
+		Writes: cl.req.Writes(), Numbered: numbered, Own: cl.session != nil,
 		Stays: cl.boundToNode(), Pinned: cl.pin != nil,
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
 // collection is the common part of Hash, List, Set, SortedSet, Stream and JSON. Each method
@@ -128,12 +129,18 @@ func popOrWait[T any](
 			}
 		}
 	}
+	if !wait {
+		return runCommand(ctx, v, opFlags, as, args)
+	}
 	for {
-		value, err := runCommand(ctx, v, opFlags, as, args)
-		if !wait || !errors.Is(err, ErrNotFound) {
+		// Options.Timeout must not end the command: it may have taken an element just before a long failover.
+		limit, cancel := context.WithTimeout(ctx, retry.DefaultAges().Repeat)
+		value, err := runCommand(limit, v, opFlags, as, args)
+		cancel()
+		if !errors.Is(err, ErrNotFound) {
 			return value, err
 		}
-		limit, cancel := context.WithTimeout(ctx, blockTimeout)
+		limit, cancel = context.WithTimeout(ctx, blockTimeout)
 		_, err = runCommand(limit, v, wire.CommandReads|wire.CommandAwait, asInt, blocking)
 		cancel()
 		if err != nil && (ctx.Err() != nil || !errors.Is(err, ErrTimeout)) {

@@ -33,6 +33,7 @@ type conn struct {
 	nodeID     string
 	pushes     bool        // the server sends a new topology without a request
 	sessions   bool        // the server supports sessions
+	timeLimits bool        // the server knows wire.FlagTimeLimit
 	clock      retry.Clock // the server's clock, from its hello
 	afterHello []byte      // bytes that were read after the handshake
 
@@ -50,6 +51,9 @@ type conn struct {
 	err           error    // reason why the connection is closed
 	session       *session // session for new writes; nil: none yet
 	shared        sharedContext
+	// oldestAnswered is the lowest position among the calls that were answered since the last tick of the
+	// sweeper. The calls behind that position are making progress.
+	oldestAnswered uint64
 
 	writerIdle       bool          // the writer waits on wake
 	wake             chan struct{} // capacity 1
@@ -83,8 +87,10 @@ func newConn(l *link, nc net.Conn, hello wire.ServerHello, rest []byte) *conn {
 	cn := &conn{link: l, nc: nc, limits: hello.Limits, nodeID: hello.NodeID,
 		pushes:     hello.Features&wire.FeaturePush != 0,
 		sessions:   hello.Features&wire.FeatureSessions != 0 && !opts.NoSessions,
+		timeLimits: hello.Features&wire.FeatureTimeLimit != 0,
 		clock:      retry.Clock{Ms: hello.TimeMs, At: time.Now()},
 		afterHello: rest, window: window, wake: make(chan struct{}, 1), replyBudgetFreed: make(chan struct{})}
+	cn.oldestAnswered = noneAnswered
 	cn.probe.done = make(chan struct{}, 1)
 	cn.probe.partition = AnyPartition
 	return cn
@@ -129,6 +135,7 @@ func (cn *conn) submit(ctx context.Context, cl *call) bool {
 	cl.sharesContext = cn.sharesContext(ctx, ended)
 	if cn.waiting.first != nil || !cn.fitsInWindow(cl) {
 		cl.state = callWaiting
+		cl.position = noneAnswered // behind all calls that are sent before it
 		cn.waiting.push(cl)
 		cn.mu.Unlock()
 		cn.link.node.client.sweeper.notify()

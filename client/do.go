@@ -93,6 +93,12 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	if !cn.checkLimits(cl) {
 		return false
 	}
+	if !cn.timeLimits {
+		cl.req.Flags &^= wire.FlagTimeLimit
+	}
+	if cl.req.Op == wire.OpPublish {
+		cn.link.node.publisher.setHeader(&cl.req)
+	}
 	if cl.readsSession() && !cl.raw {
 		cl.req.ConsistencyArg = 0
 		if seen := c.tokens.Load(); seen != nil {

@@ -39,7 +39,8 @@
 //
 // # Deadlines
 //
-// A call ends when its context ends. If the context has no deadline, the call ends after Options.Timeout.
+// A call ends when its context ends. If the context has no deadline, the call ends after Options.Timeout,
+// which does not count the time behind earlier calls on its connection while those are being answered.
 // The server gets the deadline too, so it does not work on requests that no caller waits for. Other calls
 // on the same connection are not affected.
 //

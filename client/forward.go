@@ -19,10 +19,10 @@ const AnyPartition = -1
 // reply. It is for proxies of this module, such as vega-router. Other programs use Get, Put and so on,
 // because the types of Forward are internal.
 //
-// The client sets the id, deadline and epoch in the header; the deadline is that of ctx. It sends
-// everything else unchanged, including the session and sequence number. The caller must not change req
-// before Forward returns. Forward changes only one thing in it: it adds wire.CommandAcross if a node has
-// asked for the coordinator.
+// The client sets the id, deadline and epoch in the header; the deadline is that of ctx, unless req
+// has wire.FlagTimeLimit. It sends everything else unchanged, including the session and sequence number. The
+// caller must not change req before Forward returns. Forward changes only one thing in it: it adds
+// wire.CommandAcross if a node has asked for the coordinator.
 //
 // If a node answered, Forward stores the answer in reply, with a copy of the body, even if the node refused
 // the request. Ignore the id in reply. If no node answered, Forward returns an *Error. ErrUnknownOutcome
@@ -47,7 +47,9 @@ func (c *Client) ForwardAgain(ctx context.Context, partition int, req *wire.Requ
 
 func (c *Client) forward(ctx context.Context, cl *call, req *wire.Request, reply *wire.Response) error {
 	defer c.release(cl)
-	cl.req.Flags &^= wire.FlagDeadline
+	if req.Flags&wire.FlagTimeLimit == 0 {
+		cl.req.Flags &^= wire.FlagDeadline
+	}
 	err := c.do(ctx, cl)
 	if cl.across() {
 		req.OpFlags |= wire.CommandAcross
@@ -89,7 +91,7 @@ type detached struct {
 // MaxOrderedBytes is the size of a body up to which Send keeps the order of requests.
 const MaxOrderedBytes = 1 << 20
 
-// Send is one attempt of Forward that does not wait for the reply. It ends within Options.Timeout, and
+// Send is one attempt of Forward that does not wait for the reply. Options.Timeout limits it, and it
 // does not change the deadline in req. The reply's body is appended to reply.Body[:0]. The caller must
 // leave req and reply alone until Receive is called, which may be before Send returns.
 //

@@ -31,7 +31,8 @@ type Options struct {
 	// Default 1, because the client can then send more requests in one write.
 	Connections int
 
-	// Timeout limits calls whose context has no deadline. Default 5 s; negative: no limit.
+	// Timeout limits calls whose context has no deadline. Default 5 s; negative: no limit. It starts again
+	// whenever the server answers an earlier such call on the same connection.
 	Timeout time.Duration
 
 	// DialTimeout limits the time to connect, including the handshake. Default 5 s.
@@ -236,7 +237,8 @@ func WithPageSize(entries int) Option {
 }
 
 // WithWait lets Snapshot return only when the snapshot is complete. It lets methods such as
-// List.PopLeft and Group.Read wait until there is an element.
+// List.PopLeft and Group.Read wait until there is an element. They then ignore Options.Timeout, and
+// repeat a request for up to five minutes, so that a long failover loses no element.
 func WithWait() Option { return Option{kind: optWait, flag: wire.SnapshotWait} }
 
 // WithNode sends the request to one node of the cluster, given by its id or by its address in the topology.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -13,12 +14,28 @@ import (
 // publishTimeout is how long Publish waits for a node that does not answer.
 const publishTimeout = time.Second
 
+// publisher keeps the order of the messages to one node. A message that the client has given up on may still be
+// on its way, and the next one may overtake it on another connection. So each message carries a generation,
+// which rises after a message without a reply. The node drops messages of earlier generations.
+type publisher struct {
+	id         wire.SessionID
+	generation atomic.Uint64
+}
+
+// setHeader writes the publisher and its generation into the session fields of a PUBLISH.
+func (p *publisher) setHeader(req *wire.Request) {
+	req.Flags |= wire.FlagSession
+	req.Session = p.id
+	req.Sequence, req.Acknowledged = p.generation.Load(), 0
+}
+
 // Publish sends a message to all clients that have subscribed to a channel (SUBSCRIBE and
 // PSUBSCRIBE in the Redis protocol), whichever node they are connected to. It returns how many
 // clients that were.
 //
 // Each client gets the message at most once. Clients of a node that does not answer do not get it;
-// if no node answers, Publish returns an error.
+// if no node answers, Publish returns an error. A message never arrives after one that was published
+// after its call had returned.
 func (c *Client) Publish(ctx context.Context, channel string, message []byte) (receivers int64, err error) {
 	return c.publish(ctx, 0, channel, message)
 }
@@ -44,6 +61,9 @@ func (c *Client) publish(
 			}
 			receivers += n
 			answered = answered || bad == nil
+		}
+		if cl.try.Outcome.Unanswered() {
+			cl.via.link.node.publisher.generation.CompareAndSwap(cl.req.Sequence, cl.req.Sequence+1)
 		}
 		c.release(cl)
 	}

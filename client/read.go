@@ -181,6 +181,9 @@ func (r *reader) claim(frame []byte) (*call, error) {
 		return nil, nil
 	}
 	cl.state = callCompleting
+	if cl.mayExpire { // other calls may be long polls, which no call has to wait for
+		cn.oldestAnswered = min(cn.oldestAnswered, cl.position)
+	}
 	s := cl.session
 	if s != nil && s.conn == cn && cl.req.Op != wire.OpWriteBatch && retry.Decides(wire.PeekStatus(frame)) {
 		s.Release(cl.req.Sequence)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +15,10 @@ import (
 // sweeper ends calls whose time is up, without a timer for each call. It counts ticks, and each call stores
 // the tick at which it times out. At every tick, the sweeper checks the calls of all connections. It sleeps
 // while there are none.
+//
+// A timeout means that nothing is moving. So the timeout of a call starts again whenever the server answers a
+// call that was sent before it on the same connection. Replies to later calls do not count, so a call that is
+// stuck times out however busy the connection is.
 type sweeper struct {
 	tick         time.Duration
 	timeoutTicks uint32        // Options.Timeout in ticks; 0: none
@@ -35,6 +40,8 @@ const (
 	// If replies are missing and nothing arrives for silentAfter, calls move to other nodes that lead the
 	// partitions now.
 	silentAfter = time.Second
+	// noneAnswered is conn.oldestAnswered until a reply arrives. No call is behind it.
+	noneAnswered = math.MaxUint64
 )
 
 func (s *sweeper) init(timeout time.Duration) {
@@ -139,6 +146,9 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	busy = cn.inFlight > 0
 	late := cn.endCalls(func(cl *call) retry.Outcome {
 		covered = covered || cl.sharesContext
+		if cl.position > cn.oldestAnswered {
+			cl.expires = now + client.sweeper.timeoutTicks
+		}
 		switch {
 		case cl.timedOut(now):
 			return cl.ifSent(retry.TimedOutSent, retry.TimedOut)
@@ -148,6 +158,7 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 		}
 		return retry.Untried
 	})
+	cn.oldestAnswered = noneAnswered
 	if !covered {
 		cn.shared.reset() // another context may be shared now
 	}

@@ -10,14 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// The node cannot see that the router's client has left. Only the deadline ends an endless script.
+// The node cannot see that the router's client has left. Only a time limit ends an endless script.
 func TestScript_OfANativeClientGetsRequestTimeoutAtMost(t *testing.T) {
 	const timeout = time.Minute
 	f := newFakeCluster(t)
 	left := make(chan time.Duration, 1)
-	f.before = func(ctx context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
-		deadline, _ := ctx.Deadline()
-		left <- time.Until(deadline)
+	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
+		if want := wire.FlagDeadline | wire.FlagTimeLimit; req.Flags&want != want {
+			t.Errorf("the script has the flags %#x, want a time limit", req.Flags)
+		}
+		left <- time.Duration(req.DeadlineMs) * time.Millisecond
 		reply.Body = []byte(":1\r\n")
 		return true, nil
 	}

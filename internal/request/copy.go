@@ -21,6 +21,7 @@ func (c *Copy) Set(r *Request) {
 	}
 	c.arena.Reset()
 	c.Form = r.Form
+	c.Bundled = r.Bundled
 	c.Options = r.Options
 	c.Caller = r.Caller
 	c.Commands = append(c.Commands[:0], r.Commands...)

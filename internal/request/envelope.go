@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -39,6 +40,10 @@ const anyVersion = "*"
 // save requests, and that need not be atomic. A real transaction has EXEC in capitals. A node may refuse a bundle
 // with large replies.
 const BundleName = "exec"
+
+// MaxBundleTime is how long a node works on a bundle of reads. Then it refuses the bundle, and the proxy sends
+// the reads one by one. Otherwise the proxy would see no progress, and the reads would share one timeout.
+const MaxBundleTime = 500 * time.Millisecond
 
 // IsEnvelope reports whether a command is VEGA EXEC, VEGA COMMIT or VEGA AS.
 func IsEnvelope(spec *command.Spec) bool {

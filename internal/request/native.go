@@ -16,6 +16,9 @@ import (
 type Options struct {
 	// Timeout is how long the client waits for the reply. 0 means without a limit.
 	Timeout time.Duration
+	// IsTimeLimit is set if Timeout counts from the start of a script, not from the arrival of the request. The
+	// client then keeps waiting for as long as its earlier requests make progress.
+	IsTimeLimit bool
 
 	// Session is the idempotency key, if Repeatable is set: the client may repeat the request under it.
 	Session    command.Session
@@ -71,6 +74,7 @@ func (r *Request) SetFrame(f *wire.Request) {
 	}
 	if f.Flags&wire.FlagDeadline != 0 {
 		r.Timeout = time.Duration(f.DeadlineMs) * time.Millisecond
+		r.IsTimeLimit = f.Flags&wire.FlagTimeLimit != 0
 	}
 	if f.Flags&wire.FlagConsistency != 0 {
 		r.Level, r.LevelArg = f.Consistency, min(f.ConsistencyArg, wire.AtFollower-1)

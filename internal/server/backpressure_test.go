@@ -198,6 +198,39 @@ func TestBackpressure_StreamThatNeverPausesIsNotCutOff(t *testing.T) {
 	}
 }
 
+// slowFrontEnd calls meanwhile before it executes its input.
+type slowFrontEnd struct {
+	session.FrontEnd
+	meanwhile func()
+}
+
+func (f slowFrontEnd) Consume(data []byte) int {
+	f.meanwhile()
+	return f.FrontEnd.Consume(data)
+}
+
+func TestFrameTimeout_DoesNotCountTheWorkOfTheServer(t *testing.T) {
+	h := newHarness(t, harnessOptions{settings: func(c *config.Server) {
+		c.FrameTimeout, c.IdleTimeout = 30*time.Second, 40*time.Second
+	}})
+	c := h.connect()
+	c.send("PI")
+	fast := c.ses.FrontEnd
+	c.ses.FrontEnd = slowFrontEnd{fast, func() {
+		if why := h.reaped(c, time.Minute); why != "" {
+			t.Errorf("the connection was closed during a slow command: %s", why)
+		}
+	}}
+	c.send("NG\r\nPI")
+	c.ses.FrontEnd = fast
+	if why := h.reaped(c, 29*time.Second); why != "" {
+		t.Errorf("the connection was closed 29 s after a slow command: %s", why)
+	}
+	if why := h.reaped(c, 2*time.Second); why != "frame_timeout" {
+		t.Errorf("after 31 s in the next command, got the reason %q, want frame_timeout", why)
+	}
+}
+
 // The applier brings waits back in its own order. A wait that it has rendered and
 // not brought back yet is still its own.
 func TestBackpressure_WaitIsNotTakenBackBeforeItIsDelivered(t *testing.T) {

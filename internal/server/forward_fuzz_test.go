@@ -142,7 +142,7 @@ func FuzzForwardingSession(f *testing.F) {
 		if err := wellFormed(c.ses.Protocol, out); err != nil {
 			t.Errorf("%v in %.300q", err, out)
 		}
-		waits, requests := c.ses.Queue.Open, c.ses.State.Waiting.Load()
+		waits, requests := c.ses.Queue.Open, fieldOf(c.ses.Proxy, "pending").Int()
 		size, replies := fieldOf(c.ses.Proxy, "pendingBytes").Int(), c.ses.Queue.QueuedBytes
 		keys := fieldOf(c.ses.Proxy, "order").FieldByName("last").Len()
 		if waits != 0 || requests != 0 || size != 0 || replies != 0 || keys != 0 {

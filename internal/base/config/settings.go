@@ -61,7 +61,8 @@ func listenSettings(c *Server) []*Setting {
 			Name: "proxy-timeout", Example: "30s",
 			Help: "timeout for a request that this node forwards to another one, including retries",
 			Detail: "After a timeout, the outcome of a write is unknown. An election takes up to two seconds. " +
-				"Raise the setting for scripts that run for seconds.",
+				"The time behind earlier requests that make progress does not count. " +
+				"Raise the setting if a single script or command runs for seconds.",
 			value: durationValue{&c.ProxyTimeout, 10 * time.Millisecond, 10 * time.Minute, false},
 		},
 		{

@@ -116,9 +116,7 @@ func (s *Awaits) Start(r *request.Request, out *request.Reply) (pending bool) {
 }
 
 func (s *Awaits) count(change int64) {
-	state := s.client.State()
-	state.Waiting.Add(change)
-	if !state.FromNode { // otherwise the forwarding node counts its client
+	if !s.client.State().FromNode { // otherwise the forwarding node counts its client
 		s.waiters.awaiting.Add(change)
 	}
 }

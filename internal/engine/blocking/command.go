@@ -153,6 +153,9 @@ func (w *blockedCommand) stopTimer() {
 // Attempted implements request.Waiter.
 func (w *blockedCommand) Attempted() { w.waiters.queues.WakeNext(w.queued) }
 
+// StopRetrying implements request.Waiter. The engine does not repeat an attempt.
+func (w *blockedCommand) StopRetrying() {}
+
 // Waits implements request.Waiter.
 func (w *blockedCommand) Waits() bool { return w.observes }
 

@@ -36,7 +36,7 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 	}
 	// The keys of a MultiOp or a bundle are together only by chance, and a split may separate them. So only the
 	// first one is reported.
-	bundled := r.Form == request.Transaction && r.Native && r.Bundled
+	bundled := r.IsBundle()
 	keys := 0
 	for key := range r.Keys() {
 		if keys == 0 || !bundled && r.Form != request.MultiOp {

@@ -20,7 +20,7 @@ func (w *write) encode(r *request.Request) error {
 	switch {
 	case r.Form == request.NativeQuery:
 		return w.encodeWatch(r)
-	case r.Bundled && r.Native && w.readsLargeValues(r):
+	case r.IsBundle() && w.readsLargeValues(r):
 		return errLargeBundle
 	}
 	data, slots := w.data, w.route.Slots

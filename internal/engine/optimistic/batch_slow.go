@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -77,6 +78,9 @@ func (b *batch) leaveLane() {
 func (b *batch) whyStop() error {
 	if !b.runsLong() {
 		return nil
+	}
+	if j := b.ws.job; j.request.IsBundle() && j.readOnly && time.Since(b.jobBegan) > request.MaxBundleTime {
+		return command.ErrWorkLimit
 	}
 	err := b.runner.Running.whyStop(b, b.jobBegan)
 	if err == nil || endsAttempt(err) {

@@ -54,6 +54,7 @@ type longRead struct {
 	stepsLeft  int                      // until the end of its time slice
 	semaphore  chan struct{}            // the one of Service that it holds, or nil
 	began      time.Time
+	bundled    bool // see request.MaxBundleTime
 }
 
 // pin is the first step of a long read: it pins the entries of the request's keys. It also returns their
@@ -109,6 +110,7 @@ func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receip
 	out.Step = l
 	l.reader.longReads++
 	l.began = time.Now()
+	l.bundled = r.IsBundle()
 	l.service.Background.Go(func() {
 		l.runCommands(r)
 		l.release()
@@ -169,6 +171,8 @@ func (l *longRead) whyStop() error {
 		return dataset.ErrShuttingDown
 	case client.HungUp.Load() && time.Since(l.began) > hangUpTimeout:
 		return resp.Errorf("ERR", "the read was ended, because the client has closed the connection")
+	case l.bundled && time.Since(l.began) > request.MaxBundleTime:
+		return command.ErrWorkLimit
 	}
 	return nil
 }

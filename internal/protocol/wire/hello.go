@@ -37,6 +37,8 @@ const (
 	// FeatureSessions: the server supports sessions (FlagSession), so that a repeated write takes effect
 	// only once.
 	FeatureSessions Features = 1 << 1
+	// FeatureTimeLimit: the server knows FlagTimeLimit.
+	FeatureTimeLimit Features = 1 << 2
 )
 
 // ClientHello is the first message of a client.

@@ -13,8 +13,9 @@ const (
 	FlagTiming      Flags = 1 << 5 // no field: the reply should include its timing
 	FlagReceipt     Flags = 1 << 6 // no field: the reply should include its receipt and index
 	FlagAfter       Flags = 1 << 7 // u64 sequence, u16 partition
+	FlagTimeLimit   Flags = 1 << 8 // no field: the deadline counts from the start of each script
 
-	knownFlags = FlagAfter<<1 - 1
+	knownFlags = FlagTimeLimit<<1 - 1
 )
 
 // SessionID identifies a native client across connections. It consists of the creation time (a big-endian

@@ -3,6 +3,7 @@ package native
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -82,8 +83,15 @@ func (s *frontEnd) executeFrame(frame []byte) {
 	if waits := s.conn.EndUnorderedReply(start, until); waits {
 		s.conn.Meter.Batch.MarkLate()
 	}
+	if req.Op == wire.OpCommand && time.Since(s.conn.Meter.Batch.Began) > maxBatchTime {
+		s.conn.ResumeAfter(session.RetryDelay)
+	}
 	req.Body = nil
 }
+
+// maxBatchTime is how long slow commands may keep the earlier replies of their batch from being sent. The
+// client needs these replies to see that its pipeline makes progress.
+const maxBatchTime = 100 * time.Millisecond
 
 // admitHeader checks the header of a request before its body is decoded.
 func (s *frontEnd) admitHeader(req *wire.Request) error {

@@ -109,7 +109,7 @@ func (s *frontEnd) checkPassword(hello *wire.ClientHello) {
 }
 
 // serverFeatures are the optional features of this server.
-const serverFeatures = wire.FeaturePush | wire.FeatureSessions
+const serverFeatures = wire.FeaturePush | wire.FeatureSessions | wire.FeatureTimeLimit
 
 // acceptHello completes the handshake.
 func (s *frontEnd) acceptHello(hello *wire.ClientHello) {

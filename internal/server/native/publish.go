@@ -34,14 +34,14 @@ func (s *frontEnd) publish(req *wire.Request) error {
 		if onlyCount {
 			receivers = hub.Receivers(kind, body.Channel)
 		} else {
-			receivers = hub.Publish(kind, body.Channel, body.Message, 0)
+			hub.Publishers.InOrder(req, func() { receivers = hub.Publish(kind, body.Channel, body.Message, 0) })
 		}
 		s.writeReply(wire.AppendInt(nil, int64(receivers)))
 		return nil
 	}
 
 	cluster := s.shared.Options.Cluster
-	timeout := cluster.Timeout(req)
+	timeout, header := cluster.Timeout(req), *req
 	channel, message := bytes.Clone(body.Channel), bytes.Clone(body.Message)
 	s.async(func(ctx context.Context, w *resp.Writer) error {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -50,7 +50,11 @@ func (s *frontEnd) publish(req *wire.Request) error {
 			w.Buf = wire.AppendInt(w.Buf, hub.ClusterReceivers(ctx, kind, channel))
 			return nil
 		}
-		receivers, err := cluster.Publish(ctx, sharded, string(channel), message)
+		var receivers int64
+		var err error
+		hub.Publishers.InOrder(&header, func() {
+			receivers, err = cluster.Publish(ctx, sharded, string(channel), message)
+		})
 		w.Buf = wire.AppendInt(w.Buf, receivers)
 		return proxy.NativeError(err)
 	})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -173,6 +174,8 @@ func (p *partitionRequest) hasFinalResult() bool {
 	switch status := statusOf(&p.reply, p.err); {
 	case p.mayHaveExecutedBefore, p.retriable, p.needsCoordinator:
 		return false
+	case p.parent.waiter != nil && p.failedTransiently():
+		return false
 	case p.streamed: // any other refusal may have its cause in the predecessor
 		return status == wire.TooLarge && len(p.parent.members) == 0
 	case status == wire.Busy, status == wire.SessionExpired, isRedirect(status):
@@ -189,7 +192,7 @@ func (p *partitionRequest) acceptOrRetry() {
 	case p.parent.skipped:
 		p.giveUp(errSkipped)
 		p.finish()
-	case p.streamed, p.needsCoordinator:
+	case p.needsCoordinator, p.streamed && time.Now().Before(p.parent.deadline):
 		p.begin()
 	case p.lacksTimeToRetry():
 		p.accept()
@@ -315,6 +318,9 @@ func (p *partitionRequest) Run() {
 func (p *partitionRequest) send() {
 	f := p.parent
 	ctx, cluster := f.conn.ctx, f.conn.cluster
+	if f.waiter != nil {
+		ctx = f.waiter.ctx
+	}
 	if !time.Now().Before(f.deadline) {
 		p.giveUp(cmp.Or(p.unavailableErr, errLate))
 		return
@@ -326,6 +332,9 @@ func (p *partitionRequest) send() {
 	}
 	wasAtCoordinator := p.goesToCoordinator()
 	p.err = cluster.forward(ctx, p.partition, &p.req, &p.reply, p.mayHaveExecuted)
+	if f.waiter != nil && errors.Is(p.err, client.ErrCanceled) && !errors.Is(p.err, client.ErrUnknownOutcome) {
+		p.err = errLate // see StopRetrying
+	}
 	if p.err != nil && p.unavailableErr != nil && statusOf(&p.reply, p.err) == wire.Timeout {
 		p.err = p.unavailableErr // still nothing was executed, and this error says why
 	}
@@ -336,8 +345,8 @@ func (p *partitionRequest) send() {
 
 // chargeReply counts a large reply against buffer-limit until the connection takes it.
 func (p *partitionRequest) chargeReply() {
-	client := p.parent.conn.client
-	if len(p.reply.Body) > request.SmallReplyBytes && !client.ChargeOutput(&p.charged, len(p.reply.Body)) {
+	account := p.parent.conn.client
+	if len(p.reply.Body) > request.SmallReplyBytes && !account.ChargeOutput(&p.charged, len(p.reply.Body)) {
 		p.dropReply()
 		p.err = request.ErrReplyDropped
 	}

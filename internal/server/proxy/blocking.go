@@ -20,6 +20,10 @@ import (
 // element. Then the proxy makes another attempt. The long poll changes no data. So no element is lost if the
 // client disconnects meanwhile, and the poll can be repeated after a failure of the leader.
 //
+// An attempt that gets no answer may have taken an element. So it is repeated under its idempotency key for as
+// long as the client waits, not only for request-timeout. If the client stops waiting first, or the partition no
+// longer knows the key, the reply says that the outcome is unknown.
+//
 // If this node leads the partition, the command waits in the queues of its engine instead, and makes an
 // attempt only when the key has an element. If the node loses the leadership, the command begins to poll the
 // new leader.
@@ -35,6 +39,8 @@ const (
 	awaitPause = 50 * time.Millisecond
 	// withdrawTime is the timeout of the request that cancels a long poll.
 	withdrawTime = time.Second
+	// forever is the limit of a command that waits without a timeout.
+	forever = 100 * 365 * 24 * time.Hour
 )
 
 // waiter is a blocking command at a proxy. It implements request.Waiter, and Task for resolveIDs.
@@ -44,6 +50,9 @@ type waiter struct {
 	wake   func()
 	ctx    context.Context
 	cancel context.CancelFunc
+
+	until       time.Time // the end of the command's own timeout
+	attemptedAt time.Time // the start of the latest attempt
 
 	// resolving is set while a worker runs resolveIDs. cmd and refusal belong to the worker then.
 	resolving atomic.Bool
@@ -92,6 +101,8 @@ func (c *ConnBackend) Await(r *request.Request, wake func()) request.Waiter {
 	cmd := r.Commands[0]
 	w := &waiter{conn: c, wake: wake, cmd: request.Command{Spec: cmd.Spec, Args: request.CloneArgs(cmd.Args)}}
 	w.ctx, w.cancel = context.WithCancel(c.ctx)
+	limit, _, _ := cmd.Spec.Wait.Limit(cmd.Args) // the front end has checked it
+	w.until = time.Now().Add(cmp.Or(limit, forever))
 	isLastID := func(arg []byte) bool { return string(arg) == "$" }
 	w.resolved = cmd.Spec.Name != "xread" || !slices.ContainsFunc(cmd.Args, isLastID)
 	w.shortcutDue, w.commandDue = true, true
@@ -223,9 +234,15 @@ func (w *waiter) pollSources() {
 
 // Attempted implements request.Waiter.
 func (w *waiter) Attempted() {
+	w.attemptedAt = time.Now()
 	if w.local != nil {
 		w.local.Attempted()
 	}
+}
+
+// StopRetrying implements request.Waiter. The attempt keeps the request-timeout that any request has.
+func (w *waiter) StopRetrying() {
+	time.AfterFunc(w.conn.cluster.RequestTimeout()-time.Since(w.attemptedAt), w.cancel)
 }
 
 // Waits implements request.Waiter.

@@ -75,6 +75,7 @@ func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table
 	}
 	f.ownDeadline = spec.Kind == command.KindEngine
 	f.onWorker = to.partition == AnyPartition
+	f.waiter = c.blocked
 	return f
 }
 

@@ -159,7 +159,6 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 	if pending {
 		c.pending++
 		c.native = !r.Ordered()
-		c.client.State().Waiting.Add(1)
 	}
 	return pending
 }
@@ -237,7 +236,6 @@ func (c *ConnBackend) closed() bool { return c.client.State().Closed.Load() }
 func (c *ConnBackend) releasePending(n int) {
 	c.cluster.Release(n)
 	c.pending -= n
-	c.client.State().Waiting.Add(int64(-n))
 }
 
 // Full implements request.Backend.

@@ -23,7 +23,7 @@ func Dial(ctx context.Context, o client.Options) (Client, error) {
 	return dialed{c}, nil
 }
 
-// Send implements Client. The attempt ends within the client's timeout, whatever happens to ctx.
+// Send implements Client. Only the client's timeout ends the attempt, whatever happens to ctx.
 func (d dialed) Send(
 	_ context.Context, partition int, lane uint32, req *wire.Request, reply *wire.Response, to Receiver,
 ) {

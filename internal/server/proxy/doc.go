@@ -35,6 +35,13 @@
 // (bundle.go). Streams and bundles are only optimizations: without them, each command of a pipeline would cost
 // a round trip.
 //
+// # Timeouts
+//
+// request-timeout starts when a request has become the first of its queue. The timeout of an attempt in flight
+// starts again whenever the node answers an earlier request on the same connection (client.Options.Timeout). So
+// a pipeline may take any time while it makes progress. The attempt of a blocking command lasts for as long as
+// its client waits (blocking.go). See docs/decisions/0106.
+//
 // # Goroutines
 //
 //	connect  opens the client, then requests the topology once a second (View)

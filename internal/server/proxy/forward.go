@@ -40,6 +40,8 @@ type forwardedRequest struct {
 	// compile.
 	onWorker bool
 	level    wire.Consistency // of a RESP client's reads
+	// waiter is the blocking command of which the request is an attempt; nil: none.
+	waiter *waiter
 
 	// program is a script or a transaction; nil: a command.
 	program      *request.Copy
@@ -123,11 +125,14 @@ func (f *forwardedRequest) countBytes() {
 
 // start sends a request that has become the first of its queue. If the request was already sent in a stream and
 // has an answer, start accepts or retries that. request-timeout begins now, so the time spent behind earlier
-// requests of the connection does not count.
+// requests of the connection does not count. The Go client applies the same rule to an attempt in flight.
 func (f *forwardedRequest) start(now time.Time) {
 	c := f.conn
 	if f.deadline.IsZero() {
 		f.deadline = now.Add(c.cluster.RequestTimeout())
+	}
+	if f.waiter != nil && f.waiter.until.After(f.deadline) && !c.client.State().HungUp.Load() {
+		f.deadline = f.waiter.until
 	}
 	for i := range f.parts {
 		switch p := &f.parts[i]; {

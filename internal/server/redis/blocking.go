@@ -129,6 +129,9 @@ func (b *blocked) handleEvents() {
 	case b.over:
 	case b.attempting:
 		b.postponed = events
+		if events&^eventWoken != 0 {
+			b.waiter.StopRetrying()
+		}
 	case events&eventUnblocked != 0:
 		b.fail(errUnblocked)
 	case events&eventStopped != 0: // a driver that stops reading also reports a hang-up
@@ -229,8 +232,8 @@ func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 		time.AfterFunc(session.RetryDelay, func() { b.signal(eventWoken) })
 	case reply.Err != nil:
 		b.fail(reply.Err)
-	case b.isLastAttempt && (request.IsNull(reply.W.Buf) || request.CountError(reply.W.Buf) != 0):
-		b.pending.Buf.NullArray() // as in Redis, a key that has got another type meanwhile counts as empty
+	case b.isLastAttempt && (request.IsNull(reply.W.Buf) || countsAsEmpty(request.ErrorCode(reply.W.Buf))):
+		b.pending.Buf.NullArray()
 		b.end(false)
 	case request.IsNull(reply.W.Buf):
 		b.foundNothing = true
@@ -249,7 +252,6 @@ func (b *blocked) beginWaiting() {
 		return
 	}
 	b.waits = true
-	s.conn.State.Waiting.Add(1)
 	s.shared.BlockedClients.Add(1)
 	if !b.deadline.IsZero() {
 		b.timer = time.AfterFunc(time.Until(b.deadline), func() { b.signal(eventLate) })
@@ -262,9 +264,16 @@ func (b *blocked) beginWaiting() {
 	}
 }
 
-// fail ends the command with an error. As in Redis, a lack of memory or rights does not spoil a timeout.
+// countsAsEmpty reports whether the command answers nil if its last attempt fails with this error code. As in
+// Redis, a lack of memory or rights does not spoil a timeout, nor does a key that was replaced meanwhile. Any
+// other error reaches the client, above all an unknown outcome.
+func countsAsEmpty(code string) bool {
+	return code == "OOM" || code == "NOPERM" || code == "WRONGTYPE" || code == "NOGROUP"
+}
+
+// fail ends the command with an error.
 func (b *blocked) fail(err error) {
-	if code := request.RESPError(err).Code; b.isLastAttempt && (code == "OOM" || code == "NOPERM") {
+	if b.isLastAttempt && countsAsEmpty(request.RESPError(err).Code) {
 		b.pending.Buf.NullArray()
 	} else {
 		b.pending.Reply.Err = err
@@ -282,7 +291,6 @@ func (b *blocked) end(served bool) {
 		b.timer.Stop()
 	}
 	if b.waits {
-		s.conn.State.Waiting.Add(-1)
 		s.shared.BlockedClients.Add(-1)
 	}
 	s.conn.MarkDone(b.pending)

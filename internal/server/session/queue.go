@@ -172,6 +172,8 @@ func (s *Session) endPending(w *PendingReply) {
 func (s *Session) Complete(waits ...any) {
 	s.Refresh()
 	s.Status.LastActive.Store(s.Now)
+	s.Status.working.Store(true)
+	defer s.endWork()
 	for _, delivered := range waits {
 		s.receive(delivered.(*PendingReply))
 	}
@@ -315,6 +317,7 @@ func (s *Session) Resume() {
 	if s.Queue.stalled {
 		s.Refresh()
 		s.Drain()
+		s.endWork()
 		if s.Queue.stalled || !s.CanResume() {
 			return
 		}
@@ -331,6 +334,8 @@ func (s *Session) ResumeAfter(d time.Duration) {
 	timer := s.NewPendingReply() // it has no reply
 	if s.unordered {
 		timer.Detached = true
+		s.Barrier = true // the driver sends the replies so far, instead of resuming immediately
+		timer.Then = func() { s.Barrier = false }
 	} else {
 		s.Queue.Push(timer)
 	}

@@ -89,6 +89,8 @@ func (s *Shared) Reap(ses *Session, now int64) {
 	switch {
 	case !m.LoggedIn.Load() && !m.hashing.Load() && over(m.OpenedAt+m.excusedMs.Load(), c.HandshakeTimeout):
 		s.Disconnect(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
+	case m.working.Load(): // the client waits for the server, so none of the limits below applies
+		m.LastActive.Store(now)
 	case over(m.frameSince.Load(), c.FrameTimeout):
 		s.Disconnect(ses, metrics.ClosedFrameTimeout, "a command was not complete in time (frame-timeout)")
 	case m.refused.Load() && over(m.OutSince.Load(), refusedTimeout):
@@ -97,7 +99,7 @@ func (s *Shared) Reap(ses *Session, now int64) {
 		}
 	case over(m.OutSince.Load(), c.WriteTimeout):
 		s.Disconnect(ses, metrics.ClosedWriteTimeout, "replies were not read in time (write-timeout)")
-	case over(m.LastActive.Load(), c.IdleTimeout) && !m.Subscribed.Load() && ses.State.Waiting.Load() == 0:
+	case over(m.LastActive.Load(), c.IdleTimeout) && !m.Subscribed.Load() && !m.pending.Load():
 		s.Disconnect(ses, metrics.ClosedIdle, "idle (idle-timeout)")
 	case over(m.LastActive.Load(), TrimAfter) && m.trimmed.Load() <= m.LastActive.Load():
 		m.trimmed.Store(now)

@@ -91,6 +91,8 @@ type Status struct {
 	OpenedAt   int64        // unix ms
 	LastActive atomic.Int64 // time of the last request or reply
 	frameSince atomic.Int64 // unix ms; since then a command is incomplete; 0: none
+	working    atomic.Bool  // the server is executing the connection's input
+	pending    atomic.Bool  // a request has no reply yet, so the client is not idle
 	OutSince   atomic.Int64 // unix ms; since then output is unread; 0: none
 	refused    atomic.Bool  // see refuseOutput
 	LoggedIn   atomic.Bool  // logged in, or no login necessary

@@ -1,0 +1,322 @@
+package embedded
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// All times in this file are simulated.
+
+// requestTimeout is the default of proxy-timeout, request-timeout and the Go client's timeout.
+const requestTimeout = 5 * time.Second
+
+// awaitReply returns the next reply, however often the connection's own read times out before it.
+func (c *pushClient) awaitReply() (reply string) {
+	for range 10 {
+		if reply = c.conn.Receive(); !strings.HasSuffix(reply, "i/o timeout") {
+			break
+		}
+	}
+	return reply
+}
+
+// newPacedKey returns a key whose reads take 300 ms each, one after the other.
+func newPacedKey(t *testing.T, tag string) *slowKey {
+	k := newSlowKey(tag)
+	go func() {
+		defer close(k.release)
+		for t.Context().Err() == nil {
+			time.Sleep(300 * time.Millisecond)
+			select {
+			case k.release <- struct{}{}:
+			default:
+			}
+		}
+	}()
+	return k
+}
+
+// countingScript reads a key and increments a counter next to it.
+const countingScript = "redis.call('LLEN', KEYS[1]) for i = 1, 100000 do end return redis.call('INCR', KEYS[1] .. ':n')"
+
+func TestPipeline_MayTakeLongerThanTheTimeoutWhileItMakesProgress(t *testing.T) {
+	t.Parallel()
+	const rounds = 40
+	forms := map[string]string{
+		"scripts":                 `EVAL "` + countingScript + `" 1 $k`,
+		"transactions":            "MULTI;INCR $k:n;LRANGE $k 0 -1;EXEC",
+		"reads":                   "LRANGE $k 0 -1",
+		"reads across partitions": "SINTERCARD 3 $k b c",
+	}
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 4)
+		router := inprocess.StartRouter(t, cluster.Addrs())
+		for _, addr := range append(cluster.Addrs()[:2], router.Addr()) { // at least one does not lead
+			for name, form := range forms {
+				c, key := dialRESP3(t, addr), newPacedKey(t, "{a}")
+				lines := strings.Split(strings.ReplaceAll(form, "$k", key.name), ";")
+				began := time.Now()
+				c.conn.Send(strings.TrimSpace(strings.Repeat(strings.Join(lines, "\r\n")+"\r\n", rounds)))
+				for i := range rounds * len(lines) {
+					if reply := c.awaitReply(); strings.Contains(reply, "-") || strings.HasPrefix(reply, "lost") {
+						t.Fatalf("%s at %s: reply %d is %q, want no error", name, addr, i+1, reply)
+					}
+				}
+				if took := time.Since(began); took < 2*requestTimeout {
+					t.Fatalf("%s at %s took only %v, which does not test the timeout", name, addr, took)
+				}
+			}
+		}
+	})
+}
+
+func TestGoClient_CallsMayWaitLongerThanTheTimeoutBehindEarlierCalls(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		server := vegadbtest.Start(t)
+		oneConnection := func(r *config.Router) { r.ClusterConnections = 1 }
+		router := inprocess.StartRouter(t, []string{server.Addr()}, oneConnection)
+		for name, addr := range map[string]string{"the node": server.Addr(), "a router": router.Addr()} {
+			for _, isScript := range []bool{true, false} {
+				db, key := inprocess.Open(t, client.Options{Addresses: []string{addr}}), newPacedKey(t, "{a}")
+				args := [][]byte{[]byte("LLEN"), []byte(key.name)}
+				if isScript {
+					args = [][]byte{[]byte("EVAL"), []byte(countingScript), []byte("1"), []byte(key.name)}
+				}
+				var calls sync.WaitGroup
+				for range 40 {
+					calls.Go(func() {
+						if reply, err := db.DoRaw(t.Context(), args, !isScript, 2); err != nil || reply[0] != ':' {
+							t.Errorf("%s at %s: got %q and error %v, want a number", args[0], name, reply, err)
+						}
+					})
+				}
+				calls.Wait()
+			}
+		}
+	})
+}
+
+func TestPipeline_StuckRequestTimesOutWhileLaterOnesAreAnswered(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		oneConnection := func(r *config.Router) { r.ClusterConnections = 1 }
+		router := inprocess.StartRouter(t, []string{vegadbtest.Start(t).Addr()}, oneConnection)
+		c, other := dialRESP3(t, router.Addr()), dialRESP3(t, router.Addr())
+		stuck := newSlowKey("{a}")
+		defer close(stuck.release)
+
+		// The stuck transaction is sent in a stream, behind a request that is answered.
+		c.conn.Send("EVAL \"return 1\" 1 {a}first\r\nMULTI\r\nINCR {a}n\r\nLRANGE " + stuck.name + " 0 -1\r\nEXEC")
+		began := time.Now()
+		for range 4 {
+			c.conn.Receive()
+		}
+		outcome := make(chan string, 1)
+		go func() { outcome <- c.conn.Receive() }()
+		for len(outcome) == 0 && time.Since(began) < 3*requestTimeout {
+			other.expect("SET {b}other 1", "OK")
+			time.Sleep(100 * time.Millisecond)
+		}
+		took := time.Since(began)
+		if reply := <-outcome; !strings.Contains(reply, "may or may not") || took > requestTimeout+time.Second {
+			t.Errorf("got %q after %v, want an unknown outcome after about %v", reply, took, requestTimeout)
+		}
+	})
+}
+
+func TestIdleTimeout_DoesNotCountTheWaitForASlowRead(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := dialRESP3(t, vegadbtest.Start(t).Addr(), "CONFIG SET idle-timeout 2s")
+		key := newSlowKey("")
+		time.AfterFunc(6*time.Second, func() { close(key.release) })
+		c.expect("LLEN "+key.name, "0")
+	})
+}
+
+// mutable is a network whose servers can lose all their output to clients.
+type mutable struct {
+	network.Network
+	muted atomic.Pointer[string] // the address of a port; nil: none
+}
+
+type mutableListener struct {
+	net.Listener
+	of *mutable
+}
+
+type mutableConn struct {
+	net.Conn
+	of *mutable
+}
+
+func (m *mutable) Listen(address string, keepAlive net.KeepAliveConfig) (net.Listener, error) {
+	l, err := m.Network.Listen(address, keepAlive)
+	return mutableListener{l, m}, err
+}
+
+func (l mutableListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	return mutableConn{conn, l.of}, err
+}
+
+func (c mutableConn) Write(b []byte) (int, error) {
+	if addr := c.of.muted.Load(); addr != nil && *addr == c.LocalAddr().String() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+// startMutable starts a node. After a call of mute, the node executes requests but loses its replies for a while.
+func startMutable(t *testing.T) (addr string, mute func(time.Duration)) {
+	wires := &mutable{Network: bubble.Network(t)}
+	addr = vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.Machine = &node.Machine{Network: wires} }).Addr()
+	return addr, func(d time.Duration) {
+		wires.muted.Store(&addr)
+		timer := time.AfterFunc(d, func() { wires.muted.Store(nil) })
+		t.Cleanup(func() { timer.Stop() })
+	}
+}
+
+func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *testing.T) {
+	t.Parallel()
+	const (
+		list   = "RPUSH q first second"
+		zset   = "ZADD q 1 first 2 second"
+		stream = "XGROUP CREATE q g 0 MKSTREAM;XADD q 1 f first;XADD q 2 f second"
+	)
+	for pop, setup := range map[string]string{
+		"BLPOP q 0":                   list,
+		"BLPOP q 60":                  list,
+		"BLPOP empty q 0":             list,
+		"BLMOVE q taken LEFT RIGHT 0": list,
+		"BLMPOP 0 1 q LEFT":           list,
+		"BZPOPMIN q 0":                zset,
+		"BZMPOP 60 1 q MIN":           zset,
+		"XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS q >": stream,
+	} {
+		bubble.Run(t, pop, func(t *testing.T) {
+			addr, mute := startMutable(t)
+			c := dialRESP3(t, inprocess.StartRouter(t, []string{addr}).Addr())
+			for line := range strings.SplitSeq(setup, ";") {
+				c.ask(line)
+			}
+			mute(3 * requestTimeout)
+			c.conn.Send(pop)
+			if reply := c.awaitReply(); !strings.Contains(reply, "first") {
+				t.Errorf("got %q, want the element that the first attempt has taken", reply)
+			}
+		})
+	}
+	bubble.Run(t, "Go client", func(t *testing.T) {
+		addr, mute := startMutable(t)
+		dialRESP3(t, addr).expect(list, "2")
+		db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
+		mute(3 * requestTimeout)
+		if element, err := db.List("q").PopLeft(t.Context(), client.WithWait()); element != "first" {
+			t.Errorf("got %q and error %v, want the element that the first attempt has taken", element, err)
+		}
+	})
+}
+
+func TestBlockingPop_ReportsAnUnknownOutcomeWhenItsClientStopsWaiting(t *testing.T) {
+	t.Parallel()
+	const wait = 8 * time.Second
+	for name, pop := range map[string]string{"its timeout": "BLPOP q 8", "CLIENT UNBLOCK": "BLPOP q 0"} {
+		bubble.Run(t, name, func(t *testing.T) {
+			addr, mute := startMutable(t)
+			router := inprocess.StartRouter(t, []string{addr}).Addr()
+			c, admin := dialRESP3(t, router), dialRESP3(t, router)
+			c.expect("RPUSH q job", "1")
+			id := c.ask("CLIENT ID")
+			mute(time.Hour)
+			began := time.Now()
+			c.conn.Send(pop)
+			if name == "CLIENT UNBLOCK" {
+				time.Sleep(wait)
+				admin.expect("CLIENT UNBLOCK "+id, "1")
+			}
+			reply := c.conn.Receive()
+			if took := time.Since(began); !strings.Contains(reply, "may or may not") || (took-wait).Abs() > time.Second {
+				t.Errorf("got %q after %v, want an unknown outcome after %v", reply, took, wait)
+			}
+		})
+	}
+}
+
+// lateConn fails when it gets a write with the word "late", and keeps that write for the test. So the client
+// reconnects while the request is still on its way.
+type lateConn struct {
+	net.Conn
+	deliver chan func()
+	failed  atomic.Bool
+}
+
+func (c *lateConn) Write(b []byte) (int, error) {
+	if !bytes.Contains(b, []byte("late")) {
+		return c.Conn.Write(b)
+	}
+	c.failed.Store(true)
+	kept := bytes.Clone(b)
+	c.deliver <- func() {
+		c.Conn.Write(kept)
+		time.Sleep(time.Second)
+		c.Conn.Close()
+	}
+	return len(b), c.SetReadDeadline(time.Now())
+}
+
+func (c *lateConn) Close() error {
+	if c.failed.Load() {
+		return nil // deliver closes it
+	}
+	return c.Conn.Close()
+}
+
+func TestPublish_DropsAMessageThatALaterOneHasOvertaken(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		server := vegadbtest.Start(t).Addr()
+		for _, addr := range []string{server, inprocess.StartRouter(t, []string{server}).Addr()} {
+			subscriber := dialRESP3(t, server)
+			subscriber.conn.Send("SUBSCRIBE news")
+			subscriber.next("subscribe news 1")
+
+			deliver := make(chan func(), 1)
+			dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+				conn, err := bubble.Dialer(t)(ctx, network, address)
+				return &lateConn{Conn: conn, deliver: deliver}, err
+			}
+			db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Dial: dial})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer db.Close()
+
+			db.Publish(t.Context(), "news", []byte("late"))
+			time.Sleep(time.Second) // the client reconnects
+			if _, err := db.Publish(t.Context(), "news", []byte("second")); err != nil {
+				t.Errorf("the second message has failed: %v", err)
+			}
+			(<-deliver)()
+			db.Publish(t.Context(), "news", []byte("third"))
+			subscriber.next("message news second", "message news third")
+		}
+	})
+}
