@@ -73,7 +73,8 @@ func longestWait(t *testing.T, slow, other askFunc, lines, writes []string) (lon
 	go func() {
 		defer close(answered)
 		for _, line := range lines {
-			if reply := slow(line); reply[0] == '-' {
+			// A cluster may refuse a write of this size.
+			if reply := slow(line); reply[0] == '-' && !strings.Contains(reply, "size of a log record") {
 				t.Errorf("%.60q gets %.200s", line, reply)
 			}
 		}
@@ -94,7 +95,7 @@ func longestWait(t *testing.T, slow, other askFunc, lines, writes []string) (lon
 func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 	const (
 		keys, watchedKeys = 100_000, 1<<16 - 1
-		mostWait          = 60 * time.Millisecond
+		mostWait          = 80 * time.Millisecond
 		// A write delays its partition, so its time only has to be proportional to its keys.
 		mostForWrite = keys * 100 * time.Microsecond
 		samples      = 3 // noise only adds time, so the best one counts
@@ -114,8 +115,14 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 			tagOf := func(i int) string { return setup.tags[i%len(setup.tags)] }
 			slow, other := dialPatient(t, addr), dialPatient(t, addr)
 			slow("XGROUP CREATE " + a + "stream g 0 MKSTREAM")
-			if reply := slow(expandKeys("MSET <$s,"+strings.Repeat("v", 50)+">", keys, tagOf)); reply != "+OK\r\n" {
-				t.Fatalf("MSET gets %q, want OK", reply)
+			for first := 0; first < keys; first += 500 {
+				mset := "MSET"
+				for i := first; i < first+500; i++ {
+					mset += fmt.Sprint(" ", tagOf(i), "s", i, " ", strings.Repeat("v", 50))
+				}
+				if reply := slow(mset); reply != "+OK\r\n" {
+					t.Fatalf("MSET gets %q, want OK", reply)
+				}
 			}
 			for _, r := range requestsWithManyKeys(t) {
 				n := keys

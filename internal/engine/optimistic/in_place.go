@@ -23,8 +23,10 @@ import (
 const (
 	// inPlaceSteps is the work that an attempt may do, in the steps of script.Quota: about a millisecond.
 	inPlaceSteps = 100_000
-	// A command costs commandSteps, plus elementSteps for each step of its command.Usage.Work.
-	commandSteps = 50
+	// A command costs commandSteps, plus keySteps for each key, plus elementSteps for each step of its
+	// command.Usage.Work.
+	commandSteps = 40
+	keySteps     = 10
 	elementSteps = 2
 	// inPlaceBytes limits the reply of each command, and the data that all commands add beyond their arguments.
 	inPlaceBytes = 256 << 10

@@ -50,7 +50,9 @@ func (s *inPlaceSource) overMemoryLimit(command.KeyList) bool { return false }
 // use implements source.
 func (s *inPlaceSource) use(key []byte, write bool) error {
 	err := inplace.ErrBusy
-	if !write || s.ws.runner.reservations.OwnerOf(key, nil) == nil {
+	if !s.quota.Charge(keySteps) {
+		err = inplace.ErrUnsuitable
+	} else if !write || s.ws.runner.reservations.OwnerOf(key, nil) == nil {
 		err = s.Use(key, write)
 	}
 	if err != nil {
