@@ -52,7 +52,7 @@ func (p *player) scrape() {
 		p.t.Errorf("Prometheus does not scrape three nodes: %v\n%s", err, last)
 	}
 
-	output, err := p.run(operator, "vega-client --user prometheus get key-1")
+	output, err := p.run(operator, "VEGA_PASSWORD_FILE=prometheus.password vega-client --user prometheus get key-1")
 	if err == nil || !strings.Contains(output, "NOPERM") {
 		p.t.Errorf("the user prometheus was not refused a key: %v\n%s", err, output)
 	}
