@@ -21,6 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/testkit/clustertest"
@@ -140,6 +141,7 @@ func (u *upgrade) steps() []clustertest.Heal {
 		u.restart(b, u.newer),
 		u.leadAll(a),
 		u.expectRefusals(c, a, b),
+		u.expectPartialBroadcasts(c, a, b),
 		u.crash(c, *older), // it catches up with entries of the new build
 
 		u.crash(a, *older), // the rollback: the old build replays the log of the new one
@@ -152,6 +154,7 @@ func (u *upgrade) steps() []clustertest.Heal {
 		func(context.Context) error { u.complete.Store(true); return nil },
 		u.restart(a, u.newer),
 		u.expectAcceptance,
+		u.expectScriptsEverywhere,
 		u.crash(b, u.newer),
 		u.expectNoWayBack(c),
 		u.crash(a, u.newer),
@@ -206,6 +209,38 @@ func (u *upgrade) expectRefusals(old *clustertest.Node, upgraded ...*clustertest
 			return named || w.isFix || w.oldLeaderRuns
 		})
 	}
+}
+
+// expectPartialBroadcasts checks that scripts work at the upgraded nodes, without an entry in the meta group that the
+// old node could not apply, and that CLIENT KILL names the old node.
+func (u *upgrade) expectPartialBroadcasts(old *clustertest.Node, upgraded ...*clustertest.Node) clustertest.Heal {
+	return func(ctx context.Context) error {
+		if u.from >= clusterversion.V2 {
+			return nil
+		}
+		return clustertest.Poll(ctx, func() error {
+			_, err := (&redis.Server{Address: upgraded[0].Addr}).Do(ctx, "CLIENT", "KILL", "ID", "1000000")
+			if err == nil || !strings.Contains(err.Error(), old.Addr+": it needs an upgrade") {
+				return fmt.Errorf("CLIENT KILL: got the error %v, want one that names %s", err, old)
+			}
+			return loadAndRun(ctx, upgraded[0].Addr, upgraded[1].Addr, u.router)
+		})
+	}
+}
+
+func (u *upgrade) expectScriptsEverywhere(ctx context.Context) error {
+	return clustertest.Poll(ctx, func() error { return loadAndRun(ctx, u.router, u.addresses()...) })
+}
+
+// loadAndRun loads a new script at one address, and runs it at others.
+func loadAndRun(ctx context.Context, at string, others ...string) error {
+	source := "return 1 -- " + cryptorand.Text()
+	_, err := (&redis.Server{Address: at}).Do(ctx, "SCRIPT", "LOAD", source)
+	for _, addr := range others {
+		_, runErr := (&redis.Server{Address: addr}).Do(ctx, "EVALSHA", script.Digest(source), "1", addr)
+		err = cmp.Or(err, runErr)
+	}
+	return err
 }
 
 func (u *upgrade) expectAcceptance(ctx context.Context) error {

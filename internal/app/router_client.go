@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/certs"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // maxPasswordFile bounds the file of a password, in bytes.
@@ -18,7 +19,7 @@ const maxPasswordFile = 4 << 10
 // the settings name.
 func clientOptions(s *config.Router) (client.Options, error) {
 	o := client.Options{
-		Addresses: s.Addresses(), Username: s.ClusterUser, Name: "vega-router",
+		Addresses: s.Addresses(), Username: s.ClusterUser, Name: wire.RouterName,
 		Connections: s.ClusterConnections, Timeout: s.RequestTimeout, MaxInFlight: 1 << 16, MaxInFlightBytes: 64 << 20,
 	}
 	if s.ClusterPasswordFile != "" {

@@ -23,6 +23,7 @@ type Table struct {
 	groups     []Group
 	categories []string
 	access     map[string]Access // of all Family.Access
+	scopes     map[string]Scope  // of all Family.Scopes
 }
 
 // NewTable checks the types and the other commands, and computes their derived fields. The table
@@ -30,6 +31,7 @@ type Table struct {
 func NewTable(types []*Type, others ...Family) (*Table, error) {
 	t := &Table{types: types, categories: redisCategories()}
 	t.access = map[string]Access{}
+	t.scopes = map[string]Scope{}
 	var families []Family
 	for _, typ := range types {
 		if err := t.addType(typ); err != nil {
@@ -104,6 +106,11 @@ func (t *Table) addFamily(family Family) {
 	for access, names := range family.Access {
 		for _, name := range names {
 			t.access[name] = access
+		}
+	}
+	for scope, names := range family.Scopes {
+		for name := range strings.FieldsSeq(names) {
+			t.scopes[name] = scope
 		}
 	}
 }
@@ -205,6 +212,7 @@ func (t *Table) derive(s *Spec, group Group) {
 	s.deriveKeys()
 	s.categories = t.categoriesOf(s, group)
 	s.Access = t.deriveAccess(s)
+	s.Scope = t.deriveScope(s)
 }
 
 func (s *Spec) check() error {

@@ -272,6 +272,7 @@ func (r *recovery) nextMetaState(dir *datadir.Dir, splitOff []*meta.SplitFrom) *
 		state.Placements[r.dir.Partitions+i].From = from
 	}
 	state.Settings = old.Settings
+	state.Scripts = old.Scripts
 	state.UsersDoc, state.UsersRevision = old.UsersDoc, old.UsersRevision
 	if old.Libraries != nil {
 		state.Libraries = &meta.Libraries{Revision: 1, All: old.Libraries.All} // the index of the first state

@@ -151,6 +151,7 @@ func (n *Node) makeParts(boot uint64) {
 	}
 	n.keyspace = &transactions.Keyspace{Partitions: n.set, Cluster: n.transactions, Rand: o.Rand}
 	n.catalog.Libraries = catalog.NewLibraries(n.meta, n.network, &n.standby)
+	n.catalog.Scripts = &catalog.Scripts{Meta: n.meta, Network: n.network}
 	n.catalog.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
 	n.admin.Versions = n.catalog.Versions
 	n.makeStorageParts()

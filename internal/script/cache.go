@@ -13,6 +13,9 @@ type cache struct {
 	// front has the last script that was found for each value of frontIndex. It is written under mu.
 	front [frontSize]atomic.Pointer[cached]
 
+	flushes func() uint64 // Options.Flushes
+	flushed atomic.Uint64 // its result at the last flush; written under mu
+
 	mu      sync.Mutex
 	limit   func() int
 	changed func(bytes int)
@@ -40,6 +43,7 @@ func (c *cache) get(digest []byte) *Script {
 	if len(digest) != digestBytes {
 		return nil
 	}
+	c.followFlushes()
 	entry := c.front[frontIndex(digest)].Load()
 	if entry == nil || entry.script.digest != string(digest) {
 		entry = c.lookUp(digest)
@@ -97,9 +101,21 @@ func (c *cache) put(s *Script) {
 	c.changed(c.bytes - before)
 }
 
-func (c *cache) flush() {
+// followFlushes empties the cache if the result of Options.Flushes has changed.
+func (c *cache) followFlushes() {
+	if c.flushes == nil || c.flushes() == c.flushed.Load() {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if count := c.flushes(); count != c.flushed.Load() {
+		c.flush()
+		c.flushed.Store(count)
+	}
+}
+
+// flush empties the cache. mu is held.
+func (c *cache) flush() {
 	for digest := range c.scripts {
 		c.front[frontIndex(digest)].Store(nil)
 	}

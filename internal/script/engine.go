@@ -22,6 +22,9 @@ type Options struct {
 	CacheBytes func() int
 	// CacheChanged is called with each change of that memory, in bytes. It may be nil.
 	CacheChanged func(bytes int)
+	// Flushes returns a number that changes whenever the cache must be emptied. It is called for each
+	// lookup, and may be nil.
+	Flushes func() uint64
 	// Budget covers Load and LoadLibrary, and runs without a budget of their own. Default: no limit.
 	Budget Budget
 	// IdleVMs is how many Lua states are kept for the next scripts. Default: 4.
@@ -55,7 +58,7 @@ func New(o Options) *Engine {
 	return &Engine{
 		options: o,
 		natives: newNatives(),
-		cache:   &cache{limit: o.CacheBytes, changed: o.CacheChanged, scripts: map[string]*cached{}},
+		cache:   &cache{limit: o.CacheBytes, changed: o.CacheChanged, flushes: o.Flushes, scripts: map[string]*cached{}},
 		idle:    make([]atomic.Pointer[machine], o.IdleVMs),
 	}
 }
@@ -127,10 +130,15 @@ func (e *Engine) FindSource(source []byte) *Script {
 }
 
 // Flush empties the cache. Running scripts go on.
-func (e *Engine) Flush() { e.cache.flush() }
+func (e *Engine) Flush() {
+	e.cache.mu.Lock()
+	defer e.cache.mu.Unlock()
+	e.cache.flush()
+}
 
 // Cached returns the number of scripts that Find knows, and about how many bytes they take.
 func (e *Engine) Cached() (scripts, bytes int) {
+	e.cache.followFlushes()
 	e.cache.mu.Lock()
 	defer e.cache.mu.Unlock()
 	return len(e.cache.scripts), e.cache.bytes

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -153,4 +154,16 @@ func FuzzForwardingSession(f *testing.F) {
 			t.Errorf("%d requests stay counted", n)
 		}
 	})
+}
+
+func (c *oneNodeCluster) Topology(context.Context) (client.Topology, error) {
+	return client.Topology{Nodes: []client.TopologyNode{{ID: "only"}}}, nil
+}
+
+func (c *oneNodeCluster) ForwardTo(ctx context.Context, _ string, req *wire.Request) ([]byte, error) {
+	if req.Op == wire.OpRouter { // a poll would occupy the only connection
+		return nil, wire.ErrUnknownOp
+	}
+	replies, err := c.ForwardToAll(ctx, req)
+	return replies[0], err
 }

@@ -80,6 +80,9 @@ func (s *Server) Start(addr string) error {
 	s.shared.CheckConnections(s.shared.Live.Current())
 	s.shared.Background.Go(s.shared.RunReaper)
 	s.shared.Background.Go(s.native.RunPusher)
+	if !s.shared.HasNode() {
+		s.shared.Background.Go(s.redis.PollNodes)
+	}
 	return nil
 }
 

@@ -17,6 +17,9 @@ Replies and error texts are those of Redis 8.8, with [some differences](redis-co
 The keys of a command change together, [also in a cluster](transactions.md). *Write* marks the ACL category ` + "`@write`" + `.
 Each command with subcommands also has ` + "`HELP`" + `.
 
+A command without keys has a *scope*, which matters if your connections reach several nodes or routers.
+It concerns its own *connection*, the *node* or router that gets it, or the whole *cluster*. See [commands for the whole cluster](redis-compatibility.md#commands-for-the-whole-cluster).
+
 A table after each group has the costs other than O(1). ` + "`vega-client help COMMAND`" + ` also shows those of subcommands.
 
 `
@@ -48,6 +51,9 @@ func writeCommand(b *strings.Builder, indent string, s *command.Spec) {
 	fmt.Fprintf(b, "%s- `%s`: %s", indent, usage(s), s.Summary)
 	if s.Flags&command.FlagWrite != 0 {
 		b.WriteString(" *Write.*")
+	}
+	if s.Scope != "" && len(s.Subs) == 0 {
+		fmt.Fprintf(b, " *Scope: %s.*", s.Scope)
 	}
 	b.WriteString("\n")
 	for _, sub := range s.Subs {

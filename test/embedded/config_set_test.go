@@ -50,7 +50,7 @@ func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 		if err := cluster.Stop(t.Context(), 2); err != nil {
 			t.Fatal(err)
 		}
-		soon(t, "ERR only 2 of 3 nodes have confirmed the command", func() string {
+		soon(t, "ERR only 2 of 3 servers have confirmed the command", func() string {
 			text, _, _ := strings.Cut(proxy.ask("CONFIG SET maxmemory-policy allkeys-lfu"), ":")
 			return text
 		})

@@ -134,16 +134,14 @@ func (c *growingCluster) startScript(t *testing.T, name, script string, roles ..
 	}
 }
 
-// namedConnections returns the ids and names of the clients' connections to the first node.
+// namedConnections returns the ids and names of the clients' connections.
 func (c *growingCluster) namedConnections(t *testing.T) (named []string) {
 	client := redis.NewClient(&redis.Options{Addr: c.Node(1).Addr})
 	defer client.Close()
 	list, err := client.ClientList(t.Context()).Result()
 	must(t, err)
 	for _, fields := range regexp.MustCompile(`(?m)^id=(\d+) .* name=(\S+)`).FindAllStringSubmatch(list, -1) {
-		if fields[2] != "proxy" { // of a node that forwards
-			named = append(named, fields[1]+" "+fields[2])
-		}
+		named = append(named, fields[1]+" "+fields[2])
 	}
 	slices.Sort(named)
 	return named

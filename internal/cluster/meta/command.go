@@ -57,7 +57,7 @@ func newOp(kind string) Op {
 		&Join{}, &UpdateMember{}, &MarkDown{}, &MarkUp{}, &Drain{}, &Undrain{}, &Remove{}, &Forget{},
 		&SetTargets{}, &Split{}, &Report{}, &Pause{}, &Resume{}, &SetReplicas{}, &RequestRebalance{},
 		&SetSetting{}, &RaiseVersionOffset{}, &SetUsers{}, &SetLibraries{},
-		&StartVerification{}, &RecordHashes{}, &ReplaceReplica{},
+		&StartVerification{}, &RecordHashes{}, &ReplaceReplica{}, &AddScript{}, &FlushScripts{},
 	} {
 		if op.Type() == kind {
 			return op

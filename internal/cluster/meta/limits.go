@@ -6,6 +6,8 @@ const (
 	MaxPartitions = 16384 // the number of slots
 	MaxReplicas   = 9     // of one partition
 	MaxMembers    = 1000
+	// MaxScriptBytes is the size of the largest script that fits into a command.
+	MaxScriptBytes = 1 << 20
 
 	maxActual         = 64 // replicas of one partition in a report, including learners
 	maxTombstones     = 65536
@@ -16,6 +18,8 @@ const (
 	maxLibraries      = 1024
 	maxLibraryName    = 256
 	maxLibrariesBytes = 1 << 20 // names and code of all function libraries
+	maxScriptsBytes   = 4 << 20 // of all scripts
+	minScriptBytes    = 1 << 10 // a shorter script counts as this much, which limits their number
 	maxAddress        = 256     // host:port
 	maxName           = 64
 	maxZone           = 64

@@ -36,6 +36,8 @@ type State struct {
 	VerifyRound     uint64 `json:",omitzero"` // counts the commands StartVerification
 	VerifyStartedMs int64  `json:",omitzero"` // time of the last one, unix ms
 
+	Scripts Scripts `json:",omitzero"`
+
 	recent []request // the latest requests, oldest first
 }
 

@@ -27,11 +27,32 @@ func Commands() command.Family {
 			{Name: "vegadb", Title: "VegaDB's own"},
 		},
 		Access: allowLists(),
+		Scopes: scopes(),
 		Commands: slices.Concat(
 			connectionCommands(), serverCommands(), monitoringCommands(), memoryCommands(), aclCommands(),
 			scriptCommands(), clusterCommands(), pubsubCommands(), transactionCommands(),
 			sentinelCommands(), vegaCommands(),
 		),
+	}
+}
+
+// scopes declare what the commands without keys are about. Decision 0107 has the reasons.
+func scopes() map[command.Scope]string {
+	return map[command.Scope]string{
+		command.ScopeConnection: `
+			auth hello ping echo quit reset select asking readonly readwrite replconf
+			multi exec discard unwatch wait waitaof
+			subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe
+			client command module vega script|debug cluster|keyslot acl|cat acl|genpass acl|whoami`,
+		command.ScopeNode: `
+			info role time lolwut monitor slowlog commandlog latency hotkeys memory
+			save bgsave bgrewriteaof lastsave shutdown config|get config|resetstat acl|log acl|save
+			function|stats vega|info sentinel|myid
+			cluster|myid cluster|myshardid cluster|links cluster|slot-stats`,
+		command.ScopeCluster: `
+			keys scan clusterscan randomkey dbsize flushall flushdb swapdb sync
+			publish spublish pubsub script function acl config cluster sentinel
+			client|kill client|list client|unblock client|pause client|unpause`,
 	}
 }
 

@@ -44,9 +44,14 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	case strings.HasPrefix(cmd.Spec.Name, "evalsha"):
 		// The script is looked up only now, because an EVAL earlier in the pipeline may have loaded it.
 		s = e.Scripts.Find(args[1])
-		if s == nil {
+		if s != nil {
+			break
+		}
+		source, found := e.Host.FindScript(e.Ctx, args[1])
+		if !found {
 			return ws.answerUnknownScript(w)
 		}
+		s, err = ws.compile(source)
 	default:
 		s, err = ws.compile(args[1])
 	}

@@ -12,9 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Catalog has the three kinds of values of a node. Users is nil if the node has no meta group.
+// Catalog has the shared values of a node. Users is nil if the node has no meta group.
 type Catalog struct {
 	Libraries *Libraries
+	Scripts   *Scripts
 	Users     *Users
 	Versions  *Versions
 }

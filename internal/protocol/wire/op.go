@@ -35,6 +35,7 @@ const (
 	OpBackup   Op = 71 // see BackupBody; needs an administrator
 	// 72 is reserved.
 	OpPublish Op = 73 // see PublishBody
+	OpRouter  Op = 74 // a router polls a node for commands, see RouterPoll; needs an administrator
 )
 
 // Name returns the documented name, such as "GET".
@@ -67,6 +68,7 @@ var opNames = [256]string{
 	OpAdmin:      "ADMIN",
 	OpBackup:     "BACKUP",
 	OpPublish:    "PUBLISH",
+	OpRouter:     "ROUTER",
 }
 
 // String returns the name.
@@ -76,7 +78,7 @@ func (o Op) String() string { return o.Name() }
 func Ops() []Op {
 	return []Op{OpGet, OpGetBatch, OpScan, OpCount, OpWatch, OpHistory,
 		OpPut, OpDelete, OpIncrement, OpExpire, OpPersist, OpWriteBatch,
-		OpPing, OpStats, OpTopology, OpSnapshot, OpFlush, OpCommand, OpAdmin, OpBackup, OpPublish}
+		OpPing, OpStats, OpTopology, OpSnapshot, OpFlush, OpCommand, OpAdmin, OpBackup, OpPublish, OpRouter}
 }
 
 // Writes reports whether the operation may change data or settings. If so, a lost reply leaves the outcome
@@ -148,7 +150,9 @@ const (
 	// COMMAND: the commands of its scripts follow the reply (request.MonitorLines). Proxies send it.
 	CommandScriptCalls uint8 = 1 << 6
 	// COMMAND: it runs like a script, and its reply is stored even if it only reads. Proxies send it in streams.
-	CommandJob   uint8 = 1 << 7
+	CommandJob uint8 = 1 << 7
+	// COMMAND without keys: the node executes it for all nodes and routers. Routers send it.
+	CommandToAll uint8 = 1 << 7
 	BackupEnd    uint8 = 1 << 0 // BACKUP: the client no longer needs the file of the partition
 	BackupAll    uint8 = 1 << 1 // BACKUP: fix the moment of a backup of all partitions
 	BackupKeep   uint8 = 1 << 2 // BACKUP: keep the file of the partition, and return none of it
@@ -222,7 +226,7 @@ func (o Op) flagMask() int {
 		return int(PublishShard | PublishCount)
 	case OpCount:
 		return int(CountListed | CountByDatabase)
-	case OpGetBatch, OpPersist, OpWriteBatch, OpPing, OpStats, OpTopology, OpFlush, OpAdmin:
+	case OpGetBatch, OpPersist, OpWriteBatch, OpPing, OpStats, OpTopology, OpFlush, OpAdmin, OpRouter:
 		return 0
 	}
 	return -1

@@ -60,6 +60,7 @@ func New(n Node, leadership Leadership, topology TopologySource) nodeapi.Local {
 		Admin:      admin{n.ChangeLog(), n},
 		Snapshots:  n.Snapshots(),
 		Backups:    n.Backups(),
+		Scripts:    n.Catalog().Scripts,
 	}
 }
 

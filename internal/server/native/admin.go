@@ -45,6 +45,19 @@ func servedByProxy(req *wire.Request) bool {
 	return r.Op == wire.AdminRestore || r.Op == wire.AdminVerify || r.Op == wire.AdminStatus
 }
 
+func serveRouter(s *frontEnd, req *wire.Request) error {
+	var poll wire.RouterPoll
+	if err := json.Unmarshal(req.Body, &poll); err != nil {
+		return wire.NewError(wire.InvalidArgument, "the body of ROUTER is not valid: "+err.Error())
+	}
+	pending := s.async(func(ctx context.Context, w *resp.Writer) (err error) {
+		w.Buf, err = s.service.broadcaster.AnswerRouter(ctx, s.conn, &poll)
+		return err
+	})
+	pending.Reply.Waited = true // its time is no latency
+	return nil
+}
+
 func serveStats(s *frontEnd, req *wire.Request) error {
 	if err := wire.CheckEmpty(req.Body); err != nil {
 		return err

@@ -142,6 +142,8 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 		return serveBackup(s, req)
 	case wire.OpAdmin:
 		return serveAdmin(s, req)
+	case wire.OpRouter:
+		return serveRouter(s, req)
 	}
 	return wire.ErrUnknownOp
 }

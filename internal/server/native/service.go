@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
@@ -14,8 +15,10 @@ import (
 // in a COMMAND.
 type Broadcaster interface {
 	IsBroadcast(spec *command.Spec) bool
-	// Broadcast executes a command on this node, or on all that answer.
+	// Broadcast executes a command on this node, or on all nodes and routers.
 	Broadcast(ctx context.Context, w *resp.Writer, user *auth.User, spec *command.Spec, args [][]byte, toAll bool)
+	// AnswerRouter answers the operation ROUTER on a connection. It waits for a command for that router.
+	AnswerRouter(ctx context.Context, conn *session.Session, poll *wire.RouterPoll) ([]byte, error)
 }
 
 // Service is what the native connections of a server have in common, beside session.Shared. It is safe

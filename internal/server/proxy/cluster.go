@@ -28,6 +28,9 @@ type Client interface {
 	Send(ctx context.Context, partition int, lane uint32, req *wire.Request, reply *wire.Response, to Receiver)
 	// ForwardToAll sends a request to every node, and returns at least one reply; see client.ForwardToAll.
 	ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error)
+	// Topology returns the known nodes, and ForwardTo sends a request to one of them; see package client.
+	Topology(ctx context.Context) (client.Topology, error)
+	ForwardTo(ctx context.Context, nodeID string, req *wire.Request) ([]byte, error)
 	// Count returns the number of keys of one database, or of all (database.All), in all
 	// partitions. Flush deletes them.
 	Count(ctx context.Context, db int) (int64, error)

@@ -215,7 +215,7 @@ func (c *ConnBackend) addSources(commands []request.Command) (changed bool) {
 			continue
 		}
 		known := c.proxy.Scripts.Find(cmd.Args[1])
-		if known == nil {
+		if known == nil || c.proxy.isStored(known) {
 			continue
 		}
 		sent[string(cmd.Args[1])] = true
@@ -225,6 +225,15 @@ func (c *ConnBackend) addSources(commands []request.Command) (changed bool) {
 		changed = true
 	}
 	return changed
+}
+
+// isStored reports whether the leaders find a script themselves. Its source must not be sent then: this node
+// may have missed a SCRIPT FLUSH, and would undo it.
+func (p *Proxy) isStored(s *script.Script) (stored bool) {
+	if p.Stored != nil {
+		_, stored = p.Stored(s.Digest())
+	}
+	return stored
 }
 
 // wrap returns the arguments with which a node executes a script or transaction for the client. The

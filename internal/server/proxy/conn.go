@@ -23,7 +23,9 @@ type Proxy struct {
 	Live     *config.Live
 	// Scripts has the sources of the scripts that clients have sent through this process.
 	Scripts *script.Engine
-	Limits  wire.Limits
+	// Stored returns the scripts that the cluster stores. A router has none.
+	Stored func(digest string) (source []byte, stored bool)
+	Limits wire.Limits
 	// Connections returns the number of open connections, which share buffer-limit.
 	Connections func() int64
 	// NowMs returns the node's time, in unix ms.

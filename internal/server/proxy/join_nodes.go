@@ -25,6 +25,25 @@ func Killed(replies [][]byte) []byte {
 	return replies[0]
 }
 
+// Concat joins texts. They are bulk strings in RESP2, and verbatim strings in RESP3.
+func Concat(replies [][]byte) []byte {
+	w := resp.Writer{Proto: 2}
+	var all []byte
+	for _, reply := range replies {
+		text := BulkText(reply)
+		switch reply[0] {
+		case '-':
+			return reply
+		case '=':
+			w.Proto = 3
+			text = bytes.TrimPrefix(text, []byte("txt:"))
+		}
+		all = append(all, text...)
+	}
+	w.Verbatim("txt", string(all))
+	return w.Buf
+}
+
 // Union joins arrays into one sorted array without duplicates.
 func Union(replies [][]byte) []byte {
 	var all [][]byte

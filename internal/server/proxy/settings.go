@@ -30,34 +30,30 @@ func (c *Cluster) Admin(ctx context.Context, r wire.AdminRequest) ([]byte, error
 	return reply.Body, err
 }
 
-// ForwardToEach is ForwardToAll for a request that each node should get. It waits for up to the request
-// timeout, and also returns how many nodes the cluster has now.
-func (c *Cluster) ForwardToEach(ctx context.Context, req *wire.Request) (replies [][]byte, nodes int, err error) {
+// Member is a node of the cluster.
+type Member struct {
+	client.TopologyNode
+	via Client
+}
+
+// Forward sends a request to the node, and returns the body of its reply. It makes one attempt.
+func (m Member) Forward(ctx context.Context, req *wire.Request) ([]byte, error) {
+	reply, err := m.via.ForwardTo(ctx, m.ID, req)
+	if errors.Is(err, client.ErrUnsupported) {
+		err = wire.NewError(wire.Unsupported, "it needs an upgrade for this command")
+	}
+	return reply, err
+}
+
+// Members returns the nodes, including those that are down. The first call connects to the cluster.
+func (c *Cluster) Members(ctx context.Context) (members []Member, err error) {
 	to := c.awaitClient()
 	if to == nil {
-		return nil, 0, c.notConnected()
+		return nil, c.notConnected()
 	}
-	view := c.recentView(ctx, *to)
-	if view == nil {
-		return nil, 0, c.notConnected()
+	topology, err := (*to).Topology(ctx)
+	for _, node := range topology.Nodes {
+		members = append(members, Member{node, *to})
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.RequestTimeout())
-	defer cancel()
-	replies, err = (*to).ForwardToAll(ctx, req)
-	return replies, view.Nodes, err
+	return members, err
 }
-
-// recentView asks for a View, which has the nodes that have just joined. The node that is asked may hang,
-// so after a fifth of the request timeout it returns the last known View, or nil if there is none.
-func (c *Cluster) recentView(ctx context.Context, to Client) *View {
-	const parts = 5
-	limited, cancel := context.WithTimeout(ctx, c.RequestTimeout()/parts)
-	defer cancel()
-	if view, err := to.View(limited); err == nil {
-		return view
-	}
-	return c.awaitView(ctx)
-}
-
-// IsDenied reports whether the nodes have refused a request because the user of this process lacks a right.
-func IsDenied(err error) bool { return errors.Is(err, client.ErrPermission) }

@@ -26,7 +26,6 @@ var (
 	errOptSwitch    = refusal("You can't switch OPTIN/OPTOUT mode" + beforeDisabling)
 	errBothOpts     = refusal("You can't specify both OPTIN mode and OPTOUT mode")
 	errOptsBcast    = refusal("OPTIN and OPTOUT are not compatible with BCAST")
-	errNoRedirect   = refusal("The client ID you want redirect to does not exist")
 	errTwoRedirects = refusal("A client can only redirect to a single other client")
 	errCachingYes   = refusal("CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.")
 	errCachingNo    = refusal("CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.")
@@ -58,6 +57,9 @@ const (
 	choiceYes
 	choiceNo
 )
+
+// ErrNoRedirect refuses a REDIRECT to a client that this process does not have. Never change it.
+var ErrNoRedirect = refusal("The client ID you want redirect to does not exist")
 
 // ParseTracking parses the arguments after CLIENT TRACKING ON. find returns the target of a
 // REDIRECT, or nil if there is none that the user may choose.
@@ -91,7 +93,7 @@ func ParseTracking(args [][]byte, find func(id uint64) *Client) (o TrackingOptio
 			}
 			o.redirect = find(uint64(id))
 			if o.redirect == nil {
-				return o, errNoRedirect
+				return o, ErrNoRedirect
 			}
 		default:
 			return o, command.ErrSyntax

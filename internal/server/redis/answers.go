@@ -44,14 +44,10 @@ func newAnswers(table *command.Table) []answer {
 		"cluster|keyslot": func(_ *Service, w *resp.Writer, q question) {
 			w.Int(int64(request.SlotOfKey(q.Args[2])))
 		},
-		"script|load":   func(s *Service, w *resp.Writer, q question) { s.loadScript(w, string(q.Args[2])) },
-		"script|exists": answerScriptExists,
 	}
-	for name, c := range broadcastCommands {
-		if c.everywhere == nil {
-			named[name] = func(s *Service, w *resp.Writer, q question) {
-				s.Broadcast(s.Ctx, w, q.user, q.Spec, q.Args, s.HasProxy())
-			}
+	for name := range broadcastCommands() {
+		named[name] = func(s *Service, w *resp.Writer, q question) {
+			s.Broadcast(s.Ctx, w, q.user, q.Spec, q.Args, s.HasProxy())
 		}
 	}
 	all := make([]answer, table.MaxID()+1)

@@ -2,6 +2,10 @@ package redis
 
 import (
 	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -9,102 +13,246 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// Each node has its own subscribers, running scripts, script cache and settings. The client port and the
-// router look like one server, so they send a command about these to all nodes, and join the replies.
+// Each node and router has its own clients, subscribers, running scripts, script cache and settings. A command
+// with command.ScopeCluster that concerns these is broadcast: a node sends it to all nodes and routers, and joins
+// their replies. A router lets one node do that, because only nodes know the routers (routers.go).
+//
+//	client ─▶ router ─▶ node ─┬─▶ each node, including itself: a native COMMAND
+//	                          └─▶ each router: the reply to its poll
 
 // broadcastCommand is such a command.
 type broadcastCommand struct {
-	// executes it for this process; may wait in a cluster, if kills is set
+	// here executes it for this process. SCRIPT KILL and its relatives may wait in a cluster.
 	here func(s *Service, w *resp.Writer, spec *command.Spec, args [][]byte)
 
 	join func(replies [][]byte) []byte
-	// everywhere executes it for all nodes, if that takes more than to join their replies.
+	// everywhere executes it for the cluster, if that takes more than to join the replies.
 	everywhere func(ctx context.Context, s *Service, w *resp.Writer, args [][]byte)
-	// kills is set for commands that reach all nodes from a Redis Cluster port, too. For the others, clients
+	reach      reach
+	// anyPort is set for commands that are broadcast from a Redis Cluster port, too. For the others, clients
 	// of Redis Cluster ask each node themselves.
-	kills bool
+	anyPort bool
 	// lists is set if the reply is a list of channels, of which a user sees only its own.
 	lists bool
 }
 
-var broadcastCommands = map[string]*broadcastCommand{
-	"script|kill":          {here: killScript, join: proxy.Killed, kills: true},
-	"function|kill":        {here: killScript, join: proxy.Killed, kills: true},
-	"script|flush":         {here: flushScripts, join: proxy.AnyOK},
-	"config|set":           {here: setHere, everywhere: setEverywhere},
-	"config|get":           {here: getHere, everywhere: getWithNodes},
-	"config|rewrite":       {here: rewriteHere, everywhere: rewriteEverywhere},
-	"pubsub|channels":      {here: listChannels, join: proxy.Union, lists: true},
-	"pubsub|shardchannels": {here: listChannels, join: proxy.Union, lists: true},
-	"pubsub|numsub":        {here: countSubscribers, join: proxy.Sum},
-	"pubsub|shardnumsub":   {here: countSubscribers, join: proxy.Sum},
-	"pubsub|numpat":        {here: countPatterns, join: proxy.Sum},
-}
+// reach says which processes get a broadcast, and which of them must answer. By default, all get it, and those
+// must answer that are not known to be down: they serve no client.
+type reach uint8
 
-// broadcastOf returns nil for other commands.
-func broadcastOf(spec *command.Spec) *broadcastCommand {
-	if spec.Kind != command.KindServer {
-		return nil
+const (
+	// nodesOnly leaves out the routers.
+	nodesOnly reach = 1 << iota
+	// evenIfDown makes it an error that a process is down, because it would return without the change.
+	evenIfDown
+	// bestEffort makes it no error that a process does not answer.
+	bestEffort
+)
+
+// broadcastCommands returns the commands by their full names.
+func broadcastCommands() map[string]*broadcastCommand {
+	return map[string]*broadcastCommand{
+		"client|list":          {here: listClients, join: proxy.Concat},
+		"client|unblock":       {here: unblockClient, join: proxy.Sum},
+		"client|kill":          {here: killClients, join: proxy.Sum, reach: evenIfDown},
+		"client|pause":         {here: pauseClients, join: proxy.AnyOK, reach: evenIfDown},
+		"client|unpause":       {here: unpauseClients, join: proxy.AnyOK, reach: evenIfDown},
+		"script|kill":          {here: killScript, join: proxy.Killed, reach: nodesOnly, anyPort: true},
+		"function|kill":        {here: killScript, join: proxy.Killed, reach: nodesOnly, anyPort: true},
+		"script|load":          {here: loadScript, everywhere: loadEverywhere, anyPort: true},
+		"script|flush":         {here: flushScripts, everywhere: flushEverywhere, anyPort: true},
+		"script|exists":        {here: findScriptsHere, everywhere: findScriptsEverywhere, anyPort: true},
+		"script|show":          {here: findScriptsHere, everywhere: findScriptsEverywhere, anyPort: true},
+		"config|set":           {here: setHere, everywhere: setEverywhere, reach: nodesOnly},
+		"config|get":           {here: getHere, everywhere: getWithNodes, reach: nodesOnly},
+		"config|rewrite":       {here: rewriteHere, join: proxy.AnyOK, reach: nodesOnly | evenIfDown},
+		"pubsub|channels":      {here: listChannels, join: proxy.Union, lists: true},
+		"pubsub|shardchannels": {here: listChannels, join: proxy.Union, lists: true},
+		"pubsub|numsub":        {here: countSubscribers, join: proxy.Sum},
+		"pubsub|shardnumsub":   {here: countSubscribers, join: proxy.Sum},
+		"pubsub|numpat":        {here: countPatterns, join: proxy.Sum},
 	}
-	return broadcastCommands[spec.FullName()]
 }
 
-func broadcastHandlers() map[string]handler {
-	all := map[string]handler{}
-	for name, c := range broadcastCommands {
-		if c.everywhere == nil { // the others have their own handlers
-			all[name] = handleBroadcast
-		}
+func handleBroadcast(s *frontEnd, cmd call) { s.broadcast(cmd, nil) }
+
+// handleSlowBroadcast is for a command that takes long even in one process.
+func handleSlowBroadcast(s *frontEnd, cmd call) { s.broadcastInBackground(cmd) }
+
+// reachesOthers reports whether the client's broadcastCommand concerns other processes.
+func (s *frontEnd) reachesOthers(spec *command.Spec) bool {
+	if s.conn.RedisCluster && !s.service.broadcasts[spec.FullName()].anyPort {
+		return false
 	}
-	return all
+	return s.shared.HasProxy() || len(s.service.routers.all()) > 0
 }
 
-func handleBroadcast(s *frontEnd, cmd call) {
-	toAll := s.conn.UsesProxy() || (broadcastOf(cmd.spec).kills && s.shared.HasProxy())
-	if !toAll {
+// broadcast executes a broadcastCommand for the client. For finish, see replyNote.
+func (s *frontEnd) broadcast(cmd call, finish func(start int)) {
+	start := len(s.out.Buf)
+	switch {
+	case !s.reachesOthers(cmd.spec):
 		s.service.Broadcast(s.shared.Ctx, s.out, s.conn.Login.User, cmd.spec, cmd.args, false)
-		return
+		if finish != nil {
+			finish(start)
+		}
+	case s.withinExec: // it cannot wait
+		s.out.Errf("'%s' asks all nodes and routers, so it cannot be part of a transaction", cmd.spec.FullName())
+	default:
+		noteOf(s.broadcastInBackground(cmd)).finish = finish
 	}
-	own, user := request.CloneArgs(cmd.args), s.conn.Login.User
-	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
-		s.service.Broadcast(ctx, w, user, cmd.spec, own, true)
+}
+
+func (s *frontEnd) broadcastInBackground(cmd call) *session.PendingReply {
+	args, user := request.CloneArgs(cmd.args), s.conn.Login.User
+	toAll := s.reachesOthers(cmd.spec)
+	return s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
+		s.service.Broadcast(ctx, w, user, cmd.spec, args, toAll)
 	}, nil)
 }
 
-// Broadcast executes a broadcastCommand on this node, or on all that answer.
+// Broadcast executes a broadcastCommand in this process, or in all. The caller has checked the user's right to it.
 func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User,
 	spec *command.Spec, args [][]byte, toAll bool,
 ) {
-	c := broadcastOf(spec)
-	if user != auth.Everybody() && setsRequirePass(spec.FullName(), args) {
+	c := s.broadcasts[spec.FullName()]
+	switch {
+	case user != auth.Everybody() && setsRequirePass(spec.FullName(), args):
 		w.Error(errRequirePassForwarded) // only a node that has stored the password sends it
-		return
-	}
-	if c.lists && !user.Unrestricted() {
+	case c.lists && !user.Unrestricted():
 		all := resp.Writer{Proto: w.Proto}
 		s.Broadcast(ctx, &all, auth.Everybody(), spec, args, toAll)
 		w.Buf = append(w.Buf, proxy.Filter(all.Buf, user.SeesChannel)...)
-		return
-	}
-	if !toAll {
+	case !toAll:
 		c.here(s, w, spec, args)
-		return
-	}
-	if c.everywhere != nil {
+	case !s.HasNode() && c.reach&nodesOnly == 0 && s.delegate(ctx, w, args):
+	case c.everywhere != nil:
 		c.everywhere(ctx, s, w, args)
-		return
+	default:
+		replies, err := s.askAll(ctx, w.Proto, args, c.reach)
+		if err != nil {
+			w.Error(err)
+			return
+		}
+		w.Buf = append(w.Buf, c.join(replies)...)
 	}
-	if !s.HasNode() {
-		c.here(s, &resp.Writer{}, spec, args) // a router has a script cache, too
-	}
-	replies, err := s.Options.Cluster.ForwardToAll(ctx, commandRequest(w.Proto, args))
-	if err != nil {
+}
+
+// delegate lets a node broadcast a router's command. It returns false if that node runs 0.1.0, which cannot.
+func (s *Service) delegate(ctx context.Context, w *resp.Writer, args [][]byte) bool {
+	req := commandRequest(w.Proto, args)
+	req.OpFlags = wire.CommandToAll
+	var reply wire.Response
+	switch err := s.Options.Cluster.Forward(ctx, proxy.AnyPartition, req, &reply); {
+	case err != nil:
 		proxy.WriteError(w, err)
-		return
+	case reply.Status == wire.Unsupported:
+		return false
+	case reply.Status != wire.OK:
+		proxy.WriteError(w, wire.NewError(reply.Status, string(reply.Body)))
+	default:
+		w.Buf = append(w.Buf, reply.Body...)
 	}
-	w.Buf = append(w.Buf, c.join(replies)...)
+	return true
+}
+
+// recipient is a process that gets a broadcast.
+type recipient struct {
+	name string // for errors
+	down bool
+	ask  func(ctx context.Context, proto int, args [][]byte) ([]byte, error)
+}
+
+// recipients returns the processes that a broadcast from this one can reach.
+func (s *Service) recipients(ctx context.Context, to reach) (all []recipient, err error) {
+	if to&nodesOnly == 0 {
+		all = s.routers.all()
+	}
+	isMember := s.HasNode() && s.HasProxy()
+	if !isMember && (s.HasNode() || to&nodesOnly == 0) {
+		all = append(all, recipient{name: "this server", ask: s.executeHere})
+	}
+	if !s.HasProxy() {
+		return all, nil
+	}
+	members, err := s.Options.Cluster.Members(ctx)
+	for _, m := range members {
+		ask := func(ctx context.Context, proto int, args [][]byte) ([]byte, error) {
+			return m.Forward(ctx, commandRequest(proto, args))
+		}
+		all = append(all, recipient{"node " + m.Address, m.State == wire.NodeDown, ask})
+	}
+	return all, err
+}
+
+// executeHere executes the share of this process in a broadcast.
+func (s *Service) executeHere(_ context.Context, proto int, args [][]byte) ([]byte, error) {
+	spec, err := s.Table.Resolve(args)
+	if err != nil || !s.IsBroadcast(spec) {
+		return []byte("-ERR this version does not know the command\r\n"), nil
+	}
+	w := resp.Writer{Proto: proto}
+	s.broadcasts[spec.FullName()].here(s, &w, spec, args)
+	return w.Buf, nil
+}
+
+// broadcastTimeout is how long a process has for its reply. With the default of request-timeout, the error that names
+// the process reaches a router before that gives up.
+const broadcastTimeout = 3 * time.Second
+
+var errDown = wire.NewError(wire.Unavailable, "it is down")
+
+// askAll sends a command to other processes, and returns the replies that arrive in time. Unless it also returns an
+// error, there is at least one. The error names each process that must answer and has not, or that has refused a
+// command which another has executed. A process that has not answered may still execute the command.
+func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach) ([][]byte, *resp.Error) {
+	ctx, cancel := context.WithTimeout(ctx, broadcastTimeout)
+	defer cancel()
+	all, err := s.recipients(ctx, to)
+	if err != nil {
+		return nil, proxyError(err)
+	}
+	replies, errs := make([][]byte, len(all)), make([]error, len(all))
+	var asking sync.WaitGroup
+	for i, r := range all {
+		if r.down {
+			errs[i] = errDown
+			continue
+		}
+		asking.Go(func() { replies[i], errs[i] = r.ask(ctx, proto, args) })
+	}
+	asking.Wait()
+
+	var arrived [][]byte
+	var problems []string
+	confirmed := 0
+	for i, r := range all {
+		excused := to&bestEffort != 0 || (r.down && to&evenIfDown == 0)
+		switch {
+		case errs[i] == nil && request.ErrorCode(replies[i]) == "ERR":
+			problems = append(problems, r.name+": "+errorOfReply(replies[i]).Text)
+		case errs[i] == nil:
+			confirmed++
+		case !excused:
+			problems = append(problems, r.name+": "+proxyError(errs[i]).Text)
+		}
+		if errs[i] == nil {
+			arrived = append(arrived, replies[i])
+		}
+	}
+	switch {
+	case len(arrived) == 0:
+		return nil, proxyError(errors.Join(errs...))
+	case confirmed == 0: // for example, a syntax error
+		return arrived, errorOfReply(arrived[0])
+	case len(problems) > 0:
+		return arrived, resp.Errf("only %d of %d servers have confirmed the command: %s",
+			confirmed, len(all), strings.Join(problems, "; "))
+	}
+	return arrived, nil
 }
 
 // commandRequest wraps a command for other nodes, which then reply in this version of RESP.

@@ -2,9 +2,11 @@ package redis
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -72,46 +74,63 @@ func Describe(conn *session.Session) clients.Entry {
 	return c
 }
 
-func clientScope(s *frontEnd) clients.Scope {
-	return clients.Scope{Now: s.shared.NowMs(), Self: s.conn.ID, HasUser: s.service.hasUser}
+// clientScope returns what the conditions of a command refer to. self is the ID of its client; 0: none.
+func (s *Service) clientScope(self uint64) clients.Scope {
+	return clients.Scope{Now: s.NowMs(), Self: self, HasUser: s.hasUser}
+}
+
+// exceptCaller adds a condition to CLIENT LIST or CLIENT KILL that excludes the client itself. The
+// processes that execute a broadcast do not know whose command it is.
+func (s *frontEnd) exceptCaller(args [][]byte) [][]byte {
+	return slices.Concat(args, resp.Args("not-id", strconv.FormatUint(s.conn.ID, 10)))
 }
 
 func handleClientList(s *frontEnd, cmd call) {
 	s.publishWork()
-	clients.WriteList(s.out, cmd.args, clientScope(s), func() (all []clients.Entry) {
-		for _, o := range s.shared.Sessions.Open() {
-			if !o.Disconnecting.Load() { // its driver is about to close it
-				all = append(all, Describe(o))
-			}
-		}
-		return all
-	})
+	filter, err := clients.ParseList(cmd.args[2:], s.service.clientScope(s.conn.ID))
+	if err != nil {
+		s.out.Error(err)
+		return
+	}
+	if !filter.Matches(new(Describe(s.conn))) {
+		cmd.args = s.exceptCaller(cmd.args)
+	}
+	handleBroadcast(s, cmd)
 }
 
-// handleClientUnblock executes CLIENT UNBLOCK.
-func handleClientUnblock(s *frontEnd, cmd call) {
+// listClients executes CLIENT LIST for this process.
+func listClients(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
+	var all []clients.Entry
+	for _, conn := range s.Clients() {
+		all = append(all, Describe(conn))
+	}
+	clients.WriteList(w, args, s.clientScope(0), all)
+}
+
+// unblockClient executes CLIENT UNBLOCK for this process.
+func unblockClient(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
 	event := uint32(eventLate)
-	if len(cmd.args) > 3 {
+	if len(args) > 3 {
 		switch {
-		case len(cmd.args) > 4, !resp.EqualFold(cmd.args[3], "timeout") && !resp.EqualFold(cmd.args[3], "error"):
-			s.out.Error(errUnblockReason)
+		case len(args) > 4, !resp.EqualFold(args[3], "timeout") && !resp.EqualFold(args[3], "error"):
+			w.Error(errUnblockReason)
 			return
-		case resp.EqualFold(cmd.args[3], "error"):
+		case resp.EqualFold(args[3], "error"):
 			event = eventUnblocked
 		}
 	}
-	id, ok := resp.ParseInt(cmd.args[2])
+	id, ok := resp.ParseInt(args[2])
 	if !ok {
-		s.out.Error(request.ErrNotInteger)
+		w.Error(request.ErrNotInteger)
 		return
 	}
 	n := int64(0)
-	for _, other := range s.shared.Sessions.Open() {
+	for _, other := range s.Clients() {
 		if front := frontEndOf(other); other.ID == uint64(id) && front != nil && front.signalBlocked(event) {
 			n = 1
 		}
 	}
-	s.out.Int(n)
+	w.Int(n)
 }
 
 var errUnblockReason = resp.Err("CLIENT UNBLOCK reason should be TIMEOUT or ERROR")

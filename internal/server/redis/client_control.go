@@ -42,56 +42,79 @@ func handleImportSource(s *frontEnd, cmd call) {
 	s.out.OK()
 }
 
-func handleClientPause(s *frontEnd, cmd call) {
-	d, err := parseTimeout(cmd.args[2])
-	all := len(cmd.args) == 3 || resp.EqualFold(cmd.args[3], "all")
+// pauseClients executes CLIENT PAUSE for this process.
+func pauseClients(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
+	d, err := parseTimeout(args[2])
+	all := len(args) == 3 || resp.EqualFold(args[3], "all")
 	switch {
-	case len(cmd.args) > 4:
-		s.out.Error(request.ErrSyntax)
-	case !all && !resp.EqualFold(cmd.args[3], "write"):
-		s.out.Errf("CLIENT PAUSE mode must be WRITE or ALL")
+	case len(args) > 4:
+		w.Error(request.ErrSyntax)
+	case !all && !resp.EqualFold(args[3], "write"):
+		w.Errf("CLIENT PAUSE mode must be WRITE or ALL")
 	case err != nil:
-		s.out.Error(err)
+		w.Error(err)
 	default:
-		s.service.Hooks.pause(d, all)
-		s.out.OK()
+		s.Hooks.pause(d, all)
+		w.OK()
 	}
+}
+
+func unpauseClients(s *Service, w *resp.Writer, _ *command.Spec, _ [][]byte) {
+	s.Hooks.unpause()
+	w.OK()
 }
 
 // hasUser reports whether there is a user with this name.
 func (s *Service) hasUser(name string) bool { return s.Users.Find(name) != nil }
 
+// handleClientKill lets a broadcast close the other connections. The client's own one is closed after the reply.
 func handleClientKill(s *frontEnd, cmd call) {
-	old := len(cmd.args) == 3 // CLIENT KILL 127.0.0.1:4000
-	filter, err := clients.ParseKill(cmd.args[2:], clientScope(s))
+	filter, err := clients.ParseKill(cmd.args[2:], s.service.clientScope(s.conn.ID))
 	if err != nil {
 		s.out.Error(err)
 		return
 	}
-	killed, killsItself := int64(0), false
-	for _, other := range s.shared.Sessions.Open() {
-		c := Describe(other)
-		if other.Disconnecting.Load() || !filter.Matches(&c) {
-			continue
+	killsItself := filter.Matches(new(Describe(s.conn)))
+	old := len(cmd.args) == 3 // CLIENT KILL 127.0.0.1:4000
+	if old {
+		cmd.args = resp.Args("client", "kill", "addr", string(cmd.args[2]))
+	}
+	cmd.args = s.exceptCaller(cmd.args)
+	s.broadcast(cmd, func(start int) {
+		if killsItself {
+			defer s.conn.Fail(metrics.ClosedKilled, errors.New("CLIENT KILL by the client itself"))
 		}
-		killed++
-		if other == s.conn {
-			killsItself = true
-		} else {
-			s.shared.Disconnect(other, metrics.ClosedKilled, "CLIENT KILL")
+		reply, _, _ := resp.CutReply(s.out.Buf[start:])
+		if reply.Kind != ':' {
+			return
+		}
+		s.out.Buf = s.out.Buf[:start]
+		switch killed := reply.N + int64(boolToInt(killsItself)); {
+		case !old:
+			s.out.Int(killed)
+		case killed == 0:
+			s.out.Errf("No such client")
+		default:
+			s.out.OK()
+		}
+	})
+}
+
+// killClients executes CLIENT KILL for this process, and replies with the number of closed connections.
+func killClients(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
+	filter, err := clients.ParseKill(args[2:], s.clientScope(0))
+	if err != nil {
+		w.Error(err)
+		return
+	}
+	killed := 0
+	for _, conn := range s.Clients() {
+		if filter.Matches(new(Describe(conn))) {
+			s.Disconnect(conn, metrics.ClosedKilled, "CLIENT KILL")
+			killed++
 		}
 	}
-	switch {
-	case !old:
-		s.out.Int(killed)
-	case killed == 0:
-		s.out.Errf("No such client")
-	default:
-		s.out.OK()
-	}
-	if killsItself {
-		s.conn.Fail(metrics.ClosedKilled, errors.New("CLIENT KILL by the client itself"))
-	}
+	w.Count(killed)
 }
 
 // replyMode says which replies a connection does not want (CLIENT REPLY).

@@ -8,7 +8,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 func handleConfigGet(s *frontEnd, cmd call) {
@@ -54,15 +53,6 @@ func handleConfigSet(s *frontEnd, cmd call) {
 // changeSettings changes all of the settings or none, and returns the error of CONFIG SET.
 func (s *Service) changeSettings(pairs []config.Pair) *resp.Error {
 	return settingError(s.Live.Set(pairs, s.applySettings))
-}
-
-func handleConfigRewrite(s *frontEnd, cmd call) {
-	srv, user := s.service, s.conn.Login.User
-	toAll := s.conn.UsesProxy()
-	args := request.CloneArgs(cmd.args)
-	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
-		srv.Broadcast(ctx, w, user, cmd.spec, args, toAll)
-	}, nil)
 }
 
 // rewriteHere executes CONFIG REWRITE for this node.

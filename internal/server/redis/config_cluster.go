@@ -59,11 +59,6 @@ func setEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byt
 	writeOKOr(w, err)
 }
 
-// rewriteEverywhere executes CONFIG REWRITE on all nodes.
-func rewriteEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
-	writeOKOr(w, s.sender.Execute(ctx, args, true))
-}
-
 // getHere executes CONFIG GET for another process.
 func getHere(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
 	writeSettings(w, s.Options.Parameters(matchSettings(args)))

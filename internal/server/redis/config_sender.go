@@ -3,16 +3,18 @@ package redis
 import (
 	"bytes"
 	"context"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/longlock"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
-	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 // This file sends CONFIG SET and CONFIG GET to the nodes of a cluster.
@@ -25,7 +27,7 @@ import (
 
 // settingsSender keeps the changes of one process in their order on the way to the nodes.
 type settingsSender struct {
-	Shared *session.Shared
+	service *Service
 
 	sending longlock.Mutex // held while changes are sent; it is locked before mu
 
@@ -38,7 +40,7 @@ func (x *settingsSender) SendLater(pairs []config.Pair) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if len(x.unsent) == 0 {
-		x.Shared.Background.Go(func() { x.Send(x.Shared.Ctx, nil) })
+		x.service.Background.Go(func() { x.Send(x.service.Ctx, nil) })
 	}
 	for _, p := range pairs {
 		name := ownName(p)
@@ -56,7 +58,7 @@ func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Er
 	x.unsent = nil
 	x.mu.Unlock()
 	if err := x.setOnNodes(ctx, earlier); err != nil {
-		x.Shared.Logger.Warn("the CONFIG SET of a transaction has failed", "err", err)
+		x.service.Logger.Warn("the CONFIG SET of a transaction has failed", "err", err)
 	}
 	return x.setOnNodes(ctx, pairs)
 }
@@ -78,7 +80,7 @@ func (x *settingsSender) setOnNodes(ctx context.Context, pairs []config.Pair) *r
 	if len(pairs) == 1 && isRequirePass(pairs[0]) {
 		// The password is already stored with the users. The nodes need the setting for CONFIG REWRITE
 		// and ACL LOAD.
-		return x.Execute(ctx, args, false)
+		return x.execute(ctx, args, bestEffort)
 	}
 	events := slices.IndexFunc(pairs, isEventsSetting)
 	if events < 0 {
@@ -89,14 +91,17 @@ func (x *settingsSender) setOnNodes(ctx context.Context, pairs []config.Pair) *r
 			return err
 		}
 	}
-	if err := x.Shared.Options.Cluster.StoreSetting(ctx, "keyspace-events", pairs[events].Value); err != nil {
-		return x.sendError(err)
+	if err := x.service.Options.Cluster.StoreSetting(ctx, "keyspace-events", pairs[events].Value); err != nil {
+		return x.sendError(proxyError(err))
 	}
-	return x.Execute(ctx, [][]byte{args[0], args[1], []byte(eventsSetting), []byte(pairs[events].Value)}, false)
+	return x.execute(ctx, resp.Args("config", "set", eventsSetting, pairs[events].Value), bestEffort)
 }
 
 // maxRounds limits how often setUntilEqual sends a change.
 const maxRounds = 8
+
+// maxRoundPause limits the random pause between two rounds, without which two processes could collide each time.
+const maxRoundPause = 10 * time.Millisecond
 
 var errContended = resp.Errf(
 	"the nodes have different values, because other clients change the same setting; repeat the command")
@@ -112,56 +117,36 @@ func (x *settingsSender) setUntilEqual(ctx context.Context, args [][]byte, pairs
 		}
 	}
 	for range maxRounds {
-		if err := x.Execute(ctx, args, true); err != nil || len(get) == 2 {
+		if err := x.execute(ctx, args, evenIfDown); err != nil || len(get) == 2 {
 			return err
 		}
-		values, nodes, err := x.Shared.Options.Cluster.ForwardToEach(ctx, commandRequest(2, get))
+		values, err := x.service.askAll(ctx, 2, get, nodesOnly|evenIfDown)
 		switch {
-		case proxy.IsDenied(err):
+		case err != nil && err.Code == "NOPERM":
 			return nil // the user of a router may set, but not read
 		case err != nil:
-			return x.sendError(err)
-		case len(values) >= nodes && len(slices.CompactFunc(values, bytes.Equal)) == 1:
+			return err
+		case len(slices.CompactFunc(values, bytes.Equal)) == 1:
 			return nil
 		}
+		timeutil.Sleep(ctx, rand.N(maxRoundPause))
 	}
 	return errContended
 }
 
-// Execute sends a command whose reply is OK to all nodes. If all is set, it is an error if a
-// node does not answer.
-func (x *settingsSender) Execute(ctx context.Context, args [][]byte, all bool) *resp.Error {
-	replies, nodes, err := x.Shared.Options.Cluster.ForwardToEach(ctx, commandRequest(2, args))
-	if err != nil {
+// execute sends a CONFIG SET to the nodes.
+func (x *settingsSender) execute(ctx context.Context, args [][]byte, to reach) *resp.Error {
+	replies, err := x.service.askAll(ctx, 2, args, to|nodesOnly)
+	if len(replies) == 0 {
 		return x.sendError(err)
 	}
-	done := 0
-	var refusal *resp.Error
-	for _, reply := range replies {
-		if reply[0] == '-' {
-			refusal = errorOfReply(reply)
-		} else {
-			done++
-		}
-	}
-	// A node that has not answered may still execute the command.
-	const partly = "only %d of %d nodes have confirmed the command: %s"
-	switch {
-	case refusal != nil && done == 0:
-		return refusal
-	case refusal != nil:
-		return resp.Errf(partly, done, max(nodes, len(replies)), refusal.Text)
-	case all && done < nodes:
-		return resp.Errf(partly, done, nodes, "the others did not answer; repeat it when all nodes are up")
-	}
-	return nil
+	return err
 }
 
-// sendError is proxyError for a change. A node changes its own settings before it sends them, so the error
-// must not only say that nothing was done.
-func (x *settingsSender) sendError(err error) *resp.Error {
-	cause := proxyError(err)
-	if !x.Shared.HasNode() {
+// sendError returns the error of a change that has reached no node. A node changes its own settings before it
+// sends them, so the error must not only say that nothing was done.
+func (x *settingsSender) sendError(cause *resp.Error) *resp.Error {
+	if !x.service.HasNode() {
 		return cause
 	}
 	return resp.Errf("some nodes may have executed the command, but a request to the others has failed (%s)",
@@ -183,9 +168,9 @@ func proxyError(err error) *resp.Error {
 
 // Get returns the reply of one node to a CONFIG GET.
 func (x *settingsSender) Get(ctx context.Context, args [][]byte) (pairs []config.Pair, _ *resp.Error) {
-	replies, err := x.Shared.Options.Cluster.ForwardToAll(ctx, commandRequest(2, args))
+	replies, err := x.service.askAll(ctx, 2, args, nodesOnly|bestEffort)
 	if err != nil {
-		return nil, proxyError(err)
+		return nil, err
 	}
 	elements, ok := request.Elements(replies[0], -1)
 	if !ok {

@@ -10,8 +10,9 @@
 //	                      └─▶ handler        CLIENT, INFO, ACL, CLUSTER, SUBSCRIBE, … (handlers.go)
 //
 // Commands that need neither data nor a connection, such as PING and TIME, have an "answer" instead of a
-// handler: a function without a connection, so that scripts can call it too (answers.go). Commands about
-// all nodes are in broadcast.go.
+// handler: a function without a connection, so that scripts can call it too (answers.go). Each command without
+// keys has a command.Scope. Those that every node and router must execute, such as CLIENT KILL, are in
+// broadcast.go.
 //
 // # Order
 //

@@ -35,7 +35,7 @@ func (h handlers) serve(s *frontEnd, spec *command.Spec, args [][]byte) {
 func newHandlers(table *command.Table, answers []answer, hasNode bool) handlers {
 	named := basicHandlers()
 	for _, group := range []map[string]handler{
-		aclHandlers(), broadcastHandlers(), clusterHandlers(), monitoringHandlers(), sentinelHandlers(),
+		aclHandlers(), clusterHandlers(), monitoringHandlers(), sentinelHandlers(),
 		commandLogHandlers(), hotKeysHandlers(),
 	} {
 		maps.Copy(named, group)
@@ -48,6 +48,7 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) handlers 
 			named[name] = func(s *frontEnd, _ call) { s.out.Error(refusal) }
 		}
 	}
+	broadcasts := broadcastCommands()
 	h := make(handlers, table.MaxID()+1)
 	for id := range h {
 		spec := table.ByID(uint16(id))
@@ -61,6 +62,8 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) handlers 
 			delete(named, name)
 		case spec.Parent != nil && spec.Name == "help":
 			h[id] = func(s *frontEnd, cmd call) { catalog.WriteHelp(s.out, cmd.spec.Parent) }
+		case broadcasts[name] != nil:
+			h[id] = handleBroadcast
 		case answers[id] != nil:
 			h[id] = handleQuestion
 		case len(spec.Subs) > 0: // Resolve returns one of them, or an error
@@ -97,18 +100,13 @@ func basicHandlers() map[string]handler {
 			s.out.Verbatim("txt", own.Line(s.shared.NowMs()))
 		},
 		"client|list":     handleClientList,
-		"client|unblock":  handleClientUnblock,
 		"client|tracking": handleTracking,
 		"client|caching": func(s *frontEnd, cmd call) {
 			writeOKOr(s.out, s.tracker.Choose(cmd.args[2]))
 		},
 		"client|trackinginfo": func(s *frontEnd, _ call) { s.tracker.WriteInfo(s.out) },
 		"client|getredir":     func(s *frontEnd, _ call) { s.out.Int(s.tracker.Redirect()) },
-		"client|kill":         handleClientKill, "client|pause": handleClientPause, "client|reply": handleClientReply,
-		"client|unpause": func(s *frontEnd, _ call) {
-			s.service.Hooks.unpause()
-			s.out.OK()
-		},
+		"client|kill":         handleClientKill, "client|reply": handleClientReply,
 		"client|no-evict": handleClientSwitch, "client|no-touch": handleClientSwitch,
 		"client|capa": handleClientCapa, "client|import-source": handleImportSource,
 		"monitor": handleMonitor,
@@ -118,7 +116,7 @@ func basicHandlers() map[string]handler {
 		"info":           handleInfo,
 		"config|get":     handleConfigGet,
 		"config|set":     handleConfigSet,
-		"config|rewrite": handleConfigRewrite,
+		"config|rewrite": handleSlowBroadcast,
 		"bgrewriteaof":   handleRewrite,
 		"lolwut": func(s *frontEnd, _ call) {
 			s.out.BulkString("VegaDB ver. " + s.shared.Options.Version + "\n")
@@ -149,8 +147,7 @@ func basicHandlers() map[string]handler {
 
 		// Scripts
 		"script|debug": handleScriptDebug,
-		"script|load":  handleScriptLoad,
-		"script|show":  handleScriptShow,
+		"script|load":  handleSlowBroadcast,
 	}
 }
 

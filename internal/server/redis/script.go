@@ -1,60 +1,161 @@
 package redis
 
 import (
+	"bytes"
 	"context"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-func handleScriptLoad(s *frontEnd, cmd call) {
-	source := string(cmd.args[2])
-	s.async(cmd.spec, func(_ context.Context, w *resp.Writer) { s.service.loadScript(w, source) }, nil)
-}
+// A cluster keeps scripts in two ways. SCRIPT LOAD stores a script in the meta group, so every node has it, also
+// after a restart. A script of EVAL is only in the caches of the processes that have seen it, because
+// applications can send a new one with each call. A node that lacks a script asks the others (FindScript).
 
-func handleScriptShow(s *frontEnd, cmd call) {
-	if loaded := s.shared.Scripts.Find(cmd.args[2]); loaded != nil {
-		s.out.BulkString(loaded.Source())
-	} else {
-		s.out.Error(request.ErrNoScript)
-	}
-}
-
-// loadScript executes SCRIPT LOAD.
-func (s *Service) loadScript(w *resp.Writer, source string) {
-	if loaded, err := s.Scripts.Load(source); err != nil {
+// loadScript executes SCRIPT LOAD for this process.
+func loadScript(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
+	if loaded, err := s.Scripts.Load(string(args[2])); err != nil {
 		request.WriteError(w, request.ScriptError(err))
 	} else {
 		w.BulkString(loaded.Digest())
 	}
 }
 
+// loadEverywhere executes SCRIPT LOAD. A script that the cluster cannot store goes into all caches instead.
+// A node that misses it there asks for it later.
+func loadEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
+	loaded, err := s.Scripts.Load(string(args[2]))
+	if err != nil {
+		request.WriteError(w, request.ScriptError(err))
+		return
+	}
+	stored := false
+	if s.HasNode() {
+		stored, err = s.Local.Scripts.Store(ctx, loaded.Digest(), bytes.Clone(args[2]))
+	}
+	if err != nil {
+		proxy.WriteError(w, err)
+		return
+	}
+	if !stored {
+		_, _ = s.askAll(ctx, 2, args, bestEffort)
+	}
+	w.BulkString(loaded.Digest())
+}
+
+var errFlushOption = resp.Err("SCRIPT FLUSH only support SYNC|ASYNC option")
+
+// flushScripts executes SCRIPT FLUSH for the cache of this process.
 func flushScripts(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
 	if request.CheckFlush(args[1:]) != nil {
-		w.Errf("SCRIPT FLUSH only support SYNC|ASYNC option")
+		w.Error(errFlushOption)
 		return
 	}
 	s.Scripts.Flush()
 	w.OK()
 }
 
+// flushEverywhere executes SCRIPT FLUSH. If the cluster has stored it, a process that is down empties its cache
+// when it returns: see script.Options.Flushes.
+func flushEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
+	if request.CheckFlush(args[1:]) != nil {
+		w.Error(errFlushOption)
+		return
+	}
+	to := evenIfDown
+	if s.HasNode() {
+		stored, err := s.Local.Scripts.Flush(ctx)
+		if err != nil {
+			proxy.WriteError(w, err)
+			return
+		}
+		if stored || !s.HasProxy() {
+			to = 0
+		}
+	}
+	_, err := s.askAll(ctx, 2, args, to)
+	writeOKOr(w, err)
+}
+
+// findScriptsHere executes SCRIPT EXISTS and SCRIPT SHOW for this process.
+func findScriptsHere(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
+	s.writeScripts(s.Ctx, w, args, s.ownScript)
+}
+
+func findScriptsEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
+	ctx, cancel := context.WithTimeout(ctx, broadcastTimeout) // for all digests together
+	defer cancel()
+	s.writeScripts(ctx, w, args, func(digest []byte) ([]byte, bool) { return s.FindScript(ctx, digest) })
+}
+
+// writeScripts answers SCRIPT EXISTS or SCRIPT SHOW. A node first catches up, so that it neither shows a
+// script that was flushed, nor gives it to another node.
+func (s *Service) writeScripts(
+	ctx context.Context, w *resp.Writer, args [][]byte, find func(digest []byte) (source []byte, found bool),
+) {
+	if s.HasNode() {
+		if err := s.Local.Scripts.Sync(ctx); err != nil {
+			proxy.WriteError(w, err)
+			return
+		}
+	}
+	if resp.EqualFold(args[1], "exists") {
+		w.Array(len(args[2:]))
+		for _, digest := range args[2:] {
+			_, found := find(digest)
+			w.Count(boolToInt(found))
+		}
+	} else if source, found := find(args[2]); found {
+		w.Bulk(source)
+	} else {
+		w.Error(request.ErrNoScript)
+	}
+}
+
+// ownScript returns a script of this process's cache, or of its replica of the stored scripts.
+func (s *Service) ownScript(digest []byte) (source []byte, found bool) {
+	if cached := s.Scripts.Find(digest); cached != nil {
+		return []byte(cached.Source()), true
+	}
+	if !s.HasNode() {
+		return nil, false
+	}
+	return s.Local.Scripts.Source(strings.ToLower(string(digest)))
+}
+
+// findTimeout limits the search for a script at other nodes. Other clients may wait for the keys of its EVALSHA.
+const findTimeout = time.Second
+
+// FindScript is request.Host.FindScript.
+func (s *Service) FindScript(ctx context.Context, digest []byte) (source []byte, found bool) {
+	source, found = s.ownScript(digest)
+	if found || !s.HasProxy() {
+		return source, found
+	}
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	flushes := s.ScriptFlushes()
+	replies, _ := s.askAll(ctx, 2, resp.Args("script", "show", string(digest)), bestEffort)
+	at := slices.IndexFunc(replies, func(reply []byte) bool { return reply[0] == '$' })
+	if at < 0 || s.ScriptFlushes() != flushes {
+		return s.ownScript(digest) // it may have been loaded again
+	}
+	return proxy.BulkText(replies[at]), true
+}
+
 // killScript executes SCRIPT KILL and FUNCTION KILL.
 func killScript(s *Service, w *resp.Writer, spec *command.Spec, _ [][]byte) {
 	if s.Engine == nil {
-		return // the nodes answer for a router
+		return // nodes do not send it to routers
 	}
 	if err := s.Engine.KillScript(spec.Parent.Name == "function"); err != nil {
 		request.WriteError(w, err)
 		return
 	}
 	w.OK()
-}
-
-func answerScriptExists(s *Service, w *resp.Writer, q question) {
-	digests := q.Args[2:]
-	w.Array(len(digests))
-	for _, digest := range digests {
-		w.Int(int64(boolToInt(s.Scripts.Find(digest) != nil)))
-	}
 }

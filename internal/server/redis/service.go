@@ -17,10 +17,12 @@ import (
 type Service struct {
 	*session.Shared
 
-	commands handlers
-	answers  []answer
-	Hooks    commandHooks
-	hotKeys  hotkeys.Profiler
+	commands   handlers
+	answers    []answer
+	broadcasts map[string]*broadcastCommand
+	routers    routerRegistry
+	Hooks      commandHooks
+	hotKeys    hotkeys.Profiler
 
 	requirePassMu longlock.Mutex // held while the setting requirepass and the stored password change together
 
@@ -35,8 +37,9 @@ type Service struct {
 
 // NewService panics if a command of the table has no handler.
 func NewService(shared *session.Shared) *Service {
-	s := &Service{Shared: shared, answers: newAnswers(shared.Table)}
-	s.sender.Shared = shared
+	s := &Service{Shared: shared, answers: newAnswers(shared.Table), broadcasts: broadcastCommands()}
+	s.sender.service = s
+	s.routers.byName = map[string]*polling{}
 	s.commands = newHandlers(shared.Table, s.answers, shared.HasNode())
 	s.Hooks.timeEach(shared.Live.Current().MeasuresEach())
 	return s
@@ -59,4 +62,4 @@ func (s *Service) Answer(w *resp.Writer, caller *request.Caller, c request.Comma
 }
 
 // IsBroadcast reports whether Broadcast can execute a command.
-func (s *Service) IsBroadcast(spec *command.Spec) bool { return broadcastOf(spec) != nil }
+func (s *Service) IsBroadcast(spec *command.Spec) bool { return s.broadcasts[spec.FullName()] != nil }

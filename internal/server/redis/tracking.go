@@ -25,6 +25,9 @@ func handleTracking(s *frontEnd, cmd call) {
 	case resp.EqualFold(cmd.args[2], "on"):
 		var options pubsub.TrackingOptions
 		options, err = pubsub.ParseTracking(cmd.args[3:], s.redirectTarget)
+		if err == pubsub.ErrNoRedirect && s.shared.HasProxy() {
+			err = resp.Err(err.Text + " at this node or router: connect both clients to the same one, or use RESP3")
+		}
 		if err != nil {
 			break
 		}

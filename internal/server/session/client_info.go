@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"sync/atomic"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
@@ -41,6 +43,17 @@ func FormatAddr(a netip.AddrPort) string {
 		return "internal:0"
 	}
 	return a.String()
+}
+
+// fromRouter reports whether a router forwards requests on this connection. Only an enabled administrator can claim
+// that, so a name hides no user who was turned off. It is safe for concurrent use.
+func (s *Session) fromRouter() bool {
+	native := metrics.Protocol(s.Status.Protocol.Load()) == metrics.ProtocolNative
+	if !native || s.Status.Info.Load().Name != wire.RouterName {
+		return false
+	}
+	user := s.Login.LoadUser()
+	return user.MayAdmin() && user.CanLogIn()
 }
 
 // PublishInfo replaces what CLIENT LIST says about the connection. It fills in User and RESP.

@@ -199,8 +199,7 @@ func (c *Connection) Fail(why netloop.Failure, err error) {
 // AcceptNode makes the session of a connection on which a node forwards requests. That node has checked
 // the rights of its clients and counted their connections. It returns nil if the server is stopping.
 func (s *Shared) AcceptNode(conn netloop.Socket) netloop.Session {
-	return s.acceptInternal(conn, netip.AddrPort{}, netip.AddrPort{}, func(ses *Session) {
-		ses.State.FromNode = true
+	return s.acceptInternal(conn, netip.AddrPort{}, netip.AddrPort{}, true, func(ses *Session) {
 		ses.Login.Reset()
 	})
 }
@@ -208,7 +207,7 @@ func (s *Shared) AcceptNode(conn netloop.Socket) netloop.Session {
 // AcceptUser makes the session of a user who has logged in elsewhere in this process. It returns nil if
 // the server is stopping.
 func (s *Shared) AcceptUser(conn netloop.Socket, from netip.AddrPort, user *auth.User) netloop.Session {
-	return s.acceptInternal(conn, from, s.Addr.Load(), func(ses *Session) {
+	return s.acceptInternal(conn, from, s.Addr.Load(), false, func(ses *Session) {
 		ses.Meter.Counts = &s.internalCounters
 		ses.Login.LogIn(user)
 		ses.AttachProxy()
@@ -216,10 +215,14 @@ func (s *Shared) AcceptUser(conn netloop.Socket, from netip.AddrPort, user *auth
 }
 
 // acceptInternal accepts a connection to which the limits on the number of connections do not apply.
-func (s *Shared) acceptInternal(conn netloop.Socket, from, to netip.AddrPort, prepare func(*Session)) netloop.Session {
+func (s *Shared) acceptInternal(
+	conn netloop.Socket, from, to netip.AddrPort, fromNode bool, prepare func(*Session),
+) netloop.Session {
 	c := &Connection{Socket: conn}
 	c.Session, _ = s.Sessions.Admit(from.Addr(), 0, 0, func() *Session {
-		return s.register(c, from, to, &s.internalCounters)
+		ses := s.register(c, from, to, &s.internalCounters)
+		ses.State.FromNode = fromNode // before other goroutines can see the session
+		return ses
 	})
 	if c.Session == nil {
 		return nil

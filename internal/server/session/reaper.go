@@ -43,7 +43,7 @@ func (s *Shared) refusal(reason metrics.CloseReason) []byte {
 
 // recordClose counts and logs a connection that the server closes.
 func (s *Shared) recordClose(ses *Session, reason metrics.CloseReason, err error) {
-	s.Counters.Closed[reason].Add(1)
+	ses.Meter.Traffic.Closed[reason].Add(1)
 	if reason == metrics.ClosedByPeer {
 		return // QUIT is normal, so it is not logged
 	}
@@ -56,9 +56,9 @@ func (s *Shared) recordEnd(ses *Session) {
 	switch {
 	case ses.Closing, ses.Disconnecting.Load():
 	case s.Sessions.Closed():
-		s.Counters.Closed[metrics.ClosedShutdown].Add(1)
+		ses.Meter.Traffic.Closed[metrics.ClosedShutdown].Add(1)
 	default:
-		s.Counters.Closed[metrics.ClosedByPeer].Add(1)
+		ses.Meter.Traffic.Closed[metrics.ClosedByPeer].Add(1)
 	}
 }
 
@@ -86,6 +86,7 @@ func (s *Shared) Reap(ses *Session, now int64) {
 	if !m.LoggedIn.Load() && !s.Users.Known() {
 		m.excusedMs.Store(now - m.OpenedAt) // nobody can log in yet
 	}
+	mayIdle := m.Subscribed.Load() || m.pending.Load() || ses.State.FromNode
 	switch {
 	case !m.LoggedIn.Load() && !m.hashing.Load() && over(m.OpenedAt+m.excusedMs.Load(), c.HandshakeTimeout):
 		s.Disconnect(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
@@ -99,7 +100,7 @@ func (s *Shared) Reap(ses *Session, now int64) {
 		}
 	case over(m.OutSince.Load(), c.WriteTimeout):
 		s.Disconnect(ses, metrics.ClosedWriteTimeout, "replies were not read in time (write-timeout)")
-	case over(m.LastActive.Load(), c.IdleTimeout) && !m.Subscribed.Load() && !m.pending.Load():
+	case over(m.LastActive.Load(), c.IdleTimeout) && !mayIdle:
 		s.Disconnect(ses, metrics.ClosedIdle, "idle (idle-timeout)")
 	case over(m.LastActive.Load(), TrimAfter) && m.trimmed.Load() <= m.LastActive.Load():
 		m.trimmed.Store(now)

@@ -30,10 +30,11 @@ func (d *registry[C]) Admit(
 ) (c C, refused metrics.CloseReason) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	clients := len(d.open) - d.perAddress[netip.Addr{}] // connections from nodes have no address
 	switch {
 	case d.closed:
 		return c, metrics.ClosedShutdown
-	case most > 0 && len(d.open) >= most:
+	case most > 0 && clients >= most:
 		return c, metrics.ClosedTooMany
 	case mostPerAddress > 0 && d.perAddress[from] >= mostPerAddress:
 		return c, metrics.ClosedTooManyFromAddress

@@ -5,7 +5,9 @@ import (
 	"crypto/tls"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -93,6 +95,8 @@ type Shared struct {
 	routerID   string                      // of a process without a node: 32 hexadecimal digits, new at each start
 	proxies    proxy.Proxy
 	Scripts    *script.Engine // compiles and caches them
+	// RouterFlushes is the highest count of SCRIPT FLUSH that a node has reported to this router.
+	RouterFlushes atomic.Uint64
 
 	Hub   *pubsub.Hub
 	led   []bool      // partitions at the last call of CheckLeaders
@@ -145,12 +149,19 @@ func NewShared(o Options, redisVersion string) *Shared {
 		Budget:       compileBudget{s},
 		CacheBytes:   func() int { return script.CodeBytes(s.Buffers.Limit()) },
 		CacheChanged: s.Buffers.Add,
+		Flushes:      s.ScriptFlushes,
 	})
 	s.proxies = proxy.Proxy{
 		Cluster: o.Cluster, Commands: s.Table, Live: s.Live, Scripts: s.Scripts, Limits: s.Limits,
 		Connections: s.openConnections,
 		Users:       s.Users,
 		NowMs:       s.NowMs,
+	}
+	if s.HasNode() {
+		s.proxies.Stored = s.Local.Scripts.Source
+	}
+	if s.HasProxy() {
+		s.NextID.Store(firstClientID())
 	}
 	s.SlowLog.Init(s.Buffers)
 	s.LargeRequests.Init(s.Buffers)
@@ -161,6 +172,29 @@ func NewShared(o Options, redisVersion string) *Shared {
 		s.tracer = metrics.NewTracer(o.Traces, o.TraceEvery)
 	}
 	return s
+}
+
+// firstClientID returns the number from which a process of a cluster counts its clients. It is random, so that
+// ids are unique without coordination, even before a node has found its cluster, and after a restart. Ids stay below
+// 2^53, so they are exact in JavaScript and Lua. Standalone nodes and those of 0.1.0 count from 1.
+func firstClientID() uint64 {
+	const lowest, choices = 1 << 48, 1 << 52
+	return lowest + rand.Uint64N(choices)
+}
+
+// ScriptFlushes returns the number of times that the cluster has executed SCRIPT FLUSH, as far as this process knows.
+func (s *Shared) ScriptFlushes() uint64 {
+	if s.HasNode() {
+		return s.Local.Scripts.Flushes()
+	}
+	return s.RouterFlushes.Load()
+}
+
+// Clients returns the connections that CLIENT LIST and CLIENT KILL are about.
+func (s *Shared) Clients() []*Session {
+	return slices.DeleteFunc(s.Sessions.Open(), func(ses *Session) bool {
+		return ses.Disconnecting.Load() || ses.State.FromNode || ses.fromRouter()
+	})
 }
 
 func (o *Options) setDefaults() {

@@ -99,15 +99,19 @@ func (c *Entry) Line(now int64) string {
 		c.LibName, c.LibVersion, c.In.Load(), c.Out.Load(), c.Calls.Load(), c.Protocol)
 }
 
-// WriteList answers CLIENT LIST. all returns the open connections in any order.
-func WriteList(w *resp.Writer, args [][]byte, x Scope, all func() []Entry) {
+// ParseList parses the arguments after CLIENT LIST.
+func ParseList(args [][]byte, x Scope) (Filter, *resp.Error) {
 	x.badID = errListedID
-	filter, err := x.parse(args[2:])
+	return x.parse(args)
+}
+
+// WriteList answers CLIENT LIST. It sorts clients.
+func WriteList(w *resp.Writer, args [][]byte, x Scope, clients []Entry) {
+	filter, err := ParseList(args[2:], x)
 	if err != nil {
 		w.Error(err)
 		return
 	}
-	clients := all()
 	slices.SortFunc(clients, func(a, b Entry) int { return cmp.Compare(a.ID, b.ID) })
 	var text strings.Builder
 	for i := range clients {

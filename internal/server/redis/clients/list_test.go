@@ -49,7 +49,7 @@ func TestWriteList_HasClientsInTheOrderOfTheirIDs(t *testing.T) {
 	} {
 		x := Scope{Now: 5000, Self: 7, HasUser: func(name string) bool { return name == "ann" }}
 		w := resp.Writer{Proto: 2}
-		WriteList(&w, bytes.Fields([]byte(args)), x, all)
+		WriteList(&w, bytes.Fields([]byte(args)), x, all())
 		if got := string(w.Buf); got != want {
 			t.Errorf("%q:\ngot  %q\nwant %q", args, got, want)
 		}

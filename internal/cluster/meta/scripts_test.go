@@ -1,0 +1,49 @@
+package meta
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+)
+
+func TestAddScript_DropsTheOldestScriptsAtTheLimit(t *testing.T) {
+	for _, c := range []struct{ bytes, added, kept int }{
+		{bytes: MaxScriptBytes, added: 5, kept: 3},
+		{bytes: 1, added: 4100, kept: maxScriptsBytes / minScriptBytes},
+	} {
+		s := new(State)
+		for i := range c.added {
+			op := &AddScript{Name: fmt.Sprint(i), Code: make([]byte, c.bytes)}
+			op.apply(s)
+			op.apply(s)
+		}
+		oldest := fmt.Sprint(c.added - c.kept)
+		if all := s.Scripts.All; len(all) != c.kept || all[0].Name != oldest {
+			t.Errorf("scripts of %d bytes: kept %d from number %s on, want %d from %s on",
+				c.bytes, len(all), all[0].Name, c.kept, oldest)
+		}
+	}
+}
+
+func TestScripts_SurviveASnapshotAndLeaveTheEpochAlone(t *testing.T) {
+	s := Bootstrap(ring.NodeID{1}, Member{ID: ring.NodeID{2}}, 1, 1)
+	binary := "return '\xff'"
+	for i, op := range []Op{&AddScript{Name: "a"}, &FlushScripts{}, &AddScript{Name: "b", Code: []byte(binary)}} {
+		command, err := EncodeCommand(RequestID{byte(i + 1)}, op)
+		if err == nil {
+			_, err = s.Apply(uint64(i+1), 0, command)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	restored, err := Decode(s.Encode())
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := restored.Scripts
+	if len(got.All) != 1 || string(got.All[0].Code) != binary || got.Flushes != 1 || restored.Epoch != 1 {
+		t.Errorf("got %+v at epoch %d, want only the script b, one flush and epoch 1", got, restored.Epoch)
+	}
+}

@@ -1,0 +1,22 @@
+package wire
+
+// RouterName is the client name in the hello of a router's connections to the nodes.
+const RouterName = "vega-router"
+
+// RouterPoll is the body of ROUTER, as JSON. Nodes cannot connect to routers, so each router keeps one such
+// request open at each node. The reply is a RouterCall.
+type RouterPoll struct {
+	Router string `json:"router"` // names one run of the router's process
+	// ID and Reply answer the previous RouterCall, if that had a command.
+	ID    uint64 `json:"id,omitempty"`
+	Reply []byte `json:"reply,omitempty"`
+}
+
+// RouterCall is a command that a router must execute for its own clients, such as CLIENT KILL.
+type RouterCall struct {
+	ID    uint64   `json:"id,omitempty"`
+	Args  [][]byte `json:"args,omitempty"` // none: no command has arrived in time
+	Proto int      `json:"resp,omitempty"` // version of RESP for the reply
+	// ScriptFlushes is the number of times that the cluster has executed SCRIPT FLUSH.
+	ScriptFlushes uint64 `json:"script_flushes,omitempty"`
+}

@@ -1,0 +1,158 @@
+package redis
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server/proxy"
+	"github.com/prakashpandey/vegadb/internal/server/session"
+)
+
+// Routers are not members of the cluster, and nodes cannot connect to them. So each router long-polls each node
+// (wire.RouterPoll). A node knows the routers that poll it, and gives them a broadcast as the reply to a poll.
+
+const (
+	// pollWait is how long a node keeps a poll without a command. A node that stops waits for that.
+	pollWait = 500 * time.Millisecond
+	// pollRetry is how often a router looks for nodes that it does not poll.
+	pollRetry = 100 * time.Millisecond
+	// routerSilence is the time without a poll after which a router counts as down. If its connection is closed
+	// too, the node forgets the router.
+	routerSilence = 10 * time.Second
+	// maxRouters and maxRouterName limit the memory of routerRegistry.
+	maxRouters    = 1024
+	maxRouterName = 256
+)
+
+// routerRegistry has the routers that poll this node. It is safe for concurrent use.
+type routerRegistry struct {
+	mu     sync.Mutex
+	byName map[string]*polling // guarded by mu
+
+	lastID  atomic.Uint64
+	waiting sync.Map // wire.RouterCall.ID → chan []byte for the reply
+}
+
+// polling is a router as of its last poll. It never changes.
+type polling struct {
+	conn  *session.Session
+	at    time.Time
+	calls chan wire.RouterCall // unbuffered, so that no command waits for a router that returns later
+}
+
+// all returns the known routers, and forgets those that are gone.
+func (r *routerRegistry) all() (all []recipient) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name, p := range r.byName {
+		closed, silent := p.conn.Closed(), time.Since(p.at) > routerSilence
+		if closed && silent {
+			delete(r.byName, name)
+			continue
+		}
+		ask := func(ctx context.Context, proto int, args [][]byte) ([]byte, error) {
+			return r.ask(ctx, p, wire.RouterCall{ID: r.lastID.Add(1), Proto: proto, Args: args})
+		}
+		described := fmt.Sprint("router ", name, " on ", p.conn.RemoteAddr.Addr())
+		all = append(all, recipient{described, closed || silent, ask})
+	}
+	return all
+}
+
+// ask gives a command to a router's poll, and waits for the reply in a later poll.
+func (r *routerRegistry) ask(ctx context.Context, p *polling, call wire.RouterCall) ([]byte, error) {
+	replied := make(chan []byte, 1)
+	r.waiting.Store(call.ID, replied)
+	defer r.waiting.Delete(call.ID)
+	for calls := p.calls; ; calls = nil {
+		select {
+		case calls <- call:
+		case reply := <-replied:
+			return reply, nil
+		case <-ctx.Done():
+			return nil, wire.NewError(wire.Timeout, "it has not answered in time")
+		}
+	}
+}
+
+// receive records a poll, and returns the channel of its router's commands. That is nil if a limit refuses the router.
+func (r *routerRegistry) receive(conn *session.Session, poll *wire.RouterPoll) chan wire.RouterCall {
+	if replied, ok := r.waiting.LoadAndDelete(poll.ID); ok && len(poll.Reply) > 0 {
+		replied.(chan []byte) <- poll.Reply
+	}
+	full := len(r.all()) >= maxRouters
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	calls := make(chan wire.RouterCall)
+	if known := r.byName[poll.Router]; known != nil {
+		calls = known.calls
+	} else if full || len(poll.Router) > maxRouterName {
+		return nil
+	}
+	r.byName[poll.Router] = &polling{conn, time.Now(), calls}
+	return calls
+}
+
+var errRouterLimit = wire.NewError(wire.Busy, "this node has too many routers, or the name is too long")
+
+// AnswerRouter returns the reply to a router's poll, as soon as there is a command, or after pollWait.
+func (s *Service) AnswerRouter(ctx context.Context, conn *session.Session, poll *wire.RouterPoll) ([]byte, error) {
+	calls := s.routers.receive(conn, poll)
+	if calls == nil {
+		return nil, errRouterLimit
+	}
+	var call wire.RouterCall
+	select {
+	case call = <-calls:
+	case <-time.After(pollWait):
+	case <-ctx.Done():
+	}
+	call.ScriptFlushes = s.ScriptFlushes()
+	return json.Marshal(call)
+}
+
+// PollNodes lets a router take part in broadcasts, until the server stops. It runs one goroutine for each node.
+func (s *Service) PollNodes() {
+	var polled sync.Map // by node id
+	for more := true; more; more = timeutil.Sleep(s.Ctx, pollRetry) {
+		members, _ := s.Options.Cluster.Members(s.Ctx) // package proxy logs why the cluster does not answer
+		for _, m := range members {
+			if _, running := polled.LoadOrStore(m.ID, true); !running {
+				s.Background.Go(func() {
+					defer polled.Delete(m.ID)
+					s.pollNode(m)
+				})
+			}
+		}
+	}
+}
+
+// pollNode executes the commands of a node until a poll fails.
+func (s *Service) pollNode(node proxy.Member) {
+	id, _ := s.Identity()
+	name := fmt.Sprintf("%s (%.8s)", s.Addr.Load(), id)
+	poll := wire.RouterPoll{Router: name}
+	for {
+		body, _ := json.Marshal(poll)                               // no field can fail
+		ctx, cancel := context.WithTimeout(s.Ctx, broadcastTimeout) // request-timeout may be shorter than pollWait
+		reply, err := node.Forward(ctx, &wire.Request{Op: wire.OpRouter, Body: body})
+		cancel()
+		var call wire.RouterCall
+		if err != nil || json.Unmarshal(reply, &call) != nil {
+			return
+		}
+		if seen := s.RouterFlushes.Load(); call.ScriptFlushes > seen { // a lagging node reports fewer
+			s.RouterFlushes.CompareAndSwap(seen, call.ScriptFlushes)
+		}
+		poll = wire.RouterPoll{Router: name, ID: call.ID}
+		if len(call.Args) > 0 {
+			poll.Reply, _ = s.executeHere(s.Ctx, call.Proto, call.Args)
+		}
+	}
+}

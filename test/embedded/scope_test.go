@@ -1,0 +1,513 @@
+package embedded
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/app"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// pool is three nodes and two routers, as a load balancer would spread connections over them.
+type pool struct {
+	*vegadb.DevCluster
+	t       *testing.T
+	routers []*app.Router
+	addrs   []string // the nodes first
+}
+
+const poolNodes = 3
+
+func withPool(t *testing.T, test func(p *pool), options ...func(*vegadb.Config)) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		options = append(options, func(c *vegadb.Config) { c.Partitions, c.ACLPasswordHash = 3, config.HashSHA256 })
+		p := &pool{t: t, DevCluster: vegadbtest.StartCluster(t, poolNodes, options...)}
+		p.addrs = slices.Clone(p.Addrs())
+		for range 2 {
+			router := inprocess.StartRouter(t, p.Addrs())
+			p.routers = append(p.routers, router)
+			p.addrs = append(p.addrs, router.Addr())
+		}
+		time.Sleep(time.Second) // of simulated time, in which the routers poll each node
+		test(p)
+	})
+}
+
+func (p *pool) must(err error) {
+	p.t.Helper()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// dialAll returns a new connection to each node and router.
+func (p *pool) dialAll(setup ...string) (all []*pushClient) {
+	for _, addr := range p.addrs {
+		all = append(all, dialRESP3(p.t, addr, setup...))
+	}
+	return all
+}
+
+// keylessCommands returns the commands and subcommands that need a scope.
+func keylessCommands() (all []*command.Spec) {
+	table := types.Table()
+	for id := range table.MaxID() + 1 {
+		if spec := table.ByID(uint16(id)); !spec.Keyed() {
+			isContainer := len(spec.Subs) > 0 && !spec.ArityOK(1)
+			if !isContainer {
+				all = append(all, spec)
+			}
+		}
+	}
+	return all
+}
+
+const (
+	oneScript  = `"return 1"`
+	oneDigest  = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
+	oneLibrary = `"#!lua name=lib\nredis.register_function('f', function() return 1 end)"`
+)
+
+// scopeProbe shows how far a change reaches. One connection sends the commands of change, and all connections
+// compare their replies to look before and after that. The result must be the scope of each command in proves.
+// $ID stands for the id of a client at a router that waits in BLPOP.
+type scopeProbe struct {
+	proves, before, change, look, after string
+	// only is the part of the reply that counts; "": all of it.
+	only string
+}
+
+var scopeProbes = []scopeProbe{
+	{proves: "client|setname client|getname", change: "CLIENT SETNAME a", look: "CLIENT GETNAME"},
+	{proves: "client|setinfo client|info", change: "CLIENT SETINFO lib-name a", look: "CLIENT INFO", only: `lib-name=\S*`},
+	{proves: "client|capa", change: "CLIENT CAPA redirect", look: "CLIENT INFO", only: `capa=\S*`},
+	{proves: "select", change: "SELECT 1", look: "CLIENT INFO", only: `db=\d+`},
+	{proves: "client|tracking client|trackinginfo", change: "CLIENT TRACKING ON", look: "CLIENT TRACKINGINFO"},
+	{proves: "client|getredir", change: "CLIENT TRACKING ON", look: "CLIENT GETREDIR"},
+	{proves: "vega|consistency", change: "VEGA CONSISTENCY local", look: "VEGA CONSISTENCY"},
+	{proves: "multi", change: "MULTI", look: "PING"},
+	{proves: "auth acl|whoami", before: "ACL SETUSER ann on >a +@all", change: "AUTH ann a", look: "ACL WHOAMI"},
+
+	{proves: "info", change: "LOLWUT", look: "INFO commandstats", only: `cmdstat_lolwut:calls=\d+`},
+	{proves: "config|resetstat", change: "LOLWUT; CONFIG RESETSTAT; LOLWUT; LOLWUT; LOLWUT",
+		look: "INFO commandstats", only: `cmdstat_lolwut:calls=\d+`},
+	{proves: "acl|log", change: "AUTH nobody wrong", look: "ACL LOG", only: `object AUTH`},
+	{proves: "hotkeys|start hotkeys|get", change: "HOTKEYS START METRICS 1 CPU", look: "HOTKEYS GET", only: `tracking-active 1`,
+		after: "HOTKEYS STOP; HOTKEYS RESET"},
+
+	{proves: "dbsize", change: "SET k v", look: "DBSIZE", after: "DEL k"},
+	{proves: "keys", change: "SET k v", look: "KEYS *", after: "DEL k"},
+	{proves: "scan", change: "SET k v", look: "SCAN 0 COUNT 1000", after: "DEL k"},
+	{proves: "randomkey flushall", before: "SET k v", change: "FLUSHALL", look: "RANDOMKEY"},
+	{proves: "flushdb", before: "SET k v", change: "FLUSHDB", look: "GET k"},
+	{proves: "swapdb", before: "SET k v", change: "SWAPDB 0 1", look: "GET k", after: "FLUSHALL"},
+	{proves: "script|load script|exists", change: "SCRIPT LOAD " + oneScript, look: "SCRIPT EXISTS " + oneDigest,
+		after: "SCRIPT FLUSH"},
+	{proves: "script|show", change: "EVAL " + oneScript + " 0", look: "SCRIPT SHOW " + oneDigest, after: "SCRIPT FLUSH"},
+	{proves: "script|flush", before: "EVAL " + oneScript + " 0", change: "SCRIPT FLUSH", look: "EVALSHA " + oneDigest + " 1 k"},
+	{proves: "function|load function|list", change: "FUNCTION LOAD " + oneLibrary, look: "FUNCTION LIST",
+		after: "FUNCTION FLUSH"},
+	{proves: "function|delete function|dump", before: "FUNCTION LOAD " + oneLibrary, change: "FUNCTION DELETE lib",
+		look: "FUNCTION DUMP"},
+	{proves: "function|flush", before: "FUNCTION LOAD " + oneLibrary, change: "FUNCTION FLUSH", look: "FCALL f 0"},
+	{proves: "config|set", change: "CONFIG SET maxmemory-policy allkeys-lru", look: "CONFIG GET maxmemory-policy",
+		after: "CONFIG SET maxmemory-policy noeviction"},
+	{proves: "acl|setuser acl|users", change: "ACL SETUSER bob", look: "ACL USERS", after: "ACL DELUSER bob"},
+	{proves: "acl|deluser acl|list", before: "ACL SETUSER bob", change: "ACL DELUSER bob", look: "ACL LIST"},
+	{proves: "acl|getuser", change: "ACL SETUSER bob", look: "ACL GETUSER bob", after: "ACL DELUSER bob"},
+	{proves: "acl|dryrun", change: "ACL SETUSER bob", look: "ACL DRYRUN bob PING", after: "ACL DELUSER bob"},
+	{proves: "client|list", change: "CLIENT SETNAME found", look: "CLIENT LIST NAME found", only: "name=found"},
+	{proves: "client|kill", change: "CLIENT KILL ID $ID", look: "CLIENT LIST ID $ID", only: `id=\d+`},
+	{proves: "client|unblock", change: "CLIENT UNBLOCK $ID", look: "CLIENT LIST ID $ID", only: "flags=b"},
+	{proves: "pubsub|channels", change: "SUBSCRIBE __keyspace@0__:k", look: "PUBSUB CHANNELS"},
+	{proves: "pubsub|numsub", change: "SUBSCRIBE __keyspace@0__:k", look: "PUBSUB NUMSUB __keyspace@0__:k"},
+	{proves: "pubsub|numpat", change: "PSUBSCRIBE __keyspace@0__:*", look: "PUBSUB NUMPAT"},
+	{proves: "pubsub|shardchannels", change: "SSUBSCRIBE news", look: "PUBSUB SHARDCHANNELS"},
+	{proves: "pubsub|shardnumsub", change: "SSUBSCRIBE news", look: "PUBSUB SHARDNUMSUB news"},
+}
+
+// provenElsewhere names the tests of the commands that change the cluster, and have no scopeProbe.
+var provenElsewhere = map[string]string{
+	"client|pause": "TestClientPause_StopsWritesAtEveryNodeAndRouter", "client|unpause": "the same",
+	"script|kill": "TestScriptKill_WorksAtAnyPort", "function|kill": "the same",
+	"publish": "pubsub_test.go", "spublish": "the same", "function|restore": "functions_test.go",
+	"acl|load": "users_test.go", "sentinel|failover": "sentinel_test.go", "sync": "internal/server/sync_test.go",
+	"config|rewrite": "TestBroadcast_NamesAServerThatItCannotReach",
+}
+
+// refusedByRouters are the commands that need a node.
+const refusedByRouters = "save bgsave bgrewriteaof lastsave acl|setuser acl|deluser acl|save acl|load " +
+	"cluster|slot-stats sentinel|failover sync shutdown"
+
+func TestScope_IsDeclaredForEveryCommandWithoutKeys(t *testing.T) {
+	t.Parallel()
+	for _, spec := range keylessCommands() {
+		name := spec.FullName()
+		probed := slices.ContainsFunc(scopeProbes, func(p scopeProbe) bool {
+			return slices.Contains(strings.Fields(p.proves), name)
+		})
+		switch {
+		case spec.Scope == "":
+			t.Errorf("%s has no scope: add it to scopes in internal/command/catalog", name)
+		case spec.Scope == command.ScopeCluster && spec.Access.Changes() && !probed && provenElsewhere[name] == "":
+			t.Errorf("%s changes the cluster, so it needs a scopeProbe", name)
+		}
+	}
+}
+
+// runAll sends commands that are separated by semicolons. A subscription is confirmed by a push.
+func runAll(c *pushClient, lines string) {
+	for line := range strings.SplitSeq(lines, "; ") {
+		if strings.Contains(line, "SUBSCRIBE") {
+			c.conn.Send(line)
+			c.conn.Receive()
+		} else if line != "" {
+			c.ask(line)
+		}
+	}
+}
+
+// reach returns how far the change of a probe is visible, if it is made at one address.
+func (p *pool) reach(probe scopeProbe, at int) command.Scope {
+	admin, actor, blocked := dialRESP3(p.t, p.addrs[0]), dialRESP3(p.t, p.addrs[at]), dialRESP3(p.t, p.addrs[len(p.addrs)-1])
+	withID := strings.NewReplacer("$ID", blocked.ask("CLIENT ID"))
+	blocked.conn.Send("BLPOP nothing 0")
+	observers := append(p.dialAll(), actor)
+	look := func() (replies []string) {
+		pause := time.Millisecond // of simulated time, in which the other goroutines finish their work
+		if strings.Contains(probe.before+probe.change, "ACL") {
+			pause = 600 * time.Millisecond // routers poll the users
+		}
+		time.Sleep(pause)
+		for _, c := range observers {
+			reply := c.ask(withID.Replace(probe.look))
+			replies = append(replies, regexp.MustCompile(cmp.Or(probe.only, "(?s).*")).FindString(reply))
+		}
+		return replies
+	}
+	runAll(admin, probe.before)
+	before := look()
+	runAll(actor, withID.Replace(probe.change))
+	after := look()
+	runAll(dialRESP3(p.t, p.addrs[at]), probe.after)
+	for _, c := range append(observers, admin, blocked) {
+		c.conn.Close()
+	}
+
+	var changed []int
+	for i := range observers {
+		if before[i] != after[i] {
+			changed = append(changed, i)
+		}
+	}
+	own := len(observers) - 1
+	switch {
+	case slices.Equal(changed, []int{own}):
+		return command.ScopeConnection
+	case slices.Equal(changed, []int{at, own}):
+		return command.ScopeNode
+	case len(changed) == len(observers):
+		return command.ScopeCluster
+	}
+	return command.Scope(fmt.Sprintf("none: the replies changed from %q to %q", before, after))
+}
+
+func TestScope_IsAsFarAsAChangeReaches(t *testing.T) {
+	withPool(t, func(p *pool) {
+		for _, probe := range scopeProbes {
+			for at := range poolNodes + 1 {
+				needsNode := strings.HasPrefix(probe.change, "ACL") || strings.HasPrefix(probe.change, "SSUBSCRIBE")
+				if at == poolNodes && needsNode {
+					continue
+				}
+				got := p.reach(probe, at)
+				for name := range strings.FieldsSeq(probe.proves) {
+					if want := types.Table().Find(name).Scope; got != want {
+						p.t.Errorf("%s at server %d: its scope is %s, but the table says %s", name, at, got, want)
+					}
+				}
+			}
+		}
+	})
+}
+
+// exampleArguments has arguments for the commands that need some. The other commands are sent without any.
+var exampleArguments = map[string]string{
+	"echo": "a", "auth": "default a", "select": "0", "wait": "0 1", "waitaof": "0 0 1", "keys": "*", "scan": "0",
+	"clusterscan": "0", "swapdb": "0 1", "publish": "a b", "spublish": "a b", "replconf": "capa eof",
+	"subscribe": "__keyspace@0__:k", "psubscribe": "__keyspace@0__:*", "ssubscribe": "a",
+	"client|setname": "a", "client|setinfo": "lib-name a", "client|tracking": "OFF", "client|caching": "YES",
+	"client|unblock": "1", "client|kill": "ID 1", "client|reply": "ON", "client|pause": "0", "client|no-evict": "ON",
+	"client|no-touch": "ON", "client|capa": "a", "client|import-source": "OFF", "client|list": "TYPE pubsub",
+	"command|getkeys": "GET k", "command|getkeysandflags": "GET k", "command|docs": "GET", "command|info": "GET",
+	"config|get": "maxmemory", "config|set": "maxmemory 0", "latency|history": "command",
+	"commandlog|get": "1 SLOW", "commandlog|len": "SLOW", "commandlog|reset": "SLOW", "hotkeys|start": "METRICS 1 CPU",
+	"acl|getuser": "default", "acl|dryrun": "default PING", "acl|setuser": "ann", "acl|deluser": "nobody",
+	"script|debug": "NO", "script|exists": oneDigest, "script|show": oneDigest, "script|load": oneScript,
+	"function|load": "REPLACE " + oneLibrary, "function|delete": "missing", "function|restore": "invalid",
+	"cluster|keyslot": "k", "cluster|replicas": "a", "cluster|slaves": "a", "cluster|countkeysinslot": "1",
+	"cluster|getkeysinslot": "1 1", "cluster|slot-stats": "SLOTSRANGE 0 1",
+	"sentinel|master": "other", "sentinel|get-master-addr-by-name": "other", "sentinel|replicas": "mymaster",
+	"sentinel|slaves": "mymaster", "sentinel|sentinels": "other", "sentinel|ckquorum": "other", "sentinel|failover": "other",
+}
+
+// differingReplies are the commands whose replies may differ between servers although their scope is not the node.
+// They are random, describe the connection, or show each client the address at which it has connected.
+const differingReplies = "hello client|id client|info acl|genpass wait waitaof clusterscan " +
+	"cluster|slots cluster|shards cluster|nodes cluster|info sentinel|masters"
+
+func TestScope_OnlyCommandsAboutTheNodeDependOnTheServer(t *testing.T) {
+	withPool(t, func(p *pool) {
+		for _, spec := range keylessCommands() {
+			name := spec.FullName()
+			line := strings.TrimSpace(strings.ReplaceAll(name, "|", " ") + " " + exampleArguments[name])
+			if name == "shutdown" || name == "sync" {
+				line += " invalid" // they would end the node or send a file
+			}
+			var replies []string
+			for i, c := range p.dialAll() {
+				c.conn.Send(line)
+				reply := wordsOf(c.conn.Receive())
+				c.conn.Close()
+				if strings.Contains(reply, "wrong number of arguments") && name != "sync" {
+					p.t.Fatalf("%s needs exampleArguments", name)
+				}
+				refused := slices.Contains(strings.Fields(refusedByRouters+" ssubscribe"), name)
+				if i < poolNodes || !refused {
+					replies = append(replies, reply)
+				}
+			}
+			mayDiffer := spec.Scope == command.ScopeNode || slices.Contains(strings.Fields(differingReplies), name)
+			if !mayDiffer && len(slices.Compact(slices.Clone(replies))) > 1 {
+				p.t.Errorf("%s has the scope %s, but its replies differ: %.200q", line, spec.Scope, replies)
+			}
+		}
+	})
+}
+
+func TestBroadcast_NamesAServerThatItCannotReach(t *testing.T) {
+	withPool(t, func(p *pool) {
+		node, router := dialRESP3(p.t, p.addrs[0]), dialRESP3(p.t, p.addrs[poolNodes])
+		expectNamed := func(name string, lines ...string) {
+			p.t.Helper()
+			for _, c := range []*pushClient{node, router} {
+				for _, line := range lines {
+					if got := c.ask(line); !strings.HasPrefix(got, "ERR only") || !strings.Contains(got, name) {
+						p.t.Errorf("%s: %q, want an error that names %s", line, got, name)
+					}
+				}
+			}
+		}
+		p.must(p.routers[1].Close(p.t.Context()))
+		time.Sleep(time.Second)
+		expectNamed("router "+p.addrs[poolNodes+1], "CLIENT KILL ID 1", "CLIENT UNPAUSE")
+		soon(p.t, "0", func() string { return node.ask("CLIENT KILL ID 1") }) // the node forgets the router
+
+		p.must(p.Stop(p.t.Context(), 2))
+		expectNamed("node "+p.addrs[2], "PUBSUB NUMPAT", "CLIENT LIST", "CLIENT UNBLOCK 1", "SCRIPT KILL")
+		// A node that is known to be down has no clients to count, but it would miss a change.
+		soon(p.t, "0", func() string { return node.ask("PUBSUB NUMPAT") })
+		expectNamed("node "+p.addrs[2], "CLIENT KILL ID 1", "CLIENT PAUSE 0", "CONFIG SET maxmemory 0")
+	})
+}
+
+func TestClientKill_EndsAUsersConnectionsEverywhere(t *testing.T) {
+	withPool(t, func(p *pool) {
+		dialRESP3(p.t, p.addrs[0], "ACL SETUSER shop on >a ~* +@all -@admin")
+		time.Sleep(time.Second)
+		for _, addr := range p.addrs {
+			shop := p.dialAll("AUTH shop a")
+			for _, line := range []string{"CLIENT KILL USER default", "CLIENT LIST", "CLIENT PAUSE 1"} {
+				if got := shop[poolNodes].ask(line); !strings.HasPrefix(got, "NOPERM") {
+					p.t.Errorf("%s without the right: %q, want NOPERM", line, got)
+				}
+			}
+			dialRESP3(p.t, addr).expect("CLIENT KILL USER shop", strconv.Itoa(len(shop)))
+			for i, c := range shop {
+				if got := c.conn.Receive(); !strings.HasPrefix(got, "lost: ") {
+					p.t.Errorf("the connection to server %d got %q, want its end", i, got)
+				}
+			}
+		}
+	})
+}
+
+func TestClientKill_SparesTheCallerAndTheConnectionsBetweenServers(t *testing.T) {
+	withPool(t, func(p *pool) {
+		for at := range p.addrs {
+			all := p.dialAll("SET a 1", "SET b 1", "SET c 1")
+			c := all[at]
+			if list := c.ask("CLIENT LIST SKIPME yes"); strings.Count(list, "addr=")/2 != len(all)-1 {
+				p.t.Errorf("got the list %s, want %d other clients", list, len(all)-1)
+			}
+			c.expect("CLIENT KILL TYPE normal", strconv.Itoa(len(all)-1))
+			c.expect("CLIENT KILL 127.0.0.1:1", "ERR No such client")
+			c.expect("CLIENT KILL TYPE normal SKIPME no", "1")
+			if got := c.conn.Receive(); !strings.HasPrefix(got, "lost: ") {
+				p.t.Errorf("a client that has killed itself got %q, want its end", got)
+			}
+			c.conn.Close()
+			time.Sleep(10 * time.Millisecond) // of simulated time, in which the server removes the connection
+		}
+	})
+}
+
+func TestConnectionsBetweenNodes_AreNotLimitedOrCountedAsClients(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.IdleTimeout = 2 * time.Second })
+		for _, addr := range cluster.Addrs() {
+			c := dialRESP3(t, addr, "SET a 1", "SET b 1", "SET c 1", "CONFIG SET maxclients 2")
+			c.conn.Close()
+		}
+		time.Sleep(time.Second)
+		before, _ := strconv.Atoi(dialRESP3(t, cluster.Addrs()[0]).ask("CLIENT ID"))
+		time.Sleep(5 * time.Second)
+		first, second := dialRESP3(t, cluster.Addrs()[0]), dialRESP3(t, cluster.Addrs()[0])
+		first.expect("CLIENT ID", strconv.Itoa(before+1)) // no node had to connect again after idle-timeout
+		if info := second.ask("INFO clients"); !strings.Contains(info, "connected_clients:2\r") {
+			t.Errorf("got %q, want two clients", info)
+		}
+	})
+}
+
+func TestClientPause_StopsWritesAtEveryNodeAndRouter(t *testing.T) {
+	withPool(t, func(p *pool) {
+		writers := p.dialAll()
+		admin := dialRESP3(p.t, p.addrs[poolNodes], "CLIENT PAUSE 60000 WRITE")
+		for i, c := range writers {
+			c.conn.Send(fmt.Sprint("SET k", i, " v"))
+		}
+		time.Sleep(time.Second)
+		admin.expect("DBSIZE", "0")
+		began := time.Now()
+		dialRESP3(p.t, p.addrs[0], "CLIENT UNPAUSE")
+		for i, c := range writers {
+			if got := wordsOf(c.conn.Receive()); got != "OK" || time.Since(began) > 10*time.Second {
+				p.t.Errorf("server %d answered %q after %v, want OK without the rest of the pause", i, got, time.Since(began))
+			}
+		}
+	})
+}
+
+func TestClientID_IsUniqueAndNeverRedirectsToAStranger(t *testing.T) {
+	withPool(t, func(p *pool) {
+		seen := map[string]bool{}
+		for at, c := range slices.Concat(p.dialAll(), p.dialAll()) {
+			id := c.ask("CLIENT ID")
+			if n, err := strconv.ParseUint(id, 10, 53); err != nil || n == 0 || seen[id] {
+				p.t.Errorf("got the id %s, want a new one below 2^53", id)
+			}
+			seen[id] = true
+			for i, other := range p.dialAll() {
+				got := other.ask("CLIENT TRACKING ON REDIRECT " + id)
+				if sameServer := i == at%len(p.addrs); sameServer != (got == "OK") {
+					p.t.Errorf("REDIRECT from server %d to %d: %q", i, at%len(p.addrs), got)
+				} else if !sameServer && !strings.Contains(got, "connect both clients to the same one") {
+					p.t.Errorf("the refusal %q does not say what to do", got)
+				}
+			}
+		}
+	})
+}
+
+const counterScript = "return redis.call('INCR', KEYS[1]) > 0"
+
+// expectCounter runs the counterScript by its digest at each address: on keys of several partitions, and in
+// transactions, where a client cannot fall back to EVAL.
+func (p *pool) expectCounter(want string, addrs ...string) {
+	p.t.Helper()
+	for _, addr := range addrs {
+		c := dialRESP3(p.t, addr)
+		for key := range 4 {
+			call := fmt.Sprint("EVALSHA ", script.Digest(counterScript), " 1 ", key)
+			c.expect("MULTI", "OK")
+			c.expect(call, "QUEUED")
+			for _, got := range []string{c.ask("EXEC"), c.ask(call)} {
+				if !strings.HasPrefix(got, want) {
+					p.t.Fatalf("EVALSHA at %s: %q, want %s", addr, got, want)
+				}
+			}
+		}
+	}
+}
+
+func (p *pool) restart(i int) {
+	_, err := p.Restart(i)
+	p.must(err)
+	p.must(p.WaitSettled(p.t.Context()))
+}
+
+func TestScript_IsKnownEverywhereHoweverItHasArrived(t *testing.T) {
+	withPool(t, func(p *pool) {
+		source := strconv.Quote(counterScript)
+		for _, lines := range []string{"SCRIPT LOAD " + source, "MULTI; SCRIPT LOAD " + source + "; EXEC", "EVAL " + source + " 1 k"} {
+			for _, addr := range []string{p.addrs[1], p.addrs[poolNodes]} {
+				runAll(dialRESP3(p.t, addr), lines)
+				p.expectCounter("1", p.addrs...)
+				dialRESP3(p.t, p.addrs[poolNodes+1], "SCRIPT FLUSH")
+				p.expectCounter("NOSCRIPT", p.addrs...)
+			}
+		}
+	})
+}
+
+func TestScriptLoad_ReachesNodesThatAreDownOrRestartOrJoin(t *testing.T) {
+	withPool(t, func(p *pool) {
+		p.must(p.Stop(p.t.Context(), 2))
+		c := dialRESP3(p.t, p.addrs[poolNodes])
+		soon(p.t, script.Digest(counterScript), func() string { return c.ask("SCRIPT LOAD " + strconv.Quote(counterScript)) })
+		p.restart(2)
+		for i := range poolNodes { // no cache has the script afterwards
+			p.must(p.Stop(p.t.Context(), i))
+			p.restart(i)
+		}
+		_, err := p.Add()
+		p.must(err)
+		p.must(p.WaitSettled(p.t.Context()))
+		p.expectCounter("1", append(p.Addrs(), inprocess.StartRouter(p.t, p.Addrs()).Addr())...)
+	})
+}
+
+func TestScriptLoad_OfAScriptThatIsTooLargeToStoreReachesAllCaches(t *testing.T) {
+	withPool(t, func(p *pool) {
+		source := "return 1 --" + strings.Repeat("x", 1<<20)
+		conn := dialPlain(p.t, p.addrs[0])
+		fmt.Fprintf(conn.Conn, "*3\r\n$6\r\nSCRIPT\r\n$4\r\nLOAD\r\n$%d\r\n%s\r\n", len(source), source)
+		if reply, _ := conn.ask("PING"); strings.HasPrefix(reply, "-") {
+			p.t.Fatalf("SCRIPT LOAD: %s", reply)
+		}
+		for i, c := range p.dialAll() {
+			if info := c.ask("INFO everything"); i < poolNodes && !strings.Contains(info, "number_of_cached_scripts:1") {
+				p.t.Errorf("node %d does not have the script in its cache", i)
+			}
+			c.expect("EVALSHA "+script.Digest(source)+" 1 k", "1")
+		}
+	}, func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 })
+}
+
+func TestScriptFlush_IsNotUndoneByANodeThatReturns(t *testing.T) {
+	withPool(t, func(p *pool) {
+		c := dialRESP3(p.t, p.addrs[0])
+		c.expect("SCRIPT LOAD "+strconv.Quote(counterScript), script.Digest(counterScript))
+		p.expectCounter("1", p.addrs...)
+		p.must(p.Stop(p.t.Context(), 2))
+		soon(p.t, "OK", func() string { return c.ask("SCRIPT FLUSH") })
+		p.restart(2)
+		p.expectCounter("NOSCRIPT", append(p.Addrs(), p.addrs[poolNodes:]...)...)
+	})
+}
