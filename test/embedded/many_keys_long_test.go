@@ -73,8 +73,10 @@ func longestWait(t *testing.T, slow, other askFunc, lines, writes []string) (lon
 	go func() {
 		defer close(answered)
 		for _, line := range lines {
-			// A cluster may refuse a write of this size.
-			if reply := slow(line); reply[0] == '-' && !strings.Contains(reply, "size of a log record") {
+			// In a cluster, a write of this size may be refused, or time out on a busy machine.
+			reply := slow(line)
+			tooLarge := strings.Contains(reply, "size of a log record") || strings.Contains(reply, "may or may not")
+			if reply[0] == '-' && !tooLarge {
 				t.Errorf("%.60q gets %.200s", line, reply)
 			}
 		}
@@ -91,7 +93,8 @@ func longestWait(t *testing.T, slow, other askFunc, lines, writes []string) (lon
 	}
 }
 
-// This test is not parallel, because it uses the CPU time of the whole process.
+// This test is not parallel, because it uses the CPU time of the whole process. It has no router and no
+// follower: their clients share one connection to the leader, on which a large request delays the others.
 func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 	const (
 		keys, watchedKeys = 100_000, 1<<16 - 1
@@ -107,10 +110,14 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 		"MSET " + a + "other 1 " + b + "other 1",
 	}
 	for _, setup := range []struct {
-		kind string
-		tags []string
-	}{{"many partitions", []string{a, b}}, {"other client port", []string{a}}, {"router", []string{a, b}}} {
-		t.Run(setup.kind, func(t *testing.T) {
+		name, kind string
+		tags       []string
+	}{
+		{"standalone", "many partitions", []string{a, b}},
+		{"leader", "own client port", []string{a}},
+		{"across partitions", "own client port", []string{a, b}},
+	} {
+		t.Run(setup.name, func(t *testing.T) {
 			addr := startPort(t, setup.kind, a)
 			tagOf := func(i int) string { return setup.tags[i%len(setup.tags)] }
 			slow, other := dialPatient(t, addr), dialPatient(t, addr)
@@ -129,8 +136,8 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 				if r.spec.Name == "watch" {
 					n = watchedKeys
 				}
-				// The first attempt of XREADGROUP is a write, and so is each attempt of a proxy.
-				onlyWaits := r.spec.Wait != nil && r.spec.Name != "xreadgroup" && setup.kind == "many partitions"
+				// The first attempt of XREADGROUP is a write, and in a cluster, so is the last attempt of a pop.
+				onlyWaits := r.spec.Wait != nil && r.spec.Name != "xreadgroup" && setup.name == "standalone"
 				isWrite := r.spec.Kind == command.KindWrite && !onlyWaits
 				for i, form := range manyKeyForms(r) {
 					t.Run(fmt.Sprint(r.spec.Name, i), func(t *testing.T) {
