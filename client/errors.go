@@ -58,6 +58,9 @@ var (
 	ErrNoSpace = sentinelOf(wire.NoSpace, "no space on the server's disk")
 	// ErrReadOnly: the cluster is a standby. Nothing was changed.
 	ErrReadOnly = sentinelOf(wire.ReadOnly, "the cluster is a standby")
+	// ErrNoReplicas: a new cluster is still forming, or the partition has fewer voters than the setting
+	// min-replicas. Nothing was changed. The client has retried until the deadline.
+	ErrNoReplicas = sentinelOf(wire.NoReplicas, "not enough replicas")
 	// ErrTimeout: the deadline passed before a read was answered, or before a write was executed. The write
 	// has not taken effect.
 	ErrTimeout = sentinelOf(wire.Timeout, "timed out")

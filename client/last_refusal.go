@@ -17,7 +17,7 @@ type lastRefusal struct {
 	timeout  time.Duration
 	sentAt   time.Time // of the last attempt
 
-	// Of the last attempt. status is OK unless that was refused for want of a leader, or as busy.
+	// Of the last attempt. status is OK unless that was refused for lack of a leader or of replicas, or as busy.
 	status wire.Status
 	text   string
 	took   time.Duration
@@ -43,7 +43,7 @@ func (r *lastRefusal) note(cl *call) {
 	case cl.try.Status == wire.Unavailable:
 		r.status = wire.Unavailable
 		r.took = time.Since(r.sentAt) // the next attempt may wait as long, for example for the same lock
-	case cl.try.Status == wire.NotLeader, cl.try.Status == wire.Busy:
+	case cl.try.Status == wire.NotLeader, cl.try.Status == wire.Busy, cl.try.Status == wire.NoReplicas:
 		r.status = cl.try.Status
 	}
 }
@@ -67,7 +67,8 @@ func (r *lastRefusal) explainTimeout(cl *call) bool {
 	case retry.Canceled, retry.CanceledSent:
 		timedOut = errors.Is(cl.cause, context.DeadlineExceeded)
 	}
-	if !timedOut || r.status != wire.Unavailable && r.status != wire.Busy || cl.outcomeUnknown() {
+	explains := r.status != wire.OK && r.status != wire.NotLeader
+	if !timedOut || !explains || cl.outcomeUnknown() {
 		return false
 	}
 	cl.try.Outcome, cl.try.Status = retry.Replied, r.status

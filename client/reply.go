@@ -145,6 +145,7 @@ var commandStatus = []struct {
 	{"LOADING", wire.Loading},
 	{"MISCONF", wire.NoSpace},
 	{"READONLY", wire.ReadOnly},
+	{"NOREPLICAS", wire.NoReplicas},
 	{"NOAUTH", wire.Unauthenticated},
 	{"WRONGPASS", wire.Unauthenticated},
 }

@@ -431,7 +431,7 @@ func sharedRefusal(body []byte) wire.Status {
 		return wire.OK
 	}
 	switch first.Status {
-	case wire.NotLeader, wire.WrongEpoch, wire.Unavailable, wire.UnknownOutcome, wire.SessionExpired:
+	case wire.NotLeader, wire.WrongEpoch, wire.Unavailable, wire.UnknownOutcome, wire.SessionExpired, wire.NoReplicas:
 		return first.Status
 	}
 	return wire.OK

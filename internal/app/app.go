@@ -93,10 +93,6 @@ func Launch(cfg Config) (*Node, error) {
 	if err := cfg.checkImport(); err != nil {
 		return nil, fmt.Errorf("import: %w", err)
 	}
-	if cfg.Import != "" && cfg.Join != "" {
-		return nil, errors.New("import and join: a node that joins a cluster " +
-			"gets the cluster's data; import into the cluster's first node")
-	}
 	n := &Node{cfg: cfg, ready: make(chan struct{}), loaded: make(chan struct{}), closed: make(chan struct{})}
 	n.archiver = n.newArchiver()
 	n.name = cfg.Name

@@ -23,7 +23,7 @@ func (n *Node) State() stats.State {
 		s.What = ""
 		s.Done = 0
 		s.Total = 0
-		s.Reason = n.node.Status().Detached()
+		s.Reason = n.node.Status().WhyNotReady()
 		if s.Reason == "" && !n.users.Known() {
 			s.Reason = "waiting for the users from a majority of the nodes"
 		}

@@ -45,8 +45,10 @@ func (r *Router) State() stats.State {
 		s.What = "waiting for the cluster: " + strings.TrimSpace(firstLine)
 	} else if !r.users.Known() {
 		s.What = "waiting for the users of the cluster; the log says why"
+	} else if address := r.proxy.UnreachableLeader(); address != "" {
+		s.Reason = "this router cannot reach the node at " + address + ", which leads a partition"
 	}
-	s.Ready = s.What == ""
+	s.Ready = s.What == "" && s.Reason == ""
 	return s
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"strconv"
 	"time"
@@ -61,8 +62,15 @@ func (o *Options) findCluster(want *datadir.Want) (clusterversion.Version, error
 	if err != nil {
 		return 0, err
 	}
-	addr := cmp.Or(c.AdvertisePeer, c.PeerAddr)
-	return members.Search{Seeds: c.Join, Addr: addr, Transport: o.transport(), Rand: o.Rand}.Find(exists, want)
+	search := members.Search{
+		Seeds: c.Join, Addr: cmp.Or(c.AdvertisePeer, c.PeerAddr), Import: o.Import,
+		Transport: o.transport(), Rand: o.Rand,
+	}
+	version, err := search.Find(exists, want)
+	if !want.Import {
+		o.Import = "" // the founder has imported the data
+	}
+	return version, err
 }
 
 // spareDelayMs is raftgroup.Options.SpareDelayMs.
@@ -180,7 +188,7 @@ func (n *Node) makeClusterParts() {
 
 	n.status.Cluster = &status.Cluster{
 		Meta: n.meta, Leaders: n.leaders, Peers: n.peers, Network: n.network, Loop: n.loop, Member: n.member,
-		Topology: n.topology, Lost: n.lost, Sender: n.sender, Receiver: n.receiver,
+		Gossip: n.gossip, Topology: n.topology, Lost: n.lost, Sender: n.sender, Receiver: n.receiver,
 		Splits: n.splitMeter, Transactions: n.transactions.Meter,
 		Archiver: o.Archiver, Settings: o.Settings, UsersProblem: o.UsersProblem,
 	}
@@ -237,11 +245,18 @@ func (n *Node) firstSettings() (settings []meta.Setting) {
 	if n.byDefault {
 		settings = append(settings, meta.Setting{Key: metagroup.SettingAutoSplit, Value: metagroup.On})
 	}
+	o := n.opts.Cluster
+	if n.opts.Import != "" && len(o.Join) > 0 {
+		settings = append(settings, meta.Setting{Key: metagroup.SettingImport, Value: n.opts.Import})
+	}
 	version := strconv.Itoa(int(n.firstVersion))
-	builds := verifier.Builds(n.firstVersion, n.opts.Cluster.Version) // a new cluster is not an upgrade
-	return append(settings,
+	builds := verifier.Builds(n.firstVersion, o.Version) // a new cluster is not an upgrade
+	settings = append(settings,
 		meta.Setting{Key: metagroup.SettingAgreedVersion, Value: version},
 		meta.Setting{Key: meta.SettingVerifiedBuilds, Value: builds})
+	settings = append(settings, meta.FoundingSettings(len(o.Join), o.Replicas)...)
+	slices.SortFunc(settings, func(a, b meta.Setting) int { return cmp.Compare(a.Key, b.Key) })
+	return settings
 }
 
 // awaitLeadership lets a node that is the only voter of all groups win its elections before the first client comes.
@@ -290,5 +305,12 @@ func (n *Node) metaChanged(view *meta.State) {
 func (n *Node) applySettings(view *meta.State) {
 	n.catalog.Versions.Observe(view.VersionOffset()) // before a promoted standby takes writes
 	n.standby.Update(view)
+	if previous := n.set.SetMinReplicas(view); previous != 0 && previous != view.MinReplicas() {
+		level := slog.LevelInfo
+		if view.MinReplicas() < previous {
+			level = slog.LevelWarn
+		}
+		n.logger.Log(n.ctx, level, "the setting min-replicas has changed", "from", previous, "to", view.MinReplicas())
+	}
 	n.catalog.Users.Publish()
 }

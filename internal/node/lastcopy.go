@@ -41,6 +41,8 @@ type LastCopy struct {
 	Users       string // an ACL file; "": the first start takes the users from its settings
 	NewCluster  string // "": nothing was written
 
+	MinReplicas int // of the old cluster; 0: unknown. The new cluster has 1
+
 	splitOff []*meta.SplitFrom // partitions that splits have created
 }
 
@@ -99,6 +101,7 @@ func (r *recovery) readLastCopy(ctx context.Context) (*LastCopy, error) {
 	report.Node = r.meta.NameOf(r.dir.Node)
 	if state := r.meta.View(); state != nil && state.Member(r.dir.Node) != nil {
 		report.Users = state.UsersDoc
+		report.MinReplicas = state.MinReplicas()
 	}
 	for i, g := range r.groups[1:] {
 		for _, e := range g.Tail() {
@@ -273,6 +276,7 @@ func (r *recovery) nextMetaState(dir *datadir.Dir, splitOff []*meta.SplitFrom) *
 	}
 	state.Settings = old.Settings
 	state.Scripts = old.Scripts
+	state.DropSafeguards() // the node is alone, and must accept writes
 	state.UsersDoc, state.UsersRevision = old.UsersDoc, old.UsersRevision
 	if old.Libraries != nil {
 		state.Libraries = &meta.Libraries{Revision: 1, All: old.Libraries.All} // the index of the first state

@@ -39,6 +39,10 @@ func (n *Node) Load(ctx context.Context) error {
 		if n.network != nil {
 			n.loop.Do(n.gossip.Broadcast) // for the peers that have connected during the load
 		}
+		if n.Clustered() {
+			joined := n.dir.Created && !n.dir.Joined.IsZero()
+			n.spawn(func(ctx context.Context) { n.status.AwaitReplicas(ctx, joined) })
+		}
 		if n.dir != nil {
 			n.spawn(n.snapshots.Run)
 			n.spawn(n.files.WriteSideloaded)

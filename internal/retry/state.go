@@ -59,7 +59,7 @@ func (s *State) Retriable(r Request, open bool) bool {
 		case wire.Busy:
 			// A proxy returns BUSY to the owner of the session, which may have to acknowledge replies.
 			return r.Own || !r.Numbered || s.MayHaveExecuted
-		case wire.Unavailable, wire.ShuttingDown, wire.Loading:
+		case wire.Unavailable, wire.ShuttingDown, wire.Loading, wire.NoReplicas:
 			return true
 		case wire.UnknownOutcome:
 			s.MayHaveExecuted = true
@@ -118,7 +118,7 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 		}
 		s.redirects = redirects
 		return l
-	case wire.Busy, wire.Loading:
+	case wire.Busy, wire.Loading, wire.NoReplicas:
 		pauses = RetryPauses
 	default:
 		s.AtLeader, l.Refresh = true, true

@@ -180,3 +180,17 @@ tests:
             exp_annotations:
               summary: "a has not applied its edited users file: vega-client cluster status says why"
               runbook: docs/operations.md#let-others-in-users-and-tls
+
+  - interval: 1m
+    input_series: # a link is broken from minute 2 to minute 5
+      - {series: 'vegadb_cluster_broken_links{job="vegadb", instance="a"}', values: '0 0 1x3 0x5'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: VegaDBLinkBroken, exp_alerts: []}
+      - eval_time: 3m
+        alertname: VegaDBLinkBroken
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: a, severity: ticket}
+            exp_annotations:
+              summary: "a cannot reach a node that others reach: vega-client cluster status names the link"
+              runbook: docs/cluster.md#a-broken-link
+      - {eval_time: 7m, alertname: VegaDBLinkBroken, exp_alerts: []}

@@ -161,6 +161,13 @@ groups:
         annotations:
           summary: "the replicas of {{ $value }} partitions hold different data: vega-client cluster status names them"
           runbook: docs/operations.md#replicas-that-differ
+      - alert: VegaDBLinkBroken
+        expr: vegadb_cluster_broken_links > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a node that others reach: vega-client cluster status names the link"
+          runbook: docs/cluster.md#a-broken-link
       - alert: VegaDBTransactionPending
         expr: max by (job) (vegadb_transaction_oldest_pending_seconds) > 15
         labels: {severity: page}

@@ -41,7 +41,7 @@
 //	damage       flipped bits and misplaced sectors. The node heals, or refuses to start and counts as lost
 //
 // In the safety phase, one machine at most is damaged or lost for good, and only in a cluster that
-// began with three or more.
+// began with three or more. With the feature healthy, the status alone decides that (rule 6).
 //
 // These rules hold at all times:
 //
@@ -57,14 +57,17 @@
 //     in all of them (batches.go).
 //  5. The product's own consistency check, which the operator starts about twice a second, never
 //     finds replicas that differ (verify.go).
+//  6. Whenever the status says that the cluster is healthy, and not that it is too small, any one node can be
+//     destroyed, and all other rules still hold. That is also so right after the first write of a new cluster,
+//     and as soon as a node with an empty disk is ready (health.go).
 //
 // These rules hold after the faults have ended:
 //
-//  6. Within 90 seconds, the members are exactly the running nodes, at their present addresses.
+//  7. Within 90 seconds, the members are exactly the running nodes, at their present addresses.
 //     Every partition has the wanted number of replicas, on active nodes, in as many zones as
 //     possible. Moves and splits have ended (placement.go).
 //     With automatic splits, there are enough partitions for the nodes (autosplits.go).
-//  7. The consistency check reaches every replica of every partition. No batch is pending for more than 5 seconds.
+//  8. The consistency check reaches every replica of every partition. No batch is pending for more than 5 seconds.
 //
 // # Not in the model
 //

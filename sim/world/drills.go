@@ -26,6 +26,9 @@ var drills = []struct {
 	{featureMissedSplit, (*World).drillMissedSplit},
 	{featureQuietSplit, (*World).drillQuietSplit},
 	{featureBlackHole, (*World).drillBlackHole},
+	{featureEmptyVolumes, (*World).drillEmptyVolumes},
+	{featureLongOutage, (*World).drillLongOutage},
+	{featureBridge, (*World).drillBridge}, // the last one, because the leaders move back half a minute later
 }
 
 // drill runs the drills of this run. The cluster must be healthy after each.
@@ -101,8 +104,7 @@ func (w *World) drillWipedDisk(ctx context.Context, _ *client.Client, old *machi
 			return errors.New("a node without its disk takes writes as a cluster of its own")
 		}
 	}
-	newcomer.decommission()
-	w.replace(newcomer).start()
+	w.wipe(newcomer)
 	return nil
 }
 

@@ -11,6 +11,8 @@ const (
 	featureSplits    = "splits"    // partitions are split
 	featureRelay     = "relay"     // nodes behave as in a large cluster: a relay, and fewer heartbeats
 
+	featureHealthy = "healthy" // whenever the status says so, a node may be destroyed
+
 	featureAutoSplits = "auto-splits" // the cluster splits partitions for balance, size and load
 
 	// nodes have different limits for values, and a client writes values between them
@@ -29,6 +31,12 @@ const (
 	featureBlackHole   = "black-hole"
 	featureMissedSplit = "missed-split"
 	featureQuietSplit  = "quiet-split"
+
+	// More drills: see health.go.
+	featureForming      = "forming"
+	featureEmptyVolumes = "empty-volumes"
+	featureLongOutage   = "long-outage"
+	featureBridge       = "bridge"
 )
 
 // clusterFeatures are settings of the nodes, and things that an operator does.
@@ -54,4 +62,9 @@ var clusterFeatures = []feature{
 	{featureQuietSplit, 30, "single,wrong-clock,long-entries"},
 	{featureBlackHole, 30, "single,wrong-clock"},
 	{featureRelay, 8, ""},
+	{featureHealthy, 4, ""},
+	{featureForming, 8, "single"},
+	{featureEmptyVolumes, 30, "single"},
+	{featureLongOutage, 30, "single"},
+	{featureBridge, 30, "single"},
 }

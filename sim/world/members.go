@@ -33,9 +33,9 @@ func (w *World) machineOf(id string) *machine {
 }
 
 // mayLose reports whether every group keeps a majority without the data of m, and reserves that
-// right for m. A run loses one machine at most.
+// right for m. A run loses one machine at most, unless the status decides that: see destroyIfHealthy.
 func (w *World) mayLose(m *machine) bool {
-	if w.victim == nil && w.cfg.Nodes >= 3 {
+	if w.victim == nil && w.cfg.Nodes >= 3 && !w.cfg.uses(featureHealthy) {
 		w.victim = m
 	}
 	return w.victim == m

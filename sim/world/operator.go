@@ -32,6 +32,7 @@ var actions = []struct {
 	do      func(o *operator, m *machine)
 }{
 	{"", 500, (*operator).verify},
+	{featureHealthy, 1500, (*operator).destroyIfHealthy},
 	{featureMembers, 3000, (*operator).join},
 	{featureMembers, 2500, (*operator).drain},
 	{featureMembers, 10000, (*operator).lose},

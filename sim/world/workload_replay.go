@@ -55,7 +55,8 @@ func (l *replay) run(context.Context) {
 // wrong clock.
 func (w *World) mayLoseChangeLog() bool {
 	return slices.ContainsFunc([]string{kindDisk, kindFull, kindDamage, kindDescriptors}, w.has) ||
-		slices.ContainsFunc([]string{featureMembers, featureWiped, featureWrongClock}, w.cfg.uses) || w.skew != skew{}
+		slices.ContainsFunc([]string{featureMembers, featureHealthy, featureWiped, featureWrongClock}, w.cfg.uses) ||
+		w.skew != skew{}
 }
 
 // readerEnded checks the reason why a reader of the change log has ended, and reports whether that is a gap.

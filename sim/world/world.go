@@ -118,6 +118,11 @@ func (w *World) startCluster() bool {
 	for _, m := range w.machines {
 		m.start()
 	}
+	if w.cfg.uses(featureForming) {
+		if err := w.drillForming(); err != nil {
+			w.fail("the first write of the cluster: %v", err)
+		}
+	}
 	return w.ready() && w.awaitConvergence() && w.drill() && w.serves()
 }
 

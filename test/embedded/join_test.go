@@ -79,6 +79,7 @@ func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 		// A copy of a member's data directory is the same node twice.
 		member := t.TempDir()
 		second := vegadbtest.Start(t, onDisk(member, first.PeerAddr()))
+		suite.Eventually(t, "the second node is ready", func() bool { return second.State().Ready })
 		duplicate := t.TempDir()
 		copyLive(t, duplicate, member)
 		cfg := vegadb.DefaultConfig()

@@ -43,8 +43,6 @@ wait $! || { tail bench.log; exit 1; }
 
 # Replace a dead node.
 ssh db3 'systemctl kill --signal KILL vega-server; systemctl stop vega-server; systemctl clean --what=state vega-server && systemctl start vega-server'
-until vega-client cluster nodes | grep -v down | grep "$net.3:8342"; do sleep 1; done
-vega-client cluster remove "$(vega-client cluster nodes | awk '/ down /{print $1}')" --force
 vega-client cluster status --wait --within 2m
 test "$(vega-client get greeting)" = hello
 set +x

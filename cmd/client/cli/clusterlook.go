@@ -22,9 +22,10 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 		Short: "Print the state of the cluster, its nodes, and moves in progress",
 		Long: `Print the state of the cluster, its nodes, and the replicas that are being moved:
 
-  healthy      every partition works and has all its replicas
-  degraded     every partition works, but nodes or replicas are missing, or replicas differ
-  unavailable  some partition does not work
+  healthy      every partition works and has all its replicas. The cluster survives the loss
+               of any one node, unless the same line says that it is too small for that
+  degraded     every partition works, but nodes, replicas or links are missing, or replicas differ
+  unavailable  some partition does not work, or a new cluster does not take writes yet
 
 If writes have crossed partitions in the last minute, it also lists the scripts and keys
 that did so most often, each with a hash tag that would keep its keys in one partition.

@@ -32,7 +32,7 @@ func (s style) verdict(v status.Verdict, text string) string {
 func (v *view) summaryText(s layout, h status.Health) string {
 	st := v.Status
 	var out strings.Builder
-	fmt.Fprintf(&out, "the cluster is %s\n", s.verdict(h.Verdict, h.Verdict.String()))
+	fmt.Fprintf(&out, "the cluster is %s%s\n", s.verdict(h.Verdict, h.Verdict.String()), s.yellow(h.Caveat()))
 	if s.verbose {
 		fmt.Fprintf(&out, "  id %s, epoch %d\n", st.ClusterID, st.Epoch)
 	}

@@ -144,6 +144,7 @@ func statusCode(err error) int {
 		{client.ErrTimeout, exitBusy},
 		{client.ErrMemoryLimit, exitBusy},
 		{client.ErrNoSpace, exitBusy},
+		{client.ErrNoReplicas, exitBusy},
 		{context.DeadlineExceeded, exitBusy},
 		{backup.ErrDamaged, exitCheck},
 	} {

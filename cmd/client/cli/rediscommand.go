@@ -192,7 +192,7 @@ func (s *session) replyError(text string, words []string) error {
 		}
 	case class == "NOPERM":
 		e.Exit = exitDenied
-	case slices.Contains([]string{"BUSY", "CLUSTERDOWN", "LOADING", "MISCONF", "OOM", "TRYAGAIN"}, class):
+	case slices.Contains([]string{"BUSY", "CLUSTERDOWN", "LOADING", "MISCONF", "NOREPLICAS", "OOM", "TRYAGAIN"}, class):
 		e.Exit = exitBusy
 	case class == "CROSSSLOT":
 		e.Hint = "the keys need a common {tag}"

@@ -11,7 +11,7 @@ func (a *app) outStyle() style { return style{a.env.OutTerminal && !a.noColor} }
 func (a *app) errStyle() style { return style{a.env.ErrTerminal && !a.noColor} }
 
 func (s style) paint(code, text string) string {
-	if !s.on {
+	if !s.on || text == "" {
 		return text
 	}
 	return "\x1b[" + code + "m" + text + "\x1b[0m"

@@ -77,6 +77,10 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, from, to string) {
 	} else {
 		fmt.Fprintln(w, "  LOST: the users. Without --users-file or --requirepass, clients will need no password")
 	}
+	if c.MinReplicas > 1 {
+		fmt.Fprintf(w, "  min-replicas is lowered from %d to 1: writes reach only ONE DISK until other nodes join. "+
+			"It rises to 2 when every partition has three replicas\n", c.MinReplicas)
+	}
 	if to == "" {
 		fmt.Fprintf(w, "Nothing was written. To go on from this copy: vega-server recover %s --to NEW_DIRECTORY\n",
 			from)

@@ -50,6 +50,7 @@
 //   - A target differs from the reported configuration by at most one voter more and one voter less. (If a
 //     target is changed back at the moment when the group follows it, the group may see a difference of two.
 //     This is safe too, because the change is a joint change.)
+//   - No command and no plan takes a partition below MinReplicas voters (minreplicas.go).
 //   - A removed node never returns with its old id.
 //   - Slices in a State are replaced, not changed (copy-on-write), so a Clone can be read while the
 //     original changes.

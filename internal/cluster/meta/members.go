@@ -282,19 +282,25 @@ func (c *Drain) apply(s *State) (bool, Result) {
 	if m.State != Active {
 		return false, Result{}
 	}
-	if r := s.lastActive(m); r.Code != OK {
+	if r := s.mayLeave(m); r.Code != OK {
 		return false, r
 	}
 	return s.setState(*m, Draining), Result{}
 }
 
-// lastActive refuses to drain m, which is active, if no other active node would remain.
-func (s *State) lastActive(m *Member) Result {
-	if s.ActiveMembers() > 1 {
-		return Result{}
+// mayLeave refuses to empty m, which is active, if too few active nodes would remain.
+func (s *State) mayLeave(m *Member) Result {
+	remaining := s.ActiveMembers() - 1
+	switch {
+	case remaining == 0:
+		return newResult(NotNow,
+			"the node %v is the only active one: add another node first, which can take its partitions", m.ID)
+	case remaining < s.MinReplicas() && s.knowsMinReplicas():
+		return newResult(NotNow, "without the node %v, the data would have fewer replicas than min-replicas (%d): "+
+			"add another node first, or accept the risk with vega-client cluster settings min-replicas %d",
+			m.ID, s.MinReplicas(), remaining)
 	}
-	return newResult(NotNow,
-		"the node %v is the only active one: add another node first, which can take its partitions", m.ID)
+	return Result{}
 }
 
 // Undrain cancels Drain, or Remove while the node is still a member.
@@ -332,7 +338,7 @@ func (c *Remove) apply(s *State) (bool, Result) {
 		return false, r
 	}
 	if m.State == Active {
-		if r := s.lastActive(m); r.Code != OK {
+		if r := s.mayLeave(m); r.Code != OK {
 			return false, r
 		}
 	}

@@ -63,10 +63,11 @@ const maxReorders = 64
 // that needs more live voters than there are, before or after the step.
 //
 // A node counts as dead if it has been marked as down for GraceMs, and no message has arrived from it
-// meanwhile.
+// meanwhile. If a new node has joined at its address, a few seconds are enough.
 func Plan(s *State, v *View) Decision {
 	p := newPlanner(s, v)
 	p.planMarks()
+	p.planMinReplicas()
 	p.planSplit()
 	p.planPartitions()
 	p.planMetaGroup()
@@ -151,11 +152,29 @@ func (p *planner) dead(id ring.NodeID) bool {
 	if m == nil || m.State == Removed {
 		return true
 	}
-	if m.Up() || p.v.Alive[id] || p.v.NowMs-m.DownSinceMs < p.graceMs {
+	if m.Up() || p.v.Alive[id] {
 		return false
 	}
 	silent, known := p.v.SilentMs[id]
-	return !known || silent >= p.graceMs
+	if p.hasSuccessor(m) {
+		return !known || silent >= successorGraceMs
+	}
+	downLongEnough := p.v.NowMs-m.DownSinceMs >= p.graceMs
+	return downLongEnough && (!known || silent >= p.graceMs)
+}
+
+// successorGraceMs replaces View.GraceMs for a member with a successor. A leader of the meta group
+// that has just started must give the member time to connect.
+const successorGraceMs = 3000
+
+// hasSuccessor reports whether a new node has joined at the address of a member while that member
+// was down. Usually it is the same machine with an empty disk. An older member does not count,
+// because nodes may swap their addresses when they restart.
+func (p *planner) hasSuccessor(m *Member) bool {
+	return !m.Up() && slices.ContainsFunc(p.s.Members, func(other Member) bool {
+		joinedSince := other.ID != m.ID && other.JoinedMs >= m.DownSinceMs
+		return joinedSince && other.PeerAddr == m.PeerAddr && other.State == Active && p.alive(other.ID)
+	})
 }
 
 // wanted reports whether the node should have replicas.
@@ -197,12 +216,18 @@ func (p *planner) planMarks() {
 	}
 }
 
-// planForgets ends the membership of removed nodes that are empty.
+// planForgets ends the membership of empty nodes that are being removed, or that have a successor.
 func (p *planner) planForgets() {
 	for i := range p.s.Members {
 		m := &p.s.Members[i]
-		if (m.State == Leaving || m.State == Removed) && p.s.remainingRole(m.ID) == "" {
+		leaves := m.State == Leaving || m.State == Removed
+		replaced := p.hasSuccessor(m) && p.dead(m.ID)
+		switch {
+		case !leaves && !replaced, p.s.remainingRole(m.ID) != "":
+		case leaves:
 			p.Commands = append(p.Commands, &Forget{m.ID})
+		default:
+			p.Commands = append(p.Commands, &Remove{Node: m.ID, Force: true})
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 // The meta group has fewVoters voters. With manyVoters nodes or more it has manyVoters voters, and so
 // survives the loss of two, unless it would then depend on one zone. All other nodes are learners.
 const (
-	fewVoters  = 3
+	fewVoters  = safeVoters
 	manyVoters = 5
 )
 

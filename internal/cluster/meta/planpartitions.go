@@ -169,7 +169,7 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	case add && drop && why == rebalancing && !p.allAlive(from):
 		add, drop = false, false // this can wait until all nodes are back
 	case drop && !add:
-		drop = p.mayShrink(from, drops[0], p.s.Replicas)
+		drop = len(from) > p.s.MinReplicas() && p.mayShrink(from, drops[0], p.s.Replicas)
 	}
 	target = slices.Clone(from)
 	if drop {

@@ -48,21 +48,29 @@ func (c *SetSetting) apply(s *State) (bool, Result) {
 	if len(c.Value) > maxSettingValue || !utf8.ValidString(c.Value) {
 		return refuse(Invalid, "the value of %s is not text of at most %d bytes", c.Key, maxSettingValue)
 	}
-	at, found := slices.BinarySearchFunc(s.Settings, c.Key, func(have Setting, key string) int {
+	if c.Key == SettingMinReplicas {
+		return s.setMinReplicas(c.Value)
+	}
+	return s.set(c.Key, c.Value)
+}
+
+// set changes a setting. An empty value removes it.
+func (s *State) set(key, value string) (bool, Result) {
+	at, found := slices.BinarySearchFunc(s.Settings, key, func(have Setting, key string) int {
 		return strings.Compare(have.Key, key)
 	})
 	settings := slices.Clone(s.Settings)
 	switch {
-	case c.Value == "" && !found, found && settings[at].Value == c.Value:
+	case value == "" && !found, found && settings[at].Value == value:
 		return false, Result{}
-	case c.Value == "":
+	case value == "":
 		settings = slices.Delete(settings, at, at+1)
 	case found:
-		settings[at].Value = c.Value
+		settings[at].Value = value
 	case len(settings) >= maxSettings:
 		return refuse(LimitReached, "there are %d settings, which is the maximum", len(settings))
 	default:
-		settings = slices.Insert(settings, at, Setting(*c))
+		settings = slices.Insert(settings, at, Setting{key, value})
 	}
 	s.Settings = settings
 	return true, Result{}
@@ -77,6 +85,15 @@ func (s *State) Setting(key string) string {
 	}
 	return ""
 }
+
+// number returns the value of a numeric setting, or 0 if it is not set.
+func (s *State) number(key string) int {
+	n, _ := strconv.Atoi(s.Setting(key))
+	return n
+}
+
+// SettingVersion is the cluster version. Only the leader of the meta group changes it, and it only increases.
+const SettingVersion = "peer-protocol"
 
 // SettingStandby is "on" while the cluster is a standby, and "off" when it has been one.
 const SettingStandby = "standby"
@@ -109,7 +126,7 @@ func (c *RaiseVersionOffset) Type() string { return "raise-version-offset" }
 
 func (c *RaiseVersionOffset) apply(s *State) (bool, Result) {
 	offset := strconv.FormatUint(max(c.Offset, s.VersionOffset()), 10)
-	return (&SetSetting{Key: settingVersionOffset, Value: offset}).apply(s)
+	return s.set(settingVersionOffset, offset)
 }
 
 // SetUsers replaces the users of the whole cluster, unless they have changed since the proposer has read
@@ -134,7 +151,7 @@ func (c *SetUsers) apply(s *State) (bool, Result) {
 	return true, Result{}
 }
 
-// SetReplicas sets the desired number of replicas of each partition.
+// SetReplicas sets the desired number of replicas of each partition. It lowers a higher MinReplicas too.
 type SetReplicas struct {
 	Replicas int `json:"replicas"`
 }
@@ -148,6 +165,7 @@ func (c *SetReplicas) apply(s *State) (bool, Result) {
 	}
 	changed := s.Replicas != c.Replicas
 	s.Replicas = c.Replicas
+	s.limitMinReplicas()
 	return changed, Result{}
 }
 

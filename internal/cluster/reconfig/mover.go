@@ -76,6 +76,9 @@ type View struct {
 	// Declines is set if this node should lead no group. PeerDeclines reports the same for another node.
 	Declines     bool
 	PeerDeclines func(node ring.NodeID) bool
+	// CanReconfigure is set if a node that declines may still move the replicas of a group that no
+	// other node can lead instead.
+	CanReconfigure bool
 	// Heard reports whether a message from a node has arrived within the last few seconds.
 	Heard func(node ring.NodeID) bool
 	// Damaged reports whether the node of a replica has reported this replica as damaged. nil: there is
@@ -106,7 +109,9 @@ type Action struct {
 // Drive returns the next step for a group of which this node is the leader.
 func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now time.Time) Action {
 	if v.Declines {
-		return m.nextTransfer(st, pl, v, now)
+		if a := m.nextTransfer(st, pl, v, now); a.Transfer != 0 || !v.CanReconfigure {
+			return a
+		}
 	}
 	if st.Transferring || st.Conf.Joint() || !st.Sealed {
 		return Action{}

@@ -8,6 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// safeVoters is the smallest number of voters with which a group survives the loss of a node.
+const safeVoters = 3
+
 // Verdict is the overall state of a cluster.
 type Verdict int
 
@@ -23,6 +26,8 @@ func (v Verdict) String() string { return [...]string{"healthy", "degraded", "un
 // Health is a verdict with its reasons, the worst first, and further notes.
 type Health struct {
 	Verdict Verdict
+	// Fragile is set if the cluster has too few nodes or replicas to survive the loss of a node.
+	Fragile bool
 	Reasons []Reason
 	// Problems name the means of recovery (undo, archive, standby) that cannot be used. They do not change the
 	// verdict, because a rolling restart must not wait for an object store.
@@ -41,9 +46,18 @@ func (h *Health) because(v Verdict, format string, args ...any) {
 	h.Reasons = append(h.Reasons, Reason{v, fmt.Sprintf(format, args...)})
 }
 
+// Caveat returns the words that must follow the verdict, or "". Without them, "healthy" promises that
+// the loss of any one node loses no acknowledged write, and that the other nodes keep serving.
+func (h *Health) Caveat() string {
+	if h.Verdict == Healthy && h.Fragile {
+		return ", but cannot survive the loss of a node"
+	}
+	return ""
+}
+
 // Line returns the verdict, the reasons, the problems and the notes in one line.
 func (h *Health) Line() string {
-	text, colon := h.Verdict.String(), ": "
+	text, colon := h.Verdict.String()+h.Caveat(), ": "
 	for _, r := range h.Reasons {
 		text, colon = text+colon+r.Text, "; "
 	}
@@ -61,7 +75,12 @@ func (h *Health) note(format string, args ...any) {
 func Judge(st *wire.ClusterStatus) Health {
 	var h Health
 	v := New(st)
+	h.Fragile = min(st.Replicas, v.Members()) < safeVoters
+	if st.Forming > 0 {
+		h.because(Unavailable, "%s", wire.FormingText(st.Forming))
+	}
 	h.judgePartitions(v)
+	h.judgeLinks(v)
 	h.judgeVerification(v)
 	h.judgeNodes(v)
 	h.judgeTransactions(v)
@@ -70,6 +89,9 @@ func Judge(st *wire.ClusterStatus) Health {
 	} else if st.Meta.Leader == "" {
 		h.because(Degraded,
 			"the meta group has no leader: reads and writes work, but members and settings cannot change")
+	}
+	if h.Verdict == Healthy && v.lacksVoters(st.Meta.Voters, safeVoters) {
+		h.because(Degraded, "the meta group has fewer live voters than wanted")
 	}
 	h.judgeSafetyNets(st)
 	h.notePlacement(v)
@@ -100,7 +122,7 @@ func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {
 }
 
 func (h *Health) judgePartitions(v *View) {
-	var leaderless, minority, fewer, behind []int
+	var leaderless, minority, belowMinimum, fewer, behind []int
 	for i := range v.Status.Partitions {
 		p := &v.Status.Partitions[i]
 		c := v.replicas(p)
@@ -109,7 +131,9 @@ func (h *Health) judgePartitions(v *View) {
 			minority = append(minority, p.Number)
 		case p.Leader == "" || v.Down(p.Leader):
 			leaderless = append(leaderless, p.Number)
-		case c.live < c.wanted:
+		case c.voters < v.Status.MinReplicas && v.Status.Forming == 0:
+			belowMinimum = append(belowMinimum, p.Number)
+		case c.live < c.wanted, len(p.Voters) > 0 && v.lacksVoters(p.Voters, v.Status.Replicas):
 			fewer = append(fewer, p.Number)
 		case c.current < c.live:
 			behind = append(behind, p.Number)
@@ -117,6 +141,7 @@ func (h *Health) judgePartitions(v *View) {
 	}
 	h.becauseOf(minority, Unavailable, "without a majority of replicas")
 	h.becauseOf(leaderless, Unavailable, "without a leader")
+	h.becauseOf(belowMinimum, Unavailable, "with fewer voters than min-replicas, and so without writes")
 	h.becauseOf(fewer, Degraded, "with fewer live replicas than wanted")
 	h.becauseOf(behind, Degraded, "with a replica that is catching up")
 }
@@ -132,6 +157,21 @@ func (h *Health) becauseOf(partitions []int, v Verdict, problem string) {
 	}
 }
 
+// judgeLinks names each broken link once, although both ends may report it.
+func (h *Health) judgeLinks(v *View) {
+	var links []string
+	for _, n := range v.Status.Nodes {
+		for _, id := range n.Unreachable {
+			other := v.Name(id)
+			links = append(links, min(n.Name, other)+" and "+max(n.Name, other))
+		}
+	}
+	slices.Sort(links)
+	for _, link := range slices.Compact(links) {
+		h.because(Degraded, "the link between %s is broken: both nodes run, but cannot reach each other", link)
+	}
+}
+
 func (h *Health) judgeNodes(v *View) {
 	newest := 0 // the highest cluster version that a node is waiting for
 	for i := range v.Status.Nodes {
@@ -140,7 +180,10 @@ func (h *Health) judgeNodes(v *View) {
 		case wire.NodeRemoved:
 			continue
 		case wire.NodeDown:
-			h.because(Degraded, "node %s is down", n.Name)
+			// The node that answers may be at the other end of a broken link.
+			if self := v.Node(v.Status.Node); self == nil || !slices.Contains(self.Unreachable, n.ID) {
+				h.because(Degraded, "node %s is down", n.Name)
+			}
 		case wire.NodeDraining:
 			h.noteEmptying(n)
 		case wire.NodeJoining:
@@ -150,6 +193,9 @@ func (h *Health) judgeNodes(v *View) {
 		if len(n.Damaged) > 0 {
 			h.because(Degraded, "node %s has damaged replicas, which the other nodes will replace: %s",
 				n.Name, partitionList(n.Damaged))
+		}
+		if n.DiskFails {
+			h.because(Degraded, "the disk of node %s is full, or does not respond", n.Name)
 		}
 		if n.UsersProblem != "" {
 			h.because(Degraded, "node %s has an error: %s", n.Name, n.UsersProblem)

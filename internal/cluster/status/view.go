@@ -101,7 +101,7 @@ func (v *View) replicas(p *wire.PartitionStatus) replicas {
 			continue
 		}
 		c.live++
-		if r.State == "" || r.State == "replicate" || p.Commit > 0 && r.Match >= p.Commit {
+		if isCurrent(p, r) {
 			c.current++
 		}
 	}
@@ -112,6 +112,16 @@ func (v *View) replicas(p *wire.PartitionStatus) replicas {
 	return c
 }
 
+// isCurrent reports whether a replica has the whole log, or receives it continuously.
+func isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
+	return r.State == "" || r.State == "replicate" || (p.Commit > 0 && r.Match >= p.Commit)
+}
+
+// lacksVoters reports whether a group has fewer voters than it should, or a voter that is down.
+func (v *View) lacksVoters(voters []string, wanted int) bool {
+	return len(voters) < min(wanted, v.Members()) || slices.ContainsFunc(voters, v.Down)
+}
+
 // PartitionState describes a partition in a few words.
 func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	c := v.replicas(p)
@@ -120,6 +130,8 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 		return fmt.Sprintf("no majority: %d of %d", c.live, c.voters), Unavailable
 	case p.Leader == "" || v.Down(p.Leader):
 		return "no leader", Unavailable
+	case v.Status.Forming > 0 || c.voters < v.Status.MinReplicas:
+		return "too few replicas for writes", Unavailable
 	case len(p.Verification.Differing) > 0:
 		return "replicas differ", Degraded
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
@@ -20,6 +21,20 @@ func (t *Transport) Stats() []stats.Peer {
 	}
 	slices.SortFunc(all, func(a, b stats.Peer) int { return cmp.Compare(a.ID, b.ID) })
 	return all
+}
+
+// CannotConnect reports whether the last attempt to connect to a node has failed, or its connection
+// has broken. It is false for a node that no frame was ever sent to.
+func (t *Transport) CannotConnect(node ring.NodeID) bool {
+	t.mu.RLock()
+	p := t.peers[node]
+	t.mu.RUnlock()
+	if p == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.lastErr != ""
 }
 
 func (p *peer) stats() stats.Peer {

@@ -48,9 +48,9 @@ func (f *Libraries) Execute(ctx context.Context, w *resp.Writer, c Call) error {
 	return functionCommands[c.Name](ctx, access{Libraries: f, Call: c}, w, c.Args)
 }
 
-// Restore adds libraries by their sources, and replaces those with the same name.
+// Restore adds the libraries of an import by their sources, and replaces those with the same name.
 func (f *Libraries) Restore(ctx context.Context, sources [][]byte) error {
-	return access{Libraries: f}.restore(ctx, sources, "replace")
+	return access{Libraries: f, imports: true}.restore(ctx, sources, "replace")
 }
 
 func functionLoad(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {

@@ -147,6 +147,7 @@ type access struct {
 	*Libraries
 	Call
 	replays bool // it copies the libraries of a standby's source
+	imports bool // it loads the libraries of --import, before a new cluster has formed
 }
 
 // change replaces the libraries by the result of edit, which may change the list that it gets. If
@@ -155,6 +156,9 @@ func (f access) change(ctx context.Context, edit func(all []library) ([]library,
 	for {
 		now, err := f.load(ctx)
 		if err != nil {
+			return err
+		}
+		if err := f.o.Store.CheckFormed(); err != nil && !f.imports {
 			return err
 		}
 		if f.Session != nil && f.o.Store.SetBy(ctx, f.Session) {

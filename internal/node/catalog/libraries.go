@@ -51,6 +51,14 @@ func (l *Libraries) Get(ctx context.Context) (*meta.Libraries, error) {
 	return l.meta.View().Libraries, nil
 }
 
+// CheckFormed refuses a client's change while a new cluster takes no writes. Call it after Get.
+func (l *Libraries) CheckFormed() error {
+	if view := l.meta.View(); l.network != nil && view.Forming() > 0 {
+		return partition.NoReplicasError(view)
+	}
+	return nil
+}
+
 // Set replaces the function libraries, if seen is still the result of Get. It
 // returns when all reachable nodes have the new libraries. They are as durable as the list of
 // members. by identifies the write of a session, which takes effect only once; nil: the client will

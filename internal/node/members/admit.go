@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -19,7 +20,10 @@ func (m *Member) handleInfo(context.Context, []byte) ([]byte, error) {
 	if err := m.checkCanAdmit(); err != nil {
 		return nil, err
 	}
-	return json.Marshal(clusterInfo{Cluster: m.Dir.Cluster, Partitions: m.Dir.Partitions, Node: m.Network.Self()})
+	return json.Marshal(clusterInfo{
+		Cluster: m.Dir.Cluster, Partitions: m.Dir.Partitions, Node: m.Network.Self(),
+		Import: m.Meta.View().Setting(metagroup.SettingImport),
+	})
 }
 
 func (m *Member) handleJoin(ctx context.Context, body []byte) ([]byte, error) {

@@ -41,6 +41,8 @@ type clusterInfo struct {
 	Join       []string    `json:"join,omitempty"` // the --join list of a new node
 	// Version is the newest cluster version that a new node supports. Release 0.1.0 leaves it out.
 	Version clusterversion.Version `json:"version,omitempty"`
+	// Import is the option --import of a new node, or the one with which the cluster was founded.
+	Import string `json:"import,omitempty"`
 }
 
 // Search describes a node that looks for its cluster, before it opens its data directory.
@@ -48,6 +50,9 @@ type Search struct {
 	Seeds []string // the peer addresses of --join
 	// Addr is the address at which other nodes reach this one. Seeds may contain it.
 	Addr string
+	// Import is the option --import. Only the node that founds the cluster imports the data, but the
+	// others may have the same option, so that all nodes can start with the same command.
+	Import string
 	// Transport has the options for the connections, of which Listen, Network, Secret, TLS, Logger
 	// and NewestVersion are needed.
 	Transport transport.Options
@@ -81,7 +86,12 @@ func (o Search) Find(exists bool, want *datadir.Want) (common clusterversion.Ver
 		return 0, fmt.Errorf("the cluster %v began with %d partitions, not %d: leave --partitions out",
 			info.Cluster, info.Partitions, want.Partitions)
 	}
+	if o.Import != "" && o.Import != info.Import {
+		return 0, fmt.Errorf("--import: the cluster %v exists already, and a node that joins it gets its data: "+
+			"leave --import out, and add the data with vega-client load or restore", info.Cluster)
+	}
 	want.Cluster, want.Partitions = info.Cluster, info.Partitions
+	want.Import = false
 	return s.common, nil
 }
 
@@ -101,6 +111,7 @@ type seedSearch struct {
 	transport *transport.Transport
 	id        ring.NodeID // temporary id for the search
 	seeds     []string
+	imports   string  // see Search.Import
 	own       int     // position of this node in the --join list; -1: not in the list
 	failed    []error // by address: why it does not count as a new node with the same list; nil: it does
 
@@ -114,6 +125,7 @@ func (o Search) start(exists bool) (s *seedSearch, err error) {
 	s = &seedSearch{
 		logger:  t.Logger,
 		seeds:   o.Seeds,
+		imports: o.Import,
 		own:     slices.Index(o.Seeds, o.Addr),
 		failed:  make([]error, len(o.Seeds)),
 		version: t.NewestVersion,
@@ -138,7 +150,7 @@ func (s *seedSearch) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte
 	if kind != peers.CallInfo {
 		return nil, errors.New("this node does not belong to a cluster yet")
 	}
-	return json.Marshal(clusterInfo{Node: s.id, Join: s.seeds, Version: s.version})
+	return json.Marshal(clusterInfo{Node: s.id, Join: s.seeds, Version: s.version, Import: s.imports})
 }
 
 // The other methods of transport.Handler ignore frames and refuse snapshots.
@@ -255,6 +267,10 @@ func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, answered map[rin
 		return fmt.Errorf("%s is a new node with another list of seeds (%s): "+
 			"--join must be the same on all nodes that begin a cluster together",
 			addr, strings.Join(info.Join, ","))
+	}
+	if s.own == 0 && info.Import != "" && info.Import != s.imports {
+		return fmt.Errorf("%s has --import %s, but only this node can import, because it is the first of --join: "+
+			"give it the same option", addr, info.Import)
 	}
 	if before, twice := answered[info.Node]; twice {
 		return fmt.Errorf("%s and %s are the same node: --join needs an address of its own for each node", before, addr)

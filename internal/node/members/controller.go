@@ -148,6 +148,9 @@ func (c *Controller) executePlan(ctx context.Context, d meta.Decision) {
 		if split, ok := op.(*meta.Split); ok && result.Code == meta.OK {
 			c.Logger.Info("automatic split", "partition", split.Partition, "slot", split.At, "for", d.SplitReason)
 		}
+		if remove, ok := op.(*meta.Remove); ok && result.Code == meta.OK {
+			c.Logger.Info("removed a member whose place a new node at the same address has taken", "node", remove.Node)
+		}
 		c.Logger.Debug("controller", "command", op.Type(), "result", result.Code, "text", result.Text)
 	}
 }

@@ -74,6 +74,7 @@ func (m *Member) Run(ctx context.Context, eachSecond func()) {
 		}
 		if round%5 == 0 {
 			m.Loop.Do(m.Gossip.Broadcast)
+			m.Loop.Do(m.Gossip.CheckLinks)
 			eachSecond()
 			if !m.Meta.Current() {
 				m.Meta.StartSync()

@@ -36,15 +36,17 @@ const (
 const (
 	// SettingLeadersTogether is not empty while "leaders auto" keeps the leaders on one node.
 	SettingLeadersTogether = "leaders-gathered"
-	// SettingAgreedVersion is the value of AgreedVersion. Only the leader of the meta group changes it, and it
-	// only increases.
-	SettingAgreedVersion = "peer-protocol"
+	// SettingAgreedVersion is the value of AgreedVersion.
+	SettingAgreedVersion = meta.SettingVersion
+	// SettingImport is the option --import of the node that has founded the cluster.
+	SettingImport = "imported-from"
 )
 
 // newerSettings has the cluster version of each setting that is newer than version 1. Read only.
 var newerSettings = map[string]clusterversion.Version{
 	SettingVerifyInterval:    clusterversion.V2,
 	meta.SettingStandbyUsers: clusterversion.V2,
+	meta.SettingMinReplicas:  clusterversion.V2,
 }
 
 // Values of the settings auto-split and leaders.
@@ -67,6 +69,9 @@ type Definition struct {
 func Definitions() []Definition {
 	return []Definition{
 		{SettingReplicas, "3", "replicas of each partition", checkInt(1, meta.MaxReplicas)},
+		{meta.SettingMinReplicas, "2",
+			"a partition with fewer voters takes no writes; 1 in a cluster that has grown from one node and is still small",
+			checkInt(1, meta.MaxReplicas)},
 		{SettingMoveRate, "0", "bytes per second that each node may send to move replicas; 0: no limit",
 			checkInt(0, 1<<40)},
 		{SettingMaxMoves, "4", "partitions that are moved at the same time", checkInt(1, 1024)},
@@ -94,8 +99,11 @@ func Definitions() []Definition {
 // Setting returns the value of a setting, or its default. ChangeSetting has checked the value, so a caller
 // may ignore errors when it parses a number or a duration.
 func Setting(view *meta.State, key string) string {
-	if key == SettingReplicas {
+	switch key {
+	case SettingReplicas:
 		return strconv.Itoa(view.Replicas)
+	case meta.SettingMinReplicas:
+		return strconv.Itoa(view.MinReplicas())
 	}
 	if value := view.Setting(key); value != "" {
 		return value

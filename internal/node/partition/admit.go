@@ -2,6 +2,7 @@ package partition
 
 import (
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -77,8 +78,8 @@ func (w standaloneWriter) admitsInPlace(p *Partition) bool {
 	return s.Ready() && !s.c.Standby.On() && p.writeLock == nil && !s.Limiter.UnderPressure()
 }
 
-// admit checks a write to a Raft group, which needs its leader, space in the queue, and disk space and memory
-// on its replicas.
+// admit checks a write to a Raft group, which needs its leader, enough voters, space in the queue, and disk
+// space and memory on its replicas.
 func (w raftWriter) admit(part *Part) (err error) {
 	s, p := w.set, part.Partition
 	writes := part.Entry
@@ -99,6 +100,9 @@ func (w raftWriter) admit(part *Part) (err error) {
 	case message != nil && message.unlimited: // it ends a transaction, and so frees locked keys
 		return nil
 	}
+	if !s.hasEnoughVoters(p) && isClientWrite(writes, part.Sink) {
+		return NoReplicasError(s.c.View())
+	}
 	if err := s.c.Commands.CheckEntry(writes, s.c.Version); err != nil {
 		return wire.NewError(wire.Unsupported, err.Error())
 	}
@@ -118,6 +122,18 @@ func (w raftWriter) admit(part *Part) (err error) {
 	}
 	p.admitted, err = p.admission.AdmitProposal(p.Table, writes)
 	return err
+}
+
+// SetMinReplicas takes the number of voters that a write needs from a new state of the meta group.
+// It returns the previous meta.State.MinReplicas, or 0 at the first call.
+func (s *Set) SetMinReplicas(view *meta.State) (previous int) {
+	s.forming.Store(view.Forming() > 0)
+	return int(s.minReplicas.Swap(int32(view.MinReplicas())))
+}
+
+// hasEnoughVoters reports whether a write to p would reach as many disks as the cluster promises.
+func (s *Set) hasEnoughVoters(p *Partition) bool {
+	return !s.forming.Load() && len(p.raft.Configuration().Voters) >= int(s.minReplicas.Load())
 }
 
 // queueSpaceFor returns a wal.BusyError if too many bytes wait for a majority or for slow followers.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/memory"
@@ -84,6 +85,16 @@ var ErrClockBehind = errors.New("the clock of a partition's leader is more than 
 // ErrAddressClaimed refuses a write while peers.Own.AddressClaimed is set.
 var ErrAddressClaimed = errors.New("members of another cluster expect one of their " +
 	"nodes at this node's peer address, so it takes no writes: see its log or /readyz")
+
+// NoReplicasError refuses a write that would reach too few disks. It was not executed.
+func NoReplicasError(view *meta.State) error {
+	why := fmt.Sprintf("the partition has fewer voters than min-replicas (%d): see vega-client cluster status",
+		view.MinReplicas())
+	if voters := view.Forming(); voters > 0 {
+		why = wire.FormingText(voters)
+	}
+	return wire.NewError(wire.NoReplicas, "Not enough good replicas to write: "+why)
+}
 
 // StatusOf returns the status and the text with which a client gets an error of a node or its log. ok is false
 // for other errors, and for those that are a *wire.Error already.

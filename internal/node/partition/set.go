@@ -93,6 +93,10 @@ type Set struct {
 	changeLog   *recorder.Recorder // nil: the node keeps no change log
 
 	ready, modeChanged atomic.Bool
+
+	// See SetMinReplicas.
+	forming     atomic.Bool
+	minReplicas atomic.Int32
 }
 
 // NewSet returns empty partitions, of which the founding ones are open. With Config.Raft, they are absent until

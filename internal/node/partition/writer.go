@@ -27,6 +27,7 @@ type sequencer interface {
 	//	*NotLeaderError, ErrNoLeader, ErrTransferring                   this node does not lead p
 	//	wal.ErrBusy, wal.ErrNoSpace, wal.ErrTooLarge, memory.ErrLimit   a limit is reached
 	//	wal.ErrClosed, ErrAddressClaimed, standby.ErrReadOnly           the node takes no writes
+	//	NoReplicasError                                                 p has too few voters
 	//
 	// If the log or the node has failed, Submit returns that error: the process is about to end.
 	Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error)

@@ -7,7 +7,8 @@
 //	Own       the flags of this node, such as DiskFull
 //	Leaders   the last known leader of each Raft group
 //	Gossip    sends Own and the groups that this node leads to the peers, and fills States and Leaders from
-//	          their frames. In a large cluster, the leader of the meta group relays the frames (relay.go)
+//	          their frames. In a large cluster, the leader of the meta group relays the frames (relay.go).
+//	          It also finds links that are broken between two running nodes (links.go)
 //
 // For example, a part adds a call with a number in kinds.go and these lines:
 //

@@ -40,6 +40,7 @@ type Gossip struct {
 	GossipConfig
 	states *States
 	relay  relayer
+	links  links
 
 	beganMs        int64       // see Begin
 	knewLeader     atomic.Bool // the replica of some partition here has had a leader since the start
@@ -55,9 +56,12 @@ func NewGossip(c GossipConfig) *Gossip {
 	n := c.Network
 	g := &Gossip{GossipConfig: c, states: n.states}
 	g.relay.Gossip = g
+	g.links.reports = map[ring.NodeID]linkReport{}
 	n.HandleFrame(FrameLeaders, func(from ring.NodeID, b []byte) { g.receive(from, b) })
 	n.HandleFrame(FrameReport, g.relay.receiveReport)
 	n.HandleFrame(FrameUpdate, g.relay.receiveUpdate)
+	n.HandleFrame(FrameUnreachable, g.receiveUnreachable)
+	n.HandleFrame(FrameBrokenLink, g.receiveBrokenLink)
 	n.gossip = g
 	return g
 }

@@ -12,6 +12,9 @@ const (
 	FrameExchange = 4 // messages of transactions across partitions
 	FrameReport   = 8 // see package relay
 	FrameUpdate   = 9
+
+	FrameUnreachable = 14 // see links.go
+	FrameBrokenLink  = 15
 )
 
 // Kinds of calls.
@@ -36,7 +39,7 @@ const (
 
 // The cluster version of each kind that is newer than version 1. Read only.
 var (
-	newerFrames = [256]clusterversion.Version{}
+	newerFrames = [256]clusterversion.Version{FrameUnreachable: clusterversion.V2, FrameBrokenLink: clusterversion.V2}
 	newerCalls  = [256]clusterversion.Version{CallHash: clusterversion.V2}
 )
 

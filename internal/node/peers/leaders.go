@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -59,6 +60,13 @@ func (l *Leaders) Get(group uint32) (ring.NodeID, uint64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return l.byGroup[group].node, l.byGroup[group].term
+}
+
+// leadsPartition reports whether a node is known to lead a partition.
+func (l *Leaders) leadsPartition(node ring.NodeID) bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return slices.ContainsFunc(l.byGroup[1:], func(at leadership) bool { return at.node == node })
 }
 
 // IsSelf reports whether this node is known to lead group.

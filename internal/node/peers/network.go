@@ -169,14 +169,23 @@ func (n *Network) Describe() meta.Describe {
 
 // DialMember connects to the member whose clients use an address, to forward requests to it.
 func (n *Network) DialMember(ctx context.Context, addr string) (net.Conn, error) {
+	var found *meta.Member
 	if view := n.meta.View(); view != nil {
 		for i := range view.Members {
-			if view.Members[i].Addr == addr {
-				return n.DialRequests(ctx, view.Members[i].ID)
+			// A dead member shares its address with its successor for a while.
+			if m := &view.Members[i]; m.Addr == addr && (found == nil || m.Up()) {
+				found = m
 			}
 		}
 	}
-	return nil, fmt.Errorf("no member of the cluster has the address %s", addr)
+	if found == nil {
+		return nil, fmt.Errorf("no member of the cluster has the address %s", addr)
+	}
+	conn, err := n.DialRequests(ctx, found.ID)
+	if err != nil {
+		n.Send(found.ID, []byte{FrameUnreachable}) // in a large cluster, nothing else may test this link
+	}
+	return conn, err
 }
 
 // CallAll calls all other reachable members in parallel, and returns their replies. A node that fails, or does

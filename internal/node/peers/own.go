@@ -5,11 +5,12 @@ import "sync/atomic"
 // Reasons why this node should lead no group, beside DiskFull. They are flags of Own, but the peers get only
 // Declining.
 const (
+	LinkBroken  = 1 << 12 // the node cannot reach a node that others reach, or could not until recently
 	Stopping    = 1 << 13 // the node is about to stop
 	Impeded     = 1 << 14 // groups that were led here could not commit: see raftgroup.Host.Impeded
 	DiskStalled = 1 << 15 // the disk does not respond
 
-	localFlags = Stopping | Impeded | DiskStalled
+	localFlags = LinkBroken | Stopping | Impeded | DiskStalled
 )
 
 // Own is the state that this node reports to its peers: whether it can lead, and whether it can take more
@@ -25,6 +26,9 @@ func (o *Own) HasFlag(flag uint16) bool { return uint16(o.flags.Load())&flag != 
 
 // DeclinesLeadership reports whether the node should lead no group.
 func (o *Own) DeclinesLeadership() bool { return o.HasFlag(localFlags | DiskFull) }
+
+// Impaired reports whether the node should not even change the replicas of the groups that it still leads.
+func (o *Own) Impaired() bool { return o.HasFlag((localFlags | DiskFull) &^ LinkBroken) }
 
 // DiskFullSince returns the time on the loop's clock at which DiskFull was set.
 func (o *Own) DiskFullSince() int64 { return o.diskFullSince.Load() }

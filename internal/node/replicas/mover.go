@@ -75,6 +75,7 @@ func (s *schedule) begin(now time.Time, partitions int) bool {
 func (m *Mover) peerView() *reconfig.View {
 	return &reconfig.View{
 		Progress: m.Loop.Host().Progress, Declines: m.Own.DeclinesLeadership(), PeerDeclines: m.peerDeclinesLeadership,
+		CanReconfigure:   !m.Own.Impaired(),
 		Heard:            func(node ring.NodeID) bool { return !m.Peers.Silent(node) },
 		Damaged:          m.Peers.IsDamaged,
 		Empty:            m.isEmpty,

@@ -109,10 +109,17 @@ func (m *Mover) decodeTransfer(body []byte) (r transferRequest, err error) {
 // prefers another replica.
 func (m *Mover) handlePinLeader(body []byte) error {
 	r, err := m.decodeTransfer(body)
-	if err == nil && !m.Loop.DoAndWait(func() { m.pinLeader(partition.GroupID(r.Partition)) }) {
+	if err != nil {
+		return err
+	}
+	ran := m.Loop.DoAndWait(func() {
+		m.Gossip.TrustLinks() // the operator knows better whether the network is repaired
+		m.pinLeader(partition.GroupID(r.Partition))
+	})
+	if !ran {
 		return nodeapi.ErrClosed
 	}
-	return err
+	return nil
 }
 
 // pinLeader suspends the balancing of a group's leadership for pinLeaderFor. On the loop.

@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -41,6 +42,7 @@ type Cluster struct {
 	Leaders      *peers.Leaders
 	Peers        *peers.States
 	Network      *peers.Network
+	Gossip       *peers.Gossip
 	Loop         *raftgroup.Loop
 	Member       *members.Member
 	Topology     *members.TopologyCache
@@ -54,6 +56,8 @@ type Cluster struct {
 	Archiver     Archive
 	Settings     func() map[string]string // the settings that should be equal on all nodes
 	UsersProblem func() string
+
+	lacks atomic.Pointer[string] // the last result of AwaitReplicas; nil: none yet
 }
 
 // Archive uploads the change log.
@@ -144,6 +148,8 @@ func (c *Collector) clusterStats() *stats.Cluster {
 	}
 	ready := c.Partitions.Ready()
 	s.Detached = c.Detached()
+	ends, _ := k.Gossip.BrokenLinks()
+	s.BrokenLinks = len(ends)
 	s.Raft.LogMemoryBytes = k.Loop.LogBytes()
 	s.Raft.Busy, _ = c.Partitions.Writer.Refused()
 	k.Sender.AddStats(&s.Snapshots)
@@ -169,6 +175,7 @@ func (k *Cluster) addView(s *stats.Cluster, view *meta.State) {
 	s.Member = view.Member(k.Leaders.Self()) != nil && !k.Member.Removed()
 	s.Epoch = view.Epoch
 	s.Replicas = view.Replicas
+	s.MinReplicas = view.MinReplicas()
 	s.MovesPaused = view.Paused
 	topology, _ := k.Topology.Topology()
 	observer{view, k.Leaders, k.Peers}.addMembers(s, topology)

@@ -33,6 +33,8 @@ func (o observer) merge(all reports) *wire.ClusterStatus {
 		Epoch:         view.Epoch,
 		Paused:        view.Paused,
 		Replicas:      view.Replicas,
+		MinReplicas:   view.MinReplicas(),
+		Forming:       view.Forming(),
 		PeerProtocol:  int(metagroup.AgreedVersion(view)),
 		Nodes:         o.nodes(all),
 		Partitions:    o.partitions(all),
@@ -41,11 +43,7 @@ func (o observer) merge(all reports) *wire.ClusterStatus {
 		TargetsChange: !meta.KeepsTargets(view, metagroup.LeadersTogether(view)),
 	}
 	s.Meta.Leader, s.Meta.Term = o.leaderOf(0)
-	for _, r := range view.Meta.Actual {
-		if r.Role == meta.Voter {
-			s.Meta.Voters = append(s.Meta.Voters, r.Node.String())
-		}
-	}
+	s.Meta.Voters = votersOf(&view.Meta)
 	for _, m := range meta.Moves(view) {
 		s.Moves = append(s.Moves, moveStatus(&m, &s.Partitions[m.Partition], all))
 	}
@@ -85,6 +83,7 @@ func (o observer) partitions(all reports) []wire.PartitionStatus {
 	for i := range parts {
 		p, pl := &parts[i], &o.view.Placements[i]
 		p.Number, p.Moving = i, !pl.Converged()
+		p.Voters = votersOf(pl)
 		p.Verification = verificationOf(pl)
 		if first, last := slots.Range(i); first <= last {
 			p.Slots = [2]int{int(first), int(last)}
@@ -107,6 +106,16 @@ func (o observer) partitions(all reports) []wire.PartitionStatus {
 		}
 	}
 	return parts
+}
+
+// votersOf returns the nodes that vote in a group.
+func votersOf(pl *meta.Placement) (nodes []string) {
+	for _, r := range pl.Actual {
+		if r.Role == meta.Voter {
+			nodes = append(nodes, r.Node.String())
+		}
+	}
+	return nodes
 }
 
 func verificationOf(pl *meta.Placement) wire.Verification {

@@ -57,6 +57,11 @@ func (c *Collector) Report() Report {
 	if k.UsersProblem != nil {
 		r.Node.UsersProblem = k.UsersProblem()
 	}
+	r.Node.DiskFails = k.Gossip.Own.HasFlag(peers.DiskFull | peers.DiskStalled)
+	ends, _ := k.Gossip.BrokenLinks()
+	for _, id := range ends {
+		r.Node.Unreachable = append(r.Node.Unreachable, id.String())
+	}
 	for _, group := range k.Lost.DamagedGroups() {
 		r.Node.Damaged = append(r.Node.Damaged, int(group)-1)
 	}

@@ -117,7 +117,8 @@ func (m *Manager) changeDatabases(ctx context.Context, c databaseChange) error {
 			return nil
 		}
 		uncertain = uncertain || err.Status == wire.UnknownOutcome
-		temporary := err.Status.Retry() != wire.RetryNone || err.Status == wire.UnknownOutcome
+		// The caller retries NoReplicas itself, and needs to get it before its deadline.
+		temporary := err.Status.Retry() != wire.RetryNone && err.Status != wire.NoReplicas
 		switch {
 		case temporary && time.Now().Before(deadline) && m.Partitions.Ready() && pause.Sleep(ctx, retryPauses):
 		case uncertain:

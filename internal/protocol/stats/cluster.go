@@ -8,6 +8,8 @@ type Cluster struct {
 	Member      bool      `json:"member" metric:"cluster_member" help:"1 while this node is a member of its cluster."`
 	Epoch       uint64    `json:"epoch" metric:"cluster_epoch" help:"Version of the topology that this node knows."`
 	Replicas    int       `json:"replicas" metric:"cluster_replicas_wanted" help:"Copies of each partition that the cluster is to keep."`
+	MinReplicas int       `json:"min_replicas" metric:"cluster_min_replicas" help:"Voters that a partition needs in order to take writes."`
+	BrokenLinks int       `json:"broken_links" metric:"cluster_broken_links" help:"Nodes that this node cannot reach, although other nodes can."`
 	MovesPaused bool      `json:"moves_paused" metric:"cluster_moves_paused" help:"1 while moves of partitions are paused."`
 	MetaLeader  string    `json:"meta_leader"` // node id; "": no known leader
 	MetaTerm    uint64    `json:"meta_term" metric:"cluster_meta_term" help:"Term of the meta group."`

@@ -249,6 +249,10 @@ type NodeStatus struct {
 
 	// partitions whose replica on this node is damaged and will be replaced
 	Damaged []int `json:"damaged,omitempty"`
+	// Unreachable are the nodes that this node cannot reach, although other nodes can.
+	Unreachable []string `json:"unreachable,omitempty"`
+	// DiskFails is set if the node's disk is full or does not respond.
+	DiskFails bool `json:"disk_fails,omitempty"`
 	// NewerProtocol is the newest version of the peer protocol that the node knows, if the cluster still uses
 	// an older one (ClusterStatus.PeerProtocol).
 	NewerProtocol int `json:"newer_protocol,omitempty"`
@@ -285,8 +289,11 @@ type PartitionStatus struct {
 	Keys     int64           `json:"keys"`
 	Bytes    int64           `json:"bytes"` // memory of one replica
 	Replicas []ReplicaStatus `json:"replicas"`
-	Target   []string        `json:"target"` // nodes that should have a replica, the preferred leader first
-	Moving   bool            `json:"moving"` // target and replicas differ
+	// Voters are the nodes that vote according to the meta group. Unlike Replicas, the list changes
+	// only when the new configuration would survive any crash.
+	Voters []string `json:"voters,omitempty"`
+	Target []string `json:"target"` // nodes that should have a replica, the preferred leader first
+	Moving bool     `json:"moving"` // target and replicas differ
 	// Splitting is the number of the partition that is getting the upper half of the slots; 0: none.
 	Splitting int `json:"splitting,omitempty"`
 	// Slots is the first and the last slot.
@@ -356,6 +363,10 @@ type ClusterStatus struct {
 	Epoch     uint64 `json:"epoch"`
 	Paused    bool   `json:"paused"`   // no replicas are moved
 	Replicas  int    `json:"replicas"` // desired replicas of each partition
+	// MinReplicas is the number of voters that a partition needs for writes; 0: the node runs release 0.1.0.
+	MinReplicas int `json:"min_replicas,omitempty"`
+	// Forming is the number of voters that each group of a new cluster needs before the first write; 0: it has them.
+	Forming int `json:"forming,omitempty"`
 	// PeerProtocol is the newest version of the protocol between nodes that all nodes know.
 	PeerProtocol int               `json:"peer_protocol"`
 	Meta         MetaStatus        `json:"meta"`

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 )
@@ -49,6 +50,7 @@ const (
 	WrongEpoch       Status = 65
 	SessionExpired   Status = 66
 	NeedsCoordinator Status = 67
+	NoReplicas       Status = 68
 )
 
 // Retry is whether a client may repeat a request after a status.
@@ -125,6 +127,7 @@ var statusTable = [...]StatusInfo{
 	{WrongEpoch, "WRONG_EPOCH", RetrySafe, "TRYAGAIN", "The client used an outdated topology. Nothing was executed. Fetch the topology and retry."},
 	{SessionExpired, "SESSION_EXPIRED", RetryUnknown, "ERR", "The session has expired, so the server cannot know whether this request was already executed."},
 	{NeedsCoordinator, "NEEDS_COORDINATOR", RetryNone, "ERR", "The command needs keys of several partitions. Nothing was executed. Send it to the leader of partition 0, with the operation flag 32."},
+	{NoReplicas, "NO_REPLICAS", RetrySafe, "NOREPLICAS", "The cluster is still forming, or the partition has fewer voters than min-replicas. Writes are refused; reads still work."},
 }
 
 // Statuses returns a copy of the status table in ascending order.
@@ -170,6 +173,12 @@ func (s Status) RESPCode() string { return s.Info().RESPCode }
 // from its cluster.
 const RemovedText = "this node was removed from its cluster: stop it; " +
 	"it can come back with a new data directory and --join"
+
+// FormingText explains why a new cluster takes no writes yet. voters is ClusterStatus.Forming.
+func FormingText(voters int) string {
+	return fmt.Sprintf("the new cluster takes no writes until %d of its nodes have joined and have replicas; "+
+		"if this lasts, check that each node can reach the advertised peer address of the others", voters)
+}
 
 // UnknownText returns the message for a write with an unknown outcome. Every such message has the
 // words "may or may not have taken effect", which programs may look for. reason may be empty.

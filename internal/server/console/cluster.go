@@ -28,8 +28,9 @@ type Cluster struct {
 	Alone       bool                `json:"alone"` // the node has no peers; everything else is empty
 	Now         int64               `json:"now"`   // unix ms
 	Verdict     string              `json:"verdict"`
-	Reasons     []string            `json:"reasons"`  // why the cluster is not healthy
-	Problems    []string            `json:"problems"` // of undo, the archive and the standby
+	Caveat      string              `json:"caveat,omitempty"` // follows the verdict in the headline
+	Reasons     []string            `json:"reasons"`          // why the cluster is not healthy
+	Problems    []string            `json:"problems"`         // of undo, the archive and the standby
 	Notes       []string            `json:"notes"`
 	ID          string              `json:"id"`
 	Epoch       uint64              `json:"epoch"`
@@ -114,6 +115,7 @@ func describe(v *status.View) *Cluster {
 	st, h := v.Status, status.Judge(v.Status)
 	out := &Cluster{
 		Verdict:     h.Verdict.String(),
+		Caveat:      h.Caveat(),
 		Problems:    h.Problems,
 		Notes:       h.Notes,
 		Now:         st.TimeMs,

@@ -88,6 +88,8 @@ type Cluster struct {
 	failure atomic.Pointer[error]               // the error of the latest Client.View; nil: none
 	version atomic.Pointer[clusterversion.Gate] // nil: no command is refused here
 
+	unreachable atomic.Pointer[string] // see UnreachableLeader
+
 	begin sync.Once
 	began atomic.Int64 // unix ms of Connect
 
@@ -188,6 +190,7 @@ func (c *Cluster) connect() {
 			c.client.Store(&client)
 			if d, ok := client.(dialed); ok && c.o.Version == nil {
 				c.work.Go(func() { c.followVersion(d.Client) })
+				c.work.Go(func() { c.probeLeaders(d.Client) })
 			}
 			c.pollView(client)
 			return

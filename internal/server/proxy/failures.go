@@ -47,7 +47,7 @@ func (p *partitionRequest) failedTransiently() bool {
 		return false
 	}
 	switch status, _ := StatusOf(err); status {
-	case wire.Timeout, wire.Unavailable, wire.Busy, wire.ShuttingDown, wire.Loading:
+	case wire.Timeout, wire.Unavailable, wire.Busy, wire.ShuttingDown, wire.Loading, wire.NoReplicas:
 		return true
 	default:
 		return status.Retry() == wire.RetryUnknown

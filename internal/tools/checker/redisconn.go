@@ -16,7 +16,7 @@ import (
 func NotExecuted(reply string) bool {
 	switch code, _, _ := strings.Cut(reply, " "); code {
 	case "CLUSTERDOWN", "TRYAGAIN", "MOVED", "LOADING", "BUSY", "CROSSSLOT",
-		"MISCONF", "OOM", "EXECABORT", "UNBLOCKED", "SHUTDOWN":
+		"MISCONF", "NOREPLICAS", "OOM", "EXECABORT", "UNBLOCKED", "SHUTDOWN":
 		return true
 	}
 	return strings.HasPrefix(reply, "ERR nothing was written")

@@ -141,7 +141,7 @@ func concernsRecords(err error) bool {
 func forNow(err error) bool {
 	for _, target := range []error{
 		client.ErrUnknownOutcome, client.ErrUnavailable, client.ErrBusy, client.ErrTimeout,
-		client.ErrMemoryLimit, client.ErrNoSpace, context.DeadlineExceeded,
+		client.ErrMemoryLimit, client.ErrNoSpace, client.ErrNoReplicas, context.DeadlineExceeded,
 	} {
 		if errors.Is(err, target) {
 			return true

@@ -152,7 +152,7 @@ func passes(err error) bool {
 		ended := errors.Is(err, client.ErrCanceled) || errors.Is(err, client.ErrClosed)
 		return !ended && wire.Status(e.Status).Retry() != wire.RetryNone
 	}
-	return slices.Contains([]string{"BUSY", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "OOM", "MISCONF"}, codeOf(err))
+	return slices.Contains([]string{"BUSY", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "OOM", "MISCONF", "NOREPLICAS"}, codeOf(err))
 }
 
 // isRefusal reports whether the standby will never take the same ops.

@@ -37,7 +37,7 @@ function draw() {
     return;
   }
   if (!body.contains(nodes)) put(body, head, reasons, nodes, place, transactions, h('div', { class: 'two' }, moves, differences), more);
-  renew(head, h('h1', {}, 'The cluster is ', h('span', { class: { healthy: 'good', degraded: 'odd', unavailable: 'bad' }[cluster.verdict] }, cluster.verdict)),
+  renew(head, h('h1', {}, 'The cluster is ', h('span', { class: { healthy: 'good', degraded: 'odd', unavailable: 'bad' }[cluster.verdict] }, cluster.verdict), cluster.caveat ?? ''),
     h('div', { class: 'buttons' }, rights.admin && [button('Rebalance', { op: 'rebalance' }), cluster.paused ? button('Resume moves', { op: 'resume' }) : button('Pause moves', { op: 'pause' })], backup()));
   renew(reasons, [...cluster.reasons ?? [], ...cluster.problems ?? []].map(r => h('li', { class: 'bad' }, r)), (cluster.notes ?? []).map(n => h('li', {}, n)),
     rights.administrator && !rights.admin && h('li', {}, 'this console only reads; ', h('code', {}, 'CONFIG SET console write'), ' at the client port of this node allows changes'),

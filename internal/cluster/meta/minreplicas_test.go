@@ -1,0 +1,176 @@
+package meta
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// upgraded lets a cluster run at version 2, where min-replicas applies.
+func (s *sim) upgraded() *sim {
+	s.must(s.t, &SetSetting{SettingVersion, "2"})
+	s.converged()
+	return s
+}
+
+func (s *sim) wantMinReplicas(when string, want int) {
+	s.t.Helper()
+	if got := s.MinReplicas(); got != want {
+		s.t.Fatalf("%s, MinReplicas() = %d, want %d", when, got, want)
+	}
+}
+
+func TestForming_LastsUntilEveryGroupHasItsVoters(t *testing.T) {
+	for _, c := range []struct{ listed, replicas, voters, minimum int }{
+		{listed: 1, replicas: 3, voters: 0, minimum: 1},
+		{listed: 2, replicas: 3, voters: 2, minimum: 2},
+		{listed: 3, replicas: 1, voters: 0, minimum: 1},
+		{listed: 3, replicas: 2, voters: 2, minimum: 2},
+		{listed: 3, replicas: 3, voters: 3, minimum: 2},
+		{listed: 5, replicas: 5, voters: 3, minimum: 2},
+	} {
+		t.Run(fmt.Sprintf("%d nodes and %d replicas", c.listed, c.replicas), func(t *testing.T) {
+			s := newSim(t, seeded(1), 4, c.replicas)
+			s.Settings = FoundingSettings(c.listed, c.replicas)
+			s.wantMinReplicas("at the start", c.minimum)
+			for s.next < c.voters {
+				s.converged()
+				if got := s.Forming(); got != c.voters {
+					t.Fatalf("with %d nodes, Forming() = %d, want %d", s.next, got, c.voters)
+				}
+				s.joinNext()
+			}
+			s.converged()
+			if s.Forming() != 0 || s.Setting(settingForming) != "" {
+				t.Fatalf("with %d nodes, the cluster is still forming: %v", s.next, s.Settings)
+			}
+		})
+	}
+}
+
+func TestForming_EndsWhenAnOperatorLowersTheMinimum(t *testing.T) {
+	s := newSim(t, seeded(1), 1, 3)
+	s.Settings = FoundingSettings(3, 3)
+	s.upgraded().must(t, &SetSetting{SettingMinReplicas, "1"})
+	if got := s.Forming(); got != 0 {
+		t.Fatalf("Forming() = %d, want 0", got)
+	}
+	s.wantMinReplicas("afterwards", 1)
+}
+
+func TestMinReplicas_RisesWithTheThirdVoterAndAfterAnUpgrade(t *testing.T) {
+	s := grow(t, seeded(1), 2, 4, 3).upgraded()
+	s.wantMinReplicas("with two nodes", 1)
+	s.grow(3).wantMinReplicas("with three nodes", 2)
+
+	old := grow(t, seeded(1), 3, 4, 3)
+	old.wantMinReplicas("before the upgrade", 1)
+	old.upgraded().wantMinReplicas("after the upgrade", 2)
+}
+
+func TestMinReplicas_StopsADrainUntilItIsLowered(t *testing.T) {
+	s := grow(t, seeded(1), 3, 4, 3).upgraded()
+	s.must(t, &Drain{nodeID(2)})
+	for _, op := range []Op{&Drain{nodeID(1)}, &Remove{Node: nodeID(1)}, &Remove{Node: nodeID(1), Force: true}} {
+		if text := s.refused(t, NotNow, op); !strings.HasSuffix(text, "settings min-replicas 1") {
+			t.Errorf("the refusal of %s is %q, want the command that lowers the minimum", op.Type(), text)
+		}
+	}
+	s.converged()
+	s.refused(t, NotNow, &ReplaceReplica{Node: nodeID(1), Force: true})
+	s.refused(t, NotNow, &SetSetting{SettingMinReplicas, "3"})
+
+	s.must(t, &Undrain{nodeID(2)})
+	s.must(t, &SetSetting{SettingMinReplicas, "1"})
+	s.converged()
+	s.wantMinReplicas("after the operator has lowered it", 1)
+	s.must(t, &Drain{nodeID(1)})
+	s.must(t, &Drain{nodeID(2)})
+	s.converged()
+	s.must(t, &Undrain{nodeID(1)})
+	s.must(t, &Undrain{nodeID(2)})
+	s.converged()
+	s.wantMinReplicas("after the cluster has shrunk and grown again", 2)
+}
+
+// A node of release 0.1.0 ignores the setting, and must get the same result for each command.
+func TestMinReplicas_RefusesNothingWhileAnOldNodeAppliesTheLog(t *testing.T) {
+	s := newSim(t, seeded(1), 1, 3)
+	s.Settings = FoundingSettings(2, 3)
+	s.grow(2).must(t, &Drain{nodeID(1)})
+	s.run(100)
+	if got := s.fewestVoters(); got != 2 {
+		t.Fatalf("the partition has %d voters, want the controller to keep 2", got)
+	}
+}
+
+func TestMinReplicas_NoHistoryOfChangesStopsWrites(t *testing.T) {
+	for seed := range *seeds {
+		t, draw := labelled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed))
+		s := grow(t, draw, 1+draw(4), 1+draw(6), 1+draw(5)).upgraded()
+		s.rules.Auto = draw(2) == 0
+		s.check = func() {
+			for group, g := range s.groups[1:] {
+				if voters := len(votersOf(g.config)); voters < s.MinReplicas() {
+					t.Fatalf("partition %d has %d voters, and min-replicas is %d", group, voters, s.MinReplicas())
+				}
+			}
+		}
+		for range 60 {
+			s.event()
+			if draw(10) == 0 {
+				s.do(t, &SetSetting{SettingMinReplicas, fmt.Sprint(1 + draw(4))})
+			}
+			s.run(draw(12))
+		}
+	}
+}
+
+// succeed stops node 2, and lets a new node join at its address.
+func (s *sim) succeed() Describe {
+	old, successor := describe(2), describe(s.next)
+	successor.Addr, successor.PeerAddr, successor.Zone = old.Addr, old.PeerAddr, old.Zone
+	s.graceMs = 600_000_000
+	s.up[old.ID] = false
+	s.run(10)
+	s.must(s.t, &Join{Cluster: testCluster, Node: successor})
+	s.up[successor.ID] = true
+	return successor
+}
+
+func TestPlan_NewNodeTakesThePlaceOfTheMemberThatHadItsAddress(t *testing.T) {
+	s := grow(t, seeded(1), 3, 4, 3)
+	s.check = func() {
+		for group, g := range s.groups {
+			if voters := votersOf(g.config); len(voters) < 3 {
+				t.Fatalf("group %d has only the voters %v", group, voters)
+			}
+		}
+	}
+	successor := s.succeed()
+	s.run(200)
+	if s.Member(nodeID(2)) != nil || !onNode(votersOf(s.Meta.Actual), successor.ID) {
+		t.Fatalf("the members are %v, and the meta group is %v; want the successor instead of node 2", s.Members, s.Meta.Actual)
+	}
+}
+
+func TestPlan_MemberKeepsItsVotesIfItAnswersOrHasOnlySwappedAddresses(t *testing.T) {
+	answers := grow(t, seeded(1), 3, 1, 3)
+	answers.succeed()
+	answers.up[nodeID(2)] = true
+
+	swapped := grow(t, seeded(1), 4, 1, 4)
+	swapped.graceMs = 600_000_000
+	swapped.up[nodeID(2)] = false
+	swapped.run(10)
+	moved := describe(3)
+	moved.PeerAddr = describe(2).PeerAddr
+	swapped.must(t, &UpdateMember{moved})
+
+	for name, s := range map[string]*sim{"it answers": answers, "an older member has its address": swapped} {
+		s.run(200)
+		if !onNode(s.Placements[0].Actual, nodeID(2)) || s.Tombstoned(nodeID(2)) {
+			t.Errorf("node 2 was replaced although %s", name)
+		}
+	}
+}

@@ -1,0 +1,112 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// trio returns the status of a healthy cluster with two partitions, as node c sees it.
+func trio() *wire.ClusterStatus {
+	ids := func() []string { return []string{"a", "b", "c"} }
+	st := &wire.ClusterStatus{Node: "c", Replicas: 3, MinReplicas: 2, Meta: wire.MetaStatus{Leader: "a", Voters: ids()}}
+	for _, id := range ids() {
+		st.Nodes = append(st.Nodes, wire.NodeStatus{ID: id, Name: id, PeerAddr: id + ":1", State: wire.NodeActive, Replicas: 2})
+	}
+	for number := range 2 {
+		p := wire.PartitionStatus{Number: number, Leader: "a", Commit: 9, Voters: ids(), Target: ids()}
+		for _, id := range ids() {
+			p.Replicas = append(p.Replicas, wire.ReplicaStatus{Node: id, Role: wire.ReplicaVoter, State: "replicate"})
+		}
+		st.Partitions = append(st.Partitions, p)
+	}
+	return st
+}
+
+// addEmptyNode adds the node d, and lets it answer instead of c.
+func addEmptyNode(st *wire.ClusterStatus, peerAddr string) {
+	st.Node = "d"
+	st.Nodes = append(st.Nodes, wire.NodeStatus{ID: "d", Name: "d", PeerAddr: peerAddr, State: wire.NodeJoining})
+}
+
+func TestJudge_HealthyPromisesToSurviveTheLossOfANode(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change func(st *wire.ClusterStatus)
+		want   string // the start of the line
+	}{
+		{"three nodes", func(*wire.ClusterStatus) {}, "healthy"},
+		{"two replicas are wanted", func(st *wire.ClusterStatus) { st.Replicas = 2 },
+			"healthy, but cannot survive the loss of a node"},
+		{"a drain has begun", func(st *wire.ClusterStatus) { st.Nodes[2].State = wire.NodeDraining },
+			"healthy, but cannot survive the loss of a node"},
+		{"forming", func(st *wire.ClusterStatus) { st.Forming = 3 }, "unavailable: the new cluster takes no writes until 3"},
+		{"below the minimum", func(st *wire.ClusterStatus) { st.Partitions[1].Replicas = st.Partitions[1].Replicas[:1] },
+			"unavailable: 1 partition with fewer voters than min-replicas"},
+		{"the third vote is not settled", func(st *wire.ClusterStatus) { st.Partitions[0].Voters = []string{"a", "b"} },
+			"degraded: 1 partition with fewer live replicas"},
+		{"the meta group has two voters", func(st *wire.ClusterStatus) { st.Meta.Voters = []string{"a", "b"} },
+			"degraded: the meta group has fewer live voters"},
+		{"a removed node votes in the meta group", func(st *wire.ClusterStatus) { st.Meta.Voters[2] = "gone" },
+			"degraded: the meta group has fewer live voters"},
+		{"a disk is full", func(st *wire.ClusterStatus) { st.Nodes[1].DiskFails = true }, "degraded: the disk of node b"},
+		{"a link is broken", func(st *wire.ClusterStatus) {
+			st.Nodes[0].Unreachable = []string{"b"}
+			st.Nodes[1].Unreachable = []string{"a"}
+		}, "degraded: the link between a and b is broken"},
+	} {
+		st := trio()
+		c.change(st)
+		h := Judge(st)
+		if got := h.Line(); !strings.HasPrefix(got, c.want) || (c.want == "healthy" && got != c.want) || len(h.Reasons) > 1 {
+			t.Errorf("%s: the line is %q, want one that starts with %q and has one reason at most", c.name, got, c.want)
+		}
+	}
+}
+
+func TestWhyNotReady_NamesWhatANodeLacks(t *testing.T) {
+	lose := func(st *wire.ClusterStatus, node int) {
+		st.Nodes[node].State = wire.NodeDown
+		st.Nodes[node].LastSeenMsAgo = -1
+	}
+	for _, c := range []struct {
+		name   string
+		change func(st *wire.ClusterStatus)
+		want   string // a part of the reason; "": ready
+	}{
+		{"it has caught up", func(*wire.ClusterStatus) {}, ""},
+		{"another node is down", func(st *wire.ClusterStatus) { lose(st, 1) }, ""},
+		{"it has returned during a long move", func(st *wire.ClusterStatus) { st.MovesWaiting = 5 }, ""},
+		{"the cluster is forming", func(st *wire.ClusterStatus) { st.Forming = 3 }, "takes no writes"},
+		{"it needs a snapshot", func(st *wire.ClusterStatus) { st.Partitions[1].Replicas[2].State = "snapshot" },
+			"catching up with partition 1"},
+		{"its replica is damaged", func(st *wire.ClusterStatus) { st.Nodes[2].Damaged = []int{0} },
+			"catching up with partition 0"},
+		{"a partition has no majority", func(st *wire.ClusterStatus) {
+			st.Partitions[1].Leader = ""
+			st.Partitions[1].Replicas[0].Node = "x"
+			st.Partitions[1].Replicas[1].Node = "y"
+		}, ""},
+		{"it is empty at the address of a dead member", func(st *wire.ClusterStatus) {
+			st.Nodes[2].State = wire.NodeDown
+			addEmptyNode(st, "c:1")
+		}, "has not taken over from node c"},
+		{"it is empty, and a member was dead before it came", func(st *wire.ClusterStatus) {
+			lose(st, 2)
+			addEmptyNode(st, "d:1")
+		}, "has not taken over from node c"},
+		{"it is new, and moves are due", func(st *wire.ClusterStatus) {
+			addEmptyNode(st, "d:1")
+			st.MovesWaiting = 1
+		}, "its share"},
+		{"it is new, and the cluster has no use for it", func(st *wire.ClusterStatus) { addEmptyNode(st, "d:1") }, ""},
+	} {
+		st := trio()
+		c.change(st)
+		got := New(st).WhyNotReady(false)
+		if !strings.Contains(got, c.want) || (c.want == "") != (got == "") {
+			t.Errorf("%s: WhyNotReady() = %q, want %q", c.name, got, c.want)
+		}
+	}
+}

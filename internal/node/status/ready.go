@@ -1,0 +1,60 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+)
+
+// readyPause is the time between two checks of AwaitReplicas, for each member that a check has to ask.
+const readyPause = 50 * time.Millisecond
+
+// AwaitReplicas watches the status of the cluster until this node has the replicas that it should
+// have: see status.View.WhyNotReady. joined means that the node has started with an empty data
+// directory. Call it once, when the node has loaded its data.
+//
+// The check then ends for good. Later moves must not take a working node out of a load balancer.
+func (c *Collector) AwaitReplicas(ctx context.Context, joined bool) {
+	k := c.Cluster
+	started := time.Now()
+	for {
+		if k.Meta.Current() {
+			st := c.ClusterStatus(ctx)
+			why := status.New(st).WhyNotReady(joined)
+			// A partition may only seem to lack a majority, because its nodes have not connected yet.
+			tooEarly := status.Judge(st).Verdict == status.Unavailable && time.Since(started) < peers.SilentMs*time.Millisecond
+			if why != "" || !tooEarly {
+				k.lacks.Store(&why)
+				if why == "" {
+					return
+				}
+			}
+		}
+		if !timeutil.Sleep(ctx, readyPause*time.Duration(len(k.Meta.View().Members))) {
+			return
+		}
+	}
+}
+
+// WhyNotReady returns why clients should not be sent to a node that has loaded its data, or "".
+func (c *Collector) WhyNotReady() string {
+	k := c.Cluster
+	if why := c.Detached(); why != "" || k == nil || !c.Partitions.Clustered() {
+		return why
+	}
+	if _, leader := k.Gossip.BrokenLinks(); !leader.IsZero() {
+		return fmt.Sprintf("this node cannot reach node %s, which leads a partition and which other nodes can reach",
+			k.Meta.NameOf(leader))
+	}
+	if why := k.lacks.Load(); why != nil {
+		return *why
+	}
+	if view := k.Meta.View(); len(view.Members) == 1 && view.Forming() == 0 {
+		return ""
+	}
+	return "this node is checking whether its replicas are current"
+}

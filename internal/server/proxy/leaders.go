@@ -1,0 +1,74 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// unreachableAfter is how long a leader must fail to answer before that counts as a problem of this
+// router. If the leader has died, the cluster elects another one or marks it as down by then.
+const unreachableAfter = 5 * time.Second
+
+// UnreachableLeader returns the address of a leader that works for the cluster but does not answer
+// this router, or "". A partition without a leader does not count, because no router can use it.
+func (c *Cluster) UnreachableLeader() string {
+	if address := c.unreachable.Load(); address != nil {
+		return *address
+	}
+	return ""
+}
+
+// probeLeaders pings all leaders regularly, so that even an idle router notices a cut. It returns at Close.
+func (c *Cluster) probeLeaders(db *client.Client) {
+	var failingSince map[string]time.Time // by address
+	for timeutil.Sleep(c.ctx, c.o.Poll) {
+		started := time.Now()
+		stillFailing := map[string]time.Time{}
+		unreachable := ""
+		for _, address := range silentLeaders(c.ctx, db) {
+			since, known := failingSince[address]
+			if !known {
+				since = started
+			}
+			stillFailing[address] = since
+			if time.Since(since) >= unreachableAfter {
+				unreachable = address
+			}
+		}
+		failingSince = stillFailing
+		c.unreachable.Store(&unreachable)
+	}
+}
+
+// silentLeaders returns the addresses of the leaders that are up, but do not answer a PING in time.
+func silentLeaders(ctx context.Context, db *client.Client) (silent []string) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	topology, _ := db.Topology(ctx) // pollView reports an error
+	var mu sync.Mutex
+	var pings sync.WaitGroup
+	asked := map[int]bool{}
+	for _, p := range topology.Partitions {
+		if p.Leader < 0 || asked[p.Leader] || topology.Nodes[p.Leader].State == wire.NodeDown {
+			continue
+		}
+		asked[p.Leader] = true
+		pings.Go(func() {
+			address := topology.Nodes[p.Leader].Address
+			err := db.Ping(ctx, client.WithNode(address))
+			if errors.Is(err, client.ErrTimeout) || errors.Is(err, client.ErrUnavailable) {
+				mu.Lock()
+				defer mu.Unlock()
+				silent = append(silent, address)
+			}
+		})
+	}
+	pings.Wait()
+	return silent
+}

@@ -1,0 +1,143 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/testkit/simnet"
+)
+
+// This file takes the cluster at its word: when it says that it is healthy, or that a node is ready,
+// the simulator destroys a node. The ordinary checks then show whether a write was lost, and whether
+// the other nodes serve again.
+
+// destroyIfHealthy destroys a machine if the status promises that the cluster survives that.
+func (o *operator) destroyIfHealthy(m *machine) {
+	st, err := o.status()
+	if err != nil || m.gone || o.w.faultsEnded {
+		return
+	}
+	if h := status.Judge(st); h.Verdict == status.Healthy && !h.Fragile {
+		o.w.announce("healthy node destroyed", m)
+		o.w.wipe(m)
+	}
+}
+
+// wipe replaces a machine with an empty one at the same address, and starts it.
+func (w *World) wipe(m *machine) *machine {
+	m.decommission()
+	successor := w.replace(m)
+	successor.start()
+	return successor
+}
+
+// drillForming keeps nodes away from the founder of a new cluster for some seconds. It destroys a
+// node immediately after the first acknowledged write.
+func (w *World) drillForming() error {
+	const key = "first write"
+	founder := w.machines[0]
+	ctx, cancel := timeLimit(time.Minute)
+	defer cancel()
+	for founder.id == "" && ctx.Err() == nil {
+		time.Sleep(time.Millisecond)
+	}
+	for _, m := range w.others(founder) {
+		w.cut(m, founder, w.faultRand.IntN(3) > 0, false)
+	}
+	put := func(ctx context.Context, db *client.Client) error {
+		_, err := db.Put(ctx, key, nil)
+		return err
+	}
+	if !w.eventually(ctx, "the first write", func() error { return w.operator.with(askTimeout, put) }) {
+		return nil // already reported
+	}
+	w.wipe(pick(w.faultRand, append(w.present(), founder, founder)))
+	return w.checkKept(key)
+}
+
+// checkKept returns an error if the cluster has lost a key, or does not serve it in time.
+func (w *World) checkKept(key string) (err error) {
+	ctx, cancel := w.liveness()
+	defer cancel()
+	w.eventually(ctx, "a read of "+key, func() error {
+		err = w.operator.with(askTimeout, func(ctx context.Context, db *client.Client) error {
+			_, err := db.TTL(ctx, key)
+			return err
+		})
+		if errors.Is(err, client.ErrNotFound) {
+			return nil
+		}
+		return err
+	})
+	return err
+}
+
+// drillEmptyVolumes replaces the disk of one node after the other, and waits only until the node
+// is ready, as Kubernetes does with local disks.
+func (w *World) drillEmptyVolumes(ctx context.Context, db *client.Client, _ *machine, key string) error {
+	if _, err := db.Put(ctx, key, nil); err != nil {
+		return err
+	}
+	for _, old := range w.present()[:3] {
+		successor := w.wipe(old)
+		for !successor.passesReadiness() {
+			if ctx.Err() != nil {
+				return fmt.Errorf("node %d does not become ready", successor.number)
+			}
+			time.Sleep(5 * time.Millisecond)
+		}
+	}
+	return w.checkKept(key)
+}
+
+// passesReadiness reports whether /readyz would answer 200.
+func (m *machine) passesReadiness() bool { return m.ready() && m.running.node.State().Ready }
+
+// drillLongOutage keeps a node off for longer than replace-after. Another node is destroyed just
+// before it returns, so the cluster needs the votes of the first one.
+func (w *World) drillLongOutage(_ context.Context, _ *client.Client, away *machine, _ string) error {
+	replaceAfter := wire.AdminRequest{Op: wire.AdminSettings, Key: "replace-after", Value: "1s"}
+	if err := w.operator.ask(replaceAfter); err != nil {
+		return err
+	}
+	away.kill()
+	time.Sleep(15 * time.Second)
+	replaceAfter.Value = "10m"
+	err := w.operator.ask(replaceAfter)
+	w.wipe(w.other(away))
+	away.start()
+	return err
+}
+
+// drillBridge cuts the link between the coordinator and another replica of its partition. Within
+// 15 s, the leaders must be on other nodes and stay there, and the status must name the link.
+func (w *World) drillBridge(_ context.Context, _ *client.Client, leader *machine, _ string) error {
+	followers := slices.DeleteFunc(slices.Clone(w.placed.Partitions[0].Voters), func(id string) bool { return id == leader.id })
+	far := w.machineOf(pick(w.faultRand, followers))
+	w.net.SetPath(leader.address, far.address, simnet.Path{Cut: true})
+	defer w.net.SetPath(leader.address, far.address, normal)
+	time.Sleep(15 * time.Second)
+	before, err := w.operator.status()
+	time.Sleep(10 * time.Second)
+	after, errAfter := w.operator.status()
+	if err := errors.Join(err, errAfter); err != nil {
+		return err
+	}
+	for i, p := range before.Partitions {
+		if p.Leader == leader.id || p.Leader == far.id || p.Term != after.Partitions[i].Term {
+			return fmt.Errorf("partition %d is led by an end of the broken link, or its leader still changes", i)
+		}
+	}
+	if !slices.ContainsFunc(after.Nodes, func(n wire.NodeStatus) bool { return len(n.Unreachable) > 0 }) {
+		return errors.New("the status does not name the broken link")
+	}
+	return nil
+}

@@ -1,0 +1,418 @@
+package embedded
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/app"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/testnet"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/testkit/simnet"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+// machines are three nodes with the same --join list. Each has an IP address of its own on a simulated
+// network, so that a test can cut single links.
+type machines struct {
+	t       *testing.T
+	network *simnet.Network
+	nodes   [3]*app.Node
+	running [3]*simnet.Process
+	dirs    [3]string
+	adjust  func(i int, c *vegadb.Config) // may be nil
+}
+
+func onMachines(t *testing.T, test func(t *testing.T, m *machines)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := &machines{t: t, network: simnet.New(1)}
+		m.network.SetDefault(workingLink)
+		clients := m.network.Start("10.0.1.1")
+		testnet.Assign(t, clients)
+		t.Cleanup(func() {
+			clients.Kill()
+			time.Sleep(time.Minute) // let sleeping goroutines end
+			m.network.Close()
+		})
+		for i := range m.dirs {
+			m.dirs[i] = t.TempDir()
+			defer m.kill(i)
+		}
+		test(t, m)
+	})
+}
+
+var workingLink = simnet.Path{Latency: time.Millisecond}
+
+func hostOf(i int) string { return fmt.Sprint("10.0.0.", i+1) }
+func addrOf(i int) string { return hostOf(i) + ":8342" }
+
+// launch starts node i. It returns when the node has found or founded its cluster.
+func (m *machines) launch(i int) error {
+	c := vegadb.DefaultConfig()
+	c.Name, c.DataDir = fmt.Sprint("db", i+1), m.dirs[i]
+	c.Addr, c.PeerAddr = addrOf(i), hostOf(i)+":8344"
+	c.AdminAddr, c.RedisClusterAddr = "", config.RedisClusterNone
+	c.Join = "10.0.0.1:8344,10.0.0.2:8344,10.0.0.3:8344"
+	c.AllowNoAuth = true
+	c.Partitions = 2
+	c.LogSegmentBytes, c.MaxValueBytes = 8<<20, 1<<20
+	m.running[i] = m.network.Start(hostOf(i))
+	c.Machine = &node.Machine{Network: m.running[i]}
+	if m.adjust != nil {
+		m.adjust(i, &c)
+	}
+	n, err := app.Launch(app.Config(c))
+	m.nodes[i] = n
+	return err
+}
+
+// launchAll starts all nodes at the same time.
+func (m *machines) launchAll() {
+	errs := make(chan error)
+	for i := range m.nodes {
+		go func() { errs <- m.launch(i) }()
+	}
+	if err := errors.Join(<-errs, <-errs, <-errs); err != nil {
+		m.t.Fatalf("the nodes do not start: %v", err)
+	}
+}
+
+// form starts all nodes, and waits until the cluster has settled.
+func (m *machines) form() {
+	m.launchAll()
+	m.awaitReady(0, 1, 2)
+	suite.EventuallySucceeds(m.t, func() error { return status.Converged(m.status(0)) })
+}
+
+// kill disconnects a node before it stops it, so that it cannot hand anything over.
+func (m *machines) kill(i int) {
+	if m.nodes[i] != nil {
+		m.running[i].Kill()
+		ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
+		defer cancel()
+		m.nodes[i].Close(ctx)
+		m.nodes[i] = nil
+	}
+}
+
+// wipe kills a node and starts it again with an empty directory.
+func (m *machines) wipe(i int) {
+	m.kill(i)
+	m.dirs[i] = m.t.TempDir()
+	if err := m.launch(i); err != nil {
+		m.t.Fatalf("the empty node does not start: %v", err)
+	}
+}
+
+func (m *machines) awaitReady(nodes ...int) {
+	m.t.Helper()
+	for _, i := range nodes {
+		suite.EventuallySucceeds(m.t, func() error {
+			if s := m.nodes[i].State(); !s.Ready {
+				return fmt.Errorf("node %d is not ready: %+v", i, s)
+			}
+			return nil
+		})
+	}
+}
+
+func (m *machines) setLink(a, b string, p simnet.Path) {
+	m.network.SetPath(a, b, p)
+	m.network.SetPath(b, a, p)
+}
+
+func (m *machines) status(i int) *wire.ClusterStatus { return m.nodes[i].ClusterStatus(m.t.Context()) }
+
+func (m *machines) health(i int) string { return new(status.Judge(m.status(i))).Line() }
+
+// leaders returns the names of the partitions' leaders, with their terms, as node i knows them.
+func (m *machines) leaders(i int) (names []string) {
+	v := status.New(m.status(i))
+	for _, p := range v.Status.Partitions {
+		names = append(names, fmt.Sprint(v.Name(p.Leader), " in term ", p.Term))
+	}
+	return names
+}
+
+func (m *machines) want(address, command, prefix string) {
+	m.t.Helper()
+	if got := realredis.Dial(m.t, address).Do(strings.Split(command, "|")...); !strings.HasPrefix(got, prefix) {
+		m.t.Errorf("%q at %s = %q, want %q", command, address, got, prefix)
+	}
+}
+
+func (m *machines) startRouter() *app.Router {
+	settings := config.DefaultRouter()
+	settings.Cluster = strings.Join([]string{addrOf(0), addrOf(1), addrOf(2)}, ",")
+	settings.Front.Addr, settings.Front.AdminAddr = routerAddr, ""
+	settings.Front.AllowNoAuth = true
+	router, err := app.StartRouter(app.RouterOptions{Settings: settings, Network: m.network.Start(routerHost)})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.t.Cleanup(func() { router.Close(context.Background()) })
+	suite.Eventually(m.t, "the router is ready", func() bool { return router.State().Ready })
+	return router
+}
+
+const (
+	routerHost     = "10.0.2.1"
+	routerAddr     = routerHost + ":8350"
+	libraryWithOne = "#!lua name=one\nredis.register_function('one', function() return 1 end)"
+)
+
+func TestForming_ClusterTakesNoWriteUntilItSurvivesTheLossOfANode(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		// The third node answers the founder's search, and then fails before it joins.
+		m.adjust = func(i int, c *vegadb.Config) {
+			if i == 2 {
+				c.Partitions = 5
+			}
+		}
+		failed := make(chan error)
+		go func() { failed <- m.launch(2) }()
+		go func() { failed <- m.launch(1) }()
+		if err := errors.Join(m.launch(0), <-failed, <-failed); err == nil || m.nodes[0] == nil || m.nodes[1] == nil {
+			t.Fatalf("the start returns %v, want only the third node to fail", err)
+		}
+		time.Sleep(10 * time.Second)
+		m.startRouter()
+		for _, address := range []string{addrOf(0), addrOf(1), routerAddr} {
+			for _, write := range []string{
+				"SET|a|1", "SET|b|1", "MSET|a|1|b|1", "FLUSHALL", "FUNCTION|LOAD|" + libraryWithOne,
+				"EVAL|return redis.call('incr', KEYS[1])|1|a",
+			} {
+				m.want(address, write, "-NOREPLICAS ")
+			}
+			m.want(address, "EXISTS|a|b", ":0")
+			replies := realredis.Dial(t, address).Pipeline([][]string{{"MULTI"}, {"SET", "a", "1"}, {"EXEC"}})
+			if !strings.Contains(strings.Join(replies, ""), "NOREPLICAS") {
+				t.Errorf("a transaction at %s gets %q, want NOREPLICAS", address, replies)
+			}
+		}
+		db, err := client.Open(t.Context(), client.Options{Addresses: []string{addrOf(0)}, Dial: m.network.Start("10.0.1.2").DialContext})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		if _, err := db.Put(t.Context(), "a", nil); !errors.Is(err, client.ErrNoReplicas) {
+			t.Errorf("Put returns %v, want ErrNoReplicas", err)
+		}
+		if line, state := m.health(0), m.nodes[0].State(); !strings.HasPrefix(line, "unavailable: the new cluster") || state.Ready {
+			t.Errorf("the status is %q and the state %+v, want a cluster that is forming and not ready", line, state)
+		}
+
+		m.adjust = nil
+		if err := m.launch(2); err != nil {
+			t.Fatal(err)
+		}
+		suite.EventuallySucceeds(t, func() error {
+			_, err := db.Put(t.Context(), "a", []byte("first"))
+			return err
+		})
+		m.kill(0)
+		m.want(addrOf(1), "GET|a", "$5\r\nfirst")
+		m.want(addrOf(2), "MSET|a|1|b|1", "+OK")
+	})
+}
+
+func TestImport_WorksWhenAllNodesStartWithTheSameCommand(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "dump.rdb")
+	var dump bytes.Buffer
+	w := rdb.NewWriter(&dump)
+	document := rdb.JSON([]byte(`"imported"`))
+	err := errors.Join(
+		w.AddLibraries(rdb.DumpLibraries([][]byte{[]byte(libraryWithOne)})),
+		w.Add(0, []byte("a"), 0, rdb.Dump(&document)),
+		w.Close())
+	if err := errors.Join(err, os.WriteFile(file, dump.Bytes(), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(_ int, c *vegadb.Config) { c.Import = file }
+		m.form()
+		m.wipe(0) // it finds the cluster, and so does not import again
+		m.awaitReady(0)
+		m.want(addrOf(0), "JSON.GET|a", "$10\r\n\"imported\"")
+		m.want(addrOf(1), "FCALL|one|0", ":1")
+
+		m.kill(2)
+		m.dirs[2] = t.TempDir()
+		m.adjust = func(_ int, c *vegadb.Config) { c.Import = file + ".other" }
+		if err := m.launch(2); err == nil || !strings.Contains(err.Error(), "exists already") {
+			t.Errorf("a node that joins with another file to import starts with %v, want a refusal", err)
+		}
+	})
+}
+
+func TestRecover_LowersMinReplicasAndSaysSo(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		for i := range m.nodes {
+			m.kill(i)
+		}
+		to := filepath.Join(t.TempDir(), "recovered")
+		report, err := node.RecoverLastCopy(t.Context(), node.Options{Commands: types.Table(), Dir: m.dirs[1]}, to)
+		if err != nil || report.MinReplicas != 2 {
+			t.Fatalf("RecoverLastCopy() = %+v, %v; want a report with the former minimum 2", report, err)
+		}
+		m.dirs[1] = to
+		m.adjust = func(_ int, c *vegadb.Config) { c.Join = "" }
+		if err := m.launch(1); err != nil {
+			t.Fatal(err)
+		}
+		m.awaitReady(1)
+		m.want(addrOf(1), "SET|a|1", "+OK")
+	})
+}
+
+func TestReady_EachNodeInTurnCanLoseItsVolume(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		m.want(addrOf(0), "MSET|a|1|b|1", "+OK")
+		for i := range m.nodes {
+			started := time.Now()
+			m.wipe(i)
+			m.awaitReady(i)
+			if took := time.Since(started); took > 30*time.Second {
+				t.Errorf("node %d was ready after %v, want it to take the old member's place immediately", i, took)
+			}
+		}
+		m.want(addrOf(0), "EXISTS|a|b", ":2")
+		suite.Eventually(t, "the old members are removed", func() bool {
+			return len(m.status(0).Nodes) == 3 && strings.HasPrefix(m.health(0), "healthy")
+		})
+	})
+}
+
+func TestReady_EmptyNodeReplacesNothingWithoutAMajority(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		m.want(addrOf(0), "SET|a|1", "+OK")
+		m.kill(1)
+		m.wipe(2)
+		time.Sleep(time.Minute)
+		if m.nodes[2].State().Ready || len(m.status(0).Nodes) != 3 {
+			t.Errorf("the empty node has the state %+v, and the cluster is %s", m.nodes[2].State(), m.health(0))
+		}
+		if err := m.launch(1); err != nil {
+			t.Fatal(err)
+		}
+		m.awaitReady(0, 1, 2)
+		m.want(addrOf(2), "EXISTS|a", ":1")
+	})
+}
+
+func TestBrokenLink_LeadersMoveToTheNodeThatEveryoneReachesAndStay(t *testing.T) {
+	for bridge := range 3 { // so each role is at an end of the link once, also that of the meta group's leader
+		t.Run(fmt.Sprint("the bridge is node ", bridge), func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				m.form()
+				a, b := (bridge+1)%3, (bridge+2)%3
+				m.setLink(hostOf(a), hostOf(b), simnet.Path{Cut: true})
+				time.Sleep(15 * time.Second)
+				leaders := m.leaders(bridge)
+				link := fmt.Sprintf("the link between db%d and db%d is broken", min(a, b)+1, max(a, b)+1)
+				for i := range m.nodes {
+					m.want(addrOf(i), "MSET|a|1|b|1", "+OK")
+					if line := m.health(i); !strings.Contains(line, link) || strings.Contains(line, "is down") {
+						t.Errorf("the status at node %d is %q, want %q", i, line, link)
+					}
+					if state := m.nodes[i].State(); !state.Ready {
+						t.Errorf("node %d reaches all leaders, but is not ready: %s", i, state.Reason)
+					}
+				}
+
+				for range 2 { // the link comes and goes
+					m.setLink(hostOf(a), hostOf(b), workingLink)
+					time.Sleep(12 * time.Second)
+					m.setLink(hostOf(a), hostOf(b), simnet.Path{Cut: true})
+					time.Sleep(12 * time.Second)
+				}
+				if later := m.leaders(bridge); !slices.Equal(later, leaders) {
+					t.Errorf("the leaders have changed from %q to %q, want no change", leaders, later)
+				}
+				m.setLink(hostOf(a), hostOf(b), workingLink)
+				suite.EventuallySucceeds(t, func() error { return status.Converged(m.status(a)) })
+			})
+		})
+	}
+}
+
+func TestBrokenLink_NodeIsNotReadyWhileALeaderIsBeyondIt(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(_ int, c *vegadb.Config) {
+			c.Replicas = 1 // so no leader can move
+			c.Partitions = 3
+		}
+		m.form()
+		m.setLink(hostOf(1), hostOf(2), simnet.Path{Cut: true})
+		time.Sleep(15 * time.Second)
+		for i, want := range []string{"", "cannot reach node db3", "cannot reach node db2"} {
+			if state := m.nodes[i].State(); state.Ready != (want == "") || !strings.Contains(state.Reason, want) {
+				t.Errorf("node %d has the state %+v, want the reason %q", i, state, want)
+			}
+		}
+	})
+}
+
+func TestReady_DeadLeaderMakesNoOtherNodeOrRouterUnready(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.adjust = func(_ int, c *vegadb.Config) {
+			c.Replicas = 1 // so its partition stays without a majority
+			c.Partitions = 3
+		}
+		m.form()
+		router := m.startRouter()
+		m.kill(2)
+		for range 200 {
+			time.Sleep(100 * time.Millisecond)
+			for _, state := range []string{m.nodes[0].State().Reason, m.nodes[1].State().Reason, router.State().Reason} {
+				if state != "" {
+					t.Fatalf("a node or the router is not ready: %s", state)
+				}
+			}
+		}
+		m.kill(1)
+		if err := m.launch(1); err != nil {
+			t.Fatal(err)
+		}
+		m.awaitReady(1)
+	})
+}
+
+func TestReady_RouterThatIsCutFromALeaderIsNotReady(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		router := m.startRouter()
+		v := status.New(m.status(0))
+		leader := v.Node(v.Status.Partitions[0].Leader).Addr
+		host, _, _ := strings.Cut(leader, ":")
+		m.setLink(routerHost, host, simnet.Path{Cut: true})
+		time.Sleep(10 * time.Second)
+		if state := router.State(); state.Ready || !strings.Contains(state.Reason+state.What, leader) {
+			t.Errorf("the router has the state %+v, want it to name the leader at %s", state, leader)
+		}
+		m.setLink(routerHost, host, workingLink)
+		suite.Eventually(t, "the router is ready again", func() bool { return router.State().Ready })
+	})
+}
