@@ -112,7 +112,7 @@ func (e *End) Append(dst []byte) []byte {
 	for _, child := range e.Children {
 		dst = varint.Append(dst, uint64(child.Partition), child.Index)
 	}
-	return e.Lineage.append(dst)
+	return e.Lineage.Append(dst)
 }
 
 // DecodeEnd returns an End, or ErrDamaged.

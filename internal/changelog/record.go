@@ -163,7 +163,7 @@ type Page struct {
 // Append appends the encoding. More records can be appended to it.
 func (p *Page) Append(dst []byte) []byte {
 	dst = varint.Append(dst, p.After, p.Last, uint64(p.Complete), p.Changed, p.Passed.Epoch, p.Passed.Counter)
-	dst = p.Lineage.append(dst)
+	dst = p.Lineage.Append(dst)
 	for i := range p.Records {
 		dst = p.Records[i].Append(dst)
 	}

@@ -94,7 +94,28 @@ func (e *TimelineError) Error() string {
 		e.Index, e.Partition, e.Timeline, e.Found.Timeline, e.Found.From)
 }
 
-func (l Lineage) append(dst []byte) []byte {
+// Contradicts reports whether two logs are known to differ at or before an index that l has reached. other may
+// end earlier, so it counts only up to the start of its newest branch.
+func (l Lineage) Contradicts(other Lineage, index uint64) bool {
+	if len(other) == 0 {
+		return false
+	}
+	index = min(index, other[len(other)-1].From)
+	mine, theirs := l.At(index), other.At(index)
+	return mine != 0 && theirs != 0 && mine != theirs
+}
+
+// DecodeLineage reads the result of Append. It returns nil if b is empty or malformed.
+func DecodeLineage(b []byte) Lineage {
+	d := decoderOf(b)
+	if l := d.lineage(); !d.Failed {
+		return l
+	}
+	return nil
+}
+
+// Append appends the encoded lineage.
+func (l Lineage) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(len(l)))
 	for _, b := range l {
 		dst = varint.Append(dst, uint64(b.Timeline), b.From)

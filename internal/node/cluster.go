@@ -137,6 +137,10 @@ func (n *Node) makeClusterParts() {
 		Network: n.network, Loop: n.loop, Leaders: n.leaders, Own: &n.own, LargeFrom: o.LargeFrom,
 		LeadersChanged: n.topology.Invalidate, PeerOverMemory: n.set.Limiter.Evictor.Wake,
 	})
+	n.network.Starts = peers.NewStarts(peers.StartsConfig{
+		Network: n.network, Dir: n.dir, Clock: n.clock, Logger: n.logger,
+		LogEnd: func() uint64 { return n.log.AppendedPos() },
+	})
 	n.catalog.Users = &catalog.Users{
 		Meta: n.meta, Network: n.network, Dir: n.dir, Rand: n.opts.Rand,
 		WriteSnapshot: n.files.WriteMeta, Changed: o.UsersChanged,
@@ -197,6 +201,7 @@ func (n *Node) makeClusterParts() {
 	n.admin = admin.Executor{
 		Meta: n.meta, Versions: n.catalog.Versions, Status: n.status.ClusterStatus, Transfer: n.mover.Transfer,
 		Standby: standbySwitch.Execute, Archive: o.Archiver, Secret: o.Secret, Now: n.Now,
+		Confirm: n.set.Confirm, Halted: n.dir.IsHalted,
 	}
 }
 
@@ -211,6 +216,10 @@ func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 	if err := r.restoreGroups(ctx, n.log, n.network.Describe(), n.firstSettings()); err != nil {
 		return err
 	}
+	for _, group := range n.dir.Halted() {
+		n.loop.Host().Halt(group)
+		n.logger.Error("a replica stays halted: see docs/operations.md#a-replica-has-halted", "group", group)
+	}
 	n.meta.OnChange(n.metaChanged)
 	if view := n.meta.View(); view != nil {
 		n.applySettings(view) // before the node is ready; the next change of the meta state needs a majority
@@ -218,6 +227,7 @@ func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 	n.splitMeter.BeginCounting()
 	n.gossip.Begin()
 	n.wg.Go(n.runLoop)
+	n.spawn(n.network.Starts.Run)
 	if n.meta.View() == nil {
 		n.joining.Store(true) // until Load has ended; other nodes send messages as soon as they can
 		n.progress.begin("joining the cluster")

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/node/admin"
 	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/copies/backups"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
@@ -153,7 +154,7 @@ func (n *Node) makeParts(boot uint64) {
 	n.catalog.Libraries = catalog.NewLibraries(n.meta, n.network, &n.standby)
 	n.catalog.Scripts = &catalog.Scripts{Meta: n.meta, Network: n.network}
 	n.catalog.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
-	n.admin.Versions = n.catalog.Versions
+	n.admin = admin.Executor{Versions: n.catalog.Versions, Confirm: n.set.Confirm}
 	n.makeStorageParts()
 	n.sweeper = sweeper.New(n.set, sweeper.Config{
 		Clock: &n.now, Ticks: n.clock, Standby: &n.standby, Budget: o.SweepBudget, Logger: n.logger,

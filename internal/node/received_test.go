@@ -38,9 +38,12 @@ func makeSending(t *testing.T, n *Node, p *partition.Partition, ahead uint64) se
 	var replicated []byte
 	p.Locked(func(g *statemachine.Group) { state, replicated = g.State(), g.AppendState(nil) })
 	term := st.Term + 10
+	if ahead > 0 { // another term at a committed index would halt the replica
+		state.Term = term
+	}
 	fs := vfs.NewMem()
 	info, err := snapshot.Write(t.Context(), fs, "/", snapshot.Meta{
-		Group: partition.GroupID(p.Number), Term: term, Index: state.Index + ahead, Timestamp: state.Timestamp,
+		Group: partition.GroupID(p.Number), Term: state.Term, Index: state.Index + ahead, Timestamp: state.Timestamp,
 		Partitions: uint32(len(n.set.Present())), Cluster: n.dir.Cluster, State: replicated, Raft: true,
 	}, nil, snapshot.WriteOptions{})
 	if err != nil {

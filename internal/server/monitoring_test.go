@@ -53,7 +53,7 @@ func TestMonitoringCommands_AnswerAsRedisDoes(t *testing.T) {
 	h.srv.shared.NoteSlow(c.ses, "keys", nil, metrics.ShortKey{}, 200*time.Millisecond)
 	for _, test := range []struct{ request, want string }{
 		{"ROLE", "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n"},
-		{"WAIT 1 0", ":0\r\n"},
+		{"WAIT 1 1", ":0\r\n"},
 		{"WAIT x 0", "-ERR value is not an integer or out of range\r\n"},
 		{"WAIT 1 -1", "-ERR timeout is negative\r\n"},
 		{"WAIT 0 10000000000000", ":0\r\n"},

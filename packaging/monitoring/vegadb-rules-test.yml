@@ -194,3 +194,16 @@ tests:
               summary: "a cannot reach a node that others reach: vega-client cluster status names the link"
               runbook: docs/cluster.md#a-broken-link
       - {eval_time: 7m, alertname: VegaDBLinkBroken, exp_alerts: []}
+
+  - interval: 1m
+    input_series:
+      - {series: 'vegadb_replicas_halted{job="vegadb", instance="db1"}', values: 0 0 1}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: VegaDBReplicaHalted, exp_alerts: []}
+      - eval_time: 2m
+        alertname: VegaDBReplicaHalted
+        exp_alerts:
+          - exp_labels: {job: vegadb, instance: db1, severity: page}
+            exp_annotations:
+              summary: "db1 may have the only copy of acknowledged writes: do not delete its data directory"
+              runbook: docs/operations.md#a-replica-has-halted

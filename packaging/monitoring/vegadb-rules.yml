@@ -168,6 +168,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach a node that others reach: vega-client cluster status names the link"
           runbook: docs/cluster.md#a-broken-link
+      - alert: VegaDBReplicaHalted
+        expr: vegadb_replicas_halted > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} may have the only copy of acknowledged writes: do not delete its data directory"
+          runbook: docs/operations.md#a-replica-has-halted
       - alert: VegaDBTransactionPending
         expr: max by (job) (vegadb_transaction_oldest_pending_seconds) > 15
         labels: {severity: page}

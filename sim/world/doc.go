@@ -108,7 +108,8 @@
 //	              loses objects and refuses a node. It forks after a rewind, and only then
 //	standby       the same holds for a standby whenever its status calls it usable. After its promotion, it has the
 //	              data of the first cluster
-//	rewind        after all disks were set back, a feed goes on exactly if it has seen no lost write. A standby notices it
+//	rewind        after all disks were set back, a feed goes on exactly if it has seen no lost write. A standby notices it.
+//	              If only one node is set back, the status names it
 //	retention     on small disks, the oldest moment that the status promises is restored, and with enough space it is as
 //	              old as the setting history. After BGREWRITEAOF, no file of any node has a deleted value
 //	cache         at a small memory limit, eviction keeps the cache full, keeps its newest keys, and takes no key

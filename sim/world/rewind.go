@@ -43,11 +43,11 @@ func (w *World) rewind() {
 	archived := w.workloads.archives != nil && w.workloads.archives.awaitUploads()
 
 	w.rewound = true
-	for _, m := range w.present() {
-		m.cutPower()
-		m.disk.mem = copies[m]
-		m.start()
-	}
+	w.restartAll(func() {
+		for m, disk := range copies {
+			m.disk.mem = disk
+		}
+	})
 	ctx, cancel = w.liveness()
 	defer cancel()
 	if !w.ready() {

@@ -156,6 +156,7 @@ func (w *World) live() {
 	}
 	w.end()
 	w.rewind()
+	w.setBackOneNode()
 	w.workloads.standby.promote()
 }
 

@@ -94,12 +94,12 @@ var mayImport = map[string]string{
 
 	"node/members":  "cluster/... node/datadir node/metagroup node/partition node/peers storage/wal",
 	"node/catalog":  "cluster/meta command node/datadir node/metagroup node/partition node/peers node/standby",
-	"node/admin":    "cluster/... node/catalog node/metagroup node/peers node/verifier",
+	"node/admin":    "cluster/... node/catalog node/members node/metagroup node/peers node/verifier",
 	"node/verifier": "cluster/meta cluster/ring command node/metagroup node/partition node/peers storage/...",
 	"node/replicas": "cluster/... node/datadir node/metagroup node/partition node/peers node/sideload " +
 		"node/split/fork storage/...",
 	"node/metagroup": "cluster/... command",
-	"node/peers":     "cluster/... node/metagroup",
+	"node/peers":     "cluster/... node/datadir node/metagroup",
 
 	"cluster/...":         "cluster/ring",
 	"cluster/coordinator": "cluster/exchange cluster/txn",

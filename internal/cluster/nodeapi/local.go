@@ -94,8 +94,6 @@ type Log interface {
 	// DurabilityName returns always, everysec, never or in-memory.
 	DurabilityName() string
 	Safe(pos uint64) bool
-	// AppendedPos returns the current end of the log, which must be Persistent.
-	AppendedPos() uint64
 	// FlushLog starts to write the log up to pos, without waiting for the disk. After an error, pos never
 	// becomes safe.
 	FlushLog(pos uint64) error

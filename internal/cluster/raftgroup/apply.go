@@ -253,6 +253,9 @@ func (r *replica) recordApplied(entries []*raftpb.Entry) error {
 
 func (r *replica) setApplied(index, term uint64) {
 	r.applied, r.appliedTerm = index, term
+	if r.c.History != nil {
+		r.c.History.Refresh()
+	}
 	if r.c.Gate != nil {
 		r.c.Gate.Applied(index)
 	}

@@ -31,6 +31,8 @@
 //     idempotency key.
 //   - Never start a replica with a log that has lost records, or with an older copy of it. It must join as a
 //     new replica. Where this shows, the replica stops ([ErrStateLost], [ErrAmnesia]).
+//   - Keep the files of a replica with [Status.Halted], and call [Host.Halt] again after a restart. Its
+//     committed entries contradict its leader's, so it may have the only copy of acknowledged writes.
 //
 // # What the package promises
 //
@@ -76,7 +78,7 @@
 //	reads            reads, lease
 //	membership       configuration, reconfigure, snapshots
 //	formats          records, hardstate, message
-//	after a crash    recovery, damage
+//	after a crash    recovery, damage, halt
 //	optimisations    group_commit, spare, commit_notices, heartbeats, large, early, rounds, follower_reads
 //
 // # Goroutines and locks

@@ -50,7 +50,7 @@ func (fx *Effects) addLarge(node ring.NodeID, group uint32, m *raftpb.Message) {
 	e := m.GetEntries()[0]
 	head := AppendMessage(nil, group, &raftpb.Message{
 		Type: m.Type, To: m.To, From: m.From, Term: m.Term, LogTerm: m.LogTerm, Index: m.Index, Commit: m.Commit,
-		Entries: []*raftpb.Entry{{Type: e.Type, Term: e.Term, Index: e.Index}},
+		Context: m.Context, Entries: []*raftpb.Entry{{Type: e.Type, Term: e.Term, Index: e.Index}},
 	})
 	head = binary.AppendUvarint(head[:len(head)-1], uint64(len(e.GetData()))) // in place of the length 0
 	le.PutUint32(head, uint32(len(head)-4+len(e.GetData())))

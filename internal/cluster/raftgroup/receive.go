@@ -21,8 +21,14 @@ func (r *replica) isPeer(id uint64) bool {
 
 // acceptable reports whether a message of another replica may be passed to Raft.
 func (r *replica) acceptable(m *raftpb.Message) bool {
+	if r.halted {
+		return false
+	}
 	h := r.host
 	switch m.GetType() {
+	case raftpb.MsgApp:
+		r.checkAppend(m)
+		return !r.halted
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		// After a restart, this replica does not know which leader it has supported. That leader's lease
 		// may still be valid, so the replica gives no vote until the lease has expired.
@@ -42,6 +48,9 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 			m.GetIndex() > r.log.last() && r.conf.Has(m.GetFrom()) {
 			h.failLostLog(r, m.GetIndex())
 			return false
+		}
+		if !m.GetReject() {
+			r.acceptedIn[m.GetFrom()] = m.GetTerm()
 		}
 	case raftpb.MsgHeartbeat:
 		if m.GetCommit() > r.log.last() && m.GetTerm() >= r.term {

@@ -50,6 +50,11 @@ type replica struct {
 	readContexts    readContexts
 	unknownReplicas map[uint64]ring.NodeID
 
+	// Contradictions (halt.go). acceptedIn has, for each follower, the last term in which it has accepted an
+	// append of this replica.
+	halted     bool
+	acceptedIn map[uint64]uint64
+
 	// Applying (apply.go).
 	applied, appliedTerm uint64
 	conf                 *Configuration // after the last applied entry
@@ -87,9 +92,10 @@ type RaftConfig struct {
 	// Applied is the index up to which the Machine has applied all entries.
 	Applied, AppliedTerm uint64
 	Entries              []Entry // entries after Applied
-	// Gate and Packer may be nil.
-	Gate   Gate
-	Packer Packer
+	// Gate, Packer and History may be nil.
+	History History
+	Gate    Gate
+	Packer  Packer
 	// Reads is shared with the readers of the Machine; it may be nil.
 	Reads *SharedReadState
 	// Forward lets a follower pass proposals on to the leader, instead of refusing them. The meta group uses it,
@@ -122,6 +128,7 @@ func newReplica(h *Host, c RaftConfig) (*replica, error) {
 		unknownReplicas: map[uint64]ring.NodeID{},
 		lastActive:      map[uint64]int64{},
 		pins:            map[uint64]uint64{},
+		acceptedIn:      map[uint64]uint64{},
 	}
 	if c.Packer != nil {
 		c.Packer.Restored()

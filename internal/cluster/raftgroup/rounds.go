@@ -268,7 +268,7 @@ func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 	for d := decoderOf(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
 		switch r := h.replicas[e.group]; {
-		case r == nil || r.c.Hard.Replica != e.to:
+		case r == nil || r.halted || r.c.Hard.Replica != e.to:
 			continue
 		case e.index != 0:
 			e.index, e.time = r.answerFollower(&e)
@@ -297,7 +297,7 @@ func (h *Host) receiveAnswer(from ring.NodeID, m *Round) {
 	for d := decoderOf(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
 		switch r := h.replicas[e.group]; {
-		case r == nil || r.c.Hard.Replica != e.to || r.term != e.term || !r.conf.votes(e.from):
+		case r == nil || r.halted || r.c.Hard.Replica != e.to || r.term != e.term || !r.conf.votes(e.from):
 		case r.role == raft.StateLeader:
 			r.reads.answer(e.from, m.Seq)
 			r.completeRounds()

@@ -33,8 +33,11 @@ import (
 
 // send encodes a message to another replica, or requests that a snapshot be sent.
 func (r *replica) send(m *raftpb.Message, fx *Effects) {
-	if r.abstains(m) {
+	if r.halted || r.abstains(m) {
 		return
+	}
+	if m.GetType() == raftpb.MsgApp && r.c.History != nil && r.acceptedIn[m.GetTo()] != m.GetTerm() {
+		m.Context = r.c.History.Summary() // see halt.go
 	}
 	if m.GetType() == raftpb.MsgHeartbeat {
 		r.readContexts.record(m)

@@ -33,7 +33,7 @@ func (h *Host) SnapshotArrived(
 	conf *Configuration,
 ) bool {
 	r := h.replicas[group]
-	if r == nil || r.c.Hard.Replica != to || r.installing || r.incoming != nil || r.applying() {
+	if r == nil || r.halted || r.c.Hard.Replica != to || r.installing || r.incoming != nil || r.applying() {
 		return false
 	}
 	if !r.isPeer(sender) || term == 0 || term > maxTerm || conf.check() != nil {

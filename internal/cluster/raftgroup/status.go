@@ -22,6 +22,7 @@ type Status struct {
 	Last         uint64
 	Transferring bool
 	Installing   bool
+	Halted       bool // its committed entries contradict those of a leader: see halt.go
 	Applying     bool // committed entries are being applied: see Batch
 	Queued       bool // proposals have no index yet, except those that the Gate delays
 	Conf         *Configuration
@@ -70,6 +71,7 @@ func (h *Host) Status(group uint32) (Status, bool) {
 		Sealed:       r.role == raft.StateLeader && r.applied > r.sealAt && r.appliedTerm == r.term,
 		Transferring: r.transferring != 0,
 		Installing:   r.installing,
+		Halted:       r.halted,
 		Applying:     r.applying(),
 		Conf:         r.conf,
 	}

@@ -79,6 +79,7 @@ func Judge(st *wire.ClusterStatus) Health {
 	if st.Forming > 0 {
 		h.because(Unavailable, "%s", wire.FormingText(st.Forming))
 	}
+	h.judgeHistories(v)
 	h.judgePartitions(v)
 	h.judgeLinks(v)
 	h.judgeVerification(v)

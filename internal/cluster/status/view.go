@@ -44,10 +44,10 @@ func (v *View) Down(node string) bool {
 	return n == nil || n.State == wire.NodeDown || n.State == wire.NodeRemoved
 }
 
-// Damaged reports whether a node's replica of a partition is damaged and will be replaced.
+// Damaged reports whether a node's replica of a partition is damaged and will be replaced, or has halted.
 func (v *View) Damaged(partition int, node string) bool {
 	n := v.nodes[node]
-	return n != nil && slices.Contains(n.Damaged, partition)
+	return n != nil && (slices.Contains(n.Damaged, partition) || slices.Contains(n.Halted, partition))
 }
 
 // Members returns the number of nodes that may hold replicas.
@@ -132,6 +132,8 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 		return "no leader", Unavailable
 	case v.Status.Forming > 0 || c.voters < v.Status.MinReplicas:
 		return "too few replicas for writes", Unavailable
+	case slices.ContainsFunc(v.Status.Nodes, func(n wire.NodeStatus) bool { return slices.Contains(n.Halted, p.Number) }):
+		return "a replica has halted", Degraded
 	case len(p.Verification.Differing) > 0:
 		return "replicas differ", Degraded
 	}

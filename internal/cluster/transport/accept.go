@@ -219,6 +219,9 @@ func (t *Transport) checkHello(h hello) (*peer, *RefusedError) {
 	}
 	if t.options.Admit != nil {
 		if err := t.options.Admit(h.from, h.boot); err != nil {
+			if refusal, ok := errors.AsType[*RefusedError](err); ok {
+				return nil, refusal
+			}
 			return refuse(NotAdmitted, "%v", err)
 		}
 	}

@@ -88,7 +88,7 @@
 // A wrong checksum or a length beyond the limit closes the connection. What the payloads are
 // depends on the purpose:
 //
-//	frames    → opaque                                         ← keepalives only
+//	frames    → a greeting or a keepalive, then opaque         ← keepalives only
 //
 //	snapshot  → i64 size of the body (-1: unknown), header     ← keepalives, then at any time
 //	          → u8 1, piece of the body; none or more            u8 0: accepted

@@ -27,12 +27,13 @@ const (
 	NotAdmitted  RefusalCode = 8  // Options.Admit returned false: not a member, or no longer one
 	Busy         RefusalCode = 9  // a limit on connections is reached
 	NotProved    RefusalCode = 10 // one side does not have the secret of the cluster
+	SetBack      RefusalCode = 11 // the other side has seen this node in a later state than its data directory has
 )
 
 var refusalNames = [...]string{
 	WrongVersion: "wrong version", BadRequest: "bad request", WrongCluster: "wrong cluster", WrongNode: "wrong node",
 	OwnAddress: "own address", CopyRunning: "copy running", DuplicateID: "duplicate node id",
-	NotAdmitted: "not admitted", Busy: "busy", NotProved: "not proved",
+	NotAdmitted: "not admitted", Busy: "busy", NotProved: "not proved", SetBack: "set back",
 }
 
 func (c RefusalCode) String() string {

@@ -180,7 +180,11 @@ func readKeepalives(frames *frameReader) error {
 // write sends keepalives and the queued frames. It returns nil when the reader has ended, and
 // leaves the reader's error in readErr.
 func (p *peer) write(c *conn, readErr chan error, q *queue) error {
-	if err := c.send(keepalive[:]); err != nil { // the first keepalive confirms that this process is alive
+	var greeting []byte // without one, the frame is a keepalive
+	if p.t.options.Greeting != nil {
+		greeting = p.t.options.Greeting()
+	}
+	if err := c.send(appendFrame(nil, greeting)); err != nil { // the first frame confirms that this process is alive
 		return err
 	}
 	timer := time.NewTimer(p.t.keepaliveEvery())

@@ -46,6 +46,17 @@ func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
 	return err
 }
 
+// checkGreeting checks the first frame of a connection: see Options.Greeting.
+func (p *peer) checkGreeting(boot uint64, frame []byte) error {
+	switch {
+	case len(frame) == 0 || p.t.options.CheckGreeting == nil:
+		return nil
+	case p.stalePeer(boot): // its greeting is out of date
+		return errReplaced
+	}
+	return p.t.options.CheckGreeting(p.node, boot, frame)
+}
+
 // deliver reads frames and passes them on.
 func (p *peer) deliver(c *conn, boot uint64) error {
 	frames := c.frames(p.t.limits.FrameBytes, p.t.limits.Idle)
@@ -54,8 +65,13 @@ func (p *peer) deliver(c *conn, boot uint64) error {
 		if err != nil {
 			return err
 		}
-		if first && !p.confirmBoot(boot) {
-			return errReplaced
+		if first {
+			if err := p.checkGreeting(boot, frame); err != nil {
+				return err
+			}
+			if !p.confirmBoot(boot) {
+				return errReplaced
+			}
 		}
 		p.receivedBytes.Add(uint64(len(frame)) + frameHeader)
 		if len(frame) > 0 {

@@ -88,8 +88,12 @@ type Options struct {
 	Requests func(conn net.Conn)
 
 	// Admit, if not nil, may refuse a node that knows the cluster's id, such as a removed member.
-	// The error's text goes to that node.
+	// The error's text goes to that node, with the code NotAdmitted unless it is a *RefusedError.
 	Admit func(node ring.NodeID, boot uint64) error
+	// Greeting, if not nil, returns the first frame for each connection that carries frames. The receiver passes
+	// it to CheckGreeting before the Handler, and closes the connection after an error.
+	Greeting      func() []byte
+	CheckGreeting func(node ring.NodeID, boot uint64, frame []byte) error
 	// Refused, if not nil, is called when another node has refused this one.
 	Refused func(err *RefusedError)
 	// WrongCluster, if not nil, is called when a node of another cluster expects one of its own nodes here.

@@ -73,9 +73,13 @@ func (t *Transport) receiveUrgent(c *conn, p *peer, h hello) error {
 	var err error
 	c.withKeepalives(t.ctx, func(context.Context) {
 		frames := c.frames(urgentBytes, t.limits.Idle)
-		for {
+		for first := true; ; first = false {
 			var frame []byte
-			if frame, err = frames.next(); err != nil {
+			frame, err = frames.next()
+			if first && err == nil {
+				err = p.checkGreeting(h.boot, frame)
+			}
+			if err != nil {
 				return
 			}
 			if len(frame) > 0 {

@@ -154,15 +154,14 @@ func waitCommands() []*command.Spec {
 			Tips:       tips,
 			Flags:      command.FlagBlocking,
 			Categories: "-keyspace connection",
-			Summary: "Returns how many replicas certainly have this connection's writes. " +
-				"It never waits, because replies to writes do.",
+			Summary:    "Waits until replicas have this connection's writes, and returns how many do.",
 		},
 		{
 			Name: "waitaof", Like: "wait",
 			Since:  "7.2.0",
 			Syntax: "numlocal:integer numreplicas:integer timeout:integer",
 			Summary: "Waits until this connection's writes are on the disk, " +
-				"and returns on how many nodes they are: here, and on replicas.",
+				"and returns on how many nodes they are: leaders (0 or 1), and replicas.",
 		},
 	}
 }

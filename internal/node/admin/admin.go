@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/catalog"
+	"github.com/prakashpandey/vegadb/internal/node/members"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/verifier"
@@ -22,11 +23,16 @@ import (
 type Executor struct {
 	Meta     *metagroup.Replica
 	Versions *catalog.Versions
+	// Confirm is partition.Set.Confirm.
+	Confirm func(ctx context.Context, slots ring.SlotSet, sync bool) []wire.Confirmation
 
-	// The other fields are nil on a node that can have no peers. It executes only wire.AdminRestore.
+	// The other fields are nil on a node that can have no peers. It executes only wire.AdminRestore and
+	// wire.AdminConfirm.
 
 	// Status collects the status of the cluster from all nodes.
 	Status func(context.Context) *wire.ClusterStatus
+	// Halted is datadir.Dir.IsHalted.
+	Halted func(group uint32) bool
 	// Transfer is replicas.Mover.Transfer.
 	Transfer func(ctx context.Context, partition int, to ring.NodeID) (changed bool, err error)
 	// Standby executes wire.AdminStandby.
@@ -51,8 +57,14 @@ func (a *Executor) Execute(ctx context.Context, request []byte) ([]byte, error) 
 	if r.Op == wire.AdminRestore {
 		return a.Versions.Restore(ctx, &r)
 	}
+	if r.Op == wire.AdminConfirm {
+		return json.Marshal(a.Confirm(ctx, ring.SlotSet(r.Slots), r.Sync))
+	}
 	if a.Status == nil {
 		return nil, nodeapi.ErrNotClustered
+	}
+	if a.Halted(0) { // its view of the cluster is out of date, and it cannot propose
+		return nil, wire.NewError(wire.Unavailable, members.MetaHaltedText)
 	}
 	if r.Op == wire.AdminStandby {
 		return a.Standby(ctx, &r)

@@ -32,6 +32,7 @@ func TestExecute_RequestsBecomeCommandsOfTheMetaGroup(t *testing.T) {
 		runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}, 1, 3))
 		a := Executor{
 			Meta: r, Archive: archive{errors.New("another cluster uses it")},
+			Halted: func(uint32) bool { return false },
 			Status: func(context.Context) *wire.ClusterStatus { return nil },
 		}
 		for _, c := range []struct{ request, want string }{

@@ -74,7 +74,8 @@ type Dir struct {
 	watermarks watermarks // guarded by mu; same content as on disk
 	marked     bool       // guarded by mu; FLOORS exists on disk
 
-	hadPeers atomic.Bool // watermarks.clustered, for callers that must not wait for mu
+	hadPeers atomic.Bool  // watermarks.clustered, for callers that must not wait for mu
+	halted   atomic.Value // []uint32: see Halted
 }
 
 // Open creates or opens the data directory at path, and locks it until Close. If it returns an error, it
@@ -270,6 +271,11 @@ func (d *Dir) reopen() (err error) {
 	if err := d.readWatermarks(); err != nil {
 		return err
 	}
+	var halted []uint32
+	if err := d.Load(haltedFile, &halted); err != nil {
+		return err
+	}
+	d.halted.Store(halted)
 	// Both exist since before the manifest, unless an operator has removed an empty directory.
 	for _, sub := range []string{d.LogDir(), d.SnapshotDir()} {
 		if err := mkdirDurably(d.fs, sub); err != nil {

@@ -7,6 +7,8 @@
 //	              truncated, or that the group is known to have reached. If the file
 //	              exists, the log has been used
 //	USERS         which users file the node had at its last start or reload (package auth)
+//	STARTS        this node's starts, and how far it has seen its peers get (peers.Starts)
+//	HALTED        the groups whose replicas have halted, if there are any ([Dir.MarkHalted])
 //	OPERATOR      the password of the user node-operator, new at each start
 //	log/          the log's segments (package wal)
 //	snapshots/    snapshot files (package snapshot)

@@ -17,8 +17,11 @@ const (
 )
 
 // UsersRecord returns the lines that SetUsersRecord has written, or "" if it was never called.
-func (d *Dir) UsersRecord() (string, error) {
-	path := d.file(usersFile)
+func (d *Dir) UsersRecord() (string, error) { return d.readRecord(usersFile, usersFormat) }
+
+// readRecord returns the lines that writeRecord has written to a file, or "" if it does not exist.
+func (d *Dir) readRecord(name, format string) (string, error) {
+	path := d.file(name)
 	text, err := readText(d.fs, path)
 	if errors.Is(err, os.ErrNotExist) {
 		return "", nil
@@ -26,7 +29,7 @@ func (d *Dir) UsersRecord() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	lines, err := openText(path, text, usersFormat)
+	lines, err := openText(path, text, format)
 	var record strings.Builder
 	for _, line := range lines {
 		fmt.Fprintln(&record, line.key, line.value)
@@ -35,8 +38,10 @@ func (d *Dir) UsersRecord() (string, error) {
 }
 
 // SetUsersRecord durably replaces the file USERS. Each of the lines has two words or more.
-func (d *Dir) SetUsersRecord(lines string) error {
-	return vfs.ReplaceFile(d.fs, d.file(usersFile), sealText(fmt.Sprintln(usersFormat, textVersion)+lines))
+func (d *Dir) SetUsersRecord(lines string) error { return d.writeRecord(usersFile, usersFormat, lines) }
+
+func (d *Dir) writeRecord(name, format, lines string) error {
+	return vfs.ReplaceFile(d.fs, d.file(name), sealText(fmt.Sprintln(format, textVersion)+lines))
 }
 
 // NewOperatorPassword writes a random password into the file OPERATOR, and returns it. If the disk is

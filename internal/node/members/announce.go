@@ -65,15 +65,17 @@ const conflictGraceMs = 5 * peers.SilentMs
 
 // announce sends the present addresses of this node to the cluster. It calls a different member
 // each time, because after a change of address this node may not know the leader. It returns true
-// if this node is no longer a member.
-func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (removed bool) {
+// if a further attempt is useless for now, for example because this node is no longer a member.
+func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (pause bool) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	view := m.Meta.View()
 	others := slices.DeleteFunc(slices.Clone(view.Members), func(known meta.Member) bool { return known.ID == d.ID })
 	var v verdict
 	var err error
-	if len(others) == 0 || round%2 == 0 {
+	// A halted replica of the meta group takes no proposals, and never shows that the cluster has the addresses.
+	halted := m.Dir.IsHalted(0)
+	if len(others) == 0 || (round%2 == 0 && !halted) {
 		var result meta.Result
 		result, err = m.Meta.Propose(ctx, &meta.UpdateMember{Node: d})
 		v = verdictOf(result)
@@ -93,7 +95,8 @@ func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (remo
 		m.Logger.Error("the cluster does not accept what this node says of itself", "said", v.Text)
 	}
 	var refused *transport.RefusedError
-	return v.Gone || errors.As(err, &refused) && refused.Code == transport.NotAdmitted
+	notAdmitted := errors.As(err, &refused) && refused.Code == transport.NotAdmitted
+	return v.Gone || notAdmitted || (v.OK && halted)
 }
 
 func (m *Member) announceTo(ctx context.Context, known *meta.Member, d meta.Describe) (v verdict, err error) {

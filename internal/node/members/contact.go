@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -52,6 +53,10 @@ func (r *refusals) recent(now time.Time) (text string, recent bool) {
 	return text, recent
 }
 
+// MetaHaltedText explains why a node with a halted replica of the meta group is not ready.
+const MetaHaltedText = "this node's replica of the meta group has halted, because it contradicts its leader: " +
+	"keep the data directory, ask another node for the status, and see docs/operations.md#a-replica-has-halted"
+
 // contactTimeout is how long a node may have no contact before it reports the problem. An election
 // of the meta group takes about a second.
 const contactTimeout = 5 * time.Second
@@ -68,6 +73,12 @@ func (m *Member) Detached() string {
 	}
 	if view := m.Meta.View(); m.removed.Load() || view != nil && view.Tombstoned(m.Network.Self()) {
 		return wire.RemovedText
+	}
+	if m.Own.HasFlag(peers.SetBack) {
+		return peers.SetBackText
+	}
+	if m.Dir.IsHalted(0) {
+		return MetaHaltedText
 	}
 	at := m.LastContact()
 	if at == 0 {
@@ -103,6 +114,11 @@ func (m *Member) Refused(err *transport.RefusedError) {
 		m.removed.Store(true)
 	}
 	log := m.Logger.Warn
+	if err.Code == transport.SetBack {
+		// Another node should lead, so that the peer can compare its replicas with the leaders' logs.
+		m.Loop.Do(func() { m.Gossip.SetFlag(peers.SetBack, true) })
+		log = m.Logger.Error
+	}
 	// Do not warn of OwnAddress: a node that has replaced a dead one finds its own address. Other errors are
 	// logged once, because they repeat with every attempt.
 	if err.Code == transport.OwnAddress || !m.refusals.shouldLog(err.Addr, err.Text, time.Now()) {

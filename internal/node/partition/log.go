@@ -54,9 +54,6 @@ func (l *Log) Safe(pos uint64) bool {
 	return l.wal.WrittenPos() >= pos
 }
 
-// AppendedPos returns the current end of the log. It needs a log.
-func (l *Log) AppendedPos() uint64 { return l.wal.AppendedPos() }
-
 // SyncHere makes everything in the log durable in the caller's goroutine, which can be cheaper than
 // FlushLog. It returns false at once if the log's own goroutine is at work. It is for fsync always.
 func (l *Log) SyncHere() bool { return l.wal.SyncHere() }

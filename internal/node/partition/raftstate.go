@@ -216,7 +216,7 @@ func (r *RaftState) SetStatus(st *raftgroup.Status) {
 	r.conf.Store(st.Conf)
 	r.term.Store(st.Term)
 	r.leads.Store(st.Leads)
-	r.readable.Store(len(st.Conf.Voters) > 0 && !st.Installing)
+	r.readable.Store(len(st.Conf.Voters) > 0 && !st.Installing && !st.Halted)
 }
 
 // SetApplied records that the table contains all entries up to index. Call it after they have been applied.

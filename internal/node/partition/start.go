@@ -3,6 +3,7 @@ package partition
 import (
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
@@ -26,6 +27,7 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	start.Applied, start.AppliedTerm = st.Index, st.Term
 	start.Machine, start.Reads = m, &p.raft.shared
 	start.Batches = true
+	start.History = &history{p, p.Lineage()}
 	start.Gate = statemachine.NewGate(p.set.c.Commands, &p.batch.PublishedLocks)
 	start.Packer = statemachine.NewPacker(statemachine.PackerConfig{
 		LogTime:     m.logTime,
@@ -39,6 +41,19 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 		start.Campaign = true // the only voter need not wait for an election timeout
 	}
 	return p.set.raftLoop.Host().Add(start)
+}
+
+// history is the raftgroup.History of a partition. It keeps a copy of the lineage, because a long entry holds p.mu.
+type history struct {
+	p       *Partition
+	lineage changelog.Lineage
+}
+
+func (h *history) Refresh()        { h.lineage = h.p.Lineage() }
+func (h *history) Summary() []byte { return h.lineage.Append(nil) }
+
+func (h *history) Contradicts(summary []byte, applied uint64) bool {
+	return h.lineage.Contradicts(changelog.DecodeLineage(summary), applied)
 }
 
 // entryTimestampAt is the position of the log time in an entry of package command.

@@ -9,6 +9,7 @@
 //	Gossip    sends Own and the groups that this node leads to the peers, and fills States and Leaders from
 //	          their frames. In a large cluster, the leader of the meta group relays the frames (relay.go).
 //	          It also finds links that are broken between two running nodes (links.go)
+//	Starts    refuses a peer that was set back to an old copy of its data directory. Only this state is on disk
 //
 // For example, a part adds a call with a number in kinds.go and these lines:
 //
@@ -17,7 +18,7 @@
 //
 // # Goroutines and locks
 //
-// The package starts no goroutine. Those of the transport call the handlers. Only the Raft loop writes Own and
+// The node runs Starts.Run, and the package starts no goroutine. Those of the transport call the handlers. Only the Raft loop writes Own and
 // sends gossip. A write can check Own.HasFlag and States.AnyHasFlag without a lock.
 //
 //	relayer.receiving → Leaders.mu, States.mu

@@ -13,6 +13,7 @@ const (
 	FrameReport   = 8 // see package relay
 	FrameUpdate   = 9
 
+	FrameStarts      = 12 // see starts.go
 	FrameUnreachable = 14 // see links.go
 	FrameBrokenLink  = 15
 )
@@ -39,8 +40,10 @@ const (
 
 // The cluster version of each kind that is newer than version 1. Read only.
 var (
-	newerFrames = [256]clusterversion.Version{FrameUnreachable: clusterversion.V2, FrameBrokenLink: clusterversion.V2}
-	newerCalls  = [256]clusterversion.Version{CallHash: clusterversion.V2}
+	newerFrames = [256]clusterversion.Version{
+		FrameStarts: clusterversion.V2, FrameUnreachable: clusterversion.V2, FrameBrokenLink: clusterversion.V2,
+	}
+	newerCalls = [256]clusterversion.Version{CallHash: clusterversion.V2}
 )
 
 // Flags that a node reports about itself, as 16 bits.

@@ -53,6 +53,8 @@ func ReplyJSON[T any](get func() T) CallHandler {
 // Afterwards, it is safe for concurrent use.
 type Network struct {
 	*transport.Transport // set by Listen
+	// Starts is set before Listen. Without it, no peer is refused for an old copy of its data directory.
+	Starts *Starts
 
 	meta           *metagroup.Replica
 	states         *States
@@ -98,6 +100,9 @@ func (n *Network) Listen(o transport.Options) (err error) {
 	o.AgreedVersion = func() uint8 { return metagroup.AgreedVersion(n.meta.View()) }
 	o.Resolve = func(node ring.NodeID) (string, bool) { return n.states.resolve(n.meta.View(), node) }
 	o.Admit = n.admit
+	if n.Starts != nil {
+		o.Greeting, o.CheckGreeting = n.Starts.greeting, n.Starts.checkGreeting
+	}
 	o.Connected = n.gossip.greet
 	o.ManyPeers = n.gossip.relay.large.Load
 	n.logger, n.admission = o.Logger, admission(&o)
@@ -131,13 +136,16 @@ func admission(o *transport.Options) string {
 // Admission returns how other nodes prove that they belong to the cluster; "": the node has no port for them.
 func (n *Network) Admission() string { return n.admission }
 
-// admit refuses removed members.
-func (n *Network) admit(node ring.NodeID, _ uint64) error {
+// admit refuses removed members, and processes that run on an old copy of their data directory.
+func (n *Network) admit(node ring.NodeID, boot uint64) error {
 	if view := n.meta.View(); view != nil && view.Tombstoned(node) {
 		return fmt.Errorf("the node %s was removed from the cluster: "+
 			"it can come back with a new data directory and --join", n.meta.NameOf(node))
 	}
-	return nil
+	if n.Starts == nil {
+		return nil
+	}
+	return n.Starts.admit(node, boot)
 }
 
 // Self returns the id of this node.

@@ -6,11 +6,12 @@ import "sync/atomic"
 // Declining.
 const (
 	LinkBroken  = 1 << 12 // the node cannot reach a node that others reach, or could not until recently
+	SetBack     = 1 << 11 // a peer has refused this node: see starts.go
 	Stopping    = 1 << 13 // the node is about to stop
 	Impeded     = 1 << 14 // groups that were led here could not commit: see raftgroup.Host.Impeded
 	DiskStalled = 1 << 15 // the disk does not respond
 
-	localFlags = LinkBroken | Stopping | Impeded | DiskStalled
+	localFlags = SetBack | LinkBroken | Stopping | Impeded | DiskStalled
 )
 
 // Own is the state that this node reports to its peers: whether it can lead, and whether it can take more

@@ -29,4 +29,6 @@
 //   - The files of a removed replica are deleted only after the log durably records the removal. A node never
 //     uses the id of a removed replica again.
 //   - The files of a damaged replica do not change until its group has removed it.
+//   - A halted replica is never removed. No replica is removed while the node refuses a member that was set back,
+//     because any of them may have writes that the other nodes have lost.
 package replicas

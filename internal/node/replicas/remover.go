@@ -210,6 +210,9 @@ func (r *Remover) RemoveUnwanted(st *raftgroup.Status, pl *meta.Placement) (remo
 	if !reconfig.Unwanted(st, pl, r.Dir.Node) || st.Applying || p.Splits.HasMovedKeys() || p.Splits.LogNeeded() {
 		return false
 	}
+	if len(r.Network.Starts.SetBack()) > 0 {
+		return false // the replica may have writes that its group has lost
+	}
 	err := r.Loop.Record(raftgroup.GoneRecord(st.Group, st.Replica))
 	if errors.Is(err, wal.ErrNoSpace) {
 		return false // try again later

@@ -101,7 +101,7 @@ func (s *Supervisor) Maintain() {
 			s.Splits.Maintain(int(group)-1, pl, now)
 		}
 		st, here := s.Loop.Host().Status(group)
-		if here && pl.From != nil {
+		if here && pl.From != nil && !st.Halted {
 			s.OfferSnapshot(&st, now)
 		}
 		switch {
@@ -109,6 +109,8 @@ func (s *Supervisor) Maintain() {
 			if group > 0 {
 				s.Remover.removeDamaged(group, pl)
 			}
+		case st.Halted:
+			s.keepHalted(&st)
 		case st.Leads:
 			moving = moving || !pl.Converged()
 			if r := s.Mover.advanceMove(&st, pl, others, now); r != nil {
@@ -126,6 +128,23 @@ func (s *Supervisor) Maintain() {
 	}
 	if moving {
 		s.Mover.schedule.soon.Store(true) // poll, because no event reports that a replica has caught up
+	}
+}
+
+// keepHalted stops the reads of a halted replica. The first time, it also reports the replica, and marks it in
+// the data directory, which protects its files.
+func (s *Supervisor) keepHalted(st *raftgroup.Status) {
+	if st.Group > 0 {
+		s.Partitions.OfGroup(st.Group).Raft().SetStatus(st)
+	}
+	if s.Remover.Dir.IsHalted(st.Group) {
+		return
+	}
+	s.Logger.Error("a replica has halted, because its committed entries contradict its leader's: "+
+		"it may have the only copy of acknowledged writes, so do not delete this data directory",
+		"group", st.Group, "commit", st.Commit, "see", "docs/operations.md#a-replica-has-halted")
+	if err := s.Remover.Dir.MarkHalted(st.Group); err != nil {
+		s.Logger.Error("cannot record that a replica has halted: copy the data directory before a restart", "err", err)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -37,7 +38,8 @@ type localGroups struct {
 	cluster *ClusterParts // nil: the node cannot have peers, and has no meta group
 }
 
-// list returns the groups that need snapshots, in ascending order. It leaves out damaged replicas.
+// list returns the groups that need snapshots, in ascending order. It leaves out damaged and halted replicas,
+// so their snapshots and their part of the log stay as they are.
 func (g *localGroups) list() (groups []uint32) {
 	if g.cluster != nil {
 		groups = append(groups, 0)
@@ -47,7 +49,7 @@ func (g *localGroups) list() (groups []uint32) {
 			groups = append(groups, group)
 		}
 	}
-	return groups
+	return slices.DeleteFunc(groups, g.store.o.Dir.IsHalted)
 }
 
 // idle reports whether a group's newest snapshot contains all its data. index is the group's last applied index.

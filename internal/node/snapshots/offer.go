@@ -82,7 +82,7 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	}
 	var first snapshot.Meta
 	_, err := r.save(ctx, group, size, body, func(_ context.Context, info snapshot.Info) error {
-		if conf, err := configurationOf(info.Meta); err == nil && conf.ReplicaOn(r.store.o.Dir.Node) == id {
+		if g, err := groupOf(info.Meta); err == nil && g.Configuration().ReplicaOn(r.store.o.Dir.Node) == id {
 			reserved = r.reserve(group, id)
 		}
 		if !reserved {

@@ -78,10 +78,14 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 	var conf *raftgroup.Configuration
 	release := func() {}
 	defer func() { release() }()
-	info, err := r.save(ctx, h.Group, size, body, func(ctx context.Context, info snapshot.Info) (err error) {
-		if conf, err = configurationOf(info.Meta); err != nil {
+	info, err := r.save(ctx, h.Group, size, body, func(ctx context.Context, info snapshot.Info) error {
+		g, err := groupOf(info.Meta)
+		if err != nil {
 			return err
 		}
+		conf = g.Configuration()
+		lineage := g.Lineage().Append(nil)
+		r.o.Loop.Do(func() { r.o.Loop.Host().CheckSnapshot(h.Group, h.Term, info.Index, info.Term, lineage) })
 		if h.Group > 0 {
 			publishing := &r.store.groups[h.Group].publishing
 			publishing.Lock()
@@ -157,7 +161,7 @@ func (r *Receiver) checkWanted(h transferHeader, index uint64) error {
 	r.o.Loop.DoAndWait(func() {
 		st, ok := r.o.Loop.Host().Status(h.Group)
 		switch {
-		case !ok || st.Replica != h.To || st.Installing || st.Term > h.Term:
+		case !ok || st.Halted || st.Replica != h.To || st.Installing || st.Term > h.Term:
 		case st.Commit >= index:
 			err = errUpToDate
 		case r.o.Loop.HasBacklog():
@@ -176,18 +180,13 @@ func (r *Receiver) unwantedError(group uint32, to uint64) error {
 		to, group, r.store.o.Dir.Node)
 }
 
-// configurationOf returns the group's configuration in a snapshot.
-func configurationOf(m snapshot.Meta) (_ *raftgroup.Configuration, err error) {
-	var g *statemachine.Group
-	if m.Group == 0 {
-		g, _, err = metagroup.RestoreGroup(partition.StateOf(m), m.State)
-	} else {
-		g, err = partition.RestoreGroup(nil, m)
+// groupOf returns the state of the Raft group in a snapshot.
+func groupOf(m snapshot.Meta) (*statemachine.Group, error) {
+	if m.Group > 0 {
+		return partition.RestoreGroup(nil, m)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return g.Configuration(), nil
+	g, _, err := metagroup.RestoreGroup(partition.StateOf(m), m.State)
+	return g, err
 }
 
 // Install loads an accepted snapshot in the background, and then reports that to the Raft group. Call it on the

@@ -155,6 +155,7 @@ func (c *Collector) clusterStats() *stats.Cluster {
 	k.Sender.AddStats(&s.Snapshots)
 	k.Receiver.AddStats(&s.Snapshots)
 	s.Snapshots.Damaged = len(k.Lost.DamagedGroups())
+	s.Snapshots.Halted = len(k.Member.Dir.Halted())
 	s.Snapshots.Dropped, s.Snapshots.Replaced = k.Lost.Counts()
 	s.Reads.ByLevel = map[string]uint64{}
 	for _, p := range c.Partitions.Present() {

@@ -65,6 +65,10 @@ func (c *Collector) Report() Report {
 	for _, group := range k.Lost.DamagedGroups() {
 		r.Node.Damaged = append(r.Node.Damaged, int(group)-1)
 	}
+	for _, group := range k.Member.Dir.Halted() {
+		r.Node.Halted = append(r.Node.Halted, int(group)-1)
+	}
+	r.Node.SetBack = k.Network.Starts.SetBack()
 	all := c.Partitions.Present()
 	sizes := make([]wire.PartitionStatus, len(all))
 	for i, p := range all { // not on the loop: a long entry may hold a stripe

@@ -165,6 +165,7 @@ type Transfers struct {
 	Dropped        uint64 `json:"replicas_dropped_total" metric:"replicas_dropped_total" help:"Replicas removed from this node."`
 	Replaced       uint64 `json:"replicas_replaced_total" metric:"replicas_replaced_total" help:"Damaged replicas that were removed from this node and replaced."`
 	Damaged        int    `json:"replicas_damaged" metric:"replicas_damaged" help:"Damaged replicas on this node that other nodes will replace."`
+	Halted         int    `json:"replicas_halted" metric:"replicas_halted" help:"Replicas on this node that have halted, because their committed entries contradict their leader's."`
 	Sending        int    `json:"sending" metric:"raft_snapshots_sending" help:"Snapshots that are being sent to other nodes."`
 	SendingSent    int64  `json:"sending_sent_bytes" metric:"raft_snapshots_sending_sent_bytes" help:"Bytes already sent of the snapshots in progress."`
 	SendingPending int64  `json:"sending_pending_bytes" metric:"raft_snapshots_sending_pending_bytes" help:"Bytes still to send of the snapshots in progress."`

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The bodies of ADMIN requests and replies are JSON, not binary: they are rare, people and scripts read
@@ -40,13 +41,28 @@ const (
 	// AdminRestore announces that a client puts data back: value describes it for the audit log. With
 	// version_offset, it raises the versions of keys. Reply: AdminRestoreReply.
 	AdminRestore AdminOp = "restore"
+	// AdminConfirm asks which of the slots the node has with all acknowledged writes; with sync, on its disk.
+	// The node first tries to catch up, for at most ConfirmTimeout. Reply: a list of Confirmation.
+	AdminConfirm AdminOp = "confirm"
 )
+
+// ConfirmTimeout limits the time that a node spends on AdminConfirm.
+const ConfirmTimeout = 2 * time.Second
+
+// Confirmation means that a node has every write to a range of slots that was acknowledged before the request.
+type Confirmation struct {
+	First  uint16 `json:"first"`
+	Last   uint16 `json:"last"`
+	Leader uint8  `json:"leader"` // 1 if the node leads the partition
+	// Replicas is the number of followers that the node knows to have these writes, including itself.
+	Replicas uint8 `json:"replicas"`
+}
 
 // AdminOps lists every administrative operation.
 func AdminOps() []AdminOp {
 	return []AdminOp{AdminStatus, AdminDrain, AdminUndrain, AdminRemove, AdminRebalance,
 		AdminPause, AdminResume, AdminTransfer, AdminSplit, AdminSettings, AdminUsers, AdminToken, AdminStandby,
-		AdminRestore, AdminVerify, AdminReplace}
+		AdminRestore, AdminVerify, AdminReplace, AdminConfirm}
 }
 
 // AdminRequest is the body of an ADMIN request. Operations without a reply type above are answered with an
@@ -70,6 +86,9 @@ type AdminRequest struct {
 	DifferingUsers string `json:"differing_users,omitempty"`
 	// VersionOffset is the least number that the cluster adds to log indexes to make versions.
 	VersionOffset uint64 `json:"version_offset,omitempty"`
+	// Slots is a ring.SlotSet. It and Sync belong to AdminConfirm.
+	Slots uint64 `json:"slots,omitempty"`
+	Sync  bool   `json:"sync,omitempty"`
 }
 
 // Errors in the body of ADMIN.
@@ -98,7 +117,7 @@ func (r *AdminRequest) Append(dst []byte) []byte {
 // Reads reports whether the request changes nothing and shows no secret.
 func (r *AdminRequest) Reads() bool {
 	switch r.Op {
-	case AdminStatus:
+	case AdminStatus, AdminConfirm:
 		return true
 	case AdminSettings:
 		return r.Key == ""
@@ -135,6 +154,8 @@ func (r *AdminRequest) check() error {
 	may := AdminRequest{Op: r.Op}
 	switch r.Op {
 	case AdminStatus, AdminRebalance, AdminPause, AdminResume, AdminToken, AdminVerify:
+	case AdminConfirm:
+		may.Slots, may.Sync = r.Slots, r.Sync
 	case AdminDrain, AdminUndrain:
 		may.Node = r.Node
 	case AdminRemove:
@@ -253,6 +274,11 @@ type NodeStatus struct {
 	Unreachable []string `json:"unreachable,omitempty"`
 	// DiskFails is set if the node's disk is full or does not respond.
 	DiskFails bool `json:"disk_fails,omitempty"`
+	// Halted are the partitions whose replica on this node has halted, because it contradicts its leader.
+	// -1 stands for the meta group.
+	Halted []int `json:"halted,omitempty"`
+	// SetBack are the nodes that this one knows to run on an old copy of their data directory. It may be one of them.
+	SetBack []string `json:"set_back,omitempty"`
 	// NewerProtocol is the newest version of the peer protocol that the node knows, if the cluster still uses
 	// an older one (ClusterStatus.PeerProtocol).
 	NewerProtocol int `json:"newer_protocol,omitempty"`

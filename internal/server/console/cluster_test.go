@@ -83,7 +83,7 @@ func TestCluster_EveryChangeSaysWhatItDoes(t *testing.T) {
 			r.Document = "user ann"
 		case wire.AdminStandby, wire.AdminRestore:
 			r.Value = "on"
-		case wire.AdminStatus:
+		case wire.AdminStatus, wire.AdminConfirm:
 			continue
 		}
 		c := explain(v, r)

@@ -173,6 +173,13 @@ func (c *ConnBackend) startForwarding(
 		return c.forwardFrame(r, slots, out)
 	}
 	to := routeOf(r, slots)
+	switch {
+	case r.Form == request.Single && r.Commands[0].Spec.Access == command.AccessRead:
+	case to.scope >= 0:
+		c.client.State().Written |= slots.SlotSet(to.partition)
+	default:
+		c.client.State().Written = ring.AllSlots
+	}
 	c.joinScriptStream(r, &to)
 	switch {
 	case !c.mayEnter(to.scope, slots):

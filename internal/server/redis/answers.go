@@ -33,10 +33,11 @@ func newAnswers(table *command.Table) []answer {
 		"time":     func(_ *Service, w *resp.Writer, q question) { writeTime(w, q.now) },
 		"unwatch":  func(_ *Service, w *resp.Writer, _ question) { w.OK() },
 		"lastsave": func(s *Service, w *resp.Writer, _ question) { w.Int(s.lastSaveUnix()) },
-		"wait":     func(s *Service, w *resp.Writer, _ question) { w.Int(s.acknowledgedReplicas()) },
+		// These two cannot ask other nodes here, so they know of no replica.
+		"wait": func(_ *Service, w *resp.Writer, _ question) { w.Int(0) },
 		"waitaof": func(s *Service, w *resp.Writer, _ question) {
-			synced := int64(boolToInt(s.Durability == wire.DurabilityAlways))
-			w.List(synced, synced*s.acknowledgedReplicas())
+			t, _ := s.Local.Topology()
+			w.List(boolToInt(s.Durability == wire.DurabilityAlways && len(t.Nodes) <= 1), 0)
 		},
 		"info": func(s *Service, w *resp.Writer, q question) {
 			writeInfo(w, q.Args, infoView{Service: s, asCluster: q.redisCluster}, infoSections(s))

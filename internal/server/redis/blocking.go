@@ -89,8 +89,13 @@ func (b *blocked) signal(event uint32) {
 	}
 }
 
-// signalBlocked calls signal for the session's blocked command. It returns false if there is none.
+// signalBlocked passes an event to the session's blocked command or WAIT. It returns false if there is none.
 func (s *frontEnd) signalBlocked(event uint32) bool {
+	if w := s.copyWait.Load(); w != nil {
+		w.events.Or(event)
+		w.cancel()
+		return true
+	}
 	b := s.blocked.Load()
 	if b != nil {
 		b.signal(event)
@@ -256,11 +261,16 @@ func (b *blocked) beginWaiting() {
 	if !b.deadline.IsZero() {
 		b.timer = time.AfterFunc(time.Until(b.deadline), func() { b.signal(eventLate) })
 	}
+	s.signalMissedEvents()
+}
+
+// signalMissedEvents reports a hang-up or a shutdown that came before the command started to wait.
+func (s *frontEnd) signalMissedEvents() {
 	switch {
 	case s.conn.State.HungUp.Load():
-		b.signal(eventHungUp)
+		s.signalBlocked(eventHungUp)
 	case s.shared.Draining():
-		b.signal(eventStopped)
+		s.signalBlocked(eventStopped)
 	}
 }
 

@@ -68,7 +68,7 @@ func Describe(conn *session.Session) clients.Entry {
 		ClientInfo: meta.Info.Load(), ClientActivity: &meta.Activity,
 	}
 	if front := frontEndOf(conn); front != nil {
-		c.Blocked = front.blocked.Load() != nil
+		c.Blocked = front.blocked.Load() != nil || front.copyWait.Load() != nil
 		c.Monitor = front.monitoring.Load()
 	}
 	return c

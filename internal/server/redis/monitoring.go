@@ -9,10 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
-	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
@@ -51,103 +49,6 @@ func handleRole(s *frontEnd, _ call) {
 // logOffset is what ROLE and INFO show as the replication offset: the size of all that was logged.
 // It grows with each write.
 func (s *Service) logOffset() int64 { return int64(s.Local.Stats().Log.RecordBytes) }
-
-// acknowledgedReplicas returns how many replicas certainly have an acknowledged write: a majority
-// of its group's voters, without the leader.
-func (s *Service) acknowledgedReplicas() int64 {
-	t, _ := s.Local.Topology()
-	least := len(t.Nodes)
-	for i := range t.Partitions {
-		least = min(least, len(t.Partitions[i].Voters()))
-	}
-	return int64(least / 2)
-}
-
-var (
-	errTimeout         = resp.Err("timeout is not an integer or out of range")
-	errNegativeTimeout = resp.Err("timeout is negative")
-)
-
-// parseTimeout parses milliseconds.
-func parseTimeout(arg []byte) (time.Duration, *resp.Error) {
-	ms, ok := resp.ParseInt(arg)
-	switch {
-	case !ok:
-		return 0, errTimeout
-	case ms > 1<<62:
-		return 0, resp.Err("timeout is out of range")
-	case ms < 0:
-		return 0, errNegativeTimeout
-	}
-	const longest = 100 * 365 * 24 * time.Hour // a time.Duration holds 292 years
-	return time.Duration(min(ms, longest.Milliseconds())) * time.Millisecond, nil
-}
-
-func handleWait(s *frontEnd, cmd call) {
-	if _, ok := resp.ParseInt(cmd.args[1]); !ok {
-		s.out.Error(request.ErrNotInteger)
-		return
-	}
-	if _, err := parseTimeout(cmd.args[2]); err != nil {
-		s.out.Error(err)
-		return
-	}
-	s.out.Int(s.service.acknowledgedReplicas())
-}
-
-func handleWaitAOF(s *frontEnd, cmd call) {
-	local, ok1 := resp.ParseInt(cmd.args[1])
-	replicas, ok2 := resp.ParseInt(cmd.args[2])
-	timeout, err := parseTimeout(cmd.args[3])
-	policy := s.shared.Local.DurabilityName()
-	topology, _ := s.shared.Local.Topology()
-	switch {
-	case !ok1 || !ok2:
-		s.out.Error(request.ErrNotInteger)
-	case local < 0 || local > 1:
-		s.out.Errf("value is out of range, value must between 0 and 1")
-	case replicas < 0:
-		s.out.Errf("value is out of range, must be positive")
-	case err != nil:
-		s.out.Error(err)
-	case !s.shared.Local.Persistent():
-		if local > 0 {
-			s.out.Errf("WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
-			return
-		}
-		s.out.List(0, 0)
-	case policy == "always":
-		s.out.List(1, s.service.acknowledgedReplicas())
-	case local == 0 || len(topology.Nodes) > 1:
-		s.out.List(0, 0) // nobody knows when the others have synced
-	default:
-		waitForDisk(s, cmd.spec, timeout)
-	}
-}
-
-// waitForDisk replies when all that the connection's output depends on is on the disk, or after the
-// timeout; 0: none.
-func waitForDisk(s *frontEnd, spec *command.Spec, timeout time.Duration) {
-	log, pos := s.shared.Local.Log, s.conn.Gate.Until
-	if s.shared.HasProxy() { // a Raft group does not tell a connection the positions of its writes
-		pos = log.AppendedPos()
-	}
-	durable := make(chan struct{})
-	log.NotifyDurable(pos, func() { close(durable) })
-	s.async(spec, func(ctx context.Context, w *resp.Writer) {
-		if timeout > 0 {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, timeout)
-			defer cancel()
-		}
-		select {
-		case <-durable:
-			w.List(1, 0)
-		case <-ctx.Done():
-			w.List(0, 0)
-		}
-	}, nil)
-}
 
 // latencyEvent is the one kind of event that LATENCY knows: a slow command.
 const latencyEvent = "command"

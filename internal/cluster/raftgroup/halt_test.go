@@ -1,0 +1,103 @@
+package raftgroup
+
+import (
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/changelog"
+)
+
+// fixedHistory is the History of a log whose lineage does not change.
+type fixedHistory changelog.Lineage
+
+func (fixedHistory) Refresh()          {}
+func (h fixedHistory) Summary() []byte { return changelog.Lineage(h).Append(nil) }
+
+func (h fixedHistory) Contradicts(summary []byte, applied uint64) bool {
+	return changelog.Lineage(h).Contradicts(changelog.DecodeLineage(summary), applied)
+}
+
+// The replica has committed the indexes 2 to 4 of term 2, and has the uncommitted index 5.
+func followerWithHistory(t *testing.T) *byHand {
+	b := newByHand(t, voters(3), func(c *RaftConfig) {
+		c.History = fixedHistory{{Timeline: 1}, {Timeline: 7, From: 2}}
+	})
+	b.appends(2, 2, 1, 1, 4, 2, 2, 2, 2)
+	b.work()
+	b.out = nil
+	return b
+}
+
+func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
+	withLineage := func(l ...changelog.Branch) func(*byHand) {
+		return func(b *byHand) {
+			m := newMessage(raftpb.MsgApp, 3, 2)
+			m.Index, m.LogTerm, m.Context = new(uint64(5)), new(uint64(2)), changelog.Lineage(l).Append(nil)
+			b.hear(m)
+		}
+	}
+	type branch = changelog.Branch
+	for _, test := range []struct {
+		name  string
+		event func(*byHand)
+		halts bool
+	}{
+		{"the same entries again", func(b *byHand) { b.appends(3, 3, 1, 1, 4, 2, 2, 2, 3) }, false},
+		{"another uncommitted entry", func(b *byHand) { b.appends(3, 3, 4, 2, 4, 3) }, false},
+		{"a leader of an earlier term", func(b *byHand) { b.appends(3, 1, 1, 1, 1, 1, 1) }, false},
+		{"another committed entry", func(b *byHand) { b.appends(3, 3, 3, 2, 4, 3) }, true},
+		{"another entry before the append", func(b *byHand) { b.appends(3, 3, 3, 3, 4) }, true},
+		{"an older term after the committed entries", func(b *byHand) { b.appends(3, 3, 9, 1, 4) }, true},
+		{"the same timeline", withLineage(branch{Timeline: 7, From: 2}, branch{Timeline: 8, From: 5}), false},
+		{"a leader that has applied less", withLineage(branch{Timeline: 1}), false},
+		{"a lineage that starts later", withLineage(branch{Timeline: 8, From: 9}), false},
+		{"the same term on another timeline", withLineage(branch{Timeline: 1}, branch{Timeline: 8, From: 2}), true},
+		{"a snapshot of this history", func(b *byHand) {
+			b.h.CheckSnapshot(testGroup, 3, 20, 3, fixedHistory{{Timeline: 7, From: 2}, {Timeline: 8, From: 5}}.Summary())
+		}, false},
+		{"a snapshot of another history", func(b *byHand) {
+			b.h.CheckSnapshot(testGroup, 3, 20, 3, fixedHistory{{Timeline: 1}, {Timeline: 8, From: 4}}.Summary())
+		}, true},
+	} {
+		b := followerWithHistory(t)
+		test.event(b)
+		b.work()
+		if got := b.status().Halted; got != test.halts {
+			t.Errorf("%s: halted is %v, want %v", test.name, got, test.halts)
+		}
+	}
+}
+
+func TestHalt_ReplicaSendsAndStoresNothing(t *testing.T) {
+	b := followerWithHistory(t)
+	b.h.Halt(testGroup)
+	b.records = nil
+	b.appends(2, 2, 5, 2, 6, 2)
+	b.pass(5000)
+	b.hear(newMessage(raftpb.MsgVote, 3, 9))
+	b.work()
+	if b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 9, 20, 9, voters(3)) {
+		t.Error("the replica accepts a snapshot")
+	}
+	if len(b.out) != 0 || len(b.records) != 0 {
+		t.Errorf("the replica sends %v and stores %v, want nothing", b.out, b.records)
+	}
+}
+
+func TestLeader_SendsItsLineageUntilAFollowerHasAcceptedAnAppend(t *testing.T) {
+	b := followerWithHistory(t)
+	b.lead()
+	b.ack() // of replica 2
+	b.out = nil
+	b.propose("value")
+	b.hear(newMessage(raftpb.MsgHeartbeatResp, 3, b.status().Term))
+	b.work()
+	hasLineage := map[uint64]bool{}
+	for _, m := range b.sent(raftpb.MsgApp) {
+		hasLineage[m.GetTo()] = m.Context != nil
+	}
+	if len(hasLineage) != 2 || hasLineage[2] || !hasLineage[3] {
+		t.Errorf("the appends have a lineage: %v, want one only for replica 3", hasLineage)
+	}
+}

@@ -1,0 +1,60 @@
+package partition
+
+import (
+	"context"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// Confirm executes wire.AdminConfirm, on which WAIT and WAITAOF rely. Each replica with some of the slots passes a
+// read barrier (ReadIndex). After that it has applied every write that was acknowledged before the call, and a
+// replica applies only entries that are in its own log. With sync, that log is then synced under every policy.
+func (s *Set) Confirm(ctx context.Context, slots ring.SlotSet, sync bool) (confirmed []wire.Confirmation) {
+	ctx, cancel := context.WithTimeout(ctx, wire.ConfirmTimeout)
+	defer cancel()
+	table := s.slots.Load()
+	barriers := make([]entryWaiter, table.Len())
+	for number := range barriers {
+		if s.raftLoop != nil && table.SlotSet(number)&slots != 0 && s.all[number].raft.Readable() {
+			barriers[number] = make(entryWaiter, 1)
+			s.raftLoop.Read(raftgroup.Read{Group: GroupID(number), Waiter: barriers[number]})
+		}
+	}
+	for number, barrier := range barriers {
+		c := wire.Confirmation{Leader: 1}
+		if !s.all[number].IsStandalone() {
+			if barrier == nil || barrier.wait(ctx) != nil {
+				continue
+			}
+			c = s.describeReplica(GroupID(number), sync)
+		}
+		c.First, c.Last = s.slots.Load().Range(number) // the replica may just have applied a split
+		confirmed = append(confirmed, c)
+	}
+	if sync && (!s.Log.persistent || s.Log.wal.Sync(ctx) != nil) {
+		return nil
+	}
+	return confirmed
+}
+
+// describeReplica returns the role of a replica that has passed its barrier. A leader also counts the
+// acknowledgements of its followers, because those of release 0.1.0 cannot answer for themselves. An
+// acknowledgement does not prove a sync.
+func (s *Set) describeReplica(group uint32, sync bool) (c wire.Confirmation) {
+	s.raftLoop.DoAndWait(func() {
+		st, _ := s.raftLoop.Host().Status(group)
+		if !st.Leads {
+			c.Replicas = 1
+			return
+		}
+		c.Leader = 1
+		s.raftLoop.Host().Progress(group, func(follower raftgroup.Progress) {
+			if !sync && follower.Match >= st.Applied {
+				c.Replicas++
+			}
+		})
+	})
+	return c
+}

@@ -1,0 +1,203 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+// setDisk gives a stopped node another disk.
+func (c *testCluster) setDisk(i int, disk *vfs.Mem) {
+	c.disks[i], c.opts[i].FS = disk, c.hooks[i].on(disk)
+}
+
+// awaitReason waits until the status at a node has a text.
+func (c *testCluster) awaitReason(i int, text string) {
+	c.t.Helper()
+	suite.EventuallySucceeds(c.t, func() error {
+		health := status.Judge(c.nodes[i].status.ClusterStatus(c.t.Context()))
+		if health.Passes() || !strings.Contains(health.Line(), text) {
+			return fmt.Errorf("node %d says %q, want a failure with %q", i, health.Line(), text)
+		}
+		return nil
+	})
+}
+
+func TestSetBack_NodeIsRefusedAfterAllNodesHaveRestarted(t *testing.T) {
+	t.Parallel()
+	for _, copied := range []string{"stopped", "running"} {
+		t.Run(copied, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := startPeers(t, 3, wal.Always)
+				c.settled(3)
+				if copied == "stopped" {
+					c.stop(1)
+				}
+				old := c.disks[1].CrashClone(nil)
+				if copied == "stopped" {
+					c.start(1)
+				}
+				c.put("key", "value")
+				c.settled(3)
+				time.Sleep(time.Second) // on the simulated clock; the peers store the node's mark
+				for i := range c.nodes {
+					c.stop(i)
+				}
+				current := c.disks[1]
+				c.setDisk(1, old)
+				for i := range c.nodes {
+					c.start(i)
+				}
+				for range 3 { // further starts must not hide it
+					for i := range c.nodes {
+						c.awaitReason(i, "was set back to an old copy")
+					}
+					if why := c.nodes[1].status.Detached(); why != peers.SetBackText {
+						t.Errorf("the node explains its state with %q, want %q", why, peers.SetBackText)
+					}
+					c.put("key", "the others go on")
+					c.stop(1)
+					c.start(1)
+				}
+				c.stop(1)
+				c.setDisk(1, current)
+				c.start(1)
+				c.settled(3)
+				if ids := c.nodes[0].network.Starts.SetBack(); len(ids) != 0 {
+					t.Errorf("with the current directory, %v still counts as set back", ids)
+				}
+			})
+		})
+	}
+}
+
+func TestSetBack_HonestNodeIsNeverRefused(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		restart := func(what string, prepare func()) {
+			t.Helper()
+			c.stop(1)
+			prepare()
+			c.start(1)
+			c.put("key", what)
+			time.Sleep(time.Second)
+			for i, n := range c.nodes {
+				if n != nil && len(n.network.Starts.SetBack()) > 0 {
+					t.Fatalf("%s: node %d reports a node that was set back", what, i)
+				}
+			}
+		}
+		for _, failing := range []vfs.Kind{vfs.OpCreate, vfs.OpSync, vfs.OpRename} {
+			restart(fmt.Sprint("the file cannot be written: ", failing), func() {
+				c.hooks[1].set(func(op vfs.Op) error {
+					if op.Kind == failing && strings.Contains(op.Name, datadir.StartsFile) {
+						return errors.New("injected")
+					}
+					return nil
+				})
+			})
+			restart("a power cut after that", c.hooks[1].clear)
+		}
+		restart("the file is damaged", func() { damage(t, c.disks[1], "data/"+datadir.StartsFile) })
+		restart("a start after that", func() {})
+
+		c.stop(2)
+		for range 300 { // more than a history holds
+			c.stop(1)
+			c.start(1)
+			time.Sleep(time.Millisecond)
+		}
+		c.start(2)
+		restart("a peer has missed many starts", func() {})
+		c.settled(3)
+	})
+}
+
+// filesOf returns the contents of the snapshots of a group.
+func filesOf(t *testing.T, disk vfs.FS, group uint32) map[string]string {
+	all := map[string]string{}
+	for _, path := range snapshotsOf(t, disk, group) {
+		all[path] = string(readFile(t, disk, path))
+	}
+	return all
+}
+
+// Nodes 0 and 1 acknowledge writes. Then node 1 is set back, and goes on with node 2, which cannot know that.
+func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
+	t.Parallel()
+	for _, catchUp := range []string{"log", "snapshot"} {
+		t.Run(catchUp, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := startPeers(t, 3, wal.Always)
+				c.settled(3)
+				key := c.keyOf(0)
+				c.stop(2)
+				old := c.disks[1].CrashClone(nil)
+				for range 3 {
+					c.put(key, "acknowledged")
+				}
+				snapshotNow(t, c.nodes[0])
+				time.Sleep(time.Second)
+				c.stop(0)
+				c.stop(1)
+				c.setDisk(1, old)
+				c.start(1)
+				c.start(2)
+				for range 10 {
+					c.put(key, "new")
+				}
+				if catchUp == "snapshot" { // after a restart, a leader has no applied entries in memory
+					for _, i := range []int{1, 2} {
+						c.stop(i)
+						c.start(i)
+					}
+					c.put(key, "new")
+				}
+				before := filesOf(t, c.disks[0], 1)
+				segments := files(t, c.disks[0], "log", "")
+
+				for range 2 { // the second time after a restart
+					c.start(0)
+					c.awaitReason(2, "may have the only copy of acknowledged writes")
+					suite.Eventually(t, "the replica has halted", func() bool { return c.nodes[0].dir.IsHalted(1) })
+					if got := c.nodes[0].status.Stats().Cluster.Snapshots.Halted; got == 0 {
+						t.Error("the metric counts no halted replica")
+					}
+					c.put(key, "the others go on")
+					for range 3 {
+						snapshotNow(t, c.nodes[0])
+					}
+					time.Sleep(30 * time.Second)
+					if !strings.Contains(contents(c.nodes[0]), "acknowledged") {
+						t.Errorf("the halted replica holds %q, want the acknowledged write", contents(c.nodes[0]))
+					}
+					if _, err := c.nodes[0].set.Reader.BeginRead(c.nodes[0].set.Partitions()[0], wire.Local, 0, nil); err == nil {
+						t.Error("the halted replica serves reads")
+					}
+					c.stop(0)
+				}
+				if after := filesOf(t, c.disks[0], 1); !maps.Equal(after, before) {
+					t.Errorf("the snapshots are %v, want the unchanged %v", slices.Sorted(maps.Keys(after)), slices.Sorted(maps.Keys(before)))
+				}
+				if after := files(t, c.disks[0], "log", ""); !slices.Contains(after, segments[0]) {
+					t.Errorf("the log has the files %v, want it to keep %s", after, segments[0])
+				}
+			})
+		})
+	}
+}

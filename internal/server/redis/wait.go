@@ -1,0 +1,190 @@
+package redis
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+)
+
+// WAIT and WAITAOF ask the nodes which of them have the connection's writes. A write leaves only a
+// bit for its slots (request.ClientState.Written). Each node then catches up with the leaders of
+// these slots, syncs its log for WAITAOF, and confirms the slots that it has (partition.Set.Confirm).
+// No log index is remembered, so a failover or a split after the write makes no difference.
+// See decision 0105.
+
+var (
+	errTimeout         = resp.Err("timeout is not an integer or out of range")
+	errNegativeTimeout = resp.Err("timeout is negative")
+)
+
+const longestTimeout = 100 * 365 * 24 * time.Hour // a time.Duration holds 292 years
+
+// parseTimeout parses milliseconds.
+func parseTimeout(arg []byte) (time.Duration, *resp.Error) {
+	ms, ok := resp.ParseInt(arg)
+	switch {
+	case !ok:
+		return 0, errTimeout
+	case ms > 1<<62:
+		return 0, resp.Err("timeout is out of range")
+	case ms < 0:
+		return 0, errNegativeTimeout
+	}
+	return time.Duration(min(ms, longestTimeout.Milliseconds())) * time.Millisecond, nil
+}
+
+func handleWait(s *frontEnd, cmd call) {
+	replicas, ok := resp.ParseInt(cmd.args[1])
+	timeout, err := parseTimeout(cmd.args[2])
+	switch {
+	case !ok:
+		s.out.Error(request.ErrNotInteger)
+	case err != nil:
+		s.out.Error(err)
+	case s.withinExec:
+		handleQuestion(s, cmd)
+	default:
+		s.awaitCopies(cmd, &copyWait{want: copies{replicas: replicas}, timeout: timeout})
+	}
+}
+
+func handleWaitAOF(s *frontEnd, cmd call) {
+	local, ok1 := resp.ParseInt(cmd.args[1])
+	replicas, ok2 := resp.ParseInt(cmd.args[2])
+	timeout, err := parseTimeout(cmd.args[3])
+	switch {
+	case !ok1 || !ok2:
+		s.out.Error(request.ErrNotInteger)
+	case local < 0 || local > 1:
+		s.out.Errf("value is out of range, value must between 0 and 1")
+	case replicas < 0:
+		s.out.Errf("value is out of range, must be positive")
+	case err != nil:
+		s.out.Error(err)
+	case local > 0 && s.shared.HasNode() && !s.shared.Local.Persistent():
+		s.out.Errf("WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
+	default:
+		s.awaitCopies(cmd, &copyWait{want: copies{local, replicas}, timeout: timeout, sync: true})
+	}
+}
+
+// copies counts the nodes that have some writes. The leader takes the place of Redis's master.
+type copies struct{ leader, replicas int64 }
+
+// copyWait is a WAIT or WAITAOF in progress.
+type copyWait struct {
+	want    copies
+	timeout time.Duration // 0: none
+	sync    bool          // only copies on disk count
+	slots   ring.SlotSet
+
+	got    copies        // the highest counts so far
+	events atomic.Uint32 // the events of a blocked command that have interrupted it
+	cancel context.CancelFunc
+}
+
+func (w *copyWait) satisfied() bool {
+	return w.got.leader >= w.want.leader && w.got.replicas >= w.want.replicas
+}
+
+// interruptedBy reports whether an event has ended the wait before its time.
+func (w *copyWait) interruptedBy(event uint32) bool {
+	return w.events.Load()&event != 0 && !w.satisfied()
+}
+
+// awaitCopies blocks the connection until there are enough copies, or until the timeout.
+func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
+	w.slots = cmp.Or(s.conn.State.Written, ring.AllSlots)
+	if s.conn.RedisCluster { // its writes do not pass the proxy
+		w.slots = ring.AllSlots
+	}
+	ctx, cancel := context.WithTimeout(s.shared.Ctx, cmp.Or(w.timeout, longestTimeout))
+	w.cancel = cancel
+	s.copyWait.Store(w)
+	s.signalMissedEvents()
+	s.shared.BlockedClients.Add(1)
+	reply := s.async(cmd.spec, func(_ context.Context, out *resp.Writer) {
+		s.service.pollCopies(ctx, w)
+		cancel()
+		s.copyWait.Store(nil)
+		s.shared.BlockedClients.Add(-1)
+		switch {
+		case w.interruptedBy(eventUnblocked):
+			out.Error(errUnblocked)
+		case w.interruptedBy(eventStopped):
+			out.Error(errStopsBlocking)
+		case w.interruptedBy(eventHungUp): // as in Redis, there is no reply, and later input is not executed
+		case w.sync:
+			out.List(w.got.leader, w.got.replicas)
+		default:
+			out.Int(w.got.replicas)
+		}
+	}, func() { s.conn.Closing = s.conn.Closing || w.interruptedBy(eventHungUp) })
+	reply.SlowOnPurpose = true
+}
+
+// firstRoundTimeout is how long a node that does not answer can delay a WAIT that needs only the others.
+const firstRoundTimeout = 100 * time.Millisecond
+
+// pollCopies asks the nodes in rounds until w is satisfied or ctx ends. The first round ignores ctx,
+// so that even the shortest wait counts the copies. Later rounds give slow nodes more time.
+func (s *Service) pollCopies(ctx context.Context, w *copyWait) {
+	body := (&wire.AdminRequest{Op: wire.AdminConfirm, Slots: uint64(w.slots), Sync: w.sync}).Append(nil)
+	parent := s.Ctx
+	for limit := firstRoundTimeout; ; limit = min(2*limit, wire.ConfirmTimeout) {
+		round, cancel := context.WithTimeout(parent, limit)
+		got := countCopies(s.askAllNodes(round, body), w.slots)
+		cancel()
+		w.got = copies{max(w.got.leader, got.leader), max(w.got.replicas, got.replicas)}
+		if w.satisfied() || !timeutil.Sleep(ctx, limit/8) {
+			return
+		}
+		parent = ctx
+	}
+}
+
+// askAllNodes returns the replies to an administrative request. A node that fails or does not know the
+// request has confirmed nothing, so errors do not matter.
+func (s *Service) askAllNodes(ctx context.Context, body []byte) [][]byte {
+	if !s.HasProxy() {
+		reply, _ := s.Local.Admin.Execute(ctx, body)
+		return [][]byte{reply}
+	}
+	replies, _ := s.Options.Cluster.ForwardToAll(ctx, &wire.Request{Op: wire.OpAdmin, Body: body})
+	return replies
+}
+
+// countCopies returns the lowest counts that the replies to wire.AdminConfirm prove for any of the slots.
+func countCopies(replies [][]byte, slots ring.SlotSet) copies {
+	var bySlot [ring.Slots]struct{ nodes, leader, replicas uint8 }
+	for _, reply := range replies {
+		var confirmed []wire.Confirmation
+		if json.Unmarshal(reply, &confirmed) != nil {
+			continue
+		}
+		for _, c := range confirmed {
+			for slot := c.First; slot <= min(c.Last, ring.Slots-1); slot++ {
+				count := &bySlot[slot]
+				count.leader = max(count.leader, c.Leader)
+				count.replicas = max(count.replicas, c.Replicas, count.nodes) // all nodes but one
+				count.nodes++
+			}
+		}
+	}
+	least := copies{1, math.MaxInt64}
+	for slot, count := range &bySlot {
+		if slots.Has(slot) {
+			least = copies{min(least.leader, int64(count.leader)), min(least.replicas, int64(count.replicas))}
+		}
+	}
+	return least
+}

@@ -1,0 +1,70 @@
+package archive
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/monoclock"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+// clockedNode is an idleNode with a real clock, and a retention of an hour.
+type clockedNode struct {
+	*idleNode
+	clock *monoclock.Clock
+}
+
+func (n clockedNode) Now() int64                             { return n.clock.Now() }
+func (n clockedNode) Ago(age time.Duration) int64            { return n.clock.Ago(age) }
+func (clockedNode) ArchiveSettings() (string, time.Duration) { return "/archive", time.Hour }
+
+func TestRetention_DeletesNothingBecauseOfAJumpOfTheClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ahead atomic.Int64
+		start := time.Now()
+		node := clockedNode{&idleNode{end: 2}, &monoclock.Clock{
+			Start:   start,
+			Wall:    func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) },
+			Elapsed: func() time.Duration { return time.Since(start) },
+		}}
+		s := store{backup.Local(vfs.NewMem(), "/archive")}
+		a := New(Options{Node: node, Logger: slog.New(slog.DiscardHandler),
+			Open: func(context.Context, string) (backup.Folder, error) { return s.root, nil }})
+		if err := a.Claim(t.Context(), "/archive"); err != nil {
+			t.Fatal(err)
+		}
+		// The retention deletes the first base snapshot when the second one is an hour old.
+		var paths []string
+		for index := range uint64(2) {
+			base := Base{At: node.Now()}
+			base.Index, base.Timeline, base.Holder = index+1, changelog.FirstTimeline, 2
+			paths = append(paths, basePath(0, base.name()))
+			if err := s.putJSON(paths[index], base); err != nil {
+				t.Fatal(err)
+			}
+			if err := s.put(basePath(0, base.name().file), nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		a.Start()
+		defer a.Stop()
+
+		time.Sleep(time.Minute)
+		ahead.Store(int64(2 * time.Hour))
+		time.Sleep(40 * time.Minute) // the retention runs every 15 minutes
+		if _, err := s.get(paths[0]); err != nil {
+			t.Fatalf("after a jump of the clock, a base snapshot of 41 minutes ago is gone: %v", err)
+		}
+		ahead.Store(0)
+		time.Sleep(40 * time.Minute)
+		if _, err := s.get(paths[0]); err == nil {
+			t.Error("the base snapshot still exists after 81 minutes, want it deleted")
+		}
+	})
+}
