@@ -155,6 +155,7 @@ func (u *upgrade) steps() []clustertest.Heal {
 		u.restart(a, u.newer),
 		u.expectAcceptance,
 		u.expectScriptsEverywhere,
+		u.expectMinReplicas,
 		u.crash(b, u.newer),
 		u.expectNoWayBack(c),
 		u.crash(a, u.newer),
@@ -230,6 +231,17 @@ func (u *upgrade) expectPartialBroadcasts(old *clustertest.Node, upgraded ...*cl
 
 func (u *upgrade) expectScriptsEverywhere(ctx context.Context) error {
 	return clustertest.Poll(ctx, func() error { return loadAndRun(ctx, u.router, u.addresses()...) })
+}
+
+// expectMinReplicas waits until the upgraded cluster has raised min-replicas by itself.
+func (u *upgrade) expectMinReplicas(ctx context.Context) error {
+	return clustertest.Poll(ctx, func() error {
+		status, err := u.cluster.Status(ctx)
+		if err == nil && status.MinReplicas != 2 {
+			return fmt.Errorf("min-replicas is %d, want 2", status.MinReplicas)
+		}
+		return err
+	})
 }
 
 // loadAndRun loads a new script at one address, and runs it at others.

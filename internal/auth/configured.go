@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
-	"math"
 	"slices"
 	"strings"
 
@@ -27,7 +25,7 @@ import (
 // Suppose that all nodes get the file B, one of them applies it, and a client changes the users back to A.
 // No other node may then apply B again. Such a node cannot tell when its file was edited: systemd shows it a
 // copy from its start, and the file may also arrive late. So it records which users have changed in the
-// cluster since its own file last changed, and applies no edit to one of them. See docs/decisions/0108.
+// cluster since their lines in its own file did, and applies no edit to one of them. See docs/decisions/0108.
 
 // record is what a node remembers about users from one start to the next. It is not replicated: if a
 // machine is set back, its old users file must return together with its old record.
@@ -38,24 +36,9 @@ type record struct {
 	unprotected bool    // of these users: see User.Guest
 }
 
-// recordHead is the first line of a record. An ACL file follows, which starts with the comment recordChanged.
-// Release 0.1.0 does not write that comment.
-const (
-	recordHead    = "revision %d unprotected %t requirepass %s\n"
-	recordChanged = "# changed %x\n"
-)
-
-// filterOf returns a Bloom filter of user names. Its size is fixed, although any number of users may come and
-// go. After a false positive, an edit needs a person's decision.
-func filterOf(names []string) (filter uint64) {
-	for _, name := range names {
-		filter |= 1 << (crc32.ChecksumIEEE([]byte(name)) % 64)
-	}
-	return filter
-}
-
-// anyUser is the filter that matches all names.
-const anyUser = math.MaxUint64
+// recordHead is the first line of a record. An ACL file follows, which starts with the line of changedUsers.
+// Release 0.1.0 does not write that line.
+const recordHead = "revision %d unprotected %t requirepass %s\n"
 
 func (m *Manager) loadRecord() error {
 	text, err := m.store.LoadUsersRecord()
@@ -71,11 +54,9 @@ func (m *Manager) loadRecord() error {
 	}
 	m.saved = text
 	_, users, _ := strings.Cut(text, "\n")
-	var changed uint64
-	if _, err := fmt.Sscanf(users, recordChanged, &changed); err != nil {
+	if firstLine, _, _ := strings.Cut(users, "\n"); !m.changedUsers.load(firstLine) {
 		m.recordIncomplete = r.revision > 1
 	}
-	m.changedUsers.Store(changed)
 	m.record.configured, err = m.parseStored(users)
 	return err
 }
@@ -93,7 +74,7 @@ func (m *Manager) saveRecord(ctx context.Context) {
 	}
 	m.record.revision = revision
 	text := fmt.Sprintf(recordHead, revision, stored.unprotected(), m.record.requirePass) +
-		fmt.Sprintf(recordChanged, m.changedUsers.Load()) + m.record.configured.String()
+		m.changedUsers.line() + m.record.configured.String()
 	if text == m.saved {
 		return
 	}
@@ -182,9 +163,7 @@ func (m *Manager) applyFile(ctx context.Context) error {
 
 // accept records that the cluster lacks no edit of the configured users. The caller holds changing.
 func (m *Manager) accept(file, configured userSet) {
-	if len(m.record.configured.differing(configured)) > 0 {
-		m.changedUsers.Store(0)
-	}
+	m.changedUsers.forget(m.record.configured.differing(configured))
 	m.file = file
 	m.record.configured = configured
 	if m.required.edited && m.required.password != "" && file.usesRequirePass() {
@@ -233,7 +212,7 @@ func (m *Manager) checkEdit(stored, configured userSet) error {
 		why = "a node that joins never applies its own users, and the cluster needs no password"
 	case overlap(before.differing(stored), affected):
 		why = fmt.Sprintf("the cluster's users have changed since its last version (%s)", before.changesTo(stored))
-	case m.recordIncomplete, m.changedUsers.Load()&filterOf(affected) != 0:
+	case m.recordIncomplete, m.changedUsers.includesAny(affected):
 		why = "the cluster may have applied this edit before, and then changed the users again"
 	case configured.open() && !stored.open():
 		why = "clients would need no password"
@@ -289,7 +268,6 @@ func (m *Manager) adoptFile(ctx context.Context, file, stored userSet) error {
 		return err
 	}
 	m.accept(file, configured)
-	m.changedUsers.Store(0)
 	m.saveRecord(ctx)
 	return nil
 }

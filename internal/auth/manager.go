@@ -58,9 +58,8 @@ type Manager struct {
 	recordIncomplete bool
 	saved            string // guarded by changing; record as it is on the disk
 
-	// changedUsers is filterOf the users that have changed in the cluster since record.configured has. It belongs
-	// to the record. Changed adds to it before Document returns the new revision.
-	changedUsers atomic.Uint64
+	// changedUsers belongs to the record. Changed adds to it before Document returns the new revision.
+	changedUsers changedUsers
 
 	latestMu sync.Mutex
 	document string // guarded by latestMu; the newest users that this node has seen
@@ -204,9 +203,9 @@ func (m *Manager) noteChanges(document string, revision uint64) {
 	switch {
 	case !m.serving && revision <= m.revisionAtStart: // the record has these changes
 	case revision == m.revision+1:
-		m.changedUsers.Or(filterOf(differingLines(m.document, document)))
+		m.changedUsers.add(differingLines(m.document, document)...)
 	default: // the node has skipped revisions, for example by a snapshot
-		m.changedUsers.Store(anyUser)
+		m.changedUsers.add(anyUser)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -267,9 +268,9 @@ func TestFile_AnEditThatWouldUndoAChangeIsAnErrorUntilAPersonDecides(t *testing.
 		if log := first.log.String(); !strings.Contains(log, `changes="remove former, change the login of ops"`) {
 			t.Errorf("ACL LOAD logs: %s", log)
 		}
-		second.edit(opsWith("c"))
+		second.edit(opsWith("a") + "user app on >c\n")
 		apply(second)
-		r.want("ops", "c")
+		r.want("app", "c")
 	})
 }
 
@@ -565,6 +566,52 @@ func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 			r.want("ops", "b")
 		})
 	}
+}
+
+func TestFile_DeletedUserDoesNotReturnAfterOtherEditsOrALoad(t *testing.T) {
+	const bob, visitor = "user bob on >b\n", "user visitor on >a ~* &* +@all\n"
+	for name, meanwhile := range map[string]func(t *testing.T, late *testNode) (file string){
+		"ACL LOAD reads the old file": func(t *testing.T, late *testNode) string {
+			must(t, late.Load(t.Context(), everybody))
+			return opsWith("a")
+		},
+		"another edit arrives first": func(_ *testing.T, late *testNode) string {
+			late.edit(opsWith("a") + bob)
+			late.restart()
+			return opsWith("a") + bob
+		},
+	} {
+		inBubble(t, func(t *testing.T, r *register) {
+			t.Log(name)
+			first, late := r.add(opsWith("a"), ""), r.add(opsWith("a"), "")
+			first.edit(opsWith("a") + visitor)
+			first.restart()
+			_, err := first.Delete(t.Context(), everybody, []string{"visitor"})
+			must(t, err)
+			synctest.Wait()
+			late.edit(meanwhile(t, late) + visitor)
+			late.restart()
+			late.wantProblem("It would add visitor")
+			r.want("visitor", "")
+		})
+	}
+}
+
+func TestFile_TemporaryUsersDoNotBlockOtherEdits(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+		n := r.add(opsWith("a"), "")
+		for i := range 200 {
+			name := "temporary-" + strconv.Itoa(i)
+			n.set(name + " on")
+			_, err := n.Delete(t.Context(), everybody, []string{name})
+			must(t, err)
+		}
+		synctest.Wait()
+		n.edit(opsWith("a") + "user app on >c\n")
+		apply(n)
+		n.wantProblem("")
+		r.want("app", "c")
+	})
 }
 
 func TestFile_NoEditIsAppliedAfterRevisionsThatTheNodeHasSkipped(t *testing.T) {

@@ -50,6 +50,9 @@ func (c credentials) sameLogin(other credentials) bool {
 		slices.EqualFunc(c.passwords, other.passwords, stored.equal)
 }
 
+// HasSameLogin reports whether the same passwords work for two versions of a user.
+func (u *User) HasSameLogin(other *User) bool { return u.sameLogin(other.credentials) }
+
 // sharesLogin reports whether nothing has changed since earlier, or one of its passwords still works.
 func (c credentials) sharesLogin(earlier credentials) bool {
 	isEarlier := func(p stored) bool { return slices.ContainsFunc(earlier.passwords, p.equal) }

@@ -226,6 +226,9 @@ func (n *Node) setUpGroups(ctx context.Context, r *recovery) error {
 	}
 	n.splitMeter.BeginCounting()
 	n.gossip.Begin()
+	if n.network.Starts.Abstains() {
+		n.member.StepBack()
+	}
 	n.wg.Go(n.runLoop)
 	n.spawn(n.network.Starts.Run)
 	if n.meta.View() == nil {
@@ -264,7 +267,7 @@ func (n *Node) firstSettings() (settings []meta.Setting) {
 	settings = append(settings,
 		meta.Setting{Key: metagroup.SettingAgreedVersion, Value: version},
 		meta.Setting{Key: meta.SettingVerifiedBuilds, Value: builds})
-	settings = append(settings, meta.FoundingSettings(len(o.Join), o.Replicas)...)
+	settings = append(settings, meta.FoundingSettings(len(o.Join), o.Replicas, n.firstVersion)...)
 	slices.SortFunc(settings, func(a, b meta.Setting) int { return cmp.Compare(a.Key, b.Key) })
 	return settings
 }

@@ -40,8 +40,7 @@ func (n *Node) Load(ctx context.Context) error {
 			n.loop.Do(n.gossip.Broadcast) // for the peers that have connected during the load
 		}
 		if n.Clustered() {
-			joined := n.dir.Created && !n.dir.Joined.IsZero()
-			n.spawn(func(ctx context.Context) { n.status.AwaitReplicas(ctx, joined) })
+			n.spawn(func(ctx context.Context) { n.status.AwaitReplicas(ctx, n.dir) })
 		}
 		if n.dir != nil {
 			n.spawn(n.snapshots.Run)

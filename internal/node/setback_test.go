@@ -69,6 +69,10 @@ func TestSetBack_NodeIsRefusedAfterAllNodesHaveRestarted(t *testing.T) {
 						t.Errorf("the node explains its state with %q, want %q", why, peers.SetBackText)
 					}
 					c.put("key", "the others go on")
+					time.Sleep(10 * time.Second)
+					if ends, _ := c.nodes[0].gossip.BrokenLinks(); len(ends) > 0 {
+						t.Errorf("the refusal counts as a broken link to %v", ends)
+					}
 					c.stop(1)
 					c.start(1)
 				}
@@ -82,6 +86,41 @@ func TestSetBack_NodeIsRefusedAfterAllNodesHaveRestarted(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Nodes 0 and 1 acknowledge a write. Node 1 is set back, and node 0 refuses it before it fails.
+func TestSetBack_RefusedNodeElectsNoLeaderThatLacksItsWrites(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startPeers(t, 3, wal.Always)
+		c.settled(3)
+		key := c.keyOf(0)
+		c.stop(2)
+		old := c.disks[1].CrashClone(nil)
+		c.put(key, "acknowledged")
+		time.Sleep(time.Second)
+		c.stop(0)
+		c.stop(1)
+		c.setDisk(1, old)
+		c.start(0)
+		c.start(1)
+		c.awaitReason(1, "was set back")
+		time.Sleep(time.Second)
+		c.stop(0)
+		c.start(2)
+		for range 2 { // the second time after a restart
+			time.Sleep(10 * time.Second)
+			if leader, _ := c.nodes[2].leaders.Get(1); !leader.IsZero() {
+				t.Fatalf("node %v leads, want no leader without the acknowledged write", leader)
+			}
+			c.stop(1)
+			c.start(1)
+		}
+		c.start(0)
+		suite.Eventually(t, "node 2 gets the write", func() bool {
+			return strings.Contains(contents(c.nodes[2]), "acknowledged")
+		})
+	})
 }
 
 func TestSetBack_HonestNodeIsNeverRefused(t *testing.T) {
@@ -178,6 +217,8 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 					if got := c.nodes[0].status.Stats().Cluster.Snapshots.Halted; got == 0 {
 						t.Error("the metric counts no halted replica")
 					}
+					c.stop(2) // the election needs the vote of the node that was set back
+					c.start(2)
 					c.put(key, "the others go on")
 					for range 3 {
 						snapshotNow(t, c.nodes[0])

@@ -23,6 +23,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/types"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/testkit/realredis"
 	"github.com/prakashpandey/vegadb/testkit/simnet"
 	"github.com/prakashpandey/vegadb/testkit/suite"
@@ -304,6 +305,32 @@ func TestReady_EachNodeInTurnCanLoseItsVolume(t *testing.T) {
 	})
 }
 
+func TestReady_NewNodeStaysNewWhenItRestartsBeforeItHasItsReplicas(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		admin := inprocess.Open(t, client.Options{Addresses: []string{addrOf(0)}})
+		ask := func(op wire.AdminOp) {
+			if _, err := admin.Admin(t.Context(), (&wire.AdminRequest{Op: op}).Append(nil)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		ask(wire.AdminPause)
+		m.wipe(2)
+		for range 2 {
+			time.Sleep(20 * time.Second)
+			if state := m.nodes[2].State(); state.Ready {
+				t.Fatalf("the node is ready without replicas; the cluster is %s", m.health(0))
+			}
+			m.kill(2)
+			if err := m.launch(2); err != nil {
+				t.Fatal(err)
+			}
+		}
+		ask(wire.AdminResume)
+		m.awaitReady(2)
+	})
+}
+
 func TestReady_EmptyNodeReplacesNothingWithoutAMajority(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
@@ -414,5 +441,21 @@ func TestReady_RouterThatIsCutFromALeaderIsNotReady(t *testing.T) {
 		}
 		m.setLink(routerHost, host, workingLink)
 		suite.Eventually(t, "the router is ready again", func() bool { return router.State().Ready })
+	})
+}
+
+func TestBroadcast_NamesARouterThatIsCutFromTheNode(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		m.startRouter()
+		time.Sleep(time.Second)
+		m.setLink(routerHost, hostOf(2), simnet.Path{Cut: true})
+		for _, after := range []time.Duration{time.Second, 40 * time.Second} { // the node forgets the router in between
+			time.Sleep(after)
+			got := realredis.Dial(t, addrOf(2)).Do("CLIENT", "KILL", "ID", "1")
+			if !strings.HasPrefix(got, "-ERR only 3 of 4 servers") || !strings.Contains(got, "router "+routerAddr) {
+				t.Errorf("after %v, CLIENT KILL = %q, want an error that names the router", after, got)
+			}
+		}
 	})
 }

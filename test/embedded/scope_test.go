@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/types"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
@@ -314,8 +316,7 @@ func TestBroadcast_NamesAServerThatItCannotReach(t *testing.T) {
 		}
 		p.must(p.routers[1].Close(p.t.Context()))
 		time.Sleep(time.Second)
-		expectNamed("router "+p.addrs[poolNodes+1], "CLIENT KILL ID 1", "CLIENT UNPAUSE")
-		soon(p.t, "0", func() string { return node.ask("CLIENT KILL ID 1") }) // the node forgets the router
+		node.expect("CLIENT KILL ID 1", "0") // a router that has stopped in order is not missed
 
 		p.must(p.Stop(p.t.Context(), 2))
 		expectNamed("node "+p.addrs[2], "PUBSUB NUMPAT", "CLIENT LIST", "CLIENT UNBLOCK 1", "SCRIPT KILL")
@@ -342,6 +343,19 @@ func TestClientKill_EndsAUsersConnectionsEverywhere(t *testing.T) {
 					p.t.Errorf("the connection to server %d got %q, want its end", i, got)
 				}
 			}
+		}
+	})
+}
+
+func TestClientKill_ReachesAClientThatPosesAsARouterWithAnOldPassword(t *testing.T) {
+	withPool(t, func(p *pool) {
+		admin := dialRESP3(p.t, p.addrs[0], "ACL SETUSER ops on >old ~* &* +@all")
+		inprocess.Open(p.t, client.Options{Addresses: p.Addrs(), Username: "ops", Password: "old", Name: wire.RouterName})
+		time.Sleep(time.Second)
+		admin.expect("CLIENT KILL USER ops", "0")
+		admin.expect("ACL SETUSER ops resetpass >new", "OK")
+		if got, err := strconv.Atoi(admin.ask("CLIENT KILL USER ops")); err != nil || got < poolNodes {
+			p.t.Errorf("CLIENT KILL has closed %d connections (%v), want those at all nodes", got, err)
 		}
 	})
 }

@@ -295,7 +295,7 @@ func (s *State) mayLeave(m *Member) Result {
 	case remaining == 0:
 		return newResult(NotNow,
 			"the node %v is the only active one: add another node first, which can take its partitions", m.ID)
-	case remaining < s.MinReplicas() && s.knowsMinReplicas():
+	case remaining < s.MinReplicas():
 		return newResult(NotNow, "without the node %v, the data would have fewer replicas than min-replicas (%d): "+
 			"add another node first, or accept the risk with vega-client cluster settings min-replicas %d",
 			m.ID, s.MinReplicas(), remaining)

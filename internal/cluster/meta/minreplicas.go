@@ -26,15 +26,19 @@ const (
 )
 
 // FoundingSettings returns the safeguards of a cluster that is founded from a list of that many nodes.
-func FoundingSettings(nodes, replicas int) []Setting {
+//
+// The minimum is stored only from cluster version 2 on. Commands depend on it, and they must have the
+// same result on a node of release 0.1.0, which ignores it.
+func FoundingSettings(nodes, replicas int, version clusterversion.Version) (settings []Setting) {
 	voters := min(nodes, replicas, safeVoters)
 	if voters < defaultMinReplicas {
 		return nil
 	}
-	return []Setting{
-		{settingForming, strconv.Itoa(voters)},
-		{SettingMinReplicas, strconv.Itoa(defaultMinReplicas)},
+	settings = append(settings, Setting{settingForming, strconv.Itoa(voters)})
+	if version >= clusterversion.V2 {
+		settings = append(settings, Setting{SettingMinReplicas, strconv.Itoa(defaultMinReplicas)})
 	}
+	return settings
 }
 
 // MinReplicas returns the number of voters that a partition needs in order to accept writes.
@@ -74,33 +78,20 @@ func (s *State) highestMinimum() int {
 	return min(s.fewestVoters(), s.Replicas, s.ActiveMembers())
 }
 
-// knowsMinReplicas reports whether all members apply the rules of this file. A command must have
-// the same result on a node of release 0.1.0, which ignores the setting.
-func (s *State) knowsMinReplicas() bool { return s.number(SettingVersion) >= int(clusterversion.V2) }
-
-// setMinReplicas applies a SetSetting of the minimum. It also ends the wait of a new cluster, so
-// that an operator can use a cluster whose other nodes will never come.
+// setMinReplicas applies a SetSetting of the minimum. A minimum of 1 also ends the wait of a new
+// cluster, so that an operator can use a cluster whose other nodes will never come.
 func (s *State) setMinReplicas(value string) (bool, Result) {
 	minimum, _ := strconv.Atoi(value) // "" removes the setting
 	if highest := max(s.highestMinimum(), s.MinReplicas()); minimum > highest {
 		return refuse(NotNow, "min-replicas can be at most %d now: raise replicas or add nodes, "+
 			"and wait until every partition has its voters", highest)
 	}
-	wasForming, _ := s.set(settingForming, "")
+	wasForming := false
+	if minimum == 1 {
+		wasForming, _ = s.set(settingForming, "")
+	}
 	changed, r := s.set(SettingMinReplicas, value)
 	return changed || wasForming, r
-}
-
-// limitMinReplicas lowers the stored minimum to Replicas. Otherwise, raising Replicas later would
-// stop writes until the new replicas have caught up.
-func (s *State) limitMinReplicas() {
-	switch {
-	case !s.knowsMinReplicas():
-	case s.Replicas == 1:
-		s.DropSafeguards()
-	case s.number(SettingMinReplicas) > s.Replicas:
-		s.set(SettingMinReplicas, strconv.Itoa(s.Replicas))
-	}
 }
 
 // planMinReplicas records that a new cluster has formed, and raises the minimum when that is safe.
@@ -112,12 +103,14 @@ func (p *planner) planMinReplicas() {
 	if s.Setting(settingForming) != "" && s.Forming() == 0 {
 		p.Commands = append(p.Commands, &SetSetting{Key: settingForming})
 	}
-	if !s.knowsMinReplicas() {
+	if s.number(SettingVersion) < int(clusterversion.V2) {
 		return
 	}
 	stored := s.number(SettingMinReplicas)
 	safe := s.highestMinimum() >= safeVoters
 	switch {
+	case stored > s.Replicas: // otherwise a later rise of Replicas would stop writes
+		p.Commands = append(p.Commands, &SetSetting{SettingMinReplicas, strconv.Itoa(s.Replicas)})
 	case stored == 0 && safe:
 		p.Commands = append(p.Commands, &SetSetting{SettingMinReplicas, strconv.Itoa(defaultMinReplicas)})
 	case stored == 1 && s.highestMinimum() == 1:

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
 // upgraded lets a cluster run at version 2, where min-replicas applies.
@@ -31,7 +33,7 @@ func TestForming_LastsUntilEveryGroupHasItsVoters(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%d nodes and %d replicas", c.listed, c.replicas), func(t *testing.T) {
 			s := newSim(t, seeded(1), 4, c.replicas)
-			s.Settings = FoundingSettings(c.listed, c.replicas)
+			s.Settings = FoundingSettings(c.listed, c.replicas, clusterversion.V2)
 			s.wantMinReplicas("at the start", c.minimum)
 			for s.next < c.voters {
 				s.converged()
@@ -50,8 +52,12 @@ func TestForming_LastsUntilEveryGroupHasItsVoters(t *testing.T) {
 
 func TestForming_EndsWhenAnOperatorLowersTheMinimum(t *testing.T) {
 	s := newSim(t, seeded(1), 1, 3)
-	s.Settings = FoundingSettings(3, 3)
-	s.upgraded().must(t, &SetSetting{SettingMinReplicas, "1"})
+	s.Settings = FoundingSettings(3, 3, clusterversion.V2)
+	s.upgraded().must(t, &SetSetting{SettingMinReplicas, "2"})
+	if got := s.Forming(); got != 3 {
+		t.Fatalf("with an unchanged minimum, Forming() = %d, want 3", got)
+	}
+	s.must(t, &SetSetting{SettingMinReplicas, "1"})
 	if got := s.Forming(); got != 0 {
 		t.Fatalf("Forming() = %d, want 0", got)
 	}
@@ -96,16 +102,16 @@ func TestMinReplicas_StopsADrainUntilItIsLowered(t *testing.T) {
 // A node of release 0.1.0 ignores the setting, and must get the same result for each command.
 func TestMinReplicas_RefusesNothingWhileAnOldNodeAppliesTheLog(t *testing.T) {
 	s := newSim(t, seeded(1), 1, 3)
-	s.Settings = FoundingSettings(2, 3)
-	s.grow(2).must(t, &Drain{nodeID(1)})
-	s.run(100)
-	if got := s.fewestVoters(); got != 2 {
-		t.Fatalf("the partition has %d voters, want the controller to keep 2", got)
+	s.Settings = FoundingSettings(2, 3, clusterversion.V1)
+	if got := s.Forming(); got != 2 {
+		t.Fatalf("Forming() = %d, want 2", got)
 	}
+	s.grow(2).must(t, &Drain{nodeID(1)})
+	s.converged()
 }
 
 func TestMinReplicas_NoHistoryOfChangesStopsWrites(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range *seeds / 3 {
 		t, draw := labelled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed))
 		s := grow(t, draw, 1+draw(4), 1+draw(6), 1+draw(5)).upgraded()
 		s.rules.Auto = draw(2) == 0

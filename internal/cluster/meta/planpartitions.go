@@ -169,7 +169,8 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	case add && drop && why == rebalancing && !p.allAlive(from):
 		add, drop = false, false // this can wait until all nodes are back
 	case drop && !add:
-		drop = len(from) > p.s.MinReplicas() && p.mayShrink(from, drops[0], p.s.Replicas)
+		// The stored minimum counts, because the command that lowers it with Replicas may be lost.
+		drop = len(from) > p.s.number(SettingMinReplicas) && p.mayShrink(from, drops[0], p.s.Replicas)
 	}
 	target = slices.Clone(from)
 	if drop {

@@ -151,7 +151,7 @@ func (c *SetUsers) apply(s *State) (bool, Result) {
 	return true, Result{}
 }
 
-// SetReplicas sets the desired number of replicas of each partition. It lowers a higher MinReplicas too.
+// SetReplicas sets the desired number of replicas of each partition.
 type SetReplicas struct {
 	Replicas int `json:"replicas"`
 }
@@ -165,7 +165,6 @@ func (c *SetReplicas) apply(s *State) (bool, Result) {
 	}
 	changed := s.Replicas != c.Replicas
 	s.Replicas = c.Replicas
-	s.limitMinReplicas()
 	return changed, Result{}
 }
 

@@ -26,6 +26,7 @@ type Host struct {
 	logger       raftLogger
 	now          int64 // ms, from a clock that never goes back
 	noVotesUntil int64 // after a start, the node gives no vote until this time
+	abstains     bool  // see SetAbstaining
 	replicas     map[uint32]*replica
 	order        []*replica // sorted by group
 	dirty        []*replica

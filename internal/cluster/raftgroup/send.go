@@ -192,6 +192,9 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 	if r == nil || m.Raft.GetTo() != r.c.Hard.Replica || !r.isPeer(m.Raft.GetFrom()) || !r.acceptable(m.Raft) {
 		return
 	}
+	if kind := m.Raft.GetType(); h.abstains && (kind == raftpb.MsgPreVote || kind == raftpb.MsgPreVoteResp) {
+		return
+	}
 	r.recordSender(m.Raft.GetFrom(), from)
 	r.large.acknowledge(m.Raft)
 	r.spare.recordAck(m.Raft, r.term, r.conf.Voters)
@@ -201,6 +204,10 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 	}
 	r.step(m.Raft)
 }
+
+// SetAbstaining decides whether the replicas stay out of the pre-vote, so that they neither win an election
+// nor help to start one. They still follow a leader, and vote for the target of a leader transfer.
+func (h *Host) SetAbstaining(abstains bool) { h.abstains = abstains }
 
 // step passes a message of another replica to Raft. Raft returns an error for a message from a replica
 // outside the group; that is ignored. Raft panics if the message contradicts its own state. Then the host

@@ -25,7 +25,7 @@ func (h *Health) judgeHistories(v *View) {
 	}
 	slices.Sort(setBack)
 	for _, id := range slices.Compact(setBack) {
-		h.because(Degraded, "node %s was set back to an old copy of its data directory, and is refused: stop it, "+
-			"keep the other nodes' data, and see docs/operations.md#a-node-was-set-back", v.Name(id))
+		h.because(Degraded, "node %s was set back to an old copy of its data directory, and is refused: "+
+			"follow docs/operations.md#a-node-was-set-back before you stop a node or delete data", v.Name(id))
 	}
 }

@@ -11,7 +11,7 @@ import (
 // it has the replicas that it should have. An orchestrator stops the next node as soon as this one
 // is ready, so this node must be able to stand in for it.
 //
-// joined means that the node has started with an empty data directory. Such a node waits for its
+// joined means that the node has not been ready since it joined. Such a node waits for its
 // whole share. A node that has returned with its data only catches up: if it waited for moves too,
 // a restart of all nodes during a long move would leave none of them ready.
 //
@@ -37,7 +37,8 @@ func (v *View) WhyNotReady(joined bool) string {
 			continue
 		}
 		votes := slices.Contains(p.Voters, self.ID)
-		awaitsVote := !votes && isNew && slices.Contains(p.Target, self.ID)
+		needed := isNew || len(p.Voters) < len(p.Target) // for example, its own replica was damaged
+		awaitsVote := !votes && needed && slices.Contains(p.Target, self.ID)
 		if awaitsVote || (votes && !v.hasCaughtUp(p, self.ID)) {
 			behind = append(behind, p.Number)
 		}

@@ -83,6 +83,10 @@ func TestWhyNotReady_NamesWhatANodeLacks(t *testing.T) {
 			"catching up with partition 1"},
 		{"its replica is damaged", func(st *wire.ClusterStatus) { st.Nodes[2].Damaged = []int{0} },
 			"catching up with partition 0"},
+		{"its damaged replica is being copied again", func(st *wire.ClusterStatus) {
+			st.Partitions[0].Voters = []string{"a", "b"}
+			st.Partitions[0].Replicas[2].Role = wire.ReplicaLearner
+		}, "catching up with partition 0"},
 		{"a partition has no majority", func(st *wire.ClusterStatus) {
 			st.Partitions[1].Leader = ""
 			st.Partitions[1].Replicas[0].Node = "x"

@@ -8,6 +8,7 @@
 //	              exists, the log has been used
 //	USERS         which users file the node had at its last start or reload (package auth)
 //	STARTS        this node's starts, and how far it has seen its peers get (peers.Starts)
+//	JOINING       whether a node that has joined is still waiting for its replicas
 //	HALTED        the groups whose replicas have halted, if there are any ([Dir.MarkHalted])
 //	OPERATOR      the password of the user node-operator, new at each start
 //	log/          the log's segments (package wal)

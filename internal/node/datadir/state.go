@@ -8,7 +8,9 @@ import (
 
 const (
 	// StartsFile is the name of the file of peers.Starts.
-	StartsFile  = "STARTS"
+	StartsFile = "STARTS"
+	// JoiningFile holds true from the first start of a node that joins until it has its replicas.
+	JoiningFile = "JOINING"
 	haltedFile  = "HALTED"
 	stateFormat = "vegadb-state"
 	statePrefix = "json "

@@ -108,6 +108,13 @@ func (m *Member) LastContact() (at int64) {
 // Removed reports whether a peer has said that this node is no longer a member.
 func (m *Member) Removed() bool { return m.removed.Load() }
 
+// StepBack lets other nodes lead after a peer has refused this one as set back, so that the peer can
+// compare its replicas with the leaders' logs. On the loop.
+func (m *Member) StepBack() {
+	m.Gossip.SetFlag(peers.SetBack, true)
+	m.Loop.Host().SetAbstaining(m.Network.Starts.Abstains())
+}
+
 // Refused is transport.Options.Refused: it records and logs that a peer has refused this node.
 func (m *Member) Refused(err *transport.RefusedError) {
 	if err.Code == transport.NotAdmitted {
@@ -115,8 +122,8 @@ func (m *Member) Refused(err *transport.RefusedError) {
 	}
 	log := m.Logger.Warn
 	if err.Code == transport.SetBack {
-		// Another node should lead, so that the peer can compare its replicas with the leaders' logs.
-		m.Loop.Do(func() { m.Gossip.SetFlag(peers.SetBack, true) })
+		m.Network.Starts.Refused(err.Text)
+		m.Loop.Do(m.StepBack)
 		log = m.Logger.Error
 	}
 	// Do not warn of OwnAddress: a node that has replaced a dead one finds its own address. Other errors are

@@ -54,7 +54,7 @@ func (g *Gossip) CheckLinks() {
 	members := g.Network.meta.View().Members
 	frame := []byte{FrameUnreachable}
 	for i := range members {
-		if id := members[i].ID; id != g.Leaders.self && !g.reaches(id) {
+		if id := members[i].ID; id != g.Leaders.self && !g.reaches(id) && !g.isRefusal(id) {
 			frame = append(frame, id[:]...)
 		}
 	}
@@ -85,6 +85,12 @@ func (g *Gossip) TrustLinks() {
 func (g *Gossip) reaches(id ring.NodeID) bool {
 	expectsGossip := !g.relay.works()
 	return !g.Network.CannotConnect(id) && (!expectsGossip || g.states.inContact(id))
+}
+
+// isRefusal reports whether a member is unreachable on purpose, because it or this node was set back.
+func (g *Gossip) isRefusal(id ring.NodeID) bool {
+	starts := g.Network.Starts
+	return g.Own.HasFlag(SetBack) || (starts != nil && starts.refuses(id))
 }
 
 // receiveUnreachable tells both ends of each link that this node can bridge.

@@ -50,6 +50,8 @@ type startsFile struct {
 	Era     int64           `json:"era"`
 	History []mark          `json:"history"` // oldest first
 	Seen    map[string]mark `json:"seen"`    // by the id of the peer
+	// Abstains is set if a peer has refused this node, and no replica of that peer has halted.
+	Abstains bool `json:"abstains,omitempty"`
 }
 
 // StartsConfig has the dependencies of Starts.
@@ -64,7 +66,7 @@ type StartsConfig struct {
 // Starts keeps the marks of this node, and checks those of its peers. It is safe for concurrent use.
 type Starts struct {
 	StartsConfig
-	wake chan struct{} // lets Run store the mark of a new process immediately
+	wake chan struct{} // lets Run store an important change immediately
 
 	mu      sync.Mutex
 	frame   []byte                 // guarded by mu; the durable history, as a frame; nil: unknown
@@ -141,13 +143,47 @@ func (s *Starts) admit(node ring.NodeID, boot uint64) error {
 	if s.refused[node] != boot {
 		return nil
 	}
+	if len(s.Dir.Halted()) > 0 {
+		return &transport.RefusedError{Code: transport.SetBack, Text: setBackButNeededText}
+	}
 	return &transport.RefusedError{Code: transport.SetBack, Text: SetBackText}
 }
 
+// refuses reports whether this node refuses a peer.
+func (s *Starts) refuses(node ring.NodeID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.refused[node] != 0
+}
+
+// Refused records that a peer has refused this node with that text. The node then abstains from
+// elections, also after a restart: with a node that has missed the same writes, it could elect a
+// leader without them. If the peer has halted, that has happened already, and the cluster may need
+// this node's votes until the peer is replaced.
+func (s *Starts) Refused(text string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if abstains := text != setBackButNeededText; abstains != s.file.Abstains {
+		s.file.Abstains = abstains
+		s.dirty = true
+		timeutil.Signal(s.wake)
+	}
+}
+
+// Abstains reports whether this node must stay out of elections: see Refused.
+func (s *Starts) Abstains() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.file.Abstains
+}
+
+// setBackButNeededText replaces SetBackText at a peer with halted replicas. It belongs to the peer protocol.
+const setBackButNeededText = "this node was set back to an old copy of its data directory, and the cluster has " +
+	"gone on without some writes: keep it running for now, and see docs/operations.md#a-replica-has-halted"
+
 // SetBackText tells the operator of a refused node what has happened, and what to do.
 const SetBackText = "this node was set back to an old copy of its data directory, so it has forgotten votes and " +
-	"writes: stop it, and start it on its current directory, or on an empty one with --join " +
-	"(docs/operations.md#a-node-was-set-back)"
+	"writes: follow docs/operations.md#a-node-was-set-back before you stop it or delete anything"
 
 // SetBack returns the ids of the members that this node refuses, in no order, and its own if a peer refuses it.
 func (s *Starts) SetBack() (ids []string) {

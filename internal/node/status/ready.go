@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
@@ -14,29 +15,41 @@ import (
 const readyPause = 50 * time.Millisecond
 
 // AwaitReplicas watches the status of the cluster until this node has the replicas that it should
-// have: see status.View.WhyNotReady. joined means that the node has started with an empty data
-// directory. Call it once, when the node has loaded its data.
+// have: see status.View.WhyNotReady. Call it once, when the node has loaded its data.
 //
 // The check then ends for good. Later moves must not take a working node out of a load balancer.
-func (c *Collector) AwaitReplicas(ctx context.Context, joined bool) {
+func (c *Collector) AwaitReplicas(ctx context.Context, dir *datadir.Dir) {
 	k := c.Cluster
+	// A new node stays new if it restarts while it copies its replicas. If the file fails, it only
+	// waits for more or less than usual.
+	joined := dir.Created && !dir.Joined.IsZero()
+	if joined {
+		_ = dir.Store(datadir.JoiningFile, true)
+	} else {
+		_ = dir.Load(datadir.JoiningFile, &joined)
+	}
 	started := time.Now()
 	for {
 		if k.Meta.Current() {
 			st := c.ClusterStatus(ctx)
 			why := status.New(st).WhyNotReady(joined)
-			// A partition may only seem to lack a majority, because its nodes have not connected yet.
-			tooEarly := status.Judge(st).Verdict == status.Unavailable && time.Since(started) < peers.SilentMs*time.Millisecond
-			if why != "" || !tooEarly {
+			// Other nodes may only seem to be down, because they have not connected yet.
+			justStarted := time.Since(started).Milliseconds() < peers.SilentMs
+			tooEarly := justStarted && status.Judge(st).Verdict != status.Healthy
+			if why == "" && !tooEarly && ctx.Err() == nil {
+				break
+			}
+			if why != "" {
 				k.lacks.Store(&why)
-				if why == "" {
-					return
-				}
 			}
 		}
 		if !timeutil.Sleep(ctx, readyPause*time.Duration(len(k.Meta.View().Members))) {
 			return
 		}
+	}
+	k.lacks.Store(new(""))
+	if joined {
+		_ = dir.Store(datadir.JoiningFile, false)
 	}
 }
 

@@ -6,7 +6,11 @@ const RouterName = "vega-router"
 // RouterPoll is the body of ROUTER, as JSON. Nodes cannot connect to routers, so each router keeps one such
 // request open at each node. The reply is a RouterCall.
 type RouterPoll struct {
-	Router string `json:"router"` // names one run of the router's process
+	// Router names one run of the router's process. Without it, another node asks which routers poll this one,
+	// and the reply is a JSON list of their names.
+	Router string `json:"router"`
+	// Leaving is set in the last poll of a router that stops.
+	Leaving bool `json:"leaving,omitempty"`
 	// ID and Reply answer the previous RouterCall, if that had a command.
 	ID    uint64 `json:"id,omitempty"`
 	Reply []byte `json:"reply,omitempty"`

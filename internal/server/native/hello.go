@@ -121,6 +121,7 @@ func (s *frontEnd) acceptHello(hello *wire.ClientHello) {
 	nodeID, clusterID := s.shared.Identity()
 	topology, version := s.conn.Topology()
 	s.handshakeDone = true
+	s.conn.Status.HelloUser.Store(s.conn.Login.User)
 	s.conn.Status.LoggedIn.Store(true)
 	reply := wire.ServerHello{
 		Status:        wire.OK,

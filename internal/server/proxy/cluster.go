@@ -178,6 +178,9 @@ func (c *Cluster) Err() error {
 	return nil
 }
 
+// Version returns the gate of the cluster version.
+func (c *Cluster) Version() *clusterversion.Gate { return c.version.Load() }
+
 // RequestTimeout returns the time limit of a request without its own deadline.
 func (c *Cluster) RequestTimeout() time.Duration { return c.o.RequestTimeout }
 

@@ -224,10 +224,16 @@ func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach
 		}
 		asking.Go(func() { replies[i], errs[i] = r.ask(ctx, proto, args) })
 	}
+	var problems []string
+	if s.HasNode() && s.HasProxy() && to&(nodesOnly|bestEffort) == 0 {
+		for _, name := range s.missedRouters(ctx) {
+			problems = append(problems, "router "+name+": it does not reach this node")
+		}
+	}
+	recipients := len(all) + len(problems)
 	asking.Wait()
 
 	var arrived [][]byte
-	var problems []string
 	confirmed := 0
 	for i, r := range all {
 		excused := to&bestEffort != 0 || (r.down && to&evenIfDown == 0)
@@ -250,7 +256,7 @@ func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach
 		return arrived, errorOfReply(arrived[0])
 	case len(problems) > 0:
 		return arrived, resp.Errf("only %d of %d servers have confirmed the command: %s",
-			confirmed, len(all), strings.Join(problems, "; "))
+			confirmed, recipients, strings.Join(problems, "; "))
 	}
 	return arrived, nil
 }

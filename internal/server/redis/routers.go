@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,6 +67,40 @@ func (r *routerRegistry) all() (all []recipient) {
 	return all
 }
 
+// running returns the names of the routers that are polling this node now.
+func (r *routerRegistry) running() (names []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name, p := range r.byName {
+		if time.Since(p.at) < broadcastTimeout && !p.conn.Closed() {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// missedRouters returns the routers that poll other nodes, but that this node does not know. A broadcast
+// cannot reach them.
+func (s *Service) missedRouters(ctx context.Context) (missed []string) {
+	members, _ := s.Options.Cluster.Members(ctx) // the broadcast itself reports errors
+	s.routers.mu.Lock()
+	known := maps.Clone(s.routers.byName)
+	s.routers.mu.Unlock()
+	for _, m := range members {
+		var names []string
+		if m.State != wire.NodeDown {
+			reply, _ := m.Forward(ctx, &wire.Request{Op: wire.OpRouter, Body: []byte("{}")})
+			_ = json.Unmarshal(reply, &names)
+		}
+		for _, name := range names {
+			if known[name] == nil && !slices.Contains(missed, name) {
+				missed = append(missed, name)
+			}
+		}
+	}
+	return missed
+}
+
 // ask gives a command to a router's poll, and waits for the reply in a later poll.
 func (r *routerRegistry) ask(ctx context.Context, p *polling, call wire.RouterCall) ([]byte, error) {
 	replied := make(chan []byte, 1)
@@ -90,6 +126,11 @@ func (r *routerRegistry) receive(conn *session.Session, poll *wire.RouterPoll) c
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	calls := make(chan wire.RouterCall)
+	if poll.Leaving {
+		delete(r.byName, poll.Router)
+		close(calls) // so the poll is answered immediately
+		return calls
+	}
 	if known := r.byName[poll.Router]; known != nil {
 		calls = known.calls
 	} else if full || len(poll.Router) > maxRouterName {
@@ -103,6 +144,9 @@ var errRouterLimit = wire.NewError(wire.Busy, "this node has too many routers, o
 
 // AnswerRouter returns the reply to a router's poll, as soon as there is a command, or after pollWait.
 func (s *Service) AnswerRouter(ctx context.Context, conn *session.Session, poll *wire.RouterPoll) ([]byte, error) {
+	if poll.Router == "" {
+		return json.Marshal(s.routers.running())
+	}
 	calls := s.routers.receive(conn, poll)
 	if calls == nil {
 		return nil, errRouterLimit
@@ -133,16 +177,26 @@ func (s *Service) PollNodes() {
 	}
 }
 
+// sendPoll sends one poll to a node, and returns its reply. It does not use request-timeout, which may be
+// shorter than pollWait.
+func sendPoll(ctx context.Context, node proxy.Member, poll wire.RouterPoll, timeout time.Duration) ([]byte, error) {
+	body, _ := json.Marshal(poll) // no field can fail
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return node.Forward(ctx, &wire.Request{Op: wire.OpRouter, Body: body})
+}
+
 // pollNode executes the commands of a node until a poll fails.
 func (s *Service) pollNode(node proxy.Member) {
 	id, _ := s.Identity()
 	name := fmt.Sprintf("%s (%.8s)", s.Addr.Load(), id)
 	poll := wire.RouterPoll{Router: name}
 	for {
-		body, _ := json.Marshal(poll)                               // no field can fail
-		ctx, cancel := context.WithTimeout(s.Ctx, broadcastTimeout) // request-timeout may be shorter than pollWait
-		reply, err := node.Forward(ctx, &wire.Request{Op: wire.OpRouter, Body: body})
-		cancel()
+		reply, err := sendPoll(s.Ctx, node, poll, broadcastTimeout)
+		if s.Ctx.Err() != nil { // otherwise the node would report this router as unreachable for a while
+			_, _ = sendPoll(context.Background(), node, wire.RouterPoll{Router: name, Leaving: true}, pollWait)
+			return
+		}
 		var call wire.RouterCall
 		if err != nil || json.Unmarshal(reply, &call) != nil {
 			return

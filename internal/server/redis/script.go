@@ -88,9 +88,28 @@ func findScriptsHere(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte)
 }
 
 func findScriptsEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
-	ctx, cancel := context.WithTimeout(ctx, broadcastTimeout) // for all digests together
-	defer cancel()
-	s.writeScripts(ctx, w, args, func(digest []byte) ([]byte, bool) { return s.FindScript(ctx, digest) })
+	if !resp.EqualFold(args[1], "exists") {
+		s.writeScripts(ctx, w, args, func(digest []byte) ([]byte, bool) { return s.FindScript(ctx, digest) })
+		return
+	}
+	var replies [][]byte
+	digests := args[2:]
+	if slices.ContainsFunc(digests, func(digest []byte) bool { return s.Scripts.Find(digest) == nil }) {
+		replies, _ = s.askAll(ctx, 2, args, bestEffort)
+	}
+	elsewhere := map[string]bool{}
+	for _, reply := range replies {
+		answers, _ := request.Elements(reply, len(digests))
+		for i, answer := range answers {
+			if string(answer) == ":1\r\n" {
+				elsewhere[string(digests[i])] = true
+			}
+		}
+	}
+	s.writeScripts(ctx, w, args, func(digest []byte) ([]byte, bool) {
+		_, found := s.ownScript(digest)
+		return nil, found || elsewhere[string(digest)]
+	})
 }
 
 // writeScripts answers SCRIPT EXISTS or SCRIPT SHOW. A node first catches up, so that it neither shows a

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -113,7 +114,7 @@ func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 	s.signalMissedEvents()
 	s.shared.BlockedClients.Add(1)
 	reply := s.async(cmd.spec, func(_ context.Context, out *resp.Writer) {
-		s.service.pollCopies(ctx, w)
+		err := s.service.pollCopies(ctx, w)
 		cancel()
 		s.copyWait.Store(nil)
 		s.shared.BlockedClients.Add(-1)
@@ -123,6 +124,8 @@ func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 		case w.interruptedBy(eventStopped):
 			out.Error(errStopsBlocking)
 		case w.interruptedBy(eventHungUp): // as in Redis, there is no reply, and later input is not executed
+		case err != nil:
+			out.Errf("%v", err)
 		case w.sync:
 			out.List(w.got.leader, w.got.replicas)
 		default:
@@ -137,7 +140,10 @@ const firstRoundTimeout = 100 * time.Millisecond
 
 // pollCopies asks the nodes in rounds until w is satisfied or ctx ends. The first round ignores ctx,
 // so that even the shortest wait counts the copies. Later rounds give slow nodes more time.
-func (s *Service) pollCopies(ctx context.Context, w *copyWait) {
+//
+// Nodes of release 0.1.0 confirm nothing. So a wait without a timeout ends with an error after a few
+// rounds, instead of lasting until the end of an upgrade.
+func (s *Service) pollCopies(ctx context.Context, w *copyWait) error {
 	body := (&wire.AdminRequest{Op: wire.AdminConfirm, Slots: uint64(w.slots), Sync: w.sync}).Append(nil)
 	parent := s.Ctx
 	for limit := firstRoundTimeout; ; limit = min(2*limit, wire.ConfirmTimeout) {
@@ -146,7 +152,12 @@ func (s *Service) pollCopies(ctx context.Context, w *copyWait) {
 		cancel()
 		w.got = copies{max(w.got.leader, got.leader), max(w.got.replicas, got.replicas)}
 		if w.satisfied() || !timeutil.Sleep(ctx, limit/8) {
-			return
+			return nil
+		}
+		if w.timeout == 0 && limit == wire.ConfirmTimeout && s.HasProxy() {
+			if err := s.Options.Cluster.Version().Check("counting these copies", clusterversion.V2); err != nil {
+				return err
+			}
 		}
 		parent = ctx
 	}

@@ -46,14 +46,15 @@ func FormatAddr(a netip.AddrPort) string {
 }
 
 // fromRouter reports whether a router forwards requests on this connection. Only an enabled administrator can claim
-// that, so a name hides no user who was turned off. It is safe for concurrent use.
+// that, and only until its passwords change. So a name hides no user who was turned off, and no thief of an old
+// password. It is safe for concurrent use.
 func (s *Session) fromRouter() bool {
 	native := metrics.Protocol(s.Status.Protocol.Load()) == metrics.ProtocolNative
 	if !native || s.Status.Info.Load().Name != wire.RouterName {
 		return false
 	}
-	user := s.Login.LoadUser()
-	return user.MayAdmin() && user.CanLogIn()
+	user, atLogin := s.Login.LoadUser(), s.Status.HelloUser.Load()
+	return user.MayAdmin() && user.CanLogIn() && (atLogin == nil || user.HasSameLogin(atLogin))
 }
 
 // PublishInfo replaces what CLIENT LIST says about the connection. It fills in User and RESP.

@@ -95,6 +95,8 @@ type Status struct {
 	pending    atomic.Bool  // a request has no reply yet, so the client is not idle
 	OutSince   atomic.Int64 // unix ms; since then output is unread; 0: none
 	refused    atomic.Bool  // see refuseOutput
+	// HelloUser is the user as it was when a native client logged in.
+	HelloUser  atomic.Pointer[auth.User]
 	LoggedIn   atomic.Bool  // logged in, or no login necessary
 	hashing    atomic.Bool  // the server is checking a password
 	excusedMs  atomic.Int64 // time that handshake-timeout does not count: earlier checks, and the start
