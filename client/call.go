@@ -153,10 +153,8 @@ func (cl *call) readsSession() bool {
 
 // request describes the call for package retry.
 func (cl *call) request() retry.Request {
-	// A server does not recognize a repeated message: see publisher.
-	numbered := cl.req.Flags&wire.FlagSession != 0 && cl.req.Op != wire.OpPublish
 	return retry.Request{
-		Writes: cl.req.Writes(), Numbered: numbered, Own: cl.session != nil,
+		Writes: cl.req.Writes(), Numbered: cl.req.Flags&wire.FlagSession != 0, Own: cl.session != nil,
 		Stays: cl.boundToNode(), Pinned: cl.pin != nil,
 	}
 }

@@ -96,7 +96,9 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	if !cn.timeLimits {
 		cl.req.Flags &^= wire.FlagTimeLimit
 	}
-	if cl.req.Op == wire.OpPublish {
+	if !cn.publishers {
+		cl.req.Flags &^= wire.FlagPublisher
+	} else if cl.req.Op == wire.OpPublish {
 		cn.link.node.publisher.setHeader(&cl.req)
 	}
 	if cl.readsSession() && !cl.raw {

@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -54,7 +53,7 @@ type link struct {
 
 func newNode(c *Client, address string) *node {
 	n := &node{client: c, address: address}
-	binary.LittleEndian.PutUint64(n.publisher.id[8:], rand.Uint64())
+	n.publisher.id = rand.Uint64()
 	for range c.opts.Connections {
 		l := &link{node: n, needed: make(chan struct{}, 1)}
 		l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -321,7 +320,7 @@ func (l *link) dial() (*conn, error) {
 func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err error) {
 	opts := &l.node.client.opts
 	ours := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: opts.Name,
-		Features: wire.FeaturePush | wire.FeatureSessions | wire.FeatureTimeLimit}
+		Features: wire.FeaturePush | wire.FeatureSessions | wire.FeatureTimeLimit | wire.FeaturePublisher}
 	if opts.NoSessions {
 		ours.Features &^= wire.FeatureSessions
 	}

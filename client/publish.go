@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -18,15 +19,15 @@ const publishTimeout = time.Second
 // on its way, and the next one may overtake it on another connection. So each message carries a generation,
 // which rises after a message without a reply. The node drops messages of earlier generations.
 type publisher struct {
-	id         wire.SessionID
+	id         uint64 // for messages that have no other publisher
 	generation atomic.Uint64
 }
 
-// setHeader writes the publisher and its generation into the session fields of a PUBLISH.
+// setHeader completes the wire.Publisher of a PUBLISH.
 func (p *publisher) setHeader(req *wire.Request) {
-	req.Flags |= wire.FlagSession
-	req.Session = p.id
-	req.Sequence, req.Acknowledged = p.generation.Load(), 0
+	req.Flags |= wire.FlagPublisher
+	req.Publisher.ID = cmp.Or(req.Publisher.ID, p.id)
+	req.Publisher.Generation = p.generation.Load()
 }
 
 // Publish sends a message to all clients that have subscribed to a channel (SUBSCRIBE and
@@ -37,20 +38,29 @@ func (p *publisher) setHeader(req *wire.Request) {
 // if no node answers, Publish returns an error. A message never arrives after one that was published
 // after its call had returned.
 func (c *Client) Publish(ctx context.Context, channel string, message []byte) (receivers int64, err error) {
-	return c.publish(ctx, 0, channel, message)
+	return c.ForwardMessage(ctx, wire.Publisher{}, false, channel, message)
 }
 
 // PublishSharded is Publish for channels of SSUBSCRIBE.
 func (c *Client) PublishSharded(ctx context.Context, channel string, message []byte) (receivers int64, err error) {
-	return c.publish(ctx, wire.PublishShard, channel, message)
+	return c.ForwardMessage(ctx, wire.Publisher{}, true, channel, message)
 }
 
-func (c *Client) publish(
-	ctx context.Context, flags uint8, channel string, message []byte,
+// ForwardMessage publishes a message for another publisher, or as the client's own if from is zero. Like Forward,
+// it is for proxies of this module.
+func (c *Client) ForwardMessage(
+	ctx context.Context, from wire.Publisher, sharded bool, channel string, message []byte,
 ) (receivers int64, err error) {
+	var flags uint8
+	if sharded {
+		flags = wire.PublishShard
+	}
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	calls := c.callsToAll(ctx, wire.OpPublish, flags, wire.AppendPublish(nil, channel, message))
+	for _, cl := range calls {
+		cl.req.Publisher = from
+	}
 	errs := c.doAll(ctx, calls)
 	answered := false
 	for i, cl := range calls {
@@ -63,7 +73,8 @@ func (c *Client) publish(
 			answered = answered || bad == nil
 		}
 		if cl.try.Outcome.Unanswered() {
-			cl.via.link.node.publisher.generation.CompareAndSwap(cl.req.Sequence, cl.req.Sequence+1)
+			used := cl.req.Publisher.Generation
+			cl.via.link.node.publisher.generation.CompareAndSwap(used, used+1)
 		}
 		c.release(cl)
 	}

@@ -46,7 +46,7 @@ type Host interface {
 	Receivers(ctx context.Context, sharded bool, channel []byte) int64
 	// Publish sends a message. It may reveal the writes up to position, so subscribers get it only when the log
 	// is safe up to there.
-	Publish(ctx context.Context, sharded bool, channel, payload []byte, position uint64)
+	Publish(ctx context.Context, from wire.Publisher, sharded bool, channel, payload []byte, position uint64)
 	// ReportsMisses reports whether KeyMissed has an effect: it publishes the event keymiss.
 	ReportsMisses() bool
 	KeyMissed(key []byte)

@@ -90,6 +90,10 @@ func (r *Request) SetFrame(f *wire.Request) {
 		r.NamesPredecessor = true
 		r.Session.After, r.PredecessorPartition = f.After, f.AfterPartition
 	}
+	r.Publisher = wire.Publisher{}
+	if f.Flags&wire.FlagPublisher != 0 {
+		r.Publisher = f.Publisher
+	}
 	r.InStream = r.AsksForJob || r.NamesPredecessor
 	r.WantsTiming = f.Flags&wire.FlagTiming != 0
 	r.WantsReceipt = f.Flags&wire.FlagReceipt != 0

@@ -66,7 +66,7 @@ func (c *oneNodeCluster) View(context.Context) (*proxy.View, error) {
 	return &proxy.View{ClusterID: "fuzz", Slots: c.node.h.srv.shared.Slots.Load(), Epoch: 1, Nodes: 1, Limits: wire.DefaultLimits(), Features: wire.FeatureSessions}, nil
 }
 
-func (c *oneNodeCluster) Publish(_ context.Context, _ bool, channel string, message []byte) (int64, error) {
+func (c *oneNodeCluster) ForwardMessage(_ context.Context, _ wire.Publisher, _ bool, channel string, message []byte) (int64, error) {
 	return int64(c.node.h.srv.shared.Hub.Publish(pubsub.Channel, []byte(channel), message, 0)), nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/native"
@@ -206,12 +207,14 @@ func (h engineHost) Receivers(ctx context.Context, sharded bool, channel []byte)
 }
 
 // Publish implements request.Host. In a cluster, a message may be lost if a node fails, as always.
-func (h engineHost) Publish(ctx context.Context, sharded bool, channel, payload []byte, position uint64) {
+func (h engineHost) Publish(
+	ctx context.Context, from wire.Publisher, sharded bool, channel, payload []byte, position uint64,
+) {
 	if !h.HasProxy() {
 		h.Hub.Publish(session.ChannelKind(sharded), channel, payload, position)
 		return
 	}
-	if _, err := h.Options.Cluster.Publish(ctx, sharded, string(channel), payload); err != nil {
+	if _, err := h.Options.Cluster.Publish(ctx, from, sharded, string(channel), payload); err != nil {
 		h.Logger.Warn("a message of a script did not reach all nodes", "error", err)
 	}
 }

@@ -3,6 +3,7 @@ package embedded
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -12,11 +13,13 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/testkit/bubble"
 	"github.com/prakashpandey/vegadb/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -317,6 +320,136 @@ func TestPublish_DropsAMessageThatALaterOneHasOvertaken(t *testing.T) {
 			(<-deliver)()
 			db.Publish(t.Context(), "news", []byte("third"))
 			subscriber.next("message news second", "message news third")
+		}
+	})
+}
+
+// delaying is a network that keeps a PUBLISH of the message "late" on its way to one node, like lateConn.
+type delaying struct {
+	network.Network
+	armed   atomic.Bool // the next such PUBLISH is kept
+	deliver chan func()
+}
+
+type delayingConn struct {
+	lateConn
+	of *delaying
+}
+
+func (d *delaying) Dial(ctx context.Context, address string, keepAlive net.KeepAliveConfig) (net.Conn, error) {
+	conn, err := d.Network.Dial(ctx, address, keepAlive)
+	if err != nil {
+		return nil, err
+	}
+	return &delayingConn{lateConn{Conn: conn, deliver: d.deliver}, d}, nil
+}
+
+func (c *delayingConn) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte("newslate")) && c.of.armed.Swap(false) {
+		return c.lateConn.Write(b)
+	}
+	return c.Conn.Write(b)
+}
+
+// waysToPublish has the commands that publish the message $m. The keys are in partitions with different leaders.
+var waysToPublish = []string{
+	"PUBLISH news $m",
+	"MULTI;PUBLISH news $m;EXEC",
+	"MULTI;SET a 1;PUBLISH news $m;EXEC",
+	"MULTI;SET a 1;SET b 1;PUBLISH news $m;EXEC",
+	`EVAL "return redis.call('PUBLISH', 'news', ARGV[1])" 1 a $m`,
+	`EVAL "redis.call('SET', KEYS[1], 1) return redis.call('PUBLISH', 'news', ARGV[1])" 1 b $m`,
+	`EVAL "redis.call('SET', KEYS[1], 1) return redis.call('PUBLISH', 'news', ARGV[1])" 1 c $m`,
+}
+
+// publish sends commands in one pipeline, with a message in place of $m, and waits for their replies.
+func (c *pushClient) publish(commands, message string) {
+	c.t.Helper()
+	lines := strings.Split(strings.ReplaceAll(commands, "$m", message), ";")
+	c.conn.Send(strings.Join(lines, "\r\n"))
+	for _, line := range lines {
+		if reply := c.conn.Receive(); reply[0] == '-' || strings.HasPrefix(reply, "lost") {
+			c.t.Fatalf("%s: got %q, want no error", line, reply)
+		}
+	}
+}
+
+func subscribeToNews(t *testing.T, addr string) *pushClient {
+	subscriber := dialRESP3(t, addr)
+	subscriber.conn.Send("SUBSCRIBE news")
+	subscriber.next("subscribe news 1")
+	return subscriber
+}
+
+func TestPublish_KeepsTheOrderOfAConnectionWhicheverNodeSends(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		wires := &delaying{Network: bubble.Network(t), deliver: make(chan func(), 1)}
+		cluster := vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
+			cfg.Partitions = 4
+			cfg.Machine = &node.Machine{Network: wires}
+		})
+		settings := config.DefaultRouter()
+		settings.Front.Addr, settings.Front.AdminAddr = "127.0.0.1:0", ""
+		settings.Cluster = strings.Join(cluster.Addrs(), ",")
+		router, err := app.StartRouter(app.RouterOptions{Settings: settings, Network: wires})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer router.Close(context.Background())
+		suite.Eventually(t, "the router reaches the cluster", func() bool { return router.State().Ready })
+
+		var subscribers []*pushClient
+		for _, addr := range cluster.Addrs() {
+			subscribers = append(subscribers, subscribeToNews(t, addr))
+		}
+		overtake := func(c *pushClient, first, second string) {
+			wires.armed.Store(true)
+			c.publish(first, "late")
+			if wires.armed.Load() {
+				t.Fatalf("%s: no message was delayed, so the order is not tested", first)
+			}
+			time.Sleep(time.Second) // the sender reconnects
+			c.publish(second, "second")
+			(<-wires.deliver)()
+			c.publish(second, "third")
+			for _, subscriber := range subscribers {
+				subscriber.until("message news second")
+				if got := subscriber.until("message news third"); len(got) > 0 {
+					t.Errorf("%s, then %s: got %q after the second message, want the third", first, second, got)
+				}
+			}
+		}
+		ways := []string{waysToPublish[0], waysToPublish[2], waysToPublish[5]}
+		for _, addr := range append(cluster.Addrs()[:2], router.Addr()) { // at least one does not lead
+			c := dialRESP3(t, addr)
+			for _, first := range ways {
+				for _, second := range ways {
+					overtake(c, first, second)
+				}
+			}
+		}
+	})
+}
+
+func TestPublish_HealthyClusterDropsNoMessageOfAPipeline(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 4)
+		subscriber := subscribeToNews(t, cluster.Addrs()[2])
+		var pipeline, want []string
+		for _, first := range waysToPublish {
+			for _, second := range waysToPublish {
+				for _, way := range []string{first, second, second} {
+					message := fmt.Sprint(len(want))
+					pipeline = append(pipeline, strings.ReplaceAll(way, "$m", message))
+					want = append(want, "message news "+message)
+				}
+			}
+		}
+		for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
+			dialRESP3(t, addr).publish(strings.Join(pipeline, ";"), "")
+			subscriber.next(want...)
 		}
 	})
 }

@@ -48,6 +48,7 @@ func (m *Merged) Write(w *resp.Writer, spec *command.Spec) {
 
 // Message is a PUBLISH of a script or transaction. It is sent after the commit.
 type Message struct {
+	From             wire.Publisher
 	Sharded          bool
 	Channel, Payload []byte
 }
@@ -58,6 +59,8 @@ func IsPublish(spec *command.Spec) bool {
 }
 
 // NewMessage copies the arguments of a command for which IsPublish is true.
-func NewMessage(spec *command.Spec, args [][]byte) Message {
-	return Message{Sharded: spec.Name == "spublish", Channel: bytes.Clone(args[1]), Payload: bytes.Clone(args[2])}
+func NewMessage(from wire.Publisher, spec *command.Spec, args [][]byte) Message {
+	return Message{
+		From: from, Sharded: spec.Name == "spublish", Channel: bytes.Clone(args[1]), Payload: bytes.Clone(args[2]),
+	}
 }

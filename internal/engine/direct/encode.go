@@ -140,7 +140,7 @@ func (w *write) encodeCommand(r *request.Request, cmd *request.Command) error {
 	w.items = append(w.items, item{spec: spec})
 	switch {
 	case spec.Kind == command.KindServer: // PUBLISH: it is sent after the commit
-		w.messages = append(w.messages, dataset.NewMessage(spec, cmd.Args))
+		w.messages = append(w.messages, dataset.NewMessage(r.Publisher, spec, cmd.Args))
 		return nil
 	case spec.Mode != nil:
 		w.items[index].mode = spec.Mode(cmd.Args)

@@ -230,7 +230,7 @@ func (w *write) writeTransaction() {
 			data, m := w.data, messages[0]
 			messages = messages[1:]
 			out.W.Int(data.Host.Receivers(data.Ctx, m.Sharded, m.Channel))
-			data.Host.Publish(data.Ctx, m.Sharded, m.Channel, m.Payload, out.Position)
+			data.Host.Publish(data.Ctx, m.From, m.Sharded, m.Channel, m.Payload, out.Position)
 		default:
 			it.merged.Write(out.W, it.spec)
 		}

@@ -39,6 +39,8 @@ const (
 	FeatureSessions Features = 1 << 1
 	// FeatureTimeLimit: the server knows FlagTimeLimit.
 	FeatureTimeLimit Features = 1 << 2
+	// FeaturePublisher: the server knows FlagPublisher.
+	FeaturePublisher Features = 1 << 3
 )
 
 // ClientHello is the first message of a client.

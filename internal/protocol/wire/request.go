@@ -14,13 +14,22 @@ const (
 	FlagReceipt     Flags = 1 << 6 // no field: the reply should include its receipt and index
 	FlagAfter       Flags = 1 << 7 // u64 sequence, u16 partition
 	FlagTimeLimit   Flags = 1 << 8 // no field: the deadline counts from the start of each script
+	FlagPublisher   Flags = 1 << 9 // u64 id, u64 request, u64 generation
 
-	knownFlags = FlagTimeLimit<<1 - 1
+	knownFlags = FlagPublisher<<1 - 1
 )
 
 // SessionID identifies a native client across connections. It consists of the creation time (a big-endian
 // u64, in unix ms, by the server's clock as the client knows it) and 8 random bytes.
 type SessionID [16]byte
+
+// Publisher says whose message a PUBLISH is, and where it stands among the messages with that ID. They are ordered
+// by Request first, and then by Generation. A COMMAND passes its ID and Request on to the messages that it causes.
+type Publisher struct {
+	ID         uint64 // random; 0: none
+	Request    uint64 // rises along the requests of a connection, whichever nodes execute them
+	Generation uint64 // rises when the process that sends the messages has given up on one
+}
 
 // Request is the header of a request, with its body as a view. Fields that belong to a flag are valid only
 // if the flag is set.
@@ -41,6 +50,7 @@ type Request struct {
 	Acknowledged   uint64      // FlagSession: the client has the results of all writes up to this one
 	After          uint64      // FlagAfter: the write of the session that must be executed first; 0: none
 	AfterPartition uint16      // FlagAfter: the partition of the first key of that write
+	Publisher      Publisher   // FlagPublisher
 
 	Body []byte
 }
@@ -83,6 +93,11 @@ func (r *Request) appendOptional(dst []byte) []byte {
 	if r.Flags&FlagAfter != 0 {
 		dst = le.AppendUint64(dst, r.After)
 		dst = le.AppendUint16(dst, r.AfterPartition)
+	}
+	if r.Flags&FlagPublisher != 0 {
+		dst = le.AppendUint64(dst, r.Publisher.ID)
+		dst = le.AppendUint64(dst, r.Publisher.Request)
+		dst = le.AppendUint64(dst, r.Publisher.Generation)
 	}
 	return dst
 }
@@ -145,6 +160,9 @@ func (f Flags) optionalSize() int {
 	if f&FlagAfter != 0 {
 		n += 10
 	}
+	if f&FlagPublisher != 0 {
+		n += 24
+	}
 	return n
 }
 
@@ -188,6 +206,10 @@ func (r *Request) decodeOptional(b []byte) ([]byte, error) {
 		r.After = le.Uint64(b)
 		r.AfterPartition = le.Uint16(b[8:])
 		b = b[10:]
+	}
+	if r.Flags&FlagPublisher != 0 {
+		r.Publisher = Publisher{ID: le.Uint64(b), Request: le.Uint64(b[8:]), Generation: le.Uint64(b[16:])}
+		b = b[24:]
 	}
 	return b, nil
 }

@@ -289,6 +289,9 @@ func TestHeaders_RoundTrip(t *testing.T) {
 			copy(r.Session[:], rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "session"))
 			r.Sequence, r.Acknowledged = rapid.Uint64().Draw(t, "sequence"), rapid.Uint64().Draw(t, "acknowledged")
 		}
+		if r.Flags&FlagPublisher != 0 {
+			r.Publisher = rapid.Make[Publisher]().Draw(t, "publisher")
+		}
 		r.Body = rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "body")
 		frame, n, err := ParseFrame(append(r.Append(nil), "next"...), 1<<20)
 		if err != nil || n == 0 {

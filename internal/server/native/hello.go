@@ -109,7 +109,7 @@ func (s *frontEnd) checkPassword(hello *wire.ClientHello) {
 }
 
 // serverFeatures are the optional features of this server.
-const serverFeatures = wire.FeaturePush | wire.FeatureSessions | wire.FeatureTimeLimit
+const serverFeatures = wire.FeaturePush | wire.FeatureSessions | wire.FeatureTimeLimit | wire.FeaturePublisher
 
 // acceptHello completes the handshake.
 func (s *frontEnd) acceptHello(hello *wire.ClientHello) {
@@ -147,7 +147,7 @@ func (s *frontEnd) acceptHello(hello *wire.ClientHello) {
 func (s *frontEnd) addClusterOffer(reply *wire.ServerHello) {
 	v := s.shared.Options.Cluster.View()
 	reply.ClusterID = v.ClusterID
-	reply.Features &= v.Features & wire.FeatureSessions
+	reply.Features &= v.Features&wire.FeatureSessions | wire.FeaturePublisher // the proxy orders messages itself
 	reply.TimeMs += uint64(v.ClockAheadMs) // session ids use the cluster's clock
 	l := &reply.Limits
 	l.MaxValue = min(l.MaxValue, v.Limits.MaxValue)

@@ -53,7 +53,7 @@ func (s *frontEnd) publish(req *wire.Request) error {
 		var receivers int64
 		var err error
 		hub.Publishers.InOrder(&header, func() {
-			receivers, err = cluster.Publish(ctx, sharded, string(channel), message)
+			receivers, err = cluster.Publish(ctx, wire.Publisher{}, sharded, string(channel), message)
 		})
 		w.Buf = wire.AppendInt(w.Buf, receivers)
 		return proxy.NativeError(err)

@@ -37,8 +37,10 @@ type Client interface {
 	Flush(ctx context.Context, db int) error
 	// CountByDatabase returns the figures of each database, in all partitions.
 	CountByDatabase(ctx context.Context) ([]wire.DatabaseCount, error)
-	// Publish sends a message to the subscribers of a channel on all nodes; see client.Publish.
-	Publish(ctx context.Context, sharded bool, channel string, message []byte) (receivers int64, err error)
+	// ForwardMessage sends a message to the subscribers of a channel on all nodes.
+	ForwardMessage(
+		ctx context.Context, from wire.Publisher, sharded bool, channel string, message []byte,
+	) (receivers int64, err error)
 	// View requests the state of the cluster.
 	View(ctx context.Context) (*View, error)
 	Close() error

@@ -152,13 +152,13 @@ func (c *Cluster) Flush(ctx context.Context, db int) error {
 
 // Publish sends a message to the subscribers of a channel on all nodes. The first call connects to the cluster.
 func (c *Cluster) Publish(
-	ctx context.Context, sharded bool, channel string, message []byte,
+	ctx context.Context, from wire.Publisher, sharded bool, channel string, message []byte,
 ) (receivers int64, err error) {
 	to := c.awaitClient()
 	if to == nil {
 		return 0, c.notConnected()
 	}
-	return (*to).Publish(ctx, sharded, channel, message)
+	return (*to).ForwardMessage(ctx, from, sharded, channel, message)
 }
 
 // ForwardToAll sends a request to every node, and returns the replies of those that answer. The

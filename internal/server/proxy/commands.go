@@ -104,6 +104,8 @@ func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest
 	f.program.Set(r)
 	f.parts[0].partition = to.partition
 	f.parts[0].req.Op = wire.OpCommand
+	f.parts[0].req.Flags |= wire.FlagPublisher
+	f.parts[0].req.Publisher = r.Publisher
 	if r.ScriptCalls != nil {
 		f.parts[0].req.OpFlags |= wire.CommandScriptCalls
 	}

@@ -50,14 +50,6 @@ func within(db int) []client.Option {
 	return []client.Option{client.WithDatabase(db)}
 }
 
-// Publish implements Client.
-func (d dialed) Publish(ctx context.Context, sharded bool, channel string, message []byte) (int64, error) {
-	if sharded {
-		return d.PublishSharded(ctx, channel, message)
-	}
-	return d.Client.Publish(ctx, channel, message)
-}
-
 // View implements Client. It returns the topology that the client uses, and the limits of a connected node.
 func (d dialed) View(ctx context.Context) (*View, error) {
 	if err := d.Ping(ctx); err != nil {

@@ -44,8 +44,8 @@
 // # Invariants
 //
 //   - A message that Publish has counted is written before the confirmation of UNSUBSCRIBE.
-//   - Messages of one publisher arrive in the order of its calls. One that is too late for that is dropped
-//     (Publishers).
+//   - Messages of one publisher arrive in the order of its requests, whichever nodes send them. One that is too
+//     late for that is dropped (Publishers).
 //   - A Message is shared by all subscribers, and never changes.
 //   - A client may get an invalidation for a key that has not changed. It never misses one.
 //   - The invalidation for a client's own write precedes the reply to its next command.

@@ -101,8 +101,9 @@ func publishHandler(kind pubsub.Kind) handler {
 			return
 		}
 		channel, message := string(cmd.args[1]), append([]byte(nil), cmd.args[2]...)
+		from := s.nextPublisher()
 		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
-			n, err := s.shared.Options.Cluster.Publish(ctx, kind == pubsub.Sharded, channel, message)
+			n, err := s.shared.Options.Cluster.Publish(ctx, from, kind == pubsub.Sharded, channel, message)
 			if err != nil {
 				proxy.WriteError(w, err)
 				return

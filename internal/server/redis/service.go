@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -48,6 +49,7 @@ func NewService(shared *session.Shared) *Service {
 // NewFrontEnd returns the front end for a new session.
 func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
 	front := &frontEnd{conn: conn, out: &conn.Out, shared: s.Shared, service: s}
+	front.publisher.ID = rand.Uint64()
 	front.setParserLimits()
 	return front
 }
