@@ -35,6 +35,8 @@ type broadcastCommand struct {
 	// anyPort is set for commands that are broadcast from a Redis Cluster port, too. For the others, clients
 	// of Redis Cluster ask each node themselves.
 	anyPort bool
+	// oneClient is set if the command concerns a single client, and so need not go on if this process has it.
+	oneClient bool
 	// lists is set if the reply is a list of channels, of which a user sees only its own.
 	lists bool
 }
@@ -56,7 +58,7 @@ const (
 func broadcastCommands() map[string]*broadcastCommand {
 	return map[string]*broadcastCommand{
 		"client|list":          {here: listClients, join: proxy.Concat},
-		"client|unblock":       {here: unblockClient, join: proxy.Sum},
+		"client|unblock":       {here: unblockClient, join: proxy.Sum, oneClient: true},
 		"client|kill":          {here: killClients, join: proxy.Sum, reach: evenIfDown},
 		"client|pause":         {here: pauseClients, join: proxy.AnyOK, reach: evenIfDown},
 		"client|unpause":       {here: unpauseClients, join: proxy.AnyOK, reach: evenIfDown},
@@ -128,6 +130,8 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 		w.Buf = append(w.Buf, proxy.Filter(all.Buf, user.SeesChannel)...)
 	case !toAll:
 		c.here(s, w, spec, args)
+	case c.oneClient && s.succeedsHere(ctx, args):
+		w.Int(1)
 	case !s.HasNode() && c.reach&nodesOnly == 0 && s.delegate(ctx, w, args):
 	case c.everywhere != nil:
 		c.everywhere(ctx, s, w, args)
@@ -139,6 +143,12 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 		}
 		w.Buf = append(w.Buf, c.join(replies)...)
 	}
+}
+
+// succeedsHere executes a command for this process, and reports whether it has found its client.
+func (s *Service) succeedsHere(ctx context.Context, args [][]byte) bool {
+	reply, _ := s.executeHere(ctx, 2, args)
+	return string(reply) == ":1\r\n"
 }
 
 // delegate lets a node broadcast a router's command. It returns false if that node runs 0.1.0, which cannot.
