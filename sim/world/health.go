@@ -86,6 +86,12 @@ func (w *World) drillEmptyVolumes(ctx context.Context, db *client.Client, _ *mac
 	if _, err := db.Put(ctx, key, nil); err != nil {
 		return err
 	}
+	// The simulated data is so small that it would be copied before a mistake could show. A pause
+	// stands in for the long copy of real data.
+	if err := w.operator.ask(wire.AdminRequest{Op: wire.AdminPause}); err != nil {
+		return err
+	}
+	w.later(12*time.Second, func() { _ = w.operator.ask(wire.AdminRequest{Op: wire.AdminResume}) })
 	for _, old := range w.present()[:3] {
 		successor := w.wipe(old)
 		for !successor.passesReadiness() {
