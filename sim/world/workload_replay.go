@@ -54,9 +54,12 @@ func (l *replay) run(context.Context) {
 // mayLoseChangeLog reports whether the last copy of a record can be lost with its disk or node, or be deleted by a
 // wrong clock.
 func (w *World) mayLoseChangeLog() bool {
-	return slices.ContainsFunc([]string{kindDisk, kindFull, kindDamage, kindDescriptors}, w.has) ||
-		slices.ContainsFunc([]string{featureMembers, featureHealthy, featureWiped, featureWrongClock}, w.cfg.uses) ||
-		w.skew != skew{}
+	harmfulFaults := []string{kindDisk, kindFull, kindDamage, kindDescriptors}
+	harmfulFeatures := []string{
+		featureMembers, featureHealthy, featureForming, featureEmptyVolumes, featureLongOutage, featureWiped,
+		featureWrongClock,
+	}
+	return slices.ContainsFunc(harmfulFaults, w.has) || slices.ContainsFunc(harmfulFeatures, w.cfg.uses) || w.skew != skew{}
 }
 
 // readerEnded checks the reason why a reader of the change log has ended, and reports whether that is a gap.
