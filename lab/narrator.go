@@ -187,6 +187,8 @@ func (t *narrator) tellOfNode(n *nodeView, what any) {
 		t.onAlone(n)
 	case world.Fatal:
 		t.onFatal(n, e)
+	case world.Halted:
+		t.onHalted(n)
 	case world.Snapshot:
 		t.onSnapshot(n, uint64(e))
 	case world.Replica:

@@ -41,6 +41,13 @@ func (t *narrator) onFatal(n *nodeView, e world.Fatal) {
 		nodeName(n.at), why)
 }
 
+// onHalted handles a replica that contradicts its leader.
+func (t *narrator) onHalted(n *nodeView) {
+	t.markAt(0, n.at, "down", "halts", false)
+	t.step("odd", "raftgroup.Host", "%s notices that the leader lacks some of its committed entries. "+
+		"It **halts**, and keeps its files.", nodeName(n.at))
+}
+
 // gist returns the first sentence of an error, without the context before it and the advice after it.
 func gist(err string) string {
 	for _, end := range []string{"\n", ". ", ": was ", "`"} {

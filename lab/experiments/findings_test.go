@@ -155,7 +155,9 @@ var findings = map[int]claims{
 		"chose a leader of their own": func(r run) bool {
 			return r.marked(2, "leads", period{1100, 3500}) || r.marked(3, "leads", period{1100, 3500})
 		},
-		"node 2 noticed": func(r run) bool { return r.marked(2, "down", always) },
+		"one of nodes 2 and 4 noticed": func(r run) bool {
+			return r.marked(2, "down", always) || r.marked(4, "down", always)
+		},
 		"The ten notes are still on node 4": func(r run) bool {
 			return r.card(4, end).Value == "13" && r.card(4, end).Role != "leader"
 		},

@@ -60,7 +60,7 @@ func membership() *Experiment {
 				{"no answer", false, "two histories", "bad", "No answer. There are two histories.",
 					"Nodes 1 and 4 are two of the **new** list, and said “done” ten times. " +
 						"Nodes 2 and 3 are two of the **old** list, and chose a leader of their own. " +
-						"Later, node 2 noticed that its history is not node 4's, and stopped. " +
+						"Later, one of nodes 2 and 4 noticed that their histories differ, and stopped. " +
 						"The ten notes are still on node 4. But it is alone, and may decide nothing."},
 				{"13", false, "by luck", "bad", "It went well, but only by luck.",
 					"For a moment, nodes 1 and 4 could decide by the new list, and nodes 2 and 3 by the old one: " +

@@ -244,6 +244,13 @@ var meanings = map[string]func(s said) bool{
 	`Node (\d) (?:does not start|notices that something is very wrong, and stops)`: func(s said) bool {
 		return s.marked(s.who(1), "down", s.now()) && s.card(s.who(1), end).Role == "down"
 	},
+	`Node (\d) notices that the leader lacks some of its committed entries`: func(s said) bool {
+		return s.marked(s.who(1), "down", s.now())
+	},
+	`It halts, and keeps its files`: func(s said) bool {
+		halted := s.marks(anyone, "down", s.now())[0].Place
+		return s.card(halted, end).Value == s.card(halted, s.at).Value
+	},
 
 	// Placement.
 	`A hash puts each key into one of (\d+) partitions`: func(s said) bool {

@@ -103,6 +103,9 @@ func (o *observer) logged(r *slog.Record) {
 	if o == nil {
 		return
 	}
+	if strings.HasPrefix(r.Message, "a replica has halted") {
+		o.add(o.caller().place, Halted{})
+	}
 	switch kind, name, _ := strings.Cut(r.Message, " "); kind {
 	case "PHASE":
 		o.add(0, Phase(name))

@@ -37,6 +37,8 @@ type (
 		Text     string
 		Starting bool
 	}
+	// Halted is a replica that contradicts its leader, and has halted.
+	Halted struct{}
 	// Snapshot is the index of a snapshot that a node of a scenario has written of its partition.
 	Snapshot uint64
 )
