@@ -196,7 +196,7 @@ func dataSettings(c *Server) []*Setting {
 		{
 			Name: "sweep-budget", Example: "5ms",
 			Help:   "time spent every 100 ms on removing expired keys from memory",
-			Detail: "Clients never see an expired key.",
+			Detail: "If many keys have expired or memory is full, it is at least 25ms. Clients never see an expired key.",
 			value:  durationValue{&c.SweepBudget, 10 * time.Microsecond, 50 * time.Millisecond, false},
 		},
 	}

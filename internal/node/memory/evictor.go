@@ -206,16 +206,20 @@ func (e *Evictor) round() bool {
 		e.exhausted.Store(e.idle > giveUpAfter && farOver(e.usage))
 		return false
 	}
+	var freed int64
+	for i := range victims {
+		freed += victims[i].bytes
+	}
 	if !own {
-		for i := range victims {
-			need -= victims[i].bytes
-		}
-		e.surplus += max(-need, 0)
+		e.surplus += max(freed-need, 0)
 	}
 	e.idle = 0
 	e.exhausted.Store(false)
 	deleted, applied := e.partitions.Evict(victims)
 	e.evicted.Add(uint64(deleted))
+	if deleted > 0 && e.sample.led > 0 {
+		e.usage.CountEvicted(int64(float64(freed) / e.sample.led)) // the other leaders evict their shares
+	}
 	return applied
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
+	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -28,6 +29,10 @@ const (
 	// restAfter is the number of rounds in which a partition is still swept after its replica has left,
 	// so that the table frees its memory. Later, it shares one sweep in each round with all others.
 	restAfter = 600
+	// A step that removes manyExpired keys has found a tenth of its entries expired. A round may then take
+	// catchUpBudget, which is a quarter of a processor. Redis's active expiry has the same two figures.
+	manyExpired   = sweepBatch / 10
+	catchUpBudget = sweepEvery / 4
 )
 
 // Config has what a Sweeper depends on, beside the partitions.
@@ -35,7 +40,7 @@ type Config struct {
 	Clock   *monoclock.Clock
 	Ticks   timeutil.AlignedClock // begins the rounds
 	Standby *standby.State        // a standby keeps expired keys for longer
-	Budget  time.Duration         // a round visits no further partition after this time
+	Budget  time.Duration         // the time of a round, unless many keys have expired
 	Logger  *slog.Logger
 	// EachRound is called at the start of each round. Other periodic work uses it to save a goroutine's wake-ups.
 	EachRound func(now time.Time)
@@ -98,12 +103,15 @@ func (s *Sweeper) Run(stop <-chan struct{}) {
 		if p := all[round%len(all)]; s.list.until[p.Number] <= round && !p.Stalled() {
 			s.Sweep(p, began)
 		}
+		var unfinished []*partition.Partition
 		for range list {
 			next %= len(list)                 // it may have become shorter
 			if p := list[next]; p.Stalled() { // the other partitions must not wait for it
 				full = full || limiter.TableFull()
 			} else {
-				s.Sweep(p, began)
+				if s.Sweep(p, began) > 0 {
+					unfinished = append(unfinished, p)
+				}
 				full = full || p.Table.Full()
 			}
 			next++
@@ -114,6 +122,31 @@ func (s *Sweeper) Run(stop <-chan struct{}) {
 			if s.c.Clock.Wall().Sub(began) > s.c.Budget {
 				break
 			}
+		}
+		s.catchUp(unfinished, began)
+	}
+}
+
+// catchUp sweeps some partitions in turn, for as long as they have expired keys and the round has time.
+func (s *Sweeper) catchUp(unfinished []*partition.Partition, began time.Time) {
+	for len(unfinished) > 0 {
+		p := unfinished[0]
+		unfinished = unfinished[1:]
+		if p.Stalled() {
+			continue
+		}
+		scheduler.Yield() // to requests that wait for this processor
+		removed := s.Sweep(p, began)
+		if removed == 0 {
+			continue
+		}
+		unfinished = append(unfinished, p)
+		budget := s.c.Budget
+		if removed >= manyExpired || s.set.Limiter.Usage.Over() {
+			budget = max(budget, catchUpBudget)
+		}
+		if s.c.Clock.Wall().Sub(began) > budget {
+			return
 		}
 	}
 }
@@ -155,8 +188,9 @@ func (l *sweepList) update(all []*partition.Partition, round int, modeChanged bo
 // wrong clock has moved it far ahead, and frees the replies of expired sessions, and
 // old ones for which the node has no memory.
 //
-// began is the start of the round, on the wall clock. Sweep must not be called while Run is running.
-func (s *Sweeper) Sweep(p *partition.Partition, began time.Time) {
+// Sweep is one short step, and returns the number of keys that it has deleted. began is the start of the
+// round, on the wall clock. Sweep must not be called while Run is running.
+func (s *Sweeper) Sweep(p *partition.Partition, began time.Time) (removed int) {
 	defer s.flush()
 	state := &s.states[p.Number]
 	now := s.set.Now()
@@ -174,15 +208,18 @@ func (s *Sweeper) Sweep(p *partition.Partition, began time.Time) {
 	s.sweepFields(p, now)
 	since := began.Sub(state.clockEntryAt)
 	reclaims := since >= reclaimEvery && p.Clients().MustReclaim()
-	if !reclaims && (!swept.Due && !stale || since < clockEntryEvery) || !p.Leads() {
-		return
+	// At the memory limit, expired keys must not wait for the log's time while writes are refused.
+	urgent := swept.Due && since > 0 && s.set.Limiter.Usage.Over()
+	advancesTime := urgent || ((swept.Due || stale) && since >= clockEntryEvery)
+	if (reclaims || advancesTime) && p.Leads() {
+		state.clockEntryAt = began
+		entry := command.AppendClock(command.Begin(nil))
+		if reclaims {
+			command.SetReplyBudget(entry, command.ReplyBudget{}) // Submit fills it in
+		}
+		s.submit(p, now, entry)
 	}
-	state.clockEntryAt = began
-	entry := command.AppendClock(command.Begin(nil))
-	if reclaims {
-		command.SetReplyBudget(entry, command.ReplyBudget{}) // Submit fills it in
-	}
-	s.submit(p, now, entry)
+	return swept.Removed
 }
 
 // submit writes an entry, and reports whether it was accepted. If not, a later round finds the same work again.

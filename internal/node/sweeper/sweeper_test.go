@@ -171,3 +171,36 @@ func TestSweeper_VisitsOnlyReplicasThatAreHereOrHaveJustLeft(t *testing.T) {
 	clear(all) // a look at any of them would panic
 	expect("at rest", 10, 10, 1)
 }
+
+func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T) {
+	const keys, stepTakes = 20_000, time.Millisecond
+	for _, c := range []struct {
+		name         string
+		expiredOneIn int
+		budget, want time.Duration
+	}{
+		{"few have expired", 50, 5 * time.Millisecond, 5 * time.Millisecond},
+		{"all have expired", 1, 5 * time.Millisecond, catchUpBudget},
+		{"the budget is higher", 1, 30 * time.Millisecond, 30 * time.Millisecond},
+	} {
+		b := newSweepBench(t)
+		for i := range keys {
+			op := command.PutOp{ExpireAt: b.set.Now() + time.Hour.Milliseconds()}
+			if i%c.expiredOneIn == 0 {
+				op.ExpireAt = b.set.Now() + 100
+			}
+			b.write(command.AppendPut(command.Begin(nil), fmt.Append(nil, i), nil, op))
+		}
+		b.sweepAfter(time.Second) // advances the log's time
+		began := b.now
+		b.c.Budget = c.budget
+		b.c.Clock = &monoclock.Clock{Wall: func() time.Time {
+			b.now = b.now.Add(stepTakes)
+			return b.now
+		}}
+		b.catchUp([]*partition.Partition{b.p}, began)
+		if took := b.now.Sub(began); took != c.want+stepTakes || b.Expired() == 0 {
+			t.Errorf("%s: the round took %v and deleted %d keys, want it to end after %v", c.name, took, b.Expired(), c.want)
+		}
+	}
+}

@@ -2,7 +2,7 @@ package store
 
 // Each entry has the generation of its last use, in the 5 upper bits of its kind. All tables of a
 // Memory share the number of the present generation. It advances when an eighth of all entries has
-// it. So an entry's age, the number of generations since its last use, is comparable between tables,
+// it, or when new data has filled an eighth of the limit, which a few large values can do. So an entry's age, the number of generations since its last use, is comparable between tables,
 // and does not depend on how fast time passes. Decision 0047 has the alternatives.
 //
 // The numbers wrap around after 32 generations. So each new generation visits an eighth of the
@@ -83,17 +83,34 @@ func (m *Memory) GenerationLate() bool {
 	if !m.counting.Load() {
 		return false
 	}
-	size := m.size.Load()
-	return size <= small && m.uses.Load() < -size/2
+	size, turnedOver := m.size.Load(), m.turnedOver()
+	if turnedOver {
+		m.wake()
+	}
+	return size <= small && (turnedOver || m.uses.Load() < -size/2)
+}
+
+// CountEvicted records that eviction has made room for so many bytes of new data.
+func (m *Memory) CountEvicted(bytes int64) { m.baseline.Add(-bytes) }
+
+// turnedOver reports whether new data has filled an eighth of the limit in the current generation. Only
+// growth and eviction count, so that short-lived values do not make the other entries old.
+func (m *Memory) turnedOver() bool {
+	limit, data := m.limit.Load(), m.data.Load()
+	if baseline := m.baseline.Load(); data < baseline { // after deletions
+		m.baseline.CompareAndSwap(baseline, data)
+	}
+	return limit > 0 && data-m.baseline.Load() >= limit/8
 }
 
 // NextGeneration begins a generation if the present one is full. It needs all tables, and locks their stripes.
 func (m *Memory) NextGeneration(tables []*Table) {
 	m.aging.Lock()
 	defer m.aging.Unlock()
-	if !m.counting.Load() || m.uses.Load() > 0 {
+	if !m.counting.Load() || (m.uses.Load() > 0 && !m.turnedOver()) {
 		return
 	}
+	m.baseline.Store(m.data.Load())
 	entries, stripes := 0, 1
 	for _, t := range tables {
 		entries += t.Len()

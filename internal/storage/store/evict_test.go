@@ -185,3 +185,48 @@ func TestAge_NeverFallsWithoutAUse(t *testing.T) {
 		t.Errorf("an entry without any use has the age %d", idle)
 	}
 }
+
+// Otherwise, keys that are read all the time would share a generation with values that nobody reads.
+func TestGeneration_EndsWhenLargeValuesHaveFilledAnEighthOfTheLimit(t *testing.T) {
+	const limit, page = 8 << 20, 300 << 10 // so four pages are more than an eighth, and two are less
+	mem := NewMemory(limit)
+	mem.CountUses(true, 0)
+	table := New(Options{Memory: mem})
+	defer table.Close()
+	put := func(name string, size int) {
+		withKey(table, name, func(s *Stripe, h uint64, key []byte) { s.Put(h, key, make([]byte, size), Meta{Version: 1}) })
+	}
+	for i := range 5000 {
+		put(strconv.Itoa(i), 1)
+	}
+	mem.NextGeneration([]*Table{table})
+	pages := 0
+	for _, step := range []struct {
+		what       string
+		pages      int
+		shortLived bool
+		evicted    int64
+		ends       bool
+	}{
+		{what: "two pages", pages: 2},
+		{what: "two more pages", pages: 2, ends: true},
+		{what: "many short-lived pages", pages: 20, shortLived: true},
+		{what: "the eviction of four pages for new ones", evicted: 4 * page, ends: true},
+	} {
+		before := mem.generation.Load()
+		for range step.pages {
+			pages++
+			name := "page " + strconv.Itoa(pages)
+			put(name, page)
+			if step.shortLived {
+				withKey(table, name, func(s *Stripe, h uint64, key []byte) { s.Delete(h, key) })
+			}
+		}
+		mem.CountEvicted(step.evicted)
+		late := mem.GenerationLate()
+		mem.NextGeneration([]*Table{table})
+		if ended := mem.generation.Load() != before; late != step.ends || ended != step.ends {
+			t.Errorf("after %s, the generation is late: %v, and has ended: %v; want %v", step.what, late, ended, step.ends)
+		}
+	}
+}
