@@ -23,7 +23,7 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 			left--
 		}
 		if left < v.Status.Replicas && left > 0 {
-			warn("without it there are %s: each partition will have %s instead of %d",
+			warn("without it the cluster has %s: each partition will have %s instead of %d",
 				CountOf(left, "node"), CountOf(left, "replica"), v.Status.Replicas)
 		}
 	}
