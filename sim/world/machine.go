@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/sim/seeded"
 	"github.com/prakashpandey/vegadb/testkit/simnet"
 )
@@ -107,8 +108,9 @@ func (m *machine) fatal(l *processRun, err error) {
 		m.w.stage.fatal(m, err)
 		return
 	}
+	diskFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, wal.ErrNoSpace)
 	switch {
-	case m.disk.failed, !l.ready && errors.Is(err, syscall.ENOSPC), vfs.OutOfDescriptors(err) && !l.ready:
+	case m.disk.failed, !l.ready && diskFull, vfs.OutOfDescriptors(err) && !l.ready:
 	case errors.Is(err, node.ErrPendingTransaction): // a later start has a peer address
 	case m.disk.damaged && !l.ready:
 		m.w.countEvent("damaged disk refused")
