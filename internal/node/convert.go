@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -52,7 +54,11 @@ func (r *recovery) convert(ctx context.Context, log *wal.Log) error {
 		batches = append(batches, records)
 	}
 	for _, records := range batches {
-		if _, err := log.AppendReserved(records...); err != nil {
+		_, err := log.AppendReserved(records...)
+		for errors.Is(err, wal.ErrBusy) && timeutil.Sleep(ctx, time.Millisecond) { // its next file is not ready yet
+			_, err = log.AppendReserved(records...)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -47,7 +47,10 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 		if s != nil {
 			break
 		}
-		source, found := e.Host.FindScript(e.Ctx, args[1])
+		source, found, findErr := e.Host.FindScript(e.Ctx, args[1])
+		if findErr != nil {
+			return findErr
+		}
 		if !found {
 			return ws.answerUnknownScript(w)
 		}

@@ -148,7 +148,7 @@ func (s *frontEnd) addClusterOffer(reply *wire.ServerHello) {
 	v := s.shared.Options.Cluster.View()
 	reply.ClusterID = v.ClusterID
 	reply.Features &= v.Features&wire.FeatureSessions | wire.FeaturePublisher // the proxy orders messages itself
-	reply.TimeMs += uint64(v.ClockAheadMs) // session ids use the cluster's clock
+	reply.TimeMs += uint64(v.ClockAheadMs)                                    // session ids use the cluster's clock
 	l := &reply.Limits
 	l.MaxValue = min(l.MaxValue, v.Limits.MaxValue)
 	l.MaxKey = min(l.MaxKey, v.Limits.MaxKey)

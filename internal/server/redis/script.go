@@ -89,7 +89,7 @@ func findScriptsHere(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte)
 
 func findScriptsEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
 	if !resp.EqualFold(args[1], "exists") {
-		s.writeScripts(ctx, w, args, func(digest []byte) ([]byte, bool) { return s.FindScript(ctx, digest) })
+		s.writeScripts(ctx, w, args, func(digest []byte) ([]byte, bool) { return s.searchScript(ctx, digest) })
 		return
 	}
 	var replies [][]byte
@@ -151,7 +151,26 @@ func (s *Service) ownScript(digest []byte) (source []byte, found bool) {
 const findTimeout = time.Second
 
 // FindScript is request.Host.FindScript.
-func (s *Service) FindScript(ctx context.Context, digest []byte) (source []byte, found bool) {
+//
+// The node may have missed a SCRIPT LOAD, for example during a short network cut. NOSCRIPT would be wrong
+// then, so it first catches up. Only a node that has lost the meta group for a while goes on without
+// that, because clients need NOSCRIPT to fall back on EVAL.
+func (s *Service) FindScript(ctx context.Context, digest []byte) (source []byte, found bool, err error) {
+	if source, found = s.ownScript(digest); found || !s.HasProxy() {
+		return source, found, nil
+	}
+	syncing, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	err = s.Local.Scripts.Sync(syncing)
+	if err != nil && s.Local.Stats().Cluster.Detached == "" {
+		return nil, false, err
+	}
+	source, found = s.searchScript(ctx, digest)
+	return source, found, nil
+}
+
+// searchScript returns a script of this process, or else of another one.
+func (s *Service) searchScript(ctx context.Context, digest []byte) (source []byte, found bool) {
 	source, found = s.ownScript(digest)
 	if found || !s.HasProxy() {
 		return source, found
