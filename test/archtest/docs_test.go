@@ -49,13 +49,16 @@ func TestDecisions_EachHasItsOwnNumberAndIsListed(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no decisions found (%v)", err)
 	}
-	index, err := os.ReadFile(filepath.Join(root, "docs/README.md"))
+	index, err := os.ReadFile(filepath.Join(root, "docs/decisions/README.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	taken := map[string]string{}
 	for _, page := range pages {
 		name := filepath.Base(page)
+		if name == "README.md" {
+			continue
+		}
 		number, _, ok := strings.Cut(name, "-")
 		if !ok || len(number) != 4 {
 			t.Errorf("%s: decisions are named NNNN-title.md", name)
@@ -64,8 +67,8 @@ func TestDecisions_EachHasItsOwnNumberAndIsListed(t *testing.T) {
 			t.Errorf("%s and %s have the same number", other, name)
 		}
 		taken[number] = name
-		if !strings.Contains(string(index), "(decisions/"+name+")") {
-			t.Errorf("docs/README.md does not list %s", name)
+		if !strings.Contains(string(index), "("+name+")") {
+			t.Errorf("docs/decisions/README.md does not list %s", name)
 		}
 	}
 }
