@@ -9,18 +9,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
 )
 
-const referenceHead = `# RESP commands
+const referenceHead = `# Command reference
 
 <!-- Written from the command table by go test ./internal/types -update; do not edit. -->
 
-Replies and error texts are those of Redis 8.8, with [some differences](redis-compatibility.md).
-The keys of a command change together, [also in a cluster](transactions.md). *Write* marks the ACL category ` + "`@write`" + `.
-Each command with subcommands also has ` + "`HELP`" + `.
+This page lists every command that VegaDB supports. They behave as in Redis 8.8, apart from [a few differences](redis-compatibility.md).
+To see a command's time complexity, run ` + "`vega-client help COMMAND`" + `.
 
-A command without keys has a *scope*, which matters if your connections reach several nodes or routers.
-It concerns its own *connection*, the *node* or router that gets it, or the whole *cluster*. See [commands for the whole cluster](redis-compatibility.md#commands-for-the-whole-cluster).
-
-A table after each group has the costs other than O(1). ` + "`vega-client help COMMAND`" + ` also shows those of subcommands.
+*Write* marks commands in the ACL category ` + "`@write`" + `. A command without keys has a *scope*: it concerns only your connection,
+unless it is marked as applying to one *node* or to [the whole *cluster*](redis-compatibility.md#commands-for-the-whole-cluster).
 
 `
 
@@ -41,7 +38,6 @@ func writeReference(t *command.Table, out io.Writer) error {
 		for _, s := range specs {
 			writeCommand(&groups, "", s)
 		}
-		writeCosts(&groups, specs)
 	}
 	_, err := io.WriteString(out, referenceHead+strings.Join(links, ", ")+"\n"+groups.String())
 	return err
@@ -52,7 +48,7 @@ func writeCommand(b *strings.Builder, indent string, s *command.Spec) {
 	if s.Flags&command.FlagWrite != 0 {
 		b.WriteString(" *Write.*")
 	}
-	if s.Scope != "" && len(s.Subs) == 0 {
+	if s.Scope != "" && s.Scope != command.ScopeConnection && len(s.Subs) == 0 {
 		fmt.Fprintf(b, " *Scope: %s.*", s.Scope)
 	}
 	b.WriteString("\n")
@@ -60,27 +56,6 @@ func writeCommand(b *strings.Builder, indent string, s *command.Spec) {
 		if sub.Name != "help" {
 			writeCommand(b, indent+"  ", sub)
 		}
-	}
-}
-
-// writeCosts writes a table with one row for each complexity other than O(1).
-func writeCosts(b *strings.Builder, specs []*command.Spec) {
-	var costs []string
-	names := map[string][]string{}
-	for _, s := range specs {
-		if s.Complexity == "O(1)" || len(s.Subs) > 0 {
-			continue
-		}
-		if names[s.Complexity] == nil {
-			costs = append(costs, s.Complexity)
-		}
-		names[s.Complexity] = append(names[s.Complexity], "`"+strings.ToUpper(s.Name)+"`")
-	}
-	if len(costs) > 0 {
-		b.WriteString("\n| commands | cost |\n| --- | --- |\n")
-	}
-	for _, cost := range costs {
-		fmt.Fprintf(b, "| %s | %s |\n", strings.Join(names[cost], " "), cost)
 	}
 }
 

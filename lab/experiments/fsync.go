@@ -65,7 +65,7 @@ func fsync() *Experiment {
 			{"internal/cluster/raftgroup/persist.go", "Host.respond", "tells others only what is durable"},
 		},
 		Read: []Link{
-			{"What each policy promises", "docs/cluster.md#what-is-promised"},
+			{"What each policy promises", "docs/cluster.md#guarantees"},
 			{"All file systems are not created equal (Pillai et al., 2014)",
 				"https://www.usenix.org/conference/osdi14/technical-sessions/presentation/pillai"},
 		},

@@ -46,7 +46,7 @@ tests:
           - exp_labels: {job: vegadb, severity: page}
             exp_annotations:
               summary: "a transaction across partitions has locked keys for 20 s: requests for them fail"
-              runbook: docs/operations.md#watch
+              runbook: docs/operations.md#monitoring
       - {eval_time: 2m, alertname: VegaDBTransactionPending, exp_alerts: []}
 
   - interval: 15s
@@ -60,7 +60,7 @@ tests:
           - exp_labels: {job: vegadb, instance: a, severity: page}
             exp_annotations:
               summary: "a does not answer"
-              runbook: docs/operations.md#when-something-is-wrong
+              runbook: docs/operations.md#troubleshooting
 
   - interval: 1m
     input_series: # one certificate is good for 20 days, one for 10
@@ -73,7 +73,7 @@ tests:
           - exp_labels: {instance: a, port: peer, severity: ticket}
             exp_annotations:
               summary: "a: the certificate of the peer port expires in 9d 22h 0m 0s"
-              runbook: docs/operations.md#let-others-in-users-and-tls
+              runbook: docs/operations.md#set-up-users-and-tls
 
   - interval: 1m
     input_series: # the uploads of a have stopped; b catches up after a short outage
@@ -115,7 +115,7 @@ tests:
           - exp_labels: {cluster: stopped, severity: ticket}
             exp_annotations:
               summary: "the latest backup of cluster stopped is 1d 7h 0m 0s old"
-              runbook: docs/operations.md#a-backup-every-night
+              runbook: docs/operations.md#nightly-backups
 
   - interval: 15s
     input_series: # an old gap is no news
@@ -142,7 +142,7 @@ tests:
           - exp_labels: {instance: a, net: archive, severity: page}
             exp_annotations:
               summary: "archive does not work on a: vega-client cluster status says why, and what to do"
-              runbook: docs/operations.md#look-at-it
+              runbook: docs/operations.md#check-the-status
 
   - interval: 1m
     input_series: # every node reports the same difference, from minute 2 until the repair in minute 6
@@ -171,7 +171,7 @@ tests:
           - exp_labels: {instance: a, severity: ticket}
             exp_annotations:
               summary: "a refuses all logins from an address after too many wrong passwords: its log names the address"
-              runbook: docs/operations.md#let-others-in-users-and-tls
+              runbook: docs/operations.md#set-up-users-and-tls
       - {eval_time: 10m, alertname: VegaDBLoginsLockedOut, exp_alerts: []}
       - eval_time: 10m
         alertname: VegaDBUsersFileRefused
@@ -179,7 +179,7 @@ tests:
           - exp_labels: {instance: a, severity: ticket}
             exp_annotations:
               summary: "a has not applied its edited users file: vega-client cluster status says why"
-              runbook: docs/operations.md#let-others-in-users-and-tls
+              runbook: docs/operations.md#set-up-users-and-tls
 
   - interval: 1m
     input_series: # a link is broken from minute 2 to minute 5

@@ -9,14 +9,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          runbook: docs/operations.md#when-something-is-wrong
+          runbook: docs/operations.md#troubleshooting
       - alert: VegaDBNotReady
         expr: vegadb_ready == 0
         for: 5m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} runs but serves no data; /readyz says why"
-          runbook: docs/operations.md#when-something-is-wrong
+          runbook: docs/operations.md#troubleshooting
 
       # Disk
       - alert: VegaDBNoSpace
@@ -31,14 +31,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} refuses writes with BUSY: the disk cannot keep up"
-          runbook: docs/operations.md#watch
+          runbook: docs/operations.md#monitoring
       - alert: VegaDBSlowSync
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(vegadb_log_fsync_duration_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: 1 % of the fsyncs take more than 100 ms, and writes wait for them"
-          runbook: docs/operations.md#watch
+          runbook: docs/operations.md#monitoring
       - alert: VegaDBSnapshotsFail
         expr: increase(vegadb_snapshots_total{result="failed"}[15m]) > 0
         labels: {severity: ticket}
@@ -65,14 +65,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.net }} does not work on {{ $labels.instance }}: vega-client cluster status says why, and what to do"
-          runbook: docs/operations.md#look-at-it
+          runbook: docs/operations.md#check-the-status
       - alert: VegaDBBackupOld
         # vega-backup.service writes the time to a file, which node_exporter reads. It writes nothing when it fails.
         expr: time() - max by (cluster) (vegadb_backup_last_success_timestamp_seconds) > 30 * 3600
         labels: {severity: ticket}
         annotations:
           summary: "the latest backup of cluster {{ $labels.cluster }} is {{ humanizeDuration $value }} old"
-          runbook: docs/operations.md#a-backup-every-night
+          runbook: docs/operations.md#nightly-backups
       - alert: VegaDBArchiveLags
         # After a longer outage than the setting history, the archive has a gap.
         expr: vegadb_archive_lag_seconds > 60
@@ -109,7 +109,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} closes connections of clients that ask for more than they read"
-          runbook: docs/operations.md#when-something-is-wrong
+          runbook: docs/operations.md#troubleshooting
 
       # Users
       - alert: VegaDBLoginsLockedOut
@@ -117,14 +117,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} refuses all logins from an address after too many wrong passwords: its log names the address"
-          runbook: docs/operations.md#let-others-in-users-and-tls
+          runbook: docs/operations.md#set-up-users-and-tls
       - alert: VegaDBUsersFileRefused
         expr: vegadb_users_file_refused == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has not applied its edited users file: vega-client cluster status says why"
-          runbook: docs/operations.md#let-others-in-users-and-tls
+          runbook: docs/operations.md#set-up-users-and-tls
 
       # Certificates and clocks
       - alert: VegaDBCertificateExpires
@@ -133,7 +133,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: the certificate of the {{ $labels.port }} port expires in {{ humanizeDuration $value }}"
-          runbook: docs/operations.md#let-others-in-users-and-tls
+          runbook: docs/operations.md#set-up-users-and-tls
       - alert: VegaDBClockJumped
         expr: increase(vegadb_clock_jumps_total[15m]) > 0
         labels: {severity: ticket}
@@ -179,7 +179,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "a transaction across partitions has locked keys for {{ $value }} s: requests for them fail"
-          runbook: docs/operations.md#watch
+          runbook: docs/operations.md#monitoring
       - alert: VegaDBPartitionsDegraded
         expr: max by (job) (vegadb_cluster_partitions_degraded) > 0
         for: 10m
@@ -193,18 +193,18 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has not heard the leader of the meta group for {{ humanizeDuration $value }}"
-          runbook: docs/operations.md#when-something-is-wrong
+          runbook: docs/operations.md#troubleshooting
       - alert: VegaDBElections
         expr: sum by (job) (increase(vegadb_raft_elections_total[15m])) > 100
         for: 15m
         labels: {severity: ticket}
         annotations:
           summary: "leaders are elected again and again: nodes pause, or the network or a disk stalls"
-          runbook: docs/operations.md#watch
+          runbook: docs/operations.md#monitoring
       - alert: VegaDBRaftLoopBusy
         expr: rate(vegadb_raft_worker_busy_seconds_total[5m]) > 0.8
         for: 10m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: the goroutine that drives all Raft groups is the bottleneck"
-          runbook: docs/operations.md#watch
+          runbook: docs/operations.md#monitoring

@@ -86,15 +86,15 @@ func TestFaults_EachFaultHasTestsAndACommandThatRunsThem(t *testing.T) {
 func TestFaults_FaultThatIsMissingOrUnprovedIsNoticed(t *testing.T) {
 	packages := map[string][]string{"TestTorn": {"internal/node"}, "TestLost": {"test"}}
 	var rows strings.Builder
-	rows.WriteString("| fault | guarantee | test | command | last run |\n| --- | --- | --- | --- | --- |\n")
+	rows.WriteString("| fault | guarantee | test | command |\n| --- | --- | --- | --- |\n")
 	for i := range faults {
-		fmt.Fprintf(&rows, "| **%d** a fault | holds | `TestTorn`, `TestLost` | node `Torn`, test `Lo\\|st` | pass |\n", i+1)
+		fmt.Fprintf(&rows, "| **%d** a fault | holds | `TestTorn`, `TestLost` | node `Torn`, test `Lo\\|st` |\n", i+1)
 	}
 	sound := rows.String()
 	if wrong := faultProblems(sound, packages); len(wrong) > 0 {
 		t.Fatalf("unexpected: %v", wrong)
 	}
-	const row, tests = "| **7** a fault | holds | `TestTorn`, `TestLost` | node `Torn`, test `Lo\\|st` | pass |", "`TestTorn`, `TestLost`"
+	const row, tests = "| **7** a fault | holds | `TestTorn`, `TestLost` | node `Torn`, test `Lo\\|st` |", "`TestTorn`, `TestLost`"
 	for name, instead := range map[string]string{
 		"missing":             "",
 		"twice":               row + "\n" + row,
@@ -104,7 +104,6 @@ func TestFaults_FaultThatIsMissingOrUnprovedIsNoticed(t *testing.T) {
 		"of another package":  strings.Replace(row, "node `Torn`", "wal `Torn`", 1),
 		"a broken expression": strings.Replace(row, "`Torn`", "`(Torn`", 1),
 		"a column too few":    strings.Replace(row, " holds |", "", 1),
-		"not said":            strings.Replace(row, "pass", "", 1),
 	} {
 		changed := strings.Replace(sound, row+"\n", strings.TrimLeft(instead+"\n", "\n"), 1)
 		if wrong := faultProblems(changed, packages); len(wrong) == 0 {
@@ -113,12 +112,12 @@ func TestFaults_FaultThatIsMissingOrUnprovedIsNoticed(t *testing.T) {
 	}
 }
 
-// faultProblems says what is wrong with the tables of docs/reliability.md: rows of fault, guarantee, tests, command and result,
+// faultProblems says what is wrong with the tables of docs/reliability.md: rows of fault, guarantee, tests and command,
 // of which those that begin a fault have its number.
 func faultProblems(page string, packages map[string][]string) (wrong []string) {
 	next, within := 1, false
 	for line := range strings.Lines(page) {
-		if strings.HasPrefix(line, "| fault | guarantee | test | command | last run |") {
+		if strings.HasPrefix(line, "| fault | guarantee | test | command |") {
 			within = true
 			continue
 		}
@@ -126,8 +125,8 @@ func faultProblems(page string, packages map[string][]string) (wrong []string) {
 			continue
 		}
 		cells := strings.Split(strings.ReplaceAll(strings.TrimSpace(line), `\|`, "\x00"), "|")
-		if len(cells) != 7 {
-			wrong = append(wrong, "not five columns: "+line)
+		if len(cells) != 6 {
+			wrong = append(wrong, "not four columns: "+line)
 			continue
 		}
 		if m := faultRow.FindStringSubmatch(line); m != nil {
@@ -138,8 +137,8 @@ func faultProblems(page string, packages map[string][]string) (wrong []string) {
 		}
 		row := strings.TrimSpace(cells[1] + ":" + cells[2])
 		names := testName.FindAllStringSubmatch(cells[3], -1)
-		if len(names) == 0 || strings.TrimSpace(cells[5]) == "" {
-			wrong = append(wrong, row+": no test, or no result")
+		if len(names) == 0 {
+			wrong = append(wrong, row+": no test")
 		}
 		commands := runTests.FindAllStringSubmatch(strings.ReplaceAll(cells[4], "\x00", "|"), -1)
 		for _, m := range names {

@@ -62,18 +62,18 @@ var steps = map[string]step{
 		p.sh(operator, "until vega-client cluster status --wait; do sleep 0.1; done")
 		p.sh(operator, "scp certs/ca.crt app: && scp ops.password app:shop.password")
 	}, after: (*player).connectAfterFailovers},
-	"Look at it": {before: func(p *player) {
+	"Check the status": {before: func(p *player) {
 		p.sh(operator, "vega-client config get maxmemory | grep 4294967296")
 		p.sh(operator, "vega-client cluster status --wait && seq 2000 | vega-client load - --prefix key-")
 	}},
-	"Shrink": {before: func(p *player) {
+	"Remove a node": {before: func(p *player) {
 		p.addNode("4")
 		p.sh(operator, "until vega-client cluster status | grep -q '4 nodes, 8 partitions'; do sleep 0.1; done")
 	}, after: func(p *player) {
 		p.w.must(p.w.stop("db4", "vega-server.service"))
 	}},
 	"Replace a dead node": {before: func(p *player) { p.w.kill("db3") }},
-	"Go on from the last copy": {
+	"Recover from the last copy": {
 		on:     "db2",
 		before: func(p *player) { p.w.must(p.w.stop("db2", "vega-server.service")) },
 		after:  func(p *player) { p.startAgain("db2", "10.0.0.2") },
@@ -90,10 +90,10 @@ var steps = map[string]step{
 		before: func(p *player) { p.sh(operator, "rm ops.password") },
 		after:  func(p *player) { p.checkNewPassword("ops") },
 	},
-	"Watch": {before: func(p *player) {
+	"Monitoring": {before: func(p *player) {
 		p.sh(operator, "cp first.password prometheus.password")
 	}, after: (*player).scrape},
-	"A backup every night": {before: func(p *player) {
+	"Nightly backups": {before: func(p *player) {
 		p.sh(operator, "cp first.password backup.password")
 	}, after: func(p *player) {
 		p.sh(operator, "vega-client backup verify /var/backups/vegadb/*Z && grep vegadb_backup_last_success /var/lib/prometheus/node-exporter/vegadb-backup.prom")
@@ -267,7 +267,7 @@ func (p *player) writeUsers() {
 	hash.Stdin = strings.NewReader("secret\n")
 	hashed, err := hash.Output()
 	p.w.must(err)
-	users := strings.Join(p.find("Let others in: users and TLS", "acl").lines, "\n")
+	users := strings.Join(p.find("Set up users and TLS", "acl").lines, "\n")
 	users += "\nuser backup on #pbkdf2-sha256$600000$… ~* &* +@all\n"
 	users = strings.ReplaceAll(users, "#pbkdf2-sha256$600000$…", strings.TrimSpace(string(hashed)))
 	home := filepath.Join(p.w.root(operator), "home")
@@ -304,7 +304,9 @@ func (p *player) checkNewPassword(user string) {
 }
 
 // loginToCluster returns the page's command that exports the variables of vega-client.
-func (p *player) loginToCluster() string { return p.find("Look at it", "console").commands()[0].text }
+func (p *player) loginToCluster() string {
+	return p.find("Check the status", "console").commands()[0].text
+}
 
 // connectAfterFailovers kills one node after the other, and so the leader too. Each time, the page's
 // commands for applications must work as printed, and those of a plain client also at each other node.

@@ -4,7 +4,7 @@
 //	make programs                                  all, on one node and on a cluster
 //	make programs ARGS="bullmq celery"             some
 //	make programs ARGS="--addr 127.0.0.1:6379"     on another server, which must be empty: are the programs right?
-//	make programs ARGS=--update-docs               write the results into docs/redis-compatibility.md
+//	make programs ARGS=--update-docs               write the results into test/programs/RESULTS.md
 //
 // The cluster has three nodes and 12 partitions (--nodes, --partitions). When a program has written
 // its first key, the leader of partition 0, which is the coordinator, is killed (kill -9). The program

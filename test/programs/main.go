@@ -32,7 +32,7 @@ func main() {
 	flag.BoolVar(&o.kill, "kill", true, "kill the leader of the cluster when a program has written its first key")
 	flag.DurationVar(&o.limit, "limit", time.Minute, "time limit of each program")
 	flag.BoolVar(&o.json, "json", false, "print the results as JSON")
-	flag.BoolVar(&o.updateDocs, "update-docs", false, "write the results into docs/redis-compatibility.md")
+	flag.BoolVar(&o.updateDocs, "update-docs", false, "write the results into test/programs/RESULTS.md")
 	flag.DurationVar(&o.failover, "failover", 0,
 		"enqueue jobs for this time while nodes are killed, and count those that are lost, instead of the programs")
 	flag.IntVar(&o.accepted, "accepted", 0,

@@ -39,9 +39,9 @@ func printSums(programs []program) {
 	}
 }
 
-// The record of what passes is a table in the docs.
+// The record of what passes is a table in this folder.
 const (
-	docs  = "../../docs/redis-compatibility.md"
+	docs  = "RESULTS.md"
 	begin = "<!-- programs:begin, written by make programs ARGS=--update-docs -->\n"
 	end   = "<!-- programs:end -->"
 )

@@ -15,9 +15,11 @@ const (
 
 <!-- Generated: go test ./internal/base/config -update -->
 
-Most servers need only the first ten settings. A flag ('--memory-limit 2GiB') overrides a variable ('VEGA_MEMORY_LIMIT=2GiB'), which overrides
-the TOML file of '--config' or 'VEGA_CONFIG' ('memory-limit = "2GiB"'). Unknown names are refused, except the variables of 'vega-client' and Kubernetes. 'vega-server config' prints the result.
-See also [how to write and change values](#values), and [the settings of the whole cluster](#settings-of-the-whole-cluster).
+This page lists every server setting. The defaults are safe, and most servers only need a few of the first ten.
+
+You can give a setting as a flag ('--memory-limit 2GiB'), as an environment variable ('VEGA_MEMORY_LIMIT=2GiB'), or in a TOML file named by '--config' or 'VEGA_CONFIG' ('memory-limit = "2GiB"').
+Flags override variables, and variables override the file. Run 'vega-server config' to see the result. Settings marked *Live* can be [changed without a restart](#values),
+and some settings apply to [the whole cluster](#settings-of-the-whole-cluster).
 `
 	clusterIntroduction = `
 ## Settings of the whole cluster

@@ -48,8 +48,8 @@ const metricsHead = `# Metrics
 <!-- Generated from what /metrics says: change the texts in internal/protocol/stats, then run
      go test ./internal/server/admin -run TestMetrics_AreAllDocumented -update -->
 
-` + "`vega-server` serves these metrics for Prometheus at `/metrics` of its `admin-addr`, beside `go_…` and `process_…`." + `
-Those about a cluster exist only on nodes with peers. [Operations](operations.md#watch) has the alerts, and [the router](router.md#run-it) its own metrics.
+Every node exports Prometheus metrics at ` + "`http://127.0.0.1:8343/metrics` (the setting `admin-addr`)" + `. This page lists VegaDB's own; cluster metrics only appear on nodes with peers.
+See [Monitoring](operations.md#monitoring) for ready-made alerts and a Grafana dashboard. The router has [its own metrics](router.md#deployment-and-monitoring).
 
 Names that end in ` + "`_total` are counters, histograms are marked, and all others are gauges." + `
 
