@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/markdown"
 )
 
 const page = "../../docs/operations.md"
@@ -117,11 +118,11 @@ var steps = map[string]step{
 type player struct {
 	t      *testing.T
 	w      *world
-	blocks []block
+	blocks []markdown.Block
 }
 
 func TestPage_CommandsWorkAsPrinted(t *testing.T) {
-	p := &player{t: t, blocks: readPage(t, page)}
+	p := &player{t: t, blocks: markdown.Read(t, page)}
 	p.w = newWorld(t)
 	realMake, err := exec.LookPath("make")
 	p.w.must(err)
@@ -135,22 +136,22 @@ func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 		}
 	}
 	for _, b := range p.blocks {
-		if b.language != "sh" && b.language != "console" {
+		if b.Language != "sh" && b.Language != "console" {
 			continue
 		}
-		if b.heading != heading {
+		if b.Heading != heading {
 			finish()
-			heading = b.heading
+			heading = b.Heading
 			if before := steps[heading].before; before != nil {
 				before(p)
 			}
 			done[heading] = true
 		}
 		begin := time.Now()
-		for _, c := range b.commands() {
+		for _, c := range b.Commands() {
 			p.play(cmp.Or(steps[heading].on, operator), &b, c)
 		}
-		t.Logf("%s:%d %s: %s", filepath.Base(page), b.line, heading, time.Since(begin).Round(10*time.Millisecond))
+		t.Logf("%s:%d %s: %s", filepath.Base(page), b.Line, heading, time.Since(begin).Round(10*time.Millisecond))
 	}
 	finish()
 	for heading := range steps {
@@ -162,20 +163,20 @@ func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 
 // play runs a command and compares its output with the page. A status is asked for until it is as on the page, because a cluster
 // needs some time to notice a change.
-func (p *player) play(machine string, b *block, c command) {
+func (p *player) play(machine string, b *markdown.Block, c markdown.Command) {
 	p.t.Helper()
-	want := masked(strings.Join(c.output, "\n"))
-	fails := len(c.output) > 0 && (strings.HasPrefix(c.output[0], "vega-client: ") || strings.HasPrefix(c.output[0], "(error) "))
+	want := masked(strings.Join(c.Output, "\n"))
+	fails := len(c.Output) > 0 && (strings.HasPrefix(c.Output[0], "vega-client: ") || strings.HasPrefix(c.Output[0], "(error) "))
 	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit)
 	defer cancel()
 	err := clustertest.Poll(ctx, func() error {
-		output, err := p.run(machine, c.text)
+		output, err := p.run(machine, c.Text)
 		if fails != (err != nil) {
 			return clustertest.Stop(fmt.Errorf("%v\n%s", err, output))
 		}
-		if got := masked(output); c.compared && !matches(got, want) {
+		if got := masked(output); c.Compared && !matches(got, want) {
 			err := fmt.Errorf("the output is:\n%s\ncompared as:\n%s\nthe page has:\n%s", output, strings.Join(got, "\n"), strings.Join(want, "\n"))
-			if strings.HasSuffix(c.text, "cluster status") {
+			if strings.HasSuffix(c.Text, "cluster status") {
 				return err
 			}
 			return clustertest.Stop(err)
@@ -183,8 +184,8 @@ func (p *player) play(machine string, b *block, c command) {
 		return nil
 	})
 	if err != nil {
-		p.t.Errorf("%s:%d: %s\n%v", page, b.line, c.text, err)
-		if !c.compared {
+		p.t.Errorf("%s:%d: %s\n%v", page, b.Line, c.Text, err)
+		if !c.Compared {
 			p.t.FailNow()
 		}
 	}
@@ -229,9 +230,9 @@ func (p *player) startAgain(machine, address string) {
 }
 
 // find returns the first block below a heading in a language.
-func (p *player) find(heading, language string) *block {
+func (p *player) find(heading, language string) *markdown.Block {
 	for i, b := range p.blocks {
-		if b.heading == heading && b.language == language {
+		if b.Heading == heading && b.Language == language {
 			return &p.blocks[i]
 		}
 	}
@@ -267,7 +268,7 @@ func (p *player) writeUsers() {
 	hash.Stdin = strings.NewReader("secret\n")
 	hashed, err := hash.Output()
 	p.w.must(err)
-	users := strings.Join(p.find("Set up users and TLS", "acl").lines, "\n")
+	users := strings.Join(p.find("Set up users and TLS", "acl").Lines, "\n")
 	users += "\nuser backup on #pbkdf2-sha256$600000$… ~* &* +@all\n"
 	users = strings.ReplaceAll(users, "#pbkdf2-sha256$600000$…", strings.TrimSpace(string(hashed)))
 	home := filepath.Join(p.w.root(operator), "home")
@@ -305,7 +306,7 @@ func (p *player) checkNewPassword(user string) {
 
 // loginToCluster returns the page's command that exports the variables of vega-client.
 func (p *player) loginToCluster() string {
-	return p.find("Check the status", "console").commands()[0].text
+	return p.find("Check the status", "console").Commands()[0].Text
 }
 
 // connectAfterFailovers kills one node after the other, and so the leader too. Each time, the page's
@@ -316,11 +317,12 @@ func (p *player) connectAfterFailovers() {
 		machine := fmt.Sprint("db", dead)
 		p.w.kill(machine)
 		p.sh(operator, "until vega-client set elected yes; do sleep 0.1; done")
-		for _, c := range b.commands() {
+		for _, c := range b.Commands() {
 			p.play(app, b, c)
 			for n := 1; n <= 3; n++ {
-				if n != dead && strings.Contains(c.text, "db.example") {
-					p.play(app, b, command{strings.ReplaceAll(c.text, "db.example", fmt.Sprint("10.0.0.", n)), c.output, true})
+				if n != dead && strings.Contains(c.Text, "db.example") {
+					text := strings.ReplaceAll(c.Text, "db.example", fmt.Sprint("10.0.0.", n))
+					p.play(app, b, markdown.Command{Text: text, Output: c.Output, Compared: true})
 				}
 			}
 		}
@@ -331,7 +333,7 @@ func (p *player) connectAfterFailovers() {
 
 // addNode runs the commands with which the first nodes have started once more, for another node.
 func (p *player) addNode(n string) {
-	script := strings.Join(p.find("Start a cluster", "sh").lines, "\n")
+	script := strings.Join(p.find("Start a cluster", "sh").Lines, "\n")
 	i := strings.Index(script, "\n")
 	loop := strings.Replace(script[i:], "for n in 1 2 3;", "for n in "+n+";", 1)
 	p.sh(operator, fmt.Sprintf("vega-server certs certs db%s=db.example,db%[1]s.example,10.0.0.%[1]s%s", n, loop))

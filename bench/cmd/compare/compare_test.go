@@ -64,7 +64,8 @@ func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 			all += len(test.targets)
 			for _, m := range []metric{rate, cpu, seconds, bytesPerEntry} {
 				bad := map[bool]float64{true: 0.01, false: 1000}[m == rate]
-				results = append(results, result{test, m, []measured{{"ours", series{bad}}, {"peer", series{1}}}})
+				sides := []measured{{"ours", series{bad}}, {"Valkey 9", series{0.5}}, {"Redis 8", series{1}}}
+				results = append(results, result{test, m, sides})
 			}
 		}
 		if err := updateDocs(root, r.name, "today", results); err != nil {
@@ -74,10 +75,13 @@ func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 	if all > 30 {
 		t.Errorf("%d targets are more than anybody checks: a new one must replace an old one", all)
 	}
+	table, _ := os.ReadFile(root + "/docs/performance.md")
+	if want := fmt.Sprintf(" 0 were met and %d missed", all); !strings.Contains(string(table), want) {
+		t.Errorf("docs/performance.md does not say %q", want)
+	}
 	readme, _ := os.ReadFile(root + "/README.md")
-	counted := strings.Contains(string(readme), fmt.Sprintf(" 0 were met and %d missed", all))
-	if !counted || strings.Contains(string(readme), "Valkey "+valkeyRelease.version+": **") {
-		t.Errorf("%d targets:\n%s", all, readme)
+	if got := strings.Count(string(readme), " | 0.01 | 0.02 |\n"); got != 8 {
+		t.Errorf("%d rows of the README's table were replaced, want all 8:\n%s", got, readme)
 	}
 }
 

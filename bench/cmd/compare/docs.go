@@ -45,7 +45,7 @@ func updateDocs(root, row, origin string, results []result) error {
 	if err != nil {
 		return err
 	}
-	return replaceLines(readme, "Of all our targets", fmt.Sprintf("Of all our targets, %d were met and %d missed.\n",
+	return replaceLines(table, "Of all our targets", fmt.Sprintf("Of all our targets, %d were met and %d missed.\n",
 		strings.Count(string(text), met), strings.Count(string(text), missed)))
 }
 

@@ -143,16 +143,15 @@ func (r result) tableLine(row string) string {
 		row, r.work, format(ours.median()), r.metric, strings.Join(ratios, "; "), r.verdict())
 }
 
-// readmeLine returns the line that says how many times as fast as each peer we are.
+// readmeLine returns the line for the README, which has a column for Redis and one for Valkey.
 func (r result) readmeLine() string {
-	var cells []string
-	for _, peer := range r.sides[1:] {
-		times := r.sides[0].values.over(peer.values).median()
-		if r.metric != rate {
-			times = 1 / times
+	line := "| " + r.headline
+	for _, column := range []string{"Redis", "Valkey"} {
+		for _, peer := range r.sides[1:] {
+			if strings.HasPrefix(peer.name, column) {
+				line += " | " + format(r.sides[0].values.over(peer.values).median())
+			}
 		}
-		cells = append(cells, fmt.Sprintf("%s: **%s**", peer.name, format(times)))
 	}
-	slices.Sort(cells)
-	return fmt.Sprintf("| %s | %s |\n", r.headline, strings.Join(cells, " · "))
+	return line + " |\n"
 }

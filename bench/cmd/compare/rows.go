@@ -29,7 +29,7 @@ type test struct {
 	work     string
 	load     load
 	targets  targets
-	headline string // names its first metric in the README; "": it is not there
+	headline string // the cells for workload and client in the README's table; "": it is not there
 }
 
 // load prepares a side for a test, and returns the function that measures it once.
@@ -45,6 +45,8 @@ func allRows() []row {
 const (
 	getKey = "GET key:__rand_int__"
 	setKey = "SET key:__rand_int__ __data__"
+
+	byBenchmark = " | valkey-benchmark" // ends a headline
 )
 
 func oneNodeRows() []row {
@@ -58,10 +60,10 @@ func oneNodeRows() []row {
 			{"RESP SET" + work, resp(setKey, pipeline), set, ""},
 		}}
 	}
-	nativeRow := func(name string, callers, batch int, t targets, headline string) row {
+	nativeRow := func(name string, callers, batch int, t targets) row {
 		work := fmt.Sprintf(", %d goroutines, %d per call: our client against rueidis on Redis", callers, batch)
 		return row{name: name, tests: []test{
-			{"GET" + work, calls{workload.Read, callers, batch, valueBytes}.load, t, headline},
+			{"GET" + work, calls{workload.Read, callers, batch, valueBytes}.load, t, ""},
 			{"SET" + work, calls{workload.Update, callers, batch, valueBytes}.load, t, ""},
 		}}
 	}
@@ -71,23 +73,20 @@ func oneNodeRows() []row {
 		{name: "fsync-always", setup: synced, tests: []test{{
 			"RESP SET, 50 connections, no pipeline, fsync always", resp(setKey, 1),
 			targets{rate: {ratio: 1.15}, cpu: {ratio: 0.95}},
-			"one node: `SET`, on disk before the reply, 50 connections",
+			"One node: `SET`, synced to disk" + byBenchmark,
 		}}},
-		respRow(1, level, level, "one node: `GET`, 50 connections"),
-		respRow(16, ahead, ahead, "one node: `GET` in pipelines of 16"),
+		respRow(1, level, level, ""),
+		respRow(16, ahead, ahead, "One node: pipelined `GET`"+byBenchmark),
 		respRow(100, nil, targets{cpu: {ratio: 0.6}}, ""),
-		nativeRow("native", 1000, 1, targets{rate: {ratio: 2}}, "one node: reads with the Go client, 1,000 goroutines"),
-		nativeRow("native-batch", 16, 100, targets{rate: {ratio: 4}},
-			"one node: reads with the Go client, batches of 100"),
+		nativeRow("native", 1000, 1, targets{rate: {ratio: 2}}),
+		nativeRow("native-batch", 16, 100, targets{rate: {ratio: 4}}),
 		{name: "jobs", setup: synced, tests: []test{
-			{"asynq, every write synced", jobs("asynq", atLeader), level,
-				"one node: jobs through asynq, every write on disk"},
-			{"bullmq, every write synced", jobs("bullmq", atLeader), level,
-				"one node: jobs through BullMQ, every write on disk"},
+			{"asynq, every write synced", jobs("asynq", atLeader), level, ""},
+			{"bullmq, every write synced", jobs("bullmq", atLeader), level, ""},
 		}},
 		{name: "restart", setup: setup{snapshots: true}, tests: []test{{
 			"restart after kill -9 with 5,000,000 entries", restart,
-			targets{seconds: {ratio: 0.5}}, "one node: restart with 5 million keys",
+			targets{seconds: {ratio: 0.5}}, "",
 		}}},
 		{name: "memory", tests: []test{{
 			"5,000,000 entries of 16 B keys and 64 B values, in memory", memory,
@@ -137,24 +136,23 @@ func clusterRows() []row {
 	}
 	return []row{
 		{name: "quorum-writes", setup: twoReplicas, withEtcd: true, tests: []test{{
-			"quorum writes of 100 B, 1,000 callers, fsync always", writes.load, targets{rate: {ratio: 8}},
-			"three nodes: writes that a majority has on disk (Redis, Valkey: the primary alone)",
+			"quorum writes of 100 B, 1,000 callers, fsync always", writes.load, targets{rate: {ratio: 8}}, "",
 		}}},
 		{name: "linearizable-reads", setup: twoReplicas, withEtcd: true, tests: []test{{
 			"linearizable reads (Redis and Valkey: from the primary), 1,000 callers", reads.load,
-			targets{rate: {ratio: 18}}, "three nodes: linearizable reads",
+			targets{rate: {ratio: 18}},
+			"Three nodes: reads from 1,000 goroutines | VegaDB's Go client (Redis: rueidis)",
 		}}},
 		{name: "limiter", setup: oneGroup, tests: []test{{
 			"a token bucket at the leader, 200 connections, no pipeline",
 			commands{script: limiterScript, text: "{limiter}:__rand_int__ 100", connections: 200, pipeline: 1}.load,
-			nil, "three nodes: a rate limiter, 200 connections",
+			nil, "",
 		}}},
 		{name: "queue", setup: oneGroup, tests: queues, mean: test{
-			"a queue: geometric mean", nil, targets{rate: {ratio: 0.6}}, "three nodes: a job queue",
+			"a queue: geometric mean", nil, targets{rate: {ratio: 0.6}}, "Three nodes: a job queue in Lua | rueidis",
 		}},
 		{name: "queue-slow-disk", setup: slowDisks, tests: queues, mean: test{
-			"a queue, each sync 20 ms slower: geometric mean", nil, targets{rate: {ratio: 1}},
-			"three nodes: a job queue on slow disks",
+			"a queue, each sync 20 ms slower: geometric mean", nil, targets{rate: {ratio: 1}}, "",
 		}},
 		{name: "cluster-jobs", setup: oneGroup, tests: []test{
 			{work: "asynq, at the leader", load: jobs("asynq", atLeader)},
@@ -181,15 +179,22 @@ func pipelineRows() []row {
 		return test{work: work, load: c.load, targets: t}
 	}
 	return []row{
+		{name: "plain-clients", setup: oneGroup, tests: []test{
+			pipelined(getKey, atLeader, 50, 1, nil),
+			pipelined(setKey, atLeader, 50, 1, nil),
+		}, mean: test{work: "GET and SET without a pipeline: geometric mean",
+			headline: "Three nodes: `GET` and `SET`, no pipelining" + byBenchmark}},
 		{name: "pipelined-writes", setup: oneGroup, tests: []test{
 			pipelined(setKey, atLeader, 20, 50, nil),
 			pipelined("HSET hash __rand_int__ __data__", atLeader, 20, 50, nil),
 			pipelined("RPUSH list __rand_int__", atLeader, 20, 50, nil),
-		}, mean: test{work: "three kinds of write: geometric mean", targets: targets{cpu: {ratio: 1}}}},
+		}, mean: test{work: "three kinds of write: geometric mean", targets: targets{cpu: {ratio: 1}},
+			headline: "Three nodes: pipelined writes" + byBenchmark}},
 		{name: "pipelined-reads", setup: oneGroup, tests: []test{
 			pipelined(getKey, atLeader, 50, 16, nil),
 			pipelined(getKey, atLeader, 20, 50, nil),
-		}, mean: test{work: "linearizable reads: geometric mean", targets: targets{cpu: {ratio: 1.6}}}},
+		}, mean: test{work: "linearizable reads: geometric mean", targets: targets{cpu: {ratio: 1.6}},
+			headline: "Three nodes: pipelined reads" + byBenchmark}},
 		{name: "follower", setup: oneGroup, tests: []test{
 			pipelined("LPUSH list __data__", atFollower, 1, 50, nil),
 			pipelined(getKey, atFollower, 4, 50, targets{cpu: {ratio: 2.2}}),

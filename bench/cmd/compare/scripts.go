@@ -93,7 +93,8 @@ for i = 1, 20 do
 end
 return n`),
 		},
-		mean: test{work: "six kinds of pure Lua: geometric mean"},
+		mean: test{work: "six kinds of pure Lua: geometric mean",
+			headline: "One node: computation in Lua" + byBenchmark},
 	}, {
 		name: "large-value", setup: setup{partitions: 1}, withoutRedis: true, baseline: "filters of 1 kB",
 		tests: []test{{

@@ -1,0 +1,189 @@
+//go:build unix
+
+package test
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/markdown"
+)
+
+// These tests follow the pages for newcomers, as a reader would. Package operations does the same
+// for docs/operations.md.
+
+var introductoryPages = []string{"README.md", "docs/getting-started.md", "docs/testing.md", "docs/faq.md"}
+
+func TestGuides_CommandsWorkAsPrinted(t *testing.T) {
+	t.Parallel()
+	for _, page := range introductoryPages {
+		t.Run(page, func(t *testing.T) {
+			t.Parallel()
+			var commands []markdown.Command
+			for _, block := range markdown.Read(t, filepath.Join("..", page)) {
+				if block.Language == "sh" || block.Language == "console" {
+					commands = append(commands, block.Commands()...)
+				}
+			}
+			if len(commands) == 0 {
+				t.Fatal("the page has no commands")
+			}
+			for i, got := range runInOneShell(t, commands) {
+				if c := commands[i]; c.Compared && !outputPattern(c.Output).MatchString(got) {
+					t.Errorf("%s printed:\n%s\nbut the page shows:\n%s", c.Text, got, strings.Join(c.Output, "\n"))
+				}
+			}
+		})
+	}
+}
+
+func TestGuides_GoExamplesAreRealTests(t *testing.T) {
+	tests, err := os.ReadFile("../vegadbtest/guide_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, block := range markdown.Read(t, "../docs/testing.md") {
+		if block.Language == "go" && !strings.Contains(string(tests), strings.Join(block.Lines, "\n")) {
+			t.Errorf("docs/testing.md:%d: this example is not in vegadbtest/guide_test.go", block.Line)
+		}
+	}
+}
+
+func TestGuides_ReadmeStaysShort(t *testing.T) {
+	text, err := os.ReadFile("../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if words := len(strings.Fields(string(text))); words > 1000 {
+		t.Errorf("the README has %d words, want at most 1,000", words)
+	}
+}
+
+// outputPattern matches the output that a page shows. A line "…" stands for any lines.
+func outputPattern(lines []string) *regexp.Regexp {
+	pattern := ""
+	for _, line := range lines {
+		if line == "…" {
+			pattern += `(.*\n)*`
+		} else {
+			pattern += regexp.QuoteMeta(line) + `\n`
+		}
+	}
+	return regexp.MustCompile("^" + pattern + "$")
+}
+
+// shellPrelude prepares the reader's shell. Its go command hands out the programs that the tests
+// have built already, and does not run the tests again. The client prints as it does on a terminal.
+const shellPrelude = `set -e
+cat > .client <<'END'
+#!/bin/sh
+case "$1" in cluster | undo | survey) exec "$CLIENT" "$@" ;; esac
+exec "$CLIENT" --no-raw "$@"
+END
+chmod +x .client
+go() {
+	case "$*" in
+	"build -o vega-server ./cmd/server/main.go") ln -sf "$SERVER" vega-server ;;
+	"build -o vega-client ./cmd/client/main.go") ln -sf .client vega-client ;;
+	"run ./cmd/server") exec "$SERVER" ;;
+	"test ./...") ;;
+	*) echo "the test does not know: go $*"; return 1 ;;
+	esac
+}
+ln -s "$SERVER" vega-server
+ln -s .client vega-client
+stop_server() {
+	if [ -n "$server" ]; then kill "$server"; wait "$server"; fi
+	server=
+}
+wait_for_server() {
+	server=$!
+	until grep -qs '^Ready' "$1"; do kill -0 "$server"; sleep 0.05; done
+}
+`
+
+// foregroundServer matches a line that starts a server, which the reader leaves running in a terminal
+// of its own. The pages say to stop it before the next one starts.
+var foregroundServer = regexp.MustCompile(`(?m)^(\./vega-server|go run \./cmd/server)\b[^#\n]*`)
+
+// pagePort matches the ports in the pages. Their last two digits differ, so they fit in a range of 100.
+var pagePort = regexp.MustCompile(`\b(?:83|70|63)(\d\d|\$\{n\}\d)\b`)
+
+// runInOneShell runs commands in a new directory and on free ports, and returns the output of each.
+func runInOneShell(t *testing.T, commands []markdown.Command) []string {
+	t.Helper()
+	script := shellPrelude
+	for i, c := range commands {
+		inBackground := fmt.Sprintf("stop_server; $0 > .server%d 2>&1 & wait_for_server .server%[1]d ", i)
+		text := foregroundServer.ReplaceAllString(c.Text, inBackground)
+		script += fmt.Sprintf("{\n%s\n} > .output%d 2>&1\n", text, i)
+	}
+	script += "stop_server\n"
+	hundreds := reservePorts(t)
+
+	shell := exec.CommandContext(within(t), "sh", "-c", pagePort.ReplaceAllString(script, hundreds+"$1"))
+	shell.Dir = t.TempDir()
+	shell.Env = []string{
+		"PATH=" + os.Getenv("PATH"), "HOME=" + shell.Dir, "TMPDIR=" + shell.Dir,
+		"SERVER=" + clustertest.Server(t), "CLIENT=" + clustertest.Client(t),
+		"VEGA_ADDR=127.0.0.1:" + hundreds + "42", "VEGA_ADMIN_ADDR=127.0.0.1:" + hundreds + "43",
+		"VEGA_PROXY_TIMEOUT=1m", "VEGA_TIMEOUT=1m", "VEGA_SHUTDOWN_TIMEOUT=1m", // the machine may be busy
+	}
+	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := shell.Start(); err != nil {
+		t.Fatal(err)
+	}
+	failure := shell.Wait()
+	syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // the servers that are still in the background
+
+	outputs := make([]string, len(commands))
+	for i, c := range commands {
+		output, err := os.ReadFile(filepath.Join(shell.Dir, fmt.Sprint(".output", i)))
+		if err != nil {
+			break // an earlier command has failed
+		}
+		serverOutput, _ := os.ReadFile(filepath.Join(shell.Dir, fmt.Sprint(".server", i))) // if it starts one
+		t.Logf("$ %s\n%s%s", c.Text, output, serverOutput)
+		outputs[i] = string(output)
+	}
+	if failure != nil {
+		t.Fatalf("the last command above has failed: %v", failure)
+	}
+	return outputs
+}
+
+// reservePorts finds 100 free ports below the range that the system hands out, and returns their common
+// first digits. It listens on the first port until the test ends, so that other tests skip the range.
+func reservePorts(t *testing.T) string {
+	t.Helper()
+	isFree := func(from, to int) bool {
+		for port := from; port < to; port++ {
+			listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+			if err != nil {
+				return false
+			}
+			listener.Close()
+		}
+		return true
+	}
+	for first := 25000; first < 32000; first += 100 {
+		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", first))
+		if err != nil {
+			continue
+		}
+		t.Cleanup(func() { listener.Close() })
+		if isFree(first+1, first+100) {
+			return fmt.Sprint(first / 100)
+		}
+	}
+	t.Fatal("there is no range of 100 free ports")
+	return ""
+}
