@@ -42,6 +42,9 @@ type Config struct {
 	// OnRewrite writes the present settings into the configuration file (CONFIG REWRITE). Default:
 	// there is no file.
 	OnRewrite func(now *config.Server) error
+	// OnWaitForCluster is called, perhaps repeatedly, while a new node cannot finish starting because
+	// it waits for the other nodes of Join. It must return immediately.
+	OnWaitForCluster func()
 	// Machine replaces the disk, the clock and the network. It is for simulations in this module. With
 	// their own disk, they may also use settings outside their limits. nil: the real ones.
 	Machine *node.Machine

@@ -67,9 +67,11 @@ func (cl *call) batchStatus() wire.Status {
 	return wire.OK
 }
 
-// refusesConnections reports whether a server has answered the handshake with a transient RESP
-// error. The server sends these errors before it knows the client's protocol.
+// refusesConnections reports whether a server has answered the handshake with a RESP error that
+// refuses the connection. The server sends these errors before it knows the client's
+// protocol.
 func refusesConnections(reply []byte) bool {
 	return bytes.HasPrefix(reply, []byte("-ERR max number of clients")) ||
+		bytes.HasPrefix(reply, []byte("-ERR this port requires TLS")) ||
 		bytes.HasPrefix(reply, []byte("-ERR the server is shutting down"))
 }

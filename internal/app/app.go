@@ -32,15 +32,16 @@ import (
 // Config has the fields of vegadb.Config, which describes them.
 type Config struct {
 	config.Server
-	Import         string
-	ImportTimeline string
-	ObjectStore    func(ctx context.Context, url string) (backup.Folder, error)
-	Logger         *slog.Logger
-	OnFatal        func(error)
-	OnShutdown     func()
-	OnSettings     func(old, now *config.Server) error
-	OnRewrite      func(now *config.Server) error
-	Machine        *node.Machine
+	Import           string
+	ImportTimeline   string
+	ObjectStore      func(ctx context.Context, url string) (backup.Folder, error)
+	Logger           *slog.Logger
+	OnFatal          func(error)
+	OnShutdown       func()
+	OnSettings       func(old, now *config.Server) error
+	OnRewrite        func(now *config.Server) error
+	OnWaitForCluster func()
+	Machine          *node.Machine
 }
 
 // simulated reports whether the node runs in the simulator, which replaces the disk too.

@@ -29,6 +29,7 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		Requests: n.serveNode,
 		Report:   n.report,
 		Archiver: n.archiver,
+		OnWait:   c.OnWaitForCluster,
 
 		FirstUsers:   n.users.FirstUsers(),
 		UsersChanged: n.users.Changed,

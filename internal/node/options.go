@@ -121,6 +121,8 @@ type ClusterOptions struct {
 	// Requests serves a connection on which another node forwards requests of its clients; see
 	// transport.Options.
 	Requests func(conn net.Conn)
+	// OnWait is members.Search.OnWait.
+	OnWait func()
 	// Report answers peers.CallReport of another node. It may be nil.
 	Report func(request []byte) ([]byte, error)
 

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
@@ -23,6 +24,7 @@ type unit struct {
 	command []string
 	env     []string
 	oneshot bool
+	notify  bool
 }
 
 // loadUnit reads an installed unit as systemd does: with the drop-ins, environment files and credentials of a machine.
@@ -50,6 +52,7 @@ func (w *world) loadUnit(machine, name string) (*unit, error) {
 			switch key {
 			case "Type":
 				u.oneshot = value == "oneshot"
+				u.notify = value == "notify"
 			case "ExecStart":
 				u.command = strings.Fields(value)
 			case "Environment":
@@ -129,6 +132,15 @@ func (w *world) start(machine, name string) error {
 		return err
 	}
 	defer log.Close()
+	socket := fmt.Sprintf("@vega-notify-%d-%s-%s", os.Getpid(), machine, name)
+	notifications, err := net.ListenPacket("unixgram", socket)
+	if err != nil {
+		return err
+	}
+	defer notifications.Close()
+	if u.notify {
+		u.env = append(u.env, "NOTIFY_SOCKET="+socket)
+	}
 	p, err := clustertest.StartProgram(u.command, u.env, log)
 	if err != nil {
 		return err
@@ -137,6 +149,12 @@ func (w *world) start(machine, name string) error {
 	if u.oneshot {
 		if err := p.Wait(); err != nil {
 			return fmt.Errorf("%s: %w: see %s", name, err, log.Name())
+		}
+	}
+	if u.notify {
+		notifications.SetReadDeadline(time.Now().Add(time.Minute))
+		if _, _, err := notifications.ReadFrom(make([]byte, 256)); err != nil {
+			return fmt.Errorf("%s has not reported that it is ready: %w: see %s", name, err, log.Name())
 		}
 	}
 	return nil

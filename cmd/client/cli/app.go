@@ -226,6 +226,10 @@ func (s *session) options(timeout time.Duration) (client.Options, error) {
 	}
 	for i, address := range o.Addresses {
 		o.Addresses[i] = strings.TrimSpace(address)
+		// In a container, VEGA_ADDR is the address on which the server listens. No certificate has it.
+		if port, ok := strings.CutPrefix(address, "0.0.0.0:"); ok {
+			o.Addresses[i] = "127.0.0.1:" + port
+		}
 		if !strings.Contains(address, ":") {
 			return o, usagef("--addr %s has no port: write HOST:PORT, for example %s", address, DefaultAddress)
 		}

@@ -114,6 +114,9 @@ func (e *explanation) Error() string { return e.Message }
 
 const loginHint = "set --user, and the password in VEGA_PASSWORD or --password-file"
 
+// requiresTLS reports whether a server has refused the connection because it does not use TLS.
+func requiresTLS(message string) bool { return strings.Contains(message, "this port requires TLS") }
+
 // answered reports whether a node refused the request for now. The cluster is running, and a retry is safe.
 func answered(err error) bool {
 	failed, ok := errors.AsType[*client.Error](err)
@@ -242,6 +245,8 @@ func hint(err error, code int) string {
 		return "the certificate has another name: use that name in --addr or --tls-server-name"
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return "this port does not use TLS: remove --tls"
+	case requiresTLS(err.Error()):
+		return "use --tls, or --tls-ca FILE with the CA that signed the server's certificate"
 	case strings.Contains(err.Error(), wire.RemovedText):
 		return "use the address of another node: --addr HOST:PORT or VEGA_ADDR"
 	case errors.Is(err, client.ErrUnauthenticated):

@@ -90,7 +90,7 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 					return a.remote, nil
 				}
 				spare = a.remote
-			case !refused:
+			case !refused || requiresTLS(string(reply)):
 				err = a.err
 			case isOutOfService(reply):
 				refusal = s.replyError(string(reply), nil)
@@ -167,11 +167,11 @@ func (s *session) setupCommands() (commands [][]string) {
 }
 
 // prepare sends setup commands. Only SELECT must succeed: the others are refused before AUTH, and by
-// servers that are older or no VegaDB.
+// servers that are older or no VegaDB. A TLS port closes the connection after its refusal.
 func prepare(conn *redis.Conn, commands [][]string) error {
 	for _, words := range commands {
 		reply, err := conn.Do(words...)
-		if err != nil && (reply.Err() == nil || words[0] == "SELECT") {
+		if err != nil && (reply.Err() == nil || words[0] == "SELECT" || requiresTLS(err.Error())) {
 			return err
 		}
 	}

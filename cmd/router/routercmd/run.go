@@ -27,6 +27,7 @@ func run(env *Env, s config.Router) error {
 		logger.Info("listening",
 			"version", version.Build(), "addr", r.Addr(), "admin_addr", r.AdminAddr(), "cluster", s.Cluster)
 	}
+	commandline.NotifyReady(env.Environ, logger, "running")
 	stop := commandline.Stop{
 		Timeout: s.Front.ShutdownTimeout, Signals: env.Signals, Logger: logger,
 		AtOnce: "clients with unanswered requests do not know their outcome",

@@ -55,6 +55,10 @@ func runServer(env *Env, c config.Server, file, importing, timeline string) erro
 		Logger:         r.logger,
 		OnFatal:        env.fatal,
 		OnShutdown:     func() { timeutil.Signal(r.asked) },
+		// systemctl start must return now, because the operator may start the nodes one after another.
+		OnWaitForCluster: func() {
+			commandline.NotifyReady(env.Environ, r.logger, "waiting for the other nodes of --join")
+		},
 		OnSettings: func(_, now *config.Server) error {
 			level.Set(config.SlogLevel(now.LogLevel))
 			heap.Store(now.HeapBytes())
@@ -137,6 +141,7 @@ func (r *running) loop(started time.Time) error {
 				return errors.Join(err, r.node.Close(ctx))
 			}
 			loaded = nil
+			commandline.NotifyReady(r.env.Environ, r.logger, "running")
 			if r.settings.LogFormat == "text" {
 				writeReady(r.env.Stdout, r.settings, r.node, time.Since(started))
 			}

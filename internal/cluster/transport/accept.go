@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -79,8 +80,9 @@ func (t *Transport) serve(c *conn) {
 	if err != nil {
 		t.failures.add(from)
 		// Do not log connections that end without sending anything: port scanners and load balancers do
-		// that.
-		if err != io.EOF && t.ctx.Err() == nil && t.logLimiter.allow("handshake "+from) {
+		// that, and some of them end with a reset.
+		hungUp := err == io.EOF || errors.Is(err, syscall.ECONNRESET)
+		if !hungUp && t.ctx.Err() == nil && t.logLimiter.allow("handshake "+from) {
 			t.log.Warn("a connection to the peer port was closed before it was established",
 				"from", c.RemoteAddr(), "error", err)
 		}

@@ -11,6 +11,7 @@ import (
 	"encoding/pem"
 	"io"
 	"math/big"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/certs"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 // authority signs certificates.
@@ -213,5 +215,28 @@ func TestTLS_SlowTLSHandshakesAreCutOff(t *testing.T) {
 	c.Write([]byte{0x16, 3, 1})
 	if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {
 		t.Error(err)
+	}
+}
+
+func TestTLS_ProbeIsNotLogged(t *testing.T) {
+	node := startNode(t, newBook(), 1, withTLS(load(t, newAuthority(t).issue(t, t.TempDir(), bothUsages...))))
+	handshakes := func() int {
+		node.Transport.mu.Lock()
+		defer node.Transport.mu.Unlock()
+		return len(node.waiting)
+	}
+	for _, linger := range []int{-1, 0} { // 0 ends the connection with a reset
+		probe, err := net.Dial("tcp", node.Addr())
+		if err != nil {
+			t.Fatal(err)
+		}
+		suite.Eventually(t, "the probe is accepted", func() bool { return handshakes() == 1 })
+		probe.(*net.TCPConn).SetLinger(linger)
+		probe.Close()
+		suite.Eventually(t, "the probe has ended", func() bool { return handshakes() == 0 })
+	}
+	node.Close()
+	if log := node.logs.String(); strings.Contains(log, "peer port") {
+		t.Errorf("a probe was logged, want silence:\n%s", log)
 	}
 }

@@ -57,6 +57,8 @@ type Search struct {
 	// and NewestVersion are needed.
 	Transport transport.Options
 	Rand      io.Reader
+	// OnWait is called whenever a new node reports that it waits for other nodes. It may be nil.
+	OnWait func()
 }
 
 // Find asks the seeds for the cluster that a new node must join, and stores it in want. If this node must
@@ -78,7 +80,7 @@ func (o Search) Find(exists bool, want *datadir.Want) (common clusterversion.Ver
 		}
 		return s.version, nil // its log may already hold entries of this version
 	}
-	info, err := s.run()
+	info, err := s.run(o.OnWait)
 	if err != nil || info == nil { // without info, this node creates the cluster
 		return s.common, err
 	}
@@ -165,7 +167,7 @@ func (*seedSearch) Snapshot(context.Context, ring.NodeID, []byte, int64, io.Read
 // run asks the addresses until one of them belongs to a cluster, and returns that cluster. It returns nil
 // if this node must create the cluster. A node whose own address is in the list waits for the others
 // without a time limit. Any other node gives up after joinTimeout.
-func (s *seedSearch) run() (*clusterInfo, error) {
+func (s *seedSearch) run(onWait func()) (*clusterInfo, error) {
 	ctx := context.Background()
 	if s.own < 0 {
 		var cancel context.CancelFunc
@@ -187,6 +189,9 @@ func (s *seedSearch) run() (*clusterInfo, error) {
 		if time.Since(logged) >= seedsLogEvery {
 			logged = time.Now()
 			s.logWaiting()
+			if onWait != nil {
+				onWait()
+			}
 		}
 		select {
 		case <-time.After(joinPause):

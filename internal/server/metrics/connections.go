@@ -41,6 +41,7 @@ const (
 	ClosedWriteTimeout
 	ClosedKilled     // CLIENT KILL
 	ClosedFailedSync // the file for SYNC could not be completed
+	ClosedTLSError   // the TLS handshake has failed
 	CloseReasons     // number of reasons
 )
 
@@ -49,6 +50,6 @@ func (r CloseReason) String() string {
 	return [CloseReasons]string{
 		"", "peer", "refused", "max_connections", "max_connections_per_address", "shutdown",
 		"protocol_error", "http", "input_limit", "output_limit", "buffer_limit", "idle_timeout",
-		"handshake_timeout", "frame_timeout", "write_timeout", "killed", "failed_sync",
+		"handshake_timeout", "frame_timeout", "write_timeout", "killed", "failed_sync", "tls_error",
 	}[r]
 }

@@ -3,6 +3,7 @@ package netloop
 import (
 	"bytes"
 	"crypto/tls"
+	"io"
 	"os"
 	"time"
 
@@ -17,6 +18,7 @@ type handshake struct {
 	input      chan []byte // capacity 1; closed when the connection has ended
 	timeout    *time.Timer
 	needsInput bool // the goroutine waits for input; only the loop uses it
+	started    bool // the client has sent something; only the loop uses it
 }
 
 // startHandshake begins TLS on a new connection.
@@ -44,8 +46,7 @@ func (c *conn) finishHandshake(err error) {
 		return
 	}
 	if err != nil {
-		c.ses.Fail(FailedHandshake, err)
-		c.end()
+		c.failHandshake(err)
 		return
 	}
 	t := c.tls
@@ -55,6 +56,22 @@ func (c *conn) finishHandshake(err error) {
 	// not run the session, because the rest of the mailbox would be lost with the loop.
 	t.early = true
 	c.touch()
+}
+
+// failHandshake ends a connection whose handshake has failed.
+func (c *conn) failHandshake(err error) {
+	// Load balancers and health checks connect and close without a byte. That is not a failure.
+	isProbe := !c.tls.handshake.started && err == io.ErrUnexpectedEOF
+	if !isProbe {
+		c.ses.Fail(FailedHandshake, err)
+	}
+	if !isPlaintext(err) {
+		c.end()
+		return
+	}
+	c.writeSocket([]byte(tlsRequired))
+	c.retire()
+	c.loop.linger(c.fd, unix.EPOLL_CTL_MOD) // closing with unread input would discard the reply
 }
 
 // continueHandshake is send during the handshake. No output of the session may be sent yet.
@@ -74,6 +91,7 @@ func (c *conn) continueHandshake() {
 
 // feed passes records to the goroutine, which waits for them.
 func (h *handshake) feed(records []byte) {
+	h.started = true
 	h.needsInput = false
 	h.input <- bytes.Clone(records)
 	h.conn.touch()

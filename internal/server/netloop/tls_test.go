@@ -265,3 +265,69 @@ func TestTLS_ClientMayUpdateItsKeys(t *testing.T) {
 		}
 	})
 }
+
+// The long request is still arriving when the server replies. Closing the socket would reset it.
+func TestTLS_ClientWithoutTLSIsToldSo(t *testing.T) {
+	onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+		for _, request := range []string{"PING\r\n", "\xd6VDB\x01", strings.Repeat("GET k\r\n", 50_000)} {
+			socket := dial(t, addr)
+			if _, err := io.WriteString(socket, request); err != nil {
+				t.Fatalf("sending %d bytes: %v", len(request), err)
+			}
+			if reply, err := io.ReadAll(socket); string(reply) != tlsRequired || err != nil {
+				t.Errorf("the reply to %.10q is %q (%v), want %q", request, reply, err, tlsRequired)
+			}
+			socket.Close()
+		}
+	})
+}
+
+// failureLog is a host whose sessions report their failure, or nil, when they are closed.
+type failureLog struct {
+	Host
+	accepted chan struct{}
+	ended    chan error
+}
+
+type loggedSession struct {
+	Session
+	failure error
+	ended   chan error
+}
+
+func (h failureLog) Accept(conn Socket, remote, local netip.AddrPort) (Session, []byte) {
+	ses, _ := h.Host.Accept(conn, remote, local)
+	h.accepted <- struct{}{}
+	return &loggedSession{Session: ses, ended: h.ended}, nil
+}
+
+func (h failureLog) Remove(ses Session)            { h.Host.Remove(ses.(*loggedSession).Session) }
+func (s *loggedSession) Fail(_ Failure, err error) { s.failure = err }
+func (s *loggedSession) Close()                    { s.ended <- s.failure }
+
+func TestTLS_ProbeIsNotAFailedHandshake(t *testing.T) {
+	accepted, ended := make(chan struct{}, 1), make(chan error, 1)
+	logFailures := func(o *Options) { o.Host = failureLog{o.Host, accepted, ended} }
+	onTLS(t, logFailures, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+		for _, test := range []struct {
+			name, sends  string
+			reset, fails bool
+		}{
+			{name: "a probe"},
+			{name: "a probe that ends with a reset", reset: true},
+			{name: "a part of a handshake", sends: "\x16\x03", fails: true},
+			{name: "a client without TLS", sends: "PING\r\n", fails: true},
+		} {
+			socket := dial(t, addr)
+			<-accepted
+			io.WriteString(socket, test.sends)
+			if test.reset {
+				socket.(*net.TCPConn).SetLinger(0)
+			}
+			socket.Close()
+			if err := <-ended; (err != nil) != test.fails {
+				t.Errorf("%s: the session's failure is %v, want a failure: %v", test.name, err, test.fails)
+			}
+		}
+	})
+}

@@ -1,0 +1,17 @@
+package netloop
+
+import (
+	"crypto/tls"
+	"errors"
+)
+
+// tlsRequired is sent, unencrypted, to a client that speaks to a TLS port without TLS. Its protocol
+// is unknown, so it gets a RESP error, which people can read too. The Go client and vega-client
+// know how the text starts.
+const tlsRequired = "-ERR this port requires TLS: enable TLS in the client\r\n"
+
+// isPlaintext reports whether a handshake has failed because the client's first bytes are not TLS.
+func isPlaintext(err error) bool {
+	header, ok := errors.AsType[tls.RecordHeaderError](err)
+	return ok && header.Conn != nil // crypto/tls sets it only for the first record
+}
