@@ -26,6 +26,9 @@ type Config struct {
 	Import string
 	// ImportTimeline chooses a timeline if Import is an archive that has forked. The error of Start lists them.
 	ImportTimeline string
+	// RedisFiles is stored in a new data directory. vega-server describes the files of Redis here, so that
+	// it can notice a change at later starts. Other programs leave it nil.
+	RedisFiles []string
 	// ObjectStore opens a URL that begins with s3://. vega-server sets it, so that other programs need not
 	// link a library for S3. nil: such URLs are refused.
 	ObjectStore func(ctx context.Context, url string) (backup.Folder, error)

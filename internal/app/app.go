@@ -34,6 +34,7 @@ type Config struct {
 	config.Server
 	Import           string
 	ImportTimeline   string
+	RedisFiles       []string
 	ObjectStore      func(ctx context.Context, url string) (backup.Folder, error)
 	Logger           *slog.Logger
 	OnFatal          func(error)
@@ -197,6 +198,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		HistoryDiskPercent: c.HistoryDiskPercent,
 		SweepBudget:        c.SweepBudget,
 		Import:             c.Import,
+		RedisFiles:         c.RedisFiles,
 		OpenImport:         c.openImport,
 		MaxValueBytes:      c.MaxValueBytes,
 		Logger:             c.Logger,

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,10 +86,10 @@ func (m *Manager) saveRecord(ctx context.Context) {
 	}
 }
 
-// readFile returns the users in the users file, or an empty set without that setting.
+// readFile returns the users in the users file, or else the inline users, of which there may be none.
 func (m *Manager) readFile(settings *config.Server) (userSet, error) {
 	if settings.UsersFile == "" {
-		return userSet{}, nil
+		return m.fileDialect(settings).parse(settings.InlineUsers)
 	}
 	f, err := m.fs.Open(settings.UsersFile)
 	if err != nil {
@@ -179,7 +180,7 @@ func (m *Manager) compare(
 	file userSet, required requirePass, stored userSet,
 ) (configured userSet, pending bool, err error) {
 	before := m.record.configured
-	switch unset := m.started.UsersFile == "" && required.password == ""; {
+	switch unset := m.started.UsersFile == "" && len(file) == 0 && required.password == ""; {
 	case unset && stored.unprotected():
 		return stored, false, nil
 	case unset:
@@ -221,13 +222,13 @@ func (m *Manager) checkEdit(stored, configured userSet) error {
 	default:
 		return nil
 	}
-	if m.started.UsersFile == "" {
+	if m.started.UsersFile == "" && m.started.InlineUsers == "" {
 		return fmt.Errorf("requirepass is not applied, because %s. CONFIG SET requirepass applies it", why)
 	}
 	// The text does not advise ACL LOAD, which would bring back a deleted user or a replaced password.
 	return fmt.Errorf("the users file %s is not applied, because %s. It would %s. "+
 		"Correct the file (ACL LIST shows the current users), or make that change with an ACL command",
-		m.started.UsersFile, why, stored.changesTo(configured))
+		cmp.Or(m.started.UsersFile, "redis.conf"), why, stored.changesTo(configured))
 }
 
 // reviewFile runs after each change of the stored users. It notices if the cluster has got an edit of this

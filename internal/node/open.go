@@ -87,6 +87,7 @@ func (n *Node) openDataDir() error {
 		Partitions: n.opts.Partitions,
 		Default:    n.opts.defaultPartitions(),
 		Import:     n.opts.Import != "",
+		RedisFiles: n.opts.RedisFiles,
 		Rand:       n.opts.Rand,
 		Now:        n.opts.Clock,
 	}

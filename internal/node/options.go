@@ -56,6 +56,7 @@ type Options struct {
 	// Import names the first data of a new node, and OpenImport opens it. "": the node begins empty.
 	Import     string
 	OpenImport func(context.Context) (importer.Source, error)
+	RedisFiles []string // see datadir.Want
 
 	// Partitions is the number with which the directory begins. 0 means the existing number, the
 	// cluster's number, or a default with automatic splits.

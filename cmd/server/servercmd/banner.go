@@ -64,10 +64,13 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	f := node.Facts()
 	inCluster := f.Cluster != nil && len(f.Cluster.Members) > 1
 	users, open := node.Users()
-	if open && c.AllowNoAuth {
+	switch {
+	case open && c.AllowNoAuth:
 		users += "; also for other machines (allow-no-auth)"
+	case open && c.Unprotected() && !c.ExpectsPasswords():
+		users += "; also for other machines (protected-mode no)"
 	}
-	if !open || c.HasPasswords() || c.AllowNoAuth {
+	if !open || c.HasPasswords() || c.AllowNoAuth || c.Unprotected() {
 		fmt.Fprintf(w, "  users    %s\n", users)
 	}
 	if f.State.Reason != "" {

@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
 )
 
-func newConfig(env *Env, p *commandline.Program[config.Server]) *cobra.Command {
+func newConfig(env *Env, p *commandline.Program[config.Server], redis *redisconf.CommandLine) *cobra.Command {
 	cmd := p.Config(
 		`Prints the settings that a server with the same flags, environment and file would use. The output is a
 configuration file, and says where each setting comes from. The value of requirepass is hidden: put it
@@ -34,6 +34,9 @@ new file, which --users-file names (default: users.acl).`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if !cmd.Flags().Changed("from") {
 			return printSettings(cmd, args)
+		}
+		if redis.Given() {
+			return errors.New("--from converts only the file: give the other arguments to the server")
 		}
 		usersFile := "users.acl"
 		cmd.Flags().Visit(func(f *pflag.Flag) {

@@ -12,6 +12,7 @@ import (
 
 // Env is the environment of a command: arguments, variables, streams and signals. Tests replace it.
 type Env struct {
+	Name     string   // of the program, without its directory
 	Args     []string // without the name of the program
 	Environ  []string // as from os.Environ
 	Stdin    io.Reader

@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 
 	"golang.org/x/term"
@@ -21,7 +22,8 @@ func MainWith(launch func(vegadb.Config) (*vegadb.Node, error)) int {
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	env := &Env{
-		Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
+		Name: filepath.Base(os.Args[0]), Args: os.Args[1:], Environ: os.Environ(),
+		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		ReadFile: os.ReadFile, FS: vfs.OS(), Signals: signals, Exit: os.Exit,
 		Terminal: func(w io.Writer) bool {
 			f, ok := w.(*os.File)

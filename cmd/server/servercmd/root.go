@@ -6,9 +6,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	rediscmd "github.com/prakashpandey/vegadb/internal/server/redis"
 )
 
 // Run runs the command in env.Args and returns the exit code.
@@ -21,24 +23,34 @@ func Run(env *Env) int {
 	}
 	var dev *int
 	var importing, timeline *string
+	redis := &redisStart{env: env}
+	p.Table.Adjust = redis.adjust
 	root := p.Root(func(cmd *cobra.Command, c config.Server) error {
+		redis.logNotes(&c)
 		if cmd.Flags().Changed("dev") {
 			if *importing != "" {
 				return errors.New(
 					"--import and --dev: import into a single node, or load the file with vega-client load")
 			}
-			return runDev(env, c, *dev, cmd.Flags().Changed("data-dir"))
+			return runDev(env, c, *dev, cmd.Flags().Changed("data-dir") || redis.result.Dir != "")
 		}
-		return runServer(env, c, p.Table.FilePath(cmd.Flags(), env.Environ), *importing, *timeline)
+		cfg := vegadb.Config{Server: c, Import: *importing, ImportTimeline: *timeline}
+		if err := redis.volume.plan(&cfg); err != nil {
+			return err
+		}
+		return runServer(env, cfg, p.Table.FilePath(cmd.Flags(), env.Environ))
 	})
 	dev = root.Flags().Int("dev", 0, "run this number of nodes in this process, on loopback, as one cluster")
 	importing = root.Flags().String("import", "",
 		"begin with the data of a backup or an archive, or of a snapshot file of Redis or Valkey: a path or s3://…")
 	timeline = root.Flags().String("import-timeline", "", "with --import of an archive that has forked: the timeline")
 	root.AddCommand(newCheck(env), newRepair(env), newRecover(env),
-		newHashPassword(env), newCerts(env), newHealth(env), newConfig(env, p),
+		newHashPassword(env), newCerts(env), newHealth(env), newConfig(env, p, &redis.commandLine),
 		p.Version(fmt.Sprintf("cluster version %d", clusterversion.Newest)), p.Licenses())
-	return p.Execute(root, env.Args)
+	if env.hasRedisName() { // scripts look for "v="
+		root.SetVersionTemplate("Redis server v=" + rediscmd.Version + " (vega-server {{.Version}})\n")
+	}
+	return p.Execute(root, redis.split(root, env.Args))
 }
 
 // help returns the part of vega-server --help that is not generated from the settings.
@@ -48,6 +60,7 @@ func help() commandline.Help {
 
 Usage:
   vega-server [settings]              run a node
+  vega-server [redis.conf] [flags]    run a node with the command line of redis-server
   vega-server COMMAND [arguments]     see vega-server COMMAND --help
 `,
 		Examples: `  vega-server                                           durable, on loopback, data in ./vega-data
@@ -55,6 +68,7 @@ Usage:
   vega-server --fsync everysec --memory-limit 2GiB      faster writes, a second at risk
   vega-server --config /etc/vegadb/vega-server.toml     settings from a file
   VEGA_LOG_FORMAT=json vega-server                      settings from the environment
+  vega-server redis.conf --appendonly yes               in place of a Redis or Valkey, with its dump.rdb
   vega-server config --from redis.conf > vega.toml      settings from those of a Redis or Valkey
   vega-server --import /var/lib/redis/dump.rdb          a new node with the data of a Redis or Valkey
   vega-server --import s3://my-bucket/vegadb/monday     a new node with the data of a backup

@@ -28,8 +28,9 @@ type running struct {
 }
 
 // runServer runs a node until a signal, a client or a failure stops it. file is the configuration
-// file, and importing the data with which a new node begins; "": none. timeline is Config.ImportTimeline.
-func runServer(env *Env, c config.Server, file, importing, timeline string) error {
+// file; "": none. cfg has the settings and the data to import.
+func runServer(env *Env, cfg vegadb.Config, file string) error {
+	c := cfg.Server
 	level := new(slog.LevelVar)
 	r := &running{
 		env:      env,
@@ -48,8 +49,9 @@ func runServer(env *Env, c config.Server, file, importing, timeline string) erro
 	defer commandline.LimitHeap(heap.Load)()
 	node, err := r.launch(vegadb.Config{
 		Server:         c,
-		Import:         importing,
-		ImportTimeline: timeline,
+		Import:         cfg.Import,
+		ImportTimeline: cfg.ImportTimeline,
+		RedisFiles:     cfg.RedisFiles,
 		ObjectStore:    s3.Open,
 		OnRewrite:      rewriter(file, start, c.MemoryLimit),
 		Logger:         r.logger,

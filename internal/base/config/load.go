@@ -18,6 +18,7 @@ const (
 	FromDefault Origin = "default"
 	FromFile    Origin = "file"
 	FromEnv     Origin = "environment"
+	FromRedis   Origin = "redis.conf or a flag of Redis"
 	FromFlag    Origin = "flag"
 )
 
@@ -111,6 +112,11 @@ func (t *Table[T]) Resolve(
 	}
 	if err := t.applyBindAndPort(flags, &c, from); err != nil {
 		return none, nil, err
+	}
+	if t.Adjust != nil {
+		if err := t.Adjust(&c, from); err != nil {
+			return none, nil, err
+		}
 	}
 	if err := t.validate(&c); err != nil {
 		return none, nil, err

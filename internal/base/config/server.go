@@ -17,6 +17,8 @@ type Server struct {
 	Console     string // ConsoleNone …
 	AllowNoAuth bool
 
+	ProtectedMode string // "yes" or "no"
+
 	UnixSocket     string // path; "": none
 	UnixSocketMode fs.FileMode
 
@@ -66,6 +68,7 @@ type Server struct {
 
 	// Security.
 	UsersFile             string
+	InlineUsers           string // an ACL file as text, from a redis.conf. It is not a setting, and excludes UsersFile
 	RequirePass           string // the password of the user default; "": none
 	ACLPubSubDefault      string // ResetChannels or AllChannels
 	ACLPasswordHash       string // HashPBKDF2 or HashSHA256
@@ -150,6 +153,7 @@ func Default() Server {
 		AdminAddr: "127.0.0.1:8343",
 		Console:   ConsoleRead,
 
+		ProtectedMode:  "yes",
 		UnixSocketMode: 0o700,
 
 		DataDir:       "./vega-data",

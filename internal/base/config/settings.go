@@ -47,7 +47,7 @@ func listenSettings(c *Server) []*Setting {
 			Name: "addr", Example: "127.0.0.1:7000",
 			Help: "address for clients; one port serves both the native protocol and RESP",
 			Detail: "With port 0 the system chooses a free port. An address other than loopback needs " +
-				"`users-file`, `requirepass`, `tls-client-ca` or `allow-no-auth`.",
+				"`users-file`, `requirepass`, `tls-client-ca`, `protected-mode no` or `allow-no-auth`.",
 			value: stringValue{&c.Addr, "host:port"},
 		},
 		{
@@ -87,7 +87,7 @@ func listenSettings(c *Server) []*Setting {
 		{
 			Name: "admin-addr", Example: "127.0.0.1:7001",
 			Help:   "address for HTTP: health, metrics, statistics; empty for none",
-			Detail: "The same rule as for `addr`. But `tls-client-ca` does not protect this port.",
+			Detail: "The same rule as for `addr`. But `tls-client-ca` and `protected-mode` do not apply to this port.",
 			value:  stringValue{&c.AdminAddr, "host:port"},
 		},
 		{
@@ -106,6 +106,13 @@ func listenSettings(c *Server) []*Setting {
 			value: enumValue{&c.Console, []string{ConsoleNone, ConsoleRead, ConsoleWrite}, nil},
 		},
 		{
+			Name: "protected-mode", Example: "no",
+			Help: "no: clients on other machines need no password while no password or users are set",
+			Detail: "The container image sets `no`. Unlike `allow-no-auth`, it applies neither to other nodes " +
+				"nor to `admin-addr`.",
+			value: enumValue{&c.ProtectedMode, []string{"yes", "no"}, nil},
+		},
+		{
 			Name: "allow-no-auth", Example: "true",
 			Help:   "allow access without a password from other machines",
 			Detail: "They can then read and write everything, so use it only in a trusted network.",
@@ -119,7 +126,7 @@ func dataSettings(c *Server) []*Setting {
 		{
 			Name: "data-dir", Redis: "dir", Example: "/var/lib/vegadb",
 			Help:   "directory for the log and the snapshots; created if it does not exist",
-			Detail: "Only one server at a time can use it.",
+			Detail: "Only one server at a time can use it. See also [a directory that Redis has used](migrate.md#a-directory-that-redis-has-used).",
 			value:  stringValue{&c.DataDir, "dir"},
 		},
 		{
@@ -468,7 +475,7 @@ func processSettings(c *Server) []*Setting {
 		{
 			Name: "log-format", Example: "json",
 			Help:  "format of the log on standard error",
-			value: enumValue{&c.LogFormat, []string{"text", "json"}, nil},
+			value: enumValue{&c.LogFormat, []string{"text", "json"}, map[string]string{"legacy": "text", "logfmt": "text"}},
 		},
 		{
 			Name: "otlp-endpoint", Example: "http://127.0.0.1:4318",

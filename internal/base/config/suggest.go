@@ -7,7 +7,7 @@ import (
 
 // riskySettings turn durability or protection off. They are suggested only for a single wrong
 // letter, because people follow a hint without reading more.
-var riskySettings = []string{"in-memory", "allow-no-auth", "debug-endpoints"}
+var riskySettings = []string{"in-memory", "allow-no-auth", "protected-mode", "debug-endpoints"}
 
 // redisSettings are settings of Redis that are no second name of a row, with the setting that has
 // their job here. Empty: there is none.
@@ -16,7 +16,7 @@ var redisSettings = map[string]string{
 	"replicaof": "join", "slaveof": "join",
 	"tls-cert-file": "tls-cert", "tls-key-file": "tls-key", "tls-ca-cert-file": "tls-client-ca",
 	"client-output-buffer-limit": "output-limit", "memory": "memory-limit",
-	"masterauth": "", "protected-mode": "", "no-appendfsync-on-rewrite": "", "logfile": "",
+	"masterauth": "", "no-appendfsync-on-rewrite": "", "logfile": "",
 }
 
 // Suggestion returns ` (did you mean "x"?)` with the most similar name, or an empty string if no name is

@@ -9,6 +9,8 @@ type Table[T any] struct {
 	Main      []string // names of the settings that matter most; they come before the groups
 	Groups    []string
 	Rows      []*SettingOf[T]
+	// Adjust may change the settings after Resolve has read all sources, and before it validates them. nil: none.
+	Adjust func(*T, Origins) error
 
 	defaults func() T
 	validate func(*T) error

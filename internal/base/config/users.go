@@ -1,5 +1,7 @@
 package config
 
+import "strings"
+
 // The values of the settings acl-pubsub-default and acl-password-hash.
 const (
 	ResetChannels = "resetchannels"
@@ -9,14 +11,23 @@ const (
 	HashSHA256 = "sha256"
 )
 
-// HasPasswords reports whether the settings name users or a password.
-func (c *Server) HasPasswords() bool { return c.UsersFile != "" || c.RequirePass != "" }
+// HasPasswords reports whether the settings name a users file or a password. Inline users count if one of
+// them has a password, which is written as #HASH: rename-command alone creates a user without one.
+func (c *Server) HasPasswords() bool {
+	return c.UsersFile != "" || c.RequirePass != "" || strings.Contains(c.InlineUsers, " #")
+}
 
 // ExpectsPasswords reports whether the server may listen on a public address because clients will have to
-// log in. A node that joins gets the users of its cluster, unless certificates take their place.
+// log in. A node that joins gets the users of its cluster, unless certificates take their place. With
+// protected-mode no, that cluster may have no passwords, unless the node's admin port is public too.
 func (c *Server) ExpectsPasswords() bool {
-	return c.HasPasswords() || c.Join != "" && c.TLSClientCA == ""
+	adminIsLocal, _ := loopback(c.AdminAddr)
+	waived := c.Unprotected() && (adminIsLocal || c.AdminAddr == "")
+	return c.HasPasswords() || (c.Join != "" && c.TLSClientCA == "" && !waived)
 }
+
+// Unprotected reports whether protected-mode is off.
+func (c *Server) Unprotected() bool { return c.ProtectedMode == "no" }
 
 func userSettings(c *Server) []*Setting {
 	return []*Setting{

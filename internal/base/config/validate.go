@@ -189,15 +189,16 @@ func (c *Server) checkExposure(passwords bool, flags string) error {
 	if c.Addr == "" {
 		return &ValueError{"addr", errors.New("must not be empty: clients need an address to connect to")}
 	}
+	exempt := c.TLSClientCA != "" || c.Unprotected()
 	for _, port := range []struct {
-		setting, addr string
-		skip          bool
-		certificates  bool // clients need one
+		setting, addr   string
+		skip            bool
+		needsNoPassword bool
 	}{
-		{"addr", c.Addr, false, c.TLSClientCA != ""},
+		{"addr", c.Addr, false, exempt},
 		{
 			"redis-cluster-addr", c.RedisClusterAddr,
-			c.RedisClusterAddr == RedisClusterAuto || c.RedisClusterAddr == RedisClusterNone, c.TLSClientCA != "",
+			c.RedisClusterAddr == RedisClusterAuto || c.RedisClusterAddr == RedisClusterNone, exempt,
 		},
 		{"admin-addr", c.AdminAddr, c.AdminAddr == "", false},
 	} {
@@ -208,7 +209,7 @@ func (c *Server) checkExposure(passwords bool, flags string) error {
 		if err != nil {
 			return &ValueError{port.setting, err}
 		}
-		if !local && !passwords && !port.certificates && !c.AllowNoAuth {
+		if !local && !passwords && !port.needsNoPassword && !c.AllowNoAuth {
 			return &ValueError{port.setting, fmt.Errorf("%s can be reached from other machines and no password is set: "+
 				"give %s, or --allow-no-auth to allow access without a password", port.addr, flags)}
 		}

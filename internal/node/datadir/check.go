@@ -230,7 +230,7 @@ func (in *inspection) unknownFiles() error {
 	}
 	ours := []string{
 		manifestFile, lockFile, watermarksFile, logDir, snapshotsDir, sideloadDir, changeLogDir,
-		damagedDir, manifestFile + ".tmp", watermarksFile + ".tmp",
+		damagedDir, redisFile, manifestFile + ".tmp", watermarksFile + ".tmp",
 		usersFile, usersFile + ".tmp", operatorFile, operatorFile + ".tmp",
 	}
 	if _, err := (&Dir{fs: in.fs, path: in.dir}).UsersRecord(); err != nil {

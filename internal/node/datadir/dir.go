@@ -57,8 +57,10 @@ type Want struct {
 	Former ID
 	// Import says that the directory will be filled with other data, so it must be new: see BeginImport.
 	Import bool
-	Rand   io.Reader        // crypto/rand.Reader, except in tests
-	Now    func() time.Time // time.Now, except in tests
+	// RedisFiles describes the files of Redis next to a new directory. Open records them unless this is nil.
+	RedisFiles []string
+	Rand       io.Reader        // crypto/rand.Reader, except in tests
+	Now        func() time.Time // time.Now, except in tests
 }
 
 // Dir is an open, locked data directory.
@@ -244,6 +246,9 @@ func (d *Dir) openLocked(want Want) error {
 		err = d.reopen()
 	} else {
 		err = d.create(want)
+	}
+	if err == nil && want.RedisFiles != nil {
+		err = d.Store(redisFile, want.RedisFiles)
 	}
 	return d.named(err)
 }

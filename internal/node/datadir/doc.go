@@ -16,6 +16,7 @@
 //	history/      the files of the change log (package recorder)
 //	sideloaded/   large collections that entries of the log refer to (package sideload)
 //	IMPORT        exists while the directory is filled with the data of a Redis
+//	REDIS         the checksums of the files that Redis had left at the first start ([Want.RedisFiles])
 //	damaged/      files moved aside by repair, or by a server after peers replaced a damaged replica
 //	              ([Dir.KeepDamaged]); VegaDB never deletes them
 //

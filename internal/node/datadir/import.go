@@ -13,6 +13,23 @@ import (
 // is removed, the directory has a part of the data or all of it, and nobody has been promised anything.
 const importFile = "IMPORT"
 
+// redisFile has Want.RedisFiles. It is durable before an import starts, so a complete import always has it.
+const redisFile = "REDIS"
+
+// Peek reports whether a server has used the directory at path, and which Want.RedisFiles it has recorded.
+// A directory with an interrupted import is not used. Peek changes nothing, and needs no lock.
+func Peek(fs vfs.FS, path string) (used bool, redisFiles []string, err error) {
+	if exists, err := holdsData(fs, path); !exists {
+		return false, nil, err
+	}
+	d := &Dir{fs: fs, path: path}
+	_, err = d.judgeImport(Want{Import: true})
+	if used = errors.Is(err, ErrNotNew); used || err == nil {
+		err = d.Load(redisFile, &redisFiles)
+	}
+	return used, redisFiles, err
+}
+
 var (
 	// ErrImport means that the directory has only a part of the data that was imported into it.
 	ErrImport = errors.New("an import into it was interrupted")

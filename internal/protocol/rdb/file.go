@@ -55,6 +55,9 @@ var ErrImporting = errors.New("the server was importing slots, " +
 //	}
 //	if r.Err() != nil { … }
 type Reader struct {
+	// SavedAt is when the server started to write the file, in Unix seconds; 0: unknown. The first Next sets it.
+	SavedAt int64
+
 	// The present key, after Next has returned true.
 	Key      []byte // valid until the next call of Next
 	Database int
@@ -296,6 +299,9 @@ func (r *Reader) between(code uint8) error {
 		value := string(d.text())
 		if (name == "aof-base" || name == "aof-preamble") && value == "1" { // the second: before Redis 7
 			return ErrAppendOnly
+		}
+		if name == "ctime" {
+			r.SavedAt, _ = strconv.ParseInt(value, 10, 64)
 		}
 	case opDatabase:
 		r.Database = int(min(d.length(), math.MaxInt32))

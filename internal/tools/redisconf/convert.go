@@ -13,11 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// Options are what Convert needs from its caller. All are required.
+// Options are what Convert and CommandLine.Apply need from their caller.
 type Options struct {
 	ReadFile func(path string) ([]byte, error)
 	Glob     func(pattern string) ([]string, error)
-	// UsersFile is where the caller will write Result.Users.
+	// UsersFile is where the caller will write Result.Users. Only Convert needs it.
 	UsersFile string
 }
 
@@ -27,7 +27,17 @@ type Result struct {
 	Users    string // the text of an ACL file; "": none is needed
 	Lines    []*Line
 	Warnings []string // about durability and access
+
+	// Where Redis keeps its data. Dir is "" unless a line sets it; the other names are relative to it.
+	Dir, SnapshotFile, AppendFile, AppendDir string
 }
+
+const (
+	// DefaultPort is the port of Redis.
+	DefaultPort = "6379"
+	// Subdirectory is the name of the data directory inside a directory that has Redis's files.
+	Subdirectory = "vega-data"
+)
 
 // Verdict is the outcome for a line.
 type Verdict string
@@ -41,7 +51,7 @@ const (
 
 // Line is a directive of the old configuration.
 type Line struct {
-	File    string
+	File    string // "": the line is a flag
 	Number  int
 	Name    string // in lower case
 	Verdict Verdict
@@ -49,10 +59,16 @@ type Line struct {
 	args    []string // they may be secret
 }
 
-func (l *Line) place() string { return fmt.Sprintf("%s:%d", l.File, l.Number) }
+// place returns "redis.conf:7: maxmemory", or "--maxmemory" for a flag.
+func (l *Line) place() string {
+	if l.File == "" {
+		return "--" + l.Name
+	}
+	return fmt.Sprintf("%s:%d: %s", l.File, l.Number, l.Name)
+}
 
 func (l *Line) String() string {
-	return fmt.Sprintf("%s: %s: %s: %s", l.place(), l.Name, l.Verdict, l.Reason)
+	return fmt.Sprintf("%s: %s: %s", l.place(), l.Verdict, l.Reason)
 }
 
 // judge sets the verdict. l may be nil, for a directive that the file does not have.
@@ -65,8 +81,11 @@ func (l *Line) judge(v Verdict, format string, args ...any) {
 // converter is the state of one call of Convert.
 type converter struct {
 	Result
-	opts      Options
-	dir       string // Redis's working directory; "": that of this process
+	opts Options
+	// serving is set if the settings are for a server that is starting, and not for a file. Where the
+	// lines say nothing, the server's own settings apply then, and not the defaults of Redis.
+	serving   bool
+	host      string // applies without bind
 	bytesRead int
 	err       error // the first one
 }
@@ -74,26 +93,36 @@ type converter struct {
 // Convert reads a configuration file of Redis or Valkey. It returns an error if a file cannot be read, or if a
 // line about durability or access is invalid.
 func Convert(path string, o Options) (*Result, error) {
-	c := &converter{opts: o}
+	c := &converter{opts: o, host: "0.0.0.0"}
 	c.Settings = config.Default()
+	c.Settings.Addr = "127.0.0.1:" + DefaultPort
 	if err := c.read(path, 0); err != nil {
 		return nil, err
 	}
+	c.convert()
+	return &c.Result, cmp.Or(c.err, c.Settings.Validate())
+}
+
+// convert gives each line a verdict.
+func (c *converter) convert() {
 	c.convertPlainLines()
 	c.convertDurability()
 	open := c.convertUsers()
 	c.convertNetwork(open)
 	for _, line := range c.Lines {
-		if line.Verdict == "" {
-			line.Verdict, line.Reason = explain(line.Name)
+		if line.Verdict != "" && isDirective(line.Name) {
+			continue
+		}
+		line.Verdict, line.Reason = explain(line.Name)
+		if line.Verdict == NotNeeded && !listed(severalValues, line.Name) {
+			c.value(line) // a further word may be a misplaced file or flag
 		}
 	}
-	return &c.Result, cmp.Or(c.err, c.Settings.Validate())
 }
 
 func (c *converter) fail(line *Line, reason string) {
 	if c.err == nil {
-		c.err = fmt.Errorf("%s: %s %s", line.place(), line.Name, reason)
+		c.err = fmt.Errorf("%s %s", line.place(), reason)
 	}
 }
 
@@ -108,7 +137,10 @@ func (c *converter) take(line *Line, name, value string) {
 	if name == "proto-max-bulk-len" || name == "client-output-buffer-limit" {
 		now.RaiseLimits()
 	}
-	if err := cmp.Or(err, now.Validate()); err != nil {
+	if err == nil && !c.serving { // a server validates its settings when they are complete
+		err = now.Validate()
+	}
+	if err != nil {
 		line.judge(NotPossible, "%v", err)
 		return
 	}
@@ -122,12 +154,13 @@ func (c *converter) take(line *Line, name, value string) {
 	line.judge(Taken, "%s", strings.Join(changes, ", "))
 }
 
-// sameMeaning has the directives that are settings of VegaDB under these names. Read only.
-var sameMeaning = strings.Fields(`maxmemory maxmemory-policy maxclients timeout tcp-keepalive notify-keyspace-events
+// sameMeaning has the directives that are settings of VegaDB under these names.
+const sameMeaning = `
+	maxmemory maxmemory-policy maxclients timeout tcp-keepalive notify-keyspace-events
 	proto-max-bulk-len client-query-buffer-limit unixsocketperm acl-pubsub-default acllog-max-len
 	slowlog-log-slower-than slowlog-max-len commandlog-execution-slower-than commandlog-slow-execution-max-len
 	commandlog-request-larger-than commandlog-large-request-max-len
-	commandlog-reply-larger-than commandlog-large-reply-max-len`)
+	commandlog-reply-larger-than commandlog-large-reply-max-len log-format`
 
 // logLevels has VegaDB's level for each of Redis. Read only.
 var logLevels = map[string]string{
@@ -148,14 +181,10 @@ func (c *converter) convertPlainLines() {
 			line.judge(NotPossible, "XCFGSET sets it for each stream")
 		case strings.HasPrefix(name, "bf-"):
 			line.judge(NotPossible, fixedBloomDefaults)
-		case slices.Contains(sameMeaning, name):
+		case listed(sameMeaning, name):
 			c.take(line, name, value)
 		case name == "loglevel":
 			c.take(line, "log-level", cmp.Or(logLevels[strings.ToLower(value)], value))
-		case name == "log-format" && !strings.EqualFold(value, "json"):
-			c.take(line, name, "text")
-		case name == "log-format":
-			c.take(line, name, value)
 		case name == "availability-zone":
 			c.take(line, "zone", value)
 		case name == "client-output-buffer-limit":
@@ -168,11 +197,15 @@ func (c *converter) convertPlainLines() {
 			}
 		case name == "loadmodule":
 			judgeModule(line)
+		case name == "sentinel": // as a flag, it has no value
 		case withoutCounterpart[name] != "" && slices.Contains([]string{"", "0", "no", "no one"}, strings.ToLower(value)):
 			line.judge(NotNeeded, "it is off")
 		}
 	}
-	for _, name := range append([]string{"loglevel", "log-format", "availability-zone"}, sameMeaning...) {
+	for name := range strings.FieldsSeq(sameMeaning + " loglevel availability-zone databases") {
+		c.last(name)
+	}
+	for name := range withoutCounterpart {
 		c.last(name)
 	}
 }
@@ -191,7 +224,7 @@ func judgeModule(line *Line) {
 	}
 	switch {
 	case !strings.Contains(file, "json") && !strings.Contains(file, "bloom"):
-		line.judge(NotPossible, "VegaDB loads no modules")
+		line.judge(NotPossible, "VegaDB loads no modules; JSON and Bloom filters are built in")
 	case len(line.args) > 1:
 		line.judge(NotPossible, "JSON and Bloom filters are built in, but take no arguments; "+fixedBloomDefaults)
 	default:
@@ -199,13 +232,34 @@ func judgeModule(line *Line) {
 	}
 }
 
-// convertDurability converts appendonly, save, appendfsync and dir.
+// convertDurability converts the directives about Redis's files. The result is never less durable than Redis.
 func (c *converter) convertDurability() {
+	c.SnapshotFile = c.fileName("dbfilename", "dump.rdb")
+	c.AppendFile = c.fileName("appendfilename", "appendonly.aof")
+	c.AppendDir = c.fileName("appenddirname", "appendonlydir")
 	aofLine, hasLog := c.yes("appendonly", "no")
 	saves := c.all("save")
-	// Whether earlier lines add up or are replaced, only the last one can leave no schedule.
-	hasSnapshots := len(saves) == 0 || strings.Join(saves[len(saves)-1].args, "") != ""
-	fsyncLine, policy := c.text("appendfsync", "always")
+	hasSnapshots := true
+	for _, line := range saves {
+		// Whether earlier lines add up or are replaced, only the last one can leave no schedule.
+		schedule := strings.Trim(strings.Join(line.args, " "), `"' `)
+		hasSnapshots = schedule != ""
+		if err := config.SetParameter(new(config.Server), "save", schedule); err != nil {
+			c.fail(line, "needs pairs of seconds and changes")
+		}
+	}
+	for _, line := range c.Lines {
+		if strings.HasPrefix(line.Name, "shutdown-on-") && listed(strings.ToLower(strings.Join(line.args, " ")), "save") {
+			hasSnapshots = true
+		}
+	}
+	if c.Settings.InMemory && (hasLog || (hasSnapshots && len(saves) > 0)) {
+		c.fail(cmp.Or(append(saves, aofLine)...), "asks for data on disk, but in-memory is set: remove one of them")
+	}
+	fsyncLine, policy := c.text("appendfsync", c.Settings.Fsync)
+	if fsyncLine != nil && !hasLog && strings.EqualFold(policy, "no") {
+		policy = config.FsyncEverySec // Redis syncs its snapshots, whatever appendfsync says
+	}
 	dirLine := c.last("dir")
 	if !hasLog && !hasSnapshots {
 		c.Settings.InMemory = true
@@ -213,7 +267,7 @@ func (c *converter) convertDurability() {
 			line.judge(Taken, "in-memory = true")
 		}
 		fsyncLine.judge(NotNeeded, "nothing is written to a disk")
-		dirLine.judge(NotNeeded, "nothing is written to a disk")
+		dirLine.judge(Taken, "nothing is written to it")
 		c.warn(`durability is off (in-memory), as with save "" and appendonly no: all data is lost when the server stops`)
 		return
 	}
@@ -229,7 +283,17 @@ func (c *converter) convertDurability() {
 		c.warn("fsync = never, as appendfsync says: a power cut can lose any number of acknowledged writes")
 	}
 	if dirLine != nil {
-		c.take(dirLine, "data-dir", filepath.Join(c.dir, "vega-data"))
+		c.take(dirLine, "data-dir", filepath.Join(c.Dir, Subdirectory))
 		dirLine.Reason += "; the first start can read Redis's snapshot with --import"
 	}
+}
+
+// fileName returns the value of a directive that names one of Redis's files.
+func (c *converter) fileName(directive, otherwise string) string {
+	line, name := c.text(directive, otherwise)
+	line.judge(NotNeeded, "VegaDB has its own log and snapshots")
+	if c.serving {
+		line.judge(Taken, "the server looks for Redis's data there")
+	}
+	return name
 }

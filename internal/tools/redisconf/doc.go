@@ -1,10 +1,11 @@
 // Package redisconf converts the configuration file of a Redis or Valkey to settings of VegaDB, for
-// `vega-server config --from`.
+// `vega-server config --from`. With the same table, a server takes the command line of redis-server: see
+// [CommandLine].
 //
 //	result, err := redisconf.Convert("redis.conf", redisconf.Options{ReadFile: os.ReadFile, Glob: filepath.Glob, …})
 //	for _, line := range result.Lines { fmt.Println(line) } // redis.conf:7: maxmemory: taken: memory-limit = 2GiB
 //
-// Invariants:
+// Invariants of Convert:
 //
 //   - Each line that is not empty or a comment gets a Verdict with a reason, also in included files and the ACL file.
 //   - The settings pass config.Server.Validate.

@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
+const alwaysTCP = "VegaDB always has a TCP port: use one on loopback, or protect it with a password"
+
 // convertNetwork converts the address, TLS and the Unix socket. open says that the user default needs no password.
 func (c *converter) convertNetwork(open bool) {
 	port, needsCertificate := c.convertPorts()
@@ -16,6 +18,12 @@ func (c *converter) convertNetwork(open bool) {
 		c.take(socketLine, "unix-socket", c.path(socket))
 	}
 	bindLine, host := c.convertBind()
+	if c.serving { // the server refuses a public address that is not protected
+		line, mode := c.text("protected-mode", c.Settings.ProtectedMode)
+		c.take(line, "protected-mode", mode)
+		c.Settings.Addr = net.JoinHostPort(host, port)
+		return
+	}
 	protectedLine, protected := c.yes("protected-mode", "yes")
 	protectedLine.judge(NotNeeded, "other machines need a password, unless allow-no-auth is set")
 	switch {
@@ -38,7 +46,7 @@ func (c *converter) convertNetwork(open bool) {
 		c.warn("there is no password (allow-no-auth), as with protected-mode no: other machines can use all data")
 	}
 	if port == "" {
-		_, port, _ = net.SplitHostPort(c.Settings.Addr)
+		_, port, _ = net.SplitHostPort(config.Default().Addr)
 	}
 	c.Settings.Addr = net.JoinHostPort(host, port)
 	if open && !c.Settings.AllowNoAuth {
@@ -50,15 +58,15 @@ func (c *converter) convertNetwork(open bool) {
 func (c *converter) convertBind() (line *Line, host string) {
 	line = c.last("bind")
 	if line == nil {
-		return nil, "0.0.0.0"
+		return nil, c.host
 	}
 	host, others := config.BindHost(strings.Fields(strings.Join(line.args, " ")))
 	switch {
 	case host == "":
-		line.judge(NotPossible, "VegaDB always has a TCP port; it is on loopback")
+		line.judge(NotPossible, alwaysTCP)
 		return line, "127.0.0.1"
 	case len(others) > 0:
-		line.judge(NotPossible, "addr has one host, now %s; 0.0.0.0 would include %s", host, strings.Join(others, ", "))
+		line.judge(NotPossible, "VegaDB listens on one address, such as %s; 0.0.0.0 would include %s", host, strings.Join(others, ", "))
 	default:
 		line.judge(Taken, "addr has the host %s", host)
 	}
@@ -67,20 +75,21 @@ func (c *converter) convertBind() (line *Line, host string) {
 
 // convertPorts returns the port for clients; "" if Redis has none. If Redis has one with TLS, it is that one.
 func (c *converter) convertPorts() (port string, needsCertificate bool) {
-	plainLine, plain := c.port("port", "6379")
-	tlsLine, secure := c.port("tls-port", "0")
+	_, current, _ := net.SplitHostPort(c.Settings.Addr)
+	plainLine, plain := c.port("port", current)
+	tlsLine, secure := c.port("tls-port", "")
 	switch {
 	case secure != "":
 		tlsLine.judge(Taken, "addr has the port %s", secure)
 		if plain == "" {
 			plainLine.judge(NotNeeded, "with TLS, all ports need it")
 		} else {
-			plainLine.judge(NotPossible, "with TLS, all ports need it: move these clients to port %s", secure)
+			plainLine.judge(NotPossible, "with TLS, all ports need it: set port 0, and move these clients to port %s", secure)
 			c.warn("Redis has the port %s without TLS, and VegaDB only %s with TLS", plain, secure)
 		}
 		return secure, c.convertTLS()
 	case plain == "":
-		plainLine.judge(NotPossible, "VegaDB always has a TCP port; it is on loopback")
+		plainLine.judge(NotPossible, alwaysTCP)
 		c.warn("Redis has no TCP port, but VegaDB has: unix-socket-mode does not protect that")
 	default:
 		plainLine.judge(Taken, "addr has the port %s", plain)
@@ -96,6 +105,9 @@ func (c *converter) convertPorts() (port string, needsCertificate bool) {
 // port returns the line and the value of a port; "" for 0.
 func (c *converter) port(name, otherwise string) (*Line, string) {
 	line, value := c.text(name, otherwise)
+	if line == nil {
+		return nil, otherwise
+	}
 	n, err := strconv.ParseUint(value, 10, 16)
 	if err != nil {
 		c.fail(line, "needs a number up to 65535")
@@ -143,7 +155,10 @@ func (c *converter) convertTLS() (needsCertificate bool) {
 	c.last("tls-ca-cert-dir").judge(NotPossible, "put the certificates into one file, and name it in tls-client-ca")
 	authLine.judge(Taken, "with tls-client-ca, clients need a certificate")
 	if s.TLSClientCA == "" {
-		authLine.judge(NotPossible, "it needs tls-ca-cert-file")
+		if c.serving { // it must refuse also if the requirement is only Redis's default
+			authLine = c.last("tls-port")
+		}
+		authLine.judge(NotPossible, "it needs tls-ca-cert-file, or tls-auth-clients no")
 		c.warn("clients need no certificate until you set tls-client-ca; meanwhile only loopback is open")
 	}
 	return true

@@ -5,22 +5,20 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
-
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
 // Limits on the input, which also end a file that includes itself.
 const (
 	maxDepth = 16
-	maxBytes = 16 << 20 // of all files
+	MaxBytes = 16 << 20 // of all files
 )
 
 // load returns the contents of a file.
 func (c *converter) load(path string) ([]byte, error) {
 	data, err := c.opts.ReadFile(path)
 	c.bytesRead += len(data) + 1
-	if err == nil && c.bytesRead > maxBytes {
-		err = fmt.Errorf("%s: the files have more than %d MiB", path, maxBytes>>20)
+	if err == nil && c.bytesRead > MaxBytes {
+		err = fmt.Errorf("%s: the files have more than %d MiB", path, MaxBytes>>20)
 	}
 	return data, err
 }
@@ -36,23 +34,25 @@ func (c *converter) read(path string, depth int) error {
 		if len(text) == 0 || text[0] == '#' {
 			continue
 		}
-		words, ok := resp.SplitJoinedWords(text)
-		if !ok || len(words) == 0 {
+		line := &Line{File: path, Number: i + 1}
+		if !line.setWords(text) {
 			return fmt.Errorf("%s:%d: a quote is not closed", path, i+1)
 		}
-		line := &Line{File: path, Number: i + 1, Name: strings.ToLower(string(words[0]))}
-		for _, word := range words[1:] {
-			line.args = append(line.args, string(word))
+		if err := c.add(line, depth); err != nil {
+			return err
 		}
-		c.Lines = append(c.Lines, line)
-		switch line.Name {
-		case "dir": // Redis changes its working directory at once, so later paths are relative to this one
-			c.dir = c.path(c.value(line))
-		case "include":
-			if err := c.include(line, depth); err != nil {
-				return err
-			}
-		}
+	}
+	return nil
+}
+
+// add appends a line, and the lines of the files that it includes.
+func (c *converter) add(line *Line, depth int) error {
+	c.Lines = append(c.Lines, line)
+	switch line.Name {
+	case "dir": // Redis changes its working directory immediately, so later paths are relative to this one
+		c.Dir = c.path(c.value(line))
+	case "include":
+		return c.include(line, depth)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func (c *converter) path(path string) string {
 	if path == "" || filepath.IsAbs(path) {
 		return path
 	}
-	return filepath.Join(c.dir, path)
+	return filepath.Join(c.Dir, path)
 }
 
 // value returns the only argument of a line. Otherwise Redis would not start, and the conversion fails.
@@ -99,7 +99,7 @@ func (c *converter) value(line *Line) string {
 func (c *converter) last(name string) (last *Line) {
 	for _, line := range c.all(name) {
 		if last != nil {
-			last.judge(NotNeeded, "%s replaces it", line.place())
+			last.judge(NotNeeded, "%s:%d replaces it", line.File, line.Number)
 		}
 		last = line
 	}

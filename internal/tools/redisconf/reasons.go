@@ -1,7 +1,7 @@
 package redisconf
 
 import (
-	"path"
+	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
@@ -22,7 +22,7 @@ var withoutCounterpart = map[string]string{
 	"min-replicas-to-write":      useCluster + "; each write then waits for a majority",
 	"min-slaves-to-write":        useCluster + "; each write then waits for a majority",
 	"sentinel":                   "every node answers as a sentinel: see the setting sentinel-names",
-	"daemonize":                  "VegaDB stays in the foreground: use a service manager, such as systemd",
+	"daemonize":                  "VegaDB stays in the foreground: remove the setting, and use a service manager such as systemd",
 	"logfile":                    useStderr,
 	"syslog-enabled":             useStderr,
 	"unixsocketgroup":            "the socket has the group of the process, or of a directory with the setgid bit",
@@ -33,35 +33,108 @@ var withoutCounterpart = map[string]string{
 	"tls-key-file-pass":          "the key must not be encrypted",
 	"tls-ciphers":                "VegaDB uses the secure ciphers of Go",
 	"tls-ciphersuites":           "VegaDB uses the secure ciphers of Go",
+	"gopher-enabled":             "VegaDB has no Gopher protocol",
+	"lua-enable-deprecated-api":  "scripts have only the default functions of Lua",
+	"lua-enable-insecure-api":    "scripts have only the default functions of Lua",
 	"rdma-port":                  "VegaDB has no RDMA",
 	"mptcp":                      "there is no setting for Multipath TCP",
 }
 
-// unneeded has patterns for the directives that have no purpose here. The first match counts. Read only.
-var unneeded = []struct{ patterns, reason string }{
-	{"repl-* replica-* slave-* master* primary* min-replicas-* min-slaves-* dual-channel-* propagation-* " +
-		"tls-replication tls-client-* bind-source-addr shutdown-timeout", "it is for Redis's replication"},
-	{"cluster-* tls-cluster slot-migration-*", "it is for Redis Cluster"},
-	{"aof* append* auto-aof-* no-appendfsync-on-rewrite rdb* dbfilename shutdown-on-* stop-writes-*",
-		"VegaDB has its own log and snapshots"},
-	{"pidfile supervised always-show-logo set-proc-title proc-title-template oom-score-* *cpulist disable-thp " +
-		"syslog-* log-timestamp-format crash-* ignore-warnings socket-mark-id", "it is for the process of Redis"},
-	{"hide-user-data-from-log", "the log has no values"},
-	{"io-threads*", "by default, half of the CPUs serve connections (io-threads)"},
-	{"busy-reply-threshold lua-time-limit", "a slow script blocks no other client"},
-	{"tcp-backlog", "the limit of the system applies (net.core.somaxconn)"},
-	{"maxmemory-clients", "buffer-limit bounds the memory of all clients"},
-	{"enable-protected-configs", "CONFIG SET cannot change the paths of files"},
-	{"extended-redis-compatibility", "VegaDB always answers as Redis"},
-	{"locale-collate", "SORT compares bytes"},
-	{"latency-* slowlog-entry-* key-memory-histograms", "VegaDB's statistics are always on, and have fixed limits"},
-	{"tls-session-* tls-prefer-server-ciphers tls-dh-params-file tls-auto-reload-interval",
-		"Go's defaults apply, and changed certificates are reloaded"},
-	{"active-defrag-* jemalloc-* lazyfree-* maxmemory-eviction-tenacity hash-seed lookahead prefetch-* max-new-* " +
-		"list-max-* array-* vset-* rdma-*", tuning},
+// unneeded has the directives that have no purpose here. They are spelled out, because a pattern such as
+// append* would also accept a misspelled appendonly. Read only.
+var unneeded = []struct{ reason, names string }{
+	{"it is for Redis's replication", `
+		bind-source-addr dual-channel-replication-enabled masterauth masteruser min-replicas-max-lag
+		min-slaves-max-lag primaryauth primaryuser propagation-error-behavior repl-backlog-size
+		repl-backlog-ttl repl-disable-tcp-nodelay repl-diskless-load repl-diskless-sync
+		repl-diskless-sync-delay repl-diskless-sync-max-replicas repl-mptcp repl-ping-replica-period
+		repl-ping-slave-period repl-rdb-channel repl-timeout replica-announce-ip replica-announce-port
+		replica-announced replica-full-sync-buffer-limit replica-ignore-disk-write-errors
+		replica-ignore-maxmemory replica-lazy-flush replica-priority replica-read-only
+		replica-serve-stale-data shutdown-timeout slave-announce-ip slave-announce-port
+		slave-ignore-maxmemory slave-lazy-flush slave-priority slave-read-only slave-serve-stale-data
+		tls-client-cert-file tls-client-key-file tls-client-key-file-pass tls-replication`},
+	{"it is for Redis Cluster", `
+		cluster-allow-pubsubshard-when-down cluster-allow-reads-when-down
+		cluster-allow-replica-migration cluster-announce-bus-port cluster-announce-client-ipv4
+		cluster-announce-client-ipv6 cluster-announce-client-port cluster-announce-client-tls-port
+		cluster-announce-hostname cluster-announce-human-nodename cluster-announce-ip
+		cluster-announce-port cluster-announce-tls-port cluster-blacklist-ttl
+		cluster-compatibility-sample-ratio cluster-config-file cluster-config-save-behavior
+		cluster-databases cluster-link-sendbuf-limit cluster-manual-failover-timeout
+		cluster-message-gossip-perc cluster-migration-barrier cluster-node-timeout cluster-ping-interval
+		cluster-port cluster-preferred-endpoint-type cluster-replica-no-failover
+		cluster-replica-validity-factor cluster-require-full-coverage cluster-slave-no-failover
+		cluster-slave-validity-factor cluster-slot-migration-handoff-max-lag-bytes
+		cluster-slot-migration-log-max-len cluster-slot-migration-max-archived-tasks
+		cluster-slot-migration-sync-buffer-drain-timeout cluster-slot-migration-write-pause-timeout
+		slot-migration-max-failover-repl-bytes tls-cluster`},
+	{"VegaDB has its own log and snapshots", `
+		aof-disable-auto-gc aof-load-broken aof-load-broken-max-size aof-load-corrupt-tail-max-size
+		aof-load-truncated aof-rewrite-cpulist aof-rewrite-incremental-fsync aof-timestamp-enabled
+		aof-use-rdb-preamble aof_rewrite_cpulist no-appendfsync-on-rewrite rdb-del-sync-files
+		rdb-key-save-delay rdb-save-incremental-fsync rdb-version-check rdbchecksum rdbcompression
+		shutdown-on-sigint shutdown-on-sigterm`},
+	{"it is for the process of Redis", `
+		always-show-logo bgsave-cpulist bgsave_cpulist bio-cpulist bio_cpulist crash-log-enabled
+		crash-memcheck-enabled disable-thp ignore-warnings log-timestamp-format oom-score-adj
+		oom-score-adj-values pidfile proc-title-template server-cpulist server_cpulist set-proc-title
+		socket-mark-id supervised syslog-facility syslog-ident`},
+	{"the log has no values", "hide-user-data-from-log"},
+	{"by default, half of the CPUs serve connections (io-threads)", `
+		io-threads io-threads-always-active io-threads-do-reads`},
+	{"a slow script blocks no other client", "busy-reply-threshold lua-time-limit"},
+	{"the limit of the system applies (net.core.somaxconn)", "tcp-backlog"},
+	{"buffer-limit bounds the memory of all clients", "maxmemory-clients"},
+	{"CONFIG SET cannot change the paths of files", "enable-protected-configs"},
+	{"VegaDB always answers as Redis", "extended-redis-compatibility"},
+	{"SORT compares bytes", "locale-collate"},
+	{"VegaDB's statistics are always on, and have fixed limits", `
+		key-memory-histograms latency-tracking-info-percentiles slowlog-entry-max-argc
+		slowlog-entry-max-string-len`},
+	{"Go's defaults apply, and changed certificates are reloaded", `
+		tls-auto-reload-interval tls-dh-params-file tls-prefer-server-ciphers tls-session-cache-size
+		tls-session-cache-timeout tls-session-caching`},
+	{"it is for debugging Redis", `
+		debug-context enable-debug-assert key-load-delay loading-process-events-interval-bytes
+		use-exit-on-panic watchdog-period`},
+	{"the effects of scripts are always replicated", "lua-replicate-commands"},
+	{tuning, `
+		active-defrag-cycle-max active-defrag-cycle-min active-defrag-cycle-us
+		active-defrag-ignore-bytes active-defrag-max-scan-fields active-defrag-threshold-lower
+		active-defrag-threshold-upper array-slice-size array-sparse-kmax array-sparse-kmin
+		events-per-io-thread hash-seed jemalloc-bg-thread lazyexpire-nested-arbitrary-keys
+		list-max-ziplist-entries list-max-ziplist-value lookahead max-new-connections-per-cycle
+		max-new-tls-connections-per-cycle maxmemory-eviction-tenacity min-io-threads-avoid-copy-reply
+		min-string-size-avoid-copy-reply min-string-size-avoid-copy-reply-threaded
+		prefetch-batch-max-size rdma-bind rdma-comp-vector rdma-completion-vector rdma-rx-size
+		vset-force-single-threaded-execution`},
 }
 
-const tuning = "it tunes the data structures or algorithms of Redis"
+// converted has the directives that the converter handles with code of their own.
+const converted = `
+	aclfile appenddirname appendfilename appendfsync appendonly availability-zone bf-error-rate
+	bf-expansion-factor bf-initial-size bind client-output-buffer-limit databases dbfilename dir
+	include loadmodule loglevel port protected-mode rename-command requirepass save
+	stream-idmp-duration stream-idmp-maxsize tls-auth-clients tls-auth-clients-user tls-ca-cert-dir
+	tls-ca-cert-file tls-cert-file tls-key-file tls-port tls-protocols unixsocket user`
+
+// harmless has the directives that a server ignores with a warning if they are not possible. Their loss
+// affects neither data nor access.
+const harmless = "logfile syslog-enabled enable-debug-command enable-module-command mptcp cluster-slot-stats-enabled"
+
+// severalValues has the directives that are not needed, and can have more or fewer values than one.
+const severalValues = `
+	oom-score-adj-values latency-tracking-info-percentiles shutdown-on-sigint shutdown-on-sigterm
+	ignore-warnings rdma-bind`
+
+// listed reports whether a name is one of the words of a list.
+func listed(list, name string) bool { return slices.Contains(strings.Fields(list), name) }
+
+const (
+	tuning  = "it tunes the data structures or algorithms of Redis"
+	unknown = "neither Redis nor Valkey has such a setting"
+)
 
 // explain returns the verdict for a directive that sets nothing.
 func explain(name string) (v Verdict, reason string) {
@@ -69,14 +142,18 @@ func explain(name string) (v Verdict, reason string) {
 		return NotPossible, reason
 	}
 	for _, group := range unneeded {
-		for pattern := range strings.FieldsSeq(group.patterns) {
-			if matches, _ := path.Match(pattern, name); matches {
-				return NotNeeded, group.reason
-			}
+		if listed(group.names, name) {
+			return NotNeeded, group.reason
 		}
 	}
 	if config.IsTuning(name) {
 		return NotNeeded, tuning
 	}
-	return NotPossible, "VegaDB has no such setting"
+	return NotPossible, unknown
+}
+
+// isDirective reports whether Redis or Valkey has a directive. The name is in lower case.
+func isDirective(name string) bool {
+	_, reason := explain(name)
+	return reason != unknown || listed(converted, name) || listed(sameMeaning, name)
 }

@@ -1,6 +1,7 @@
 package redisconf
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -15,6 +16,11 @@ func (c *converter) convertUsers() (open bool) {
 	c.readACLFile()
 	forbidden, lines := c.convertRenames(), c.all("user")
 	passwordLine, password := c.text("requirepass", "")
+	if c.serving && passwordLine != nil { // the server adds it to the users itself
+		c.Settings.RequirePass = password
+		passwordLine.judge(Taken, "it is the password of default")
+		passwordLine, password = nil, ""
+	}
 	isDefault := func(l *Line) bool { return len(l.args) > 0 && l.args[0] == auth.DefaultName }
 	if !slices.ContainsFunc(lines, isDefault) && (len(lines)+len(forbidden) > 0 || password != "") {
 		lines = append(lines, &Line{args: []string{auth.DefaultName, "on", "nopass", "~*", "&*", "+@all"}})
@@ -41,8 +47,15 @@ func (c *converter) convertUsers() (open bool) {
 			}
 		}
 	}
-	if c.Users != "" {
+	switch {
+	case c.Users == "":
+	case !c.serving:
 		c.Settings.UsersFile = c.opts.UsersFile
+	case c.Settings.UsersFile != "":
+		c.fail(cmp.Or(slices.Concat(c.all("user"), c.all("rename-command"))...),
+			"cannot be combined with users-file: put the rules into that file")
+	default:
+		c.Settings.InlineUsers = c.Users
 	}
 	switch {
 	case password == "":
@@ -62,7 +75,7 @@ func (c *converter) convertUser(parser *auth.Users, line *Line, forbidden []stri
 	name := line.args[0]
 	user, err := parser.ParseUser(&c.Settings, name, forbid(line.args[1:], forbidden))
 	if err != nil {
-		line.judge(NotPossible, "%s is turned off: %s", name, err)
+		line.judge(NotPossible, "%s cannot log in: %s", name, err)
 		if name == auth.DefaultName { // without a line, it would have all rights
 			c.Users += "user default off\n"
 		}
@@ -104,6 +117,8 @@ func (c *converter) convertRenames() (forbidden []string) {
 			continue
 		case line.args[1] == "":
 			line.judge(Taken, "every user gets the rule -%s", name)
+		case c.serving:
+			line.judge(NotPossible, `commands have no second names: rename %s to "", or restrict it with ACL rules`, name)
 		default:
 			line.judge(Taken, "every user gets the rule -%s; there are no second names, so give +%[1]s to a user "+
 				"for those who know the new one", name)
@@ -121,6 +136,10 @@ func (c *converter) readACLFile() {
 		return
 	}
 	path = c.path(path)
+	if c.serving && len(c.all("rename-command")) == 0 { // ACL LOAD and ACL SAVE need the file itself
+		c.take(line, "users-file", path)
+		return
+	}
 	data, err := c.load(path)
 	if err != nil {
 		c.fail(line, "cannot be read: "+err.Error())

@@ -1,0 +1,152 @@
+package servercmd
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+)
+
+// imageDefaults is the environment of the container image.
+var imageDefaults = []string{"VEGA_ADDR=0.0.0.0:6379", "VEGA_DATA_DIR=/no/data", "VEGA_PROTECTED_MODE=no"}
+
+// inImage returns a world with the image's defaults. Bars separate the arguments.
+func inImage(args string) *world {
+	w := newWorld(strings.Split(args, "|")...)
+	w.Environ = imageDefaults
+	w.Stdin = strings.NewReader("maxclients 7\ntimeout 7\n")
+	w.files["redis.conf"] = "port 7000\nmaxclients 5\ntimeout 5\nMAXMEMORY 1gb\ndaemonize yes\ninclude more.conf\n"
+	w.files["more.conf"] = "requirepass secret\nsave 900 1\n"
+	w.files["typo.conf"] = "# a comment\nappendonyl yes\n"
+	return w
+}
+
+// launch runs the server until it has launched its node, and returns the exit code.
+func (w *world) launch() int {
+	w.signals <- syscall.SIGTERM
+	return Run(&w.Env)
+}
+
+func TestRedisCommandLine_ChangesOnlyWhatItNames(t *testing.T) {
+	for args, want := range map[string]string{
+		"--save|60|1|--loglevel|warning":                                  "log-level=warn",
+		"--save 60 1|--LogLevel WARNING|--hz=15":                          "log-level=warn",
+		"--save|60 1|--databases|1|--masterauth|x":                        "",
+		"--save||--appendonly|no":                                         "in-memory=true",
+		"--save|--appendonly|no":                                          "in-memory=true",
+		`--save ""|--requirepass a=b`:                                     "in-memory=true requirepass=a=b",
+		"--save||--appendonly|yes":                                        "",
+		"--save||--save|60|1":                                             "",
+		"--save||--shutdown-on-sigterm|save|now":                          "",
+		"--save||--join|a:1|--cluster-secret-file|s|--advertise-addr|b:1": "join=a:1 cluster-secret-file=s advertise-addr=b:1",
+		"--appendonly|yes|--appendfsync|no":                               "fsync=never",
+		"--appendfsync|no":                                                "fsync=everysec",
+		"--requirepass|--secret|--maxmemory|1|--MAXMEMORY 2mb":            "memory-limit=2MiB requirepass=--secret",
+		"--requirepass|":                                                  "",
+		"--port|7000":                                                     "addr=0.0.0.0:7000",
+		"--bind|127.0.0.1|-::1":                                           "addr=127.0.0.1:6379",
+		"--addr|10.0.0.1:1|--port|2":                                      "addr=10.0.0.1:2",
+		"--dir|/no/other":                                                 "data-dir=/no/other",
+		"--aclfile|users.acl|--dir|/no/other":                             "data-dir=/no/other users-file=/no/other/users.acl",
+		"--logfile|/var/log/redis.log|--replicaof|no|one":                 "",
+		"--port|0|--tls-port|1|--tls-cert-file|c|--tls-key-file|k|--tls-auth-clients|no": "addr=0.0.0.0:1 " +
+			"tls-cert=c tls-key=k tls-min-version=1.2",
+		"redis.conf|--daemonize|no|--timeout|9|--addr|[::]:1|-": "addr=[::]:1 memory-limit=1GiB requirepass=secret " +
+			"max-connections=7 idle-timeout=9s",
+		"-|--port|1": "addr=0.0.0.0:1 max-connections=7 idle-timeout=7s",
+	} {
+		w := inImage(args)
+		if code := w.launch(); code != 0 {
+			t.Errorf("%s: exit code %d: %s", args, code, w.err.String())
+			continue
+		}
+		var flags []string
+		for setting := range strings.FieldsSeq(want) {
+			flags = append(flags, "--"+setting)
+		}
+		wanted, err := config.Load(flags, imageDefaults, nil)
+		if got := w.node.cfg.Server; err != nil || got != wanted {
+			t.Errorf("%s: got the settings\n%swant %s (%v)", args, config.ServerTable().ChangedText(&got), want, err)
+		}
+	}
+}
+
+func TestRedisCommandLine_RefusesWhatItCannotHonour(t *testing.T) {
+	for args, want := range map[string]string{
+		"--replicaof|db|6379":                             "--replicaof: nodes replicate with Raft",
+		"--cluster-enabled yes":                           "docs/cluster.md",
+		"--sentinel":                                      "sentinel-names",
+		"--loadmodule|/m/redisearch.so":                   "no modules",
+		"--rename-command|CONFIG|secret":                  "no second names",
+		"--user|app|on|>secret|+nonsense":                 "app cannot log in",
+		"--user|app|on|--users-file|f":                    "cannot be combined with users-file",
+		"--port|0|--unixsocket|/s":                        "always has a TCP port",
+		"--tls-port|1|--tls-cert-file|c|--tls-key-file|k": "needs tls-ca-cert-file",
+		"--databases|32":                                  "16 databases",
+		"--save||--appendonyl|yes":                        "unknown flag --appendonyl",
+		"--hz|10|redis.conf":                              "--hz needs one value",
+		"--save|60":                                       "pairs of seconds and changes",
+		"--appendonly":                                    "needs one value",
+		"--in-memory|--appendonly|yes":                    "in-memory is set",
+		"--protected-mode|yes":                            "no password is set",
+		"--admin-addr|0.0.0.0:8343":                       "admin-addr: 0.0.0.0:8343 can be reached from other machines",
+		"--peer-addr|0.0.0.0:1|--advertise-addr|a:1":      "peers are not authenticated",
+		"redis.conf":                                      "redis.conf:5: daemonize: VegaDB stays in the foreground",
+		"typo.conf":                                       "typo.conf:2: appendonyl: neither Redis nor Valkey",
+		"missing.conf":                                    "missing.conf",
+		"config|--from|redis.conf|--hz|1":                 "converts only the file",
+	} {
+		t.Run(args, func(t *testing.T) {
+			w := inImage(args)
+			if code := w.launch(); code != 1 || strings.Contains(w.err.String(), "secret\n") {
+				t.Errorf("got exit code %d, want 1 and no password: %s", code, w.err.String())
+			}
+			wantOneLine(t, w, want)
+		})
+	}
+}
+
+func TestRedisCommandLine_LogsEachUnneededSettingOnce(t *testing.T) {
+	w := inImage("--hz|1|--hz|2|--masterauth|secret|--loglevel|debug|--loglevel|warning|--logfile|f")
+	w.launch()
+	log := w.err.String()
+	for text, want := range map[string]int{`settings="hz masterauth"`: 1, "hz": 1, "setting=logfile": 1, "secret": 0} {
+		if got := strings.Count(log, text); got != want {
+			t.Errorf("the log has %q %d times, want %d:\n%s", text, got, want, log)
+		}
+	}
+}
+
+func TestRedisName_BringsItsPortAndItsVersionLine(t *testing.T) {
+	for _, name := range []string{"redis-server", "valkey-server"} {
+		w := newWorld()
+		w.Name = name
+		if w.launch(); w.node.cfg.Addr != "127.0.0.1:6379" {
+			t.Errorf("%s listens on %q, want 127.0.0.1:6379", name, w.node.cfg.Addr)
+		}
+		w = newWorld("--version")
+		w.Name = name
+		if w.launch(); !strings.HasPrefix(w.out.String(), "Redis server v=8.") {
+			t.Errorf("%s --version prints %q, want the form of Redis", name, w.out.String())
+		}
+	}
+}
+
+func TestProtectedMode_OpensTheClientPortOnlyWithoutPasswords(t *testing.T) {
+	const joins = "--join|a:1|--cluster-secret-file|s|--advertise-addr|b:1"
+	for args, wantLogin := range map[string]bool{
+		"--rename-command|FLUSHALL|":         false,
+		joins:                                false,
+		joins + "|--admin-addr|0.0.0.0:8343": true,
+		"--requirepass|secret":               true,
+		"--users-file|users.acl":             true,
+		"--user|app|on|>secret":              true,
+	} {
+		w := inImage(args)
+		code := w.launch()
+		if got := w.node.cfg.ExpectsPasswords(); code != 0 || got != wantLogin || w.node.cfg.AllowNoAuth {
+			t.Errorf("%s: other machines need a login: %t, want %t\n%s", args, got, wantLogin, w.err.String())
+		}
+	}
+}

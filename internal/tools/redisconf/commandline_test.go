@@ -1,0 +1,42 @@
+package redisconf
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestDirectives_AllOfRedisAndValkeyAreKnown(t *testing.T) {
+	text, err := os.ReadFile("testdata/directives.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, names, _ := strings.Cut(string(text), "\n")
+	for name := range strings.FieldsSeq(names) {
+		if !isDirective(name) {
+			t.Errorf("%s is unknown", name)
+		}
+		if misspelled := name + "x"; isDirective(misspelled) {
+			t.Errorf("%s is accepted, want it to be unknown", misspelled)
+		}
+	}
+}
+
+func TestDirectives_ConvertedOnesGetAVerdictOfTheirOwn(t *testing.T) {
+	const tls = "tls-port 1;tls-cert-file c;tls-key-file k;"
+	values := map[string]string{
+		"appendonly": "no", "appendfsync": "always", "protected-mode": "yes", "save": "1 1", "rename-command": "get ''",
+	}
+	for name := range strings.FieldsSeq(converted) {
+		value, ok := values[name]
+		if !ok {
+			value = "1"
+		}
+		r, err := convert(tls+name+" "+value, "1", "")
+		if err != nil {
+			t.Errorf("%s %s: %v", name, value, err)
+		} else if line := r.Lines[3]; line.Reason == unknown {
+			t.Errorf("got %q, but the name is listed as converted", line)
+		}
+	}
+}
