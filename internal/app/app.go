@@ -204,6 +204,9 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		Logger:             c.Logger,
 		OnFatal:            c.OnFatal,
 	}
+	o.RestoreLibraries = func(ctx context.Context, sources [][]byte) error {
+		return n.server.RestoreFunctions(ctx, sources) // the server exists by then
+	}
 	if o.OnFatal == nil {
 		o.OnFatal = func(err error) { panic(err) }
 	}
@@ -224,12 +227,6 @@ func (n *Node) load(ctx context.Context) {
 	n.loadErr = n.node.Load(ctx)
 	if n.loadErr != nil {
 		return
-	}
-	if libraries := n.node.ImportedLibraries(); len(libraries) > 0 {
-		if err := n.server.RestoreFunctions(ctx, libraries); err != nil {
-			n.logger.Warn("the functions in the imported file are left out: fix them and use FUNCTION LOAD",
-				"libraries", len(libraries), "err", err)
-		}
 	}
 	if n.archiver != nil {
 		n.archiver.Start()

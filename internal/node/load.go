@@ -40,7 +40,7 @@ func (n *Node) Progress() Progress {
 }
 
 // load restores the data, and starts the Raft groups. A node without a disk has only what it imports.
-func (n *Node) load(ctx context.Context) (err error) {
+func (n *Node) load(ctx context.Context) error {
 	r := n.newRecovery()
 	if n.dir != nil {
 		if err := r.loadSnapshots(ctx); err != nil {
@@ -48,10 +48,12 @@ func (n *Node) load(ctx context.Context) (err error) {
 		}
 	}
 	if n.opts.Import != "" {
-		n.imported, err = r.importData(ctx, n.set.Limiter.Usage, n.catalog.Versions)
+		if err := r.importData(ctx, n.set.Limiter.Usage, n.catalog.Versions); err != nil {
+			return err
+		}
 	}
-	if err != nil || n.dir == nil {
-		return err
+	if n.dir == nil {
+		return r.importLibraries(ctx)
 	}
 	if err := n.recoverLog(ctx, r); err != nil {
 		return err
@@ -131,7 +133,3 @@ func (n *Node) recoverLog(ctx context.Context, r *recovery) (err error) {
 	}
 	return n.changeLog.EndRecovery(n.log, r.isRaft)
 }
-
-// ImportedLibraries returns the sources of the function libraries in the file of Options.Import.
-// Call it after Load.
-func (n *Node) ImportedLibraries() [][]byte { return n.imported }

@@ -89,7 +89,6 @@ type Node struct {
 
 	progress loadProgress
 	joining  atomic.Bool // Load is waiting for the cluster's state
-	imported [][]byte    // see ImportedLibraries
 
 	lifecycle lifecycle
 	ctx       context.Context // ends with Close

@@ -56,7 +56,9 @@ type Options struct {
 	// Import names the first data of a new node, and OpenImport opens it. "": the node begins empty.
 	Import     string
 	OpenImport func(context.Context) (importer.Source, error)
-	RedisFiles []string // see datadir.Want
+	// RestoreLibraries compiles and stores the function libraries of the import, before that counts as complete.
+	RestoreLibraries func(ctx context.Context, sources [][]byte) error
+	RedisFiles       []string // see datadir.Want
 
 	// Partitions is the number with which the directory begins. 0 means the existing number, the
 	// cluster's number, or a default with automatic splits.

@@ -33,6 +33,7 @@ type recovery struct {
 	sideloaded *sideload.Files
 	progress   *loadProgress
 	lost       *replicas.Lost
+	libraries  [][]byte // the sources of the imported function libraries
 	// These are nil on a node that cannot have peers.
 	remover  *replicas.Remover
 	splitter *split.Splitter

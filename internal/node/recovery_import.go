@@ -21,18 +21,15 @@ import (
 // Nothing is on disk until the source was read to its end, and its checksum was right. The next start notices a
 // crash while the snapshots are written: see datadir.Dir.BeginImport.
 
-// importData fills the tables from the source of Options.Import, and saves them if the node has a disk. It
-// returns the source code of the function libraries.
-func (r *recovery) importData(
-	ctx context.Context, memory *store.Memory, versions *catalog.Versions,
-) (libraries [][]byte, err error) {
+// importData fills the tables from the source of Options.Import, and saves them if the node has a disk.
+func (r *recovery) importData(ctx context.Context, memory *store.Memory, versions *catalog.Versions) error {
 	r.progress.begin("import")
 	now := r.set.Now()
 	from, err := r.opts.OpenImport(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("import: %w", err)
+		return fmt.Errorf("import: %w", err)
 	}
-	libraries, err = importer.Run(ctx, &from, importer.Options{
+	r.libraries, err = importer.Run(ctx, &from, importer.Options{
 		Name:          r.opts.Import,
 		Commands:      r.opts.Commands,
 		Slots:         r.set.Slots().Load(),
@@ -44,7 +41,7 @@ func (r *recovery) importData(
 		Logger:        r.opts.Logger,
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for _, p := range r.set.Present() {
 		first := statemachine.State{Term: p.Group().Term(), Index: importer.Index, Timestamp: now}
@@ -52,10 +49,21 @@ func (r *recovery) importData(
 		p.Table.SetTime(now)
 	}
 	versions.Observe(uint64(from.VersionOffset))
-	if r.dir != nil {
-		err = r.saveImported(ctx)
+	if r.dir == nil {
+		return nil
 	}
-	return libraries, err
+	return r.saveImported(ctx)
+}
+
+// importLibraries stores the function libraries of the source, if it has any.
+func (r *recovery) importLibraries(ctx context.Context) error {
+	if len(r.libraries) == 0 {
+		return nil
+	}
+	if err := r.opts.RestoreLibraries(ctx, r.libraries); err != nil {
+		return fmt.Errorf("import the functions of %s: %w; vega-client load can load the keys", r.opts.Import, err)
+	}
+	return nil
 }
 
 // saveImported writes the first snapshot of each partition, and describes it in r.loaded as if it had been loaded.
@@ -80,12 +88,16 @@ func (r *recovery) saveImported(ctx context.Context) error {
 	return cmp.Or(errs...)
 }
 
-// endImport makes an import durable. The meta group must run, because it stores the version offset.
+// endImport makes an import durable. The meta group must run, because it stores the version offset
+// and the function libraries.
 func (r *recovery) endImport(ctx context.Context, versions *catalog.Versions) error {
 	if offset := uint64(versions.VersionOffset()); offset > 0 {
 		if err := versions.Raise(ctx, offset); err != nil {
 			return fmt.Errorf("import: %w", err)
 		}
+	}
+	if err := r.importLibraries(ctx); err != nil {
+		return err
 	}
 	return r.dir.EndImport()
 }

@@ -59,6 +59,7 @@ func opening(file string) func(context.Context) (importer.Source, error) {
 func importing(disk vfs.FS, file string) Options {
 	o := smallOptions(disk, wal.Always)
 	o.Import, o.OpenImport = file, opening(file)
+	o.RedisFiles = []string{"dump.rdb 1234"}
 	return o
 }
 
@@ -94,8 +95,14 @@ func TestImport_InterruptedImportIsNeverTakenForTheData(t *testing.T) {
 		holds(t, mem, wal.Always, want)
 		interrupted := 0
 		for i, disk := range crashes {
+			used, recorded, err := datadir.Peek(disk, o.Dir)
+			if err != nil || (used && len(recorded) != 1) {
+				t.Fatalf("crash %d: a used directory has recorded %q (%v), want the file", i, recorded, err)
+			}
 			got, err := load(t, smallOptions(disk, wal.Always))
 			switch {
+			case used != (got == want):
+				t.Fatalf("crash %d: used is %t, but the directory has %d keys", i, used, strings.Count(got, "key"))
 			case errors.Is(err, datadir.ErrImport):
 				interrupted++
 				if got, err = load(t, importing(disk, file)); got != want || err != nil {

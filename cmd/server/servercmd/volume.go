@@ -55,7 +55,8 @@ func (v *volume) snapshot() string { return filepath.Join(v.dir, v.names.Snapsho
 // because the name may have been set in another way. Unfinished and empty files do not count.
 func (v *volume) files() (map[string]fs.FileInfo, error) {
 	files := map[string]fs.FileInfo{}
-	for _, dir := range []string{v.dir, filepath.Join(v.dir, v.names.AppendDir), filepath.Join(v.dir, "appendonlydir")} {
+	for _, sub := range []string{"", v.names.AppendDir, "appendonlydir"} {
+		dir := filepath.Join(v.dir, sub)
 		entries, err := os.ReadDir(dir)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
@@ -63,8 +64,8 @@ func (v *volume) files() (map[string]fs.FileInfo, error) {
 		for _, entry := range entries {
 			name, path := entry.Name(), filepath.Join(dir, entry.Name())
 			isNamed := path == v.snapshot() || name == v.names.AppendFile
-			looksLikeData := slices.Contains([]string{".rdb", ".aof"}, filepath.Ext(name)) && !strings.HasPrefix(name, "temp-")
-			if !isNamed && !looksLikeData {
+			hasExtension := filepath.Ext(name) == ".rdb" || filepath.Ext(name) == ".aof"
+			if !isNamed && (!hasExtension || strings.HasPrefix(name, "temp-")) {
 				continue
 			}
 			info, err := os.Stat(path)
@@ -104,8 +105,8 @@ func (v *volume) plan(c *vegadb.Config) error {
 				return err
 			}
 			if used && !slices.Contains(recorded, sum) {
-				return fmt.Errorf("%s is new or has changed since VegaDB first started here, so it may have other data "+
-					"than %s: to keep VegaDB's data, move Redis's files out of %s; "+
+				return fmt.Errorf("%s is new or has changed since VegaDB first started here, "+
+					"so it may have other data than %s: to keep VegaDB's data, move Redis's files out of %s; "+
 					"to import Redis's data instead, move VegaDB's files away", path, c.DataDir, v.dir)
 			}
 			checksums = append(checksums, sum)
@@ -123,7 +124,8 @@ func (v *volume) plan(c *vegadb.Config) error {
 	}
 	if c.HasPeers() {
 		return fmt.Errorf("%s has Redis's data, and a node with a peer address never imports it by itself: "+
-			"to create a new cluster with this data, add --import %[1]s; otherwise move Redis's files away", v.snapshot())
+			"to create a new cluster with this data, add --import %[1]s; otherwise move Redis's files away",
+			v.snapshot())
 	}
 	c.Import = v.snapshot()
 	return nil
@@ -146,8 +148,9 @@ func (v *volume) checkSnapshot(files map[string]fs.FileInfo) error {
 	for path, info := range files {
 		isAppendOnly := rdb.HasAppendOnlyName(path) || info.Name() == v.names.AppendFile
 		if isAppendOnly && info.ModTime().Add(clockSlack).After(savedAt) {
-			return fmt.Errorf("the append-only file %s may have writes that are not in %s, and VegaDB imports only snapshots: "+
-				"start Redis again, stop its clients, wait two seconds, and run redis-cli SHUTDOWN SAVE; "+
+			return fmt.Errorf("the append-only file %s may have writes that are not in %s, "+
+				"and VegaDB imports only snapshots: start Redis again, stop its clients, "+
+				"wait two seconds, and run redis-cli SHUTDOWN SAVE; "+
 				"or move the append-only files away to do without them", path, v.snapshot())
 		}
 		if !isAppendOnly && files[v.snapshot()] == nil {

@@ -125,9 +125,10 @@ func dataSettings(c *Server) []*Setting {
 	return []*Setting{
 		{
 			Name: "data-dir", Redis: "dir", Example: "/var/lib/vegadb",
-			Help:   "directory for the log and the snapshots; created if it does not exist",
-			Detail: "Only one server at a time can use it. See also [a directory that Redis has used](migrate.md#a-directory-that-redis-has-used).",
-			value:  stringValue{&c.DataDir, "dir"},
+			Help: "directory for the log and the snapshots; created if it does not exist",
+			Detail: "Only one server at a time can use it. " +
+				"See also [a directory that Redis has used](migrate.md#a-directory-that-redis-has-used).",
+			value: stringValue{&c.DataDir, "dir"},
 		},
 		{
 			Name: "in-memory", Example: "true",
@@ -474,8 +475,10 @@ func processSettings(c *Server) []*Setting {
 		},
 		{
 			Name: "log-format", Example: "json",
-			Help:  "format of the log on standard error",
-			value: enumValue{&c.LogFormat, []string{"text", "json"}, map[string]string{"legacy": "text", "logfmt": "text"}},
+			Help: "format of the log on standard error",
+			value: enumValue{
+				&c.LogFormat, []string{"text", "json"}, map[string]string{"legacy": "text", "logfmt": "text"},
+			},
 		},
 		{
 			Name: "otlp-endpoint", Example: "http://127.0.0.1:4318",

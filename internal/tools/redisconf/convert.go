@@ -71,6 +71,9 @@ func (l *Line) String() string {
 	return fmt.Sprintf("%s: %s: %s", l.place(), l.Verdict, l.Reason)
 }
 
+// joined returns all values of the line, separated by spaces.
+func (l *Line) joined() string { return strings.Join(l.args, " ") }
+
 // judge sets the verdict. l may be nil, for a directive that the file does not have.
 func (l *Line) judge(v Verdict, format string, args ...any) {
 	if l != nil {
@@ -170,7 +173,7 @@ var logLevels = map[string]string{
 // convertPlainLines converts the directives that do not depend on others.
 func (c *converter) convertPlainLines() {
 	for _, line := range c.Lines {
-		value := strings.Join(line.args, " ")
+		value := line.joined()
 		isBloomDefault, _ := rdb.IsBloomDefault(line.Name, value)
 		switch name := line.Name; {
 		case name == "unixsocketperm" && value == "0":
@@ -242,14 +245,14 @@ func (c *converter) convertDurability() {
 	hasSnapshots := true
 	for _, line := range saves {
 		// Whether earlier lines add up or are replaced, only the last one can leave no schedule.
-		schedule := strings.Trim(strings.Join(line.args, " "), `"' `)
+		schedule := strings.Trim(line.joined(), `"' `)
 		hasSnapshots = schedule != ""
 		if err := config.SetParameter(new(config.Server), "save", schedule); err != nil {
 			c.fail(line, "needs pairs of seconds and changes")
 		}
 	}
 	for _, line := range c.Lines {
-		if strings.HasPrefix(line.Name, "shutdown-on-") && listed(strings.ToLower(strings.Join(line.args, " ")), "save") {
+		if strings.HasPrefix(line.Name, "shutdown-on-") && listed(strings.ToLower(line.joined()), "save") {
 			hasSnapshots = true
 		}
 	}

@@ -60,13 +60,14 @@ func (c *converter) convertBind() (line *Line, host string) {
 	if line == nil {
 		return nil, c.host
 	}
-	host, others := config.BindHost(strings.Fields(strings.Join(line.args, " ")))
+	host, others := config.BindHost(strings.Fields(line.joined()))
 	switch {
 	case host == "":
 		line.judge(NotPossible, alwaysTCP)
 		return line, "127.0.0.1"
 	case len(others) > 0:
-		line.judge(NotPossible, "VegaDB listens on one address, such as %s; 0.0.0.0 would include %s", host, strings.Join(others, ", "))
+		line.judge(NotPossible, "VegaDB listens on one address, such as %s; 0.0.0.0 would include %s",
+			host, strings.Join(others, ", "))
 	default:
 		line.judge(Taken, "addr has the host %s", host)
 	}
@@ -84,7 +85,8 @@ func (c *converter) convertPorts() (port string, needsCertificate bool) {
 		if plain == "" {
 			plainLine.judge(NotNeeded, "with TLS, all ports need it")
 		} else {
-			plainLine.judge(NotPossible, "with TLS, all ports need it: set port 0, and move these clients to port %s", secure)
+			plainLine.judge(NotPossible,
+				"with TLS, all ports need it: set port 0, and move these clients to port %s", secure)
 			c.warn("Redis has the port %s without TLS, and VegaDB only %s with TLS", plain, secure)
 		}
 		return secure, c.convertTLS()
@@ -133,7 +135,7 @@ func (c *converter) convertTLS() (needsCertificate bool) {
 	}
 	s.TLSMinVersion = "1.2"
 	if line := c.last("tls-protocols"); line != nil {
-		if strings.EqualFold(strings.Join(line.args, " "), "TLSv1.3") {
+		if strings.EqualFold(line.joined(), "TLSv1.3") {
 			s.TLSMinVersion = "1.3"
 		}
 		line.judge(Taken, "tls-min-version = %s", s.TLSMinVersion)

@@ -118,7 +118,8 @@ func (c *converter) convertRenames() (forbidden []string) {
 		case line.args[1] == "":
 			line.judge(Taken, "every user gets the rule -%s", name)
 		case c.serving:
-			line.judge(NotPossible, `commands have no second names: rename %s to "", or restrict it with ACL rules`, name)
+			line.judge(NotPossible,
+				`commands have no second names: rename %s to "", or restrict it with ACL rules`, name)
 		default:
 			line.judge(Taken, "every user gets the rule -%s; there are no second names, so give +%[1]s to a user "+
 				"for those who know the new one", name)

@@ -1,0 +1,179 @@
+package servercmd
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+)
+
+// savedAt is the time inside the snapshots of these tests.
+var savedAt = time.Unix(1_700_000_000, 0)
+
+// snapshot returns a file of Redis without a checksum. It has the key k, and a library with this source.
+func snapshot(value, library string) string {
+	text := func(s string) string { return string([]byte{0x40, byte(len(s))}) + s }
+	return "REDIS0010\xfa" + text("ctime") + text(fmt.Sprint(savedAt.Unix())) +
+		"\xf5" + text("#!lua name=lib\n"+library) +
+		"\x00" + text("k") + text(value) + "\xff" + strings.Repeat("\x00", 8)
+}
+
+const library = "redis.register_function('read', function(keys) return redis.call('get', keys[1]) end)"
+
+// usedVolume is a directory on the real disk in which tests start real nodes.
+type usedVolume struct {
+	t   *testing.T
+	dir string
+}
+
+func newVolume(t *testing.T) usedVolume { return usedVolume{t, t.TempDir()} }
+
+// write creates a file that was last changed some seconds after savedAt.
+func (v usedVolume) write(name, text string, seconds time.Duration) {
+	path := filepath.Join(v.dir, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		v.t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		v.t.Fatal(err)
+	}
+	if err := os.Chtimes(path, savedAt, savedAt.Add(seconds*time.Second)); err != nil {
+		v.t.Fatal(err)
+	}
+}
+
+// expect starts a server, sends it a command, and stops it. The reply and the log must contain want.
+func (v usedVolume) expect(args, command, want string) {
+	v.t.Helper()
+	const small = "--addr 127.0.0.1:0 --admin-addr= --log-segment-bytes 4MiB --max-value-bytes 64KiB --partitions 1 "
+	w := newWorld(strings.Fields(small + strings.ReplaceAll(args, "DIR", v.dir))...)
+	w.Environ = []string{"VEGA_DATA_DIR=" + v.dir}
+	w.FS = vfs.OS()
+	w.ReadFile = os.ReadFile
+	reply := ""
+	w.Launch = func(c vegadb.Config) (Node, error) {
+		node, err := vegadb.Start(c)
+		if err != nil {
+			return nil, err
+		}
+		reply = send(v.t, node.Addr(), command)
+		w.signals <- syscall.SIGTERM
+		return node, nil
+	}
+	code := Run(&w.Env)
+	if got := fmt.Sprintf("exit %d, reply %s, %s", code, reply, w.err.String()); !strings.Contains(got, want) {
+		v.t.Errorf("%s, then %s: got %swant %q", args, command, got, want)
+	}
+}
+
+func send(t *testing.T, addr, command string) string {
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}})
+	if err != nil {
+		return err.Error()
+	}
+	defer db.Close()
+	words := strings.Fields(command)
+	var args []any
+	for _, word := range words[1:] {
+		args = append(args, word)
+	}
+	reply, err := db.Do(t.Context(), words[0], args...)
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprintf("%s", reply)
+}
+
+func TestVolume_SnapshotIsImportedOnceAndAChangeStopsTheStart(t *testing.T) {
+	v := newVolume(t)
+	v.write("dump.rdb", snapshot("old", library), 0)
+	v.expect("", "SET k new", "exit 0, reply OK")
+	v.write("dump.rdb", snapshot("old", library), 60) // as after a copy of the volume
+	v.expect("--dir DIR", "FCALL read 1 k", "exit 0, reply new")
+	v.expect("--save --appendonly no", "GET k", "stays durable")
+
+	v.write("appendonlydir/appendonly.aof.1.incr.aof", "*1", -60)
+	v.expect("", "PING", "incr.aof is new or has changed")
+	v.write("appendonlydir/appendonly.aof.1.incr.aof", "", 0)
+	v.write("dump.rdb", snapshot("odd", library), 0)
+	v.expect("--save", "PING", "dump.rdb is new or has changed")
+
+	if err := os.Remove(filepath.Join(v.dir, "dump.rdb")); err != nil {
+		t.Fatal(err)
+	}
+	v.expect("", "GET k", "exit 0, reply new")
+}
+
+func TestVolume_SnapshotThatAppearsLaterStopsTheStart(t *testing.T) {
+	v := newVolume(t)
+	v.expect("", "SET k new", "exit 0, reply OK")
+	v.write("dump.rdb", snapshot("old", library), 0)
+	v.expect("", "PING", "dump.rdb is new or has changed")
+}
+
+func TestVolume_InMemoryLoadsTheSnapshotAndWritesNothing(t *testing.T) {
+	v := newVolume(t)
+	v.write("cache", snapshot("old", library), 0)
+	v.expect("--save --dbfilename cache", "FCALL read 1 k", "exit 0, reply old")
+	if files, err := os.ReadDir(v.dir); err != nil || len(files) != 1 {
+		t.Errorf("the directory has %v (%v), want only the snapshot", files, err)
+	}
+}
+
+func TestVolume_FailedImportLeavesNothingAndIsRepeated(t *testing.T) {
+	v := newVolume(t)
+	whole := snapshot("old", library)
+	for text, want := range map[string]string{
+		"": "not a snapshot file", whole[:len(whole)-10]: "ends too early", snapshot("old", "("): "import the functions",
+	} {
+		v.write("dump.rdb", text, 0)
+		v.expect("", "PING", want)
+	}
+	v.write("dump.rdb", whole, 0)
+	v.expect("", "FCALL read 1 k", "exit 0, reply old")
+}
+
+func TestVolume_NeverStartsEmptyOrStaleBesideDataOfRedis(t *testing.T) {
+	const incremental = "appendonlydir/appendonly.aof.1.incr.aof"
+	for _, test := range []struct {
+		file, args  string
+		seconds     time.Duration // after the start of the snapshot
+		hasSnapshot bool
+		want        string
+	}{
+		{incremental, "--appendonly yes", -1, true, "exit 0, reply old"},
+		{incremental, "--appendonly yes", 0, true, "may have writes"},
+		{incremental, "--save", 1, true, "may have writes"},
+		{incremental, "", -1, false, "may have writes"},
+		{"appendonly.aof", "", 1, true, "may have writes"},
+		{"journal", "--appendfilename journal", 1, true, "may have writes"},
+		{"logs/a.aof.1.base.rdb", "--appenddirname logs", 1, false, "may have writes"},
+		{"other.rdb", "", 0, false, "add --dbfilename other.rdb"},
+		{"temp-7.rdb", "--peer-addr 127.0.0.1:0 --allow-no-auth", 0, true, "never imports it by itself"},
+		{"temp-7.rdb", "--peer-addr 127.0.0.1:0 --allow-no-auth --import DIR/dump.rdb", 0, true, "exit 0, reply old"},
+		{"notes.txt", "", 0, false, "not a VegaDB data directory"},
+		{"redis.log", "--hz 10", 0, false, "exit 0"},
+	} {
+		v := newVolume(t)
+		v.write(test.file, "*1", test.seconds)
+		if test.hasSnapshot {
+			v.write("dump.rdb", snapshot("old", library), 5) // the save took five seconds
+		}
+		v.expect(test.args, "FCALL read 1 k", test.want)
+	}
+}
+
+func TestVolume_RenamedCommandStaysForbiddenAfterARestart(t *testing.T) {
+	v := newVolume(t)
+	v.expect("", "KEYS x", "exit 0, reply []")
+	v.write("redis.conf", `rename-command KEYS ""`, 0)
+	v.expect("--include DIR/redis.conf", "KEYS x", "no permissions")
+	v.expect("--include DIR/redis.conf", "KEYS x", "no permissions")
+}
