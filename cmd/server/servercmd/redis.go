@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
 )
 
@@ -73,20 +74,31 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 		}
 	}
 
-	asRedis := r.env.hasRedisName() || r.commandLine.Given()
-	r.volume = volume{fs: r.env.FS, names: r.result, dir: cmp.Or(r.result.Dir, now.DataDir)}
-	if from["data-dir"] != config.FromDefault {
-		now.DataDir = r.volume.locate(now.DataDir, asRedis)
-	} else if asRedis {
-		r.volume.dir = "." // Redis's default, in which ./vega-data is already the subdirectory
-	}
-	if now.InMemory && !c.InMemory {
-		now.InMemory = false
-		r.staysDurable = now.HasPeers() || r.volume.mayHaveData(now.DataDir)
-		now.InMemory = !r.staysDurable
-	}
+	r.chooseStorage(&now, from["data-dir"] == config.FromDefault, c.InMemory)
 	*c = now
 	return nil
+}
+
+// chooseStorage decides where Redis's files are, where the data directory is, and whether the server uses it.
+// isDefault says that nobody has named a directory, and inMemory that the server's own setting is on.
+func (r *redisStart) chooseStorage(c *config.Server, isDefault, inMemory bool) {
+	asRedis := r.env.hasRedisName() || r.commandLine.Given()
+	r.volume = volume{fs: r.env.FS, names: r.result, dir: cmp.Or(r.result.Dir, c.DataDir)}
+	if !isDefault {
+		c.DataDir = r.volume.locate(c.DataDir, asRedis)
+	}
+	used, recorded, err := datadir.Peek(r.env.FS, c.DataDir)
+	// Redis's default is the working directory, of which ./vega-data is the subdirectory. But a dump there
+	// must not stop a node that has never had to do with Redis.
+	unrelated := inMemory || (used && len(recorded) == 0)
+	if isDefault && (asRedis || !unrelated) {
+		r.volume.dir = "."
+	}
+	if c.InMemory && !inMemory {
+		c.InMemory = false // for HasPeers
+		r.staysDurable = c.HasPeers() || used || err != nil
+		c.InMemory = !r.staysDurable
+	}
 }
 
 func (r *redisStart) readFile(path string) ([]byte, error) {
@@ -115,7 +127,7 @@ func (r *redisStart) logNotes(c *config.Server) {
 		}
 	}
 	if len(unneeded) > 0 {
-		logger.Info("these settings of Redis are not needed, and have no effect",
+		logger.Info("these settings of Redis are not needed",
 			"settings", strings.Join(slices.Sorted(maps.Keys(unneeded)), " "))
 	}
 	if r.staysDurable {

@@ -32,6 +32,7 @@ func Run(env *Env) int {
 				return errors.New(
 					"--import and --dev: import into a single node, or load the file with vega-client load")
 			}
+			c.DataDir = redis.volume.dir // as it was given: it holds the nodes' directories, and no files of Redis
 			return runDev(env, c, *dev, cmd.Flags().Changed("data-dir") || redis.result.Dir != "")
 		}
 		cfg := vegadb.Config{Server: c, Import: *importing, ImportTimeline: *timeline}

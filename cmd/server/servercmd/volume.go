@@ -42,12 +42,6 @@ func (v *volume) locate(dir string, asRedis bool) string {
 	return dir
 }
 
-// mayHaveData reports whether a data directory has VegaDB's data, or cannot be examined.
-func (v *volume) mayHaveData(dataDir string) bool {
-	used, _, err := datadir.Peek(v.fs, dataDir)
-	return used || err != nil
-}
-
 // snapshot returns the path of the snapshot that Redis would load.
 func (v *volume) snapshot() string { return filepath.Join(v.dir, v.names.SnapshotFile) }
 

@@ -54,7 +54,9 @@ func (v usedVolume) expect(args, command, want string) {
 	v.t.Helper()
 	const small = "--addr 127.0.0.1:0 --admin-addr= --log-segment-bytes 4MiB --max-value-bytes 64KiB --partitions 1 "
 	w := newWorld(strings.Fields(small + strings.ReplaceAll(args, "DIR", v.dir))...)
-	w.Environ = []string{"VEGA_DATA_DIR=" + v.dir}
+	if v.dir != "." {
+		w.Environ = []string{"VEGA_DATA_DIR=" + v.dir}
+	}
 	w.FS = vfs.OS()
 	w.ReadFile = os.ReadFile
 	reply := ""
@@ -116,6 +118,22 @@ func TestVolume_SnapshotThatAppearsLaterStopsTheStart(t *testing.T) {
 	v.expect("", "SET k new", "exit 0, reply OK")
 	v.write("dump.rdb", snapshot("old", library), 0)
 	v.expect("", "PING", "dump.rdb is new or has changed")
+}
+
+func TestVolume_WorkingDirectoryCountsUnlessTheNodeIsUnrelatedToRedis(t *testing.T) {
+	v := usedVolume{t, "."}
+	t.Chdir(t.TempDir())
+	v.write("dump.rdb", snapshot("old", library), 0)
+	v.expect("--in-memory", "FCALL read 1 k", "Function not found")
+	v.expect("", "GET k", "exit 0, reply old")
+	v.write("dump.rdb", snapshot("odd", library), 0)
+	v.expect("", "PING", "dump.rdb is new or has changed")
+
+	t.Chdir(t.TempDir())
+	v.expect("", "SET k new", "exit 0, reply OK")
+	v.write("dump.rdb", snapshot("new", library), 0) // as by vega-client dump
+	v.expect("", "GET k", "exit 0, reply new")
+	v.expect("--appendonly yes", "PING", "dump.rdb is new or has changed")
 }
 
 func TestVolume_InMemoryLoadsTheSnapshotAndWritesNothing(t *testing.T) {

@@ -82,6 +82,9 @@ func (c *converter) convertPorts() (port string, needsCertificate bool) {
 	switch {
 	case secure != "":
 		tlsLine.judge(Taken, "addr has the port %s", secure)
+		if c.serving && plainLine == nil { // it must refuse also if that port is only Redis's default
+			plainLine = tlsLine
+		}
 		if plain == "" {
 			plainLine.judge(NotNeeded, "with TLS, all ports need it")
 		} else {
