@@ -30,7 +30,7 @@ MONITORING = $(addprefix packaging/monitoring/,prometheus.yml vegadb-rules.yml g
 
 # Packages with goroutines that share memory; the race detector is slow, so it runs where it can find something.
 RACE ?= ./client ./internal/server ./internal/server/session ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
-       ./internal/base/vfs ./internal/node/recorder
+       ./internal/base/buffers ./internal/base/vfs ./internal/node/recorder
 
 # Packages with files that only the simulator compiles. Without its build tag, most of package world would count as unused.
 SIMULATED = ./sim/... ./lab/... ./internal/cluster/raftgroup ./internal/cluster/statemachine
@@ -88,8 +88,9 @@ check-all: check test-packaging test-browser ## before a release: check, packagi
 
 .PHONY: test-race
 test-race: ## the packages with most concurrency under the race detector (needs a C compiler; RACE=./... for all)
-	CGO_ENABLED=1 $(GO) test -race -timeout 30m $(RACE)
-	CGO_ENABLED=1 $(GO) test -race -run 'Writers|Copies|WhatStays|AtOnce' ./internal/storage/store
+	CGO_ENABLED=1 $(GO) test -race -tags invariants -timeout 30m $(RACE)
+	CGO_ENABLED=1 $(GO) test -race -tags invariants -run LargeValues ./test/embedded
+	CGO_ENABLED=1 $(GO) test -race -tags invariants -run 'Writers|Copies|WhatStays|AtOnce' ./internal/storage/store
 
 .PHONY: test-cluster
 test-cluster: ## built servers under kills, cut networks and bad disks, TIME for each test (RUN=Undo_ TIME=2m SEED=1; RUN=Replicas_ ARGS="-scripts 100000"); Linux, root, iproute2

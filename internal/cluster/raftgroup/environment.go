@@ -44,7 +44,7 @@ type Transport interface {
 	// SendUrgent is SendParts for a small frame that should not wait behind others, such as a heartbeat.
 	SendUrgent(to ring.NodeID, parts ...[]byte) bool
 	// SendLarge is SendParts for a frame with a large entry. It need not copy data, which never changes.
-	SendLarge(to ring.NodeID, head, data []byte) bool
+	SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool
 }
 
 // Supervisor decides which replicas a node has. Its methods may use Loop.Host.

@@ -27,8 +27,10 @@ func (l link) SendParts(to ring.NodeID, parts ...[]byte) bool {
 	}
 	return ok
 }
-func (l link) SendUrgent(to ring.NodeID, parts ...[]byte) bool  { return l.SendParts(to, parts...) }
-func (l link) SendLarge(to ring.NodeID, head, data []byte) bool { return l.SendParts(to, head, data) }
+func (l link) SendUrgent(to ring.NodeID, parts ...[]byte) bool { return l.SendParts(to, parts...) }
+func (l link) SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool {
+	return l.SendParts(to, append([][]byte{head}, data...)...)
+}
 
 // mapNode is one node's copy of the replicated map.
 type mapNode struct {

@@ -1,7 +1,6 @@
 package raftgroup
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -9,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Optimisation: a large entry is not copied, and not sent again while it is on its way.
+// Optimisation: a large entry is not copied, and a very large one is not sent again while it is on its way.
 //
 // While Raft probes how much of the log another replica has, it repeats an append with every answer
 // to a heartbeat, ten times per second. An entry of 64 MiB takes five seconds at 100 Mbit/s: the
@@ -17,6 +16,10 @@ import (
 // replica answers it, the connection is lost, or it must have failed.
 
 const (
+	// UncopiedBytes is the size from which data goes to Transport.SendLarge. That saves two copies,
+	// and costs a frame of its own and a system call.
+	UncopiedBytes = 32 << 10
+
 	largeEntry = 1 << 20 // bytes; Raft sends an entry of this size in a message of its own
 	// largeTimeoutMs and slowestBytesPerMs bound how long a large append may take. After that it
 	// counts as lost.
@@ -35,29 +38,41 @@ type largeAppend struct {
 	until       int64 // on the host's clock: it counts as lost then
 }
 
-// LargeMessage is an append with a large entry. The entry is not copied, because the copy would
-// take longer than all other work of the loop.
+// LargeMessage is a message with at least one entry of UncopiedBytes. Such entries are not copied,
+// because that would take longer than all other work of the loop.
 type LargeMessage struct {
 	Node  ring.NodeID
 	After int // its position among the bytes of Effects.Out for the node
-	// Head and Data are the message as AppendMessage would encode it. Data belongs to the log and
-	// must not be changed.
-	Head, Data []byte
+	// Parts are the message as AppendMessage would encode it. Some belong to the log, so they must
+	// not be changed.
+	Parts [][]byte
 }
 
-// addLarge adds an append with one large entry to the effects.
+// addLarge adds a LargeMessage to the effects.
 func (fx *Effects) addLarge(node ring.NodeID, group uint32, m *raftpb.Message) {
-	e := m.GetEntries()[0]
-	head := AppendMessage(nil, group, &raftpb.Message{
-		Type: m.Type, To: m.To, From: m.From, Term: m.Term, LogTerm: m.LogTerm, Index: m.Index, Commit: m.Commit,
-		Context: m.Context, Entries: []*raftpb.Entry{{Type: e.Type, Term: e.Term, Index: e.Index}},
-	})
-	head = binary.AppendUvarint(head[:len(head)-1], uint64(len(e.GetData()))) // in place of the length 0
-	le.PutUint32(head, uint32(len(head)-4+len(e.GetData())))
-	fx.Large = append(fx.Large, LargeMessage{node, len(fx.Out[node]), head, e.GetData()})
+	var parts [][]byte
+	copied := appendMessageHead(nil, group, m)
+	for _, e := range m.GetEntries() {
+		copied = appendEntryHead(copied, e)
+		if isUncopied(e) {
+			parts = append(parts, copied, e.Data)
+			copied = nil
+		} else {
+			copied = append(copied, e.Data...)
+		}
+	}
+	parts = append(parts, copied)
+	size := 0
+	for _, part := range parts {
+		size += len(part)
+	}
+	le.PutUint32(parts[0], uint32(size-4))
+	fx.Large = append(fx.Large, LargeMessage{node, len(fx.Out[node]), parts})
 }
 
-// isLarge reports whether m is an append with one large entry.
+func isUncopied(e *raftpb.Entry) bool { return len(e.Data) >= UncopiedBytes }
+
+// isLarge reports whether m is an append with one entry of largeEntry bytes.
 func isLarge(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 1 && len(m.GetEntries()[0].GetData()) >= largeEntry
 }

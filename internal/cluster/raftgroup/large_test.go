@@ -1,9 +1,13 @@
 package raftgroup
 
 import (
+	"bytes"
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/prakashpandey/vegadb/internal/base/buffers"
 )
 
 func TestLargeAppend_IsNotRepeatedWhileItIsOnItsWay(t *testing.T) {
@@ -37,5 +41,52 @@ func TestLargeAppend_IsNotRepeatedWhileItIsOnItsWay(t *testing.T) {
 	answer()
 	if n := appends(); n != 2 {
 		t.Errorf("sent %d times after it was lost once", n)
+	}
+}
+
+func TestPropose_ReturnsAnOwnedEntryOnlyAfterRaftHasCopiedIt(t *testing.T) {
+	b := newByHand(t, voters(3), nil)
+	b.pass(1000)
+	b.lead()
+	b.ack()
+	b.out = nil
+	want := bytes.Repeat([]byte("entry"), buffers.Small)
+	entry := buffers.Clone(want)
+	b.h.Propose(Proposal{Group: 1, Entry: entry, Owned: true})
+	_ = append(buffers.Get(len(want)), make([]byte, len(want))...) // the next request
+	b.work()
+	sent := slices.ContainsFunc(b.out, func(m *raftpb.Message) bool {
+		return len(m.GetEntries()) == 1 && bytes.Equal(m.GetEntries()[0].GetData(), want)
+	})
+	if !sent {
+		t.Error("no follower got the entry that was proposed")
+	}
+	if next := buffers.Get(len(want)); &next[:1][0] != &entry[0] {
+		t.Error("the entry's buffer was not returned to the pool")
+	}
+}
+
+func TestLargeMessage_HasTheUsualEncodingAndSharesLargeEntries(t *testing.T) {
+	for _, sizes := range [][]int{
+		{UncopiedBytes}, {10, UncopiedBytes, 0}, {UncopiedBytes, 3 * UncopiedBytes, UncopiedBytes - 1, UncopiedBytes},
+	} {
+		m := newMessage(raftpb.MsgApp, 2, 1)
+		m.Context = []byte("context")
+		for i, size := range sizes {
+			data := bytes.Repeat([]byte{byte('a' + i)}, size)
+			m.Entries = append(m.Entries, &raftpb.Entry{Term: new(uint64(1)), Index: new(uint64(i + 1)), Data: data})
+		}
+		var fx Effects
+		fx.addLarge(nodeID(2), 7, m)
+		parts := fx.Large[0].Parts
+		if !bytes.Equal(slices.Concat(parts...), AppendMessage(nil, 7, m)) {
+			t.Errorf("entries of %v bytes: the parts differ from the result of AppendMessage", sizes)
+		}
+		for _, e := range m.Entries {
+			isData := func(part []byte) bool { return len(part) > 0 && &part[0] == &e.Data[0] }
+			if len(e.Data) >= UncopiedBytes && !slices.ContainsFunc(parts, isData) {
+				t.Errorf("entries of %v bytes: entry %d was copied", sizes, e.GetIndex())
+			}
+		}
 	}
 }

@@ -81,7 +81,7 @@ func (w *surroundings) SendParts(to ring.NodeID, _ ...[]byte) bool {
 	return true
 }
 func (w *surroundings) SendUrgent(to ring.NodeID, _ ...[]byte) bool { return w.SendParts(to) }
-func (w *surroundings) SendLarge(to ring.NodeID, _, _ []byte) bool {
+func (w *surroundings) SendLarge(to ring.NodeID, _ []byte, _ ...[]byte) bool {
 	w.tell("send %d", to[0])
 	return true
 }

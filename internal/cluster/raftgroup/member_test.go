@@ -29,8 +29,8 @@ type counter struct {
 }
 
 func (c *counter) SendUrgent(to ring.NodeID, parts ...[]byte) bool { return c.SendParts(to, parts...) }
-func (c *counter) SendLarge(to ring.NodeID, head, data []byte) bool {
-	return c.SendParts(to, head, data)
+func (c *counter) SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool {
+	return c.SendParts(to, append([][]byte{head}, data...)...)
 }
 func (c *counter) SendParts(to ring.NodeID, parts ...[]byte) bool {
 	peer, ok := c.peers.Load(to)

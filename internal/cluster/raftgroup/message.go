@@ -39,6 +39,16 @@ const (
 // AppendMessage appends the encoding of m, which must not carry a snapshot.
 func AppendMessage(dst []byte, group uint32, m *raftpb.Message) []byte {
 	start := len(dst)
+	dst = appendMessageHead(dst, group, m)
+	for _, e := range m.GetEntries() {
+		dst = append(appendEntryHead(dst, e), e.Data...)
+	}
+	le.PutUint32(dst[start:], uint32(len(dst)-start-4))
+	return dst
+}
+
+// appendMessageHead appends a message up to its first entry. The caller fills in its length.
+func appendMessageHead(dst []byte, group uint32, m *raftpb.Message) []byte {
 	dst = append(dst, 0, 0, 0, 0)
 	dst = binary.AppendUvarint(dst, uint64(group))
 	var flags byte
@@ -60,14 +70,14 @@ func AppendMessage(dst []byte, group uint32, m *raftpb.Message) []byte {
 	}
 	if flags&msgEntries != 0 {
 		dst = binary.AppendUvarint(dst, uint64(len(m.GetEntries())))
-		for _, e := range m.GetEntries() {
-			dst = append(dst, byte(e.GetType()))
-			dst = varint.Append(dst, e.GetTerm(), e.GetIndex(), uint64(len(e.Data)))
-			dst = append(dst, e.Data...)
-		}
 	}
-	le.PutUint32(dst[start:], uint32(len(dst)-start-4))
 	return dst
+}
+
+// appendEntryHead appends an entry up to its data.
+func appendEntryHead(dst []byte, e *raftpb.Entry) []byte {
+	dst = append(dst, byte(e.GetType()))
+	return varint.Append(dst, e.GetTerm(), e.GetIndex(), uint64(len(e.Data)))
 }
 
 // ErrMessage is matched by the errors of frames that cannot be decoded.

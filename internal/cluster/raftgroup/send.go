@@ -64,14 +64,15 @@ func (r *replica) send(m *raftpb.Message, fx *Effects) {
 		}
 		return
 	}
-	if r.isForSpare(m) && !isLarge(m) {
+	copiesAll := !slices.ContainsFunc(m.GetEntries(), isUncopied)
+	if copiesAll && r.isForSpare(m) {
 		r.host.spare.add(node, r.c.Group, m)
 		return
 	}
 	r.host.spare.release(node, r.host.now, fx)
-	if !isLarge(m) {
+	if copiesAll {
 		fx.Out[node] = AppendMessage(fx.Out[node], r.c.Group, m)
-	} else if r.large.begin(node, m, r.host.now) {
+	} else if !isLarge(m) || r.large.begin(node, m, r.host.now) {
 		fx.addLarge(node, r.c.Group, m)
 	}
 }
@@ -104,7 +105,7 @@ func (l *Loop) sendTo(node ring.NodeID) bool {
 	for _, large := range l.fx.Large {
 		if large.Node == node {
 			if !l.sendFrames(node, messages[at:large.After]) ||
-				!l.env.Transport.SendLarge(node, slices.Concat(l.env.FramePrefix, large.Head), large.Data) {
+				!l.env.Transport.SendLarge(node, l.env.FramePrefix, large.Parts...) {
 				return false
 			}
 			at = large.After

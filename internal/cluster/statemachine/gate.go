@@ -87,6 +87,7 @@ func (g *LockGate) Admit(arrived []raftgroup.Proposal, nowMs int64) (admitted, e
 			continue
 		}
 		g.tail = append(g.tail, loggedMessage{index: noIndex, message: m})
+		p.Owned = false // m points into the entry, so the host must not reuse it
 		g.admitted = append(g.admitted, p)
 		open = g.openBatches()
 		g.release(open)

@@ -221,8 +221,8 @@ func (p *peer) write(c *conn, readErr chan error, q *queue) error {
 			for _, chunk := range chunks {
 				chunk.seal()
 				err := c.send(chunk.b)
-				if err == nil {
-					err = c.send(chunk.large)
+				for i := 0; i < len(chunk.large) && err == nil; i++ {
+					err = c.send(chunk.large[i])
 				}
 				if err != nil {
 					frames, _ := q.done()

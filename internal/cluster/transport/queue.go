@@ -19,16 +19,19 @@ const uncopiedFactor = 4
 type chunk struct {
 	b []byte // at most chunkSize bytes
 	// large is the data of a large frame; nil: none. b is then the beginning of this frame, without
-	// its checksum.
-	large []byte
+	// its checksum, and is not reused.
+	large [][]byte
 }
 
 // seal completes the header of a large frame. The sender does it, because a checksum of 64 MiB
 // would delay the caller of add.
 func (c *chunk) seal() {
 	if c.large != nil {
-		crc := crc32.Update(crc32.Checksum(c.b[frameHeader:], castagnoli), castagnoli, c.large)
-		putHeader(c.b, len(c.b)-frameHeader+len(c.large), crc)
+		crc := crc32.Checksum(c.b[frameHeader:], castagnoli)
+		for _, part := range c.large {
+			crc = crc32.Update(crc, castagnoli, part)
+		}
+		putHeader(c.b, len(c.b)-frameHeader+sizeOf(c.large), crc)
 	}
 }
 
@@ -90,19 +93,20 @@ func (q *queue) add(size int, parts [][]byte) addResult {
 }
 
 // addLarge adds a frame of head and data to the end. It does not copy data, which must not change any more.
-func (q *queue) addLarge(head, data []byte) addResult {
+func (q *queue) addLarge(head []byte, data ...[]byte) addResult {
+	size := sizeOf(data)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.open {
 		return queueClosed
 	}
-	if q.uncopied > 0 && q.uncopied+len(data) > uncopiedFactor*q.limit {
+	if q.uncopied > 0 && q.uncopied+size > uncopiedFactor*q.limit {
 		return queueFull
 	}
-	b := append(q.chunk(), make([]byte, frameHeader)...)
+	b := make([]byte, frameHeader, frameHeader+len(head))
 	q.chunks = append(q.chunks, chunk{b: append(b, head...), large: data})
-	q.uncopied += len(data)
-	q.count(frameHeader + len(head) + len(data))
+	q.uncopied += size
+	q.count(frameHeader + len(head) + size)
 	return added
 }
 
@@ -166,10 +170,12 @@ func (q *queue) done() (frames, bytes int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for i, c := range q.taken {
-		q.free = append(q.free, c.b[:0])
+		if c.large == nil {
+			q.free = append(q.free, c.b[:0])
+			q.inUse--
+		}
 		q.taken[i] = chunk{}
 	}
-	q.inUse -= len(q.taken)
 	frames, bytes = q.takenFrames, q.takenBytes
 	q.bytes -= bytes
 	q.uncopied -= q.takenUncopied

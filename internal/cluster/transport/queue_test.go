@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -42,7 +43,7 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 			"add a large one": func(t *rapid.T) {
 				data := bytes.Repeat([]byte{7}, rapid.IntRange(1, 2*limit).Draw(t, "size"))
 				fits := large+largeTaken+len(data) <= uncopiedFactor*limit
-				if result := q.addLarge([]byte("head"), data); (result == added) != fits {
+				if result := q.addLarge([]byte("head"), data[:len(data)/2], data[len(data)/2:]); (result == added) != fits {
 					t.Fatalf("%d bytes: %v", len(data), result)
 				}
 				if !fits {
@@ -59,7 +60,7 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 				got = got[:0]
 				for _, chunk := range q.take() {
 					chunk.seal()
-					got = append(append(got, chunk.b...), chunk.large...)
+					got = append(append(got, chunk.b...), bytes.Join(chunk.large, nil)...)
 				}
 				if !bytes.Equal(got, want) {
 					t.Fatalf("took %d bytes, %d were added", len(got), len(want))
@@ -89,7 +90,9 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 				if q.size() != len(want)+taken {
 					t.Fatalf("size %d, %d wait and %d are taken", q.size(), len(want), taken)
 				}
-				if q.inUse != len(q.chunks)+len(q.taken) || q.inUse*chunkSize > 2*limit+4*chunkSize+2*frames*chunkSize {
+				isLarge := func(c chunk) bool { return c.large != nil }
+				reused := slices.DeleteFunc(slices.Concat(q.chunks, q.taken), isLarge)
+				if q.inUse != len(reused) || q.inUse*chunkSize > 2*limit+4*chunkSize+2*frames*chunkSize {
 					t.Fatalf("%d chunks in use, %d wait, %d are taken", q.inUse, len(q.chunks), len(q.taken))
 				}
 			},

@@ -219,8 +219,8 @@ func (t *Transport) SendParts(to ring.NodeID, parts ...[]byte) bool {
 
 // SendLarge is like SendParts, for a frame of a short head and much data. It does not copy data,
 // which must not change any more.
-func (t *Transport) SendLarge(to ring.NodeID, head, data []byte) bool {
-	return t.queueFrame(to, len(head)+len(data), func(q *queue) addResult { return q.addLarge(head, data) })
+func (t *Transport) SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool {
+	return t.queueFrame(to, len(head)+sizeOf(data), func(q *queue) addResult { return q.addLarge(head, data...) })
 }
 
 func (t *Transport) queueFrame(to ring.NodeID, size int, add func(*queue) addResult) bool {

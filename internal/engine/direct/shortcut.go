@@ -1,6 +1,7 @@
 package direct
 
 import (
+	"github.com/prakashpandey/vegadb/internal/base/buffers"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -23,7 +24,6 @@ type shortcut struct {
 
 // WriteOneKey is Write for a RESP command with one key, if r has no Tracker. It never defers the reply.
 func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *request.Reply) {
-	const keepBytes = 4 << 10
 	cmd := &r.Commands[0]
 	data := writer.data
 	s := &writer.shortcut
@@ -33,8 +33,10 @@ func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *re
 		s.maxValue = maxValue
 		part.Sink = &s.sink
 	}
-	entry, err := spec.Encode(append(part.Entry[:0], s.header[:]...), cmd.Args, r.Now)
+	part.Entry = buffers.Grow(part.Entry, encodedSize(cmd.Args))
+	entry, err := spec.Encode(append(part.Entry, s.header[:]...), cmd.Args, r.Now)
 	if err != nil {
+		part.Entry = buffers.Reset(part.Entry, buffers.Small)
 		out.Err = err
 		return
 	}
@@ -57,7 +59,5 @@ func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *re
 	part.Partition = data.Partitions[number]
 	part.Entry = entry
 	out.Position, out.Err = data.Commit(&dataset.Submission{Now: r.Now, Parts: s.part[:]})
-	if cap(entry) > keepBytes {
-		part.Entry = nil
-	}
+	part.Entry = buffers.Reset(entry, buffers.Small)
 }

@@ -1,9 +1,9 @@
 package partition
 
 import (
-	"bytes"
 	"errors"
 
+	"github.com/prakashpandey/vegadb/internal/base/buffers"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -16,16 +16,13 @@ import (
 // raftWriter is the sequencer of a node with a peer address.
 type raftWriter struct{ set *Set }
 
-// LargeEntryBytes is the size from which an entry is copied before a lock is taken.
-const LargeEntryBytes = 1 << 20
-
 // errSeveralGroups is a mistake of the caller.
 var errSeveralGroups = errors.New("a write to several Raft groups needs a transaction")
 
 func (w raftWriter) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
-	large := len(entry) >= LargeEntryBytes && p.Leads()
-	if large { // other writes must not wait while 64 MiB are copied
-		entry = bytes.Clone(entry)
+	large := len(entry) > buffers.Small && p.Leads()
+	if large { // copied before the lock is taken, because other writes must not wait while 64 MiB are copied
+		entry = buffers.Clone(entry)
 	}
 	return 0, w.submit(&Part{Partition: p, Entry: entry, Sink: sink}, now, large)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/base/buffers"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -18,9 +19,22 @@ import (
 // (backpressure), which keeps the other half for requests that cannot be divided.
 func (s *Shared) LowOnBuffers() bool { return s.Buffers.Used() > s.Buffers.Limit()/2 }
 
+// trimPool lets the idle buffers of the pool have a quarter of buffer-limit, as long as requests use at most half
+// of it. So both together stay within the limit.
+func (s *Shared) trimPool() {
+	if s.LowOnBuffers() {
+		buffers.Trim(0)
+	} else {
+		buffers.Trim(int(s.Buffers.Limit() / 4))
+	}
+}
+
 // TakeBuffers charges n bytes to an account. If the budget is used up, it ends a connection or script
 // that holds much more than this account would. Otherwise one client could keep the whole budget.
 func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
+	if s.Buffers.Used()+int64(n) > s.Buffers.Limit()/2 {
+		buffers.Trim(0)
+	}
 	if account.Take(n) {
 		return nil
 	}

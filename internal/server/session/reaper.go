@@ -64,7 +64,9 @@ func (s *Shared) recordEnd(ses *Session) {
 
 // RunReaper closes connections that exceed a time limit.
 func (s *Shared) RunReaper() {
+	s.trimPool()
 	for range timeutil.Ticks(s.Ctx.Done(), reapEvery) {
+		s.trimPool()
 		s.ReapAll(s.NowMs())
 		s.CheckLeaders()
 		s.Rates.Update(&s.Counters)

@@ -33,8 +33,8 @@ func (r *testReplica) SendParts(to ring.NodeID, parts ...[]byte) bool {
 func (r *testReplica) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
 	return r.SendParts(to, parts...)
 }
-func (r *testReplica) SendLarge(to ring.NodeID, head, data []byte) bool {
-	return r.SendParts(to, head, data)
+func (r *testReplica) SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool {
+	return r.SendParts(to, append([][]byte{head}, data...)...)
 }
 
 // startGroup starts three replicas, and writes sky=blue.

@@ -1,0 +1,151 @@
+package embedded
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"runtime"
+	"sync"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// These tests use real sockets, so that the event loop reads into the pool's buffers.
+
+func allocatedBytes() int {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return int(m.TotalAlloc)
+}
+
+// expectReply reads as many bytes as want has, and compares them.
+func expectReply(in *bufio.Reader, want string) error {
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(in, got); err != nil {
+		return err
+	}
+	if string(got) != want {
+		return fmt.Errorf("got the reply %.60q, want %.60q", got, want)
+	}
+	return nil
+}
+
+// It measures the allocations of the process, so it is not parallel.
+func TestLargeValues_MakeLittleGarbage(t *testing.T) {
+	const size = 200_000
+	set := resp.AppendCommand(nil, []string{"SET", "key", string(make([]byte, size))})
+	check := func(name string, allowed int, addrs ...string) {
+		var clients []*plainClient
+		for _, addr := range addrs {
+			clients = append(clients, dialPlain(t, addr))
+		}
+		// The pool needs some requests to fill, and background work allocates too. So the best round counts.
+		const rounds, writes = 8, 12
+		least := size * 100
+		for range rounds {
+			before := allocatedBytes()
+			for i := range writes {
+				c := clients[i%len(clients)]
+				c.Write(set)
+				if err := expectReply(c.in, "+OK\r\n"); err != nil {
+					t.Fatalf("%s: SET: %v", name, err)
+				}
+			}
+			least = min(least, (allocatedBytes()-before)/writes)
+			if least <= allowed {
+				return
+			}
+		}
+		t.Errorf("%s: a SET of %d bytes allocated %d bytes, want at most %d", name, size, least, allowed)
+	}
+	check("in memory", size/4, vegadbtest.Start(t).Addr())
+	check("with a log", size/4, vegadbtest.Start(t, durable(t.TempDir(), "never")).Addr())
+	// The Raft log of each of the three replicas keeps a copy.
+	check("three nodes", 4*size, startThreeNodes(t, 1).Addrs()...)
+}
+
+func TestLargeValues_AnAnnouncedSizeAllocatesNothing(t *testing.T) {
+	const announced, sent, connections = 1 << 20, 40 << 10, 40
+	node := vegadbtest.Start(t)
+	start := fmt.Appendf(nil, "PING\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s", announced, make([]byte, sent))
+	before := allocatedBytes()
+	for range connections {
+		c := dialPlain(t, node.Addr())
+		c.Write(start)
+		if err := expectReply(c.in, "+PONG\r\n"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := (allocatedBytes() - before) / connections; got > announced/3 {
+		t.Errorf("a connection that sent %d of %d announced bytes made the server allocate %d", sent, announced, got)
+	}
+}
+
+// With the tag invariants, returned buffers are overwritten, which makes this test much stricter.
+func TestLargeValues_NeverShowTheBytesOfAnotherRequest(t *testing.T) {
+	t.Parallel()
+	rounds := 6
+	if invariants.Enabled {
+		rounds = 30
+	}
+	nodes := startThreeNodes(t, 2).Addrs()
+	addrs := append(nodes,
+		inprocess.StartRouter(t, nodes).Addr(),
+		vegadbtest.Start(t, durable(t.TempDir(), "never"), func(c *vegadb.Config) { c.Partitions = 2 }).Addr())
+	var clients sync.WaitGroup
+	for id := range 2 * len(addrs) {
+		c := dialPlain(t, addrs[id/2])
+		clients.Go(func() {
+			random := rand.New(rand.NewPCG(1, uint64(id)))
+			for round := range rounds {
+				pipeline, want := largePipeline(random, fmt.Sprint("client", id))
+				go c.Write(pipeline)
+				if err := expectReply(c.in, want); err != nil {
+					t.Errorf("client %d, round %d: %v", id, round, err)
+					return
+				}
+			}
+		})
+	}
+	clients.Wait()
+}
+
+// largePipeline returns commands that write values of 2 to 512 KiB in several ways and read them
+// back, and the replies that they must get.
+func largePipeline(random *rand.Rand, key string) (pipeline []byte, replies string) {
+	add := func(reply string, command ...string) {
+		pipeline = resp.AppendCommand(pipeline, command)
+		replies += reply
+	}
+	for range 4 {
+		word := fmt.Appendf(nil, "%s:%d,", key, random.Uint32())
+		value := string(bytes.Repeat(word, (2<<10<<random.IntN(8)+random.IntN(2<<10))/len(word)))
+		bulk := fmt.Sprintf("$%d\r\n%s\r\n", len(value), value)
+		switch random.IntN(5) {
+		case 0:
+			add("+OK\r\n", "SET", key, value, "EX", "1000")
+		case 1:
+			add("+OK\r\n", "MSET", key, value, key+":a", value, key+":b", "small")
+		case 2:
+			add("+OK\r\n", "MULTI")
+			add("+QUEUED\r\n", "SET", key, value)
+			add("+QUEUED\r\n", "GET", key)
+			add("*2\r\n+OK\r\n"+bulk, "EXEC")
+		case 3:
+			add(bulk, "EVAL", "redis.call('SET', KEYS[1], ARGV[1]) return ARGV[1]", "1", key, value)
+		case 4:
+			add("+OK\r\n", "SET", key, value)
+			add(":1\r\n", "RPUSH", key+":list", value)
+			add(bulk, "LPOP", key+":list")
+		}
+		add(bulk, "GET", key)
+	}
+	return pipeline, replies
+}
