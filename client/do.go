@@ -96,6 +96,9 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	if !cn.timeLimits {
 		cl.req.Flags &^= wire.FlagTimeLimit
 	}
+	if !cn.replyLimits {
+		cl.req.Flags &^= wire.FlagReplyLimit
+	}
 	if !cn.publishers {
 		cl.req.Flags &^= wire.FlagPublisher
 	} else if cl.req.Op == wire.OpPublish {

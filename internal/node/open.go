@@ -195,6 +195,7 @@ func (n *Node) makeStorageParts() {
 	n.changeLog = changes.NewLog(changes.LogOptions{
 		FS: o.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Commands: o.Commands, Snapshots: n.files,
 		Keep: o.History, DiskPercent: o.HistoryDiskPercent, FileBytes: o.HistoryFileBytes,
+		BufferBytes:   min(4*int64(o.messageBytes()), 128<<20), // config.Server.HeapBytes counts on this
 		VersionOffset: n.catalog.Versions.VersionOffset, Logger: n.logger,
 	})
 }

@@ -207,9 +207,9 @@ func (o *Options) sharedBytes() int {
 func (o *Options) keepTotal() int64 { return max(raftgroup.TotalKeepBytes, 2*o.MaxRecordBytes) }
 
 // messageBytes limits the frames that wait for one peer, and the received frames that wait for the
-// loop. If peers send more, the node stops reading from them (backpressure).
+// loop. If peers send more, the node stops reading from them (backpressure). A single frame may be larger.
 func (o *Options) messageBytes() int {
-	return int(min(max(o.LogQueueBytes, o.MaxValueBytes, 4<<20), 64<<20))
+	return int(min(max(o.LogQueueBytes, 4<<20), 64<<20))
 }
 
 // mayBeClaimed reports whether members of another cluster could connect to a new node with these options, and

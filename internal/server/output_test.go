@@ -81,7 +81,7 @@ func TestOutput_LimitsHoldOverTLS(t *testing.T) {
 		h.preload("k", size)
 		h.listen("loops")
 		conn := tls.Client(h.dial(), &tls.Config{InsecureSkipVerify: true})
-		write(t, conn, strings.Repeat("GET k\r\n", gets))
+		write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 800)+"\r\n", gets)) // more than PauseInput
 		h.await("the limit", func() bool {
 			if reason == metrics.ClosedWriteTimeout && h.srv.Stats().OutputBytes > 0 {
 				h.clock.Advance(100 * time.Millisecond)

@@ -73,7 +73,7 @@ spec:
           ports: [{name: clients, containerPort: 8342}, {name: admin, containerPort: 8343}, {name: peers, containerPort: 8344}, {name: redis-cluster, containerPort: 8345}]
           livenessProbe: {httpGet: {path: /healthz, port: admin}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
           readinessProbe: {httpGet: {path: /readyz, port: admin}, periodSeconds: 2, timeoutSeconds: 2}
-          # The server takes 60 % of the memory limit for data, because memory-limit is not set.
+          # The server fits its own limits into this one, because memory-limit is not set.
           resources: {requests: {cpu: "1", memory: 4Gi}, limits: {memory: 4Gi}}
           securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:

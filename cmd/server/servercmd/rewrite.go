@@ -10,8 +10,8 @@ import (
 
 // rewriter returns the function that writes settings into the configuration file, or nil if there
 // is no file. The server was started with the settings start, and has computed some that nobody has
-// set, such as the memory limit fitted (see fitCgroup). The file gets none of these.
-func rewriter(file string, start config.Server, fitted int64) func(*config.Server) error {
+// set, such as the limits in fitted (see config.Server.FitContainer). The file gets none of these.
+func rewriter(file string, start, fitted config.Server) func(*config.Server) error {
 	if file == "" {
 		return nil
 	}
@@ -22,14 +22,11 @@ func rewriter(file string, start config.Server, fitted int64) func(*config.Serve
 		}
 		c := start
 		for _, s := range config.Settings() {
-			if s.Runtime {
+			if s.Runtime && s.Get(now) != s.Get(&fitted) {
 				if err := s.Set(&c, s.Get(now)); err != nil {
 					return err
 				}
 			}
-		}
-		if now.MemoryLimit == fitted {
-			c.MemoryLimit = start.MemoryLimit
 		}
 		path, err := filepath.EvalSymlinks(file)
 		if err != nil {

@@ -21,8 +21,10 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := config.Default()
-	c.MaxConnections, c.MemoryLimit, c.Partitions = 10, 4<<20, 12 // the others were computed
-	if err := rewriter(link, config.Default(), 4<<20)(&c); err != nil {
+	c.FitContainer(1 << 30)
+	fitted := c
+	c.MaxConnections, c.Partitions = 10, 12 // the others were computed
+	if err := rewriter(link, config.Default(), fitted)(&c); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(file)
@@ -35,7 +37,7 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	if files, _ := os.ReadDir(dir); len(files) != 2 {
 		t.Errorf("%v", files)
 	}
-	if rewriter("", c, 0) != nil {
+	if rewriter("", c, c) != nil {
 		t.Error("there is no file to write")
 	}
 }

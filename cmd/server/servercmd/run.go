@@ -39,9 +39,14 @@ func runServer(env *Env, cfg vegadb.Config, file string) error {
 		asked:    make(chan struct{}, 1),
 	}
 	started, start := time.Now(), c
-	if cgroup := fitCgroup(env, &c); cgroup > 0 {
-		r.logger.Info("memory-limit follows the limit of the cgroup",
-			"memory_limit", c.MemoryLimit, "cgroup_limit", cgroup)
+	if cgroup := commandline.CgroupMemory(env.ReadFile); cgroup > 0 {
+		c.FitContainer(cgroup)
+		r.logger.Info("the default limits follow the memory limit of the cgroup", "cgroup_limit", cgroup,
+			"memory_limit", c.MemoryLimit, "buffer_limit", c.BufferLimit, "max_value_bytes", c.MaxValueBytes)
+		if most := c.MostClusterMemory(); most > cgroup {
+			r.logger.Warn("the limits add up to more than the cgroup allows, so the kernel may kill the server "+
+				"under load: lower memory-limit or buffer-limit", "most_memory", most)
+		}
 		r.settings = c
 	}
 	var heap atomic.Int64
@@ -53,7 +58,7 @@ func runServer(env *Env, cfg vegadb.Config, file string) error {
 		ImportTimeline: cfg.ImportTimeline,
 		RedisFiles:     cfg.RedisFiles,
 		ObjectStore:    s3.Open,
-		OnRewrite:      rewriter(file, start, c.MemoryLimit),
+		OnRewrite:      rewriter(file, start, c),
 		Logger:         r.logger,
 		OnFatal:        env.fatal,
 		OnShutdown:     func() { timeutil.Signal(r.asked) },

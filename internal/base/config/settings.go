@@ -159,7 +159,7 @@ func dataSettings(c *Server) []*Setting {
 			Help: "memory limit for data; above it writes fail and reads still work; 0 for none",
 			Detail: "The process can need [more than twice as " +
 				"much](operations.md#the-most-memory-that-a-node-uses). Less than 1 MiB refuses all new data. " +
-				"In a container or cgroup with a memory limit, 0 means 60 % of that. In a cluster, writes " +
+				"In a container or cgroup with a memory limit, 0 means what the other limits leave. In a cluster, writes " +
 				"fail when any replica's node is above its limit.",
 			value: sizeValue{&c.MemoryLimit, 1, maxSize, true},
 		},
@@ -413,7 +413,7 @@ func limitSettings(c *Server) []*Setting {
 		{
 			Name: "output-limit", Example: "32MiB", Runtime: true,
 			Help:   "maximum size of unsent replies of one connection; above it: closed",
-			Detail: "A client that only reads slowly is slowed down.",
+			Detail: "A client that reads slowly, or only after a short pipeline, is slowed down instead.",
 			value:  sizeValue{&c.OutputLimit, 64 << 10, maxSize, false},
 		},
 		{

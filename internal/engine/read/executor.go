@@ -115,6 +115,7 @@ func (x *executor) runCommands(r *request.Request) {
 	before := out.W.Buf
 	call.SetCheckpoint(x)
 	call.Limits = x.service.ReadLimits()
+	call.Limits.Reply = r.MaxReply(call.Limits.Reply)
 	call.VersionOffset = x.service.Versions.VersionOffset()
 	// A GET may have a reply of any size. It copies only one value, and a long read would copy that value twice.
 	isGet := r.Form == request.Single && r.Commands[0].Spec.ShortRead

@@ -39,6 +39,10 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 		out.Err = errWrongType
 		return nil
 	}
+	if size := int64(len(e.Value)); wantsValue && size > r.MaxReply(size) {
+		out.Err = request.ErrFrameSize
+		return nil
+	}
 	if wantsValue && len(e.Value) > budget.Small {
 		charge := len(e.Value) + len(e.Value)/4 // the output buffer grows in steps
 		if err := x.account.Reserve(charge); err != nil {
@@ -65,7 +69,7 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 func (x *executor) getBatch(r *request.Request) *partition.Partition {
 	data, out := x.service, x.out
 	start := len(out.W.Buf)
-	end := start + int(data.Limits.MaxFrame) - wire.MaxReplyHeader
+	end := start + int(r.MaxReply(int64(data.Limits.MaxFrame)-wire.MaxReplyHeader))
 	body := wire.BeginBatch(out.W.Buf)
 	refused := x.refusals()
 

@@ -95,7 +95,7 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 		pending += l.computed.Load()
 	}
 	switch {
-	case l.Usage.UnderPressure(), farOver(l.Usage) && l.Evictor.canEvict():
+	case l.Usage.UnderPressure(), l.awaitsExpiry(), farOver(l.Usage) && l.Evictor.canEvict():
 		return r, errFreeing
 	case pending > 0 && l.Usage.Data()+pending > limit+slack(limit):
 		return r, wal.BusyError("the writes in progress may use up memory-limit; try again, or raise it")

@@ -2,6 +2,7 @@
 //
 //	Limiter        the setting memory-limit: decides whether a write may add data
 //	Admission      the limiter's view of one partition: what its proposed writes will add
+//	Expiry         lets the sweeper delete expired keys before a write is refused or a key is evicted
 //	Evictor        the setting eviction: deletes keys at the limit
 //	ClientBudget   the setting buffer-limit: limits stored replies, sessions and watched keys
 //	ClientAccount  one partition's share of that budget
@@ -19,9 +20,9 @@
 //
 // A write that adds data passes these checks, in this order. A new check belongs into one of these functions:
 //
-//	Limiter.Refuses            the data exceeds the limit, and no key can be evicted     refused
+//	Limiter.Refuses            the data exceeds the limit, and no key can be deleted     refused
 //	Admission.AdmitProposal    a follower has reported that its memory is full           refused
-//	  or Limiter.Admit         eviction, a snapshot or the tables' upkeep lags behind    waits (wal.ErrBusy)
+//	  or Limiter.Admit         expiry, eviction, a snapshot or upkeep lags behind        waits (wal.ErrBusy)
 //	                           proposed writes will use up the free memory               waits
 //	                           this write alone would lead above the ceiling             refused
 //

@@ -49,6 +49,7 @@ type Source struct {
 // partitions (sample.go), and waits until they are deleted.
 type Evictor struct {
 	usage      *store.Memory
+	expiry     *Expiry
 	partitions Partitions
 	peers      *peers.States
 	view       func() *meta.State // the state of the meta group, or nil
@@ -187,10 +188,10 @@ func (e *Evictor) round() bool {
 	from, stalled := e.partitions.EvictionSources()
 	need := e.ownShortage()
 	own := need > 0
-	if !own {
+	if !own && !e.expiry.outdatesFlags() {
 		from, need = e.peerShortage(from, stalled)
 	}
-	if need <= 0 {
+	if need <= 0 || (own && e.expiry.due()) {
 		return false
 	}
 	if !e.sample.refill(policy, from, need, e.partitions.Now()) {

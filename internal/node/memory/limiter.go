@@ -44,6 +44,7 @@ type Tables interface {
 // Limiter decides whether a node has memory for more data.
 type Limiter struct {
 	Usage   *store.Memory // the limit, and the size of the data
+	Expiry  *Expiry
 	Evictor *Evictor
 	Clients *ClientBudget
 	// OnChange is called after SetMemoryLimit, so that the node broadcasts Flags at once. It may be nil.
@@ -59,18 +60,20 @@ type Limiter struct {
 	peers *peers.States
 	view  func() *meta.State
 
-	raisedAt atomic.Pointer[time.Time] // when the limit was raised; nil: its last change has lowered it
+	// flagsValidAt is when the peers have reported their memory after the limit was raised.
+	flagsValidAt atomic.Pointer[time.Time] // nil: its last change has lowered it
 }
 
 // New returns a Limiter that evicts nothing until SetEviction is called. others has the flags of the other nodes,
 // and view returns the state of the meta group, or nil.
 func New(usage *store.Memory, tables Tables, parts Partitions, others *peers.States, view func() *meta.State) *Limiter {
+	expiry := &Expiry{Wanted: make(chan struct{}, 1), usage: usage, partitions: parts}
 	evictor := &Evictor{
-		usage: usage, partitions: parts, peers: others, view: view,
+		usage: usage, expiry: expiry, partitions: parts, peers: others, view: view,
 		wake: make(chan struct{}, 1), targets: map[ring.NodeID]peerTarget{},
 	}
 	return &Limiter{
-		Usage: usage, Evictor: evictor, Clients: &ClientBudget{peers: others},
+		Usage: usage, Expiry: expiry, Evictor: evictor, Clients: &ClientBudget{peers: others},
 		tables: tables, peers: others, view: view,
 	}
 }
@@ -94,13 +97,23 @@ func (l *Limiter) TableFull() bool { return l.tableFull.Load() }
 // Refused returns the number of writes that were refused at the memory limit.
 func (l *Limiter) Refused() uint64 { return l.refused.Load() }
 
-// Full reports whether the node has reached its limit, and eviction cannot help. It may evict keys
-// itself, so the caller must hold no lock.
+// Full reports whether the node has reached its limit, and neither expiry nor eviction can help. It may evict
+// keys itself, so the caller must hold no lock.
 func (l *Limiter) Full() bool {
 	if l.Usage.GenerationLate() && l.tables.Ready() {
 		l.Usage.NextGeneration(l.tables.Tables())
 	}
-	return l.over() && (l.tableFull.Load() || !l.Evictor.freesMemory())
+	if !l.over() {
+		return false
+	}
+	freeing := !l.tableFull.Load() && (l.Evictor.freesMemory() || l.Expiry.due())
+	return !freeing && l.over() // the sweeper may just have made room
+}
+
+// awaitsExpiry reports whether writes that add data must wait for the sweeper. With eviction, they may first use
+// the slack.
+func (l *Limiter) awaitsExpiry() bool {
+	return l.Usage.Over() && (farOver(l.Usage) || !l.Evictor.canEvict()) && l.Expiry.pending()
 }
 
 // Refuses is Full for a caller that refuses a write if the result is true. It counts the refusal.
@@ -118,11 +131,14 @@ func (l *Limiter) RefusesReplay() bool {
 	return (l.tableFull.Load() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage.Limit())) && l.Refuses()
 }
 
-// UnderPressure reports whether writes that add data must wait for the evictor or for the tables' upkeep.
+// UnderPressure reports whether writes that add data must wait for the sweeper, the evictor or the tables' upkeep.
 // The callers of Full evict keys themselves, but only for a bounded time.
 func (l *Limiter) UnderPressure() bool {
 	limit := l.Usage.Limit()
-	return limit >= MinLimit && (l.Usage.UnderPressure() || l.Usage.Data() > Ceiling(limit) && l.Evictor.canEvict())
+	if limit < MinLimit {
+		return false
+	}
+	return l.Usage.UnderPressure() || l.awaitsExpiry() || (l.Usage.Data() > Ceiling(limit) && l.Evictor.canEvict())
 }
 
 // errFreeing delays a write while the evictor or the tables' upkeep lags behind.

@@ -25,13 +25,13 @@ func stepOf(flags uint16) byte { return min(byte(flags)>>peers.StepShift, larges
 
 // Flags returns the state of this node's memory, which the node broadcasts to its peers.
 func (l *Limiter) Flags() (flags uint16) {
-	if l.Usage.UnderPressure() || farOver(l.Usage) && l.Evictor.enabled() {
+	if l.Usage.UnderPressure() || l.awaitsExpiry() || (farOver(l.Usage) && l.Evictor.enabled()) {
 		flags = peers.Pressure
 	}
 	if l.Clients.full() {
 		flags |= peers.RepliesFull
 	}
-	if !l.over() {
+	if l.Expiry.pending() || !l.over() {
 		return flags
 	}
 	data := max(l.Usage.Data(), 1)
@@ -45,9 +45,9 @@ func (l *Limiter) SetMemoryLimit(bytes int64) {
 	before := l.Usage.Limit()
 	l.Usage.SetLimit(bytes)
 	if before > 0 && (bytes == 0 || bytes > before) {
-		l.raisedAt.Store(new(time.Now()))
+		l.flagsValidAt.Store(new(time.Now().Add(flagsDelay)))
 	} else if bytes != before {
-		l.raisedAt.Store(nil) // a peer that is full at a higher limit is also full at a lower one
+		l.flagsValidAt.Store(nil) // a peer that is full at a higher limit is also full at a lower one
 	}
 	if l.OnChange != nil {
 		l.OnChange()
@@ -59,10 +59,7 @@ const flagsDelay = 500 * time.Millisecond
 
 // flagsOutdated reports whether the peers' flags may still be about a lower limit. CONFIG SET at a client
 // port raises the limit on all nodes at once, and the client's next write may arrive before their new flags.
-func (l *Limiter) flagsOutdated() bool {
-	at := l.raisedAt.Load()
-	return at != nil && time.Since(*at) < flagsDelay
-}
+func (l *Limiter) flagsOutdated() bool { return isAhead(l.flagsValidAt.Load()) }
 
 // PlacementFull reports whether another node with a replica of a partition has reported that its
 // memory is full. A node without a replica can then refuse a write before the leader does.
@@ -100,6 +97,8 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 		full := flags&peers.OverMemory != 0 && !evicts
 		switch {
 		case silent && l.Evictor.enabled(): // nothing is evicted for a dead node: see Evictor.peerShortage
+		case full && l.Expiry.outdatesFlags():
+			err = errFreeing
 		case full && (!checked || stepOf(flags) >= overfullStep && !l.belowMinimum()):
 			l.refused.Add(1)
 			return ErrLimit

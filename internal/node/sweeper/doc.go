@@ -13,6 +13,9 @@
 //   - it deletes expired keys that clients watch, and expired fields of hashes
 //   - it lets the group drop stored replies that are old or acknowledged
 //
+// At the memory limit, the sweeper does not wait for the next round. Writes and the evictor wait while it deletes
+// enough expired keys and fields from any partition, or finds that there are none (reclaim.go, memory.Expiry).
+//
 // # Goroutines and locks
 //
 // Run is one goroutine, and all state except the two counters belongs to it. The package has no lock. It takes

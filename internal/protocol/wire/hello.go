@@ -41,6 +41,8 @@ const (
 	FeatureTimeLimit Features = 1 << 2
 	// FeaturePublisher: the server knows FlagPublisher.
 	FeaturePublisher Features = 1 << 3
+	// FeatureReplyLimit: the server knows FlagReplyLimit.
+	FeatureReplyLimit Features = 1 << 4
 )
 
 // ClientHello is the first message of a client.

@@ -5,18 +5,19 @@ package wire
 type Flags uint16
 
 const (
-	FlagDeadline    Flags = 1 << 0 // u32 ms
-	FlagConsistency Flags = 1 << 1 // u8 level, u64 argument
-	FlagDurability  Flags = 1 << 2 // u8 acks, u8 durability
-	FlagEpoch       Flags = 1 << 3 // u64
-	FlagSession     Flags = 1 << 4 // 16 bytes session, u64 sequence, u64 acknowledged
-	FlagTiming      Flags = 1 << 5 // no field: the reply should include its timing
-	FlagReceipt     Flags = 1 << 6 // no field: the reply should include its receipt and index
-	FlagAfter       Flags = 1 << 7 // u64 sequence, u16 partition
-	FlagTimeLimit   Flags = 1 << 8 // no field: the deadline counts from the start of each script
-	FlagPublisher   Flags = 1 << 9 // u64 id, u64 request, u64 generation
+	FlagDeadline    Flags = 1 << 0  // u32 ms
+	FlagConsistency Flags = 1 << 1  // u8 level, u64 argument
+	FlagDurability  Flags = 1 << 2  // u8 acks, u8 durability
+	FlagEpoch       Flags = 1 << 3  // u64
+	FlagSession     Flags = 1 << 4  // 16 bytes session, u64 sequence, u64 acknowledged
+	FlagTiming      Flags = 1 << 5  // no field: the reply should include its timing
+	FlagReceipt     Flags = 1 << 6  // no field: the reply should include its receipt and index
+	FlagAfter       Flags = 1 << 7  // u64 sequence, u16 partition
+	FlagTimeLimit   Flags = 1 << 8  // no field: the deadline counts from the start of each script
+	FlagPublisher   Flags = 1 << 9  // u64 id, u64 request, u64 generation
+	FlagReplyLimit  Flags = 1 << 10 // u32 bytes
 
-	knownFlags = FlagPublisher<<1 - 1
+	knownFlags = FlagReplyLimit<<1 - 1
 )
 
 // SessionID identifies a native client across connections. It consists of the creation time (a big-endian
@@ -51,6 +52,7 @@ type Request struct {
 	After          uint64      // FlagAfter: the write of the session that must be executed first; 0: none
 	AfterPartition uint16      // FlagAfter: the partition of the first key of that write
 	Publisher      Publisher   // FlagPublisher
+	ReplyLimit     uint32      // FlagReplyLimit: a read may fail instead of returning more bytes than this
 
 	Body []byte
 }
@@ -98,6 +100,9 @@ func (r *Request) appendOptional(dst []byte) []byte {
 		dst = le.AppendUint64(dst, r.Publisher.ID)
 		dst = le.AppendUint64(dst, r.Publisher.Request)
 		dst = le.AppendUint64(dst, r.Publisher.Generation)
+	}
+	if r.Flags&FlagReplyLimit != 0 {
+		dst = le.AppendUint32(dst, r.ReplyLimit)
 	}
 	return dst
 }
@@ -163,6 +168,9 @@ func (f Flags) optionalSize() int {
 	if f&FlagPublisher != 0 {
 		n += 24
 	}
+	if f&FlagReplyLimit != 0 {
+		n += 4
+	}
 	return n
 }
 
@@ -210,6 +218,10 @@ func (r *Request) decodeOptional(b []byte) ([]byte, error) {
 	if r.Flags&FlagPublisher != 0 {
 		r.Publisher = Publisher{ID: le.Uint64(b), Request: le.Uint64(b[8:]), Generation: le.Uint64(b[16:])}
 		b = b[24:]
+	}
+	if r.Flags&FlagReplyLimit != 0 {
+		r.ReplyLimit = le.Uint32(b)
+		b = b[4:]
 	}
 	return b, nil
 }

@@ -292,6 +292,9 @@ func TestHeaders_RoundTrip(t *testing.T) {
 		if r.Flags&FlagPublisher != 0 {
 			r.Publisher = rapid.Make[Publisher]().Draw(t, "publisher")
 		}
+		if r.Flags&FlagReplyLimit != 0 {
+			r.ReplyLimit = rapid.Uint32().Draw(t, "reply limit")
+		}
 		r.Body = rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "body")
 		frame, n, err := ParseFrame(append(r.Append(nil), "next"...), 1<<20)
 		if err != nil || n == 0 {

@@ -13,7 +13,8 @@ import (
 // limit, both sides would only write, and would wait for each other forever. Such a client reads nothing at
 // all. So a client that reads nothing gets a larger allowance over time, up to output-limit. A slow client does not,
 // so it uses little memory. If a client reads nothing even then, it gets an error, and its connection is
-// closed.
+// closed. None of this applies to a client whose whole pipeline fits into the session's input. It is not stuck,
+// so it may start to read at any time within write-timeout.
 type outputAllowance struct {
 	grown int   // present limit in bytes; 0: PauseOutput
 	taken int64 // bytes that the client's system had received at the last check

@@ -38,8 +38,8 @@
 // The driver does not resume a session while its client leaves too much output unread, and it does
 // not read while the session has too much input (InputFull). Replies that wait for the log count as
 // unread. For a client that reads slowly, the limit is PauseOutput. But some clients write a whole
-// pipeline before they read the first reply. So a client that reads nothing gets a larger allowance, up to
-// output-limit (backlog.go).
+// pipeline before they read the first reply. So a client that reads nothing, and whose input is full, gets a larger
+// allowance, up to output-limit (backlog.go).
 //
 // # Closing connections
 //

@@ -45,8 +45,6 @@ type attempts struct {
 	// viaCoordinator is set if the last attempt has gone to the coordinator although one partition could
 	// execute it: see changesDestinationOften. failedViaCoordinator is set once such an attempt has failed.
 	viaCoordinator, failedViaCoordinator bool
-	// startsUnbundled tells the worker to send the commands of a bundle one by one: see refusedAsBundle.
-	startsUnbundled bool
 	// mayHaveExecuted is set if the outcome of an attempt is unknown, for example after a lost connection. The
 	// write must then keep its idempotency key. mayHaveExecutedBefore is its value before the last attempt.
 	mayHaveExecuted, mayHaveExecutedBefore bool
@@ -61,6 +59,11 @@ type attempts struct {
 // it. A request that may block goes to a worker instead.
 func (p *partitionRequest) begin() {
 	f := p.parent
+	if p.needsTurn() {
+		f.awaitTurn()
+		return
+	}
+	p.setReplyLimit()
 	viaCoordinator := p.mayGoViaCoordinator() && f.changesDestinationOften()
 	p.chooseNode(viaCoordinator)
 	if viaCoordinator || f.hasStreamSuccessor() || f.program != nil && f.mayStream() && f.conn.streamsScripts {
@@ -166,10 +169,10 @@ func (p *partitionRequest) recordFailure() {
 }
 
 // hasFinalResult reports whether the result of the last attempt is the one that the client should get. For
-// example, WRONGTYPE is final, but NOT_LEADER is not.
+// example, WRONGTYPE is final, but NOT_LEADER is not. The refusal of a bundle is final for the bundle.
 func (p *partitionRequest) hasFinalResult() bool {
 	if p.executed() {
-		return !p.refusedAsBundle()
+		return true
 	}
 	switch status := statusOf(&p.reply, p.err); {
 	case p.mayHaveExecutedBefore, p.retriable, p.needsCoordinator:
@@ -181,7 +184,7 @@ func (p *partitionRequest) hasFinalResult() bool {
 	case status == wire.Busy, status == wire.SessionExpired, isRedirect(status):
 		return false
 	}
-	return !p.refusedAsBundle()
+	return true
 }
 
 // acceptOrRetry decides how an answered request continues, once it is the first of its queue.
@@ -275,7 +278,6 @@ var (
 // retry passes the request to a worker, which continues in Run.
 func (p *partitionRequest) retry() {
 	f := p.parent
-	p.startsUnbundled = p.phase == answered && !p.streamed && !p.needsCoordinator && p.refusedAsBundle()
 	p.unavailableErr = nil
 	if p.isUnavailable() {
 		p.unavailableErr, _ = errors.AsType[*wire.Error](p.failure())
@@ -290,9 +292,7 @@ func (p *partitionRequest) retry() {
 	} else {
 		f.conn.cluster.sessions.release(&p.key) // the Go client chooses a new key
 	}
-	if !p.startsUnbundled {
-		p.dropReply()
-	}
+	p.dropReply()
 	f.conn.cluster.Start(p)
 }
 
@@ -304,12 +304,7 @@ func (p *partitionRequest) Run() {
 			f.conn.rememberSource(cmd)
 		}
 	}
-	if !p.startsUnbundled {
-		p.send()
-	}
-	if p.refusedAsBundle() {
-		p.sendUnbundled()
-	}
+	p.send()
 	p.chargeReply()
 	f.conn.post(p)
 }

@@ -33,10 +33,6 @@ type bundle struct {
 	members []*request.Reply
 	args    int // the number of arguments of VEGA EXEC
 	reads   int // the sum of readsOf for its commands
-	// unbundledReplies has the replies of all commands if they were sent one by one. unbundledFailed is set if
-	// one of them has failed transiently, so that the rest were skipped.
-	unbundledReplies [][]byte
-	unbundledFailed  bool
 }
 
 const (
@@ -174,7 +170,7 @@ func (c *ConnBackend) Flush() {
 
 // sharedLimits are the errors for limits that apply to a transaction as a whole. Each read of a bundle may pass
 // them if it is sent alone. Read only.
-var sharedLimits = [][]byte{[]byte(command.ErrReplyLimit.Text), []byte(command.ErrWorkLimit.Text)}
+var sharedLimits = [][]byte{replyLimitText, []byte(command.ErrWorkLimit.Text)}
 
 // refusedAsBundle reports whether the commands of a bundle may succeed if they are sent one by one. If so, no
 // write of the bundle has been executed. Examples: the memory is full and one of them is a DEL, or the
@@ -192,44 +188,39 @@ func (p *partitionRequest) refusedAsBundle() bool {
 	return request.ErrorCode(p.reply.Body) != "" || slices.ContainsFunc(sharedLimits, inReply)
 }
 
-// sendUnbundled sends the commands of a bundle one after the other.
-func (p *partitionRequest) sendUnbundled() {
-	f := p.parent
-	c := f.conn
+// unbundle replaces a refused bundle, which is the first of its queue, with one request for each command.
+func (f *forwardedRequest) unbundle() {
+	c, p := f.conn, &f.parts[0]
 	p.dropReply()
-	envelope, err := c.commandOf(p.req.Body, nil)
+	// Decoding cannot fail: this process has encoded the commands.
+	envelope, _ := c.commandOf(p.req.Body, nil)
 	r := request.Request{Commands: []request.Command{envelope}}
-	if err == nil {
-		err = r.Unwrap(c.proxy.Commands, c.proxy.Users)
+	_ = r.Unwrap(c.proxy.Commands, c.proxy.Users)
+	r.Form = request.Single
+	r.Level, r.LevelArg = f.level, p.req.ConsistencyArg
+	commands := r.Commands
+	for i, later := range slices.Backward(slices.Insert(f.members, 0, f.clientReply)) {
+		r.Commands = commands[i : i+1]
+		piece := c.newRequestFor(later, 1)
+		piece.route = routeOf(&r, c.Slots())
+		piece.scope = f.scope
+		piece.parts[0].setCommand(&r, piece.partition, commands[i].Args)
+		setConsistency(&r, &piece.parts[0].req)
+		piece.level, piece.share = f.level, f.share
+		piece.isRESP, piece.skipped = true, f.skipped
+		piece.complete = completeWithReply
+		piece.countBytes()
+		c.order.insertAfter(f, piece)
 	}
-	p.err = err
-	for _, cmd := range r.Commands {
-		one := &request.Request{Commands: []request.Command{cmd}}
-		one.Level = wire.Linearizable // enough for any connection
-		partition, _ := one.Locate(c.Slots())
-		piece := partitionRequest{parent: f, err: errSkipped}
-		piece.setCommand(one, partition, cmd.Args)
-		setConsistency(one, &piece.req)
-		if !f.unbundledFailed && err == nil {
-			f.deadline = time.Now().Add(c.cluster.RequestTimeout())
-			piece.send()
-		}
-		if !c.client.ChargeOutput(&p.charged, p.charged+len(piece.reply.Body)) {
-			c.client.ChargeOutput(&p.charged, p.charged-len(piece.reply.Body))
-			piece.err = request.ErrReplyDropped
-		}
-		f.unbundledFailed = piece.failedTransiently()
-		f.unbundledReplies = append(f.unbundledReplies, piece.replyInRESP())
-	}
+	c.pendingBytes -= f.bytes
+	c.order.remove(f).start(time.Now())
+	f.recycle()
 }
 
 // completeBundle gives each command its reply. After a failure, all get the same error.
 func completeBundle(f *forwardedRequest) {
-	replies := f.unbundledReplies
-	if len(replies) != 1+len(f.members) {
-		var buffer [maxBundled][]byte
-		replies = divideReply(buffer[:0], f.parts[0].replyInRESP(), 1+len(f.members))
-	}
+	var buffer [maxBundled][]byte
+	replies := divideReply(buffer[:0], f.parts[0].replyInRESP(), 1+len(f.members))
 	for i, member := range f.members {
 		setReply(member.W, replies[1+i])
 	}

@@ -38,6 +38,9 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 		setConsistency(r, &f.parts[i].req)
 	}
 	f.route, f.level = to, levelOf(r)
+	if !r.AtLeader && f.waiter == nil { // WATCH has short replies, and a blocking command is never in a pipeline
+		f.replyAllowance = c.newAllowance()
+	}
 	if f.level != wire.SessionReads {
 		c.sessionIndexes = nil // they would miss the index of this request
 	}
@@ -297,8 +300,7 @@ func (c *ConnBackend) requireSessionIndex(p *partitionRequest) {
 // recordSessionIndex records the index in a reply for later calls of requireSessionIndex.
 func (c *ConnBackend) recordSessionIndex(p *partitionRequest) {
 	f := p.parent
-	if p.partition == AnyPartition || f.crossPartition || f.unbundledReplies != nil ||
-		p.reply.Flags&wire.ReplyIndex == 0 {
+	if p.partition == AnyPartition || f.crossPartition || p.reply.Flags&wire.ReplyIndex == 0 {
 		c.sessionIndexes = nil // the reply has no index for each partition, so the next read asks the leader
 		return
 	}

@@ -62,6 +62,7 @@ type ConnBackend struct {
 	cancel context.CancelFunc
 
 	pending      int // requests without a reply
+	acquired     int // those of them that count against max-requests
 	pendingBytes int
 	native       bool
 	window       request.Window
@@ -160,6 +161,7 @@ func (c *ConnBackend) Execute(r *request.Request, out *request.Reply) (pending b
 	}
 	if pending {
 		c.pending++
+		c.acquired++
 		c.native = !r.Ordered()
 	}
 	return pending
@@ -243,24 +245,20 @@ func (c *ConnBackend) closed() bool { return c.client.State().Closed.Load() }
 
 // releasePending records that n requests have their replies, so they no longer count against any limit.
 func (c *ConnBackend) releasePending(n int) {
-	c.cluster.Release(n)
 	c.pending -= n
+	if excess := c.acquired - c.pending; excess > 0 {
+		c.cluster.Release(excess)
+		c.acquired = c.pending
+	}
 }
 
 // Full implements request.Backend.
 func (c *ConnBackend) Full() bool {
-	most := maxForwards
-	if c.native {
-		most = MaxNativeForwards
-	}
-	// The expected replies of one connection may fill a quarter of its output-limit, and no more than its equal
-	// share of a quarter of buffer-limit.
-	settings := c.proxy.Live.Current()
-	budget := min(settings.OutputLimit/4, settings.BufferLimit/4/max(c.proxy.Connections(), 1))
+	requests, _ := c.windowSize()
 	// Finished replies count too, not only c.pending. Otherwise they would pile up without a limit behind one
 	// slow request.
 	inWindow := c.client.Unanswered()
-	return inWindow >= c.window.Size(most, budget) || int64(c.pendingBytes) >= settings.MaxPipelineBytes
+	return inWindow >= requests || int64(c.pendingBytes) >= c.proxy.Live.Current().MaxPipelineBytes
 }
 
 // unknownSlots is a placeholder for the table of slots until the cluster has answered. It never changes.

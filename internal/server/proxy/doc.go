@@ -35,6 +35,11 @@
 // (bundle.go). Streams and bundles are only optimizations: without them, each command of a pipeline would cost
 // a round trip.
 //
+// # Backpressure
+//
+// The replies of a connection have a budget in bytes. A request whose reply does not fit waits until the client has
+// read the earlier ones (backpressure.go). That wait affects no other client, and does not count for a timeout.
+//
 // # Timeouts
 //
 // request-timeout starts when a request has become the first of its queue. The timeout of an attempt in flight
@@ -56,6 +61,7 @@
 //   - A request of a stream gets its reply after its predecessor. Only then may it be sent without naming a
 //     predecessor, and only if the predecessor's outcome is known.
 //   - At most MaxRequests client requests are in progress. A request counts once, however many partitions it uses.
+//     The requests of a connection that waits for its client to read do not count.
 //   - Clients never get a status that redirects them to another node (NOT_LEADER, WRONG_EPOCH,
 //     NEEDS_COORDINATOR).
 //   - The rights of the user are checked here, because the nodes trust this process. A script carries

@@ -56,7 +56,7 @@ func (p *partitionRequest) failedTransiently() bool {
 
 // skipSuccessors makes the later requests of a queue fail with errSkipped, if f has failed transiently.
 func (c *ConnBackend) skipSuccessors(f *forwardedRequest) {
-	interrupted := f.unbundledFailed
+	interrupted := false
 	for i := range f.parts {
 		interrupted = interrupted || f.parts[i].failedTransiently()
 	}

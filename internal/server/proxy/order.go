@@ -147,10 +147,20 @@ func (o *order) add(f *forwardedRequest) {
 	if o.last == nil {
 		o.last = map[scope]*forwardedRequest{}
 	}
-	if prev := o.last[f.scope]; prev != nil {
-		f.prev, prev.next = prev, f
+	o.insertAfter(o.last[f.scope], f)
+}
+
+// insertAfter puts a request behind prev, which is nil if the queue is empty.
+func (o *order) insertAfter(prev, f *forwardedRequest) {
+	if prev != nil {
+		f.prev, f.next = prev, prev.next
+		prev.next = f
 	}
-	o.last[f.scope] = f
+	if f.next != nil {
+		f.next.prev = f
+	} else {
+		o.last[f.scope] = f
+	}
 }
 
 // remove removes the first request of a queue, and returns the next one or nil.

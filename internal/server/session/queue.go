@@ -39,6 +39,8 @@ type PendingReply struct {
 	Detached bool
 	// signal is set if the pending reply is no request, but something that the session's goroutine must call.
 	signal func()
+	// onTurn continues a request that waits for room in the output: see request.Client.AwaitTurn.
+	onTurn func()
 
 	SlowOnPurpose bool // a login, which SLOWLOG leaves out
 
@@ -67,7 +69,7 @@ type ReplyQueue struct {
 	Head, Tail  *PendingReply
 	Open        int  // number of requests without a reply
 	QueuedBytes int  // bytes of large replies that wait for earlier ones
-	stalled     bool // a read is first in the queue, but the output is full
+	stalled     bool // the first request in the queue waits for room in the output
 
 	spare     *PendingReply // for Client.Defer
 	Free      *PendingReply // finished pending replies for reuse
@@ -204,11 +206,12 @@ func (s *Session) MarkDone(w *PendingReply) {
 	switch {
 	case w.Detached:
 		s.endPending(w)
+	case w == s.Queue.Head: // Drain emits it
 	case w.Reply.InOrder && s.unordered:
 		s.Queue.Push(w)
 	case s.unordered:
 		s.emit(w, len(s.Out.Buf))
-	case len(w.Buf.Buf) > request.SmallReplyBytes && w != s.Queue.Head:
+	case len(w.Buf.Buf) > request.SmallReplyBytes:
 		s.Drain()
 		s.chargeQueuedReply(w)
 	}
@@ -251,8 +254,24 @@ func (s *Session) Drain() {
 		q.pop()
 		s.emit(w, start)
 	}
+	if s.Closed() {
+		q.takeTurn()
+	} else if q.Head != nil && q.Head.onTurn != nil {
+		// Only the driver knows how much the client has left unread. It calls Resume when there is room.
+		q.stalled = true
+		s.Paused = true
+	}
 	if s.Meter.Batch.Began.IsZero() {
 		s.Meter.Batch.EndReads(s.Meter.Counts)
+	}
+}
+
+// takeTurn continues the first request of the queue, if it waits for its turn.
+func (q *ReplyQueue) takeTurn() {
+	if w := q.Head; w != nil && w.onTurn != nil {
+		run := w.onTurn
+		w.onTurn = nil
+		run()
 	}
 }
 
@@ -316,7 +335,9 @@ func (s *Session) Resume() {
 	}
 	if s.Queue.stalled {
 		s.Refresh()
+		s.Queue.takeTurn()
 		s.Drain()
+		s.flushBackends()
 		s.endWork()
 		if s.Queue.stalled || !s.CanResume() {
 			return

@@ -111,6 +111,16 @@ func (e *Entry) Shares(other *Entry) bool {
 	return a.main == b.main && a.members == b.members
 }
 
+// ElementBytes returns the average size of the elements of a large collection, and the size of any other value.
+func (e *Entry) ElementBytes() int64 {
+	if !e.Large() {
+		return e.Bytes()
+	}
+	var c Collection
+	c.view(e)
+	return e.Bytes() / int64(max(c.total(), 1))
+}
+
 // Exceeds reports whether the value is a large collection with more than so many elements or bytes.
 func (e *Entry) Exceeds(elements, bytes int) bool {
 	if !e.Large() {

@@ -61,31 +61,33 @@ func (s *fieldScan) note() {
 	}
 }
 
-// ExpiredFields looks at about budget entries for a hash with fields that have expired at time now.
-// It returns its key, or nil, and the number of these fields. The next call continues, and looks at
-// the same entries again if there was one. Expired fields stay until a command removes them,
+// ExpiredFields looks at about budget entries, and calls found for each hash with n fields that have expired at
+// time now. The next call continues, or looks at the same entries again if found has returned true. wrapped
+// reports that the scan has reached the end of the table. Expired fields stay until a command removes them,
 // because all replicas must do that in the same order with other writes.
-func (t *Table) ExpiredFields(now int64, budget int) (key []byte, n int) {
+func (t *Table) ExpiredFields(now int64, budget int, found func(key []byte, n int) (again bool)) (wrapped bool) {
 	t.sweepMu.Lock()
 	defer t.sweepMu.Unlock()
 	s := &t.fields
 	if s.cursor == 0 && !s.again.Swap(false) {
-		return nil, 0
+		return true
 	}
 	var c Collection
+	stays := false
 	next := t.Scan(s.cursor, budget, func(e *Entry) {
-		if key != nil || !e.hasExpiring(&c) || database.IsStaging(e.Key) {
+		if !e.hasExpiring(&c) || database.IsStaging(e.Key) {
 			return
 		}
 		s.note()
-		if n = c.Expired(now); n > 0 {
-			key = bytes.Clone(e.Key)
+		t.mem.NoteExpiry(now) // finding the earliest field would cost too much, so any of them counts as due
+		if n := c.Expired(now); n > 0 && found(bytes.Clone(e.Key), n) {
+			stays = true
 		}
 	})
-	if key == nil {
+	if !stays {
 		s.cursor = next
 	}
-	return key, n
+	return !stays && next == 0
 }
 
 // hasExpiring reports whether fields of a hash expire. c is then a view of it.

@@ -65,12 +65,19 @@ func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
 		x.Line(fmt.Sprintf("HSETEX h%d PX %d FIELDS 1 f%d 1", i%2, 10+i, i))
 	}
 	x.Line("HSET other a 1")
-	if key, n := x.Data.ExpiredFields(x.Now, 1000); n != 0 {
+	findExpired := func() (key []byte, n int) {
+		x.Data.ExpiredFields(x.Now, 1000, func(hash []byte, fields int) bool {
+			key, n = hash, fields
+			return true
+		})
+		return key, n
+	}
+	if key, n := findExpired(); n != 0 {
 		t.Fatalf("%d fields of %s have expired", n, key)
 	}
 	x.Now += 1e6
 	for round := 0; ; round++ {
-		key, n := x.Data.ExpiredFields(x.Now, 1000)
+		key, n := findExpired()
 		if n == 0 {
 			break
 		}

@@ -37,6 +37,7 @@ type LogOptions struct {
 	Keep        time.Duration
 	DiskPercent int
 	FileBytes   int64
+	BufferBytes int64
 
 	VersionOffset func() wire.VersionOffset
 	Logger        *slog.Logger
@@ -66,6 +67,7 @@ func (l *Log) Open() error {
 		Keep:        o.Keep,
 		DiskPercent: o.DiskPercent,
 		FileBytes:   o.FileBytes,
+		BufferBytes: o.BufferBytes,
 		Reserved:    o.Snapshots.ReservedBytes,
 		SnapshotDir: o.Dir.SnapshotDir(),
 		Describe: func(m snapshot.Meta) (base changelog.BaseSnapshot, oldestCopy int64, err error) {

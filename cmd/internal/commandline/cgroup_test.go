@@ -1,4 +1,4 @@
-package servercmd
+package commandline
 
 import (
 	"io/fs"
@@ -19,7 +19,7 @@ func TestCgroup_GivesItsMemoryLimit(t *testing.T) {
 			"/sys/fs/cgroup/memory/memory.limit_in_bytes": "536870912\n"}, 512 << 20},
 		"no limit, version 1": {map[string]string{"/proc/self/cgroup": "4:memory:/\n", "/sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n"}, 0},
 	} {
-		got := cgroupMemory(func(name string) ([]byte, error) {
+		got := CgroupMemory(func(name string) ([]byte, error) {
 			if text, ok := c.files[name]; ok {
 				return []byte(text), nil
 			}

@@ -1,0 +1,45 @@
+package commandline
+
+import (
+	"math"
+	"path"
+	"strconv"
+	"strings"
+)
+
+// CgroupMemory returns the smallest memory limit of this process's cgroup and those above it, or 0
+// if there is none. It knows versions 1 and 2 of cgroups. In a container, the path in
+// /proc/self/cgroup may be that of the host, so missing files are skipped.
+func CgroupMemory(readFile func(string) ([]byte, error)) int64 {
+	groups, err := readFile("/proc/self/cgroup")
+	if err != nil {
+		return 0 // not Linux
+	}
+	least := int64(math.MaxInt64)
+	for line := range strings.Lines(string(groups)) {
+		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
+		if len(parts) < 3 {
+			continue
+		}
+		root, file := "/sys/fs/cgroup", "memory.max"
+		if parts[1] == "memory" {
+			root, file = "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
+		} else if parts[0] != "0" {
+			continue
+		}
+		for dir := path.Clean("/" + parts[2]); ; dir = path.Dir(dir) {
+			text, err := readFile(path.Join(root, dir, file))
+			limit, bad := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+			if err == nil && bad == nil && limit > 0 {
+				least = min(least, limit)
+			}
+			if dir == "/" {
+				break
+			}
+		}
+	}
+	if least > 1<<60 { // version 1 has a huge number for "no limit"
+		return 0
+	}
+	return least
+}

@@ -1,0 +1,63 @@
+package config
+
+import "testing"
+
+func TestFitContainer_MakesAllDefaultLimitsFitTogether(t *testing.T) {
+	for bytes := int64(384 << 20); bytes <= 1<<40; bytes += bytes / 7 {
+		c := Default()
+		c.FitContainer(bytes)
+		if most := c.MostClusterMemory(); most > bytes {
+			t.Errorf("in a container of %d MiB, the limits add up to %d MiB", bytes>>20, most>>20)
+		}
+		router := DefaultRouter()
+		router.Front.FitBuffers(bytes / 2)
+		if most := router.HeapBytes() + codeBytes; most > bytes && bytes >= 512<<20 {
+			t.Errorf("in a container of %d MiB, the limits of a router add up to %d MiB", bytes>>20, most>>20)
+		}
+	}
+}
+
+// The table in docs/operations.md shows these figures.
+func TestFitContainer_GivesTheDocumentedLimits(t *testing.T) {
+	for container, want := range map[int64][5]int64{
+		512:   {101, 64, 32, 16, 4},
+		2048:  {587, 256, 128, 64, 16},
+		16384: {6912, 1024, 256, 64, 64},
+	} {
+		c := Default()
+		c.FitContainer(container << 20)
+		got := [5]int64{c.MemoryLimit >> 20, c.BufferLimit >> 20, c.OutputLimit >> 20, c.MaxValueBytes >> 20, c.LogQueueBytes >> 20}
+		if got != want {
+			t.Errorf("in %d MiB, memory-limit, buffer-limit, output-limit, max-value-bytes and log-queue-bytes "+
+				"are %v MiB, want %v", container, got, want)
+		}
+	}
+}
+
+func TestFitContainer_KeepsSettingsAndStaysValid(t *testing.T) {
+	for _, args := range [][]string{
+		nil,
+		{"--memory-limit", "300MiB"},
+		{"--max-value-bytes", "100MiB"},
+		{"--output-limit", "512MiB"},
+		{"--buffer-limit", "300MiB", "--log-queue-bytes", "32MiB"},
+	} {
+		for _, container := range []int64{32 << 20, 512 << 20, 64 << 30} {
+			given, err := Load(args, nil, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			fitted, defaults := given, Default()
+			fitted.FitContainer(container)
+			if err := fitted.checkFront(); err != nil {
+				t.Errorf("%v in %d MiB: the fitted settings are invalid: %v", args, container>>20, err)
+			}
+			for _, s := range Settings() {
+				isSet := s.Get(&given) != s.Get(&defaults)
+				if isSet && s.Get(&fitted) != s.Get(&given) {
+					t.Errorf("%v in %d MiB: %s has become %s", args, container>>20, s.Name, s.Get(&fitted))
+				}
+			}
+		}
+	}
+}

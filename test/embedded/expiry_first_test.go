@@ -1,0 +1,89 @@
+package embedded
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
+)
+
+// The expired data is in another partition and database than the writes, and is hidden among many live keys.
+func TestMemoryLimit_ExpiredKeysGoBeforeAWriteIsRefusedOrAKeyIsEvicted(t *testing.T) {
+	t.Parallel()
+	const (
+		expiring, live = 8, 500
+		ttl            = 2 * time.Second
+	)
+	value := strings.Repeat("x", 256<<10)
+	for _, c := range []struct {
+		nodes  int
+		policy string
+		fields bool
+	}{
+		{1, "noeviction", false}, {1, "noeviction", true}, {1, "allkeys-lru", false}, {1, "volatile-random", true},
+		{3, "noeviction", false}, {3, "allkeys-lfu", true},
+	} {
+		bubble.Run(t, fmt.Sprintf("%+v", c), func(t *testing.T) {
+			addr := inprocess.OneServer(t, c.nodes, func(config *vegadb.Config) {
+				config.Partitions, config.Eviction, config.MemoryLimit = 4, c.policy, 4<<20
+			})
+			conn, other := realredis.Dial(t, addr), realredis.Dial(t, addr, "SELECT 3")
+			var fill [][]string
+			for i := range live {
+				fill = append(fill, []string{"SET", fmt.Sprint("live", i), "v", "EX", "3600"})
+			}
+			conn.Pipeline(fill)
+			// Just after a round of the sweeper, so that the writes come before its next one.
+			expiresAt := time.Now().Add(ttl).Truncate(time.Second).Add(10 * time.Millisecond)
+			at := fmt.Sprint(expiresAt.UnixMilli())
+			for i := range expiring {
+				if key := fmt.Sprint("{a}", i); c.fields {
+					other.Do("HSETEX", key, "PXAT", at, "FIELDS", "1", "field", value)
+				} else {
+					other.Do("SET", key, value, "PXAT", at)
+				}
+			}
+			if got, want := other.Do("DBSIZE"), fmt.Sprintf(":%d\r\n", expiring); got != want {
+				t.Fatalf("DBSIZE of the expiring keys is %q, want %q", got, want)
+			}
+
+			time.Sleep(time.Until(expiresAt) + 2*time.Millisecond)
+			const writes = 8 * expiring
+			for i := range writes {
+				if got := conn.Do("SET", fmt.Sprint("{b}", i), value[:len(value)/8]); got != "+OK\r\n" {
+					t.Fatalf("write %d got %q, although expired keys fill the memory", i, got)
+				}
+			}
+			time.Sleep(time.Second) // for an eviction that comes late
+			if got, want := conn.Do("DBSIZE"), fmt.Sprintf(":%d\r\n", live+writes); got != want {
+				t.Errorf("DBSIZE is %q, want %q: live keys were evicted", got, want)
+			}
+		})
+	}
+}
+
+func TestMemoryLimit_RefusesWritesAlthoughAFewKeysExpireAllTheTime(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		addr := inprocess.OneServer(t, 1)
+		conn := realredis.Dial(t, addr)
+		fillMemory(t, conn)
+		for i := range 1000 {
+			conn.Do("SET", fmt.Sprint(i), "v", "PX", fmt.Sprint(1+i))
+		}
+		limitMemory(t, addr)
+		for range 5 {
+			time.Sleep(150 * time.Millisecond)
+			began := time.Now()
+			got := shortReply(conn.Do("SET", "n", "1"))
+			if took := time.Since(began); got != "-OOM" || took > 50*time.Millisecond {
+				t.Fatalf("SET got %q after %v, want a prompt OOM", got, took)
+			}
+		}
+	})
+}

@@ -1,0 +1,161 @@
+package embedded
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// The replies to the pipelines of this file are as large as buffer-limit, and twice output-limit. A proxy
+// that kept them all would have to drop some, or close the connection.
+const (
+	largeValueBytes = 128 << 10
+	largeKeys       = 6
+	pipelineRounds  = 64
+)
+
+func useSmallBuffers(c *config.Server) {
+	c.BufferLimit, c.OutputLimit, c.MaxValueBytes = 8<<20, 4<<20, 1<<20
+}
+
+// startWithLargeValues starts three nodes and a router, and returns the addresses of a node and of the router. Each
+// key large0, large1 and so on has a value that consists of its digit.
+func startWithLargeValues(t *testing.T) (node, router string) {
+	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) {
+		c.Partitions = 4
+		c.Eviction, c.MemoryLimit = "allkeys-lru", 1<<30 // so that followers forward reads
+		useSmallBuffers(&c.Server)
+	})
+	node = cluster.Addrs()[0]
+	router = inprocess.StartRouter(t, cluster.Addrs(), func(r *config.Router) {
+		useSmallBuffers(&r.Front)
+		r.MaxRequests = 2 * pipelineRounds
+	}).Addr()
+	conn := realredis.Dial(t, node)
+	for i := range largeKeys {
+		conn.Do("SET", fmt.Sprint("large", i), largeValue(i))
+		conn.Do("HSET", fmt.Sprint("hash", i), "field", largeValue(i))
+	}
+	return node, router
+}
+
+func largeValue(i int) string { return strings.Repeat(strconv.Itoa(i%largeKeys), largeValueBytes) }
+
+// sendAfterSmallReads opens the connection's window with small replies, and then sends a form for each round. # in
+// the form stands for the number of a key.
+func sendAfterSmallReads(conn *realredis.Conn, form string) {
+	conn.Pipeline(slices.Repeat([][]string{{"GET", "small"}}, pipelineRounds*2))
+	var lines []string
+	for i := range pipelineRounds {
+		lines = append(lines, strings.Split(strings.ReplaceAll(form, "#", strconv.Itoa(i%largeKeys)), ";")...)
+	}
+	conn.Send(strings.Join(lines, "\r\n"))
+}
+
+var errorReply = regexp.MustCompile(`^(-|lost)`)
+
+func TestProxy_SlowsDownAPipelineWhoseClientDoesNotRead(t *testing.T) {
+	t.Parallel()
+	forms := []string{
+		"GET large#",
+		"HGETALL hash#",
+		"MGET large# a b c",
+		"INCR {large#}n;GET large#",
+		`EVAL "return redis.call('GET', KEYS[1])" 1 large#`,
+		"MULTI;GET large#;EXEC",
+		"GETEX large# PERSIST",
+	}
+	bubble.Test(t, func(t *testing.T) {
+		node, router := startWithLargeValues(t)
+		for _, addr := range []string{node, router} {
+			for n, form := range forms {
+				conn := realredis.Dial(t, addr)
+				sendAfterSmallReads(conn, form)
+				time.Sleep(100 * time.Millisecond)
+				if n == 0 {
+					time.Sleep(requestTimeout)
+				}
+				if got := realredis.Dial(t, addr).Do("GET", "large1"); !strings.Contains(got, largeValue(1)) {
+					t.Fatalf("%s at %s: another client got %.100q, want the value", form, addr, got)
+				}
+				for i := range pipelineRounds {
+					var reply string
+					for range strings.Count(form, ";") + 1 {
+						if reply = (&pushClient{conn: conn}).awaitReply(); errorReply.MatchString(reply) {
+							break
+						}
+					}
+					if !strings.Contains(reply, largeValue(i)) {
+						t.Fatalf("%s at %s: round %d got %.200q, want the value", form, addr, i, reply)
+					}
+				}
+			}
+		}
+	})
+}
+
+func TestProxy_LetsNoWriteOvertakeAReadThatWaitsForTheClient(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, router := startWithLargeValues(t)
+		conn := realredis.Dial(t, router)
+		sendAfterSmallReads(conn, "GET large#;APPEND large# x")
+		time.Sleep(time.Second)
+		for i := range pipelineRounds {
+			if got, want := strings.Count(conn.Receive(), "x"), i/largeKeys; got != want {
+				t.Fatalf("read %d has seen %d writes, want %d", i, got, want)
+			}
+			conn.Receive()
+		}
+	})
+}
+
+// The pipelines of these clients together have more requests than max-requests. The router must also stop
+// cleanly, although their requests never get their turn.
+func TestProxy_ServesOthersWhileClientsNeverRead(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, router := startWithLargeValues(t)
+		for range 3 {
+			sendAfterSmallReads(realredis.Dial(t, router), "GET large#")
+			time.Sleep(time.Second)
+		}
+		if got := realredis.Dial(t, router).Do("INCR", "n"); got != ":1\r\n" {
+			t.Errorf("INCR of another client got %q, want 1", got)
+		}
+	})
+}
+
+func TestProxy_ReturnsLargeValuesToANativeClientAfterSmallOnes(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		_, router := startWithLargeValues(t)
+		c := inprocess.Open(t, client.Options{Addresses: []string{router}, Connections: 1})
+		for range 4 * pipelineRounds {
+			c.Get(t.Context(), "small")
+		}
+		var readers sync.WaitGroup
+		for i := range pipelineRounds {
+			readers.Go(func() {
+				value, err := c.Get(t.Context(), fmt.Sprint("large", i%largeKeys))
+				if err != nil || string(value) != largeValue(i) {
+					t.Errorf("read %d got %d bytes and the error %v, want the value", i, len(value), err)
+				}
+			})
+		}
+		readers.Wait()
+	})
+}
