@@ -23,6 +23,8 @@ OLD         ?= redis-server=7.2 redis-server=8 valkey-server=9
 KEYS        ?= 100000
 SEAWEED     ?= $(CURDIR)/dist/seaweedfs
 VALKEY      ?= $(CURDIR)/dist/valkey
+CONTAINERS  ?= $(CURDIR)/dist/containers
+COMPOSE     ?= $(CURDIR)/dist/compose
 PROGRAMS    ?= $(CURDIR)/dist/programs
 
 INSTALLED  = $(DESTDIR)$(PREFIX)
@@ -81,7 +83,7 @@ check: lint test-race ## beside `go test ./...`: lint, the race detector, assert
 
 .PHONY: check-all
 check-all: export RAPID_SEED := $(or $(RAPID_SEED),$(shell date +%s))
-check-all: check test-packaging test-browser ## before a release: check, packaging, browsers, the long form of the tests and the exercises, with fresh seeds
+check-all: check test-packaging test-container test-browser ## before a release: check, packaging, the container image, browsers, the long form of the tests and the exercises, with fresh seeds
 	$(GO) test -count=1 -timeout 1h -tags long ./...
 	$(GO) run ./sim/mutants/run $$(grep -oh 'mutants/run -v [a-z-]*' docs/tour.md docs/learn/*.md | cut -d' ' -f3 | sort -u)
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants"
@@ -134,6 +136,15 @@ $(REDIS_7)/bin/redis-server:
 test-redis: $(REDIS)/bin/redis-server $(REDIS_7)/bin/redis-server ## CHECKS generated commands and scripts in VegaDB and in real servers of Redis (SEED=1234 CHECKS=1; RUN=Commands_; NODES=3: in a cluster; micromamba)
 	REDIS_SERVER=$(REDIS)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis -v ./test/differential -sequences $(CHECKS) -seed $(SEED) -nodes $(NODES) -run '$(RUN)'
 	REDIS_SERVER=$(REDIS_7)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis ./internal/script -rapid.checks $(CHECKS) -nodes $(NODES) -run '$(RUN)'
+
+$(COMPOSE)/bin/docker-compose:
+	micromamba create -y -q -p $(COMPOSE) -c conda-forge docker-compose
+
+.PHONY: test-container
+test-container: $(REDIS)/bin/redis-server $(COMPOSE)/bin/docker-compose ## build the container image, start it as 13 public projects start Redis, and run the compose files (RUN=Compose_; Debian, root, micromamba)
+	test/container/build.sh $(CONTAINERS)
+	$(GO) test -count=1 -timeout 30m -tags container -v ./test/container -run '$(RUN)' \
+		-podman $(CONTAINERS)/podman -redis $(REDIS)/bin/redis-server -compose $(COMPOSE)/bin/docker-compose
 
 $(OLD_SERVERS)/node:
 	npm install --silent --no-audit --no-fund --prefix $@ ioredis@6.2.0

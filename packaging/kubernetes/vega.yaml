@@ -46,6 +46,7 @@ spec:
       containers:
         - name: vega-server
           image: vegadb
+          command: [vega-server]
           args:
             - --data-dir=/data
             - --addr=0.0.0.0:8342
@@ -67,6 +68,7 @@ spec:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             # For kubectl exec vega-0 -- vega-client cluster status
+            - {name: VEGA_ADDR, value: "127.0.0.1:8342"}
             - {name: VEGA_USER, value: ops}
             - {name: VEGA_PASSWORD_FILE, value: /secrets/ops.password}
             - {name: VEGA_TLS_CA, value: /secrets/ca.crt}

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -103,14 +104,10 @@ func (p *pod) start() {
 	p.net.must(clustertest.IP("-n "+p.space()+" address flush dev eth0", "-n "+p.space()+" address add "+p.address+"/24 dev eth0"))
 	p.net.publish()
 	c := p.spec.Containers[0]
-	command := c.Command
-	if len(command) == 0 {
-		command = []string{"/usr/local/bin/vega-server"} // the image's ENTRYPOINT
-	}
 	log, err := os.OpenFile(p.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	p.net.must(err)
 	defer log.Close()
-	p.program, err = clustertest.StartProgram(p.inside(append(command, c.Args...)), nil, log)
+	p.program, err = clustertest.StartProgram(p.inside(slices.Concat(c.Command, c.Args)), nil, log)
 	p.net.must(err)
 }
 

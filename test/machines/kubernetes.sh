@@ -34,12 +34,14 @@ fi
 [ -x "$tools/bin/kubelet" ] || micromamba create -y -q -p "$tools" -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 coredns
 go -C bench build -o "$work/etcdnode" ./cmd/etcdnode
 
-# The image is the last stage of the Dockerfile, with programs that are built here. The program pause keeps the network of a pod.
-mkdir -p "$work/image/data" "$work/volumes"
-for program in server client router; do CGO_ENABLED=0 go build -o "$work/image/vega-$program" "./cmd/$program"; done
-sed -n '/^FROM scratch/,$p' Dockerfile | sed 's/--from=build //; s,/out/,,g' >"$work/image/Dockerfile"
-podman --cgroup-manager cgroupfs build --quiet --format docker --tag localhost/vegadb:latest "$work/image"
-podman --cgroup-manager cgroupfs save --quiet --format docker-archive --output "$work/vegadb.tar" localhost/vegadb:latest
+test/container/build.sh dist/containers
+dist/containers/podman tag vegadb localhost/vegadb:latest
+dist/containers/podman save --quiet --format docker-archive --output "$work/vegadb.tar" localhost/vegadb:latest
+dist/containers/podman untag vegadb localhost/vegadb:latest
+mkdir -p "$work/image" "$work/volumes"
+CGO_ENABLED=0 go build -o "$work/image/vega-server" ./cmd/server
+
+# The program pause keeps the network of a pod.
 cat >"$work/pause.go" <<END
 package main
 

@@ -22,11 +22,12 @@ const healthTimeout = 5 * time.Second
 
 func newHealth(env *Env) *cobra.Command {
 	table := config.ServerTable()
+	table.SkipValidation() // in a container, it has the server's variables but not its flags
 	cmd := &cobra.Command{
 		Use:   "health [settings]",
 		Short: "check whether a server on this machine can serve clients",
 		Long: `Requests /readyz from the server that has the same admin-addr, and prints the answer. The exit code is 0 if the server can serve
-clients. This is the HEALTHCHECK of the container, which has no other programs.`,
+clients. This is the HEALTHCHECK of the container image.`,
 		Example: "  vega-server health\n  vega-server health --admin-addr 127.0.0.1:7001",
 		Args:    commandline.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -45,3 +45,15 @@ func TestHealth_WorksOverHTTPS(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// The server has the missing password as a flag, which a health check in its container does not see.
+func TestHealth_NeedsOnlyTheAdminAddress(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+	_, port, _ := net.SplitHostPort(server.Listener.Addr().String())
+	w := newWorld("health")
+	w.Environ = []string{"VEGA_ADDR=0.0.0.0:6379", "VEGA_ADMIN_ADDR=0.0.0.0:" + port}
+	if code := Run(&w.Env); code != 0 {
+		t.Errorf("the exit code is %d, want 0: %s", code, w.err.String())
+	}
+}

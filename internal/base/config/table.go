@@ -28,6 +28,10 @@ func ServerTable() *Table[Server] {
 	}
 }
 
+// SkipValidation makes Resolve accept settings that contradict each other or are incomplete. It is for
+// a command that sees only a part of the settings of a running program.
+func (t *Table[T]) SkipValidation() { t.validate = func(*T) error { return nil } }
+
 // Env returns the environment variable of a setting, for example VEGA_MEMORY_LIMIT.
 func (t *Table[T]) Env(s *SettingOf[T]) string { return t.EnvPrefix + upper(s.Name) }
 

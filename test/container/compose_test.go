@@ -1,0 +1,112 @@
+//go:build container
+
+package container
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+// project is a compose file of packaging, which the real docker-compose runs through podman's API.
+type project struct {
+	t       *testing.T
+	command []string
+}
+
+// openProject prepares a compose file. Its services publish no ports, because those may be in use.
+func openProject(t *testing.T, file string, services ...string) project {
+	dir := t.TempDir()
+	socket := filepath.Join(dir, "s")
+	engine := exec.Command(*podmanPath, "system", "service", "--time", "0", "unix://"+socket)
+	must(t, engine.Start())
+	t.Cleanup(func() {
+		engine.Process.Signal(syscall.SIGTERM)
+		engine.Wait()
+	})
+	suite.EventuallySucceeds(t, func() error {
+		_, err := os.Stat(socket)
+		return err
+	})
+	override := "services:\n"
+	for _, service := range services {
+		override += "  " + service + ": {ports: !reset []}\n"
+	}
+	must(t, os.WriteFile(filepath.Join(dir, "override.yaml"), []byte(override), 0o600))
+	p := project{t, []string{
+		"env", "DOCKER_HOST=unix://" + socket, *composePath,
+		"--file", "../../packaging/" + file, "--file", filepath.Join(dir, "override.yaml"),
+	}}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the logs:\n%s", p.compose("logs"))
+		}
+		p.compose("down", "--volumes")
+	})
+	return p
+}
+
+func (p project) compose(args ...string) string {
+	p.t.Helper()
+	return mustExecute(p.t, slices.Concat(p.command, args)...)
+}
+
+// up runs the command in the file's header. Meanwhile it runs the health checks, because podman
+// leaves that to systemd, which the machine may lack.
+func (p project) up() {
+	p.t.Helper()
+	var output strings.Builder
+	up := exec.CommandContext(p.t.Context(), p.command[0], slices.Concat(p.command[1:], []string{"up", "--detach", "--wait"})...)
+	up.Stdout, up.Stderr = &output, &output
+	ended := make(chan error, 1)
+	go func() { ended <- up.Run() }()
+	suite.Eventually(p.t, "docker-compose up has ended", func() bool {
+		for _, id := range strings.Fields(podman(p.t, "ps", "--quiet", "--filter", "label=com.docker.compose.project")) {
+			execute(p.t, *podmanPath, "healthcheck", "run", id)
+		}
+		return len(ended) > 0
+	})
+	if err := <-ended; err != nil {
+		p.t.Fatalf("docker-compose up: %v\n%s", err, &output)
+	}
+}
+
+func (p project) service(name string) container {
+	return container{p.t, p.compose("ps", "--quiet", name)}
+}
+
+func TestCompose_OneNodeKeepsItsData(t *testing.T) {
+	p := openProject(t, "compose.yaml", "vega")
+	p.up()
+	must(t, p.service("vega").client("").Set(t.Context(), "k", "v", 0).Err())
+	p.compose("down")
+	p.up()
+	wantValue(t, p.service("vega").client(""), "k", "v")
+}
+
+func TestCompose_ThreeNodesSurviveTheLossOfOne(t *testing.T) {
+	p := openProject(t, "compose-cluster.yaml", "vega1", "vega2", "vega3")
+	p.up()
+	p.service("vega1").wantChecks(check{"vega-client cluster status --wait --within 2m", 0, ""})
+	must(t, p.service("vega1").client("").Set(t.Context(), "before", "v", 0).Err())
+	p.compose("kill", "vega1")
+	survivor := p.service("vega2").client("")
+	suite.EventuallySucceeds(t, func() error { return survivor.Set(t.Context(), "after", "v", 0).Err() })
+	wantValue(t, survivor, "before", "v")
+
+	// A node that starts without a majority cannot serve data, and its health check must say so.
+	p.compose("down")
+	p.compose("up", "--detach", "vega1")
+	alone := p.service("vega1")
+	suite.Eventually(t, "the node listens", func() bool { return alone.shell("nc -z 127.0.0.1 6379").code == 0 })
+	alone.wantChecks(check{"redis-cli -e get before", 1, ""}, check{"vega-server health", 1, "not ready"})
+
+	p.up()
+	wantValue(t, p.service("vega1").client(""), "after", "v")
+}

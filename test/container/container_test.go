@@ -1,0 +1,136 @@
+//go:build container
+
+package container
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+func TestUser_IsNeverRoot(t *testing.T) {
+	for _, test := range []struct {
+		name, options string
+		owner         int // of the volume
+		command       string
+		want          int
+	}{
+		{name: "a directory that Docker has created", want: 999},
+		{name: "a directory of the host's user", owner: 1000, want: 1000},
+		{name: "user root", options: "--user root", want: 999},
+		{name: "user redis", options: "--user redis", owner: 999, want: 999},
+		{name: "user valkey", options: "--user valkey", owner: 999, want: 999},
+		{name: "a read-only root", options: "--read-only --read-only-tmpfs=false", want: 999},
+		{name: "the server as the entry point", options: "--entrypoint /usr/local/bin/redis-server", want: 999},
+		{name: "another directory", command: "--dir /var/lib/redis", want: 999},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := run(t, test.options+" --volume "+directory(t, test.owner)+":/data", strings.Fields(test.command)...)
+			c.awaitHealthy()
+			c.wantUser(test.want)
+			must(t, c.client("").Set(t.Context(), "k", "v", 0).Err())
+		})
+	}
+	t.Run("without the capabilities to change it", func(t *testing.T) {
+		run(t, "--cap-drop ALL").wantRefusal("does not run as root", "set the user to 999")
+	})
+	t.Run("a router", func(t *testing.T) {
+		c := run(t, "", "vega-router", "--cluster", "127.0.0.1:1")
+		suite.Eventually(t, "the router listens", func() bool { return c.shell("nc -z 127.0.0.1 8350").code == 0 })
+		c.wantUser(999)
+	})
+}
+
+// The first container has the user and the arguments of release 0.1.0. Package test/tools checks
+// that the files of that release stay readable.
+func TestVolume_OfTheFirstReleaseKeepsItsDataAndItsOwner(t *testing.T) {
+	volume := " --volume " + directory(t, 65532) + ":/data"
+	old := run(t, "--user 65532:65532"+volume, strings.Fields("vega-server --addr 0.0.0.0:8342 --data-dir /data --allow-no-auth")...)
+	old.awaitHealthy()
+	old.wantChecks(check{"vega-client -p 8342 set k old", 0, "OK"})
+	old.stop()
+
+	c := run(t, volume)
+	c.awaitHealthy()
+	c.wantUser(65532)
+	wantValue(t, c.client(""), "k", "old")
+}
+
+func TestArguments_ReachTheServer(t *testing.T) {
+	t.Run("a configuration file", func(t *testing.T) {
+		dir := directory(t, 0)
+		must(t, os.WriteFile(filepath.Join(dir, "redis.conf"), []byte("requirepass "+password+"\n"), 0o755))
+		c := run(t, "--volume "+dir+":/settings:ro", "/settings/redis.conf")
+		startFile{password: password}.check(t, c)
+	})
+	t.Run("VALKEY_EXTRA_FLAGS", func(t *testing.T) {
+		startFile{password: password}.check(t, run(t, "--env VALKEY_EXTRA_FLAGS=--requirepass="+password))
+	})
+	t.Run("a command of vega-server", func(t *testing.T) {
+		if got := podman(t, "run", "--rm", "vegadb", "config"); !strings.Contains(got, `addr = "0.0.0.0:6379"`) {
+			t.Errorf("config does not show port 6379:\n%s", got)
+		}
+	})
+	t.Run("a replica", func(t *testing.T) {
+		run(t, "", "--replicaof", "primary", "6379").wantRefusal("replicaof")
+	})
+	t.Run("a node of a cluster without a secret", func(t *testing.T) {
+		run(t, "", strings.Fields("--peer-addr 0.0.0.0:8344 --advertise-peer-addr a:8344 --advertise-addr a:6379")...).
+			wantRefusal("cluster-secret-file")
+	})
+}
+
+// check is a command with its exit code, and a part of its output.
+type check struct {
+	command string
+	code    int
+	output  string
+}
+
+func (c container) wantChecks(checks ...check) {
+	c.t.Helper()
+	for _, want := range checks {
+		if r := c.shell(want.command); r.code != want.code || !strings.Contains(r.stdout+r.stderr, want.output) {
+			c.t.Errorf("%s: %+v, want exit code %d and the output %q", want.command, r, want.code, want.output)
+		}
+	}
+}
+
+func TestHealthChecks_BehaveAsWithRedis(t *testing.T) {
+	c := run(t, "", "--requirepass", "pw", "--unixsocket", "/tmp/redis.sock", "--user", "probe", "on", ">pw2", "+ping")
+	c.awaitHealthy()
+	c.wantChecks(
+		check{"redis-cli ping", 0, "NOAUTH"},
+		check{"redis-cli -e ping", 1, "NOAUTH"},
+		check{"redis-cli ping | grep PONG", 1, ""},
+		check{"redis-cli -p 1 ping", 1, "Connection refused"},
+		check{"redis-cli -a wrong ping", 0, "WRONGPASS"},
+		check{"redis-cli -a pw ping | grep PONG", 0, "PONG"},
+		check{"REDISCLI_AUTH=pw valkey-cli -h localhost ping", 0, "PONG"},
+		check{"redis-cli -h $(hostname) -p 6379 --pass pw ping", 0, "PONG"},
+		check{"redis-cli --user probe --pass pw2 ping", 0, "PONG"},
+		check{"redis-cli -s /tmp/redis.sock -a pw ping", 0, "PONG"},
+		check{"redis-cli -u redis://default:pw@localhost:6379/0 ping", 0, "PONG"},
+		check{`test "$(redis-cli --no-auth-warning -a pw -n 2 --raw incr ping 2>&1)" = 1`, 0, ""},
+		check{"redis-cli -a pw info persistence | grep loading:0", 0, "loading:0"},
+	)
+}
+
+func TestHealthChecks_WorkWithTLS(t *testing.T) {
+	c := run(t, "", "sh", "-c", "vega-server certs /tmp/certs n=localhost && exec redis-server --port 0 --tls-port 6379 "+
+		"--tls-cert-file /tmp/certs/n/server.crt --tls-key-file /tmp/certs/n/server.key --tls-auth-clients no")
+	c.awaitHealthy()
+	c.wantChecks(
+		check{"nc -z 127.0.0.1 6379", 0, ""},
+		check{"redis-cli --tls --cacert /tmp/certs/ca.crt ping", 0, "PONG"},
+		check{"redis-cli --tls --insecure ping", 0, "PONG"},
+		check{"vega-client --tls-ca /tmp/certs/ca.crt ping", 0, "PONG"},
+	)
+	if strings.Contains(c.log(), "connection closed") {
+		t.Error("a check was logged as a closed connection, want silence")
+	}
+	c.wantChecks(check{"redis-cli -e ping", 1, "this port requires TLS"})
+}
