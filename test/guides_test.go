@@ -3,6 +3,7 @@
 package test
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -20,20 +21,32 @@ import (
 // These tests follow the pages for newcomers, as a reader would. Package operations does the same
 // for docs/operations.md.
 
-var introductoryPages = []string{"README.md", "docs/getting-started.md", "docs/testing.md", "docs/faq.md"}
+// introductoryPages has each page, with a script that creates what its reader already has.
+var introductoryPages = map[string]string{
+	"README.md":               "",
+	"docs/getting-started.md": "",
+	"docs/testing.md":         "",
+	"docs/faq.md":             "",
+	"docs/replace-redis.md": `mkdir redis-data
+./vega-server --in-memory
+./vega-client set greeting hello
+./vega-client dump redis-data/dump.rdb`,
+}
 
 func TestGuides_CommandsWorkAsPrinted(t *testing.T) {
 	t.Parallel()
-	for _, page := range introductoryPages {
+	for page, setup := range introductoryPages {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
-			var commands []markdown.Command
+			commands := []markdown.Command{{Text: cmp.Or(setup, "true")}}
 			for _, block := range markdown.Read(t, filepath.Join("..", page)) {
-				if block.Language == "sh" || block.Language == "console" {
+				isShell := block.Language == "sh" || block.Language == "console"
+				// `make test-container` builds and runs the container image.
+				if isShell && !strings.HasPrefix(block.Lines[0], "docker ") {
 					commands = append(commands, block.Commands()...)
 				}
 			}
-			if len(commands) == 0 {
+			if len(commands) == 1 {
 				t.Fatal("the page has no commands")
 			}
 			for i, got := range runInOneShell(t, commands) {
@@ -85,7 +98,7 @@ func outputPattern(lines []string) *regexp.Regexp {
 const shellPrelude = `set -e
 cat > .client <<'END'
 #!/bin/sh
-case "$1" in cluster | undo | survey) exec "$CLIENT" "$@" ;; esac
+case "$1" in cluster | dump | undo) exec "$CLIENT" "$@" ;; esac
 exec "$CLIENT" --no-raw "$@"
 END
 chmod +x .client

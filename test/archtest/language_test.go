@@ -68,7 +68,8 @@ var privateNames = phraseList{
 
 // exempt removes honest uses of these words, and names that must stay because programs or files know them.
 var exempt = strings.NewReplacer(
-	"container image", "", "disk image", "", "image/svg", "", "SessionTickets", "",
+	"container image", "", "Redis image", "", "image: vegadb", "",
+	"disk image", "", "image/svg", "", "SessionTickets", "",
 	`"solo"`, "", "`crossings`", "", ".crossings", "", "WaitSettled", "",
 )
 

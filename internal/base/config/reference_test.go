@@ -36,7 +36,7 @@ These are not flags. 'vega-client cluster settings' lists them, and 'vega-client
 **Durations** look like '500ms' or '1h'; a bare number is seconds. **Booleans** are 'true' or 'false', 'yes' or 'no'.
 
 'CONFIG SET' changes a *live* setting on one node, until its next start. 'CONFIG REWRITE' saves the settings in the file of '--config', if its directory is writable.
-Redis names work in 'CONFIG'. The server also takes [Redis's flags and a redis.conf](migrate.md#your-configuration), which override variables.
+Redis names work in 'CONFIG'. The server also takes [Redis flags and a redis.conf](replace-redis.md), which override variables.
 `
 )
 
