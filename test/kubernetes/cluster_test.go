@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }
@@ -52,9 +53,9 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 	}
 
 	startAll()
+	whole() // a new cluster takes no write before it has its replicas
 	pods[0].exec("vega-server", "health")
 	pods[0].exec("vega-client", "set", "key", "value")
-	whole()
 	check("after the start")
 
 	for i := len(pods) - 1; i >= 0; i-- { // a rolling update, from the last pod to the first
@@ -76,7 +77,9 @@ func TestPods_FormAClusterAndKeepIt(t *testing.T) {
 	net.must(os.RemoveAll(pods[1].volume("data")))
 	pods[1].start()
 	pods[1].waitReady()
-	pods[0].exec("vega-client", "cluster", "remove", old, "--force", "--wait", "--within", waitLimit.String())
+	suite.Eventually(t, "the new node has replaced the old one", func() bool {
+		return !strings.Contains(pods[0].exec("vega-client", "--json", "cluster", "nodes"), old)
+	})
 	whole()
 	check("after a pod has lost its volume")
 
