@@ -200,12 +200,12 @@ func (l *Lister) page(onePartition bool) (next uint64, err error) {
 // randomKey chooses among the first keys after a random cursor. It gives up after about a million entries of
 // other databases or users.
 func (l *Lister) randomKey(w *resp.Writer) error {
-	const most = 1 << 20
+	const most, sample = 1 << 20, 16
 	var keys [][]byte
 	found := func(key []byte) { keys = append(keys, bytes.Clone(key)) }
 	cursor := l.Source.RandomCursor(l.Database)
-	for visited, ends := 0, 0; keys == nil && ends < 2 && visited+l.only.Skipped < most; visited += KeyStep {
-		if err := l.step(&cursor, math.MaxInt, found); err != nil {
+	for visited, ends := 0, 0; keys == nil && ends < 2 && visited+l.only.Skipped < most; visited += sample {
+		if err := l.step(&cursor, sample, found); err != nil {
 			return err
 		}
 		if cursor == 0 {

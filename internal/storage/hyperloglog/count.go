@@ -8,6 +8,13 @@ import (
 // ranks are all registers of a value.
 type ranks [registers]uint8
 
+// Masks for a word of eight registers.
+const (
+	low12    = 0x00000fff_00000fff   // two registers in each half
+	low6     = 0x003f_003f_003f_003f // one register in each quarter
+	highBits = 0x80808080_80808080
+)
+
 func ranksOf(v []byte) (*ranks, error) {
 	all := new(ranks)
 	return all, all.raise(v)
@@ -15,12 +22,16 @@ func ranksOf(v []byte) (*ranks, error) {
 
 // raise sets each register to that of v if it is lower.
 func (all *ranks) raise(v []byte) error {
-	if v[offEncoding] == dense {
-		for i := 0; i < registers; i += 4 {
-			four := fourAt(v, i)
-			for j := range 4 {
-				all[i+j] = max(all[i+j], uint8(four>>(6*j))&63)
-			}
+	if IsDense(v) {
+		// Eight registers at a time, each in one byte of a word.
+		for i := 0; i < registers; i += 8 {
+			theirs := uint64(fourAt(v, i)) | uint64(fourAt(v, i+4))<<32
+			theirs = theirs&low12 | theirs>>12&low12<<16
+			theirs = theirs&low6 | theirs>>6&low6<<8
+			ours := binary.LittleEndian.Uint64(all[i:])
+			atLeast := ((ours | highBits) - theirs) & highBits // the high bit stays where ours >= theirs
+			keep := atLeast - atLeast>>7
+			binary.LittleEndian.PutUint64(all[i:], ours&keep|theirs&^keep)
 		}
 		return nil
 	}
@@ -29,9 +40,10 @@ func (all *ranks) raise(v []byte) error {
 		if r.n == 0 || i+r.n > registers {
 			return ErrDamaged
 		}
-		for end := i + r.n; i < end; i++ {
-			all[i] = max(all[i], r.rank)
+		for j := i; r.rank > 0 && j < i+r.n; j++ {
+			all[j] = max(all[j], r.rank)
 		}
+		i += r.n
 	}
 	if i != registers {
 		return ErrDamaged
@@ -46,7 +58,7 @@ func Merge(values ...[]byte) ([]byte, error) {
 		if err := all.raise(v); err != nil {
 			return nil, err
 		}
-		asDense = asDense || v[offEncoding] == dense
+		asDense = asDense || IsDense(v)
 	}
 	if !asDense {
 		if v := newSparse(all); v != nil {
@@ -57,13 +69,16 @@ func Merge(values ...[]byte) ([]byte, error) {
 }
 
 func newDense(all *ranks) []byte {
-	v := make([]byte, denseBytes)
+	v := make([]byte, denseBytes+2) // the last word has two bytes too many
 	copy(v, "HYLL")
-	v[header-1] = staleBit
-	for i, rank := range all {
-		setDense(v, i, rank)
+	v[StaleAt] = StaleBit
+	for i := 0; i < registers; i += 8 {
+		eight := binary.LittleEndian.Uint64(all[i:])
+		eight = eight&low6 | eight>>8&low6<<6
+		eight = eight&low12 | eight>>16&low12<<12
+		binary.LittleEndian.PutUint64(v[header+i/4*3:], eight&0xffffff|eight>>32<<24)
 	}
-	return v
+	return v[:denseBytes]
 }
 
 // newSparse returns nil if the value must be dense.
@@ -94,7 +109,7 @@ func Count(values ...[]byte) (uint64, error) {
 	var h histogram
 	if len(values) == 1 {
 		v := values[0]
-		if v[header-1]&staleBit == 0 {
+		if v[StaleAt]&StaleBit == 0 {
 			return binary.LittleEndian.Uint64(v[offCount:]), nil
 		}
 		err := h.count(v)
@@ -106,10 +121,8 @@ func Count(values ...[]byte) (uint64, error) {
 			return 0, err
 		}
 	}
-	for _, rank := range all {
-		h[rank&63]++
-	}
-	return h.estimate(), nil
+	err := h.count(newDense(all))
+	return h.estimate(), err
 }
 
 // histogram has for each rank the number of registers that have it.
@@ -117,7 +130,7 @@ type histogram [64]int
 
 // count adds the registers of a value.
 func (h *histogram) count(v []byte) error {
-	if v[offEncoding] == dense {
+	if IsDense(v) {
 		var other histogram // two, used alternately: a number is rarely needed again before it is stored
 		for i := 0; i < registers; i += 4 {
 			four := fourAt(v, i)

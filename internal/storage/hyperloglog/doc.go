@@ -5,6 +5,8 @@
 //	v, changed, err := hyperloglog.Add(v, []byte("user 1"))
 //	n, err := hyperloglog.Count(v)
 //
+// Add returns a new value. To change a dense value in place, use Raise.
+//
 // The algorithm is HyperLogLog (Flajolet et al., 2007) with 2^14 registers. The estimate is that of
 // Ertl, New cardinality estimation algorithms for HyperLogLog sketches (2017), algorithm 6: it
 // needs no correction for small numbers.

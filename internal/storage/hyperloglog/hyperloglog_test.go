@@ -70,8 +70,8 @@ func TestHyperLogLog_StandardErrorIsAsPromised(t *testing.T) {
 	for range runs {
 		v := newDense(new(ranks))
 		for range elements {
-			if index, rank := place(binary.LittleEndian.AppendUint64(nil, random.Uint64())); rank > denseAt(v, index) {
-				setDense(v, index, rank)
+			if at, part, raised := Raise(v, binary.LittleEndian.AppendUint64(nil, random.Uint64())); raised {
+				copy(v[at:], part[:])
 			}
 		}
 		e := float64(estimate(t, v))/elements - 1
@@ -100,6 +100,23 @@ func TestMerge_IsTheValueOfAllElements(t *testing.T) {
 		}
 		if merged[offEncoding] != both[offEncoding] {
 			t.Errorf("%v: the encodings differ", sizes)
+		}
+	}
+}
+
+func TestMerge_TakesTheHigherOfAnyTwoRanks(t *testing.T) {
+	var a, b ranks
+	for i := range registers {
+		a[i] = uint8(i % 64)
+		b[i] = uint8(i / 64 % 64)
+	}
+	merged, err := Merge(newDense(&a), newDense(&b))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range registers {
+		if got := uint8(fourAt(merged, i&^3)>>(i%4*6)) & 63; got != max(a[i], b[i]) {
+			t.Fatalf("register %d is %d, want the higher of %d and %d", i, got, a[i], b[i])
 		}
 	}
 }

@@ -114,6 +114,26 @@ func (c *Collection) Get(key []byte) (e Element, ok bool) {
 	return read(o.kind, o.main.elem(&o.p)), true
 }
 
+// SetReader looks up many members in a set that does not change meanwhile. It remembers the last leaf.
+// All large sets have the same order, so the next member of another set is usually in that leaf too.
+type SetReader struct {
+	*Collection
+	last path
+}
+
+// Has reports whether the set has a member.
+func (s *SetReader) Has(member []byte) bool {
+	if !s.large {
+		_, found := s.findPacked(member)
+		return found
+	}
+	x := target{elementHash(member), member}
+	if x.key <= s.last.lo || x.key >= s.last.hi { // a hash at a boundary can be in either leaf
+		s.main.descend(&x, &s.last)
+	}
+	return s.main.findInLeaf(&x, &s.last, false)
+}
+
 func (c *Collection) findPacked(key []byte) (i int, ok bool) {
 	if c.main.order == byKey {
 		x := byKey.targetOf(key, 0)

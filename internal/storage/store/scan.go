@@ -113,8 +113,10 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 	// the page are free. The work stays bounded, because each such segment has entries, which count.
 	fits := f.Database != database.All && int(g.header().count) <= left.entries
 	var refs [maxRangeEntries]uint32
-	for rangeIndex := rangeOf(cell, at.shift, s.ranges); rangeIndex < s.ranges; rangeIndex++ {
-		if at.rangeStart(rangeIndex, s.ranges) >= until {
+	// rangeStart divides, which takes longer than reading an empty range. So it is called only at the limits.
+	first, endsEarly := rangeOf(cell, at.shift, s.ranges), until < at.end()
+	for rangeIndex := first; rangeIndex < s.ranges; rangeIndex++ {
+		if endsEarly && at.rangeStart(rangeIndex, s.ranges) >= until {
 			return until
 		}
 		if left.spent() {
@@ -127,8 +129,8 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 		}
 		// The cursor points into the middle of a range if segments were merged since the last call. The
 		// first entries of this range were then visited already.
-		within := at.rangeStart(rangeIndex, s.ranges) < cell
-		last := at.rangeStart(rangeIndex+1, s.ranges) > until
+		within := rangeIndex == first && at.rangeStart(rangeIndex, s.ranges) < cell
+		last := endsEarly && at.rangeStart(rangeIndex+1, s.ranges) > until
 		for _, ref := range refs[:s.refsOfRange(g, at, rangeIndex, &refs)] {
 			if within && cellOf(s.hashOf(ref)) < cell || last && cellOf(s.hashOf(ref)) >= until {
 				continue

@@ -1,6 +1,7 @@
 package set_test
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -64,5 +65,39 @@ func TestSAdd_AddingWhatASetHasIsNoChange(t *testing.T) {
 	x.Line("SADD s b a")
 	if got := version(); got != before {
 		t.Fatalf("the version went from %q to %q", before, got)
+	}
+}
+
+// A small set is in the order of its additions, and a large one in the order of its hashes.
+func TestCombinations_AgreeWithArithmeticAtAllSizes(t *testing.T) {
+	multiples := func(n int, wanted func(i int) bool) (all []string) {
+		for i := range n {
+			if wanted(i) {
+				all = append(all, fmt.Sprint("member:", i))
+			}
+		}
+		slices.Sort(all)
+		return all
+	}
+	for _, sizes := range [][2]int{{20, 20}, {20, 30_000}, {30_000, 20}, {30_000, 20_000}} {
+		inA := func(i int) bool { return i < sizes[0] && i%2 == 0 }
+		inB := func(i int) bool { return i < sizes[1] && i%3 == 0 }
+		x := commandtest.New(t, types.Table(), 2)
+		x.Run(bytes.Fields([]byte("SADD a " + strings.Join(multiples(sizes[0], inA), " "))))
+		x.Run(bytes.Fields([]byte("SADD b " + strings.Join(multiples(sizes[1], inB), " "))))
+		for line, wanted := range map[string]func(i int) bool{
+			"SINTERSTORE result a b":   func(i int) bool { return inA(i) && inB(i) },
+			"SINTERSTORE result a a":   inA,
+			"SUNIONSTORE result a b a": func(i int) bool { return inA(i) || inB(i) },
+			"SDIFFSTORE result a b":    func(i int) bool { return inA(i) && !inB(i) },
+			"SDIFFSTORE result a a":    func(int) bool { return false },
+		} {
+			x.Line(line)
+			want := multiples(30_000, wanted)
+			// SINTER looks each member up, so it also notices one at a wrong place of the tree.
+			if got := members(x.Line("SINTER result result")); !slices.Equal(got, want) {
+				t.Errorf("%s with the sizes %v stored %d members, want %d others", line, sizes, len(got), len(want))
+			}
+		}
 	}
 }

@@ -1,0 +1,96 @@
+package strings_test
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/storage/hyperloglog"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+func visitors(from, to int) (elements [][]byte) {
+	for i := from; i < to; i++ {
+		elements = append(elements, fmt.Append(nil, "visitor:", i))
+	}
+	return elements
+}
+
+func pfadd(x *commandtest.Executor, elements [][]byte) string {
+	return x.Run(append(bytes.Fields([]byte("PFADD sketch")), elements...))
+}
+
+func bulk(value []byte) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(value), value) }
+
+// withDenseSketch returns an Executor whose key "sketch" is dense and has a stored estimate, as one from
+// Redis may have. It also returns the key's value.
+func withDenseSketch(t *testing.T) (*commandtest.Executor, []byte) {
+	value, _, err := hyperloglog.Add(hyperloglog.New(), visitors(0, 2000)...)
+	if err != nil || !hyperloglog.IsDense(value) {
+		t.Fatalf("2,000 elements gave no dense value: %v", err)
+	}
+	value[hyperloglog.StaleAt] = 0
+	x := commandtest.New(t, types.Table(), 2)
+	x.Run([][]byte{[]byte("SET"), []byte("sketch"), value, []byte("EX"), []byte("100")})
+	return x, value
+}
+
+// Version 0.1.0 stores the result of hyperloglog.Add, and its replicas must get the same bytes.
+func TestPFAdd_InPlaceGivesTheBytesOfACopy(t *testing.T) {
+	x, value := withDenseSketch(t)
+	for from := 1990; from < 6000; from += 5 { // the first elements are there already
+		elements := visitors(from, from+5)
+		next, changed, _ := hyperloglog.Add(value, elements...)
+		value = next
+		wantReply, wantEvents := ":0\r\n", ""
+		if changed {
+			wantReply, wantEvents = ":1\r\n", "pfadd"
+		}
+		var reply string
+		events := x.Events(func() { reply = pfadd(x, elements) })
+		if reply != wantReply || events != wantEvents {
+			t.Fatalf("PFADD from %d replied %q with the events %q, want %q with %q", from, reply, events, wantReply, wantEvents)
+		}
+		if x.Line("GET sketch") != bulk(value) {
+			t.Fatalf("after PFADD from %d, the value differs from the result of Add", from)
+		}
+	}
+	if got := x.Line("TTL sketch"); got != ":100\r\n" {
+		t.Errorf("TTL = %q after PFADD, want 100", got)
+	}
+}
+
+func TestPFAdd_InPlaceLeavesSnapshotsAndCopiesAlone(t *testing.T) {
+	x, before := withDenseSketch(t)
+	view := x.Data.NewView()
+	defer view.Close()
+	x.Line("COPY sketch copy")
+	pfadd(x, visitors(2000, 3000))
+	if entries := view.Next(nil); len(entries) != 1 || !bytes.Equal(entries[0].Value, before) {
+		t.Errorf("the snapshot has %d entries, want one with the value from before PFADD", len(entries))
+	}
+	if x.Line("GET copy") != bulk(before) {
+		t.Error("PFADD has changed a copy of its key")
+	}
+}
+
+func TestPFAdd_InPlaceCanBeRolledBack(t *testing.T) {
+	x, before := withDenseSketch(t)
+	key := []byte("sketch")
+	var undo store.Undo
+	x.Data.LockMask(x.Data.AllStripes())
+	stripe, hash, _ := x.Find(key, new(store.Entry))
+	undo.Save(stripe, hash, key)
+	x.Data.UnlockMask(x.Data.AllStripes())
+	if got := pfadd(x, visitors(2000, 3000)); got != ":1\r\n" {
+		t.Fatalf("PFADD of new elements replied %q, want 1", got)
+	}
+	x.Data.LockMask(x.Data.AllStripes())
+	undo.Restore()
+	x.Data.UnlockMask(x.Data.AllStripes())
+	if x.Line("GET sketch") != bulk(before) {
+		t.Error("the value after the rollback differs from the one before PFADD")
+	}
+}
