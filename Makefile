@@ -212,6 +212,10 @@ bench-peers: build ## measure beside Redis, Valkey and etcd (ROWS=readme ROUNDS=
 bench-cluster:
 	$(MAKE) bench-peers ROWS=quorum-writes,linearizable-reads,limiter,queue,queue-slow-disk,cluster-jobs,failover,pipelined-writes,pipelined-reads,follower,12-partitions
 
+.PHONY: bench-sweep
+bench-sweep: ## every family of commands at several sizes beside Redis, the worst ratio first (four minutes; ARGS="--only ZADD" or --update-docs)
+	$(MAKE) bench-peers ROWS=sweep ROUNDS=3
+
 .PHONY: endurance
 endurance: build ## an hour of load and trouble for three nodes: does anything grow? (ARGS="--for 10m --seed N")
 	$(GO) -C bench run ./cmd/endurance $(ARGS)

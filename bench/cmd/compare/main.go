@@ -2,6 +2,7 @@
 //
 //	make bench-peers                                   every row, five rounds
 //	make bench-peers ROWS=resp-p16,memory              some rows; ARGS=--list names them
+//	make bench-sweep ARGS="--only ZADD"                the sweep of all commands (sweep.txt), or of some
 //	make bench-peers ARGS=--update-docs                and write the results into the docs
 //	make bench-peers ROWS=readme ARGS="--against FILE" the README's rows beside another vega-server
 //
@@ -12,6 +13,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -21,6 +23,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -39,6 +42,7 @@ type bench struct {
 	dir, libraries  string
 	profiles        string
 	updateDocs      bool
+	only            regexp.Regexp
 
 	peers []product // Redis and Valkey, or the other build
 }
@@ -59,6 +63,7 @@ func main() {
 	flag.StringVar(&b.libraries, "libraries", repository+"/dist/programs", "where to install asynq and BullMQ")
 	flag.StringVar(&b.profiles, "server-profiles", "", "run no peers, and write CPU profiles into this folder")
 	flag.BoolVar(&b.updateDocs, "update-docs", false, "write the results into docs/performance.md and README.md")
+	flag.TextVar(&b.only, "only", regexp.MustCompile(""), "run only the tests whose description matches this regular expression")
 	flag.Parse()
 	if *list {
 		for _, r := range allRows() {
@@ -85,8 +90,14 @@ func (b *bench) run(ctx context.Context, names string) (failures error) {
 	}
 	for _, r := range rows {
 		results, err := b.runRow(ctx, r)
+		if r.ranked {
+			slices.SortFunc(results, func(a, b result) int { return cmp.Compare(b.ratio(), a.ratio()) })
+		}
 		for _, result := range results {
 			fmt.Print(result.tableLine(r.name))
+		}
+		if r.ranked {
+			results = results[:min(10, len(results))]
 		}
 		if err == nil && b.updateDocs {
 			err = b.publish(ctx, r.name, results)
@@ -124,8 +135,8 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	if b.rounds < 1 || b.each <= 0 {
 		return errors.New("--rounds and --each must be above zero")
 	}
-	if b.updateDocs && (b.quick || b.against != "" || b.profiles != "") {
-		return errors.New("--update-docs needs a full run: leave out --quick, --against and --server-profiles")
+	if b.updateDocs && (b.quick || b.only.String() != "" || b.against != "" || b.profiles != "") {
+		return errors.New("--update-docs needs a full run: leave out --quick, --only, --against and --server-profiles")
 	}
 	if b.quick {
 		b.each /= 10
@@ -179,6 +190,9 @@ func (b *bench) runRow(ctx context.Context, r row) (results []result, err error)
 	if !r.withoutRedis || b.against != "" {
 		products = append(products, b.peers...)
 	}
+	if r.onlyRedis && hasTargets {
+		products = products[:2]
+	}
 	var sides []*side
 	for _, start := range products {
 		s := new(side)
@@ -192,6 +206,10 @@ func (b *bench) runRow(ctx context.Context, r row) (results []result, err error)
 		sides = append(sides, s)
 	}
 	for _, t := range r.tests {
+		if !b.only.MatchString(t.work) {
+			r.mean = test{} // its target is about all tests
+			continue
+		}
 		measured, err := b.runTest(ctx, t, sides)
 		if err != nil {
 			return results, fmt.Errorf("%s: %w", t.work, err)

@@ -165,15 +165,14 @@ func removeJobs(ctx context.Context, b *bench, s *side) (round, error) {
 		_, err := output(ctx, b.libraries+"/tools/bin/node", "-e", removal, b.libraries, "redis://"+s.addrs[atLeader], action)
 		return err
 	}
-	remove := s.withCPU(func() (int64, float64, error) { return 4000, 0, run("remove") })
+	// The rate would include the start of Node.js.
+	remove := onlyCPU(s.withCPU(func() (int64, float64, error) { return 4000, 0, run("remove") }))
 	_, err := output(ctx, programs+"/install.sh", b.libraries)
 	return func() ([]sample, error) {
 		if err := run("add"); err != nil {
 			return nil, err
 		}
-		samples, err := remove()
-		// The rate would include the start of Node.js.
-		return slices.DeleteFunc(samples, func(s sample) bool { return s.metric == rate }), err
+		return remove()
 	}, err
 }
 

@@ -19,6 +19,8 @@ const (
 	cpu           metric = "µs CPU" // of all servers, for one operation
 	seconds       metric = "s"
 	bytesPerEntry metric = "B per entry" // resident memory
+	misses        metric = "% misses"    // of the reads of a cache
+	heldData      metric = "MB of values"
 )
 
 type sample struct {
@@ -84,10 +86,19 @@ func (r result) sortPeers() {
 	}
 }
 
+// ratio returns the median ratio to the first peer, or to our own side if there is no peer.
+func (r result) ratio() float64 {
+	peer := r.sides[min(1, len(r.sides)-1)]
+	return r.sides[0].values.over(peer.values).median()
+}
+
 // geometricMeans combines the rates of several tests, and their CPU times.
 func geometricMeans(t test, all []result) (means []result) {
 	for _, m := range []metric{rate, cpu} {
 		parts := slices.DeleteFunc(slices.Clone(all), func(r result) bool { return r.metric != m })
+		if len(parts) == 0 {
+			continue
+		}
 		mean := result{test: t, metric: m}
 		for i, side := range parts[0].sides {
 			side.values = slices.Repeat(series{1}, len(side.values))

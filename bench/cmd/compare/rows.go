@@ -19,6 +19,8 @@ type row struct {
 
 	withEtcd     bool // etcd is a peer, too, and the targets are about it
 	withoutRedis bool
+	onlyRedis    bool // Valkey is no peer
+	ranked       bool // the results are sorted, the worst ratio first, and the docs get the first ten
 	// baseline is the name of a peer that is our own build with one partition, and with small
 	// values if the load has a choice. The targets are then about it. "": there is none.
 	baseline string
@@ -39,7 +41,8 @@ type round func() ([]sample, error)
 
 // allRows returns the rows in the order of the table.
 func allRows() []row {
-	return slices.Concat(oneNodeRows(), scriptRows(), []row{typesRow()}, clusterRows(), pipelineRows())
+	return slices.Concat(oneNodeRows(), scriptRows(), []row{typesRow()}, clusterRows(), pipelineRows(),
+		cacheRows(), []row{sweepRow()})
 }
 
 const (

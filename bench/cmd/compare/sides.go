@@ -61,6 +61,7 @@ type side struct {
 	processes []clustertest.Process
 	cluster   *clustertest.Cluster            // nil unless the product is VegaDB
 	library   func() (workload.Target, error) // connects with the product's fastest Go client
+	conn      *redis.Conn                     // see emptied
 	closers   []io.Closer
 }
 
@@ -77,6 +78,19 @@ func (s *side) close() (err error) {
 // do sends a command to the leader.
 func (s *side) do(ctx context.Context, args ...string) (resp.Value, error) {
 	return (&redis.Server{Address: s.addrs[atLeader], Timeout: 5 * time.Minute}).Do(ctx, args...)
+}
+
+// emptied deletes all keys, and returns a connection to the leader. The side closes it.
+func (s *side) emptied(ctx context.Context) (_ *redis.Conn, err error) {
+	if s.conn == nil {
+		s.conn, err = (&redis.Server{Address: s.addrs[atLeader], Timeout: time.Minute}).Dial(ctx)
+		if err != nil {
+			return nil, err
+		}
+		s.closers = append(s.closers, s.conn)
+	}
+	_, err = s.conn.Do("FLUSHALL")
+	return s.conn, err
 }
 
 // checkSyncDelay fails for a server that syncs with another system call than the delayed one.
@@ -117,6 +131,14 @@ func (s *side) withCPU(work func() (ops int64, perSecond float64, err error)) ro
 		}
 		after, err := s.cpuTime()
 		return []sample{{rate, perSecond}, {cpu, float64((after - before).Microseconds()) / float64(ops)}}, err
+	}
+}
+
+// onlyCPU leaves the rate out of a round that withCPU has returned.
+func onlyCPU(measure round) round {
+	return func() ([]sample, error) {
+		samples, err := measure()
+		return slices.DeleteFunc(samples, func(s sample) bool { return s.metric == rate }), err
 	}
 }
 
