@@ -1,6 +1,10 @@
 package store
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/prakashpandey/vegadb/internal/base/buffers"
+)
 
 // Reading and changing the elements of a Collection, in both of its forms.
 
@@ -52,7 +56,11 @@ func (c *Collection) Len() int {
 // write writes an element to c.elem. It copies key and value, which may be views into the
 // collection. order is the score of a member, or when a field expires.
 func (c *Collection) write(key, value []byte, order uint64) []byte {
+	const longestHead = expiringHead + 5 // an expiry, and the length of the key
 	b := c.elem[:0]
+	if size := longestHead + len(key) + len(value); size > max(cap(b), keptBuffer) {
+		b = buffers.Get(size) // trimBuffers returns it
+	}
 	switch c.kind {
 	case KindSet:
 		b = append(b, key...)
