@@ -48,7 +48,7 @@ type sweepCase struct {
 }
 
 // load creates the data in an empty server. There are hundreds of cases, so a round is short: it ends
-// when the server has used 15 ms, unless --each is given.
+// when the server has used 10 ms, unless --each is given.
 func (c sweepCase) load(ctx context.Context, b *bench, s *side) (_ round, err error) {
 	var size int
 	if _, err := fmt.Sscanf(c.size, "%dx%d", &c.elements, &size); err != nil {
@@ -71,7 +71,7 @@ func (c sweepCase) load(ctx context.Context, b *bench, s *side) (_ round, err er
 		var requests int
 		var used time.Duration
 		start, err := s.cpuTime()
-		for used < b.each/200 && err == nil {
+		for used < b.each/300 && err == nil {
 			sent, sendErr := c.send(c.text, mathrand.IntN(c.elements), pipeline)
 			now, clockErr := s.cpuTime()
 			if now-start-used < time.Millisecond {
