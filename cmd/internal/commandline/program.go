@@ -23,6 +23,9 @@ type Program[T any] struct {
 	ReadFile       func(string) ([]byte, error)
 	Stdin          io.Reader // nil: standard input of the process
 	Stdout, Stderr io.Writer
+
+	// Origins says where each setting comes from. The root command sets it before it runs the program.
+	Origins config.Origins
 }
 
 // Help is the text of --help, without the commands and settings.
@@ -77,10 +80,11 @@ func (p *Program[T]) Root(run func(cmd *cobra.Command, settings T) error) *cobra
 		return fmt.Errorf("unknown command %q%s", args[0], config.Suggestion(args[0], names))
 	}
 	root.RunE = func(cmd *cobra.Command, _ []string) error {
-		settings, _, err := p.Table.Resolve(cmd.Flags(), p.Environ, p.ReadFile)
+		settings, from, err := p.Table.Resolve(cmd.Flags(), p.Environ, p.ReadFile)
 		if err != nil {
 			return err
 		}
+		p.Origins = from
 		return run(cmd, settings)
 	}
 	plain := root.HelpFunc()

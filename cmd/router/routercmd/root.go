@@ -15,7 +15,7 @@ func Run(env *Env) int {
 		Help:    help(),
 		Environ: env.Environ, ReadFile: env.ReadFile, Stdout: env.Stdout, Stderr: env.Stderr,
 	}
-	root := p.Root(func(_ *cobra.Command, s config.Router) error { return run(env, s) })
+	root := p.Root(func(_ *cobra.Command, s config.Router) error { return run(env, s, p.Origins) })
 	root.AddCommand(p.Config(
 		`Prints the settings that a router with the same flags, environment and file would use. The output is a
 configuration file, and says where each setting comes from. No router is started.`, ""), p.Version(""), p.Licenses())

@@ -14,10 +14,10 @@ import (
 )
 
 // run runs a router until a signal ends it.
-func run(env *Env, s config.Router) error {
+func run(env *Env, s config.Router, from config.Origins) error {
 	logger := commandline.NewLogger(env.Stderr, &s.Front, new(slog.LevelVar))
 	if cgroup := commandline.CgroupMemory(env.ReadFile); cgroup > 0 {
-		s.Front.FitBuffers(cgroup / 2)
+		s.Front.FitBuffers(cgroup/2, from)
 	}
 	defer commandline.LimitHeap(s.HeapBytes)()
 	r, err := env.Start(app.RouterOptions{Settings: s, Logger: logger})

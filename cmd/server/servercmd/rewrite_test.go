@@ -21,7 +21,7 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := config.Default()
-	c.FitContainer(1 << 30)
+	c.FitContainer(1<<30, config.Origins{"buffer-limit": config.FromDefault})
 	fitted := c
 	c.MaxConnections, c.Partitions = 10, 12 // the others were computed
 	if err := rewriter(link, config.Default(), fitted)(&c); err != nil {

@@ -29,7 +29,7 @@ type running struct {
 
 // runServer runs a node until a signal, a client or a failure stops it. file is the configuration
 // file; "": none. cfg has the settings and the data to import.
-func runServer(env *Env, cfg vegadb.Config, file string) error {
+func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) error {
 	c := cfg.Server
 	level := new(slog.LevelVar)
 	r := &running{
@@ -40,7 +40,7 @@ func runServer(env *Env, cfg vegadb.Config, file string) error {
 	}
 	started, start := time.Now(), c
 	if cgroup := commandline.CgroupMemory(env.ReadFile); cgroup > 0 {
-		c.FitContainer(cgroup)
+		c.FitContainer(cgroup, from)
 		r.logger.Info("the default limits follow the memory limit of the cgroup", "cgroup_limit", cgroup,
 			"memory_limit", c.MemoryLimit, "buffer_limit", c.BufferLimit, "max_value_bytes", c.MaxValueBytes)
 		if most := c.MostClusterMemory(); most > cgroup {

@@ -1,16 +1,36 @@
 package config
 
-import "testing"
+import (
+	"slices"
+	"testing"
+
+	"github.com/spf13/pflag"
+)
+
+// originsOf returns the origins of a program's settings for a command line.
+func originsOf[T any](t *testing.T, table *Table[T], args ...string) Origins {
+	t.Helper()
+	flags := pflag.NewFlagSet(table.Program, pflag.ContinueOnError)
+	table.AddFlags(flags)
+	if err := flags.Parse(args); err != nil {
+		t.Fatal(err)
+	}
+	_, from, err := table.Resolve(flags, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return from
+}
 
 func TestFitContainer_MakesAllDefaultLimitsFitTogether(t *testing.T) {
 	for bytes := int64(384 << 20); bytes <= 1<<40; bytes += bytes / 7 {
 		c := Default()
-		c.FitContainer(bytes)
+		c.FitContainer(bytes, originsOf(t, ServerTable()))
 		if most := c.MostClusterMemory(); most > bytes {
 			t.Errorf("in a container of %d MiB, the limits add up to %d MiB", bytes>>20, most>>20)
 		}
 		router := DefaultRouter()
-		router.Front.FitBuffers(bytes / 2)
+		router.Front.FitBuffers(bytes/2, originsOf(t, RouterTable(), "--cluster", "127.0.0.1:8342"))
 		if most := router.HeapBytes() + codeBytes; most > bytes && bytes >= 512<<20 {
 			t.Errorf("in a container of %d MiB, the limits of a router add up to %d MiB", bytes>>20, most>>20)
 		}
@@ -25,7 +45,7 @@ func TestFitContainer_GivesTheDocumentedLimits(t *testing.T) {
 		16384: {6912, 1024, 256, 64, 64},
 	} {
 		c := Default()
-		c.FitContainer(container << 20)
+		c.FitContainer(container<<20, originsOf(t, ServerTable()))
 		got := [5]int64{c.MemoryLimit >> 20, c.BufferLimit >> 20, c.OutputLimit >> 20, c.MaxValueBytes >> 20, c.LogQueueBytes >> 20}
 		if got != want {
 			t.Errorf("in %d MiB, memory-limit, buffer-limit, output-limit, max-value-bytes and log-queue-bytes "+
@@ -40,6 +60,8 @@ func TestFitContainer_KeepsSettingsAndStaysValid(t *testing.T) {
 		{"--memory-limit", "300MiB"},
 		{"--max-value-bytes", "100MiB"},
 		{"--output-limit", "512MiB"},
+		{"--max-value-bytes", "64MiB"}, // this row and the next repeat the defaults
+		{"--buffer-limit", "1GiB", "--output-limit", "256MiB", "--log-queue-bytes", "64MiB"},
 		{"--buffer-limit", "300MiB", "--log-queue-bytes", "32MiB"},
 	} {
 		for _, container := range []int64{32 << 20, 512 << 20, 64 << 30} {
@@ -47,13 +69,13 @@ func TestFitContainer_KeepsSettingsAndStaysValid(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			fitted, defaults := given, Default()
-			fitted.FitContainer(container)
+			fitted := given
+			fitted.FitContainer(container, originsOf(t, ServerTable(), args...))
 			if err := fitted.checkFront(); err != nil {
 				t.Errorf("%v in %d MiB: the fitted settings are invalid: %v", args, container>>20, err)
 			}
 			for _, s := range Settings() {
-				isSet := s.Get(&given) != s.Get(&defaults)
+				isSet := slices.Contains(args, "--"+s.Name)
 				if isSet && s.Get(&fitted) != s.Get(&given) {
 					t.Errorf("%v in %d MiB: %s has become %s", args, container>>20, s.Name, s.Get(&fitted))
 				}

@@ -34,12 +34,12 @@ func (c *Server) HeapBytes() int64 {
 	return buffers + idleBuffers + 2*max(c.LogQueueBytes, c.MaxValueBytes) + changeLog + programBytes - codeBytes
 }
 
-// FitContainer lowers the limits that still have their defaults, so that MostClusterMemory fits into a container
+// FitContainer lowers the limits that nobody has set, so that MostClusterMemory fits into a container
 // of this size in bytes. The data gets what the other limits leave, but at least an eighth. A standalone node gets
 // the same limits, because it may become a cluster.
-func (c *Server) FitContainer(bytes int64) {
-	c.FitBuffers(bytes / 8)
-	lowerDefault(&c.LogQueueBytes, Default().LogQueueBytes, max(bytes/128, minQueueBytes))
+func (c *Server) FitContainer(bytes int64, from Origins) {
+	c.FitBuffers(bytes/8, from)
+	lowerDefault(&c.LogQueueBytes, from["log-queue-bytes"], max(bytes/128, minQueueBytes))
 	if c.MemoryLimit == 0 {
 		left := bytes - c.MostClusterMemory()
 		// The data counts twice, and the Raft logs add an eighth of it, up to their maximum.
@@ -48,17 +48,17 @@ func (c *Server) FitContainer(bytes int64) {
 }
 
 // FitBuffers lowers buffer-limit to a number of bytes, and the limits that must fit into it. It changes only
-// settings that still have their defaults, and leaves room for the others.
-func (c *Server) FitBuffers(bytes int64) {
-	defaults := Default()
-	lowerDefault(&c.MaxValueBytes, defaults.MaxValueBytes, bytes/requestCopies)
-	lowerDefault(&c.OutputLimit, defaults.OutputLimit, max(bytes/2, c.MaxValueBytes+queryOverheadBytes))
-	lowerDefault(&c.BufferLimit, defaults.BufferLimit, max(bytes, c.OutputLimit, requestCopies*c.MaxValueBytes))
+// settings that nobody has set, and leaves room for the others.
+func (c *Server) FitBuffers(bytes int64, from Origins) {
+	lowerDefault(&c.MaxValueBytes, from["max-value-bytes"], bytes/requestCopies)
+	lowerDefault(&c.OutputLimit, from["output-limit"], max(bytes/2, c.MaxValueBytes+queryOverheadBytes))
+	lowerDefault(&c.BufferLimit, from["buffer-limit"], max(bytes, c.OutputLimit, requestCopies*c.MaxValueBytes))
 }
 
-func lowerDefault(setting *int64, byDefault, to int64) {
-	if *setting == byDefault {
-		*setting = min(byDefault, to)
+// lowerDefault goes by the origin of a setting, because a user may have chosen the same value as the default.
+func lowerDefault(setting *int64, origin Origin, to int64) {
+	if origin == FromDefault {
+		*setting = min(*setting, to)
 	}
 }
 
