@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -147,6 +148,11 @@ func (m *Manager) applyFile(ctx context.Context) error {
 		switch {
 		case err != nil:
 			return nil, err
+		case pending && m.started.UsersFile == "" && len(m.file) == 0 && len(m.record.configured) == 1:
+			// requirepass alone says nothing about the users that clients have added, so they stay.
+			next := maps.Clone(stored)
+			next[DefaultName] = configured[DefaultName]
+			return next, m.checkEdit(stored, next)
 		case pending:
 			return configured, m.checkEdit(stored, configured)
 		case m.started.HasPasswords() && len(stored.differing(configured)) > 0:

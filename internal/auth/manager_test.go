@@ -361,6 +361,20 @@ func TestRequirePass_IsAppliedWhenItIsEditedAndNeverReturnsByItself(t *testing.T
 	})
 }
 
+func TestRequirePass_IsAppliedAfterAClientHasAddedAUser(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		n := r.add("", "")
+		n.set("app on >a")
+		for _, password := range []string{"b", "c", "c"} {
+			n.settings.RequirePass = password
+			n.restart()
+			n.wantProblem("")
+			r.want(DefaultName, password)
+			r.want("app", "a")
+		}
+	})
+}
+
 func TestRequirePass_WithASaltedHashIsNoEdit(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *register) {
 		n := r.add("user default on #"+hash(t, "a")+" ~* &* +@all", "")
