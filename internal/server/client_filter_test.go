@@ -64,3 +64,18 @@ func TestShutdown_SafeKeepsTheMajorities(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestShutdown_SaveKeepsAnInMemoryNodeRunningUnlessForced(t *testing.T) {
+	stopped := false
+	h, _ := clustered(t, harnessOptions{server: func(o *Options) {
+		withProxy(t, o)
+		o.Shutdown = func() { stopped = true }
+	}})
+	c := h.connect()
+	if got := c.send("SHUTDOWN SAVE\r\n"); !strings.Contains(got, "cannot write snapshots") || stopped {
+		t.Fatalf("got %q and stopped: %t, want an error from a running server", got, stopped)
+	}
+	if got := h.connect().send("SHUTDOWN SAVE FORCE\r\n"); !stopped {
+		t.Errorf("got %q, want the server to stop", got)
+	}
+}

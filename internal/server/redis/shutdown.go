@@ -2,11 +2,9 @@ package redis
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
@@ -14,8 +12,9 @@ import (
 )
 
 // handleShutdown stops the process like SIGTERM does. Acknowledged writes are already safe. SAVE only
-// writes a snapshot, so that the next start is faster; NOSAVE does not. A node always transfers its
-// leaderships before it stops, so FAILOVER needs no action.
+// writes a snapshot, so that the next start is faster; NOSAVE does not. As in Redis, a SAVE that fails keeps
+// the server running unless FORCE is given: an in-memory node would otherwise lose the data that it was asked
+// to save. A node always transfers its leaderships before it stops, so FAILOVER needs no action.
 func handleShutdown(s *frontEnd, cmd call) {
 	options := map[string]bool{}
 	for _, arg := range cmd.args[1:] {
@@ -32,7 +31,7 @@ func handleShutdown(s *frontEnd, cmd call) {
 	}
 	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
 		if options["save"] {
-			if err := s.shared.Local.Snapshots.Write(ctx); err != nil && !errors.Is(err, nodeapi.ErrNotPersistent) {
+			if err := s.shared.Local.Snapshots.Write(ctx); err != nil && !options["force"] {
 				request.WriteError(w, err)
 				return
 			}
