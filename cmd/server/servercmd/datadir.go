@@ -23,7 +23,7 @@ The exit code is 0 if everything is correct, and 1 if something is damaged.`,
 		Example: "  vega-server check ./vega-data\n  vega-server check --json /var/lib/vegadb",
 		Args:    oneDir,
 		RunE: func(_ *cobra.Command, args []string) error {
-			report, err := datadir.Check(env.FS, args[0])
+			report, err := datadir.Check(env.FS, dataDirIn(env.FS, args[0], false))
 			if err != nil {
 				return err
 			}
@@ -50,7 +50,8 @@ The exit code is 0 if the directory is correct or was repaired, and 1 otherwise.
 		Example: "  vega-server repair ./vega-data\n  vega-server repair --apply ./vega-data",
 		Args:    oneDir,
 		RunE: func(_ *cobra.Command, args []string) error {
-			report, repairErr := datadir.Repair(env.FS, args[0], datadir.Options{Apply: apply})
+			dir := dataDirIn(env.FS, args[0], false)
+			report, repairErr := datadir.Repair(env.FS, dir, datadir.Options{Apply: apply})
 			if repairErr != nil && len(report.Findings) == 0 {
 				return repairErr // the data directory could not be read
 			}

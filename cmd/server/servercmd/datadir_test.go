@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -101,6 +102,24 @@ func TestCheckAndRepair_NeedADirectoryThatNobodyUses(t *testing.T) {
 			if w.out.String() != "" {
 				t.Errorf("%s, %s: standard output %q", command, name, w.out.String())
 			}
+		}
+	}
+}
+
+func TestCheckAndRepair_FindTheDataBesideRedisFilesAndKnowItsFiles(t *testing.T) {
+	for _, command := range []string{"check", "repair"} {
+		w := newWorld(command, "volume")
+		d, err := datadir.Open(w.FS, "volume/vega-data", datadir.Want{Partitions: 4, Rand: rand.Reader, Now: time.Now})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = errors.Join(d.Store(datadir.StartsFile, 1), d.Store(datadir.JoiningFile, false), d.Close())
+		if err != nil {
+			t.Fatal(err)
+		}
+		code := Run(&w.Env)
+		if out := w.out.String(); code != 0 || strings.Contains(out, "not a file of VegaDB") {
+			t.Errorf("%s: got exit code %d, want 0 and no unknown file: %s%s", command, code, out, w.err.String())
 		}
 	}
 }

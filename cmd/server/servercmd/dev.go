@@ -59,6 +59,7 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 			commandline.Reload(logger, node.Reload)
 		}
 	}
+	level.Set(slog.LevelError) // each node would warn that it loses the others
 	ctx, cancelStop := context.WithTimeout(context.Background(), c.ShutdownTimeout)
 	defer cancelStop()
 	return cluster.Close(ctx)

@@ -34,12 +34,13 @@ reports, and take the one with the most data.`,
 			if err := vfs.CheckLocal(to); err != nil {
 				return fmt.Errorf("--to: %w", err)
 			}
+			dir := dataDirIn(env.FS, args[0], false)
 			found, err := node.RecoverLastCopy(context.Background(),
-				node.Options{Commands: types.Table(), Machine: node.Machine{FS: env.FS}, Dir: args[0]}, to)
+				node.Options{Commands: types.Table(), Machine: node.Machine{FS: env.FS}, Dir: dir}, to)
 			if err != nil {
 				return err
 			}
-			writeLastCopy(env.Stdout, found, args[0], to)
+			writeLastCopy(env.Stdout, found, dir, to)
 			return nil
 		},
 	}

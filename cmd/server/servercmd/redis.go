@@ -2,15 +2,19 @@ package servercmd
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"maps"
+	"net"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
@@ -28,6 +32,7 @@ type redisStart struct {
 	result       *redisconf.Result
 	volume       volume
 	staysDurable bool // although Redis would keep its data only in memory
+	adminMayMove bool // the arguments are those of Redis, and nobody has chosen an admin address
 }
 
 // hasRedisName reports whether the program was started through a link with the name of Redis or Valkey.
@@ -74,6 +79,7 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 		}
 	}
 
+	r.adminMayMove = r.commandLine.Given() && from["admin-addr"] == config.FromDefault
 	r.chooseStorage(&now, from["data-dir"] == config.FromDefault, c.InMemory)
 	*c = now
 	return nil
@@ -108,6 +114,25 @@ func (r *redisStart) readFile(path string) ([]byte, error) {
 	return r.env.ReadFile(path)
 }
 
+// foreignVariables set a password in the containers of Bitnami and Redis Stack. Redis itself ignores them,
+// and many files define them only for a health check, so they cannot stop the start. Read only.
+var foreignVariables = []string{
+	"REDIS_PASSWORD", "REDIS_PASSWORD_FILE", "REDIS_EXTRA_FLAGS", "REDIS_ARGS", "VALKEY_PASSWORD", "VALKEY_PASSWORD_FILE",
+}
+
+// launch starts a node. Redis has no admin port, so several servers with different ports can share a machine.
+// If the default admin port is taken, such a server uses any free one.
+func (r *redisStart) launch(c vegadb.Config) (Node, error) {
+	node, err := r.env.Launch(c)
+	var failure *net.OpError
+	if r.adminMayMove && errors.As(err, &failure) && fmt.Sprint(failure.Addr) == c.AdminAddr {
+		c.Logger.Warn("the admin port is taken, so the server uses another one: set admin-addr", "err", err)
+		c.AdminAddr = "127.0.0.1:0"
+		return r.env.Launch(c)
+	}
+	return node, err
+}
+
 // logNotes logs which of Redis's settings have no effect. It does so at every log level, because many
 // start files set loglevel warning.
 func (r *redisStart) logNotes(c *config.Server) {
@@ -129,6 +154,12 @@ func (r *redisStart) logNotes(c *config.Server) {
 	if len(unneeded) > 0 {
 		logger.Info("these settings of Redis are not needed",
 			"settings", strings.Join(slices.Sorted(maps.Keys(unneeded)), " "))
+	}
+	for _, variable := range r.env.Environ {
+		name, value, _ := strings.Cut(variable, "=")
+		if value != "" && !c.HasPasswords() && slices.Contains(foreignVariables, name) {
+			logger.Warn("this variable is ignored, so it sets no password: use --requirepass", "variable", name)
+		}
 	}
 	if r.staysDurable {
 		logger.Warn(`the server stays durable despite save "" and appendonly no, `+

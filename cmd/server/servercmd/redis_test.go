@@ -1,10 +1,12 @@
 package servercmd
 
 import (
+	"net"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
@@ -148,6 +150,39 @@ func TestProtectedMode_OpensTheClientPortOnlyWithoutPasswords(t *testing.T) {
 		code := w.launch()
 		if got := w.node.cfg.ExpectsPasswords(); code != 0 || got != wantLogin || w.node.cfg.AllowNoAuth {
 			t.Errorf("%s: other machines need a login: %t, want %t\n%s", args, got, wantLogin, w.err.String())
+		}
+	}
+}
+
+func TestPasswordVariablesOfOtherImages_CauseAWarningWithoutAPassword(t *testing.T) {
+	for args, want := range map[string]bool{"--loglevel|nothing": true, "--requirepass|other": false} {
+		w := inImage(args)
+		w.Environ = append([]string{"REDIS_PASSWORD=secret"}, imageDefaults...)
+		w.launch()
+		log := w.err.String()
+		if got := strings.Contains(log, "variable=REDIS_PASSWORD"); got != want || strings.Contains(log, "secret") {
+			t.Errorf("%s: got a warning: %t, want %t and no password:\n%s", args, got, want, log)
+		}
+	}
+}
+
+func TestRedisCommandLine_MovesOnlyTheDefaultAdminPortIfItIsTaken(t *testing.T) {
+	taken := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8343}
+	for args, want := range map[string]int{
+		"--port|7000": 0,
+		"--port|7000|--admin-addr|127.0.0.1:8343": 1,
+		"--addr|127.0.0.1:7000":                   1,
+	} {
+		w := inImage(args)
+		launch := w.Launch
+		w.Launch = func(c vegadb.Config) (Node, error) {
+			if c.AdminAddr == taken.String() {
+				return nil, &net.OpError{Op: "listen", Addr: taken, Err: syscall.EADDRINUSE}
+			}
+			return launch(c)
+		}
+		if got := w.launch(); got != want {
+			t.Errorf("%s: got exit code %d, want %d: %s", args, got, want, w.err.String())
 		}
 	}
 }

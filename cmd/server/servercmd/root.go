@@ -39,7 +39,9 @@ func Run(env *Env) int {
 		if err := redis.volume.plan(&cfg); err != nil {
 			return err
 		}
-		return runServer(env, cfg, p.Origins, p.Table.FilePath(cmd.Flags(), env.Environ))
+		serverEnv := *env
+		serverEnv.Launch = redis.launch
+		return runServer(&serverEnv, cfg, p.Origins, p.Table.FilePath(cmd.Flags(), env.Environ))
 	})
 	dev = root.Flags().Int("dev", 0, "run this number of nodes in this process, on loopback, as one cluster")
 	importing = root.Flags().String("import", "",

@@ -31,12 +31,18 @@ type volume struct {
 // data. If it has files of Redis, or the server takes the place of Redis, it is a subdirectory. Otherwise
 // the other files suggest a mistake, and the start fails.
 func (v *volume) locate(dir string, asRedis bool) string {
-	if _, err := datadir.Exists(v.fs, dir); !errors.Is(err, datadir.ErrForeign) {
+	files, _ := v.files() // plan reports the error
+	return dataDirIn(v.fs, dir, asRedis || len(files) > 0)
+}
+
+// dataDirIn returns the subdirectory for VegaDB's files if dir has the files of another program, and that
+// subdirectory exists or may be created. Otherwise it returns dir.
+func dataDirIn(fsys vfs.FS, dir string, mayCreate bool) string {
+	if _, err := datadir.Exists(fsys, dir); !errors.Is(err, datadir.ErrForeign) {
 		return dir
 	}
 	inner := filepath.Join(dir, redisconf.Subdirectory)
-	files, _ := v.files() // plan reports the error
-	if _, err := v.fs.Stat(inner); err == nil || asRedis || len(files) > 0 {
+	if _, err := fsys.Stat(inner); err == nil || mayCreate {
 		return inner
 	}
 	return dir

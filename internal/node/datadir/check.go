@@ -230,15 +230,14 @@ func (in *inspection) unknownFiles() error {
 	}
 	ours := []string{
 		manifestFile, lockFile, watermarksFile, logDir, snapshotsDir, sideloadDir, changeLogDir,
-		damagedDir, redisFile, manifestFile + ".tmp", watermarksFile + ".tmp",
-		usersFile, usersFile + ".tmp", operatorFile, operatorFile + ".tmp",
+		damagedDir, redisFile, usersFile, operatorFile, StartsFile, JoiningFile, haltedFile,
 	}
 	if _, err := (&Dir{fs: in.fs, path: in.dir}).UsersRecord(); err != nil {
 		in.add(Finding{Severity: Note, File: in.file(usersFile),
 			What: "damaged; no data is lost, but an edit of the users file needs ACL LOAD"})
 	}
 	for _, name := range names {
-		if !slices.Contains(ours, name) {
+		if !slices.Contains(ours, strings.TrimSuffix(name, ".tmp")) {
 			in.add(Finding{Severity: Note, File: in.file(name), What: "not a file of VegaDB; ignored"})
 		}
 	}

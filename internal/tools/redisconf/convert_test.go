@@ -74,7 +74,7 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 
 		{"bind 127.0.0.1 -::1;port 7000", "addr=127.0.0.1:7000", "tt", ""},
 		{"bind 10.0.0.1", local, "t", "no password"},
-		{"bind * -::*;protected-mode no", "addr=0.0.0.0:6379 allow-no-auth=true", "tt", "other machines can use all data"},
+		{"bind * -::*;protected-mode no", "addr=0.0.0.0:6379 protected-mode=no", "tt", "other machines can use all data"},
 		{"protected-mode no;requirepass \"a\\x41\"", "addr=0.0.0.0:6379 users-file=users.acl", "-t", ""},
 		{"bind 127.0.0.1 10.0.0.1;requirepass p", "addr=10.0.0.1:6379 users-file=users.acl", "!t", ""},
 		{"port 0;protected-mode no;dir /d;unixsocket s;unixsocketperm 770", "unix-socket=/d/s unix-socket-mode=770 data-dir=/d/vega-data", "!-ttt", "no TCP port"},
@@ -183,7 +183,7 @@ func FuzzConvert(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if s := r.Settings; (s.InMemory || s.AllowNoAuth || s.Fsync != config.FsyncAlways) && len(r.Warnings) == 0 {
+		if s := r.Settings; (s.InMemory || s.AllowNoAuth || s.Unprotected() || s.Fsync != config.FsyncAlways) && len(r.Warnings) == 0 {
 			t.Errorf("no warning for %+v", s)
 		}
 		for _, line := range r.Lines {

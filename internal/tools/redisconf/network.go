@@ -25,7 +25,7 @@ func (c *converter) convertNetwork(open bool) {
 		return
 	}
 	protectedLine, protected := c.yes("protected-mode", "yes")
-	protectedLine.judge(NotNeeded, "other machines need a password, unless allow-no-auth is set")
+	protectedLine.judge(NotNeeded, "it matters only for a public address without a password")
 	switch {
 	case config.IsLoopback(host):
 	case port == "":
@@ -40,16 +40,21 @@ func (c *converter) convertNetwork(open bool) {
 		bindLine.judge(Taken, "only loopback is open, because protected-mode refuses other machines without a password")
 		protectedLine.judge(Taken, "only loopback is open")
 	case needsCertificate && c.Users == "":
-	default:
+	case c.Users != "": // a users file closes the port, whatever protected-mode says
 		c.Settings.AllowNoAuth = true
 		protectedLine.judge(Taken, "allow-no-auth = true")
-		c.warn("there is no password (allow-no-auth), as with protected-mode no: other machines can use all data")
+		c.warn("the user default has no password (allow-no-auth), as with protected-mode no: other machines " +
+			"can use all data; give it a password and remove allow-no-auth before you add a peer address")
+	default:
+		c.Settings.ProtectedMode = "no"
+		protectedLine.judge(Taken, "protected-mode = no")
+		c.warn("there is no password, and protected-mode is off: other machines can use all data")
 	}
 	if port == "" {
 		_, port, _ = net.SplitHostPort(config.Default().Addr)
 	}
 	c.Settings.Addr = net.JoinHostPort(host, port)
-	if open && !c.Settings.AllowNoAuth {
+	if open && !c.Settings.AllowNoAuth && !c.Settings.Unprotected() {
 		c.warn("the user default has no password, as in Redis: programs on this machine can use its rights")
 	}
 }
