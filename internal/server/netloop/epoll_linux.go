@@ -79,10 +79,11 @@ type loop struct {
 
 // Sizes of the loops' buffers, and limits that prevent one connection from blocking the others.
 const (
-	loopReadBytes  = 64 << 10 // maximum per read
-	loopWriteBytes = 4 << 20  // maximum per write
-	loopAccepts    = 256      // maximum number of connections accepted in a row
-	loopEvents     = 256      // maximum number of events per call of epoll_wait
+	loopReadBytes    = 64 << 10 // maximum per read
+	loopRequestBytes = 1 << 20  // of a large request, after which other connections get their turn
+	loopWriteBytes   = 4 << 20  // maximum per write
+	loopAccepts      = 256      // maximum number of connections accepted in a row
+	loopEvents       = 256      // maximum number of events per call of epoll_wait
 )
 
 func newLoopDriver(o Options, threads int) Driver {
