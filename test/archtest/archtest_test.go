@@ -46,6 +46,23 @@ func TestImports_ProductNeverImportsTheMeansOfTesting(t *testing.T) {
 	}
 }
 
+// The search engine can be read and tested alone. Of the protocols, it only knows RESP.
+func TestImports_SearchIsALeaf(t *testing.T) {
+	files, err := moduleFiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range files {
+		for _, imported := range f.Imports {
+			target, ours := relative(imported)
+			isAllowed := !ours || matches("search/... base/... protocol/resp", target)
+			if matches("search/...", f.Package) && !f.Test && !isAllowed {
+				t.Errorf("%s imports %s, want only search, base and resp", f.Path, target)
+			}
+		}
+	}
+}
+
 // Any state machine can use package raftgroup, so it must not depend on VegaDB's, not even through other packages.
 func TestImports_RaftgroupKnowsNoCommandsTablesOrProtocols(t *testing.T) {
 	const forbidden = "command/... types/... storage/store protocol/wire protocol/resp cluster/txn " +

@@ -67,6 +67,9 @@ var mayImport = map[string]string{
 	"command":     "command/syntax storage/store",
 	"command/...": "command/... storage/store",
 
+	// The search engine is a leaf: it knows nothing of Raft, partitions, sessions or the store.
+	"search/...": "search/...",
+
 	// Replication and storage.
 	"node":         "node/... cluster/... command changelog/... storage/...",
 	"node/sweeper": "cluster/statemachine command node/partition node/standby storage/store",
@@ -170,6 +173,7 @@ var mustNotImport = map[string]string{
 	"cluster/reconfig":                                                    sockets + diskFiles + randomness + "sync",
 	"cluster/relay":                                                       sockets + diskFiles + randomness + "time sync",
 	"cluster/meta cluster/ring cluster/txn changelog/...":                 sockets + diskFiles + randomness + "time",
+	"search/...":                   sockets + diskFiles + randomness,
 	"retry":                        sockets + diskFiles + randomness + "sync context",
 	"storage/snapshot storage/wal": sockets + "math/rand",
 }

@@ -1,0 +1,272 @@
+package query
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// parser builds the tree. Its methods return nil for a clause that is dropped, such as a stop word.
+type parser struct {
+	scanner
+	schema  *schema.Schema
+	options Options
+	stemmer schema.Stemmer
+	query   *Query
+
+	fields  []*schema.Field // the TEXT fields in which words are searched here
+	inField bool            // inside a clause such as @title:(…)
+	depth   int
+	clauses int
+}
+
+// Parse parses a query for an index with the schema s. Errors are of type *resp.Error.
+func Parse(text string, s *schema.Schema, options Options) (*Query, error) {
+	stemmer, err := schema.StemmerOf(cmp.Or(options.Language, s.Language))
+	if err != nil {
+		return nil, err
+	}
+	q := &Query{InKeys: options.InKeys}
+	p := &parser{schema: s, options: options, stemmer: stemmer, query: q}
+	p.scanner = scanner{text: text, dialect1: options.Dialect < 2, params: options.Params}
+	for i := range s.Fields {
+		f := &s.Fields[i]
+		if f.Kind == schema.Text && (len(options.InFields) == 0 || slices.Contains(options.InFields, f.Name)) {
+			p.fields = append(p.fields, f)
+		}
+	}
+	if p.peek() != end {
+		q.Root = p.expression()
+	}
+	if p.accept("=>") {
+		p.nearest()
+	}
+	if p.peek() != end {
+		p.fail("unexpected character")
+	}
+	clauses := []*Node{cmp.Or(q.Root, p.node(Nothing))}
+	for _, filter := range options.Filters {
+		clauses = append(clauses, p.filter(filter))
+	}
+	q.Root = p.combine(And, clauses)
+	if p.err != nil {
+		return nil, p.err
+	}
+	return q, nil
+}
+
+func (p *parser) node(op Op, fields ...*schema.Field) *Node {
+	p.clauses++
+	if p.clauses > MaxClauses {
+		p.fail("the query has too many clauses")
+	}
+	return &Node{Op: op, Fields: fields, Weight: 1}
+}
+
+// combine applies an operator to the clauses that were not dropped.
+func (p *parser) combine(op Op, clauses []*Node) *Node {
+	clauses = slices.DeleteFunc(clauses, func(n *Node) bool { return n == nil })
+	if len(clauses) == 0 {
+		return nil
+	}
+	if len(clauses) == 1 && (op == And || op == Or) {
+		return clauses[0]
+	}
+	slices.SortStableFunc(clauses, func(a, b *Node) int { return cmp.Compare(a.Op, b.Op) })
+	n := p.node(op)
+	n.Children = clauses
+	return n
+}
+
+func (p *parser) expression() *Node {
+	if p.dialect1 {
+		return p.sequence(p.unionOfClauses, "")
+	}
+	return p.union(func() *Node { return p.sequence(p.clause, "") })
+}
+
+func (p *parser) unionOfClauses() *Node { return p.union(p.clause) }
+
+func (p *parser) union(operand func() *Node) *Node {
+	clauses := []*Node{operand()}
+	for p.accept("|") {
+		clauses = append(clauses, operand())
+	}
+	return p.combine(Or, clauses)
+}
+
+// sequence reads operands up to the end of the expression, or up to one of the bytes in stops.
+func (p *parser) sequence(operand func() *Node, stops string) *Node {
+	clauses := []*Node{operand()}
+	for p.peek() != end && !strings.Contains(")|="+stops, p.rest()[:1]) {
+		clauses = append(clauses, operand())
+	}
+	return p.combine(And, clauses)
+}
+
+func (p *parser) clause() *Node {
+	p.depth++
+	defer func() { p.depth-- }()
+	if p.depth > MaxDepth {
+		p.fail("the query is nested too deeply")
+	}
+	p.peek()
+	switch {
+	case !p.atWord() && p.take("-"):
+		return p.unary(Not)
+	case p.take("~"):
+		return p.unary(Optional)
+	}
+	n := p.atom()
+	p.attributes(n)
+	return n
+}
+
+func (p *parser) unary(op Op) *Node {
+	if p.dialect1 {
+		return p.combine(op, []*Node{p.sequence(p.unionOfClauses, `-~"`)})
+	}
+	return p.combine(op, []*Node{p.clause()})
+}
+
+func (p *parser) atom() *Node {
+	start := p.at
+	switch {
+	case p.take("("):
+		n := p.expression()
+		p.expect(")")
+		return n
+	case p.take("@"):
+		return p.fieldClause(start)
+	case !p.dialect1 && p.take("ismissing("):
+		return p.missing()
+	case p.takeWildcard():
+		return p.node(All)
+	}
+	isWord := p.atWord()
+	clauses := []*Node{p.words()}
+	for p.dialect1 && isWord && p.peek() != end && p.atWord() {
+		clauses = append(clauses, p.words())
+	}
+	return p.combine(And, clauses)
+}
+
+// takeWildcard skips a "*" that is a whole expression.
+func (p *parser) takeWildcard() bool {
+	after, found := strings.CutPrefix(p.rest(), "*")
+	if !found {
+		return false
+	}
+	before := strings.TrimRight(p.text[:p.at], spaces)
+	after = strings.TrimLeft(after, spaces)
+	isFirst := before == "" || strings.HasSuffix(before, "(")
+	isLast := after == "" || after[0] == ')' || after[0] == '='
+	return isFirst && isLast && p.take("*")
+}
+
+func (p *parser) missing() *Node {
+	p.expect("@")
+	start := p.at
+	f := p.schema.Field(p.name())
+	if f == nil || !f.IndexMissing {
+		p.failAt(start, "ismissing needs a field with INDEXMISSING")
+	}
+	p.expect(")")
+	return p.node(Missing, f)
+}
+
+// field returns a field of one of the kinds. Otherwise it returns nil, and fails in dialect 2.
+func (p *parser) field(offset int, name string, kinds ...schema.Kind) *schema.Field {
+	f := p.schema.Field(name)
+	switch {
+	case f != nil && slices.Contains(kinds, f.Kind):
+		return f
+	case p.dialect1:
+	case f == nil:
+		p.failAt(offset, "Unknown field `"+name+"`")
+	default:
+		p.failAt(offset, "Expected a "+string(kinds[0])+" field")
+	}
+	return nil
+}
+
+// fieldClause reads what follows an "@" at the offset start.
+func (p *parser) fieldClause(start int) *Node {
+	if p.inField && !p.dialect1 {
+		p.failAt(start, "a clause on a TEXT field cannot name another field")
+	}
+	name := p.name()
+	p.skip(spaces)
+	if n := p.comparison(start, name); n != nil {
+		return n
+	}
+	names := []string{name}
+	for len(names) < schema.MaxFields && p.accept("|") {
+		p.peek()
+		names = append(names, p.name())
+	}
+	if !p.take(":") {
+		p.field(start, name, schema.Text, schema.Tag, schema.Numeric, schema.Geo, schema.Vector)
+		p.fail("expected :")
+	}
+	var n *Node
+	switch {
+	case len(names) == 1 && p.accept("{"):
+		n = p.tags(p.field(start, name, schema.Tag))
+	case len(names) == 1 && p.accept("["):
+		n = p.bracketClause(start, p.field(start, name, schema.Numeric, schema.Geo, schema.Vector), p.bracket())
+	default:
+		return p.textClause(start, names)
+	}
+	if p.schema.Field(name) == nil {
+		return nil
+	}
+	return n
+}
+
+func (p *parser) textClause(start int, names []string) *Node {
+	outer, wasInField := p.fields, p.inField
+	defer func() { p.fields, p.inField = outer, wasInField }()
+	p.fields = nil
+	p.inField = true
+	for _, name := range names {
+		if f := p.field(start, name, schema.Text); slices.Contains(outer, f) {
+			p.fields = append(p.fields, f)
+		}
+	}
+	if p.dialect1 {
+		return p.unionOfClauses()
+	}
+	return p.clause()
+}
+
+// attributes reads "=>{$name: value; …}" after a clause, if it is there.
+func (p *parser) attributes(n *Node) {
+	p.peek()
+	start := p.at
+	if !p.take("=>") || !p.accept("{") {
+		p.at = start
+		return
+	}
+	if n == nil {
+		n = p.node(Nothing)
+	}
+	for p.accept("$") {
+		start = p.at - 1
+		name := strings.ToUpper(p.name())
+		p.expect(":")
+		value := &schema.Arguments{Unread: [][]byte{[]byte(p.value())}}
+		switch {
+		case name == "WEIGHT":
+			n.Weight *= value.Float(name, 0, 1e9)
+		case n.Vector != nil:
+			p.vectorOption(n.Vector, name, value)
+		default:
+			value.Fail(schema.Unsupported("the attribute $" + strings.ToLower(name)))
+		}
+		p.finish(start, value)
+	}
+	p.expect("}")
+}

@@ -1,0 +1,168 @@
+package query
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+func testSchema(t testing.TB) *schema.Schema {
+	s, err := schema.Parse(bytes.Fields([]byte("SCHEMA t TEXT u TEXT g TAG INDEXMISSING n NUMERIC p GEO " +
+		"v VECTOR HNSW 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+var params = map[string]string{"w": `A\-b`, "x": "2.5", "q": "\x01\x02"}
+
+// describe prints a tree in prefix notation. A leaf names its field if it has exactly one.
+func describe(n *Node) string {
+	text := map[Op]string{
+		Nothing: "nothing", All: "*", And: "and", Or: "or", Not: "not", Optional: "optional", Missing: "missing",
+		Term: n.Text, Stem: "+" + n.Text, Pattern: n.Text + "…", Fuzzy: fmt.Sprint(n.Text, "~", n.Edits),
+		Phrase: fmt.Sprint(n.Words), Range: fmt.Sprint(n.Min, "..", n.Max),
+		Circle: fmt.Sprint("circle ", n.Radius), Near: fmt.Sprint("near ", n.Radius),
+	}[n.Op]
+	if len(n.Fields) == 1 && n.Op != Nothing {
+		text = n.Fields[0].Name + ":" + text
+	}
+	for _, child := range n.Children {
+		text += " " + describe(child)
+	}
+	if len(n.Children) > 0 {
+		text = "(" + text + ")"
+	}
+	if n.Weight != 1 {
+		text += fmt.Sprint("×", n.Weight)
+	}
+	return text
+}
+
+// trees has the meaning of queries in dialect 2, and in dialect 1 if that differs.
+var trees = []struct{ text, dialect2, dialect1 string }{
+	{"", "nothing", ""},
+	{" * ", "*", ""},
+	{"The Fox, don't", "(and fox don t)", ""},
+	{"x y | z", "(or z (and x y))", ""},
+	{"(x) (y) | z", "(or z (and x y))", "(and x (or y z))"},
+	{"-x y", "(and y (not x))", "(not (and x y))"},
+	{"-x -y", "(and (not x) (not y))", ""},
+	{"~x y", "(and y (optional x))", "(optional (and x y))"},
+	{"@t:x y", "(and t:x y)", "(and t:x t:y)"},
+	{"@t:x|y", "(or t:x y)", "(or t:x t:y)"},
+	{"@t:'x y*'", "t:[x y]", "(and t:x t:y…)"},
+	{`"lord of the rings"`, "[lord rings]", ""},
+	{"(@t:(a)) (@g:{x})", "g:x", ""},
+	{"%%fox%% 3.14", "(and 3.14 fox~2)", ""},
+	{`@g:{ New   York | a\-b | 2024-01-15 | fo* }`, "(or g:new york g:a-b g:2024-01-15 g:fo…)", ""},
+	{"@n:[-inf, 5]", "n:-Inf..5", ""},
+	{"@p:[2 48 1.5 km]", "p:circle 1500", ""},
+	{"(x)=>{$weight: 2;} y", "(and x×2 y)", ""},
+	{"@g:{$w} @n:[-$x $x]", "(and g:a-b n:-2.5..2.5)", "error"},
+	{"@n!=5", "(not n:5..5)", "error"},
+	{"-ismissing(@g)", "(not g:missing)", "error"},
+	{"@v:[VECTOR_RANGE $x $q]", "v:near 2.5", "error"},
+	{"x (@unknown:{y})", "error", "x"},
+	{"@g:x", "error", "x"},
+}
+
+func TestParse_FollowsTheRulesOfEachDialect(t *testing.T) {
+	s := testSchema(t)
+	for _, c := range trees {
+		if c.dialect1 == "" {
+			c.dialect1 = c.dialect2
+		}
+		for i, want := range []string{c.dialect1, c.dialect2} {
+			got := "error"
+			q, err := Parse(c.text, s, Options{Dialect: i + 1, Params: params, Verbatim: true})
+			if err == nil {
+				got = describe(q.Root)
+			}
+			if got != want {
+				t.Errorf("in dialect %d, %q is %s (%v), want %s", i+1, c.text, got, err, want)
+			}
+		}
+	}
+}
+
+func TestParse_AddsStemsAndReadsKNN(t *testing.T) {
+	text := "(running @v:[VECTOR_RANGE 1 $q]=>{$yield_distance_as: d})=>[KNN 3 @v $q EF_RUNTIME 7]"
+	q, err := Parse(text, testSchema(t), Options{Dialect: 2, Params: params})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := fmt.Sprintf("%s %d %d %v", describe(q.Root), q.KNN.K, q.KNN.EFRuntime, q.Distances)
+	if want := "(and (or running run +run) v:near 1) 3 7 [__v_score d]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+var mistakes = []struct {
+	text   string
+	offset int
+	reason string
+}{
+	{"(fox", 4, "expected )"},
+	{"fox |", 5, "expected a word"},
+	{"fox: x", 3, "expected a word"},
+	{"fox)", 3, "unexpected character"},
+	{`x "fox`, 2, "the quote is not closed"},
+	{"x @nope:y", 2, "Unknown field"},
+	{"@t:{x}", 0, "Expected a TAG field"},
+	{"@g:{a-b}", 5, "expected }"},
+	{`@g:{""}`, 4, "INDEXEMPTY"},
+	{"x @n:[5 1]", 2, "min > max"},
+	{"@n:[1 2 3]", 0, "unexpected `3`"},
+	{"@p:[2 48 1 yd]", 0, "one of the units"},
+	{"x $nope", 2, "Parameter not found"},
+	{"(x y)=>{$slop:1}", 8, "not supported by VegaDB"},
+	{"*=>[KNN 1 @v $x]", 3, "blob size"},
+	{"*=>[KNN 1 @v $q AS n]", 3, "already exists"},
+	{strings.Repeat("(", 1<<16), MaxDepth, "nested too deeply"},
+	{strings.Repeat("-", 1<<16), MaxDepth, "nested too deeply"},
+}
+
+func TestParse_ErrorsNameTheirPosition(t *testing.T) {
+	s := testSchema(t)
+	for _, c := range mistakes {
+		_, err := Parse(c.text, s, Options{Dialect: 2, Params: params})
+		start := fmt.Sprintf("Syntax error at offset %d ", c.offset)
+		if err == nil || !strings.HasPrefix(err.Error(), start) || !strings.Contains(err.Error(), c.reason) {
+			t.Errorf("%.30q failed with %v, want offset %d and %q", c.text, err, c.offset, c.reason)
+		}
+	}
+}
+
+func TestParse_LimitsTheSizeOfTheTree(t *testing.T) {
+	many := strings.Repeat("x ", MaxClauses+1)
+	for _, text := range []string{many, `"` + many + `"`} {
+		_, err := Parse(text, testSchema(t), Options{Verbatim: true})
+		if err == nil || !strings.Contains(err.Error(), "too many clauses") {
+			t.Errorf("%.10q… failed with %v, want too many clauses", text, err)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	for _, c := range trees {
+		f.Add(c.text, 1)
+		f.Add(c.text, 2)
+	}
+	for _, c := range mistakes {
+		f.Add(c.text[:min(len(c.text), 200)], 2)
+	}
+	s := testSchema(f)
+	f.Fuzz(func(t *testing.T, text string, dialect int) {
+		q, err := Parse(text, s, Options{Dialect: dialect, Params: params})
+		if err == nil {
+			describe(q.Root) // panics if a node or a field is nil
+		} else if !strings.HasPrefix(err.Error(), "Syntax error at offset ") {
+			t.Errorf("%q failed with %q, want a position", text, err)
+		}
+	})
+}

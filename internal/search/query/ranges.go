@@ -1,0 +1,190 @@
+package query
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/geohash"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+var (
+	infinity      = math.Inf(1)
+	metresPerUnit = map[string]float64{"M": 1, "KM": 1000, "MI": 1609.34, "FT": 0.3048}
+)
+
+// bracketClause makes a node of the items in "@field:[…]". The field is nil if its type has no
+// such clause.
+func (p *parser) bracketClause(start int, f *schema.Field, items *schema.Arguments) *Node {
+	n := p.node(Nothing, f)
+	if f == nil {
+		return n
+	}
+	switch f.Kind {
+	case schema.Numeric:
+		n.Op = Range
+		p.readRange(n, items)
+	case schema.Geo:
+		n.Op = Circle
+		n.Lon = items.Float("the longitude", -geohash.MaxLon, geohash.MaxLon)
+		n.Lat = items.Float("the latitude", -geohash.MaxLat, geohash.MaxLat)
+		n.Radius = items.Float("the radius", 0, math.MaxFloat32) * metresPerUnit[items.Keyword("the unit")]
+		if n.Radius == 0 {
+			items.Failf("expected a radius above 0, and one of the units m, km, mi and ft")
+		}
+	case schema.Vector:
+		if p.dialect1 || !items.Accept("VECTOR_RANGE") {
+			items.Failf("expected VECTOR_RANGE and DIALECT 2")
+		}
+		n.Op = Near
+		n.Radius = items.Float("the radius", 0, infinity)
+		n.Vector = readVector(f, items)
+	}
+	p.finish(start, items)
+	return n
+}
+
+func (p *parser) readRange(n *Node, items *schema.Arguments) {
+	low := items.Next("a range")
+	high := low
+	if items.More() || p.dialect1 {
+		high = items.Next("a range")
+	}
+	low, excludesLow := strings.CutPrefix(low, "(")
+	high, excludesHigh := strings.CutPrefix(high, "(")
+	n.Min = readNumber(low, items)
+	n.Max = readNumber(high, items)
+	if n.Min > n.Max {
+		items.Failf("Invalid numeric range (min > max)")
+	}
+	if (excludesLow && n.Min == infinity) || (excludesHigh && n.Max == -infinity) {
+		n.Op = Nothing
+	}
+	if excludesLow {
+		n.Min = math.Nextafter(n.Min, infinity)
+	}
+	if excludesHigh {
+		n.Max = math.Nextafter(n.Max, -infinity)
+	}
+}
+
+// readNumber parses a number. It can have two signs, if one comes from a parameter.
+func readNumber(text string, items *schema.Arguments) float64 {
+	digits, isNegative := strings.CutPrefix(strings.TrimPrefix(text, "+"), "-")
+	v, ok := resp.ParseDouble([]byte(digits))
+	if !ok {
+		items.Failf("expected a number, not `%s`", text)
+	}
+	if isNegative {
+		return -v
+	}
+	return v
+}
+
+// comparison reads a clause such as "@price<=5" from the operator on. It returns nil if no
+// operator follows.
+func (p *parser) comparison(start int, name string) *Node {
+	comparisons := []string{"==", "!=", "<=", ">=", "<", ">"}
+	i := slices.IndexFunc(comparisons, func(operator string) bool { return !p.dialect1 && p.take(operator) })
+	if i < 0 {
+		return nil
+	}
+	operator := comparisons[i]
+	bound := p.value()
+	if len(operator) == 1 {
+		bound = "(" + bound
+	}
+	bounds := []string{bound}
+	switch operator[0] {
+	case '<':
+		bounds = []string{"-inf", bound}
+	case '>':
+		bounds = []string{bound, "inf"}
+	}
+	n := p.bracketClause(start, p.field(start, name, schema.Numeric), argumentsOf(bounds))
+	if operator == "!=" {
+		return p.combine(Not, []*Node{n})
+	}
+	return n
+}
+
+// filter makes a node of the option FILTER or GEOFILTER.
+func (p *parser) filter(args []string) *Node {
+	return p.bracketClause(0, p.field(0, args[0], schema.Numeric, schema.Geo), argumentsOf(args[1:]))
+}
+
+func argumentsOf(list []string) *schema.Arguments {
+	items := &schema.Arguments{}
+	for _, item := range list {
+		items.Unread = append(items.Unread, []byte(item))
+	}
+	return items
+}
+
+func readVector(f *schema.Field, items *schema.Arguments) *Vector {
+	v := &Vector{Field: f, Blob: []byte(items.Next("the vector")), EFRuntime: f.Vector.EFRuntime}
+	if len(v.Blob) != f.Vector.Bytes() {
+		items.Failf("query vector blob size (%d) does not match index's expected size (%d)", len(v.Blob), f.Vector.Bytes())
+	}
+	return v
+}
+
+// nearest reads "[KNN …]" and its attributes.
+func (p *parser) nearest() {
+	start := p.at
+	p.expect("[")
+	items := p.bracket()
+	if p.dialect1 || !items.Accept("KNN") {
+		items.Failf("expected KNN and DIALECT 2")
+	}
+	k := items.Int("KNN", 0, math.MaxInt32)
+	name, isField := strings.CutPrefix(items.Next("KNN"), "@")
+	if !isField {
+		items.Failf("expected @ and the name of a VECTOR field")
+		p.finish(start, items)
+	}
+	f := p.field(start, name, schema.Vector)
+	if p.err != nil {
+		return
+	}
+	n := p.node(Nothing)
+	n.Vector = readVector(f, items)
+	n.Vector.K = k
+	p.query.KNN = n.Vector
+	for items.More() {
+		p.vectorOption(n.Vector, items.Keyword("KNN"), items)
+	}
+	p.finish(start, items)
+	p.attributes(n)
+	if n.Vector.As == "" {
+		n.Vector.As = "__" + name + "_score"
+	}
+	p.query.Distances = slices.Insert(p.query.Distances, 0, n.Vector.As)
+}
+
+// vectorOption reads the value of an option or an attribute of a vector clause.
+func (p *parser) vectorOption(v *Vector, option string, items *schema.Arguments) {
+	switch option {
+	case "AS", "YIELD_DISTANCE_AS":
+		v.As = items.Next(option)
+		if p.schema.Field(v.As) != nil || slices.Contains(p.query.Distances, v.As) {
+			items.Failf("Property `%s` already exists", v.As)
+		}
+		if v != p.query.KNN {
+			p.query.Distances = append(p.query.Distances, v.As)
+		}
+	case "EF_RUNTIME":
+		v.EFRuntime = items.Int(option, 1, math.MaxInt32)
+	case "HYBRID_POLICY":
+		if items.Keyword(option) == "ADHOC_BF" {
+			v.EFRuntime = math.MaxInt32 // compare all candidates
+		}
+	case "EPSILON", "BATCH_SIZE", "SHARD_K_RATIO":
+		// These trade accuracy or memory for time in Redis. VegaDB needs none of them.
+		items.Float(option, 0, infinity)
+	default:
+		items.Failf("Invalid option `%s` for a vector", option)
+	}
+}

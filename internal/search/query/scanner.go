@@ -1,0 +1,205 @@
+package query
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+const (
+	spaces    = " \t\r\n"
+	operators = `()|-~@:"{}[]*%$\`
+	end       = 0 // what peek returns after the last byte
+)
+
+// scanner reads the text of a query. It keeps the first error, and is then at the end of the text.
+type scanner struct {
+	text     string
+	at       int
+	err      error
+	dialect1 bool
+	params   map[string]string
+}
+
+func (s *scanner) rest() string { return s.text[s.at:] }
+
+// failAt records an error. Libraries expect it to start with "Syntax error", so the first word
+// takes the place of the code.
+func (s *scanner) failAt(offset int, reason string) {
+	if s.err == nil {
+		s.err = resp.Errorf("Syntax", "error at offset %d near %.20q: %.200s", offset, s.text[offset:], reason)
+	}
+	s.at = len(s.text)
+}
+
+func (s *scanner) fail(reason string) { s.failAt(s.at, reason) }
+
+// peek skips spaces and punctuation without a meaning, and returns the next byte.
+func (s *scanner) peek() byte {
+	for ; s.at < len(s.text); s.at++ {
+		c := s.text[s.at]
+		isOperator := strings.IndexByte(operators, c) >= 0 || strings.HasPrefix(s.rest(), "=>")
+		if isOperator || s.atWord() || s.atSingleQuote() {
+			return c
+		}
+	}
+	return end
+}
+
+// atSingleQuote reports whether a string in single quotes starts here. An apostrophe is no quote.
+func (s *scanner) atSingleQuote() bool {
+	isApostrophe := s.at > 0 && schema.IsWordByte(s.text[s.at-1])
+	return !s.dialect1 && !isApostrophe && s.text[s.at] == '\'' && strings.Contains(s.text[s.at+1:], "'")
+}
+
+// take skips a token that starts exactly here.
+func (s *scanner) take(token string) bool {
+	found := strings.HasPrefix(s.rest(), token)
+	if found {
+		s.at += len(token)
+	}
+	return found
+}
+
+// accept skips a token if it comes next.
+func (s *scanner) accept(token string) bool {
+	s.peek()
+	return s.take(token)
+}
+
+func (s *scanner) expect(token string) {
+	if !s.accept(token) {
+		s.fail("expected " + token)
+	}
+}
+
+func (s *scanner) skip(set string) { s.at = len(s.text) - len(strings.TrimLeft(s.rest(), set)) }
+
+// A number is one word, although a document splits it at the sign and the point.
+var number = regexp.MustCompile(`^-?\d*\.?\d+\b`)
+
+func (s *scanner) numberLength() int {
+	if s.at == len(s.text) || strings.IndexByte("-.0123456789", s.text[s.at]) < 0 {
+		return 0
+	}
+	return len(number.FindString(s.rest()))
+}
+
+func (s *scanner) atWord() bool {
+	return s.at < len(s.text) && (isWordStart(s.text[s.at]) || s.numberLength() > 0)
+}
+
+func isWordStart(c byte) bool { return schema.IsWordByte(c) || c == '\\' }
+
+// span reads the bytes that are in a set or escaped. It keeps the backslashes.
+func (s *scanner) span(in func(c byte) bool) string {
+	start := s.at
+	for s.at < len(s.text) && (s.text[s.at] == '\\' || in(s.text[s.at])) {
+		if s.text[s.at] == '\\' && s.at+1 < len(s.text) {
+			s.at++
+		}
+		s.at++
+	}
+	return s.text[start:s.at]
+}
+
+// name reads the name of a field, a parameter or an attribute.
+func (s *scanner) name() string {
+	name := s.span(schema.IsWordByte)
+	if name == "" {
+		s.fail("expected a word")
+	}
+	return unescape(name)
+}
+
+// word reads a word, a number, or a parameter.
+func (s *scanner) word() string {
+	if s.take("$") {
+		return unescape(s.parameter())
+	}
+	if n := s.numberLength(); n > 0 {
+		s.at += n
+		return s.text[s.at-n : s.at]
+	}
+	return s.name()
+}
+
+// parameter reads a name after a dollar sign, and returns its value.
+func (s *scanner) parameter() string {
+	start := s.at - 1
+	name := s.name()
+	value, found := s.params[name]
+	if s.dialect1 {
+		s.failAt(start, "parameters need DIALECT 2")
+	} else if !found {
+		s.failAt(start, "Parameter not found `"+name+"`")
+	}
+	return value
+}
+
+// quoted reads up to and including the closing quote. It keeps the backslashes.
+func (s *scanner) quoted(quote byte) string {
+	start := s.at - 1
+	text := s.span(func(c byte) bool { return c != quote })
+	if !s.take(string(quote)) {
+		s.failAt(start, "the quote is not closed")
+	}
+	return text
+}
+
+// value reads an item between square brackets, an operand of a comparison, or the value of an
+// attribute. A parameter can follow a sign or a parenthesis, as in `[-$a ($b]`.
+func (s *scanner) value() string {
+	s.skip(spaces)
+	start := s.at
+	s.skip("(+-" + spaces)
+	sign := strings.Join(strings.Fields(s.text[start:s.at]), "")
+	if s.take("$") {
+		return sign + s.parameter()
+	}
+	text := s.span(func(c byte) bool { return strings.IndexByte(spaces+",;|)]}", c) < 0 })
+	if text == "" {
+		s.fail("expected a value")
+	}
+	return sign + unescape(text)
+}
+
+// bracket reads the items up to the closing square bracket.
+func (s *scanner) bracket() *schema.Arguments {
+	const maxItems = 32
+	items := &schema.Arguments{}
+	for s.skip(spaces); s.err == nil && !s.take("]"); s.skip(spaces + ",") {
+		if len(items.Unread) == maxItems {
+			s.fail("expected ]")
+		}
+		items.Unread = append(items.Unread, []byte(s.value()))
+	}
+	return items
+}
+
+// finish reports an error in the items that were read at an offset, or an item that is left over.
+func (s *scanner) finish(offset int, items *schema.Arguments) {
+	if items.More() {
+		items.Failf("unexpected `%s`", items.Unread[0])
+	}
+	if items.Err != nil {
+		s.failAt(offset, strings.TrimPrefix(items.Err.Error(), "ERR "))
+	}
+}
+
+// unescape removes each backslash before punctuation or a space. One before a letter stays.
+func unescape(text string) string {
+	if !strings.Contains(text, `\`) {
+		return text
+	}
+	var plain []byte
+	for i := 0; i < len(text); i++ {
+		if text[i] == '\\' && i+1 < len(text) && (text[i+1] == '_' || !schema.IsWordByte(text[i+1])) {
+			i++
+		}
+		plain = append(plain, text[i])
+	}
+	return string(plain)
+}

@@ -1,0 +1,213 @@
+package query
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// words reads a word, a pattern or a phrase.
+func (p *parser) words() *Node {
+	start := p.at
+	switch {
+	case p.take(`"`), p.take("'"):
+		return p.phrase(start, p.quoted(p.text[start]))
+	case p.take("%"):
+		return p.fuzzy(start)
+	}
+	n := p.term(p.fields, p.word, schema.Fold)
+	if n.Op != Term {
+		return n
+	}
+	if !strings.HasPrefix(p.text[start:], "$") && p.isStopWord([]byte(n.Text)) {
+		return nil
+	}
+	return p.withStems(n)
+}
+
+func (p *parser) isStopWord(word []byte) bool {
+	return !p.options.NoStopWords && p.schema.IsStopWord(word)
+}
+
+// term reads a word or a tag, or a pattern for them.
+func (p *parser) term(fields []*schema.Field, read func() string, fold func(string) string) *Node {
+	n := p.node(Pattern, fields...)
+	start := p.at
+	if !p.dialect1 && p.take("w'") {
+		pattern := p.quoted('\'')
+		if value, found := p.params[strings.TrimPrefix(pattern, "$")]; found && strings.HasPrefix(pattern, "$") {
+			pattern = value
+		}
+		p.compile(start, n, fold(pattern))
+		return n
+	}
+	anyStart := p.take("*")
+	text := fold(read())
+	anyEnd := p.take("*")
+	switch {
+	case anyStart && anyEnd:
+		n.Accepts = func(term string) bool { return strings.Contains(term, text) }
+	case anyStart:
+		n.Accepts = func(term string) bool { return strings.HasSuffix(term, text) }
+	case anyEnd:
+		n.Text = text
+		n.Accepts = func(string) bool { return true }
+	default:
+		n.Op = Term
+		n.Text = text
+	}
+	return n
+}
+
+// wildcardParts are an escaped character, a wildcard, or a run of other characters.
+var wildcardParts = regexp.MustCompile(`(?s)\\.?|[*?]|[^\\*?]+`)
+
+// compile makes n match a pattern in which "*" stands for any characters, and "?" for one.
+func (p *parser) compile(start int, n *Node, pattern string) {
+	const maxBytes = 256
+	if len(pattern) > maxBytes {
+		p.failAt(start, "the pattern is too long")
+		return
+	}
+	p.clauses += len(pattern) // the compiled pattern takes about as much memory as that many nodes
+	source := wildcardParts.ReplaceAllStringFunc(pattern, func(part string) string {
+		switch part {
+		case "*":
+			return ".*"
+		case "?":
+			return "."
+		}
+		return regexp.QuoteMeta(strings.TrimPrefix(part, `\`))
+	})
+	compiled, err := regexp.Compile("(?s)^" + source + "$")
+	if err != nil {
+		p.failAt(start, "the pattern is not valid UTF-8")
+		return
+	}
+	n.Text = pattern[:strings.IndexAny(pattern+"*", `\*?`)]
+	n.Accepts = compiled.MatchString
+}
+
+// withStems turns "running" into a union of that word, the words with the stem "run", and "run".
+// As in Redis, a NOSTEM field is exempt from the last one only if the query names the field.
+func (p *parser) withStems(word *Node) *Node {
+	stemmed := p.fields
+	isNoStem := func(f *schema.Field) bool { return f.NoStem }
+	if slices.ContainsFunc(stemmed, isNoStem) {
+		stemmed = slices.DeleteFunc(slices.Clone(stemmed), isNoStem)
+		p.clauses += len(stemmed) / 16
+	}
+	if p.options.Verbatim || len(stemmed) == 0 {
+		return word
+	}
+	forms := p.node(Stem, stemmed...)
+	forms.Text = p.stemmer.Stem(word.Text)
+	clauses := []*Node{word, forms}
+	if forms.Text != word.Text {
+		stem := p.node(Term, p.fields...)
+		stem.Text = forms.Text
+		if p.inField {
+			stem.Fields = stemmed
+		}
+		clauses = append(clauses, stem)
+	}
+	return p.combine(Or, clauses)
+}
+
+func (p *parser) fuzzy(start int) *Node {
+	n := p.node(Fuzzy, p.fields...)
+	n.Edits = 1
+	for n.Edits < 3 && p.take("%") {
+		n.Edits++
+	}
+	n.Text = schema.Fold(p.word())
+	if len(n.Text) > MaxFuzzyLength {
+		p.failAt(start, "the fuzzy word is too long")
+	}
+	p.expect(strings.Repeat("%", n.Edits))
+	return n
+}
+
+// phrase splits text as a document is split. A document has no stop words, so a phrase drops them.
+func (p *parser) phrase(start int, text string) *Node {
+	n := p.node(Phrase, p.fields...)
+	if text == "" {
+		n.Op = Term
+		p.checkEmpty(start, n)
+		return n
+	}
+	for word := range schema.Words([]byte(text)) {
+		p.clauses++
+		if p.clauses > MaxClauses {
+			p.failAt(start, "the query has too many clauses")
+			break
+		}
+		if !p.isStopWord(word) {
+			n.Words = append(n.Words, string(word))
+		}
+	}
+	if len(n.Words) == 0 {
+		return nil
+	}
+	return n
+}
+
+// checkEmpty fails a search for an empty value if no field indexes such values.
+func (p *parser) checkEmpty(start int, n *Node) {
+	indexesEmpty := slices.ContainsFunc(n.Fields, func(f *schema.Field) bool { return f.IndexEmpty })
+	if n.Op == Term && n.Text == "" && !indexesEmpty {
+		p.failAt(start, "Use `INDEXEMPTY` in field creation in order to index and query for empty strings")
+	}
+}
+
+// tags reads a list of tags up to the closing brace. The field is nil if it is no TAG field.
+func (p *parser) tags(f *schema.Field) *Node {
+	fields := []*schema.Field{f}
+	fold := schema.Fold
+	if f != nil && f.CaseSensitive {
+		fold = strings.Clone
+	}
+	n := p.union(func() *Node {
+		p.skip(spaces)
+		start := p.at
+		tag := p.term(fields, p.tag, fold)
+		if f != nil && !strings.HasPrefix(p.text[start:], "$") {
+			p.checkEmpty(start, tag)
+		}
+		return tag
+	})
+	p.expect("}")
+	if f == nil {
+		return p.node(Nothing)
+	}
+	return n
+}
+
+// tag reads one tag. Unescaped spaces in it count as one. Punctuation without a role in a query is
+// part of the tag, and so is a minus sign before a digit: `{a.b}` and `{2024-01-15}` need no escapes.
+func (p *parser) tag() string {
+	start := p.at
+	if p.take("$") {
+		return unescape(p.parameter())
+	}
+	if !p.dialect1 && (p.take(`"`) || p.take("'")) {
+		return unescape(p.quoted(p.text[start]))
+	}
+	var words []string
+	for {
+		word := p.span(func(c byte) bool {
+			return strings.IndexByte(operators+spaces, c) < 0 || (c == '-' && p.numberLength() > 0)
+		})
+		if word == "" {
+			break
+		}
+		words = append(words, unescape(word))
+		p.skip(spaces)
+	}
+	if len(words) == 0 {
+		p.fail("expected a tag")
+	}
+	return strings.Join(words, " ")
+}

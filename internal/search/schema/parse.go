@@ -1,0 +1,174 @@
+package schema
+
+import (
+	"math"
+	"slices"
+	"strings"
+)
+
+// Parse parses the arguments of FT.CREATE that follow the name. Errors are of type *resp.Error.
+func Parse(args [][]byte) (*Schema, error) {
+	a := &Arguments{Unread: args}
+	s := &Schema{Language: "english", Score: 1, byName: map[string]int{}, stopWords: map[string]bool{}}
+	for a.More() && !a.Accept("SCHEMA") {
+		s.parseOption(a)
+	}
+	for a.More() {
+		s.parseField(a)
+	}
+	if len(s.Fields) == 0 {
+		a.Failf("an index needs SCHEMA and at least one field")
+	}
+	if a.Err != nil {
+		return nil, a.Err
+	}
+	if len(s.Prefixes) == 0 {
+		s.Prefixes = []string{""}
+	}
+	stopWords := s.StopWords
+	if stopWords == nil {
+		stopWords = strings.Fields(defaultStopWords)
+	}
+	for _, word := range stopWords {
+		s.stopWords[word] = true
+	}
+	return s, nil
+}
+
+func (s *Schema) parseOption(a *Arguments) {
+	switch option := a.Keyword("FT.CREATE"); option {
+	case "ON":
+		s.JSON = oneOf(a, option, "HASH", "JSON") == "JSON"
+	case "PREFIX":
+		s.Prefixes = append(s.Prefixes, a.Strings(option)...)
+	case "LANGUAGE":
+		s.Language = strings.ToLower(a.Next(option))
+		if _, err := StemmerOf(s.Language); err != nil {
+			a.Fail(err)
+		}
+	case "SCORE":
+		s.Score = a.Float(option, 0, 1)
+	case "SCORE_FIELD":
+		s.ScoreField = a.Next(option)
+	case "STOPWORDS":
+		s.StopWords = a.Strings(option)
+		for i, word := range s.StopWords {
+			s.StopWords[i] = Fold(word)
+		}
+	case "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS", "MAXTEXTFIELDS":
+		s.Options = append(s.Options, option)
+	case "FILTER", "TEMPORARY", "PAYLOAD_FIELD", "LANGUAGE_FIELD", "SKIPINITIALSCAN", "INDEXALL":
+		a.Fail(Unsupported(option + " in FT.CREATE"))
+	default:
+		a.Failf("Unknown argument `%s` before SCHEMA", option)
+	}
+}
+
+// oneOf returns the next argument, which must be one of the choices.
+func oneOf(a *Arguments, option string, choices ...string) string {
+	choice := a.Keyword(option)
+	if slices.Contains([]string{"GEOSHAPE", "SVS-VAMANA"}, choice) {
+		a.Fail(Unsupported(choice))
+	} else if !slices.Contains(choices, choice) {
+		a.Failf("%s must be one of %s, not `%s`", option, strings.Join(choices, ", "), choice)
+	}
+	return choice
+}
+
+func (s *Schema) parseField(a *Arguments) {
+	f := Field{Path: a.Next("SCHEMA"), Number: len(s.Fields), Weight: 1}
+	f.Name = f.Path
+	if a.Accept("AS") {
+		f.Name = a.Next("AS")
+	}
+	f.Kind = Kind(oneOf(a, "the type of field `"+f.Name+"`", "TEXT", "TAG", "NUMERIC", "GEO", "VECTOR"))
+	if f.Kind == Vector {
+		f.Vector = parseVector(a)
+	}
+	if f.Kind == Tag && !s.JSON {
+		f.Separator = ","
+	}
+	for f.parseOption(a) {
+	}
+	switch {
+	case s.Field(f.Name) != nil:
+		a.Failf("Duplicate field in schema - %s", f.Name)
+	case f.NoIndex && f.IndexMissing:
+		a.Failf("field `%s` cannot have both NOINDEX and INDEXMISSING", f.Name)
+	case f.Number == MaxFields:
+		a.Failf("an index can have at most %d fields", MaxFields)
+	}
+	s.byName[f.Name] = f.Number
+	s.Fields = append(s.Fields, f)
+}
+
+// parseOption reads one option of the field. It returns false if the next argument is none, and
+// so is the path of the next field. The order of the options does not matter.
+func (f *Field) parseOption(a *Arguments) bool {
+	isText := f.Kind == Text
+	isTag := f.Kind == Tag
+	switch {
+	case a.Accept("INDEXMISSING"):
+		f.IndexMissing = true
+	case a.Accept("NOINDEX"):
+		f.NoIndex = true
+	case f.Kind != Vector && a.Accept("SORTABLE"):
+		f.Sortable = true
+		f.Unnormalized = a.Accept("UNF")
+	case (isText || isTag) && a.Accept("INDEXEMPTY"):
+		f.IndexEmpty = true
+	case (isText || isTag) && a.Accept("WITHSUFFIXTRIE"):
+		f.SuffixTrie = true
+	case isText && a.Accept("NOSTEM"):
+		f.NoStem = true
+	case isText && a.Accept("WEIGHT"):
+		f.Weight = a.Float("WEIGHT", 0, math.MaxUint16)
+	case isText && a.Accept("PHONETIC"):
+		a.Fail(Unsupported("PHONETIC"))
+	case isTag && a.Accept("CASESENSITIVE"):
+		f.CaseSensitive = true
+	case isTag && a.Accept("SEPARATOR"):
+		f.Separator = a.Next("SEPARATOR")
+		if len(f.Separator) != 1 {
+			a.Failf("Tag separator must be a single character, not `%s`", f.Separator)
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+func parseVector(outer *Arguments) VectorOptions {
+	v := VectorOptions{M: 16, EFConstruction: 200}
+	v.Algorithm = oneOf(outer, "the algorithm of a VECTOR field", "FLAT", "HNSW")
+	a := &Arguments{Unread: outer.Counted(v.Algorithm)}
+	for a.More() {
+		option := a.Keyword(v.Algorithm)
+		isGraph := v.Algorithm == "HNSW"
+		switch {
+		case option == "TYPE":
+			v.Type = oneOf(a, option, "FLOAT32", "FLOAT64", "FLOAT16", "BFLOAT16", "INT8", "UINT8")
+		case option == "DIM":
+			v.Dimension = a.Int(option, 1, MaxDimension)
+		case option == "DISTANCE_METRIC":
+			v.Metric = oneOf(a, option, "L2", "IP", "COSINE")
+		case isGraph && option == "M":
+			v.M = a.Int(option, 1, 512)
+		case isGraph && option == "EF_CONSTRUCTION":
+			v.EFConstruction = a.Int(option, 1, 4096)
+		case isGraph && option == "EF_RUNTIME":
+			v.EFRuntime = a.Int(option, 1, 1<<20)
+		case option == "INITIAL_CAP", option == "BLOCK_SIZE", isGraph && option == "EPSILON":
+			a.Float(option, 0, math.MaxInt64)
+		default:
+			a.Failf("Bad arguments for algorithm %s: %s", v.Algorithm, option)
+		}
+	}
+	if v.Type == "" || v.Dimension == 0 || v.Metric == "" {
+		a.Failf("a VECTOR field needs TYPE, DIM and DISTANCE_METRIC")
+	}
+	if a.Err != nil {
+		outer.Fail(a.Err)
+	}
+	return v
+}

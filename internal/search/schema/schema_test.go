@@ -1,0 +1,98 @@
+package schema
+
+import (
+	"bytes"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func parse(text string) (*Schema, error) { return Parse(bytes.Fields([]byte(text))) }
+
+func TestParse_ReadsOptionsAndFields(t *testing.T) {
+	s, err := parse("on json prefix 2 a: b: LANGUAGE German SCORE 0.5 STOPWORDS 1 Der schema " +
+		"$.t AS t TEXT WEIGHT 2 NOSTEM SORTABLE UNF $.g TAG SEPARATOR | CASESENSITIVE INDEXEMPTY " +
+		"$.v AS v VECTOR HNSW 8 type float32 DIM 3 DISTANCE_METRIC cosine M 8 INDEXMISSING")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []Field{
+		{Path: "$.t", Name: "t", Kind: Text, Weight: 2, NoStem: true, Sortable: true, Unnormalized: true},
+		{Path: "$.g", Name: "$.g", Kind: Tag, Number: 1, Weight: 1, Separator: "|", CaseSensitive: true, IndexEmpty: true},
+		{Path: "$.v", Name: "v", Kind: Vector, Number: 2, Weight: 1, IndexMissing: true, Vector: VectorOptions{
+			Algorithm: "HNSW", Type: "FLOAT32", Metric: "COSINE", Dimension: 3, M: 8, EFConstruction: 200,
+		}},
+	}
+	if !reflect.DeepEqual(s.Fields, want) {
+		t.Errorf("got the fields\n%+v, want\n%+v", s.Fields, want)
+	}
+	if !s.JSON || s.Language != "german" || s.Score != 0.5 {
+		t.Errorf("got %+v, want JSON, German and the score 0.5", s)
+	}
+	if !s.Covers("b:1") || s.Covers("c:1") {
+		t.Errorf("the prefixes %q should cover b:1, but not c:1", s.Prefixes)
+	}
+	if !s.IsStopWord([]byte("der")) || s.IsStopWord([]byte("the")) {
+		t.Errorf("the stop words %q should replace the default list", s.StopWords)
+	}
+}
+
+var badDefinitions = map[string]string{
+	"":                                    "at least one field",
+	"PREFIX 9 a SCHEMA t TEXT":            "the count of PREFIX",
+	"PREFIX":                              "missing argument",
+	"BOGUS SCHEMA t TEXT":                 "Unknown argument `BOGUS`",
+	"SCORE 2 SCHEMA t TEXT":               "SCORE needs a number",
+	"SCHEMA t BLOB":                       "the type of field `t` must be",
+	"SCHEMA t TEXT t TAG":                 "Duplicate field",
+	"SCHEMA g TAG SEPARATOR ab":           "single character",
+	"SCHEMA g TAG NOINDEX INDEXMISSING":   "cannot have both",
+	"SCHEMA v VECTOR FLAT 2 DIM 2":        "needs TYPE, DIM and DISTANCE_METRIC",
+	"SCHEMA v VECTOR FLAT 2 M 2":          "Bad arguments for algorithm FLAT",
+	"SCHEMA v VECTOR FLAT 2 DIM 99999999": "DIM needs an integer",
+	"SCHEMA v VECTOR SVS-VAMANA 0":        "SVS-VAMANA is not supported by VegaDB",
+	"SCHEMA s GEOSHAPE":                   "GEOSHAPE is not supported by VegaDB",
+	"SCHEMA t TEXT PHONETIC dm:en":        "PHONETIC is not supported by VegaDB",
+	"FILTER @n>1 SCHEMA n NUMERIC":        "FILTER in FT.CREATE is not supported by VegaDB",
+	"SKIPINITIALSCAN SCHEMA t TEXT":       "is not supported by VegaDB",
+	"LANGUAGE chinese SCHEMA t TEXT":      "is not supported by VegaDB",
+}
+
+func TestParse_ExplainsWhatItRefuses(t *testing.T) {
+	for text, want := range badDefinitions {
+		if _, err := parse(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Parse(%q) failed with %v, want an error that contains %q", text, err, want)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	for text := range badDefinitions {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if s, err := parse(text); err == nil && (len(s.Fields) == 0 || len(s.Prefixes) == 0) {
+			t.Errorf("Parse(%q) returned a schema without fields or prefixes", text)
+		}
+	})
+}
+
+func TestWords_SplitAtPunctuationAndFoldCase(t *testing.T) {
+	for text, want := range map[string][]string{
+		"Foo-bar foo_bar":  {"foo", "bar", "foo_bar"},
+		`foo\-bar C:\temp`: {"foo-bar", "c", "temp"},
+		"first\nsecond":    {"first", "second"},
+		"ÉCOLE en–dash":    {"école", "en–dash"},
+		"A\xffB end\\":     {"a\xffb", "end"},
+		" ,. ":             nil,
+	} {
+		var got []string
+		for word := range Words([]byte(text)) {
+			got = append(got, string(word))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("Words(%q) = %q, want %q", text, got, want)
+		}
+	}
+}
