@@ -78,6 +78,16 @@ func Prefix(db int) []byte {
 	return AppendKey(nil, db, nil)
 }
 
+// StoredPrefixes returns prefixes that together match the stored keys of all keys of a database that start with a
+// prefix. They may also match keys of other databases.
+func StoredPrefixes(db int, prefix string) []string {
+	marked := mark + digits[db:db+1] + prefix
+	if db == 0 {
+		return []string{prefix, marked}
+	}
+	return []string{marked}
+}
+
 // A large value is built under staging keys, before one step gives it its real name: see
 // command.Stage. A table, a snapshot and a split treat these keys like any others. But they belong to no
 // database of the clients, so no client can name, list or count them.

@@ -1,14 +1,10 @@
 package store
 
-import (
-	"sync/atomic"
-
-	"github.com/prakashpandey/vegadb/internal/base/database"
-)
+import "github.com/prakashpandey/vegadb/internal/base/database"
 
 // Mirror copies some keys of a table to another one, while the first table is written.
 //
-// It scans the table once. Meanwhile each stripe records the keys that change, and the mirror copies
+// It scans the table once. Meanwhile a Tracker notes the keys that change, and the mirror copies
 // them again. So Complete only has to copy the keys that have changed last:
 //
 //	m := from.Mirror(to, wanted)
@@ -23,13 +19,10 @@ import (
 // Reads, views and Sweep may run at any time. A call locks a stripe of to while it holds one of from.
 type Mirror struct {
 	from, to *Table
-	wanted   func(key []byte) bool
+	tracker  *Tracker // has the keys to copy again
 
-	cursor     uint64                // of the scan
-	changed    []map[string]struct{} // by stripe, and guarded by it: the keys to copy again
-	pending    atomic.Int64          // number of these keys
-	broken     atomic.Bool
-	nextStripe int // the stripe with which CopyChanged goes on
+	cursor     uint64 // of the scan
+	nextStripe int    // the stripe with which CopyChanged goes on
 }
 
 const (
@@ -44,15 +37,9 @@ const (
 // Mirror begins to copy the keys for which wanted returns true. to is empty, and nothing else may write
 // to it. A table has at most one mirror. End it with Complete or Abort.
 func (t *Table) Mirror(to *Table, wanted func(key []byte) bool) *Mirror {
-	m := &Mirror{from: t, to: to, wanted: wanted, changed: make([]map[string]struct{}, len(t.stripes))}
 	to.eachShard((*shard).clearData)
-	t.LockMask(t.AllStripes())
-	defer t.UnlockMask(t.AllStripes())
-	for i := range t.stripes {
-		m.changed[i] = map[string]struct{}{}
-		t.stripes[i].mirror = m
-	}
-	return m
+	tracker := t.Track(TrackOptions{Database: database.All, Prefixes: []string{""}, Wanted: wanted})
+	return &Mirror{from: t, to: to, tracker: tracker}
 }
 
 func (t *Table) eachShard(fn func(*shard)) {
@@ -64,43 +51,11 @@ func (t *Table) eachShard(fn func(*shard)) {
 	}
 }
 
-// record notes that a key changes. Its stripe is locked.
-func (m *Mirror) record(key []byte) {
-	if !m.wanted(key) {
-		return
-	}
-	changed := m.changed[m.from.StripeIndex(m.from.Hash(key))]
-	if _, ok := changed[string(key)]; !ok {
-		changed[string(key)] = struct{}{}
-		m.pending.Add(1)
-	}
-}
-
-// noteReset is called before all keys of a database change. All stripes are locked.
-func (t *Table) noteReset() {
-	t.resets++
-	t.breakMirror()
-}
-
-// Resets counts the flushes and swaps of databases, which change keys without Observer.KeyChanged. The caller has
-// locked a stripe.
-func (t *Table) Resets() uint64 { return t.resets }
-
-// breakMirror ends the recording of changes, because all keys change. All stripes are locked.
-func (t *Table) breakMirror() {
-	if m := t.stripes[0].mirror; m != nil {
-		m.broken.Store(true)
-		for i := range t.stripes {
-			t.stripes[i].mirror = nil
-		}
-	}
-}
-
 // Broken reports whether the mirror can no longer be completed.
-func (m *Mirror) Broken() bool { return m.broken.Load() }
+func (m *Mirror) Broken() bool { return m.tracker.Broken() }
 
 // Pending returns the number of keys that CopyChanged has to copy.
-func (m *Mirror) Pending() int { return int(m.pending.Load()) }
+func (m *Mirror) Pending() int { return m.tracker.Pending() }
 
 // Scanned reports whether Scan has visited the whole table.
 func (m *Mirror) Scanned() bool { return m.cursor >= 1<<cellBits }
@@ -112,8 +67,8 @@ func (m *Mirror) Scan() (more bool) {
 	visit := func(e *Entry) {
 		switch {
 		case len(e.Value) > mirrorAtOnce:
-			m.record(e.Key)
-		case m.wanted(e.Key):
+			m.tracker.note(m.from.Hash(e.Key), e.Key, block{})
+		case m.tracker.Wanted(e.Key):
 			bytes += m.put(e.Key, e)
 		}
 	}
@@ -132,17 +87,18 @@ func (m *Mirror) Scan() (more bool) {
 // unless none is pending.
 func (m *Mirror) CopyChanged() (keys int) {
 	bytes := 0
-	for looked := 0; looked < len(m.changed) && m.Pending() > 0; looked++ {
-		s, changed := &m.from.stripes[m.nextStripe], m.changed[m.nextStripe]
-		m.nextStripe = (m.nextStripe + 1) % len(m.changed)
+	for looked := 0; looked < len(m.from.stripes) && m.Pending() > 0; looked++ {
+		s := &m.from.stripes[m.nextStripe]
 		s.Lock()
+		changed := m.tracker.changed[m.nextStripe]
+		m.nextStripe = (m.nextStripe + 1) % len(m.from.stripes)
 		for key := range changed {
 			if keys >= mirrorEntries || bytes >= mirrorBytes {
 				break
 			}
 			bytes += m.copyKey(s.shard, []byte(key))
 			delete(changed, key)
-			m.pending.Add(-1)
+			m.tracker.pending.Add(-1)
 			keys++
 		}
 		s.Unlock()
@@ -182,7 +138,7 @@ func (m *Mirror) put(key []byte, e *Entry) (bytes int) {
 // Complete copies the pending keys and ends the mirror, which is Scanned and not Broken. It calls
 // counting with the bytes by which Memory.Data is about to grow: see Memory.Discount.
 func (m *Mirror) Complete(counting func(bytes int64)) {
-	m.detach()
+	m.tracker.Stop()
 	for m.CopyChanged() > 0 {
 	}
 	counting(m.to.Stats().Data)
@@ -194,12 +150,6 @@ func (m *Mirror) Complete(counting func(bytes int64)) {
 
 // Abort ends the mirror, and empties the other table.
 func (m *Mirror) Abort() {
-	m.detach()
+	m.tracker.Stop()
 	m.to.Clear()
-}
-
-func (m *Mirror) detach() {
-	m.from.LockMask(m.from.AllStripes())
-	defer m.from.UnlockMask(m.from.AllStripes())
-	m.from.breakMirror()
 }

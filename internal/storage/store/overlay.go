@@ -205,7 +205,7 @@ func (o *overlay) freezeOriginal() bool {
 // shares the nodes of a large collection, and is an overlay of a Long blob. from is the entry's stripe,
 // which is locked. It is nil if it stays locked until t is closed.
 //
-// t lacks the key. It belongs to one goroutine, and has no TableView, Mirror or Undo. While that goroutine
+// t lacks the key. It belongs to one goroutine, and has no TableView, Tracker or Undo. While that goroutine
 // uses t, it must not hold the lock of from.
 func (t *Table) PutShared(from *Stripe, e *Entry, m Meta) {
 	h := t.Hash(e.Key)

@@ -1,0 +1,256 @@
+package store
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+)
+
+// Tracker notes which keys of a table change, so that something derived from the table, such as a Mirror or a
+// search index, can follow it. Every write, expiry and eviction passes a tracker before it changes a key.
+//
+//	tracker := table.Track(options)
+//	…                              // scan the table once
+//	keys := Cut(true, tracker)     // the keys that have changed since Track, or since the previous cut
+//	pinned := tracker.Read(key)    // the value at the cut, whatever has been written since
+//	if tracker.Broken() { … }      // discard the results, call Stop, and start again
+//
+// A writer never waits for the owner of a tracker. If the owner falls too far behind, the tracker breaks.
+//
+// Cut and Stop must not run at the same time as each other or as Read. Everything else is safe for concurrent use.
+type Tracker struct {
+	TrackOptions
+	table *Table
+
+	// changed has the noted keys of each stripe, and is guarded by that stripe. While pins is set, each key maps
+	// to the collection that it had at the cut, or to nil if it had none.
+	changed []map[string]*Pinned
+	pins    bool // written while all stripes are locked
+
+	pending atomic.Int64 // the number of noted keys
+	bytes   atomic.Int64 // their memory, including pinned values
+	broken  atomic.Bool
+}
+
+// TrackOptions select the keys of a Tracker. Prefixes and Kind rule out most keys cheaply, and Wanted decides.
+type TrackOptions struct {
+	// Database has all wanted keys, or is database.All. A flush or swap of other databases does not concern them.
+	Database int
+	// Prefixes are those of the wanted keys. The empty prefix matches every key.
+	Prefixes []string
+	// Kind is the kind that a key must have before or after the write. The zero value, KindString, selects all
+	// kinds: only collections can be read at a cut.
+	Kind uint8
+	// Wanted is called before each write to a key that may match, with the key's stripe locked. It must not block.
+	Wanted func(key []byte) bool
+	// MaxBytes is the memory for noted keys and pinned values above which the tracker breaks; 0: no limit.
+	MaxBytes int64
+	// Wake receives a signal, without blocking, when the tracker notes a key or breaks. It may be nil.
+	Wake chan<- struct{}
+}
+
+// notedKeyBytes is the approximate size of an entry in Tracker.changed, without the bytes of its key.
+const notedKeyBytes = 48
+
+// Track starts to note the changes of some keys. The caller must call Stop.
+func (t *Table) Track(o TrackOptions) *Tracker {
+	k := &Tracker{TrackOptions: o, table: t, changed: make([]map[string]*Pinned, len(t.stripes))}
+	t.LockMask(t.AllStripes())
+	defer t.UnlockMask(t.AllStripes())
+	t.setTrackers(append(t.trackers, k))
+	return k
+}
+
+// Stop breaks the tracker and removes it from its table. It may be called more than once.
+func (k *Tracker) Stop() {
+	t := k.table
+	t.LockMask(t.AllStripes())
+	k.broken.Store(true)
+	t.setTrackers(slices.DeleteFunc(t.trackers, func(other *Tracker) bool { return other == k }))
+	t.UnlockMask(t.AllStripes())
+	if k.pins {
+		Cut(false, k)
+	}
+}
+
+// Broken reports whether the tracker has missed a change. That happens after Stop, above MaxBytes, and when its
+// database is flushed, swapped or replaced by a snapshot. A tracker never recovers.
+func (k *Tracker) Broken() bool { return k.broken.Load() }
+
+// Pending returns the number of keys that have been noted since the last cut.
+func (k *Tracker) Pending() int { return int(k.pending.Load()) }
+
+// Cut returns the noted keys of some trackers, and forgets them. If pin is set, Read shows the tables as they are
+// now until the next cut: the first write to a key pins its old value.
+//
+// The cut is one moment for all trackers, because it locks their tables together, in the given order. The time for
+// which it holds them does not depend on the number of keys.
+func Cut(pin bool, trackers ...*Tracker) (keys []string) {
+	var taken []map[string]*Pinned
+	for _, k := range trackers {
+		k.table.LockMask(k.table.AllStripes())
+	}
+	for _, k := range trackers {
+		if k.Pending() > 0 {
+			taken = append(taken, k.changed...)
+			clear(k.changed)
+		}
+		k.pins = pin
+		k.pending.Store(0)
+		k.bytes.Store(0)
+		k.table.UnlockMask(k.table.AllStripes())
+	}
+	for _, changed := range taken {
+		for key, old := range changed {
+			keys = append(keys, key)
+			if old != nil {
+				old.Release()
+			}
+		}
+	}
+	return keys
+}
+
+// Read returns the collection that a wanted key had at the last cut, or its current one if that cut does not pin.
+// It returns nil unless the value has the tracker's Kind. Read also returns an expired entry, and does not count as
+// a use for eviction. The caller must release the result.
+func (k *Tracker) Read(key []byte) *Pinned {
+	h := k.table.Hash(key)
+	s := k.table.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	if old, changed := k.changed[k.table.StripeIndex(h)][string(key)]; changed && k.pins {
+		if old == nil {
+			return nil
+		}
+		return PinCollection(&old.Entry)
+	}
+	f, ok := s.shard.find(h, key)
+	if !ok {
+		return nil
+	}
+	return k.pin(s.shard, s.shard.block(f.ref))
+}
+
+// pin pins the entry in a block, if there is one of the tracker's kind.
+func (k *Tracker) pin(d *shard, b block) *Pinned {
+	if !b.hasKind(k.Kind) {
+		return nil
+	}
+	var e Entry
+	d.entry(b, &e)
+	d.layout.show(&e)
+	return PinCollection(&e)
+}
+
+// hasKind reports whether there is a block, and its entry has a kind.
+func (b block) hasKind(kind uint8) bool { return b.p != nil && b.u8(1)&kindMask == kind }
+
+// note is the hook that runs before a key changes, if the table has trackers. old is the key's block, or zero if
+// the key is absent. kind is that of the new value.
+func (s *Stripe) note(h uint64, key []byte, old block, kind uint8) {
+	for node, depth := s.trackers, 0; node != nil; depth++ {
+		for _, k := range node.trackers {
+			if k.Kind == KindString || k.Kind == kind || old.hasKind(k.Kind) {
+				k.note(h, key, old)
+			}
+		}
+		if depth == len(key) {
+			return
+		}
+		node = node.child(key[depth])
+	}
+}
+
+func (k *Tracker) note(h uint64, key []byte, old block) {
+	if k.Broken() || !k.Wanted(key) {
+		return
+	}
+	stripe := k.table.StripeIndex(h)
+	if _, noted := k.changed[stripe][string(key)]; noted {
+		return
+	}
+	bytes := notedKeyBytes + len(key)
+	var pinned *Pinned
+	if k.pins {
+		pinned = k.pin(k.table.stripes[stripe].shard, old)
+	}
+	if pinned != nil {
+		bytes += pinned.Copied
+	}
+	if k.changed[stripe] == nil {
+		k.changed[stripe] = map[string]*Pinned{}
+	}
+	k.changed[stripe][string(key)] = pinned
+	k.pending.Add(1)
+	if k.MaxBytes > 0 && k.bytes.Add(int64(bytes)) > k.MaxBytes {
+		k.broken.Store(true)
+	}
+	timeutil.Signal(k.Wake)
+}
+
+// noteReset is called before all keys of some databases change; database.All stands for all of them. All stripes
+// are locked.
+func (t *Table) noteReset(databases ...int) {
+	t.resets++
+	for _, k := range t.trackers {
+		if k.Database == database.All || databases[0] == database.All || slices.Contains(databases, k.Database) {
+			k.broken.Store(true)
+			timeutil.Signal(k.Wake)
+		}
+	}
+}
+
+// Resets counts the flushes and swaps of databases, which change keys without Observer.KeyChanged. The caller has
+// locked a stripe.
+func (t *Table) Resets() uint64 { return t.resets }
+
+// prefixNode is a node in the trie of all trackers' prefixes. With it, a write that concerns no tracker usually
+// costs a look at one or two bytes, however many trackers there are.
+type prefixNode struct {
+	trackers []*Tracker // those with a prefix that ends here
+	labels   []byte     // of the children
+	children []*prefixNode
+}
+
+// maxPrefixDepth limits the trie. TrackOptions.Wanted checks the rest of a longer prefix.
+const maxPrefixDepth = 64
+
+func (n *prefixNode) child(label byte) *prefixNode {
+	if i := slices.Index(n.labels, label); i >= 0 {
+		return n.children[i]
+	}
+	return nil
+}
+
+func (n *prefixNode) add(prefix string, k *Tracker) {
+	for _, label := range []byte(prefix[:min(len(prefix), maxPrefixDepth)]) {
+		if n.child(label) == nil {
+			n.labels = append(n.labels, label)
+			n.children = append(n.children, new(prefixNode))
+		}
+		n = n.child(label)
+	}
+	if !slices.Contains(n.trackers, k) {
+		n.trackers = append(n.trackers, k)
+	}
+}
+
+// setTrackers replaces the trackers of the table. All stripes are locked.
+func (t *Table) setTrackers(trackers []*Tracker) {
+	var root *prefixNode
+	if len(trackers) > 0 {
+		root = new(prefixNode)
+	}
+	for _, k := range trackers {
+		for _, prefix := range k.Prefixes {
+			root.add(prefix, k)
+		}
+	}
+	t.trackers = trackers
+	for i := range t.stripes {
+		t.stripes[i].trackers = root
+	}
+}

@@ -1,0 +1,207 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+)
+
+func wantAll([]byte) bool { return true }
+
+// TestTracker_NotesEveryChangeAndKeepsTheValuesOfTheCut follows the random history of the collections' model with
+// a map that learns only of the keys that cuts return. Some changes are made under an undo log.
+func TestTracker_NotesEveryChangeAndKeepsTheValuesOfTheCut(t *testing.T) {
+	smallNodes(t)
+	options := TrackOptions{Prefixes: []string{"h", "h1", "z"}, Kind: KindHash, Wanted: wantAll}
+	for seed := range suite.Size[uint64](4, 40) {
+		m := newCollectionModel(t, seed)
+		tracker := m.table.Track(options)
+		followed := map[string]*plain{}
+		var u Undo
+		for range 150 {
+			pins := m.rng.IntN(4) > 0
+			for _, name := range Cut(pins, tracker) {
+				if name[0] != 'h' {
+					t.Fatalf("seed %d: %s was noted, but it is no hash", seed, name)
+				}
+				delete(followed, name)
+				if p := m.want[name]; p != nil {
+					followed[name] = p.clone()
+				}
+			}
+			for _, name := range []string{"h0", "h1"} {
+				m.compareRead(tracker, name, followed[name])
+			}
+			for range m.rng.IntN(30) {
+				m.step()
+				if m.rng.IntN(4) == 0 {
+					m.changeAndUndo(&u, "h0")
+				}
+			}
+			switch {
+			case tracker.Broken(): // by Clear
+				tracker.Stop()
+				tracker = m.table.Track(options)
+				clear(followed)
+				for name, p := range m.want {
+					followed[name] = p.clone()
+				}
+			case pins:
+				m.compareRead(tracker, "h0", followed["h0"])
+				m.compareRead(tracker, "h1", followed["h1"])
+			}
+		}
+		tracker.Stop()
+		m.end() // finds pins that were not released
+	}
+}
+
+// changeAndUndo changes, replaces or deletes a collection, and takes that back.
+func (m *collectionModel) changeAndUndo(u *Undo, name string) {
+	exists := m.want[name] != nil
+	p := newPlain(kindOfName(name))
+	if exists {
+		p = m.want[name].clone()
+	}
+	m.locked(name, func(s *Stripe, h uint64) {
+		if !u.Save(s, h, []byte(name)) {
+			return
+		}
+		switch m.rng.IntN(4) {
+		case 0:
+			s.Delete(h, []byte(name))
+		case 1:
+			s.Put(h, []byte(name), []byte("a string"), Meta{})
+		default:
+			m.c.Open(s, h, []byte(name), p.kind, exists)
+			for range 1 + m.rng.IntN(20) {
+				m.changeOnce(&m.c, p)
+			}
+			m.c.Close(Meta{Version: m.op})
+		}
+		u.Restore()
+	})
+}
+
+func (m *collectionModel) compareRead(tracker *Tracker, name string, want *plain) {
+	m.Helper()
+	pinned := tracker.Read([]byte(name))
+	if (pinned == nil) != (want == nil) {
+		m.Fatalf("%s exists at the cut: %t, want %t", name, pinned != nil, want != nil)
+	}
+	if pinned == nil {
+		return
+	}
+	defer pinned.Release()
+	var c Collection
+	c.View(&pinned.Entry)
+	if got := all(&c); !equalElements(sorted(want.kind, got), sorted(want.kind, want.elements)) {
+		m.Fatalf("%s has other elements than at the cut: %d, want %d", name, len(got), len(want.elements))
+	}
+}
+
+// setField writes one field of a hash.
+func setField(t *Table, key, value string, m Meta) {
+	h := t.Hash([]byte(key))
+	s := t.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	var e Entry
+	var c Collection
+	c.Open(s, h, []byte(key), KindHash, s.Find(h, []byte(key), &e) && e.Kind == KindHash)
+	c.Set([]byte("f"), []byte(value))
+	c.Close(m)
+}
+
+func setString(t *Table, key []byte) {
+	h := t.Hash(key)
+	s := t.Stripe(h)
+	s.Lock()
+	defer s.Unlock()
+	s.Put(h, key, key, Meta{})
+}
+
+func TestTracker_NotesOnlyItsPrefixesAndItsKind(t *testing.T) {
+	table := New(Options{})
+	defer table.Close()
+	long := strings.Repeat("p", 2*maxPrefixDepth)
+	tracker := table.Track(TrackOptions{Prefixes: []string{"doc:", long}, Kind: KindHash, Wanted: wantAll})
+	defer tracker.Stop()
+	for _, step := range []struct {
+		name  string
+		write func()
+		want  []string
+	}{
+		{"another prefix", func() { setField(table, "doc", "1", Meta{}) }, nil},
+		{"a string", func() { setString(table, []byte("doc:s")) }, nil},
+		{"a hash over a string", func() { setField(table, "doc:s", "1", Meta{}) }, []string{"doc:s"}},
+		{"a write in place", func() { setField(table, "doc:s", "2", Meta{}) }, []string{"doc:s"}},
+		{"a string over a hash", func() { setString(table, []byte("doc:s")) }, []string{"doc:s"}},
+		{"a long prefix", func() { setField(table, long, "1", Meta{ExpireAt: 5}) }, []string{long}},
+		{"expiry", func() { table.SetTime(10); table.Sweep(10, 1000) }, []string{long}},
+	} {
+		step.write()
+		if got := Cut(false, tracker); !slices.Equal(got, step.want) {
+			t.Errorf("%s: the noted keys are %q, want %q", step.name, got, step.want)
+		}
+	}
+}
+
+func TestTracker_BreaksWhenItMissesChanges(t *testing.T) {
+	locked := func(change func(*Table)) func(*Table) {
+		return func(table *Table) {
+			table.LockMask(table.AllStripes())
+			defer table.UnlockMask(table.AllStripes())
+			change(table)
+		}
+	}
+	for _, c := range []struct {
+		name   string
+		change func(*Table)
+		want   bool
+	}{
+		{"a flush of all", (*Table).Clear, true},
+		{"a flush of its database", locked(func(t *Table) { t.ClearDatabaseLocked(0) }), true},
+		{"a flush of another database", locked(func(t *Table) { t.ClearDatabaseLocked(1) }), false},
+		{"a swap of its database", locked(func(t *Table) { t.SwapLocked(1, 0, 9) }), true},
+		{"a swap of other databases", locked(func(t *Table) { t.SwapLocked(1, 2, 9) }), false},
+		{"too many keys", func(t *Table) {
+			for i := range 100 {
+				setField(t, fmt.Sprint(i), "1", Meta{})
+			}
+		}, true},
+	} {
+		table := New(Options{})
+		setField(table, "a", "1", Meta{})
+		setString(table, database.AppendKey(nil, 1, []byte("a")))
+		tracker := table.Track(TrackOptions{Prefixes: []string{""}, Kind: KindHash, Wanted: wantAll, MaxBytes: 1000})
+		c.change(table)
+		if tracker.Broken() != c.want {
+			t.Errorf("after %s, Broken() = %t, want %t", c.name, tracker.Broken(), c.want)
+		}
+		tracker.Stop()
+		table.Close()
+	}
+}
+
+// BenchmarkPut_BesideTrackers shows what trackers cost a write that concerns none of them.
+func BenchmarkPut_BesideTrackers(b *testing.B) {
+	for _, trackers := range []int{0, 20} {
+		b.Run(fmt.Sprint(trackers), func(b *testing.B) {
+			table := New(Options{})
+			defer table.Close()
+			for i := range trackers {
+				table.Track(TrackOptions{Prefixes: []string{fmt.Sprintf("key:%d:", i)}, Kind: KindHash, Wanted: wantAll})
+			}
+			key := []byte("key:other")
+			b.ReportAllocs()
+			for b.Loop() {
+				setString(table, key)
+			}
+		})
+	}
+}
