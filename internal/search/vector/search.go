@@ -1,0 +1,229 @@
+package vector
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+	"github.com/tphakala/simd/i8"
+)
+
+const (
+	// defaultEF is the number of candidates that a walk keeps, unless the query says otherwise.
+	defaultEF = 100
+	// scanPerCandidate is the number of codes that a scan compares in the time that a walk needs
+	// for each candidate that it keeps.
+	scanPerCandidate = 30
+	// batchSize is the number of codes that a scan compares with one call of the SIMD kernel.
+	batchSize = 64
+)
+
+// Query is what Nearest and Within have in common. Only Vector is always required.
+type Query struct {
+	Vector  []float64       // must fit (Options.Fits)
+	Allowed *roaring.Bitmap // the documents to choose from; nil allows all
+	EF      int             // HNSW's EF_RUNTIME: a higher value misses fewer neighbours
+
+	// Load calls use with the binary vector that was last set for a document.
+	// It is required unless the index has KeepVectors.
+	Load func(doc uint32, use func(blob []byte))
+	// Spend is told how many vectors were compared. Its error ends the search.
+	Spend func(work int) error
+	// Order orders documents at the same distance. By default, their numbers do.
+	Order func(a, b uint32) int
+}
+
+// Hit is a document and its exact distance from the query.
+type Hit struct {
+	Doc      uint32
+	Distance float64
+}
+
+// Nearest returns the k nearest documents, nearest first. It returns fewer only if there are no more.
+func (x *Index) Nearest(q Query, k int) ([]Hit, error) {
+	k = min(k, x.vectors)
+	if k <= 0 {
+		return nil, nil
+	}
+	s := x.newSearch(q, k, math.Inf(1))
+	defer x.scratch.Put(s.scratch)
+	if !s.useGraph() {
+		s.scan()
+	}
+	return s.result()
+}
+
+// Within returns all documents whose distance is at most radius, nearest first.
+func (x *Index) Within(q Query, radius float64) ([]Hit, error) {
+	s := x.newSearch(q, math.MaxInt32, x.options.round(radius))
+	defer x.scratch.Put(s.scratch)
+	s.scan()
+	return s.result()
+}
+
+// search collects the k nearest of the slots that are offered to it.
+type search struct {
+	Query
+	*scratch
+	x      *Index
+	target code
+	full   []float64 // the vector that is being re-ranked
+
+	k      int
+	limit  float64 // no document beyond this distance can be in the result
+	hits   []Hit
+	trimAt int // the length of hits at which they are sorted and cut to k again
+	err    error
+}
+
+func (x *Index) newSearch(q Query, k int, limit float64) *search {
+	if q.Order == nil {
+		q.Order = cmp.Compare[uint32]
+	}
+	s := &search{Query: q, scratch: x.scratch.Get().(*scratch), x: x, k: k, limit: limit, trimAt: k}
+	s.target = x.options.encode(q.Vector)
+	s.full = make([]float64, len(q.Vector))
+	s.slots = s.slots[:0]
+	s.work = 0
+	return s
+}
+
+// useGraph searches the graph and the pending vectors. It returns false if a scan is needed,
+// because that is cheaper or because the walk was of no use.
+func (s *search) useGraph() bool {
+	x := s.x
+	allowed := x.vectors
+	if s.Allowed != nil {
+		allowed = min(allowed, int(s.Allowed.GetCardinality()))
+	}
+	// Aim at twice as many nodes as needed. The fewer nodes qualify, the wider the walk must be.
+	ef := max(cmp.Or(s.EF, defaultEF), max(2*s.k, 10)*x.linked/max(allowed, 1))
+	if ef >= min(allowed, x.linked)/scanPerCandidate {
+		return false
+	}
+
+	found := x.walk(s.scratch, &s.target, ef)
+	if len(found) < ef || !s.codesCanResolve(found[ef-1].slot()) {
+		return false
+	}
+	offerIfAllowed := func(slot uint32) bool {
+		if n := &x.nodes[slot]; n.live && (s.Allowed == nil || s.Allowed.Contains(n.doc)) {
+			s.offer(slot)
+		}
+		return s.err == nil
+	}
+	for _, c := range found {
+		offerIfAllowed(c.slot())
+	}
+	s.flush()
+	if math.IsInf(s.limit, 1) { // fewer than k documents
+		return false
+	}
+	x.pending.Iterate(offerIfAllowed)
+	return true
+}
+
+// codesCanResolve reports whether a node is clearly farther from the query than the rounding
+// errors of their codes. If not even the last node of a walk is, its choice was arbitrary. That
+// happens when vectors differ very little, as the coordinates of places in one town do.
+func (s *search) codesCanResolve(slot uint32) bool {
+	c := &s.x.nodes[slot].code
+	estimate := s.x.estimate(&s.target, c, i8.DotProduct(s.target.bytes, c.bytes))
+	resolution := 2 * (s.target.err + c.err)
+	return s.x.innerProduct || estimate > resolution*resolution
+}
+
+// scan offers every vector of every allowed document.
+func (s *search) scan() {
+	x := s.x
+	offerDocument := func(doc uint32) bool {
+		if int(doc) >= len(x.first) {
+			return false
+		}
+		for slot := x.first[doc]; slot != 0; slot = x.nodes[slot].next {
+			s.offer(slot)
+		}
+		return s.err == nil
+	}
+	if s.Allowed != nil {
+		s.Allowed.Iterate(offerDocument)
+		return
+	}
+	for doc := uint32(0); offerDocument(doc); doc++ {
+	}
+}
+
+func (s *search) offer(slot uint32) {
+	s.slots = append(s.slots, slot)
+	if len(s.slots) == batchSize {
+		s.flush()
+	}
+}
+
+// flush compares the offered slots with the query, and re-ranks those that may be near enough.
+func (s *search) flush() {
+	for i, dot := range s.x.dots(s.scratch, &s.target, s.slots) {
+		n := &s.x.nodes[s.slots[i]]
+		if s.x.lowerBound(&s.target, &n.code, dot) > s.limit {
+			continue
+		}
+		if distance := s.distance(n); distance <= s.limit {
+			s.hits = append(s.hits, Hit{n.doc, distance})
+		}
+		if len(s.hits) >= s.trimAt {
+			s.trim()
+		}
+	}
+	s.slots = s.slots[:0]
+	if s.Spend != nil && s.err == nil {
+		s.err = s.Spend(s.work)
+	}
+	s.work = 0
+}
+
+// distance returns the exact distance of a node's document from the query.
+func (s *search) distance(n *node) float64 {
+	o := &s.x.options
+	nearest := math.Inf(1)
+	s.work++
+	compare := func(t Type, blob []byte) {
+		if len(blob) == o.Dimension*t.Size() {
+			t.decode(s.full, blob)
+			nearest = min(nearest, o.distance(s.Vector, s.full))
+		}
+	}
+	if !o.KeepVectors {
+		s.Load(n.doc, func(blob []byte) { compare(o.Type, blob) })
+		return nearest
+	}
+	for slot := s.x.first[n.doc]; slot != 0; slot = s.x.nodes[slot].next {
+		compare(o.copyType(), s.x.nodes[slot].copy)
+	}
+	return nearest
+}
+
+// trim sorts the hits, drops those that were found twice, and keeps the nearest k.
+func (s *search) trim() {
+	slices.SortFunc(s.hits, func(a, b Hit) int {
+		if a.Distance != b.Distance {
+			return cmp.Compare(a.Distance, b.Distance)
+		}
+		return s.Order(a.Doc, b.Doc)
+	})
+	s.hits = slices.Compact(s.hits)
+	if len(s.hits) >= s.k {
+		s.hits = s.hits[:s.k]
+		s.limit = s.hits[s.k-1].Distance
+	}
+	s.trimAt = s.k + s.k/2 + 1
+}
+
+func (s *search) result() ([]Hit, error) {
+	s.flush()
+	s.trim()
+	if s.err != nil {
+		return nil, s.err
+	}
+	return s.hits, nil
+}

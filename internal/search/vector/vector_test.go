@@ -1,0 +1,368 @@
+package vector
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/RoaringBitmap/roaring/v2"
+)
+
+// model is an index together with its vectors, which it can search by brute force.
+type model struct {
+	*Index
+	docs map[uint32][][]float64
+}
+
+func newModel(o Options) *model {
+	o.Type = Float32
+	return &model{New(o), map[uint32][][]float64{}}
+}
+
+func (m *model) set(doc uint32, vectors ...[]float64) {
+	m.Set(doc, vectors...)
+	m.docs[doc] = vectors
+	if len(vectors) == 0 {
+		delete(m.docs, doc)
+	}
+}
+
+func (m *model) query(v []float64, allowed *roaring.Bitmap) Query {
+	load := func(doc uint32, use func([]byte)) {
+		for _, v := range m.docs[doc] {
+			use(m.options.copyOf(v))
+		}
+	}
+	return Query{Vector: v, Allowed: allowed, Load: load}
+}
+
+// all returns every allowed document, nearest first.
+func (m *model) all(q Query) (hits []Hit) {
+	for doc, vectors := range m.docs {
+		if q.Allowed != nil && !q.Allowed.Contains(doc) {
+			continue
+		}
+		hit := Hit{doc, math.Inf(1)}
+		for _, v := range vectors {
+			hit.Distance = min(hit.Distance, m.options.distance(q.Vector, v))
+		}
+		hits = append(hits, hit)
+	}
+	slices.SortFunc(hits, func(a, b Hit) int {
+		return cmp.Or(cmp.Compare(a.Distance, b.Distance), cmp.Compare(a.Doc, b.Doc))
+	})
+	return hits
+}
+
+// recall returns the share of the 10 nearest documents that Nearest finds, and its mean work.
+func (m *model) recall(t *testing.T, queries [][]float64, allowed *roaring.Bitmap) (share float64, work int) {
+	t.Helper()
+	found, wanted := 0, 0
+	for _, v := range queries {
+		q := m.query(v, allowed)
+		q.EF = 40
+		q.Spend = func(n int) error { work += n; return nil }
+		want := m.all(q)
+		want = want[:min(10, len(want))]
+		got, err := m.Nearest(q, 10)
+		if err != nil || len(got) != len(want) {
+			t.Fatalf("Nearest returned %d hits and the error %v, want %d hits", len(got), err, len(want))
+		}
+		for _, hit := range got {
+			if m.docs[hit.Doc] == nil || (allowed != nil && !allowed.Contains(hit.Doc)) {
+				t.Fatalf("Nearest returned document %d, which is deleted or not allowed", hit.Doc)
+			}
+			if hit.Distance <= want[len(want)-1].Distance {
+				found++
+			}
+		}
+		wanted += len(want)
+	}
+	return float64(found) / float64(wanted), work / len(queries)
+}
+
+// around returns a random vector near a centre. Its components are float32 numbers.
+func around(r *rand.Rand, centre []float64, spread float64) []float64 {
+	v := make([]float64, len(centre))
+	for i, c := range centre {
+		v[i] = float64(float32(c + float64(spread*float64(r.IntN(2001)-1000))/1000))
+	}
+	return v
+}
+
+func TestIndex_WithoutAGraphEqualsBruteForce(t *testing.T) {
+	shapes := map[string]struct {
+		centre []float64
+		spread float64
+	}{
+		"uniform":                {make([]float64, 24), 1},
+		"one dominant component": {[]float64{500, 0, 0, 0, 0, 0}, 1},
+		"places in one town":     {[]float64{48.1, 11.5}, 0.01},
+		"huge":                   {make([]float64, 3), 1e15},
+		"all equal":              {[]float64{1, 2, 3}, 0},
+	}
+	for name, shape := range shapes {
+		for _, metric := range []Metric{L2, InnerProduct, Cosine} {
+			t.Run(name+" "+string(metric), func(t *testing.T) {
+				r := rand.New(rand.NewPCG(1, 1))
+				random := func() []float64 {
+					if r.IntN(50) == 0 {
+						return make([]float64, len(shape.centre))
+					}
+					return around(r, shape.centre, shape.spread)
+				}
+				m := newModel(Options{Dimension: len(shape.centre), Metric: metric, KeepVectors: metric != L2})
+				for step := range 1000 {
+					doc := r.Uint32N(300)
+					kept := m.docs[doc][:r.IntN(len(m.docs[doc])+1)]
+					m.set(doc, slices.Concat(kept, [][]float64{random(), random()}[:r.IntN(3)])...)
+					if step%20 == 19 {
+						compareWithBruteForce(t, r, m, random())
+					}
+				}
+			})
+		}
+	}
+}
+
+func compareWithBruteForce(t *testing.T, r *rand.Rand, m *model, v []float64) {
+	t.Helper()
+	q := m.query(v, nil)
+	if r.IntN(2) == 0 {
+		q.Allowed = roaring.New()
+		q.Allowed.AddRange(r.Uint64N(200), 1000)
+	}
+	all := m.all(q)
+	k := r.IntN(20)
+	if got, _ := m.Nearest(q, k); !slices.Equal(got, all[:min(k, len(all))]) {
+		t.Fatalf("the %d nearest are %v, want %v", k, got, all[:min(k, len(all))])
+	}
+	if k < len(all) {
+		radius := all[k].Distance
+		want := slices.DeleteFunc(all, func(h Hit) bool { return h.Distance > radius })
+		if got, _ := m.Within(q, radius); !slices.Equal(got, want) {
+			t.Fatalf("within %v are %v, want %v", radius, got, want)
+		}
+	}
+}
+
+func TestGraph_KeepsItsRecallWithFiltersAndChurn(t *testing.T) {
+	const size, dimension = 6000, 16
+	r := rand.New(rand.NewPCG(1, 1))
+	random := func() []float64 { return around(r, make([]float64, dimension), 1) }
+	m := newModel(Options{Dimension: dimension, Metric: Cosine, M: 12, EFConstruction: 100})
+	var queries [][]float64
+	for range 30 {
+		queries = append(queries, random())
+	}
+	check := func(when string, allowed *roaring.Bitmap, atLeast float64, maxWork int) float64 {
+		t.Helper()
+		recall, work := m.recall(t, queries, allowed)
+		t.Logf("%s: recall %.3f with %d comparisons", when, recall, work)
+		if recall < atLeast || work > maxWork {
+			t.Errorf("%s: recall %.3f with %d comparisons, want at least %.3f with at most %d",
+				when, recall, work, atLeast, maxWork)
+		}
+		return recall
+	}
+	every := func(step uint32) *roaring.Bitmap {
+		allowed := roaring.New()
+		for doc := uint32(0); doc < size; doc += step {
+			allowed.Add(doc)
+		}
+		return allowed
+	}
+
+	for doc := range uint32(size) {
+		m.set(doc, random())
+	}
+	check("before linking", nil, 1, 2*size)
+	m.Link(size - 500)
+	check("partly linked", nil, 0.97, size/3)
+	m.Link(size)
+	before := check("linked", nil, 0.97, size/5)
+	check("a filter that 50 % pass", every(2), 0.97, size/5)
+	check("a filter that 1 % pass", every(100), 1, size/50)
+	check("a filter that 0.1 % pass", every(1000), 1, size/400)
+
+	for _, doc := range r.Perm(size)[:size/2] {
+		m.set(uint32(doc))
+	}
+	check("half deleted", nil, 0.97, size/5)
+	m.Link(size)
+	check("half deleted and repaired", nil, 0.97, size/5)
+	for doc := range uint32(size / 2) {
+		m.set(size+doc, random())
+	}
+	m.Link(size)
+	check("after 50 % churn", nil, before-0.01, size/5)
+}
+
+// Clusters arrive one after the other, as tenants do, and the oldest leave. Link lags behind.
+func TestGraph_KeepsItsRecallOnHardData(t *testing.T) {
+	const live = 2000
+	for _, c := range []struct {
+		name           string
+		size           int
+		offset, spread float64
+	}{
+		{"small clusters", 20, 0, 0.2},
+		{"large clusters", 400, 0, 0.2},
+		{"equal vectors", 100, 0, 0},
+		{"far from the origin", 20, 1000, 0.2},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := rand.New(rand.NewPCG(1, 1))
+			m := newModel(Options{Dimension: 16, Metric: L2, M: 12, EFConstruction: 100, KeepVectors: true})
+			var centre []float64
+			var queries [][]float64
+			for doc := range 2 * live {
+				if doc%c.size == 0 {
+					centre = around(r, slices.Repeat([]float64{c.offset}, 16), 1)
+				}
+				m.set(uint32(doc), around(r, centre, c.spread))
+				m.Link(m.Pending() - 100)
+				if doc < live {
+					continue
+				}
+				m.set(uint32(doc - live))
+				if doc%80 == 0 {
+					queries = append(queries, around(r, centre, 0.1))
+				}
+			}
+			older := roaring.New()
+			older.AddRange(0, live+live*3/4)
+			for _, allowed := range []*roaring.Bitmap{nil, older} {
+				if recall, _ := m.recall(t, queries, allowed); recall < 0.95 {
+					t.Errorf("recall %.3f (with a filter: %v), want at least 0.95", recall, allowed != nil)
+				}
+			}
+		})
+	}
+}
+
+// The digest must be the same on arm64, with GOAMD64=v3, and with SIMD_DISABLE=all.
+func TestGraph_IsTheSameOnAllProcessors(t *testing.T) {
+	r, digest := rand.New(rand.NewPCG(1, 1)), fnv.New32a()
+	m := newModel(Options{Dimension: 100, Metric: Cosine, M: 8, EFConstruction: 60})
+	for doc := range uint32(600) {
+		v := around(r, make([]float64, 100), 1)
+		m.set(doc, v)
+		if doc%3 == 2 {
+			m.set(doc - 1)
+		}
+		m.Link(2)
+		q := m.query(v, nil)
+		q.EF = 5
+		hits, _ := m.Nearest(q, 3)
+		fmt.Fprint(digest, hits)
+	}
+	for _, n := range m.nodes {
+		fmt.Fprint(digest, n.links)
+	}
+	if got, want := digest.Sum32(), uint32(0x401e7bb6); got != want {
+		t.Errorf("the digest is %#x, want %#x", got, want)
+	}
+}
+
+func TestSet_LeavesAnUnchangedVectorInTheGraph(t *testing.T) {
+	m := newModel(Options{Dimension: 2, Metric: L2, M: 16})
+	m.set(1, []float64{1, 2})
+	m.Link(1)
+	m.set(1, []float64{1, 2})
+	if got := m.Pending(); got != 0 {
+		t.Errorf("%d vectors are pending, want none", got)
+	}
+}
+
+func TestDelete_FreesMemoryAndSlots(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 1))
+	m := newModel(Options{Dimension: 64, Metric: L2, M: 16})
+	for range 5 {
+		for doc := range uint32(100) {
+			m.set(doc, around(r, make([]float64, 64), 1))
+		}
+		m.Link(50)
+		full := m.Bytes()
+		for doc := range uint32(100) {
+			m.Delete(doc)
+		}
+		if empty := m.Bytes(); empty > full/50 {
+			t.Errorf("the index has %d bytes when empty and %d when full, want at most 2 %%", empty, full)
+		}
+		m.Link(100)
+	}
+	if len(m.nodes) != 101 || m.linked != 0 {
+		t.Errorf("the index has %d slots and %d linked nodes, want 101 and 0", len(m.nodes), m.linked)
+	}
+}
+
+func TestSearch_StopsAtTheErrorOfSpend(t *testing.T) {
+	m := newModel(Options{Dimension: 1, Metric: L2})
+	for doc := range uint32(1000) {
+		m.set(doc, []float64{float64(doc)})
+	}
+	tooMuch := errors.New("too much work")
+	q, loads := m.query([]float64{0}, nil), 0
+	q.Load = func(uint32, func([]byte)) { loads++ }
+	q.Spend = func(int) error { return tooMuch }
+	if hits, err := m.Within(q, 1e9); hits != nil || !errors.Is(err, tooMuch) || loads > batchSize {
+		t.Errorf("got %d hits and %v after %d loads, want only the error after one batch", len(hits), err, loads)
+	}
+}
+
+func TestDecode_ReadsEachTypeAndRejectsUnfitVectors(t *testing.T) {
+	for _, c := range []struct {
+		t    Type
+		blob string
+		want []float64 // nil: unfit
+	}{
+		{Float32, "0000404000008040", []float64{3, 4}},
+		{Float64, "9a9999999999b93f00000000000000c0", []float64{0.1, -2}},
+		{Float16, "003800c0", []float64{0.5, -2}},
+		{BFloat16, "003f0040", []float64{0.5, 2}},
+		{Int8, "03fc", []float64{3, -4}},
+		{Uint8, "03fc", []float64{3, 252}},
+		{Float32, "00004040000080", nil},
+		{Float32, "000040400000c07f", nil}, // NaN
+		{Float32, "000040400000807f", nil}, // infinity
+	} {
+		blob, _ := hex.DecodeString(c.blob)
+		got, ok := Options{Type: c.t, Dimension: 2}.Decode(blob)
+		if ok != (c.want != nil) || (ok && !slices.Equal(got, c.want)) {
+			t.Errorf("%s %s decodes to %v, %v, want %v", c.t, c.blob, got, ok, c.want)
+		}
+	}
+}
+
+func TestDistance_IsDefinedAsInRedis(t *testing.T) {
+	for metric, want := range map[Metric]float64{L2: 8, InnerProduct: -10, Cosine: 0.0161300897598} {
+		o := Options{Metric: metric}
+		if got := o.distance([]float64{3, 4}, []float64{1, 2}); math.Abs(got-want) > 1e-7 {
+			t.Errorf("the %s distance is %v, want %v", metric, got, want)
+		}
+	}
+}
+
+func BenchmarkNearest(b *testing.B) {
+	for name, links := range map[string]int{"FLAT": 0, "HNSW": 16} {
+		r := rand.New(rand.NewPCG(1, 1))
+		x := New(Options{Type: Float32, Dimension: 100, Metric: Cosine, M: links, EFConstruction: 200, KeepVectors: true})
+		for doc := range uint32(20_000) {
+			x.Set(doc, around(r, make([]float64, 100), 1))
+		}
+		x.Link(20_000)
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				x.Nearest(Query{Vector: around(r, make([]float64, 100), 1)}, 10)
+			}
+		})
+	}
+}
