@@ -126,7 +126,8 @@ func argumentsOf(list []string) *schema.Arguments {
 func readVector(f *schema.Field, items *schema.Arguments) *Vector {
 	v := &Vector{Field: f, Blob: []byte(items.Next("the vector")), EFRuntime: f.Vector.EFRuntime}
 	if len(v.Blob) != f.Vector.Bytes() {
-		items.Failf("query vector blob size (%d) does not match index's expected size (%d)", len(v.Blob), f.Vector.Bytes())
+		items.Failf("query vector blob size (%d) does not match index's expected size (%d)",
+			len(v.Blob), f.Vector.Bytes())
 	}
 	return v
 }

@@ -19,7 +19,10 @@ func TestParse_ReadsOptionsAndFields(t *testing.T) {
 	}
 	want := []Field{
 		{Path: "$.t", Name: "t", Kind: Text, Weight: 2, NoStem: true, Sortable: true, Unnormalized: true},
-		{Path: "$.g", Name: "$.g", Kind: Tag, Number: 1, Weight: 1, Separator: "|", CaseSensitive: true, IndexEmpty: true},
+		{
+			Path: "$.g", Name: "$.g", Kind: Tag, Number: 1, Weight: 1,
+			Separator: "|", CaseSensitive: true, IndexEmpty: true,
+		},
 		{Path: "$.v", Name: "v", Kind: Vector, Number: 2, Weight: 1, IndexMissing: true, Vector: VectorOptions{
 			Algorithm: "HNSW", Type: "FLOAT32", Metric: "COSINE", Dimension: 3, M: 8, EFConstruction: 200,
 		}},

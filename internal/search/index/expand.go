@@ -1,0 +1,111 @@
+package index
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/prakashpandey/vegadb/internal/search/query"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+func (s *search) dictionaryOf(n *query.Node) *dictionary {
+	switch f := n.Fields[0]; {
+	case n.Op == query.Missing:
+		return s.x.missing
+	case f.Kind == schema.Tag:
+		return s.x.columns[f.Number].tags
+	}
+	return s.x.words
+}
+
+// termsOf returns the terms that a leaf stands for, in ascending order.
+func (s *search) termsOf(n *query.Node) []uint32 {
+	d := s.dictionaryOf(n)
+	switch n.Op {
+	case query.Term:
+		return d.find(n.Text)
+	case query.Missing:
+		return d.find(n.Fields[0].Name)
+	case query.Stem:
+		return slices.Sorted(slices.Values(s.x.stems[n.Text]))
+	}
+	terms, known := s.expanded[n]
+	if known {
+		return terms
+	}
+	if n.Op == query.Fuzzy {
+		terms = s.similar(d, n.Text, n.Edits)
+	} else {
+		d.sorted.Ascend(n.Text, func(text string, id uint32) bool {
+			if !strings.HasPrefix(text, n.Text) {
+				return false
+			}
+			if n.Accepts(text) {
+				terms = append(terms, id)
+			}
+			return s.spend(1 + len(text)/stepsPerWork)
+		})
+	}
+	slices.Sort(terms)
+	s.expanded[n] = terms
+	return terms
+}
+
+// similar returns the terms within a Levenshtein distance of a word. It walks the dictionary in
+// order. When the start of a term is already too far from the word, it jumps to the next start
+// that could be close enough, so it visits a small part of the terms.
+func (s *search) similar(d *dictionary, word string, edits int) (terms []uint32) {
+	letters := []rune(word)
+	alphabet := slices.Sorted(strings.SplitSeq(word, ""))
+	row := make([]int, len(letters)+1)
+	cursor := d.sorted.Iter()
+	for ok := cursor.First(); ok && s.spend(1+len(row)/4); {
+		text := cursor.Key()
+		viable := viablePrefix(text, letters, edits, row)
+		if viable == len(text) && row[len(letters)] <= edits {
+			terms = append(terms, cursor.Value())
+		}
+		ok = cursor.Next()
+		prefix := text[:viable]
+		if !ok || viable == len(text) || !strings.HasPrefix(cursor.Key(), prefix) || !utf8.ValidString(prefix) {
+			continue
+		}
+		// The prefix has used up all edits, so only a letter of the word can follow it.
+		next := "\xff"
+		if i, _ := slices.BinarySearch(alphabet, text[viable:]+"\x00"); i < len(alphabet) {
+			next = alphabet[i]
+		}
+		if cursor.Key()[viable:] < next {
+			ok = cursor.Seek(prefix + next)
+		}
+	}
+	return terms
+}
+
+// viablePrefix returns the length of the longest prefix of text that some ending would bring
+// within edits of word. If that is all of text, row[i] is the distance from text to word[:i].
+// This is the algorithm of Wagner and Fischer, with one row.
+func viablePrefix(text string, word []rune, edits int, row []int) int {
+	for i := range row {
+		row[i] = i
+	}
+	for offset, c := range text {
+		diagonal := row[0]
+		row[0]++
+		best := row[0]
+		for i, letter := range word {
+			replaced := diagonal
+			if letter != c {
+				replaced++
+			}
+			diagonal = row[i+1]
+			row[i+1] = min(replaced, row[i]+1, row[i+1]+1)
+			best = min(best, row[i+1])
+		}
+		if best > edits {
+			return offset
+		}
+	}
+	return len(text)
+}

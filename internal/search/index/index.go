@@ -1,0 +1,241 @@
+package index
+
+import (
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+	"github.com/prakashpandey/vegadb/internal/search/vector"
+)
+
+// Index is the inverted index of the documents of one schema.
+type Index struct {
+	schema     *schema.Schema
+	stemmer    schema.Stemmer
+	textFields int
+
+	ids      map[string]uint32 // by key
+	docs     slab[document]
+	all      *roaring.Bitmap
+	failures map[string]failure // the documents that are left out, by key
+
+	terms   slab[term]
+	words   *dictionary
+	missing *dictionary         // has a term for each INDEXMISSING field that a document lacks
+	stems   map[string][]uint32 // the words of each stem. A stem has no posting list of its own
+	columns []column            // by field
+
+	total    totals
+	bySlot   map[int]totals
+	postings int
+	bytes    int    // without postings and vectors
+	updates  uint64 // counts the calls of replaceSequence
+
+	lastFailed string // the key of the latest failure
+	reader     reader
+}
+
+type document struct {
+	key      string
+	sequence []uint32 // terms and markers
+	length   int      // the number of words, each multiplied by the weight of its field
+	slot     int32
+	score    float32
+}
+
+// In a sequence, marker plus the number of a field precedes the words of each text.
+const marker = 1 << 31
+
+type failure struct {
+	slot   int
+	reason string
+}
+
+type totals struct{ documents, length int }
+
+// column has the data of one field. Which parts it uses depends on the field.
+type column struct {
+	tags       *dictionary
+	numbers    *numbers
+	vectors    *vector.Index
+	sortValues []string // by document
+}
+
+// Estimates for Bytes, including the unused room in maps, trees and slices. A test compares them
+// with the heap.
+const (
+	documentBytes = 120
+	termBytes     = 180
+	stemBytes     = 70
+	postingBytes  = 4
+	numberBytes   = 36
+	stringBytes   = 16
+)
+
+// New returns an empty index.
+func New(s *schema.Schema) *Index {
+	x := &Index{
+		schema: s, all: roaring.New(), columns: make([]column, len(s.Fields)),
+		words: newDictionary("word:"), missing: newDictionary("missing:"),
+		ids: map[string]uint32{}, failures: map[string]failure{},
+		stems: map[string][]uint32{}, bySlot: map[int]totals{},
+	}
+	x.stemmer, _ = schema.StemmerOf(s.Language) // schema.Parse has checked the language
+	x.reader.init(x)
+	for i, f := range s.Fields {
+		switch f.Kind {
+		case schema.Text:
+			x.textFields++
+		case schema.Tag:
+			x.columns[i].tags = newDictionary("@" + f.Name + ":")
+		case schema.Numeric, schema.Geo:
+			x.columns[i].numbers = newNumbers()
+		case schema.Vector:
+			x.columns[i].vectors = vector.New(x.vectorOptions(&f))
+		}
+	}
+	return x
+}
+
+func (x *Index) vectorOptions(f *schema.Field) vector.Options {
+	v := f.Vector
+	options := vector.Options{
+		Type: vector.Type(v.Type), Dimension: v.Dimension, Metric: vector.Metric(v.Metric),
+		EFConstruction: v.EFConstruction, KeepVectors: x.schema.JSON,
+	}
+	if v.Algorithm == "HNSW" {
+		options.M = v.M
+	}
+	return options
+}
+
+// Set adds or replaces the document under a key with the given hash slot. If a value does not fit
+// its field, the document is left out, and Summary counts it as a failure.
+func (x *Index) Set(key string, slot int, d Document) {
+	x.forgetFailure(key)
+	doc, found := x.ids[key]
+	if !found {
+		doc = x.docs.allocate()
+		x.docs.items[doc] = document{key: key, slot: int32(slot)}
+		x.ids[key] = doc
+		x.all.Add(doc)
+		x.count(slot, totals{documents: 1})
+		x.bytes += documentBytes + len(key)
+	}
+	// An unfit document is added like any other, and then deleted. That removes its new terms.
+	if reason := x.reader.read(doc, d); reason != "" {
+		x.Delete(key)
+		x.failures[key] = failure{slot, reason}
+		x.lastFailed = key
+		x.bytes += documentBytes + len(key) + len(reason)
+	}
+}
+
+// Delete removes the document under a key, if there is one.
+func (x *Index) Delete(key string) {
+	x.forgetFailure(key)
+	doc, found := x.ids[key]
+	if !found {
+		return
+	}
+	x.reader.read(doc, nil)
+	x.count(int(x.docs.items[doc].slot), totals{documents: -1})
+	x.bytes -= documentBytes + len(key)
+	x.all.Remove(doc)
+	x.docs.release(doc)
+	delete(x.ids, key)
+}
+
+func (x *Index) forgetFailure(key string) {
+	if f, found := x.failures[key]; found {
+		x.bytes -= documentBytes + len(key) + len(f.reason)
+		delete(x.failures, key)
+	}
+}
+
+// DeleteSlots removes the documents in some hash slots.
+func (x *Index) DeleteSlots(slots func(slot int) bool) {
+	for _, key := range x.Keys(slots) {
+		x.Delete(key)
+	}
+}
+
+// Keys returns the keys that were set in some hash slots, or in all if slots is nil. It includes
+// the documents that are left out. The keys are sorted.
+func (x *Index) Keys(slots func(slot int) bool) []string {
+	var keys []string
+	for key, doc := range x.ids {
+		if slots == nil || slots(int(x.docs.items[doc].slot)) {
+			keys = append(keys, key)
+		}
+	}
+	for key, f := range x.failures {
+		if slots == nil || slots(f.slot) {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+func (t totals) plus(other totals) totals {
+	return totals{t.documents + other.documents, t.length + other.length}
+}
+
+func (x *Index) count(slot int, change totals) {
+	if change != (totals{}) {
+		x.total = x.total.plus(change)
+		x.bySlot[slot] = x.bySlot[slot].plus(change)
+	}
+}
+
+func (x *Index) totalsOf(slots func(slot int) bool) totals {
+	if slots == nil {
+		return x.total
+	}
+	var sum totals
+	for slot, t := range x.bySlot {
+		if slots(slot) {
+			sum = sum.plus(t)
+		}
+	}
+	return sum
+}
+
+// Len returns the number of documents.
+func (x *Index) Len() int { return len(x.ids) }
+
+// Bytes estimates the memory of the index. It falls when a document is deleted, although the index
+// keeps some of that memory for the next one.
+func (x *Index) Bytes() int64 {
+	vectorBytes, _ := x.vectorTotals()
+	return int64(x.bytes+postingBytes*x.postings) + vectorBytes
+}
+
+// Unlinked returns the number of vectors that wait for Maintain.
+func (x *Index) Unlinked() int64 {
+	_, unlinked := x.vectorTotals()
+	return unlinked
+}
+
+func (x *Index) vectorTotals() (bytes, unlinked int64) {
+	for _, c := range x.columns {
+		if c.vectors != nil {
+			bytes += c.vectors.Bytes()
+			unlinked += int64(c.vectors.Pending())
+		}
+	}
+	return bytes, unlinked
+}
+
+// Maintain links up to n vectors of each field into its graph, and reports whether more are
+// waiting. That only makes searches faster: they find unlinked vectors too.
+func (x *Index) Maintain(n int) (more bool) {
+	for _, c := range x.columns {
+		if c.vectors != nil && c.vectors.Link(n) {
+			more = true
+		}
+	}
+	return more
+}

@@ -1,0 +1,310 @@
+package index
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/varint"
+	"github.com/prakashpandey/vegadb/internal/search/query"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+type hash map[string]string
+
+func (h hash) Values(path string, visit func(Value)) {
+	if value, found := h[path]; found {
+		visit(Value{Bytes: []byte(value)})
+	}
+}
+
+func (hash) Fields(func(name, value []byte)) {}
+
+// jsonPaths is a JSON document, given as the matches of each path.
+type jsonPaths map[string][]Value
+
+func (j jsonPaths) Values(path string, visit func(Value)) {
+	for _, v := range j[path] {
+		visit(v)
+	}
+}
+
+func (jsonPaths) Fields(func(name, value []byte)) {}
+
+// tester is a testing.TB or a rapid.T.
+type tester interface{ Fatalf(string, ...any) }
+
+func newIndex(t tester, definition string) *Index {
+	s, err := schema.Parse(bytes.Fields([]byte(definition)))
+	if err != nil {
+		t.Fatalf("%s: %v", definition, err)
+	}
+	return New(s)
+}
+
+var params = map[string]string{"origin": "\x00\x00"}
+
+func parseQuery(t tester, x *Index, text string) *query.Query {
+	q, err := query.Parse(text, x.schema, query.Options{Dialect: 2, Params: params})
+	if err != nil {
+		t.Fatalf("%s: %v", text, err)
+	}
+	return q
+}
+
+func match(t tester, x *Index, q *query.Query, scope Scope) *Matches {
+	m, err := x.Match(q, scope)
+	if err != nil {
+		t.Fatalf("Match: %v", err)
+	}
+	return m
+}
+
+func scoresOf(t tester, x *Index, q *query.Query, scope Scope) map[string]float64 {
+	m := match(t, x, q, scope)
+	scores, err := m.Scores()
+	if err != nil {
+		t.Fatalf("Scores: %v", err)
+	}
+	byKey := map[string]float64{}
+	for i, doc := range m.Docs() {
+		byKey[m.Key(doc)] = scores[i]
+	}
+	return byKey
+}
+
+func wantKeys(t tester, x *Index, text, want string) {
+	keys := slices.Sorted(maps.Keys(scoresOf(t, x, parseQuery(t, x, text), Scope{})))
+	if got := strings.Join(keys, " "); got != want {
+		t.Fatalf("%s found %q, want %q", text, got, want)
+	}
+}
+
+func TestStems_FollowTheWordsThatExist(t *testing.T) {
+	x := newIndex(t, "SCHEMA t TEXT code TEXT NOSTEM")
+	x.Set("a", 0, hash{"t": "running"})
+	x.Set("b", 0, hash{"t": "runs"})
+	x.Set("c", 0, hash{"code": "running"})
+	wantKeys(t, x, "run", "a b")
+	wantKeys(t, x, `"running"`, "a c")
+	x.Set("a", 0, hash{"t": "walking"})
+	x.Delete("b")
+	wantKeys(t, x, "run", "")
+	wantKeys(t, x, "walked", "a")
+}
+
+func TestJSON_IndexesArraysAndLeavesOutUnfitDocuments(t *testing.T) {
+	x := newIndex(t, "ON JSON SCHEMA $.t AS t TEXT $.g AS g TAG INDEXMISSING $.n AS n NUMERIC")
+	array := []Value{{Array, nil}}
+	x.Set("arrays", 0, jsonPaths{
+		"$.t": array, "$.t[*]": {{String, []byte("red fox")}, {String, []byte("blue sky")}},
+		"$.g": array, "$.g[*]": {{Bool, []byte("true")}, {Null, nil}, {String, []byte("a,b")}},
+		"$.n": array, "$.n[*]": {{Number, []byte("1")}, {Number, []byte("7")}},
+	})
+	x.Set("null", 0, jsonPaths{"$.g": {{Null, nil}}})
+	x.Set("absent", 0, jsonPaths{})
+	x.Set("unfit", 1, jsonPaths{"$.t": {{String, []byte("fox")}}, "$.n": {{String, []byte("5")}}})
+	for text, want := range map[string]string{
+		"fox": "arrays", `"fox blue"`: "", "@g:{true} @g:{a,b}": "arrays", "@g:{a}": "",
+		"@n:[6 8]": "arrays", "@n:[2 6]": "", "ismissing(@g)": "absent",
+	} {
+		wantKeys(t, x, text, want)
+	}
+	summary := x.Summary(nil)
+	if summary.Documents != 3 || summary.Failures != 1 || summary.LastErrorKey != "unfit" {
+		t.Errorf("got %+v, want 3 documents and the failure of one", summary)
+	}
+	if got := DecodeSummary(&varint.Reader{Unread: summary.Append(nil)}); got != summary {
+		t.Errorf("decoded %+v, want %+v", got, summary)
+	}
+	if got := x.Summary(func(slot int) bool { return slot == 0 }); got.Failures != 0 {
+		t.Errorf("slot 0 has %d failures, want none", got.Failures)
+	}
+}
+
+func TestKNN_ChoosesAmongTheMatchesInTheScope(t *testing.T) {
+	x := newIndex(t, "SCHEMA g TAG v VECTOR HNSW 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2")
+	hashes := map[string]hash{}
+	for i := range 10 {
+		key := strconv.Itoa(i)
+		hashes[key] = hash{"g": strconv.Itoa(i % 2), "v": string([]byte{byte(i), 0})}
+		x.Set(key, i, hashes[key])
+	}
+	x.Maintain(5)
+	scope := Scope{
+		Slots: func(slot int) bool { return slot != 1 },
+		Load:  func(key string, use func(Document)) bool { use(hashes[key]); return true },
+	}
+	for text, want := range map[string]string{
+		"@g:{1}=>[KNN 2 @v $origin AS d]":                             "map[3:9 5:25]",
+		"@g:{0} @v:[VECTOR_RANGE 16 $origin]=>{$yield_distance_as:d}": "map[0:0 2:4 4:16]",
+	} {
+		m := match(t, x, parseQuery(t, x, text), scope)
+		distances := map[string]float64{}
+		for _, doc := range m.Docs() {
+			distances[m.Key(doc)], _ = m.Distance("d", doc)
+		}
+		if got := fmt.Sprint(distances); got != want {
+			t.Errorf("%s found %s, want %s", text, got, want)
+		}
+	}
+}
+
+const corpusSchema = "SCHEMA text TEXT name TAG section TAG SORTABLE size NUMERIC"
+
+// corpus returns documents of ten words each, whose frequencies follow Zipf's law.
+func corpus(n int) []hash {
+	random := rand.New(rand.NewPCG(1, 2))
+	zipf := rand.NewZipf(random, 1.1, 5, 50_000)
+	hashes := make([]hash, n)
+	for i := range hashes {
+		var text []string
+		for range 10 {
+			text = append(text, corpusWord(zipf.Uint64()))
+		}
+		hashes[i] = hash{
+			"text": strings.Join(text, " "), "name": "name" + strconv.Itoa(i),
+			"section": "s" + strconv.Itoa(i%20), "size": strconv.Itoa(random.IntN(1000)),
+		}
+	}
+	return hashes
+}
+
+func corpusWord(rank uint64) string {
+	var word []byte
+	for bits := (rank + 1) * 0x9E3779B97F4A7C15; len(word) < 7; bits /= 26 {
+		word = append(word, 'a'+byte(bits%26))
+	}
+	return string(word)
+}
+
+func indexOf(t tester, hashes []hash) *Index {
+	x := newIndex(t, corpusSchema)
+	for i, h := range hashes {
+		x.Set("key:"+strconv.Itoa(i), i%64, h)
+	}
+	return x
+}
+
+var corpusQueries = map[string]string{
+	"tag":    "@name:{name77}",
+	"rare":   corpusWord(700),
+	"common": corpusWord(5),
+	"both":   corpusWord(3) + " " + corpusWord(5),
+	"phrase": `"` + corpusWord(3) + " " + corpusWord(5) + `"`,
+	"prefix": corpusWord(700)[:2] + "*",
+	"suffix": "*" + corpusWord(700)[3:],
+	"fuzzy":  "%" + corpusWord(700) + "%",
+	"range":  "@section:{s3} @size:[100 600]",
+	"not":    "-@section:{s3}",
+}
+
+func TestSpend_EndsEveryKindOfSearch(t *testing.T) {
+	x := indexOf(t, corpus(3000))
+	limit := errors.New("too much work")
+	for name, text := range corpusQueries {
+		q := parseQuery(t, x, text)
+		if _, err := x.Match(q, Scope{Spend: func(int) error { return limit }}); !errors.Is(err, limit) {
+			t.Errorf("%s ended with %v, want the error of Spend", name, err)
+		}
+	}
+	total := 0
+	count := Scope{Spend: func(work int) error { total += work; return nil }}
+	match(t, x, parseQuery(t, x, corpusQueries["suffix"]), count)
+	if words := len(x.words.ids); total < words {
+		t.Errorf("a walk through %d words counted %d units of work, want at least one for each", words, total)
+	}
+}
+
+func TestOrdered_KeepsTheFirstDocumentsAndTheirTies(t *testing.T) {
+	hashes := corpus(3000)
+	x := indexOf(t, hashes)
+	field := x.schema.Field("size")
+	m := match(t, x, parseQuery(t, x, "-@section:{s3}"), Scope{})
+	sizesOf := func(docs []uint32) (sizes []float64) {
+		for _, doc := range docs {
+			size, _ := m.Number(field, doc)
+			sizes = append(sizes, size)
+		}
+		slices.Sort(sizes)
+		slices.Reverse(sizes)
+		return sizes
+	}
+	all := sizesOf(m.Docs())
+	want := all[:slices.IndexFunc(all, func(size float64) bool { return size < all[9] })]
+	if got := sizesOf(m.Ordered(field, true, 10)); !slices.Equal(got, want) {
+		t.Errorf("got the sizes %v, want %v", got, want)
+	}
+}
+
+func TestBytes_IsCloseToTheHeap(t *testing.T) {
+	heap := func() float64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return float64(stats.HeapAlloc)
+	}
+	hashes := corpus(10_000)
+	before := heap()
+	x := indexOf(t, hashes)
+	used := heap() - before
+	if ratio := float64(x.Bytes()) / used; ratio < 0.8 || ratio > 1.3 {
+		t.Errorf("Bytes is %d, want about the %.0f by which the heap grew", x.Bytes(), used)
+	}
+	runtime.KeepAlive(hashes)
+}
+
+func FuzzMatch(f *testing.F) {
+	for _, text := range corpusQueries {
+		f.Add(text, 2)
+	}
+	f.Add(`(@x:y | ~"b c" @p:[1 1 5 km]) -ismissing(@g) @v:[VECTOR_RANGE 1 $origin]=>[KNN 1 @v $origin]`, 2)
+	f.Add("@g:y @x:{y} @text:[1 2] @nope:%y%", 1)
+	x := newIndex(f, corpusSchema+" x TEXT NOSTEM g TAG INDEXMISSING p GEO "+
+		"v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2")
+	h := hash{"text": "b c running", "x": "y", "g": "y", "size": "1", "p": "1,1", "v": "\x00\x01"}
+	x.Set("full", 0, h)
+	x.Set("empty", 0, hash{})
+	scope := Scope{Load: func(_ string, use func(Document)) bool { use(h); return true }}
+	f.Fuzz(func(t *testing.T, text string, dialect int) {
+		q, err := query.Parse(text, x.schema, query.Options{Dialect: dialect, Params: params})
+		if err != nil {
+			return
+		}
+		for key, score := range scoresOf(t, x, q, scope) {
+			if !(score >= 0) {
+				t.Errorf("%q gives %s the score %v, want a number that is not negative", text, key, score)
+			}
+		}
+	})
+}
+
+func BenchmarkSet(b *testing.B) {
+	hashes := corpus(60_000)
+	b.ReportAllocs()
+	for b.Loop() {
+		indexOf(b, hashes)
+	}
+	b.ReportMetric(float64(b.Elapsed())/float64(b.N*len(hashes)), "ns/document")
+}
+
+func BenchmarkQuery(b *testing.B) {
+	x := indexOf(b, corpus(60_000))
+	for _, name := range slices.Sorted(maps.Keys(corpusQueries)) {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			var scores []float64
+			for b.Loop() {
+				scores, _ = match(b, x, parseQuery(b, x, corpusQueries[name]), Scope{}).Scores()
+			}
+			b.ReportMetric(float64(len(scores)), "matches")
+		})
+	}
+}

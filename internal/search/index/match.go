@@ -1,0 +1,295 @@
+package index
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/prakashpandey/vegadb/internal/base/geohash"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/query"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+	"github.com/prakashpandey/vegadb/internal/search/vector"
+)
+
+// search is the state of one query. Its methods never change a bitmap that they receive, and may
+// return one that belongs to the index. After an error their results are meaningless.
+type search struct {
+	x     *Index
+	query *query.Query
+	scope Scope
+
+	expanded  map[*query.Node][]uint32      // the terms of patterns and fuzzy words
+	distances map[string]map[uint32]float64 // by name and document
+
+	work int // not yet reported to scope.Spend
+	err  error
+}
+
+func (x *Index) newSearch(q *query.Query, scope Scope) search {
+	return search{
+		x: x, query: q, scope: scope,
+		expanded: map[*query.Node][]uint32{}, distances: map[string]map[uint32]float64{},
+	}
+}
+
+// One unit of work is a visit to a document or a term, or this many steps of a tight loop.
+const stepsPerWork = 16
+
+// spend counts work, and reports whether the search may go on.
+func (s *search) spend(work int) bool {
+	s.work += work
+	if s.work >= 1024 {
+		return s.settle() == nil
+	}
+	return s.err == nil
+}
+
+// settle reports all work, and returns the error of the search.
+func (s *search) settle() error {
+	if s.err == nil && s.scope.Spend != nil {
+		s.err = s.scope.Spend(s.work)
+	}
+	s.work = 0
+	return s.err
+}
+
+func size(docs *roaring.Bitmap) int { return int(docs.GetCardinality()) }
+
+// Match finds the documents that match a query. The query must have been parsed with a schema
+// that equals that of the index.
+func (x *Index) Match(q *query.Query, scope Scope) (*Matches, error) {
+	m := &Matches{search: x.newSearch(q, scope)}
+	candidates := x.all
+	if q.InKeys != nil {
+		candidates = roaring.New()
+		for _, key := range q.InKeys {
+			if doc, found := x.ids[key]; found {
+				candidates.Add(doc)
+			}
+		}
+	}
+	m.set = m.inScope(m.match(q.Root, candidates))
+	if q.KNN != nil && m.err == nil {
+		m.set = m.matchVector(q.KNN, m.set, func(v *vector.Index, asked vector.Query) ([]vector.Hit, error) {
+			return v.Nearest(asked, q.KNN.K)
+		})
+	}
+	if err := m.settle(); err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
+// inScope returns those of docs that are in the slots of the search.
+func (s *search) inScope(docs *roaring.Bitmap) *roaring.Bitmap {
+	if s.scope.Slots == nil {
+		return docs
+	}
+	return s.filter(docs, func(doc uint32) bool { return s.scope.Slots(int(s.x.docs.items[doc].slot)) })
+}
+
+func (s *search) filter(docs *roaring.Bitmap, keep func(doc uint32) bool) *roaring.Bitmap {
+	if !s.spend(size(docs)) {
+		return docs
+	}
+	return roaring.BitmapOf(slices.DeleteFunc(docs.ToArray(), func(doc uint32) bool {
+		return s.err != nil || !keep(doc)
+	})...)
+}
+
+func (s *search) intersect(docs, candidates *roaring.Bitmap) *roaring.Bitmap {
+	s.spend(size(docs) / stepsPerWork)
+	if candidates == s.x.all {
+		return docs
+	}
+	return roaring.And(docs, candidates)
+}
+
+// match returns the candidates that match a clause. Each clause of an intersection passes its
+// result to the next, so the expensive ones see few documents.
+func (s *search) match(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitmap {
+	if !s.spend(1) || candidates.IsEmpty() {
+		return candidates
+	}
+	switch n.Op {
+	case query.All, query.Optional:
+		return candidates
+	case query.And:
+		for _, child := range n.Children {
+			candidates = s.match(child, candidates)
+		}
+		return candidates
+	case query.Or:
+		docs := roaring.New()
+		for _, child := range n.Children {
+			matched := s.match(child, candidates)
+			s.spend(size(matched) / stepsPerWork)
+			docs.Or(matched)
+		}
+		return docs
+	case query.Not:
+		s.spend(size(candidates) / stepsPerWork)
+		return roaring.AndNot(candidates, s.match(n.Children[0], candidates))
+	}
+	if n.Op != query.Nothing && slices.ContainsFunc(n.Fields, func(f *schema.Field) bool { return !f.NoIndex }) {
+		return s.matchLeaf(n, candidates)
+	}
+	return roaring.New()
+}
+
+func (s *search) matchLeaf(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitmap {
+	c := s.x.columns[n.Fields[0].Number]
+	switch n.Op {
+	case query.Phrase:
+		return s.matchPhrase(n, candidates)
+	case query.Range:
+		inRange := func(v float64) bool { return n.Min <= v && v <= n.Max }
+		return s.matchNumbers(c.numbers, [][2]float64{{n.Min, n.Max}}, inRange, candidates)
+	case query.Circle:
+		area := geohash.Area{Lon: n.Lon, Lat: n.Lat, Radius: n.Radius}
+		var ranges [][2]float64
+		for _, r := range area.Ranges() {
+			ranges = append(ranges, [2]float64{float64(r.First), float64(r.After)})
+		}
+		return s.matchNumbers(c.numbers, ranges, func(hash float64) bool {
+			_, inside := area.Contains(geohash.Decode(hash))
+			return inside
+		}, candidates)
+	case query.Near:
+		return s.matchVector(n.Vector, candidates, func(v *vector.Index, asked vector.Query) ([]vector.Hit, error) {
+			return v.Within(asked, n.Radius)
+		})
+	}
+	terms := s.termsOf(n)
+	docs := s.intersect(s.x.union(terms), candidates)
+	if s.dictionaryOf(n) != s.x.words || len(n.Fields) == s.x.textFields {
+		return docs
+	}
+	return s.filter(docs, func(doc uint32) bool {
+		_, inFields := s.occurrences(doc, terms, n.Fields)
+		return inFields
+	})
+}
+
+// occurrences returns the weighted frequency of some words in all fields of a document, and
+// whether any of them is in one of the given fields. The words are in ascending order.
+func (s *search) occurrences(doc uint32, words []uint32, fields []*schema.Field) (frequency int, inFields bool) {
+	sequence := s.x.docs.items[doc].sequence
+	s.spend(len(sequence) / stepsPerWork)
+	lowest := words[0]
+	span := words[len(words)-1] - lowest
+	var field uint32
+	for _, id := range sequence {
+		if id >= marker {
+			field = id - marker
+		} else if id-lowest <= span {
+			if _, found := slices.BinarySearch(words, id); found {
+				frequency += weightOf(&s.x.schema.Fields[field])
+				inFields = inFields || hasField(fields, field)
+			}
+		}
+	}
+	return frequency, inFields
+}
+
+func hasField(fields []*schema.Field, number uint32) bool {
+	return slices.ContainsFunc(fields, func(f *schema.Field) bool { return f.Number == int(number) })
+}
+
+func (s *search) matchPhrase(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitmap {
+	var phrase []uint32
+	for _, word := range n.Words {
+		term := s.x.words.find(word)
+		phrase = append(phrase, term...)
+		candidates = s.intersect(s.x.union(term), candidates)
+		if !s.spend(1) {
+			break
+		}
+	}
+	return s.filter(candidates, func(doc uint32) bool {
+		sequence := s.x.docs.items[doc].sequence
+		s.spend(len(sequence) / stepsPerWork)
+		var field uint32
+		for i, id := range sequence {
+			if id >= marker {
+				field = id - marker
+			} else if id == phrase[0] && s.spend(len(phrase)/stepsPerWork) {
+				following := sequence[i:min(i+len(phrase), len(sequence))]
+				if slices.Equal(following, phrase) && hasField(n.Fields, field) {
+					return true
+				}
+			}
+		}
+		return false
+	})
+}
+
+// matchNumbers returns the candidates with a value that accepts accepts. All such values are in
+// the ranges. It first tries the B-tree. If the ranges turn out to be wide, it is cheaper to look
+// each candidate up in the column.
+func (s *search) matchNumbers(
+	c *numbers, ranges [][2]float64, accepts func(float64) bool, candidates *roaring.Bitmap,
+) *roaring.Bitmap {
+	var docs []uint32
+	steps := 0
+	maxSteps := size(candidates) / 8
+	for _, r := range ranges {
+		c.sorted.Ascend(number{value: r[0]}, func(n number) bool {
+			steps++
+			if accepts(n.value) {
+				docs = append(docs, n.doc)
+			}
+			return n.value <= r[1] && steps <= maxSteps
+		})
+	}
+	s.spend(steps)
+	if steps <= maxSteps {
+		return s.intersect(bitmapOf(docs), candidates)
+	}
+	return s.filter(candidates, func(doc uint32) bool {
+		s.spend(len(c.others[doc]) / stepsPerWork)
+		return c.has(doc, accepts)
+	})
+}
+
+// matchVector returns the candidates that find finds, and notes their distances.
+func (s *search) matchVector(
+	v *query.Vector, candidates *roaring.Bitmap, find func(*vector.Index, vector.Query) ([]vector.Hit, error),
+) *roaring.Bitmap {
+	docs := s.x.docs.items
+	asked := vector.Query{
+		EF: v.EFRuntime,
+		Load: func(doc uint32, use func(blob []byte)) {
+			s.scope.Load(docs[doc].key, func(d Document) {
+				d.Values(v.Field.Path, func(value Value) { use(value.Bytes) })
+			})
+		},
+		Spend: func(work int) error {
+			s.spend(work)
+			return s.err
+		},
+		Order: func(a, b uint32) int { return strings.Compare(docs[a].key, docs[b].key) },
+	}
+	if candidates != s.x.all {
+		asked.Allowed = candidates
+	}
+	var fits bool
+	if asked.Vector, fits = s.x.vectorOptions(v.Field).Decode(v.Blob); !fits {
+		s.err = resp.Err("the query vector has a component that is not a finite number")
+		return candidates
+	}
+	hits, err := find(s.x.columns[v.Field.Number].vectors, asked)
+	s.err = cmp.Or(s.err, err)
+	if s.distances[v.As] == nil {
+		s.distances[v.As] = make(map[uint32]float64, len(hits))
+	}
+	found := make([]uint32, len(hits))
+	for i, hit := range hits {
+		found[i] = hit.Doc
+		s.distances[v.As][hit.Doc] = hit.Distance
+	}
+	return bitmapOf(found)
+}

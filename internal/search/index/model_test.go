@@ -1,0 +1,290 @@
+package index
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/prakashpandey/vegadb/internal/base/geohash"
+	"github.com/prakashpandey/vegadb/internal/base/varint"
+)
+
+// The model has no index. It evaluates each clause on each document, from the document's text.
+
+const modelSchema = "SCHEMA t TEXT u TEXT WEIGHT 3 g TAG INDEXMISSING n NUMERIC p GEO"
+
+var (
+	vocabulary = []string{"ab", "abc", "abd", "bcd", "bc", "cab", "dab", "abcd", "éab", "zz", "b", "bébé"}
+	anyWord    = rapid.SampledFrom(vocabulary)
+	someFields = rapid.SampledFrom([]string{"t", "u", "t|u"})
+)
+
+func (h hash) words(fields string) (words []string) {
+	for field := range strings.SplitSeq(fields, "|") {
+		words = append(words, strings.Fields(h[field])...)
+	}
+	return words
+}
+
+func (h hash) frequency(word string) float64 {
+	count := func(field string) int {
+		return len(slices.DeleteFunc(h.words(field), func(w string) bool { return w != word }))
+	}
+	return float64(count("t") + 3*count("u"))
+}
+
+func (h hash) length() float64 { return float64(len(h.words("t")) + 3*len(h.words("u"))) }
+
+func (h hash) hasTag(tag string) bool { return slices.Contains(strings.Split(h["g"], ","), tag) }
+
+// randomHash returns a document that lacks up to one field, and is sometimes unfit.
+func randomHash(random *rand.Rand) hash {
+	text := func(separator string) string {
+		var words []string
+		for range 1 + random.IntN(5) {
+			words = append(words, vocabulary[random.IntN(1+random.IntN(len(vocabulary)))])
+		}
+		return strings.Join(words, separator)
+	}
+	h := hash{
+		"t": text(" "), "u": text(" "), "g": text(","),
+		"n": strconv.Itoa(random.IntN(41) - 20),
+		"p": fmt.Sprint(random.IntN(9)-4, ",", random.IntN(9)-4),
+	}
+	delete(h, string("tugnp-"[random.IntN(6)]))
+	if random.IntN(15) == 0 {
+		h["n"] = "many"
+	}
+	return h
+}
+
+// model has the documents that fit the schema, and their statistics.
+type model struct {
+	hashes     map[string]hash
+	meanLength float64
+	having     map[string]float64 // the number of documents with each word, and each "{tag}"
+}
+
+func newModel(hashes map[string]hash) model {
+	m := model{hashes: hashes, having: map[string]float64{}}
+	for _, h := range hashes {
+		m.meanLength += h.length() / float64(len(hashes))
+		terms := h.words("t|u")
+		for tag := range strings.SplitSeq(h["g"], ",") {
+			terms = append(terms, "{"+tag+"}")
+		}
+		slices.Sort(terms)
+		for _, term := range slices.Compact(terms) {
+			m.having[term]++
+		}
+	}
+	return m
+}
+
+func (m model) bm25(h hash, term string, frequency float64) float64 {
+	idf := math.Log(1 + (float64(len(m.hashes))-m.having[term]+0.5)/(m.having[term]+0.5))
+	return idf * frequency * 2.2 / (frequency + 1.2*(0.25+0.75*h.length()/m.meanLength))
+}
+
+func (m model) wordScore(h hash, word string) float64 { return m.bm25(h, word, h.frequency(word)) }
+
+// A clause is the text of a query, and its meaning.
+type clause struct {
+	text string
+	eval func(h hash) (matches bool, score float64)
+}
+
+func (m model) wordClause(fields, text string, accepts func(word string) bool) clause {
+	accepted := slices.DeleteFunc(slices.Clone(vocabulary), func(word string) bool { return !accepts(word) })
+	return clause{"@" + fields + ":" + text, func(h hash) (matches bool, score float64) {
+		for _, word := range accepted {
+			if slices.Contains(h.words(fields), word) {
+				matches = true
+				score += m.wordScore(h, word)
+			}
+		}
+		return matches, score
+	}}
+}
+
+func globOf(pattern string) func(word string) bool {
+	return func(word string) bool {
+		matches, _ := path.Match(pattern, word)
+		return matches
+	}
+}
+
+func distance(a, b []rune) int {
+	switch {
+	case len(a) == 0 || len(b) == 0:
+		return len(a) + len(b)
+	case a[0] == b[0]:
+		return distance(a[1:], b[1:])
+	}
+	return 1 + min(distance(a[1:], b), distance(a, b[1:]), distance(a[1:], b[1:]))
+}
+
+func (m model) drawLeaf(t *rapid.T) clause {
+	word := anyWord.Draw(t, "word")
+	fields := someFields.Draw(t, "fields")
+	switch rapid.IntRange(0, 7).Draw(t, "leaf") {
+	case 0:
+		pattern := fmt.Sprintf(rapid.SampledFrom([]string{"%s", "%s*", "*%s", "*%s*"}).Draw(t, "pattern"), word)
+		return m.wordClause(fields, pattern, globOf(pattern))
+	case 1:
+		pattern := "?" + word + "*"
+		return m.wordClause(fields, "w'"+pattern+"'", globOf(pattern))
+	case 2:
+		signs := strings.Repeat("%", rapid.IntRange(1, 2).Draw(t, "edits"))
+		return m.wordClause(fields, signs+word+signs, func(w string) bool {
+			return distance([]rune(w), []rune(word)) <= len(signs)
+		})
+	case 3:
+		second := anyWord.Draw(t, "second")
+		return clause{fmt.Sprintf(`@%s:"%s %s"`, fields, word, second), func(h hash) (bool, float64) {
+			matches := slices.ContainsFunc(strings.Split(fields, "|"), func(field string) bool {
+				return strings.Contains(" "+h[field]+" ", " "+word+" "+second+" ")
+			})
+			return matches, m.wordScore(h, word) + m.wordScore(h, second)
+		}}
+	case 4:
+		tag := "{" + word + "}"
+		return clause{"@g:" + tag, func(h hash) (bool, float64) { return h.hasTag(word), m.bm25(h, tag, 1) }}
+	case 5:
+		return clause{"ismissing(@g)", func(h hash) (bool, float64) { return h["g"] == "", 0 }}
+	case 6:
+		km := rapid.IntRange(1, 500).Draw(t, "km")
+		return clause{fmt.Sprintf("@p:[1 1 %d km]", km), func(h hash) (bool, float64) {
+			var lon, lat float64
+			_, err := fmt.Sscanf(h["p"], "%f,%f", &lon, &lat)
+			return err == nil && geohash.Distance(1, 1, lon, lat) <= float64(km)*1000, 0
+		}}
+	}
+	low := rapid.IntRange(-20, 20).Draw(t, "low")
+	high := rapid.IntRange(low, 20).Draw(t, "high")
+	return clause{fmt.Sprintf("@n:[(%d %d]", low, high), func(h hash) (bool, float64) {
+		n, err := strconv.Atoi(h["n"])
+		return err == nil && low < n && n <= high, 0
+	}}
+}
+
+func (m model) drawClause(t *rapid.T, depth int) clause {
+	operator := rapid.SampledFrom([]string{"", " ", "|", "-", "~"}).Draw(t, "operator")
+	if depth == 0 || operator == "" {
+		leaf := m.drawLeaf(t)
+		return clause{leaf.text, func(h hash) (bool, float64) {
+			if matches, score := leaf.eval(h); matches {
+				return true, score
+			}
+			return false, 0
+		}}
+	}
+	a := m.drawClause(t, depth-1)
+	switch operator {
+	case "-":
+		return clause{"-(" + a.text + ")", func(h hash) (bool, float64) { ok, _ := a.eval(h); return !ok, 0 }}
+	case "~":
+		return clause{"~(" + a.text + ")", func(h hash) (bool, float64) { _, score := a.eval(h); return true, score }}
+	}
+	b := m.drawClause(t, depth-1)
+	return clause{"(" + a.text + operator + b.text + ")", func(h hash) (bool, float64) {
+		inA, scoreA := a.eval(h)
+		inB, scoreB := b.eval(h)
+		if (inA && inB) || (operator == "|" && (inA || inB)) {
+			return true, scoreA + scoreB
+		}
+		return false, 0
+	}}
+}
+
+// checkQuery asks the index once for all slots, and then as two nodes would: for half of the
+// slots each, with the sum of their statistics.
+func (m model) checkQuery(t *rapid.T, x *Index, c clause) {
+	want := map[string]float64{}
+	for key, h := range m.hashes {
+		if matches, score := c.eval(h); matches {
+			want[key] = score
+		}
+	}
+	q := parseQuery(t, x, c.text)
+	halves := []Scope{
+		{Slots: func(slot int) bool { return slot < 2 }},
+		{Slots: func(slot int) bool { return slot >= 2 }},
+	}
+	var sum Statistics
+	for _, half := range halves {
+		statistics, err := x.Statistics(q, half)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sum.Add(DecodeStatistics(&varint.Reader{Unread: statistics.Append(nil)}))
+	}
+	merged := map[string]float64{}
+	for _, half := range halves {
+		half.Statistics = &sum
+		maps.Copy(merged, scoresOf(t, x, q, half))
+	}
+	for _, got := range []map[string]float64{scoresOf(t, x, q, Scope{}), merged} {
+		if !maps.EqualFunc(got, want, func(a, b float64) bool { return math.Abs(a-b) < 1e-9 }) {
+			t.Fatalf("%s\ngot  %v\nwant %v", c.text, got, want)
+		}
+	}
+}
+
+func TestIndex_AgreesWithAModelWhileDocumentsChange(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		x := newIndex(t, modelSchema)
+		random := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
+		hashes := map[string]hash{"anchor": {"t": "zz"}} // so that the mean length is never 0
+		x.Set("anchor", 0, hashes["anchor"])
+		for range 3 {
+			for range rapid.SampledFrom([]int{3, 20, 120}).Draw(t, "writes") {
+				id := random.IntN(150)
+				key := strconv.Itoa(id)
+				delete(hashes, key)
+				if random.IntN(6) == 0 {
+					x.Delete(key)
+					continue
+				}
+				h := randomHash(random)
+				x.Set(key, id%4, h)
+				if h["n"] != "many" {
+					hashes[key] = h
+				}
+			}
+			m := newModel(hashes)
+			m.checkQuery(t, x, m.drawClause(t, 3))
+			m.checkQuery(t, x, m.drawClause(t, 1))
+		}
+		x.DeleteSlots(func(int) bool { return true })
+		if got := x.Summary(nil); got != (Summary{}) || len(x.stems) > 0 || x.total != (totals{}) {
+			t.Fatalf("an index without documents has %+v, %+v and %d stems, want nothing", got, x.total, len(x.stems))
+		}
+	})
+}
+
+func TestFuzzy_FindsExactlyTheWordsWithinTheDistance(t *testing.T) {
+	word := rapid.StringOfN(rapid.RuneFrom([]rune("bcdeé世")), 1, 5, -1)
+	rapid.Check(t, func(t *rapid.T) {
+		x := newIndex(t, "STOPWORDS 0 SCHEMA t TEXT")
+		wanted := word.Draw(t, "wanted")
+		signs := strings.Repeat("%", rapid.IntRange(1, 3).Draw(t, "edits"))
+		var want []string
+		for _, w := range rapid.SliceOfNDistinct(word, 40, 120, rapid.ID).Draw(t, "words") {
+			x.Set(w, 0, hash{"t": w})
+			if distance([]rune(w), []rune(wanted)) <= len(signs) {
+				want = append(want, w)
+			}
+		}
+		slices.Sort(want)
+		wantKeys(t, x, signs+wanted+signs, strings.Join(want, " "))
+	})
+}

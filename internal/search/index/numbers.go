@@ -1,0 +1,65 @@
+package index
+
+import (
+	"math"
+	"slices"
+
+	"github.com/tidwall/btree"
+)
+
+// numbers has the values of a NUMERIC field, or the geohashes of a GEO field.
+type numbers struct {
+	first  []float64            // by document; NaN if it has none
+	others map[uint32][]float64 // the rest of a JSON array
+	sorted *btree.BTreeG[number]
+}
+
+type number struct {
+	value float64
+	doc   uint32
+}
+
+func newNumbers() *numbers {
+	less := func(a, b number) bool { return a.value < b.value || (a.value == b.value && a.doc < b.doc) }
+	return &numbers{
+		others: map[uint32][]float64{},
+		sorted: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}),
+	}
+}
+
+// set replaces the values of a document, and returns by how many their number has grown.
+func (c *numbers) set(doc uint32, values []float64) int {
+	for int(doc) >= len(c.first) {
+		c.first = append(c.first, math.NaN())
+	}
+	old := make([]float64, 0, 1)
+	if !math.IsNaN(c.first[doc]) {
+		old = append(append(old, c.first[doc]), c.others[doc]...)
+	}
+	if slices.Equal(old, values) {
+		return 0
+	}
+	for _, v := range old {
+		c.sorted.Delete(number{v, doc})
+	}
+	for _, v := range values {
+		c.sorted.Set(number{v, doc})
+	}
+	c.first[doc] = math.NaN()
+	delete(c.others, doc)
+	if len(values) > 0 {
+		c.first[doc] = values[0]
+	}
+	if len(values) > 1 {
+		c.others[doc] = slices.Clone(values[1:])
+	}
+	return len(values) - len(old)
+}
+
+// has reports whether a document has a value that accepts accepts.
+func (c *numbers) has(doc uint32, accepts func(float64) bool) bool {
+	if math.IsNaN(c.first[doc]) {
+		return false
+	}
+	return accepts(c.first[doc]) || slices.ContainsFunc(c.others[doc], accepts)
+}

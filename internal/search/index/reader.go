@@ -1,0 +1,237 @@
+package index
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+
+	"github.com/prakashpandey/vegadb/internal/base/geohash"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// reader puts the values of a document into the index. It is reused, to avoid allocations.
+type reader struct {
+	x     *Index
+	visit func(Value) // the method add
+
+	// Of the document.
+	sequence []uint32
+	length   int
+	failure  string
+
+	// Of the current field.
+	field      *schema.Field
+	values     int
+	hasArray   bool
+	inElements bool
+	sortValue  []byte
+	numbers    []float64
+	vectors    [][]float64
+
+	folded []byte
+}
+
+func (r *reader) init(x *Index) {
+	*r = reader{x: x}
+	r.visit = r.add
+}
+
+// read replaces all that the index has of a document. A nil Document has no fields, not even
+// missing ones. The result says why the document is unfit, or is empty.
+func (r *reader) read(doc uint32, d Document) (failure string) {
+	x := r.x
+	r.sequence = r.sequence[:0]
+	r.length = 0
+	r.failure = ""
+	for i := range x.schema.Fields {
+		r.readField(&x.schema.Fields[i], d)
+		r.storeField(doc)
+	}
+	x.replaceSequence(doc, r.sequence)
+	stored := &x.docs.items[doc]
+	x.count(int(stored.slot), totals{length: r.length - stored.length})
+	stored.length = r.length
+	stored.score = float32(x.schema.Score)
+	if d != nil && x.schema.ScoreField != "" {
+		d.Values(x.schema.ScoreField, func(v Value) {
+			if score, ok := resp.ParseDouble(v.Bytes); ok {
+				stored.score = float32(min(max(score, 0), math.MaxFloat32))
+			}
+		})
+	}
+	failure = r.failure
+	const maxKept = 1 << 16
+	if cap(r.sequence)+cap(r.numbers)+cap(r.sortValue)+cap(r.folded) > maxKept {
+		r.init(x)
+	}
+	return failure
+}
+
+func (r *reader) readField(f *schema.Field, d Document) {
+	r.field = f
+	r.values = 0
+	r.hasArray = false
+	r.inElements = false
+	r.sortValue = r.sortValue[:0]
+	r.numbers = r.numbers[:0]
+	r.vectors = nil
+	if d == nil || (f.NoIndex && !f.Sortable) {
+		return
+	}
+	d.Values(f.Path, r.visit)
+	if r.hasArray {
+		r.inElements = true
+		d.Values(f.Path+"[*]", r.visit)
+	}
+	if f.Kind == schema.Vector && len(r.numbers) > 0 { // from a path such as $.embedding[*]
+		r.addVector(r.numbers, true)
+	}
+	if r.values == 0 && f.IndexMissing {
+		r.addTerm(r.x.missing, []byte(f.Name))
+	}
+}
+
+func (r *reader) storeField(doc uint32) {
+	x := r.x
+	c := &x.columns[r.field.Number]
+	switch {
+	case c.numbers != nil:
+		x.bytes += numberBytes * c.numbers.set(doc, r.numbers)
+	case c.vectors != nil:
+		c.vectors.Set(doc, r.vectors...)
+	case r.field.Sortable:
+		if int(doc) == len(c.sortValues) {
+			c.sortValues = append(c.sortValues, "")
+			x.bytes += stringBytes
+		}
+		if c.sortValues[doc] != string(r.sortValue) {
+			x.bytes += len(r.sortValue) - len(c.sortValues[doc])
+			c.sortValues[doc] = string(r.sortValue)
+		}
+	}
+}
+
+// add takes one value of the current field. JSON's null counts as a value, but is not indexed.
+func (r *reader) add(v Value) {
+	r.values++
+	kind := r.field.Kind
+	isJSON := r.x.schema.JSON
+	isNumber := v.Kind == Number || !isJSON
+	switch {
+	case v.Kind == Null:
+	case kind == schema.Vector && !isJSON:
+		r.addVector(r.x.vectorOptions(r.field).Decode(v.Bytes))
+	case kind == schema.Vector && v.Kind == Array:
+		r.addVector(parseNumbers(bytes.Trim(v.Bytes, "[]")))
+	case v.Kind == Array && !r.inElements:
+		r.hasArray = true
+	case kind == schema.Text && v.Kind == String:
+		r.addText(v.Bytes)
+	case kind == schema.Tag && (v.Kind == String || v.Kind == Bool):
+		r.addTags(v.Bytes)
+	case kind == schema.Geo && v.Kind == String:
+		r.addLocation(v.Bytes)
+	case (kind == schema.Numeric || kind == schema.Vector) && isNumber:
+		r.addNumber(v.Bytes)
+	default:
+		r.fail(v.Bytes)
+	}
+}
+
+func (r *reader) fail(value []byte) {
+	r.failure = fmt.Sprintf("Invalid %s value in field %s: %.40q", r.field.Kind, r.field.Name, value)
+}
+
+func (r *reader) addTerm(d *dictionary, text []byte) {
+	if !r.field.NoIndex && (len(text) > 0 || r.field.IndexEmpty) {
+		r.sequence = append(r.sequence, r.x.intern(d, text))
+	}
+}
+
+// noteSortValue keeps the first value of a sortable field.
+func (r *reader) noteSortValue(value []byte, fold bool) {
+	switch {
+	case !r.field.Sortable || len(r.sortValue) > 0:
+	case fold && !r.field.Unnormalized:
+		r.sortValue = schema.AppendFolded(r.sortValue, value)
+	default:
+		r.sortValue = append(r.sortValue, value...)
+	}
+}
+
+func (r *reader) addText(text []byte) {
+	r.noteSortValue(text, true)
+	if r.field.NoIndex {
+		return
+	}
+	r.sequence = append(r.sequence, marker+uint32(r.field.Number))
+	if len(text) == 0 {
+		r.addTerm(r.x.words, nil)
+	}
+	for word := range schema.Words(text) {
+		if !r.x.schema.IsStopWord(word) {
+			r.addTerm(r.x.words, word)
+			r.length += weightOf(r.field)
+		}
+	}
+}
+
+// weightOf returns how often each word of a field counts. Redis rounds the weight in this way.
+func weightOf(f *schema.Field) int { return max(1, int(f.Weight)) }
+
+func (r *reader) addTags(text []byte) {
+	f := r.field
+	r.noteSortValue(text, !f.CaseSensitive && !r.x.schema.JSON)
+	for more := true; more; {
+		tag := text
+		more = false
+		if f.Separator != "" {
+			tag, text, more = bytes.Cut(text, []byte(f.Separator))
+			tag = bytes.TrimSpace(tag)
+		}
+		if !f.CaseSensitive {
+			r.folded = schema.AppendFolded(r.folded[:0], tag)
+			tag = r.folded
+		}
+		r.addTerm(r.x.columns[f.Number].tags, tag)
+	}
+}
+
+func (r *reader) addNumber(text []byte) {
+	if n, ok := resp.ParseDouble(text); ok {
+		r.numbers = append(r.numbers, n)
+	} else {
+		r.fail(text)
+	}
+}
+
+// addLocation takes a longitude and a latitude, such as "2.35,48.85".
+func (r *reader) addLocation(text []byte) {
+	at, ok := parseNumbers(text)
+	if ok && len(at) == 2 && math.Abs(at[0]) <= geohash.MaxLon && math.Abs(at[1]) <= geohash.MaxLat {
+		r.numbers = append(r.numbers, float64(geohash.Encode(at[0], at[1])))
+	} else {
+		r.fail(text)
+	}
+}
+
+func (r *reader) addVector(v []float64, ok bool) {
+	if ok && r.x.vectorOptions(r.field).Fits(v) {
+		r.vectors = append(r.vectors, v)
+	} else {
+		r.failure = "Invalid vector in field " + r.field.Name + ": wrong dimension, or not finite"
+	}
+}
+
+// parseNumbers parses numbers that are separated by commas or spaces.
+func parseNumbers(text []byte) (numbers []float64, ok bool) {
+	for item := range bytes.FieldsFuncSeq(text, func(c rune) bool { return c == ',' || c <= ' ' }) {
+		n, ok := resp.ParseDouble(item)
+		if !ok {
+			return nil, false
+		}
+		numbers = append(numbers, n)
+	}
+	return numbers, true
+}

@@ -1,0 +1,146 @@
+package index
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/prakashpandey/vegadb/internal/search/query"
+)
+
+// The parameters of BM25 (Robertson and Zaragoza, "The Probabilistic Relevance Framework", section 3.4).
+const (
+	saturation   = 1.2  // k1
+	lengthWeight = 0.75 // b
+)
+
+// scorer adds up the scores of the matches, one term at a time.
+type scorer struct {
+	*Matches
+	statistics    Statistics
+	meanLength    float64
+	noFrequencies bool
+	scores        []float64 // parallel to Docs
+}
+
+// Scores returns the BM25 score of each document of Docs. These are the scores of Redis's BM25STD:
+// each word, stem and tag adds its own score, if the clauses around it match the document.
+func (m *Matches) Scores() ([]float64, error) {
+	s := scorer{Matches: m, scores: make([]float64, len(m.Docs()))}
+	if m.scope.Statistics != nil {
+		s.statistics = *m.scope.Statistics
+	} else {
+		s.statistics = m.totalStatistics()
+	}
+	s.meanLength = float64(s.statistics.Length) / float64(max(1, s.statistics.Documents))
+	s.noFrequencies = slices.Contains(m.x.schema.Options, "NOFREQS")
+	s.score(m.query.Root, m.set, 1)
+	return s.scores, m.settle()
+}
+
+// score adds the scores of a clause for docs. If it is an intersection or a phrase, they all match it.
+func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
+	if n.Op == query.Not {
+		return
+	}
+	weight *= n.Weight
+	if n.Op == query.All && s.query.KNN == nil {
+		s.add(docs, weight, nil, n)
+	}
+	s.eachScoredTerm(n, func(name string, terms []uint32) {
+		having := s.x.union(terms)
+		frequency, known := s.statistics.Frequencies[name]
+		if !known {
+			frequency = int64(size(s.inScope(having)))
+		}
+		others := max(0, s.statistics.Documents-frequency)
+		idf := math.Log(1 + (float64(others)+0.5)/(float64(frequency)+0.5))
+		if s.dictionaryOf(n) != s.x.words {
+			terms = nil
+		}
+		s.add(s.intersect(having, docs), weight*idf, terms, n)
+	})
+	for _, child := range n.Children {
+		// A leaf scores only the documents that have its terms. Other clauses must be matched first.
+		isCompound := child.Op == query.And || child.Op == query.Phrase
+		if n.Op != query.And && isCompound {
+			s.score(child, s.match(child, docs), weight)
+		} else {
+			s.score(child, docs, weight)
+		}
+	}
+}
+
+// add scores the occurrences of some words. Without words, it scores a tag or "*", which occur once.
+func (s *scorer) add(docs *roaring.Bitmap, weight float64, words []uint32, n *query.Node) {
+	if !s.spend(size(docs)) {
+		return
+	}
+	at := 0
+	for _, doc := range docs.ToArray() {
+		frequency, counts := 1, true
+		if words != nil {
+			frequency, counts = s.occurrences(doc, words, n.Fields)
+		}
+		if s.noFrequencies {
+			frequency = 1
+		}
+		at = gallop(s.docs, at, doc)
+		if counts {
+			s.scores[at] += weight * s.bm25(float64(frequency), &s.x.docs.items[doc])
+		}
+		if s.err != nil {
+			return
+		}
+	}
+}
+
+func (s *scorer) bm25(frequency float64, d *document) float64 {
+	relativeLength := 1.0
+	if s.meanLength > 0 {
+		relativeLength = float64(d.length) / s.meanLength
+	}
+	damping := saturation * (1 - lengthWeight + lengthWeight*relativeLength)
+	return float64(d.score) * frequency * (saturation + 1) / (frequency + damping)
+}
+
+// gallop returns the position of doc in docs, which is from or later, and usually close to it.
+func gallop(docs []uint32, from int, doc uint32) int {
+	for docs[from] != doc {
+		step := 1
+		for from+2*step < len(docs) && docs[from+2*step] <= doc {
+			step *= 2
+		}
+		from += step
+	}
+	return from
+}
+
+// eachScoredTerm calls visit for each part of a leaf that has its own score: for each word or tag,
+// or once for all words of a stem. The name of a part is the same on every node.
+func (s *search) eachScoredTerm(n *query.Node, visit func(name string, terms []uint32)) {
+	var terms []uint32
+	switch {
+	case len(n.Fields) == 0 || s.err != nil:
+	case n.Op == query.Stem:
+		if words := s.termsOf(n); len(words) > 0 {
+			visit("stem:"+n.Text, words)
+		}
+	case n.Op == query.Phrase:
+		for _, word := range n.Words {
+			terms = append(terms, s.x.words.find(word)...)
+		}
+	case n.Op == query.Term || n.Op == query.Pattern || n.Op == query.Fuzzy:
+		// Sums of floats depend on their order, and the numbers of terms differ between nodes.
+		terms = slices.SortedFunc(slices.Values(s.termsOf(n)), func(a, b uint32) int {
+			return strings.Compare(s.x.terms.items[a].text, s.x.terms.items[b].text)
+		})
+	}
+	for i, id := range terms {
+		if t := &s.x.terms.items[id]; s.spend(1) {
+			visit(t.dictionary.name+t.text, terms[i:i+1])
+		}
+	}
+}
