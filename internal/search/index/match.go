@@ -42,13 +42,13 @@ const stepsPerWork = 16
 func (s *search) spend(work int) bool {
 	s.work += work
 	if s.work >= 1024 {
-		return s.settle() == nil
+		return s.flush() == nil
 	}
 	return s.err == nil
 }
 
-// settle reports all work, and returns the error of the search.
-func (s *search) settle() error {
+// flush reports all work, and returns the error of the search.
+func (s *search) flush() error {
 	if s.err == nil && s.scope.Spend != nil {
 		s.err = s.scope.Spend(s.work)
 	}
@@ -77,7 +77,7 @@ func (x *Index) Match(q *query.Query, scope Scope) (*Matches, error) {
 			return v.Nearest(asked, q.KNN.K)
 		})
 	}
-	if err := m.settle(); err != nil {
+	if err := m.flush(); err != nil {
 		return nil, err
 	}
 	return m, nil
@@ -259,9 +259,15 @@ func (s *search) matchNumbers(
 func (s *search) matchVector(
 	v *query.Vector, candidates *roaring.Bitmap, find func(*vector.Index, vector.Query) ([]vector.Hit, error),
 ) *roaring.Bitmap {
+	components, fits := s.x.vectorOptions(v.Field).Decode(v.Blob)
+	if !fits {
+		s.err = resp.Err("the query vector has a component that is not a finite number")
+		return candidates
+	}
 	docs := s.x.docs.items
 	asked := vector.Query{
-		EF: v.EFRuntime,
+		Vector: components,
+		EF:     v.EFRuntime,
 		Load: func(doc uint32, use func(blob []byte)) {
 			s.scope.Load(docs[doc].key, func(d Document) {
 				d.Values(v.Field.Path, func(value Value) { use(value.Bytes) })
@@ -275,11 +281,6 @@ func (s *search) matchVector(
 	}
 	if candidates != s.x.all {
 		asked.Allowed = candidates
-	}
-	var fits bool
-	if asked.Vector, fits = s.x.vectorOptions(v.Field).Decode(v.Blob); !fits {
-		s.err = resp.Err("the query vector has a component that is not a finite number")
-		return candidates
 	}
 	hits, err := find(s.x.columns[v.Field.Number].vectors, asked)
 	s.err = cmp.Or(s.err, err)

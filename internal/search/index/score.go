@@ -37,7 +37,7 @@ func (m *Matches) Scores() ([]float64, error) {
 	s.meanLength = float64(s.statistics.Length) / float64(max(1, s.statistics.Documents))
 	s.noFrequencies = slices.Contains(m.x.schema.Options, "NOFREQS")
 	s.score(m.query.Root, m.set, 1)
-	return s.scores, m.settle()
+	return s.scores, m.flush()
 }
 
 // score adds the scores of a clause for docs. If it is an intersection or a phrase, they all match it.

@@ -33,7 +33,7 @@ func (x *Index) Statistics(q *query.Query, scope Scope) (Statistics, error) {
 		}
 	}
 	collect(q.Root)
-	return statistics, s.settle()
+	return statistics, s.flush()
 }
 
 func (s *search) totalStatistics() Statistics {
