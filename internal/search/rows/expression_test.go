@@ -1,0 +1,93 @@
+package rows
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// expressions maps an expression to its value for the apple, or to the start of its error.
+var expressions = map[string]string{
+	"1+2*3-4/2":                   "5",
+	"10-2-3":                      "5",
+	"2*3%4":                       "2",
+	"2^3^2":                       "512",
+	"-2^2":                        "4",
+	"-@price":                     "-1.5",
+	"1/3":                         "0.333333333333",
+	"1/0":                         "inf",
+	"0/0":                         "nan",
+	"!0 + 1":                      "0",
+	"!1 || 1":                     "1",
+	"1 || 0 && 0":                 "1",
+	"1<=1 && 1>=1 && 1!=2 && 1<2": "1",
+	"1<1 || 1>1 || 1!=1 || 1==2":  "0",
+	`"10" > 9`:                    "1",
+	`"10" > "9"`:                  "0",
+	`@name == 1`:                  "0",
+	`@name == 'apple'`:            "1",
+	`"a\"b\d"`:                    `a"b\d`,
+	"NULL":                        "nil",
+
+	`case(@price > 1, "high", 1 + "x")`:        "high",
+	`substr(@name, -4, -1)`:                    "ppl",
+	`substr(@name, 1e300, 1e300)`:              "",
+	`format("%s: %s%%", upper(@name), @price)`: "APPLE: 1.5%",
+	`split("a, b,,c ")`:                        "[a b c]",
+	`timefmt(month(1700000000))`:               "2023-11-01T00:00:00Z",
+	`parsetime("1970-01-02", "%F")`:            "86400",
+	`parsetime("yesterday", "%F")`:             "nil",
+	`geodistance(2.35, 48.85, "-0.12, 51.5")`:  "343224.69",
+
+	"":                "ERR Syntax error at offset 0",
+	"1 +":             "ERR Syntax error at offset 3",
+	"(1 2)":           "ERR Syntax error at offset 3 near '2)'",
+	`"open`:           "ERR Syntax error at offset 1",
+	"@name * 2":       "ERR Invalid numeric value",
+	"@name < 2":       "ERR Error converting string",
+	"@nothing":        "ERR Property `nothing` not loaded",
+	"abs()":           "ERR wrong number of arguments",
+	"case(1)":         "ERR wrong number of arguments",
+	"nothing(1)":      "ERR Unknown function name",
+	`format("%s")`:    "ERR Unknown format specifier",
+	"matched_terms()": "ERR matched_terms is not supported",
+
+	strings.Repeat("(", 1000):          "ERR an expression can be nested at most",
+	strings.Repeat("!-", 1000):         "ERR an expression can be nested at most",
+	strings.Repeat("2^", 1000):         "ERR an expression can be nested at most",
+	strings.Repeat("abs(", 1000):       "ERR an expression can be nested at most",
+	strings.Repeat("1+", 1000) + "1":   "1001",
+	strings.Repeat("1+", 40_000) + "1": "ERR an expression can have at most",
+}
+
+func apply(source string) [][]byte {
+	return resp.Args("AGGREGATE", "apple", "APPLY", source, "AS", "result")
+}
+
+func TestExpression_HasTheExpectedValueOrError(t *testing.T) {
+	c := fruit(t, 1)
+	for source, want := range expressions {
+		w := &resp.Writer{Proto: 2}
+		if err := c.execute(w, apply(source)); err != nil {
+			if !strings.HasPrefix(want, "ERR") || !strings.HasPrefix(err.Error(), want) {
+				t.Errorf("%.50s failed with %v, want %s", source, err, want)
+			}
+		} else if got := describe(t, w.Buf); !strings.HasSuffix(got, "result "+want+"]]") {
+			t.Errorf("%.50s gave the reply %s, want the result %s", source, got, want)
+		}
+	}
+}
+
+func FuzzExpression(f *testing.F) {
+	for source := range expressions {
+		f.Add(source[:min(len(source), 300)])
+	}
+	c := fruit(f, 2)
+	c.maxBytes, c.maxWork = 1<<20, 100_000
+	f.Fuzz(func(t *testing.T, source string) {
+		if w := (&resp.Writer{Proto: 2}); c.execute(w, apply(source)) == nil {
+			describe(t, w.Buf)
+		}
+	})
+}

@@ -1,0 +1,196 @@
+package rows
+
+import (
+	"math"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/geohash"
+)
+
+// function is a function of expressions. exists and case are part of the parser, because they do not
+// evaluate all of their arguments.
+type function struct {
+	least, most int // arguments
+	growth      int // the result is at most this many times as large as the arguments
+	call        func(e *execution, args []value) value
+}
+
+var functions = map[string]function{
+	"abs":       ofNumber(math.Abs),
+	"ceil":      ofNumber(math.Ceil),
+	"floor":     ofNumber(math.Floor),
+	"exp":       ofNumber(math.Exp),
+	"log":       ofNumber(math.Log),
+	"log2":      ofNumber(math.Log2),
+	"sqrt":      ofNumber(math.Sqrt),
+	"to_number": ofNumber(func(n float64) float64 { return n }),
+
+	"upper":  ofText(strings.ToUpper),
+	"lower":  ofText(strings.ToLower),
+	"to_str": ofText(strings.Clone),
+	"strlen": {1, 1, 0, func(_ *execution, args []value) value {
+		return numberOf(float64(len(args[0].String())))
+	}},
+	"startswith": {2, 2, 0, func(_ *execution, args []value) value {
+		return truthOf(strings.HasPrefix(args[0].String(), args[1].String()))
+	}},
+	"contains": {2, 2, 0, func(_ *execution, args []value) value {
+		return numberOf(float64(strings.Count(args[0].String(), args[1].String())))
+	}},
+	"substr": {3, 3, 1, substring},
+	"format": {1, maxExpressionBytes, 1, format},
+	"split":  {1, 3, valueBytes, split},
+
+	"minute":      ofTime(func(t time.Time) int64 { return t.Truncate(time.Minute).Unix() }),
+	"hour":        ofTime(func(t time.Time) int64 { return t.Truncate(time.Hour).Unix() }),
+	"day":         ofTime(startOfDay),
+	"month":       ofTime(func(t time.Time) int64 { return startOfDay(t.AddDate(0, 0, 1-t.Day())) }),
+	"year":        ofTime(time.Time.Year),
+	"dayofweek":   ofTime(time.Time.Weekday),
+	"dayofmonth":  ofTime(time.Time.Day),
+	"dayofyear":   ofTime(func(t time.Time) int { return t.YearDay() - 1 }),
+	"monthofyear": ofTime(func(t time.Time) time.Month { return t.Month() - 1 }),
+	"timefmt":     {1, 2, 16, formatTime},
+	"parsetime":   {2, 2, 16, parseTime},
+
+	"geodistance": {2, 4, 0, geoDistance},
+}
+
+func ofNumber(f func(float64) float64) function {
+	return function{1, 1, 0, func(e *execution, args []value) value { return numberOf(f(e.number(args[0]))) }}
+}
+
+func ofText(f func(string) string) function {
+	return function{1, 1, 3, func(_ *execution, args []value) value {
+		if args[0].isEmpty() {
+			return args[0]
+		}
+		return textOf(f(args[0].String()))
+	}}
+}
+
+func ofTime[T ~int | ~int64](f func(time.Time) T) function {
+	return ofNumber(func(seconds float64) float64 { return float64(f(timeAt(seconds))) })
+}
+
+func timeAt(seconds float64) time.Time { return time.Unix(int64(seconds), 0).UTC() }
+func startOfDay(t time.Time) int64     { return t.Truncate(24 * time.Hour).Unix() }
+
+// substring is substr(text, offset, length), in bytes. A negative offset counts from the end. A
+// negative length leaves out that many bytes at the end.
+func substring(e *execution, args []value) value {
+	s := args[0].String()
+	position := func(v value) int {
+		n := int(max(-unlimited, min(e.number(v), unlimited)))
+		if n < 0 {
+			n += len(s)
+		}
+		return max(0, min(n, len(s)))
+	}
+	s = s[position(args[1]):]
+	return textOf(strings.Clone(s[:position(args[2])])) // a part would keep the whole text in memory
+}
+
+// expandFormat replaces each % and the letter after it. "%%" stands for "%".
+func (e *execution) expandFormat(format string, replace func(letter byte) (s string, ok bool)) string {
+	var out strings.Builder
+	for {
+		before, after, found := strings.Cut(format, "%")
+		out.WriteString(before)
+		if !found {
+			return out.String()
+		}
+		s, ok := "%", after != ""
+		if ok && after[0] != '%' {
+			s, ok = replace(after[0])
+		}
+		if !ok {
+			return e.fail("Unknown format specifier or missing argument at '%%%.20s'", after).text
+		}
+		out.WriteString(s)
+		format = after[1:]
+	}
+}
+
+func format(e *execution, args []value) value {
+	return textOf(e.expandFormat(args[0].String(), func(letter byte) (string, bool) {
+		args = args[1:]
+		if letter != 's' || len(args) == 0 {
+			return "", false
+		}
+		if args[0].isEmpty() {
+			return "(null)", true
+		}
+		return args[0].String(), true
+	}))
+}
+
+// split is split(text, separators, characters to trim). It leaves out empty parts.
+func split(e *execution, args []value) value {
+	options := [3]string{"", ",", " "}
+	for i, arg := range args {
+		options[i] = arg.String()
+	}
+	if !e.work(len(options[0]) * len(options[1]+options[2]) / (16 * bytesPerWork)) {
+		return value{}
+	}
+	parts := listOf()
+	isSeparator := func(c rune) bool { return strings.ContainsRune(options[1], c) }
+	for part := range strings.FieldsFuncSeq(options[0], isSeparator) {
+		if part = strings.Trim(part, options[2]); part != "" {
+			parts.list = append(parts.list, textOf(strings.Clone(part)))
+		}
+	}
+	return parts
+}
+
+// timeLayouts translates the letters of C's strftime to the layouts of package time.
+var timeLayouts = map[byte]string{
+	'Y': "2006", 'y': "06", 'm': "01", 'b': "Jan", 'B': "January", 'd': "02", 'e': "_2", 'j': "002",
+	'a': "Mon", 'A': "Monday", 'H': "15", 'I': "03", 'p': "PM", 'M': "04", 'S': "05", 'z': "-0700",
+	'Z': "MST", 'F': time.DateOnly, 'T': time.TimeOnly, 'D': "01/02/06", 'R': "15:04", 'c': time.ANSIC,
+}
+
+func formatTime(e *execution, args []value) value {
+	t := timeAt(e.number(args[0]))
+	args = append(args, textOf("%FT%TZ"))
+	return textOf(e.expandFormat(args[1].String(), func(letter byte) (string, bool) {
+		layout, ok := timeLayouts[letter]
+		return t.Format(layout), ok
+	}))
+}
+
+// parseTime returns null for a text that does not have the format.
+func parseTime(e *execution, args []value) value {
+	if strings.ContainsAny(args[1].String(), "0123456789") { // package time would read them as a layout
+		return e.fail("a digit in the format of parsetime is not supported by VegaDB")
+	}
+	layout := e.expandFormat(args[1].String(), func(letter byte) (string, bool) {
+		layout, ok := timeLayouts[letter]
+		return layout, ok
+	})
+	t, err := time.ParseInLocation(layout, args[0].String(), time.UTC)
+	if err != nil {
+		return value{kind: null}
+	}
+	return numberOf(float64(t.Unix()))
+}
+
+// geoDistance returns the metres between two locations, rounded to centimetres. Each location is
+// either two numbers or a text such as "2.35,48.85".
+func geoDistance(e *execution, args []value) value {
+	var degrees []float64
+	for _, arg := range args {
+		lon, lat, isPair := strings.Cut(strings.Replace(arg.text, ",", " ", 1), " ")
+		if isPair {
+			degrees = append(degrees, e.number(textOf(lon)))
+			arg = textOf(strings.TrimSpace(lat))
+		}
+		degrees = append(degrees, e.number(arg))
+	}
+	if len(degrees) != 4 {
+		return e.fail("geodistance needs two locations")
+	}
+	return numberOf(math.Round(100*geohash.Distance(degrees[0], degrees[1], degrees[2], degrees[3])) / 100)
+}

@@ -1,0 +1,291 @@
+package rows
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// grouping is a GROUPBY. Each of its reducers consists of folds, which collect the rows of a group, and
+// a formula in the next stage. For example, AVG folds a sum and a count, and its formula divides them.
+type grouping struct {
+	keys  []groupKey
+	folds []fold
+}
+
+// groupKey copies a column of the rows to a column of their group.
+type groupKey struct{ from, to int }
+
+// fold combines a value of each row into a column of the row's group. The input has the same form as
+// the state, so combine also merges the states of two nodes. Both are absent until there is a value.
+type fold struct {
+	column  int
+	input   expression
+	combine combiner
+}
+
+type combiner func(e *execution, state *value, input value)
+
+// reduction is a REDUCE as the client wrote it.
+type reduction struct {
+	function, name string
+	args           []string
+}
+
+func (p *parser) parseReduction() reduction {
+	r := reduction{function: p.Keyword("REDUCE"), args: p.Strings("REDUCE")}
+	generated := strings.ReplaceAll(r.function+strings.Join(r.args, ","), "@", "")
+	r.name = p.parseAlias("__generated_alias" + strings.ToLower(generated))
+	return r
+}
+
+func (p *parser) planGroups(keys []string, reductions []reduction) {
+	g := &grouping{}
+	p.open.group = g
+	for _, name := range keys {
+		if !strings.HasPrefix(name, "@") {
+			p.Failf("Bad arguments for GROUPBY: Unknown property `%.100s`. Did you mean `@%.100[1]s`?", name)
+		}
+		if p.Err != nil {
+			return
+		}
+		g.keys = append(g.keys, groupKey{from: p.property(name), to: p.addColumn(column{name: name[1:]})})
+	}
+	var formulas []formula
+	for _, r := range reductions {
+		if p.Err != nil {
+			return
+		}
+		formulas = append(formulas, formula{expression: p.planReducer(r)})
+	}
+	p.endStage(0, unlimited)
+
+	clear(p.visible)
+	for _, key := range g.keys {
+		p.visible[p.columns[key.to].name] = key.to
+	}
+	for i, r := range reductions {
+		formulas[i].column = p.show(r.name, column{})
+	}
+	p.open = &stage{formulas: formulas}
+	p.isGrouped = true
+	p.sorted = nil
+	p.endsWithRange = false
+	p.sortLimit = defaultLimit
+}
+
+// addFold adds a fold to the open GROUPBY. It returns an expression for the final state, which is
+// ifEmpty if no row had a value.
+func (p *parser) addFold(input expression, combine combiner, ifEmpty value) expression {
+	i := p.addColumn(column{})
+	p.open.group.folds = append(p.open.group.folds, fold{i, input, combine})
+	return func(e *execution) value {
+		if state := e.row.values[i]; state.kind != absent {
+			return state
+		}
+		return ifEmpty
+	}
+}
+
+// planReducer adds the folds of a reducer, and returns the expression for its result.
+func (p *parser) planReducer(r reduction) expression {
+	if r.function == "COUNT" && len(r.args) == 0 {
+		return p.addFold(constant(numberOf(1)), addNumber, value{})
+	}
+	a := &schema.Arguments{Unread: resp.Args(r.args...)}
+	defer func() {
+		if a.More() || a.Err != nil {
+			p.Failf("Bad arguments for %.100s", r.function)
+		}
+	}()
+	i := p.property(a.Next(""))
+	asIs := func(e *execution) value { return e.row.values[i] }
+	asNumber := func(e *execution) value { return optional(e.row.values[i].asNumber()) }
+	nan := numberOf(math.NaN())
+
+	// collect keeps all values of a group. Sorting makes the result independent of the order of the rows.
+	collect := func(input expression, reduce func(sorted []value) value) expression {
+		all := p.addFold(input, appendValue, value{})
+		return func(e *execution) value {
+			values := all(e).list
+			e.work(len(values))
+			slices.SortFunc(values, compareValues)
+			return reduce(values)
+		}
+	}
+	switch r.function {
+	case "SUM":
+		return p.addFold(asNumber, addNumber, nan)
+	case "AVG":
+		isNumber := func(e *execution) value { return truthOf(asNumber(e).kind == number) }
+		return operation("/", p.addFold(asNumber, addNumber, nan), p.addFold(isNumber, addNumber, nan))
+	case "MIN":
+		return p.addFold(asNumber, keepExtreme(-1), numberOf(math.Inf(1)))
+	case "MAX":
+		return p.addFold(asNumber, keepExtreme(1), numberOf(math.Inf(-1)))
+	case "STDDEV":
+		return collect(asNumber, standardDeviation)
+	case "QUANTILE":
+		share := a.Float("", 0, 1)
+		return collect(asNumber, func(sorted []value) value {
+			if len(sorted) == 0 {
+				return nan
+			}
+			return sorted[max(0, int(math.Ceil(share*float64(len(sorted))))-1)]
+		})
+	case "TOLIST":
+		return collect(asIs, func(sorted []value) value { return listOf(distinct(sorted)...) })
+	case "COUNT_DISTINCT", "COUNT_DISTINCTISH":
+		return collect(asIs, func(sorted []value) value { return numberOf(float64(len(distinct(sorted)))) })
+	case "RANDOM_SAMPLE":
+		size := a.Int("", 0, unlimited)
+		return collect(asIs, func(sorted []value) value { return sample(sorted, size) })
+	case "FIRST_VALUE":
+		by := p.open.order
+		if a.Accept("BY") {
+			by = order{keys: []sortKey{{p.property(a.Next("")), parseDirection(a)}}}
+		}
+		return p.planFirstValue(i, by)
+	}
+	p.Failf("No such reducer: %.100s", r.function)
+	return nil
+}
+
+// planFirstValue adds a fold whose state is the first row of a group, as a list of its values and its key.
+func (p *parser) planFirstValue(column int, by order) expression {
+	width := len(p.columns)
+	asRow := func(state value) row { return row{key: state.list[width].text, values: state.list} }
+	input := func(e *execution) value {
+		return listOf(append(e.row.values[:width:width], textOf(e.row.key))...)
+	}
+	first := p.addFold(input, func(e *execution, state *value, input value) {
+		if len(input.list) != width+1 {
+			e.fail("another node has sent a malformed search result")
+		} else if state.kind == absent || by.compare(asRow(input), asRow(*state)) < 0 {
+			e.hold(sizeOf(input) - sizeOf(*state))
+			*state = input
+		}
+	}, value{})
+	return func(e *execution) value {
+		if values := first(e).list; len(values) > column && values[column].kind != absent {
+			return values[column]
+		}
+		return value{kind: null}
+	}
+}
+
+func addNumber(_ *execution, state *value, input value) {
+	state.kind = number
+	state.number += input.number
+}
+
+// keepExtreme keeps the greatest value if sign is 1, and the smallest if it is -1.
+func keepExtreme(sign int) combiner {
+	return func(_ *execution, state *value, input value) {
+		if state.kind == absent || compareValues(input, *state) == sign {
+			*state = input
+		}
+	}
+}
+
+func appendValue(e *execution, state *value, input value) {
+	if e.hold(sizeOf(input)) {
+		*state = listOf(append(state.list, elements(input)...)...)
+	}
+}
+
+// elements returns the elements of a list, or any other value alone.
+func elements(v value) []value {
+	if v.kind == list {
+		return v.list
+	}
+	return []value{v}
+}
+
+func distinct(sorted []value) []value {
+	return slices.CompactFunc(sorted, func(a, b value) bool { return compareValues(a, b) == 0 })
+}
+
+// sample chooses values by a partial Fisher-Yates shuffle. Its generator (Knuth's MMIX) has a fixed seed,
+// so that all nodes give the same reply.
+func sample(values []value, size int) value {
+	size = min(size, len(values))
+	random := uint64(len(values))
+	for i := range size {
+		random = random*6364136223846793005 + 1442695040888963407
+		j := i + int(random>>33)%(len(values)-i)
+		values[i], values[j] = values[j], values[i]
+	}
+	return listOf(values[:size]...)
+}
+
+// standardDeviation is that of a sample, by Welford's algorithm.
+func standardDeviation(values []value) value {
+	var mean, squares float64
+	for i, v := range values {
+		delta := v.number - mean
+		mean += delta / float64(i+1)
+		squares += delta * (v.number - mean)
+	}
+	return numberOf(math.Sqrt(squares / float64(max(1, len(values)-1))))
+}
+
+// groupTable collects the groups of a grouping.
+type groupTable struct {
+	*grouping
+	rows  []row
+	byKey map[string]int // positions in rows
+	key   []byte         // a buffer
+}
+
+// add folds the current row into its group.
+func (t *groupTable) add(e *execution) { t.expand(e, 0, t.key[:0]) }
+
+// expand chooses a value for the nth property. A row with a list belongs to a group for each element.
+func (t *groupTable) expand(e *execution, n int, key []byte) {
+	if n == len(t.keys) {
+		t.key = key
+		group := t.find(e, key)
+		for _, f := range t.folds {
+			if input := f.input(e); !input.isEmpty() {
+				f.combine(e, &group[f.column], input)
+			}
+		}
+		return
+	}
+	for _, v := range elements(e.row.values[t.keys[n].from]) {
+		v.kind = max(v.kind, null)
+		e.row.values[t.keys[n].to] = v
+		if e.work(1 + len(t.folds)/16 + len(v.text)/bytesPerWork) {
+			t.expand(e, n+1, appendValues(key, v))
+		}
+	}
+}
+
+// merge combines the current row, which is a group of one node, with that group of the other nodes.
+func (t *groupTable) merge(e *execution) {
+	group := t.find(e, []byte(e.row.key))
+	for _, f := range t.folds {
+		if state := e.row.values[f.column]; !state.isEmpty() {
+			f.combine(e, &group[f.column], state)
+		}
+	}
+}
+
+// find returns the values of a group. A new group takes its properties from the current row.
+func (t *groupTable) find(e *execution, key []byte) []value {
+	if i, ok := t.byKey[string(key)]; ok {
+		return t.rows[i].values
+	}
+	group := row{key: string(key), values: make([]value, len(e.columns))}
+	for _, k := range t.keys {
+		group.values[k.to] = e.row.values[k.to]
+	}
+	e.hold(rowBytes + group.size())
+	t.byKey[group.key] = len(t.rows)
+	t.rows = append(t.rows, group)
+	return group.values
+}

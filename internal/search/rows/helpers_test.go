@@ -1,0 +1,172 @@
+package rows
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// hash is a document: names and values alternate.
+type hash [][]byte
+
+func (h hash) Values(path string, visit func(index.Value)) {
+	for i := 0; i < len(h); i += 2 {
+		if string(h[i]) == path {
+			visit(index.Value{Kind: index.String, Bytes: h[i+1]})
+		}
+	}
+}
+
+func (h hash) Fields(visit func(name, value []byte)) {
+	for i := 0; i < len(h); i += 2 {
+		visit(h[i], h[i+1])
+	}
+}
+
+// cluster is a set of indexes with one schema, which a test searches as the engine does.
+type cluster struct {
+	schema    *schema.Schema
+	nodes     []*index.Index
+	documents map[string]hash
+
+	loads, work, charged int // of the last command
+	maxWork, maxBytes    int // 0: no limit
+}
+
+var (
+	errWork   = resp.Err("too much work")
+	errMemory = resp.Err("too much memory")
+)
+
+func words(t testing.TB, line string) [][]byte {
+	t.Helper()
+	args, ok := resp.SplitWords([]byte(line))
+	if !ok {
+		t.Fatalf("%s has unbalanced quotes", line)
+	}
+	return args
+}
+
+func newCluster(t testing.TB, nodes int, definition string) *cluster {
+	t.Helper()
+	s, err := schema.Parse(words(t, definition))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &cluster{schema: s, documents: map[string]hash{}}
+	for range nodes {
+		c.nodes = append(c.nodes, index.New(s))
+	}
+	return c
+}
+
+// add gives a new document to the next node.
+func (c *cluster) add(key string, fields ...string) {
+	c.documents[key] = resp.Args(fields...)
+	c.nodes[len(c.documents)%len(c.nodes)].Set(key, 0, c.documents[key])
+}
+
+func (c *cluster) load(key string, use func(index.Document)) bool {
+	c.loads++
+	d, found := c.documents[key]
+	if found {
+		use(d)
+	}
+	return found
+}
+
+func (c *cluster) spend(work int) error {
+	c.work += work
+	if c.maxWork > 0 && c.work > c.maxWork {
+		return errWork
+	}
+	return nil
+}
+
+func (c *cluster) charge(bytes int) error {
+	c.charged += bytes
+	if c.maxBytes > 0 && c.charged > c.maxBytes {
+		return errMemory
+	}
+	return nil
+}
+
+// execute runs SEARCH or AGGREGATE. The results of all nodes but the first are encoded and decoded.
+func (c *cluster) execute(w *resp.Writer, args [][]byte) error {
+	c.loads, c.work = 0, 0
+	c.charged = 0
+	r, err := Parse(string(args[0]) == "AGGREGATE", args[1:], c.schema)
+	if err != nil {
+		return err
+	}
+	scope := index.Scope{Load: c.load, Spend: c.spend}
+	if r.NeedsStatistics() && len(c.nodes) > 1 {
+		var sum index.Statistics
+		for _, x := range c.nodes {
+			share, err := r.Statistics(x, scope)
+			if err != nil {
+				return err
+			}
+			sum.Add(share)
+		}
+		scope.Statistics = &sum
+	}
+	var results []*Result
+	for i, x := range c.nodes {
+		result, err := r.Run(x, scope, c.charge)
+		if err == nil && i > 0 {
+			message := result.Append(nil)
+			result, err = r.DecodeResult(message, c.charge)
+			clear(message)
+		}
+		if err != nil {
+			return err
+		}
+		results = append(results, result)
+	}
+	return r.Reply(w, results, c.spend, c.charge)
+}
+
+// do returns the reply in RESP2 as text, such as "[1 key [name value]]", or the error.
+func (c *cluster) do(t testing.TB, line string) string {
+	t.Helper()
+	w := &resp.Writer{Proto: 2}
+	if err := c.execute(w, words(t, line)); err != nil {
+		if len(w.Buf) > 0 {
+			t.Errorf("%s failed with %v, but also wrote %q", line, err, w.Buf)
+		}
+		return err.Error()
+	}
+	return describe(t, w.Buf)
+}
+
+func describe(t testing.TB, reply []byte) string {
+	t.Helper()
+	reader := resp.NewReplyReader(bytes.NewReader(reply))
+	v, err := reader.ReadValue()
+	if err != nil || reader.Await() == nil {
+		t.Fatalf("%q is not exactly one reply: %v", reply, err)
+	}
+	return describeValue(v)
+}
+
+func describeValue(v resp.Value) string {
+	switch {
+	case v.Null:
+		return "nil"
+	case v.Kind == ':':
+		return fmt.Sprint(v.N)
+	case v.Kind != '*' && v.Kind != '%':
+		return string(v.Bulk)
+	}
+	var parts []string
+	for _, element := range v.Elements {
+		parts = append(parts, describeValue(element))
+	}
+	return "[" + strings.Join(parts, " ") + "]"
+}

@@ -1,0 +1,112 @@
+package rows
+
+import (
+	"cmp"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// WriteInfo writes the reply of FT.INFO. progress is the share of the keys that have been indexed since
+// the index was started, from 0 to 1.
+//
+// node-redis 4 reads the first 27 fields by position, so they must keep Redis's order. The figures
+// that describe Redis's own data structures are 0.
+func WriteInfo(w *resp.Writer, name string, s *schema.Schema, summary index.Summary, progress float64) {
+	double := func(v float64) func() { return func() { w.Double(v) } }
+	megabytes := func(bytes int64) func() { return double(float64(bytes) / (1 << 20)) }
+	zero := double(0)
+
+	definition := []any{"key_type", "HASH", "prefixes", s.Prefixes}
+	if s.JSON {
+		definition[1] = "JSON"
+	}
+	if s.Language != "english" {
+		definition = append(definition, "default_language", s.Language)
+	}
+	definition = append(definition, "default_score", double(s.Score))
+	if s.ScoreField != "" {
+		definition = append(definition, "score_field", s.ScoreField)
+	}
+	definition = append(definition, "indexes_all", "false")
+
+	fields := []any{
+		"index_name", name,
+		"index_options", s.Options,
+		"index_definition", func() { w.Pairs(definition...) },
+		"attributes", func() {
+			w.Array(len(s.Fields))
+			for _, f := range s.Fields {
+				writeAttribute(w, f)
+			}
+		},
+		"num_docs", summary.Documents,
+		"max_doc_id", summary.Documents,
+		"num_terms", summary.Terms,
+		"num_records", summary.Records,
+		"inverted_sz_mb", megabytes(summary.Bytes - summary.VectorBytes),
+		"vector_index_sz_mb", megabytes(summary.VectorBytes),
+		"total_inverted_index_blocks", 0,
+		"offset_vectors_sz_mb", zero,
+		"doc_table_size_mb", zero,
+		"sortable_values_size_mb", zero,
+		"key_table_size_mb", zero,
+		"tag_overhead_sz_mb", zero,
+		"text_overhead_sz_mb", zero,
+		"total_index_memory_sz_mb", megabytes(summary.Bytes),
+		"geoshapes_sz_mb", zero,
+		"records_per_doc_avg", double(float64(summary.Records) / float64(max(1, summary.Documents))),
+		"bytes_per_record_avg", zero,
+		"offsets_per_term_avg", zero,
+		"offset_bits_per_record_avg", zero,
+		"hash_indexing_failures", summary.Failures,
+		"total_indexing_time", zero,
+		"indexing", int(truthOf(progress < 1).number),
+		"percent_indexed", double(progress),
+		"Index Errors", func() {
+			w.Pairs("indexing failures", summary.Failures,
+				"last indexing error", cmp.Or(summary.LastError, "N/A"),
+				"last indexing error key", cmp.Or(summary.LastErrorKey, "N/A"),
+				"background indexing status", "OK")
+		},
+	}
+	if s.StopWords != nil {
+		fields = append(fields, "stopwords_list", s.StopWords)
+	}
+	w.Pairs(fields...)
+}
+
+func writeAttribute(w *resp.Writer, f schema.Field) {
+	pairs := []any{"identifier", f.Path, "attribute", f.Name, "type", f.Kind}
+	switch v := f.Vector; f.Kind {
+	case schema.Text:
+		pairs = append(pairs, "WEIGHT", func() { w.Double(f.Weight) })
+	case schema.Tag:
+		pairs = append(pairs, "SEPARATOR", f.Separator)
+	case schema.Vector:
+		pairs = append(pairs, "algorithm", v.Algorithm, "data_type", v.Type, "dim", v.Dimension,
+			"distance_metric", v.Metric)
+		if v.Algorithm == "HNSW" {
+			pairs = append(pairs, "M", v.M, "ef_construction", v.EFConstruction)
+		}
+	}
+	keepsCase := f.Unnormalized || f.CaseSensitive || f.Kind == schema.Numeric
+	flags := namesIf(
+		flag{"CASESENSITIVE", f.CaseSensitive},
+		flag{"SORTABLE", f.Sortable},
+		flag{"UNF", f.Sortable && keepsCase},
+		flag{"NOSTEM", f.NoStem},
+		flag{"NOINDEX", f.NoIndex},
+		flag{"WITHSUFFIXTRIE", f.SuffixTrie},
+		flag{"INDEXEMPTY", f.IndexEmpty},
+		flag{"INDEXMISSING", f.IndexMissing})
+	if w.Proto == 3 {
+		w.Pairs(append(pairs, "flags", flags)...)
+		return
+	}
+	for _, name := range flags {
+		pairs = append(pairs, name)
+	}
+	w.List(pairs...)
+}

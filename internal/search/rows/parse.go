@@ -1,0 +1,247 @@
+package rows
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/search/query"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+const (
+	defaultScorer = "BM25STD"
+	scorers       = "BM25STD BM25STD.NORM BM25STD.TANH BM25 TFIDF TFIDF.DOCNORM DISMAX DOCSCORE HAMMING"
+	maxOptions    = 4096
+)
+
+// Parse reads the arguments of FT.SEARCH or FT.AGGREGATE that follow the name of the index. Its errors
+// are of type *resp.Error. The Request shares no memory with args.
+func Parse(isAggregate bool, args [][]byte, s *schema.Schema) (*Request, error) {
+	p := &parser{
+		Request:   Request{schema: s, isAggregate: isAggregate, columns: make([]column, 1, 4)},
+		Arguments: schema.Arguments{Unread: args},
+		scorer:    defaultScorer,
+		open:      &stage{},
+		sortLimit: defaultLimit,
+		limit:     defaultLimit,
+	}
+	p.visible = map[string]int{}
+	text := p.Next("the query")
+	parseOwnOption := p.parseSearchOption
+	if isAggregate {
+		parseOwnOption = p.parseAggregateOption
+	}
+	for n := 0; p.More(); n++ {
+		if n == maxOptions {
+			p.Failf("a query can have at most %d options", maxOptions)
+		}
+		if option := p.Keyword(""); !parseOwnOption(option) {
+			p.parseCommonOption(option)
+		}
+	}
+	if s.JSON && p.options.Dialect > 2 {
+		// Dialects 3 and 4 differ from 2 in that they return the values of JSON as arrays.
+		p.Fail(schema.Unsupported("DIALECT 3 or 4 with an index on JSON"))
+	}
+	if p.Err == nil {
+		p.query, p.Err = query.Parse(text, s, p.options)
+	}
+	if p.Err == nil {
+		p.plan()
+	}
+	if p.Err != nil {
+		return nil, p.Err
+	}
+	return &p.Request, nil
+}
+
+func (p *parser) parseCommonOption(option string) {
+	switch option {
+	case "DIALECT":
+		p.options.Dialect = p.Int(option, 1, 4)
+	case "PARAMS":
+		p.parseParameters()
+	case "VERBATIM":
+		p.options.Verbatim = true
+	case "NOSTOPWORDS":
+		p.options.NoStopWords = true
+	case "LANGUAGE":
+		p.options.Language = strings.ToLower(p.Next(option))
+	case "INFIELDS":
+		p.options.InFields = p.Strings(option)
+	case "INKEYS":
+		p.options.InKeys = p.Strings(option)
+	case "TIMEOUT":
+		p.Timeout = time.Duration(p.Int(option, 0, unlimited)) * time.Millisecond
+	case "SCORER":
+		p.scorer = p.Next(option)
+		if !slices.Contains(strings.Fields(scorers), p.scorer) {
+			p.Failf("No such scorer %.100s", p.scorer)
+		}
+	case "WITHCOUNT", "WITHOUTCOUNT": // the count is always exact
+	case "SLOP", "INORDER", "HIGHLIGHT", "SUMMARIZE", "PAYLOAD", "WITHPAYLOADS", "EXPANDER",
+		"EXPLAINSCORE", "FORMAT":
+		p.Fail(schema.Unsupported(option))
+	default:
+		p.Failf("Unknown argument `%.100s`", option)
+	}
+}
+
+func (p *parser) parseParameters() {
+	pairs := p.Strings("PARAMS")
+	if len(pairs)%2 != 0 || p.options.Params != nil {
+		p.Failf("PARAMS must be given once, with pairs of a name and a value")
+		return
+	}
+	p.options.Params = map[string]string{}
+	for pair := range slices.Chunk(pairs, 2) {
+		if _, exists := p.options.Params[pair[0]]; exists {
+			p.Failf("Duplicate parameter `%.100s`", pair[0])
+		}
+		p.options.Params[pair[0]] = pair[1]
+	}
+}
+
+func (p *parser) parseLimit(most int) (offset, limit int) {
+	offset = p.Int("LIMIT", 0, most)
+	limit = p.Int("LIMIT", 0, most)
+	if offset > 0 && limit == 0 {
+		p.Failf("The `offset` of the LIMIT must be 0 when `num` is 0")
+	}
+	return offset, limit
+}
+
+// parseDirection reads an optional ASC or DESC.
+func parseDirection(a *schema.Arguments) (descending bool) {
+	return !a.Accept("ASC") && a.Accept("DESC")
+}
+
+func (p *parser) parseSearchOption(option string) (isKnown bool) {
+	switch option {
+	case "NOCONTENT":
+		p.noContent = true
+	case "WITHSCORES":
+		p.withScores = true
+	case "WITHSORTKEYS":
+		p.withSortKeys = true
+	case "RETURN":
+		p.returned = p.Strings(option)
+		p.noContent = p.noContent || len(p.returned) == 0
+	case "LIMIT":
+		p.offset, p.limit = p.parseLimit(maxLimit)
+	case "SORTBY":
+		if p.sortBy != nil {
+			p.Failf("Multiple SORTBY steps are not allowed")
+		}
+		p.sortBy = []string{p.Next(option)}
+		p.descending = parseDirection(&p.Arguments)
+	case "FILTER", "GEOFILTER":
+		filter := []string{p.Next(option), p.Next(option), p.Next(option)}
+		if option == "GEOFILTER" {
+			filter = append(filter, p.Next(option), p.Next(option))
+		}
+		p.options.Filters = append(p.options.Filters, filter)
+	default:
+		return false
+	}
+	return true
+}
+
+func (p *parser) parseAggregateOption(option string) (isKnown bool) {
+	later := func(step func()) { p.steps = append(p.steps, step) }
+	switch option {
+	case "ADDSCORES":
+		p.addScores = true
+	case "WITHCURSOR":
+		p.withCursor = true
+		for p.Accept("COUNT") || p.Accept("MAXIDLE") {
+			p.Int(option, 0, unlimited)
+		}
+	case "LOAD":
+		var names []string
+		all := p.Accept("*")
+		if !all {
+			names = p.Strings(option)
+		}
+		later(func() {
+			if p.isGrouped {
+				p.Failf("LOAD cannot be applied after GROUPBY")
+			}
+			p.loadsAll = p.loadsAll || all
+			p.load(names)
+		})
+	case "APPLY":
+		source := p.Next(option)
+		name := p.parseAlias(source)
+		later(func() {
+			f := p.parseFormula(source)
+			f.column = p.show(name, column{})
+			p.open.formulas = append(p.open.formulas, f)
+		})
+	case "FILTER":
+		source := p.Next(option)
+		later(func() { p.open.formulas = append(p.open.formulas, p.parseFormula(source)) })
+	case "SORTBY":
+		keys := p.Counted(option)
+		limit := 0
+		if p.Accept("MAX") {
+			limit = p.Int("MAX", 0, unlimited)
+		}
+		later(func() {
+			p.open.order = p.parseOrder(keys)
+			p.sorted = p.endStage(0, cmp.Or(limit, p.sortLimit))
+			p.endsWithRange = true
+		})
+	case "LIMIT":
+		offset, limit := p.parseLimit(unlimited)
+		later(func() { p.planLimit(offset, limit) })
+	case "GROUPBY":
+		keys := p.Strings(option)
+		var reductions []reduction
+		for p.Accept("REDUCE") {
+			reductions = append(reductions, p.parseReduction())
+		}
+		later(func() { p.planGroups(keys, reductions) })
+	default:
+		return false
+	}
+	return true
+}
+
+// parseAlias reads an optional "AS name".
+func (p *parser) parseAlias(otherwise string) string {
+	if p.Accept("AS") {
+		return p.Next("AS")
+	}
+	return otherwise
+}
+
+// parseOrder reads properties, each with an optional direction.
+func (p *parser) parseOrder(args [][]byte) (o order) {
+	for a := (schema.Arguments{Unread: args}); a.More() && p.Err == nil; {
+		name := a.Next("")
+		if !strings.HasPrefix(name, "@") || len(o.keys) == maxSortKeys {
+			p.Failf("SORTBY needs up to %d properties, each with an @ and an optional ASC or DESC", maxSortKeys)
+		}
+		o.reversesTies = parseDirection(&a)
+		o.keys = append(o.keys, sortKey{p.property(name), o.reversesTies})
+	}
+	return o
+}
+
+// planLimit adds a LIMIT. As in Redis, it replaces the number of rows that the SORTBY before it keeps.
+func (p *parser) planLimit(offset, limit int) {
+	if p.sorted != nil && len(p.open.formulas) == 0 {
+		p.sorted.offset, p.sorted.limit = offset, limit
+	} else {
+		if p.sorted != nil {
+			p.sorted.limit = unlimited
+		}
+		p.endStage(offset, limit)
+	}
+	p.sorted = nil
+	p.sortLimit = unlimited
+	p.endsWithRange = true
+}

@@ -1,0 +1,139 @@
+package rows
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// Reply merges the results of all nodes, runs the rest of the pipeline, and writes the reply. If it
+// fails, it writes nothing. It changes the results, so they can be used only once.
+func (r *Request) Reply(w *resp.Writer, results []*Result, spend, charge func(int) error) error {
+	e := &execution{Request: r, meter: meter{spend: spend, charge: charge}}
+	total, rows := e.merge(results)
+	if err := e.finish(); err != nil {
+		return err
+	}
+	if r.withCursor {
+		w.Array(2)
+		defer w.Int(0)
+	}
+	if w.Proto == 3 {
+		w.Map(5)
+		w.Simple("attributes")
+		w.Array(0)
+		w.Simple("format")
+		w.Simple("STRING")
+		w.Simple("results")
+		w.Array(len(rows))
+		r.writeRows(w, rows)
+		w.Simple("total_results")
+		w.Count(total)
+		w.Simple("warning")
+		w.Array(0)
+		return nil
+	}
+	w.Array(1 + len(rows)*len(r.parts()))
+	w.Count(total)
+	r.writeRows(w, rows)
+	return nil
+}
+
+// parts returns what the reply has for each row, by the names that RESP3 uses.
+func (r *Request) parts() []string {
+	return namesIf(
+		flag{"id", !r.isAggregate},
+		flag{"score", r.withScores},
+		flag{"sortkey", r.withSortKeys},
+		flag{"extra_attributes", !r.noContent})
+}
+
+type flag struct {
+	name  string
+	isSet bool
+}
+
+// namesIf returns the names of the flags that are set.
+func namesIf(flags ...flag) (names []string) {
+	for _, f := range flags {
+		if f.isSet {
+			names = append(names, f.name)
+		}
+	}
+	return names
+}
+
+func (r *Request) writeRows(w *resp.Writer, rows []row) {
+	parts := r.parts()
+	if w.Proto == 3 {
+		parts = append(parts, "values")
+	}
+	var fields []value
+	for i := 0; i < len(rows) && !w.Exceeded(); i++ {
+		row := &rows[i]
+		if w.Proto == 3 {
+			w.Map(len(parts))
+		}
+		for _, part := range parts {
+			if w.Proto == 3 {
+				w.Simple(part)
+			}
+			switch part {
+			case "id":
+				w.BulkString(row.key)
+			case "score":
+				w.Double(row.values[r.score].number)
+			case "sortkey":
+				writeSortKey(w, row.values[r.sortKey])
+			case "extra_attributes":
+				fields = r.appendFields(fields[:0], row)
+				w.Map(len(fields) / 2)
+				writeValues(w, fields)
+			case "values":
+				w.Array(0)
+			}
+		}
+	}
+}
+
+// appendFields appends the names and values that a row shows. A column hides the document's field of
+// the same name.
+func (r *Request) appendFields(fields []value, row *row) []value {
+	for i, v := range row.values {
+		if name := r.columns[i].name; v.kind != absent && r.visible[name] == i {
+			fields = append(fields, textOf(name), v)
+		}
+	}
+	for field := range slices.Chunk(row.values[r.document].list, 2) {
+		if len(field) == 2 && r.visible[field[0].text] == 0 {
+			fields = append(fields, field...)
+		}
+	}
+	return fields
+}
+
+func writeValues(w *resp.Writer, values []value) {
+	for _, v := range values {
+		switch v.kind {
+		case number, text:
+			w.BulkString(v.String())
+		case list:
+			w.Array(len(v.list))
+			writeValues(w, v.list)
+		default:
+			w.Null()
+		}
+	}
+}
+
+func writeSortKey(w *resp.Writer, v value) {
+	switch v.kind {
+	case number:
+		w.BulkString("#" + strconv.FormatFloat(v.number, 'g', 17, 64))
+	case text:
+		w.BulkString("$" + v.text)
+	default:
+		w.Null()
+	}
+}

@@ -1,0 +1,255 @@
+package rows
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/varint"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// Result has one node's rows after the first stage of a Request.
+type Result struct {
+	total int // the number of rows that passed the stage's filters
+	rows  []row
+}
+
+// row is a document or a group.
+type row struct {
+	key    string  // of the document, or the encoded properties of the group
+	values []value // one for each column
+	match  int     // the document's position in execution.docs
+}
+
+func (r *row) size() int { return rowBytes + len(r.key) + sizeOf(r.values...) }
+
+// NeedsStatistics reports whether the reply depends on scores. If so, all nodes must run the request
+// with the sum of their statistics.
+func (r *Request) NeedsStatistics() bool { return r.score != 0 }
+
+// Statistics returns the share of an index in the statistics for the request's scores.
+func (r *Request) Statistics(x *index.Index, scope index.Scope) (index.Statistics, error) {
+	return x.Statistics(r.query, scope)
+}
+
+// Run runs the query and the first stage on one index. It calls charge for the memory that it uses.
+// The Result stays valid when the index or the documents change.
+func (r *Request) Run(x *index.Index, scope index.Scope, charge func(bytes int) error) (*Result, error) {
+	matches, err := x.Match(r.query, scope)
+	if err != nil {
+		return nil, err
+	}
+	first := r.stages[0]
+	needed := min(first.offset, unlimited-first.limit) + first.limit
+	isUnfiltered := len(first.formulas) == 0
+	if isUnfiltered && needed == 0 {
+		return &Result{total: matches.Len()}, nil
+	}
+
+	e := &execution{Request: r, matches: matches, loader: scope.Load}
+	e.meter = meter{spend: scope.Spend, charge: charge}
+	if r.NeedsStatistics() {
+		e.scores, e.err = matches.Scores()
+	}
+	if f, descending := r.numericOrder(); f != nil && isUnfiltered && !r.NeedsStatistics() {
+		e.docs = matches.Ordered(f, descending, needed)
+	} else {
+		e.docs = matches.Docs()
+	}
+
+	result := &Result{total: matches.Len()}
+	best := topRows{order: &first.order, needed: needed}
+	groups := groupTable{grouping: first.group, byKey: map[string]int{}}
+	e.row = &row{values: make([]value, len(r.columns))}
+	for i := 0; i < len(e.docs) && e.workOnRow(); i++ {
+		e.row.match = i
+		e.row.key = matches.Key(e.docs[i])
+		used := e.used
+		e.read(true)
+		passes := e.evaluate(first.formulas)
+		e.used = used // the row is charged again if it is kept
+		switch {
+		case !passes:
+			result.total--
+		case first.group != nil:
+			groups.add(e)
+		default:
+			best.add(e)
+		}
+	}
+
+	result.rows = groups.rows
+	if first.group == nil {
+		best.prune(e)
+		result.rows = best.rows
+		for i := 0; i < len(best.rows) && e.work(1); i++ {
+			e.row = &best.rows[i]
+			e.read(false)
+		}
+	}
+	return result, e.finish()
+}
+
+// numericOrder returns the NUMERIC field that the first stage sorts by, or nil.
+func (r *Request) numericOrder() (f *schema.Field, descending bool) {
+	keys := r.stages[0].order.keys
+	if len(keys) == 0 || r.stages[0].group != nil {
+		return nil, false
+	}
+	return r.columns[keys[0].column].field, keys[0].descending
+}
+
+// execution is the state of one call of Run, DecodeResult or Reply.
+type execution struct {
+	*Request
+	meter
+	row *row // the current one
+
+	// Only Run has these.
+	matches *index.Matches
+	docs    []uint32
+	scores  []float64 // of docs
+	loader  index.Loader
+}
+
+func (e *execution) workOnRow() bool { return e.work(1 + len(e.columns)/16) }
+
+func (e *execution) doc() uint32 { return e.docs[e.row.match] }
+
+// read fills the early columns of the current row, or all others.
+func (e *execution) read(early bool) {
+	needsDocument := !early && e.document != 0
+	for i := range e.columns {
+		c, v := &e.columns[i], &e.row.values[i]
+		switch {
+		case c.early != early:
+			continue
+		case c.read != nil:
+			*v = c.read(e)
+		case c.path != "":
+			*v = value{}
+		}
+		needsDocument = needsDocument || (c.path != "" && v.kind == absent)
+	}
+	if needsDocument && !e.loader(e.row.key, func(d index.Document) { e.readDocument(d, early) }) {
+		e.fail("the document %.100q is in the index, but cannot be read", e.row.key)
+	}
+}
+
+func (e *execution) readDocument(d index.Document, early bool) {
+	for i := range e.columns {
+		c, v := &e.columns[i], &e.row.values[i]
+		if c.early == early && c.path != "" && v.kind == absent && e.work(1) {
+			d.Values(c.path, func(found index.Value) {
+				if v.kind == absent { // of the matches of a JSONPath, the first counts
+					*v = e.convert(found)
+				}
+			})
+			if c.field != nil {
+				*v = optional(v.asNumber())
+			}
+		}
+	}
+	if early || e.document == 0 {
+		return
+	}
+	fields := make([]value, 0, 16)
+	d.Fields(func(name, content []byte) {
+		if !e.isHidden(string(name)) && e.hold(2*valueBytes) {
+			fields = append(fields, textOf(e.copyText(name)), textOf(e.copyText(content)))
+		}
+	})
+	e.row.values[e.document] = listOf(fields...)
+}
+
+// convert copies a value of a document. Arrays and objects become JSON text.
+func (e *execution) convert(v index.Value) value {
+	switch v.Kind {
+	case index.Null:
+		return value{kind: null}
+	case index.Bool:
+		return truthOf(string(v.Bytes) == "true")
+	case index.Number:
+		return optional(resp.ParseDouble(v.Bytes))
+	}
+	return textOf(e.copyText(v.Bytes))
+}
+
+// evaluate runs formulas on the current row, and reports whether the row passes the filters.
+func (e *execution) evaluate(formulas []formula) bool {
+	for _, f := range formulas {
+		used := e.used
+		v := f.expression(e)
+		e.used = used
+		if f.column != 0 {
+			e.row.values[f.column] = v
+			e.hold(sizeOf(v))
+		}
+		if !e.work(f.work) || (f.column == 0 && !v.isTrue()) {
+			return false
+		}
+	}
+	return true
+}
+
+// merge completes the first stage with the results of all nodes, and runs the other stages. total is
+// the number of rows of the last stage before its LIMIT.
+func (e *execution) merge(results []*Result) (total int, rows []row) {
+	for _, result := range results {
+		total += result.total
+		rows = append(rows, result.rows...)
+	}
+	for i, s := range e.stages {
+		groups := groupTable{grouping: s.group, byKey: map[string]int{}}
+		passed := rows[:0]
+		for j := 0; j < len(rows) && e.workOnRow(); j++ {
+			e.row = &rows[j]
+			switch {
+			case i == 0 && s.group != nil:
+				groups.merge(e)
+			case i > 0 && !e.evaluate(s.formulas):
+			case s.group != nil:
+				groups.add(e)
+			default:
+				passed = append(passed, *e.row)
+			}
+		}
+		if s.group != nil {
+			rows = groups.rows
+			continue
+		}
+		if i > 0 {
+			total = len(passed)
+		}
+		slices.SortFunc(passed, s.order.compare)
+		rows = passed[min(s.offset, len(passed)):]
+		rows = rows[:min(s.limit, len(rows))]
+	}
+	return total, rows
+}
+
+// Append appends the result in the form that DecodeResult reads.
+func (r *Result) Append(dst []byte) []byte {
+	dst = varint.Append(dst, uint64(r.total), uint64(len(r.rows)))
+	for _, row := range r.rows {
+		dst = appendValues(appendText(dst, row.key), row.values...)
+	}
+	return dst
+}
+
+// DecodeResult reads the result that another node has computed for the same arguments. The Result
+// shares no memory with message.
+func (r *Request) DecodeResult(message []byte, charge func(bytes int) error) (*Result, error) {
+	e := &execution{meter: meter{charge: charge}}
+	reader := &varint.Reader{Unread: message}
+	result := &Result{total: int(reader.AtMost(unlimited))}
+	for n := reader.Count(len(r.columns)); n > 0 && e.hold(rowBytes); n-- {
+		key := e.copyText(reader.Bytes())
+		result.rows = append(result.rows, row{key: key, values: e.decodeValues(reader, len(r.columns), 0)})
+	}
+	if reader.Failed || len(reader.Unread) > 0 {
+		e.fail("another node has sent a malformed search result")
+	}
+	return result, e.err
+}

@@ -1,0 +1,73 @@
+package rows
+
+import (
+	"slices"
+	"strings"
+)
+
+const maxSortKeys = 8 // as in Redis
+
+// order is a total order of rows: by columns, and then by key.
+type order struct {
+	keys         []sortKey
+	reversesTies bool
+}
+
+type sortKey struct {
+	column     int
+	descending bool
+}
+
+func (o *order) compare(a, b row) int {
+	for _, key := range o.keys {
+		x, y := &a.values[key.column], &b.values[key.column]
+		c := compareValues(*x, *y)
+		// Empty values are the smallest, but they come last in both directions.
+		if key.descending || x.isEmpty() || y.isEmpty() {
+			c = -c
+		}
+		if c != 0 {
+			return c
+		}
+	}
+	if o.reversesTies {
+		return strings.Compare(b.key, a.key)
+	}
+	return strings.Compare(a.key, b.key)
+}
+
+// topRows finds the first rows in an order. It collects up to twice as many rows as needed, and then
+// drops the worse half. From then on, most rows cost one comparison with the last row that was kept.
+type topRows struct {
+	order  *order
+	needed int
+	rows   []row
+	isFull bool // the first needed rows are sorted
+}
+
+// add copies the current row, unless it cannot be among the first.
+func (t *topRows) add(e *execution) {
+	isTooLate := t.needed == 0 || (t.isFull && t.order.compare(*e.row, t.rows[t.needed-1]) > 0)
+	if isTooLate || !e.hold(e.row.size()) {
+		return
+	}
+	kept := *e.row
+	kept.values = slices.Clone(kept.values)
+	t.rows = append(t.rows, kept)
+	if len(t.rows)/2 == t.needed {
+		t.prune(e)
+	}
+}
+
+// prune drops all rows but the first ones.
+func (t *topRows) prune(e *execution) {
+	if len(t.rows) <= t.needed {
+		return
+	}
+	slices.SortFunc(t.rows, t.order.compare)
+	for _, dropped := range t.rows[t.needed:] {
+		e.used -= dropped.size()
+	}
+	t.rows = slices.Delete(t.rows, t.needed, len(t.rows))
+	t.isFull = true
+}
