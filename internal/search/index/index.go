@@ -29,7 +29,7 @@ type Index struct {
 	total    totals
 	bySlot   map[int]totals
 	postings int
-	bytes    int    // without postings and vectors
+	bytes    int    // of all that Bytes cannot compute from a count
 	updates  uint64 // counts the calls of replaceSequence
 
 	lastFailed string // the key of the latest failure
@@ -67,6 +67,7 @@ type column struct {
 const (
 	documentBytes = 120
 	termBytes     = 180
+	slotBytes     = 40
 	stemBytes     = 70
 	postingBytes  = 4
 	numberBytes   = 36
@@ -75,7 +76,13 @@ const (
 
 // New returns an empty index.
 func New(s *schema.Schema) *Index {
-	x := &Index{
+	x := new(Index)
+	x.init(s)
+	return x
+}
+
+func (x *Index) init(s *schema.Schema) {
+	*x = Index{
 		schema: s, all: roaring.New(), columns: make([]column, len(s.Fields)),
 		words: newDictionary("word:"), missing: newDictionary("missing:"),
 		ids: map[string]uint32{}, failures: map[string]failure{},
@@ -95,7 +102,6 @@ func New(s *schema.Schema) *Index {
 			x.columns[i].vectors = vector.New(x.vectorOptions(&f))
 		}
 	}
-	return x
 }
 
 func (x *Index) vectorOptions(f *schema.Field) vector.Options {
@@ -121,7 +127,7 @@ func (x *Index) Set(key string, slot int, d Document) {
 		x.ids[key] = doc
 		x.all.Add(doc)
 		x.count(slot, totals{documents: 1})
-		x.bytes += documentBytes + len(key)
+		x.bytes += len(key)
 	}
 	// An unfit document is added like any other, and then deleted. That removes its new terms.
 	if reason := x.reader.read(doc, d); reason != "" {
@@ -141,10 +147,13 @@ func (x *Index) Delete(key string) {
 	}
 	x.reader.read(doc, nil)
 	x.count(int(x.docs.items[doc].slot), totals{documents: -1})
-	x.bytes -= documentBytes + len(key)
+	x.bytes -= len(key)
 	x.all.Remove(doc)
 	x.docs.release(doc)
 	delete(x.ids, key)
+	if len(x.ids)+len(x.failures) == 0 {
+		x.init(x.schema) // slabs and maps do not shrink otherwise
+	}
 }
 
 func (x *Index) forgetFailure(key string) {
@@ -206,11 +215,12 @@ func (x *Index) totalsOf(slots func(slot int) bool) totals {
 // Len returns the number of documents.
 func (x *Index) Len() int { return len(x.ids) }
 
-// Bytes estimates the memory of the index. It falls when a document is deleted, although the index
-// keeps some of that memory for the next one.
+// Bytes estimates the memory of the index. It includes the room that deleted documents and terms
+// have left for new ones.
 func (x *Index) Bytes() int64 {
 	vectorBytes, _ := x.vectorTotals()
-	return int64(x.bytes+postingBytes*x.postings) + vectorBytes
+	tables := documentBytes*len(x.docs.items) + termBytes*len(x.terms.items) + slotBytes*len(x.bySlot)
+	return int64(x.bytes+tables+postingBytes*x.postings) + vectorBytes
 }
 
 // Unlinked returns the number of vectors that wait for Maintain.

@@ -101,7 +101,6 @@ func (s *search) filter(docs *roaring.Bitmap, keep func(doc uint32) bool) *roari
 }
 
 func (s *search) intersect(docs, candidates *roaring.Bitmap) *roaring.Bitmap {
-	s.spend(size(docs) / stepsPerWork)
 	if candidates == s.x.all {
 		return docs
 	}
@@ -164,7 +163,7 @@ func (s *search) matchLeaf(n *query.Node, candidates *roaring.Bitmap) *roaring.B
 		})
 	}
 	terms := s.termsOf(n)
-	docs := s.intersect(s.x.union(terms), candidates)
+	docs := s.intersect(s.union(terms), candidates)
 	if s.dictionaryOf(n) != s.x.words || len(n.Fields) == s.x.textFields {
 		return docs
 	}
@@ -204,7 +203,7 @@ func (s *search) matchPhrase(n *query.Node, candidates *roaring.Bitmap) *roaring
 	for _, word := range n.Words {
 		term := s.x.words.find(word)
 		phrase = append(phrase, term...)
-		candidates = s.intersect(s.x.union(term), candidates)
+		candidates = s.intersect(s.union(term), candidates)
 		if !s.spend(1) {
 			break
 		}

@@ -239,6 +239,11 @@ func (m model) checkQuery(t *rapid.T, x *Index, c clause) {
 	}
 }
 
+func contentOf(x *Index) string {
+	return fmt.Sprintf("%+v, the words %q, %d postings, %d stems and %d bytes",
+		x.total, x.words.sorted.Keys(), x.postings, len(x.stems), x.bytes)
+}
+
 func TestIndex_AgreesWithAModelWhileDocumentsChange(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x := newIndex(t, modelSchema)
@@ -255,7 +260,7 @@ func TestIndex_AgreesWithAModelWhileDocumentsChange(t *testing.T) {
 					continue
 				}
 				h := randomHash(random)
-				x.Set(key, id%4, h)
+				x.Set(key, 1+id%3, h)
 				if h["n"] != "many" {
 					hashes[key] = h
 				}
@@ -264,9 +269,15 @@ func TestIndex_AgreesWithAModelWhileDocumentsChange(t *testing.T) {
 			m.checkQuery(t, x, m.drawClause(t, 3))
 			m.checkQuery(t, x, m.drawClause(t, 1))
 		}
-		x.DeleteSlots(func(int) bool { return true })
-		if got := x.Summary(nil); got != (Summary{}) || len(x.stems) > 0 || x.total != (totals{}) {
-			t.Fatalf("an index without documents has %+v, %+v and %d stems, want nothing", got, x.total, len(x.stems))
+		x.DeleteSlots(func(slot int) bool { return slot > 0 })
+		fresh := newIndex(t, modelSchema)
+		fresh.Set("anchor", 0, hashes["anchor"])
+		if got, want := contentOf(x), contentOf(fresh); got != want {
+			t.Fatalf("after deleting all but one document, the index has %s, want %s", got, want)
+		}
+		x.Delete("anchor")
+		if x.Bytes() != 0 {
+			t.Fatalf("an empty index has %d bytes, want 0", x.Bytes())
 		}
 	})
 }

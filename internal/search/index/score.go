@@ -50,7 +50,7 @@ func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
 		s.add(docs, weight, nil, n)
 	}
 	s.eachScoredTerm(n, func(name string, terms []uint32) {
-		having := s.x.union(terms)
+		having := s.union(terms)
 		frequency, known := s.statistics.Frequencies[name]
 		if !known {
 			frequency = int64(size(s.inScope(having)))

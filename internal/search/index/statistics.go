@@ -24,7 +24,7 @@ func (x *Index) Statistics(q *query.Query, scope Scope) (Statistics, error) {
 	var collect func(n *query.Node)
 	collect = func(n *query.Node) {
 		s.eachScoredTerm(n, func(name string, terms []uint32) {
-			statistics.Frequencies[name] = int64(size(s.inScope(x.union(terms))))
+			statistics.Frequencies[name] = int64(size(s.inScope(s.union(terms))))
 		})
 		for _, child := range n.Children {
 			if n.Op != query.Not {

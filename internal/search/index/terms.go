@@ -77,7 +77,7 @@ func (x *Index) intern(d *dictionary, text []byte) uint32 {
 	t.dictionary = d
 	d.ids[t.text] = id
 	d.sorted.Set(t.text, id)
-	x.bytes += termBytes + len(text)
+	x.bytes += len(text)
 	if stem, ok := x.stemOf(t); ok {
 		x.stems[stem] = append(x.stems[stem], id)
 		x.bytes += stemBytes
@@ -97,7 +97,7 @@ func (x *Index) forget(id uint32) {
 	}
 	delete(t.dictionary.ids, t.text)
 	t.dictionary.sorted.Delete(t.text)
-	x.bytes -= termBytes + len(t.text)
+	x.bytes -= len(t.text)
 	x.terms.release(id)
 }
 
@@ -147,13 +147,13 @@ func (x *Index) visit(id uint32) bool {
 }
 
 // union returns the documents that have any of the terms. The caller must not change the result.
-func (x *Index) union(terms []uint32) *roaring.Bitmap {
+func (s *search) union(terms []uint32) *roaring.Bitmap {
 	var few []uint32
 	var many []*roaring.Bitmap
 	for _, id := range terms {
-		t := &x.terms.items[id]
+		t := &s.x.terms.items[id]
 		few = append(few, t.few...)
-		if t.many != nil {
+		if t.many != nil && s.spend(size(t.many)/stepsPerWork) {
 			many = append(many, t.many)
 		}
 	}

@@ -31,6 +31,7 @@ func Parse(text string, s *schema.Schema, options Options) (*Query, error) {
 	q := &Query{InKeys: options.InKeys}
 	p := &parser{schema: s, options: options, stemmer: stemmer, query: q}
 	p.scanner = scanner{text: text, dialect1: options.Dialect < 2, params: options.Params}
+	p.charge(0, len(text))
 	for i := range s.Fields {
 		f := &s.Fields[i]
 		if f.Kind == schema.Text && (len(options.InFields) == 0 || slices.Contains(options.InFields, f.Name)) {
@@ -231,6 +232,7 @@ func (p *parser) textClause(start int, names []string) *Node {
 	defer func() { p.fields, p.inField = outer, wasInField }()
 	p.fields = nil
 	p.inField = true
+	p.clauses += len(names)
 	for _, name := range names {
 		if f := p.field(start, name, schema.Text); slices.Contains(outer, f) {
 			p.fields = append(p.fields, f)

@@ -4,9 +4,11 @@ import "github.com/prakashpandey/vegadb/internal/search/schema"
 
 // Limits of a query.
 const (
-	MaxDepth       = 128     // of nested clauses
-	MaxClauses     = 100_000 // words, tags and operators
-	MaxFuzzyLength = 128     // of a fuzzy word, in bytes
+	MaxBytes       = 16 << 20 // of the text, plus a parameter's size for each of its uses
+	MaxDistances   = 16       // that range clauses yield
+	MaxDepth       = 128      // of nested clauses
+	MaxClauses     = 100_000  // words, tags and operators
+	MaxFuzzyLength = 128      // of a fuzzy word, in bytes
 )
 
 // Options are the arguments of FT.SEARCH and FT.AGGREGATE that change the meaning of a query.

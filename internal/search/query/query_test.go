@@ -148,6 +148,14 @@ func TestParse_LimitsTheSizeOfTheTree(t *testing.T) {
 	}
 }
 
+func TestParse_CountsEachUseOfAParameter(t *testing.T) {
+	options := Options{Dialect: 2, Params: map[string]string{"big": strings.Repeat("\xff", MaxBytes/3)}}
+	_, err := Parse("@v:[$big $big $big $big]", testSchema(t), options)
+	if err == nil || !strings.Contains(err.Error(), "too long") {
+		t.Errorf("got %v, want an error that the query is too long", err)
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	for _, c := range trees {
 		f.Add(c.text, 1)

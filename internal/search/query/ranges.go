@@ -176,6 +176,9 @@ func (p *parser) vectorOption(v *Vector, option string, items *schema.Arguments)
 		if v != p.query.KNN {
 			p.query.Distances = append(p.query.Distances, v.As)
 		}
+		if len(p.query.Distances) > MaxDistances {
+			items.Failf("the query yields too many distances")
+		}
 	case "EF_RUNTIME":
 		v.EFRuntime = items.Int(option, 1, math.MaxInt32)
 	case "HYBRID_POLICY":

@@ -21,6 +21,7 @@ type scanner struct {
 	err      error
 	dialect1 bool
 	params   map[string]string
+	bytes    int // see MaxBytes
 }
 
 func (s *scanner) rest() string { return s.text[s.at:] }
@@ -32,6 +33,14 @@ func (s *scanner) failAt(offset int, reason string) {
 		s.err = resp.Errorf("Syntax", "error at offset %d near %.20q: %.200s", offset, s.text[offset:], reason)
 	}
 	s.at = len(s.text)
+}
+
+// charge counts bytes against MaxBytes.
+func (s *scanner) charge(offset, bytes int) {
+	s.bytes += bytes
+	if s.bytes > MaxBytes {
+		s.failAt(offset, "the query and its parameters are too long")
+	}
 }
 
 func (s *scanner) fail(reason string) { s.failAt(s.at, reason) }
@@ -136,6 +145,7 @@ func (s *scanner) parameter() string {
 	} else if !found {
 		s.failAt(start, "Parameter not found `"+name+"`")
 	}
+	s.charge(start, len(value))
 	return value
 }
 

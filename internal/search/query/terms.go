@@ -36,11 +36,14 @@ func (p *parser) term(fields []*schema.Field, read func() string, fold func(stri
 	n := p.node(Pattern, fields...)
 	start := p.at
 	if !p.dialect1 && p.take("w'") {
-		pattern := p.quoted('\'')
-		if value, found := p.params[strings.TrimPrefix(pattern, "$")]; found && strings.HasPrefix(pattern, "$") {
-			pattern = value
+		if p.take("$") {
+			p.compile(start, n, fold(p.parameter()))
+			if !p.take("'") {
+				p.fail("expected '")
+			}
+		} else {
+			p.compile(start, n, fold(p.quoted('\'')))
 		}
-		p.compile(start, n, fold(pattern))
 		return n
 	}
 	anyStart := p.take("*")

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
 // Parse parses the arguments of FT.CREATE that follow the name. Errors are of type *resp.Error.
@@ -149,7 +151,7 @@ func parseVector(outer *Arguments) VectorOptions {
 		case option == "TYPE":
 			v.Type = oneOf(a, option, "FLOAT32", "FLOAT64", "FLOAT16", "BFLOAT16", "INT8", "UINT8")
 		case option == "DIM":
-			v.Dimension = a.Int(option, 1, MaxDimension)
+			v.Dimension = a.Int(option, 1, vector.MaxDimension)
 		case option == "DISTANCE_METRIC":
 			v.Metric = oneOf(a, option, "L2", "IP", "COSINE")
 		case isGraph && option == "M":

@@ -5,13 +5,11 @@ import (
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
-// Limits of a schema.
-const (
-	MaxFields    = 1024
-	MaxDimension = 32768
-)
+// MaxFields limits the fields of a schema.
+const MaxFields = 1024
 
 // Schema is the definition of an index.
 type Schema struct {
@@ -72,10 +70,8 @@ type VectorOptions struct {
 	M, EFConstruction, EFRuntime int // of HNSW. EFRuntime is 0 unless it was given
 }
 
-var componentBytes = map[string]int{"FLOAT64": 8, "FLOAT32": 4, "FLOAT16": 2, "BFLOAT16": 2, "INT8": 1, "UINT8": 1}
-
 // Bytes returns the size of one vector in a hash or a query parameter.
-func (v *VectorOptions) Bytes() int { return v.Dimension * componentBytes[v.Type] }
+func (v *VectorOptions) Bytes() int { return v.Dimension * vector.Type(v.Type).Size() }
 
 // Field returns the field that queries call name, or nil.
 func (s *Schema) Field(name string) *Field {
