@@ -23,6 +23,7 @@ type scorer struct {
 	meanLength    float64
 	noFrequencies bool
 	scores        []float64 // parallel to Docs
+	prefetched    uint32    // keeps the compiler from removing the reads of prefetch
 }
 
 // Scores returns the BM25 score of each document of Docs. These are the scores of Redis's BM25STD:
@@ -79,21 +80,32 @@ func (s *scorer) add(docs *roaring.Bitmap, weight float64, words []uint32, n *qu
 		return
 	}
 	at := 0
-	for _, doc := range docs.ToArray() {
+	list := docs.ToArray()
+	for i := 0; i < len(list) && s.err == nil; i++ {
+		if i%prefetchBatch == 0 && words != nil {
+			s.prefetch(list[i:min(i+prefetchBatch, len(list))])
+		}
 		frequency, counts := 1, true
 		if words != nil {
-			frequency, counts = s.occurrences(doc, words, n.Fields)
+			frequency, counts = s.occurrences(list[i], words, n.Fields)
 		}
 		if s.noFrequencies {
 			frequency = 1
 		}
-		at = gallop(s.docs, at, doc)
+		at = gallop(s.docs, at, list[i])
 		if counts {
-			s.scores[at] += weight * s.bm25(float64(frequency), &s.x.docs.items[doc])
+			s.scores[at] += weight * s.bm25(float64(frequency), &s.x.docs.items[list[i]])
 		}
-		if s.err != nil {
-			return
-		}
+	}
+}
+
+const prefetchBatch = 64
+
+// prefetch reads the start of each document's sequence. In this short loop the processor waits for
+// many cache misses together, instead of one after the other.
+func (s *scorer) prefetch(docs []uint32) {
+	for _, doc := range docs {
+		s.prefetched += s.x.docs.items[doc].sequence[0]
 	}
 }
 

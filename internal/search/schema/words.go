@@ -45,14 +45,15 @@ func Words(text []byte) iter.Seq[[]byte] {
 		word := make([]byte, 0, 32)
 		for i := 0; i < len(text); i++ {
 			word = word[:0]
-			for i < len(text) && (IsWordByte(text[i]) || text[i] == '\\') {
+			start := i
+			for ; i < len(text) && (IsWordByte(text[i]) || text[i] == '\\'); i++ {
 				if text[i] == '\\' {
-					i++
+					word = AppendFolded(word, text[start:i])
+					start = i + 1
+					i = min(i+1, len(text)-1)
 				}
-				var size int
-				word, size = appendFolded(word, text[i:])
-				i += size
 			}
+			word = AppendFolded(word, text[start:i])
 			if len(word) > 0 && !yield(word) {
 				return
 			}
@@ -65,22 +66,21 @@ func Fold(text string) string { return string(AppendFolded(nil, []byte(text))) }
 
 // AppendFolded appends what Fold returns.
 func AppendFolded(dst, text []byte) []byte {
-	for len(text) > 0 {
-		var size int
-		dst, size = appendFolded(dst, text)
-		text = text[size:]
+	for i := 0; i < len(text); i++ {
+		c := text[i]
+		if c >= utf8.RuneSelf {
+			if r, size := utf8.DecodeRune(text[i:]); size > 1 {
+				dst = utf8.AppendRune(dst, unicode.ToLower(r))
+				i += size - 1
+				continue
+			}
+		}
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		dst = append(dst, c)
 	}
 	return dst
-}
-
-// appendFolded appends the first character of text, if any, in lower case. It returns how many
-// bytes it has read.
-func appendFolded(dst, text []byte) ([]byte, int) {
-	r, size := utf8.DecodeRune(text)
-	if r == utf8.RuneError {
-		return append(dst, text[:size]...), size
-	}
-	return utf8.AppendRune(dst, unicode.ToLower(r)), size
 }
 
 // Stemmer is the Snowball algorithm of one language.
