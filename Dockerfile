@@ -11,7 +11,8 @@
 #
 # Ports: 6379 applications, 6382 clients for Redis Cluster, 8343 health and metrics, 8344 other nodes; the router has 8350
 # and 8351. To reach 8343 from outside the container, add -e VEGA_ADMIN_ADDR=0.0.0.0:8343. If 6382 is published under
-# another name or number, add -e VEGA_ADVERTISE_REDIS_CLUSTER_ADDR=HOST:PORT.
+# another name or number, add -e VEGA_ADVERTISE_REDIS_CLUSTER_ADDR=HOST:PORT. A standalone node opens 6382 only with
+# -e VEGA_REDIS_CLUSTER_ADDR=auto.
 #
 # docs/decisions/0113-container-image.md explains the design, and `make test-container` tests it.
 FROM golang:1.26 AS build

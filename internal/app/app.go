@@ -234,7 +234,10 @@ func (n *Node) load(ctx context.Context) {
 	n.logger.Debug("ready", "keys", n.node.Status().Stats().Node.Keys,
 		"took", time.Since(began).Round(time.Millisecond))
 	n.servesPeers.Store(true)
-	n.awaitUsers(ctx)
+	n.loadErr = n.awaitUsers(ctx)
+	if n.loadErr != nil {
+		return
+	}
 	if n.cfg.Import != "" {
 		n.logUsersOfImport()
 	}
@@ -246,22 +249,26 @@ func (n *Node) load(ctx context.Context) {
 const majorityTimeout = 2 * time.Second
 
 // awaitUsers lets clients in as soon as the node has the present users, and waits for that for a while.
-func (n *Node) awaitUsers(ctx context.Context) {
+// It returns an error if the node must not serve, because it cannot apply its settings about access.
+func (n *Node) awaitUsers(ctx context.Context) error {
+	ended := make(chan error, 1)
 	if !n.cfg.InMemory {
-		n.watchers.Go(func() { n.users.Run(ctx) })
+		n.watchers.Go(func() { ended <- n.users.Run(ctx) })
 	}
 	waiting, cancel := context.WithTimeout(ctx, 10*majorityTimeout)
 	defer cancel()
 	for {
 		select {
 		case <-n.users.Accepting():
-			return
+			return nil
+		case err := <-ended:
+			return err
 		case <-time.After(majorityTimeout):
 			if n.node.Status().Detached() != "" { // otherwise the node probably has a majority, and is only slow
-				return
+				return nil
 			}
 		case <-waiting.Done():
-			return
+			return nil
 		}
 	}
 }

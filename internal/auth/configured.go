@@ -28,6 +28,9 @@ import (
 // No other node may then apply B again. Such a node cannot tell when its file was edited: systemd shows it a
 // copy from its start, and the file may also arrive late. So it records which users have changed in the
 // cluster since their lines in its own file did, and applies no edit to one of them. See docs/decisions/0108.
+//
+// A standalone node has no other nodes that could have applied its edit. So its command line and its redis.conf
+// have no conflicts: as in Redis, an edit replaces the users that it is about. See settingsDecide.
 
 // record is what a node remembers about users from one start to the next. It is not replicated: if a
 // machine is set back, its old users file must return together with its old record.
@@ -148,10 +151,15 @@ func (m *Manager) applyFile(ctx context.Context) error {
 		switch {
 		case err != nil:
 			return nil, err
+		case pending && m.settingsDecide():
+			next := m.withEdit(stored, configured)
+			if next.open() && !stored.open() {
+				return nil, errWouldOpen
+			}
+			return next, nil
 		case pending && m.started.UsersFile == "" && len(m.file) == 0 && len(m.record.configured) == 1:
 			// requirepass alone says nothing about the users that clients have added, so they stay.
-			next := maps.Clone(stored)
-			next[DefaultName] = configured[DefaultName]
+			next := m.withEdit(stored, configured)
 			return next, m.checkEdit(stored, next)
 		case pending:
 			return configured, m.checkEdit(stored, configured)
@@ -166,6 +174,29 @@ func (m *Manager) applyFile(ctx context.Context) error {
 	}
 	m.accept(m.file, configured)
 	return nil
+}
+
+const errWouldOpen = reason("the user default has a password or is off, and the new settings would let " +
+	`anyone in: start with --requirepass. If you want no password, then run CONFIG SET requirepass ""`)
+
+// settingsDecide reports whether an edit is applied even over the changes of clients. That is so on a
+// standalone node, except for an edit of only the users file, where SIGHUP and ACL LOAD let a person resolve
+// a conflict. The caller holds changing.
+func (m *Manager) settingsDecide() bool {
+	newPassword := m.required.edited && m.file.usesRequirePass()
+	return !m.started.HasPeers() && (m.started.UsersFile == "" || newPassword)
+}
+
+// withEdit returns the stored users, in which only those that were edited have their configured form.
+func (m *Manager) withEdit(stored, configured userSet) userSet {
+	next := maps.Clone(stored)
+	for _, name := range m.record.configured.differing(configured) {
+		delete(next, name)
+		if user := configured[name]; user != nil {
+			next[name] = user
+		}
+	}
+	return next
 }
 
 // accept records that the cluster lacks no edit of the configured users. The caller holds changing.

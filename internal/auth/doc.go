@@ -36,7 +36,8 @@
 //   - Password checks use at most half of the CPUs, so that many logins cannot slow down the existing
 //     connections too much.
 //   - No request is checked against a users file, requirepass, or stored users from before the start.
-//   - A start or a reload never undoes a change of the users, and never opens a cluster that asks for a login.
+//   - A start or a reload never opens a cluster that asks for a login. It never undoes a change of the users,
+//     unless the operator has edited the same user in the command line or redis.conf of a standalone node.
 //   - A change replaces all users at once, or none.
 //   - A User is a snapshot. Code that acts for it later asks Users.Current for the present rights.
 //   - The rules of a user, the caches and the limiter have a maximum size.

@@ -3,6 +3,7 @@ package auth
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -84,6 +85,7 @@ func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, log
 		accepting: make(chan struct{}),
 		changing:  make(chan struct{}, 1),
 	}
+	m.removed = strings.Fields(settings.RemovedCommands)
 	m.Configure(settings)
 	var err error
 	m.file, err = m.readFile(settings)
@@ -129,8 +131,9 @@ func (m *Manager) Attach(store Store) {
 }
 
 // Run gets the present users from a majority, applies an edited users file, and only then lets clients
-// in. Call it when the node has loaded its data. It returns when ctx ends.
-func (m *Manager) Run(ctx context.Context) {
+// in. Call it when the node has loaded its data. It returns nil when ctx ends. It returns an error, and lets
+// nobody in, if a standalone node cannot apply its settings.
+func (m *Manager) Run(ctx context.Context) error {
 	password, err := m.store.NewOperatorPassword()
 	if err != nil {
 		m.logger.Warn("the user "+OperatorName+" has no new password", "err", err)
@@ -140,13 +143,20 @@ func (m *Manager) Run(ctx context.Context) {
 	}
 	for attempt := 0; m.store.SyncUsers(ctx) != nil; attempt++ {
 		if !timeutil.Sleep(ctx, 10*time.Millisecond) {
-			return
+			return nil
 		}
 		if attempt == 0 {
 			m.logger.Warn("clients get LOADING until a majority of the nodes confirms the users")
 		}
 	}
-	err = m.exclusively(ctx, m.applyFile)
+	var mustApply bool
+	err = m.exclusively(ctx, func(ctx context.Context) error {
+		mustApply = m.settingsDecide()
+		return m.applyFile(ctx)
+	})
+	if err != nil && mustApply && ctx.Err() == nil {
+		return err
+	}
 	if err != nil {
 		m.logger.Error("the cluster keeps its users", "err", err)
 	}
@@ -162,7 +172,7 @@ func (m *Manager) Run(ctx context.Context) {
 			// Only a start and SIGHUP report errors of the file.
 			_ = m.exclusively(ctx, func(ctx context.Context) error { return m.reviewFile(ctx, m.required) })
 		case <-ctx.Done():
-			return
+			return nil
 		}
 	}
 }

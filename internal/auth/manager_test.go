@@ -34,6 +34,7 @@ type testNode struct {
 	settings config.Server
 	log      strings.Builder
 	stop     func()
+	ended    chan error // gets the result of Run
 
 	applied int    // revision of its replica
 	record  string // the file USERS
@@ -81,7 +82,8 @@ func (n *testNode) restart() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	n.stop = cancel
-	go m.Run(ctx)
+	n.ended = make(chan error, 1)
+	go func(ended chan<- error) { ended <- m.Run(ctx) }(n.ended)
 	synctest.Wait()
 }
 

@@ -77,6 +77,21 @@ func (u *User) derive() {
 	u.deriveQuickRights()
 }
 
+// without returns a copy of the user in which each selector ends with rules such as -flushall.
+func (u *User) without(rules []string) *User {
+	limited := &User{Name: u.Name, Guest: u.Guest, credentials: u.credentials}
+	for _, s := range u.selectors {
+		s = s.clone()
+		e := editor{dialect: dialect{commands: s.table}}
+		for _, rule := range rules {
+			_ = e.applyToCommands(s, rule) // nobody can run an unknown command anyway
+		}
+		limited.selectors = append(limited.selectors, s)
+	}
+	limited.derive()
+	return limited
+}
+
 func (s *selector) allowsAWrite() bool {
 	hasKeys := slices.ContainsFunc(s.keys, func(p pattern) bool { return p.use&UseWrite != 0 })
 	writes := s.table.categories["write"]

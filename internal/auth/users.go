@@ -17,7 +17,9 @@ type Users struct {
 	commands *commandTable
 	// protected keeps clients of other machines from the user default while it has no password.
 	protected bool
-	changed   atomic.Pointer[func()]
+	// removed has rules such as -flushall, which this server adds to every user. They are never stored.
+	removed []string
+	changed atomic.Pointer[func()]
 
 	derive deriveFunc
 	slots  chan struct{} // limits the number of simultaneous password checks
@@ -104,6 +106,10 @@ func (s *Users) replace(users userSet, revision uint64) {
 	// only the passwords show whether it is still the same user.
 	missedNone := old.revision != 0 && revision == old.revision+1
 	for name, u := range users {
+		if len(s.removed) > 0 {
+			u = u.without(s.removed)
+			users[name] = u
+		}
 		t.cost = max(t.cost, u.passwords.cost())
 		u.generation = t.generation
 		u.created = t.generation

@@ -23,13 +23,17 @@ dir=${VEGA_DATA_DIR:-/data}
 starts_server=false
 if [[ $name != vega-router && ( $# == 0 || $1 == -* || -f $1 ) ]]; then
 	starts_server=true
-	configured=$("$program" config "$@" </dev/null 2>/dev/null | sed -n 's/^data-dir = "\([^"]*\)".*/\1/p')
+	setting=$("$program" config "$@" </dev/null 2>/dev/null | sed -n '/^data-dir = /p')
+	configured=$(sed 's/^data-dir = "\([^"]*\)".*/\1/' <<<"$setting")
 	dir=${configured:-$dir}
 	# Beside Redis's files, the server uses a subdirectory. It needs to read those files too.
 	if [[ $dir == */vega-data ]] && on_volume "${dir%vega-data}"; then
 		dir=${dir%vega-data}
 	fi
-	mkdir -p -- "$dir" 2>/dev/null || true # a server that needs the directory reports the error
+	# The directory of Redis's setting dir must exist already, so that the server can refuse a misspelled name.
+	if [[ $setting != *"flag of Redis" || ( $dir == */vega-data && -d ${dir%vega-data} ) ]]; then
+		mkdir -p -- "$dir" 2>/dev/null || true # a server that needs the directory reports the error
+	fi
 fi
 
 read -r uid gid < <(stat -L -c '%u %g' -- "$dir" 2>/dev/null || echo 0 0)

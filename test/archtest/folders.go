@@ -127,7 +127,7 @@ var mayImport = map[string]string{
 	// Tools work as clients, or on the files of a backup.
 	"tools/...": "tools/... client cluster/ring cluster/status command changelog/... storage/snapshot " +
 		"storage/store types",
-	"tools/redisconf": "auth types",
+	"tools/redisconf": "auth command types",
 	"tools/standby":   "tools/... auth client command changelog/... storage/snapshot storage/store types",
 
 	"tools/survey": "tools/... client command command/syntax storage/store types",

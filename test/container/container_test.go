@@ -25,7 +25,7 @@ func TestUser_IsNeverRoot(t *testing.T) {
 		{name: "user valkey", options: "--user valkey", owner: 999, want: 999},
 		{name: "a read-only root", options: "--read-only --read-only-tmpfs=false", want: 999},
 		{name: "the server as the entry point", options: "--entrypoint /usr/local/bin/redis-server", want: 999},
-		{name: "another directory", command: "--dir /var/lib/redis", want: 999},
+		{name: "another directory", options: "--volume /var/lib/redis", command: "--dir /var/lib/redis", want: 999},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := run(t, test.options+" --volume "+directory(t, test.owner)+":/data", strings.Fields(test.command)...)
@@ -36,6 +36,9 @@ func TestUser_IsNeverRoot(t *testing.T) {
 	}
 	t.Run("without the capabilities to change it", func(t *testing.T) {
 		run(t, "--cap-drop ALL").wantRefusal("does not run as root", "set the user to 999")
+	})
+	t.Run("a misspelled directory", func(t *testing.T) {
+		run(t, "", "--dir", "/dtaa").wantRefusal("create the directory")
 	})
 	t.Run("a router", func(t *testing.T) {
 		c := run(t, "", "vega-router", "--cluster", "127.0.0.1:1")

@@ -38,6 +38,9 @@ type redisStart struct {
 // hasRedisName reports whether the program was started through a link with the name of Redis or Valkey.
 func (env *Env) hasRedisName() bool { return env.Name == "redis-server" || env.Name == "valkey-server" }
 
+// asRedis reports whether the server has the name or any arguments of Redis.
+func (r *redisStart) asRedis() bool { return r.env.hasRedisName() || r.commandLine.Given() }
+
 // split keeps the arguments that are meant for Redis, and returns the others.
 func (r *redisStart) split(root *cobra.Command, args []string) []string {
 	var command []string
@@ -71,6 +74,11 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 	if r.commandLine.SetsAddress() {
 		from["addr"] = config.FromRedis // --port and --bind also change their part of --addr
 	}
+	for _, line := range r.result.Lines { // a line counts as a choice also if it repeats the default
+		if s := config.Lookup(line.Name); s != nil && line.Verdict == redisconf.Taken && from[s.Name] != config.FromFlag {
+			from[s.Name] = config.FromRedis
+		}
+	}
 	for _, s := range config.Settings() {
 		if from[s.Name] == config.FromFlag {
 			_ = s.Set(&now, s.Get(c)) // the value was accepted before
@@ -88,16 +96,15 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 // chooseStorage decides where Redis's files are, where the data directory is, and whether the server uses it.
 // isDefault says that nobody has named a directory, and inMemory that the server's own setting is on.
 func (r *redisStart) chooseStorage(c *config.Server, isDefault, inMemory bool) {
-	asRedis := r.env.hasRedisName() || r.commandLine.Given()
 	r.volume = volume{fs: r.env.FS, names: r.result, dir: cmp.Or(r.result.Dir, c.DataDir)}
 	if !isDefault {
-		c.DataDir = r.volume.locate(c.DataDir, asRedis)
+		c.DataDir = r.volume.locate(c.DataDir, r.asRedis())
 	}
 	used, recorded, err := datadir.Peek(r.env.FS, c.DataDir)
 	// Redis's default is the working directory, of which ./vega-data is the subdirectory. But a dump there
 	// must not stop a node that has never had to do with Redis.
 	unrelated := inMemory || (used && len(recorded) == 0)
-	if isDefault && (asRedis || !unrelated) {
+	if isDefault && (r.asRedis() || !unrelated) {
 		r.volume.dir = "."
 	}
 	if c.InMemory && !inMemory {
@@ -144,6 +151,8 @@ func (r *redisStart) logNotes(c *config.Server) {
 		switch line.Verdict {
 		case redisconf.NotNeeded:
 			unneeded[line.Name] = true
+		case redisconf.Lowered:
+			logger.Warn("this setting of Redis is lowered to VegaDB's maximum", "setting", line.Name, "now", line.Reason)
 		case redisconf.NotPossible:
 			logger.Warn("this setting of Redis is ignored", "setting", line.Name, "reason", line.Reason)
 			fallthrough

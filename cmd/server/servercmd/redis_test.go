@@ -46,11 +46,14 @@ func TestRedisCommandLine_ChangesOnlyWhatItNames(t *testing.T) {
 		"--appendfsync|no":                                                "fsync=everysec",
 		"--requirepass|--secret|--maxmemory|1|--MAXMEMORY 2mb":            "memory-limit=2MiB requirepass=--secret",
 		"--requirepass|":                                                  "",
+		"--shutdown-timeout|0|--shutdown-timeout 30":                      "",
+		"--shutdown-timeout|3s":                                           "shutdown-timeout=3s",
+		"--port|7000|--redis-cluster-addr|auto":                           "addr=0.0.0.0:7000 redis-cluster-addr=auto",
 		"--port|7000":                                                     "addr=0.0.0.0:7000",
 		"--bind|127.0.0.1|-::1":                                           "addr=127.0.0.1:6379",
 		"--addr|10.0.0.1:1|--port|2":                                      "addr=10.0.0.1:2",
-		"--dir|/no/other":                                                 "data-dir=/no/other",
-		"--aclfile|users.acl|--dir|/no/other":                             "data-dir=/no/other users-file=/no/other/users.acl",
+		"--dir|testdata":                                                  "data-dir=testdata",
+		"--aclfile|users.acl|--dir|testdata":                              "data-dir=testdata users-file=testdata/users.acl",
 		"--logfile|/var/log/redis.log|--replicaof|no|one":                 "",
 		"--port|0|--tls-port|1|--tls-cert-file|c|--tls-key-file|k|--tls-auth-clients|no": "addr=0.0.0.0:1 " +
 			"tls-cert=c tls-key=k tls-min-version=1.2",
@@ -64,6 +67,10 @@ func TestRedisCommandLine_ChangesOnlyWhatItNames(t *testing.T) {
 			continue
 		}
 		var flags []string
+		if !strings.Contains(args, "--join") && !strings.HasPrefix(args, "--requirepass") &&
+			args != "--shutdown-timeout|3s" { // the others are standalone, and have flags that only Redis has
+			flags = []string{"--redis-cluster-addr=none"}
+		}
 		for setting := range strings.FieldsSeq(want) {
 			flags = append(flags, "--"+setting)
 		}
@@ -86,6 +93,11 @@ func TestRedisCommandLine_RefusesWhatItCannotHonour(t *testing.T) {
 		"--port|0|--unixsocket|/s":                        "always has a TCP port",
 		"--tls-port|1|--tls-cert-file|c|--tls-key-file|k": "needs tls-ca-cert-file",
 		"--tls-port|1|--tls-cert-file|c|--tls-key-file|k|--tls-auth-clients|no": "set port 0",
+		"--rename-command|HELLO|":                    "every client may run hello",
+		"--dir|testdata/typo":                        "create the directory",
+		"--requirepass|a|secret":                     "--requirepass needs one value",
+		"--requirepass a secret":                     "--requirepass needs one value",
+		"--proto-max-bulk-len|much":                  "proto-max-bulk-len",
 		"--databases|32":                             "16 databases",
 		"--save||--appendonyl|yes":                   "unknown flag --appendonyl",
 		"--hz|10|redis.conf":                         "--hz needs one value",
@@ -117,6 +129,25 @@ func TestRedisCommandLine_LogsEachUnneededSettingOnce(t *testing.T) {
 	for text, want := range map[string]int{`settings="hz masterauth"`: 1, "hz": 1, "setting=logfile": 1, "secret": 0} {
 		if got := strings.Count(log, text); got != want {
 			t.Errorf("the log has %q %d times, want %d:\n%s", text, got, want, log)
+		}
+	}
+}
+
+func TestProtoMaxBulkLen_IsKeptInAContainerAndLoweredToTheMaximum(t *testing.T) {
+	for value, want := range map[string]int64{"64mb": 64 << 20, "512mb": 512 << 20, "1gb": 512 << 20} {
+		w := inImage("--proto-max-bulk-len|" + value)
+		w.files["/proc/self/cgroup"] = "0::/\n"
+		w.files["/sys/fs/cgroup/memory.max"] = "536870912\n"
+		code := w.launch()
+		log := w.err.String()
+		if code != 0 || !strings.Contains(log, "cgroup_limit") {
+			t.Fatalf("%s: got exit code %d, want 0 and a container: %s", value, code, log)
+		}
+		if got := w.node.cfg.MaxValueBytes; got != want {
+			t.Errorf("%s: max-value-bytes is %d, want %d", value, got, want)
+		}
+		if got := strings.Contains(log, "is lowered"); got != (value == "1gb") {
+			t.Errorf("%s: the log says that it is lowered: %t, want that only above the maximum:\n%s", value, got, log)
 		}
 	}
 }

@@ -35,6 +35,10 @@ func Run(env *Env) int {
 			c.DataDir = redis.volume.dir // as it was given: it holds the nodes' directories, and no files of Redis
 			return runDev(env, c, *dev, cmd.Flags().Changed("data-dir") || redis.result.Dir != "")
 		}
+		// A single Redis uses only its own port, and another server may need the one for Redis Cluster.
+		if redis.asRedis() && !c.HasPeers() && p.Origins["redis-cluster-addr"] == config.FromDefault {
+			c.RedisClusterAddr = config.RedisClusterNone
+		}
 		cfg := vegadb.Config{Server: c, Import: *importing, ImportTimeline: *timeline}
 		if err := redis.volume.plan(&cfg); err != nil {
 			return err

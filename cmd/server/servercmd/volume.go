@@ -89,6 +89,10 @@ func (v *volume) files() (map[string]fs.FileInfo, error) {
 //	is new, or none      a snapshot with the latest data  import it, unless the node has peers
 //	is new, or none      anything else                    refuse
 func (v *volume) plan(c *vegadb.Config) error {
+	// As in Redis, dir must exist. Otherwise a misspelled name would look like lost data.
+	if _, err := os.Stat(v.names.Dir); err != nil && v.names.Dir != "" {
+		return fmt.Errorf("dir: %w: correct the name, or create the directory to start without data", err)
+	}
 	files, err := v.files()
 	if err != nil {
 		return fmt.Errorf("cannot look for Redis's data: %w", err)

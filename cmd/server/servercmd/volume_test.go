@@ -154,6 +154,10 @@ func TestVolume_FailedImportLeavesNothingAndIsRepeated(t *testing.T) {
 		v.write("dump.rdb", text, 0)
 		v.expect("", "PING", want)
 	}
+	for _, text := range []string{"", whole[:len(whole)-10]} {
+		v.write("dump.rdb", text, 0)
+		v.expect("", "PING", "move it away to start without its data")
+	}
 	v.write("dump.rdb", whole, 0)
 	v.expect("", "FCALL read 1 k", "exit 0, reply old")
 }
@@ -188,10 +192,20 @@ func TestVolume_NeverStartsEmptyOrStaleBesideDataOfRedis(t *testing.T) {
 	}
 }
 
-func TestVolume_RenamedCommandStaysForbiddenAfterARestart(t *testing.T) {
+func TestVolume_RemovedCommandIsForbiddenWhileTheSettingIsThere(t *testing.T) {
 	v := newVolume(t)
+	v.expect("", "ACL SETUSER app on", "exit 0, reply OK")
+	v.write("redis.conf", "rename-command KEYS ''\nrename-command GET ''", 0)
+	const removed = "--include DIR/redis.conf"
+	v.expect(removed, "KEYS x", "no permissions")
+	v.expect(removed, "ACL SETUSER default +@all", "exit 0, reply OK")
+	v.expect(removed, "EVAL return(redis.call('get','k')) 0", "no permissions")
 	v.expect("", "KEYS x", "exit 0, reply []")
-	v.write("redis.conf", `rename-command KEYS ""`, 0)
-	v.expect("--include DIR/redis.conf", "KEYS x", "no permissions")
-	v.expect("--include DIR/redis.conf", "KEYS x", "no permissions")
+}
+
+func TestVolume_SettingsThatWouldRemoveThePasswordStopTheStart(t *testing.T) {
+	v := newVolume(t)
+	const app = "--user app on nopass +@all"
+	v.expect(app+" --requirepass secret", "PING", "exit 0")
+	v.expect(app, "PING", "exit 1, reply , vega-server: the user default has a password")
 }

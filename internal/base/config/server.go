@@ -69,6 +69,7 @@ type Server struct {
 	// Security.
 	UsersFile             string
 	InlineUsers           string // an ACL file as text, from a redis.conf. It is not a setting, and excludes UsersFile
+	RemovedCommands       string // rules such as "-flushall -keys" for every user, from rename-command. Not a setting
 	RequirePass           string // the password of the user default; "": none
 	ACLPubSubDefault      string // ResetChannels or AllChannels
 	ACLPasswordHash       string // HashPBKDF2 or HashSHA256

@@ -12,7 +12,7 @@ const (
 )
 
 // HasPasswords reports whether the settings name a users file or a password. Inline users count if one of
-// them has a password, which is written as #HASH: rename-command alone creates a user without one.
+// them has a password, which is written as #HASH.
 func (c *Server) HasPasswords() bool {
 	return c.UsersFile != "" || c.RequirePass != "" || strings.Contains(c.InlineUsers, " #")
 }

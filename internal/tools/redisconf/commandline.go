@@ -50,11 +50,18 @@ func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) 
 			i++
 			line.args = []string{args[i]}
 		}
-		if flag != nil && !listed(dependent, line.Name) {
+		hasMoreWords := func() bool {
+			return i+1 < len(args) && !strings.HasPrefix(args[i+1], "--") && !isStdin(i+1)
+		}
+		// The server's own error would quote the second word of a password.
+		splitPassword := line.Name == "requirepass" && (len(line.args) > 1 || hasMoreWords())
+		// Redis's timeout has no unit, and limits the wait for replicas. The server's own needs a unit.
+		waitsForReplicas := line.Name == "shutdown-timeout" && strings.Trim(line.joined(), "0123456789") == ""
+		if flag != nil && !listed(dependent, line.Name) && !splitPassword && !waitsForReplicas {
 			others = append(others, line.forServer()...)
 			continue
 		}
-		for i+1 < len(args) && !strings.HasPrefix(args[i+1], "--") && !isStdin(i+1) {
+		for hasMoreWords() {
 			i++
 			line.args = append(line.args, args[i])
 		}

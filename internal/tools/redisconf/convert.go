@@ -10,6 +10,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
@@ -45,6 +46,7 @@ type Verdict string
 // The verdicts.
 const (
 	Taken       Verdict = "taken"
+	Lowered     Verdict = "lowered" // taken with VegaDB's maximum
 	NotNeeded   Verdict = "not needed"
 	NotPossible Verdict = "not possible"
 )
@@ -175,7 +177,11 @@ func (c *converter) convertPlainLines() {
 	for _, line := range c.Lines {
 		value := line.joined()
 		isBloomDefault, _ := rdb.IsBloomDefault(line.Name, value)
+		size, _ := config.ParseSize(value) // 0 for other values
 		switch name := line.Name; {
+		case name == "proto-max-bulk-len" && size > command.MaxValueBytes:
+			c.take(line, name, config.FormatSize(command.MaxValueBytes))
+			line.judge(Lowered, "%s", line.Reason)
 		case name == "unixsocketperm" && value == "0":
 			line.judge(NotNeeded, "0 sets no permissions; unix-socket-mode allows only the owner by default")
 		case strings.HasPrefix(name, "stream-idmp-") && value == "100", isBloomDefault:

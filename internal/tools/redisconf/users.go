@@ -1,11 +1,11 @@
 package redisconf
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -15,6 +15,10 @@ func (c *converter) convertUsers() (open bool) {
 	parser := auth.NewUsers(types.Table(), false)
 	c.readACLFile()
 	forbidden, lines := c.convertRenames(), c.all("user")
+	if c.serving { // the server adds these rules to every user, also to those that clients create
+		c.Settings.RemovedCommands = strings.Join(forbidden, " ")
+		forbidden = nil
+	}
 	passwordLine, password := c.text("requirepass", "")
 	if c.serving && passwordLine != nil { // the server adds it to the users itself
 		c.Settings.RequirePass = password
@@ -52,8 +56,7 @@ func (c *converter) convertUsers() (open bool) {
 	case !c.serving:
 		c.Settings.UsersFile = c.opts.UsersFile
 	case c.Settings.UsersFile != "":
-		c.fail(cmp.Or(slices.Concat(c.all("user"), c.all("rename-command"))...),
-			"cannot be combined with users-file: put the rules into that file")
+		c.fail(lines[0], "cannot be combined with users-file: put the rules into that file")
 	default:
 		c.Settings.InlineUsers = c.Users
 	}
@@ -111,10 +114,12 @@ func (c *converter) convertRenames() (forbidden []string) {
 			continue
 		}
 		name := strings.ToLower(line.args[0])
-		switch {
-		case types.Table().Lookup([]byte(name)) == nil:
+		switch spec := types.Table().Lookup([]byte(name)); {
+		case spec == nil:
 			line.judge(NotNeeded, "VegaDB has no command %q", name)
 			continue
+		case spec.Flags&command.FlagNoAuth != 0:
+			line.judge(NotPossible, "every client may run %s: remove the setting", name)
 		case line.args[1] == "":
 			line.judge(Taken, "every user gets the rule -%s", name)
 		case c.serving:
@@ -137,7 +142,7 @@ func (c *converter) readACLFile() {
 		return
 	}
 	path = c.path(path)
-	if c.serving && len(c.all("rename-command")) == 0 { // ACL LOAD and ACL SAVE need the file itself
+	if c.serving { // ACL LOAD and ACL SAVE need the file itself
 		c.take(line, "users-file", path)
 		return
 	}

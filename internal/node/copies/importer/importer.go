@@ -74,13 +74,17 @@ func (i *job) readRDB(ctx context.Context, f snapshot.File) (keys int, libraries
 	if !sequential {
 		in = io.NewSectionReader(f, 0, size)
 	}
+	const advice = "%w; replace the file with an intact snapshot, or move it away to start without its data"
 	r, err := rdb.NewReader(in)
 	if err != nil {
-		return 0, nil, err
+		return 0, nil, fmt.Errorf(advice, err)
 	}
 	keys, err = i.storeAll(ctx, r, size)
 	if err == nil {
 		err = r.CheckEnd()
+	}
+	if errors.Is(err, rdb.ErrCutOff) || errors.Is(err, rdb.ErrDamaged) {
+		err = fmt.Errorf(advice, err)
 	}
 	if e, ok := errors.AsType[rdb.UnsupportedError](err); ok && e.Skippable() {
 		err = fmt.Errorf("%w; vega-client load --on-error skip loads the other keys", err)

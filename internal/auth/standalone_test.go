@@ -1,0 +1,110 @@
+package auth
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// standalone starts a node without peers.
+func (r *register) standalone(file, password string) *testNode {
+	n := r.add(file, password)
+	n.settings.PeerAddr = config.PeerNone
+	n.restart()
+	return n
+}
+
+func TestStandalone_ANewRequirePassReplacesThePasswordOfAClient(t *testing.T) {
+	for _, file := range []string{"", "user ops on >a ~* &* +@all\n"} {
+		inBubble(t, func(t *testing.T, r *register) {
+			n := r.standalone(file, "a")
+			n.set("app on >a")
+			must(t, n.RequirePass(t.Context(), everybody, "b"))
+			n.restart()
+			r.want(DefaultName, "b")
+			n.settings.RequirePass = "c"
+			n.restart()
+			n.wantProblem("")
+			r.want(DefaultName, "c")
+			r.want("app", "a")
+		})
+	}
+}
+
+func TestStandalone_ANewRequirePassIsAppliedAfterAStopThatLeftTheRecordBehind(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		n := r.standalone("", "a")
+		record := n.record
+		n.set("app on >a")
+		n.record, n.settings.RequirePass = record, "b"
+		n.restart()
+		n.wantProblem("")
+		r.want(DefaultName, "b")
+	})
+}
+
+func TestStandalone_AnEditOfRedisConfReplacesOnlyItsUsers(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		n := r.standalone("", "a")
+		n.settings.InlineUsers = "user edited on >a\nuser removed on >a\nuser same on >a\n"
+		n.restart()
+		for _, name := range []string{"edited", "removed", "same", "added"} {
+			n.set(name + " on resetpass >b")
+		}
+		n.settings.InlineUsers = "user edited on >c\nuser same on >a\n"
+		n.restart()
+		n.wantProblem("")
+		for name, want := range map[string]string{"edited": "c", "removed": "", "same": "b", "added": "b"} {
+			r.want(name, want)
+		}
+	})
+}
+
+func TestStandalone_DoesNotStartWithoutItsPasswordUntilAClientRemovesIt(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		n := r.standalone("", "a")
+		n.settings.RequirePass, n.settings.InlineUsers = "", "user default on nopass ~* &* +@all\n"
+		n.restart()
+		if err := <-n.ended; !errors.Is(err, errWouldOpen) || n.Known() {
+			t.Fatalf("Run returned %v and accepts logins: %t, want a refusal and no logins", err, n.Known())
+		}
+		n.settings.RequirePass = "b" // as the error advises
+		n.restart()
+		r.want(DefaultName, "b")
+		must(t, n.RequirePass(t.Context(), everybody, ""))
+		n.settings.RequirePass = ""
+		n.restart()
+		n.wantProblem("")
+		r.want(DefaultName, "abc")
+	})
+}
+
+func TestRemovedCommands_NoRuleBringsThemBack(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		n := r.add("", "")
+		n.settings.RemovedCommands = "-flushall -get"
+		n.restart()
+		n.set("app on nopass ~* &* +@all (~* +flushall +get)")
+		for _, name := range []string{DefaultName, "app"} {
+			// A script may run on another node, which gets the user's rules with the request.
+			delegated, err := NewUsers(types.Table(), false).Delegated(name, n.Find(name).Delegation())
+			must(t, err)
+			for _, user := range []*User{n.Find(name), delegated} {
+				for command, want := range map[string]bool{"flushall": false, "get": false, "strlen": true} {
+					args := [][]byte{[]byte(command), []byte("async")}
+					err := user.Authorize(types.Table().Find(command), args, 0)
+					if got := err == nil; got != want {
+						t.Errorf("%s may run %s: %t, want %t", name, command, got, want)
+					}
+				}
+			}
+		}
+		n.settings.RemovedCommands = ""
+		n.restart()
+		if !n.Find("app").Unrestricted() {
+			t.Errorf("without the setting, app has the rules %q, want all rights", n.Find("app").Rules())
+		}
+	})
+}
