@@ -1,0 +1,223 @@
+package simulator
+
+import (
+	"fmt"
+	"html"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/theme"
+)
+
+type stepKind int
+
+const (
+	tickStep stepKind = iota
+	messageStep
+	requestStep
+	eventStep
+)
+
+const crashed = "crashed"
+
+// step is one call into the system, or a change of the network.
+type step struct {
+	tick, node  int // node is 0 for the network
+	kind        stepKind
+	content     any
+	from, cause int   // of a message: its sender, and the index of the step that sent it
+	state       State // afterwards
+	changed     bool
+	lost        []packet // the messages of this step that never arrived
+	notes       []string
+}
+
+func isRoutine(message any) bool {
+	m, ok := message.(interface{ Routine() bool })
+	return ok && m.Routine()
+}
+
+func (s step) String() string {
+	switch {
+	case s.node == 0:
+		return fmt.Sprint(s.content)
+	case s.kind == tickStep:
+		return fmt.Sprintf("node %d: its clock ticks", s.node)
+	case s.kind == messageStep:
+		return fmt.Sprintf("node %d ← %d: %v", s.node, s.from, s.content)
+	case s.kind == requestStep:
+		return fmt.Sprintf("node %d: %v", s.node, s.content)
+	}
+	return fmt.Sprintf("node %d %v", s.node, s.content)
+}
+
+// rows returns the indexes of the last steps that are worth showing, and how many earlier ones there are.
+func (r *Result) rows(limit int) (rows []int, omitted int) {
+	shown := make([]bool, len(r.trace))
+	for i, s := range slices.Backward(r.trace) {
+		quiet := s.kind == tickStep || (s.kind == messageStep && isRoutine(s.content))
+		if shown[i] || !quiet || s.changed || len(s.notes) > 0 || i == len(r.trace)-1 {
+			rows = append(rows, i)
+			if s.kind == messageStep {
+				shown[s.cause] = true
+			}
+		}
+	}
+	omitted = max(0, len(rows)-limit)
+	slices.Reverse(rows)
+	return rows[omitted:], omitted
+}
+
+// Story returns the last steps of the run as text, at most limit of them.
+func (r *Result) Story(limit int) string {
+	var b strings.Builder
+	rows, _ := r.rows(limit)
+	for _, i := range rows {
+		s := r.trace[i]
+		fmt.Fprintf(&b, "  tick %3d  %v", s.tick, s)
+		if s.changed && s.state.Text != crashed {
+			fmt.Fprintf(&b, "  ⇒ %s", strings.TrimSuffix(s.state.Text+"; "+s.state.Detail, "; "))
+		}
+		for _, note := range s.notes {
+			fmt.Fprintf(&b, "  (%s)", note)
+		}
+		b.WriteByte('\n')
+	}
+	return b.String()
+}
+
+// The layout of the diagram, in pixels. Each step has a row of its own, so texts cannot overlap.
+const (
+	maxRows    = 250
+	rowHeight  = 34
+	laneWidth  = 145
+	firstLane  = 70
+	firstRow   = 50
+	textWidth  = 490
+	textLength = 76 // characters that fit into textWidth
+)
+
+const diagramStyle = `
+.run text { font-size: 12px; fill: var(--ink); paint-order: stroke; stroke: var(--paper); stroke-width: 3px; }
+.run .who { font-size: 14px; font-weight: 600; text-anchor: middle; }
+.run .soft { fill: var(--soft); } .run .note { fill: var(--client); } .run .bad { fill: var(--bad); }
+.run .lane { stroke: var(--line); stroke-width: 2; } .run .leads { stroke: var(--good); stroke-width: 5; }
+.run .down { stroke: var(--bad); stroke-dasharray: 2 6; }
+.run .message { stroke: var(--node); marker-end: url(#tip); opacity: .75; }
+.run .lost { stroke: var(--bad); stroke-dasharray: 3 3; }
+.run circle, #tip { fill: var(--node); } .run .row { fill: transparent; } .run .row:hover { fill: var(--now); }
+.run .network { fill: var(--odd); opacity: .15; } .run .broken { fill: var(--bad); opacity: .15; }
+`
+
+func laneX(node int) int { return firstLane + (node-1)*laneWidth }
+
+// SVG returns a space-time diagram of the run: each node is a vertical line, and time runs downwards.
+func (r *Result) SVG() string {
+	rows, _ := r.rows(maxRows)
+	width := laneX(r.Plan.Nodes+1) + textWidth
+	height := firstRow + len(rows)*rowHeight
+	var bands, lines, texts strings.Builder // three layers
+	line := func(class string, x1, y1, x2, y2 int) {
+		fmt.Fprintf(&lines, `<path class="%s" d="M%d %dL%d %d"/>`+"\n", class, x1, y1, x2, y2)
+	}
+	text := func(class string, x, y int, content string, length int) {
+		short := content
+		if runes := []rune(content); len(runes) > length {
+			short = string(runes[:length-1]) + "…"
+		}
+		fmt.Fprintf(&texts, `<text class="%s" x="%d" y="%d">%s<title>%s</title></text>`+"\n",
+			class, x, y, html.EscapeString(short), html.EscapeString(content))
+	}
+	text("soft", 4, 18, "tick", 4)
+	states := make([]State, r.Plan.Nodes+1)
+	for node := 1; node <= r.Plan.Nodes; node++ {
+		text("who", laneX(node), 18, fmt.Sprint("node ", node), 10)
+	}
+	rowY, next := map[int]int{}, 0
+	for row, i := range rows {
+		for ; next <= i; next++ {
+			states[r.trace[next].node] = r.trace[next].state
+		}
+		s := r.trace[i]
+		x, y := laneX(s.node), firstRow+row*rowHeight
+		rowY[i] = y
+		band := "row"
+		if r.Rule != "" && row == len(rows)-1 {
+			band = "broken"
+		} else if s.node == 0 {
+			band = "network"
+		}
+		fmt.Fprintf(&bands, `<rect class="%s" y="%d" width="%d" height="%d"/>`, band, y-rowHeight/2, width, rowHeight)
+		for node := 1; node <= r.Plan.Nodes; node++ {
+			line(laneClass(states[node]), laneX(node), y, laneX(node), y+rowHeight)
+		}
+		if row == 0 || r.trace[rows[row-1]].tick != s.tick {
+			text("soft", 4, y+4, fmt.Sprint(s.tick), 6)
+		}
+		if len(s.notes) == 0 {
+			text("", width-textWidth, y+4, s.String(), textLength)
+		} else {
+			text("", width-textWidth, y-2, s.String(), textLength)
+			text("note", width-textWidth, y+12, strings.Join(s.notes, "; "), textLength)
+		}
+		if s.node == 0 {
+			continue
+		}
+		fmt.Fprintf(&texts, `<circle cx="%d" cy="%d" r="3.5"/>`, x, y)
+		if s.changed || row == len(rows)-1 {
+			text("", x+9, y-2, s.state.Text, 24)
+			text("soft", x+9, y+12, s.state.Detail, 24)
+		}
+		if s.kind == messageStep {
+			line("message", laneX(s.from), max(rowY[s.cause], firstRow-rowHeight/2), x, y)
+		}
+		for _, p := range s.lost {
+			if !isRoutine(p.message) {
+				end := x + (laneX(p.to)-x)/5
+				line("lost", x, y, end, y+20)
+				fmt.Fprintf(&texts, `<text class="bad" x="%d" y="%d">×<title>lost on its way to node %d: %s`+
+					`</title></text>`, end-4, y+25, p.to, html.EscapeString(fmt.Sprint(p.message)))
+			}
+		}
+	}
+	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" class="run" role="img" viewBox="0 0 %d %d" `+
+		`width="%[1]d"><style>%[3]s</style><marker id="tip" viewBox="0 0 8 8" refX="11" refY="4" markerWidth="8" `+
+		`markerHeight="8" orient="auto"><path d="M0 0 8 4 0 8z"/></marker>%s%s%s</svg>`,
+		width, height, string(theme.CSS)+diagramStyle, bands.String(), lines.String(), texts.String())
+}
+
+func laneClass(state State) string {
+	switch {
+	case state.Leader:
+		return "lane leads"
+	case state.Text == crashed:
+		return "lane down"
+	}
+	return "lane"
+}
+
+// HTML returns a page with the diagram. It needs no other file.
+func (r *Result) HTML(title string) string {
+	legend := r.origin() + " Time runs downwards. A green line is a leader, a dotted line is a crashed node, and" +
+		" × is a lost message. Routine messages that change nothing are left out."
+	if _, omitted := r.rows(maxRows); omitted > 0 {
+		legend += fmt.Sprintf(" So are the first %d steps.", omitted)
+	}
+	colour := "good"
+	if r.Rule != "" {
+		colour = "bad"
+		legend += ` The rule is broken in <a href="#end">the last row</a>.`
+	}
+	return fmt.Sprintf(`<!doctype html>
+<html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>%[1]s</title>
+<style>
+main { padding: 20px; } h1 { font-size: 20px; } svg { max-width: 100%%; } p { margin: 6px 0; max-width: 1100px; }
+section { background: var(--card); border-left: 5px solid var(--%[2]s); padding: 10px 16px; border-radius: 6px; }
+.legend { color: var(--soft); font-size: 14px; margin: 12px 0; }
+</style>
+<header><b>VegaDB course: a run of your nodes</b></header>
+<main><section><h1>%[1]s</h1><p>%[3]s</p></section><p class="legend">%[4]s</p>
+%[5]s
+<p id="end">%[3]s</p></main></html>
+`, html.EscapeString(title), colour, html.EscapeString(r.Detail), legend, r.SVG())
+}

@@ -1,0 +1,139 @@
+package simulator
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// maxShrinkRuns limits the time that shrinking takes.
+const maxShrinkRuns = 300
+
+// Result is the outcome of a run.
+type Result struct {
+	Plan   Plan
+	Rule   string // the rule that was broken, or "" if the run passed
+	Detail string // how it was broken
+	Before int    // how many events the plan had before it was shrunk
+
+	end   int // the tick in which the run was stopped
+	trace []step
+}
+
+// Find runs the plans, and returns the first failure after shrinking it. It returns nil if all runs pass.
+func Find(plans []Plan, build Build) *Result {
+	for _, plan := range plans {
+		failure := run(plan, build, false)
+		if failure.Rule == "" {
+			continue
+		}
+		result := Run(shrink(failure, build), build)
+		if result.Rule != failure.Rule {
+			result = failure
+			result.Detail += " The same run then ended differently, so there is no diagram. Does your code use" +
+				" a clock, a goroutine, a global variable, its own random numbers, or the order of a map?"
+		}
+		result.Before = len(plan.Events)
+		return result
+	}
+	return nil
+}
+
+// shrink returns a plan with fewer events and shorter pauses that breaks the same rule. It removes ever smaller
+// groups of events, like delta debugging (Zeller and Hildebrandt, 2002).
+func shrink(failure *Result, build Build) Plan {
+	best, runs := failure.Plan, 0
+	try := func(plan Plan) bool {
+		runs++
+		if runs > maxShrinkRuns {
+			return false
+		}
+		result := run(plan, build, false)
+		if result.Rule != failure.Rule {
+			return false
+		}
+		best = plan
+		best.Events = slices.DeleteFunc(slices.Clone(plan.Events), func(e Event) bool { return e.At > result.end })
+		return true
+	}
+	try(best)
+	for size := max(1, len(best.Events)); size > 0; size /= 2 {
+		for i := 0; i < len(best.Events); {
+			plan := best
+			plan.Events = slices.Delete(slices.Clone(best.Events), i, min(i+size, len(best.Events)))
+			if !try(plan) {
+				i += size
+			}
+		}
+	}
+	for i := 0; i <= len(best.Events); i++ {
+		for pauseBefore(best, i) > 1 {
+			if !try(halvePause(best, i)) {
+				break
+			}
+		}
+	}
+	return best
+}
+
+// pauseBefore returns the number of ticks before event i, or before the calm if i is past the last event.
+func pauseBefore(plan Plan, i int) int {
+	from, to := 0, plan.Ticks
+	if i > 0 {
+		from = plan.Events[i-1].At
+	}
+	if i < len(plan.Events) {
+		to = plan.Events[i].At
+	}
+	return to - from
+}
+
+func halvePause(plan Plan, i int) Plan {
+	ticks := pauseBefore(plan, i) / 2
+	plan.Ticks -= ticks
+	plan.Events = slices.Clone(plan.Events)
+	for ; i < len(plan.Events); i++ {
+		plan.Events[i].At -= ticks
+	}
+	return plan
+}
+
+// T is the part of testing.T that Report needs.
+type T interface {
+	Helper()
+	Fatalf(format string, args ...any)
+}
+
+// Report fails a test with the broken rule, and writes the diagram to failure.html in the current directory.
+// It does nothing if result is nil or has passed.
+func Report(t T, result *Result) {
+	t.Helper()
+	if result == nil || result.Rule == "" {
+		return
+	}
+	diagram, err := result.Save("failure.html", result.Rule)
+	if err != nil {
+		diagram = fmt.Sprint("it could not be written: ", err)
+	}
+	t.Fatalf("\nBroken rule: %s\n\n%s\n\n%s The run ends like this:\n%s\nDiagram: %s",
+		result.Rule, result.Detail, result.origin(), result.Story(12), diagram)
+}
+
+// Save writes the diagram to a file, and returns an address that a browser can open.
+func (r *Result) Save(name, title string) (address string, err error) {
+	path, err := filepath.Abs(name)
+	if err != nil {
+		return "", err
+	}
+	return "file://" + filepath.ToSlash(path), os.WriteFile(path, []byte(r.HTML(title)), 0o644)
+}
+
+// origin describes the plan in a sentence.
+func (r *Result) origin() string {
+	text := fmt.Sprintf("Seed %d, with %d nodes", r.Plan.Seed, r.Plan.Nodes)
+	if r.Before > len(r.Plan.Events) {
+		text += fmt.Sprintf(", shrunk from %d faults and requests to %d", r.Before, len(r.Plan.Events))
+	}
+	return text + "."
+}

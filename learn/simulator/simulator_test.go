@@ -1,0 +1,73 @@
+package simulator
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+const ruleKeep = "A node must keep its <value>."
+
+// forgetful passes each request to the next node, which fails if it crashes after it has received one.
+type forgetful struct {
+	world    *World
+	received [4]bool
+}
+
+func newForgetful(w *World) System { return &forgetful{world: w} }
+
+func (f *forgetful) Start(node int) {
+	if f.received[node] {
+		f.world.Fail(ruleKeep, "Node %d forgot it.", node)
+	}
+}
+func (f *forgetful) Tick(int)                      {}
+func (f *forgetful) Receive(_, to int, _ any)      { f.received[to] = true }
+func (f *forgetful) Request(node int, request any) { f.world.Send(node, node%3+1, request.(string)) }
+func (f *forgetful) State(int) State               { return State{} }
+
+func randomPlan(seed uint64) Plan {
+	return RandomPlan(seed, 3, 300, func(random *rand.Rand, _ int) Event {
+		return Event{Nodes: []int{1 + random.IntN(3)}, Request: "<hello>"}
+	})
+}
+
+func TestFind_ShrinksAFailureToItsCauses(t *testing.T) {
+	result := Find([]Plan{randomPlan(1), randomPlan(2)}, newForgetful)
+	if result == nil || result.Rule != ruleKeep || len(result.Plan.Events) != 3 {
+		t.Fatalf("got %+v, want a failure with a request, a crash and a restart", result)
+	}
+	page := result.HTML(result.Rule)
+	if !strings.Contains(page, "&lt;hello&gt;") || strings.Contains(page, "<hello>") || strings.Contains(page, "<value>") {
+		t.Errorf("the page should show the message and the rule, both escaped:\n%s", page)
+	}
+}
+
+func TestRun_IsDeterminedByThePlan(t *testing.T) {
+	story := func(seed uint64) string { return Run(randomPlan(seed), newForgetful).Story(1000) }
+	if first := story(1); first != story(1) || first == story(2) {
+		t.Error("want equal runs for equal seeds, and different runs for different seeds")
+	}
+}
+
+func TestRun_DeliversNothingAcrossACut(t *testing.T) {
+	var system *forgetful
+	Run(Plan{Nodes: 3, Ticks: 5, Events: []Event{
+		{At: 1, Kind: Cut, Nodes: []int{1}},
+		{At: 1, Kind: Request, Nodes: []int{1, 2, 3}, Request: "hello"},
+	}}, func(w *World) System {
+		system = &forgetful{world: w}
+		return system
+	})
+	if want := [4]bool{3: true}; system.received != want {
+		t.Errorf("the nodes that received a message are %v, want %v", system.received, want)
+	}
+}
+
+func TestRun_ReportsWhereANodePanics(t *testing.T) {
+	plan := Plan{Nodes: 3, Ticks: 1, Events: []Event{{At: 1, Kind: Request, Nodes: []int{1}, Request: 7}}}
+	result := Run(plan, newForgetful)
+	if result.Rule != RuleNoPanic || !strings.Contains(result.Detail, "simulator_test.go:") {
+		t.Errorf("got %q (%s), want a panic with its place", result.Rule, result.Detail)
+	}
+}

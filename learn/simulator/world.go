@@ -1,0 +1,341 @@
+package simulator
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// The rules that hold for every system.
+const (
+	RuleNoPanic = "A node must not panic, whichever messages arrive in whichever order."
+	RuleNoFlood = "Nodes must not flood the network: answering every message with more messages never ends."
+)
+
+const (
+	maxInFlight = 5000 // messages
+	maxDelay    = 25   // ticks, on an unreliable network
+)
+
+// System is all the nodes of a run, and the checks of their behaviour. If it also has a method Finish(),
+// that is called at the end of a run which has neither failed nor been stopped.
+type System interface {
+	Start(node int) // at the start of the run, and after each crash
+	Tick(node int)
+	Receive(from, to int, message any)
+	Request(node int, request any)
+	State(node int) State
+}
+
+// State describes a node in the diagram. Each text has space for about 20 characters.
+type State struct {
+	Text, Detail string
+	Leader       bool
+}
+
+// Build creates a new system for one run.
+type Build func(*World) System
+
+// World is the clock and the network of a run.
+type World struct {
+	plan   Plan
+	system System
+	result *Result
+	now    int
+	ended  bool
+
+	nodes      []host // by number; 0 is unused
+	unreliable bool
+	due        map[int][]packet // by the tick of arrival
+	inFlight   int
+	sent       map[[2]int]uint64 // how many messages each link has carried in this tick
+
+	tracing bool
+	steps   int // how many calls into the system there have been
+	current int // the index of the running step in the trace
+}
+
+// host is what the world knows about a node.
+type host struct {
+	up, cutOff bool
+	random     *rand.Rand
+	leadsSince int // a value of World.steps, or 0
+	state      State
+}
+
+type packet struct {
+	from, to int
+	message  any
+	cause    int // the index of the step that sent it
+}
+
+// Run executes a plan, and records it for a diagram.
+func Run(plan Plan, build Build) *Result { return run(plan, build, true) }
+
+func run(plan Plan, build Build, tracing bool) *Result {
+	w := &World{
+		plan: plan, result: &Result{Plan: plan}, tracing: tracing,
+		nodes: make([]host, plan.Nodes+1), due: map[int][]packet{}, sent: map[[2]int]uint64{},
+	}
+	for node := range w.nodes {
+		w.nodes[node].random = rand.New(rand.NewPCG(mix(plan.Seed), mix(uint64(node))))
+	}
+	w.system = build(w)
+	w.runTicks()
+	return w.result
+}
+
+func (w *World) runTicks() {
+	defer func() {
+		if reason := recover(); reason != nil {
+			w.Fail(RuleNoPanic, "%v, at %s.", reason, panicSite())
+		}
+	}()
+	all := allNodes(w.plan.Nodes)
+	w.execute(Event{Kind: Restart, Nodes: all})
+	events := w.plan.Events
+	for !w.ended && w.now < w.plan.Ticks+w.plan.Calm {
+		w.now++
+		clear(w.sent)
+		for ; len(events) > 0 && events[0].At <= w.now && w.Calm() == 0; events = events[1:] {
+			w.execute(events[0])
+		}
+		if w.Calm() == 1 {
+			w.execute(Event{Kind: Heal})
+			w.execute(Event{Kind: Reliable})
+			w.execute(Event{Kind: Restart, Nodes: all})
+		}
+		w.deliver()
+		for _, node := range all {
+			if w.Up(node) {
+				w.call(step{node: node, kind: tickStep}, func() { w.system.Tick(node) })
+			}
+		}
+	}
+	if system, ok := w.system.(interface{ Finish() }); ok {
+		w.call(step{kind: eventStep, content: "the run ends"}, system.Finish)
+	}
+}
+
+// panicSite returns the file and the line that caused the current panic.
+func panicSite() string {
+	callers := make([]uintptr, 32)
+	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers)])
+	for {
+		frame, more := frames.Next()
+		firstElement, _, hasPath := strings.Cut(frame.Function, "/")
+		if outsideStandardLibrary := hasPath && strings.Contains(firstElement, "."); outsideStandardLibrary || !more {
+			return fmt.Sprintf("%s:%d", filepath.Base(frame.File), frame.Line)
+		}
+	}
+}
+
+// call runs one step of the system, unless the run has ended.
+func (w *World) call(s step, f func()) {
+	if w.ended {
+		return
+	}
+	w.steps++
+	if w.tracing {
+		s.tick = w.now
+		s.state = w.nodes[s.node].state
+		w.current = len(w.result.trace)
+		w.result.trace = append(w.result.trace, s)
+	}
+	f()
+	if s.node == 0 {
+		return
+	}
+	h := &w.nodes[s.node]
+	state := State{Text: crashed}
+	if h.up {
+		state = w.system.State(s.node)
+	}
+	if !state.Leader {
+		h.leadsSince = 0
+	} else if h.leadsSince == 0 {
+		h.leadsSince = w.steps
+	}
+	if w.tracing {
+		w.result.trace[w.current].state = state
+		w.result.trace[w.current].changed = state != h.state
+	}
+	h.state = state
+}
+
+// resolve replaces Leader by a node, and leaves out duplicates.
+func (w *World) resolve(nodes []int) (resolved []int) {
+	for _, node := range nodes {
+		if node == Leader {
+			node = 0
+			for i, h := range w.nodes {
+				if h.leadsSince > w.nodes[node].leadsSince {
+					node = i
+				}
+			}
+		}
+		if node > 0 && !slices.Contains(resolved, node) {
+			resolved = append(resolved, node)
+		}
+	}
+	return resolved
+}
+
+func (w *World) execute(event Event) {
+	announce := func(text string) { w.call(step{kind: eventStep, content: text}, func() {}) }
+	nodes := w.resolve(event.Nodes)
+	switch event.Kind {
+	case Cut, Heal:
+		wasCut := slices.ContainsFunc(w.nodes, func(h host) bool { return h.cutOff })
+		for node := range w.nodes {
+			w.nodes[node].cutOff = event.Kind == Cut && slices.Contains(nodes, node)
+		}
+		if event.Kind == Cut && len(nodes) > 0 {
+			announce(fmt.Sprintf("the network is cut between the nodes %v and the others", nodes))
+		} else if wasCut {
+			announce("the cut is healed")
+		}
+	case Unreliable:
+		w.unreliable = true
+		announce("the network starts to lose, delay and duplicate messages")
+	case Reliable:
+		if w.unreliable {
+			announce("the network is reliable again")
+		}
+		w.unreliable = false
+	default:
+		for _, node := range nodes {
+			w.executeAt(node, event)
+		}
+	}
+}
+
+func (w *World) executeAt(node int, event Event) {
+	h := &w.nodes[node]
+	switch {
+	case event.Kind == Crash && h.up:
+		h.up = false
+		w.call(step{node: node, kind: eventStep, content: "crashes"}, func() {})
+	case event.Kind == Restart && !h.up:
+		h.up = true
+		w.call(step{node: node, kind: eventStep, content: "starts"}, func() { w.system.Start(node) })
+	case event.Kind == Request && h.up:
+		s := step{node: node, kind: requestStep, content: event.Request}
+		w.call(s, func() { w.system.Request(node, event.Request) })
+	}
+}
+
+func (w *World) deliver() {
+	packets := w.due[w.now]
+	delete(w.due, w.now)
+	w.inFlight -= len(packets)
+	// A node that iterates over a map sends in a random order. Sorting keeps such a run repeatable.
+	slices.SortStableFunc(packets, func(a, b packet) int { return cmp.Or(a.to-b.to, a.from-b.from) })
+	for _, p := range packets {
+		if !w.Up(p.to) || !w.connected(p.from, p.to) {
+			w.lose(p)
+			continue
+		}
+		s := step{node: p.to, kind: messageStep, content: p.message, from: p.from, cause: p.cause}
+		w.call(s, func() { w.system.Receive(p.from, p.to, p.message) })
+	}
+}
+
+func (w *World) connected(a, b int) bool { return w.nodes[a].cutOff == w.nodes[b].cutOff }
+
+func (w *World) lose(p packet) {
+	if w.tracing && !w.ended {
+		w.result.trace[p.cause].lost = append(w.result.trace[p.cause].lost, p)
+	}
+}
+
+// Send puts a message on the network. The message must not change afterwards. It is printed with %v. If it has
+// a method Routine() bool that returns true, diagrams leave it out unless it changes the state of its receiver.
+func (w *World) Send(from, to int, message any) {
+	if to < 1 || to > w.plan.Nodes {
+		w.Fail("A message must go to a node that exists.", "Node %d sent %v to node %d.", from, message, to)
+		return
+	}
+	p := packet{from: from, to: to, message: message, cause: w.current}
+	// The dice depend only on the link and the time. So removing an event from a plan changes little else.
+	link := [2]int{from, to}
+	w.sent[link]++
+	dice := mix(mix(w.plan.Seed) ^ uint64(w.now)<<32 ^ uint64(from)<<26 ^ uint64(to)<<20 ^ w.sent[link])
+	percent := dice % 100
+	longDelay := 2 + int(dice>>16%(maxDelay-1))
+	switch {
+	case !w.connected(from, to), w.unreliable && percent < 10:
+		w.lose(p)
+	case !w.unreliable:
+		w.schedule(p, 1)
+	case percent < 20:
+		w.schedule(p, longDelay)
+	case percent < 30:
+		w.schedule(p, 1)
+		w.schedule(p, longDelay)
+	default:
+		w.schedule(p, 1+int(dice>>16%2))
+	}
+}
+
+func (w *World) schedule(p packet, delay int) {
+	w.due[w.now+delay] = append(w.due[w.now+delay], p)
+	w.inFlight++
+	if w.inFlight > maxInFlight {
+		w.Fail(RuleNoFlood, "More than %d messages are on their way.", maxInFlight)
+	}
+}
+
+// mix scrambles the bits of x. It is the output function of SplitMix64.
+func mix(x uint64) uint64 {
+	x += 0x9e3779b97f4a7c15
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+
+// Nodes returns the number of nodes.
+func (w *World) Nodes() int { return w.plan.Nodes }
+
+// Now returns the current tick.
+func (w *World) Now() int { return w.now }
+
+// Calm returns the number of ticks since all faults ended, or 0 before that.
+func (w *World) Calm() int { return max(0, w.now-w.plan.Ticks) }
+
+// Up reports whether a node is running.
+func (w *World) Up(node int) bool { return w.nodes[node].up }
+
+// Rand returns a node's source of random numbers.
+func (w *World) Rand(node int) *rand.Rand { return w.nodes[node].random }
+
+// Tracing reports whether the run is recorded. If it is not, System.State may leave its texts empty.
+func (w *World) Tracing() bool { return w.tracing }
+
+// Note adds a comment to the current step in the diagram.
+func (w *World) Note(format string, args ...any) {
+	if w.tracing && !w.ended {
+		s := &w.result.trace[w.current]
+		s.notes = append(s.notes, fmt.Sprintf(format, args...))
+	}
+}
+
+// Fail ends the run, unless it has ended already. rule is a constant sentence, by which shrinking recognizes
+// the same failure. The other arguments describe what happened.
+func (w *World) Fail(rule, format string, args ...any) {
+	if !w.ended {
+		w.result.Rule = rule
+		w.result.Detail = fmt.Sprintf(format, args...)
+		w.Stop()
+	}
+}
+
+// Stop ends the run after the current step.
+func (w *World) Stop() {
+	w.ended = true
+	w.result.end = w.now
+}
