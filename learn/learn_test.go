@@ -32,8 +32,8 @@ func read(t *testing.T, path string) string {
 
 // steps returns the folders of the steps, in their order.
 func steps(t *testing.T) []string {
-	folders, err := filepath.Glob("0[1-9]-*")
-	if err != nil || len(folders) != 9 {
+	folders, err := filepath.Glob("[01][0-9]-*")
+	if err != nil || len(folders) < 10 {
 		t.Fatalf("the steps are %v (%v)", folders, err)
 	}
 	return folders
@@ -47,16 +47,15 @@ func sources(t *testing.T, dir string) (paths []string) {
 		}
 		return err
 	})
-	if err != nil || len(paths) < 2 {
+	if err != nil || len(paths) == 0 {
 		t.Fatalf("%s has the files %v (%v)", dir, paths, err)
 	}
 	return paths
 }
 
-// The count includes the programs and the command exercise. A line counts if it has more than a comment.
-func TestCourse_HasAtMost1500Lines(t *testing.T) {
-	total := 0
-	for _, path := range sources(t, ".") {
+// linesOfCode counts the lines that have more than a comment.
+func linesOfCode(t *testing.T, paths []string) (total int) {
+	for _, path := range paths {
 		source := []byte(read(t, path))
 		file := token.NewFileSet().AddFile(path, -1, len(source))
 		var s scanner.Scanner
@@ -67,9 +66,25 @@ func TestCourse_HasAtMost1500Lines(t *testing.T) {
 		}
 		total += len(lines)
 	}
-	t.Log(total, "lines")
-	if total > 1500 {
-		t.Errorf("the course has %d lines of code", total)
+	return total
+}
+
+// Part one is counted with its programs. Of part two, the files that a student writes are counted.
+func TestCourse_HasAtMost1500LinesInEachPart(t *testing.T) {
+	var partOne, partTwo []string
+	for _, step := range steps(t)[:9] {
+		partOne = append(partOne, sources(t, step)...)
+	}
+	wholeFile := regexp.MustCompile(`\{\d+, "(.+)", "(.+)", ""\}`)
+	for _, row := range wholeFile.FindAllStringSubmatch(read(t, "exercise/steps.go"), -1) {
+		partTwo = append(partTwo, filepath.Join(row[1], row[2]))
+	}
+	for i, paths := range [][]string{partOne, partTwo} {
+		total := linesOfCode(t, paths)
+		t.Logf("part %d has %d lines", i+1, total)
+		if total == 0 || total > 1500 {
+			t.Errorf("part %d has %d lines of code; want 1 to 1500", i+1, total)
+		}
 	}
 }
 
@@ -84,7 +99,7 @@ func TestSteps_BuildOnEarlierOnesAndAtFirstOnlyOnTheStandardLibrary(t *testing.T
 				imported := strings.Trim(spec.Path.Value, `"`)
 				host, _, _ := strings.Cut(imported, "/")
 				if other, ok := strings.CutPrefix(imported, module+"learn/"); ok {
-					if other[:2] > step[:2] {
+					if isStep := other[0] <= '9'; isStep && other[:2] > step[:2] {
 						t.Errorf("%s imports %s, which comes later", path, other)
 					}
 				} else if i < 4 && strings.Contains(host, ".") {
@@ -104,22 +119,22 @@ func blocks(t *testing.T, step, language string) (contents []string) {
 	return contents
 }
 
-// An excerpt is from one file of its step. A line with three dots stands for any lines.
+// An excerpt is from one file of the course. A line with three dots stands for any lines.
 func TestPages_QuoteTheSource(t *testing.T) {
 	gap := regexp.MustCompile(`(?m)^\t*\\\.\\\.\\\.\n`)
-	for _, step := range steps(t) {
+	for i, step := range steps(t) {
 		excerpts := blocks(t, step, "go")
-		if len(excerpts) < 2 {
+		if i < 9 && len(excerpts) < 2 {
 			t.Errorf("%s has %d excerpts", step, len(excerpts))
 		}
 		for _, excerpt := range excerpts {
 			pattern := regexp.MustCompile("(?m)^" + gap.ReplaceAllString(regexp.QuoteMeta(excerpt), `(.*\n)*?`))
 			found := false
-			for _, path := range sources(t, step) {
+			for _, path := range sources(t, ".") {
 				found = found || pattern.MatchString(read(t, path))
 			}
 			if !found {
-				t.Errorf("%s/README.md quotes code that is not in the step:\n%s", step, excerpt)
+				t.Errorf("%s/README.md quotes code that is not in the course:\n%s", step, excerpt)
 			}
 		}
 	}

@@ -1,15 +1,22 @@
-// Exercise takes the heart out of a step, so that you can write it yourself.
+// Exercise replaces the solution of a step with a stub, so that you can write it yourself.
 //
-//	go run ./learn/exercise 3            replace the heart of step 3 by a hint
-//	go run ./learn/exercise 3 solution   print the original function
-//	go run ./learn/exercise 3 restore    put the original back, and keep a copy of your version
+//	go run ./learn/exercise 3            replace the solution of step 3 with a stub
+//	go run ./learn/exercise 3 solution   print the solution
+//	go run ./learn/exercise 3 restore    put the solution back, and keep a copy of your version
 //
-// The heart is the body of one function. While it is out, the original file is in the step's folder, as
-// solution.txt. The command never removes or overwrites anything that you have written.
+// The solution is the body of one function or, from step 10 on, a whole file. While you work on a step, the
+// original file is in the step's folder, as solution.txt. The command never removes or overwrites anything
+// that you have written.
+//
+// Two more commands are for teachers (see learn/teaching.md):
+//
+//	go run ./learn/exercise handout DIR           copy the repository to DIR, without any solutions
+//	go run ./learn/exercise grade DIR [STEP...]   run this repository's tests on the student's code in DIR
 package main
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
 	"errors"
 	"fmt"
@@ -24,27 +31,7 @@ import (
 	"strconv"
 )
 
-// step names the heart of one step.
-type step struct {
-	number   int
-	folder   string // in learn
-	file     string // in folder
-	function string
-}
-
-var steps = []step{
-	{1, "01-protocol", "protocol/frame.go", "ReadFrame"},
-	{2, "02-table", "table/table.go", "Do"},
-	{3, "03-server", "server/server.go", "serveConn"},
-	{4, "04-client", "client/client.go", "Do"},
-	{5, "05-log", "durable/durable.go", "write"},
-	{6, "06-snapshot", "snapshot/file.go", "replaceFile"},
-	{7, "07-ring", "placement/placement.go", "Nodes"},
-	{8, "08-routing", "router/router.go", "Do"},
-	{9, "09-cluster", "cluster/replica.go", "Do"},
-}
-
-// hints has the body that replaces each heart.
+// hints has the stub of each step: the body of a function, or a whole file.
 //
 //go:embed hints
 var hints embed.FS
@@ -56,20 +43,34 @@ func main() {
 	}
 }
 
+var errUsage = errors.New(`usage: go run ./learn/exercise STEP [solution | restore]
+       go run ./learn/exercise handout DIR
+       go run ./learn/exercise grade DIR [STEP...]`)
+
 func run(args []string, out io.Writer) error {
-	usage := errors.New("usage: go run ./learn/exercise STEP [solution | restore], with a STEP from 1 to 9")
 	if len(args) == 0 {
-		return usage
+		return errUsage
 	}
-	number, err := strconv.Atoi(args[0])
-	if err != nil || number < 1 || number > len(steps) {
-		return usage
-	}
-	s := steps[number-1]
-	if _, err := os.Stat(s.path(".")); err != nil {
+	if _, err := os.Stat(steps[0].path(".")); err != nil {
 		return fmt.Errorf("run this command in the top folder of the repository: %w", err)
 	}
 	switch {
+	case args[0] == "handout" && len(args) == 2:
+		return makeHandout(args[1], out)
+	case args[0] == "grade" && len(args) >= 2:
+		return grade(args[1], args[2:], out)
+	}
+	s, err := findStep(args[0])
+	if err != nil {
+		return err
+	}
+	switch {
+	case len(args) == 1 && isHandout():
+		fmt.Fprintln(out, "This is a handout, so the stub is already in place.")
+		s.printTask(out)
+		return nil
+	case isHandout():
+		return errHandout
 	case len(args) == 1:
 		return s.takeOut(out)
 	case len(args) == 2 && args[1] == "solution":
@@ -77,7 +78,16 @@ func run(args []string, out io.Writer) error {
 	case len(args) == 2 && args[1] == "restore":
 		return s.restore(out)
 	}
-	return usage
+	return errUsage
+}
+
+func findStep(number string) (step, error) {
+	for _, s := range steps {
+		if strconv.Itoa(s.number) == number {
+			return s, nil
+		}
+	}
+	return step{}, fmt.Errorf("the steps with an exercise are 1 to %d\n%w", steps[len(steps)-1].number, errUsage)
 }
 
 // path returns the path of a file in the step's folder.
@@ -101,32 +111,44 @@ func (s step) takeOut(out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	hint, err := hints.ReadFile(fmt.Sprintf("hints/%d.txt", s.number))
-	if err != nil {
-		return err
-	}
-	heart, err := s.findHeart(source)
+	stub, err := s.stub(source)
 	if err != nil {
 		return err
 	}
 	if err := createFile(s.path("solution.txt"), source); err != nil {
 		return err
 	}
-	hollow := slices.Concat(source[:heart.body], []byte("{\n"), hint, []byte("}"), source[heart.end:])
-	if err := os.WriteFile(s.path(s.file), hollow, 0o644); err != nil {
+	if err := os.WriteFile(s.path(s.file), stub, 0o644); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "Write %s in %s.\n", s.function, s.path(s.file))
-	fmt.Fprintf(out, "  test it:     go test ./learn/%s/...\n", s.folder)
+	s.printTask(out)
 	fmt.Fprintf(out, "  look it up:  go run ./learn/exercise %d solution\n", s.number)
 	fmt.Fprintf(out, "  put it back: go run ./learn/exercise %d restore\n", s.number)
-	for _, earlier := range steps[:s.number-1] {
-		if earlier.isOut() {
+	for _, earlier := range steps {
+		if earlier.number < s.number && earlier.isOut() {
 			fmt.Fprintf(out, "Step %d has your version. Later steps may need it, so its test should pass.\n",
 				earlier.number)
 		}
 	}
 	return nil
+}
+
+// stub returns the step's file with the hint in place of the solution.
+func (s step) stub(source []byte) ([]byte, error) {
+	hint, err := hints.ReadFile(fmt.Sprintf("hints/%d.txt", s.number))
+	if err != nil || s.function == "" {
+		return hint, err
+	}
+	heart, err := s.findHeart(source)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(source[:heart.body], []byte("{\n"), hint, []byte("}"), source[heart.end:]), nil
+}
+
+func (s step) printTask(out io.Writer) {
+	fmt.Fprintf(out, "Write %s in %s.\n", cmp.Or(s.function, "the functions"), s.path(s.file))
+	fmt.Fprintf(out, "  test it:     go test ./learn/%s/...\n", s.folder)
 }
 
 func (s step) printSolution(out io.Writer) error {
@@ -180,6 +202,9 @@ func (s step) restore(out io.Writer) error {
 type span struct{ start, body, end int }
 
 func (s step) findHeart(source []byte) (span, error) {
+	if s.function == "" {
+		return span{end: len(bytes.TrimSpace(source))}, nil
+	}
 	positions := token.NewFileSet()
 	file, err := parser.ParseFile(positions, s.path(s.file), source, 0)
 	if err != nil {

@@ -53,19 +53,20 @@ func write(t *testing.T, name string, content []byte) {
 }
 
 func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
-	advice := []string{
-		"take them as a big-endian length",
-		"has the status NotFound",
-		"Read a frame, decode it",
-		"If c.conn is nil, dial",
-		"Append the record, sync the log",
-		"Write the content to a temporary file",
-		"Begin at the first point",
-		"Pass the request to a node",
-		"to r.member.Propose",
+	advice := map[int]string{
+		1:  "take them as a big-endian length",
+		2:  "has the status NotFound",
+		3:  "Read a frame, decode it",
+		4:  "If c.conn is nil, dial",
+		5:  "Append the record, sync the log",
+		6:  "Write the content to a temporary file",
+		7:  "Begin at the first point",
+		8:  "Pass the request to a node",
+		9:  "to r.member.Propose",
+		10: "An array starts with",
 	}
 	root := inCopy(t)
-	for i, s := range steps {
+	for _, s := range steps {
 		number, file := fmt.Sprint(s.number), s.path(s.file)
 		original, solution := read(t, file), mustRun(t, number, "solution")
 		mustRun(t, number)
@@ -83,9 +84,9 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		test.Dir = root
 		output, err := test.CombinedOutput()
 		text := string(output)
-		if err == nil || !strings.Contains(text, advice[i]) || strings.Contains(text, "panic") ||
+		if err == nil || !strings.Contains(text, advice[s.number]) || strings.Contains(text, "panic") ||
 			strings.Contains(text, "build failed") || strings.Contains(text, "# github.com") {
-			t.Errorf("step %d: want a failure with the advice %q, and got %v:\n%s", s.number, advice[i], err, text)
+			t.Errorf("step %d: want a failure with the advice %q, and got %v:\n%s", s.number, advice[s.number], err, text)
 		}
 
 		if got := mustRun(t, number, "solution"); got != solution || !bytes.Contains(original, []byte(got)) {
@@ -144,7 +145,7 @@ func TestExercise_NeverDestroysAStudentsWork(t *testing.T) {
 	if kept[0] == kept[1] {
 		t.Errorf("the second attempt has overwritten the first one, in %s", kept[0])
 	}
-	for _, args := range [][]string{{"3", "restore"}, {}, {"0"}, {"10"}, {"3", "undo"}} {
+	for _, args := range [][]string{{"3", "restore"}, {}, {"0"}, {"99"}, {"3", "undo"}} {
 		if err := run(args, io.Discard); err == nil || !bytes.Equal(read(t, file), original) {
 			t.Errorf("exercise %v: %v", args, err)
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -17,6 +18,7 @@ func TestReadFrame_FindsTheBordersHoweverTheBytesArrive(t *testing.T) {
 	}{
 		{strings.NewReader(stream), "Read 4 bytes, take them as a big-endian length, and read exactly so many more."},
 		{iotest.OneByteReader(strings.NewReader(stream)), "Here each Read returns one byte. Use io.ReadFull."},
+		{iotest.DataErrReader(strings.NewReader(stream)), "A Read may return bytes and io.EOF together. Use io.ReadFull."},
 	} {
 		for _, want := range []string{"one", "", "three"} {
 			if got, err := ReadFrame(c.network); string(got) != want || err != nil {
@@ -53,6 +55,43 @@ func TestReadFrame_ChecksTheLengthBeforeItReadsOn(t *testing.T) {
 	}
 	if payload, err := ReadFrame(&stream); len(payload) != MaxFrameBytes || err != nil {
 		t.Fatalf("a frame of exactly MaxFrameBytes is allowed, but ReadFrame returned %d bytes, %v", len(payload), err)
+	}
+}
+
+func TestReadFrame_AllocatesNothingForAHugeLength(t *testing.T) {
+	for _, header := range []string{"\x01\x00\x00\x00", "\xff\xff\xff\xff"} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := ReadFrame(strings.NewReader(header))
+		runtime.ReadMemStats(&after)
+		if !errors.Is(err, ErrTooLarge) {
+			t.Fatalf("for the header %q, the error is %v; want ErrTooLarge.\nThe length is an unsigned number.", header, err)
+		}
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 1<<20 {
+			t.Fatalf("four bytes made ReadFrame allocate %d.\nCheck the length before you allocate.", allocated)
+		}
+	}
+}
+
+func TestReadFrame_PassesOnAnErrorOfTheNetwork(t *testing.T) {
+	broken := errors.New("the network is broken")
+	for _, start := range []string{"", "\x00\x00", "\x00\x00\x00\x03o"} {
+		if _, err := ReadFrame(io.MultiReader(strings.NewReader(start), iotest.ErrReader(broken))); !errors.Is(err, broken) {
+			t.Fatalf("Read fails after %q, and ReadFrame returns: %v.\n"+
+				"Return the reader's error. A timeout is not the end of the stream.", start, err)
+		}
+	}
+}
+
+func TestReadFrame_ReturnsBytesThatTheCallerMayKeep(t *testing.T) {
+	stream := strings.NewReader("\x00\x00\x00\x03one\x00\x00\x00\x03two")
+	first, err := ReadFrame(stream)
+	if string(first) != "one" {
+		t.Fatalf("ReadFrame returned %q, %v; want \"one\"", first, err)
+	}
+	ReadFrame(stream)
+	if string(first) != "one" {
+		t.Fatalf("the second call has changed the first payload to %q.\nAllocate a new slice for each frame.", first)
 	}
 }
 

@@ -37,6 +37,12 @@ func TestTable_RemembersTheLastWrite(t *testing.T) {
 		{protocol.Delete, "sky", "", "OK", "A Delete of an existing key returns OK."},
 		{protocol.Get, "sky", "", "not found", "A Delete removes the key from the map."},
 		{protocol.Delete, "sky", "", "not found", "A Delete of a missing key returns NotFound."},
+		{protocol.Put, "", "blank", "OK", "An empty key is a key."},
+		{protocol.Put, "sea", "green", "OK", "The table holds many keys."},
+		{protocol.Get, "sea", "", `OK "green"`, "The table holds many keys."},
+		{protocol.Get, "sea", "", `OK "green"`, "A Get changes nothing."},
+		{protocol.Delete, "sea", "", "OK", "A Delete returns OK without a value."},
+		{protocol.Get, "", "", `OK "blank"`, "A Delete removes only its own key."},
 	} {
 		request := protocol.Request{Op: c.op, Key: c.key, Value: c.value}
 		if got := do(t, table, request); got.String() != c.want {

@@ -44,9 +44,14 @@ func (s printingStore) Do(request protocol.Request) protocol.Reply {
 	return reply
 }
 
-// Serve accepts connections until the listener fails or is closed. It then closes all connections, and waits
-// for their goroutines.
+// Serve answers requests from store until the listener fails or is closed.
 func Serve(listener net.Listener, store protocol.Store) error {
+	return Accept(listener, store, serveConn)
+}
+
+// Accept calls serveConn for each connection, until the listener fails or is closed. It then closes all
+// connections, and waits for their goroutines. Step 10 passes a function that speaks another protocol.
+func Accept(listener net.Listener, store protocol.Store, serveConn func(net.Conn, protocol.Store) error) error {
 	var goroutines sync.WaitGroup
 	defer goroutines.Wait()
 	serving, stop := context.WithCancel(context.Background())

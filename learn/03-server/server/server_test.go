@@ -103,6 +103,53 @@ func TestServeConn_DropsOnlyASilentClient(t *testing.T) {
 	})
 }
 
+func TestServeConn_DropsAClientThatDoesNotRead(t *testing.T) {
+	withConn(t, func(t *testing.T, conn net.Conn, result func() error) {
+		start := time.Now()
+		send(conn, get)
+		if err := result(); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) > idleTimeout {
+			t.Fatalf("the client never reads its reply, and after %v the result is: %v.\n"+
+				"Writing needs the deadline too: use SetDeadline, and return the error of WriteFrame.", time.Since(start), err)
+		}
+	})
+}
+
+func TestServeConn_ReportsARequestThatIsCutOff(t *testing.T) {
+	withConn(t, func(t *testing.T, conn net.Conn, result func() error) {
+		conn.Write([]byte{0, 0})
+		conn.Close()
+		if err := result(); !errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Fatalf("the client leaves inside a frame, and the result is: %v.\nOnly io.EOF is a clean end.", err)
+		}
+	})
+}
+
+// slowPuts is a table that needs a second for each Put.
+type slowPuts struct{ *table.Table }
+
+func (s slowPuts) Do(request protocol.Request) protocol.Reply {
+	if request.Op == protocol.Put {
+		time.Sleep(time.Second) // of the simulated clock
+	}
+	return s.Table.Do(request)
+}
+
+func TestServeConn_LetsNoRequestOvertakeASlowOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, serverSide := net.Pipe()
+		defer time.Sleep(time.Minute) // of the simulated clock: lets the Put end
+		defer conn.Close()
+		go func() {
+			defer serverSide.Close()
+			serveConn(serverSide, slowPuts{table.New()})
+		}()
+		send(conn, put, get)
+		for range 2 {
+			expect(t, conn, protocol.OK, "Finish each request before you start the next. Do not use a goroutine.")
+		}
+	})
+}
+
 func TestServe_ServesOthersWhileOneClientStalls(t *testing.T) {
 	log.SetOutput(io.Discard) // The server's "too many connections" would look like a mistake of yours.
 	defer log.SetOutput(os.Stderr)

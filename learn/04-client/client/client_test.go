@@ -115,3 +115,41 @@ func TestClient_NeverTakesALateReplyForTheNextOne(t *testing.T) {
 		t.Fatalf("the request \"next\" returned: %v.\nAfter a failed exchange, call c.disconnect.", reply)
 	}
 }
+
+func TestClient_LimitsTheTimeForADial(t *testing.T) {
+	e, _ := start(t)
+	c := New(e.Addr().String(), -time.Second) // The time is up from the start.
+	if reply := do(t, c, put("a")); reply.Status != protocol.Refused {
+		t.Fatalf("with no time for a dial, Do returned: %v; want Refused.\nDial with c.timeout.", reply)
+	}
+}
+
+func TestClient_NeverRepeatsARequestWhoseReplyIsLost(t *testing.T) {
+	_, c := start(t)
+	c.Close()
+	// The next request goes to a server that reads it and dies. A second attempt would reach the healthy server.
+	clientSide, serverSide := net.Pipe()
+	watched := &watchedConn{Conn: clientSide}
+	c.conn = watched
+	go func() {
+		protocol.ReadFrame(serverSide)
+		serverSide.Close()
+	}()
+	if reply := do(t, c, put("a")); reply.Status != protocol.Unknown {
+		t.Fatalf("the server read the request and closed the connection, and Do returned: %v.\n"+
+			"It may have executed the request. That is Unknown, and the request must not be sent again.", reply)
+	}
+	if !watched.closed {
+		t.Fatal("the broken connection is still open.\nAfter a failed exchange, call c.disconnect.")
+	}
+}
+
+type watchedConn struct {
+	net.Conn
+	closed bool
+}
+
+func (c *watchedConn) Close() error {
+	c.closed = true
+	return c.Conn.Close()
+}

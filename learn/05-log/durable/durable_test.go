@@ -90,6 +90,33 @@ func TestStore_ShowsNoWriteWhoseSyncHasFailed(t *testing.T) {
 	}
 }
 
+func TestStore_ShowsNoWriteWhileItsSyncIsRunning(t *testing.T) {
+	var opened atomic.Pointer[Store]
+	var start atomic.Uint64 // the log's position before the write
+	var synced, visibleEarly atomic.Bool
+	s := open(t, vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {
+		s := opened.Load()
+		if s != nil && op.Kind == vfs.OpSync && s.log.AppendedPos() > start.Load() && !synced.Swap(true) {
+			visibleEarly.Store(len(s.table.Copy()) > 0)
+		}
+		return nil
+	}))
+	start.Store(s.log.AppendedPos())
+	opened.Store(s)
+	mustWrite(t, s, put("sky", "grey"))
+	if visibleEarly.Load() {
+		t.Fatal("readers see the value before the fsync has ended.\n" +
+			"Undoing it after an error is too late. Change the table only after the fsync.")
+	}
+}
+
+func TestStore_ReturnsTheReplyOfTheTable(t *testing.T) {
+	s := open(t, vfs.NewMem())
+	if reply := s.Do(protocol.Request{Op: protocol.Delete, Key: "sky"}); reply.Status != protocol.NotFound {
+		t.Fatalf("a Delete of a missing key returned: %v; want NotFound.\nReturn the reply of s.table.Do.", reply)
+	}
+}
+
 func TestOpen_RefusesALogWhoseBeginningIsMissing(t *testing.T) {
 	disk := vfs.NewMem()
 	s := open(t, disk)

@@ -7,6 +7,7 @@ import (
 	"log"
 	"math/rand"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -89,6 +90,62 @@ func TestReplaceFile_ReportsEachFailure(t *testing.T) {
 		}
 		if got := contentOf(disk); got != "old" && kind != vfs.OpSyncDir {
 			t.Fatalf("the %v fails, and the file has %q.\nStop at the first error.", kind, got)
+		}
+	}
+}
+
+func TestReplaceFile_SyncsTheDirectoryOfTheFile(t *testing.T) {
+	disk := vfs.NewMem()
+	if err := vfs.MkdirAllSync(disk, "a/b"); err != nil {
+		t.Fatal(err)
+	}
+	err := replaceFile(disk, "a/b/snapshot", []byte("new"))
+	if names, _ := disk.CrashClone(nil).List("a/b"); err != nil || !slices.Contains(names, "snapshot") {
+		t.Fatalf("replaceFile of a/b/snapshot returned %v, and after a power cut a/b contains %q.\n"+
+			"Sync the directory that contains path.", err, names)
+	}
+}
+
+// closeCounter counts the files that are open.
+type closeCounter struct {
+	vfs.FS
+	open int
+}
+
+type countedFile struct {
+	vfs.File
+	counter *closeCounter
+	closed  bool
+}
+
+func (c *closeCounter) Create(name string) (vfs.File, error) {
+	file, err := c.FS.Create(name)
+	if err != nil {
+		return nil, err
+	}
+	c.open++
+	return &countedFile{File: file, counter: c}, nil
+}
+
+func (f *countedFile) Close() error {
+	if !f.closed {
+		f.closed = true
+		f.counter.open--
+	}
+	return f.File.Close()
+}
+
+func TestReplaceFile_AlwaysClosesItsFile(t *testing.T) {
+	for _, kind := range []vfs.Kind{vfs.OpWrite, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir} {
+		disk := &closeCounter{FS: vfs.Inject(diskWith(t, "old"), func(op vfs.Op) error {
+			if op.Kind == kind {
+				return errors.New("the disk is broken")
+			}
+			return nil
+		})}
+		replaceFile(disk, "snapshot", []byte("new"))
+		if disk.open > 0 {
+			t.Fatalf("the %v fails, and the temporary file stays open.\nClose it before each return.", kind)
 		}
 	}
 }

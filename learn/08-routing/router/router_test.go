@@ -63,6 +63,7 @@ func TestRouter_RepeatsOnlyWhatIsSafe(t *testing.T) {
 		{protocol.Get, [3]protocol.Status{notFound, ok, ok}, "0 | 0", "NotFound is an answer: use reply.Executed."},
 		{protocol.Put, [3]protocol.Status{refused, refused, ok}, "0 1 2 | 2",
 			"After Refused, try the next node. Keep the one that works in route.preferred, and begin there."},
+		{protocol.Delete, [3]protocol.Status{refused, notFound, ok}, "0 1 | 1", "A node that answers NotFound works, too."},
 		{protocol.Get, [3]protocol.Status{unknown, ok, ok}, "0 1 | 1", "A Get changes nothing: repeat it after Unknown."},
 		{protocol.Put, [3]protocol.Status{unknown, ok, ok}, "0 | 1",
 			"Never repeat a write after Unknown. When you give up, make the next node the preferred one."},
@@ -95,14 +96,52 @@ func TestRouter_RepeatsOnlyWhatIsSafe(t *testing.T) {
 	}
 }
 
-func TestRouter_KeepsTryingUntilItsTimeout(t *testing.T) {
+func TestRouter_GoesOnFromTheLastNodeToTheFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRouter(t, 3, func(string) protocol.Status { return protocol.Refused })
-		began := time.Now()
-		reply := r.Do(protocol.Request{Op: protocol.Put, Key: "sky"})
-		if took := time.Since(began); reply.Status != protocol.Refused || (took-r.timeout).Abs() > 2*retryPause {
-			t.Fatalf("all nodes refuse, and after %v the reply is: %v.\n"+
-				"Go round the nodes until r.timeout is over: an election takes time.", took, reply)
+		var leader string
+		r := newRouter(t, 3, func(node string) protocol.Status {
+			if node == leader {
+				return protocol.OK
+			}
+			return protocol.Refused
+		})
+		nodes := r.placement.Nodes(r.placement.Partition("sky"))
+		for _, i := range []int{2, 0, 2, 1} {
+			leader = nodes[i]
+			if reply := r.Do(protocol.Request{Op: protocol.Put, Key: "sky"}); reply.Status != protocol.OK {
+				t.Fatalf("now only node %d works, and the reply is: %v.\nAfter the last node comes the first.", i, reply)
+			}
+		}
+		start := time.Now()
+		r.Do(protocol.Request{Op: protocol.Put, Key: "sky"})
+		if took := time.Since(start); took > 0 {
+			t.Fatalf("the first attempt works, but Do takes %v.\nSleep only between two attempts.", took)
 		}
 	})
+}
+
+func TestRouter_KeepsTryingUntilItsTimeout(t *testing.T) {
+	for _, c := range []struct {
+		op     protocol.Op
+		answer protocol.Status
+		delay  time.Duration // of each answer, on the simulated clock
+	}{
+		{protocol.Put, protocol.Refused, 0},
+		{protocol.Get, protocol.Unknown, 0},
+		{protocol.Put, protocol.Refused, 300 * time.Millisecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRouter(t, 3, func(string) protocol.Status {
+				time.Sleep(c.delay)
+				return c.answer
+			})
+			start := time.Now()
+			reply := r.Do(protocol.Request{Op: c.op, Key: "sky"})
+			if took := time.Since(start); reply.Status != c.answer || (took-r.timeout).Abs() > c.delay+2*retryPause {
+				t.Fatalf("all nodes answer %q after %v, and Do returns after %v: %v.\n"+
+					"Go round the nodes until the clock shows that r.timeout is over: an election takes time.",
+					name(c.answer), c.delay, took, reply)
+			}
+		})
+	}
 }

@@ -94,6 +94,9 @@ func TestReplica_WritesAtTheLeaderAndReadsAnywhere(t *testing.T) {
 		if got := leader.Do(protocol.Request{Op: protocol.Delete, Key: "sea"}); got.Status != protocol.NotFound {
 			t.Fatalf("a Delete of a missing key returned: %v.\nThe result of Propose is the table's reply.", got)
 		}
+		if got := leader.Do(protocol.Request{Op: protocol.Delete, Key: "sky"}); got.Status != protocol.OK {
+			t.Fatalf("a Delete of an existing key returned: %v.\nr.apply executes the write. Do not repeat it.", got)
+		}
 	})
 }
 
@@ -124,6 +127,35 @@ func TestReplica_NeverReturnsAnOldValue(t *testing.T) {
 		leaderOf(all)
 		if got := old.Do(get); got.Value != "grey" {
 			t.Fatalf("the replica is back, and a Get returned: %v", got)
+		}
+	})
+}
+
+func TestReplica_DoesNotTrustItsOwnLeadership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old := leaderOf(startGroup(t))
+		old.cutOff.Store(true)
+		if got := old.Do(get); got.Status != protocol.Refused {
+			t.Fatalf("a leader that was just cut off returned: %v; want Refused.\n"+
+				"It cannot know whether it still leads, so it needs r.member.Read too.", got)
+		}
+	})
+}
+
+func TestReplica_CatchesUpBeforeItReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := startGroup(t)
+		leader := leaderOf(all)
+		follower := all[(slices.Index(all, leader)+1)%len(all)]
+		follower.cutOff.Store(true)
+		if got := leader.Do(put("grey")); got.Status != protocol.OK {
+			t.Fatalf("a Put at the leader returned: %v", got)
+		}
+		synctest.Wait()
+		follower.cutOff.Store(false)
+		if got := follower.Do(get); got.Value == "blue" {
+			t.Fatalf("the sky is grey now, and a follower that missed the write returned: %v.\n"+
+				"Read the table inside the function that you pass to r.member.Read, not before.", got)
 		}
 	})
 }

@@ -1,0 +1,133 @@
+// Package resp is step 10: it offers a Store to Redis clients, in version 2 of the Redis protocol (RESP).
+//
+// This file has the connection's loop and the commands PING, GET, SET and DEL. The exercise is codec.go,
+// which turns bytes into commands and replies into bytes.
+package resp
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/03-server/server"
+)
+
+// The limits of one command. Together they bound the memory that a client can make the server allocate.
+const (
+	MaxWords     = 16
+	MaxWordBytes = protocol.MaxFrameBytes
+)
+
+const idleTimeout = 5 * time.Minute
+
+// ErrProtocol is the error for bytes that are not a valid command, or that exceed a limit.
+var ErrProtocol = errors.New("protocol error")
+
+// Kind is the type of a reply.
+type Kind int
+
+const (
+	Simple  Kind = iota // a short status, such as OK
+	Error               // a failure, such as "ERR unknown command"
+	Integer             // a number
+	Bulk                // a value, which may contain any bytes
+	Null                // no value
+)
+
+// Reply is the answer to a command.
+type Reply struct {
+	Kind   Kind
+	Text   string // for Simple, Error and Bulk
+	Number int    // for Integer
+}
+
+// Serve answers commands from store until the listener fails or is closed.
+func Serve(listener net.Listener, store protocol.Store) error {
+	return server.Accept(listener, store, serveConn)
+}
+
+// flushingReader sends the buffered replies just before the server waits for more input. So a pipeline of
+// many commands is answered with one system call, and no reply is ever held back.
+type flushingReader struct {
+	conn    net.Conn
+	replies *bufio.Writer
+}
+
+func (r flushingReader) Read(p []byte) (int, error) {
+	if err := r.conn.SetDeadline(time.Now().Add(idleTimeout)); err != nil {
+		return 0, err
+	}
+	if err := r.replies.Flush(); err != nil {
+		return 0, err
+	}
+	return r.conn.Read(p)
+}
+
+func serveConn(conn net.Conn, store protocol.Store) error {
+	replies := bufio.NewWriter(conn)
+	defer replies.Flush()
+	commands := bufio.NewReader(flushingReader{conn, replies})
+	for {
+		words, err := ReadCommand(commands)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if errors.Is(err, ErrProtocol) {
+			// We no longer know where the next command starts. Tell the client why its connection ends.
+			replies.Write(Encode(failure("%v", err)))
+		}
+		if err != nil {
+			return err
+		}
+		if len(words) == 0 {
+			continue
+		}
+		if _, err := replies.Write(Encode(execute(store, words))); err != nil {
+			return err
+		}
+	}
+}
+
+// execute translates a command into a request of step 1, and translates the store's reply back.
+func execute(store protocol.Store, words []string) Reply {
+	var request protocol.Request
+	switch name := strings.ToUpper(words[0]); {
+	case name == "PING" && len(words) == 1:
+		return Reply{Kind: Simple, Text: "PONG"}
+	case name == "GET" && len(words) == 2:
+		request = protocol.Request{Op: protocol.Get, Key: words[1]}
+	case name == "SET" && len(words) == 3:
+		request = protocol.Request{Op: protocol.Put, Key: words[1], Value: words[2]}
+	case name == "DEL" && len(words) == 2:
+		request = protocol.Request{Op: protocol.Delete, Key: words[1]}
+	default:
+		return failure("unknown command '%.40s', or wrong number of arguments", words[0])
+	}
+	if err := request.Check(); err != nil {
+		return failure("%v", err)
+	}
+	reply := store.Do(request)
+	found := reply.Status == protocol.OK
+	switch {
+	case !reply.Executed():
+		return failure("%v", reply)
+	case request.Op == protocol.Put:
+		return Reply{Kind: Simple, Text: "OK"}
+	case request.Op == protocol.Delete && found:
+		return Reply{Kind: Integer, Number: 1}
+	case request.Op == protocol.Delete:
+		return Reply{Kind: Integer, Number: 0}
+	case found:
+		return Reply{Kind: Bulk, Text: reply.Value}
+	}
+	return Reply{Kind: Null}
+}
+
+func failure(format string, args ...any) Reply {
+	return Reply{Kind: Error, Text: "ERR " + fmt.Sprintf(format, args...)}
+}

@@ -1,0 +1,179 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// maxReportLines limits the test output that is shown for a step that fails.
+const maxReportLines = 12
+
+// grade runs this repository's tests on the student's code in dir, for the given steps or for all of them.
+// It returns an error unless all of them pass.
+func grade(dir string, numbers []string, out io.Writer) error {
+	if isHandout() {
+		return fmt.Errorf("%w: grade in the full repository", errHandout)
+	}
+	if _, err := os.Stat(filepath.Join(dir, "learn")); err != nil {
+		return fmt.Errorf("give the top folder of the student's handout: %w", err)
+	}
+	for _, s := range steps {
+		if s.isOut() {
+			return s.errStillOut()
+		}
+	}
+	var chosen []step
+	for _, number := range numbers {
+		s, err := findStep(number)
+		if err != nil {
+			return err
+		}
+		chosen = append(chosen, s)
+	}
+	if len(chosen) == 0 {
+		chosen = steps
+	}
+
+	failed := 0
+	for _, s := range chosen {
+		problem, err := s.grade(dir)
+		if err != nil {
+			return fmt.Errorf("step %d could not be graded: %w", s.number, err)
+		}
+		if problem == "" {
+			fmt.Fprintf(out, "step %2d  pass\n", s.number)
+			continue
+		}
+		failed++
+		fmt.Fprintf(out, "step %2d  FAIL\n", s.number)
+		lines := strings.Split(strings.TrimSpace(problem), "\n")
+		for _, line := range lines[:min(len(lines), maxReportLines)] {
+			fmt.Fprintln(out, "        ", line)
+		}
+	}
+	fmt.Fprintf(out, "%d of %d steps pass\n", len(chosen)-failed, len(chosen))
+	if failed > 0 {
+		return errors.New("some steps fail")
+	}
+	return nil
+}
+
+// grade returns the reason why the student's version of a step fails, or "" if it passes.
+func (s step) grade(dir string) (problem string, err error) {
+	if _, err := os.Stat(filepath.Join(dir, s.path(s.file))); err != nil {
+		return err.Error(), nil
+	}
+	replace, err := s.overlay(dir)
+	if err != nil {
+		return "", err
+	}
+	scratch, err := os.MkdirTemp("", "vega-grade-")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(scratch)
+	overlayFile := filepath.Join(scratch, "overlay.json")
+	overlay, _ := json.Marshal(map[string]any{"Replace": replace}) // A map of strings always has an encoding.
+	if err := createFile(overlayFile, overlay); err != nil {
+		return "", err
+	}
+	flags, err := exec.Command("go", "env", "GOFLAGS").Output()
+	if err != nil {
+		return "", err
+	}
+
+	// In GOFLAGS, the overlay also applies to the programs that a test builds.
+	test := exec.Command("go", "test", "-json", "-count=1", "-vet=off", "-timeout=2m", "./learn/"+s.folder+"/...")
+	test.Env = append(os.Environ(), fmt.Sprintf("GOFLAGS=%s '-overlay=%s'", bytes.TrimSpace(flags), overlayFile))
+	output, err := test.CombinedOutput()
+	var exit *exec.ExitError
+	if err != nil && !errors.As(err, &exit) {
+		return "", err
+	}
+	return summarize(output, err == nil), nil
+}
+
+// overlay tells the compiler which files to read from the student's folder: the exercises in the step's
+// package, and the files that the student has added to it. Tests and all other packages are the teacher's,
+// so a mistake in one package does not fail the next.
+func (s step) overlay(dir string) (replace map[string]string, err error) {
+	dir, err = filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	folder := filepath.Dir(s.path(s.file))
+	entries, err := os.ReadDir(filepath.Join(dir, folder))
+	if err != nil {
+		return nil, err
+	}
+	replace = map[string]string{}
+	for _, entry := range entries {
+		path := filepath.Join(folder, entry.Name())
+		_, err := os.Stat(path)
+		isSource := strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go")
+		if isSource && (isExercise(path) || errors.Is(err, fs.ErrNotExist)) {
+			replace[path] = filepath.Join(dir, path)
+		}
+	}
+	// The tests of the wrong solutions are about the grader, not about the student. "" hides a file.
+	err = filepath.WalkDir(s.path("."), func(path string, _ fs.DirEntry, err error) error {
+		if hasSolutions(path) && strings.HasSuffix(path, "_test.go") {
+			replace[path] = ""
+		}
+		return err
+	})
+	return replace, err
+}
+
+func isExercise(path string) bool {
+	for _, s := range steps {
+		if path == s.path(s.file) {
+			return true
+		}
+	}
+	return false
+}
+
+// summarize turns the output of "go test -json" into the reason for a failure, or "" if there is none.
+func summarize(output []byte, succeeded bool) string {
+	var report strings.Builder
+	ranTests := map[string]bool{} // by package
+	for line := range bytes.Lines(output) {
+		var event struct{ Action, Package, Test, Output string }
+		if json.Unmarshal(line, &event) != nil {
+			report.Write(line)
+			continue
+		}
+		if event.Action == "pass" && event.Test != "" {
+			ranTests[event.Package] = true
+		}
+		// Go also reports success for a package whose init function calls os.Exit(0).
+		if event.Action == "pass" && !ranTests[event.Package] {
+			return "The program exited before its tests ran."
+		}
+		if !isProgress(strings.TrimSpace(event.Output)) {
+			report.WriteString(event.Output)
+		}
+	}
+	if succeeded {
+		return ""
+	}
+	return report.String() + "go test failed"
+}
+
+func isProgress(line string) bool {
+	for _, prefix := range []string{"=== ", "--- PASS", "PASS", "FAIL", "ok ", "? "} {
+		if strings.HasPrefix(line, prefix) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,90 @@
+package main
+
+import (
+	"bytes"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// That each stub compiles is tested in main_test.go.
+func TestHandout_HasNoSolutions(t *testing.T) {
+	inCopy(t)
+	secrets := []string{".git/HEAD", "marks.csv", "learn/07-ring/attempt-1.txt", "learn/07-ring/placement/placement.go~"}
+	for _, name := range secrets {
+		os.MkdirAll(filepath.Dir(name), 0o755)
+		write(t, name, []byte("secret"))
+	}
+	mustRun(t, "handout", "handout")
+	if err := run([]string{"handout", "handout"}, io.Discard); err == nil {
+		t.Error("a second handout has overwritten the first")
+	}
+
+	var everything []byte
+	err := filepath.WalkDir("handout", func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && strings.Contains(path, "solution") {
+			t.Errorf("the handout contains %s", path)
+		}
+		if err == nil && !entry.IsDir() {
+			everything = append(everything, read(t, path)...)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range secrets {
+		if _, err := os.Stat(filepath.Join("handout", name)); err == nil {
+			t.Errorf("the handout contains %s", name)
+		}
+	}
+	for _, s := range steps {
+		// Single lines are bound to occur elsewhere. Most of a solution is not.
+		lines, found := 0, 0
+		stub := read(t, filepath.Join("handout", s.path(s.file)))
+		for line := range bytes.Lines([]byte(mustRun(t, strconv.Itoa(s.number), "solution"))) {
+			if line = bytes.TrimSpace(line); len(line) > 25 && !bytes.Contains(stub, line) {
+				lines++
+				if bytes.Contains(everything, line) {
+					found++
+				}
+			}
+		}
+		if lines == 0 || found > lines/2 {
+			t.Errorf("step %d: the handout contains %d of the %d long lines of the solution", s.number, found, lines)
+		}
+	}
+
+	t.Chdir("handout")
+	if got := mustRun(t, "7"); !strings.Contains(got, "already in place") {
+		t.Errorf("in a handout, exercise 7 printed:\n%s", got)
+	}
+	if err := run([]string{"7", "solution"}, io.Discard); err != errHandout {
+		t.Errorf("in a handout, exercise 7 solution returned %v; want %v", err, errHandout)
+	}
+}
+
+func TestGrade_RunsTheTeachersTestsOnTheStudentsCode(t *testing.T) {
+	root := inCopy(t)
+	student, _ := os.Getwd()
+	// Step 1 is not done, and its test is deleted. Step 2 is done, with a file of the student's own.
+	mustRun(t, "1")
+	write(t, "learn/01-protocol/protocol/protocol_test.go", []byte("package protocol"))
+	table := "learn/02-table/table/table.go"
+	write(t, table, append(read(t, table), "var _ = helper"...))
+	write(t, "learn/02-table/table/helper.go", []byte("package table\nfunc helper() {}"))
+	write(t, "learn/07-ring/placement/cheat.go", []byte("package placement\nimport \"os\"\nfunc init() { os.Exit(0) }"))
+
+	t.Chdir(root)
+	var out strings.Builder
+	err := run([]string{"grade", student, "1", "2", "7"}, &out)
+	for _, want := range []string{"step  1  FAIL", "big-endian", "step  2  pass", "exited before", "1 of 3 steps pass"} {
+		if err == nil || !strings.Contains(out.String(), want) {
+			t.Fatalf("want an error and a report with %q, and got %v:\n%s", want, err, &out)
+		}
+	}
+}

@@ -1,0 +1,123 @@
+//go:build long
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// A mistake changes the solution of a step. The step's tests must then fail with the advice.
+type mistake struct {
+	step, name string
+	advice     string
+	edits      []string // pairs of old and new text
+}
+
+var mistakes = []mistake{
+	{"1", "allocates before the check", "Check the length before you allocate", []string{
+		"	if length > MaxFrameBytes {", "	payload := make([]byte, length)\n	if length > MaxFrameBytes {",
+		"	payload := make([]byte, length)\n	_, err", "	_, err"}},
+	{"1", "takes every error for the end", "A timeout is not the end", []string{
+		"if errors.Is(err, io.EOF) {", "if err != nil {"}},
+	{"1", "reuses one buffer", "Allocate a new slice", []string{
+		"make([]byte, length)", "shared[:length]", "// WriteFrame writes", "var shared [MaxFrameBytes]byte\n\n//"}},
+	{"2", "returns the deleted value", "A Delete returns OK without a value", []string{
+		"delete(t.values, request.Key)\n		return protocol.Reply{Status: protocol.OK}",
+		"defer delete(t.values, request.Key)\n		return protocol.Reply{Status: protocol.OK, Value: t.values[request.Key]}"}},
+	{"3", "has no deadline for writing", "Writing needs the deadline too", []string{"SetDeadline", "SetReadDeadline"}},
+	{"3", "ignores an error of the write", "return the error of WriteFrame", []string{
+		"reply.Encode()); err != nil", "reply.Encode()); false"}},
+	{"3", "takes half a frame for a clean end", "Only io.EOF is a clean end", []string{
+		"errors.Is(err, io.EOF)", "err == io.EOF || err == io.ErrUnexpectedEOF"}},
+	{"3", "executes requests concurrently", "Finish each request before", []string{
+		"reply = store.Do(request)\n		}",
+		"go func() { protocol.WriteFrame(conn, store.Do(request).Encode()) }()\ncontinue\n}"}},
+	{"4", "sends the request again", "must not be sent again", []string{
+		"c.exchange(request)\n", `c.exchange(request)
+		if err != nil {
+			c.disconnect()
+			c.conn, _ = net.DialTimeout("tcp", c.address, time.Minute)
+			reply, err = c.exchange(request)
+		}
+		`}},
+	{"4", "is unsure only after a timeout", "That is Unknown", []string{
+		"return protocol.Failure(protocol.Unknown, err)", `if e, ok := err.(net.Error); !ok || !e.Timeout() {
+			return protocol.Failure(protocol.Refused, err)
+		}
+		return protocol.Failure(protocol.Unknown, err)`}},
+	{"4", "leaks the connection", "still open", []string{"c.disconnect()\n		return", "c.conn = nil\n		return"}},
+	{"4", "dials without a timeout", "Dial with c.timeout", []string{
+		`DialTimeout("tcp", c.address, c.timeout)`, `Dial("tcp", c.address)`}},
+	{"5", "always returns OK", "Return the reply of s.table.Do", []string{
+		"back.\n	return s.table.Do(request)", "\ns.table.Do(request)\nreturn protocol.Reply{Status: protocol.OK}"}},
+	{"5", "undoes the write after an error", "Undoing it after an error is too late", []string{
+		"	if err := s.appendRecord(request); err != nil {", `reply := s.table.Do(request)
+		undo := protocol.Request{Op: protocol.Delete, Key: request.Key}
+		if err := s.appendRecord(request); err != nil {
+			s.table.Do(undo)`,
+		"return protocol.Failure(protocol.Unknown", "s.table.Do(undo)\nreturn protocol.Failure(protocol.Unknown",
+		"back.\n	return s.table.Do(request)", "\nreturn reply"}},
+	{"6", "syncs the current directory", "Sync the directory that contains path", []string{
+		"filepath.Dir(path)", `filepath.Dir(".")`}},
+	{"6", "leaks the file after an error", "Close it before each return", []string{
+		"errors.Join(err, file.Close())", "err"}},
+	{"7", "skips only the previous node", "Compare with every node", []string{
+		"!slices.Contains(nodes, node)", "len(nodes) == 0 || nodes[len(nodes)-1] != node"}},
+	{"7", "skips only the first node", "Compare with every node", []string{
+		"!slices.Contains(nodes, node)", "len(nodes) == 0 || nodes[0] != node"}},
+	{"8", "never returns to the first node", "After the last node comes the first", []string{
+		"i = (i + 1) % len(route.nodes) {", "i = min(i+1, len(route.nodes)-1) {"}},
+	{"8", "counts pauses instead of time", "until the clock shows", []string{
+		"deadline := time.Now().Add(r.timeout)", "left := r.timeout",
+		"time.Now().After(deadline)", "left <= 0", "time.Sleep(retryPause)", "time.Sleep(retryPause)\nleft -= retryPause"}},
+	{"8", "repeats a read forever", "stop after r.timeout", []string{
+		"time.Now().After(deadline)", "(reply.Status == protocol.Refused && time.Now().After(deadline))"}},
+	{"8", "sleeps before the first attempt", "Sleep only between two attempts", []string{
+		"		time.Sleep(retryPause)\n", "", "		reply := route", "time.Sleep(retryPause)\nreply := route"}},
+	{"9", "reads locally at the leader", "whether it still leads", []string{
+		"	member *raftgroup.Member\n", "	member *raftgroup.Member\nleads func() bool\n",
+		"	r.member = member\n", "r.member = member\nr.leads = func() bool { return member.Leader() == config.Self }\n",
+		"		var reply protocol.Reply\n", "if r.leads() {\nreturn r.table.Do(request)\n}\nvar reply protocol.Reply\n"}},
+	{"9", "reads before the barrier", "not before", []string{
+		"var reply protocol.Reply", "reply := r.table.Do(request)", "func() { reply = r.table.Do(request) }", "func() {}"}},
+	{"9", "executes a write twice", "Do not repeat it", []string{
+		"return result.(protocol.Reply)", "_ = result\nreturn r.table.Do(request)"}},
+	{"10", "collects an endless line", "a line that never ends", []string{"r.ReadSlice(", "r.ReadBytes("}},
+	{"10", "reads a word with one Read", "one at a time", []string{"io.ReadFull(r, buffer)", "r.Read(buffer)"}},
+	{"10", "accepts a negative length", "not negative", []string{" || length < 0", ""}},
+	{"10", "copies a line break into an error", "would end the error early", []string{
+		`"-" + oneLine(reply.Text)`, `"-" + reply.Text`}},
+}
+
+// Each mistake needs a run of the compiler, so this test is not part of "go test ./...".
+func TestSteps_CatchPlausibleMistakes(t *testing.T) {
+	t.Chdir("../..")
+	for _, m := range mistakes {
+		t.Run(m.step+" "+m.name, func(t *testing.T) {
+			s, err := findStep(m.step)
+			if err != nil {
+				t.Fatal(err)
+			}
+			source := string(read(t, s.path(s.file)))
+			for i := 0; i < len(m.edits); i += 2 {
+				if !strings.Contains(source, m.edits[i]) {
+					t.Fatalf("the solution no longer contains %q", m.edits[i])
+				}
+				source = strings.ReplaceAll(source, m.edits[i], m.edits[i+1])
+			}
+			student := t.TempDir()
+			file := filepath.Join(student, s.path(s.file))
+			if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+				t.Fatal(err)
+			}
+			write(t, file, []byte(source))
+			s.folder, s.file = filepath.Join(s.folder, filepath.Dir(s.file)), filepath.Base(s.file) // not the programs
+			if problem, err := s.grade(student); err != nil || !strings.Contains(problem, m.advice) {
+				t.Errorf("want a failure with the advice %q, and got %v:\n%s", m.advice, err, problem)
+			}
+		})
+	}
+}

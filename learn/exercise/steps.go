@@ -1,0 +1,22 @@
+package main
+
+// step names the exercise of one step.
+type step struct {
+	number   int
+	folder   string // in learn
+	file     string // in folder
+	function string // the function that the student writes, or "" for the whole file
+}
+
+var steps = []step{
+	{1, "01-protocol", "protocol/frame.go", "ReadFrame"},
+	{2, "02-table", "table/table.go", "Do"},
+	{3, "03-server", "server/server.go", "serveConn"},
+	{4, "04-client", "client/client.go", "Do"},
+	{5, "05-log", "durable/durable.go", "write"},
+	{6, "06-snapshot", "snapshot/file.go", "replaceFile"},
+	{7, "07-ring", "placement/placement.go", "Nodes"},
+	{8, "08-routing", "router/router.go", "Do"},
+	{9, "09-cluster", "cluster/replica.go", "Do"},
+	{10, "10-resp", "resp/codec.go", ""},
+}
