@@ -162,13 +162,14 @@ func TestPages_NameOnlyCodeThatExists(t *testing.T) {
 func TestPages_ShowTheRealOutput(t *testing.T) {
 	bin := t.TempDir()
 	build := exec.Command("go", "build", "-o", bin)
-	for _, step := range steps(t)[:8] {
+	repeatable := append(steps(t)[:8], "14-gossip")
+	for _, step := range repeatable {
 		build.Args = append(build.Args, "./"+step)
 	}
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
 	}
-	for _, step := range steps(t)[:8] {
+	for _, step := range repeatable {
 		t.Run(step, func(t *testing.T) {
 			port := fmt.Sprint(testports.Take(t, 1))
 			text := strings.Join(blocks(t, step, "console"), "")

@@ -64,6 +64,7 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		8:  "Pass the request to a node",
 		9:  "to r.member.Propose",
 		10: "An array starts with",
+		14: "must send its state to exactly one other node",
 	}
 	root := inCopy(t)
 	for _, s := range steps {

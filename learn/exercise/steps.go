@@ -19,4 +19,5 @@ var steps = []step{
 	{8, "08-routing", "router/router.go", "Do"},
 	{9, "09-cluster", "cluster/replica.go", "Do"},
 	{10, "10-resp", "resp/codec.go", ""},
+	{14, "14-gossip", "gossip/replica.go", ""},
 }

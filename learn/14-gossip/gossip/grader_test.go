@@ -1,0 +1,392 @@
+package gossip
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+const (
+	ruleTick      = "On each tick, a node must send its state to exactly one other node, and not as a reply."
+	ruleReply     = "A node must answer gossip with exactly one reply to its sender."
+	ruleQuiet     = "A node must not answer a reply, and must send nothing for a client's request."
+	rulePeers     = "Over time, a node must gossip with every other node, so that news finds a way around any cut."
+	ruleLast      = "Of all the writes that a node has heard of, the one with the highest timestamp must win."
+	ruleTie       = "Of two writes with the same timestamp, the one from the node with the higher ID must win."
+	ruleKeep      = "A version must stay until it is replaced by a client that knew of it."
+	ruleReplace   = "A version must go for good once the node hears of a write whose client knew of it."
+	ruleOnce      = "Get must return each version once, however often the node has received it."
+	ruleVector    = "The vector from Get must cover exactly the writes of the key that the node has heard of."
+	ruleCount     = "A counter must include the node's own additions and subtractions immediately."
+	ruleMerge     = "A merge must count each change of a counter once, however late or often it arrives."
+	ruleInvention = "A node must return only values that a client wrote to that key."
+)
+
+// This test grades the four parts in the order of the page, and stops at the first failure.
+func TestReplica_FollowsTheRules(t *testing.T) {
+	for _, p := range parts {
+		passed := t.Run(p.name, func(t *testing.T) {
+			simulator.Report(t, p.find(func(n *Node) replica { return n }))
+		})
+		if !passed {
+			return
+		}
+	}
+}
+
+// replica is what the student writes.
+type replica interface {
+	Tick()
+	Receive(Message)
+	Set(key, value string, now int)
+	Get(key string) ([]string, Vector)
+	Put(key, value string, seen Vector)
+	Add(key string, delta int)
+	Count(key string) int
+}
+
+// A part is one kind of value, with its requests and its check.
+type part struct {
+	name    string
+	request func(random *rand.Rand, number int) request
+	check   func(g *grader, node int, key string) (shown string)
+}
+
+var parts = []part{
+	{name: "1_gossip"},
+	{"2_last_write_wins", func(random *rand.Rand, number int) request {
+		// Clocks are coarse and disagree, so timestamps repeat and run backwards.
+		return request{verb: "Set", amount: 1 + number/4 + random.IntN(3)}
+	}, (*grader).checkLast},
+	{"3_versions", func(random *rand.Rand, _ int) request {
+		verb := []string{"Get", "Put"}[random.IntN(2)]
+		return request{verb: verb, client: []string{"Ana", "Ben"}[random.IntN(2)]}
+	}, (*grader).checkVersions},
+	{"4_counter", func(random *rand.Rand, _ int) request {
+		return request{verb: "Add", amount: random.IntN(15) - 5}
+	}, (*grader).checkCount},
+}
+
+var keys = []string{"x", "y"}
+
+// find returns the first failure in the part's runs, or nil.
+func (p part) find(wrap func(*Node) replica) *simulator.Result {
+	var plans []simulator.Plan
+	for seed := range 18 {
+		nodes := 3 + seed%3
+		plan := simulator.RandomPlan(uint64(seed+1), nodes, 120, func(random *rand.Rand, number int) simulator.Event {
+			if p.request == nil {
+				return simulator.Event{} // for no node
+			}
+			r := p.request(random, number)
+			r.key = keys[random.IntN(5)/4] // Most requests meet at the first key.
+			r.value = fmt.Sprint("v", number)
+			return simulator.Event{Nodes: []int{1 + random.IntN(nodes)}, Request: r}
+		})
+		plan.Calm = 8
+		if p.request == nil {
+			plan.Calm = 100 // A random choice misses one of four peers with a probability below 1e-12.
+		}
+		plans = append(plans, plan)
+	}
+	return simulator.Find(plans, func(w *simulator.World) simulator.System {
+		return &grader{world: w, part: p, wrap: wrap, nodes: map[int]*watched{}, reads: map[[2]string]reading{}}
+	})
+}
+
+type request struct {
+	verb, client, key, value string
+	amount                   int // the timestamp of a Set, or the delta of an Add
+}
+
+func (r request) String() string {
+	switch r.verb {
+	case "Set":
+		return fmt.Sprintf("Set %s = %s with timestamp %d", r.key, r.value, r.amount)
+	case "Add":
+		return fmt.Sprintf("Add %+d to %s", r.amount, r.key)
+	case "Put":
+		return fmt.Sprintf("%s: Put %s = %s", r.client, r.key, r.value)
+	}
+	return fmt.Sprintf("%s: Get %s", r.client, r.key)
+}
+
+// writeSet has one bit for each element of grader.writes.
+type writeSet uint64
+
+func (s writeSet) has(i int) bool { return s>>i&1 == 1 }
+
+type write struct {
+	request
+	node     int
+	replaced writeSet // the writes that the client of a Put knew of
+}
+
+// reading is what a client remembers of its last Get of a key.
+type reading struct {
+	seen  Vector
+	known writeSet
+}
+
+// envelope is a message with the writes that its sender had heard of.
+type envelope struct {
+	Message
+	known writeSet
+}
+
+type watched struct {
+	*Node
+	replica replica
+	known   writeSet // the writes that the node has accepted, or that messages have brought to it
+	peers   map[int]bool
+	shown   [2]string // the keys, for the diagram
+}
+
+// grader follows which writes each node has heard of. These alone determine what the node must answer, so the
+// grader needs no merge of its own, and checks every node after every step.
+type grader struct {
+	world  *simulator.World
+	part   part
+	wrap   func(*Node) replica
+	nodes  map[int]*watched
+	writes []write
+	reads  map[[2]string]reading // by client and key
+	sent   []Message             // in the current step
+
+	requested bool // the last step was a request, not a message
+}
+
+// Start keeps the state of a node that has crashed, as if it were on a disk.
+func (g *grader) Start(id int) {
+	if g.nodes[id] != nil {
+		return
+	}
+	n := &watched{peers: map[int]bool{}}
+	n.Node = NewNode(id, g.world.Nodes(), g.world.Rand(id), func(m Message) {
+		g.sent = append(g.sent, m)
+		g.world.Send(id, m.To, envelope{m, n.known})
+	})
+	n.replica = g.wrap(n.Node)
+	g.nodes[id] = n
+}
+
+func (g *grader) Tick(id int) {
+	g.sent = nil
+	g.nodes[id].replica.Tick()
+	if len(g.sent) != 1 || g.sent[0].To == id || g.sent[0].IsReply {
+		g.world.Fail(ruleTick, "In Tick, node %d sent %s.", id, g.describeSent())
+		return
+	}
+	g.nodes[id].peers[g.sent[0].To] = true
+}
+
+func (g *grader) Receive(from, id int, message any) {
+	n, e := g.nodes[id], message.(envelope)
+	g.sent = nil
+	g.requested = false
+	e.State = e.State.Clone() // The network may deliver the message again.
+	n.known |= e.known
+	n.replica.Receive(e.Message)
+	replied := len(g.sent) == 1 && g.sent[0].To == from && g.sent[0].IsReply
+	if e.IsReply && len(g.sent) > 0 {
+		g.world.Fail(ruleQuiet, "Node %d got a reply, and sent %s.", id, g.describeSent())
+	} else if !e.IsReply && !replied {
+		g.world.Fail(ruleReply, "Node %d got gossip from node %d, and sent %s.", id, from, g.describeSent())
+	}
+	g.check(id)
+}
+
+func (g *grader) Request(id int, content any) {
+	n, r := g.nodes[id], content.(request)
+	g.sent = nil
+	g.requested = true
+	last := g.reads[[2]string{r.client, r.key}]
+	repeatsTimestamp := func(w write) bool { return w.verb == "Set" && w.node == id && w.amount == r.amount }
+	if len(g.writes) == 64 || slices.ContainsFunc(g.writes, repeatsTimestamp) {
+		g.world.Note("the grader skips this request")
+		return
+	}
+	if r.verb != "Get" {
+		n.known |= 1 << len(g.writes)
+		g.writes = append(g.writes, write{r, id, last.known})
+	}
+	switch r.verb {
+	case "Set":
+		n.replica.Set(r.key, r.value, r.amount)
+	case "Add":
+		n.replica.Add(r.key, r.amount)
+	case "Put":
+		g.world.Note("with the vector %s", describeVector(last.seen))
+		n.replica.Put(r.key, r.value, maps.Clone(last.seen))
+	case "Get":
+		values, seen := n.replica.Get(r.key)
+		g.world.Note("returns %v and the vector %s", slices.Sorted(slices.Values(values)), describeVector(seen))
+		g.reads[[2]string{r.client, r.key}] = reading{maps.Clone(seen), g.history(n.known, r.key)}
+	}
+	if len(g.sent) > 0 {
+		g.world.Fail(ruleQuiet, "In %s, node %d sent %s.", r.verb, id, g.describeSent())
+	}
+	g.check(id)
+}
+
+func (g *grader) State(id int) simulator.State {
+	return simulator.State{Text: g.nodes[id].shown[0], Detail: g.nodes[id].shown[1]}
+}
+
+// Finish checks the choice of peers. With the checks of each step, that ensures that all nodes converge.
+func (g *grader) Finish() {
+	for id := 1; g.part.request == nil && id <= g.world.Nodes(); id++ {
+		if peers := g.nodes[id].peers; len(peers) < g.world.Nodes()-1 {
+			g.world.Fail(rulePeers, "In %d ticks, node %d chose only the nodes %v.",
+				g.world.Now(), id, slices.Sorted(maps.Keys(peers)))
+		}
+	}
+}
+
+func (g *grader) check(id int) {
+	if g.part.check == nil {
+		return
+	}
+	for i, key := range keys {
+		if shown := g.part.check(g, id, key); len(g.heard(id, key)) > 0 {
+			g.nodes[id].shown[i] = key + " = " + shown
+		}
+	}
+}
+
+// heard returns the indexes of the writes of a key that have reached a node.
+func (g *grader) heard(id int, key string) (indexes []int) {
+	for i, w := range g.writes {
+		if w.key == key && g.nodes[id].known.has(i) {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
+// history returns the known writes of a key, and those that they have replaced.
+func (g *grader) history(known writeSet, key string) (all writeSet) {
+	for i, w := range g.writes {
+		if w.key == key && known.has(i) {
+			all |= 1<<i | w.replaced
+		}
+	}
+	return all
+}
+
+// writeOf returns the index of the write with a key and a value, or -1.
+func (g *grader) writeOf(key, value string) int {
+	return slices.IndexFunc(g.writes, func(w write) bool { return w.key == key && w.value == value })
+}
+
+func (g *grader) checkLast(id int, key string) string {
+	var want write
+	for _, i := range g.heard(id, key) {
+		if w := g.writes[i]; slices.Compare([]int{w.amount, w.node}, []int{want.amount, want.node}) > 0 {
+			want = w
+		}
+	}
+	got := g.nodes[id].Last(key)
+	describe := func(w write) string { return fmt.Sprintf("%s (timestamp %d, node %d)", w.value, w.amount, w.node) }
+	switch i := g.writeOf(key, got); {
+	case got == want.value:
+	case got == "":
+		g.world.Fail(ruleLast, "Node %d has no value for %s, but it has heard of %s.", id, key, describe(want))
+	case i < 0:
+		g.world.Fail(ruleInvention, "Node %d has %s = %q.", id, key, got)
+	default:
+		rule := ruleLast
+		if g.writes[i].amount == want.amount {
+			rule = ruleTie
+		}
+		g.world.Fail(rule, "Node %d has %s = %s, but it has heard of %s.", id, key, describe(g.writes[i]), describe(want))
+	}
+	return got
+}
+
+func (g *grader) checkVersions(id int, key string) string {
+	got, seen := g.nodes[id].replica.Get(key)
+	got = slices.Sorted(slices.Values(got))
+	has := func() string { return fmt.Sprintf("Node %d has %s = %v", id, key, got) }
+	heard := g.heard(id, key)
+	replacement := func(i int) int { // an index into heard, or -1
+		return slices.IndexFunc(heard, func(j int) bool { return g.writes[j].replaced.has(i) })
+	}
+	for _, i := range heard {
+		if w := g.writes[i]; replacement(i) < 0 && !slices.Contains(got, w.value) {
+			g.world.Fail(ruleKeep, "%s. It has heard of %s, which %s wrote at node %d, and of no write that replaces it.%s",
+				has(), w.value, w.client, w.node, g.numberHint(id, key, w))
+		}
+	}
+	for at, value := range got {
+		if i := g.writeOf(key, value); i < 0 {
+			g.world.Fail(ruleInvention, "%s.", has())
+		} else if by := replacement(i); by >= 0 {
+			w := g.writes[heard[by]]
+			g.world.Fail(ruleReplace, "%s, but %s knew of %s when writing %s.", has(), w.client, value, w.value)
+		} else if at > 0 && got[at-1] == value {
+			g.world.Fail(ruleOnce, "%s.", has())
+		}
+	}
+
+	want, history := Vector{}, g.history(g.nodes[id].known, key)
+	for i, w := range g.writes {
+		if history.has(i) {
+			want[w.node]++
+		}
+	}
+	for node := 1; node <= g.world.Nodes(); node++ {
+		if seen[node] != want[node] {
+			g.world.Fail(ruleVector, "%s, and Get returns the vector %s; want %s. Replaced writes count too, and each "+
+				"node numbers its writes of a key 1, 2, 3.", has(), describeVector(seen), describeVector(want))
+		}
+	}
+	return strings.Join(got, " ")
+}
+
+// numberHint returns a hint if a write may have been lost because its number had been used before.
+func (g *grader) numberHint(id int, key string, lost write) string {
+	if newest := g.writes[len(g.writes)-1]; newest == lost && lost.node == id && len(g.heard(id, key)) > 1 {
+		return " Did it get a number that this node had used before?"
+	}
+	return ""
+}
+
+func (g *grader) checkCount(id int, key string) string {
+	got, want := g.nodes[id].replica.Count(key), 0
+	heard := g.heard(id, key)
+	for _, i := range heard {
+		want += g.writes[i].amount
+	}
+	if got != want {
+		var changes []string
+		for _, i := range heard {
+			changes = append(changes, fmt.Sprintf("%+d at node %d", g.writes[i].amount, g.writes[i].node))
+		}
+		rule := ruleMerge
+		if g.requested {
+			rule = ruleCount
+		}
+		g.world.Fail(rule, "Node %d has %s = %d; want %d. It has heard of: %s.", id, key, got, want,
+			cmp.Or(strings.Join(changes, ", "), "no change"))
+	}
+	return fmt.Sprint(got)
+}
+
+func (g *grader) describeSent() string {
+	var texts []string
+	for _, m := range g.sent {
+		texts = append(texts, fmt.Sprintf("%v (for node %d)", m, m.To))
+	}
+	return cmp.Or(strings.Join(texts, " and "), "nothing")
+}
+
+func describeVector(v Vector) string {
+	return "{" + strings.Trim(fmt.Sprint(map[int]int(v)), "map[]") + "}"
+}

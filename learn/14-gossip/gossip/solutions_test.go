@@ -1,0 +1,192 @@
+package gossip
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+// Each mistake is a switch in the second solution below. The grader of its part must name the broken rule.
+var mistakes = []struct {
+	part       int
+	name, rule string
+}{
+	{1, "gossips with itself", ruleTick},
+	{1, "broadcasts", ruleTick},
+	{1, "always chooses its neighbour", rulePeers},
+	{1, "never replies", ruleReply},
+	{1, "answers replies", ruleQuiet},
+	{2, "ignores the state in a reply", ruleLast},
+	{2, "takes the value that arrived last", ruleLast},
+	{2, "lets its own write win", ruleLast},
+	{2, "does not break ties", ruleTie},
+	{3, "replaces all versions in Put", ruleKeep},
+	{3, "numbers a write from the client's vector", ruleKeep},
+	{3, "takes a node's later write as newer", ruleKeep},
+	{3, "keeps replaced versions in a merge", ruleReplace},
+	{3, "compares with > instead of >=", ruleReplace},
+	{3, "keeps duplicates", ruleOnce},
+	{3, "leaves replaced writes out of a vector", ruleVector},
+	{4, "adds the totals in a merge", ruleMerge},
+	{4, "overwrites the totals in a merge", ruleMerge},
+	{4, "subtracts from the total that was added", ruleMerge},
+	{4, "gets the sign of a subtraction wrong", ruleCount},
+}
+
+func TestGrader_NamesTheRuleThatAMistakeBreaks(t *testing.T) {
+	for _, m := range mistakes {
+		result := parts[m.part-1].find(func(n *Node) replica { return &other{node: n, mistake: m.name} })
+		if result == nil {
+			t.Errorf("a solution that %s passes", m.name)
+			continue
+		}
+		t.Logf("%s: %s (%d events)", m.name, result.Detail, len(result.Plan.Events))
+		if result.Rule != m.rule {
+			t.Errorf("a solution that %s breaks the rule %q; want %q", m.name, result.Rule, m.rule)
+		}
+	}
+}
+
+func TestGrader_AcceptsASolutionThatIsWrittenDifferently(t *testing.T) {
+	for _, p := range parts {
+		simulator.Report(t, p.find(func(n *Node) replica { return &other{node: n} }))
+	}
+}
+
+// other is a second solution. It takes its peers in turn, replies before it merges, and filters whole sets.
+type other struct {
+	node    *Node
+	mistake string
+	peer    int
+}
+
+func (o *other) Tick() {
+	n := o.node
+	o.peer = o.peer%n.Nodes + 1
+	if o.peer == n.ID && o.mistake != "gossips with itself" {
+		o.peer = o.peer%n.Nodes + 1
+	}
+	if o.mistake == "always chooses its neighbour" {
+		o.peer = n.ID%n.Nodes + 1
+	}
+	for peer := 1; peer <= n.Nodes; peer++ {
+		if peer == o.peer || (o.mistake == "broadcasts" && peer != n.ID) {
+			n.send(peer, false)
+		}
+	}
+}
+
+func (o *other) Receive(m Message) {
+	if (!m.IsReply || o.mistake == "answers replies") && o.mistake != "never replies" {
+		o.node.send(m.From, true)
+	}
+	if m.IsReply && o.mistake == "ignores the state in a reply" {
+		return
+	}
+	for key, theirs := range m.State.Timestamped {
+		o.offer(key, theirs, o.mistake == "takes the value that arrived last")
+	}
+	for key, theirs := range m.State.Versions {
+		o.unite(key, theirs, o.mistake == "keeps replaced versions in a merge")
+	}
+	for key, theirs := range m.State.Counters {
+		ours := o.counter(key)
+		o.mergeTotals(ours.Added, theirs.Added)
+		o.mergeTotals(ours.Subtracted, theirs.Subtracted)
+	}
+}
+
+func (o *other) Set(key, value string, now int) {
+	o.offer(key, Timestamped{value, now, o.node.ID}, o.mistake == "lets its own write win")
+}
+
+func (o *other) offer(key string, w Timestamped, force bool) {
+	old := o.node.State.Timestamped[key]
+	winsTie := w.Time == old.Time && w.Node > old.Node && o.mistake != "does not break ties"
+	if force || w.Time > old.Time || winsTie {
+		o.node.State.Timestamped[key] = w
+	}
+}
+
+func (o *other) Get(key string) (values []string, seen Vector) {
+	seen = Vector{}
+	for _, v := range o.node.State.Versions[key] {
+		values = append(values, v.Value)
+		for node := 1; node <= o.node.Nodes && o.mistake != "leaves replaced writes out of a vector"; node++ {
+			seen[node] = max(seen[node], v.Seen[node])
+		}
+		seen[v.Node] = max(seen[v.Node], v.Number)
+	}
+	return values, seen
+}
+
+func (o *other) Put(key, value string, seen Vector) {
+	_, known := o.Get(key)
+	switch o.mistake {
+	case "replaces all versions in Put":
+		seen = maps.Clone(known)
+	case "numbers a write from the client's vector":
+		known = seen
+	}
+	o.unite(key, []Version{{value, o.node.ID, known[o.node.ID] + 1, seen}}, false)
+}
+
+func (o *other) unite(key string, more []Version, keepReplaced bool) {
+	all := slices.Concat(o.node.State.Versions[key], more)
+	var kept []Version
+	for _, v := range all {
+		replaced := slices.ContainsFunc(all, func(w Version) bool {
+			if o.mistake == "compares with > instead of >=" {
+				return w.Seen[v.Node] > v.Number
+			}
+			isLater := o.mistake == "takes a node's later write as newer" && w.Node == v.Node && w.Number > v.Number
+			return isLater || w.Seen[v.Node] >= v.Number
+		})
+		duplicate := slices.ContainsFunc(kept, func(w Version) bool { return w.Node == v.Node && w.Number == v.Number })
+		if (!replaced || keepReplaced) && (!duplicate || o.mistake == "keeps duplicates") {
+			kept = append(kept, v)
+		}
+	}
+	o.node.State.Versions[key] = kept
+}
+
+func (o *other) counter(key string) Counter {
+	if _, ok := o.node.State.Counters[key]; !ok {
+		o.node.State.Counters[key] = Counter{Vector{}, Vector{}}
+	}
+	return o.node.State.Counters[key]
+}
+
+func (o *other) mergeTotals(ours, theirs Vector) {
+	for node, total := range theirs {
+		switch {
+		case o.mistake == "adds the totals in a merge":
+			ours[node] += total
+		case o.mistake == "overwrites the totals in a merge" || total > ours[node]:
+			ours[node] = total
+		}
+	}
+}
+
+func (o *other) Add(key string, delta int) {
+	switch c := o.counter(key); {
+	case delta > 0 || o.mistake == "subtracts from the total that was added":
+		c.Added[o.node.ID] += delta
+	case o.mistake == "gets the sign of a subtraction wrong":
+		c.Subtracted[o.node.ID] += delta
+	default:
+		c.Subtracted[o.node.ID] -= delta
+	}
+}
+
+func (o *other) Count(key string) (total int) {
+	for _, added := range o.node.State.Counters[key].Added {
+		total += added
+	}
+	for _, subtracted := range o.node.State.Counters[key].Subtracted {
+		total -= subtracted
+	}
+	return total
+}
