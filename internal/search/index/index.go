@@ -28,7 +28,8 @@ type Index struct {
 
 	total    totals
 	bySlot   map[int]totals
-	postings int
+	postings int    // entries in posting lists
+	numbers  int    // values of NUMERIC and GEO fields
 	bytes    int    // of all that Bytes cannot compute from a count
 	updates  uint64 // counts the calls of replaceSequence
 
@@ -220,7 +221,7 @@ func (x *Index) Len() int { return len(x.ids) }
 func (x *Index) Bytes() int64 {
 	vectorBytes, _ := x.vectorTotals()
 	tables := documentBytes*len(x.docs.items) + termBytes*len(x.terms.items) + slotBytes*len(x.bySlot)
-	return int64(x.bytes+tables+postingBytes*x.postings) + vectorBytes
+	return int64(x.bytes+tables+postingBytes*x.postings+numberBytes*x.numbers) + vectorBytes
 }
 
 // Unlinked returns the number of vectors that wait for Maintain.

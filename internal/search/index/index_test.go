@@ -267,6 +267,16 @@ func FuzzMatch(f *testing.F) {
 	}
 	f.Add(`(@x:y | ~"b c" @p:[1 1 5 km]) -ismissing(@g) @v:[VECTOR_RANGE 1 $origin]=>[KNN 1 @v $origin]`, 2)
 	f.Add("@g:y @x:{y} @text:[1 2] @nope:%y%", 1)
+	random := rand.New(rand.NewPCG(3, 4))
+	pieces := strings.Split(`(,),|,-,~,*,%,",',w',\, , ,{,},[,],:,=>,b,running,the,1,$origin,@x:,@g:{,@size:[,@size>,`+
+		`@p:[1 1 ,km,@v:[VECTOR_RANGE 1 ,[KNN 1 @v ,{$weight:,ismissing(@g),@nope:,@g:{y},@x|text:`, ",")
+	for range 500 {
+		var text string
+		for range 1 + random.IntN(5) {
+			text += pieces[random.IntN(len(pieces))]
+		}
+		f.Add(text, 1+random.IntN(2))
+	}
 	x := newIndex(f, corpusSchema+" x TEXT NOSTEM g TAG INDEXMISSING p GEO "+
 		"v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2")
 	h := hash{"text": "b c running", "x": "y", "g": "y", "size": "1", "p": "1,1", "v": "\x00\x01"}

@@ -104,14 +104,14 @@ type clause struct {
 
 func (m model) wordClause(fields, text string, accepts func(word string) bool) clause {
 	accepted := slices.DeleteFunc(slices.Clone(vocabulary), func(word string) bool { return !accepts(word) })
-	return clause{"@" + fields + ":" + text, func(h hash) (matches bool, score float64) {
+	slices.Sort(accepted)
+	return clause{"@" + fields + ":" + text, func(h hash) (bool, float64) {
 		for _, word := range accepted {
 			if slices.Contains(h.words(fields), word) {
-				matches = true
-				score += m.wordScore(h, word)
+				return true, m.wordScore(h, word)
 			}
 		}
-		return matches, score
+		return false, 0
 	}}
 }
 
@@ -240,8 +240,8 @@ func (m model) checkQuery(t *rapid.T, x *Index, c clause) {
 }
 
 func contentOf(x *Index) string {
-	return fmt.Sprintf("%+v, the words %q, %d postings, %d stems and %d bytes",
-		x.total, x.words.sorted.Keys(), x.postings, len(x.stems), x.bytes)
+	return fmt.Sprintf("%+v, the words %q, %d records, %d stems and %d bytes",
+		x.total, x.words.sorted.Keys(), x.Summary(nil).Records, len(x.stems), x.bytes)
 }
 
 func TestIndex_AgreesWithAModelWhileDocumentsChange(t *testing.T) {

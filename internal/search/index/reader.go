@@ -97,7 +97,7 @@ func (r *reader) storeField(doc uint32) {
 	c := &x.columns[r.field.Number]
 	switch {
 	case c.numbers != nil:
-		x.bytes += numberBytes * c.numbers.set(doc, r.numbers)
+		x.numbers += c.numbers.set(doc, r.numbers)
 	case c.vectors != nil:
 		c.vectors.Set(doc, r.vectors...)
 	case r.field.Sortable:
@@ -107,7 +107,7 @@ func (r *reader) storeField(doc uint32) {
 		}
 		if c.sortValues[doc] != string(r.sortValue) {
 			x.bytes += len(r.sortValue) - len(c.sortValues[doc])
-			c.sortValues[doc] = string(r.sortValue)
+			c.sortValues[doc] = x.share(c.tags, r.sortValue)
 		}
 	}
 }

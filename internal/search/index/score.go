@@ -22,12 +22,14 @@ type scorer struct {
 	statistics    Statistics
 	meanLength    float64
 	noFrequencies bool
-	scores        []float64 // parallel to Docs
-	prefetched    uint32    // keeps the compiler from removing the reads of prefetch
+	scores        []float64      // parallel to Docs
+	scored        roaring.Bitmap // the documents that the current pattern or fuzzy word has scored
+	prefetched    uint32         // keeps the compiler from removing the reads of prefetch
 }
 
 // Scores returns the BM25 score of each document of Docs. These are the scores of Redis's BM25STD:
-// each word, stem and tag adds its own score, if the clauses around it match the document.
+// each word, stem and tag adds its own score, if the clauses around it match the document. Of the
+// expansions of a pattern or a fuzzy word, only the first that the document has counts.
 func (m *Matches) Scores() ([]float64, error) {
 	s := scorer{Matches: m, scores: make([]float64, len(m.Docs()))}
 	if m.scope.Statistics != nil {
@@ -47,6 +49,7 @@ func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
 		return
 	}
 	weight *= n.Weight
+	s.scored.Clear()
 	if n.Op == query.All && s.query.KNN == nil {
 		s.add(docs, weight, nil, n)
 	}
@@ -79,6 +82,7 @@ func (s *scorer) add(docs *roaring.Bitmap, weight float64, words []uint32, n *qu
 	if !s.spend(size(docs)) {
 		return
 	}
+	isExpanded := n.Op == query.Pattern || n.Op == query.Fuzzy
 	at := 0
 	list := docs.ToArray()
 	for i := 0; i < len(list) && s.err == nil; i++ {
@@ -93,7 +97,7 @@ func (s *scorer) add(docs *roaring.Bitmap, weight float64, words []uint32, n *qu
 			frequency = 1
 		}
 		at = gallop(s.docs, at, list[i])
-		if counts {
+		if counts && (!isExpanded || s.scored.CheckedAdd(list[i])) {
 			s.scores[at] += weight * s.bm25(float64(frequency), &s.x.docs.items[list[i]])
 		}
 	}
@@ -145,7 +149,7 @@ func (s *search) eachScoredTerm(n *query.Node, visit func(name string, terms []u
 			terms = append(terms, s.x.words.find(word)...)
 		}
 	case n.Op == query.Term || n.Op == query.Pattern || n.Op == query.Fuzzy:
-		// Sums of floats depend on their order, and the numbers of terms differ between nodes.
+		// The order matters for scores, and the numbers of terms differ between nodes.
 		terms = slices.SortedFunc(slices.Values(s.termsOf(n)), func(a, b uint32) int {
 			return strings.Compare(s.x.terms.items[a].text, s.x.terms.items[b].text)
 		})

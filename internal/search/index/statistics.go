@@ -84,7 +84,7 @@ type Summary struct {
 
 	// These describe the whole index of each node.
 	Terms       int64 // different words
-	Records     int64 // entries in posting lists
+	Records     int64 // entries in posting lists, and numbers
 	Bytes       int64 // including VectorBytes
 	VectorBytes int64
 	Unlinked    int64 // vectors that wait for Maintain
@@ -96,7 +96,7 @@ type Summary struct {
 func (x *Index) Summary(slots func(slot int) bool) Summary {
 	s := Summary{
 		Documents: int64(x.totalsOf(slots).documents),
-		Terms:     int64(len(x.words.ids)), Records: int64(x.postings), Bytes: x.Bytes(),
+		Terms:     int64(len(x.words.ids)), Records: int64(x.postings + x.numbers), Bytes: x.Bytes(),
 	}
 	s.VectorBytes, s.Unlinked = x.vectorTotals()
 	for key, f := range x.failures {

@@ -85,6 +85,17 @@ func (x *Index) intern(d *dictionary, text []byte) uint32 {
 	return id
 }
 
+// share returns text as a string, if possible that of a term in d, which may be nil. A GROUPBY is
+// faster when the rows of a group share their string.
+func (x *Index) share(d *dictionary, text []byte) string {
+	if d != nil {
+		if id, found := d.ids[string(text)]; found {
+			return x.terms.items[id].text
+		}
+	}
+	return string(text)
+}
+
 // forget removes a term that has no documents.
 func (x *Index) forget(id uint32) {
 	t := &x.terms.items[id]

@@ -180,6 +180,9 @@ func (p *parser) vectorOption(v *Vector, option string, items *schema.Arguments)
 			items.Failf("the query yields too many distances")
 		}
 	case "EF_RUNTIME":
+		if v.Field.Vector.Algorithm != "HNSW" {
+			items.Failf("EF_RUNTIME needs an HNSW field")
+		}
 		v.EFRuntime = items.Int(option, 1, math.MaxInt32)
 	case "HYBRID_POLICY":
 		if items.Keyword(option) == "ADHOC_BF" {

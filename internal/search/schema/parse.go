@@ -92,6 +92,10 @@ func (s *Schema) parseField(a *Arguments) {
 	}
 	for f.parseOption(a) {
 	}
+	f.NoIndex = a.Accept("NOINDEX")
+	f.Sortable = f.Kind != Vector && a.Accept("SORTABLE")
+	f.Unnormalized = f.Sortable && a.Accept("UNF")
+	f.NoIndex = f.NoIndex || a.Accept("NOINDEX")
 	switch {
 	case s.Field(f.Name) != nil:
 		a.Failf("Duplicate field in schema - %s", f.Name)
@@ -104,19 +108,14 @@ func (s *Schema) parseField(a *Arguments) {
 	s.Fields = append(s.Fields, f)
 }
 
-// parseOption reads one option of the field. It returns false if the next argument is none, and
-// so is the path of the next field. The order of the options does not matter.
+// parseOption reads one of the options that come before SORTABLE and NOINDEX, if one is next. So
+// in "title TEXT SORTABLE weight NUMERIC", weight is a field.
 func (f *Field) parseOption(a *Arguments) bool {
 	isText := f.Kind == Text
 	isTag := f.Kind == Tag
 	switch {
 	case a.Accept("INDEXMISSING"):
 		f.IndexMissing = true
-	case a.Accept("NOINDEX"):
-		f.NoIndex = true
-	case f.Kind != Vector && a.Accept("SORTABLE"):
-		f.Sortable = true
-		f.Unnormalized = a.Accept("UNF")
 	case (isText || isTag) && a.Accept("INDEXEMPTY"):
 		f.IndexEmpty = true
 	case (isText || isTag) && a.Accept("WITHSUFFIXTRIE"):

@@ -41,6 +41,13 @@ func TestParse_ReadsOptionsAndFields(t *testing.T) {
 	}
 }
 
+func TestParse_OptionsEndAtSortable(t *testing.T) {
+	s, err := parse("SCHEMA title TEXT SORTABLE weight NUMERIC")
+	if err != nil || s.Field("weight") == nil {
+		t.Errorf("got %+v and the error %v, want a field named weight", s, err)
+	}
+}
+
 var badDefinitions = map[string]string{
 	"":                                    "at least one field",
 	"PREFIX 9 a SCHEMA t TEXT":            "the count of PREFIX",
@@ -50,7 +57,7 @@ var badDefinitions = map[string]string{
 	"SCHEMA t BLOB":                       "the type of field `t` must be",
 	"SCHEMA t TEXT t TAG":                 "Duplicate field",
 	"SCHEMA g TAG SEPARATOR ab":           "single character",
-	"SCHEMA g TAG NOINDEX INDEXMISSING":   "cannot have both",
+	"SCHEMA g TAG INDEXMISSING NOINDEX":   "cannot have both",
 	"SCHEMA v VECTOR FLAT 2 DIM 2":        "needs TYPE, DIM and DISTANCE_METRIC",
 	"SCHEMA v VECTOR FLAT 2 M 2":          "Bad arguments for algorithm FLAT",
 	"SCHEMA v VECTOR FLAT 2 DIM 99999999": "DIM needs an integer",
