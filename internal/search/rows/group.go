@@ -159,7 +159,10 @@ func (p *parser) planFirstValue(column int, by order) expression {
 	width := len(p.columns)
 	asRow := func(state value) row { return row{key: state.list[width].text, values: state.list} }
 	input := func(e *execution) value {
-		return listOf(append(e.row.values[:width:width], textOf(e.row.key))...)
+		if !e.workOnRow() {
+			return value{}
+		}
+		return listOf(append(e.row.values[:width:width], textOf(e.key()))...)
 	}
 	first := p.addFold(input, func(e *execution, state *value, input value) {
 		if len(input.list) != width+1 {

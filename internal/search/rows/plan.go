@@ -119,7 +119,7 @@ func (p *parser) source(name string, asStored bool) (c column, isKnown bool) {
 	f := p.schema.Field(name)
 	switch {
 	case name == "__key":
-		c.read = func(e *execution) value { return textOf(e.row.key) }
+		c.read = func(e *execution) value { return textOf(e.key()) }
 	case slices.Contains(p.query.Distances, name):
 		c.read = func(e *execution) value { return optional(e.matches.Distance(name, e.doc())) }
 	case f == nil && p.isHidden(name):

@@ -64,7 +64,6 @@ func (r *Request) Run(x *index.Index, scope index.Scope, charge func(bytes int) 
 	e.row = &row{values: make([]value, len(r.columns))}
 	for i := 0; i < len(e.docs) && e.workOnRow(); i++ {
 		e.row.match = i
-		e.row.key = matches.Key(e.docs[i])
 		used := e.used
 		e.read(true)
 		passes := e.evaluate(first.formulas)
@@ -115,6 +114,14 @@ type execution struct {
 
 func (e *execution) workOnRow() bool { return e.work(1 + len(e.columns)/16) }
 
+// key returns the key of the current row. Run reads it only on demand, because that is a cache miss.
+func (e *execution) key() string {
+	if e.matches != nil {
+		return e.matches.Key(e.doc())
+	}
+	return e.row.key
+}
+
 func (e *execution) doc() uint32 { return e.docs[e.row.match] }
 
 // read fills the early columns of the current row, or all others.
@@ -132,8 +139,8 @@ func (e *execution) read(early bool) {
 		}
 		needsDocument = needsDocument || (c.path != "" && v.kind == absent)
 	}
-	if needsDocument && !e.loader(e.row.key, func(d index.Document) { e.readDocument(d, early) }) {
-		e.fail("the document %.100q is in the index, but cannot be read", e.row.key)
+	if needsDocument && !e.loader(e.key(), func(d index.Document) { e.readDocument(d, early) }) {
+		e.fail("the document %.100q is in the index, but cannot be read", e.key())
 	}
 }
 

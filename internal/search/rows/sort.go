@@ -19,8 +19,18 @@ type sortKey struct {
 }
 
 func (o *order) compare(a, b row) int {
+	if c := o.compareColumns(a.values, b.values); c != 0 {
+		return c
+	}
+	if o.reversesTies {
+		return strings.Compare(b.key, a.key)
+	}
+	return strings.Compare(a.key, b.key)
+}
+
+func (o *order) compareColumns(a, b []value) int {
 	for _, key := range o.keys {
-		x, y := &a.values[key.column], &b.values[key.column]
+		x, y := &a[key.column], &b[key.column]
 		c := compareValues(*x, *y)
 		// Empty values are the smallest, but they come last in both directions.
 		if key.descending || x.isEmpty() || y.isEmpty() {
@@ -30,10 +40,7 @@ func (o *order) compare(a, b row) int {
 			return c
 		}
 	}
-	if o.reversesTies {
-		return strings.Compare(b.key, a.key)
-	}
-	return strings.Compare(a.key, b.key)
+	return 0
 }
 
 // topRows finds the first rows in an order. It collects up to twice as many rows as needed, and then
@@ -42,13 +49,16 @@ type topRows struct {
 	order  *order
 	needed int
 	rows   []row
-	isFull bool // the first needed rows are sorted
+	last   *row // the last row that prune has kept, or nil
 }
 
 // add copies the current row, unless it cannot be among the first.
 func (t *topRows) add(e *execution) {
-	isTooLate := t.needed == 0 || (t.isFull && t.order.compare(*e.row, t.rows[t.needed-1]) > 0)
-	if isTooLate || !e.hold(e.row.size()) {
+	if t.needed == 0 || (t.last != nil && t.order.compareColumns(e.row.values, t.last.values) > 0) {
+		return
+	}
+	e.row.key = e.key()
+	if (t.last != nil && t.order.compare(*e.row, *t.last) > 0) || !e.hold(e.row.size()) {
 		return
 	}
 	kept := *e.row
@@ -69,5 +79,5 @@ func (t *topRows) prune(e *execution) {
 		e.used -= dropped.size()
 	}
 	t.rows = slices.Delete(t.rows, t.needed, len(t.rows))
-	t.isFull = true
+	t.last = &t.rows[t.needed-1]
 }
