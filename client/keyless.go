@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -52,6 +53,9 @@ var scriptCommands = []string{"eval", "evalsha", "fcall", "eval_ro", "evalsha_ro
 
 // routingKey returns the key by which DoRaw routes a command; nil: it declares none.
 func routingKey(args [][]byte) []byte {
+	if len(args) > 0 && len(args[0]) > 3 && bytes.EqualFold(args[0][:3], viewOf("ft.")) {
+		return database.IndexKey(0) // the commands of search name an index instead of a key
+	}
 	if len(args) < 2 {
 		return nil
 	}

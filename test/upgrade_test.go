@@ -18,8 +18,10 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
@@ -61,6 +63,8 @@ var newWrites = []newWrite{
 	{version: clusterversion.V2, name: "fixed filter", isFix: true,
 		setup: strings.Fields("JSON.SET KEY $ [[1]]"), request: strings.Fields("JSON.SET KEY $[?(@<=@)] 2"),
 		read: "JSON.GET", before: "[2]", after: "[[1]]", newError: "wrong static path"},
+	{version: clusterversion.V2, name: "search index", // KEY is the name of the index, so the key stays absent
+		request: strings.Fields("FT.CREATE KEY PREFIX 1 indexed: SCHEMA n NUMERIC"), read: "GET"},
 }
 
 type newWrite struct {
@@ -135,6 +139,7 @@ func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *tes
 func (u *upgrade) steps() []clustertest.Heal {
 	a, b, c := u.cluster.Node(1), u.cluster.Node(2), u.cluster.Node(3)
 	return []clustertest.Heal{
+		u.storeIndexKey,
 		u.crash(a, *older),
 		u.crash(a, u.newer), // the new build replays the log of the old one
 		u.crash(b, *older),
@@ -156,6 +161,7 @@ func (u *upgrade) steps() []clustertest.Heal {
 		u.expectAcceptance,
 		u.expectScriptsEverywhere,
 		u.expectMinReplicas,
+		u.expectOrdinaryIndexKey,
 		u.crash(b, u.newer),
 		u.expectNoWayBack(c),
 		u.crash(a, u.newer),
@@ -231,6 +237,43 @@ func (u *upgrade) expectPartialBroadcasts(old *clustertest.Node, upgraded ...*cl
 
 func (u *upgrade) expectScriptsEverywhere(ctx context.Context) error {
 	return clustertest.Poll(ctx, func() error { return loadAndRun(ctx, u.router, u.addresses()...) })
+}
+
+// inSpareDatabase executes commands in a database that no other step uses. It returns the reply to the last one.
+func inSpareDatabase(ctx context.Context, addr string, lines ...string) (reply resp.Value, err error) {
+	conn, err := (&redis.Server{Address: addr, Timeout: waitLimit}).Dial(ctx)
+	if err != nil {
+		return reply, err
+	}
+	defer conn.Close()
+	for _, line := range append([]string{"SELECT 7"}, lines...) {
+		if reply, err = conn.Do(strings.Fields(line)...); err != nil {
+			return reply, fmt.Errorf("%s: %w", line, err)
+		}
+	}
+	return reply, nil
+}
+
+// storeIndexKey lets the old release store a key with the name that the definitions of indexes have now.
+func (u *upgrade) storeIndexKey(ctx context.Context) error {
+	_, err := inSpareDatabase(ctx, u.cluster.Node(1).Addr, "SET "+database.IndexKeyName+" mine")
+	return err
+}
+
+// expectOrdinaryIndexKey checks that the key of storeIndexKey is visible, and that FT.CREATE works only after a RENAME.
+func (u *upgrade) expectOrdinaryIndexKey(ctx context.Context) error {
+	const create = "FT.CREATE idx SCHEMA n NUMERIC"
+	if keys, err := inSpareDatabase(ctx, u.router, "KEYS *"); err != nil || len(keys.Elements) != 1 {
+		return fmt.Errorf("KEYS has %d keys (%v), want the one of the old release", len(keys.Elements), err)
+	}
+	if _, err := inSpareDatabase(ctx, u.router, create); err == nil || !strings.Contains(err.Error(), "RENAME") {
+		return fmt.Errorf("FT.CREATE beside the key of the old release: got the error %v, want advice to rename it", err)
+	}
+	value, err := inSpareDatabase(ctx, u.router, "RENAME "+database.IndexKeyName+" renamed", create, "GET renamed")
+	if err == nil && string(value.Bulk) != "mine" {
+		return fmt.Errorf("the renamed key has the value %q, want mine", value.Bulk)
+	}
+	return err
 }
 
 // expectMinReplicas waits until the upgraded cluster has raised min-replicas by itself.

@@ -10,7 +10,7 @@ import (
 // rule that was meant to forbid something.
 
 const absentNames = `
-	@array @cms @cuckoo @search @tdigest @timeseries @topk @vectorset debug failover pfdebug pfselftest
+	@array @cms @cuckoo @tdigest @timeseries @topk @vectorset debug failover pfdebug pfselftest
 	psync replconf replicaof slaveof sync trimslots arcount ardel ardelrange arget
 	argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek
 	arset vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
 )
 
 // Action is something that a client does without a Redis command, for example in the native protocol.
@@ -72,7 +73,16 @@ func (u *User) May(a Action) bool {
 // needed beside the action's own. Example: a Set that returns the old value also needs UseRead.
 func (u *User) MayOnKey(a Action, stored []byte, more KeyUse) bool {
 	use := actionCommands[a].use | more
-	return u.allows(func(s *selector) bool { return s.actions.has(a) && s.allowsStored(stored, use) })
+	return u.allows(func(s *selector) bool {
+		return s.actions.has(a) && s.allowsStored(stored, use) && !s.reserves(stored)
+	})
+}
+
+// MayRunOnPrefix reports whether the user may run a command on all keys of a database that start with a prefix.
+func (u *User) MayRunOnPrefix(spec *command.Spec, args [][]byte, db int, prefix []byte, use KeyUse) bool {
+	return u.allows(func(s *selector) bool {
+		return s.mayRun(spec, args) && s.allowsDatabase(db) && s.allowsPrefix(prefix, use)
+	})
 }
 
 // MayOnPrefix is MayOnKey for all stored keys that begin with a prefix.

@@ -92,6 +92,11 @@ func (s *selector) check(spec *command.Spec, args [][]byte, db int) refusal {
 	if !s.mayRun(spec.CheckedAs(), args) {
 		return refusal{reason: NoCommand}
 	}
+	for i := range keys.Len() {
+		if s.reserves(keys.At(i)) {
+			return refusal{reason: NoKey, place: i, object: []byte(database.IndexKeyName)}
+		}
+	}
 	if !s.allKeys {
 		for i := range keys.Len() {
 			if _, key := database.Split(keys.At(i)); !s.allowsKeyOf(spec, args, i, key) {
@@ -153,7 +158,7 @@ func (s *selector) checkDatabases(
 	case spec.Group == "scripting" && spec.Keyed(): // without keys, the number of keys has the database
 		db, _ := database.Split(args[2])
 		return AnyDatabase, s.allowsDatabase(db)
-	case selected != AnyDatabase && spec.InCategory("keyspace"):
+	case selected != AnyDatabase && (spec.InCategory("keyspace") || spec.Group == "search"):
 		return AnyDatabase, s.allowsDatabase(selected)
 	}
 	return AnyDatabase, true

@@ -44,7 +44,7 @@ func (u *User) AllowsOnFastPath(spec *command.Spec, args [][]byte) bool {
 	}
 	key := args[1]
 	head := glob.Head(key)
-	if byte(head) == 0 { // it may have the prefix of another database
+	if byte(head) == 0 || string(key) == database.IndexKeyName { // 0 may start the prefix of another database
 		return false
 	}
 	for i := range u.quick {
@@ -63,6 +63,9 @@ func (u *User) allowsOneKey(spec *command.Spec, args [][]byte) bool {
 		return false
 	}
 	db, key := database.Split(args[1])
+	if string(key) == database.IndexKeyName {
+		return false
+	}
 	head := glob.Head(key)
 	for i := range u.quick {
 		r := &u.quick[i]

@@ -52,6 +52,12 @@ func (s *selector) allowsKey(key []byte, use KeyUse) bool {
 	return false
 }
 
+// reserves reports whether a stored key is out of the selector's reach, whatever its patterns are: only an
+// administrator may name the key with the definitions of indexes.
+func (s *selector) reserves(stored []byte) bool {
+	return database.IsIndexKey(stored) && !s.actions.has(Administer)
+}
+
 // allowsStored is allowsKey for a stored key, whose database must be allowed too.
 func (s *selector) allowsStored(stored []byte, use KeyUse) bool {
 	db, key := database.Split(stored)

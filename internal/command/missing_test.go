@@ -9,6 +9,7 @@ func TestMissing_UnknownCommandOfRedisIsExplained(t *testing.T) {
 	for request, want := range map[string]string{
 		"FAILOVER a b": "unknown command 'FAILOVER', with args beginning with: 'a' 'b' (VegaDB does not have this command)",
 		"psync":        "unknown command 'psync', with args beginning with: (VegaDB does not have this command)",
+		"ft.hybrid":    "unknown command 'ft.hybrid', with args beginning with: (FT.HYBRID is not supported by VegaDB)",
 		"nosuch a":     "unknown command 'nosuch', with args beginning with: 'a' ",
 	} {
 		var args [][]byte
@@ -31,7 +32,7 @@ func TestMissing_NoCommandOfTheTableIsListedAsMissing(t *testing.T) {
 
 func TestMissing_ErrorNamesTheUnsupportedFeature(t *testing.T) {
 	for name, want := range map[string]string{
-		"FT.SEARCH": "search", "ts.add": "time series", "CF.ADD": "cuckoo filters", "VSIM": "vector sets",
+		"ts.add": "time series", "CF.ADD": "cuckoo filters", "VSIM": "vector sets",
 		"CMS.QUERY": "count-min sketches", "TOPK.ADD": "top-k lists", "TDIGEST.ADD": "t-digests", "ARSET": "arrays",
 	} {
 		got := unknownCommand([][]byte{[]byte(name)}).Text

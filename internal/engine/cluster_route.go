@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
@@ -48,6 +49,7 @@ func isJob(r *request.Request, migrate *command.Spec) bool {
 	}
 	spec := r.Commands[0].Spec
 	hasKeys := request.RoleInTransaction(spec) == request.OnData && spec.Keyed()
+	hasKeys = hasKeys || request.UsesDefinitions(spec)
 	return !r.Awaits && !r.IsWatch() && (hasKeys || spec == migrate || r.IsReplay())
 }
 
@@ -86,7 +88,14 @@ func (c *clusterConn) locate(r *request.Request) error {
 func (c *clusterConn) locateCommand(r *request.Request, cmd *request.Command) error {
 	spec, slots := cmd.Spec, c.plan.Slots
 	keys := cmd.KeyList()
-	if keys.Len() == 0 {
+	switch {
+	case keys.Len() > 0:
+	case cmd.DeletesDocuments():
+		return request.ErrOnePartition
+	case request.UsesDefinitions(spec):
+		c.addKey(database.IndexKey(r.Database))
+		return nil
+	default:
 		if r.Form == request.Single || !request.AboutAllKeys(spec) {
 			return nil
 		}

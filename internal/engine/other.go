@@ -71,6 +71,8 @@ func (c *conn) executeCommand(r *request.Request, out *request.Reply) (task, err
 		return e.swapDatabases(r, out)
 	case spec == e.Specs.Migrate:
 		return c.connectJobs().Migrate(r, c.plan.Target)
+	case request.IsSearch(spec):
+		return c.executeSearch(r), nil
 	case spec.Kind == command.KindEngine:
 		return e.manageFunctions(r), nil
 	case spec.Name == "flushdb", spec.Name == "flushall":

@@ -169,8 +169,8 @@ func TestBLPop_BlockedClientIsReleased(t *testing.T) {
 		c.asks("CLIENT ID\r\n", ":")
 		id := h.srv.shared.NextID.Load()
 		c.asks("BLPOP a 0.01\r\nHELLO 3\r\n", "*-1", "%")
-		c.hears("server", "redis", "version", "8", "proto", ":3", "id", ":", "mode", "", "role", "", "modules", "*2")
-		for _, name := range []string{"bf", "ReJSON"} {
+		c.hears("server", "redis", "version", "8", "proto", ":3", "id", ":", "mode", "", "role", "", "modules", "*3")
+		for _, name := range []string{"bf", "ReJSON", "search"} {
 			c.hears("%4", "name", name, "ver", ":", "path", "", "args", "*0")
 		}
 		c.asks("BLPOP a 0.01\r\n", "_")

@@ -52,10 +52,12 @@ var mayImport = map[string]string{
 	"server/redis/hotkeys": "cluster/ring request server/metrics",
 
 	// The middle: from a request to the log. Data types do not import each other.
-	"auth/...":        "command",
-	"request":         "auth cluster/ring command script storage/store",
-	"engine":          belowEngine + "engine/...",
-	"engine/...":      belowEngine + "engine/functions engine/inplace engine/migrate engine/remote engine/reserve",
+	"auth/...":   "command",
+	"request":    "auth cluster/ring command script storage/store",
+	"engine":     belowEngine + "engine/...",
+	"engine/...": belowEngine + "engine/functions engine/inplace engine/migrate engine/remote engine/reserve",
+	"engine/optimistic": belowEngine + "engine/functions engine/inplace engine/migrate engine/remote engine/reserve " +
+		"search/definitions search/schema types/json",
 	"engine/read":     belowEngine,
 	"engine/direct":   belowEngine + "engine/feed",
 	"engine/blocking": belowEngine,
@@ -127,8 +129,9 @@ var mayImport = map[string]string{
 	// Tools work as clients, or on the files of a backup.
 	"tools/...": "tools/... client cluster/ring cluster/status command changelog/... storage/snapshot " +
 		"storage/store types",
-	"tools/redisconf": "auth command types",
-	"tools/standby":   "tools/... auth client command changelog/... storage/snapshot storage/store types",
+	"tools/undo/putback": "tools/... client search/definitions",
+	"tools/redisconf":    "auth command types",
+	"tools/standby":      "tools/... auth client command changelog/... storage/snapshot storage/store types",
 
 	"tools/survey": "tools/... client command command/syntax storage/store types",
 

@@ -79,9 +79,10 @@ func keylessCommands() (all []*command.Spec) {
 }
 
 const (
-	oneScript  = `"return 1"`
-	oneDigest  = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
-	oneLibrary = `"#!lua name=lib\nredis.register_function('f', function() return 1 end)"`
+	createIndex = "FT.CREATE idx PREFIX 1 doc: SCHEMA n NUMERIC"
+	oneScript   = `"return 1"`
+	oneDigest   = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
+	oneLibrary  = `"#!lua name=lib\nredis.register_function('f', function() return 1 end)"`
 )
 
 // scopeProbe shows how far a change reaches. One connection sends the commands of change, and all connections
@@ -117,6 +118,8 @@ var scopeProbes = []scopeProbe{
 	{proves: "randomkey flushall", before: "SET k v", change: "FLUSHALL", look: "RANDOMKEY"},
 	{proves: "flushdb", before: "SET k v", change: "FLUSHDB", look: "GET k"},
 	{proves: "swapdb", before: "SET k v", change: "SWAPDB 0 1", look: "GET k", after: "FLUSHALL"},
+	{proves: "ft.create ft._list", change: createIndex, look: "FT._LIST", after: "FLUSHALL"},
+	{proves: "ft.dropindex", before: createIndex, change: "FT.DROPINDEX idx", look: "FT._LIST"},
 	{proves: "script|load script|exists", change: "SCRIPT LOAD " + oneScript, look: "SCRIPT EXISTS " + oneDigest,
 		after: "SCRIPT FLUSH"},
 	{proves: "script|show", change: "EVAL " + oneScript + " 0", look: "SCRIPT SHOW " + oneDigest, after: "SCRIPT FLUSH"},
@@ -148,6 +151,8 @@ var provenElsewhere = map[string]string{
 	"script|kill": "TestScriptKill_WorksAtAnyPort", "function|kill": "the same",
 	"publish": "pubsub_test.go", "spublish": "the same", "function|restore": "functions_test.go",
 	"acl|load": "users_test.go", "sentinel|failover": "sentinel_test.go", "sync": "internal/server/sync_test.go",
+	"ft.alter": "search_definitions_test.go", "ft.drop": "the same",
+	"ft.aliasadd": "the same", "ft.aliasupdate": "the same", "ft.aliasdel": "the same",
 	"config|rewrite": "TestBroadcast_NamesAServerThatItCannotReach",
 }
 
@@ -261,6 +266,9 @@ var exampleArguments = map[string]string{
 	"acl|getuser": "default", "acl|dryrun": "default PING", "acl|setuser": "ann", "acl|deluser": "nobody",
 	"script|debug": "NO", "script|exists": oneDigest, "script|show": oneDigest, "script|load": oneScript,
 	"function|load": "REPLACE " + oneLibrary, "function|delete": "missing", "function|restore": "invalid",
+	"ft.create": "a b", "ft.alter": "a SCHEMA ADD b", "ft.aliasadd": "a b", "ft.aliasupdate": "a b", "ft.aliasdel": "a",
+	"ft.dropindex": "a", "ft.drop": "a KEEPDOCS", "ft.info": "a", "ft.search": "a *", "ft.aggregate": "a *",
+	"ft.cursor":       "READ a 1",
 	"cluster|keyslot": "k", "cluster|replicas": "a", "cluster|slaves": "a", "cluster|countkeysinslot": "1",
 	"cluster|getkeysinslot": "1 1", "cluster|slot-stats": "SLOTSRANGE 0 1",
 	"sentinel|master": "other", "sentinel|get-master-addr-by-name": "other", "sentinel|replicas": "mymaster",

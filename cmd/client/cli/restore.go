@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -112,7 +113,15 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		done := p.Loaded.Load() + p.Expired.Load()
 		return progressText("entries", done, float64(done)/float64(max(b.Entries, 1)), true, elapsed)
 	})
-	err = loader.Load(ctx, backupReader(next), loader.LoadOptions{
+	var hidden int64 // the definitions of search indexes, which the cluster does not count
+	counted := func() (backup.Entry, error, bool) {
+		e, err, ok := next()
+		if !e.Typed && database.IsDefinitions(e.Key, e.Value) {
+			hidden++
+		}
+		return e, err, ok
+	}
+	err = loader.Load(ctx, backupReader(counted), loader.LoadOptions{
 		Store: storeEntries(db), Retry: loader.Retry, Concurrency: r.concurrency, Name: dir, Now: a.env.Now,
 	}, &p)
 	end()
@@ -128,7 +137,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	}
 	var gone int64 // the keys that the cluster has had before may hide as many
 	if count, err := db.Count(ctx); err == nil {
-		gone = max(p.Loaded.Load()-count, 0)
+		gone = max(p.Loaded.Load()-hidden-count, 0)
 	}
 	return a.restoreSummary(dir, b.Libraries(), gone, &p, a.env.since(begin))
 }

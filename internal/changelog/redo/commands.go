@@ -11,12 +11,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// AsCommands replaces the ops of all records by commands, for changelog.DecodeCommands.
+// AsCommands replaces the ops of all records by commands, for changelog.DecodeCommands. It leaves out the
+// changes of search indexes.
 func AsCommands(commands *command.Table, page *changelog.Page) error {
 	var all []byte
 	for i := range page.Records {
 		r, start := &page.Records[i], len(all)
-		if err := EachCommand(commands, r, func(c *changelog.Command) { all = c.Append(all) }); err != nil {
+		err := EachCommand(commands, r, func(c *changelog.Command) {
+			setsDefinitions := string(c.Args[0]) == "SET" && database.IsDefinitions(c.Args[1], c.Args[2])
+			if !setsDefinitions {
+				all = c.Append(all)
+			}
+		})
+		if err != nil {
 			return err
 		}
 		r.Ops = all[start:len(all):len(all)]

@@ -17,6 +17,7 @@ const (
 func Commands() command.Family {
 	return command.Family{
 		Groups: []command.Group{
+			{Name: "search", Title: "Search", Category: "search"},
 			{Name: "transactions", Title: "Transactions", Category: "transaction"},
 			{Name: "pubsub", Title: "Publish and subscribe", Category: "pubsub"},
 			{Name: "scripting", Title: "Scripts", Category: "scripting"},
@@ -31,7 +32,7 @@ func Commands() command.Family {
 		Commands: slices.Concat(
 			connectionCommands(), serverCommands(), monitoringCommands(), memoryCommands(), aclCommands(),
 			scriptCommands(), clusterCommands(), pubsubCommands(), transactionCommands(),
-			sentinelCommands(), vegaCommands(),
+			sentinelCommands(), vegaCommands(), searchCommands(),
 		),
 	}
 }
@@ -52,7 +53,9 @@ func scopes() map[command.Scope]string {
 		command.ScopeCluster: `
 			keys scan clusterscan randomkey dbsize flushall flushdb swapdb sync
 			publish spublish pubsub script function acl config cluster sentinel
-			client|kill client|list client|unblock client|pause client|unpause`,
+			client|kill client|list client|unblock client|pause client|unpause
+			ft.create ft.alter ft.aliasadd ft.aliasupdate ft.aliasdel ft.dropindex ft.drop
+			ft._list ft.info ft.search ft.aggregate ft.cursor`,
 	}
 }
 
@@ -66,7 +69,10 @@ func allowLists() map[command.Access][]string {
 			"slowlog|len", "commandlog|get", "commandlog|len", "hotkeys|get",
 		},
 		command.AccessLibrary: {"function|delete", "function|load"},
-		command.AccessWrite:   {"publish", "spublish"},
+		command.AccessWrite: {
+			"publish", "spublish",
+			"ft.create", "ft.alter", "ft.aliasadd", "ft.aliasupdate", "ft.aliasdel", "ft.dropindex", "ft.drop",
+		},
 		command.AccessRun: {
 			"eval", "evalsha", "exec", "fcall", "script|load", "vega|as", "vega|commit", "vega|exec",
 		},

@@ -69,7 +69,7 @@ func serverCommands() []*command.Spec {
 					Name:       "list",
 					Flags:      forAdmins,
 					Complexity: "O(1)",
-					Summary:    "Names the modules bf and ReJSON. Their commands BF.* and JSON.* are built in.",
+					Summary:    "Names the modules bf, ReJSON and search. Their commands are built in.",
 					Tips:       tipsAnyOrder,
 				},
 				command.HelpSubcommand("5.0.0"),

@@ -107,10 +107,10 @@ func (d *Dataset) ScanEach(only *store.Filter, cursor uint64, limit int, visit f
 }
 
 // belongs reports whether an entry in a partition's table is part of that partition. After a split, the table
-// still has the moved entries until it has deleted them. A single node has no splits. A staging key is never part
-// of the data.
+// still has the moved entries until it has deleted them. A single node has no splits. Staging keys and the
+// definitions of indexes are never part of the data.
 func (d *Dataset) belongs(entry *store.Entry, partition int) bool {
-	if database.IsStaging(entry.Key) {
+	if database.IsStaging(entry.Key) || entry.Definitions() != nil {
 		return false
 	}
 	return !d.Clustered || d.Slots.Load().Of(entry.Key) == partition

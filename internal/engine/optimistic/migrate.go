@@ -18,11 +18,7 @@ func (c *Conn) Migrate(r *request.Request, at Target) (run func(*request.Reply) 
 	template.request.User = nil // the user may use the keys, but may lack the right to DUMP and DEL
 	var position uint64
 	m, err := migrate.New(template.request.Commands[0], e.Network, func(step func(migrate.Keys) error) error {
-		j := &job{
-			conn: c, partition: template.partition, slot: template.slot, slots: template.slots, lane: template.lane,
-		}
-		j.scope = template.scope
-		j.request.Request = template.request.Request
+		j := template.newStep()
 		err := e.runStep(j, step)
 		position = max(position, j.position)
 		return err
@@ -42,17 +38,31 @@ func (c *Conn) Migrate(r *request.Request, at Target) (run func(*request.Reply) 
 	}, nil
 }
 
+// newStep returns a job for one step of j's request. It has no idempotency key.
+func (j *job) newStep() *job {
+	step := &job{conn: j.conn, partition: j.partition, slot: j.slot, slots: j.slots, lane: j.lane}
+	step.scope = j.scope
+	step.request.Request = j.request.Request
+	return step
+}
+
+// await runs a job that has no deferred reply, and blocks until it is answered. That always happens, even when the
+// engine stops.
+func (e *Runner) await(j *job) {
+	j.answered = make(chan struct{})
+	e.lanes.add(j)
+	<-j.answered
+}
+
 // runStep runs one step of MIGRATE as a job, and waits for its commit.
 func (e *Runner) runStep(j *job, step func(migrate.Keys) error) error {
 	var failure error
-	j.answered = make(chan struct{})
 	j.w = &resp.Writer{Proto: 2}
 	j.run = func(b *batch) error {
 		failure = step(migratingKeys{&b.copySet})
 		return failure
 	}
-	e.lanes.add(j)
-	<-j.answered // a job is always answered, even when the engine stops
+	e.await(j)
 	if j.outcome == outcomeOpen {
 		return nil
 	}

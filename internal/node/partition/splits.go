@@ -16,7 +16,21 @@ func (p *Partition) SetFork(f *fork.Fork) {
 
 // Databases returns the number of the partition's keys in each database, with expired ones that are not
 // deleted yet. It includes keys that a split has moved, unless Splits.CountIsExact.
-func (p *Partition) Databases() [database.Count]store.Count { return p.Splits.Databases(p.Table) }
+func (p *Partition) Databases() [database.Count]store.Count {
+	all := p.Splits.Databases(p.Table)
+	for _, db := range p.WithDefinitions() {
+		all[db].Entries = max(all[db].Entries-1, 0) // a flush may have come between the two lookups
+	}
+	return all
+}
+
+// WithDefinitions returns the databases whose hidden key with the definitions of indexes is in this partition.
+func (p *Partition) WithDefinitions() []int {
+	if p.set.Partition(database.IndexKey(0)) != p {
+		return nil
+	}
+	return p.Table.WithDefinitions()
+}
 
 // SweepTable is store.Table.SweepUntil that keeps the count of moved keys right.
 func (p *Partition) SweepTable(limit store.SweepLimit, now int64, most int) store.SweepResult {

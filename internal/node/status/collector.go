@@ -106,7 +106,9 @@ func (c *Collector) addPartitions(s *stats.Node) {
 	s.Types = map[string]int64{}
 	for _, p := range c.Partitions.Present() {
 		table := p.Table.Stats()
-		s.Keys += int64(table.Entries - table.Staging)
+		hidden := len(p.WithDefinitions())
+		table.Kinds[command.KindString] -= hidden
+		s.Keys += int64(table.Entries - table.Staging - hidden)
 		s.Expiring += int64(table.Expiring - table.Staging)
 		for _, typ := range c.Commands.Types() {
 			s.Types[typ.Name] += int64(table.Kinds[typ.Kind])

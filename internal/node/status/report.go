@@ -73,7 +73,8 @@ func (c *Collector) Report() Report {
 	sizes := make([]wire.PartitionStatus, len(all))
 	for i, p := range all { // not on the loop: a long entry may hold a stripe
 		table := p.Table.Stats()
-		sizes[i] = wire.PartitionStatus{Number: i, Keys: int64(table.Entries - table.Staging), Bytes: table.Bytes}
+		keys := table.Entries - table.Staging - len(p.WithDefinitions())
+		sizes[i] = wire.PartitionStatus{Number: i, Keys: int64(keys), Bytes: table.Bytes}
 	}
 	k.Loop.DoAndWait(func() {
 		for i, p := range all {

@@ -69,8 +69,8 @@ type Reader struct {
 	Keys uint64
 	// Libraries are the sources of the functions that were read so far.
 	Libraries [][]byte
-	// LeftOut describes the data of modules outside of keys that was skipped so far, such as the
-	// definitions of a search index.
+	// LeftOut describes the data of modules outside of keys that was skipped so far, and names each
+	// search index.
 	LeftOut []string
 
 	Version int
@@ -323,8 +323,12 @@ func (r *Reader) between(code uint8) error {
 	case opSlotInfo:
 		d.skip("lll")
 	case opModule:
-		r.leaveOut("data of the module " + moduleName(d.length()))
-		d.skip("m")
+		if name := moduleName(d.length()); name != searchModule {
+			r.leaveOut("data of the module " + name)
+			d.skip("m")
+		} else if items := d.moduleItems(); d.err == nil {
+			r.LeftOut = append(r.LeftOut, describeIndexes(items)...)
+		}
 	case opSlotImport:
 		if r.Valkey {
 			return ErrImporting

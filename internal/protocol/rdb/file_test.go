@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -121,9 +122,36 @@ func TestFile_SectionsOfModulesAroundTheKeysAreSkipped(t *testing.T) {
 		"\xfe\x00\xfb\x01\x00" + "\x00\x01a\x01v" + "\xfe\x02" + "\x00\x01b\x01v" +
 		moduleSection("scdtype00", 2, 2, Unsigned(0)) + moduleSection("GearsType", 1, 2, Unsigned(0)) +
 		"\xff\x00\x00\x00\x00\x00\x00\x00\x00"
-	const want = "0/a; 2/b; data of the module ft_index0; data of the module scdtype00; " +
+	const want = "0/a; 2/b; search indexes in an unknown format (1): FT._LIST names them; data of the module scdtype00; " +
 		"data of the module ReJSON-RL; data of the module GearsType"
 	for _, in := range []io.Reader{strings.NewReader(file), iotest.HalfReader(strings.NewReader(file))} {
+		if got := describe(in); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+}
+
+func TestFile_NamesEachSearchIndex(t *testing.T) {
+	// In these lists, a string is a string of the module with its final zero, and a number is unsigned.
+	const (
+		textField   = "title 0 1 0 7 0"
+		tagField    = "tags 1 $.tags 8 0 7 1 ,"
+		withScore   = "JSON 2 a: b: 0 1 language 1 score 0"
+		withAliases = "HASH 1 c: 0 0 0 0 2 the and 0 2 first second"
+	)
+	section := "2 books 83 2 " + textField + " " + tagField + " " + withScore + " 0 0 " +
+		"films 91 1 " + tagField + " " + withAliases
+	var items []Item
+	for word := range strings.FieldsSeq(section) {
+		item := Item{Kind: ItemText, Text: []byte(word + "\x00")}
+		if n, err := strconv.ParseUint(word, 10, 64); err == nil {
+			item = Unsigned(n)
+		}
+		items = append(items, item)
+	}
+	file := "REDIS0012" + moduleSection("ft_index0", 27, 1, items...) + lastKey
+	want := "0/z; " + DescribeIndex([]byte("books")) + "; " + DescribeIndex([]byte("films"))
+	for _, in := range []io.Reader{strings.NewReader(file), iotest.OneByteReader(strings.NewReader(file))} {
 		if got := describe(in); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}

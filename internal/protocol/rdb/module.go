@@ -83,6 +83,12 @@ func (d *decoder) module() *ModuleValue {
 	if !slices.Contains(knownModules, m.Name) {
 		d.fail(m.Unsupported())
 	}
+	m.Items = d.moduleItems()
+	return m
+}
+
+// moduleItems reads the items of a module up to their end.
+func (d *decoder) moduleItems() (items []Item) {
 	for kind := d.length(); kind != 0 && d.mayRead(1); kind = d.length() {
 		item := Item{Kind: ItemKind(min(kind, math.MaxUint8))}
 		switch item.Kind {
@@ -97,9 +103,9 @@ func (d *decoder) module() *ModuleValue {
 		default:
 			d.fail(errBad)
 		}
-		m.Items = append(m.Items, item)
+		items = append(items, item)
 	}
-	return m
+	return items
 }
 
 func (m *ModuleValue) append(dst []byte) []byte {

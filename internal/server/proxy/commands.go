@@ -68,9 +68,12 @@ func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table
 	if to.crossPartition && r.AtLeader { // WATCH needs each key's version from that key's leader
 		return c.newDivided(r, slots)
 	}
-	spec := r.Commands[0].Spec
+	spec, args := r.Commands[0].Spec, r.Commands[0].Args
+	if request.IsSearch(spec) {
+		args = r.WrapSearch(c.address)
+	}
 	f := c.newForwardedRequest(1)
-	f.parts[0].setCommand(r, max(to.partition, 0), r.Commands[0].Args)
+	f.parts[0].setCommand(r, max(to.partition, 0), args)
 	f.complete = hidingArguments(r, completeWithReply)
 	f.streamable = spec.Kind == command.KindWrite
 	if to.crossPartition {
@@ -86,7 +89,7 @@ func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table
 func (p *partitionRequest) setCommand(r *request.Request, partition int, args [][]byte) {
 	p.partition = partition
 	p.req.Op = wire.OpCommand
-	if r.Commands[0].Spec.Kind == command.KindRead {
+	if spec := r.Commands[0].Spec; spec.Kind == command.KindRead || request.IsQuery(spec) {
 		p.req.OpFlags = wire.CommandReads
 	}
 	if r.AtLeader {

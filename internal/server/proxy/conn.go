@@ -175,6 +175,10 @@ func (c *ConnBackend) startForwarding(
 		return c.forwardFrame(r, slots, out)
 	}
 	to := routeOf(r, slots)
+	if r.Form == request.Single && request.IsQuery(r.Commands[0].Spec) {
+		// Like any read across partitions, a query runs on this node. A router spreads its clients over the leaders.
+		to.partition, to.crossPartition = int(c.clientLane)%slots.Len(), true
+	}
 	switch {
 	case r.Form == request.Single && r.Commands[0].Spec.Access == command.AccessRead:
 	case to.scope >= 0:

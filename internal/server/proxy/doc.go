@@ -64,8 +64,8 @@
 //     The requests of a connection that waits for its client to read do not count.
 //   - Clients never get a status that redirects them to another node (NOT_LEADER, WRONG_EPOCH,
 //     NEEDS_COORDINATOR).
-//   - The rights of the user are checked here, because the nodes trust this process. A script carries
-//     them to the node.
+//   - The rights of the user are checked here, because the nodes trust this process. A script or an
+//     FT.* command carries them to the node.
 //   - A View never changes.
 //
 // See docs/decisions/0057, 0064, 0090 and 0093 for the alternatives.

@@ -6,9 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// VegaDB loads no modules. But libraries look for those of Redis before they use Bloom filters or JSON.
+// VegaDB loads no modules. But libraries look for those of Redis before they use Bloom filters, JSON or search.
 // Read only.
-var modules = []string{"bf", "ReJSON"}
+var modules = []string{"bf", "ReJSON", "search"}
 
 const moduleVersion = 80800
 

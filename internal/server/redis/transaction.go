@@ -146,6 +146,8 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 		size += len(arg) + argOverhead
 	}
 	switch {
+	case request.IsSearch(spec):
+		return request.ErrSearchInMulti
 	case role == request.Refused:
 		return request.ErrNotInMulti
 	case t.bytes+size > int(s.settings().MaxQueryBytes), len(t.queue) == maxQueuedCommands:

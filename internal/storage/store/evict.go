@@ -213,6 +213,9 @@ func (t *Table) sample(from, to uint64, expiring bool, fn func(c *Candidate)) {
 			}
 			d.entry(b, &e)
 			d.layout.show(&e)
+			if e.Definitions() != nil { // never evicted
+				return
+			}
 			c = Candidate{e.Key, e.Version, e.ExpireAt, min(b.age(now), MaxAge), d.sizeOf(ref) + b.roots().bytes}
 			fn(&c)
 		})

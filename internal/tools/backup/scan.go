@@ -64,6 +64,9 @@ func WriteRDB(ctx context.Context, db Cluster, out io.Writer, entries bool) erro
 	var err error
 	if entries {
 		t.m, err = Scan(ctx, db, t.o, func(e Entry) error {
+			if !e.Typed && database.IsDefinitions(e.Key, e.Value) {
+				return nil
+			}
 			if !e.Typed {
 				e.Value = rdb.Dump(&rdb.Value{Text: e.Value})
 			}

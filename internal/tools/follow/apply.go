@@ -38,6 +38,10 @@ func (f *Follower) applyWhole(u *unit) error {
 	case first.is("ping", "replconf", "select"):
 		f.target.skip(u)
 		return nil
+	case first.indexChange() != "":
+		f.noteIndex(first)
+		f.target.skip(u)
+		return nil
 	case first.flushes():
 		return f.flush(u)
 	case first.is("swapdb"):

@@ -29,7 +29,7 @@ func (r *request) flushes() bool { return r.is("flushall", "flushdb") }
 
 // standsAlone reports whether VegaDB cannot execute the command in a transaction, or only within limits.
 func (r *request) standsAlone() bool {
-	return r.flushes() || r.is("swapdb", "function", "script")
+	return r.flushes() || r.is("swapdb", "function", "script") || r.indexChange() != ""
 }
 
 // changesNoData reports whether VegaDB has the same data with and without the command.

@@ -130,7 +130,8 @@ func (f *Follower) omitKey(p databaseKey, err error) {
 	f.o.Tell("not copied: %v", Omission{p.db, p.key, reason})
 }
 
-// omitOther records and reports an omission that is not a key. Only a new copy removes it.
+// omitOther records and reports an omission that is not a key. Only a new copy removes it, or the drop
+// of an index.
 func (f *Follower) omitOther(format string, args ...any) {
 	reason := fmt.Sprintf(format, args...)
 	if !f.omitted.others[reason] {

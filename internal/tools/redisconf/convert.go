@@ -232,6 +232,8 @@ func judgeModule(line *Line) {
 		file = strings.ToLower(filepath.Base(line.args[0]))
 	}
 	switch {
+	case strings.Contains(file, "search") && len(line.args) == 1:
+		line.judge(NotNeeded, "search is built in, but indexes are not copied: send their FT.CREATE to VegaDB")
 	case !strings.Contains(file, "json") && !strings.Contains(file, "bloom"):
 		line.judge(NotPossible, "VegaDB loads no modules; JSON and Bloom filters are built in")
 	case len(line.args) > 1:

@@ -162,7 +162,11 @@ func (s *survey) modules() error {
 		return fmt.Errorf("modules and their arguments (%w)", err)
 	}
 	for name := range modules {
-		if name != "ReJSON" && name != "bf" {
+		switch name {
+		case "ReJSON", "bf":
+		case "search":
+			s.differs("search indexes are not copied, so send their FT.CREATE to VegaDB; it lacks some FT.* commands")
+		default:
 			s.differs("VegaDB lacks the module %s; this matters only if you use its commands or values", name)
 		}
 	}

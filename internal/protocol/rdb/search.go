@@ -1,0 +1,35 @@
+package rdb
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+)
+
+// searchModule is the type of the section in which Redis stores the definitions of its search indexes.
+const searchModule = "ft_index0"
+
+// describeIndexes names each index in the items of that section, for Reader.LeftOut.
+//
+// The section starts with its position in the file and the number of indexes. The format of an index changes with
+// almost every release, so only its start is recognized: the name, the flags, the number of fields, and the name of
+// the first field. Elsewhere, the first of two numbers between two strings is 0.
+func describeIndexes(items []Item) (lines []string) {
+	start := []ItemKind{ItemText, ItemUnsigned, ItemUnsigned, ItemText}
+	hasKind := func(item Item, kind ItemKind) bool { return item.Kind == kind }
+	for i := 0; i+len(start) <= len(items); i++ {
+		if slices.EqualFunc(items[i:i+len(start)], start, hasKind) && items[i+1].Number != 0 {
+			lines = append(lines, DescribeIndex(bytes.TrimSuffix(items[i].Text, []byte{0})))
+		}
+	}
+	if len(items) > 1 && items[1].Number > uint64(len(lines)) {
+		unnamed := items[1].Number - uint64(len(lines))
+		lines = append(lines, fmt.Sprintf("search indexes in an unknown format (%d): FT._LIST names them", unnamed))
+	}
+	return lines
+}
+
+// DescribeIndex returns the words for a search index of Redis that was not copied.
+func DescribeIndex(name []byte) string {
+	return fmt.Sprintf("the search index %.100q: send its FT.CREATE to VegaDB", name)
+}

@@ -1,0 +1,67 @@
+package request
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// The FT.* commands name an index instead of keys. Any node can execute a query. The other commands run where the
+// definitions of the selected database are, as if they named that key. Only the definition of an index tells which
+// keys a command is about, so a proxy sends the user's rights along, and the database:
+//
+//	VEGA AS rules 3 shop 10.0.0.7:50112 "~shop:* +@search" SELECT 3 FT.SEARCH products *
+
+// ErrSearchInMulti is shared, so never change it.
+var ErrSearchInMulti = resp.Err(
+	"FT.* commands are not allowed inside a transaction (in redis-py, use pipeline(transaction=False))")
+
+// IsSearch reports whether a command is one of FT.*.
+func IsSearch(spec *command.Spec) bool {
+	return spec.Kind == command.KindEngine && spec.Group == "search"
+}
+
+// IsQuery reports whether a command reads an index: FT.SEARCH, FT.AGGREGATE or FT.INFO.
+func IsQuery(spec *command.Spec) bool {
+	return IsSearch(spec) && (spec.Name == "ft.search" || spec.Name == "ft.aggregate" || spec.Name == "ft.info")
+}
+
+// UsesDefinitions reports whether a command is one of FT.*, but not a query.
+func UsesDefinitions(spec *command.Spec) bool { return IsSearch(spec) && !IsQuery(spec) }
+
+// DeletesDocuments reports whether a command is FT.DROPINDEX with DD, or FT.DROP without KEEPDOCS.
+func (c *Command) DeletesDocuments() bool {
+	switch c.Spec.Name {
+	case "ft.dropindex":
+		return len(c.Args) == 3 && resp.EqualFold(c.Args[2], "dd")
+	case "ft.drop": // old clients send an empty argument in place of KEEPDOCS
+		return len(c.Args) == 2 || (len(c.Args) == 3 && len(c.Args[2]) == 0)
+	}
+	return false
+}
+
+// AuthorizeIndex returns an *auth.Denial unless the caller may run the request's FT.* command on an index with
+// these prefixes. A count or a score reveals something about every document, so the caller must be allowed to read
+// all keys that the index could contain.
+func (r *Request) AuthorizeIndex(prefixes []string) error {
+	cmd, use := &r.Commands[0], auth.UseRead
+	if cmd.DeletesDocuments() {
+		use |= auth.UseWrite
+	}
+	for _, prefix := range prefixes {
+		if !r.Rights().MayRunOnPrefix(cmd.Spec, cmd.Args, r.Database, []byte(prefix), use) {
+			return r.User.DenyKey(cmd.Spec.Name, database.AppendKey(nil, r.Database, []byte(prefix+"*")))
+		}
+	}
+	return nil
+}
+
+// WrapSearch returns the envelope of an FT.* command. address is that of the client.
+func (r *Request) WrapSearch(address string) [][]byte {
+	selection := [][]byte{[]byte("select"), []byte(strconv.Itoa(r.Database))}
+	return WrapRights(r.Rights(), address, slices.Concat(selection, r.Commands[0].Args))
+}

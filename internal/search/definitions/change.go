@@ -1,0 +1,143 @@
+package definitions
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// Client libraries compare these texts, so they have no code such as ERR. The errors are shared: never change them.
+var (
+	// ErrExists is the error of an FT.CREATE whose name is taken.
+	ErrExists = resp.NewError("Index", "already exists")
+
+	errUnknownToDrop = resp.NewError("Unknown", "index name")
+	errUnknownTarget = resp.NewError("Unknown", "index name (or name is an alias itself)")
+	errAliasExists   = resp.NewError("Alias", "already exists")
+	errAliasIsName   = resp.NewError("Alias", "conflicts with an existing index name")
+	errUnknownAlias  = resp.NewError("Alias", "does not exist")
+)
+
+// Check returns an error if the client may not use an index with this schema.
+type Check func(*schema.Schema) error
+
+// Change executes FT.CREATE, FT.ALTER, FT.DROPINDEX, FT.DROP or one of FT.ALIAS*. command is its name in lower case,
+// and args are the arguments after that, which have passed the check of their number. check is called for each
+// index that the command concerns. After an error, the Set must be discarded.
+func (s *Set) Change(command string, args [][]byte, check Check) error {
+	name := string(args[0])
+	switch command {
+	case "ft.create":
+		if s.named(name) != nil {
+			return ErrExists
+		}
+		x := Index{Name: name, Args: args[1:]}
+		*s = append(*s, x)
+		return x.Check(check)
+	case "ft.alter":
+		return s.alter(name, args[1:], check)
+	case "ft.aliasdel":
+		return s.removeAlias(name, check)
+	case "ft.aliasupdate":
+		if err := s.removeAlias(name, check); err != nil && err != errUnknownAlias {
+			return err
+		}
+		fallthrough
+	case "ft.aliasadd":
+		return s.addAlias(name, string(args[1]), check)
+	}
+	if len(args) > 2 || (len(args) == 2 && !isOptionOfDrop(command, string(args[1]))) {
+		return resp.Errf("unknown argument for %s", strings.ToUpper(command))
+	}
+	return s.drop(name, check)
+}
+
+func isOptionOfDrop(command, option string) bool {
+	if command == "ft.drop" {
+		return option == "" || strings.EqualFold(option, "KEEPDOCS")
+	}
+	return strings.EqualFold(option, "DD")
+}
+
+// Check parses the definition, and passes its schema to check.
+func (x *Index) Check(check Check) error {
+	parsed, err := x.Schema()
+	if err != nil {
+		return err
+	}
+	return check(parsed)
+}
+
+func (s Set) alter(name string, args [][]byte, check Check) error {
+	x, a := s.Find(name), schema.Arguments{Unread: args}
+	switch {
+	case x == nil:
+		return Unknown(name)
+	case a.Accept("SKIPINITIALSCAN"):
+		return schema.Unsupported("SKIPINITIALSCAN in FT.ALTER")
+	case !a.Accept("SCHEMA") || !a.Accept("ADD") || !a.More():
+		return resp.Err("FT.ALTER needs SCHEMA ADD and at least one field")
+	}
+	// Without its own check, an argument such as NOINDEX would change the last field that the index had before.
+	if _, err := schema.Parse(slices.Concat([][]byte{[]byte("ON"), x.kind(), []byte("SCHEMA")}, a.Unread)); err != nil {
+		return err
+	}
+	x.Args = slices.Concat(x.Args, a.Unread)
+	return x.Check(check)
+}
+
+// kind returns the value of the option ON.
+func (x *Index) kind() []byte {
+	if parsed, err := x.Schema(); err == nil && parsed.JSON {
+		return []byte("JSON")
+	}
+	return []byte("HASH")
+}
+
+func (s *Set) drop(name string, check Check) error {
+	x := s.Find(name)
+	if x == nil {
+		return errUnknownToDrop
+	}
+	if err := x.Check(check); err != nil {
+		return err
+	}
+	name = x.Name
+	*s = slices.DeleteFunc(*s, func(x Index) bool { return x.Name == name })
+	return nil
+}
+
+func (s Set) addAlias(alias, name string, check Check) error {
+	x := s.named(name)
+	switch {
+	case x == nil:
+		return errUnknownTarget
+	case s.named(alias) != nil:
+		return errAliasIsName
+	case s.aliased(alias) != nil:
+		return errAliasExists
+	}
+	x.Aliases = append(x.Aliases, alias)
+	return x.Check(check)
+}
+
+func (s Set) removeAlias(alias string, check Check) error {
+	x := s.aliased(alias)
+	if x == nil {
+		return errUnknownAlias
+	}
+	x.Aliases = slices.DeleteFunc(x.Aliases, func(other string) bool { return other == alias })
+	return x.Check(check)
+}
+
+// AddMissing adds those of the other indexes whose names are free, with those of their aliases that are free.
+func (s *Set) AddMissing(others Set) {
+	for _, x := range others {
+		if s.named(x.Name) == nil {
+			x.Aliases = slices.DeleteFunc(x.Aliases, func(alias string) bool { return s.Find(alias) != nil })
+			*s = append(*s, x)
+		}
+	}
+}

@@ -1,0 +1,112 @@
+package definitions
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/varint"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// Set has the indexes of one database.
+type Set []Index
+
+// Index is the definition of one index.
+type Index struct {
+	Name    string
+	Args    [][]byte // for schema.Parse
+	Aliases []string
+}
+
+var errDamaged = resp.Errf("the definitions of the indexes are damaged: an administrator must delete the key %s",
+	database.IndexKeyName)
+
+// Decode returns the Set in a value that starts with database.DefinitionsMark. nil is the empty Set. The result
+// shares no memory with value.
+func Decode(value []byte) (Set, error) {
+	r := varint.Reader{Unread: bytes.Clone(bytes.TrimPrefix(value, []byte(database.DefinitionsMark)))}
+	var set Set
+	for len(r.Unread) > 0 {
+		x := Index{Name: string(r.Bytes())}
+		for range r.Count(1) {
+			x.Args = append(x.Args, r.Bytes())
+		}
+		for range r.Count(1) {
+			x.Aliases = append(x.Aliases, string(r.Bytes()))
+		}
+		set = append(set, x)
+	}
+	if r.Failed {
+		return nil, errDamaged
+	}
+	return set, nil
+}
+
+// Encode returns the value for Decode.
+func (s Set) Encode() []byte {
+	value := []byte(database.DefinitionsMark)
+	for _, x := range s {
+		value = appendString(value, x.Name)
+		value = appendList(value, x.Args)
+		value = appendList(value, x.Aliases)
+	}
+	return value
+}
+
+func appendString[S string | []byte](dst []byte, s S) []byte {
+	return append(varint.Append(dst, uint64(len(s))), s...)
+}
+
+func appendList[S string | []byte](dst []byte, list []S) []byte {
+	dst = varint.Append(dst, uint64(len(list)))
+	for _, s := range list {
+		dst = appendString(dst, s)
+	}
+	return dst
+}
+
+// Find returns the index with a name, or else the one with this alias. It returns nil if there is none.
+func (s Set) Find(name string) *Index {
+	if x := s.named(name); x != nil {
+		return x
+	}
+	return s.aliased(name)
+}
+
+func (s Set) named(name string) *Index {
+	return s.first(func(x Index) bool { return x.Name == name })
+}
+
+func (s Set) aliased(alias string) *Index {
+	return s.first(func(x Index) bool { return slices.Contains(x.Aliases, alias) })
+}
+
+func (s Set) first(matches func(Index) bool) *Index {
+	if i := slices.IndexFunc(s, matches); i >= 0 {
+		return &s[i]
+	}
+	return nil
+}
+
+// Schema parses the arguments.
+func (x *Index) Schema() (*schema.Schema, error) { return schema.Parse(x.Args) }
+
+// Equal reports whether two indexes have the same name and arguments. Their aliases may differ.
+func (x *Index) Equal(other *Index) bool {
+	return x.Name == other.Name && slices.EqualFunc(x.Args, other.Args, bytes.Equal)
+}
+
+// IsUnknown reports whether err is a result of Unknown.
+func IsUnknown(err error) bool {
+	reply, ok := errors.AsType[*resp.Error](err)
+	return ok && reply.Code == "Unknown"
+}
+
+// Unknown returns the error for an index that does not exist. Each client library looks for other words in it.
+func Unknown(name string) error {
+	const shownBytes = 128
+	return resp.Errorf("Unknown", "index name: no such index (Index not found: %s)", name[:min(len(name), shownBytes)])
+}

@@ -1,0 +1,103 @@
+package definitions
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// change executes a command on encoded definitions. It refuses indexes with the prefix secret:.
+func change(t *testing.T, value []byte, line string) ([]byte, error) {
+	t.Helper()
+	set, err := Decode(value)
+	if err != nil {
+		t.Fatalf("Decode(%q): %v", value, err)
+	}
+	args := bytes.Fields([]byte(line))
+	err = set.Change(string(args[0]), args[1:], func(s *schema.Schema) error {
+		if s.Prefixes[0] == "secret:" {
+			return errors.New("refused")
+		}
+		return nil
+	})
+	if err != nil {
+		return value, err
+	}
+	return set.Encode(), nil
+}
+
+func describe(set Set) string {
+	var all []string
+	for _, x := range set {
+		all = append(all, fmt.Sprintf("%s%v %s", x.Name, x.Aliases, bytes.Join(x.Args, []byte(" "))))
+	}
+	return strings.Join(all, "; ")
+}
+
+func TestChange_FollowsTheRulesOfRedis(t *testing.T) {
+	hidden := Index{Name: "hidden", Args: bytes.Fields([]byte("PREFIX 1 secret: SCHEMA n TAG")), Aliases: []string{"h"}}
+	value := Set{hidden}.Encode()
+	for _, step := range []struct{ line, wantError string }{
+		{"ft.create a SCHEMA n NUMERIC", ""},
+		{"ft.create b SCHEMA t TEXT", ""},
+		{"ft.create a SCHEMA other TEXT", "Index already exists"},
+		{"ft.create c SCHEMA", "at least one field"},
+		{"ft.create c PREFIX 1 secret: SCHEMA n TAG", "refused"},
+		{"ft.aliasadd x a", ""},
+		{"ft.aliasadd x b", "Alias already exists"},
+		{"ft.aliasadd y x", "name is an alias itself"},
+		{"ft.aliasadd b a", "conflicts with an existing index"},
+		{"ft.aliasupdate x b", ""},
+		{"ft.aliasupdate y a", ""},
+		{"ft.aliasupdate h a", "refused"},
+		{"ft.aliasdel h", "refused"},
+		{"ft.aliasadd z hidden", "refused"},
+		{"ft.alter x SCHEMA ADD g TAG", ""},
+		{"ft.alter b SCHEMA ADD g TAG", "Duplicate field"},
+		{"ft.alter b SCHEMA ADD SORTABLE", "the type of field"},
+		{"ft.alter b SKIPINITIALSCAN SCHEMA ADD h TAG", "not supported"},
+		{"ft.alter c SCHEMA ADD g TAG", "Unknown index name: no such index (Index not found: c)"},
+		{"ft.dropindex a KEEPDOCS", "unknown argument"},
+		{"ft.dropindex hidden", "refused"},
+		{"ft.drop y KEEPDOCS", ""},
+		{"ft.dropindex a", "Unknown index name"},
+		{"ft.aliasdel y", "Alias does not exist"},
+	} {
+		var err error
+		value, err = change(t, value, step.line)
+		if (err == nil) != (step.wantError == "") || !strings.Contains(fmt.Sprint(err), step.wantError) {
+			t.Errorf("%s: got the error %v, want %q", step.line, err, step.wantError)
+		}
+	}
+	const want = "hidden[h] PREFIX 1 secret: SCHEMA n TAG; b[x] SCHEMA t TEXT g TAG"
+	if set, _ := Decode(value); describe(set) != want {
+		t.Errorf("got the indexes %s, want %s", describe(set), want)
+	}
+}
+
+func TestEncode_KeepsItsFormat(t *testing.T) {
+	const want = "\x00\xffVegaDB index definitions\x9d\x3c\xe1\x57\x01" + "\x03idx\x02\x06SCHEMA\x00\x01\x02al"
+	got := Set{{Name: "idx", Args: [][]byte{[]byte("SCHEMA"), {}}, Aliases: []string{"al"}}}.Encode()
+	if string(got) != want {
+		t.Errorf("Encode returns %q, want %q", got, want)
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add([]byte("\x03idx\x02\x06SCHEMA\x00\x01\x02al"))
+	f.Add([]byte("\x03idx\xff\xff\xff\x7f"))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		set, err := Decode(append([]byte(database.DefinitionsMark), body...))
+		if err != nil {
+			return
+		}
+		if again, err := Decode(set.Encode()); err != nil || describe(again) != describe(set) {
+			t.Errorf("%s becomes %s (%v) when it is encoded and decoded", describe(set), describe(again), err)
+		}
+	})
+}

@@ -1,0 +1,217 @@
+package embedded
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// atNodeAndRouter runs a test on a standalone node, and at a router of a cluster. node is the address of a node.
+func atNodeAndRouter(t *testing.T, test func(t *testing.T, addr, node string)) {
+	t.Run("standalone", func(t *testing.T) {
+		t.Parallel()
+		bubble.Test(t, func(t *testing.T) {
+			n := vegadbtest.Start(t, func(c *vegadb.Config) { c.ACLPasswordHash = config.HashSHA256 })
+			test(t, n.Addr(), n.Addr())
+		})
+	})
+	t.Run("router", func(t *testing.T) {
+		withPool(t, func(p *pool) { test(p.t, p.addrs[poolNodes], p.addrs[0]) })
+	})
+}
+
+// expectAll sends pairs of a command and its reply. A reply that starts with ~ is a part of the expected one.
+func (c *pushClient) expectAll(pairs ...string) {
+	c.t.Helper()
+	for pair := range slices.Chunk(pairs, 2) {
+		got := c.ask(pair[0])
+		if part, isPart := strings.CutPrefix(pair[1], "~"); got != pair[1] && !(isPart && strings.Contains(got, part)) {
+			c.t.Errorf("%s: got %q, want %q", pair[0], got, pair[1])
+		}
+	}
+}
+
+func TestDefinitions_BelongToTheirDatabase(t *testing.T) {
+	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
+		dialRESP3(t, addr).expectAll(
+			createIndex, "OK", createIndex, "Index already exists",
+			"FT.CREATE bad ON JSON SCHEMA $.[ AS a TAG", "~Invalid JSONPath",
+			"SELECT 15", "OK", "FT._LIST", "", "FT.CREATE last SCHEMA t TEXT", "OK",
+			"SWAPDB 0 15", "OK", "FT._LIST", "idx", "FLUSHDB", "OK", "FT._LIST", "",
+			"FT.DROPINDEX idx", "Unknown index name",
+			"SELECT 0", "OK", "FT._LIST", "last", "FT.CURSOR READ last 1", "Cursor not found",
+			"MULTI", "OK", "FLUSHALL", "QUEUED", "DBSIZE", "QUEUED", "EXEC", "OK 0", "FT._LIST", "",
+			"MULTI", "OK", "FT.SEARCH idx *", "~transaction=False", "DISCARD", "OK",
+			`EVAL "return redis.call('FT._LIST')" 0`, "~not allowed from script",
+			"FT.HYBRID idx", "~FT.HYBRID is not supported by VegaDB",
+			"MODULE LIST", "~name search",
+		)
+	})
+}
+
+func TestDefinitions_NeverShow(t *testing.T) {
+	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
+		c, events := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events KAmn"), dialRESP3(t, addr)
+		events.conn.Send("PSUBSCRIBE __keyspace@*")
+		events.conn.Receive()
+		db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
+		watch, err := db.WatchPrefix(t.Context(), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second) // of simulated time, in which the subscription reaches all nodes
+
+		const last = "{" + database.IndexKeyName + "}last" // in the same partition, so it keeps its order
+		c.expectAll(
+			createIndex, "OK", "FT.ALIASADD al idx", "OK",
+			"KEYS *", "", "SCAN 0 COUNT 100000", "0", "DBSIZE", "0",
+			`EVAL "return {redis.call('DBSIZE'), redis.call('KEYS', '*')}" 0`, "0",
+			`EVAL "return not redis.call('RANDOMKEY')" 0`, "1",
+		)
+		got := c.ask("RANDOMKEY") + c.ask("INFO keyspace") + dialRESP3(t, node).ask("INFO keyspace")
+		if strings.Contains(got, "db0") || strings.Contains(got, "indexes") {
+			t.Errorf("RANDOMKEY or INFO keyspace shows the definitions: %q", got)
+		}
+		if n, err := db.Count(t.Context()); n != 0 || err != nil {
+			t.Errorf("the native COUNT is %d (%v), want 0", n, err)
+		}
+		for e, err := range db.Scan(t.Context(), client.WithAllTypes()) {
+			t.Errorf("the native SCAN shows %q (%v), want nothing", e.Key, err)
+		}
+		c.expectAll("SADD "+last+" indexes", "1")
+		events.next("pmessage __keyspace@* __keyspace@0__:" + last + " new")
+		for first, err := range watch.Changes(t.Context()) {
+			if first.Key != last {
+				t.Errorf("the first change of the watch is that of %q (%v), want %q", first.Key, err, last)
+			}
+			break
+		}
+		if got := c.ask("SORT " + last + " BY nosort GET vegadb:*"); strings.Contains(got, "SCHEMA") {
+			t.Errorf("SORT shows the definitions: %q", got)
+		}
+	})
+}
+
+func TestDefinitions_OnlyAnAdministratorCanNameTheirKey(t *testing.T) {
+	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
+		admin := dialRESP3(t, node, "ACL SETUSER app on >a ~* &* +@all -@admin", createIndex, "SET k v")
+		time.Sleep(time.Second) // of simulated time, in which the router polls the users
+		app := dialRESP3(t, addr, "AUTH app a")
+		for _, number := range []string{"0", "3"} {
+			app.expect("SELECT "+number, "OK")
+			for _, line := range []string{
+				"GET KEY", "SET KEY v", "DEL k KEY", "MSET a 1 KEY 2", "EXPIRE KEY 1", "DUMP KEY", "RENAME k KEY",
+				"RENAME KEY other", "COPY k KEY DB 5", "MOVE KEY 5", "RESTORE KEY 0 x REPLACE", "SORT k STORE KEY",
+				`EVAL "return 1" 1 KEY`, `EVAL "return redis.call('DEL', 'KEY')" 0`,
+			} {
+				app.expectAll(strings.ReplaceAll(line, "KEY", database.IndexKeyName), "~No permissions to access a key")
+			}
+		}
+		native := inprocess.Open(t, client.Options{Addresses: []string{addr}, Username: "app", Password: "a"})
+		if _, err := native.Put(t.Context(), database.IndexKeyName, nil); err == nil {
+			t.Error("a native PUT of the key has succeeded, want a refusal")
+		}
+		admin.expectAll("FT._LIST", "idx", "DEL "+database.IndexKeyName, "1", "FT._LIST", "")
+	})
+}
+
+func TestDefinitions_NeedTheRightToReadTheWholePrefix(t *testing.T) {
+	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
+		dialRESP3(t, node, "ACL SETUSER app on >a %R~doc:* ~own:* db=0 +@search +select",
+			createIndex, "FT.CREATE wide PREFIX 2 doc: do SCHEMA n NUMERIC")
+		time.Sleep(time.Second) // of simulated time, in which the router polls the users
+		dialRESP3(t, addr, "AUTH app a").expectAll(
+			"FT.CREATE all SCHEMA n NUMERIC", "~NOPERM", "FT.CREATE own PREFIX 1 own:a SCHEMA n NUMERIC", "OK",
+			"FT._LIST", "idx own",
+			"FT.ALTER wide SCHEMA ADD t TAG", "~NOPERM", "FT.ALIASADD al wide", "~NOPERM", "FT.DROPINDEX wide", "~NOPERM",
+		)
+	})
+}
+
+func TestDefinitions_LeaveAnOrdinaryKeyOfTheirNameAlone(t *testing.T) {
+	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
+		const key = database.IndexKeyName
+		c := dialRESP3(t, addr)
+		for _, write := range []string{"SET " + key + " value", "HSET " + key + " idx SCHEMA"} {
+			c.ask(write)
+			c.expectAll(
+				"KEYS *", key, "DBSIZE", "1", "FT._LIST", "", createIndex, "~RENAME",
+				"RENAME "+key+" other", "OK", createIndex, "OK", "KEYS *", "other", "FLUSHALL", "OK",
+			)
+		}
+	})
+}
+
+func TestDefinitions_AreNeverEvicted(t *testing.T) {
+	t.Parallel()
+	n := vegadbtest.Start(t)
+	c := dialRESP3(t, n.Addr(), createIndex, "CONFIG SET maxmemory-policy allkeys-lru", "CONFIG SET maxmemory 16mb")
+	for i := range 400 {
+		c.ask(fmt.Sprintf("SETRANGE k%d 200000 x", i))
+	}
+	c.expectAll("EXISTS k0 k1 k2", "0", "FT._LIST", "idx")
+}
+
+func TestDefinitions_KeepConcurrentChangesAtDifferentServers(t *testing.T) {
+	withPool(t, func(p *pool) {
+		first := dialRESP3(p.t, p.addrs[0], createIndex)
+		var all sync.WaitGroup
+		replies, want := make([]string, len(p.addrs)), []string{"idx", "same"}
+		for i, c := range p.dialAll() {
+			want = append(want, fmt.Sprint("kept", i))
+			all.Go(func() {
+				replies[i] = c.ask("FT.CREATE same SCHEMA n NUMERIC")
+				for _, line := range []string{
+					"FT.CREATE dropped# SCHEMA t TEXT", "FT.ALTER idx SCHEMA ADD f# TAG", "FT.CREATE kept# SCHEMA t TEXT",
+					"FT.ALIASADD a# idx", "FT.ALIASUPDATE a# dropped#", "FT.ALIASADD b# idx", "FT.ALIASDEL b#",
+					"FT.DROP a# KEEPDOCS",
+				} {
+					c.expectAll(strings.ReplaceAll(line, "#", fmt.Sprint(i)), "OK")
+				}
+			})
+		}
+		all.Wait()
+		if n := strings.Count(strings.Join(replies, " "), "OK"); n != 1 {
+			p.t.Errorf("%d clients have created the same index, want 1: %q", n, replies)
+		}
+		got := strings.Fields(first.ask("FT._LIST"))
+		slices.Sort(got)
+		slices.Sort(want)
+		if !slices.Equal(got, want) {
+			p.t.Errorf("got the indexes %q, want %q", got, want)
+		}
+		for i := range p.addrs {
+			first.expectAll(fmt.Sprintf("FT.ALTER idx SCHEMA ADD f%d TAG", i), "~Duplicate field")
+		}
+	})
+}
+
+func TestDefinitions_ARepeatedCreateWritesNoLogEntry(t *testing.T) {
+	withPool(t, func(p *pool) {
+		const key = "{" + database.IndexKeyName + "}counter"
+		first, all := dialRESP3(p.t, p.addrs[0], createIndex), p.dialAll()
+		logIndex := func() (index int) { // a version is the index of the entry that has written the key
+			first.ask("INCR " + key)
+			fmt.Sscan(first.ask("VEGA VERSION "+key), &index)
+			return index
+		}
+		before := logIndex()
+		for _, c := range all {
+			c.expectAll(createIndex, "Index already exists", "FT._LIST", "idx")
+		}
+		if after := logIndex(); after != before+1 {
+			p.t.Errorf("the log has grown from %d to %d entries, want only the one of INCR", before, after)
+		}
+	})
+}

@@ -1,0 +1,113 @@
+package tools
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/standby"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func createIndex(name string) []any { return words("FT.CREATE", name, "SCHEMA", "n", "NUMERIC") }
+
+func expectIndexes(t *testing.T, db *client.Client, when, want string) {
+	t.Helper()
+	if got := fmt.Sprintf("%s", run(t, db, words("FT._LIST"))); got != want {
+		t.Errorf("%s, the indexes are %s, want %s", when, got, want)
+	}
+}
+
+func TestIndexes_SurviveABackupAnArchiveAndAStandby(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		node := w.start(t.TempDir())
+		w.set("archive", place)
+		run(t, w.db, createIndex("early"))
+
+		_, target := start(t, 1, 3)
+		f := startFollower(t, &standby.Follower{Source: w.db, Target: target})
+		f.await()
+		run(t, w.db, createIndex("late"))
+		f.awaitEqual()
+		expectIndexes(t, target, "on the standby", "[early late]")
+		f.stop()
+
+		dir := t.TempDir()
+		must(backup.Take(t.Context(), w.db, backup.Local(vfs.OS(), dir), backup.Options{}))
+		_, restored := start(t, 1, 1, func(c *vegadb.Config) { c.Import = dir })
+		expectIndexes(t, restored, "after the import of a backup", "[early late]")
+
+		w.awaitUploads()
+		vegadbtest.Stop(t, node)
+		w.start(t.TempDir(), func(c *vegadb.Config) { c.Import = place + "/" })
+		expectIndexes(t, w.db, "after the import of the archive", "[early late]")
+	})
+}
+
+func TestIndexes_ReturnWithTheUndoOfAFlush(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for _, flush := range [][]string{{"FLUSHALL"}, {"EVAL", "return redis.call('FLUSHALL')", "0"}} {
+			n := startNode(t, 2)
+			run(t, n.db, createIndex("lost"), createIndex("recreated"))
+			must(dial(t, n.Addr()).Do(flush...))
+			run(t, n.db, createIndex("recreated"), createIndex("new"))
+
+			past, fs := must(undo.Open(t.Context(), n.db)), vfs.NewMem()
+			plan := must(past.Plan(t.Context(), must(past.Events(t.Context()))[0].Before()))
+			must(plan.Write(t.Context(), backup.Local(fs, "/b"), undo.Selection{}, backup.Options{}))
+			for mode, want := range []string{
+				putback.KeepPresent: "[recreated new lost]",
+				putback.Overwrite:   "[lost recreated new]",
+				putback.Exact:       "[lost recreated]",
+			} {
+				o := putback.Options{Mode: putback.Mode(mode), Now: time.Now}
+				if counts := must(putback.Put(t.Context(), n.db, open(t, fs, "/b"), o)); counts.Missing+counts.Gone != 0 {
+					t.Errorf("the undo counts %+v, want no keys", counts)
+				}
+				expectIndexes(t, n.db, fmt.Sprintf("after %v and an undo in mode %d", flush, mode), want)
+			}
+		}
+	})
+}
+
+func TestIndexes_AreNotInTheChangeFeedOrADump(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		n := startNode(t, 1)
+		feed := must(n.db.Feed(t.Context()))
+		run(t, n.db, createIndex("a"), words("FT.DROPINDEX", "a"), createIndex("b"), words("SET", "k", "v"))
+		for first, err := range feed.Transactions(t.Context()) {
+			if err != nil || len(first.Commands) != 1 || first.Commands[0].Keys[0] != "k" {
+				t.Errorf("the feed starts with %+v (%v), want the SET of k", first.Commands, err)
+			}
+			break
+		}
+		var dump bytes.Buffer
+		must(0, backup.WriteRDB(t.Context(), n.db, &dump, true))
+		if bytes.Contains(dump.Bytes(), []byte(database.IndexKeyName)) {
+			t.Errorf("the dump has the definitions: %q", dump.Bytes())
+		}
+	})
+}
+
+func TestSwitch_NamesEachSearchIndexUntilItIsDropped(t *testing.T) {
+	t.Parallel()
+	old := startOld(t)
+	m := startMove(t, old.Server)
+	old.writeAs(nil, "FT._CREATEIFNX books SCHEMA t TEXT", "_FT._CREATEIFNX films SCHEMA t TEXT", "FT.ALIASUPDATE a books")
+	m.expectMissing(`index "books"`, `index "films"`)
+	old.writeAs(nil, "FT._DROPINDEXIFX books", "MULTI", "_FT._DROPINDEXIFX films _FORCEKEEPDOCS", "EXEC")
+	m.expectEqual()
+}
