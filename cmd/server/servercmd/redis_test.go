@@ -67,10 +67,6 @@ func TestRedisCommandLine_ChangesOnlyWhatItNames(t *testing.T) {
 			continue
 		}
 		var flags []string
-		if !strings.Contains(args, "--join") && !strings.HasPrefix(args, "--requirepass") &&
-			args != "--shutdown-timeout|3s" { // the others are standalone, and have flags that only Redis has
-			flags = []string{"--redis-cluster-addr=none"}
-		}
 		for setting := range strings.FieldsSeq(want) {
 			flags = append(flags, "--"+setting)
 		}
@@ -214,6 +210,19 @@ func TestRedisCommandLine_MovesOnlyTheDefaultAdminPortIfItIsTaken(t *testing.T) 
 		}
 		if got := w.launch(); got != want {
 			t.Errorf("%s: got exit code %d, want %d: %s", args, got, want, w.err.String())
+		}
+	}
+}
+
+func TestRedisName_ClosesTheRedisClusterPortButTheFlagPortDoesNot(t *testing.T) {
+	for name, wantClosed := range map[string]bool{"redis-server": true, "vega-server": false} {
+		w := inImage("--port|7000")
+		w.Name = name
+		if code := w.launch(); code != 0 {
+			t.Fatalf("%s: exit code %d: %s", name, code, w.err.String())
+		}
+		if closed := w.node.cfg.RedisClusterAddr == config.RedisClusterNone; closed != wantClosed {
+			t.Errorf("%s --port 7000 closes the Redis Cluster port: %t, want %t", name, closed, wantClosed)
 		}
 	}
 }

@@ -36,7 +36,8 @@ func Run(env *Env) int {
 			return runDev(env, c, *dev, cmd.Flags().Changed("data-dir") || redis.result.Dir != "")
 		}
 		// A single Redis uses only its own port, and another server may need the one for Redis Cluster.
-		if redis.asRedis() && !c.HasPeers() && p.Origins["redis-cluster-addr"] == config.FromDefault {
+		// Flags such as --port do not count, because release 0.1.0 takes them too, and opens both ports.
+		if env.hasRedisName() && !c.HasPeers() && p.Origins["redis-cluster-addr"] == config.FromDefault {
 			c.RedisClusterAddr = config.RedisClusterNone
 		}
 		cfg := vegadb.Config{Server: c, Import: *importing, ImportTimeline: *timeline}
