@@ -152,6 +152,9 @@ func TestCategories_HaveEachCommandByWhatItCanDo(t *testing.T) {
 			if spec.Name == "replay" || spec.Name == "stage" || spec.Name == "install" {
 				needs = 3
 			}
+			if spec.Name == "ft._list" { // as in Redis
+				needs = 3
+			}
 			if (err == nil) != (level >= needs) {
 				t.Errorf("level %d: %q: %v", level, args, err)
 			}
