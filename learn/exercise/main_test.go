@@ -64,6 +64,9 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		8:  "Pass the request to a node",
 		9:  "to r.member.Propose",
 		10: "An array starts with",
+		11: "must elect a leader",
+		12: "must append the entry",
+		13: "must be on the disk",
 		14: "must send its state to exactly one other node",
 	}
 	root := inCopy(t)

@@ -19,5 +19,8 @@ var steps = []step{
 	{8, "08-routing", "router/router.go", "Do"},
 	{9, "09-cluster", "cluster/replica.go", "Do"},
 	{10, "10-resp", "resp/codec.go", ""},
+	{11, "11-election", "election/election.go", ""},
+	{12, "12-replication", "replication/replication.go", ""},
+	{13, "13-raft-store", "safety/safety.go", ""},
 	{14, "14-gossip", "gossip/replica.go", ""},
 }

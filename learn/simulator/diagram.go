@@ -90,7 +90,7 @@ func (r *Result) Story(limit int) string {
 const (
 	maxRows    = 250
 	rowHeight  = 34
-	laneWidth  = 145
+	laneWidth  = 170
 	firstLane  = 70
 	firstRow   = 50
 	textWidth  = 490

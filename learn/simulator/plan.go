@@ -37,6 +37,7 @@ type Plan struct {
 	Ticks  int     // how long the events last
 	Calm   int     // how many ticks follow, with all nodes running and a perfect network
 	Events []Event // in the order of their ticks
+	Fixed  bool    // do not shrink it, because it tells a story or its checks need all its events
 }
 
 // RandomPlan returns a plan with random faults. Unless request is nil, the plan also has requests: request

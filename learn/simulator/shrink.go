@@ -57,6 +57,9 @@ func shrink(failure *Result, build Build) Plan {
 		best.Events = slices.DeleteFunc(slices.Clone(plan.Events), func(e Event) bool { return e.At > result.end })
 		return true
 	}
+	if best.Fixed {
+		return best
+	}
 	try(best)
 	for size := max(1, len(best.Events)); size > 0; size /= 2 {
 		for i := 0; i < len(best.Events); {

@@ -31,6 +31,11 @@ type Node struct {
 
 // Open starts the node that has the address self in the layout, with its data in dir.
 func Open(layout *Layout, self, dir string) (*Node, error) {
+	return OpenWith(layout, self, dir, ProductRaft)
+}
+
+// OpenWith is like Open, with a Raft of the caller's choice.
+func OpenWith(layout *Layout, self, dir string, open OpenMember) (*Node, error) {
 	if _, ok := layout.peerAddress(idOf(self)); !ok {
 		return nil, fmt.Errorf("%s is not one of the nodes %s", self, layout.name)
 	}
@@ -54,7 +59,7 @@ func Open(layout *Layout, self, dir string) (*Node, error) {
 		if !slices.Contains(layout.Placement.Nodes(partition), self) {
 			continue
 		}
-		if err := n.addReplica(partition, self, dir); err != nil {
+		if err := n.addReplica(partition, self, dir, open); err != nil {
 			return nil, errors.Join(fmt.Errorf("partition %d: %w", partition, err), n.Close())
 		}
 	}
@@ -86,7 +91,7 @@ func claimDir(dir, owner string) (io.Closer, error) {
 }
 
 // addReplica recovers or creates this node's replica of a partition.
-func (n *Node) addReplica(partition int, self, dir string) error {
+func (n *Node) addReplica(partition int, self, dir string, open OpenMember) error {
 	var members []ring.NodeID
 	for _, node := range n.layout.Placement.Nodes(partition) {
 		members = append(members, idOf(node))
@@ -102,7 +107,7 @@ func (n *Node) addReplica(partition int, self, dir string) error {
 			// For example, the disk has failed. The replica then refuses all requests, and the others go on.
 			Fatal: func(err error) { log.Printf("partition %d has stopped here: %v", partition, err) },
 		},
-	})
+	}, open)
 	if err != nil {
 		return err
 	}

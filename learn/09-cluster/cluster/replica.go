@@ -11,14 +11,14 @@ import (
 // replica is one node's copy of one partition.
 type replica struct {
 	table  *table.Table
-	member *raftgroup.Member
+	member Member
 }
 
 // openReplica starts a replica with an empty table. Raft fills it from the log, through apply.
-func openReplica(config raftgroup.MemberConfig) (*replica, error) {
+func openReplica(config raftgroup.MemberConfig, open OpenMember) (*replica, error) {
 	r := &replica{table: table.New()}
 	config.Apply = r.apply
-	member, err := raftgroup.Open(config)
+	member, err := open(config)
 	if err != nil {
 		return nil, err
 	}

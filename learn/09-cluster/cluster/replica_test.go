@@ -47,7 +47,7 @@ func startGroup(t *testing.T) (all []*testReplica) {
 		r.replica, err = openReplica(raftgroup.MemberConfig{
 			Dir: "log", FS: vfs.NewMem(), Self: id, Members: ids, Transport: r,
 			Options: raftgroup.Options{SegmentBytes: 1 << 20},
-		})
+		}, ProductRaft)
 		if err != nil {
 			t.Fatal(err)
 		}

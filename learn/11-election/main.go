@@ -1,0 +1,35 @@
+// Step 11 runs three of your nodes in the simulator, cuts off their leader, and draws what happens.
+package main
+
+import (
+	"flag"
+	"fmt"
+	"log"
+
+	"github.com/prakashpandey/vegadb/learn/11-election/election"
+	"github.com/prakashpandey/vegadb/learn/raft"
+	"github.com/prakashpandey/vegadb/learn/raftgrader"
+)
+
+func parts() raft.Parts {
+	return raft.Parts{Election: election.New}
+}
+
+func main() {
+	log.SetFlags(0)
+	seed := flag.Uint64("seed", 1, "each seed gives a different run")
+	flag.Parse()
+
+	result := raftgrader.Demonstrate(parts(), *seed)
+	fmt.Print(result.Story(200))
+	title := "The leader is cut off, and comes back"
+	if result.Rule != "" {
+		title = result.Rule
+		fmt.Println("Broken rule:", result.Rule, result.Detail)
+	}
+	address, err := result.Save("learn/11-election/run.html", title)
+	if err != nil {
+		log.Fatalf("run this command in the top folder of the repository: %v", err)
+	}
+	fmt.Println("Diagram:", address)
+}

@@ -1,0 +1,12 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/prakashpandey/vegadb/learn/raftgrader"
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+func TestElection_FollowsTheRulesThroughCrashesAndCuts(t *testing.T) {
+	simulator.Report(t, raftgrader.Grade(parts()))
+}

@@ -1,0 +1,204 @@
+// Package store puts the Raft of steps 11 to 13 under the store of step 9, in place of package raftgroup.
+// This is teaching code.
+//
+// It supplies what the simulator supplied before: a clock, a network and a disk. One mutex guards the node, and
+// is held during each fsync. That is simple and slow: see real-raft.md for what the product does instead.
+package store
+
+import (
+	"bytes"
+	"context"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/09-cluster/cluster"
+	"github.com/prakashpandey/vegadb/learn/11-election/election"
+	"github.com/prakashpandey/vegadb/learn/12-replication/replication"
+	"github.com/prakashpandey/vegadb/learn/13-raft-store/safety"
+	"github.com/prakashpandey/vegadb/learn/raft"
+)
+
+// tick makes an election timeout last from 250 to 500 ms.
+const tick = 25 * time.Millisecond
+
+var errClosed = errors.New("the node has been closed")
+
+// Parts returns the solutions of steps 11 to 13.
+func Parts() raft.Parts {
+	return raft.Parts{
+		Election:    election.New,
+		Replication: replication.New,
+		Storage:     safety.NewStorage,
+		Reads:       safety.NewReads,
+		Sessions:    safety.NewSessions,
+	}
+}
+
+// member is one replica of one partition.
+type member struct {
+	config raftgroup.MemberConfig
+	closed chan struct{}
+
+	mu      sync.Mutex
+	node    *raft.Node // guarded by mu; nil after Close
+	log     *wal.Log   // guarded by mu
+	records uint64     // guarded by mu; how many the log has
+}
+
+// Open recovers a member from its directory, or creates it there, and starts it.
+func Open(config raftgroup.MemberConfig) (cluster.Member, error) {
+	m := &member{config: config, closed: make(chan struct{})}
+	var records []raft.Record
+	var err error
+	options := wal.Options{FS: vfs.OS(), Dir: config.Dir, SegmentBytes: 8 << 20}
+	m.log, err = wal.Open(options, func(stored wal.Record) error {
+		record, err := decode[raft.Record](stored.Payload)
+		records = append(records, record)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	m.records = uint64(len(records))
+	m.node = raft.NewNode(raft.Config{
+		ID:      slices.Index(config.Members, config.Self) + 1,
+		Nodes:   len(config.Members),
+		Rand:    rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
+		Parts:   Parts(),
+		Records: records,
+		Save:    m.save,
+		Send:    m.send,
+		Apply:   func(data []byte) protocol.Reply { return config.Apply(data).(protocol.Reply) },
+	})
+	go m.runClock()
+	return m, nil
+}
+
+// withNode calls f under the lock, unless the member is closed.
+func (m *member) withNode(f func(*raft.Node)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.node != nil {
+		f(m.node)
+	}
+}
+
+// runClock runs until Close.
+func (m *member) runClock() {
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			m.withNode((*raft.Node).Tick)
+		case <-m.closed:
+			return
+		}
+	}
+}
+
+// save ends the process if the disk fails. A node that cannot remember its promises must not make any, and Raft
+// tolerates a crash.
+func (m *member) save(record raft.Record) {
+	m.records++
+	stored := wal.Record{Type: 1, Index: m.records, Payload: encode(record)}
+	_, err := m.log.Append(&stored)
+	for errors.Is(err, wal.ErrBusy) { // The log is still creating its next segment.
+		time.Sleep(time.Millisecond)
+		_, err = m.log.Append(&stored)
+	}
+	if err == nil {
+		err = m.log.Sync(context.Background())
+	}
+	if err != nil {
+		log.Fatalf("cannot write to %s: %v", m.config.Dir, err)
+	}
+}
+
+func (m *member) send(message raft.Message) {
+	m.config.Transport.SendParts(m.config.Members[message.To-1], m.config.FramePrefix, encode(message))
+}
+
+// Receive handles a frame from another member. It drops a frame that it cannot decode, as a network might.
+func (m *member) Receive(from ring.NodeID, frame []byte) {
+	message, err := decode[raft.Message](frame)
+	if err == nil && message.From > 0 && message.From == slices.Index(m.config.Members, from)+1 {
+		m.withNode(func(n *raft.Node) { n.Step(message) })
+	}
+}
+
+// Propose replicates a write, and returns its protocol.Reply. That may be Refused or Unknown.
+func (m *member) Propose(entry []byte) (any, error) {
+	replies := make(chan protocol.Reply, 1)
+	m.withNode(func(n *raft.Node) {
+		n.Write(entry, func(reply protocol.Reply) { replies <- reply })
+	})
+	select {
+	case reply := <-replies:
+		return reply, nil
+	case <-m.closed:
+		return nil, fmt.Errorf("%w: %w", raftgroup.ErrUnknown, errClosed)
+	}
+}
+
+// Read calls read when the table contains every acknowledged write.
+func (m *member) Read(read func()) error {
+	outcome := make(chan error, 1)
+	m.withNode(func(n *raft.Node) {
+		n.Read(func(err error) {
+			if err == nil {
+				read()
+			}
+			outcome <- err
+		})
+	})
+	select {
+	case err := <-outcome:
+		return err
+	case <-m.closed:
+		return errClosed
+	}
+}
+
+// Leader returns the leader that this member knows, or zero.
+func (m *member) Leader() (leader ring.NodeID) {
+	m.withNode(func(n *raft.Node) {
+		if n.Leader != 0 {
+			leader = m.config.Members[n.Leader-1]
+		}
+	})
+	return leader
+}
+
+// Close stops the member. Call it once.
+func (m *member) Close() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.node = nil
+	close(m.closed)
+	return m.log.Close()
+}
+
+func encode[T raft.Record | raft.Message](value T) []byte {
+	var b bytes.Buffer
+	if err := gob.NewEncoder(&b).Encode(value); err != nil {
+		panic(err) // Both types consist of numbers and strings.
+	}
+	return b.Bytes()
+}
+
+func decode[T raft.Record | raft.Message](data []byte) (value T, err error) {
+	err = gob.NewDecoder(bytes.NewReader(data)).Decode(&value)
+	return value, err
+}

@@ -1,0 +1,292 @@
+// Package killtest tests the stores of steps 9 and 13 as three real processes. It kills them under load, and
+// passes all requests and replies to the product's linearizability checker. Only tests import it.
+package killtest
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/04-client/client"
+	"github.com/prakashpandey/vegadb/learn/08-routing/router"
+	"github.com/prakashpandey/vegadb/learn/09-cluster/cluster"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/testkit/testports"
+)
+
+// asNode is set in the environment of a node's process. That process is this test's own binary.
+const asNode = "VEGA_LEARN_NODE"
+
+// Main is the TestMain of a step. In the process of a node, it runs the step's main function instead of the tests.
+func Main(m *testing.M, main func()) {
+	if os.Getenv(asNode) == "" {
+		os.Exit(m.Run())
+	}
+	go func() { // A node ends with its test, however the test ends.
+		io.Copy(io.Discard, os.Stdin)
+		os.Exit(1)
+	}()
+	log.SetOutput(withoutRequests{})
+	main()
+}
+
+// withoutRequests prints what a node logs, except its requests and its connections.
+type withoutRequests struct{}
+
+func (withoutRequests) Write(line []byte) (int, error) {
+	text := string(line)
+	if strings.Contains(text, " -> ") || strings.HasPrefix(text, "listening") || strings.HasPrefix(text, "client") {
+		return len(line), nil
+	}
+	return os.Stderr.Write(line)
+}
+
+// KillNodes kills a leader, then another node, and then all three.
+func KillNodes(t *testing.T) {
+	c := startCluster(t)
+	stopLoad := c.startLoad()
+	c.awaitProgress()
+
+	leader := c.leaderOf(0)
+	c.kill(leader)
+	c.awaitProgress() // Two nodes are enough.
+	c.start(leader)
+	other := (leader + 1) % 3
+	c.kill(other)
+	c.awaitProgress() // Now each write needs the node that has just come back.
+	c.start(other)
+	c.awaitProgress()
+
+	c.kill(0, 1, 2)
+	c.start(0, 1, 2)
+	c.awaitProgress()
+
+	stopLoad()
+	lost, report := c.check()
+	t.Log(report)
+	if len(lost) > 0 || report.Verdict != history.Legal {
+		t.Errorf("lost keys: %v; the checker's verdict: %s", lost, report.Verdict)
+	}
+}
+
+// EraseDisks shows that KillNodes can fail. Here the nodes do lose their data, and both checks must notice.
+func EraseDisks(t *testing.T) {
+	c := startCluster(t)
+	c.kill(0, 1, 2)
+	if err := os.RemoveAll(c.dir); err != nil {
+		t.Fatal(err)
+	}
+	c.start(0, 1, 2)
+	if lost, report := c.check(); len(lost) != len(c.acknowledged) || report.Verdict != history.Illegal {
+		t.Errorf("%d of %d keys count as lost, and the checker reports: %v", len(lost), len(c.acknowledged), report)
+	}
+}
+
+// testCluster is three processes, and the history of all requests to them.
+type testCluster struct {
+	t         *testing.T
+	dir       string
+	nodes     []string
+	layout    *cluster.Layout
+	processes [3]*exec.Cmd
+	recorder  *history.Recorder
+	successes atomic.Int64 // operations of the load that were executed
+
+	keys         int      // how many keys newKey has tried
+	acknowledged []string // keys that were written once, with the reply OK. Each has itself as its value.
+}
+
+// startCluster returns a cluster in which each partition has acknowledged writes.
+func startCluster(t *testing.T) *testCluster {
+	c := &testCluster{t: t, dir: t.TempDir(), recorder: history.NewRecorder(history.Monotonic())}
+	first := testports.Take(t, 6)
+	for i := range 3 {
+		c.nodes = append(c.nodes, fmt.Sprint("127.0.0.1:", first+2*i))
+	}
+	var err error
+	c.layout, err = cluster.NewLayout(c.nodes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.kill(0, 1, 2) })
+	c.start(0, 1, 2)
+	c.writeToEachPartition()
+	return c
+}
+
+func (c *testCluster) start(nodes ...int) {
+	for _, i := range nodes {
+		cmd := exec.Command(os.Args[0], "-nodes", strings.Join(c.nodes, ","), "-node", fmt.Sprint(i+1), "-dir", c.dir)
+		cmd.Env = append(os.Environ(), asNode+"=1")
+		cmd.Stderr = os.Stderr
+		if _, err := cmd.StdinPipe(); err != nil {
+			c.t.Fatal(err)
+		}
+		if err := cmd.Start(); err != nil {
+			c.t.Fatal(err)
+		}
+		c.processes[i] = cmd
+	}
+}
+
+// kill sends SIGKILL to all the nodes, before it waits for any of them.
+func (c *testCluster) kill(nodes ...int) {
+	for _, i := range nodes {
+		if cmd := c.processes[i]; cmd != nil {
+			cmd.Process.Kill()
+		}
+	}
+	for _, i := range nodes {
+		if cmd := c.processes[i]; cmd != nil {
+			cmd.Wait()
+			if code := cmd.ProcessState.ExitCode(); code >= 0 && runtime.GOOS != "windows" { // -1: by a signal
+				c.t.Errorf("node %d had ended by itself, with the code %d", i+1, code)
+			}
+			c.processes[i] = nil
+		}
+	}
+}
+
+// connect returns a client of one node.
+func (c *testCluster) connect(node string) protocol.Store {
+	conn := client.New(node, 5*time.Second)
+	c.t.Cleanup(conn.Close)
+	return conn
+}
+
+func (c *testCluster) newRouter() protocol.Store {
+	return router.New(c.layout.Placement, c.connect, time.Second)
+}
+
+// startLoad starts clients that get, put and delete the same few keys at the same time.
+func (c *testCluster) startLoad() (stop func()) {
+	workload := history.Workload{
+		Seed: suite.Seed(c.t), Clients: 6, Keys: 4, OpsPerKey: 100, Pause: 5 * time.Millisecond,
+		Mix: history.Mix{Get: 5, Put: 4, Delete: 1},
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		workload.Run(ctx, c.recorder, func(int) history.Store { return checked{c.newRouter(), &c.successes} })
+	})
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	c.t.Cleanup(stop)
+	return stop
+}
+
+// newKey returns a key of a partition that has never been used.
+func (c *testCluster) newKey(partition int) string {
+	for {
+		c.keys++
+		if key := fmt.Sprint("once-", c.keys); c.layout.Placement.Partition(key) == partition {
+			return key
+		}
+	}
+}
+
+// writeOnce puts a new key, and reports whether the write was acknowledged.
+func (c *testCluster) writeOnce(store protocol.Store, partition int) bool {
+	key := c.newKey(partition)
+	call := c.recorder.Begin(history.Op{Client: 100, Kind: history.Put, Key: key, Value: key})
+	reply := store.Do(protocol.Request{Op: protocol.Put, Key: key, Value: key})
+	call.End(forChecker(reply))
+	if reply.Status == protocol.Invalid {
+		c.t.Fatalf("a valid Put returned: %v.\nMake the tests of package cluster pass first.", reply)
+	}
+	if reply.Status == protocol.OK {
+		c.acknowledged = append(c.acknowledged, key)
+	}
+	return reply.Status == protocol.OK
+}
+
+// writeToEachPartition waits until each partition has acknowledged some writes.
+func (c *testCluster) writeToEachPartition() {
+	r := c.newRouter()
+	for partition := range c.layout.Placement.Partitions() {
+		for range 5 {
+			suite.Eventually(c.t, "a write is acknowledged", func() bool { return c.writeOnce(r, partition) })
+		}
+	}
+}
+
+// awaitProgress waits until all partitions work, and the load has had successes. So the test moves on by events
+// and not by time, however slow the machine is.
+func (c *testCluster) awaitProgress() {
+	c.writeToEachPartition()
+	goal := c.successes.Load() + 100
+	suite.Eventually(c.t, "the load makes progress", func() bool { return c.successes.Load() >= goal })
+}
+
+// leaderOf returns the node that accepts both a write and a read for a partition.
+func (c *testCluster) leaderOf(partition int) (node int) {
+	clients := []protocol.Store{c.connect(c.nodes[0]), c.connect(c.nodes[1]), c.connect(c.nodes[2])}
+	suite.Eventually(c.t, "a node leads", func() bool {
+		node = (node + 1) % 3
+		read := protocol.Request{Op: protocol.Get, Key: c.newKey(partition)}
+		return c.writeOnce(clients[node], partition) && clients[node].Do(read).Executed()
+	})
+	return node
+}
+
+// check reads all keys. It returns the acknowledged keys that are gone, and the checker's report.
+func (c *testCluster) check() (lost []string, report history.Report) {
+	r := c.newRouter()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	if unread := history.ReadAll(ctx, c.recorder, checked{r, &c.successes}); unread > 0 {
+		c.t.Fatalf("%d keys could not be read", unread)
+	}
+	for _, key := range c.acknowledged {
+		var reply protocol.Reply
+		suite.Eventually(c.t, "a read is executed", func() bool {
+			reply = r.Do(protocol.Request{Op: protocol.Get, Key: key})
+			return reply.Executed()
+		})
+		if reply.Value != key {
+			lost = append(lost, key)
+		}
+	}
+	return lost, history.Check(c.recorder.History(), history.Options{MinimiseTime: time.Second})
+}
+
+// checked is a Store as the checker needs it.
+type checked struct {
+	store     protocol.Store
+	successes *atomic.Int64
+}
+
+func (c checked) Do(_ context.Context, op history.Op) history.Reply {
+	ops := map[history.Kind]protocol.Op{
+		history.Get: protocol.Get, history.Put: protocol.Put, history.Delete: protocol.Delete,
+	}
+	reply := c.store.Do(protocol.Request{Op: ops[op.Kind], Key: op.Key, Value: op.Value})
+	if reply.Executed() {
+		c.successes.Add(1)
+	}
+	return forChecker(reply)
+}
+
+// forChecker holds the store to its word: a refused write must never take effect.
+func forChecker(reply protocol.Reply) history.Reply {
+	switch {
+	case reply.Executed():
+		return history.Reply{Outcome: history.OK, Found: reply.Status == protocol.OK, Got: reply.Value}
+	case reply.Status == protocol.Unknown:
+		return history.Reply{Outcome: history.Unknown, Error: reply.Value}
+	}
+	return history.Reply{Outcome: history.Failed, Error: reply.Value}
+}

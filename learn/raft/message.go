@@ -1,0 +1,77 @@
+package raft
+
+import (
+	"fmt"
+
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+)
+
+// Kind is the kind of a message.
+type Kind int
+
+// The kinds of messages, with the fields that each one uses.
+const (
+	VoteRequest Kind = iota + 1 // step 11: LastIndex, LastTerm
+	VoteReply                   // step 11: OK
+	Heartbeat                   // step 11; it has no reply
+
+	Append      // step 12: PrevIndex, PrevTerm, Entries, Commit
+	AppendReply // step 12: OK, Index
+
+	Confirm      // step 13: Round
+	ConfirmReply // step 13: Round
+
+	Forward // a write on its way to the leader; Node handles it
+	Result  // the reply to Forward; Node handles it
+)
+
+// Message goes from one node to another.
+type Message struct {
+	Kind     Kind
+	From, To int
+	Term     int // of the sender
+
+	LastIndex, LastTerm int // of the candidate's last entry
+	PrevIndex, PrevTerm int // of the entry before Entries, in the leader's log
+	Entries             []Entry
+	Commit              int // the leader's commit index
+
+	OK    bool // the vote is granted, or the entries are accepted
+	Index int  // with OK, the follower's log matches the leader's up to here; otherwise a hint of your choice
+	Round int
+
+	Command Command
+	Reply   protocol.Reply
+}
+
+// String returns the message for a diagram. "2@1" is the entry with index 2 and term 1.
+func (m Message) String() string {
+	answer := map[bool]string{true: "yes", false: "no"}[m.OK]
+	switch m.Kind {
+	case VoteRequest:
+		return fmt.Sprintf("VoteRequest(term %d, last entry %d@%d)", m.Term, m.LastIndex, m.LastTerm)
+	case VoteReply:
+		return fmt.Sprintf("VoteReply(term %d, %s)", m.Term, answer)
+	case Heartbeat:
+		return fmt.Sprintf("Heartbeat(term %d)", m.Term)
+	case Append:
+		return fmt.Sprintf("Append(term %d, after %d@%d, entries %v, commit %d)",
+			m.Term, m.PrevIndex, m.PrevTerm, Terms(m.Entries), m.Commit)
+	case AppendReply:
+		return fmt.Sprintf("AppendReply(term %d, %s, index %d)", m.Term, answer, m.Index)
+	case Confirm:
+		return fmt.Sprintf("Confirm(term %d, round %d)", m.Term, m.Round)
+	case ConfirmReply:
+		return fmt.Sprintf("ConfirmReply(term %d, round %d)", m.Term, m.Round)
+	case Forward:
+		return fmt.Sprintf("Forward(%q, seq %d)", m.Command.Data, m.Command.Seq)
+	case Result:
+		return fmt.Sprintf("Result(seq %d, %v)", m.Command.Seq, m.Reply)
+	}
+	return fmt.Sprintf("a message of kind %d", m.Kind)
+}
+
+// Routine reports whether a diagram may leave the message out, if it does not change its receiver.
+func (m Message) Routine() bool {
+	return m.Kind == Heartbeat || (m.Kind == Append && len(m.Entries) == 0) || (m.Kind == AppendReply && m.OK)
+}

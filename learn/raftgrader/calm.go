@@ -1,0 +1,93 @@
+package raftgrader
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/raft"
+)
+
+const (
+	// calmTicks is the time limit of the calm period. It is generous: a good solution needs a tenth of it.
+	calmTicks = 800
+	// drainTicks is how long it takes until the last delayed message has arrived.
+	drainTicks = 30
+	// stableTicks is how long a leader must stay.
+	stableTicks = 3 * raft.ElectionTicks
+)
+
+// calm is the progress of the period without faults. The cluster must agree on a leader, then answer a read
+// without the help of a write, and then commit a write on all nodes.
+type calm struct {
+	leader, term, since int
+	reading, hasRead    bool
+	index               int // of the write
+}
+
+func (c *cluster) all(condition func(*node) bool) bool {
+	return !slices.ContainsFunc(c.nodes[1:], func(n *node) bool { return !condition(n) })
+}
+
+// checkCalm is called after each tick of a node. It stops the run when nothing is left to check.
+func (c *cluster) checkCalm(n *node) {
+	p := &c.calm
+	if c.Calm() < drainTicks {
+		return
+	}
+	if p.leader == 0 && c.all(func(other *node) bool { return other.Term == n.Term && other.Leader == n.ID }) {
+		*p = calm{leader: n.ID, term: n.Term, since: c.Now(), hasRead: c.parts.Reads == nil}
+	}
+	if p.leader != 0 && (n.Term != p.term || n.Leader != p.leader) {
+		c.Fail(RuleKeepLeader, "All nodes followed node %d in term %d, on a perfect network. Then node %d "+
+			"stopped following it.", p.leader, p.term, n.ID)
+	}
+	switch {
+	case n.ID != p.leader || p.reading:
+	case !p.hasRead:
+		c.Note("a client reads")
+		p.reading = true
+		c.read(n, func(err error) {
+			p.reading = false
+			p.hasRead = err == nil
+		})
+	case c.parts.Replication != nil && p.index == 0:
+		c.Note(`a client writes "last"`)
+		if c.parts.Sessions == nil {
+			c.propose(n, "last")
+		} else {
+			c.write(n, "last")
+		}
+		p.index = n.LastIndex()
+	case c.Now()-p.since >= stableTicks && c.all(func(n *node) bool { return n.Commit >= p.index }):
+		c.Stop()
+	}
+}
+
+// Finish is called if the run has reached its time limit.
+func (c *cluster) Finish() {
+	switch p := c.calm; {
+	case c.scripted:
+		if c.unanswered > 0 {
+			c.Fail(RuleReadAnswer, "The leader's messages were lost for a moment, and it never answered the read. "+
+				"It must ask again, and must commit an entry of its term even if no client writes.")
+		}
+	case p.leader == 0 && c.elections == 0:
+		c.Fail(RuleElect, "In %d ticks, no node started an election. Tick must count down a timeout.", c.Now())
+	case p.leader == 0:
+		c.Fail(RuleElect, "After %d ticks without a fault, there is no leader that all nodes follow. They have "+
+			"started %d elections. Does every attempt have a new, random timeout? Does a candidate try again?",
+			calmTicks, c.elections)
+	case !p.hasRead:
+		n := c.nodes[p.leader]
+		c.Fail(RuleReadAnswer, "Node %d has led term %d for %d ticks on a perfect network, and has answered no "+
+			"read. Its log is %s, and its commit index is %d.", n.ID, n.Term, c.Now()-p.since, show(n.Log), n.Commit)
+	default:
+		logs := ""
+		for _, n := range c.nodes[1:] {
+			logs += fmt.Sprintf(" Node %d has %s and the commit index %d.", n.ID, show(n.Log), n.Commit)
+		}
+		c.Fail(RuleReplicate, "Node %d has led for %d ticks on a perfect network, and index %d is still not "+
+			"committed everywhere.%s Does the leader keep sending, go back after a refusal, and pass on its "+
+			"commit index?", p.leader, c.Now()-p.since, p.index, logs)
+	}
+}

@@ -1,0 +1,242 @@
+package raftgrader
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/raft"
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+// cluster is the student's nodes in one run, and all that the grader has seen of them.
+type cluster struct {
+	*simulator.World
+	scenario
+	parts raft.Parts
+	nodes []*node // by ID
+	steps int     // counts the calls into nodes, and so orders all events
+
+	elections  int
+	leaders    map[int]int          // by term
+	leaderLogs map[int][]raft.Entry // by term
+	committed  []commitment         // by index
+	unanswered int                  // reads
+	calm       calm
+}
+
+// node is one node, across its restarts.
+type node struct {
+	*raft.Node
+	seen  raft.Core      // a copy from the end of the last step
+	sent  []raft.Message // in the current step
+	disk  []raft.Record
+	saves int         // records in the current step
+	votes map[int]int // by term
+
+	waited    int // ticks since the last heartbeat or election
+	hasSaved  bool
+	executed  map[string]protocol.Reply // by the data of the write
+	heartbeat map[int]int               // by peer: ticks since the node, as a leader, sent it a heartbeat
+	replies   map[int]*peerReplies      // by peer, in the current term
+}
+
+// peerReplies is what a node has received from one peer in one term.
+type peerReplies struct {
+	voted    bool
+	matched  int // the highest confirmed index
+	lastSent int // the step in which the newest message was sent
+}
+
+// envelope is a message on the network.
+type envelope struct {
+	raft.Message
+	step int
+}
+
+// The requests of a plan.
+type (
+	timeout  struct{} // runs the node's clock until it starts an election
+	proposal string
+	write    string
+	read     struct{}
+)
+
+func (timeout) String() string    { return "its election timer runs out" }
+func (p proposal) String() string { return fmt.Sprintf("a client proposes %q", string(p)) }
+func (w write) String() string    { return fmt.Sprintf("a client writes %q", string(w)) }
+func (read) String() string       { return "a client reads" }
+
+func newCluster(w *simulator.World, parts raft.Parts, s scenario) *cluster {
+	c := &cluster{
+		World: w, scenario: s, parts: parts, nodes: make([]*node, w.Nodes()+1),
+		leaders: map[int]int{}, leaderLogs: map[int][]raft.Entry{}, committed: []commitment{{}},
+	}
+	for id := 1; id <= w.Nodes(); id++ {
+		n := &node{votes: map[int]int{}}
+		n.seen.Log = []raft.Entry{{}}
+		if parts.Replication == nil { // Nothing fills the logs yet, so we invent a past.
+			n.seen.Term = 3
+			for term := 1; term <= 3; term++ {
+				n.seen.Log = append(n.seen.Log, slices.Repeat([]raft.Entry{{Term: term}}, w.Rand(0).IntN(3))...)
+			}
+		}
+		c.nodes[id] = n
+	}
+	return c
+}
+
+func (c *cluster) Start(id int) {
+	n := c.nodes[id]
+	state := n.seen.State // Until step 13, the grader is a perfect disk.
+	state.Log = slices.Clone(state.Log)
+	n.waited = raft.ElectionTicks
+	n.hasSaved = false
+	n.executed = map[string]protocol.Reply{}
+	n.replies = map[int]*peerReplies{}
+	n.Node = raft.NewNode(raft.Config{
+		ID: id, Nodes: c.Nodes(), Rand: c.Rand(id), Parts: c.parts, Records: cloneRecords(n.disk), State: state,
+		Save:  func(record raft.Record) { c.save(n, record) },
+		Send:  func(m raft.Message) { n.sent = append(n.sent, m) },
+		Apply: func(data []byte) protocol.Reply { return c.execute(n, string(data)) },
+	})
+	c.compareWithDisk(n, n.seen.State, n.Core.State)
+	n.remember()
+}
+
+func (n *node) remember() {
+	log := n.seen.Log
+	if !slices.Equal(log, n.Log) {
+		log = slices.Clone(n.Log)
+	}
+	n.seen = n.Core
+	n.seen.Log = log
+}
+
+func (n *node) repliesOf(peer int) *peerReplies {
+	if n.replies[peer] == nil {
+		n.replies[peer] = &peerReplies{}
+	}
+	return n.replies[peer]
+}
+
+// count returns how many nodes meet a condition. The node itself always does.
+func (n *node) count(condition func(*peerReplies) bool) int {
+	count := 1
+	for _, replies := range n.replies {
+		if condition(replies) {
+			count++
+		}
+	}
+	return count
+}
+
+func (c *cluster) isMajority(count int) bool { return count > c.Nodes()/2 }
+
+// observe runs one step of a node, and checks it. in is the message that the step handles, or zero.
+func (c *cluster) observe(n *node, in raft.Message, step func()) {
+	c.steps++
+	n.sent = n.sent[:0]
+	n.saves = 0
+	step()
+	for _, m := range n.sent {
+		c.Send(n.ID, m.To, envelope{m, c.steps})
+	}
+	if n.Term != n.seen.Term {
+		clear(n.replies)
+	}
+	c.checkElection(n, in)
+	if c.parts.Replication != nil {
+		c.checkReplication(n, in)
+	}
+	if c.parts.Storage != nil {
+		c.checkDisk(n)
+	}
+	n.remember()
+}
+
+func (c *cluster) Tick(id int) {
+	n := c.nodes[id]
+	if c.scripted && n.Role != raft.Leader {
+		return
+	}
+	c.tick(n)
+	c.checkCalm(n)
+}
+
+func (c *cluster) tick(n *node) {
+	n.waited++
+	c.observe(n, raft.Message{}, n.Node.Tick)
+	c.checkHeartbeats(n)
+}
+
+func (c *cluster) Receive(from, to int, message any) {
+	n, m := c.nodes[to], message.(envelope)
+	if m.Term == n.Term {
+		replies := n.repliesOf(from)
+		replies.lastSent = max(replies.lastSent, m.step)
+		if m.Kind == raft.VoteReply && m.OK {
+			replies.voted = true
+		}
+		if m.Kind == raft.AppendReply && m.OK {
+			replies.matched = max(replies.matched, m.Index)
+		}
+	}
+	delivered := m.Message
+	delivered.Entries = slices.Clone(m.Entries) // A duplicate must not share memory with the original.
+	c.observe(n, m.Message, func() { n.Step(delivered) })
+}
+
+func (c *cluster) Request(id int, request any) {
+	n := c.nodes[id]
+	switch request := request.(type) {
+	case timeout:
+		term := n.Term
+		for i := 0; n.Term == term && i < 4*raft.ElectionTicks; i++ {
+			c.tick(n)
+		}
+	case proposal:
+		c.propose(n, string(request))
+	case write:
+		c.write(n, string(request))
+	case read:
+		c.read(n, func(error) {})
+	}
+}
+
+func (c *cluster) State(id int) simulator.State {
+	n := c.nodes[id]
+	state := simulator.State{Leader: n.Role == raft.Leader}
+	if !c.Tracing() {
+		return state
+	}
+	state.Text = fmt.Sprintf("%v, term %d", n.Role, n.Term)
+	if n.Role == raft.Follower && n.Vote != 0 {
+		state.Text += fmt.Sprint(", vote ", n.Vote)
+	}
+	state.Detail = "log " + formatLog(n.Log, n.Commit, 6)
+	return state
+}
+
+// formatLog returns the terms of the last entries, with a bar after the committed ones: "[1 1|2]".
+func formatLog(log []raft.Entry, commit, limit int) string {
+	var b strings.Builder
+	first := max(1, len(log)-limit)
+	if first > 1 {
+		fmt.Fprintf(&b, "+%d ", first-1)
+	}
+	b.WriteByte('[')
+	for index := first; index < len(log); index++ {
+		fmt.Fprint(&b, log[index].Term)
+		if index == commit {
+			b.WriteByte('|')
+		} else if index < len(log)-1 {
+			b.WriteByte(' ')
+		}
+	}
+	return b.String() + "]"
+}
+
+// show formats a log for the description of a failure.
+func show(log []raft.Entry) string { return formatLog(log, 0, 30) }

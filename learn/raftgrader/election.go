@@ -1,0 +1,142 @@
+package raftgrader
+
+import "github.com/prakashpandey/vegadb/learn/raft"
+
+// checkElection checks one step against the rules of step 11. Only the first failure of a run is reported, so
+// causes are checked before their effects.
+func (c *cluster) checkElection(n *node, in raft.Message) {
+	c.checkTerm(n, in)
+	if in.Kind == 0 && n.Term > n.seen.Term {
+		c.checkNewElection(n)
+	}
+	c.checkVotes(n, in)
+	c.checkRole(n, in)
+}
+
+func (c *cluster) checkTerm(n *node, in raft.Message) {
+	old := &n.seen
+	switch {
+	case n.Term < old.Term:
+		c.Fail(RuleTermGrows, "Node %d went from term %d back to term %d.", n.ID, old.Term, n.Term)
+	case in.Term > old.Term && (n.Term != in.Term || n.Role != raft.Follower):
+		c.Fail(RuleNewerTerm, "Node %d was in term %d and got %v. It is now a %v in term %d.",
+			n.ID, old.Term, in, n.Role, n.Term)
+	case in.Kind != 0 && in.Kind != raft.Forward && in.Term < old.Term:
+		sameRole := n.Role == old.Role && n.Leader == old.Leader
+		if !sameRole || n.Commit != old.Commit || !sameState(n.Core.State, old.State) {
+			c.Fail(RuleOlderTerm, "Node %d is in term %d, but acted on %v.", n.ID, old.Term, in)
+		}
+		for _, m := range n.sent {
+			if m.OK {
+				c.Fail(RuleOlderTerm, "Node %d answered %v with %v.", n.ID, in, m)
+			}
+		}
+	}
+}
+
+func (c *cluster) checkNewElection(n *node) {
+	c.elections++
+	if n.seen.Role == raft.Leader {
+		c.Fail(RuleKeepLeader, "Node %d led term %d, and started an election against itself.", n.ID, n.seen.Term)
+	}
+	if n.waited < raft.ElectionTicks-1 { // It does not matter whether a timer counts the first tick.
+		c.Fail(RuleWait, "Node %d started an election after only %d ticks. Was its timer reset?", n.ID, n.waited)
+	}
+	n.waited = 0
+}
+
+func (c *cluster) checkVotes(n *node, in raft.Message) {
+	last := n.LastIndex()
+	lastTerm := n.Log[last].Term
+	upToDate := in.LastTerm > lastTerm || (in.LastTerm == lastTerm && in.LastIndex >= last)
+	logs := func(rule, verb string) {
+		c.Fail(rule, "Node %d %s node %d in term %d. Its own last entry has index %d and term %d, and the "+
+			"candidate's has index %d and term %d. The later term wins, and the index only breaks a tie.",
+			n.ID, verb, in.From, n.Term, last, lastTerm, in.LastIndex, in.LastTerm)
+	}
+	vote := func(candidate int) {
+		if earlier := n.votes[n.Term]; earlier != 0 && earlier != candidate {
+			c.Fail(RuleOneVote, "In term %d, node %d voted for node %d and then for node %d.",
+				n.Term, n.ID, earlier, candidate)
+		}
+		n.votes[n.Term] = candidate
+	}
+	for _, m := range n.sent {
+		switch {
+		case m.Kind == raft.VoteRequest:
+			vote(n.ID)
+			if n.Role != raft.Candidate || m.Term != n.Term || m.LastIndex != last || m.LastTerm != lastTerm {
+				c.Fail(RuleDescribeLog, "Node %d is a %v in term %d with the log %s, and sent %v.",
+					n.ID, n.Role, n.Term, show(n.Log), m)
+			}
+		case m.Kind == raft.VoteReply && m.OK:
+			vote(m.To)
+			if in.Kind == raft.VoteRequest && !upToDate {
+				logs(RuleUpToDate, "voted for")
+			}
+		}
+	}
+	voted := n.votes[n.Term]
+	if in.Kind == raft.VoteRequest && in.Term == n.Term && upToDate && voted == 0 && n.Leader == 0 {
+		if n.Vote != 0 && n.Vote != in.From {
+			c.Fail(RuleGrantVote, "Node %d refused node %d in term %d. Its Vote is still %d, from an earlier term.",
+				n.ID, in.From, n.Term, n.Vote)
+		}
+		logs(RuleGrantVote, "sent no vote to")
+	}
+	if voted != 0 && n.Vote != voted {
+		c.Fail(RuleRecordVote, "Node %d has voted for node %d in term %d, but its Vote is %d. "+
+			"It could now vote a second time.", n.ID, voted, n.Term, n.Vote)
+	}
+}
+
+func (c *cluster) checkRole(n *node, in raft.Message) {
+	votes := n.count(func(r *peerReplies) bool { return r.voted })
+	if n.becameLeader() {
+		if !c.isMajority(votes) {
+			c.Fail(RuleMajority, "Node %d leads term %d with the votes of %d of %d nodes, including its own. "+
+				"Refusals, duplicates and votes of earlier terms do not count.", n.ID, n.Term, votes, c.Nodes())
+		}
+		c.leaders[n.Term] = n.ID // Two majorities overlap, so RuleOneVote ensures that it is the only one.
+		n.heartbeat = map[int]int{}
+	}
+	if n.Role == raft.Candidate && c.isMajority(votes) {
+		c.Fail(RuleWin, "Node %d has the votes of %d of %d nodes, and is still a candidate.", n.ID, votes, c.Nodes())
+	}
+	if in.Kind == raft.Heartbeat && in.Term == n.Term {
+		n.waited = 0
+		if n.Role != raft.Follower || n.Leader != in.From {
+			c.Fail(RuleFollow, "Node %d got %v from node %d. It is now a %v, and its Leader is %d.",
+				n.ID, in, in.From, n.Role, n.Leader)
+		}
+	}
+	if (n.Leader != 0 || n.Role == raft.Leader) && n.Leader != c.leaders[n.Term] {
+		c.Fail(RuleKnowLeader, "Node %d is a %v in term %d, and its Leader is %d. It should be %d.",
+			n.ID, n.Role, n.Term, n.Leader, c.leaders[n.Term])
+	}
+	for _, m := range n.sent {
+		if (m.Kind == raft.Heartbeat || m.Kind == raft.Append) && n.Role != raft.Leader {
+			c.Fail(RuleOnlyLeader, "Node %d is a %v, and sent %v.", n.ID, n.Role, m)
+		} else if m.Kind == raft.Heartbeat {
+			n.heartbeat[m.To] = 0
+		}
+	}
+}
+
+func (n *node) becameLeader() bool {
+	return n.Role == raft.Leader && (n.seen.Role != raft.Leader || n.seen.Term != n.Term)
+}
+
+// checkHeartbeats is called after each tick.
+func (c *cluster) checkHeartbeats(n *node) {
+	if n.Role != raft.Leader {
+		return
+	}
+	for _, peer := range n.Peers() {
+		n.heartbeat[peer]++
+		if ticks := n.heartbeat[peer]; ticks > raft.HeartbeatTicks+1 {
+			c.Fail(RuleHeartbeats, "Node %d leads, and has sent no heartbeat to node %d for %d ticks.",
+				n.ID, peer, ticks)
+		}
+	}
+}

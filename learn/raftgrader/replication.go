@@ -1,0 +1,142 @@
+package raftgrader
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/raft"
+)
+
+// commitment is an entry that a leader has committed.
+type commitment struct {
+	entry        raft.Entry
+	leader, term int
+	tooEarly     bool // it broke RuleCommitOwnTerm
+}
+
+func (c *cluster) propose(n *node, data string) {
+	if n.Role != raft.Leader {
+		c.Note("refused: not the leader")
+		return
+	}
+	entry := raft.Entry{Term: n.Term, Command: raft.Command{Data: data}}
+	c.observe(n, raft.Message{}, func() { n.Propose(entry.Command) })
+	if n.Log[n.LastIndex()] != entry {
+		c.Fail(RulePropose, "Node %d leads term %d and was given %q. Its log %s does not end with that entry.",
+			n.ID, n.Term, data, show(n.Log))
+	}
+}
+
+// commonPrefix returns the first index at which two logs differ.
+func commonPrefix(a, b []raft.Entry) (index int) {
+	for index < min(len(a), len(b)) && a[index] == b[index] {
+		index++
+	}
+	return index
+}
+
+// checkReplication checks one step against the rules of step 12.
+func (c *cluster) checkReplication(n *node, in raft.Message) {
+	if n.Role == raft.Leader {
+		c.checkLeaderLog(n)
+	} else {
+		c.checkFollowerLog(n, in)
+	}
+	switch {
+	case n.Commit < n.seen.Commit || n.Commit > n.LastIndex():
+		c.Fail(RuleCommitGrows, "Node %d moved its commit index from %d to %d. Its last index is %d.",
+			n.ID, n.seen.Commit, n.Commit, n.LastIndex())
+	case n.Commit == n.seen.Commit:
+	case n.Role == raft.Leader:
+		c.checkLeaderCommit(n)
+	default:
+		for index := n.seen.Commit + 1; index <= n.Commit; index++ {
+			if index >= len(c.committed) || c.committed[index].entry != n.Log[index] {
+				c.Fail(RuleFollowerCommit, "After %v, node %d committed index %d of its log %s. No leader has "+
+					"committed that entry. The leader's log is %s.",
+					in, n.ID, index, show(n.Log), show(c.leaderLogs[n.Term]))
+			}
+		}
+	}
+}
+
+func (c *cluster) checkLeaderLog(n *node) {
+	if commonPrefix(n.seen.Log, n.Log) < len(n.seen.Log) {
+		c.Fail(RuleAppendOnly, "Node %d changed its log from %s to %s.", n.ID, show(n.seen.Log), show(n.Log))
+	}
+	if len(c.leaderLogs[n.Term]) != len(n.Log) {
+		c.leaderLogs[n.Term] = slices.Clone(n.Log)
+	}
+	if n.becameLeader() {
+		c.checkCompleteness(n)
+	}
+	for _, m := range n.sent {
+		if m.Kind != raft.Append {
+			continue
+		}
+		end := m.PrevIndex + 1 + len(m.Entries)
+		fits := m.PrevIndex >= 0 && end <= len(n.Log) && len(m.Entries) <= raft.MaxEntries
+		if !fits || n.Log[m.PrevIndex].Term != m.PrevTerm || !slices.Equal(m.Entries, n.Log[m.PrevIndex+1:end]) {
+			c.Fail(RuleSendOwnLog, "Node %d has the log %s, and sent %v, with %d entries.",
+				n.ID, show(n.Log), m, len(m.Entries))
+		}
+	}
+}
+
+func (c *cluster) checkCompleteness(n *node) {
+	for index, committed := range c.committed {
+		if committed.term >= n.Term || (index < len(n.Log) && n.Log[index] == committed.entry) {
+			continue
+		}
+		rule := RuleComplete
+		if committed.tooEarly {
+			rule = RuleCommitOwnTerm
+		}
+		c.Fail(rule, "In term %d, node %d committed the entry with index %d and term %d, because a majority had "+
+			"it. Now node %d has won term %d with the log %s, and will overwrite that entry.",
+			committed.term, committed.leader, index, committed.entry.Term, n.ID, n.Term, show(n.Log))
+	}
+}
+
+func (c *cluster) checkFollowerLog(n *node, in raft.Message) {
+	leaderLog := c.leaderLogs[n.Term]
+	kept, matching := commonPrefix(n.seen.Log, n.Log), commonPrefix(n.Log, leaderLog)
+	describe := func(rule, problem string) {
+		c.Fail(rule, "Node %d had the log %s and got %v. It now has %s, and the leader has %s. %s",
+			n.ID, show(n.seen.Log), in, show(n.Log), show(leaderLog), problem)
+	}
+	if kept < len(n.seen.Log) && commonPrefix(n.seen.Log, leaderLog) > matching {
+		describe(RuleTruncate, "It has lost entries that it may have confirmed. A message can be late, or a duplicate.")
+	}
+	if kept < len(n.Log) && matching < len(n.Log) {
+		describe(RuleMatching, "The new entries are at the wrong index, or next to entries that the leader lacks.")
+	}
+	for _, m := range n.sent {
+		if m.Kind == raft.AppendReply && m.OK && m.Index >= matching {
+			if in.PrevIndex >= matching {
+				describe(RuleMatching, "It answered yes.")
+			}
+			c.Fail(RuleHonestAck, "Node %d answered %v with %v. Its log %s matches the leader's log %s only up "+
+				"to index %d.", n.ID, in, m, show(n.Log), show(leaderLog), matching-1)
+		}
+	}
+}
+
+func (c *cluster) checkLeaderCommit(n *node) {
+	copies := n.count(func(r *peerReplies) bool { return r.matched >= n.Commit })
+	if !c.isMajority(copies) {
+		c.Fail(RuleCommitMajority, "Node %d committed index %d, which %d of %d nodes have confirmed in term %d, "+
+			"including itself.", n.ID, n.Commit, copies, c.Nodes(), n.Term)
+	}
+	term := n.Log[n.Commit].Term
+	tooEarly := term != n.Term
+	if tooEarly {
+		c.Note("commits an entry of term %d, although it leads term %d", term, n.Term)
+		if !c.showDamage {
+			c.Fail(RuleCommitOwnTerm, "Node %d leads term %d, and committed index %d, which is from term %d. "+
+				"A later leader could still overwrite it.", n.ID, n.Term, n.Commit, term)
+		}
+	}
+	for index := len(c.committed); index <= n.Commit; index++ {
+		c.committed = append(c.committed, commitment{n.Log[index], n.ID, n.Term, tooEarly})
+	}
+}

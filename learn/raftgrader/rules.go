@@ -1,0 +1,54 @@
+package raftgrader
+
+// The rules of step 11.
+const (
+	RuleTermGrows   = "A node's term must never decrease."
+	RuleNewerTerm   = "A node that sees a newer term, in any message, must adopt it and become a follower."
+	RuleOlderTerm   = "A message from an older term must change nothing, and must never be answered with yes."
+	RuleOneVote     = "A node must vote for at most one candidate in a term, and a candidate votes for itself."
+	RuleRecordVote  = "A node must record its vote in Vote, and keep it until the term ends."
+	RuleUpToDate    = "A node must not vote for a candidate whose log is less up to date than its own."
+	RuleGrantVote   = "A node that has not voted in this term must vote for a candidate whose log is up to date."
+	RuleDescribeLog = "A VoteRequest must come from a candidate, and carry the index and the term of its last entry."
+	RuleMajority    = "A node may lead only after a majority of different nodes has voted for it in this term."
+	RuleWin         = "A candidate that has the votes of a majority, including its own, must become the leader."
+	RuleFollow      = "A node that gets a heartbeat of its own term must become a follower of the sender."
+	RuleKnowLeader  = "Leader must name the leader of the node's current term, or be 0 while that is unknown."
+	RuleOnlyLeader  = "Only a leader may send Heartbeat and Append."
+	RuleHeartbeats  = "A leader must send a heartbeat to every other node every HeartbeatTicks."
+	RuleWait        = "After a heartbeat or its own last election, a node must wait ElectionTicks before it starts one."
+	RuleKeepLeader  = "While its heartbeats arrive, a leader must stay the leader."
+	RuleElect       = "When all nodes can reach each other, they must elect a leader."
+)
+
+// The rules of step 12.
+const (
+	RulePropose    = "A leader that is given a command must append the entry to its log, with its current term."
+	RuleAppendOnly = "A leader must never remove or change an entry of its own log."
+	RuleSendOwnLog = "An Append must carry at most MaxEntries entries of the leader's log, and name the one before."
+	RuleMatching   = "A follower may accept entries only if it has the entry before them, with the same term."
+	RuleTruncate   = "A follower may remove entries only if they conflict with the leader's log."
+	RuleHonestAck  = "A follower may confirm only an index up to which its log matches the leader's."
+
+	RuleCommitGrows    = "A node's commit index must never decrease, and never point past its log."
+	RuleCommitMajority = "A leader may commit an entry only after a majority has confirmed it in this term."
+	RuleCommitOwnTerm  = "A leader must not commit an entry of an older term by counting its copies."
+	RuleFollowerCommit = "A follower may commit only entries that the leader has committed and that match its log."
+	RuleComplete       = "A new leader must have every committed entry."
+	RuleReplicate      = "When all nodes can reach each other, a new entry must become committed on all of them."
+)
+
+// The rules of step 13.
+const (
+	RuleSaveTerm = "A node's term must be on the disk before the node sends a message."
+	RuleSaveVote = "A node's vote must be on the disk before the node sends a message."
+	RuleSaveLog  = "A node's log must be on the disk, without any removed entries, before the node sends a message."
+	RuleSaveLess = "A node must not write to the disk when its state has not changed."
+
+	RuleReadQuorum  = "A leader may answer a read only after a majority has confirmed it since the read arrived."
+	RuleReadOwnTerm = "A leader may answer a read only after it has committed an entry of its own term."
+	RuleReadAnswer  = "A leader that can reach a majority must answer a read, even with no writes or after a loss."
+
+	RuleOnce      = "A write must be executed only once, however often and however late it appears in the log."
+	RuleSameReply = "Every attempt of a write must get the reply of that write's one execution."
+)

@@ -1,0 +1,109 @@
+package raftgrader
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/raft"
+)
+
+func sameState(a, b raft.State) bool {
+	return a.Term == b.Term && a.Vote == b.Vote && slices.Equal(a.Log, b.Log)
+}
+
+// cloneRecords copies records, because a real disk shares no memory with a node.
+func cloneRecords(records []raft.Record) []raft.Record {
+	records = slices.Clone(records)
+	for i := range records {
+		records[i].Entries = slices.Clone(records[i].Entries)
+	}
+	return records
+}
+
+func (c *cluster) save(n *node, record raft.Record) {
+	record.Entries = slices.Clone(record.Entries)
+	n.disk = append(n.disk, record)
+	n.saves++
+	c.Note("saves %v", record)
+}
+
+// checkDisk finds out what the node would remember if it crashed after this step.
+func (c *cluster) checkDisk(n *node) {
+	changed := !sameState(n.Core.State, n.seen.State)
+	if n.saves > 0 && !changed && n.hasSaved {
+		c.Fail(RuleSaveLess, "Node %d saved a record although nothing had changed. Each one costs an fsync.", n.ID)
+	}
+	n.hasSaved = n.hasSaved || n.saves > 0
+	if changed || n.saves > 0 {
+		c.compareWithDisk(n, n.Core.State, c.parts.Storage().Recover(cloneRecords(n.disk)))
+	}
+}
+
+func (c *cluster) compareWithDisk(n *node, want, got raft.State) {
+	if len(got.Log) == 0 {
+		got.Log = []raft.Entry{{}} // as in raft.NewNode
+	}
+	switch {
+	case got.Term != want.Term:
+		c.Fail(RuleSaveTerm, "Node %d is in term %d. After a crash, Recover would return term %d.",
+			n.ID, want.Term, got.Term)
+	case got.Vote != want.Vote:
+		c.Fail(RuleSaveVote, "In term %d, the Vote of node %d is %d. After a crash, Recover would return %d. "+
+			"A node that forgets its vote can elect a second leader.", want.Term, n.ID, want.Vote, got.Vote)
+	case !slices.Equal(got.Log, want.Log):
+		c.Fail(RuleSaveLog, "Node %d has the log %s. After a crash, Recover would return %s, which differs at "+
+			"index %d. A log can change without growing, and a copied slice shares its memory with the original.",
+			n.ID, show(want.Log), show(got.Log), commonPrefix(got.Log, want.Log))
+	}
+}
+
+// execute is the state machine. Every write of a run has different data, and so a different reply.
+func (c *cluster) execute(n *node, data string) protocol.Reply {
+	if _, repeated := n.executed[data]; repeated {
+		c.Fail(RuleOnce, "Node %d executed the write %q a second time. The client had repeated it, or the network "+
+			"had. That would undo any write to the same key in between.", n.ID, data)
+	}
+	c.Note("executes %q", data)
+	n.executed[data] = protocol.Reply{Status: protocol.OK, Value: "did " + data}
+	return n.executed[data]
+}
+
+func (c *cluster) write(n *node, data string) {
+	done := func(reply protocol.Reply) {
+		c.Note("the write %q returns: %v", data, reply)
+		if reply.Status == protocol.Refused || reply.Status == protocol.Unknown {
+			return
+		}
+		if want := (protocol.Reply{Status: protocol.OK, Value: "did " + data}); reply != want {
+			c.Fail(RuleSameReply, "The write %q returned %v, and its execution would return %v. Either it was "+
+				"mistaken for a duplicate, or its reply was not kept.", data, reply, want)
+		}
+	}
+	c.observe(n, raft.Message{}, func() { n.Write([]byte(data), done) })
+}
+
+func (c *cluster) read(n *node, finished func(error)) {
+	arrived, tick := c.steps+1, c.Now()
+	c.unanswered++
+	done := func(err error) {
+		defer finished(err)
+		if err != nil {
+			c.Note("the read of tick %d is refused: %v", tick, err)
+			return
+		}
+		c.Note("answers the read of tick %d", tick)
+		c.unanswered--
+		confirmed := n.count(func(r *peerReplies) bool { return r.lastSent > arrived })
+		if !c.isMajority(confirmed) {
+			c.Fail(RuleReadQuorum, "Node %d answered the read of tick %d. Only %d of %d nodes, including itself, "+
+				"have confirmed its term in a message sent after the read arrived. The others may have a new "+
+				"leader and newer values.", n.ID, tick, confirmed, c.Nodes())
+		}
+		if term := n.Log[n.Commit].Term; term != n.Term {
+			c.Fail(RuleReadOwnTerm, "Node %d leads term %d and answered a read, but its commit index %d is at an "+
+				"entry of term %d. Its table may lack writes that an earlier leader acknowledged.",
+				n.ID, n.Term, n.Commit, term)
+		}
+	}
+	c.observe(n, raft.Message{}, func() { n.Read(done) })
+}

@@ -1,0 +1,141 @@
+package raftgrader
+
+import (
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/prakashpandey/vegadb/learn/raft"
+	"github.com/prakashpandey/vegadb/learn/simulator"
+)
+
+// randomRuns is the number of random plans for each step.
+const randomRuns = 150
+
+// scenario is a group of plans, and how the cluster behaves in them.
+type scenario struct {
+	plans      []simulator.Plan
+	scripted   bool // only the clocks of leaders run, so the plan decides who starts an election
+	showDamage bool // after a commit that breaks RuleCommitOwnTerm, continue until the entry is lost
+}
+
+func (s scenario) build(parts raft.Parts) simulator.Build {
+	return func(w *simulator.World) simulator.System { return newCluster(w, parts, s) }
+}
+
+// Grade tests the given parts, which must include those of the earlier steps. It returns the first failure,
+// shrunk, or nil. The simplest runs come first.
+func Grade(parts raft.Parts) *simulator.Result {
+	scenarios := []scenario{{plans: []simulator.Plan{{Nodes: 3, Calm: calmTicks}}}}
+	if parts.Reads != nil {
+		scenarios = append(scenarios, lostConfirmation())
+	} else if parts.Replication != nil {
+		scenarios = append(scenarios, figure8(), longAbsence())
+	}
+	for _, s := range append(scenarios, randomFaults(parts)) {
+		if failure := simulator.Find(s.plans, s.build(parts)); failure != nil {
+			return failure
+		}
+	}
+	return nil
+}
+
+// Demonstrate returns a short run in which the first leader is cut off, and later comes back.
+func Demonstrate(parts raft.Parts, seed uint64) *simulator.Result {
+	plan := simulator.Plan{Seed: seed, Nodes: 3, Ticks: 85, Calm: calmTicks}
+	plan.Events = []simulator.Event{event(40, simulator.Cut, simulator.Leader)}
+	if parts.Replication != nil {
+		plan.Events = []simulator.Event{
+			request(30, simulator.Leader, proposal("a")),
+			event(40, simulator.Cut, simulator.Leader),
+			request(41, simulator.Leader, proposal("b")),
+			request(75, simulator.Leader, proposal("c")),
+		}
+	}
+	return simulator.Run(plan, scenario{}.build(parts))
+}
+
+func event(at int, kind simulator.Kind, nodes ...int) simulator.Event {
+	return simulator.Event{At: at, Kind: kind, Nodes: nodes}
+}
+
+func request(at, node int, content any) simulator.Event {
+	return simulator.Event{At: at, Kind: simulator.Request, Nodes: []int{node}, Request: content}
+}
+
+func randomFaults(parts raft.Parts) (s scenario) {
+	for seed := uint64(1); seed <= randomRuns; seed++ {
+		// The diagrams of small clusters and short runs are easier to read, so they come first.
+		nodes := 3
+		if seed > randomRuns/2 {
+			nodes = 4 + int(seed%2)
+		}
+		ticks := min(300, 40+5*int((seed-1)%(randomRuns/2)))
+		next := func(random *rand.Rand, number int) simulator.Event {
+			node := simulator.Leader
+			if random.IntN(2) == 0 {
+				node = 1 + random.IntN(nodes)
+			}
+			data := fmt.Sprint("w", number)
+			switch {
+			case parts.Reads == nil:
+				return request(0, node, proposal(data))
+			case random.IntN(2) == 0:
+				return request(0, node, read{})
+			}
+			return request(0, node, write(data))
+		}
+		if parts.Replication == nil {
+			next = nil
+		}
+		plan := simulator.RandomPlan(seed, nodes, ticks, next)
+		plan.Calm = calmTicks
+		s.plans = append(s.plans, plan)
+	}
+	return s
+}
+
+// figure8 is figure 8 of the Raft paper, with three nodes. Random faults rarely get that far.
+func figure8() scenario {
+	events := []simulator.Event{
+		request(1, 1, timeout{}), // Node 1 wins term 1, and gets an entry that it cannot pass on.
+		event(8, simulator.Cut, 1),
+		request(9, 1, proposal("a")),
+		event(10, simulator.Crash, 1),
+		request(11, 3, timeout{}), // The same happens to node 3 in term 2.
+		event(14, simulator.Cut, 3),
+		request(14, 3, proposal("b")),
+		event(15, simulator.Crash, 3),
+		event(16, simulator.Restart, 1),
+		request(17, 1, timeout{}), // Node 1 loses term 2, wins term 3, and copies "a" to node 2.
+		request(21, 1, timeout{}),
+		event(45, simulator.Crash, 1),
+		event(46, simulator.Heal),
+		event(46, simulator.Restart, 3),
+		request(47, 3, timeout{}), // Node 3 loses term 3. It wins term 4, because "b" has a later term than "a".
+		request(51, 3, timeout{}),
+	}
+	plan := simulator.Plan{Nodes: 3, Ticks: 70, Events: events, Fixed: true}
+	return scenario{plans: []simulator.Plan{plan}, scripted: true, showDamage: true}
+}
+
+// longAbsence makes a follower miss more entries than fit into a message, and then replaces the leader.
+func longAbsence() scenario {
+	events := []simulator.Event{event(1, simulator.Crash, 3)}
+	for i := range 2 * raft.MaxEntries {
+		events = append(events, request(60+i, simulator.Leader, proposal(fmt.Sprint("w", i+1))))
+	}
+	events = append(events, event(140, simulator.Crash, simulator.Leader))
+	return scenario{plans: []simulator.Plan{{Nodes: 3, Ticks: 140, Calm: calmTicks, Events: events}}}
+}
+
+// lostConfirmation loses the first messages that a leader sends for a read.
+func lostConfirmation() scenario {
+	events := []simulator.Event{
+		request(1, 1, timeout{}),
+		event(10, simulator.Cut, 1),
+		request(10, 1, read{}),
+		event(12, simulator.Heal),
+	}
+	plan := simulator.Plan{Nodes: 3, Ticks: 10 + raft.RequestTicks, Events: events, Fixed: true}
+	return scenario{plans: []simulator.Plan{plan}, scripted: true}
+}

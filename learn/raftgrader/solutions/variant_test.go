@@ -1,0 +1,378 @@
+package solutions
+
+import (
+	"slices"
+
+	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
+	"github.com/prakashpandey/vegadb/learn/raft"
+)
+
+// variant is a second solution of steps 11 to 13, which differs from the first wherever the rules allow it.
+// Its timers count up, it answers stale messages, it goes back one entry at a time, it sends only on a
+// timer, and it saves the whole log. Its value names one mistake, or a further choice that is correct.
+type variant string
+
+func (v variant) parts(step int) raft.Parts {
+	parts := raft.Parts{Election: func(core *raft.Core) raft.Election {
+		e := &election{Core: core, is: v}
+		e.reset()
+		return e
+	}}
+	if step >= 12 {
+		parts.Replication = func(core *raft.Core) raft.Replication {
+			return &replication{Core: core, is: v, next: make([]int, core.Nodes+1), match: make([]int, core.Nodes+1)}
+		}
+	}
+	if step >= 13 {
+		parts.Storage = func() raft.Storage { return &storage{is: v} }
+		parts.Reads = func(core *raft.Core, propose func(raft.Command)) raft.Reads {
+			return &reads{Core: core, is: v, propose: propose}
+		}
+		parts.Sessions = func() raft.Sessions { return &sessions{v, map[uint64]map[int]protocol.Reply{}} }
+	}
+	return parts
+}
+
+func broadcast(core *raft.Core, m raft.Message) {
+	for _, m.To = range core.Peers() {
+		core.Send(m)
+	}
+}
+
+type election struct {
+	*raft.Core
+	is               variant
+	elapsed, timeout int
+	voters           []int
+}
+
+func (e *election) reset() {
+	e.elapsed = 0
+	e.timeout = raft.ElectionTicks
+	if e.is != "has a fixed timeout" {
+		e.timeout += e.Rand.IntN(raft.ElectionTicks)
+	}
+}
+
+func (e *election) Tick() {
+	e.elapsed++
+	if e.Role == raft.Leader && e.is != "times out as a leader" {
+		if e.elapsed >= raft.HeartbeatTicks && e.is != "sends no heartbeats" {
+			e.elapsed = 0
+			broadcast(e.Core, raft.Message{Kind: raft.Heartbeat})
+		}
+		return
+	}
+	if e.Role == raft.Leader {
+		broadcast(e.Core, raft.Message{Kind: raft.Heartbeat})
+	}
+	if e.elapsed <= e.timeout || (e.is == "campaigns only once" && e.Role == raft.Candidate) {
+		return
+	}
+	e.reset()
+	e.Term++
+	e.Role, e.Leader = raft.Candidate, 0
+	if e.is != "does not vote for itself" {
+		e.Vote = e.ID
+	}
+	if e.is != "keeps the votes of its last election" {
+		e.voters = nil
+	}
+	request := raft.Message{Kind: raft.VoteRequest, LastIndex: e.LastIndex(), LastTerm: e.Log[e.LastIndex()].Term}
+	if e.is == "sends its term as the last term" {
+		request.LastTerm = e.Term
+	}
+	broadcast(e.Core, request)
+}
+
+func (e *election) Step(m raft.Message) {
+	ignoresTerm := e.is == "ignores the term of a reply" && m.Kind == raft.VoteReply
+	if m.Term > e.Term && !ignoresTerm {
+		e.Term = m.Term
+		if e.is != "stays the leader in a newer term" || e.Role != raft.Leader {
+			e.Role = raft.Follower
+		}
+		if e.is != "keeps the old leader" {
+			e.Leader = 0
+		}
+		if e.is != "keeps its vote in a new term" {
+			e.Vote = 0
+		}
+		e.reset()
+	}
+	current := m.Term == e.Term
+	switch {
+	case m.Kind == raft.VoteRequest:
+		free := e.Vote == 0 || e.is == "votes twice"
+		granted := current && free && e.upToDate(m)
+		if granted {
+			e.Vote = m.From
+			e.reset()
+		}
+		e.Send(raft.Message{Kind: raft.VoteReply, To: m.From, OK: granted})
+	case m.Kind == raft.VoteReply && e.Role == raft.Candidate && (current || e.is == "counts votes of an older term"):
+		isNew := !slices.Contains(e.voters, m.From) || e.is == "counts a vote twice"
+		if isNew && (m.OK || e.is == "counts refusals") {
+			e.voters = append(e.voters, m.From)
+		}
+		votes := len(e.voters) + 1
+		if 2*votes > e.Nodes || (e.is == "takes half for a majority" && 2*votes == e.Nodes) {
+			e.Role, e.Leader = raft.Leader, e.ID
+		}
+	case (m.Kind == raft.Heartbeat || m.Kind == raft.Append) && (current || e.is == "follows a stale leader"):
+		if e.is != "stays a candidate" {
+			e.Role = raft.Follower
+		}
+		e.Leader = m.From
+		if e.is == "clears its vote at a heartbeat" {
+			e.Vote = 0
+		}
+		if e.is != "does not reset its timer" {
+			e.reset()
+		}
+	}
+}
+
+func (e *election) upToDate(m raft.Message) bool {
+	index, term := e.LastIndex(), e.Log[e.LastIndex()].Term
+	switch e.is {
+	case "compares only the length of logs":
+		return m.LastIndex >= index && (m.LastTerm >= term || m.LastIndex > index) || m.LastTerm > term
+	case "wants a later term and a longer log":
+		return m.LastTerm >= term && m.LastIndex >= index
+	case "compares only the last terms":
+		return m.LastTerm >= term
+	}
+	return slices.Compare([]int{m.LastTerm, m.LastIndex}, []int{term, index}) >= 0
+}
+
+type replication struct {
+	*raft.Core
+	is          variant
+	next, match []int
+	ticks       int
+}
+
+func (r *replication) Lead() {
+	for id := range r.next {
+		r.next[id], r.match[id] = len(r.Log), 0
+	}
+	if r.is == "appends an empty entry when elected" {
+		r.Propose(raft.Command{})
+	}
+}
+
+func (r *replication) Propose(command raft.Command) {
+	r.Log = append(r.Log, raft.Entry{Term: r.Term, Command: command})
+	if r.is == "commits without waiting" {
+		r.Commit = r.LastIndex()
+	}
+}
+
+func (r *replication) Tick() {
+	r.ticks++
+	if r.Role != raft.Leader || r.ticks%raft.HeartbeatTicks != 0 {
+		return
+	}
+	for _, peer := range r.Peers() {
+		if match := r.match[peer]; r.is == "commits its whole log" {
+			// The mistake only shows with a message that ends before the follower's stale entries.
+			r.Send(raft.Message{Kind: raft.Append, To: peer, PrevIndex: match, PrevTerm: r.Log[match].Term, Commit: r.Commit})
+		}
+		prev := r.next[peer] - 1
+		entries := r.Log[prev+1:]
+		if r.is != "sends any number of entries" {
+			entries = entries[:min(len(entries), 5)]
+		}
+		if len(entries) == 0 && r.is == "sends only when it has entries" {
+			continue
+		}
+		r.Send(raft.Message{
+			Kind: raft.Append, To: peer, PrevIndex: prev, PrevTerm: r.Log[prev].Term, Entries: entries, Commit: r.Commit,
+		})
+	}
+}
+
+func (r *replication) Step(m raft.Message) {
+	current := m.Term == r.Term
+	if m.Kind == raft.Append {
+		reply := raft.Message{Kind: raft.AppendReply, To: m.From, Index: m.PrevIndex}
+		if (current || r.is == "accepts entries of a stale leader") && r.accept(m) {
+			reply.OK, reply.Index = true, m.PrevIndex+len(m.Entries)
+			if r.is == "confirms its whole log" {
+				reply.Index = r.LastIndex()
+			}
+		}
+		r.Send(reply)
+	}
+	if m.Kind != raft.AppendReply || !current || r.Role != raft.Leader {
+		return
+	}
+	if !m.OK {
+		if m.Index == r.next[m.From]-1 && r.is != "never goes back" {
+			r.next[m.From] = max(1, m.Index)
+		}
+		return
+	}
+	r.match[m.From] = max(r.match[m.From], m.Index)
+	if r.is == "takes a reply for its whole log" {
+		r.match[m.From] = r.LastIndex()
+	}
+	r.next[m.From] = r.match[m.From] + 1
+	r.match[r.ID] = r.LastIndex()
+	index := slices.Sorted(slices.Values(r.match[1:]))[(r.Nodes-1)/2]
+	if r.is == "commits with half of the nodes" {
+		index = slices.Sorted(slices.Values(r.match[1:]))[r.Nodes/2]
+	}
+	if r.Log[index].Term == r.Term || r.is == "counts copies of an old entry" {
+		r.Commit = max(r.Commit, index)
+	}
+}
+
+func (r *replication) accept(m raft.Message) bool {
+	if m.PrevIndex >= len(r.Log) && r.is != "looks past the end of its log" {
+		return false
+	}
+	if r.Log[m.PrevIndex].Term != m.PrevTerm && r.is != "does not check the previous term" {
+		r.Log = r.Log[:m.PrevIndex]
+		return false
+	}
+	index, entries := m.PrevIndex+1, m.Entries
+	for len(entries) > 0 && index < len(r.Log) && (r.Log[index] == entries[0] || r.is == "keeps conflicting entries") {
+		index, entries = index+1, entries[1:]
+	}
+	if r.is == "appends a duplicate again" {
+		r.Log = append(r.Log, m.Entries...)
+	} else if len(entries) > 0 || r.is == "truncates at every message" {
+		r.Log = append(r.Log[:index], entries...)
+	}
+	switch r.is {
+	case "commits its whole log":
+		r.Commit = max(r.Commit, min(m.Commit, r.LastIndex()))
+	case "lets its commit index go back":
+		r.Commit = min(m.Commit, m.PrevIndex+len(m.Entries))
+	default:
+		r.Commit = max(r.Commit, min(m.Commit, m.PrevIndex+len(m.Entries)))
+	}
+	return true
+}
+
+type storage struct {
+	is   variant
+	last raft.Record
+}
+
+func (s *storage) Recover(records []raft.Record) raft.State {
+	s.last.Entries = []raft.Entry{{}}
+	if len(records) > 0 {
+		s.last = records[len(records)-1]
+	}
+	return raft.State{Term: s.last.Term, Vote: s.last.Vote, Log: slices.Clone(s.last.Entries)}
+}
+
+func (s *storage) Changes(state raft.State) (raft.Record, bool) {
+	newTerm := state.Term != s.last.Term && s.is != "saves only votes and entries"
+	newVote := state.Vote != s.last.Vote && s.is != "saves a vote only with a new term"
+	newLog := !slices.Equal(state.Log, s.last.Entries)
+	if s.is == "saves a log only when its length changes" {
+		newLog = len(state.Log) != len(s.last.Entries)
+	}
+	s.last = raft.Record{Term: state.Term, Vote: state.Vote, Entries: slices.Clone(state.Log)}
+	record := s.last
+	if s.is == "does not save its vote" {
+		record.Vote = 0
+	}
+	if s.is == "remembers the log without copying it" {
+		s.last.Entries = state.Log
+	}
+	return record, newTerm || newVote || newLog || s.is == "saves after every step"
+}
+
+// reads uses the ID of a read as its round.
+type reads struct {
+	*raft.Core
+	is      variant
+	propose func(raft.Command)
+	answers map[int][]int // by read: the followers
+	ticks   int
+}
+
+func (r *reads) Lead() {
+	r.answers = map[int][]int{}
+	if r.is != "waits for a client's write" {
+		r.propose(raft.Command{})
+	}
+}
+
+func (r *reads) Start(id int) {
+	r.answers[id] = nil
+	broadcast(r.Core, raft.Message{Kind: raft.Confirm, Round: id})
+}
+
+func (r *reads) Tick() {
+	r.ticks++
+	if r.Role != raft.Leader || r.ticks%raft.HeartbeatTicks != 0 || r.is == "asks only once" {
+		return
+	}
+	var ids []int
+	for id := range r.answers {
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	for _, id := range ids {
+		broadcast(r.Core, raft.Message{Kind: raft.Confirm, Round: id})
+	}
+}
+
+func (r *reads) Step(m raft.Message) {
+	if m.Term == r.Term && m.Kind == raft.Confirm {
+		r.Send(raft.Message{Kind: raft.ConfirmReply, To: m.From, Round: m.Round})
+	}
+	if m.Term != r.Term || m.Kind != raft.ConfirmReply {
+		return
+	}
+	for id, followers := range r.answers {
+		isNew := !slices.Contains(followers, m.From) || r.is == "counts a confirmation twice"
+		if isNew && (id == m.Round || r.is == "accepts an earlier round") {
+			r.answers[id] = append(followers, m.From)
+		}
+	}
+}
+
+func (r *reads) Ready() (ids []int) {
+	if r.Log[r.Commit].Term != r.Term && r.is != "reads before its first commit" {
+		return nil
+	}
+	for id, followers := range r.answers {
+		if len(followers) >= r.Nodes/2 || r.is == "reads without a quorum" {
+			ids = append(ids, id)
+			delete(r.answers, id)
+		}
+	}
+	return ids
+}
+
+// sessions keeps every reply.
+type sessions struct {
+	is      variant
+	replies map[uint64]map[int]protocol.Reply
+}
+
+func (s *sessions) Apply(command raft.Command, execute func() protocol.Reply) protocol.Reply {
+	if s.is == "has one session for all clients" {
+		command.Client = 0
+	}
+	reply, seen := s.replies[command.Client][command.Seq]
+	if seen && s.is == "forgets the reply" {
+		return protocol.Reply{Status: protocol.OK}
+	}
+	if seen && s.is != "executes every attempt" {
+		return reply
+	}
+	if s.replies[command.Client] == nil || s.is == "recognizes only the last write" {
+		s.replies[command.Client] = map[int]protocol.Reply{}
+	}
+	reply = execute()
+	s.replies[command.Client][command.Seq] = reply
+	return reply
+}
