@@ -60,7 +60,7 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 		{"aof-load-truncated yes;unixsocketperm 0;stream-idmp-maxsize 100;stream-idmp-duration 5", local, "---!", ""},
 		{"in-memory yes;allow-no-auth yes", local, "!!", ""},
 		{"daemonize no;daemonize yes;logfile '';replicaof a 1;repl-timeout 3", local, "-!-!-", ""},
-		{"loadmodule /m/rejson.so;loadmodule /m/redisearch.so;loglevel warning", local + " log-level=warn", "-!t", ""},
+		{"loadmodule /m/rejson.so;loadmodule /m/redisearch.so;loadmodule /m/redistimeseries.so;loglevel warning", local + " log-level=warn", "--!t", ""},
 		{"loadmodule redisbloom.so;loadmodule redisbloom.so ERROR_RATE 0.0001;loadmodule rejson.so a 1", local, "-!!", ""},
 		{"bf-error-rate 0.010;bf-initial-size 100;bf-initial-size 5;bf-expansion-factor 0", local, "--!!", ""},
 		{"proto-max-bulk-len 512mb", local + " max-value-bytes=512MiB max-query-bytes=524352KiB output-limit=524352KiB buffer-limit=2GiB", "t", ""},
