@@ -49,9 +49,13 @@ func (n *Node) Facts() stats.Facts {
 	f.Node.UsersFileRefused = n.users.Known() && n.users.Problem() != ""
 	f.Archive = n.archiveFacts()
 	f.Server, f.Commands = srv.Server, srv.Commands
+	f.Indexes = srv.Indexes
 	f.Server.CertificateExpiry = n.certificateExpiry()
 	return f
 }
+
+// IndexBytes returns the memory of the search indexes.
+func (n *Node) IndexBytes() int64 { return n.node.PartitionSet().Limiter.Usage.IndexBytes() }
 
 // durability converts the setting fsync, which Validate has checked, to the policy of the log.
 func durability(fsync string) wal.SyncPolicy {

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/script"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -80,6 +81,7 @@ type Engine interface {
 	AwaitingClients() int64
 	AwaitedKeys(kind uint8) (all, ofKind int)
 	FeedStats() (waiting int64, sent, compacted uint64)
+	SearchIndexes() []stats.SearchIndex
 
 	Drain()
 	Cancel()

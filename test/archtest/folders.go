@@ -62,6 +62,7 @@ var mayImport = map[string]string{
 	"engine/direct":   belowEngine + "engine/feed",
 	"engine/blocking": belowEngine,
 	"engine/feed":     belowEngine,
+	"engine/search":   belowEngine + "search/... types/json",
 
 	"script/...":  "script/...",
 	"types":       "types/... command/...",

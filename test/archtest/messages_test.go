@@ -38,6 +38,8 @@ var messages = []struct{ dir, names string }{
 	{"internal/cluster/statemachine", `^stateFormat$`},
 	{"internal/storage/snapshot", `^formatVersion$`},
 	{"internal/changelog", `^fileVersion$`},
+	{"internal/cluster/exchange", `^(Prepare|Finish|Fence|Reserve|Release|Fetch|Confirm|ResolveTokens|Sessions|List|Count|Execute|AwaitReservable|Definitions|Search|Pause|Resume)$`},
+	{"internal/engine/search", `^(action|outcome)[A-Z]`},
 	{"internal/cluster/relay", `^(Report|Update|Entry|Cursor)$`},
 	{"internal/cluster/txn", `^(kind[A-Z]|Prepare$|Finish$|Fence$|Answer$|Yes$|Stale$|Old$|Occupied$|Moved$|Conflict$|Repeated$)`},
 	{"internal/command", `^(op[A-Z]|entry(Has|Steps|RESP|Once)|If[A-Z]|KeepTTL|ReturnOld|hasExpiry|Expire[A-Z]{2}$|formats$)`},

@@ -51,7 +51,13 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	}
 	var heap atomic.Int64
 	heap.Store(c.HeapBytes())
-	defer commandline.LimitHeap(heap.Load)()
+	var running atomic.Pointer[vegadb.Node]
+	defer commandline.LimitHeap(func() int64 {
+		if node := running.Load(); node != nil {
+			return heap.Load() + node.IndexBytes() // they count against memory-limit, but are on the heap
+		}
+		return heap.Load()
+	})()
 	node, err := r.launch(vegadb.Config{
 		Server:         c,
 		Import:         cfg.Import,
@@ -79,6 +85,7 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 		return err
 	}
 	r.node = node
+	running.Store(node)
 	if c.LogFormat == "text" {
 		writeBanner(env.Stdout, c, node)
 	} else {

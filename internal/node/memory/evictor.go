@@ -58,7 +58,8 @@ type Evictor struct {
 	wake    chan struct{}
 	evicted atomic.Uint64
 	// exhausted is set if eviction cannot free memory. Then writes are refused.
-	exhausted atomic.Bool
+	exhausted    atomic.Bool
+	awaitIndexes atomic.Pointer[func()] // see SetAwaitIndexes
 
 	mu      sync.Mutex                 // held during a round; guards the fields below
 	sample  sample                     // kept for its buffers
@@ -105,6 +106,10 @@ func (e *Evictor) SetEviction(name string) {
 	e.Wake() // the limit may be lower, too
 }
 
+// SetAwaitIndexes sets a function that returns when the search indexes have dropped the documents of deleted keys.
+// An index shrinks a moment after its keys, and the evictor would otherwise delete more keys for the same bytes.
+func (e *Evictor) SetAwaitIndexes(await func()) { e.awaitIndexes.Store(&await) }
+
 // Evicted returns the number of keys that this node has evicted as a leader.
 func (e *Evictor) Evicted() uint64 { return e.evicted.Load() }
 
@@ -146,6 +151,9 @@ func (e *Evictor) Run(stop <-chan struct{}) {
 		}
 		for e.Needed() {
 			if e.round() {
+				if await := e.awaitIndexes.Load(); await != nil && e.usage.IndexBytes() > 0 {
+					(*await)()
+				}
 				continue
 			}
 			select {
@@ -174,7 +182,10 @@ func (e *Evictor) ownShortage() int64 {
 	if limit == 0 || data <= limit {
 		return 0
 	}
-	return data - limit + min(limit/128, 1<<20)
+	shortage := data - limit + min(limit/128, 1<<20)
+	// Evicting keys also frees their share of the search indexes.
+	indexShare := min(float64(e.usage.IndexBytes())/float64(data), 0.9)
+	return shortage - int64(float64(shortage)*indexShare)
 }
 
 // round evicts some keys. It returns false if it has evicted none.

@@ -29,16 +29,17 @@ func (s State) Percent() float64 {
 
 // Facts is everything that is known about a running server at one moment. Counters start with the process.
 type Facts struct {
-	State     State      `json:"state"`
-	Node      Node       `json:"node"`
-	Memory    Memory     `json:"memory"`
-	Log       Log        `json:"log"`
-	Snapshot  Snapshot   `json:"snapshot"`
-	Archive   *Archive   `json:"archive,omitempty"` // nil: the cluster has none
-	ChangeLog *ChangeLog `json:"history,omitempty"` // nil: the node records none, or is not ready
-	Server    Server     `json:"server"`
-	Cluster   *Cluster   `json:"cluster,omitempty"` // nil: the node has no peer address
-	Commands  []Command  `json:"commands"`          // only commands that were called
+	State     State         `json:"state"`
+	Node      Node          `json:"node"`
+	Memory    Memory        `json:"memory"`
+	Log       Log           `json:"log"`
+	Snapshot  Snapshot      `json:"snapshot"`
+	Archive   *Archive      `json:"archive,omitempty"` // nil: the cluster has none
+	ChangeLog *ChangeLog    `json:"history,omitempty"` // nil: the node records none, or is not ready
+	Server    Server        `json:"server"`
+	Cluster   *Cluster      `json:"cluster,omitempty"` // nil: the node has no peer address
+	Commands  []Command     `json:"commands"`          // only commands that were called
+	Indexes   []SearchIndex `json:"indexes,omitempty"`
 }
 
 // Node describes the node and its data.

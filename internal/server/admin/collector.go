@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"runtime"
 	"slices"
@@ -92,7 +93,7 @@ func (s Scrape) walk(v reflect.Value, name, help string, labels []string) {
 	case kind == reflect.Struct:
 		for field, value := range v.Fields() {
 			if label := field.Tag.Get("label"); label != "" {
-				labels = append(labels, label, value.String())
+				labels = append(labels, label, fmt.Sprint(value))
 			} else if field.IsExported() {
 				words := strings.Split(strings.ReplaceAll(field.Tag.Get("metric"), "=", " "), " ")
 				s.walk(value, words[0], field.Tag.Get("help"), slices.Concat(labels, words[1:]))

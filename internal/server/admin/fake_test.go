@@ -36,6 +36,7 @@ func busyNode() *fake {
 			Accepted: 53, ReceivedBytes: 1000, SentBytes: 2000, Hits: 10, Misses: 4, CertificateExpiry: map[string]time.Time{"data": time.Unix(1_800_000_000, 0)}},
 		Archive:  &stats.Archive{LagSeconds: 0.5, UploadedBytes: 1000, Failures: 2, Gaps: 1},
 		Cluster:  busyCluster(),
+		Indexes:  []stats.SearchIndex{{Database: 3, Name: "books", Documents: 1000, Bytes: 1 << 20, Backlog: 2, Progress: 1}},
 		Commands: []stats.Command{{Name: "get", Latency: latency}, {Name: "set", Errors: 2, Latency: latency}},
 	}}
 }

@@ -58,6 +58,7 @@ type Stats struct {
 	Addr      string
 	Calls     uint64
 	Commands  []stats.Command // only commands that were called
+	Indexes   []stats.SearchIndex
 }
 
 // Stats returns a copy of the counters. The caller fills in the fields that have no counter here.

@@ -11,6 +11,7 @@ func (s *Shared) Stats() metrics.Stats {
 	if s.Engine != nil {
 		st.Watching, st.ChangesSent, st.Compacted = s.Engine.FeedStats()
 		st.Undone = s.Engine.UndoneAttempts()
+		st.Indexes = s.Engine.SearchIndexes()
 	}
 	st.InFlight = s.InFlight.Load() - st.Blocked - st.Watching
 	st.SlowCommands = s.SlowLog.Count()

@@ -1,0 +1,61 @@
+// Package search connects the indexes of internal/search to the data of a cluster. It executes FT.SEARCH,
+// FT.AGGREGATE and FT.INFO.
+//
+//	service := search.New(data)
+//	err := service.Execute(&r, client, &reply) // blocks
+//	service.Close()
+//
+// An index is a cache of its definition and the tables. It is never logged, stored or sent to another node. Each
+// node has one index for all its replicas, leaders and followers alike, so a failover rebuilds nothing.
+//
+//	any write ─▶ store.Tracker notes the key            the writer does nothing else
+//	                   │ cut
+//	                   ▼
+//	             refresh(key) ─▶ index                  a goroutine, or the next search
+//	                               ▲
+//	FT.SEARCH ─▶ read barrier ─▶ cut ─▶ query ─▶ merge ─▶ reply
+//	          └▶ the same on other nodes, for the partitions that this node lacks ─┘
+//
+// # Cuts
+//
+// A cut takes the noted keys from the trackers, and reads them into the index (local.go). Until the next cut, the
+// first write to a document pins its old value. So a query sees the index and the documents at the same moment, and
+// holds no lock that a writer needs. Searches share a cut if it is new enough for them, and then run in parallel.
+//
+// A new index, a restart, a flush, a swap, a received snapshot, the new partition of a split, and a tracker that has
+// fallen too far behind are all handled in the same way: the partition's table is scanned (replica.go). A search
+// waits for the scan, and fails with LOADING if its time runs out.
+//
+// # Transactions across partitions
+//
+// In a cluster, each partition applies its part of a transaction on its own, so a cut may contain only some parts.
+// The mark of a replica is the last log index at which such a transaction has changed a document of the index. One
+// round of a search (round.go) has these steps:
+//
+//  1. Note a committed log index of each partition: from the local replica, or from an earlier answer.
+//  2. Pass a read barrier for each partition, and wait for the end of its pending batch.
+//  3. Cut. If a mark is above its noted index, start again.
+//
+// If no mark is above, every transaction that the search can see was committed before step 2. Then all its
+// participants had prepared it before their barriers, and have applied it by step 3.
+//
+// Ordinary writes never cause a conflict. After two conflicts, the search asks the coordinator to pause new batches
+// until the cuts are made. The pause only ensures progress: the marks still decide.
+//
+// # Invariants
+//
+//   - A search sees every write that was acknowledged before it started, and nothing that had expired by then.
+//   - It sees all of a transaction or none of it. A standalone node shows one moment. In a cluster, each partition
+//     shows a moment of its own during the search.
+//   - The answer covers every partition exactly once, or it is an error.
+//   - The definition of the index was the same before and after the cuts.
+//
+// # Goroutines and locks
+//
+// One goroutine reads the definitions once a second, to build and free indexes. Each index has a goroutine that
+// keeps it close to the tables, and each request of another node runs on its own. Close waits for all of them.
+//
+// The lock order is localIndex.turn, localIndex.mu, and then the stripes. Service.mu is never held with any of them.
+//
+// See docs/decisions/0114 for the alternatives.
+package search

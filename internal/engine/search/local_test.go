@@ -1,0 +1,163 @@
+package search
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/search/definitions"
+	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/enginetest"
+)
+
+type fixture struct {
+	*testing.T
+	service *Service
+	index   *localIndex
+}
+
+func inBothModes(t *testing.T, test func(fixture)) {
+	for name, open := range map[string]func(testing.TB) *dataset.Dataset{
+		"standalone": enginetest.Standalone, "replicated": enginetest.Replicated,
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			data := open(t)
+			ctx, cancel := context.WithCancel(data.Ctx)
+			data.Ctx = ctx
+			s := New(data)
+			x, err := s.open(0, &definitions.Index{Name: "i", Args: bytes.Fields([]byte("PREFIX 1 doc: SCHEMA n NUMERIC"))})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() {
+				cancel()
+				s.Close()
+				if bytes := data.Memory.IndexBytes(); bytes != 0 {
+					t.Errorf("%d bytes of indexes are counted after Close, want none", bytes)
+				}
+			}()
+			test(fixture{t, s, x})
+		})
+	}
+}
+
+func (f fixture) write(format string, values ...any) {
+	enginetest.Write(f, f.service.data, fmt.Sprintf(format, values...))
+}
+
+// query passes a barrier, and calls run at a cut. The argument of run prints all documents, as a query sees them.
+func (f fixture) query(ctx context.Context, run func(documents func() string)) error {
+	slots := f.service.data.Slots.Load()
+	all := make([]position, slots.Len())
+	for i := range all {
+		all[i].partition = i
+	}
+	b, err := f.service.passBarrier(f.Context(), slots, all)
+	if err != nil {
+		f.Fatal(err)
+	}
+	scope := f.index.scope(b, new(meter))
+	documents := func() string {
+		var found []string
+		for _, key := range f.index.index.Keys(nil) {
+			scope.Load(key, func(d index.Document) {
+				d.Values("n", func(v index.Value) { found = append(found, key+"="+string(v.Bytes)) })
+			})
+		}
+		slices.Sort(found)
+		return strings.Join(found, " ")
+	}
+	return f.index.query(ctx, b, func() error {
+		run(documents)
+		return nil
+	})
+}
+
+func (f fixture) expect(want string) {
+	f.Helper()
+	var got string
+	if err := f.query(f.Context(), func(documents func() string) { got = documents() }); err != nil || got != want {
+		f.Errorf("the documents are %q (error: %v), want %q", got, err, want)
+	}
+}
+
+// The writes run inside the query, so the test would hang if they waited for it.
+func TestQuery_DelaysNoWriteAndKeepsItsCut(t *testing.T) {
+	inBothModes(t, func(f fixture) {
+		f.write("HSET doc:changed n 1")
+		f.write("HSET doc:deleted n 2")
+		const before = "doc:changed=1 doc:deleted=2"
+		err := f.query(f.Context(), func(documents func() string) {
+			f.write("HSET doc:changed n 3")
+			f.write("DEL doc:deleted")
+			f.write("HSET doc:new n 4")
+			if got := documents(); got != before {
+				f.Errorf("the running query sees %q, want %q", got, before)
+			}
+		})
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.expect("doc:changed=3 doc:new=4")
+	})
+}
+
+func TestQuery_SharesACutWhileNoDocumentChanges(t *testing.T) {
+	inBothModes(t, func(f fixture) {
+		f.write("HSET doc:a n 1")
+		err := f.query(f.Context(), func(func() string) {
+			f.write("HSET other n 1")
+			f.expect("doc:a=1") // would hang if it needed a cut of its own
+		})
+		if err != nil {
+			f.Fatal(err)
+		}
+	})
+}
+
+func TestQuery_IsDiscardedIfItsTableIsReplaced(t *testing.T) {
+	inBothModes(t, func(f fixture) {
+		f.write("HSET doc:a n 1")
+		table := f.service.data.Partition([]byte("doc:a")).Table
+		if err := f.query(f.Context(), func(func() string) { table.Clear() }); err != errRetry {
+			f.Errorf("the query has ended with %v, want %v", err, errRetry)
+		}
+		f.expect("")
+		if n := f.index.status.Load().Documents; n != 0 {
+			f.Errorf("the index has %d documents, want none", n)
+		}
+	})
+}
+
+func TestQuery_FailsWithLoadingUntilTheIndexIsComplete(t *testing.T) {
+	inBothModes(t, func(f fixture) {
+		const documents = 4 * keysPerStep
+		f.index.takeTurn(f.Context()) // stops the background work
+		for i := range documents {
+			f.write("HSET doc:%d n 1", i)
+		}
+		late, cancel := context.WithCancel(f.Context())
+		cancel()
+		f.index.attachAll()
+		f.index.attach(f.index.replicas[0])
+		f.index.publish()
+		err := f.query(late, func(func() string) { f.Error("the query has run on an incomplete index") })
+		if err == nil || !strings.HasPrefix(err.Error(), "LOADING") {
+			f.Errorf("the query has ended with %v, want LOADING", err)
+		}
+		f.index.endTurn()
+		err = f.query(f.Context(), func(all func() string) {
+			if got := len(strings.Fields(all())); got != documents {
+				f.Errorf("the query sees %d documents, want %d", got, documents)
+			}
+		})
+		if err != nil {
+			f.Fatal(err)
+		}
+	})
+}

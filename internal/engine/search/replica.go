@@ -1,0 +1,221 @@
+package search
+
+import (
+	"cmp"
+	"sync/atomic"
+
+	"github.com/tidwall/btree"
+
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// replica is the state of one partition in a localIndex. The partition itself may or may not be on this node.
+type replica struct {
+	*partition.Partition
+	tracker *store.Tracker      // nil: the index does not follow the partition, and may have outdated documents of it
+	grant   partition.ReadGrant // ends when the table is replaced or dropped
+	emptied bool                // the partition is on other nodes, and the index has no documents of it
+
+	// mark is the last log index at which a transaction across partitions may have changed a document.
+	mark      atomic.Uint64
+	markAtCut uint64
+
+	scanning bool
+	cursor   uint64
+	// earlierKeys has keys that were in the index before the scan. The scan cannot find those that are gone.
+	earlierKeys []string
+
+	now       int64 // the time by which expiry is judged, in unix ms. Only searches advance it
+	deadlines deadlines
+}
+
+const (
+	// maxNotedBytes limits the memory of all trackers of an index: noted keys, and values that are pinned for a
+	// query. Beyond it, the index scans the table again instead of slowing writers down.
+	maxNotedBytes = 64 << 20
+	// scanEnd is the limit of the cursors of store.Table.Scan.
+	scanEnd = 1 << 48
+)
+
+// follows reports whether the index has missed no change of a partition's table.
+func (x *localIndex) follows(r *replica) bool {
+	return r.tracker != nil && !r.tracker.Broken() && x.data.Leadership.EndRead(r.Partition, r.grant) == nil
+}
+
+// needsAttach reports whether attach would change anything for a partition.
+func (x *localIndex) needsAttach(r *replica) bool {
+	switch {
+	case r.tracker != nil:
+		return !x.follows(r)
+	case r.Mode() == partition.ModeAbsent:
+		return !r.emptied
+	}
+	return r.IsStandalone() || r.Raft().Readable()
+}
+
+// attachAll makes the index follow exactly the replicas that this node can read now.
+func (x *localIndex) attachAll() {
+	x.slots = x.data.Slots.Load()
+	for _, p := range x.data.Partitions[len(x.replicas):x.slots.Len()] {
+		x.replicas = append(x.replicas, &replica{Partition: p})
+	}
+	for _, r := range x.replicas {
+		if x.needsAttach(r) {
+			x.attach(r)
+		}
+	}
+}
+
+// attach starts to follow a partition from scratch. It keeps the documents that the index already has, because
+// most of them are usually unchanged, and their vectors are expensive to link again.
+func (x *localIndex) attach(old *replica) {
+	if old.tracker != nil {
+		old.tracker.Stop()
+	}
+	r := &replica{Partition: old.Partition}
+	x.replicas[r.Number] = r
+	x.pinned = false
+	inPartition := func(slot int) bool { return x.slots.OfSlot(uint16(slot)) == r.Number }
+	grant, err := x.data.Leadership.BeginRead(r.Partition, wire.Local, 0, nil)
+	if err != nil {
+		if r.Mode() == partition.ModeAbsent {
+			x.index.DeleteSlots(inPartition)
+			r.emptied = true
+		}
+		return
+	}
+	r.grant = grant
+	r.tracker = r.Table.Track(x.trackOptions(r))
+	r.mark.Store(r.Raft().Visible()) // the scan may find any transaction so far
+	r.scanning = true
+	r.earlierKeys = x.index.Keys(inPartition)
+}
+
+func (x *localIndex) trackOptions(r *replica) store.TrackOptions {
+	o := store.TrackOptions{
+		Database: x.database,
+		Kind:     store.KindHash,
+		MaxBytes: maxNotedBytes / int64(x.slots.Len()),
+		Wake:     x.wake,
+	}
+	if x.schema.JSON {
+		o.Kind = store.KindDocument
+	}
+	for _, prefix := range x.schema.Prefixes {
+		o.Prefixes = append(o.Prefixes, database.StoredPrefixes(x.database, prefix)...)
+	}
+	o.Wanted = func(stored []byte) bool {
+		if !x.covers(r, stored) {
+			return false
+		}
+		if locks := r.Locks(); locks != nil && locks.Writes(stored) {
+			r.mark.Store(r.Raft().Visible())
+		}
+		return true
+	}
+	return o
+}
+
+// covers reports whether a key in a partition's table belongs to the index. After a split, the table of the parent
+// still has the moved keys for a while.
+func (x *localIndex) covers(r *replica, stored []byte) bool {
+	db, key := database.Split(stored)
+	return db == x.database && x.schema.Covers(string(key)) && x.data.Slots.Load().Of(stored) == r.Number
+}
+
+// scanSome takes one step of a partition's scan.
+func (x *localIndex) scanSome(r *replica) {
+	if len(r.earlierKeys) > 0 {
+		for _, key := range takeSome(&r.earlierKeys) {
+			if pinned := r.tracker.Read(x.storedKey(key)); pinned != nil {
+				pinned.Release()
+				continue
+			}
+			x.index.Delete(key)
+		}
+		return
+	}
+	var keys []string
+	r.cursor = r.Table.ScanOnly(&store.Filter{Database: x.database}, r.cursor, keysPerStep, func(e *store.Entry) {
+		if e.Kind == r.tracker.Kind && x.covers(r, e.Key) {
+			keys = append(keys, string(e.Key))
+		}
+	})
+	r.scanning = r.cursor != 0
+	for _, key := range keys {
+		x.refresh(key)
+	}
+}
+
+// takeSome removes the keys for one step from a list.
+func takeSome(keys *[]string) (some []string) {
+	left := len(*keys) - keysPerStep
+	if left <= 0 {
+		some = *keys
+		*keys = nil
+		return some
+	}
+	some = (*keys)[left:]
+	*keys = (*keys)[:left]
+	return some
+}
+
+// storedKey returns the key under which the tables have a document.
+func (x *localIndex) storedKey(key string) []byte {
+	return database.AppendKey(make([]byte, 0, len(key)+8), x.database, []byte(key))
+}
+
+// ownerOf returns the partition that has a stored key now, and the key's slot.
+func (x *localIndex) ownerOf(stored []byte) (*replica, int) {
+	slot := ring.Slot(stored)
+	return x.replicas[x.slots.OfSlot(slot)], int(slot)
+}
+
+// deadlines has the times at which documents change without a write, because their key or a field expires.
+type deadlines struct {
+	byKey  map[string]int64
+	byTime *btree.BTreeG[deadline]
+}
+
+type deadline struct {
+	at  int64
+	key string
+}
+
+// deadlineBytes is the approximate memory of one deadline, with a key of ordinary length.
+const deadlineBytes = 128
+
+func (a deadline) less(b deadline) bool {
+	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.key, b.key)) < 0
+}
+
+// set replaces the deadline of a key; 0 removes it.
+func (d *deadlines) set(key string, at int64) {
+	old := d.byKey[key]
+	if old == at {
+		return
+	}
+	if d.byKey == nil {
+		d.byKey = map[string]int64{}
+		d.byTime = btree.NewBTreeGOptions(deadline.less, btree.Options{NoLocks: true})
+	}
+	d.byTime.Delete(deadline{old, key})
+	delete(d.byKey, key)
+	if at != 0 {
+		d.byKey[key] = at
+		d.byTime.Set(deadline{at, key})
+	}
+}
+
+// due returns a key whose deadline has passed at a time, if there is one.
+func (d *deadlines) due(now int64) (key string, ok bool) {
+	if len(d.byKey) == 0 {
+		return "", false
+	}
+	first, _ := d.byTime.Min()
+	return first.key, first.at <= now
+}

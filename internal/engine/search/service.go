@@ -1,0 +1,233 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/search/definitions"
+	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// Service has the indexes of one node. It is safe for concurrent use.
+type Service struct {
+	data *dataset.Dataset
+
+	seen    []atomic.Uint64 // by partition: a committed log index that another node has reported
+	lastID  atomic.Uint64   // of a question or a pause
+	serving sync.Map        // has the questionID of each question that is being answered
+	parsed  [database.Count]atomic.Pointer[parsedDefinitions]
+
+	mu         sync.Mutex
+	indexes    map[string]*localIndex // by database and definition; guarded by mu
+	goroutines sync.WaitGroup         // started with mu held
+}
+
+// parsedDefinitions is the last value that was read from the key with a database's definitions.
+type parsedDefinitions struct {
+	value []byte
+	set   definitions.Set
+}
+
+// watchInterval is how often a node reads the definitions. A search does not depend on it: it reads them itself.
+const watchInterval = time.Second
+
+// New returns a Service, which works until data.Ctx ends. Call Close then.
+func New(data *dataset.Dataset) *Service {
+	s := &Service{data: data, seen: make([]atomic.Uint64, len(data.Partitions)), indexes: map[string]*localIndex{}}
+	s.lastID.Store(uint64(time.Now().UnixNano())) // differs from the numbers before a restart
+	if t := data.Node.Transactions(); t != nil {
+		t.SetSearchHandler(s.serve)
+	}
+	data.Limiter.Evictor.SetAwaitIndexes(s.catchUp)
+	s.goroutines.Go(func() {
+		for timeutil.Sleep(data.Ctx, watchInterval) {
+			s.watch()
+		}
+	})
+	return s
+}
+
+// Close waits until all goroutines have ended, and all indexes are freed.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.indexes = nil
+	s.mu.Unlock()
+	s.goroutines.Wait()
+}
+
+// startLocked runs f on a goroutine, unless the service is closed.
+func (s *Service) startLocked(f func()) bool {
+	if s.indexes != nil {
+		s.goroutines.Go(f)
+	}
+	return s.indexes != nil
+}
+
+func (s *Service) allIndexes() []*localIndex {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.indexes))
+}
+
+// Status describes this node's indexes, ordered by database and name. It never waits for one of them.
+func (s *Service) Status() (all []stats.SearchIndex) {
+	for _, x := range s.allIndexes() {
+		if !x.obsolete.Load() {
+			all = append(all, *x.status.Load())
+		}
+	}
+	compare := func(a, b stats.SearchIndex) int {
+		return cmp.Or(cmp.Compare(a.Database, b.Database), cmp.Compare(a.Name, b.Name))
+	}
+	slices.SortFunc(all, compare)
+	// An index that FT.ALTER has replaced can exist beside its successor for a moment.
+	return slices.CompactFunc(all, func(a, b stats.SearchIndex) bool { return compare(a, b) == 0 })
+}
+
+// catchUp lets the indexes drop the documents of deleted keys, so that the evictor sees the memory that it has freed.
+func (s *Service) catchUp() {
+	ctx, cancel := context.WithTimeout(s.data.Ctx, time.Second)
+	defer cancel()
+	for _, x := range s.allIndexes() {
+		for x.maintain(ctx, false) {
+		}
+	}
+}
+
+// open returns the index of a definition, and starts to build it if it is new.
+func (s *Service) open(db int, d *definitions.Index) (*localIndex, error) {
+	var id exchange.Writer
+	id.Int(db)
+	writeDefinition(&id, d)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if x := s.indexes[string(id)]; x != nil {
+		return x, nil
+	}
+	schema, err := d.Schema()
+	if err != nil {
+		return nil, err
+	}
+	quoted := strconv.Quote(d.Name)
+	name := quoted[1 : len(quoted)-1]
+	ctx, stop := context.WithCancel(s.data.Ctx)
+	x := &localIndex{
+		data: s.data, database: db, name: name, schema: schema, index: index.New(schema),
+		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), stop: stop,
+	}
+	x.status.Store(&stats.SearchIndex{Database: db, Name: name})
+	if !s.startLocked(func() { x.run(ctx) }) {
+		return nil, dataset.ErrShuttingDown
+	}
+	s.indexes[string(id)] = x
+	return x, nil
+}
+
+// watch builds the indexes that are defined, and frees the others.
+func (s *Service) watch() {
+	if !s.data.Set.Ready() || s.data.ClusterVersion.Current() < clusterversion.V2 {
+		return
+	}
+	sets, err := s.allDefinitions()
+	defined := map[*localIndex]bool{}
+	for db, set := range sets {
+		for i := range set {
+			x, _ := s.open(db, &set[i]) // a search reports the error
+			defined[x] = true
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, x := range s.indexes {
+		timeutil.Signal(x.wake) // replicas may have come or gone
+		if err != nil {
+			continue
+		}
+		// A search may have seen a newer definition than this node's replica had a moment ago.
+		wasUsed := x.used.Swap(false)
+		x.obsolete.Store(!defined[x])
+		if !defined[x] && !wasUsed {
+			x.stop()
+			delete(s.indexes, id)
+		}
+	}
+}
+
+// allDefinitions returns the definitions of all databases. They may be slightly out of date.
+func (s *Service) allDefinitions() ([]definitions.Set, error) {
+	p := s.data.Partitions[partitionOfDefinitions(s.data.Slots.Load())]
+	if s.data.Clustered && !s.data.Leadership.HasReplica(p) {
+		ctx, cancel := context.WithTimeout(s.data.Ctx, watchInterval)
+		defer cancel()
+		return s.fetchDefinitions(ctx, 0, database.Count-1)
+	}
+	var sets []definitions.Set
+	for db := range database.Count {
+		set, err := s.localDefinitions(db)
+		if err != nil {
+			return nil, err
+		}
+		sets = append(sets, set)
+	}
+	return sets, nil
+}
+
+// partitionOfDefinitions returns the partition with the definitions. Their keys have one slot in all databases.
+func partitionOfDefinitions(slots *ring.Table) int { return slots.Of(database.IndexKey(0)) }
+
+// localDefinitions returns the definitions of a database from this node's replica.
+func (s *Service) localDefinitions(db int) (definitions.Set, error) {
+	value, err := s.readDefinitions(db)
+	if err != nil {
+		return nil, err
+	}
+	return s.parseDefinitions(db, value)
+}
+
+// readDefinitions returns the string with the definitions of a database from this node's replica, or nil.
+func (s *Service) readDefinitions(db int) (value []byte, err error) {
+	key, slots := database.IndexKey(db), s.data.Slots.Load()
+	p := s.data.Partitions[slots.Of(key)]
+	grant, err := s.data.Leadership.BeginRead(p, wire.Local, 0, nil)
+	if err != nil {
+		return nil, errRetry
+	}
+	at := s.data.Locate(slots, key)
+	var e store.Entry
+	at.Stripe().Lock()
+	if at.Stripe().Find(at.Hash, key, &e) {
+		value = bytes.Clone(e.Definitions())
+	}
+	at.Stripe().Unlock()
+	if s.data.Leadership.EndRead(p, grant) != nil || s.data.Slots.Load() != slots {
+		return nil, errRetry
+	}
+	return value, nil
+}
+
+func (s *Service) parseDefinitions(db int, value []byte) (definitions.Set, error) {
+	if last := s.parsed[db].Load(); last != nil && bytes.Equal(last.value, value) {
+		return last.set, nil
+	}
+	set, err := definitions.Decode(value)
+	if err == nil {
+		s.parsed[db].Store(&parsedDefinitions{value, set})
+	}
+	return set, err
+}

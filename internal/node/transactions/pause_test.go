@@ -1,0 +1,64 @@
+package transactions
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// askPause returns a channel that is closed when the gate has answered.
+func askPause(g *gate, owner uint64, partitions int) <-chan struct{} {
+	paused := make(chan struct{})
+	g.handle(pauseRequest(exchange.Pause, owner, partitions), func([]byte, *wire.Error) { close(paused) })
+	return paused
+}
+
+// waitOfBatch returns how long the gate holds a batch back.
+func waitOfBatch(g *gate) time.Duration {
+	start := time.Now()
+	g.enter()
+	g.leave()
+	return time.Since(start)
+}
+
+func TestGate_PausesFromTheLastBatchUntilAllPartitionsAreResumed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, start := newGate(), time.Now()
+		g.enter()
+		time.AfterFunc(10*time.Millisecond, g.leave)
+		first, second := askPause(g, 1, 3), askPause(g, 2, 3)
+		<-first
+		<-second
+		if got := time.Since(start); got != 10*time.Millisecond {
+			t.Errorf("the pause has started after %v, want the 10ms of the running batch", got)
+		}
+		g.handle(pauseRequest(exchange.Resume, 1, 3), nil)
+		g.handle(pauseRequest(exchange.Resume, 2, 2), nil)
+		time.AfterFunc(5*time.Millisecond, func() { g.handle(pauseRequest(exchange.Resume, 2, 1), nil) })
+		if got := waitOfBatch(g); got != 5*time.Millisecond {
+			t.Errorf("a batch has waited for %v, want the 5ms until the last Resume", got)
+		}
+	})
+}
+
+func TestGate_EndsAForgottenPauseAndThenLetsBatchesPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGate()
+		<-askPause(g, 1, 1)
+		if got := waitOfBatch(g); got != maxPause {
+			t.Errorf("a batch has waited for %v, want %v", got, maxPause)
+		}
+		ended := time.Now()
+		next := askPause(g, 2, 1)
+		if got := waitOfBatch(g); got != 0 {
+			t.Errorf("after the pause, a batch has waited for %v, want no wait", got)
+		}
+		<-next
+		if got := time.Since(ended); got < maxPause {
+			t.Errorf("the next pause has started after %v, want at least %v", got, maxPause)
+		}
+	})
+}

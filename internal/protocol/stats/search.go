@@ -1,0 +1,11 @@
+package stats
+
+// SearchIndex describes one node's index for a definition of FT.CREATE. It covers all replicas of that node.
+type SearchIndex struct {
+	Database  int     `json:"database" label:"database"`
+	Name      string  `json:"name" label:"index"` // with Go's escapes for bytes that cannot be printed
+	Documents int64   `json:"documents" metric:"search_index_documents" help:"Documents of a search index in this node's replicas."`
+	Bytes     int64   `json:"bytes" metric:"search_index_bytes" help:"Estimated memory of a search index. It counts against the memory limit."`
+	Backlog   int64   `json:"backlog" metric:"search_index_backlog" help:"Changed keys that a search index has not read yet. The next search waits for them."`
+	Progress  float64 `json:"progress" metric:"search_index_scanned_ratio" help:"Progress of building a search index, 0 to 1."`
+}

@@ -1,0 +1,319 @@
+package embedded
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// searcher sends commands over RESP2, and prints their replies.
+type searcher struct {
+	t *testing.T
+	*redis.Client
+}
+
+func newSearcher(t *testing.T, addr string, db int) searcher {
+	return searcher{t, openRedis(t, &redis.Options{Addr: addr, DB: db, Protocol: 2, ReadTimeout: time.Minute})}
+}
+
+// ask formats a command, whose words are its arguments, and returns the reply or the error as text.
+func (s searcher) ask(format string, values ...any) string {
+	var args []any
+	for word := range strings.FieldsSeq(fmt.Sprintf(format, values...)) {
+		args = append(args, word)
+	}
+	reply, err := s.Do(context.Background(), args...).Result()
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprint(reply)
+}
+
+func (s searcher) expect(want, format string, values ...any) {
+	s.t.Helper()
+	if got := s.ask(format, values...); got != want {
+		s.t.Fatalf("%s: got %s, want %s", fmt.Sprintf(format, values...), got, want)
+	}
+}
+
+const (
+	createNumbers = "FT.CREATE numbers PREFIX 1 doc: SCHEMA n NUMERIC t TEXT"
+	countNumbers  = "FT.SEARCH numbers * LIMIT 0 0"
+)
+
+func TestSearch_SeesEachWriteAlsoAfterASplitAFailoverAndARestart(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 2)
+		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
+		newSearcher(t, cluster.Addrs()[0], 3).expect("OK", createNumbers)
+		const keys = 12
+		written := 0
+		writeAndSearch := func() {
+			t.Helper()
+			var nodes []searcher
+			for _, addr := range cluster.Addrs() {
+				nodes = append(nodes, newSearcher(t, addr, 3))
+			}
+			for i := range keys {
+				written++
+				nodes[0].ask("DEL doc:%d", i)
+				nodes[0].expect("1", "HSET doc:%d n %d", i, written)
+				for _, node := range nodes {
+					node.expect(fmt.Sprintf("[1 doc:%d [n %d]]", i, written), "FT.SEARCH numbers @n:[%d,+inf]", written)
+					node.expect(fmt.Sprintf("[%d]", min(written, keys)), countNumbers)
+				}
+			}
+		}
+		writeAndSearch()
+
+		suite.EventuallySucceeds(t, func() error {
+			_, err := admin.Admin(t.Context(), []byte(`{"op":"split","partition":1}`))
+			return err
+		})
+		writeAndSearch()
+		awaitPartitions(t, admin, 3)
+		writeAndSearch()
+
+		if err := cluster.Stop(t.Context(), 0); err != nil {
+			t.Fatal(err)
+		}
+		writeAndSearch()
+		restarted, err := cluster.Restart(0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := restarted.WaitReady(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		newSearcher(t, restarted.Addr(), 3).expect(fmt.Sprintf("[%d]", keys), countNumbers)
+		writeAndSearch()
+	})
+}
+
+func TestSearch_FailsIfAPartitionIsMissing(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := startThreeNodes(t, 2)
+		c := newSearcher(t, cluster.Addrs()[2], 0)
+		c.expect("OK", createNumbers)
+		c.expect("1", "HSET doc:1 n 1")
+		c.expect("[1]", countNumbers)
+		for i := range 2 {
+			if err := cluster.Stop(t.Context(), i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if reply, _ := dialPlain(t, cluster.Addrs()[0]).ask(countNumbers); reply[0] != '-' {
+			t.Errorf("without a majority, the search returned %s, want an error", reply)
+		}
+	})
+}
+
+// Scripts move units between documents in different partitions, so every consistent search finds the same sum.
+func TestSearch_SeesWholeTransactionsAcrossPartitions(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3, 5} {
+		bubble.Run(t, fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			cluster := vegadbtest.StartCluster(t, nodes, inprocess.StandaloneIfAlone(nodes),
+				func(c *vegadb.Config) { c.Partitions = 6 })
+			const accounts = 12
+			first := newSearcher(t, cluster.Addrs()[0], 0)
+			first.expect("OK", createNumbers)
+			for i := range accounts {
+				first.expect("1", "HSET doc:%d n 100", i)
+			}
+			var writers sync.WaitGroup
+			var done atomic.Bool
+			var transfers atomic.Int64
+			defer writers.Wait()
+			defer done.Store(true)
+			for writer := range 3 {
+				writers.Go(func() {
+					const transfer = "redis.call('HINCRBY', KEYS[1], 'n', -1) return redis.call('HINCRBY', KEYS[2], 'n', 1)"
+					for i := writer; !done.Load(); i += 5 {
+						keys := []string{fmt.Sprint("doc:", i%accounts), fmt.Sprint("doc:", (i*7+1)%accounts)}
+						if first.Eval(context.Background(), transfer, keys).Err() == nil {
+							transfers.Add(1)
+						}
+						if i%4 == 0 {
+							time.Sleep(time.Millisecond) // lets the simulated clock advance
+						}
+					}
+				})
+			}
+			var searchers []searcher
+			for _, addr := range cluster.Addrs() {
+				searchers = append(searchers, newSearcher(t, addr, 0))
+			}
+			for i := 0; i < 30 || transfers.Load() < 100; i++ {
+				searchers[i%nodes].expect("[1 [sum 1200]]", "FT.AGGREGATE numbers * GROUPBY 0 REDUCE SUM 1 @n AS sum")
+			}
+		})
+	}
+}
+
+func TestSearch_AnswersAsOneNodeWithMoreNodesThanReplicas(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 5, func(c *vegadb.Config) { c.Partitions = 6 })
+		alone := newSearcher(t, vegadbtest.Start(t).Addr(), 0)
+		var ports []searcher
+		for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
+			ports = append(ports, newSearcher(t, addr, 0))
+		}
+		const documents = 40
+		for _, c := range []searcher{alone, ports[0]} {
+			c.expect("OK", createNumbers)
+			for i := range documents {
+				c.expect("2", "HSET doc:%d n %d t %s", i, i%7, strings.Repeat("red,", i%5)+strings.Repeat("blue,", i%3+1))
+			}
+		}
+		for _, command := range []string{
+			"FT.SEARCH numbers red|blue WITHSCORES NOCONTENT",
+			"FT.SEARCH numbers * SORTBY n DESC LIMIT 5 10",
+			"FT.AGGREGATE numbers * GROUPBY 1 @n REDUCE COUNT 0 AS count SORTBY 2 @n ASC",
+			"FT.SEARCH numbers @missing:[1,2] DIALECT 2",
+			"FT.SEARCH unknown *",
+		} {
+			for _, port := range ports {
+				port.expect(alone.ask("%s", command), "%s", command)
+			}
+		}
+		for i, port := range ports {
+			if info := port.ask("FT.INFO numbers"); !strings.Contains(info, fmt.Sprint("num_docs ", documents, " ")) {
+				t.Errorf("FT.INFO at port %d is %s, want %d documents", i, info, documents)
+			}
+		}
+		hasPart := func(n *vegadb.Node) bool { return n.Facts().Indexes[0].Documents < documents }
+		if !slices.ContainsFunc(cluster.Nodes(), hasPart) {
+			t.Error("every node has all documents, so no search has needed another node")
+		}
+
+		ports[1].expect("OK", "FT.DROPINDEX numbers DD")
+		ports[2].expect("0", "DBSIZE")
+		suite.Eventually(t, "all nodes have freed the index", func() bool {
+			return !slices.ContainsFunc(cluster.Nodes(), func(n *vegadb.Node) bool { return n.IndexBytes() != 0 })
+		})
+	})
+}
+
+func TestSearch_HidesWhatHasExpiredByTheClockOfTheLeader(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		offsets := map[string]*atomic.Int64{"node1": {}, "node2": {}, "node3": {}}
+		started := time.Now()
+		cluster := vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
+			cfg.Partitions = 1
+			cfg.Machine = &node.Machine{Network: bubble.Network(t), Adjust: func(o *node.Options) {
+				offset := offsets[filepath.Base(o.Dir)]
+				o.Clock = func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
+				o.Elapsed = func() time.Duration { return time.Since(started) }
+			}}
+		})
+		i := followerOfOnly(t, cluster)
+		c := newSearcher(t, cluster.Addrs()[i], 0)
+		c.expect("OK", createNumbers)
+		for _, key := range []string{"key", "field", "last", "stays"} {
+			c.expect("1", "HSET doc:%s n 1", key)
+		}
+		c.expect("1", "HSET doc:field other 1")
+		c.expect("1", "PEXPIRE doc:key 20")
+		c.expect("[1]", "HPEXPIRE doc:field 20 FIELDS 1 n")
+		c.expect("[1]", "HPEXPIRE doc:last 20 FIELDS 1 n")
+
+		offsets[fmt.Sprint("node", i+1)].Store(int64(time.Hour))
+		c.expect("[4]", countNumbers)
+		offsets[fmt.Sprint("node", i+1)].Store(0)
+		time.Sleep(20 * time.Millisecond)
+		c.expect("[1 doc:stays]", "FT.SEARCH numbers @n:[1,1] NOCONTENT")
+		c.expect("[2 doc:stays [n 1] doc:field [other 1]]", "FT.SEARCH numbers * SORTBY n")
+	})
+}
+
+func TestSearch_FollowsFlushesSwapsAndChangesOfType(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		bubble.Run(t, fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			addr := inprocess.OneServer(t, nodes)
+			first, last := newSearcher(t, addr, 0), newSearcher(t, addr, 15)
+			first.expect("OK", "FT.CREATE all SCHEMA n NUMERIC")
+			last.expect("OK", "FT.CREATE all ON JSON SCHEMA $.n AS n NUMERIC $.tags[*] AS tags TAG")
+			for _, c := range []searcher{first, last} {
+				c.expect("1", "HSET hash n 1")
+				c.expect("OK", `JSON.SET json $ {"n":2,"tags":["a","b\u0063"]}`)
+			}
+			const hash, json = "[1 hash [n 1]]", `[1 json [$ {"n":2,"tags":["a","bc"]}]]`
+			first.expect(hash, "FT.SEARCH all *")
+			last.expect(json, "FT.SEARCH all @tags:{bc}")
+
+			first.expect("OK", "SWAPDB 0 15")
+			first.expect(json, "FT.SEARCH all *")
+			last.expect(hash, "FT.SEARCH all *")
+			last.expect("OK", "RENAME hash json")
+			last.expect("[1 json [n 1]]", "FT.SEARCH all *")
+			last.expect("OK", "SET json text")
+			last.expect("[0]", "FT.SEARCH all *")
+
+			last.expect("1", "HSET hash n 1")
+			last.expect("OK", "FLUSHDB")
+			last.expect(last.ask("FT.INFO all"), "FT.SEARCH all *") // both fail
+			last.expect("OK", "FT.CREATE all SCHEMA n NUMERIC")
+			last.expect("[0]", "FT.SEARCH all *")
+			first.expect(json, "FT.SEARCH all *")
+		})
+	}
+}
+
+func TestSearch_CountsAgainstTheLimits(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		server := vegadbtest.Start(t)
+		c := newSearcher(t, server.Addr(), 0)
+		const documents = 5000
+		fill := "for i = 1, ARGV[1] do redis.call('HSET', 'doc:' .. i, 'n', i, 't', 'word' .. i) end return 1"
+		if err := c.Eval(t.Context(), fill, nil, documents).Err(); err != nil {
+			t.Fatal(err)
+		}
+		data := server.Facts().Memory.UsedBytes
+		c.expect("OK", createNumbers)
+		c.expect(fmt.Sprintf("[%d]", documents), countNumbers)
+		facts := server.Facts()
+		if index := facts.Indexes[0]; index.Bytes < documents || facts.Memory.UsedBytes < data+index.Bytes {
+			t.Errorf("the memory has grown from %d to %d bytes, want at least the size of %+v",
+				data, facts.Memory.UsedBytes, index)
+		}
+
+		c.expect("OK", "CONFIG SET work-limit 1000")
+		if reply := c.ask("FT.AGGREGATE numbers * LOAD 1 @t GROUPBY 1 @t"); !strings.Contains(reply, "work-limit") {
+			t.Errorf("an aggregation of all documents returned %.100s, want an error about work-limit", reply)
+		}
+
+		// Evicting a quarter of the keys frees a quarter of the index, too. That is enough.
+		c.expect("OK", "CONFIG SET work-limit 1000000 maxmemory-policy allkeys-random")
+		limit := facts.Memory.UsedBytes / 4 * 3
+		c.expect("OK", "CONFIG SET maxmemory %d", limit)
+		suite.Eventually(t, "eviction has ended", func() bool { return server.Facts().Memory.UsedBytes <= limit })
+		keys := c.DBSize(t.Context()).Val()
+		if keys < documents/2 {
+			t.Errorf("eviction has left %d of %d keys, want at least half", keys, documents)
+		}
+		c.expect(fmt.Sprintf("[%d]", keys), countNumbers)
+	})
+}
