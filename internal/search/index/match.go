@@ -268,9 +268,12 @@ func (s *search) matchVector(
 		Vector: components,
 		EF:     v.EFRuntime,
 		Load: func(doc uint32, use func(blob []byte)) {
-			s.scope.Load(docs[doc].key, func(d Document) {
+			found := s.scope.Load(docs[doc].key, func(d Document) {
 				d.Values(v.Field.Path, func(value Value) { use(value.Bytes) })
 			})
+			if !found && s.err == nil {
+				s.err = resp.Errf("the document %.100q is in the index, but cannot be read", docs[doc].key)
+			}
 		},
 		Spend: func(work int) error {
 			s.spend(work)
