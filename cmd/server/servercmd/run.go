@@ -51,10 +51,10 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	}
 	var heap atomic.Int64
 	heap.Store(c.HeapBytes())
-	var running atomic.Pointer[vegadb.Node]
+	var launched atomic.Pointer[Node]
 	defer commandline.LimitHeap(func() int64 {
-		if node := running.Load(); node != nil {
-			return heap.Load() + node.IndexBytes() // they count against memory-limit, but are on the heap
+		if node := launched.Load(); node != nil {
+			return heap.Load() + (*node).IndexBytes() // they count against memory-limit, but are on the heap
 		}
 		return heap.Load()
 	})()
@@ -85,7 +85,7 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 		return err
 	}
 	r.node = node
-	running.Store(node)
+	launched.Store(&node)
 	if c.LogFormat == "text" {
 		writeBanner(env.Stdout, c, node)
 	} else {
