@@ -117,20 +117,29 @@ func (n *Node) noticeLeadership() {
 // flush carries out what the parts have decided. The disk comes first, because a message is a promise: a node
 // that has granted a vote or accepted an entry must still know that after a crash.
 func (n *Node) flush() {
-	if n.storage != nil {
-		if record, changed := n.storage.Changes(n.State); changed {
-			n.config.Save(record)
-		}
-	}
+	n.save()
 	for n.sessions != nil && n.applied < min(n.Commit, n.LastIndex()) {
 		n.applied++
 		n.apply(n.Log[n.applied].Command)
 	}
 	if n.reads != nil {
+		saved := n.LastIndex()
 		n.answerReads()
+		if n.LastIndex() > saved { // Ready has proposed an entry.
+			n.save()
+		}
 	}
 	for _, m := range n.outbox {
 		n.config.Send(m)
 	}
 	n.outbox = n.outbox[:0]
+}
+
+func (n *Node) save() {
+	if n.storage == nil {
+		return
+	}
+	if record, changed := n.storage.Changes(n.State); changed {
+		n.config.Save(record)
+	}
 }

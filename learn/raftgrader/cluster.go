@@ -32,8 +32,9 @@ type node struct {
 	seen  raft.Core      // a copy from the end of the last step
 	sent  []raft.Message // in the current step
 	disk  []raft.Record
-	saves int         // records in the current step
-	votes map[int]int // by term
+	saves int              // records in the current step
+	votes map[int]int      // by term
+	acks  map[int]envelope // by peer: the last confirmation of entries
 
 	waited    int // ticks since the last heartbeat or election
 	hasSaved  bool
@@ -61,12 +62,16 @@ type (
 	proposal string
 	write    string
 	read     struct{}
+	lateCopy struct{ from int } // delivers the last confirmation of entries from that node again
 )
 
 func (timeout) String() string    { return "its election timer runs out" }
 func (p proposal) String() string { return fmt.Sprintf("a client proposes %q", string(p)) }
 func (w write) String() string    { return fmt.Sprintf("a client writes %q", string(w)) }
 func (read) String() string       { return "a client reads" }
+func (l lateCopy) String() string {
+	return fmt.Sprintf("a late copy of an AppendReply of node %d arrives", l.from)
+}
 
 func newCluster(w *simulator.World, parts raft.Parts, s scenario) *cluster {
 	c := &cluster{
@@ -74,7 +79,7 @@ func newCluster(w *simulator.World, parts raft.Parts, s scenario) *cluster {
 		leaders: map[int]int{}, leaderLogs: map[int][]raft.Entry{}, committed: []commitment{{}},
 	}
 	for id := 1; id <= w.Nodes(); id++ {
-		n := &node{votes: map[int]int{}}
+		n := &node{votes: map[int]int{}, acks: map[int]envelope{}}
 		n.seen.Log = []raft.Entry{{}}
 		if parts.Replication == nil { // Nothing fills the logs yet, so we invent a past.
 			n.seen.Term = 3
@@ -181,6 +186,7 @@ func (c *cluster) Receive(from, to int, message any) {
 		}
 		if m.Kind == raft.AppendReply && m.OK {
 			replies.matched = max(replies.matched, m.Index)
+			n.acks[from] = m
 		}
 	}
 	delivered := m.Message
@@ -195,6 +201,11 @@ func (c *cluster) Request(id int, request any) {
 		term := n.Term
 		for i := 0; n.Term == term && i < 4*raft.ElectionTicks; i++ {
 			c.tick(n)
+		}
+	case lateCopy:
+		if m, ok := n.acks[request.from]; ok {
+			c.Note("%v", m)
+			c.Receive(request.from, id, m)
 		}
 	case proposal:
 		c.propose(n, string(request))

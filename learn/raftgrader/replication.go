@@ -125,7 +125,8 @@ func (c *cluster) checkLeaderCommit(n *node) {
 	copies := n.count(func(r *peerReplies) bool { return r.matched >= n.Commit })
 	if !c.isMajority(copies) {
 		c.Fail(RuleCommitMajority, "Node %d committed index %d, which %d of %d nodes have confirmed in term %d, "+
-			"including itself.", n.ID, n.Commit, copies, c.Nodes(), n.Term)
+			"including itself. A confirmation counts only in its own term, and only up to its Index.",
+			n.ID, n.Commit, copies, c.Nodes(), n.Term)
 	}
 	term := n.Log[n.Commit].Term
 	tooEarly := term != n.Term

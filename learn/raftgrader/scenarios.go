@@ -29,7 +29,7 @@ func Grade(parts raft.Parts) *simulator.Result {
 	if parts.Reads != nil {
 		scenarios = append(scenarios, lostConfirmation())
 	} else if parts.Replication != nil {
-		scenarios = append(scenarios, figure8(), longAbsence())
+		scenarios = append(scenarios, figure8(), secondLeadership(), longAbsence())
 	}
 	for _, s := range append(scenarios, randomFaults(parts)) {
 		if failure := simulator.Find(s.plans, s.build(parts)); failure != nil {
@@ -116,6 +116,28 @@ func figure8() scenario {
 	}
 	plan := simulator.Plan{Nodes: 3, Ticks: 70, Events: events, Fixed: true}
 	return scenario{plans: []simulator.Plan{plan}, scripted: true, showDamage: true}
+}
+
+// secondLeadership lets a node lead again after its log was overwritten. What a follower confirmed in the
+// first term is then no longer true.
+func secondLeadership() scenario {
+	events := []simulator.Event{
+		request(1, 1, timeout{}),
+		event(8, simulator.Cut, 1, 2), // Only node 2 confirms these entries.
+		request(9, 1, proposal("a")),
+		request(9, 1, proposal("b")),
+		request(9, 1, proposal("c")),
+		event(22, simulator.Crash, 2),
+		request(22, 3, timeout{}), // Node 3 wins term 2, and overwrites them on node 1.
+		request(26, 3, proposal("d")),
+		event(28, simulator.Heal),
+		event(50, simulator.Crash, 3),
+		request(52, 1, timeout{}), // Node 1 wins term 3.
+		event(55, simulator.Crash, 5),
+		request(56, 1, lateCopy{from: 2}),
+		request(57, 1, proposal("e")), // Only node 4 confirms this entry.
+	}
+	return scenario{plans: []simulator.Plan{{Nodes: 5, Ticks: 75, Events: events}}, scripted: true}
 }
 
 // longAbsence makes a follower miss more entries than fit into a message, and then replaces the leader.

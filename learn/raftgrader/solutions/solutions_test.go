@@ -48,6 +48,8 @@ var mistakes = []struct {
 	{12, "commits without waiting", grader.RuleCommitMajority},
 	{12, "commits with half of the nodes", grader.RuleCommitMajority},
 	{12, "takes a reply for its whole log", grader.RuleCommitMajority},
+	{12, "remembers what followers had in its last term", grader.RuleCommitMajority},
+	{12, "counts a reply of an older term", grader.RuleCommitMajority},
 	{12, "commits its whole log", grader.RuleFollowerCommit},
 	{12, "lets its commit index go back", grader.RuleCommitGrows},
 	{12, "never goes back", grader.RuleReplicate},

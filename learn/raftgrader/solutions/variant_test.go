@@ -155,7 +155,10 @@ type replication struct {
 
 func (r *replication) Lead() {
 	for id := range r.next {
-		r.next[id], r.match[id] = len(r.Log), 0
+		r.next[id] = len(r.Log)
+		if r.is != "remembers what followers had in its last term" {
+			r.match[id] = 0
+		}
 	}
 	if r.is == "appends an empty entry when elected" {
 		r.Propose(raft.Command{})
@@ -205,6 +208,7 @@ func (r *replication) Step(m raft.Message) {
 		}
 		r.Send(reply)
 	}
+	current = current || r.is == "counts a reply of an older term"
 	if m.Kind != raft.AppendReply || !current || r.Role != raft.Leader {
 		return
 	}
@@ -218,12 +222,13 @@ func (r *replication) Step(m raft.Message) {
 	if r.is == "takes a reply for its whole log" {
 		r.match[m.From] = r.LastIndex()
 	}
-	r.next[m.From] = r.match[m.From] + 1
+	r.next[m.From] = min(r.match[m.From]+1, len(r.Log))
 	r.match[r.ID] = r.LastIndex()
 	index := slices.Sorted(slices.Values(r.match[1:]))[(r.Nodes-1)/2]
 	if r.is == "commits with half of the nodes" {
 		index = slices.Sorted(slices.Values(r.match[1:]))[r.Nodes/2]
 	}
+	index = min(index, r.LastIndex())
 	if r.Log[index].Term == r.Term || r.is == "counts copies of an old entry" {
 		r.Commit = max(r.Commit, index)
 	}
