@@ -59,11 +59,11 @@ func (c *cluster) compareWithDisk(n *node, want, got raft.State) {
 
 // execute is the state machine. Every write of a run has different data, and so a different reply.
 func (c *cluster) execute(n *node, data string) protocol.Reply {
+	c.Note("executes %q", data)
 	if _, repeated := n.executed[data]; repeated {
 		c.Fail(RuleOnce, "Node %d executed the write %q a second time. The client had repeated it, or the network "+
 			"had. That would undo any write to the same key in between.", n.ID, data)
 	}
-	c.Note("executes %q", data)
 	n.executed[data] = protocol.Reply{Status: protocol.OK, Value: "did " + data}
 	return n.executed[data]
 }
