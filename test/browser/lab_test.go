@@ -196,6 +196,46 @@ func TestLab_PhoneKeepsThePictureInViewAtTheVerdict(t *testing.T) {
 	p.Wait(inView)
 }
 
+// layoutProblems lists the texts that overlap or are cut off.
+const layoutProblems = `(() => {
+	const problems = [], svg = document.getElementById('diagram'), frame = svg.getBoundingClientRect();
+	const shapes = [...svg.querySelectorAll('text, .mark rect, .mark circle')].filter(e => e.tagName !== 'text' || e.textContent)
+		.map(e => ({ e, box: e.getBoundingClientRect(), name: e.textContent || 'the mark ' + e.parentNode.textContent }));
+	for (const [i, a] of shapes.entries()) {
+		if (a.box.left < frame.left - 1 || a.box.right > frame.right + 1) problems.push(a.name + ' is cut off');
+		for (const b of shapes.slice(0, i)) {
+			const wide = Math.min(a.box.right, b.box.right) - Math.max(a.box.left, b.box.left);
+			const tall = Math.min(a.box.bottom, b.box.bottom) - Math.max(a.box.top, b.box.top);
+			if (a.e.parentNode !== b.e.parentNode && wide > 1 && tall > 3) problems.push(a.name + ' overlaps ' + b.name);
+		}
+	}
+	for (const e of document.querySelectorAll('#cards *, #notes button, #player *, nav')) {
+		if (e.clientWidth && e.scrollWidth > e.clientWidth + 1) problems.push(e.textContent + ' does not fit');
+	}
+	return problems;
+})()`
+
+func TestLab_LabelsFitOnALaptop(t *testing.T) {
+	p := Open(t, laboratory)
+	p.Resize(1280, 4000) // so tall that the whole diagram is drawn
+	for _, e := range experiments.All() {
+		p.Go(fmt.Sprintf("%s#/%d", laboratory, e.Number))
+		p.Wait(fmt.Sprintf("document.querySelector('#notes h1')?.textContent === %q", e.Title))
+		p.Click("[data-guess]")
+		toTheEnd(p, e.Number, "0,0")
+		for _, problem := range Value[[]string](p, layoutProblems) {
+			t.Errorf("experiment %d: %s", e.Number, problem)
+		}
+	}
+}
+
+func TestLab_WrongGuessIsNotGreen(t *testing.T) {
+	p := Open(t, laboratory+"#/4")
+	p.Click("[data-guess='10']")
+	toTheEnd(p, 4, "0,0")
+	p.Wait("!!document.querySelector('.said.wrong') && !document.querySelector('#verdict.good')")
+}
+
 func TestLab_PhoneShowsNoLabelOverAMark(t *testing.T) {
 	p := Open(t, laboratory+"#/13")
 	p.Resize(390, 3000)

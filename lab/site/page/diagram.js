@@ -16,6 +16,13 @@ export function el(name, attrs, parent, text) {
 
 const isPill = m => ['value', 'same', 'locked', 'asked', 'reply', 'timeout', 'odd', 'call', 'leads', 'start', 'down'].includes(m.kind);
 
+// widthOf measures a label in the page's font, as if it were bold.
+const ruler = document.createElement('canvas').getContext('2d');
+function widthOf(text, narrow) {
+  ruler.font = `600 ${narrow ? 11.5 : 13}px ${getComputedStyle(document.body).fontFamily}`;
+  return ruler.measureText(text).width;
+}
+
 // shorter fits the text of a message between two lanes of a phone.
 const shorter = text => text.replace('would you vote for me?', 'would you?').replace(/^vote for me.*/, 'vote for me').replace(/^(.{6}).{2,}( #\d+)$/, '$1…$2');
 
@@ -25,7 +32,7 @@ export const lanesOf = story => [...story.people.map((_, i) => firstPerson + i),
 function places(story, arrows, marks, narrow) {
   const room = new Map(), want = (t, px) => room.set(t, Math.max(room.get(t) ?? 0, px));
   for (const a of arrows) {
-    want(a.t, a.from >= firstPerson ? 24 : a.to >= firstPerson ? 18 : narrow && a.text ? 14 : 8);
+    want(a.t, a.from >= firstPerson ? 24 : a.to >= firstPerson || a.text ? 18 : 8);
     want(a.u, a.kind === 'client' ? 18 : 8);
   }
   for (const m of marks) want(m.t, m.text ? 22 : 9);
@@ -73,8 +80,9 @@ export class Diagram {
     for (const f of folds) this.fold(f);
     for (const s of story.spans) this.span(s);
     this.lastLabels = new Map(); // of each sender and direction
-    for (const a of arrows) this.arrow(a);
+    this.taken = new Map(); // the boxes of marks and labels, by bucket
     for (const m of marks) this.mark(m);
+    for (const a of arrows) this.arrow(a);
   }
 
   x(lane) { return (this.lanes.indexOf(lane) + .5) * this.gap; }
@@ -86,6 +94,15 @@ export class Diagram {
       if (!this.buckets.has(b)) this.buckets.set(b, []);
       this.buckets.get(b).push(item);
     }
+  }
+
+  // take reserves a box from left to right, at the first of the heights that is free, and returns that height.
+  take(left, right, ...heights) {
+    const near = y => [-20, 20].flatMap(dy => this.taken.get(Math.floor((y + dy) / bucket)) ?? []);
+    const isFree = y => !near(y).some(b => b.left < right && left < b.right && Math.abs(b.y - y) < 17);
+    const y = heights.find(isFree) ?? heights[0], b = Math.floor(y / bucket);
+    this.taken.set(b, [...this.taken.get(b) ?? [], { left, right, y }]);
+    return y;
   }
 
   fold(f) {
@@ -135,13 +152,14 @@ export class Diagram {
     const there = people ? a.from >= firstPerson : !crowded;
     const [own, other] = there ? [x1, this.x(a.to)] : [this.x(a.to), x1];
     const lx = a.lost ? ex + dir * 14 : own + Math.sign(other - own) * (this.gap / 2 + (this.narrow && people ? 14 : 0));
-    let ly = y1 + (y2 - y1) * (a.lost ? 1 : (lx - sx) / (ex - sx)) - (a.lost ? -4 : 7);
-    // On a phone, the sender's last pill can reach under the label, which then stands below its arrow.
-    const inTheWay = m => m.lane === a.from && m.t <= a.t && isPill(m) && ly - this.at(m.t) < 22;
-    if (this.narrow && !people && this.story.marks.some(inTheWay)) ly += 19;
+    const above = y1 + (y2 - y1) * (a.lost ? 1 : (lx - sx) / (ex - sx)) - (a.lost ? 0 : 11);
+    const text = this.narrow && !people ? shorter(a.text) : a.text, w = widthOf(text, this.narrow);
+    const left = lx - (a.lost ? (dir < 0 ? w : 0) : w / 2);
+    // If a mark or another label is in the way, the label moves below its arrow, or further up.
+    const ly = 4 + this.take(left, left + w, above, above + 19, above - 9, above + 28);
     this.add(a.t, y1, y2, 2, g => {
       g.setAttribute('class', `label ${a.kind} ${a.lost ? `lost ${dir < 0 ? 'left' : 'right'}` : ''}`);
-      el('text', { x: lx, y: ly }, g, this.narrow && !people ? shorter(a.text) : a.text);
+      el('text', { x: lx, y: ly }, g, text);
     });
   }
 
@@ -149,20 +167,22 @@ export class Diagram {
     const y = this.at(m.t), pill = isPill(m);
     const aside = this.narrow && !pill && m.lane < firstPerson && m.lane !== this.story.leader;
     const text = aside ? '' : this.narrow && ['value', 'same'].includes(m.kind) ? m.text.replace(/.* = /, '= ') : m.text ?? '';
+    const lane = this.x(m.lane), w = Math.max(widthOf(text, this.narrow) + (pill ? 14 : 12), 22);
+    // Text stands on the left if the arrows of an entry leave to the right, or if the picture ends there.
+    const left = (m.kind === 'entry' && m.lane === 1) || lane + w > this.width;
+    const x = pill ? Math.max(w / 2, Math.min(lane, this.width - w / 2)) - lane : (left ? -w : w) / 2;
+    this.take(lane + x - w / 2, lane + x + w / 2, y);
     this.add(m.t, y - 11, y + 11, 2, g => {
       g.setAttribute('class', `mark ${m.kind}`);
       g.dataset.says = ofMark(this.story, m);
-      g.setAttribute('transform', `translate(${this.x(m.lane)} ${y})`);
+      g.setAttribute('transform', `translate(${lane} ${y})`);
       if (pill) {
-        const w = Math.max(text.length * (this.narrow ? 6.1 : 6.9) + 16, 22);
-        const x = Math.max(w / 2, Math.min(this.x(m.lane), this.width - w / 2)) - this.x(m.lane); // inside the picture
         el('rect', { x: x - w / 2, y: -10, width: w, height: 20, rx: 10 }, g);
         el('text', { x, y: 4, class: 'in' }, g, text);
       } else if (m.kind === 'commit' || m.kind === 'voted') {
         el('circle', { r: 7 }, g);
         el('path', { d: 'M-3 0l2 2.5l4 -5', class: 'tick' }, g);
       } else el('rect', { x: -5, y: -5, width: 10, height: 10, rx: 2 }, g);
-      const left = m.kind === 'entry' && m.lane === 1; // its arrows leave to the right
       if (text && !pill) el('text', { x: left ? -12 : 12, y: 4, class: left ? 'left' : '' }, g, text);
     });
   }

@@ -43,7 +43,7 @@ function write() {
     <h1>${escape(exp.title)}</h1>
     <p>${rich(exp.intro)}</p>
     ${exp.suppose && !opened ? `<p class="suppose">${rich(exp.suppose)}</p>` : ''}
-    ${opened ? `<div id="verdict" class="${done ? finding(dial).tone : ''}" aria-live="polite">${done ? verdict() : `<h2>And now?</h2><p>Same seed, one change. What do you expect?</p>${bar()}`}</div>${dials(found)}` : question()}
+    ${opened ? `<div id="verdict" class="${done && !guessedWrong() ? finding(dial).tone : ''}" aria-live="polite">${done ? verdict() : `<h2>And now?</h2><p>Same seed, one change. What do you expect?</p>${bar()}`}</div>${dials(found)}` : question()}
     ${all && done ? `<div class="moral"><p>${rich(exp.moral)}</p></div>` : ''}
     ${done ? sources() + exercises(exp.paper) : ''}
     ${done ? `<details><summary>What happened, as text</summary><ol>${story.steps.map(s => `<li>${rich(s.text)}</li>`).join('')}</ol></details>` : ''}
@@ -59,10 +59,14 @@ const question = () => `<fieldset class="guess"><legend>${escape(exp.question)}<
   ${exp.options.map(v => `<button data-guess="${escape(v)}" aria-pressed="${guess === v}">${escape(v)}</button>`).join('')}
   <p class="hint">${guess === undefined ? 'Guess first. Then watch what happens.' : 'Watch what happens.'}</p></fieldset>`;
 
+// After a wrong guess, the first verdict has no colour of its own: green would look like praise.
+const guessedWrong = () => shown === 1 && guess !== exp.answer;
+
 function verdict() {
   const f = finding(dial), v = story.verdict;
-  const right = guess === exp.answer;
-  const said = shown === 1 ? `<p class="said ${right ? 'right' : ''}">You said: ${escape(guess)}. <b>${right ? 'Right!' : `The answer is: ${escape(exp.answer)}.`}</b></p>` : '';
+  const said = shown !== 1 ? '' : guessedWrong()
+    ? `<p class="said wrong">✗ You said: ${escape(guess)}. <b>The answer is: ${escape(exp.answer)}.</b></p>`
+    : `<p class="said right">✓ You said: ${escape(guess)}. <b>Right!</b></p>`;
   const mine = exp.tags?.[dial[0]], other = mine && mine !== product ? `<p class="said">This run is not VegaDB's default${mine === unsafe ? ': a safeguard is off' : ''}.</p>` : '';
   return `${said}${other}<h2>${rich(f.title)}</h2><p>${rich(f.text)}</p>${checker(v)}`;
 }
