@@ -1,0 +1,78 @@
+package main
+
+import (
+	"encoding/xml"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// The test runs on a simulated clock, so it takes no time and does not depend on the machine's load.
+func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
+	histories, err := runCourseStores()
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile("solution.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if figures := table(histories, nil); !strings.Contains(string(page), figures) {
+		t.Errorf("solution.md does not show the figures of the course's stores:\n%s", figures)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(time.Minute) // lets sleeping goroutines end
+		product, err := runProduct()
+		if err != nil {
+			t.Fatal(err)
+		}
+		histories = append(histories, product...)
+	})
+	t.Log("\n" + table(histories, nil))
+
+	form, err := os.ReadFile("prediction.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []string{
+		"refused", "stale lost", "stale",
+		"refused", "refused", "refused stale", "refused stale", "refused stale",
+	}
+	for i, h := range histories {
+		if got := h.problems(); got != want[i] {
+			t.Errorf("%s has the problems %q; want %q", h.store, got, want[i])
+		}
+		for r := range request(cutAt) {
+			if got := h.outcome(r); got != good && !(got == stale && strings.Contains(want[i], "stale")) {
+				t.Errorf("%s: request %d comes before the cut, but is %s", h.store, r, outcomeNames[got])
+			}
+		}
+		if !h.answers[healAt-1].ok {
+			t.Errorf("%s: Ben got no answer at the end of the cut, although his side has a majority", h.store)
+		}
+		if !strings.Contains(string(form), "\n"+h.store+":") {
+			t.Errorf("prediction.txt has no line for %s", h.store)
+		}
+	}
+	if err := xml.Unmarshal([]byte(picture(histories)), new(struct{})); err != nil {
+		t.Errorf("the picture is not valid XML: %v", err)
+	}
+}
+
+func TestTable_JudgesThePrediction(t *testing.T) {
+	prediction, err := parsePrediction("# a comment\na: refused\nb: lost, stale\nc: ?\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := table([]*history{{store: "a"}, {store: "b"}, {store: "c"}}, prediction) // All requests are refused.
+	for i, want := range []string{"right", "wrong: stale lost", "none"} {
+		if row := strings.Split(got, "\n")[i+1]; !strings.HasSuffix(row, want) {
+			t.Errorf("the row is %q; want the verdict %q", row, want)
+		}
+	}
+	if _, err := parsePrediction("a: slow"); err == nil {
+		t.Error("a prediction with an unknown word was accepted")
+	}
+}
