@@ -97,7 +97,7 @@ export class Diagram {
   }
 
   // take reserves a box from left to right, at the first of the heights that is free, and returns that height.
-  take(left, right, ...heights) {
+  take(left, right, heights) {
     const near = y => [-20, 20].flatMap(dy => this.taken.get(Math.floor((y + dy) / bucket)) ?? []);
     const isFree = y => !near(y).some(b => b.left < right && left < b.right && Math.abs(b.y - y) < 17);
     const y = heights.find(isFree) ?? heights[0], b = Math.floor(y / bucket);
@@ -155,8 +155,8 @@ export class Diagram {
     const above = y1 + (y2 - y1) * (a.lost ? 1 : (lx - sx) / (ex - sx)) - (a.lost ? 0 : 11);
     const text = this.narrow && !people ? shorter(a.text) : a.text, w = widthOf(text, this.narrow);
     const left = lx - (a.lost ? (dir < 0 ? w : 0) : w / 2);
-    // If a mark or another label is in the way, the label moves below its arrow, or further up.
-    const ly = 4 + this.take(left, left + w, above, above + 19, above - 9, above + 28);
+    // If a mark or another label is in the way, the label moves below its arrow, or further away.
+    const ly = 4 + this.take(left, left + w, [0, 19, -9, 28, -18, -27, 37].map(dy => above + dy));
     this.add(a.t, y1, y2, 2, g => {
       g.setAttribute('class', `label ${a.kind} ${a.lost ? `lost ${dir < 0 ? 'left' : 'right'}` : ''}`);
       el('text', { x: lx, y: ly }, g, text);
@@ -171,7 +171,7 @@ export class Diagram {
     // Text stands on the left if the arrows of an entry leave to the right, or if the picture ends there.
     const left = (m.kind === 'entry' && m.lane === 1) || lane + w > this.width;
     const x = pill ? Math.max(w / 2, Math.min(lane, this.width - w / 2)) - lane : (left ? -w : w) / 2;
-    this.take(lane + x - w / 2, lane + x + w / 2, y);
+    this.take(lane + x - w / 2, lane + x + w / 2, [y]);
     this.add(m.t, y - 11, y + 11, 2, g => {
       g.setAttribute('class', `mark ${m.kind}`);
       g.dataset.says = ofMark(this.story, m);
