@@ -59,7 +59,8 @@ func table(histories []*history, prediction map[string]string) string {
 		} else if ok {
 			verdict = "wrong: " + guess
 		}
-		text += fmt.Sprintf(row, h.store, requests-h.count(refused), h.count(refused), h.count(stale), h.count(lost), verdict)
+		answered := requests - h.count(refused)
+		text += fmt.Sprintf(row, h.store, answered, h.count(refused), h.count(stale), h.count(lost), verdict)
 	}
 	return text
 }

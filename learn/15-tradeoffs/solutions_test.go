@@ -15,13 +15,6 @@ func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("solution.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if figures := table(histories, nil); !strings.Contains(string(page), figures) {
-		t.Errorf("solution.md does not show the figures of the course's stores:\n%s", figures)
-	}
 	synctest.Test(t, func(t *testing.T) {
 		defer time.Sleep(time.Minute) // lets sleeping goroutines end
 		product, err := runProduct()
@@ -38,14 +31,14 @@ func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
 	}
 	want := []string{
 		"refused", "stale lost", "stale",
-		"refused", "refused", "refused stale", "refused stale", "refused stale",
+		"refused", "refused", "refused", "refused stale", "refused stale",
 	}
 	for i, h := range histories {
 		if got := h.problems(); got != want[i] {
 			t.Errorf("%s has the problems %q; want %q", h.store, got, want[i])
 		}
 		for r := range request(cutAt) {
-			if got := h.outcome(r); got != good && !(got == stale && strings.Contains(want[i], "stale")) {
+			if got := h.outcome(r); got != good {
 				t.Errorf("%s: request %d comes before the cut, but is %s", h.store, r, outcomeNames[got])
 			}
 		}
@@ -58,6 +51,22 @@ func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
 	}
 	if err := xml.Unmarshal([]byte(picture(histories)), new(struct{})); err != nil {
 		t.Errorf("the picture is not valid XML: %v", err)
+	}
+}
+
+// The row of Raft is left out: it depends on when the solution draws its random timeouts.
+func TestSolution_ShowsTheRealFiguresOfGossip(t *testing.T) {
+	histories, err := runCourseStores()
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile("solution.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rows, _ := strings.Cut(table(histories[1:], nil), "\n")
+	if !strings.Contains(string(page), rows) {
+		t.Errorf("solution.md does not show these rows:\n%s", rows)
 	}
 }
 

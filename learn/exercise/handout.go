@@ -36,7 +36,8 @@ func hasSolutions(path string) bool {
 	name := filepath.Base(path)
 	inTool := strings.HasPrefix(path, "learn/exercise/") || strings.HasPrefix(path, "learn/raftgrader/")
 	testsTheCourse := path == "learn/learn_test.go" || (inTool && strings.HasSuffix(name, "_test.go"))
-	return testsTheCourse || strings.HasPrefix(name, "solution") || strings.HasPrefix(name, "attempt-")
+	return testsTheCourse || name == "failure.html" ||
+		strings.HasPrefix(name, "solution") || strings.HasPrefix(name, "attempt-")
 }
 
 // isScratch reports whether a name is that of a hidden file, an editor's backup or a leftover of a merge.

@@ -78,8 +78,8 @@ var mistakes = []mistake{
 	{"8", "sleeps before the first attempt", "Sleep only between two attempts", []string{
 		"		time.Sleep(retryPause)\n", "", "		reply := route", "time.Sleep(retryPause)\nreply := route"}},
 	{"9", "reads locally at the leader", "whether it still leads", []string{
-		"	member *raftgroup.Member\n", "	member *raftgroup.Member\nleads func() bool\n",
-		"	r.member = member\n", "r.member = member\nr.leads = func() bool { return member.Leader() == config.Self }\n",
+		"	member Member\n", "	member Member\nleads func() bool\n",
+		"	r.member = member\n", "r.member = member\nr.leads = func() bool { return member.(*raftgroup.Member).Leader() == config.Self }\n",
 		"		var reply protocol.Reply\n", "if r.leads() {\nreturn r.table.Do(request)\n}\nvar reply protocol.Reply\n"}},
 	{"9", "reads before the barrier", "not before", []string{
 		"var reply protocol.Reply", "reply := r.table.Do(request)", "func() { reply = r.table.Do(request) }", "func() {}"}},

@@ -29,7 +29,7 @@ func TestImports_PointOneWay(t *testing.T) {
 // The rule holds under every build tag, because moduleFiles reads all files. No entry of mayImport can
 // allow an exception.
 func TestImports_ProductNeverImportsTheMeansOfTesting(t *testing.T) {
-	const meansOfTesting = "sim/... lab/... testkit/... test/... learn/killtest"
+	const meansOfTesting = "sim/... lab/... testkit/... test/... learn/killtest learn/15-tradeoffs"
 	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)

@@ -139,7 +139,8 @@ var mayImport = map[string]string{
 	// The course. Its own tests check the order of the steps.
 	"learn/...": "learn/... cluster/raftgroup cluster/ring cluster/transport storage/wal",
 
-	"learn/killtest": "learn/... testkit/... tools/history",
+	"learn/15-tradeoffs": "learn/... . app cluster/status node testkit/simnet",
+	"learn/killtest":     "learn/... testkit/... tools/history",
 
 	// Tests and helpers for the build.
 	"testkit/...":          testedProduct + "testkit/... vegadbtest",
