@@ -93,6 +93,9 @@ func (s *Service) answerAtCut(q *question, scope index.Scope, m *meter) (a answe
 	}
 	var keys exchange.Writer
 	for _, key := range x.index.Keys(scope.Slots) {
+		if !x.index.Has(key) {
+			continue // as in Redis, DD keeps the documents that do not fit the schema
+		}
 		keys.Bytes(x.storedKey(key))
 	}
 	return answer{body: keys}, m.charge(len(keys))

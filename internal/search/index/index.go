@@ -189,6 +189,12 @@ func (x *Index) Keys(slots func(slot int) bool) []string {
 	return keys
 }
 
+// Has reports whether a key is indexed. A document that is left out is not.
+func (x *Index) Has(key string) bool {
+	_, found := x.ids[key]
+	return found
+}
+
 func (t totals) plus(other totals) totals {
 	return totals{t.documents + other.documents, t.length + other.length}
 }
