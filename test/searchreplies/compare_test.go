@@ -1,0 +1,236 @@
+package searchreplies
+
+import (
+	"encoding/hex"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// A reply is nil, an int64, a string, a []any, or one of these types. Simple and bulk strings are the same.
+type (
+	failure string
+	double  string
+	set     []any
+	mapping []any // of pairs, in any order
+)
+
+// fromJSON converts a recorded reply or argument.
+func fromJSON(x any) any {
+	switch x := x.(type) {
+	case float64:
+		return int64(x)
+	case []any:
+		return convertAll(x, fromJSON)
+	case map[string]any:
+		for kind, content := range x {
+			text, _ := content.(string)
+			items, _ := fromJSON(content).([]any)
+			switch kind {
+			case "hex":
+				decoded, _ := hex.DecodeString(text)
+				return string(decoded)
+			case "status":
+				return text
+			case "error":
+				return failure(text)
+			case "double":
+				return double(text)
+			case "set":
+				return set(items)
+			case "map":
+				return mapping(items)
+			}
+		}
+	}
+	return x
+}
+
+func fromRESP(v resp.Value) any {
+	items := convertAll(v.Elements, fromRESP)
+	if v.Null {
+		return nil
+	}
+	switch v.Kind {
+	case ':':
+		return v.N
+	case '-':
+		return failure(v.Bulk)
+	case ',':
+		return double(v.Bulk)
+	case '*':
+		return items
+	case '~':
+		return set(items)
+	case '%':
+		return mapping(chunks(items, 2))
+	}
+	return string(v.Bulk)
+}
+
+func convertAll[T any](items []T, convert func(T) any) []any {
+	converted := make([]any, len(items))
+	for i, item := range items {
+		converted[i] = convert(item)
+	}
+	return converted
+}
+
+func chunks(items []any, size int) (all []any) {
+	for chunk := range slices.Chunk(items, size) {
+		all = append(all, chunk)
+	}
+	return all
+}
+
+// rewritePairs applies change to the names and values of a map, or of the array that stands for one in
+// RESP2. The order of the result does not count. change may drop a pair.
+func rewritePairs(reply any, change func(name, value any) (changed any, keep bool)) any {
+	pairs, isMap := reply.(mapping)
+	if array, ok := reply.([]any); ok && len(array)%2 == 0 {
+		pairs = chunks(array, 2)
+	} else if !isMap {
+		return reply
+	}
+	var kept []any
+	for _, pair := range pairs {
+		name := pair.([]any)[0]
+		if value, keep := change(name, pair.([]any)[1]); keep {
+			kept = append(kept, []any{name, value})
+		}
+	}
+	if isMap {
+		return mapping(kept)
+	}
+	return set(kept)
+}
+
+// normalize removes from a reply what does not count, and makes a set of whatever has no defined order.
+func (s *scenario) normalize(reply any) any {
+	array, isArray := reply.([]any)
+	switch name := s.command[0]; {
+	case s.Pick != nil:
+		return rewritePairs(reply, func(name, value any) (any, bool) {
+			text, _ := name.(string)
+			return value, slices.Contains(s.Pick, text)
+		})
+	case hasCursor(s.command) && len(array) == 2:
+		return []any{s.normalizeResults(array[0]), array[1] != int64(0)}
+	case name == "FT.SEARCH" || name == "FT.AGGREGATE":
+		return s.normalizeResults(reply)
+	case isArray:
+		return s.rows(array)
+	}
+	return reply
+}
+
+func (s *scenario) normalizeResults(reply any) any {
+	if array, ok := reply.([]any); ok && len(array) > 0 {
+		rows := convertAll(array[1:], s.fields)
+		if s.command[0] == "FT.SEARCH" {
+			rows = chunks(rows, s.elementsPerDocument())
+		}
+		return []any{s.total(array[0]), s.rows(rows)}
+	}
+	return rewritePairs(reply, func(name, value any) (any, bool) {
+		if rows, ok := value.([]any); ok && name == "results" {
+			value = s.rows(convertAll(rows, func(row any) any {
+				return rewritePairs(row, func(name, value any) (any, bool) {
+					if name == "extra_attributes" {
+						value = s.fields(value)
+					}
+					return value, true
+				})
+			}))
+		}
+		if name == "total_results" {
+			value = s.total(value)
+		}
+		return value, true
+	})
+}
+
+func (s *scenario) elementsPerDocument() int {
+	n := 2
+	if line := strings.Join(s.command, " ") + " "; strings.Contains(line, " NOCONTENT ") ||
+		strings.Contains(line, " RETURN 0 ") {
+		n = 1
+	}
+	for _, option := range []string{"WITHSCORES", "WITHPAYLOADS", "WITHSORTKEYS"} {
+		if slices.Contains(s.command, option) {
+			n++
+		}
+	}
+	return n
+}
+
+func (s *scenario) total(count any) any {
+	if s.Total == "any" {
+		return nil
+	}
+	return count
+}
+
+func (s *scenario) rows(rows []any) any {
+	if s.Order == "any" {
+		return set(rows)
+	}
+	return rows
+}
+
+func (s *scenario) fields(row any) any {
+	return rewritePairs(row, func(_, value any) (any, bool) {
+		if list, ok := value.([]any); ok && s.Lists == "any" {
+			value = set(list)
+		}
+		return value, true
+	})
+}
+
+// equal compares two normalized replies.
+func (s *scenario) equal(want, got any) bool {
+	switch want := want.(type) {
+	case failure:
+		got, ok := got.(failure)
+		text := strings.ToLower(string(got))
+		return ok && !strings.Contains(text, "unknown command") && strings.Contains(text, strings.ToLower(s.Match))
+	case []any:
+		got, ok := got.([]any)
+		return ok && slices.EqualFunc(want, got, s.equal)
+	case set:
+		got, ok := got.(set)
+		return ok && s.equalInAnyOrder(want, got)
+	case mapping:
+		got, ok := got.(mapping)
+		return ok && s.equalInAnyOrder(want, got)
+	case double:
+		got, ok := got.(double)
+		return ok && isClose(string(want), string(got), max(s.Tol, 1e-15))
+	case string:
+		got, ok := got.(string)
+		return ok && (want == got || (s.Tol > 0 && isClose(want, got, s.Tol)))
+	}
+	return want == got
+}
+
+func (s *scenario) equalInAnyOrder(want, got []any) bool {
+	left := slices.Clone(got)
+	for _, item := range want {
+		i := slices.IndexFunc(left, func(other any) bool { return s.equal(item, other) })
+		if i < 0 {
+			return false
+		}
+		left = slices.Delete(left, i, i+1)
+	}
+	return len(left) == 0
+}
+
+func isClose(a, b string, tolerance float64) bool {
+	x, errX := strconv.ParseFloat(a, 64)
+	y, errY := strconv.ParseFloat(b, 64)
+	areFinite := errX == nil && errY == nil && !math.IsInf(x-y, 0)
+	return a == b || (areFinite && math.Abs(x-y) <= tolerance*max(math.Abs(x), math.Abs(y), 0.1))
+}

@@ -1,0 +1,243 @@
+package searchreplies
+
+import (
+	"compress/gzip"
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// leastEqual is the number of scenarios that must be equal, however many differences are listed.
+const leastEqual = 750
+
+// scenario is a line of the recording. The package comment describes its fields.
+type scenario struct {
+	ID                         string
+	Setup                      [][]any
+	Cmd                        []any
+	Resp2, Resp3               any
+	Order, Lists, Total, Match string
+	Tol                        float64
+	Pick                       []string
+
+	command []string
+}
+
+func readScenarios(t *testing.T) (all []*scenario) {
+	file, err := os.Open("testdata/replies.jsonl.gz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	unpacked, err := gzip.NewReader(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for decoder := json.NewDecoder(unpacked); decoder.More(); {
+		s := &scenario{}
+		if err := decoder.Decode(s); err != nil {
+			t.Fatal(err)
+		}
+		s.command = commandOf(s.Cmd)
+		if s.Resp3 == nil {
+			s.Resp3 = s.Resp2
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+func commandOf(args []any) (command []string) {
+	for _, arg := range args {
+		command = append(command, fmt.Sprint(fromJSON(arg)))
+	}
+	return command
+}
+
+// readDifferences returns the reason for each listed scenario. An indented line has scenarios, and any
+// other line is the reason for those below it.
+func readDifferences(t *testing.T) map[string]string {
+	text, err := os.ReadFile("testdata/differences.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	reasons := map[string]string{}
+	var reason string
+	for line := range strings.Lines(string(text)) {
+		if !strings.HasPrefix(line, "\t") {
+			reason = strings.TrimSpace(line)
+			continue
+		}
+		if !strings.HasPrefix(reason, "Refused: ") && !strings.HasPrefix(reason, "Differs: ") {
+			t.Fatalf("%s has the reason %q, want one that starts with Refused or Differs", line, reason)
+		}
+		for _, id := range strings.Fields(line) {
+			reasons[id] = reason
+		}
+	}
+	return reasons
+}
+
+// refusal matches the errors that refuse a feature.
+var refusal = regexp.MustCompile("is not supported by VegaDB|not allowed from script|^EXECABORT")
+
+type connection struct {
+	t      *testing.T
+	conn   net.Conn
+	reader *resp.ReplyReader
+
+	cursor  string  // of the last reply that had one
+	refused bool    // a reply said that something is not supported
+	setup   [][]any // the node is in the state after these commands; nil: in an unknown one
+}
+
+func connect(t *testing.T) *connection {
+	conn, err := net.Dial("tcp", vegadbtest.Start(t).Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return &connection{conn: conn, reader: resp.NewReplyReader(conn)}
+}
+
+func hasCursor(command []string) bool {
+	isRead := command[0] == "FT.CURSOR" && command[1] == "READ"
+	return isRead || slices.Contains(command, "WITHCURSOR")
+}
+
+// send sends commands as one pipeline, and returns the last reply.
+func (c *connection) send(commands ...[]string) (reply any) {
+	var w resp.Writer
+	for _, command := range commands {
+		w.Strings(command)
+	}
+	c.conn.SetDeadline(time.Now().Add(time.Minute))
+	if _, err := c.conn.Write(w.Buf); err != nil {
+		c.t.Fatal(err)
+	}
+	for _, command := range commands {
+		v, err := c.reader.ReadValue()
+		if err != nil {
+			c.t.Fatalf("%q: %v", command, err)
+		}
+		if hasCursor(command) && len(v.Elements) == 2 {
+			c.cursor = fmt.Sprint(v.Elements[1].N)
+		}
+		c.refused = c.refused || (v.Kind == '-' && refusal.Match(v.Bulk))
+		reply = fromRESP(v)
+	}
+	return reply
+}
+
+// play runs a scenario, and returns the reply to its command. It starts with an empty node, unless the
+// last scenario had the same setup and changed nothing.
+func (c *connection) play(s *scenario, protocol string) any {
+	onlyReads := s.command[0] == "FT.SEARCH" || s.command[0] == "FT.AGGREGATE"
+	if onlyReads && !c.refused && c.setup != nil && reflect.DeepEqual(c.setup, s.Setup) {
+		return c.send([]string{"HELLO", protocol}, s.command)
+	}
+	c.setup = nil
+	if onlyReads {
+		c.setup = s.Setup
+	}
+	c.refused = false
+	pending := [][]string{{"RESET"}, {"FLUSHALL"}, {"ACL", "DELUSER", "app"}, {"HELLO", protocol}}
+	for _, step := range append(convertSetup(s.Setup), slices.Clone(s.command)) {
+		cursorAt := slices.Index(step, "@cursor")
+		if cursorAt >= 0 || step[0] == "@sleep" {
+			c.send(pending...)
+			pending = nil
+		}
+		if cursorAt >= 0 {
+			step[cursorAt] = c.cursor
+		}
+		switch step[0] {
+		case "@sleep":
+			// Asking whether the key has expired would delete it, which the scenario must not do.
+			duration, _ := time.ParseDuration(step[1] + "ms")
+			time.Sleep(duration)
+		case "@indexed": // a search waits for the index
+		default:
+			pending = append(pending, step)
+		}
+	}
+	return c.send(pending...)
+}
+
+func convertSetup(setup [][]any) (commands [][]string) {
+	for _, step := range setup {
+		commands = append(commands, commandOf(step))
+	}
+	return commands
+}
+
+func TestReplies_AreThoseOfRedisOrListedWithAReason(t *testing.T) {
+	scenarios, reasons := readScenarios(t), readDifferences(t)
+	if equal := len(scenarios) - len(reasons); equal < leastEqual {
+		t.Errorf("only %d of %d scenarios are not listed, want at least %d", equal, len(scenarios), leastEqual)
+	}
+	c := connect(t)
+	for _, s := range scenarios {
+		reason := reasons[s.ID]
+		delete(reasons, s.ID)
+		t.Run(s.ID, func(t *testing.T) {
+			c.t = t
+			c.check(s, reason)
+		})
+	}
+	for id := range reasons {
+		t.Errorf("%s is listed, but there is no such scenario", id)
+	}
+}
+
+// Most scenarios about RETURN share an index with two options that VegaDB refuses. Both only hide a field
+// here, so the replies must be equal without the options and their fields.
+func TestReplies_AboutReturnAreEqualWithoutTheRefusedOptions(t *testing.T) {
+	c := connect(t)
+	unused := []any{"LANGUAGE_FIELD", "lg", "english", "PAYLOAD_FIELD", "pl", "load"}
+	for _, s := range readScenarios(t) {
+		if !strings.HasPrefix(s.ID, "return-") || !slices.Contains(s.Setup[0], "PAYLOAD_FIELD") ||
+			slices.Contains(s.command, "WITHPAYLOADS") {
+			continue
+		}
+		for i, step := range s.Setup {
+			s.Setup[i] = slices.DeleteFunc(step, func(arg any) bool { return slices.Contains(unused, arg) })
+		}
+		t.Run(s.ID, func(t *testing.T) {
+			c.t = t
+			c.check(s, "")
+		})
+	}
+}
+
+func (c *connection) check(s *scenario, reason string) {
+	var difference string
+	for i, recorded := range []any{s.Resp2, s.Resp3} {
+		protocol := fmt.Sprint(i + 2)
+		got, want := s.normalize(c.play(s, protocol)), s.normalize(fromJSON(recorded))
+		if !s.equal(want, got) {
+			difference = fmt.Sprintf("%q in RESP%s\ngot  %v\nwant %v", s.command, protocol, got, want)
+			break
+		}
+	}
+	switch isRefusal := strings.HasPrefix(reason, "Refused"); {
+	case reason == "" && difference != "":
+		c.t.Errorf("the reply differs (refused: %v): %s", c.refused, difference)
+	case reason != "" && difference == "":
+		c.t.Errorf("the reply is equal, but testdata/differences.txt lists it under %q", reason)
+	case reason != "" && isRefusal != c.refused:
+		c.t.Errorf("refused: %v, but listed under %q: %s", c.refused, reason, difference)
+	case reason != "":
+		c.t.Logf("%s\n%s", reason, difference)
+	}
+}
