@@ -283,7 +283,7 @@ func leastRole(spec *command.Spec) role {
 	switch spec.FullName() {
 	case "flushall", "flushdb", "swapdb", "migrate", "lastsave", "memory|purge",
 		"script|flush", "script|kill", "function|flush", "function|kill", "function|restore",
-		"vega|replay", "vega|stage", "vega|install":
+		"vega|replay", "vega|stage", "vega|install", "ft._list":
 		return administers
 	case "publish", "spublish":
 		return writes
@@ -364,6 +364,7 @@ func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 					turn++
 					port := []string{"Redis Cluster port", "client port", "router", "console"}[turn%4]
 					foreign := u.prefix != "" && (named && name == "other" || !named && leastRole(spec) == writes)
+					foreign = foreign && spec.Group != "search" // its keys are those of an index, and there is none
 					allowed := u.role >= leastRole(spec) && !foreign
 					for wayName, send := range ways {
 						if strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(wayName, "native") {
