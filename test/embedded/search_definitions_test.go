@@ -135,6 +135,23 @@ func TestDefinitions_NeedTheRightToReadTheWholePrefix(t *testing.T) {
 			"FT.CREATE all SCHEMA n NUMERIC", "~NOPERM", "FT.CREATE own PREFIX 1 own:a SCHEMA n NUMERIC", "OK",
 			"FT._LIST", "idx own",
 			"FT.ALTER wide SCHEMA ADD t TAG", "~NOPERM", "FT.ALIASADD al wide", "~NOPERM", "FT.DROPINDEX wide", "~NOPERM",
+			"FT.SEARCH wide *", "~NOPERM", "FT.AGGREGATE wide *", "~NOPERM", "FT.INFO wide", "~NOPERM",
+			"FT.SEARCH idx *", "~total_results 0", "FT.DROPINDEX idx DD", "~NOPERM", "FT.DROPINDEX own DD", "OK",
+			"VEGA AS RULES 2 a b SELECT 1 FT._LIST", "~NOPERM",
+		)
+	})
+}
+
+func TestDropIndex_DeletesOnlyTheDocumentsWithDD(t *testing.T) {
+	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
+		const fill = `EVAL "for i = 1, 1100 do redis.call('HSET', 'doc:' .. i, 'n', i) end return 1" 0`
+		dialRESP3(t, addr).expectAll(
+			"HSET doc:1 n 1", "1", "SELECT 2", "OK",
+			createIndex, "OK", fill, "1", "HSET doc:unfit n x", "1", "HSET other n 1", "1", "SET doc:string 1", "OK",
+			"FT.DROPINDEX idx", "OK", "DBSIZE", "1103",
+			createIndex, "OK", "FT.DROPINDEX idx DD", "OK", "DBSIZE", "3", "FT._LIST", "",
+			"FT.DROPINDEX idx DD", "Unknown index name",
+			"SELECT 0", "OK", createIndex, "OK", "DBSIZE", "1", "FT.DROP idx", "OK", "DBSIZE", "0",
 		)
 	})
 }
