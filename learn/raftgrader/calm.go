@@ -79,8 +79,13 @@ func (c *cluster) Finish() {
 			calmTicks, c.elections)
 	case !p.hasRead:
 		n := c.nodes[p.leader]
+		hint := "Does Start send Confirm, do the followers answer it, and does Ready return the read's ID?"
+		if n.Log[n.LastIndex()].Term != n.Term {
+			hint = "It has no entry of its own term to commit, so it must propose an empty command."
+		}
 		c.Fail(RuleReadAnswer, "Node %d has led term %d for %d ticks on a perfect network, and has answered no "+
-			"read. Its log is %s, and its commit index is %d.", n.ID, n.Term, c.Now()-p.since, show(n.Log), n.Commit)
+			"read. Its log is %s, and its commit index is %d. %s",
+			n.ID, n.Term, c.Now()-p.since, show(n.Log), n.Commit, hint)
 	default:
 		logs := ""
 		for _, n := range c.nodes[1:] {
@@ -88,6 +93,6 @@ func (c *cluster) Finish() {
 		}
 		c.Fail(RuleReplicate, "Node %d has led for %d ticks on a perfect network, and index %d is still not "+
 			"committed everywhere.%s Does the leader keep sending, go back after a refusal, and pass on its "+
-			"commit index?", p.leader, c.Now()-p.since, p.index, logs)
+			"commit index even when it has no entries to send?", p.leader, c.Now()-p.since, p.index, logs)
 	}
 }

@@ -32,15 +32,17 @@ type node struct {
 	seen  raft.Core      // a copy from the end of the last step
 	sent  []raft.Message // in the current step
 	disk  []raft.Record
-	saves int              // records in the current step
-	votes map[int]int      // by term
-	acks  map[int]envelope // by peer: the last confirmation of entries
+	saves int                   // records in the current step
+	votes map[int]int           // by term
+	last  map[lateCopy]envelope // the last message of each kind and peer, except refusals of entries
 
-	waited    int // ticks since the last heartbeat or election
-	hasSaved  bool
-	executed  map[string]protocol.Reply // by the data of the write
-	heartbeat map[int]int               // by peer: ticks since the node, as a leader, sent it a heartbeat
-	replies   map[int]*peerReplies      // by peer, in the current term
+	waited     int    // ticks since the election timer had to restart
+	waitReason string // why it had to
+	echoes     int    // empty Appends in answer to a confirmation, since the log or the commit index changed
+	hasSaved   bool
+	executed   map[string]protocol.Reply // by the data of the write
+	heartbeat  map[int]int               // by peer: ticks since the node, as a leader, sent it a heartbeat
+	replies    map[int]*peerReplies      // by peer, in the current term
 }
 
 // peerReplies is what a node has received from one peer in one term.
@@ -62,7 +64,14 @@ type (
 	proposal string
 	write    string
 	read     struct{}
-	lateCopy struct{ from int } // delivers the last confirmation of entries from that node again
+
+	// lateCopy delivers the last message of a kind from a node again.
+	lateCopy struct {
+		kind raft.Kind
+		from int
+	}
+	// emptyAppend delivers an Append that any leader may send, although the student's leader may never do so.
+	emptyAppend struct{ from int }
 )
 
 func (timeout) String() string    { return "its election timer runs out" }
@@ -70,7 +79,11 @@ func (p proposal) String() string { return fmt.Sprintf("a client proposes %q", s
 func (w write) String() string    { return fmt.Sprintf("a client writes %q", string(w)) }
 func (read) String() string       { return "a client reads" }
 func (l lateCopy) String() string {
-	return fmt.Sprintf("a late copy of an AppendReply of node %d arrives", l.from)
+	return fmt.Sprintf("a late copy of a message from node %d arrives", l.from)
+}
+
+func (e emptyAppend) String() string {
+	return fmt.Sprintf("the grader sends an Append without entries for node %d", e.from)
 }
 
 func newCluster(w *simulator.World, parts raft.Parts, s scenario) *cluster {
@@ -79,7 +92,7 @@ func newCluster(w *simulator.World, parts raft.Parts, s scenario) *cluster {
 		leaders: map[int]int{}, leaderLogs: map[int][]raft.Entry{}, committed: []commitment{{}},
 	}
 	for id := 1; id <= w.Nodes(); id++ {
-		n := &node{votes: map[int]int{}, acks: map[int]envelope{}}
+		n := &node{votes: map[int]int{}, last: map[lateCopy]envelope{}}
 		n.seen.Log = []raft.Entry{{}}
 		if parts.Replication == nil { // Nothing fills the logs yet, so we invent a past.
 			n.seen.Term = 3
@@ -186,7 +199,9 @@ func (c *cluster) Receive(from, to int, message any) {
 		}
 		if m.Kind == raft.AppendReply && m.OK {
 			replies.matched = max(replies.matched, m.Index)
-			n.acks[from] = m
+		}
+		if m.Kind != raft.AppendReply || m.OK {
+			n.last[lateCopy{m.Kind, from}] = m
 		}
 	}
 	delivered := m.Message
@@ -203,9 +218,15 @@ func (c *cluster) Request(id int, request any) {
 			c.tick(n)
 		}
 	case lateCopy:
-		if m, ok := n.acks[request.from]; ok {
-			c.Note("%v", m)
+		if m, ok := n.last[request]; ok {
+			c.Note("%v, while the node is in term %d", m, n.Term)
 			c.Receive(request.from, id, m)
+		}
+	case emptyAppend:
+		if leader := c.nodes[request.from]; leader.Role == raft.Leader {
+			m := raft.Message{Kind: raft.Append, From: leader.ID, To: id, Term: leader.Term, Commit: leader.Commit}
+			c.Note("%v", m)
+			c.Receive(leader.ID, id, envelope{m, c.steps})
 		}
 	case proposal:
 		c.propose(n, string(request))

@@ -40,9 +40,16 @@ func (c *cluster) checkNewElection(n *node) {
 		c.Fail(RuleKeepLeader, "Node %d led term %d, and started an election against itself.", n.ID, n.seen.Term)
 	}
 	if n.waited < raft.ElectionTicks-1 { // It does not matter whether a timer counts the first tick.
-		c.Fail(RuleWait, "Node %d started an election after only %d ticks. Was its timer reset?", n.ID, n.waited)
+		c.Fail(RuleWait, "Node %d started an election only %d ticks after it %s. Did its timer restart then?",
+			n.ID, n.waited, n.waitReason)
 	}
+	n.startWaiting("started the previous one")
+}
+
+// startWaiting records an event at which the node's election timer must restart.
+func (n *node) startWaiting(reason string) {
 	n.waited = 0
+	n.waitReason = reason
 }
 
 func (c *cluster) checkVotes(n *node, in raft.Message) {
@@ -70,6 +77,9 @@ func (c *cluster) checkVotes(n *node, in raft.Message) {
 					n.ID, n.Role, n.Term, show(n.Log), m)
 			}
 		case m.Kind == raft.VoteReply && m.OK:
+			if n.votes[n.Term] == 0 {
+				n.startWaiting("granted a vote")
+			}
 			vote(m.To)
 			if in.Kind == raft.VoteRequest && !upToDate {
 				logs(RuleUpToDate, "voted for")
@@ -103,8 +113,11 @@ func (c *cluster) checkRole(n *node, in raft.Message) {
 	if n.Role == raft.Candidate && c.isMajority(votes) {
 		c.Fail(RuleWin, "Node %d has the votes of %d of %d nodes, and is still a candidate.", n.ID, votes, c.Nodes())
 	}
+	if n.seen.Role == raft.Leader && n.Role != raft.Leader {
+		n.startWaiting("stopped being the leader")
+	}
 	if in.Kind == raft.Heartbeat && in.Term == n.Term {
-		n.waited = 0
+		n.startWaiting("got a heartbeat")
 		if n.Role != raft.Follower || n.Leader != in.From {
 			c.Fail(RuleFollow, "Node %d got %v from node %d. It is now a %v, and its Leader is %d.",
 				n.ID, in, in.From, n.Role, n.Leader)

@@ -4,7 +4,11 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/learn/raft"
+	"github.com/prakashpandey/vegadb/learn/simulator"
 )
+
+// maxEchoes is far more than a leader needs to pass on a new commit index.
+const maxEchoes = 100
 
 // commitment is an entry that a leader has committed.
 type commitment struct {
@@ -38,6 +42,7 @@ func commonPrefix(a, b []raft.Entry) (index int) {
 func (c *cluster) checkReplication(n *node, in raft.Message) {
 	if n.Role == raft.Leader {
 		c.checkLeaderLog(n)
+		c.checkEchoes(n, in)
 	} else {
 		c.checkFollowerLog(n, in)
 	}
@@ -52,8 +57,9 @@ func (c *cluster) checkReplication(n *node, in raft.Message) {
 		for index := n.seen.Commit + 1; index <= n.Commit; index++ {
 			if index >= len(c.committed) || c.committed[index].entry != n.Log[index] {
 				c.Fail(RuleFollowerCommit, "After %v, node %d committed index %d of its log %s. No leader has "+
-					"committed that entry. The leader's log is %s.",
-					in, n.ID, index, show(n.Log), show(c.leaderLogs[n.Term]))
+					"committed that entry. The leader's log is %s, and this message shows only that the logs "+
+					"are equal up to index %d.",
+					in, n.ID, index, show(n.Log), show(c.leaderLogs[n.Term]), in.PrevIndex+len(in.Entries))
 			}
 		}
 	}
@@ -73,12 +79,32 @@ func (c *cluster) checkLeaderLog(n *node) {
 		if m.Kind != raft.Append {
 			continue
 		}
-		end := m.PrevIndex + 1 + len(m.Entries)
-		fits := m.PrevIndex >= 0 && end <= len(n.Log) && len(m.Entries) <= raft.MaxEntries
-		if !fits || n.Log[m.PrevIndex].Term != m.PrevTerm || !slices.Equal(m.Entries, n.Log[m.PrevIndex+1:end]) {
-			c.Fail(RuleSendOwnLog, "Node %d has the log %s, and sent %v, with %d entries.",
-				n.ID, show(n.Log), m, len(m.Entries))
+		if len(m.Entries) > raft.MaxEntries {
+			c.Fail(RuleSendOwnLog, "Node %d sent %d entries in one Append, and MaxEntries is %d.",
+				n.ID, len(m.Entries), raft.MaxEntries)
 		}
+		end := m.PrevIndex + 1 + len(m.Entries)
+		fits := m.PrevIndex >= 0 && end <= len(n.Log)
+		if !fits || n.Log[m.PrevIndex].Term != m.PrevTerm || !slices.Equal(m.Entries, n.Log[m.PrevIndex+1:end]) {
+			c.Fail(RuleSendOwnLog, "Node %d has the log %s, and sent %v.", n.ID, show(n.Log), m)
+		}
+	}
+}
+
+// checkEchoes finds a leader that answers every confirmation with another Append. Each heartbeat then starts
+// an exchange that never ends. The traffic grows too slowly for the simulator's own limit.
+func (c *cluster) checkEchoes(n *node, in raft.Message) {
+	if n.becameLeader() || n.Commit != n.seen.Commit || len(n.Log) != len(n.seen.Log) {
+		n.echoes = 0
+	}
+	isEmpty := func(m raft.Message) bool { return m.Kind == raft.Append && len(m.Entries) == 0 }
+	if in.Kind == raft.AppendReply && in.OK && slices.ContainsFunc(n.sent, isEmpty) {
+		n.echoes++
+	}
+	if n.echoes > maxEchoes {
+		c.Fail(simulator.RuleNoFlood, "Node %d has answered %d confirmations with an Append without entries, although "+
+			"it had no news. Each of those is confirmed again. If a follower lacks nothing, wait for the timer.",
+			n.ID, n.echoes)
 	}
 }
 

@@ -16,7 +16,7 @@ const (
 	RuleKnowLeader  = "Leader must name the leader of the node's current term, or be 0 while that is unknown."
 	RuleOnlyLeader  = "Only a leader may send Heartbeat and Append."
 	RuleHeartbeats  = "A leader must send a heartbeat to every other node every HeartbeatTicks."
-	RuleWait        = "After a heartbeat or its own last election, a node must wait ElectionTicks before it starts one."
+	RuleWait        = "After its timer restarts, a node must wait at least ElectionTicks before it starts an election."
 	RuleKeepLeader  = "While its heartbeats arrive, a leader must stay the leader."
 	RuleElect       = "When all nodes can reach each other, they must elect a leader."
 )

@@ -76,7 +76,7 @@ func (c *cluster) write(n *node, data string) {
 		}
 		if want := (protocol.Reply{Status: protocol.OK, Value: "did " + data}); reply != want {
 			c.Fail(RuleSameReply, "The write %q returned %v, and its execution would return %v. Either it was "+
-				"mistaken for a duplicate, or its reply was not kept.", data, reply, want)
+				"mistaken for a duplicate (each Client has its own Seq), or its reply was not kept.", data, reply, want)
 		}
 	}
 	c.observe(n, raft.Message{}, func() { n.Write([]byte(data), done) })
@@ -97,7 +97,8 @@ func (c *cluster) read(n *node, finished func(error)) {
 		if !c.isMajority(confirmed) {
 			c.Fail(RuleReadQuorum, "Node %d answered the read of tick %d. Only %d of %d nodes, including itself, "+
 				"have confirmed its term in a message sent after the read arrived. The others may have a new "+
-				"leader and newer values.", n.ID, tick, confirmed, c.Nodes())
+				"leader and newer values. An earlier round proves nothing, and neither does a Confirm or a "+
+				"ConfirmReply of an earlier term.", n.ID, tick, confirmed, c.Nodes())
 		}
 		if term := n.Log[n.Commit].Term; term != n.Term {
 			c.Fail(RuleReadOwnTerm, "Node %d leads term %d and answered a read, but its commit index %d is at an "+

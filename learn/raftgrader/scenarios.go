@@ -27,9 +27,9 @@ func (s scenario) build(parts raft.Parts) simulator.Build {
 func Grade(parts raft.Parts) *simulator.Result {
 	scenarios := []scenario{{plans: []simulator.Plan{{Nodes: 3, Calm: calmTicks}}}}
 	if parts.Reads != nil {
-		scenarios = append(scenarios, lostConfirmation())
+		scenarios = append(scenarios, lostConfirmation(), oldConfirmation())
 	} else if parts.Replication != nil {
-		scenarios = append(scenarios, figure8(), secondLeadership(), longAbsence())
+		scenarios = append(scenarios, figure8(), secondLeadership(), staleSuffix(), longAbsence())
 	}
 	for _, s := range append(scenarios, randomFaults(parts)) {
 		if failure := simulator.Find(s.plans, s.build(parts)); failure != nil {
@@ -134,10 +134,24 @@ func secondLeadership() scenario {
 		event(50, simulator.Crash, 3),
 		request(52, 1, timeout{}), // Node 1 wins term 3.
 		event(55, simulator.Crash, 5),
-		request(56, 1, lateCopy{from: 2}),
+		request(56, 1, lateCopy{raft.AppendReply, 2}),
 		request(57, 1, proposal("e")), // Only node 4 confirms this entry.
 	}
 	return scenario{plans: []simulator.Plan{{Nodes: 5, Ticks: 75, Events: events}}, scripted: true}
+}
+
+// staleSuffix tells a follower the commit index before its conflicting entries have been replaced.
+func staleSuffix() scenario {
+	events := []simulator.Event{
+		request(1, 1, timeout{}),
+		event(8, simulator.Cut, 1),
+		request(9, 1, proposal("a")),
+		request(10, 2, timeout{}), // Node 2 wins term 2, and commits "b" at the index of "a".
+		request(15, 2, proposal("b")),
+		event(30, simulator.Heal),
+		request(30, 1, emptyAppend{from: 2}),
+	}
+	return scenario{plans: []simulator.Plan{{Nodes: 3, Ticks: 31, Events: events, Fixed: true}}, scripted: true}
 }
 
 // longAbsence makes a follower miss more entries than fit into a message, and then replaces the leader.
@@ -159,5 +173,25 @@ func lostConfirmation() scenario {
 		event(12, simulator.Heal),
 	}
 	plan := simulator.Plan{Nodes: 3, Ticks: 10 + raft.RequestTicks, Events: events, Fixed: true}
+	return scenario{plans: []simulator.Plan{plan}, scripted: true}
+}
+
+// oldConfirmation lets a node lead again after a crash, which has made it count its rounds from the start.
+// The messages of a read in its first term then look as if they belonged to a new read.
+func oldConfirmation() scenario {
+	events := []simulator.Event{
+		request(1, 1, timeout{}),
+		request(10, 1, read{}),
+		event(30, simulator.Crash, 1),
+		event(31, simulator.Restart, 1),
+		request(32, 1, timeout{}),
+		request(36, 1, write("a")),
+		request(50, 2, lateCopy{raft.Confirm, 1}),
+		event(55, simulator.Cut, 1),
+		request(56, 1, read{}),
+		request(57, 1, lateCopy{raft.ConfirmReply, 2}),
+		event(58, simulator.Heal),
+	}
+	plan := simulator.Plan{Nodes: 3, Ticks: 56 + raft.RequestTicks, Events: events, Fixed: true}
 	return scenario{plans: []simulator.Plan{plan}, scripted: true}
 }

@@ -321,7 +321,7 @@ func (g *grader) checkVersions(id int, key string) string {
 	for _, i := range heard {
 		if w := g.writes[i]; replacement(i) < 0 && !slices.Contains(got, w.value) {
 			g.world.Fail(ruleKeep, "%s. It has heard of %s, which %s wrote at node %d, and of no write that replaces it.%s",
-				has(), w.value, w.client, w.node, g.numberHint(id, key, w))
+				has(), w.value, w.client, w.node, g.lossHint(id, key, w))
 		}
 	}
 	for at, value := range got {
@@ -350,10 +350,12 @@ func (g *grader) checkVersions(id int, key string) string {
 	return strings.Join(got, " ")
 }
 
-// numberHint returns a hint if a write may have been lost because its number had been used before.
-func (g *grader) numberHint(id int, key string, lost write) string {
+// lossHint returns the likely reason why a write was lost.
+func (g *grader) lossHint(id int, key string, lost write) string {
 	if newest := g.writes[len(g.writes)-1]; newest == lost && lost.node == id && len(g.heard(id, key)) > 1 {
 		return " Did it get a number that this node had used before?"
+	} else if g.requested && newest != lost {
+		return " A Put replaces only what the client's vector covers, even if the node has more, or accepted it itself."
 	}
 	return ""
 }
@@ -369,12 +371,12 @@ func (g *grader) checkCount(id int, key string) string {
 		for _, i := range heard {
 			changes = append(changes, fmt.Sprintf("%+d at node %d", g.writes[i].amount, g.writes[i].node))
 		}
-		rule := ruleMerge
+		rule, hint := ruleMerge, " A merge can recognize the newer copy of a number only if that number never decreases."
 		if g.requested {
-			rule = ruleCount
+			rule, hint = ruleCount, ""
 		}
-		g.world.Fail(rule, "Node %d has %s = %d; want %d. It has heard of: %s.", id, key, got, want,
-			cmp.Or(strings.Join(changes, ", "), "no change"))
+		g.world.Fail(rule, "Node %d has %s = %d; want %d. It has heard of: %s.%s", id, key, got, want,
+			cmp.Or(strings.Join(changes, ", "), "no change"), hint)
 	}
 	return fmt.Sprint(got)
 }
@@ -382,7 +384,11 @@ func (g *grader) checkCount(id int, key string) string {
 func (g *grader) describeSent() string {
 	var texts []string
 	for _, m := range g.sent {
-		texts = append(texts, fmt.Sprintf("%v (for node %d)", m, m.To))
+		receiver := fmt.Sprint("node ", m.To)
+		if m.To == m.From {
+			receiver = "itself"
+		}
+		texts = append(texts, fmt.Sprintf("%v (to %s)", m, receiver))
 	}
 	return cmp.Or(strings.Join(texts, " and "), "nothing")
 }

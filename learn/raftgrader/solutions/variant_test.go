@@ -88,6 +88,7 @@ func (e *election) Tick() {
 func (e *election) Step(m raft.Message) {
 	ignoresTerm := e.is == "ignores the term of a reply" && m.Kind == raft.VoteReply
 	if m.Term > e.Term && !ignoresTerm {
+		led := e.Role == raft.Leader
 		e.Term = m.Term
 		if e.is != "stays the leader in a newer term" || e.Role != raft.Leader {
 			e.Role = raft.Follower
@@ -98,7 +99,12 @@ func (e *election) Step(m raft.Message) {
 		if e.is != "keeps its vote in a new term" {
 			e.Vote = 0
 		}
-		e.reset()
+		keepsTimer := e.is == "keeps its timer when it steps down" || (e.is == "keeps its timer when it votes" && !led)
+		if !keepsTimer {
+			e.reset()
+		} else if led {
+			e.timeout = raft.HeartbeatTicks // as if one countdown served both purposes
+		}
 	}
 	current := m.Term == e.Term
 	switch {
@@ -107,6 +113,8 @@ func (e *election) Step(m raft.Message) {
 		granted := current && free && e.upToDate(m)
 		if granted {
 			e.Vote = m.From
+		}
+		if granted && e.is != "keeps its timer when it votes" {
 			e.reset()
 		}
 		e.Send(raft.Message{Kind: raft.VoteReply, To: m.From, OK: granted})
@@ -178,10 +186,6 @@ func (r *replication) Tick() {
 		return
 	}
 	for _, peer := range r.Peers() {
-		if match := r.match[peer]; r.is == "commits its whole log" {
-			// The mistake only shows with a message that ends before the follower's stale entries.
-			r.Send(raft.Message{Kind: raft.Append, To: peer, PrevIndex: match, PrevTerm: r.Log[match].Term, Commit: r.Commit})
-		}
 		prev := r.next[peer] - 1
 		entries := r.Log[prev+1:]
 		if r.is != "sends any number of entries" {
@@ -223,6 +227,9 @@ func (r *replication) Step(m raft.Message) {
 		r.match[m.From] = r.LastIndex()
 	}
 	r.next[m.From] = min(r.match[m.From]+1, len(r.Log))
+	if last := r.LastIndex(); r.is == "answers every confirmation" {
+		r.Send(raft.Message{Kind: raft.Append, To: m.From, PrevIndex: last, PrevTerm: r.Log[last].Term})
+	}
 	r.match[r.ID] = r.LastIndex()
 	index := slices.Sorted(slices.Values(r.match[1:]))[(r.Nodes-1)/2]
 	if r.is == "commits with half of the nodes" {
@@ -333,7 +340,8 @@ func (r *reads) Step(m raft.Message) {
 	if m.Term == r.Term && m.Kind == raft.Confirm {
 		r.Send(raft.Message{Kind: raft.ConfirmReply, To: m.From, Round: m.Round})
 	}
-	if m.Term != r.Term || m.Kind != raft.ConfirmReply {
+	current := m.Term == r.Term || r.is == "counts a confirmation of an older term"
+	if !current || m.Kind != raft.ConfirmReply {
 		return
 	}
 	for id, followers := range r.answers {
