@@ -305,8 +305,20 @@ func TestSearch_CountsAgainstTheLimits(t *testing.T) {
 			t.Errorf("an aggregation of all documents returned %.100s, want an error about work-limit", reply)
 		}
 
+		// A second index would take the node far above its limit.
+		c.expect("OK", "CONFIG SET work-limit 1000000")
+		c.expect("OK", "FT.CREATE second SCHEMA t TEXT t AS tag TAG")
+		c.expect("OK", "CONFIG SET maxmemory %d", facts.Memory.UsedBytes)
+		if reply := c.ask("FT.SEARCH second * LIMIT 0 0"); !strings.HasPrefix(reply, "OOM") {
+			t.Errorf("a search of an index that does not fit returned %s, want OOM", reply)
+		}
+		c.expect("OK", "CONFIG SET maxmemory 0")
+		c.expect(fmt.Sprintf("[%d]", documents), "FT.SEARCH second * LIMIT 0 0")
+		c.expect("OK", "FT.DROPINDEX second")
+		suite.Eventually(t, "the second index is freed", func() bool { return server.IndexBytes() == facts.Indexes[0].Bytes })
+
 		// Evicting a quarter of the keys frees a quarter of the index, too. That is enough.
-		c.expect("OK", "CONFIG SET work-limit 1000000 maxmemory-policy allkeys-random")
+		c.expect("OK", "CONFIG SET maxmemory-policy allkeys-random")
 		limit := facts.Memory.UsedBytes / 4 * 3
 		c.expect("OK", "CONFIG SET maxmemory %d", limit)
 		suite.Eventually(t, "eviction has ended", func() bool { return server.Facts().Memory.UsedBytes <= limit })

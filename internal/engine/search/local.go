@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/search/index"
@@ -73,7 +74,7 @@ func (x *localIndex) endTurn() { <-x.turn }
 func (x *localIndex) run(ctx context.Context) {
 	defer x.free()
 	for {
-		for x.maintain(ctx, true) {
+		for x.maintain(ctx) {
 			runtime.Gosched()
 		}
 		select {
@@ -88,14 +89,11 @@ func (x *localIndex) run(ctx context.Context) {
 
 // maintain does one step of background work, and reports whether more is left. Linking vectors has the lowest
 // priority, because it only makes searches faster.
-func (x *localIndex) maintain(ctx context.Context, link bool) (more bool) {
+func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	if ctx.Err() != nil || !x.takeTurn(ctx) {
 		return false
 	}
 	defer x.endTurn()
-	if x.index == nil {
-		return false
-	}
 	outdated := x.slots != x.data.Slots.Load() || slices.ContainsFunc(x.replicas, x.needsAttach)
 	if !outdated && !x.linking && !x.isBehind() && !slices.ContainsFunc(x.replicas, (*replica).hasChanged) {
 		return false // without the lock, which would make new searches wait for running ones
@@ -105,9 +103,8 @@ func (x *localIndex) maintain(ctx context.Context, link bool) (more bool) {
 	defer x.publish()
 	x.attachAll()
 	x.takeChanges()
-	x.catchUpSome()
-	if x.isBehind() || !link {
-		return x.isBehind()
+	if x.isBehind() {
+		return x.catchUpSome() == nil // otherwise the service wakes it for another try
 	}
 	x.linking = x.index.Maintain(vectorsPerStep)
 	return x.linking
@@ -154,14 +151,28 @@ func (x *localIndex) cut() {
 	x.pinned = true
 }
 
-// catchUpSome takes one step with the backlog, and one with a scan.
-func (x *localIndex) catchUpSome() {
-	for _, key := range takeSome(&x.backlog) {
+// catchUpSome takes one step with the backlog, and one with a scan. It fails if only a scan is left, and the node
+// has no memory for it. A new index may be much larger than its documents, and must not get the process killed.
+func (x *localIndex) catchUpSome() error {
+	changed := takeSome(&x.backlog)
+	for _, key := range changed {
 		x.refresh(key)
 	}
-	if i := slices.IndexFunc(x.replicas, (*replica).isScanning); i >= 0 {
-		x.scanSome(x.replicas[i])
+	// Missing documents go first, because they may free the memory for the scan.
+	checking := slices.IndexFunc(x.replicas, func(r *replica) bool { return len(r.earlierKeys) > 0 })
+	scanning := slices.IndexFunc(x.replicas, (*replica).isScanning)
+	limit := x.data.Memory.Limit()
+	switch {
+	case checking >= 0:
+		x.dropMissing(x.replicas[checking])
+	case scanning < 0:
+	case limit < memory.MinLimit || x.data.Memory.Data() <= memory.Ceiling(limit):
+		x.scanSome(x.replicas[scanning])
+	case len(changed) == 0:
+		return resp.Errorf("OOM", "index %s is incomplete, because it does not fit into memory-limit: "+
+			"delete keys, drop an index, or raise the limit", x.name)
 	}
+	return nil
 }
 
 // refresh gives a document in the index the state that its table shows. It is the only way into the index.
@@ -261,8 +272,7 @@ func (x *localIndex) advance(b *barrier) error {
 			x.expire(x.replicas[number], now)
 		}
 	}
-	x.catchUpSome()
-	return nil
+	return x.catchUpSome()
 }
 
 // expire advances the time of a partition, and adds the documents that this changes to the backlog.
@@ -327,6 +337,9 @@ func (x *localIndex) publish() {
 	}
 	status.Progress = 1 - unscanned/float64(len(x.replicas))
 	x.data.Memory.AddIndexBytes(status.Bytes - x.status.Swap(status).Bytes)
+	if x.data.Memory.Over() {
+		x.data.Limiter.Evictor.Wake()
+	}
 }
 
 // free stops following the tables, and gives up the memory of the index.

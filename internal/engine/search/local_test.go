@@ -94,7 +94,7 @@ func TestQuery_DelaysNoWriteAndKeepsItsCut(t *testing.T) {
 		const before = "doc:changed=1 doc:deleted=2"
 		err := f.query(f.Context(), func(documents func() string) {
 			f.write("HSET doc:changed n 3")
-			f.write("DEL doc:deleted")
+			f.write("HDEL doc:deleted n")
 			f.write("HSET doc:new n 4")
 			if got := documents(); got != before {
 				f.Errorf("the running query sees %q, want %q", got, before)

@@ -127,18 +127,19 @@ func (x *localIndex) covers(r *replica, stored []byte) bool {
 	return db == x.database && x.schema.Covers(string(key)) && x.data.Slots.Load().Of(stored) == r.Number
 }
 
-// scanSome takes one step of a partition's scan.
-func (x *localIndex) scanSome(r *replica) {
-	if len(r.earlierKeys) > 0 {
-		for _, key := range takeSome(&r.earlierKeys) {
-			if pinned := r.tracker.Read(x.storedKey(key)); pinned != nil {
-				pinned.Release()
-				continue
-			}
+// dropMissing checks some of a partition's earlier keys, and deletes those that its table no longer has.
+func (x *localIndex) dropMissing(r *replica) {
+	for _, key := range takeSome(&r.earlierKeys) {
+		if pinned := r.tracker.Read(x.storedKey(key)); pinned != nil {
+			pinned.Release()
+		} else {
 			x.index.Delete(key)
 		}
-		return
 	}
+}
+
+// scanSome takes one step of a partition's scan.
+func (x *localIndex) scanSome(r *replica) {
 	var keys []string
 	r.cursor = r.Table.ScanOnly(&store.Filter{Database: x.database}, r.cursor, keysPerStep, func(e *store.Entry) {
 		if e.Kind == r.tracker.Kind && x.covers(r, e.Key) {

@@ -54,7 +54,6 @@ func New(data *dataset.Dataset) *Service {
 	if t := data.Node.Transactions(); t != nil {
 		t.SetSearchHandler(s.serve)
 	}
-	data.Limiter.Evictor.SetAwaitIndexes(s.catchUp)
 	s.goroutines.Go(func() {
 		for timeutil.Sleep(data.Ctx, watchInterval) {
 			s.watch()
@@ -98,16 +97,6 @@ func (s *Service) Status() (all []stats.SearchIndex) {
 	slices.SortFunc(all, compare)
 	// An index that FT.ALTER has replaced can exist beside its successor for a moment.
 	return slices.CompactFunc(all, func(a, b stats.SearchIndex) bool { return compare(a, b) == 0 })
-}
-
-// catchUp lets the indexes drop the documents of deleted keys, so that the evictor sees the memory that it has freed.
-func (s *Service) catchUp() {
-	ctx, cancel := context.WithTimeout(s.data.Ctx, time.Second)
-	defer cancel()
-	for _, x := range s.allIndexes() {
-		for x.maintain(ctx, false) {
-		}
-	}
 }
 
 // open returns the index of a definition, and starts to build it if it is new.

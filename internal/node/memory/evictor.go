@@ -58,8 +58,7 @@ type Evictor struct {
 	wake    chan struct{}
 	evicted atomic.Uint64
 	// exhausted is set if eviction cannot free memory. Then writes are refused.
-	exhausted    atomic.Bool
-	awaitIndexes atomic.Pointer[func()] // see SetAwaitIndexes
+	exhausted atomic.Bool
 
 	mu      sync.Mutex                 // held during a round; guards the fields below
 	sample  sample                     // kept for its buffers
@@ -106,10 +105,6 @@ func (e *Evictor) SetEviction(name string) {
 	e.Wake() // the limit may be lower, too
 }
 
-// SetAwaitIndexes sets a function that returns when the search indexes have dropped the documents of deleted keys.
-// An index shrinks a moment after its keys, and the evictor would otherwise delete more keys for the same bytes.
-func (e *Evictor) SetAwaitIndexes(await func()) { e.awaitIndexes.Store(&await) }
-
 // Evicted returns the number of keys that this node has evicted as a leader.
 func (e *Evictor) Evicted() uint64 { return e.evicted.Load() }
 
@@ -151,9 +146,7 @@ func (e *Evictor) Run(stop <-chan struct{}) {
 		}
 		for e.Needed() {
 			if e.round() {
-				if await := e.awaitIndexes.Load(); await != nil && e.usage.IndexBytes() > 0 {
-					(*await)()
-				}
+				e.awaitIndexes()
 				continue
 			}
 			select {
@@ -163,6 +156,20 @@ func (e *Evictor) Run(stop <-chan struct{}) {
 			}
 		}
 		e.reset()
+	}
+}
+
+// awaitIndexes waits for as long as the search indexes shrink. They drop a document a moment after its key is
+// evicted, and the next round would otherwise evict more keys for the same bytes. An index that is held up by a slow
+// search does not shrink, so it costs only one pause.
+func (e *Evictor) awaitIndexes() {
+	for before := e.usage.IndexBytes(); before > 0; {
+		time.Sleep(EvictionPause)
+		now := e.usage.IndexBytes()
+		if now >= before {
+			return
+		}
+		before = now
 	}
 }
 

@@ -222,11 +222,11 @@ func (x *Index) totalsOf(slots func(slot int) bool) totals {
 // Len returns the number of documents.
 func (x *Index) Len() int { return len(x.ids) }
 
-// Bytes estimates the memory of the index. It includes the room that deleted documents and terms
-// have left for new ones.
+// Bytes estimates the memory of the index. Like the size of a table, it leaves out the room that
+// deleted documents and terms have left for new ones. So deleting keys gets a node below its limit.
 func (x *Index) Bytes() int64 {
 	vectorBytes, _ := x.vectorTotals()
-	tables := documentBytes*len(x.docs.items) + termBytes*len(x.terms.items) + slotBytes*len(x.bySlot)
+	tables := documentBytes*x.docs.len() + termBytes*x.terms.len() + slotBytes*len(x.bySlot)
 	return int64(x.bytes+tables+postingBytes*x.postings+numberBytes*x.numbers) + vectorBytes
 }
 

@@ -189,6 +189,8 @@ type slab[T any] struct {
 	free  []uint32
 }
 
+func (s *slab[T]) len() int { return len(s.items) - len(s.free) }
+
 func (s *slab[T]) allocate() uint32 {
 	if last := len(s.free) - 1; last >= 0 {
 		id := s.free[last]
