@@ -47,7 +47,6 @@ type localIndex struct {
 	replicas []*replica // by partition
 	backlog  []string   // stored keys that the last cut has taken, and that are not refreshed yet
 	pinned   bool       // all trackers keep the values of the last cut
-	linking  bool       // there may be vectors to link into a graph
 }
 
 const (
@@ -95,10 +94,17 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	}
 	defer x.endTurn()
 	outdated := x.slots != x.data.Slots.Load() || slices.ContainsFunc(x.replicas, x.needsAttach)
-	if !outdated && !x.linking && !x.isBehind() && !slices.ContainsFunc(x.replicas, (*replica).hasChanged) {
-		return false // without the lock, which would make new searches wait for running ones
+	hasWork := outdated || x.isBehind() || slices.ContainsFunc(x.replicas, (*replica).hasChanged)
+	switch {
+	case x.index.Unlinked() > 0:
+		x.mu.Lock() // searches do not link, so a steady stream of them must not prevent it
+	case !hasWork:
+		return false
+	case !x.mu.TryLock():
+		// Waiting for a slow query would hold up other searches, and those catch up by themselves.
+		timeutil.Signal(x.wake)
+		return false
 	}
-	x.mu.Lock()
 	defer x.mu.Unlock()
 	defer x.publish()
 	x.attachAll()
@@ -106,8 +112,7 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	if x.isBehind() {
 		return x.catchUpSome() == nil // otherwise the service wakes it for another try
 	}
-	x.linking = x.index.Maintain(vectorsPerStep)
-	return x.linking
+	return x.index.Maintain(vectorsPerStep)
 }
 
 func (r *replica) hasChanged() bool { return r.tracker != nil && r.tracker.Pending() > 0 }
@@ -189,7 +194,6 @@ func (x *localIndex) refresh(storedKey string) {
 		x.index.Delete(key)
 	}
 	r.deadlines.set(storedKey, read.deadline)
-	x.linking = true
 }
 
 // query calls run with the index at a cut that is at least as new as a barrier. The error is errRetry if the result
