@@ -1,6 +1,10 @@
 package engine
 
-import "github.com/prakashpandey/vegadb/internal/request"
+import (
+	"runtime"
+
+	"github.com/prakashpandey/vegadb/internal/request"
+)
 
 // executeSearch returns the task of a query, or of a command that deletes the documents of an index. The other
 // FT.* commands are ordinary jobs.
@@ -13,6 +17,16 @@ func (c *conn) executeSearch(r *request.Request) task {
 	kept := new(request.Copy)
 	kept.Set(r)
 	return func(later *request.Reply) error {
+		growStack()
 		return c.engine.search.Execute(&kept.Request, c.client, later)
 	}
+}
+
+// growStack grows the stack of a new goroutine while there is little on it to copy. Otherwise it
+// would double several times in the middle of a search, which took 7% of the CPU of short searches.
+//
+//go:noinline
+func growStack() {
+	var frame [10 << 10]byte
+	runtime.KeepAlive(&frame)
 }

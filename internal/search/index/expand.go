@@ -57,7 +57,7 @@ func (s *search) termsOf(n *query.Node) []uint32 {
 // that could be close enough, so it visits a small part of the terms.
 func (s *search) similar(d *dictionary, word string, edits int) (terms []uint32) {
 	letters := []rune(word)
-	alphabet := slices.Sorted(strings.SplitSeq(word, ""))
+	spelling := strings.Split(word, "")
 	row := make([]int, len(letters)+1)
 	cursor := d.sorted.Iter()
 	for ok := cursor.First(); ok && s.spend(1+len(row)/4); {
@@ -71,10 +71,14 @@ func (s *search) similar(d *dictionary, word string, edits int) (terms []uint32)
 		if !ok || viable == len(text) || !strings.HasPrefix(cursor.Key(), prefix) || !utf8.ValidString(prefix) {
 			continue
 		}
-		// The prefix has used up all edits, so only a letter of the word can follow it.
+		// The prefix has used up all edits, so only a letter from about this place in the word
+		// can follow it.
 		next := "\xff"
-		if i, _ := slices.BinarySearch(alphabet, text[viable:]+"\x00"); i < len(alphabet) {
-			next = alphabet[i]
+		place := utf8.RuneCountInString(prefix)
+		for i := max(0, place-edits); i <= place+edits && i < len(spelling); i++ {
+			if spelling[i] > text[viable:] {
+				next = min(next, spelling[i])
+			}
 		}
 		if cursor.Key()[viable:] < next {
 			ok = cursor.Seek(prefix + next)

@@ -26,6 +26,8 @@ func (c candidate) rank() uint32 { return uint32(c >> 32) }
 
 // scratch is memory that one goroutine reuses. A slice in it is valid until its next use.
 type scratch struct {
+	postponed []bounded // empty between searches
+
 	work     int // the number of comparisons
 	slots    []uint32
 	rows     [][]int8

@@ -75,7 +75,18 @@ type search struct {
 	hits   []Hit
 	trimAt int // the length of hits at which they are sorted and cut to k again
 	err    error
+
+	postpones bool // flush collects candidates in scratch.postponed, instead of re-ranking them
 }
+
+// bounded is a slot and a lower bound of its distance from the query.
+type bounded struct {
+	slot  uint32
+	bound float64
+}
+
+// maxPostponed is the number of candidates among which a scan looks for its first hits.
+const maxPostponed = 8192
 
 func (x *Index) newSearch(q Query, k int, limit float64) *search {
 	if q.Order == nil {
@@ -137,6 +148,11 @@ func (s *search) codesCanResolve(slot uint32) bool {
 // scan offers every vector of every allowed document.
 func (s *search) scan() {
 	x := s.x
+	s.postpones = math.IsInf(s.limit, 1) && s.k < maxPostponed/16
+	defer func() {
+		s.flush()
+		s.rankPostponed()
+	}()
 	offerDocument := func(doc uint32) bool {
 		if int(doc) >= len(x.first) {
 			return false
@@ -164,22 +180,56 @@ func (s *search) offer(slot uint32) {
 // flush compares the offered slots with the query, and re-ranks those that may be near enough.
 func (s *search) flush() {
 	for i, dot := range s.x.dots(s.scratch, &s.target, s.slots) {
-		n := &s.x.nodes[s.slots[i]]
-		if s.x.lowerBound(&s.target, &n.code, dot) > s.limit {
-			continue
-		}
-		if distance := s.distance(n); distance <= s.limit {
-			s.hits = append(s.hits, Hit{n.doc, distance})
-		}
-		if len(s.hits) >= s.trimAt {
-			s.trim()
+		c := bounded{s.slots[i], s.x.lowerBound(&s.target, &s.x.nodes[s.slots[i]].code, dot)}
+		if s.postpones {
+			s.postponed = append(s.postponed, c)
+		} else if c.bound <= s.limit {
+			s.rank(c.slot)
 		}
 	}
 	s.slots = s.slots[:0]
+	if len(s.postponed) >= maxPostponed {
+		s.rankPostponed()
+	}
 	if s.Spend != nil && s.err == nil {
 		s.err = s.Spend(s.work)
 	}
 	s.work = 0
+}
+
+// rankPostponed splits the postponed candidates into about 2k groups, and re-ranks the most promising
+// one of each group first. That gives a tight limit, so few of the others have to be loaded.
+func (s *search) rankPostponed() {
+	size := len(s.postponed)/2/s.k + 1
+	for group := range slices.Chunk(s.postponed, size) {
+		best := &group[0]
+		for i := range group {
+			if group[i].bound < best.bound {
+				best = &group[i]
+			}
+		}
+		s.rank(best.slot)
+		best.slot = 0
+	}
+	s.trim()
+	for _, c := range s.postponed {
+		if c.slot != 0 && c.bound <= s.limit {
+			s.rank(c.slot)
+		}
+	}
+	s.postponed = s.postponed[:0]
+	s.postpones = false
+}
+
+// rank adds a slot's document to the hits, if its exact distance is within the limit.
+func (s *search) rank(slot uint32) {
+	n := &s.x.nodes[slot]
+	if distance := s.distance(n); distance <= s.limit {
+		s.hits = append(s.hits, Hit{n.doc, distance})
+	}
+	if len(s.hits) >= s.trimAt {
+		s.trim()
+	}
 }
 
 // distance returns the exact distance of a node's document from the query.
