@@ -105,6 +105,7 @@ func TestIndexes_AreNotInTheChangeFeedOrADump(t *testing.T) {
 func TestSwitch_NamesEachSearchIndexUntilItIsDropped(t *testing.T) {
 	t.Parallel()
 	old := startOld(t)
+	old.write("HSET book:1 t title")
 	m := startMove(t, old.Server)
 	old.writeAs(nil, "FT._CREATEIFNX books SCHEMA t TEXT", "_FT._CREATEIFNX films SCHEMA t TEXT", "FT.ALIASUPDATE a books")
 	m.expectMissing(`index "books"`, `index "films"`)
