@@ -82,6 +82,7 @@ func (r *Request) Run(x *index.Index, scope index.Scope, charge func(bytes int) 
 	if first.group == nil {
 		best.prune(e)
 		result.rows = best.rows
+		clear(best.rows[len(best.rows):cap(best.rows)]) // the dropped rows are no longer charged
 		for i := 0; i < len(best.rows) && e.work(1); i++ {
 			e.row = &best.rows[i]
 			e.read(false)

@@ -61,9 +61,12 @@ func (t *topRows) add(e *execution) {
 	if (t.last != nil && t.order.compare(*e.row, *t.last) > 0) || !e.hold(e.row.size()) {
 		return
 	}
-	kept := *e.row
-	kept.values = slices.Clone(kept.values)
-	t.rows = append(t.rows, kept)
+	// Reuse the values of a row that prune has dropped.
+	n := len(t.rows)
+	t.rows = slices.Grow(t.rows, 1)[:n+1]
+	values := append(t.rows[n].values[:0], e.row.values...)
+	t.rows[n] = *e.row
+	t.rows[n].values = values
 	if len(t.rows)/2 == t.needed {
 		t.prune(e)
 	}
@@ -78,6 +81,6 @@ func (t *topRows) prune(e *execution) {
 	for _, dropped := range t.rows[t.needed:] {
 		e.used -= dropped.size()
 	}
-	t.rows = slices.Delete(t.rows, t.needed, len(t.rows))
+	t.rows = t.rows[:t.needed]
 	t.last = &t.rows[t.needed-1]
 }
