@@ -52,6 +52,11 @@ func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
 	case f.raw:
 		return append(appendRaw(nil, v, f.between), f.after...)
 	}
+	if spec != nil && (spec.Name == "ft.search" || spec.Name == "ft.aggregate") {
+		if table, ok := a.layout().searchTable(v); ok {
+			return []byte(table)
+		}
+	}
 	indentJSON(v, spec != nil && slices.Contains(jsonCommands, spec.Name))
 	return appendReadable(nil, v, "", a.outStyle())
 }
