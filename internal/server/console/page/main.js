@@ -7,10 +7,11 @@ import { counted } from './format.js';
 import * as keys from './keys.js';
 import * as memory from './memory.js';
 import * as overview from './overview.js';
+import * as search from './search.js';
 import { every } from './server.js';
 import { errors, fetchCluster, fetchLive, health, nameOf, state } from './state.js';
 
-const pages = { overview, cluster, keys, memory, activity, commands }, names = Object.keys(pages);
+const pages = { overview, cluster, keys, memory, activity, commands, search }, names = Object.keys(pages);
 let shown, leave;
 
 function route() {
@@ -52,7 +53,7 @@ $('theme').onclick = () => {
 addEventListener('keydown', e => {
   if (e.target.closest('input, textarea, select, dialog') || e.ctrlKey || e.metaKey || e.altKey) return;
   if (e.key === '/') { e.preventDefault(); location.hash = '#/keys'; }
-  if (e.key >= '1' && e.key <= '6') document.querySelectorAll('#nav a')[e.key - 1].click();
+  if (e.key >= '1' && e.key <= '7') document.querySelectorAll('#nav a')[e.key - 1].click();
 });
 addEventListener('hashchange', route);
 // Two loops, so that a node that hangs delays each of them only once.
