@@ -99,6 +99,8 @@
 //	expiry        an entry is visible until a node's clock has reached its time, and not after all clocks or the log have
 //	batches       the writes to one partition become visible together, and once
 //	scans         a scan returns each entry that exists all the time, and none that was deleted before
+//	search        a search at any node sees each acknowledged write and whole transactions, nothing deleted or expired,
+//	              and as many rows as it counts. A change of an index takes effect once
 //	watches       a watcher sees each change once and in order, also when it continues from a position
 //	feed          the change log, replayed, tears no transaction and ends with the data of the cluster. A change feed has
 //	              each transaction once and whole. Only the loss of a disk or a node causes a gap

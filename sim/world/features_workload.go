@@ -18,6 +18,7 @@ const (
 	featureExpiry       = "expiry"
 	featureBatches      = "batches"
 	featureScans        = "scans"
+	featureSearch       = "search"
 	featureWatches      = "watches"
 	featureFeed         = "feed"
 	featureUndo         = "undo"      // only with serial
@@ -56,5 +57,6 @@ var workloadFeatures = []feature{
 	{featureCache, 8, "settings,large,expiry,backups,serial,databases"},
 	{featureRetention, 5, "large,feed,serial,databases,watches,backups,cache"},
 	{featureStandby, 5, "large,limits,wrong-clock,cache,retention"},
+	{featureSearch, 5, "large,limits,cache,retention"},
 	{featureRewind, 5, "everysec,never,retention"},
 }

@@ -80,6 +80,8 @@ func (w *World) startWorkloads(ctx context.Context) {
 			book()
 		case featureScans:
 			start(&scans{w.newUser(name, 1), book()})
+		case featureSearch:
+			start(newSearches(w))
 		case featureWatches:
 			start(&watches{ledger: book()})
 		case featureFeed:

@@ -172,6 +172,7 @@ func (l *replay) compare(want map[string]client.Entry) (err error) {
 				value := valueOf(e)
 				expiresAt := time.UnixMilli(e.ExpireAt)
 				switch {
+				case e.Definitions() != nil: // no scan shows them
 				case !found && e.ExpireAt != 0 && time.Until(expiresAt) <= l.w.skew.ahead+time.Second:
 				case !found || w.Version != e.Version || !bytes.Equal(w.Value, value) ||
 					e.ExpireAt != 0 && !w.ExpiresAt.Equal(expiresAt):

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -171,6 +172,9 @@ func (w *World) holds(want map[string]client.Entry, files []backup.File) {
 	for key, e := range want {
 		g, found := got[key]
 		delete(got, key)
+		if database.IsDefinitions([]byte(key), e.Value) { // no scan shows them
+			continue
+		}
 		if !found && !e.ExpiresAt.IsZero() && time.Until(e.ExpiresAt) <= w.skew.ahead+time.Second {
 			continue
 		}

@@ -1,0 +1,228 @@
+//go:build faketime
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+// searches is a workload that compares the results of FT.SEARCH at any node with a model of the documents. Each
+// document is a hash with a number n, and each search asks for those from some number up.
+//
+//   - A pair of documents is usually in two partitions. A script increments both, so they are always equal.
+//   - Notes match every search. Each is created once, and may expire or be deleted.
+type searches struct {
+	w       *World
+	pairs   [3]documentPair
+	notes   []*note
+	created bool // the index exists
+}
+
+type documentPair struct {
+	keys        [2]string
+	acked, sent int // the value is between these two
+}
+
+type note struct {
+	item
+	key      string
+	expireAt time.Time
+}
+
+const (
+	searchPrefix = "doc-"
+	noteNumber   = 1 << 30
+
+	incrementPair = `redis.call('HINCRBY', KEYS[1], 'n', 1) return redis.call('HINCRBY', KEYS[2], 'n', 1)`
+	createNote    = `redis.call('HSET', KEYS[1], 'n', ARGV[1]) return redis.call('PEXPIREAT', KEYS[1], ARGV[2])`
+)
+
+func newSearches(w *World) *searches {
+	l := &searches{w: w}
+	for i := range l.pairs {
+		name := fmt.Sprintf("%s%d-%d", searchPrefix, w.cfg.Seed%100, i)
+		l.pairs[i].keys = [2]string{name + "a", name + "b"}
+	}
+	return l
+}
+
+func (l *searches) run(ctx context.Context) {
+	var all sync.WaitGroup
+	start := func(u *user, step func(context.Context, *user)) {
+		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { step(ctx, u) }) })
+	}
+	start(l.w.newUser(featureSearch, 0), l.increment)
+	start(l.w.newUser(featureSearch, 1), l.changeNotes)
+	start(l.w.newUser(featureSearch, 2).speakRedis(clientPort), l.changeIndexes)
+	for i := 3; i < 6; i++ {
+		start(l.w.newUser(featureSearch, i).speakRedis(clientPort), func(ctx context.Context, u *user) {
+			time.Sleep(u.upTo(10 * time.Millisecond)) // so that it meets each step of a two-phase commit
+			_ = l.search(ctx, u)                      // may fail during faults
+			if u.rng.IntN(4) == 0 {
+				u.redis.close() // the next search goes to any node
+			}
+		})
+	}
+	all.Wait()
+}
+
+func (l *searches) increment(ctx context.Context, u *user) {
+	t := &l.pairs[u.rng.IntN(len(l.pairs))]
+	t.sent++
+	r := u.send(ctx, t.keys[0], false, "eval", incrementPair, "2", t.keys[0], t.keys[1])
+	if r.Outcome == history.OK {
+		t.acked = max(t.acked, integer(r.Got))
+	}
+}
+
+func (l *searches) changeNotes(ctx context.Context, u *user) {
+	if len(l.notes) > 0 && u.rng.IntN(2) == 0 {
+		if n := pick(u.rng, l.notes); n.created != 0 && n.deleting == 0 {
+			n.deleting = l.w.rec.Now()
+			if r := u.send(ctx, n.key, false, "del", n.key); r.Got == "1" {
+				n.deleted = l.w.rec.Now()
+			}
+			return
+		}
+	}
+	ttl := u.upTo(pick(u.rng, []time.Duration{time.Second, time.Hour}))
+	n := &note{key: searchPrefix + "note-" + u.value(), expireAt: time.Now().Add(ttl).Truncate(time.Millisecond)}
+	l.notes = append(l.notes, n)
+	at := strconv.FormatInt(n.expireAt.UnixMilli(), 10)
+	if r := u.send(ctx, n.key, false, "eval", createNote, "1", n.key, strconv.Itoa(noteNumber), at); r.Got == "1" {
+		n.created = l.w.rec.Now()
+	}
+}
+
+// changeIndexes creates the index of the searches. Afterwards, it creates and drops other indexes, which share the
+// key with the definitions. The node repeats a request whose reply is lost, and must not execute it twice.
+func (l *searches) changeIndexes(ctx context.Context, u *user) {
+	if !l.created {
+		_ = l.createIndex(ctx, u) // may fail during faults
+		return
+	}
+	if u.rng.IntN(3) != 0 {
+		return
+	}
+	name := "other-" + u.value()
+	r := u.redis.do(ctx, "FT.CREATE", name, "PREFIX", "1", searchPrefix+"note", "SCHEMA", "n", "TAG")
+	if r.Got == "OK" {
+		l.w.countEvent("search: other indexes")
+		r = u.redis.do(ctx, "FT.DROPINDEX", name)
+	}
+	if strings.HasPrefix(r.Got, "!Index") || strings.HasPrefix(r.Got, "!Unknown") {
+		l.w.fail("the only FT.CREATE or FT.DROPINDEX of %s has the reply %s", name, r.Got)
+	}
+}
+
+func (l *searches) createIndex(ctx context.Context, u *user) error {
+	r := u.redis.do(ctx, "FT.CREATE", "docs", "PREFIX", "1", searchPrefix, "SCHEMA", "n", "NUMERIC")
+	if r.Got != "OK" && r.Got != "!Index already exists" {
+		return errors.New(r.Got + r.Error)
+	}
+	l.created = true
+	return nil
+}
+
+// search checks one search. An error means that it had no result.
+func (l *searches) search(ctx context.Context, u *user) error {
+	if !l.created {
+		return errors.New("the index does not exist yet")
+	}
+	before := l.pairs
+	since, started := l.w.rec.Now(), time.Now()
+	from := pick(u.rng, []int{0, before[0].acked, before[1].acked + 1})
+	r := u.redis.do(ctx, "FT.SEARCH", "docs", fmt.Sprintf("@n:[%d +inf]", from), "LIMIT", "0", "10000")
+	if strings.HasPrefix(r.Got, "!Unknown") {
+		l.w.fail("a search at %v does not know the index, whose creation was acknowledged: %s", since, r.Got)
+	}
+	if !strings.HasPrefix(r.Got, "[") {
+		l.w.countEvent("search: errors")
+		return errors.New(r.Got + r.Error)
+	}
+	l.w.countEvent("search: results")
+	found, err := parseHits(r.Got, from)
+	if err == nil {
+		err = errors.Join(l.checkPairs(found, from, before), l.checkNotes(found, since, started))
+	}
+	if err != nil {
+		l.w.fail("a search at %v on %s for the numbers from %d: %v", since, u.redis.to.address, from, err)
+	}
+	return nil
+}
+
+// parseHits returns the number of each document in a reply such as [2 doc-1 [n 7] doc-2 [n 9]].
+func parseHits(reply string, from int) (found map[string]int, err error) {
+	words := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(reply))
+	count, rows := integer(words[0]), words[1:]
+	found = map[string]int{}
+	for ; len(rows) >= 3 && rows[1] == "n"; rows = rows[3:] {
+		found[rows[0]] = integer(rows[2])
+		if integer(rows[2]) < from {
+			return nil, fmt.Errorf("%s has the number %s, which does not match", rows[0], rows[2])
+		}
+	}
+	if len(found) != count || len(words) != 1+3*count {
+		return nil, fmt.Errorf("the count is not that of the different, complete rows: %s", reply)
+	}
+	return found, nil
+}
+
+func (l *searches) checkPairs(found map[string]int, from int, before [3]documentPair) error {
+	for i, t := range l.pairs {
+		first, second := found[t.keys[0]], found[t.keys[1]]
+		least := before[i].acked
+		switch {
+		case first != second:
+			return fmt.Errorf("it shows half of a transaction: %v are %d and %d (0: missing)", t.keys, first, second)
+		case first < least && (first != 0 || least >= from):
+			return fmt.Errorf("%v are %d (0: missing), but %d was acknowledged before", t.keys, first, least)
+		case first > t.sent:
+			return fmt.Errorf("%v are %d after only %d increments", t.keys, first, t.sent)
+		}
+	}
+	return nil
+}
+
+func (l *searches) checkNotes(found map[string]int, since time.Duration, started time.Time) error {
+	const rounding = 3 * time.Millisecond
+	before := func(t time.Duration) bool { return t != 0 && t < since }
+	for _, n := range l.notes {
+		_, has := found[n.key]
+		mayHaveExpired := time.Until(n.expireAt) <= l.w.skew.ahead+rounding
+		switch late := started.Sub(n.expireAt); {
+		case !has && before(n.created) && n.deleting == 0 && !mayHaveExpired:
+			return fmt.Errorf("it lacks %s, which was created at %v", n.key, n.created)
+		case has && before(n.deleted):
+			return fmt.Errorf("it has %s, which was deleted at %v", n.key, n.deleted)
+		case has && late > l.w.skew.behind+rounding:
+			return fmt.Errorf("it has %s, %v after its expiry", n.key, late)
+		}
+	}
+	return nil
+}
+
+// check sends searches to random nodes, each until it has a result.
+func (l *searches) check(ctx context.Context) {
+	u := l.w.newUser(featureSearch, 6).speakRedis(clientPort)
+	defer u.redis.close()
+	for range 2 * len(l.w.machines) {
+		l.w.eventually(ctx, "a search", func() error {
+			u.redis.close()
+			request, cancel := timeLimit(requestTime)
+			defer cancel()
+			if err := l.createIndex(request, u); err != nil {
+				return err
+			}
+			return l.search(request, u)
+		})
+	}
+}
