@@ -23,6 +23,12 @@ micromamba create -y -p "$dir/tools" -c conda-forge \
 	redis-py=7.4.0 \
 	rq=2.4.1 \
 	ruby=4.0 >"$dir/conda.log" || { cat "$dir/conda.log"; exit 1; }
+# Each of these needs another redis-py, so it gets an environment of its own.
+for library in \
+	redis-om=0.3.5 \
+	redisvl=0.16.0; do
+	micromamba create -y -p "$dir/${library%=*}" -c conda-forge python=3.13 "$library" >"$dir/conda.log" || { cat "$dir/conda.log"; exit 1; }
+done
 
 # npm
 (cd "$dir/node" && PATH="$dir/tools/bin:$PATH" npm ci --ignore-scripts --no-audit --no-fund --loglevel error)

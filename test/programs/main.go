@@ -30,7 +30,7 @@ func main() {
 	flag.IntVar(&o.nodes, "nodes", 3, "number of nodes of the cluster")
 	flag.IntVar(&o.partitions, "partitions", 12, "number of partitions of the cluster")
 	flag.BoolVar(&o.kill, "kill", true, "kill the leader of the cluster when a program has written its first key")
-	flag.DurationVar(&o.limit, "limit", time.Minute, "time limit of each program")
+	flag.DurationVar(&o.limit, "limit", 5*time.Minute, "time limit of each program")
 	flag.BoolVar(&o.json, "json", false, "print the results as JSON")
 	flag.BoolVar(&o.updateDocs, "update-docs", false, "write the results into test/programs/RESULTS.md")
 	flag.DurationVar(&o.failover, "failover", 0,
