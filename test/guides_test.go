@@ -27,6 +27,7 @@ var introductoryPages = map[string]string{
 	"docs/getting-started.md": "",
 	"docs/testing.md":         "",
 	"docs/faq.md":             "",
+	"docs/search.md":          "",
 	"docs/replace-redis.md": `mkdir redis-data
 ./vega-server --in-memory
 ./vega-client set greeting hello
@@ -99,7 +100,7 @@ const shellPrelude = `set -e
 cat > .client <<'END'
 #!/bin/sh
 case "$1" in cluster | dump | undo) exec "$CLIENT" "$@" ;; esac
-exec "$CLIENT" --no-raw "$@"
+exec "$CLIENT" --no-raw -3 "$@"
 END
 chmod +x .client
 go() {
