@@ -81,12 +81,12 @@ func interpreters(tools string) map[string][]string {
 var firstLine = regexp.MustCompile(`^(?:<\?php )?(?://|#) (\S+): (.+)\n`)
 
 func findScripts(tools string) ([]program, error) {
-	pins, err := readPins()
-	if err != nil {
-		return nil, err
-	}
 	var programs []program
 	for folder, interpreter := range interpreters(tools) {
+		pins, err := os.ReadFile(pinsOf(folder))
+		if err != nil {
+			return nil, err
+		}
 		files, err := filepath.Glob(folder + "/*.*")
 		if err != nil {
 			return nil, err
@@ -104,7 +104,7 @@ func findScripts(tools string) ([]program, error) {
 			version := regexp.MustCompile(`(?m)^\W*` + regexp.QuoteMeta(library) +
 				`["=: ]+(?:\d:)?([0-9.]*[0-9])`).FindSubmatch(pins)
 			if version == nil {
-				return nil, fmt.Errorf("%s: no version of %s in install.sh or node/package.json", file, library)
+				return nil, fmt.Errorf("%s: no version of %s in %s", file, library, pinsOf(folder))
 			}
 			name := strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
 			programs = append(programs, program{
@@ -116,14 +116,13 @@ func findScripts(tools string) ([]program, error) {
 	return programs, nil
 }
 
-// readPins returns the files that name the libraries' versions.
-func readPins() ([]byte, error) {
-	script, err := os.ReadFile("install.sh")
-	if err != nil {
-		return nil, err
+// pinsOf returns the file that names the versions of a folder's libraries. Two languages may have
+// a library of the same name.
+func pinsOf(folder string) string {
+	if folder == "node" {
+		return "node/package.json"
 	}
-	packages, err := os.ReadFile("node/package.json")
-	return append(script, packages...), err
+	return "install.sh"
 }
 
 // runOn runs the program on a server. A cluster client has to pass at both ports of the node.
