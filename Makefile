@@ -179,6 +179,7 @@ programs: ## real programs that people run on Redis, on one node, on a cluster, 
 	CGO_ENABLED=0 $(GO) build -trimpath -o $(PROGRAMS)/vega-server ./cmd/server
 	$(GO) -C test/programs run . --tools $(PROGRAMS) --partitions 12 $(ARGS)
 	$(if $(ARGS),,$(GO) -C test/programs test -count=1 -v . -tools $(PROGRAMS))
+	$(if $(ARGS),,$(MAKE) test-goredis ONLY=RediSearch)
 
 .PHONY: programs-failover
 programs-failover: $(REDIS)/bin/redis-server ## asynq, bullmq and sidekiq on VegaDB and on Redis while nodes are killed: which accepted jobs are lost? (ARGS="--failover 10m router": longer, one of router, spared, nodes, redis, redis-calm)

@@ -29,9 +29,9 @@ var (
 const (
 	module = "github.com/redis/go-redis/v9"
 
-	// files are the library's tests of commands, ACL, Pub/Sub, transactions and JSON. The others test the
-	// library itself, or need Redis's replication or modules.
-	files = `/(commands|(acl|bitmap|himport|hotkeys)_commands|iterator|json|pipeline|pubsub|tx)_test\.go$`
+	// files are the library's tests of commands, ACL, Pub/Sub, transactions, JSON and search. The others
+	// test the library itself, or need Redis's replication or other modules.
+	files = `/(commands|(acl|bitmap|himport|hotkeys)_commands|iterator|json|pipeline|pubsub|search(_builders)?|tx)_test\.go$`
 
 	// newestRedis makes the suite skip the tests of commands that are newer than VegaDB's.
 	newestRedis = "8.10"
