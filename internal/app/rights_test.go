@@ -479,7 +479,7 @@ func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 		exchange(conn, []string{"CONFIG", "SET", "console", "read"})
 		console := c.console(c.follower, "ops")
 		inspecting := []string{"get", "len", "list", "users", "getuser", "dryrun", "latest", "history", "histogram",
-			"doctor", "replicas", "slaves", "lastsave", "no-evict"}
+			"doctor", "replicas", "slaves", "lastsave", "no-evict", "ft._list"}
 		eachRequest(t, "key", func(spec *command.Spec, args []string, _ bool) {
 			changes := leastRole(spec) > reads && !slices.Contains(inspecting, spec.Name)
 			for _, request := range [][]string{args, vegaExec("EXEC", args), vegaExec("COMMIT", args), inScript(args),

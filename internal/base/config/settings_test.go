@@ -17,7 +17,7 @@ func TestSettings_DefaultsAreValid(t *testing.T) {
 // Every field of Server is one row of the table and every row one field, so
 // that no value is out of reach of a flag and no flag is without effect.
 func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
-	bound := map[string]string{"InlineUsers": "the lines of a redis.conf"}
+	bound := map[string]string{"InlineUsers": "the lines of a redis.conf", "RemovedCommands": "rename-command"}
 	for _, s := range Settings() {
 		c := Default()
 		if err := s.Set(&c, s.Example); err != nil {
