@@ -82,7 +82,7 @@ func TestRedisCommandLine_RefusesWhatItCannotHonour(t *testing.T) {
 		"--replicaof|db|6379":                             "--replicaof: nodes replicate with Raft",
 		"--cluster-enabled yes":                           "docs/cluster.md",
 		"--sentinel":                                      "sentinel-names",
-		"--loadmodule|/m/redistimeseries.so":                   "no modules",
+		"--loadmodule|/m/redistimeseries.so":              "no modules",
 		"--rename-command|CONFIG|secret":                  "no second names",
 		"--user|app|on|>secret|+nonsense":                 "app cannot log in",
 		"--user|app|on|--users-file|f":                    "cannot be combined with users-file",
