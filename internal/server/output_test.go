@@ -41,7 +41,8 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 		settings func(*config.Server)
 		reason   metrics.CloseReason
 	}{
-		"output-limit": {func(c *config.Server) { c.OutputLimit = 4 << 20 }, metrics.ClosedOutputLimit},
+		// The kernel may take up to 4 MiB after the refusal, so the limits are well above that.
+		"output-limit": {func(c *config.Server) { c.OutputLimit = 8 << 20 }, metrics.ClosedOutputLimit},
 		"buffer-limit": {func(c *config.Server) { c.BufferLimit = 16 << 20 }, metrics.ClosedBufferLimit},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -53,7 +54,7 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 				write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 400)+"\r\n", gets))
 				h.await("the refusal", func() bool { return h.srv.shared.Counters.Closed[test.reason].Load() > 0 })
 				if held := h.srv.Stats().OutputBytes; held < 3<<20 || held > 12<<20 {
-					t.Errorf("%d bytes count as held", held)
+					t.Errorf("%d bytes count as held, want 3 to 12 MiB", held)
 				}
 				out, err := io.ReadAll(conn)
 				reply := len(fmt.Sprintf("$%d\r\n\r\n", size)) + size
