@@ -3,6 +3,7 @@ package tools
 import (
 	"archive/zip"
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"flag"
 	"io/fs"
@@ -94,6 +95,10 @@ func TestReleasedLog_ReplayGivesTheDataThatTheReleaseHad(t *testing.T) {
 				got[k.name()] = k
 			}
 			for _, k := range want.Keys {
+				if k.hasFieldExpiringBy(want.EndMs + 30_000) { // reading all keys takes some simulated seconds
+					delete(got, k.name())
+					continue
+				}
 				replayed, found := got[k.name()]
 				same := found && types.Table().Equal(must(rdb.Restore(k.Dump)), must(rdb.Restore(replayed.Dump)))
 				if !same || replayed.ExpireAt != k.ExpireAt {
@@ -110,6 +115,12 @@ func TestReleasedLog_ReplayGivesTheDataThatTheReleaseHad(t *testing.T) {
 
 func (k *recordedKey) name() string {
 	return strconv.Itoa(k.Database) + ":" + strconv.Quote(string(k.Key))
+}
+
+// hasFieldExpiringBy reports whether the key is a hash with a field that expires by this time, in unix ms.
+func (k *recordedKey) hasFieldExpiringBy(ms int64) bool {
+	const hashWithExpiries = 24 // its dump starts with the earliest expiry time
+	return k.Dump[0] == hashWithExpiries && int64(binary.LittleEndian.Uint64(k.Dump[1:])) <= ms
 }
 
 // loggedWrites returns the commands that write to the log of a partition.
