@@ -57,7 +57,8 @@ func StartDevCluster(ctx context.Context, n int, cfg DevConfig) (*DevCluster, er
 		if err != nil {
 			return nil, err
 		}
-		c.dir, c.temp = dir, true
+		c.dir = dir
+		c.temp = true
 	} else if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return nil, err
 	}

@@ -207,7 +207,8 @@ func (c *Client) doInRESP(ctx context.Context, name string, words []string) (rep
 	}
 	reply, outcome.Node, err = c.exchange(ctx, name, words)
 	if failed, ok := errors.AsType[*Error](err); ok {
-		failed.Op, failed.Node = words[0], outcome.Node
+		failed.Op = words[0]
+		failed.Node = outcome.Node
 	}
 	return reply, err
 }

@@ -160,8 +160,10 @@ func TestDo_SendsNoWriteOnAnIdleConnectionThatIsBroken(t *testing.T) {
 }
 
 func TestDatabase_AppliesToTheOtherKeysOfACollection(t *testing.T) {
-	ctx, address := t.Context(), vegadbtest.Start(t).Addr()
-	zero, c := openDatabase(t, address, 0), openDatabase(t, address, 3)
+	ctx := t.Context()
+	address := vegadbtest.Start(t).Addr()
+	zero := openDatabase(t, address, 0)
+	c := openDatabase(t, address, 3)
 	wantReply(t, zero, int64(1), "SADD", "b", "of database 0")
 	wantReply(t, c, int64(1), "SADD", "b", "of database 3")
 	if union, err := c.Set("a").Union(ctx, "b"); err != nil || !slices.Equal(union, []string{"of database 3"}) {
@@ -175,8 +177,10 @@ func TestDatabase_AppliesToTheOtherKeysOfACollection(t *testing.T) {
 }
 
 func TestDatabase_AppliesToAllCalls(t *testing.T) {
-	ctx, address := t.Context(), vegadbtest.Start(t).Addr()
-	zero, c := openDatabase(t, address, 0), openDatabase(t, address, 3)
+	ctx := t.Context()
+	address := vegadbtest.Start(t).Addr()
+	zero := openDatabase(t, address, 0)
+	c := openDatabase(t, address, 3)
 	check := func(_ any, err error) { t.Helper(); must(t, err) }
 	check(zero.Put(ctx, "put", []byte("zero")))
 	w, err := c.WatchPrefix(ctx, "")

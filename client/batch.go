@@ -134,7 +134,8 @@ func (b *BatchBuffer) begin(n int) []Result {
 	b.unused = append(b.unused, b.used...)
 	clear(b.used)
 	clear(b.results)
-	b.used, b.results = b.used[:0], slices.Grow(b.results[:0], n)[:n]
+	b.used = b.used[:0]
+	b.results = slices.Grow(b.results[:0], n)[:n]
 	return b.results
 }
 

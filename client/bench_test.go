@@ -75,7 +75,8 @@ func BenchmarkGet(b *testing.B) {
 }
 
 func BenchmarkPut(b *testing.B) {
-	keys, value := benchKeys(), make([]byte, 64)
+	keys := benchKeys()
+	value := make([]byte, 64)
 	for _, goroutines := range goroutineCounts() {
 		b.Run(fmt.Sprintf("goroutines=%d", goroutines), func(b *testing.B) {
 			c := benchClient(b)
@@ -91,7 +92,8 @@ func BenchmarkPut(b *testing.B) {
 // BenchmarkPutInCluster adds routing and, but for plain, a session to each write. The
 // server does nothing: what differs is the client's (and 32 bytes on the wire).
 func BenchmarkPutInCluster(b *testing.B) {
-	keys, value := benchKeys(), make([]byte, 64)
+	keys := benchKeys()
+	value := make([]byte, 64)
 	for _, plain := range []bool{true, false} {
 		b.Run(fmt.Sprintf("plain=%v", plain), func(b *testing.B) {
 			s := newFakeServer(b)
@@ -135,11 +137,13 @@ func BenchmarkGetBatch(b *testing.B) {
 
 // BenchmarkWriteBatch counts batches of 100, not keys.
 func BenchmarkWriteBatch(b *testing.B) {
-	keys, value := benchKeys(), make([]byte, 64)
+	keys := benchKeys()
+	value := make([]byte, 64)
 	c := benchClient(b)
 	batches := make([]Batch, 50)
 	spread(b, 50, func(g, i int) {
-		at, batch := i%10*100, &batches[g]
+		at := i % 10 * 100
+		batch := &batches[g]
 		batch.Reset()
 		for _, key := range keys[at : at+100] {
 			batch.Put(key, value)

@@ -106,7 +106,8 @@ func (cl *call) reset() {
 	cl.cause = nil
 	cl.text = ""
 	cl.state = callIdle
-	cl.hasReplyFields, cl.raw = false, false
+	cl.hasReplyFields = false
+	cl.raw = false
 	cl.slots = nil
 	cl.placed = false
 	cl.tokenGeneration = 0
@@ -270,7 +271,8 @@ func (cl *call) fillPrevious() error {
 func (cl *call) setDurability() {
 	if cl.req.Flags&wire.FlagDurability == 0 {
 		cl.req.Flags |= wire.FlagDurability
-		cl.req.Acks, cl.req.Durability = wire.AcksDefault, wire.DurabilityDefault
+		cl.req.Acks = wire.AcksDefault
+		cl.req.Durability = wire.DurabilityDefault
 	}
 }
 

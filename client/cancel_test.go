@@ -312,7 +312,8 @@ func TestBusy_UntilTheDeadlineIsErrBusy(t *testing.T) {
 			return true
 		})
 		for _, withDeadline := range []bool{false, true} {
-			ctx, cancel := context.Background(), func() {}
+			ctx := context.Background()
+			cancel := func() {}
 			if withDeadline {
 				ctx, cancel = context.WithTimeout(ctx, 2*time.Second)
 			}

@@ -137,7 +137,8 @@ func positionError(cause error) error {
 }
 
 func (h *History) endsOf(ctx context.Context, partitions []int) ([]changelog.End, error) {
-	ends, errs := make([]changelog.End, len(partitions)), make([]error, len(partitions))
+	ends := make([]changelog.End, len(partitions))
+	errs := make([]error, len(partitions))
 	var all sync.WaitGroup
 	for i, number := range partitions {
 		all.Go(func() {

@@ -17,8 +17,10 @@ import (
 
 // nemesis disturbs a cluster at random until stop is closed, and repairs it at the end.
 func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
-	nodes, partitions := len(fc.nodes), len(fc.leaders)
-	down, hung := -1, -1
+	nodes := len(fc.nodes)
+	partitions := len(fc.leaders)
+	down := -1
+	hung := -1
 	for {
 		select {
 		case <-stop:
@@ -31,7 +33,8 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 			return
 		case <-time.After(time.Duration(rng.IntN(400)) * time.Millisecond):
 		}
-		node, p := rng.IntN(nodes), rng.IntN(partitions)
+		node := rng.IntN(nodes)
+		p := rng.IntN(partitions)
 		switch rng.IntN(9) {
 		case 0:
 			fc.lead(node, p)
@@ -57,7 +60,8 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 			fc.nodes[node].dropConnections()
 		case 5:
 			fc.mu.Lock()
-			fc.hints, fc.pushing = rng.IntN(2) == 0, rng.IntN(4) > 0
+			fc.hints = rng.IntN(2) == 0
+			fc.pushing = rng.IntN(4) > 0
 			fc.mu.Unlock()
 		case 6: // a node that is behind
 			fc.mu.Lock()

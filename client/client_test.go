@@ -262,7 +262,8 @@ func TestExpiry_IsSetAndRemoved(t *testing.T) {
 }
 
 func TestOptions_ThatDoNotApplyAreRefused(t *testing.T) {
-	c, ctx := open(t, newFakeServer(t)), context.Background()
+	c := open(t, newFakeServer(t))
+	ctx := context.Background()
 	_, err := c.Get(ctx, "k", WithTTL(time.Second))
 	if e := wantErr(t, err, ErrInvalidArgument); !strings.Contains(e.Message, "WithTTL") {
 		t.Fatal(e)
@@ -414,7 +415,8 @@ func TestScan_FindsTheKeys(t *testing.T) {
 
 func TestServerCalls_AreAnswered(t *testing.T) {
 	s := newFakeServer(t)
-	c, ctx := open(t, s), context.Background()
+	c := open(t, s)
+	ctx := context.Background()
 	must(t, c.Ping(ctx))
 	_, err := c.Put(ctx, "k", nil)
 	must(t, err)
@@ -443,7 +445,8 @@ func TestValidation_WhatTheServerWouldRefuseIsNotSent(t *testing.T) {
 	s.hello = func(wire.ClientHello) wire.ServerHello {
 		return wire.ServerHello{Version: 1, Limits: wire.Limits{MaxFrame: 4096, MaxKey: 10, MaxValue: 100, MaxBatch: 3, MaxScan: 10}}
 	}
-	c, ctx := open(t, s), context.Background()
+	c := open(t, s)
+	ctx := context.Background()
 	_, err := c.Get(ctx, "01234567890")
 	wantErr(t, err, ErrTooLarge)
 	_, err = c.Put(ctx, "k", make([]byte, 101))

@@ -109,7 +109,8 @@ func (c *Client) Snapshot(ctx context.Context, opts ...Option) error {
 				continue
 			}
 			cl := c.begin(wire.OpSnapshot, "")
-			cl.req.OpFlags, cl.target = first.req.OpFlags, n
+			cl.req.OpFlags = first.req.OpFlags
+			cl.target = n
 			calls = append(calls, cl)
 		}
 	}

@@ -31,7 +31,8 @@ func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 		go func() { _, err := c.Get(context.Background(), fc.keyIn(3)); result <- err }()
 		synctest.Wait()
 		fc.mu.Lock()
-		fc.epoch, fc.members = 2, []int{0, 1, 2}
+		fc.epoch = 2
+		fc.members = []int{0, 1, 2}
 		fc.mu.Unlock()
 		fc.lead(-1, 3)
 		time.Sleep(300 * time.Millisecond)
@@ -52,7 +53,8 @@ func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 		must(t, err)
 		// It comes back; the seed goes.
 		fc.mu.Lock()
-		fc.epoch, fc.members = 3, []int{1, 2, 3}
+		fc.epoch = 3
+		fc.members = []int{1, 2, 3}
 		fc.mu.Unlock()
 		fc.lead(3, 0, 3)
 		time.Sleep(300 * time.Millisecond)
@@ -67,14 +69,17 @@ func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 func TestSeeds_AreAskedAgainWhenNobodyElseCanBeReached(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.mu.Lock()
-		fc.epoch, fc.members = 2, []int{1, 2}
+		fc.epoch = 2
+		fc.members = []int{1, 2}
 		fc.mu.Unlock()
 		fc.lead(1, 0, 1, 2)
 		time.Sleep(time.Second) // node 0, the only seed, is parked
 		fc.kill(1)
 		fc.kill(2)
 		fc.mu.Lock()
-		fc.epoch, fc.members, fc.leaders = 3, []int{0}, []int{0, 0, 0}
+		fc.epoch = 3
+		fc.members = []int{0}
+		fc.leaders = []int{0, 0, 0}
 		fc.mu.Unlock()
 		began := time.Now()
 		_, err := c.Put(context.Background(), fc.keyIn(1), nil)
@@ -88,7 +93,9 @@ func TestSeeds_AreAskedAgainWhenNobodyElseCanBeReached(t *testing.T) {
 func TestTopology_LoneServerBecomesACluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fc := newFakeCluster(t, 3, 3)
-		fc.members, fc.leaders, fc.replicas = []int{0}, []int{0, 0, 0}, [][]int{{0}, {0}, {0}}
+		fc.members = []int{0}
+		fc.leaders = []int{0, 0, 0}
+		fc.replicas = [][]int{{0}, {0}, {0}}
 		c := fc.open(t)
 		synctest.Wait()
 		if c.routes.Load() != nil {
@@ -97,7 +104,9 @@ func TestTopology_LoneServerBecomesACluster(t *testing.T) {
 		_, err := c.Put(context.Background(), fc.keyIn(1), nil)
 		must(t, err)
 		fc.mu.Lock()
-		fc.epoch, fc.members, fc.pushing = 2, []int{0, 1, 2}, false
+		fc.epoch = 2
+		fc.members = []int{0, 1, 2}
+		fc.pushing = false
 		fc.mu.Unlock()
 		fc.lead(1, 1)
 		_, err = c.Put(context.Background(), fc.keyIn(1), nil) // learns by the refusal

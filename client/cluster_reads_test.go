@@ -16,7 +16,8 @@ import (
 func TestRelaxedReads_GoToReplicasOfTheOwnZone(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.mu.Lock()
-		fc.epoch, fc.zones = 2, []string{"a", "b", "b"}
+		fc.epoch = 2
+		fc.zones = []string{"a", "b", "b"}
 		fc.mu.Unlock()
 		fc.lead(0, 0, 1, 2)
 		synctest.Wait()
@@ -143,7 +144,8 @@ func TestSessionReads_AskForWhatTheClientHasSeen(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		key, other := fc.keyIn(0), fc.keyIn(1)
+		key := fc.keyIn(0)
+		other := fc.keyIn(1)
 		read(key)
 		v1, err := c.Put(ctx, key, nil)
 		must(t, err)

@@ -147,7 +147,8 @@ func TestRouting_PartitionWithoutALeaderIsServedSoonAfterTheElection(t *testing.
 		for _, pushing := range []bool{true, false} {
 			t.Run(fmt.Sprintf("hints=%v,pushing=%v", hints, pushing), func(t *testing.T) {
 				clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
-					fc.hints, fc.pushing = hints, pushing
+					fc.hints = hints
+					fc.pushing = pushing
 					fc.lead(-1, 0)
 					synctest.Wait()
 					var wg sync.WaitGroup

@@ -79,14 +79,17 @@ func runCommand[T any](
 func (cl *call) setCommand(args []string) { cl.setCommandFor(2, args) }
 
 func (cl *call) setCommandFor(respVersion uint8, args []string) {
-	cl.name, cl.tag = args[0], viewOf(cl.key)
+	cl.name = args[0]
+	cl.tag = viewOf(cl.key)
 	cl.body = wire.AppendCommand(cl.body[:0], respVersion, args)
-	cl.value, cl.dst = cl.body, cl.scratch[:0]
+	cl.value = cl.body
+	cl.dst = cl.scratch[:0]
 }
 
 // applyMatching applies a collection's read options to a read, and its write options to a write.
 func (cl *call) applyMatching(opts []Option) error {
-	matching, other := writeOptions, readOptions
+	matching := writeOptions
+	other := readOptions
 	if cl.req.OpFlags&wire.CommandReads != 0 {
 		matching, other = other, matching
 	}

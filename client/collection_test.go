@@ -49,7 +49,9 @@ func (s *steps) want(t *testing.T, want ...string) {
 }
 
 func TestHash_MethodsRunTheirCommands(t *testing.T) {
-	c, ctx, s := openReal(t), t.Context(), new(steps)
+	c := openReal(t)
+	ctx := t.Context()
+	s := new(steps)
 	h := c.Hash("user:1")
 	s.say(h.Get(ctx, "name"))
 	s.say(h.Set(ctx, "name", "Ann"))
@@ -79,7 +81,9 @@ func TestHash_MethodsRunTheirCommands(t *testing.T) {
 }
 
 func TestList_MethodsRunTheirCommands(t *testing.T) {
-	c, ctx, s := openReal(t), t.Context(), new(steps)
+	c := openReal(t)
+	ctx := t.Context()
+	s := new(steps)
 	l := c.List("jobs")
 	s.say(l.PopLeft(ctx))
 	s.say(l.PushRight(ctx, "b", "c", "d", "c"))
@@ -102,7 +106,9 @@ func TestList_MethodsRunTheirCommands(t *testing.T) {
 }
 
 func TestSet_MethodsRunTheirCommands(t *testing.T) {
-	c, ctx, s := openReal(t), t.Context(), new(steps)
+	c := openReal(t)
+	ctx := t.Context()
+	s := new(steps)
 	sorted := func(members []string, err error) (string, error) {
 		slices.Sort(members)
 		return fmt.Sprint(members), err
@@ -124,7 +130,9 @@ func TestSet_MethodsRunTheirCommands(t *testing.T) {
 }
 
 func TestSortedSet_MethodsRunTheirCommands(t *testing.T) {
-	c, ctx, s := openReal(t), t.Context(), new(steps)
+	c := openReal(t)
+	ctx := t.Context()
+	s := new(steps)
 	z := c.SortedSet("scores")
 	s.say(z.PopLowest(ctx))
 	s.say(z.Add(ctx, "ann", 1.5))
@@ -150,7 +158,9 @@ func TestSortedSet_MethodsRunTheirCommands(t *testing.T) {
 }
 
 func TestStream_MethodsRunTheirCommands(t *testing.T) {
-	c, ctx, s := openReal(t), t.Context(), new(steps)
+	c := openReal(t)
+	ctx := t.Context()
+	s := new(steps)
 	events := c.Stream("events")
 	fields := func(messages []Message, err error) (string, error) {
 		text := ""

@@ -55,7 +55,8 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 }
 
 func TestDo_RefusesWhatIsNoCommand(t *testing.T) {
-	c, ctx := open(t, newFakeServer(t)), context.Background()
+	c := open(t, newFakeServer(t))
+	ctx := context.Background()
 	get := [][]byte{[]byte("GET"), []byte("k")}
 	_, err := c.DoRaw(ctx, nil, true, 2)
 	wantErr(t, err, ErrInvalidArgument)

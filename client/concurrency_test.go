@@ -31,7 +31,8 @@ func TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer(t *testing.T) {
 				if rng.IntN(50) == 0 {
 					value = bytes.Repeat(value, 300)
 				}
-				ctx, cancel := context.Background(), context.CancelFunc(func() {})
+				ctx := context.Background()
+				cancel := context.CancelFunc(func() {})
 				if rng.IntN(2) == 0 {
 					ctx, cancel = context.WithTimeout(ctx, time.Minute)
 				}
@@ -131,7 +132,10 @@ func TestConcurrency_NoSlotIsLost(t *testing.T) {
 	cn := c.seeds[0].links[0].conn.Load()
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
 		cn.mu.Lock()
-		unreleased, bytes, waiting, free := cn.inFlight, cn.inFlightBytes, cn.waiting.first, len(cn.slots)-len(cn.free)
+		unreleased := cn.inFlight
+		bytes := cn.inFlightBytes
+		waiting := cn.waiting.first
+		free := len(cn.slots) - len(cn.free)
 		cn.mu.Unlock()
 		if unreleased == 0 && bytes == 0 && waiting == nil && free == 0 {
 			return
@@ -158,7 +162,8 @@ func staticServer(t testing.TB, value []byte) *fakeServer {
 
 func TestHotPath_AllocatesOnlyTheValue(t *testing.T) {
 	value := make([]byte, 64)
-	c, ctx := open(t, staticServer(t, value)), context.Background()
+	c := open(t, staticServer(t, value))
+	ctx := context.Background()
 	dst := make([]byte, 0, 64)
 	var batch Batch
 	for name, f := range map[string]struct {

@@ -45,7 +45,8 @@ func (c *Client) applyDeadline(ctx context.Context, cl *call) (deadline time.Tim
 		return time.Time{}, true
 	}
 	if err := ctx.Err(); err != nil {
-		cl.try.Outcome, cl.cause = retry.Canceled, err
+		cl.try.Outcome = retry.Canceled
+		cl.cause = err
 		return time.Time{}, false
 	}
 	deadline, ok = ctx.Deadline()
@@ -169,7 +170,8 @@ func (cl *call) recordIndex(seen *tokens) {
 		seen.invalid.Add(1)
 		return
 	}
-	index, hasIndex := cl.version, cl.hasReplyFields && cl.reply.Flags&wire.ReplyIndex != 0
+	index := cl.version
+	hasIndex := cl.hasReplyFields && cl.reply.Flags&wire.ReplyIndex != 0
 	if hasIndex {
 		index = max(index, cl.reply.Index)
 	}
@@ -198,7 +200,8 @@ func (cl *call) fillReceipt() {
 	if r.Flags&wire.ReplyReceipt != 0 {
 		cl.receipt.Term = r.Term
 		cl.receipt.Consistency = Consistency(r.Consistency)
-		cl.receipt.Acks, cl.receipt.Durability = Acks(r.Acks), Durability(r.Durability)
+		cl.receipt.Acks = Acks(r.Acks)
+		cl.receipt.Durability = Durability(r.Durability)
 	}
 	if r.Flags&wire.ReplyIndex != 0 {
 		cl.receipt.Index = r.Index
@@ -230,7 +233,8 @@ func (c *Client) failure(cl *call, cause error) error {
 			e.Status = statusClosed
 		}
 	case retry.TimedOut, retry.TimedOutSent:
-		e.Status, e.Cause = statusTimeout, context.DeadlineExceeded
+		e.Status = statusTimeout
+		e.Cause = context.DeadlineExceeded
 	case retry.Canceled, retry.CanceledSent:
 		e.Status = statusCanceled
 		if errors.Is(cl.cause, context.DeadlineExceeded) {

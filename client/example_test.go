@@ -16,7 +16,9 @@ import (
 // both. In your program a vega-server runs somewhere and Open is all there is.
 func start() (*client.Client, func()) {
 	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr, cfg.InMemory = "127.0.0.1:0", "", true
+	cfg.Addr = "127.0.0.1:0"
+	cfg.AdminAddr = ""
+	cfg.InMemory = true
 	node, err := vegadb.Start(cfg)
 	if err != nil {
 		log.Fatal(err)

@@ -34,7 +34,8 @@ func ExampleList_PopLeftTo() {
 	defer stop()
 	ctx := context.Background()
 
-	jobs, running := c.List("{mail}jobs"), c.List("{mail}running")
+	jobs := c.List("{mail}jobs")
+	running := c.List("{mail}running")
 	if _, err := jobs.PushRight(ctx, "welcome ann"); err != nil {
 		log.Fatal(err)
 	}

@@ -244,7 +244,8 @@ func (fc *fakeCluster) unhang(node int) {
 func (fc *fakeCluster) on(before func(int, *fakeSession, *wire.Request) bool, after func(int, *fakeSession, *wire.Request)) {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
-	fc.before, fc.after = before, after
+	fc.before = before
+	fc.after = after
 }
 
 // partitionOf returns that of a request, -1 if it has none.
@@ -275,7 +276,9 @@ func (fc *fakeCluster) handle(node int, fs *fakeSession, r *wire.Request) bool {
 		fc.check(r)
 	}
 	fc.mu.Lock()
-	hung, before, after := fc.hung[node], fc.before, fc.after
+	hung := fc.hung[node]
+	before := fc.before
+	after := fc.after
 	fc.mu.Unlock()
 	if hung != nil {
 		<-hung
@@ -475,7 +478,8 @@ func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) 
 func (fc *fakeCluster) executeScan(node int, fs *fakeSession, r *wire.Request) {
 	var b wire.ScanBody
 	must(fc.t, b.Decode(r.Body, &fs.lim))
-	p, inner := int(b.Cursor>>48), b.Cursor&(1<<48-1)
+	p := int(b.Cursor >> 48)
+	inner := b.Cursor & (1<<48 - 1)
 	if p >= len(fc.leaders) || !fc.serves(node, p, r) {
 		fc.refuse(fs, r, min(p, len(fc.leaders)-1))
 		return
@@ -577,10 +581,13 @@ func (fc *fakeCluster) split(p, leader int) (into int) {
 	first, last := fc.slots.Range(p)
 	slots, err := ring.FromFirsts(len(firsts)+1, append(firsts, (first+last)/2))
 	must(fc.t, err)
-	fc.slots, into = slots, len(fc.leaders)
+	fc.slots = slots
+	into = len(fc.leaders)
 	fc.epoch++
-	fc.leaders, fc.terms = append(fc.leaders, -1), append(fc.terms, 0)
-	fc.replicas, fc.applied = append(fc.replicas, fc.replicas[p]), append(fc.applied, fc.applied[p])
+	fc.leaders = append(fc.leaders, -1)
+	fc.terms = append(fc.terms, 0)
+	fc.replicas = append(fc.replicas, fc.replicas[p])
+	fc.applied = append(fc.applied, fc.applied[p])
 	fc.mu.Unlock()
 	fc.lead(leader, into)
 	return into

@@ -198,7 +198,8 @@ func (s *fakeServer) serve(session *fakeSession) {
 		s.mu.Unlock()
 	}()
 	buf := make([]byte, 64<<10)
-	start, end := 0, 0
+	start := 0
+	end := 0
 	greeted := false
 	for {
 		n := 1
@@ -258,7 +259,8 @@ func (s *fakeSession) greet(buf []byte) (int, error) {
 }
 
 func (s *fakeSession) request(buf []byte) (int, error) {
-	lim, r := &s.lim, &s.r
+	lim := &s.lim
+	r := &s.r
 	frame, n, err := wire.ParseFrame(buf, lim.MaxFrame)
 	if err != nil || n == 0 {
 		return 0, err
@@ -283,11 +285,16 @@ func (s *fakeSession) execute(r *wire.Request, lim *wire.Limits) {
 	reply := wire.Response{ID: r.ID}
 	if r.Flags&wire.FlagReceipt != 0 {
 		reply.Flags |= wire.ReplyReceipt
-		reply.Term, reply.Consistency, reply.Acks, reply.Durability = 7, wire.Linearizable, wire.AcksQuorum, wire.DurabilityAlways
+		reply.Term = 7
+		reply.Consistency = wire.Linearizable
+		reply.Acks = wire.AcksQuorum
+		reply.Durability = wire.DurabilityAlways
 	}
 	if r.Flags&wire.FlagTiming != 0 {
 		reply.Flags |= wire.ReplyTiming
-		reply.QueueNs, reply.ApplyNs, reply.SyncNs = 1, 2, 3
+		reply.QueueNs = 1
+		reply.ApplyNs = 2
+		reply.SyncNs = 3
 	}
 	body, err := s.dispatch(r, &reply, lim)
 	if err != nil {
@@ -407,7 +414,8 @@ func (s *fakeServer) writeBatch(b []byte, lim *wire.Limits) ([]byte, error) {
 		}
 		status, version, result, err := s.write(item.Op, item.OpFlags, item.Body, lim)
 		if err != nil {
-			status, result = wire.StatusOf(err), nil
+			status = wire.StatusOf(err)
+			result = nil
 		}
 		body = wire.AppendItem(body, status, version, result)
 	}
@@ -468,7 +476,8 @@ func (s *fakeServer) put(flags uint8, body []byte, lim *wire.Limits) (wire.Statu
 	if flags&wire.WriteKeepTTL == 0 {
 		e.expireAt = expiryOf(flags, p.Expiry)
 	}
-	e.value, e.version = bytes.Clone(p.Value), s.next()
+	e.value = bytes.Clone(p.Value)
+	e.version = s.next()
 	s.entries[string(p.Key)] = e
 	return wire.OK, e.version, old, nil
 }
@@ -502,7 +511,8 @@ func (s *fakeServer) increment(flags uint8, body []byte, lim *wire.Limits) (wire
 	} else {
 		e.expireAt = expiryOf(flags, i.Expiry)
 	}
-	e.value, e.version = strconv.AppendInt(nil, sum, 10), s.next()
+	e.value = strconv.AppendInt(nil, sum, 10)
+	e.version = s.next()
 	s.entries[string(i.Key)] = e
 	return wire.OK, e.version, wire.AppendInt(nil, sum), nil
 }
@@ -528,7 +538,8 @@ func (s *fakeServer) changeExpiry(op wire.Op, flags uint8, body []byte, lim *wir
 		op == wire.OpExpire && flags&wire.ExpireIfEarlier != 0 && late(at) >= late(e.expireAt):
 		return wire.ConditionFailed, e.version, nil, nil
 	}
-	e.expireAt, e.version = at, s.next()
+	e.expireAt = at
+	e.version = s.next()
 	s.entries[string(x.Key)] = e
 	return wire.OK, e.version, nil, nil
 }

@@ -292,7 +292,8 @@ func TestClose_EndsCallsThatWait(t *testing.T) {
 		swallow(s, wire.OpPut)
 		var wg sync.WaitGroup
 		var mu sync.Mutex
-		unknown, closed := 0, 0
+		unknown := 0
+		closed := 0
 		for range 5 { // two are out, three wait for the window
 			wg.Go(func() {
 				_, err := c.Put(context.Background(), "k", nil)
@@ -396,7 +397,8 @@ func TestConnection_ServerThatStartsAnewIsAccepted(t *testing.T) {
 }
 
 func TestConnection_SecondAddressTakesOver(t *testing.T) {
-	first, second := newFakeServer(t), newFakeServer(t)
+	first := newFakeServer(t)
+	second := newFakeServer(t)
 	c := open(t, first, func(o *Options) { o.Addresses = append(o.Addresses, second.address()) })
 	ctx := context.Background()
 	must(t, c.Ping(ctx))

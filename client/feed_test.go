@@ -79,8 +79,10 @@ func (u *feedUser) expect(want ...string) {
 
 func onDisk(dir string) func(*vegadb.Config) {
 	return func(c *vegadb.Config) {
-		c.InMemory, c.DataDir = false, dir
-		c.Fsync, c.Partitions = "never", 4
+		c.InMemory = false
+		c.DataDir = dir
+		c.Fsync = "never"
+		c.Partitions = 4
 	}
 }
 

@@ -129,8 +129,10 @@ func (cl *call) copyReply(reply *wire.Response) {
 		reply.Flags = wire.ReplyVersion
 	}
 	reply.Flags &^= wire.ReplyLeader | wire.ReplyEpoch // meant for this client, not for the proxy's clients
-	reply.Leader, reply.Epoch = nil, 0
-	reply.Status, reply.Version = cl.try.Status, cl.version
+	reply.Leader = nil
+	reply.Epoch = 0
+	reply.Status = cl.try.Status
+	reply.Version = cl.version
 	reply.Body = cl.dst
 	if cl.try.Status >= wire.InvalidArgument {
 		reply.Body = []byte(cl.text)

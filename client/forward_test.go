@@ -41,7 +41,9 @@ func TestForward_SendsTheRequestAsItIs(t *testing.T) {
 		}
 		want := before
 		want.Flags &^= wire.FlagEpoch
-		want.ID, want.DeadlineMs, want.Epoch = got.ID, got.DeadlineMs, 0
+		want.ID = got.ID
+		want.DeadlineMs = got.DeadlineMs
+		want.Epoch = 0
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("sent\n%+v, want\n%+v", got, want)
 		}

@@ -20,7 +20,8 @@ const maxGatherCalls = 128
 // It returns when all calls have ended. If some have failed, it returns the first error in the
 // order of the items, and the results of the others.
 func Gather[I, R any](ctx context.Context, items []I, fn func(ctx context.Context, item I) (R, error)) ([]R, error) {
-	results, errs := make([]R, len(items)), make([]error, len(items))
+	results := make([]R, len(items))
+	errs := make([]error, len(items))
 	next := make(chan int)
 	var wg sync.WaitGroup
 	for range min(maxGatherCalls, len(items)) {

@@ -8,7 +8,9 @@ import (
 )
 
 func TestJSON_MethodsRunTheirCommands(t *testing.T) {
-	c, ctx, s := openReal(t), t.Context(), new(steps)
+	c := openReal(t)
+	ctx := t.Context()
+	s := new(steps)
 	j := c.JSON("order")
 	var id int64
 	var counts []int
@@ -40,7 +42,8 @@ func TestJSON_MethodsRunTheirCommands(t *testing.T) {
 	}))
 	err = j.Get(ctx, "$", &text)
 	s.say(string(text), err)
-	missing, invalid := ErrNotFound.Error(), ErrInvalidArgument.Error()
+	missing := ErrNotFound.Error()
+	invalid := ErrInvalidArgument.Error()
 	s.want(t, missing, "<nil>", missing, invalid, invalid, "2 <nil>", missing, "3<nil>", missing, "<nil>",
 		missing, "[3 7] <nil>", "2 <nil>", "<nil>", invalid,
 		`{"id":9007199254740994,"items":[9007199254740993],"note":"<b>"}<nil>`)

@@ -36,7 +36,8 @@ func (c *Client) newLastRefusal(ctx context.Context, cl *call, bounded bool) las
 
 // note records the outcome of an attempt.
 func (r *lastRefusal) note(cl *call) {
-	r.status, r.text = wire.OK, cl.text
+	r.status = wire.OK
+	r.text = cl.text
 	r.took = 0
 	switch {
 	case cl.try.Outcome != retry.Replied, r.deadline.IsZero():
@@ -71,7 +72,8 @@ func (r *lastRefusal) explainTimeout(cl *call) bool {
 	if !timedOut || !explains || cl.outcomeUnknown() {
 		return false
 	}
-	cl.try.Outcome, cl.try.Status = retry.Replied, r.status
+	cl.try.Outcome = retry.Replied
+	cl.try.Status = r.status
 	cl.text = r.text
 	return true
 }

@@ -58,7 +58,9 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 		var length, sum *Later[int64]
 		err := c.Transact(ctx, func(tx *Txn) error {
 			_, err := tx.List("other").Len(ctx)
-			length, sum = tx.List("other").PushRight("x"), tx.Increment("sum", 1) // in two partitions
+			// in two partitions
+			length = tx.List("other").PushRight("x")
+			sum = tx.Increment("sum", 1)
 			return err
 		})
 		Must(t, err)

@@ -37,7 +37,8 @@ var errNoTopology = errors.New("the node has not sent its topology")
 // topology, the reply counts as lost, and the call is repeated once.
 func (c *Client) discoverPartitions(ctx context.Context, cl *call, deadline time.Time) error {
 	for repeated := false; c.routes.Load() != nil && !c.requestTopologyOn(ctx, cl.via); repeated = true {
-		cl.try.Outcome, cl.cause = retry.LostSent, errNoTopology
+		cl.try.Outcome = retry.LostSent
+		cl.cause = errNoTopology
 		if repeated {
 			return c.failure(cl, nil)
 		}

@@ -92,9 +92,11 @@ func TestSplit_ProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
 				case r.Op == wire.OpTopology && node != 0:
 					fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, before)
 				case r.Op == wire.OpScan:
-					page, keys := wire.BeginScanPage(nil), 0
+					page := wire.BeginScanPage(nil)
+					keys := 0
 					if node == 0 {
-						page, keys = wire.AppendSized(page, []byte("moved")), 1
+						page = wire.AppendSized(page, []byte("moved"))
+						keys = 1
 					}
 					wire.FinishScanPage(page, 0, 0, keys)
 					fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, page)

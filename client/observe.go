@@ -43,7 +43,8 @@ func (c *Client) observe(ctx context.Context, cl *call) (end func(err error)) {
 		}
 		o := Outcome{Node: cl.node, Err: err}
 		if cl.req.Flags&wire.FlagSession != 0 {
-			o.Session, o.Sequence = cl.req.Session, cl.req.Sequence
+			o.Session = cl.req.Session
+			o.Sequence = cl.req.Sequence
 		}
 		onEnd(o)
 	}

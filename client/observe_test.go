@@ -50,7 +50,8 @@ func TestObserver_SeesEachRequest(t *testing.T) {
 }
 
 func TestGetAndExpire_ReturnsTheValueAndSetsItsExpiry(t *testing.T) {
-	c, ctx := openReal(t), t.Context()
+	c := openReal(t)
+	ctx := t.Context()
 	_, _, err := c.GetAndExpire(ctx, "session", time.Hour)
 	WantErr(t, err, ErrNotFound)
 	first, err := c.Put(ctx, "session", []byte("ann"), WithTTL(time.Second))
@@ -69,7 +70,8 @@ func TestGetAndExpire_ReturnsTheValueAndSetsItsExpiry(t *testing.T) {
 }
 
 func TestGather_AnswersEachCall(t *testing.T) {
-	c, ctx := openReal(t), t.Context()
+	c := openReal(t)
+	ctx := t.Context()
 	ids := make([]int, 1000)
 	for i := range ids {
 		ids[i] = i

@@ -151,7 +151,8 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 	began := time.Now()
 	for started, due := 1, false; ; {
 		changed := c.changes()
-		failures, waiting := make([]error, started), false
+		failures := make([]error, started)
+		waiting := false
 		var refusal error // wrong credentials: more useful to the caller than the timeouts of other addresses
 		for i, n := range c.seeds[:started] {
 			ended, err := n.firstAttempt(ctx)
@@ -166,11 +167,13 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 			if e, ok := errors.AsType[*Error](err); ok && wire.Status(e.Status) == wire.Loading {
 				ended = ctx.Err() != nil || time.Since(began) > c.opts.Timeout
 			}
-			failures[i], waiting = err, waiting || !ended
+			failures[i] = err
+			waiting = waiting || !ended
 		}
 		if started < len(c.seeds) && ctx.Err() == nil && (due || failures[started-1] != nil) {
 			c.seeds[started].start()
-			started, due = started+1, false
+			started++
+			due = false
 			next.Reset(nextSeedAfter)
 			continue
 		}
@@ -232,7 +235,8 @@ func (c *Client) checkCluster(n *node, id string) error {
 		if id != c.clusterID {
 			c.topology = nil
 		}
-		c.clusterID, c.clusterFrom = id, n
+		c.clusterID = id
+		c.clusterFrom = n
 	}
 	if id != c.clusterID {
 		return fmt.Errorf("it belongs to cluster %q, not to cluster %q like %s", id, c.clusterID, c.clusterFrom.address)

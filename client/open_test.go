@@ -111,7 +111,8 @@ func TestOpen_DoesNotRepeatAWrongPasswordWhileItWaits(t *testing.T) {
 }
 
 func TestOpen_AnotherClustersServerIsRefused(t *testing.T) {
-	first, second := newFakeServer(t), newFakeServer(t)
+	first := newFakeServer(t)
+	second := newFakeServer(t)
 	second.hello = func(wire.ClientHello) wire.ServerHello {
 		return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "another"}
 	}

@@ -64,7 +64,8 @@ func (cn *conn) read() {
 func (r *reader) reserveInWindow() {
 	switch {
 	case r.start == r.end:
-		r.start, r.end = 0, 0
+		r.start = 0
+		r.end = 0
 		if len(r.buf) > maxKeptBuffer {
 			r.buf = make([]byte, readBuffer)
 		}
@@ -114,7 +115,8 @@ func (r *reader) complete(count int) error {
 		var err error
 		r.calls[i], err = r.claim(frame)
 		if err != nil {
-			failed, count = err, i
+			failed = err
+			count = i
 			break
 		}
 	}
@@ -139,7 +141,8 @@ func (r *reader) complete(count int) error {
 	// Frames point into the buffer. Clear them, so that a replaced large buffer can be freed.
 	clear(r.frames[:count])
 	clear(r.calls[:count])
-	r.scratch.Body, r.scratch.Leader = nil, nil
+	r.scratch.Body = nil
+	r.scratch.Leader = nil
 	return failed
 }
 
@@ -212,7 +215,8 @@ func (cn *conn) unexpectedReply(frame []byte) error {
 // lost.
 func (cl *call) fill(frame []byte, r *wire.Response) error {
 	if err := r.Decode(frame); err != nil {
-		cl.try.Outcome, cl.cause = retry.LostSent, fmt.Errorf("invalid reply: %w", err)
+		cl.try.Outcome = retry.LostSent
+		cl.cause = fmt.Errorf("invalid reply: %w", err)
 		return cl.cause
 	}
 	cl.try.Outcome = retry.Replied
@@ -221,7 +225,8 @@ func (cl *call) fill(frame []byte, r *wire.Response) error {
 	cl.hasReplyFields = r.Flags&^wire.ReplyVersion != 0
 	if cl.hasReplyFields {
 		cl.reply = *r
-		cl.reply.Body, cl.reply.Leader = nil, nil
+		cl.reply.Body = nil
+		cl.reply.Leader = nil
 		if r.Flags&wire.ReplyLeader != 0 {
 			cl.leader = string(r.Leader)
 		}

@@ -165,7 +165,8 @@ func countsOnce(t *testing.T, cluster *vegadb.DevCluster) {
 	var wg sync.WaitGroup
 	for w := range 8 {
 		wg.Go(func() {
-			key, beside := fmt.Sprint("counter-", w), fmt.Sprint("beside-", w)
+			key := fmt.Sprint("counter-", w)
+			beside := fmt.Sprint("beside-", w)
 			for n := int64(1); ; n++ {
 				select {
 				case <-stop:

@@ -38,7 +38,8 @@ func TestRefusals_InTheBodyOfAReplyReachTheRetryPolicy(t *testing.T) {
 	} {
 		db := new(Client) // of a single server
 		cl := &call{dst: []byte(c.body), session: &session{conn: new(conn)}}
-		cl.req.Op, cl.try = c.op, retry.State{Outcome: retry.Replied, MayHaveExecuted: c.mayHaveExecuted}
+		cl.req.Op = c.op
+		cl.try = retry.State{Outcome: retry.Replied, MayHaveExecuted: c.mayHaveExecuted}
 		if ok := db.succeeded(cl); ok != (c.want == wire.OK) || cl.try.Status != c.want {
 			t.Errorf("%s: %v, want %v", name, cl.try.Status, c.want)
 		} else if !ok && !errors.Is(db.failure(cl, nil), ErrUnknownOutcome) {

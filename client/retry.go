@@ -153,7 +153,8 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 		l := n.linkOf(cl)
 		cn := l.conn.Load()
 		if cl.pin != nil && cn != cl.pin {
-			cl.try.Outcome, cl.cause = retry.LostUnsent, errPin
+			cl.try.Outcome = retry.LostUnsent
+			cl.cause = errPin
 			return nil, c.failure(cl, nil)
 		}
 		if cn != nil && cn.cause() == nil {

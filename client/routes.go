@@ -164,7 +164,8 @@ func (c *Client) setTopology(t *wire.Topology, slots *ring.Table, from *conn) {
 		}
 		c.routes.Store(r)
 	}
-	c.topology, c.slots = t, slots
+	c.topology = t
+	c.slots = slots
 	c.changeCount++
 	c.retireUnused()
 	c.notifyChangeLocked()
@@ -223,7 +224,8 @@ func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, from *conn, old 
 		}
 	}
 	for p := range r.parts {
-		part, described := &r.parts[p], &t.Partitions[p]
+		part := &r.parts[p]
+		described := &t.Partitions[p]
 		var leader *node
 		var replicas, near []*node
 		for _, i := range described.Replicas {
@@ -281,7 +283,8 @@ func (c *Client) redirect(cl *call, from *node, address string) bool {
 			n.startLocked()
 		}
 	}
-	r, to := c.routes.Load(), cl.destination()
+	r := c.routes.Load()
+	to := cl.destination()
 	if r == nil || to < 0 || to >= len(r.parts) {
 		cl.hint = n
 		return n != nil && n != from

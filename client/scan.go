@@ -102,7 +102,8 @@ func (c *Client) scanPageOnce(
 ) (page wire.ScanPage, lost bool, err error) {
 	cl := c.begin(wire.OpScan, "")
 	defer c.release(cl)
-	cl.cursor, cl.limit = at.cursor, defaultPageSize
+	cl.cursor = at.cursor
+	cl.limit = defaultPageSize
 	if err := cl.apply(opts, readOptions|optPrefix|optKeysOnly|optAllTypes|optNoLarge|optPageSize); err != nil {
 		return page, false, err
 	}

@@ -173,7 +173,8 @@ func TestDo_AnErrorOfOneAttemptIsUnknownAfterALostReply(t *testing.T) {
 func TestSession_ARetryWithoutReplyBudgetAcknowledgesAllEarlierWrites(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		const timeout = 5 * time.Second
-		began, attempts := time.Now(), uint64(0)
+		began := time.Now()
+		attempts := uint64(0)
 		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Op != wire.OpIncrement {
 				return false
@@ -509,7 +510,8 @@ func TestSession_WritesWithSessionsAllocateNothing(t *testing.T) {
 		fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 7, nil)
 		return true
 	})
-	c, ctx := open(t, s), context.Background()
+	c := open(t, s)
+	ctx := context.Background()
 	for name, call := range map[string]func(){
 		"Put":    func() { c.Put(ctx, "key", value, WithTTL(time.Hour)) },
 		"Delete": func() { c.Delete(ctx, "key") },

@@ -35,7 +35,8 @@ func (cn *conn) sharesContext(ctx context.Context, ended <-chan struct{}) bool {
 	case s.stop != nil:
 		return ended == s.ended
 	case ended != s.ended:
-		s.ended, s.streak = ended, 0
+		s.ended = ended
+		s.streak = 0
 	}
 	s.streak++
 	if s.streak < sharedAfter {

@@ -121,7 +121,8 @@ type batchPart struct {
 }
 
 func (b *batchRun) do(ctx context.Context) ([]Result, error) {
-	c, began := b.c, time.Time{}
+	c := b.c
+	began := time.Time{}
 	var moved []int // items that were sent to the wrong node
 	if r := c.routes.Load(); r != nil {
 		began = time.Now()
@@ -191,9 +192,11 @@ func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart
 		}
 		group := int(order[first] >> 32)
 		cl := b.c.begin(b.op, "")
-		cl.partition, cl.slots = group, r.slots
+		cl.partition = group
+		cl.slots = r.slots
 		if group >= len(r.parts) {
-			cl.target, cl.singleAttempt = r.nodes[group-len(r.parts)], true
+			cl.target = r.nodes[group-len(r.parts)]
+			cl.singleAttempt = true
 			cl.partition = r.slots.Of(b.key(int(uint32(order[first]))))
 		}
 		parts = append(parts, batchPart{cl: cl, items: order[first:last]})
@@ -327,7 +330,8 @@ func (b *batchRun) fail(i int, err error) {
 
 // decode stores the results of a reply.
 func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
-	c, cl := b.c, p.cl
+	c := b.c
+	cl := p.cl
 	var items wire.ItemResults
 	if err := items.Decode(cl.dst); err != nil {
 		return moved, c.malformed(cl, err)
@@ -343,7 +347,8 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 		}
 		i := p.index(at)
 		r := &b.results[i]
-		r.Status, r.Version = Status(item.Status), item.Version
+		r.Status = Status(item.Status)
+		r.Version = item.Version
 		switch {
 		case item.Status == wire.NotLeader || item.Status == wire.WrongEpoch ||
 			item.Status == wire.Unavailable && cl.singleAttempt:

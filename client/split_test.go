@@ -101,7 +101,8 @@ func TestGetBatchInto_ReusesItsBufferAndShowsNothingOld(t *testing.T) {
 		read(keys...)
 
 		first := read(keys[0])
-		result, value := &first[0], &first[0].Value[0]
+		result := &first[0]
+		value := &first[0].Value[0]
 		if second := read(keys[0]); &second[0] != result || &second[0].Value[0] != value {
 			t.Error("the same read got new memory")
 		}
@@ -314,7 +315,8 @@ func TestScan_StartsAPartitionOverWhenItsNodeIsLost(t *testing.T) {
 					_, err := c.Put(ctx, key, nil)
 					must(t, err)
 				}
-				seen, disturbed := 0, false
+				seen := 0
+				disturbed := false
 				for e, err := range c.Scan(ctx, WithPageSize(10)) {
 					must(t, err)
 					delete(want, e.Key)

@@ -181,7 +181,8 @@ func (cl *call) timedOut(now uint32) bool {
 // client sends a PING before it closes the connection.
 func (cn *conn) checkSilence(tick time.Duration) {
 	if seen := cn.reads.Load(); seen != cn.lastSeen {
-		cn.lastSeen, cn.silentFor = seen, 0
+		cn.lastSeen = seen
+		cn.silentFor = 0
 		cn.silent.Store(false)
 		return
 	}

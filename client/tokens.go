@@ -60,7 +60,8 @@ func (t *tokens) prepare(cl *call) {
 		return
 	}
 	if invalid := t.invalid.Load(); t.parts[cl.partition].valid.Load() < invalid {
-		cl.req.Consistency, cl.tokenGeneration = wire.Linearizable, invalid
+		cl.req.Consistency = wire.Linearizable
+		cl.tokenGeneration = invalid
 		cl.req.Flags |= wire.FlagReceipt // the reply has the log index
 	}
 }

@@ -201,7 +201,8 @@ func (tx *Txn) recordRead(key string, version uint64) {
 		tx.conflict = tx.conflict || k.version != version
 		return
 	}
-	k.read, k.version = true, version
+	k.read = true
+	k.version = version
 }
 
 // mayRead returns an error if the transaction has already written the key, because the read would
@@ -233,7 +234,8 @@ var errNotCommitted = errors.New("vegadb: the transaction was not committed")
 
 // queueWrite adds a command to the transaction.
 func queueWrite[T any](v collection, as func(*reply) T, args ...string) *Later[T] {
-	tx, key := v.txn, v.key
+	tx := v.txn
+	key := v.key
 	l := &Later[T]{err: errNotCommitted}
 	if args == nil { // nothing to do
 		l.err = nil
@@ -246,10 +248,13 @@ func queueWrite[T any](v collection, as func(*reply) T, args ...string) *Later[T
 	}
 	tx.args += 1 + len(args)
 	tx.results = append(tx.results, func(r *reply) {
-		l.value, l.err = as(r), nil
+		l.value = as(r)
+		l.err = nil
 		if r.err != nil && r.err.Status == Status(wire.NotFound) {
-			r.err.Op, r.err.Key = args[0], key
-			l.err, r.err = r.err, nil
+			r.err.Op = args[0]
+			r.err.Key = key
+			l.err = r.err
+			r.err = nil
 		}
 	})
 	return l

@@ -27,7 +27,8 @@ func eachTopology(t *testing.T, f func(t *testing.T, c *Client)) {
 func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {
-		ctx, s := t.Context(), new(steps)
+		ctx := t.Context()
+		s := new(steps)
 		s.say(c.Hash("{a}h").Set(ctx, "tea", "2"))
 		_, err := c.List("{a}l").PushRight(ctx, "first")
 		Must(t, err)
@@ -39,7 +40,8 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 			left = tx.Hash("{a}h").Increment("tea", -1)
 			_, err := left.Result()
 			s.say(err != nil)
-			popped, none = tx.List("{a}l").PopLeft(), tx.List("{a}l").PopLeft()
+			popped = tx.List("{a}l").PopLeft()
+			none = tx.List("{a}l").PopLeft()
 			tx.Put("{a}s", []byte("text"), WithTTL(time.Hour))
 			tx.Set("{a}set").Add("x")
 			tx.SortedSet("{a}z").Add(Scored{"x", 1}, Scored{"y", 2})

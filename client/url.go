@@ -57,9 +57,11 @@ func ParseURL(text string) (Options, error) {
 	if !ok {
 		return o, errURL("it does not begin with vega://, redis:// or rediss://")
 	}
-	authority, path := rest, ""
+	authority := rest
+	path := ""
 	if end := strings.IndexAny(rest, "/?#"); end >= 0 {
-		authority, path = rest[:end], rest[end:]
+		authority = rest[:end]
+		path = rest[end:]
 	}
 	if strings.Contains(path, "@") { // so authority ends within the password
 		return o, errURL("write the characters / ? # in the user name and " +
@@ -186,7 +188,8 @@ func (u *urlTLS) set(name, value string) (known bool, err error) {
 	switch name {
 	case "tls":
 		on, err := strconv.ParseBool(value)
-		u.wanted, u.off = u.wanted || on, !on
+		u.wanted = u.wanted || on
+		u.off = !on
 		return true, err
 	case "tls_ca":
 		certificates, err := os.ReadFile(value)

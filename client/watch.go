@@ -215,7 +215,8 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 		defer cancel()
 		for fetched := 0; ; {
 			for ; fetched < len(w.parts); fetched++ { // only this goroutine changes w.parts
-				part, p := fetched, w.parts[fetched]
+				part := fetched
+				p := w.parts[fetched]
 				all.Go(func() { w.fetch(ctx, part, p, pages) })
 			}
 			select {
@@ -256,7 +257,8 @@ func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages
 		if page.err != nil {
 			return
 		}
-		p.at, p.timeline = page.next, page.timeline
+		p.at = page.next
+		p.timeline = page.timeline
 	}
 }
 

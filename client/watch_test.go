@@ -135,7 +135,8 @@ func TestWatcher_OfAPrefixFollowsAllPartitions(t *testing.T) {
 }
 
 func TestWatcher_ContinuesAfterARestart(t *testing.T) {
-	dir, address := t.TempDir(), "127.0.0.1:0"
+	dir := t.TempDir()
+	address := "127.0.0.1:0"
 	start := func() *vegadb.Node {
 		node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.InMemory, cfg.DataDir, cfg.Addr = false, dir, address })
 		address = node.Addr()

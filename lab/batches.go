@@ -58,7 +58,8 @@ func (t *narrator) showAccount(s *State) {
 	for _, a := range t.accounts {
 		if a.leader == s.Node && s.Role != "down" {
 			about = append(about, a.Key+when(a.locked, ", locked"))
-			s.Value, s.Log = a.Value, slices.Clone(a.log[max(0, len(a.log)-2):])
+			s.Value = a.Value
+			s.Log = slices.Clone(a.log[max(0, len(a.log)-2):])
 		}
 	}
 	s.About = strings.Join(about, " · ")
@@ -76,7 +77,8 @@ func (t *narrator) onExchange(n *nodeView, e *world.Exchange) {
 	if t.accountIn(e.Partition) == nil || t.now < 0 {
 		return
 	}
-	a, name := t.arrow(n.at, e.Message, "raft"), messageName(e.Request)
+	a := t.arrow(n.at, e.Message, "raft")
+	name := messageName(e.Request)
 	if e.Answer != nil {
 		text := t.answerText(e)
 		t.send(a, text, text == "")
@@ -147,8 +149,10 @@ func (t *narrator) onParticipated(n *nodeView, e world.Participated) {
 		return
 	}
 	const code = "statemachine.Group.Apply"
-	name, was := nodeName(n.at), a.locked
-	a.locked, a.Value = e.Locked, e.Values[e.Partition-1]
+	name := nodeName(n.at)
+	was := a.locked
+	a.locked = e.Locked
+	a.Value = e.Values[e.Partition-1]
 	if t.now < 0 { // the first values
 		t.addState(n)
 		return

@@ -32,7 +32,8 @@ func (t *narrator) suffers(node int, faults ...string) bool {
 
 // onFault handles the begin or end of a fault.
 func (t *narrator) onFault(node int, e world.Fault) {
-	what, ends := e.Name, e.Ends
+	what := e.Name
+	ends := e.Ends
 	if t.order.Flags != "" {
 		t.step("bad", "", "%s: %s.", nodeName(node), what)
 		return

@@ -22,7 +22,8 @@ func TestMain(m *testing.M) {
 }
 
 func TestStory_SameOrderBringsTheSameStory(t *testing.T) {
-	a, b := simulator.Run(t, click()), simulator.Run(t, click())
+	a := simulator.Run(t, click())
+	b := simulator.Run(t, click())
 	if !reflect.DeepEqual(a, b) {
 		t.Error("two runs of one order differ")
 	}
@@ -32,7 +33,8 @@ func TestStory_SameOrderBringsTheSameStory(t *testing.T) {
 func TestStory_FaultChangesNothingBeforeIt(t *testing.T) {
 	later := click()
 	later.Scenario.Faults = append(later.Scenario.Faults, world.ScheduledFault{AtMs: 1000, What: "power", Node: "3"})
-	a, b := simulator.Run(t, click()), simulator.Run(t, later)
+	a := simulator.Run(t, click())
+	b := simulator.Run(t, later)
 	for i, step := range a.Steps {
 		if step.At < 1000 && step != b.Steps[i] {
 			t.Fatalf("step %d was %+v and is %+v", i, step, b.Steps[i])
@@ -75,7 +77,8 @@ func TestStory_FollowsOneKey(t *testing.T) {
 	o := click()
 	o.Scenario.Clients = append(o.Scenario.Clients, []world.Step{{AtMs: 300, Do: "put", Key: "weather", Value: "rain"}, {AtMs: 600, Do: "get", Key: "weather"}})
 	all := simulator.Run(t, o)
-	o.Key, o.Only = "weather", true
+	o.Key = "weather"
+	o.Only = true
 	one := simulator.Run(t, o)
 	if all.Hash != one.Hash || !slices.Equal(one.Keys, []string{"likes", "weather"}) {
 		t.Errorf("hashes %s and %s, keys %v", all.Hash, one.Hash, one.Keys)
@@ -112,7 +115,8 @@ func TestStory_EveryNodeShowsTheValueAfterEachFault(t *testing.T) {
 		for _, what := range []string{"power", "kill", "pause", "stall", "isolate"} {
 			o := click()
 			o.Nodes, o.Scenario.EndMs, o.Scenario.Faults[0].What = nodes, 4000, what
-			s, values := simulator.Run(t, o), make([]string, nodes)
+			s := simulator.Run(t, o)
+			values := make([]string, nodes)
 			for _, st := range s.States {
 				values[st.Node-1] = st.Value
 			}

@@ -59,7 +59,8 @@ func newNarrator(o *Order, r *world.Result) *narrator {
 		told:   map[string]bool{},
 		lost:   map[[2]int]string{},
 	}
-	t.story.FromMs, t.story.Nodes = float64(o.FromMs), r.Config.Nodes
+	t.story.FromMs = float64(o.FromMs)
+	t.story.Nodes = r.Config.Nodes
 	if sc := r.Config.Scenario; sc != nil {
 		t.story.Nodes += sc.Spares
 		for _, a := range sc.Accounts {
@@ -226,7 +227,8 @@ func (t *narrator) arrow(from int, m world.Message, kind string) *Arrow {
 
 // send adds an arrow to the story, with its text.
 func (t *narrator) send(a *Arrow, text string, minor bool) {
-	a.Text, a.Minor = text, minor
+	a.Text = text
+	a.Minor = minor
 	if t.visible && (t.bulk == 0 || !minor) {
 		t.story.Arrows = append(t.story.Arrows, a)
 	}

@@ -41,7 +41,8 @@ const missedEntries = 10
 
 // onAppended handles new entries in a node's log.
 func (t *narrator) onAppended(n *nodeView, entries world.Appended) {
-	leads, changes := n.state.Leads, 0
+	leads := n.state.Leads
+	changes := 0
 	for _, e := range entries {
 		if e.Group != t.group {
 			continue
@@ -89,7 +90,8 @@ func (t *narrator) onApplied(n *nodeView, e world.Applied) {
 			t.changes = append(t.changes, e)
 		}
 	}
-	n.texts[e.Index], n.applied = t.texts[e.Write], e.Index
+	n.texts[e.Index] = t.texts[e.Write]
+	n.applied = e.Index
 	if !n.starting {
 		t.onAlone(n)
 	}
@@ -131,8 +133,10 @@ func (t *narrator) onReplica(n *nodeView, now world.Replica) {
 		return
 	}
 	t.tellRole(n, &now)
-	was, old := n.state, n.value
-	n.state, n.role = now, roleOf(&now)
+	was := n.state
+	old := n.value
+	n.state = now
+	n.role = roleOf(&now)
 	if now.Leads && !was.Leads {
 		n.inherited = now.Last
 		t.dropLostChanges(&now)
@@ -219,7 +223,8 @@ func (t *narrator) addState(n *nodeView) {
 	}
 	if len(t.story.States) > 0 {
 		if last := &t.story.States[len(t.story.States)-1]; last.Node == n.at && last.At == s.At {
-			*last, n.shown = s, s
+			*last = s
+			n.shown = s
 			return
 		}
 	}
@@ -266,7 +271,8 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 	if text == "" {
 		return
 	}
-	leads, value := n.state.Leads, n.value
+	leads := n.state.Leads
+	value := n.value
 	if value == "" {
 		value = t.nothing()
 	}

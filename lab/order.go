@@ -77,7 +77,8 @@ func (o *Order) config() (c world.Config, err error) {
 		return c, err
 	}
 	sc := *o.Scenario
-	sc.Spares, sc.Fsync = o.Spares, o.Fsync
+	sc.Spares = o.Spares
+	sc.Fsync = o.Fsync
 	c = world.Config{
 		Seed:       o.Seed,
 		Nodes:      o.Nodes,

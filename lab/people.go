@@ -42,7 +42,8 @@ func (t *narrator) person(place int) *person {
 		if sc := t.order.Scenario; sc != nil {
 			p.script = sc.Script(i)
 		}
-		t.people, t.story.People = append(t.people, p), append(t.story.People, p.name)
+		t.people = append(t.people, p)
+		t.story.People = append(t.story.People, p.name)
 	}
 	return t.people[place-firstPerson]
 }
@@ -72,7 +73,8 @@ func (p *person) writes() bool { return !p.step.Reads() }
 func (t *narrator) onCall(p *person, op world.Call) {
 	before := p.step
 	if len(p.script) > 0 {
-		p.step, p.script = p.script[0], p.script[1:]
+		p.step = p.script[0]
+		p.script = p.script[1:]
 	} else {
 		p.step = world.Step{Do: doing(op.Kind), Key: op.Key, Value: clipped(op.Value, valueRunes), Level: op.Level}
 	}
@@ -99,7 +101,8 @@ func (t *narrator) onCall(p *person, op world.Call) {
 	if p.hidden || repeats && continues(&before, &p.step) {
 		return
 	}
-	p.longest, p.failed = 0, 0
+	p.longest = 0
+	p.failed = 0
 	us := 0.
 	if p.ended == t.now {
 		us = .7 // after the mark of the last outcome
@@ -142,7 +145,8 @@ func (t *narrator) onRequest(p *person, r *world.Request) {
 	if p.hidden {
 		return
 	}
-	a, number := t.arrow(p.at, r.Message, "client"), t.tags[r.Write]
+	a := t.arrow(p.at, r.Message, "client")
+	number := t.tags[r.Write]
 	p.request = r
 	if r.Write.Sequence != 0 {
 		t.texts[r.Write] = entryText(r) + numbered(number)
@@ -151,7 +155,8 @@ func (t *narrator) onRequest(p *person, r *world.Request) {
 	if t.bulk == 0 {
 		t.tellAttempt(p, a, number)
 	}
-	p.tries, p.asked = p.tries+1, a.To
+	p.tries++
+	p.asked = a.To
 	p.tags[number] = true
 	if a.Lost && t.bulk == 0 {
 		t.stepAt(1, "bad", "", "The request is lost on the way. %s never hears of it.", capital(nodeName(a.To)))
@@ -217,7 +222,8 @@ func (t *narrator) onResponse(n *nodeView, r *world.Response) {
 	if t.person(r.To).request != r.Request {
 		return
 	}
-	a, text := t.arrow(n.at, r.Message, "client"), t.responseText(r)
+	a := t.arrow(n.at, r.Message, "client")
+	text := t.responseText(r)
 	refuses := text == notMe
 	t.send(a, text, t.bulk > 0 && t.person(a.To).tries != 2)
 	if refuses && !a.Lost && t.bulk == 0 {
@@ -281,7 +287,8 @@ func (t *narrator) tellWaiting() {
 // onReturn handles the end of an operation.
 func (t *narrator) onReturn(p *person, e world.Return) {
 	op := history.Op(e)
-	p.waits, p.ended = false, t.now
+	p.waits = false
+	p.ended = t.now
 	if p.hidden {
 		return
 	}

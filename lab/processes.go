@@ -8,7 +8,8 @@ import (
 
 // onProcess handles the start and the end of a process.
 func (t *narrator) onProcess(n *nodeView, up bool) {
-	n.starting, n.seeks = up, ""
+	n.starting = up
+	n.seeks = ""
 	if up {
 		n.replayed = 0
 		n.applied = 0

@@ -20,11 +20,13 @@ func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 		ours = ours || t.concerns(a, m)
 		said, matters := t.describe(a, m)
 		if matters || text == "" {
-			text, minor = said, minor && !matters
+			text = said
+			minor = minor && !matters
 		}
 	})
 	if way := [2]int{a.From, a.To}; ours && !minor { // a message that gets lost again and again is drawn once
-		minor, t.lost[way] = a.Lost && t.lost[way] == text, when(a.Lost, text)
+		minor = a.Lost && t.lost[way] == text
+		t.lost[way] = when(a.Lost, text)
 	}
 	if ours && (text != "" || !t.order.Brief) { // brief stories omit heartbeats
 		t.send(a, text, minor)
@@ -55,7 +57,8 @@ func (t *narrator) reader(node int) *person {
 
 // describe returns a text for a message between nodes, and whether the message is important for the story.
 func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, matters bool) {
-	r, from := m.Raft, t.nodes[a.From-1]
+	r := m.Raft
+	from := t.nodes[a.From-1]
 	switch {
 	case !t.concerns(a, m):
 		return "", false
@@ -95,7 +98,8 @@ func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, matter
 			t.step("", "reconfig.Mover.Drive", "%s **hands over** the leadership to %s.",
 				nodeName(a.From), nodeName(a.To))
 		}
-		from.yields, t.nodes[a.To-1].succeeds = r.GetTerm()+1, r.GetTerm()+1
+		from.yields = r.GetTerm() + 1
+		t.nodes[a.To-1].succeeds = r.GetTerm() + 1
 		return "take over", true
 	}
 	return "", false
@@ -118,7 +122,8 @@ const wouldVote = "%s has heard no leader for a while. Before it disturbs anybod
 
 // tellElection adds an election, but only the first two of several failed ones.
 func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
-	before, termBefore := n.seeks, n.seeksIn
+	before := n.seeks
+	termBefore := n.seeksIn
 	n.seeksIn = term
 	if before == "vote" && how == "vote" && term > termBefore {
 		n.seeks = "again"

@@ -51,7 +51,8 @@ func (s *Story) Sketch() Sketch {
 		return 2 + i*(sketchHeight-6)/max(len(times), 1)
 	}
 	for _, f := range s.Spans {
-		kind, end := "fault", sketchHeight
+		kind := "fault"
+		end := sketchHeight
 		if f.What == "repeats" || f.What == "aside" {
 			kind = f.What
 		}
@@ -66,7 +67,8 @@ func (s *Story) Sketch() Sketch {
 		}
 	}
 	for _, a := range s.Arrows {
-		kind, to := a.Kind, x(a.To)
+		kind := a.Kind
+		to := x(a.To)
 		if a.Lost {
 			kind, to = "lost", (x(a.From)+x(a.To))/2
 		}

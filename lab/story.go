@@ -117,7 +117,8 @@ func Run(o *Order, simulate func(world.Config) *world.Result) (*Story, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, told := simulate(c), *o
+	r := simulate(c)
+	told := *o
 	for _, b := range r.Broken {
 		if _, why, missed := strings.Cut(b, world.NoFlip); missed { // the order is wrong, not the product
 			return nil, fmt.Errorf("no bit can flip at that time: %s", why)
@@ -126,7 +127,8 @@ func Run(o *Order, simulate func(world.Config) *world.Result) (*Story, error) {
 	if o.Flags != "" { // thousands of operations
 		told.Brief = true
 		if problems := r.History.Problems; o.Key == "" && len(problems) > 0 {
-			told.Key, told.Only = problems[len(problems)-1].Key, true
+			told.Key = problems[len(problems)-1].Key
+			told.Only = true
 		}
 	}
 	t := newNarrator(&told, r)
@@ -152,11 +154,13 @@ func (t *narrator) finish(r *world.Result) *Story {
 		s.Steps = append(s.Steps, Step{At: float64(a.AtMs), Text: a.Sentence, Tone: "odd"})
 	}
 	slices.SortStableFunc(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
-	s.Hash, s.Events = fmt.Sprintf("%016x", r.Hash), uint64(len(r.Events))
+	s.Hash = fmt.Sprintf("%016x", r.Hash)
+	s.Events = uint64(len(r.Events))
 	s.Verdict = t.judge(r)
 	s.Found = measures[t.order.Measure](t)
 	for _, a := range s.Arrows {
-		a.Left, a.Came = short(a.Left), short(a.Came)
+		a.Left = short(a.Left)
+		a.Came = short(a.Came)
 	}
 	return s
 }

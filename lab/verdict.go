@@ -35,7 +35,8 @@ func (t *narrator) judge(r *world.Result) Verdict {
 		return v
 	}
 	p := r.History.Problems[len(r.History.Problems)-1]
-	v.Promise, v.Start = p.Promise, p.Start.String()
+	v.Promise = p.Promise
+	v.Start = p.Start.String()
 	for _, op := range p.Ops.ByCall() {
 		who := "somebody"
 		if op.Client >= 0 && op.Client < len(t.people) {

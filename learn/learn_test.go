@@ -179,7 +179,8 @@ func TestPages_ShowTheRealOutput(t *testing.T) {
 			if len(commands) == 0 {
 				t.Fatal("the page runs no program")
 			}
-			dir, stopServer := t.TempDir(), func() {}
+			dir := t.TempDir()
+			stopServer := func() {}
 			for _, command := range commands {
 				command, want, _ := strings.Cut(command, "\n")
 				if command == "^C" {

@@ -34,7 +34,8 @@ type options struct {
 
 func parse(args []string) (o options, err error) {
 	var c world.Config
-	ofRuns, fs := flag.NewFlagSet("", flag.ExitOnError), flag.NewFlagSet("sim", flag.ExitOnError)
+	ofRuns := flag.NewFlagSet("", flag.ExitOnError)
+	fs := flag.NewFlagSet("sim", flag.ExitOnError)
 	c.Bind(ofRuns)
 	c.Bind(fs)
 	o.bind(fs)
@@ -45,7 +46,8 @@ func parse(args []string) (o options, err error) {
 	case fs.NArg() > 0:
 		return o, fmt.Errorf("%q is no flag: -h lists them", fs.Arg(0))
 	case c.Seed != 0:
-		o.seeds.First, o.seeds.Count = c.Seed, 1
+		o.seeds.First = c.Seed
+		o.seeds.Count = 1
 	case o.seeds.Count <= 0 && o.seeds.Time <= 0:
 		return o, errors.New("give -seed, -seeds or -time: -h has examples")
 	case o.seeds.First == 0:

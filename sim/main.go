@@ -55,7 +55,8 @@ func run(args []string) (failed bool, err error) {
 func runSeeds(ctx context.Context, p *runner.Program, o options) (failed bool, err error) {
 	fmt.Fprintf(os.Stderr, "seeds from %d on\n", o.seeds.First)
 	var total world.Figures
-	began, cpu := time.Now(), time.Duration(0)
+	began := time.Now()
+	cpu := time.Duration(0)
 	for r := range p.Runs(ctx, o.seeds, o.flags...) {
 		total.Add(&r.Figures)
 		cpu += r.CPU

@@ -29,7 +29,8 @@ func vegaClient(t *testing.T, c *clustertest.Cluster, args ...string) (code int,
 
 func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.T) {
 	t.Parallel()
-	from, into := clustertest.Start(t, clustertest.Options{Nodes: 3}), clustertest.Start(t, clustertest.Options{Partitions: 4})
+	from := clustertest.Start(t, clustertest.Options{Nodes: 3})
+	into := clustertest.Start(t, clustertest.Options{Partitions: 4})
 	all := fill(within(t), t, from.Client(t), 200, 100)
 	dir := filepath.Join(t.TempDir(), "backup")
 	if code, said := vegaClient(t, from, "backup", dir); code != 0 {

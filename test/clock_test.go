@@ -35,7 +35,8 @@ func gone(t *testing.T, cl *client.Client, key string) time.Duration {
 func TestClock_BuiltServerWhoseClockIsSetBackAndForwardExpiresByItsLog(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Faulty: true})
-	n, cl := c.Node(1), c.Client(t)
+	n := c.Node(1)
+	cl := c.Client(t)
 	const ttl = 500 * time.Millisecond
 	put := func(key string, options ...client.Option) {
 		t.Helper()

@@ -41,7 +41,8 @@ func TestCluster_WhoseNodesPauseKeepsItsPromises(t *testing.T) {
 func TestSession_WritesRepeatedUnderASessionTakeEffectOnce(t *testing.T) {
 	t.Parallel()
 	options := three
-	options.Sessions, options.LossyClients = true, 300*time.Millisecond
+	options.Sessions = true
+	options.LossyClients = 300 * time.Millisecond
 	_, r := scenario{
 		options: options,
 		// Time enough to learn the outcome, whatever happens.

@@ -52,7 +52,8 @@ func newCrasher(t *testing.T) *crasher {
 
 // put writes a key; false if the node has ended.
 func (c *crasher) put(i int) bool {
-	key, value := fmt.Sprint("k", i%5), fmt.Sprint(c.rng.Uint64(), strings.Repeat("x", 64<<10))
+	key := fmt.Sprint("k", i%5)
+	value := fmt.Sprint(c.rng.Uint64(), strings.Repeat("x", 64<<10))
 	r, err := c.n.Put(within(c.t), key, value)
 	switch {
 	case err != nil:

@@ -24,7 +24,8 @@ func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
 	cl := c.Client(t)
 	held := map[string][]byte{}
 	put := func(i int) error {
-		key, value := fmt.Sprint("k", i), bytes.Repeat([]byte{byte(i)}, 32<<10)
+		key := fmt.Sprint("k", i)
+		value := bytes.Repeat([]byte{byte(i)}, 32<<10)
 		ctx := within(t)
 		for {
 			_, err := cl.Put(ctx, key, value)

@@ -19,7 +19,8 @@ func TestLargeValue_OnASlowNetworkCostsNoElection(t *testing.T) {
 		bytesPerSecond = valueBytes / 6
 	)
 	options := three
-	options.Server, options.Partitions = *older, 4
+	options.Server = *older
+	options.Partitions = 4
 	options.Args = []string{"--max-value-bytes", "16MiB", "--log-segment-bytes", "64MiB", "--snapshot-log-bytes", "1GiB"}
 	c := clustertest.Start(t, options)
 	for _, from := range c.Nodes() {

@@ -44,7 +44,8 @@ func appended(t *testing.T, n *clustertest.Node, payload string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	last.Index, last.Payload = last.Index+1, []byte(payload)
+	last.Index++
+	last.Payload = []byte(payload)
 	if _, err := l.Append(&last); err != nil {
 		t.Fatal(err)
 	}

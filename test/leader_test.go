@@ -131,7 +131,8 @@ func terms(t *testing.T, c *clustertest.Cluster) (of []uint64, leaders []string)
 		t.Fatal(err)
 	}
 	for _, p := range s.Partitions {
-		of, leaders = append(of, p.Term), append(leaders, p.Leader)
+		of = append(of, p.Term)
+		leaders = append(leaders, p.Leader)
 	}
 	return of, leaders
 }
@@ -148,7 +149,8 @@ func disturbsNothing(t *testing.T, c *clustertest.Cluster, victim *clustertest.N
 		before, leaders := terms(t, c)
 		act()
 		after, _ := terms(t, c)
-		others, disturbed := 0, 0
+		others := 0
+		disturbed := 0
 		for p := range before {
 			if leaders[p] == id {
 				continue

@@ -15,7 +15,8 @@ func TestLimits_BuiltServerRefusesWhatItCannotKeepWithoutATrace(t *testing.T) {
 	t.Parallel()
 	const limit = 1 << 20 // of a value, in clusters of this package
 	c := clustertest.Start(t, clustertest.Options{})
-	n, cl := c.Node(1), c.Client(t)
+	n := c.Node(1)
+	cl := c.Client(t)
 	first, err := cl.Put(within(t), "key", []byte("value"))
 	if err != nil {
 		t.Fatal(err)

@@ -60,11 +60,13 @@ func (s scenario) run(t *testing.T) (*clustertest.Cluster, clustertest.Tormented
 	nemesis := clustertest.Nemesis{Seed: seed, Faults: s.faults, Pause: s.calm, Count: s.count}
 	during := shortest
 	if *lasting > 0 {
-		nemesis.Count, during = 0, *lasting
+		nemesis.Count = 0
+		during = *lasting
 	}
 	nemeses := []clustertest.Nemesis{nemesis}
 	if len(s.beside) > 0 {
-		nemesis.Seed, nemesis.Faults = seed+1, s.beside
+		nemesis.Seed = seed + 1
+		nemesis.Faults = s.beside
 		nemeses = append(nemeses, nemesis)
 	}
 	return c, c.Torment(t, s.workload, during, nemeses...)

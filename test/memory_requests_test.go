@@ -160,9 +160,11 @@ return names`
 // callFunction returns a script that calls a function with arguments, and keeps all results. In
 // them, s is a large string, t has s many times, and wide has a small table many times.
 func callFunction(name, arguments string, long bool) string {
-	calls, result := 1, "#kept"
+	calls := 1
+	result := "#kept"
 	if long {
-		calls, result = 20, "kept"
+		calls = 20
+		result = "kept"
 	}
 	return fmt.Sprintf(`local s, t, wide, kept = ('x'):rep(%d), {}, {1}, {}
 for i = 1, %d do t[i] = s end

@@ -128,9 +128,11 @@ func allCommands() (all []*command.Spec) {
 }
 
 func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
-	m, long := startMeasured(t, 1), *lasting > 0
+	m := startMeasured(t, 1)
+	long := *lasting > 0
 	everyKey := slices.Compact(slices.Sorted(maps.Values(keyOfGroup)))
-	tried, valid := 0, 0
+	tried := 0
+	valid := 0
 	for _, spec := range allCommands() {
 		keys := everyKey
 		if key := keyOfGroup[spec.Group]; key != "" {
@@ -203,7 +205,8 @@ func manyClients(t *testing.T, m *measured) {
 		clients = 200 // buffer-limit allows 682, and those of earlier loads may still be closing
 	}
 	m.run(append(fillKey("{m}string"), fillKey("{m}hash")...)...)
-	get, key := []string{"GET", "{m}string"}, element[:60_000]
+	get := []string{"GET", "{m}string"}
+	key := element[:60_000]
 	for i := range 60 {
 		m.run([]string{"SET", key + strconv.Itoa(i), ""})
 	}

@@ -19,7 +19,8 @@ func TestMTU_NodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
 	options := three
 	options.Server = *older
 	c := clustertest.Start(t, options)
-	bad, began := c.Node(1), time.Now()
+	bad := c.Node(1)
+	began := time.Now()
 	for _, to := range c.Others(bad) {
 		if err := c.Network.Swallow(bad.Number, to.Number, largest); err != nil {
 			t.Fatal(err)

@@ -55,7 +55,8 @@ func overloaded(t *testing.T, nodes int) {
 	before := peakBytes(t, leader)
 	value := strings.Repeat("x", size)
 	var mu sync.Mutex
-	all, acked := map[wire.Status]int{}, []string(nil)
+	all := map[wire.Status]int{}
+	acked := []string(nil)
 	var floods sync.WaitGroup
 	for i := range conns {
 		floods.Go(func() {

@@ -41,7 +41,8 @@ func ledBy(nodes int) func(*wire.ClusterStatus) error {
 		sum := 0
 		for _, n := range s.Nodes {
 			if n.Leads > 0 {
-				leads, sum = append(leads, n.Leads), sum+n.Leads
+				leads = append(leads, n.Leads)
+				sum += n.Leads
 			}
 		}
 		if len(leads) != nodes || sum != len(s.Partitions) {

@@ -24,7 +24,9 @@ import (
 func startRouter(t *testing.T, c *clustertest.Cluster) *app.Router {
 	t.Helper()
 	s := config.DefaultRouter()
-	s.Front.Addr, s.Front.AdminAddr, s.RequestTimeout = "127.0.0.1:0", "", waitLimit
+	s.Front.Addr = "127.0.0.1:0"
+	s.Front.AdminAddr = ""
+	s.RequestTimeout = waitLimit
 	var addrs []string
 	for _, n := range c.Nodes() {
 		addrs = append(addrs, n.Addr)

@@ -91,7 +91,8 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 			}
 		})
 	}
-	until, kills := time.Now().Add(*lasting), 0
+	until := time.Now().Add(*lasting)
+	kills := 0
 	for round := 0; round < 2 || executed.Load() < *scripts || time.Now().Before(until); round++ {
 		err := clustertest.Poll(within(t), func() error { // time without a fault
 			if n := executed.Load(); n < min(*scripts, int64(round)*scriptsPerKill) {

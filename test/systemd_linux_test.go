@@ -60,7 +60,8 @@ func TestSystemd_RouterStartsWithoutItsCluster(t *testing.T) {
 // An operator starts the nodes one after another, so no start may wait for a later one.
 func TestSystemd_NodeStartsWithoutTheOtherNodes(t *testing.T) {
 	t.Parallel()
-	port, dir := testports.Take(t, 4), t.TempDir()
+	port := testports.Take(t, 4)
+	dir := t.TempDir()
 	address := func(i int) string { return fmt.Sprint("127.0.0.1:", port+i) }
 	startNode := func(i int) (*clustertest.Program, string) {
 		return startService(t, clustertest.Server(t), "--allow-no-auth", "--admin-addr=127.0.0.1:0",

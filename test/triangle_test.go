@@ -45,7 +45,10 @@ func serve(ctx context.Context, cl *client.Client, keys []string) served {
 	var clients sync.WaitGroup
 	for _, key := range keys {
 		clients.Go(func() {
-			asked, answered, gap, last := 0, 0, time.Duration(0), time.Now()
+			asked := 0
+			answered := 0
+			gap := time.Duration(0)
+			last := time.Now()
 			for i := 0; ctx.Err() == nil; i++ {
 				once, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 				err := error(nil)
@@ -58,7 +61,8 @@ func serve(ctx context.Context, cl *client.Client, keys []string) served {
 				now := time.Now()
 				if asked++; err == nil {
 					answered++
-					gap, last = max(gap, now.Sub(last)), now
+					gap = max(gap, now.Sub(last))
+					last = now
 				}
 			}
 			mu.Lock()

@@ -36,7 +36,8 @@ func TestRollingUpgrade_UnderLoadRefusesNothing(t *testing.T) {
 		t.Skip("only with -older: see make test-upgrade")
 	}
 	options := three
-	options.Server, options.Sessions = *older, true
+	options.Server = *older
+	options.Sessions = true
 	_, r := scenario{
 		options: options, workload: history.Workload{Levels: allLevels, Timeout: 20 * time.Second},
 		faults: []clustertest.Fault{clustertest.RollingUpgrade(clustertest.Server(t))},
@@ -104,7 +105,8 @@ func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *tes
 		t.Skip("only with -older: see make test-upgrade")
 	}
 	options := three
-	options.Server, options.Sessions = *older, true
+	options.Server = *older
+	options.Sessions = true
 	u := &upgrade{t: t, newer: clustertest.Server(t), expected: map[string]expectedKey{}, outcomes: map[string]int{}}
 	routerProgram := clustertest.Router(t)
 	u.cluster = clustertest.Start(t, options)
@@ -137,7 +139,9 @@ func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *tes
 
 // steps returns the course of the upgrade.
 func (u *upgrade) steps() []clustertest.Heal {
-	a, b, c := u.cluster.Node(1), u.cluster.Node(2), u.cluster.Node(3)
+	a := u.cluster.Node(1)
+	b := u.cluster.Node(2)
+	c := u.cluster.Node(3)
 	return []clustertest.Heal{
 		u.storeIndexKey,
 		u.crash(a, *older),
@@ -394,10 +398,12 @@ func (u *upgrade) send(ctx context.Context, addr string, w *newWrite) (reply str
 		reply = err.Error()
 	}
 
-	outcome, want := "", w.before
+	outcome := ""
+	want := w.before
 	switch {
 	case w.ranAsNew(reply):
-		outcome, want = "ran as new", w.after
+		outcome = "ran as new"
+		want = w.after
 		if !u.complete.Load() {
 			u.t.Errorf("at %s, the %s has the reply %q before the last node is upgraded", addr, w.name, reply)
 		}

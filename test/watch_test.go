@@ -108,7 +108,8 @@ func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 	}}
 	during := waitLimit
 	if *lasting > 0 {
-		nemesis.Count, during = 0, *lasting
+		nemesis.Count = 0
+		during = *lasting
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), during)
 	defer cancel()

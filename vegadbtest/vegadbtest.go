@@ -36,9 +36,11 @@ func Start(t testing.TB, options ...func(*vegadb.Config)) *vegadb.Node {
 // configuration returns the settings of a node for tests, changed by options.
 func configuration(t testing.TB, options []func(*vegadb.Config)) vegadb.Config {
 	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
+	cfg.Addr = "127.0.0.1:0"
+	cfg.AdminAddr = ""
 	cfg.InMemory = true
-	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+	cfg.LogSegmentBytes = 8 << 20
+	cfg.MaxValueBytes = 1 << 20
 	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
 	for _, option := range options {
 		option(&cfg)

@@ -172,7 +172,8 @@ func TestLeases_PlacesAndTermsOfDeadHoldersPassOn(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		addr := vegadbtest.Start(t).Addr()
-		dying, db := connect(t, addr), connect(t, addr)
+		dying := connect(t, addr)
+		db := connect(t, addr)
 		short := recipes.Options{TTL: 500 * time.Millisecond}
 		place, err := recipes.AcquireOneOf(t.Context(), dying, "places", 1, short)
 		if err != nil {

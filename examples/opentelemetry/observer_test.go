@@ -15,7 +15,8 @@ import (
 )
 
 func TestObserver_EachRequestIsASpanOfItsCaller(t *testing.T) {
-	spans, metrics := tracetest.NewSpanRecorder(), metric.NewManualReader()
+	spans := tracetest.NewSpanRecorder()
+	metrics := metric.NewManualReader()
 	traces := trace.NewTracerProvider(trace.WithSpanProcessor(spans))
 	observer, err := opentelemetry.New(traces, metric.NewMeterProvider(metric.WithReader(metrics)))
 	if err != nil {

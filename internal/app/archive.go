@@ -78,7 +78,8 @@ func (n *Node) archiveFacts() *stats.Archive {
 	if n.archiver == nil {
 		return nil
 	}
-	s, counts := n.archiver.Status(), n.archiver.Counts()
+	s := n.archiver.Status()
+	counts := n.archiver.Counts()
 	if s == nil {
 		return nil
 	}

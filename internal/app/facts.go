@@ -42,13 +42,16 @@ func (n *Node) removal() error {
 
 // Facts returns all statistics of the node. The admin API and the native operation STATS return them.
 func (n *Node) Facts() stats.Facts {
-	f, srv := n.node.Status().Stats(), n.server.Stats()
+	f := n.node.Status().Stats()
+	srv := n.server.Stats()
 	f.State = n.State()
-	f.Node.Version, f.Node.Addr = version.Build(), srv.Addr
+	f.Node.Version = version.Build()
+	f.Node.Addr = srv.Addr
 	f.Node.Name = n.name
 	f.Node.UsersFileRefused = n.users.Known() && n.users.Problem() != ""
 	f.Archive = n.archiveFacts()
-	f.Server, f.Commands = srv.Server, srv.Commands
+	f.Server = srv.Server
+	f.Commands = srv.Commands
 	f.Indexes = srv.Indexes
 	f.Server.CertificateExpiry = n.certificateExpiry()
 	return f

@@ -28,7 +28,8 @@ func (c *Config) checkImport() error {
 // openImport opens Config.Import, which is a file, a backup or an archive.
 func (c *Config) openImport(ctx context.Context) (importer.Source, error) {
 	place := c.Import
-	dir, name := backup.Local(vfs.OS(), filepath.Dir(place)), filepath.Base(place)
+	dir := backup.Local(vfs.OS(), filepath.Dir(place))
+	name := filepath.Base(place)
 	isFile := true
 	if backup.IsObjectURL(place) {
 		var err error
@@ -38,7 +39,8 @@ func (c *Config) openImport(ctx context.Context) (importer.Source, error) {
 		}
 		isFile = name != ""
 	} else if info, err := os.Stat(place); err == nil && info.IsDir() {
-		dir, isFile = backup.Local(vfs.OS(), place), false
+		dir = backup.Local(vfs.OS(), place)
+		isFile = false
 	}
 	if isFile && rdb.HasAppendOnlyName(name) {
 		return importer.Source{}, fmt.Errorf("%s: %w", place, rdb.ErrAppendOnly)
@@ -90,7 +92,8 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from imp
 	if functions != nil {
 		from.Libraries, err = rdb.RestoreLibraries(functions)
 	}
-	from.Load, from.VersionOffset = plan.Load, plan.NextVersionOffset(time.Now())
+	from.Load = plan.Load
+	from.VersionOffset = plan.NextVersionOffset(time.Now())
 	from.Entries, from.Bytes = plan.BaseSize()
 	return from, err
 }
@@ -98,7 +101,8 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from imp
 // splitObjectURL returns the folder and the last part of a URL. That is "" for a bucket, and after a slash.
 func (c *Config) splitObjectURL(ctx context.Context, url string) (dir backup.Folder, name string, err error) {
 	if slash := strings.LastIndexByte(url, '/'); slash >= len(backup.ObjectScheme) {
-		url, name = url[:slash], url[slash+1:]
+		name = url[slash+1:]
+		url = url[:slash]
 	}
 	dir, err = c.ObjectStore(ctx, url)
 	return dir, name, err

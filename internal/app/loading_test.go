@@ -36,10 +36,16 @@ type startingNode struct {
 func holdInRecovery(t *testing.T, peerAddr, password string) *startingNode {
 	t.Helper()
 	cfg := app.Config{Server: config.Default()}
-	cfg.DataDir, cfg.Partitions, cfg.LogSegmentBytes = "data", 2, 1<<20
-	cfg.Addr, cfg.AdminAddr, cfg.RedisClusterAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
+	cfg.DataDir = "data"
+	cfg.Partitions = 2
+	cfg.LogSegmentBytes = 1 << 20
+	cfg.Addr = "127.0.0.1:0"
+	cfg.AdminAddr = "127.0.0.1:0"
+	cfg.RedisClusterAddr = "127.0.0.1:0"
 	cfg.UnixSocket = filepath.Join(shortTempDir(t), "s")
-	cfg.PeerAddr, cfg.RequirePass, cfg.Console = peerAddr, password, config.ConsoleWrite
+	cfg.PeerAddr = peerAddr
+	cfg.RequirePass = password
+	cfg.Console = config.ConsoleWrite
 	disk := vfs.NewMem()
 	cfg.Machine = &node.Machine{FS: disk, Network: network.OS()}
 	first, err := app.Start(cfg)
@@ -56,7 +62,8 @@ func holdInRecovery(t *testing.T, peerAddr, password string) *startingNode {
 		t.Fatal(err)
 	}
 
-	held, released := make(chan struct{}), make(chan struct{})
+	held := make(chan struct{})
+	released := make(chan struct{})
 	hold := sync.OnceFunc(func() { close(held) })
 	lastPartition, _, _ := strings.Cut(snapshot.FileName(2, 0), "-")
 	cfg.Machine = &node.Machine{Network: network.OS(), FS: vfs.Inject(disk, func(op vfs.Op) error {

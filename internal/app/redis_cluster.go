@@ -15,7 +15,8 @@ const redisClusterPortOffset = 3
 // startRedisCluster opens the Redis Cluster port. Most nodes never need it, so a default port that is taken
 // does not stop the node. Another port would not help, because clients could not guess it.
 func (n *Node) startRedisCluster() error {
-	addr, isDefault := n.cfg.RedisClusterAddr, n.cfg.RedisClusterAddr == config.RedisClusterAuto
+	addr := n.cfg.RedisClusterAddr
+	isDefault := n.cfg.RedisClusterAddr == config.RedisClusterAuto
 	if addr == config.RedisClusterNone {
 		return nil
 	}

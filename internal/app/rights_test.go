@@ -96,14 +96,19 @@ func startGuarded(t *testing.T) *guardedCluster {
 		rules := map[role]string{administers: authtest.Admin, writes: authtest.Writer(u.prefix), reads: authtest.Reader(u.prefix)}
 		fmt.Fprintf(&users, "user %s on #%s %s\n", u.name, hash, rules[u.role])
 	}
-	c, file := &guardedCluster{t: t}, filepath.Join(t.TempDir(), "users.acl")
+	c := &guardedCluster{t: t}
+	file := filepath.Join(t.TempDir(), "users.acl")
 	must(os.WriteFile(file, []byte(users.String()), 0o600))
 	logger := slog.New(slog.NewTextHandler(c, nil))
 	cluster := vegadbtest.StartCluster(t, 2, func(cfg *vegadb.Config) {
-		cfg.Partitions, cfg.UsersFile, cfg.Logger = 1, file, logger
-		cfg.AdminAddr, cfg.Console = "127.0.0.1:0", config.ConsoleWrite
+		cfg.Partitions = 1
+		cfg.UsersFile = file
+		cfg.Logger = logger
+		cfg.AdminAddr = "127.0.0.1:0"
+		cfg.Console = config.ConsoleWrite
 	})
-	c.leader, c.follower = cluster.Nodes()[0], cluster.Nodes()[1]
+	c.leader = cluster.Nodes()[0]
+	c.follower = cluster.Nodes()[1]
 	if c.leader.Facts().Node.Led == 0 {
 		c.leader, c.follower = c.follower, c.leader
 	}
@@ -256,7 +261,8 @@ func shortestRequest(spec *command.Spec, name string) (args []string, named bool
 				add(inner)
 			}
 		case spec.Group == "pubsub" && a.Name != "message":
-			args, named = append(args, name), true
+			args = append(args, name)
+			named = true
 		case a.Name == "timeout" && spec.Wait != nil:
 			args = append(args, "0.001")
 		case a.Name == "host":
@@ -273,7 +279,8 @@ func shortestRequest(spec *command.Spec, name string) (args []string, named bool
 	}
 	keys := spec.KeysOf(asBytes(args))
 	for i := range keys.Len() {
-		args[keys.Place(i)], named = name, true
+		args[keys.Place(i)] = name
+		named = true
 	}
 	return args, named
 }
@@ -346,9 +353,11 @@ func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []st
 func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c, checked := startGuarded(t), 0
+		c := startGuarded(t)
+		checked := 0
 		for turn, u := range testUsers {
-			ways, names := c.ways(u.name), []string{"other"}
+			ways := c.ways(u.name)
+			names := []string{"other"}
 			if u.prefix != "" {
 				names = append(names, u.prefix+"1")
 			}
@@ -420,7 +429,8 @@ func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
 func TestRefusals_NameUserOperationAndKeyOutsideOfRedisCommands(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c, ctx := startGuarded(t), t.Context()
+		c := startGuarded(t)
+		ctx := t.Context()
 		for port, addr := range c.ports {
 			db := c.open(addr, "shop")
 			_, getErr := db.Get(ctx, "other")

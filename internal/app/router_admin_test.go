@@ -90,7 +90,8 @@ func TestAdmin_MetricsInTheDocumentationExist(t *testing.T) {
 	}
 	f := newFakeCluster(t)
 	f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
-		reply.Status, reply.Body = wire.Unavailable, []byte("no leader")
+		reply.Status = wire.Unavailable
+		reply.Body = []byte("no leader")
 		return true, nil
 	}
 	r := startRouter(t, f, withAdmin)

@@ -249,7 +249,8 @@ func certificate(t testing.TB) (cert, key string) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
+	cert = filepath.Join(dir, "cert.pem")
+	key = filepath.Join(dir, "key.pem")
 	for path, block := range map[string]*pem.Block{cert: {Type: "CERTIFICATE", Bytes: der}, key: {Type: "PRIVATE KEY", Bytes: secret}} {
 		if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
 			t.Fatal(err)
@@ -278,12 +279,19 @@ func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := vegadbtest.Start(t, func(c *vegadb.Config) {
-		c.UsersFile, c.TLSCert, c.TLSKey, c.TLSClientCA = usersFile(t), nodeCert, nodeKey, frontCert
+		c.UsersFile = usersFile(t)
+		c.TLSCert = nodeCert
+		c.TLSKey = nodeKey
+		c.TLSClientCA = frontCert
 	})
 	r := startRealRouter(t, []string{node.Addr()}, func(s *config.Router) {
-		s.ClusterUser, s.ClusterPasswordFile, s.ClusterTLSCA = "ops", password, nodeCert
-		s.ClusterTLSCert, s.ClusterTLSKey = frontCert, frontKey
-		s.Front.TLSCert, s.Front.TLSKey = frontCert, frontKey
+		s.ClusterUser = "ops"
+		s.ClusterPasswordFile = password
+		s.ClusterTLSCA = nodeCert
+		s.ClusterTLSCert = frontCert
+		s.ClusterTLSKey = frontKey
+		s.Front.TLSCert = frontCert
+		s.Front.TLSKey = frontKey
 	})
 	c, err := client.Open(t.Context(), client.Options{Addresses: []string{r.Addr()}, Username: "app", Password: "secret", TLS: trusting(t, frontCert)})
 	if err != nil {
@@ -331,7 +339,9 @@ func TestAuth_SettingsThatNameBadFilesAreRefused(t *testing.T) {
 		"no cluster":         {func(s *config.Router) { s.Cluster = "" }, "--cluster"},
 	} {
 		s := config.DefaultRouter()
-		s.Front.Addr, s.Front.AdminAddr, s.Cluster = "127.0.0.1:0", "", "127.0.0.1:1"
+		s.Front.Addr = "127.0.0.1:0"
+		s.Front.AdminAddr = ""
+		s.Cluster = "127.0.0.1:1"
 		tc.change(&s)
 		r, err := app.StartRouter(app.RouterOptions{Settings: s})
 		if err == nil {

@@ -14,7 +14,9 @@ import (
 func TestMultiKeyCommands_TravelWholeAndOnlyWritesGoToTheCoordinator(t *testing.T) {
 	f := newFakeCluster(t)
 	c := startRouter(t, f).dial()
-	a, b, nearA := f.keyIn(3, 0), f.keyIn(5, 0), f.keyIn(3, 1)
+	a := f.keyIn(3, 0)
+	b := f.keyIn(5, 0)
+	nearA := f.keyIn(3, 1)
 	c.ask(fmt.Sprintf("MSET %s 1 %s 2", a, b), "OK")
 	c.ask(fmt.Sprintf("MGET %s %s", b, a), "[2 1]")
 	c.ask(fmt.Sprintf("DEL %s %s", a, nearA), "1")

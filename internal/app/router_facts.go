@@ -56,8 +56,10 @@ func (r *Router) State() stats.State {
 func (r *Router) Facts() RouterFacts {
 	st := r.server.Stats()
 	f := RouterFacts{State: r.State(), Server: st.Server, Forwards: r.proxy.Stats(), Commands: st.Commands}
-	f.Router.Version, f.Router.ID = version.Build(), r.server.ID()
-	f.Router.Addr, f.Router.StartedAt = st.Addr, st.StartedAt
+	f.Router.Version = version.Build()
+	f.Router.ID = r.server.ID()
+	f.Router.Addr = st.Addr
+	f.Router.StartedAt = st.StartedAt
 	f.Server.CertificateExpiry = r.certificateExpiry()
 	if v := r.proxy.View(); v != nil {
 		f.Cluster = &routerCluster{

@@ -80,12 +80,15 @@ func startRouter(t testing.TB, b proxy.Client, change ...func(*config.Router)) *
 func launch(t testing.TB, o app.RouterOptions, cluster string, change []func(*config.Router)) *testRouter {
 	t.Helper()
 	s := config.DefaultRouter()
-	s.Front.Addr, s.Front.AdminAddr, s.Cluster = "127.0.0.1:0", "", cluster
+	s.Front.Addr = "127.0.0.1:0"
+	s.Front.AdminAddr = ""
+	s.Cluster = cluster
 	for _, f := range change {
 		f(&s)
 	}
 	log := &logBuffer{}
-	o.Settings, o.Network = s, bubble.Network(t)
+	o.Settings = s
+	o.Network = bubble.Network(t)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.NewTextHandler(log, nil)))
 	r, err := app.StartRouter(o)
 	if err != nil {
@@ -175,7 +178,8 @@ func (c *raw) tryReply() (string, error) {
 		return "", err
 	}
 	line = strings.TrimSuffix(line, "\r\n")
-	kind, rest := line[0], line[1:]
+	kind := line[0]
+	rest := line[1:]
 	switch kind {
 	case '+', ':':
 		return rest, nil

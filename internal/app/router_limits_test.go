@@ -60,7 +60,9 @@ func largeValues(f *fakeCluster, n int) []byte {
 }
 
 func narrowOutput(s *config.Router) {
-	s.Front.MaxValueBytes, s.Front.OutputLimit, s.Front.BufferLimit = 1<<20, 16<<20, 128<<20
+	s.Front.MaxValueBytes = 1 << 20
+	s.Front.OutputLimit = 16 << 20
+	s.Front.BufferLimit = 128 << 20
 }
 
 // On the real clock, a busy machine can stop the reader for so long that it counts as one that does not read.
@@ -268,7 +270,8 @@ func TestClose_AnswersWhatIsUnderWayAndTakesNothingMore(t *testing.T) {
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "SET" })
 	r := startRouter(t, f)
-	c, idle := r.dial(), r.dial()
+	c := r.dial()
+	idle := r.dial()
 	idle.ask("PING", "PONG")
 	c.send("SET k v", "GET k")
 	b.wait(t)

@@ -120,7 +120,9 @@ func TestNative_RequestIsPassedOnAsItIs(t *testing.T) {
 		deadline, _ := ctx.Deadline()
 		left.Store(int64(time.Until(deadline)))
 		reply.Flags |= wire.ReplyTiming
-		reply.QueueNs, reply.ApplyNs, reply.SyncNs = 1, 2, 3
+		reply.QueueNs = 1
+		reply.ApplyNs = 2
+		reply.SyncNs = 3
 		return false, nil
 	}
 	c := startRouter(t, f).native()
@@ -138,11 +140,13 @@ func TestNative_RequestIsPassedOnAsItIs(t *testing.T) {
 	f.mu.Lock()
 	sent := f.requests[0]
 	f.mu.Unlock()
-	want.ID, sent.ID = 0, 0
+	want.ID = 0
+	sent.ID = 0
 	if string(sent.Body) != string(want.Body) {
 		t.Errorf("body %q, want %q", sent.Body, want.Body)
 	}
-	sent.Body, want.Body = nil, nil
+	sent.Body = nil
+	want.Body = nil
 	if fmt.Sprint(sent) != fmt.Sprint(want) {
 		t.Errorf("sent %+v\nwant %+v", sent, want)
 	}
@@ -320,7 +324,8 @@ func TestNative_PartOfABatchThatFailsGivesItsItemsItsStatus(t *testing.T) {
 	failing := map[int]bool{2: true}
 	f.before = func(_ context.Context, partition int, _ *wire.Request, reply *wire.Response) (bool, error) {
 		if failing[partition] {
-			reply.Status, reply.Body = wire.UnknownOutcome, []byte("who knows")
+			reply.Status = wire.UnknownOutcome
+			reply.Body = []byte("who knows")
 			return true, nil
 		}
 		return false, nil
@@ -342,7 +347,9 @@ func TestNative_PartOfABatchThatFailsGivesItsItemsItsStatus(t *testing.T) {
 func TestNative_NotLeaderNeverReachesAClient(t *testing.T) {
 	f := newFakeCluster(t)
 	f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
-		reply.Status, reply.Flags, reply.Leader = wire.NotLeader, wire.ReplyLeader, []byte("10.0.0.1:8342")
+		reply.Status = wire.NotLeader
+		reply.Flags = wire.ReplyLeader
+		reply.Leader = []byte("10.0.0.1:8342")
 		return true, nil
 	}
 	c := startRouter(t, f).native()

@@ -219,7 +219,9 @@ func testManyClients(t *testing.T, routers []*testRouter) {
 			go io.Copy(c, &sent)
 			last := ""
 			for j := range each {
-				n, ok, own := c.reply(), c.reply(), c.reply()
+				n := c.reply()
+				ok := c.reply()
+				own := c.reply()
 				if ok != "OK" || own != fmt.Sprint(j) || len(n) < len(last) || len(n) == len(last) && n <= last {
 					t.Errorf("client %d: INCR %s behind %s, SET %s, GET %s", i, n, last, ok, own)
 					return

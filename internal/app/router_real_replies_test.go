@@ -103,7 +103,8 @@ func testRepliesAreThoseOfANode(t *testing.T, r *testRouter, proto string) {
 		go direct.Write(pipeline)
 		go through.Write(pipeline)
 		for _, args := range commands { // to the last one, so that none runs on into the next test
-			want, got := direct.verbatim(), through.verbatim()
+			want := direct.verbatim()
+			got := through.verbatim()
 			if !bytes.Equal(want, got) {
 				t.Errorf("%q:\n got %.200q\nwant %.200q", args, got, want)
 			}

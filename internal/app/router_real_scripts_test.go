@@ -19,7 +19,8 @@ func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
 	length := map[string]int{}
 	pipe := c.Pipeline()
 	for i := range 300 {
-		list, value := lists[i/100%2], fmt.Sprint(i)
+		list := lists[i/100%2]
+		value := fmt.Sprint(i)
 		switch {
 		case i%10 == 3:
 			value = "bad"

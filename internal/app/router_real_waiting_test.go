@@ -73,7 +73,8 @@ func testWaiting(t *testing.T, r *testRouter) {
 // testWaitingForNewEntries needs a stream with an entry [f v]. No client can see when $ has got its
 // meaning, so new entries come until one of them is late enough.
 func testWaitingForNewEntries(t *testing.T, r *testRouter) {
-	c, other := r.dial(), r.dial()
+	c := r.dial()
+	other := r.dial()
 	c.send("XREAD COUNT 1 BLOCK 0 STREAMS {w}s $")
 	replies := make(chan string, 1)
 	go func() {

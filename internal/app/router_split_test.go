@@ -15,7 +15,8 @@ func TestMultiKeyCommands_FailuresOfTheClusterBecomeErrorsThatRedisClientsKnow(t
 	var failure error
 	f.before = func(context.Context, int, *wire.Request, *wire.Response) (bool, error) { return false, nil }
 	f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
-		reply.Status, reply.Body = status, []byte(body)
+		reply.Status = status
+		reply.Body = []byte(body)
 		return true, failure
 	}
 	c := startRouter(t, f).dial()
@@ -42,7 +43,9 @@ func TestMultiKeyCommands_FailuresOfTheClusterBecomeErrorsThatRedisClientsKnow(t
 		{wire.OK, "", context.DeadlineExceeded, "-ERR " + wire.Timeout.Description()},
 		{wire.OK, "", errors.New("odd\r\nend"), "-ERR odd  end"},
 	} {
-		status, body, failure = tc.status, tc.body, tc.err
+		status = tc.status
+		body = tc.body
+		failure = tc.err
 		c.ask("GET "+f.keyIn(1, 0), tc.want)
 	}
 }

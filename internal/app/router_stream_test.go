@@ -173,7 +173,8 @@ func TestPipeline_WritesThatAreRefusedTogetherAreSentApart(t *testing.T) {
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		args, _ := commandArgs(t, req)
 		if slices.Contains(args, "APPEND") {
-			reply.Status, reply.Body = wire.MemoryLimit, []byte("full")
+			reply.Status = wire.MemoryLimit
+			reply.Body = []byte("full")
 		}
 		return reply.Status != wire.OK, nil
 	}
@@ -320,7 +321,8 @@ func TestSessionRead_IncludesAnEarlierScriptOfItsConnection(t *testing.T) {
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		reply.Body = []byte(":1\r\n")
 		if !req.Writes() {
-			reply.Flags, reply.Index = wire.ReplyReceipt|wire.ReplyIndex, 7
+			reply.Flags = wire.ReplyReceipt | wire.ReplyIndex
+			reply.Index = 7
 			reply.Body = fmt.Appendf(nil, "+%s\r\n", req.Consistency.Name())
 		}
 		return true, nil

@@ -59,12 +59,14 @@ func (f *usersFollower) update(ctx context.Context) {
 		f.failure = ""
 		return
 	}
-	level, failure := slog.LevelWarn, "the cluster does not confirm its users"
+	level := slog.LevelWarn
+	failure := "the cluster does not confirm its users"
 	refusal, _ := errors.AsType[*wire.Error](err)
 	if errors.Is(err, client.ErrUnauthenticated) || refusal != nil && refusal.Status == wire.PermissionDenied {
 		f.users.Forget()
 		f.document = ""
-		level, failure = slog.LevelError, "this router serves no client: cluster-user must be an administrator"
+		level = slog.LevelError
+		failure = "this router serves no client: cluster-user must be an administrator"
 	}
 	if failure != f.failure {
 		f.logger.Log(ctx, level, failure, "err", err)

@@ -34,7 +34,8 @@ func (c *guardedCluster) change(args ...string) {
 func TestRules_AllowExactlyTheirCommandsOnEveryWayIn(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c, bits := startGuarded(t), 1
+		c := startGuarded(t)
+		bits := 1
 		if suite.Long {
 			bits = 9
 		}

@@ -16,8 +16,12 @@ import (
 func TestWaitAOF_WriteOfALoneRaftNodeSurvivesAPowerCut(t *testing.T) {
 	start := func(disk *vfs.Mem) *redis.Conn {
 		cfg := app.Config{Server: config.Default()}
-		cfg.DataDir, cfg.LogSegmentBytes, cfg.Fsync = "data", 1<<20, config.FsyncNever
-		cfg.Addr, cfg.AdminAddr, cfg.RedisClusterAddr = "127.0.0.1:0", "", "127.0.0.1:0"
+		cfg.DataDir = "data"
+		cfg.LogSegmentBytes = 1 << 20
+		cfg.Fsync = config.FsyncNever
+		cfg.Addr = "127.0.0.1:0"
+		cfg.AdminAddr = ""
+		cfg.RedisClusterAddr = "127.0.0.1:0"
 		cfg.PeerAddr = "127.0.0.1:0"
 		cfg.Machine = &node.Machine{FS: disk, Network: network.OS()}
 		n, err := app.Start(cfg)

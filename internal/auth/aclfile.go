@@ -107,9 +107,11 @@ func splitWords(line string) (words []string, err error) {
 				return nil, errors.New("a word begins with a quote, but is no valid string")
 			}
 		} else if end := strings.IndexAny(line, separators); end >= 0 {
-			word, line = line[:end], line[end:]
+			word = line[:end]
+			line = line[end:]
 		} else {
-			word, line = line, ""
+			word = line
+			line = ""
 		}
 		words = append(words, word)
 	}

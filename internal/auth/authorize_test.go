@@ -87,7 +87,8 @@ func TestQuickRights_CompareEachByteOfAPrefix(t *testing.T) {
 				if changed < length {
 					key[changed] = 'X'
 				}
-				args, want := [][]byte{nil, key}, strings.HasPrefix(string(key), prefix)
+				args := [][]byte{nil, key}
+				want := strings.HasPrefix(string(key), prefix)
 				if u.allowsOneKey(spec, args) != want || u.AllowsOnFastPath(spec, args) != (want && length > 0) {
 					t.Fatalf("%q and %q", prefix, key)
 				}
@@ -105,7 +106,8 @@ func eachCommand(key []byte, f func(spec *command.Spec, args [][]byte)) {
 			args = append(args, key)
 		}
 		if spec.Parent != nil {
-			args[0], args[1] = []byte(spec.Parent.Name), []byte(spec.Name)
+			args[0] = []byte(spec.Parent.Name)
+			args[1] = []byte(spec.Name)
 		}
 		if spec, err := types.Table().Resolve(args); err == nil {
 			f(spec, args)

@@ -31,7 +31,8 @@ func must(t testing.TB, err error) {
 }
 
 func TestDefault_NeedsAPasswordFromOtherMachinesIfTheSettingsPromiseOne(t *testing.T) {
-	local, remote := netip.MustParseAddr("::ffff:127.0.0.1"), netip.MustParseAddr("192.0.2.1")
+	local := netip.MustParseAddr("::ffff:127.0.0.1")
+	remote := netip.MustParseAddr("192.0.2.1")
 	for _, allowed := range []bool{false, true} {
 		s := usersWith(t, nil, func(c *config.Server) { c.RequirePass, c.AllowNoAuth = "a", allowed })
 		must(t, s.RequirePass(t.Context(), everybody, ""))

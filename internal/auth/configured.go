@@ -242,7 +242,8 @@ func overlap(a, b []string) bool {
 // checkEdit returns an error if only a person may replace the stored users by the configured ones.
 func (m *Manager) checkEdit(stored, configured userSet) error {
 	var why string
-	before, affected := m.record.configured, stored.differing(configured)
+	before := m.record.configured
+	affected := stored.differing(configured)
 	switch {
 	case len(before) == 0 && m.recordIncomplete:
 		why = "the file USERS in the data directory is damaged"

@@ -48,7 +48,8 @@ func (m *Manager) complete(file userSet, required requirePass, before, stored us
 		hashes = passwords{hash}
 	}
 	user := *users[DefaultName]
-	user.passwords, user.noPassword = hashes, false
+	user.passwords = hashes
+	user.noPassword = false
 	users[DefaultName] = &user
 	return users, nil
 }

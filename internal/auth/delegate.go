@@ -66,7 +66,8 @@ func (s *Users) compile(text []byte) (*User, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.users == nil || d.bytes+size > maxDelegatedBytes {
-		d.users, d.bytes = map[string]*User{}, 0
+		d.users = map[string]*User{}
+		d.bytes = 0
 	}
 	d.users[string(text)] = user
 	d.bytes += size
@@ -91,9 +92,11 @@ func (u *User) Narrow(other *User) *User {
 	both := &User{Name: u.Name, all: u.all, writes: u.writes, selectors: u.selectors, rights: u.rights}
 	switch {
 	case other.Unrestricted():
-		both.quickCommands, both.quick = u.quickCommands, u.quick
+		both.quickCommands = u.quickCommands
+		both.quick = u.quick
 	case u.all:
-		both.quickCommands, both.quick = other.quickCommands, other.quick
+		both.quickCommands = other.quickCommands
+		both.quick = other.quick
 		both.also = other
 	default:
 		both.also = other

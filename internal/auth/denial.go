@@ -65,7 +65,8 @@ const maxShownBytes = 100
 //
 //	NOPERM No permissions to access a key (user shop may not run 'get' on the key "price:1")
 func (d *Denial) Unwrap() error {
-	lacks, where := "database", "in database "+d.Object
+	lacks := "database"
+	where := "in database " + d.Object
 	switch {
 	case d.option != "": // the tests of Valkey compare the whole text
 		return resp.Errf("%s option of SORT denied due to insufficient ACL permissions.", d.option)

@@ -113,10 +113,12 @@ func (l *Limiter) store(addr netip.Addr, b bucket) {
 
 func (l *Limiter) evict(now time.Time) {
 	var victim netip.Addr
-	fullest, seen := -1.0, 0
+	fullest := -1.0
+	seen := 0
 	for addr := range l.buckets {
 		if level := l.level(addr, now); level > fullest {
-			victim, fullest = addr, level
+			victim = addr
+			fullest = level
 		}
 		seen++
 		if seen >= evictSample {

@@ -68,7 +68,8 @@ func TestLimiter_AddressNeverGetsMoreThanItsShare(t *testing.T) {
 		now := time.Unix(1_000_000, 0)
 		l := NewLimiter(perMinute, func() time.Time { return now }, nil)
 		addr := netip.MustParseAddr("192.0.2.1")
-		failures, forward := 0, time.Duration(0)
+		failures := 0
+		forward := time.Duration(0)
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
 			step := time.Duration(rapid.IntRange(-5, 10).Draw(t, "seconds")) * time.Second
 			now = now.Add(step)
@@ -89,7 +90,9 @@ func TestLimiter_AddressNeverGetsMoreThanItsShare(t *testing.T) {
 }
 
 func TestLimiter_ReportsALockoutOnceAMinute(t *testing.T) {
-	now, refusals, reports := time.Unix(0, 0), 0, 0
+	now := time.Unix(0, 0)
+	refusals := 0
+	reports := 0
 	l := NewLimiter(2, func() time.Time { return now }, func(_ netip.Addr, report bool) {
 		refusals++
 		if report {

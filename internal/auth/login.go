@@ -105,7 +105,8 @@ func (s *Users) attempt(l *Limiter, addr netip.Addr, name, password string) (*Us
 	if name == OperatorName {
 		return nil, ErrWrong // its client also tries the other nodes, which must not lock its address out
 	}
-	t, key := s.table.Load(), attemptKey{network(addr), s.mac(name, password)}
+	t := s.table.Load()
+	key := attemptKey{network(addr), s.mac(name, password)}
 	t.mu.Lock()
 	a, repeated := t.attempts[key]
 	if !repeated {

@@ -199,7 +199,8 @@ func (m *Manager) Changed(document string, revision uint64) {
 		return
 	}
 	m.noteChanges(document, revision)
-	m.document, m.revision = document, revision
+	m.document = document
+	m.revision = revision
 	if m.serving {
 		m.install(document, revision)
 	} else if !m.Known() && document != m.FirstUsers() {

@@ -185,7 +185,8 @@ func bothWays(t *testing.T, test func(t *testing.T, r *register, apply func(*tes
 
 func TestStart_AcceptsNoLoginUntilAMajorityConfirmsTheUsers(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *register) {
-		first, second := r.add(opsWith("a"), ""), r.add(opsWith("a"), "")
+		first := r.add(opsWith("a"), "")
+		second := r.add(opsWith("a"), "")
 		first.set("ops resetpass >b")
 		second.cutOff = true
 		first.set("ops resetpass >c")
@@ -208,7 +209,8 @@ func TestStart_AcceptsNoLoginUntilAMajorityConfirmsTheUsers(t *testing.T) {
 func TestStart_GuestsStayOnlyIfTheClusterStillNeedsNoPassword(t *testing.T) {
 	for rules, stays := range map[string]bool{"default on": true, "app on >a": false, "default >a": false} {
 		inBubble(t, func(t *testing.T, r *register) {
-			first, second := r.add("", ""), r.add("", "")
+			first := r.add("", "")
+			second := r.add("", "")
 			second.cutOff = true
 			first.set(rules)
 			second.restart()
@@ -234,7 +236,8 @@ func TestStart_GuestsStayOnlyIfTheClusterStillNeedsNoPassword(t *testing.T) {
 
 func TestFile_AnEditReachesAllNodesAndNoOldFileUndoesIt(t *testing.T) {
 	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
-		first, second := r.add(opsWith("a"), ""), r.add(opsWith("a"), "")
+		first := r.add(opsWith("a"), "")
+		second := r.add(opsWith("a"), "")
 		second.edit(opsWith("b"))
 		apply(second)
 		r.want("ops", "b")
@@ -252,7 +255,8 @@ func TestFile_AnEditReachesAllNodesAndNoOldFileUndoesIt(t *testing.T) {
 func TestFile_AnEditThatWouldUndoAChangeIsAnErrorUntilAPersonDecides(t *testing.T) {
 	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
 		file := opsWith("a") + "user former on >a\n"
-		first, second := r.add(file, ""), r.add(file, "")
+		first := r.add(file, "")
+		second := r.add(file, "")
 		first.set("ops resetpass >b")
 		for range 2 {
 			for _, n := range r.nodes {
@@ -339,7 +343,8 @@ func TestJoin_NeverAppliesTheUsersOfTheNewNode(t *testing.T) {
 
 func TestRequirePass_IsAppliedWhenItIsEditedAndNeverReturnsByItself(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *register) {
-		first, second := r.add("", ""), r.add("", "")
+		first := r.add("", "")
+		second := r.add("", "")
 		for _, n := range r.nodes {
 			n.settings.RequirePass = "a"
 			n.restart()
@@ -380,7 +385,8 @@ func TestRequirePass_IsAppliedAfterAClientHasAddedAUser(t *testing.T) {
 func TestRequirePass_WithASaltedHashIsNoEdit(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *register) {
 		n := r.add("user default on #"+hash(t, "a")+" ~* &* +@all", "")
-		n.settings.UsersFile, n.settings.RequirePass = "", "a"
+		n.settings.UsersFile = ""
+		n.settings.RequirePass = "a"
 		n.restart()
 		if len(r.revisions) != 1 {
 			t.Errorf("the users have changed: %q", r.revisions)
@@ -392,7 +398,8 @@ func TestSetBack_AnOldMachineBringsNoOldPassword(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *register) {
 		r.add(opsWith("a"), "")
 		n := r.add(opsWith("a"), "")
-		record, applied := n.record, n.applied
+		record := n.record
+		applied := n.applied
 		n.edit(opsWith("b"))
 		n.restart()
 		for _, n.record = range []string{record, ""} {
@@ -407,7 +414,8 @@ func TestSetBack_AnOldMachineBringsNoOldPassword(t *testing.T) {
 func TestChange_OfADeletedAdministratorAtALaggingNodeIsRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *register) {
 		file := opsWith("a") + "user gone on >a ~* &* +@all\n"
-		first, second := r.add(file, ""), r.add(file, "")
+		first := r.add(file, "")
+		second := r.add(file, "")
 		second.cutOff = true
 		_, err := first.Delete(t.Context(), everybody, []string{"gone"})
 		must(t, err)
@@ -429,7 +437,8 @@ func TestOperator_LogsInWithoutAMajorityButOnlyFromTheSameMachine(t *testing.T) 
 		n := r.add(opsWith("a"), "")
 		n.cutOff = true
 		n.restart()
-		here, there := netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("203.0.113.77")
+		here := netip.MustParseAddr("127.0.0.1")
+		there := netip.MustParseAddr("203.0.113.77")
 		if u, _ := n.Login(nil, there, OperatorName, "from-the-disk"); u != nil {
 			t.Error("another machine gets in")
 		}
@@ -446,7 +455,9 @@ func TestOperator_LogsInWithoutAMajorityButOnlyFromTheSameMachine(t *testing.T) 
 
 func TestFile_AnEditThatAClientHasUndoneIsNotAppliedAgain(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *register) {
-		first, running, down := r.add(opsWith("a"), ""), r.add(opsWith("a"), ""), r.add(opsWith("a"), "")
+		first := r.add(opsWith("a"), "")
+		running := r.add(opsWith("a"), "")
+		down := r.add(opsWith("a"), "")
 		down.cutOff = true
 		for _, n := range r.nodes {
 			n.edit(opsWith("a") + "user tmp on >a\n")
@@ -554,7 +565,8 @@ func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 	} {
 		bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
 			t.Log(name)
-			first, late := r.add(opsWith("a"), ""), r.add(opsWith("a"), "")
+			first := r.add(opsWith("a"), "")
+			late := r.add(opsWith("a"), "")
 			first.edit(edited)
 			apply(first)
 			r.want("visitor", "a")
@@ -599,7 +611,8 @@ func TestFile_DeletedUserDoesNotReturnAfterOtherEditsOrALoad(t *testing.T) {
 	} {
 		inBubble(t, func(t *testing.T, r *register) {
 			t.Log(name)
-			first, late := r.add(opsWith("a"), ""), r.add(opsWith("a"), "")
+			first := r.add(opsWith("a"), "")
+			late := r.add(opsWith("a"), "")
 			first.edit(opsWith("a") + visitor)
 			first.restart()
 			_, err := first.Delete(t.Context(), everybody, []string{"visitor"})
@@ -632,7 +645,8 @@ func TestFile_TemporaryUsersDoNotBlockOtherEdits(t *testing.T) {
 
 func TestFile_NoEditIsAppliedAfterRevisionsThatTheNodeHasSkipped(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *register) {
-		first, late := r.add(opsWith("a"), ""), r.add(opsWith("a"), "")
+		first := r.add(opsWith("a"), "")
+		late := r.add(opsWith("a"), "")
 		late.cutOff = true
 		first.set("ops resetpass >b")
 		first.set("ops resetpass >a")

@@ -41,7 +41,8 @@ func decodePattern(text string) (glob, prefix []byte, isPrefix bool) {
 			isPrefix = false
 		}
 		isPrefix = isPrefix && stars == 0
-		glob, prefix = append(glob, c), append(prefix, c)
+		glob = append(glob, c)
+		prefix = append(prefix, c)
 	}
 	return glob, prefix, isPrefix && stars > 0
 }

@@ -83,7 +83,8 @@ func (d dialect) edit(name string, old *User, rules []string) (*User, error) {
 		}
 	}
 	for i := 0; i < len(rules); i++ {
-		rule, place := rules[i], i+1
+		rule := rules[i]
+		place := i + 1
 		if strings.HasPrefix(rule, "(") { // a selector may be spread over several arguments
 			n := slices.IndexFunc(rules[i:], func(word string) bool { return strings.HasSuffix(word, ")") })
 			if n < 0 {
@@ -118,7 +119,8 @@ func (e *editor) apply(rule string) error {
 	case lower == "on", lower == "off":
 		u.enabled = lower == "on"
 	case lower == "nopass", lower == "resetpass":
-		u.passwords, u.noPassword = nil, lower == "nopass"
+		u.passwords = nil
+		u.noPassword = lower == "nopass"
 	case lower == "reset":
 		u.credentials = credentials{}
 		u.selectors = []*selector{e.newSelector()}

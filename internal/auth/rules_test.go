@@ -87,7 +87,8 @@ func randomRules(random *rand.Rand) (rules []string) {
 }
 
 func TestStoredUsers_HaveTheRightsThatWereSet(t *testing.T) {
-	random, d := rand.New(rand.NewPCG(1, 1)), fast()
+	random := rand.New(rand.NewPCG(1, 1))
+	d := fast()
 	reader := d
 	reader.allChannels = true // another node may have another acl-pubsub-default
 	for range 1000 {

@@ -38,7 +38,8 @@ func (s *selector) clone() *selector {
 	own := *s
 	own.commandRules = slices.Clone(s.commandRules)
 	own.firstArgs = slices.Clone(s.firstArgs)
-	own.keys, own.channels = slices.Clone(s.keys), slices.Clone(s.channels)
+	own.keys = slices.Clone(s.keys)
+	own.channels = slices.Clone(s.channels)
 	return &own
 }
 

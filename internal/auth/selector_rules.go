@@ -29,7 +29,8 @@ func (r reason) Error() string { return string(r) }
 func (e *editor) newSelector() *selector {
 	s := &selector{table: e.commands, commandRules: []string{"-@all"}}
 	if e.allChannels {
-		s.channels, s.allChannels = []pattern{{text: "*"}}, true
+		s.channels = []pattern{{text: "*"}}
+		s.allChannels = true
 	}
 	return s
 }
@@ -44,15 +45,20 @@ func (e *editor) applyToSelector(s *selector, rule string) error {
 	case strings.ContainsAny(rule, separators):
 		return errSyntax
 	case lower == "allkeys", rule == "~*":
-		s.keys, s.allKeys = []pattern{{text: "*", use: readWrite}}, true
+		s.keys = []pattern{{text: "*", use: readWrite}}
+		s.allKeys = true
 	case lower == "resetkeys":
-		s.keys, s.allKeys = nil, false
+		s.keys = nil
+		s.allKeys = false
 	case lower == "allchannels", rule == "&*":
-		s.channels, s.allChannels = []pattern{{text: "*"}}, true
+		s.channels = []pattern{{text: "*"}}
+		s.allChannels = true
 	case lower == "resetchannels":
-		s.channels, s.allChannels = nil, false
+		s.channels = nil
+		s.allChannels = false
 	case lower == "alldbs", lower == "resetdbs":
-		s.databases, s.limitsDatabases = nil, lower == "resetdbs"
+		s.databases = nil
+		s.limitsDatabases = lower == "resetdbs"
 	case strings.HasPrefix(lower, "db="):
 		return s.setDatabases(rule[len("db="):])
 	case lower == "allcommands":
@@ -86,7 +92,8 @@ func (s *selector) setDatabases(list string) error {
 		databases = append(databases, int(db))
 	}
 	slices.Sort(databases)
-	s.databases, s.limitsDatabases = slices.Compact(databases), true
+	s.databases = slices.Compact(databases)
+	s.limitsDatabases = true
 	return nil
 }
 
@@ -143,7 +150,8 @@ func (e *editor) addPattern(list *[]pattern, text string, use KeyUse) error {
 
 // applyToCommands applies a rule in lower case: +get, -config|set, +select|0, -@admin.
 func (e *editor) applyToCommands(s *selector, rule string) error {
-	allow, name := rule[0] == '+', rule[1:]
+	allow := rule[0] == '+'
+	name := rule[1:]
 	var err error
 	if category, ok := strings.CutPrefix(name, "@"); ok {
 		err = e.putCategory(s, category, allow)
@@ -188,7 +196,8 @@ func (e *editor) putCommand(s *selector, name string, allow bool) error {
 	if at < 0 || !allow {
 		return errUnknown
 	}
-	spec, arg := e.commands.Find(name[:at]), name[at+1:]
+	spec := e.commands.Find(name[:at])
+	arg := name[at+1:]
 	switch {
 	case spec == nil:
 		return errUnknown

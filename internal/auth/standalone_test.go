@@ -38,7 +38,8 @@ func TestStandalone_ANewRequirePassIsAppliedAfterAStopThatLeftTheRecordBehind(t 
 		n := r.standalone("", "a")
 		record := n.record
 		n.set("app on >a")
-		n.record, n.settings.RequirePass = record, "b"
+		n.record = record
+		n.settings.RequirePass = "b"
 		n.restart()
 		n.wantProblem("")
 		r.want(DefaultName, "b")
@@ -65,7 +66,8 @@ func TestStandalone_AnEditOfRedisConfReplacesOnlyItsUsers(t *testing.T) {
 func TestStandalone_DoesNotStartWithoutItsPasswordUntilAClientRemovesIt(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *register) {
 		n := r.standalone("", "a")
-		n.settings.RequirePass, n.settings.InlineUsers = "", "user default on nopass ~* &* +@all\n"
+		n.settings.RequirePass = ""
+		n.settings.InlineUsers = "user default on nopass ~* &* +@all\n"
 		n.restart()
 		if err := <-n.ended; !errors.Is(err, errWouldOpen) || n.Known() {
 			t.Fatalf("Run returned %v and accepts logins: %t, want a refusal and no logins", err, n.Known())

@@ -238,7 +238,8 @@ func TestReload_ReplacesAllUsersOrNone(t *testing.T) {
 
 func TestLogin_ConcurrentEqualLoginsAreOneAttempt(t *testing.T) {
 	s, _, _ := someUsers(t)
-	entered, release := make(chan struct{}, 100), make(chan struct{})
+	entered := make(chan struct{}, 100)
+	release := make(chan struct{})
 	s.derive = func(password string, salt []byte, n int) ([]byte, error) {
 		entered <- struct{}{}
 		<-release
@@ -268,7 +269,8 @@ func TestLogin_FailuresLockAnAddressOutEvenWithTheRightPassword(t *testing.T) {
 	s, _, spent := someUsers(t)
 	now := time.Unix(1000, 0)
 	l := NewLimiter(3, func() time.Time { return now }, nil)
-	bad, good := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
+	bad := netip.MustParseAddr("192.0.2.1")
+	good := netip.MustParseAddr("192.0.2.2")
 	for range 10 {
 		if _, err := s.Login(l, good, "alice", "wonder"); err != nil {
 			t.Fatalf("logins that succeed are limited: %v", err)

@@ -44,7 +44,8 @@ func (l *logs) step(t *rapid.T, singlePart bool) {
 		l.last[chosen[0]]++
 		return
 	case 1:
-		chosen, r.Split = chosen[:1], Split{Into: len(l.last), At: 1}
+		chosen = chosen[:1]
+		r.Split = Split{Into: len(l.last), At: 1}
 		l.last = append(l.last, l.last[chosen[0]]+1)
 		l.passed = append(l.passed, l.passed[chosen[0]])
 		l.records = append(l.records, nil)

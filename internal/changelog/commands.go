@@ -68,10 +68,12 @@ func (t *Transaction) Commands() (all []Command, err error) {
 		var shared *Command
 		for i, rest := range parts {
 			for len(rest) > 0 && len(rest[0].Keys) > 0 {
-				all, rest = append(all, rest[0]), rest[1:]
+				all = append(all, rest[0])
+				rest = rest[1:]
 			}
 			if len(rest) > 0 {
-				shared, rest = &rest[0], rest[1:]
+				shared = &rest[0]
+				rest = rest[1:]
 			}
 			parts[i] = rest
 		}

@@ -45,7 +45,8 @@ func AppendBlockHead(dst []byte, head Page, parts ...[]byte) []byte {
 	at := len(dst)
 	dst = head.Append(append(dst, make([]byte, blockHeaderBytes)...))
 	fields := dst[at+blockHeaderBytes:]
-	size, checksum := len(fields), crc32.Checksum(fields, castagnoli)
+	size := len(fields)
+	checksum := crc32.Checksum(fields, castagnoli)
 	for _, part := range parts {
 		size += len(part)
 		for step := range slices.Chunk(part, stepBytes) {

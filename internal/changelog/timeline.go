@@ -101,7 +101,8 @@ func (l Lineage) Contradicts(other Lineage, index uint64) bool {
 		return false
 	}
 	index = min(index, other[len(other)-1].From)
-	mine, theirs := l.At(index), other.At(index)
+	mine := l.At(index)
+	theirs := other.At(index)
 	return mine != 0 && theirs != 0 && mine != theirs
 }
 

@@ -19,7 +19,8 @@ func find(t *store.Table, key string) (e store.Entry, ok bool) {
 	s.Lock()
 	defer s.Unlock()
 	ok = s.Find(h, []byte(key), &e)
-	e.Key, e.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
+	e.Key = bytes.Clone(e.Key)
+	e.Value = bytes.Clone(e.Value)
 	return e, ok
 }
 

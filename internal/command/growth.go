@@ -55,7 +55,8 @@ const smallPut = 16 << 10
 // most pending bytes. No stripe of t may be locked.
 func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Growth) {
 	h, ops, err := decodeHeader(entry)
-	o, measured := &e.op, false
+	o := &e.op
+	measured := false
 	e.sizes = Sizes{MaxValue: h.valueLimit, Pending: pending, data: t}
 	for i := uint32(0); i < h.count && err == nil; i++ {
 		if ops, err = o.decode(ops); err != nil {
@@ -87,7 +88,8 @@ func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Gro
 		g.Least = 0
 	}
 	clear(o.args) // they are views into the entry, which may be large
-	o.key, o.value = nil, nil
+	o.key = nil
+	o.value = nil
 	e.sizes = Sizes{}
 	return g
 }

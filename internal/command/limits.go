@@ -164,7 +164,8 @@ func (c *Call) within(used, limit int64, refusal *resp.Error) bool {
 
 // run executes the command within c.Limits. If keepReply is false, the reply is not built.
 func (c *Call) run(keepReply bool) {
-	start, before := len(c.W.Buf), c.used
+	start := len(c.W.Buf)
+	before := c.used
 	limited := !keepReply || c.index == 0
 	if limited {
 		c.beginReply(keepReply)
@@ -184,7 +185,8 @@ func (c *Call) run(keepReply bool) {
 	for _, k := range c.open[:c.opens] {
 		k.deleted = k.deleted || k.replaces // end discards it
 	}
-	c.used.Reply, c.used.Growth = before.Reply, before.Growth
+	c.used.Reply = before.Reply
+	c.used.Growth = before.Growth
 	c.W.Buf = c.W.Buf[:start]
 	c.W.Error(c.refusal)
 }

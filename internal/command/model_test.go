@@ -39,18 +39,22 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outc
 	e, live := m[key]
 	if live && e.expireAt != 0 && e.expireAt <= timestamp {
 		delete(m, key)
-		e, live = modelEntry{}, false
+		e = modelEntry{}
+		live = false
 	}
-	out.version, out.expireAt = e.version, e.expireAt
+	out.version = e.version
+	out.expireAt = e.expireAt
 	wantsOld := o.flags&ReturnOld != 0 && o.code != opGet || o.code == opGet
 	if wantsOld {
 		if out.kind = ResultNil; live {
-			out.kind, out.bytes = ResultBytes, e.value
+			out.kind = ResultBytes
+			out.bytes = e.value
 		}
 	}
 	// set stores an entry unless its time has come, and notes it in the outcome.
 	set := func(value string, expireAt int64) {
-		out.version, out.expireAt = index, expireAt
+		out.version = index
+		out.expireAt = expireAt
 		if expireAt != 0 && expireAt <= timestamp {
 			delete(m, key)
 			return
@@ -59,7 +63,8 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outc
 	}
 	changed := func() {
 		if !wantsOld {
-			out.kind, out.n = ResultInt, 1
+			out.kind = ResultInt
+			out.n = 1
 		}
 	}
 	if !wantsOld && (o.code == opDelete || o.code == opExpire || o.code == opPersist) {
@@ -87,7 +92,8 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outc
 			out.status = wire.NotFound
 		default:
 			delete(m, key)
-			out.version, out.expireAt = index, 0
+			out.version = index
+			out.expireAt = 0
 			changed()
 		}
 	case opIncr:
@@ -97,7 +103,8 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outc
 		if int64(len(value)) > limit && len(o.value) > 0 {
 			out.status = wire.TooLarge
 		} else {
-			out.kind, out.n = ResultInt, int64(len(value))
+			out.kind = ResultInt
+			out.n = int64(len(value))
 			set(value, e.expireAt)
 		}
 	case opExpire:
@@ -112,7 +119,8 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outc
 			out.status = wire.ConditionFailed
 		case o.expireAt <= timestamp:
 			delete(m, key)
-			out.version, out.expireAt = index, 0
+			out.version = index
+			out.expireAt = 0
 			changed()
 		default:
 			set(e.value, o.expireAt)
@@ -144,7 +152,8 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outc
 		clear(m)
 		for key, e := range was {
 			if db, plain := database.Split([]byte(key)); db == a || db == b {
-				key, e.version = string(database.AppendKey(nil, a+b-db, plain)), index
+				key = string(database.AppendKey(nil, a+b-db, plain))
+				e.version = index
 			}
 			m[key] = e
 		}
@@ -163,7 +172,8 @@ func (m model) holds(now int64, count uint32, ops []byte) bool {
 		if o.code != opCheck {
 			continue
 		}
-		e, version := m[string(o.key)], uint64(0)
+		e := m[string(o.key)]
+		version := uint64(0)
 		if e.version != 0 && !Expired(e.expireAt, now) {
 			version = e.version
 		}
@@ -175,7 +185,8 @@ func (m model) holds(now int64, count uint32, ops []byte) bool {
 }
 
 func (m model) incr(out *outcomeOf, o op, e modelEntry, live bool, set func(string, int64)) {
-	expireAt, old := o.expireAt, int64(0)
+	expireAt := o.expireAt
+	old := int64(0)
 	if live {
 		expireAt = e.expireAt
 		v, err := strconv.ParseInt(e.value, 10, 64)
@@ -191,7 +202,8 @@ func (m model) incr(out *outcomeOf, o op, e modelEntry, live bool, set func(stri
 		out.status = wire.Overflow
 		return
 	}
-	out.kind, out.n = ResultInt, sum
+	out.kind = ResultInt
+	out.n = sum
 	set(strconv.FormatInt(sum, 10), expireAt)
 }
 
@@ -274,7 +286,8 @@ func keepOutcomes(into *[]outcomeOf) Sink {
 
 func TestApply_DoesWhatTheModelSays(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
-		table, replica := store.New(store.Options{}), store.New(store.Options{Stripes: 1})
+		table := store.New(store.Options{})
+		replica := store.New(store.Options{Stripes: 1})
 		defer table.Close()
 		defer replica.Close()
 		m := model{}

@@ -16,7 +16,8 @@ import (
 // The bytes are those of the package comment's drawing. They are in logs on
 // disks: a change here needs a new cluster version.
 func TestEntry_EncodingIsWhatTheFormatSays(t *testing.T) {
-	key, value := []byte("key"), []byte("va")
+	key := []byte("key")
+	value := []byte("va")
 	long := []byte(strings.Repeat("x", 200))
 	for _, c := range []struct {
 		name string
@@ -84,14 +85,16 @@ func TestEntry_HeaderFieldsReadBack(t *testing.T) {
 
 func drawSession(t *rapid.T) (s Session) {
 	copy(s.ID[:], rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "id"))
-	s.Seq, s.Acked = rapid.Uint64().Draw(t, "seq"), rapid.Uint64().Draw(t, "acked")
+	s.Seq = rapid.Uint64().Draw(t, "seq")
+	s.Acked = rapid.Uint64().Draw(t, "acked")
 	return s
 }
 
 func TestEntry_CanBeGivenASession(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		session := drawSession(t)
-		plain, with := Begin(nil), BeginSession(nil, drawSession(t))
+		plain := Begin(nil)
+		with := BeginSession(nil, drawSession(t))
 		want := BeginSession(nil, session)
 		for _, e := range []*[]byte{&plain, &with, &want} {
 			SetTimestamp(*e, 42)

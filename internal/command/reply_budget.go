@@ -40,7 +40,8 @@ func SetReplyBudget(entry []byte, r ReplyBudget) {
 		field |= noMoreChangesBit
 	}
 	le.PutUint64(entry[offTimestamp:], field)
-	entry[offSmallBudget], entry[offLargeBudget] = packBudget(r.Small), packBudget(r.Large)
+	entry[offSmallBudget] = packBudget(r.Small)
+	entry[offLargeBudget] = packBudget(r.Large)
 }
 
 // ReplyBudgetOf returns the ReplyBudget of an entry.

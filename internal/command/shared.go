@@ -26,7 +26,8 @@ func IsShared(entry []byte) bool { return len(entry) > HeaderBytes && entry[0] =
 // Members returns the members of a shared entry. Any other entry is its own only member.
 func Members(entry []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		member, rest := entry, entry[:0]
+		member := entry
+		rest := entry[:0]
 		if IsShared(entry) {
 			member, rest, _ = CutBytes(entry[HeaderBytes:]) // a member that is cut short is nil, and so invalid
 		}
@@ -38,7 +39,9 @@ func Members(entry []byte) iter.Seq[[]byte] {
 
 // LockMembers is Lock for a shared entry. It also does SetLocked, and leaves the checks to Apply.
 func (a *Applier) LockMembers(t *store.Table, entry []byte) (mask uint64, err error) {
-	a.flushed, a.swapped = false, false // ChangedAllKeys must not tell of an earlier entry if no member is applied
+	// ChangedAllKeys must not tell of an earlier entry if no member is applied
+	a.flushed = false
+	a.swapped = false
 	a.plain = true
 	for member := range Members(entry) {
 		var stripes uint64

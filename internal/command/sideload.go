@@ -48,9 +48,11 @@ func Sideloads(entry []byte) (all []Sideload) {
 
 // take executes opTake.
 func (a *Applier) take(s *store.Stripe, h uint64, i int) {
-	o, r := &a.op, &a.result
+	o := &a.op
+	r := &a.result
 	if s.PutOffered(h, o.key, uint64(o.delta), store.Meta{Version: a.index, ExpireAt: o.expireAt, Kind: o.kind}) {
-		r.Version, r.ExpireAt = a.index, o.expireAt
+		r.Version = a.index
+		r.ExpireAt = o.expireAt
 	} else {
 		r.Status = wire.InvalidArgument
 	}

@@ -63,7 +63,8 @@ func TestNewTable_CommandTakesMissingFieldsFromItsModel(t *testing.T) {
 	if _, err := NewTable([]*Type{typ}); err != nil {
 		t.Fatal(err)
 	}
-	model, s := typ.Commands[0], typ.Commands[1]
+	model := typ.Commands[0]
+	s := typ.Commands[1]
 	if s.Name != "t.sizes" || s.Arity != -2 || s.ID == model.ID || s.Flags != FlagReadOnly || s.Do == nil {
 		t.Errorf("got %+v", s)
 	}
@@ -85,7 +86,8 @@ func TestNewTable_RefusesAnIncompleteType(t *testing.T) {
 		"does not come before it": func(typ *Type) { typ.Commands[0].Like = "other" },
 		"declares the group":      func(typ *Type) { typ.Commands[0].Group = "nothing" },
 	} {
-		typ, other := completeType("t.size"), completeType("other")
+		typ := completeType("t.size")
+		other := completeType("other")
 		other.Kind = store.KindString
 		spoil(typ)
 		if _, err := NewTable([]*Type{other, typ}); err == nil || !strings.Contains(err.Error(), want) {

@@ -77,7 +77,8 @@ func (t *Table) SplitCommit(entry []byte) (c CommitParts, err error) {
 			c.replies = append(c.replies, ops[:len(ops)-len(rest)]...)
 			c.replyCount++
 		case o.code == opTime:
-			c.Time, c.writes = o.expireAt, rest
+			c.Time = o.expireAt
+			c.writes = rest
 		default:
 			return c, errNoCommit
 		}

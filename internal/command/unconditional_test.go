@@ -3,7 +3,8 @@ package command
 import "testing"
 
 func TestUnconditional_OnlyAPlainPutHasAnOutcomeThatIsKnownBeforehand(t *testing.T) {
-	key, value := []byte("k"), []byte("v")
+	key := []byte("k")
+	value := []byte("v")
 	two := AppendPut(AppendPut(Begin(nil), key, value, PutOp{}), key, value, PutOp{})
 	SetCount(two, 2)
 	for name, c := range map[string]struct {

@@ -24,7 +24,8 @@ func TestOps_EachOneThatRelease010LacksHasAVersion(t *testing.T) {
 			}
 			flags |= newer.flags
 			if newer.flags == 0 {
-				flags, known = formats[code].flags, true
+				flags = formats[code].flags
+				known = true
 			}
 		}
 		if !known || flags != formats[code].flags {
@@ -98,7 +99,8 @@ func TestCheckEntry_RefusesWhatAnOlderMemberCouldNotApply(t *testing.T) {
 }
 
 func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.T) {
-	a, data := NewApplier(laterTable(t)), store.New(store.Options{})
+	a := NewApplier(laterTable(t))
+	data := store.New(store.Options{})
 	defer data.Close()
 	var effects Effects
 	a.SetEffects(&effects)

@@ -73,7 +73,8 @@ func (c *clusterConn) locate(r *request.Request) error {
 	if isRead && !r.AtLeader && !slices.ContainsFunc(r.Commands, request.Command.HasPatterns) {
 		return nil
 	}
-	p, leadership := c.plan.Partition, c.engine.Leadership
+	p := c.plan.Partition
+	leadership := c.engine.Leadership
 	if isRead && leadership.HasReplica(p) && !leadership.Leads(p) && !r.AtLeader {
 		return request.ErrOnePartition // a follower runs a read with patterns as a TwoStep job
 	}
@@ -86,7 +87,8 @@ func (c *clusterConn) locate(r *request.Request) error {
 }
 
 func (c *clusterConn) locateCommand(r *request.Request, cmd *request.Command) error {
-	spec, slots := cmd.Spec, c.plan.Slots
+	spec := cmd.Spec
+	slots := c.plan.Slots
 	keys := cmd.KeyList()
 	switch {
 	case keys.Len() > 0:

@@ -63,7 +63,8 @@ func (f fixture) choice(lines string) string {
 
 func TestAdmit_ChoosesTheCheapestStrategyThatIsAtomic(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		single, cluster := newFixture(t, enginetest.Standalone(t)), newFixture(t, enginetest.Replicated(t))
+		single := newFixture(t, enginetest.Standalone(t))
+		cluster := newFixture(t, enginetest.Replicated(t))
 		for _, c := range []struct{ lines, single, cluster string }{
 			{"GET {a}", "read", "read"},
 			{"GET {a}; LRANGE {a}list 0 -1", "read", "read"},

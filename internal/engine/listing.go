@@ -18,7 +18,8 @@ func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, err
 
 // list executes a command of executeListing, without waiting for transactions. It may run on any goroutine.
 func (c *conn) list(r *request.Request, out *request.Reply) error {
-	e, cmd := c.engine, &r.Commands[0]
+	e := c.engine
+	cmd := &r.Commands[0]
 	listing := e.NewListing(r.FromReplicas, true)
 	defer func() { out.Position = e.LatestPosition() }()
 	switch cmd.Spec.Name {

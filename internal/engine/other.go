@@ -29,7 +29,8 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 	if rest == nil {
 		return false
 	}
-	later, slot := c.client.Defer(), c.plan.Slot
+	later := c.client.Defer()
+	slot := c.plan.Slot
 	later.Step = taskStep{c}
 	c.engine.Background.Go(func() {
 		if err := rest(later); err != nil {
@@ -65,7 +66,8 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 }
 
 func (c *conn) executeCommand(r *request.Request, out *request.Reply) (task, error) {
-	e, cmd := c.engine, &r.Commands[0]
+	e := c.engine
+	cmd := &r.Commands[0]
 	switch spec := cmd.Spec; {
 	case spec == e.Specs.Swap:
 		return e.swapDatabases(r, out)

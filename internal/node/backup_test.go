@@ -121,7 +121,8 @@ func TestBackup_OfABusyNodeIsOfOneMoment(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	defer n.Close()
 	p := n.set.Partition([]byte("{t}a"))
-	acknowledged, stop := make(chan int, 1), make(chan struct{})
+	acknowledged := make(chan int, 1)
+	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for i := 1; ; i++ {

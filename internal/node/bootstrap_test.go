@@ -46,7 +46,8 @@ func TestBootstrap_NodesWithOneListOfSeedsBeginOneCluster(t *testing.T) {
 		for i, addr := range addrs {
 			all.Go(func() {
 				o := seeded(t, addr, addrs)
-				o.Partitions, o.CPUs = 0, cpus[i]
+				o.Partitions = 0
+				o.CPUs = cpus[i]
 				n, err := Open(o)
 				if err != nil {
 					t.Errorf("node %d: %v", i, err)

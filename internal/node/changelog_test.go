@@ -16,8 +16,10 @@ func TestChangeLog_GetsANewBaseSnapshotAfterAGap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		began := time.Now()
 		o := smallOptions(vfs.NewMem(), wal.Never)
-		o.History, o.HistoryDiskPercent = time.Hour, 50
-		o.Partitions, o.SnapshotLogBytes = 1, 1<<30
+		o.History = time.Hour
+		o.HistoryDiskPercent = 50
+		o.Partitions = 1
+		o.SnapshotLogBytes = 1 << 30
 		n := open(t, o)
 		defer closeNode(t, n)
 		mustPut(t, n, "key", "lost")

@@ -30,7 +30,8 @@ func sessionAt(now int64, client int) command.Session {
 // take deletes a key with a session, and returns the result with the old value.
 func (c *testCluster) take(key string, id command.Session) (r command.Result) {
 	suite.Eventually(c.t, "a leader answers", func() bool {
-		n, o := c.leader(c.partitionOf(key)), newOutcome()
+		n := c.leader(c.partitionOf(key))
+		o := newOutcome()
 		entry := command.AppendDelete(command.BeginSession(nil, id), []byte(key), returnOld)
 		_, err := n.set.Writer.Submit(n.set.Partition([]byte(key)), n.Now(), entry, o)
 		if err == nil {
@@ -108,7 +109,8 @@ func TestSwapDatabases_IsExecutedOnceForASession(t *testing.T) {
 	for i := range 20 {
 		mustPut(t, n, strconv.Itoa(i), "v")
 	}
-	before, id := contents(n), sessionAt(n.Now(), 1)
+	before := contents(n)
+	id := sessionAt(n.Now(), 1)
 	var after [2]string
 	for attempt := range after {
 		if err := n.Keyspace().SwapDatabases(t.Context(), 0, 1, &id); err != nil {
@@ -136,13 +138,15 @@ func TestStoredReplies_AreFreedByAWriteToAnotherPartition(t *testing.T) {
 		}
 	}
 	mustPut(t, n, "k", strings.Repeat("j", 150<<10)) // too small to be dropped for its age
-	id, p := sessionAt(n.Now(), 1), n.set.Partition([]byte("k"))
+	id := sessionAt(n.Now(), 1)
+	p := n.set.Partition([]byte("k"))
 	submit(p, command.AppendDelete(command.BeginSession(nil, id), []byte("k"), returnOld))
 	if b.Used() < 150<<10 {
 		t.Fatalf("%d bytes are charged", b.Used())
 	}
 	suite.Eventually(t, "the reply is freed", func() bool {
-		id.Seq, id.Acked = id.Seq+1, id.Seq
+		id.Acked = id.Seq
+		id.Seq++
 		submit(n.set.Partitions()[(p.Number+1)%4], command.AppendClock(command.BeginSession(nil, id)))
 		return b.Used() < 10<<10
 	})

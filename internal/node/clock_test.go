@@ -41,7 +41,8 @@ func (c *fakeClock) elapsed() time.Duration {
 func (c *fakeClock) pass(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.wall, c.mono = c.wall.Add(d), c.mono+d
+	c.wall = c.wall.Add(d)
+	c.mono += d
 }
 
 func (c *fakeClock) set(d time.Duration) {
@@ -52,7 +53,8 @@ func (c *fakeClock) set(d time.Duration) {
 
 func clockedOptions(c *fakeClock, disk vfs.FS, policy wal.SyncPolicy) Options {
 	o := smallOptions(disk, policy)
-	o.Clock, o.Elapsed = c.now, c.elapsed
+	o.Clock = c.now
+	o.Elapsed = c.elapsed
 	return o
 }
 
@@ -60,7 +62,8 @@ func clockedOptions(c *fakeClock, disk vfs.FS, policy wal.SyncPolicy) Options {
 func expiry(n *Node, key string) (at int64, there bool) {
 	visit(n, func(e *store.Entry) {
 		if string(e.Key) == key {
-			at, there = e.ExpireAt, true
+			at = e.ExpireAt
+			there = true
 		}
 	})
 	return at, there
@@ -83,7 +86,8 @@ func sweepAll(n *Node) {
 // writes, for the sweeper and after a restart (fault 20).
 func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 	for _, policy := range policies {
-		clock, disk := newFakeClock(), vfs.NewMem()
+		clock := newFakeClock()
+		disk := vfs.NewMem()
 		n := open(t, clockedOptions(clock, disk, policy))
 		expiring := func(key string, d time.Duration) {
 			t.Helper()
@@ -129,7 +133,8 @@ func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 
 // TestClock_SetForwardExpiresOnlyWhatExpires (fault 20).
 func TestClock_SetForwardExpiresOnlyWhatExpires(t *testing.T) {
-	clock, disk := newFakeClock(), vfs.NewMem()
+	clock := newFakeClock()
+	disk := vfs.NewMem()
 	n := open(t, clockedOptions(clock, disk, wal.Always))
 	if err := write(t, n, put(n, "minute", "1", command.PutOp{ExpireAt: n.Now() + 60_000})); err != nil {
 		t.Fatal(err)
@@ -160,7 +165,8 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	for _, policy := range policies {
 		for _, restart := range []bool{false, true} {
-			clock, disk := newFakeClock(), vfs.NewMem()
+			clock := newFakeClock()
+			disk := vfs.NewMem()
 			n := open(t, clockedOptions(clock, disk, policy))
 			expiring := func(key string, d time.Duration) {
 				t.Helper()

@@ -70,14 +70,16 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
-		left, gone := c.nodes[0], c.nodes[2]
+		left := c.nodes[0]
+		gone := c.nodes[2]
 		if why := left.status.Detached(); why != "" {
 			t.Fatalf("in touch and detached: %s", why)
 		}
 		for i := 1; i < 3; i++ {
 			c.nodes[i].Close()
 		}
-		c.nodes[1], c.nodes[2] = nil, nil
+		c.nodes[1] = nil
+		c.nodes[2] = nil
 		time.Sleep(2 * peers.SilentMs * time.Millisecond) // on the simulated clock
 		time.Sleep(time.Until(time.UnixMilli(left.member.LastContact()).Add(time.Minute)))
 		if why := left.status.Detached(); !strings.Contains(why, "for 1m0s") {

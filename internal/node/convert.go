@@ -27,7 +27,8 @@ import (
 
 // convert brings the partitions into the mode of this process, and makes that durable.
 func (r *recovery) convert(ctx context.Context, log *wal.Log) error {
-	state, toRaft := r.describe(), r.opts.hasPeerAddr()
+	state := r.describe()
+	toRaft := r.opts.hasPeerAddr()
 	groups := slices.DeleteFunc(slices.Clone(r.groups[1:]), func(g *recoveringGroup) bool {
 		if toRaft {
 			return state.StatusOf(g) != statusStandalone

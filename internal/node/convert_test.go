@@ -48,7 +48,8 @@ func TestConvert_LosesNothingInEitherDirectionWhateverCrashes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cuts := mathrand.New(mathrand.NewSource(int64(suite.Seed(t))))
-		disk, model := vfs.NewMem(), map[string]string{}
+		disk := vfs.NewMem()
+		model := map[string]string{}
 		for start := range 6 {
 			c := &crasher{mem: disk, rng: cuts, every: 1, enabled: start > 0}
 			n := open(t, modeOptions(t, vfs.Inject(disk, c.hook), start%2 == 1))
@@ -76,7 +77,8 @@ func TestConvert_LosesNothingInEitherDirectionWhateverCrashes(t *testing.T) {
 // A feed knows a position by its index and timeline. So no entry of a process may be on an earlier timeline.
 func TestConvert_EntryIsOnTheTimelineOfItsProcess(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		disk, last := vfs.NewMem(), uint64(0)
+		disk := vfs.NewMem()
+		last := uint64(0)
 		for start := range 3 {
 			n := open(t, modeOptions(t, disk, start == 1))
 			mustPut(t, n, "key", "value")
@@ -150,7 +152,8 @@ func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		n := open(t, modeOptions(t, disk, true))
-		p, prepared := n.set.Partitions()[0], make(chan error, 1)
+		p := n.set.Partitions()[0]
+		prepared := make(chan error, 1)
 		_, last := n.set.Slots().Load().Range(0)
 		prepare := &txn.Prepare{
 			ID: txn.ID{Epoch: 1, Counter: 1 << 20}, Participants: []int{0, 1}, LastSlot: uint16(last),

@@ -75,7 +75,8 @@ func powerCuts(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 	for step := range 400 {
 		m := randomMutation(rng, n)
 		m.model(model)
-		states, texts = append(states, canonical(model)), append(texts, m.text)
+		states = append(states, canonical(model))
+		texts = append(texts, m.text)
 		c.mu.Lock()
 		c.submitted = len(states) - 1
 		c.mu.Unlock()

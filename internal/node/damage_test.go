@@ -31,11 +31,14 @@ func TestDamage_TornLastRecordIsCutAndNothingElse(t *testing.T) {
 	n := open(t, smallOptions(disk, wal.Always))
 	defer n.Close()
 	mustPut(t, n, "before", "stays")
-	without, before := disk.CrashClone(nil), contents(n)
+	without := disk.CrashClone(nil)
+	before := contents(n)
 	mustPut(t, n, "last", "torn")
-	with, after := disk.CrashClone(nil), contents(n)
+	with := disk.CrashClone(nil)
+	after := contents(n)
 	segment := files(t, disk, "log", ".wal")[0]
-	from, to := readFile(t, without, segment), readFile(t, with, segment)
+	from := readFile(t, without, segment)
+	to := readFile(t, with, segment)
 	begin, end := differ(from, to)
 	for k := begin; k <= end; k++ {
 		torn := without.CrashClone(nil)

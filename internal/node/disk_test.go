@@ -261,7 +261,8 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 	mustPut(t, n, "key", "old")
 	mustPut(t, n, "other", "old")
 	before := contents(n)
-	release, stalled := make(chan struct{}), make(chan struct{})
+	release := make(chan struct{})
+	stalled := make(chan struct{})
 	var once sync.Once
 	s.set(func(op vfs.Op) error {
 		if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".wal") {

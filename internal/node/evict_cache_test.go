@@ -63,7 +63,8 @@ func callEntry(t *testing.T, commands ...string) []byte {
 
 // try submits an entry once, and waits for its result.
 func (c *cacheNodes) try(key string, entry []byte) error {
-	n, o := c.leader(key), newOutcome()
+	n := c.leader(key)
+	o := newOutcome()
 	if n.set.Limiter.Refuses() {
 		return memory.ErrLimit
 	}

@@ -23,7 +23,8 @@ import (
 // written is a cluster of three with data, part of it in snapshots that the log does not
 // reach behind, and what it holds.
 func written(t *testing.T) (c *testCluster, want map[string]string) {
-	c, want = startPeers(t, 3, wal.Always), map[string]string{}
+	c = startPeers(t, 3, wal.Always)
+	want = map[string]string{}
 	c.settled(3)
 	for round := 0; !c.shortened(); round++ {
 		for i := range 30 {
@@ -156,7 +157,9 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 			}
 		}
 		c.hooks[i].clear()
-		apart, gone, last := 0, 0, len(cuts.crashes)
+		apart := 0
+		gone := 0
+		last := len(cuts.crashes)
 		for at, crash := range cuts.crashes {
 			if at%(1+last/suite.Size(25, 100)) != 0 && crash.at.Kind != vfs.OpRename && crash.at.Kind != vfs.OpSyncDir {
 				continue // enough of those that are alike

@@ -57,7 +57,8 @@ func RecoverLastCopy(ctx context.Context, o Options, to string) (*LastCopy, erro
 		return nil, err
 	}
 	defer dir.Close()
-	o.FS, o.Partitions = readOnly, dir.Partitions
+	o.FS = readOnly
+	o.Partitions = dir.Partitions
 	n := newNode(o)
 	n.dir = dir
 	n.makeParts(0)
@@ -117,7 +118,8 @@ func (r *recovery) readLastCopy(ctx context.Context) (*LastCopy, error) {
 	if err != nil {
 		return nil, err
 	}
-	report.Partitions, report.splitOff = r.dir.Partitions+len(splitOff), splitOff
+	report.Partitions = r.dir.Partitions + len(splitOff)
+	report.splitOff = splitOff
 	state := r.describe()
 	for i, p := range r.partitions[:report.Partitions] {
 		voters := len(p.Group().Configuration().Voters)
@@ -146,7 +148,8 @@ func (r *recovery) endBatches(report *LastCopy) (err error) {
 		if l == nil {
 			continue
 		}
-		committed, prepared := false, true
+		committed := false
+		prepared := true
 		for _, number := range l.Participants {
 			other := r.partitions[number].Group()
 			committed = committed || other.Committed(l.ID)
@@ -277,7 +280,8 @@ func (r *recovery) nextMetaState(dir *datadir.Dir, splitOff []*meta.SplitFrom) *
 	state.Settings = old.Settings
 	state.Scripts = old.Scripts
 	state.DropSafeguards() // the node is alone, and must accept writes
-	state.UsersDoc, state.UsersRevision = old.UsersDoc, old.UsersRevision
+	state.UsersDoc = old.UsersDoc
+	state.UsersRevision = old.UsersRevision
 	if old.Libraries != nil {
 		state.Libraries = &meta.Libraries{Revision: 1, All: old.Libraries.All} // the index of the first state
 	}

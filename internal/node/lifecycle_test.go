@@ -31,7 +31,8 @@ func TestClose_BreaksOffALoad(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		reading, release := make(chan struct{}), make(chan struct{})
+		reading := make(chan struct{})
+		release := make(chan struct{})
 		var once sync.Once
 		s.set(func(op vfs.Op) error {
 			if op.Kind == at.Kind && strings.HasSuffix(op.Name, at.Name) {
@@ -40,7 +41,8 @@ func TestClose_BreaksOffALoad(t *testing.T) {
 			}
 			return nil
 		})
-		loaded, closed := make(chan error, 1), make(chan error, 1)
+		loaded := make(chan error, 1)
+		closed := make(chan error, 1)
 		go func() { loaded <- n.Load(context.Background()) }()
 		<-reading
 		if st := n.status.Stats(); n.Ready() || st.Node.Keys != 0 {
@@ -135,7 +137,8 @@ func TestClose_BreaksOffASnapshot(t *testing.T) {
 	var s switchable
 	n := open(t, smallOptions(s.on(disk), wal.Always))
 	model := fill(t, n, rng, 100, map[string]string{})
-	writing, release := make(chan struct{}), make(chan struct{})
+	writing := make(chan struct{})
+	release := make(chan struct{})
 	var once sync.Once
 	s.set(func(op vfs.Op) error {
 		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, ".snap") {
@@ -182,7 +185,9 @@ func TestLifecycle_DirectoryDecidesAboutPartitions(t *testing.T) {
 		want, have int
 	}{{"new", 0, 16}, {"chosen", 7, 7}, {"chosen", 0, 7}, {"", 0, 16}, {"", 3, 3}} {
 		o := smallOptions(disk, wal.Always)
-		o.Dir, o.Partitions, o.CPUs = tc.dir, tc.want, 64
+		o.Dir = tc.dir
+		o.Partitions = tc.want
+		o.CPUs = 64
 		n := open(t, o)
 		if got := len(n.set.Present()); got != tc.have {
 			t.Errorf("%q with %d: %d partitions, want %d", tc.dir, tc.want, got, tc.have)
@@ -191,7 +196,8 @@ func TestLifecycle_DirectoryDecidesAboutPartitions(t *testing.T) {
 		closeNode(t, n)
 	}
 	o := smallOptions(disk, wal.Always)
-	o.Dir, o.Partitions = "chosen", 8
+	o.Dir = "chosen"
+	o.Partitions = 8
 	if _, err := Open(o); err == nil {
 		t.Error("another number than the directory's was taken")
 	}

@@ -31,7 +31,8 @@ func (c *testCluster) beginLongEntry(key string) (n *Node, w *blockingWaiter, re
 	entry := command.AppendPut(command.Begin(nil), []byte(key), []byte("long"), command.PutOp{})
 	entry = command.AppendLimits(entry, command.Limits{})
 	suite.Eventually(c.t, "a long entry begins", func() bool {
-		n, w.outcome = c.leader(c.partitionOf(key)), newOutcome()
+		n = c.leader(c.partitionOf(key))
+		w.outcome = newOutcome()
 		if _, err := n.set.Writer.Submit(n.set.Partition([]byte(key)), n.Now(), entry, w); err != nil {
 			return false
 		}
@@ -70,7 +71,8 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		}
 
 		// Neither a write nor a read of the partition blocks its caller, which may be an event loop.
-		write, read := newOutcome(), newOutcome()
+		write := newOutcome()
+		read := newOutcome()
 		_, refusal := n.set.Writer.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte(key), []byte("next"), command.PutOp{}), write)
 		if grant, err := n.set.Reader.BeginRead(p, wire.Local, 0, read); err != nil || !grant.Wait {
 			t.Fatalf("a read would block on a stripe: %+v, %v", grant, err)

@@ -80,7 +80,8 @@ func (n *Node) openDataDir() error {
 				return fmt.Errorf("make a node identity: %w", err)
 			}
 		}
-		n.nodeID, n.clusterID = ids[0].String(), ids[1].String()
+		n.nodeID = ids[0].String()
+		n.clusterID = ids[1].String()
 		return nil
 	}
 	want := datadir.Want{
@@ -103,7 +104,8 @@ func (n *Node) openDataDir() error {
 	n.dir = dir
 	n.byDefault = n.opts.Partitions == 0 && dir.Partitions == want.Default
 	n.opts.Partitions = dir.Partitions
-	n.nodeID, n.clusterID = dir.Node.String(), dir.Cluster.String()
+	n.nodeID = dir.Node.String()
+	n.clusterID = dir.Cluster.String()
 	return nil
 }
 
@@ -120,7 +122,8 @@ func (n *Node) makeParts(boot uint64) {
 		n.loop = o.newLoop(boot>>8, n.clock, func(err error) { n.fatal("replicate", err) })
 	}
 	self, _ := ring.ParseNodeID(n.nodeID) // this node has formatted it
-	n.peers, n.leaders = peers.NewStates(), peers.NewLeaders(self, maxPartitions+1)
+	n.peers = peers.NewStates()
+	n.leaders = peers.NewLeaders(self, maxPartitions+1)
 	n.meta = metagroup.New(n.loop, o.Rand, n.now.Now)
 	n.logger = n.meta.Logger(o.Logger)
 	o.Logger = n.logger

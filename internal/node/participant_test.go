@@ -71,7 +71,8 @@ func TestParticipant_PendingBatchOutlivesSnapshotsAndPowerCuts(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startParticipants(t)
-		inSnapshot, inLog := c.nthKey(1, 0), c.nthKey(2, 0)
+		inSnapshot := c.nthKey(1, 0)
+		inLog := c.nthKey(2, 0)
 		c.mustParticipate(1, setting(1, inSnapshot, 0, 1, 2))
 		for _, n := range c.nodes {
 			suite.Eventually(t, "the replica has the batch", func() bool { return n.set.Partitions()[1].Locks() != nil })
@@ -120,13 +121,15 @@ func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startParticipants(t)
-		key, filler := c.nthKey(1, 0), c.nthKey(1, 1)
+		key := c.nthKey(1, 0)
+		filler := c.nthKey(1, 1)
 		c.mustParticipate(1, setting(1, key, 0, 1))
 		for _, disk := range c.disks {
 			disk.SetLimit(1)
 		}
 		suite.Eventually(t, "the disks are full", func() bool {
-			n, o := c.leader(1), newOutcome()
+			n := c.leader(1)
+			o := newOutcome()
 			entry := command.AppendPut(command.Begin(nil), []byte(filler), []byte(strings.Repeat("x", 4<<10)), command.PutOp{})
 			_, err := n.set.Writer.Submit(n.set.Partitions()[1], n.Now(), entry, o)
 			return errors.Is(err, wal.ErrNoSpace)
@@ -158,7 +161,9 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 		if err := participate(n, 1, ahead); !errors.Is(err, partition.ErrClockBehind) {
 			t.Errorf("a batch from the future: %v", err)
 		}
-		one, two, three := c.nthKey(1, 0), c.nthKey(2, 0), c.nthKey(3, 0)
+		one := c.nthKey(1, 0)
+		two := c.nthKey(2, 0)
+		three := c.nthKey(3, 0)
 		c.mustParticipate(1, setting(1, one, 0, 1, 2))
 		c.mustParticipate(2, setting(1, two, 0, 1, 2))
 		c.mustParticipate(1, committing(1))
@@ -174,7 +179,8 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 			t.Fatalf("%+v: %v", report, err)
 		}
 		o := smallOptions(c.opts[1].FS, wal.Always)
-		o.Dir, o.Partitions = "data-new", 0
+		o.Dir = "data-new"
+		o.Partitions = 0
 		recovered := open(t, o)
 		defer closeNode(t, recovered)
 		if got := contents(recovered); got != canonical(map[string]string{one: "new", two: "new", three: "new"}) {
@@ -218,7 +224,8 @@ func TestParticipant_EvictionSkipsLockedKeys(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startParticipants(t)
 		cache := &cacheNodes{t, c.nodes, func(string) *Node { return c.leader(1) }}
-		locked, free := c.nthKey(1, 0), c.nthKey(1, 1)
+		locked := c.nthKey(1, 0)
+		free := c.nthKey(1, 1)
 		cache.write(locked, fmt.Sprint("set ", locked, " old pxat ", c.nodes[0].Now()+3_600_000))
 		c.mustParticipate(1, setting(1, locked, 0, 1))
 		n := c.leader(1)

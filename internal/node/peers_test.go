@@ -50,7 +50,8 @@ type testCluster struct {
 
 func peerOptions(t *testing.T, fs vfs.FS, policy wal.SyncPolicy, join ...string) Options {
 	o := smallOptions(fs, policy)
-	o.LogSegmentBytes, o.LogQueueBytes = 256<<10, 1<<20
+	o.LogSegmentBytes = 256 << 10
+	o.LogQueueBytes = 1 << 20
 	o.Network = bubble.Network(t)
 	o.Cluster = &ClusterOptions{PeerAddr: "127.0.0.1:0", Join: join, Replicas: 3, Version: "test"}
 	return o
@@ -66,17 +67,22 @@ func startPeers(t *testing.T, n int, policy wal.SyncPolicy) *testCluster {
 
 // add starts one more node and has it join.
 func (c *testCluster) add(policy wal.SyncPolicy) *Node {
-	disk, hook := vfs.NewMem(), new(switchable)
+	disk := vfs.NewMem()
+	hook := new(switchable)
 	o := peerOptions(c.t, hook.on(disk), policy)
 	o.Partitions = cmp.Or(c.partitions, o.Partitions)
 	if len(c.nodes) > 0 {
 		o.Cluster.Join = []string{c.nodes[0].network.PeerAddr()}
 		o.Partitions = 0
 	}
-	o.Cluster.NewestVersion, o.Cluster.BeforeDrop = c.version, c.beforeDrop
-	o.History, o.HistoryDiskPercent = c.history, 50
+	o.Cluster.NewestVersion = c.version
+	o.Cluster.BeforeDrop = c.beforeDrop
+	o.History = c.history
+	o.HistoryDiskPercent = 50
 	i := len(c.nodes)
-	c.disks, c.hooks, c.opts = append(c.disks, disk), append(c.hooks, hook), append(c.opts, o)
+	c.disks = append(c.disks, disk)
+	c.hooks = append(c.hooks, hook)
+	c.opts = append(c.opts, o)
 	c.nodes = append(c.nodes, nil)
 	c.start(i)
 	c.ids = append(c.ids, c.nodes[i].dir.Node)

@@ -56,7 +56,8 @@ func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 // TestPositions_SweeperLeavesWhatIsNotDurable: a read that misses the swept entry would depend on nothing, and after a power
 // cut the value before it would be back.
 func TestPositions_SweeperLeavesWhatIsNotDurable(t *testing.T) {
-	clock, disk := newFakeClock(), vfs.NewMem()
+	clock := newFakeClock()
+	disk := vfs.NewMem()
 	var s switchable
 	n := open(t, clockedOptions(clock, s.on(disk), wal.Always))
 	mustPut(t, n, "key", "old")

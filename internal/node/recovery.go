@@ -126,7 +126,8 @@ func (r *recovery) prepareGroups() {
 		g := newRecoveringGroup(&r.loaded[i], marks[group], r.alone() && (group == 0 || r.onlyReplica(group)))
 		r.groups = append(r.groups, g)
 		if group == 0 {
-			g.Apply, g.Reset = r.meta.Replay, r.meta.Reset
+			g.Apply = r.meta.Replay
+			g.Reset = r.meta.Reset
 			continue
 		}
 		p := r.partitions[group-1]
@@ -151,7 +152,8 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options) (*wal.Log, erro
 	const recordOverhead = 32 // the approximate size of a record without its payload
 	r.prepareGroups()
 	replayer := newReplayer(r.groups, r.partitions, r.sideloaded, runtime.GOMAXPROCS(0))
-	o.FS, o.Dir = r.opts.FS, r.dir.LogDir()
+	o.FS = r.opts.FS
+	o.Dir = r.dir.LogDir()
 	log, err := wal.Open(o, func(rec wal.Record) error {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -99,7 +99,8 @@ func (r *recovery) firstMetaState(d meta.Describe, settings []meta.Setting) *met
 	self := meta.Member{JoinedMs: r.set.Now()}
 	d.CopyTo(&self)
 	state := meta.Bootstrap(r.dir.Cluster, self, r.dir.Partitions, r.opts.Cluster.Replicas)
-	state.UsersDoc, state.UsersRevision = r.opts.Cluster.FirstUsers, 1
+	state.UsersDoc = r.opts.Cluster.FirstUsers
+	state.UsersRevision = 1
 	state.Settings = settings
 	return state
 }

@@ -58,7 +58,8 @@ func opening(file string) func(context.Context) (importer.Source, error) {
 
 func importing(disk vfs.FS, file string) Options {
 	o := smallOptions(disk, wal.Always)
-	o.Import, o.OpenImport = file, opening(file)
+	o.Import = file
+	o.OpenImport = opening(file)
 	o.RedisFiles = []string{"dump.rdb 1234"}
 	return o
 }
@@ -77,7 +78,8 @@ func load(t *testing.T, o Options) (got string, err error) {
 
 func TestImport_InterruptedImportIsNeverTakenForTheData(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		file, rng := snapshotOfRedis(t, 200), mathrand.New(mathrand.NewSource(newRand(t).Int64()))
+		file := snapshotOfRedis(t, 200)
+		rng := mathrand.New(mathrand.NewSource(newRand(t).Int64()))
 		mem := vfs.NewMem()
 		var crashes []*vfs.Mem
 		disk := vfs.Inject(mem, func(op vfs.Op) error {
@@ -119,7 +121,8 @@ func TestImport_InterruptedImportIsNeverTakenForTheData(t *testing.T) {
 }
 
 func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
-	file, disk := snapshotOfRedis(t, 50), vfs.NewMem()
+	file := snapshotOfRedis(t, 50)
+	disk := vfs.NewMem()
 	complete, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -142,7 +145,8 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 	}
 	holds(t, disk, wal.Always, want)
 	inMemory := importing(nil, file)
-	inMemory.FS, inMemory.Dir = nil, ""
+	inMemory.FS = nil
+	inMemory.Dir = ""
 	if got, err := load(t, inMemory); got != want || err != nil {
 		t.Errorf("in memory: %v, %q", err, got)
 	}

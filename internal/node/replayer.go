@@ -165,7 +165,8 @@ func (r *replayer) addFork(rec *wal.Record) error {
 	if err := r.err(); err != nil {
 		return err
 	}
-	g, q := r.groups[rec.Group], r.partitions[rec.Group-1]
+	g := r.groups[rec.Group]
+	q := r.partitions[rec.Group-1]
 	origin, err := raftgroup.DecodeOrigin(rec)
 	if err != nil || !g.NeedsParent(rec) {
 		return g.Add(rec)
@@ -231,7 +232,8 @@ func (r *replayer) run(w *replayWorker) {
 				r.failed.CompareAndSwap(nil, &err)
 			}
 		}
-		b.recs, b.buf = b.recs[:0], b.buf[:0]
+		b.recs = b.recs[:0]
+		b.buf = b.buf[:0]
 		w.free <- b
 	}
 }

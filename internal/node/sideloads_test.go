@@ -46,7 +46,9 @@ func growList(t *testing.T, n *Node, partition, element int) {
 
 // moveList renames the list of one partition to that of another, if it exists. Without lent, the file is written first.
 func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
-	p, q, source := n.set.Partitions()[from], n.set.Partitions()[to], keyIn(n, from)
+	p := n.set.Partitions()[from]
+	q := n.set.Partitions()[to]
+	source := keyIn(n, from)
 	var e store.Entry
 	h := p.Table.Hash(source)
 	s := p.Table.Stripe(h)
@@ -104,7 +106,8 @@ func refuseSideloaded(op vfs.Op) error {
 // Lists move between partitions while single partitions get snapshots and the log is truncated. At times, their files cannot be written.
 func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
 	seed := suite.Seed(t)
-	rng, mem := rand.New(rand.NewPCG(seed, 1)), vfs.NewMem()
+	rng := rand.New(rand.NewPCG(seed, 1))
+	mem := vfs.NewMem()
 	c := &crasher{mem: mem, rng: mathrand.New(mathrand.NewSource(int64(seed))), every: 12}
 	var refusing atomic.Bool
 	o := smallOptions(vfs.Inject(mem, func(op vfs.Op) error {
@@ -118,7 +121,9 @@ func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
 	states := []string{""}
 	for step := range 160 {
 		c.mu.Lock()
-		c.enabled, c.safe, c.submitted = true, step, step+1
+		c.enabled = true
+		c.safe = step
+		c.submitted = step + 1
 		c.mu.Unlock()
 		refusing.Store(step%40 >= 20)
 		var err error
@@ -142,7 +147,8 @@ func TestSideload_PowerCutsLoseNoSideloadedValue(t *testing.T) {
 		if report, err := datadir.Check(crash.disk, "data"); err != nil || report.Verdict != datadir.OK {
 			t.Fatalf("before %v: %v, %+v", crash.at, err, report.Findings)
 		}
-		first, second := listsOn(t, crash.disk), listsOn(t, crash.disk)
+		first := listsOn(t, crash.disk)
+		second := listsOn(t, crash.disk)
 		if first != second || !slices.Contains(states[crash.from:crash.to+1], first) {
 			t.Fatalf("before %v: found %q and then %q, want one of %q", crash.at, first, second, states[crash.from:crash.to+1])
 		}

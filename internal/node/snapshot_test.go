@@ -82,7 +82,8 @@ func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 		for range 2 * keep {
 			snapshotNow(t, n)
 		}
-		settled, records := changes.Load(), n.log.Stats().Records
+		settled := changes.Load()
+		records := n.log.Stats().Records
 		for range 3 {
 			snapshotNow(t, n)
 		}

@@ -22,7 +22,8 @@ func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	o.Dir = ""
 	n := open(t, o)
 	defer closeNode(t, n)
-	all, free := n.set.Present(), -1
+	all := n.set.Present()
+	free := -1
 	sink := resultHook{f: func() { free = len(n.set.Tables()) }}
 	parts := []partition.Part{
 		{Partition: all[0], Entry: command.AppendCheck(command.Begin(nil), []byte("absent"), 0), Sink: sink},

@@ -56,7 +56,8 @@ func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		into := c.nodes[0].set.Slots().Load().Len()
-		want, stop := map[string]string{}, make(chan struct{})
+		want := map[string]string{}
+		stop := make(chan struct{})
 		for i := range 500 {
 			want[fmt.Sprint("before-", i)] = fmt.Sprint(i)
 			c.put(fmt.Sprint("before-", i), fmt.Sprint(i))
@@ -249,7 +250,8 @@ func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) 
 				t.Fatal(err)
 			}
 			o := smallOptions(c.opts[1].FS, wal.Always)
-			o.Dir, o.Partitions = "data-new", 0
+			o.Dir = "data-new"
+			o.Partitions = 0
 			n := open(t, o)
 			if got := contents(n); got != canonical(want) || report.Keys != int64(len(want)) {
 				t.Errorf("complete %v: %+v:\n%s", complete, report, got)
@@ -272,7 +274,8 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		c := startPeers(t, 3, wal.Always)
 		c.settled(3)
 		c.put("key", "value")
-		n, parent := c.nodes[2], c.partitionOf("key")
+		n := c.nodes[2]
+		parent := c.partitionOf("key")
 		c.holdEverywhere(map[string]string{"key": "value"})
 		for _, n := range c.nodes { // the split is reserved, but no node applies it
 			n.loop.DoAndWait(func() { n.splitter.Postpone(parent, time.Hour) })
@@ -284,7 +287,8 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			return err == nil && len(n.meta.View().Placements) > into
 		})
 		m, img := n.set.Partitions()[parent].Capture(partition.NoSnapshot)
-		m.Cluster, m.Partitions = n.dir.Cluster, uint32(n.dir.Partitions)
+		m.Cluster = n.dir.Cluster
+		m.Partitions = uint32(n.dir.Partitions)
 		m.Group = partition.GroupID(into)
 		offered, written, err := snapshot.WriteForSend(t.Context(), vfs.NewMem(), "/", m, img, snapshot.WriteOptions{})
 		size := written.Bytes
@@ -299,7 +303,8 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		}
 
 		// The power is cut when the replica has begun, before the log stores that.
-		disk, left := c.disks[2], make(chan *vfs.Mem, 1)
+		disk := c.disks[2]
+		left := make(chan *vfs.Mem, 1)
 		cut := sync.OnceFunc(func() { left <- disk.CutPower(nil) })
 		c.hooks[2].set(func(op vfs.Op) error {
 			if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.set.Partitions()[into].Mode() == partition.ModeRaft {

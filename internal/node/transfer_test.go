@@ -97,7 +97,8 @@ func TestTransfer_NothingIsHandedOverToNodesThatStopAsWell(t *testing.T) {
 		}
 		// For a moment, all groups may be between two leaders. That would show nothing.
 		suite.Eventually(t, "nodes lead groups, and know that no other node wants to lead", func() bool {
-			left, leads := 0, 0
+			left := 0
+			leads := 0
 			for _, n := range c.nodes {
 				began := time.Now()
 				if n.HandOver(t.Context()); time.Since(began) > 0 { // on the simulated clock

@@ -68,7 +68,8 @@ func ParseClusterScan(args [][]byte, slots *ring.Table) (s ClusterScan, err *res
 // narrowToPattern restricts the scan to one slot if its pattern begins with a hash tag.
 func (s *ClusterScan) narrowToPattern() {
 	if prefix := glob.LiteralPrefix(s.Pattern); !s.OneSlot && ring.HasTag(prefix) {
-		s.Slot, s.OneSlot = SlotOfKey(prefix), true
+		s.Slot = SlotOfKey(prefix)
+		s.OneSlot = true
 		s.tag = ""
 	}
 }
@@ -84,7 +85,8 @@ func (s *ClusterScan) parseCursor(cursor string, slots *ring.Table) *resp.Error 
 	if s.OneSlot && slot != s.Slot {
 		return resp.Err("Cursor slot mismatch with SLOT argument")
 	}
-	s.Slot, s.tag = slot, tag
+	s.Slot = slot
+	s.tag = tag
 	s.narrowToPattern()
 	s.Cursor = native
 	if partition := slots.OfSlot(s.Slot); CursorPartition(native) != partition { // a split has moved the slot
@@ -96,7 +98,8 @@ func (s *ClusterScan) parseCursor(cursor string, slots *ring.Table) *resp.Error 
 // WriteReply writes the next cursor and the keys. next is the native cursor after them.
 func (s *ClusterScan) WriteReply(w *resp.Writer, keys *KeyList, next uint64, slots *ring.Table) {
 	w.Array(2)
-	slot, tag := s.Slot, s.tag
+	slot := s.Slot
+	tag := s.tag
 	partition := CursorPartition(next)
 	moved := partition != CursorPartition(s.Cursor)
 	if next == 0 && !s.Begins || moved && s.OneSlot {

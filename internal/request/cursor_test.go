@@ -10,7 +10,8 @@ import (
 func TestCursor_IsBelow2To53InEveryPartition(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for partition := range ring.Slots {
-		start, spare := uint64(partition)<<CursorBits, CursorSpare(partition)
+		start := uint64(partition) << CursorBits
+		spare := CursorSpare(partition)
 		within := rng.Uint64N(1<<CursorBits)>>spare<<spare | begunBit | 1<<spare
 		for _, native := range []uint64{start, start | within} {
 			cursor := respCursor(native)

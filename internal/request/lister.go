@@ -181,7 +181,8 @@ func (l *Lister) clusterScan(w *resp.Writer, args [][]byte) (err error) {
 
 // page adds the keys of one page to l.list. COUNT is only a hint: a page with large keys ends earlier.
 func (l *Lister) page(onePartition bool) (next uint64, err error) {
-	next, count := l.Args.Cursor, l.Args.Count
+	next = l.Args.Cursor
+	count := l.Args.Count
 	steps := (count + KeyStep - 1) / KeyStep
 	if l.Remote {
 		steps = remoteScanSteps
@@ -229,8 +230,10 @@ func (l *Lister) slot(w *resp.Writer, args [][]byte) error {
 	if invalid != nil {
 		return invalid
 	}
-	l.Args.Slot, l.Args.OneSlot = slot, true
-	partition, onlyCounts := l.Slots().OfSlot(slot), len(args) == 3
+	l.Args.Slot = slot
+	l.Args.OneSlot = true
+	partition := l.Slots().OfSlot(slot)
+	onlyCounts := len(args) == 3
 	n := 0
 	found := func(key []byte) {
 		n++

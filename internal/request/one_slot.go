@@ -37,7 +37,8 @@ func (s *OneSlot) Add(cmd Command) error {
 // Admits reports whether slot is the chosen one. The first call chooses it.
 func (s *OneSlot) Admits(slot uint16) bool {
 	if !s.chosen {
-		s.slot, s.chosen = slot, true
+		s.slot = slot
+		s.chosen = true
 	}
 	return s.slot == slot
 }

@@ -48,7 +48,8 @@ func (c *Command) DeletesDocuments() bool {
 // these prefixes. A count or a score reveals something about every document, so the caller must be allowed to read
 // all keys that the index could contain.
 func (r *Request) AuthorizeIndex(prefixes []string) error {
-	cmd, use := &r.Commands[0], auth.UseRead
+	cmd := &r.Commands[0]
+	use := auth.UseRead
 	if cmd.DeletesDocuments() {
 		use |= auth.UseWrite
 	}

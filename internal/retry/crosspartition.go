@@ -20,7 +20,8 @@ type CrossPartitionScripts struct {
 
 // Add remembers a script for CrossPartitionTTL. name is its source, its digest or the name of its function.
 func (c *CrossPartitionScripts) Add(name []byte, nowMs int64) {
-	sum, end := crc32.ChecksumIEEE(name), (nowMs+CrossPartitionTTL.Milliseconds())/1000
+	sum := crc32.ChecksumIEEE(name)
+	end := (nowMs + CrossPartitionTTL.Milliseconds()) / 1000
 	c.places[int(sum%uint32(len(c.places)))].Store(uint64(sum)<<32 | uint64(uint32(end)))
 	c.latestEnd.Store(end)
 }

@@ -28,8 +28,10 @@ type Partition[N any] struct {
 // may be empty.
 func (p *Partition[N]) Set(leader *N, term uint64, replicas, near []*N) {
 	p.leader.Store(leader)
-	p.term, p.moved = term, false
-	p.replicas, p.near = replicas, near
+	p.term = term
+	p.moved = false
+	p.replicas = replicas
+	p.near = near
 	if len(near) == 0 {
 		p.near = replicas
 	}
@@ -48,7 +50,8 @@ func (p *Partition[N]) KeepNewer(old *Partition[N], named func(*N) bool, health 
 	}
 	if p.term < old.term || p.term == old.term && old.moved && health(leader) == Well {
 		p.leader.Store(leader)
-		p.term, p.moved = old.term, old.moved
+		p.term = old.term
+		p.moved = old.moved
 	}
 }
 

@@ -63,7 +63,9 @@ func TestPick_ChoosesTheNodeToAsk(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			pa, pb, pc := peers()
-			pa.health, pb.health, pc.health = c.a, c.b, c.c
+			pa.health = c.a
+			pb.health = c.b
+			pc.health = c.c
 			all := map[string]*peer{"a": pa, "b": pb, "c": pc}
 			var near []*peer
 			if c.near != "" {
@@ -103,7 +105,8 @@ func TestPick_ReplicasAreAskedInTurnWhileNobodyLeads(t *testing.T) {
 
 func TestPick_AnyIsOneThatIsWellOrElseOneThatIsThere(t *testing.T) {
 	a, b, c := peers()
-	a.health, b.health = Down, Silent
+	a.health = Down
+	b.health = Silent
 	for i := range uint64(8) {
 		if n := Any([]*peer{a, nil, b, c}, i<<61, (*peer).how); n != c {
 			t.Errorf("%v", n)
@@ -145,7 +148,9 @@ func TestRefusal_NamesTheLeader(t *testing.T) {
 
 func TestPick_TopologyThatIsBehindDoesNotUndoWhatIsKnown(t *testing.T) {
 	a, b, _ := peers()
-	gone, dead, silent := &peer{"gone", Well, false}, &peer{"dead", Down, true}, &peer{"silent", Silent, true}
+	gone := &peer{"gone", Well, false}
+	dead := &peer{"dead", Down, true}
+	silent := &peer{"silent", Silent, true}
 	for _, x := range []struct {
 		name    string
 		old     *peer

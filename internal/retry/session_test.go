@@ -12,7 +12,8 @@ import (
 
 func TestSession_AcknowledgedIsEverythingUpToTheFirstOutstandingWrite(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
-		s, last := &Session{}, uint64(0)
+		s := &Session{}
+		last := uint64(0)
 		var outstanding []uint64
 		first := func() uint64 {
 			low := last + 1
@@ -77,7 +78,8 @@ func TestSession_IsAsOldAsTheServersClockSays(t *testing.T) {
 }
 
 func TestSession_WritesJoinAndAreRepeatedWellBeforeServersForget(t *testing.T) {
-	ages, born := DefaultAges(), time.Unix(5000, 0)
+	ages := DefaultAges()
+	born := time.Unix(5000, 0)
 	s := &Session{CreatedAt: born}
 	const servers = 10 * time.Minute
 	if ages.Use > ages.Repeat/2 || ages.Repeat > servers/2 {
@@ -93,7 +95,8 @@ func TestSession_WritesJoinAndAreRepeatedWellBeforeServersForget(t *testing.T) {
 }
 
 func TestSession_ClockNeedsResyncWhenAYoungSessionIsRefusedAndItsTimeIsOld(t *testing.T) {
-	ages, born := DefaultAges(), time.Unix(5000, 0)
+	ages := DefaultAges()
+	born := time.Unix(5000, 0)
 	s := &Session{CreatedAt: born}
 	for _, c := range []struct {
 		name           string

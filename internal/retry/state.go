@@ -101,7 +101,8 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 	s.redirects = 0
 	switch s.Status {
 	case wire.NotLeader:
-		s.AtLeader, l.Refresh = true, true
+		s.AtLeader = true
+		l.Refresh = true
 		s.redirects = min(redirects+1, 2)
 		if s.redirects == 1 && elsewhere {
 			return l
@@ -121,7 +122,8 @@ func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision
 	case wire.Busy, wire.Loading, wire.NoReplicas:
 		pauses = RetryPauses
 	default:
-		s.AtLeader, l.Refresh = true, true
+		s.AtLeader = true
+		l.Refresh = true
 	}
 	l.Wait = max(s.pause.Take(pauses, random), hint)
 	return l

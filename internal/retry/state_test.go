@@ -74,7 +74,8 @@ func TestRetry_SessionThatHasExpiredAfterAnUnknownOutcomeIsNotReplaced(t *testin
 	if !s.Retriable(numbered, true) {
 		t.Fatal("a write of a session is repeated")
 	}
-	s.Outcome, s.Status = Replied, wire.SessionExpired
+	s.Outcome = Replied
+	s.Status = wire.SessionExpired
 	if s.Retriable(numbered, true) || !s.Unknown(numbered) {
 		t.Error("it would take effect twice, perhaps")
 	}
@@ -217,8 +218,10 @@ func TestRetry_PausesGrowLongerForAServerThatIsBusyThanForAnElection(t *testing.
 }
 
 func TestRetry_KnowsWhereARequestMayGo(t *testing.T) {
-	ages, now := DefaultAges(), time.Unix(1_000_000, 0)
-	young, old := &Session{CreatedAt: now.Add(-ages.Repeat + 1)}, &Session{CreatedAt: now.Add(-ages.Repeat)}
+	ages := DefaultAges()
+	now := time.Unix(1_000_000, 0)
+	young := &Session{CreatedAt: now.Add(-ages.Repeat + 1)}
+	old := &Session{CreatedAt: now.Add(-ages.Repeat)}
 	mayHaveExecuted := State{MayHaveExecuted: true}
 	for _, c := range []struct {
 		name    string
@@ -276,13 +279,16 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 				}
 				return
 			case Renumber:
-				session, r.Numbered, r.Own = nil, false, false
+				session = nil
+				r.Numbered = false
+				r.Own = false
 			}
 			if session == nil && keeps && !plain {
 				session = new(Session)
 				session.Begin(Clock{}, now, rapid.Uint64().Draw(t, "id"))
 				number, _ = session.Number()
-				r.Numbered, r.Own = true, true
+				r.Numbered = true
+				r.Own = true
 			}
 			key := [2]uint64{}
 			if session != nil {
@@ -328,7 +334,9 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 			}
 			l := s.Next(false, 0, 0)
 			if l.Renew != Keep {
-				session, r.Numbered, r.Own = nil, false, false
+				session = nil
+				r.Numbered = false
+				r.Own = false
 				plain = l.Renew == Plain
 			}
 			if !l.Again {

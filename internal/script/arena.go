@@ -129,12 +129,14 @@ func (a *arena) text(b []byte) lua.LValue {
 	case n == 0:
 		return lua.LString("")
 	case n <= longest && n <= len(a.bytes)-a.usedBytes && a.usedStrings < len(a.strings):
-		header, scratch = &a.strings[a.usedStrings], a.bytes[a.usedBytes:]
+		header = &a.strings[a.usedStrings]
+		scratch = a.bytes[a.usedBytes:]
 		a.usedStrings++
 		a.usedBytes += n
 	case n <= len(shortString{}.bytes):
 		s := new(shortString)
-		header, scratch = &s.text, s.bytes[:]
+		header = &s.text
+		scratch = s.bytes[:]
 	default:
 		return lua.LString(b)
 	}

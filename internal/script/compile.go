@@ -50,7 +50,8 @@ func compile(source, name string, number int, l linker) (c *chunk, err error) {
 	defer func() {
 		// The compiler panics where it finds a limit exceeded. Nothing is shared with it.
 		if r := recover(); r != nil {
-			c, err = nil, fmt.Errorf("%s: cannot compile: %v", name, r)
+			c = nil
+			err = fmt.Errorf("%s: cannot compile: %v", name, r)
 		}
 	}()
 	if strings.HasPrefix(source, "\x1b") {
@@ -89,7 +90,8 @@ var blockTokens = []int{'=', parse.TDo, parse.TRepeat, parse.TIn, parse.TThen}
 // compileCost returns the memory that compiling source needs. It stops counting above limit.
 func compileCost(source string, limit int) int {
 	cost := 2*functionCost + sourceByteCost*len(source)
-	scanner, lexer := parse.NewScanner(strings.NewReader(source), ""), new(parse.Lexer)
+	scanner := parse.NewScanner(strings.NewReader(source), "")
+	lexer := new(parse.Lexer)
 	for cost <= limit {
 		token, err := scanner.Scan(lexer)
 		switch {
@@ -112,7 +114,8 @@ func fixConstructors(p *lua.FunctionProto) {
 	var stored [256]int // by the register of the table: its SETLISTs so far
 	for pc, inst := range instructions(p) {
 		a := argA(inst)
-		b, c := argB(inst), argC(inst)
+		b := argB(inst)
+		c := argC(inst)
 		switch op := opcode(inst); {
 		case op == lua.OP_NEWTABLE:
 			stored[a] = 0
@@ -200,9 +203,11 @@ func explainSyntax(name, source string, err error) error {
 	var own *syntaxError
 	switch {
 	case errors.As(err, &parsed):
-		line, token := parsed.Pos.Line, parsed.Token
+		line := parsed.Pos.Line
+		token := parsed.Token
 		if line == parse.EOF {
-			line, token = lastLine, "<eof>"
+			line = lastLine
+			token = "<eof>"
 		}
 		message := strings.TrimSpace(parsed.Message)
 		message = strings.Replace(message, "unterminated", "unfinished", 1)

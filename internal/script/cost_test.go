@@ -108,7 +108,8 @@ func repeatable(t testing.TB, source string) func() {
 
 func TestRun_AllocatesLittle(t *testing.T) {
 	for _, w := range workloads {
-		run, n := repeatable(t, w.source), math.Inf(1)
+		run := repeatable(t, w.source)
+		n := math.Inf(1)
 		for try := 0; try < 100 && n > w.allocations; try++ { // a run that is interrupted gets measured
 			n = min(n, testing.AllocsPerRun(1, run))
 		}

@@ -200,7 +200,8 @@ func (L thread) badOperand(verb string, n int, v lua.LValue) {
 
 // badArgument raises the error for an argument (from 1) of the running function.
 func (L thread) badArgument(n int, format string, args ...any) {
-	kind, name := "", ""
+	kind := ""
+	name := ""
 	if c, instruction, ok := L.site(1); ok {
 		p, pc := c.locate(instruction)
 		switch inst := p.Code[pc]; opcode(inst) {

@@ -57,7 +57,9 @@ func (g gen) arithmetic(depth int) string {
 	case 2:
 		return "-" + g.arithmetic(0)
 	}
-	left, operator, right := g.arithmetic(depth-1), g.pick("+", "-", "*", "/", "%"), g.arithmetic(depth-1)
+	left := g.arithmetic(depth - 1)
+	operator := g.pick("+", "-", "*", "/", "%")
+	right := g.arithmetic(depth - 1)
 	if operator == "/" { // the sign of a zero is a known difference, and math.max of the quotient would show it
 		right = "(" + right + " + 0)"
 	}
@@ -215,7 +217,8 @@ var kinds = map[string]func(g gen) string{
 		return joined("string.byte(" + g.text() + ", " + g.small() + ", " + g.small() + ")")
 	},
 	"pattern": func(g gen) string {
-		s, p := g.text(), g.pattern()
+		s := g.text()
+		p := g.pattern()
 		switch g.intn(5) {
 		case 0:
 			return joined("string.find(" + s + ", " + p + ", " + g.small() + ")")
@@ -280,7 +283,8 @@ var kinds = map[string]func(g gen) string{
 		return joined("cmsgpack." + g.pick("unpack", "unpack_one", "unpack_limit") + "(" + quote(string(rapid.SliceOfN(rapid.Byte(), 0, 12).Draw(g.T, "bytes"))) + g.pick("", ", 1", ", 2, 1", ", 0") + ")")
 	},
 	"struct": func(g gen) string {
-		format, values := g.pick("", "<", ">", "!4", "!", ">!8"), ""
+		format := g.pick("", "<", ">", "!4", "!", ">!8")
+		values := ""
 		for range 1 + g.intn(5) {
 			option := g.pick("b", "B", "h", "H", "l", "L", "i", "I", "i2", "I4", "i8", "f", "d", "x", "s", "c0", "c3", " ", "i3", "i16", "q", "I1")
 			format += option

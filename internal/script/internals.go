@@ -25,7 +25,8 @@ func fieldsOf(t *lua.LTable) *tableFields { return (*tableFields)(unsafe.Pointer
 // setField is t.RawSet for a key that is a string. It does not allocate the key again. capacity is the number
 // of fields that the table will probably get.
 func setField(t *lua.LTable, key, value lua.LValue, capacity int) {
-	f, name := fieldsOf(t), string(key.(lua.LString))
+	f := fieldsOf(t)
+	name := string(key.(lua.LString))
 	if value == lua.LNil {
 		delete(f.strdict, name)
 		return

@@ -8,7 +8,8 @@ import (
 )
 
 func TestInternals_MatchTheLibrary(t *testing.T) {
-	theirs, ours := reflect.TypeFor[lua.LTable](), reflect.TypeFor[tableFields]()
+	theirs := reflect.TypeFor[lua.LTable]()
+	ours := reflect.TypeFor[tableFields]()
 	if theirs.NumField() != ours.NumField() {
 		t.Fatalf("a table has %d fields", theirs.NumField())
 	}

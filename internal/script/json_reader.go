@@ -164,7 +164,8 @@ func (r *jsonReader) next() {
 }
 
 func (r *jsonReader) word(kind string, value lua.LValue, length int) {
-	r.kind, r.value = kind, value
+	r.kind = kind
+	r.value = value
 	r.at += length
 }
 
@@ -208,7 +209,8 @@ func (r *jsonReader) text() {
 		r.at++
 		switch c {
 		case '"':
-			r.kind, r.value = "T_STRING", lua.LString(b)
+			r.kind = "T_STRING"
+			r.value = lua.LString(b)
 			return
 		case '\\':
 			var ok bool

@@ -34,7 +34,8 @@ var baseFunctions = map[string]function{
 // openBase makes the global environment: the functions of Lua's base library that Redis offers.
 func (vm *machine) openBase() {
 	vm.globals = vm.module(vm.natives[""], field{"_VERSION", lua.LString("Lua 5.1")})
-	vm.pairsStep, vm.ipairsStep = vm.natives[""]["next"], native(ipairsStep)
+	vm.pairsStep = vm.natives[""]["next"]
+	vm.ipairsStep = native(ipairsStep)
 	missing := vm.state.CreateTable(0, 1)
 	missing.RawSetString("__index", native(missingGlobal))
 	vm.globals.Metatable, vm.globalMeta = missing, vm.seal(missing)
@@ -171,7 +172,8 @@ func baseRawGet(L thread) int {
 
 func baseRawSet(L thread) int {
 	t := L.table(1)
-	key, value := L.any(2), L.any(3)
+	key := L.any(2)
+	value := L.any(3)
 	L.writable(t)
 	L.meter.watchClosely() // like an assignment to an index
 	L.RawSet(t, key, value)

@@ -51,7 +51,8 @@ func shift(op func(v uint32, n int) uint32) function {
 }
 
 func bitToHex(L thread) int {
-	v, n := L.bits(1), int32(8)
+	v := L.bits(1)
+	n := int32(8)
 	if L.GetTop() > 1 {
 		n = int32(L.bits(2))
 	}

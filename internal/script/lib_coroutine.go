@@ -121,10 +121,12 @@ func (L thread) resume(th *lua.LState, args []lua.LValue) ([]lua.LValue, lua.LVa
 	}
 	fn := L.threads[th]
 	delete(L.threads, th)
-	nesting, building := L.nesting, L.meter.building
+	nesting := L.nesting
+	building := L.meter.building
 	L.nesting++
 	state, err, results := L.Resume(th, fn, args...)
-	L.nesting, L.meter.building = nesting, building
+	L.nesting = nesting
+	L.meter.building = building
 	if L.meter.stopped != nil {
 		L.raiseText(L.meter.stopped.Error())
 	}

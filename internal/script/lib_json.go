@@ -180,7 +180,8 @@ func (w *jsonWriter) value(v lua.LValue, depth int) {
 }
 
 func (w *jsonWriter) table(t *lua.LTable, depth int) {
-	n, marked := 0, false
+	n := 0
+	marked := false
 	if meta, ok := t.Metatable.(*lua.LTable); ok {
 		marked = lua.LVAsBool(w.open(meta).RawGetString(arrayField))
 	}

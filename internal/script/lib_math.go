@@ -29,7 +29,8 @@ func mathRandom(L thread) int {
 		}
 		L.Push(lua.LNumber(math.Floor(r*float64(to)) + 1))
 	case 2:
-		from, to := L.int32(1), L.int32(2)
+		from := L.int32(1)
+		to := L.int32(2)
 		if from > to {
 			L.badArgument(2, "interval is empty")
 		}
@@ -60,7 +61,8 @@ func mathFunctions() map[string]function {
 		},
 		"modf": func(L thread) int {
 			f := L.number(1)
-			whole, fraction := math.Trunc(f), 0.0
+			whole := math.Trunc(f)
+			fraction := 0.0
 			if !math.IsInf(f, 0) {
 				fraction = math.Copysign(f-whole, f)
 			}

@@ -84,7 +84,8 @@ func (L thread) commandLine() ([][]byte, string) {
 		return nil, "Please specify at least one argument for this redis lib call"
 	}
 	L.dropCommandLine()
-	numbers, size := L.arena.buffer[:0], 0
+	numbers := L.arena.buffer[:0]
+	size := 0
 	for i := 1; i <= n; i++ {
 		var word []byte
 		switch v := L.Get(i).(type) {
@@ -161,7 +162,8 @@ func redisAllowed(L thread) int {
 	if problem != "" {
 		L.raiseTable(problem)
 	}
-	allowed, known := true, true
+	allowed := true
+	known := true
 	if L.input.Allowed != nil {
 		allowed, known = L.input.Allowed(args)
 	}

@@ -65,7 +65,8 @@ func stringByte(L thread) int {
 	s := L.text(1)
 	from := offset(L.optInteger(2, 1), len(s))
 	to := offset(L.optInteger(3, from), len(s))
-	from, to = max(from, 1), min(to, len(s))
+	from = max(from, 1)
+	to = min(to, len(s))
 	if from > to {
 		return 0
 	}
@@ -117,7 +118,8 @@ func stringReverse(L thread) int {
 
 // stringFind is find, which returns positions, and match, which does not.
 func stringFind(L thread, find bool) int {
-	s, pattern := L.text(1), L.text(2)
+	s := L.text(1)
+	pattern := L.text(2)
 	from := min(max(offset(L.optInteger(3, 1), len(s))-1, 0), len(s))
 	if find && (lua.LVAsBool(L.Get(4)) || !strings.ContainsAny(pattern, "^$*+?.([%-")) {
 		at := strings.Index(s[from:], pattern)
@@ -152,7 +154,8 @@ func stringFind(L thread, find bool) int {
 }
 
 func stringGmatch(L thread) int {
-	s, pattern := L.text(1), L.text(2)
+	s := L.text(1)
+	pattern := L.text(2)
 	from := 0
 	L.Push(L.closure(func(L thread) int {
 		m := &matcher{thread: L, subject: s, pattern: pattern}
@@ -173,7 +176,8 @@ func stringGmatch(L thread) int {
 }
 
 func stringGsub(L thread) int {
-	s, pattern := L.text(1), L.text(2)
+	s := L.text(1)
+	pattern := L.text(2)
 	replacement := L.Get(3)
 	switch replacement.Type() {
 	case lua.LTNumber, lua.LTString, lua.LTTable, lua.LTFunction:
@@ -187,7 +191,8 @@ func stringGsub(L thread) int {
 		p = 1
 	}
 	var b []byte
-	at, count := 0, 0
+	at := 0
+	count := 0
 	for count < most {
 		end := m.try(at, p)
 		if end >= 0 {

@@ -32,7 +32,8 @@ func tableLength(t *lua.LTable) int {
 	}
 	end := 2 * n
 	for tableGet(t, end) != lua.LNil {
-		n, end = end, 2*end
+		n = end
+		end = 2 * end
 	}
 	for end-n > 1 {
 		if middle := (n + end) / 2; tableGet(t, middle) == lua.LNil {
@@ -200,7 +201,8 @@ func tableConcat(L thread) int {
 }
 
 func tableForeach(L thread) int {
-	t, fn := L.open(L.table(1)), L.function(2)
+	t := L.open(L.table(1))
+	fn := L.function(2)
 	for key, value := t.Next(lua.LNil); key != lua.LNil; key, value = nextEntry(t, key) {
 		if L.visit(fn, key, value) {
 			return 1
@@ -210,7 +212,8 @@ func tableForeach(L thread) int {
 }
 
 func tableForeachi(L thread) int {
-	t, fn := L.open(L.table(1)), L.function(2)
+	t := L.open(L.table(1))
+	fn := L.function(2)
 	for i, n := 1, tableLength(t); i <= n; i++ {
 		if L.visit(fn, lua.LNumber(i), tableGet(t, i)) {
 			return 1

@@ -95,7 +95,8 @@ func parseLibraryHeader(source string) (name, body string, err error) {
 	}
 	engine := ""
 	if end > 2 && source[2] != ' ' {
-		engine, words = string(words[0]), words[1:]
+		engine = string(words[0])
+		words = words[1:]
 	}
 	named := false
 	for _, word := range words {
@@ -106,7 +107,8 @@ func parseLibraryHeader(source string) (name, body string, err error) {
 		if named {
 			return "", "", errors.New("ERR Invalid metadata value, name argument was given multiple times")
 		}
-		name, named = string(word[len(option):]), true
+		name = string(word[len(option):])
+		named = true
 	}
 	switch {
 	case !named:
@@ -200,7 +202,8 @@ func registerFunction(L thread, own string) int {
 	if into == nil { // a function has kept it in a local variable
 		L.raiseTable(own + " can only be called on FUNCTION LOAD command")
 	}
-	f, callback := &Function{Script: Script{flags: Flags{Declared: true}}}, lua.LNil
+	f := &Function{Script: Script{flags: Flags{Declared: true}}}
+	callback := lua.LNil
 	problem := ""
 	switch L.GetTop() {
 	case 1:
@@ -242,7 +245,9 @@ func registerFunction(L thread, own string) int {
 	}
 	size := 2*entryBytes + 2*len(f.Name) + len(f.Description) // its name is also kept in lower case
 	L.reserve(size)
-	f.Name, f.Description = strings.Clone(f.Name), strings.Clone(f.Description) // see arena
+	// see arena
+	f.Name = strings.Clone(f.Name)
+	f.Description = strings.Clone(f.Description)
 	into.bytes += size
 	into.functions = append(into.functions, f)
 	return 0

@@ -69,20 +69,23 @@ func removeFillers(p *lua.FunctionProto) {
 			p.Code[pc] = instruction(op, argA(inst), distance+maxBx>>1)
 		}
 	}
-	code, numbers := make([]uint32, moved[len(p.Code)]), make([]int, moved[len(p.Code)])
+	code := make([]uint32, moved[len(p.Code)])
+	numbers := make([]int, moved[len(p.Code)])
 	for pc, inst := range p.Code {
 		if inst != filler {
 			code[moved[pc]], numbers[moved[pc]] = inst, p.DbgSourcePositions[pc]
 		}
 	}
-	p.Code, p.DbgSourcePositions = code, numbers
+	p.Code = code
+	p.DbgSourcePositions = numbers
 	p.DbgLocals = nil // their places have changed
 }
 
 // resolve returns the function that the GETGLOBAL at pc loads, alone or with the next instruction,
 // and the number of these instructions. entered is set if a jump leads to the next instruction.
 func (l linker) resolve(p *lua.FunctionProto, pc int, entered bool) (*lua.LFunction, int) {
-	name, register := p.Constants[argBx(p.Code[pc])].String(), argA(p.Code[pc])
+	name := p.Constants[argBx(p.Code[pc])].String()
+	register := argA(p.Code[pc])
 	if fn := l.natives[helperLibrary][name]; fn != nil || l.helpersOnly {
 		return fn, 1
 	}

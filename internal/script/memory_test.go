@@ -134,7 +134,8 @@ func TestRun_EndsBeforeALargeResultIsAllocated(t *testing.T) {
 		sources = append(sources, "return {"+strings.Repeat(fill+",", 100)+"}")
 	}
 	for _, source := range sources {
-		s, w := load(t, e, source), resp.Writer{Proto: 2}
+		s := load(t, e, source)
+		w := resp.Writer{Proto: 2}
 		_, before := heapBytes()
 		err := e.Run(&w, s, Input{Call: func([]byte, int, [][]byte) []byte { return long }})
 		_, after := heapBytes()

@@ -96,7 +96,8 @@ func (m *meter) end() {
 	if m.charged > 0 {
 		m.input.Budget.Give(m.charged)
 	}
-	m.input, m.charged = nil, 0
+	m.input = nil
+	m.charged = 0
 }
 
 var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
@@ -214,7 +215,8 @@ func (m *meter) measure() {
 	// A buffer that grows, or becomes a string, exists twice for a moment.
 	needed := m.kept + m.kept/8 + m.building + freeBytes/2
 	ample := max(needed, min(4*m.kept+4*freeBytes, m.most()+m.building))
-	budget, allowance := m.input.Budget, m.charged+freeBytes
+	budget := m.input.Budget
+	allowance := m.charged + freeBytes
 	switch {
 	case allowance > ample:
 		budget.Give(allowance - ample)

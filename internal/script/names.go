@@ -103,7 +103,8 @@ func lastWrite(p *lua.FunctionProto, pc, register int) int {
 	last := -1
 	for i := 0; i < pc; i++ {
 		inst := p.Code[i]
-		a, b := argA(inst), argB(inst)
+		a := argA(inst)
+		b := argB(inst)
 		writes := a == register
 		switch opcode(inst) {
 		case lua.OP_SETGLOBAL, lua.OP_SETUPVAL, lua.OP_SETTABLE, lua.OP_SETTABLEKS, lua.OP_EQ, lua.OP_LT, lua.OP_LE,

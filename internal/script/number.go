@@ -53,11 +53,13 @@ func digits(f float64, verb byte, prec int, alt bool) string {
 		}
 		s := strconv.FormatFloat(f, 'e', prec, 64)
 		at := strings.IndexByte(s, 'e')
-		mantissa, exp = s[:at], s[at:]
+		mantissa = s[:at]
+		exp = s[at:]
 	}
 	if verb == 'g' {
 		if x, _ := strconv.Atoi(exp[1:]); x >= -4 && x <= prec {
-			mantissa, exp = strconv.FormatFloat(f, 'f', prec-x, 64), ""
+			mantissa = strconv.FormatFloat(f, 'f', prec-x, 64)
+			exp = ""
 		}
 	}
 	switch dot := strings.IndexByte(mantissa, '.') >= 0; {

@@ -88,9 +88,11 @@ func concatValues(L thread, n int) int {
 			right = lua.LString(a + b)
 			continue
 		}
-		bad, at := left, i
+		bad := left
+		at := i
 		if ok1 {
-			bad, at = right, i+1
+			bad = right
+			at = i + 1
 		}
 		right = L.binary("__concat", left, right, func() { L.badOperand("concatenate", at, bad) })
 	}
@@ -159,7 +161,8 @@ func bound(L thread) int {
 
 // arithmetic applies op to two operands of which at least one may be text.
 func (L thread) arithmetic(event string, op func(a, b float64) float64) lua.LValue {
-	a, b := L.Get(1), L.Get(2)
+	a := L.Get(1)
+	b := L.Get(2)
 	x, ok1 := toNumber(a)
 	y, ok2 := toNumber(b)
 	if ok1 && ok2 {

@@ -192,7 +192,8 @@ func (m *matcher) balanced(s, p int) int {
 	if p+1 >= len(m.pattern) {
 		m.fail("unbalanced pattern")
 	}
-	first, last := m.pattern[p], m.pattern[p+1]
+	first := m.pattern[p]
+	last := m.pattern[p+1]
 	if s >= len(m.subject) || m.subject[s] != first {
 		return -1
 	}

@@ -68,7 +68,8 @@ func TestQuota_CommandEndsTheRunAtOnce(t *testing.T) {
 		"coroutine.resume(coroutine.create(function() redis.call('A') end)) redis.call('B')",
 	} {
 		for _, cancel := range []bool{false, true} {
-			quota, calls := &Quota{Steps: 1e6}, 0
+			quota := &Quota{Steps: 1e6}
+			calls := 0
 			runWithQuota(t, e, source, Input{Quota: quota, Call: func(dst []byte, _ int, _ [][]byte) []byte {
 				calls++
 				if cancel {

@@ -102,7 +102,8 @@ func (w *walk) contents(v lua.LValue) {
 }
 
 func (w *walk) table(t *lua.LTable) {
-	array, keys := fieldsOf(t).array, fieldsOf(t).keys
+	array := fieldsOf(t).array
+	keys := fieldsOf(t).keys
 	w.bytes += tableBytes + slotBytes*cap(array) + entryBytes*len(keys)
 	if len(keys) > 0 {
 		w.bytes += smallMapBytes

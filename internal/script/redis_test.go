@@ -124,7 +124,8 @@ func equivalent(redis, ours string) bool {
 	if sameReply(redis, ours) {
 		return true
 	}
-	a, b := plain.ReplaceAllString(redis, ""), plain.ReplaceAllString(ours, "")
+	a := plain.ReplaceAllString(redis, "")
+	b := plain.ReplaceAllString(ours, "")
 	x, err1 := strconv.ParseFloat(a, 64)
 	y, err2 := strconv.ParseFloat(b, 64)
 	return a == b || err1 == nil && err2 == nil && math.Abs(x-y) <= 1e-15*math.Abs(x)
@@ -179,7 +180,8 @@ func (b *bench) comparePrograms(t *testing.T, data *realredis.Conn) {
 			t.Fatalf("%s\nRedis %q\nours  %q", source, redis, ours)
 		}
 		for _, key := range []string{"a", "b", "c"} {
-			redis, ours := b.redis.Do("EVAL", showKey, "1", key), data.Do("EVAL", showKey, "1", key)
+			redis := b.redis.Do("EVAL", showKey, "1", key)
+			ours := data.Do("EVAL", showKey, "1", key)
 			if redis[0] != '*' || !equivalent(redis, ours) {
 				t.Fatalf("%s\n%s in Redis %q\nours %q", source, key, redis, ours)
 			}

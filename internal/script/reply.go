@@ -54,7 +54,8 @@ func (r *replyReader) convert() (lua.LValue, error) {
 	if err != nil || len(line) == 0 || r.depth > maxReplyDepth {
 		return nil, errReply
 	}
-	kind, rest := line[0], line[1:]
+	kind := line[0]
+	rest := line[1:]
 	if kind != '$' && kind != ':' && kind != '*' { // most of the others become a table with one field
 		r.reserve(tableBytes + smallMapBytes + entryBytes + len(rest))
 	}
@@ -164,11 +165,13 @@ func (vm *machine) commandError(text string) *lua.LTable {
 // errorTable makes the table that stands for an error. Text that begins with '-' has a code; other text gets
 // the code ERR.
 func (vm *machine) errorTable(text string) *lua.LTable {
-	code, message := "ERR", text
+	code := "ERR"
+	message := text
 	if len(text) > 0 && text[0] == '-' {
 		message = text[1:]
 		if first, rest, found := strings.Cut(message, " "); found {
-			code, message = first, rest
+			code = first
+			message = rest
 		}
 	}
 	return vm.record(lua.LString("err"), lua.LString(code+" "+strings.Trim(message, "\r\n")))

@@ -110,7 +110,8 @@ func (r *rewriter) expr(e ast.Expr) ast.Expr {
 	case *ast.Comma3Expr:
 		r.vararg = r.vararg || r.functions == 0
 	case *ast.AttrGetExpr:
-		e.Object, e.Key = r.expr(e.Object), r.expr(e.Key)
+		e.Object = r.expr(e.Object)
+		e.Key = r.expr(e.Key)
 	case *ast.TableExpr:
 		return r.table(e)
 	case *ast.FuncCallExpr:
@@ -122,13 +123,16 @@ func (r *rewriter) expr(e ast.Expr) ast.Expr {
 		}
 		r.exprs(e.Args)
 	case *ast.LogicalOpExpr:
-		e.Lhs, e.Rhs = r.expr(e.Lhs), r.expr(e.Rhs)
+		e.Lhs = r.expr(e.Lhs)
+		e.Rhs = r.expr(e.Rhs)
 	case *ast.RelationalOpExpr:
-		e.Lhs, e.Rhs = r.expr(e.Lhs), r.expr(e.Rhs)
+		e.Lhs = r.expr(e.Lhs)
+		e.Rhs = r.expr(e.Rhs)
 	case *ast.StringConcatOpExpr:
 		return r.concat(e)
 	case *ast.ArithmeticOpExpr:
-		e.Lhs, e.Rhs = r.expr(e.Lhs), r.expr(e.Rhs)
+		e.Lhs = r.expr(e.Lhs)
+		e.Rhs = r.expr(e.Rhs)
 		if e.Operator == "%" && !r.wholeModulus(e.Lhs, e.Rhs) {
 			return call(e, moduloName, e.Lhs, e.Rhs)
 		}
@@ -170,7 +174,8 @@ func (r *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
 		if !ok {
 			break
 		}
-		args, rest = append(args, r.expr(next.Lhs)), next.Rhs
+		args = append(args, r.expr(next.Lhs))
+		rest = next.Rhs
 	}
 	args = append(args, r.expr(rest))
 	for len(args) > maxOperands { // a call has a limited number of registers

@@ -26,14 +26,16 @@ func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 		vm.meter.building = 0
 		vm.pushMain(s.chunk)
 	default:
-		failure, arguments = vm.pushFunction(s, in), 2
+		failure = vm.pushFunction(s, in)
+		arguments = 2
 		vm.meter.building = 0
 	}
 	if failure == nil {
 		failure = L.protectRun(arguments)
 	}
 	if failure == nil {
-		out, start := replyWriter{Writer: w, vm: vm}, len(w.Buf)
+		out := replyWriter{Writer: w, vm: vm}
+		start := len(w.Buf)
 		out.value(L.Get(-1))
 		if vm.meter.stopped == nil {
 			return nil
@@ -118,9 +120,11 @@ func (vm *machine) showLists(show bool) {
 		return
 	}
 	vm.listsShown = show
-	keys, args := lua.LNil, lua.LNil
+	keys := lua.LNil
+	args := lua.LNil
 	if show {
-		keys, args = vm.keys, vm.args
+		keys = vm.keys
+		args = vm.args
 	}
 	vm.globals.RawSetString("KEYS", keys)
 	vm.globals.RawSetString("ARGV", args)

@@ -46,10 +46,12 @@ func endScopes(p *lua.FunctionProto) {
 			for _, ended := range open[begins[last]:] {
 				ended.EndPc = v.StartPc
 			}
-			open, begins = open[:begins[last]], begins[:last]
+			open = open[:begins[last]]
+			begins = begins[:last]
 		default:
 			v.EndPc = len(p.Code)
-			all, open = append(all, v), append(open, v)
+			all = append(all, v)
+			open = append(open, v)
 			continue
 		}
 		if v.Name == beginMark || v.Name == elseMark {

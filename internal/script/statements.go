@@ -162,7 +162,8 @@ func iteration(s *ast.GenericForStmt) ast.Stmt {
 //
 //	do local t; if false then t = function() return t end end; LOOP end
 func (r *rewriter) loop(s ast.Stmt, body *[]ast.Stmt) ast.Stmt {
-	outer, closures := r.breaks, r.closures
+	outer := r.breaks
+	closures := r.closures
 	r.breaks = false
 	r.locals++
 	r.stmts(*body)

@@ -82,7 +82,8 @@ func newVM(o Options, shared natives) *machine {
 	})
 	vm := &machine{state: L, natives: shared, sealed: map[*lua.LTable]*lua.LTable{}, null: L.NewUserData()}
 	vm.meter = meter{vm: vm, limit: o.MaxMemory}
-	vm.keys, vm.args = emptyTable(), emptyTable()
+	vm.keys = emptyTable()
+	vm.args = emptyTable()
 	vm.errorHook = func(state *lua.LState) { thread{vm, state}.onError() }
 	L.SetContext(&vm.meter)
 	vm.openBase()
@@ -180,14 +181,16 @@ func (L thread) invoke(args, results int) {
 
 // protect is invoke that returns an error instead of raising it.
 func (L thread) protect(args, results int) *lua.ApiError {
-	nesting, building := L.nesting, L.meter.building
+	nesting := L.nesting
+	building := L.meter.building
 	L.Insert(L.guard, L.GetTop()-args)
 	// An error makes gopher-lua close all upvalues of the list, also those of the callers, which go on.
 	callers := *openUpvalues(L.LState)
 	*openUpvalues(L.LState) = nil
 	err := L.PCall(args+1, results, nil)
 	*openUpvalues(L.LState) = callers
-	L.nesting, L.meter.building = nesting, building
+	L.nesting = nesting
+	L.meter.building = building
 	if err == nil {
 		return nil
 	}

@@ -96,7 +96,8 @@ func TestBackpressure_RepliesOfWritesFitIntoAFrame(t *testing.T) {
 	const size = 400 << 10
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.Partitions = 1 }})
 	h.srv.shared.Limits.MaxFrame = 1 << 20
-	c, n := h.connect(), h.connectNative()
+	c := h.connect()
+	n := h.connectNative()
 	c.setLarge("k", size)
 	c.send("EVAL \"for i = 1, 3 do redis.call('RPUSH', 'l', redis.call('GET', 'k')) end\" 0\r\n")
 	long := regexp.MustCompile(`\$409600\r\n[^\r]*`)
@@ -120,7 +121,8 @@ func TestBackpressure_RepliesOfWritesFitIntoAFrame(t *testing.T) {
 func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	const size, total = 200 << 10, 1 << 20
 	h, p := clustered(t, harnessOptions{settings: func(c *config.Server) { c.BufferLimit = total }})
-	c, n := h.connect(), h.connectNative()
+	c := h.connect()
+	n := h.connectNative()
 	h.preload("k", size)
 	c.input(strings.Repeat("GETEX k EX 100\r\n", 20))
 	p.commit(20)
@@ -211,7 +213,8 @@ func (f slowFrontEnd) Consume(data []byte) int {
 
 func TestFrameTimeout_DoesNotCountTheWorkOfTheServer(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) {
-		c.FrameTimeout, c.IdleTimeout = 30*time.Second, 40*time.Second
+		c.FrameTimeout = 30 * time.Second
+		c.IdleTimeout = 40 * time.Second
 	}})
 	c := h.connect()
 	c.send("PI")

@@ -118,7 +118,9 @@ func TestBlockingCommands_WaitForAnElement(t *testing.T) {
 
 func TestBLMoveM_WaitingForMoreElementsDelaysNoOtherClient(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
-		batch, single, other := h.talker(t), h.talker(t), h.talker(t)
+		batch := h.talker(t)
+		single := h.talker(t)
+		other := h.talker(t)
 		batch.say("BLMOVEM a b LEFT RIGHT 0 EXACTLY 2 BULK\r\n")
 		h.awaitBlocked(1)
 		single.say("BLPOP a 0\r\n")
@@ -132,7 +134,8 @@ func TestBLMoveM_WaitingForMoreElementsDelaysNoOtherClient(t *testing.T) {
 
 func TestXReadGroup_WaitsUntilAnEntryCanBeClaimed(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
-		c, other := h.talker(t), h.talker(t)
+		c := h.talker(t)
+		other := h.talker(t)
 		other.asks("XADD s 1-1 f v\r\nXGROUP CREATE s g $\r\nXCLAIM s g a 0 1-1 FORCE JUSTID\r\n", "1-1", "+OK", "*1", "1-1")
 		entry := strings.Fields("*1 *2 s *1 *4 1-1 *2 f v")
 
@@ -187,7 +190,9 @@ func TestBLPop_BlockedClientIsReleased(t *testing.T) {
 // Whoever has disconnected takes nothing, and the next client gets the element.
 func TestBLPop_ElementIsNotRemovedForAClientThatIsGone(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
-		gone, next, other := h.talker(t), h.talker(t), h.talker(t)
+		gone := h.talker(t)
+		next := h.talker(t)
+		other := h.talker(t)
 		gone.say("BLPOP a 0\r\n")
 		h.awaitBlocked(1)
 		next.say("BLPOP a 0\r\n")
@@ -227,7 +232,8 @@ func TestBLPop_ServesClientsInOrderOfArrival(t *testing.T) {
 func TestBLPop_EveryElementIsHandedOutOnce(t *testing.T) {
 	t.Parallel()
 	onServers(t, func(t *testing.T, h *harness) {
-		workers, jobs := 8, suite.Size(500, 2000)
+		workers := 8
+		jobs := suite.Size(500, 2000)
 		done := make(chan string, jobs)
 		for i := range workers {
 			c := h.talker(t)
@@ -287,7 +293,8 @@ func TestBLPop_ServerThatStopsReleasesBlockedClients(t *testing.T) {
 
 func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
-	c, other := h.connect(), h.connect()
+	c := h.connect()
+	other := h.connect()
 	wait := func() {
 		t.Helper()
 		if got := c.input("BLPOP a 0\r\n"); got != "" {
@@ -346,7 +353,8 @@ func TestXRead_ConsumersWaitForEntries(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		other := h.talker(t)
 		other.asks("XGROUP CREATE s g $ MKSTREAM\r\n", "+OK")
-		c, d := h.talker(t), h.talker(t)
+		c := h.talker(t)
+		d := h.talker(t)
 		c.say("XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS s >\r\n")
 		h.awaitBlocked(1)
 		d.say("XREADGROUP GROUP g d COUNT 1 BLOCK 0 STREAMS s >\r\n")
@@ -385,7 +393,8 @@ func listenOnBusyNode(t *testing.T) (*harness, *busyNode) {
 		o.NewEngine = func(env request.Environment) request.Engine {
 			first := plain(env).(testEngine)
 			first.Close()
-			busy.Node, busy.Submitter = first.node, first.Submitter
+			busy.Node = first.node
+			busy.Submitter = first.Submitter
 			return engineOn(busy)(env)
 		}
 	}})
@@ -395,7 +404,8 @@ func listenOnBusyNode(t *testing.T) (*harness, *busyNode) {
 
 func TestRetry_OfACommandThatFindsTheNodeBusyIsShownOnce(t *testing.T) {
 	h, busy := listenOnBusyNode(t)
-	monitor, c := h.dial(), h.talker(t)
+	monitor := h.dial()
+	c := h.talker(t)
 	lines := bufio.NewReader(monitor)
 	write(t, monitor, "MONITOR\r\n")
 	if line, err := lines.ReadString('\n'); line != "+OK\r\n" {
@@ -469,7 +479,9 @@ func TestBLPop_DoesNotTimeOutWhileItsBackendIsBusy(t *testing.T) {
 
 func TestExec_DoesNotOvertakeAWokenMoveToAWatchedKey(t *testing.T) {
 	h, busy := listenOnBusyNode(t)
-	mover, watcher, pusher := h.talker(t), h.talker(t), h.talker(t)
+	mover := h.talker(t)
+	watcher := h.talker(t)
+	pusher := h.talker(t)
 	mover.say("BRPOPLPUSH {t}from {t}to 0\r\n")
 	h.awaitBlocked(1)
 	const transaction = "MULTI\r\nGET other\r\nEXEC\r\n"
@@ -489,7 +501,9 @@ func TestExec_DoesNotOvertakeAWokenMoveToAWatchedKey(t *testing.T) {
 // The element is kept for an earlier client, whose pop is lost. So the list was never empty.
 func TestBLPop_TimeoutDoesNotRelyOnTheUncommittedPopOfAnother(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
-	first, second, pusher := h.connect(), h.connect(), h.connect()
+	first := h.connect()
+	second := h.connect()
+	pusher := h.connect()
 	first.input("BLPOP a 0\r\n")
 	pusher.input("RPUSH a 1\r\n")
 	p.commit(1)
@@ -514,7 +528,8 @@ func TestBLPop_TimeoutDoesNotRelyOnTheUncommittedPopOfAnother(t *testing.T) {
 
 func TestBLMove_TimesOutAlthoughTheMemoryHasRunOutMeanwhile(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
-	c, other := h.connect(), h.connect()
+	c := h.connect()
+	other := h.connect()
 	id := strings.Trim(c.send("CLIENT ID\r\n"), ":\r\n")
 	got := c.input("BLMOVE a b LEFT RIGHT 0\r\n")
 	for i := 0; !strings.HasPrefix(other.send(fmt.Sprintf("SET k%d %010000d\r\n", i, 0)), "-OOM"); i++ {
@@ -534,7 +549,8 @@ func TestBLMove_TimesOutAlthoughTheMemoryHasRunOutMeanwhile(t *testing.T) {
 
 func TestBLPop_TimesOutAlthoughTheUserHasLostTheKeyMeanwhile(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	root, c := h.connect(), h.connect()
+	root := h.connect()
+	c := h.connect()
 	root.send("ACL SETUSER bob on nopass ~a +@all\r\n")
 	c.send("AUTH bob any\r\n")
 	id := strings.Trim(c.send("CLIENT ID\r\n"), ":\r\n")

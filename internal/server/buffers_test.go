@@ -19,7 +19,9 @@ const testBufferLimit = 8 << 20
 
 func smallBuffers() harnessOptions {
 	return harnessOptions{settings: func(c *config.Server) {
-		c.MaxValueBytes, c.OutputLimit, c.BufferLimit = 1<<20, 4<<20, testBufferLimit
+		c.MaxValueBytes = 1 << 20
+		c.OutputLimit = 4 << 20
+		c.BufferLimit = testBufferLimit
 	}}
 }
 
@@ -44,7 +46,8 @@ func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, smallBuffers())
-			hog, other := h.connect(), h.connect()
+			hog := h.connect()
+			other := h.connect()
 			idle := h.srv.shared.Buffers.Used()
 			reply := hog.send(test.first)
 			for i := 0; i < 300 && !strings.Contains(reply, "buffer-limit"); i++ {
@@ -77,7 +80,8 @@ func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
 
 func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 	h := newHarness(t, smallBuffers())
-	c, n := h.connect(), h.connectNative()
+	c := h.connect()
+	n := h.connectNative()
 	h.srv.shared.Buffers.Add(testBufferLimit)
 	large := strings.Repeat("x", 100<<10)
 	want := "-BUSY " + request.ErrBuffersFull.Text + "\r\n+OK\r\n:0\r\n"
@@ -108,7 +112,8 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 			onDrivers(t, func(t *testing.T, driver string) {
 				h := newHarness(t, smallBuffers())
 				h.listen(driver)
-				hog, other := h.dial(), h.dial()
+				hog := h.dial()
+				other := h.dial()
 				write(t, hog, request)
 				h.await("the large request", func() bool {
 					queued := slices.ContainsFunc(h.srv.shared.Sessions.Open(), func(s *session.Session) bool {

@@ -43,7 +43,8 @@ func TestClientKill_DisconnectsTheClient(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)
-		victim, admin := h.dial(), h.dial()
+		victim := h.dial()
+		admin := h.dial()
 		write(t, victim, "CLIENT ID\r\n")
 		id := 0
 		if _, err := fmt.Fscanf(victim, ":%d\r\n", &id); err != nil {
@@ -58,7 +59,8 @@ func TestClientKill_DisconnectsTheClient(t *testing.T) {
 
 func TestMonitor_ShowsTheCommandsOfOthers(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	watching, other := h.connect(), h.connect()
+	watching := h.connect()
+	other := h.connect()
 	if got := watching.send("MONITOR\r\n"); got != "+OK\r\n" {
 		t.Fatal(got)
 	}
@@ -92,7 +94,8 @@ func TestClientPause_PausedClientsCountAsBlocked(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)
-		admin, writer := h.talker(t), h.talker(t)
+		admin := h.talker(t)
+		writer := h.talker(t)
 		admin.asks("CLIENT PAUSE 10000000000000 WRITE\r\n", "+OK")
 		writer.say("SET a 1\r\n")
 		h.awaitBlocked(1)

@@ -165,9 +165,11 @@ func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 				conn.ses.Input(frameOf(uint32(i), wire.OpGet, 0, []byte(key[:60<<10])))
 			}
 		}
-		least, most := maxReadBytes, maxReadBytes+len(key)
+		least := maxReadBytes
+		most := maxReadBytes + len(key)
 		if name == "resp" { // they wait in the input
-			least, most = 0, 0
+			least = 0
+			most = 0
 		}
 		if held := conn.readBytes(); held < least || held > most {
 			t.Errorf("%s: %d bytes are held", name, held)
@@ -187,7 +189,10 @@ func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
 func TestRedirections_AreThoseOfRedis(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
-	here, there, nowhere, unknown := h.keyIn(0), h.keyIn(1), h.keyIn(2), h.keyIn(3)
+	here := h.keyIn(0)
+	there := h.keyIn(1)
+	nowhere := h.keyIn(2)
+	unknown := h.keyIn(3)
 	p.elsewhere("10.0.0.2:7000", 1)
 	p.leaderless(2)
 	p.elsewhere("", 3)
@@ -223,8 +228,10 @@ func TestRedirections_AreThoseOfRedis(t *testing.T) {
 func TestCluster_FullNodeSendsWritesToTheLeader(t *testing.T) {
 	h, p := clustered(t, harnessOptions{settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
 	h.preload("much", 2<<20)
-	c, n := h.connect(), h.connectNative()
-	here, there := h.keyIn(0), h.keyIn(1)
+	c := h.connect()
+	n := h.connectNative()
+	here := h.keyIn(0)
+	there := h.keyIn(1)
 	p.elsewhere("10.0.0.2:7000", 1)
 	if got := c.input("SET " + there + " v\r\n"); !strings.HasPrefix(got, "-MOVED ") {
 		t.Errorf("%q", got)
@@ -285,7 +292,8 @@ func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 // turn comes.
 func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
-	c, n := h.connect(), h.connectNative()
+	c := h.connect()
+	n := h.connectNative()
 	h.preload("k", 3)
 	part := h.engine().partition([]byte("k")).Number
 	for what, happens := range map[string]func(){
@@ -305,7 +313,8 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 		p.grant(0, nil)
 		p.grant(0, nil)
 		happens()
-		text, reply := c.ready(), wire.Response{}
+		text := c.ready()
+		reply := wire.Response{}
 		n.bring()
 		if reply = n.one(n.frames()); what == "elsewhere" {
 			if text != fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))) || reply.Status != wire.NotLeader {
@@ -321,7 +330,9 @@ func TestReadLevel_IsThatOfTheConnection(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	p.elsewhere("10.0.0.2:7000", 1)
 	p.missing[2] = true
-	here, there, gone := h.keyIn(0), h.keyIn(1), h.keyIn(2)
+	here := h.keyIn(0)
+	there := h.keyIn(1)
+	gone := h.keyIn(2)
 	c := h.connect()
 	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte(there)))
 	for _, step := range []struct {
@@ -366,7 +377,8 @@ func TestReadLevel_IsThatOfTheConnection(t *testing.T) {
 
 func TestLease_ThatEndsMeanwhileIsNotShown(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
-	c, n := h.connect(), h.connectNative()
+	c := h.connect()
+	n := h.connectNative()
 	c.input("SET k secret\r\n")
 	p.commit(1)
 	c.ready()
@@ -381,9 +393,11 @@ func TestLease_ThatEndsMeanwhileIsNotShown(t *testing.T) {
 		t.Errorf("without: %q", got)
 	}
 	expect(t, "without", n.roundTrip(lease), wire.NotLeader, "")
-	lease.Op, lease.Body = wire.OpGetBatch, keysBody("k", "l")
+	lease.Op = wire.OpGetBatch
+	lease.Body = keysBody("k", "l")
 	expect(t, "a batch without", n.roundTrip(lease), wire.NotLeader, "")
-	lease.Op, lease.Body = wire.OpScan, wire.AppendScan(nil, 0, 10, "")
+	lease.Op = wire.OpScan
+	lease.Body = wire.AppendScan(nil, 0, 10, "")
 	expect(t, "a scan without", n.roundTrip(lease), wire.NotLeader, "")
 }
 

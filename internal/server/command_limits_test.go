@@ -43,7 +43,9 @@ func TestExec_WritesNoEntryIfItOnlyReads(t *testing.T) {
 
 func TestLimits_HoldAloneInTransactionsAndInScripts(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) {
-		c.OutputLimit, c.WorkLimit, c.MemoryLimit = 64<<10, 100_000, 16<<20
+		c.OutputLimit = 64 << 10
+		c.WorkLimit = 100_000
+		c.MemoryLimit = 16 << 20
 	}})
 	c := h.connect()
 	for i := range 200 {

@@ -41,7 +41,8 @@ func TestConformance_SessionsAnswerAsRedisDoes(t *testing.T) {
 					var out strings.Builder
 					for line := range strings.Lines(d.Input) {
 						line = strings.TrimSuffix(line, "\n") + "\r\n"
-						two, three := conns[0].send(line), conns[1].send(line)
+						two := conns[0].send(line)
+						three := conns[1].send(line)
 						out.WriteString(strconv.Quote(two))
 						if two != three {
 							out.WriteString(" | " + strconv.Quote(three))

@@ -97,7 +97,8 @@ func TestDatabases_WorkInACluster(t *testing.T) {
 func TestSwapDB_DatabasesAreExchangedAtOneMoment(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	const keys = 64
-	load, get := "", "MGET"
+	load := ""
+	get := "MGET"
 	for i := range keys {
 		load += fmt.Sprintf("SET k%d zero\r\n", i)
 		get += fmt.Sprintf(" k%d", i)
@@ -119,7 +120,8 @@ func TestSwapDB_DatabasesAreExchangedAtOneMoment(t *testing.T) {
 	seen := map[string]bool{}
 	for !done.Load() {
 		got := c.send(get + "\r\n")
-		zero, one := strings.Count(got, "zero"), strings.Count(got, "one1")
+		zero := strings.Count(got, "zero")
+		one := strings.Count(got, "one1")
 		if zero+one != keys || zero*one != 0 {
 			t.Fatalf("%d values of one database and %d of the other", zero, one)
 		}

@@ -27,7 +27,9 @@ func TestDurability_WriteMayAskForMoreDurabilityThanTheNodeHas(t *testing.T) {
 				{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, "single", "kept", 0, 0)},
 				{Op: wire.OpWriteBatch, Body: batch},
 			} {
-				req.ID, req.Flags, req.Durability = 7, wire.FlagDurability|wire.FlagReceipt, wire.DurabilityAlways
+				req.ID = 7
+				req.Flags = wire.FlagDurability | wire.FlagReceipt
+				req.Durability = wire.DurabilityAlways
 				reply := parseReply(t, c.send(string(req.Append(nil))))
 				if reply.Status != wire.OK || reply.Durability != wire.DurabilityAlways {
 					t.Fatalf("%v: %v, durability %v", req.Op, reply.Status, reply.Durability)

@@ -150,7 +150,8 @@ func replyLength(out []byte, depth int) (int, error) {
 		return 0, errors.New("half an end of line")
 	}
 	n := len(line) + 2
-	kind, rest := line[0], string(line[1:])
+	kind := line[0]
+	rest := string(line[1:])
 	switch kind {
 	case '+', '-':
 		return n, nil

@@ -53,7 +53,8 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 		if got := c.early(read + "\r\n"); got != "" {
 			t.Errorf("%s was answered before the fsync: %q", read, got)
 		}
-		waiting, want = append(waiting, c), append(want, reply)
+		waiting = append(waiting, c)
+		want = append(want, reply)
 	}
 	batch := wire.BeginBatch(nil)
 	for _, key := range []string{"other", "deleted"} {
@@ -74,7 +75,8 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 		if got := c.early(string(req.Append(nil))); got != "" {
 			t.Errorf("native %s was answered before the fsync: %q", what, got)
 		}
-		waiting, want = append(waiting, c), append(want, "")
+		waiting = append(waiting, c)
+		want = append(want, "")
 	}
 
 	if got := h.connect().early("GET other\r\nGET absent\r\nPING\r\n"); got != "$5\r\nvalue\r\n$-1\r\n+PONG\r\n" {
@@ -133,7 +135,8 @@ func TestDurability_ClientsAreServedWhileAnFsyncHangs(t *testing.T) {
 		h.listen(driver)
 		release := disk.stall()
 		defer release()
-		writer, reader := h.dial(), h.dial()
+		writer := h.dial()
+		reader := h.dial()
 		write(t, writer, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", size, strings.Repeat("x", size))+strings.Repeat("GET k\r\n", gets))
 		h.await("replies wait for the log", func() bool { return h.srv.Stats().OutputBytes >= netloop.PauseOutput })
 		write(t, reader, "GET other\r\n")
@@ -182,7 +185,8 @@ func TestDurability_FullLogQueueRefusesNoWriteOfASingleNode(t *testing.T) {
 func TestDurability_RepeatedScriptIsNotAnsweredBeforeItsFirstAttemptIsDurable(t *testing.T) {
 	disk := newStallingDisk()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
-	first, second := h.connectNative(), h.connectNative()
+	first := h.connectNative()
+	second := h.connectNative()
 	release := disk.stall()
 	defer release()
 	req := first.numbered(1, "EVAL", "return redis.call('INCR', KEYS[1])", "1", "k")

@@ -8,7 +8,8 @@ import (
 // The texts are those of Redis 7.4.
 func TestACL_AnswersItsSubcommands(t *testing.T) {
 	h := guarded(t, harnessOptions{})
-	shop, c := h.connect(), h.connect()
+	shop := h.connect()
+	c := h.connect()
 	if got := shop.send("AUTH shop wrong\r\nAUTH shop shop\r\nGET other\r\nCONFIG GET save\r\nACL WHOAMI\r\nACL USERS\r\n"); !strings.Contains(got, "$4\r\nshop\r\n") || strings.Count(got, "-NOPERM") != 3 {
 		t.Fatalf("%q", got)
 	}
@@ -51,7 +52,8 @@ func TestACL_AnswersItsSubcommands(t *testing.T) {
 func TestACL_ChangesUsers(t *testing.T) {
 	t.Parallel()
 	h := guarded(t, harnessOptions{})
-	c, bob := h.connect(), h.connect()
+	c := h.connect()
+	bob := h.connect()
 	c.send("AUTH root root\r\n")
 	for _, test := range []struct{ request, want string }{
 		{"CONFIG SET acl-password-hash sha256", "+OK\r\n"},
@@ -82,7 +84,8 @@ func TestACL_ChangesUsers(t *testing.T) {
 
 func TestACLLog_SaysWhereACommandWasRefused(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	root, c := h.connect(), h.connect()
+	root := h.connect()
+	c := h.connect()
 	root.send("ACL SETUSER bob on nopass ~a +get +eval +multi +discard\r\n")
 	c.send("AUTH bob any\r\n")
 	for _, test := range []struct{ requests, reply, entry string }{
@@ -106,7 +109,9 @@ func TestACLLog_SaysWhereACommandWasRefused(t *testing.T) {
 
 func TestSetUser_EndsTheSubscribersThatLoseAChannel(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	root, keeps, loses := h.connect(), h.connect(), h.connect()
+	root := h.connect()
+	keeps := h.connect()
+	loses := h.connect()
 	root.send("ACL SETUSER bob on nopass +@all &a &b*\r\n")
 	keeps.send("AUTH bob any\r\nSUBSCRIBE a\r\n")
 	loses.send("AUTH bob any\r\nPSUBSCRIBE b*\r\n")
@@ -130,7 +135,8 @@ func TestRequirePass_LocksOutNewConnectionsOnly(t *testing.T) {
 	if got := words(old.send(set)); got != "+OK *2 requirepass pw" {
 		t.Fatal(got)
 	}
-	c, waiting := h.connect(), h.connect()
+	c := h.connect()
+	waiting := h.connect()
 	got := c.send("PING\r\nAUTH wrong\r\nAUTH pw\r\nPING\r\nRESET\r\nPING\r\n")
 	if want := "-NOAUTH Authentication required.\r\n"; !strings.HasPrefix(got, want+"-WRONGPASS") ||
 		!strings.HasSuffix(got, "+OK\r\n+PONG\r\n+RESET\r\n"+want) {
@@ -143,7 +149,8 @@ func TestRequirePass_LocksOutNewConnectionsOnly(t *testing.T) {
 
 func TestSubkeyEvents_NeedTheRightToReadTheKey(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	root, c := h.connect(), h.connect()
+	root := h.connect()
+	c := h.connect()
 	root.send("CONFIG SET notify-keyspace-events KEASTIV\r\nACL SETUSER bob on nopass +@all &* %R~r %W~w\r\n")
 	c.send("AUTH bob any\r\nPSUBSCRIBE *\r\n")
 	root.send("HSET w hidden 1\r\nHSET r shown 1\r\n")

@@ -130,7 +130,9 @@ func TestAuth_OpensWhatTheRoleAllows(t *testing.T) {
 				}
 				return c
 			}
-			root, shop, viewer := as("root"), as("shop"), as("viewer")
+			root := as("root")
+			shop := as("shop")
+			viewer := as("viewer")
 			expect := func(c *testConn, command, prefix string) {
 				t.Helper()
 				if got := c.send(command + "\r\n"); !strings.HasPrefix(got, prefix) {
@@ -186,7 +188,8 @@ func TestAuth_StalePasswordLocksNobodyOutAndALockoutIsReported(t *testing.T) {
 	h := newHarness(t, harnessOptions{
 		settings: func(c *config.Server) { c.AuthFailuresPerMinute = 2 },
 		server: func(o *Options) {
-			o.UserManager, o.Logger = users, slog.New(slog.NewTextHandler(&log, nil))
+			o.UserManager = users
+			o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		},
 	})
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root", Password: "stale"}
@@ -201,7 +204,8 @@ func TestAuth_StalePasswordLocksNobodyOutAndALockoutIsReported(t *testing.T) {
 	for _, password := range []string{"guess", "another-guess", "root"} {
 		h.connect().send("AUTH root " + password + "\r\n")
 	}
-	lockouts, lines := h.srv.Stats().AuthLockouts, strings.Count(log.String(), "is locked out")
+	lockouts := h.srv.Stats().AuthLockouts
+	lines := strings.Count(log.String(), "is locked out")
 	if lockouts != 2 || lines != 1 || strings.Contains(log.String(), "guess") {
 		t.Errorf("%d refusals are counted, want 2, and one line without a password in the log:\n%s", lockouts, &log)
 	}
@@ -254,7 +258,8 @@ func (h *harness) reaped(c *testConn, after time.Duration) string {
 
 func TestHandshakeTimeout_StandsStillWhileThePasswordIsChecked(t *testing.T) {
 	h := guarded(t, harnessOptions{})
-	checking, goOn := make(chan struct{}), make(chan struct{})
+	checking := make(chan struct{})
+	goOn := make(chan struct{})
 	hold := sync.OnceFunc(func() { close(checking); <-goOn })
 	var armed atomic.Bool
 	h.srv.shared.LoginLimiter = auth.NewLimiter(10, func() time.Time { // each check asks for the time
@@ -313,7 +318,9 @@ func TestLimits_SlowPeersAreCutOff(t *testing.T) {
 func TestLimits_RepliesThatNobodyReadsAreBounded(t *testing.T) {
 	const mib = 1 << 20
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 10*mib, 15*mib }})
-	a, b, small := h.connect(), h.connect(), h.connect()
+	a := h.connect()
+	b := h.connect()
+	small := h.connect()
 	var heldA, heldB, heldSmall int
 	a.ses.ChargeOutput(&heldA, 7*mib)
 	if a.ses.CheckOutput(heldA, false); a.ses.Closing {
@@ -382,7 +389,8 @@ func TestLimits_NativeFramesPastTheLimitEndTheConnection(t *testing.T) {
 
 func TestKeys_DoesNotHoldUpOtherClients(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	busy, other := h.connect(), h.connect()
+	busy := h.connect()
+	other := h.connect()
 	for i := range 5000 {
 		busy.send(fmt.Sprintf("SET key-%d x\r\n", i))
 	}

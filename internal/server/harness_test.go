@@ -87,10 +87,12 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 		t.Fatal(err)
 	}
 	options := Options{Network: bubble.Network(t), Commands: types.Table(), Live: config.NewLive(settings), Clock: clock.Now, Logger: slog.New(slog.DiscardHandler), Version: "test", Facts: func() any { return n.Status().Stats() }}
-	options.NewEngine, options.Local = engineOn(n), local.New(n, n.PartitionSet().Reader, n.TopologyCache())
+	options.NewEngine = engineOn(n)
+	options.Local = local.New(n, n.PartitionSet().Reader, n.TopologyCache())
 	if o.peer != nil {
 		o.peer.Node = n
-		options.NewEngine, options.Local = engineOn(o.peer), local.New(o.peer, o.peer, o.peer)
+		options.NewEngine = engineOn(o.peer)
+		options.Local = local.New(o.peer, o.peer, o.peer)
 	}
 	if o.server != nil {
 		o.server(&options)

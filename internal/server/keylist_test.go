@@ -36,7 +36,8 @@ func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 			h.preload(fmt.Sprintf("%s%03d", strings.Repeat("a", length), i), 1)
 		}
 		c := h.connect()
-		cursor, pages := "0", 0
+		cursor := "0"
+		pages := 0
 		for ; pages == 0 || cursor != "0"; pages++ {
 			reply := c.send("SCAN " + cursor + " MATCH a*a COUNT 10000\r\n")
 			if strings.Contains(reply, "aaa") {

@@ -49,7 +49,8 @@ func TestCopy_CountsTheMemoryThatARestartNeeds(t *testing.T) {
 				t.Fatalf("RENAME needs no memory: %q", reply)
 			}
 			options.fs = disk.CrashClone(nil)
-			before, after := h.engine().node.PartitionSet().Limiter.Usage.Data(), newHarness(t, options).engine().node.PartitionSet().Limiter.Usage.Data()
+			before := h.engine().node.PartitionSet().Limiter.Usage.Data()
+			after := newHarness(t, options).engine().node.PartitionSet().Limiter.Usage.Data()
 			if after > before+before/8 || after > limit+limit/4 {
 				t.Errorf("%d bytes before a restart, %d after it", before, after)
 			}

@@ -14,7 +14,8 @@ import (
 
 func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
-		from, to := newHarness(t, harnessOptions{}), newHarness(t, harnessOptions{})
+		from := newHarness(t, harnessOptions{})
+		to := newHarness(t, harnessOptions{})
 		from.listen(driver)
 		to.listen(driver)
 		at := strings.Replace(to.srv.Addr().String(), ":", " ", 1)
@@ -30,16 +31,19 @@ func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
 // A write that the source has confirmed is at the target when the key is no longer at the source.
 func TestMigrate_LosesNoWriteOfOtherClients(t *testing.T) {
 	t.Parallel()
-	from, to := newHarness(t, harnessOptions{}), newHarness(t, harnessOptions{})
+	from := newHarness(t, harnessOptions{})
+	to := newHarness(t, harnessOptions{})
 	to.listen("streams")
 	at := strings.Replace(to.srv.Addr().String(), ":", " ", 1)
-	mover, reader := from.connect(), to.connect()
+	mover := from.connect()
+	reader := to.connect()
 	for round := range suite.Size(5, 30) {
 		key := fmt.Sprint("k", round)
 		mover.send("SET " + key + " 0\r\n")
 		var last atomic.Int64
 		var writer sync.WaitGroup
-		writes, beginning := from.connect(), make(chan struct{})
+		writes := from.connect()
+		beginning := make(chan struct{})
 		writer.Go(func() {
 			for n := int64(1); ; n++ {
 				if writes.send(fmt.Sprintf("SET %s %d XX\r\n", key, n)) != "+OK\r\n" {

@@ -183,7 +183,8 @@ func (m *model) doServer(args []string) string {
 		}
 		return bulk(m.name)
 	case "RESET":
-		m.name, m.modelDatabase = "", m.all[0]
+		m.name = ""
+		m.modelDatabase = m.all[0]
 		return "+RESET\r\n"
 	case "SELECT":
 		db, _ := strconv.Atoi(args[1])

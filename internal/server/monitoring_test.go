@@ -105,7 +105,8 @@ func TestWaitAOF_WaitsForTheDisk(t *testing.T) {
 
 func TestMigrate_ShowsItsLoginInNoLogAndToNoMonitor(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	watching, c := h.connect(), h.connect()
+	watching := h.connect()
+	c := h.connect()
 	c.send("CONFIG SET slowlog-log-slower-than 0 commandlog-request-larger-than 1\r\n")
 	watching.send("MONITOR\r\n")
 	c.send("MIGRATE host 1 k 0 1 COPY auth secret\r\n")

@@ -36,7 +36,8 @@ func (c *testConn) backupAll(token uint64, partition int, most uint32) map[strin
 			t.Fatalf("%v %.100q, %d bytes", r.Status, r.Body, len(piece.Data))
 		}
 		all = append(all, piece.Data...)
-		b.Token, b.Offset = piece.Token, uint64(len(all))
+		b.Token = piece.Token
+		b.Offset = uint64(len(all))
 		if len(piece.Data) == 0 {
 			if piece.Size != uint64(len(all)) {
 				t.Fatalf("%d bytes of %d", len(all), piece.Size)

@@ -55,7 +55,8 @@ func (c *testConn) one(replies []wire.Response) wire.Response {
 func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connectNative()
-	a, b := h.keyIn(0), h.keyIn(1)
+	a := h.keyIn(0)
+	b := h.keyIn(1)
 	h.preload(a, 3)
 	h.preload(b, 5)
 	for name, req := range map[string]wire.Request{
@@ -78,7 +79,8 @@ func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 		if r := c.one(c.frames()); r.Status != wire.NotLeader || string(r.Leader) != "10.0.0.2:7000" {
 			t.Errorf("%s, refused: %+v", name, r)
 		}
-		req.Flags, req.DeadlineMs = wire.FlagDeadline, 1
+		req.Flags = wire.FlagDeadline
+		req.DeadlineMs = 1
 		c.ask(req)
 		h.clock.Advance(2 * time.Millisecond) // the deadline passes
 		p.grant(0, nil)
@@ -138,7 +140,9 @@ func TestNative_RefusalsTellWhereToGo(t *testing.T) {
 	p.change(threeNodes(8))
 	h.srv.native.RefreshEpoch()
 	c := h.connectNative()
-	here, there, nowhere := h.keyIn(0), h.keyIn(1), h.keyIn(2)
+	here := h.keyIn(0)
+	there := h.keyIn(1)
+	nowhere := h.keyIn(2)
 	p.elsewhere("10.0.0.2:7000", 1)
 	p.leaderless(2)
 	for name, make := range map[string]func(key string) wire.Request{
@@ -152,7 +156,8 @@ func TestNative_RefusalsTellWhereToGo(t *testing.T) {
 		if r := c.one(c.ask(req)); r.Status != wire.NotLeader || string(r.Leader) != "10.0.0.2:7000" || r.Flags&wire.ReplyEpoch != 0 {
 			t.Errorf("%s: %+v", name, r)
 		}
-		req.Flags, req.Epoch = wire.FlagEpoch, 3
+		req.Flags = wire.FlagEpoch
+		req.Epoch = 3
 		if r := c.one(c.ask(req)); r.Status != wire.NotLeader || r.Epoch != 7 {
 			t.Errorf("%s by an old map: %+v", name, r)
 		}
@@ -173,7 +178,8 @@ func TestNative_RefusalsTellWhereToGo(t *testing.T) {
 func TestNative_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connectNative()
-	key, other := h.keyIn(0), h.keyIn(1)
+	key := h.keyIn(0)
+	other := h.keyIn(1)
 	put := func(key string) writeItem {
 		return writeItem{op: wire.OpPut, body: wire.AppendPut(nil, 0, key, "v", 0, 0)}
 	}
@@ -328,7 +334,9 @@ func TestNative_SessionsGoIntoEntries(t *testing.T) {
 	id[15] = 9
 	with := func(req wire.Request, seq, acked uint64) wire.Request {
 		req.Flags |= wire.FlagSession
-		req.Session, req.Sequence, req.Acknowledged = id, seq, acked
+		req.Session = id
+		req.Sequence = seq
+		req.Acknowledged = acked
 		return req
 	}
 	put := writeItem{op: wire.OpPut, body: wire.AppendPut(nil, 0, "k", "v", 0, 0)}

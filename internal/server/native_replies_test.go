@@ -42,7 +42,8 @@ func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 		}
 		for name, request := range pops {
 			bubble.Step(t, "a large reply is stored, or nothing is executed: "+name, func(t *testing.T) {
-				c, job := connect(t), strings.Repeat("j", 900<<10)
+				c := connect(t)
+				job := strings.Repeat("j", 900<<10)
 				for sequence := uint64(1); ; sequence++ {
 					plain.RPush(t.Context(), key, job)
 					first := c.do(sequence, request...)
@@ -70,12 +71,14 @@ func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 		}
 
 		bubble.Step(t, "writes whose replies are too large together are not executed", func(t *testing.T) {
-			c, request := connect(t), []string{"VEGA", "EXEC", "1", key, "*"}
+			c := connect(t)
+			request := []string{"VEGA", "EXEC", "1", key, "*"}
 			for range 7 {
 				plain.RPush(t.Context(), key, strings.Repeat("j", 900<<10))
 				request = append(request, "2", "LPOP", key)
 			}
-			got, left := c.do(1, request...), plain.LLen(t.Context(), key).Val()
+			got := c.do(1, request...)
+			left := plain.LLen(t.Context(), key).Val()
 			if !strings.HasPrefix(got, "-ERR the replies") || left != 7 {
 				t.Errorf("%.80q, and %d jobs are left", got, left)
 			}

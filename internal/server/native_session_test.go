@@ -382,7 +382,8 @@ func TestNative_HeadersAreHonoured(t *testing.T) {
 			put := wire.Request{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, "k", "v", 0, 0), Flags: wire.FlagDeadline}
 			expect(t, "no time left", c.roundTrip(put), wire.Timeout, "")
 			expect(t, "nothing was done", c.do(wire.OpGet, 0, []byte("k")), wire.NotFound, "")
-			put.DeadlineMs, put.Flags = 1000, wire.FlagDeadline|wire.FlagReceipt|wire.FlagTiming
+			put.DeadlineMs = 1000
+			put.Flags = wire.FlagDeadline | wire.FlagReceipt | wire.FlagTiming
 			r := c.roundTrip(put)
 			if r.Flags&wire.ReplyReceipt == 0 || r.Term != 1 || r.Durability != durability[name] || r.Flags&wire.ReplyTiming == 0 {
 				t.Errorf("receipt and timing of a write: %+v", r)
@@ -421,7 +422,9 @@ func TestNative_OperationsAreHeldToTheUsersRights(t *testing.T) {
 				parseServerHello(t, c.send(string(hello.Append(nil))))
 				return c
 			}
-			root, shop, viewer := as("root"), as("shop"), as("viewer")
+			root := as("root")
+			shop := as("shop")
+			viewer := as("viewer")
 			root.put("shop:1", "mine")
 			root.put("other", "theirs")
 			for op, body := range map[wire.Op][]byte{
@@ -516,7 +519,8 @@ func TestNative_ReloadedUsersFileAppliesToOpenConnections(t *testing.T) {
 // numbered returns a COMMAND with a sequence number of a session. Equal numbers are repetitions. The clock must not move between them.
 func (c *testConn) numbered(sequence uint64, args ...string) wire.Request {
 	req := commandOf(0, 2, args...)
-	req.Flags, req.Sequence = wire.FlagSession, sequence
+	req.Flags = wire.FlagSession
+	req.Sequence = sequence
 	binary.BigEndian.PutUint64(req.Session[:], uint64(c.h.clock.Now().UnixMilli()))
 	return req
 }
@@ -550,7 +554,8 @@ func TestNative_RepeatedScriptThatTheNodeDoesNotKnowIsNotExecutedAgain(t *testin
 func TestScript_EndedByItsDeadlineNamesTheSetting(t *testing.T) {
 	c := newHarness(t, harnessOptions{}).connectNative()
 	endless := commandOf(0, 2, "EVAL", "redis.call('SET', 'k', 1) while true do end", "0")
-	endless.Flags, endless.DeadlineMs = wire.FlagDeadline, 1
+	endless.Flags = wire.FlagDeadline
+	endless.DeadlineMs = 1
 	reply := string(c.roundTrip(endless).Body)
 	if !strings.Contains(reply, "without a write") || !strings.Contains(reply, "proxy-timeout") {
 		t.Errorf("%q", reply)

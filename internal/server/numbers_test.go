@@ -28,7 +28,8 @@ func TestScan_WithRoundedCursorsShowsEveryKeyAndEnds(t *testing.T) {
 		}
 		c := h.connect()
 		seen := map[string]bool{}
-		cursor, pages := 0.0, 0
+		cursor := 0.0
+		pages := 0
 		for ; pages < 4*keys+2*partitions; pages++ {
 			reply := c.send(fmt.Sprintf("SCAN %.0f COUNT 7\r\n", cursor))
 			for _, key := range regexp.MustCompile(`key-\d+`).FindAllString(reply, -1) {

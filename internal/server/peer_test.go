@@ -269,7 +269,9 @@ func (p *peer) OnTopology(f func()) { p.onChange = f }
 // change replaces the topology with a copy of t. The server reads it on goroutines of its
 // own, while the test may go on changing t.
 func (p *peer) change(t wire.Topology) {
-	t.Nodes, t.Partitions, t.Firsts = slices.Clone(t.Nodes), slices.Clone(t.Partitions), slices.Clone(t.Firsts)
+	t.Nodes = slices.Clone(t.Nodes)
+	t.Partitions = slices.Clone(t.Partitions)
+	t.Firsts = slices.Clone(t.Firsts)
 	for i := range t.Partitions {
 		t.Partitions[i].Replicas = slices.Clone(t.Partitions[i].Replicas)
 	}
@@ -293,7 +295,8 @@ func (p *peer) Admin(_ context.Context, request []byte) ([]byte, error) {
 func (p *peer) levels() (asked []askedRead) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	asked, p.asked = p.asked, nil
+	asked = p.asked
+	p.asked = nil
 	return asked
 }
 

@@ -44,7 +44,8 @@ func realCluster(t *testing.T, policy wal.SyncPolicy, change ...func(*config.Ser
 			OnFatal: func(err error) { t.Errorf("node %d: %v", i, err) },
 		}
 		if first != nil {
-			peers.Join, o.Partitions = []string{first.Network().PeerAddr()}, 0
+			peers.Join = []string{first.Network().PeerAddr()}
+			o.Partitions = 0
 		}
 		n, err := node.Open(o)
 		if err != nil {
@@ -174,7 +175,8 @@ func (p *pipe) check(n int64) bool {
 		}
 		return text
 	}
-	set, get := line(), line()
+	set := line()
+	get := line()
 	if strings.HasPrefix(get, "$") && get != "$-1\r\n" {
 		get = line()
 	}
@@ -216,13 +218,16 @@ func transfer(t *testing.T, servers [3]*Server, partition int) {
 func readEverywhere(t *testing.T, servers [3]*Server, key, want string) {
 	for i, s := range servers {
 		h := &harness{t: t, srv: s}
-		resp, native := h.open(), h.open()
+		resp := h.open()
+		native := h.open()
 		in := bufio.NewReader(native)
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 		write(t, native, string(hello.Append(nil)))
 		readServerHello(t, in)
 		ask := func(req wire.Request) wire.Response {
-			req.Op, req.ID, req.Body = wire.OpGet, 1, []byte(key)
+			req.Op = wire.OpGet
+			req.ID = 1
+			req.Body = []byte(key)
 			req.Flags |= wire.FlagConsistency | wire.FlagReceipt
 			write(t, native, string(req.Append(nil)))
 			return readReply(t, in)

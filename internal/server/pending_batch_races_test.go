@@ -153,7 +153,8 @@ func TestListing_StopsNoWritesWhileItWaitsForAnotherPartition(t *testing.T) {
 			views[i].Begin()
 			defer views[i].End()
 		}
-		earlier, listing := views[0], views[1]
+		earlier := views[0]
+		listing := views[1]
 		earlier.Reserve(&remote.LockRequest{Keys: map[int][]string{1: nil}, Whole: true, Slow: true, MayWrite: true})
 		began := time.Now()
 		var reserved atomic.Bool

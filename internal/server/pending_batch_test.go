@@ -31,7 +31,9 @@ func newLockedPartition(t *testing.T) *lockedPartition {
 	l := &lockedPartition{harness: &harness{t: t}, id: txn.ID{Epoch: 1}}
 	for _, s := range servers {
 		if n := engineOf(s).node.(*node.Node); n.PartitionSet().Reader.Leads(n.PartitionSet().Partitions()[1]) { // the real coordinator looks only at partition 0
-			l.srv, l.node, l.partition = s, n, n.PartitionSet().Partitions()[1]
+			l.srv = s
+			l.node = n
+			l.partition = n.PartitionSet().Partitions()[1]
 		}
 	}
 	for i := 0; l.tag == "" || l.node.PartitionSet().Partition([]byte(l.tag)) != l.partition; i++ {

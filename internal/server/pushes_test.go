@@ -37,7 +37,8 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 			t.Run(name, func(t *testing.T) {
 				h := newHarness(t, harnessOptions{})
 				h.listen(driver)
-				absent, sender := h.talker(t), h.connect()
+				absent := h.talker(t)
+				sender := h.connect()
 				absent.conn.SetReadBuffer(64 << 10)
 				absent.say("HELLO 3\r\n" + test.listen + "\r\n")
 				var ses *session.Session
@@ -61,7 +62,8 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 				}
 				// Invalidations that wait for a blocked writer become one message about all keys.
 				shrinks := strings.Contains(test.listen, "TRACKING") && driver == "streams"
-				cut, used := ses.Disconnecting.Load(), h.srv.shared.Buffers.Used()
+				cut := ses.Disconnecting.Load()
+				used := h.srv.shared.Buffers.Used()
 				if !cut && (!shrinks || used > session.MaxUnreadMessages+1<<20) || sent < session.MaxUnreadMessages*9/10 {
 					t.Fatalf("after %d MiB: disconnected %v, %d bytes in buffers", sent>>20, cut, used)
 				}
@@ -77,7 +79,8 @@ func TestSubscriber_ThatReadsGetsMoreThan32MiB(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{})
 		h.listen(driver)
-		c, sender := h.talker(t), h.connect()
+		c := h.talker(t)
+		sender := h.connect()
 		c.asks("SUBSCRIBE news\r\n", "*3", "subscribe", "news", ":1")
 		publish := encoded("PUBLISH", "news", strings.Repeat("x", 1<<20))
 		for i := range 48 { // always 8 MiB behind
@@ -90,7 +93,8 @@ func TestSubscriber_ThatReadsGetsMoreThan32MiB(t *testing.T) {
 
 func withBufferLimit(t *testing.T, limit int64) *harness {
 	return newHarness(t, harnessOptions{settings: func(c *config.Server) {
-		c.OutputLimit, c.BufferLimit = 1<<20, limit
+		c.OutputLimit = 1 << 20
+		c.BufferLimit = limit
 	}})
 }
 
@@ -109,7 +113,8 @@ func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 		},
 	} {
 		h := withBufferLimit(t, limit)
-		c, accepted := h.connect(), 0
+		c := h.connect()
+		accepted := 0
 		for accepted < 100 && c.send(request(accepted))[0] != '-' {
 			accepted++
 		}
@@ -134,7 +139,8 @@ func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
 	const limit = 4 << 20
 	h := withBufferLimit(t, limit)
-	c, told := h.connect(), 0
+	c := h.connect()
+	told := 0
 	c.send("HELLO 3\r\nCLIENT TRACKING ON\r\n")
 	const keys, keyBytes = 100, 50_000
 	for i := range keys {

@@ -39,7 +39,9 @@ func TestReadBarrier_IsSharedByTheReadsOfAPipeline(t *testing.T) {
 		h, p := clustered(t, harnessOptions{})
 		h.preload("ballast", ballast)
 		c := h.connect()
-		a, b, d := h.keyIn(0), h.keyIn(1), h.keyIn(2)
+		a := h.keyIn(0)
+		b := h.keyIn(1)
+		d := h.keyIn(2)
 		h.preload(a, 1)
 		round := pipelineOf("GET "+a, "HGET "+b+" f", "MGET {"+d+"}1 {"+d+"}2", "TTL "+a)
 		if got := c.input(strings.Repeat(round, 25) + pipelineOf("GET d e")); got != "" {
@@ -114,7 +116,8 @@ func TestReadBarrier_CoversNoReadThatArrivesLater(t *testing.T) {
 func TestReadBarrier_CoversNoReadBehindAWrite(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connect()
-	a, b := h.keyIn(0), h.keyIn(1)
+	a := h.keyIn(0)
+	b := h.keyIn(1)
 	c.input(pipelineOf("GET "+a, "SET "+b+" 1", "GET "+a, "GET "+b))
 	p.wantReadBarriers(t, 0)
 	p.grant(0, nil)

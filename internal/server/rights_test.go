@@ -74,7 +74,8 @@ func TestPushes_ObeyTheRightsAtTheMomentOfDelivery(t *testing.T) {
 					h := guarded(t, harnessOptions{settings: func(c *config.Server) { c.KeyspaceEvents = "KEA" }})
 					h.setUsers([2]string{"bob", authtest.Admin},
 						[2]string{"shop", authtest.Writer("shop:")})
-					c, root := h.as("bob"), h.as("root")
+					c := h.as("bob")
+					root := h.as("root")
 					c.send(listen + "\r\n")
 					if !queued {
 						apply(h, c)
@@ -116,7 +117,9 @@ func TestTracking_RedirectsOnlyToTheSameUser(t *testing.T) {
 func TestWaitingCommands_ObeyTheRightsWhenTheyRun(t *testing.T) {
 	for change, users := range map[string][][2]string{"removed": nil, "demoted": {{"shop", authtest.Reader("")}}} {
 		h := guarded(t, harnessOptions{})
-		blocked, multi, root := h.as("shop"), h.as("shop"), h.as("root")
+		blocked := h.as("shop")
+		multi := h.as("shop")
+		root := h.as("root")
 		blocked.input("BLPOP shop:q 0\r\n")
 		multi.send("MULTI\r\nSET shop:k 1\r\n")
 		h.setUsers(users...)
@@ -185,7 +188,8 @@ func TestAdministrators_WaitUntilTheStoredUsersAreLoaded(t *testing.T) {
 
 func TestFunctionStats_ShowsArgumentsOnlyToAdministrators(t *testing.T) {
 	h := guarded(t, harnessOptions{})
-	root, busy := h.as("root"), h.as("root")
+	root := h.as("root")
+	busy := h.as("root")
 	root.send(`FUNCTION LOAD "#!lua name=l\nredis.register_function('spin', function() while true do end end)"` + "\r\n")
 	busy.input("FCALL spin 1 secret\r\n")
 	h.await("the function runs", func() bool { return strings.Contains(root.send("FUNCTION STATS\r\n"), "secret") })

@@ -26,7 +26,8 @@ func TestBusy_EndsForAClientWithTheReplyToItsScript(t *testing.T) {
 		}
 	}})
 	h.listen("streams")
-	runner, other := h.talker(t), h.talker(t)
+	runner := h.talker(t)
+	other := h.talker(t)
 	runner.say("EVAL \"while true do end\" 0\r\nPING\r\n")
 	h.await("the script runs", func() bool { return reported.Running.Len() == 1 })
 	reported.overdue.Store(true)

@@ -45,7 +45,8 @@ func TestInPlaceAttempt_HasTheEffectOfAJobAndOfItsLogEntry(t *testing.T) {
 		var before map[string]string
 		t.Run("run", func(t *testing.T) {
 			h := newHarness(t, options)
-			direct, job := h.connect(), newHarness(t, harnessOptions{}).connect()
+			direct := h.connect()
+			job := newHarness(t, harnessOptions{}).connect()
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				for line := range strings.Lines(d.Input) {
 					line = "MULTI\r\n" + strings.TrimSuffix(line, "\n")

@@ -56,7 +56,8 @@ func TestEval_WithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
 func TestKeys_InAReadersScriptStopsWritesOnlyForAMoment(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	h.engine().SetTimeouts(time.Hour, time.Hour)
-	reader, writer := h.as("viewer"), h.as("root")
+	reader := h.as("viewer")
+	writer := h.as("root")
 	reader.ses.Input([]byte(`EVAL "while not redis.pcall('KEYS', '*').err do end" 0` + "\r\n"))
 	h.await("a running script", func() bool { return h.runningScripts() == 1 })
 	h.await("a write ends the script", func() bool {

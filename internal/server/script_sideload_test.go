@@ -27,7 +27,8 @@ func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *t
 	const copyElements, resultElements = 2048, 32 << 10 // the largest collections that go into the log
 	disk := vfs.NewMem()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk, policy: wal.Always})
-	several, one := h.connect(), newHarness(t, harnessOptions{settings: func(s *config.Server) { s.Partitions = 1 }}).connect()
+	several := h.connect()
+	one := newHarness(t, harnessOptions{settings: func(s *config.Server) { s.Partitions = 1 }}).connect()
 	for _, c := range []*testConn{several, one} {
 		for _, command := range []string{"RPUSH {a}l %d", "RPUSH {b}l %d", "ZADD {a}z 1 %d", "HSET {a}h %d v", "XADD {a}x * n %d", "XADD {b}x * n %d"} {
 			fillLarge(c, command, copyElements+100)

@@ -84,7 +84,10 @@ func newNativeClient(t *testing.T, s *Server) *nativeClient {
 
 func (c *nativeClient) do(sequence uint64, args ...string) string {
 	req := commandOf(0, 2, args...)
-	req.ID, req.Flags, req.Sequence, req.Session = 1, wire.FlagSession, sequence, c.session
+	req.ID = 1
+	req.Flags = wire.FlagSession
+	req.Sequence = sequence
+	req.Session = c.session
 	req.Acknowledged = c.acknowledged
 	write(c.t, c.conn, string(req.Append(nil)))
 	r := readReply(c.t, c.in)
@@ -212,9 +215,11 @@ func TestFunction_RepeatedChangeOfFunctionsTakesEffectOnce(t *testing.T) {
 		cluster := realCluster(t, wal.EverySec)
 		single, _ := scriptClient(t, harnessOptions{})
 		for _, pair := range [][2]*Server{{cluster[0], cluster[1]}, {single.srv, single.srv}} {
-			first, second := newNativeClient(t, pair[0]), newNativeClient(t, pair[1])
+			first := newNativeClient(t, pair[0])
+			second := newNativeClient(t, pair[1])
 			second.session = first.session
-			load, remove := []string{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"}, []string{"FUNCTION", "DELETE", "lib"}
+			load := []string{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"}
+			remove := []string{"FUNCTION", "DELETE", "lib"}
 			got := first.do(1, load...) + second.do(1, load...) + first.do(2, load...) + first.do(3, remove...) + second.do(3, remove...) +
 				first.do(1, load...) + first.do(4, "FUNCTION", "LIST")
 			if want := bulk("lib") + bulk("lib") + "-ERR Library 'lib' already exists\r\n+OK\r\n+OK\r\n" + bulk("lib") + "*0\r\n"; got != want {

@@ -15,7 +15,8 @@ func TestEval_LongStringThatIsCopiedOnDemandGivesTheSameReplies(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	h, p := clustered(t, harnessOptions{})
 	p.work(t, rand.New(rand.NewPCG(3, 4)))
-	leader, model := h.connect(), newHarness(t, harnessOptions{}).connect()
+	leader := h.connect()
+	model := newHarness(t, harnessOptions{}).connect()
 	place := func() int { return rng.IntN(length+2000)/512*512 + rng.IntN(5) } // near the borders of pages
 	calls := []func() string{
 		func() string { return fmt.Sprintf("'GETBIT', k, %d", 8*place()+rng.IntN(8)) },

@@ -216,7 +216,8 @@ func TestLane_BatchThatOnlyStoresRepliesHoldsNobodyUp(t *testing.T) {
 	l.appended(2)
 
 	poll := commandOf(0, 2, "EVAL", "return redis.call('GET', KEYS[1])", "1", "{a}queue")
-	poll.Flags, poll.Sequence = wire.FlagSession, 1
+	poll.Flags = wire.FlagSession
+	poll.Sequence = 1
 	binary.BigEndian.PutUint64(poll.Session[:], uint64(l.h.srv.shared.NowMs()))
 	l.h.connectNative().ask(poll)
 	l.appended(3)

@@ -110,7 +110,8 @@ func (s *Server) StartUnix(path string, mode fs.FileMode) error {
 	if err := driver.StartUnix(ln); err != nil {
 		return errors.Join(err, ln.Close())
 	}
-	s.unixDriver, s.unixSocket = driver, ln
+	s.unixDriver = driver
+	s.unixSocket = ln
 	return nil
 }
 

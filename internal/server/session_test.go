@@ -96,8 +96,10 @@ func hotRESP() [][]byte {
 }
 
 func hotNative() [][]byte {
-	read, write := commandOf(wire.CommandReads, 2, "GET", "key:000000000001"), commandOf(0, 2, "SET", "key:000000000001", "abcdefgh")
-	read.ID, write.ID = 3, 4
+	read := commandOf(wire.CommandReads, 2, "GET", "key:000000000001")
+	write := commandOf(0, 2, "SET", "key:000000000001", "abcdefgh")
+	read.ID = 3
+	write.ID = 4
 	return [][]byte{frameOf(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "key:000000000001", "abcdefgh", 0, 0)), frameOf(2, wire.OpGet, 0, []byte("key:000000000001")), read.Append(nil), write.Append(nil)}
 }
 
@@ -122,7 +124,8 @@ func allocatesNothing(t *testing.T, c *testConn, requests ...[]byte) {
 func TestGet_AllocatesNothingInACluster(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	h.preload("key:000000000001", 8)
-	c, n := h.connect(), h.connectNative()
+	c := h.connect()
+	n := h.connectNative()
 	c.input("VEGA CONSISTENCY local\r\n")
 	get := wire.Request{Op: wire.OpGet, ID: 1, Body: []byte("key:000000000001"), Flags: wire.FlagConsistency, Consistency: wire.Local}
 	p.quiet = true
@@ -179,7 +182,8 @@ func BenchmarkReadWithPeers(b *testing.B) {
 		b.Run(level, func(b *testing.B) {
 			h, p := clustered(b, harnessOptions{})
 			h.preload("key:000000000001", 64)
-			p.quiet, p.atOnce = true, true
+			p.quiet = true
+			p.atOnce = true
 			c := h.connect()
 			c.input("VEGA CONSISTENCY " + level + "\r\n")
 			batch := []byte(strings.Repeat(string(hotRESP()[1]), 100))

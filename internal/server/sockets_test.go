@@ -263,7 +263,8 @@ func TestSockets_BothProtocolsShareOnePort(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := newHarness(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.Always})
 		h.listen(driver)
-		text, binary := h.dial(), h.dial()
+		text := h.dial()
+		binary := h.dial()
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 		put := frameOf(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "k", "from native", 0, 0))
 		write(t, binary, string(hello.Append(nil))+string(put))

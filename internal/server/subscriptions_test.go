@@ -45,7 +45,8 @@ func (c *testConn) hear(t *testing.T) string {
 
 func TestSubscribe_RepliesAndMessagesAreThoseOfRedis(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	sub, pub := h.connect(), h.connect()
+	sub := h.connect()
+	pub := h.connect()
 	ask := func(c *testConn, command, want string) {
 		t.Helper()
 		if got := words(c.send(command + "\r\n")); got != want {
@@ -95,7 +96,8 @@ func TestSubscribe_RepliesAndMessagesAreThoseOfRedis(t *testing.T) {
 // the next command.
 func TestUnsubscribe_FollowsTheMessagesThatWereCounted(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	sub, pub := h.connect(), h.connect()
+	sub := h.connect()
+	pub := h.connect()
 	sub.send("SUBSCRIBE news\r\n")
 	if got := pub.send("PUBLISH news late\r\n"); got != ":1\r\n" {
 		t.Fatal(got)
@@ -110,7 +112,8 @@ func TestUnsubscribe_FollowsTheMessagesThatWereCounted(t *testing.T) {
 
 func TestSubscriber_ThatDoesNotReadIsCutOff(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	sub, pub := h.connect(), h.connect()
+	sub := h.connect()
+	pub := h.connect()
 	sub.send("SUBSCRIBE news\r\n")
 	message := strings.Repeat("x", 1<<20)
 	for range session.MaxUnreadMessages>>20 + 1 {
@@ -129,7 +132,8 @@ func TestPublish_NoMessageShowsAWriteBeforeItIsDurable(t *testing.T) {
 	disk := newStallingDisk()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
 	for _, publish := range []string{"SET k 1\r\nPUBLISH news k\r\n", "MULTI\r\nSET k 2\r\nPUBLISH news k\r\nEXEC\r\n", "EVAL \"redis.call('SET','k','3') redis.call('PUBLISH','news','k')\" 0\r\n"} {
-		sub, pub := h.connect(), h.connect()
+		sub := h.connect()
+		pub := h.connect()
 		sub.send("SUBSCRIBE news\r\n")
 		release := disk.stall()
 		pub.early(publish)
@@ -147,7 +151,8 @@ func TestPublish_NoMessageShowsAWriteBeforeItIsDurable(t *testing.T) {
 
 func TestSubscribe_UserWhoWasRemovedHearsNothing(t *testing.T) {
 	h := guarded(t, harnessOptions{})
-	sub, pub := h.connect(), h.connect()
+	sub := h.connect()
+	pub := h.connect()
 	sub.send("AUTH shop shop\r\nSUBSCRIBE shop:news\r\n")
 	h.rewriteUsers("somebody", authtest.Admin)
 	pub.send("AUTH somebody somebody\r\nPUBLISH shop:news secret\r\n")

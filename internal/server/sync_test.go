@@ -24,7 +24,8 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	o.Log = log
 	h.srv.driver = netloop.New(o, 1)
 	h.listen("loops")
-	writer, reader := h.dial(), h.dial()
+	writer := h.dial()
+	reader := h.dial()
 	replies := bufio.NewReader(writer)
 	answered := func() {
 		t.Helper()

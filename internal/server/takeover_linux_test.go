@@ -40,7 +40,8 @@ func TestEventLoop_ServesOthersWhileCommandsWait(t *testing.T) {
 	}
 	fast := h.dial()
 	fastReplies := bufio.NewReader(fast)
-	conns, replies := make([]*net.TCPConn, 10), make([]*bufio.Reader, 10)
+	conns := make([]*net.TCPConn, 10)
+	replies := make([]*bufio.Reader, 10)
 	for i := range conns {
 		conns[i] = h.dial()
 		replies[i] = bufio.NewReader(conns[i])
@@ -68,8 +69,12 @@ func TestEventLoop_ServesOthersWhileCommandsWait(t *testing.T) {
 func TestEventLoop_KeepsMessagesAndKillsForADetachedSession(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.IOThreads = 1 }})
 	h.listen("loops")
-	other, subscriber, killed := h.dial(), h.dial(), h.dial()
-	otherReplies, messages, killedReplies := bufio.NewReader(other), bufio.NewReader(subscriber), bufio.NewReader(killed)
+	other := h.dial()
+	subscriber := h.dial()
+	killed := h.dial()
+	otherReplies := bufio.NewReader(other)
+	messages := bufio.NewReader(subscriber)
+	killedReplies := bufio.NewReader(killed)
 	write(t, subscriber, "HELLO 3\r\nSUBSCRIBE news\r\nPING\r\n")
 	for line := ""; line != "+PONG\r\n"; {
 		var err error

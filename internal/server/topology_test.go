@@ -38,7 +38,10 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 	topology.Partitions[7].Leader = wire.NoLeader
 	p.change(topology)
 	c := h.connect()
-	a, b, e, d := nodeIDs[0]+"00000000", nodeIDs[1]+"00000000", strings.Repeat("e", 32)+"00000000", strings.Repeat("d", 32)+"00000000"
+	a := nodeIDs[0] + "00000000"
+	b := nodeIDs[1] + "00000000"
+	e := strings.Repeat("e", 32) + "00000000"
+	d := strings.Repeat("d", 32) + "00000000"
 	cc := nodeIDs[2] + "00000000"
 	lines := strings.Split(strings.TrimPrefix(c.input("CLUSTER NODES\r\n"), ""), "\n")
 	for i, want := range []string{
@@ -124,9 +127,11 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 			}})
 			h.redisCluster = tc.cluster
 			c := h.connect()
-			mode, enabled := "standalone", "cluster_enabled:0\r\n"
+			mode := "standalone"
+			enabled := "cluster_enabled:0\r\n"
 			if tc.cluster {
-				mode, enabled = "cluster", "cluster_enabled:1\r\n"
+				mode = "cluster"
+				enabled = "cluster_enabled:1\r\n"
 			}
 			if got := c.input("HELLO 2\r\n"); !strings.Contains(got, bulk("mode")+bulk(mode)) {
 				t.Errorf("HELLO: %q", got)
@@ -159,7 +164,8 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	if hello.Features != wire.FeaturePush|wire.FeatureSessions || hello.Epoch != 7 || hello.TimeMs != uint64(h.srv.shared.NowMs()) {
 		t.Errorf("%+v", hello)
 	}
-	quiet, resp := h.connectNative(), h.connect()
+	quiet := h.connectNative()
+	resp := h.connect()
 	pushed := func() (all []wire.Topology) {
 		t.Helper()
 		c.bring()

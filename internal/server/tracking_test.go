@@ -8,7 +8,8 @@ import (
 
 func TestClientTracking_ClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
-		c, other := h.talker(t), h.talker(t)
+		c := h.talker(t)
+		other := h.talker(t)
 		c.asks("HELLO 3\r\nECHO ready\r\n", "%")
 		for line := ""; line != "ready\r\n"; {
 			line, _ = c.in.ReadString('\n')
@@ -55,7 +56,8 @@ func TestClientTracking_ClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) 
 
 func TestClientTracking_RedirectedInvalidationPrecedesTheNextReplyOfItsTarget(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	target, c := h.connect(), h.connect()
+	target := h.connect()
+	c := h.connect()
 	target.send("HELLO 3\r\n")
 	c.send(fmt.Sprintf("CLIENT TRACKING ON REDIRECT %d\r\nGET k\r\nSET k 1\r\n", target.ses.ID))
 	target.ses.Input([]byte("PING\r\n")) // the driver has read this before it has delivered the signal
@@ -67,7 +69,9 @@ func TestClientTracking_RedirectedInvalidationPrecedesTheNextReplyOfItsTarget(t 
 
 func TestClientTracking_InvalidationsOfARESP2ClientGoToAnother(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
-		c, listener, other := h.talker(t), h.talker(t), h.talker(t)
+		c := h.talker(t)
+		listener := h.talker(t)
+		other := h.talker(t)
 		listener.asks("SUBSCRIBE __redis__:invalidate\r\n", "*3", "subscribe", "__redis__", ":1")
 		id := uint64(0)
 		for _, ses := range h.srv.shared.Sessions.Open() {
@@ -85,7 +89,8 @@ func TestClientTracking_InvalidationsOfARESP2ClientGoToAnother(t *testing.T) {
 func TestKeyspaceEvents_ChangesOfKeysArePublished(t *testing.T) {
 	t.Parallel()
 	onServers(t, func(t *testing.T, h *harness) {
-		c, other := h.talker(t), h.talker(t)
+		c := h.talker(t)
+		other := h.talker(t)
 		other.asks("CONFIG SET notify-keyspace-events KEA\r\nCONFIG GET notify-keyspace-events\r\n", "+OK", "*2", "notify", "AKE")
 		c.asks("PSUBSCRIBE __key*\r\n", "*3", "psubscribe", "__key", ":1")
 		for _, test := range []struct {

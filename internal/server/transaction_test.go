@@ -134,7 +134,8 @@ func TestExec_TransactionsAreAtomicForEachOther(t *testing.T) {
 			}
 			rng := rand.New(rand.NewPCG(1, 2))
 			for done := 0; done < moves; {
-				from, to := rng.IntN(accounts), rng.IntN(accounts)
+				from := rng.IntN(accounts)
+				to := rng.IntN(accounts)
 				line(fmt.Sprintf("WATCH a%d a%d\r\n", from, to))
 				// Three replies of one line each, then the array.
 				if line(fmt.Sprintf("MULTI\r\nDECR a%d\r\nINCR a%d\r\nEXEC\r\n", from, to)) == "*2" {
@@ -184,9 +185,11 @@ func TestMultiKeyCommands_AreAtomic(t *testing.T) {
 			}
 		}
 	}
-	first, last := keyIn(0), keyIn(len(h.engine().node.PartitionSet().Partitions())-1)
+	first := keyIn(0)
+	last := keyIn(len(h.engine().node.PartitionSet().Partitions()) - 1)
 	for _, command := range []string{"MSET " + last + " 1 " + first + " 1\r\n", "MGET " + last + " " + first + "\r\n", "DEL " + last + " " + first + "\r\n"} {
-		c, done := h.connect(), make(chan string)
+		c := h.connect()
+		done := make(chan string)
 		stripe(last).Lock()
 		go func() { done <- c.send(command) }()
 		for deadline := time.Now().Add(timeout); stripe(first).TryLock(); time.Sleep(10 * time.Microsecond) {

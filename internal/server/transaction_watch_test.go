@@ -16,7 +16,8 @@ func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
 	} {
 		for _, command := range []string{"SET @ 1", "GET @", "EVAL return(1) 1 @"} {
 			h, p := clustered(t, harnessOptions{})
-			c, key := h.connect(), h.keyIn(0)
+			c := h.connect()
+			key := h.keyIn(0)
 			transaction := "MULTI\r\n" + strings.ReplaceAll(command, "@", key) + "\r\nEXEC\r\n"
 			c.input("WATCH " + key + "\r\n")
 			move(p)
@@ -32,7 +33,8 @@ func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
 
 func TestExec_AnswersNilOnlyIfNothingWasExecuted(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
-	c, key := h.connect(), h.keyIn(0)
+	c := h.connect()
+	key := h.keyIn(0)
 	for fault, want := range map[error]string{
 		&partition.NotLeaderError{Addr: "10.0.0.2:7000"}: "*-1\r\n",
 		partition.ErrNoLeader:                            "*-1\r\n",
@@ -49,7 +51,9 @@ func TestExec_AnswersNilOnlyIfNothingWasExecuted(t *testing.T) {
 func TestWatch_ARedirectionBeforeMultiIsAnErrorOnce(t *testing.T) {
 	for _, command := range []string{"GET", "INCR", "WATCH"} {
 		h, p := clustered(t, harnessOptions{})
-		c, key, other := h.connect(), h.keyIn(0), h.keyIn(1)
+		c := h.connect()
+		key := h.keyIn(0)
+		other := h.keyIn(1)
 		c.input("WATCH " + key + "\r\n")
 		p.elsewhere("10.0.0.2:7000", 0, 1)
 		for _, step := range [][2]string{{other, "-MOVED "}, {key, "-ERR the leader"}, {key, "-MOVED "}} {

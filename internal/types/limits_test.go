@@ -48,8 +48,10 @@ func replyOf(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r\n"
 
 func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 	times := strings.Repeat
-	reply, growth := command.Limits{Reply: 20_000}, command.Limits{Growth: 20_000}
-	work, scratch := command.Limits{Work: 20_000}, command.Limits{Scratch: 20_000}
+	reply := command.Limits{Reply: 20_000}
+	growth := command.Limits{Growth: 20_000}
+	work := command.Limits{Work: 20_000}
+	scratch := command.Limits{Scratch: 20_000}
 	for _, c := range []struct {
 		limits command.Limits
 		want   *resp.Error
@@ -90,7 +92,8 @@ func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 			"SUNIONSTORE result" + numbered(" key", 100),
 		}},
 	} {
-		leader, follower := newFilledExecutor(t), newFilledExecutor(t)
+		leader := newFilledExecutor(t)
+		follower := newFilledExecutor(t)
 		before := commandtest.Fingerprint(leader.Data, leader.Now)
 		for _, line := range c.lines {
 			name := line[:min(len(line), 50)]
@@ -170,7 +173,8 @@ func TestSort_IsAReadAlthoughAPatternIsTheWordStore(t *testing.T) {
 	if spec, _ := types.Table().Resolve(words(line)); spec.Kind != command.KindRead {
 		t.Error("it would enter the log, and its reply would have no limit")
 	}
-	leader, follower := newFilledExecutor(t), newFilledExecutor(t)
+	leader := newFilledExecutor(t)
+	follower := newFilledExecutor(t)
 	lines := []string{line + strings.Repeat(" GET #", 20), "SADD after a"}
 	leader.ApplyLimited(command.Limits{Work: 20_000}, new([]string), lines...)
 	follower.ApplyLimited(command.Limits{Work: 20_000}, nil, lines...)
@@ -208,7 +212,8 @@ func numbered(prefix string, n int) (s string) {
 }
 
 func TestLimits_HoldForAllCommandsOfAnEntryTogether(t *testing.T) {
-	leader, follower := newFilledExecutor(t), newFilledExecutor(t)
+	leader := newFilledExecutor(t)
+	follower := newFilledExecutor(t)
 	limits := command.Limits{Reply: 30_000, Growth: 250_000, Work: 1 << 20}
 	lines := []string{
 		"LRANGE list 0 -1", // too large, and a follower does not execute it
@@ -264,7 +269,8 @@ func TestLimits_StopAReadBeforeItsReplyIsBuilt(t *testing.T) {
 	} {
 		args := words(line)
 		spec, _ := types.Table().Resolve(args)
-		call, w := command.Call{Limits: command.Limits{Reply: 200_000}}, resp.Writer{Proto: 2}
+		call := command.Call{Limits: command.Limits{Reply: 200_000}}
+		w := resp.Writer{Proto: 2}
 		allocated := allocatedBy(func() { call.Read(spec, args, &w, x, x.Now, 1) })
 		if string(w.Buf) != replyOf(command.ErrReplyLimit) || allocated > 1<<20 { // the reply would have 10 MB
 			t.Errorf("%.40s: %d bytes allocated for %.60q", line, allocated, w.Buf)

@@ -58,7 +58,8 @@ func describeVersion(v clusterversion.Version) (lines []string) {
 // The file of a released version never changes. -update only writes that of a new release.
 func TestVersions_EveryCommandAndOptionHasTheVersionThatIntroducedIt(t *testing.T) {
 	for v := clusterversion.V1; v <= clusterversion.Released; v++ {
-		path, got := fmt.Sprintf("testdata/version%d.txt", v), describeVersion(v)
+		path := fmt.Sprintf("testdata/version%d.txt", v)
+		got := describeVersion(v)
 		text, err := os.ReadFile(path)
 		if os.IsNotExist(err) && *update {
 			text = []byte(strings.Join(got, "\n") + "\n")

@@ -152,7 +152,8 @@ func measure(x *commandtest.Executor, keys []string, spec *command.Spec, args []
 	}
 	c.total = threadTime() - c.began
 	c.unnoticed = cmp.Or(c.unnoticed, c.total)
-	c.work, c.reply = int(used.Work), x.W.Buf
+	c.work = int(used.Work)
+	c.reply = x.W.Buf
 	return c
 }
 
@@ -185,7 +186,8 @@ func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 			given += argumentSteps * command.StepsOf(len(arg))
 		}
 		var c cost
-		ratio, ratioUnnoticed := math.Inf(1), math.Inf(1)
+		ratio := math.Inf(1)
+		ratioUnnoticed := math.Inf(1)
 		for n := 0; n < samples && max(ratio, ratioUnnoticed) > factor; n++ {
 			reference := measure(x, keys, table.Find("sintercard"), words("SINTERCARD 2 set set"))
 			unit := float64(reference.total) / float64(reference.work)

@@ -57,7 +57,8 @@ func TestTexts_SayWhereARunDiffersFromTheProduct(t *testing.T) {
 			t.Fatalf("experiment %d: the tags are %q", e.Number, e.Tags)
 		}
 		for row := range e.Rows {
-			tag, o := Product, e.Order(row, 0)
+			tag := Product
+			o := e.Order(row, 0)
 			if e.Tags != nil {
 				tag = e.Tags[row]
 			}

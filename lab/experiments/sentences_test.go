@@ -80,7 +80,8 @@ var meanings = map[string]func(s said) bool{
 		return s.marked(s.who(1), "call", period{s.at - 400, s.at + instant})
 	},
 	`(?:The app asks|\w+'s app asks(?: another node:)?|\w+'s app sends the request again, to) node (\d)(.*)`: func(s said) bool {
-		leads, newest := s.node().Role == "leader", s.leader(s.at) == s.who(1)
+		leads := s.node().Role == "leader"
+		newest := s.leader(s.at) == s.who(1)
 		switch rest := s.groups[2]; {
 		case strings.HasPrefix(rest, ", the leader") && !newest,
 			strings.HasPrefix(rest, ", the old leader") && (!leads || newest):
@@ -214,7 +215,8 @@ var meanings = map[string]func(s said) bool{
 	},
 	`Node (\d) refuses the old coordinator from now on`: func(s said) bool { return s.logs(s.who(1), "FENCE", s.at) },
 	`Its answer for (\w+): (.*)`: func(s said) bool {
-		node, coordinator := accountNode[s.groups[1]], s.leader(s.at)
+		node := accountNode[s.groups[1]]
+		coordinator := s.leader(s.at)
 		changed := s.card(node, s.at).Value != s.card(node, 0).Value
 		return s.groups[2] == choose(s.locked(node, s.at), "prepared", choose(changed, "carried out", "never seen")) &&
 			(node == coordinator || s.sent(node, coordinator, s.groups[2], s.now()))
@@ -326,7 +328,8 @@ func (r run) clockwise(partition, nodes int) (node int) {
 	nearest := 1.
 	for _, p := range r.Ring.Points {
 		if away := math.Mod(p.At-float64(partition)/float64(len(r.Ring.Owners))+1, 1); p.Node <= nodes && away < nearest {
-			node, nearest = p.Node, away
+			node = p.Node
+			nearest = away
 		}
 	}
 	return node

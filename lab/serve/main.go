@@ -64,7 +64,8 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 func serve(ctx context.Context, l net.Listener, dir string, out io.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	built, served := make(chan struct{}), make(chan error, 1)
+	built := make(chan struct{})
+	served := make(chan error, 1)
 	go func() { served <- site.Serve(ctx, l, dir, built) }()
 	if err := site.WriteSimulator(ctx, dir, out); err != nil && ctx.Err() == nil {
 		return err

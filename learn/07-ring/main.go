@@ -13,7 +13,8 @@ const partitions = 1000
 
 func main() {
 	log.SetFlags(0)
-	four, five := []string{"A", "B", "C", "D"}, []string{"A", "B", "C", "D", "E"}
+	four := []string{"A", "B", "C", "D"}
+	five := []string{"A", "B", "C", "D", "E"}
 	fmt.Printf("%d partitions, and node E joins A, B, C and D\n", partitions)
 	report("remainder", byRemainder(four), byRemainder(five))
 	report("ring", byRing(four), byRing(five))
@@ -25,7 +26,8 @@ func main() {
 
 // report compares two lists that have the node of each partition.
 func report(method string, before, after []string) {
-	moved, shares := 0, map[string]int{}
+	moved := 0
+	shares := map[string]int{}
 	for partition, node := range after {
 		shares[node]++
 		if node != before[partition] {

@@ -35,7 +35,8 @@ func (s *shop) Receive(_, id int, message any) { s.nodes[id].Receive(message.(go
 
 // Request does what an application would do: it reads, changes the value, and writes it back.
 func (s *shop) Request(id int, request any) {
-	n, item := s.nodes[id], request.(purchase).item
+	n := s.nodes[id]
+	item := request.(purchase).item
 	n.Set("cart", gossip.Union(n.Last("cart"), item), s.world.Now())
 	items, _ := strconv.Atoi(n.Last("items")) // 0 for a new key
 	n.Set("items", strconv.Itoa(items+1), s.world.Now())

@@ -114,7 +114,8 @@ func (s *raftCart) State(int) simulator.State { return simulator.State{} }
 func (s *raftCart) leader() int               { return s.nodes[1].Leader }
 
 func (s *raftCart) Request(id int, content any) {
-	n, r := s.nodes[id], content.(request)
+	n := s.nodes[id]
+	r := content.(request)
 	switch {
 	case r.isWrite():
 		n.Write([]byte(r.item()), func(reply protocol.Reply) {
@@ -168,7 +169,8 @@ func (s *gossipCart) State(int) simulator.State      { return simulator.State{} 
 func (s *gossipCart) leader() int                    { return 1 }
 
 func (s *gossipCart) Request(id int, content any) {
-	n, r := s.nodes[id], content.(request)
+	n := s.nodes[id]
+	r := content.(request)
 	siblings, seen := n.Get("cart")
 	cart := gossip.Union(siblings...)
 	if s.lastWriteWins {

@@ -101,13 +101,16 @@ func (c *cluster) start() (leader int, err error) {
 		c.processes[i] = c.network.Start(host)
 		settings := vegadb.DefaultConfig()
 		settings.Name = host
-		settings.Addr, settings.PeerAddr = host+clientPort, host+peerPort
-		settings.AdminAddr, settings.RedisClusterAddr = "", config.RedisClusterNone
+		settings.Addr = host + clientPort
+		settings.PeerAddr = host + peerPort
+		settings.AdminAddr = ""
+		settings.RedisClusterAddr = config.RedisClusterNone
 		settings.Join = strings.Join(hosts[:], peerPort+",") + peerPort
 		settings.AllowNoAuth = true
 		settings.Partitions = 1
 		settings.DataDir = "/data"
-		settings.LogSegmentBytes, settings.MaxValueBytes = 8<<20, 1<<20
+		settings.LogSegmentBytes = 8 << 20
+		settings.MaxValueBytes = 1 << 20
 		settings.Machine = &node.Machine{Network: c.processes[i], FS: vfs.NewMem()}
 		launching.Go(func() { c.nodes[i], errs[i] = app.Launch(app.Config(settings)) })
 	}
@@ -181,7 +184,8 @@ func (c *connection) do(timeout time.Duration, words ...string) (reply string, e
 		if err != nil {
 			return "", err
 		}
-		c.conn, c.replies = conn, bufio.NewReader(conn)
+		c.conn = conn
+		c.replies = bufio.NewReader(conn)
 		if _, err := c.exchange(ctx, strings.Fields("VEGA CONSISTENCY "+c.level)); err != nil {
 			return "", err
 		}

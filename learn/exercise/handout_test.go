@@ -44,7 +44,8 @@ func TestHandout_HasNoSolutions(t *testing.T) {
 	}
 	for _, s := range steps {
 		// Single lines are bound to occur elsewhere. Most of a solution is not.
-		lines, found := 0, 0
+		lines := 0
+		found := 0
 		stub := read(t, filepath.Join("handout", s.path(s.file)))
 		for line := range bytes.Lines([]byte(mustRun(t, strconv.Itoa(s.number), "solution"))) {
 			if line = bytes.TrimSpace(line); len(line) > 25 && !bytes.Contains(stub, line) {

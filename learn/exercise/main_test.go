@@ -71,8 +71,10 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 	}
 	root := inCopy(t)
 	for _, s := range steps {
-		number, file := fmt.Sprint(s.number), s.path(s.file)
-		original, solution := read(t, file), mustRun(t, number, "solution")
+		number := fmt.Sprint(s.number)
+		file := s.path(s.file)
+		original := read(t, file)
+		solution := mustRun(t, number, "solution")
 		mustRun(t, number)
 		hollow := read(t, file)
 		if formatted, err := format.Source(hollow); err != nil || !bytes.Equal(formatted, hollow) {

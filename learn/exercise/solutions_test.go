@@ -114,7 +114,9 @@ func TestSteps_CatchPlausibleMistakes(t *testing.T) {
 				t.Fatal(err)
 			}
 			write(t, file, []byte(source))
-			s.folder, s.file = filepath.Join(s.folder, filepath.Dir(s.file)), filepath.Base(s.file) // not the programs
+			// not the programs
+			s.folder = filepath.Join(s.folder, filepath.Dir(s.file))
+			s.file = filepath.Base(s.file)
 			if problem, err := s.grade(student); err != nil || !strings.Contains(problem, m.advice) {
 				t.Errorf("want a failure with the advice %q, and got %v:\n%s", m.advice, err, problem)
 			}

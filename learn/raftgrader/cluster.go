@@ -190,7 +190,8 @@ func (c *cluster) tick(n *node) {
 }
 
 func (c *cluster) Receive(from, to int, message any) {
-	n, m := c.nodes[to], message.(envelope)
+	n := c.nodes[to]
+	m := message.(envelope)
 	if m.Term == n.Term {
 		replies := n.repliesOf(from)
 		replies.lastSent = max(replies.lastSent, m.step)

@@ -125,7 +125,8 @@ func (c *cluster) checkCompleteness(n *node) {
 
 func (c *cluster) checkFollowerLog(n *node, in raft.Message) {
 	leaderLog := c.leaderLogs[n.Term]
-	kept, matching := commonPrefix(n.seen.Log, n.Log), commonPrefix(n.Log, leaderLog)
+	kept := commonPrefix(n.seen.Log, n.Log)
+	matching := commonPrefix(n.Log, leaderLog)
 	describe := func(rule, problem string) {
 		c.Fail(rule, "Node %d had the log %s and got %v. It now has %s, and the leader has %s. %s",
 			n.ID, show(n.seen.Log), in, show(n.Log), show(leaderLog), problem)

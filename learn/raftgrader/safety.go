@@ -83,7 +83,8 @@ func (c *cluster) write(n *node, data string) {
 }
 
 func (c *cluster) read(n *node, finished func(error)) {
-	arrived, tick := c.steps+1, c.Now()
+	arrived := c.steps + 1
+	tick := c.Now()
 	c.unanswered++
 	done := func(err error) {
 		defer finished(err)

@@ -133,7 +133,8 @@ func (r *Result) SVG() string {
 	for node := 1; node <= r.Plan.Nodes; node++ {
 		text("who", laneX(node), 18, fmt.Sprint("node ", node), 10)
 	}
-	rowY, next := map[int]int{}, 0
+	rowY := map[int]int{}
+	next := 0
 	for row, i := range rows {
 		for ; next <= i; next++ {
 			states[r.trace[next].node] = r.trace[next].state

@@ -43,7 +43,8 @@ func Find(plans []Plan, build Build) *Result {
 // shrink returns a plan with fewer events and shorter pauses that breaks the same rule. It removes ever smaller
 // groups of events, like delta debugging (Zeller and Hildebrandt, 2002).
 func shrink(failure *Result, build Build) Plan {
-	best, runs := failure.Plan, 0
+	best := failure.Plan
+	runs := 0
 	try := func(plan Plan) bool {
 		runs++
 		if runs > maxShrinkRuns {
@@ -82,7 +83,8 @@ func shrink(failure *Result, build Build) Plan {
 
 // pauseBefore returns the number of ticks before event i, or before the calm if i is past the last event.
 func pauseBefore(plan Plan, i int) int {
-	from, to := 0, plan.Ticks
+	from := 0
+	to := plan.Ticks
 	if i > 0 {
 		from = plan.Events[i-1].At
 	}

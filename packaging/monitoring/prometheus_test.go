@@ -144,7 +144,8 @@ func startPrometheus(t *testing.T, cluster *vegadb.DevCluster) prometheus {
 		t.Fatal(err)
 	}
 	cmd := exec.Command("prometheus", "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+addr)
-	cmd.Stdout, cmd.Stderr = output, output
+	cmd.Stdout = output
+	cmd.Stderr = output
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,8 @@ func parseDiff(diff string) (hunks []hunk, err error) {
 		for _, fields := range hunkDiff.FindAllStringSubmatch(file[2], -1) {
 			h := hunk{file: file[1], before: linesWithout('+', fields[3]), after: linesWithout('-', fields[3])}
 			// git apply refuses a hunk whose numbers are wrong, which is easy to miss in an edit by hand.
-			before, after := strings.Count(h.before, "\n"), strings.Count(h.after, "\n")
+			before := strings.Count(h.before, "\n")
+			after := strings.Count(h.after, "\n")
 			if fmt.Sprint(before) != fields[1] || fmt.Sprint(after) != fields[2] {
 				return nil, fmt.Errorf("this hunk must count %d lines before and %d after:\n%s", before, after, fields[0])
 			}

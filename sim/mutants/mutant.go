@@ -52,7 +52,8 @@ func (m *Mutant) parse() (err error) {
 	if fields == nil {
 		return errors.New("the header is not as in sim/mutants/doc.go")
 	}
-	m.Test, m.Package = fields[1], fields[2]
+	m.Test = fields[1]
+	m.Package = fields[2]
 	if fields[3] != "" {
 		m.Simulator = strings.Fields(fields[3])
 	}

@@ -87,7 +87,8 @@ func (p *Program) Run(ctx context.Context, seed uint64, flags ...string) *Run {
 	flags = append([]string{"-seed", strconv.FormatUint(seed, 10)}, flags...)
 	var figures, report bytes.Buffer
 	cmd := seeded.Command(ctx, seed, p.Path, flags...)
-	cmd.Stdout, cmd.Stderr = &figures, &report
+	cmd.Stdout = &figures
+	cmd.Stderr = &report
 	err := cmd.Run()
 	r := &Run{Seed: seed}
 	if state := cmd.ProcessState; state != nil {
@@ -119,7 +120,8 @@ func (p *Program) Runs(ctx context.Context, s Seeds, flags ...string) iter.Seq[*
 	return func(yield func(*Run) bool) {
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
-		began, runs := time.Now(), make(chan *Run)
+		began := time.Now()
+		runs := make(chan *Run)
 		var taken atomic.Uint64
 		var workers sync.WaitGroup
 		for range max(s.Workers, 1) {

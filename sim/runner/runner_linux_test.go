@@ -103,7 +103,8 @@ func TestSeeds_PassWithBackups(t *testing.T) {
 }
 
 func TestSeeds_SameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
-	first, again := pass(t, suite.Size(1, 3), ""), pass(t, suite.Size(1, 3), "-v")
+	first := pass(t, suite.Size(1, 3), "")
+	again := pass(t, suite.Size(1, 3), "-v")
 	if first.Hash == 0 || first.String() != again.String() {
 		t.Errorf("%v\nand then\n%v", &first, &again)
 	}

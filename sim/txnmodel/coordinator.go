@@ -83,7 +83,8 @@ func (m *model) win(s *state, epoch int) bool {
 
 // begin lets the coordinator of an epoch take jobs into a new batch.
 func (m *model) begin(s *state, epoch int, jobs set, coin bool) bool {
-	n, next := 0, id(epoch<<4|1)
+	n := 0
+	next := id(epoch<<4 | 1)
 	for ; n < m.batches && s.batches[n].id != 0; n++ {
 		if earlier := &s.batches[n]; earlier.id.epoch() == epoch {
 			if earlier.own().outcome == open {
@@ -168,7 +169,8 @@ func (m *model) advance(s *state, n, lag int) bool {
 	if t.missing != 0 {
 		return true
 	}
-	batch.writes, batch.sent = t.writes, true
+	batch.writes = t.writes
+	batch.sent = true
 	if t.keys == 0 && m.shortcut == replyNotStored && m.answerAsRead(s, batch) {
 		return true
 	}
@@ -210,12 +212,14 @@ func (m *model) deliverPrepare(s *state, n, p int, lost bool) bool {
 	if !batch.sent || !batch.parts.has(p) {
 		return false
 	}
-	vote, own := m.prepare(s, n, p), batch.own()
+	vote := m.prepare(s, n, p)
+	own := batch.own()
 	m.say("%c: PREPARE %v: %v%s", 'A'+p, batch.id, vote, lostText(lost))
 	switch {
 	case lost || own.outcome != open:
 	case vote == no:
-		own.outcome, batch.calledOff = abort, true
+		own.outcome = abort
+		batch.calledOff = true
 	case vote == prepared:
 		own.yes |= one(p)
 		if own.yes == batch.parts {
@@ -241,7 +245,8 @@ func (m *model) giveUp(s *state, n, epoch int) bool {
 	if !may || !batch.sent || o.outcome != open {
 		return false
 	}
-	o.outcome, o.yes = abort, 0
+	o.outcome = abort
+	o.yes = 0
 	m.say("coordinator %d gives up on %v", epoch, batch.id)
 	return true
 }

@@ -114,12 +114,14 @@ func (t *tx) del(k int) {
 	t.use(k)
 	t.keys |= one(k)
 	t.deleted |= one(k)
-	t.data[k], t.tail[k] = 0, 0
+	t.data[k] = 0
+	t.tail[k] = 0
 }
 
 // run executes operation i on the data. Earlier writes stay, as in a batch.
 func (t *tx) run(i int, o *op) values {
-	t.self, t.reply = list(i+1), values{}
+	t.self = list(i + 1)
+	t.reply = values{}
 	o.script(t)
 	return t.reply
 }

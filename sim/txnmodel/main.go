@@ -52,7 +52,8 @@ func search(name string, short shortcut, walks, limit int) (m *model, sum result
 		sum.states += res.states
 		sum.histories += res.histories
 		sum.commits += res.commits
-		sum.fault, sum.path = res.fault, res.path
+		sum.fault = res.fault
+		sum.path = res.path
 	}
 	return m, sum
 }

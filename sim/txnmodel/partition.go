@@ -100,7 +100,8 @@ func (r answer) String() string {
 
 // prepare applies the entry PREPARE of batch n in partition p.
 func (m *model) prepare(s *state, n, p int) answer {
-	part, batch := &s.parts[p], &s.batches[n]
+	part := &s.parts[p]
+	batch := &s.batches[n]
 	switch {
 	case batch.id.epoch() < part.high.epoch():
 		return stale
@@ -128,7 +129,8 @@ func (m *model) prepare(s *state, n, p int) answer {
 
 // finish applies the entry FINISH of batch n in partition p.
 func (m *model) finish(s *state, n, p, epoch int, commit bool) answer {
-	part, batch := &s.parts[p], &s.batches[n]
+	part := &s.parts[p]
+	batch := &s.batches[n]
 	if epoch < part.high.epoch() && m.shortcut != finishIgnoresEpoch {
 		return stale
 	}
@@ -136,7 +138,8 @@ func (m *model) finish(s *state, n, p, epoch int, commit bool) answer {
 	if int(part.pending) != n+1 {
 		return accepted
 	}
-	part.pending, part.locksLost = 0, false
+	part.pending = 0
+	part.locksLost = false
 	if !commit {
 		batch.abortedIn |= one(p)
 		return accepted
@@ -172,7 +175,8 @@ func (m *model) takeSnapshot(s *state, batch *batch, p int) {
 
 // fence applies the entry FENCE in partition p, and reports what p knows about batch n.
 func (m *model) fence(s *state, n, p, epoch int) answer {
-	part, batch := &s.parts[p], &s.batches[n]
+	part := &s.parts[p]
+	batch := &s.batches[n]
 	if epoch < part.high.epoch() {
 		return stale
 	}

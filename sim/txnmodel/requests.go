@@ -6,7 +6,8 @@ package main
 func (m *model) local(s *state, i int, coin, lost bool) bool {
 	o := &m.ops[i]
 	p := s.owner(o.partitionOfOp)
-	part, l := &s.parts[p], m.locks(s, p)
+	part := &s.parts[p]
+	l := m.locks(s, p)
 	if o.kind != job && s.answered.has(i) || l.sessions.has(i) {
 		return false
 	}
@@ -58,7 +59,8 @@ type reader struct {
 
 // collect is the first step for one key.
 func (m *model) collect(s *state, i, k, lag int) bool {
-	r, p := &s.reader, s.owner(k)
+	r := &s.reader
+	p := s.owner(k)
 	part := &s.parts[p]
 	single := m.shortcut == collectOnce // then it is a linearizable read of each key
 	if r.collected.has(k) || single && (lag > 0 || m.locks(s, p).written.has(k)) {
@@ -69,7 +71,8 @@ func (m *model) collect(s *state, i, k, lag int) bool {
 	if m.shortcut == copyAfterSplit && k == d {
 		from = s.parts[a].replica
 	}
-	r.found[k], r.since[k] = from.data[k], from.index
+	r.found[k] = from.data[k]
+	r.since[k] = from.index
 	r.collected |= one(k)
 	m.say("%d: %s collects %c=%v", i+1, m.ops[i].name, 'a'+k, r.found[k].list)
 	if single {
@@ -80,7 +83,8 @@ func (m *model) collect(s *state, i, k, lag int) bool {
 
 // validate is the second step for one key.
 func (m *model) validate(s *state, i, k int) bool {
-	r, p := &s.reader, s.owner(k)
+	r := &s.reader
+	p := s.owner(k)
 	now := s.parts[p].data[k]
 	if m.shortcut == validateAtFollower {
 		now = s.parts[p].behind(1).data[k]

@@ -20,7 +20,8 @@ type result struct {
 // state and not the state.
 func (m *model) exhaust(limit int) result {
 	type way struct{ from, event int32 }
-	ways, seed := []way{{}}, maphash.MakeSeed()
+	ways := []way{{}}
+	seed := maphash.MakeSeed()
 	pathTo := func(at int, path []int) []int {
 		for ; at != 0; at = int(ways[at].from) {
 			path = append(path, int(ways[at].event))
@@ -28,7 +29,8 @@ func (m *model) exhaust(limit int) result {
 		slices.Reverse(path)
 		return path
 	}
-	s, next := new(state), new(state)
+	s := new(state)
+	next := new(state)
 	*s = m.start()
 	seen := map[uint64]struct{}{maphash.Comparable(seed, *s): {}}
 	var path []int
@@ -68,13 +70,15 @@ func (m *model) walk(r *rand.Rand) (res result) {
 			urn = append(urn, e)
 		}
 	}
-	s, before := new(state), new(state)
+	s := new(state)
+	before := new(state)
 	*s = m.start()
 	*before = *s
 	for idle := 0; idle < len(urn)/2 && res.fault == none; idle++ {
 		e := urn[r.IntN(len(urn))]
 		if m.events[e](s) && *s != *before {
-			*before, idle = *s, 0
+			*before = *s
+			idle = 0
 			res.states++
 			res.path = append(res.path, e)
 			res.fault = m.check(s)

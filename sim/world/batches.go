@@ -52,7 +52,8 @@ func messageOf(entry []byte) txn.Message {
 
 // applied is called when a replica has applied a message. before are the locks that it had before.
 func (v *batches) applied(g *statemachine.Group, m txn.Message, before *statemachine.Locks) {
-	partition, after := int(g.ID())-1, g.Locks()
+	partition := int(g.ID()) - 1
+	after := g.Locks()
 	switch m := m.(type) {
 	case *txn.Prepare:
 		if after != nil && after.ID == m.ID {
@@ -109,7 +110,8 @@ func (v *batches) finished(m *txn.Finish, partition int) {
 	}
 	outcome := "aborted"
 	if m.Commit {
-		outcome, b.committed = "committed", append(b.committed, partition)
+		outcome = "committed"
+		b.committed = append(b.committed, partition)
 	} else {
 		b.aborted = append(b.aborted, partition)
 	}

@@ -87,7 +87,8 @@ func (d *disk) damage(name string) error {
 
 func (d *disk) corrupt(b []byte) (spoiled []byte, how string) {
 	if sectors := len(b) / sectorBytes; sectors > 1 && d.rng.IntN(3) == 0 {
-		from, to := d.rng.IntN(sectors)*sectorBytes, d.rng.IntN(sectors)*sectorBytes
+		from := d.rng.IntN(sectors) * sectorBytes
+		to := d.rng.IntN(sectors) * sectorBytes
 		copy(b[to:], b[from:from+sectorBytes])
 		return b, fmt.Sprintf("sector copied from offset %d to %d", from, to)
 	}

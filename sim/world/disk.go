@@ -63,7 +63,8 @@ func (w *World) diskBytes() int64 {
 
 // use returns the disk for a new process.
 func (d *disk) use() vfs.FS {
-	d.failed, d.shortage = false, false
+	d.failed = false
+	d.shortage = false
 	d.snapshotted = map[int]bool{}
 	return process{vfs.Inject(d.mem, d.before), d}
 }

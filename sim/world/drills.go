@@ -117,7 +117,8 @@ func (w *World) drillMissedSplit(ctx context.Context, db *client.Client, leader 
 			followers = append(followers, w.machineOf(r.Node))
 		}
 	}
-	behind, lost := followers[0], followers[1]
+	behind := followers[0]
+	lost := followers[1]
 	behind.kill()
 	if _, err := db.Put(ctx, key, nil); err != nil {
 		return err

@@ -72,7 +72,8 @@ var faults = []fault{
 	{kindLinks, "connections reset", func(w *World, m *machine) { w.net.Reset(m.address, w.other(m).address) }},
 	{kindLinks, "large packets dropped", func(w *World, m *machine) { w.link(m, w.other(m), blackHole) }},
 	{kindLinks, "replies lost", func(w *World, m *machine) {
-		from, to := m.address, w.anyClient()
+		from := m.address
+		to := w.anyClient()
 		w.route(from, to, simnet.Path{Cut: true})
 		w.later(w.short(), func() { w.net.Reset(from, to) })
 	}},
@@ -82,7 +83,8 @@ var faults = []fault{
 	{kindDescriptors, "no descriptors", (*World).exhaustDescriptors},
 	{kindDisk, "disk about to fail", func(w *World, m *machine) {
 		kinds := []vfs.Kind{vfs.OpWrite, vfs.OpSync, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpCreate}
-		m.disk.fails, m.disk.failAt = pick(w.faultRand, kinds), 1+w.faultRand.IntN(20)
+		m.disk.fails = pick(w.faultRand, kinds)
+		m.disk.failAt = 1 + w.faultRand.IntN(20)
 	}},
 	{kindFull, "disk full", func(w *World, m *machine) {
 		m.disk.fill(true)
@@ -125,7 +127,8 @@ func (w *World) injectFaults(ctx context.Context) {
 		return
 	}
 	for sleepAbout(ctx, w.faultRand, int64(w.cfg.EveryMs)) {
-		m, f := pick(w.faultRand, w.present()), pick(w.faultRand, possible)
+		m := pick(w.faultRand, w.present())
+		f := pick(w.faultRand, possible)
 		w.announce(f.name, m)
 		f.inject(w, m)
 	}

@@ -83,7 +83,8 @@ func (f *Figures) Add(o *Figures) {
 	f.SimulatedMs += o.SimulatedMs
 	f.NodeStarts += o.NodeStarts
 	if o.Phases != nil {
-		f.Idle, f.Phases = o.Idle, o.Phases
+		f.Idle = o.Idle
+		f.Phases = o.Phases
 	}
 	sums := f.tallies()
 	for i, t := range o.tallies() {
@@ -115,7 +116,8 @@ func (f *Figures) String() string {
 
 // String lists the counts, highest first.
 func (t tally) String() string {
-	counts, total := *t.counts, 0
+	counts := *t.counts
+	total := 0
 	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
 		return cmp.Or(counts[b]-counts[a], strings.Compare(a, b))
 	})

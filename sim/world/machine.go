@@ -54,7 +54,8 @@ type processRun struct {
 
 func newMachine(w *World, number int) *machine {
 	m := &machine{w: w, number: number, address: fmt.Sprintf("10.0.0.%d", number)}
-	m.disk, m.clock = newDisk(w, number), newClock(w, number)
+	m.disk = newDisk(w, number)
+	m.clock = newClock(w, number)
 	return m
 }
 
@@ -76,14 +77,16 @@ func (m *machine) start() {
 			m.fatal(l, fmt.Errorf("start: %w", err))
 			return
 		}
-		l.node, m.id = n, n.Facts().Node.NodeID
+		l.node = n
+		m.id = n.Facts().Node.NodeID
 		if err := n.WaitReady(context.Background()); err != nil {
 			m.fatal(l, fmt.Errorf("load: %w", err))
 			return
 		}
 		l.ready = true
 		if !m.joined {
-			m.joined, m.joinedAt = true, n.Facts().Cluster.Epoch
+			m.joined = true
+			m.joinedAt = n.Facts().Cluster.Epoch
 		}
 	})
 }

@@ -50,7 +50,8 @@ func (w *World) startNeighbours(ctx context.Context) {
 // depose lets another node become leader before the old one hears of it: by a network partition, or
 // by a leader transfer with late messages.
 func (n *neighbours) depose(old *machine) {
-	w, transfers := n.w, n.rng.IntN(2) == 0
+	w := n.w
+	transfers := n.rng.IntN(2) == 0
 	w.announce("leader deposed", old)
 	for _, m := range w.present() {
 		switch {
@@ -108,7 +109,8 @@ func (n *neighbours) use(ctx context.Context, db *client.Client, m *machine) {
 		n.w.fail("the counter %s is %d at node %d, but must be at least %d after earlier replies",
 			n.key, value, m.number, least)
 	}
-	n.highest, n.leader = max(n.highest, value), m
+	n.highest = max(n.highest, value)
+	n.leader = m
 }
 
 func (n *neighbours) read(ctx context.Context, db *client.Client) (int64, error) {

@@ -55,7 +55,8 @@ func (o *observer) segment(s simnet.Segment) {
 
 // clientConnOf returns the connection between two addresses, or nil if they are not of a client (10.0.1.n) and a node.
 func (o *observer) clientConnOf(client, node netip.AddrPort) *clientConn {
-	ip, id := client.Addr().As4(), clientConnID{client, node}
+	ip := client.Addr().As4()
+	id := clientConnID{client, node}
 	if ip[2] != 1 || int(ip[3]) > o.w.cfg.Clients || o.clientConns[id] != nil {
 		return o.clientConns[id]
 	}
@@ -89,7 +90,8 @@ func (o *observer) advance(f *flow, s simnet.Segment, decode func(frame []byte) 
 		if f.foreign || n == 0 {
 			return
 		}
-		f.rest, f.decoded = f.rest[n:], f.decoded+n
+		f.rest = f.rest[n:]
+		f.decoded += n
 		if hello {
 			continue
 		}

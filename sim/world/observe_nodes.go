@@ -117,7 +117,8 @@ func (n *observed) append(records []wal.Record, log raftgroup.Log) (entries Appe
 		if r.Type == raftgroup.RecordEntry {
 			e.Write = writeOf(r.Payload)
 		}
-		entries, n.unsynced = append(entries, e), append(n.unsynced, unsynced{Entry: e})
+		entries = append(entries, e)
+		n.unsynced = append(n.unsynced, unsynced{Entry: e})
 	}
 	return entries
 }
@@ -146,7 +147,8 @@ func (o *observer) Applies(
 	g *statemachine.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
 ) command.Sink {
 	if n := o.caller(); n != nil {
-		n.table, n.applying = t, Applied{Entry: Entry{g.ID(), index, writeOf(entry)}}
+		n.table = t
+		n.applying = Applied{Entry: Entry{g.ID(), index, writeOf(entry)}}
 		n.message = messageOf(entry)
 		o.applier.Uses(entry, func(key []byte) bool {
 			n.applying.Key = string(key)
@@ -167,7 +169,8 @@ func (o *observer) Advances(g *statemachine.Group, index, term uint64, conf *raf
 		if n.message != nil {
 			o.participated(n, g, n.table, n.message)
 		}
-		a.Value, n.table = peek(n.table, []byte(a.Key)), nil
+		a.Value = peek(n.table, []byte(a.Key))
+		n.table = nil
 		o.add(n.place, a)
 	}
 	if conf != nil && index > o.members[g.ID()] {

@@ -93,7 +93,9 @@ func (w *World) wrongMembers(v *status.View) string {
 
 func wrongMetaVoters(v *status.View) string {
 	want := min(v.Members(), 5)
-	inZone, places := map[string]int{}, 0 // five voters survive a zone if none has more than two
+	// five voters survive a zone if none has more than two
+	inZone := map[string]int{}
+	places := 0
 	for _, n := range v.Status.Nodes {
 		if !status.MayHold(&n) {
 			continue
@@ -114,7 +116,8 @@ func wrongMetaVoters(v *status.View) string {
 
 // wrongZones checks that a partition has its replicas in as many zones as possible.
 func wrongZones(v *status.View, p *wire.PartitionStatus) string {
-	all, used := map[string]bool{}, map[string]bool{}
+	all := map[string]bool{}
+	used := map[string]bool{}
 	for _, n := range v.Status.Nodes {
 		if status.MayHold(&n) {
 			all[n.Zone] = true

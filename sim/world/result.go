@@ -24,7 +24,8 @@ func (r *Result) Failed() bool { return len(r.Broken) > 0 || r.History.Verdict !
 
 // String returns one line for a successful run, and everything that helps for a failed one.
 func (r *Result) String() string {
-	c, f := &r.Config, &r.Figures
+	c := &r.Config
+	f := &r.Figures
 	line := fmt.Sprintf(
 		"seed %d: %d nodes, %d partitions, %d ms; %d starts; %d operations: %d ok, %d unknown, %v; hash %016x",
 		c.Seed, c.Nodes, c.Partitions, f.SimulatedMs, f.NodeStarts, r.History.Ops,

@@ -25,9 +25,11 @@ func (w *World) runRouter(ctx context.Context) {
 	for ctx.Err() == nil {
 		settings := config.DefaultRouter()
 		settings.Cluster = strings.Join(w.addresses(clientPort), ",")
-		settings.Front.Addr, settings.Front.AdminAddr = routerAddress, ""
+		settings.Front.Addr = routerAddress
+		settings.Front.AdminAddr = ""
 		settings.Front.AllowNoAuth = true
-		goroutines, network := seeded.NewMachine(), w.net.Start(routerHost)
+		goroutines := seeded.NewMachine()
+		network := w.net.Start(routerHost)
 		goroutines.Go(func() {
 			o := app.RouterOptions{Settings: settings, Network: network, Logger: w.log.With(slog.Int("router", 1))}
 			if _, err := app.StartRouter(o); err != nil {

@@ -58,7 +58,8 @@ func (w *World) scale() {
 // timed runs a phase and adds it to the figures. It returns false if the run has failed.
 func (w *World) timed(name string, run func() bool) bool {
 	w.phase(name)
-	began, epoch := time.Now(), w.newestEpoch()
+	began := time.Now()
+	epoch := w.newestEpoch()
 	ok := run()
 	figures := &w.result.Figures
 	figures.Phases = append(figures.Phases, TimedPhase{name, time.Since(began).Milliseconds(), w.newestEpoch() - epoch})
@@ -96,7 +97,8 @@ func (w *World) allowMoves() bool {
 // measureIdle counts what the nodes send without clients. A message is one write to a socket.
 func (w *World) measureIdle() {
 	time.Sleep(idleAfter)
-	idle, byNode := &w.result.Figures.Idle, map[netip.Addr]float64{}
+	idle := &w.result.Figures.Idle
+	byNode := map[netip.Addr]float64{}
 	share := 1 / idleFor.Seconds() / float64(len(w.machines))
 	pairs := map[[2]netip.Addr]bool{}
 	w.net.Tap(func(s simnet.Segment) {

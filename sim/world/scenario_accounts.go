@@ -61,7 +61,8 @@ redis.call('INCRBY', KEYS[2], ARGV[1])`
 
 // useAccounts executes the operations "transfer" and "balances".
 func (p *person) useAccounts(ctx context.Context) history.Reply {
-	first, second := p.s.Accounts[0].Key, p.s.Accounts[1].Key
+	first := p.s.Accounts[0].Key
+	second := p.s.Accounts[1].Key
 	if p.step.Do == "transfer" {
 		_, err := p.client.Do(ctx, "EVAL", transferScript, 2, first, second, p.step.Value)
 		return replyOf("done", err)

@@ -63,7 +63,8 @@ func (p *person) act() {
 		p.s.w.observer.add(FirstClient+p.index, Call(op))
 		op.Reply = p.execute(op)
 		p.s.w.observer.add(FirstClient+p.index, Return(op))
-		p.step, p.attempt = (Step{}), nil
+		p.step = (Step{})
+		p.attempt = nil
 		if st.Do == "lock" && !op.Found {
 			return
 		}
@@ -78,16 +79,19 @@ func (p *person) operation() history.Op {
 	op := history.Op{Client: p.index, Key: st.Key}
 	switch st.Do {
 	case "get":
-		op.Kind, op.Level = history.Get, st.Level
+		op.Kind = history.Get
+		op.Level = st.Level
 		if st.Level == history.Bounded {
 			op.MaxAge = milliseconds(cmp.Or(st.AgeMs, 1000))
 		}
 	case "put":
-		op.Kind, op.Value = history.Put, st.Value
+		op.Kind = history.Put
+		op.Value = st.Value
 	case "delete":
 		op.Kind = history.Delete
 	case "incr":
-		op.Kind, op.Delta = history.Increment, 1
+		op.Kind = history.Increment
+		op.Delta = 1
 	case "transfer", "balances":
 		op.Kind = history.Do
 	case "swap", "lock":

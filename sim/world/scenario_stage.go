@@ -154,8 +154,10 @@ func (s *stage) configure(m *machine, c vegadb.Config) vegadb.Config {
 	if s == nil {
 		return c
 	}
-	c.Replicas, c.Fsync = s.w.cfg.Nodes, cmp.Or(s.Fsync, "always")
-	c.LogSegmentBytes, c.SnapshotLogBytes = 256<<10, 32<<10
+	c.Replicas = s.w.cfg.Nodes
+	c.Fsync = cmp.Or(s.Fsync, "always")
+	c.LogSegmentBytes = 256 << 10
+	c.SnapshotLogBytes = 32 << 10
 	// This replaces the small sizes of other runs, so that a follower that was away gets entries
 	// instead of a snapshot.
 	c.Machine.Adjust = func(o *node.Options) { o.Cluster.KeepLeaders = true }

@@ -34,7 +34,8 @@ func (m *machine) config(l *processRun) vegadb.Config {
 		c.Join = ""
 	}
 	if l.standalone {
-		c.PeerAddr, c.Join = "none", ""
+		c.PeerAddr = "none"
+		c.Join = ""
 	}
 	c.LogSegmentBytes = 32 << 10
 	c.LogQueueBytes = 256 << 10
@@ -46,14 +47,17 @@ func (m *machine) config(l *processRun) vegadb.Config {
 		}
 	}
 	if run.uses(featureCache) {
-		c.MemoryLimit, c.Eviction = cacheLimit, "volatile-lru"
+		c.MemoryLimit = cacheLimit
+		c.Eviction = "volatile-lru"
 	}
 	if run.uses(featureZones) {
-		c.Zone, c.Capacity = m.zone(), 1+m.number%2
+		c.Zone = m.zone()
+		c.Capacity = 1 + m.number%2
 	}
 	if run.Scale { // a node has many groups, and the entries of the meta group are large
 		c.Zone = m.zone()
-		c.LogSegmentBytes, c.LogQueueBytes = 1<<20, 1<<20
+		c.LogSegmentBytes = 1 << 20
+		c.LogQueueBytes = 1 << 20
 		c.SnapshotLogBytes = 2 << 20
 	}
 	if l := m.w.workloads.archives; l != nil {
@@ -69,7 +73,8 @@ func (m *machine) config(l *processRun) vegadb.Config {
 		Adjust:  m.adjust,
 	}
 	if run.uses(featureLogins) {
-		c.UsersFile, c.ACLPasswordHash = usersFile, "sha256"
+		c.UsersFile = usersFile
+		c.ACLPasswordHash = "sha256"
 		c.AuthFailuresPerMinute = 0
 		c.Machine.SettingsFS = m.w.settingsFiles()
 	}
@@ -85,7 +90,8 @@ func (m *machine) adjust(o *node.Options) {
 	}
 	o.HistoryFileBytes = 8 << 10
 	if m.w.cfg.uses(featureRetention) {
-		o.History, o.HistoryDiskPercent = shortRetention, 1
+		o.History = shortRetention
+		o.HistoryDiskPercent = 1
 	}
 	o.Cluster.GroupCommitFrom = 3
 	o.Cluster.BeforeDrop = m.w.delayDrop
@@ -97,7 +103,8 @@ func (m *machine) adjust(o *node.Options) {
 		o.Cluster.LargeFrom = 3
 	}
 	if m.w.cfg.Scale {
-		o.MaxRecordBytes, o.Cluster.KeepBytes = 256<<10, 0
+		o.MaxRecordBytes = 256 << 10
+		o.Cluster.KeepBytes = 0
 	}
 }
 

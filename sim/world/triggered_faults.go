@@ -36,7 +36,8 @@ type triggeredFault struct {
 // that clients can see it.
 var triggeredFaults = []fault{
 	{kindLinks, "messages late", func(w *World, m *machine) {
-		from, to := m.address, w.other(m).address
+		from := m.address
+		to := w.other(m).address
 		w.net.SetPath(from, to, simnet.Path{Latency: w.short()})
 		end := func() { w.net.SetPath(from, to, normal) }
 		w.later(w.short(), end)
@@ -61,7 +62,8 @@ func (w *World) armTriggeredFaults(ctx context.Context) {
 	if !w.cfg.uses(featureTraps) || len(usual) == 0 {
 		return
 	}
-	v, steps := &w.replicaChecker.batches, batchSteps
+	v := &w.replicaChecker.batches
+	steps := batchSteps
 	if w.cfg.splits() {
 		steps = slices.Concat(batchSteps, splitSteps)
 	}
@@ -82,7 +84,8 @@ func (v *batches) reached(step triggerStep) {
 	if i < 0 {
 		return
 	}
-	t, victim := v.triggers[i], w.running()
+	t := v.triggers[i]
+	victim := w.running()
 	v.triggers = slices.Delete(v.triggers, i, i+1)
 	if victim == nil || w.faultRand.IntN(2) == 0 {
 		victim = v.coordinator

@@ -30,7 +30,8 @@ func (c *worker) open(ctx context.Context) error {
 	for {
 		cl, err := client.Open(ctx, client.Options{Addresses: c.w.addresses(clientPort), Dial: c.network.DialContext})
 		if err == nil {
-			c.client, c.store = cl, checker.Store(cl)
+			c.client = cl
+			c.store = checker.Store(cl)
 			return nil
 		}
 		if ctx.Err() != nil {

@@ -127,7 +127,8 @@ func (l *archives) restore() (c claim, verified bool, err error) {
 	}
 	moment, _ := plan.Complete()
 	c.state, err = checker.Restored(ctx, past, undo.Latest())
-	c.complete, c.at = max(moment.Sub(l.w.began), 0), l.w.rec.Now()
+	c.complete = max(moment.Sub(l.w.began), 0)
+	c.at = l.w.rec.Now()
 	return c, problems == nil, err
 }
 

@@ -76,7 +76,8 @@ func (l *backups) take(ctx context.Context, cutAt int) error {
 	case err == nil:
 		l.w.countEvent("backups: complete")
 		l.checkComplete(b)
-		l.newest, l.dir = l.dir, ""
+		l.newest = l.dir
+		l.dir = ""
 	case failed == nil, !errors.Is(err, backup.ErrIncomplete) && !errors.Is(err, backup.ErrNoBackup):
 		l.w.fail("%s has ended with the error %v, and cannot be opened: %v", l.dir, failed, err)
 	default:
@@ -100,7 +101,8 @@ func (l *backups) checkComplete(b *backup.Backup) {
 		serial.txns.AddSnapshot(l.dir, l.since.time, state)
 	}
 	for _, p := range l.ledger.pairs {
-		one, other := got[p.keys[0]], got[p.keys[1]]
+		one := got[p.keys[0]]
+		other := got[p.keys[1]]
 		if !bytes.Equal(one.Value, other.Value) {
 			l.w.fail("%s has half of a batch: %v are %s and %s", l.dir, p.keys, one.Value, other.Value)
 		}
@@ -115,7 +117,8 @@ func (l *backups) checkComplete(b *backup.Backup) {
 
 // read returns the entries of a backup, and the log index of the file that each is in.
 func (l *backups) read(b *backup.Backup) (entries map[string]client.Entry, indexes map[string]uint64) {
-	entries, indexes = map[string]client.Entry{}, map[string]uint64{}
+	entries = map[string]client.Entry{}
+	indexes = map[string]uint64{}
 	for e, err := range b.All(context.Background()) {
 		if err != nil {
 			l.w.fail("reading a complete backup: %v", err)
@@ -133,7 +136,8 @@ func (l *backups) read(b *backup.Backup) (entries map[string]client.Entry, index
 		if e.ExpireAt != 0 {
 			entry.ExpiresAt = time.UnixMilli(e.ExpireAt)
 		}
-		entries[key], indexes[key] = entry, file.Index
+		entries[key] = entry
+		indexes[key] = file.Index
 	}
 	return entries, indexes
 }

@@ -35,7 +35,8 @@ func (l *cache) key(i int) string { return fmt.Sprintf("cache{%d}%d", i%cacheTag
 // write writes the next key. Its original is the last key with the same tag.
 func (l *cache) write(ctx context.Context) error {
 	i := l.written
-	key, original := l.key(i), l.key(max(i-cacheTags, i%cacheTags))
+	key := l.key(i)
+	original := l.key(max(i-cacheTags, i%cacheTags))
 	copies := fmt.Sprint(i / cacheTags % 4)
 	reply := l.send(ctx, key, false, "eval", cacheScript, "2", key, original, strings.Repeat("c", cacheField), copies)
 	if err := errorOf(reply); err != nil {
@@ -110,7 +111,8 @@ func (l *cache) count(ctx context.Context, from, to int) (n int, ok bool) {
 			args = append(args, l.key(i))
 		}
 		ok = l.w.eventually(ctx, "counting the keys of the cache", func() error {
-			reply, some := l.send(ctx, args[1], true, args...), 0
+			reply := l.send(ctx, args[1], true, args...)
+			some := 0
 			if err := errorOf(reply); err != nil {
 				return err
 			}

@@ -55,7 +55,8 @@ func (l *databases) write(ctx context.Context, u *user) {
 	case n == 3:
 		l.send(ctx, u, history.Do, "extra", "set", "extra", "x")
 	case n < 6:
-		value, args := u.value(), []string{"mset"}
+		value := u.value()
+		args := []string{"mset"}
 		for key := range strings.FieldsSeq(databaseKeys) {
 			args = append(args, key, value)
 		}
@@ -104,11 +105,13 @@ func (l *databases) check(ctx context.Context) {
 // databasesModel is the model of both databases. For each, the state has the common value of its
 // keys, and that of the key "extra".
 func databasesModel(state, request string) (reply, next string) {
-	values, args := strings.Fields(state), strings.Fields(request)
+	values := strings.Fields(state)
+	args := strings.Fields(request)
 	if state == "" {
 		values = []string{"nil", "nil", "nil", "nil"}
 	}
-	keys, count := len(strings.Fields(databaseKeys)), 0
+	keys := len(strings.Fields(databaseKeys))
+	count := 0
 	if values[0] != "nil" {
 		count = keys
 	}
@@ -124,10 +127,12 @@ func databasesModel(state, request string) (reply, next string) {
 	case "swapdb":
 		values = slices.Concat(values[2:], values[:2])
 	case "flushdb":
-		values[0], values[1] = "nil", "nil"
+		values[0] = "nil"
+		values[1] = "nil"
 	case "clear":
 		reply = fmt.Sprint(count)
-		values[0], values[1] = "nil", "nil"
+		values[0] = "nil"
+		values[1] = "nil"
 	case "count":
 		reply = fmt.Sprint(count)
 	case "mget":

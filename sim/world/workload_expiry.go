@@ -29,7 +29,8 @@ type skew struct{ ahead, behind time.Duration }
 
 func (s *skew) note(wall time.Time) time.Time {
 	ahead := time.Until(wall).Truncate(time.Millisecond)
-	s.ahead, s.behind = max(s.ahead, ahead), max(s.behind, -ahead)
+	s.ahead = max(s.ahead, ahead)
+	s.behind = max(s.behind, -ahead)
 	return wall
 }
 

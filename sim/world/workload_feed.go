@@ -41,7 +41,8 @@ func (l *feed) run(ctx context.Context) {
 		}
 	}()
 	l.repeat(ctx, func(ctx context.Context) {
-		args, value := []string{"mset"}, l.value()
+		args := []string{"mset"}
+		value := l.value()
 		for _, key := range l.keys {
 			args = append(args, key, value)
 		}

@@ -63,7 +63,8 @@ func (v visit) sendScripts(connection int) {
 	var calls []history.Call
 	for range laneBurst {
 		name := pick(v.rng, []string{"swap", "claim", "claim", "take", "take", "peek"})
-		key, value := v.laneKey(), v.value()
+		key := v.laneKey()
+		value := v.value()
 		op := history.Op{Client: v.number, Kind: history.Do, Key: v.key}
 		op.Value = fmt.Sprintf("%s %s %s %d", name, key, value, connection)
 		calls = append(calls, v.rec.Begin(op))
@@ -87,7 +88,8 @@ func (v visit) sendScripts(connection int) {
 // laneModel is the model of three keys. The state has their values, and for each connection the
 // argument of its last script. These arguments ascend.
 func laneModel(state, request string) (reply, next string) {
-	fields, args := strings.Fields(cmp.Or(state, "nil nil nil 0 0")), strings.Fields(request)
+	fields := strings.Fields(cmp.Or(state, "nil nil nil 0 0"))
+	args := strings.Fields(request)
 	if args[0] == "mget" {
 		return array(fields[:3]...), state
 	}
@@ -102,11 +104,13 @@ func laneModel(state, request string) (reply, next string) {
 	}
 	switch {
 	case args[0] == "set":
-		reply, *value = "OK", args[2]
+		reply = "OK"
+		*value = args[2]
 	case args[0] == "del" && *value == "nil":
 		reply = "0"
 	case args[0] == "del":
-		reply, *value = "1", "nil"
+		reply = "1"
+		*value = "nil"
 	case args[0] == "take":
 		*value = "nil"
 	case args[0] == "swap", args[0] == "claim" && *value == "nil":

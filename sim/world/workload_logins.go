@@ -63,7 +63,8 @@ func (l *logins) tryAtStart(m *machine) {
 	if l == nil || len(l.applied) == 0 {
 		return
 	}
-	life, applied := m.running, l.applied
+	life := m.running
+	applied := l.applied
 	m.w.outside.Go(func() {
 		for pause := time.Millisecond; m.running == life && !l.try(m, applied); pause = min(pause*3/2, beat) {
 			time.Sleep(pause)

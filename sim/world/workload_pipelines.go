@@ -65,7 +65,8 @@ const (
 
 // mixedPush returns the commands that push an element in a random way.
 func mixedPush(u *user, key, element string) [][]string {
-	other, push := fmt.Sprint("beside-pushes-", u.rng.IntN(8)), []string{"rpush", key, element}
+	other := fmt.Sprint("beside-pushes-", u.rng.IntN(8))
+	push := []string{"rpush", key, element}
 	return pick(u.rng, [][][]string{
 		{push},
 		{{"eval", "return 1", "1", other}, {"eval", pushScript, "1", key, element}},
@@ -156,7 +157,8 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 		}
 		var commands []byte
 		for range 1 + u.rng.IntN(4) {
-			p, element := push{group: group}, fmt.Sprint(len(list.pushes))
+			p := push{group: group}
+			element := fmt.Sprint(len(list.pushes))
 			lines := [][]string{append(pick(u.rng, ways), list.key, element)}
 			if style == mixedPushes {
 				lines = mixedPush(u, list.key, element)
@@ -209,7 +211,8 @@ func (l *pipelines) isolate(m *machine) {
 	w := l.w
 	w.countFault("proxy cut off")
 	for _, other := range w.others(m) {
-		from, to := m.address, other.address
+		from := m.address
+		to := other.address
 		w.net.SetPath(from, to, simnet.Path{Cut: true})
 		w.later(pushGap, func() { w.net.Reset(from, to) })
 		w.faultEnders = append(w.faultEnders, func() { w.net.SetPath(from, to, normal) })
@@ -276,7 +279,8 @@ func (list *pushedList) problem(elements []string) string {
 		if n == 0 || place == 0 || list.pushes[n-1].group != p.group {
 			continue
 		}
-		before, why := places[n-1], list.pushes[n-1].reply.Error
+		before := places[n-1]
+		why := list.pushes[n-1].reply.Error
 		if before > place || before == 0 && strings.Contains(why, "may or may not have taken effect") {
 			return fmt.Sprintf("%d was pushed without %d before it, which has got %q", n, n-1, why)
 		}

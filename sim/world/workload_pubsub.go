@@ -104,7 +104,8 @@ func (l *messages) listen(s *subscriber) {
 				n, l.sent[n].publisher, last[l.sent[n]])
 		default:
 			l.w.countEvent("pubsub: delivered")
-			s.got[n], last[l.sent[n]] = true, n
+			last[l.sent[n]] = n
+			s.got[n] = true
 		}
 	}
 }
@@ -127,7 +128,8 @@ func (l *messages) check(ctx context.Context) {
 	l.w.eventually(ctx, "publishing", func() error {
 		ctx, cancel := timeLimit(requestTime)
 		defer cancel()
-		from, count := len(l.sent), 3*len(l.publishers)
+		from := len(l.sent)
+		count := 3 * len(l.publishers)
 		for i := range count {
 			l.publish(ctx, i%len(l.publishers))
 		}

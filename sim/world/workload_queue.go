@@ -65,7 +65,8 @@ func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
 
 // queueModel is the model of a list. The state has its elements in order.
 func queueModel(state, request string) (reply, next string) {
-	list, args := strings.Fields(state), strings.Fields(request)
+	list := strings.Fields(state)
+	args := strings.Fields(request)
 	at := 0
 	switch args[0] {
 	case "lrange":

@@ -39,7 +39,9 @@ func (w *World) restoreElsewhere() {
 		return
 	}
 	w.phase("restore")
-	raftgroup.SimObserver, exchange.SimObserver = nil, nil // events are recorded for the first cluster only
+	// events are recorded for the first cluster only
+	raftgroup.SimObserver = nil
+	exchange.SimObserver = nil
 	second := w.secondWorld(pick(l.rng, []int{1, 3}), from.Partitions%3+1)
 	defer second.stop()
 	want, _ := l.read(from)
@@ -59,9 +61,11 @@ func (w *World) restoreElsewhere() {
 func (w *World) secondWorld(nodes, partitions int) *World {
 	cfg := w.cfg
 	cfg.Seed = ^cfg.Seed
-	cfg.Nodes, cfg.Partitions = nodes, partitions
+	cfg.Nodes = nodes
+	cfg.Partitions = partitions
 	cfg.Clients = 1
-	cfg.Features, cfg.EveryMs = "none", 200
+	cfg.Features = "none"
+	cfg.EveryMs = 200
 	second := newWorld(cfg)
 	second.result = w.result
 	second.restoring = true
@@ -147,9 +151,11 @@ type slowRecords struct {
 
 func (s *slowRecords) Read(r *loader.Record) (err error) {
 	time.Sleep(4 * time.Millisecond)
-	e, ok := backup.Entry{}, true
+	e := backup.Entry{}
+	ok := true
 	if len(s.first) > 0 {
-		e, s.first = s.first[0], s.first[1:]
+		e = s.first[0]
+		s.first = s.first[1:]
 	} else if e, err, ok = s.next(); !ok {
 		return io.EOF
 	}

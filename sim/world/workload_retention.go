@@ -69,7 +69,8 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	if len(st.ChangeLog.Lacking) > 0 {
 		return fmt.Errorf("undo lacks the partitions %v", st.ChangeLog.Lacking)
 	}
-	now, since := time.Now(), time.UnixMilli(st.ChangeLog.SinceMs)
+	now := time.Now()
+	since := time.UnixMilli(st.ChangeLog.SinceMs)
 	if !w.mayLoseChangeLog() && since.After(now.Add(time.Second-shortRetention)) && since.After(l.writes[0].sent) {
 		w.fail("undo reaches back only %v, although the disks have space", now.Sub(since))
 	}

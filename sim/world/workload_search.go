@@ -138,7 +138,8 @@ func (l *searches) search(ctx context.Context, u *user) error {
 		return errors.New("the index does not exist yet")
 	}
 	before := l.pairs
-	since, started := l.w.rec.Now(), time.Now()
+	since := l.w.rec.Now()
+	started := time.Now()
 	from := pick(u.rng, []int{0, before[0].acked, before[1].acked + 1})
 	r := u.redis.do(ctx, "FT.SEARCH", "docs", fmt.Sprintf("@n:[%d +inf]", from), "LIMIT", "0", "10000")
 	if strings.HasPrefix(r.Got, "!Unknown") {
@@ -162,7 +163,8 @@ func (l *searches) search(ctx context.Context, u *user) error {
 // parseHits returns the number of each document in a reply such as [2 doc-1 [n 7] doc-2 [n 9]].
 func parseHits(reply string, from int) (found map[string]int, err error) {
 	words := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(reply))
-	count, rows := integer(words[0]), words[1:]
+	count := integer(words[0])
+	rows := words[1:]
 	found = map[string]int{}
 	for ; len(rows) >= 3 && rows[1] == "n"; rows = rows[3:] {
 		found[rows[0]] = integer(rows[2])
@@ -178,7 +180,8 @@ func parseHits(reply string, from int) (found map[string]int, err error) {
 
 func (l *searches) checkPairs(found map[string]int, from int, before [3]documentPair) error {
 	for i, t := range l.pairs {
-		first, second := found[t.keys[0]], found[t.keys[1]]
+		first := found[t.keys[0]]
+		second := found[t.keys[1]]
 		least := before[i].acked
 		switch {
 		case first != second:

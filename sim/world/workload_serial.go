@@ -102,7 +102,8 @@ func (l *serial) check(ctx context.Context) {
 		l.w.result.note(line)
 		l.w.log.Debug("TRANSACTION " + line)
 	}
-	figures, total := &l.w.result.Figures, r.Total()
+	figures := &l.w.result.Figures
+	total := r.Total()
 	figures.Events.add("serial: ok", int(total.OK))
 	figures.Events.add("serial: failed", int(total.Failed))
 	figures.Events.add("serial: unknown", int(total.Unknown))

@@ -47,13 +47,15 @@ type ranked struct {
 
 // sortedModel is the model of a sorted set. The state has its members and scores as ZRANGE returns them.
 func sortedModel(state, request string) (reply, next string) {
-	words, args := strings.Fields(state), strings.Fields(request)
+	words := strings.Fields(state)
+	args := strings.Fields(request)
 	var all []ranked
 	for i := 0; i < len(words); i += 2 {
 		score := integer(words[i+1])
 		all = append(all, ranked{words[i], score})
 	}
-	member, score := args[len(args)-1], 0
+	member := args[len(args)-1]
+	score := 0
 	if len(args) > 3 {
 		score = integer(args[len(args)-2])
 	}
@@ -93,7 +95,8 @@ func sortedModel(state, request string) (reply, next string) {
 		}
 	}
 	if at < 0 {
-		at, all = len(all), append(all, ranked{member: member})
+		at = len(all)
+		all = append(all, ranked{member: member})
 	}
 	all[at].score = score
 	slices.SortFunc(all, func(a, b ranked) int {

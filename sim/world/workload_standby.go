@@ -94,7 +94,8 @@ func (l *standbyWorkload) usable(ctx context.Context) *wire.StandbyStatus {
 
 // sample copies the keys of the workload serial from the standby.
 func (l *standbyWorkload) sample(ctx context.Context) {
-	copies, status := l.copies, l.usable(ctx)
+	copies := l.copies
+	status := l.usable(ctx)
 	if status == nil {
 		return
 	}
@@ -127,7 +128,8 @@ func (l *standbyWorkload) promote() {
 	if l == nil || len(l.w.result.Broken) > 0 {
 		return
 	}
-	w, now := l.w, time.Now().UnixMilli()
+	w := l.w
+	now := time.Now().UnixMilli()
 	w.phase("promotion")
 	ctx, cancel := timeLimit(time.Minute)
 	defer cancel()

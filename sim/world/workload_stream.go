@@ -82,16 +82,19 @@ func parseStream(text string) (s streamState) {
 
 // streamModel is the model of the stream.
 func streamModel(state, request string) (reply, next string) {
-	s, args := parseStream(state), strings.Fields(request)
+	s := parseStream(state)
+	args := strings.Fields(request)
 	switch args[0] {
 	case "xgroup":
 		if s.group {
 			return "!BUSYGROUP", state
 		}
-		s.group, reply = true, "OK"
+		s.group = true
+		reply = "OK"
 	case "xadd":
 		reply = fmt.Sprintf("1-%d", s.added)
-		s.added, s.waiting = s.added+1, append(s.waiting, args[4])
+		s.added++
+		s.waiting = append(s.waiting, args[4])
 	case "xlen":
 		reply = strconv.Itoa(s.added)
 	case "xpending":

@@ -131,9 +131,11 @@ func scriptStep(v visit) {
 
 // accountsModel is the model of the three accounts. The state has their values.
 func accountsModel(state, request string) (reply, next string) {
-	values, args := strings.Fields(cmp.Or(state, "nil nil nil")), strings.Fields(request)
+	values := strings.Fields(cmp.Or(state, "nil nil nil"))
+	args := strings.Fields(request)
 	account := func(arg int) *string { return &values[args[arg][len(args[arg])-1]-'0'] }
-	reply, value := "OK", args[len(args)-1]
+	reply = "OK"
+	value := args[len(args)-1]
 	switch args[0] {
 	case "mget":
 		reply = array(values...)

@@ -33,7 +33,8 @@ func (l *watches) run(context.Context) {
 	one := l.ledger.w.newUser("watches", 1)
 	many := l.ledger.w.newUser("watches", 2)
 	pairs := l.ledger.pairs[:]
-	l.stop, l.all = stop, []*watcher{
+	l.stop = stop
+	l.all = []*watcher{
 		{user: one, key: pairs[0].keys[0], pairs: pairs[:1], watch: one.client.Watch},
 		{user: many, key: pairPrefix, pairs: pairs, watch: many.client.WatchPrefix},
 	}
@@ -65,7 +66,8 @@ func (f *watcher) begin(ctx context.Context) (*client.Watcher, error) {
 			if err != nil && !errors.Is(err, client.ErrNotFound) {
 				return nil, err
 			}
-			f.first[key], f.values[key] = e, counted(e.Value)
+			f.first[key] = e
+			f.values[key] = counted(e.Value)
 		}
 	}
 	return watch, nil

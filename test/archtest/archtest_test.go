@@ -98,7 +98,8 @@ func TestPackages_EveryPackageHasItsContractInOnePlace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	product, documented := map[string]int{}, map[string]bool{}
+	product := map[string]int{}
+	documented := map[string]bool{}
 	for _, f := range files {
 		if !f.Test {
 			product[f.Package]++

@@ -115,7 +115,8 @@ func TestFaults_FaultThatIsMissingOrUnprovedIsNoticed(t *testing.T) {
 // faultProblems says what is wrong with the tables of docs/reliability.md: rows of fault, guarantee, tests and command,
 // of which those that begin a fault have its number.
 func faultProblems(page string, packages map[string][]string) (wrong []string) {
-	next, within := 1, false
+	next := 1
+	within := false
 	for line := range strings.Lines(page) {
 		if strings.HasPrefix(line, "| fault | guarantee | test | command |") {
 			within = true

@@ -141,7 +141,8 @@ func TestLanguage_CodeUsesTheFieldsWords(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	inTexts, inNames := newPhraseFinder(riddles, privateWords), newPhraseFinder(privateWords, privateNames)
+	inTexts := newPhraseFinder(riddles, privateWords)
+	inNames := newPhraseFinder(privateWords, privateNames)
 	for _, f := range files {
 		if f.Test {
 			continue

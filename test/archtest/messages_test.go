@@ -73,7 +73,8 @@ func declaredMessages(t *testing.T) string {
 	t.Helper()
 	var lines []string
 	for _, m := range messages {
-		names, found := regexp.MustCompile(m.names), 0
+		names := regexp.MustCompile(m.names)
+		found := 0
 		paths, err := filepath.Glob(filepath.Join(root, m.dir, "*.go"))
 		if err != nil {
 			t.Fatal(err)

@@ -269,7 +269,8 @@ func TestLab_LinkReplaysTheSameRun(t *testing.T) {
 	Value[any](p, "document.getElementById('slider').focus()")
 	p.Press(kb.End)
 	p.Wait("!!window.lab.ended")
-	first, link := Value[ended](p, "window.lab.ended"), Value[string](p, "location.href")
+	first := Value[ended](p, "window.lab.ended")
+	link := Value[string](p, "location.href")
 
 	other := Open(t, link)
 	other.Wait("!!window.lab.shows")
@@ -319,7 +320,8 @@ func TestLab_SiteIsSmall(t *testing.T) {
 		files, _ := filepath.Glob(filepath.Join(siteDir, pattern))
 		for _, name := range files {
 			if info, err := os.Stat(name); err == nil {
-				sum, largest = sum+info.Size(), max(largest, info.Size())
+				sum += info.Size()
+				largest = max(largest, info.Size())
 			}
 		}
 		return sum, largest

@@ -63,7 +63,8 @@ func (p project) up() {
 	p.t.Helper()
 	var output strings.Builder
 	up := exec.CommandContext(p.t.Context(), p.command[0], slices.Concat(p.command[1:], []string{"up", "--detach", "--wait"})...)
-	up.Stdout, up.Stderr = &output, &output
+	up.Stdout = &output
+	up.Stderr = &output
 	ended := make(chan error, 1)
 	go func() { ended <- up.Run() }()
 	suite.Eventually(p.t, "docker-compose up has ended", func() bool {

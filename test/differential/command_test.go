@@ -73,7 +73,8 @@ func TestCommandInfo_IsThatOfRedisForEveryCommand(t *testing.T) {
 	names, _ := values([]byte(vega.Do("COMMAND", "LIST")), 1)
 	compared := 0
 	for _, name := range names {
-		want, got := info(redis, name), info(vega, name)
+		want := info(redis, name)
+		got := info(vega, name)
 		if want == nil {
 			continue
 		}
@@ -90,7 +91,9 @@ func TestCommandInfo_IsThatOfRedisForEveryCommand(t *testing.T) {
 
 func TestCommandGetKeysAndFlags_IsThatOfRedis(t *testing.T) {
 	redis, vega := dialBoth(t)
-	g, reported, compared := readGrammar(t), map[string]bool{}, 0
+	g := readGrammar(t)
+	reported := map[string]bool{}
+	compared := 0
 	for seed := range uint64(300) {
 		for _, step := range g.sequence(seed+1, "") {
 			name := strings.ToLower(step.args[0])

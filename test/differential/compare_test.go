@@ -30,7 +30,8 @@ func parse(raw string) (reply, string) {
 	switch r.kind {
 	case '$', '=':
 		if n >= 0 {
-			r.text, rest = rest[:n], rest[n+2:]
+			r.text = rest[:n]
+			rest = rest[n+2:]
 		} else {
 			r.kind = '_'
 		}

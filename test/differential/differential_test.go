@@ -31,7 +31,8 @@ var (
 const atMost = 100
 
 func TestCommands_GiveTheRepliesAndDataOfRedis(t *testing.T) {
-	g, c := readGrammar(t), newComparison(t)
+	g := readGrammar(t)
+	c := newComparison(t)
 	c.skipUnknown(g)
 	seed := *firstSeed
 	if seed == 0 {
@@ -211,7 +212,8 @@ func (c *comparison) report(seed uint64, version int, steps []step, d *differenc
 
 // run executes a sequence on empty servers and compares the replies and then the data.
 func (c *comparison) run(version int, steps []step) *difference {
-	redis, vega := c.redis[version], c.vega[version]
+	redis := c.redis[version]
+	vega := c.vega[version]
 	reset := [][]string{{"DISCARD"}, {"UNWATCH"}, {"SELECT", "0"}, {"FLUSHALL"}, {"SCRIPT", "FLUSH"}, {"FUNCTION", "FLUSH"}}
 	redis.Pipeline(reset)
 	vega.Pipeline(reset)
@@ -237,7 +239,8 @@ func (c *comparison) compare(redis, vega *realredis.Conn, steps []step, same fun
 	for i, s := range steps {
 		commands[i] = s.words()
 	}
-	wants, gots := redis.Pipeline(commands), vega.Pipeline(commands)
+	wants := redis.Pipeline(commands)
+	gots := vega.Pipeline(commands)
 	var queued []step // of a transaction
 	for i, s := range steps {
 		want, _ := parse(wants[i])

@@ -57,7 +57,8 @@ func vegaClient(t *testing.T, args ...string) string {
 
 // dumpFor writes the data of a VegaDB into a new directory, as the snapshot of a program.
 func dumpFor(t *testing.T, program, address string) (dir string) {
-	dir, format := t.TempDir(), "rdb"
+	dir = t.TempDir()
+	format := "rdb"
 	if strings.Contains(program, "valkey-server") {
 		format = "valkey"
 	}
@@ -89,7 +90,9 @@ const setsInAFile = 500
 // starts a real server on VegaDB's dump.
 func TestFiles_RandomDataMovesByFiles(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
-		g, first, keys := readGrammar(t), cmp.Or(*firstSeed, uint64(time.Now().UnixMilli())), int64(0)
+		g := readGrammar(t)
+		first := cmp.Or(*firstSeed, uint64(time.Now().UnixMilli()))
+		keys := int64(0)
 		for seed := first; seed < first+uint64(*sequences) && !t.Failed(); seed += setsInAFile {
 			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 				old := startOld(t, program, t.TempDir(), encodings(seed/setsInAFile)...)

@@ -31,7 +31,8 @@ func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer db.Close()
-			old, vega := realredis.Dial(t, source.Address), realredis.Dial(t, target.Address)
+			old := realredis.Dial(t, source.Address)
+			vega := realredis.Dial(t, target.Address)
 			old.Do("SELECT", "3")
 			vega.Do("SELECT", "3")
 			for _, value := range []string{"first", "second", "third"} {

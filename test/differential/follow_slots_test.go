@@ -24,7 +24,8 @@ import (
 type slotMove func(ctx context.Context, from, to *goredis.Client, slot int64, key string) error
 
 func moveKeyByKey(ctx context.Context, from, to *goredis.Client, slot int64, key string) error {
-	giver, receiver := from.ClusterMyID(ctx).Val(), to.ClusterMyID(ctx).Val()
+	giver := from.ClusterMyID(ctx).Val()
+	receiver := to.ClusterMyID(ctx).Val()
 	host, port, _ := net.SplitHostPort(to.Options().Addr)
 	to.Do(ctx, "CLUSTER", "SETSLOT", slot, "IMPORTING", giver)
 	from.Do(ctx, "CLUSTER", "SETSLOT", slot, "MIGRATING", receiver)

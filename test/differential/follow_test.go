@@ -48,7 +48,8 @@ func followGenerated(t *testing.T, program string) {
 		seed = uint64(time.Now().UnixMilli())
 	}
 	t.Logf("seed %d", seed)
-	old, vega := realredis.Dial(t, source.Address), realredis.Dial(t, target.Address)
+	old := realredis.Dial(t, source.Address)
+	vega := realredis.Dial(t, target.Address)
 	run := func(n int) {
 		for range n {
 			for _, s := range g.sequence(seed, *only) {

@@ -55,7 +55,8 @@ func readGrammar(t *testing.T) *grammar {
 		default:
 			f := form{name: p.words[0], section: section}
 			if n := len(p.words); n > 2 && p.words[n-2] == "=>" {
-				f.how, p.words = p.words[n-1], p.words[:n-2]
+				f.how = p.words[n-1]
+				p.words = p.words[:n-2]
 			}
 			p.at = 1
 			f.parts = p.alternatives("")[0]
@@ -73,7 +74,8 @@ func split(line string) []string {
 		if quoted, err := strconv.QuotedPrefix(line); err == nil {
 			n = len(quoted)
 		}
-		words, line = append(words, line[:n]), line[n:]
+		words = append(words, line[:n])
+		line = line[n:]
 	}
 	return words
 }
@@ -100,7 +102,8 @@ func (p *parser) alternatives(closing string) [][]node {
 			case ")+":
 				n.most = 3
 			case ")*":
-				n.least, n.most = 0, 3
+				n.least = 0
+				n.most = 3
 			}
 			add(n)
 		case "[":

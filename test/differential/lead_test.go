@@ -44,12 +44,14 @@ func leadGenerated(t *testing.T, program string) {
 	}()
 	defer func() { cancel(); <-ended }()
 
-	g, seed := readGrammar(t), *firstSeed
+	g := readGrammar(t)
+	seed := *firstSeed
 	if seed == 0 {
 		seed = uint64(time.Now().UnixMilli())
 	}
 	t.Logf("seed %d", seed)
-	vega, old := realredis.Dial(t, node.Addr()), realredis.Dial(t, replica.Address)
+	vega := realredis.Dial(t, node.Addr())
+	old := realredis.Dial(t, replica.Address)
 	if !strings.Contains(old.Do("COMMAND", "INFO", "hpexpire"), "hpexpire") { // it cannot have hashes whose fields expire
 		g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return f.name[0] == 'H' && strings.Contains(f.name, "EX") })
 	}

@@ -59,7 +59,8 @@ var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
 		return oldWorld{URL: "redis://app:writes@127.0.0.1:" + port, follow: []string{"redis://mover:moves@127.0.0.1:" + port}}
 	},
 	"tls": func(t *testing.T, program string) oldWorld {
-		port, dir := freePort(t), t.TempDir()
+		port := freePort(t)
+		dir := t.TempDir()
 		a, err := authority.Open(dir, time.Now())
 		if err == nil {
 			err = a.Node("old", nil)
@@ -127,7 +128,8 @@ func (w *oldWorld) client(t *testing.T) goredis.UniversalClient {
 		if err != nil {
 			t.Fatal(err)
 		}
-		o.TLSConfig.RootCAs, o.TLSConfig.Certificates = x509.NewCertPool(), []tls.Certificate{pair}
+		o.TLSConfig.RootCAs = x509.NewCertPool()
+		o.TLSConfig.Certificates = []tls.Certificate{pair}
 		o.TLSConfig.RootCAs.AppendCertsFromPEM(ca)
 	}
 	if w.Cluster {
@@ -162,7 +164,8 @@ func switchUnderLoad(t *testing.T, old oldWorld) {
 	js := exec.CommandContext(ctx, "node", "testdata/writer.cjs", marshal(t, old), "redis://"+node.Addr(), "ioredis")
 	js.Env = append(os.Environ(), "NODE_PATH="+os.Getenv("MIGRATE_NODE_MODULES"))
 	var out, errs bytes.Buffer
-	js.Stdout, js.Stderr = &out, &errs
+	js.Stdout = &out
+	js.Stderr = &errs
 	until, err := js.StdinPipe()
 	if err == nil {
 		err = js.Start()
@@ -176,7 +179,8 @@ func switchUnderLoad(t *testing.T, old oldWorld) {
 
 	var following bytes.Buffer
 	follow := exec.CommandContext(ctx, clustertest.Client(t), append([]string{"follow", "--addr", node.Addr()}, old.follow...)...)
-	follow.Stdout, follow.Stderr = &following, &following
+	follow.Stdout = &following
+	follow.Stderr = &following
 	if err := follow.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -234,7 +238,8 @@ func marshal(t *testing.T, v any) string {
 func increment(t *testing.T, old, next goredis.UniversalClient, stop *atomic.Bool) (w written) {
 	defer old.Close()
 	var mu sync.Mutex // guards w, last and arrived
-	last, arrived := time.Now(), false
+	last := time.Now()
+	arrived := false
 	var all sync.WaitGroup
 	for loop := range 8 {
 		all.Go(func() {
@@ -246,11 +251,13 @@ func increment(t *testing.T, old, next goredis.UniversalClient, stop *atomic.Boo
 				case err == nil:
 					w.Written++
 					if client == next && !arrived {
-						arrived, w.Gap = true, time.Since(last).Milliseconds()
+						arrived = true
+						w.Gap = time.Since(last).Milliseconds()
 					}
 					last = time.Now()
 				case client == old && strings.HasPrefix(err.Error(), "NOREPLICAS"):
-					client, w.Moved = next, true
+					client = next
+					w.Moved = true
 				default:
 					t.Errorf("go-redis: %v", err)
 					stop.Store(true)

@@ -169,7 +169,8 @@ func TestAcrossPartitions_SPopAfterRenameRemovesTheMembersThatItReturns(t *testi
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		c := startSharded(t, 2)
-		from, to := c.tag(1)+"from", c.tag(0)+"to"
+		from := c.tag(1) + "from"
+		to := c.tag(0) + "to"
 		const shrink = `for i = 1, 300 do redis.call('SADD', KEYS[1], i) end
 		for i = 61, 300 do redis.call('SREM', KEYS[1], i) end`
 		c.proxy.Eval(ctx, shrink, []string{from})
@@ -191,7 +192,9 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		c := startSharded(t, 3)
-		here, there, lost := c.tag(0)+"k", c.tag(1)+"k", c.tag(2)+"k"
+		here := c.tag(0) + "k"
+		there := c.tag(1) + "k"
+		lost := c.tag(2) + "k"
 		if err := c.proxy.MSet(ctx, here, 1, there, 1, lost, 1).Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -257,7 +260,9 @@ func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) 
 		c := startSharded(t, 2) // a record has 3 MiB
 		element := strings.Repeat("x", 700_000)
 		for _, tags := range [][2]string{{c.tag(0), c.tag(1)}, {c.tag(1), c.tag(0)}} {
-			large, half, to := tags[0]+"large", tags[0]+"half", tags[1]+"to"
+			large := tags[0] + "large"
+			half := tags[0] + "half"
+			to := tags[1] + "to"
 			for _, key := range []string{large, large, half} {
 				if err := c.proxy.RPush(ctx, key, element, element, element).Err(); err != nil {
 					t.Fatal(err)

@@ -295,7 +295,10 @@ func testGoClientAcross(s *spread) {
 		s.Fatal(err)
 	}
 	defer db.Close()
-	a, b, c, d := s.with("$a"), s.with("$b"), s.with("$c"), s.with("$d")
+	a := s.with("$a")
+	b := s.with("$b")
+	c := s.with("$c")
+	d := s.with("$d")
 	check := func(got any, err error) func(want string) {
 		return func(want string) {
 			s.Helper()
@@ -347,7 +350,8 @@ func TestBLPop_IsServedAfterASplitHasSeparatedItsKeys(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) { c.Partitions = 1 })
 		other := dialRESP3(t, cluster.Nodes()[0].Addr())
 		// a is in the upper half of the slots, and b in the lower.
-		atFirst, atSecond := dialRESP3(t, cluster.Addrs()[0]), dialRESP3(t, cluster.Addrs()[1])
+		atFirst := dialRESP3(t, cluster.Addrs()[0])
+		atSecond := dialRESP3(t, cluster.Addrs()[1])
 		atFirst.conn.Send("BLPOP {b}1 {a}1 0")
 		atSecond.conn.Send("BLPOP {a}2 {b}2 0")
 		suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, cluster.Nodes(), 4) })

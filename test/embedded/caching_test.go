@@ -211,7 +211,8 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startUnreplicated(t)
 		node := cluster.Nodes()[0].Addr()
-		writer, round := dialRESP3(t, node), 0
+		writer := dialRESP3(t, node)
+		round := 0
 		for _, addr := range []string{node, inprocess.StartRouter(t, cluster.Addrs()).Addr()} {
 			for mode, want := range map[string]int{"": 1, "OPTIN": 1, "BCAST PREFIX @k": 1, "NOLOOP": 0} {
 				for _, write := range ownWrites {

@@ -60,7 +60,8 @@ func callsAt(n *vegadb.Node) (served, refused uint64) {
 func testFindsTheLeaders(t *testing.T, cluster *vegadb.DevCluster, set func(key, value string) error, get func(key string) (string, error)) {
 	round := func(name string) (redirected uint64) {
 		for i := range 60 {
-			key, value := fmt.Sprint("key-", i), fmt.Sprint(name, "-", i)
+			key := fmt.Sprint("key-", i)
+			value := fmt.Sprint(name, "-", i)
 			if err := set(key, value); err != nil {
 				t.Fatalf("%s: SET: %v", name, err)
 			}
@@ -101,7 +102,8 @@ func TestClusterClients_FindTheLeaders(t *testing.T) {
 func TestClusterClients_ReadClusterReplies(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		ctx, nodes := t.Context(), startThreeNodes(t, 3).Nodes()
+		ctx := t.Context()
+		nodes := startThreeNodes(t, 3).Nodes()
 		var ids []string
 		for _, n := range nodes {
 			ids = append(ids, n.Facts().Node.NodeID+"00000000")
@@ -130,7 +132,8 @@ func TestClusterClients_ReadClusterReplies(t *testing.T) {
 func TestClusterClients_ScanEveryKey(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		ctx, address := t.Context(), startThreeNodes(t, 8).RedisClusterAddrs()[0]
+		ctx := t.Context()
+		address := startThreeNodes(t, 8).RedisClusterAddrs()[0]
 		const keys = 200
 		for name, options := range map[string]redis.ClusterOptions{"": {}, "ReadOnly": {ReadOnly: true}, "RouteRandomly": {RouteRandomly: true}} {
 			options.Addrs = []string{address}
@@ -158,7 +161,8 @@ func TestClusterClients_ScanEveryKey(t *testing.T) {
 func TestClusterClients_MayReadFromReplicas(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		ctx, cluster := t.Context(), startThreeNodes(t, 1)
+		ctx := t.Context()
+		cluster := startThreeNodes(t, 1)
 		c := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs()[:1], ReadOnly: true, RouteRandomly: true})
 		if err := c.Set(ctx, "k", "v", time.Minute).Err(); err != nil {
 			t.Fatal(err)

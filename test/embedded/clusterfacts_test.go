@@ -73,7 +73,11 @@ func missingInInfo(info string) string {
 
 // figures says what of the nodes' figures does not fit yet: they are a moment old.
 func figures(c *vegadb.DevCluster, each uint64) string {
-	reads, hits, sessions, leaders, rounds := map[string]uint64{}, uint64(0), int64(0), 0, uint64(0)
+	reads := map[string]uint64{}
+	hits := uint64(0)
+	sessions := int64(0)
+	leaders := 0
+	rounds := uint64(0)
 	for _, node := range c.Nodes() {
 		f := node.Facts()
 		if !f.State.Ready || f.State.Reason != "" || f.Cluster == nil || len(f.Cluster.Members) != 3 || len(f.Cluster.Peers) != 2 {

@@ -70,7 +70,8 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 		// The nodes are asked one after the other, so a leader transfer can make a partition count twice.
 		var counted, slots int64
 		for began := time.Now(); (counted != keys || slots != 16384) && time.Since(began) < 30*time.Second; {
-			counted, slots = 0, 0
+			counted = 0
+			slots = 0
 			for _, addr := range cluster.RedisClusterAddrs() {
 				stats, err := longTimeoutClient(t, addr).Do(t.Context(), "CLUSTER", "SLOT-STATS", "ORDERBY", "key-count", "LIMIT", 16384).Slice()
 				if err != nil {
@@ -82,7 +83,9 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 					if n > last {
 						t.Fatalf("%v after a slot with %d keys", slot, last)
 					}
-					counted, slots, last = counted+n, slots+1, n
+					counted += n
+					slots++
+					last = n
 				}
 			}
 		}

@@ -62,7 +62,8 @@ func TestConfigSet_AtTwoNodesAtOnceLeavesOneValue(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := vegadbtest.StartCluster(t, 2).Nodes()
-		a, b := dialRESP3(t, nodes[0].Addr()), dialRESP3(t, nodes[1].Addr())
+		a := dialRESP3(t, nodes[0].Addr())
+		b := dialRESP3(t, nodes[1].Addr())
 		const get = "CONFIG GET slowlog-max-len"
 		confirmed := 0
 		soon(t, "40", func() string {

@@ -31,7 +31,8 @@ func BenchmarkLive(b *testing.B) {
 		Audited: new(metrics.Events).Since,
 		Access:  func() string { return config.ConsoleRead }, Logger: slog.New(slog.DiscardHandler)})
 	defer c.Close()
-	user, id := auth.Everybody(), node.Facts().Node.NodeID
+	user := auth.Everybody()
+	id := node.Facts().Node.NodeID
 	b.ReportAllocs()
 	for i := uint32(0); b.Loop(); i++ {
 		r := httptest.NewRequest("GET", "/console/live?"+id+"=9999999999999", nil)

@@ -49,7 +49,8 @@ func TestConsole_ReportsOfAllNodesCountEachCallOfAClientOnce(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		nodes := vegadbtest.StartCluster(t, 2, func(c *vegadb.Config) {
-			c.AdminAddr, c.Partitions = "127.0.0.1:0", 4
+			c.AdminAddr = "127.0.0.1:0"
+			c.Partitions = 4
 		}).Nodes()
 		b := &browser{t: t, node: nodes[0]}
 		port := openRedis(t, &redis.Options{Addr: nodes[1].Addr(), PoolSize: 1})
@@ -76,7 +77,9 @@ func TestConsole_ReportsOfAllNodesCountEachCallOfAClientOnce(t *testing.T) {
 			}
 			return fresh == 2
 		})
-		calls, flushes, connections := map[string]string{}, 0, int64(0)
+		calls := map[string]string{}
+		flushes := 0
+		connections := int64(0)
 		for _, r := range live.Reports {
 			for _, c := range r.Commands {
 				if c.Name != "hello" && !strings.HasPrefix(c.Name, "client") { // the library's greeting
@@ -131,7 +134,8 @@ func TestConsole_SlowCommandsHaveTheKeysThatTheUserMayRead(t *testing.T) {
 	port := openRedis(t, &redis.Options{Addr: b.node.Addr(), Username: "ann", Password: "ann", ReadTimeout: -1})
 	defer port.Close()
 	const script = "for i = 1, tonumber(ARGV[1]) do end"
-	long, steps := "shop:"+strings.Repeat("x", 100), 1<<20
+	long := "shop:" + strings.Repeat("x", 100)
+	steps := 1 << 20
 	for i, keys := range [][]string{{long}, {"secret"}, nil} {
 		for ; len(b.slowKeys("eval")) == i; steps += steps / 4 {
 			if err := port.Eval(t.Context(), script, keys, steps).Err(); err != redis.Nil {
@@ -150,7 +154,9 @@ func TestConsole_SlowCommandsHaveTheKeysThatTheUserMayRead(t *testing.T) {
 
 func TestConsole_SlowCommandsThatAreAnsweredAtOnceHaveTheirKey(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead, func(c *vegadb.Config) {
-		c.InMemory, c.DataDir, c.SlowAfter = false, t.TempDir(), 0
+		c.InMemory = false
+		c.DataDir = t.TempDir()
+		c.SlowAfter = 0
 	})
 	db, err := client.Open(t.Context(), client.Options{Addresses: []string{b.node.Addr()}, Username: "ann", Password: "ann"})
 	if err != nil {
@@ -180,7 +186,8 @@ func TestConsole_IsServedOverHTTPSWithoutAClientCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := startConsole(t, config.ConsoleRead, func(c *vegadb.Config) {
-		c.TLSCert, c.TLSKey = filepath.Join(dir, "db", "server.crt"), filepath.Join(dir, "db", "server.key")
+		c.TLSCert = filepath.Join(dir, "db", "server.crt")
+		c.TLSKey = filepath.Join(dir, "db", "server.key")
 		c.TLSClientCA = filepath.Join(dir, "db", "clients-ca.crt")
 		c.AdminTLS = true
 	})

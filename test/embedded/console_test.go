@@ -56,7 +56,10 @@ func startConsole(t *testing.T, access string, options ...func(*vegadb.Config)) 
 		t.Fatal(err)
 	}
 	node := vegadbtest.Start(t, append([]func(*vegadb.Config){func(c *vegadb.Config) {
-		c.AdminAddr, c.Console, c.UsersFile, c.Partitions = "127.0.0.1:0", access, file, 8
+		c.AdminAddr = "127.0.0.1:0"
+		c.Console = access
+		c.UsersFile = file
+		c.Partitions = 8
 	}}, options...)...)
 	b := &browser{t: t, node: node, user: "ann"}
 	return b
@@ -238,7 +241,8 @@ func TestConsole_KeysAreFoundByPatternWithTheirExpiryAndSize(t *testing.T) {
 	}
 	all := func(b *browser, pattern string) map[string]console.Key {
 		t.Helper()
-		found, cursor := map[string]console.Key{}, ""
+		found := map[string]console.Key{}
+		cursor := ""
 		for cursor != "0" {
 			var keys []console.Key
 			if keys, cursor = find(b, pattern, cursor); len(keys) > 200 {
@@ -386,7 +390,8 @@ func TestConsole_BackupOfTheConsoleIsAWholeBackup(t *testing.T) {
 	b.run("SET k v")
 	b.as("wes").want(403, "POST", "/console/backup", "")
 	archive := tar.NewReader(bytes.NewReader([]byte(b.want(200, "POST", "/console/backup", ""))))
-	last, files := "", 0
+	last := ""
+	files := 0
 	for {
 		header, err := archive.Next()
 		if err == io.EOF {
@@ -395,7 +400,8 @@ func TestConsole_BackupOfTheConsoleIsAWholeBackup(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		last, files = header.Name, files+1
+		last = header.Name
+		files++
 	}
 	if last != "BACKUP.json" || files != 9 {
 		t.Errorf("%d files, the last is %s", files, last)
@@ -443,8 +449,12 @@ func TestConsole_ShowsKeysThatCrossOnlyToUsersWithAllKeys(t *testing.T) {
 		secret := filepath.Join(t.TempDir(), "secret")
 		member := func(join string) func(*vegadb.Config) {
 			return func(c *vegadb.Config) {
-				c.InMemory, c.DataDir, c.Fsync = false, t.TempDir(), "never"
-				c.PeerAddr, c.ClusterSecretFile, c.Join = "127.0.0.1:0", secret, join
+				c.InMemory = false
+				c.DataDir = t.TempDir()
+				c.Fsync = "never"
+				c.PeerAddr = "127.0.0.1:0"
+				c.ClusterSecretFile = secret
+				c.Join = join
 			}
 		}
 		b := startConsole(t, config.ConsoleWrite, member(""))

@@ -81,7 +81,8 @@ func TestSmallChange_CostsTheSameForALargeValueOfEveryType(t *testing.T) {
 	roomy := func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 }
 	bubble.Run(t, "one node", func(t *testing.T) {
 		addr := vegadbtest.Start(t, durable(t.TempDir(), "never"), roomy).Addr()
-		c, reader := dialRESP3(t, addr), dialRESP3(t, addr)
+		c := dialRESP3(t, addr)
+		reader := dialRESP3(t, addr)
 		testSmallChanges(t, c, "{a}", "{b}", map[string]copyRoute{
 			"plain":       plainRoute(c),
 			"transaction": transactionRoute(c, "LPOP {b}none"),
@@ -181,7 +182,8 @@ func testSmallChanges(t *testing.T, c *pushClient, tag, otherTag string, routes 
 				return bytesSpent(t) - before
 			}
 			// A copy shows in every round. Other work of the process shows only in some.
-			ofSmall, ofLarge := min(cost(1), cost(1)), cost(large)
+			ofSmall := min(cost(1), cost(1))
+			ofLarge := cost(large)
 			for round := 0; round < 10 && ofLarge > ofSmall+allowed; round++ {
 				ofLarge = min(ofLarge, cost(large))
 			}

@@ -30,9 +30,12 @@ func TestMemoryLimit_ExpiredKeysGoBeforeAWriteIsRefusedOrAKeyIsEvicted(t *testin
 	} {
 		bubble.Run(t, fmt.Sprintf("%+v", c), func(t *testing.T) {
 			addr := inprocess.OneServer(t, c.nodes, func(config *vegadb.Config) {
-				config.Partitions, config.Eviction, config.MemoryLimit = 4, c.policy, 4<<20
+				config.Partitions = 4
+				config.Eviction = c.policy
+				config.MemoryLimit = 4 << 20
 			})
-			conn, other := realredis.Dial(t, addr), realredis.Dial(t, addr, "SELECT 3")
+			conn := realredis.Dial(t, addr)
+			other := realredis.Dial(t, addr, "SELECT 3")
 			var fill [][]string
 			for i := range live {
 				fill = append(fill, []string{"SET", fmt.Sprint("live", i), "v", "EX", "3600"})

@@ -47,7 +47,8 @@ func TestFollowerRead_SeesEachWriteAlsoAfterASplitAndAFailover(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 2)
 		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
-		nodes, written := cluster.Nodes(), 0
+		nodes := cluster.Nodes()
+		written := 0
 		// Each key is read at all nodes, so at least once at a follower.
 		readEverywhere := func() error {
 			const keys = 8
@@ -96,7 +97,8 @@ func TestFollowerRead_KeysExpireByTheClockOfTheLeader(t *testing.T) {
 			}}
 		})
 		i := followerOfOnly(t, cluster)
-		follower, offset := cluster.Nodes()[i], offsets[fmt.Sprint("node", i+1)]
+		follower := cluster.Nodes()[i]
+		offset := offsets[fmt.Sprint("node", i+1)]
 		c := dialPlain(t, follower.Addr())
 		c.expect("SET k v EX 100", "+OK")
 		c.expect("HSET h f v", ":1")

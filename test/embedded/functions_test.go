@@ -35,7 +35,8 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 			}
 			return all
 		}
-		ports, n := clients(), 0
+		ports := clients()
+		n := 0
 		for range 3 {
 			for _, load := range ports {
 				n++
@@ -129,8 +130,12 @@ func TestFunctions_SurviveARestart(t *testing.T) {
 	t.Parallel()
 	for name, peerAddr := range map[string]string{"usual": config.PeerAuto, "no peers": config.PeerNone} {
 		t.Run(name, func(t *testing.T) {
-			ctx, cfg := t.Context(), vegadb.DefaultConfig()
-			cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.PeerAddr = "127.0.0.1:0", "", t.TempDir(), peerAddr
+			ctx := t.Context()
+			cfg := vegadb.DefaultConfig()
+			cfg.Addr = "127.0.0.1:0"
+			cfg.AdminAddr = ""
+			cfg.DataDir = t.TempDir()
+			cfg.PeerAddr = peerAddr
 			for start := range 4 {
 				node, err := vegadb.Start(cfg)
 				if err != nil {

@@ -29,7 +29,8 @@ type growing struct {
 // startGrowing starts a cluster whose nodes measure their requests in periods of this length.
 func startGrowing(t *testing.T, nodes int, period time.Duration) *growing {
 	cluster := vegadbtest.StartCluster(t, nodes, func(c *vegadb.Config) {
-		c.Partitions, c.Replicas = 0, 2
+		c.Partitions = 0
+		c.Replicas = 2
 		c.Machine = &node.Machine{Network: bubble.Network(t), Adjust: func(o *node.Options) { o.Cluster.SplitPeriod = period }}
 	})
 	db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
@@ -85,7 +86,8 @@ func TestGrowth_MoreNodesThanReplicasShareTheKeys(t *testing.T) {
 		g.addNode()
 		g.settle()
 		suite.EventuallySucceeds(t, func() error {
-			st, all := g.status(), int64(0)
+			st := g.status()
+			all := int64(0)
 			for _, n := range st.Nodes {
 				if all += n.Keys; n.Leads == 0 || n.Keys < 2*keys/3*3/4 || n.Keys > 2*keys/3*5/4 {
 					return fmt.Errorf("a node leads %d partitions, and has %d keys", n.Leads, n.Keys)
@@ -141,7 +143,8 @@ func TestGrowth_OneConnectionOutlastsNewNodesASplitAndADrain(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		g := startGrowing(t, 1, time.Hour)
 		first := g.status().Nodes[0].ID
-		c, rounds := dialRESP3(t, g.Addrs()[0], "SELECT 3"), 0
+		c := dialRESP3(t, g.Addrs()[0], "SELECT 3")
+		rounds := 0
 		countUntil := func(done func(wire.ClusterStatus) bool) {
 			suite.Eventually(t, "the cluster's change", func() bool {
 				ended := done(g.status())

@@ -68,13 +68,17 @@ func addrOf(i int) string { return hostOf(i) + ":8342" }
 // launch starts node i. It returns when the node has found or founded its cluster.
 func (m *machines) launch(i int) error {
 	c := vegadb.DefaultConfig()
-	c.Name, c.DataDir = fmt.Sprint("db", i+1), m.dirs[i]
-	c.Addr, c.PeerAddr = addrOf(i), hostOf(i)+":8344"
-	c.AdminAddr, c.RedisClusterAddr = "", config.RedisClusterNone
+	c.Name = fmt.Sprint("db", i+1)
+	c.DataDir = m.dirs[i]
+	c.Addr = addrOf(i)
+	c.PeerAddr = hostOf(i) + ":8344"
+	c.AdminAddr = ""
+	c.RedisClusterAddr = config.RedisClusterNone
 	c.Join = "10.0.0.1:8344,10.0.0.2:8344,10.0.0.3:8344"
 	c.AllowNoAuth = true
 	c.Partitions = 2
-	c.LogSegmentBytes, c.MaxValueBytes = 8<<20, 1<<20
+	c.LogSegmentBytes = 8 << 20
+	c.MaxValueBytes = 1 << 20
 	m.running[i] = m.network.Start(hostOf(i))
 	c.Machine = &node.Machine{Network: m.running[i]}
 	if m.adjust != nil {
@@ -163,7 +167,8 @@ func (m *machines) want(address, command, prefix string) {
 func (m *machines) startRouter() *app.Router {
 	settings := config.DefaultRouter()
 	settings.Cluster = strings.Join([]string{addrOf(0), addrOf(1), addrOf(2)}, ",")
-	settings.Front.Addr, settings.Front.AdminAddr = routerAddr, ""
+	settings.Front.Addr = routerAddr
+	settings.Front.AdminAddr = ""
 	settings.Front.AllowNoAuth = true
 	router, err := app.StartRouter(app.RouterOptions{Settings: settings, Network: m.network.Start(routerHost)})
 	if err != nil {
@@ -354,7 +359,8 @@ func TestBrokenLink_LeadersMoveToTheNodeThatEveryoneReachesAndStay(t *testing.T)
 		t.Run(fmt.Sprint("the bridge is node ", bridge), func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				m.form()
-				a, b := (bridge+1)%3, (bridge+2)%3
+				a := (bridge + 1) % 3
+				b := (bridge + 2) % 3
 				m.setLink(hostOf(a), hostOf(b), simnet.Path{Cut: true})
 				time.Sleep(15 * time.Second)
 				leaders := m.leaders(bridge)

@@ -28,7 +28,12 @@ const secretFile = "testdata/cluster.secret"
 // onDisk is a node with a data directory and a peer port.
 func onDisk(dir, join string) func(*vegadb.Config) {
 	return func(c *vegadb.Config) {
-		c.InMemory, c.DataDir, c.PeerAddr, c.Join, c.Partitions, c.ClusterSecretFile = false, dir, "127.0.0.1:0", join, 0, secretFile
+		c.InMemory = false
+		c.DataDir = dir
+		c.PeerAddr = "127.0.0.1:0"
+		c.Join = join
+		c.Partitions = 0
+		c.ClusterSecretFile = secretFile
 	}
 }
 
@@ -36,8 +41,11 @@ func onDisk(dir, join string) func(*vegadb.Config) {
 func refused(t *testing.T, options ...func(*vegadb.Config)) string {
 	t.Helper()
 	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr, cfg.DataDir = "127.0.0.1:0", "", t.TempDir()
-	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+	cfg.Addr = "127.0.0.1:0"
+	cfg.AdminAddr = ""
+	cfg.DataDir = t.TempDir()
+	cfg.LogSegmentBytes = 8 << 20
+	cfg.MaxValueBytes = 1 << 20
 	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
 	cfg.Machine = &node.Machine{Network: bubble.Network(t)}
 	for _, option := range options {
@@ -83,8 +91,13 @@ func TestJoin_WhoMayNotJoinIsToldWhy(t *testing.T) {
 		duplicate := t.TempDir()
 		copyLive(t, duplicate, member)
 		cfg := vegadb.DefaultConfig()
-		cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.PeerAddr, cfg.ClusterSecretFile = "127.0.0.1:0", "", duplicate, "127.0.0.1:0", secretFile
-		cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+		cfg.Addr = "127.0.0.1:0"
+		cfg.AdminAddr = ""
+		cfg.DataDir = duplicate
+		cfg.PeerAddr = "127.0.0.1:0"
+		cfg.ClusterSecretFile = secretFile
+		cfg.LogSegmentBytes = 8 << 20
+		cfg.MaxValueBytes = 1 << 20
 		cfg.Machine = &node.Machine{Network: bubble.Network(t)}
 		copied, err := vegadb.Start(cfg)
 		if err == nil { // it serves nobody: the members do not talk to it
@@ -161,7 +174,10 @@ func TestPeers_ProveWhoTheyAreByCertificate(t *testing.T) {
 		strangeCert, strangeKey, _ := writeCertificate(t, strange, "strangers")
 		with := func(cert, key, ca string) func(*vegadb.Config) {
 			return func(c *vegadb.Config) {
-				c.PeerTLSCert, c.PeerTLSKey, c.PeerTLSCA, c.ClusterSecretFile = cert, key, ca, ""
+				c.PeerTLSCert = cert
+				c.PeerTLSKey = key
+				c.PeerTLSCA = ca
+				c.ClusterSecretFile = ""
 			}
 		}
 		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), with(cert, key, cert))

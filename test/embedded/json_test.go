@@ -81,9 +81,12 @@ func TestJSON_IsImportedFromAFileOfRedis(t *testing.T) {
 	w := rdb.NewWriter(&file)
 	v := rdb.JSON([]byte(strings.Trim(largeJSON(), "'")))
 	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr = "127.0.0.1:0", ""
-	cfg.DataDir, cfg.Import = t.TempDir(), filepath.Join(t.TempDir(), "dump.rdb")
-	cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+	cfg.Addr = "127.0.0.1:0"
+	cfg.AdminAddr = ""
+	cfg.DataDir = t.TempDir()
+	cfg.Import = filepath.Join(t.TempDir(), "dump.rdb")
+	cfg.LogSegmentBytes = 8 << 20
+	cfg.MaxValueBytes = 1 << 20
 	err := errors.Join(w.Add(0, []byte("k"), 0, rdb.Dump(&v)), w.Close())
 	if err = errors.Join(err, os.WriteFile(cfg.Import, file.Bytes(), 0o600)); err != nil {
 		t.Fatal(err)

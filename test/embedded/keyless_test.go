@@ -43,7 +43,8 @@ func (r *retrier) send(sequence int, args ...string) string {
 	}
 	wire.FinishCommand(body, 0, len(args))
 	req := wire.Request{Op: wire.OpCommand, OpFlags: r.flags, Flags: wire.FlagSession, Body: body}
-	req.Session, req.Sequence = r.session, uint64(sequence)
+	req.Session = r.session
+	req.Sequence = uint64(sequence)
 	var reply wire.Response
 	if err := r.db.Forward(r.t.Context(), client.AnyPartition, &req, &reply); err != nil {
 		return err.Error()

@@ -35,8 +35,13 @@ func TestMain(m *testing.M) {
 func serveUntilKilled(spec string) {
 	dir, policy, _ := strings.Cut(spec, " ")
 	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr, cfg.DataDir, cfg.Fsync = "127.0.0.1:0", "", dir, policy
-	cfg.LogSegmentBytes, cfg.MaxValueBytes, cfg.SnapshotLogBytes = 4<<20, 1<<20, 1<<20
+	cfg.Addr = "127.0.0.1:0"
+	cfg.AdminAddr = ""
+	cfg.DataDir = dir
+	cfg.Fsync = policy
+	cfg.LogSegmentBytes = 4 << 20
+	cfg.MaxValueBytes = 1 << 20
+	cfg.SnapshotLogBytes = 1 << 20
 	node, err := vegadb.Start(cfg)
 	if err != nil {
 		fmt.Println("error:", err)
@@ -172,9 +177,12 @@ func checkPromises(t *testing.T, addr string, promises []promise, round int) {
 		return n
 	}
 	for i := range promises {
-		acked, sent := promises[i].acked.Load(), promises[i].sent.Load()
-		register, counter := get(fmt.Sprintf("register-%d", i)), get(fmt.Sprintf("counter-%d", i))
-		a, b := get(fmt.Sprintf("{pair-%d}a", i)), get(fmt.Sprintf("{pair-%d}b", i))
+		acked := promises[i].acked.Load()
+		sent := promises[i].sent.Load()
+		register := get(fmt.Sprintf("register-%d", i))
+		counter := get(fmt.Sprintf("counter-%d", i))
+		a := get(fmt.Sprintf("{pair-%d}a", i))
+		b := get(fmt.Sprintf("{pair-%d}b", i))
 		if register < acked || register > sent {
 			t.Errorf("start %d, worker %d: register is %d; acknowledged %d, sent %d", round, i, register, acked, sent)
 		}

@@ -40,8 +40,10 @@ func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cfg := vegadb.DefaultConfig()
-		cfg.AdminAddr, cfg.Partitions = "", 16
-		cfg.LogSegmentBytes, cfg.MaxValueBytes = 8<<20, 1<<20
+		cfg.AdminAddr = ""
+		cfg.Partitions = 16
+		cfg.LogSegmentBytes = 8 << 20
+		cfg.MaxValueBytes = 1 << 20
 		cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
 		cfg.Machine = &node.Machine{Network: bubble.Network(t)}
 		dir := t.TempDir()
@@ -72,7 +74,8 @@ func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		from, to := filepath.Join(dir, "node1"), filepath.Join(dir, "recovered")
+		from := filepath.Join(dir, "node1")
+		to := filepath.Join(dir, "recovered")
 		before := contents(t, from)
 		report, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, "")
 		if err != nil || report.Keys != int64(len(keys)) || len(report.Missing)+len(report.Behind) > 0 || report.NewCluster != "" {

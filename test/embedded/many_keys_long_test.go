@@ -103,7 +103,8 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 		mostForWrite = keys * 100 * time.Microsecond
 		samples      = 3 // noise only adds time, so the best one counts
 	)
-	a, b := "{"+keyInPartition("a", 1)+"}", "{"+keyInPartition("b", 7)+"}"
+	a := "{" + keyInPartition("a", 1) + "}"
+	b := "{" + keyInPartition("b", 7) + "}"
 	writes := []string{
 		"DEL " + a + "0 " + a + "1 " + a + "2 " + a + "3 " + a + "4 " + a + "5 " + a + "6 " + a + "7",
 		`EVAL "return redis.call('SET', KEYS[1], 1)" 1 ` + a + "other",
@@ -120,7 +121,8 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 		t.Run(setup.name, func(t *testing.T) {
 			addr := startPort(t, setup.kind, a)
 			tagOf := func(i int) string { return setup.tags[i%len(setup.tags)] }
-			slow, other := dialPatient(t, addr), dialPatient(t, addr)
+			slow := dialPatient(t, addr)
+			other := dialPatient(t, addr)
 			slow("XGROUP CREATE " + a + "stream g 0 MKSTREAM")
 			for first := 0; first < keys; first += 500 {
 				mset := "MSET"

@@ -108,7 +108,8 @@ var (
 )
 
 func hookWaits() (hooked map[*command.Wait]bool) {
-	table, hooked := types.Table(), map[*command.Wait]bool{}
+	table := types.Table()
+	hooked = map[*command.Wait]bool{}
 	for id := range table.MaxID() + 1 {
 		spec := table.ByID(uint16(id))
 		if spec.Wait == nil || hooked[spec.Wait] {
@@ -158,11 +159,13 @@ func TestManyKeys_OfABlockingCommandAreLockedInGroups(t *testing.T) {
 // If a read keeps its stripes, this test hangs, like TestSlowRequest_DelaysNoWriteToOtherKeys.
 func TestManyKeys_MakeAReadSlowEvenIfItCountsNoWork(t *testing.T) {
 	t.Parallel()
-	a, b := "{"+keyInPartition("a", 1)+"}", "{"+keyInPartition("b", 7)+"}"
+	a := "{" + keyInPartition("a", 1) + "}"
+	b := "{" + keyInPartition("b", 7) + "}"
 	for _, kind := range []string{"many partitions", "other client port"} {
 		bubble.Run(t, kind, func(t *testing.T) {
 			addr := startPort(t, kind, a)
-			slow, other := dialRESP3(t, addr), dialRESP3(t, addr)
+			slow := dialRESP3(t, addr)
+			other := dialRESP3(t, addr)
 			for _, r := range requestsWithManyKeys(t) {
 				if r.spec.Kind != command.KindRead {
 					continue
@@ -194,9 +197,11 @@ func TestManyKeys_AreReadAtOneMoment(t *testing.T) {
 	defer done.Store(true)
 	writer.Go(func() {
 		for round := 0; !done.Load(); round++ {
-			set, del := []any{"MSET"}, []any{"DEL"}
+			set := []any{"MSET"}
+			del := []any{"DEL"}
 			for _, i := range written {
-				set, del = append(set, read[i], round), append(del, read[i])
+				set = append(set, read[i], round)
+				del = append(del, read[i])
 			}
 			writes := [][]any{set, del, set, {"SWAPDB", 0, 1}}
 			if round/100%2 == 0 { // a swap repeats the whole pass, which would hide the other cases

@@ -116,7 +116,8 @@ func TestMemoryLimit_ClusterDecidesAsRedis(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
 		var leader, follower *vegadb.Node
 		suite.EventuallySucceeds(t, func() error {
-			leader, follower = nil, nil
+			leader = nil
+			follower = nil
 			for _, n := range cluster.Nodes() {
 				if realredis.Dial(t, n.RedisClusterAddr()).Do("EXISTS", "s") == ":0\r\n" {
 					leader = n
@@ -129,7 +130,8 @@ func TestMemoryLimit_ClusterDecidesAsRedis(t *testing.T) {
 			}
 			return nil
 		})
-		data, proxy := realredis.Dial(t, leader.RedisClusterAddr()), realredis.Dial(t, follower.Addr())
+		data := realredis.Dial(t, leader.RedisClusterAddr())
+		proxy := realredis.Dial(t, follower.Addr())
 		fillMemory(t, proxy)
 
 		limitMemory(t, follower.RedisClusterAddr())

@@ -17,7 +17,8 @@ var monitorNoise = regexp.MustCompile(`^\+\d+\.\d{6} | 127\.0\.0\.1:\d+|"|\r\n`)
 
 // monitored sends a pipeline in database 2, and returns the lines that MONITOR shows for it.
 func monitored(t *testing.T, addr string, pipeline ...string) (lines []string) {
-	monitor, c := realredis.Dial(t, addr), dialRESP3(t, addr, "SELECT 2")
+	monitor := realredis.Dial(t, addr)
+	c := dialRESP3(t, addr, "SELECT 2")
 	monitor.Send("MONITOR")
 	monitor.Receive()
 	defer monitor.Close()

@@ -54,7 +54,9 @@ func TestLargestValue_CanBeWritten(t *testing.T) {
 			dir := t.TempDir()
 			start := func() *vegadb.Node {
 				return vegadbtest.Start(t, durable(dir, fsync), func(c *vegadb.Config) {
-					c.MaxValueBytes, c.LogSegmentBytes, c.LogQueueBytes = largest, largest, largest
+					c.MaxValueBytes = largest
+					c.LogSegmentBytes = largest
+					c.LogQueueBytes = largest
 					c.Partitions = 4
 				})
 			}

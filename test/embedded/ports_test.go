@@ -34,7 +34,8 @@ func TestRedisClusterPort_RefusesSeveralSlotsAtAnySize(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, 1)
 		for _, node := range []*vegadb.Node{vegadbtest.Start(t), cluster.Nodes()[leaderOf(t, cluster, "b")]} {
-			c, plain := dialRESP3(t, node.RedisClusterAddr()), dialRESP3(t, node.Addr())
+			c := dialRESP3(t, node.RedisClusterAddr())
+			plain := dialRESP3(t, node.Addr())
 			for _, line := range []string{
 				"MSET b 1 f 2", "MGET b f", "RENAME b f", "BLPOP b f 0", "WATCH b f", `EVAL "return 1" 2 b f`,
 				"SORT {b}list BY f*", "SORT {b}list BY {f}*", "SSUBSCRIBE b f",
@@ -136,7 +137,8 @@ func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
 		var log lockedText
 		at := func(addr, redisCluster string) func(*vegadb.Config) {
 			return func(c *vegadb.Config) {
-				c.Addr, c.RedisClusterAddr = addr, redisCluster
+				c.Addr = addr
+				c.RedisClusterAddr = redisCluster
 				c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			}
 		}
@@ -165,7 +167,8 @@ func TestAdvertiseAddr_IsNamedByASingleNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		node := vegadbtest.Start(t, func(c *vegadb.Config) {
-			c.Addr, c.AdvertiseAddr = "127.0.0.1:7000", "db.example.com:1"
+			c.Addr = "127.0.0.1:7000"
+			c.AdvertiseAddr = "db.example.com:1"
 		})
 		for addr, want := range map[string]string{node.Addr(): "1", node.RedisClusterAddr(): "7003"} {
 			c := dialRESP3(t, addr)
@@ -179,7 +182,8 @@ func TestRedisClusterPort_NamesThePresentAddressesOfOtherNodes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""))
-		c, dir := dialRESP3(t, first.RedisClusterAddr()), t.TempDir()
+		c := dialRESP3(t, first.RedisClusterAddr())
+		dir := t.TempDir()
 		for _, test := range []struct{ setting, advertise, advertiseRedisCluster, want string }{
 			{config.RedisClusterAuto, "", "", "127.0.0.1:7003"},
 			{"127.0.0.1:7100", "", "", "127.0.0.1:7100"},
@@ -188,8 +192,11 @@ func TestRedisClusterPort_NamesThePresentAddressesOfOtherNodes(t *testing.T) {
 			{config.RedisClusterNone, "", "other.example.com:1", "127.0.0.1:7000"}, // addr answers for all keys
 		} {
 			second := vegadbtest.Start(t, onDisk(dir, first.PeerAddr()), func(c *vegadb.Config) {
-				c.Addr, c.PeerAddr, c.RedisClusterAddr = "127.0.0.1:7000", "127.0.0.1:7002", test.setting
-				c.AdvertiseAddr, c.AdvertiseRedisClusterAddr = test.advertise, test.advertiseRedisCluster
+				c.Addr = "127.0.0.1:7000"
+				c.PeerAddr = "127.0.0.1:7002"
+				c.RedisClusterAddr = test.setting
+				c.AdvertiseAddr = test.advertise
+				c.AdvertiseRedisClusterAddr = test.advertiseRedisCluster
 			})
 			suite.Eventually(t, "CLUSTER NODES names "+test.want, func() bool {
 				return strings.Contains(c.ask("CLUSTER NODES"), " "+test.want+"@")
@@ -202,7 +209,8 @@ func TestRedisClusterPort_NamesThePresentAddressesOfOtherNodes(t *testing.T) {
 func TestClientPort_ShowsClusterClientsOneShardThatOutlastsItsMaster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		ctx, cluster := t.Context(), startThreeNodes(t, 6)
+		ctx := t.Context()
+		cluster := startThreeNodes(t, 6)
 		master := ""
 		for _, addr := range cluster.Addrs() {
 			//lint:ignore SA1019 most cluster clients send CLUSTER SLOTS
@@ -256,8 +264,12 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 		open := func(setup ...string) *pushClient {
 			return dialRESP3(t, g.Addrs()[0], append([]string{"SELECT 3"}, setup...)...)
 		}
-		writer, popper, reader, listener := open("MSET a 1 b 1"), open(), open(), open()
-		watcher, cache := open("WATCH a"), open("CLIENT TRACKING ON")
+		writer := open("MSET a 1 b 1")
+		popper := open()
+		reader := open()
+		listener := open()
+		watcher := open("WATCH a")
+		cache := open("CLIENT TRACKING ON")
 		script := writer.ask(`SCRIPT LOAD "return redis.call('INCR', KEYS[1]) + redis.call('INCR', KEYS[2])"`)
 		cache.expect("GET a", "1")
 		popper.conn.Send("BRPOP {a}jobs {b}jobs 0")
@@ -267,7 +279,8 @@ func TestClientPort_ConnectionsKeepTheirStateWhileOneNodeBecomesACluster(t *test
 		soon(t, "true", func() string { return fmt.Sprint(strings.Contains(writer.ask("INFO clients"), "blocked_clients:2")) })
 
 		// One connection is busy all the time.
-		busy, stop := open(), make(chan struct{})
+		busy := open()
+		stop := make(chan struct{})
 		var work sync.WaitGroup
 		work.Go(func() {
 			for n := 1; ; n++ {
@@ -323,7 +336,8 @@ func TestXRead_ThatHasWaitedAtASingleNodeGetsTheNextEntryInTheCluster(t *testing
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		g := startGrowing(t, 1, time.Hour)
-		reader, writer := dialRESP3(t, g.Addrs()[0]), dialRESP3(t, g.Addrs()[0])
+		reader := dialRESP3(t, g.Addrs()[0])
+		writer := dialRESP3(t, g.Addrs()[0])
 		reader.conn.Send("XREAD BLOCK 0 STREAMS stream $")
 		suite.EventuallySucceeds(t, func() error { return someNodeAwaits(t, g.Nodes(), 1) })
 		g.admin(`{"op":"pause"}`)
@@ -337,7 +351,8 @@ func TestEval_ThatWaitsInItsLaneWhenTheFirstPeerJoinsIsExecuted(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 1, func(c *vegadb.Config) { c.Partitions = spreadPartitions })
-		c, key := dialRESP3(t, cluster.Addrs()[0]), newSlowKey("")
+		c := dialRESP3(t, cluster.Addrs()[0])
+		key := newSlowKey("")
 		const script = `EVAL "redis.call('LLEN', ARGV[1]) redis.call('INCR', 'a') return redis.call('INCR', 'b')" 0 `
 		c.conn.Send(script + key.name + "\r\n" + script + "other")
 		<-key.reached

@@ -28,7 +28,9 @@ const (
 )
 
 func useSmallBuffers(c *config.Server) {
-	c.BufferLimit, c.OutputLimit, c.MaxValueBytes = 8<<20, 4<<20, 1<<20
+	c.BufferLimit = 8 << 20
+	c.OutputLimit = 4 << 20
+	c.MaxValueBytes = 1 << 20
 }
 
 // startWithLargeValues starts three nodes and a router, and returns the addresses of a node and of the router. Each
@@ -36,7 +38,9 @@ func useSmallBuffers(c *config.Server) {
 func startWithLargeValues(t *testing.T) (node, router string) {
 	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) {
 		c.Partitions = 4
-		c.Eviction, c.MemoryLimit = "allkeys-lru", 1<<30 // so that followers forward reads
+		// so that followers forward reads
+		c.Eviction = "allkeys-lru"
+		c.MemoryLimit = 1 << 30
 		useSmallBuffers(&c.Server)
 	})
 	node = cluster.Addrs()[0]

@@ -154,7 +154,9 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 		first.Body = wire.AppendCommand(nil, 2, bytes.Fields([]byte("INCR a"))) // partition 1
 		second := first
 		second.Flags |= wire.FlagAfter
-		second.Sequence, second.After, second.AfterPartition = 2, 1, 1
+		second.Sequence = 2
+		second.After = 1
+		second.AfterPartition = 1
 		second.Body = wire.AppendCommand(nil, 2, bytes.Fields([]byte("INCR b"))) // partition 0
 		expect := func(req wire.Request, want wire.Status) {
 			t.Helper()
@@ -192,7 +194,8 @@ func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 			c.expectPipeline(get, "1", "GET a", "1", get, "1", "SET a 2", "READONLY", "GET a", "1")
 		}
 
-		read, reply := readInStream(0), wire.Response{}
+		read := readInStream(0)
+		reply := wire.Response{}
 		if err := proxy.ForwardAgain(t.Context(), 0, &read, &reply); err != nil || string(reply.Body) != "$1\r\n1\r\n" {
 			t.Errorf("a repeated read: %v, %q, %v", reply.Status, reply.Body, err)
 		}

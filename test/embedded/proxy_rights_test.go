@@ -33,8 +33,13 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 		fmt.Fprintf(&users, "user %s on %s #%s\n", name, rights, hash)
 	}
 	cfg := vegadb.DefaultConfig()
-	cfg.AdminAddr, cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes = "", 16, 8<<20, 1<<20
-	cfg.TLSCert, cfg.TLSKey, cfg.UsersFile = cert, key, filepath.Join(dir, "users.acl")
+	cfg.AdminAddr = ""
+	cfg.Partitions = 16
+	cfg.LogSegmentBytes = 8 << 20
+	cfg.MaxValueBytes = 1 << 20
+	cfg.TLSCert = cert
+	cfg.TLSKey = key
+	cfg.UsersFile = filepath.Join(dir, "users.acl")
 	cfg.OnFatal = func(err error) { t.Errorf("vegadb: %v", err) }
 	if err := os.WriteFile(cfg.UsersFile, []byte(users.String()), 0o600); err != nil {
 		t.Fatal(err)
@@ -122,7 +127,9 @@ func TestPorts_CheckUsersRightsAndTLS(t *testing.T) {
 		}
 	}
 
-	root, shop, viewer := dial(node.Addr(), "root"), dial(node.Addr(), "shop"), dial(node.Addr(), "viewer")
+	root := dial(node.Addr(), "root")
+	shop := dial(node.Addr(), "shop")
+	viewer := dial(node.Addr(), "viewer")
 	for i := range 20 { // in partitions of all nodes
 		if reply, _ := root.ask(fmt.Sprint("SET other", i, " x")); reply != "+OK" {
 			t.Fatalf("SET by root: %s", reply)

@@ -59,7 +59,8 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 			})
 		}
 		for n, node := range cluster.Nodes() {
-			plain, scripted := fmt.Sprint("plain", n), fmt.Sprint("scripted", n)
+			plain := fmt.Sprint("plain", n)
+			scripted := fmt.Sprint("scripted", n)
 			run(node.Addr(), true, func(int) []any { return []any{"INCR", plain} })
 			run(node.Addr(), false, func(int) []any { return []any{"GET", plain} })
 			run(node.Addr(), true, func(i int) []any {
@@ -117,8 +118,10 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 		defer all.Wait()
 		defer stop.Store(true)
 		for n, node := range cluster.Nodes() {
-			first, second := fmt.Sprintf("{%d}first", n), fmt.Sprintf("{%d}second", n)
-			writer, reader := longTimeoutClient(t, node.Addr()), longTimeoutClient(t, cluster.Addrs()[(n+1)%3])
+			first := fmt.Sprintf("{%d}first", n)
+			second := fmt.Sprintf("{%d}second", n)
+			writer := longTimeoutClient(t, node.Addr())
+			reader := longTimeoutClient(t, cluster.Addrs()[(n+1)%3])
 			all.Go(func() {
 				for count := 0; !stop.Load(); rounds.Add(1) {
 					pipe := writer.Pipeline()
@@ -137,7 +140,8 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 			all.Go(func() {
 				for !stop.Load() {
 					pipe := reader.Pipeline()
-					later, earlier := pipe.Get(ctx, second), pipe.Get(ctx, first)
+					later := pipe.Get(ctx, second)
+					earlier := pipe.Get(ctx, first)
 					_, err := pipe.Exec(ctx)
 					a, _ := earlier.Int() // 0 before the first write
 					b, _ := later.Int()

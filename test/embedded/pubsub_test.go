@@ -30,9 +30,11 @@ func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 		}
 		var subscribers []<-chan *redis.Message
 		for i, port := range ports {
-			subscribe, channel := dial(port).Subscribe, "news"
+			subscribe := dial(port).Subscribe
+			channel := "news"
 			if i%2 == 1 {
-				subscribe, channel = dial(port).PSubscribe, "n?ws"
+				subscribe = dial(port).PSubscribe
+				channel = "n?ws"
 			}
 			sub := subscribe(ctx, channel)
 			defer sub.Close()

@@ -65,7 +65,8 @@ func (c *pushClient) until(want string) (before []string) {
 		c.pushes = append(c.pushes, wordsOf(push))
 	}
 	i := slices.Index(c.pushes, want)
-	before, c.pushes = c.pushes[:i:i], c.pushes[i+1:]
+	before = c.pushes[:i:i]
+	c.pushes = c.pushes[i+1:]
 	return before
 }
 

@@ -34,7 +34,8 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions, c.UsersFile = 1, users })
-		ctx, proxy := t.Context(), cluster.Nodes()[1].Addr()
+		ctx := t.Context()
+		proxy := cluster.Nodes()[1].Addr()
 		root := openRedis(t, &redis.Options{Addr: proxy, Username: "root", Password: "secret"})
 		defer root.Close()
 		// endOfLog writes a key, and returns its version: the index of that entry.
@@ -73,7 +74,8 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 				"EVAL": func() error { return c.Eval(ctx, "return redis.call('HLEN', KEYS[1])", []string{"item"}).Err() },
 				"KEYS": func() error { return c.EvalRO(ctx, "return redis.call('KEYS', '*')", []string{"item"}).Err() },
 			} {
-				before, done := endOfLog(), 0
+				before := endOfLog()
+				done := 0
 				for range 100 * rounds { // a change of the leader may refuse some
 					if err = read(); err == nil {
 						done++
@@ -122,7 +124,8 @@ func TestReads_OfAPipelineShareARoundAndAreEachCounted(t *testing.T) {
 		}
 		var sets, gets []string
 		for i := range keys {
-			sets, gets = append(sets, fmt.Sprint("SET key", i, " v")), append(gets, fmt.Sprint("GET key", i))
+			sets = append(sets, fmt.Sprint("SET key", i, " v"))
+			gets = append(gets, fmt.Sprint("GET key", i))
 		}
 		c := dialPlain(t, cluster.Nodes()[0].Addr())
 		c.pipeline(sets, strings.Repeat("+OK\r\n", keys))
@@ -139,8 +142,10 @@ func TestReads_OfAPipelineDoNotHoldTheirLargeRepliesTogether(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const gets, size = 600, 64 << 10
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) {
-			c.Partitions, c.MaxValueBytes = 1, size
-			c.BufferLimit, c.OutputLimit = 24<<20, 16<<20
+			c.Partitions = 1
+			c.MaxValueBytes = size
+			c.BufferLimit = 24 << 20
+			c.OutputLimit = 16 << 20
 		})
 		value := strings.Repeat("v", size)
 		for _, node := range cluster.Nodes() {
@@ -148,7 +153,8 @@ func TestReads_OfAPipelineDoNotHoldTheirLargeRepliesTogether(t *testing.T) {
 			c.pipeline([]string{"SET large " + value}, "+OK\r\n")
 			// After many small replies, the proxy does not expect large ones.
 			c.pipeline(slices.Repeat([]string{"SET small 1"}, gets), strings.Repeat("+OK\r\n", gets))
-			large, replies := slices.Repeat([]string{"GET large"}, gets), strings.Repeat(fmt.Sprintf("$%d\r\n%s\r\n", size, value), gets)
+			large := slices.Repeat([]string{"GET large"}, gets)
+			replies := strings.Repeat(fmt.Sprintf("$%d\r\n%s\r\n", size, value), gets)
 			c.pipeline(append([]string{"LPUSH list 1", "DEL list"}, large...), ":1\r\n:1\r\n"+replies)
 		}
 	})

@@ -21,7 +21,9 @@ func forEachPolicy(t *testing.T, test func(t *testing.T, node *vegadb.Node)) {
 		t.Run(policy, func(t *testing.T) {
 			test(t, vegadbtest.Start(t, func(c *vegadb.Config) {
 				if policy != "in-memory" {
-					c.InMemory, c.DataDir, c.Fsync = false, t.TempDir(), policy
+					c.InMemory = false
+					c.DataDir = t.TempDir()
+					c.Fsync = policy
 				}
 			}))
 		})
@@ -45,7 +47,10 @@ func TestGoRedis_WorksUnmodified(t *testing.T) {
 func TestGoRedis_ClusterClientWorksUnmodified(t *testing.T) {
 	t.Parallel()
 	node := vegadbtest.Start(t, func(c *vegadb.Config) {
-		c.InMemory, c.DataDir, c.PeerAddr, c.AllowNoAuth = false, t.TempDir(), "127.0.0.1:0", true
+		c.InMemory = false
+		c.DataDir = t.TempDir()
+		c.PeerAddr = "127.0.0.1:0"
+		c.AllowNoAuth = true
 	})
 	c := openRedisCluster(t, &redis.ClusterOptions{Addrs: []string{node.RedisClusterAddr()}})
 	exerciseGoRedis(t, c)

@@ -97,7 +97,8 @@ func testCache(t *testing.T, addr string) {
 }
 
 func TestRueidis_FindsTheLeadersAndScansEveryKey(t *testing.T) {
-	ctx, cluster := t.Context(), startThreeNodes(t, 8)
+	ctx := t.Context()
+	cluster := startThreeNodes(t, 8)
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: cluster.RedisClusterAddrs()[2:], DisableCache: true})
 	if err != nil {
 		t.Fatal(err)

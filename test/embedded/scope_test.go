@@ -190,7 +190,9 @@ func runAll(c *pushClient, lines string) {
 
 // reach returns how far the change of a probe is visible, if it is made at one address.
 func (p *pool) reach(probe scopeProbe, at int) command.Scope {
-	admin, actor, blocked := dialRESP3(p.t, p.addrs[0]), dialRESP3(p.t, p.addrs[at]), dialRESP3(p.t, p.addrs[len(p.addrs)-1])
+	admin := dialRESP3(p.t, p.addrs[0])
+	actor := dialRESP3(p.t, p.addrs[at])
+	blocked := dialRESP3(p.t, p.addrs[len(p.addrs)-1])
 	withID := strings.NewReplacer("$ID", blocked.ask("CLIENT ID"))
 	blocked.conn.Send("BLPOP nothing 0")
 	observers := append(p.dialAll(), actor)
@@ -311,7 +313,8 @@ func TestScope_OnlyCommandsAboutTheNodeDependOnTheServer(t *testing.T) {
 
 func TestBroadcast_NamesAServerThatItCannotReach(t *testing.T) {
 	withPool(t, func(p *pool) {
-		node, router := dialRESP3(p.t, p.addrs[0]), dialRESP3(p.t, p.addrs[poolNodes])
+		node := dialRESP3(p.t, p.addrs[0])
+		router := dialRESP3(p.t, p.addrs[poolNodes])
 		expectNamed := func(name string, lines ...string) {
 			p.t.Helper()
 			for _, c := range []*pushClient{node, router} {
@@ -399,7 +402,8 @@ func TestConnectionsBetweenNodes_AreNotLimitedOrCountedAsClients(t *testing.T) {
 		time.Sleep(time.Second)
 		before, _ := strconv.Atoi(dialRESP3(t, cluster.Addrs()[0]).ask("CLIENT ID"))
 		time.Sleep(5 * time.Second)
-		first, second := dialRESP3(t, cluster.Addrs()[0]), dialRESP3(t, cluster.Addrs()[0])
+		first := dialRESP3(t, cluster.Addrs()[0])
+		second := dialRESP3(t, cluster.Addrs()[0])
 		first.expect("CLIENT ID", strconv.Itoa(before+1)) // no node had to connect again after idle-timeout
 		if info := second.ask("INFO clients"); !strings.Contains(info, "connected_clients:2\r") {
 			t.Errorf("got %q, want two clients", info)

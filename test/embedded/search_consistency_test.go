@@ -252,7 +252,8 @@ func TestSearch_FollowsFlushesSwapsAndChangesOfType(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		bubble.Run(t, fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			addr := inprocess.OneServer(t, nodes)
-			first, last := newSearcher(t, addr, 0), newSearcher(t, addr, 15)
+			first := newSearcher(t, addr, 0)
+			last := newSearcher(t, addr, 15)
 			first.expect("OK", "FT.CREATE all SCHEMA n NUMERIC")
 			last.expect("OK", "FT.CREATE all ON JSON SCHEMA $.n AS n NUMERIC $.tags[*] AS tags TAG")
 			for _, c := range []searcher{first, last} {

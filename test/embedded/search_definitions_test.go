@@ -62,7 +62,8 @@ func TestDefinitions_BelongToTheirDatabase(t *testing.T) {
 
 func TestDefinitions_NeverShow(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
-		c, events := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events KAmn"), dialRESP3(t, addr)
+		c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events KAmn")
+		events := dialRESP3(t, addr)
 		events.conn.Send("PSUBSCRIBE __keyspace@*")
 		events.conn.Receive()
 		db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
@@ -184,7 +185,8 @@ func TestDefinitions_KeepConcurrentChangesAtDifferentServers(t *testing.T) {
 	withPool(t, func(p *pool) {
 		first := dialRESP3(p.t, p.addrs[0], createIndex)
 		var all sync.WaitGroup
-		replies, want := make([]string, len(p.addrs)), []string{"idx", "same"}
+		replies := make([]string, len(p.addrs))
+		want := []string{"idx", "same"}
 		for i, c := range p.dialAll() {
 			want = append(want, fmt.Sprint("kept", i))
 			all.Go(func() {
@@ -217,7 +219,8 @@ func TestDefinitions_KeepConcurrentChangesAtDifferentServers(t *testing.T) {
 func TestDefinitions_ARepeatedCreateWritesNoLogEntry(t *testing.T) {
 	withPool(t, func(p *pool) {
 		const key = "{" + database.IndexKeyName + "}counter"
-		first, all := dialRESP3(p.t, p.addrs[0], createIndex), p.dialAll()
+		first := dialRESP3(p.t, p.addrs[0], createIndex)
+		all := p.dialAll()
 		logIndex := func() (index int) { // a version is the index of the entry that has written the key
 			first.ask("INCR " + key)
 			fmt.Sscan(first.ask("VEGA VERSION "+key), &index)

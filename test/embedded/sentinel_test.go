@@ -21,7 +21,9 @@ import (
 func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 	t.Parallel()
 	cfg := vegadb.DefaultConfig()
-	cfg.Partitions, cfg.LogSegmentBytes, cfg.MaxValueBytes = spreadPartitions, 8<<20, 1<<20
+	cfg.Partitions = spreadPartitions
+	cfg.LogSegmentBytes = 8 << 20
+	cfg.MaxValueBytes = 1 << 20
 	cluster, err := vegadb.StartDevCluster(t.Context(), 3, vegadb.DevConfig{Node: cfg})
 	if err != nil {
 		t.Fatal(err)

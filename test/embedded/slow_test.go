@@ -63,7 +63,8 @@ func hookReads() (reads []*command.Spec) {
 
 func newSlowKey(tag string) *slowKey {
 	k := &slowKey{name: fmt.Sprint(tag, "slow", slowKeyCount.Add(1)), work: 1_000_000}
-	k.reached, k.release = make(chan struct{}), make(chan struct{})
+	k.reached = make(chan struct{})
+	k.release = make(chan struct{})
 	slowKeys.Store(k.name, k)
 	return k
 }
@@ -118,7 +119,8 @@ func readOf(t *testing.T, named *command.Spec, key string) (string, *command.Spe
 // slowForms returns the ways to send a read. $r is the read. $a and $b are the tags of two partitions.
 func slowForms() []string {
 	const callArgs = `"for _, k in ipairs(KEYS) do redis.call('%s', k) end return redis.pcall(unpack(ARGV))"`
-	reading, writing := fmt.Sprintf(callArgs, "GET"), fmt.Sprintf(callArgs, "INCR")
+	reading := fmt.Sprintf(callArgs, "GET")
+	writing := fmt.Sprintf(callArgs, "INCR")
 	return []string{
 		"$r",
 		"MULTI;GET $aown;$r;EXEC",
@@ -159,7 +161,9 @@ func startPort(t *testing.T, kind, key string) string {
 		return vegadbtest.Start(t).Addr()
 	}
 	cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) {
-		c.Partitions, c.ProxyTimeout = spreadPartitions, time.Minute // longer than a slow transaction may run
+		// longer than a slow transaction may run
+		c.Partitions = spreadPartitions
+		c.ProxyTimeout = time.Minute
 	})
 	keepLeadersSpread(t, cluster)
 	leader := slices.IndexFunc(cluster.RedisClusterAddrs(), func(addr string) bool {
@@ -179,13 +183,15 @@ func startPort(t *testing.T, kind, key string) string {
 // If a read keeps its stripe, this test hangs: a writer that waits for a mutex stops the simulated clock.
 func TestSlowRequest_DelaysNoWriteToOtherKeys(t *testing.T) {
 	t.Parallel()
-	a, b := "{"+keyInPartition("a", 1)+"}", "{"+keyInPartition("b", 7)+"}"
+	a := "{" + keyInPartition("a", 1) + "}"
+	b := "{" + keyInPartition("b", 7) + "}"
 	kinds := []string{"own client port", "other client port", "router", "one partition", "many partitions"}
 	const ofClusters = 3 // these share the commands in the quick form
 	for n, kind := range kinds {
 		bubble.Run(t, kind, func(t *testing.T) {
 			addr := startPort(t, kind, a)
-			slow, other := dialRESP3(t, addr), dialRESP3(t, addr)
+			slow := dialRESP3(t, addr)
+			other := dialRESP3(t, addr)
 			for i, named := range allReads {
 				if n >= ofClusters || i%ofClusters == n || suite.Long {
 					testSlowRead(t, slow, named, a, b, otherWrites(other, a, b))
@@ -233,7 +239,8 @@ func TestSlowRequest_DoesNotWaitForTurnsOfAnotherKind(t *testing.T) {
 			dialRESP3(t, addr).conn.Send("LLEN " + key.name)
 		}
 		time.Sleep(100 * time.Millisecond) // simulated: all have arrived
-		c, key := dialRESP3(t, addr), newSlowKey("{a}")
+		c := dialRESP3(t, addr)
+		key := newSlowKey("{a}")
 		for range 10 {
 			c.ask("RPUSH {a}list" + strings.Repeat(" a", 10_000))
 		}
@@ -246,7 +253,8 @@ func TestSlowRequest_DoesNotWaitForTurnsOfAnotherKind(t *testing.T) {
 func TestLongRead_EndsAfterItsClientHasLeft(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c, key := dialRESP3(t, vegadbtest.Start(t).Addr()), newSlowKey("")
+		c := dialRESP3(t, vegadbtest.Start(t).Addr())
+		key := newSlowKey("")
 		for _, line := range []string{"MULTI", "LLEN " + key.name, "LLEN " + key.name} {
 			c.ask(line)
 		}
@@ -328,7 +336,8 @@ func TestSlowRequest_AtAnotherNodeDoesNotStopTheCoordinator(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startSharded(t, 2)
 		addr := c.Nodes()[c.coordinator].Addr()
-		slow, other := dialRESP3(t, addr), dialRESP3(t, addr)
+		slow := dialRESP3(t, addr)
+		other := dialRESP3(t, addr)
 		key := newSlowKey(c.tag(1))
 		other.expect("SETRANGE "+key.name+" 900000 x", "900001") // too large to travel
 		lines := "MULTI;INCR " + c.tag(0) + "own;BITCOUNT " + key.name + ";EXEC"
@@ -348,7 +357,8 @@ func TestSlowTransaction_IsEndedIfAnotherWaitsForItsKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		addr := startPort(t, "Redis Cluster port", "{a}")
-		slow, other := dialRESP3(t, addr), dialRESP3(t, addr)
+		slow := dialRESP3(t, addr)
+		other := dialRESP3(t, addr)
 		key := newSlowKey("{a}")
 		got := key.during(t, slow, "MULTI;INCR {a}n;LRANGE "+key.name+" 0 -1;INCR {a}n;EXEC", func() {
 			other.conn.Send(`EVAL "return redis.call('INCR', KEYS[1])" 1 {a}n`)

@@ -121,7 +121,8 @@ func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 		open := func() *client.Client {
 			return inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: 20 * time.Second})
 		}
-		admin, moved := open(), openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs(), MaxRedirects: 20})
+		admin := open()
+		moved := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs(), MaxRedirects: 20})
 		proxy := openRedis(t, &redis.Options{Addr: cluster.Nodes()[1].Addr()})
 		t.Cleanup(func() { moved.Close(); proxy.Close() })
 		counters := map[string]counter{

@@ -28,7 +28,8 @@ func TestSwapDB_SurvivesRestarts(t *testing.T) {
 				requests = append([]string{"SET k zero", "SET more x", "SELECT 1", "SET k one", "SWAPDB 0 1", "SELECT 0"}, requests...)
 				want = append([]string{"+OK", "+OK", "+OK", "+OK", "+OK", "+OK"}, want...)
 			case 1: // from the log; the next round begins with the snapshot
-				requests, want = append(requests, "SAVE"), append(want, "+OK")
+				requests = append(requests, "SAVE")
+				want = append(want, "+OK")
 			}
 			for i, request := range requests {
 				if reply, _ := c.ask(request); reply != want[i] {
@@ -49,7 +50,8 @@ func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		nodes := cluster.Nodes()
-		one, other := dialPlain(t, nodes[0].Addr()), dialPlain(t, nodes[1].Addr())
+		one := dialPlain(t, nodes[0].Addr())
+		other := dialPlain(t, nodes[1].Addr())
 		db := inprocess.Open(t, client.Options{Addresses: []string{nodes[2].Addr()}})
 		var replies []string
 		for _, step := range []struct {

@@ -71,7 +71,8 @@ func TestPipeline_MayTakeLongerThanTheTimeoutWhileItMakesProgress(t *testing.T) 
 		router := inprocess.StartRouter(t, cluster.Addrs())
 		for _, addr := range append(cluster.Addrs()[:2], router.Addr()) { // at least one does not lead
 			for name, form := range forms {
-				c, key := dialRESP3(t, addr), newPacedKey(t, "{a}")
+				c := dialRESP3(t, addr)
+				key := newPacedKey(t, "{a}")
 				lines := strings.Split(strings.ReplaceAll(form, "$k", key.name), ";")
 				began := time.Now()
 				c.conn.Send(strings.TrimSpace(strings.Repeat(strings.Join(lines, "\r\n")+"\r\n", rounds)))
@@ -96,7 +97,8 @@ func TestGoClient_CallsMayWaitLongerThanTheTimeoutBehindEarlierCalls(t *testing.
 		router := inprocess.StartRouter(t, []string{server.Addr()}, oneConnection)
 		for name, addr := range map[string]string{"the node": server.Addr(), "a router": router.Addr()} {
 			for _, isScript := range []bool{true, false} {
-				db, key := inprocess.Open(t, client.Options{Addresses: []string{addr}}), newPacedKey(t, "{a}")
+				db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
+				key := newPacedKey(t, "{a}")
 				args := [][]byte{[]byte("LLEN"), []byte(key.name)}
 				if isScript {
 					args = [][]byte{[]byte("EVAL"), []byte(countingScript), []byte("1"), []byte(key.name)}
@@ -120,7 +122,8 @@ func TestPipeline_StuckRequestTimesOutWhileLaterOnesAreAnswered(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		oneConnection := func(r *config.Router) { r.ClusterConnections = 1 }
 		router := inprocess.StartRouter(t, []string{vegadbtest.Start(t).Addr()}, oneConnection)
-		c, other := dialRESP3(t, router.Addr()), dialRESP3(t, router.Addr())
+		c := dialRESP3(t, router.Addr())
+		other := dialRESP3(t, router.Addr())
 		stuck := newSlowKey("{a}")
 		defer close(stuck.release)
 
@@ -245,7 +248,8 @@ func TestBlockingPop_ReportsAnUnknownOutcomeWhenItsClientStopsWaiting(t *testing
 		bubble.Run(t, name, func(t *testing.T) {
 			addr, mute := startMutable(t)
 			router := inprocess.StartRouter(t, []string{addr}).Addr()
-			c, admin := dialRESP3(t, router), dialRESP3(t, router)
+			c := dialRESP3(t, router)
+			admin := dialRESP3(t, router)
 			c.expect("RPUSH q job", "1")
 			id := c.ask("CLIENT ID")
 			mute(time.Hour)
@@ -390,7 +394,8 @@ func TestPublish_KeepsTheOrderOfAConnectionWhicheverNodeSends(t *testing.T) {
 			cfg.Machine = &node.Machine{Network: wires}
 		})
 		settings := config.DefaultRouter()
-		settings.Front.Addr, settings.Front.AdminAddr = "127.0.0.1:0", ""
+		settings.Front.Addr = "127.0.0.1:0"
+		settings.Front.AdminAddr = ""
 		settings.Cluster = strings.Join(cluster.Addrs(), ",")
 		router, err := app.StartRouter(app.RouterOptions{Settings: settings, Network: wires})
 		if err != nil {

@@ -50,7 +50,8 @@ func writeCertificate(t *testing.T, dir, name string) (cert, key string, pool *x
 	if err != nil {
 		t.Fatal(err)
 	}
-	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
+	cert = filepath.Join(dir, "cert.pem")
+	key = filepath.Join(dir, "key.pem")
 	for file, block := range map[string]*pem.Block{cert: {Type: "CERTIFICATE", Bytes: der}, key: {Type: "EC PRIVATE KEY", Bytes: keyDER}} {
 		if err := os.WriteFile(file, pem.EncodeToMemory(block), 0o600); err != nil {
 			t.Fatal(err)
@@ -72,9 +73,12 @@ func TestTLS_ServesBothWaysOfKeepingData(t *testing.T) {
 			certs := t.TempDir()
 			cert, key, pool := writeCertificate(t, certs, "first")
 			node := vegadbtest.Start(t, func(c *vegadb.Config) {
-				c.TLSCert, c.TLSKey = cert, key
+				c.TLSCert = cert
+				c.TLSKey = key
 				if policy != "in-memory" {
-					c.InMemory, c.DataDir, c.Fsync = false, t.TempDir(), policy
+					c.InMemory = false
+					c.DataDir = t.TempDir()
+					c.Fsync = policy
 				}
 			})
 			c := redis.NewClient(&redis.Options{Addr: node.Addr(), ReadTimeout: time.Minute, TLSConfig: &tls.Config{RootCAs: pool}})
@@ -137,9 +141,11 @@ func TestTLS_ClientThatNeverReadsIsCutOff(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			node := vegadbtest.Start(t, func(c *vegadb.Config) {
-				c.OutputLimit, c.WriteTimeout = 8<<20, time.Second
+				c.OutputLimit = 8 << 20
+				c.WriteTimeout = time.Second
 				if secure {
-					c.TLSCert, c.TLSKey = cert, key
+					c.TLSCert = cert
+					c.TLSKey = key
 				}
 			})
 			dial := func() net.Conn {

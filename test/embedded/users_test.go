@@ -43,7 +43,9 @@ func withUsersCluster(t *testing.T, users string, test func(t *testing.T, c user
 			c.must(os.WriteFile(c.file, []byte(users), 0o600))
 		}
 		c.DevCluster = vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
-			cfg.Partitions, cfg.UsersFile, cfg.ACLPasswordHash = 1, c.file, "sha256"
+			cfg.Partitions = 1
+			cfg.UsersFile = c.file
+			cfg.ACLPasswordHash = "sha256"
 			cfg.AdminAddr = "127.0.0.1:0"
 		})
 		test(t, c)
@@ -226,7 +228,8 @@ func TestUsers_AnEditedFileIsAppliedOrShownAsAnError(t *testing.T) {
 
 func TestUsers_AndFunctionsSurviveTheRecoveryOfALastCopy(t *testing.T) {
 	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
-		from, to := c.Nodes()[2].Settings().DataDir, filepath.Join(t.TempDir(), "new")
+		from := c.Nodes()[2].Settings().DataDir
+		to := filepath.Join(t.TempDir(), "new")
 		c.talk(c.Nodes()[0].Addr(), "AUTH ops old", "+OK", "ACL SETUSER ops resetpass >new", "+OK",
 			`FUNCTION LOAD "#!lua name=lib\nredis.register_function('one', function() return 1 end)"`, "lib")
 		c.stop(2, 1, 0)

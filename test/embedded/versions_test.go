@@ -59,7 +59,8 @@ func restartNode(t *testing.T, cluster *vegadb.DevCluster, i int) {
 func (c *plainClient) expectEach(commandsAndReplies ...string) {
 	c.t.Helper()
 	for i := 0; i < len(commandsAndReplies); i += 2 {
-		command, want := commandsAndReplies[i], commandsAndReplies[i+1]
+		command := commandsAndReplies[i]
+		want := commandsAndReplies[i+1]
 		if reply, elements := c.ask(command); !strings.Contains(fmt.Sprint(reply, elements), want) {
 			c.t.Errorf("%s has the reply %q %q, want %q", command, reply, elements, want)
 		}

@@ -84,11 +84,14 @@ func TestWait_IgnoresPartitionsWithoutWritesOfTheConnection(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 4)
 		g := &growing{t, cluster, inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})}
-		st, slots := g.status(), ring.Even(4)
-		stopped, addr := cluster.Nodes()[3].Facts().Node.NodeID, cluster.Addrs()[0]
+		st := g.status()
+		slots := ring.Even(4)
+		stopped := cluster.Nodes()[3].Facts().Node.NodeID
+		addr := cluster.Addrs()[0]
 		keys := map[bool]string{} // by whether the stopped node has a replica
 		for i := range 100 {
-			key, affected := fmt.Sprint("key-", i), false
+			key := fmt.Sprint("key-", i)
+			affected := false
 			for _, r := range st.Partitions[slots.Of([]byte(key))].Replicas {
 				affected = affected || r.Node == stopped
 			}
@@ -131,7 +134,8 @@ func TestWait_BlocksLikeOtherCommands(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for name, node := range map[string]*vegadb.Node{"standalone": vegadbtest.Start(t), "Raft": vegadbtest.StartCluster(t, 1).Nodes()[0]} {
-			c, other := dialPlain(t, node.Addr()), redisClient(t, node)
+			c := dialPlain(t, node.Addr())
+			other := redisClient(t, node)
 			awaitBlocked := func(n int) {
 				suite.EventuallySucceeds(t, func() error {
 					if info := other.Info(t.Context(), "clients").Val(); !strings.Contains(info, fmt.Sprint("blocked_clients:", n)) {

@@ -40,7 +40,8 @@ func TestBlockedClients_CountsEachClientOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for name, addr := range everyPort(t) {
 			bubble.Step(t, name, func(t *testing.T) {
-				waiting, other := dialRESP3(t, addr), dialRESP3(t, addr)
+				waiting := dialRESP3(t, addr)
+				other := dialRESP3(t, addr)
 				waiting.conn.Send("BLPOP q 0")
 				soon(t, "1", other.blockedClients)
 				for range 20 { // each gives the waiting request time to reach the leader
@@ -63,7 +64,8 @@ func TestBZPopMin_GetsNoReplyAfterTheClientHasClosedItsSide(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for name, addr := range everyPort(t) {
 			bubble.Step(t, name, func(t *testing.T) {
-				worker, other := dialRESP3(t, addr), dialRESP3(t, addr)
+				worker := dialRESP3(t, addr)
+				other := dialRESP3(t, addr)
 				worker.conn.Send("BZPOPMIN jobs 0\r\nSET later 1")
 				soon(t, "1", other.blockedClients)
 				worker.conn.Conn.(interface{ CloseWrite() error }).CloseWrite()
@@ -83,7 +85,8 @@ func TestWatch_NoticesAKeyThatWasCreatedAndDeleted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for name, addr := range everyPort(t) {
 			bubble.Step(t, name, func(t *testing.T) {
-				c, other := dialRESP3(t, addr), dialRESP3(t, addr)
+				c := dialRESP3(t, addr)
+				other := dialRESP3(t, addr)
 				for _, queued := range []string{"SET {w}result 1", `EVAL "return redis.status_reply('OK')" 1 {w}result`} {
 					for changed, want := range map[string]string{"{w}watched": "nil", "{w}unwatched": "OK"} {
 						c.expect("WATCH {w}watched", "OK")
@@ -108,11 +111,15 @@ func TestBLPop_AtTheLeaderLeavesAnEarlierClientItsElement(t *testing.T) {
 			return dialRESP3(t, addr).ask("EXISTS q") == "0"
 		})
 		addr := cluster.Nodes()[leader].Addr()
-		pusher, second, third := dialRESP3(t, addr), dialRESP3(t, addr), dialRESP3(t, addr)
+		pusher := dialRESP3(t, addr)
+		second := dialRESP3(t, addr)
+		third := dialRESP3(t, addr)
 		otherNode := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
 		await := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandReads | wire.CommandAwait}
 		await.Body = wire.AppendCommand(nil, 2, bytes.Fields([]byte("BLPOP q 0")))
-		await.Flags, await.Sequence = wire.FlagSession, 1 // with a name, it keeps its element for longer
+		// with a name, it keeps its element for longer
+		await.Flags = wire.FlagSession
+		await.Sequence = 1
 		await.Session[15] = 1
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

@@ -44,7 +44,9 @@ var places = []struct {
 }{
 	{"node", func(t *testing.T) string {
 		return vegadbtest.Start(t, withLargeValues, func(c *vegadb.Config) {
-			c.InMemory, c.DataDir, c.Fsync = false, t.TempDir(), "never"
+			c.InMemory = false
+			c.DataDir = t.TempDir()
+			c.Fsync = "never"
 		}).Addr()
 	}},
 	{"cluster", func(t *testing.T) string {
@@ -73,7 +75,8 @@ func TestSuite_PassesExceptForTheListedTests(t *testing.T) {
 
 // judge compares the results with the exceptions.
 func judge(t *testing.T, results []result, exceptions []exception) {
-	passed, used := 0, make([]bool, len(exceptions))
+	passed := 0
+	used := make([]bool, len(exceptions))
 	for _, r := range results {
 		i := slices.IndexFunc(exceptions, func(e exception) bool { return e.name.MatchString(r.name) })
 		switch {
@@ -125,7 +128,8 @@ type result struct {
 // not look for the replicas, sentinels and clusters that its other files need.
 func runSuite(t *testing.T, program, dir, address string) []result {
 	temp := t.TempDir()
-	endpoints, report := filepath.Join(temp, "endpoints.json"), filepath.Join(temp, "report.json")
+	endpoints := filepath.Join(temp, "endpoints.json")
+	report := filepath.Join(temp, "report.json")
 	text := fmt.Sprintf(`{"vegadb": {"endpoints": [%q]}}`, "redis://"+address)
 	if err := os.WriteFile(endpoints, []byte(text), 0o600); err != nil {
 		t.Fatal(err)

@@ -23,7 +23,8 @@ const waitLimit = 3 * time.Minute
 
 // TestPods_FormAClusterAndKeepIt lives through what happens to pods.
 func TestPods_FormAClusterAndKeepIt(t *testing.T) {
-	m, net := readManifests(t), newNetwork(t)
+	m := readManifests(t)
+	net := newNetwork(t)
 	net.writeSecrets()
 	var pods []*pod
 	for i := range int(*m.set.Spec.Replicas) {
@@ -145,7 +146,8 @@ func (p *pod) nodeID() string {
 
 // writeSecrets creates the files of the Secret, as docs/operations.md tells.
 func (n *network) writeSecrets() {
-	certs, secrets := filepath.Join(n.dir, "certs"), filepath.Join(n.dir, "secrets")
+	certs := filepath.Join(n.dir, "certs")
+	secrets := filepath.Join(n.dir, "secrets")
 	server := clustertest.Server(n.t)
 	output, err := exec.Command(server, "certs", certs, "vega=vega,vega.vegadb.svc,*.vega-nodes.vegadb.svc").CombinedOutput()
 	if err != nil {

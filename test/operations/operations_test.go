@@ -202,7 +202,8 @@ func (p *player) run(machine, text string) (string, error) {
 		shell = append([]string{"ip", "netns", "exec", p.w.space}, shell...)
 	}
 	cmd := exec.CommandContext(ctx, shell[0], shell[1:]...)
-	cmd.Dir, cmd.Env = home, environment(p.w.dir, p.w.bin, machine)
+	cmd.Dir = home
+	cmd.Env = environment(p.w.dir, p.w.bin, machine)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // its children too
 	output, err := onTerminal(cmd)

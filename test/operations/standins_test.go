@@ -53,7 +53,9 @@ func environment(dir, bin, machine string) []string {
 }
 
 func run(cmd *exec.Cmd) error {
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	return cmd.Run()
 }
 
@@ -121,8 +123,11 @@ func systemctl(args []string) error {
 // redisCLI sends one command, with the options of its namesake that the page has. Without -c, it follows no redirection.
 func redisCLI(args []string) error {
 	flags := flag.NewFlagSet("redis-cli", flag.ContinueOnError)
-	host, port, user := flags.String("h", "127.0.0.1", ""), flags.String("p", "6379", ""), flags.String("user", "", "")
-	secure, ca := flags.Bool("tls", false, ""), flags.String("cacert", "", "")
+	host := flags.String("h", "127.0.0.1", "")
+	port := flags.String("p", "6379", "")
+	user := flags.String("user", "", "")
+	secure := flags.Bool("tls", false, "")
+	ca := flags.String("cacert", "", "")
 	cluster := flags.Bool("c", false, "")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -160,7 +165,8 @@ func kubectl(args []string) error {
 	for i, arg := range args {
 		file, ok := strings.CutPrefix(arg, "--from-file=")
 		if i > 0 && args[i-1] == "-k" {
-			file, ok = filepath.Join(arg, "kustomization.yaml"), true
+			file = filepath.Join(arg, "kustomization.yaml")
+			ok = true
 		}
 		if ok {
 			if _, err := os.Stat(file); err != nil {
@@ -184,7 +190,8 @@ func foreground(args []string) error {
 	admin := os.Getenv("OPS_ADDRESS") + ":8343"
 	cmd.Env = append(os.Environ(), "VEGA_ADDR="+os.Getenv("OPS_ADDRESS")+":8342", "VEGA_ADMIN_ADDR="+admin)
 	var output bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &output, &output
+	cmd.Stdout = &output
+	cmd.Stderr = &output
 	if err := cmd.Start(); err != nil {
 		return err
 	}

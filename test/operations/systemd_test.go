@@ -33,7 +33,8 @@ func (w *world) loadUnit(machine, name string) (*unit, error) {
 	if err != nil {
 		return nil, err
 	}
-	u, credentials := &unit{}, filepath.Join(w.root(machine), "credentials", name)
+	u := &unit{}
+	credentials := filepath.Join(w.root(machine), "credentials", name)
 	if err := os.MkdirAll(credentials, 0o700); err != nil {
 		return nil, err
 	}

@@ -37,7 +37,8 @@ func onTerminal(cmd *exec.Cmd) (string, error) {
 		return "", err
 	}
 	var output, errors bytes.Buffer
-	cmd.Stdout, cmd.Stderr = terminal, &errors
+	cmd.Stdout = terminal
+	cmd.Stderr = &errors
 	if err := cmd.Start(); err != nil {
 		return "", err
 	}

@@ -192,7 +192,8 @@ func awaitAccepted(ctx context.Context, queues []*queue, jobs int) {
 
 // waitForJobs waits until all accepted jobs have run, or none has for too long.
 func waitForJobs(queues []*queue) error {
-	last, since := -1, time.Now()
+	last := -1
+	since := time.Now()
 	for time.Since(since) < jobTimeout {
 		missing := 0
 		for _, q := range queues {
@@ -206,7 +207,8 @@ func waitForJobs(queues []*queue) error {
 			return nil
 		}
 		if missing != last {
-			last, since = missing, time.Now()
+			last = missing
+			since = time.Now()
 		}
 		time.Sleep(time.Second)
 	}

@@ -71,7 +71,8 @@ func withServers(ctx context.Context, o options, use func(...*server) error) (er
 
 func connectToCluster(c *clustertest.Cluster, n *clustertest.Node) *server {
 	s := connect(cluster, n.Addr)
-	s.cluster, s.redisCluster = c, n.RedisCluster
+	s.cluster = c
+	s.redisCluster = n.RedisCluster
 	return s
 }
 

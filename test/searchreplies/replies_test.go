@@ -182,7 +182,8 @@ func convertSetup(setup [][]any) (commands [][]string) {
 }
 
 func TestReplies_AreThoseOfRedisOrListedWithAReason(t *testing.T) {
-	scenarios, reasons := readScenarios(t), readDifferences(t)
+	scenarios := readScenarios(t)
+	reasons := readDifferences(t)
 	if equal := len(scenarios) - len(reasons); equal < leastEqual {
 		t.Errorf("only %d of %d scenarios are not listed, want at least %d", equal, len(scenarios), leastEqual)
 	}

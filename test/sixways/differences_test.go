@@ -45,7 +45,8 @@ var inCluster = rule{"in a cluster, a write may invalidate a key that it names a
 	if d.way != proxy || d.aspect != trackedKeys {
 		return false
 	}
-	want, got := keysIn(d.plain[trackedKeys]), keysIn(d.got[trackedKeys])
+	want := keysIn(d.plain[trackedKeys])
+	got := keysIn(d.got[trackedKeys])
 	for _, key := range want {
 		if !slices.Contains(got, key) && !d.early[key] {
 			return false

@@ -101,7 +101,8 @@ func withoutChance(args []string, answer string) string {
 // compare reports the differences that no rule explains, and adds the other rules to used.
 func compare(t *testing.T, w way, a aspect, steps []step, want, got []outcome, used map[string]bool) {
 	const mostShown = 10
-	n, early := 0, map[string]bool{}
+	n := 0
+	early := map[string]bool{}
 	for i, st := range steps {
 		if want[i][a] == got[i][a] || st.late && a != reply && a != statistics {
 			continue
@@ -144,7 +145,9 @@ func readFile(t *testing.T, path string) (steps []step) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	inRun, late, fields := false, false, expiresFields.Match(text)
+	inRun := false
+	late := false
+	fields := expiresFields.Match(text)
 	for i, line := range strings.Split(string(text), "\n") {
 		st := step{place: fmt.Sprint(filepath.Base(path), ":", i+1), first: len(steps) == 0, late: late}
 		st.lateFields = late && fields

@@ -75,7 +75,8 @@ func startServer(t *testing.T, w way, now time.Time) server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.addr, s.leader = second.Addr(), cluster.Addrs()[0]
+	s.addr = second.Addr()
+	s.leader = cluster.Addrs()[0]
 	return s
 }
 

@@ -81,7 +81,8 @@ func (f faulty) Put(name string, write func(io.Writer) error) error {
 }
 
 func (w *world) useStore(c *vegadb.Config) {
-	c.Fsync, c.Partitions = "never", 2
+	c.Fsync = "never"
+	c.Partitions = 2
 	c.ObjectStore = func(context.Context, string) (backup.Folder, error) { return faulty{w.dir, w}, nil }
 }
 
@@ -137,7 +138,8 @@ func (w *world) awaitUploads() {
 	w.Helper()
 	since := time.Now().Add(traffic.ClockError)
 	for {
-		asked, lag := time.Now(), time.Duration(0)
+		asked := time.Now()
+		lag := time.Duration(0)
 		w.awaitStatus(func(s *wire.ArchiveStatus) bool {
 			lag = time.Duration(s.LagMs) * time.Millisecond
 			return s.Complete && s.Error == "" && s.Problem == ""

@@ -274,7 +274,8 @@ func TestReader_NamesAMissingOrDamagedObject(t *testing.T) {
 		}
 		vegadbtest.Stop(t, node)
 		objects := w.files(1, ".records")
-		newest, named := objects[len(objects)-1], must(w.dir.Sub("progress").List())[0]
+		newest := objects[len(objects)-1]
+		named := must(w.dir.Sub("progress").List())[0]
 		for text, f := range map[string]file{"lacks its newest records": newest, "progress lacks": {w.dir.Sub("progress"), named}} {
 			content := f.read()
 			must(0, f.dir.Remove(f.name))
@@ -559,7 +560,8 @@ func TestArchive_KeepsBothTimelinesOfANodeThatWasSetBack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		dataDir, copied := t.TempDir(), t.TempDir()
+		dataDir := t.TempDir()
+		copied := t.TempDir()
 		node := w.start(dataDir)
 		w.set("archive", place)
 		w.write("shared")
@@ -603,7 +605,8 @@ func TestArchive_DoesNotMixACopyWithItsRunningOriginal(t *testing.T) {
 	for name, b := range map[string]string{"the original is idle": "shared", "it writes elsewhere": "original"} {
 		bubble.Run(t, name, func(t *testing.T) {
 			w := newWorld(t)
-			dataDir, copied := t.TempDir(), t.TempDir()
+			dataDir := t.TempDir()
+			copied := t.TempDir()
 			node := w.start(dataDir)
 			w.set("archive", place)
 			w.write("shared")

@@ -28,7 +28,8 @@ func fill(t testing.TB, db *client.Client, n int) map[string]string {
 	want := map[string]string{}
 	var b client.Batch
 	for i := range n {
-		key, value := fmt.Sprintf("key-%05d", i), fmt.Sprintf("value-%d-%0100d", i, i)
+		key := fmt.Sprintf("key-%05d", i)
+		value := fmt.Sprintf("value-%d-%0100d", i, i)
 		var options []client.Option
 		if i%7 == 0 {
 			options = append(options, client.WithTTL(time.Hour))

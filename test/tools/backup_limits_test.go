@@ -20,7 +20,8 @@ func TestRestore_AcceptsWhatANodeHasAccepted(t *testing.T) {
 	t.Parallel()
 	const maxValue = 256 << 10
 	small := func(c *vegadb.Config) { c.MaxValueBytes, c.LogSegmentBytes = maxValue, 4<<20 }
-	from, to := serve(t, 1, small), serve(t, 2, small)
+	from := serve(t, 1, small)
+	to := serve(t, 2, small)
 	do := func(db *client.Client, args ...string) []byte {
 		t.Helper()
 		var words [][]byte
@@ -55,7 +56,8 @@ func TestRestore_AcceptsWhatANodeHasAccepted(t *testing.T) {
 	if _, err := backup.Take(t.Context(), from, backup.Local(fs, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	store, restored := loader.StoreIn(to, false), 0
+	store := loader.StoreIn(to, false)
+	restored := 0
 	for e, err := range open(t, fs, "/b").All(t.Context()) {
 		if err == nil {
 			record := loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed}

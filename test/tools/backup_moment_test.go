@@ -52,9 +52,11 @@ func checkOneMoment(t *testing.T, db *client.Client) {
 		if err != nil || m.Moment.IsZero() || m.Token != 0 {
 			t.Fatalf("%+v: %v", m, err)
 		}
-		got, steps := contents(t, open(t, fs, "/b")), 0
+		got := contents(t, open(t, fs, "/b"))
+		steps := 0
 		for k := 1; k < keys; k++ {
-			before, value := got[fmt.Sprint("key", k-1)], got[fmt.Sprint("key", k)]
+			before := got[fmt.Sprint("key", k-1)]
+			value := got[fmt.Sprint("key", k)]
 			if value != before {
 				steps++
 			}

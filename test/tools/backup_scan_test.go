@@ -78,7 +78,8 @@ func synchronize(t *testing.T, addr string, commands ...string) (file []byte, re
 	}
 	defer conn.Close()
 	fmt.Fprint(conn, strings.Join(append(commands, "SYNC\r\n"), "\r\n"))
-	in, line := bufio.NewReader(conn), "+OK\r\n"
+	in := bufio.NewReader(conn)
+	line := "+OK\r\n"
 	for line == "+OK\r\n" {
 		line, _ = in.ReadString('\n')
 	}
@@ -136,12 +137,14 @@ func TestScan_NeverMixesTwoMoments(t *testing.T) {
 	db := serve(t, 2)
 	fill(t, db, 50)
 	for partition, want := range []error{nil, backup.ErrInterrupted} {
-		lost, entries := false, 0
+		lost := false
+		entries := 0
 		_, err := backup.Scan(t.Context(), hooked{db, func(p int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
 			if lost || p != partition || body.Offset == 0 {
 				return false, nil
 			}
-			lost, *reply = true, wire.Response{Status: wire.NotFound}
+			lost = true
+			*reply = wire.Response{Status: wire.NotFound}
 			return true, nil
 		}}, backup.Options{}, func(backup.Entry) error {
 			entries++
@@ -154,7 +157,8 @@ func TestScan_NeverMixesTwoMoments(t *testing.T) {
 }
 
 func TestImport_LoadsABackupUnlessItIsDamaged(t *testing.T) {
-	db, dir := serve(t, 2), t.TempDir()
+	db := serve(t, 2)
+	dir := t.TempDir()
 	fillTypes(t, db)
 	if _, err := backup.Take(t.Context(), db, backup.Local(vfs.OS(), dir), backup.Options{}); err != nil {
 		t.Fatal(err)
@@ -169,7 +173,11 @@ func TestImport_LoadsABackupUnlessItIsDamaged(t *testing.T) {
 		"s3://bucket/x": "cannot use object storage",
 	} {
 		c := vegadb.DefaultConfig()
-		c.Addr, c.AdminAddr, c.PeerAddr, c.InMemory, c.Import = "127.0.0.1:0", "", "", true, place
+		c.Addr = "127.0.0.1:0"
+		c.AdminAddr = ""
+		c.PeerAddr = ""
+		c.InMemory = true
+		c.Import = place
 		if _, err := vegadb.Start(c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", place, err, want)
 		}

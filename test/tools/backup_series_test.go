@@ -38,7 +38,8 @@ func wantSeries(t *testing.T, fs vfs.FS, want ...string) {
 }
 
 func TestSeries_OldBackupsGoOnlyAfterANewOneIsComplete(t *testing.T) {
-	db, fs := serve(t, 2), vfs.NewMem()
+	db := serve(t, 2)
+	fs := vfs.NewMem()
 	fill(t, db, 10)
 	for day := 1; day <= 3; day++ {
 		if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 2, daily(day)); err != nil {
@@ -71,7 +72,9 @@ func TestSeries_OldBackupsGoOnlyAfterANewOneIsComplete(t *testing.T) {
 }
 
 func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
-	db, other, fs := serve(t, 1), serve(t, 1), vfs.NewMem()
+	db := serve(t, 1)
+	other := serve(t, 1)
+	fs := vfs.NewMem()
 	if _, _, err := backup.TakeNext(t.Context(), other, backup.Local(fs, "/b"), 1, daily(1)); err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +101,8 @@ func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
 }
 
 func TestSeries_OneBackupOfASeriesAtATime(t *testing.T) {
-	db, fs := serve(t, 1), vfs.NewMem()
+	db := serve(t, 1)
+	fs := vfs.NewMem()
 	second := hooked{db, func(int, *wire.BackupBody, *wire.Response) (bool, error) {
 		if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 1, daily(2)); !errors.Is(err, backup.ErrRunning) {
 			t.Errorf("a second backup at the same time: %v", err)
@@ -116,7 +120,8 @@ type withoutLock struct{ backup.Folder }
 func (withoutLock) Lock() (io.Closer, error) { return nil, errors.ErrUnsupported }
 
 func TestSeries_WithoutALockLeavesARunningBackupAlone(t *testing.T) {
-	db, fs := serve(t, 2), vfs.NewMem()
+	db := serve(t, 2)
+	fs := vfs.NewMem()
 	dir := withoutLock{backup.Local(fs, "/b")}
 	takeOn := func(day int) {
 		if _, _, err := backup.TakeNext(t.Context(), db, dir, 5, daily(day)); err != nil {
@@ -146,7 +151,8 @@ func TestSeries_WithoutALockLeavesARunningBackupAlone(t *testing.T) {
 
 // TestSeries_PowerCutKeepsACompleteBackup cuts the power before each change of the disk while a new backup replaces an old one.
 func TestSeries_PowerCutKeepsACompleteBackup(t *testing.T) {
-	db, disk := serve(t, 2), vfs.NewMem()
+	db := serve(t, 2)
+	disk := vfs.NewMem()
 	fill(t, db, 10)
 	if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(disk, "/b"), 1, daily(1)); err != nil {
 		t.Fatal(err)

@@ -65,8 +65,10 @@ func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 	if f.Bytes, err = io.Copy(sum, in); err != nil {
 		t.Fatal(err)
 	}
-	f.Entries, f.SHA256 = 2, hex.EncodeToString(sum.Sum(nil))
-	m.Entries, m.Bytes = f.Entries, f.Bytes
+	f.Entries = 2
+	f.SHA256 = hex.EncodeToString(sum.Sum(nil))
+	m.Entries = f.Entries
+	m.Bytes = f.Bytes
 	write := func(out io.Writer) error { return json.NewEncoder(out).Encode(m) }
 	if err := backup.Local(fs, "/b").Put("BACKUP.json", write); err != nil {
 		t.Fatal(err)
@@ -88,7 +90,8 @@ func TestBackup_KeepsTypesThatThisProgramDoesNotKnow(t *testing.T) {
 // Small collections are one entry of a snapshot, and large ones several parts.
 func TestBackup_RestoresAllTypes(t *testing.T) {
 	t.Parallel()
-	from, to := serve(t, 2), serve(t, 3)
+	from := serve(t, 2)
+	to := serve(t, 3)
 	do := func(db *client.Client, args ...string) string {
 		t.Helper()
 		request := make([][]byte, len(args))
@@ -103,7 +106,8 @@ func TestBackup_RestoresAllTypes(t *testing.T) {
 	}
 	for _, n := range []int{3, 3000} {
 		for i := range n {
-			name, size := strconv.Itoa(i), strconv.Itoa(n)
+			name := strconv.Itoa(i)
+			size := strconv.Itoa(n)
 			do(from, "HSET", "hash"+size, name, strings.Repeat("v", i%100))
 			do(from, "SADD", "set"+size, name)
 			do(from, "ZADD", "sorted"+size, name+".5", name)

@@ -50,8 +50,10 @@ func rewriteAOF(t *testing.T, node *vegadb.Node) {
 // startWithHistory starts nodes whose log segments are small enough to be searched.
 func startWithHistory(t *testing.T, nodes int, history time.Duration) (*vegadb.DevCluster, *client.Client) {
 	cluster := vegadbtest.StartCluster(t, nodes, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) {
-		c.Partitions, c.History = 2, history
-		c.LogSegmentBytes, c.MaxValueBytes = 1<<20, 64<<10
+		c.Partitions = 2
+		c.History = history
+		c.LogSegmentBytes = 1 << 20
+		c.MaxValueBytes = 64 << 10
 	})
 	return cluster, connect(t, cluster.Addrs()...)
 }

@@ -21,7 +21,8 @@ func followUntilRetry(old *oldServer, vega *rig) (text string, retries bool) {
 		Client: vega.db, Replace: true, Load: loader.LoadOptions{Store: loader.StoreIn(vega.db, false)},
 		Tell: func(format string, args ...any) {
 			if strings.Contains(format, "trying again") || strings.HasPrefix(format, "reading keys") {
-				text, retries = fmt.Sprintf(format, args...), true
+				text = fmt.Sprintf(format, args...)
+				retries = true
 				cancel()
 			}
 		},
@@ -44,7 +45,8 @@ func bloomModule(args string) string {
 func TestFollow_EndsAtARefusalUnlessItCanPass(t *testing.T) {
 	t.Parallel()
 	const end = "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
-	old, vega := startOld(t), startVega(t)
+	old := startOld(t)
+	vega := startVega(t)
 	for _, c := range []struct {
 		command, reply, want string
 		retries              bool

@@ -12,7 +12,8 @@ import (
 
 // A supervisor may start the program again after the switch-over, with --replace.
 func TestFollower_LeavesVegaDBAloneAfterTheSwitchOver(t *testing.T) {
-	target, source := redis.Server{Address: vegadbtest.Start(t).Addr()}, redis.Server{Address: "127.0.0.1:1"}
+	target := redis.Server{Address: vegadbtest.Start(t).Addr()}
+	source := redis.Server{Address: "127.0.0.1:1"}
 	db, err := client.Open(t.Context(), client.Options{Addresses: []string{target.Address}})
 	if err != nil {
 		t.Fatal(err)

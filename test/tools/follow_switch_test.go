@@ -78,8 +78,10 @@ func TestSwitch_NoticesAKeyThatWasDeletedInVegaDB(t *testing.T) {
 
 func TestSwitch_FencesThePrimaryOfAReplica(t *testing.T) {
 	t.Parallel()
-	primary, replica := startOld(t), startOld(t)
-	primary.settings["min-replicas-to-write"], primary.settings["min-replicas-max-lag"] = "1", "0"
+	primary := startOld(t)
+	replica := startOld(t)
+	primary.settings["min-replicas-to-write"] = "1"
+	primary.settings["min-replicas-max-lag"] = "0"
 	host, port, _ := net.SplitHostPort(primary.Address)
 	role := "role:slave\r\nmaster_host:" + host + "\r\nmaster_port:" + port + "\r\nmaster_replid:"
 	m := startMove(t, replica.Server)
@@ -161,7 +163,8 @@ func divide(a, b *oldServer, border int) {
 // The slot of b is 3300, and that of a is 15495.
 func TestMigration_KeepsTheKeysOfASlotThatMoves(t *testing.T) {
 	t.Parallel()
-	giver, receiver := startOld(t), startOld(t)
+	giver := startOld(t)
+	receiver := startOld(t)
 	divide(giver, receiver, 8192)
 	giver.write("RPUSH b x")
 	m := startMove(t, giver.Server)
@@ -177,7 +180,8 @@ func TestMigration_KeepsTheKeysOfASlotThatMoves(t *testing.T) {
 
 func TestMigration_IgnoresKeysInTheSlotsOfOtherNodes(t *testing.T) {
 	t.Parallel()
-	first, owner := startOld(t), startOld(t)
+	first := startOld(t)
+	owner := startOld(t)
 	divide(first, owner, 8192)
 	first.answerWith("CLUSTER COUNTKEYSINSLOT", ":1\r\n")
 	owner.write("SET a owner")
@@ -190,7 +194,8 @@ func TestMigration_IgnoresKeysInTheSlotsOfOtherNodes(t *testing.T) {
 
 func TestCompare_AcceptsWhatReplicasOfStreamsLack(t *testing.T) {
 	t.Parallel()
-	old, vega := startOld(t), startVega(t)
+	old := startOld(t)
+	vega := startVega(t)
 	for _, side := range []*rig{old.data, vega} {
 		side.expect("XADD s 1-1 f v", `$"1-1"`, "XGROUP CREATE s g 0", `+"OK"`)
 		_, err := side.conn.Do(strings.Fields("XCLAIM s g a 0 1-1 TIME 5 RETRYCOUNT 1 FORCE LASTID 1-1")...)

@@ -25,7 +25,8 @@ import (
 // TestLead_VegaDBFollowsAnother writes to one node while another copies it, and compares both.
 func TestLead_VegaDBFollowsAnother(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		first, second := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}, redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
+		first := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
+		second := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
 		open := func(s redis.Server) *client.Client {
 			return inprocess.Open(t, client.Options{Addresses: []string{s.Address}})
 		}

@@ -178,7 +178,9 @@ func TestStage_InterruptedValueLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		n := startNode(t, 1)
-		key, steps, gone := []byte("jobs"), 0, errors.New("the client is gone")
+		key := []byte("jobs")
+		steps := 0
+		gone := errors.New("the client is gone")
 		var next [][]byte
 		_, err := loader.Stage(key, longList(1000), func(args [][]byte) error {
 			if steps++; steps == 3 {
@@ -297,11 +299,13 @@ func TestLoad_DoesNotCallItsOwnWritesPresentWhenItRepeatsABatch(t *testing.T) {
 			{Key: []byte("missing")},
 			{Key: []byte("staged"), Value: make([]byte, 2*smallestValueLimit), Accepted: true},
 		}
-		store, failure := loader.StoreIn(db, true), error(client.ErrUnavailable)
+		store := loader.StoreIn(db, true)
+		failure := error(client.ErrUnavailable)
 		var present []string
 		must(0, loader.Load(t.Context(), &in, loader.LoadOptions{
 			Store: func(ctx context.Context, records []loader.Record, fail func(int, error)) (err error) {
-				err, failure = errors.Join(store(ctx, records, fail), failure), nil
+				err = errors.Join(store(ctx, records, fail), failure)
+				failure = nil
 				return err
 			},
 			Retry: loader.Retry, Concurrency: 1, Now: time.Now,

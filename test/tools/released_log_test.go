@@ -74,7 +74,8 @@ func TestReleasedLog_ReplayGivesTheDataThatTheReleaseHad(t *testing.T) {
 			recordReleasedLog(t, path)
 		}
 		bubble.Run(t, filepath.Base(path), func(t *testing.T) {
-			files, dir := must(zip.OpenReader(path)), t.TempDir()
+			files := must(zip.OpenReader(path))
+			dir := t.TempDir()
 			defer files.Close()
 			must(0, os.CopyFS(dir, files))
 			var want recordedLog
@@ -151,7 +152,8 @@ func dumpKeys(c *redis.Conn, endMs int64) (keys []recordedKey) {
 }
 
 func recordReleasedLog(t *testing.T, path string) {
-	dir, address := t.TempDir(), "127.0.0.1:"+strconv.Itoa(testports.Take(t, 4))
+	dir := t.TempDir()
+	address := "127.0.0.1:" + strconv.Itoa(testports.Take(t, 4))
 	server := exec.Command(*recordLog, "--addr", address, "--admin-addr", "", "--data-dir", dir+"/data",
 		"--partitions", "1", "--log-segment-bytes", "4194304", "--max-value-bytes", "65536", "--history", "0", "--log-level", "warn")
 	server.Stderr = os.Stderr

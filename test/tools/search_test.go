@@ -64,7 +64,8 @@ func TestIndexes_ReturnWithTheUndoOfAFlush(t *testing.T) {
 			must(dial(t, n.Addr()).Do(flush...))
 			run(t, n.db, createIndex("recreated"), createIndex("new"))
 
-			past, fs := must(undo.Open(t.Context(), n.db)), vfs.NewMem()
+			past := must(undo.Open(t.Context(), n.db))
+			fs := vfs.NewMem()
 			plan := must(past.Plan(t.Context(), must(past.Events(t.Context()))[0].Before()))
 			must(plan.Write(t.Context(), backup.Local(fs, "/b"), undo.Selection{}, backup.Options{}))
 			for mode, want := range []string{

@@ -116,8 +116,10 @@ func TestFollower_RepeatsFlushesAndSwaps(t *testing.T) {
 func TestFollower_AppliesEachWriteOnceThroughRestartsAndBesideAnother(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		from, to := startNode(t, 3), startNode(t, 2)
-		source, target := from.db, to.db
+		from := startNode(t, 3)
+		to := startNode(t, 2)
+		source := from.db
+		target := to.db
 		push := func() {
 			for i := range 50 {
 				run(t, source, words("RPUSH", fmt.Sprint("list", i%5), i))
@@ -261,7 +263,8 @@ func TestFollower_NoticesThatItsSourceHasGoneBack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, runs := range []bool{false, true} {
-			source, old := startNode(t, 1), t.TempDir()
+			source := startNode(t, 1)
+			old := t.TempDir()
 			_, target := start(t, 1, 1)
 			f := startFollower(t, &standby.Follower{Source: source.db, Target: target})
 			f.await()

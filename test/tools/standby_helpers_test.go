@@ -39,13 +39,19 @@ type node struct {
 }
 
 func startNode(t *testing.T, partitions int) *node {
-	n, dir, address := &node{}, t.TempDir(), "127.0.0.1:0"
+	n := &node{}
+	dir := t.TempDir()
+	address := "127.0.0.1:0"
 	n.restart = func(options ...func(*vegadb.Config)) {
 		if n.Node != nil {
 			vegadbtest.Stop(t, n.Node)
 		}
 		n.Node = vegadbtest.Start(t, append(options, func(c *vegadb.Config) {
-			c.InMemory, c.DataDir, c.Addr, c.Partitions, c.Fsync = false, dir, address, partitions, "never"
+			c.InMemory = false
+			c.DataDir = dir
+			c.Addr = address
+			c.Partitions = partitions
+			c.Fsync = "never"
 		})...)
 	}
 	n.dir = dir

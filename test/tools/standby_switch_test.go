@@ -84,7 +84,8 @@ func TestStandby_ReleasesTheClientsThatWaitedBefore(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
 			c, db := start(t, nodes, 2)
-			waiting, asking := dial(t, c.Nodes()[0].Addr()), dial(t, c.Nodes()[0].Addr())
+			waiting := dial(t, c.Nodes()[0].Addr())
+			asking := dial(t, c.Nodes()[0].Addr())
 			reply := make(chan error, 1)
 			go func() {
 				_, err := waiting.Do("BLPOP", "empty", "0")
@@ -334,7 +335,8 @@ func TestStandby_CallsItselfAReplica(t *testing.T) {
 func TestStandby_HasAProblemWhileItCannotBeUsed(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		source, target := startSite(t, 1, 1), startSite(t, 1, 1)
+		source := startSite(t, 1, 1)
+		target := startSite(t, 1, 1)
 		await := func(want string) {
 			t.Helper()
 			suite.EventuallySucceeds(t, func() error {

@@ -16,7 +16,8 @@ func TestStandby_NamesTheUsersThatDifferEvenAfterARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		fastHash := func(c *vegadb.Config) { c.ACLPasswordHash = "sha256" }
-		source, target := startNode(t, 1), startNode(t, 1)
+		source := startNode(t, 1)
+		target := startNode(t, 1)
 		source.restart(fastHash)
 		target.restart(fastHash)
 		setUser := func(n *node, args ...string) {

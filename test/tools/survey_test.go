@@ -54,7 +54,8 @@ func TestSurvey_NamesLargeKeysOutsideOfItsSample(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		large, small := strings.Repeat("x", 2000), strings.Repeat("x", 900)
+		large := strings.Repeat("x", 2000)
+		small := strings.Repeat("x", 900)
 		for _, args := range [][]string{{"RPUSH", "fine", small, small, small}, {"SET", "bitmap", large}, {"SELECT",
 			"3"}, {"RPUSH", "jobs", "a", large}} {
 			if _, err := c.Do(args...); err != nil {

@@ -112,7 +112,8 @@ func TestPosition_IsRefusedOnlyIfItsWritesWereSetBack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
-			s, copies := startSite(t, nodes, 1), t.TempDir()
+			s := startSite(t, nodes, 1)
+			copies := t.TempDir()
 			copyOf := func(i int) string { return filepath.Join(copies, fmt.Sprint(i)) }
 			w, err := s.db.Watch(t.Context(), "k")
 			if err != nil {
@@ -215,7 +216,8 @@ func TestFeed_RefusesAPositionThatLacksAPartition(t *testing.T) {
 func TestSwitch_RefusesAStandbyOnAnotherTimeline(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		s, saved := startSite(t, 1, 1), t.TempDir()
+		s := startSite(t, 1, 1)
+		saved := t.TempDir()
 		_, target := start(t, 1, 1)
 		s.restart(func(_ int, dir string) error { return os.CopyFS(saved, os.DirFS(dir)) })
 		for i := range 20 {

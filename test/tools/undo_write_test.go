@@ -126,7 +126,8 @@ func TestEvents_DoNotWaitAtAGapForANodeThatIsDown(t *testing.T) {
 		do("FLUSHALL")
 		must(0, cluster.Stop(t.Context(), 2))
 		do("SET", "key", "after the failover")
-		past, began := must(undo.Open(t.Context(), db)), time.Now()
+		past := must(undo.Open(t.Context(), db))
+		began := time.Now()
 		events := must(past.Events(t.Context()))
 		if took := time.Since(began); len(events) != 1 || took > 10*time.Second {
 			t.Errorf("%+v after %v", events, took)

@@ -68,7 +68,8 @@ func TestVersions_RiseAfterEachImport(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		k := tokens{T: t}
-		db, dir := startNode(t, 1).db, ""
+		db := startNode(t, 1).db
+		dir := ""
 		for _, source := range []string{"a backup", "a backup of that", "the same backup", "an undo"} {
 			for range 20 {
 				k.take(db, "before "+source)
@@ -144,7 +145,8 @@ func checkVersionRoutes(t *testing.T, db *client.Client, offset uint64) {
 			break
 		}
 	}
-	first, second := changes[0], changes[1]
+	first := changes[0]
+	second := changes[1]
 	number := func(reply any) uint64 { return must(strconv.ParseUint(reply.([]any)[0].(string), 10, 64)) }
 	got := map[string]uint64{
 		"GET":          must(db.GetEntry(ctx, "k", client.WithConsistency(client.SessionReads))).Version,
@@ -177,7 +179,8 @@ func checkVersionRoutes(t *testing.T, db *client.Client, offset uint64) {
 func TestVersions_RiseAfterTheImportOfAnArchive(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w, k := newWorld(t), tokens{T: t}
+		w := newWorld(t)
+		k := tokens{T: t}
 		old := w.start(t.TempDir())
 		w.set("archive", place)
 		must(loader.Announce(t.Context(), w.db, "", 1<<40))

@@ -54,7 +54,8 @@ func TestSuite_WhatPassesOnValkeyPasses(t *testing.T) {
 	if *nodes > 1 {
 		differences = append(differences, readDifferences(t, "testdata/differences_cluster.txt")...)
 	}
-	passed, possible := 0, 0
+	passed := 0
+	possible := 0
 	for _, file := range strings.Fields(*files) {
 		t.Run(file, func(t *testing.T) {
 			address := *server
@@ -63,8 +64,10 @@ func TestSuite_WhatPassesOnValkeyPasses(t *testing.T) {
 					c.MaxValueBytes = vegadb.DefaultConfig().MaxValueBytes
 				})
 			}
-			want, got := run(t, suite, newValkey(t, nil), file, newValkey), run(t, suite, address, file, startNode)
-			good, count := 0, 0
+			want := run(t, suite, newValkey(t, nil), file, newValkey)
+			got := run(t, suite, address, file, startNode)
+			good := 0
+			count := 0
 			for name, failure := range want {
 				if failure != "" {
 					continue
@@ -85,7 +88,8 @@ func TestSuite_WhatPassesOnValkeyPasses(t *testing.T) {
 				}
 			}
 			t.Logf("%d of %d", good, count)
-			passed, possible = passed+good, possible+count
+			passed += good
+			possible += count
 		})
 	}
 	t.Logf("%d of %d tests pass", passed, possible)
@@ -102,7 +106,8 @@ func run(t *testing.T, suite, address, file string, start starter) outcome {
 	}
 	host, port, _ := net.SplitHostPort(address)
 	cmd := exec.CommandContext(t.Context(), "tclsh", driver, host, port, file, *only)
-	cmd.Dir, cmd.WaitDelay = filepath.Join(suite, "source"), time.Second
+	cmd.Dir = filepath.Join(suite, "source")
+	cmd.WaitDelay = time.Second
 	cmd.Env = append(os.Environ(), "VALKEY_BIN_DIR="+filepath.Join(suite, "server/bin"))
 	limit := time.AfterFunc(perFile, func() { cmd.Process.Kill() })
 	defer limit.Stop()
@@ -156,7 +161,8 @@ func startNode(t *testing.T, settings []string) string {
 }
 
 func parse(output []byte) outcome {
-	o, last := outcome{}, ""
+	o := outcome{}
+	last := ""
 	for lines := bufio.NewScanner(bytes.NewReader(output)); lines.Scan(); {
 		line := lines.Text()
 		status, name, _ := strings.Cut(line, "\t")
@@ -185,7 +191,8 @@ func startValkey(t *testing.T, program string, settings []string) string {
 	listener.Close()
 	_, port, _ := net.SplitHostPort(address)
 	cmd := exec.Command(program, "-", "--port", port, "--save", "")
-	cmd.Dir, cmd.Stdin = t.TempDir(), strings.NewReader(strings.Join(settings, "\n")+"\n")
+	cmd.Dir = t.TempDir()
+	cmd.Stdin = strings.NewReader(strings.Join(settings, "\n") + "\n")
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("%v (make test-valkey installs it)", err)
 	}

@@ -116,7 +116,8 @@ func (d *disk) freeze(most time.Duration) error {
 	if err := thawer.Start(); err != nil {
 		return err
 	}
-	d.thawer, d.melt = thawer, input
+	d.thawer = thawer
+	d.melt = input
 	return command("fsfreeze", "--freeze", d.dir)
 }
 

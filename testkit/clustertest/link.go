@@ -53,7 +53,8 @@ func (l *link) release() {
 func (l *link) slow(delay time.Duration, rate int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.delay, l.rate = delay, rate
+	l.delay = delay
+	l.rate = rate
 }
 
 func (l *link) state() (open <-chan struct{}, delay time.Duration, rate int) {

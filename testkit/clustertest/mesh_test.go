@@ -90,8 +90,10 @@ func TestMesh_HoldsOneDirectionAndDeliversLater(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	defer m.close()
-	one, two := peer(t, m, 1), peer(t, m, 2)
-	there, back := call(t, 1, two), call(t, 2, one)
+	one := peer(t, m, 1)
+	two := peer(t, m, 2)
+	there := call(t, 1, two)
+	back := call(t, 2, one)
 	if !hears(there, "the rest", long) || !hears(back, "the rest", long) {
 		t.Fatal("an open mesh does not let pass")
 	}
@@ -118,8 +120,10 @@ func TestMesh_BreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	defer m.close()
-	one, two := peer(t, m, 1), peer(t, m, 2)
-	there, back := call(t, 1, two), call(t, 2, one)
+	one := peer(t, m, 1)
+	two := peer(t, m, 2)
+	there := call(t, 1, two)
+	back := call(t, 2, one)
 	if !hears(there, "the rest", long) || !hears(back, "the rest", long) {
 		t.Fatal("an open mesh does not let pass")
 	}

@@ -81,7 +81,8 @@ func (n *Node) Launch() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", n, err)
 	}
-	n.process, n.asked = p, false
+	n.process = p
+	n.asked = false
 	return nil
 }
 

@@ -86,7 +86,8 @@ func Split(during time.Duration) Fault {
 		Inject: func(_ context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			nodes := c.Nodes()
 			rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-			minority, majority := nodes[:len(nodes)/2], nodes[len(nodes)/2:]
+			minority := nodes[:len(nodes)/2]
+			majority := nodes[len(nodes)/2:]
 			c.Event("split: %v from %v", minority, majority)
 			var cuts []direction
 			for _, n := range minority {

@@ -25,7 +25,8 @@ const killed = syscall.SIGKILL
 func StartProgram(command, env []string, output *os.File) (*Program, error) {
 	p := &Program{cmd: exec.Command(command[0], command[1:]...), done: make(chan struct{})}
 	p.cmd.Env = append(os.Environ(), env...)
-	p.cmd.Stdout, p.cmd.Stderr = output, output
+	p.cmd.Stdout = output
+	p.cmd.Stderr = output
 	p.cmd.SysProcAttr = dieWithParent()
 	started := make(chan error)
 	go func() {

@@ -45,7 +45,8 @@ func newShuffler(l *link, hello []byte) *shuffler {
 // pass takes received bytes and returns the bytes to send.
 func (s *shuffler) pass(b []byte) (out []byte) {
 	if n := min(len(b), helloBytes-s.passed); n > 0 {
-		out, b = append(out, b[:n]...), b[n:]
+		out = append(out, b[:n]...)
+		b = b[n:]
 		s.passed += n
 	}
 	s.buf = append(s.buf, b...)

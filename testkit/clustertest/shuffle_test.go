@@ -34,7 +34,9 @@ func TestShuffle_FramesAreDoubledAndReorderedWholeAndNoneIsLost(t *testing.T) {
 	if string(out[:helloBytes]) != string(hello) {
 		t.Fatal("the hello has changed")
 	}
-	seen, doubled, late := map[string]int{}, 0, 0
+	seen := map[string]int{}
+	doubled := 0
+	late := 0
 	last := ""
 	for rest := out[helloBytes:]; len(rest) > 0; {
 		size := frameHeader + int(binary.LittleEndian.Uint32(rest))

@@ -45,7 +45,8 @@ func Connect(socket, root string) (World, error) {
 		return World{}, fmt.Errorf("faultfs: %s names no test that listens: %w", Variable, err)
 	}
 	r := newRules(root)
-	in, out := json.NewDecoder(conn), json.NewEncoder(conn)
+	in := json.NewDecoder(conn)
+	out := json.NewEncoder(conn)
 	if err := obey(in, out, r); err != nil {
 		return World{}, fmt.Errorf("faultfs: no orders came from %s: %w", socket, err)
 	}
@@ -121,7 +122,8 @@ func (c *Commander) greet(conn net.Conn) {
 		return
 	}
 	c.drop()
-	c.conn, c.in = conn, json.NewDecoder(conn)
+	c.conn = conn
+	c.in = json.NewDecoder(conn)
 	c.exchange(message{Orders: &c.orders}) // an error means that it has already ended
 }
 

@@ -132,7 +132,8 @@ func (d *disks) step(rng *rand.Rand) string {
 		}
 		return "sync " + name
 	default:
-		data, off := []byte(strings.Repeat(string(rune('A'+rng.IntN(26))), 1+rng.IntN(1500))), rng.Int64N(2000)
+		data := []byte(strings.Repeat(string(rune('A'+rng.IntN(26))), 1+rng.IntN(1500)))
+		off := rng.Int64N(2000)
 		if f, ok := d.file(name); ok {
 			for _, one := range f {
 				if _, err := one.WriteAt(data, off); err != nil {
@@ -258,7 +259,8 @@ func TestPowerCut_LaxPowerCutMixesSectorsAndNeverNamesOfOneFile(t *testing.T) {
 		must(big.Close())
 		must(Cut(root, rand.New(rand.NewPCG(seed, 0))))
 		all := contents(t, vfs.OS(), root, map[string]string{})
-		final, hasTmp := all[filepath.Join(root, "final")], false
+		final := all[filepath.Join(root, "final")]
+		hasTmp := false
 		if text, ok := all[filepath.Join(root, "tmp")]; ok {
 			hasTmp = true
 			if text != "new" {

@@ -47,16 +47,19 @@ func (s *state) dirty(lo, hi int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lo == s.hi {
-		s.lo, s.hi = lo, hi
+		s.lo = lo
+		s.hi = hi
 	}
-	s.lo, s.hi = min(s.lo, lo), max(s.hi, hi)
+	s.lo = min(s.lo, lo)
+	s.hi = max(s.hi, hi)
 }
 
 func (s *state) take() (lo, hi int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	lo, hi = s.lo, s.hi
-	s.lo, s.hi = 0, 0
+	s.lo = 0
+	s.hi = 0
 	return lo, hi
 }
 
@@ -297,7 +300,8 @@ func (s *shadow) sweep() error {
 		return err
 	}
 	for _, e := range all {
-		live, kept := filepath.Join(s.dir, liveDir, e.Name()), filepath.Join(s.dir, keptDir, e.Name())
+		live := filepath.Join(s.dir, liveDir, e.Name())
+		kept := filepath.Join(s.dir, keptDir, e.Name())
 		if links(live) > 1 || links(kept) > 1 {
 			continue
 		}

@@ -42,7 +42,8 @@ func StandaloneIfAlone(nodes int) func(*vegadb.Config) {
 func StartRouter(t testing.TB, nodes []string, options ...func(*config.Router)) *app.Router {
 	t.Helper()
 	settings := config.DefaultRouter()
-	settings.Front.Addr, settings.Front.AdminAddr = "127.0.0.1:0", ""
+	settings.Front.Addr = "127.0.0.1:0"
+	settings.Front.AdminAddr = ""
 	settings.Cluster = strings.Join(nodes, ",")
 	for _, option := range options {
 		option(&settings)

@@ -26,7 +26,8 @@ func Read(t testing.TB, path string) []Block {
 	}
 	var blocks []Block
 	var open *Block
-	heading, indent := "", ""
+	heading := ""
+	indent := ""
 	for i, line := range strings.Split(string(text), "\n") {
 		m := fence.FindStringSubmatch(line)
 		switch {

@@ -35,7 +35,8 @@ type conn struct {
 // newConn returns an end without a peer. mu is held.
 func (p *Process) newConn(local, remote netip.AddrPort, keepAlive net.KeepAliveConfig) *conn {
 	c := &conn{process: p, host: p.host, local: local, remote: remote, keepAlive: keepAlive}
-	c.readable.L, c.writable.L = &p.host.net.mu, &p.host.net.mu
+	c.readable.L = &p.host.net.mu
+	c.writable.L = &p.host.net.mu
 	p.host.conns = append(p.host.conns, c)
 	return c
 }

@@ -120,7 +120,8 @@ func (c *conn) arrive(way route, to netip.AddrPort) {
 func (c *conn) establish(l *listener, to netip.AddrPort) {
 	other := l.process.newConn(to, c.local, l.keepAlive)
 	join(c, other)
-	c.established, other.established = true, true
+	c.established = true
+	other.established = true
 	c.readable.Broadcast()
 	c.watch()
 	other.watch()
@@ -128,7 +129,8 @@ func (c *conn) establish(l *listener, to netip.AddrPort) {
 }
 
 func (c *conn) confirm(l *listener, try int) {
-	n, way := c.host.net, c.out.way
+	n := c.host.net
+	way := c.out.way
 	n.after(n.latency(way), func() {
 		switch {
 		case c.peer.err != nil || c.host.off:

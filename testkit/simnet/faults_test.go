@@ -222,7 +222,8 @@ func TestFaults_ResetBreaksBothSides(t *testing.T) {
 
 func TestDial_FailsAsInARealNetwork(t *testing.T) {
 	simulate(t, func(w *world) {
-		server, caller := w.net.Start(one), w.net.Start(two)
+		server := w.net.Start(one)
+		caller := w.net.Start(two)
 		l, err := server.Listen(":700", net.KeepAliveConfig{})
 		if err != nil {
 			w.Fatal(err)
@@ -286,7 +287,8 @@ func TestFaults_PortIsFreeAgainAfterClose(t *testing.T) {
 
 func TestFaults_ProcessHasALimitOfSockets(t *testing.T) {
 	simulate(t, func(w *world) {
-		server, caller := w.net.Start(one), w.net.Start(two)
+		server := w.net.Start(one)
+		caller := w.net.Start(two)
 		server.SetDescriptors(2)
 		l, err := server.Listen(":700", net.KeepAliveConfig{})
 		if err != nil {

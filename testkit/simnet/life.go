@@ -66,7 +66,8 @@ func (c *conn) fail(err error) {
 	c.err = err
 	if c.peer != nil {
 		c.out.queue = nil
-		c.in.unread, c.in.size = nil, 0
+		c.in.unread = nil
+		c.in.size = 0
 		if c.in.full { // its sender gets a reset
 			c.in.full = false
 			c.host.net.after(0, c.in.advance)
@@ -121,7 +122,8 @@ func (c *conn) hear() { c.heard, c.probes = c.host.net.now(), 0 }
 // probe finds out whether the other machine still knows the connection, if there was nothing to
 // hear for a while.
 func (c *conn) probe() {
-	n, k := c.host.net, &c.keepAlive
+	n := c.host.net
+	k := &c.keepAlive
 	if c.err != nil || c.host.off || c.closed && c.out.ended {
 		return
 	}

@@ -84,7 +84,8 @@ func (n *Network) state(r route) Path {
 
 // leave returns when size bytes have left the sender, if they are sent now.
 func (n *Network) leave(r route, size int) time.Duration {
-	p, now := n.path(r), n.now()
+	p := n.path(r)
+	now := n.now()
 	if width := n.state(r).Bandwidth; width > 0 {
 		p.free = max(p.free, now) + time.Duration(float64(size)/float64(width)*float64(time.Second))
 		return p.free

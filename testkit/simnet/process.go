@@ -106,7 +106,8 @@ func (n *Network) PowerOff(address string) {
 // Reset breaks all connections between two machines, and both sides notice at once. Some firewalls
 // and load balancers do that.
 func (n *Network) Reset(a, b string) {
-	from, to := netip.MustParseAddr(a), netip.MustParseAddr(b)
+	from := netip.MustParseAddr(a)
+	to := netip.MustParseAddr(b)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := n.hosts[from]

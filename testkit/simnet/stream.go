@@ -53,7 +53,8 @@ func join(a, b *conn) {
 	a.peer, b.peer = b, a
 	a.out = &stream{net: n, way: route{a.host.address, b.host.address}, from: a, to: b}
 	b.out = &stream{net: n, way: route{b.host.address, a.host.address}, from: b, to: a}
-	a.in, b.in = b.out, a.out
+	a.in = b.out
+	b.in = a.out
 }
 
 func (s *stream) back() route { return route{s.way.to, s.way.from} }
@@ -96,7 +97,8 @@ func (s *stream) advance() {
 			return
 		}
 		s.queue[0] = segment{}
-		s.queue, s.tries = s.queue[1:], 0
+		s.queue = s.queue[1:]
+		s.tries = 0
 		s.deliver(g)
 	}
 }

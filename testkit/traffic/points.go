@@ -13,7 +13,8 @@ import (
 
 // CheckUndo flushes the cluster, and checks the state before that flush. Then it calls CheckPoints.
 func (w *Traffic) CheckUndo(db *client.Client, points int) {
-	t, ctx := w.t, w.t.Context()
+	t := w.t
+	ctx := w.t.Context()
 	t.Helper()
 	deadline := time.Now().Add(timeout)
 	for err := db.Flush(ctx); err != nil; err = db.Flush(ctx) { // there may be an election

@@ -145,7 +145,8 @@ func (t trace) load(ctx context.Context, b *bench, s *side) (round, error) {
 				key = 1e6 + i
 			}
 			if i == traceWarmUp+1 {
-				missed, heldSum = 0, 0
+				missed = 0
+				heldSum = 0
 			}
 			if do("GET", fmt.Sprint(key)).Bulk == nil {
 				missed++

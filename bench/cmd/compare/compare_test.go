@@ -43,7 +43,8 @@ func TestRunTest_BeginsEachRoundWithAnotherSide(t *testing.T) {
 			return []sample{{rate, float64(len(order))}, {cpu, 1}}, nil
 		}, nil
 	}}
-	b, sides := bench{rounds: 2}, []*side{{name: "a"}, {name: "b"}}
+	b := bench{rounds: 2}
+	sides := []*side{{name: "a"}, {name: "b"}}
 	first, err := b.runTest(t.Context(), counting, sides)
 	if err != nil || order != "abba" || !slices.Equal(first[0].sides[0].values, series{1, 4}) {
 		t.Fatal(order, first, err)
@@ -118,7 +119,8 @@ func TestQueue_NoticesALostJob(t *testing.T) {
 	q := &queueTarget{addr: vegadbtest.Start(t).Addr(), prefix: "q:"}
 	defer q.Close()
 	cfg := records(1, 0)
-	cfg.Callers, cfg.Count = producers, 20
+	cfg.Callers = producers
+	cfg.Count = 20
 	_, err := runWorkload(t.Context(), q, cfg)
 	if err == nil { // the next callers are workers
 		cfg.Count = 15

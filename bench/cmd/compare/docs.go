@@ -23,7 +23,8 @@ func (b *bench) publish(ctx context.Context, row string, results []result) error
 
 // updateDocs writes the lines of a row, with a note about their origin, and its headlines.
 func updateDocs(root, row, origin string, results []result) error {
-	table, readme := root+"/docs/performance.md", root+"/README.md"
+	table := root + "/docs/performance.md"
+	readme := root + "/README.md"
 	var lines string
 	for i, r := range results {
 		if i > 0 && r.work == results[i-1].work {

@@ -20,7 +20,8 @@ const manyEntries = 5_000_000
 // memory measures the whole resident memory of a server. Each round begins with a new process, because a server
 // does not give back all memory.
 func memory(ctx context.Context, b *bench, s *side) (round, error) {
-	server, entries := s.processes[0], b.scaled(manyEntries)
+	server := s.processes[0]
+	entries := b.scaled(manyEntries)
 	return func() ([]sample, error) {
 		server.Kill()
 		if err := server.Start(ctx); err != nil {
@@ -43,7 +44,8 @@ func memory(ctx context.Context, b *bench, s *side) (round, error) {
 // restart measures the time from the start of a process until it answers with all its data. The snapshots are in
 // the page cache; a log that was written with direct I/O is not.
 func restart(ctx context.Context, b *bench, s *side) (round, error) {
-	server, entries := s.processes[0], b.scaled(manyEntries)
+	server := s.processes[0]
+	entries := b.scaled(manyEntries)
 	_, err := s.fill(ctx, records(entries, valueBytes))
 	if err == nil {
 		_, err = s.do(ctx, "SAVE")
@@ -81,7 +83,8 @@ func failover(ctx context.Context, b *bench, s *side) (round, error) {
 		defer db.Close()
 		var longest time.Duration
 		for kill := range b.scaled(12) {
-			victim, began := s.processes[kill%3], time.Now()
+			victim := s.processes[kill%3]
+			began := time.Now()
 			victim.Kill()
 			var writers errgroup.Group
 			for _, key := range keys {

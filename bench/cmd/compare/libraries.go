@@ -56,7 +56,8 @@ func (c calls) load(ctx context.Context, b *bench, s *side) (round, error) {
 	cfg := records(b.scaled(100_000), c.valueBytes)
 	library, err := s.fill(ctx, cfg)
 	cfg.Mix.Shares[c.kind] = 1
-	cfg.Callers, cfg.Batch = c.callers, c.batch
+	cfg.Callers = c.callers
+	cfg.Batch = c.batch
 	cfg.Duration = b.each
 	return s.withCPU(func() (int64, float64, error) {
 		run, err := runWorkload(ctx, library, cfg)

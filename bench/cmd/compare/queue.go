@@ -102,7 +102,8 @@ func (q *queueTarget) Conn(context.Context) (workload.Conn, error) {
 			return err
 		}), nil
 	}
-	take, finish := caller(takeJob), caller(finishJob)
+	take := caller(takeJob)
+	finish := caller(finishJob)
 	return adapter.Conn(func(context.Context, []workload.Op) error {
 		job, err := take(0)
 		if job == 0 {

@@ -123,15 +123,19 @@ func (r result) verdict() string {
 	if !ok {
 		return " |  |"
 	}
-	values, limit := r.sides[0].values, target.absolute
+	values := r.sides[0].values
+	limit := target.absolute
 	text := fmt.Sprint(limit)
 	if target.ratio > 0 {
-		values, limit = values.over(r.sides[1].values), target.ratio
+		values = values.over(r.sides[1].values)
+		limit = target.ratio
 		text = fmt.Sprint(limit, " ×")
 	}
-	sign, isMet := "≤ ", values.median() <= limit
+	sign := "≤ "
+	isMet := values.median() <= limit
 	if r.metric == rate {
-		sign, isMet = "≥ ", values.median() >= limit
+		sign = "≥ "
+		isMet = values.median() >= limit
 	}
 	if isMet {
 		return sign + text + " " + met

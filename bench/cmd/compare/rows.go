@@ -70,7 +70,8 @@ func oneNodeRows() []row {
 			{"SET" + work, calls{workload.Update, callers, batch, valueBytes}.load, t, ""},
 		}}
 	}
-	synced, level := setup{fsync: "always"}, targets{rate: {ratio: 1}}
+	synced := setup{fsync: "always"}
+	level := targets{rate: {ratio: 1}}
 	ahead := targets{rate: {ratio: 1.3}, cpu: {ratio: 0.7}}
 	return []row{
 		{name: "fsync-always", setup: synced, tests: []test{{

@@ -40,9 +40,11 @@ return #job`
 // addToFilter adds items to a Bloom filter of 27 MB in a script. The baseline has as many bytes in
 // small filters, because a single one would soon be full and grow.
 func addToFilter(ctx context.Context, b *bench, s *side) (round, error) {
-	key, capacity := "filter", 20_000_000
+	key := "filter"
+	capacity := 20_000_000
 	if s.baseline {
-		key, capacity = "filter:__rand_int__", 1000
+		key = "filter:__rand_int__"
+		capacity = 1000
 	}
 	return commands{
 		script:  "return redis.call('BF.ADD', KEYS[1], ARGV[1])",

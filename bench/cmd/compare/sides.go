@@ -293,7 +293,8 @@ func (b *bench) etcd(ctx context.Context, _ setup, s *side) error {
 	}
 	var members, addrs []string
 	for i, d := range nodes {
-		name, peer := fmt.Sprint("node", i), fmt.Sprint("127.0.0.1:", d.Port+1)
+		name := fmt.Sprint("node", i)
+		peer := fmt.Sprint("127.0.0.1:", d.Port+1)
 		d.Command = []string{program, "--name", name, "--data-dir", d.Dir, "--client", d.Addr, "--peer", peer}
 		members = append(members, name+"=http://"+peer)
 		addrs = append(addrs, d.Addr)

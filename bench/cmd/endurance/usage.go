@@ -70,7 +70,8 @@ func sizeOfFiles(dir string) (sum float64) {
 func (u usage) check(out io.Writer) (err error) {
 	fmt.Fprintf(out, "%-30s %12s %12s %12s\n", "the most that any node used", "second third", "last third", "allowed")
 	for _, r := range resources {
-		second, last := u[1][r.name], u[2][r.name]
+		second := u[1][r.name]
+		last := u[2][r.name]
 		allowed := second + max(r.share*second, r.least)
 		fmt.Fprintf(out, "%-30s %12.0f %12.0f %12.0f\n", r.name, second, last, allowed)
 		if second == 0 || last == 0 {

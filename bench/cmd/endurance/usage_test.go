@@ -14,7 +14,8 @@ func TestUsage_FailsForGrowthAndForMissingSamples(t *testing.T) {
 	} {
 		used := usage{{}, {}, {}}
 		for _, r := range resources {
-			used[1][r.name], used[2][r.name] = 1000, 1000
+			used[1][r.name] = 1000
+			used[2][r.name] = 1000
 		}
 		used[2]["go_goroutines"] = goroutines
 		if got := fmt.Sprint(used.check(io.Discard)); got != want {

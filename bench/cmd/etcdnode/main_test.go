@@ -21,7 +21,8 @@ func free(t *testing.T) string {
 }
 
 func TestNode_ServesEtcdsClientUntilItIsToldToEnd(t *testing.T) {
-	client, peer := free(t), free(t)
+	client := free(t)
+	peer := free(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	ended := make(chan error, 1)

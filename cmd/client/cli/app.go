@@ -207,7 +207,8 @@ func (a *app) open(ctx context.Context, database int) (*client.Client, error) {
 	if s.client != nil {
 		return s.client, nil
 	}
-	s.clientTimeout, s.clientDatabase = a.timeout, database
+	s.clientTimeout = a.timeout
+	s.clientDatabase = database
 	options, err := s.options(a.timeout)
 	if err != nil {
 		return nil, err

@@ -13,10 +13,13 @@ import (
 
 func TestArchive_ServesHistoryUndoVerifyAndRestore(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		dataDir, place := t.TempDir(), filepath.Join(t.TempDir(), "archive")
+		dataDir := t.TempDir()
+		place := filepath.Join(t.TempDir(), "archive")
 		w := serve(t, func(c *vegadb.Config) {
-			c.InMemory, c.DataDir = false, dataDir
-			c.Fsync, c.Partitions = "never", 1
+			c.InMemory = false
+			c.DataDir = dataDir
+			c.Fsync = "never"
+			c.Partitions = 1
 		})
 		other := serve(t)
 		other.run(t, "history", "--archive", place).want(t, exitError, "", "~has no archive")

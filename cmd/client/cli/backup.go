@@ -131,7 +131,8 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 	if err != nil {
 		return err
 	}
-	job.options.Program, job.options.Now = "vega-client "+version.Build(), a.env.Now
+	job.options.Program = "vega-client " + version.Build()
+	job.options.Now = a.env.Now
 	show, stop := a.backupProgress("backed up")
 	job.options.Progress = show
 	begin := a.env.Now()

@@ -38,7 +38,8 @@ func someData(t *testing.T, w world) {
 
 func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 	t.Parallel()
-	from, dir := serve(t, partitions(7)), filepath.Join(t.TempDir(), "sub", "backup")
+	from := serve(t, partitions(7))
+	dir := filepath.Join(t.TempDir(), "sub", "backup")
 	someData(t, from)
 	in := from
 	in.stdin = `{"key":"a list","value_type":"list","value":["first","second"]}` + "\n"
@@ -75,7 +76,8 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 // Fault 34: a backup restored into another cluster is refused on the cluster's id
 // unless it is asked for.
 func TestRestore_IntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
-	from, dir := serve(t, partitions(3)), filepath.Join(t.TempDir(), "b")
+	from := serve(t, partitions(3))
+	dir := filepath.Join(t.TempDir(), "b")
 	from.run(t, "set", "k", "old").want(t, exitOK, "OK\n", "")
 	from.run(t, "backup", dir).want(t, exitOK, "~", "")
 	to := serve(t, partitions(3))
@@ -99,10 +101,12 @@ func TestRestore_IntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
 }
 
 func TestRestore_DamagedBackupIsNamedAndNothingIsWritten(t *testing.T) {
-	from, dir := serve(t, partitions(4)), filepath.Join(t.TempDir(), "b")
+	from := serve(t, partitions(4))
+	dir := filepath.Join(t.TempDir(), "b")
 	someData(t, from)
 	from.run(t, "backup", dir).want(t, exitOK, "~", "")
-	last, gone := filepath.Join(dir, "partition-00003.snap"), filepath.Join(dir, "partition-00002.snap")
+	last := filepath.Join(dir, "partition-00003.snap")
+	gone := filepath.Join(dir, "partition-00002.snap")
 	text, err := os.ReadFile(last)
 	if err != nil {
 		t.Fatal(err)
@@ -126,7 +130,8 @@ func TestRestore_DamagedBackupIsNamedAndNothingIsWritten(t *testing.T) {
 }
 
 func TestBackup_InterruptedBackupIsSaidToBeOne(t *testing.T) {
-	w, dir := serve(t, partitions(2)), filepath.Join(t.TempDir(), "b")
+	w := serve(t, partitions(2))
+	dir := filepath.Join(t.TempDir(), "b")
 	ctx, cancel := context.WithCancel(t.Context())
 	db := &app{env: w.build(nil, nil, nil), session: &session{env: w.build(nil, nil, nil)}, timeout: time.Minute}
 	db.session.conn.address = w.env["VEGA_ADDR"]
@@ -161,7 +166,8 @@ func (c interrupted) Forward(ctx context.Context, partition int, req *wire.Reque
 }
 
 func TestBackup_ManifestsAreForMachinesToo(t *testing.T) {
-	w, dir := serve(t, partitions(2)), filepath.Join(t.TempDir(), "b")
+	w := serve(t, partitions(2))
+	dir := filepath.Join(t.TempDir(), "b")
 	w.run(t, "set", "k", "v").want(t, exitOK, "OK\n", "")
 	w.run(t, "--json", "backup", dir, "--parallel", "1").want(t, exitOK, `~"entries":1,"partitions":2`, "")
 	text, err := os.ReadFile(filepath.Join(dir, "BACKUP.json"))
@@ -174,7 +180,8 @@ func TestBackup_ManifestsAreForMachinesToo(t *testing.T) {
 }
 
 func TestRestore_IgnoresALowerValueLimitAndNamesARefusedEntry(t *testing.T) {
-	from, dir := serve(t, func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 }), filepath.Join(t.TempDir(), "b")
+	from := serve(t, func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 })
+	dir := filepath.Join(t.TempDir(), "b")
 	from.stdin = strings.Repeat("x", 3<<19)
 	from.run(t, "-x", "set", "large").want(t, exitOK, "OK\n", "")
 	from.run(t, "backup", dir).want(t, exitOK, "~", "")
@@ -189,8 +196,10 @@ func TestRestore_IgnoresALowerValueLimitAndNamesARefusedEntry(t *testing.T) {
 }
 
 func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
-	from, dir := serve(t, partitions(2)), t.TempDir()
-	folder, metrics := filepath.Join(dir, "backups"), filepath.Join(dir, "textfile", "vegadb-backup.prom")
+	from := serve(t, partitions(2))
+	dir := t.TempDir()
+	folder := filepath.Join(dir, "backups")
+	metrics := filepath.Join(dir, "textfile", "vegadb-backup.prom")
 	from.run(t, "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitOK, "~2 partitions with ", "")
 	text, err := os.ReadFile(metrics)
 	if err != nil || !strings.Contains(string(text), "vegadb_backup_last_success_timestamp_seconds{") {
@@ -213,7 +222,8 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 
 func TestRestore_SaysIfACacheHasEvictedItsEntries(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		from, dir := serve(t, partitions(1)), filepath.Join(t.TempDir(), "b")
+		from := serve(t, partitions(1))
+		dir := filepath.Join(t.TempDir(), "b")
 		for i := range 60 {
 			from.run(t, "setrange", strconv.Itoa(i), "100000", "x")
 		}

@@ -52,9 +52,11 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 			if len(args) == 0 && !cmd.Flags().Changed("prefix") {
 				return a.printFeed(ctx, db, options, limit)
 			}
-			watch, key := db.WatchPrefix, prefix
+			watch := db.WatchPrefix
+			key := prefix
 			if len(args) > 0 {
-				watch, key = db.Watch, args[0]
+				watch = db.Watch
+				key = args[0]
 			}
 			w, err := watch(ctx, key, options...)
 			if err != nil {

@@ -30,15 +30,18 @@ func TestChanges_PrintsChanges(t *testing.T) {
 		w.run(t, "set", "k", value)
 		return strings.TrimSpace(w.run(t, "vega", "version", "k").out)
 	}
-	first, second := set("c"), set("d")
+	first := set("c")
+	second := set("d")
 	w.run(t, "--json", "changes", "k", "--from", first, "--limit", "1").want(t, exitOK,
 		fmt.Sprintf(`{"key":"k","position":"%s@00000001","type":"modified","value":"d","version":%s}`+"\n", second, second), "")
 }
 
 func TestChanges_PrintsTransactionsAndSaysThatAHashIsLeftOut(t *testing.T) {
 	w := serve(t, func(c *vegadb.Config) {
-		c.InMemory, c.DataDir = false, t.TempDir()
-		c.Fsync, c.Partitions = "never", 2
+		c.InMemory = false
+		c.DataDir = t.TempDir()
+		c.Fsync = "never"
+		c.Partitions = 2
 	})
 	// first runs a command until changes has printed a line.
 	first := func(args ...string) result {

@@ -164,7 +164,8 @@ func TestCheck_ShowsWhatAWeakLevelCosts(t *testing.T) {
 	if err, ok := f.judged(r).(*silentError); !ok || err.code != exitCheck {
 		t.Errorf("as linearizable it is illegal, not %v", err)
 	}
-	r.AsLinearizable, r.Unread = nil, 1
+	r.AsLinearizable = nil
+	r.Unread = 1
 	if err, ok := f.judged(r).(*silentError); !ok || err.code != exitUndecided {
 		t.Errorf("with an unread key nothing is known, not %v", err)
 	}

@@ -41,7 +41,8 @@ func TestStatus_HasInternalNumbersOnlyWhenAskedFor(t *testing.T) {
 	for command, internal := range map[string][]string{
 		"status": {"c0ffee00", "epoch", nodeA[:4]}, "nodes": {nodeA[:4]}, "partitions": {"term"},
 	} {
-		plain, verbose := w.run(t, "cluster", command).out, w.run(t, "cluster", command, "--verbose").out
+		plain := w.run(t, "cluster", command).out
+		verbose := w.run(t, "cluster", command, "--verbose").out
 		for _, text := range internal {
 			if strings.Contains(plain, text) || !strings.Contains(verbose, text) {
 				t.Errorf("%q belongs only in the second output:\n%s\n%s", text, plain, verbose)
@@ -79,7 +80,8 @@ func TestStatus_SaysWhatIsWrong(t *testing.T) {
 			[]string{"is unavailable", "8 partitions without a majority of replicas: 0–7"}},
 		{"a leader is missing", func(st *wire.ClusterStatus) { st.Partitions[4].Leader = "" }, []string{"is unavailable", "1 partition without a leader: number 4"}},
 		{"a copy is behind", func(st *wire.ClusterStatus) {
-			st.Partitions[4].Replicas[1].State, st.Partitions[4].Replicas[1].Match = "snapshot", 17
+			st.Partitions[4].Replicas[1].State = "snapshot"
+			st.Partitions[4].Replicas[1].Match = 17
 		},
 			[]string{"is degraded", "1 partition with a replica that is catching up: number 4"}},
 		{"a copy is missing", func(st *wire.ClusterStatus) { st.Partitions[7].Replicas = st.Partitions[7].Replicas[:2] },
@@ -114,12 +116,15 @@ func TestStatus_CheckFailsWithoutASafetyNet(t *testing.T) {
 func TestStatus_NotesWhatIsUnderWay(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
-		f.status.Paused, f.status.Replicas = true, 5
+		f.status.Paused = true
+		f.status.Replicas = 5
 		f.status.Nodes[0].State, f.status.Nodes[1].Version = wire.NodeDraining, "0.5.0"
 		f.status.Nodes[0].Settings = map[string]string{"fsync": "always", "max-value-bytes": "64MiB"}
 		f.status.Nodes[1].Settings = map[string]string{"fsync": "everysec", "max-value-bytes": "64MiB"}
-		f.status.Nodes[0].ClockJumps, f.status.Nodes[0].Admission = 2, wire.AdmitSecret
-		f.status.Nodes[1].Joined, f.status.Nodes[1].Admission = 1, wire.AdmitAnyone
+		f.status.Nodes[0].ClockJumps = 2
+		f.status.Nodes[0].Admission = wire.AdmitSecret
+		f.status.Nodes[1].Joined = 1
+		f.status.Nodes[1].Admission = wire.AdmitAnyone
 		f.status.Moves = []wire.MoveStatus{{Partition: 3, From: nodeA, To: nodeC, Step: wire.MoveCatchingUp, Percent: 45, BytesDone: 12 << 20,
 			BytesTotal: 27 << 20, BytesPerSecond: 4 << 20, SecondsLeft: 4}, {Partition: 5, To: nodeB, Step: wire.MoveLearner, SecondsLeft: -1}}
 	})
@@ -165,7 +170,8 @@ func summary(st *wire.ClusterStatus) string {
 func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
-		f.status.Nodes[2].State, f.status.Nodes[2].Since = wire.NodeDown, 1
+		f.status.Nodes[2].State = wire.NodeDown
+		f.status.Nodes[2].Since = 1
 		f.status.Partitions[1].Replicas[1].Role, f.status.Partitions[1].Moving = wire.ReplicaLearner, true
 	})
 	w.run(t, "cluster", "nodes").want(t, exitOK, "~down ", "")
@@ -296,7 +302,8 @@ func TestRemoveByForce_WaitsUntilTheCopiesAreMadeAnew(t *testing.T) {
 				switch f.looks {
 				case 1:
 				case 2:
-					f.status.Nodes[2].State, f.status.Nodes[2].Replicas = wire.NodeRemoved, 3
+					f.status.Nodes[2].State = wire.NodeRemoved
+					f.status.Nodes[2].Replicas = 3
 				default:
 					f.status.Nodes = f.status.Nodes[:2]
 				}
@@ -313,7 +320,8 @@ func TestDrain_ThatIsTakenBackEndsTheWaitForIt(t *testing.T) {
 		f.change(func(f *fakeCluster) {
 			f.look = func(f *fakeCluster) {
 				if n := f.node(nodeC); f.looks == 3 {
-					n.State, n.Draining = wire.NodeActive, false
+					n.State = wire.NodeActive
+					n.Draining = false
 				}
 			}
 		})
@@ -346,7 +354,10 @@ func TestCluster_StatesOfNodesAreShownWithTheTimeByTheClusterSClock(t *testing.T
 		{"down while it is drained", func(n *wire.NodeStatus) { n.State, n.Draining, n.Since = wire.NodeDown, true, now-5000 }, "  down 5s, draining  "},
 		{"draining", func(n *wire.NodeStatus) { n.State, n.Draining, n.Since = wire.NodeDraining, true, now-65_000 }, "  draining 1m 5s  "},
 		{"leaving", func(n *wire.NodeStatus) {
-			n.State, n.Draining, n.Leaving, n.Since = wire.NodeDraining, true, true, now-5000
+			n.State = wire.NodeDraining
+			n.Draining = true
+			n.Leaving = true
+			n.Since = now - 5000
 		}, "  leaving 5s  "},
 		{"since tomorrow", func(n *wire.NodeStatus) { n.State, n.Since = wire.NodeJoining, now+86_400_000 }, "  joining 1s  "},
 	} {
@@ -360,10 +371,13 @@ func TestCluster_StatesOfNodesAreShownWithTheTimeByTheClusterSClock(t *testing.T
 	}
 	// Copies are not missed that a node which is being emptied does not have to hold.
 	st := threeNodes()
-	st.Nodes[2].State, st.Nodes[2].Draining, st.Nodes[2].Replicas = wire.NodeDown, true, 0
+	st.Nodes[2].State = wire.NodeDown
+	st.Nodes[2].Draining = true
+	st.Nodes[2].Replicas = 0
 	for i := range st.Partitions {
 		p := &st.Partitions[i]
-		p.Target, p.Leader = []string{nodeA, nodeB}, nodeA
+		p.Target = []string{nodeA, nodeB}
+		p.Leader = nodeA
 		p.Replicas = slices.DeleteFunc(p.Replicas, func(r wire.ReplicaStatus) bool { return r.Node == nodeC })
 	}
 	f.change(func(f *fakeCluster) { f.status = st })
@@ -375,7 +389,8 @@ func TestCluster_StatesOfNodesAreShownWithTheTimeByTheClusterSClock(t *testing.T
 func TestCluster_NameOrAddressOfTwoNodesIsRefused(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) {
-		f.status.Nodes[0].State, f.status.Nodes[0].Addr = wire.NodeDown, f.status.Nodes[2].Addr
+		f.status.Nodes[0].Addr = f.status.Nodes[2].Addr
+		f.status.Nodes[0].State = wire.NodeDown
 		f.status.Nodes[0].Name, f.status.Nodes[2].Name = "db3/3f2a", "db3/91bc"
 	})
 	for _, both := range []string{"db3", "db3:8342", "10.0.0.3:8342"} {
@@ -391,7 +406,8 @@ func TestCluster_NameOrAddressOfTwoNodesIsRefused(t *testing.T) {
 func TestDrain_ProgressCountsMovesThatAreHalfDone(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		st := threeNodes()
-		st.Nodes[2].State, st.Nodes[2].Replicas = wire.NodeDraining, 4
+		st.Nodes[2].State = wire.NodeDraining
+		st.Nodes[2].Replicas = 4
 		st.Moves = []wire.MoveStatus{{From: nodeC, To: nodeA, Percent: 50, BytesPerSecond: 1 << 20}, {From: nodeA, Percent: 50}}
 		text := drainText(newView(&st), &st.Nodes[2], 8, 9e9)
 		if !strings.Contains(text, " 56 %  4 of 8 replicas left, 1.0 MiB/s, 7s to go") {
@@ -481,12 +497,21 @@ func TestTables_FitTheirWidthWhereTheyCan(t *testing.T) {
 	st := threeNodes()
 	for i := range st.Nodes {
 		n := &st.Nodes[i]
-		n.Addr, n.Zone = "very-long-name-of-a-host."+strings.Repeat("x", 60)+".example.org:8342", strings.Repeat("zone", 9)
-		n.Keys, n.Bytes, n.Leads, n.Replicas, n.AppliedLag, n.Version = 12_345_678_901, 900<<30, 1024, 4096, 123_456, "0.14.15-rc.3+build.20300131"
-		n.State, n.Since = wire.NodeDraining, 1
+		n.Addr = "very-long-name-of-a-host." + strings.Repeat("x", 60) + ".example.org:8342"
+		n.Zone = strings.Repeat("zone", 9)
+		n.Keys = 12_345_678_901
+		n.Bytes = 900 << 30
+		n.Leads = 1024
+		n.Replicas = 4096
+		n.AppliedLag = 123_456
+		n.Version = "0.14.15-rc.3+build.20300131"
+		n.State = wire.NodeDraining
+		n.Since = 1
 	}
 	for i := range st.Partitions {
-		st.Partitions[i].Keys, st.Partitions[i].Bytes, st.Partitions[i].Term = 1_234_567_890, 900<<30, 12345
+		st.Partitions[i].Keys = 1_234_567_890
+		st.Partitions[i].Bytes = 900 << 30
+		st.Partitions[i].Term = 12345
 	}
 	st.Moves = []wire.MoveStatus{{Partition: 1234, From: nodeA, To: nodeB, Step: wire.MoveCatchingUp, Percent: 100, BytesDone: 1023 << 30, BytesTotal: 1023 << 30, BytesPerSecond: 1023 << 20, SecondsLeft: 86399}}
 	v := newView(&st)

@@ -58,7 +58,8 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 	if _, err := a.admin(ctx, request, new(wire.AdminReply)); err != nil {
 		return err
 	}
-	node, remove := request.Node, request.Op == wire.AdminRemove
+	node := request.Node
+	remove := request.Op == wire.AdminRemove
 	begin := a.env.Now()
 	total := 0
 	began := false
@@ -116,7 +117,8 @@ func (a *app) sayItGoesOn(request *wire.AdminRequest, name string) {
 
 // drainText returns the progress line of a drain.
 func drainText(v *view, n *wire.NodeStatus, total int, elapsed time.Duration) string {
-	done, rate := float64(total-n.Replicas), int64(0)
+	done := float64(total - n.Replicas)
+	rate := int64(0)
 	for _, m := range v.Status.Moves {
 		if m.From == n.ID {
 			done += min(max(m.Percent, 0), 100) / 100
@@ -408,7 +410,8 @@ is permanent. The settings of a single node are in its configuration file.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := wire.AdminRequest{Op: wire.AdminSettings}
 			if len(args) == 2 {
-				request.Key, request.Value = args[0], args[1]
+				request.Key = args[0]
+				request.Value = args[1]
 			}
 			var reply wire.AdminSettingsReply
 			if _, err := a.admin(cmd.Context(), request, &reply); err != nil {

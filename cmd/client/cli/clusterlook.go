@@ -201,7 +201,8 @@ func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*vie
 	line := a.statusLine()
 	defer line.wipe()
 	begin := a.env.Now()
-	lastGood, last := begin, ""
+	lastGood := begin
+	last := ""
 	for {
 		st, err := a.clusterStatus(ctx)
 		now := a.env.Now()

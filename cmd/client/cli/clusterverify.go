@@ -54,7 +54,8 @@ func (a *app) verifyReplicas(ctx context.Context, within time.Duration) (last *v
 	start := a.env.Now()
 	err = a.waitFor(ctx, within, func(v *view) (bool, string) {
 		last = v
-		done, total := 0, len(v.Status.Partitions)
+		done := 0
+		total := len(v.Status.Partitions)
 		for _, p := range v.Status.Partitions {
 			if p.Verification.Round >= reply.Round {
 				done++

@@ -90,14 +90,19 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 		flexible("version", 7), leftAligned("id"),
 	}
 	var rows [][]cell
-	zones, joined := false, false
+	zones := false
+	joined := false
 	for i := range v.Status.Nodes {
 		n := &v.Status.Nodes[i]
-		zones, joined = zones || n.Zone != "", joined || n.Joined > 0
-		keys, memory := compact(n.Keys), byteSize(n.Bytes)
+		zones = zones || n.Zone != ""
+		joined = joined || n.Joined > 0
+		keys := compact(n.Keys)
+		memory := byteSize(n.Bytes)
 		lag := compact(int64(n.AppliedLag))
 		if n.State == wire.NodeDown {
-			keys, memory = "–", "–" // only the node itself knows them
+			// only the node itself knows them
+			keys = "–"
+			memory = "–"
 			lag = "–"
 		}
 		row := plainCells(n.Name, cmp.Or(n.Addr, "–"), n.Zone, n.State,
@@ -145,14 +150,17 @@ func (v *view) nodeState(n *wire.NodeStatus, now time.Time) cell {
 	case wire.NodeActive:
 		c.paint = style.green
 	case wire.NodeDown:
-		c.paint, c.text = style.red, c.text+since
+		c.paint = style.red
+		c.text += since
 		if n.Draining {
 			c.text += ", " + emptying(n)
 		}
 	case wire.NodeDraining:
-		c.paint, c.text = style.yellow, emptying(n)+since
+		c.paint = style.yellow
+		c.text = emptying(n) + since
 	case wire.NodeJoining:
-		c.paint, c.text = style.yellow, c.text+since
+		c.paint = style.yellow
+		c.text += since
 	case wire.NodeRemoved:
 		c.paint = style.dim
 	}
@@ -231,7 +239,8 @@ func (v *view) movesTable(l layout) string {
 	}
 	var rows [][]cell
 	for _, m := range moves[:min(len(moves), most)] {
-		left, moved := "–", "–"
+		left := "–"
+		moved := "–"
 		switch {
 		case m.SecondsLeft > 0 && m.Percent < 100:
 			left = span(time.Duration(m.SecondsLeft) * time.Second)

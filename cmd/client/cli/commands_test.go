@@ -175,7 +175,8 @@ func TestScan_ToAPipeKeepsOneEntryPerLine(t *testing.T) {
 }
 
 func TestDumpAndLoad_CarryEverythingOver(t *testing.T) {
-	from, dir := serve(t), t.TempDir()
+	from := serve(t)
+	dir := t.TempDir()
 	from.run(t, "set", "text", "größe ☃")
 	from.run(t, "set", "bytes\x00\xff", "\xfe\r\n\",\t")
 	from.run(t, "set", "short", "lived", "EX", "3590")

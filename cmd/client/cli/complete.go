@@ -17,7 +17,8 @@ import (
 // commands, flags and file names.
 func (s *session) complete(before string) (head string, candidates []string) {
 	at := strings.LastIndexAny(before, " \t") + 1
-	head, word := before[:at], before[at:]
+	head = before[:at]
+	word := before[at:]
 	words, err := splitWords(head)
 	if err != nil {
 		return head, nil

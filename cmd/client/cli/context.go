@@ -45,14 +45,16 @@ func (s *session) fillConnection(flags *pflag.FlagSet) error {
 	}
 	for _, name := range connectionFlags {
 		variable := "VEGA_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
-		value, source := s.env.Getenv(variable), variable
+		value := s.env.Getenv(variable)
+		source := variable
 		switch {
 		case flags.Changed(name):
 			continue
 		case name == "password-file" && s.env.Getenv("VEGA_PASSWORD") != "":
 			continue // a variable, like VEGA_PASSWORD_FILE
 		case value == "":
-			value, source = context[name], "the context's "+name
+			value = context[name]
+			source = "the context's " + name
 		}
 		if value == "" {
 			continue

@@ -31,7 +31,10 @@ adr = "x"
 	w.run(t, "--context", "nowhere", "get", "k").want(t, exitUsage, "", "~it has: elsewhere, here, wrong")
 	w.run(t, "--context", "wrong", "get", "k").want(t, exitUsage, "", `~unknown setting "adr"`)
 
-	w.env["VEGA_CONTEXT"], w.env["VEGA_ADDR"], w.env["VEGA_TLS_CA"], w.env["VEGA_TIMEOUT"] = "elsewhere", addr, cert, "5s"
+	w.env["VEGA_CONTEXT"] = "elsewhere"
+	w.env["VEGA_ADDR"] = addr
+	w.env["VEGA_TLS_CA"] = cert
+	w.env["VEGA_TIMEOUT"] = "5s"
 	w.run(t, "get", "k").want(t, exitOK, "v\n", "")
 	w.env["VEGA_TIMEOUT"] = "soon"
 	w.run(t, "get", "k").want(t, exitUsage, "", "~VEGA_TIMEOUT")

@@ -27,7 +27,8 @@ func (s *session) password() (password string, err error) {
 		return "", usagef("--user %s needs a password: set VEGA_PASSWORD or use --password-file", s.conn.user)
 	}
 	password, err = s.env.ReadPassword(fmt.Sprintf("Password of %s at %s: ", s.conn.user, s.conn.address))
-	s.conn.password, s.conn.hasPassword = password, err == nil
+	s.conn.password = password
+	s.conn.hasPassword = err == nil
 	return password, err
 }
 

@@ -151,7 +151,8 @@ func (a *app) dumpEntries(
 func (a *app) summary(fields map[string]any, n int64, took time.Duration, head, tail string) error {
 	perSecond := math.Round(float64(n) / max(took.Seconds(), 1e-3))
 	if a.json {
-		fields["seconds"], fields["per_s"] = math.Round(took.Seconds()*1000)/1000, perSecond
+		fields["seconds"] = math.Round(took.Seconds()*1000) / 1000
+		fields["per_s"] = perSecond
 		// The summary must not be part of a dump on standard output.
 		w := a.env.Out
 		if fields["file"] == "-" && fields["dumped"] != nil {

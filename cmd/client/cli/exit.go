@@ -332,7 +332,8 @@ func (a *app) report(err error) int {
 		name = ""
 	}
 	if e.isReply && !a.session.replies.raw {
-		name, e.Message = "", "(error) "+e.Message
+		name = ""
+		e.Message = "(error) " + e.Message
 	}
 	a.notef("%s%s", name, a.errStyle().red(e.Message))
 	if e.Hint != "" {

@@ -203,7 +203,8 @@ func (f *fakeCluster) admin(r *wire.AdminRequest) (any, error) {
 		}
 		n := f.node(r.Node)
 		reply.Changed = n.State != state
-		n.State, n.Draining = state, r.Op == wire.AdminDrain
+		n.State = state
+		n.Draining = r.Op == wire.AdminDrain
 	case wire.AdminPause, wire.AdminResume:
 		reply.Changed = f.status.Paused != (r.Op == wire.AdminPause)
 		f.status.Paused = r.Op == wire.AdminPause

@@ -9,12 +9,14 @@ import (
 )
 
 func TestFunctions_MoveWithSnapshotFiles(t *testing.T) {
-	from, file := serve(t), filepath.Join(t.TempDir(), "dump.rdb")
+	from := serve(t)
+	file := filepath.Join(t.TempDir(), "dump.rdb")
 	from.run(t, "set", "k", "v")
 	from.run(t, "function", "load", "#!lua name=one\nredis.register_function('answer', function() return 42 end)").want(t, exitOK, "one\n", "")
 	from.run(t, "dump", file).want(t, exitOK, "", "~dumped 1 entry")
 	from.run(t, "dump", "-").want(t, exitOK, `~"k"`, "~left out: 1 function library")
-	loaded, imported := serve(t), serve(t, func(c *vegadb.Config) { c.Import = file })
+	loaded := serve(t)
+	imported := serve(t, func(c *vegadb.Config) { c.Import = file })
 	loaded.run(t, "load", file).want(t, exitOK, "", "~loaded 1 function library\n")
 	loaded.run(t, "load", "--if-absent", file).want(t, exitOK, "", "~left out: Library 'one' already exists\n")
 	for _, w := range []world{loaded, imported} {
@@ -30,7 +32,8 @@ func TestBackup_CarriesFunctionLibraries(t *testing.T) {
 			return "#!lua name=one\nredis.register_function('answer', function() return " + answer + " end)"
 		}
 		cluster, _ := serveCluster(t, 3)
-		from, to := serve(t), world{env: map[string]string{"VEGA_ADDR": cluster.Nodes()[1].Addr()}}
+		from := serve(t)
+		to := world{env: map[string]string{"VEGA_ADDR": cluster.Nodes()[1].Addr()}}
 		dir := filepath.Join(t.TempDir(), "backup")
 		for w, answer := range map[*world]string{&from: "42", &to: "1"} {
 			w.run(t, "function", "load", library(answer)).want(t, exitOK, "one\n", "")

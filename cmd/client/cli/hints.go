@@ -78,7 +78,8 @@ func afterWord(arg syntax.Arg, word string, isToken bool) (rest []syntax.Arg, ok
 		if arg.Type == syntax.Token {
 			return nil, ok
 		}
-		arg.Token, arg.Optional = "", false
+		arg.Token = ""
+		arg.Optional = false
 		return []syntax.Arg{arg}, ok
 	case arg.Type == syntax.OneOf:
 		for i := 0; i < len(arg.Args) && !ok; i++ {
@@ -96,7 +97,8 @@ func afterWord(arg syntax.Arg, word string, isToken bool) (rest []syntax.Arg, ok
 	}
 	if arg.Multiple {
 		once := arg
-		once.Multiple, once.Optional = false, false
+		once.Multiple = false
+		once.Optional = false
 		name := syntax.Print([]syntax.Arg{once}) + " ..."
 		rest = append(rest, syntax.Arg{Type: repetition, Name: name, Optional: true, Args: []syntax.Arg{arg}})
 	}

@@ -68,7 +68,8 @@ func (a *app) listHistory(ctx context.Context, place string) error {
 	head := strings.Join(lines, "\n") + "\n\n"
 	var rows [][]cell
 	for _, e := range events {
-		user, from := resp.OneLine([]byte(cmp.Or(e.User, "–"))), resp.OneLine([]byte(cmp.Or(e.Client, "–")))
+		user := resp.OneLine([]byte(cmp.Or(e.User, "–")))
+		from := resp.OneLine([]byte(cmp.Or(e.Client, "–")))
 		rows = append(rows, plainCells(strconv.FormatUint(e.ID, 10), eventTime(e.Time), e.Command, user, from))
 	}
 	if len(rows) == 0 {

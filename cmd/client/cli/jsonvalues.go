@@ -35,7 +35,8 @@ func indentJSON(v *resp.Value, scalars bool) {
 	}
 	var out bytes.Buffer
 	if json.Indent(&out, text, "", "  ") == nil {
-		v.Kind, v.Bulk = kindJSON, escapeUnprintable(out.String())
+		v.Kind = kindJSON
+		v.Bulk = escapeUnprintable(out.String())
 	}
 }
 

@@ -125,7 +125,8 @@ func checkInput(file *os.File) (size int64, err error) {
 }
 
 func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
-	source, size := io.Reader(nil), int64(0)
+	source := io.Reader(nil)
+	size := int64(0)
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
@@ -158,7 +159,8 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		return err
 	}
 	var p loader.Progress
-	line, begin := a.statusLine(), a.env.Now()
+	line := a.statusLine()
+	begin := a.env.Now()
 	o := l.load
 	o.Name = name
 	o.Store = loader.StoreIn(db, l.ifAbsent)

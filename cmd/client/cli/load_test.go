@@ -43,7 +43,8 @@ func gzipped(t *testing.T, content string) string {
 func jsonLine(key, value string) string { return fmt.Sprintf(`{"key":%q,"value":%q}`+"\n", key, value) }
 
 func TestLoad_JudgesAFileByItsContentAndAccountsForEveryByte(t *testing.T) {
-	w, dir := serve(t), t.TempDir()
+	w := serve(t)
+	dir := t.TempDir()
 	for _, c := range []struct {
 		name, content, message string
 		code                   int
@@ -65,7 +66,8 @@ func TestLoad_JudgesAFileByItsContentAndAccountsForEveryByte(t *testing.T) {
 
 func TestAppendOnlyFiles_AreRefusedBeforeTheFirstKey(t *testing.T) {
 	const advice = "BGSAVE, or use vega-client follow"
-	w, dir := serve(t), t.TempDir()
+	w := serve(t)
+	dir := t.TempDir()
 	files := []string{
 		dir,
 		fileWith(t, dir, "without a mark", snapshotOfN+incrN),
@@ -111,8 +113,11 @@ func TestImport_RefusesFilesThatItCannotReadWhole(t *testing.T) {
 func refusesImport(t *testing.T, file, want string) {
 	t.Helper()
 	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr, cfg.RedisClusterAddr = "127.0.0.1:0", "", "none"
-	cfg.DataDir, cfg.Import = t.TempDir(), file
+	cfg.Addr = "127.0.0.1:0"
+	cfg.AdminAddr = ""
+	cfg.RedisClusterAddr = "none"
+	cfg.DataDir = t.TempDir()
+	cfg.Import = file
 	node, err := vegadb.Start(cfg)
 	if err == nil {
 		err = node.Close(t.Context())

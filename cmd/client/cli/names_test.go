@@ -35,12 +35,18 @@ func (l *sharedLog) String() string {
 func TestNames_FollowANodeThroughItsDeathRenamingAndReplacement(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		dir, join := t.TempDir(), ""
+		dir := t.TempDir()
+		join := ""
 		var log sharedLog
 		start := func(name, disk, addr string) *vegadb.Node {
 			return vegadbtest.Start(t, func(c *vegadb.Config) {
-				c.Name, c.Addr, c.PeerAddr, c.Join = name, addr, "127.0.0.1:0", join
-				c.InMemory, c.DataDir, c.ClusterSecretFile = false, filepath.Join(dir, disk), filepath.Join(dir, "secret")
+				c.Name = name
+				c.Addr = addr
+				c.PeerAddr = "127.0.0.1:0"
+				c.Join = join
+				c.InMemory = false
+				c.DataDir = filepath.Join(dir, disk)
+				c.ClusterSecretFile = filepath.Join(dir, "secret")
 				c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			})
 		}

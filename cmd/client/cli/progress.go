@@ -64,7 +64,8 @@ func bar(share float64) string {
 	const width = 24
 	share = min(max(share, 0), 1)
 	eighths := int(share * width * 8)
-	full, rest := eighths/8, eighths%8
+	full := eighths / 8
+	rest := eighths % 8
 	b := strings.Repeat("█", full)
 	if rest > 0 {
 		b += string([]rune("▏▎▍▌▋▊▉")[rest-1])

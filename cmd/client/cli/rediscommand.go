@@ -160,14 +160,17 @@ func (a *app) lost(ctx context.Context, r *remote, spec *command.Spec, cause err
 	case ctx.Err() != nil && (waits(spec) || !mayWrite(spec)) && !wasInTransaction:
 		return ctx.Err()
 	case ctx.Err() != nil:
-		e.Exit, e.Message = exitInterrupted, "interrupted"
+		e.Exit = exitInterrupted
+		e.Message = "interrupted"
 	case timedOut:
-		e.Exit, e.Status = exitBusy, "TIMEOUT"
+		e.Exit = exitBusy
+		e.Status = "TIMEOUT"
 		e.Message = fmt.Sprintf("no reply from %s within %s", r.address, a.timeout)
 	}
 	switch {
 	case mayWrite(spec) && !queuing:
-		e.Exit, e.Status = exitUnknown, "UNKNOWN_OUTCOME"
+		e.Exit = exitUnknown
+		e.Status = "UNKNOWN_OUTCOME"
 		e.Message += "; the command may or may not have taken effect"
 	case wasInTransaction:
 		e.Message += "; the transaction is discarded"
@@ -186,7 +189,8 @@ func (s *session) replyError(text string, words []string) error {
 	case wire.UnknownText(text) == text:
 		e.Exit = exitUnknown
 	case class == "NOAUTH" || class == "WRONGPASS":
-		e.Exit, e.Hint = exitDenied, loginHint
+		e.Exit = exitDenied
+		e.Hint = loginHint
 		if s.prompting {
 			e.Hint = "log in with: AUTH USER PASSWORD"
 		}

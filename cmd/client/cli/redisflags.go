@@ -26,7 +26,8 @@ type sendFlags struct {
 
 // bindRedisFlags defines the flags that apply only to Redis commands, before the command.
 func (a *app) bindRedisFlags(flags *pflag.FlagSet) {
-	f, r := &a.sending, &a.session.replies
+	f := &a.sending
+	r := &a.session.replies
 	flags.BoolVarP(&f.lastFromInput, "stdin", "x", false, "read the last argument from standard input")
 	flags.IntVarP(&f.repeat, "repeat", "r", 1, "send the command `N` times; -1: until Ctrl-C")
 	flags.Float64VarP(&f.intervalSeconds, "interval", "i", 0, "wait `SECONDS` between the repetitions")
@@ -78,7 +79,8 @@ func (c *connection) applyURL(flags *pflag.FlagSet) error {
 		c.database = o.Database
 	}
 	if !c.hasPassword && o.Password != "" {
-		c.password, c.hasPassword = o.Password, true
+		c.password = o.Password
+		c.hasPassword = true
 	}
 	c.urlTLS = o.TLS
 	return nil
@@ -172,7 +174,8 @@ func forCobra(root *cobra.Command, args []string) ([]string, error) {
 		return args, nil // cobra reports it
 	}
 	at := len(args) - flags.NArg()
-	before, words := args[:at], args[at:]
+	before := args[:at]
+	words := args[at:]
 	switch {
 	case len(words) == 0 || flags.ArgsLenAtDash() == 0:
 		return args, nil

@@ -181,7 +181,8 @@ func prepare(conn *redis.Conn, commands [][]string) error {
 // track follows the state of the connection after a command was answered, so that the prompt shows it
 // and a new connection gets it again.
 func (s *session) track(words []string, reply *resp.Value) error {
-	r, name := &s.remote, strings.ToLower(words[0])
+	r := &s.remote
+	name := strings.ToLower(words[0])
 	switch {
 	case r.inMulti && (name == "exec" || name == "discard") && !isArityError(reply):
 		for i, result := range reply.Elements {
@@ -189,7 +190,8 @@ func (s *session) track(words []string, reply *resp.Value) error {
 				s.selected(r.queued[i])
 			}
 		}
-		r.inMulti, r.watching = false, false
+		r.inMulti = false
+		r.watching = false
 		r.queued = nil
 	case reply.Err() != nil:
 	case name == "reset":
@@ -237,7 +239,8 @@ func (s *session) loggedIn(user, password string) error {
 
 // logInAs sets the credentials of all later connections.
 func (s *session) logInAs(user, password string) {
-	s.conn.user, s.conn.password = user, password
+	s.conn.user = user
+	s.conn.password = password
 	s.conn.hasPassword = true
 	s.closeClient()
 }

@@ -15,7 +15,8 @@ func TestAddresses_StartingNodeIsPassedOver(t *testing.T) {
 	for _, password := range []string{"", "pw"} {
 		bubble.Test(t, func(t *testing.T) {
 			users := func(c *vegadb.Config) {
-				c.Partitions, c.ACLPasswordHash = 1, "sha256"
+				c.Partitions = 1
+				c.ACLPasswordHash = "sha256"
 				if password != "" {
 					c.UsersFile = filepath.Join(t.TempDir(), "users.acl")
 					if err := os.WriteFile(c.UsersFile, []byte("user default on >pw ~* +@all\n"), 0o600); err != nil {
@@ -33,7 +34,9 @@ func TestAddresses_StartingNodeIsPassedOver(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			starting, serving, dead := alone.Addr(), vegadbtest.Start(t, users).Addr(), "127.0.0.1:1"
+			starting := alone.Addr()
+			serving := vegadbtest.Start(t, users).Addr()
+			dead := "127.0.0.1:1"
 			w := world{env: map[string]string{"VEGA_PASSWORD": password}}
 			w.run(t, "--addr", starting+","+serving, "set", "k", "v").want(t, exitOK, "OK\n", "")
 			w.run(t, "--addr", starting+","+dead, "get", "k").want(t, exitBusy, "", "~LOADING")

@@ -14,7 +14,8 @@ func TestRemovedNode_NamesItsRemovalBeforeAndAfterARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 4, func(c *vegadb.Config) { c.Partitions = 1 })
-		member, removed := cluster.Addrs()[0], cluster.Nodes()[3]
+		member := cluster.Addrs()[0]
+		removed := cluster.Nodes()[3]
 		var w world
 		if r := w.run(t, "--addr", member, "cluster", "remove", removed.Addr(), "--wait"); r.code != exitOK {
 			t.Fatalf("%+v", r)

@@ -113,12 +113,14 @@ func appendReadable(dst []byte, v *resp.Value, indent string, s style) []byte {
 	if len(v.Elements) == 0 {
 		return append(dst, strings.ReplaceAll(describe(v, s), "\n", "\n"+indent)+"\n"...)
 	}
-	mark, step := ")", 1
+	mark := ")"
+	step := 1
 	switch v.Kind {
 	case '~':
 		mark = "~"
 	case '%':
-		mark, step = "#", 2
+		mark = "#"
+		step = 2
 	}
 	width := len(strconv.Itoa(len(v.Elements) / step))
 	inner := indent + strings.Repeat(" ", width+2)

@@ -108,7 +108,8 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	next, stop := iter.Pull2(b.All(ctx))
 	defer stop()
 	var p loader.Progress
-	line, begin := a.statusLine(), a.env.Now()
+	line := a.statusLine()
+	begin := a.env.Now()
 	end := line.update(func(elapsed time.Duration) string {
 		done := p.Loaded.Load() + p.Expired.Load()
 		return progressText("entries", done, float64(done)/float64(max(b.Entries, 1)), true, elapsed)
@@ -179,7 +180,8 @@ func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *res
 }
 
 func (a *app) restoreSummary(dir string, libraries int, gone int64, p *loader.Progress, took time.Duration) error {
-	n, expired := p.Loaded.Load(), p.Expired.Load()
+	n := p.Loaded.Load()
+	expired := p.Expired.Load()
 	fields := map[string]any{"dir": dir, "restored": n, "expired": expired, "libraries": libraries,
 		"gone": gone, "bytes": p.Bytes.Load()}
 	tail := mention(expired, "%s left out: expired") +

@@ -62,7 +62,8 @@ the lines of standard input as commands.`,
 	)
 	plainHelp(root)
 	flags := root.PersistentFlags()
-	flags.SortFlags, root.Flags().SortFlags = false, false
+	flags.SortFlags = false
+	root.Flags().SortFlags = false
 	if a.session.shell {
 		a.sending.repeat = 1
 		root.Example = ""

@@ -56,7 +56,8 @@ func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 	}
 	w.run(t, "--timeout", "1m", "--user", "reader", "--password-file", secret, "get", "k").want(t, exitOK, "\n", "~warning: other users can read")
 
-	w.terminal, w.password = true, "right"
+	w.terminal = true
+	w.password = "right"
 	w.run(t, "--timeout", "1m", "--user", "reader", "get", "k").want(t, exitOK, "~(nil)", "")
 }
 
@@ -106,7 +107,8 @@ func selfSigned(t testing.TB, dir string) (certFile, keyFile string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	certFile, keyFile = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
+	certFile = filepath.Join(dir, "cert.pem")
+	keyFile = filepath.Join(dir, "key.pem")
 	write(t, certFile, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), 0o600)
 	write(t, keyFile, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})), 0o600)
 	return certFile, keyFile
@@ -119,7 +121,10 @@ func TestRestoreAndPromote_SayWhichUsersApply(t *testing.T) {
 	} {
 		dir := filepath.Join(t.TempDir(), "backup")
 		w := serve(t, func(c *vegadb.Config) {
-			c.InMemory, c.DataDir, c.RequirePass, c.ACLPasswordHash = false, t.TempDir(), password, "sha256"
+			c.InMemory = false
+			c.DataDir = t.TempDir()
+			c.RequirePass = password
+			c.ACLPasswordHash = "sha256"
 		})
 		w.env["VEGA_PASSWORD"] = password
 		w.run(t, "backup", dir).want(t, exitOK, "~backed up", "")
@@ -133,7 +138,9 @@ func TestRestoreAndPromote_SayWhichUsersApply(t *testing.T) {
 
 		var log strings.Builder
 		vegadbtest.Stop(t, vegadbtest.Start(t, func(c *vegadb.Config) {
-			c.Import, c.RequirePass, c.ACLPasswordHash = dir, password, "sha256"
+			c.Import = dir
+			c.RequirePass = password
+			c.ACLPasswordHash = "sha256"
 			c.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		}))
 		warned := strings.Contains(log.String(), "without a password")

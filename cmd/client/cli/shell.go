@@ -20,7 +20,8 @@ import (
 // lines of standard input.
 func (s *session) interactive(ctx context.Context, a *app) error {
 	s.shell = true
-	s.conn.timeout, s.conn.hasTimeLimit = a.timeout, a.hasTimeLimit
+	s.conn.timeout = a.timeout
+	s.conn.hasTimeLimit = a.hasTimeLimit
 	if !s.env.InTerminal {
 		return s.script(ctx, a)
 	}
@@ -51,7 +52,9 @@ func (a *app) runLine(ctx context.Context, words []string) int {
 	s.broken = false
 	times := 1
 	if n, err := strconv.Atoi(words[0]); err == nil && n > 0 && len(words) > 1 {
-		times, words = n, words[1:] // 3 INCR visits
+		// 3 INCR visits
+		times = n
+		words = words[1:]
 	}
 	var flags []string
 	if a.json {

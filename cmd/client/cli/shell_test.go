@@ -32,7 +32,8 @@ func TestShell_CarriesOutLinesUntilQuit(t *testing.T) {
 	state := t.TempDir()
 	w := serve(t)
 	w.terminal = true
-	w.env["XDG_STATE_HOME"], w.env["NO_COLOR"] = state, "1"
+	w.env["XDG_STATE_HOME"] = state
+	w.env["NO_COLOR"] = "1"
 	w.editor = &fakeEditor{lines: []string{
 		`set k "a b"`, "^C", "get k", "", "gte k", "hset k", " set secret value", "AUTH me secret", "help INCR",
 		"help", "help @set", "help scan", "^C", "^C", "exit", "get k",
@@ -62,7 +63,8 @@ func TestShell_CarriesOutLinesUntilQuit(t *testing.T) {
 
 func TestShell_EndsAtCtrlDAndTellsWhenTheServerIsNotThere(t *testing.T) {
 	w := serve(t)
-	w.terminal, w.editor = true, &fakeEditor{}
+	w.terminal = true
+	w.editor = &fakeEditor{}
 	w.run(t).want(t, exitOK, "~Type a Redis command", "")
 	world{terminal: true, editor: &fakeEditor{}, env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}}.run(t).
 		want(t, exitUnreachable, "", "~cannot reach 127.0.0.1:1")
@@ -81,7 +83,8 @@ func TestShell_KeepsItsStateOverALostConnection(t *testing.T) {
 	w := serve(t)
 	var disconnect func()
 	w.env["VEGA_ADDR"], disconnect = relayWithout(t, w.env["VEGA_ADDR"], "unanswered")
-	w.terminal, w.env["NO_COLOR"] = true, "1"
+	w.terminal = true
+	w.env["NO_COLOR"] = "1"
 	w.editor = &fakeEditor{
 		lines:  []string{"select 3", "multi", "select 4", "set k four", "exec", "get k", "MULTI", "del k", "exists k"},
 		before: map[string]func(){"get k": disconnect, "del k": disconnect},

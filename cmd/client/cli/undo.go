@@ -109,7 +109,8 @@ func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (u
 	if j.to != "" {
 		at, err := time.Parse(time.RFC3339, j.to)
 		if age, notAnAge := time.ParseDuration(j.to); notAnAge == nil {
-			at, err = now.Add(-age), nil
+			at = now.Add(-age)
+			err = nil
 		}
 		if err != nil || at.After(now) {
 			return undo.Target{}, usagef("--to %s: want a past time, such as 2030-01-31T04:00:00Z or 5m", j.to)

@@ -13,8 +13,10 @@ import (
 func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
 	dir := t.TempDir()
 	w := serve(t, func(c *vegadb.Config) {
-		c.InMemory, c.DataDir = false, dir
-		c.Fsync, c.Partitions = "never", 2
+		c.InMemory = false
+		c.DataDir = dir
+		c.Fsync = "never"
+		c.Partitions = 2
 	})
 	undo := func(args ...string) result {
 		return w.run(t, append([]string{"undo", "--before", "last"}, args...)...)
@@ -55,8 +57,10 @@ func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
 func TestUndo_FindsAFlushInAScript(t *testing.T) {
 	dir := t.TempDir()
 	w := serve(t, func(c *vegadb.Config) {
-		c.InMemory, c.DataDir = false, dir
-		c.Fsync, c.Partitions = "never", 4
+		c.InMemory = false
+		c.DataDir = dir
+		c.Fsync = "never"
+		c.Partitions = 4
 	})
 	w.run(t, "flushall")
 	w.run(t, "set", "a", "old")
@@ -81,9 +85,12 @@ func TestUndo_AtTheMemoryLimit(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			dir := t.TempDir()
 			w := serve(t, func(c *vegadb.Config) {
-				c.InMemory, c.DataDir = false, dir
-				c.Fsync, c.Partitions = "never", 1
-				c.MemoryLimit, c.Eviction = 4<<20, tc.eviction
+				c.InMemory = false
+				c.DataDir = dir
+				c.Fsync = "never"
+				c.Partitions = 1
+				c.MemoryLimit = 4 << 20
+				c.Eviction = tc.eviction
 			})
 			w.run(t, "eval", fillScript, "0", "old").want(t, exitOK, "\n", "")
 			w.run(t, "swapdb", "0", "1").want(t, exitOK, "OK\n", "")
@@ -93,15 +100,18 @@ func TestUndo_AtTheMemoryLimit(t *testing.T) {
 }
 
 func TestUndo_NamesKeptKeysAndLeavesAnAuditLine(t *testing.T) {
-	dir, log := t.TempDir(), filepath.Join(t.TempDir(), "log")
+	dir := t.TempDir()
+	log := filepath.Join(t.TempDir(), "log")
 	file, err := os.Create(log)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { file.Close() })
 	w := serve(t, func(c *vegadb.Config) {
-		c.InMemory, c.DataDir = false, dir
-		c.Fsync, c.Partitions = "never", 1
+		c.InMemory = false
+		c.DataDir = dir
+		c.Fsync = "never"
+		c.Partitions = 1
 		c.Logger = slog.New(slog.NewTextHandler(file, nil))
 	})
 	w.run(t, "-n", "3", "rpush", "queue", "1", "2")
@@ -113,7 +123,8 @@ func TestUndo_NamesKeptKeysAndLeavesAnAuditLine(t *testing.T) {
 	w.run(t, append(undo, "--exact", "--dry-run")...)
 	w.run(t, append(undo, "--overwrite")...)
 
-	saved, lines := filepath.Join(t.TempDir(), "saved"), filepath.Join(t.TempDir(), "keys.txt")
+	saved := filepath.Join(t.TempDir(), "saved")
+	lines := filepath.Join(t.TempDir(), "keys.txt")
 	if err := os.WriteFile(lines, []byte("key\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,8 @@ func parseTTL(s string) (time.Duration, error) {
 	unit := time.Second
 	number := s
 	if n, found := strings.CutSuffix(s, "d"); found {
-		number, unit = n, day
+		number = n
+		unit = day
 	}
 	if n, err := strconv.ParseInt(number, 10, 64); err == nil {
 		if n <= 0 || n > int64(1<<63-1)/int64(unit) {

@@ -21,9 +21,11 @@ func CgroupMemory(readFile func(string) ([]byte, error)) int64 {
 		if len(parts) < 3 {
 			continue
 		}
-		root, file := "/sys/fs/cgroup", "memory.max"
+		root := "/sys/fs/cgroup"
+		file := "memory.max"
 		if parts[1] == "memory" {
-			root, file = "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			root = "/sys/fs/cgroup/memory"
+			file = "memory.limit_in_bytes"
 		} else if parts[0] != "0" {
 			continue
 		}

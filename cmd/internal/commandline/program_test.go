@@ -99,7 +99,8 @@ func TestProgram_ConfigAndVersionPrintWhatTheySay(t *testing.T) {
 
 // stopping is a Stop with its log and its signals.
 func stopping() (s *Stop, log *bytes.Buffer, signals chan os.Signal) {
-	log, signals = &bytes.Buffer{}, make(chan os.Signal)
+	log = &bytes.Buffer{}
+	signals = make(chan os.Signal)
 	logger := slog.New(slog.NewTextHandler(log, nil))
 	return &Stop{Timeout: 3 * time.Second, Signals: signals, Logger: logger, AtOnce: "AT ONCE", GivenUp: "; GIVEN UP"}, log, signals
 }

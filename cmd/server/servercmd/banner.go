@@ -99,7 +99,8 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 func writeExamples(w io.Writer, node Node, inCluster bool) (client string) {
 	host, port, _ := net.SplitHostPort(node.Addr()) // the node listens there
 	fmt.Fprint(w, " Try, and stop it with Ctrl-C:\n")
-	client, redis := "vega-client", "redis-cli -p "+port
+	client = "vega-client"
+	redis := "redis-cli -p " + port
 	if node.Addr() != config.Default().Addr {
 		client += " --addr " + node.Addr()
 	}

@@ -45,7 +45,8 @@ func (r *redisStart) asRedis() bool { return r.env.hasRedisName() || r.commandLi
 func (r *redisStart) split(root *cobra.Command, args []string) []string {
 	var command []string
 	if len(args) > 0 && args[0] == "config" {
-		command, args = []string{"config"}, args[1:]
+		command = []string{"config"}
+		args = args[1:]
 	}
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		// A plain word is a command, perhaps a misspelled one.

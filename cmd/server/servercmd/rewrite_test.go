@@ -11,7 +11,8 @@ import (
 
 func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	dir := t.TempDir()
-	file, link := filepath.Join(dir, "real.toml"), filepath.Join(dir, "link.toml")
+	file := filepath.Join(dir, "real.toml")
+	link := filepath.Join(dir, "link.toml")
 	if err := os.WriteFile(file, []byte("max-connections = 9 # few\n"), 0o640); err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +24,9 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	c := config.Default()
 	c.FitContainer(1<<30, config.Origins{"buffer-limit": config.FromDefault})
 	fitted := c
-	c.MaxConnections, c.Partitions = 10, 12 // the others were computed
+	// the others were computed
+	c.MaxConnections = 10
+	c.Partitions = 12
 	if err := rewriter(link, config.Default(), fitted)(&c); err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,8 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 		logger:   commandline.NewLogger(env.Stderr, &c, level),
 		asked:    make(chan struct{}, 1),
 	}
-	started, start := time.Now(), c
+	started := time.Now()
+	start := c
 	if cgroup := commandline.CgroupMemory(env.ReadFile); cgroup > 0 {
 		c.FitContainer(cgroup, from)
 		r.logger.Info("the default limits follow the memory limit of the cgroup", "cgroup_limit", cgroup,

@@ -62,7 +62,8 @@ func (v *volume) files() (map[string]fs.FileInfo, error) {
 			return nil, err
 		}
 		for _, entry := range entries {
-			name, path := entry.Name(), filepath.Join(dir, entry.Name())
+			name := entry.Name()
+			path := filepath.Join(dir, entry.Name())
 			isNamed := path == v.snapshot() || name == v.names.AppendFile
 			hasExtension := filepath.Ext(name) == ".rdb" || filepath.Ext(name) == ".aof"
 			if !isNamed && (!hasExtension || strings.HasPrefix(name, "temp-")) {

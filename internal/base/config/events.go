@@ -20,7 +20,8 @@ func (v eventsValue) Set(text string) error {
 		return fmt.Errorf("%q is no class of events: use letters of %s, A for all of them, and K, E or both",
 			excerpt(other), AllKeyspaceEvents)
 	}
-	all, set := true, ""
+	all := true
+	set := ""
 	for _, class := range AllKeyspaceEvents {
 		if strings.ContainsRune(text, 'A') || strings.ContainsRune(text, class) {
 			set += string(class)

@@ -64,7 +64,9 @@ func TestSet_ConcurrentSetsAreNotLost(t *testing.T) {
 
 func TestParameters_SpeakRedisUnderRedisNames(t *testing.T) {
 	c := Default()
-	c.MemoryLimit, c.Fsync, c.IdleTimeout = 1<<30, FsyncNever, 90e9
+	c.MemoryLimit = 1 << 30
+	c.Fsync = FsyncNever
+	c.IdleTimeout = 90e9
 	got := map[string]string{}
 	for _, p := range Parameters(&c, func(string) bool { return true }) {
 		if _, twice := got[p.Name]; twice {

@@ -77,7 +77,8 @@ func TestLoad_EverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) 
 		var file strings.Builder
 		line := func(name, text string) { file.WriteString(name + " = " + `"` + text + `"` + "\n") }
 		for i := 0; i+1 < len(companions[s.Name]); i += 2 {
-			name, text := companions[s.Name][i], companions[s.Name][i+1]
+			name := companions[s.Name][i]
+			text := companions[s.Name][i+1]
 			args = append(args, "--"+name+"="+text)
 			env = append(env, ServerTable().Env(Lookup(name))+"="+text)
 			line(name, text)

@@ -53,7 +53,8 @@ func TestSet_TakesParametersOfRedisWithoutPromisingTooMuch(t *testing.T) {
 		{Default(), "client-output-buffer-limit", "replica 1gb 0 0 pubsub 512mb 0 0", "normal 536870912 0 0 slave 0 0 0 pubsub 536870912 0 0"},
 		{Default(), "client-output-buffer-limit", "other 0 0 0", ""},
 	} {
-		live, got := NewLive(test.before), ""
+		live := NewLive(test.before)
+		got := ""
 		if _, err := live.Set([]Pair{{test.name, test.text}}, nil); err == nil {
 			got = Parameters(live.Current(), func(name string) bool { return name == test.name })[0].Value
 		}

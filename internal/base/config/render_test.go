@@ -55,7 +55,10 @@ func golden(t *testing.T, path, got string) {
 
 func TestPrintedSettings_ReadBackToTheSame(t *testing.T) {
 	c := Default()
-	c.DataDir, c.MemoryLimit, c.InMemory, c.IdleTimeout = `C:\data "x" ü`+"\u0085", 3<<30, true, 90*time.Second
+	c.DataDir = `C:\data "x" ü` + "\u0085"
+	c.MemoryLimit = 3 << 30
+	c.InMemory = true
+	c.IdleTimeout = 90 * time.Second
 	text := ServerTable().FileText(&c, Origins{"data-dir": FromFlag})
 	got, err := Load([]string{"--config=f"}, nil, files(map[string]string{"f": text}))
 	if err != nil || got != c {

@@ -45,7 +45,8 @@ func TestRewrite_RewrittenFileReadsBack(t *testing.T) {
 			}
 			return lines
 		}
-		old, now := Default(), Default()
+		old := Default()
+		now := Default()
 		file := strings.Join(rapid.Permutation(draw(&old, "old")).Draw(t, "order"), " # why\n")
 		draw(&now, "now")
 		text, err := ServerTable().Rewrite("f", []byte(file), &now)

@@ -24,7 +24,8 @@ func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
 			t.Errorf("example of %s: %v", s.Name, err)
 			continue
 		}
-		before, after := reflect.ValueOf(Default()), reflect.ValueOf(c)
+		before := reflect.ValueOf(Default())
+		after := reflect.ValueOf(c)
 		var changed []string
 		for i := range after.NumField() {
 			if !reflect.DeepEqual(before.Field(i).Interface(), after.Field(i).Interface()) {

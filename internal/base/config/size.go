@@ -33,7 +33,8 @@ func ParseSize(text string) (int64, error) {
 	factor := uint64(1)
 	for _, u := range sizeUnits() {
 		if rest, ok := strings.CutSuffix(s, u.suffix); ok {
-			s, factor = strings.TrimSpace(rest), u.factor
+			s = strings.TrimSpace(rest)
+			factor = u.factor
 			break
 		}
 	}

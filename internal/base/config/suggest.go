@@ -75,10 +75,12 @@ func closest(written string, names []string) string {
 	if len(written) > maxTyped {
 		return ""
 	}
-	best, bestDistance := "", len(written)/3+2
+	best := ""
+	bestDistance := len(written)/3 + 2
 	for _, name := range names {
 		if d := typos(written, name); d < bestDistance {
-			best, bestDistance = name, d
+			best = name
+			bestDistance = d
 		}
 	}
 	return best

@@ -15,13 +15,19 @@ func TestValidate_BindingBeyondLoopbackNeedsAPasswordOrTheFlagThatAllowsIt(t *te
 		{"peers on another machine", func(c *Server) { c.PeerAddr = "10.0.0.1:8344" }, "cluster-secret-file"},
 		{"peers on a trusted network", func(c *Server) { c.PeerAddr, c.AllowNoAuth = "10.0.0.1:8344", true }, ""},
 		{"peers who prove who they are", func(c *Server) {
-			c.PeerAddr, c.PeerTLSCert, c.PeerTLSKey, c.PeerTLSCA = "10.0.0.1:8344", "c", "k", "a"
+			c.PeerAddr = "10.0.0.1:8344"
+			c.PeerTLSCert = "c"
+			c.PeerTLSKey = "k"
+			c.PeerTLSCA = "a"
 		}, ""},
 		{"peers who share a secret", func(c *Server) { c.PeerAddr, c.ClusterSecretFile = "10.0.0.1:8344", "s" }, ""},
 		{"peers on this machine", func(c *Server) { c.PeerAddr = "127.0.0.1:8344" }, "cluster-secret-file"},
 		{"joining without a proof", func(c *Server) { c.Join = "127.0.0.1:8344" }, "cluster-secret-file"},
 		{"two proofs", func(c *Server) {
-			c.ClusterSecretFile, c.PeerTLSCert, c.PeerTLSKey, c.PeerTLSCA = "s", "c", "k", "a"
+			c.ClusterSecretFile = "s"
+			c.PeerTLSCert = "c"
+			c.PeerTLSKey = "k"
+			c.PeerTLSCA = "a"
 		}, "give one of them"},
 		{"a part of the peers' certificates", func(c *Server) { c.PeerTLSCert = "c" }, "peer-tls-cert"},
 		{"joining without peers", func(c *Server) { c.PeerAddr, c.Join = PeerNone, "127.0.0.1:1" }, "join"},
@@ -43,7 +49,11 @@ func TestValidate_BindingBeyondLoopbackNeedsAPasswordOrTheFlagThatAllowsIt(t *te
 		{"allowed", func(c *Server) { c.Addr, c.AdminAddr, c.AllowNoAuth = ":1", ":2", true }, ""},
 		{"client certificates guard data", func(c *Server) { c.Addr, c.TLSCert, c.TLSKey, c.TLSClientCA = ":1", "c", "k", "ca" }, ""},
 		{"client certificates do not guard admin", func(c *Server) {
-			c.Addr, c.AdminAddr, c.TLSCert, c.TLSKey, c.TLSClientCA = ":1", ":2", "c", "k", "ca"
+			c.Addr = ":1"
+			c.AdminAddr = ":2"
+			c.TLSCert = "c"
+			c.TLSKey = "k"
+			c.TLSClientCA = "ca"
 		}, refused},
 		{"TLS alone is no password", func(c *Server) { c.Addr, c.TLSCert, c.TLSKey = ":1", "c", "k" }, refused},
 	} {

@@ -43,7 +43,8 @@ func drawKey(t *rapid.T) (key []byte) {
 
 func TestStoredKeys_EachBelongsToOneKey(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
-		key, db := drawKey(t), rapid.IntRange(0, Count-1).Draw(t, "database")
+		key := drawKey(t)
+		db := rapid.IntRange(0, Count-1).Draw(t, "database")
 		stored := AppendKey(nil, db, key)
 		if gotDB, got := Split(stored); gotDB != db || !bytes.Equal(got, key) {
 			t.Fatalf("key %q of database %d became %q, which is key %q of database %d", key, db, stored, got, gotDB)

@@ -19,7 +19,8 @@ func (q *Queue[T]) Push(v T) {
 	if len(q.all) == cap(q.all) && q.head > len(q.all)/2 {
 		n := copy(q.all, q.Items())
 		clear(q.all[n:])
-		q.all, q.head = q.all[:n], 0
+		q.all = q.all[:n]
+		q.head = 0
 	}
 	q.all = append(q.all, v)
 }

@@ -91,9 +91,11 @@ func (a *Area) step() uint8 {
 type bounds struct{ west, east, south, north float64 }
 
 func (a *Area) bounds() bounds {
-	width, height := a.Radius, a.Radius
+	width := a.Radius
+	height := a.Radius
 	if a.Box {
-		width, height = a.Width/2, a.Height/2
+		width = a.Width / 2
+		height = a.Height / 2
 	}
 	lat := height / earthRadius / degree
 	widest := a.Lat + lat // where a degree has the fewest metres

@@ -13,7 +13,8 @@ func Distance(lon1, lat1, lon2, lat2 float64) float64 {
 	if v == 0 {
 		return alongMeridian(lat1, lat2)
 	}
-	a, b := lat1*degree, lat2*degree
+	a := lat1 * degree
+	b := lat2 * degree
 	u := sin((float64(b) - float64(a)) / 2)
 	h := float64(u*u) + float64(float64(float64(cos(a)*cos(b))*v)*v)
 	return 2 * earthRadius * arcsinRoot(h)

@@ -32,7 +32,8 @@ func Decode(score float64) (lon, lat float64) {
 // is always 0. It counts rows between the poles.
 func Text(lon, lat float64) string {
 	const alphabet = "0123456789bcdefghjkmnpqrstuvwxyz"
-	column, row := scale(lon, 180, maxStep), scale(lat, 90, maxStep)
+	column := scale(lon, 180, maxStep)
+	row := scale(lat, 90, maxStep)
 	bits := spread(column)<<1 | spread(row)
 	text := []byte("00000000000")
 	for i := range 10 {

@@ -54,7 +54,8 @@ func TestTrigonometry_IsThatOfPackageMath(t *testing.T) {
 func TestRanges_HaveAllPlacesOfAnArea(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		a := Area{Radius: rapid.Float64Range(1, 300_000).Draw(t, "radius")}
-		a.Lon, a.Lat = rapid.Float64Range(-170, 170).Draw(t, "centre east"), rapid.Float64Range(-70, 70).Draw(t, "centre north")
+		a.Lon = rapid.Float64Range(-170, 170).Draw(t, "centre east")
+		a.Lat = rapid.Float64Range(-70, 70).Draw(t, "centre north")
 		if rapid.Bool().Draw(t, "box") {
 			a = Area{Lon: a.Lon, Lat: a.Lat, Box: true, Width: a.Radius, Height: rapid.Float64Range(1, 300_000).Draw(t, "height")}
 		}
@@ -90,9 +91,11 @@ func BenchmarkDistance(b *testing.B) {
 }
 
 func TestPolygon_RangesHaveAllItsPlaces(t *testing.T) {
-	r, found := rand.New(rand.NewPCG(1, 2)), 0
+	r := rand.New(rand.NewPCG(1, 2))
+	found := 0
 	for range 2000 {
-		centre, reach := Point{r.Float64()*360 - 180, r.Float64()*170 - 85}, math.Pow(10, r.Float64()*7-4)
+		centre := Point{r.Float64()*360 - 180, r.Float64()*170 - 85}
+		reach := math.Pow(10, r.Float64()*7-4)
 		near := func() Point {
 			around := func(v, limit float64) float64 { return min(max(v+reach*(2*r.Float64()-1), -limit), limit) }
 			return Point{around(centre.Lon, MaxLon), around(centre.Lat, MaxLat)}

@@ -22,7 +22,8 @@ func Polygon(vertices []Point) Area {
 
 // angle is math.Atan2 with the same bits on every processor.
 func angle(y, x float64) float64 {
-	xx, yy := float64(x*x), float64(y*y)
+	xx := float64(x * x)
+	yy := float64(y * y)
 	var a float64
 	switch {
 	case xx+yy == 0:
@@ -60,7 +61,8 @@ func (a *Area) polygonRanges() (ranges []Range) {
 	}
 	var first, last cell
 	for step := uint8(maxStep); ; step-- { // the grid with two columns and rows ends the loop
-		first, last = cellAt(low.Lon, low.Lat, step), cellAt(high.Lon, high.Lat, step)
+		first = cellAt(low.Lon, low.Lat, step)
+		last = cellAt(high.Lon, high.Lat, step)
 		if last.column-first.column < 3 && last.row-first.row < 3 {
 			break
 		}

@@ -39,7 +39,8 @@ func TestClock_StampFromAWrongClockDoesNotMoveTheNodes(t *testing.T) {
 }
 
 func TestClock_ThatIsSetIsNoticedOnce(t *testing.T) {
-	wall, mono := 10*hour, int64(0)
+	wall := 10 * hour
+	mono := int64(0)
 	l := Clock{Wall: func() time.Time { return time.UnixMilli(wall) }, Elapsed: func() time.Duration { return time.Duration(mono) * time.Millisecond }}
 	for i, step := range []struct{ set, want int64 }{{0, 0}, {0, 0}, {5 * second, 0}, {-5 * second, 0}, {hour, hour}, {0, 0}, {-hour, -hour}, {0, 0}} {
 		mono += 100

@@ -29,7 +29,8 @@ func WithRawCalls(c net.Conn) net.Conn {
 		return c
 	}
 	r := &rawConn{Conn: tcp, socket: socket}
-	r.in.attempt, r.out.attempt = r.in.read, r.out.write
+	r.in.attempt = r.in.read
+	r.out.attempt = r.out.write
 	return r
 }
 

@@ -89,7 +89,8 @@ func TestRawCalls_ErrorsOfRawCallsAreThoseOfPackageNet(t *testing.T) {
 
 func TestRawCalls_AllocateNothing(t *testing.T) {
 	c, other := rawPair(t)
-	peer, b := WithRawCalls(other), make([]byte, 1)
+	peer := WithRawCalls(other)
+	b := make([]byte, 1)
 	if n := testing.AllocsPerRun(100, func() { c.Write(b); peer.Read(b) }); n != 0 {
 		t.Errorf("%v allocations for a write and a read", n)
 	}

@@ -24,7 +24,8 @@ func FuzzReader_ReadsWholeMessagesAndRefusesCutOnes(f *testing.F) {
 }
 
 func TestReader_RefusesNumbersAboveTheirLimit(t *testing.T) {
-	list, number := Reader{Unread: []byte{2, 0, 0, 0}}, Reader{Unread: []byte{2}}
+	list := Reader{Unread: []byte{2, 0, 0, 0}}
+	number := Reader{Unread: []byte{2}}
 	if list.Count(2) != 0 || !list.Failed || number.AtMost(1) != 0 || !number.Failed {
 		t.Errorf("%+v, %+v", list, number)
 	}

@@ -72,11 +72,13 @@ func (c *crash) cloneDir(d *memDir) *memDir {
 		switch child := entries[name].(type) {
 		case *memDir:
 			sub := c.cloneDir(child)
-			clone.entries[name], clone.durable[name] = sub, sub
+			clone.entries[name] = sub
+			clone.durable[name] = sub
 		case *memNode:
 			n := c.cloneNode(child)
 			n.links++
-			clone.entries[name], clone.durable[name] = n, n
+			clone.entries[name] = n
+			clone.durable[name] = n
 		}
 	}
 	return clone

@@ -88,7 +88,9 @@ func TestCutPower_KeepsEverySyncThatSucceeded(t *testing.T) {
 		must(t, err)
 		must(t, m.SyncDir("/d"))
 		must(t, m.SyncDir("/"))
-		synced, begun, end := 0, make(chan struct{}), make(chan error)
+		synced := 0
+		begun := make(chan struct{})
+		end := make(chan error)
 		go func() {
 			// A limit on the count could be reached before the other goroutine gets a processor.
 			for began := time.Now(); time.Since(began) < time.Minute; synced++ {
@@ -266,7 +268,8 @@ func TestMem_IsAFileSystemWhateverTheOrder(t *testing.T) {
 				grow(n)
 			},
 			"allocate": func(t *rapid.T) {
-				off, n := rapid.IntRange(0, 2000).Draw(t, "off"), rapid.IntRange(1, 2000).Draw(t, "n")
+				off := rapid.IntRange(0, 2000).Draw(t, "off")
+				n := rapid.IntRange(1, 2000).Draw(t, "n")
 				if err := f.Allocate(int64(off), int64(n)); err != nil {
 					t.Fatal(err)
 				}

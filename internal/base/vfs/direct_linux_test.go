@@ -24,7 +24,8 @@ func TestDirectIO_CacheIsBypassedWhereTheFileSystemCan(t *testing.T) {
 }
 
 func TestDirectIO_RefusedDirectWriteGoesToThePageCache(t *testing.T) {
-	name, want := filepath.Join(t.TempDir(), "file"), make([]byte, BlockBytes)
+	name := filepath.Join(t.TempDir(), "file")
+	want := make([]byte, BlockBytes)
 	f := bypassed(t, OS(), name, want)
 	defer f.Close()
 	if d, ok := f.(*osFile).content.(*directFile); ok {

@@ -78,7 +78,8 @@ func TestDirectIO_BypassingTheCacheDoesNotGrowAFileThatEndsWithinABlock(t *testi
 
 // So the tests of the log notice if it ever needs the bytes after a write.
 func TestDirectIO_MemClearsTheRestOfABlockAsDirectWritesDo(t *testing.T) {
-	fs, want := NewMem(), bytes.Repeat([]byte{1}, 2*BlockBytes)
+	fs := NewMem()
+	want := bytes.Repeat([]byte{1}, 2*BlockBytes)
 	f := bypassed(t, fs, "file", want)
 	if n, err := f.WriteAt([]byte{2}, 10); n != 1 || err != nil {
 		t.Fatal(n, err)

@@ -164,7 +164,8 @@ func askReadOnly(t *testing.T, fs FS, dir string) {
 }
 
 func askRename(t *testing.T, fs FS, dir string) {
-	a, b := filepath.Join(dir, "a"), filepath.Join(dir, "b")
+	a := filepath.Join(dir, "a")
+	b := filepath.Join(dir, "b")
 	write(t, fs, a, "from a")
 	write(t, fs, b, "from b")
 	must(t, fs.Rename(a, b))

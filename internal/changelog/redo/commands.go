@@ -16,7 +16,8 @@ import (
 func AsCommands(commands *command.Table, page *changelog.Page) error {
 	var all []byte
 	for i := range page.Records {
-		r, start := &page.Records[i], len(all)
+		r := &page.Records[i]
+		start := len(all)
 		err := EachCommand(commands, r, func(c *changelog.Command) {
 			setsDefinitions := string(c.Args[0]) == "SET" && database.IsDefinitions(c.Args[1], c.Args[2])
 			if !setsDefinitions {
@@ -105,7 +106,8 @@ func callOf(commands *command.Table, args [][]byte) (c changelog.Command, err er
 	c.Database, _ = database.Split(keys.At(0))
 	if spec.RightsOf == "move" { // the log has another form of MOVE
 		to, key := database.Split(keys.At(1))
-		c.Args, c.Keys = words("MOVE", key, number(to)), []int{1}
+		c.Args = words("MOVE", key, number(to))
+		c.Keys = []int{1}
 		return c, nil
 	}
 	args[0] = bytes.ToUpper(args[0])

@@ -103,7 +103,9 @@ func valueOf(t *testing.T, x *commandtest.Executor, key string) *rdb.Value {
 func TestRecords_MakeTheSameChangesAsOpsAndAsCommands(t *testing.T) {
 	table := types.Table()
 	commandtest.WalkConformance(t, "../../types", func(t *testing.T, path string) {
-		source, byOps, byCommands := commandtest.New(t, table, 2), commandtest.New(t, table, 2), commandtest.New(t, table, 2)
+		source := commandtest.New(t, table, 2)
+		byOps := commandtest.New(t, table, 2)
+		byCommands := commandtest.New(t, table, 2)
 		applier := redo.NewApplier(table)
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.Cmd == "advance" {

@@ -7,7 +7,8 @@ import (
 )
 
 func TestDecide_CommitsEveryBatchThatMayHaveBeenAcknowledged(t *testing.T) {
-	id, later := txn.ID{Epoch: 2, Counter: 7}, txn.ID{Epoch: 2, Counter: 8}
+	id := txn.ID{Epoch: 2, Counter: 7}
+	later := txn.ID{Epoch: 2, Counter: 8}
 	prepared := &txn.Answer{Pending: id}
 	finished := &txn.Answer{Pending: later, Shared: []txn.ID{id}}
 	unprepared := &txn.Answer{Shared: []txn.ID{{Epoch: 2, Counter: 6}, later}}

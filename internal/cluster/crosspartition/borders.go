@@ -86,7 +86,8 @@ func (b *Borders) Note(now time.Duration, s *Sampler, span Span, weight int) {
 		return
 	}
 	number := int64(now / b.length)
-	first, last := span.first/bucketSlots, (span.end-1)/bucketSlots
+	first := span.first / bucketSlots
+	last := (span.end - 1) / bucketSlots
 	count := int64(s.skipped) + 1
 
 	b.mu.Lock()
@@ -127,7 +128,8 @@ func (b *Borders) addWide(h *histogram, r wideRequests) {
 	sum.count += r.count
 	sum.weighted += r.weighted
 	if b.draw(sum.count) < r.count {
-		sum.first, sum.last = r.first, r.last
+		sum.first = r.first
+		sum.last = r.last
 	}
 }
 
@@ -167,9 +169,11 @@ func (w Window) Within(first, at, last uint16) (all, upper, across int64) {
 	if w.narrow == nil {
 		return 0, 0, 0
 	}
-	from, end := first/bucketSlots, (last+1)/bucketSlots
+	from := first / bucketSlots
+	end := (last + 1) / bucketSlots
 	border := at / bucketSlots
-	all, upper = w.narrow[end]-w.narrow[from], w.narrow[end]-w.narrow[border]
+	all = w.narrow[end] - w.narrow[from]
+	upper = w.narrow[end] - w.narrow[border]
 	for _, r := range w.wide {
 		if r.first < from || r.last >= end {
 			continue

@@ -35,9 +35,11 @@ func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 			if slices.ContainsFunc(slots, func(slot uint16) bool { return slot < first || slot > last }) {
 				continue
 			}
-			below, above := false, false
+			below := false
+			above := false
 			for _, slot := range slots {
-				below, above = below || slot < at, above || slot >= at
+				below = below || slot < at
+				above = above || slot >= at
 			}
 			switch {
 			case below && above:
@@ -59,7 +61,8 @@ func TestBorders_CountFewRequestsExactlyAtAnyBorder(t *testing.T) {
 
 func TestBorders_EstimateManyRequestsFromFewWhateverTheirRhythm(t *testing.T) {
 	const requests = 1_000_000
-	b, samples := NewBorders(Period), 0
+	b := NewBorders(Period)
+	samples := 0
 	var s Sampler
 	for i := range requests {
 		if !s.Due() {
@@ -95,7 +98,8 @@ func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 		now           time.Duration
 		recent, whole int64
 	}{{19 * time.Second, 1, 1}, {20 * time.Second, 0, 1}, {69 * time.Second, 0, 1}, {70 * time.Second, 0, 0}} {
-		recent, whole := requests(tc.now, 1), requests(tc.now, Minute)
+		recent := requests(tc.now, 1)
+		whole := requests(tc.now, Minute)
 		if recent != tc.recent || whole != tc.whole {
 			t.Errorf("at %v: %d recent requests, %d in the minute", tc.now, recent, whole)
 		}

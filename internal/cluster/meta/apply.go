@@ -73,7 +73,8 @@ func (s *State) Apply(index uint64, timestampMs int64, command []byte) (Result, 
 	if err != nil {
 		return Result{}, fmt.Errorf("at index %d: %w", index, err)
 	}
-	s.Index, s.TimestampMs = index, max(s.TimestampMs, timestampMs)
+	s.Index = index
+	s.TimestampMs = max(s.TimestampMs, timestampMs)
 	if result, done := s.Lookup(id); done {
 		return result, nil
 	}

@@ -40,7 +40,8 @@ func TestJoin_AddsAMember(t *testing.T) {
 	}
 
 	again := describe(1)
-	again.Boot, again.Version = 77, "1.1.0"
+	again.Boot = 77
+	again.Version = "1.1.0"
 	m.must(t, &Join{Cluster: testCluster, Partitions: 4, Node: again})
 	if got := m.Member(nodeID(1)); got.Version != "1.1.0" || got.Boot != 77 {
 		t.Fatalf("a node that starts anew: %+v", got)
@@ -214,7 +215,8 @@ func TestApply_ReportsThatAreOlderHaveNoEffect(t *testing.T) {
 func TestApply_ReplicaLeftBehindDoesNotReturnUnderItsID(t *testing.T) {
 	m := boot(1, 3)
 	m.join(t, 1)
-	r0, r1 := Replica{nodeID(0), 1, Voter}, Replica{nodeID(1), 2, Voter}
+	r0 := Replica{nodeID(0), 1, Voter}
+	r1 := Replica{nodeID(1), 2, Voter}
 	m.must(t, m.target(1, r1))
 	m.must(t, m.target(1, r0))
 	m.must(t, &Report{[]GroupReport{{1, 5, []Replica{r1}}}})

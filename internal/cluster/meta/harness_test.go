@@ -89,8 +89,12 @@ func (m *machine) apply(t tb, command []byte) Result {
 // visiblePart encodes what Epoch is the version of.
 func visiblePart(s *State) string {
 	c := *s
-	c.Index, c.TimestampMs, c.Epoch, c.recent = 0, 0, 0, nil
-	c.VerifyRound, c.VerifyStartedMs = 0, 0
+	c.Index = 0
+	c.TimestampMs = 0
+	c.Epoch = 0
+	c.recent = nil
+	c.VerifyRound = 0
+	c.VerifyStartedMs = 0
 	c.Placements = slices.Clone(c.Placements)
 	for i := range c.Placements {
 		c.Placements[i].Verification = Verification{}

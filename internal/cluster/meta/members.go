@@ -356,7 +356,8 @@ func (c *Remove) apply(s *State) (bool, Result) {
 // setState changes the state of member m, and stores the time of the change.
 func (s *State) setState(m Member, state MemberState) bool {
 	if m.State != state {
-		m.State, m.StateMs = state, s.TimestampMs
+		m.State = state
+		m.StateMs = s.TimestampMs
 	}
 	return s.setMember(m)
 }
@@ -391,7 +392,8 @@ func (c *Forget) apply(s *State) (bool, Result) {
 	s.Members = slices.Delete(slices.Clone(s.Members), at, at+1)
 	target := slices.DeleteFunc(slices.Clone(s.Meta.Target), func(r Replica) bool { return r.Node == c.Node })
 	if len(target) < len(s.Meta.Target) {
-		s.Meta.Target, s.Meta.Revision = target, s.Index
+		s.Meta.Target = target
+		s.Meta.Revision = s.Index
 	}
 	return true, Result{}
 }

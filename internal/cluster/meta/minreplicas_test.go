@@ -112,7 +112,8 @@ func TestMinReplicas_RefusesNothingWhileAnOldNodeAppliesTheLog(t *testing.T) {
 
 func TestMinReplicas_NoHistoryOfChangesStopsWrites(t *testing.T) {
 	for seed := range *seeds / 3 {
-		t, draw := labelled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed))
+		t := labelled{t, fmt.Sprintf("seed %d: ", seed)}
+		draw := seeded(uint64(seed))
 		s := grow(t, draw, 1+draw(4), 1+draw(6), 1+draw(5)).upgraded()
 		s.rules.Auto = draw(2) == 0
 		s.check = func() {
@@ -134,8 +135,11 @@ func TestMinReplicas_NoHistoryOfChangesStopsWrites(t *testing.T) {
 
 // succeed stops node 2, and lets a new node join at its address.
 func (s *sim) succeed() Describe {
-	old, successor := describe(2), describe(s.next)
-	successor.Addr, successor.PeerAddr, successor.Zone = old.Addr, old.PeerAddr, old.Zone
+	old := describe(2)
+	successor := describe(s.next)
+	successor.Addr = old.Addr
+	successor.PeerAddr = old.PeerAddr
+	successor.Zone = old.Zone
 	s.graceMs = 600_000_000
 	s.up[old.ID] = false
 	s.run(10)

@@ -14,8 +14,11 @@ func TestAddress_LeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress(t *testi
 	was.CopyTo(&m)
 	s := Bootstrap(ring.NodeID{9}, m, 2, 3)
 	now := was
-	now.Addr, now.PeerAddr, now.Boot = "10.0.0.7:1", "10.0.0.7:2", 2
-	index, timestamp := uint64(0), int64(1000)
+	now.Addr = "10.0.0.7:1"
+	now.PeerAddr = "10.0.0.7:2"
+	now.Boot = 2
+	index := uint64(0)
+	timestamp := int64(1000)
 	do := func(op Op) Result {
 		t.Helper()
 		index++

@@ -38,7 +38,8 @@ func Moves(s *State) []Move {
 			if slices.Contains(pl.Actual, r) {
 				continue
 			}
-			m.To, m.Step = r.Node, Adding
+			m.To = r.Node
+			m.Step = Adding
 			if find(pl.Actual, r.Node, r.ID) >= 0 {
 				m.Step = Copying
 			}

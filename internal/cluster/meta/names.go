@@ -16,7 +16,8 @@ import (
 // the member when others have come or gone.
 func (s *State) NameOf(m *Member) string {
 	id := m.ID.String()
-	port, digits := "", 0
+	port := ""
+	digits := 0
 	for i := range s.Members {
 		switch other := &s.Members[i]; {
 		case other.Name != m.Name || other.ID == m.ID:

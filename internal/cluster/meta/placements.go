@@ -187,8 +187,10 @@ func (s *State) report(g *GroupReport) bool {
 	if g.Index <= pl.ActualIndex && !pl.AwaitsSplit() {
 		return false
 	}
-	left, isNew := pl.Actual, pl.AwaitsSplit()
-	pl.Actual, pl.ActualIndex = slices.Clone(g.Replicas), g.Index
+	left := pl.Actual
+	isNew := pl.AwaitsSplit()
+	pl.Actual = slices.Clone(g.Replicas)
+	pl.ActualIndex = g.Index
 	if isNew {
 		s.adoptIDs(pl)
 	}

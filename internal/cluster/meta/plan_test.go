@@ -12,7 +12,8 @@ import (
 
 // leads counts for how many partitions each node is the preferred leader, and holds how many replicas it has.
 func (s *sim) leadsAndHolds() (leads, holds map[ring.NodeID]int) {
-	leads, holds = map[ring.NodeID]int{}, map[ring.NodeID]int{}
+	leads = map[ring.NodeID]int{}
+	holds = map[ring.NodeID]int{}
 	for i := range s.Placements {
 		for j, r := range s.Placements[i].Target {
 			holds[r.Node]++
@@ -61,7 +62,8 @@ func TestPlan_WhatIsStillToMoveIsCounted(t *testing.T) {
 		t.Fatalf("%d partitions wait to move where everything is in its place", n)
 	}
 	s.joinNext()
-	most, last := Waiting(s.State), -1
+	most := Waiting(s.State)
+	last := -1
 	if share := 24 * 3 / 4; most < share || most > share+share/3 {
 		t.Errorf("%d partitions wait to move to a node that has joined, its share is %d", most, share)
 	}
@@ -269,7 +271,8 @@ func TestPlan_ReplicasThatNobodyCanReplaceAreKept(t *testing.T) {
 
 	// Five voters with two dead ones recover from the loss of any two others when these return. Three would not.
 	s = grow(t, seeded(1), 5, 6, 5)
-	s.up[nodeID(1)], s.up[nodeID(2)] = false, false
+	s.up[nodeID(1)] = false
+	s.up[nodeID(2)] = false
 	s.run(200)
 	for group, g := range s.groups {
 		if voters := votersOf(g.config); len(voters) != 5 {
@@ -389,7 +392,8 @@ func TestPlan_MovesShowHowFarTheyAre(t *testing.T) {
 	if got := Moves(m.State); len(got) != 0 {
 		t.Fatalf("%v", got)
 	}
-	r0, r1 := Replica{nodeID(0), 1, Voter}, Replica{nodeID(1), 2, Voter}
+	r0 := Replica{nodeID(0), 1, Voter}
+	r1 := Replica{nodeID(1), 2, Voter}
 	m.must(t, m.target(2, r1))
 	want := func(step Step, from, to ring.NodeID) {
 		t.Helper()
@@ -521,7 +525,8 @@ func TestPlan_WhatHealsComesBeforeWhatTidies(t *testing.T) {
 		before := s.Clone()
 		s.control()
 		for i := range s.Placements {
-			from, to := before.Placements[i].Target, s.Placements[i].Target
+			from := before.Placements[i].Target
+			to := s.Placements[i].Target
 			if holds[gone] > 0 && votersDiffer(from, to) && !onNode(from, gone) {
 				t.Fatalf("partition %d goes from %v to %v while others wait for a replacement of what was lost", i, from, to)
 			}

@@ -52,7 +52,8 @@ func (p *planner) planPartitions() {
 		switch {
 		case pl.Converged():
 		case pl.AwaitsSplit():
-			p.splitting[i], p.splitting[pl.From.Partition] = true, true
+			p.splitting[i] = true
+			p.splitting[pl.From.Partition] = true
 		case p.targetObsolete(pl):
 			present[i] = nodesOf(votersOf(pl.Actual))
 			p.revertTarget(i)
@@ -155,7 +156,8 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	})
 	drops := slices.DeleteFunc(slices.Clone(from), func(r Replica) bool { return slices.Contains(desired, r.Node) })
 	slices.SortStableFunc(drops, func(a, b Replica) int { return cmp.Compare(p.urgencyOf(a), p.urgencyOf(b)) })
-	add, drop := len(adds) > 0, len(drops) > 0
+	add := len(adds) > 0
+	drop := len(drops) > 0
 	if add && drop {
 		p.keepZones(from, adds, drops)
 	}
@@ -165,9 +167,12 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	}
 	switch {
 	case add && drop && len(from) < len(desired) && why > replacing:
-		drop, why = false, growing
+		drop = false
+		why = growing
 	case add && drop && why == rebalancing && !p.allAlive(from):
-		add, drop = false, false // this can wait until all nodes are back
+		// this can wait until all nodes are back
+		add = false
+		drop = false
 	case drop && !add:
 		// The stored minimum counts, because the command that lowers it with Replicas may be lost.
 		drop = len(from) > p.s.number(SettingMinReplicas) && p.mayShrink(from, drops[0], p.s.Replicas)
@@ -199,7 +204,8 @@ func (p *planner) keepZones(from []Replica, adds []ring.NodeID, drops []Replica)
 	for _, r := range from {
 		inZone[zoneOf(r.Node)]++
 	}
-	bestAdd, bestDrop := 0, 0
+	bestAdd := 0
+	bestDrop := 0
 	best := math.MaxInt
 	for d, drop := range drops {
 		for a, add := range adds {
@@ -209,7 +215,8 @@ func (p *planner) keepZones(from []Replica, adds []ring.NodeID, drops []Replica)
 				change = 0
 			}
 			if change < best && p.urgencyOf(drop) == p.urgencyOf(drops[0]) {
-				bestAdd, bestDrop = a, d
+				bestAdd = a
+				bestDrop = d
 				best = change
 			}
 		}

@@ -60,7 +60,8 @@ func (s *sim) live(list []Replica) bool {
 func (s *sim) view() *View {
 	v := &View{NowMs: s.nowMs, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{}, GraceMs: s.graceMs, MaxMoves: s.moves}
 	v.LeadersTogether = s.together
-	v.SplitRules, v.Usage = s.rules, map[int]*Usage{}
+	v.SplitRules = s.rules
+	v.Usage = map[int]*Usage{}
 	for i := range s.Placements {
 		v.Usage[i] = &Usage{FreeBytes: math.MaxInt64}
 	}
@@ -324,7 +325,8 @@ func TestController_ClusterComesToRestAfterAnything(t *testing.T) {
 // Nodes fail, stay away for longer than replace-after, and return. No operator acts.
 func TestController_NeverTakesAVoteWithoutGivingItToAnotherNode(t *testing.T) {
 	for seed := range *seeds {
-		t, draw := labelled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed))
+		t := labelled{t, fmt.Sprintf("seed %d: ", seed)}
+		draw := seeded(uint64(seed))
 		s := grow(t, draw, 2+draw(6), 1+draw(6), 1+draw(5))
 		var before []int
 		for _, g := range s.groups {

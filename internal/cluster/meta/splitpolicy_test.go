@@ -92,7 +92,8 @@ func TestSplitPolicy_EveryNodeOfAGrowingClusterLeadsAndHasItsShare(t *testing.T)
 	s := growInOneZone(t, 1, 1, 3)
 	s.rules.Auto = true
 	for _, step := range [][2]int{{3, 1}, {4, 8}, {7, 16}, {12, 16}, {20, 32}, {24, 32}}[:suite.Size(3, 6)] {
-		nodes, partitions := step[0], step[1]
+		nodes := step[0]
+		partitions := step[1]
 		if s.grow(nodes); len(s.Placements) != partitions {
 			t.Fatalf("%d nodes have %d partitions, want %d", nodes, len(s.Placements), partitions)
 		}

@@ -227,7 +227,8 @@ func (s *State) Clone() *State {
 // Bootstrap returns the state of a new cluster with a single node: in every group, the node's replica with id 1
 // is the only voter.
 func Bootstrap(cluster ring.NodeID, node Member, partitions, replicas int) *State {
-	node.State, node.DownSinceMs = Active, 0
+	node.State = Active
+	node.DownSinceMs = 0
 	// These strings have not come in a command: see encodedState.
 	for _, text := range []*string{&node.Addr, &node.PeerAddr, &node.AdminAddr, &node.RedisClusterAddr, &node.Zone} {
 		*text = strings.ToValidUTF8(*text, "?")

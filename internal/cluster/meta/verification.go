@@ -133,7 +133,8 @@ func tally(hashes []ReplicaHash) (majority uint64, hasMajority, differ bool) {
 	}
 	for hash, count := range votes {
 		if 2*count > voters {
-			majority, hasMajority = hash, true
+			majority = hash
+			hasMajority = true
 		}
 	}
 	return majority, hasMajority, len(votes) > 1

@@ -28,7 +28,8 @@ func (m *machine) answers(letters string) *RecordHashes {
 	for i, letter := range strings.ToLower(letters) {
 		h := ReplicaHash{Replica: pl.Actual[i], Hash: uint64(letter)}
 		if letter == '-' {
-			h.Hash, h.Skipped = 0, "no answer"
+			h.Hash = 0
+			h.Skipped = "no answer"
 		} else if byte(letter) != letters[i] {
 			h.Role = Learner
 		}

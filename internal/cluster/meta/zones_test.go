@@ -11,7 +11,8 @@ import (
 func (s *sim) checkZones() {
 	s.t.Helper()
 	for g, group := range s.groups {
-		voters, inZone := votersOf(group.config), map[string]int{}
+		voters := votersOf(group.config)
+		inZone := map[string]int{}
 		if g == 0 && len(voters) == fewVoters+1 {
 			continue // on its way between three and five voters
 		}
@@ -27,7 +28,8 @@ func (s *sim) checkZones() {
 func TestZones_EveryStepOfAGrowingClusterSurvivesTheLossOfAZone(t *testing.T) {
 	for seed := range suite.Size(2, 20) {
 		s := grow(labelled{t, fmt.Sprintf("seed %d: ", seed)}, seeded(uint64(seed)), 3, 1, 3)
-		s.rules.Auto, s.check = true, s.checkZones
+		s.rules.Auto = true
+		s.check = s.checkZones
 		s.grow(6 + 3*(seed%2))
 		for n := range 3 { // one of each zone, so that partitions need several steps
 			s.must(t, &Drain{nodeID(n)})
@@ -41,7 +43,8 @@ func TestZones_EveryStepOfAGrowingClusterSurvivesTheLossOfAZone(t *testing.T) {
 
 func TestZones_MetaGroupSurvivesTheLossOfAnyZone(t *testing.T) {
 	s := grow(t, seeded(1), 3, 2, 3)
-	s.zone, s.check = func(int) string { return "zone 0" }, s.checkZones
+	s.zone = func(int) string { return "zone 0" }
+	s.check = s.checkZones
 	s.grow(6)
 	s.zone = nil
 	if s.grow(9); len(votersOf(s.Meta.Actual)) != manyVoters {

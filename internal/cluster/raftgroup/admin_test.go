@@ -117,7 +117,8 @@ func (a *admin) promoteOne() {
 	if l == nil || len(s.Conf.Learners) == 0 {
 		return
 	}
-	rng, out := a.w.rng, uint64(0)
+	rng := a.w.rng
+	out := uint64(0)
 	if len(s.Conf.Voters) > 1 && rng.IntN(3) > 0 {
 		if out = s.Conf.Voters[rng.IntN(len(s.Conf.Voters))]; out == l.replica() {
 			out = 0

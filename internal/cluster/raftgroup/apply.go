@@ -128,7 +128,8 @@ func (l *Loop) apply(until int64) (applied bool, err error) {
 		if err := l.host.Applied(b); err != nil {
 			return false, err
 		}
-		applied, l.hasApplied = true, true
+		applied = true
+		l.hasApplied = true
 	}
 	return applied, nil
 }
@@ -236,7 +237,8 @@ func (r *replica) endBatch() error {
 
 // recordApplied records that the next entries are applied.
 func (r *replica) recordApplied(entries []*raftpb.Entry) error {
-	q, last := &r.unapplied, entries[len(entries)-1]
+	q := &r.unapplied
+	last := entries[len(entries)-1]
 	r.setApplied(last.GetIndex(), last.GetTerm())
 	q.done += len(entries)
 	if len(q.remaining()) == 0 {
@@ -252,7 +254,8 @@ func (r *replica) recordApplied(entries []*raftpb.Entry) error {
 }
 
 func (r *replica) setApplied(index, term uint64) {
-	r.applied, r.appliedTerm = index, term
+	r.applied = index
+	r.appliedTerm = term
 	if r.c.History != nil {
 		r.c.History.Refresh()
 	}

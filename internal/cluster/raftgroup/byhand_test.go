@@ -209,7 +209,9 @@ func (b *byHand) status() Status {
 // appends has a leader append entries, each "index@term", behind one.
 func (b *byHand) appends(from, term, prev, prevTerm, commit uint64, terms ...uint64) {
 	m := newMessage(raftpb.MsgApp, from, term)
-	m.Index, m.LogTerm, m.Commit = &prev, &prevTerm, &commit
+	m.Index = &prev
+	m.LogTerm = &prevTerm
+	m.Commit = &commit
 	for i := range terms {
 		e := &raftpb.Entry{Type: raftpb.EntryNormal.Enum(), Term: &terms[i], Index: proto.Uint64(prev + 1 + uint64(i))}
 		e.Data = putEntry("k", string(run(terms[i], prev+1+uint64(i))[0].Payload))

@@ -50,7 +50,8 @@ func TestGroup_CutOffLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
 	l := w.mustLead()
 	w.run(500)
 	w.isolate(l, true)
-	o, read := w.witness.put(l, "k", 10), w.witness.read(l)
+	o := w.witness.put(l, "k", 10)
+	read := w.witness.read(l)
 	w.run(5000)
 	if !errors.Is(o.err, ErrUnknown) || read.err == nil {
 		t.Fatalf("the write fails with %v, the read with %v", o.err, read.err)
@@ -134,7 +135,9 @@ func (c *incrementer) work() {
 	if n == nil {
 		return
 	}
-	c.session.Seq, c.session.Acked, c.since = c.seq, c.seq-1, c.w.now
+	c.session.Seq = c.seq
+	c.session.Acked = c.seq - 1
+	c.since = c.w.now
 	e := command.AppendIncr(command.BeginSession(nil, c.session), []byte(c.key), 1, command.IncrOp{})
 	c.op = c.w.witness.propose(&op{v: c.w.witness, n: n}, e)
 }

@@ -32,10 +32,12 @@ func (all *commitNotices) canSkip(m *raftpb.Message, later []*raftpb.Message, la
 	}
 	n := all.of(m.GetTo())
 	if len(m.GetEntries()) == 0 && m.GetCommit() > n.commit && !n.skipped && m.GetCommit() < last {
-		n.commit, n.skipped = m.GetCommit(), true
+		n.commit = m.GetCommit()
+		n.skipped = true
 		return true
 	}
-	n.commit, n.skipped = m.GetCommit(), false
+	n.commit = m.GetCommit()
+	n.skipped = false
 	return false
 }
 

@@ -39,7 +39,8 @@ func (d *Damage) Add(rec *wal.Record) {
 		d.reached = max(d.reached, rec.Index)
 	case rec.Type == RecordReset:
 		index, err := decodeNumber(rec)
-		d.reached, d.err = max(d.reached, index), err
+		d.reached = max(d.reached, index)
+		d.err = err
 	case rec.Type == RecordGone:
 		d.reached = 0 // the records before belong to a removed replica
 	}

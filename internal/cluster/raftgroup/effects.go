@@ -54,7 +54,8 @@ func (fx *Effects) changed(group uint32) {
 // Reset empties the effects for the next Work.
 func (fx *Effects) Reset() {
 	fx.Records = emptied(fx.Records)
-	fx.Batch, fx.Sync = 0, false
+	fx.Batch = 0
+	fx.Sync = false
 	for node, b := range fx.Out {
 		if cap(b) > maxKeptOut {
 			delete(fx.Out, node)

@@ -47,7 +47,8 @@ func (n *mapNode) apply(entry []byte) any {
 
 // startNodes starts three nodes, each with a log of its own in dir.
 func startNodes(dir string) (nodes []*mapNode) {
-	ids, running := []ring.NodeID{{1}, {2}, {3}}, new(sync.Map)
+	ids := []ring.NodeID{{1}, {2}, {3}}
+	running := new(sync.Map)
 	for _, id := range ids {
 		n := &mapNode{data: map[string]string{}}
 		m, err := raftgroup.Open(raftgroup.MemberConfig{

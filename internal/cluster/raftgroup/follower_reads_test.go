@@ -139,7 +139,8 @@ func TestFollowerRead_AnswerCountsOnlyInItsTerm(t *testing.T) {
 		"another replica": func(e *roundEntry) { e.from = 3 },
 	} {
 		b := followerOf(t, voters(3))
-		w, e := b.readAtFollower(), commitIs(1)
+		w := b.readAtFollower()
+		e := commitIs(1)
 		change(&e)
 		if b.hearRound(2, b.question(), true, e); w.done {
 			t.Errorf("the follower takes an answer with %s", name)

@@ -53,7 +53,8 @@ func LogReserve(segmentBytes int64, partitions int) int64 {
 // full. It runs once per iteration.
 func (w *logWriter) checkSpace() {
 	free, left, limited := w.log.FreeBytes()
-	w.freeBytes, w.claimed = free+left, 0
+	w.freeBytes = free + left
+	w.claimed = 0
 	full := len(w.backlog) > 0 || limited && (free < w.reserve/4 || w.full && free < w.reserve)
 	if full != w.full {
 		w.full = full
@@ -65,7 +66,8 @@ func (w *logWriter) checkSpace() {
 // bytes are still free then. It waits while the log prepares another segment. sizes are those of the payloads.
 // Without space it returns wal.ErrNoSpace.
 func (w *logWriter) claim(keep int64, sizes ...int) error {
-	need, largest := w.claimed+keep+overheadPerMessage, int64(0)
+	need := w.claimed + keep + overheadPerMessage
+	largest := int64(0)
 	for _, n := range sizes {
 		size := int64(n) + recordOverhead
 		largest = max(largest, size)

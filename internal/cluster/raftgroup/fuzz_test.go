@@ -28,15 +28,21 @@ const noise = 256 << 10
 func someMessages() (frames [][]byte) {
 	kind := func(k raftpb.MessageType) *raftpb.Message {
 		m := &raftpb.Message{}
-		to, from, term := uint64(2), uint64(1), uint64(5)
-		m.Type, m.To, m.From, m.Term = &k, &to, &from, &term
+		to := uint64(2)
+		from := uint64(1)
+		term := uint64(5)
+		m.Type = &k
+		m.To = &to
+		m.From = &from
+		m.Term = &term
 		return m
 	}
 	entry := func(term, index uint64) *raftpb.Entry {
 		normal := raftpb.EntryNormal
 		return &raftpb.Entry{Type: &normal, Term: &term, Index: &index, Data: bytes.Repeat([]byte{byte(index)}, 20)}
 	}
-	zero, four := uint64(0), uint64(4)
+	zero := uint64(0)
+	four := uint64(4)
 	for _, k := range []raftpb.MessageType{
 		raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgTimeoutNow, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,
 	} {
@@ -46,7 +52,9 @@ func someMessages() (frames [][]byte) {
 	app.LogTerm, app.Index, app.Commit, app.Entries = &four, &four, &four, []*raftpb.Entry{entry(4, 5), entry(5, 6)}
 	beat := kind(raftpb.MsgHeartbeat)
 	beat.Context = make([]byte, 8)
-	prop, ask, answer := kind(raftpb.MsgProp), kind(raftpb.MsgReadIndex), kind(raftpb.MsgReadIndexResp)
+	prop := kind(raftpb.MsgProp)
+	ask := kind(raftpb.MsgReadIndex)
+	answer := kind(raftpb.MsgReadIndexResp)
 	prop.Term, prop.Entries = &zero, []*raftpb.Entry{entry(0, 0)}
 	ask.Term, ask.Entries = &zero, []*raftpb.Entry{entry(0, 0)}
 	answer.Entries = []*raftpb.Entry{entry(0, 0)}

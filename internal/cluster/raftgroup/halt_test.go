@@ -33,7 +33,9 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 	withLineage := func(l ...changelog.Branch) func(*byHand) {
 		return func(b *byHand) {
 			m := newMessage(raftpb.MsgApp, 3, 2)
-			m.Index, m.LogTerm, m.Context = new(uint64(5)), new(uint64(2)), changelog.Lineage(l).Append(nil)
+			m.Index = new(uint64(5))
+			m.LogTerm = new(uint64(2))
+			m.Context = changelog.Lineage(l).Append(nil)
 			b.hear(m)
 		}
 	}

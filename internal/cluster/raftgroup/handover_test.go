@@ -16,7 +16,8 @@ func handedOver(t *testing.T, transfer, lease bool) (b *byHand, term uint64, rea
 	b.pass(1000)
 	term = b.lead()
 	b.ack()
-	read, write = new(told), new(told)
+	read = new(told)
+	write = new(told)
 	b.h.Read(testGroup, read, lease)
 	b.work()
 	if transfer {
@@ -25,7 +26,8 @@ func handedOver(t *testing.T, transfer, lease bool) (b *byHand, term uint64, rea
 	}
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: write})
 	vote := newMessage(raftpb.MsgVote, 2, term+1)
-	vote.LogTerm, vote.Index = proto.Uint64(term), proto.Uint64(b.status().Last)
+	vote.LogTerm = proto.Uint64(term)
+	vote.Index = proto.Uint64(b.status().Last)
 	vote.Context = []byte("CampaignTransfer")
 	b.hear(vote)
 	b.work()
@@ -62,7 +64,8 @@ func TestHandOver_WhatIsAskedDuringAHandOverWaitsForTheNextLeader(t *testing.T) 
 			t.Fatalf("the next leader is not asked for leave to read: %v", asked)
 		}
 		answer := newMessage(raftpb.MsgReadIndexResp, 2, term+1)
-		answer.Index, answer.Entries = proto.Uint64(b.status().Applied), asked[0].GetEntries()
+		answer.Index = proto.Uint64(b.status().Applied)
+		answer.Entries = asked[0].GetEntries()
 		b.hear(answer)
 		b.work()
 		if !read.done || read.err != nil || b.lease != 0 {

@@ -54,7 +54,8 @@ func (r *replica) skipsHeartbeat(m *raftpb.Message) bool {
 	if !b.fewer || m.GetType() != raftpb.MsgHeartbeat {
 		return false
 	}
-	every, ahead := h.batchTicks(), b.ticks+h.o.HeartbeatTicks-1
+	every := h.batchTicks()
+	ahead := b.ticks + h.o.HeartbeatTicks - 1
 	if !b.due && ahead%every >= h.o.HeartbeatTicks {
 		return true
 	}

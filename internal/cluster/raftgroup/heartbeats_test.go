@@ -36,7 +36,8 @@ func TestHeartbeats_OfAllGroupsLeaveTogether(t *testing.T) {
 		}
 		b.acksOf(2, 3) // or it would not lead for long
 		b.pass(50)
-		sent, answers := len(b.sent(raftpb.MsgHeartbeat)), len(b.sent(raftpb.MsgHeartbeatResp))
+		sent := len(b.sent(raftpb.MsgHeartbeat))
+		answers := len(b.sent(raftpb.MsgHeartbeatResp))
 		if sent+answers > 0 {
 			at = append(at, tick)
 		}
@@ -60,7 +61,8 @@ func TestHeartbeats_OnlyFramesOfHeartbeatsMayWait(t *testing.T) {
 		}
 		return b
 	}
-	beat, answer := raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp
+	beat := raftpb.MsgHeartbeat
+	answer := raftpb.MsgHeartbeatResp
 	if !onlyHeartbeats(frame(beat, answer, beat)) {
 		t.Error("heartbeats and answers do not wait")
 	}
@@ -109,7 +111,8 @@ func isEvery(period int, ticks []int) bool {
 func TestHeartbeats_FewerAreRegularAndKeepReplicasActive(t *testing.T) {
 	for phase := range 4 { // of the group's heartbeats, against the batches
 		conf := voters(3)
-		conf.Learners, conf.nodes = []uint64{4}, append(conf.nodes, replicaNode{4, nodeID(4)})
+		conf.Learners = []uint64{4}
+		conf.nodes = append(conf.nodes, replicaNode{4, nodeID(4)})
 		b := newByHand(t, conf, nil)
 		b.h.heartbeats.ticks += phase
 		b.lead()
@@ -129,7 +132,8 @@ func TestHeartbeats_FewerAreRegularAndKeepReplicasActive(t *testing.T) {
 
 func TestHeartbeats_LearnerThatLacksEntriesGetsAsManyAsAVoter(t *testing.T) {
 	conf := voters(3)
-	conf.Learners, conf.nodes = []uint64{4}, append(conf.nodes, replicaNode{4, nodeID(4)})
+	conf.Learners = []uint64{4}
+	conf.nodes = append(conf.nodes, replicaNode{4, nodeID(4)})
 	b := newByHand(t, conf, nil)
 	b.lead()
 	b.acksOf(2, 3)

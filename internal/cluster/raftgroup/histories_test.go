@@ -23,7 +23,8 @@ var (
 // names its seed; -seed S -seeds 1 runs it alone.
 func TestGroup_KeepsItsPromisesInRandomHistories(t *testing.T) {
 	var sum witness
-	changes, snapshots := 0, 0
+	changes := 0
+	snapshots := 0
 	for i := range *seeds {
 		if testing.Verbose() {
 			println("seed", *firstSeed+uint64(i))
@@ -35,9 +36,12 @@ func TestGroup_KeepsItsPromisesInRandomHistories(t *testing.T) {
 			return
 		}
 		v := h.w.witness
-		sum.acknowledged, sum.unknown = sum.acknowledged+v.acknowledged, sum.unknown+v.unknown
-		sum.reads, sum.leaseReads = sum.reads+v.reads, sum.leaseReads+v.leaseReads
-		changes, snapshots = changes+int(h.w.admin.reported.Index), snapshots+h.installed()
+		sum.acknowledged += v.acknowledged
+		sum.unknown += v.unknown
+		sum.reads += v.reads
+		sum.leaseReads += v.leaseReads
+		changes += int(h.w.admin.reported.Index)
+		snapshots += h.installed()
 	}
 	t.Logf("%d writes acknowledged, %d of unknown outcome, %d reads, %d under leases, %d snapshots installed",
 		sum.acknowledged, sum.unknown, sum.reads, sum.leaseReads, snapshots)
@@ -95,7 +99,8 @@ var events = []func(w *world, n *node){
 		if l := w.leader(); l != nil && l != n {
 			until := w.now + 500 + int64(w.rng.IntN(1500))
 			w.transfer(n)
-			w.stored[[2]int{l.index, n.index}], w.stored[[2]int{n.index, l.index}] = until, until+500
+			w.stored[[2]int{l.index, n.index}] = until
+			w.stored[[2]int{n.index, l.index}] = until + 500
 		}
 	},
 	func(w *world, n *node) { // the leader is cut off, and a voter forgets that it has heard of it
@@ -161,7 +166,8 @@ func (w *world) transfer(n *node) {
 func newHistory(t *testing.T, seed uint64) *randomHistory {
 	draw := rand.New(rand.NewPCG(seed, 2))
 	one := func(of ...int) int { return of[draw.IntN(len(of))] }
-	voters, ticks := one(3, 3, 3, 5, 5, 1, 2), one(5, 6, 8, 12, 12, 12)
+	voters := one(3, 3, 3, 5, 5, 1, 2)
+	ticks := one(5, 6, 8, 12, 12, 12)
 	w := newWorldOf(t, voters, 5-voters+draw.IntN(2), seed, ticks, one(1, 2))
 	h := &randomHistory{w: w, weights: make([]int, len(events)), pace: one(4, 8, 15, 30)}
 	for i := range h.weights { // some histories are full of one thing
@@ -170,10 +176,13 @@ func newHistory(t *testing.T, seed uint64) *randomHistory {
 	for i := range 2 {
 		h.clients = append(h.clients, newIncrementer(w, i))
 	}
-	recording, slowMs := float64(one(0, 0, 1, 10))/100, one(0, 10, 30)
+	recording := float64(one(0, 0, 1, 10)) / 100
+	slowMs := one(0, 10, 30)
 	for _, n := range w.nodes { // clocks go at different speeds
 		n.crash()
-		n.rate, n.recording, n.disk.slowMs = 0.95+w.rng.Float64()*0.1, recording, slowMs
+		n.rate = 0.95 + w.rng.Float64()*0.1
+		n.recording = recording
+		n.disk.slowMs = slowMs
 		n.start()
 	}
 	w.admin.dropping = draw.IntN(4) > 0
@@ -182,7 +191,8 @@ func newHistory(t *testing.T, seed uint64) *randomHistory {
 
 // event makes something happen, drawn by weight.
 func (h *randomHistory) event() {
-	w, sum := h.w, 0
+	w := h.w
+	sum := 0
 	for _, weight := range h.weights {
 		sum += weight
 	}

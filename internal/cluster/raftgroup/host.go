@@ -57,7 +57,8 @@ func NewHost(o Options, nowMs int64) *Host {
 	}
 	h.heartbeats.out = map[ring.NodeID][]byte{}
 	h.noVotesUntil = nowMs + h.electionMs()
-	h.rounds.newest, h.rounds.answered = o.Seed, true
+	h.rounds.newest = o.Seed
+	h.rounds.answered = true
 	return h
 }
 

@@ -55,7 +55,8 @@ func (r *replica) checkCommitProgress() {
 	}
 	r.progress.term = r.term
 	if r.role != raft.StateLeader || r.commit != r.progress.commit || r.log.last() <= r.commit {
-		r.progress.commit, r.progress.changedAt = r.commit, h.now
+		r.progress.commit = r.commit
+		r.progress.changedAt = h.now
 		return
 	}
 	if h.now-r.progress.changedAt < impededMs+r.proposals.bytes()/slowestBytesPerMs || !r.leads() {

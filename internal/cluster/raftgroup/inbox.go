@@ -144,7 +144,8 @@ func (in *Inbox) take(taken *requests, keepProposals bool) {
 // endIteration publishes the state of the host. If reads have arrived during the iteration and no read round waits for
 // answers, it asks for another iteration.
 func (in *Inbox) endIteration(h *Host) {
-	logBytes, pendingBytes := h.LogBytes(), h.PendingBytes()
+	logBytes := h.LogBytes()
+	pendingBytes := h.PendingBytes()
 	in.mu.Lock()
 	in.logBytes.Store(logBytes + int64(in.waiting.proposalBytes))
 	in.pendingBytes.Store(pendingBytes + int64(in.waiting.proposalBytes))

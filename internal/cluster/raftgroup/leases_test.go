@@ -61,7 +61,8 @@ func TestLease_EndsBeforeAVoterForgetsTheLeader(t *testing.T) {
 			b.h.Tick()
 			b.work()
 			ask := newMessage(raftpb.MsgPreVote, 3, 3)
-			ask.Index, ask.LogTerm = proto.Uint64(9), proto.Uint64(9)
+			ask.Index = proto.Uint64(9)
+			ask.LogTerm = proto.Uint64(9)
 			b.hear(ask)
 			b.work()
 			if votes := b.sent(raftpb.MsgPreVoteResp); len(votes) > 0 && !votes[0].GetReject() {
@@ -82,7 +83,8 @@ func TestLease_ReplicaThatHasJustStartedGivesNoVote(t *testing.T) {
 	ask := func() int {
 		for _, kind := range []raftpb.MessageType{raftpb.MsgPreVote, raftpb.MsgVote} {
 			m := newMessage(kind, 3, 3)
-			m.Index, m.LogTerm = proto.Uint64(9), proto.Uint64(9)
+			m.Index = proto.Uint64(9)
+			m.LogTerm = proto.Uint64(9)
 			b.hear(m)
 		}
 		b.work()

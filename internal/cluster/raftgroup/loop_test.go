@@ -116,8 +116,10 @@ func (w *waiter) Failed(err error) { w.failed = err }
 // drive returns a loop that has one group with so many voters, of which it is the first. The test executes its turns.
 func drive(t testing.TB, w *surroundings, count int, o Options) (*Loop, *indexMachine) {
 	t.Helper()
-	o.Partitions, o.Clock = 1, func() time.Duration { return time.Duration(w.now) * time.Millisecond }
-	d, m := NewLoop(o), &indexMachine{}
+	o.Partitions = 1
+	o.Clock = func() time.Duration { return time.Duration(w.now) * time.Millisecond }
+	d := NewLoop(o)
+	m := &indexMachine{}
 	err := d.host.Add(RaftConfig{
 		Group: 1, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(count), Machine: m,
 		Applied: 1, AppliedTerm: 1, Campaign: count == 1,
@@ -126,7 +128,8 @@ func drive(t testing.TB, w *surroundings, count int, o Options) (*Loop, *indexMa
 		t.Fatal(err)
 	}
 	d.attach(Environment{Log: w, Transport: w, Supervisor: w, Disk: w})
-	d.pause, w.in = w.Pause, &d.waiting
+	d.pause = w.Pause
+	w.in = &d.waiting
 	return d, m
 }
 
@@ -229,7 +232,8 @@ func TestTurn_WaitsForRoomInTheLogsQueueAndLosesNothing(t *testing.T) {
 	if len(m.applied) != before+1 {
 		t.Errorf("%d entries applied", len(m.applied)-before)
 	}
-	w.busy, w.paused = 1, func() error { return wal.ErrClosed }
+	w.busy = 1
+	w.paused = func() error { return wal.ErrClosed }
 	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 	if err := d.iterate(); !errors.Is(err, wal.ErrClosed) {
 		t.Errorf("the process ends while it waits: %v", err)
@@ -240,7 +244,8 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 	w := &surroundings{}
 	d, m := drive(t, w, 1, Options{Policy: wal.Always})
 	takeTurnsUntilItLeads(t, w, d)
-	before, logged := len(m.applied), len(w.appends)
+	before := len(m.applied)
+	logged := len(w.appends)
 	w.noSpace = 2
 	for range 2 { // the second finds the first waiting, and must not overtake it
 		w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
@@ -281,7 +286,10 @@ func TestDisk_FullDiskRefusesProposalsAndSaysWhenItIsNotAnyMore(t *testing.T) {
 	w := &surroundings{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
 	takeTurnsUntilItLeads(t, w, d)
-	w.limited, w.free, w.left, w.refuse = true, 10, d.reserve, wal.ErrNoSpace
+	w.limited = true
+	w.free = 10
+	w.left = d.reserve
+	w.refuse = wal.ErrNoSpace
 	var lacks waiter
 	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &lacks}}
 	w.turn(t, d)
@@ -389,7 +397,8 @@ func TestDisk_WritesOfLeadersNeverUseTheSecondHalfOfTheReserve(t *testing.T) {
 	w := &surroundings{}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
 	w.turn(t, d)
-	w.limited, w.left = true, d.reserve
+	w.limited = true
+	w.left = d.reserve
 	const size = 64 << 10
 	for i := range uint64(2 * d.reserve / size) { // all of them arrive in one turn
 		w.in.frames = append(w.in.frames, appendFrom(1, 1+i, bytes.Repeat([]byte{1}, size)))
@@ -410,7 +419,8 @@ func TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
 	w := &surroundings{}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
 	w.turn(t, d)
-	w.limited, w.left = true, d.reserve/2
+	w.limited = true
+	w.left = d.reserve / 2
 	before := len(w.appends)
 	w.in.frames = []Frame{appendFrom(2, 1, nil, anEntry())} // a new leader begins its term, and goes on with a write
 	w.turn(t, d)
@@ -421,7 +431,8 @@ func TestDisk_WithoutRoomForItsWritesAMessageIsStillAnswered(t *testing.T) {
 	if !slices.Contains(types, RecordEmpty) || slices.Contains(types, RecordEntry) {
 		t.Errorf("records of types %v were appended", types)
 	}
-	w.events, w.durable = nil, w.pos
+	w.events = nil
+	w.durable = w.pos
 	w.turn(t, d)
 	if !slices.Contains(w.events, "send 2") {
 		t.Errorf("the leader gets no answer: %v", w.events)

@@ -58,7 +58,8 @@ func Open(c MemberConfig) (*Member, error) {
 		return nil, errors.New("this node is not one of the group's members")
 	}
 	o := c.Options
-	o.KeepBytes, o.Seed = math.MaxInt64, uint64(time.Now().UnixNano())
+	o.KeepBytes = math.MaxInt64
+	o.Seed = uint64(time.Now().UnixNano())
 	loop := NewLoop(o)
 
 	// Recovery only checks the records, and drops entries that were overwritten. Raft applies the rest.

@@ -156,7 +156,9 @@ func (m slowMachine) Apply(uint64, uint64, []byte, Waiter) error {
 
 func TestLoop_LongApplyStopsNoOtherGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, stop, slow := NewLoop(Options{}), make(chan struct{}), slowMachine{release: make(chan struct{})}
+		l := NewLoop(Options{})
+		stop := make(chan struct{})
+		slow := slowMachine{release: make(chan struct{})}
 		log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 1 << 20, OnDurable: l.Durable}, nil)
 		if err != nil {
 			t.Fatal(err)

@@ -67,7 +67,8 @@ func (l *memLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	case hi > l.last()+1:
 		return nil, raft.ErrUnavailable
 	}
-	from, to := int(lo-l.offset-1), int(hi-l.offset-1)
+	from := int(lo - l.offset - 1)
+	to := int(hi - l.offset - 1)
 	size := uint64(0)
 	for i := from; i < to; i++ {
 		size += uint64(entryBytes(l.entries[i]))
@@ -115,7 +116,8 @@ func (l *memLog) append(entries []*raftpb.Entry) {
 	for _, e := range entries {
 		l.bytes += entryBytes(e)
 		if term := e.GetTerm(); term != l.newest {
-			l.newest, l.newestFrom = term, e.GetIndex()
+			l.newest = term
+			l.newestFrom = e.GetIndex()
 		}
 	}
 }
@@ -150,12 +152,16 @@ func (l *memLog) compact(index uint64) {
 	if n >= len(rest) { // more is removed than kept: free the old memory
 		rest = append(make([]*raftpb.Entry, 0, len(rest)+16), rest...)
 	}
-	l.entries, l.offset = rest, index
+	l.entries = rest
+	l.offset = index
 }
 
 // reset empties the log after a snapshot at index and term was installed.
 func (l *memLog) reset(index, term uint64) {
-	l.entries, l.bytes = nil, 0
-	l.offset, l.offsetTerm = index, term
-	l.newest, l.newestFrom = term, index
+	l.entries = nil
+	l.bytes = 0
+	l.offset = index
+	l.offsetTerm = term
+	l.newest = term
+	l.newestFrom = index
 }

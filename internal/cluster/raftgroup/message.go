@@ -165,7 +165,8 @@ func decodeMessage(b []byte) (*Message, error) {
 	r.Term = &v.nums[2]
 	r.LogTerm = &v.nums[3]
 	r.Index = &v.nums[4]
-	r.Commit, r.RejectHint = &v.nums[5], &v.nums[6]
+	r.Commit = &v.nums[5]
+	r.RejectHint = &v.nums[6]
 	v.reject = flags&msgReject != 0
 	r.Reject = &v.reject
 	if flags&msgContext != 0 {
@@ -274,7 +275,8 @@ func CutMessages(b []byte, limit int) (n int, urgent bool) {
 		if n > 0 && (n+size > limit || next != urgent) {
 			break
 		}
-		n, urgent = n+size, next
+		n += size
+		urgent = next
 	}
 	return n, urgent
 }

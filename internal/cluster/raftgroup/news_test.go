@@ -56,7 +56,8 @@ func TestCommitNotice_FollowersHearAtOnceThatTheNewestEntryIsCommitted(t *testin
 
 func TestCommitNotice_NewsOfACommitWaitForThoseOfTheEntriesBehindIt(t *testing.T) {
 	b := leading(t)
-	first, second := b.propose("a"), b.propose("b")
+	first := b.propose("a")
+	second := b.propose("b")
 	b.newsTo()
 	b.ackOf(2, first)
 	if news := b.newsTo(); len(news) != 0 {
@@ -72,7 +73,8 @@ func TestCommitNotice_NewsOfACommitWaitForThoseOfTheEntriesBehindIt(t *testing.T
 // to say for long: when the window of appends under way is full.
 func TestCommitNotice_OfTwoNewsInARowOneIsTold(t *testing.T) {
 	b := leading(t)
-	first, second := b.propose("a"), b.propose("b")
+	first := b.propose("a")
+	second := b.propose("b")
 	b.propose("c")
 	b.newsTo()
 	b.ackOf(2, first)

@@ -145,7 +145,8 @@ func (n *node) carryOut() {
 	}
 	for range fx.Changed {
 		s, _ := n.status()
-		n.leads, n.term = s.Leads, s.Term
+		n.leads = s.Leads
+		n.term = s.Term
 	}
 	fx.Reset()
 }
@@ -173,7 +174,8 @@ func (n *node) sync() {
 	for _, s := range d.syncs {
 		n.host.Persisted(s.batch)
 	}
-	d.syncs, d.synced = d.syncs[:0], len(d.records)
+	d.syncs = d.syncs[:0]
+	d.synced = len(d.records)
 }
 
 // crash ends the node. Of what is not synced any part may be left.
@@ -183,16 +185,23 @@ func (n *node) crash() {
 	}
 	d := &n.disk
 	d.records = slices.Clone(d.records[:d.synced+n.w.rng.IntN(len(d.records)-d.synced+1)])
-	d.synced, d.syncs = len(d.records), nil
-	n.host, n.fx, n.inbox, n.calls, n.arrived = nil, Effects{}, nil, nil, nil
-	n.leads, n.machine.installing = false, false
+	d.synced = len(d.records)
+	d.syncs = nil
+	n.host = nil
+	n.fx = Effects{}
+	n.inbox = nil
+	n.calls = nil
+	n.arrived = nil
+	n.leads = false
+	n.machine.installing = false
 	n.life++
 	n.w.witness.forget(n)
 }
 
 // start brings the node up from its disk.
 func (n *node) start() {
-	w, m := n.w, n.machine
+	w := n.w
+	m := n.machine
 	n.life++
 	m.reset()
 	base := BaseSnapshot{MustReach: n.disk.floor}
@@ -224,7 +233,8 @@ func (n *node) start() {
 	n.ticks = n.clock() / 50
 	hard, raft := r.Raft()
 	if !raft {
-		n.disk.files, n.disk.floor = nil, 0
+		n.disk.files = nil
+		n.disk.floor = 0
 		m.reset()
 		return
 	}
@@ -247,10 +257,13 @@ func (n *node) add(hard HardState, tail []Entry, apart bool) {
 func (n *node) drop() {
 	id := n.replica()
 	n.host.Remove(testGroup)
-	n.gone, n.leads, n.arrived = id, false, nil
+	n.gone = id
+	n.leads = false
+	n.arrived = nil
 	n.append(GoneRecord(testGroup, id))
 	n.sync()
-	n.disk.files, n.disk.floor = nil, 0
+	n.disk.files = nil
+	n.disk.floor = 0
 	n.machine.reset()
 }
 
@@ -314,7 +327,9 @@ func (n *node) shorten() {
 // sendSnapshot sends a file that will do, made anew if need be. It takes a while, and
 // may fail.
 func (n *node) sendSnapshot(s SendSnapshot) {
-	w, to, life := n.w, n.w.at(nodeIndex(s.Node)), n.life
+	w := n.w
+	to := n.w.at(nodeIndex(s.Node))
+	life := n.life
 	told := false
 	sent := func(ok bool) {
 		if n.life == life && !told {
@@ -404,7 +419,8 @@ func (m *machine) image() image {
 	for cursor := uint64(0); ; {
 		cursor = m.table.Scan(cursor, 100, func(e *store.Entry) {
 			c := *e
-			c.Key, c.Value = slices.Clone(e.Key), slices.Clone(e.Value)
+			c.Key = slices.Clone(e.Key)
+			c.Value = slices.Clone(e.Value)
 			img.entries = append(img.entries, c)
 		})
 		if cursor == 0 {

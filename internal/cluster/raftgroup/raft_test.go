@@ -100,7 +100,9 @@ func TestRaft_ProposalReplacedByAnEntryWithoutContentIsAnswered(t *testing.T) {
 	b.work()
 	last := b.status().Last
 	m := newMessage(raftpb.MsgApp, 3, term+1)
-	m.Index, m.LogTerm, m.Commit = proto.Uint64(last-1), &term, &last
+	m.Index = proto.Uint64(last - 1)
+	m.LogTerm = &term
+	m.Commit = &last
 	next := term + 1
 	m.Entries = []*raftpb.Entry{{Type: raftpb.EntryNormal.Enum(), Term: &next, Index: &last}}
 	b.hear(m)
@@ -187,7 +189,8 @@ func TestRaft_TermsVotesAndResetsAreToBeSynced(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.pass(700)
 	ask := newMessage(raftpb.MsgVote, 3, 3)
-	ask.Index, ask.LogTerm = proto.Uint64(9), proto.Uint64(9)
+	ask.Index = proto.Uint64(9)
+	ask.LogTerm = proto.Uint64(9)
 	for _, event := range []struct {
 		name string
 		do   func()
@@ -197,7 +200,8 @@ func TestRaft_TermsVotesAndResetsAreToBeSynced(t *testing.T) {
 		{"entries", func() { b.appends(3, 3, 1, 1, 1, 3) }, false},
 		{"a configuration", func() {
 			m := newMessage(raftpb.MsgApp, 3, 3)
-			m.Index, m.LogTerm = proto.Uint64(2), proto.Uint64(3)
+			m.Index = proto.Uint64(2)
+			m.LogTerm = proto.Uint64(3)
 			m.Entries = []*raftpb.Entry{{Type: raftpb.EntryConfChangeV2.Enum(), Term: proto.Uint64(3), Index: proto.Uint64(3)}}
 			b.hear(m)
 		}, true},
@@ -291,7 +295,8 @@ func TestRaft_VoteIsRecordedBeforeItIsGiven(t *testing.T) {
 	b.sent(raftpb.MsgVoteResp)
 	b.slow = true
 	ask = newMessage(raftpb.MsgVote, 2, 3)
-	ask.Index, ask.LogTerm = proto.Uint64(9), proto.Uint64(2)
+	ask.Index = proto.Uint64(9)
+	ask.LogTerm = proto.Uint64(2)
 	b.hear(ask)
 	b.work()
 	if len(b.sent(raftpb.MsgVoteResp)) > 0 {
@@ -312,7 +317,8 @@ func TestRaft_VoteIsRecordedBeforeItIsGiven(t *testing.T) {
 // new ones alone have committed would be lost.
 func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 	conf := voters(4)
-	conf.Voters, conf.Learners = conf.Voters[:3:3], conf.Voters[3:]
+	conf.Learners = conf.Voters[3:]
+	conf.Voters = conf.Voters[:3:3]
 	b := newByHand(t, conf, nil)
 	b.lead()
 	b.ack()

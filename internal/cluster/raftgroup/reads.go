@@ -107,7 +107,8 @@ func (r *replica) startReads() {
 	q.next++
 	r.host.counters.ReadRounds++
 	q.rounds = append(q.rounds, raftRound{q.next, r.host.now, q.unassigned})
-	q.unassigned, q.lease = nil, false
+	q.unassigned = nil
+	q.lease = false
 	r.rn.ReadIndex(le.AppendUint64(nil, q.next))
 }
 
@@ -182,7 +183,8 @@ func (r *replica) expireReads() {
 	}
 	if len(q.unassigned) > 0 && q.since < old {
 		q.fail(reason, q.unassigned...)
-		q.unassigned, q.lease = nil, false
+		q.unassigned = nil
+		q.lease = false
 	}
 	if len(q.following) > 0 && q.following[0].since < old {
 		q.failFollowing()
@@ -252,6 +254,7 @@ func (q *readQueue) failAll(err error) {
 	for _, w := range q.waiting {
 		q.fail(err, w.w)
 	}
-	q.unassigned, q.lease = nil, false
+	q.unassigned = nil
+	q.lease = false
 	q.waiting = nil
 }

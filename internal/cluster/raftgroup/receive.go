@@ -84,7 +84,8 @@ func (c *readContexts) record(m *raftpb.Message) {
 		return
 	}
 	if m.GetTerm() != c.term {
-		c.term, c.upTo = m.GetTerm(), 0
+		c.term = m.GetTerm()
+		c.upTo = 0
 	}
 	c.upTo = max(c.upTo, le.Uint64(m.GetContext()))
 }

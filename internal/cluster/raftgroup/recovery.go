@@ -112,12 +112,14 @@ func (r *Recovery) Add(rec *wal.Record) (apply bool, err error) {
 	case rec.Type == RecordReset:
 		err = r.reset(rec)
 	case rec.Type == RecordStandalone:
-		r.raft, r.hard = false, HardState{}
+		r.raft = false
+		r.hard = HardState{}
 	default:
 		err = unknown(rec)
 	}
 	if errors.Is(err, ErrGap) {
-		r.gap, err = err, nil
+		r.gap = err
+		err = nil
 	}
 	return apply, err
 }
@@ -147,7 +149,8 @@ func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
 	r.seen = max(r.seen, rec.Index)
 	r.lateStart = nil
 	if !r.raft {
-		r.last, r.returned = rec.Index, rec.Index
+		r.last = rec.Index
+		r.returned = rec.Index
 		return true, nil
 	}
 	r.tail = append(r.tail[:rec.Index-r.returned-1], Entry{
@@ -182,8 +185,10 @@ func (r *Recovery) covered(rec *wal.Record) {
 
 // dropTail forgets the entries that were held back, and any conflict or gap between them and the snapshot.
 func (r *Recovery) dropTail() {
-	r.tail, r.last = r.tail[:0], r.returned
-	r.termAtBase, r.diverged = 0, false
+	r.tail = r.tail[:0]
+	r.last = r.returned
+	r.termAtBase = 0
+	r.diverged = false
 	r.lateStart = nil
 }
 
@@ -212,7 +217,8 @@ func (r *Recovery) state(rec *wal.Record) error {
 	if r.raft && h.Term < r.hard.Term {
 		return r.gapError("the term goes from %d back to %d", r.hard.Term, h.Term)
 	}
-	r.raft, r.hard = true, h
+	r.raft = true
+	r.hard = h
 	return nil
 }
 
@@ -234,12 +240,15 @@ func (r *Recovery) fork(rec *wal.Record) error {
 	if err != nil || !r.NeedsParent(rec) {
 		return err
 	}
-	r.base.Index, r.base.Term = o.Index, o.Term
+	r.base.Index = o.Index
+	r.base.Term = o.Term
 	r.base.Source = fmt.Sprintf("the split of group %d", o.Parent)
-	r.returned, r.last = o.Index, o.Index
+	r.returned = o.Index
+	r.last = o.Index
 	r.seen = o.Index
 	r.hard = HardState{Replica: o.Replica, Term: o.Term, Commit: o.Index}
-	r.raft, r.forked = true, true
+	r.raft = true
+	r.forked = true
 	return nil
 }
 
@@ -272,7 +281,8 @@ func (r *Recovery) remove(rec *wal.Record) error {
 	}
 	base.MustReach = base.Index // a higher value may belong to the removed replica
 	*r = *NewRecovery(r.group, base)
-	r.gone, r.anyTerm = gone, anyTerm
+	r.gone = gone
+	r.anyTerm = anyTerm
 	r.raft = true // only Raft groups remove replicas
 	return nil
 }

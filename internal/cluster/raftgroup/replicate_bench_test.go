@@ -21,7 +21,8 @@ func BenchmarkReplicate(b *testing.B) {
 			for _, w := range c.callers {
 				w.Done()
 			}
-			c.writes, c.messages = 0, 0
+			c.writes = 0
+			c.messages = 0
 			steps := 0
 			b.ReportAllocs()
 			b.ResetTimer()

@@ -159,7 +159,8 @@ func (h *Host) beginRound(fx *Effects) {
 			q.peers[i].rank = 0
 		}
 	}
-	q.began, q.answered = h.now, true
+	q.began = h.now
+	q.answered = true
 	for i := range q.peers {
 		q.peers[i].entries = q.peers[i].entries[:0]
 	}
@@ -319,9 +320,11 @@ func (h *Host) sendAnswers(fx *Effects) {
 			h.spare.release(p.node, h.now, fx)
 		}
 		fx.add(p.node, p.answers)
-		p.answers, p.waits = p.answers[:0], false
+		p.answers = p.answers[:0]
+		p.waits = false
 		if cap(p.answers) > keepAnswers {
-			p.answers, q.confirmations = nil, nil
+			p.answers = nil
+			q.confirmations = nil
 		}
 	}
 }
@@ -347,7 +350,8 @@ func (q *readQueue) assignToRound(r *replica) {
 	if len(q.unassigned) > 0 {
 		in.since = q.since
 	}
-	q.unassigned, q.spare = q.spare, nil
+	q.unassigned = q.spare
+	q.spare = nil
 	if n := len(q.asked); n == maxRounds {
 		last := &q.asked[n-1]
 		in.since = min(in.since, last.since)

@@ -138,7 +138,8 @@ func TestReadRound_DoubtfulAnswersGiveNoLeave(t *testing.T) {
 				t.Fatalf("the round before: %+v, asked %v", before, nodesOf(q))
 			}
 			e := q[0].entries()[0]
-			e.to, e.from = e.from, 2
+			e.to = e.from
+			e.from = 2
 			answer(b, q[0], e)
 			if w.done {
 				t.Error("leave")
@@ -208,7 +209,8 @@ func TestReadRound_ReplicaThatHasVotedSaysNo(t *testing.T) {
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.pass(2000) // it does not hear of its leader any more
 	ask := newMessage(raftpb.MsgVote, 3, b.status().Term+1)
-	ask.Index, ask.LogTerm = proto.Uint64(9), proto.Uint64(9)
+	ask.Index = proto.Uint64(9)
+	ask.LogTerm = proto.Uint64(9)
 	b.hear(ask)
 	b.work()
 	if votes := b.sent(raftpb.MsgVoteResp); len(votes) != 1 || votes[0].GetReject() {
@@ -284,7 +286,10 @@ func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := b.h.replicas[testGroup+1]
-	r.role, r.term, r.lead, r.appliedTerm = b.r.role, 1, 1, 1
+	r.role = b.r.role
+	r.term = 1
+	r.lead = 1
+	r.appliedTerm = 1
 	var first, second, third told
 	b.h.Read(testGroup, &first, false)
 	b.h.Read(testGroup+1, &second, false)
@@ -453,7 +458,9 @@ func BenchmarkRound(b *testing.B) {
 				b.Fatal(err)
 			}
 			for _, r := range h.order {
-				r.role, r.lead = 2, 1 // leads
+				// leads
+				r.role = 2
+				r.lead = 1
 			}
 			fx.Reset()
 			var w countReads

@@ -101,7 +101,8 @@ func (l *Loop) send() {
 
 // sendTo sends the messages of one node in their order. It returns false at the first that cannot be sent.
 func (l *Loop) sendTo(node ring.NodeID) bool {
-	messages, at := l.fx.Out[node], 0
+	messages := l.fx.Out[node]
+	at := 0
 	for _, large := range l.fx.Large {
 		if large.Node == node {
 			if !l.sendFrames(node, messages[at:large.After]) ||

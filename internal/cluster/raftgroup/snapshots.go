@@ -63,7 +63,8 @@ func (h *Host) Installed(group uint32, index, term uint64) {
 	if r.c.Packer != nil {
 		r.c.Packer.Restored()
 	}
-	r.conf, r.incoming = r.incoming, nil
+	r.conf = r.incoming
+	r.incoming = nil
 	msgs := r.afterInstall
 	r.afterInstall = nil
 	h.deliver(r, msgs)

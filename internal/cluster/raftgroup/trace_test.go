@@ -64,7 +64,8 @@ func (tr *trace) run(d *datadriven.TestData) string {
 	}
 	switch d.Cmd {
 	case "add-nodes":
-		leader, learners := 0, 0
+		leader := 0
+		learners := 0
 		d.MaybeScanArgs(tr.t, "leader", &leader)
 		d.MaybeScanArgs(tr.t, "learners", &learners)
 		tr.addNodes(tr.number(arg(0)), learners)
@@ -186,7 +187,8 @@ func (tr *trace) addNodes(count, learners int) {
 	first := len(tr.nodes) == 0
 	var replicas []Replica
 	for i := range count {
-		id, role := len(tr.nodes)+1, Voter
+		id := len(tr.nodes) + 1
+		role := Voter
 		if i >= count-learners {
 			role = Learner
 		}
@@ -228,7 +230,8 @@ func (tr *trace) deliver(fits func(*letter) bool) {
 
 // arrive shows a message and what follows from it at the receiver. Heartbeats and repeated acknowledgements are shown only if something follows.
 func (tr *trace) arrive(l *letter) {
-	n, sent := tr.nodes[l.to-1], len(tr.mail)
+	n := tr.nodes[l.to-1]
+	sent := len(tr.mail)
 	effects := tr.during(func() {
 		n.receive(l)
 		n.work()
@@ -241,7 +244,8 @@ func (tr *trace) arrive(l *letter) {
 			n.tell()
 		}
 	})
-	text, way := tr.text(l), way{l.from, l.to, l.group}
+	text := tr.text(l)
+	way := way{l.from, l.to, l.group}
 	if effects == "" && (l.routine() || tr.acks[way] == text) {
 		return
 	}

@@ -131,7 +131,8 @@ func (n *traced) post() {
 
 func (n *traced) receive(l *letter) {
 	if l.snapshot != nil {
-		img, s := l.snapshot, l.order
+		img := l.snapshot
+		s := l.order
 		if n.host().SnapshotArrived(nodeID(l.from), l.group, s.To, s.From, s.Term, img.state.Index, img.state.Term, img.conf) {
 			n.parts[l.group].arrived = img
 		}
@@ -155,7 +156,8 @@ func (n *traced) install(in Install) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	p.group, p.arrived = g, nil
+	p.group = g
+	p.arrived = nil
 	p.table.Clear()
 	for i := range img.entries {
 		if err := p.table.Load(&img.entries[i]); err != nil {
@@ -172,7 +174,9 @@ func (n *traced) begin() {
 		if p.fork == nil {
 			continue
 		}
-		f, t, moved := p.fork, table(n.t), p.group.Moved()
+		f := p.fork
+		t := table(n.t)
+		moved := p.group.Moved()
 		p.fork = nil
 		img := p.image()
 		for i := range img.entries {

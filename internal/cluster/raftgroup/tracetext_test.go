@@ -60,7 +60,8 @@ func span(first, last uint64) string {
 // tellChanges tells of new roles and of entries that a leader has committed.
 func (n *traced) tellChanges() {
 	for _, group := range slices.Sorted(maps.Keys(n.parts)) {
-		p, r := n.parts[group], n.h.Inside(group)
+		p := n.parts[group]
+		r := n.h.Inside(group)
 		now := seen{r.Role, r.Term, r.Leader, r.Last, r.Commit}
 		was := p.seen
 		p.seen = now
@@ -219,10 +220,12 @@ func (tr *trace) status() {
 
 func (tr *trace) drawLogs(group uint32) {
 	rows := [][]string{{"", "", "index"}}
-	first, last := uint64(math.MaxUint64), uint64(0)
+	first := uint64(math.MaxUint64)
+	last := uint64(0)
 	for _, n := range tr.nodes {
 		if r := n.h.Inside(group); r != nil {
-			first, last = min(first, r.Offset+1), max(last, r.Last)
+			first = min(first, r.Offset+1)
+			last = max(last, r.Last)
 		}
 	}
 	for i := first; i <= last; i++ {

@@ -89,7 +89,8 @@ func (v *witness) applied(n *node, index, term uint64, payload []byte) {
 
 // reached sees a node's state after an entry or a snapshot.
 func (v *witness) reached(m *machine) {
-	index, digest := m.group.State().Index, m.digest()
+	index := m.group.State().Index
+	digest := m.digest()
 	if other, seen := v.digests[index]; seen && other != digest {
 		v.fatalf("at index %d node %d has another state than others had", index, m.n.index)
 	}
@@ -159,7 +160,8 @@ func (o *op) end(err error) {
 	if o.over {
 		o.v.fatalf("%q on node %d is answered twice: %v, then %v", o.tag, o.n.index, o.err, err)
 	}
-	o.over, o.err = true, err
+	o.over = true
+	o.err = err
 }
 
 // forget ends the requests to a node that has crashed: their clients know nothing.
@@ -255,7 +257,9 @@ func (v *witness) readUnderLease(n *node, wait int64) {
 	if n.replica() == 0 || !n.leads || m.lease <= n.clock()+20 {
 		return
 	}
-	floor, index, term := v.known, m.group.State().Index, n.term
+	floor := v.known
+	index := m.group.State().Index
+	term := n.term
 	n.w.later(n, wait, func() {
 		if m.lease > n.clock() && n.term == term && n.leads {
 			v.leaseReads++

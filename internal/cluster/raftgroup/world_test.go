@@ -217,7 +217,8 @@ func (w *world) at(index int) *node { return w.nodes[index-1] }
 func (w *world) isolate(n *node, off bool) {
 	for _, o := range w.nodes {
 		if o != n {
-			w.cut[[2]int{n.index, o.index}], w.cut[[2]int{o.index, n.index}] = off, off
+			w.cut[[2]int{n.index, o.index}] = off
+			w.cut[[2]int{o.index, n.index}] = off
 		}
 	}
 }
@@ -227,7 +228,8 @@ func (w *world) leader() (best *node) {
 	term := uint64(0)
 	for _, n := range w.nodes {
 		if s, ok := n.status(); ok && s.Leads && s.Term > term {
-			best, term = n, s.Term
+			best = n
+			term = s.Term
 		}
 	}
 	return best
@@ -255,11 +257,14 @@ func (w *world) follower() *node {
 
 // heal ends all trouble.
 func (w *world) heal() {
-	w.loss, w.twice, w.late = 0, 0, 0
+	w.loss = 0
+	w.twice = 0
+	w.late = 0
 	clear(w.cut)
 	clear(w.stored)
 	for _, n := range w.nodes {
-		n.pausedUntil, n.disk.stalledUntil = 0, 0
+		n.pausedUntil = 0
+		n.disk.stalledUntil = 0
 		if n.host == nil {
 			n.start()
 		}

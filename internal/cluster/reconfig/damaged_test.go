@@ -66,20 +66,23 @@ func TestDamagedReplica_StaysWhileTheOthersAreNoMajority(t *testing.T) {
 	s.progress(2).Active = false
 	s.wants(t, "one of the two that stay is away", Action{})
 	s = newScene([]int{1, 2, 3})
-	s.st.Group, s.v.Damaged = 0, func(uint32, raftgroup.Replica) bool { return true }
+	s.st.Group = 0
+	s.v.Damaged = func(uint32, raftgroup.Replica) bool { return true }
 	s.wants(t, "the meta group is none of this", Action{})
 }
 
 func TestDamagedReplica_ReplacementOnASilentNodeDoesNotBlockASplit(t *testing.T) {
 	splitting := false
 	silent := func(s *scene) *scene {
-		s.pl.Target, s.pl.Revision = target(1, 2, 4), 4
+		s.pl.Target = target(1, 2, 4)
+		s.pl.Revision = 4
 		s.v.Heard = func(n ring.NodeID) bool { return n != node(4) }
 		s.v.HasReservedSplit = func(uint32) bool { return splitting }
 		return s
 	}
 	s := silent(newScene([]int{1, 2}, 4))
-	s.progress(4).Active, s.progress(4).CaughtUp = false, false
+	s.progress(4).Active = false
+	s.progress(4).CaughtUp = false
 	s.wants(t, "without a split, the learner may return", Action{})
 	splitting = true
 	s.wants(t, "the learner is removed", change(raftgroup.Change{Remove: []uint64{4}}))

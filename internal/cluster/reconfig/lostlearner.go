@@ -32,7 +32,8 @@ func (m *Mover) lostLearner(
 		}
 	}
 	if silent != s.silent {
-		s.silent, s.since = silent, now
+		s.silent = silent
+		s.since = now
 	}
 	if silent == 0 || now.Sub(s.since) < m.LearnerTimeout {
 		return 0

@@ -123,7 +123,8 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 		if st.Conf.Index < pl.ActualIndex || st.Conf.Index == s.reported {
 			return Action{}
 		}
-		s.reported, s.changed = st.Conf.Index, now
+		s.reported = st.Conf.Index
+		s.changed = now
 		return Action{
 			Report: &meta.GroupReport{Group: uint64(st.Group), Index: st.Conf.Index, Replicas: actual(st.Conf)},
 		}
@@ -132,7 +133,8 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 		return Action{}
 	}
 	if id := damaged(st, v); id != 0 {
-		s.conf, s.at = st.Conf.Index, now
+		s.conf = st.Conf.Index
+		s.at = now
 		return Action{Change: &raftgroup.Change{Remove: []uint64{id}, Revision: pl.Revision}, Damaged: id}
 	}
 	if mayReplace(st, pl.Replace, v) {
@@ -141,7 +143,8 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 			declining.Declines = true
 			return m.nextTransfer(st, pl, &declining, now)
 		}
-		s.conf, s.at = st.Conf.Index, now
+		s.conf = st.Conf.Index
+		s.at = now
 		return Action{Change: &raftgroup.Change{Remove: []uint64{pl.Replace}, Revision: pl.Revision}}
 	}
 	change, lost, wait := m.next(st, pl, v, now)
@@ -149,7 +152,8 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 	case st.Group != metaGroup && len(change.Add) > 0 && isRebalancing(st, pl, v) && !m.moves.take(now):
 		return Action{}
 	case len(change.Add)+len(change.Promote)+len(change.Demote)+len(change.Remove) > 0:
-		s.conf, s.at = st.Conf.Index, now
+		s.conf = st.Conf.Index
+		s.at = now
 		change.Revision = pl.Revision
 		return Action{Change: &change, Lost: lost}
 	case wait:
@@ -205,7 +209,8 @@ func (m *Mover) next(
 	if id := m.lostLearner(st, pl, v, progress, now); id != 0 {
 		return raftgroup.Change{Remove: []uint64{id}}, id, false
 	}
-	voters, alive := 0, 0
+	voters := 0
+	alive := 0
 	for _, t := range pl.Target {
 		if t.Role == meta.Voter {
 			voters++

@@ -44,7 +44,8 @@ func newScene(voters []int, learners ...int) *scene {
 		list = append(list, raftgroup.Replica{ID: uint64(id), Node: node(id), Role: raftgroup.Learner})
 	}
 	conf := raftgroup.Among(list...)
-	conf.Index, conf.Revision = 7, 3
+	conf.Index = 7
+	conf.Revision = 3
 	s.st = raftgroup.Status{Group: 1, Replica: 1, Leads: true, Sealed: true, Conf: conf}
 	s.pl = meta.Placement{Target: target(voters...), Revision: 3, ActualIndex: 7}
 	for _, r := range list[1:] {
@@ -206,7 +207,8 @@ func TestMover_EmptyPartitionsGetTheirLeadersWithoutSpacing(t *testing.T) {
 func TestMover_LearnerWhoseNodeIsThereAndThatIsNotIsGivenUp(t *testing.T) {
 	s := newScene([]int{1, 2}, 3)
 	s.retarget(1, 2, 3)
-	s.progress(3).Active, s.progress(3).CaughtUp = false, false
+	s.progress(3).Active = false
+	s.progress(3).CaughtUp = false
 	s.wants(t, "at first", Action{})
 	s.now = s.now.Add(defaultLearnerTimeout - 1)
 	s.deaf[node(3)] = true

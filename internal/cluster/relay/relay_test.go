@@ -35,7 +35,8 @@ func (r *receiver) take(t *testing.T, sent Update) (complete bool) {
 func TestTable_OneAnswerRepairsLostAndLateUpdates(t *testing.T) {
 	for seed := range uint64(200) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		table, want := NewTable(1), map[ring.NodeID]string{}
+		table := NewTable(1)
+		want := map[ring.NodeID]string{}
 		r := &receiver{states: map[ring.NodeID]string{}}
 		var onTheWay []Update
 		for range 100 {
@@ -93,7 +94,9 @@ func TestTable_RepeatedReportsAreNoNews(t *testing.T) {
 
 func TestTable_DropsSilentAndRemovedNodes(t *testing.T) {
 	table := NewTable(1)
-	heard, silent, removed := ring.NodeID{1}, ring.NodeID{2}, ring.NodeID{3}
+	heard := ring.NodeID{1}
+	silent := ring.NodeID{2}
+	removed := ring.NodeID{3}
 	for _, node := range []ring.NodeID{heard, silent, removed} {
 		table.Set(Entry{Node: node})
 	}

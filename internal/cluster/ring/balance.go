@@ -72,7 +72,8 @@ func (pl *placement) balanceFirsts() {
 		},
 		move: func(p, from, to int) {
 			at := slices.Index(pl.sets[p], to)
-			pl.sets[p][0], pl.sets[p][at] = to, from
+			pl.sets[p][0] = to
+			pl.sets[p][at] = from
 			pl.nodes[from].first.have--
 			pl.nodes[to].first.have++
 		},
@@ -120,7 +121,8 @@ func (b *balancer) run() {
 // extremes returns the node furthest above its share and the node furthest below, without those that are
 // stuck.
 func (b *balancer) extremes(stuck []bool) (source, sink int) {
-	source, sink = -1, -1
+	source = -1
+	sink = -1
 	for n := range len(b.lists) {
 		if stuck[n] {
 			continue
@@ -137,10 +139,12 @@ func (b *balancer) extremes(stuck []bool) (source, sink int) {
 
 // find returns the partition of the best step between two nodes; -1: none is allowed.
 func (b *balancer) find(from, to int) int {
-	best, bestRank := -1, rank{}
+	best := -1
+	bestRank := rank{}
 	for _, p := range b.lists[from] {
 		if r, allowed := b.rank(p, from, to); allowed && (best < 0 || r.before(bestRank)) {
-			best, bestRank = p, r
+			best = p
+			bestRank = r
 		}
 	}
 	return best
@@ -176,9 +180,11 @@ func (b *balancer) path(start int, end func(n int) bool, backwards bool) bool {
 			if previous[next] != unseen {
 				continue
 			}
-			from, to := at, next
+			from := at
+			to := next
 			if backwards {
-				from, to = next, at
+				from = next
+				to = at
 			}
 			if b.find(from, to) < 0 {
 				continue
@@ -197,7 +203,8 @@ func (b *balancer) path(start int, end func(n int) bool, backwards bool) bool {
 // step was possible.
 func (b *balancer) take(last int, previous []int, backwards bool) bool {
 	for at := last; previous[at] >= 0; at = previous[at] {
-		from, to := previous[at], at
+		from := previous[at]
+		to := at
 		if backwards {
 			from, to = to, from
 		}

@@ -42,7 +42,8 @@ func (pl *placement) walk(p int) iter.Seq[int] {
 		pl.circle = makeCircle(pl.nodes) // computed only when a partition lacks a replica
 	}
 	return func(yield func(int) bool) {
-		c, place := pl.circle, hashPartition(p)
+		c := pl.circle
+		place := hashPartition(p)
 		start := sort.Search(len(c), func(i int) bool { return c[i].at >= place })
 		seen := make([]bool, len(pl.nodes))
 		for i := range c {

@@ -148,7 +148,8 @@ func (pl *placement) surplus(p int) int {
 	}
 	// A zone with more than lo replicas uses some of the extra places. There are replicas − Σ lo extra
 	// places.
-	used, places := 0, pl.replicas
+	used := 0
+	places := pl.replicas
 	for z := range pl.zones {
 		used += max(0, counts[z]-pl.zones[z].lo)
 		places -= pl.zones[z].lo
@@ -215,7 +216,8 @@ func (pl *placement) mayReplace(p, a, b int) bool {
 	if slices.Contains(pl.sets[p], b) {
 		return false
 	}
-	za, zb := pl.nodes[a].zone, pl.nodes[b].zone
+	za := pl.nodes[a].zone
+	zb := pl.nodes[b].zone
 	return za == zb || pl.inZone(p, za) > pl.zones[za].lo && pl.inZone(p, zb) < pl.zones[zb].hi
 }
 

@@ -45,7 +45,8 @@ func drawMembers(t *rapid.T, label string) []Member {
 
 // counts returns how many replicas and how many firsts each node has.
 func counts(placed [][]NodeID) (held, firsts map[NodeID]int) {
-	held, firsts = map[NodeID]int{}, map[NodeID]int{}
+	held = map[NodeID]int{}
+	firsts = map[NodeID]int{}
 	for _, set := range placed {
 		for i, id := range set {
 			held[id]++
@@ -86,7 +87,8 @@ func checkRules(t rapid.TB, members []Member, partitions, replicas int, placed [
 	if len(placed) != partitions {
 		t.Fatalf("%d partitions placed, want %d", len(placed), partitions)
 	}
-	zoneOf, zoneSize := map[NodeID]string{}, map[string]int{}
+	zoneOf := map[NodeID]string{}
+	zoneSize := map[string]int{}
 	for _, m := range members {
 		if _, twice := zoneOf[m.ID]; !twice {
 			zoneOf[m.ID] = m.Zone
@@ -95,7 +97,8 @@ func checkRules(t rapid.TB, members []Member, partitions, replicas int, placed [
 	}
 	want := min(replicas, len(zoneOf))
 	for p, set := range placed {
-		seen, inZone := map[NodeID]bool{}, map[string]int{}
+		seen := map[NodeID]bool{}
+		inZone := map[string]int{}
 		for _, id := range set {
 			zone, member := zoneOf[id]
 			if !member || seen[id] {
@@ -177,7 +180,8 @@ func TestPlacement_TakesAnyPresent(t *testing.T) {
 func TestPlacement_DoesNotDependOnTheOrderOfMembers(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		partitions, replicas := drawShape(t)
-		before, members := drawMembers(t, "before"), drawMembers(t, "members")
+		before := drawMembers(t, "before")
+		members := drawMembers(t, "members")
 		shuffled := rapid.Permutation(members).Draw(t, "shuffled")
 		present := Place(before, partitions, replicas, nil)
 		if !reflect.DeepEqual(Place(members, partitions, replicas, present), Place(shuffled, partitions, replicas, present)) {
@@ -199,7 +203,8 @@ func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 				before := Place(members[:n], partitions, replicas, nil)
 				after := Place(members, partitions, replicas, before)
 				grown := len(after[0]) - len(before[0])
-				got, all := moved(before, after)-grown*partitions, replicas*partitions
+				got := moved(before, after) - grown*partitions
+				all := replicas * partitions
 				if n >= replicas && float64(got) > 1.35/float64(n+1)*float64(all) {
 					t.Errorf("%d zones, %d partitions: the node that joins %d moves %d of %d replicas, %.2f of 1/%d",
 						zones, partitions, n, got, all, float64(got*(n+1))/float64(all), n+1)
@@ -222,11 +227,13 @@ func TestPlacement_MembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		const replicas = 3
 		partitions := rapid.SampledFrom([]int{64, 100, 256}).Draw(t, "partitions")
-		n, next := rapid.IntRange(3, 20).Draw(t, "nodes"), 1000
+		n := rapid.IntRange(3, 20).Draw(t, "nodes")
+		next := 1000
 		members := equals(n, 1)
 		placed := Place(members, partitions, replicas, nil)
 		for range rapid.IntRange(1, 8).Draw(t, "steps") {
-			before, n := placed, len(members)
+			before := placed
+			n := len(members)
 			if n > replicas && rapid.Bool().Draw(t, "one leaves") {
 				at := rapid.IntRange(0, n-1).Draw(t, "which")
 				held, _ := counts(before)
@@ -304,19 +311,27 @@ func TestPlace_IsMoreEvenThanTheCircleAloneAndMovesNoMoreThanItMust(t *testing.T
 	const partitions, replicas, tries = 256, 3, 20
 	for _, n := range []int{3, 4, 6, 10, 20, 50} {
 		var alone, place, worstAlone, worstPlace int
-		leastAlone, mostAlone, leastPlace, mostPlace := partitions, 0, partitions, 0
+		leastAlone := partitions
+		mostAlone := 0
+		leastPlace := partitions
+		mostPlace := 0
 		for try := range tries {
 			members := equals(n+1+try, 1)[try:]
-			before, after := placeWithoutPresent(members[:n], partitions, replicas), placeWithoutPresent(members, partitions, replicas)
-			alone, worstAlone = alone+moved(before, after), max(worstAlone, moved(before, after))
+			before := placeWithoutPresent(members[:n], partitions, replicas)
+			after := placeWithoutPresent(members, partitions, replicas)
+			alone += moved(before, after)
+			worstAlone = max(worstAlone, moved(before, after))
 			held, _ := counts(after)
-			leastAlone, mostAlone = min(leastAlone, least(held)), max(mostAlone, most(held))
+			leastAlone = min(leastAlone, least(held))
+			mostAlone = max(mostAlone, most(held))
 
 			before = Place(members[:n], partitions, replicas, nil)
 			after = Place(members, partitions, replicas, before)
-			place, worstPlace = place+moved(before, after), max(worstPlace, moved(before, after))
+			place += moved(before, after)
+			worstPlace = max(worstPlace, moved(before, after))
 			held, _ = counts(after)
-			leastPlace, mostPlace = min(leastPlace, least(held)), max(mostPlace, most(held))
+			leastPlace = min(leastPlace, least(held))
+			mostPlace = max(mostPlace, most(held))
 		}
 		must := partitions * replicas / (n + 1)
 		t.Logf("one joins %2d (1/%d is %d replicas): the circle alone moves %d, at worst %d, and nodes hold %d to %d; Place moves %d, at worst %d, and nodes hold %d to %d",

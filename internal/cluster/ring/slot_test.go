@@ -60,7 +60,10 @@ func TestCRC_EqualsItsDefinition(t *testing.T) {
 
 func TestPartitions_CoverTheSlotsEvenly(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 7, 64, 100, 1000, 4096, Slots} {
-		next, smallest, largest, table := 0, Slots, 0, Even(n)
+		next := 0
+		smallest := Slots
+		largest := 0
+		table := Even(n)
 		for p := range n {
 			first, last := table.Range(p)
 			if int(first) != next {
@@ -72,7 +75,8 @@ func TestPartitions_CoverTheSlotsEvenly(t *testing.T) {
 				}
 			}
 			size := int(last) - int(first) + 1
-			smallest, largest = min(smallest, size), max(largest, size)
+			smallest = min(smallest, size)
+			largest = max(largest, size)
 			next = int(last) + 1
 		}
 		if next != Slots || largest-smallest > 1 {

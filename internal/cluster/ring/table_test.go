@@ -71,7 +71,8 @@ func BenchmarkPartitionOf(b *testing.B) {
 		}
 	})
 	b.Run("computed", func(b *testing.B) {
-		sum, parts := 0, make([]*int, 12)
+		sum := 0
+		parts := make([]*int, 12)
 		for i := 0; b.Loop(); i++ {
 			sum += int(Slot(keys[i%len(keys)])) * len(parts) / Slots
 		}

@@ -16,7 +16,8 @@ func BenchmarkApply(b *testing.B) {
 		inFlight uint64 // 0: no session
 	}{{"plain", 0}, {"session/1", 1}, {"session/16", 16}, {"session/256", 256}} {
 		b.Run(c.name, func(b *testing.B) {
-			g, tab := NewGroup(types.Table(), 1, State{}), table(b)
+			g := NewGroup(types.Table(), 1, State{})
+			tab := table(b)
 			e := command.Begin(nil)
 			session := command.Session{}
 			binary.BigEndian.PutUint64(session.ID[:], 1000)
@@ -30,7 +31,8 @@ func BenchmarkApply(b *testing.B) {
 			for b.Loop() {
 				index++
 				if c.inFlight > 0 {
-					session.Seq, session.Acked = index, index-min(index, c.inFlight)
+					session.Seq = index
+					session.Acked = index - min(index, c.inFlight)
 					e = command.SetSession(e, session)
 				}
 				if err := g.Apply(tab, index, 1, e, nil); err != nil {

@@ -63,8 +63,10 @@ func decodeState(b []byte) (s groupState, err error) {
 	}
 	d := decoderOf(b[1:])
 	s.logSummary, err = changelog.DecodePage(bytes.Clone(d.Bytes()))
-	s.conf, s.sessions = raftgroup.DecodeConfiguration(&d.Reader), d.sessions()
-	s.watches, s.movedSlots = d.watches(), d.movedSlots()
+	s.conf = raftgroup.DecodeConfiguration(&d.Reader)
+	s.sessions = d.sessions()
+	s.watches = d.watches()
+	s.movedSlots = d.movedSlots()
 	if s.watches != nil && s.watches.none() {
 		s.watches = nil
 	}
@@ -108,7 +110,8 @@ func (d *decoder) watches() *watches {
 		w := &keyWatch{}
 		w.Prefix = d.Byte() == 1
 		w.Key = string(d.Bytes())
-		w.began, w.Until = d.Signed(), d.Signed()
+		w.began = d.Signed()
+		w.Until = d.Signed()
 		w.from = wire.WatchPosition{Index: d.Number(), Seen: uint32(d.Number())}
 		for range d.Count(changeBytes) {
 			time := d.Signed()
@@ -177,9 +180,12 @@ func decoderOf(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
 
 func (d *decoder) sessions() *Sessions {
 	s := NewSessions()
-	s.lowWatermark, s.purgedAt = d.Signed(), d.Signed()
-	s.maxValue, s.term = d.Signed(), d.Number()
-	s.since, s.reclaimedAt = d.Signed(), d.Signed()
+	s.lowWatermark = d.Signed()
+	s.purgedAt = d.Signed()
+	s.maxValue = d.Signed()
+	s.term = d.Number()
+	s.since = d.Signed()
+	s.reclaimedAt = d.Signed()
 	n := d.Count(18)
 	for range n {
 		ses := &session{}
@@ -210,7 +216,8 @@ func (d *decoder) outcome() outcome {
 	results := d.Count(7)
 	for range results {
 		r := result{status: wire.Status(d.AtMost(math.MaxUint16))}
-		r.kind, r.cut = command.ResultKind(d.Byte()), d.Byte() == 1
+		r.kind = command.ResultKind(d.Byte())
+		r.cut = d.Byte() == 1
 		r.int = d.Signed()
 		r.version = d.Number()
 		r.expireAt = d.Signed()

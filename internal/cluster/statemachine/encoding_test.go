@@ -31,8 +31,12 @@ const noise = 256 << 10
 // someState is a state with a configuration and sessions.
 func someState() []byte {
 	c := voters(4)
-	c.Index, c.Revision, c.AutoLeave = 9, 3, true
-	c.Voters, c.Learners, c.Outgoing = []uint64{1, 2, 3}, []uint64{4}, []uint64{1, 2}
+	c.Index = 9
+	c.Revision = 3
+	c.AutoLeave = true
+	c.Voters = []uint64{1, 2, 3}
+	c.Learners = []uint64{4}
+	c.Outgoing = []uint64{1, 2}
 	s := NewSessions()
 	for i := range byte(3) {
 		id := command.Session{ID: [16]byte{0, 0, 1, 0x99, 0, 0, 0, 0, i}, Seq: 1}

@@ -92,7 +92,8 @@ func (g *LockGate) Admit(arrived []raftgroup.Proposal, nowMs int64) (admitted, e
 		open = g.openBatches()
 		g.release(open)
 	}
-	admitted, g.admitted = g.admitted, nil
+	admitted = g.admitted
+	g.admitted = nil
 	return admitted, expired, ErrLocked
 }
 
@@ -155,7 +156,8 @@ func (g *LockGate) release(open []*Locks) {
 // admit lets a proposal pass, or delays it.
 func (g *LockGate) admit(p delayedProposal, open []*Locks) {
 	if g.streams == nil {
-		g.streams, g.sessions = map[any]struct{}{}, map[sessionWrite]struct{}{}
+		g.streams = map[any]struct{}{}
+		g.sessions = map[sessionWrite]struct{}{}
 	}
 	var stream any
 	if w, ok := p.Waiter.(StreamWaiter); ok {

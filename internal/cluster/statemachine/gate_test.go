@@ -33,7 +33,9 @@ func newGated(t *testing.T) *gated {
 		LogTime: func() int64 { return g.group.Timestamp() }, TimestampAt: 8, Commands: types.Table(), Refusal: gatedMachine{g}.Refusal,
 	})
 	g.byHand = newByHand(t, voters(3), func(c *raftgroup.RaftConfig) {
-		c.Machine, c.Gate, c.Packer = gatedMachine{g}, NewGate(types.Table(), &g.locks), g.packer
+		c.Machine = gatedMachine{g}
+		c.Gate = NewGate(types.Table(), &g.locks)
+		c.Packer = g.packer
 	})
 	return g
 }
@@ -87,7 +89,8 @@ func (g *gated) propose(lines ...string) (last *streamed) {
 	for _, line := range lines {
 		last = &streamed{}
 		if plain, ordered := strings.CutSuffix(line, "!"); ordered {
-			line, last.stream = plain, g
+			line = plain
+			last.stream = g
 		}
 		g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry(line), Waiter: last})
 	}
@@ -152,7 +155,9 @@ func TestGate_FinishOfAnOldEpochReleasesNothing(t *testing.T) {
 func TestGate_NewLeaderKnowsTheBatchesThatItHasNotApplied(t *testing.T) {
 	g := newGated(t)
 	m := newMessage(raftpb.MsgApp, 2, 1)
-	m.Index, m.LogTerm, m.Commit = proto.Uint64(1), proto.Uint64(1), proto.Uint64(1)
+	m.Index = proto.Uint64(1)
+	m.LogTerm = proto.Uint64(1)
+	m.Commit = proto.Uint64(1)
 	m.Entries = []*raftpb.Entry{{Term: proto.Uint64(1), Index: proto.Uint64(2), Data: g.entry("prepare 1.1 set:a:1")}}
 	g.hear(m)
 	g.work()

@@ -61,7 +61,8 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 	const now, hour = int64(1_000_000_000), int64(3_600_000)
 	var states []string
 	for _, swept := range []bool{false, true} {
-		g, tab := NewGroup(types.Table(), 1, State{}), table(t)
+		g := NewGroup(types.Table(), 1, State{})
+		tab := table(t)
 		apply := func(at int64, e []byte) (r command.Result) {
 			t.Helper()
 			rec := prepare(g, at, e)
@@ -125,7 +126,8 @@ func incrementAt(t *testing.T, g *Group, tab *store.Table, created, at int64) (r
 
 func TestGroup_RepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *testing.T) {
 	const now, hour = int64(1_000_000_000), int64(3_600_000)
-	g, tab := NewGroup(types.Table(), 1, State{}), table(t)
+	g := NewGroup(types.Table(), 1, State{})
+	tab := table(t)
 	for _, at := range []int64{now, now + hour, now + 2*hour, now - hour} {
 		incrementAt(t, g, tab, now, at)
 	}
@@ -135,7 +137,8 @@ func TestGroup_RepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *t
 }
 
 func TestGroup_WithRareWritesForgetsSessionsToo(t *testing.T) {
-	g, tab := NewGroup(types.Table(), 1, State{}), table(t)
+	g := NewGroup(types.Table(), 1, State{})
+	tab := table(t)
 	for i := range int64(3 * clockJumpSessions) {
 		at := 1_000_000_000 + i*2*clockJumpMs
 		if incrementAt(t, g, tab, at, at); g.Sessions() > clockJumpSessions+5 {

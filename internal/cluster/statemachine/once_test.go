@@ -89,7 +89,8 @@ func TestSession_WriteIsExecutedOnlyAfterItsPredecessor(t *testing.T) {
 		{"another write gives up 7", []write{{9, 0, 7, ""}}, true},
 		{"behind one that was given up", []write{{8, 7, 3, ""}}, false},
 	} {
-		entry, key := command.Begin(nil), []byte(step.what)
+		entry := command.Begin(nil)
+		key := []byte(step.what)
 		for n, w := range step.writes {
 			id := command.Session{Seq: w.seq, After: w.after, Acked: w.acked}
 			binary.BigEndian.PutUint64(id.ID[:], now)

@@ -18,7 +18,9 @@ func TestPacker_LeadersTimestampsAreNotBehindThoseOfOthers(t *testing.T) {
 			e := &raftpb.Entry{Term: proto.Uint64(2), Index: proto.Uint64(2), Data: putEntry("k", "v")}
 			command.SetTimestamp(e.Data, ahead)
 			m := newMessage(raftpb.MsgApp, 2, 2)
-			m.Index, m.LogTerm, m.Commit = proto.Uint64(1), proto.Uint64(1), proto.Uint64(2)
+			m.Index = proto.Uint64(1)
+			m.LogTerm = proto.Uint64(1)
+			m.Commit = proto.Uint64(2)
 			m.Entries = []*raftpb.Entry{e}
 			g.hear(m)
 			g.work()

@@ -71,7 +71,8 @@ func (p *participantTrace) run(words []string) string {
 	switch words[0] {
 	case "clock":
 		now := traceStart + int64(number(words[1]))
-		p.stepBack, p.now = now < p.now, now
+		p.stepBack = now < p.now
+		p.now = now
 		return p.apply(command.AppendClock(command.Begin(nil)))
 	case "show":
 		return p.show(leader)
@@ -162,7 +163,8 @@ func parseMessage(words []string, now int64) txn.Message {
 	m := &txn.Prepare{ID: parseID(words[1]), Participants: []int{0, 1}}
 	body := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
 	var ops []byte
-	count, empty := 0, true
+	count := 0
+	empty := true
 	for _, word := range words[2:] {
 		name, value, _ := strings.Cut(word, "=")
 		key, version, checks := strings.Cut(word, "@")
@@ -199,7 +201,8 @@ func (p *participantTrace) apply(entry []byte) string {
 	if p.stepBack {
 		command.StepBack(entry, p.now)
 	}
-	leader, follower := p.replicas[0], &p.replicas[1]
+	leader := p.replicas[0]
+	follower := &p.replicas[1]
 	if LogTime(leader.group.appliedTime).Behind(p.now) {
 		command.MarkClockJump(entry)
 	}
@@ -241,7 +244,8 @@ func (p *participantTrace) restart(r *tracedReplica) {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	loaded, image := table(p.t), r.table.NewView()
+	loaded := table(p.t)
+	image := r.table.NewView()
 	defer image.Close()
 	loaded.SetTime(state.Timestamp)
 	for some := image.Next(nil); len(some) > 0; some = image.Next(some) {

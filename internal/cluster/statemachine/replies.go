@@ -295,7 +295,8 @@ func (s *Sessions) shrink(timestamp int64) {
 	for _, ses := range s.byID {
 		s.dropOldOutcomes(ses, timestamp)
 		s.capacity -= cap(ses.outcomes)
-		ses.outcomes, ses.head = append([]outcome(nil), ses.outcomes[ses.head:]...), 0
+		ses.outcomes = append([]outcome(nil), ses.outcomes[ses.head:]...)
+		ses.head = 0
 		s.capacity += cap(ses.outcomes)
 	}
 	if len(s.byID) < manySessions || s.outcomes > 2*len(s.byID) {

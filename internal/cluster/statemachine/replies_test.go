@@ -33,7 +33,8 @@ const (
 func newReplyGroup(t *testing.T) *replyGroup {
 	r := &replyGroup{t: t, term: 1, now: replyEpoch}
 	for i := range r.groups {
-		r.groups[i], r.tables[i] = NewGroup(types.Table(), 1, State{}), store.New(store.Options{})
+		r.groups[i] = NewGroup(types.Table(), 1, State{})
+		r.tables[i] = store.New(store.Options{})
 		t.Cleanup(r.tables[i].Close)
 	}
 	return r
@@ -65,7 +66,8 @@ func (r *replyGroup) do(id *command.Session, commands ...string) (status wire.St
 	}
 	command.SetCount(entry, len(commands))
 	r.apply(entry, func(_ int, result *command.Result) {
-		status, values = result.Status, values+string(result.Bytes)
+		status = result.Status
+		values += string(result.Bytes)
 	})
 	return status, values
 }
@@ -87,7 +89,8 @@ func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
 			r.t.Fatal(err)
 		}
 	}
-	a, b := r.groups[0], r.groups[1]
+	a := r.groups[0]
+	b := r.groups[1]
 	if a.sessions.stored != b.sessions.stored || !bytes.Equal(a.AppendState(nil), b.AppendState(nil)) {
 		r.t.Fatalf("the replicas differ after entry %d", a.Last())
 	}
@@ -179,7 +182,8 @@ func TestSessions_DeadClientsLoseTheirRoomButNotDuringAnElection(t *testing.T) {
 	}
 	r.want("all room is used", r.pop(9, 1, 0, 5000), wire.Busy)
 	r.want("a small one", r.pop(9, 2, 0, 4000), wire.OK)
-	r.now, r.term = r.now+10*ProtectedMs, 2
+	r.now += 10 * ProtectedMs
+	r.term = 2
 	r.want("after an election", r.pop(9, 3, 2, 5000), wire.Busy)
 	if !r.stored(0, 1) {
 		t.Error("a reply was dropped before its client could ask the new leader")
@@ -265,7 +269,8 @@ func TestSessions_ObeyTheRoomOfTheNode(t *testing.T) {
 	if !r.stored(1, 1) {
 		t.Error("a reply was dropped although the node has room")
 	}
-	r.buffer.Large, r.term = command.NoReplyBudget, 2
+	r.buffer.Large = command.NoReplyBudget
+	r.term = 2
 	r.want("without room", r.pop(2, 1, 0, 5000), wire.Busy)
 	if !r.stored(1, 1) || !r.groups[0].CanStoreReply(writeOf(1, 2, 1), mebibyte, r.buffer) {
 		t.Error("a reply must stay after an election, and its session may replace it")

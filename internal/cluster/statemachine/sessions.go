@@ -138,7 +138,8 @@ func (s *Sessions) begin(
 		}
 	}
 	s.capacity -= cap(ses.outcomes)
-	s.recording, s.sink = ses.insert(at, id.Seq), sink
+	s.recording = ses.insert(at, id.Seq)
+	s.sink = sink
 	s.capacity += cap(ses.outcomes)
 	if count > 1 {
 		s.recording.extra = &extra{more: make([]result, 0, min(count-1, reservedResults))}
@@ -237,7 +238,8 @@ func (s *Sessions) refuseBegun(id command.Session, count int, status wire.Status
 		s.recording.extra = nil
 	}
 	answerAll(s.sink, count, command.Result{Status: status, Kind: command.ResultRefused})
-	s.recording, s.sink = nil, nil
+	s.recording = nil
+	s.sink = nil
 }
 
 // create adds a session, and removes old ones if there are too many.
@@ -328,7 +330,8 @@ func (s *Sessions) acknowledge(ses *session, seq uint64) {
 	}
 	s.outcomes -= ses.head - from
 	if ses.head == len(ses.outcomes) {
-		ses.outcomes, ses.head = ses.outcomes[:0], 0
+		ses.outcomes = ses.outcomes[:0]
+		ses.head = 0
 	}
 }
 

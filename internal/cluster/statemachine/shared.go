@@ -51,7 +51,8 @@ func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 	// A pipeline is a stream, or a chain of writes that name their predecessors.
 	pipelineOfKey := map[uint64]any{}
 	pipelineOfWrite := map[sessionWrite]any{}
-	size, slow := 0, 0
+	size := 0
+	slow := 0
 	for n, p := range queue {
 		w, ok := p.Waiter.(StreamWaiter)
 		if !ok || p.Early != nil || command.StepsBack(p.Entry) ||

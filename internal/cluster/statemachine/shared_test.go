@@ -168,7 +168,8 @@ func sharedEntry(members ...[]byte) []byte {
 
 // Otherwise WATCH could get the version of a key before its last change in the entry.
 func TestSharedEntry_IsInvisibleUntilItsLastMemberIsApplied(t *testing.T) {
-	data, g := table(t), NewGroup(types.Table(), 1, State{})
+	data := table(t)
+	g := NewGroup(types.Table(), 1, State{})
 	results := 0
 	entry := sharedEntry(putEntry("a", "1"), putEntry("b", "1"), putEntry("c", "1"), putEntry("a", "2"))
 	err := g.Apply(data, 1, 1, entry, resultFunc(func(*command.Result) {
@@ -185,7 +186,8 @@ func TestSharedEntry_IsInvisibleUntilItsLastMemberIsApplied(t *testing.T) {
 
 // A replica looks at the ops of all members at once, and then skips its own look at plain members.
 func TestSharedEntry_FailedCheckStopsOnlyItsTransaction(t *testing.T) {
-	data, g := table(t), NewGroup(types.Table(), 1, State{})
+	data := table(t)
+	g := NewGroup(types.Table(), 1, State{})
 	checked := func(key string, version uint64) []byte {
 		entry := command.AppendCheck(command.Begin(nil), []byte(key), version)
 		command.SetCount(entry, 2)
@@ -216,7 +218,8 @@ func TestSharedEntry_WithAnInvalidMemberChangesNothing(t *testing.T) {
 		"unknown op": sharedEntry(put, append(command.Begin(nil), 99, 0)),
 		"nested":     sharedEntry(put, whole),
 	} {
-		data, g := table(t), NewGroup(types.Table(), 1, State{})
+		data := table(t)
+		g := NewGroup(types.Table(), 1, State{})
 		if err := g.Apply(data, 1, 1, entry, nil); err == nil || Refused(err) || data.Len() != 0 || g.State().Index != 0 {
 			t.Errorf("%s: %v, with %d keys", name, err, data.Len())
 		}
@@ -224,7 +227,8 @@ func TestSharedEntry_WithAnInvalidMemberChangesNothing(t *testing.T) {
 }
 
 func TestSharedEntry_WatchGetsOneChangeForEachVersion(t *testing.T) {
-	data, g := table(t), NewGroup(types.Table(), 1, State{})
+	data := table(t)
+	g := NewGroup(types.Table(), 1, State{})
 	for i, entry := range [][]byte{
 		command.AppendWatch(command.Begin(nil), command.Watch{Prefix: true, Until: traceStart}),
 		sharedEntry(putEntry("a", "1"), putEntry("b", "2"), putEntry("a", "3")),

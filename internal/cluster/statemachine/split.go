@@ -53,7 +53,8 @@ func (g *Group) split(s command.Split) error {
 		return nil
 	}
 	conf := *g.conf
-	conf.Index, conf.Revision = g.applied, 0
+	conf.Index = g.applied
+	conf.Revision = 0
 	state := groupState{
 		conf:        &conf,
 		sessions:    g.sessions,

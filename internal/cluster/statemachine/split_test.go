@@ -47,7 +47,8 @@ var low, high = ring.Slot([]byte("low")), ring.Slot([]byte("high"))
 func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
 	d := newDivided(t)
 	at := max(low, high)
-	kept, gone := "low", "high"
+	kept := "low"
+	gone := "high"
 	if low > high {
 		kept, gone = gone, kept
 	}
@@ -146,7 +147,8 @@ func TestSplit_WriteThatIsRepeatedAfterASplitIsFoundInTheNewGroup(t *testing.T) 
 	if err := d.apply(split(1, 5), nil); err != nil {
 		t.Fatal(err)
 	}
-	fork, result := d.Fork(), command.Result{}
+	fork := d.Fork()
+	result := command.Result{}
 	again := entry()
 	command.SetTimestamp(again, 1_000_100)
 	if err := fork.Apply(d.table, d.index+1, 4, again, command.SinkFunc(func(_ int, r *command.Result) { result = *r })); err != nil {
@@ -158,7 +160,8 @@ func TestSplit_WriteThatIsRepeatedAfterASplitIsFoundInTheNewGroup(t *testing.T) 
 }
 
 func TestSplit_WatchOfAPrefixGoesOnInBothPartitions(t *testing.T) {
-	d, entry := newDivided(t), split(max(low, high), 5)
+	d := newDivided(t)
+	entry := split(max(low, high), 5)
 	watch := command.AppendWatch(command.Begin(nil), command.Watch{Prefix: true, Until: 1 << 50})
 	for _, e := range [][]byte{watch, put("high"), entry} {
 		if err := d.apply(e, nil); err != nil {

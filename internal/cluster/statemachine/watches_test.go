@@ -67,7 +67,8 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 			defer tab.Close()
 			replicas[i] = &watcher{NewGroup(types.Table(), 1, State{}), tab}
 		}
-		index, now := uint64(0), int64(1_000_000)
+		index := uint64(0)
+		now := int64(1_000_000)
 		apply := func(entry []byte) {
 			command.SetTimestamp(entry, now)
 			index++

@@ -57,12 +57,15 @@ func (h *Health) Caveat() string {
 
 // Line returns the verdict, the reasons, the problems and the notes in one line.
 func (h *Health) Line() string {
-	text, colon := h.Verdict.String()+h.Caveat(), ": "
+	text := h.Verdict.String() + h.Caveat()
+	colon := ": "
 	for _, r := range h.Reasons {
-		text, colon = text+colon+r.Text, "; "
+		text = text + colon + r.Text
+		colon = "; "
 	}
 	for _, note := range slices.Concat(h.Problems, h.Notes) {
-		text, colon = text+colon+note, "; "
+		text = text + colon + note
+		colon = "; "
 	}
 	return text
 }

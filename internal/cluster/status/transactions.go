@@ -73,7 +73,8 @@ func (v *View) Transactions() (lines []string) {
 	if len(lines) == 0 && !t.LeadersTogether {
 		return nil
 	}
-	coordinator, leaders := "nobody", "spread over the nodes"
+	coordinator := "nobody"
+	leaders := "spread over the nodes"
 	if p := v.Status.Partitions; len(p) > 0 && p[0].Leader != "" {
 		coordinator = v.Name(p[0].Leader)
 	}

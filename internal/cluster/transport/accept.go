@@ -183,7 +183,8 @@ func (t *Transport) checkHello(h hello) (*peer, *RefusedError) {
 	refuse := func(code RefusalCode, format string, args ...any) (*peer, *RefusedError) {
 		return nil, &RefusedError{Code: code, Text: fmt.Sprintf(format, args...)}
 	}
-	self, cluster := t.options.Node, t.options.Cluster
+	self := t.options.Node
+	cluster := t.options.Cluster
 	nonMember := h.cluster.IsZero()
 	switch {
 	case h.highest < t.oldest():

@@ -13,14 +13,16 @@ func BenchmarkSend(b *testing.B) {
 	for _, size := range []int{128, 4 << 10, 64 << 10} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			addrs := newBook()
-			a, z := startNode(b, addrs, 1), startNode(b, addrs, 2)
+			a := startNode(b, addrs, 1)
+			z := startNode(b, addrs, 2)
 			var received atomic.Int64
 			z.frames(func(ring.NodeID, []byte) { received.Add(1) })
 			frame := make([]byte, size)
 			for received.Load() == 0 {
 				a.Send(z.id, frame)
 			}
-			before, sent := received.Load(), int64(0)
+			before := received.Load()
+			sent := int64(0)
 			b.SetBytes(int64(size))
 			b.ReportAllocs()
 			for b.Loop() {
@@ -34,10 +36,12 @@ func BenchmarkSend(b *testing.B) {
 
 func TestSend_AllocatesNothingInSteadyUse(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2)
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
 	received := make(chan struct{}, 1)
 	z.frames(func(ring.NodeID, []byte) { received <- struct{}{} })
-	header, body := make([]byte, 16), make([]byte, 1000)
+	header := make([]byte, 16)
+	body := make([]byte, 1000)
 	send := func() {
 		if a.SendParts(z.id, header, body) {
 			<-received

@@ -57,9 +57,11 @@ func (t *Transport) receiveCall(c *conn, h hello) error {
 	if err := c.sendAnswer(h); err != nil {
 		return err
 	}
-	from, largest := h.from, t.limits.CallBytes
+	from := h.from
+	largest := t.limits.CallBytes
 	if h.cluster.IsZero() {
-		from, largest = ring.NodeID{}, t.limits.NonMemberCallBytes
+		from = ring.NodeID{}
+		largest = t.limits.NonMemberCallBytes
 	}
 	frames := c.frames(largest+callHeader+tagBytes, t.limits.Handshake)
 	frames.frameTimeout = t.limits.Handshake

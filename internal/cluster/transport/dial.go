@@ -96,7 +96,8 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 		return answer{}, fmt.Errorf("%s: a node of another cluster answered", addr)
 	}
 	t.mu.Lock()
-	c.node, c.purpose = a.node, what
+	c.node = a.node
+	c.purpose = what
 	t.mu.Unlock()
 	return a, c.SetDeadline(time.Time{})
 }

@@ -19,7 +19,8 @@ import (
 
 func TestFrames_ArriveInOrderAndWhole(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2)
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
 	const frames = 20000
 	var mu sync.Mutex
 	var next uint64
@@ -43,7 +44,8 @@ func TestFrames_ArriveInOrderAndWhole(t *testing.T) {
 		t.Fatal(wrong)
 	}
 	suite.Eventually(t, "the statistics", func() bool { return a.peerStats(z.id).SentFrames == frames })
-	s, r := a.peerStats(z.id), z.peerStats(a.id)
+	s := a.peerStats(z.id)
+	r := z.peerStats(a.id)
 	if !s.Connected || s.QueueBytes != 0 || r.ReceivedFrames != frames || !r.Incoming {
 		t.Errorf("sender %+v, receiver %+v", s, r)
 	}
@@ -51,7 +53,8 @@ func TestFrames_ArriveInOrderAndWhole(t *testing.T) {
 
 func TestFrames_LargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2)
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "first")
 	data := bytes.Repeat([]byte("x"), 3<<20)
 	a.Send(z.id, []byte("before"))
@@ -75,7 +78,8 @@ func TestFrames_LargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {
 func TestFrames_FrameOfTheLargestSizeArrivesAndALargerOneIsNotSent(t *testing.T) {
 	b := newBook()
 	small := withLimits(func(l *Limits) { l.FrameBytes, l.QueueBytes, l.OfflineBytes = 3<<20, 1<<20, 1<<10 })
-	a, z := startNode(t, b, 1, small), startNode(t, b, 2, small)
+	a := startNode(t, b, 1, small)
+	z := startNode(t, b, 2, small)
 	got := make(chan []byte, 1)
 	z.frames(func(_ ring.NodeID, frame []byte) { got <- bytes.Clone(frame) })
 	want := make([]byte, 3<<20)
@@ -129,7 +133,8 @@ func TestFrames_NothingIsTakenForNodesWithoutAnAddress(t *testing.T) {
 
 func TestFrames_FlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2)
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "before")
 	z.Close()
 	suite.Eventually(t, "the loss to be noticed", func() bool { return !a.peerStats(z.id).Connected })
@@ -232,7 +237,8 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 func TestFrames_ConnectionWithoutTrafficStaysUp(t *testing.T) {
 	b := newBook()
 	quick := withLimits(func(l *Limits) { l.Keepalive, l.Idle = 5*time.Millisecond, 2*time.Second })
-	a, z := startNode(t, b, 1, quick), startNode(t, b, 2, quick)
+	a := startNode(t, b, 1, quick)
+	z := startNode(t, b, 2, quick)
 	sendUntilHeard(t, a, z, "once")
 	before := z.peerStats(a.id).ReceivedBytes
 	suite.Eventually(t, "keepalives", func() bool { return z.peerStats(a.id).ReceivedBytes > before+20*frameHeader })
@@ -243,7 +249,8 @@ func TestFrames_ConnectionWithoutTrafficStaysUp(t *testing.T) {
 
 func TestFrames_DisconnectEndsBothStreams(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2)
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "hello")
 	sendUntilHeard(t, z, a, "hello")
 	b.set(z.id, "")
@@ -275,7 +282,8 @@ func TestFrames_LostFramesAreReported(t *testing.T) {
 
 func TestClose_EndsEverythingAndSaysSo(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2)
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "hello")
 	started := make(chan struct{})
 	z.calls(func(ctx context.Context, _ ring.NodeID, _ uint8, _ []byte) ([]byte, error) {

@@ -133,7 +133,8 @@ func TestHandshake_DialledSideMustBeWhoItIsTakenFor(t *testing.T) {
 func TestHandshake_SameProcessReplacesItsOwnConnection(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
-	first, second := dialRaw(t, z.Addr()), dialRaw(t, z.Addr())
+	first := dialRaw(t, z.Addr())
+	second := dialRaw(t, z.Addr())
 	for _, c := range []net.Conn{first, second} {
 		if a := shake(t, c, validHello(z, purposeFrames)); a.code != 0 {
 			t.Fatal(a.text)
@@ -155,7 +156,8 @@ func TestHandshake_SameProcessReplacesItsOwnConnection(t *testing.T) {
 func TestHandshake_NewStreamWaitsUntilTheHandlerIsDoneWithTheOld(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
-	busy, release := make(chan struct{}), make(chan struct{})
+	busy := make(chan struct{})
+	release := make(chan struct{})
 	z.frames(func(_ ring.NodeID, frame []byte) {
 		close(busy)
 		<-release

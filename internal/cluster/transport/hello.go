@@ -166,7 +166,8 @@ func readAnswer(src io.Reader) (answer, error) {
 	if crc32.Update(crc32.Checksum(b[:answerSize-4], castagnoli), castagnoli, text) != le.Uint32(b[answerSize-4:]) {
 		return a, errors.New("the answer to the hello does not match its checksum")
 	}
-	a.version, a.code = b[5], RefusalCode(le.Uint16(b[6:]))
+	a.version = b[5]
+	a.code = RefusalCode(le.Uint16(b[6:]))
 	copy(a.node[:], b[8:])
 	copy(a.cluster[:], b[24:])
 	a.boot = le.Uint64(b[40:])

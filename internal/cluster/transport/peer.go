@@ -46,7 +46,8 @@ const maxStale = 8
 
 func newPeer(t *Transport, node ring.NodeID) *peer {
 	p := &peer{t: t, node: node, dialNow: make(chan struct{}, 1)}
-	p.queue.wake, p.urgent.wake = make(chan struct{}, 1), make(chan struct{}, 1)
+	p.queue.wake = make(chan struct{}, 1)
+	p.urgent.wake = make(chan struct{}, 1)
 	return p
 }
 

@@ -29,7 +29,8 @@ func echo(_ context.Context, _ ring.NodeID, _ uint8, body []byte) ([]byte, error
 
 func TestSecret_NodesWithTheSameSecretTalk(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1, withSecret(7)), startNode(t, b, 2, withSecret(7))
+	a := startNode(t, b, 1, withSecret(7))
+	z := startNode(t, b, 2, withSecret(7))
 	sendUntilHeard(t, a, z, "hello")
 	z.calls(echo)
 	if reply, err := a.CallNode(t.Context(), z.id, 1, []byte("question")); err != nil || string(reply) != "question" {

@@ -176,7 +176,8 @@ func (q *queue) done() (frames, bytes int) {
 		}
 		q.taken[i] = chunk{}
 	}
-	frames, bytes = q.takenFrames, q.takenBytes
+	frames = q.takenFrames
+	bytes = q.takenBytes
 	q.bytes -= bytes
 	q.uncopied -= q.takenUncopied
 	q.taken = q.taken[:0]
@@ -211,7 +212,8 @@ func (q *queue) start(limit int) bool {
 	if q.open {
 		return false
 	}
-	q.open, q.limit = true, limit
+	q.open = true
+	q.limit = limit
 	return true
 }
 

@@ -19,8 +19,11 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 		}
 		q.start(limit)
 		var want, got []byte // what waits, and what has been taken
-		taken, frames := 0, 0
-		large, largeTaken := 0, 0 // bytes that were not copied, part of want and got
+		taken := 0
+		frames := 0
+		// bytes that were not copied, part of want and got
+		large := 0
+		largeTaken := 0
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) {
 				size := rapid.OneOf(rapid.IntRange(1, 100), rapid.IntRange(1, limit)).Draw(t, "size")
@@ -65,8 +68,10 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 				if !bytes.Equal(got, want) {
 					t.Fatalf("took %d bytes, %d were added", len(got), len(want))
 				}
-				taken, want = len(got), nil
-				largeTaken, large = large, 0
+				taken = len(got)
+				want = nil
+				largeTaken = large
+				large = 0
 				select {
 				case <-q.wake:
 				default:
@@ -83,7 +88,9 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 				if f, b := q.done(); b != taken || f != frames-waiting {
 					t.Fatalf("%d frames and %d bytes done, of %d and %d", f, b, frames-waiting, taken)
 				}
-				taken, largeTaken, frames = 0, 0, waiting
+				taken = 0
+				largeTaken = 0
+				frames = waiting
 			},
 			"trim": func(*rapid.T) { q.trim() },
 			"": func(t *rapid.T) {

@@ -18,7 +18,8 @@ import (
 
 func TestCall_IsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2)
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
 	z.calls(func(_ context.Context, from ring.NodeID, kind uint8, body []byte) ([]byte, error) {
 		if kind == 9 {
 			return nil, errors.New("there is\nno kind 9")
@@ -62,8 +63,10 @@ func TestCall_NonMemberMayCallAndNothingElse(t *testing.T) {
 func TestCall_EndsWithItsContextOnBothSides(t *testing.T) {
 	b := newBook()
 	quick := withLimits(func(l *Limits) { l.Keepalive = 5 * time.Millisecond })
-	a, z := startNode(t, b, 1, quick), startNode(t, b, 2, quick)
-	started, ended := make(chan struct{}), make(chan error)
+	a := startNode(t, b, 1, quick)
+	z := startNode(t, b, 2, quick)
+	started := make(chan struct{})
+	ended := make(chan error)
 	z.calls(func(ctx context.Context, _ ring.NodeID, _ uint8, _ []byte) ([]byte, error) {
 		started <- struct{}{}
 		<-ctx.Done()
@@ -108,7 +111,8 @@ func (p *pattern) Read(b []byte) (int, error) {
 
 func TestSnapshot_ArrivesWhole(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2)
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
 	var got []byte
 	z.snapshots(func(_ context.Context, from ring.NodeID, header []byte, size int64, body io.Reader) error {
 		if from != a.id || string(header) != "partition 3" {
@@ -135,7 +139,8 @@ func TestSnapshot_ArrivesWhole(t *testing.T) {
 
 func TestSnapshot_ReceiversErrorEndsASnapshotEarly(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2)
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
 	z.snapshots(func(_ context.Context, _ ring.NodeID, _ []byte, _ int64, body io.Reader) error {
 		io.ReadFull(body, make([]byte, 100))
 		return errors.New("the disk is full")
@@ -149,7 +154,8 @@ func TestSnapshot_ReceiversErrorEndsASnapshotEarly(t *testing.T) {
 
 func TestSnapshot_ThatBreaksOffIsNeverTakenForComplete(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2)
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
 	received := make(chan error, 1)
 	z.snapshots(func(_ context.Context, _ ring.NodeID, _ []byte, _ int64, body io.Reader) error {
 		_, err := io.Copy(io.Discard, body)
@@ -188,9 +194,11 @@ func (c cancelReader) Read([]byte) (int, error) { c.cancel(); return 0, io.EOF }
 
 func TestSnapshot_FramesFlowWhileASnapshotIsUnderWay(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2)
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
 	var frames, read atomic.Int64
-	stalled, release := make(chan struct{}), make(chan struct{})
+	stalled := make(chan struct{})
+	release := make(chan struct{})
 	z.frames(func(ring.NodeID, []byte) { frames.Add(1) })
 	z.snapshots(func(_ context.Context, _ ring.NodeID, _ []byte, _ int64, body io.Reader) error {
 		n, err := io.CopyN(io.Discard, body, 1<<20)

@@ -160,11 +160,15 @@ func TestTLS_NodesOfAForeignCAOrWithoutTLSAreRefusedBothWays(t *testing.T) {
 }
 
 func TestTLS_CertificatesAndCAReloadWithoutARestart(t *testing.T) {
-	old, next := newAuthority(t), newAuthority(t)
+	old := newAuthority(t)
+	next := newAuthority(t)
 	b := newBook()
-	dirA, dirZ := t.TempDir(), t.TempDir()
-	certsA, certsZ := load(t, old.issue(t, dirA, bothUsages...)), load(t, old.issue(t, dirZ, bothUsages...))
-	a, z := startNode(t, b, 1, withTLS(certsA)), startNode(t, b, 2, withTLS(certsZ))
+	dirA := t.TempDir()
+	dirZ := t.TempDir()
+	certsA := load(t, old.issue(t, dirA, bothUsages...))
+	certsZ := load(t, old.issue(t, dirZ, bothUsages...))
+	a := startNode(t, b, 1, withTLS(certsA))
+	z := startNode(t, b, 2, withTLS(certsZ))
 	sendUntilHeard(t, a, z, "before")
 
 	next.issue(t, dirZ, bothUsages...)

@@ -11,10 +11,12 @@ import (
 
 func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	b := newBook()
-	a, z := startNode(t, b, 1), startNode(t, b, 2)
+	a := startNode(t, b, 1)
+	z := startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "first")
 	suite.Eventually(t, "a connection for urgent frames", func() bool { return a.peer(z.id).urgent.isOpen() })
-	hold, stuck := make(chan struct{}), make(chan struct{}, 1)
+	hold := make(chan struct{})
+	stuck := make(chan struct{}, 1)
 	release := sync.OnceFunc(func() { close(hold) })
 	defer release() // after a failure, too: Close waits for the handler
 	z.frames(func(_ ring.NodeID, frame []byte) {

@@ -63,7 +63,8 @@ func doMemoryUsage(c *command.Call) {
 		return
 	}
 	size := int64(entryOverhead + len(key))
-	typ, large := c.Table().TypeOf(e.Kind), e.Large()
+	typ := c.Table().TypeOf(e.Kind)
+	large := e.Large()
 	if typ.ElementBytes == nil {
 		c.W.Int(size + e.Bytes())
 		return
@@ -77,7 +78,8 @@ func doMemoryUsage(c *command.Call) {
 
 // sampledBytes estimates the size of all elements from the first ones; samples 0: from all.
 func sampledBytes(c *command.Call, all *store.Collection, typ *command.Type, large bool, samples int64) int64 {
-	seen, bytes := int64(0), int64(0)
+	seen := int64(0)
+	bytes := int64(0)
 	for _, e := range all.From(0) {
 		bytes += int64(typ.ElementBytes(&e, large))
 		c.AddWork(1)

@@ -22,7 +22,8 @@ func doStage(c *command.Call) {
 }
 
 func doInstall(c *command.Call) {
-	key, replace := c.Args[2], resp.EqualFold(c.Args[5], "replace")
+	key := c.Args[2]
+	replace := resp.EqualFold(c.Args[5], "replace")
 	sum, isSum := resp.ParseInt(c.Args[3])
 	expireAt, isTime := resp.ParseInt(c.Args[4])
 	switch {

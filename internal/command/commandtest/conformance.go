@@ -60,7 +60,8 @@ func Conformance(t *testing.T, table *command.Table) {
 				var out strings.Builder
 				for line := range strings.Lines(d.Input) {
 					line = strings.TrimSuffix(line, "\n")
-					two, three := conns[0].Line(line), conns[1].Line(line)
+					two := conns[0].Line(line)
+					three := conns[1].Line(line)
 					out.WriteString(strconv.Quote(two))
 					if two != three {
 						out.WriteString(" | " + strconv.Quote(three))

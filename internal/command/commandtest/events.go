@@ -35,7 +35,8 @@ func (*eventLog) Swapped() {}
 
 // Events calls f, and returns the names of the keyspace events that it causes, separated by spaces.
 func (x *Executor) Events(f func()) string {
-	x.events.names, x.events.fields = nil, nil
+	x.events.names = nil
+	x.events.fields = nil
 	x.events.Interest(1)
 	defer x.events.Interest(-1)
 	f()

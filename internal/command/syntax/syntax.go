@@ -61,7 +61,8 @@ func Parse(syntax string) ([]Arg, error) {
 // words of its first alternative, and may have more if any alternative may.
 func Count(args []Arg) (least int, more bool) {
 	for _, a := range args {
-		words, open := 1, false
+		words := 1
+		open := false
 		switch a.Type {
 		case Block:
 			words, open = Count(a.Args)
@@ -151,9 +152,11 @@ func (p *syntaxParser) item() (arg Arg, err error) {
 
 // group reads an expression in brackets.
 func (p *syntaxParser) group() (Arg, error) {
-	closing, optional := ")", false
+	closing := ")"
+	optional := false
 	if p.take("[") {
-		closing, optional = "]", true
+		closing = "]"
+		optional = true
 	} else {
 		p.take("(")
 	}

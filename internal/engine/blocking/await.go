@@ -86,7 +86,8 @@ func (s *Awaits) Start(r *request.Request, out *request.Reply) (pending bool) {
 		out.Err = errNoAwait
 		return false
 	}
-	key, named := r.Session, r.Repeatable
+	key := r.Session
+	named := r.Repeatable
 	if named && key.Acked > 0 {
 		if earlier, ok := s.waiters.namedAwaits.Load(awaitName{key.ID, key.Acked}); ok {
 			earlier.(*await).withdraw()

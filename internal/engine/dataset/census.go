@@ -68,7 +68,8 @@ func (d *Dataset) SlotStats(w *resp.Writer, args [][]byte, caller *request.Calle
 	if invalid != nil {
 		return invalid
 	}
-	keys, table := make([]int64, ring.Slots), d.Slots.Load()
+	keys := make([]int64, ring.Slots)
+	table := d.Slots.Load()
 	count := func(entry *store.Entry) {
 		if caller.Sees(entry) {
 			keys[ring.Slot(entry.Key)]++

@@ -22,7 +22,8 @@ type Submission struct {
 // an insertion sort is faster than slices.SortFunc.
 func SortParts(parts []partition.Part) {
 	for i := 1; i < len(parts); i++ {
-		part, at := parts[i], i
+		part := parts[i]
+		at := i
 		for ; at > 0 && parts[at-1].Partition.Number > part.Partition.Number; at-- {
 			parts[at] = parts[at-1]
 		}

@@ -54,7 +54,8 @@ type KnownSpecs struct {
 
 // New returns the Dataset of a node.
 func New(ctx context.Context, n Node, env request.Environment) *Dataset {
-	set, find := n.PartitionSet(), env.Commands.Find
+	set := n.PartitionSet()
+	find := env.Commands.Find
 	return &Dataset{
 		Environment:    env,
 		Node:           n,

@@ -34,7 +34,8 @@ func (d *Dataset) AddReceipt(o *request.Options, out *request.Reply, r Receipt) 
 	if !o.Native {
 		return
 	}
-	head, offset := &out.Head, d.Versions.VersionOffset()
+	head := &out.Head
+	offset := d.Versions.VersionOffset()
 	head.Version = offset.Version(head.Version)
 	if out.Err != nil {
 		return

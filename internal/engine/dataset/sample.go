@@ -49,5 +49,6 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 		weight = keys
 	}
 	d.Node.SplitMeter().NoteRequest(&s.sampler, s.span, weight)
-	s.chosen, s.span = false, crosspartition.Span{}
+	s.chosen = false
+	s.span = crosspartition.Span{}
 }

@@ -40,7 +40,8 @@ func TestScan_ThatChangesTheNodeLeavesNothingOut(t *testing.T) {
 		for _, changeAt := range []int{0, 3, 20} {
 			seen := map[string]int{}
 			visit := func(e *store.Entry) { seen[string(e.Key)]++ }
-			table, cursor := a, uint64(0)
+			table := a
+			cursor := uint64(0)
 			for pages := 0; ; pages++ {
 				if pages > 2*n {
 					t.Fatalf("limit %d: the scan does not end", limit)

@@ -39,7 +39,8 @@ func (d *Dataset) VisitKeys(locks *StripeLocks, n int, keyAt func(i int) []byte,
 	defer d.Set.Observation().Interest(-1)
 
 	locks.Lock()
-	resets, looks := locks.resets(), 0
+	resets := locks.resets()
+	looks := 0
 	for _, i := range v.numbers {
 		look(i, false)
 		looks++

@@ -11,13 +11,15 @@ import (
 // This file turns the results of native writes, such as PUT and WRITEBATCH, into the bodies of their replies.
 
 func (w *write) takeOpResult(it *item, r *command.Result) {
-	it.status, it.version = r.Status, r.Version
+	it.status = r.Status
+	it.version = r.Version
 	if restores(it.code, it.flag) {
 		it.status = restoreStatus(r)
 	}
 	if w.form != request.MultiOp {
 		out := w.out
-		out.Head.Status, out.Head.Version = it.status, it.version
+		out.Head.Status = it.status
+		out.Head.Version = it.version
 		out.W.Buf = it.appendBody(out.W.Buf, r)
 		if w.deferred {
 			out.Charge(w.client)
@@ -69,7 +71,8 @@ func (w *write) writeBatch() {
 		out.Err = request.ErrOldValues
 		return
 	}
-	start, offset := len(out.W.Buf), w.data.Versions.VersionOffset()
+	start := len(out.W.Buf)
+	offset := w.data.Versions.VersionOffset()
 	body := wire.BeginBatch(out.W.Buf)
 	for i := range w.items {
 		it := &w.items[i]

@@ -27,7 +27,8 @@ func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *re
 	cmd := &r.Commands[0]
 	data := writer.data
 	s := &writer.shortcut
-	spec, part := cmd.Spec, &s.part[0]
+	spec := cmd.Spec
+	part := &s.part[0]
 	if maxValue := data.MaxValueBytes(); maxValue != s.maxValue {
 		command.SetValueLimit(command.Begin(s.header[:0]), maxValue)
 		s.maxValue = maxValue
@@ -47,7 +48,8 @@ func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *re
 			entry = command.AppendLimits(entry, data.WriteLimits())
 		}
 	}
-	s.sink.only, s.sink.out = spec, out.W
+	s.sink.only = spec
+	s.sink.out = out.W
 	s.sink.mode = 0
 	if spec.Mode != nil {
 		s.sink.mode = spec.Mode(cmd.Args)

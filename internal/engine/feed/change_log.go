@@ -121,7 +121,8 @@ func (h *changeLogReader) content(maxBytes uint64) ([]byte, error) {
 	encoded := page.Append(nil)
 	for n := len(page.Records); n > 0 && (uint64(len(encoded)) > maxBytes || h.Offset > 0); {
 		n = max(n/2, 1)
-		page.Last, page.Complete = page.Records[n-1].Index, 0
+		page.Last = page.Records[n-1].Index
+		page.Complete = 0
 		page.Records = page.Records[:n]
 		encoded = page.Append(encoded[:0])
 		if n == 1 {

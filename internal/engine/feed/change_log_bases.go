@@ -57,7 +57,8 @@ func (h *changeLogReader) onlyEvents(page *changelog.Page) {
 		if err != nil || next.Last == page.Last { // the client's next request gets the error
 			return
 		}
-		page.Last, page.Records = next.Last, next.Records
+		page.Last = next.Last
+		page.Records = next.Records
 		page.Lineage = nil // it does not cover the added pages, so the client must ask for it
 	}
 }

@@ -141,7 +141,8 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 		policy = strings.ToLower(string(args[3]))
 	}
 	if policy == "replay" { // the same as FLUSH, but allowed on a standby; see request.Request.Check
-		policy, f.replays = "flush", true
+		policy = "flush"
+		f.replays = true
 	}
 	switch {
 	case len(args) > 4:

@@ -93,9 +93,11 @@ func (m *Migration) parse(args [][]byte) error {
 		case resp.EqualFold(args[i], "replace"):
 			m.replace = true
 		case resp.EqualFold(args[i], "auth") && left >= 1:
-			t.login, i = args[i+1:i+2], i+1
+			t.login = args[i+1 : i+2]
+			i++
 		case resp.EqualFold(args[i], "auth2") && left >= 2:
-			t.login, i = args[i+1:i+3], i+2
+			t.login = args[i+1 : i+3]
+			i += 2
 		case resp.EqualFold(args[i], "keys"):
 			if len(args[3]) > 0 {
 				return resp.Err(
@@ -115,7 +117,8 @@ func (m *Migration) parse(args [][]byte) error {
 		timeout = 1000
 	}
 	port, _ := resp.ParseInt(args[2]) // as in Redis, an invalid port becomes 0, and the connection fails
-	t.address, t.database = net.JoinHostPort(string(args[1]), strconv.FormatInt(port, 10)), db
+	t.address = net.JoinHostPort(string(args[1]), strconv.FormatInt(port, 10))
+	t.database = db
 	t.timeout = time.Duration(min(timeout, maxMigrateMs)) * time.Millisecond
 	return nil
 }
@@ -179,7 +182,8 @@ func (k *migrant) fetch(data Keys) error {
 	if err != nil {
 		return err
 	}
-	k.value, k.restored = nil, false
+	k.value = nil
+	k.restored = false
 	reply := data.Execute("dump", k.key)
 	switch head, rest, _ := bytes.Cut(reply, []byte("\r\n")); {
 	case reply[0] == '-':

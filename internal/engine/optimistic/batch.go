@@ -138,7 +138,9 @@ func newBatch(e *Runner) *batch {
 //
 // This is the one place that chooses the source and the committer of a job.
 func (b *batch) execute() (ended int) {
-	b.reservations, b.timeLimit = b.runner.reservations, batchTime // clusterCommitter has its own
+	// clusterCommitter has its own
+	b.reservations = b.runner.reservations
+	b.timeLimit = batchTime
 	switch {
 	case len(b.taken) == 0:
 		return 0
@@ -159,7 +161,8 @@ func (b *batch) hasFixedPartition(j *job) bool { return j.partition != nil || j.
 
 // runAttempts repeats the first jobs until they commit, fail or go back to the lane. It returns like execute.
 func (b *batch) runAttempts(from copySource, c committer) (ended int) {
-	b.source, b.ws.source = from, from
+	b.source = from
+	b.ws.source = from
 	b.committer = c
 	b.adoptReservation()
 	b.maxJobs = batchJobs
@@ -169,7 +172,8 @@ func (b *batch) runAttempts(from copySource, c committer) (ended int) {
 		if b.maxJobs == 0 {
 			break
 		}
-		began, waited := time.Now(), b.cluster.Waited
+		began := time.Now()
+		waited := b.cluster.Waited
 		n, again := b.attempt()
 		tookLong := time.Since(began)-(b.cluster.Waited-waited) > slowAfter
 		b.maxJobs = n
@@ -250,7 +254,8 @@ func (b *batch) attempt() (n int, again bool) {
 	if !b.mayRunFirstJob() {
 		return 0, true
 	}
-	began, limit := time.Now(), b.timeLimit
+	began := time.Now()
+	limit := b.timeLimit
 	if b.taken[0].request.InStream {
 		limit = longBatchTime
 	}
@@ -263,7 +268,8 @@ func (b *batch) attempt() (n int, again bool) {
 			continue
 		}
 		b.running = n
-		writes, messages := ws.writes, len(ws.messages)
+		writes := ws.writes
+		messages := len(ws.messages)
 		err := b.runJob(j)
 		switch {
 		case err == nil:
@@ -306,7 +312,8 @@ func (b *batch) mayShareCommit(n int) bool {
 
 // runJob runs one job on the copies.
 func (b *batch) runJob(j *job) error {
-	ws, c := b.ws, b.committer
+	ws := b.ws
+	c := b.committer
 	ws.job = j
 	ws.caller = j.request.Caller
 	ws.caller.User = b.runner.Users.Current(j.request.User) // the rights may have changed while the job waited
@@ -317,7 +324,8 @@ func (b *batch) runJob(j *job) error {
 	j.statistics = statistics{calls: j.statistics.calls[:0]}
 	ws.jobState = jobState{}
 	ws.applier.SetCheckpoint(b)
-	b.jobBegan, b.waitedBefore = time.Now(), b.cluster.Waited
+	b.jobBegan = time.Now()
+	b.waitedBefore = b.cluster.Waited
 	if b.runner.answerFromFirstPartition(j) {
 		return errEnded
 	}
@@ -325,7 +333,8 @@ func (b *batch) runJob(j *job) error {
 		return err
 	}
 
-	writes, messages := ws.writes, len(ws.messages)
+	writes := ws.writes
+	messages := len(ws.messages)
 	err := j.run(b)
 	b.sample.End(b.runner.Dataset, &j.request.Request)
 	if ws.abortErr == nil && !endsAttempt(err) && ws.keyless.mayHaveRunElsewhere(j) {

@@ -113,9 +113,12 @@ func (b *batch) abort(err error) error {
 // runLua implements supervisor. A script that raises an error keeps its earlier writes, as in Redis. A script
 // that is killed does not.
 func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call request.Command) error {
-	e, m := b.runner, &b.ws.memory
-	run, control := &b.scriptRun, &b.scriptRun.Control
-	run.Function, run.Command = "", call.Args
+	e := b.runner
+	m := &b.ws.memory
+	run := &b.scriptRun
+	control := &b.scriptRun.Control
+	run.Function = ""
+	run.Command = call.Args
 	if callsFunction(call.Spec) {
 		run.Function = s.Digest()
 	}

@@ -67,7 +67,8 @@ func (s *localSource) parts(always []*partition.Partition) []partition.Part {
 func (s *localSource) submit(write dataset.Submission, always []*partition.Partition, done chan error) error {
 	e := s.runner
 	for {
-		write.Now, write.Parts = e.Node.Now(), s.parts(always)
+		write.Now = e.Node.Now()
+		write.Parts = s.parts(always)
 		s.outcomes = make([]commitOutcome, len(write.Parts))
 		for i := range write.Parts {
 			s.outcomes[i] = commitOutcome{partition: write.Parts[i].Partition, done: done}

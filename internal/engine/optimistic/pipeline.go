@@ -209,7 +209,8 @@ func (e *Runner) prepareRerun(jobs []*job, err error) {
 
 // propose passes the entry of a batch to Raft. If it returns false, nothing was proposed.
 func (p *pipeline) propose(c *partitionCommitter) bool {
-	b, ws := c.batch, c.ws
+	b := c.batch
+	ws := c.ws
 	f := p.numbered(p.proposed)
 	*f = inFlightBatch{pipeline: p, jobs: f.jobs[:0], messages: f.messages[:0]}
 	f.outcome[0].partition = c.partition
@@ -294,7 +295,8 @@ func (c *copySet) checkGuardKey(guardKey usedKey, index uint64) {
 func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (guardKey usedKey, changes bool) {
 	var until uint64
 	for i := range c.used {
-		k, e := &c.used[i], &c.ws.entry
+		k := &c.used[i]
+		e := &c.ws.entry
 		if !k.written {
 			continue
 		}

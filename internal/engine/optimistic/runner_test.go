@@ -135,7 +135,8 @@ func TestJob_ChangesNothingIfItIsKilled(t *testing.T) {
 func TestJob_TakesEffectOnceIfItsClientRepeatsIt(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		r := f.eval(`return redis.call('INCR', KEYS[1])`, "k")
-		r.Native, r.Repeatable = true, true
+		r.Native = true
+		r.Repeatable = true
 		binary.BigEndian.PutUint64(r.Session.ID[:], uint64(r.Now))
 		for _, seq := range []uint64{1, 1, 2, 1} {
 			r.Session.Seq = seq

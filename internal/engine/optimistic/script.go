@@ -30,7 +30,8 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	if err := ws.source.admit(cmd); err != nil {
 		return err
 	}
-	e, args := ws.runner, cmd.Args
+	e := ws.runner
+	args := cmd.Args
 	db, keys, invalid := countScriptKeys(args)
 	var s *script.Script
 	var err error

@@ -45,7 +45,8 @@ func (e *Runner) SetTimeouts(script, reservation time.Duration) {
 // whyStop returns the reason to end the running job of a batch now, or nil. since is the start of its script or
 // transaction. The job's own goroutine calls whyStop periodically.
 func (s *Scripts) whyStop(b *batch, since time.Time) error {
-	j, now := b.ws.job, time.Now()
+	j := b.ws.job
+	now := time.Now()
 	client := j.conn.client.State()
 	if client.Closed.Load() || j.conn.gone.Load() {
 		return errAbandoned
@@ -53,7 +54,8 @@ func (s *Scripts) whyStop(b *batch, since time.Time) error {
 	if !j.deadline.IsZero() && now.After(j.deadline) || j.timeLimit > 0 && now.Sub(since) > j.timeLimit {
 		return errTooLate
 	}
-	took, timeout := now.Sub(since), time.Duration(s.timeout.Load())
+	took := now.Sub(since)
+	timeout := time.Duration(s.timeout.Load())
 	if b.runsLong() || took > timeout {
 		if err := b.noteSlow(); err != nil {
 			return err

@@ -143,7 +143,8 @@ func (s *Scripts) Kill(function bool) error {
 	defer s.mu.Unlock()
 	run := s.oldest(function)
 	if run != nil && s.runner.Clustered {
-		number, wait := run.number, killAfter-time.Since(run.Since)
+		number := run.number
+		wait := killAfter - time.Since(run.Since)
 		s.mu.Unlock()
 		time.Sleep(wait)
 		s.mu.Lock()

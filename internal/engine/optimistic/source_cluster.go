@@ -23,7 +23,8 @@ type clusterSource struct {
 // overMemoryLimit implements source. It cannot know the memory of a partition without a replica on this node.
 // The leader of that partition refuses the PREPARE instead.
 func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
-	runner, j := s.runner, s.ws.job
+	runner := s.runner
+	j := s.ws.job
 	if keys.Len() == 0 {
 		return runner.Set.Writer.OverMemoryLimitIn(nil)
 	}

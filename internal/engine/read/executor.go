@@ -111,7 +111,8 @@ func (x *executor) lock(r *request.Request, partition *partition.Partition) *par
 
 // runCommands executes a command or transaction. If that sets stopped, it leaves no reply.
 func (x *executor) runCommands(r *request.Request) {
-	out, call := x.out, x.commandCall()
+	out := x.out
+	call := x.commandCall()
 	before := out.W.Buf
 	call.SetCheckpoint(x)
 	call.Limits = x.service.ReadLimits()
@@ -130,7 +131,8 @@ func (x *executor) runCommands(r *request.Request) {
 	}
 	if x.stopped {
 		out.W.Buf = before // drop a buffer that has grown since, because no account pays for it
-		out.Hits, out.Misses = 0, 0
+		out.Hits = 0
+		out.Misses = 0
 		x.missed = nil
 	}
 }
@@ -171,7 +173,8 @@ func (x *executor) runCommand(cmd *request.Command) {
 
 // runTransaction executes the commands of a transaction, which share the limits.
 func (x *executor) runTransaction(r *request.Request) {
-	w, limits := x.out.W, &x.call.Limits
+	w := x.out.W
+	limits := &x.call.Limits
 	x.counts = false
 	for _, check := range r.Checks {
 		x.Find(check.Key, &x.entry)

@@ -67,7 +67,8 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 // getBatch executes a GETBATCH. Each key is read at a moment of its own. getBatch returns the partition of the
 // keys, or nil if they are in several.
 func (x *executor) getBatch(r *request.Request) *partition.Partition {
-	data, out := x.service, x.out
+	data := x.service
+	out := x.out
 	start := len(out.W.Buf)
 	end := start + int(r.MaxReply(int64(data.Limits.MaxFrame)-wire.MaxReplyHeader))
 	body := wire.BeginBatch(out.W.Buf)
@@ -94,7 +95,8 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 		if n < 0 {
 			continue
 		}
-		at, capacity := locations[n%len(locations)], cap(body)
+		at := locations[n%len(locations)]
+		capacity := cap(body)
 		body = x.appendItem(body, r, r.Ops[n].Key, at, refused, end)
 		if body == nil {
 			out.Err = request.ErrFrameSize
@@ -146,7 +148,8 @@ func (x *executor) appendItem(dst []byte, r *request.Request, key []byte, at dat
 	case refused != nil && refused[at.Partition] != wire.OK:
 		return wire.AppendItem(dst, refused[at.Partition], 0, nil)
 	}
-	stripe, e := at.Stripe(), &x.entry
+	stripe := at.Stripe()
+	e := &x.entry
 	stripe.Lock()
 	defer stripe.Unlock()
 	switch {

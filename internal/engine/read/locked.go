@@ -63,8 +63,10 @@ func (rd *pendingRead) findEarlierBatches(r *request.Request) {
 
 // awaitBatches resumes a deferred read when its batches have ended.
 func (rd *pendingRead) awaitBatches() {
-	data, batches := rd.reader.service, rd.batches
-	rd.batches, rd.waited = nil, true
+	data := rd.reader.service
+	batches := rd.batches
+	rd.batches = nil
+	rd.waited = true
 	data.Background.Go(func() {
 		rd.lockErr = data.AwaitBatches(batches...)
 		rd.later.Done()

@@ -106,7 +106,8 @@ func (l *longRead) find(key []byte, e *store.Entry) (found bool) {
 // belongs to the connection's goroutine.
 func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receipt) {
 	out := l.out
-	out.W, out.InOrder = w, false
+	out.W = w
+	out.InOrder = false
 	out.Step = l
 	l.reader.longReads++
 	l.began = time.Now()
@@ -189,7 +190,8 @@ func (l *longRead) release() {
 	for _, pinned := range l.pins {
 		pinned.Release()
 	}
-	l.entries, l.pins = nil, nil
+	l.entries = nil
+	l.pins = nil
 	l.account.Give(l.charged)
 }
 

@@ -179,10 +179,12 @@ func (rd *pendingRead) recycle() {
 		return
 	}
 	rd.request.Caller = request.Caller{}
-	rd.reader, rd.later = nil, nil
+	rd.reader = nil
+	rd.later = nil
 	rd.ownW = nil
 	rd.barriers = rd.barriers[:0]
 	rd.began = time.Time{}
-	rd.waited, rd.lockErr = false, nil
+	rd.waited = false
+	rd.lockErr = nil
 	pendingReads.Put(rd)
 }

@@ -104,7 +104,8 @@ func TestReplicaReader_SharesABarrierOnlyWithinOneInput(t *testing.T) {
 func TestReplicaReader_LetsARESPCommandWaitInItsInput(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newReplica(t)
-		r, out := f.get(wire.Linearizable), enginetest.NewReply()
+		r := f.get(wire.Linearizable)
+		out := enginetest.NewReply()
 		if f.reader.ReadOneKey(r, f.client.Route(r), out) || out.Err != request.ErrReadBarrierPending {
 			t.Fatalf("got %q, want ErrReadBarrierPending", text(out))
 		}

@@ -40,7 +40,8 @@ func (h confirmHead) encode() (out exchange.Writer) {
 // the jobs depend on all keys, as for Commit. Then any write since the reservation makes current false, although
 // stale may be empty. The error is never ErrStalled: the keys of a partition that does not answer count as stale.
 func (v *View) Confirm(reads []Read, listed bool) (stale map[string]bool, current bool, err error) {
-	requests, keys := map[int]exchange.Writer{}, map[int][]string{}
+	requests := map[int]exchange.Writer{}
+	keys := map[int][]string{}
 	for partition := 0; listed && partition < v.Slots.Len(); partition++ {
 		_, last := v.Slots.Range(partition)
 		head := confirmHead{unchanged: true, index: v.stateOf(partition).reservedAt, lastSlot: int(last)}
@@ -60,7 +61,8 @@ func (v *View) Confirm(reads []Read, listed bool) (stale map[string]bool, curren
 	stale = map[string]bool{}
 	confirmed := 0
 	err = v.ask(exchange.Confirm, requests, v.timeout, func(partition int, in *exchange.Reader) {
-		index, allChanged := in.Number(), in.Bool()
+		index := in.Number()
+		allChanged := in.Bool()
 		if allChanged || in.More() {
 			v.client.replicas[partition].raiseLowWatermark(index)
 		}

@@ -163,8 +163,10 @@ func (o *Outcome) read(in *exchange.Reader) {
 	r.Type = uint8(in.Number())
 	r.Version = in.Number()
 	r.Bytes = in.Bytes()
-	o.Hits, o.Misses = uint32(in.Number()), uint32(in.Number())
-	o.Refused, o.stopped = in.Bool(), in.Bool()
+	o.Hits = uint32(in.Number())
+	o.Misses = uint32(in.Number())
+	o.Refused = in.Bool()
+	o.stopped = in.Bool()
 	for n := in.Int(); n > 0 && in.Err() == nil; n-- {
 		o.Steps.Add(in.Bytes(), in.Bytes())
 	}
@@ -223,8 +225,10 @@ func (s *Service) run(p *partition.Partition, slow bool, in *exchange.Reader, ou
 	if err := x.copyKeys(p, in); err != nil {
 		return err
 	}
-	entry, args := in.Bytes(), readList(in)
-	proto, inScript := in.Int(), in.Bool()
+	entry := in.Bytes()
+	args := readList(in)
+	proto := in.Int()
+	inScript := in.Bool()
 	x.slow = slow
 	x.ctx = s.data.Ctx
 	x.applier.SetCheckpoint(x)
@@ -250,7 +254,8 @@ func (s *Service) run(p *partition.Partition, slow bool, in *exchange.Reader, ou
 	call.SetCheckpoint(x)
 	call.Read(spec, args, &w, x, x.now, rand.Uint64()|1)
 	if spec.Uncounted {
-		x.Hits, x.Misses = 0, 0
+		x.Hits = 0
+		x.Misses = 0
 	}
 	x.Used = call.Used()
 	x.Result.Bytes = w.Buf
@@ -261,7 +266,8 @@ func (s *Service) run(p *partition.Partition, slow bool, in *exchange.Reader, ou
 // copyKeys fills the table of copies.
 func (x *execution) copyKeys(p *partition.Partition, in *exchange.Reader) error {
 	for n := in.Int(); n > 0 && in.Err() == nil; n-- {
-		key, version := in.Bytes(), in.Number()
+		key := in.Bytes()
+		version := in.Number()
 		writes := readList(in)
 		if !x.copyOriginal(p, key, version) {
 			return partition.ErrCheckFailed

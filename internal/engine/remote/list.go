@@ -50,7 +50,8 @@ func readDatabase(in *exchange.Reader) (db int, err error) {
 // list answers View.Scan at the leader.
 func (s *Service) list(_ context.Context, p *partition.Partition, in *exchange.Reader, out *exchange.Writer) error {
 	db, err := readDatabase(in)
-	cursor, limit := in.Number(), min(in.Int(), request.KeyStep)
+	cursor := in.Number()
+	limit := min(in.Int(), request.KeyStep)
 	if err != nil || request.CursorPartition(cursor) != p.Number {
 		return exchange.ErrDamaged
 	}

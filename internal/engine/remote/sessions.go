@@ -33,7 +33,8 @@ func (l *Lookup) isLocked(locks *partition.Locks) bool { return locks.HasSession
 // LookUp fills in the answers. New may be out of date when LookUp returns, so the partition checks again when it
 // votes.
 func (v *View) LookUp(lookups []Lookup) error {
-	requests, asked := map[int]exchange.Writer{}, map[int][]*Lookup{}
+	requests := map[int]exchange.Writer{}
+	asked := map[int][]*Lookup{}
 	for i := range lookups {
 		l := &lookups[i]
 		local, err := v.Open(l.Partition)
@@ -58,7 +59,8 @@ func (v *View) LookUp(lookups []Lookup) error {
 	}
 	return v.ask(exchange.Sessions, requests, v.timeout, func(partition int, in *exchange.Reader) {
 		for _, l := range asked[partition] {
-			l.New, l.ReplyFits = in.Bool(), in.Bool()
+			l.New = in.Bool()
+			l.ReplyFits = in.Bool()
 			l.Result = command.Result{Status: wire.Status(in.Number()), Bytes: in.Bytes()}
 			l.Result.Kind = command.ResultKind(in.Number())
 		}
@@ -92,7 +94,8 @@ func (s *Service) lookUpSessions(
 // ResolveAbsenceTokens lets the leaders replace the tokens that they have issued: see request.FirstAbsenceToken.
 // After an error, some checks still have their tokens.
 func (v *View) ResolveAbsenceTokens(checks []*request.Check) error {
-	requests, asked := map[int]exchange.Writer{}, map[int][]*request.Check{}
+	requests := map[int]exchange.Writer{}
+	asked := map[int][]*request.Check{}
 	for _, check := range checks {
 		partition := v.Slots.Of(check.Key)
 		out := requests[partition]

@@ -80,7 +80,8 @@ func (k *Keys) Ended() bool { return k.ended.Load() }
 func (k *Keys) Expired() bool { return k.expired.Load() }
 
 func (k *Keys) overlaps(other *Keys) bool {
-	few, many := k.Names, other.Names
+	few := k.Names
+	many := other.Names
 	if len(few) > len(many) {
 		few, many = many, few
 	}

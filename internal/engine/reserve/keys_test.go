@@ -23,7 +23,10 @@ func reserve(r *Table, keys ...string) *Keys {
 
 func TestKeys_AreGrantedInOrderOfArrival(t *testing.T) {
 	r := newTable()
-	first, both, late, apart := reserve(r, "a"), reserve(r, "a", "b"), reserve(r, "b"), reserve(r, "c")
+	first := reserve(r, "a")
+	both := reserve(r, "a", "b")
+	late := reserve(r, "b")
+	apart := reserve(r, "c")
 	if !first.Granted() || both.Granted() || late.Granted() || !apart.Granted() {
 		t.Fatal("only the first one and the one with other keys must be granted")
 	}
@@ -43,7 +46,8 @@ func TestKeys_AreGrantedInOrderOfArrival(t *testing.T) {
 func TestKeys_LeaveAPauseForWritesThatHaveWaited(t *testing.T) {
 	const held = 200 * time.Millisecond
 	r := newTable()
-	first, second := reserve(r, "a"), reserve(r, "a")
+	first := reserve(r, "a")
+	second := reserve(r, "a")
 	first.since = first.since.Add(-held)
 	if r.OwnerOf([]byte("a"), nil) != first {
 		t.Fatal("the write did not have to wait")

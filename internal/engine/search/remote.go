@@ -50,7 +50,8 @@ func (s *Service) receive(call *exchange.Call, q *question, m *meter) (a answer,
 		return a, errRetry
 	}
 	in := exchange.NewReader(body)
-	positions, outcome := readPositions(in, q.partitions), in.Int()
+	positions := readPositions(in, q.partitions)
+	outcome := in.Int()
 	if err := in.Err(); err != nil {
 		return a, err
 	}
@@ -195,7 +196,8 @@ func (s *Service) fetchDefinitions(ctx context.Context, first, last int) (sets [
 }
 
 func (s *Service) serveDefinitions(in *exchange.Reader) (out exchange.Writer, err error) {
-	first, last := readDatabase(in), readDatabase(in)
+	first := readDatabase(in)
+	last := readDatabase(in)
 	ctx, cancel := context.WithTimeout(s.data.Ctx, defaultTimeout)
 	defer cancel()
 	slots := s.data.Slots.Load()

@@ -191,7 +191,8 @@ func (s *Service) localDefinitions(db int) (definitions.Set, error) {
 
 // readDefinitions returns the string with the definitions of a database from this node's replica, or nil.
 func (s *Service) readDefinitions(db int) (value []byte, err error) {
-	key, slots := database.IndexKey(db), s.data.Slots.Load()
+	key := database.IndexKey(db)
+	slots := s.data.Slots.Load()
 	p := s.data.Partitions[slots.Of(key)]
 	grant, err := s.data.Leadership.BeginRead(p, wire.Local, 0, nil)
 	if err != nil {

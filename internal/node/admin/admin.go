@@ -155,7 +155,8 @@ func (a *Executor) settings(ctx context.Context, r *wire.AdminRequest) ([]byte, 
 		}
 		before := metagroup.Setting(view, r.Key)
 		view = a.Meta.View()
-		reply.Epoch, reply.Changed = view.Epoch, metagroup.Setting(view, r.Key) != before
+		reply.Epoch = view.Epoch
+		reply.Changed = metagroup.Setting(view, r.Key) != before
 	}
 	for _, s := range metagroup.Definitions() {
 		reply.Settings = append(reply.Settings, wire.AdminSetting{

@@ -22,7 +22,8 @@ import (
 
 // start returns the replica and the network of a cluster's only member.
 func start(t *testing.T) (*metagroup.Replica, *peers.Network) {
-	loop, self := raftgroup.NewLoop(raftgroup.Options{}), ring.NodeID{1}
+	loop := raftgroup.NewLoop(raftgroup.Options{})
+	self := ring.NodeID{1}
 	r := metagroup.New(loop, rand.Reader, nowMs)
 	runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: self, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}, 1, 3))
 	return r, peers.NewNetwork(meta.Describe{ID: self}, r, nil, nil, nil)
@@ -35,8 +36,10 @@ func TestLibraries_ChangeNeedsThePresentRevisionAndCountsOncePerWrite(t *testing
 			"in the meta group": NewLibraries(r, network, new(standby.State)),
 			"in memory":         NewLibraries(nil, nil, new(standby.State)),
 		} {
-			ctx, write := t.Context(), &command.Session{Seq: 1}
-			first, second := []meta.Library{{Name: "first", Code: []byte("1")}}, []meta.Library{{Name: "second", Code: []byte("2")}}
+			ctx := t.Context()
+			write := &command.Session{Seq: 1}
+			first := []meta.Library{{Name: "first", Code: []byte("1")}}
+			second := []meta.Library{{Name: "second", Code: []byte("2")}}
 			if l.SetBy(ctx, write) {
 				t.Errorf("%s: the write is done before it was made", name)
 			}
@@ -59,7 +62,8 @@ func TestLibraries_ChangeNeedsThePresentRevisionAndCountsOncePerWrite(t *testing
 func TestUsers_SwapNeedsThePresentRevisionAndPublishesTheResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, network := start(t)
-		published, seen := "", r.View().UsersRevision
+		published := ""
+		seen := r.View().UsersRevision
 		u := Users{Meta: r, Network: network, Changed: func(document string, _ uint64) { published = document }}
 		for _, document := range []string{"first", "too late"} {
 			swapped, err := u.SwapUsers(t.Context(), seen, document)

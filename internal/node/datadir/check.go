@@ -89,7 +89,8 @@ func (in *inspection) file(elem ...string) string {
 
 func (in *inspection) judge() {
 	r := &in.report
-	r.Verdict, r.Startable = OK, !in.stuck
+	r.Verdict = OK
+	r.Startable = !in.stuck
 	for _, f := range r.Findings {
 		switch f.Severity {
 		case SevDamaged:
@@ -155,7 +156,8 @@ func (in *inspection) readWatermarks() error {
 	case err != nil:
 		return err
 	}
-	in.watermarks, in.inUse = watermarks, inUse
+	in.watermarks = watermarks
+	in.inUse = inUse
 	return nil
 }
 
@@ -189,7 +191,8 @@ func (in *inspection) snapshots() error {
 			in.noteSnapshot(file, info, err)
 			in.inUse = true
 			if err == nil && g.loaded.Path == "" {
-				g.loaded.Meta, g.loaded.Path = info.Meta, info.Path
+				g.loaded.Meta = info.Meta
+				g.loaded.Path = info.Path
 			}
 			if err != nil {
 				g.loaded.Bad = max(g.loaded.Bad, file.Index)

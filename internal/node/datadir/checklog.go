@@ -213,7 +213,8 @@ func (in *inspection) startRecovery() {
 // feed runs the log's own recovery, so the check sees the same as a start. Recovery stops at its first
 // attempt to change something, which comes after the last record, or at the damage already reported.
 func (in *inspection) feed(dir string) error {
-	strays, lent := make(map[uint32]int), make(map[uint64]bool)
+	strays := make(map[uint32]int)
+	lent := make(map[uint64]bool)
 	log, err := wal.Open(wal.Options{FS: in.fs, Dir: dir}, func(r wal.Record) error {
 		raftgroup.Unjoin(&r)
 		if g := in.group(r.Group); g != nil {
@@ -262,7 +263,8 @@ func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 	case raftgroup.RecordState:
 		g.replica = true
 	case raftgroup.RecordConf, raftgroup.RecordReset, raftgroup.RecordFork, raftgroup.RecordGone:
-		g.replica, g.reconfigured = true, true
+		g.replica = true
+		g.reconfigured = true
 	}
 	if g.damage != nil {
 		g.damage.Add(r)
@@ -282,7 +284,8 @@ func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 	if !raftgroup.IsEntry(r.Type) {
 		return
 	}
-	g.term, g.last = max(g.term, r.Term), max(g.last, r.Index)
+	g.term = max(g.term, r.Term)
+	g.last = max(g.last, r.Index)
 	if g.recovery.Gap() == nil {
 		g.unusable = 0 // also if the earlier entries belong to a removed replica
 		return

@@ -419,7 +419,8 @@ func (d *Dir) write(next watermarks) error {
 	if err := vfs.ReplaceFile(d.fs, d.file(watermarksFile), next.encode()); err != nil {
 		return d.named(err)
 	}
-	d.watermarks, d.marked = next, true
+	d.watermarks = next
+	d.marked = true
 	d.hadPeers.Store(next.clustered)
 	return nil
 }

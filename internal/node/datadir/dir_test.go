@@ -36,7 +36,8 @@ func TestDirectory_NewDirectoryGetsAnIdentityThatStays(t *testing.T) {
 }
 
 func TestDirectory_DefaultCountsOnlyInANewDirectory(t *testing.T) {
-	fs, w := newMem(t), want(0, 1)
+	fs := newMem(t)
+	w := want(0, 1)
 	for _, w.Default = range []int{12, 1} {
 		d := open(t, fs, w)
 		if d.Partitions != 12 {
@@ -353,7 +354,8 @@ func TestDirectory_FailingDiskDuringCreationLeavesNoHalfIdentity(t *testing.T) {
 	failure := errors.New("disk")
 	for n := 0; ; n++ {
 		disk := newMem(t)
-		count, hit := 0, false
+		count := 0
+		hit := false
 		fs := vfs.Inject(disk, func(op vfs.Op) error {
 			if op.Kind == vfs.OpRemove {
 				return nil

@@ -88,7 +88,8 @@ func (in *inspection) badSnapshots(g *groupCheck, complete bool) error {
 		f := Finding{Severity: SevDamaged, File: p.Path, Group: g.id(), What: p.Err.Error()}
 		var at *snapshot.FileError
 		if errors.As(p.Err, &at) {
-			f.Offset, f.What = at.Offset, fmt.Sprintf("%v: %s", at.Kind, at.Reason)
+			f.Offset = at.Offset
+			f.What = fmt.Sprintf("%v: %s", at.Kind, at.Reason)
 		}
 		if !errors.Is(p.Err, snapshot.ErrCorrupt) {
 			f.Advice = "move the file out of the directory if it does not belong here"

@@ -126,7 +126,8 @@ func (l *raftLife) step() {
 // shorten is a node's round, in which this group gets a snapshot or not. What a start
 // must know of its hard state is recorded anew before the segment that has it may go.
 func (l *raftLife) shorten(snap bool) {
-	t, dir := l.w.t, l.w.dir.SnapshotDir()
+	t := l.w.t
+	dir := l.w.dir.SnapshotDir()
 	l.fill(10)
 	if snap && l.now.applied > 0 {
 		l.w.snapshotOf(l.group, l.now.applied, max(l.terms[l.now.applied], 1), l.raft)
@@ -174,7 +175,8 @@ func (l *raftLife) install() {
 	l.sync()
 	at := n.last + 5 + uint64(l.rng.Intn(20))
 	// From when it is published on a start finds it, with or without the record.
-	n.applied, n.last = at, at
+	n.applied = at
+	n.last = at
 	l.done()
 	l.terms[at] = n.hard.Term
 	l.w.snapshotAt(l.group, at, n.hard.Term)
@@ -207,7 +209,8 @@ func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 			}
 			l.givePeers()
 		} else {
-			l.raft, l.now.hard = true, raftgroup.HardState{Replica: 3, Term: 1}
+			l.raft = true
+			l.now.hard = raftgroup.HardState{Replica: 3, Term: 1}
 			l.install()
 		}
 		for range 25 {

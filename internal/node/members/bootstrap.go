@@ -92,7 +92,8 @@ func (o Search) Find(exists bool, want *datadir.Want) (common clusterversion.Ver
 		return 0, fmt.Errorf("--import: the cluster %v exists already, and a node that joins it gets its data: "+
 			"leave --import out, and add the data with vega-client load or restore", info.Cluster)
 	}
-	want.Cluster, want.Partitions = info.Cluster, info.Partitions
+	want.Cluster = info.Cluster
+	want.Partitions = info.Partitions
 	want.Import = false
 	return s.common, nil
 }
@@ -139,7 +140,8 @@ func (o Search) start(exists bool) (s *seedSearch, err error) {
 	if exists || s.own < 0 {
 		t.Listen = ""
 	}
-	t.Node, t.Boot = s.id, 1
+	t.Node = s.id
+	t.Boot = 1
 	t.Handler = s
 	t.Resolve = func(ring.NodeID) (string, bool) { return "", false }
 	t.Limits.Handshake = helloTimeout

@@ -47,7 +47,9 @@ func (r *refusals) recent(now time.Time) (text string, recent bool) {
 	defer r.mu.Unlock()
 	for _, last := range r.byAddr {
 		if now.Sub(last.at) < refusalLogInterval+contactTimeout {
-			text, recent = max(text, last.text), true // if there are several, always choose the same one
+			// if there are several, always choose the same one
+			text = max(text, last.text)
+			recent = true
 		}
 	}
 	return text, recent

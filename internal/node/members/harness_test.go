@@ -64,7 +64,9 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 	if err != nil {
 		t.Fatal(err)
 	}
-	began, yes, no := time.Now(), func() bool { return true }, func() bool { return false }
+	began := time.Now()
+	yes := func() bool { return true }
+	no := func() bool { return false }
 	c := Config{
 		Dir: dir, Loop: raftgroup.NewLoop(raftgroup.Options{}), Peers: peers.NewStates(), Own: new(peers.Own),
 		Leaders: peers.NewLeaders(dir.Node, 2), Logger: discard, Seeds: seeds,

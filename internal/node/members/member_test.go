@@ -80,7 +80,8 @@ func TestBootstrap_NodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
 		ask := func(addr string) error {
 			next := joiner.Network.Describe()
 			founder.Peers.Connected(next.ID, next.Boot) // the earlier run is heard
-			next.Boot, next.PeerAddr = next.Boot+2, addr
+			next.Boot += 2
+			next.PeerAddr = addr
 			_, err := askToJoin(t, joiner, next)
 			return err
 		}

@@ -58,7 +58,8 @@ func (c *TopologyCache) Topology() (*wire.Topology, uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.latestNumber != number {
-		c.latest, c.latestNumber = c.build(), number
+		c.latest = c.build()
+		c.latestNumber = number
 	}
 	return c.latest, number
 }
@@ -73,7 +74,8 @@ func (c *TopologyCache) KeyspaceEvents() string {
 }
 
 func (c *TopologyCache) build() *wire.Topology {
-	view, slots := c.meta.View(), c.partitions.Slots().Load()
+	view := c.meta.View()
+	slots := c.partitions.Slots().Load()
 	t := &wire.Topology{
 		Epoch: 1, ClusterID: c.clusterID, Standby: c.partitions.IsStandby(),
 		Firsts: slots.Firsts(), Partitions: make([]wire.TopologyPartition, slots.Len()),
@@ -115,7 +117,8 @@ func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 		part.Leader = wire.NoLeader
 		if leader, term := c.leaders.Get(group); !leader.IsZero() {
 			if i, ok := at[leader]; ok {
-				part.Leader, part.Term = i, term
+				part.Leader = i
+				part.Term = term
 			}
 		}
 		pl := view.Group(uint64(group))

@@ -29,7 +29,8 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 	bubble.Test(t, func(t *testing.T) {
 		founder, joiner := startPair(t)
 		dir := listen(t, "127.0.0.1:0", ring.NodeID{}).Dir // has had no peers
-		c, told := NewTopologyCache("", founder.Meta, founder.Leaders, newPartitions(t), dir), 0
+		c := NewTopologyCache("", founder.Meta, founder.Leaders, newPartitions(t), dir)
+		told := 0
 		c.OnTopology(func() { told++ })
 		alone, first := c.Topology()
 		if len(alone.Nodes) != 1 || alone.Nodes[0].Address != "" {

@@ -41,6 +41,7 @@ func (c *ClientBudget) TakeAcks() (byID map[[16]byte]uint64) {
 	c.acks.wanted.Store(c.scarce())
 	c.acks.mu.Lock()
 	defer c.acks.mu.Unlock()
-	byID, c.acks.byID = c.acks.byID, nil
+	byID = c.acks.byID
+	c.acks.byID = nil
 	return byID
 }

@@ -110,7 +110,8 @@ func (a *Admission) Reserve(r Reservation, entry []byte, now int64) {
 	if !r.active {
 		return
 	}
-	r.timestamp, r.at = command.Timestamp(entry), now
+	r.timestamp = command.Timestamp(entry)
+	r.at = now
 	if a.first > len(a.queue)/2 {
 		a.queue = a.queue[:copy(a.queue, a.queue[a.first:])]
 		a.first = 0
@@ -145,7 +146,8 @@ func (a *Admission) Applied(entry []byte) {
 		if len(write) < command.HeaderBytes {
 			continue
 		}
-		timestamp, found := command.Timestamp(write), false
+		timestamp := command.Timestamp(write)
+		found := false
 		a.endWhile(func(r *Reservation) bool {
 			if found || r.timestamp > timestamp {
 				return false

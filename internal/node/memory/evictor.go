@@ -185,7 +185,8 @@ func (e *Evictor) reset() {
 // ownShortage returns the bytes to evict for this node. It includes a margin, so that one round serves
 // many writes.
 func (e *Evictor) ownShortage() int64 {
-	limit, data := e.usage.Limit(), e.usage.Data()
+	limit := e.usage.Limit()
+	data := e.usage.Data()
 	if limit == 0 || data <= limit {
 		return 0
 	}
@@ -280,7 +281,8 @@ func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need 
 			e.targets[id] = t
 		}
 		if len(shared) > 0 && data-t.bytes > need {
-			from, need = shared, data-t.bytes
+			from = shared
+			need = data - t.bytes
 		}
 	}
 	return from, need

@@ -195,7 +195,8 @@ const growthWithoutLimit = 1 << 30
 // MaxGrowth returns command.Limits.Growth for a write that is submitted now, in bytes. The data
 // may grow up to the ceiling. With eviction, the result of the write may also replace other keys.
 func (l *Limiter) MaxGrowth() int64 {
-	limit, used := l.Usage.Limit(), l.Usage.Data()
+	limit := l.Usage.Limit()
+	used := l.Usage.Data()
 	if limit < MinLimit { // no limit, or one that refuses all growth anyway
 		return used + growthWithoutLimit
 	}

@@ -227,7 +227,8 @@ func TestClientBudget_AdmitsNoLargeReplyIfAnyReplicaIsFull(t *testing.T) {
 		n := newFakeNode(t, 0)
 		buffers := budget.New(func() int64 { return 1 << 20 })
 		n.Clients.ChargeTo(buffers)
-		a, oldest := n.Clients.NewAccount(n), command.Session{Seq: 1}
+		a := n.Clients.NewAccount(n)
+		oldest := command.Session{Seq: 1}
 		if large := a.Budget(oldest).Large; large < 256<<10 {
 			t.Errorf("an empty account admits %d bytes", large)
 		}

@@ -93,7 +93,8 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 	}
 	evicts := l.Evictor.freesMemory()
 	for _, other := range replicas {
-		flags, silent := l.peers.Flags(other.Node), l.peers.Silent(other.Node)
+		flags := l.peers.Flags(other.Node)
+		silent := l.peers.Silent(other.Node)
 		full := flags&peers.OverMemory != 0 && !evicts
 		switch {
 		case silent && l.Evictor.enabled(): // nothing is evicted for a dead node: see Evictor.peerShortage

@@ -64,7 +64,8 @@ func (s *sample) refill(policy *evictionPolicy, from []Source, need, now int64) 
 	victims := min(need/max(data/int64(entries), 1), maxVictims)
 	s.window = s.window.Next(float64(minSample+perVictim*victims) / float64(eligible))
 	clear(s.candidates)
-	s.candidates, s.keys = s.candidates[:0], s.keys[:0]
+	s.candidates = s.candidates[:0]
+	s.keys = s.keys[:0]
 	best := math.Inf(1)
 	for _, p := range from {
 		p.Table.Sample(s.window, policy.volatile, func(c *store.Candidate) {
@@ -77,9 +78,11 @@ func (s *sample) refill(policy *evictionPolicy, from []Source, need, now int64) 
 			case !p.Leads:
 			case len(s.keys)+len(c.Key) <= maxSampleKeyBytes:
 				s.keys = append(s.keys, c.Key...)
-				add.own, add.Key = true, s.keys[len(s.keys)-len(c.Key):]
+				add.own = true
+				add.Key = s.keys[len(s.keys)-len(c.Key):]
 			case add.rank < best: // of many long keys, only the best ones so far
-				add.own, add.Key = true, bytes.Clone(c.Key)
+				add.own = true
+				add.Key = bytes.Clone(c.Key)
 			}
 			if add.own {
 				best = min(best, add.rank)

@@ -71,7 +71,8 @@ func (r *Replica) OnChange(f func(view *meta.State)) { r.changed = f }
 // Start adds the replica to the loop's groups. tail has the entries of its log that are not applied yet; see
 // raftgroup.RaftConfig. On the loop, or before the loop starts.
 func (r *Replica) Start(hard raftgroup.HardState, tail []raftgroup.Entry, diverged bool) error {
-	st, conf := r.group.State(), r.group.Configuration()
+	st := r.group.State()
+	conf := r.group.Configuration()
 	return r.loop.Host().Add(raftgroup.RaftConfig{
 		Hard:          hard,
 		Conf:          conf,
@@ -153,7 +154,8 @@ func (r *Replica) replace(group *statemachine.Group, state *meta.State, timestam
 // Reset empties the replica.
 func (r *Replica) Reset() {
 	r.mu.Lock()
-	r.group, r.state = statemachine.NewGroup(nil, 0, statemachine.State{}), nil
+	r.group = statemachine.NewGroup(nil, 0, statemachine.State{})
+	r.state = nil
 	r.view.Store(nil)
 	r.mu.Unlock()
 }

@@ -78,7 +78,8 @@ func TestRestore_TakesASnapshotAndRefusesAnIncompleteOne(t *testing.T) {
 			t.Fatal(err)
 		}
 		at, b := r.SnapshotState()
-		other, told := New(nil, nil, nowMs), false
+		other := New(nil, nil, nowMs)
+		told := false
 		other.OnChange(func(view *meta.State) { told = view.Paused })
 		if other.Restore(at, b[:3]) == nil || other.View() != nil {
 			t.Error("three bytes count as a snapshot")

@@ -59,7 +59,8 @@ func (s *Set) admitWriter(part *Part, writes []byte) error {
 func (w standaloneWriter) admit(parts []Part) error {
 	var growth command.Growth
 	for i := range parts {
-		p, entry := parts[i].Partition, parts[i].Entry
+		p := parts[i].Partition
+		entry := parts[i].Entry
 		if err := w.set.admitWriter(&parts[i], entry); err != nil {
 			return err
 		}
@@ -81,7 +82,8 @@ func (w standaloneWriter) admitsInPlace(p *Partition) bool {
 // admit checks a write to a Raft group, which needs its leader, enough voters, space in the queue, and disk
 // space and memory on its replicas.
 func (w raftWriter) admit(part *Part) (err error) {
-	s, p := w.set, part.Partition
+	s := w.set
+	p := part.Partition
 	writes := part.Entry
 	message, _ := part.Sink.(*messageWaiter) // nil unless Participate is the caller
 	if message != nil {
@@ -138,7 +140,8 @@ func (s *Set) hasEnoughVoters(p *Partition) bool {
 
 // queueSpaceFor returns a wal.BusyError if too many bytes wait for a majority or for slow followers.
 func (w raftWriter) queueSpaceFor(p *Partition) error {
-	c, loop := &w.set.c, w.set.raftLoop
+	c := &w.set.c
+	loop := w.set.raftLoop
 	switch pendingBytes := loop.PendingBytes(); {
 	case pendingBytes >= 2*c.QueueBytes:
 		return wal.BusyError("the writes that wait for a majority have filled twice log-queue-bytes; " +
@@ -166,7 +169,8 @@ func isClientWrite(writes []byte, sink Waiter) bool {
 // tooLarge reports whether an entry exceeds MaxRecordBytes. Stored replies may add as much again,
 // because a script can both write and return a value of the largest size.
 func (w raftWriter) tooLarge(entry []byte) bool {
-	size, limit := int64(len(entry)), w.set.c.MaxRecordBytes
+	size := int64(len(entry))
+	limit := w.set.c.MaxRecordBytes
 	if size <= limit || limit <= 0 {
 		return false
 	}

@@ -88,7 +88,8 @@ func (p *Partition) ReadChangeLog(after uint64) (page changelog.Page, atEnd bool
 		if g.Changed() > after || applied <= after {
 			return page, false, err
 		}
-		page.Last, atEnd = applied, true
+		page.Last = applied
+		atEnd = true
 	}
 	if page.Last >= applied && len(page.Records) == 0 {
 		page.Passed = changelog.BatchID(g.Passed())
@@ -96,7 +97,8 @@ func (p *Partition) ReadChangeLog(after uint64) (page changelog.Page, atEnd bool
 	for _, split := range g.SplitRecords() {
 		if after < split.Index && split.Index <= page.Last &&
 			(len(page.Records) == 0 || split.Index < page.Records[0].Index) { // its file is gone
-			page.Last, atEnd = split.Index, false
+			page.Last = split.Index
+			atEnd = false
 			page.Records = []changelog.Record{split}
 		}
 	}

@@ -27,7 +27,8 @@ func (s *Set) EvictionSources() (sources []memory.Source, stalled bool) {
 			return moved || locks != nil && locks.HasKey(key)
 		}
 		p.mu.Lock()
-		source.Index, source.Configuration = p.group.State().Index, p.group.Configuration()
+		source.Index = p.group.State().Index
+		source.Configuration = p.group.Configuration()
 		p.mu.Unlock()
 		sources = append(sources, source)
 	}
@@ -57,7 +58,8 @@ func (s *Set) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 		o := &evictOutcome{p: p, done: make(chan struct{})}
 		parts := []Part{{Partition: p, Entry: entry, Sink: o, Internal: true}}
 		if pos, err := s.Writer.SubmitAll(s.Now(), parts); err == nil {
-			outcomes, until = append(outcomes, o), max(until, pos)
+			outcomes = append(outcomes, o)
+			until = max(until, pos)
 		}
 	}
 	if s.Log.FlushLog(until) != nil {

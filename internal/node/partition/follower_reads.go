@@ -29,7 +29,8 @@ func (r *Reader) Follows(p *Partition) bool {
 // So the clock of this node can neither bring back a key that the leader has reported as expired, nor hide
 // one that the leader will show next.
 func (p *Partition) LeaderTime() int64 {
-	now, logTime := p.raft.shared.LeaderTime.Load(), p.raft.LogTime()
+	now := p.raft.shared.LeaderTime.Load()
+	logTime := p.raft.LogTime()
 	if logTime.Ahead(now) { // it comes from a wrong clock
 		return now
 	}

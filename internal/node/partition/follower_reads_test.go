@@ -16,8 +16,10 @@ import (
 // The Raft loop of this test never runs, like one that waits for its disk.
 func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began, s := time.Now(), newSet(t)
-		r, p := s.Reader, s.all[0]
+		began := time.Now()
+		s := newSet(t)
+		r := s.Reader
+		p := s.all[0]
 		s.c.Leaders.Set(GroupID(0), 1, other)
 		p.SetMode(ModeRaft)
 		p.raft.SetStatus(followerStatus)

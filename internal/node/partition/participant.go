@@ -42,7 +42,8 @@ func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done 
 		if err != nil {
 			return fmt.Errorf("batch %v, partition %d: %w", prepare.ID, p.Number, err)
 		}
-		message.writes, message.aheadMs = prepare.Body, body.Time-now
+		message.writes = prepare.Body
+		message.aheadMs = body.Time - now
 		part.Replayed = body.Time == standby.ReplayTime
 		now = max(now, body.Time) // the checks must not find a key alive that has expired for the jobs
 	}
@@ -89,7 +90,8 @@ type pendingBatch struct {
 func (b *pendingBatch) update(g *statemachine.Group) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	was, high := b.Pending(), b.High()
+	was := b.Pending()
+	high := b.High()
 	b.Update(g)
 	if high.IsZero() && !b.High().IsZero() && b.firstEpoch != nil {
 		b.firstEpoch()
@@ -102,9 +104,11 @@ func (b *pendingBatch) update(g *statemachine.Group) {
 		b.locks.Add(1)
 		b.lockedMicros.Add(uint64(time.Since(b.since).Microseconds()))
 	}
-	b.since, b.ended = time.Time{}, nil
+	b.since = time.Time{}
+	b.ended = nil
 	if b.Pending() != nil {
-		b.since, b.ended = time.Now(), make(chan struct{})
+		b.since = time.Now()
+		b.ended = make(chan struct{})
 	}
 }
 

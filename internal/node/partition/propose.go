@@ -47,7 +47,8 @@ func (w raftWriter) submit(part *Part, now int64, owned bool) error {
 
 // propose passes an admitted write to its Raft group. Partition.proposing is held.
 func (w raftWriter) propose(part *Part, now int64, owned bool) error {
-	p, entry := part.Partition, part.Entry
+	p := part.Partition
+	entry := part.Entry
 	logTime := p.raft.LogTime()
 	logTime.SetTimestamp(entry, w.set.c.Standby.Timestamp(logTime, now))
 	message, _ := part.Sink.(*messageWaiter)

@@ -55,7 +55,9 @@ func (r *Reader) BeginRead(p *Partition, level wire.Consistency, arg uint64, w R
 	if level == wire.ConsistencyDefault {
 		level = wire.Linearizable
 	}
-	grant, err := ReadGrant{Level: wire.Linearizable}, error(nil) // single node: every applied write is visible
+	// single node: every applied write is visible
+	grant := ReadGrant{Level: wire.Linearizable}
+	err := error(nil)
 	if !p.IsStandalone() {
 		grant, err = r.beginRead(p, level, arg, w)
 	}
@@ -80,7 +82,8 @@ func (r *Reader) beginRead(p *Partition, level wire.Consistency, arg uint64, w R
 	mode := p.Mode()
 	answer, g := p.raft.Begin(level, arg)
 	if answer == readNow && w != nil && p.raft.Stalled() {
-		answer, g = readWait, p.raft.afterApplying(g)
+		answer = readWait
+		g = p.raft.afterApplying(g)
 	}
 	switch {
 	case answer == readNow && mode == ModeRaft:

@@ -23,7 +23,8 @@ func TestLease_IsCheckedAfterTheValueIsRead(t *testing.T) {
 		{"leadership is lost and won again", func(p *Partition) { p.raft.SetStatus(&raftgroup.Status{Term: 4, Leads: true, Conf: conf}) }, false},
 	} {
 		s := newSet(t)
-		r, p := s.Reader, s.all[0]
+		r := s.Reader
+		p := s.all[0]
 		p.SetMode(ModeRaft)
 		p.raft.SetStatus(&raftgroup.Status{Term: 3, Leads: true, Conf: conf})
 		p.raft.SetLease(time.Hour.Milliseconds())

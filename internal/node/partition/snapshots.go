@@ -84,7 +84,8 @@ func (p *Partition) Replace(m snapshot.Meta, load func() error, addSplit func(co
 		addSplit(split)
 	}
 	p.mu.Lock()
-	p.group, p.replacing = g, false
+	p.group = g
+	p.replacing = false
 	p.batch.update(g)
 	logTime := g.LogTime()
 	p.mu.Unlock()

@@ -11,7 +11,8 @@ func (p *Partition) SetFork(f *fork.Fork) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.Table.SetTime(f.First.Timestamp)
-	p.group, p.forkedAt = f.Group, f.First.Index
+	p.group = f.Group
+	p.forkedAt = f.First.Index
 }
 
 // Databases returns the number of the partition's keys in each database, with expired ones that are not

@@ -21,7 +21,8 @@ func (w standaloneWriter) Submit(p *Partition, now int64, entry []byte, sink Wai
 	var parts [1]Part // a literal would be copied here, which stalls the processor
 	part := &parts[0]
 	part.Partition = p
-	part.Entry, part.Sink = entry, sink
+	part.Entry = entry
+	part.Sink = sink
 
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -23,9 +23,12 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	p.raft.shared.Now = p.set.Now
 	p.SetMode(ModeRaft)
 	m := &machine{p, onSplit}
-	start.Group, start.Conf = p.group.ID(), conf
-	start.Applied, start.AppliedTerm = st.Index, st.Term
-	start.Machine, start.Reads = m, &p.raft.shared
+	start.Group = p.group.ID()
+	start.Conf = conf
+	start.Applied = st.Index
+	start.AppliedTerm = st.Term
+	start.Machine = m
+	start.Reads = &p.raft.shared
 	start.Batches = true
 	start.History = &history{p, p.Lineage()}
 	start.Gate = statemachine.NewGate(p.set.c.Commands, &p.batch.PublishedLocks)

@@ -88,7 +88,9 @@ func TestAdmit_RefusesOnEveryWayToTheLogOfASingleNode(t *testing.T) {
 		}, standby.ErrReadOnly},
 	} {
 		s := newSet(t)
-		w, p, now := s.Writer, s.all[0], s.Now()
+		w := s.Writer
+		p := s.all[0]
+		now := s.Now()
 		if _, ok := w.LockStandalone(p, now, true); !ok {
 			t.Fatalf("%s: LockStandalone refuses before the change", c.name)
 		}
@@ -142,7 +144,8 @@ func TestAdmit_FollowerNamesTheLeader(t *testing.T) {
 func TestSubmit_StandaloneWriteIsAppliedAtOnceAndSafeLater(t *testing.T) {
 	s := newSet(t, func(c *Config) { c.Policy = wal.Always })
 	defer attachLog(t, s).Close()
-	p, o := s.all[0], newOutcome()
+	p := s.all[0]
+	o := newOutcome()
 	pos, err := s.Writer.Submit(p, s.Now(), incr("a"), o)
 	if err != nil || o.result.Int != 1 || pos == 0 || p.Found(o.result.Version) != pos {
 		t.Fatalf("position %d, %+v, %v", pos, o.result, err)
@@ -157,7 +160,9 @@ func TestSubmit_StandaloneWriteAllocatesNothing(t *testing.T) {
 		return // the checks allocate
 	}
 	s := newSet(t)
-	p, entry, o := s.all[0], incr("a"), newOutcome()
+	p := s.all[0]
+	entry := incr("a")
+	o := newOutcome()
 	allocations := testing.AllocsPerRun(200, func() {
 		if _, err := s.Writer.Submit(p, s.Now(), entry, o); err != nil {
 			t.Fatal(err)
@@ -220,7 +225,9 @@ func TestSubmit_OnlyVoterOfARaftGroupAcknowledgesAfterApplying(t *testing.T) {
 		s := newSet(t, func(c *Config) { c.Raft = true })
 		log := attachLog(t, s)
 		defer log.Close()
-		p, loop, stop := s.all[0], s.raftLoop, make(chan struct{})
+		p := s.all[0]
+		loop := s.raftLoop
+		stop := make(chan struct{})
 		p.Group().SetConfiguration(raftgroup.Alone(self))
 		go loop.Run(stop, raftgroup.Environment{Log: log, Supervisor: supervisor{s.Reader}})
 		defer func() { close(stop); <-loop.Done() }()

@@ -215,7 +215,8 @@ func (g *Gossip) receive(from ring.NodeID, b []byte) bool {
 	if !ok {
 		return false
 	}
-	flags, sequence := le.Uint16(b), le.Uint64(b[2:])
+	flags := le.Uint16(b)
+	sequence := le.Uint64(b[2:])
 	if !g.states.SetNewerFlags(from, sequence, flags) {
 		return false
 	}
@@ -225,7 +226,8 @@ func (g *Gossip) receive(from ring.NodeID, b []byte) bool {
 	}
 	changed := false
 	for b = b[leadersAddrAt+len(addr):]; len(b) > 0; b = b[leaderBytes:] {
-		group, term := le.Uint32(b), le.Uint64(b[4:])
+		group := le.Uint32(b)
+		term := le.Uint64(b[4:])
 		changed = g.Leaders.Set(group, term, from) || changed
 	}
 	if changed {

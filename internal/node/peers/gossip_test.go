@@ -16,7 +16,8 @@ func newGossip() *Gossip {
 }
 
 func TestRelay_OlderFrameDoesNotReplaceNewerFlags(t *testing.T) {
-	g, peer := newGossip(), ring.NodeID{7}
+	g := newGossip()
+	peer := ring.NodeID{7}
 	frame := func(flags byte, sequence uint64) []byte {
 		return append(le.AppendUint64([]byte{flags, 0}, sequence), 0)
 	}
@@ -37,7 +38,8 @@ func TestRelay_OlderFrameDoesNotReplaceNewerFlags(t *testing.T) {
 
 func TestRelay_PeerIsSilentOnlyIfNeitherTheRelayNorThisNodeHearsIt(t *testing.T) {
 	s := NewStates()
-	far, near := ring.NodeID{1}, ring.NodeID{2}
+	far := ring.NodeID{1}
+	near := ring.NodeID{2}
 	view := &meta.State{Members: []meta.Member{{ID: far}, {ID: near}}}
 	s.relayed(far, 1)
 	s.Connected(near, 1)

@@ -95,17 +95,20 @@ func (n *Network) HandleSnapshots(h SnapshotHandler) { n.snapshots = h }
 // Listen creates the transport. It adds to o this node's identity, the handlers, and all options that depend
 // on the meta state or on States. NewGossip must have been called.
 func (n *Network) Listen(o transport.Options) (err error) {
-	o.Node, o.Boot = n.self.ID, n.self.Boot
+	o.Node = n.self.ID
+	o.Boot = n.self.Boot
 	o.Handler = dispatcher{n}
 	o.AgreedVersion = func() uint8 { return metagroup.AgreedVersion(n.meta.View()) }
 	o.Resolve = func(node ring.NodeID) (string, bool) { return n.states.resolve(n.meta.View(), node) }
 	o.Admit = n.admit
 	if n.Starts != nil {
-		o.Greeting, o.CheckGreeting = n.Starts.greeting, n.Starts.checkGreeting
+		o.Greeting = n.Starts.greeting
+		o.CheckGreeting = n.Starts.checkGreeting
 	}
 	o.Connected = n.gossip.greet
 	o.ManyPeers = n.gossip.relay.large.Load
-	n.logger, n.admission = o.Logger, admission(&o)
+	n.logger = o.Logger
+	n.admission = admission(&o)
 	n.newestVersion = cmp.Or(o.NewestVersion, clusterversion.Newest)
 	n.Transport, err = transport.New(o)
 	if err != nil || n.self.PeerAddr != "" || o.Listen == "" {
@@ -282,7 +285,8 @@ func (d dispatcher) Frame(from ring.NodeID, frame []byte) {
 	if len(frame) == 0 {
 		return
 	}
-	kind, body := frame[0], frame[1:]
+	kind := frame[0]
+	body := frame[1:]
 	if handle := d.frames[kind]; handle != nil && d.running() {
 		handle(from, body)
 	} else if kind == FrameLeaders {

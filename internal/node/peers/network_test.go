@@ -37,7 +37,8 @@ func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
 	state := &meta.State{}
 	var nodes []*testNode
 	for i := range count {
-		n, self := new(testNode), meta.Describe{ID: ring.NodeID{byte(i + 1)}, Boot: 1}
+		n := new(testNode)
+		self := meta.Describe{ID: ring.NodeID{byte(i + 1)}, Boot: 1}
 		network := NewNetwork(self, metagroup.New(nil, nil, func() int64 { return 1 }), NewStates(), n.ready.Load, n.ready.Load)
 		n.Gossip = NewGossip(GossipConfig{
 			Network: network, Loop: runLoop(t), Leaders: NewLeaders(self.ID, count+1), Own: new(Own),
@@ -114,7 +115,8 @@ func runLoop(t *testing.T) *raftgroup.Loop {
 func TestNetwork_CallReachesItsHandlerOnlyOnANodeThatIsReady(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startNodes(t, 3, func(n *Network) { n.HandleCall(CallUsage, ReplyJSON(func() byte { return n.Self()[0] })) })
-		caller, second := nodes[0].Network, nodes[1].Network.Self()
+		caller := nodes[0].Network
+		second := nodes[1].Network.Self()
 		nodes[2].ready.Store(false)
 		if got := caller.CallAll(t.Context(), CallUsage, nil); len(got) != 1 || string(got[second]) != "2" {
 			t.Errorf("the replies are %q", got)
@@ -128,7 +130,8 @@ func TestNetwork_CallReachesItsHandlerOnlyOnANodeThatIsReady(t *testing.T) {
 func TestGossip_PeersLearnOnlyThatANodeDeclinesAndNotWhy(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startNodes(t, 2, func(*Network) {})
-		from, to := nodes[0], nodes[1]
+		from := nodes[0]
+		to := nodes[1]
 		for _, c := range []struct {
 			flag uint16
 			on   bool
@@ -146,7 +149,8 @@ func TestGossip_PeersLearnOnlyThatANodeDeclinesAndNotWhy(t *testing.T) {
 }
 
 func TestLeaders_HighestTermCounts(t *testing.T) {
-	self, other := ring.NodeID{1}, ring.NodeID{2}
+	self := ring.NodeID{1}
+	other := ring.NodeID{2}
 	l := NewLeaders(self, 1)
 	if !l.Set(0, 5, self) || l.Set(0, 4, other) || l.Clear(0, 4) || !l.IsSelf(0) {
 		t.Error("news of an earlier term has replaced the leader")
@@ -160,7 +164,8 @@ func TestLeaders_HighestTermCounts(t *testing.T) {
 // remove a replica after its files have been put right.
 func TestStates_DamageCountsOnceALeaderWithoutVotersHasSteppedDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, r := NewStates(), raftgroup.Replica{ID: 7, Node: ring.NodeID{9}}
+		s := NewStates()
+		r := raftgroup.Replica{ID: 7, Node: ring.NodeID{9}}
 		s.SetDamaged(r.Node, map[uint32]uint64{1: 7})
 		time.Sleep(DamageReportDelay - time.Millisecond)
 		s.SetDamaged(r.Node, map[uint32]uint64{1: 7}) // it says so every second

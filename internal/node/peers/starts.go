@@ -226,7 +226,8 @@ func (s *Starts) Run(ctx context.Context) {
 func (s *Starts) advance() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f, boot := &s.file, s.Network.self.Boot
+	f := &s.file
+	boot := s.Network.self.Boot
 	if n := len(f.History); n == 0 || f.History[n-1].Boot != boot {
 		if n == maxMarks {
 			f.Era++
@@ -242,7 +243,8 @@ func (s *Starts) advance() {
 // error, such as a full disk, the peers keep the older history, and the next call tries again.
 func (s *Starts) store() (frame []byte) {
 	s.mu.Lock()
-	file, dirty := s.file, s.dirty
+	file := s.file
+	dirty := s.dirty
 	file.Seen = maps.Clone(file.Seen) // only Run changes the history
 	s.dirty = false
 	s.mu.Unlock()

@@ -13,7 +13,9 @@ import (
 func TestResolve_PeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
 	t.Parallel()
 	s := NewStates()
-	peer, known, was := ring.NodeID{7}, "192.0.2.2:1", "192.0.2.1:1"
+	peer := ring.NodeID{7}
+	known := "192.0.2.2:1"
+	was := "192.0.2.1:1"
 	view := &meta.State{Members: []meta.Member{{ID: peer, Boot: 2, PeerAddr: known}}}
 	s.Connected(peer, 1)
 	s.setAddr(peer, was)

@@ -152,7 +152,8 @@ func (r *Recorder) ReadBaseSnapshot(partition int, index uint64, p []byte, offse
 // Inventory returns the base snapshots, spans and requests.
 func (r *Recorder) Inventory() changelog.Inventory {
 	all := changelog.Inventory{Spans: r.findSpans(), Requests: r.requests.list()}
-	all.Oldest, all.Holds = r.oldestTarget(), r.Holds()
+	all.Oldest = r.oldestTarget()
+	all.Holds = r.Holds()
 	for _, b := range r.baseSnapshots() {
 		all.Bases = append(all.Bases, b.BaseSnapshot)
 	}

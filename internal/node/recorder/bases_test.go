@@ -51,7 +51,8 @@ func (g *rig) expectBases(want ...uint64) {
 
 func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
-	begun, step := g.now, (25 * time.Minute).Milliseconds()
+	begun := g.now
+	step := (25 * time.Minute).Milliseconds()
 	for range 5 {
 		g.put(10, key)
 		g.snapshot()

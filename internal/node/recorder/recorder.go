@@ -191,7 +191,8 @@ func (r *Recorder) Close() {
 // countGap counts a gap, and logs its cause unless that was done recently.
 func (r *Recorder) countGap(partition int, cause error) {
 	r.lost.Add(1)
-	now, last := r.o.Now(), r.warnedAt.Load()
+	now := r.o.Now()
+	last := r.warnedAt.Load()
 	if now-last >= warnEvery.Milliseconds() && r.warnedAt.CompareAndSwap(last, now) {
 		r.o.Logger.Warn("the change log on this node has a gap; the data is not affected",
 			"partition", partition, "cause", cause)

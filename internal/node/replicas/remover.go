@@ -107,7 +107,8 @@ func (r *Remover) checkReplaceable(group uint32) string {
 		// the meta group's log here may end before the split that made the partition
 		return "this node does not know where the group's other replicas are"
 	}
-	voters, others := 0, 0
+	voters := 0
+	others := 0
 	for _, other := range view.Group(uint64(group)).Actual {
 		if other.Role == meta.Voter {
 			voters++

@@ -41,7 +41,8 @@ func (f *fakeSplits) Copying() bool                          { return f.copying 
 // newSupervisor returns the supervisor of a node that knows the placements, and has a replica of none. Its loop
 // does not run, so the test may call it directly.
 func newSupervisor(t *testing.T, placements []meta.Placement) *Supervisor {
-	loop, clock := raftgroup.NewLoop(raftgroup.Options{}), &monoclock.Clock{Wall: time.Now, Start: time.Now()}
+	loop := raftgroup.NewLoop(raftgroup.Options{})
+	clock := &monoclock.Clock{Wall: time.Now, Start: time.Now()}
 	group := metagroup.New(loop, nil, clock.Now)
 	group.Bootstrap(&meta.State{Placements: placements}, raftgroup.Alone(self))
 	set := partition.NewSet(partition.Config{
@@ -115,7 +116,8 @@ func TestQuarantine_NeedsAMajorityOfOtherVotersThatTheMetaStateKnows(t *testing.
 }
 
 func TestLost_RecordsKeepWhatNoRunningReplicaWrites(t *testing.T) {
-	l, hard := NewLost(), raftgroup.HardState{Replica: 9, Term: 3}
+	l := NewLost()
+	hard := raftgroup.HardState{Replica: 9, Term: 3}
 	l.SetGone(1, 4) // replaced by a replica that runs
 	l.SetGone(2, 4)
 	l.SetGone(3, 4) // replaced by a replica that is damaged
@@ -129,7 +131,8 @@ func TestLost_RecordsKeepWhatNoRunningReplicaWrites(t *testing.T) {
 func TestReceiveDamaged_PassesWellFormedFramesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSupervisor(t, make([]meta.Placement, 1))
-		s.Peers, s.Mover = peers.NewStates(), new(Mover)
+		s.Peers = peers.NewStates()
+		s.Mover = new(Mover)
 		frame := le.AppendUint64([]byte{1, 0, 0, 0}, 7)
 		s.ReceiveDamaged(second, frame)
 		s.ReceiveDamaged(third, frame[1:])

@@ -145,7 +145,8 @@ func (f *Files) Flush(ctx context.Context) error {
 		return ctx.Err()
 	}
 	f.committing.Lock()
-	waiting, closed := slices.Clone(f.waiting), f.closed
+	waiting := slices.Clone(f.waiting)
+	closed := f.closed
 	f.committing.Unlock()
 	if closed {
 		return os.ErrClosed
@@ -204,5 +205,6 @@ func (f *Files) Close() {
 	for i := range f.waiting {
 		f.waiting[i].Close()
 	}
-	f.waiting, f.closed = nil, true
+	f.waiting = nil
+	f.closed = true
 }

@@ -28,7 +28,8 @@ const (
 
 // erase is a round that erases. It returns the bytes of the snapshots that it has written.
 func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
-	log, partitions := s.store.log, s.store.o.Partitions
+	log := s.store.log
+	partitions := s.store.o.Partitions
 	upTo := partitions.Now() - s.o.History.Milliseconds()
 	// Stored replies and watched changes can contain old values, and would get into the new snapshots.
 	err = retryErase(ctx, "a leader has not dropped old replies", func() (bool, error) {

@@ -60,7 +60,8 @@ func (g *localGroups) idle(group uint32) (index uint64, hasPeers, idle bool) {
 		index = state.Index
 	} else {
 		p := g.store.partitionOf(group)
-		index, hasPeers = p.State().Index, len(p.Replicas()) > 1
+		index = p.State().Index
+		hasPeers = len(p.Replicas()) > 1
 	}
 	return index, hasPeers, index == g.store.Newest(group)
 }

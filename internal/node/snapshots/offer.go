@@ -76,7 +76,8 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	}
 	p := r.store.partitionOf(group)
 	r.o.Splitter.StopCopy(p.Number)
-	lacks, reserved := false, false
+	lacks := false
+	reserved := false
 	if !r.o.Loop.DoAndWait(func() { lacks = r.o.Splitter.Misses(group, id) }) || !lacks {
 		return r.unwantedError(group, id)
 	}

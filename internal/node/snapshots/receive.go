@@ -219,7 +219,8 @@ func (r *Receiver) Install(in raftgroup.Install) {
 
 // load replaces the state of a replica with that of a snapshot file.
 func (r *Receiver) load(info snapshot.Info) error {
-	s, m := r.store, info.Meta
+	s := r.store
+	m := info.Meta
 	if m.Group == 0 {
 		defer s.SetNewest(0, m.Index)
 		return s.o.Meta.Restore(partition.StateOf(m), m.State)

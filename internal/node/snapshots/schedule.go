@@ -89,8 +89,10 @@ const gapRoundEvery = 10 * time.Second
 // because a restore cannot cross one. It also needs them regularly, because it can delete old records only up to a
 // base snapshot.
 func (s *Scheduler) changeLogNeedsSnapshots(now time.Time) bool {
-	r, all := s.store.recorder, s.store.o.Partitions.Partitions()
-	changed, hasGap := false, false
+	r := s.store.recorder
+	all := s.store.o.Partitions.Partitions()
+	changed := false
+	hasGap := false
 	for number, span := range changelog.NewestSpans(r.Spans()) {
 		if number < len(all) && all[number].Mode() != partition.ModeAbsent { // a stray file may have any number
 			changed = changed || span.Last > s.store.Newest(partition.GroupID(number))

@@ -9,7 +9,8 @@ import (
 
 func TestRoundPause_DependsOnHowTheLastRoundsEnded(t *testing.T) {
 	const free, ended = 10 << 20, 1000
-	retry, noSpace := ended+retryAfter.Milliseconds(), ended+noSpaceRetryAfter.Milliseconds()
+	retry := ended + retryAfter.Milliseconds()
+	noSpace := ended + noSpaceRetryAfter.Milliseconds()
 	type step struct {
 		nowMs int64
 		free  uint64
@@ -31,7 +32,8 @@ func TestRoundPause_DependsOnHowTheLastRoundsEnded(t *testing.T) {
 		{"after one that has not helped", []error{nil}, true, true, []step{{ended, free, true}}},
 		{"after as many as are kept", []error{nil, nil}, true, false, []step{{noSpace - 1, free, false}, {noSpace, free, true}}},
 	} {
-		freeNow, again := uint64(free), false
+		freeNow := uint64(free)
+		again := false
 		p := roundPause{keep: 2, freeBytes: func() (uint64, error) { return freeNow, nil }}
 		for _, err := range c.rounds {
 			again = p.roundEnded(ended, err, c.logFull)

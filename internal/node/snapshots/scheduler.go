@@ -142,7 +142,8 @@ func (s *Scheduler) failQueued(err error) {
 		done <- err
 	}
 	s.status.EraseFailed = s.status.EraseFailed || s.wantsErase
-	s.queued, s.wantsErase = nil, false
+	s.queued = nil
+	s.wantsErase = false
 }
 
 // Status returns the present state and the results of the last rounds. A requested round counts as running, even
@@ -223,9 +224,12 @@ func (s *Scheduler) round(ctx context.Context) (err error) {
 func (s *Scheduler) begin(cancel context.CancelFunc) (waiters []chan error, erases bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	waiters, s.queued = s.queued, nil
-	s.status.Running, s.status.Progress = true, 0
-	s.status.Erasing, s.wantsErase = s.wantsErase, false
+	waiters = s.queued
+	s.queued = nil
+	s.status.Running = true
+	s.status.Progress = 0
+	s.status.Erasing = s.wantsErase
+	s.wantsErase = false
 	s.cancelRound = cancel
 	return waiters, s.status.Erasing
 }
@@ -247,7 +251,8 @@ func (s *Scheduler) finish(began time.Time, bytes int64, err error) {
 		st.LastError = ""
 		st.LastBytes = bytes
 		st.LastOK = s.store.o.Clock()
-		s.unchangedAt, s.roundTook = began, st.LastOK.Sub(began)
+		s.unchangedAt = began
+		s.roundTook = st.LastOK.Sub(began)
 		st.LastDurationSeconds = max(s.roundTook, 0).Seconds()
 	case !errors.Is(err, nodeapi.ErrClosed) && err != ErrCancelled:
 		st.Failed++
@@ -256,6 +261,7 @@ func (s *Scheduler) finish(began time.Time, bytes int64, err error) {
 	if st.Erasing {
 		st.EraseFailed = err != nil
 	}
-	st.Running, st.Erasing = false, false
+	st.Running = false
+	st.Erasing = false
 	s.cancelRound = nil
 }

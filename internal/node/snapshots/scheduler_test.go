@@ -95,7 +95,8 @@ func TestScheduler_CancelAndCloseFailTheQueuedRequests(t *testing.T) {
 
 func TestLocalGroups_DoNotWaitForALoopThatHasEnded(t *testing.T) {
 	files := begunStore(t)
-	loop, stop := raftgroup.NewLoop(raftgroup.Options{}), make(chan struct{})
+	loop := raftgroup.NewLoop(raftgroup.Options{})
+	stop := make(chan struct{})
 	close(stop)
 	loop.Run(stop, raftgroup.Environment{Log: files.log})
 	g := localGroups{store: files, cluster: &ClusterParts{Loop: loop}}

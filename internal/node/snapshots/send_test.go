@@ -29,7 +29,9 @@ func (f *fakeTransport) SendSnapshot(
 type knownSplits struct{ Splitter }
 
 func TestSender_SnapshotReplacesTheTableOfTheReceiver(t *testing.T) {
-	from, to, wire := begunStore(t), begunStore(t), new(fakeTransport)
+	from := begunStore(t)
+	to := begunStore(t)
+	wire := new(fakeTransport)
 	put(t, from.o.Partitions, "a", "1")
 	put(t, from.o.Partitions, "b", "2")
 	put(t, to.o.Partitions, "old", "3")

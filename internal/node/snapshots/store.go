@@ -86,7 +86,8 @@ func NewStore(o StoreOptions) *Store {
 // Begin passes the recovered log and the recorder of the change log, which may be nil. replayed is the size of the
 // log's records that no snapshot contains. Write must not be called before Begin.
 func (s *Store) Begin(log *wal.Log, r *recorder.Recorder, replayed int64) {
-	s.log, s.recorder = log, r
+	s.log = log
+	s.recorder = r
 	s.growth.mark.Store(-replayed)
 }
 
@@ -104,7 +105,8 @@ func (s *Store) lowPriority() snapshot.WriteOptions {
 // capture is Partition.Capture, with the fields that tie a snapshot to this cluster.
 func (s *Store) capture(p *partition.Partition, known uint64) (snapshot.Meta, *store.TableView) {
 	m, view := p.Capture(known)
-	m.Partitions, m.Cluster = uint32(s.o.Dir.Partitions), s.o.Dir.Cluster
+	m.Partitions = uint32(s.o.Dir.Partitions)
+	m.Cluster = s.o.Dir.Cluster
 	return m, view
 }
 
@@ -127,7 +129,8 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 	s.freeSpaceFor(p)
 	o := s.lowPriority()
 	if p.Mode() == partition.ModeForming { // clients wait for this snapshot
-		o.Pacer, o.DutyCycle = nil, nil
+		o.Pacer = nil
+		o.DutyCycle = nil
 	}
 	o.BeforePublish = func(ctx context.Context) error {
 		p.Track().Seal(ctx) // a start will not replay these entries, so it could not record them again

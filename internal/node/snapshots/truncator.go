@@ -53,7 +53,8 @@ type truncator struct {
 // round writes a snapshot of each group that has changed since its last one, and then truncates the log. It
 // returns the number of bytes written. progress gets the fraction of the groups that have their snapshot.
 func (t *truncator) round(ctx context.Context, progress func(float64)) (bytes int64, err error) {
-	mark, sideloaded := int64(t.log.Stats().RecordBytes), t.growth.sideloaded.Load()
+	mark := int64(t.log.Stats().RecordBytes)
+	sideloaded := t.growth.sideloaded.Load()
 	idle := t.releaseIdle()
 	if bytes, err = t.writeAll(ctx, progress); err != nil {
 		return bytes, err

@@ -28,7 +28,8 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 	var reserved int64
 	var vote *raftgroup.Message
 	if c := s.copies[f.Into]; c != nil {
-		reserved, vote = c.release(), c.vote
+		reserved = c.release()
+		vote = c.vote
 	}
 	late := false
 	switch creates := s.mayCreate(f.Into, id); {
@@ -157,7 +158,8 @@ func (s *Splitter) dropMoved(a *applied) error {
 		s.c.BeforeDrop(s.c.Context)
 	}
 	duty := snapshot.NewDutyCycle(time.Now)
-	bytes, keys := float64(a.DuplicateBytes()), float64(max(a.child.Table.Len(), 1))
+	bytes := float64(a.DuplicateBytes())
+	keys := float64(max(a.child.Table.Len(), 1))
 	dropped := 0.0
 	moved := func(key []byte) bool {
 		if ring.Slot(key) < a.At {

@@ -72,7 +72,8 @@ func (s *Splitter) startCopy(parent *partition.Partition, split command.Split) {
 		done:      make(chan struct{}),
 		ownsChild: true,
 	}
-	s.copies[split.Into], s.newest = c, c
+	s.copies[split.Into] = c
+	s.newest = c
 	c.child.Open()
 	c.child.SetMode(partition.ModeForming)
 	s.c.Group.Go(func() {
@@ -95,7 +96,8 @@ func (c *earlyCopy) release() (bytes int64) {
 		c.child.SetMode(partition.ModeAbsent)
 	}
 	bytes = c.reservedBytes
-	c.ownsChild, c.reservedBytes = false, 0
+	c.ownsChild = false
+	c.reservedBytes = 0
 	return bytes
 }
 

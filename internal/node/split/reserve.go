@@ -54,7 +54,8 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	var measuredAt time.Time
 	for warned := false; !s.fits(need) && !s.blocksRepair(c); {
 		if time.Since(measuredAt) >= measureEvery {
-			need, measuredAt = c.measure(ctx), time.Now()
+			need = c.measure(ctx)
+			measuredAt = time.Now()
 			continue
 		}
 		if !warned {

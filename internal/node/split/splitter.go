@@ -117,7 +117,8 @@ func (s *Splitter) Maintain(child int, pl *meta.Placement, now time.Time) {
 		s.expireCopy(child, now)
 		return
 	}
-	parent, split := s.all[pl.From.Partition], command.Split{At: pl.From.At, Into: child}
+	parent := s.all[pl.From.Partition]
+	split := command.Split{At: pl.From.At, Into: child}
 	s.startCopy(parent, split)
 	if c := s.copies[child]; c == nil || !c.ownsChild || s.maySwitch(c) {
 		s.propose(parent, split)

@@ -80,7 +80,8 @@ func (c *Collector) Stats() stats.Facts {
 	}
 	node := &f.Node
 	node.Partitions = len(c.Partitions.Present())
-	node.Expired, node.ClockJumps = c.Sweeper.Expired(), c.Sweeper.ClockJumps()
+	node.Expired = c.Sweeper.Expired()
+	node.ClockJumps = c.Sweeper.ClockJumps()
 	node.Evicted = limiter.Evictor.Evicted()
 	now := c.Partitions.Now()
 	replay := c.Standby.Status(now)

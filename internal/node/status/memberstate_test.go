@@ -25,7 +25,8 @@ func TestMemberState_IsToldWithTheTimeAtWhichItBegan(t *testing.T) {
 			wire.NodeStatus{State: wire.NodeDown, Since: down - peers.SilentMs, Draining: true}},
 		{"not found to be down yet", meta.Member{}, false, wire.NodeStatus{State: wire.NodeDown}},
 	} {
-		c.member.ID, c.member.JoinedMs = ring.NodeID{1}, joined
+		c.member.ID = ring.NodeID{1}
+		c.member.JoinedMs = joined
 		got := wire.NodeStatus{Replicas: 1}
 		o.describeMember(&got, &c.member, c.answers)
 		if got.State != c.want.State || got.Since != c.want.Since || got.Draining != c.want.Draining || got.Leaving != c.want.Leaving {

@@ -81,8 +81,10 @@ func (o observer) partitions(all reports) []wire.PartitionStatus {
 		}
 	}
 	for i := range parts {
-		p, pl := &parts[i], &o.view.Placements[i]
-		p.Number, p.Moving = i, !pl.Converged()
+		p := &parts[i]
+		pl := &o.view.Placements[i]
+		p.Number = i
+		p.Moving = !pl.Converged()
 		p.Voters = votersOf(pl)
 		p.Verification = verificationOf(pl)
 		if first, last := slots.Range(i); first <= last {
@@ -145,7 +147,8 @@ func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 		}
 		node.Name = o.view.NameOf(&m)
 		o.describeMember(&node, &m, answers)
-		node.Meta, node.Target = shares.metaRoles[m.ID], shares.targets[m.ID]
+		node.Meta = shares.metaRoles[m.ID]
+		node.Target = shares.targets[m.ID]
 		nodes = append(nodes, node)
 	}
 	slices.SortFunc(nodes, func(a, b wire.NodeStatus) int { return cmp.Compare(a.Name, b.Name) })

@@ -11,7 +11,8 @@ import (
 // snapshot's file may have another size.
 func moveStatus(m *meta.Move, part *wire.PartitionStatus, all reports) wire.MoveStatus {
 	s := wire.MoveStatus{Partition: m.Partition, SecondsLeft: -1, BytesTotal: part.Bytes}
-	s.From, s.To = nodeName(m.From), nodeName(m.To)
+	s.From = nodeName(m.From)
+	s.To = nodeName(m.To)
 	switch m.Step {
 	case meta.Adding:
 		s.Step = wire.MoveLearner
@@ -31,7 +32,8 @@ func moveStatus(m *meta.Move, part *wire.PartitionStatus, all reports) wire.Move
 			}
 		}
 	case meta.Removing:
-		s.Step, s.BytesDone = wire.MoveRemoving, part.Bytes
+		s.Step = wire.MoveRemoving
+		s.BytesDone = part.Bytes
 	}
 	if s.BytesTotal > 0 {
 		s.BytesDone = min(s.BytesDone, s.BytesTotal)

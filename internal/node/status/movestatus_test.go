@@ -10,7 +10,8 @@ import (
 )
 
 func TestMove_IsAsFarAsItsLeaderHasSent(t *testing.T) {
-	to, other := ring.NodeID{4}, ring.NodeID{5}
+	to := ring.NodeID{4}
+	other := ring.NodeID{5}
 	part := wire.PartitionStatus{Number: 7, Bytes: 10_000_000, Commit: 1000, Replicas: []wire.ReplicaStatus{{Node: to.String()}}}
 	copying := &meta.Move{Partition: 7, To: to, Step: meta.Copying}
 	// The file is a fifth of what it holds in memory. It is another node that sends it.

@@ -39,7 +39,8 @@ func (c *Collector) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 
 // Report returns this node's report, under the same conditions as ClusterStatus.
 func (c *Collector) Report() Report {
-	k, recorder := c.Cluster, c.ChangeLog.Recorder()
+	k := c.Cluster
+	recorder := c.ChangeLog.Recorder()
 	r := Report{
 		Node:  wire.NodeStatus{Admission: k.Network.Admission(), ClockJumps: c.Sweeper.ClockJumps()},
 		Sends: k.Sender.Reports(), Transactions: k.Transactions.Report(),

@@ -69,7 +69,8 @@ func TestMerge_DescribesWhatHasNotAnsweredFromTheMetaState(t *testing.T) {
 func TestMerge_ArchiveIsCompleteOnlyIfThatOfEveryLeaderIs(t *testing.T) {
 	o := threeNodes()
 	o.view.Settings = []meta.Setting{{Key: metagroup.SettingArchive, Value: "/archive"}}
-	a, b := leading(self, 1, 0), leading(second, 1, 1)
+	a := leading(self, 1, 0)
+	b := leading(second, 1, 1)
 	a.Archive = &wire.ArchiveStatus{Place: "/archive", Complete: true, LagMs: 10}
 	b.Archive = &wire.ArchiveStatus{Place: "/archive", LagMs: 30, Error: "no space"}
 	if s := o.merge(reports{self: a, second: b}).Archive; s.Complete || s.LagMs != 30 || s.Error != "node db2: no space" {

@@ -18,7 +18,8 @@ const (
 // It gives up when everything is gone that had expired at its start, or after maxReclaimTime.
 func (s *Sweeper) reclaim() (enough bool) {
 	usage := s.set.Limiter.Usage
-	start, deadline := s.set.Now(), time.Now().Add(maxReclaimTime)
+	start := s.set.Now()
+	deadline := time.Now().Add(maxReclaimTime)
 	for s.sweepAll(deadline) {
 		if usage.EarliestExpiry() >= start {
 			return !usage.Over()
@@ -33,11 +34,13 @@ func (s *Sweeper) reclaim() (enough bool) {
 // sweepAll visits every key once, and so finds the earliest expiry time. It returns false if it has stopped early,
 // at the deadline or because the data is below the memory limit.
 func (s *Sweeper) sweepAll(deadline time.Time) (complete bool) {
-	usage, began := s.set.Limiter.Usage, s.c.Clock.Wall()
+	usage := s.set.Limiter.Usage
+	began := s.c.Clock.Wall()
 	usage.ResetExpiry()
 	unfinished := slices.Clone(s.set.Present())
 	for i := range s.states {
-		s.states[i].keyLaps, s.states[i].fieldLaps = 0, 0
+		s.states[i].keyLaps = 0
+		s.states[i].fieldLaps = 0
 	}
 	for len(unfinished) > 0 {
 		if !usage.Over() || time.Now().After(deadline) {

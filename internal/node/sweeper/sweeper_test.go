@@ -28,7 +28,8 @@ type sweepBench struct {
 
 func newSweepBench(t *testing.T) *sweepBench {
 	b := &sweepBench{t: t, now: time.UnixMilli(1_700_000_000_000)}
-	clock, state := &monoclock.Clock{Wall: func() time.Time { return b.now }, Start: b.now}, new(standby.State)
+	clock := &monoclock.Clock{Wall: func() time.Time { return b.now }, Start: b.now}
+	state := new(standby.State)
 	set := partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: store.NewMemory(0), Clock: clock, Standby: state, Own: new(peers.Own),
 		Founding: 1, MaxPartitions: 1, Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },

@@ -24,7 +24,8 @@ func twoNodes() *meta.State {
 func TestMergeUsage_NeedsTheLeaderAndAllReplicas(t *testing.T) {
 	report := func(free int64, last uint16, leads bool) *UsageReport {
 		u := partitionUsage{Last: last, Leads: leads}
-		u.Minute.All, u.Bytes = 10, free
+		u.Minute.All = 10
+		u.Bytes = free
 		return &UsageReport{FreeBytes: free, Partitions: []partitionUsage{u}}
 	}
 	const all, half = ring.Slots - 1, ring.Slots/2 - 1

@@ -144,7 +144,8 @@ func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 			policy = crosspartition.Policy{}
 			continue
 		}
-		was, together := view.Setting(metagroup.SettingLeadersTogether) != "", false
+		was := view.Setting(metagroup.SettingLeadersTogether) != ""
+		together := false
 		if metagroup.Setting(view, metagroup.SettingLeaders) == metagroup.PlaceAuto {
 			var sum stats.TransactionCounts
 			for _, counts := range peers.AskAll(ctx, m.c.Network, peers.CallWrites, m.lastPeriod()) {

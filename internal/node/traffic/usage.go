@@ -29,7 +29,8 @@ type partitionUsage struct {
 // the requests of all nodes, because leaders change and followers can read.
 func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]*meta.Usage {
 	slots := view.Slots()
-	sums, led := make([]meta.Usage, slots.Len()), make([]bool, slots.Len())
+	sums := make([]meta.Usage, slots.Len())
+	led := make([]bool, slots.Len())
 	for _, member := range view.Members {
 		r := reports[member.ID]
 		if r == nil {
@@ -44,7 +45,8 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 			sums[p].Minute.Add(u.Minute)
 			if u.Leads {
 				led[p] = true
-				sums[p].Bytes, sums[p].Slots = u.Bytes, u.Slots
+				sums[p].Bytes = u.Bytes
+				sums[p].Slots = u.Slots
 				sums[p].Observed = u.Observed
 			}
 		}

@@ -66,7 +66,8 @@ func (k *Keyspace) change(ctx context.Context, c databaseChange, by *command.Ses
 
 // changeStandalone writes one entry for each partition. The log appends them together.
 func (k *Keyspace) changeStandalone(ctx context.Context, c databaseChange, by *command.Session) error {
-	set, all := k.Partitions, k.Partitions.Present()
+	set := k.Partitions
+	all := k.Partitions.Present()
 	parts := make([]partition.Part, len(all))
 	for i, p := range all {
 		parts[i] = partition.Part{Partition: p, Entry: c.appendOp(command.Begin(nil))}

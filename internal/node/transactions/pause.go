@@ -84,7 +84,8 @@ func (g *gate) leave() {
 // handle is the exchange.Handler for Pause and Resume.
 func (g *gate) handle(r exchange.Request, answer exchange.Answer) {
 	in := exchange.NewReader(r.Body)
-	id, partitions := in.Number(), in.Int()
+	id := in.Number()
+	partitions := in.Int()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch owner := g.owners[id]; {

@@ -26,10 +26,12 @@ func waitOfBatch(g *gate) time.Duration {
 
 func TestGate_PausesFromTheLastBatchUntilAllPartitionsAreResumed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, start := newGate(), time.Now()
+		g := newGate()
+		start := time.Now()
 		g.enter()
 		time.AfterFunc(10*time.Millisecond, g.leave)
-		first, second := askPause(g, 1, 3), askPause(g, 2, 3)
+		first := askPause(g, 1, 3)
+		second := askPause(g, 2, 3)
 		<-first
 		<-second
 		if got := time.Since(start); got != 10*time.Millisecond {

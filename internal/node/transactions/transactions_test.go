@@ -33,7 +33,9 @@ var self, other = ring.NodeID{1}, ring.NodeID{2}
 // Raft loop nor the network runs.
 func newManager(t *testing.T) *Manager {
 	start := time.Now()
-	loop, leaders, states := raftgroup.NewLoop(raftgroup.Options{}), peers.NewLeaders(self, 5), peers.NewStates()
+	loop := raftgroup.NewLoop(raftgroup.Options{})
+	leaders := peers.NewLeaders(self, 5)
+	states := peers.NewStates()
 	replica := metagroup.New(loop, rand.Reader, start.UnixMilli)
 	set := partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: store.NewMemory(0), Standby: new(standby.State),
@@ -64,7 +66,8 @@ func (s *recordingService) Serve(p *partition.Partition, _ exchange.Request, ans
 func (s *recordingService) SetCoordinator(id ring.NodeID) { s.coordinator = id }
 
 func TestManager_PassesOnlyRequestsForItsPartitionsToTheService(t *testing.T) {
-	m, service := newManager(t), new(recordingService)
+	m := newManager(t)
+	service := new(recordingService)
 	refuses := func(number int) (refused bool) {
 		m.handle(exchange.Request{Kind: exchange.Fetch, Partition: number}, func(_ []byte, err *wire.Error) {
 			refused = err != nil
@@ -85,7 +88,8 @@ func TestManager_PassesOnlyRequestsForItsPartitionsToTheService(t *testing.T) {
 }
 
 func TestManager_FollowsTheLeaderOfPartition0(t *testing.T) {
-	m, service := newManager(t), new(recordingService)
+	m := newManager(t)
+	service := new(recordingService)
 	m.SetService(service)
 	for term, leader := range []ring.NodeID{other, self, other} {
 		m.Leaders.Set(partition.GroupID(0), uint64(term+1), leader)

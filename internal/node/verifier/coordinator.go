@@ -56,7 +56,8 @@ func (c *Coordinator) active(ctx context.Context) bool {
 
 // step does the next work that is due, and reports whether it has made progress.
 func (c *Coordinator) step(ctx context.Context) bool {
-	view, now := c.Meta.View(), c.Hasher.Partitions.Now()
+	view := c.Meta.View()
+	now := c.Hasher.Partitions.Now()
 	if metagroup.AgreedVersion(view) < clusterversion.V2 || len(view.Members) < 2 {
 		return false
 	}
@@ -152,7 +153,8 @@ func (c *Coordinator) ask(ctx context.Context, node ring.NodeID, r hashRequest) 
 func (c *Coordinator) log(ctx context.Context, r *meta.RecordHashes) {
 	attrs := []any{"partition", r.Partition, "index", r.Index}
 	distinct := map[uint64]bool{}
-	level, message := slog.LevelInfo, LogEqual
+	level := slog.LevelInfo
+	message := LogEqual
 	for _, h := range r.Hashes {
 		answer := h.Skipped
 		if answer == "" {
@@ -164,7 +166,8 @@ func (c *Coordinator) log(ctx context.Context, r *meta.RecordHashes) {
 		attrs = append(attrs, "node_"+c.Meta.NameOf(h.Node), answer)
 	}
 	if len(distinct) > 1 {
-		level, message = slog.LevelError, LogDiffer
+		level = slog.LevelError
+		message = LogDiffer
 	}
 	c.Logger.Log(ctx, level, message, attrs...)
 }

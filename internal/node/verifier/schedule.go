@@ -59,7 +59,8 @@ func nextPartition(view *meta.State, now int64) (next int, ok bool) {
 		pl := &view.Placements[number]
 		older := !ok || pl.Verification.Round < view.Placements[next].Verification.Round
 		if older && comparisonDue(view, pl, now) {
-			next, ok = number, true
+			next = number
+			ok = true
 		}
 	}
 	return next, ok

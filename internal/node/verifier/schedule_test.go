@@ -16,14 +16,16 @@ const (
 
 // verifiedCluster has two nodes and three partitions, which were all found equal at start.
 func verifiedCluster() *meta.State {
-	a, b := ring.NodeID{1}, ring.NodeID{2}
+	a := ring.NodeID{1}
+	b := ring.NodeID{2}
 	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: a, Version: "old"}, 3, 2)
 	view.Members = append(view.Members, meta.Member{ID: b, Version: "old", JoinedMs: start})
 	view.Settings = []meta.Setting{
 		{Key: metagroup.SettingAgreedVersion, Value: "2"},
 		{Key: meta.SettingVerifiedBuilds, Value: Builds(2, "old")},
 	}
-	view.VerifyRound, view.VerifyStartedMs = 5, start
+	view.VerifyRound = 5
+	view.VerifyStartedMs = start
 	for i := range view.Placements {
 		both := []meta.Replica{{Node: a, ID: 1}, {Node: b, ID: 2}}
 		view.Placements[i] = meta.Placement{

@@ -127,7 +127,8 @@ func Prefix(prefix []byte) *Pattern {
 func beginWith(first elements, star bool) *Pattern {
 	p := &Pattern{first: first.placed(), least: uint(len(first.text)), Decided: first.sets == nil}
 	if len(first.text) > 0 {
-		p.head, p.first.words = p.first.words[0].word, p.first.words[1:]
+		p.head = p.first.words[0].word
+		p.first.words = p.first.words[1:]
 	}
 	if star {
 		p.spare = math.MaxInt
@@ -140,7 +141,8 @@ func beginWith(first elements, star bool) *Pattern {
 func PatternBytes(pattern []byte) int {
 	const partBytes, literalBytes, setBytes, maskBytes = 160, 3, 40, 256 * maxSearched / 8
 	const growth = 2 // append may double a slice
-	stars, sets := bytes.Count(pattern, []byte("*")), bytes.Count(pattern, []byte("["))
+	stars := bytes.Count(pattern, []byte("*"))
+	sets := bytes.Count(pattern, []byte("["))
 	searched := min(sets+bytes.Count(pattern, []byte("?")), max(stars-1, 0), maxSearched)
 	return growth*((stars+1)*partBytes+literalBytes*len(pattern)+setBytes*sets) + searched*maskBytes
 }
@@ -155,7 +157,8 @@ type elements struct {
 // parsePart parses up to the first star, with which rest begins.
 func parsePart(pattern []byte) (e elements, rest []byte) {
 	for len(pattern) > 0 && pattern[0] != '*' {
-		c, n := pattern[0], 1
+		c := pattern[0]
+		n := 1
 		literal := byte(0xff)
 		switch {
 		case c == '?':
@@ -166,7 +169,8 @@ func parsePart(pattern []byte) (e elements, rest []byte) {
 			e.sets = append(e.sets, set)
 			literal = 0
 		case c == '\\' && len(pattern) > 1:
-			c, n = pattern[1], 2
+			c = pattern[1]
+			n = 2
 		}
 		e.text = append(e.text, c&literal)
 		e.literal = append(e.literal, literal)
@@ -220,7 +224,8 @@ func (e *elements) placed() part {
 
 // masks returns the table for a search.
 func (e *elements) masks() *[256]mask {
-	masks, sets := new([256]mask), e.sets
+	masks := new([256]mask)
+	sets := e.sets
 	for i := range e.text {
 		isSet := len(sets) > 0 && sets[0].at == i
 		for c := range masks {

@@ -96,7 +96,8 @@ func TestGlob_WideningTheLastStarIsEnough(t *testing.T) {
 	alphabet := rapid.SliceOfN(rapid.SampledFrom([]byte("ab")), 0, 10)
 	patterns := rapid.SliceOfN(rapid.SampledFrom([]byte(`ab*?[]^-\`)), 0, 10)
 	property.Check(t, func(t *rapid.T) {
-		pattern, s := patterns.Draw(t, "pattern"), alphabet.Draw(t, "s")
+		pattern := patterns.Draw(t, "pattern")
+		s := alphabet.Draw(t, "s")
 		if got, want := Match(pattern, s), recursive(pattern, s); got != want {
 			t.Fatalf("%q on %q: %v, want %v", pattern, s, got, want)
 		}
@@ -136,7 +137,8 @@ func FuzzMatch(f *testing.F) {
 }
 
 func BenchmarkMatch(b *testing.B) {
-	pattern, s := []byte("user:*:name"), []byte("user:000000000001:name")
+	pattern := []byte("user:*:name")
+	s := []byte("user:000000000001:name")
 	p, _ := Compile(pattern)
 	b.ReportAllocs()
 	for b.Loop() {

@@ -129,7 +129,8 @@ func (p *part) find(s []byte) int {
 		}
 		return -1
 	}
-	last, bit := (p.size-1)>>6, uint64(1)<<((p.size-1)&63)
+	last := (p.size - 1) >> 6
+	bit := uint64(1) << ((p.size - 1) & 63)
 	var state mask
 	for i, c := range s {
 		carry := uint64(1)

@@ -23,11 +23,13 @@ func randomMatch(random *rand.Rand) (pattern, s []byte) {
 		}
 		for range random.IntN(1 << random.IntN(6)) {
 			if c := letter(); random.IntN(12) > 0 {
-				pattern, s = append(pattern, c), append(s, c)
+				pattern = append(pattern, c)
+				s = append(s, c)
 				continue
 			}
 			set := sets[random.IntN(len(sets))]
-			pattern, s = append(pattern, set.text...), append(s, set.member...)
+			pattern = append(pattern, set.text...)
+			s = append(s, set.member...)
 		}
 	}
 	return pattern, s

@@ -19,9 +19,11 @@ func (v *Value) Equal(w *Value) bool {
 	case v.Type == StreamType:
 		return v.Stream.equal(w.Stream)
 	}
-	a, b := v.Elements, w.Elements
+	a := v.Elements
+	b := w.Elements
 	if v.Type != List {
-		a, b = slices.Clone(a), slices.Clone(b)
+		a = slices.Clone(a)
+		b = slices.Clone(b)
 		byKey := func(x, y Element) int { return bytes.Compare(x.Key, y.Key) }
 		slices.SortFunc(a, byKey)
 		slices.SortFunc(b, byKey)

@@ -91,7 +91,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 	r := &Reader{in: in}
 	r.d.more = r.more
 	head := r.d.take(9)
-	redis, valkey := bytes.HasPrefix(head, []byte("REDIS")), bytes.HasPrefix(head, []byte("VALKEY"))
+	redis := bytes.HasPrefix(head, []byte("REDIS"))
+	valkey := bytes.HasPrefix(head, []byte("VALKEY"))
 	digits := head[min(len(head), 5):]
 	if valkey {
 		digits = head[6:]
@@ -113,7 +114,8 @@ func NewReader(in io.Reader) (*Reader, error) {
 			"the file has version %d of the format, and this program knows them up to %d: use a newer VegaDB",
 			version, newest)
 	}
-	r.Version, r.Valkey = version, valkey
+	r.Version = version
+	r.Valkey = valkey
 	return r, nil
 }
 
@@ -124,9 +126,11 @@ const readBytes = 1 << 20
 func (r *Reader) more(n uint64) error {
 	at := len(r.buf) - len(r.d.b)
 	if r.begin > 0 { // what is before the present key is not needed any more
-		r.sum, r.before = checksum(r.sum, r.buf[:r.begin]), r.before+int64(r.begin)
+		r.sum = checksum(r.sum, r.buf[:r.begin])
+		r.before += int64(r.begin)
 		r.buf = r.buf[:copy(r.buf, r.buf[r.begin:])]
-		at, r.begin = at-r.begin, 0
+		at -= r.begin
+		r.begin = 0
 	}
 	for uint64(len(r.buf)-at) < n {
 		if len(r.buf) == cap(r.buf) { // double it, so that a damaged length does not allocate more than the file has
@@ -201,7 +205,9 @@ func (r *Reader) stop(offset int64, err error) bool {
 func (r *Reader) Next() bool {
 	r.ExpireAt = 0
 	if r.Raw != nil {
-		r.Raw[0], r.Raw = r.hidden, nil // the checksum needs it
+		// the checksum needs it
+		r.Raw[0] = r.hidden
+		r.Raw = nil
 	}
 	for r.err == nil {
 		r.begin = len(r.buf) - len(r.d.b)
@@ -247,7 +253,8 @@ func (r *Reader) entry(code uint8) bool {
 		return false
 	}
 	r.Raw = all[value-1 : len(all)-len(r.d.b)]
-	r.hidden, r.Raw[0] = r.Raw[0], code
+	r.hidden = r.Raw[0]
+	r.Raw[0] = code
 	return true
 }
 

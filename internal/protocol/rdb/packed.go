@@ -24,7 +24,8 @@ func (d *decoder) integers(b []byte) (members [][]byte) {
 		d.fail(errBad)
 		return nil
 	}
-	width, n := le.Uint32(b), le.Uint32(b[4:])
+	width := le.Uint32(b)
+	n := le.Uint32(b[4:])
 	if b = b[8:]; width != 2 && width != 4 && width != 8 || uint64(n)*uint64(width) != uint64(len(b)) {
 		d.fail(errBad)
 		return nil
@@ -126,9 +127,11 @@ func packedEntry(b []byte) (text []byte, n int64, size int) {
 	case first < 0xe0 && len(b) > 1:
 		return nil, int64(first&0x1f<<8|int(b[1])) << 51 >> 51, 2 // 13 bits with sign
 	case first < 0xf0 && len(b) > 1:
-		head, length = 2, first&0x0f<<8|int(b[1])
+		head = 2
+		length = first&0x0f<<8 | int(b[1])
 	case first == 0xf0 && len(b) >= 5:
-		head, length = 5, int(le.Uint32(b[1:]))
+		head = 5
+		length = int(le.Uint32(b[1:]))
 	case first >= 0xf1 && first <= 0xf3:
 		width = first - 0xf1 + 2
 	case first == 0xf4:
@@ -161,7 +164,8 @@ func (d *decoder) zipmap(b []byte) (parts [][]byte) {
 	z.u8() // the number is not exact above 253
 	for len(z.b) > 0 && z.b[0] != 0xff && d.mayRead(2) {
 		field := z.take(length())
-		size, unused := length(), z.u8()
+		size := length()
+		unused := z.u8()
 		parts = append(parts, field, z.take(size))
 		z.take(uint64(unused))
 	}
@@ -190,7 +194,8 @@ func (d *decoder) zipped(b []byte) (parts [][]byte) {
 		if size == 0 {
 			break
 		}
-		parts, b = append(parts, part), b[before+size:]
+		parts = append(parts, part)
+		b = b[before+size:]
 	}
 	if len(b) != 1 || b[0] != 0xff {
 		d.fail(errBad)
@@ -202,7 +207,9 @@ func (d *decoder) zipped(b []byte) (parts [][]byte) {
 // zippedEntry is packedEntry for a ziplist.
 func (d *decoder) zippedEntry(b []byte) (part []byte, size int) {
 	first := b[0]
-	head, n := 1, 0 // of a text
+	// of a text
+	head := 1
+	n := 0
 	switch first >> 6 {
 	case 0:
 		n = int(first)
@@ -210,12 +217,14 @@ func (d *decoder) zippedEntry(b []byte) (part []byte, size int) {
 		if len(b) < 2 {
 			return nil, 0
 		}
-		head, n = 2, int(first&0x3f)<<8|int(b[1])
+		head = 2
+		n = int(first&0x3f)<<8 | int(b[1])
 	case 2:
 		if len(b) < 5 {
 			return nil, 0
 		}
-		head, n = 5, int(binary.BigEndian.Uint32(b[1:]))
+		head = 5
+		n = int(binary.BigEndian.Uint32(b[1:]))
 	default:
 		width := map[uint8]int{0xc0: 2, 0xd0: 4, 0xe0: 8, 0xf0: 3, 0xfe: 1}[first]
 		switch {

@@ -141,7 +141,8 @@ func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 	}
 	for ; count > 0 && d.err == nil; count-- {
 		flags := l.number()
-		id, start := StreamID{first.Ms + uint64(l.number()), first.Seq + uint64(l.number())}, len(fields)
+		id := StreamID{first.Ms + uint64(l.number()), first.Seq + uint64(l.number())}
+		start := len(fields)
 		if flags&entrySameFields != 0 {
 			for _, name := range names {
 				fields = append(fields, name, l.next())
@@ -156,7 +157,8 @@ func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 			s.Entries = append(s.Entries, StreamEntry{id, fields[start:len(fields):len(fields)]})
 		}
 	}
-	d.parts, d.fields = names[:0], fields
+	d.parts = names[:0]
+	d.fields = fields
 }
 
 func (d *decoder) group(code uint8) (g Group) {
@@ -229,7 +231,8 @@ func (s *Stream) append(dst []byte) []byte {
 	size := 0
 	for i := range s.Entries {
 		if last := len(blocks) - 1; last < 0 || len(blocks[last]) == blockEntries || size > blockBytes {
-			blocks, size = append(blocks, nil), 0
+			blocks = append(blocks, nil)
+			size = 0
 		}
 		last := len(blocks) - 1
 		blocks[last] = append(blocks[last], s.Entries[i])

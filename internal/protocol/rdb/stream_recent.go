@@ -54,7 +54,8 @@ func (d *decoder) producers() *Producers {
 		}
 		p.List = append(p.List, producer)
 	}
-	p.Added, p.Duplicates = d.length(), d.length()
+	p.Added = d.length()
+	p.Duplicates = d.length()
 	return p
 }
 
@@ -96,7 +97,8 @@ func HasRecentStream(payload []byte) bool {
 // MakePlain removes the state that servers before Redis 8.6 do not have. Released entries get a new
 // consumer with an empty name, from which others can claim them.
 func (s *Stream) MakePlain() {
-	s.Producers, s.plain = nil, true
+	s.Producers = nil
+	s.plain = true
 	for i := range s.Groups {
 		if g := &s.Groups[i]; len(g.Released) > 0 {
 			g.Consumers = append(g.Consumers, Consumer{Active: -1})

@@ -145,9 +145,11 @@ func (d *decoder) valueTo(v *Value, code uint8) error {
 		v.Type = Hash
 		d.hash(v, code)
 	case codeStream, codeStream2, codeStream3, codeStream4, codeStream5:
-		v.Type, v.Stream = StreamType, d.stream(code)
+		v.Type = StreamType
+		v.Stream = d.stream(code)
 	case codeModule:
-		v.Type, v.Module = Module, d.module()
+		v.Type = Module
+		v.Module = d.module()
 	default:
 		return UnsupportedError{Code: code}
 	}
@@ -287,7 +289,8 @@ func (d *decoder) hash(v *Value, code uint8) {
 				at = first + int64(after) - 1
 			}
 		}
-		field, value := d.text(), d.text()
+		field := d.text()
+		value := d.text()
 		if code == codeHashValkey {
 			at = max(int64(d.u64()), 0) // -1: never
 		}

@@ -112,7 +112,8 @@ func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (
 	w.version = max(w.version, versionOf(payload[0]))
 	b := w.buf[:0]
 	if database != w.database {
-		b, w.database = appendLength(append(b, opDatabase), uint64(database)), database
+		b = appendLength(append(b, opDatabase), uint64(database))
+		w.database = database
 	}
 	if expireAt != 0 {
 		b = le.AppendUint64(append(b, opExpiryMs), uint64(expireAt))

@@ -17,7 +17,8 @@ const maxDigits = 17
 // find them.
 func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
 	const hidden = 1 << 52
-	fraction, e := math.Float64bits(v)&(hidden-1), int(math.Float64bits(v)>>52)
+	fraction := math.Float64bits(v) & (hidden - 1)
+	e := int(math.Float64bits(v) >> 52)
 	if e > 0 {
 		fraction |= hidden
 	} else {
@@ -25,13 +26,15 @@ func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
 	}
 	shift := bits.LeadingZeros64(fraction)
 	e -= 1075 + shift // v = fraction << shift * 2^e
-	value, above := fraction<<shift, uint64(1)<<(shift-1)
+	value := fraction << shift
+	above := uint64(1) << (shift - 1)
 	below := above // half the distance to the next numbers
 	if fraction == hidden {
 		below /= 2
 	}
 	p := powerFor(e)
-	high, low := p.times(value+above)-1, p.times(value-below)+1
+	high := p.times(value+above) - 1
+	low := p.times(value-below) + 1
 	g := grisu{delta: high - low, offset: high - p.times(value), point: uint(-(e + p.two + 64))}
 	exp = g.generate(high) - p.ten
 	return g.digits, g.n, exp
@@ -50,7 +53,8 @@ type grisu struct {
 // generate writes digits until the rest is below delta, and returns the power of ten of the last one.
 func (g *grisu) generate(high uint64) (exp int) {
 	one := uint64(1) << g.point
-	whole, rest := uint32(high>>g.point), high&(one-1)
+	whole := uint32(high >> g.point)
+	rest := high & (one - 1)
 	exp = 9
 	for unit := uint32(1e9); unit > 0; unit /= 10 {
 		g.add(uint64(whole / unit))
@@ -62,9 +66,9 @@ func (g *grisu) generate(high uint64) (exp int) {
 		exp--
 	}
 	for ; ; exp-- {
-		rest = rest * 10
-		g.delta = g.delta * 10
-		g.offset = g.offset * 10
+		rest *= 10
+		g.delta *= 10
+		g.offset *= 10
 		g.add(rest >> g.point)
 		rest &= one - 1
 		if rest < g.delta {

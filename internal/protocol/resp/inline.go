@@ -93,7 +93,8 @@ func splitWords(line []byte, args [][]byte, max int, join bool) (out [][]byte, o
 		if i >= len(line) || line[i] == 0 || len(out)-len(args) > max {
 			return out, true
 		}
-		start, write := i, i
+		start := i
+		write := i
 		for i < len(line) && !endsWord(line[i]) {
 			c := line[i]
 			if c != '"' && c != '\'' {

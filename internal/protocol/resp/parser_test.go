@@ -357,14 +357,16 @@ func TestSkipper_EndsExactlyAfterTheCommandHoweverItIsDivided(t *testing.T) {
 	const command, next = "*3\r\n$3\r\nSET\r\n$0\r\n\r\n$12\r\n$1\r\n*2\r\n$0\r\n\r\n", "*1\r\n$4\r\nPING\r\n"
 	for step := 1; step <= len(command+next); step++ {
 		var s Skipper
-		consumed, done := 0, false
+		consumed := 0
+		done := false
 		for arrived := 0; !done && arrived < len(command+next); {
 			arrived = min(arrived+step, len(command+next))
 			n, ended, err := s.Skip([]byte((command + next)[consumed:arrived]))
 			if err != nil {
 				t.Fatalf("in pieces of %d bytes: %v", step, err)
 			}
-			consumed, done = consumed+n, ended
+			consumed += n
+			done = ended
 		}
 		if !done || consumed != len(command) {
 			t.Errorf("in pieces of %d bytes: skipped %d bytes (complete: %v), want %d", step, consumed, done, len(command))

@@ -38,7 +38,8 @@ func (s *Skipper) Skip(buf []byte) (n int, done bool, err error) {
 			s.args--
 			s.bytes = length + 2
 		default:
-			s.started, s.args = true, length
+			s.started = true
+			s.args = length
 		}
 		n = next
 	}

@@ -157,13 +157,15 @@ func AppendDouble(dst []byte, v float64) []byte {
 		return strconv.AppendInt(dst, i, 10)
 	}
 	if math.Signbit(v) {
-		dst, v = append(dst, '-'), -v
+		dst = append(dst, '-')
+		v = -v
 	}
 	if v == 0 {
 		return append(dst, '0')
 	}
 	scratch, n, last := digitsOf(v)
-	digits, exp := scratch[:n], last+n-1
+	digits := scratch[:n]
+	exp := last + n - 1
 	switch whole := exp + 1; {
 	case last >= 0 && exp < len(digits)+7:
 		dst = append(dst, digits...)

@@ -176,7 +176,8 @@ func (h Histogram) Count() (n uint64) {
 // the largest bound. The buckets are wide, so it assumes that the logarithms of the durations are spread
 // evenly within a bucket.
 func (h Histogram) Quantile(q float64) float64 {
-	rank, seen := q*float64(h.Count()), 0.0
+	rank := q * float64(h.Count())
+	seen := 0.0
 	if rank == 0 {
 		return 0
 	}

@@ -155,11 +155,13 @@ func (r *AdminRequest) check() error {
 	switch r.Op {
 	case AdminStatus, AdminRebalance, AdminPause, AdminResume, AdminToken, AdminVerify:
 	case AdminConfirm:
-		may.Slots, may.Sync = r.Slots, r.Sync
+		may.Slots = r.Slots
+		may.Sync = r.Sync
 	case AdminDrain, AdminUndrain:
 		may.Node = r.Node
 	case AdminRemove:
-		may.Node, may.Force = r.Node, r.Force
+		may.Node = r.Node
+		may.Force = r.Force
 	case AdminTransfer, AdminSplit, AdminReplace:
 		may.Partition = r.Partition
 		if r.Op != AdminSplit {
@@ -172,7 +174,8 @@ func (r *AdminRequest) check() error {
 			return ErrAdminPartition
 		}
 	case AdminSettings:
-		may.Key, may.Value = r.Key, r.Value
+		may.Key = r.Key
+		may.Value = r.Value
 		if r.Key == "" && r.Value != "" {
 			return ErrAdminKey
 		}
@@ -182,12 +185,14 @@ func (r *AdminRequest) check() error {
 			may.Seen = r.Seen
 		}
 	case AdminRestore:
-		may.Value, may.VersionOffset = r.Value, r.VersionOffset
+		may.Value = r.Value
+		may.VersionOffset = r.VersionOffset
 	case AdminStandby:
 		if r.Value == "on" || r.Value == "off" {
 			may.Value = r.Value
 		} else {
-			may.CompleteMs, may.Problem = r.CompleteMs, r.Problem
+			may.CompleteMs = r.CompleteMs
+			may.Problem = r.Problem
 			may.DifferingUsers = r.DifferingUsers
 		}
 	default:

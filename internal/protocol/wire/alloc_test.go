@@ -23,7 +23,8 @@ func hotPath(buf []byte, lim *Limits) int {
 	FinishCommand(buf, body, 2)
 	FinishFrame(buf, start)
 
-	sum, rest := 0, buf
+	sum := 0
+	rest := buf
 	for len(rest) > 0 {
 		frame, n, err := ParseFrame(rest, lim.MaxFrame)
 		var r Request

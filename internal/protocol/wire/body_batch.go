@@ -56,7 +56,8 @@ func (w *WriteItems) Next(item *WriteItem) (ok bool, err error) {
 	if !w.has(writeItemHeader) {
 		return false, w.end()
 	}
-	item.Op, item.OpFlags = Op(w.rest[0]), w.rest[1]
+	item.Op = Op(w.rest[0])
+	item.OpFlags = w.rest[1]
 	n := le.Uint32(w.rest[4:])
 	switch item.Op {
 	case OpPut, OpDelete, OpIncrement, OpExpire, OpPersist:

@@ -101,7 +101,8 @@ func (p *PutBody) Decode(flags uint8, body []byte, lim *Limits) error {
 	if uint64(len(body)) < uint64(keyLen) {
 		return ErrTruncated
 	}
-	p.Key, p.Value = body[:keyLen:keyLen], body[keyLen:]
+	p.Key = body[:keyLen:keyLen]
+	p.Value = body[keyLen:]
 	if uint64(len(p.Value)) > uint64(lim.MaxValue) {
 		return ErrValueTooLarge
 	}
@@ -201,14 +202,16 @@ func (e *ExpireBody) Decode(flags uint8, body []byte, lim *Limits) error {
 // for routing requests by key, and validates nothing. It returns nil for other operations and for bodies
 // that are too short.
 func KeyOf(op Op, opFlags uint8, body []byte) []byte {
-	before, keyLen := uint64(0), uint64(len(body))
+	before := uint64(0)
+	keyLen := uint64(len(body))
 	switch op {
 	case OpGet, OpPersist:
 	case OpPut:
 		if len(body) < 4 {
 			return nil
 		}
-		before, keyLen = 4, uint64(le.Uint32(body))
+		before = 4
+		keyLen = uint64(le.Uint32(body))
 		fallthrough
 	case OpDelete:
 		if opFlags&WriteIfVersion != 0 {

@@ -110,8 +110,10 @@ func DecodeEvents(body []byte) (Events, error) {
 			if len(e.Key) < 4 || uint64(le.Uint32(e.Key)) > uint64(len(e.Key)-4) {
 				return Events{}, ErrTruncated
 			}
-			n, both := le.Uint32(e.Key), e.Key[4:]
-			e.Key, e.Fields = both[:n], both[n:]
+			n := le.Uint32(e.Key)
+			both := e.Key[4:]
+			e.Key = both[:n]
+			e.Fields = both[n:]
 		}
 		events.List = append(events.List, e)
 		rest = rest[keyEnd:]

@@ -26,6 +26,7 @@ func (p *PublishBody) Decode(body []byte, lim *Limits) error {
 	if body = body[4:]; uint64(size) > uint64(len(body)) {
 		return ErrTruncated
 	}
-	p.Channel, p.Message = body[:size], body[size:]
+	p.Channel = body[:size]
+	p.Message = body[size:]
 	return CheckKey(p.Channel, lim)
 }

@@ -107,7 +107,8 @@ func (p *ScanPage) Next(e *ScanEntry) (ok bool, err error) {
 		return false, p.end()
 	}
 	header := p.rest
-	keyLen, expiry := uint64(le.Uint32(header)), le.Uint64(header[16:])
+	keyLen := uint64(le.Uint32(header))
+	expiry := le.Uint64(header[16:])
 	b, err := p.take(scanEntryHeader, keyLen+uint64(le.Uint32(header[4:])))
 	if err != nil {
 		return false, err

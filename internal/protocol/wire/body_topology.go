@@ -100,7 +100,8 @@ const roleStandby = 1
 // appendLater appends the fields that later versions of the protocol added: states, terms, first
 // slots and the role. It leaves out trailing fields that contain only zeros.
 func (t *Topology) appendLater(dst []byte) []byte {
-	states, terms := false, false
+	states := false
+	terms := false
 	for i := range t.Nodes {
 		states = states || t.Nodes[i].State != 0
 	}

@@ -145,9 +145,12 @@ func (c *Change) Decode(b []byte) (rest []byte, err error) {
 	if b = b[changeBytes:]; key+value+old > uint64(len(b)) {
 		return nil, ErrTruncated
 	}
-	c.Key, b = b[:key:key], b[key:]
-	c.Value, b = b[:value:value], b[value:]
-	c.Old, b = b[:old:old], b[old:]
+	c.Key = b[:key:key]
+	b = b[key:]
+	c.Value = b[:value:value]
+	b = b[value:]
+	c.Old = b[:old:old]
+	b = b[old:]
 	return b, nil
 }
 

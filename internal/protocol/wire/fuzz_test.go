@@ -230,7 +230,8 @@ func FuzzTopology(f *testing.F) {
 	topology := Topology{Epoch: 1, ClusterID: "c", Nodes: []TopologyNode{{ID: "n", Address: "a:1"}},
 		Partitions: []TopologyPartition{{Leader: 0, Replicas: []uint16{0}}, {Leader: NoLeader}}}
 	f.Add(topology.Append(nil))
-	topology.Nodes[0].State, topology.Partitions[0].Term = StateDraining, 7
+	topology.Nodes[0].State = StateDraining
+	topology.Partitions[0].Term = 7
 	f.Add(topology.Append(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		// A node takes 56 bytes and a partition 40 for 6 and 3 on the wire.

@@ -13,7 +13,8 @@ func (l *list) begin(body []byte, header int, limit uint32) error {
 	if len(body) < 4 {
 		return ErrTruncated
 	}
-	n, rest := le.Uint32(body), body[4:]
+	n := le.Uint32(body)
+	rest := body[4:]
 	if n > limit {
 		return ErrBatchTooLarge
 	}
@@ -65,7 +66,8 @@ func (l *list) nextBytes(limit uint32) (b []byte, ok bool, err error) {
 }
 
 func (l *list) fail(err error) error {
-	l.left, l.rest = 0, nil
+	l.left = 0
+	l.rest = nil
 	return err
 }
 

@@ -194,7 +194,8 @@ func (r *Request) decodeOptional(b []byte) ([]byte, error) {
 		b = b[9:]
 	}
 	if r.Flags&FlagDurability != 0 {
-		r.Acks, r.Durability = Acks(b[0]), Durability(b[1])
+		r.Acks = Acks(b[0])
+		r.Durability = Durability(b[1])
 		if r.Acks > AcksLeader || r.Durability > DurabilityNever {
 			return nil, ErrUnknownLevel
 		}

@@ -250,7 +250,8 @@ func (r *Response) decodeOptional(b []byte) ([]byte, error) {
 		if n > maxHelloString || len(b)-2-(r.Flags&ReplyIndex).optionalSize() < n {
 			return nil, ErrTruncated
 		}
-		r.Leader, b = b[2:2+n:2+n], b[2+n:]
+		r.Leader = b[2 : 2+n : 2+n]
+		b = b[2+n:]
 	}
 	if r.Flags&ReplyIndex != 0 {
 		r.Index = le.Uint64(b)

@@ -204,7 +204,8 @@ func (v *vectorRequest) encode(t *testing.T) []byte {
 	case OpWriteBatch:
 		dst = BeginBatch(dst)
 		for _, item := range v.Items {
-			itemOp, at := opByName(t, item.Op), len(dst)
+			itemOp := opByName(t, item.Op)
+			at := len(dst)
 			dst = BeginWriteItem(dst, itemOp, item.OpFlags)
 			dst = item.encode(itemOp, item.OpFlags, dst)
 			FinishWriteItem(dst, at)
@@ -386,7 +387,8 @@ func (v *vectorReply) decode(frame []byte) (got vectorReply, err error) {
 	case "BACKUP":
 		got.Piece = new(BackupPiece)
 		err := got.Piece.Decode(r.Body)
-		got.Value, got.Piece.Data = string(got.Piece.Data), nil
+		got.Value = string(got.Piece.Data)
+		got.Piece.Data = nil
 		return got, err
 	case "GETBATCH", "WRITEBATCH":
 		return got, v.decodeItems(&got, r.Body)

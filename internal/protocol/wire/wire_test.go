@@ -18,7 +18,8 @@ import (
 )
 
 func TestStatusTable_IsSortedAndComplete(t *testing.T) {
-	last, names := -1, map[string]bool{}
+	last := -1
+	names := map[string]bool{}
 	for _, s := range Statuses() {
 		if int(s.Status) <= last {
 			t.Errorf("%s (%d) follows %d", s.Name, s.Status, last)
@@ -287,7 +288,8 @@ func TestHeaders_RoundTrip(t *testing.T) {
 		}
 		if r.Flags&FlagSession != 0 {
 			copy(r.Session[:], rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "session"))
-			r.Sequence, r.Acknowledged = rapid.Uint64().Draw(t, "sequence"), rapid.Uint64().Draw(t, "acknowledged")
+			r.Sequence = rapid.Uint64().Draw(t, "sequence")
+			r.Acknowledged = rapid.Uint64().Draw(t, "acknowledged")
 		}
 		if r.Flags&FlagPublisher != 0 {
 			r.Publisher = rapid.Make[Publisher]().Draw(t, "publisher")
@@ -307,7 +309,8 @@ func TestHeaders_RoundTrip(t *testing.T) {
 		if !bytes.Equal(got.Body, r.Body) {
 			t.Fatalf("body %x, want %x", got.Body, r.Body)
 		}
-		got.Body, r.Body = nil, nil
+		got.Body = nil
+		r.Body = nil
 		if !reflect.DeepEqual(got, r) {
 			t.Fatalf("%+v, want %+v", got, r)
 		}
@@ -343,7 +346,10 @@ func TestReplyHeaders_RoundTrip(t *testing.T) {
 		if !bytes.Equal(got.Body, r.Body) || !bytes.Equal(got.Leader, r.Leader) {
 			t.Fatalf("%+v, want %+v", got, r)
 		}
-		got.Body, r.Body, got.Leader, r.Leader = nil, nil, nil, nil
+		got.Body = nil
+		r.Body = nil
+		got.Leader = nil
+		r.Leader = nil
 		if !reflect.DeepEqual(got, r) {
 			t.Fatalf("%+v, want %+v", got, r)
 		}
@@ -418,7 +424,8 @@ func TestWriteBodies_RoundTrip(t *testing.T) {
 		flags := rapid.SampledFrom([]uint8{0, WriteTTL, WriteExpireAt, WriteKeepTTL, WriteIfVersion,
 			WriteIfVersion | WriteTTL, WriteIfAbsent | WriteExpireAt, WriteReturnOld | WriteIfPresent}).Draw(t, "flags")
 		var want PutBody
-		want.Key, want.Value = key, value
+		want.Key = key
+		want.Value = value
 		if flags&(WriteTTL|WriteExpireAt) != 0 {
 			want.Expiry = rapid.Uint64Range(1, maxTTL).Draw(t, "expiry")
 		}

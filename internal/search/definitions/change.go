@@ -71,7 +71,8 @@ func (x *Index) Check(check Check) error {
 }
 
 func (s Set) alter(name string, args [][]byte, check Check) error {
-	x, a := s.Find(name), schema.Arguments{Unread: args}
+	x := s.Find(name)
+	a := schema.Arguments{Unread: args}
 	switch {
 	case x == nil:
 		return Unknown(name)

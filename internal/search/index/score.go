@@ -89,7 +89,8 @@ func (s *scorer) add(docs *roaring.Bitmap, weight float64, words []uint32, n *qu
 		if i%prefetchBatch == 0 && words != nil {
 			s.prefetch(list[i:min(i+prefetchBatch, len(list))])
 		}
-		frequency, counts := 1, true
+		frequency := 1
+		counts := true
 		if words != nil {
 			frequency, counts = s.occurrences(list[i], words, n.Fields)
 		}

@@ -228,7 +228,8 @@ func (p *parser) fieldClause(start int) *Node {
 }
 
 func (p *parser) textClause(start int, names []string) *Node {
-	outer, wasInField := p.fields, p.inField
+	outer := p.fields
+	wasInField := p.inField
 	defer func() { p.fields, p.inField = outer, wasInField }()
 	p.fields = nil
 	p.inField = true

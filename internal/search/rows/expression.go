@@ -234,13 +234,15 @@ func operation(operator string, left, right expression) expression {
 		operator[0] == '>' || operator == "!=",
 	}
 	return func(e *execution) value {
-		a, b := left(e), right(e)
+		a := left(e)
+		b := right(e)
 		e.work(sizeOf(a, b) / bytesPerWork)
 		if a.kind == number || b.kind == number { // a text that spells a number compares as that number
 			x, isNumberA := a.asNumber()
 			y, isNumberB := b.asNumber()
 			if isNumberA && isNumberB {
-				a, b = numberOf(x), numberOf(y)
+				a = numberOf(x)
+				b = numberOf(y)
 			} else if truth[0] != truth[2] && !a.isEmpty() && !b.isEmpty() {
 				e.fail("Error converting string to a number for '%s'", operator)
 			}

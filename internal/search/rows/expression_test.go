@@ -84,7 +84,8 @@ func FuzzExpression(f *testing.F) {
 		f.Add(source[:min(len(source), 300)])
 	}
 	c := fruit(f, 2)
-	c.maxBytes, c.maxWork = 1<<20, 100_000
+	c.maxBytes = 1 << 20
+	c.maxWork = 100_000
 	f.Fuzz(func(t *testing.T, source string) {
 		if w := (&resp.Writer{Proto: 2}); c.execute(w, apply(source)) == nil {
 			describe(t, w.Buf)

@@ -101,7 +101,8 @@ func (e *execution) expandFormat(format string, replace func(letter byte) (s str
 		if !found {
 			return out.String()
 		}
-		s, ok := "%", after != ""
+		s := "%"
+		ok := after != ""
 		if ok && after[0] != '%' {
 			s, ok = replace(after[0])
 		}

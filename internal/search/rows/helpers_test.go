@@ -98,7 +98,8 @@ func (c *cluster) charge(bytes int) error {
 
 // execute runs SEARCH or AGGREGATE. The results of all nodes but the first are encoded and decoded.
 func (c *cluster) execute(w *resp.Writer, args [][]byte) error {
-	c.loads, c.work = 0, 0
+	c.loads = 0
+	c.work = 0
 	c.charged = 0
 	r, err := Parse(string(args[0]) == "AGGREGATE", args[1:], c.schema)
 	if err != nil {

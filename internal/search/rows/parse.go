@@ -234,7 +234,8 @@ func (p *parser) parseOrder(args [][]byte) (o order) {
 // planLimit adds a LIMIT. As in Redis, it replaces the number of rows that the SORTBY before it keeps.
 func (p *parser) planLimit(offset, limit int) {
 	if p.sorted != nil && len(p.open.formulas) == 0 {
-		p.sorted.offset, p.sorted.limit = offset, limit
+		p.sorted.offset = offset
+		p.sorted.limit = limit
 	} else {
 		if p.sorted != nil {
 			p.sorted.limit = unlimited

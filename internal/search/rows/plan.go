@@ -181,7 +181,8 @@ func (p *parser) load(names []string) {
 		}
 		c, _ := p.source(name, true)
 		if len(names) > 1 && strings.EqualFold(names[0], "AS") {
-			name, names = names[1], names[2:]
+			name = names[1]
+			names = names[2:]
 		}
 		p.show(name, c)
 	}
@@ -200,7 +201,8 @@ func (p *parser) scoreColumn() column {
 // endStage ends the open stage with a range of rows, and starts the next one.
 func (p *parser) endStage(offset, limit int) *stage {
 	s := p.open
-	s.offset, s.limit = offset, limit
+	s.offset = offset
+	s.limit = limit
 	p.stages = append(p.stages, s)
 	p.open = &stage{order: s.order}
 	return s

@@ -205,7 +205,8 @@ func TestRequest_FailsAtTheLimitsOfMemoryAndWork(t *testing.T) {
 		}
 	}
 
-	c.maxBytes, c.maxWork = 0, 10_000
+	c.maxBytes = 0
+	c.maxWork = 10_000
 	command := `AGGREGATE large APPLY 'split("a,a,a,a")' AS l GROUPBY 30` + strings.Repeat(" @l", 30)
 	if got := c.do(t, command); got != errWork.Error() {
 		t.Errorf("a row in 4^30 groups gave %.50q, want the error of the work limit", got)
@@ -247,7 +248,8 @@ func FuzzParse(f *testing.F) {
 		f.Add(example.command)
 	}
 	c := fruit(f, 2)
-	c.maxBytes, c.maxWork = 1<<20, 100_000
+	c.maxBytes = 1 << 20
+	c.maxWork = 100_000
 	f.Fuzz(func(t *testing.T, line string) {
 		args, ok := resp.SplitWords([]byte(line))
 		for proto := 2; ok && len(args) > 0 && proto <= 3; proto++ {

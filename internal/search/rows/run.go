@@ -129,7 +129,8 @@ func (e *execution) doc() uint32 { return e.docs[e.row.match] }
 func (e *execution) read(early bool) {
 	needsDocument := !early && e.document != 0
 	for i := range e.columns {
-		c, v := &e.columns[i], &e.row.values[i]
+		c := &e.columns[i]
+		v := &e.row.values[i]
 		switch {
 		case c.early != early:
 			continue
@@ -147,7 +148,8 @@ func (e *execution) read(early bool) {
 
 func (e *execution) readDocument(d index.Document, early bool) {
 	for i := range e.columns {
-		c, v := &e.columns[i], &e.row.values[i]
+		c := &e.columns[i]
+		v := &e.row.values[i]
 		if c.early == early && c.path != "" && v.kind == absent && e.work(1) {
 			d.Values(c.path, func(found index.Value) {
 				if v.kind == absent { // of the matches of a JSONPath, the first counts

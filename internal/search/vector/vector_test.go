@@ -63,7 +63,8 @@ func (m *model) all(q Query) (hits []Hit) {
 // recall returns the share of the 10 nearest documents that Nearest finds, and its mean work.
 func (m *model) recall(t *testing.T, queries [][]float64, allowed *roaring.Bitmap) (share float64, work int) {
 	t.Helper()
-	found, wanted := 0, 0
+	found := 0
+	wanted := 0
 	for _, v := range queries {
 		q := m.query(v, allowed)
 		q.EF = 40
@@ -249,7 +250,8 @@ func TestGraph_KeepsItsRecallOnHardData(t *testing.T) {
 
 // The digest must be the same on arm64, with GOAMD64=v3, and with SIMD_DISABLE=all.
 func TestGraph_IsTheSameOnAllProcessors(t *testing.T) {
-	r, digest := rand.New(rand.NewPCG(1, 1)), fnv.New32a()
+	r := rand.New(rand.NewPCG(1, 1))
+	digest := fnv.New32a()
 	m := newModel(Options{Dimension: 100, Metric: Cosine, M: 8, EFConstruction: 60})
 	for doc := range uint32(600) {
 		v := around(r, make([]float64, 100), 1)
@@ -309,7 +311,8 @@ func TestSearch_StopsAtTheErrorOfSpend(t *testing.T) {
 		m.set(doc, []float64{float64(doc)})
 	}
 	tooMuch := errors.New("too much work")
-	q, loads := m.query([]float64{0}, nil), 0
+	q := m.query([]float64{0}, nil)
+	loads := 0
 	q.Load = func(uint32, func([]byte)) { loads++ }
 	q.Spend = func(int) error { return tooMuch }
 	if hits, err := m.Within(q, 1e9); hits != nil || !errors.Is(err, tooMuch) || loads > batchSize {

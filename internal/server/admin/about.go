@@ -110,7 +110,8 @@ func humanBytes(n int64) string {
 	if n < 1024 {
 		return strconv.FormatInt(n, 10) + " B"
 	}
-	value, unit := float64(n)/1024, 0
+	value := float64(n) / 1024
+	unit := 0
 	for units := "KMGTP"; value >= 1024 && unit < len(units)-1; unit++ {
 		value /= 1024
 	}

@@ -168,7 +168,8 @@ func reportCluster(s Scrape, c *stats.Cluster) {
 	}
 	leads := slices.ContainsFunc(c.Members, func(m stats.Member) bool { return m.Self && m.ID == c.MetaLeader })
 	s.Gauge("cluster_meta_leader", "1 while this node leads the meta group.", Truth(leads))
-	leases, hits := c.Reads.ByLevel["lease"], c.Reads.LeaseHits
+	leases := c.Reads.ByLevel["lease"]
+	hits := c.Reads.LeaseHits
 	s.Counter("lease_reads_total", "Reads with level lease, by whether they needed a ReadIndex round.",
 		float64(hits), "result", "hit")
 	s.Counter("lease_reads_total", "", float64(leases-min(hits, leases)), "result", "round")

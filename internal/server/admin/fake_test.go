@@ -43,7 +43,9 @@ func busyNode() *fake {
 
 // busyCluster is a cluster of three nodes, one of them down, with a move under way.
 func busyCluster() *stats.Cluster {
-	a, b, c := strings.Repeat("a1", 16), strings.Repeat("b2", 16), strings.Repeat("c3", 16)
+	a := strings.Repeat("a1", 16)
+	b := strings.Repeat("b2", 16)
+	c := strings.Repeat("c3", 16)
 	heard := time.Now().Add(-2 * time.Second)
 	return &stats.Cluster{
 		Transactions: stats.Transactions{Pending: 1, OldestSeconds: 0.002, CrossPartition: map[string]uint64{"MSET": 12}},

@@ -122,7 +122,9 @@ func TestHandler_OnlyReadingAndOnlyWhatThereIs(t *testing.T) {
 
 func TestHandler_UsersGuardAllButHealth(t *testing.T) {
 	o := options(busyNode())
-	o.Users, o.DebugEndpoints, o.Console = threeUsers(t), true, greeter{}
+	o.Users = threeUsers(t)
+	o.DebugEndpoints = true
+	o.Console = greeter{}
 	h := newHandler(o)
 	const none, wrong = "", "nobody"
 	for _, tc := range []struct {
@@ -178,7 +180,8 @@ func TestHandler_FailedLoginsAreLimited(t *testing.T) {
 
 func TestHandler_UnknownHostNamesAreRefused(t *testing.T) {
 	o := options(busyNode())
-	o.Hosts, o.Console = []string{"db1.example.com"}, greeter{}
+	o.Hosts = []string{"db1.example.com"}
+	o.Console = greeter{}
 	h := newHandler(o)
 	for host, known := range map[string]bool{
 		"127.0.0.1:8343": true, "10.1.2.3": true, "[::1]:8343": true, "[::1]": true, "localhost:8343": true, "LOCALHOST": true, "": true,

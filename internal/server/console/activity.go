@@ -54,7 +54,8 @@ func (c *Console) addActivity(out *Report) {
 	for i := range slow[:min(len(slow), slowMost)] {
 		one := LoggedCommand{LoggedCommand: slow[i]}
 		if key, cut := slow[i].Key.Bytes(); len(key) > 0 {
-			one.Key, one.KeyName = key, nameOf(key)
+			one.Key = key
+			one.KeyName = nameOf(key)
 			if cut {
 				one.KeyName += "…"
 			}

@@ -99,7 +99,8 @@ func explain(v *status.View, r *wire.AdminRequest) *Consequences {
 	replicas := 0
 	leads := 0
 	if n := v.Node(r.Node); n != nil {
-		replicas, leads = n.Replicas, n.Leads
+		replicas = n.Replicas
+		leads = n.Leads
 	}
 	switch r.Op {
 	case wire.AdminDrain:

@@ -112,7 +112,8 @@ func (c *Console) cluster(w http.ResponseWriter, r *http.Request) {
 }
 
 func describe(v *status.View) *Cluster {
-	st, h := v.Status, status.Judge(v.Status)
+	st := v.Status
+	h := status.Judge(v.Status)
 	out := &Cluster{
 		Verdict:     h.Verdict.String(),
 		Caveat:      h.Caveat(),

@@ -67,18 +67,21 @@ func TestCluster_LargeClustersShowTheirProblemsFirst(t *testing.T) {
 }
 
 func TestCluster_EveryChangeSaysWhatItDoes(t *testing.T) {
-	v, partition := status.New(twoNodes(3)), 1
+	v := status.New(twoNodes(3))
+	partition := 1
 	for _, op := range wire.AdminOps() {
 		r := &wire.AdminRequest{Op: op}
 		switch op {
 		case wire.AdminDrain, wire.AdminUndrain, wire.AdminRemove:
 			r.Node = nodeA
 		case wire.AdminTransfer, wire.AdminReplace:
-			r.Node, r.Partition = nodeA, &partition
+			r.Node = nodeA
+			r.Partition = &partition
 		case wire.AdminSplit:
 			r.Partition = &partition
 		case wire.AdminSettings:
-			r.Key, r.Value = "replicas", "5"
+			r.Key = "replicas"
+			r.Value = "5"
 		case wire.AdminUsers:
 			r.Document = "user ann"
 		case wire.AdminStandby, wire.AdminRestore:

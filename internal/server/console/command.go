@@ -49,7 +49,8 @@ func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOther
 	if db < 0 || db >= database.Count {
 		db = 0 // the node refuses the number
 	}
-	stored, keyspace := slices.Clone(args), request.Keyspace{Database: db}
+	stored := slices.Clone(args)
+	keyspace := request.Keyspace{Database: db}
 	keyspace.StoreKeys(spec, stored)
 	if err := user.Authorize(spec, stored, db); err != nil {
 		return err

@@ -191,7 +191,8 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	}
 	reply := Live{Rights: c.rights(userOf(r)), Types: c.typeViews(), Reports: c.reports(r, &request)}
 	reply.Facts = c.recorder.lastFacts()
-	reply.State, reply.About = admin.Describe(c.opts.Source.State()), admin.About(reply.Facts, c.opts.Clock())
+	reply.State = admin.Describe(c.opts.Source.State())
+	reply.About = admin.About(reply.Facts, c.opts.Clock())
 	reply.Facts.Commands = nil
 	reply.Facts.Cluster = nil
 	reply.Facts.Log.Fsync = stats.Histogram{}

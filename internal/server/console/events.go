@@ -45,7 +45,8 @@ func (e *eventFinder) look(f *stats.Facts, now time.Time) {
 	add := func(kind, format string, args ...any) {
 		e.Add(metrics.Event{At: now.UnixMilli(), Kind: kind, Text: fmt.Sprintf(format, args...)})
 	}
-	won, members := f.Cluster.Raft.ElectionsWon, map[string]stats.Member{}
+	won := f.Cluster.Raft.ElectionsWon
+	members := map[string]stats.Member{}
 	if won > e.won {
 		add(eventElection, "won %s (each partition and the meta group elect their own leader)",
 			status.CountOf(won-e.won, "election"))

@@ -74,7 +74,8 @@ func (c *Console) mayRead(w http.ResponseWriter) bool {
 // search scans until it has found enough keys, by number or by bytes, or for a limited time.
 func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor string, err error) {
 	defer cn.reader.SetBudget(maxReplyBytes)
-	began, visits := c.opts.Clock(), scanLeast
+	began := c.opts.Clock()
+	visits := scanLeast
 	foundBytes := 0
 	for cursor = max(r.Cursor, "0"); ; {
 		args := resp.Args("SCAN", cursor, "MATCH", cmp.Or(r.Pattern, "*"), "COUNT", strconv.Itoa(visits))
@@ -117,9 +118,11 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys, sizes := make([]Key, 0, len(found)), [][][]byte(nil)
+	keys := make([]Key, 0, len(found))
+	sizes := [][][]byte(nil)
 	for i, key := range found {
-		kind, ttl := &replies[2*i], &replies[2*i+1]
+		kind := &replies[2*i]
+		ttl := &replies[2*i+1]
 		if err := kind.Err(); err != nil {
 			return nil, err
 		}

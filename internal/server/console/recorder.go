@@ -129,7 +129,8 @@ func (r *Recorder) watch() {
 
 // take adds a sample. The first call only notes the counters.
 func (r *Recorder) take() {
-	now, f := r.clock(), r.source.Facts()
+	now := r.clock()
+	f := r.source.Facts()
 	user, system := metrics.CPUSeconds()
 	var free *uint64
 	if r.freeDisk != nil {
@@ -155,7 +156,8 @@ func (r *Recorder) take() {
 		}
 		r.samples = append(r.samples, s)
 	}
-	r.facts, r.at = f, now
+	r.facts = f
+	r.at = now
 	r.cpuSeconds = user + system
 }
 

@@ -62,7 +62,8 @@ func TestRecorder_CountersThatWereResetGiveNoNegativeRates(t *testing.T) {
 	s.facts.Commands = []stats.Command{{Name: "get", Latency: latency(10, 0, 0, 0)}}
 	s.facts.Node.Expired = 9
 	r.take()
-	s.now, s.facts = s.now.Add(time.Second), stats.Facts{Commands: []stats.Command{{Name: "get", Latency: latency(3, 0, 0, 0)}}}
+	s.now = s.now.Add(time.Second)
+	s.facts = stats.Facts{Commands: []stats.Command{{Name: "get", Latency: latency(3, 0, 0, 0)}}}
 	r.take()
 	all, _ := r.since(0)
 	if len(all) != 1 || all[0].Expired != 0 || all[0].Operations["get"] != 0 {

@@ -84,10 +84,12 @@ func (r *Report) restrict(user *auth.User, showsData bool) {
 	for i := range r.Slow {
 		slow := &r.Slow[i]
 		if hidden(slow.Key) {
-			slow.Key, slow.KeyName = nil, ""
+			slow.Key = nil
+			slow.KeyName = ""
 		}
 		if !user.MayAdmin() { // as for CLIENT LIST
-			slow.Remote, slow.Name = "", ""
+			slow.Remote = ""
+			slow.Name = ""
 		}
 	}
 	if user.MayAdmin() && showsData {

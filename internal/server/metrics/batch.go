@@ -84,7 +84,8 @@ func (b *Batch) flush(each time.Duration) {
 			r.Command.Fail(r.Errors)
 		}
 	}
-	b.n, b.lastRun = 0, nil
+	b.n = 0
+	b.lastRun = nil
 }
 
 // Fail counts an error reply of a command.
@@ -108,7 +109,8 @@ func (b *Batch) Each(took time.Duration) time.Duration {
 // End adds the batch to the counters. each is the latency of one command.
 func (b *Batch) End(c *Counters, each time.Duration) {
 	b.flush(each)
-	b.calls, b.Began = 0, time.Time{}
+	b.calls = 0
+	b.Began = time.Time{}
 	b.FirstKey = nil
 	b.EndReads(c)
 }
@@ -121,5 +123,6 @@ func (b *Batch) EndReads(c *Counters) {
 	if b.Misses > 0 {
 		c.Misses.Add(b.Misses)
 	}
-	b.Hits, b.Misses = 0, 0
+	b.Hits = 0
+	b.Misses = 0
 }

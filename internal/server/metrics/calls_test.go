@@ -35,7 +35,9 @@ func TestCalls_CountsCallsErrorsAndTime(t *testing.T) {
 	c.Add(5, time.Second)
 	f, called := c.Stats()
 	buckets := make([]uint64, latencyBuckets)
-	buckets[0], buckets[1], buckets[latencyBucket(time.Second)] = 1, 1, 5
+	buckets[0] = 1
+	buckets[1] = 1
+	buckets[latencyBucket(time.Second)] = 5
 	if !called || f.Calls != 7 || f.Errors != 1 || !slices.Equal(f.Latency.Counts, buckets) ||
 		f.Latency.SumSeconds != (5*time.Second+3*time.Microsecond).Seconds() {
 		t.Errorf("got %+v (%v)", f, called)

@@ -112,14 +112,17 @@ func (r *Rates) Update(c *Counters) {
 	}
 	calls := uint64(0)
 	c.eachCommand(func(command *Calls) { calls += command.calls.Load() })
-	in, out := c.BytesIn.Load(), c.BytesOut.Load()
+	in := c.BytesIn.Load()
+	out := c.BytesOut.Load()
 	if !r.at.IsZero() && calls >= r.calls { // otherwise CONFIG RESETSTAT has set them to zero
 		r.Calls.Store(int64(float64(calls-r.calls) / took))
 		r.KBIn.Store(int64(float64(in-r.in) / 1024 / took))
 		r.KBOut.Store(int64(float64(out-r.out) / 1024 / took))
 	}
-	r.at, r.calls = now, calls
-	r.in, r.out = in, out
+	r.at = now
+	r.calls = calls
+	r.in = in
+	r.out = out
 }
 
 // ErrorCodes counts the error replies to RESP clients by their first word, for INFO errorstats.

@@ -48,7 +48,8 @@ func (t *Tracer) Wants(parent *otlp.Parent, calls uint64, took time.Duration) bo
 
 // Trace sends a span for commands that end now.
 func (t *Tracer) Trace(c Traced) {
-	end, name := time.Now(), strings.ToUpper(c.Name)
+	end := time.Now()
+	name := strings.ToUpper(c.Name)
 	span := otlp.Span{Name: name, Parent: c.Parent, Start: end.Add(-c.Took), End: end}
 	add := func(key, value string) {
 		span.Attributes = append(span.Attributes, otlp.Attribute{Key: key, Value: value})

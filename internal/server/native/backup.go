@@ -41,7 +41,8 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 		return wire.Errorf(wire.Busy, "a connection may have %d BACKUP requests in progress; wait for a reply",
 			backupsPerSession)
 	}
-	flags, deadline := req.OpFlags, time.Duration(0)
+	flags := req.OpFlags
+	deadline := time.Duration(0)
 	if req.Flags&wire.FlagDeadline != 0 {
 		deadline = time.Duration(req.DeadlineMs) * time.Millisecond
 	}
@@ -86,7 +87,8 @@ func (s *Service) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupB
 	default:
 		var partitions int
 		piece.Token, partitions, err = s.Local.Backups.BeginAll(ctx, body.Token)
-		piece.Size, piece.Index = uint64(partitions), uint64(s.Local.State.VersionOffset())
+		piece.Size = uint64(partitions)
+		piece.Index = uint64(s.Local.State.VersionOffset())
 	}
 	if err == nil {
 		w.Buf = piece.AppendHeader(w.Buf)

@@ -184,7 +184,8 @@ func (s *frontEnd) runPrefetched(data []byte) (took int) {
 			break
 		}
 		off += size
-		frames[n], a.ends[n] = frame, off
+		frames[n] = frame
+		a.ends[n] = off
 		s.decodeForPrefetch(&a.ops[n], frame)
 	}
 	if n < 2 {

@@ -63,7 +63,8 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 	if head.Flags == 0 && id.epoch == 0 {
 		header = wire.BeginReply(scratch[:0], id.id, head.Status, head.Version)
 	} else {
-		head.Kind, head.ID = wire.KindReply, id.id
+		head.Kind = wire.KindReply
+		head.ID = id.id
 		if head.Version > 0 {
 			head.Flags |= wire.ReplyVersion
 		}

@@ -56,7 +56,8 @@ func (r *outputAllowance) check(o *Options, taken int64) (Failure, error) {
 	scarce := o.Buffers.Used()+more-size > c.BufferLimit/4*3 // keep the rest for clients that read
 	switch {
 	case more > size && !scarce:
-		r.grown, r.last = int(more), false
+		r.grown = int(more)
+		r.last = false
 		return 0, nil
 	case !r.last:
 		r.last = true
@@ -116,7 +117,8 @@ func (b *backlog) took(n int) {
 		*b = backlog{}
 	} else if b.off == len(b.chunks[0]) {
 		b.chunks[0] = nil
-		b.chunks, b.off = b.chunks[1:], 0
+		b.chunks = b.chunks[1:]
+		b.off = 0
 	}
 }
 

@@ -9,7 +9,8 @@ import (
 
 func TestOutput_OnlyAPeerThatTakesNothingGetsALargerAllowance(t *testing.T) {
 	settings := config.Default()
-	settings.OutputLimit, settings.BufferLimit = 8<<20, 100<<20
+	settings.OutputLimit = 8 << 20
+	settings.BufferLimit = 100 << 20
 	o := testOptions(settings)
 	var r outputAllowance
 	for taken := range int64(100) {

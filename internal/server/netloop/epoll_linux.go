@@ -90,7 +90,8 @@ func newLoopDriver(o Options, threads int) Driver {
 	if threads == 0 {
 		threads = defaultIOThreads()
 	}
-	d, opts := new(loopDriver), o.withDefaults()
+	d := new(loopDriver)
+	opts := o.withDefaults()
 	for range threads {
 		l := &loop{
 			driver: d, opts: opts, epoll: -1, wakeup: -1, listener: -1, started: time.Now(),
@@ -279,7 +280,8 @@ func (l *loop) serve() (owner bool) {
 // the replies.
 func (l *loop) finishIteration() {
 	var pos uint64
-	log, touched := l.opts.Log, l.touched
+	log := l.opts.Log
+	touched := l.touched
 	l.touched = l.previous[:0] // sending may mark a connection for the next iteration
 	l.rest.touched = touched
 	for _, c := range touched {
@@ -349,7 +351,8 @@ func (l *loop) release() {
 
 // shut sends the output that is ready and closes everything.
 func (l *loop) shut() {
-	l.draining, l.ending = true, true
+	l.draining = true
+	l.ending = true
 	l.awaitDetached()
 	l.readMail()
 	l.mu.Lock()

@@ -87,7 +87,8 @@ func TestEventLoop_LeavesTheDescriptorOfAnEndedSessionAlone(t *testing.T) {
 	l, addr := startLoop(t)
 	client := dial(t, addr)
 	echoes(t, client)
-	running, release := make(chan struct{}), make(chan struct{})
+	running := make(chan struct{})
+	release := make(chan struct{})
 	defer close(release)
 	on(l, func() {
 		for fd := range l.conns { // an earlier connection has had the same descriptor

@@ -114,7 +114,8 @@ func (h *handshake) await() []byte {
 
 // send is called by the goroutine.
 func (h *handshake) send(records []byte) {
-	c, records := h.conn, bytes.Clone(records)
+	c := h.conn
+	records = bytes.Clone(records)
 	c.post(func() {
 		c.tls.sealed = append(c.tls.sealed, records...)
 		c.touch()

@@ -36,14 +36,17 @@ func (l *loop) readMail() (stop bool) {
 	var counter [8]byte
 	rawRead(int32(l.wakeup), counter[:])
 	l.mu.Lock()
-	delivered, posted := l.delivered, l.posted
-	l.delivered, l.posted = l.empty[:0], nil
+	delivered := l.delivered
+	posted := l.posted
+	l.delivered = l.empty[:0]
+	l.posted = nil
 	l.awake = false
 	stop = l.stopping
 	l.mu.Unlock()
 	l.rest.posted = posted
 	for rest := delivered; len(rest) > 0; {
-		c, results := rest[0].to, l.results[:0]
+		c := rest[0].to
+		results := l.results[:0]
 		for len(rest) > 0 && rest[0].to == c {
 			results = append(results, rest[0].result)
 			rest = rest[1:]
@@ -53,7 +56,8 @@ func (l *loop) readMail() (stop bool) {
 		clear(results)
 		l.results = results
 	}
-	l.rest.delivered, l.rest.posted = nil, nil
+	l.rest.delivered = nil
+	l.rest.posted = nil
 	clear(delivered)
 	l.empty = delivered[:0]
 	for _, f := range posted {

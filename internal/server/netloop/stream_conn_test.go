@@ -19,7 +19,8 @@ func (s completingSession) Complete(results []any) {
 
 // The deliverer is a lane that all connections share, so it must not block.
 func TestStream_SessionOfAClosedConnectionMayDeliverWhileItCompletes(t *testing.T) {
-	conn, done := &streamConn{ended: true}, make(chan struct{})
+	conn := &streamConn{ended: true}
+	done := make(chan struct{})
 	conn.ses = completingSession{complete: func(result any) {
 		if result == "first" {
 			conn.Deliver("second")

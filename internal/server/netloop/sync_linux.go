@@ -64,14 +64,16 @@ func (s *syncer) more(waiting int) bool {
 		s.first = now
 	}
 	if waiting != s.waiting {
-		s.waiting, s.last = waiting, now
+		s.waiting = waiting
+		s.last = now
 	}
 	return now.Sub(s.last) < syncQuiet && now.Sub(s.first) < syncWait
 }
 
 // begin records the number of clients that wait for the sync that begins now.
 func (s *syncer) begin(waiting int) {
-	s.wanted, s.waiting = false, 0
+	s.wanted = false
+	s.waiting = 0
 	if waiting >= s.usualClients {
 		s.usualClients = waiting
 	} else {

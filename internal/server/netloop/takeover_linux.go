@@ -62,7 +62,8 @@ func (l *loop) takeOver() {
 	c := rest.running
 	// The old goroutine may still read these slices.
 	l.rest = iterationRest{}
-	l.previous, l.empty = nil, nil
+	l.previous = nil
+	l.empty = nil
 	l.results = nil
 	l.in = make([]byte, loopReadBytes)
 	l.opts.Buffers.Add(loopReadBytes)
@@ -82,7 +83,8 @@ func (l *loop) takeOver() {
 
 // reattach gives a session back to the loop.
 func (c *conn) reattach() {
-	l, arrived := c.loop, c.detached
+	l := c.loop
+	arrived := c.detached
 	c.detached = nil
 	l.opts.Buffers.Give(loopReadBytes)
 	l.detached--

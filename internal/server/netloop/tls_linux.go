@@ -41,7 +41,8 @@ const (
 
 // readTLS is read for a connection with TLS.
 func (c *conn) readTLS() {
-	t, l := c.tls, c.loop
+	t := c.tls
+	l := c.loop
 	if t.early || t.handshake != nil && !t.handshake.needsInput {
 		c.touch() // epoll reports the input again, when the connection is ready for it
 		return
@@ -59,7 +60,8 @@ func (c *conn) readTLS() {
 
 // decrypt passes the content of all complete records to the session. crypto/tls keeps an incomplete one.
 func (c *conn) decrypt() {
-	t, plain := c.tls, c.loop.in
+	t := c.tls
+	plain := c.loop.in
 	t.early = false
 	n, err := t.readAll(plain)
 	switch {

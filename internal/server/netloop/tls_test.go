@@ -114,12 +114,14 @@ func TestTLS_RecordsMayArriveInPieces(t *testing.T) {
 func TestTLS_RequestsMayArriveWithTheEndOfTheHandshake(t *testing.T) {
 	onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		for _, size := range []int{1, 200_000} {
-			socket, settings := &heldBack{Conn: dial(t, addr)}, trusting()
+			socket := &heldBack{Conn: dial(t, addr)}
+			settings := trusting()
 			settings.VerifyConnection = func(tls.ConnectionState) error {
 				socket.hold = true // the client's last message follows
 				return nil
 			}
-			conn, request := tls.Client(socket, settings), random(size)
+			conn := tls.Client(socket, settings)
+			request := random(size)
 			conn.Write(request)
 			go socket.Conn.Write(socket.held)
 			expect(t, conn, request)
@@ -131,7 +133,8 @@ func TestTLS_RequestsMayArriveWithTheEndOfTheHandshake(t *testing.T) {
 func TestTLS_SlowReaderGetsEverythingAndThenCloseNotify(t *testing.T) {
 	onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		socket := dial(t, addr)
-		conn, data := tls.Client(socket, trusting()), random(12<<20)
+		conn := tls.Client(socket, trusting())
+		data := random(12 << 20)
 		if _, err := conn.Write(data); err != nil {
 			t.Fatal(err)
 		}
@@ -245,7 +248,8 @@ func TestTLS_ClientMayUpdateItsKeys(t *testing.T) {
 	}
 	onTLS(t, onlyAES, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		var secrets strings.Builder
-		socket, other := dial(t, addr), tls.Client(dial(t, addr), trusting())
+		socket := dial(t, addr)
+		other := tls.Client(dial(t, addr), trusting())
 		conn := tls.Client(socket, &tls.Config{InsecureSkipVerify: true, KeyLogWriter: &secrets})
 		if err := conn.Handshake(); err != nil {
 			t.Fatal(err)
@@ -306,7 +310,8 @@ func (s *loggedSession) Fail(_ Failure, err error) { s.failure = err }
 func (s *loggedSession) Close()                    { s.ended <- s.failure }
 
 func TestTLS_ProbeIsNotAFailedHandshake(t *testing.T) {
-	accepted, ended := make(chan struct{}, 1), make(chan error, 1)
+	accepted := make(chan struct{}, 1)
+	ended := make(chan error, 1)
 	logFailures := func(o *Options) { o.Host = failureLog{o.Host, accepted, ended} }
 	onTLS(t, logFailures, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		for _, test := range []struct {

@@ -42,7 +42,8 @@ func TestExporter_SpansReachTheCollector(t *testing.T) {
 	if len(spans) == 1 {
 		spans = append(spans, (<-got).ResourceSpans[0].ScopeSpans[0].Spans...)
 	}
-	set, get := spans[0], spans[1]
+	set := spans[0]
+	get := spans[1]
 	if set.TraceID != "4bf92f3577b34da6a3ce929d0e0e4736" || set.ParentID != "00f067aa0ba902b7" || set.Start != "1000000005" || set.End != "1001000005" ||
 		set.Status.Message != "OOM" || set.Attributes[0].Value.String != "::1" || all.Resource.Attributes[0].Value.String != "vegadb" {
 		t.Errorf("%+v", all)

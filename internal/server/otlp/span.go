@@ -111,7 +111,8 @@ func encode(o *Options, spans []Span) []byte {
 		trace := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, rand.Uint64()|1), rand.Uint64())
 		parent := ""
 		if s.Parent != nil {
-			trace, parent = s.Parent.Trace[:], hex.EncodeToString(s.Parent.Span[:])
+			trace = s.Parent.Trace[:]
+			parent = hex.EncodeToString(s.Parent.Span[:])
 		}
 		out[i] = span{
 			TraceID:    hex.EncodeToString(trace),

@@ -114,7 +114,8 @@ func (p *partitionRequest) attempt() {
 
 // Receive implements Receiver.
 func (p *partitionRequest) Receive(err error, retriable bool) {
-	p.err, p.retriable = err, retriable
+	p.err = err
+	p.retriable = retriable
 	p.chargeReply()
 	p.parent.conn.post(p)
 }
@@ -150,7 +151,8 @@ func (p *partitionRequest) executed() bool {
 // recordFailure draws the conclusions from a failed attempt: the session has expired, the request needs the
 // coordinator, or the write may have been executed.
 func (p *partitionRequest) recordFailure() {
-	c, status := p.parent.conn, statusOf(&p.reply, p.err)
+	c := p.parent.conn
+	status := statusOf(&p.reply, p.err)
 	switch {
 	case status == wire.SessionExpired:
 		c.cluster.sessions.retire(p.key.session)
@@ -216,7 +218,8 @@ func (p *partitionRequest) lacksTimeToRetry() bool {
 	if !p.isUnavailable() || !p.req.Writes() {
 		return false
 	}
-	timeout, left := p.parent.conn.cluster.RequestTimeout(), time.Until(p.parent.deadline)
+	timeout := p.parent.conn.cluster.RequestTimeout()
+	left := time.Until(p.parent.deadline)
 	return left < retry.TimeForAnswer(timeout, timeout-left)
 }
 
@@ -256,7 +259,8 @@ func (p *partitionRequest) cutReports() {
 		*f.program.ScriptCalls = string(calls.Bulk)
 		rest = after
 	}
-	p.reply.Body, p.usedKeys = reply, rest
+	p.reply.Body = reply
+	p.usedKeys = rest
 }
 
 // giveUp sets the result to err, which tells the client that nothing was executed. If an earlier attempt may
@@ -312,7 +316,8 @@ func (p *partitionRequest) Run() {
 // send sends req, waits, and sets reply or err.
 func (p *partitionRequest) send() {
 	f := p.parent
-	ctx, cluster := f.conn.ctx, f.conn.cluster
+	ctx := f.conn.ctx
+	cluster := f.conn.cluster
 	if f.waiter != nil {
 		ctx = f.waiter.ctx
 	}
@@ -352,8 +357,10 @@ func (p *partitionRequest) dropReply() {
 	if p.charged > 0 {
 		p.parent.conn.client.ChargeOutput(&p.charged, 0)
 	}
-	p.reply, p.usedKeys = wire.Response{}, nil
-	p.err, p.retriable = nil, false
+	p.reply = wire.Response{}
+	p.usedKeys = nil
+	p.err = nil
+	p.retriable = false
 }
 
 // finish records that the partition request has its result. After the last one, receive completes the parent.

@@ -105,7 +105,8 @@ func (c *ConnBackend) Await(r *request.Request, wake func()) request.Waiter {
 	w.until = time.Now().Add(cmp.Or(limit, forever))
 	isLastID := func(arg []byte) bool { return string(arg) == "$" }
 	w.resolved = cmd.Spec.Name != "xread" || !slices.ContainsFunc(cmd.Args, isLastID)
-	w.shortcutDue, w.commandDue = true, true
+	w.shortcutDue = true
+	w.commandDue = true
 	c.blocked = w
 	return w
 }
@@ -146,7 +147,8 @@ func (w *waiter) Next(now int64) (args [][]byte, refusal []byte) {
 		w.shortcutDue = false
 		return w.shortcut, nil
 	case w.commandDue:
-		w.shortcutDue, w.commandDue = false, false
+		w.shortcutDue = false
+		w.commandDue = false
 		w.tried = true
 		return w.cmd.Args, nil
 	}
@@ -171,8 +173,10 @@ func (w *waiter) findSources(slots *ring.Table) {
 	}
 	var ctx context.Context
 	ctx, w.dropSources = context.WithCancel(w.ctx)
-	w.partitionCount, w.sources = slots.Len(), nil
-	spec, args := w.cmd.Spec, w.cmd.Args
+	w.partitionCount = slots.Len()
+	w.sources = nil
+	spec := w.cmd.Spec
+	args := w.cmd.Args
 	keys := spec.KeysOf(args)
 	if keys.Len() == 0 {
 		return // the first attempt ends with an error
@@ -271,7 +275,8 @@ func (w *waiter) Run() {
 // Run implements Task. The source is answered when the leader has something for the command, or after
 // awaitTime.
 func (s *source) Run() {
-	w, attempted := s.waiter, s.attempted
+	w := s.waiter
+	attempted := s.attempted
 	req := newCommandRequest(wire.CommandReads|wire.CommandAwait, s.args)
 	req.Flags = wire.FlagSession // the session only identifies the poll, so that it can be canceled
 	req.Sequence = 1
@@ -293,7 +298,8 @@ func (s *source) Run() {
 	}
 	// Cancel the poll, so that the leader no longer reserves an element for this client. If this request fails,
 	// the reservation expires.
-	req.Sequence, req.Acknowledged = 2, 1
+	req.Sequence = 2
+	req.Acknowledged = 1
 	_, _ = w.send(w.conn.cluster.ctx, withdrawTime, s.key, req)
 }
 

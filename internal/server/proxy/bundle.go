@@ -94,12 +94,14 @@ func (c *ConnBackend) addToBundle(r *request.Request, to route) bool {
 	if f == nil || !f.open || f.parts[0].phase != unsent || f.level != levelOf(r) {
 		return false
 	}
-	cmd, req := &r.Commands[0], &f.parts[0].req
+	cmd := &r.Commands[0]
+	req := &f.parts[0].req
 	size := len(req.Body)
 	for _, arg := range cmd.Args {
 		size += len(arg)
 	}
-	count, reads := len(f.members)+2, f.reads+readsOf(cmd, to)
+	count := len(f.members) + 2
+	reads := f.reads + readsOf(cmd, to)
 	writes := f.streamable || cmd.Spec.Kind == command.KindWrite
 	switch {
 	case size > maxBundledBytes:
@@ -190,14 +192,16 @@ func (p *partitionRequest) refusedAsBundle() bool {
 
 // unbundle replaces a refused bundle, which is the first of its queue, with one request for each command.
 func (f *forwardedRequest) unbundle() {
-	c, p := f.conn, &f.parts[0]
+	c := f.conn
+	p := &f.parts[0]
 	p.dropReply()
 	// Decoding cannot fail: this process has encoded the commands.
 	envelope, _ := c.commandOf(p.req.Body, nil)
 	r := request.Request{Commands: []request.Command{envelope}}
 	_ = r.Unwrap(c.proxy.Commands, c.proxy.Users)
 	r.Form = request.Single
-	r.Level, r.LevelArg = f.level, p.req.ConsistencyArg
+	r.Level = f.level
+	r.LevelArg = p.req.ConsistencyArg
 	commands := r.Commands
 	for i, later := range slices.Backward(slices.Insert(f.members, 0, f.clientReply)) {
 		r.Commands = commands[i : i+1]
@@ -206,8 +210,10 @@ func (f *forwardedRequest) unbundle() {
 		piece.scope = f.scope
 		piece.parts[0].setCommand(&r, piece.partition, commands[i].Args)
 		setConsistency(&r, &piece.parts[0].req)
-		piece.level, piece.share = f.level, f.share
-		piece.isRESP, piece.skipped = true, f.skipped
+		piece.level = f.level
+		piece.share = f.share
+		piece.isRESP = true
+		piece.skipped = f.skipped
 		piece.complete = completeWithReply
 		piece.countBytes()
 		c.order.insertAfter(f, piece)

@@ -37,7 +37,8 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 	for i := range f.parts {
 		setConsistency(r, &f.parts[i].req)
 	}
-	f.route, f.level = to, levelOf(r)
+	f.route = to
+	f.level = levelOf(r)
 	if !r.AtLeader && f.waiter == nil { // WATCH has short replies, and a blocking command is never in a pipeline
 		f.replyAllowance = c.newAllowance()
 	}
@@ -68,7 +69,8 @@ func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table
 	if to.crossPartition && r.AtLeader { // WATCH needs each key's version from that key's leader
 		return c.newDivided(r, slots)
 	}
-	spec, args := r.Commands[0].Spec, r.Commands[0].Args
+	spec := r.Commands[0].Spec
+	args := r.Commands[0].Args
 	if request.IsSearch(spec) {
 		args = r.WrapSearch(c.address)
 	}
@@ -142,7 +144,8 @@ func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest
 
 // encodeProgram sets the body of a script or transaction. A single EVALSHA goes without its source.
 func (f *forwardedRequest) encodeProgram() {
-	c, r := f.conn, f.program.Request
+	c := f.conn
+	r := f.program.Request
 	if r.Form != request.Single {
 		r.Commands = slices.Clone(r.Commands)
 		if selectsDatabase(&r) {
@@ -177,7 +180,8 @@ func selectsDatabase(r *request.Request) bool {
 
 // completeTransaction makes the reply of EXEC, and counts its commands.
 func completeTransaction(f *forwardedRequest) {
-	r, reply := &f.program.Request, f.parts[0].replyInRESP()
+	r := &f.program.Request
+	reply := f.parts[0].replyInRESP()
 	added := 0
 	if selectsDatabase(r) {
 		added = 1
@@ -258,7 +262,8 @@ func (c *ConnBackend) wrap(r *request.Request) [][]byte {
 // also asks the node for the list of used keys, which reportKeys needs.
 func (f *forwardedRequest) track(r *request.Request) {
 	r.TrackReads()
-	f.tracker, f.written = r.Tracker, r.WrittenKeys()
+	f.tracker = r.Tracker
+	f.written = r.WrittenKeys()
 	f.parts[0].req.OpFlags |= wire.CommandUsedKeys
 }
 
@@ -279,7 +284,8 @@ func setConsistency(r *request.Request, req *wire.Request) {
 		req.Flags |= wire.FlagReceipt // the receipt has the index that the reply includes
 	case level != wire.ConsistencyDefault && !req.Writes():
 		req.Flags |= wire.FlagConsistency
-		req.Consistency, req.ConsistencyArg = level, r.LevelArg
+		req.Consistency = level
+		req.ConsistencyArg = r.LevelArg
 	}
 }
 
@@ -291,12 +297,15 @@ func (c *ConnBackend) requireSessionIndex(p *partitionRequest) {
 		return
 	}
 	if n := c.Slots().Len(); n != c.sessionPartitions { // after a split, an index can belong to another partition
-		c.sessionIndexes, c.sessionPartitions = nil, n
+		c.sessionIndexes = nil
+		c.sessionPartitions = n
 	}
 	p.req.Flags |= wire.FlagConsistency
-	p.req.Consistency, p.req.ConsistencyArg = wire.Linearizable, 0
+	p.req.Consistency = wire.Linearizable
+	p.req.ConsistencyArg = 0
 	if !p.parent.crossPartition && p.partition < len(c.sessionIndexes) && c.sessionIndexes[p.partition] > 0 {
-		p.req.Consistency, p.req.ConsistencyArg = wire.SessionReads, c.sessionIndexes[p.partition]
+		p.req.Consistency = wire.SessionReads
+		p.req.ConsistencyArg = c.sessionIndexes[p.partition]
 	}
 }
 

@@ -177,7 +177,8 @@ func (c *ConnBackend) startForwarding(
 	to := routeOf(r, slots)
 	if r.Form == request.Single && request.IsQuery(r.Commands[0].Spec) {
 		// Like any read across partitions, a query runs on this node. A router spreads its clients over the leaders.
-		to.partition, to.crossPartition = int(c.clientLane)%slots.Len(), true
+		to.partition = int(c.clientLane) % slots.Len()
+		to.crossPartition = true
 	}
 	switch {
 	case r.Form == request.Single && r.Commands[0].Spec.Access == command.AccessRead:
@@ -238,7 +239,8 @@ func (c *ConnBackend) takeArrived(handled []*partitionRequest) (arrived []*parti
 	c.awake = len(c.arrived) > 0
 	if c.awake {
 		arrived = c.arrived
-		c.arrived, c.spareArrived = c.spareArrived, nil
+		c.arrived = c.spareArrived
+		c.spareArrived = nil
 	}
 	return arrived
 }
@@ -273,8 +275,10 @@ func (c *ConnBackend) Slots() *ring.Table { return cmp.Or(c.cluster.Slots(), unk
 
 // Trim implements request.Backend.
 func (c *ConnBackend) Trim() {
-	c.spareArrived, c.ended = nil, nil
-	c.unsent, c.order.last = nil, nil
+	c.spareArrived = nil
+	c.ended = nil
+	c.unsent = nil
+	c.order.last = nil
 	c.local = nil
 }
 

@@ -57,7 +57,8 @@ const atCoordinator = ring.Slots
 // destination returns the partition whose leader can execute the request, or atCoordinator. A script that has
 // recently needed the coordinator goes there at once, which saves a refused attempt.
 func (p *partitionRequest) destination() int {
-	f, c := p.parent, p.parent.conn
+	f := p.parent
+	c := p.parent.conn
 	if p.goesToCoordinator() && !p.viaCoordinator ||
 		f.program != nil && c.cluster.isKnownCrossPartition(&f.program.Request, c.nowMs) {
 		return atCoordinator

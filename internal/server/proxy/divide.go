@@ -12,7 +12,8 @@ import (
 // key for its version, with one VEGA VERSION for each partition.
 func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table) *forwardedRequest {
 	cmd := &r.Commands[0]
-	name, keys := cmd.Args[:cmd.Spec.FirstKey], cmd.Args[cmd.Spec.FirstKey:]
+	name := cmd.Args[:cmd.Spec.FirstKey]
+	keys := cmd.Args[cmd.Spec.FirstKey:]
 	indexes := make(map[int][]int) // the positions in keys, by partition
 	for i, key := range keys {
 		partition := slots.Of(key)

@@ -18,7 +18,8 @@ import (
 
 // forwardKeyspace executes a command without keys for a RESP client.
 func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.Table) (pending bool, err error) {
-	spec, args := r.Commands[0].Spec, request.CloneArgs(r.Commands[0].Args)
+	spec := r.Commands[0].Spec
+	args := request.CloneArgs(r.Commands[0].Args)
 	caller := r.Caller
 	switch spec.Name {
 	case "swapdb":
@@ -138,7 +139,8 @@ func (k *clusterKeys) RandomCursor(int) uint64 { return request.RandomPartition(
 
 // prefix returns the bytes that begin all stored keys which match the pattern.
 func (k *clusterKeys) prefix() []byte {
-	db, literal := k.lister.Database, glob.LiteralPrefix(k.lister.Args.Pattern)
+	db := k.lister.Database
+	literal := glob.LiteralPrefix(k.lister.Args.Pattern)
 	if db == 0 && len(literal) > 0 && literal[0] == 0 {
 		return nil // some of these keys are stored with a prefix, and others without
 	}

@@ -103,7 +103,8 @@ var argsPool = sync.Pool{New: func() any { return new([maxPooledArgs][]byte) }}
 // execute decodes a partitionRequest, and passes it to the engine.
 func (e *localEngine) execute(p *partitionRequest) (pending bool) {
 	c := p.parent.conn
-	r, out := &e.request, &p.local.out
+	r := &e.request
+	out := &p.local.out
 	args := argsPool.Get().(*[maxPooledArgs][]byte)
 	defer argsPool.Put(args)
 	cmd, err := c.commandOf(p.req.Body, args[:0])
@@ -113,7 +114,8 @@ func (e *localEngine) execute(p *partitionRequest) (pending bool) {
 	r.Now = c.nowMs
 	r.QueuedHere = c.blocked != nil && c.blocked.local != nil
 	if p.suitsFollower() && !c.nodeBackend.Leads(p.partition) {
-		r.Level, r.LevelArg = wire.Linearizable, wire.AtFollower
+		r.Level = wire.Linearizable
+		r.LevelArg = wire.AtFollower
 	}
 	if err == nil && request.IsEnvelope(cmd.Spec) {
 		err = r.Unwrap(c.proxy.Commands, c.proxy.Users)
@@ -129,14 +131,16 @@ func (e *localEngine) execute(p *partitionRequest) (pending bool) {
 
 	clear(cmd.Args) // they would keep the request in memory
 	e.command[0].Args = nil
-	r.Commands, r.Checks = nil, nil
+	r.Commands = nil
+	r.Checks = nil
 	return pending
 }
 
 // resumeLocally turns the engine's reply into the one that another node would have sent. It returns false
 // if the engine has more steps to do, and will call Deliver again.
 func (p *partitionRequest) resumeLocally() (complete bool) {
-	f, out := p.parent, &p.local.out
+	f := p.parent
+	out := &p.local.out
 	switch {
 	case out.Step == nil:
 	case out.InOrder && f.conn.closed(): // the read has not looked at its keys yet
@@ -172,5 +176,6 @@ func (p *partitionRequest) setLocalRefusal(err error) {
 		return
 	}
 	status, text := request.StatusOf(err)
-	p.reply.Status, p.reply.Body = status, []byte(text)
+	p.reply.Status = status
+	p.reply.Body = []byte(text)
 }

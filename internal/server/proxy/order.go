@@ -55,7 +55,8 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 		}
 		return to
 	}
-	spec, args := r.Commands[0].Spec, r.Commands[0].Args
+	spec := r.Commands[0].Spec
+	args := r.Commands[0].Args
 	onData := spec.Kind == command.KindRead || spec.Kind == command.KindWrite
 	if onData && spec.OneKey() {
 		to.partition = slots.Of(args[1])
@@ -110,7 +111,8 @@ func (c *ConnBackend) joinScriptStream(r *request.Request, to *route) {
 	case reads && r.Level >= wire.Bounded: // it needs no leader, so it must not fail with the stream
 	default:
 		o.joined++
-		to.scope, to.joinedScripts = allPartitions, true
+		to.scope = allPartitions
+		to.joinedScripts = true
 	}
 }
 
@@ -138,7 +140,8 @@ func (c *ConnBackend) mayEnter(s scope, slots *ring.Table) bool {
 	if split && o.failed.includes(allPartitions) {
 		o.failed.add(allPartitions)
 	}
-	o.newest, o.partitions = s, slots.Len()
+	o.newest = s
+	o.partitions = slots.Len()
 	return true
 }
 
@@ -153,7 +156,8 @@ func (o *order) add(f *forwardedRequest) {
 // insertAfter puts a request behind prev, which is nil if the queue is empty.
 func (o *order) insertAfter(prev, f *forwardedRequest) {
 	if prev != nil {
-		f.prev, f.next = prev, prev.next
+		f.prev = prev
+		f.next = prev.next
 		prev.next = f
 	}
 	if f.next != nil {

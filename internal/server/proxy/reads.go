@@ -48,7 +48,8 @@ func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (hand
 		isRead = to.scope >= 0 && (c.nodeBackend.Leads(to.partition) || c.nodeBackend.Follows(to.partition))
 	}
 	if !isRead {
-		run.mixed, run.length = run.inInput, 0
+		run.mixed = run.inInput
+		run.length = 0
 		return false
 	}
 	run.length++

@@ -86,6 +86,7 @@ func (p *partitionRequest) setIdempotencyKey(predecessor writeKey) bool {
 		return false
 	}
 	p.req.Flags |= wire.FlagSession
-	p.req.Session, p.req.Sequence = p.key.session.ID, p.key.sequence
+	p.req.Session = p.key.session.ID
+	p.req.Sequence = p.key.sequence
 	return predecessor.session == nil || p.key.session == predecessor.session && p.key.sequence > predecessor.sequence
 }

@@ -63,7 +63,8 @@ func (f *forwardedRequest) sendSuccessors() {
 // and may have one. It reports whether it has sent the request.
 func (f *forwardedRequest) sendBehindPredecessor() bool {
 	c := f.conn
-	prev, p := f.prev, &f.parts[0]
+	prev := f.prev
+	p := &f.parts[0]
 	if !f.continuesStream() || f.skipped || prev.depth >= c.maxDepth || c.closed() {
 		return false
 	}
@@ -86,8 +87,10 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 		return false
 	}
 	p.req.Flags |= wire.FlagAfter
-	p.req.After, p.req.AfterPartition = before.key.sequence, uint16(before.partition)
-	f.prevAttempt, f.depth = before.count, prev.depth+1
+	p.req.After = before.key.sequence
+	p.req.AfterPartition = uint16(before.partition)
+	f.prevAttempt = before.count
+	f.depth = prev.depth + 1
 	p.attempt()
 	return true
 }
@@ -109,7 +112,8 @@ func (p *partitionRequest) chooseJobOrDirect() {
 // streamLink.prevKey.
 func (f *forwardedRequest) passKeyToNext() {
 	if next := f.next; next != nil && next.parts[0].phase == sent {
-		next.prevKey, f.parts[0].key = f.parts[0].key, writeKey{}
+		next.prevKey = f.parts[0].key
+		f.parts[0].key = writeKey{}
 	}
 }
 

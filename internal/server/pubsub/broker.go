@@ -132,7 +132,8 @@ func (b *Broker) publish(m Message) (receivers int) {
 			m.Key = bytes.Clone(m.Key)
 		}
 		shared := m
-		shared.Kind, shared.Name = kind, name
+		shared.Kind = kind
+		shared.Name = name
 		for _, s := range t.subscribers {
 			s.Receive(&shared)
 		}

@@ -18,7 +18,8 @@ func (c *counter) Receive(m *Message) {
 }
 
 func TestBroker_EachSubscriptionGetsItsMessage(t *testing.T) {
-	b, c := New(), &counter{}
+	b := New()
+	c := &counter{}
 	for _, s := range []struct {
 		kind Kind
 		name string
@@ -46,7 +47,8 @@ func TestBroker_EachSubscriptionGetsItsMessage(t *testing.T) {
 
 // Subscriptions come and go while messages are published. The race detector looks on.
 func TestBroker_SubscribersChangeWhileMessagesArePublished(t *testing.T) {
-	b, stays := New(), &counter{}
+	b := New()
+	stays := &counter{}
 	if err := b.Subscribe(Channel, "a", stays); err != nil {
 		t.Fatal(err)
 	}

@@ -68,7 +68,8 @@ func (ps *Publishers) find(id uint64) *publisher {
 		p = &publisher{latest: wire.Publisher{ID: id}}
 	}
 	if ps.recent == nil || len(ps.recent) == recentPublishers {
-		ps.recent, ps.older = map[uint64]*publisher{}, ps.recent
+		ps.older = ps.recent
+		ps.recent = map[uint64]*publisher{}
 	}
 	ps.recent[id] = p
 	return p

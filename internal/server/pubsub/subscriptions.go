@@ -210,7 +210,8 @@ func (c *Client) Receive(m *Message) {
 // takeMessages empties the queue. The caller passes size to Connection.Dequeue.
 func (c *Client) takeMessages() (messages []*Message, size int) {
 	c.mu.Lock()
-	messages, size = c.messages, c.messageBytes
+	messages = c.messages
+	size = c.messageBytes
 	c.messages = c.spare
 	c.messageBytes = 0
 	c.mu.Unlock()
@@ -247,7 +248,8 @@ func (c *Client) writeMessages(w *resp.Writer, messages []*Message) (after uint6
 		case user.MayReceive(m.Kind.action(), m.Channel) && (m.Key == nil || seesEvent(user, m)):
 			start := len(w.Buf)
 			writeMessageHead(w, m)
-			last, head = m, w.Buf[start:]
+			last = m
+			head = w.Buf[start:]
 		default:
 			continue
 		}

@@ -126,7 +126,8 @@ func TestRequest_InvalidatesAKeyThatChangedBeforeItWasRegistered(t *testing.T) {
 func TestRequest_IsNotOvertakenByAnInvalidation(t *testing.T) {
 	h := testHub(t, &testNode{}, nil)
 	c := track(t, h, TrackingOptions{bcast: true})
-	first, second := c.Tracker().Begin(), c.Tracker().Begin()
+	first := c.Tracker().Begin()
+	second := c.Tracker().Begin()
 	change(h, "b", 1)
 	c.finish(first, "a")
 	c.expect("value-of-a")
@@ -175,7 +176,8 @@ func (*testCluster) ForwardToAll(context.Context, *wire.Request) ([][]byte, erro
 
 func (c *testCluster) Forward(ctx context.Context, p int, req *wire.Request, reply *wire.Response) error {
 	time.Sleep(time.Duration(c.delay.Load()))
-	leader, limits := c.leader.Load(), wire.DefaultLimits()
+	leader := c.leader.Load()
+	limits := wire.DefaultLimits()
 	var body wire.WatchBody
 	if err := body.Decode(req.Body, &limits); err != nil || leader == nil {
 		<-ctx.Done()
@@ -189,7 +191,8 @@ func (c *testCluster) Forward(ctx context.Context, p int, req *wire.Request, rep
 
 func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		first, second := testHub(t, &testNode{}, nil), testHub(t, &testNode{}, nil)
+		first := testHub(t, &testNode{}, nil)
+		second := testHub(t, &testNode{}, nil)
 		cluster := &testCluster{}
 		cluster.leader.Store(first)
 		c := track(t, testHub(t, nil, cluster), TrackingOptions{})
@@ -230,7 +233,8 @@ func TestTracker_LeavesNoOldValueInACacheBesideAWriter(t *testing.T) {
 	h := testHub(t, &testNode{}, nil)
 	c := track(t, h, TrackingOptions{})
 	var stripe sync.Mutex
-	version, cached := uint64(0), "none"
+	version := uint64(0)
+	cached := "none"
 	receive := func() {
 		c.WriteInvalidations(&c.w)
 		for _, line := range strings.Fields(string(c.w.Buf)) {

@@ -48,7 +48,8 @@ func errACLArguments(args [][]byte) *resp.Error {
 // handleACLGetUser adds Valkey's field databases where it disturbs no client of Redis: at the end, and in
 // selectors only if the user is limited to databases.
 func handleACLGetUser(s *frontEnd, cmd call) {
-	u, w := s.shared.Users.Find(string(cmd.args[2])), s.out
+	u := s.shared.Users.Find(string(cmd.args[2]))
+	w := s.out
 	if u == nil {
 		w.Null()
 		return

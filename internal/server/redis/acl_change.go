@@ -97,7 +97,8 @@ type usersChange func(ctx context.Context, w *resp.Writer, users *auth.Manager, 
 // changeUsers runs change in the background. If the client has removed its own user, it gets the reply
 // before its connection ends.
 func changeUsers(s *frontEnd, spec *command.Spec, change usersChange) {
-	users, by := s.shared.Options.UserManager, s.conn.Login.User
+	users := s.shared.Options.UserManager
+	by := s.conn.Login.User
 	revoked := false
 	s.conn.Login.ChangesUsers.Store(true)
 	s.async(spec, func(ctx context.Context, w *resp.Writer) {

@@ -109,7 +109,8 @@ func (s *frontEnd) broadcast(cmd call, finish func(start int)) {
 }
 
 func (s *frontEnd) broadcastInBackground(cmd call) *session.PendingReply {
-	args, user := request.CloneArgs(cmd.args), s.conn.Login.User
+	args := request.CloneArgs(cmd.args)
+	user := s.conn.Login.User
 	toAll := s.reachesOthers(cmd.spec)
 	return s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
 		s.service.Broadcast(ctx, w, user, cmd.spec, args, toAll)
@@ -225,7 +226,8 @@ func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach
 	if err != nil {
 		return nil, proxyError(err)
 	}
-	replies, errs := make([][]byte, len(all)), make([]error, len(all))
+	replies := make([][]byte, len(all))
+	errs := make([]error, len(all))
 	var asking sync.WaitGroup
 	for i, r := range all {
 		if r.down {

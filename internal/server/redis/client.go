@@ -40,7 +40,8 @@ func (s *frontEnd) publishInfo() {
 // publishWork updates what CLIENT LIST says about the client's requests. It is called after each
 // batch of them, so it writes only what has changed.
 func (s *frontEnd) publishWork() {
-	m, t := &s.conn.Status.Activity, &s.transaction
+	m := &s.conn.Status.Activity
+	t := &s.transaction
 	queued := int64(-1)
 	if t.open {
 		queued = int64(len(t.queue))

@@ -129,10 +129,12 @@ const (
 func handleClientReply(s *frontEnd, cmd call) {
 	switch strings.ToLower(string(cmd.args[2])) {
 	case "on":
-		s.replyMode, s.conn.Muted = replyOn, false
+		s.replyMode = replyOn
+		s.conn.Muted = false
 		s.out.OK()
 	case "off":
-		s.replyMode, s.conn.Muted = replyOff, true
+		s.replyMode = replyOff
+		s.conn.Muted = true
 	case "skip":
 		if s.replyMode == replyOn {
 			s.replyMode = replySkip

@@ -52,7 +52,8 @@ func slotsOf(t *wire.Topology) *ring.Table {
 }
 
 func shardsOf(t *wire.Topology) *shardMap {
-	m, slots := &shardMap{of: map[uint16]int{}}, slotsOf(t)
+	m := &shardMap{of: map[uint16]int{}}
+	slots := slotsOf(t)
 	for slot := 0; slot < ring.Slots && len(t.Partitions) > 0; {
 		// partitions that were split off are not in the order of their slots
 		i := slots.OfSlot(uint16(slot))

@@ -33,7 +33,9 @@ func portOf(addr string) int64 {
 // WriteInfo answers CLUSTER INFO.
 func (v clusterView) WriteInfo(w *resp.Writer) {
 	t := v.Topology
-	leaderless, failed := 0, 0 // number of slots
+	// number of slots
+	leaderless := 0
+	failed := 0
 	table := slotsOf(t)
 	for p := range t.Partitions {
 		first, last := table.Range(p)
@@ -70,7 +72,8 @@ func (v clusterView) nodeLine(m *shardMap, n uint16) string {
 	if node.ID == v.Self {
 		flags = append(flags, "myself")
 	}
-	master, link := "-", "connected"
+	master := "-"
+	link := "connected"
 	if of := m.masterOf(n); of == n {
 		flags = append(flags, "master")
 	} else {

@@ -32,7 +32,8 @@ func handleConfigSet(s *frontEnd, cmd call) {
 		setRequirePass(s, cmd.spec, pairs)
 		return
 	default:
-		measured, began := s.conn.Meter.TimesEach(), time.Now()
+		measured := s.conn.Meter.TimesEach()
+		began := time.Now()
 		err = s.service.acceptSettings(pairs)
 		if !measured && s.conn.Meter.TimesEach() { // the new limit applies to this command too
 			noteIfSlow(s, cmd.spec, cmd.args, time.Since(began))

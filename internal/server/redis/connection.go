@@ -153,7 +153,8 @@ func parseHello(args [][]byte, proto int) (h helloArgs, err *resp.Error) {
 			h.Password = rest[2]
 			rest = rest[3:]
 		case option == "setname" && len(rest) >= 2:
-			h.Name, rest = rest[1], rest[2:]
+			h.Name = rest[1]
+			rest = rest[2:]
 			if !validName(h.Name) {
 				return h, errClientName
 			}

@@ -62,7 +62,8 @@ func (d *download) Configure(out *resp.Writer, args [][]byte) {
 		return
 	}
 	for pairs := args[1:]; len(pairs) > 0; pairs = pairs[2:] {
-		name, value := pairs[0], pairs[1]
+		name := pairs[0]
+		value := pairs[1]
 		switch {
 		case resp.EqualFold(name, "capa"):
 			d.acceptsMark = d.acceptsMark || resp.EqualFold(value, "eof")
@@ -114,11 +115,13 @@ func (d *download) Continue(conn *session.Session) {
 	})
 	pending.Then = func() { d.send(conn, t.piece[:n], err) }
 	conn.Queue.Push(pending)
-	conn.Paused, conn.Postponed = true, true
+	conn.Paused = true
+	conn.Postponed = true
 }
 
 func (d *download) send(conn *session.Session, piece []byte, err error) {
-	t, out := d.transfer, &conn.Out
+	t := d.transfer
+	out := &conn.Out
 	if err == nil {
 		if !t.begun {
 			out.Buf = fmt.Appendf(out.Buf, "$EOF:%s\r\n", t.mark)

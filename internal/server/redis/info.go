@@ -166,7 +166,8 @@ func infoPersistence(s infoView, b *infoText) {
 }
 
 func infoStats(s infoView, b *infoText) {
-	st, n := s.Stats(), s.Local.Stats()
+	st := s.Stats()
+	n := s.Local.Stats()
 	b.Field("total_connections_received", st.Accepted)
 	b.Field("total_commands_processed", st.Calls)
 	b.Field("instantaneous_ops_per_sec", s.Rates.Calls.Load())
@@ -336,7 +337,8 @@ func infoErrorStats(s infoView, b *infoText) {
 }
 
 func infoMemory(s infoView, b *infoText) {
-	st, m := s.Local.Stats().Memory, s.memoryFigures()
+	st := s.Local.Stats().Memory
+	m := s.memoryFigures()
 	b.Field("used_memory", st.UsedBytes)
 	b.Field("used_memory_human", humanSize(st.UsedBytes))
 	scripts, size := s.Scripts.Cached()
@@ -370,7 +372,8 @@ func humanSize(n int64) string {
 	if n < 1024 {
 		return strconv.FormatInt(n, 10) + "B"
 	}
-	size, unit := float64(n)/1024, 0
+	size := float64(n) / 1024
+	unit := 0
 	for ; size >= 1024 && unit < len("KMGTP")-1; unit++ {
 		size /= 1024
 	}

@@ -19,10 +19,12 @@ import (
 func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 	each := s.conn.Meter.TimesEach()
 	use := keyUse(s, spec, args)
-	last, mark := s.conn.Queue.Tail, len(s.out.Buf)
+	last := s.conn.Queue.Tail
+	mark := len(s.out.Buf)
 	began := time.Now()
 	s.serve(spec, args)
-	took, replyBytes := time.Since(began)+s.conn.Meter.Waited, len(s.out.Buf)-mark
+	took := time.Since(began) + s.conn.Meter.Waited
+	replyBytes := len(s.out.Buf) - mark
 	if s.conn.Postponed {
 		return // it is served again
 	}
@@ -33,7 +35,8 @@ func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 	if each {
 		noteSizes(s, spec, args, replyBytes)
 		if deferred != nil {
-			deferred.SlowArgs, deferred.Began = metrics.SlowWords(spec, args), began
+			deferred.SlowArgs = metrics.SlowWords(spec, args)
+			deferred.Began = began
 		} else {
 			noteIfSlow(s, spec, args, took)
 		}
@@ -91,7 +94,8 @@ func noteLarge(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
 
 // noteSizes adds a command to the logs whose limits it has reached. replyBytes is 0 for a deferred reply.
 func noteSizes(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
-	shared, c := s.shared, s.settings()
+	shared := s.shared
+	c := s.settings()
 	if size := requestBytes(args); reaches(size, c.LargeRequestBytes) {
 		shared.NoteLarge(s.conn, &shared.LargeRequests, c.LargeRequestsKept, metrics.SlowWords(spec, args), size)
 	}

@@ -92,7 +92,8 @@ func (s *frontEnd) monitorCommand(spec *command.Spec, args [][]byte) {
 
 // show sends a command to all monitors. The reply of EXEC says whether its commands have run.
 func (x *commandHooks) show(c *shownCommand, reply []byte) {
-	text, calls := c.own, c.calls
+	text := c.own
+	calls := c.calls
 	if request.CountError(reply) == 0 && !request.IsNull(reply) {
 		text = c.queued + c.own
 	}

@@ -141,7 +141,8 @@ func handleLatencyHistogram(s *frontEnd, cmd call) {
 // and is written as four times the one before.
 func writeHistogram(w *resp.Writer, buckets []uint64) {
 	var pairs []any
-	limit, sum := 1, uint64(0)
+	limit := 1
+	sum := uint64(0)
 	for _, n := range buckets {
 		sum += n
 		if n > 0 {
@@ -153,7 +154,8 @@ func writeHistogram(w *resp.Writer, buckets []uint64) {
 }
 
 func handleMemoryStats(s *frontEnd, _ call) {
-	all, m := s.shared.Local.Stats(), s.service.memoryFigures()
+	all := s.shared.Local.Stats()
+	m := s.service.memoryFigures()
 	st := all.Memory
 	s.out.Pairs(
 		"peak.allocated", m.peak,

@@ -65,7 +65,8 @@ func (s *frontEnd) awaitReadBarriers(rest []byte) {
 		if err != nil || len(args) == 0 {
 			break
 		}
-		rest, s.conn.Args = rest[took:], args
+		rest = rest[took:]
+		s.conn.Args = args
 		spec, err := s.shared.Table.Resolve(args)
 		if err != nil || spec.Kind != command.KindRead || spec.FirstKey == 0 {
 			break
@@ -112,7 +113,8 @@ type argsCopy struct {
 }
 
 func (c *argsCopy) set(args [][]byte) {
-	c.buf, c.args = c.buf[:0], c.args[:0]
+	c.buf = c.buf[:0]
+	c.args = c.args[:0]
 	for _, arg := range args {
 		c.buf = append(c.buf, arg...)
 	}

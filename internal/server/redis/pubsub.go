@@ -65,7 +65,8 @@ func spanSlots(channels [][]byte) bool {
 
 func unsubscribeHandler(kind pubsub.Kind) handler {
 	return func(s *frontEnd, cmd call) {
-		client, names := s.pubsub(), cmd.args[1:]
+		client := s.pubsub()
+		names := cmd.args[1:]
 		if len(names) == 0 {
 			names = client.Names(kind)
 		}
@@ -100,7 +101,8 @@ func publishHandler(kind pubsub.Kind) handler {
 			s.out.Int(int64(s.shared.Hub.Publish(kind, cmd.args[1], cmd.args[2], s.conn.Gate.Until)))
 			return
 		}
-		channel, message := string(cmd.args[1]), append([]byte(nil), cmd.args[2]...)
+		channel := string(cmd.args[1])
+		message := append([]byte(nil), cmd.args[2]...)
 		from := s.nextPublisher()
 		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
 			n, err := s.shared.Options.Cluster.Publish(ctx, from, kind == pubsub.Sharded, channel, message)

@@ -53,7 +53,8 @@ func (r *routerRegistry) all() (all []recipient) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for name, p := range r.byName {
-		closed, silent := p.conn.Closed(), time.Since(p.at) > routerSilence
+		closed := p.conn.Closed()
+		silent := time.Since(p.at) > routerSilence
 		if closed && silent {
 			delete(r.byName, name)
 			continue

@@ -165,7 +165,8 @@ func writeSentinels(s *frontEnd) {
 
 // checkQuorum tells whether a majority of the nodes is up.
 func checkQuorum(s *frontEnd) {
-	others, usable := sentinels(s), 1
+	others := sentinels(s)
+	usable := 1
 	for _, n := range others {
 		usable += boolToInt(n.State != wire.StateDown)
 	}
@@ -190,7 +191,8 @@ func handleFailover(s *frontEnd, cmd call) {
 		s.out.Error(errNoReplica)
 		return
 	}
-	admin, first := s.shared.Local.Admin, t.Partitions[0]
+	admin := s.shared.Local.Admin
+	first := t.Partitions[0]
 	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
 		var err error = errNoReplica
 		for _, replica := range first.Replicas {

@@ -66,7 +66,8 @@ func (s *Service) refuseShutdown(options map[string]bool) *resp.Error {
 func partitionsNeeding(t *wire.Topology, nodeID string) (n int) {
 	for _, p := range t.Partitions {
 		voters := p.Voters()
-		here, others := false, 0
+		here := false
+		others := 0
 		for _, replica := range voters {
 			switch node := &t.Nodes[replica]; {
 			case node.ID == nodeID:

@@ -71,7 +71,8 @@ func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	if spec.Flags&command.FlagWrite != 0 && (request.AboutAllKeys(spec) || spec.Name == "swapdb") {
 		s.tracked.UsedUnknown()
 	}
-	start, alone := len(s.out.Buf), s.conn.Queue.Head == nil
+	start := len(s.out.Buf)
+	alone := s.conn.Queue.Head == nil
 	s.serveNow(spec, args)
 	if !s.conn.Postponed && !s.transaction.open && spec.FullName() != "client|caching" {
 		tracker.ForgetChoice()

@@ -319,7 +319,8 @@ func (t *transaction) divide(
 
 // refuseExec ends a transaction that was not admitted.
 func refuseExec(s *frontEnd, err error) {
-	refusal, watched := request.RESPError(err), len(s.transaction.watched) > 0
+	refusal := request.RESPError(err)
+	watched := len(s.transaction.watched) > 0
 	s.dropTransaction()
 	switch {
 	case redirects(refusal.Code) && watched:

@@ -55,7 +55,8 @@ func handleWatch(s *frontEnd, cmd call) {
 		request.WriteError(s.out, err)
 		return
 	}
-	slots, tracked := s.conn.Backend.Slots(), s.tracked
+	slots := s.conn.Backend.Slots()
+	tracked := s.tracked
 	s.tracked = nil // the client has not read the keys
 	s.submit(cmd.spec, cmd.args, func(start int) { finishWatch(s, keys, size, slots, start) })
 	s.tracked = tracked

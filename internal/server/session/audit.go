@@ -41,7 +41,8 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 		subject = shortened(subject)
 		attrs = append(attrs, "subject", subject)
 	}
-	user, remote := "", FormatAddr(s.RemoteAddr)
+	user := ""
+	remote := FormatAddr(s.RemoteAddr)
 	if u := s.Status.user.Load(); u != nil {
 		user = u.Name
 	}

@@ -63,7 +63,8 @@ func (s *Shared) evictAbove(least, lack int64) bool {
 		case ses.Disconnecting.Load():
 			lack -= held
 		case held > most && ses.RemoteAddr.IsValid(): // another node's connection serves many clients
-			most, largest = held, ses
+			most = held
+			largest = ses
 		}
 	}
 	var evictScript func()

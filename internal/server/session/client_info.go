@@ -53,7 +53,8 @@ func (s *Session) fromRouter() bool {
 	if !native || s.Status.Info.Load().Name != wire.RouterName {
 		return false
 	}
-	user, atLogin := s.Login.LoadUser(), s.Status.HelloUser.Load()
+	user := s.Login.LoadUser()
+	atLogin := s.Status.HelloUser.Load()
 	return user.MayAdmin() && user.CanLogIn() && (atLogin == nil || user.HasSameLogin(atLogin))
 }
 

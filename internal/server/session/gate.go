@@ -31,7 +31,8 @@ func (s *Session) DependOn(pos uint64) { s.Gate.Until = max(s.Gate.Until, pos) }
 // BeginUnorderedReply begins a native request. The caller passes the result to EndUnorderedReply
 // after it has executed the request.
 func (s *Session) BeginUnorderedReply() (start int, until uint64) {
-	start, until = len(s.Out.Buf), s.Gate.Until
+	start = len(s.Out.Buf)
+	until = s.Gate.Until
 	s.Gate.Until = 0
 	return start, until
 }

@@ -33,7 +33,8 @@ var nobody = &auth.User{}
 // setUser changes the session's user; nil logs the connection out.
 func (l *Login) setUser(user *auth.User) {
 	s := l.session
-	l.User, l.Rights = user, user
+	l.User = user
+	l.Rights = user
 	l.Early = user != nil && user.Guest
 	switch {
 	case user == nil:
@@ -93,7 +94,8 @@ func (l *Login) IsolatedGuest() bool {
 // seconds on a busy server, which is not the client's fault: handshake-timeout stands still meanwhile.
 // Call it on another goroutine than the session's.
 func (l *Login) Authenticate(command, name, password string) (*auth.User, error) {
-	shared, status := l.session.Shared, &l.session.Status
+	shared := l.session.Shared
+	status := &l.session.Status
 	began := shared.NowMs()
 	status.hashing.Store(true)
 	user, err := shared.Users.Login(shared.LoginLimiter, l.session.RemoteAddr.Addr(), name, password)

@@ -30,7 +30,8 @@ func (s *Session) ChargeOutput(held *int, now int) {
 // exceedsBuffers reports whether buffer-limit is exceeded, and this connection has to give way: it
 // holds much, and evicting a larger one does not help. It is safe for concurrent use.
 func (s *Session) exceedsBuffers() bool {
-	limit, held := s.Shared.Buffers.Limit(), s.Account.Held()
+	limit := s.Shared.Buffers.Limit()
+	held := s.Account.Held()
 	excess := s.Shared.Buffers.Used() - limit
 	if excess <= 0 || held <= budget.Small {
 		return false
@@ -109,7 +110,8 @@ func (s *Session) limitNewOutput() {
 		s.limitOutput(0)
 	}
 	if s.abrupt {
-		s.Out.Buf, s.Gate.free = nil, nil
+		s.Out.Buf = nil
+		s.Gate.free = nil
 		s.Memory.Recount()
 	}
 }

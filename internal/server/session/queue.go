@@ -235,7 +235,8 @@ func (s *Session) Drain() {
 	q := &s.Queue
 	q.stalled = false
 	for q.Head != nil && q.Head.Done {
-		w, start := q.Head, len(s.Out.Buf)
+		w := q.Head
+		start := len(s.Out.Buf)
 		if w.Reply.InOrder && !s.Closed() {
 			if s.PauseIfOutputFull() {
 				q.stalled = true

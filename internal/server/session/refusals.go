@@ -65,10 +65,12 @@ func (l *Refusals) add(r Refusal, keep int) {
 		return old.Reason == r.Reason && old.Context == r.Context && old.Object == r.Object &&
 			old.User == r.User && r.Latest-old.Latest <= joinedMs
 	})
-	r.ID, r.First = l.nextID, r.Latest
+	r.ID = l.nextID
+	r.First = r.Latest
 	r.Count = 1
 	if at >= 0 {
-		r.ID, r.First = l.all[at].ID, l.all[at].First
+		r.ID = l.all[at].ID
+		r.First = l.all[at].First
 		r.Count += l.all[at].Count
 		l.all = slices.Delete(l.all, at, at+1)
 	} else {

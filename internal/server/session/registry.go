@@ -40,7 +40,8 @@ func (d *registry[C]) Admit(
 		return c, metrics.ClosedTooManyFromAddress
 	}
 	if d.open == nil {
-		d.open, d.perAddress = make(map[C]struct{}), make(map[netip.Addr]int)
+		d.open = make(map[C]struct{})
+		d.perAddress = make(map[netip.Addr]int)
 	}
 	c = enter()
 	d.open[c] = struct{}{}

@@ -136,7 +136,8 @@ func (s *Session) Trim() {
 	}
 	s.input = inputBuffer{}
 	s.Args = nil
-	s.Queue.Free, s.Queue.freeCount = nil, 0
+	s.Queue.Free = nil
+	s.Queue.freeCount = 0
 	s.Queue.spare = nil
 	for _, backend := range s.backends() {
 		backend.Trim()
@@ -178,7 +179,8 @@ func (s *Session) hangUp() {
 func (s *Session) DropArgs() {
 	s.RequestReusable = false
 	s.Command[0].Args = nil
-	s.Request.Commands, s.Request.Checks = nil, nil
+	s.Request.Commands = nil
+	s.Request.Checks = nil
 	if cap(s.Args) > 64 {
 		s.Args = nil
 		return

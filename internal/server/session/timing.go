@@ -70,7 +70,8 @@ func (s *Shared) NoteSlow(ses *Session, command string, args []string, key metri
 		return
 	}
 	c := loggedCommand(ses, command, args)
-	c.Key, c.Seconds = key, took.Seconds()
+	c.Key = key
+	c.Seconds = took.Seconds()
 	s.SlowLog.Keep(c, s.Live.Current().SlowKept, s.Buffers.Limit()/16)
 	if took < metrics.SlowAfter {
 		return // only SLOWLOG has it
@@ -107,14 +108,16 @@ func (m *Meter) TimesEach() bool {
 func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
 	s := m.session
 	var names []string
-	calls, errors := uint64(0), uint64(0)
+	calls := uint64(0)
+	errors := uint64(0)
 	for i := range runs {
 		name := runs[i].Command.Name()
 		if runs[i].Calls == 0 || name == "vega|trace" { // late, or no work
 			continue
 		}
 		names = append(names, name)
-		calls, errors = calls+runs[i].Calls, errors+runs[i].Errors
+		calls += runs[i].Calls
+		errors += runs[i].Errors
 	}
 	if len(names) == 0 {
 		return
@@ -154,7 +157,8 @@ func (m *Meter) deferCounting(runs []metrics.Run, each time.Duration) {
 	for i := range runs {
 		if r := &runs[i]; r.Calls > 0 && (r.Late || !s.unordered) {
 			s.Gate.late = append(s.Gate.late, lateCalls{*r, s.Gate.Until, each, now, m.Parent, m.batchKey()})
-			r.Calls, r.Errors = 0, 0
+			r.Calls = 0
+			r.Errors = 0
 		}
 	}
 }
@@ -162,7 +166,8 @@ func (m *Meter) deferCounting(runs []metrics.Run, each time.Duration) {
 // countLate counts the calls whose replies may be sent now.
 func (m *Meter) countLate() {
 	s := m.session
-	g, n := &s.Gate, 0
+	g := &s.Gate
+	n := 0
 	now := time.Now()
 	for ; n < len(g.late) && s.Shared.Local.Safe(g.late[n].pos); n++ {
 		l := &g.late[n]

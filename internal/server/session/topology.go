@@ -69,7 +69,8 @@ func (s *Session) RedisTopology() *wire.Topology {
 		}
 	}
 	if !s.RedisCluster {
-		shown.Partitions, shown.Firsts = []wire.TopologyPartition{all}, nil
+		shown.Partitions = []wire.TopologyPartition{all}
+		shown.Firsts = nil
 	}
 	return &shown
 }

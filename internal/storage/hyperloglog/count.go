@@ -53,7 +53,8 @@ func (all *ranks) raise(v []byte) error {
 
 // Merge returns a value with the elements of all values, which Check accepts. It is dense if one of them is.
 func Merge(values ...[]byte) ([]byte, error) {
-	all, asDense := new(ranks), false
+	all := new(ranks)
+	asDense := false
 	for _, v := range values {
 		if err := all.raise(v); err != nil {
 			return nil, err
@@ -85,7 +86,8 @@ func newDense(all *ranks) []byte {
 func newSparse(all *ranks) []byte {
 	v := New()[:header]
 	for i := 0; i < registers; {
-		rank, n := all[i], 1
+		rank := all[i]
+		n := 1
 		for i+n < registers && all[i+n] == rank && (rank == 0 || n < runMost) {
 			n++
 		}
@@ -174,7 +176,8 @@ func sigma(x float64) float64 {
 	if x == 1 {
 		return math.Inf(1)
 	}
-	y, z := 1.0, x
+	y := 1.0
+	z := x
 	for before := -1.0; before != z; y += y {
 		x *= x
 		before = z
@@ -187,7 +190,8 @@ func tau(x float64) float64 {
 	if x == 0 || x == 1 {
 		return 0
 	}
-	y, z := 1.0, 1-x
+	y := 1.0
+	z := 1 - x
 	for before := -1.0; before != z; {
 		x = math.Sqrt(x)
 		before = z

@@ -32,7 +32,8 @@ func estimate(t testing.TB, values ...[]byte) uint64 {
 
 // Redis 7.2 was asked for these values after PFADD k 0 1 2 ...
 func TestHyperLogLog_ValuesAndEstimatesAreThoseOfRedis(t *testing.T) {
-	v, added := New(), 0
+	v := New()
+	added := 0
 	for _, test := range []struct {
 		elements int
 		estimate uint64
@@ -84,7 +85,8 @@ func TestHyperLogLog_StandardErrorIsAsPromised(t *testing.T) {
 
 func TestMerge_IsTheValueOfAllElements(t *testing.T) {
 	for _, sizes := range [][2]int{{0, 0}, {0, 5}, {100, 100}, {900, 900}, {100, 5000}, {5000, 6000}} {
-		a, b := add(t, New(), 0, sizes[0]), add(t, New(), 1e6, 1e6+sizes[1])
+		a := add(t, New(), 0, sizes[0])
+		b := add(t, New(), 1e6, 1e6+sizes[1])
 		both := add(t, a, 1e6, 1e6+sizes[1])
 		merged, err := Merge(a, b)
 		if err != nil {

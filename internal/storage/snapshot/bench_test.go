@@ -49,7 +49,8 @@ func (s *slab) Next(dst []store.Entry) []store.Entry {
 	n := 0
 	for ; n < len(dst) && s.next < s.Len(); n++ {
 		at := s.next * (s.klen + s.vlen)
-		k, v := s.data[at:at+s.klen], s.data[at+s.klen:at+s.klen+s.vlen]
+		k := s.data[at : at+s.klen]
+		v := s.data[at+s.klen : at+s.klen+s.vlen]
 		dst[n] = store.Entry{Key: k, Value: v, Version: uint64(1 + s.next)}
 		s.next++
 	}

@@ -35,8 +35,10 @@ type sums struct {
 // seal completes the header of a block whose body is at b[blockHeaderBytes:], and adds the block to the
 // chain.
 func (s *sums) seal(b []byte, h blockHeader, number uint64) {
-	b[4], b[5] = h.kind, h.codec
-	b[6], b[7] = 0, 0
+	b[4] = h.kind
+	b[5] = h.codec
+	b[6] = 0
+	b[7] = 0
 	le.PutUint32(b[8:], h.stored)
 	le.PutUint32(b[12:], h.decoded)
 	le.PutUint32(b[16:], h.entries)

@@ -27,7 +27,8 @@ func fill(t *store.Table, prefix string, n int) {
 	for name, kind := range collectionKinds {
 		collection(t, prefix+name, kind, func(c *store.Collection) {
 			for i := range n {
-				key, value := fmt.Appendf(nil, "key%d", i), fmt.Appendf(nil, "value of %d", i)
+				key := fmt.Appendf(nil, "key%d", i)
+				value := fmt.Appendf(nil, "value of %d", i)
 				switch kind {
 				case store.KindSet:
 					c.Set(key, nil)
@@ -49,7 +50,8 @@ func fill(t *store.Table, prefix string, n int) {
 // TestCollections_ComeBackFromAFile writes collections that take many blocks, one element that is larger than a block, and
 // small collections.
 func TestCollections_ComeBackFromAFile(t *testing.T) {
-	table, back := store.New(store.Options{}), store.New(store.Options{})
+	table := store.New(store.Options{})
+	back := store.New(store.Options{})
 	defer table.Close()
 	defer back.Close()
 	fill(table, "large ", 20_000)

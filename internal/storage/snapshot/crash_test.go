@@ -57,7 +57,8 @@ func loadNewest(t *testing.T, fs vfs.FS) (Loaded, []store.Entry) {
 			got = nil
 			return Each(func(e *store.Entry) error {
 				c := *e
-				c.Key, c.Value = slices.Clone(e.Key), slices.Clone(e.Value)
+				c.Key = slices.Clone(e.Key)
+				c.Value = slices.Clone(e.Value)
 				got = append(got, c)
 				return nil
 			}), nil
@@ -71,8 +72,11 @@ func loadNewest(t *testing.T, fs vfs.FS) (Loaded, []store.Entry) {
 }
 
 func TestCrash_LeavesTheOldSnapshotOrTheNew(t *testing.T) {
-	old, next := numbered(50), incompressible(300, 1000, 9) // the new one has several blocks
-	oldMeta, nextMeta := withState(testMeta(1, 50), 30), withState(testMeta(1, 90), 150_000)
+	// the new one has several blocks
+	old := numbered(50)
+	next := incompressible(300, 1000, 9)
+	oldMeta := withState(testMeta(1, 50), 30)
+	nextMeta := withState(testMeta(1, 90), 150_000)
 	published := false
 	crashEverywhere(t,
 		func(fs vfs.FS) { write(t, fs, oldMeta, old) },
@@ -166,7 +170,8 @@ func TestCrash_FailingDiskPublishesNothing(t *testing.T) {
 		for n := 0; ; n++ {
 			disk := newMem(t)
 			write(t, disk, testMeta(1, 50), numbered(50))
-			count, failed := 0, vfs.Op{}
+			count := 0
+			failed := vfs.Op{}
 			fs := vfs.Inject(disk, func(op vfs.Op) error {
 				if op.Kind == vfs.OpRemove {
 					return nil // cleaning up works

@@ -90,11 +90,14 @@ func everyFlippedBit(t *testing.T, file []byte) {
 		var from, to int64
 		switch {
 		case i < headerBytes:
-			from, to = 0, headerBytes
+			from = 0
+			to = headerBytes
 		case i >= len(file)-footerBytes:
-			from, to = int64(len(file)-footerBytes), int64(len(file))
+			from = int64(len(file) - footerBytes)
+			to = int64(len(file))
 		default:
-			from, to = headerBytes, int64(len(file)-footerBytes)
+			from = headerBytes
+			to = int64(len(file) - footerBytes)
 		}
 		if fe.Offset < from || fe.Offset >= to {
 			t.Errorf("byte %d: the error names offset %d", i, fe.Offset)
@@ -116,7 +119,8 @@ func TestDamage_BlocksMustBeTheirFilesOwnAndInPlace(t *testing.T) {
 	fs := newMem(t)
 	a := readFile(t, fs, write(t, fs, withState(testMeta(1, 40), 200_000), incompressible(600, 1000, 1)).Path)
 	b := readFile(t, fs, write(t, fs, withState(testMeta(1, 39), 200_000), incompressible(600, 1000, 1)).Path)
-	blocks, others := blocksOf(a), blocksOf(b)
+	blocks := blocksOf(a)
+	others := blocksOf(b)
 	if len(blocks) < 6 || blocks[1][4] != kindState || blocks[2][4] != kindEntries {
 		t.Fatalf("%d blocks, not two of state and then four of entries", len(blocks))
 	}
@@ -239,7 +243,8 @@ func TestDamage_ContradictionsWithValidChecksumsAreRefused(t *testing.T) {
 	first := blockHeader{kind: kindFirst, entries: 1}
 	tail := make([]byte, int(5+1+5+1)) // the prefix takes 1+1+3+1
 
-	state, s := blockHeader{kind: kindState}, []byte("state")
+	state := blockHeader{kind: kindState}
+	s := []byte("state")
 	fs := newMem(t)
 	good := forgeState(10, []blockHeader{state, state, one, first, {kind: kindFurther}}, [][]byte{s, s, entry, piece, tail[:12]}, nil)
 	writeFileBytes(t, fs, pathOf(1, 40), good)

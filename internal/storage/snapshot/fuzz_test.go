@@ -66,7 +66,8 @@ func FuzzFile(f *testing.F) {
 		var given, handed uint64
 		var state int
 		m, err := Load(fs, path, func(m Meta) (Sink, error) {
-			given, state = m.Entries, len(m.State)
+			given = m.Entries
+			state = len(m.State)
 			return Each(func(e *store.Entry) error {
 				handed++
 				if e.Version > m.Index {

@@ -35,7 +35,8 @@ func (s *entries) Next(dst []store.Entry) []store.Entry {
 	n := min(len(dst), len(s.all)-s.next, 7)
 	for i := range n {
 		e := s.all[s.next+i]
-		e.Key, e.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
+		e.Key = bytes.Clone(e.Key)
+		e.Value = bytes.Clone(e.Value)
 		s.scratch = append(s.scratch, e.Key, e.Value)
 		dst[i] = e
 	}
@@ -100,7 +101,8 @@ func collect(fs vfs.FS, path string) (Meta, []store.Entry, error) {
 		got = got[:0]
 		return Each(func(e *store.Entry) error {
 			c := *e
-			c.Key, c.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
+			c.Key = bytes.Clone(e.Key)
+			c.Value = bytes.Clone(e.Value)
 			got = append(got, c)
 			return nil
 		}), nil

@@ -163,7 +163,8 @@ func (l *loader) group(ctx context.Context, p *plan) error {
 		}, l.helpersFor(c.Bytes))
 		l.progress(left, 0) // header and footer, or the unread part of a damaged file
 		if err == nil {
-			p.Meta, p.Path = meta, c.Path
+			p.Meta = meta
+			p.Path = c.Path
 			return nil
 		}
 		problem := Problem{Path: c.Path, Err: err}

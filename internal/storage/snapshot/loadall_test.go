@@ -65,7 +65,8 @@ func TestLoadAll_GroupsLoadInParallelEachFromItsNewest(t *testing.T) {
 			if done < lastDone || done > total {
 				t.Errorf("progress %d of %d after %d", done, total, lastDone)
 			}
-			lastDone, lastTotal = done, total
+			lastDone = done
+			lastTotal = total
 		},
 	})
 	check(t, err)

@@ -12,7 +12,8 @@ import (
 
 func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 	const keys = 20_000
-	table, back := store.New(store.Options{}), store.New(store.Options{})
+	table := store.New(store.Options{})
+	back := store.New(store.Options{})
 	defer table.Close()
 	defer back.Close()
 	fill(table, "large ", 8000)

@@ -100,7 +100,8 @@ func (r *fileReader) readEnds() error {
 		return err
 	}
 	r.h.Entries = r.foot.entries
-	r.off, r.sums.seed = headerBytes, r.h.crc
+	r.off = headerBytes
+	r.sums.seed = r.h.crc
 	return nil
 }
 
@@ -223,7 +224,8 @@ func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes in
 
 // block reads, verifies and decompresses the next block.
 func (r *fileReader) block() (bh blockHeader, body []byte, err error) {
-	at, number := r.off, r.got.blocks
+	at := r.off
+	number := r.got.blocks
 	b, err := r.peek(blockHeaderBytes)
 	if err != nil {
 		return bh, nil, err
@@ -290,7 +292,8 @@ func (r *fileReader) entries(at int64, bh blockHeader, body []byte, scratch []st
 }
 
 func (r *fileReader) decode(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
-	count, some := uint32(0), scratch[:0]
+	count := uint32(0)
+	some := scratch[:0]
 	for rest := body; len(rest) > 0; count++ {
 		some = some[:len(some)+1]
 		e := &some[len(some)-1]
@@ -324,7 +327,8 @@ func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []stor
 	if err := decodePrefix(r.large, r.h.Index, &p); err != nil {
 		return corrupt(r.path, at, "%v", err)
 	}
-	total, have := p.entryLen(), uint64(len(r.large))
+	total := p.entryLen()
+	have := uint64(len(r.large))
 	switch {
 	case total <= MaxBlockBytes || have > total:
 		return corrupt(r.path, at, "a large entry of %d bytes does not fit its pieces of %d", total, have)

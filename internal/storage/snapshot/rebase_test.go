@@ -20,7 +20,8 @@ func TestRebase_MovesTheSameStateToALaterIndex(t *testing.T) {
 	check(t, err)
 	m, got, err := collect(fs, info.Path)
 	check(t, err)
-	to.Entries, to.State = 700, from.State
+	to.Entries = 700
+	to.State = from.State
 	if !equalMeta(m, to) || !equalEntries(got, want) {
 		t.Errorf("%+v with %d entries", m, len(got))
 	}

@@ -49,7 +49,8 @@ func TestTransfer_SnapshotArrivesAsItWasSent(t *testing.T) {
 		"neither state nor entry": {testMeta(2, 1), &entries{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			from, to := newMem(t), newMem(t)
+			from := newMem(t)
+			to := newMem(t)
 			sent := write(t, from, c.meta, c.img)
 			b, meta := send(t, from, sent.Path)
 			var asked Meta
@@ -63,7 +64,8 @@ func TestTransfer_SnapshotArrivesAsItWasSent(t *testing.T) {
 				t.Errorf("sent %+v, said %+v, received %+v", sent, meta, info)
 			}
 			want := sent.Meta
-			want.State, want.Entries = nil, 0
+			want.State = nil
+			want.Entries = 0
 			if !equalMeta(asked, want) {
 				t.Errorf("check was asked about %+v", asked)
 			}
@@ -76,7 +78,8 @@ func TestTransfer_SnapshotArrivesAsItWasSent(t *testing.T) {
 }
 
 func TestTransfer_SnapshotWrittenToBeSentIsTheSameAndLeavesNothing(t *testing.T) {
-	fs, to := newMem(t), newMem(t)
+	fs := newMem(t)
+	to := newMem(t)
 	m := withState(testMeta(3, 900), 300_000)
 	published := write(t, newMem(t), m, incompressible(900, 1000, 1))
 	f, written, err := WriteForSend(context.Background(), fs, testDir, m, incompressible(900, 1000, 1), WriteOptions{DutyCycle: NewDutyCycle(time.Now)})
@@ -330,7 +333,8 @@ func TestTransfer_FailingDiskReceivesNothing(t *testing.T) {
 	for _, failure := range []error{syscall.EIO, syscall.ENOSPC} {
 		for n := 0; ; n++ {
 			disk := newMem(t)
-			count, failed := 0, vfs.Op{}
+			count := 0
+			failed := vfs.Op{}
 			fs := vfs.Inject(disk, func(op vfs.Op) error {
 				if op.Kind == vfs.OpRemove {
 					return nil // cleaning up works
@@ -363,7 +367,8 @@ func TestTransfer_FailingDiskReceivesNothing(t *testing.T) {
 }
 
 func TestTransfer_FullDiskGivesWhatWasReceivedBack(t *testing.T) {
-	source, disk := newMem(t), newMem(t)
+	source := newMem(t)
+	disk := newMem(t)
 	file := readFile(t, source, write(t, source, testMeta(1, 400), incompressible(400, 1000, 3)).Path)
 	disk.SetLimit(200_000)
 	if _, err := receive(disk, file, ReceiveOptions{}); !errors.Is(err, syscall.ENOSPC) {
@@ -400,7 +405,8 @@ func TestTransfer_ReceivingEndsWithTheContextAndKeepsThePace(t *testing.T) {
 }
 
 func TestTransfer_ReceivingHoldsLittleOfALargeSnapshot(t *testing.T) {
-	from, to := t.TempDir(), t.TempDir()
+	from := t.TempDir()
+	to := t.TempDir()
 	info, err := Write(context.Background(), vfs.OS(), from, benchMeta(1), newSlab(400_000, true), WriteOptions{})
 	check(t, err)
 	f, n, _, err := OpenForSend(vfs.OS(), info.Path)

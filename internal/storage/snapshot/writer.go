@@ -41,7 +41,8 @@ func newFileWriter(ctx context.Context, f output, h header, o *WriteOptions, syn
 	w := &fileWriter{ctx: ctx, f: f, pacer: o.Pacer, duty: o.DutyCycle, syncEvery: syncEvery}
 	front := h.encode() // also sets h.crc
 	w.h = h
-	w.foot.headerCRC, w.sums.seed = h.crc, h.crc
+	w.foot.headerCRC = h.crc
+	w.sums.seed = h.crc
 	w.raw = make([]byte, blockHeaderBytes, blockHeaderBytes+blockTargetBytes)
 	return w, w.write(front)
 }
@@ -119,13 +120,15 @@ func (w *fileWriter) flush(kind uint8) error {
 	h := blockHeader{kind: kind, codec: codecStored, stored: uint32(n), decoded: uint32(n), entries: w.starts}
 	out := w.raw
 	if packed := w.pack(w.raw[blockHeaderBytes:]); packed != nil {
-		h.codec, h.stored = codecS2, uint32(len(packed)-blockHeaderBytes)
+		h.codec = codecS2
+		h.stored = uint32(len(packed) - blockHeaderBytes)
 		out = packed
 	}
 	w.sums.seal(out, h, w.foot.blocks)
 	w.foot.blocks++
 	w.foot.bodyBytes += uint64(n)
-	w.raw, w.starts = w.raw[:blockHeaderBytes], 0
+	w.raw = w.raw[:blockHeaderBytes]
+	w.starts = 0
 	return w.write(out)
 }
 

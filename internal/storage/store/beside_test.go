@@ -12,7 +12,8 @@ import (
 // that the race detector sees it.
 func TestViews_OfLargeHashesAreReadWhileWritersRun(t *testing.T) {
 	smallNodes(t)
-	leafMost, innerMost = 256, 16
+	leafMost = 256
+	innerMost = 16
 	const fields, turns = 1000, 15
 	tab := New(Options{source: heapSource{}})
 	defer tab.Close()

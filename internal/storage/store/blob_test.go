@@ -3,7 +3,8 @@ package store
 import "testing"
 
 func TestBlob_IsNeverReadAsACollection(t *testing.T) {
-	key, value := []byte("k"), []byte("any bytes that are no packed collection")
+	key := []byte("k")
+	value := []byte("any bytes that are no packed collection")
 	for kind := range uint8(Kinds) {
 		if !IsBlob(kind) {
 			continue

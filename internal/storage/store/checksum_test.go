@@ -91,7 +91,8 @@ func (k logicalKey) put(table *Table, detour bool) {
 }
 
 func (e logicalElement) add(c *Collection, atFront bool) {
-	key, value := []byte(e.key), []byte(e.value)
+	key := []byte(e.key)
+	value := []byte(e.value)
 	switch {
 	case c.Kind() == KindList && atFront:
 		c.Insert(0, value)

@@ -86,7 +86,8 @@ func read(kind uint8, e []byte) (r Element) {
 	case KindList:
 		r.Value = e
 	case KindSorted:
-		r.Score, r.Key = scoreOf(binary.BigEndian.Uint64(e)), e[8:]
+		r.Score = scoreOf(binary.BigEndian.Uint64(e))
+		r.Key = e[8:]
 	case KindStream:
 		r.Key, r.Value = cutKey(e)
 		r.Key = r.Key[1:]

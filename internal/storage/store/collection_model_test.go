@@ -13,9 +13,15 @@ import (
 
 // smallNodes makes trees deep with few elements.
 func smallNodes(t testing.TB) {
-	a, b, c, d := leafMost, innerMost, packedMost, sparseLeast
+	a := leafMost
+	b := innerMost
+	c := packedMost
+	d := sparseLeast
 	t.Cleanup(func() { leafMost, innerMost, packedMost, sparseLeast = a, b, c, d })
-	leafMost, innerMost, packedMost, sparseLeast = 160, 8, 100, 4<<10
+	leafMost = 160
+	innerMost = 8
+	packedMost = 100
+	sparseLeast = 4 << 10
 }
 
 // TestCollections_BehaveLikeSlices does random operations on collections of all kinds, and the same on slices. Meanwhile it

@@ -107,7 +107,8 @@ func (e *Entry) Shares(other *Entry) bool {
 	if e.nodes == nil || e.nodes != other.nodes {
 		return false
 	}
-	a, b := readRoots(e.Value), readRoots(other.Value)
+	a := readRoots(e.Value)
+	b := readRoots(other.Value)
 	return a.main == b.main && a.members == b.members
 }
 
@@ -139,7 +140,8 @@ func (e *Entry) Exceeds(elements, bytes int) bool {
 
 // AppendValue is Stripe.AppendValue for the value.
 func (v *DetachedValue) AppendValue(dst []byte) []byte {
-	s, h := v.table.Stripe(0), v.table.Hash(nil)
+	s := v.table.Stripe(0)
+	h := v.table.Hash(nil)
 	s.Lock()
 	defer s.Unlock()
 	var e Entry

@@ -9,7 +9,9 @@ import (
 // A table keeps a copy and its view although both tables are cleared, and in the end all memory is free.
 func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 	mem := NewMemory(0)
-	a, b, loaded := New(Options{Memory: mem}), New(Options{Memory: mem}), New(Options{})
+	a := New(Options{Memory: mem})
+	b := New(Options{Memory: mem})
+	loaded := New(Options{})
 	defer loaded.Close()
 	for _, key := range []string{"z", "other"} {
 		openLocked(a, key, func(c *Collection) {

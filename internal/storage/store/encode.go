@@ -68,7 +68,8 @@ func (c *Collection) Load(b []byte) error {
 		c.side.load(&d)
 	}
 	for c.kind == KindHash && len(d.b) > 0 && !d.bad {
-		field, at := d.part(), int64(d.uvarint())
+		field := d.part()
+		at := int64(d.uvarint())
 		d.bad = d.bad || at <= 0 || !c.SetExpiry(field, at)
 	}
 	if d.bad || len(d.b) > 0 {
@@ -94,7 +95,8 @@ func (c *Collection) load(d *decoder) {
 				c.Insert(c.Len(), value)
 			}
 		default:
-			key, value := d.part(), d.part()
+			key := d.part()
+			value := d.part()
 			if !d.bad {
 				c.Set(key, value)
 			}

@@ -83,7 +83,8 @@ func (m *Memory) GenerationLate() bool {
 	if !m.counting.Load() {
 		return false
 	}
-	size, turnedOver := m.size.Load(), m.turnedOver()
+	size := m.size.Load()
+	turnedOver := m.turnedOver()
 	if turnedOver {
 		m.wake()
 	}
@@ -96,7 +97,8 @@ func (m *Memory) CountEvicted(bytes int64) { m.baseline.Add(-bytes) }
 // turnedOver reports whether new data has filled an eighth of the limit in the current generation. Only
 // growth and eviction count, so that short-lived values do not make the other entries old.
 func (m *Memory) turnedOver() bool {
-	limit, data := m.limit.Load(), m.data.Load()
+	limit := m.limit.Load()
+	data := m.data.Load()
 	if baseline := m.baseline.Load(); data < baseline { // after deletions
 		m.baseline.CompareAndSwap(baseline, data)
 	}
@@ -111,7 +113,8 @@ func (m *Memory) NextGeneration(tables []*Table) {
 		return
 	}
 	m.baseline.Store(m.data.Load())
-	entries, stripes := 0, 1
+	entries := 0
+	stripes := 1
 	for _, t := range tables {
 		entries += t.Len()
 		stripes += len(t.stripes)
@@ -202,7 +205,8 @@ func (t *Table) sample(from, to uint64, expiring bool, fn func(c *Candidate)) {
 			return
 		}
 		// A range belongs to the window that has its last cell. The stash goes with the last range.
-		first, end := rangeOf(max(from, at.start), at.shift, d.ranges), d.ranges+d.stash
+		first := rangeOf(max(from, at.start), at.shift, d.ranges)
+		end := d.ranges + d.stash
 		if to < at.end() {
 			end = rangeOf(to, at.shift, d.ranges)
 		}

@@ -22,7 +22,8 @@ type trace struct {
 func traces() []trace {
 	r := rand.New(rand.NewPCG(1, 2))
 	zipf := rand.NewZipf(r, 1.1, 10, 1<<20)
-	scan, at := uint64(1<<40), uint64(0)
+	scan := uint64(1 << 40)
+	at := uint64(0)
 	return []trace{
 		{"zipfian", zipf.Uint64},
 		{"zipfian, one in three a scan", func() uint64 {
@@ -49,7 +50,9 @@ func hitRatio(next func() uint64, most uint64, reads int) float64 {
 	defer t.Close()
 	var e Entry
 	var window Window
-	key, hits, entries := make([]byte, 8), 0, uint64(0)
+	key := make([]byte, 8)
+	hits := 0
+	entries := uint64(0)
 	for i := range reads {
 		binary.LittleEndian.PutUint64(key, next())
 		h := t.Hash(key)
@@ -107,7 +110,9 @@ func withKey(t *Table, key string, fn func(s *Stripe, h uint64, key []byte)) {
 
 // lruRatio is the hit ratio of an exact LRU list.
 func lruRatio(next func() uint64, most, reads int) float64 {
-	order, places, hits := list.New(), map[uint64]*list.Element{}, 0
+	order := list.New()
+	places := map[uint64]*list.Element{}
+	hits := 0
 	for i := range reads {
 		key := next()
 		if place := places[key]; place != nil {
@@ -131,7 +136,8 @@ func TestEviction_KeepsWhatIsUsed(t *testing.T) {
 	const reads = 300_000
 	mine := traces()
 	for i, exact := range traces() {
-		got, lru := hitRatio(mine[i].next, cached, reads), lruRatio(exact.next, cached, reads)
+		got := hitRatio(mine[i].next, cached, reads)
+		lru := lruRatio(exact.next, cached, reads)
 		t.Logf("%s: hit ratio %.3f, exact LRU %.3f", exact.name, got, lru)
 		if got < lru-0.02 {
 			t.Errorf("%s: hit ratio %.3f, exact LRU %.3f", exact.name, got, lru)

@@ -49,7 +49,8 @@ func (t *Table) SeenExpired() (keys [][]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	keys = s.seen
-	s.seen, s.seenBytes = nil, 0
+	s.seen = nil
+	s.seenBytes = 0
 	return keys
 }
 

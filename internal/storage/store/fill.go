@@ -96,7 +96,8 @@ type keyFilter [16]uint64
 // add adds a key and reports whether it may have been added before.
 func (f *keyFilter) add(key []byte) bool {
 	h := elementHash(key)
-	word, bit := &f[h>>6&15], uint64(1)<<(h&63)
+	word := &f[h>>6&15]
+	bit := uint64(1) << (h & 63)
 	was := *word&bit != 0
 	*word |= bit
 	return was
@@ -164,7 +165,8 @@ func (l *StreamElements) Reset() {
 	if cap(l.bytes) > keep || cap(l.list) > keep/64 {
 		*l = StreamElements{}
 	}
-	l.bytes, l.list = l.bytes[:0], l.list[:0]
+	l.bytes = l.bytes[:0]
+	l.list = l.list[:0]
 }
 
 // FillStream stores all elements in an empty stream. The result is that of Set for one after the

@@ -12,9 +12,11 @@ func sortPlaces(places []placed, compare func(a, b placed) int) []placed {
 	if slices.IsSortedFunc(places, compare) {
 		return places
 	}
-	least, most := places[0].key, places[0].key
+	least := places[0].key
+	most := places[0].key
 	for _, p := range places {
-		least, most = min(least, p.key), max(most, p.key)
+		least = min(least, p.key)
+		most = max(most, p.key)
 	}
 	const mostBucketBits = 20
 	shift := max(bits.Len64(most-least)-min(bits.Len(uint(len(places))), mostBucketBits), 0)

@@ -19,10 +19,12 @@ func TestFill_DoesWhatSingleElementsDo(t *testing.T) {
 		keys := 1 + rng.IntN(10000)
 		for i := range elements {
 			e := &elements[i]
-			key, value := fmt.Append(nil, "k", rng.IntN(keys)), bytes.Repeat([]byte("v"), rng.IntN(4))
+			key := fmt.Append(nil, "k", rng.IntN(keys))
+			value := bytes.Repeat([]byte("v"), rng.IntN(4))
 			switch kind {
 			case KindHash:
-				e.Key, e.Value = key, value
+				e.Key = key
+				e.Value = value
 				if rng.IntN(20) == 0 {
 					e.ExpireAt = 1 + rng.Int64N(1<<40)
 				}
@@ -31,7 +33,8 @@ func TestFill_DoesWhatSingleElementsDo(t *testing.T) {
 			case KindSet:
 				e.Key = key
 			case KindSorted:
-				e.Key, e.Score = key, float64(i-rng.IntN(2)*rng.IntN(3))
+				e.Key = key
+				e.Score = float64(i - rng.IntN(2)*rng.IntN(3))
 			}
 		}
 		table := New(Options{Stripes: 1})
@@ -80,7 +83,8 @@ func TestFillStream_DoesWhatSingleElementsDo(t *testing.T) {
 		filled.Open(s, table.Hash([]byte("filled")), []byte("filled"), KindStream, false)
 		single.Open(s, table.Hash([]byte("single")), []byte("single"), KindStream, false)
 		for range rng.IntN([]int{5, 60, 400}[rng.IntN(3)]) {
-			key, value := binary.BigEndian.AppendUint64(make([]byte, 8, 16), rng.Uint64N(1000)), bytes.Repeat([]byte("v"), rng.IntN(4))
+			key := binary.BigEndian.AppendUint64(make([]byte, 8, 16), rng.Uint64N(1000))
+			value := bytes.Repeat([]byte("v"), rng.IntN(4))
 			if side := rng.IntN(3) == 0; side {
 				single.Side().Set(key[15:], value)
 				all.Add(true, key[15:], value)

@@ -42,9 +42,11 @@ func (f *flattener) read() Entry {
 		f.part = appendPart(f.part, f.c.raw(f.next, &f.walk))
 	}
 	if f.next == f.c.total() {
-		f.waiting, f.next = f.waiting[1:], 0
+		f.waiting = f.waiting[1:]
+		f.next = 0
 	}
-	e.Value, e.nodes = f.part, nil
+	e.Value = f.part
+	e.nodes = nil
 	return e
 }
 
@@ -116,7 +118,8 @@ func (v packed) valid(kind uint8) bool {
 		return false
 	}
 	for i := range v.len() {
-		from, to := v.start(i), v.start(i+1)
+		from := v.start(i)
+		to := v.start(i + 1)
 		if from > to || to > len(v) || !validElement(kind, v[from:to]) {
 			return false
 		}

@@ -15,8 +15,10 @@ const (
 )
 
 func readRoots(v []byte) (r roots) {
-	r.bytes, v = int64(le.Uint64(v)), v[rootsAt:]
-	r.main, r.count = le.Uint32(v), le.Uint32(v[4:])
+	r.bytes = int64(le.Uint64(v))
+	v = v[rootsAt:]
+	r.main = le.Uint32(v)
+	r.count = le.Uint32(v[4:])
 	if len(v) >= 12 {
 		r.members = le.Uint32(v[8:])
 	}
@@ -65,7 +67,8 @@ const packCount = 32 // most elements of trees that become a packed value; it ma
 
 // grow makes trees of a packed value.
 func (c *Collection) grow() {
-	c.large, c.owns = true, true
+	c.large = true
+	c.owns = true
 	for i := range c.packed.len() {
 		e := c.packed.elem(i)
 		c.insertNew(e)

@@ -12,12 +12,14 @@ func TestCollection_ReplicasHaveTheSameOrder(t *testing.T) {
 	smallNodes(t)
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		a, b := New(Options{}), New(Options{Stripes: 1})
+		a := New(Options{})
+		b := New(Options{Stripes: 1})
 		for round := range 300 {
 			name := modelNames[rng.IntN(4)]
 			img := b.NewView()
 			changes := rng.Uint64()
-			n, deletes := 1+rng.IntN(20), rng.IntN(10)
+			n := 1 + rng.IntN(20)
+			deletes := rng.IntN(10)
 			changeSome(a, name, changes, n, deletes)
 			changeSome(b, name, changes, n, deletes)
 			if round%50 == 49 {
@@ -27,7 +29,8 @@ func TestCollection_ReplicasHaveTheSameOrder(t *testing.T) {
 				loadAll(t, into, img)
 				img.Close()
 				b.Close()
-				b, img = into, into.NewView()
+				b = into
+				img = into.NewView()
 			}
 			img.Close()
 			b.Sweep(0, 100)

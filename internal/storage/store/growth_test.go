@@ -18,7 +18,8 @@ func TestGrowth_SplitsAreSpreadOverTheGrowthOfATable(t *testing.T) {
 		}
 		return n
 	}
-	most, before := 0, 0
+	most := 0
+	before := 0
 	for i := range keys {
 		key := strconv.AppendInt(nil, int64(i), 10)
 		h := table.Hash(key)

@@ -38,7 +38,8 @@ func (n node) listElem(i, start int) (e []byte, next int) {
 	case tag != longElement:
 		next = start + int(tag)
 	case i == n.len()-1:
-		start, next = start+longHead, len(data)
+		start += longHead
+		next = len(data)
 	default:
 		start, next = start+longHead, start+longHead+int(le.Uint16(data[start:]))
 	}

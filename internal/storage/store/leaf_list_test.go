@@ -9,7 +9,8 @@ import (
 
 // The model test has leaves that are too small for a long element beside others.
 func TestList_ShortAndLongElementsShareTheLeavesOfAList(t *testing.T) {
-	rng, x := rand.New(rand.NewPCG(1, 2)), newBenchCollection(KindList)
+	rng := rand.New(rand.NewPCG(1, 2))
+	x := newBenchCollection(KindList)
 	defer x.table.Close()
 	lengths := []int{0, 1, 16, 253, longElement - 1, longElement, longElement + 1, 257, 700, 1<<16 + 5}
 	element := func() []byte {
@@ -26,7 +27,8 @@ func TestList_ShortAndLongElementsShareTheLeavesOfAList(t *testing.T) {
 	x.do(func(c *Collection) { c.Fill(len(want), func(i int) Element { return Element{Value: want[i]} }) })
 	for step := range 2000 {
 		x.do(func(c *Collection) {
-			at, e := []int{0, len(want) - 1, rng.IntN(len(want))}[rng.IntN(3)], element()
+			at := []int{0, len(want) - 1, rng.IntN(len(want))}[rng.IntN(3)]
+			e := element()
 			switch choice := rng.IntN(8); {
 			case choice < 2:
 				c.Replace(at, e)

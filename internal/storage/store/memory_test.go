@@ -80,7 +80,8 @@ func TestMaintain_KeepsFragmentedMemoryBelowTwiceTheLimit(t *testing.T) {
 	defer tab.Close()
 	for _, size := range []int{300, 500, 800, 1300, 2100} {
 		name := func(i int) string { return strconv.Itoa(size) + ":" + strconv.Itoa(i) }
-		value, n := make([]byte, size), 0
+		value := make([]byte, size)
+		n := 0
 		for ; !mem.Over(); n++ {
 			withKey(tab, name(n), func(s *Stripe, h uint64, key []byte) { s.Put(h, key, value, Meta{}) })
 			maintain(tab)

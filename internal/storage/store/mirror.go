@@ -63,7 +63,8 @@ func (m *Mirror) Scanned() bool { return m.cursor >= 1<<cellBits }
 // Scan copies the next entries, also expired ones. It returns false at the end of the table.
 func (m *Mirror) Scan() (more bool) {
 	var e Entry
-	all, bytes := Filter{Database: database.All}, 0
+	all := Filter{Database: database.All}
+	bytes := 0
 	visit := func(e *Entry) {
 		switch {
 		case len(e.Value) > mirrorAtOnce:

@@ -30,7 +30,8 @@ func evenKey(key []byte) bool { return key[len(key)-1]%2 == 0 }
 
 // changeAtRandom makes one write of any kind, as the entry with an index would.
 func changeAtRandom(t *Table, rng *rand.Rand, index uint64) {
-	key, m := fmt.Appendf(nil, "string %d", rng.IntN(1500)), Meta{Version: index}
+	key := fmt.Appendf(nil, "string %d", rng.IntN(1500))
+	m := Meta{Version: index}
 	kind := rng.IntN(10)
 	if kind >= 7 {
 		key = fmt.Appendf(nil, "hash %d", rng.IntN(8))
@@ -59,8 +60,10 @@ func changeAtRandom(t *Table, rng *rand.Rand, index uint64) {
 
 func TestMirror_HasEveryChangeThatWasMadeBeforeComplete(t *testing.T) {
 	for seed := range uint64(3) {
-		rng, mem := rand.New(rand.NewPCG(seed, 0)), NewMemory(0)
-		from, to := New(Options{Memory: mem}), New(Options{Memory: mem, Stripes: 8})
+		rng := rand.New(rand.NewPCG(seed, 0))
+		mem := NewMemory(0)
+		from := New(Options{Memory: mem})
+		to := New(Options{Memory: mem, Stripes: 8})
 		index := uint64(0)
 		change := func(times int) {
 			for range times {
@@ -85,7 +88,8 @@ func TestMirror_HasEveryChangeThatWasMadeBeforeComplete(t *testing.T) {
 		for m.CopyChanged() > 0 {
 		}
 		change(300)
-		before, counted := mem.Data(), int64(0)
+		before := mem.Data()
+		counted := int64(0)
 		m.Complete(func(bytes int64) { counted = bytes })
 		to.SetTime(int64(index))
 		want := mirrored(from)
@@ -112,7 +116,8 @@ func TestMirror_BreaksWhenAllKeysChange(t *testing.T) {
 		"clear database": func(t *Table) { t.ClearDatabaseLocked(0) },
 	} {
 		mem := NewMemory(0)
-		from, to := New(Options{Memory: mem}), New(Options{Memory: mem})
+		from := New(Options{Memory: mem})
+		to := New(Options{Memory: mem})
 		for _, key := range []string{"key 0", "\x00db1key 0"} {
 			if err := from.Load(&Entry{Key: []byte(key), Version: 1}); err != nil {
 				t.Fatal(err)

@@ -85,7 +85,9 @@ func (m *tableModel) locked(key []byte, fn func(s *Stripe, h uint64)) {
 
 func (m *tableModel) put(t *rapid.T) {
 	for range rapid.IntRange(1, 20).Draw(t, "times") {
-		key, value, meta := m.key(t), m.value(t), m.meta(t)
+		key := m.key(t)
+		value := m.value(t)
+		meta := m.meta(t)
 		m.locked(key, func(s *Stripe, h uint64) {
 			_, had := m.want[string(key)]
 			if created := s.Put(h, key, value, meta); created == had {
@@ -97,7 +99,9 @@ func (m *tableModel) put(t *rapid.T) {
 }
 
 func (m *tableModel) append(t *rapid.T) {
-	key, tail, meta := m.key(t), m.value(t), m.meta(t)
+	key := m.key(t)
+	tail := m.value(t)
+	meta := m.meta(t)
 	e := modelEntry{m.want[string(key)].value + string(tail), meta}
 	if len(e.value) > 4<<20 {
 		return
@@ -111,7 +115,9 @@ func (m *tableModel) append(t *rapid.T) {
 }
 
 func (m *tableModel) writeAt(t *rapid.T) {
-	key, part, meta := m.key(t), m.value(t), m.meta(t)
+	key := m.key(t)
+	part := m.value(t)
+	meta := m.meta(t)
 	at := rapid.IntRange(0, 2000).Draw(t, "at")
 	value := []byte(m.want[string(key)].value)
 	if missing := at + len(part) - len(value); missing > 0 {
@@ -127,7 +133,8 @@ func (m *tableModel) writeAt(t *rapid.T) {
 }
 
 func (m *tableModel) setMeta(t *rapid.T) {
-	key, meta := m.key(t), m.meta(t)
+	key := m.key(t)
+	meta := m.meta(t)
 	e, had := m.want[string(key)]
 	m.locked(key, func(s *Stripe, h uint64) {
 		if ok := s.SetMeta(h, key, meta); ok != had {
@@ -184,7 +191,8 @@ func (m *tableModel) clearDatabase(t *rapid.T) {
 
 // swap exchanges two databases. The versions of their entries rise.
 func (m *tableModel) swapDatabases(t *rapid.T) {
-	a, b := rapid.IntRange(0, 3).Draw(t, "a"), rapid.IntRange(0, 3).Draw(t, "b")
+	a := rapid.IntRange(0, 3).Draw(t, "a")
+	b := rapid.IntRange(0, 3).Draw(t, "b")
 	if m.scan != nil || a == b {
 		return // a scan finds the entries of the other database
 	}
@@ -221,7 +229,8 @@ func (m *tableModel) sweep(t *rapid.T) {
 	m.time = m.clock
 	m.t.SetTime(m.time)
 	wall := m.clock + int64(rapid.IntRange(-2, 3).Draw(t, "ahead"))
-	removed, due := 0, false
+	removed := 0
+	due := false
 	for wrapped := 0; wrapped < 2; { // the first pass may start in the middle
 		r := m.t.Sweep(wall, rapid.IntRange(1, 300).Draw(t, "budget"))
 		removed += r.Removed

@@ -99,7 +99,8 @@ func (n node) childAt(place, total int) (i, before int) {
 func sumOf(c []child) int {
 	var a, b uint64
 	for len(c) >= 4 {
-		a, b = a+uint64(c[0].count)+uint64(c[1].count), b+uint64(c[2].count)+uint64(c[3].count)
+		a = a + uint64(c[0].count) + uint64(c[1].count)
+		b = b + uint64(c[2].count) + uint64(c[3].count)
 		c = c[4:]
 	}
 	for i := range c {

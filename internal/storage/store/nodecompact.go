@@ -144,7 +144,8 @@ func (s *Stripe) leaveSpans(at *treeCursor) {
 	_, end := d.stripeRange(int(s.table.StripeIndex(at.cell << hashRest)))
 	for looks := 0; looks < skipMost && at.cell < end; looks++ {
 		g, p, ok := d.segmentAt(at.cell)
-		ref, cell := uint32(0), p.end()
+		ref := uint32(0)
+		cell := p.end()
 		if ok && g.header().trees != 0 {
 			ref, cell = d.nextTree(g, at.cell, cell)
 		}
@@ -170,7 +171,8 @@ func (s *shard) nextTree(g segment, from, end uint64) (found uint32, cell uint64
 	s.eachRef(g, func(ref uint32) bool {
 		if s.block(ref).u8(0)&flagTree != 0 {
 			if c := cellOf(s.hashOf(ref)); c >= from && c < cell {
-				found, cell = ref, c
+				found = ref
+				cell = c
 			}
 		}
 		return true
@@ -188,7 +190,8 @@ func (s *shard) moveNodes(ref uint32, place *int) (more bool) {
 	if r.main == 0 {
 		return false
 	}
-	total, nodes := int(r.count), s.nodesOf(&r)
+	total := int(r.count)
+	nodes := s.nodesOf(&r)
 	if *place < total {
 		t := tree{nodes: nodes, root: r.main, count: r.count}
 		*place = t.evacuate(*place)

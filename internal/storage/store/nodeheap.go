@@ -34,7 +34,8 @@ type nodeHeap struct {
 
 func newNodeHeap(t *Table, src source) *nodeHeap {
 	h := &nodeHeap{table: t}
-	h.src, h.mem = src, t.mem
+	h.src = src
+	h.mem = t.mem
 	h.holds.Store(int32(len(t.stripes)))
 	return h
 }
@@ -134,7 +135,8 @@ func (h *nodeHeap) nextDead() (ref uint32) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if last := len(h.dead) - 1; last >= 0 {
-		ref, h.dead = h.dead[last], h.dead[:last]
+		ref = h.dead[last]
+		h.dead = h.dead[:last]
 	}
 	return ref
 }
@@ -176,7 +178,8 @@ func (h *nodeHeap) takeBack() {
 // close gives up the heap's memory, which nobody uses any more. It returns the chunks, for unmapQueued to unmap.
 func (h *nodeHeap) close() *heap {
 	h.mem.add(h.unreported - h.bytes)
-	h.bytes, h.unreported = 0, 0
+	h.bytes = 0
+	h.unreported = 0
 	if h.bases != nil {
 		h.src.free(unsafe.Pointer(h.bases), basesSize)
 		h.bases = nil

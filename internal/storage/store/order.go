@@ -40,9 +40,11 @@ func cutKey(e []byte) (key, value []byte) {
 	if e[0] == expiring {
 		e = e[expiringHead:]
 	}
-	l, at := int(e[0]), 1
+	l := int(e[0])
+	at := 1
 	if l == 255 {
-		l, at = int(le.Uint32(e[1:])), 5
+		l = int(le.Uint32(e[1:]))
+		at = 5
 	}
 	return e[at : at+l : at+l], e[at+l:]
 }

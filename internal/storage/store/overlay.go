@@ -51,7 +51,8 @@ func newOverlay(s *Stripe, e *Entry, admit func(int) bool, counters ...*Memory) 
 	}
 	d := s.shard
 	f, _ := d.find(s.table.Hash(e.Key), e.Key)
-	o.stripe, o.shard = s, d
+	o.stripe = s
+	o.shard = d
 	o.ref = f.ref
 	o.counters = append(o.counters, d.mem)
 	d.pin(f.ref)

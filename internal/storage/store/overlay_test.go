@@ -29,7 +29,8 @@ func valueOf(rng *rand.Rand, e Entry) (value []byte) {
 // The model of each shared copy is a whole copy in a table of its own, which gets the same changes.
 func TestOverlay_BehavesLikeAWholeCopy(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	mem, key := NewMemory(0), []byte("k")
+	mem := NewMemory(0)
+	key := []byte("k")
 	newTable := func() *Table { return New(Options{Memory: mem, Stripes: 1}) }
 	change := func(seed uint64, tables ...*Table) {
 		for _, table := range tables {

@@ -17,14 +17,16 @@ func (s *Stripe) Pin(e *Entry, admit func(bytes int) bool) *Pinned {
 		return PinCollection(e)
 	}
 	p := &Pinned{Entry: *e}
-	p.Value, p.overlay = nil, newOverlay(s, e, admit)
+	p.Value = nil
+	p.overlay = newOverlay(s, e, admit)
 	return p
 }
 
 // PinCollection is Stripe.Pin for a caller that does not know the stripe. It would copy a blob.
 func PinCollection(e *Entry) *Pinned {
 	p := &Pinned{Entry: *e, Copied: len(e.Key) + len(e.Value)}
-	p.Key, p.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
+	p.Key = bytes.Clone(e.Key)
+	p.Value = bytes.Clone(e.Value)
 	if p.Large() {
 		r := readRoots(p.Value)
 		r.each(p.nodes.retain)

@@ -10,7 +10,8 @@ func TestPinned_KeepsItsValueAndThenFreesIt(t *testing.T) {
 	for _, size := range []int{10, longBlob, longBlob + 1, 1 << 20} {
 		mem := NewMemory(0)
 		table := New(Options{Memory: mem})
-		h, value := table.Hash(key), bytes.Repeat([]byte("o"), size)
+		h := table.Hash(key)
+		value := bytes.Repeat([]byte("o"), size)
 		s := table.Stripe(h)
 		var e Entry
 		s.Lock()

@@ -5,7 +5,8 @@ import "testing"
 func TestHighestRemoved_CoversEveryKeyThatHasExisted(t *testing.T) {
 	table := New(Options{Stripes: 1})
 	defer table.Close()
-	key, s := []byte("k"), table.Stripe(0)
+	key := []byte("k")
+	s := table.Stripe(0)
 	expect := func(after string, want uint64, wantKnown bool) {
 		t.Helper()
 		if got, known := s.HighestRemoved(); known != wantKnown || known && got != want {

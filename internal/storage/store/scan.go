@@ -114,7 +114,8 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 	fits := f.Database != database.All && int(g.header().count) <= left.entries
 	var refs [maxRangeEntries]uint32
 	// rangeStart divides, which takes longer than reading an empty range. So it is called only at the limits.
-	first, endsEarly := rangeOf(cell, at.shift, s.ranges), until < at.end()
+	first := rangeOf(cell, at.shift, s.ranges)
+	endsEarly := until < at.end()
 	for rangeIndex := first; rangeIndex < s.ranges; rangeIndex++ {
 		if endsEarly && at.rangeStart(rangeIndex, s.ranges) >= until {
 			return until

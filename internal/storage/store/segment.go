@@ -222,7 +222,8 @@ const maxShift = cellBits - 8
 func (s *shard) double() {
 	dir := make([]uintptr, 2*len(s.dir))
 	for i, d := range s.dir {
-		dir[2*i], dir[2*i+1] = d, d
+		dir[2*i] = d
+		dir[2*i+1] = d
 	}
 	s.bookDir(len(dir) - len(s.dir))
 	s.dir = dir

@@ -205,7 +205,8 @@ func (s *shard) findIn(b *bucket, tag uint8, key []byte, f *found) bool {
 		i := bits.TrailingZeros64(lo) >> 3
 		lo &= lo - 1
 		if s.isKey(b.refs[i], key) {
-			f.slot, f.ref = i, b.refs[i]
+			f.slot = i
+			f.ref = b.refs[i]
 			return true
 		}
 	}
@@ -213,7 +214,8 @@ func (s *shard) findIn(b *bucket, tag uint8, key []byte, f *found) bool {
 		i := 8 + bits.TrailingZeros64(hi)>>3
 		hi &= hi - 1
 		if s.isKey(b.refs[i], key) {
-			f.slot, f.ref = i, b.refs[i]
+			f.slot = i
+			f.ref = b.refs[i]
 			return true
 		}
 	}

@@ -62,7 +62,8 @@ func pageRound(n uint64) uint64 { return (n + pageSize - 1) &^ (pageSize - 1) }
 // allocBig makes a mapping with room for capacity bytes. Only size bytes count as used: pages that were
 // never written take no memory.
 func (h *heap) allocBig(size, capacity uint64) (ref uint32, grown int64) {
-	n, used := uintptr(pageRound(capacity)), uintptr(pageRound(size))
+	n := uintptr(pageRound(capacity))
+	used := uintptr(pageRound(size))
 	c := h.addChunk(chunk{base: h.source().alloc(n), size: n, used: used, refs: 1})
 	h.inRuns += int64(used)
 	h.mem.grow(int64(used))
@@ -208,7 +209,8 @@ func (h *heap) pins(ref uint32) int {
 
 func (h *heap) link(r spanRef, s *span) {
 	head := h.partial[s.class]
-	s.prev, s.next = 0, head
+	s.prev = 0
+	s.next = head
 	if head != 0 {
 		h.span(head).prev = r
 	}
@@ -224,7 +226,8 @@ func (h *heap) unlink(r spanRef, s *span) {
 	if s.next != 0 {
 		h.span(s.next).prev = s.prev
 	}
-	s.prev, s.next = 0, 0
+	s.prev = 0
+	s.next = 0
 }
 
 // freeBlocks marks the blocks of a span that are on its free list.

@@ -21,7 +21,8 @@ func (c *Collection) openStream() {
 	c.idsAt = -1
 	if c.kind == KindStream && c.side == nil {
 		c.side = &Collection{kind: KindStream}
-		c.side.of, c.side.first = c, sideKey
+		c.side.of = c
+		c.side.first = sideKey
 	}
 }
 

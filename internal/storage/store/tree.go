@@ -69,10 +69,12 @@ func (t *tree) descend(x *target, p *path) {
 	if t.root == 0 {
 		return
 	}
-	p.lo, p.hi = 0, ^uint64(0)
+	p.lo = 0
+	p.hi = ^uint64(0)
 	n := t.nodes.node(p.leaf)
 	for range n.level() { // without a look at the leaf, which is not in the cache yet
-		i, l := t.childFor(n, x, p), n.len()
+		i := t.childFor(n, x, p)
+		l := n.len()
 		if i > 0 {
 			p.lo = n.children()[i].key
 		}
@@ -117,7 +119,8 @@ func (t *tree) findInLeaf(x *target, p *path, place bool) (found bool) {
 
 // childFor returns the child of an inner node below which the target belongs.
 func (t *tree) childFor(n node, x *target, p *path) (i int) {
-	kids, l := n.children(), n.len()
+	kids := n.children()
+	l := n.len()
 	if t.order.hashed() {
 		i = n.childNear(x.key, p.lo, p.hi)
 	} else {
@@ -131,7 +134,8 @@ func (t *tree) childFor(n node, x *target, p *path) (i int) {
 
 // childNear is lastUpTo for an inner node whose keys are spread evenly from lo to hi.
 func (n node) childNear(key, lo, hi uint64) int {
-	kids, l := n.children(), n.len()
+	kids := n.children()
+	l := n.len()
 	i := guess(key, lo, hi, l)
 	for i > 0 && kids[i].key > key {
 		i--
@@ -230,7 +234,8 @@ func (t *tree) seek(place int, p *path) {
 
 // place returns the number of elements before p.
 func (t *tree) place(p *path) int {
-	r, total := p.pos, int(t.count)
+	r := p.pos
+	total := int(t.count)
 	for _, s := range p.inner[:p.depth] {
 		n := t.nodes.node(s.ref)
 		kids := n.children()[:n.len()]
@@ -271,6 +276,7 @@ func (t *tree) stepToNextLeaf(p *path) bool {
 		p.inner[d] = step{ref, 0}
 		ref = t.nodes.node(ref).child(0)
 	}
-	p.leaf, p.pos = ref, 0
+	p.leaf = ref
+	p.pos = 0
 	return true
 }

@@ -30,7 +30,8 @@ func (f *filler) add(e []byte, number uint64) {
 }
 
 func (f *filler) endLeaf() {
-	l, o := len(f.starts), f.order
+	l := len(f.starts)
+	o := f.order
 	ref, n := f.newNode(o.leafSize(l, len(f.data)))
 	n.setLen(l)
 	n.setUsed(len(f.data))

@@ -73,7 +73,8 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 	if t.root == 0 {
 		ref, n := t.newNode(t.order.leafSize(1, t.order.sizeOf(e)))
 		n.insertInto(n, t.order, 0, e, tag)
-		t.root, t.count = ref, 1
+		t.root = ref
+		t.count = 1
 		return
 	}
 	t.own(p)
@@ -106,12 +107,16 @@ func (t *tree) split(p *path, e []byte, tag uint8) {
 	l := n.len()
 	// elements that come in order leave full leaves behind
 	alone := len(e) > leafMost/2-leafLeast || l == 1 || t.inOrder(p, e)
-	from, to := p.pos, p.pos // old elements in the leaf of the new one
+	// old elements in the leaf of the new one
+	from := p.pos
+	to := p.pos
 	if !alone {
 		if m := t.middle(n, p.pos, t.order.sizeOf(e)); p.pos < m {
-			from, to = 0, m-1
+			from = 0
+			to = m - 1
 		} else {
-			from, to = m, l
+			from = m
+			to = l
 		}
 	}
 	var scratch [3]uint32
@@ -146,8 +151,10 @@ func (t *tree) newLeaf(n node, from, to, more, moreBytes int, grows bool) uint32
 // middle divides the elements of n, and a new one of size bytes at pos, into two parts that are
 // about equally long. It returns the number of elements in the first part.
 func (t *tree) middle(n node, pos, size int) int {
-	per, l := t.order.perElement(), n.len()
-	total, sum := n.used()+size+per*(l+1), 0
+	per := t.order.perElement()
+	l := n.len()
+	total := n.used() + size + per*(l+1)
+	sum := 0
 	for i := range l {
 		next := size + per
 		if i < pos {
@@ -178,7 +185,8 @@ func (t *tree) inOrder(p *path, e []byte) bool {
 
 // atEdge reports whether a path leads before the first element of the tree or behind the last one.
 func (t *tree) atEdge(p *path) bool {
-	first, last := p.pos == 0, p.pos == t.nodes.node(p.leaf).len()
+	first := p.pos == 0
+	last := p.pos == t.nodes.node(p.leaf).len()
 	for _, s := range p.inner[:p.depth] {
 		first = first && s.i == 0
 		last = last && int(s.i)+1 == t.nodes.node(s.ref).len()
@@ -193,7 +201,8 @@ func (t *tree) spread(p *path, depth int, parts []uint32) {
 		t.setRoot(parts)
 		return
 	}
-	at, more := int(p.inner[depth-1].i), len(parts)-1
+	at := int(p.inner[depth-1].i)
+	more := len(parts) - 1
 	n := t.widen(p, depth-1, more)
 	l := n.len()
 	n.take(at+1+more, n, at+1, l-at-1)

@@ -47,7 +47,8 @@ func (c *Collection) Prefetch(args [][]byte, step int) {
 
 func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step int) {
 	if o == byScore {
-		r.main, o = r.members, byField
+		r.main = r.members
+		o = byField
 	}
 	if r.count < prefetchFrom || !o.hashed() {
 		return
@@ -74,17 +75,20 @@ func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step in
 // inLeaf loads the element. If the leaf does not have it, inLeaf loads the neighbours with which an
 // insertion compares it.
 func (d *descent) inLeaf(o order) {
-	n, lines := d.at, 2
+	n := d.at
+	lines := 2
 	pos := bytes.IndexByte(n.at(leafHead, n.len()), uint8(d.hash))
 	if pos < 0 {
-		pos, lines = max(guess(d.hash, d.lo, d.hi, n.len())-nearBy/2, 0), 4
+		pos = max(guess(d.hash, d.lo, d.hi, n.len())-nearBy/2, 0)
+		lines = 4
 	}
 	prefetchLines(unsafe.Pointer(unsafe.SliceData(n.elem(o, pos))), lines)
 }
 
 // down goes to the child that probably has the element.
 func (d *descent) down(nodes *nodeHeap) {
-	kids, i := d.at.children(), d.at.childNear(d.hash, d.lo, d.hi)
+	kids := d.at.children()
+	i := d.at.childNear(d.hash, d.lo, d.hi)
 	if i > 0 {
 		d.lo = kids[i].key
 	}

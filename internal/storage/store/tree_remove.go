@@ -43,7 +43,8 @@ func (t *tree) merge(p *path) bool {
 		if i < 0 || i+1 >= parent.len() {
 			continue
 		}
-		a, b := t.nodes.node(parent.child(i)), t.nodes.node(parent.child(i+1))
+		a := t.nodes.node(parent.child(i))
+		b := t.nodes.node(parent.child(i + 1))
 		size := t.order.leafSize(a.len()+b.len(), a.used()+b.used())
 		if size > leafMost*3/4 {
 			continue
@@ -101,8 +102,10 @@ func (t *tree) mergeInner(p *path, depth int) {
 			continue
 		}
 		left, right := parent.child(i), parent.child(i+1)
-		a, b := t.nodes.node(left), t.nodes.node(right)
-		l, m := a.len(), b.len()
+		a := t.nodes.node(left)
+		b := t.nodes.node(right)
+		l := a.len()
+		m := b.len()
 		if l+m > innerMost*3/4 {
 			continue
 		}
@@ -138,7 +141,8 @@ func (t *tree) shorten() {
 		if n.level() == 0 || n.len() > 1 {
 			return
 		}
-		old, child := t.root, n.child(0)
+		old := t.root
+		child := n.child(0)
 		t.root = child
 		t.leave(old)
 	}
@@ -198,10 +202,12 @@ func (t *tree) prune(ref uint32, from, to int) uint32 {
 		ref = t.copyInner(ref)
 		n = t.nodes.node(ref)
 	}
-	kept, at := 0, 0
+	kept := 0
+	at := 0
 	for i := range n.len() {
 		c := n.children()[i]
-		a, b := max(from-at, 0), min(to-at, int(c.count))
+		a := max(from-at, 0)
+		b := min(to-at, int(c.count))
 		at += int(c.count)
 		if a < b {
 			c.count -= uint32(b - a)

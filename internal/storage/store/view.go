@@ -120,7 +120,8 @@ func (i *TableView) Next(dst []Entry) []Entry {
 			}
 			return dst
 		}
-		i.handed, i.ready = i.ready[0], i.ready[1:]
+		i.handed = i.ready[0]
+		i.ready = i.ready[1:]
 		dst = i.from.decode(i.handed, dst, &i.large)
 	}
 	i.given += len(dst)
@@ -168,7 +169,8 @@ func (i *TableView) freeLastBuffer() {
 	v.unpin(b)
 	if v.spare.p == nil && b.size == savedSize {
 		b.len = 0
-		v.spare, b = b, saved{}
+		v.spare = b
+		b = saved{}
 	}
 	v.stripe.Unlock()
 	v.free(b)

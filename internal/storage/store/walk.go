@@ -22,10 +22,12 @@ func (c *Collection) raw(place int, w *walk) []byte {
 	pos := w.p.pos + place - w.at
 	follows := false
 	if w.valid && w.changes == c.changes && pos >= 0 && pos < c.main.nodes.node(w.p.leaf).len() {
-		w.p.pos, follows = pos, place == w.at+1
+		w.p.pos = pos
+		follows = place == w.at+1
 	} else {
 		c.main.seek(place, &w.p)
-		w.valid, w.changes = true, c.changes
+		w.valid = true
+		w.changes = c.changes
 	}
 	w.at = place
 	if c.main.order == byPlace {

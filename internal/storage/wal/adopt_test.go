@@ -12,7 +12,8 @@ import (
 // directory, the next one finds the segment and appends to it, and then the power is cut.
 func TestSegment_WhoseDirectoryWasNotSyncedIsNotLostLater(t *testing.T) {
 	for seed := range int64(20) {
-		mem, failed := vfs.NewMem(), false
+		mem := vfs.NewMem()
+		failed := false
 		o := Options{
 			FS: vfs.Inject(mem, func(op vfs.Op) error {
 				if op.Kind == vfs.OpSyncDir && op.Name == "data/log" && !failed {

@@ -12,7 +12,8 @@ import (
 func openBench(b *testing.B, o Options) *Log {
 	b.Helper()
 	if o.FS == nil {
-		o.FS, o.Dir = vfs.OS(), b.TempDir()
+		o.FS = vfs.OS()
+		o.Dir = b.TempDir()
 	}
 	o.OnFatal = func(err error) { b.Error(err) }
 	l, err := Open(o, func(Record) error { return nil })

@@ -131,7 +131,8 @@ func (r *repair) setAside(name string) error {
 
 // cutEnd copies the bytes after the last usable batch to a separate file and overwrites them with zeros.
 func (r *repair) cutEnd(s *found) error {
-	from, to := s.rest.dirtyFrom, s.rest.dirtyTo
+	from := s.rest.dirtyFrom
+	to := s.rest.dirtyTo
 	if from == to {
 		return nil
 	}

@@ -112,7 +112,8 @@ func (r *crashRun) boundary(op vfs.Op) error {
 	}
 	// First what is durable, then the clone: it may hold more, never less.
 	durable := r.during()
-	strict, loose := r.disk.CrashClone(nil), r.disk.CrashClone(r.crash)
+	strict := r.disk.CrashClone(nil)
+	loose := r.disk.CrashClone(r.crash)
 	p := r.model.promise(durable)
 	r.verify(strict, p, op)
 	r.verify(loose, p, op)
@@ -192,9 +193,13 @@ func (r *crashRun) open() {
 
 // append appends a few records, or a single one that no segment of the usual size has space for.
 func (r *crashRun) append(large bool) uint64 {
-	count, size, do := 1+r.rng.Intn(3), 1200, r.log.Append
+	count := 1 + r.rng.Intn(3)
+	size := 1200
+	do := r.log.Append
 	if large {
-		count, size, do = 1, 40<<10, r.log.AppendReserved
+		count = 1
+		size = 40 << 10
+		do = r.log.AppendReserved
 	}
 	var recs []*Record
 	var c call
@@ -262,7 +267,8 @@ func (r *crashRun) snapshot() {
 
 // Faults 1, 2, 3, 12 and 14: a power cut at every write, sync and rename boundary of random workloads.
 func TestCrash_NothingPromisedIsLostInACrashAtAnyBoundary(t *testing.T) {
-	seeds, steps := suite.Size(1, 4), 80
+	seeds := suite.Size(1, 4)
+	steps := 80
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			clones := 0

@@ -178,7 +178,8 @@ func TestDamage_BatchCopiedBehindTheEndIsNotReplayed(t *testing.T) {
 	batches := simpleBatches(4, 60)
 	m := builtLog(t, batches)
 	all := extents(t, m)
-	e, end := all[1], all[3].end
+	e := all[1]
+	end := all[3].end
 	patch(t, m, e.file, end, contents(t, m, e.file)[e.start:e.end])
 	got, err := openDamaged(t, m)
 	if err != nil {
@@ -189,7 +190,8 @@ func TestDamage_BatchCopiedBehindTheEndIsNotReplayed(t *testing.T) {
 
 func TestDamage_OldSegmentInTheWrongPlaceIsRefused(t *testing.T) {
 	m := builtLog(t, simpleBatches(60, 900))
-	one, two := segmentName(testDir, 1), segmentName(testDir, 2)
+	one := segmentName(testDir, 1)
+	two := segmentName(testDir, 2)
 	patch(t, m, two, 0, contents(t, m, one))
 	_, err := openDamaged(t, m)
 	var bad *CorruptError

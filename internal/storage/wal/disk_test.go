@@ -267,7 +267,8 @@ func TestDisk_StalledDiskAcknowledgesNothingAndBoundsWhatEverySecCanLose(t *test
 }
 
 func TestDisk_BackgroundSyncDoesNotHoldUpAppendsOrFlushes(t *testing.T) {
-	release, entered := make(chan struct{}), make(chan struct{})
+	release := make(chan struct{})
+	entered := make(chan struct{})
 	var once sync.Once
 	var armed atomic.Bool
 	fs := vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {

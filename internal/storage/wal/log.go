@@ -259,8 +259,10 @@ func (l *Log) Stats() stats.Log {
 	defer l.mu.Unlock()
 	s.Records = l.records
 	s.RecordBytes = l.recordBytes
-	s.QueueBytes, s.RefusedBusy = l.queued, l.busy
-	s.NoSpace, s.RefusedNoSpace = l.noSpace, l.refused
+	s.QueueBytes = l.queued
+	s.RefusedBusy = l.busy
+	s.NoSpace = l.noSpace
+	s.RefusedNoSpace = l.refused
 	s.Segments = len(l.segments)
 	for i, seg := range l.segments {
 		s.DiskBytes += seg.capacity

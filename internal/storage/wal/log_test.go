@@ -277,7 +277,8 @@ func TestAppend_RecordLargerThanASegmentIsTakenAndReplayed(t *testing.T) {
 // A caller of AppendReserved, which runs many groups, does not wait for the disk at once.
 func TestAppend_FullQueueTakesSomeRecordsThatWereAcceptedBefore(t *testing.T) {
 	o := small(vfs.NewMem(), Always)
-	o.QueueBytes, o.SegmentBytes = 4<<10, 64<<10
+	o.QueueBytes = 4 << 10
+	o.SegmentBytes = 64 << 10
 	l, _ := mustOpen(t, o)
 	defer mustClose(t, l)
 	l.writeMu.Lock() // nothing is written meanwhile

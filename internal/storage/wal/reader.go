@@ -159,7 +159,8 @@ func (r *reader) commitsIn(id identity, watermark, off int64, out *rest) error {
 		}
 		if verifyBatch(whole, id, at-int64(c.bytes)) {
 			out.batches++
-			out.synced, out.highest = max(out.synced, c.synced), max(out.highest, c.seq)
+			out.synced = max(out.synced, c.synced)
+			out.highest = max(out.highest, c.seq)
 		}
 	}
 	return nil

@@ -52,14 +52,16 @@ func (l *Log) begin() error {
 		return err
 	}
 	l.bypassCache(s.f)
-	l.segments, l.tailEnd = []*segment{s}, headerBytes
+	l.segments = []*segment{s}
+	l.tailEnd = headerBytes
 	return nil
 }
 
 // cut removes everything after the end of the log, from the newest segment back, so that old bytes can
 // never be mistaken for new records. Each step is durable before the next.
 func (l *Log) cut(w *walk) error {
-	fs, dir := l.o.FS, l.o.Dir
+	fs := l.o.FS
+	dir := l.o.Dir
 	if n := w.tornBytes(); n > 0 {
 		l.o.Logger.Warn("cutting the log after its last complete batch: what follows was never acknowledged as durable",
 			"segment", w.kept[len(w.kept)-1].name, "offset", w.kept[len(w.kept)-1].end, "bytes", n,

@@ -24,7 +24,8 @@ func (l *Log) sync(everything bool, started time.Time) error {
 	l.syncing = append(l.syncing[:0], l.dirty[:n]...)
 	l.dirty = append(l.dirty[:0], l.dirty[n:]...)
 	newest := l.syncing[n-1]
-	pos, seq := newest.lastPos, newest.lastSeq
+	pos := newest.lastPos
+	seq := newest.lastSeq
 	l.mu.Unlock()
 
 	var took time.Duration

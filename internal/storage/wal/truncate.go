@@ -43,7 +43,8 @@ func (l *Log) GroupsBlockingTruncation() []uint32 {
 		return nil
 	}
 	l.mu.Lock()
-	later, synced := slices.Clone(l.segments[1:]), l.syncedSeq
+	later := slices.Clone(l.segments[1:])
+	synced := l.syncedSeq
 	l.mu.Unlock()
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()

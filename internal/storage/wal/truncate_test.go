@@ -163,10 +163,12 @@ func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 func TestGroupIndexes_AreAMap(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var g, lowWatermarks groupIndexes
-		model, watermarkModel := map[uint32]uint64{}, map[uint32]uint64{}
+		model := map[uint32]uint64{}
+		watermarkModel := map[uint32]uint64{}
 		group := rapid.OneOf(rapid.Uint32Range(0, 20), rapid.Uint32Range(denseGroups-2, denseGroups+2))
 		for range rapid.IntRange(0, 40).Draw(t, "n") {
-			n, i := group.Draw(t, "group"), rapid.Uint64Range(1, 9).Draw(t, "index")
+			n := group.Draw(t, "group")
+			i := rapid.Uint64Range(1, 9).Draw(t, "index")
 			if rapid.Bool().Draw(t, "floor") {
 				lowWatermarks.set(n, i)
 				watermarkModel[n] = i

@@ -230,7 +230,9 @@ func (w *walk) judge() {
 	}
 	at := &CorruptError{File: last.name, Offset: last.end}
 	if last.rest.dirtyFrom == last.rest.dirtyTo && len(w.later) > 0 {
-		at.File, at.Offset = w.later[0].name, headerBytes // the log continued in the next segment
+		// the log continued in the next segment
+		at.File = w.later[0].name
+		at.Offset = headerBytes
 	}
 	switch {
 	case promised >= w.next:
@@ -240,7 +242,8 @@ func (w *walk) judge() {
 		w.damage = at
 	case w.kept[0].batches == 0 && w.kept[0].number > 1:
 		// Truncation keeps a segment until the first batch of the next one is durable.
-		at.File, at.Offset = w.kept[0].name, headerBytes
+		at.File = w.kept[0].name
+		at.Offset = headerBytes
 		at.Reason = "the first batch of the oldest segment does not verify, " +
 			"though it was durable when the segment before was removed"
 		w.damage = at

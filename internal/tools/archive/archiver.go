@@ -189,16 +189,19 @@ func (a *Archiver) Stop() {
 func (a *Archiver) turnTo(place string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	open, node := job{since: a.o.Node.Now()}, job{}
+	open := job{since: a.o.Node.Now()}
+	node := job{}
 	if place == a.place {
-		open.err, node.problem = a.jobs[jobOpen].err, a.jobs[jobNode].problem
+		open.err = a.jobs[jobOpen].err
+		node.problem = a.jobs[jobNode].problem
 		for _, p := range a.jobs {
 			if p.since != 0 {
 				open.since = min(open.since, p.since)
 			}
 		}
 	} else if a.jobs != nil { // the setting has changed, and this is not just a restart
-		a.heads, node.problem = map[int]head{}, notBegun
+		a.heads = map[int]head{}
+		node.problem = notBegun
 	}
 	a.place = place
 	a.jobs = map[int]job{jobOpen: open, jobNode: node}
@@ -273,7 +276,8 @@ func (a *Archiver) Status() *wire.ArchiveStatus {
 	s.Complete = !slices.ContainsFunc(led, func(id int) bool { return !a.jobs[id].whole })
 	now := a.o.Node.Now()
 	for _, id := range slices.Sorted(maps.Keys(a.jobs)) {
-		j, lag := a.jobs[id], time.Duration(0)
+		j := a.jobs[id]
+		lag := time.Duration(0)
 		if j.since != 0 {
 			s.Complete = s.Complete && j.whole
 			lag = time.Duration(now-j.since) * time.Millisecond

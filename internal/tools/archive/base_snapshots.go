@@ -76,7 +76,8 @@ func (u *uploader) advanceBaseUpload(leads bool) error {
 	select {
 	case r := <-b.result:
 		b.result = nil
-		b.err, b.endedAt = r.err, time.Now()
+		b.err = r.err
+		b.endedAt = time.Now()
 		if r.err == nil {
 			b.waiting = &r.base
 		}
@@ -87,7 +88,8 @@ func (u *uploader) advanceBaseUpload(leads bool) error {
 			if err := u.putJSON(basePath(u.partition, b.waiting.name()), b.waiting); err != nil {
 				return err
 			}
-			b.newest, b.weight = b.waiting.name(), 0
+			b.newest = b.waiting.name()
+			b.weight = 0
 			for len(u.chapters) > 1 && u.chapters[1].start <= b.newest.file.index {
 				u.chapters = u.chapters[1:]
 			}
@@ -122,7 +124,8 @@ func (s *session) uploadSnapshot(partition int, atLeast uint64) (Base, error) {
 		return Base{}, err
 	}
 	defer f.Close()
-	base.At, base.Holder = s.node.Now(), uint32(s.process)
+	base.At = s.node.Now()
+	base.Holder = uint32(s.process)
 	err = s.write(basePath(partition, base.name().file), func(out io.Writer) error {
 		return copyAll(s.ctx, out, f, base.Bytes)
 	})

@@ -29,9 +29,11 @@ func (h head) has(index uint64, timeline changelog.Timeline) bool {
 func (h head) forkFrom(other head) (index uint64, forked bool) {
 	index = min(h.Index, other.Index)
 	for _, b := range slices.Concat(h.Lineage, other.Lineage) {
-		mine, theirs := h.Lineage.At(b.From), other.Lineage.At(b.From)
+		mine := h.Lineage.At(b.From)
+		theirs := other.Lineage.At(b.From)
 		if b.From <= index && mine != theirs && min(mine, theirs) != 0 {
-			index, forked = b.From-1, true
+			index = b.From - 1
+			forked = true
 		}
 	}
 	return index, forked
@@ -63,7 +65,8 @@ func (s store) readReports(ctx context.Context) (reports []*report, damaged []er
 		return nil, nil, err
 	}
 	names = slices.DeleteFunc(names, isTemporary)
-	all, errs := make([]report, len(names)), make([]error, len(names))
+	all := make([]report, len(names))
+	errs := make([]error, len(names))
 	err = forEach(ctx, len(names), func(i int) error {
 		for range reportAttempts {
 			errs[i] = s.getJSON(progressDir+"/"+names[i], &all[i])

@@ -111,9 +111,11 @@ func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 		return nil, err
 	}
 	for _, o := range t.objects {
-		t.end, t.complete = o.last, cmp.Or(o.complete, t.complete)
+		t.end = o.last
+		t.complete = cmp.Or(o.complete, t.complete)
 	}
-	bases, problems := make([]Base, len(stored.bases)), make([]error, len(stored.bases))
+	bases := make([]Base, len(stored.bases))
+	problems := make([]error, len(stored.bases))
 	err = forEach(ctx, len(bases), func(i int) error {
 		name := stored.bases[i]
 		bases[i], problems[i] = r.getBase(partition, name)
@@ -263,7 +265,8 @@ func (r *Reader) readAhead(ctx context.Context, partition int, objects []object)
 	for bytes := int64(0); count < min(len(objects), atOnce) && bytes+objects[count].bytes <= aheadBytes; count++ {
 		bytes += objects[count].bytes
 	}
-	pages, errs := make([]changelog.Page, count), make([]error, count)
+	pages := make([]changelog.Page, count)
+	errs := make([]error, count)
 	err := forEach(ctx, count, func(i int) error {
 		pages[i], errs[i] = r.getPage(partition, objects[i])
 		return nil

@@ -107,7 +107,8 @@ func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 		{afterBase: maxChapters, requests: 10 + 2 + 1, newBases: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			node, requests := &idleNode{end: chapters}, new(atomic.Int64)
+			node := &idleNode{end: chapters}
+			requests := new(atomic.Int64)
 			s := store{backup.Local(vfs.NewMem(), "/archive")}
 			a := New(Options{Node: node, Logger: slog.New(slog.DiscardHandler),
 				Open: func(context.Context, string) (backup.Folder, error) { return metered{s.root, requests}, nil }})
@@ -117,7 +118,9 @@ func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 			from := origin{changelog.FirstTimeline, 2}
 			for i := range uint64(chapters) {
 				base := Base{At: node.Now()}
-				base.Index, base.Timeline, base.Holder = i, from.timeline, uint32(from.process)
+				base.Index = i
+				base.Timeline = from.timeline
+				base.Holder = uint32(from.process)
 				paths := []string{object{chapter: chapter{start: i}, after: i, last: i + 1, origin: from}.path(0)}
 				if i <= uint64(chapters-c.afterBase) {
 					paths = append(paths, basePath(0, base.name()), basePath(0, base.name().file))

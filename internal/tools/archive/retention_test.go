@@ -43,7 +43,9 @@ func TestRetention_DeletesNothingBecauseOfAJumpOfTheClock(t *testing.T) {
 		var paths []string
 		for index := range uint64(2) {
 			base := Base{At: node.Now()}
-			base.Index, base.Timeline, base.Holder = index+1, changelog.FirstTimeline, 2
+			base.Index = index + 1
+			base.Timeline = changelog.FirstTimeline
+			base.Holder = 2
 			paths = append(paths, basePath(0, base.name()))
 			if err := s.putJSON(paths[index], base); err != nil {
 				t.Fatal(err)

@@ -195,7 +195,8 @@ func (s *session) startNodeJob() {
 		}
 		s.update(jobNode, func(j *job) {
 			j.since = began
-			j.whole, j.problem = true, ""
+			j.whole = true
+			j.problem = ""
 		})
 		return false, nil
 	})
@@ -232,7 +233,8 @@ func (s *session) uploadFunctions() error {
 	if err := s.put(path, block); err != nil {
 		return err
 	}
-	s.functions, s.functionsBytes = path, int64(len(block)+checksumBytes)
+	s.functions = path
+	s.functionsBytes = int64(len(block) + checksumBytes)
 	return nil
 }
 
@@ -277,7 +279,8 @@ func (s *session) uploadReport() error {
 	defer s.mu.Unlock()
 	for id, j := range s.jobs {
 		if pending := before[id].pending; pending != 0 {
-			j.since, j.reported = pending, true
+			j.since = pending
+			j.reported = true
 			s.jobs[id] = j
 		}
 	}

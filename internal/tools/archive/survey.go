@@ -32,7 +32,8 @@ func (s *session) ownTimeline() (own, all *timeline, reports []*report, err erro
 
 func (s *surveyor) round() (done bool, err error) {
 	if !s.leads(0) || s.stops() {
-		s.sums, s.times = nil, nil
+		s.sums = nil
+		s.times = nil
 		s.healthyAt = time.Now()
 		s.update(jobSurvey, func(j *job) { j.whole, j.problem = false, "" })
 		return false, nil
@@ -48,7 +49,8 @@ func (s *surveyor) round() (done bool, err error) {
 		return false, s.reportFork(all)
 	}
 	// The clocks of the nodes may differ, so it only counts whether the times of a partition change.
-	sums, silent := map[int]int64{}, -1
+	sums := map[int]int64{}
+	silent := -1
 	for _, r := range own.reports {
 		for partition, h := range r.Heads {
 			sums[partition] += h.Complete
@@ -60,7 +62,8 @@ func (s *surveyor) round() (done bool, err error) {
 		}
 	}
 	s.update(jobSurvey, func(j *job) {
-		j.whole, j.problem = silent < 0, ""
+		j.whole = silent < 0
+		j.problem = ""
 		if silent >= 0 && time.Since(s.healthyAt) > maxLag {
 			j.problem = fmt.Sprintf("nothing of partition %d arrives in it: "+
 				"each partition needs a leader, and all nodes must see the same place", silent)
@@ -69,7 +72,8 @@ func (s *surveyor) round() (done bool, err error) {
 	if silent >= 0 {
 		return false, nil
 	}
-	s.sums, s.healthyAt = sums, time.Now()
+	s.sums = sums
+	s.healthyAt = time.Now()
 	return false, s.removeOutdated(reports)
 }
 

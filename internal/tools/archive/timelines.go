@@ -34,7 +34,8 @@ type timeline struct {
 func group(reports []*report) (groups []*timeline) {
 	reports = slices.SortedFunc(slices.Values(reports), func(a, b *report) int { return cmp.Compare(b.Time, a.Time) })
 	for len(reports) > 0 {
-		g, boots := &timeline{heads: map[int]head{}}, map[uint64]bool{}
+		g := &timeline{heads: map[int]head{}}
+		boots := map[uint64]bool{}
 		belongs := func(r *report) bool {
 			_, forked := g.forkFrom(r.Heads)
 			return !forked && slices.ContainsFunc(r.Boots, func(boot uint64) bool { return boots[boot] })

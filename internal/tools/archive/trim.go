@@ -92,7 +92,8 @@ func dropUnusable(all []aged) {
 			a := &all[i]
 			n := len(a.old)
 			if n > 0 && (slices.ContainsFunc(a.old[n-1].Children, lacksBase) || slices.ContainsFunc(a.old[n-1].Needs, unmet)) {
-				a.old, dropped = a.old[:n-1], true
+				a.old = a.old[:n-1]
+				dropped = true
 			}
 		}
 	}

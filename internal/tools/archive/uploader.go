@@ -42,7 +42,8 @@ type uploader struct {
 // round uploads all new records. It is done if the node no longer leads, and has uploaded what it has. The next
 // leader may lack these records, because it may have begun with a snapshot.
 func (u *uploader) round() (done bool, err error) {
-	began, leads := u.node.Now(), u.leads(u.partition)
+	began := u.node.Now()
+	leads := u.leads(u.partition)
 	single := !u.node.Clustered()
 	end, confirmed, err := u.changeLogEnd(u.partition)
 	if err != nil || !u.resumed && !(leads && confirmed) {
@@ -93,7 +94,8 @@ func (u *uploader) advance() error {
 			u.heads[u.partition] = u.end
 		}
 		if !u.lacksBase() {
-			j.pending, j.problem = u.complete, ""
+			j.pending = u.complete
+			j.problem = ""
 			j.whole = j.reported && !u.isChildWithoutBase()
 		}
 	})
@@ -123,7 +125,8 @@ func (u *uploader) resume() error {
 		if u.chapters == nil {
 			u.objects = len(some)
 		}
-		objects, u.chapters = append(objects, some...), slices.Insert(u.chapters, 0, c)
+		objects = append(objects, some...)
+		u.chapters = slices.Insert(u.chapters, 0, c)
 		if c.start <= base && base > 0 || len(u.chapters) > maxChapters {
 			break
 		}
@@ -149,7 +152,8 @@ func unbroken(objects []object, last uint64) (from uint64, startsAtBeginning boo
 	from = last
 	for _, o := range slices.Backward(objects) {
 		if o.after <= from && from <= o.last {
-			from, startsAtBeginning = o.after, o.beginsPartition()
+			from = o.after
+			startsAtBeginning = o.beginsPartition()
 		}
 	}
 	return from, startsAtBeginning
@@ -162,7 +166,8 @@ func (u *uploader) check() error {
 		return err
 	}
 	defer func() { <-u.turns }()
-	began, base := time.Now(), u.bases.newest
+	began := time.Now()
+	base := u.bases.newest
 	objects, err := u.listChapters(u.ctx, u.partition, u.end, u.chapters)
 	if err != nil {
 		return err
@@ -175,7 +180,8 @@ func (u *uploader) check() error {
 	if err != nil {
 		return err
 	}
-	u.checkedAt, u.bases.weight = began, 0
+	u.checkedAt = began
+	u.bases.weight = 0
 	for _, o := range objects {
 		if o.last > base.file.index {
 			u.bases.weight += max(o.bytes, minWeight)
@@ -219,7 +225,8 @@ func (u *uploader) beginArchive() error {
 	if err != nil {
 		return err
 	}
-	root, begun := u.partition < u.marker.Partitions, u.marker.Begun
+	root := u.partition < u.marker.Partitions
+	begun := u.marker.Begun
 	if !root {
 		begun = begun.Add(-clockMargin)
 	}
@@ -262,8 +269,10 @@ func (u *uploader) skipGap() error {
 // restart lets the next object begin a chapter that relies on no earlier records.
 func (u *uploader) restart(c chapter) {
 	c.startsAtBeginning = c.startsAtBeginning || c.start == 0
-	u.chapters, u.objects = []chapter{c}, 0
-	u.from, u.startsAtBeginning = c.start, c.startsAtBeginning
+	u.chapters = []chapter{c}
+	u.objects = 0
+	u.from = c.start
+	u.startsAtBeginning = c.startsAtBeginning
 	u.cursor = c.start
 	u.markIncomplete()
 }
@@ -271,7 +280,8 @@ func (u *uploader) restart(c chapter) {
 // markIncomplete tells the status that the partition cannot be restored up to the present, until advance is called.
 func (u *uploader) markIncomplete() {
 	u.update(u.partition, func(j *job) {
-		j.whole, j.pending = false, 0
+		j.whole = false
+		j.pending = 0
 		if u.lacksBase() {
 			j.problem = fmt.Sprintf(
 				"partition %d has no base snapshot for its newest records: one is being uploaded", u.partition)
@@ -295,7 +305,8 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 		}
 	}()
 	if u.objects >= chapterObjects {
-		u.chapters, u.objects = append(u.chapters, chapter{start: u.cursor}), 0
+		u.chapters = append(u.chapters, chapter{start: u.cursor})
+		u.objects = 0
 	}
 	o := object{chapter: u.chapters[len(u.chapters)-1], after: u.cursor, last: u.cursor, complete: u.complete}
 	o.origin = origin{u.end.Lineage.At(o.last), u.process}
@@ -305,7 +316,8 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 		return atEnd, err
 	}
 	if o.last >= u.end.Index {
-		o.complete, atEnd = u.end.Complete, true
+		o.complete = u.end.Complete
+		atEnd = true
 	}
 	if err := u.node.AwaitDurable(u.ctx, u.partition); err != nil {
 		return false, err
@@ -349,7 +361,8 @@ func (u *uploader) collect(o *object, b *buffers) (encoded []byte, atEnd bool, e
 		for _, branch := range page.Lineage {
 			start.Lineage = start.Lineage.With(branch)
 		}
-		o.last, o.timeline = page.Last, cmp.Or(page.Lineage.At(page.Last), o.timeline)
+		o.last = page.Last
+		o.timeline = cmp.Or(page.Lineage.At(page.Last), o.timeline)
 	}
 	start.Last = o.last
 	b.page = slices.Insert(b.page, 0, start.Append(nil)...)

@@ -40,7 +40,8 @@ func (t *track) spans(partition int) (joined []span) {
 			continue
 		}
 		last := &joined[len(joined)-1]
-		last.Last, last.until = max(last.Last, s.Last), max(last.until, s.until)
+		last.Last = max(last.Last, s.Last)
+		last.until = max(last.until, s.until)
 		if last.Since == changelog.NoBaseSnapshot {
 			last.Since = s.Since
 		}

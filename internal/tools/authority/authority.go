@@ -253,13 +253,15 @@ func (a *Authority) issue(file, ca string, cert *x509.Certificate) error {
 	if err != nil {
 		return err
 	}
-	parent, signer := cert, any(key)
+	parent := cert
+	signer := any(key)
 	if file != ca {
 		signedBy, err := tls.LoadX509KeyPair(a.path(ca+".crt"), a.path(ca+".key"))
 		if err != nil {
 			return fmt.Errorf("the CA %s: %w", a.path(ca+".crt"), err)
 		}
-		parent, signer = signedBy.Leaf, signedBy.PrivateKey
+		parent = signedBy.Leaf
+		signer = signedBy.PrivateKey
 		if parent.NotAfter.Before(a.now) {
 			return fmt.Errorf(
 				"the CA %s has expired on %s: create a new folder, and give its files to all nodes and clients",

@@ -100,7 +100,8 @@ func TestAuthority_CertificatesAreGoodForTheirPurposeOnly(t *testing.T) {
 }
 
 func TestAuthority_OnlyWhatExpiresOrIsDamagedIsReplaced(t *testing.T) {
-	dir, now := t.TempDir(), time.Now()
+	dir := t.TempDir()
+	now := time.Now()
 	renewed := func(now time.Time, within time.Duration) (files []string) {
 		t.Helper()
 		all, err := open(t, dir, now).Renew(within)
@@ -150,7 +151,8 @@ func TestAuthority_OnlyWhatExpiresOrIsDamagedIsReplaced(t *testing.T) {
 }
 
 func TestAuthority_ACAIsNeverReplaced(t *testing.T) {
-	dir, now := t.TempDir(), time.Now()
+	dir := t.TempDir()
+	now := time.Now()
 	a := open(t, dir, now)
 	if err := a.Node("db1", nil); err != nil {
 		t.Fatal(err)

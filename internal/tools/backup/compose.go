@@ -55,7 +55,8 @@ func (c *Composer) Add(ctx context.Context, partition int, index uint64, entries
 
 // Finish completes the backup. functions is the payload of FUNCTION DUMP; nil: there are none.
 func (c *Composer) Finish(functions []byte, offset wire.VersionOffset) (*Manifest, error) {
-	c.t.m.Functions, c.t.m.VersionOffset = functions, offset
+	c.t.m.Functions = functions
+	c.t.m.VersionOffset = offset
 	return c.t.finish()
 }
 

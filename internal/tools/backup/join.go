@@ -35,7 +35,8 @@ func (j *joiner) take(e *store.Entry) error {
 	if j.table == nil {
 		j.table = store.New(store.Options{Stripes: 1})
 	}
-	j.key, j.open = append(j.key[:0], e.Key...), true
+	j.key = append(j.key[:0], e.Key...)
+	j.open = true
 	return j.table.Load(e)
 }
 

@@ -195,7 +195,8 @@ func (m *Manifest) NextVersionOffset(now time.Time) wire.VersionOffset {
 
 // sum updates the sums over the files.
 func (m *Manifest) sum() {
-	m.Entries, m.Bytes = 0, 0
+	m.Entries = 0
+	m.Bytes = 0
 	for i := range m.Files {
 		m.Entries += m.Files[i].Entries
 		m.Bytes += m.Files[i].Bytes

@@ -55,7 +55,8 @@ func (t *taker) fixMoment(ctx context.Context) error {
 	}
 	t.m.Token, t.m.Moment = piece.Token, t.timestamp()
 	t.m.VersionOffset = wire.VersionOffset(piece.Index)
-	t.m.Partitions, t.m.Files = int(piece.Size), nil
+	t.m.Partitions = int(piece.Size)
+	t.m.Files = nil
 	t.progress = Progress{Of: t.m.Partitions}
 	if t.dir == nil {
 		return nil

@@ -59,7 +59,8 @@ func (f *remoteFile) moveTo(offset int64) error {
 	if len(piece) == 0 {
 		return fmt.Errorf("the node stopped after %d of %d bytes", offset, size)
 	}
-	f.piece, f.offset = piece, offset
+	f.piece = piece
+	f.offset = offset
 	f.size = size
 	return nil
 }

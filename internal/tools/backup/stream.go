@@ -106,7 +106,8 @@ type member struct {
 
 func (m *member) Write(data []byte) (int, error) {
 	if !m.begun {
-		m.begun, m.header.Size = true, int64(m.r.piece.Size)
+		m.begun = true
+		m.header.Size = int64(m.r.piece.Size)
 		if err := m.archive.WriteHeader(&m.header); err != nil {
 			return 0, err
 		}

@@ -39,7 +39,8 @@ func (w *Transactions) RedisCaller(rng *rand.Rand, dial func(context.Context) (n
 func (w *Transactions) add(c *Caller) *Caller {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	c.w, c.number = w, w.callers
+	c.w = w
+	c.number = w.callers
 	w.callers++
 	for range textsPerCaller {
 		w.texts = append(w.texts, w.newKey(textKey))
@@ -118,7 +119,8 @@ func (c *Caller) run(ctx context.Context, f *form, steps []step) error {
 	if err == nil && len(replies) != len(steps) {
 		err = fmt.Errorf("%w: %d commands have the reply %v", client.ErrUnknownOutcome, len(steps), replies)
 	}
-	t.Return, t.Outcome = int64(c.w.opts.Now()), outcomeOf(err)
+	t.Return = int64(c.w.opts.Now())
+	t.Outcome = outcomeOf(err)
 	c.w.count(t.Form, err)
 	if err != nil {
 		t.Error = err.Error()

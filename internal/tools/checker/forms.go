@@ -188,7 +188,8 @@ func (c *Caller) recordBranches(t listappend.Txn, steps []step) {
 	for _, s := range steps {
 		branch := t
 		if t.Outcome == history.OK && s.Length == 0 {
-			branch.Outcome, branch.Error = history.Failed, "the script has taken the other branch"
+			branch.Outcome = history.Failed
+			branch.Error = "the script has taken the other branch"
 		}
 		c.w.record(branch, []step{s})
 	}

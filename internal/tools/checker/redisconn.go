@@ -44,7 +44,8 @@ func (c *redisConn) do(ctx context.Context, args []string) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.conn, c.in = conn, resp.NewReplyReader(conn)
+		c.conn = conn
+		c.in = resp.NewReplyReader(conn)
 	}
 	reply, err := c.exchange(ctx, args)
 	if err == nil || strings.Contains(err.Error(), noSuchKey) {

@@ -258,7 +258,8 @@ func (w *Transactions) Check() *TransactionReport {
 	for _, t := range w.tokens {
 		verdict, problem := history.CheckObject(t.history(), tokenModel, history.Options{})
 		if verdict != history.Legal && r.Token == nil {
-			r.Verdict, r.Token = verdict, problem
+			r.Verdict = verdict
+			r.Token = problem
 		}
 	}
 	if len(r.Problems) > 0 {

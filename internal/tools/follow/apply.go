@@ -210,7 +210,8 @@ func (f *Follower) prepareSwap(u *unit) error {
 	if len(args) != 3 || u.end <= f.gap || !f.repairs.idle() {
 		return errFullResync
 	}
-	a, b := databaseNumber(args[1]), databaseNumber(args[2])
+	a := databaseNumber(args[1])
+	b := databaseNumber(args[2])
 	if a < 0 || b < 0 {
 		return errFullResync
 	}
@@ -247,7 +248,8 @@ func (f *Follower) loadValue(v *restored) {
 	if refusal == nil {
 		record.Value = value.Text
 		if value.Type != rdb.String {
-			record.Value, record.Typed = v.payload, true
+			record.Value = v.payload
+			record.Typed = true
 		}
 		err = f.o.Load.Store(f.ctx, []loader.Record{record}, func(_ int, err error) { refusal = err })
 	}

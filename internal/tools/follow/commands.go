@@ -131,7 +131,8 @@ func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 		if len(args) > 4096 {
 			c.slab = make([][]byte, 0, 8192)
 		}
-		c.block, c.offset = c.block[n:], c.offset+int64(n)
+		c.block = c.block[n:]
+		c.offset += int64(n)
 		if len(r.args) == 0 {
 			continue // an empty line
 		}

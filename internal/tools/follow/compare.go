@@ -109,7 +109,8 @@ func omitsReadCounts(info []byte) bool {
 // forgetUnreplicated removes those differences from two streams that a replica of the old server has, too.
 func (c *comparison) forgetUnreplicated(old, vega *rdb.Stream) {
 	if old.Uncounted {
-		old.Added, old.MaxDeleted = vega.Added, vega.MaxDeleted
+		old.Added = vega.Added
+		old.MaxDeleted = vega.MaxDeleted
 	}
 	for i := range old.Groups {
 		g := &old.Groups[i]
@@ -124,7 +125,8 @@ func (c *comparison) forgetUnreplicated(old, vega *rdb.Stream) {
 		// A consumer that reads its pending entries again changes them only on the primary.
 		for j := range min(len(g.Pending), len(h.Pending)) {
 			if p, q := &g.Pending[j], &h.Pending[j]; p.Count > q.Count && p.Delivered >= q.Delivered {
-				p.Count, p.Delivered = q.Count, q.Delivered
+				p.Count = q.Count
+				p.Delivered = q.Delivered
 			}
 		}
 	}
@@ -258,7 +260,8 @@ func (c *comparison) keys(db int, keys []string, shard func(string) int) error {
 
 // compareUntilEqual compares a batch of keys again and again, and adds those that are never equal to the result.
 func (c *comparison) compareUntilEqual(db int, keys []string, shard func(string) int) error {
-	last, changes := map[string]uint32{}, map[string]int{}
+	last := map[string]uint32{}
+	changes := map[string]int{}
 	for attempt := 1; ; attempt++ {
 		different, err := c.batch(db, keys, shard)
 		if err != nil || len(different) == 0 {

@@ -66,7 +66,8 @@ func (e *expiries) store(p databaseKey, at int64, fieldsExpire bool) {
 
 // sooner returns the earlier of two times, without its sign. 0 means never.
 func sooner(a, b int64) int64 {
-	a, b = max(a, -a), max(b, -b)
+	a = max(a, -a)
+	b = max(b, -b)
 	if a == 0 || b == 0 {
 		return a + b
 	}

@@ -50,7 +50,8 @@ func findPrimary(ctx context.Context, s redis.Server) (*Fence, error) {
 				s.Address)
 		}
 		if err == nil && field("role") == "master" {
-			f.Address, f.conn = s.Address, c
+			f.Address = s.Address
+			f.conn = c
 			f.Replicas = s.Address != followed || field("slave1") != ""
 			return f, nil
 		}

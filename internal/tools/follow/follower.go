@@ -224,7 +224,8 @@ func (f *Follower) stream(c *commands) error {
 		if u.after != f.database {
 			f.selects = append(f.selects, selected{u.end, u.after})
 		}
-		f.offset, f.database = u.end, u.after
+		f.offset = u.end
+		f.database = u.after
 		f.status.commands.Add(int64(len(u.requests)))
 		f.restoreDue()
 	}

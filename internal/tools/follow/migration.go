@@ -85,7 +85,8 @@ func (m *Migration) follow(ctx context.Context, shards []Shard) error {
 	var all []*Follower
 	for _, shard := range shards {
 		o := m.Options
-		o.Source, o.Slots = shard.Server, shard.Slots
+		o.Source = shard.Server
+		o.Slots = shard.Slots
 		o.Tell = func(format string, args ...any) {
 			m.Tell("%s: "+format, append([]any{shard.Server.Address}, args...)...)
 		}

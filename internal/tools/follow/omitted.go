@@ -74,7 +74,8 @@ func (o *omissions) swap(a, b int) {
 		}
 		swapped[p] = reason
 	}
-	o.keys, o.text = swapped, ""
+	o.keys = swapped
+	o.text = ""
 }
 
 // lines returns the omissions for the state, each after a line break. If they need more than limit

@@ -95,7 +95,8 @@ func (r *repairs) spread(u *unit, keys []databaseKey) {
 func (r *repairs) reset() {
 	clear(r.wrong)
 	clear(r.refused)
-	r.wanted, r.fetched = nil, nil
+	r.wanted = nil
+	r.fetched = nil
 }
 
 func (r *repairs) idle() bool { return len(r.wrong) == 0 }
@@ -105,7 +106,8 @@ func (r *repairs) due(offset int64) (v restored, ok bool) {
 	if len(r.fetched) == 0 || r.fetched[0].offset > offset {
 		return v, false
 	}
-	v, r.fetched = r.fetched[0], r.fetched[1:]
+	v = r.fetched[0]
+	r.fetched = r.fetched[1:]
 	if r.wrong[v.databaseKey] == v.offset {
 		delete(r.wrong, v.databaseKey)
 	}
@@ -145,7 +147,8 @@ func (r *repairs) fetch(ctx context.Context) error {
 		return fmt.Errorf("the old server refuses to read key %.100q: %w", batch[0].key, err)
 	}
 	for i, v := range values {
-		v.databaseKey, v.offset = batch[i], offset
+		v.databaseKey = batch[i]
+		v.offset = offset
 		r.wrong[v.databaseKey] = offset
 		r.fetched = append(r.fetched, v)
 	}
@@ -199,7 +202,8 @@ func (r *repairs) ask(keys []databaseKey) (values []restored, offset int64, err 
 		return nil, 0, err
 	}
 	for _, at := range asked {
-		payload, expiry := answer.Elements[at], answer.Elements[at+1]
+		payload := answer.Elements[at]
+		expiry := answer.Elements[at+1]
 		if err := payload.Err(); err != nil {
 			return nil, 0, err
 		}

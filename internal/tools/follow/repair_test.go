@@ -52,7 +52,9 @@ func refusing(t *testing.T, answer chan struct{}) redis.Server {
 func TestRepair_StateWaitsForRepairs(t *testing.T) {
 	answer := make(chan struct{})
 	f := New(Options{Target: refusing(t, answer), Tell: t.Logf})
-	f.ctx, f.id, f.offset = t.Context(), "history", 200
+	f.ctx = t.Context()
+	f.id = "history"
+	f.offset = 200
 	if err := f.open(); err != nil {
 		t.Fatal(err)
 	}

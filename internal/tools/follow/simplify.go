@@ -20,7 +20,8 @@ func (r *request) simplify() {
 }
 
 func (r *request) replace(args ...[]byte) {
-	r.args, r.raw = args, resp.AppendCommand(nil, args)
+	r.args = args
+	r.raw = resp.AppendCommand(nil, args)
 }
 
 // drop removes n arguments, beginning with the index i.

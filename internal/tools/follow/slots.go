@@ -65,7 +65,8 @@ func Shards(ctx context.Context, s redis.Server) ([]Shard, error) {
 		slots := SlotRange{uint16(e.Elements[0].N), uint16(e.Elements[1].N)}
 		i := slices.IndexFunc(shards, func(x Shard) bool { return x.Server.Address == one.Server.Address })
 		if i < 0 {
-			i, shards = len(shards), append(shards, one)
+			i = len(shards)
+			shards = append(shards, one)
 		}
 		shards[i].Slots = append(shards[i].Slots, slots)
 	}

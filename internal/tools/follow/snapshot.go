@@ -32,7 +32,8 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	}
 	snapshot := loader.NewRDBReader(body)
 	o := f.o.Load
-	o.Name, o.SkipBad = "the snapshot of "+f.o.Source.Address, true
+	o.Name = "the snapshot of " + f.o.Source.Address
+	o.SkipBad = true
 	o.OnBad = func(err error) {
 		if bad, ok := errors.AsType[*loader.LineError](err); ok {
 			f.omitKey(placeOf(bad.Key), bad.Err)
@@ -55,7 +56,8 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	if err := f.finishSnapshot(snapshot); err != nil {
 		return nil, err
 	}
-	f.id, f.saved = link.ID, link.Offset
+	f.id = link.ID
+	f.saved = link.Offset
 	f.state = f.stateText(link.Offset, 0)
 	f.createState()
 	f.o.Tell("the snapshot is copied; now each write is repeated")

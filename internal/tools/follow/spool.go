@@ -36,7 +36,8 @@ func (s *spool) write(p []byte) (err error) {
 	defer s.mu.Unlock()
 	defer timeutil.Signal(s.arrived)
 	if s.at == s.read && s.size < memoryBytes {
-		s.memory, s.size = append(s.memory, p), s.size+len(p)
+		s.memory = append(s.memory, p)
+		s.size += len(p)
 		return nil
 	}
 	if s.file == nil {
@@ -87,7 +88,8 @@ func (s *spool) take(p []byte) (n int, err error) {
 		n, err = s.file.ReadAt(p[:min(int64(len(p)), s.at-s.read)], s.read)
 		s.read += int64(n)
 		if s.read == s.at {
-			s.read, s.at = 0, 0
+			s.read = 0
+			s.at = 0
 			err = errors.Join(err, s.file.Truncate(0))
 		}
 		return n, err
@@ -120,7 +122,8 @@ func (s *spool) close() {
 		_ = os.Remove(s.file.Name()) // mostly gone already
 		s.file = nil
 	}
-	s.memory, s.err = nil, io.ErrClosedPipe
+	s.memory = nil
+	s.err = io.ErrClosedPipe
 }
 
 // fill copies from in to the spool until in fails.

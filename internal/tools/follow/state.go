@@ -188,7 +188,8 @@ func (f *Follower) saveState() error {
 	}
 	old := f.state
 	f.state = f.stateText(applied, f.databaseAt(applied))
-	f.lastSave, f.saved = time.Now(), applied
+	f.lastSave = time.Now()
+	f.saved = applied
 	f.target.send(sent{state: true, replies: 1}, 0, func(c *redis.Conn) {
 		c.Send("SET", StateKey(&f.o.Source), f.state, "IFEQ", old)
 	})

@@ -206,7 +206,8 @@ func (t *target) hasFailed() bool {
 func (t *target) takeFailed() (list []failure) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	list, t.failed = t.failed, nil
+	list = t.failed
+	t.failed = nil
 	clear(t.suspects)
 	return list
 }

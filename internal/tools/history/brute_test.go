@@ -52,7 +52,8 @@ func drawHistory(t *rapid.T, kinds []Kind, versions bool) History {
 			entry = State{Present: true, Value: "1", Version: uint64(rapid.IntRange(1, n+1).Draw(t, "version"))}
 		}
 		if op.Kind.Writes() && rapid.IntRange(0, 2).Draw(t, "lost") == 0 {
-			op.Return, op.Reply = Open, Reply{Outcome: Unknown}
+			op.Return = Open
+			op.Reply = Reply{Outcome: Unknown}
 		}
 		if !versions {
 			op.Version = 0
@@ -68,7 +69,8 @@ func reply(t *rapid.T, op *Op, entry State, version uint64) State {
 	next := State{Present: true, Value: rapid.SampledFrom([]string{"", "v"}).Draw(t, "numeric") + formatInt(int64(version)), Version: version}
 	switch op.Kind {
 	case Get:
-		op.Got, op.Version = entry.Value, entry.Version
+		op.Got = entry.Value
+		op.Version = entry.Version
 		return entry
 	case Delete:
 		next = State{}
@@ -76,17 +78,20 @@ func reply(t *rapid.T, op *Op, entry State, version uint64) State {
 		op.Expect = entry.Version
 		if rapid.Bool().Draw(t, "mismatch") {
 			op.Found = false
-			op.Version, op.Expect = entry.Version, version+3
+			op.Version = entry.Version
+			op.Expect = version + 3
 			return entry
 		}
-		op.Value, op.Found = next.Value, true
+		op.Value = next.Value
+		op.Found = true
 	case Increment:
 		op.Delta = rapid.Int64Range(1, 2).Draw(t, "delta")
 		sum, ok := entry.plus(op.Delta)
 		if !ok {
 			sum = 1
 		}
-		op.Sum, next.Value = sum, formatInt(sum)
+		op.Sum = sum
+		next.Value = formatInt(sum)
 	default:
 		op.Value = next.Value
 	}

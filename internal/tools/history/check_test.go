@@ -11,7 +11,8 @@ import (
 // at gives an operation its times, in ms.
 func at(from, to int64, op Op) Op {
 	op.Key = "k"
-	op.Call, op.Return = from*1e6, to*1e6
+	op.Call = from * 1e6
+	op.Return = to * 1e6
 	if op.Outcome == "" {
 		op.Outcome = OK
 	}

@@ -52,7 +52,8 @@ func (m *mapStore) apply(op Op) Reply {
 		if !err {
 			return Reply{Outcome: Failed}
 		}
-		r.Sum, op.Value = sum, strconv.FormatInt(sum, 10)
+		r.Sum = sum
+		op.Value = strconv.FormatInt(sum, 10)
 	}
 	m.index++
 	m.entries[op.Key] = State{Present: true, Value: op.Value, Version: m.index}

@@ -38,7 +38,8 @@ func (m *minimiser) try(h History, start State) bool {
 	if m.late() || search(h, start, m.limits) != Illegal {
 		return false
 	}
-	m.h, m.start = h, start
+	m.h = h
+	m.start = start
 	return true
 }
 
@@ -70,7 +71,8 @@ func prefix(h History, at int64) History {
 		case op.Return <= at:
 			out = append(out, op)
 		case op.Kind.Writes():
-			op.Return, op.Reply = Open, Reply{Outcome: Unknown, Error: "in flight"}
+			op.Return = Open
+			op.Reply = Reply{Outcome: Unknown, Error: "in flight"}
 			out = append(out, op)
 		}
 	}

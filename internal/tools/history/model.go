@@ -154,7 +154,8 @@ func (s State) hasVersion(version uint64) (State, bool) {
 	if version <= s.Version {
 		return s, false
 	}
-	s.Version, s.Exact = version, true
+	s.Version = version
+	s.Exact = true
 	return s, true
 }
 

@@ -43,7 +43,8 @@ func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 			}
 			i := input.(int)
 			if i > reached {
-				reached, before = i, state.(string)
+				reached = i
+				before = state.(string)
 			}
 			reply, next := object(state.(string), h[i].Value)
 			return h[i].Outcome == Unknown || reply == h[i].Got, next

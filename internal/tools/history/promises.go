@@ -125,7 +125,8 @@ func checkForward(h History, _ Options) *Problem {
 			}
 			next++
 		}
-		v, minVersion := shown(op), shown(newest)
+		v := shown(op)
+		minVersion := shown(newest)
 		if v == 0 || minVersion == 0 || !op.Level.Linearizes() {
 			continue
 		}
@@ -144,7 +145,8 @@ func finalRead(h History) (Op, bool) {
 	found := false
 	for _, op := range h {
 		if op.Kind == Get && op.Outcome == OK && op.Level.Linearizes() && op.Call >= last.Call {
-			last, found = op, true
+			last = op
+			found = true
 		}
 	}
 	for _, op := range h {

@@ -87,7 +87,8 @@ func (h History) ByKey() map[string]History {
 func (h History) AsLinearizable() History {
 	strict := slices.Clone(h)
 	for i := range strict {
-		strict[i].Level, strict[i].MaxAge = Linearizable, 0
+		strict[i].Level = Linearizable
+		strict[i].MaxAge = 0
 	}
 	return strict
 }

@@ -116,9 +116,15 @@ func (s *simulation) turn(i int) {
 func (s *simulation) begin(i int) {
 	c := &s.clients[i]
 	op := s.draw(c)
-	op.Client, op.Call, op.Return, op.Outcome = i, s.now, Open, Unknown
+	op.Client = i
+	op.Call = s.now
+	op.Return = Open
+	op.Outcome = Unknown
 	s.h = append(s.h, op)
-	c.op, c.applied, c.wrote, c.arrives = len(s.h)-1, false, -1, true
+	c.op = len(s.h) - 1
+	c.applied = false
+	c.wrote = -1
+	c.arrives = true
 	if c.lost = op.Kind.Writes() && s.chance(12); c.lost {
 		c.arrives = s.chance(2)
 	}
@@ -133,7 +139,8 @@ func (s *simulation) end(c *simClient) {
 	if c.lost {
 		return
 	}
-	op.Return, op.Reply = s.now, c.reply
+	op.Return = s.now
+	op.Reply = c.reply
 	if op.Outcome != OK {
 		return
 	}
@@ -192,7 +199,8 @@ func (s *simulation) draw(c *simClient) Op {
 	case Put:
 		op.Value = s.value()
 	case CompareAndPut:
-		op.Value, op.Expect = s.value(), c.expect[op.Key]
+		op.Value = s.value()
+		op.Expect = c.expect[op.Key]
 	case Increment:
 		op.Delta = 1
 	case Get:
@@ -300,7 +308,8 @@ func (s *simulation) read(c *simClient, op Op) Reply {
 	if s.settled(op.Key, call) && s.strikes("read of a write that is then lost", register) {
 		reply := s.phantom(op, Reply{Outcome: Unknown}, Open)
 		s.now++
-		s.h[c.op].Return, s.h[c.op].Reply = s.now, reply
+		s.h[c.op].Return = s.now
+		s.h[c.op].Reply = reply
 		s.observe(op.Key)
 		c.lost = true // it has had its reply
 		return reply

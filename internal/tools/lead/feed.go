@@ -82,7 +82,8 @@ func (r *replica) snapshot(ctx context.Context, marked bool) (n int64, err error
 	if !marked {
 		return 0, fmt.Errorf("the replica is older than Redis 4")
 	}
-	mark, out := randomName(), deadline{r}
+	mark := randomName()
+	out := deadline{r}
 	if _, err := fmt.Fprintf(out, "+FULLRESYNC %s 0\r\n$EOF:%s\r\n", randomName(), mark); err != nil {
 		return 0, err
 	}

@@ -90,7 +90,8 @@ func (c *checker) collect() {
 func (c *checker) findOrder(l *list) {
 	for _, r := range l.reads {
 		if len(r.List) > len(l.order) {
-			l.order, l.longest = r.List, r.txn
+			l.order = r.List
+			l.longest = r.txn
 		}
 	}
 	for _, r := range l.reads {

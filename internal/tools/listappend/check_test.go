@@ -111,10 +111,12 @@ func TestCheck_AgreesWithASearchThroughAllOrders(t *testing.T) {
 }
 
 func interleaved(rng *rand.Rand) []Txn {
-	lists, txns := map[string][]int{}, make([]Txn, 4)
+	lists := map[string][]int{}
+	txns := make([]Txn, 4)
 	const steps = 9
 	for step := 1; step <= steps; step++ {
-		t, op := &txns[rng.IntN(len(txns))], Op{Key: string(rune('a' + rng.IntN(3)))}
+		t := &txns[rng.IntN(len(txns))]
+		op := Op{Key: string(rune('a' + rng.IntN(3)))}
 		if rng.IntN(2) == 0 {
 			op.Value = step
 			lists[op.Key] = append(lists[op.Key], step)
@@ -125,7 +127,8 @@ func interleaved(rng *rand.Rand) []Txn {
 			t.Call = int64(step + rng.IntN(3) - 1) // some take effect before their call
 		}
 		t.Ops = append(t.Ops, op)
-		t.Return, t.Outcome = max(t.Call, int64(step)), history.OK
+		t.Return = max(t.Call, int64(step))
+		t.Outcome = history.OK
 	}
 	last := Txn{Call: 2 * steps, Return: 2 * steps, Outcome: history.OK}
 	for _, key := range []string{"a", "b", "c"} {

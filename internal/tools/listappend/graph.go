@@ -142,7 +142,8 @@ func (s *search) cycleThrough(start, limit int) []edge {
 	reach := func(e edge) {
 		s.steps++
 		if s.round[e.to] != start+1 && s.committed[e.to] {
-			s.round[e.to], s.via[e.to] = start+1, e
+			s.round[e.to] = start + 1
+			s.via[e.to] = e
 			next = append(next, e.to)
 		}
 	}
@@ -160,7 +161,8 @@ func (s *search) cycleThrough(start, limit int) []edge {
 				return s.pathTo(start)
 			}
 		}
-		level, next = next, nil
+		level = next
+		next = nil
 	}
 	return nil
 }

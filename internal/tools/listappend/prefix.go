@@ -14,7 +14,8 @@ import (
 // example, a client appends to a and then to b. A state may have only the second append.
 func CheckPrefix(txns []Txn, state Txn) []Problem {
 	const stateClient = -1
-	state.Client, state.Outcome = stateClient, history.OK
+	state.Client = stateClient
+	state.Outcome = history.OK
 	c := newChecker(append(slices.Clone(txns), state))
 	if len(c.problems) > 0 {
 		return c.problems

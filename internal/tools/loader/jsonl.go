@@ -36,7 +36,8 @@ type jsonlReader struct {
 func newJSONLReader(r io.Reader, o Options) *jsonlReader {
 	j := &jsonlReader{lines: newLineReader(r, o.Name, o.MaxRecordBytes)}
 	if o.KeyColumn != "" || o.ValueColumn != "" {
-		j.keyColumn, j.valueColumn = cmp.Or(o.KeyColumn, "key"), cmp.Or(o.ValueColumn, "value")
+		j.keyColumn = cmp.Or(o.KeyColumn, "key")
+		j.valueColumn = cmp.Or(o.ValueColumn, "value")
 	}
 	return j
 }

@@ -87,7 +87,8 @@ func (p *Progress) Sure() int64 {
 func (p *Progress) begin(first, read int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.open, p.read = append(p.open, first), read
+	p.open = append(p.open, first)
+	p.read = read
 }
 
 func (p *Progress) stored(first int64) {
@@ -175,7 +176,8 @@ func (b *batch) add(prefix string, r *Record) {
 func (b *batch) seal() {
 	start := 0
 	for i := range b.records {
-		key, value := b.ends[2*i], b.ends[2*i+1]
+		key := b.ends[2*i]
+		value := b.ends[2*i+1]
 		b.records[i].Key = b.bytes[start:key:key]
 		b.records[i].Value = b.bytes[key:value:value]
 		start = value
@@ -305,12 +307,14 @@ func (l *load) store(ctx context.Context, b *batch) {
 		if err == nil {
 			break
 		}
-		wait, again := time.Duration(0), false
+		wait := time.Duration(0)
+		again := false
 		if l.o.Retry != nil {
 			wait, again = l.o.Retry(err, attempt)
 		}
 		if !again || !timeutil.Sleep(ctx, wait) {
-			first, last := &b.records[0], &b.records[len(b.records)-1]
+			first := &b.records[0]
+			last := &b.records[len(b.records)-1]
 			l.cancel(fmt.Errorf("store %s of %s: %w", first.span(last), l.o.Name, err))
 			return
 		}

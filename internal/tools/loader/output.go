@@ -34,7 +34,8 @@ func Create(name string, f Format) (*Output, error) {
 	if err != nil {
 		return nil, errors.Join(err, file.Close(), os.Remove(file.Name()))
 	}
-	o.file, o.name = file, name
+	o.file = file
+	o.name = name
 	return o, nil
 }
 
@@ -44,13 +45,15 @@ func NewOutput(w io.Writer, name string, f Format) (*Output, error) {
 	switch {
 	case strings.HasSuffix(name, ".gz"):
 		z := gzip.NewWriter(w)
-		w, o.compress = z, z
+		w = z
+		o.compress = z
 	case strings.HasSuffix(name, ".zst"):
 		z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1))
 		if err != nil {
 			return nil, err
 		}
-		w, o.compress = z, z
+		w = z
+		o.compress = z
 	}
 	var err error
 	o.Writer, err = NewWriter(w, f)

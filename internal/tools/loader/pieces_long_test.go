@@ -10,7 +10,8 @@ import (
 )
 
 func TestPieces_ListThatIsLargerThanAFrameIsLoadedAndDumped(t *testing.T) {
-	db, v := openNode(t), rdb.Value{Type: rdb.List}
+	db := openNode(t)
+	v := rdb.Value{Type: rdb.List}
 	for i := range 130 {
 		v.Elements = append(v.Elements, rdb.Element{Value: bytes.Repeat([]byte{byte(i)}, 1<<20)})
 	}

@@ -85,7 +85,8 @@ func bulkBytes(parts []resp.Value) (size int) {
 
 // scan reads all elements with a command like HSCAN, whose reply has so many parts for each.
 func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
-	v, seen := rdb.Value{Type: t}, map[string]struct{}{}
+	v := rdb.Value{Type: t}
+	seen := map[string]struct{}{}
 	for cursor, count := []byte("0"), 1; ; {
 		page := k.read(command, cursor, []byte("COUNT"), decimal(count)).Elements
 		if len(page) != 2 {
@@ -115,7 +116,8 @@ func (k *remoteKey) withExpiries(fields []rdb.Element) []rdb.Element {
 		var names [][]byte
 		for size := 0; len(names) < min(len(fields), pieceElements) && size < pieceBytes; {
 			name := fields[len(names)].Key
-			names, size = append(names, name), size+len(name)
+			names = append(names, name)
+			size += len(name)
 		}
 		reply := k.read("HPEXPIRETIME", append([][]byte{[]byte("FIELDS"), decimal(len(names))}, names...)...)
 		for i, at := range reply.Elements {

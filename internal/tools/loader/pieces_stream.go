@@ -54,7 +54,8 @@ func (k *remoteKey) producers(info resp.Value, last rdb.StreamID) *rdb.Producers
 	}
 	places := map[string]int{}
 	for _, r := range k.do(true, [][]byte{[]byte("XINFO"), []byte("STREAM"), k.key, []byte("REQUESTS")}).Elements {
-		name, id := nth(r, 0).Bulk, k.streamID(nth(r, 2))
+		name := nth(r, 0).Bulk
+		id := k.streamID(nth(r, 2))
 		if cmp.Or(cmp.Compare(id.Ms, last.Ms), cmp.Compare(id.Seq, last.Seq)) > 0 {
 			break // the dump lacks this entry, so a retry must add it
 		}
@@ -100,7 +101,8 @@ func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
 		if len(page) < count || all[len(all)-1].ID == last {
 			return all
 		}
-		from, count = appendStreamID([]byte("("), all[len(all)-1].ID), nextCount(count, page)
+		from = appendStreamID([]byte("("), all[len(all)-1].ID)
+		count = nextCount(count, page)
 	}
 }
 
@@ -112,7 +114,8 @@ func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
 // order of their IDs.
 func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamID) {
 	const released = -1 // the idle time of an entry after XNACK
-	known, now := rdb.Pending{ID: k.streamID(nth(first, 0)), Delivered: nth(first, 2).N}, int64(0)
+	known := rdb.Pending{ID: k.streamID(nth(first, 0)), Delivered: nth(first, 2).N}
+	now := int64(0)
 	for _, c := range g.Consumers {
 		now = max(now, c.Seen)
 	}
@@ -121,7 +124,8 @@ func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamI
 			appendStreamID(nil, last), decimal(pieceElements)).Elements
 		k.ignore("NOGROUP") // deleted meanwhile
 		for _, p := range page {
-			id, idle := k.streamID(nth(p, 0)), nth(p, 2).N
+			id := k.streamID(nth(p, 0))
+			idle := nth(p, 2).N
 			if id == known.ID && known.Delivered != 0 && idle != released {
 				now = max(now, known.Delivered+idle)
 			}

@@ -62,7 +62,8 @@ func (r *RDBReader) Read(out *Record) (err error) {
 		return err
 	}
 	r.value = rdb.Seal(append(r.value[:0], f.Raw...), uint16(f.Version))
-	out.Value, out.Typed = r.value, true
+	out.Value = r.value
+	out.Typed = true
 	return nil
 }
 

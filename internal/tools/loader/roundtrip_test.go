@@ -35,7 +35,8 @@ func readAll(t rapid.TB, text []byte, o Options) (records []Record, bad []*LineE
 		case err != nil:
 			t.Fatalf("Read: %v", err)
 		default:
-			r.Key, r.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
+			r.Key = bytes.Clone(r.Key)
+			r.Value = bytes.Clone(r.Value)
 			records = append(records, r)
 		}
 	}

@@ -43,7 +43,8 @@ func Stage(key []byte, v *rdb.Value, send func(args [][]byte) error) (sum int64,
 			if err := send([][]byte{[]byte("VEGA"), []byte("STAGE"), key, decimal(sum), chunk}); err != nil {
 				return 0, err
 			}
-			sum, unsent = command.StagedSum(sum, chunk), unsent[len(chunk):]
+			sum = command.StagedSum(sum, chunk)
+			unsent = unsent[len(chunk):]
 		}
 	}
 	return sum, nil

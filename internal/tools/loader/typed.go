@@ -143,7 +143,8 @@ func typedPayload(name string, readable json.RawMessage) ([]byte, error) {
 		for _, s := range values {
 			e := rdb.Element{Value: []byte(s)}
 			if name == "set" {
-				v.Type, e = rdb.Set, rdb.Element{Key: e.Value}
+				v.Type = rdb.Set
+				e = rdb.Element{Key: e.Value}
 			}
 			v.Elements = append(v.Elements, e)
 		}

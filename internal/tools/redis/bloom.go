@@ -23,7 +23,8 @@ func (c *Conn) checkBloomDefaults() error {
 		pairs = modules["bf"]
 	}
 	for i := 1; i < len(pairs); i += 2 {
-		name, value := string(pairs[i-1].Bulk), string(pairs[i].Bulk)
+		name := string(pairs[i-1].Bulk)
+		value := string(pairs[i].Bulk)
 		if same, known := rdb.IsBloomDefault(name, value); known && !same {
 			return fmt.Errorf("it has %s %s, so %w", name, value, errBloomDefaults)
 		}

@@ -81,7 +81,8 @@ func (l *Link) begin() error {
 	words := strings.Fields(answer)
 	switch {
 	case len(words) == 3 && words[0] == "+FULLRESYNC":
-		l.Full, l.ID = true, words[1]
+		l.Full = true
+		l.ID = words[1]
 		l.Offset, err = strconv.ParseInt(words[2], 10, 64)
 		if err == nil {
 			return l.snapshot()

@@ -39,7 +39,8 @@ func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) 
 			continue
 		}
 		line := parseFlag(args[i])
-		flag, isRedis := own.Lookup(line.Name), isDirective(line.Name)
+		flag := own.Lookup(line.Name)
+		isRedis := isDirective(line.Name)
 		if flag == nil && !isRedis {
 			others = append(others, args[i])
 			continue
@@ -75,7 +76,8 @@ func parseFlag(arg string) *Line {
 	line := &Line{}
 	text, isFlag := strings.CutPrefix(arg, "--")
 	if name, value, ok := strings.Cut(text, "="); isFlag && ok && !strings.Contains(name, " ") {
-		line.Name, line.args = strings.ToLower(name), []string{value}
+		line.Name = strings.ToLower(name)
+		line.args = []string{value}
 	} else if isFlag {
 		line.setWords([]byte(text))
 	}

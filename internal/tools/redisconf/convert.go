@@ -79,7 +79,8 @@ func (l *Line) joined() string { return strings.Join(l.args, " ") }
 // judge sets the verdict. l may be nil, for a directive that the file does not have.
 func (l *Line) judge(v Verdict, format string, args ...any) {
 	if l != nil {
-		l.Verdict, l.Reason = v, fmt.Sprintf(format, args...)
+		l.Verdict = v
+		l.Reason = fmt.Sprintf(format, args...)
 	}
 }
 

@@ -14,7 +14,8 @@ import (
 func (c *converter) convertUsers() (open bool) {
 	parser := auth.NewUsers(types.Table(), false)
 	c.readACLFile()
-	forbidden, lines := c.convertRenames(), c.all("user")
+	forbidden := c.convertRenames()
+	lines := c.all("user")
 	if c.serving { // the server adds these rules to every user, also to those that clients create
 		c.Settings.RemovedCommands = strings.Join(forbidden, " ")
 		forbidden = nil
@@ -23,7 +24,8 @@ func (c *converter) convertUsers() (open bool) {
 	if c.serving && passwordLine != nil { // the server adds it to the users itself
 		c.Settings.RequirePass = password
 		passwordLine.judge(Taken, "it is the password of default")
-		passwordLine, password = nil, ""
+		passwordLine = nil
+		password = ""
 	}
 	isDefault := func(l *Line) bool { return len(l.args) > 0 && l.args[0] == auth.DefaultName }
 	if !slices.ContainsFunc(lines, isDefault) && (len(lines)+len(forbidden) > 0 || password != "") {

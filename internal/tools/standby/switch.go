@@ -56,7 +56,8 @@ func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, er
 	if err != nil {
 		return p, err
 	}
-	p.Silent, p.opened = opened.Silent, time.Now()
+	p.Silent = opened.Silent
+	p.opened = time.Now()
 	if err := t.load(ctx); err != nil { // the Follower can no longer change it
 		return p, err
 	}

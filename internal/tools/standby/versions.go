@@ -30,7 +30,8 @@ func (t *target) raiseVersions(ctx context.Context) error {
 	var index uint64
 	var age time.Duration
 	if position, err := new(client.History).ParsePosition(t.state.Position); err == nil { // otherwise it has none
-		index, age = position.MaxIndex(), time.Since(time.UnixMilli(t.state.CompleteMs))
+		index = position.MaxIndex()
+		age = time.Since(time.UnixMilli(t.state.CompleteMs))
 	}
 	offset, err := loader.Announce(ctx, t.db, "", 0)
 	if err == nil {

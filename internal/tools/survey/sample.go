@@ -102,7 +102,8 @@ func (m *measurement) add(key, kind, encoding string, ttl int64, payload []byte)
 	}
 	t.Keys++
 	if len(payload) > t.Largest {
-		t.Largest, t.LargestKey = len(payload), key
+		t.Largest = len(payload)
+		t.LargestKey = key
 	}
 	entry := command.AppendCall(command.Begin(nil), [][]byte{
 		[]byte("restore"), []byte(key), strconv.AppendInt(nil, max(ttl, 0), 10), payload,

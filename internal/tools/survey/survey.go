@@ -120,7 +120,8 @@ func (s *survey) works(format string, args ...any) {
 
 // databases counts the keys.
 func (s *survey) databases() {
-	used, most := 0, int64(0)
+	used := 0
+	most := int64(0)
 	for name, value := range s.info {
 		db, err := strconv.Atoi(strings.TrimPrefix(name, "db"))
 		if err != nil || !strings.HasPrefix(name, "db") {
@@ -130,7 +131,8 @@ func (s *survey) databases() {
 		keys, _ := strconv.ParseInt(digits, 10, 64)
 		s.report.Keys += keys
 		if keys > most {
-			most, s.main = keys, db
+			most = keys
+			s.main = db
 		}
 		used++
 		if db >= database.Count {

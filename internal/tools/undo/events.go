@@ -75,7 +75,8 @@ func (p *Past) spanFrom(index uint64) (after uint64, ok bool) {
 	after = math.MaxUint64
 	for _, s := range p.Spans {
 		if s.Partition == 0 && s.After >= index {
-			after, ok = min(after, s.After), true
+			after = min(after, s.After)
+			ok = true
 		}
 	}
 	return after, ok
@@ -133,12 +134,14 @@ func (p *Past) withUsers(events []Event) []Event {
 	}
 	// The closest go first, so that an event whose request is lost does not take that of another one.
 	slices.SortStableFunc(matches, func(a, b match) int { return cmp.Compare(a.distance, b.distance) })
-	hasUser, used := make([]bool, len(events)), make([]bool, len(p.Requests))
+	hasUser := make([]bool, len(events))
+	used := make([]bool, len(p.Requests))
 	for _, m := range matches {
 		if !hasUser[m.event] && !used[m.request] {
 			events[m.event].User = p.Requests[m.request].User
 			events[m.event].Client = p.Requests[m.request].Client
-			hasUser[m.event], used[m.request] = true, true
+			hasUser[m.event] = true
+			used[m.request] = true
 		}
 	}
 	return events

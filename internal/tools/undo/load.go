@@ -17,7 +17,8 @@ import (
 // Load is backup.Backup.Load for the state of an archive. It needs the memory of as many partitions as it
 // has workers.
 func (p *Plan) Load(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error {
-	cut, bases := byPartition(p.Cut), slices.Collect(maps.Values(p.bases))
+	cut := byPartition(p.Cut)
+	bases := slices.Collect(maps.Values(p.bases))
 	return timeutil.Parallel(ctx, len(bases), workers, func(ctx context.Context, i int) error {
 		defer done(p.past.archive.Base(bases[i]).Bytes)
 		w := &writer{Plan: p, out: loading{newSink()}, cut: cut, applier: redo.NewApplier(types.Table())}

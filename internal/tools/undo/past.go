@@ -50,7 +50,8 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 	}
 	events := &client.History{Client: db, Flags: wire.HistoryUndo | wire.HistoryEvents | wire.HistoryCommands}
 	p := &Past{Source: source, events: events}
-	source.KnownGap, events.KnownGap = p.hasGapAfter, p.hasGapAfter
+	source.KnownGap = p.hasGapAfter
+	events.KnownGap = p.hasGapAfter
 	p.Oldest = math.MaxInt64
 	for _, piece := range pieces {
 		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); { // a proxy sends those of all nodes
@@ -58,7 +59,8 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 			if err := in.Decode(&one); err != nil {
 				return nil, fmt.Errorf("the list of a node's change log: %w", err)
 			}
-			p.ClusterID, p.Roots = one.ClusterID, min(one.Roots, changelog.MaxPartitions)
+			p.ClusterID = one.ClusterID
+			p.Roots = min(one.Roots, changelog.MaxPartitions)
 			p.Oldest = min(p.Oldest, one.Oldest)
 			p.VersionOffset = max(p.VersionOffset, one.VersionOffset)
 			p.Holds = append(p.Holds, one.Holds...)

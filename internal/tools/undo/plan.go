@@ -108,12 +108,14 @@ func (c candidates) drop(partition int) error {
 func (c candidates) newest() map[int]changelog.BaseSnapshot {
 	lacksBase := func(child int) bool { return len(c[child]) == 0 }
 	for {
-		chosen, dropped := map[int]changelog.BaseSnapshot{}, false
+		chosen := map[int]changelog.BaseSnapshot{}
+		dropped := false
 		for partition, bases := range c {
 			switch {
 			case len(bases) == 0:
 			case slices.ContainsFunc(bases[0].Children, lacksBase):
-				c[partition], dropped = bases[1:], true
+				c[partition] = bases[1:]
+				dropped = true
 			default:
 				chosen[partition] = bases[0]
 			}

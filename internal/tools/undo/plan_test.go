@@ -43,7 +43,8 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		cursor := changelog.Cursor{Partition: partition, Index: index, Passed: passed}
 		return changelog.BaseSnapshot{Cursor: cursor, Time: at * second, Created: at * second, Children: children}
 	}
-	id, none := changelog.BatchID{Epoch: 1, Counter: 5}, changelog.BatchID{}
+	id := changelog.BatchID{Epoch: 1, Counter: 5}
+	none := changelog.BatchID{}
 	ofCluster := changelog.Batch{ID: id, Members: []changelog.Member{{Partition: 0}, {Partition: 1}}}
 	flush := changelog.Batch{ID: changelog.BatchID{Epoch: 1, Counter: 6}, Members: ofCluster.Members}
 	ofNode := changelog.Batch{Members: []changelog.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}}}
@@ -105,7 +106,8 @@ func TestPlan_TakesNoBaseFromRightAfterTheEvent(t *testing.T) {
 		{ID: id, Members: []changelog.Member{{Partition: 0}, {Partition: 1}}},
 		{Members: []changelog.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 2}}},
 	} {
-		write, flush := &changelog.Record{Time: 1}, &changelog.Record{Time: 2, Batch: batch}
+		write := &changelog.Record{Time: 1}
+		flush := &changelog.Record{Time: 2, Batch: batch}
 		past := &Past{
 			Source: records{all: [][]*changelog.Record{{write, flush}, {write, flush, nil}}},
 			Ends:   changelog.Position{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}},

@@ -28,7 +28,8 @@ type caller struct {
 
 // begin prepares the caller for a phase that started at start.
 func (c *caller) begin(start time.Time, stop <-chan struct{}, paced bool) {
-	c.stop, c.interval = stop, 0
+	c.stop = stop
+	c.interval = 0
 	cfg := &c.run.cfg
 	if !paced || cfg.Rate == 0 {
 		return
@@ -184,7 +185,8 @@ func (c *caller) reset(n int) {
 		c.ops = append(c.ops, Op{})
 		c.as = append(c.as, 0)
 	}
-	c.ops, c.as = c.ops[:n], c.as[:n]
+	c.ops = c.ops[:n]
+	c.as = c.as[:n]
 }
 
 func (c *caller) prepare(i int, kind Kind, record int64) {

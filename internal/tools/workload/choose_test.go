@@ -50,7 +50,8 @@ func TestZipfian_IsRightForHugeAndTinyNumbersOfRecords(t *testing.T) {
 			}
 		}
 		// ζ(n, s) by the Euler–Maclaurin formula from 1,000 on.
-		sum, limit := 0.0, min(n, 1000)
+		sum := 0.0
+		limit := min(n, 1000)
 		for k := int64(1); k <= limit; k++ {
 			sum += math.Pow(float64(k), -ZipfExponent)
 		}
@@ -96,7 +97,8 @@ func TestPopularRecords_AreScattered(t *testing.T) {
 
 func TestLatest_PrefersTheNewest(t *testing.T) {
 	c := newChooser(Latest, rand.New(rand.NewPCG(5, 6)), 1000)
-	newest, oldHalf := 0, 0
+	newest := 0
+	oldHalf := 0
 	for range 100_000 {
 		record := c.next(2000)
 		if record == 1999 {

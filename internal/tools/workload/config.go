@@ -82,7 +82,8 @@ func (c *Config) complete() error {
 	if c.Classify == nil {
 		c.Classify = error.Error
 	}
-	c.Batch, c.Pipeline = max(c.Batch, 1), max(c.Pipeline, 1)
+	c.Batch = max(c.Batch, 1)
+	c.Pipeline = max(c.Pipeline, 1)
 	switch {
 	case c.Records < 1:
 		return errors.New("there must be at least one record")

@@ -58,7 +58,9 @@ func TestVerification_NoticesEveryChange(t *testing.T) {
 
 func TestRecords_BecomeVisibleInOrder(t *testing.T) {
 	r := newRecords(10)
-	a, b, c := r.claim(), r.claim(), r.claim()
+	a := r.claim()
+	b := r.claim()
+	c := r.claim()
 	r.finish(c)
 	r.finish(b)
 	if r.visible() != 10 {

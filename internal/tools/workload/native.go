@@ -89,7 +89,8 @@ func (c *nativeConn) readBatch(ctx context.Context, ops []Op) {
 	}
 	for i := range ops {
 		r := &results[i]
-		ops[i].Got, ops[i].Version = append(ops[i].Got[:0], r.Value...), r.Version
+		ops[i].Got = append(ops[i].Got[:0], r.Value...)
+		ops[i].Version = r.Version
 		ops[i].Found, ops[i].Err = found(r.Err())
 	}
 }
@@ -109,7 +110,8 @@ func (c *nativeConn) writeBatch(ctx context.Context, ops []Op) {
 		return
 	}
 	for i := range ops {
-		ops[i].Version, ops[i].Err = results[i].Version, results[i].Err()
+		ops[i].Version = results[i].Version
+		ops[i].Err = results[i].Err()
 	}
 }
 

@@ -42,7 +42,8 @@ type recorderShard struct {
 func newRecorder(shards int) *recorder {
 	r := &recorder{shards: make([]recorderShard, shards)}
 	for i := range r.shards {
-		r.shards[i].now, r.shards[i].spare = &tally{}, &tally{}
+		r.shards[i].now = &tally{}
+		r.shards[i].spare = &tally{}
 	}
 	return r
 }

@@ -250,7 +250,8 @@ func (c *respConn) outcome(op *Op, reply *resp.Reply) error {
 	}
 	switch op.Kind {
 	case Read:
-		op.Got, op.Found = reply.Bulk, !reply.Null
+		op.Got = reply.Bulk
+		op.Found = !reply.Null
 	case Scan:
 		return c.scanOutcome(op, reply)
 	}

@@ -158,7 +158,10 @@ func TestRESP_MixesRunOverRESP(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			server := startRESPServer(t)
 			cfg := testConfig(t, c.mix)
-			cfg.Batch, cfg.Pipeline, cfg.Verify, cfg.Callers = c.batch, c.pipe, true, 6
+			cfg.Batch = c.batch
+			cfg.Pipeline = c.pipe
+			cfg.Verify = true
+			cfg.Callers = 6
 			target := NewRESP(redis.Server{Address: server.listener.Addr().String()}, c.connections, cfg.Callers)
 			defer target.Close()
 			report, err := Run(context.Background(), target, cfg)

@@ -68,7 +68,8 @@ func (f *fakeServer) one(op *Op) {
 	case Read:
 		var value []byte
 		value, op.Found = f.values[key]
-		op.Got, op.Version = append(op.Got[:0], value...), f.version[key]
+		op.Got = append(op.Got[:0], value...)
+		op.Version = f.version[key]
 	case Scan:
 		op.Scanned = min(op.Limit, len(f.values))
 	case Update, Insert:
@@ -98,7 +99,9 @@ func TestRun_DoesWhatWasAskedFor(t *testing.T) {
 			}
 			server := newFakeServer()
 			cfg := testConfig(t, mix)
-			cfg.Batch, cfg.Pipeline, cfg.Verify = group.batch, group.pipeline, true
+			cfg.Batch = group.batch
+			cfg.Pipeline = group.pipeline
+			cfg.Verify = true
 			report, err := Run(context.Background(), server, cfg)
 			if err != nil {
 				t.Fatal(err)
@@ -112,7 +115,8 @@ func TestRun_DoesWhatWasAskedFor(t *testing.T) {
 			var ops int64
 			for _, k := range report.Run.Kinds {
 				ops += k.Ops
-				share, want := float64(k.Ops)/4000, report.Settings.Shares[k.Kind]
+				share := float64(k.Ops) / 4000
+				want := report.Settings.Shares[k.Kind]
 				// A batch's kind is drawn once; six standard deviations.
 				if math.Abs(share-want) > 6*math.Sqrt(want*(1-want)/(4000/float64(group.batch)))+1e-9 {
 					t.Errorf("%s %v: %s has a share of %.3f, want %.3f", mix, group, k.Kind, share, want)
@@ -129,7 +133,8 @@ func TestRun_SameSeedAsksForTheSame(t *testing.T) {
 	run := func(seed uint64) [kinds]int64 {
 		server := newFakeServer()
 		cfg := testConfig(t, "a")
-		cfg.Callers, cfg.Seed = 1, seed
+		cfg.Callers = 1
+		cfg.Seed = seed
 		if _, err := Run(context.Background(), server, cfg); err != nil {
 			t.Fatal(err)
 		}
@@ -191,7 +196,10 @@ func TestOpenLoop_CountsTheTimeRequestsHadToWait(t *testing.T) {
 			return time.Millisecond
 		}
 		cfg := testConfig(t, "c")
-		cfg.Load, cfg.Callers, cfg.Rate, cfg.Count = false, 1, 100, 300
+		cfg.Load = false
+		cfg.Callers = 1
+		cfg.Rate = 100
+		cfg.Count = 300
 		report, err := Run(context.Background(), server, cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -215,7 +223,10 @@ func TestClosedLoop_HoldsItsDurationAndWarmsUp(t *testing.T) {
 		server := newFakeServer()
 		server.delay = func(int64) time.Duration { return time.Millisecond }
 		cfg := testConfig(t, "a")
-		cfg.Count, cfg.Duration, cfg.Warmup, cfg.Load = 0, 5*time.Second, 2*time.Second, false
+		cfg.Count = 0
+		cfg.Duration = 5 * time.Second
+		cfg.Warmup = 2 * time.Second
+		cfg.Load = false
 		var ticks []Tick
 		cfg.OnTick = func(tick Tick) { ticks = append(ticks, tick) }
 		report, err := Run(context.Background(), server, cfg)
@@ -295,7 +306,8 @@ func TestLoadPhase_InsistsUntilEveryRecordIsThere(t *testing.T) {
 			return nil
 		}
 		cfg := testConfig(t, "c")
-		cfg.Records, cfg.Count = 5000, 0
+		cfg.Records = 5000
+		cfg.Count = 0
 		report, err := Run(context.Background(), server, cfg)
 		if err != nil || len(server.values) != 5000 || report.Load.Ops != 5000 {
 			t.Fatalf("%v: %d records there, %d reported", err, len(server.values), report.Load.Ops)
@@ -309,7 +321,9 @@ func TestRun_InterruptedRunReportsWhatItDid(t *testing.T) {
 		server.delay = func(int64) time.Duration { return time.Millisecond }
 		ctx, cancel := context.WithCancel(context.Background())
 		cfg := testConfig(t, "a")
-		cfg.Load, cfg.Count, cfg.Duration = false, 0, time.Hour
+		cfg.Load = false
+		cfg.Count = 0
+		cfg.Duration = time.Hour
 		cfg.OnTick = func(tick Tick) {
 			if tick.Elapsed >= 3*time.Second {
 				cancel()

@@ -35,7 +35,8 @@ func (w *watch) tick(now time.Time, last bool) error {
 	}
 	if ops > 0 {
 		all := w.interval.all()
-		t.P50, t.P99 = time.Duration(all.ValueAtPercentile(50)), time.Duration(all.ValueAtPercentile(99))
+		t.P50 = time.Duration(all.ValueAtPercentile(50))
+		t.P99 = time.Duration(all.ValueAtPercentile(99))
 		w.lastSuccess = now
 	}
 	w.lastTick = now

@@ -192,7 +192,8 @@ func TestLimits_RefuseAWriteWithoutAChangeOnEveryReplica(t *testing.T) {
 		{"BF.MADD new" + items("i", 1000), command.Limits{Work: 1000}, command.ErrWorkLimit},
 		{"BF.MADD k" + strings.Repeat(" a", 1000), command.Limits{Work: 1000}, command.ErrWorkLimit},
 	} {
-		leader, follower := start(t), start(t)
+		leader := start(t)
+		follower := start(t)
 		var replies []string
 		for x, into := range map[executor]*[]string{leader: &replies, follower: nil} {
 			x.Line("BF.INSERT k CAPACITY 2 EXPANSION 30000 ITEMS a")
@@ -324,7 +325,8 @@ func TestOtherTypes_CannotChangeAFilter(t *testing.T) {
 		}
 		for _, filler := range []string{"k", "1"} {
 			args := slices.Repeat([]string{filler}, max(spec.Arity, -spec.Arity))
-			args[0], args[1] = spec.Name, "k"
+			args[0] = spec.Name
+			args[1] = "k"
 			x.do(args...)
 			if !bytes.Equal(x.dump("k"), filter) && x.Line("TYPE k") == "+MBbloom--\r\n" {
 				t.Errorf("%q has changed the filter", args)

@@ -44,7 +44,8 @@ func decodeDescriptor(b []byte) descriptor {
 }
 
 func (d *descriptor) append(dst []byte) []byte {
-	errorRate, bitsPerItem := math.Float64bits(d.errorRate), math.Float64bits(d.bitsPerItem)
+	errorRate := math.Float64bits(d.errorRate)
+	bitsPerItem := math.Float64bits(d.bitsPerItem)
 	for _, n := range [...]uint64{d.bytes, d.bits, d.items, errorRate, bitsPerItem} {
 		dst = le.AppendUint64(dst, n)
 	}
@@ -79,7 +80,8 @@ func newDescriptor(capacity uint64, errorRate float64) (descriptor, *resp.Error)
 		return descriptor{}, errTooLarge
 	}
 	words := max((uint64(needed)+63)/64, 1)
-	d.bytes, d.bits = 8*words, 64*words
+	d.bytes = 8 * words
+	d.bits = 64 * words
 	return d, nil
 }
 

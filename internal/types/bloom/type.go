@@ -70,7 +70,8 @@ func writes() []*command.Spec {
 	}
 	for _, s := range specs {
 		s.Flags |= command.GrowingWrite
-		s.KeyFlags, s.Since = "RW access update", "8.0.0"
+		s.KeyFlags = "RW access update"
+		s.Since = "8.0.0"
 		s.Unbounded = command.AlwaysUnbounded
 		s.Event = command.Silent // as in Redis
 	}
@@ -115,7 +116,8 @@ func reads() []*command.Spec {
 	}
 	for _, s := range specs {
 		s.Flags = command.FastRead
-		s.KeyFlags, s.Since = "RO access", "8.0.0"
+		s.KeyFlags = "RO access"
+		s.Since = "8.0.0"
 		s.Unbounded = command.AlwaysUnbounded
 	}
 	return specs

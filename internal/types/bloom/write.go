@@ -30,11 +30,13 @@ type plan struct {
 // planFor returns the layers that so many new items need. A filter that does not exist yet gets a layer
 // even without items.
 func planFor(f filter, s *settings, items uint64, maxBytes int64) (p plan) {
-	h, sum := s.header(), f.summary()
+	h := s.header()
+	sum := f.summary()
 	if f.Len() > 0 {
 		h = f.header()
 	}
-	last, remaining := sum.last.descriptor, sum.last.remainingItems()
+	last := sum.last.descriptor
+	remaining := sum.last.remainingItems()
 	for layers := h.layers; layers == 0 || remaining < items; layers++ {
 		switch {
 		case layers == 0:
@@ -156,7 +158,8 @@ func prepare(c *command.Call, in *insertion) (a adder, ok bool) {
 		return a, false
 	}
 	a.f = filter{blob}
-	absent, sum := uint64(len(in.items)), a.f.summary()
+	absent := uint64(len(in.items))
+	sum := a.f.summary()
 	a.last = sum.last
 	if exists {
 		if !mayProbe(c, in.items, sum.hashes) {
@@ -187,7 +190,8 @@ func prepare(c *command.Call, in *insertion) (a adder, ok bool) {
 func (a *adder) addLayer() {
 	a.f = extend(a.c, a.f.Len(), a.layers[:1])
 	a.last = a.f.summary().last
-	a.layers, a.editable = a.layers[1:], true
+	a.layers = a.layers[1:]
+	a.editable = true
 }
 
 func countAbsent(f filter, items [][]byte) (n uint64) {
@@ -213,7 +217,8 @@ func (a *adder) add(item []byte) bool {
 		a.addLayer()
 	case !a.editable:
 		mostBits := len(a.c.Args) * int(a.last.hashes)
-		a.f, a.editable = filter{a.c.EditBlob(a.c.Args[1], 0, mostBits*store.PageBytes)}, true
+		a.f = filter{a.c.EditBlob(a.c.Args[1], 0, mostBits*store.PageBytes)}
+		a.editable = true
 	}
 	a.f.add(&a.last, h)
 	a.c.W.Bool(true)
@@ -227,7 +232,8 @@ func insertGrowth(read func(args [][]byte) (insertion, *resp.Error)) growthFunc 
 		if err != nil {
 			return 0, 0
 		}
-		items, exists := uint64(len(in.items)), false
+		items := uint64(len(in.items))
+		exists := false
 		s.Visit(args[1], func(e *store.Entry) {
 			exists = true
 			if e.Kind == kind {

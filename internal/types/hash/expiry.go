@@ -259,7 +259,8 @@ func doHSetEX(c *command.Call) {
 	}
 	timed := x.expiry.given && !x.expiry.chosen
 	for i := 0; i < len(x.fields); i += 2 {
-		name, at := x.fields[i], x.expiry.at
+		name := x.fields[i]
+		at := x.expiry.at
 		if x.expiry.chosen {
 			e, _ := liveField(c, h, name)
 			at = e.ExpireAt

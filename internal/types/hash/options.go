@@ -91,7 +91,8 @@ func parseFields(
 		case n*width > int64(len(args)):
 			return nil, resp.Err("wrong number of arguments")
 		}
-		fields, args = args[:n*width], args[n*width:]
+		fields = args[:n*width]
+		args = args[n*width:]
 	}
 	if fields == nil {
 		return nil, resp.Err("missing FIELDS argument")
@@ -152,7 +153,8 @@ type fieldExpiry struct {
 
 // option reads an option of the named command.
 func (x *fieldExpiry) option(name []byte, args [][]byte, now int64) (used int, err *resp.Error) {
-	unit, other := parse.ExpiryOption(args[0]), resp.EqualFold(args[0], x.other)
+	unit := parse.ExpiryOption(args[0])
+	other := resp.EqualFold(args[0], x.other)
 	switch {
 	case unit == parse.NoExpiry && !other:
 		return 0, nil
@@ -160,7 +162,8 @@ func (x *fieldExpiry) option(name []byte, args [][]byte, now int64) (used int, e
 		return 0, resp.Errf("Only one of EX, PX, EXAT, PXAT or %s arguments can be specified",
 			strings.ToUpper(x.other))
 	case other:
-		x.given, x.chosen = true, true
+		x.given = true
+		x.chosen = true
 		return 1, nil
 	case len(args) < 2:
 		return 0, resp.Err("missing expire time")

@@ -37,7 +37,8 @@ func (d *document) element(v value, i int) value {
 	for hasPages(items) {
 		at, before := pageWith(items, i)
 		_, id, _ := pageAt(items, at)
-		items, i = d.itemsOf(id), i-before
+		items = d.itemsOf(id)
+		i -= before
 	}
 	found, _ := cut(items[skip(items, 0, i):])
 	return found
@@ -53,7 +54,8 @@ func (d *document) eachIn(items []byte, i, from int, f func(i int, v value) bool
 	for pages := hasPages(items); len(items) > 0; {
 		var item value
 		item, items = cut(items)
-		n, ok := 1, d.work(1)
+		n := 1
+		ok := d.work(1)
 		if pages {
 			var id uint64
 			n, id, _ = pageAt(item, 0)

@@ -53,7 +53,8 @@ func (r *cborReader) head() (major byte, argument uint64, size int) {
 	if r.bad {
 		return 0, 0, 0
 	}
-	major, info := first[0]>>5, first[0]&31
+	major = first[0] >> 5
+	info := first[0] & 31
 	if info < firstSized {
 		return major, uint64(info), 0
 	}
@@ -131,7 +132,8 @@ func floatFromBits(bits uint64, size int) float64 {
 		return float64(math.Float32frombits(uint32(bits)))
 	}
 	sign := 1 - 2*float64(bits>>15)
-	exponent, fraction := int(bits>>10&31), float64(bits&1023)
+	exponent := int(bits >> 10 & 31)
+	fraction := float64(bits & 1023)
 	switch exponent {
 	case 0:
 		return sign * math.Ldexp(fraction, -24)

@@ -58,12 +58,14 @@ func (d *document) load(records *store.Collection) {
 	d.records = records
 	if records.Len() == 0 {
 		d.root = nil
-		d.size, d.nextID = 0, 0
+		d.size = 0
+		d.nextID = 0
 		return
 	}
 	root, rest := cut(records.At(0).Value)
 	size, rest := cutUvarint(rest)
-	d.root, d.size = root, int64(size)
+	d.root = root
+	d.size = int64(size)
 	d.nextID, _ = cutUvarint(rest)
 }
 

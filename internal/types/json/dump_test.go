@@ -24,7 +24,8 @@ func fromHex(digits string) string {
 func TestDump_IsTheCompactTextAndRestoresTheDocument(t *testing.T) {
 	for _, s := range shapes() {
 		for _, bytes := range []int{100, 20_000} {
-			db, text := newDatabase(t), s.document(bytes)
+			db := newDatabase(t)
+			text := s.document(bytes)
 			db.want(ok, "JSON.SET", "k", "$", text)
 			db.want(bulk(payload(3, text)), "DUMP", "k")
 			db.want(ok, "RESTORE", "copy", "0", payload(3, text))

@@ -28,7 +28,8 @@ func (d *document) edit(steps []step, change func(old value) value) (changed boo
 // replace replaces the whole document, which may be absent, by a value from the parser.
 func (d *document) replace(v value) (changed bool) {
 	d.root = nil
-	d.size, d.nextID = 0, 0
+	d.size = 0
+	d.nextID = 0
 	changed = d.prepare(d.adopt(v), 0)
 	if n := d.records.Len(); changed && n > 0 && n+len(d.writes) > 2 { // else one put replaces all
 		d.clear()

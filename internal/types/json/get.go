@@ -113,7 +113,8 @@ func (x *execution) printSeveral(paths [][]byte) {
 
 // doMGet replies with null for a key of another type, as MGET does.
 func doMGet(x *execution) {
-	keys, w := x.args[1:len(x.args)-1], x.call.W
+	keys := x.args[1 : len(x.args)-1]
+	w := x.call.W
 	if !x.pathArg(len(x.args) - 1) {
 		return
 	}

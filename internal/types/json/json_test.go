@@ -121,7 +121,8 @@ func TestMemory_IsCloseToTheCompactText(t *testing.T) {
 			bytes, keys int
 			most        float64
 		}{{200, 500, 1.3}, {1000, 100, 1.3}, {256 << 10, 1, 2}} {
-			db, text := newDatabase(t), s.document(size.bytes)
+			db := newDatabase(t)
+			text := s.document(size.bytes)
 			var used int
 			for i := range size.keys {
 				key := "doc:" + strconv.Itoa(i)
@@ -459,12 +460,14 @@ func TestMSet_ResolvesAllPathsBeforeItWrites(t *testing.T) {
 	} {
 		db := newDatabase(t)
 		db.want(ok, "JSON.SET", "k", "$", text)
-		args, reply := []string{"JSON.MSET"}, ok
+		args := []string{"JSON.MSET"}
+		reply := ok
 		for pair := range slices.Chunk(strings.Fields(triples), 2) {
 			args = append(args, "k", pair[0], pair[1])
 		}
 		if want[0] == '-' {
-			reply, want = want, text
+			reply = want
+			want = text
 		}
 		db.want(reply, args...)
 		db.wantDocument("k", want)

@@ -90,7 +90,8 @@ func (n *node) pathTo(path string, i int) string {
 
 // pick returns a container and its path.
 func (m *model) pick() (*node, string) {
-	n, path := m.root, "$"
+	n := m.root
+	path := "$"
 	for len(n.children) > 0 && m.IntN(3) > 0 {
 		i := m.IntN(len(n.children))
 		if text := n.children[i].text; text != "[" && text != "{" {
@@ -124,8 +125,10 @@ func (m *model) change() {
 
 func (m *model) add(n *node, path string, at int) {
 	if n.text == "{" {
-		name, v := m.newName(), m.newValue(m.newSize())
-		n.names, n.children = append(n.names, name), append(n.children, v)
+		name := m.newName()
+		v := m.newValue(m.newSize())
+		n.names = append(n.names, name)
+		n.children = append(n.children, v)
 		m.db.want(ok, "JSON.SET", "k", path+"."+name, v.String())
 		return
 	}
@@ -158,7 +161,8 @@ func (m *model) removeElements(n *node, path string, i int) {
 // removeMember accepts both orders: a small object moves its last member into the gap.
 func (m *model) removeMember(n *node, path string, i int) {
 	m.db.want(":1\r\n", "JSON.DEL", "k", n.pathTo(path, i))
-	n.names, n.children = slices.Delete(n.names, i, i+1), slices.Delete(n.children, i, i+1)
+	n.names = slices.Delete(n.names, i, i+1)
+	n.children = slices.Delete(n.children, i, i+1)
 	if last := len(n.names) - 1; last > i && m.db.do("JSON.GET", "k", path) != bulk("["+n.String()+"]") {
 		n.names = slices.Insert(n.names[:last], i, n.names[last])
 		n.children = slices.Insert(n.children[:last], i, n.children[last])
@@ -166,9 +170,11 @@ func (m *model) removeMember(n *node, path string, i int) {
 }
 
 func TestEdits_GiveTheDocumentOfAModel(t *testing.T) {
-	seeds, changes := 3, 100
+	seeds := 3
+	changes := 100
 	if suite.Long {
-		seeds, changes = 12, 400
+		seeds = 12
+		changes = 400
 	}
 	for seed := range uint64(seeds) {
 		m := &model{Rand: rand.New(rand.NewPCG(seed, 1)), db: newDatabase(t)}

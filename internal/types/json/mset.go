@@ -47,7 +47,8 @@ func doMSet(x *execution) {
 
 // resolveTargets returns the places that x.path names in the open document.
 func (x *execution) resolveTargets() targets {
-	d, t := &x.doc, targets{only: ifPresent}
+	d := &x.doc
+	t := targets{only: ifPresent}
 	if d.root == nil && !x.path.isRoot() {
 		x.fail(errNotAtRoot)
 		return t

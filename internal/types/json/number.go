@@ -133,7 +133,8 @@ func (d *document) compareNumbers(a, b value) int {
 	}
 	d.convert(a.body())
 	d.convert(b.body())
-	f, g := floatOf(a), floatOf(b)
+	f := floatOf(a)
+	g := floatOf(b)
 	if f != g || math.Abs(f) < 1<<53 {
 		return cmp.Compare(f, g)
 	}

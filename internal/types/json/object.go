@@ -126,7 +126,8 @@ func (d *document) eachMemberUnordered(v value, f func(order uint64, name []byte
 	o := decodeLongObject(v)
 	d.work(lookupSteps)
 	prefix := d.keyOf(recordOfMember, o.id, nil)
-	first, nameAt := d.records.BelowKey(prefix, false), len(prefix)
+	first := d.records.BelowKey(prefix, false)
+	nameAt := len(prefix)
 	for i, record := range d.records.From(first) {
 		if i == first+int(o.members) {
 			break

@@ -47,7 +47,8 @@ func pageWith(items []byte, i int) (at, before int) {
 		if i < before+n || next == len(items) {
 			return at, before
 		}
-		at, before = next, before+n
+		at = next
+		before += n
 	}
 }
 
@@ -84,7 +85,8 @@ func (d *document) spliceItems(items []byte, c cutOut, top bool) []byte {
 			middle = d.scratch.concat(middle, changed, nil)
 		}
 		c.added = nil
-		end, before = next, before+n
+		end = next
+		before += n
 	}
 	if len(middle) > 0 && len(middle) < pageBytes/4 && count(middle) < pageItems/4 {
 		start, end, middle = d.joinNeighbour(items, start, end, middle)
@@ -116,9 +118,11 @@ func (d *document) paginate(items, old []byte) (pages []byte) {
 	divide := func(a, b int) int { return (a + b - 1) / b }
 	total := count(items)
 	parts := max(divide(len(items), pageBytes), divide(total, pageItems), 1)
-	wantBytes, wantItems := divide(len(items), parts), divide(total, parts)
+	wantBytes := divide(len(items), parts)
+	wantItems := divide(total, parts)
 	for len(items) > 0 {
-		n, end := 1, skip(items, 0, 1)
+		n := 1
+		end := skip(items, 0, 1)
 		for ; n < wantItems && end < min(wantBytes, len(items)); n++ {
 			next := skip(items, end, 1)
 			if next > pageBytes {

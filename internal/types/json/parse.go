@@ -186,7 +186,8 @@ func (p *parser) string() bool {
 
 // plainText consumes and returns the valid characters that need no escape.
 func (p *parser) plainText() []byte {
-	text, n := p.text[p.at:], 0
+	text := p.text[p.at:]
+	n := 0
 	for n < len(text) && !needsEscape(text[n]) {
 		size := 1
 		if text[n] >= utf8.RuneSelf {
@@ -208,7 +209,8 @@ func (p *parser) container(t tag, last byte) bool {
 	p.at++
 	p.depth++
 	p.deepest = max(p.deepest, p.depth)
-	start, firstMember := p.open(), len(p.members)
+	start := p.open()
+	firstMember := len(p.members)
 	for more := !p.accept(last); more; {
 		if t == tagObject && !p.name() || !p.value() {
 			return false

@@ -167,7 +167,8 @@ func (p *pathParser) dotted(to *path, descends bool) bool {
 		to.add(descends, selector{kind: selectAll})
 		return true
 	}
-	rest, n := p.text[p.at:], 0
+	rest := p.text[p.at:]
+	n := 0
 	var allBits byte
 	for ; n < len(rest) && nameBytes[rest[n]]; n++ {
 		allBits |= rest[n]
@@ -220,7 +221,8 @@ func (p *pathParser) selector() (s selector, ok bool) {
 	if !p.accept(":") {
 		return s, ok || p.expected("a quoted name, an index, a slice, `*` or `?`")
 	}
-	s.kind, s.stride = selectSlice, 1
+	s.kind = selectSlice
+	s.stride = 1
 	s.end, _ = p.integer(math.MaxInt32)
 	if p.accept(":") {
 		s.stride, _ = p.integer(1)
@@ -263,10 +265,12 @@ func (p *pathParser) quoted() (text []byte, ok bool) {
 		case r == utf8.RuneError && size <= 1:
 			return nil, p.expected("a character or a closing quote")
 		case bytes.HasPrefix(rest, []byte(`\'`)):
-			r, size = '\'', 2
+			r = '\''
+			size = 2
 		case r == '\\':
 			if escaped, n := decodeEscape(rest); n > 0 {
-				r, size = escaped, n
+				r = escaped
+				size = n
 			}
 		}
 		text = appendEscaped(text, r)

@@ -95,7 +95,8 @@ func (p *printer) write(b []byte) bool {
 
 // fits checks the size of the reply, if the text gets a length. It may begin to count.
 func (p *printer) fits(length int) bool {
-	c, size := p.doc.call, p.finished+p.dropped+length
+	c := p.doc.call
+	size := p.finished + p.dropped + length
 	if c.Limits.Reply != 0 && int64(size) > c.Limits.Reply {
 		return c.MayReply(size) // refuses the command
 	}

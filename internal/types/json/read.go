@@ -118,7 +118,8 @@ func arrIndex() func(x *execution) {
 		noKey: errNoPath, noKeyLegacy: errNoPath, noValue: errNoPath, otherType: errExpected(typeArray),
 	}
 	return func(x *execution) {
-		start, stop := x.intArg(4, 0), x.intArg(5, 0)
+		start := x.intArg(4, 0)
+		stop := x.intArg(5, 0)
 		if !x.atMost(6) || !x.pathArg(2) {
 			return
 		}
@@ -132,7 +133,8 @@ func arrIndex() func(x *execution) {
 // Redis, a start behind the end means the last element.
 func (d *document) indexOf(array, wanted value, start, stop int64) (place int) {
 	n := d.length(array)
-	from, to := min(clampIndex(start, n), n-1), clampIndex(stop, n)
+	from := min(clampIndex(start, n), n-1)
+	to := clampIndex(stop, n)
 	if stop == 0 {
 		to = n
 	}
@@ -192,7 +194,8 @@ func doResp(x *execution) {
 
 // replyAsResp writes a value as JSON.RESP does.
 func (x *execution) replyAsResp(v value) {
-	w, d := x.call.W, &x.doc
+	w := x.call.W
+	d := &x.doc
 	switch v.valueType() {
 	case typeNull:
 		w.Null()
@@ -233,7 +236,8 @@ func replyNumber(w *resp.Writer, v value) {
 
 // doDebugMemory executes JSON.DEBUG MEMORY key [path].
 func doDebugMemory(x *execution) {
-	w, d := x.call.W, &x.doc
+	w := x.call.W
+	d := &x.doc
 	switch {
 	case !x.atMost(4), !x.pathArg(3), !x.open(x.args[2]):
 	case d.root == nil && x.path.legacy:

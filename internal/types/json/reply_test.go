@@ -27,7 +27,8 @@ func TestGet_RefusesALongReplyBeforeItIsBuilt(t *testing.T) {
 	db.want(ok, "JSON.SET", "deep", "$", strings.Repeat(`{"a":`, 100)+"1"+strings.Repeat("}", 100))
 	db.want(ok, "JSON.SET", "s", "$", `["`+strings.Repeat("x", 1<<20)+`"]`)
 	space := strings.Repeat(" ", 1<<20)
-	paths, keys := []string{"JSON.GET", "s"}, []string{"JSON.MGET"}
+	paths := []string{"JSON.GET", "s"}
+	keys := []string{"JSON.MGET"}
 	for i := range 300 {
 		paths = append(paths, "$["+space[:i]+"0]")
 		keys = append(keys, "s")

@@ -15,7 +15,8 @@ func (d *document) replaceScalar(steps []step, v value) bool {
 		return false
 	}
 	root := d.root
-	at, end := 0, len(root)
+	at := 0
+	end := len(root)
 	for i := range steps {
 		containers[i] = at
 		if at, end = d.inlineChild(root, at, &steps[i]); at == end {

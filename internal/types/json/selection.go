@@ -77,7 +77,8 @@ func (s *selection) apply(by *selector, v value, visit func(to step, child value
 		return true
 	}
 	n := d.length(v)
-	from, to := clampIndex(int64(by.index), n), clampIndex(int64(by.end), n)
+	from := clampIndex(int64(by.index), n)
+	to := clampIndex(int64(by.end), n)
 	more := true
 	d.eachElement(v, from, func(i int, child value) bool {
 		if i < to && (i-from)%by.stride == 0 {

@@ -32,7 +32,8 @@ func calculate(op operation) func(x *execution) {
 				return nil
 			}
 			x.work(op.steps())
-			x.parser.out, r.text = out, out[start:]
+			x.parser.out = out
+			r.text = out[start:]
 			return x.doc.exchange(old, r.text)
 		}
 		if x.update(typeNumber, change) {
@@ -75,7 +76,8 @@ func doToggle(x *execution) {
 	change := func(old value, r *result) value {
 		toggled := falseValue
 		if string(old) == falseValue {
-			toggled, r.number = trueValue, 1
+			toggled = trueValue
+			r.number = 1
 		}
 		return x.doc.exchange(old, append(x.doc.scratch.alloc(len(toggled)), toggled...))
 	}
@@ -142,7 +144,8 @@ func (x *execution) insert(texts [][]byte, place func(n int) int64) {
 	if !x.openPresent() {
 		return
 	}
-	d, values := &x.doc, x.parser.out
+	d := &x.doc
+	values := x.parser.out
 	x.updateLengths(typeArray, func(old value, r *result) value {
 		n := d.length(old)
 		at := place(n)
@@ -166,7 +169,8 @@ func doArrPop(x *execution) {
 	if !x.atMost(4) || !x.pathArg(2) || !x.openPresent() {
 		return
 	}
-	d, p := &x.doc, &x.printer
+	d := &x.doc
+	p := &x.printer
 	change := func(old value, r *result) value {
 		n := d.length(old)
 		if n == 0 {
@@ -194,13 +198,15 @@ func doArrPop(x *execution) {
 
 // doArrTrim executes JSON.ARRTRIM key path start stop. Both ends are kept.
 func doArrTrim(x *execution) {
-	start, stop := x.intArg(3, 0), x.intArg(4, 0)
+	start := x.intArg(3, 0)
+	stop := x.intArg(4, 0)
 	if !x.pathArg(2) || !x.openPresent() {
 		return
 	}
 	x.updateLengths(typeArray, func(old value, r *result) value {
 		n := x.doc.length(old)
-		from, to := clampIndex(start, n), min(clampIndex(stop, n)+1, n)
+		from := clampIndex(start, n)
+		to := min(clampIndex(stop, n)+1, n)
 		r.number = max(to-from, 0)
 		return x.doc.keepElements(old, from, to)
 	})

@@ -38,7 +38,8 @@ func TestDump_EveryTypeSurvivesDumpAndRestore(t *testing.T) {
 			}
 		}
 		for _, request := range look {
-			want, got := run(strings.Fields(strings.Replace(request, "@", key, 1))...), run(strings.Fields(strings.Replace(request, "@", "copy", 1))...)
+			want := run(strings.Fields(strings.Replace(request, "@", key, 1))...)
+			got := run(strings.Fields(strings.Replace(request, "@", "copy", 1))...)
 			if got != want {
 				t.Errorf("%s: %q, want %q", request, got, want)
 			}

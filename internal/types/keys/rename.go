@@ -66,7 +66,8 @@ func doRenameNX(c *command.Call) {
 
 // renameKey moves a value with its expiry. If the key is absent, it replies with that error and returns false.
 func renameKey(c *command.Call) bool {
-	from, to := c.Args[1], c.Args[2]
+	from := c.Args[1]
+	to := c.Args[2]
 	e := c.Peek(from)
 	if e == nil {
 		c.W.Error(command.ErrNoKey)
@@ -120,7 +121,8 @@ func doCopy(c *command.Call) {
 	if c.ReplyIfError(err) {
 		return
 	}
-	from, to := c.Args[1], c.Args[2]
+	from := c.Args[1]
+	to := c.Args[2]
 	if bytes.Equal(from, to) {
 		c.W.Errf("source and destination objects are the same")
 		return

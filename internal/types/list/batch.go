@@ -33,7 +33,8 @@ func parseBatch(args [][]byte) (b batch, err *resp.Error) {
 	if len(args) != 3 {
 		return b, command.ErrSyntax
 	}
-	b.exactly, b.oneByOne = resp.EqualFold(args[0], "exactly"), resp.EqualFold(args[2], "obo")
+	b.exactly = resp.EqualFold(args[0], "exactly")
+	b.oneByOne = resp.EqualFold(args[2], "obo")
 	if !b.exactly && !resp.EqualFold(args[0], "count") || !b.oneByOne && !resp.EqualFold(args[2], "bulk") {
 		return b, command.ErrSyntax
 	}

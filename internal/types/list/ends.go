@@ -125,7 +125,8 @@ func doRPopLPush(c *command.Call) { moveElement(c, right, left) }
 
 // moveElement moves an element between two lists, or within one, and replies with it.
 func moveElement(c *command.Call, from, to listEnd) {
-	source, destination := c.Args[1], c.Args[2]
+	source := c.Args[1]
+	destination := c.Args[2]
 	s := c.Open(source, store.KindList)
 	if s == nil {
 		return

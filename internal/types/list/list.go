@@ -135,9 +135,11 @@ func doLRem(c *command.Call) {
 		return
 	}
 	var found []int
-	search, limit := list.From(0), int(count)
+	search := list.From(0)
+	limit := int(count)
 	if count < 0 {
-		search, limit = list.Back(list.Len()-1), int(-count)
+		search = list.Back(list.Len() - 1)
+		limit = int(-count)
 	}
 	for i, e := range search {
 		c.AddWork(command.StepsOf(len(e.Value)))

@@ -113,7 +113,8 @@ func parseNewID(arg []byte) (n newID, err *resp.Error) {
 		return newID{next: true}, nil
 	}
 	if end := len(arg) - 2; end > 0 && string(arg[end:]) == "-*" {
-		n.nextSeq, arg = true, arg[:end]
+		n.nextSeq = true
+		arg = arg[:end]
 	}
 	n.streamID, err = parseStreamID(arg, 0)
 	return n, err

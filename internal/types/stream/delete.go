@@ -44,7 +44,8 @@ func parseDeletions(args [][]byte) (r references, ids [][]byte, err *resp.Error)
 		refs, isRefs := parseReferences(args[i])
 		switch {
 		case isRefs && !given:
-			r, given = refs, true
+			r = refs
+			given = true
 		case resp.EqualFold(args[i], "ids") && i+1 < len(args):
 			n, ok := resp.ParseInt(args[i+1])
 			i += 2

@@ -93,7 +93,8 @@ func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
 		numbers := make([]uint32, len(group.Consumers))
 		for i, consumer := range group.Consumers {
 			c := g.addConsumer(consumer.Name)
-			c.seen, c.active = consumer.Seen, consumer.Active
+			c.seen = consumer.Seen
+			c.active = consumer.Active
 			c.save()
 			numbers[i] = c.number
 		}
@@ -123,7 +124,8 @@ func (s *stream) restoreRecent(from *rdb.Stream, now int64) {
 	p := s.producers(now)
 	p.Seconds = min(max(from.Producers.Seconds, 1), rdb.MostSeconds)
 	p.MaxRequests = min(max(from.Producers.MaxRequests, 1), rdb.MostRequests)
-	p.Added, p.Duplicates = from.Producers.Added, from.Producers.Duplicates
+	p.Added = from.Producers.Added
+	p.Duplicates = from.Producers.Duplicates
 	p.save()
 	p = s.producers(now) // the settings decide what has expired
 	for _, producer := range from.Producers.List {

@@ -146,7 +146,8 @@ func (r *entryReader) next(digits []byte) (b []byte) {
 		if n%2 == 1 {
 			return strconv.AppendUint(digits, n/2, 10)
 		}
-		b, r.values = r.values[:n/2], r.values[n/2:]
+		b = r.values[:n/2]
+		r.values = r.values[n/2:]
 	}
 	return b
 }

@@ -45,7 +45,8 @@ func groupOf(s *stream, name, v []byte) *group {
 		read: int64(be.Uint64(v[20:])), newest: be.Uint32(v[28:]),
 	}
 	if len(v) > 32 {
-		g.indexed, g.releases = true, int64(be.Uint64(v[32:]))
+		g.indexed = true
+		g.releases = int64(be.Uint64(v[32:]))
 	}
 	return g
 }
@@ -302,7 +303,8 @@ func (s *stream) distance(id, first streamID) int64 {
 
 // lag returns how many entries the group has not read yet, for a reply: nil if that is unknown.
 func (g *group) lag() any {
-	first, length := g.first(), int64(g.Len())
+	first := g.first()
+	length := int64(g.Len())
 	switch {
 	case length == 0 || g.last.less(first) && g.deleted.less(first):
 		return length // nothing is left to read, or everything without a gap

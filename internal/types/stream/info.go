@@ -122,7 +122,8 @@ func doXGroupSetID(c *command.Call) {
 		refuseArguments(c)
 		return
 	}
-	g.last, g.read = g.stream.last, o.entriesRead(g.stream)
+	g.last = g.stream.last
+	g.read = o.entriesRead(g.stream)
 	if string(c.Args[4]) != "$" {
 		var err *resp.Error
 		g.last, err = parseRangeEnd(c.Args[4], false, 0)
@@ -186,7 +187,8 @@ func doXInfoConsumers(c *command.Call) {
 	if g == nil {
 		return
 	}
-	w, all := c.W, g.consumers()
+	w := c.W
+	all := g.consumers()
 	w.Array(len(all))
 	for _, x := range all {
 		inactive := int64(-1)
@@ -202,7 +204,8 @@ func doXInfoGroups(c *command.Call) {
 	if s == nil {
 		return
 	}
-	w, all := c.W, s.groups()
+	w := c.W
+	all := s.groups()
 	w.Array(len(all))
 	for _, g := range all {
 		w.Pairs(
@@ -229,7 +232,8 @@ func doXInfoStream(c *command.Call) {
 	if s == nil {
 		return
 	}
-	full, count := len(c.Args) > 3, int64(10)
+	full := len(c.Args) > 3
+	count := int64(10)
 	switch options := c.Args[3:]; {
 	case !full:
 	case len(options) == 1 && resp.EqualFold(options[0], "requests"):

@@ -32,7 +32,8 @@ func doXAck(c *command.Call) {
 
 // openGroup finds a group. If there is none, it replies with an error and returns nil.
 func openGroup(c *command.Call) *group {
-	key, name := c.Args[1], c.Args[2]
+	key := c.Args[1]
+	name := c.Args[2]
 	s := openStream(c, key)
 	if s == nil {
 		return nil
@@ -175,7 +176,8 @@ func (t *claim) mayClaimFrom(c *command.Call, first streamID, count int64) bool 
 // claimEntry gives a pending entry to the consumer, and writes its part of the reply.
 func (t *claim) claimEntry(w *resp.Writer, p pending, now int64) {
 	before := p.consumer
-	p.consumer, p.at = t.consumer.number, t.at
+	p.consumer = t.consumer.number
+	p.at = t.at
 	switch {
 	case t.times >= 0:
 		p.times = t.times
@@ -211,7 +213,8 @@ func doXClaim(c *command.Call) {
 		if err != nil {
 			break
 		}
-		ids, options = append(ids, id), options[1:]
+		ids = append(ids, id)
+		options = options[1:]
 	}
 	force, last, err := t.parse(options, c.Now)
 	if c.ReplyIfError(err) {
@@ -352,7 +355,8 @@ func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 				i++
 				if p.idleFor(t.idle, c.Now) {
 					t.claimEntry(c.W, p, c.Now)
-					n, count = n+1, count-1
+					n++
+					count--
 				}
 			}
 			return n

@@ -188,8 +188,10 @@ func contentKey(fields [][]byte) []byte {
 			_, _ = hasher.Write(part) // it never fails
 		}
 		h := hasher.Sum128()
-		sum.Lo, sum.Hi = sum.Lo+h.Lo, sum.Hi+h.Hi
-		xor.Lo, xor.Hi = xor.Lo^h.Lo, xor.Hi^h.Hi
+		sum.Lo += h.Lo
+		sum.Hi += h.Hi
+		xor.Lo = xor.Lo ^ h.Lo
+		xor.Hi = xor.Hi ^ h.Hi
 	}
 	key := binary.LittleEndian.AppendUint64(make([]byte, 0, 16), sum.Lo^bits.RotateLeft64(xor.Hi, 1))
 	return binary.LittleEndian.AppendUint64(key, sum.Hi^bits.RotateLeft64(xor.Lo, 1))
@@ -212,7 +214,8 @@ func (x *idempotence) parse(args [][]byte) (used int, err *resp.Error) {
 	case resp.EqualFold(args[0], "idmp") && len(args) > 2:
 		used = 3
 	case resp.EqualFold(args[0], "idmpauto") && len(args) > 1:
-		used, name = 2, "IDMPAUTO"
+		used = 2
+		name = "IDMPAUTO"
 	case resp.EqualFold(args[0], "force") && x.given:
 		x.force = true
 		return 1, nil
@@ -229,7 +232,8 @@ func (x *idempotence) parse(args [][]byte) (used int, err *resp.Error) {
 	case used == 3:
 		x.key = args[2]
 	}
-	x.producer, x.given = args[1], true
+	x.producer = args[1]
+	x.given = true
 	return used, err
 }
 
@@ -274,9 +278,11 @@ func doXCfgSet(c *command.Call) {
 		return
 	}
 	p := s.producers(c.Now)
-	seconds, most = cmp.Or(seconds, p.Seconds), cmp.Or(most, p.MaxRequests)
+	seconds = cmp.Or(seconds, p.Seconds)
+	most = cmp.Or(most, p.MaxRequests)
 	if seconds != p.Seconds || most != p.MaxRequests { // as Redis documents, all requests are forgotten
-		p.Seconds, p.MaxRequests = seconds, most
+		p.Seconds = seconds
+		p.MaxRequests = most
 		p.save()
 		for _, kind := range [...]byte{sideRequest, sideProduced, sideExpiring} {
 			s.side.Cut(s.span(s.key(kind)))

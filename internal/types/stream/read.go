@@ -57,11 +57,13 @@ type streamRead struct {
 
 // parse parses a request. It does not check the IDs.
 func (r *streamRead) parse(args [][]byte) *resp.Error {
-	name, isGroup := "xread", len(args[0]) == len("xreadgroup")
+	name := "xread"
+	isGroup := len(args[0]) == len("xreadgroup")
 	if isGroup {
 		name = "xreadgroup"
 	}
-	r.count, r.quota = -1, noQuota
+	r.count = -1
+	r.quota = noQuota
 	for i := 1; i < len(args) && r.keys == nil; i++ {
 		more := len(args) - i - 1
 		switch word := args[i]; {
@@ -93,9 +95,11 @@ func (r *streamRead) parse(args [][]byte) *resp.Error {
 					"Unbalanced '%s' list of streams: for each stream key an ID%s must be specified.",
 					name, symbols)
 			}
-			r.keys, r.ids = args[i+1:][:more/2], args[i+1+more/2:]
+			r.keys = args[i+1:][:more/2]
+			r.ids = args[i+1+more/2:]
 		case resp.EqualFold(word, "group") && more >= 2 && isGroup:
-			r.group, r.consumer = args[i+1], args[i+2]
+			r.group = args[i+1]
+			r.consumer = args[i+2]
 			i += 2
 		case resp.EqualFold(word, "noack") && isGroup:
 			r.noAck = true
@@ -134,7 +138,8 @@ func (r *streamRead) parseRecent(word, number []byte, isGroup bool) *resp.Error 
 	case isClaim && n < 0:
 		return resp.Err("min-idle-time must be a positive integer")
 	case isClaim:
-		r.claims, r.idle = true, n
+		r.claims = true
+		r.idle = n
 	case !isQuota(word):
 		return command.ErrSyntax
 	case !ok:
@@ -142,9 +147,11 @@ func (r *streamRead) parseRecent(word, number []byte, isGroup bool) *resp.Error 
 	case n < 1:
 		return resp.Errf("%s must be a positive integer", bytes.ToUpper(word))
 	case resp.EqualFold(word, "maxcount"):
-		r.quota.entries, r.quota.given = n, true
+		r.quota.entries = n
+		r.quota.given = true
 	default:
-		r.quota.bytes, r.quota.given = n, true
+		r.quota.bytes = n
+		r.quota.given = true
 	}
 	return nil
 }
@@ -197,7 +204,8 @@ func (r *streamRead) open(c *command.Call) (sources []streamSource, ok bool) {
 	}
 	for i, key := range r.keys {
 		x := &sources[i]
-		x.key, x.stream = key, openStream(c, key)
+		x.key = key
+		x.stream = openStream(c, key)
 		if x.stream == nil {
 			return nil, false
 		}
@@ -239,7 +247,8 @@ func (x *streamSource) parse(id []byte) (err *resp.Error) {
 			return resp.Errf(
 				"The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
 		}
-		x.after, x.new = x.group.last, true
+		x.after = x.group.last
+		x.new = true
 	default:
 		x.after, err = parseStreamID(id, 0)
 	}

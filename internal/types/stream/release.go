@@ -117,7 +117,8 @@ func (g *group) longestIdle(c *command.Call) iter.Seq[pending] {
 // release takes a pending entry from its consumer, which is 0 if the entry was not pending.
 func (g *group) release(p pending) {
 	before := p.consumer
-	p.consumer, p.at = noConsumer, firstRelease+g.releases
+	p.consumer = noConsumer
+	p.at = firstRelease + g.releases
 	g.releases++
 	g.assign(p, before)
 }
@@ -132,7 +133,8 @@ type refusal struct {
 
 func (r *refusal) parse(args [][]byte) (err *resp.Error) {
 	r.times = -1
-	r.silent, r.fatal = resp.EqualFold(args[0], "silent"), resp.EqualFold(args[0], "fatal")
+	r.silent = resp.EqualFold(args[0], "silent")
+	r.fatal = resp.EqualFold(args[0], "fatal")
 	if !r.silent && !r.fatal && !resp.EqualFold(args[0], "fail") {
 		return resp.Err("mode must be SILENT, FAIL, or FATAL")
 	}
@@ -146,7 +148,8 @@ func (r *refusal) parse(args [][]byte) (err *resp.Error) {
 			if n > int64(len(args)-2) {
 				return resp.Err("number of IDs doesn't match numids")
 			}
-			r.ids, args = args[2:][:n], args[1+n:]
+			r.ids = args[2:][:n]
+			args = args[1+n:]
 		case resp.EqualFold(word, "force"):
 			r.force = true
 		case resp.EqualFold(word, "retrycount") && more:
@@ -202,7 +205,8 @@ func doXNack(c *command.Call) {
 			continue
 		}
 		g.addWork(g.index())
-		p.id, p.times = id, r.deliveries(p.times)
+		p.id = id
+		p.times = r.deliveries(p.times)
 		g.release(p)
 		n++
 	}

@@ -112,7 +112,8 @@ func (s *stream) open(col *store.Collection) *stream {
 		s.exists = true
 		s.last = streamIDOf(v)
 		s.deleted = streamIDOf(v[16:])
-		s.added, s.newest = int64(be.Uint64(v[32:])), be.Uint32(v[40:])
+		s.added = int64(be.Uint64(v[32:]))
+		s.newest = be.Uint32(v[40:])
 		if v = v[streamBytes:]; len(v) > 0 {
 			s.hasBase = true
 			s.base = be.Uint64(v)
@@ -205,7 +206,8 @@ func (s *stream) has(id streamID) bool {
 // add appends an entry, whose ID must be above s.last. The caller calls save.
 func (s *stream) add(id streamID, fields [][]byte) {
 	if !s.hasBase {
-		s.hasBase, s.base = true, max(id.ms, 1)-1
+		s.hasBase = true
+		s.base = max(id.ms, 1) - 1
 	}
 	value := s.appendEntry(s.valueScratch[:0], fields)
 	if key := s.entryKey(id); s.restored != nil {

@@ -92,7 +92,8 @@ func checkSide(t *testing.T, x *commandtest.Executor, after string) {
 		}
 		kinds := map[byte]int{}
 		for _, e := range s.side.From(0) {
-			kind, rest := e.Key[0], e.Key[1:]
+			kind := e.Key[0]
+			rest := e.Key[1:]
 			if kinds[kind]++; kind < sideConsumer {
 				continue
 			}

@@ -38,7 +38,8 @@ func TestBitOp_AgreesWithALoopOverBytes(t *testing.T) {
 			"ANDOR": func(a, b, c byte) byte { return a & (b | c) },
 			"ONE":   func(a, b, c byte) byte { return (a ^ b ^ c) &^ (a & b & c) },
 		} {
-			want, ones := make([]byte, longest), 0
+			want := make([]byte, longest)
+			ones := 0
 			for i := range want {
 				want[i] = op(padded[0][i], padded[1][i], padded[2][i])
 				ones += bits.OnesCount8(want[i])

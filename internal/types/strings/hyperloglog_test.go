@@ -44,9 +44,11 @@ func TestPFAdd_InPlaceGivesTheBytesOfACopy(t *testing.T) {
 		elements := visitors(from, from+5)
 		next, changed, _ := hyperloglog.Add(value, elements...)
 		value = next
-		wantReply, wantEvents := ":0\r\n", ""
+		wantReply := ":0\r\n"
+		wantEvents := ""
 		if changed {
-			wantReply, wantEvents = ":1\r\n", "pfadd"
+			wantReply = ":1\r\n"
+			wantEvents = "pfadd"
 		}
 		var reply string
 		events := x.Events(func() { reply = pfadd(x, elements) })

@@ -34,7 +34,8 @@ var (
 // parse reads the options. Each may be given once.
 func (x *boundedIncrement) parse(args [][]byte) *resp.Error {
 	for ; len(args) > 0; args = args[1:] {
-		word, timed := args[0], x.unit != parse.NoExpiry || x.persist
+		word := args[0]
+		timed := x.unit != parse.NoExpiry || x.persist
 		switch {
 		case resp.EqualFold(word, "saturate") && !x.saturate:
 			x.saturate = true
@@ -66,7 +67,8 @@ func (x *boundedIncrement) parseValue(word, value []byte, timed bool) *resp.Erro
 			return resp.Err("Increment is not an integer or out of range")
 		}
 	case resp.EqualFold(word, "byfloat") && x.by == nil:
-		x.by, x.float = value, true
+		x.by = value
+		x.float = true
 		by, ok := parse.LongFloat(value)
 		if !ok {
 			return resp.Err("Increment is not a valid float")
@@ -79,7 +81,8 @@ func (x *boundedIncrement) parseValue(word, value []byte, timed bool) *resp.Erro
 	case resp.EqualFold(word, "ubound") && x.upper == nil:
 		x.upper = value
 	case parse.ExpiryOption(word) != parse.NoExpiry && !timed:
-		x.unit, x.expiry = parse.ExpiryOption(word), value
+		x.unit = parse.ExpiryOption(word)
+		x.expiry = value
 	default:
 		return command.ErrSyntax
 	}
@@ -103,7 +106,8 @@ func integer(n int64) *big.Float { return new(big.Float).SetInt64(n) }
 
 // bounds returns LBOUND and UBOUND.
 func (x *boundedIncrement) bounds() (lower, upper *big.Float, err *resp.Error) {
-	lower, upper = integer(math.MinInt64), integer(math.MaxInt64)
+	lower = integer(math.MinInt64)
+	upper = integer(math.MaxInt64)
 	fault := "an integer or out of range"
 	if x.float {
 		upper = parse.LargestFloat()
@@ -152,7 +156,8 @@ func doIncrEX(c *command.Call) {
 	}
 	result, changes := x.add(old, lower, upper)
 	applied := new(big.Float).Sub(result, old)
-	value, delta := x.text(result), x.text(applied)
+	value := x.text(result)
+	delta := x.text(applied)
 	switch {
 	case x.float && (value == nil || delta == nil):
 		c.W.Error(errAppliedFloat)
@@ -232,12 +237,15 @@ func (x *boundedIncrement) write(w *resp.Writer, digits []byte) {
 // store writes the new value with its expiry.
 func (x *boundedIncrement) store(c *command.Call, value []byte) {
 	key := c.Args[1]
-	at, event := c.ExpiryOf(key), ""
+	at := c.ExpiryOf(key)
+	event := ""
 	switch {
 	case x.persist && at != 0:
-		at, event = 0, "persist"
+		at = 0
+		event = "persist"
 	case x.expireAt != 0 && (at == 0 || !x.onlyFirst):
-		at, event = x.expireAt, "expire"
+		at = x.expireAt
+		event = "expire"
 	}
 	c.Put(key, value, at)
 	if event != "" && !command.Expired(at, c.Now) {

@@ -53,7 +53,8 @@ func doLCS(c *command.Call) {
 		c.W.Error(err)
 		return
 	}
-	a, b := texts[0], texts[1]
+	a := texts[0]
+	b := texts[1]
 	if int64(len(a)+1)*int64(len(b)+1) > command.MaxValueBytes/4 { // Redis's limit; here it bounds the time
 		c.W.Errf("Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 		return

@@ -63,7 +63,8 @@ func parseStringOptions(name []byte, args [][]byte, allowed int, now int64) (o s
 				return o, command.ErrSyntax
 			}
 			i++
-			chosen, expiry = unit, args[i]
+			chosen = unit
+			expiry = args[i]
 		}
 	}
 	if chosen != parse.NoExpiry {

@@ -51,7 +51,8 @@ func TestGet_StaysWithinTheLimitsOfItsReply(t *testing.T) {
 func TestGet_DoesNotAllocate(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	x.Line("SET k value")
-	spec, args := x.Commands.Find("get"), bytes.Fields([]byte("GET k"))
+	spec := x.Commands.Find("get")
+	args := bytes.Fields([]byte("GET k"))
 	var call command.Call
 	x.Data.LockMask(x.Data.AllStripes())
 	defer x.Data.UnlockMask(x.Data.AllStripes())

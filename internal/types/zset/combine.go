@@ -159,13 +159,15 @@ func (m *sortedMerge) options(c *command.Call, args [][]byte, options mergeOptio
 			}
 			args = args[len(m.sources)+1:]
 		case weighted && len(args) > 1 && resp.EqualFold(word, "aggregate"):
-			m.aggregate, m.counts = aggregateOf(args[1]), isCount(args[1])
+			m.aggregate = aggregateOf(args[1])
+			m.counts = isCount(args[1])
 			if m.aggregate == nil {
 				return command.ErrSyntax
 			}
 			args = args[2:]
 		case options == mergeReturns && resp.EqualFold(word, "withscores"):
-			m.withScores, args = true, args[1:]
+			m.withScores = true
+			args = args[1:]
 		case options == mergeCounts && len(args) > 1 && resp.EqualFold(word, "limit"):
 			var ok bool
 			m.limit, ok = resp.ParseInt(args[1])
@@ -268,7 +270,8 @@ func (m *sortedMerge) union(c *command.Call) (found []scored) {
 
 // intersection calls each for every member that all sources have, until each returns false.
 func (m *sortedMerge) intersection(c *command.Call, each func(member []byte, score float64) bool) {
-	first, others := &m.sources[0], m.sources[1:]
+	first := &m.sources[0]
+	others := m.sources[1:]
 next:
 	for _, e := range first.From(0) {
 		c.AddWork(1)

@@ -64,7 +64,8 @@ func (g *geoSearch) readRadius(args [][]byte) (err *resp.Error) {
 		return errGeoRadius
 	}
 	g.unit, err = parseUnit(args[1])
-	g.shaped, g.area.Radius = true, radius*g.unit
+	g.shaped = true
+	g.area.Radius = radius * g.unit
 	return err
 }
 
@@ -105,7 +106,8 @@ func (g *geoSearch) readPolygon(args [][]byte) (used int, err *resp.Error) {
 		}
 	}
 	g.area = geohash.Polygon(vertices)
-	g.centre, g.shaped = centrePolygon, true
+	g.centre = centrePolygon
+	g.shaped = true
 	g.unit = 1
 	return 1 + 2*len(vertices), nil
 }
@@ -152,7 +154,8 @@ func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 	case g.stores && g.modern && resp.EqualFold(word, "storedist"):
 		g.storeDist = true
 	case g.stores && !g.modern && len(args) > 1 && (resp.EqualFold(word, "store") || resp.EqualFold(word, "storedist")):
-		g.store, g.storeDist = args[1], len(word) > len("store")
+		g.store = args[1]
+		g.storeDist = len(word) > len("store")
 		return 2, nil
 	default:
 		return 0, nil

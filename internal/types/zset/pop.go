@@ -62,9 +62,11 @@ func parseSortedEnd(word []byte) (end sortedEnd, err *resp.Error) {
 // pop writes an array with up to count members from this end of z, the outermost first, and removes them.
 func (end sortedEnd) pop(c *command.Call, z *store.Collection, count int64, form scoreForm) {
 	n := int(min(count, int64(z.Len())))
-	from, to := 0, n
+	from := 0
+	to := n
 	if end == highest {
-		from, to = z.Len()-n, z.Len()
+		from = z.Len() - n
+		to = z.Len()
 	}
 	if !collection.MayReplyRange(c, z, from, to) {
 		return

@@ -91,9 +91,11 @@ func (r *sortedRange) borders(first, last []byte) (err *resp.Error) {
 	if r.reverse {
 		first, last = last, first
 	}
-	parseBorder, fault := parseScoreBorder, errScoreRange
+	parseBorder := parseScoreBorder
+	fault := errScoreRange
 	if r.unit == byMember {
-		parseBorder, fault = parseMemberBorder, errMemberRange
+		parseBorder = parseMemberBorder
+		fault = errMemberRange
 	}
 	var ok1, ok2 bool
 	r.low, ok1 = parseBorder(first)
@@ -162,9 +164,11 @@ func (r *sortedRange) in(z *store.Collection) (from, to int) {
 	}
 	from = r.low.below(z, r.unit, false)
 	to = max(from, r.high.below(z, r.unit, true))
-	skip, count := to-from, 0
+	skip := to - from
+	count := 0
 	if r.offset >= 0 && r.offset < int64(skip) { // Redis skips all for a negative offset
-		skip, count = int(r.offset), skip-int(r.offset)
+		count = skip - int(r.offset)
+		skip = int(r.offset)
 	}
 	if r.limit >= 0 {
 		count = int(min(r.limit, int64(count)))

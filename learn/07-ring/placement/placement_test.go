@@ -57,11 +57,13 @@ func TestNodes_WalksClockwiseFromThePartition(t *testing.T) {
 }
 
 func TestNodes_MovesAboutAFifthToAFifthNode(t *testing.T) {
-	before, after := mustPlace(t, 1, "A", "B", "C", "D"), mustPlace(t, 1, "E", "D", "C", "B", "A")
+	before := mustPlace(t, 1, "A", "B", "C", "D")
+	after := mustPlace(t, 1, "E", "D", "C", "B", "A")
 	const advice = "After the last point comes the first."
 	moved := 0
 	for partition := range before.Partitions() {
-		from, to := nodesOf(t, before, partition, advice), nodesOf(t, after, partition, advice)
+		from := nodesOf(t, before, partition, advice)
+		to := nodesOf(t, after, partition, advice)
 		if slices.Equal(from, to) {
 			continue
 		}

@@ -40,7 +40,8 @@ func (r *testReplica) SendLarge(to ring.NodeID, head []byte, data ...[]byte) boo
 // startGroup starts three replicas, and writes sky=blue.
 func startGroup(t *testing.T) (all []*testReplica) {
 	t.Helper()
-	ids, group := []ring.NodeID{{1}, {2}, {3}}, new(sync.Map)
+	ids := []ring.NodeID{{1}, {2}, {3}}
+	group := new(sync.Map)
 	for _, id := range ids {
 		r := &testReplica{id: id, group: group}
 		var err error

@@ -187,7 +187,8 @@ func (g *grader) Tick(id int) {
 }
 
 func (g *grader) Receive(from, id int, message any) {
-	n, e := g.nodes[id], message.(envelope)
+	n := g.nodes[id]
+	e := message.(envelope)
 	g.sent = nil
 	g.requested = false
 	e.State = e.State.Clone() // The network may deliver the message again.
@@ -203,7 +204,8 @@ func (g *grader) Receive(from, id int, message any) {
 }
 
 func (g *grader) Request(id int, content any) {
-	n, r := g.nodes[id], content.(request)
+	n := g.nodes[id]
+	r := content.(request)
 	g.sent = nil
 	g.requested = true
 	last := g.reads[[2]string{r.client, r.key}]
@@ -335,7 +337,8 @@ func (g *grader) checkVersions(id int, key string) string {
 		}
 	}
 
-	want, history := Vector{}, g.history(g.nodes[id].known, key)
+	want := Vector{}
+	history := g.history(g.nodes[id].known, key)
 	for i, w := range g.writes {
 		if history.has(i) {
 			want[w.node]++
@@ -371,9 +374,11 @@ func (g *grader) checkCount(id int, key string) string {
 		for _, i := range heard {
 			changes = append(changes, fmt.Sprintf("%+d at node %d", g.writes[i].amount, g.writes[i].node))
 		}
-		rule, hint := ruleMerge, " A merge can recognize the newer copy of a number only if that number never decreases."
+		rule := ruleMerge
+		hint := " A merge can recognize the newer copy of a number only if that number never decreases."
 		if g.requested {
-			rule, hint = ruleCount, ""
+			rule = ruleCount
+			hint = ""
 		}
 		g.world.Fail(rule, "Node %d has %s = %d; want %d. It has heard of: %s.%s", id, key, got, want,
 			cmp.Or(strings.Join(changes, ", "), "no change"), hint)

@@ -98,7 +98,8 @@ func (n *Node) Add(key string, delta int) {
 
 // Count returns the value of a counter. A new counter is 0.
 func (n *Node) Count(key string) int {
-	counter, total := n.State.Counters[key], 0
+	counter := n.State.Counters[key]
+	total := 0
 	for node := 1; node <= n.Nodes; node++ {
 		total += counter.Added[node] - counter.Subtracted[node]
 	}

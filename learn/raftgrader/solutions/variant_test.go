@@ -71,7 +71,8 @@ func (e *election) Tick() {
 	}
 	e.reset()
 	e.Term++
-	e.Role, e.Leader = raft.Candidate, 0
+	e.Role = raft.Candidate
+	e.Leader = 0
 	if e.is != "does not vote for itself" {
 		e.Vote = e.ID
 	}
@@ -125,7 +126,8 @@ func (e *election) Step(m raft.Message) {
 		}
 		votes := len(e.voters) + 1
 		if 2*votes > e.Nodes || (e.is == "takes half for a majority" && 2*votes == e.Nodes) {
-			e.Role, e.Leader = raft.Leader, e.ID
+			e.Role = raft.Leader
+			e.Leader = e.ID
 		}
 	case (m.Kind == raft.Heartbeat || m.Kind == raft.Append) && (current || e.is == "follows a stale leader"):
 		if e.is != "stays a candidate" {
@@ -142,7 +144,8 @@ func (e *election) Step(m raft.Message) {
 }
 
 func (e *election) upToDate(m raft.Message) bool {
-	index, term := e.LastIndex(), e.Log[e.LastIndex()].Term
+	index := e.LastIndex()
+	term := e.Log[e.LastIndex()].Term
 	switch e.is {
 	case "compares only the length of logs":
 		return m.LastIndex >= index && (m.LastTerm >= term || m.LastIndex > index) || m.LastTerm > term
@@ -205,7 +208,8 @@ func (r *replication) Step(m raft.Message) {
 	if m.Kind == raft.Append {
 		reply := raft.Message{Kind: raft.AppendReply, To: m.From, Index: m.PrevIndex}
 		if (current || r.is == "accepts entries of a stale leader") && r.accept(m) {
-			reply.OK, reply.Index = true, m.PrevIndex+len(m.Entries)
+			reply.OK = true
+			reply.Index = m.PrevIndex + len(m.Entries)
 			if r.is == "confirms its whole log" {
 				reply.Index = r.LastIndex()
 			}
@@ -249,9 +253,11 @@ func (r *replication) accept(m raft.Message) bool {
 		r.Log = r.Log[:m.PrevIndex]
 		return false
 	}
-	index, entries := m.PrevIndex+1, m.Entries
+	index := m.PrevIndex + 1
+	entries := m.Entries
 	for len(entries) > 0 && index < len(r.Log) && (r.Log[index] == entries[0] || r.is == "keeps conflicting entries") {
-		index, entries = index+1, entries[1:]
+		index++
+		entries = entries[1:]
 	}
 	if r.is == "appends a duplicate again" {
 		r.Log = append(r.Log, m.Entries...)

@@ -93,9 +93,11 @@ func try(o options, t *trials, m *mutants.Mutant) error {
 	if err != nil {
 		return err
 	}
-	seed, why := fmt.Sprint("none of ", o.seeds), ""
+	seed := fmt.Sprint("none of ", o.seeds)
+	why := ""
 	if failure != nil {
-		seed, why = fmt.Sprint(failure.Seed), failure.Why()
+		seed = fmt.Sprint(failure.Seed)
+		why = failure.Why()
 	}
 	fmt.Printf("%-25s first failing seed: %s\t%s\n", "", seed, why)
 	if o.updateDocs {

@@ -111,7 +111,8 @@ func seededPick(pp *p) {
 		seededToHead(pp, uint32(r>>32*uint64(n)>>32))
 		if !seededHold(seededQueue(pp, 0).ptr()) {
 			faketime += int64(r & 2047)
-			seeded.reads, seeded.maps = 0, seededNext(&r)
+			seeded.reads = 0
+			seeded.maps = seededNext(&r)
 			return
 		}
 		pp.runqhead++

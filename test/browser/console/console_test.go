@@ -24,7 +24,8 @@ import (
 func node(t *testing.T, options ...func(*vegadb.Config)) *vegadb.Node {
 	t.Helper()
 	return vegadbtest.Start(t, append([]func(*vegadb.Config){func(c *vegadb.Config) {
-		c.AdminAddr, c.Console = "127.0.0.1:0", config.ConsoleWrite
+		c.AdminAddr = "127.0.0.1:0"
+		c.Console = config.ConsoleWrite
 	}}, options...)...)
 }
 
@@ -91,7 +92,9 @@ func TestConsole_ChartsMoveUnderLoad(t *testing.T) {
 
 func TestConsole_DrainThatItsButtonStartsEnds(t *testing.T) {
 	cfg := vegadb.DefaultConfig()
-	cfg.Partitions, cfg.Console, cfg.Replicas = 8, config.ConsoleWrite, 2
+	cfg.Partitions = 8
+	cfg.Console = config.ConsoleWrite
+	cfg.Replicas = 2
 	c := cluster(t, 3, cfg)
 	put(t, connect(t, c.Addrs()[0], client.Options{}), "a", "b", "c")
 	p := browser.Open(t, page(c.Nodes()[0], "cluster"))
@@ -181,7 +184,9 @@ func TestConsole_UserWhoOnlyReadsSeesNoButtonThatWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg := vegadb.DefaultConfig()
-	cfg.Partitions, cfg.Console, cfg.UsersFile = 8, config.ConsoleWrite, users
+	cfg.Partitions = 8
+	cfg.Console = config.ConsoleWrite
+	cfg.UsersFile = users
 	c := cluster(t, 2, cfg)
 	put(t, connect(t, c.Addrs()[0], client.Options{Username: "ann", Password: "secret"}), "k")
 	for user, writes := range map[string]bool{"rea": false, "ann": true} {

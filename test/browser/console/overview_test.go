@@ -38,9 +38,14 @@ func send(t *testing.T, addr string, args ...string) string {
 // member returns the settings of a node that keeps its data in a new folder below dir.
 func member(dir, name, join string) vegadb.Config {
 	cfg := vegadb.DefaultConfig()
-	cfg.Addr, cfg.AdminAddr, cfg.PeerAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-	cfg.DataDir, cfg.ClusterSecretFile = filepath.Join(dir, name), filepath.Join(dir, "secret")
-	cfg.Name, cfg.Join, cfg.Partitions = name, join, 4
+	cfg.Addr = "127.0.0.1:0"
+	cfg.AdminAddr = "127.0.0.1:0"
+	cfg.PeerAddr = "127.0.0.1:0"
+	cfg.DataDir = filepath.Join(dir, name)
+	cfg.ClusterSecretFile = filepath.Join(dir, "secret")
+	cfg.Name = name
+	cfg.Join = join
+	cfg.Partitions = 4
 	return cfg
 }
 

@@ -94,7 +94,8 @@ func rueidisCache(addr string) {
 	open := func() rueidis.Client {
 		return must(rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}}))
 	}
-	c, other := open(), open()
+	c := open()
+	other := open()
 	set := func(value string) {
 		check(other.Do(ctx, other.B().Set().Key("a").Value(value).Ex(time.Minute).Build()).Error())
 	}
@@ -113,7 +114,8 @@ func valkeyCache(addr string) {
 	open := func() valkey.Client {
 		return must(valkey.NewClient(valkey.ClientOption{InitAddress: []string{addr}}))
 	}
-	c, other := open(), open()
+	c := open()
+	other := open()
 	set := func(value string) {
 		check(other.Do(ctx, other.B().Set().Key("a").Value(value).Ex(time.Minute).Build()).Error())
 	}

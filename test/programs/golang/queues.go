@@ -40,7 +40,8 @@ func asynqJobs(addr string) {
 }
 
 func watermillStream(addr string) {
-	client, log := newGoRedis(addr), watermill.NopLogger{}
+	client := newGoRedis(addr)
+	log := watermill.NopLogger{}
 	subscriber := must(redisstream.NewSubscriber(redisstream.SubscriberConfig{
 		Client:        newGoRedis(addr),
 		ConsumerGroup: "g",

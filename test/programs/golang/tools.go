@@ -27,7 +27,8 @@ import (
 
 func redsyncLock(addr string) {
 	locks := redsync.New(goredis.NewPool(newGoRedis(addr)))
-	a, b := locks.NewMutex("lock", redsync.WithExpiry(time.Minute)), locks.NewMutex("lock", redsync.WithTries(1))
+	a := locks.NewMutex("lock", redsync.WithExpiry(time.Minute))
+	b := locks.NewMutex("lock", redsync.WithTries(1))
 	check(a.Lock())
 	var taken *redsync.ErrTaken
 	equal("second owner refused", errors.As(b.Lock(), &taken), true)

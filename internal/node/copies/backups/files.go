@@ -113,8 +113,10 @@ func (m *Manager) writeOnce(part *backupPart) {
 }
 
 func (m *Manager) write(part *backupPart) error {
-	view, meta := part.view, part.view.Meta
-	meta.Partitions, meta.Cluster = uint32(m.o.Founding), m.o.Cluster
+	view := part.view
+	meta := part.view.Meta
+	meta.Partitions = uint32(m.o.Founding)
+	meta.Cluster = m.o.Cluster
 	open := m.writeInMemory
 	if m.o.Disk != nil {
 		open = m.o.Disk.OpenForBackup

@@ -127,7 +127,8 @@ func (m *Manager) AtBarrier(id txn.ID, view *partition.BackupView) {
 	part := m.newPart(view)
 	m.adding.Lock()
 	defer m.adding.Unlock()
-	token, now := barrierToken(id), m.o.Clock()
+	token := barrierToken(id)
+	now := m.o.Clock()
 	backup := m.open.Acquire(token)
 	if backup == nil && m.open.Reserve(maxBackups, now) == nil &&
 		m.open.Add(&openBackup{Token: token}, now) == nil {

@@ -44,7 +44,8 @@ func addBackup(t *testing.T, d *openBackups, token uint64, at time.Time) *counte
 
 func TestOpenBackups_LongestIdleOneIsClosedForANewOneUnlessItIsRead(t *testing.T) {
 	var d openBackups
-	first, second := addBackup(t, &d, 1, firstRead), addBackup(t, &d, 2, firstRead.Add(time.Second))
+	first := addBackup(t, &d, 1, firstRead)
+	second := addBackup(t, &d, 2, firstRead.Add(time.Second))
 	if err := d.Reserve(2, firstRead.Add(backupIdle)); !errors.Is(err, nodeapi.ErrBackupBusy) {
 		t.Errorf("one too many: %v", err)
 	}

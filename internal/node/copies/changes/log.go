@@ -146,7 +146,8 @@ func (l *Log) Inventory() (changelog.Inventory, error) {
 		return changelog.Inventory{}, partition.ErrNoChangeLog
 	}
 	all := r.Inventory()
-	all.ClusterID, all.Roots = l.o.Dir.Cluster.String(), l.o.Dir.Partitions
+	all.ClusterID = l.o.Dir.Cluster.String()
+	all.Roots = l.o.Dir.Partitions
 	all.VersionOffset = l.o.VersionOffset()
 	return all, nil
 }

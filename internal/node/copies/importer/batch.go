@@ -45,7 +45,8 @@ func (i *job) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int
 	// The batches of all partitions become full at about the same time. The queue can take all of
 	// them, so that no worker waits for the reader.
 	queued := len(i.tables) + 2*i.workers
-	full, free := make(chan *batch, queued), make(chan *batch, len(i.tables)+queued)
+	full := make(chan *batch, queued)
+	free := make(chan *batch, len(i.tables)+queued)
 	for range cap(free) {
 		free <- &batch{}
 	}
@@ -129,7 +130,8 @@ func (b *batch) add(key []byte, r *rdb.Reader) {
 
 // reset empties the batch. It does not keep the memory of a large value.
 func (b *batch) reset() {
-	b.bytes, b.keys = b.bytes[:0], b.keys[:0]
+	b.bytes = b.bytes[:0]
+	b.keys = b.keys[:0]
 	if cap(b.bytes) > 4*batchBytes {
 		b.bytes = nil
 	}

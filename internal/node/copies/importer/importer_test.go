@@ -20,7 +20,8 @@ const testKeys = 200
 
 // target returns options for three partitions, and the slice that gets their tables.
 func target(t *testing.T, memoryLimit int64) (Options, []*store.Table) {
-	tables, memory := make([]*store.Table, 3), store.NewMemory(memoryLimit)
+	tables := make([]*store.Table, 3)
+	memory := store.NewMemory(memoryLimit)
 	return Options{
 		Name: "source", Commands: types.Table(), Slots: ring.Even(len(tables)), Memory: memory, Now: 1000,
 		NewTable: func(partition, keys int) *store.Table {
@@ -55,7 +56,9 @@ func backupSource(*testing.T) *Source {
 	load := func(_ context.Context, _ int, newSink func() snapshot.Sink, _ func(int64)) error {
 		entries := make([]store.Entry, testKeys)
 		for i := range entries {
-			entries[i].Key, entries[i].Value, entries[i].Version = fmt.Append(nil, "key", i), []byte("value"), 77
+			entries[i].Key = fmt.Append(nil, "key", i)
+			entries[i].Value = []byte("value")
+			entries[i].Version = 77
 		}
 		return newSink()(entries)
 	}

@@ -68,7 +68,8 @@ func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 	}
 	view := s.Meta.View()
 	members := view.Members
-	statuses, errs := make([]wire.StandbyStatus, len(members)), make([]error, len(members))
+	statuses := make([]wire.StandbyStatus, len(members))
+	errs := make([]error, len(members))
 	var all sync.WaitGroup
 	for i := range members {
 		if m := &members[i]; m.State != meta.Removed {

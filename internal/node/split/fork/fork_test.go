@@ -17,7 +17,8 @@ import (
 // Every key is in one of the two tables afterwards, with its version, whatever happens to the parent meanwhile.
 func TestFork_DividesTheEntries(t *testing.T) {
 	const at = ring.Slots / 2
-	parent, child := store.New(store.Options{}), store.New(store.Options{})
+	parent := store.New(store.Options{})
+	child := store.New(store.Options{})
 	defer parent.Close()
 	defer child.Close()
 	g := statemachine.NewGroup(types.Table(), 1, statemachine.State{})
@@ -73,7 +74,8 @@ func TestFork_DividesTheEntries(t *testing.T) {
 }
 
 func TestFork_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
-	table, stop := store.New(store.Options{}), errors.New("stop")
+	table := store.New(store.Options{})
+	stop := errors.New("stop")
 	defer table.Close()
 	h := table.Hash([]byte("k"))
 	s := table.Stripe(h)
@@ -94,7 +96,8 @@ func TestFork_FillAndDropEndWithTheErrorOfPause(t *testing.T) {
 
 func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	var p Parent
-	table, child := store.New(store.Options{}), store.New(store.Options{})
+	table := store.New(store.Options{})
+	child := store.New(store.Options{})
 	g := statemachine.NewGroup(types.Table(), 1, statemachine.State{})
 	g.SetConfiguration(raftgroup.Among(raftgroup.Replica{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}))
 	split := command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slots / 2, Into: 1})
@@ -107,7 +110,8 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	var want [database.Count]store.Count
 	version := uint64(1)
 	for i := range 12 * ScanBatch {
-		db, expiring := i%3, i%2
+		db := i % 3
+		expiring := i % 2
 		e := store.Entry{Key: fmt.Append(database.Prefix(db), "key", i), Version: 1, ExpireAt: int64(expiring)}
 		err := table.Load(&e)
 		if moves(e.Key) {
@@ -168,7 +172,8 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 // The child gets the last value of each moving key, whether it was written before, during or after the scan.
 func TestMirror_FillsTheChildAtTheEntryOfTheSplit(t *testing.T) {
 	usage := store.NewMemory(0)
-	table, child := store.New(store.Options{Memory: usage}), store.New(store.Options{Memory: usage})
+	table := store.New(store.Options{Memory: usage})
+	child := store.New(store.Options{Memory: usage})
 	defer table.Close()
 	defer child.Close()
 	g := statemachine.NewGroup(types.Table(), 1, statemachine.State{})

@@ -15,7 +15,8 @@ func (p *Parent) Databases(t *store.Table) [database.Count]store.Count {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for {
-		generations, all := t.Generations(), t.Databases()
+		generations := t.Generations()
+		all := t.Databases()
 		if t.Generations() != generations {
 			continue
 		}
@@ -91,7 +92,8 @@ func (p *Parent) DropMoved(t *store.Table, moved func(key []byte) bool, pause fu
 		})
 		p.delete(t, keys)
 		if t.LastSwap() == lastSwap { // otherwise SWAPDB has renamed the keys, and the step is repeated
-			cursor, more = next, next != 0
+			cursor = next
+			more = next != 0
 		}
 		if err := pause(); err != nil {
 			return err

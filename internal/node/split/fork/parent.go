@@ -60,7 +60,8 @@ func (p *Parent) AbortMirror(m *Mirror) {
 // AfterApply must be called after g has applied an entry to the table. If the entry has split the partition, it
 // returns the child; otherwise nil. usage is the memory of the node.
 func (p *Parent) AfterApply(g *statemachine.Group, table *store.Table, usage *store.Memory, entry []byte) *Fork {
-	m, child := p.mirror, g.Fork()
+	m := p.mirror
+	child := g.Fork()
 	if child == nil {
 		for m != nil && m.Pending() > maxPending && !m.Broken() {
 			m.CopyChanged()
@@ -90,7 +91,8 @@ func (p *Parent) begin() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.splitting.Add(1) == 1 {
-		p.moved, p.uncounted = nil, 0
+		p.moved = nil
+		p.uncounted = 0
 	}
 	p.uncounted++
 }

@@ -66,7 +66,8 @@ func (x *Scope) parse(args [][]byte) (f Filter, err *resp.Error) {
 		if len(args) == 1 {
 			return f, request.ErrSyntax
 		}
-		word, value := strings.ToLower(string(args[0])), string(args[1])
+		word := strings.ToLower(string(args[0]))
+		value := string(args[1])
 		name, negated := strings.CutPrefix(word, "not-")
 		var holds condition
 		took := 2
@@ -107,7 +108,8 @@ func (x *Scope) parseText(name, value string) (condition, *resp.Error) {
 		if !known {
 			return nil, resp.Errf("Unknown client type '%s'", value)
 		}
-		field, value = (*Entry).kind, kind
+		field = (*Entry).kind
+		value = kind
 	case "user":
 		if !x.HasUser(value) {
 			return nil, resp.Errf("No such user '%s'", value)
@@ -175,9 +177,11 @@ func parseDatabaseCondition(name string, arg []byte) (condition, *resp.Error) {
 
 // parseLetters parses the letters after FLAGS or CAPA. A client must have all of them.
 func parseLetters(name string, negated bool, letters string) (condition, *resp.Error) {
-	known, field := "OSMPxbtRBdcuAUreTIiEN", (*Entry).flags
+	known := "OSMPxbtRBdcuAUreTIiEN"
+	field := (*Entry).flags
 	if name == "capa" {
-		known, field = "r", (*Entry).capabilities
+		known = "r"
+		field = (*Entry).capabilities
 	}
 	if strings.Trim(letters, known) != "" {
 		filter := "provided"

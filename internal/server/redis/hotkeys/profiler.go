@@ -72,7 +72,8 @@ func (p *Profiler) Start(o Options, now time.Time) bool {
 		return false
 	}
 	p.profile = &Profile{Options: o, Active: true, Began: now}
-	p.byTime, p.byBytes = metrics.KeyCounts{}, metrics.KeyCounts{}
+	p.byTime = metrics.KeyCounts{}
+	p.byBytes = metrics.KeyCounts{}
 	p.userCPU, p.systemCPU = metrics.CPUSeconds()
 	p.active.Store(true)
 	return true
@@ -97,7 +98,8 @@ func (p *Profiler) Reset(now time.Time) bool {
 		return false
 	}
 	p.profile = nil
-	p.byTime, p.byBytes = nil, nil
+	p.byTime = nil
+	p.byBytes = nil
 	return true
 }
 

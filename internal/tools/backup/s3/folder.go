@@ -74,7 +74,8 @@ func (f folder) upload(name string, in io.Reader) error {
 	case io.EOF:
 		in = bytes.NewReader(head.Bytes())
 	case nil:
-		in, size = io.MultiReader(&head, in), -1
+		in = io.MultiReader(&head, in)
+		size = -1
 	default:
 		return err
 	}

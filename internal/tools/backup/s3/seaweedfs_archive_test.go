@@ -43,7 +43,8 @@ func (w *world) setArchive(t *testing.T) error {
 // write adds keys with random values of this size.
 func (w *world) write(t *testing.T, keys, bytes int) {
 	for range keys {
-		key, value := fmt.Sprint("key-", len(w.data)), make([]byte, bytes)
+		key := fmt.Sprint("key-", len(w.data))
+		value := make([]byte, bytes)
 		_, _ = rand.Read(value)
 		if _, err := w.db.Put(t.Context(), key, value); err != nil {
 			t.Fatal(err)
@@ -84,9 +85,11 @@ func (w *world) archiveProblems(t *testing.T) error {
 
 func importError() error {
 	c := vegadb.DefaultConfig()
-	c.Addr, c.AdminAddr = "127.0.0.1:0", ""
+	c.Addr = "127.0.0.1:0"
+	c.AdminAddr = ""
 	c.InMemory = true
-	c.Import, c.ObjectStore = archivePlace, Open
+	c.Import = archivePlace
+	c.ObjectStore = Open
 	_, err := vegadb.Start(c)
 	return err
 }
@@ -155,8 +158,10 @@ func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 	}
 	dataDir := t.TempDir()
 	w.connect(t, vegadbtest.Start(t, func(c *vegadb.Config) {
-		c.InMemory, c.DataDir = false, dataDir
-		c.Import, c.ObjectStore = archivePlace, Open
+		c.InMemory = false
+		c.DataDir = dataDir
+		c.Import = archivePlace
+		c.ObjectStore = Open
 	}).Addr())
 	got := map[string]string{}
 	_, err := backup.Scan(t.Context(), w.db, backup.Options{}, func(e backup.Entry) error {
@@ -195,7 +200,9 @@ func (w *world) largestRecords(t *testing.T) (dir backup.Folder, name string) {
 		for _, one := range names {
 			var ignored, bytes int64
 			if _, _ = fmt.Sscanf(one, "%d-%d-%d-%d", &ignored, &ignored, &ignored, &bytes); bytes > most {
-				dir, name, most = partition.Sub(chapter), one, bytes
+				dir = partition.Sub(chapter)
+				name = one
+				most = bytes
 			}
 		}
 	}

@@ -25,7 +25,8 @@ func putIndexes(ctx context.Context, db *client.Client, old backup.Entry, mode M
 		case !database.IsDefinitions(old.Key, now.Value):
 			return errors.New("the key is an ordinary one now: rename it")
 		}
-		preferred, others := old.Value, now.Value
+		preferred := old.Value
+		others := now.Value
 		switch mode {
 		case KeepPresent:
 			preferred, others = others, preferred
