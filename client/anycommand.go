@@ -138,7 +138,7 @@ func keyPlaces(name string, words []string) (places []int) {
 // canSendNatively reports whether the client knows where the keys of a command are.
 func (c *Client) canSendNatively(name string, places []int) bool {
 	// A script's database follows from its stored keys.
-	return len(places) > 0 || slices.Contains(scriptCommands, name) && c.prefix == ""
+	return len(places) > 0 || (slices.Contains(scriptCommands, name) && c.prefix == "")
 }
 
 // describe tells the client the script and the keys of a command.

@@ -29,7 +29,7 @@ func TestKnownCommands_AreThoseOfTheServer(t *testing.T) {
 	const shape = "{first: %d, last: %d, step: %d, reads: %v}"
 	names := map[string][]string{}
 	for _, s := range types.Table().All() {
-		reads := s.Kind == command.KindRead || s.Flags&command.FlagReadOnly != 0 && s.Kind == command.KindServer
+		reads := s.Kind == command.KindRead || (s.Flags&command.FlagReadOnly != 0 && s.Kind == command.KindServer)
 		native := (s.Kind == command.KindRead || s.Kind == command.KindWrite) && s.FirstKey != 0 && s.Wait == nil &&
 			s.FindKeys == nil && s.FindPatterns == nil && s.TargetDatabase == nil && s.Variant == nil
 		var key string

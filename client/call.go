@@ -162,7 +162,7 @@ func (cl *call) request() retry.Request {
 
 // boundToNode reports whether the call cannot be sent to another node.
 func (cl *call) boundToNode() bool {
-	return cl.pin != nil || cl.partition < 0 && (cl.req.Op == wire.OpWriteBatch || cl.req.Op == wire.OpGetBatch)
+	return cl.pin != nil || (cl.partition < 0 && (cl.req.Op == wire.OpWriteBatch || cl.req.Op == wire.OpGetBatch))
 }
 
 // bodySize returns the approximate size of the request's body.

@@ -151,7 +151,7 @@ func (c *Client) nodeNamed(name string) *node {
 	defer c.mu.Unlock()
 	if c.topology != nil {
 		for i, t := range c.topology.Nodes {
-			if name == "" || t.ID != name && t.Address != name {
+			if name == "" || (t.ID != name && t.Address != name) {
 				continue
 			}
 			if r := c.routes.Load(); r != nil {

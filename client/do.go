@@ -80,7 +80,7 @@ func (c *Client) launch(ctx context.Context, cl *call) *conn {
 	n := c.firstNode(c.route(cl))
 	cl.node = n.address
 	cn := n.linkOf(cl).conn.Load()
-	if cn == nil || cl.pin != nil && cn != cl.pin || !c.send(ctx, cl, cn) {
+	if cn == nil || (cl.pin != nil && cn != cl.pin) || !c.send(ctx, cl, cn) {
 		return nil
 	}
 	return cn
@@ -130,7 +130,7 @@ func (c *Client) finish(ctx context.Context, cl *call, deadline time.Time, cn *c
 
 // retryOrFail handles a first attempt that failed or was not possible.
 func (c *Client) retryOrFail(ctx context.Context, cl *call, deadline time.Time) error {
-	if cl.singleAttempt || cl.try.Outcome != retry.Untried && !c.worthRetrying(cl) {
+	if cl.singleAttempt || (cl.try.Outcome != retry.Untried && !c.worthRetrying(cl)) {
 		return c.failure(cl, nil)
 	}
 	return c.retry(ctx, cl, deadline)

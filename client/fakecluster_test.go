@@ -355,7 +355,7 @@ func (fc *fakeCluster) execute(node int, fs *fakeSession, r *wire.Request) {
 // serves reports whether a node answers a request for a partition. Needs mu.
 func (fc *fakeCluster) serves(node, p int, r *wire.Request) bool {
 	relaxed := r.Flags&wire.FlagConsistency != 0 && r.Consistency >= wire.SessionReads && !r.Writes()
-	return fc.leaders[p] == node || relaxed && slices.Contains(fc.replicas[p], node)
+	return fc.leaders[p] == node || (relaxed && slices.Contains(fc.replicas[p], node))
 }
 
 func (fc *fakeCluster) refuse(fs *fakeSession, r *wire.Request, p int) {
@@ -400,7 +400,7 @@ func (fc *fakeCluster) single(node int, fs *fakeSession, r *wire.Request, p int)
 	var reply wire.Response
 	must(fc.t, reply.Decode(frame))
 	fc.applied[p] = max(fc.applied[p], reply.Version)
-	if r.Flags&wire.FlagReceipt != 0 || r.Consistency == wire.SessionReads && r.Flags&wire.FlagConsistency != 0 {
+	if r.Flags&wire.FlagReceipt != 0 || (r.Consistency == wire.SessionReads && r.Flags&wire.FlagConsistency != 0) {
 		reply.Flags |= wire.ReplyIndex
 		reply.Index = fc.applied[p]
 	}

@@ -23,7 +23,7 @@ func (cl *call) keyless() bool {
 // markRetry tells the nodes if an earlier attempt of a write without keys may have been executed. A
 // script that makes its first key from TIME could otherwise run again, in another partition.
 func (cl *call) markRetry() {
-	hasKey := cl.tag != nil || cl.raw && cl.partition != AnyPartition
+	hasKey := cl.tag != nil || (cl.raw && cl.partition != AnyPartition)
 	if cl.try.MayHaveExecuted && cl.req.Op == wire.OpCommand && cl.req.Writes() && !hasKey {
 		cl.req.OpFlags |= wire.CommandRetry
 	}

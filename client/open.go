@@ -231,7 +231,7 @@ func (c *Client) isClosed() bool { return c.ctx.Err() != nil }
 func (c *Client) checkCluster(n *node, id string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.clusterFrom == nil || c.clusterFrom == n && c.routes.Load() == nil {
+	if c.clusterFrom == nil || (c.clusterFrom == n && c.routes.Load() == nil) {
 		if id != c.clusterID {
 			c.topology = nil
 		}

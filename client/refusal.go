@@ -34,7 +34,7 @@ func isTransientError(reply []byte) bool {
 // transient error, but an earlier attempt may have executed it.
 func (cl *call) batchStatus() wire.Status {
 	var items wire.ItemResults
-	if cl.session == nil && !cl.try.MayHaveExecuted || items.Decode(cl.dst) != nil {
+	if (cl.session == nil && !cl.try.MayHaveExecuted) || items.Decode(cl.dst) != nil {
 		return wire.OK
 	}
 	var item wire.ItemResult

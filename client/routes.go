@@ -42,7 +42,7 @@ func (c *Client) route(cl *call) *node {
 		}
 		return c.pick()
 	}
-	if cl.partition == unplaced || cl.placed && cl.slots != r.slots {
+	if cl.partition == unplaced || (cl.placed && cl.slots != r.slots) {
 		cl.partition = r.place(cl)
 		cl.slots = r.slots
 		cl.placed = true

@@ -125,5 +125,5 @@ func (c *Client) scanPageOnce(
 // wrongNode reports whether the call failed because it went to the wrong node or connection.
 func (cl *call) wrongNode() bool {
 	return cl.try.Outcome.Lost() ||
-		cl.try.Outcome == retry.Replied && (cl.try.Status == wire.NotLeader || cl.try.Status == wire.WrongEpoch)
+		(cl.try.Outcome == retry.Replied && (cl.try.Status == wire.NotLeader || cl.try.Status == wire.WrongEpoch))
 }

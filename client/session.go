@@ -115,7 +115,7 @@ func (cn *conn) attachAbandoned(attempt sentAttempt, d *abandonedWrite) {
 func (cl *call) usesSession() bool {
 	op := cl.req.Op
 	return cl.req.Flags&wire.FlagSession == 0 && !cl.acksLeaderOnly() &&
-		(op >= 32 && op < 64 || op == wire.OpCommand && cl.req.OpFlags&wire.CommandReads == 0)
+		((op >= 32 && op < 64) || (op == wire.OpCommand && cl.req.OpFlags&wire.CommandReads == 0))
 }
 
 // acksLeaderOnly reports whether the call is a Put that only the leader must acknowledge. Such a

@@ -172,7 +172,7 @@ func (b *batchRun) wantsToken() bool {
 // are sent only once, because the items may move to different nodes.
 func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart) {
 	relaxed := slices.ContainsFunc(b.opts, func(o Option) bool {
-		return o.kind == optMaxStaleness || o.kind == optConsistency && o.n >= uint64(SessionReads)
+		return o.kind == optMaxStaleness || (o.kind == optConsistency && o.n >= uint64(SessionReads))
 	})
 	order := make([]uint64, len(items))
 	for at, i := range items {
@@ -351,7 +351,7 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 		r.Version = item.Version
 		switch {
 		case item.Status == wire.NotLeader || item.Status == wire.WrongEpoch ||
-			item.Status == wire.Unavailable && cl.singleAttempt:
+			(item.Status == wire.Unavailable && cl.singleAttempt):
 			if cl.partition < 0 || cl.singleAttempt {
 				moved = append(moved, i)
 			}

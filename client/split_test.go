@@ -43,7 +43,7 @@ func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {
 			t.Fatal(len(results), receipt)
 		}
 		for i, r := range results[:100] {
-			if r.Version == 0 || r.Err() != nil || i%2 == 1 && r.Int != int64(i) {
+			if r.Version == 0 || r.Err() != nil || (i%2 == 1 && r.Int != int64(i)) {
 				t.Errorf("%d: %+v", i, r)
 			}
 		}
@@ -88,7 +88,7 @@ func TestGetBatchInto_ReusesItsBufferAndShowsNothingOld(t *testing.T) {
 				t.Fatalf("%d results for %d keys", len(results), len(keys))
 			}
 			for i, r := range results {
-				if found := keys[i] != "absent"; r.Found() != found || found && string(r.Value) != keys[i] || !found && r.Value != nil {
+				if found := keys[i] != "absent"; r.Found() != found || (found && string(r.Value) != keys[i]) || (!found && r.Value != nil) {
 					t.Errorf("%s: %+v", keys[i], r)
 				}
 			}

@@ -101,7 +101,7 @@ func (tx *Txn) end(ctx context.Context, result error) (again bool, err error) {
 		return again, result
 	case tx.err != nil:
 		return false, tx.err
-	case len(tx.results) == 0 && (len(tx.keys) == 0 || len(tx.keys) == 1 && !tx.keys[0].required):
+	case len(tx.results) == 0 && (len(tx.keys) == 0 || (len(tx.keys) == 1 && !tx.keys[0].required)):
 		return false, nil // a single read needs no comparison
 	}
 	committed, err := tx.commit(ctx)

@@ -14,7 +14,7 @@ import (
 // Example: the version of a lock proves that no other client has taken it since.
 func (tx *Txn) Require(key string, version uint64) {
 	k := tx.keyState(tx.c.stored(key))
-	tx.conflict = tx.conflict || k.read && k.version != version
+	tx.conflict = tx.conflict || (k.read && k.version != version)
 	k.read = true
 	k.required = true
 	k.version = version

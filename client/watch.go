@@ -303,7 +303,7 @@ func (w *Watcher) changeOf(c *wire.Change) Change {
 		Type:            Modified,
 		Key:             w.c.shown(string(c.Key)),
 		Version:         c.At.Index,
-		LeftOut:         c.ValueCut || c.Kind != 0 && c.Type == wire.ChangePut,
+		LeftOut:         c.ValueCut || (c.Kind != 0 && c.Type == wire.ChangePut),
 		Typed:           c.Kind != 0,
 		ExpiresAt:       expiryTime(c.ExpireAt),
 		Previous:        Previous{Found: c.Previous != 0, Value: c.Old},

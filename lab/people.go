@@ -98,7 +98,7 @@ func (t *narrator) onCall(p *person, op world.Call) {
 	p.tags = map[int]bool{}
 	p.told = map[string]bool{}
 	repeats := p.step.Times > 1
-	if p.hidden || repeats && continues(&before, &p.step) {
+	if p.hidden || (repeats && continues(&before, &p.step)) {
 		return
 	}
 	p.longest = 0

@@ -131,7 +131,7 @@ func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 			"%s has not won, and begins **term %d**. Each further attempt raises its term again.", nodeName(n.at), term)
 		return
 	}
-	if before == how || before == "again" && how == "vote" {
+	if before == how || (before == "again" && how == "vote") {
 		return
 	}
 	n.seeks = how

@@ -135,7 +135,7 @@ func amplifying(spec *command.Spec, key string, long bool) (requests [][]string)
 			words := append(strings.Split(spec.FullName(), "|"), s.list(spec.Args)...)
 			options = max(options, s.seen)
 			amplifies := len(words) > len(plain)+repetitions ||
-				slices.Contains(words, number) && !slices.Contains(plain, number)
+				(slices.Contains(words, number) && !slices.Contains(plain, number))
 			if line := strings.Join(words, " "); !seen[line] && (long || option <= 0 || amplifies) {
 				seen[line] = true
 				requests = append(requests, words)

@@ -137,7 +137,7 @@ func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
 		keys := everyKey
 		if key := keyOfGroup[spec.Group]; key != "" {
 			keys = []string{key}
-		} else if spec.Kind == command.KindServer || !long && spec.Group == "scripting" {
+		} else if spec.Kind == command.KindServer || (!long && spec.Group == "scripting") {
 			keys = []string{"{m}string"}
 		} else if !long {
 			keys = []string{"{m}string", "{m}list"}

@@ -139,7 +139,7 @@ func (c *counting) follow(w *client.Watcher, more func() bool) (again bool) {
 		}
 		last := c.last[change.Key]
 		number, ends := strings.CutPrefix(string(change.Value), "end ")
-		if n, err := strconv.Atoi(number); err != nil || ends && n != last || !ends && n != last+1 {
+		if n, err := strconv.Atoi(number); err != nil || (ends && n != last) || (!ends && n != last+1) {
 			c.t.Errorf("%s: %q after %d", change.Key, change.Value, last)
 			return false
 		}

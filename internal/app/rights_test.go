@@ -175,8 +175,8 @@ func (c *guardedCluster) ways(user string) map[string]way {
 				conn = c.dial(addr, user)
 			}
 			text := exchange(conn, commands...)
-			if spec, _ := types.Table().Resolve(asBytes(args)); len(commands) > 1 && spec.Name == "watch" ||
-				slices.Equal(commands[len(commands)/2], args) && spec.Kind == command.KindServer {
+			if spec, _ := types.Table().Resolve(asBytes(args)); (len(commands) > 1 && spec.Name == "watch") ||
+				(slices.Equal(commands[len(commands)/2], args) && spec.Kind == command.KindServer) {
 				conn.Close() // the command may have changed the connection
 				conn = nil
 			}
@@ -343,7 +343,7 @@ func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []st
 		}
 		args, named := shortestRequest(spec, name)
 		resolved, err := types.Table().Resolve(asBytes(args))
-		if err != nil || spec.Keyed() && spec.Kind != command.KindEngine && !named {
+		if err != nil || (spec.Keyed() && spec.Kind != command.KindEngine && !named) {
 			t.Fatalf("%q is no request with the keys of %s: %v", args, spec.FullName(), err)
 		}
 		f(resolved, args, named)
@@ -367,12 +367,12 @@ func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 					// take turns.
 					short := !suite.Long && (spec.Kind == command.KindRead || spec.Kind == command.KindWrite) &&
 						spec.Name != "get" && spec.Name != "set"
-					if !named && name != names[0] || short && u.name == "guest" {
+					if (!named && name != names[0]) || (short && u.name == "guest") {
 						return
 					}
 					turn++
 					port := []string{"Redis Cluster port", "client port", "router", "console"}[turn%4]
-					foreign := u.prefix != "" && (named && name == "other" || !named && leastRole(spec) == writes)
+					foreign := u.prefix != "" && ((named && name == "other") || (!named && leastRole(spec) == writes))
 					foreign = foreign && spec.Group != "search" // its keys are those of an index, and there is none
 					allowed := u.role >= leastRole(spec) && !foreign
 					for wayName, send := range ways {

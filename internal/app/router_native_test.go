@@ -274,7 +274,7 @@ func TestNative_BatchIsCutByPartitionUnderItsSession(t *testing.T) {
 		t.Fatalf("%+v with %d items", reply, len(results))
 	}
 	for i, r := range results {
-		if r.Status != wire.OK || r.Version == 0 || i%2 == 1 && string(r.Body) != string(wire.AppendInt(nil, int64(i))) {
+		if r.Status != wire.OK || r.Version == 0 || (i%2 == 1 && string(r.Body) != string(wire.AppendInt(nil, int64(i)))) {
 			t.Errorf("item %d: %+v", i, r)
 		}
 	}

@@ -222,7 +222,7 @@ func testManyClients(t *testing.T, routers []*testRouter) {
 				n := c.reply()
 				ok := c.reply()
 				own := c.reply()
-				if ok != "OK" || own != fmt.Sprint(j) || len(n) < len(last) || len(n) == len(last) && n <= last {
+				if ok != "OK" || own != fmt.Sprint(j) || len(n) < len(last) || (len(n) == len(last) && n <= last) {
 					t.Errorf("client %d: INCR %s behind %s, SET %s, GET %s", i, n, last, ok, own)
 					return
 				}

@@ -48,7 +48,7 @@ func TestRules_AllowExactlyTheirCommandsOnEveryWayIn(t *testing.T) {
 			has := func(spec *command.Spec) bool {
 				spec = spec.CheckedAs()
 				harmless := leastRole(spec) < leastRole(types.Table().Find("flushall"))
-				return slices.Contains(needed, spec.FullName()) || harmless && int(spec.ID)>>(n/2)&1 == n%2
+				return slices.Contains(needed, spec.FullName()) || (harmless && int(spec.ID)>>(n/2)&1 == n%2)
 			}
 			rules := []string{"ACL", "SETUSER", name, "on", "nopass", "~mine", "&mine"}
 			for id := range types.Table().MaxID() + 1 {
@@ -89,7 +89,7 @@ func TestRules_LimitKeysChannelsAndDatabasesOnEveryWayIn(t *testing.T) {
 			} {
 				reply := send(strings.Fields(line))
 				refused := denied(reply) || containsAny(reply, "insufficient ACL permissions", "always use database 0")
-				if refused == allowed && !unavailable(reply) || strings.Contains(reply, "secret") {
+				if (refused == allowed && !unavailable(reply)) || strings.Contains(reply, "secret") {
 					t.Errorf("%s at the %s: %.150q", line, wayName, reply)
 				}
 			}

@@ -89,10 +89,10 @@ func (u *User) MayRunOnPrefix(spec *command.Spec, args [][]byte, db int, prefix 
 func (u *User) MayOnPrefix(a Action, stored []byte) bool {
 	db, prefix := database.Split(stored)
 	// The stored keys of other databases begin with a zero byte.
-	oneDatabase := db != 0 || len(stored) > 0 && stored[0] != 0
+	oneDatabase := db != 0 || (len(stored) > 0 && stored[0] != 0)
 	return u.allows(func(s *selector) bool {
 		return s.actions.has(a) && s.allowsPrefix(prefix, actionCommands[a].use) &&
-			(s.allowsAllDatabases() || oneDatabase && s.allowsDatabase(db))
+			(s.allowsAllDatabases() || (oneDatabase && s.allowsDatabase(db)))
 	})
 }
 

@@ -230,7 +230,7 @@ func TestAuthorize_DoesNotAllocate(t *testing.T) {
 	for _, line := range []string{"GET a1", "MSET b1 1 b2 2", "PUBLISH c m"} {
 		spec, args := resolve(t, line)
 		if n := testing.AllocsPerRun(10, func() {
-			if u.Authorize(spec, args, 0) != nil || !u.MayOnKey(Get, args[1], 0) && line[0] != 'P' {
+			if u.Authorize(spec, args, 0) != nil || (!u.MayOnKey(Get, args[1], 0) && line[0] != 'P') {
 				t.Fail()
 			}
 		}); n != 0 {

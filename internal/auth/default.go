@@ -24,7 +24,7 @@ func (m *Manager) complete(file userSet, required requirePass, before, stored us
 		// As in Redis, default then has all rights and no password. But a missing line must not give that
 		// to clients who had less.
 		users[DefaultName] = d.newDefault()
-		hadAll := len(before) == 0 || before.open() && before[DefaultName].Unrestricted()
+		hadAll := len(before) == 0 || (before.open() && before[DefaultName].Unrestricted())
 		if required.password == "" && !hadAll {
 			users[DefaultName] = d.newDefault("off", "resetpass")
 		}

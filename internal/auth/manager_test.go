@@ -162,7 +162,7 @@ func (r *register) want(name, passwords string) {
 func (n *testNode) wantProblem(text string) {
 	n.r.t.Helper()
 	synctest.Wait()
-	if got := n.Problem(); !strings.Contains(got, text) || text == "" && got != "" {
+	if got := n.Problem(); !strings.Contains(got, text) || (text == "" && got != "") {
 		n.r.t.Errorf("the problem is %q, want %q", got, text)
 	}
 }
@@ -222,7 +222,7 @@ func TestStart_GuestsStayOnlyIfTheClusterStillNeedsNoPassword(t *testing.T) {
 				t.Errorf("a login: %v", err)
 			}
 			second.reconnect()
-			if now := second.Current(guest); (now != nil) != stays || stays && now.Guest {
+			if now := second.Current(guest); (now != nil) != stays || (stays && now.Guest) {
 				t.Errorf("after %q, the guest is %+v", rules, now)
 			}
 			second.cutOff = true

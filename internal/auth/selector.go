@@ -76,14 +76,14 @@ func (s *selector) allowsDatabase(db int) bool {
 
 func (s *selector) allowsAllDatabases() bool {
 	const last = database.Count - 1
-	return !s.limitsDatabases || len(s.databases) > last && s.databases[last] == last
+	return !s.limitsDatabases || (len(s.databases) > last && s.databases[last] == last)
 }
 
 // allowsChannel reports whether the selector has a channel, or a pattern of PSUBSCRIBE.
 func (s *selector) allowsChannel(name []byte, isPattern bool) bool {
 	for i := range s.channels {
 		p := &s.channels[i]
-		if isPattern && p.admitsSubscription(name) || !isPattern && p.matches(name) {
+		if (isPattern && p.admitsSubscription(name)) || (!isPattern && p.matches(name)) {
 			return true
 		}
 	}

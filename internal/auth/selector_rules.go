@@ -167,7 +167,7 @@ func (e *editor) applyToCommands(s *selector, rule string) error {
 	// The rule replaces the earlier ones that have no effect any more.
 	s.commandRules = slices.DeleteFunc(s.commandRules, func(earlier string) bool {
 		rest, same := strings.CutPrefix(earlier[1:], name)
-		return name == "@all" || same && (rest == "" || rest[0] == '|')
+		return name == "@all" || (same && (rest == "" || rest[0] == '|'))
 	})
 	s.commandRules = append(s.commandRules, rule)
 	return nil

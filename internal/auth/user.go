@@ -56,7 +56,7 @@ func (u *User) HasSameLogin(other *User) bool { return u.sameLogin(other.credent
 // sharesLogin reports whether nothing has changed since earlier, or one of its passwords still works.
 func (c credentials) sharesLogin(earlier credentials) bool {
 	isEarlier := func(p stored) bool { return slices.ContainsFunc(earlier.passwords, p.equal) }
-	return c.sameLogin(earlier) || c.enabled && slices.ContainsFunc(c.passwords, isEarlier)
+	return c.sameLogin(earlier) || (c.enabled && slices.ContainsFunc(c.passwords, isEarlier))
 }
 
 // everybody is never changed.
@@ -70,8 +70,8 @@ func (u *User) derive() {
 	for _, s := range u.selectors {
 		s.deriveActions()
 		u.writes = u.writes || s.allowsAWrite()
-		u.all = u.all || s.commands == *s.table.categories["all"] && s.allowsPrefix(nil, readWrite) &&
-			s.allChannels && s.allowsAllDatabases()
+		u.all = u.all || (s.commands == *s.table.categories["all"] && s.allowsPrefix(nil, readWrite) &&
+			s.allChannels && s.allowsAllDatabases())
 	}
 	u.rights = joinWords(rulesOf(u.selectors))
 	u.deriveQuickRights()

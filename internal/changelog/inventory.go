@@ -73,7 +73,7 @@ func Reach(partitions int, spans []Span) (since int64, lacking []int) {
 			chains[s.Partition] = &s
 		} else if s.Last >= c.After {
 			c.After = min(c.After, s.After)
-			if c.Since == NoBaseSnapshot || s.Since != NoBaseSnapshot && s.Since < c.Since {
+			if c.Since == NoBaseSnapshot || (s.Since != NoBaseSnapshot && s.Since < c.Since) {
 				c.Since = s.Since
 			}
 		}

@@ -201,7 +201,7 @@ func (m *Merger) ready(q *queue) bool {
 			return false
 		}
 	}
-	return len(batch.Members) == 0 && !m.stops(q) || q.isMember(batch)
+	return (len(batch.Members) == 0 && !m.stops(q)) || q.isMember(batch)
 }
 
 func (m *Merger) stops(q *queue) bool { return m.Stop != nil && m.Stop(q.Partition, &q.records[0]) }

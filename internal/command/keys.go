@@ -101,7 +101,7 @@ func KeysCounted(place int, flags string) KeySpec {
 
 // deriveKeys sets the range of keys and KeySpecs in the usual cases.
 func (s *Spec) deriveKeys() {
-	if s.KeyFlags != "" && s.FindKeys == nil || s.LastKey != 0 {
+	if (s.KeyFlags != "" && s.FindKeys == nil) || s.LastKey != 0 {
 		s.FirstKey = cmp.Or(s.FirstKey, 1)
 		s.LastKey = cmp.Or(s.LastKey, 1)
 		s.KeyStep = cmp.Or(s.KeyStep, 1)

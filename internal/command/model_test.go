@@ -44,7 +44,7 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out outc
 	}
 	out.version = e.version
 	out.expireAt = e.expireAt
-	wantsOld := o.flags&ReturnOld != 0 && o.code != opGet || o.code == opGet
+	wantsOld := (o.flags&ReturnOld != 0 && o.code != opGet) || o.code == opGet
 	if wantsOld {
 		if out.kind = ResultNil; live {
 			out.kind = ResultBytes
@@ -198,7 +198,7 @@ func (m model) incr(out *outcomeOf, o op, e modelEntry, live bool, set func(stri
 	}
 	// In 65 bits: the sum of the halves decides.
 	sum := old + o.delta
-	if old > 0 && o.delta > 0 && sum < 0 || old < 0 && o.delta < 0 && sum >= 0 {
+	if (old > 0 && o.delta > 0 && sum < 0) || (old < 0 && o.delta < 0 && sum >= 0) {
 		out.status = wire.Overflow
 		return
 	}

@@ -75,7 +75,7 @@ func (x *nameIndex) place(name packedName, n int) *namePlace {
 	h := ((name.head ^ bits.RotateLeft64(name.tail, 23)) + uint64(n)) * 0x9e3779b97f4a7c15 >> x.shift
 	for {
 		p := &x.places[h]
-		if p.name == name && p.n == n || p.value == nil {
+		if (p.name == name && p.n == n) || p.value == nil {
 			return p
 		}
 		h = (h + 1) % uint64(len(x.places))

@@ -77,7 +77,7 @@ func TestEntry_HeaderFieldsReadBack(t *testing.T) {
 		if Timestamp(entry) != timestamp || Count(entry) != count {
 			t.Fatalf("timestamp %d, count %d", Timestamp(entry), Count(entry))
 		}
-		if got, ok := EntrySession(entry); ok != with || ok && got != session {
+		if got, ok := EntrySession(entry); ok != with || (ok && got != session) {
 			t.Fatalf("session %v, %v", got, ok)
 		}
 	})

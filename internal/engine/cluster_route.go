@@ -69,7 +69,7 @@ func (c *clusterConn) locate(r *request.Request) error {
 	if c.plan.Partition == nil {
 		return nil
 	}
-	isRead := r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindRead || r.DeclaresReads
+	isRead := (r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindRead) || r.DeclaresReads
 	if isRead && !r.AtLeader && !slices.ContainsFunc(r.Commands, request.Command.HasPatterns) {
 		return nil
 	}

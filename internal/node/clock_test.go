@@ -176,7 +176,7 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			}
 			is := func(when, key string, want bool) {
 				t.Helper()
-				if at, there := expiry(n, key); (there && at > n.Now() || there && at == 0) != want {
+				if at, there := expiry(n, key); ((there && at > n.Now()) || (there && at == 0)) != want {
 					t.Errorf("%v, restart: %v: %s: %s is there: %v", policy, restart, when, key, !want)
 				}
 			}

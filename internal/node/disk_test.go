@@ -99,7 +99,7 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 	if err := n.Close(); !errors.Is(err, syscall.EIO) {
 		t.Errorf("close: %v", err)
 	}
-	if policy == wal.Always && n.set.Log.Safe(pos) || len(fatal) > 0 {
+	if (policy == wal.Always && n.set.Log.Safe(pos)) || len(fatal) > 0 {
 		t.Errorf("acknowledged: %v, %d further reports", n.set.Log.Safe(pos), len(fatal))
 	}
 	holds(t, disk.CrashClone(nil), policy, want)
@@ -192,7 +192,7 @@ func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 func TestDisk_NewNodeOnAFullDiskSaysSo(t *testing.T) {
 	disk := vfs.NewMem()
 	disk.SetLimit(1000)
-	if err := refused(t, disk); !errors.Is(err, wal.ErrNoSpace) && !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "space") {
+	if err := refused(t, disk); (!errors.Is(err, wal.ErrNoSpace) && !errors.Is(err, syscall.ENOSPC)) || !strings.Contains(err.Error(), "space") {
 		t.Errorf("refused with: %v", err)
 	}
 	disk.SetLimit(math.MaxInt64)
@@ -240,7 +240,7 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 					holds(t, disk.CrashClone(nil), wal.Always, canonical(model))
 					s.clear()
 					snapshotNow(t, n)
-					if left := files(t, disk, "snapshots", ".tmp"); len(left) > 1 || len(left) == 1 && kind != vfs.OpRemove {
+					if left := files(t, disk, "snapshots", ".tmp"); len(left) > 1 || (len(left) == 1 && kind != vfs.OpRemove) {
 						t.Errorf("unfinished files stay: %v", left)
 					}
 					closeNode(t, n)

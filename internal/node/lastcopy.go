@@ -124,8 +124,8 @@ func (r *recovery) readLastCopy(ctx context.Context) (*LastCopy, error) {
 	for i, p := range r.partitions[:report.Partitions] {
 		voters := len(p.Group().Configuration().Voters)
 		switch {
-		case state.StatusOf(r.groups[i+1]) == statusAbsent && !slices.Contains(made, i) ||
-			voters == 0 && p.Group().State().Index == 0 && r.dir.HadPeers():
+		case (state.StatusOf(r.groups[i+1]) == statusAbsent && !slices.Contains(made, i)) ||
+			(voters == 0 && p.Group().State().Index == 0 && r.dir.HadPeers()):
 			report.Missing = append(report.Missing, i)
 			p.Reset()
 		case voters > 2:

@@ -139,7 +139,7 @@ func loseRecords(t *testing.T, rounds int) {
 	}
 	snapshots := func(disk vfs.FS, meta, others bool) (paths []string) {
 		for _, path := range files(t, disk, "snapshots", ".snap") {
-			if of := strings.Contains(path, "p00000"); of && meta || !of && others {
+			if of := strings.Contains(path, "p00000"); (of && meta) || (!of && others) {
 				paths = append(paths, path)
 			}
 		}
@@ -158,7 +158,7 @@ func loseRecords(t *testing.T, rounds int) {
 			for to := from + 1; to <= len(segments); to++ {
 				for _, anew := range []bool{false, true} {
 					all := to-from == len(segments)
-					if anew && !all || all && what == "all but VEGA" || rounds == 0 && all && what != "nothing else" && what != "partitions" && what != "meta" {
+					if (anew && !all) || (all && what == "all but VEGA") || (rounds == 0 && all && what != "nothing else" && what != "partitions" && what != "meta") {
 						continue // what a new directory looks like, or one that was never used with company
 					}
 					disk := whole.CrashClone(nil)

@@ -243,7 +243,7 @@ func (c *testCluster) get(key string) (value string) {
 			}
 		}
 		value = lookUp(p, key)
-		if l := p.Locks(); l != nil && l.Writes([]byte(key)) || value != lookUp(p, key) {
+		if l := p.Locks(); (l != nil && l.Writes([]byte(key))) || value != lookUp(p, key) {
 			return false
 		}
 		return n.set.Partition([]byte(key)) == p

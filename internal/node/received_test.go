@@ -181,7 +181,7 @@ func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 		})
 		err := s.to(t.Context(), n)
 		hook.clear()
-		if between != nil || err != nil && !strings.Contains(err.Error(), "no use") {
+		if between != nil || (err != nil && !strings.Contains(err.Error(), "no use")) {
 			t.Fatalf("the newer one: %v; the older one: %v", between, err)
 		}
 		suite.Eventually(t, "the newer one is installed", func() bool { return p.State().Index >= newer.index })

@@ -106,7 +106,7 @@ func (n *recoveredNode) StatusOf(g *recoveringGroup) replicaStatus {
 		return statusRaft
 	}
 	if n.Joined || g.Gone() > 0 ||
-		n.Founding > 0 && int(g.Group()) > n.Founding && !n.Configuration(g.Group()).IsAlone(n.ID) {
+		(n.Founding > 0 && int(g.Group()) > n.Founding && !n.Configuration(g.Group()).IsAlone(n.ID)) {
 		return statusAbsent
 	}
 	return statusStandalone

@@ -69,7 +69,7 @@ func TestReplay_LogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
 		c.node.Configuration = func(uint32) *raftgroup.Configuration { return raftgroup.Among(c.has...) }
 		groups := []*recoveringGroup{recoveredFrom(t, 0, c.meta...), recoveredFrom(t, 1, c.records...)}
 		err := c.node.CheckGroups(groups)
-		if err == nil != (c.finds == "") || err != nil && !strings.Contains(err.Error(), c.finds) {
+		if err == nil != (c.finds == "") || (err != nil && !strings.Contains(err.Error(), c.finds)) {
 			t.Errorf("%s: %v", c.name, err)
 		}
 		if got := c.node.StatusOf(groups[1]); got != c.fate {

@@ -31,7 +31,7 @@ func (c *testCluster) tryPut(key, value string) error {
 		err := c.putOnce(key, value)
 		var elsewhere *partition.NotLeaderError
 		moves := errors.As(err, &elsewhere) || errors.Is(err, partition.ErrNoLeader) || errors.Is(err, partition.ErrUnknownOutcome)
-		if !moves && !errors.Is(err, wal.ErrBusy) || time.Now().After(deadline) {
+		if (!moves && !errors.Is(err, wal.ErrBusy)) || time.Now().After(deadline) {
 			return err
 		}
 	}

@@ -129,7 +129,7 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 			time.Sleep(time.Duration(rng.IntN(suite.Size(60, 20)*(round/2)+1)) * time.Millisecond)
 			var down []int
 			for i := range c.nodes {
-				if round%2 == 1 || i == rng.IntN(3) || i == 2 && len(down) == 0 {
+				if round%2 == 1 || i == rng.IntN(3) || (i == 2 && len(down) == 0) {
 					c.stop(i)
 					down = append(down, i)
 				}

@@ -102,7 +102,7 @@ func (s *ClusterScan) WriteReply(w *resp.Writer, keys *KeyList, next uint64, slo
 	tag := s.tag
 	partition := CursorPartition(next)
 	moved := partition != CursorPartition(s.Cursor)
-	if next == 0 && !s.Begins || moved && s.OneSlot {
+	if (next == 0 && !s.Begins) || (moved && s.OneSlot) {
 		w.BulkString("0")
 		keys.Write(w)
 		return

@@ -20,7 +20,7 @@ type Keyspace struct {
 // Release.
 func (k *Keyspace) StoreKeys(spec *command.Spec, args [][]byte) {
 	if k.Database == 0 && spec.FindKeys == nil {
-		if spec.LastKey == 1 && database.Plain(args[1]) || spec.FirstKey == 0 {
+		if (spec.LastKey == 1 && database.Plain(args[1])) || spec.FirstKey == 0 {
 			return // the usual cases: one key, or none
 		}
 	}

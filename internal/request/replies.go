@@ -39,7 +39,7 @@ func IsNull(reply []byte) bool {
 // array does not have n elements. A negative n accepts any number.
 func Elements(reply []byte, n int) (elements [][]byte, ok bool) {
 	head, rest, ok := resp.CutReply(reply)
-	if !ok || head.Kind != '*' || head.Null || n >= 0 && head.N != int64(n) {
+	if !ok || head.Kind != '*' || head.Null || (n >= 0 && head.N != int64(n)) {
 		return nil, false
 	}
 	for range head.N {

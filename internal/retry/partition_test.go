@@ -179,7 +179,7 @@ func TestPick_TopologyThatIsBehindDoesNotUndoWhatIsKnown(t *testing.T) {
 		}
 		p.Set(b, x.term, nil, nil)
 		p.KeepNewer(&old, (*peer).isNamed, (*peer).how)
-		if p.Leader() != x.want || x.want == a && (p.term != x.oldTerm || p.moved != x.moved) {
+		if p.Leader() != x.want || (x.want == a && (p.term != x.oldTerm || p.moved != x.moved)) {
 			t.Errorf("%s: %v of term %d", x.name, p.Leader(), p.term)
 		}
 	}

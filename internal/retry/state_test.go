@@ -141,7 +141,7 @@ func TestRetry_LearnsFromRefusals(t *testing.T) {
 			for _, random := range []uint64{0, 1 << 63, 1<<64 - 1} {
 				s := c.state
 				got := s.Next(c.elsewhere, c.hint, random)
-				if got.Wait < c.want.Wait/2 || got.Wait > c.want.Wait || c.hint != 0 && got.Wait != c.hint {
+				if got.Wait < c.want.Wait/2 || got.Wait > c.want.Wait || (c.hint != 0 && got.Wait != c.hint) {
 					t.Errorf("waits %v, want up to %v", got.Wait, c.want.Wait)
 				}
 				if got.Wait = c.want.Wait; got != c.want || s.AtLeader != c.atLeader {

@@ -393,7 +393,7 @@ func baseLoad(L thread) int {
 		piece := L.Get(-1)
 		L.Pop(1)
 		text, ok := toText(piece)
-		if piece == lua.LNil || ok && text == "" {
+		if piece == lua.LNil || (ok && text == "") {
 			return L.load(string(source), name)
 		}
 		if !ok {

@@ -126,7 +126,7 @@ const badName = "Library names can only contain letters, numbers, " +
 
 func validName(name string) bool {
 	return name != "" && !strings.ContainsFunc(name, func(r rune) bool {
-		return r >= 0x80 || r != '_' && !isDigit(byte(r)) && !isAlpha(byte(r))
+		return r >= 0x80 || (r != '_' && !isDigit(byte(r)) && !isAlpha(byte(r)))
 	})
 }
 

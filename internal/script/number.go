@@ -96,7 +96,7 @@ func scanNumber(s string) (f float64, length int) {
 		whole = 10*whole + int64(s[length]-'0')
 		length++
 	}
-	if length == 0 || length < len(s) && (s[length] == '.' || isAlnum(s[length])) {
+	if length == 0 || (length < len(s) && (s[length] == '.' || isAlnum(s[length]))) {
 		return resp.ScanDouble(s)
 	}
 	return float64(whole), length

@@ -128,7 +128,7 @@ func equivalent(redis, ours string) bool {
 	b := plain.ReplaceAllString(ours, "")
 	x, err1 := strconv.ParseFloat(a, 64)
 	y, err2 := strconv.ParseFloat(b, 64)
-	return a == b || err1 == nil && err2 == nil && math.Abs(x-y) <= 1e-15*math.Abs(x)
+	return a == b || (err1 == nil && err2 == nil && math.Abs(x-y) <= 1e-15*math.Abs(x))
 }
 
 var plain = regexp.MustCompile(`\$\d+\r\n|[-\r\n ]`)

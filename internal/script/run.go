@@ -59,7 +59,7 @@ func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 // protectRun calls the function on the stack, below its arguments.
 func (L thread) protectRun(arguments int) *lua.ApiError {
 	failure := L.protect(arguments, 1)
-	L.broken = L.broken || failure != nil && failure.Type == lua.ApiErrorPanic
+	L.broken = L.broken || (failure != nil && failure.Type == lua.ApiErrorPanic)
 	return failure
 }
 

@@ -120,7 +120,7 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 						return s.Status.Activity.Queued.Load() == 61
 					})
 					return queued || h.srv.shared.BlockedClients.Load() > 0 ||
-						h.runningScripts() > 0 && h.srv.shared.Buffers.Used() > 2<<20
+						(h.runningScripts() > 0 && h.srv.shared.Buffers.Used() > 2<<20)
 				})
 				others := h.srv.shared.Buffers.Available() - 100<<10
 				h.srv.shared.Buffers.Add(int(others))

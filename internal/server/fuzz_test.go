@@ -109,7 +109,7 @@ func commandFrame(id uint32, flags, version uint8, args ...string) []byte {
 func wellFormed(p metrics.Protocol, out []byte) error {
 	if p == metrics.ProtocolNative {
 		_, n, err := wire.ParseHello(out)
-		if err != nil || n == 0 && len(out) > 0 {
+		if err != nil || (n == 0 && len(out) > 0) {
 			return fmt.Errorf("server hello: %w", errors.Join(err, errShort))
 		}
 		for out = out[n:]; len(out) > 0; out = out[n:] {
@@ -167,7 +167,7 @@ func replyLength(out []byte, depth int) (int, error) {
 	}
 	count, err := strconv.Atoi(rest)
 	switch {
-	case err != nil || count < -1 || count == -1 && !strings.ContainsRune("$*", rune(kind)):
+	case err != nil || count < -1 || (count == -1 && !strings.ContainsRune("$*", rune(kind))):
 		return 0, fmt.Errorf("length %.20q of %q", rest, kind)
 	case count == -1:
 		return n, nil

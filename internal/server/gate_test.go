@@ -109,7 +109,7 @@ func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
 	release()
 	for i, c := range append(waiting, writer, native, hasty) {
 		got := c.send("")
-		if got == "" || i < len(want) && want[i] != "" && got != want[i] {
+		if got == "" || (i < len(want) && want[i] != "" && got != want[i]) {
 			t.Errorf("after the fsync: %q, want %q", got, want[i])
 		}
 	}

@@ -32,7 +32,7 @@ func (c *testConn) backupAll(token uint64, partition int, most uint32) map[strin
 	b := wire.BackupBody{Partition: uint32(partition), Token: token, Most: most}
 	for {
 		r, piece := c.backup(0, b)
-		if r.Status != wire.OK || most > 0 && len(piece.Data) > int(most) {
+		if r.Status != wire.OK || (most > 0 && len(piece.Data) > int(most)) {
 			t.Fatalf("%v %.100q, %d bytes", r.Status, r.Body, len(piece.Data))
 		}
 		all = append(all, piece.Data...)

@@ -300,7 +300,7 @@ func TestNative_ReceiptsSayWhatWasGiven(t *testing.T) {
 		if r := ask(get); r.Consistency != want || r.Term != 1 || r.Index != second.Index || string(r.Body) != "v" || r.Version != second.Version {
 			t.Errorf("a read at level %v: %+v", level, r)
 		}
-		if asked := p.levels(); len(asked) != 1 || asked[0].level != max(level, wire.Linearizable) || level == wire.SessionReads && asked[0].arg != second.Index {
+		if asked := p.levels(); len(asked) != 1 || asked[0].level != max(level, wire.Linearizable) || (level == wire.SessionReads && asked[0].arg != second.Index) {
 			t.Errorf("a read at level %v asked for %v", level, asked)
 		}
 	}

@@ -47,7 +47,7 @@ func (c *testConn) put(key, value string) wire.Response {
 // expect checks status and body of a reply.
 func expect(t *testing.T, what string, r wire.Response, status wire.Status, body string) {
 	t.Helper()
-	if r.Status != status || status < 16 && string(r.Body) != body {
+	if r.Status != status || (status < 16 && string(r.Body) != body) {
 		t.Errorf("%s: %v %q, want %v %q", what, r.Status, r.Body, status, body)
 	}
 }
@@ -388,7 +388,7 @@ func TestNative_HeadersAreHonoured(t *testing.T) {
 			if r.Flags&wire.ReplyReceipt == 0 || r.Term != 1 || r.Durability != durability[name] || r.Flags&wire.ReplyTiming == 0 {
 				t.Errorf("receipt and timing of a write: %+v", r)
 			}
-			if name == "always" && r.SyncNs == 0 || name == "in-memory" && r.ApplyNs == 0 {
+			if (name == "always" && r.SyncNs == 0) || (name == "in-memory" && r.ApplyNs == 0) {
 				t.Errorf("timing: %+v", r)
 			}
 			get := wire.Request{Op: wire.OpGet, Body: []byte("k"), Flags: wire.FlagReceipt}

@@ -91,7 +91,7 @@ func TestOutput_LimitsHoldOverTLS(t *testing.T) {
 			return h.srv.shared.Counters.Closed[reason].Load() > 0
 		})
 		out, err := io.ReadAll(conn)
-		if len(out) >= size*gets || reason == metrics.ClosedOutputLimit && (err != nil || !bytes.Contains(out, []byte("-ERR "))) {
+		if len(out) >= size*gets || (reason == metrics.ClosedOutputLimit && (err != nil || !bytes.Contains(out, []byte("-ERR ")))) {
 			t.Errorf("%v: %d bytes, %v", reason, len(out), err)
 		}
 		conn.Close()

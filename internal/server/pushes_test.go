@@ -64,7 +64,7 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 				shrinks := strings.Contains(test.listen, "TRACKING") && driver == "streams"
 				cut := ses.Disconnecting.Load()
 				used := h.srv.shared.Buffers.Used()
-				if !cut && (!shrinks || used > session.MaxUnreadMessages+1<<20) || sent < session.MaxUnreadMessages*9/10 {
+				if (!cut && (!shrinks || used > session.MaxUnreadMessages+1<<20)) || sent < session.MaxUnreadMessages*9/10 {
 					t.Fatalf("after %d MiB: disconnected %v, %d bytes in buffers", sent>>20, cut, used)
 				}
 				absent.conn.Close()

@@ -161,7 +161,7 @@ func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 		all := strings.TrimSuffix(strings.Repeat(lines, 100), ",")
 		x.ApplyLimited(command.Limits{Reply: 200_000, Work: 20_000}, &replies, strings.Split(all, ",")...)
 		last := replies[len(replies)-1]
-		if replies[0][0] == '-' || want == nil && last[0] == '-' || want != nil && last != replyOf(want) {
+		if replies[0][0] == '-' || (want == nil && last[0] == '-') || (want != nil && last != replyOf(want)) {
 			t.Errorf("%.50s: first %.40q, last %.40q", lines, replies[0], last)
 		}
 		x.Line("RENAMENX a string")

@@ -62,7 +62,7 @@ func TestTexts_SayWhereARunDiffersFromTheProduct(t *testing.T) {
 			if e.Tags != nil {
 				tag = e.Tags[row]
 			}
-			if (o.Bug != "") != (tag == Unsafe) || tag == Product && o.Fsync != "" && o.Fsync != "always" {
+			if (o.Bug != "") != (tag == Unsafe) || (tag == Product && o.Fsync != "" && o.Fsync != "always") {
 				t.Errorf("experiment %d: row %d has the tag %q, the bug %q and fsync %q",
 					e.Number, row, tag, o.Bug, o.Fsync)
 			}

@@ -72,8 +72,8 @@ func (r run) leader(at float64) int {
 // arrows returns the messages with a text that left in a period. "" is any text.
 func (r run) arrows(from, to int, text string, p period) []*lab.Arrow {
 	return slices.DeleteFunc(slices.Clone(r.Arrows), func(a *lab.Arrow) bool {
-		return from != anyone && a.From != from || to != anyone && a.To != to ||
-			text != "" && a.Text != text || !p.has(a.Left)
+		return (from != anyone && a.From != from) || (to != anyone && a.To != to) ||
+			(text != "" && a.Text != text) || !p.has(a.Left)
 	})
 }
 
@@ -92,7 +92,7 @@ func (r run) lost(from, to int, text string, p period) bool {
 // marks returns the marks of a kind in a period.
 func (r run) marks(place int, kind string, p period) []lab.Mark {
 	return slices.DeleteFunc(slices.Clone(r.Marks), func(m lab.Mark) bool {
-		return place != anyone && m.Place != place || m.Kind != kind || !p.has(m.At)
+		return (place != anyone && m.Place != place) || m.Kind != kind || !p.has(m.At)
 	})
 }
 

@@ -94,7 +94,7 @@ func (m *model) begin(s *state, epoch int, jobs set, coin bool) bool {
 		}
 	}
 	all := m.ops[jobs.first()].kind == backup
-	if !s.won.has(epoch) || n == m.batches || all && s.called&jobs != 0 {
+	if !s.won.has(epoch) || n == m.batches || (all && s.called&jobs != 0) {
 		return false
 	}
 	batch := &s.batches[n]
@@ -241,7 +241,7 @@ func (m *model) deliverPrepare(s *state, n, p int, lost bool) bool {
 func (m *model) giveUp(s *state, n, epoch int) bool {
 	batch := &s.batches[n]
 	o := &batch.by[epoch-1]
-	may := epoch == batch.id.epoch() || o.asks && m.shortcut == successorTimesOut
+	may := epoch == batch.id.epoch() || (o.asks && m.shortcut == successorTimesOut)
 	if !may || !batch.sent || o.outcome != open {
 		return false
 	}
@@ -271,7 +271,7 @@ func (m *model) deliverFinish(s *state, n, p, epoch int) bool {
 func (m *model) deliverFence(s *state, n, p, epoch int, lost bool) bool {
 	batch := &s.batches[n]
 	o := &batch.by[epoch-1]
-	if !s.won.has(epoch) || !batch.parts.has(p) || epoch <= batch.id.epoch() || !o.asks && !s.isPending(n) {
+	if !s.won.has(epoch) || !batch.parts.has(p) || epoch <= batch.id.epoch() || (!o.asks && !s.isPending(n)) {
 		return false
 	}
 	o.asks = true

@@ -199,7 +199,7 @@ func (m *model) fence(s *state, n, p, epoch int) answer {
 // split moves key d from partition A to the new partition D.
 func (m *model) split(s *state) bool {
 	parent := &s.parts[a]
-	if !parent.owns.has(d) || parent.pending != 0 && m.shortcut != splitWhilePending {
+	if !parent.owns.has(d) || (parent.pending != 0 && m.shortcut != splitWhilePending) {
 		return false
 	}
 	s.parts[d] = partition{

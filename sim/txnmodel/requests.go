@@ -8,7 +8,7 @@ func (m *model) local(s *state, i int, coin, lost bool) bool {
 	p := s.owner(o.partitionOfOp)
 	part := &s.parts[p]
 	l := m.locks(s, p)
-	if o.kind != job && s.answered.has(i) || l.sessions.has(i) {
+	if (o.kind != job && s.answered.has(i)) || l.sessions.has(i) {
 		return false
 	}
 	if part.sessions.has(i) {
@@ -63,7 +63,7 @@ func (m *model) collect(s *state, i, k, lag int) bool {
 	p := s.owner(k)
 	part := &s.parts[p]
 	single := m.shortcut == collectOnce // then it is a linearizable read of each key
-	if r.collected.has(k) || single && (lag > 0 || m.locks(s, p).written.has(k)) {
+	if r.collected.has(k) || (single && (lag > 0 || m.locks(s, p).written.has(k))) {
 		return false
 	}
 	s.call(i)

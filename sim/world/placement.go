@@ -105,7 +105,7 @@ func wrongMetaVoters(v *status.View) string {
 			places++
 		}
 	}
-	if want == 4 || len(inZone) >= 3 && places < 5 {
+	if want == 4 || (len(inZone) >= 3 && places < 5) {
 		want = 3
 	}
 	if have := len(v.Status.Meta.Voters); have != want {

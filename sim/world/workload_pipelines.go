@@ -238,7 +238,7 @@ func (l *pipelines) check(ctx context.Context) {
 			passedBatch := slices.ContainsFunc(l.w.replicaChecker.besideBatch, func(entry string) bool {
 				return strings.Contains(entry, p.marker)
 			})
-			if version == 0 || version < newest && !passedBatch {
+			if version == 0 || (version < newest && !passedBatch) {
 				l.w.fail("%s has the version %d, but an earlier write has %d", p.marker, version, newest)
 			}
 			newest = version
@@ -281,7 +281,7 @@ func (list *pushedList) problem(elements []string) string {
 		}
 		before := places[n-1]
 		why := list.pushes[n-1].reply.Error
-		if before > place || before == 0 && strings.Contains(why, "may or may not have taken effect") {
+		if before > place || (before == 0 && strings.Contains(why, "may or may not have taken effect")) {
 			return fmt.Sprintf("%d was pushed without %d before it, which has got %q", n, n-1, why)
 		}
 	}

@@ -175,7 +175,7 @@ func (l *replay) compare(want map[string]client.Entry) (err error) {
 				case e.Definitions() != nil: // no scan shows them
 				case !found && e.ExpireAt != 0 && time.Until(expiresAt) <= l.w.skew.ahead+time.Second:
 				case !found || w.Version != e.Version || !bytes.Equal(w.Value, value) ||
-					e.ExpireAt != 0 && !w.ExpiresAt.Equal(expiresAt):
+					(e.ExpireAt != 0 && !w.ExpiresAt.Equal(expiresAt)):
 					err = fmt.Errorf("it has %q in version %d with %.80q, and the cluster %+v", key, e.Version, value, w)
 				default:
 					w.Key = "" // compared

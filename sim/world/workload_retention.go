@@ -102,7 +102,7 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	for number, write := range l.writes {
 		tooNew := number == restored && write.sent.After(target.Add(2*time.Millisecond))
 		missed := number > restored && !write.acknowledged.IsZero() && write.acknowledged.Before(target.Add(-slack))
-		if tooNew || missed && (restored < 0 || !l.writes[restored].acknowledged.IsZero()) {
+		if tooNew || (missed && (restored < 0 || !l.writes[restored].acknowledged.IsZero())) {
 			w.fail("the state at %v has write %d, which write %d contradicts", target.Sub(w.began), restored, number)
 		}
 	}

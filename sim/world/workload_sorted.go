@@ -88,7 +88,7 @@ func sortedModel(state, request string) (reply, next string) {
 		reply = strconv.Itoa(score)
 	case "zadd":
 		reply = "0"
-		if at < 0 || args[2] == "gt" && score > all[at].score {
+		if at < 0 || (args[2] == "gt" && score > all[at].score) {
 			reply = "1"
 		} else if args[2] == "gt" {
 			return reply, state

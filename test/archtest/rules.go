@@ -82,7 +82,7 @@ func matches(patterns, pkg string) bool {
 	pkg = strings.TrimPrefix(pkg, "internal/")
 	for pattern := range strings.FieldsSeq(patterns) {
 		folder, below := strings.CutSuffix(pattern, "/...")
-		if pkg == folder || below && strings.HasPrefix(pkg, folder+"/") {
+		if pkg == folder || (below && strings.HasPrefix(pkg, folder+"/")) {
 			return true
 		}
 	}

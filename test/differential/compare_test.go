@@ -129,7 +129,7 @@ func withoutIdle(r reply) reply {
 func sameText(a, b string) bool {
 	x, err1 := strconv.ParseFloat(a, 64)
 	y, err2 := strconv.ParseFloat(b, 64)
-	return a == b || err1 == nil && err2 == nil && len(a) > 15 && strings.Contains(a, ".") && math.Abs(x-y) <= 1e-15*math.Abs(x)
+	return a == b || (err1 == nil && err2 == nil && len(a) > 15 && strings.Contains(a, ".") && math.Abs(x-y) <= 1e-15*math.Abs(x))
 }
 
 // isTime reports whether element i is an idle time or the time of a delivery: the value of a field with such a name, or
@@ -145,7 +145,7 @@ func near(a, b string) bool {
 	x, err1 := strconv.ParseInt(a, 10, 64)
 	y, err2 := strconv.ParseInt(b, 10, 64)
 	const tolerance = 5000 // ms; TTL and EXPIRETIME count seconds, and differ by less
-	return a == b || err1 == nil && err2 == nil && x >= 0 && y >= 0 && max(x, y)-min(x, y) < tolerance
+	return a == b || (err1 == nil && err2 == nil && x >= 0 && y >= 0 && max(x, y)-min(x, y) < tolerance)
 }
 
 func canonical(how string, r reply) string {

@@ -216,7 +216,7 @@ func TestClientPort_ShowsClusterClientsOneShardThatOutlastsItsMaster(t *testing.
 			//lint:ignore SA1019 most cluster clients send CLUSTER SLOTS
 			slots, err := openRedis(t, &redis.Options{Addr: addr}).ClusterSlots(ctx).Result()
 			if err != nil || len(slots) != 1 || slots[0].End != 16383 || len(slots[0].Nodes) != 3 ||
-				master != "" && slots[0].Nodes[0].Addr != master {
+				(master != "" && slots[0].Nodes[0].Addr != master) {
 				t.Fatalf("CLUSTER SLOTS at %s: %+v, %v; another node has named %s", addr, slots, err, master)
 			}
 			master = slots[0].Nodes[0].Addr

@@ -49,7 +49,7 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 					_, _ = pipe.Exec(t.Context()) // each reply has its error
 					for _, reply := range replies {
 						got, err := reply.Int()
-						if err != nil && err != redis.Nil || got < last || writes && got != last+1 {
+						if (err != nil && err != redis.Nil) || got < last || (writes && got != last+1) {
 							t.Errorf("%v after %d", reply, last)
 							return
 						}
@@ -145,7 +145,7 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 					_, err := pipe.Exec(ctx)
 					a, _ := earlier.Int() // 0 before the first write
 					b, _ := later.Int()
-					if a < b || err != nil && err != redis.Nil {
+					if a < b || (err != nil && err != redis.Nil) {
 						t.Errorf("%v, then %v", later, earlier)
 						return
 					}

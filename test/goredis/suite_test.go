@@ -171,7 +171,7 @@ func parseReport(t *testing.T, data []byte) (results []result) {
 	}
 	for _, spec := range suites[0].SpecReports {
 		passed := spec.State == "passed"
-		if spec.State == "skipped" || spec.State == "pending" || passed && spec.LeafNodeType != "It" {
+		if spec.State == "skipped" || spec.State == "pending" || (passed && spec.LeafNodeType != "It") {
 			continue
 		}
 		r := result{name: strings.Join(append(spec.ContainerHierarchyTexts, spec.LeafNodeText), " ")}

@@ -104,7 +104,7 @@ func compare(t *testing.T, w way, a aspect, steps []step, want, got []outcome, u
 	n := 0
 	early := map[string]bool{}
 	for i, st := range steps {
-		if want[i][a] == got[i][a] || st.late && a != reply && a != statistics {
+		if want[i][a] == got[i][a] || (st.late && a != reply && a != statistics) {
 			continue
 		}
 		if st.lateFields && a == statistics && joinLookups(want[i][a]) == joinLookups(got[i][a]) {

@@ -127,7 +127,7 @@ func TestSync_RefusesReplicasAndUsersWithoutTheRight(t *testing.T) {
 		"-ERR Command not allow": {fileOnly, "MULTI"},
 		"":                       {"ACL SETUSER saver on >p +sync +replconf", "AUTH saver p", fileOnly},
 	} {
-		if _, got := synchronize(t, addr, commands...); !strings.HasPrefix(got, want) || want == "" && got != "" {
+		if _, got := synchronize(t, addr, commands...); !strings.HasPrefix(got, want) || (want == "" && got != "") {
 			t.Errorf("%q: %q, want %q", commands, got, want)
 		}
 	}
@@ -150,7 +150,7 @@ func TestScan_NeverMixesTwoMoments(t *testing.T) {
 			entries++
 			return nil
 		})
-		if !errors.Is(err, want) || err == nil && entries != 50 {
+		if !errors.Is(err, want) || (err == nil && entries != 50) {
 			t.Errorf("partition %d loses its image: %d entries, %v", partition, entries, err)
 		}
 	}

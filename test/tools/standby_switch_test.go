@@ -345,7 +345,7 @@ func TestStandby_HasAProblemWhileItCannotBeUsed(t *testing.T) {
 				if err := errors.Join(err, json.Unmarshal(text, &status)); err != nil {
 					return err
 				}
-				if got := status.Standby.Problem; !strings.Contains(got, want) || want == "" && got != "" {
+				if got := status.Standby.Problem; !strings.Contains(got, want) || (want == "" && got != "") {
 					return fmt.Errorf("the problem is %q, want %q", got, want)
 				}
 				return nil

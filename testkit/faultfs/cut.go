@@ -121,7 +121,7 @@ func (c *cut) directory(within string, synced, there bool) error {
 	}
 	seen := map[string]bool{}
 	for _, name := range append(was.all, is.all...) {
-		if seen[name] || !was.dirs[name] && !is.dirs[name] {
+		if seen[name] || (!was.dirs[name] && !is.dirs[name]) {
 			continue
 		}
 		seen[name] = true

@@ -44,8 +44,8 @@ type Rule struct {
 }
 
 func (r *Rule) matches(op vfs.Op, within string, after bool) bool {
-	if r.After != after || len(r.Kinds) == 0 && !op.Kind.Changes() ||
-		len(r.Kinds) > 0 && !slices.Contains(r.Kinds, op.Kind) {
+	if r.After != after || (len(r.Kinds) == 0 && !op.Kind.Changes()) ||
+		(len(r.Kinds) > 0 && !slices.Contains(r.Kinds, op.Kind)) {
 		return false
 	}
 	if r.Path == "" {

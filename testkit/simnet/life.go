@@ -89,7 +89,7 @@ func (c *conn) vanish() {
 
 // forget removes the connection from the machine when the kernel has nothing more to do for it.
 func (c *conn) forget() {
-	if c.err != nil || c.closed && (c.peer == nil || c.out.ended) {
+	if c.err != nil || (c.closed && (c.peer == nil || c.out.ended)) {
 		c.host.conns = slices.DeleteFunc(c.host.conns, func(other *conn) bool { return other == c })
 	}
 }
@@ -124,11 +124,11 @@ func (c *conn) hear() { c.heard, c.probes = c.host.net.now(), 0 }
 func (c *conn) probe() {
 	n := c.host.net
 	k := &c.keepAlive
-	if c.err != nil || c.host.off || c.closed && c.out.ended {
+	if c.err != nil || c.host.off || (c.closed && c.out.ended) {
 		return
 	}
 	quiet := n.now() - c.heard
-	if quiet < k.Idle && c.probes == 0 || c.unacked() > 0 { // retransmissions find out too
+	if (quiet < k.Idle && c.probes == 0) || c.unacked() > 0 { // retransmissions find out too
 		n.after(max(k.Idle-quiet, k.Interval), c.probe)
 		return
 	}

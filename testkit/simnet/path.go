@@ -110,5 +110,5 @@ const (
 // loses draws whether a segment of size bytes is lost on its way.
 func (n *Network) loses(r route, size int) bool {
 	p := n.state(r)
-	return p.Cut || p.MTU > 0 && min(size, packetData)+packetHeader > p.MTU || p.Loss > 0 && n.random.Float64() < p.Loss
+	return p.Cut || (p.MTU > 0 && min(size, packetData)+packetHeader > p.MTU) || (p.Loss > 0 && n.random.Float64() < p.Loss)
 }

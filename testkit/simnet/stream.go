@@ -88,11 +88,11 @@ func (s *stream) advance() {
 			s.full = true
 			return
 		}
-		if s.to.host.off && s.net.hosts[s.way.to] == nil || s.net.loses(s.way, len(g.data)) {
+		if (s.to.host.off && s.net.hosts[s.way.to] == nil) || s.net.loses(s.way, len(g.data)) {
 			s.retransmit()
 			return
 		}
-		if s.to.host.off || s.to.gone() && g.data != nil {
+		if s.to.host.off || (s.to.gone() && g.data != nil) {
 			s.refuse()
 			return
 		}

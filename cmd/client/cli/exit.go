@@ -311,7 +311,7 @@ func (a *app) report(err error) int {
 	if e.Exit == exitDenied && a.command != "" {
 		e.Message = refusedOperation.ReplaceAllString(e.Message, "$1'"+a.command+"'")
 	}
-	a.session.broken = e.endsScript || e.Exit == exitUnreachable && a.session.client == nil
+	a.session.broken = e.endsScript || (e.Exit == exitUnreachable && a.session.client == nil)
 	if a.json {
 		writeJSON(a.env.Err, map[string]explanation{"error": e})
 		return e.Exit

@@ -61,7 +61,7 @@ func (h *lineHistory) add(line string) error {
 func mayHavePassword(line string) bool {
 	return slices.ContainsFunc(strings.Fields(strings.ToLower(line)), func(word string) bool {
 		return slices.Contains([]string{"auth", "auth2", "setuser", "requirepass", "masterauth"}, word) ||
-			strings.Contains(word, "://") && strings.Contains(word, "@")
+			(strings.Contains(word, "://") && strings.Contains(word, "@"))
 	})
 }
 

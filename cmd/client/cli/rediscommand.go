@@ -141,7 +141,7 @@ func waits(spec *command.Spec) bool {
 
 // mayWrite reports whether a command can change data or settings.
 func mayWrite(spec *command.Spec) bool {
-	return spec == nil || spec.Flags&(command.FlagWrite|command.FlagAdmin) != 0 && spec.Name != "monitor" ||
+	return spec == nil || (spec.Flags&(command.FlagWrite|command.FlagAdmin) != 0 && spec.Name != "monitor") ||
 		spec.Kind == command.KindEngine || spec.Name == "exec" || spec.Name == "publish"
 }
 
@@ -183,8 +183,8 @@ func (s *session) replyError(text string, words []string) error {
 	class := resp.ServerError(text).Class()
 	e := &explanation{Exit: exitError, Status: class, Message: printable(text), isReply: true}
 	// After a failed SELECT or MULTI, the next lines would have another effect than intended.
-	e.endsScript = words == nil || !s.remote.inMulti &&
-		slices.Contains([]string{"select", "multi", "watch"}, strings.ToLower(words[0]))
+	e.endsScript = words == nil || (!s.remote.inMulti &&
+		slices.Contains([]string{"select", "multi", "watch"}, strings.ToLower(words[0])))
 	switch {
 	case wire.UnknownText(text) == text:
 		e.Exit = exitUnknown

@@ -193,7 +193,7 @@ func forCobra(root *cobra.Command, args []string) ([]string, error) {
 	}
 	for _, word := range words[1:] { // DEL k --addr other:8342 must not delete three keys here
 		name, _, _ := strings.Cut(word, "=")
-		if name == "--help" || strings.HasPrefix(name, "--") && flags.Lookup(name[2:]) != nil {
+		if name == "--help" || (strings.HasPrefix(name, "--") && flags.Lookup(name[2:]) != nil) {
 			return nil, usagef("write %s before the command; if it is an argument, write -- before the command", name)
 		}
 	}

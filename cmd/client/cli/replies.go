@@ -25,9 +25,9 @@ type replyFormat struct {
 // choose completes the format. Scripts get RESP2, as from redis-cli. People and JSON get RESP3, in which a
 // hash is a map.
 func (f *replyFormat) choose(terminal, asJSON bool) {
-	f.raw = f.raw || !terminal && !f.readable
+	f.raw = f.raw || (!terminal && !f.readable)
 	f.version = 2
-	if f.resp3 || !f.resp2 && (asJSON || terminal && !f.raw) {
+	if f.resp3 || (!f.resp2 && (asJSON || (terminal && !f.raw))) {
 		f.version = 3
 	}
 }
@@ -41,7 +41,7 @@ var textCommands = []string{
 // formatReply returns a reply as it is printed. It may change v. spec may be nil.
 func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
 	f := &a.session.replies
-	isText := v.Kind == '=' || v.Kind == '$' && spec != nil && slices.Contains(textCommands, spec.FullName())
+	isText := v.Kind == '=' || (v.Kind == '$' && spec != nil && slices.Contains(textCommands, spec.FullName()))
 	switch {
 	case a.json:
 		return append(appendJSON(nil, v), '\n')

@@ -157,7 +157,7 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 	}
 	err = a.undoTo(ctx, job, past, archived, target)
 	// After a failure, or after only some keys, another run may follow.
-	if readOnly || err == nil && len(job.only.Prefixes)+len(job.only.Databases) == 0 {
+	if readOnly || (err == nil && len(job.only.Prefixes)+len(job.only.Databases) == 0) {
 		release()
 	}
 	return err

@@ -59,7 +59,7 @@ func TestSettings_TableIsWellFormed(t *testing.T) {
 	}
 	for _, s := range Settings() {
 		for _, n := range []string{s.Name, s.Redis} {
-			if n == "" || n == s.Name && n == s.Redis && names[n] {
+			if n == "" || (n == s.Name && n == s.Redis && names[n]) {
 				continue
 			}
 			if names[n] {

@@ -47,7 +47,7 @@ func (t *Table[T]) suggestion(written string, spell func(name string) string, ot
 	}
 	for _, s := range t.Rows {
 		own := spell(s.Name)
-		if !slices.Contains(riskySettings, s.Name) || len(written) <= maxTyped && typos(written, own) <= 1 {
+		if !slices.Contains(riskySettings, s.Name) || (len(written) <= maxTyped && typos(written, own) <= 1) {
 			add(own, own)
 		}
 	}

@@ -230,7 +230,7 @@ func everyAddress(addr string) bool {
 		return false
 	}
 	ip, err := netip.ParseAddr(host)
-	return host == "" || err == nil && ip.IsUnspecified()
+	return host == "" || (err == nil && ip.IsUnspecified())
 }
 
 // loopback reports whether addr can be reached only from this machine. A host name other than localhost

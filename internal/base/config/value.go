@@ -149,7 +149,7 @@ func (v sizeValue) check() error {
 
 // checkRange checks the limits of a number. With zeroOK, 0 is accepted too, and zero says what it means.
 func checkRange[N ~int | ~int64](n, low, high N, format func(N) string, zeroOK bool, zero string) error {
-	if low <= n && n <= high || n == 0 && zeroOK {
+	if (low <= n && n <= high) || (n == 0 && zeroOK) {
 		return nil
 	}
 	err := fmt.Errorf("%s is outside %s to %s", format(n), format(low), format(high))

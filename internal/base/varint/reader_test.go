@@ -16,7 +16,7 @@ func FuzzReader_ReadsWholeMessagesAndRefusesCutOnes(f *testing.F) {
 		for end := range len(message) + 1 {
 			r := Reader{Unread: message[:end]}
 			same := r.Byte() == 7 && r.Number() == number && r.Signed() == signed && string(r.Bytes()) == text
-			if whole := end == len(message); r.Failed == whole || whole && !same || len(r.Unread) > 0 {
+			if whole := end == len(message); r.Failed == whole || (whole && !same) || len(r.Unread) > 0 {
 				t.Fatalf("%d bytes of %x: %+v", end, message, r)
 			}
 		}

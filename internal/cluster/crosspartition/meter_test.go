@@ -30,7 +30,7 @@ func TestPolicy_ChangesOnlyAfterItsTime(t *testing.T) {
 		before := together
 		for period := 1; period <= step.periods; period++ {
 			together = p.Observe(together, step.across, step.within)
-			if last := period == step.periods; last && together != step.want || !last && together != before {
+			if last := period == step.periods; (last && together != step.want) || (!last && together != before) {
 				t.Fatalf("step %d, period %d: together is %v", i, period, together)
 			}
 		}

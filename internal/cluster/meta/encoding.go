@@ -36,7 +36,7 @@ func Decode(b []byte) (*State, error) {
 	s := new(State)
 	e := encodedState{State: s}
 	err := decodeStrict(b, &e)
-	if e.Version > StateVersion || err == nil && e.Version != StateVersion {
+	if e.Version > StateVersion || (err == nil && e.Version != StateVersion) {
 		return nil, fmt.Errorf("state of the meta group: %w: its version is %d, this program knows %d",
 			ErrNotUnderstood, e.Version, StateVersion)
 	}

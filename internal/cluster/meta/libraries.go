@@ -31,7 +31,7 @@ func (c *SetLibraries) apply(s *State) (bool, Result) {
 	if c.Replayed != s.Standby() {
 		return refuse(Invalid, "a standby takes the function libraries of its source, and no other cluster does")
 	}
-	if seen := s.Libraries; seen == nil && c.Seen != 0 || seen != nil && c.Seen != seen.Revision {
+	if seen := s.Libraries; (seen == nil && c.Seen != 0) || (seen != nil && c.Seen != seen.Revision) {
 		return refuse(Stale, "another client has changed the function libraries; try again")
 	}
 	l := &Libraries{s.Index, c.Libraries}
@@ -53,7 +53,7 @@ func (c *SetLibraries) ApplyAlone(s *State, id RequestID) Result {
 func (l *Libraries) check() Result {
 	size := 0
 	for i, lib := range l.All {
-		if !validText(lib.Name, maxLibraryName) || lib.Name == "" || i > 0 && l.All[i-1].Name >= lib.Name {
+		if !validText(lib.Name, maxLibraryName) || lib.Name == "" || (i > 0 && l.All[i-1].Name >= lib.Name) {
 			return newResult(Invalid,
 				"the function libraries are not in the order of their names, or a name is not text of 1 to %d bytes",
 				maxLibraryName)

@@ -89,7 +89,7 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 		if slices.ContainsFunc(t.Replicas[:i], func(o Replica) bool { return o.Node == r.Node || o.ID == r.ID }) {
 			return 0, fmt.Errorf("node %v or replica %d twice", r.Node, r.ID)
 		}
-		if r.Role > Learner || t.Group != 0 && r.Role != Voter {
+		if r.Role > Learner || (t.Group != 0 && r.Role != Voter) {
 			return 0, fmt.Errorf("replica %d is a %v: a partition's target has voters only", r.ID, r.Role)
 		}
 		if find(pl.Actual, r.Node, r.ID) >= 0 || find(pl.Target, r.Node, r.ID) >= 0 {

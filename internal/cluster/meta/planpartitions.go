@@ -126,7 +126,7 @@ func (p *planner) setTarget(partition int, target []Replica) {
 func (p *planner) targetObsolete(pl *Placement) bool {
 	lost := p.majority(pl.Actual) && !p.majority(pl.Target)
 	for _, r := range votersOf(pl.Target) {
-		if !slices.Contains(pl.Actual, r) && !p.wanted(r.Node) || lost && p.dead(r.Node) {
+		if (!slices.Contains(pl.Actual, r) && !p.wanted(r.Node)) || (lost && p.dead(r.Node)) {
 			return true
 		}
 	}

@@ -100,7 +100,7 @@ func TestSplitPolicy_EveryNodeOfAGrowingClusterLeadsAndHasItsShare(t *testing.T)
 		leads, holds := s.leadsAndHolds()
 		for id, replicas := range holds { // the partitions are equal
 			share := float64(replicas*nodes) / float64(3*partitions)
-			if len(holds) != nodes || share < 0.75 || share > 1.25 || leads[id] == 0 && nodes > 3 {
+			if len(holds) != nodes || share < 0.75 || share > 1.25 || (leads[id] == 0 && nodes > 3) {
 				t.Errorf("%d nodes: one of %d has %.2f of the mean, and leads %d", nodes, len(holds), share, leads[id])
 			}
 		}

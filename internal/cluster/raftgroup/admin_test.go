@@ -87,7 +87,7 @@ func (a *admin) promote(id, out uint64) bool {
 		return false
 	}
 	ready := false
-	l.host.Progress(testGroup, func(p Progress) { ready = ready || p.ID == id && p.CaughtUp })
+	l.host.Progress(testGroup, func(p Progress) { ready = ready || (p.ID == id && p.CaughtUp) })
 	if !ready {
 		return false
 	}

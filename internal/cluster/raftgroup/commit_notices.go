@@ -48,7 +48,7 @@ func isSuperseded(m *raftpb.Message, later []*raftpb.Message) bool {
 	for _, next := range later {
 		if next.GetType() == raftpb.MsgApp && next.GetTo() == m.GetTo() && next.GetTerm() == m.GetTerm() {
 			entries := len(m.GetEntries())
-			return entries == 0 || next.GetIndex() == m.GetIndex() && len(next.GetEntries()) >= entries
+			return entries == 0 || (next.GetIndex() == m.GetIndex() && len(next.GetEntries()) >= entries)
 		}
 	}
 	return false

@@ -51,7 +51,7 @@ func TestDamage_IsOnlyTheSnapshotsWhenTheLogIsWhole(t *testing.T) {
 			d.Add(&c.recs[i])
 		}
 		hard, only := d.Lost()
-		if only != (c.replica != 0) || only && (hard.Replica != c.replica || hard != newest) {
+		if only != (c.replica != 0) || (only && (hard.Replica != c.replica || hard != newest)) {
 			t.Errorf("%s: only the snapshot %v, hard state %+v", c.name, only, hard)
 		}
 	}

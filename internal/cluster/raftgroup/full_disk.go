@@ -55,7 +55,7 @@ func (w *logWriter) checkSpace() {
 	free, left, limited := w.log.FreeBytes()
 	w.freeBytes = free + left
 	w.claimed = 0
-	full := len(w.backlog) > 0 || limited && (free < w.reserve/4 || w.full && free < w.reserve)
+	full := len(w.backlog) > 0 || (limited && (free < w.reserve/4 || (w.full && free < w.reserve)))
 	if full != w.full {
 		w.full = full
 		w.disk.Full(full, free+left)
@@ -108,7 +108,7 @@ type Disks struct {
 func (k *Disks) Refusal(conf *Configuration) error {
 	most := conf.isQuorum(func(id uint64) (hasSpace bool) {
 		node, _ := conf.Node(id)
-		return node == k.Self && !k.Full || node != k.Self && !k.PeerFull(node)
+		return (node == k.Self && !k.Full) || (node != k.Self && !k.PeerFull(node))
 	})
 	switch {
 	case most && !k.Full:

@@ -231,7 +231,7 @@ func TestRaft_FollowersStayActiveWhileTheLeaderChecksItsMajority(t *testing.T) {
 		b.beat()
 		b.pass(50)
 		active := false
-		b.h.Progress(testGroup, func(p Progress) { active = active || p.ID == 2 && p.Active && p.CaughtUp })
+		b.h.Progress(testGroup, func(p Progress) { active = active || (p.ID == 2 && p.Active && p.CaughtUp) })
 		if !active {
 			t.Fatal("replica 2 does not count as active")
 		}
@@ -276,7 +276,7 @@ func TestRaft_ConfigurationIsSealedByAnEntryBehindIt(t *testing.T) {
 	}
 	told := false
 	for _, m := range b.sent(raftpb.MsgApp) {
-		told = told || m.GetTo() == 2 && len(m.GetEntries()) > 0 && m.GetCommit() >= s.Conf.Index
+		told = told || (m.GetTo() == 2 && len(m.GetEntries()) > 0 && m.GetCommit() >= s.Conf.Index)
 	}
 	if !told {
 		t.Error("no entry behind it says that it is committed")

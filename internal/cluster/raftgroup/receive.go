@@ -94,7 +94,7 @@ func (c *readContexts) record(m *raftpb.Message) {
 // Before a restart, the same replica may have asked about more reads, or in another order.
 func (c *readContexts) includes(m *raftpb.Message) bool {
 	return len(m.GetContext()) != 8 ||
-		m.GetTerm() == c.term && le.Uint64(m.GetContext()) <= c.upTo
+		(m.GetTerm() == c.term && le.Uint64(m.GetContext()) <= c.upTo)
 }
 
 // overwrites reports whether the message would replace entries of this log with other ones.

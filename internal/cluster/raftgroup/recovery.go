@@ -201,7 +201,7 @@ func (r *Recovery) otherHistory(rec *wal.Record) bool {
 		return false
 	}
 	if rec.Index == r.base.Index+1 {
-		r.diverged = r.termAtBase != 0 && r.termAtBase != r.base.Term || rec.Term < r.base.Term
+		r.diverged = (r.termAtBase != 0 && r.termAtBase != r.base.Term) || rec.Term < r.base.Term
 	}
 	return r.diverged
 }
@@ -355,7 +355,7 @@ func (r *Recovery) NeedsCommits() bool { return r.raft }
 // Diverged reports whether the log belongs to a different history than the snapshot. Then the caller must
 // write a RecordReset before any other record.
 func (r *Recovery) Diverged() bool {
-	return r.diverged || r.raft && r.termAtBase != 0 && r.termAtBase != r.base.Term
+	return r.diverged || (r.raft && r.termAtBase != 0 && r.termAtBase != r.base.Term)
 }
 
 // Gone returns the highest id of a removed replica; 0: none.

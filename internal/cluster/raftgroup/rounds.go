@@ -200,7 +200,7 @@ func (r *replica) addQuestions() {
 		if v.id == r.c.Hard.Replica || !r.conf.votes(v.id) {
 			continue
 		}
-		if p := q.peer(v.node); last == 0 || p.rank != 0 && p.rank <= last {
+		if p := q.peer(v.node); last == 0 || (p.rank != 0 && p.rank <= last) {
 			e := roundEntry{group: r.c.Group, to: v.id, from: r.c.Hard.Replica, term: r.term}
 			p.entries = e.append(p.entries)
 		}

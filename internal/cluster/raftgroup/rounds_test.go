@@ -196,7 +196,7 @@ func TestReadRound_ReplicaSaysYesToTheLeaderThatItFollowsAlone(t *testing.T) {
 				t.Fatalf("sent: %+v", sent)
 			}
 			want := []roundEntry{{group: testGroup, to: 2, from: 1, term: 2}}
-			if got := sent[0].entries(); c.yes != slices.Equal(got, want) || !c.yes && len(got) > 0 {
+			if got := sent[0].entries(); c.yes != slices.Equal(got, want) || (!c.yes && len(got) > 0) {
 				t.Errorf("says %+v", got)
 			}
 		})

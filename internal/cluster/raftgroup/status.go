@@ -76,7 +76,7 @@ func (h *Host) Status(group uint32) (Status, bool) {
 		Conf:         r.conf,
 	}
 	q := &r.proposals
-	s.Queued = len(q.queue)+q.stepped.Len() > 0 || q.gate != nil && q.gate.HasReleased()
+	s.Queued = len(q.queue)+q.stepped.Len() > 0 || (q.gate != nil && q.gate.HasReleased())
 	if s.Leads {
 		s.Term = r.term // the term of its leadership: Raft may have seen a later one since the last Work
 	}

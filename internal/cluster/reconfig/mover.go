@@ -129,7 +129,7 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 			Report: &meta.GroupReport{Group: uint64(st.Group), Index: st.Conf.Index, Replicas: actual(st.Conf)},
 		}
 	}
-	if st.Conf.Index == s.conf && now.Sub(s.at) < stepTimeout || pl.Revision < st.Conf.Revision {
+	if (st.Conf.Index == s.conf && now.Sub(s.at) < stepTimeout) || pl.Revision < st.Conf.Revision {
 		return Action{}
 	}
 	if id := damaged(st, v); id != 0 {
@@ -281,11 +281,11 @@ func (m *Mover) nextTransfer(st *raftgroup.Status, pl *meta.Placement, v *View, 
 	if empty {
 		delay = emptyTransferDelay
 	}
-	pinned = pinned || mine >= 0 && (m.KeepLeaders || now.Sub(s.changed) < delay)
-	if (pinned || !s.transferred.After(now) && now.Sub(s.transferred) < TransferInterval) && !v.Declines {
+	pinned = pinned || (mine >= 0 && (m.KeepLeaders || now.Sub(s.changed) < delay))
+	if (pinned || (!s.transferred.After(now) && now.Sub(s.transferred) < TransferInterval)) && !v.Declines {
 		return Action{}
 	}
-	if !v.Declines && (mine == 0 || mine > 0 && st.Group == metaGroup) {
+	if !v.Declines && (mine == 0 || (mine > 0 && st.Group == metaGroup)) {
 		return Action{}
 	}
 	progress := v.progress(st)

@@ -157,7 +157,7 @@ func (pl *placement) surplus(p int) int {
 	worst := -1
 	for at, n := range pl.sets[p] {
 		z := pl.nodes[n].zone
-		tooMany := counts[z] > pl.zones[z].hi || used > places && counts[z] > pl.zones[z].lo
+		tooMany := counts[z] > pl.zones[z].hi || (used > places && counts[z] > pl.zones[z].lo)
 		if tooMany && (worst < 0 || pl.nodes[n].held.excess() >= pl.nodes[pl.sets[p][worst]].held.excess()) {
 			worst = at
 		}
@@ -218,7 +218,7 @@ func (pl *placement) mayReplace(p, a, b int) bool {
 	}
 	za := pl.nodes[a].zone
 	zb := pl.nodes[b].zone
-	return za == zb || pl.inZone(p, za) > pl.zones[za].lo && pl.inZone(p, zb) < pl.zones[zb].hi
+	return za == zb || (pl.inZone(p, za) > pl.zones[za].lo && pl.inZone(p, zb) < pl.zones[zb].hi)
 }
 
 // replace moves p's replica from a to b. b becomes the last in the order, because a new replica should not

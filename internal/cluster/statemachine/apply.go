@@ -215,7 +215,7 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 		g.forget(upTo)
 	}
 	o, begins := command.WatchOf(entry)
-	if !begins && g.watches == nil || g.inShared {
+	if (!begins && g.watches == nil) || g.inShared {
 		return g.applier.Apply(t, index, entry, sink) // nearly always
 	}
 	g.saveWatched(t, entry)

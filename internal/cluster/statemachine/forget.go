@@ -45,7 +45,7 @@ func (s *Sessions) eachWithValue(f func(*session, *outcome)) {
 
 // mayHaveValue is false for the most common replies, such as +OK, :1 and $-1.
 func mayHaveValue(reply []byte) bool {
-	return len(reply) > len("+OK\r\n") || len(reply) > 0 && !bytes.HasSuffix(reply, []byte("\r\n"))
+	return len(reply) > len("+OK\r\n") || (len(reply) > 0 && !bytes.HasSuffix(reply, []byte("\r\n")))
 }
 
 // oldestTime returns the log time of the first change in the queue, which is not empty.

@@ -144,7 +144,7 @@ func (s *Sessions) canStore(ses *session, id command.Session, bytes int64) bool 
 	if used >= s.nodeLimit(class) && used+bytes > s.stored[class] {
 		return false
 	}
-	return used < total || class == largeReply && used-s.largestShare(ses, own) < total
+	return used < total || (class == largeReply && used-s.largestShare(ses, own) < total)
 }
 
 // largestShare returns the most bytes of large replies in one session, if ses has own bytes. One
@@ -247,10 +247,10 @@ func (s *Sessions) reclaim(entry []byte, timestamp int64) {
 	var full [sizeClasses]bool
 	for class := smallReply; class < sizeClasses; class++ {
 		_, total := s.limits(class)
-		full[class] = s.stored[class] >= total || s.stored[class] > 0 && s.nodeLimit(class) == command.NoReplyBudget
+		full[class] = s.stored[class] >= total || (s.stored[class] > 0 && s.nodeLimit(class) == command.NoReplyBudget)
 	}
 	tooMany := s.outcomes >= maxOutcomesTotal*3/4
-	if !full[smallReply] && !full[largeReply] && !tooMany || checkedByLock(entry) {
+	if (!full[smallReply] && !full[largeReply] && !tooMany) || checkedByLock(entry) {
 		return
 	}
 	s.reclaimedAt = timestamp

@@ -150,7 +150,7 @@ func (s *Sessions) begin(
 
 // atOutcomeLimit reports whether a new write of ses replaces its oldest outcome.
 func (s *Sessions) atOutcomeLimit(ses *session) bool {
-	return ses.count() >= maxOutcomes || s.outcomes >= maxOutcomesTotal && ses.count() > 0
+	return ses.count() >= maxOutcomes || (s.outcomes >= maxOutcomesTotal && ses.count() > 0)
 }
 
 // find returns a session, or nil.

@@ -221,7 +221,7 @@ func TestWatches_ForgetTheOldestChanges(t *testing.T) {
 		t.Errorf("%d bytes, the limit is %d", size, watchBytes)
 	}
 	c, ok := w.g.Changes("k", false, wire.WatchPosition{Index: n}, 150<<10)
-	if !ok || len(c.Bodies) != 2 || c.Next != (wire.WatchPosition{Index: n + 2}) && c.Next.Index != n+2 {
+	if !ok || len(c.Bodies) != 2 || (c.Next != (wire.WatchPosition{Index: n + 2}) && c.Next.Index != n+2) {
 		t.Fatalf("%v, %d changes, then %v", ok, len(c.Bodies), c.Next)
 	}
 	long := make([]byte, maxWatchedValue+1)

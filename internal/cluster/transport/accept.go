@@ -198,7 +198,7 @@ func (t *Transport) checkHello(h hello) (*peer, *RefusedError) {
 				"upgrade this node first, by way of a release between the two",
 			h.lowest, h.highest, t.oldest(), t.newest())
 	case h.from.IsZero() || h.purpose < purposeFrames || h.purpose > purposeUrgent ||
-		h.purpose == purposeRequests && t.options.Requests == nil:
+		(h.purpose == purposeRequests && t.options.Requests == nil):
 		return refuse(BadRequest, "the hello lacks a node id or a known purpose")
 	case h.from == self && h.boot == t.options.Boot:
 		return refuse(OwnAddress, "this is your own address")

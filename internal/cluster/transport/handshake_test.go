@@ -333,7 +333,7 @@ func TestHandshake_ConnectionsAreBoundedAndTheRefusedAreTold(t *testing.T) {
 		h    hello
 		want RefusalCode
 	}{{h, 0}, {h, Busy}, {outsider, 0}, {outsider, Busy}, {call, 0}, {call, Busy}} {
-		if a := shake(t, dialRaw(t, z.Addr()), step.h); a.code != step.want || a.code == Busy && !strings.Contains(a.text, "limit") {
+		if a := shake(t, dialRaw(t, z.Addr()), step.h); a.code != step.want || (a.code == Busy && !strings.Contains(a.text, "limit")) {
 			t.Errorf("step %d: %v %q", i, a.code, a.text)
 		}
 	}
@@ -355,7 +355,7 @@ func TestHandshake_WhatIsNoNodeIsCutOffAndNamedInTheLog(t *testing.T) {
 		z := startNode(t, newBook(), 2)
 		c := dialRaw(t, z.Addr())
 		c.Write([]byte(said))
-		if n, err := io.Copy(io.Discard, c); n != 0 || err != nil && !strings.Contains(err.Error(), "reset") {
+		if n, err := io.Copy(io.Discard, c); n != 0 || (err != nil && !strings.Contains(err.Error(), "reset")) {
 			t.Errorf("%q: %d bytes came back, %v", said, n, err)
 		}
 		suite.Eventually(t, want, func() bool { return strings.Contains(z.logs.String(), want) })

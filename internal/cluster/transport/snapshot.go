@@ -85,7 +85,7 @@ func (c *conn) sendBody(header []byte, size int64, body io.Reader, pace func(int
 			return true, fmt.Errorf("reading the snapshot that is being sent: %w", err)
 		}
 		sent += int64(n)
-		if size >= 0 && (sent > size || end && sent < size) {
+		if size >= 0 && (sent > size || (end && sent < size)) {
 			return true, fmt.Errorf("the snapshot does not have the announced size of %d bytes", size)
 		}
 		if n > 0 {

@@ -27,9 +27,9 @@ func doInstall(c *command.Call) {
 	sum, isSum := resp.ParseInt(c.Args[3])
 	expireAt, isTime := resp.ParseInt(c.Args[4])
 	switch {
-	case !isSum || !isTime || expireAt < 0 || !replace && !resp.EqualFold(c.Args[5], "nx"):
+	case !isSum || !isTime || expireAt < 0 || (!replace && !resp.EqualFold(c.Args[5], "nx")):
 		c.W.Error(command.ErrSyntax)
-	case sum == 0 || !replace && c.Peek(key) != nil:
+	case sum == 0 || (!replace && c.Peek(key) != nil):
 		command.Install(c, key, 0, 0) // it only discards
 		c.W.Int(0)
 	case command.Install(c, key, sum, expireAt):

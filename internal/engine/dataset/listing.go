@@ -44,7 +44,7 @@ func (l *Listing) Includes(p *partition.Partition) bool {
 	case leadership.Leads(p):
 		return true
 	}
-	l.gap = l.gap || l.strict && errors.Is(leadership.Leader(p), partition.ErrNoLeader)
+	l.gap = l.gap || (l.strict && errors.Is(leadership.Leader(p), partition.ErrNoLeader))
 	return false
 }
 

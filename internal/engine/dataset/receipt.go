@@ -79,7 +79,7 @@ func (d *Dataset) WantsSync(o *request.Options) bool {
 // AwaitsSync reports whether the reply to a native write is built only after the log is durable. Either the
 // client has asked for that, or it wants to know how long the sync has taken.
 func (d *Dataset) AwaitsSync(o *request.Options) bool {
-	return d.WantsSync(o) || o.WantsTiming && d.durability == wire.DurabilityAlways
+	return d.WantsSync(o) || (o.WantsTiming && d.durability == wire.DurabilityAlways)
 }
 
 // durabilityOf converts the name of an fsync policy.

@@ -39,7 +39,7 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 	bundled := r.IsBundle()
 	keys := 0
 	for key := range r.Keys() {
-		if keys == 0 || !bundled && r.Form != request.MultiOp {
+		if keys == 0 || (!bundled && r.Form != request.MultiOp) {
 			s.Use(key)
 		}
 		keys++

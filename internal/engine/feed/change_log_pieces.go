@@ -47,7 +47,7 @@ func (l *largePages) find(key pageKey) []byte {
 func (l *largePages) keep(key pageKey, encoded []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pages[key] != nil || l.bytes > 0 && l.bytes+len(encoded) > keptPagesBytes {
+	if l.pages[key] != nil || (l.bytes > 0 && l.bytes+len(encoded) > keptPagesBytes) {
 		return
 	}
 	if l.pages == nil {

@@ -66,7 +66,7 @@ func (t *target) connect(ctx context.Context) (refused, err error) {
 		t.conn = nil
 		var unknown *net.DNSError
 		var slow net.Error
-		if errors.As(err, &unknown) || errors.As(err, &slow) && slow.Timeout() {
+		if errors.As(err, &unknown) || (errors.As(err, &slow) && slow.Timeout()) {
 			return nil, errMigrateConnect
 		}
 		return nil, errMigrateWrite

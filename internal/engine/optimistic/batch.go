@@ -219,7 +219,7 @@ func (b *batch) halve(refusal error) error {
 // countConflict adds a conflict to each job, and returns the highest count. It returns an error if the jobs
 // must give up.
 func (b *batch) countConflict() (conflicts int, err error) {
-	if b.keys != nil && b.keys.Expired() || b.partitions != nil && b.partitions.Expired() {
+	if (b.keys != nil && b.keys.Expired()) || (b.partitions != nil && b.partitions.Expired()) {
 		return 0, reserve.ErrTooLong
 	}
 	for _, j := range b.jobs {

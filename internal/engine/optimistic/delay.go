@@ -75,7 +75,7 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 	return c.moveToFront(len(c.taken), func(j *job) bool {
 		delay := j.delay
 		j.delay = nil
-		if delay == nil || delay.Failure == nil || delay.Ended() && !delay.Failed() && j.timeouts <= maxTimeouts {
+		if delay == nil || delay.Failure == nil || (delay.Ended() && !delay.Failed() && j.timeouts <= maxTimeouts) {
 			return false
 		}
 		c.runner.endJobs([]*job{j}, nil, 0, delay.Failure)
@@ -89,7 +89,7 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 // deferBlockedJobs takes the jobs out of the next attempt that cannot run now, and gives them a delay. Jobs that
 // must follow one of them leave the attempt, too.
 func (c *clusterCommitter) deferBlockedJobs(refused *remote.Refusal) {
-	if c.Slots == nil || !c.HasStalls() && refused.Empty() {
+	if c.Slots == nil || (!c.HasStalls() && refused.Empty()) {
 		return
 	}
 	var deferred jobSet

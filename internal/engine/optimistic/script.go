@@ -87,7 +87,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	ws.inScript = true
 	ws.readOnly = readOnly || s.Flags().NoWrites
 	ws.allowOOM = s.Flags().AllowOOM
-	ws.mayWrite = ws.mayWrite || !ws.readOnly && ws.userMayWrite()
+	ws.mayWrite = ws.mayWrite || (!ws.readOnly && ws.userMayWrite())
 	err = ws.supervisor.runLua(w, s, in, cmd)
 	// The next command of a transaction must not inherit the state of the script.
 	ws.Database = outerDatabase

@@ -51,7 +51,7 @@ func (s *Scripts) whyStop(b *batch, since time.Time) error {
 	if client.Closed.Load() || j.conn.gone.Load() {
 		return errAbandoned
 	}
-	if !j.deadline.IsZero() && now.After(j.deadline) || j.timeLimit > 0 && now.Sub(since) > j.timeLimit {
+	if (!j.deadline.IsZero() && now.After(j.deadline)) || (j.timeLimit > 0 && now.Sub(since) > j.timeLimit) {
 		return errTooLate
 	}
 	took := now.Sub(since)

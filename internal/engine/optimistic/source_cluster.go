@@ -30,8 +30,8 @@ func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
 	}
 	p := runner.Partition(keys.At(0))
 	j.sessionPartition = cmp.Or(j.sessionPartition, p) // even a refused key counts as the first one
-	return runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p) ||
-		runner.Leadership.HasReplica(p) && runner.Limiter.Refuses()
+	return (runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p)) ||
+		(runner.Leadership.HasReplica(p) && runner.Limiter.Refuses())
 }
 
 // endAttempt is workspace.endAttempt for an error of the View.

@@ -102,7 +102,7 @@ func (w *barrierWait) arrived() {
 // mustWait reports whether a read cannot look at its keys now. That is also so while a long entry has locked the
 // partition. The connection's goroutine then serves other clients instead of blocking on the stripe.
 func (p *readBarrier) mustWait() bool {
-	return !p.arrived.Load() || p.err == nil && p.partition.Stalled()
+	return !p.arrived.Load() || (p.err == nil && p.partition.Stalled())
 }
 
 // renew prepares a read whose barrier has arrived. The data is at least as new as the barrier requires. But the

@@ -124,7 +124,7 @@ func (s *Service) confirm(
 	_, last := slots.Range(p.Number)
 	out.Number(p.Complete())
 	changedSinceListing := s.data.Set.Reader.Applied(p) != head.index || int(last) != head.lastSlot
-	out.Bool(moved || head.unchanged && changedSinceListing)
+	out.Bool(moved || (head.unchanged && changedSinceListing))
 	*out = append(*out, changed...)
 	return nil
 }

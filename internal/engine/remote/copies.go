@@ -176,7 +176,7 @@ func (v *View) Execute(c *Command, keys [][]byte, version uint64) (*Outcome, err
 	}
 	oneKey := len(r.remoteKeys)+len(r.others) == 1
 	for key, value := range outcome.changed {
-		if !value.complete() && (v.remoteKeys[key] == nil || !oneKey && outcome.Steps.Len() == 0) {
+		if !value.complete() && (v.remoteKeys[key] == nil || (!oneKey && outcome.Steps.Len() == 0)) {
 			return nil, v.FetchValues(keys...)
 		}
 	}

@@ -191,7 +191,7 @@ type execution struct {
 // MayContinue implements command.Checkpoint.
 func (x *execution) MayContinue(steps int) bool {
 	x.steps += steps
-	x.stopped = !x.slow && x.steps > shortSteps || x.ctx.Err() != nil
+	x.stopped = (!x.slow && x.steps > shortSteps) || x.ctx.Err() != nil
 	return !x.stopped
 }
 
@@ -319,7 +319,7 @@ func (x *execution) write(entry []byte, limits command.Limits, out *exchange.Wri
 	}
 	x.append(out)
 	for i, key := range x.keys {
-		if _, _, exists := x.Find(key, &e); exists && e.Version == versionAfter || !exists && existed[i] {
+		if _, _, exists := x.Find(key, &e); (exists && e.Version == versionAfter) || (!exists && existed[i]) {
 			maxBytes := int64(2 * smallBytes)
 			out.Bytes(key)
 			appendKey(out, x.copies, key, &maxBytes)

@@ -317,7 +317,7 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 		if created != nil && d.Manifest != created.Manifest {
 			t.Errorf("%s: the directory has become %+v", at, d.Manifest)
 		}
-		if f := d.LowWatermarks(); !maps.Equal(f, durable) && !maps.Equal(f, low) && !maps.Equal(f, high) || f[1] < durable[1] {
+		if f := d.LowWatermarks(); (!maps.Equal(f, durable) && !maps.Equal(f, low) && !maps.Equal(f, high)) || f[1] < durable[1] {
 			t.Errorf("%s: low watermarks are %v, durable were %v", at, f, durable)
 		}
 		for _, sub := range []string{d.LogDir(), d.SnapshotDir()} {

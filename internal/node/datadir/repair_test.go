@@ -332,7 +332,7 @@ func assertNothingDeleted(t *testing.T, before, after map[string]string) {
 				}
 				rest := strings.TrimRight(content[front:], "\x00")
 				for other, cut := range after {
-					found = found || strings.HasSuffix(other, ".cut") && strings.Contains(cut+"\x00", rest)
+					found = found || (strings.HasSuffix(other, ".cut") && strings.Contains(cut+"\x00", rest))
 				}
 			}
 		}

@@ -290,7 +290,7 @@ func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, answered map[rin
 // certificate is not trusted.
 func isPermanent(err error) bool {
 	var refused *transport.RefusedError
-	return errors.As(err, &refused) && refused.Code != transport.Busy ||
+	return (errors.As(err, &refused) && refused.Code != transport.Busy) ||
 		errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.CertificateInvalidError)) ||
 		errors.As(err, new(tls.AlertError)) || errors.As(err, new(tls.RecordHeaderError))
 }

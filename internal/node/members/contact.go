@@ -73,7 +73,7 @@ func (m *Member) Detached() string {
 	if !m.Dir.HadPeers() {
 		return ""
 	}
-	if view := m.Meta.View(); m.removed.Load() || view != nil && view.Tombstoned(m.Network.Self()) {
+	if view := m.Meta.View(); m.removed.Load() || (view != nil && view.Tombstoned(m.Network.Self())) {
 		return wire.RemovedText
 	}
 	if m.Own.HasFlag(peers.SetBack) {
@@ -101,7 +101,7 @@ func (m *Member) Detached() string {
 // clock of Peers. While it does, it is on the side of a network partition that has a majority.
 func (m *Member) LastContact() (at int64) {
 	leader, _ := m.Leaders.Get(0)
-	if leader == m.Network.Self() || !leader.IsZero() && !m.Peers.Silent(leader) {
+	if leader == m.Network.Self() || (!leader.IsZero() && !m.Peers.Silent(leader)) {
 		m.contactAt.Store(m.Peers.NowMs())
 	}
 	return m.contactAt.Load()

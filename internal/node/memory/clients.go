@@ -86,7 +86,7 @@ func (c *ClientBudget) full() bool {
 func (c *ClientBudget) scarce() bool {
 	b := c.buffers.Load()
 	return c.peers.AnyHasFlag(peers.RepliesFull) ||
-		b != nil && c.freeForLarge(b.Limit(), false) <= c.bytes[statemachine.KeptLarge].Load()
+		(b != nil && c.freeForLarge(b.Limit(), false) <= c.bytes[statemachine.KeptLarge].Load())
 }
 
 // ClientAccount is the memory that one replica keeps for clients. A follower cannot refuse an entry, so
@@ -127,7 +127,7 @@ func (a *ClientAccount) aboveShare(kind int, bufferLimit int64) bool {
 	limit := bufferLimit / limitDivisors[kind]
 	ifAllWereAlike := a.bytes[kind].Load() * a.node.replicas.Load()
 	return ifAllWereAlike >= limit &&
-		(a.node.bytes[kind].Load() >= limit || a.node.partial.Load() && ifAllWereAlike >= 2*limit)
+		(a.node.bytes[kind].Load() >= limit || (a.node.partial.Load() && ifAllWereAlike >= 2*limit))
 }
 
 // Budget returns the limits for the partition's next entry. id is the session of the write, or zero. Its

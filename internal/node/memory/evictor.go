@@ -273,7 +273,7 @@ func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need 
 		}
 		shared, data := sharedWith(id, all)
 		t, known := e.targets[id]
-		if !known || data <= t.bytes && e.peers.LastHeard(id) > t.setAt+lowerTargetAfterMs {
+		if !known || (data <= t.bytes && e.peers.LastHeard(id) > t.setAt+lowerTargetAfterMs) {
 			step := data << stepOf(flags) / stepsPerData
 			paid := min(step, e.surplus)
 			e.surplus -= paid

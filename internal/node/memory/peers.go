@@ -100,7 +100,7 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 		case silent && l.Evictor.enabled(): // nothing is evicted for a dead node: see Evictor.peerShortage
 		case full && l.Expiry.outdatesFlags():
 			err = errFreeing
-		case full && (!checked || stepOf(flags) >= overfullStep && !l.belowMinimum()):
+		case full && (!checked || (stepOf(flags) >= overfullStep && !l.belowMinimum())):
 			l.refused.Add(1)
 			return ErrLimit
 		case silent:

@@ -24,7 +24,7 @@ func (s *Set) EvictionSources() (sources []memory.Source, stalled bool) {
 		source := memory.Source{Number: p.Number, Table: p.Table, Leads: p.Leads(), HasMovedKeys: p.Splits.HasMovedKeys()}
 		source.Protects = func(key []byte) bool {
 			moved := source.Leads && p.Splits.HasMovedKeys() && s.Partition(key) != p // the new partition has it, too
-			return moved || locks != nil && locks.HasKey(key)
+			return moved || (locks != nil && locks.HasKey(key))
 		}
 		p.mu.Lock()
 		source.Index = p.group.State().Index

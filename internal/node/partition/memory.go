@@ -21,7 +21,7 @@ func (p *Partition) Replicas() []raftgroup.Replica {
 // data. Submit cannot: the entry does not show whether a script has the flag allow-oom.
 func (w *Writer) OverMemoryLimitIn(p *Partition) bool {
 	return w.set.Limiter.Refuses() ||
-		p != nil && p.Mode() == ModeRaft && p.raft.Leads() && w.set.Limiter.FollowersRefuse(p)
+		(p != nil && p.Mode() == ModeRaft && p.raft.Leads() && w.set.Limiter.FollowersRefuse(p))
 }
 
 // endReservations calls end with the lock of p.admission, if there are reservations.

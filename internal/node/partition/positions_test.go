@@ -30,7 +30,7 @@ func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
 			if version >= 8 {
 				least = 10 * version
 			}
-			if got := p.Found(version); got < least || index-version < recentPositions && got != least {
+			if got := p.Found(version); got < least || (index-version < recentPositions && got != least) {
 				t.Fatalf("version %d of %d depends on position %d, it is at %d", version, index, got, least)
 			}
 		}

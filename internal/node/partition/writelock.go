@@ -149,7 +149,7 @@ func (w *Writer) AwaitUnlocked(ctx context.Context, p *Partition) error {
 	for {
 		// A Finish during AwaitProposed may release writes that it does not wait for.
 		before := p.Locks()
-		if err := w.AwaitProposed(ctx, p); err != nil || before == nil && p.Locks() == nil {
+		if err := w.AwaitProposed(ctx, p); err != nil || (before == nil && p.Locks() == nil) {
 			return err
 		}
 		if err := p.Pending().Wait(ctx); err != nil {

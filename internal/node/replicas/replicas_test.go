@@ -109,7 +109,7 @@ func TestQuarantine_NeedsAMajorityOfOtherVotersThatTheMetaStateKnows(t *testing.
 	r := Remover{Meta: s.Meta, Dir: new(datadir.Dir)}
 	r.Dir.Node = self
 	for group, want := range map[uint32]string{1: "", 2: "no majority", 3: "does not know"} {
-		if got := r.checkReplaceable(group); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := r.checkReplaceable(group); !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("group %d: the refusal is %q, want %q", group, got, want)
 		}
 	}

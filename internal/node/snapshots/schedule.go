@@ -96,7 +96,7 @@ func (s *Scheduler) changeLogNeedsSnapshots(now time.Time) bool {
 	for number, span := range changelog.NewestSpans(r.Spans()) {
 		if number < len(all) && all[number].Mode() != partition.ModeAbsent { // a stray file may have any number
 			changed = changed || span.Last > s.store.Newest(partition.GroupID(number))
-			hasGap = hasGap || span.Since == changelog.NoBaseSnapshot && span.Last > 0
+			hasGap = hasGap || (span.Since == changelog.NoBaseSnapshot && span.Last > 0)
 		}
 	}
 	if !changed || s.unchangedAt.IsZero() {

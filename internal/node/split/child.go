@@ -125,7 +125,7 @@ func (s *Splitter) saveLater(parent, child *partition.Partition) {
 func (s *Splitter) save(child *partition.Partition) bool {
 	for {
 		saved, err := s.c.Snapshots.Save(s.c.Context, child)
-		if err == nil && saved || child.Mode() == partition.ModeAbsent {
+		if (err == nil && saved) || child.Mode() == partition.ModeAbsent {
 			return true
 		}
 		pause := longPause // the child is being replaced, or is split itself

@@ -63,7 +63,7 @@ func archiveStatus(view *meta.State, partitions []wire.PartitionStatus, all repo
 		}
 		s.LagMs = max(s.LagMs, r.Archive.LagMs)
 		for _, p := range r.Partitions {
-			led[p.Number] = led[p.Number] || r.Archive.Complete && r.Archive.Place == s.Place
+			led[p.Number] = led[p.Number] || (r.Archive.Complete && r.Archive.Place == s.Place)
 		}
 	}
 	s.Complete = !slices.ContainsFunc(partitions, func(p wire.PartitionStatus) bool { return !led[p.Number] })

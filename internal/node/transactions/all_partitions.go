@@ -163,7 +163,7 @@ func (m *Manager) handleChange(ctx context.Context, body []byte) ([]byte, error)
 		return nil, err
 	}
 	exists := func(db int) bool { return db >= 0 && db < database.Count }
-	if !exists(c.B) || !exists(c.A) && (c.Swap || c.A != database.All) {
+	if !exists(c.B) || (!exists(c.A) && (c.Swap || c.A != database.All)) {
 		return nil, fmt.Errorf("there is no such database: %s", body)
 	}
 	var result changeResult

@@ -69,7 +69,7 @@ func matchSet(pattern []byte, c byte) (n int, ok bool) {
 		case len(pattern)-i >= 3 && pattern[i+1] == '-':
 			low, high := min(pattern[i], pattern[i+2]), max(pattern[i], pattern[i+2])
 			i += 2
-			found = found || low <= c && c <= high
+			found = found || (low <= c && c <= high)
 		default:
 			found = found || pattern[i] == c
 		}
@@ -83,7 +83,7 @@ func recursive(pattern, s []byte) bool {
 		return len(s) == 0
 	}
 	if pattern[0] == '*' {
-		return recursive(pattern[1:], s) || len(s) > 0 && recursive(pattern, s[1:])
+		return recursive(pattern[1:], s) || (len(s) > 0 && recursive(pattern, s[1:]))
 	}
 	if len(s) == 0 {
 		return false

@@ -10,7 +10,7 @@ import (
 // patterns can take these steps itself, and compute Head once: the compiler inlines Begins, where most texts
 // that do not match fail.
 func (p *Pattern) Match(s []byte) bool {
-	return p == nil || p.Begins(s, Head(s)) && (p.Decided || p.MatchRest(s))
+	return p == nil || (p.Begins(s, Head(s)) && (p.Decided || p.MatchRest(s)))
 }
 
 // MayMatch is a quick look at the beginning of a key: false means that Match would say so, too.

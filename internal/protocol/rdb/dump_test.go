@@ -37,7 +37,7 @@ func text(v *Value) string {
 		}
 		parts = append(parts, s)
 	}
-	if v.Type == Set || v.Type == Hash || v.Type == Sorted && len(v.Elements) == 2 { // no order
+	if v.Type == Set || v.Type == Hash || (v.Type == Sorted && len(v.Elements) == 2) { // no order
 		slices.Sort(parts)
 	}
 	s := names[v.Type] + " " + string(v.Text) + strings.Join(parts, "|")

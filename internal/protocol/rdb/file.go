@@ -107,7 +107,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 		return nil, r.d.err
 	case bytes.IndexAny(head, "*#") == 0, bytes.HasPrefix(head, []byte("file ")): // commands, or a manifest
 		return nil, ErrAppendOnly
-	case !redis && !valkey || err != nil:
+	case (!redis && !valkey) || err != nil:
 		return nil, fmt.Errorf("not a snapshot file of Redis or Valkey: it begins with %q", head)
 	case version > newest:
 		return nil, fmt.Errorf(

@@ -26,7 +26,7 @@ func (d *decoder) integers(b []byte) (members [][]byte) {
 	}
 	width := le.Uint32(b)
 	n := le.Uint32(b[4:])
-	if b = b[8:]; width != 2 && width != 4 && width != 8 || uint64(n)*uint64(width) != uint64(len(b)) {
+	if b = b[8:]; (width != 2 && width != 4 && width != 8) || uint64(n)*uint64(width) != uint64(len(b)) {
 		d.fail(errBad)
 		return nil
 	}

@@ -100,7 +100,7 @@ func (d *decoder) stream(code uint8) *Stream {
 		if code == codeStream { // Redis 6 did not count, so the count begins at the first entry that is left
 			g.Read = int64(sort.Search(len(s.Entries), func(i int) bool {
 				id := s.Entries[i].ID
-				return id.Ms > g.Last.Ms || id.Ms == g.Last.Ms && id.Seq > g.Last.Seq
+				return id.Ms > g.Last.Ms || (id.Ms == g.Last.Ms && id.Seq > g.Last.Seq)
 			}))
 		}
 		s.Groups = append(s.Groups, g)

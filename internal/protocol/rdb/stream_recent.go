@@ -41,8 +41,8 @@ func NewProducers() *Producers {
 
 // Unused reports whether p is nil or the state of a new stream.
 func (p *Producers) Unused() bool {
-	return p == nil || p.Seconds == DefaultSeconds && p.MaxRequests == DefaultRequests &&
-		len(p.List) == 0 && p.Added == 0 && p.Duplicates == 0
+	return p == nil || (p.Seconds == DefaultSeconds && p.MaxRequests == DefaultRequests &&
+		len(p.List) == 0 && p.Added == 0 && p.Duplicates == 0)
 }
 
 func (d *decoder) producers() *Producers {

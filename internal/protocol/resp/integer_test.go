@@ -39,7 +39,7 @@ func TestParseInt_AgreesWithItsDefinition(t *testing.T) {
 		want, err := strconv.ParseInt(text, 10, 64)
 		wantOK := err == nil && strconv.FormatInt(want, 10) == text
 		got, ok := ParseInt([]byte(text))
-		if ok != wantOK || ok && got != want {
+		if ok != wantOK || (ok && got != want) {
 			t.Fatalf("%q: %d, %v; want %d, %v", text, got, ok, want, wantOK)
 		}
 	})

@@ -95,7 +95,7 @@ func (rr *ReplyReader) readLine() ([]byte, error) {
 	}
 	line = bytes.Clone(line)
 	for err == bufio.ErrBufferFull {
-		if len(line) > maxReply || rr.limited && int64(len(line)) > rr.budget {
+		if len(line) > maxReply || (rr.limited && int64(len(line)) > rr.budget) {
 			return nil, ErrTooLarge
 		}
 		var more []byte

@@ -173,7 +173,7 @@ func AppendDouble(dst []byte, v float64) []byte {
 			dst = append(dst, '0')
 		}
 		return dst
-	case last >= 0 || last <= -7 && max(exp, -exp) >= 4:
+	case last >= 0 || (last <= -7 && max(exp, -exp) >= 4):
 		return appendScientific(dst, digits, exp)
 	case whole > 0:
 		return append(append(append(dst, digits[:whole]...), '.'), digits[whole:]...)

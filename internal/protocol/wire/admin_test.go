@@ -55,7 +55,7 @@ func TestAdminRequests_HaveTheFieldsOfTheirOperationAndNoOthers(t *testing.T) {
 	} {
 		var r AdminRequest
 		err := r.Decode([]byte(c.body))
-		if (c.want == nil) != (err == nil) || c.want != nil && err != error(c.want) {
+		if (c.want == nil) != (err == nil) || (c.want != nil && err != error(c.want)) {
 			t.Errorf("%.80s: %v, want %v", c.body, err, c.want)
 		}
 	}

@@ -38,7 +38,7 @@ func (c *CommandArgs) Decode(body []byte) error {
 	}
 	c.RESPVersion = body[0]
 	err := c.begin(body[1:], 4, maxCommandArgs)
-	if err == ErrBatchTooLarge || err == nil && c.Len() == 0 {
+	if err == ErrBatchTooLarge || (err == nil && c.Len() == 0) {
 		return ErrNoCommand
 	}
 	return err

@@ -78,7 +78,7 @@ func (p *PutBody) Decode(flags uint8, body []byte, lim *Limits) error {
 	const conditions = WriteIfAbsent | WriteIfPresent | WriteIfVersion
 	const expiries = WriteTTL | WriteExpireAt | WriteKeepTTL
 	const notDumped = WriteIfPresent | WriteIfVersion | WriteKeepTTL | WriteReturnOld
-	if severalBits(flags&conditions) || severalBits(flags&expiries) || flags&WriteDumped != 0 && flags&notDumped != 0 {
+	if severalBits(flags&conditions) || severalBits(flags&expiries) || (flags&WriteDumped != 0 && flags&notDumped != 0) {
 		return ErrConflict
 	}
 	if len(body) < 4 {
@@ -259,7 +259,7 @@ func AppendOld(dst []byte, existed bool, value []byte) []byte {
 
 // DecodeOld reads a body written by AppendOld. value is a view.
 func DecodeOld(body []byte) (existed bool, value []byte, err error) {
-	if len(body) < 1 || body[0] > 1 || body[0] == 0 && len(body) > 1 {
+	if len(body) < 1 || body[0] > 1 || (body[0] == 0 && len(body) > 1) {
 		return false, nil, ErrTruncated
 	}
 	return body[0] == 1, body[1:], nil
@@ -286,7 +286,7 @@ func takeExpiry(flags uint8, b []byte) (uint64, []byte, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	if expiry == 0 || int64(expiry) < 0 || flags&WriteTTL != 0 && expiry > maxTTL {
+	if expiry == 0 || int64(expiry) < 0 || (flags&WriteTTL != 0 && expiry > maxTTL) {
 		return 0, nil, ErrBadExpiry
 	}
 	return expiry, b, nil

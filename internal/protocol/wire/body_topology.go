@@ -150,7 +150,7 @@ func (t *Topology) Decode(b []byte) error {
 		r.read(&p.Leader, &replicas)
 		p.Replicas = make([]uint16, replicas)
 		r.read(p.Replicas)
-		if p.Leader != NoLeader && unlisted(p.Leader) || slices.ContainsFunc(p.Replicas, unlisted) {
+		if (p.Leader != NoLeader && unlisted(p.Leader)) || slices.ContainsFunc(p.Replicas, unlisted) {
 			return ErrBadTopology
 		}
 	}

@@ -10,7 +10,7 @@ type WatchPosition struct {
 
 // Before reports whether p is before q.
 func (p WatchPosition) Before(q WatchPosition) bool {
-	return p.Index < q.Index || p.Index == q.Index && p.Seen < q.Seen
+	return p.Index < q.Index || (p.Index == q.Index && p.Seen < q.Seen)
 }
 
 // WatchBody is the body of WATCH: a request for the changes of a key, or of a prefix in one

@@ -190,7 +190,7 @@ func partitionOf(v *status.View, p *wire.PartitionStatus, place map[string]int) 
 // link returns the address of another node's console, if it can be reached from other machines.
 func link(n *wire.NodeStatus) string {
 	host, _, err := net.SplitHostPort(n.AdminAddr)
-	if ip := net.ParseIP(host); err != nil || ip != nil && ip.IsUnspecified() {
+	if ip := net.ParseIP(host); err != nil || (ip != nil && ip.IsUnspecified()) {
 		return ""
 	}
 	return "//" + n.AdminAddr + "/"

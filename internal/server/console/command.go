@@ -55,7 +55,7 @@ func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOther
 	if err := user.Authorize(spec, stored, db); err != nil {
 		return err
 	}
-	if needsSession(spec) || withOthers && spec.Flags&command.FlagNoAuth != 0 { // AUTH and RESET change the user
+	if needsSession(spec) || (withOthers && spec.Flags&command.FlagNoAuth != 0) { // AUTH and RESET change the user
 		return errNeedsSession
 	}
 	if spec.Access.Changes() && c.opts.Access() != config.ConsoleWrite {

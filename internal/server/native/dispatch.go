@@ -207,7 +207,7 @@ func (s *frontEnd) runPrefetched(data []byte) (took int) {
 // decodeForPrefetch decodes a GET or PUT for prefetching. For any other request, op has no code.
 func (s *frontEnd) decodeForPrefetch(op *request.Op, frame []byte) {
 	var req wire.Request
-	if req.Decode(frame) != nil || req.Op != wire.OpGet && req.Op != wire.OpPut ||
+	if req.Decode(frame) != nil || (req.Op != wire.OpGet && req.Op != wire.OpPut) ||
 		decodeOp(op, req.Op, req.OpFlags, req.Body, &s.shared.Limits) != nil {
 		*op = request.Op{}
 	}

@@ -34,7 +34,7 @@ func (s *frontEnd) requestCost(req *wire.Request) int {
 // reserveForRequest charges a native request.
 func (s *frontEnd) reserveForRequest(req *wire.Request) error {
 	s.conn.Memory.Request = s.requestCost(req)
-	if s.conn.Memory.Covers(0) || s.conn.Memory.Request <= session.SmallRequest && s.conn.Queue.Open == 0 {
+	if s.conn.Memory.Covers(0) || (s.conn.Memory.Request <= session.SmallRequest && s.conn.Queue.Open == 0) {
 		return nil
 	}
 	err := s.conn.Memory.Charge(0)

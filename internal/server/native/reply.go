@@ -74,7 +74,7 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 		}
 		header = head.AppendHeader(scratch[:0])
 	}
-	failed = head.Status > wire.VersionMismatch || id.command && request.CountError(s.conn.Out.Buf[start:]) > 0
+	failed = head.Status > wire.VersionMismatch || (id.command && request.CountError(s.conn.Out.Buf[start:]) > 0)
 	buf := append(s.conn.Out.Buf, header...)
 	copy(buf[start+len(header):], buf[start:start+size])
 	copy(buf[start:], header)

@@ -105,7 +105,7 @@ const lingerTime = time.Second
 // closed its own or lingerTime has passed. conn is the connection for replies: raw, or a TLS
 // connection over it. No other goroutine may read from either. The caller closes the connection.
 func lingerUntilClosed(conn, raw net.Conn) {
-	if conn != raw && !closeWrite(conn) || !closeWrite(raw) {
+	if (conn != raw && !closeWrite(conn)) || !closeWrite(raw) {
 		return
 	}
 	for left, before := unackedOf(raw), math.MaxInt; left < before; left, before = unackedOf(raw), left {

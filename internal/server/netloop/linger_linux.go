@@ -16,7 +16,7 @@ type lingeringSocket struct {
 
 // linger takes over the socket of an ended connection. op is the epoll operation: add or modify.
 func (l *loop) linger(fd int32, op int) {
-	if len(l.lingering) >= l.maxLingering() && !l.draining || l.ending ||
+	if (len(l.lingering) >= l.maxLingering() && !l.draining) || l.ending ||
 		unix.Shutdown(int(fd), unix.SHUT_WR) != nil || l.control(op, fd, unix.EPOLLIN) != nil {
 		unix.Close(int(fd))
 		return
@@ -51,7 +51,7 @@ func (l *loop) closeLater(f *lingeringSocket) {
 // discard reads and ignores input of an ended connection.
 func (l *loop) discard(f *lingeringSocket) {
 	n, err := rawRead(f.fd, l.in)
-	if n == 0 && err == 0 || err != 0 && err != unix.EAGAIN && err != unix.EINTR {
+	if (n == 0 && err == 0) || (err != 0 && err != unix.EAGAIN && err != unix.EINTR) {
 		l.closeLingering(f)
 	}
 }

@@ -70,7 +70,7 @@ func rawEpoll(epoll int, events []unix.EpollEvent) (int, unix.Errno) {
 // others (docs/decisions/0044).
 func (l *loop) parks() bool {
 	loading, perRequest := l.opts.Host.Background()
-	return loading || perRequest && len(l.driver.loops) == 1
+	return loading || (perRequest && len(l.driver.loops) == 1)
 }
 
 // await waits for events without a time limit.

@@ -78,11 +78,11 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	if st.Is(Abrupt) {
 		return nil, true
 	}
-	if l.unsent.len() > 0 || st.Is(CanResume) && st.Held < l.allowance.size() {
+	if l.unsent.len() > 0 || (st.Is(CanResume) && st.Held < l.allowance.size()) {
 		timeutil.Signal(l.wake) // there is more output, or the session was only waiting for space
 	}
 	timeutil.Signal(l.more)
-	return out, l.broken || l.unsent.len() == 0 && (st.Over() || readerGone && st.Idle())
+	return out, l.broken || (l.unsent.len() == 0 && (st.Over() || (readerGone && st.Idle())))
 }
 
 // send sends out to the client. It returns false if the connection is broken.

@@ -43,7 +43,7 @@ const (
 func (c *conn) readTLS() {
 	t := c.tls
 	l := c.loop
-	if t.early || t.handshake != nil && !t.handshake.needsInput {
+	if t.early || (t.handshake != nil && !t.handshake.needsInput) {
 		c.touch() // epoll reports the input again, when the connection is ready for it
 		return
 	}

@@ -51,7 +51,7 @@ type Exporter struct {
 // New starts an exporter. It connects to the collector when there is a span to send.
 func New(o Options) (*Exporter, error) {
 	u, err := url.Parse(o.Endpoint)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 		return nil, fmt.Errorf("%q is not the address of an OpenTelemetry collector, such as http://127.0.0.1:4318",
 			o.Endpoint)
 	}

@@ -36,7 +36,7 @@ var errTraceparent = errors.New("not a trace context, such as 00-4bf92f3577b34da
 // (https://www.w3.org/TR/trace-context/, version 00).
 func ParseParent(text string) (*Parent, error) {
 	if len(text) < 55 || text[2] != '-' || text[35] != '-' || text[52] != '-' ||
-		text[:2] == "ff" || len(text) > 55 && (text[:2] == "00" || text[55] != '-') {
+		text[:2] == "ff" || (len(text) > 55 && (text[:2] == "00" || text[55] != '-')) {
 		return nil, errTraceparent
 	}
 	var p Parent

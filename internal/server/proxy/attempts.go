@@ -66,7 +66,7 @@ func (p *partitionRequest) begin() {
 	p.setReplyLimit()
 	viaCoordinator := p.mayGoViaCoordinator() && f.changesDestinationOften()
 	p.chooseNode(viaCoordinator)
-	if viaCoordinator || f.hasStreamSuccessor() || f.program != nil && f.mayStream() && f.conn.streamsScripts {
+	if viaCoordinator || f.hasStreamSuccessor() || (f.program != nil && f.mayStream() && f.conn.streamsScripts) {
 		p.chooseJobOrDirect()
 	}
 	if p.count > 0 {
@@ -248,7 +248,7 @@ func (p *partitionRequest) accept() {
 func (p *partitionRequest) cutReports() {
 	f := p.parent
 	monitored := f.program != nil && f.program.ScriptCalls != nil
-	if f.tracker == nil && !monitored || p.failure() != nil {
+	if (f.tracker == nil && !monitored) || p.failure() != nil {
 		return
 	}
 	reply, rest, ok := resp.CutValue(p.reply.Body)

@@ -250,7 +250,7 @@ func (w *waiter) StopRetrying() {
 }
 
 // Waits implements request.Waiter.
-func (w *waiter) Waits() bool { return w.tried || w.local != nil && w.local.Waits() }
+func (w *waiter) Waits() bool { return w.tried || (w.local != nil && w.local.Waits()) }
 
 // Leave implements request.Waiter.
 func (w *waiter) Leave(served bool) {

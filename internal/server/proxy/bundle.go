@@ -50,7 +50,7 @@ const (
 // mayBundle reports whether a request may be in a bundle. Examples that may not: BLPOP, WATCH, and a write
 // whose reply can be large, such as LPOP with a count.
 func mayBundle(r *request.Request, to route) bool {
-	if r.Form != request.Single || to.scope < 0 && !to.crossPartition && !to.joinedScripts || r.AtLeader {
+	if r.Form != request.Single || (to.scope < 0 && !to.crossPartition && !to.joinedScripts) || r.AtLeader {
 		return false
 	}
 	switch spec, args := r.Commands[0].Spec, r.Commands[0].Args; {

@@ -51,7 +51,7 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 	f.streamable = f.streamable || to.joinedScripts
 	c.order.add(f)
 	if to.scope == allPartitions {
-		c.order.hasJobs = c.order.hasJobs && f.prev != nil || slices.ContainsFunc(r.Commands, needsJob)
+		c.order.hasJobs = (c.order.hasJobs && f.prev != nil) || slices.ContainsFunc(r.Commands, needsJob)
 	}
 	if bundles {
 		f.open = true
@@ -126,7 +126,7 @@ func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest
 		}
 	}
 	f.encodeProgram()
-	f.streamable = r.Form == request.Single || !r.OnlyReads() && !slices.ContainsFunc(r.Commands, differsInJob)
+	f.streamable = r.Form == request.Single || (!r.OnlyReads() && !slices.ContainsFunc(r.Commands, differsInJob))
 	if to.crossPartition {
 		f.markCrossPartition(r)
 	}
@@ -270,7 +270,7 @@ func (f *forwardedRequest) track(r *request.Request) {
 // levelOf returns the consistency level of forwarded reads. A client with a cache reads at the leader:
 // a follower could return an old value after the leader's invalidation has arrived.
 func levelOf(r *request.Request) wire.Consistency {
-	if r.AtLeader || r.Tracker != nil && r.Level != wire.ConsistencyDefault && r.Level != wire.Lease {
+	if r.AtLeader || (r.Tracker != nil && r.Level != wire.ConsistencyDefault && r.Level != wire.Lease) {
 		return wire.Linearizable
 	}
 	return r.Level

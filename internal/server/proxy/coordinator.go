@@ -59,8 +59,8 @@ const atCoordinator = ring.Slots
 func (p *partitionRequest) destination() int {
 	f := p.parent
 	c := p.parent.conn
-	if p.goesToCoordinator() && !p.viaCoordinator ||
-		f.program != nil && c.cluster.isKnownCrossPartition(&f.program.Request, c.nowMs) {
+	if (p.goesToCoordinator() && !p.viaCoordinator) ||
+		(f.program != nil && c.cluster.isKnownCrossPartition(&f.program.Request, c.nowMs)) {
 		return atCoordinator
 	}
 	return p.partition

@@ -65,7 +65,7 @@ func (p *partitionRequest) isForThisNode() bool {
 	case p.parent.crossPartition && len(p.parent.parts) == 1:
 		return own.InCluster()
 	default:
-		return own.Leads(p.partition) || p.suitsFollower() && own.Follows(p.partition)
+		return own.Leads(p.partition) || (p.suitsFollower() && own.Follows(p.partition))
 	}
 }
 

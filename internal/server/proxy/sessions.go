@@ -88,5 +88,5 @@ func (p *partitionRequest) setIdempotencyKey(predecessor writeKey) bool {
 	p.req.Flags |= wire.FlagSession
 	p.req.Session = p.key.session.ID
 	p.req.Sequence = p.key.sequence
-	return predecessor.session == nil || p.key.session == predecessor.session && p.key.sequence > predecessor.sequence
+	return predecessor.session == nil || (p.key.session == predecessor.session && p.key.sequence > predecessor.sequence)
 }

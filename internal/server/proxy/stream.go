@@ -69,7 +69,7 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 		return false
 	}
 	before := &prev.parts[0]
-	needsAttempt := p.phase == unsent || p.phase == answered && !p.hasFinalResult()
+	needsAttempt := p.phase == unsent || (p.phase == answered && !p.hasFinalResult())
 	if !needsAttempt || before.phase != sent || before.count == f.prevAttempt || before.key.session == nil {
 		return false
 	}
@@ -77,8 +77,8 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 	// order.
 	destination := p.destination()
 	toCoordinator := destination == atCoordinator ||
-		before.goesToCoordinator() && prev.depth < maxDepthViaCoordinator && p.mayGoViaCoordinator()
-	if toCoordinator != before.goesToCoordinator() || !toCoordinator && destination != before.partition {
+		(before.goesToCoordinator() && prev.depth < maxDepthViaCoordinator && p.mayGoViaCoordinator())
+	if toCoordinator != before.goesToCoordinator() || (!toCoordinator && destination != before.partition) {
 		return false
 	}
 	p.chooseNode(toCoordinator)

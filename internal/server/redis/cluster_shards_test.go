@@ -38,7 +38,7 @@ func TestClusterShards_ShareOutSlotsAndNodes(t *testing.T) {
 			for _, r := range s.ranges {
 				for slot := int(r.first); slot <= int(r.last); slot++ {
 					p := &topology.Partitions[slots.OfSlot(uint16(slot))]
-					if covered[slot] || p.Leader != s.master && (p.Leader != wire.NoLeader || p.Replicas[0] != s.master) {
+					if covered[slot] || (p.Leader != s.master && (p.Leader != wire.NoLeader || p.Replicas[0] != s.master)) {
 						t.Fatalf("slot %d of %+v: master %d, covered before: %v", slot, p, s.master, covered[slot])
 					}
 					for _, n := range s.replicas {

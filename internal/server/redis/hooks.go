@@ -80,9 +80,9 @@ func (x *commandHooks) paused(spec *command.Spec) bool {
 		x.update()
 		return false
 	}
-	writes := spec.Flags&command.FlagWrite != 0 || spec.Kind == command.KindEngine &&
-		spec.Flags&command.FlagReadOnly == 0 || spec.Name == "exec" || spec.Name == "publish" || spec.Name == "spublish"
-	return writes || x.all && (spec.Parent == nil || spec.Parent.Name != "client")
+	writes := spec.Flags&command.FlagWrite != 0 || (spec.Kind == command.KindEngine &&
+		spec.Flags&command.FlagReadOnly == 0) || spec.Name == "exec" || spec.Name == "publish" || spec.Name == "spublish"
+	return writes || (x.all && (spec.Parent == nil || spec.Parent.Name != "client"))
 }
 
 // pauseStep is how often a paused client looks whether it may go on.

@@ -44,7 +44,7 @@ func wantedSections(args [][]byte) sectionNames {
 
 func (n sectionNames) include(section infoSection) bool {
 	usual := len(n) == 0 || n["default"]
-	return n["all"] || n["everything"] || n[strings.ToLower(section.Name)] || usual && !section.Extra
+	return n["all"] || n["everything"] || n[strings.ToLower(section.Name)] || (usual && !section.Extra)
 }
 
 // writeInfo answers INFO [section …].

@@ -83,7 +83,7 @@ func (s *frontEnd) monitorCommand(spec *command.Spec, args [][]byte) {
 		shown.queued = string(queued.Text)
 	}
 	earlier := s.conn.Queue.Tail
-	if request.IsScript(spec) || spec.Name == "exec" || earlier != nil && noteOf(earlier).shown != nil {
+	if request.IsScript(spec) || spec.Name == "exec" || (earlier != nil && noteOf(earlier).shown != nil) {
 		s.unshown = shown
 		return
 	}

@@ -45,7 +45,7 @@ func handleBGSave(s *frontEnd, cmd call) {
 		}
 		return
 	}
-	if len(cmd.args) > 2 || len(cmd.args) == 2 && !strings.EqualFold(string(cmd.args[1]), "schedule") {
+	if len(cmd.args) > 2 || (len(cmd.args) == 2 && !strings.EqualFold(string(cmd.args[1]), "schedule")) {
 		s.out.Error(request.ErrSyntax)
 		return
 	}

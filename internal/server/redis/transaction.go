@@ -305,7 +305,7 @@ func (t *transaction) divide(
 	})
 	here = make([]bool, len(t.queue))
 	for i, c := range t.queue {
-		if request.RoleInTransaction(c.Spec) == request.OnData || needsSelect && c.Spec.Name == "select" {
+		if request.RoleInTransaction(c.Spec) == request.OnData || (needsSelect && c.Spec.Name == "select") {
 			onData = append(onData, c)
 			continue
 		}

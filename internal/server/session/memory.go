@@ -75,7 +75,7 @@ func (m *Memory) Recount() {
 		return
 	}
 	need = roundToStep(max(need, 0))
-	if need > m.Charged || need < m.Charged-chargeStep || need == 0 && m.Charged > 0 {
+	if need > m.Charged || need < m.Charged-chargeStep || (need == 0 && m.Charged > 0) {
 		m.session.Account.Add(need - m.Charged)
 		m.Charged = need
 	}

@@ -158,7 +158,7 @@ func (s *Session) endPending(w *PendingReply) {
 	if cap(w.Buf.Buf) > request.SmallReplyBytes {
 		w.Buf.Buf = nil // nobody pays for it any more, and its request may still refer to w
 	}
-	if q.freeCount >= maxFreeReplies || q.freeCount >= fewFreeReplies && s.Shared.LowOnBuffers() {
+	if q.freeCount >= maxFreeReplies || (q.freeCount >= fewFreeReplies && s.Shared.LowOnBuffers()) {
 		return
 	}
 	// These may refer to the arguments of a job or a transaction.

@@ -234,7 +234,7 @@ func TestTransfer_WhatIsNotWantedIsRefusedBeforeAnythingIsWritten(t *testing.T) 
 			}
 			r := bytes.NewReader(c.file)
 			_, err := Receive(context.Background(), fs, testDir, r, c.size, c.check, c.options)
-			if err == nil || c.want != nil && !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
+			if err == nil || (c.want != nil && !errors.Is(err, c.want)) || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("error is %v", err)
 			}
 			if read := r.Size() - int64(r.Len()); read > c.read {

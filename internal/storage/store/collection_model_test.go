@@ -204,7 +204,7 @@ func (m *collectionModel) change(name string) {
 }
 
 func (m *collectionModel) changeOnce(c *Collection, p *plain) {
-	del := m.rng.IntN(10) < 4 || m.deleting && m.rng.IntN(10) < 5
+	del := m.rng.IntN(10) < 4 || (m.deleting && m.rng.IntN(10) < 5)
 	switch {
 	case p.kind == KindList:
 		m.changeList(c, p, del)
@@ -376,13 +376,13 @@ func (m *collectionModel) compareOne(name string, c *Collection, p *plain) {
 	}
 	for _, orEqual := range []bool{false, true} {
 		if score := float64(m.rng.IntN(110) - 55); p.kind == KindSorted {
-			want := p.below(func(e Element) bool { return e.Score < score || orEqual && e.Score == score })
+			want := p.below(func(e Element) bool { return e.Score < score || (orEqual && e.Score == score) })
 			if got := c.BelowScore(score, orEqual); got != want {
 				m.Fatalf("%s: BelowScore(%v, %v): %d, want %d", name, score, orEqual, got, want)
 			}
 		}
 		if key := m.key(); p.kind == KindStream {
-			want := p.below(func(e Element) bool { return bytes.Compare(e.Key, key) < 0 || orEqual && bytes.Equal(e.Key, key) })
+			want := p.below(func(e Element) bool { return bytes.Compare(e.Key, key) < 0 || (orEqual && bytes.Equal(e.Key, key)) })
 			if got := c.BelowKey(key, orEqual); got != want {
 				m.Fatalf("%s: BelowKey(%q, %v): %d, want %d", name, key, orEqual, got, want)
 			}

@@ -131,7 +131,7 @@ func TestCollection_ScanSeesWhatStays(t *testing.T) {
 				}
 			}
 			for i := range 100 {
-				if n := seen[fmt.Sprint("stays", i)]; n > 1 || n == 0 && (i >= 95 || seed%2 == 1) {
+				if n := seen[fmt.Sprint("stays", i)]; n > 1 || (n == 0 && (i >= 95 || seed%2 == 1)) {
 					t.Errorf("%s, seed %d: element %d is seen %d times", name, seed, i, n)
 				}
 			}

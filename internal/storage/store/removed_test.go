@@ -9,7 +9,7 @@ func TestHighestRemoved_CoversEveryKeyThatHasExisted(t *testing.T) {
 	s := table.Stripe(0)
 	expect := func(after string, want uint64, wantKnown bool) {
 		t.Helper()
-		if got, known := s.HighestRemoved(); known != wantKnown || known && got != want {
+		if got, known := s.HighestRemoved(); known != wantKnown || (known && got != want) {
 			t.Errorf("after %s: %d, %v", after, got, known)
 		}
 	}

@@ -133,7 +133,7 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 		within := rangeIndex == first && at.rangeStart(rangeIndex, s.ranges) < cell
 		last := endsEarly && at.rangeStart(rangeIndex+1, s.ranges) > until
 		for _, ref := range refs[:s.refsOfRange(g, at, rangeIndex, &refs)] {
-			if within && cellOf(s.hashOf(ref)) < cell || last && cellOf(s.hashOf(ref)) >= until {
+			if (within && cellOf(s.hashOf(ref)) < cell) || (last && cellOf(s.hashOf(ref)) >= until) {
 				continue
 			}
 			if mixed && databaseBit(s.block(ref).key()) != wanted {

@@ -248,7 +248,7 @@ func (s *shard) merge(cell uint64) {
 			start += 1 << (cellBits - at.shift)
 		}
 		other, otherAt, ok := s.segmentAt(start)
-		if otherAt.shift != at.shift || ok && int(g.header().count+other.header().count) > s.slots()/3 {
+		if otherAt.shift != at.shift || (ok && int(g.header().count+other.header().count) > s.slots()/3) {
 			return
 		}
 		if !s.join(g, other, up) {
@@ -264,7 +264,7 @@ func (s *shard) join(g, other segment, up segmentPosition) bool {
 		joined.header().databases |= databaseBit(s.block(ref).key())
 		return s.placeEntry(joined, up, s.hashOf(ref), ref, s.block(ref).expireAt())
 	}
-	if !s.eachRef(g, move) || other.p != nil && !s.eachRef(other, move) {
+	if !s.eachRef(g, move) || (other.p != nil && !s.eachRef(other, move)) {
 		s.freeSegment(joined)
 		return false
 	}

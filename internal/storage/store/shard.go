@@ -267,7 +267,7 @@ func (s *shard) collectBucket(
 	b *bucket, at segmentPosition, rangeIndex int, check bool, dst *[maxRangeEntries]uint32, n int,
 ) int {
 	for _, ref := range b.refs {
-		if ref == 0 || check && rangeOf(cellOf(s.hashOf(ref)), at.shift, s.ranges) != rangeIndex {
+		if ref == 0 || (check && rangeOf(cellOf(s.hashOf(ref)), at.shift, s.ranges) != rangeIndex) {
 			continue
 		}
 		dst[n] = ref

@@ -43,7 +43,7 @@ func (w *treeChecker) node(ref uint32, least uint64) (sum int) {
 	for i := range n.len() {
 		c := n.children()[i]
 		if i > 0 {
-			if c.key < least || w.last != nil && w.order.numberOf(w.last) > c.key {
+			if c.key < least || (w.last != nil && w.order.numberOf(w.last) > c.key) {
 				w.Fatalf("key %d of level %d is out of order", i, n.level())
 			}
 			least = c.key

@@ -90,7 +90,7 @@ func quiet(l *Log) {
 		l.mu.Lock()
 		next, ahead := l.nextZeros()
 		busy := l.needsSegment() || l.zeroing.seg != nil ||
-			l.o.Policy == Always && next.seg != nil && ahead < l.zeroTarget()
+			(l.o.Policy == Always && next.seg != nil && ahead < l.zeroTarget())
 		l.mu.Unlock()
 		if !busy {
 			return

@@ -94,7 +94,7 @@ func retry(tb testing.TB, do func() error) {
 		if err == nil {
 			return
 		}
-		if !errors.Is(err, ErrBusy) && !errors.Is(err, ErrNoSpace) || time.Now().After(deadline) {
+		if (!errors.Is(err, ErrBusy) && !errors.Is(err, ErrNoSpace)) || time.Now().After(deadline) {
 			tb.Fatal(err)
 		}
 		scheduler.Yield()

@@ -50,11 +50,11 @@ func TestSyncHere_MakesDurableInTheCallersGoroutine(t *testing.T) {
 	if err != nil && !errors.Is(err, syscall.EIO) { // the log's own goroutine may have met the error first
 		t.Fatal(err)
 	}
-	if l.SyncHere() || err == nil && l.DurablePos() >= pos {
+	if l.SyncHere() || (err == nil && l.DurablePos() >= pos) {
 		t.Error("a failed sync makes a record durable")
 	}
 	fails.Store(false)
-	if l.SyncHere() || err == nil && l.DurablePos() >= pos {
+	if l.SyncHere() || (err == nil && l.DurablePos() >= pos) {
 		t.Error("the log goes on after a failed sync")
 	}
 	if err := l.Close(); !errors.Is(err, syscall.EIO) || l.SyncHere() {

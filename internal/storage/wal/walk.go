@@ -163,7 +163,7 @@ func (w *walk) readBatches(s *found, visit func(Record) error) error {
 		}
 		// The segments before the oldest segment were truncated, so its first batch may have any number.
 		afterTruncation := len(w.kept) == 0 && s.batches == 0 && s.number > 1
-		if b == nil || c.seq != w.next && !afterTruncation {
+		if b == nil || (c.seq != w.next && !afterTruncation) {
 			return nil
 		}
 		if err := s.add(b[:c.bytes], c.seq, visit); err != nil {

@@ -31,7 +31,7 @@ func FuzzNames_ParseOnlyTheirOwnForm(f *testing.F) {
 		count(parseSnapshotName(name))
 		count(parseChapter(name))
 		count(parsePartitionDir(name))
-		if kinds > 1 || kinds == 1 && strings.HasSuffix(name, ".tmp") {
+		if kinds > 1 || (kinds == 1 && strings.HasSuffix(name, ".tmp")) {
 			t.Errorf("%q has %d meanings", name, kinds)
 		}
 	})
@@ -43,7 +43,7 @@ func FuzzUnseal_RefusesAnyChange(f *testing.F) {
 		block := s2.Encode(nil, content)
 		sealed := binary.LittleEndian.AppendUint32(block, checksum("path", block))
 		sealed[at%uint(len(sealed))] ^= flip
-		if got, ok := unseal("path", sealed); ok != (flip == 0) || ok && !bytes.Equal(got, content) {
+		if got, ok := unseal("path", sealed); ok != (flip == 0) || (ok && !bytes.Equal(got, content)) {
 			t.Errorf("%q, %v", got, ok)
 		}
 		unseal("path", content)

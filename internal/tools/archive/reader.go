@@ -233,7 +233,7 @@ func (r *Reader) find(partition int, after uint64) ([]object, error) {
 	}
 	t := r.tracks[partition]
 	rest := t.objects[sort.Search(len(t.objects), func(i int) bool { return t.objects[i].last > after }):]
-	if t.lost || after < t.end && (len(rest) == 0 || rest[0].after > after) {
+	if t.lost || (after < t.end && (len(rest) == 0 || rest[0].after > after)) {
 		return nil, &changelog.GapError{Partition: partition, After: after}
 	}
 	return rest, nil

@@ -269,7 +269,7 @@ func (s *session) uploadReport() error {
 	before := maps.Clone(s.jobs)
 	s.mu.Unlock()
 	// A single node that was set back may differ in one partition only, so a part of its heads would hide the fork.
-	if len(r.Heads) == 0 || len(r.Boots) == 1 && len(r.Heads) < s.node.PartitionCount() {
+	if len(r.Heads) == 0 || (len(r.Boots) == 1 && len(r.Heads) < s.node.PartitionCount()) {
 		return nil
 	}
 	if err := s.putJSON(r.path(), r); err != nil {

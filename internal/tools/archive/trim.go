@@ -60,7 +60,7 @@ func (s store) readAged(partition int, own head, horizon int64, a *aged) (err er
 	}
 	for i, name := range a.bases {
 		usable := own.Lineage.At(name.file.index) == name.file.timeline && slices.Contains(a.snapshots, name.file)
-		if name.at > horizon && i < len(a.bases)-1 || !usable {
+		if (name.at > horizon && i < len(a.bases)-1) || !usable {
 			continue
 		}
 		base, err := s.getBase(partition, name)

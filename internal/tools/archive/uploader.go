@@ -46,7 +46,7 @@ func (u *uploader) round() (done bool, err error) {
 	leads := u.leads(u.partition)
 	single := !u.node.Clustered()
 	end, confirmed, err := u.changeLogEnd(u.partition)
-	if err != nil || !u.resumed && !(leads && confirmed) {
+	if err != nil || (!u.resumed && !(leads && confirmed)) {
 		return !leads, err
 	}
 	u.end = head{end.Index, end.Lineage, u.complete, single}
@@ -127,7 +127,7 @@ func (u *uploader) resume() error {
 		}
 		objects = append(objects, some...)
 		u.chapters = slices.Insert(u.chapters, 0, c)
-		if c.start <= base && base > 0 || len(u.chapters) > maxChapters {
+		if (c.start <= base && base > 0) || len(u.chapters) > maxChapters {
 			break
 		}
 	}
@@ -312,7 +312,7 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	o.origin = origin{u.end.Lineage.At(o.last), u.process}
 	page, atEnd, err := u.collect(&o, b)
 	// Even without records, an object must show that the archive has the beginning of the partition.
-	if err != nil || o.last == o.after && (u.objects > 0 || !o.chapter.startsAtBeginning) {
+	if err != nil || (o.last == o.after && (u.objects > 0 || !o.chapter.startsAtBeginning)) {
 		return atEnd, err
 	}
 	if o.last >= u.end.Index {
@@ -345,7 +345,7 @@ func (u *uploader) collect(o *object, b *buffers) (encoded []byte, atEnd bool, e
 		}
 		// The next object meets an error again. Page.Passed holds only before the first record.
 		passes := page.Passed != changelog.BatchID{}
-		if err != nil || passes && len(b.page) > 0 {
+		if err != nil || (passes && len(b.page) > 0) {
 			atEnd = false
 			break
 		}

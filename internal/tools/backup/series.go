@@ -162,5 +162,5 @@ func remove(dir Folder) error {
 func ours(name string) bool {
 	name = strings.TrimSuffix(name, tmpSuffix)
 	return name == manifestName || name == partialName ||
-		strings.HasPrefix(name, "partition-") && strings.HasSuffix(name, ".snap")
+		(strings.HasPrefix(name, "partition-") && strings.HasSuffix(name, ".snap"))
 }

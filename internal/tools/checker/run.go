@@ -210,7 +210,7 @@ func (r *Result) judge(o Options) {
 // clean deletes the keys of a legal history.
 func (r *Result) clean(ctx context.Context, c *client.Client, keys []string, o Options) {
 	r.Left = len(keys)
-	if o.Keep || r.Promised.Verdict != history.Legal || r.Transactions != nil && r.Transactions.Verdict != history.Legal {
+	if o.Keep || r.Promised.Verdict != history.Legal || (r.Transactions != nil && r.Transactions.Verdict != history.Legal) {
 		return
 	}
 	o.OnPhase(Cleaning)

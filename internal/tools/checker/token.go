@@ -136,7 +136,7 @@ func (c *Caller) askToken(ctx context.Context, t *token, request string, args []
 	call.End(history.Reply{Outcome: history.OK, Got: fmt.Sprint(found)})
 	c.w.mu.Lock()
 	defer c.w.mu.Unlock()
-	t.taken = t.taken || request == takeToken && found > 0
+	t.taken = t.taken || (request == takeToken && found > 0)
 	return nil
 }
 

@@ -144,11 +144,11 @@ func (s *step) take(reply any) {
 func (w *Transactions) plan(rng *rand.Rand, caller int, f *form) (steps []step) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	readOnly := f.readOnly || !f.writeOnly && rng.IntN(4) == 0
+	readOnly := f.readOnly || (!f.writeOnly && rng.IntN(4) == 0)
 	for range f.fewest + rng.IntN(f.most-f.fewest+1) {
-		reads := readOnly || !f.writeOnly && rng.IntN(2) == 0
+		reads := readOnly || (!f.writeOnly && rng.IntN(2) == 0)
 		from := w.lists
-		if f.only == textKey || f.only == "" && rng.IntN(3) == 0 {
+		if f.only == textKey || (f.only == "" && rng.IntN(3) == 0) {
 			from = w.texts
 			if !reads {
 				from = from[caller*textsPerCaller:][:textsPerCaller]

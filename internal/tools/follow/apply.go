@@ -67,7 +67,7 @@ func (f *Follower) applyWhole(u *unit) error {
 	}
 	f.repairs.spread(u, all)
 	s.places = all
-	if !repeat || u.end <= f.gap && len(all) > 0 {
+	if !repeat || (u.end <= f.gap && len(all) > 0) {
 		f.fetchLater(all, u.end)
 		f.target.skip(u)
 		return nil

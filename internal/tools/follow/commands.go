@@ -43,7 +43,7 @@ func (r *request) otherDatabase() int {
 		return -1
 	}
 	for i, arg := range r.args {
-		if r.is("move") && i == 2 || i > 3 && resp.EqualFold(r.args[i-1], "db") {
+		if (r.is("move") && i == 2) || (i > 3 && resp.EqualFold(r.args[i-1], "db")) {
 			return databaseNumber(arg)
 		}
 	}

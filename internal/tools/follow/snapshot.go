@@ -123,7 +123,7 @@ func (f *Follower) deleteSlots(db int) error {
 		if err != nil {
 			return err
 		}
-		if p := placeOf([]byte(e.Key)); f.foreign(p) || isState(e.Key) || db != database.All && db != p.db {
+		if p := placeOf([]byte(e.Key)); f.foreign(p) || isState(e.Key) || (db != database.All && db != p.db) {
 			continue
 		}
 		b.Delete(e.Key)

@@ -182,7 +182,7 @@ func (f *Follower) saveState() error {
 	}
 	applied := f.target.applied.Load()
 	age := time.Since(f.lastSave)
-	if age < stateEvery || applied == f.saved && age < lookEvery || !f.repairs.idle() ||
+	if age < stateEvery || (applied == f.saved && age < lookEvery) || !f.repairs.idle() ||
 		f.target.repairing() || f.target.hasFailed() || f.id == "" {
 		return nil
 	}

@@ -18,7 +18,7 @@ func brute(h History, s State) bool {
 		return true
 	}
 	for i := range h {
-		if op := h[i]; op.Outcome == Failed || op.Kind == Get && op.Outcome != OK || !mayBeNext(h, i) {
+		if op := h[i]; op.Outcome == Failed || (op.Kind == Get && op.Outcome != OK) || !mayBeNext(h, i) {
 			continue
 		}
 		next, ok := step(s, event{&h[i], h[i].Outcome == OK, -1})

@@ -103,7 +103,7 @@ func (m *minimiser) dropRange(from, size int) bool {
 
 // observes reports whether an operation with a known outcome has changed nothing.
 func observes(op Op) bool {
-	return op.Outcome == OK && (op.Kind == Get || (op.Kind == Delete || op.Kind == CompareAndPut) && !op.Found)
+	return op.Outcome == OK && (op.Kind == Get || ((op.Kind == Delete || op.Kind == CompareAndPut) && !op.Found))
 }
 
 // absorb turns the oldest writes into the initial state. It leaves one write, so that the reader can see
@@ -176,7 +176,7 @@ func after(w Op) (State, bool) {
 // dropWrites removes writes that no remaining operation has seen, except the last one.
 func (m *minimiser) dropWrites() {
 	for i := 0; i < len(m.h) && !m.late(); {
-		if acknowledged(m.h) == 1 && m.h[i].Outcome == OK || !unobserved(m.h, i) ||
+		if (acknowledged(m.h) == 1 && m.h[i].Outcome == OK) || !unobserved(m.h, i) ||
 			!m.try(slices.Delete(slices.Clone(m.h), i, i+1), m.start) {
 			i++
 		}
@@ -194,8 +194,8 @@ func unobserved(h History, i int) bool {
 		if j == i {
 			continue
 		}
-		if op.Kind == Increment || w.Kind == Delete && observesAbsence(op) ||
-			w.Kind != Delete && observesPut(h, w, op) {
+		if op.Kind == Increment || (w.Kind == Delete && observesAbsence(op)) ||
+			(w.Kind != Delete && observesPut(h, w, op)) {
 			return false
 		}
 	}
@@ -207,7 +207,7 @@ func observesAbsence(op Op) bool {
 	case Get, Delete:
 		return op.Outcome == OK && !op.Found
 	case CompareAndPut:
-		return op.Expect == 0 || op.Outcome == OK && op.Version == 0
+		return op.Expect == 0 || (op.Outcome == OK && op.Version == 0)
 	}
 	return false
 }
@@ -218,7 +218,7 @@ func observesPut(h History, w, op Op) bool {
 	case Get:
 		return op.Found && op.Got == w.Value
 	case CompareAndPut:
-		return v == 0 || op.Expect == v || op.Outcome == OK && !op.Found && op.Version == v
+		return v == 0 || op.Expect == v || (op.Outcome == OK && !op.Found && op.Version == v)
 	case Delete:
 		return op.Outcome == OK && op.Found && (v == 0 || written(op) == 0 || !putBetween(h, v, op.Version))
 	}

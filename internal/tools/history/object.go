@@ -24,7 +24,7 @@ type Object func(state, request string) (reply, next string)
 // object after a few of them.
 func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 	h = h.without(func(op Op) bool {
-		return op.Outcome == Failed || op.Kind == Get && op.Outcome != OK
+		return op.Outcome == Failed || (op.Kind == Get && op.Outcome != OK)
 	})
 	ops := make([]porcupine.Operation, len(h))
 	for i, op := range h {

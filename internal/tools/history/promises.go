@@ -90,7 +90,7 @@ func written(op Op) uint64 {
 // shown returns the version of the entry that a successful operation has read or written, or 0 if there was
 // none.
 func shown(op Op) uint64 {
-	if op.Outcome != OK || op.Kind == Delete && !op.Found || op.Kind == Get && !op.Found {
+	if op.Outcome != OK || (op.Kind == Delete && !op.Found) || (op.Kind == Get && !op.Found) {
 		return 0
 	}
 	return op.Version
@@ -172,7 +172,7 @@ func checkKept(h History, _ Options) *Problem {
 			newest = op
 		}
 		maybeDeleted = maybeDeleted ||
-			op.Kind == Delete && op.Outcome != Failed && (op.Version == 0 || op.Outcome == Unknown)
+			(op.Kind == Delete && op.Outcome != Failed && (op.Version == 0 || op.Outcome == Unknown))
 	}
 	v := written(newest)
 	switch {
@@ -249,7 +249,7 @@ func checkSessions(h History, _ Options) *Problem {
 // notOlder compares the version of a read with the minimum version.
 func notOlder(promise string, h History, known, read Op, minVersion uint64) *Problem {
 	switch {
-	case minVersion == 0 || read.Found && (read.Version == 0 || read.Version >= minVersion):
+	case minVersion == 0 || (read.Found && (read.Version == 0 || read.Version >= minVersion)):
 		return nil
 	case read.Found:
 		return broken(promise, []Op{known, read}, "it must return version %d or later, but returned %d",
@@ -259,7 +259,7 @@ func notOlder(promise string, h History, known, read Op, minVersion uint64) *Pro
 		if op.Kind != Delete || op.Outcome == Failed || op.Call > read.Return {
 			continue
 		}
-		if op.Outcome == Unknown || op.Found && (op.Version == 0 || op.Version >= minVersion) {
+		if op.Outcome == Unknown || (op.Found && (op.Version == 0 || op.Version >= minVersion)) {
 			return nil
 		}
 	}

@@ -137,5 +137,5 @@ func readAnywhere(events []event, value string) bool {
 
 // irrelevant reports whether an operation says nothing about linearizability.
 func irrelevant(op Op) bool {
-	return op.Outcome == Failed || op.Kind == Get && (op.Outcome != OK || !op.Level.Linearizes())
+	return op.Outcome == Failed || (op.Kind == Get && (op.Outcome != OK || !op.Level.Linearizes()))
 }

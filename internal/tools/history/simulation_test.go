@@ -191,7 +191,7 @@ func (s *simulation) draw(c *simClient) Op {
 		op.Kind = Put
 	}
 	name := "register"
-	if op.Kind == Increment || op.Kind == Get && s.chance(2) {
+	if op.Kind == Increment || (op.Kind == Get && s.chance(2)) {
 		name = "counter"
 	}
 	op.Key = fmt.Sprintf("%s-%d", name, s.rng.IntN(simKeys))

@@ -114,7 +114,7 @@ const searchSteps = 50_000_000
 func (g *graph) shortestCycle() (best []edge) {
 	s := search{graph: g, via: make([]edge, len(g.edges)), round: make([]int, len(g.edges))}
 	for _, start := range g.suspects() {
-		if len(best) == 2 || best != nil && s.steps > searchSteps {
+		if len(best) == 2 || (best != nil && s.steps > searchSteps) {
 			break
 		}
 		limit := len(g.edges)

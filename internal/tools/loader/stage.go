@@ -38,7 +38,7 @@ func Stage(key []byte, v *rdb.Value, send func(args [][]byte) error) (sum int64,
 			unsent = command.AppendStaged(unsent, &entries[i])
 		}
 		more = len(entries) > 0
-		for len(unsent) >= chunkBytes || !more && len(unsent) > 0 {
+		for len(unsent) >= chunkBytes || (!more && len(unsent) > 0) {
 			chunk := unsent[:min(len(unsent), chunkBytes)]
 			if err := send([][]byte{[]byte("VEGA"), []byte("STAGE"), key, decimal(sum), chunk}); err != nil {
 				return 0, err

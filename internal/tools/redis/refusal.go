@@ -17,5 +17,5 @@ var temporary = regexp.MustCompile(`\b(LOADING|NOMASTERLINK|MASTERDOWN|BUSY|TRYA
 // A lost connection is not permanent.
 func IsPermanent(err error) bool {
 	refusal, ok := errors.AsType[resp.ServerError](err)
-	return ok && !temporary.MatchString(string(refusal)) || errors.Is(err, errBloomDefaults)
+	return (ok && !temporary.MatchString(string(refusal))) || errors.Is(err, errBloomDefaults)
 }

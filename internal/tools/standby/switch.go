@@ -127,7 +127,7 @@ func (s *switcher) catchUp(ctx context.Context) error {
 	var ends changelog.Position
 	for {
 		done, err := s.reached(ctx, &ends)
-		if done || err != nil && ctx.Err() == nil {
+		if done || (err != nil && ctx.Err() == nil) {
 			return err
 		}
 		if !timeutil.Sleep(ctx, 2*time.Millisecond) {

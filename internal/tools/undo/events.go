@@ -41,7 +41,7 @@ func (p *Past) Events(ctx context.Context) (events []Event, err error) {
 	// Each flush and swap has a record in partition 0.
 	for after, ok := p.spanFrom(0); ok && after < p.Ends[0].Index; {
 		page, err := p.events.Read(ctx, 0, after)
-		if _, gap := errors.AsType[*changelog.GapError](err); gap || err == nil && page.Last == after {
+		if _, gap := errors.AsType[*changelog.GapError](err); gap || (err == nil && page.Last == after) {
 			for i := range events {
 				events[i].GapFollows = !p.isRepeated(&events[i])
 			}

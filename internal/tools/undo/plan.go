@@ -243,7 +243,7 @@ func (p *Plan) lookBeyond(ctx context.Context, m *changelog.Merger, now int64) (
 		}
 		// No base snapshot has a later transaction than one that all partitions still have to apply, such as a flush.
 		isInAll := len(t.Parts) >= len(p.Cut) && len(t.Parts) == len(m.Position())
-		if late != nil || isInAll || len(open) == 0 && len(withoutID) == 0 {
+		if late != nil || isInAll || (len(open) == 0 && len(withoutID) == 0) {
 			return errFound
 		}
 		return nil

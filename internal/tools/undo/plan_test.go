@@ -93,7 +93,7 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		}
 		plan, err := past.Plan(t.Context(), At(time.UnixMilli(20*second)))
 		_, gap := errors.AsType[*changelog.GapError](err)
-		if gap != (c.want == "") || !gap && (err != nil || plan.Cut.Text("") != "/"+c.want) {
+		if gap != (c.want == "") || (!gap && (err != nil || plan.Cut.Text("") != "/"+c.want)) {
 			t.Errorf("%s: %+v, %v; want %q", name, plan, err, c.want)
 		}
 	}

@@ -29,7 +29,7 @@ type Selection struct {
 func (s *Selection) Has(stored []byte) bool {
 	db, key := database.Split(stored)
 	begins := func(prefix string) bool { return bytes.HasPrefix(key, []byte(prefix)) }
-	return (len(s.Databases) == 0 && db < database.Count || slices.Contains(s.Databases, db)) &&
+	return ((len(s.Databases) == 0 && db < database.Count) || slices.Contains(s.Databases, db)) &&
 		(len(s.Prefixes) == 0 || slices.ContainsFunc(s.Prefixes, begins))
 }
 

@@ -92,7 +92,7 @@ func doHIncrBy(c *command.Call) {
 			return
 		}
 	}
-	if by > 0 && v > math.MaxInt64-by || by < 0 && v < math.MinInt64-by {
+	if (by > 0 && v > math.MaxInt64-by) || (by < 0 && v < math.MinInt64-by) {
 		c.W.Error(command.ErrOverflow)
 		return
 	}

@@ -35,7 +35,7 @@ func FuzzParse(f *testing.F) {
 		if reply := db.do("JSON.SET", "k", "$", text); reply != ok {
 			stricter := strings.Contains(reply, "UTF-8") || strings.Contains(reply, "recursion") ||
 				strings.Contains(reply, "invalid escape") || strings.Contains(reply, "out of range")
-			if err == nil && !stricter || !strings.Contains(reply, " at line ") {
+			if (err == nil && !stricter) || !strings.Contains(reply, " at line ") {
 				t.Fatalf("%q: %q", text, reply)
 			}
 			return

@@ -377,7 +377,7 @@ func TestPower_AgreesWithTheStandardLibrary(t *testing.T) {
 	for _, x := range []float64{0, 1e-300, 0.5, 1, 2, 10, 1e300, -2} {
 		for _, y := range []float64{0, 1e-30, 0.1, 0.5, 1, 3, -1.5, -2, 1e18, -1e18, 1e300} {
 			got, want := json.Power(x, y), math.Pow(x, y)
-			if got != want && math.IsNaN(got) != math.IsNaN(want) || math.Abs(got/want-1) > 1e-13 {
+			if (got != want && math.IsNaN(got) != math.IsNaN(want)) || math.Abs(got/want-1) > 1e-13 {
 				t.Errorf("%v^%v = %v, want %v", x, y, got, want)
 			}
 		}
@@ -411,7 +411,7 @@ func TestPattern_ThatIsCostlyToCompileIsRefused(t *testing.T) {
 			run(`JSON.SET d $ {"texts":["Да"],"pattern":"` + pattern + `"}`)
 			before := x.Index
 			reply := run("JSON.DEL d $.texts[?@=~" + right + "]")
-			if refused && !strings.Contains(reply, "too large") || !refused && reply != ":1\r\n" {
+			if (refused && !strings.Contains(reply, "too large")) || (!refused && reply != ":1\r\n") {
 				t.Errorf("%s with %s: %q", right, pattern, reply)
 			}
 			if refused && right != "$.pattern" && x.Index != before {

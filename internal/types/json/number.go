@@ -96,7 +96,7 @@ const maxNumberBytes = 32
 // forms are those of Redis: 1.0, 0.00001, 1e-6, 1.5e16.
 func appendFloat(dst []byte, f float64) []byte {
 	var scratch [maxNumberBytes]byte
-	if size := math.Abs(f); size == 0 || 1e-5 <= size && size < 1e16 {
+	if size := math.Abs(f); size == 0 || (1e-5 <= size && size < 1e16) {
 		text := strconv.AppendFloat(scratch[:0], f, 'f', -1, 64)
 		if !isFloat(text) {
 			text = append(text, ".0"...)

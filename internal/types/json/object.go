@@ -52,7 +52,7 @@ func skipOtherMembers(body []byte, at int, name []byte) int {
 	last := name[len(name)-1]
 	for uint(at) < uint(len(body)) {
 		n := int(body[at] & lengthMask)
-		if n >= length8 || body[at+n] == last && n == len(name) {
+		if n >= length8 || (body[at+n] == last && n == len(name)) {
 			break
 		}
 		at += 1 + n

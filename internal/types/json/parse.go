@@ -73,7 +73,7 @@ func (p *parser) failAt(problem string) bool {
 // peek skips white space, and returns the next byte; 0 at the end.
 func (p *parser) peek() byte {
 	for ; p.at < len(p.text); p.at++ {
-		if b := p.text[p.at]; b > ' ' || b != ' ' && b != '\n' && b != '\r' && b != '\t' {
+		if b := p.text[p.at]; b > ' ' || (b != ' ' && b != '\n' && b != '\r' && b != '\t') {
 			return b
 		}
 	}
@@ -212,7 +212,7 @@ func (p *parser) container(t tag, last byte) bool {
 	start := p.open()
 	firstMember := len(p.members)
 	for more := !p.accept(last); more; {
-		if t == tagObject && !p.name() || !p.value() {
+		if (t == tagObject && !p.name()) || !p.value() {
 			return false
 		}
 		more = p.accept(',')

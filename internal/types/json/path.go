@@ -51,7 +51,7 @@ const (
 
 // isLegacy reports whether a path has the syntax from before JSONPath: ., .a.b or a.b.
 func isLegacy(text []byte) bool {
-	return len(text) == 0 || text[0] != '$' || len(text) > 1 && text[1] != '.' && text[1] != '['
+	return len(text) == 0 || text[0] != '$' || (len(text) > 1 && text[1] != '.' && text[1] != '[')
 }
 
 // surelySingular is a quick test without parsing. It may be false for a singular path.
@@ -60,7 +60,7 @@ func surelySingular(text []byte) bool {
 		if b > '?' { // most bytes are letters
 			continue
 		}
-		if b == '*' || b == '?' || b == ',' || b == ':' || b == '.' && i > 0 && text[i-1] == '.' {
+		if b == '*' || b == '?' || b == ',' || b == ':' || (b == '.' && i > 0 && text[i-1] == '.') {
 			return false
 		}
 	}
@@ -173,7 +173,7 @@ func (p *pathParser) dotted(to *path, descends bool) bool {
 	for ; n < len(rest) && nameBytes[rest[n]]; n++ {
 		allBits |= rest[n]
 	}
-	if n == 0 || allBits >= utf8.RuneSelf && !utf8.Valid(rest[:n]) {
+	if n == 0 || (allBits >= utf8.RuneSelf && !utf8.Valid(rest[:n])) {
 		return p.expected("a name")
 	}
 	p.at += n

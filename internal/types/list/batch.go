@@ -35,7 +35,7 @@ func parseBatch(args [][]byte) (b batch, err *resp.Error) {
 	}
 	b.exactly = resp.EqualFold(args[0], "exactly")
 	b.oneByOne = resp.EqualFold(args[2], "obo")
-	if !b.exactly && !resp.EqualFold(args[0], "count") || !b.oneByOne && !resp.EqualFold(args[2], "bulk") {
+	if (!b.exactly && !resp.EqualFold(args[0], "count")) || (!b.oneByOne && !resp.EqualFold(args[2], "bulk")) {
 		return b, command.ErrSyntax
 	}
 	b.count, err = parse.PositiveCount(args[1])
@@ -56,7 +56,7 @@ func moveBatch(c *command.Call, options [][]byte) {
 		return
 	}
 	n := int(min(b.count, int64(source.Len())))
-	if n == 0 || b.exactly && int64(n) < b.count {
+	if n == 0 || (b.exactly && int64(n) < b.count) {
 		c.W.NullArray()
 		return
 	}

@@ -90,7 +90,7 @@ func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 	if name != nil {
 		g = s.group(name)
 	}
-	if !s.exists || name != nil && g == nil {
+	if !s.exists || (name != nil && g == nil) {
 		c.W.Array(len(args))
 		for range args {
 			c.W.Int(entryMissing)

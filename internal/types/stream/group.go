@@ -306,7 +306,7 @@ func (g *group) lag() any {
 	first := g.first()
 	length := int64(g.Len())
 	switch {
-	case length == 0 || g.last.less(first) && g.deleted.less(first):
+	case length == 0 || (g.last.less(first) && g.deleted.less(first)):
 		return length // nothing is left to read, or everything without a gap
 	case g.read != unknownRead && !g.hasGapAfter(g.last):
 		return g.added - g.read

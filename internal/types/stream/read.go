@@ -258,7 +258,7 @@ func (x *streamSource) parse(id []byte) (err *resp.Error) {
 // ready reports whether the stream has something for the request. A consumer always gets its
 // history, even if it is empty.
 func (x *streamSource) ready() bool {
-	return x.group != nil && !x.new || x.after.less(x.stream.lastPresent())
+	return (x.group != nil && !x.new) || x.after.less(x.stream.lastPresent())
 }
 
 func doXRead(c *command.Call) {
@@ -291,7 +291,7 @@ func doXRead(c *command.Call) {
 			if r.write(c, &sources[i]) {
 				n++
 			}
-			if r.quota.spent() || r.group == nil && c.W.Exceeded() {
+			if r.quota.spent() || (r.group == nil && c.W.Exceeded()) {
 				break
 			}
 		}

@@ -59,7 +59,7 @@ func parseStringOptions(name []byte, args [][]byte, allowed int, now int64) (o s
 		default:
 			unit := parse.ExpiryOption(word)
 			if unit == parse.NoExpiry || i+1 == len(args) || o.flags&command.KeepTTL != 0 || o.persist ||
-				chosen != parse.NoExpiry && chosen != unit {
+				(chosen != parse.NoExpiry && chosen != unit) {
 				return o, command.ErrSyntax
 			}
 			i++

@@ -146,7 +146,7 @@ func doMSetEX(c *command.Call) {
 	}
 	for _, i := range places {
 		present := c.Peek(c.Args[i]) != nil
-		if present && o.flags&command.IfAbsent != 0 || !present && o.flags&command.IfPresent != 0 {
+		if (present && o.flags&command.IfAbsent != 0) || (!present && o.flags&command.IfPresent != 0) {
 			c.W.Int(0)
 			return
 		}

@@ -80,7 +80,7 @@ func doGeoAdd(c *command.Call) {
 		!resp.EqualFold(places[0], "incr") && a.option(places[0]) {
 		places = places[1:]
 	}
-	if len(places) == 0 || len(places)%3 != 0 || a.absent && a.present {
+	if len(places) == 0 || len(places)%3 != 0 || (a.absent && a.present) {
 		c.W.Error(command.ErrSyntax)
 		return
 	}

@@ -167,7 +167,7 @@ func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 func (g *geoSearch) areaOption(args [][]byte, z *store.Collection) (n int, err *resp.Error) {
 	switch word := args[0]; {
 	case resp.EqualFold(word, "bypolygon") && len(args) > 2 &&
-		(g.centre == centrePolygon || g.centre == 0 && !g.shaped):
+		(g.centre == centrePolygon || (g.centre == 0 && !g.shaped)):
 		n, err = g.readPolygon(args[1:])
 		return 1 + n, err
 	case g.centre == centrePolygon:

@@ -149,7 +149,7 @@ func (b border) below(z *store.Collection, unit rangeUnit, upper bool) int {
 	// and programs rely on that.
 	return sort.Search(z.Len(), func(i int) bool {
 		order := bytes.Compare(z.At(i).Key, b.member)
-		return order > 0 || order == 0 && b.open == upper
+		return order > 0 || (order == 0 && b.open == upper)
 	})
 }
 

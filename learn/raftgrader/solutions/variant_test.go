@@ -148,7 +148,7 @@ func (e *election) upToDate(m raft.Message) bool {
 	term := e.Log[e.LastIndex()].Term
 	switch e.is {
 	case "compares only the length of logs":
-		return m.LastIndex >= index && (m.LastTerm >= term || m.LastIndex > index) || m.LastTerm > term
+		return (m.LastIndex >= index && (m.LastTerm >= term || m.LastIndex > index)) || m.LastTerm > term
 	case "wants a later term and a longer log":
 		return m.LastTerm >= term && m.LastIndex >= index
 	case "compares only the last terms":

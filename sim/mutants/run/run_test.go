@@ -48,7 +48,7 @@ func TestTwo_IsBroken(t *testing.T) { t.Error("always") }
 			t.Fatal(err)
 		}
 		output, err := trials.test(chosen[0])
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s with %s: got %v, want %q\n%s", c.test, c.value, err, c.want, output)
 		}
 	}

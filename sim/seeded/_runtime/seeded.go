@@ -104,7 +104,7 @@ func seededPick(pp *p) {
 	for {
 		seededGather(pp)
 		n := pp.runqtail - pp.runqhead
-		if n == 0 || sched.disable.user || seeded.interrupted != 0 && seededContinue(pp, n) {
+		if n == 0 || sched.disable.user || (seeded.interrupted != 0 && seededContinue(pp, n)) {
 			return
 		}
 		r := seededNext(&seeded.pick)

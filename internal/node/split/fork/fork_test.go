@@ -67,7 +67,7 @@ func TestFork_DividesTheEntries(t *testing.T) {
 		var e store.Entry
 		found := s.Find(h, key(i), &e)
 		s.Unlock()
-		if found != (ring.Slot(key(i)) >= at) || found && e.Version != uint64(i+1) {
+		if found != (ring.Slot(key(i)) >= at) || (found && e.Version != uint64(i+1)) {
 			t.Errorf("key %d: %v, version %d", i, found, e.Version)
 		}
 	}

@@ -72,7 +72,7 @@ func parseURL(place string) (bucket, prefix string, err error) {
 func newClient() (*minio.Client, error) {
 	endpoint, err := url.Parse(
 		cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
-	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" ||
+	if err != nil || (endpoint.Scheme != "http" && endpoint.Scheme != "https") ||
 		endpoint.Host == "" || endpoint.User != nil || strings.Trim(endpoint.Path, "/") != "" {
 		return nil, errors.New("AWS_ENDPOINT_URL must be https://HOST[:PORT] or http://HOST[:PORT]")
 	}
