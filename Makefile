@@ -85,7 +85,7 @@ check: lint test-race ## beside `go test ./...`: lint, the race detector, assert
 check-all: export RAPID_SEED := $(or $(RAPID_SEED),$(shell date +%s))
 check-all: check test-packaging test-container test-browser ## before a release: check, packaging, the container image, browsers, the long form of the tests and the exercises, with fresh seeds
 	$(GO) test -count=1 -timeout 1h -tags long ./...
-	$(GO) run ./sim/mutants/run $$(grep -oh 'mutants/run -v [a-z-]*' docs/tour.md docs/learn/*.md | cut -d' ' -f3 | sort -u)
+	$(GO) run ./sim/mutants/run $$(grep -oh 'mutants/run -v [a-z-]*' docs/tour.md lab/lessons/*.md | cut -d' ' -f3 | sort -u)
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants"
 
 .PHONY: test-race
@@ -97,7 +97,7 @@ test-race: ## the packages with most concurrency under the race detector (needs 
 .PHONY: test-cluster
 test-cluster: ## built servers under kills, cut networks and bad disks, TIME for each test (RUN=Undo_ TIME=2m SEED=1; RUN=Replicas_ ARGS="-scripts 100000"); Linux, root, iproute2
 	@for tool in ip mkfs.ext4 fsfreeze; do command -v $$tool >/dev/null || { echo "test-cluster needs $$tool (packages iproute2, e2fsprogs, util-linux)"; exit 1; }; done
-	VEGADB_TEST_REQUIRE=1 $(GO) test -count=1 -timeout 0 -v ./testkit/clustertest -run '$(RUN)'
+	VEGADB_TEST_REQUIRE=1 $(GO) test -count=1 -timeout 0 -v ./internal/testkit/clustertest -run '$(RUN)'
 	VEGADB_TEST_REQUIRE=1 $(GO) test -tags long -count=1 -timeout 0 -v -p 1 -parallel 1 ./test -lasting $(TIME) -seed $(SEED) -run '$(RUN)' $(ARGS)
 
 .PHONY: test-upgrade

@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // TestMain ignores what the server's libraries have started in their init.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	. "github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	. "github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
 // eachTopology runs f with a client of a single node, and with one of three nodes.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/testkit/testports"
+	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 )
 
 const module = "github.com/prakashpandey/vegadb/"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // vegaClient runs vega-client against a cluster.

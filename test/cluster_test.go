@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 // three is the cluster of most tests.

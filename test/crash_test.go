@@ -12,8 +12,8 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/testkit/faultfs"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
 // smallFiles lets the log begin new files, and remove old ones, after a few writes.

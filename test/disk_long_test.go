@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 func TestDisk_FullAndStalledDisksUnderLoadBreakNoPromise(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // TestFullDisks_OfAClusterStopWritesAndNothingElse fills the disk of a leader, then those of all nodes, restarts one of

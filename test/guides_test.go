@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/testkit/markdown"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/markdown"
 )
 
 // These tests follow the pages for newcomers, as a reader would. Package operations does the same

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 // damagedSnapshots kills a node, flips a bit in every snapshot of about half of its partitions, and starts it again. It is

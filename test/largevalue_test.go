@@ -7,7 +7,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // Each value takes six seconds to reach a follower, longer than any time-out between nodes. Heartbeats must not wait for it.

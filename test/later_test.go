@@ -12,7 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // A power cut takes what was not synced, and random sectors and names of it stay: see package faultfs.

@@ -7,8 +7,8 @@ import (
 	"os"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/testkit/faultfs"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
 // What makes disks and clocks fail is in no server that is released.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // The built program as people run it: it starts before the cluster, answers, reloads and

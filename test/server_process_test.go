@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // These tests run the built program as people do: what it prints, how it ends,

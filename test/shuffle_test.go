@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 // What nodes send each other comes twice, or behind what was sent later: whole frames, which TCP itself never does. Leaders

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // One node of a cluster is damaged while it is down: in a newest snapshot, then in the middle of its log. It comes back

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // snapshotRounds writes rounds of entries, each followed by snapshots of all partitions, and some after the last.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/testkit/suite"
-	"github.com/prakashpandey/vegadb/testkit/traffic"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
 )
 
 // killAndSplit kills nodes, splits partitions and has snapshots written, all at the same time. It goes on for

@@ -8,9 +8,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/types"
-	"github.com/prakashpandey/vegadb/testkit/bubble"
-	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 // change sends a command as ops to the leader, and waits until the other node and the router have its users.

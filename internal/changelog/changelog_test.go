@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/prakashpandey/vegadb/testkit/property"
+	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
 // logs is a Source with the records of a model cluster. Record.Ops is the number of the write.

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
-	"github.com/prakashpandey/vegadb/testkit/property"
+	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
 // model is what a table means, as simply as it can be said. It shares no code with

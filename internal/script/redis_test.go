@@ -19,8 +19,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/testkit/property"
-	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/property"
+	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
 )
 
 // These tests compare the engine with a real redis-server of version 7.2 or later. They are run by

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/script"
-	"github.com/prakashpandey/vegadb/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 )
 
 var nodes = flag.Int("nodes", 1, "more than 1: use the client port of a cluster with 12 partitions")

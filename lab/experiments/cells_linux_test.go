@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/lab/labtest"
-	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 var seeds = flag.Int("seeds", 1, "run each cell with this many seeds, from its own on")

@@ -8,7 +8,7 @@
 // the story (sentences_test.go) and the claims of each finding (findings_test.go) with the run's
 // cards, arrows and answers.
 //
-// [Recorded] contains the first run of each experiment, for the page and for docs/learn. Run
+// [Recorded] contains the first run of each experiment, for the page and for lab/lessons. Run
 // `go -C test/browser run ./learn` after a change of an experiment or of the narrator's sentences.
 //
 // The texts are for beginners. Sentences are short, and a technical term follows its explanation.

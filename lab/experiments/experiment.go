@@ -35,7 +35,7 @@ type Experiment struct {
 	Run  lab.Order                        `json:"-"`
 	Turn func(o *lab.Order, row, col int) `json:"-"`
 
-	Slug string `json:"slug"` // name of its page in docs/learn
+	Slug string `json:"slug"` // name of its page in lab/lessons
 }
 
 // Tag relates a row of the table to the product.

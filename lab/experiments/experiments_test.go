@@ -73,7 +73,7 @@ func TestTexts_SayWhereARunDiffersFromTheProduct(t *testing.T) {
 	}
 }
 
-// The browser plays the recording, so docs/learn tells the same run. A change of the product does
+// The browser plays the recording, so lab/lessons tells the same run. A change of the product does
 // not fail this test; a change of an experiment does, until `go -C test/browser run ./learn` has run.
 func TestRecorded_AgreesWithTheExperimentsAndTheirPages(t *testing.T) {
 	recorded := Recorded()
@@ -88,8 +88,8 @@ func TestRecorded_AgreesWithTheExperimentsAndTheirPages(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if page, err := os.ReadFile(filepath.Join(root, "docs/learn", e.Slug+".md")); string(page) != want {
-				t.Errorf("the page in docs/learn differs (%v): run `go -C test/browser run ./learn`", err)
+			if page, err := os.ReadFile(filepath.Join(root, "lab/lessons", e.Slug+".md")); string(page) != want {
+				t.Errorf("the page in lab/lessons differs (%v): run `go -C test/browser run ./learn`", err)
 			}
 		})
 	}

@@ -34,7 +34,7 @@ func Recorded() (all Recordings) {
 //go:embed page.md.tmpl
 var pageTemplate string
 
-// Page returns the experiment's page for docs/learn, which tells the first run.
+// Page returns the experiment's page for lab/lessons, which tells the first run.
 func (e *Experiment) Page(first *lab.Story) (string, error) {
 	t, err := template.New("page").Parse(pageTemplate)
 	if err != nil {

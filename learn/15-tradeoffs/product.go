@@ -16,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/learn/10-resp/resp"
-	"github.com/prakashpandey/vegadb/testkit/simnet"
 )
 
 // levels are the arguments of VEGA CONSISTENCY. Each level has its own clients and its own cart.

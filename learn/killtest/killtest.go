@@ -16,13 +16,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 	"github.com/prakashpandey/vegadb/learn/04-client/client"
 	"github.com/prakashpandey/vegadb/learn/08-routing/router"
 	"github.com/prakashpandey/vegadb/learn/09-cluster/cluster"
-	"github.com/prakashpandey/vegadb/testkit/suite"
-	"github.com/prakashpandey/vegadb/testkit/testports"
 )
 
 // asNode is set in the environment of a node's process. That process is this test's own binary.

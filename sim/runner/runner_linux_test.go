@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/sim/world"
-	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 // program is built once for all tests.

@@ -5,7 +5,7 @@ package runner
 import (
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 func TestWorkloads_EveryWorkloadGetsItsWorkDone(t *testing.T) {

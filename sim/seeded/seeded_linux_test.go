@@ -13,8 +13,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/sim/seeded"
-	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 func TestMain(m *testing.M) {

@@ -15,8 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/sim/seeded"
-	"github.com/prakashpandey/vegadb/testkit/simnet"
 )
 
 // Ports of each machine.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/testkit/simnet"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
 // neighbours are clients that can reach only one machine each, as on its side of a network

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/testkit/simnet"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
 // operator is the person who runs the cluster, with the requests of vega-client cluster.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/testkit/simnet"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
 // begin begins a fault now, and schedules its end.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/sim/seeded"
-	"github.com/prakashpandey/vegadb/testkit/simnet"
 )
 
 // A batch takes about a millisecond, so faults at random times rarely hit one. A triggered fault (feature

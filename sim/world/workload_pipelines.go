@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
-	"github.com/prakashpandey/vegadb/testkit/simnet"
 )
 
 // pipelines is a workload in which connections to client ports push numbers to lists of their own, with

@@ -31,7 +31,7 @@ func TestTour_NamesOnlyCodeThatExists(t *testing.T) {
 	for name := range strings.FieldsSeq(foreignNames) {
 		known[name] = true
 	}
-	pages, _ := filepath.Glob(filepath.Join(root, "docs/learn/*.md")) // the pattern is valid
+	pages, _ := filepath.Glob(filepath.Join(root, "lab/lessons/*.md")) // the pattern is valid
 	pages = append(pages, filepath.Join(root, "docs/tour.md"), filepath.Join(root, "docs/architecture.md"))
 	checked := 0
 	for _, page := range pages {
@@ -71,7 +71,7 @@ func TestTour_LinksAtMostTwelveFilesOfTheProduct(t *testing.T) {
 }
 
 func TestPages_NameOnlyMutantsThatExist(t *testing.T) {
-	pages, _ := filepath.Glob(filepath.Join(root, "docs/learn/*.md")) // the pattern is valid
+	pages, _ := filepath.Glob(filepath.Join(root, "lab/lessons/*.md")) // the pattern is valid
 	named := 0
 	for _, page := range append(pages, filepath.Join(root, "docs/tour.md")) {
 		text, err := os.ReadFile(page)

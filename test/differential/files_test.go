@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/testkit/realredis"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
 	"github.com/prakashpandey/vegadb/internal/tools/lead"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
-	"github.com/prakashpandey/vegadb/testkit/realredis"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/testkit/bubble"
-	"github.com/prakashpandey/vegadb/testkit/inprocess"
-	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
 )
 
 // The expired data is in another partition and database than the writes, and is hidden among many live keys.

@@ -22,11 +22,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/types"
-	"github.com/prakashpandey/vegadb/testkit/inprocess"
-	"github.com/prakashpandey/vegadb/testkit/realredis"
-	"github.com/prakashpandey/vegadb/testkit/simnet"
-	"github.com/prakashpandey/vegadb/testkit/suite"
 )
 
 // machines are three nodes with the same --join list. Each has an IP address of its own on a simulated

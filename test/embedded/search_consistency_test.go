@@ -16,9 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/testkit/bubble"
-	"github.com/prakashpandey/vegadb/testkit/inprocess"
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -234,14 +234,15 @@ func TestSearch_HidesWhatHasExpiredByTheClockOfTheLeader(t *testing.T) {
 			c.expect("1", "HSET doc:%s n 1", key)
 		}
 		c.expect("1", "HSET doc:field other 1")
-		c.expect("1", "PEXPIRE doc:key 20")
-		c.expect("[1]", "HPEXPIRE doc:field 20 FIELDS 1 n")
-		c.expect("[1]", "HPEXPIRE doc:last 20 FIELDS 1 n")
+		deadline := time.Now().Add(5 * time.Second).UnixMilli()
+		c.expect("1", "PEXPIREAT doc:key %d", deadline)
+		c.expect("[1]", "HPEXPIREAT doc:field %d FIELDS 1 n", deadline)
+		c.expect("[1]", "HPEXPIREAT doc:last %d FIELDS 1 n", deadline)
 
 		offsets[fmt.Sprint("node", i+1)].Store(int64(time.Hour))
 		c.expect("[4]", countNumbers)
 		offsets[fmt.Sprint("node", i+1)].Store(0)
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(time.Until(time.UnixMilli(deadline))) // the keys have expired, but are not deleted yet
 		c.expect("[1 doc:stays]", "FT.SEARCH numbers @n:[1,1] NOCONTENT")
 		c.expect("[2 doc:stays [n 1] doc:field [other 1]]", "FT.SEARCH numbers * SORTBY n")
 	})

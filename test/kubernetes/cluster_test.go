@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 func TestMain(m *testing.M) { os.Exit(clustertest.Main(m)) }

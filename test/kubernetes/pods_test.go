@@ -14,7 +14,7 @@ import (
 
 	core "k8s.io/api/core/v1"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // network is a bridge with a network namespace for each pod. The test has an address on the bridge.

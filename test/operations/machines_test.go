@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // operator is the machine on which the page's commands run.

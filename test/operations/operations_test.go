@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
-	"github.com/prakashpandey/vegadb/testkit/markdown"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/markdown"
 )
 
 const page = "../../docs/operations.md"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // scrape starts a real Prometheus with the folder that the page has prepared. Only the network of the

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 // unit is the part of a systemd service that decides how its process runs.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
 const (

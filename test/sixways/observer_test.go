@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/realredis"
+	"github.com/prakashpandey/vegadb/internal/testkit/realredis"
 )
 
 // aspect is one thing that is compared.

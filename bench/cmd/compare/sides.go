@@ -17,9 +17,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 // setup says which servers a row needs. All sides acknowledge a write at the same moment, except that Redis

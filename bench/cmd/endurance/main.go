@@ -26,10 +26,10 @@ import (
 
 	"github.com/prakashpandey/vegadb/bench/internal/adapter"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
-	"github.com/prakashpandey/vegadb/testkit/clustertest"
 )
 
 // callTimeout is longer than a failover.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
 func TestStatus_ShowsAHealthyCluster(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
 // fakeCluster is a server that knows ADMIN and nothing else of use. Its state is

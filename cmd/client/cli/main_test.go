@@ -3,7 +3,7 @@ package cli
 import (
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 func TestMain(m *testing.M) {

@@ -1,6 +1,6 @@
 // Package network opens TCP ports and connections. VegaDB's nodes use a [Network] for it, so that
 // the same code runs on the network of the operating system and on a simulated one
-// (testkit/simnet).
+// (internal/testkit/simnet).
 //
 //	l, err := network.OS().Listen("127.0.0.1:8342", net.KeepAliveConfig{})
 //	c, err := network.OS().Dial(ctx, "127.0.0.1:8342", net.KeepAliveConfig{})

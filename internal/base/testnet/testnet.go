@@ -1,5 +1,5 @@
 // Package testnet lets a test choose the network of the nodes that package vegadbtest starts for it.
-// VegaDB's own tests assign a simulated network (see testkit/bubble). All other tests get the operating
+// VegaDB's own tests assign a simulated network (see internal/testkit/bubble). All other tests get the operating
 // system's. So vegadbtest, which users import, does not depend on the simulation. No program links this
 // package.
 package testnet

@@ -3,7 +3,7 @@ package meta
 import (
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // While it waits for a node that is down, the controller changes nothing, whatever it

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // spread returns the slots of 64 keys without hash tags, in a partition that begins at slot 0.

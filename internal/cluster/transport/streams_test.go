@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 func TestCall_IsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {

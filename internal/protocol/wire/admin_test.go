@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/prakashpandey/vegadb/testkit/property"
+	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
 const someNode = "00112233445566778899aabbccddeeff"

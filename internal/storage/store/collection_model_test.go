@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // smallNodes makes trees deep with few elements.

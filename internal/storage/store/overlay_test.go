@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // valueOf reads a blob in each of the possible ways.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 func wantAll([]byte) bool { return true }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // TestUndo_RestoresCollections interrupts the random history of the model with changes that are kept or

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/testkit/property"
+	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
 func TestTruncate_FollowsTheLowWatermarks(t *testing.T) {

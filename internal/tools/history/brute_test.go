@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/prakashpandey/vegadb/testkit/property"
+	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
 // brute decides linearizability the plain way: it tries every order that real time allows, with and without each

@@ -3,7 +3,7 @@ package history
 import (
 	"testing"
 
-	"github.com/prakashpandey/vegadb/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 var simSeeds = suite.Size(20, 60)

@@ -68,7 +68,7 @@ export function keepInView(change) {
   if (small() && before < innerHeight / 2) scrollBy(0, top() - before);
 }
 
-// picture is the whole diagram as it is now, for the pages of docs/learn.
+// picture is the whole diagram as it is now, for the pages of lab/lessons.
 figures.picture = () => {
   diagram.render(0, diagram.height);
   diagram.heads();

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
-	"github.com/prakashpandey/vegadb/testkit/testports"
 )
 
 func TestNode_HasOnlyItsOwnPartitionsAndItsOwnDirectory(t *testing.T) {

@@ -1,4 +1,4 @@
-// Command learn writes docs/learn: a page for each experiment of the laboratory, with the picture
+// Command learn writes lab/lessons: a page for each experiment of the laboratory, with the picture
 // that the laboratory draws. It also records these runs for package experiments.
 //
 //	go -C test/browser run ./learn
@@ -29,7 +29,7 @@ import (
 // The module's directory, seen from the module of the browser tests, and what is written in it.
 const (
 	source   = "../.."
-	pages    = "docs/learn"
+	pages    = "lab/lessons"
 	recorded = "lab/experiments/recorded.json"
 )
 

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/prakashpandey/vegadb/testkit/faultfs"
+	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
 // command opens the socket through which a server of a cluster with Options.Faulty gets its orders.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
-	"github.com/prakashpandey/vegadb/testkit/testports"
 )
 
 // Process is a Node or a Daemon.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/testnet"
-	"github.com/prakashpandey/vegadb/testkit/simnet"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prakashpandey/vegadb/testkit/testports"
+	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 )
 
 // Options configure a cluster. The zero values have defaults.

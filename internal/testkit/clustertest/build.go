@@ -17,7 +17,7 @@ import (
 // The programs. Each is built when the first test needs it, and kept until Main returns.
 var (
 	builtServer = buildOnce("vega-server", "cmd/server")
-	builtFaulty = buildOnce("faultyserver", "testkit/faultyserver")
+	builtFaulty = buildOnce("faultyserver", "internal/testkit/faultyserver")
 	builtClient = buildOnce("vega-client", "cmd/client")
 	builtRouter = buildOnce("vega-router", "cmd/router")
 	builtDir    = sync.OnceValues(func() (string, error) { return os.MkdirTemp("", "vegadb-clustertest-") })

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/cmd/server/servercmd"
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/node"
-	"github.com/prakashpandey/vegadb/testkit/faultfs"
+	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
 func main() { os.Exit(servercmd.MainWith(launch)) }

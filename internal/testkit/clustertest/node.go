@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prakashpandey/vegadb/testkit/faultfs"
+	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
 // Node is one server of a cluster: a directory, addresses and, while it runs, a process.
