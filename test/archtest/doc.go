@@ -12,8 +12,7 @@
 // The rules are tables in folders.go. A new package gets the rule of its folder. The tests read
 // only the source text (go/parser), so they need no network and no build.
 //
-// Other tests check the language and the pages. Comments, messages and pages must not contain phrases that
-// have confused readers (language_test.go). Links must have a target, and tests named on a page must exist.
+// Other tests check the documentation. Links must have a target, and tests named on a page must exist.
 // docs/reliability.md must list every fault with a command that runs its tests.
 // style_test.go limits the length of lines and the effects of one statement.
 // A test is named Test<Subject>_<Promise>.

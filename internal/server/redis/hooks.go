@@ -80,8 +80,9 @@ func (x *commandHooks) paused(spec *command.Spec) bool {
 		x.update()
 		return false
 	}
-	writes := spec.Flags&command.FlagWrite != 0 || (spec.Kind == command.KindEngine &&
-		spec.Flags&command.FlagReadOnly == 0) || spec.Name == "exec" || spec.Name == "publish" || spec.Name == "spublish"
+	mayWrite := spec.Kind == command.KindEngine && spec.Flags&command.FlagReadOnly == 0
+	publishes := spec.Name == "publish" || spec.Name == "spublish"
+	writes := spec.Flags&command.FlagWrite != 0 || mayWrite || publishes || spec.Name == "exec"
 	return writes || (x.all && (spec.Parent == nil || spec.Parent.Name != "client"))
 }
 
