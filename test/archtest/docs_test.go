@@ -44,7 +44,7 @@ func TestLinks_BetweenThePagesLeadSomewhere(t *testing.T) {
 	}
 }
 
-func TestDecisions_EachHasItsOwnNumberAndIsListed(t *testing.T) {
+func TestDecisions_EachHasANumberADateAndAStatusAndIsListed(t *testing.T) {
 	pages, err := filepath.Glob(filepath.Join(root, "docs/decisions/*.md"))
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no decisions found (%v)", err)
@@ -70,8 +70,18 @@ func TestDecisions_EachHasItsOwnNumberAndIsListed(t *testing.T) {
 		if !strings.Contains(string(index), "("+name+")") {
 			t.Errorf("docs/decisions/README.md does not list %s", name)
 		}
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !dateAndStatus.Match(text) {
+			t.Errorf("%s has no line below its title that matches %s", name, dateAndStatus)
+		}
 	}
 }
+
+var dateAndStatus = regexp.MustCompile(
+	`\A# .+\n\nDate: \d{4}-\d\d-\d\d · Status: (accepted|accepted, amended by \[.+|superseded by \[.+)\n`)
 
 // hasAnchor says whether a file or directory exists and, for a page and a name, has a heading of that name.
 func hasAnchor(path, anchor string) bool {
