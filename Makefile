@@ -2,6 +2,7 @@
 
 GO          ?= go
 STATICCHECK ?= honnef.co/go/tools/cmd/staticcheck@v0.8.2
+GOVULNCHECK ?= golang.org/x/vuln/cmd/govulncheck@v1.11.0
 # Empty if files differ from the commit: a program then names itself by its checksum.
 COMMIT      := $(shell test -z "$$(git status --porcelain 2>/dev/null)" && git rev-parse --short=12 HEAD 2>/dev/null)
 STAMP       ?= -X github.com/prakashpandey/vegadb/internal/base/version.commit=$(COMMIT)
@@ -26,6 +27,7 @@ VALKEY      ?= $(CURDIR)/dist/valkey
 CONTAINERS  ?= $(CURDIR)/dist/containers
 COMPOSE     ?= $(CURDIR)/dist/compose
 PROGRAMS    ?= $(CURDIR)/dist/programs
+ACTIONLINT  ?= $(CURDIR)/dist/actionlint
 
 INSTALLED  = $(DESTDIR)$(PREFIX)
 MONITORING = $(addprefix packaging/monitoring/,prometheus.yml vegadb-rules.yml grafana-dashboard.json)
@@ -59,6 +61,11 @@ install: ## after build: copy the programs, systemd units and examples to PREFIX
 	install -m 644 packaging/*.conf packaging/*.toml packaging/users.acl "$(INSTALLED)/share/doc/vegadb"
 	install -m 644 $(MONITORING) "$(INSTALLED)/share/doc/vegadb/monitoring"
 
+# Without the simulator's build tag, most of package world would count as unused. Target lint checks it.
+.PHONY: staticcheck
+staticcheck: ## staticcheck on the main module and its tests
+	$(GO) run $(STATICCHECK) -tags '$(TAGS)' $$($(GO) list ./... | grep -v '/sim/world$$')
+
 .PHONY: lint
 lint: ## gofmt, vet, staticcheck, and a build for other systems
 	./scripts/format.sh
@@ -67,11 +74,22 @@ lint: ## gofmt, vet, staticcheck, and a build for other systems
 	$(GO) vet -tags faketime,mutants $(SIMULATED)
 	$(GO) -C bench vet ./...
 	$(GO) -C examples/opentelemetry vet ./...
-	$(GO) run $(STATICCHECK) -tags long $$($(GO) list ./... | grep -v '/sim/world$$')
+	$(MAKE) staticcheck TAGS=long
 	$(GO) run $(STATICCHECK) -tags faketime,mutants,long $(SIMULATED)
 	cd bench && $(GO) run $(STATICCHECK) ./...
 	GOOS=darwin GOARCH=arm64 $(GO) build ./...
 	GOOS=windows GOARCH=amd64 $(GO) build ./...
+
+$(ACTIONLINT)/bin/actionlint:
+	micromamba create -y -q -p $(ACTIONLINT) -c conda-forge actionlint=1.7.12 shellcheck
+
+.PHONY: lint-workflows
+lint-workflows: $(ACTIONLINT)/bin/actionlint ## actionlint on the GitHub workflows (micromamba)
+	PATH="$(ACTIONLINT)/bin:$$PATH" actionlint
+
+.PHONY: vulncheck
+vulncheck: ## known vulnerabilities in Go and the dependencies (downloads Go's vulnerability database)
+	$(GO) run $(GOVULNCHECK) ./...
 
 .PHONY: check
 check: lint test-race ## beside `go test ./...`: lint, the race detector, assertions, the other modules, the simulator with 200 clusters; all with fixed seeds
@@ -222,7 +240,7 @@ endurance: build ## an hour of load and trouble for three nodes: does anything g
 	$(GO) -C bench run ./cmd/endurance $(ARGS)
 
 .PHONY: pgo
-pgo: ## record the CPU profile anew with which releases of vega-server are optimized (five minutes)
+pgo: ## record a new CPU profile, with which releases of vega-server are optimized (five minutes)
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	CGO_ENABLED=0 $(GO) build -trimpath -o "$$dir/vega-server" ./cmd/server && \
 	$(GO) -C bench run ./cmd/compare --server "$$dir/vega-server" --server-profiles "$$dir" --each 1s --rounds 1 \

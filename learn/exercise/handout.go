@@ -20,6 +20,7 @@ var errHandout = errors.New("this is a handout, which has no solutions")
 // the product, and the projects change it, so it is included. Everything else stays behind: Git's history,
 // and any notes or students' folders that a teacher keeps in the top folder.
 var handoutEntries = strings.Fields(`go.mod go.sum *.go README.md CONTRIBUTING.md CHANGELOG.md LICENSE Makefile
+	SECURITY.md .github findings
 	.gitignore bench client cmd docs examples internal lab learn packaging scripts sim test vegadbtest`)
 
 func isHandout() bool {

@@ -1,0 +1,33 @@
+name: Bug report
+description: VegaDB crashed, lost data, or did not do what its documentation says.
+labels: [bug]
+body:
+  - type: markdown
+    attributes:
+      value: |
+        If data may be damaged, copy the data directory before you try a repair.
+        Remove passwords and private data from everything that you paste.
+  - type: textarea
+    id: problem
+    attributes:
+      label: What happened, and what did you expect?
+    validations:
+      required: true
+  - type: textarea
+    id: steps
+    attributes:
+      label: How can we reproduce it?
+      description: For a failure in the simulator, the commit and the command at the end of its report are enough.
+  - type: input
+    id: version
+    attributes:
+      label: Version and platform
+      description: The output of `vega-server --version`, and your operating system.
+    validations:
+      required: true
+  - type: textarea
+    id: logs
+    attributes:
+      label: Settings and logs
+      description: The server's flags or configuration file, its log, and the output of `vega-client cluster status`.
+      render: text
