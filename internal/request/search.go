@@ -27,7 +27,11 @@ func IsSearch(spec *command.Spec) bool {
 
 // IsQuery reports whether a command reads an index: FT.SEARCH, FT.AGGREGATE or FT.INFO.
 func IsQuery(spec *command.Spec) bool {
-	return IsSearch(spec) && (spec.Name == "ft.search" || spec.Name == "ft.aggregate" || spec.Name == "ft.info")
+	switch spec.Name {
+	case "ft.search", "ft.aggregate", "ft.info":
+		return true
+	}
+	return false
 }
 
 // UsesDefinitions reports whether a command is one of FT.*, but not a query.

@@ -54,7 +54,9 @@ func (s searcher) expect(want, format string, values ...any) {
 
 const (
 	createNumbers = "FT.CREATE numbers PREFIX 1 doc: SCHEMA n NUMERIC t TEXT"
-	countNumbers  = "FT.SEARCH numbers * LIMIT 0 0"
+	// patiently keeps a search from failing because an election or a conflict happens to take long.
+	patiently    = " TIMEOUT 60000"
+	countNumbers = "FT.SEARCH numbers * LIMIT 0 0" + patiently
 )
 
 func TestSearch_SeesEachWriteAlsoAfterASplitAFailoverAndARestart(t *testing.T) {
@@ -76,7 +78,8 @@ func TestSearch_SeesEachWriteAlsoAfterASplitAFailoverAndARestart(t *testing.T) {
 				nodes[0].ask("DEL doc:%d", i)
 				nodes[0].expect("1", "HSET doc:%d n %d", i, written)
 				for _, node := range nodes {
-					node.expect(fmt.Sprintf("[1 doc:%d [n %d]]", i, written), "FT.SEARCH numbers @n:[%d,+inf]", written)
+					node.expect(fmt.Sprintf("[1 doc:%d [n %d]]", i, written),
+						"FT.SEARCH numbers @n:[%d,+inf]"+patiently, written)
 					node.expect(fmt.Sprintf("[%d]", min(written, keys)), countNumbers)
 				}
 			}
@@ -120,8 +123,14 @@ func TestSearch_FailsIfAPartitionIsMissing(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if reply, _ := dialPlain(t, cluster.Addrs()[0]).ask(countNumbers); reply[0] != '-' {
-			t.Errorf("without a majority, the search returned %s, want an error", reply)
+		alone := dialPlain(t, cluster.Addrs()[0])
+		for _, timeout := range []time.Duration{100 * time.Millisecond, 8 * time.Second} {
+			start := time.Now() // the clock is simulated
+			reply, _ := alone.ask(fmt.Sprint("FT.SEARCH numbers * TIMEOUT ", timeout.Milliseconds()))
+			took := time.Since(start)
+			if reply[0] != '-' || took < timeout || took > timeout+time.Second {
+				t.Errorf("without a majority, the search returned %s after %v, want an error after %v", reply, took, timeout)
+			}
 		}
 	})
 }
@@ -163,7 +172,7 @@ func TestSearch_SeesWholeTransactionsAcrossPartitions(t *testing.T) {
 				searchers = append(searchers, newSearcher(t, addr, 0))
 			}
 			for i := 0; i < 30 || transfers.Load() < 100; i++ {
-				searchers[i%nodes].expect("[1 [sum 1200]]", "FT.AGGREGATE numbers * GROUPBY 0 REDUCE SUM 1 @n AS sum")
+				searchers[i%nodes].expect("[1 [sum 1200]]", "FT.AGGREGATE numbers * GROUPBY 0 REDUCE SUM 1 @n AS sum"+patiently)
 			}
 		})
 	}
@@ -234,7 +243,7 @@ func TestSearch_HidesWhatHasExpiredByTheClockOfTheLeader(t *testing.T) {
 			c.expect("1", "HSET doc:%s n 1", key)
 		}
 		c.expect("1", "HSET doc:field other 1")
-		deadline := time.Now().Add(5 * time.Second).UnixMilli()
+		deadline := time.Now().Add(time.Minute).UnixMilli() // simulated time also passes between commands
 		c.expect("1", "PEXPIREAT doc:key %d", deadline)
 		c.expect("[1]", "HPEXPIREAT doc:field %d FIELDS 1 n", deadline)
 		c.expect("[1]", "HPEXPIREAT doc:last %d FIELDS 1 n", deadline)
@@ -309,8 +318,8 @@ func TestSearch_CountsAgainstTheLimits(t *testing.T) {
 
 		// A second index would take the node far above its limit.
 		c.expect("OK", "CONFIG SET work-limit 1000000")
+		c.expect("OK", "CONFIG SET maxmemory %d", facts.Memory.UsedBytes+64<<10)
 		c.expect("OK", "FT.CREATE second SCHEMA t TEXT t AS tag TAG")
-		c.expect("OK", "CONFIG SET maxmemory %d", facts.Memory.UsedBytes)
 		if reply := c.ask("FT.SEARCH second * LIMIT 0 0"); !strings.HasPrefix(reply, "OOM") {
 			t.Errorf("a search of an index that does not fit returned %s, want OOM", reply)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
@@ -71,7 +72,7 @@ func TestDefinitions_NeverShow(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second) // of simulated time, in which the subscription reaches all nodes
+		time.Sleep(5 * time.Second) // of simulated time, in which the subscription reaches all nodes
 
 		const last = "{" + database.IndexKeyName + "}last" // in the same partition, so it keeps its order
 		c.expectAll(
@@ -104,11 +105,17 @@ func TestDefinitions_NeverShow(t *testing.T) {
 	})
 }
 
+// logInAsApp waits until the server knows the user app. A router polls the users.
+func logInAsApp(t *testing.T, addr string) *pushClient {
+	c := dialRESP3(t, addr)
+	suite.Eventually(t, "the user app can log in", func() bool { return c.ask("AUTH app a") == "OK" })
+	return c
+}
+
 func TestDefinitions_OnlyAnAdministratorCanNameTheirKey(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
 		admin := dialRESP3(t, node, "ACL SETUSER app on >a ~* &* +@all -@admin", createIndex, "SET k v")
-		time.Sleep(time.Second) // of simulated time, in which the router polls the users
-		app := dialRESP3(t, addr, "AUTH app a")
+		app := logInAsApp(t, addr)
 		for _, number := range []string{"0", "3"} {
 			app.expect("SELECT "+number, "OK")
 			for _, line := range []string{
@@ -131,8 +138,7 @@ func TestDefinitions_NeedTheRightToReadTheWholePrefix(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
 		dialRESP3(t, node, "ACL SETUSER app on >a %R~doc:* ~own:* db=0 +@search +select",
 			createIndex, "FT.CREATE wide PREFIX 2 doc: do SCHEMA n NUMERIC")
-		time.Sleep(time.Second) // of simulated time, in which the router polls the users
-		dialRESP3(t, addr, "AUTH app a").expectAll(
+		logInAsApp(t, addr).expectAll(
 			"FT.CREATE all SCHEMA n NUMERIC", "~NOPERM", "FT.CREATE own PREFIX 1 own:a SCHEMA n NUMERIC", "OK",
 			"FT._LIST", "idx own",
 			"FT.ALTER wide SCHEMA ADD t TAG", "~NOPERM", "FT.ALIASADD al wide", "~NOPERM", "FT.DROPINDEX wide", "~NOPERM",

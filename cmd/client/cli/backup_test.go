@@ -100,6 +100,24 @@ func TestRestore_IntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
 	from.run(t, "get", "other").want(t, exitOK, "stays\n", "")
 }
 
+func TestRestore_KeepsTheOtherSearchIndexes(t *testing.T) {
+	from := serve(t)
+	to := serve(t)
+	dir := filepath.Join(t.TempDir(), "b")
+	from.run(t, "ft.create", "old", "schema", "t", "text").want(t, exitOK, "OK\n", "")
+	from.run(t, "ft.create", "both", "schema", "ofBackup", "text").want(t, exitOK, "OK\n", "")
+	from.run(t, "backup", dir).want(t, exitOK, "~", "")
+	to.run(t, "ft.create", "new", "schema", "t", "text").want(t, exitOK, "OK\n", "")
+	to.run(t, "ft.create", "both", "schema", "ofTarget", "text").want(t, exitOK, "OK\n", "")
+
+	to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 0 entries")
+	to.run(t, "ft._list").want(t, exitOK, "new\nboth\nold\n", "")
+	to.run(t, "ft.info", "both").want(t, exitOK, "~ofTarget", "")
+	to.run(t, "restore", dir, "--into-other-cluster", "--overwrite").want(t, exitOK, "", "~restored")
+	to.run(t, "ft._list").want(t, exitOK, "old\nboth\nnew\n", "")
+	to.run(t, "ft.info", "both").want(t, exitOK, "~ofBackup", "")
+}
+
 func TestRestore_DamagedBackupIsNamedAndNothingIsWritten(t *testing.T) {
 	from := serve(t, partitions(4))
 	dir := filepath.Join(t.TempDir(), "b")

@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 )
 
 // restoreFlags are the flags of restore.
@@ -37,7 +37,7 @@ repeat it with --overwrite.
 
 Two flags prevent mistakes. If the backup belongs to another cluster, --into-other-cluster
 is needed. If the cluster already has entries, --overwrite is needed: entries with the same
-key are replaced, and all others stay.
+key are replaced, and all others stay. The same goes for search indexes with the same name.
 
 DIR can also be an archive (cluster settings archive). Its newest state is then first
 written to the directory for temporary files (TMPDIR).
@@ -114,18 +114,18 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		done := p.Loaded.Load() + p.Expired.Load()
 		return progressText("entries", done, float64(done)/float64(max(b.Entries, 1)), true, elapsed)
 	})
-	var hidden int64 // the definitions of search indexes, which the cluster does not count
-	counted := func() (backup.Entry, error, bool) {
-		e, err, ok := next()
-		if !e.Typed && database.IsDefinitions(e.Key, e.Value) {
-			hidden++
-		}
-		return e, err, ok
-	}
-	err = loader.Load(ctx, backupReader(counted), loader.LoadOptions{
+	in := &backupReader{next: next}
+	err = loader.Load(ctx, in, loader.LoadOptions{
 		Store: storeEntries(db), Retry: loader.Retry, Concurrency: r.concurrency, Name: dir, Now: a.env.Now,
 	}, &p)
 	end()
+	if err == nil {
+		mode := putback.KeepPresent
+		if r.overwrite {
+			mode = putback.Overwrite
+		}
+		err = in.indexes.Put(ctx, db, mode)
+	}
 	if err != nil {
 		if bad, ok := errors.AsType[*loader.LineError](err); ok {
 			err = bad.Err // a backup has no lines to name
@@ -138,7 +138,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	}
 	var gone int64 // the keys that the cluster has had before may hide as many
 	if count, err := db.Count(ctx); err == nil {
-		gone = max(p.Loaded.Load()-hidden-count, 0)
+		gone = max(p.Loaded.Load()-count, 0)
 	}
 	return a.restoreSummary(dir, b.Libraries(), gone, &p, a.env.since(begin))
 }
@@ -193,11 +193,14 @@ func (a *app) restoreSummary(dir string, libraries int, gone int64, p *loader.Pr
 		fmt.Sprintf("%s: restored %s (%s)", dir, countOf(n, "entry"), byteSize(p.Bytes.Load())), tail)
 }
 
-// backupReader returns the entries of a backup as records.
-type backupReader func() (backup.Entry, error, bool)
+// backupReader returns the entries of a backup as records. It puts the definitions of search indexes aside.
+type backupReader struct {
+	next    func() (backup.Entry, error, bool)
+	indexes putback.Indexes
+}
 
-func (next backupReader) Read(rec *loader.Record) error {
-	e, err, ok := next()
+func (r *backupReader) Read(rec *loader.Record) error {
+	e, err, ok := r.next()
 	switch {
 	case !ok:
 		return io.EOF
@@ -206,6 +209,8 @@ func (next backupReader) Read(rec *loader.Record) error {
 		return checkFailed(err.Error(), backupHint)
 	case err != nil:
 		return err
+	case r.indexes.Take(e):
+		return r.Read(rec)
 	}
 	*rec = loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed, Accepted: true, ExpireAt: e.ExpireAt}
 	return nil

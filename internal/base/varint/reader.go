@@ -79,3 +79,8 @@ func Append(dst []byte, numbers ...uint64) []byte {
 	}
 	return dst
 }
+
+// AppendBytes appends a string after its length, for Reader.Bytes.
+func AppendBytes[S string | []byte](dst []byte, s S) []byte {
+	return append(Append(dst, uint64(len(s))), s...)
+}

@@ -23,8 +23,15 @@
 // holds no lock that a writer needs. Searches share a cut if it is new enough for them, and then run in parallel.
 //
 // A new index, a restart, a flush, a swap, a received snapshot, the new partition of a split, and a tracker that has
-// fallen too far behind are all handled in the same way: the partition's table is scanned (replica.go). A search
-// waits for the scan, and fails with LOADING if its time runs out.
+// fallen too far behind are all handled in the same way: the partition's table is scanned (replica.go). So is
+// an index that deletions have left mostly empty. A search waits for the scan, and fails with LOADING if its time runs
+// out.
+//
+// # Memory
+//
+// Writes are admitted before the index has grown for them, so the index limits itself. A document that would take
+// the node above memory-limit is postponed until the backlog is empty, because deletions and evictions free memory.
+// Postponed documents may then use up to memory.Ceiling. If one does not fit, searches fail with OOM.
 //
 // # Transactions across partitions
 //

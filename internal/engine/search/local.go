@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tidwall/btree"
+
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -39,14 +41,19 @@ type localIndex struct {
 	// A goroutine needs both turn and mu to change the fields below, and either one to read them. Queries share mu.
 	// turn is a semaphore, so waiting for it is fair and can time out. It also lets a search go from its cut to its
 	// query without another cut in between.
-	turn chan struct{}
-	mu   sync.RWMutex
+	turn       chan struct{}
+	mu         sync.RWMutex
+	readerLeft chan struct{} // wakes lock
 
 	index    *index.Index // nil after free
 	slots    *ring.Table
 	replicas []*replica // by partition
 	backlog  []string   // stored keys that the last cut has taken, and that are not refreshed yet
 	pinned   bool       // all trackers keep the values of the last cut
+	// postponed has the stored keys of documents that wait for memory, each with the room that was not enough.
+	postponed btree.Map[string, int64]
+	// tableBytes is the size of the node's tables when the backlog was last filled.
+	tableBytes int64
 }
 
 const (
@@ -56,6 +63,8 @@ const (
 	vectorsPerStep = 8
 	// refreshDelay lets changes collect, so that a key that is written often is not indexed each time.
 	refreshDelay = 5 * time.Millisecond
+	// maxDocumentBytes is the room for one document, even on a node without a memory limit.
+	maxDocumentBytes = 1 << 30
 )
 
 func (x *localIndex) takeTurn(ctx context.Context) bool {
@@ -68,6 +77,24 @@ func (x *localIndex) takeTurn(ctx context.Context) bool {
 }
 
 func (x *localIndex) endTurn() { <-x.turn }
+
+// lock locks mu, unless ctx ends before the running queries do. The caller has the turn, so no query can start.
+func (x *localIndex) lock(ctx context.Context) bool {
+	for !x.mu.TryLock() {
+		select {
+		case <-x.readerLeft:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+// endRead ends mu.RLock.
+func (x *localIndex) endRead() {
+	x.mu.RUnlock()
+	timeutil.Signal(x.readerLeft)
+}
 
 // run keeps the index close to the tables, so that a search has little to catch up. It frees the index when ctx ends.
 func (x *localIndex) run(ctx context.Context) {
@@ -93,15 +120,10 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 		return false
 	}
 	defer x.endTurn()
-	outdated := x.slots != x.data.Slots.Load() || slices.ContainsFunc(x.replicas, x.needsAttach)
-	hasWork := outdated || x.isBehind() || slices.ContainsFunc(x.replicas, (*replica).hasChanged)
-	switch {
-	case x.index.Unlinked() > 0:
-		x.mu.Lock() // searches do not link, so a steady stream of them must not prevent it
-	case !hasWork:
-		return false
-	case !x.mu.TryLock():
-		// Waiting for a slow query would hold up other searches, and those catch up by themselves.
+	// Searches catch up by themselves, so it is not worth holding them up while a slow query ends. But they do not
+	// link vectors, and a steady stream of them must not prevent that.
+	isLocked := x.mu.TryLock() || (x.index.Unlinked() > 0 && x.lock(ctx))
+	if !isLocked {
 		timeutil.Signal(x.wake)
 		return false
 	}
@@ -120,7 +142,7 @@ func (r *replica) isScanning() bool { return r.scanning }
 
 // isBehind reports whether catchUpSome has work.
 func (x *localIndex) isBehind() bool {
-	return len(x.backlog) > 0 || slices.ContainsFunc(x.replicas, (*replica).isScanning)
+	return len(x.backlog)+x.postponed.Len() > 0 || slices.ContainsFunc(x.replicas, (*replica).isScanning)
 }
 
 // takeChanges refills an empty backlog, with cuts that no query can use. They need not be one moment, because a key
@@ -129,6 +151,7 @@ func (x *localIndex) takeChanges() {
 	if len(x.backlog) > 0 {
 		return
 	}
+	x.tableBytes = x.data.Memory.TableBytes()
 	for _, r := range x.replicas {
 		if r.hasChanged() {
 			x.backlog = append(x.backlog, store.Cut(false, r.tracker)...)
@@ -140,6 +163,7 @@ func (x *localIndex) takeChanges() {
 // cut makes a cut for queries. The index matches it as soon as the backlog is empty.
 func (x *localIndex) cut() {
 	x.cuts.Add(1)
+	x.tableBytes = x.data.Memory.TableBytes()
 	var together []*store.Tracker
 	for _, r := range x.replicas {
 		switch {
@@ -156,44 +180,81 @@ func (x *localIndex) cut() {
 	x.pinned = true
 }
 
-// catchUpSome takes one step with the backlog, and one with a scan. It fails if only a scan is left, and the node
-// has no memory for it. A new index may be much larger than its documents, and must not get the process killed.
+// catchUpSome takes one step with the backlog, and one with a scan or with the postponed documents. It fails if only
+// documents are left for which the node has no memory.
 func (x *localIndex) catchUpSome() error {
-	changed := takeSome(&x.backlog)
-	for _, key := range changed {
-		x.refresh(key)
+	left := max(len(x.backlog)-keysPerStep, 0)
+	changed := x.backlog[left:]
+	x.backlog = x.backlog[:left]
+	if left == 0 {
+		x.backlog = nil // frees the array
 	}
-	// Missing documents go first, because they may free the memory for the scan.
-	checking := slices.IndexFunc(x.replicas, func(r *replica) bool { return len(r.earlierKeys) > 0 })
+	x.refreshBelowLimit(changed)
 	scanning := slices.IndexFunc(x.replicas, (*replica).isScanning)
-	limit := x.data.Memory.Limit()
 	switch {
-	case checking >= 0:
-		x.dropMissing(x.replicas[checking])
-	case scanning < 0:
-	case limit < memory.MinLimit || x.data.Memory.Data() <= memory.Ceiling(limit):
-		x.scanSome(x.replicas[scanning])
-	case len(changed) == 0:
+	case scanning >= 0 && x.postponed.Len() == 0:
+		x.refreshBelowLimit(x.scanSome(x.replicas[scanning]))
+	case left > 0: // the deletions in the backlog may free memory
+	case !x.refreshPostponed() && len(changed) == 0:
 		return resp.Errorf("OOM", "index %s is incomplete, because it does not fit into memory-limit: "+
-			"delete keys, drop an index, or raise the limit", x.name)
+			"delete keys, drop an index without DD, or raise the limit", x.name)
 	}
 	return nil
 }
 
-// refresh gives a document in the index the state that its table shows. It is the only way into the index.
-func (x *localIndex) refresh(storedKey string) {
+// refreshBelowLimit refreshes keys, but postpones documents that would take the node above its memory limit. So
+// while memory is short, deleted and evicted keys leave the index before it grows any further.
+func (x *localIndex) refreshBelowLimit(storedKeys []string) {
+	for _, key := range storedKeys {
+		x.refresh(key, x.roomBelow(x.data.Memory.Limit()))
+	}
+}
+
+// refreshPostponed refreshes some postponed documents, and reports whether they have fit. They may exceed the memory
+// limit, because writes are accepted up to the limit, and the index grows only afterwards.
+func (x *localIndex) refreshPostponed() bool {
+	for range min(x.postponed.Len(), keysPerStep) {
+		key, tooLittle, _ := x.postponed.Min()
+		room := x.roomBelow(memory.Ceiling(x.data.Memory.Limit()))
+		if room <= tooLittle || !x.refresh(key, room) {
+			return false
+		}
+	}
+	return true
+}
+
+// roomBelow returns the bytes that the next document may take if the node's data must stay below a limit.
+func (x *localIndex) roomBelow(limit int64) int64 {
+	if limit < memory.MinLimit {
+		return maxDocumentBytes
+	}
+	unpublished := x.bytes() - x.status.Load().Bytes
+	return min(limit-x.data.Memory.Data()-unpublished, maxDocumentBytes)
+}
+
+// refresh gives a document in the index the state that its table shows. It is the only way into the index. If the
+// document needs more than room bytes, refresh postpones it, and returns false.
+func (x *localIndex) refresh(storedKey string, room int64) (fits bool) {
+	x.postponed.Delete(storedKey)
 	stored := []byte(storedKey)
 	r, slot := x.ownerOf(stored)
-	if r.tracker == nil {
-		return // attach will look at the key again
+	if r.tracker == nil && !r.absent {
+		return true // attach will look at the key again
 	}
 	_, plain := database.Split(stored)
 	key := storedKey[len(stored)-len(plain):]
-	read := x.readDocument(r, stored, r.now, func(d index.Document) { x.index.Set(key, slot, d) })
-	if !read.found {
-		x.index.Delete(key)
-	}
+	read := x.readDocument(r, stored, r.now, func(d index.Document) {
+		fits = room > 0 && x.index.Set(key, slot, d, room)
+	})
 	r.deadlines.set(storedKey, read.deadline)
+	switch {
+	case !read.found:
+		x.index.Delete(key)
+		return true
+	case !fits:
+		x.postponed.Set(storedKey, room)
+	}
+	return fits
 }
 
 // query calls run with the index at a cut that is at least as new as a barrier. The error is errRetry if the result
@@ -204,7 +265,7 @@ func (x *localIndex) query(ctx context.Context, b *barrier, run func() error) er
 		return x.lateError()
 	}
 	for !x.matches(b, earlierCuts) {
-		err := x.advance(b)
+		err := x.advance(ctx, b)
 		if err == nil && ctx.Err() != nil {
 			err = x.lateError()
 		}
@@ -214,7 +275,7 @@ func (x *localIndex) query(ctx context.Context, b *barrier, run func() error) er
 		}
 	}
 	x.mu.RLock()
-	defer x.mu.RUnlock()
+	defer x.endRead()
 	x.endTurn()
 	err := run()
 	if !x.followsAll(b) {
@@ -246,7 +307,8 @@ func (x *localIndex) matches(b *barrier, earlierCuts uint64) bool {
 	for number, now := range b.times {
 		r := x.replicas[number]
 		_, expires := r.deadlines.due(now)
-		if expires || r.wasAhead(now) || (isOlder && r.hasChanged()) {
+		mayMissWrites := isOlder && r.hasChanged()
+		if expires || r.wasAhead(now) || mayMissWrites {
 			return false
 		}
 	}
@@ -257,11 +319,13 @@ func (x *localIndex) matches(b *barrier, earlierCuts uint64) bool {
 func (r *replica) wasAhead(now int64) bool { return r.now > now+monoclock.Tolerance }
 
 // advance takes one step towards a cut that matches a barrier.
-func (x *localIndex) advance(b *barrier) error {
+func (x *localIndex) advance(ctx context.Context, b *barrier) error {
 	if x.index == nil {
 		return errRetry
 	}
-	x.mu.Lock()
+	if !x.lock(ctx) {
+		return errTimeout
+	}
 	defer x.mu.Unlock()
 	defer x.publish()
 	x.attachAll()
@@ -323,15 +387,23 @@ func (x *localIndex) lateError() error {
 		"try again, or raise TIMEOUT", x.name, 100*status.Progress, status.Backlog)
 }
 
+// bytes estimates the memory of the index.
+func (x *localIndex) bytes() int64 {
+	keys := x.postponed.Len()
+	for _, r := range x.replicas {
+		keys += len(r.deadlines.byKey)
+	}
+	return x.index.Bytes() + int64(keys*keyBytes+len(x.replicas)*replicaBytes)
+}
+
 // publish updates the status, and the memory that counts against the limit.
 func (x *localIndex) publish() {
 	status := &stats.SearchIndex{
 		Database: x.database, Name: x.name,
-		Documents: int64(x.index.Len()), Bytes: x.index.Bytes(), Backlog: int64(len(x.backlog)),
+		Documents: int64(x.index.Len()), Bytes: x.bytes(), Backlog: int64(len(x.backlog) + x.postponed.Len()),
 	}
 	unscanned := 0.0
 	for _, r := range x.replicas {
-		status.Bytes += int64(len(r.deadlines.byKey)) * deadlineBytes
 		if r.tracker != nil {
 			status.Backlog += int64(r.tracker.Pending())
 		}
@@ -341,8 +413,8 @@ func (x *localIndex) publish() {
 	}
 	status.Progress = 1 - unscanned/float64(len(x.replicas))
 	x.data.Memory.AddIndexBytes(status.Bytes - x.status.Swap(status).Bytes)
-	if x.data.Memory.Over() {
-		x.data.Limiter.Evictor.Wake()
+	if len(x.backlog) == 0 {
+		x.data.Limiter.Evictor.IndexCaughtUp(x.tableBytes)
 	}
 }
 

@@ -4,11 +4,15 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
+	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/search/definitions"
 	"github.com/prakashpandey/vegadb/internal/search/index"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
@@ -82,7 +86,7 @@ func (f fixture) expect(want string) {
 	f.Helper()
 	var got string
 	if err := f.query(f.Context(), func(documents func() string) { got = documents() }); err != nil || got != want {
-		f.Errorf("the documents are %q (error: %v), want %q", got, err, want)
+		f.Errorf("the documents are %.200q (error: %v), want %q", got, err, want)
 	}
 }
 
@@ -116,6 +120,64 @@ func TestQuery_SharesACutWhileNoDocumentChanges(t *testing.T) {
 		})
 		if err != nil {
 			f.Fatal(err)
+		}
+	})
+}
+
+func TestQuery_KeepsItsTimeoutBehindASlowQuery(t *testing.T) {
+	inBothModes(t, func(f fixture) {
+		err := f.query(f.Context(), func(func() string) {
+			f.write("HSET doc:a n 1")
+			ctx, cancel := context.WithTimeout(f.Context(), 20*time.Millisecond)
+			defer cancel()
+			if err := f.query(ctx, func(func() string) {}); err != errTimeout {
+				f.Errorf("a query that needs a new cut has ended with %v, want %v", err, errTimeout)
+			}
+		})
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.expect("doc:a=1")
+	})
+}
+
+func TestMeter_EndsTheSearchOfAClosedConnection(t *testing.T) {
+	m := &meter{ctx: t.Context(), limits: command.Limits{Work: math.MaxInt64}, client: new(request.ClientState)}
+	if err := m.spend(checkInterval); err != nil {
+		t.Fatalf("spend failed with %v while the connection was open", err)
+	}
+	m.client.Closed.Store(true)
+	if m.spend(checkInterval) == nil {
+		t.Error("spend has succeeded after the connection was closed, want an error")
+	}
+}
+
+func TestIndex_IsReplacedWhenMostOfItsMemoryIsUnused(t *testing.T) {
+	inBothModes(t, func(f fixture) {
+		const documents = 40
+		name := func(i int) string { return fmt.Sprint("doc:", i, strings.Repeat("x", 40<<10)) }
+		current := func() (x *index.Index) {
+			if err := f.query(f.Context(), func(func() string) { x = f.index.index }); err != nil {
+				f.Fatal(err)
+			}
+			return x
+		}
+		f.write("HSET doc:stays n 1")
+		for i := range documents {
+			f.write("HSET %s n 1", name(i))
+		}
+		full := current()
+		for i := range documents {
+			if i == documents/2 && current() != full {
+				f.Error("the index was replaced when it was still half full")
+			}
+			f.write("HDEL %s n", name(i))
+		}
+		f.expect("doc:stays=1")
+		f.write("HSET doc:stays n 2")
+		f.expect("doc:stays=2")
+		if current() == full {
+			f.Error("the index still has the memory of the deleted documents")
 		}
 	})
 }

@@ -6,13 +6,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// meter holds one search on one node to its timeout, to work-limit and to buffer-limit.
+// meter holds one search on one node to its timeout, to work-limit and to buffer-limit. It also ends the
+// search of a client that is gone.
 type meter struct {
 	ctx     context.Context
 	limits  command.Limits
 	account resp.Account
+	client  *request.ClientState // nil if the client is on another node
 
 	work, checkedAt int64
 	bytes, charged  int
@@ -39,7 +42,8 @@ func (m *meter) spend(work int) error {
 	}
 	m.checkedAt = m.work
 	scheduler.Yield() // to writes and to Raft
-	if m.ctx.Err() != nil {
+	isAbandoned := m.client != nil && m.client.Closed.Load()
+	if isAbandoned || m.ctx.Err() != nil {
 		return errTimeout
 	}
 	return nil

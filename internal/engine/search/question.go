@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/definitions"
@@ -56,10 +57,10 @@ func (s *Service) answer(q *question, b *barrier, m *meter) (a answer, err error
 	x := q.index
 	scope := x.scope(b, m)
 	scope.Statistics = q.statistics
-	switch {
-	case q.action == actionBarrier:
+	switch q.action {
+	case actionBarrier:
 		return a, nil
-	case q.action == actionSummary:
+	case actionSummary:
 		a.body, err = x.summary(m.ctx, b, scope)
 	default:
 		err = x.query(m.ctx, b, func() (err error) {
@@ -130,7 +131,7 @@ func (x *localIndex) summary(ctx context.Context, b *barrier, scope index.Scope)
 		return body, err
 	}
 	x.mu.RLock()
-	defer x.mu.RUnlock()
+	defer x.endRead()
 	if x.index == nil {
 		return nil, errRetry
 	}
@@ -157,7 +158,7 @@ func (q *question) encode(out *exchange.Writer) {
 func decodeQuestion(in *exchange.Reader) *question {
 	q := &question{
 		action:     action(in.AtMost(uint64(actionKeys))),
-		database:   readDatabase(in),
+		database:   int(in.AtMost(database.Count - 1)),
 		definition: &definitions.Index{Name: string(in.Bytes()), Args: readList(in)},
 		aggregate:  in.Bool(),
 		args:       readList(in),

@@ -13,12 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/transactions"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/search/definitions"
 )
 
 // The messages between nodes. Both need cluster version 2, like the commands that cause them.
 //
-//	exchange.Definitions   request   the first and the last database
+//	exchange.Definitions   request   empty
 //	                       answer    for each database, the value of its key with the definitions
 //	exchange.Search        request   id, timeout in ns, question
 //	                       answer    the current positions of the partitions, outcome, and its body
@@ -80,22 +79,20 @@ type questionID struct {
 
 // serve is the exchange.Handler for the requests of other nodes.
 func (s *Service) serve(r exchange.Request, reply exchange.Answer) {
-	in := exchange.NewReader(r.Body)
 	work := func() {
-		body, err := s.serveDefinitions(in)
-		reply(body, transactions.WireError(err))
-	}
-	if r.Kind == exchange.Search {
-		work = func() {
+		answer := s.serveDefinitions
+		in := exchange.NewReader(r.Body)
+		if r.Kind == exchange.Search {
 			// The sender repeats a request that takes long. One answer serves all copies.
 			id := questionID{r.From, in.Number()}
 			if _, running := s.serving.LoadOrStore(id, nil); running {
 				return
 			}
 			defer s.serving.Delete(id)
-			body, err := s.serveSearch(in)
-			reply(body, transactions.WireError(err))
+			answer = s.serveSearch
 		}
+		body, err := answer(in)
+		reply(body, transactions.WireError(err))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,49 +167,36 @@ func (s *Service) answerPeer(q *question, m *meter) ([]byte, error) {
 	return body, m.charge(len(body))
 }
 
-func readDatabase(in *exchange.Reader) int { return int(in.AtMost(database.Count - 1)) }
-
-// fetchDefinitions reads the definitions of a range of databases from the leader of their partition.
-func (s *Service) fetchDefinitions(ctx context.Context, first, last int) (sets []definitions.Set, err error) {
-	var out exchange.Writer
-	out.Int(first)
-	out.Int(last)
-	r := exchange.Request{Kind: exchange.Definitions, Partition: partitionOfDefinitions(s.data.Slots.Load()), Body: out}
+// fetchDefinitions reads the definitions of all databases from the leader of their partition.
+func (s *Service) fetchDefinitions(ctx context.Context) (values [database.Count][]byte, err error) {
+	r := exchange.Request{Kind: exchange.Definitions, Partition: partitionOfDefinitions(s.data.Slots.Load())}
 	call := s.data.Node.Transactions().Exchange.Start(r)
 	defer call.Drop()
 	body, err := call.Wait(ctx)
 	if err != nil {
-		return nil, errRetry
+		return values, errRetry
 	}
 	in := exchange.NewReader(body)
-	for db := first; db <= last; db++ {
-		set, err := s.parseDefinitions(db, in.Bytes())
-		if err != nil {
-			return nil, err
-		}
-		sets = append(sets, set)
+	for db := range values {
+		values[db] = in.Bytes()
 	}
-	return sets, in.Err()
+	return values, in.Err()
 }
 
-func (s *Service) serveDefinitions(in *exchange.Reader) (out exchange.Writer, err error) {
-	first := readDatabase(in)
-	last := readDatabase(in)
+func (s *Service) serveDefinitions(*exchange.Reader) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(s.data.Ctx, defaultTimeout)
 	defer cancel()
 	slots := s.data.Slots.Load()
 	if _, err := s.passBarrier(ctx, slots, []position{{partition: partitionOfDefinitions(slots)}}); err != nil {
 		return nil, err
 	}
-	for db := first; db <= last; db++ {
+	var out exchange.Writer
+	for db := range database.Count {
 		value, err := s.readDefinitions(db)
-		if err != nil {
-			return nil, err
+		if err != nil || s.data.Slots.Load() != slots {
+			return nil, errRetry
 		}
 		out.Bytes(value)
 	}
-	if s.data.Slots.Load() != slots {
-		return nil, errRetry
-	}
-	return out, in.Err()
+	return out, nil
 }

@@ -1,7 +1,6 @@
 package search
 
 import (
-	"cmp"
 	"sync/atomic"
 
 	"github.com/tidwall/btree"
@@ -10,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/search/index"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -18,7 +18,7 @@ type replica struct {
 	*partition.Partition
 	tracker *store.Tracker      // nil: the index does not follow the partition, and may have outdated documents of it
 	grant   partition.ReadGrant // ends when the table is replaced or dropped
-	emptied bool                // the partition is on other nodes, and the index has no documents of it
+	absent  bool                // the partition is on other nodes, so refresh drops its documents
 
 	// mark is the last log index at which a transaction across partitions may have changed a document.
 	mark      atomic.Uint64
@@ -26,8 +26,6 @@ type replica struct {
 
 	scanning bool
 	cursor   uint64
-	// earlierKeys has keys that were in the index before the scan. The scan cannot find those that are gone.
-	earlierKeys []string
 
 	now       int64 // the time by which expiry is judged, in unix ms. Only searches advance it
 	deadlines deadlines
@@ -39,6 +37,11 @@ const (
 	maxNotedBytes = 64 << 20
 	// scanEnd is the limit of the cursors of store.Table.Scan.
 	scanEnd = 1 << 48
+
+	// replicaBytes is the approximate memory of a replica and its tracker, without noted keys.
+	replicaBytes = 4 << 10
+	// keyBytes is the approximate memory of a deadline or a postponed document, with a key of ordinary length.
+	keyBytes = 128
 )
 
 // follows reports whether the index has missed no change of a partition's table.
@@ -52,19 +55,24 @@ func (x *localIndex) needsAttach(r *replica) bool {
 	case r.tracker != nil:
 		return !x.follows(r)
 	case r.Mode() == partition.ModeAbsent:
-		return !r.emptied
+		return !r.absent
 	}
 	return r.IsStandalone() || r.Raft().Readable()
 }
 
-// attachAll makes the index follow exactly the replicas that this node can read now.
+// attachAll makes the index follow exactly the replicas that this node can read now. It also starts over with
+// a new index if deletions have left most of the old one's memory unused.
 func (x *localIndex) attachAll() {
 	x.slots = x.data.Slots.Load()
 	for _, p := range x.data.Partitions[len(x.replicas):x.slots.Len()] {
 		x.replicas = append(x.replicas, &replica{Partition: p})
 	}
+	rebuilds := x.index.IsSparse()
+	if rebuilds {
+		x.index = index.New(x.schema)
+	}
 	for _, r := range x.replicas {
-		if x.needsAttach(r) {
+		if rebuilds || x.needsAttach(r) {
 			x.attach(r)
 		}
 	}
@@ -79,20 +87,22 @@ func (x *localIndex) attach(old *replica) {
 	r := &replica{Partition: old.Partition}
 	x.replicas[r.Number] = r
 	x.pinned = false
-	inPartition := func(slot int) bool { return x.slots.OfSlot(uint16(slot)) == r.Number }
 	grant, err := x.data.Leadership.BeginRead(r.Partition, wire.Local, 0, nil)
-	if err != nil {
-		if r.Mode() == partition.ModeAbsent {
-			x.index.DeleteSlots(inPartition)
-			r.emptied = true
-		}
+	r.absent = err != nil && r.Mode() == partition.ModeAbsent
+	if err != nil && !r.absent {
+		return
+	}
+	// A scan cannot find the documents that are gone.
+	for _, key := range x.index.Keys(func(slot int) bool { return x.slots.OfSlot(uint16(slot)) == r.Number }) {
+		x.backlog = append(x.backlog, string(x.storedKey(key)))
+	}
+	if r.absent {
 		return
 	}
 	r.grant = grant
 	r.tracker = r.Table.Track(x.trackOptions(r))
 	r.mark.Store(r.Raft().Visible()) // the scan may find any transaction so far
 	r.scanning = true
-	r.earlierKeys = x.index.Keys(inPartition)
 }
 
 func (x *localIndex) trackOptions(r *replica) store.TrackOptions {
@@ -127,42 +137,17 @@ func (x *localIndex) covers(r *replica, stored []byte) bool {
 	return db == x.database && x.schema.Covers(string(key)) && x.data.Slots.Load().Of(stored) == r.Number
 }
 
-// dropMissing checks some of a partition's earlier keys, and deletes those that its table no longer has.
-func (x *localIndex) dropMissing(r *replica) {
-	for _, key := range takeSome(&r.earlierKeys) {
-		if pinned := r.tracker.Read(x.storedKey(key)); pinned != nil {
-			pinned.Release()
-		} else {
-			x.index.Delete(key)
-		}
-	}
-}
-
-// scanSome takes one step of a partition's scan.
-func (x *localIndex) scanSome(r *replica) {
-	var keys []string
+// scanSome takes one step of a partition's scan, and returns the stored keys of the documents that the index lacks.
+// The others were refreshed after attach, or are still in the backlog.
+func (x *localIndex) scanSome(r *replica) (keys []string) {
 	r.cursor = r.Table.ScanOnly(&store.Filter{Database: x.database}, r.cursor, keysPerStep, func(e *store.Entry) {
-		if e.Kind == r.tracker.Kind && x.covers(r, e.Key) {
+		_, key := database.Split(e.Key)
+		if e.Kind == r.tracker.Kind && x.covers(r, e.Key) && !x.index.Has(string(key)) {
 			keys = append(keys, string(e.Key))
 		}
 	})
 	r.scanning = r.cursor != 0
-	for _, key := range keys {
-		x.refresh(key)
-	}
-}
-
-// takeSome removes the keys for one step from a list.
-func takeSome(keys *[]string) (some []string) {
-	left := len(*keys) - keysPerStep
-	if left <= 0 {
-		some = *keys
-		*keys = nil
-		return some
-	}
-	some = (*keys)[left:]
-	*keys = (*keys)[:left]
-	return some
+	return keys
 }
 
 // storedKey returns the key under which the tables have a document.
@@ -187,11 +172,8 @@ type deadline struct {
 	key string
 }
 
-// deadlineBytes is the approximate memory of one deadline, with a key of ordinary length.
-const deadlineBytes = 128
-
 func (a deadline) less(b deadline) bool {
-	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.key, b.key)) < 0
+	return a.at < b.at || (a.at == b.at && a.key < b.key)
 }
 
 // set replaces the deadline of a key; 0 removes it.

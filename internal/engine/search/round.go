@@ -22,6 +22,9 @@ import (
 const (
 	// defaultTimeout is for a search without TIMEOUT. It outlasts a failover, and ends before a router gives up.
 	defaultTimeout = 4 * time.Second
+	// maxTimeout limits how long one query can hold up the others on its index. CLIENT KILL does not reach the
+	// parts of a search that run on other nodes.
+	maxTimeout = time.Minute
 	// retryDelay is the pause after a round that has failed, for example during an election.
 	retryDelay = 10 * time.Millisecond
 	// conflictsBeforePause is the number of conflicts after which a search pauses the coordinator.
@@ -47,8 +50,6 @@ type search struct {
 	client  request.Client
 	action  action
 
-	started   time.Time
-	timeout   time.Duration
 	atLeaders bool // do not use this node's followers
 	// finish gets the answers of all nodes, after their cuts have ended.
 	finish func(q *question, answers []answer, m *meter) error
@@ -59,11 +60,13 @@ func (s *Service) Execute(r *request.Request, client request.Client, out *reques
 	defer func() { out.Position = s.data.LatestPosition() }()
 	c := &search{Service: s, command: r, client: client, action: actionRows}
 	c.finish = func(q *question, answers []answer, m *meter) error { return writeRows(out.W, q, answers, m) }
-	if r.Commands[0].Spec.Name == "ft.info" {
+	cmd := &r.Commands[0]
+	if cmd.Spec.Name == "ft.info" {
 		c.action = actionSummary
 		c.finish = func(q *question, answers []answer, _ *meter) error { return writeInfo(out.W, q, answers) }
 	}
-	return c.run()
+	timeout := rows.Timeout(cmd.Spec.Name == "ft.aggregate", cmd.Args[2:])
+	return c.run(min(cmp.Or(timeout, defaultTimeout), maxTimeout))
 }
 
 // Keys returns the stored keys of all documents of the index that a command names in its first argument. It blocks.
@@ -77,7 +80,7 @@ func (s *Service) Keys(r *request.Request, client request.Client) (keys [][]byte
 		}
 		return nil
 	}
-	err = c.run()
+	err = c.run(defaultTimeout)
 	return keys, err
 }
 
@@ -108,15 +111,15 @@ func writeInfo(w *resp.Writer, q *question, answers []answer) error {
 }
 
 // run repeats rounds until one is complete, or the time is up.
-func (c *search) run() error {
-	c.started = time.Now()
-	c.timeout = defaultTimeout
-	for conflicts := 0; time.Since(c.started) < c.timeout && !c.client.State().Closed.Load(); {
+func (c *search) run(timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(c.data.Ctx, timeout)
+	defer cancel()
+	for conflicts := 0; ctx.Err() != context.DeadlineExceeded && !c.client.State().Closed.Load(); {
 		var err error
 		if conflicts < conflictsBeforePause {
-			err = c.round(c.action, 0)
+			err = c.round(ctx, c.action, 0)
 		} else {
-			err = c.pausedRound()
+			err = c.pausedRound(ctx)
 		}
 		switch {
 		case err != nil && c.data.Ctx.Err() != nil:
@@ -133,14 +136,8 @@ func (c *search) run() error {
 	return errIncomplete
 }
 
-func (c *search) context() (context.Context, context.CancelFunc) {
-	return context.WithDeadline(c.data.Ctx, c.started.Add(c.timeout))
-}
-
 // pausedRound is a round during which the coordinator starts no transaction.
-func (c *search) pausedRound() error {
-	ctx, cancel := c.context()
-	defer cancel()
+func (c *search) pausedRound(ctx context.Context) error {
 	owner := c.lastID.Add(1)
 	partitions := c.data.Slots.Load().Len()
 	coordinator := c.data.Node.Transactions()
@@ -149,16 +146,14 @@ func (c *search) pausedRound() error {
 		return errRetry
 	}
 	// The replicas must apply the last transactions first, or the round would note positions before their marks.
-	if err := c.round(actionBarrier, 0); err != nil {
+	if err := c.round(ctx, actionBarrier, 0); err != nil {
 		return err
 	}
-	return c.round(c.action, owner)
+	return c.round(ctx, c.action, owner)
 }
 
 // round asks about each partition once, and finishes the search if all answers are valid.
-func (c *search) round(action action, pause uint64) error {
-	ctx, cancel := c.context()
-	defer cancel()
+func (c *search) round(ctx context.Context, action action, pause uint64) error {
 	slots := c.data.Slots.Load()
 	local, remote := c.notePositions(slots)
 	b, err := c.passBarrier(ctx, slots, local)
@@ -169,12 +164,7 @@ func (c *search) round(action action, pause uint64) error {
 	if err := c.resolve(ctx, q, b); err != nil {
 		return err
 	}
-	if q.request != nil && q.request.Timeout != 0 {
-		c.timeout = q.request.Timeout
-		ctx, cancel = c.context()
-		defer cancel()
-	}
-	m := &meter{ctx: ctx, limits: c.data.ReadLimits(), account: c.client}
+	m := &meter{ctx: ctx, limits: c.data.ReadLimits(), account: c.client, client: c.client.State()}
 	defer m.release()
 	if action == actionRows && len(remote) > 0 && q.request.NeedsStatistics() {
 		q.statistics, err = c.collectStatistics(*q, b, remote, m)
@@ -210,16 +200,9 @@ func (c *search) notePositions(slots *ring.Table) (local []position, remote [][]
 }
 
 // resolve finds the current definition of the index, checks the user's rights, and parses the command.
-func (c *search) resolve(ctx context.Context, q *question, b *barrier) (err error) {
-	var set definitions.Set
-	if _, isHere := b.times[partitionOfDefinitions(b.slots)]; isHere {
-		set, err = c.localDefinitions(q.database)
-	} else {
-		var sets []definitions.Set
-		if sets, err = c.fetchDefinitions(ctx, q.database, q.database); err == nil {
-			set = sets[0]
-		}
-	}
+func (c *search) resolve(ctx context.Context, q *question, b *barrier) error {
+	_, isHere := b.times[partitionOfDefinitions(b.slots)]
+	set, err := c.definitionsFrom(ctx, isHere)(q.database)
 	if err != nil {
 		return err
 	}
@@ -264,7 +247,8 @@ func (c *search) collectStatistics(q question, b *barrier, remote [][]position, 
 	return sum, err
 }
 
-// askAll puts a question to this node and the others at the same time.
+// askAll puts a question to this node and the others at the same time. After an error, the answers are
+// meaningless.
 func (c *search) askAll(q *question, b *barrier, remote [][]position, m *meter) (answers []answer, err error) {
 	calls := make([]*exchange.Call, len(remote))
 	for i, noted := range remote {
@@ -285,8 +269,5 @@ func (c *search) askAll(q *question, b *barrier, remote [][]position, m *meter) 
 		answers = append(answers, a)
 		err = cmp.Or(failure, err)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return answers, nil
+	return answers, err
 }

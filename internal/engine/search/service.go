@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/search/definitions"
 	"github.com/prakashpandey/vegadb/internal/search/index"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
@@ -78,15 +78,11 @@ func (s *Service) startLocked(f func()) bool {
 	return s.indexes != nil
 }
 
-func (s *Service) allIndexes() []*localIndex {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Collect(maps.Values(s.indexes))
-}
-
 // Status describes this node's indexes, ordered by database and name. It never waits for one of them.
 func (s *Service) Status() (all []stats.SearchIndex) {
-	for _, x := range s.allIndexes() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, x := range s.indexes {
 		if !x.obsolete.Load() {
 			all = append(all, *x.status.Load())
 		}
@@ -109,7 +105,7 @@ func (s *Service) open(db int, d *definitions.Index) (*localIndex, error) {
 	if x := s.indexes[string(id)]; x != nil {
 		return x, nil
 	}
-	schema, err := d.Schema()
+	parsed, err := schema.Parse(d.Args)
 	if err != nil {
 		return nil, err
 	}
@@ -117,8 +113,8 @@ func (s *Service) open(db int, d *definitions.Index) (*localIndex, error) {
 	name := quoted[1 : len(quoted)-1]
 	ctx, stop := context.WithCancel(s.data.Ctx)
 	x := &localIndex{
-		data: s.data, database: db, name: name, schema: schema, index: index.New(schema),
-		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), stop: stop,
+		data: s.data, database: db, name: name, schema: parsed, index: index.New(parsed), stop: stop,
+		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), readerLeft: make(chan struct{}, 1),
 	}
 	x.status.Store(&stats.SearchIndex{Database: db, Name: name})
 	if !s.startLocked(func() { x.run(ctx) }) {
@@ -133,14 +129,7 @@ func (s *Service) watch() {
 	if !s.data.Set.Ready() || s.data.ClusterVersion.Current() < clusterversion.V2 {
 		return
 	}
-	sets, err := s.allDefinitions()
-	defined := map[*localIndex]bool{}
-	for db, set := range sets {
-		for i := range set {
-			x, _ := s.open(db, &set[i]) // a search reports the error
-			defined[x] = true
-		}
-	}
+	defined, err := s.openAll()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, x := range s.indexes {
@@ -158,23 +147,39 @@ func (s *Service) watch() {
 	}
 }
 
-// allDefinitions returns the definitions of all databases. They may be slightly out of date.
-func (s *Service) allDefinitions() ([]definitions.Set, error) {
+// openAll opens the indexes of all databases, and returns them. Their definitions may be slightly out of date.
+func (s *Service) openAll() (map[*localIndex]bool, error) {
+	ctx, cancel := context.WithTimeout(s.data.Ctx, watchInterval)
+	defer cancel()
 	p := s.data.Partitions[partitionOfDefinitions(s.data.Slots.Load())]
-	if s.data.Clustered && !s.data.Leadership.HasReplica(p) {
-		ctx, cancel := context.WithTimeout(s.data.Ctx, watchInterval)
-		defer cancel()
-		return s.fetchDefinitions(ctx, 0, database.Count-1)
-	}
-	var sets []definitions.Set
+	definitionsOf := s.definitionsFrom(ctx, !s.data.Clustered || s.data.Leadership.HasReplica(p))
+	defined := map[*localIndex]bool{}
 	for db := range database.Count {
-		set, err := s.localDefinitions(db)
+		set, err := definitionsOf(db)
 		if err != nil {
 			return nil, err
 		}
-		sets = append(sets, set)
+		for i := range set {
+			x, _ := s.open(db, &set[i]) // a search reports the error
+			defined[x] = true
+		}
 	}
-	return sets, nil
+	return defined, nil
+}
+
+// definitionsFrom returns a function that gives the definitions of a database: from this node's replica if isHere
+// is set, and otherwise from one answer of the leader.
+func (s *Service) definitionsFrom(ctx context.Context, isHere bool) func(db int) (definitions.Set, error) {
+	if isHere {
+		return s.localDefinitions
+	}
+	values, err := s.fetchDefinitions(ctx)
+	return func(db int) (definitions.Set, error) {
+		if err != nil {
+			return nil, err
+		}
+		return s.parseDefinitions(db, values[db])
+	}
 }
 
 // partitionOfDefinitions returns the partition with the definitions. Their keys have one slot in all databases.

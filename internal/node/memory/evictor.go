@@ -59,6 +59,8 @@ type Evictor struct {
 	evicted atomic.Uint64
 	// exhausted is set if eviction cannot free memory. Then writes are refused.
 	exhausted atomic.Bool
+	// indexedBytes is the size of the tables to which the size of the search indexes belongs.
+	indexedBytes atomic.Int64
 
 	mu      sync.Mutex                 // held during a round; guards the fields below
 	sample  sample                     // kept for its buffers
@@ -145,8 +147,8 @@ func (e *Evictor) Run(stop <-chan struct{}) {
 		case <-e.wake:
 		}
 		for e.Needed() {
-			if e.round() {
-				e.awaitIndexes()
+			// With search indexes, pause after each round, because the next one needs their new size.
+			if e.round() && e.usage.IndexBytes() == 0 {
 				continue
 			}
 			select {
@@ -159,17 +161,12 @@ func (e *Evictor) Run(stop <-chan struct{}) {
 	}
 }
 
-// awaitIndexes waits for as long as the search indexes shrink. They drop a document a moment after its key is
-// evicted, and the next round would otherwise evict more keys for the same bytes. An index that is held up by a slow
-// search does not shrink, so it costs only one pause.
-func (e *Evictor) awaitIndexes() {
-	for before := e.usage.IndexBytes(); before > 0; {
-		time.Sleep(EvictionPause)
-		now := e.usage.IndexBytes()
-		if now >= before {
-			return
-		}
-		before = now
+// IndexCaughtUp reports that a search index has dropped all documents that were gone when the tables had a certain
+// size (store.Memory.TableBytes). The index may also have grown.
+func (e *Evictor) IndexCaughtUp(tableBytes int64) {
+	e.indexedBytes.Store(tableBytes)
+	if e.usage.Over() {
+		e.Wake()
 	}
 }
 
@@ -184,16 +181,21 @@ func (e *Evictor) reset() {
 
 // ownShortage returns the bytes to evict for this node. It includes a margin, so that one round serves
 // many writes.
+//
+// A search index drops a document some time after its key is evicted: milliseconds later, or when a slow query has
+// ended. Evicting more keys for these bytes could empty the cache. So the evictor assumes that the indexes will
+// shrink in proportion to the tables.
 func (e *Evictor) ownShortage() int64 {
 	limit := e.usage.Limit()
-	data := e.usage.Data()
+	tables := e.usage.TableBytes()
+	remainingShare := float64(tables) / float64(max(tables, e.indexedBytes.Load(), 1))
+	data := tables + int64(float64(e.usage.IndexBytes())*remainingShare)
 	if limit == 0 || data <= limit {
 		return 0
 	}
 	shortage := data - limit + min(limit/128, 1<<20)
-	// Evicting keys also frees their share of the search indexes.
-	indexShare := min(float64(e.usage.IndexBytes())/float64(data), 0.9)
-	return shortage - int64(float64(shortage)*indexShare)
+	tableShare := float64(tables) / float64(data)
+	return int64(float64(shortage) * tableShare)
 }
 
 // round evicts some keys. It returns false if it has evicted none.

@@ -20,6 +20,9 @@ var (
 	errUnknownAlias  = resp.NewError("Alias", "does not exist")
 )
 
+// MaxIndexes limits the indexes of a database. A write passes the tracker of each index that covers its key.
+const MaxIndexes = 1000
+
 // Check returns an error if the client may not use an index with this schema.
 type Check func(*schema.Schema) error
 
@@ -30,8 +33,13 @@ func (s *Set) Change(command string, args [][]byte, check Check) error {
 	name := string(args[0])
 	switch command {
 	case "ft.create":
-		if s.named(name) != nil {
+		// As in Redis, a name hides an alias. That must not take over the searches of another user's index.
+		taken := s.Find(name)
+		if taken != nil && (taken.Name == name || taken.Check(check) != nil) {
 			return ErrExists
+		}
+		if len(*s) >= MaxIndexes {
+			return resp.Errf("a database can have at most %d indexes", MaxIndexes)
 		}
 		x := Index{Name: name, Args: args[1:]}
 		*s = append(*s, x)
@@ -63,7 +71,7 @@ func isOptionOfDrop(command, option string) bool {
 
 // Check parses the definition, and passes its schema to check.
 func (x *Index) Check(check Check) error {
-	parsed, err := x.Schema()
+	parsed, err := schema.Parse(x.Args)
 	if err != nil {
 		return err
 	}
@@ -82,19 +90,11 @@ func (s Set) alter(name string, args [][]byte, check Check) error {
 		return resp.Err("FT.ALTER needs SCHEMA ADD and at least one field")
 	}
 	// Without its own check, an argument such as NOINDEX would change the last field that the index had before.
-	if _, err := schema.Parse(slices.Concat([][]byte{[]byte("ON"), x.kind(), []byte("SCHEMA")}, a.Unread)); err != nil {
+	if _, err := schema.Parse(append(resp.Args("SCHEMA"), a.Unread...)); err != nil {
 		return err
 	}
 	x.Args = slices.Concat(x.Args, a.Unread)
 	return x.Check(check)
-}
-
-// kind returns the value of the option ON.
-func (x *Index) kind() []byte {
-	if parsed, err := x.Schema(); err == nil && parsed.JSON {
-		return []byte("JSON")
-	}
-	return []byte("HASH")
 }
 
 func (s *Set) drop(name string, check Check) error {

@@ -8,7 +8,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
 // Set has the indexes of one database.
@@ -49,21 +48,17 @@ func Decode(value []byte) (Set, error) {
 func (s Set) Encode() []byte {
 	value := []byte(database.DefinitionsMark)
 	for _, x := range s {
-		value = appendString(value, x.Name)
+		value = varint.AppendBytes(value, x.Name)
 		value = appendList(value, x.Args)
 		value = appendList(value, x.Aliases)
 	}
 	return value
 }
 
-func appendString[S string | []byte](dst []byte, s S) []byte {
-	return append(varint.Append(dst, uint64(len(s))), s...)
-}
-
 func appendList[S string | []byte](dst []byte, list []S) []byte {
 	dst = varint.Append(dst, uint64(len(list)))
 	for _, s := range list {
-		dst = appendString(dst, s)
+		dst = varint.AppendBytes(dst, s)
 	}
 	return dst
 }
@@ -90,9 +85,6 @@ func (s Set) first(matches func(Index) bool) *Index {
 	}
 	return nil
 }
-
-// Schema parses the arguments.
-func (x *Index) Schema() (*schema.Schema, error) { return schema.Parse(x.Args) }
 
 // Equal reports whether two indexes have the same name and arguments. Their aliases may differ.
 func (x *Index) Equal(other *Index) bool {

@@ -48,6 +48,7 @@ func TestChange_FollowsTheRulesOfRedis(t *testing.T) {
 		{"ft.create a SCHEMA other TEXT", "Index already exists"},
 		{"ft.create c SCHEMA", "at least one field"},
 		{"ft.create c PREFIX 1 secret: SCHEMA n TAG", "refused"},
+		{"ft.create h SCHEMA n TAG", "Index already exists"}, // the alias of a forbidden index
 		{"ft.aliasadd x a", ""},
 		{"ft.aliasadd x b", "Alias already exists"},
 		{"ft.aliasadd y x", "name is an alias itself"},
@@ -85,6 +86,13 @@ func TestEncode_KeepsItsFormat(t *testing.T) {
 	got := Set{{Name: "idx", Args: [][]byte{[]byte("SCHEMA"), {}}, Aliases: []string{"al"}}}.Encode()
 	if string(got) != want {
 		t.Errorf("Encode returns %q, want %q", got, want)
+	}
+}
+
+func TestChange_LimitsTheNumberOfIndexes(t *testing.T) {
+	_, err := change(t, make(Set, MaxIndexes).Encode(), "ft.create one SCHEMA t TEXT")
+	if err == nil || !strings.Contains(err.Error(), "at most 1000 indexes") {
+		t.Errorf("FT.CREATE in a full database returned %v, want an error about the limit", err)
 	}
 }
 

@@ -2,7 +2,7 @@
 // and scores them with BM25.
 //
 //	x := index.New(s)
-//	x.Set("book:1", slot, document)
+//	fits := x.Set("book:1", slot, document, room)
 //	m, err := x.Match(q, index.Scope{})
 //	for _, doc := range m.Docs() { fmt.Println(m.Key(doc)) }
 //

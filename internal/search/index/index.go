@@ -30,7 +30,8 @@ type Index struct {
 	bySlot   map[int]totals
 	postings int    // entries in posting lists
 	numbers  int    // values of NUMERIC and GEO fields
-	bytes    int    // of all that Bytes cannot compute from a count
+	bytes    int    // of documents, terms and failures
+	peak     int    // the highest value of bytes
 	updates  uint64 // counts the calls of replaceSequence
 
 	lastFailed string // the key of the latest failure
@@ -66,24 +67,20 @@ type column struct {
 // Estimates for Bytes, including the unused room in maps, trees and slices. A test compares them
 // with the heap.
 const (
-	documentBytes = 120
+	documentBytes = 96
+	fieldBytes    = 16  // for each field of each document: a column has room even for absent values
+	columnBytes   = 400 // a field of the schema, and its empty column
 	termBytes     = 180
 	slotBytes     = 40
 	stemBytes     = 70
 	postingBytes  = 4
 	numberBytes   = 36
-	stringBytes   = 16
+	vectorBytes   = 1024 // at most, without the components
 )
 
 // New returns an empty index.
 func New(s *schema.Schema) *Index {
-	x := new(Index)
-	x.init(s)
-	return x
-}
-
-func (x *Index) init(s *schema.Schema) {
-	*x = Index{
+	x := &Index{
 		schema: s, all: roaring.New(), columns: make([]column, len(s.Fields)),
 		words: newDictionary("word:"), missing: newDictionary("missing:"),
 		ids: map[string]uint32{}, failures: map[string]failure{},
@@ -100,26 +97,19 @@ func (x *Index) init(s *schema.Schema) {
 		case schema.Numeric, schema.Geo:
 			x.columns[i].numbers = newNumbers()
 		case schema.Vector:
-			x.columns[i].vectors = vector.New(x.vectorOptions(&f))
+			x.columns[i].vectors = vector.New(f.Vector.Options)
 		}
 	}
-}
-
-func (x *Index) vectorOptions(f *schema.Field) vector.Options {
-	v := f.Vector
-	options := vector.Options{
-		Type: vector.Type(v.Type), Dimension: v.Dimension, Metric: vector.Metric(v.Metric),
-		EFConstruction: v.EFConstruction, KeepVectors: x.schema.JSON,
-	}
-	if v.Algorithm == "HNSW" {
-		options.M = v.M
-	}
-	return options
+	return x
 }
 
 // Set adds or replaces the document under a key with the given hash slot. If a value does not fit
 // its field, the document is left out, and Summary counts it as a failure.
-func (x *Index) Set(key string, slot int, d Document) {
+//
+// An index can be thousands of times as large as its documents. So Set gives up when the values
+// that it has read and the memory that it has added exceed room bytes. Then it returns false, and
+// the index has nothing under the key.
+func (x *Index) Set(key string, slot int, d Document, room int64) bool {
 	x.forgetFailure(key)
 	doc, found := x.ids[key]
 	if !found {
@@ -128,16 +118,24 @@ func (x *Index) Set(key string, slot int, d Document) {
 		x.ids[key] = doc
 		x.all.Add(doc)
 		x.count(slot, totals{documents: 1})
-		x.bytes += len(key)
+		x.bytes += x.sizeOf(key)
 	}
 	// An unfit document is added like any other, and then deleted. That removes its new terms.
-	if reason := x.reader.read(doc, d); reason != "" {
+	reason, fits := x.reader.read(doc, d, room)
+	x.peak = max(x.peak, x.bytes)
+	if !fits || reason != "" {
 		x.Delete(key)
+	}
+	if fits && reason != "" {
 		x.failures[key] = failure{slot, reason}
 		x.lastFailed = key
 		x.bytes += documentBytes + len(key) + len(reason)
 	}
+	return fits
 }
+
+// sizeOf returns the memory of a document without values.
+func (x *Index) sizeOf(key string) int { return documentBytes + len(key) + fieldBytes*len(x.columns) }
 
 // Delete removes the document under a key, if there is one.
 func (x *Index) Delete(key string) {
@@ -146,28 +144,18 @@ func (x *Index) Delete(key string) {
 	if !found {
 		return
 	}
-	x.reader.read(doc, nil)
+	x.reader.read(doc, nil, 0)
 	x.count(int(x.docs.items[doc].slot), totals{documents: -1})
-	x.bytes -= len(key)
+	x.bytes -= x.sizeOf(key)
 	x.all.Remove(doc)
 	x.docs.release(doc)
 	delete(x.ids, key)
-	if len(x.ids)+len(x.failures) == 0 {
-		x.init(x.schema) // slabs and maps do not shrink otherwise
-	}
 }
 
 func (x *Index) forgetFailure(key string) {
 	if f, found := x.failures[key]; found {
 		x.bytes -= documentBytes + len(key) + len(f.reason)
 		delete(x.failures, key)
-	}
-}
-
-// DeleteSlots removes the documents in some hash slots.
-func (x *Index) DeleteSlots(slots func(slot int) bool) {
-	for _, key := range x.Keys(slots) {
-		x.Delete(key)
 	}
 }
 
@@ -200,10 +188,8 @@ func (t totals) plus(other totals) totals {
 }
 
 func (x *Index) count(slot int, change totals) {
-	if change != (totals{}) {
-		x.total = x.total.plus(change)
-		x.bySlot[slot] = x.bySlot[slot].plus(change)
-	}
+	x.total = x.total.plus(change)
+	x.bySlot[slot] = x.bySlot[slot].plus(change)
 }
 
 func (x *Index) totalsOf(slots func(slot int) bool) totals {
@@ -225,9 +211,17 @@ func (x *Index) Len() int { return len(x.ids) }
 // Bytes estimates the memory of the index. Like the size of a table, it leaves out the room that
 // deleted documents and terms have left for new ones. So deleting keys gets a node below its limit.
 func (x *Index) Bytes() int64 {
-	vectorBytes, _ := x.vectorTotals()
-	tables := documentBytes*x.docs.len() + termBytes*x.terms.len() + slotBytes*len(x.bySlot)
-	return int64(x.bytes+tables+postingBytes*x.postings+numberBytes*x.numbers) + vectorBytes
+	vectors, _ := x.vectorTotals()
+	tables := columnBytes*len(x.columns) + slotBytes*len(x.bySlot)
+	return int64(x.bytes+tables+postingBytes*x.postings+numberBytes*x.numbers) + vectors
+}
+
+// IsSparse reports whether the index has shrunk to a small part of its greatest size. Its slabs and
+// maps do not shrink, so it then holds more unused memory than Bytes reports. The caller should
+// replace it with a new one.
+func (x *Index) IsSparse() bool {
+	const negligible = 1 << 20
+	return x.peak > 4*x.bytes+negligible
 }
 
 // Unlinked returns the number of vectors that wait for Maintain.

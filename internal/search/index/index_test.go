@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -89,12 +90,12 @@ func wantKeys(t tester, x *Index, text, want string) {
 
 func TestStems_FollowTheWordsThatExist(t *testing.T) {
 	x := newIndex(t, "SCHEMA t TEXT code TEXT NOSTEM")
-	x.Set("a", 0, hash{"t": "running"})
-	x.Set("b", 0, hash{"t": "runs"})
-	x.Set("c", 0, hash{"code": "running"})
+	x.Set("a", 0, hash{"t": "running"}, math.MaxInt64)
+	x.Set("b", 0, hash{"t": "runs"}, math.MaxInt64)
+	x.Set("c", 0, hash{"code": "running"}, math.MaxInt64)
 	wantKeys(t, x, "run", "a b")
 	wantKeys(t, x, `"running"`, "a c")
-	x.Set("a", 0, hash{"t": "walking"})
+	x.Set("a", 0, hash{"t": "walking"}, math.MaxInt64)
 	x.Delete("b")
 	wantKeys(t, x, "run", "")
 	wantKeys(t, x, "walked", "a")
@@ -107,10 +108,10 @@ func TestJSON_IndexesArraysAndLeavesOutUnfitDocuments(t *testing.T) {
 		"$.t": array, "$.t[*]": {{String, []byte("red fox")}, {String, []byte("blue sky")}},
 		"$.g": array, "$.g[*]": {{Bool, []byte("true")}, {Null, nil}, {String, []byte("a,b")}},
 		"$.n": array, "$.n[*]": {{Number, []byte("1")}, {Number, []byte("7")}},
-	})
-	x.Set("null", 0, jsonPaths{"$.g": {{Null, nil}}})
-	x.Set("absent", 0, jsonPaths{})
-	x.Set("unfit", 1, jsonPaths{"$.t": {{String, []byte("fox")}}, "$.n": {{String, []byte("5")}}})
+	}, math.MaxInt64)
+	x.Set("null", 0, jsonPaths{"$.g": {{Null, nil}}}, math.MaxInt64)
+	x.Set("absent", 0, jsonPaths{}, math.MaxInt64)
+	x.Set("unfit", 1, jsonPaths{"$.t": {{String, []byte("fox")}}, "$.n": {{String, []byte("5")}}}, math.MaxInt64)
 	for text, want := range map[string]string{
 		"fox": "arrays", `"fox blue"`: "", "@g:{true} @g:{a,b}": "arrays", "@g:{a}": "",
 		"@n:[6 8]": "arrays", "@n:[2 6]": "", "ismissing(@g)": "absent",
@@ -135,7 +136,7 @@ func TestKNN_ChoosesAmongTheMatchesInTheScope(t *testing.T) {
 	for i := range 10 {
 		key := strconv.Itoa(i)
 		hashes[key] = hash{"g": strconv.Itoa(i % 2), "v": string([]byte{byte(i), 0})}
-		x.Set(key, i, hashes[key])
+		x.Set(key, i, hashes[key], math.MaxInt64)
 	}
 	x.Maintain(5)
 	scope := Scope{
@@ -188,7 +189,7 @@ func corpusWord(rank uint64) string {
 func indexOf(t tester, hashes []hash) *Index {
 	x := newIndex(t, corpusSchema)
 	for i, h := range hashes {
-		x.Set("key:"+strconv.Itoa(i), i%64, h)
+		x.Set("key:"+strconv.Itoa(i), i%64, h, math.MaxInt64)
 	}
 	return x
 }
@@ -252,13 +253,61 @@ func TestBytes_IsCloseToTheHeap(t *testing.T) {
 		return float64(stats.HeapAlloc)
 	}
 	hashes := corpus(10_000)
-	before := heap()
-	x := indexOf(t, hashes)
-	used := heap() - before
-	if ratio := float64(x.Bytes()) / used; ratio < 0.8 || ratio > 1.3 {
-		t.Errorf("Bytes is %d, want about the %.0f by which the heap grew", x.Bytes(), used)
+	absentFields := "SCHEMA"
+	for i := range 100 {
+		absentFields += fmt.Sprintf(" n%d NUMERIC t%[1]d TAG SORTABLE", i)
+	}
+	for _, definition := range []string{corpusSchema, absentFields} {
+		before := heap()
+		x := newIndex(t, definition)
+		for i, h := range hashes {
+			x.Set("key:"+strconv.Itoa(i), i%64, h, math.MaxInt64)
+		}
+		used := heap() - before
+		if ratio := float64(x.Bytes()) / used; ratio < 0.8 || ratio > 1.3 {
+			t.Errorf("%.40s: Bytes is %d, want about the %.0f by which the heap grew", definition, x.Bytes(), used)
+		}
 	}
 	runtime.KeepAlive(hashes)
+}
+
+func TestSet_GivesUpOnADocumentThatNeedsMoreThanItsRoom(t *testing.T) {
+	const room = 1 << 20
+	var distinct strings.Builder
+	for i := range 10_000 {
+		fmt.Fprintf(&distinct, "w%d,", i)
+	}
+	repeatedField := "SCHEMA"
+	for i := range 100 {
+		repeatedField += fmt.Sprintf(" t AS t%d TEXT", i)
+	}
+	for _, c := range []struct {
+		name, definition string
+		document         Document
+	}{
+		{"distinct words", "SCHEMA t TEXT", hash{"t": distinct.String()}},
+		{"distinct tags", "SCHEMA t TAG", hash{"t": distinct.String()}},
+		{"one word in many fields", repeatedField, hash{"t": strings.Repeat("x ", 2000)}},
+		{"stop words in many fields", repeatedField, hash{"t": strings.Repeat("the ", 10_000)}},
+		{"numbers", "ON JSON SCHEMA $.n NUMERIC", jsonPaths{"$.n": slices.Repeat([]Value{{Number, []byte("1")}}, 40_000)}},
+		{
+			"vectors", "ON JSON SCHEMA $.v VECTOR HNSW 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2",
+			jsonPaths{"$.v": slices.Repeat([]Value{{Array, []byte("[1]")}}, 2000)},
+		},
+	} {
+		x := newIndex(t, c.definition)
+		x.Set("other", 0, hash{}, room)
+		before := x.Summary(nil)
+		fits := x.Set("large", 0, c.document, room)
+		after := x.Summary(nil)
+		if fits || x.Len() != 1 || after.Records != before.Records || after.Failures != 0 || x.peak > 2*room {
+			t.Errorf("%s: Set returned %v, took %d bytes and left %+v, want false, about %d bytes and %+v",
+				c.name, fits, x.peak, after, room, before)
+		}
+		if !x.Set("large", 0, c.document, 100*room) || !x.Has("large") {
+			t.Errorf("%s: Set has not added the document, although it has enough room", c.name)
+		}
+	}
 }
 
 func FuzzMatch(f *testing.F) {
@@ -280,8 +329,8 @@ func FuzzMatch(f *testing.F) {
 	x := newIndex(f, corpusSchema+" x TEXT NOSTEM g TAG INDEXMISSING p GEO "+
 		"v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2")
 	h := hash{"text": "b c running", "x": "y", "g": "y", "size": "1", "p": "1,1", "v": "\x00\x01"}
-	x.Set("full", 0, h)
-	x.Set("empty", 0, hash{})
+	x.Set("full", 0, h, math.MaxInt64)
+	x.Set("empty", 0, hash{}, math.MaxInt64)
 	scope := Scope{Load: func(_ string, use func(Document)) bool { use(h); return true }}
 	f.Fuzz(func(t *testing.T, text string, dialect int) {
 		q, err := query.Parse(text, x.schema, query.Options{Dialect: dialect, Params: params})

@@ -59,7 +59,7 @@ func (s *search) flush() error {
 func size(docs *roaring.Bitmap) int { return int(docs.GetCardinality()) }
 
 // Match finds the documents that match a query. The query must have been parsed with a schema
-// that equals that of the index.
+// that equals that of the index. After an error, the Matches are meaningless.
 func (x *Index) Match(q *query.Query, scope Scope) (*Matches, error) {
 	m := &Matches{search: x.newSearch(q, scope)}
 	candidates := x.all
@@ -77,10 +77,7 @@ func (x *Index) Match(q *query.Query, scope Scope) (*Matches, error) {
 			return v.Nearest(asked, q.KNN.K)
 		})
 	}
-	if err := m.flush(); err != nil {
-		return nil, err
-	}
-	return m, nil
+	return m, m.flush()
 }
 
 // inScope returns those of docs that are in the slots of the search.
@@ -258,7 +255,7 @@ func (s *search) matchNumbers(
 func (s *search) matchVector(
 	v *query.Vector, candidates *roaring.Bitmap, find func(*vector.Index, vector.Query) ([]vector.Hit, error),
 ) *roaring.Bitmap {
-	components, fits := s.x.vectorOptions(v.Field).Decode(v.Blob)
+	components, fits := v.Field.Vector.Decode(v.Blob)
 	if !fits {
 		s.err = resp.Err("the query vector has a component that is not a finite number")
 		return candidates

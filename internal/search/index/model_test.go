@@ -249,7 +249,7 @@ func TestIndex_AgreesWithAModelWhileDocumentsChange(t *testing.T) {
 		x := newIndex(t, modelSchema)
 		random := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		hashes := map[string]hash{"anchor": {"t": "zz"}} // so that the mean length is never 0
-		x.Set("anchor", 0, hashes["anchor"])
+		x.Set("anchor", 0, hashes["anchor"], math.MaxInt64)
 		for range 3 {
 			for range rapid.SampledFrom([]int{3, 20, 120}).Draw(t, "writes") {
 				id := random.IntN(150)
@@ -260,7 +260,7 @@ func TestIndex_AgreesWithAModelWhileDocumentsChange(t *testing.T) {
 					continue
 				}
 				h := randomHash(random)
-				x.Set(key, 1+id%3, h)
+				x.Set(key, 1+id%3, h, math.MaxInt64)
 				if h["n"] != "many" {
 					hashes[key] = h
 				}
@@ -269,15 +269,17 @@ func TestIndex_AgreesWithAModelWhileDocumentsChange(t *testing.T) {
 			m.checkQuery(t, x, m.drawClause(t, 3))
 			m.checkQuery(t, x, m.drawClause(t, 1))
 		}
-		x.DeleteSlots(func(slot int) bool { return slot > 0 })
+		for _, key := range x.Keys(func(slot int) bool { return slot > 0 }) {
+			x.Delete(key)
+		}
 		fresh := newIndex(t, modelSchema)
-		fresh.Set("anchor", 0, hashes["anchor"])
+		fresh.Set("anchor", 0, hashes["anchor"], math.MaxInt64)
 		if got, want := contentOf(x), contentOf(fresh); got != want {
 			t.Fatalf("after deleting all but one document, the index has %s, want %s", got, want)
 		}
 		x.Delete("anchor")
-		if x.Bytes() != 0 {
-			t.Fatalf("an empty index has %d bytes, want 0", x.Bytes())
+		if x.bytes != 0 {
+			t.Fatalf("the documents and terms of an empty index have %d bytes, want 0", x.bytes)
 		}
 	})
 }
@@ -290,7 +292,7 @@ func TestFuzzy_FindsExactlyTheWordsWithinTheDistance(t *testing.T) {
 		signs := strings.Repeat("%", rapid.IntRange(1, 3).Draw(t, "edits"))
 		var want []string
 		for _, w := range rapid.SliceOfNDistinct(word, 40, 120, rapid.ID).Draw(t, "words") {
-			x.Set(w, 0, hash{"t": w})
+			x.Set(w, 0, hash{"t": w}, math.MaxInt64)
 			if distance([]rune(w), []rune(wanted)) <= len(signs) {
 				want = append(want, w)
 			}

@@ -19,6 +19,7 @@ type reader struct {
 	sequence []uint32
 	length   int
 	failure  string
+	room     int64 // in bytes. Once it is negative, the remaining values are skipped
 
 	// Of the current field.
 	field      *schema.Field
@@ -38,9 +39,11 @@ func (r *reader) init(x *Index) {
 }
 
 // read replaces all that the index has of a document. A nil Document has no fields, not even
-// missing ones. The result says why the document is unfit, or is empty.
-func (r *reader) read(doc uint32, d Document) (failure string) {
+// missing ones. failure explains why the document is unfit, or is empty. fits is false if the
+// document needs more than room bytes, and so is incomplete.
+func (r *reader) read(doc uint32, d Document, room int64) (failure string, fits bool) {
 	x := r.x
+	r.room = room
 	r.sequence = r.sequence[:0]
 	r.length = 0
 	r.failure = ""
@@ -61,11 +64,18 @@ func (r *reader) read(doc uint32, d Document) (failure string) {
 		})
 	}
 	failure = r.failure
+	fits = r.room >= 0
 	const maxKept = 1 << 16
 	if cap(r.sequence)+cap(r.numbers)+cap(r.sortValue)+cap(r.folded) > maxKept {
 		r.init(x)
 	}
-	return failure
+	return failure, fits
+}
+
+// take reserves bytes for the document, and reports whether there was room.
+func (r *reader) take(bytes int) bool {
+	r.room -= int64(bytes)
+	return r.room >= 0
 }
 
 func (r *reader) readField(f *schema.Field, d Document) {
@@ -76,7 +86,8 @@ func (r *reader) readField(f *schema.Field, d Document) {
 	r.sortValue = r.sortValue[:0]
 	r.numbers = r.numbers[:0]
 	r.vectors = nil
-	if d == nil || (f.NoIndex && !f.Sortable) {
+	isStored := !f.NoIndex || f.Sortable
+	if d == nil || !isStored || r.room < 0 {
 		return
 	}
 	d.Values(f.Path, r.visit)
@@ -103,7 +114,6 @@ func (r *reader) storeField(doc uint32) {
 	case r.field.Sortable:
 		if int(doc) == len(c.sortValues) {
 			c.sortValues = append(c.sortValues, "")
-			x.bytes += stringBytes
 		}
 		if c.sortValues[doc] != string(r.sortValue) {
 			x.bytes += len(r.sortValue) - len(c.sortValues[doc])
@@ -119,9 +129,9 @@ func (r *reader) add(v Value) {
 	isJSON := r.x.schema.JSON
 	isNumber := v.Kind == Number || !isJSON
 	switch {
-	case v.Kind == Null:
+	case !r.take(numberBytes + len(v.Bytes)), v.Kind == Null:
 	case kind == schema.Vector && !isJSON:
-		r.addVector(r.x.vectorOptions(r.field).Decode(v.Bytes))
+		r.addVector(r.field.Vector.Decode(v.Bytes))
 	case kind == schema.Vector && v.Kind == Array:
 		r.addVector(parseNumbers(bytes.Trim(v.Bytes, "[]")))
 	case v.Kind == Array && !r.inElements:
@@ -144,8 +154,11 @@ func (r *reader) fail(value []byte) {
 }
 
 func (r *reader) addTerm(d *dictionary, text []byte) {
-	if !r.field.NoIndex && (len(text) > 0 || r.field.IndexEmpty) {
+	isIndexed := !r.field.NoIndex && (len(text) > 0 || r.field.IndexEmpty)
+	if isIndexed && r.take(2*postingBytes) { // in the sequence, and in a posting list
+		before := r.x.bytes
 		r.sequence = append(r.sequence, r.x.intern(d, text))
+		r.take(r.x.bytes - before)
 	}
 }
 
@@ -217,8 +230,9 @@ func (r *reader) addLocation(text []byte) {
 }
 
 func (r *reader) addVector(v []float64, ok bool) {
-	if ok && r.x.vectorOptions(r.field).Fits(v) {
+	if ok && r.field.Vector.Fits(v) {
 		r.vectors = append(r.vectors, v)
+		r.take(vectorBytes + 8*len(v))
 	} else {
 		r.failure = "Invalid vector in field " + r.field.Name + ": wrong dimension, or not finite"
 	}

@@ -57,7 +57,7 @@ func (s *Statistics) Add(other Statistics) {
 func (s *Statistics) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(s.Documents), uint64(s.Length), uint64(len(s.Frequencies)))
 	for _, name := range slices.Sorted(maps.Keys(s.Frequencies)) {
-		dst = varint.Append(appendString(dst, name), uint64(s.Frequencies[name]))
+		dst = varint.Append(varint.AppendBytes(dst, name), uint64(s.Frequencies[name]))
 	}
 	return dst
 }
@@ -70,10 +70,6 @@ func DecodeStatistics(r *varint.Reader) Statistics {
 		s.Frequencies[name] = int64(r.Number())
 	}
 	return s
-}
-
-func appendString(dst []byte, text string) []byte {
-	return append(varint.Append(dst, uint64(len(text))), text...)
 }
 
 // Summary describes an index for FT.INFO.
@@ -132,7 +128,7 @@ func (s *Summary) Append(dst []byte) []byte {
 	for _, n := range s.counts() {
 		dst = varint.Append(dst, uint64(*n))
 	}
-	return appendString(appendString(dst, s.LastError), s.LastErrorKey)
+	return varint.AppendBytes(varint.AppendBytes(dst, s.LastError), s.LastErrorKey)
 }
 
 // DecodeSummary reads a summary. The caller checks r.Failed.

@@ -77,7 +77,7 @@ func (x *Index) intern(d *dictionary, text []byte) uint32 {
 	t.dictionary = d
 	d.ids[t.text] = id
 	d.sorted.Set(t.text, id)
-	x.bytes += len(text)
+	x.bytes += termBytes + len(text)
 	if stem, ok := x.stemOf(t); ok {
 		x.stems[stem] = append(x.stems[stem], id)
 		x.bytes += stemBytes
@@ -108,7 +108,7 @@ func (x *Index) forget(id uint32) {
 	}
 	delete(t.dictionary.ids, t.text)
 	t.dictionary.sorted.Delete(t.text)
-	x.bytes -= len(t.text)
+	x.bytes -= termBytes + len(t.text)
 	x.terms.release(id)
 }
 
@@ -188,8 +188,6 @@ type slab[T any] struct {
 	items []T
 	free  []uint32
 }
-
-func (s *slab[T]) len() int { return len(s.items) - len(s.free) }
 
 func (s *slab[T]) allocate() uint32 {
 	if last := len(s.free) - 1; last >= 0 {

@@ -22,7 +22,8 @@ type parser struct {
 	clauses int
 }
 
-// Parse parses a query for an index with the schema s. Errors are of type *resp.Error.
+// Parse parses a query for an index with the schema s. Errors are of type *resp.Error. After
+// one, the Query is meaningless.
 func Parse(text string, s *schema.Schema, options Options) (*Query, error) {
 	stemmer, err := schema.StemmerOf(cmp.Or(options.Language, s.Language))
 	if err != nil {
@@ -52,10 +53,7 @@ func Parse(text string, s *schema.Schema, options Options) (*Query, error) {
 		clauses = append(clauses, p.filter(filter))
 	}
 	q.Root = p.combine(And, clauses)
-	if p.err != nil {
-		return nil, p.err
-	}
-	return q, nil
+	return q, p.err
 }
 
 func (p *parser) node(op Op, fields ...*schema.Field) *Node {

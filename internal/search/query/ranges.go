@@ -59,7 +59,9 @@ func (p *parser) readRange(n *Node, items *schema.Arguments) {
 	if n.Min > n.Max {
 		items.Failf("Invalid numeric range (min > max)")
 	}
-	if (excludesLow && n.Min == infinity) || (excludesHigh && n.Max == -infinity) {
+	isAboveAll := excludesLow && n.Min == infinity
+	isBelowAll := excludesHigh && n.Max == -infinity
+	if isAboveAll || isBelowAll {
 		n.Op = Nothing
 	}
 	if excludesLow {
@@ -116,11 +118,7 @@ func (p *parser) filter(args []string) *Node {
 }
 
 func argumentsOf(list []string) *schema.Arguments {
-	items := &schema.Arguments{}
-	for _, item := range list {
-		items.Unread = append(items.Unread, []byte(item))
-	}
-	return items
+	return &schema.Arguments{Unread: resp.Args(list...)}
 }
 
 func readVector(f *schema.Field, items *schema.Arguments) *Vector {

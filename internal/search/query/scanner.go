@@ -206,7 +206,8 @@ func unescape(text string) string {
 	}
 	var plain []byte
 	for i := 0; i < len(text); i++ {
-		if text[i] == '\\' && i+1 < len(text) && (text[i+1] == '_' || !schema.IsWordByte(text[i+1])) {
+		hasBackslash := text[i] == '\\' && i+1 < len(text)
+		if hasBackslash && (text[i+1] == '_' || !schema.IsWordByte(text[i+1])) {
 			i++
 		}
 		plain = append(plain, text[i])

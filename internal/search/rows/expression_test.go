@@ -58,7 +58,7 @@ var expressions = map[string]string{
 	strings.Repeat("2^", 1000):         "ERR an expression can be nested at most",
 	strings.Repeat("abs(", 1000):       "ERR an expression can be nested at most",
 	strings.Repeat("1+", 1000) + "1":   "1001",
-	strings.Repeat("1+", 40_000) + "1": "ERR an expression can have at most",
+	strings.Repeat("1+", 40_000) + "1": "ERR the expressions of a query can have at most",
 }
 
 func apply(source string) [][]byte {
@@ -76,6 +76,15 @@ func TestExpression_HasTheExpectedValueOrError(t *testing.T) {
 		} else if got := describe(t, w.Buf); !strings.HasSuffix(got, "result "+want+"]]") {
 			t.Errorf("%.50s gave the reply %s, want the result %s", source, got, want)
 		}
+	}
+}
+
+func TestParse_LimitsAllExpressionsTogether(t *testing.T) {
+	long := strings.Repeat("1+", maxExpressionBytes/3) + "1"
+	args := append(apply(long), resp.Args("FILTER", long)...)
+	err := fruit(t, 1).execute(&resp.Writer{Proto: 2}, args)
+	if err == nil || !strings.Contains(err.Error(), "bytes together") {
+		t.Errorf("two expressions of %d bytes gave the error %v, want one about their size", len(long), err)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/geohash"
 )
 
-// function is a function of expressions. exists and case are part of the parser, because they do not
-// evaluate all of their arguments.
+// function is a function of expressions. The parser handles exists and case itself, because they do
+// not evaluate all of their arguments.
 type function struct {
 	least, most int // arguments
 	growth      int // the result is at most this many times as large as the arguments
@@ -55,6 +55,7 @@ var functions = map[string]function{
 	"parsetime":   {2, 2, 16, parseTime},
 
 	"geodistance": {2, 4, 0, geoDistance},
+	"case":        {least: 3, most: 3},
 }
 
 func ofNumber(f func(float64) float64) function {

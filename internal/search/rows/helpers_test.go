@@ -3,6 +3,7 @@ package rows
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 
@@ -68,7 +69,7 @@ func newCluster(t testing.TB, nodes int, definition string) *cluster {
 // add gives a new document to the next node.
 func (c *cluster) add(key string, fields ...string) {
 	c.documents[key] = resp.Args(fields...)
-	c.nodes[len(c.documents)%len(c.nodes)].Set(key, 0, c.documents[key])
+	c.nodes[len(c.documents)%len(c.nodes)].Set(key, 0, c.documents[key], math.MaxInt64)
 }
 
 func (c *cluster) load(key string, use func(index.Document)) bool {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/query"
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
@@ -19,16 +20,44 @@ const (
 // Parse reads the arguments of FT.SEARCH or FT.AGGREGATE that follow the name of the index. Its errors
 // are of type *resp.Error. The Request shares no memory with args.
 func Parse(isAggregate bool, args [][]byte, s *schema.Schema) (*Request, error) {
+	p := parseOptions(isAggregate, args)
+	p.schema = s
+	if s.JSON && p.options.Dialect > 2 {
+		// Dialects 3 and 4 differ from 2 in that they return the values of JSON as arrays.
+		p.Fail(schema.Unsupported("DIALECT 3 or 4 with an index on JSON"))
+	}
+	if p.Err == nil {
+		p.query, p.Err = query.Parse(p.text, s, p.options)
+	}
+	if p.Err == nil {
+		p.plan()
+	}
+	if p.Err != nil {
+		return nil, p.Err
+	}
+	return &p.Request, nil
+}
+
+// Timeout returns the TIMEOUT among the arguments for Parse, or 0 if there is none. It needs no schema,
+// because the timeout also applies to finding the index. TIMEOUT 0 gives a very long time.
+func Timeout(isAggregate bool, args [][]byte) time.Duration {
+	if !slices.ContainsFunc(args, func(arg []byte) bool { return resp.EqualFold(arg, "timeout") }) {
+		return 0 // saves most searches the second parse
+	}
+	return parseOptions(isAggregate, args).timeout
+}
+
+// parseOptions is the part of Parse that does not depend on the schema.
+func parseOptions(isAggregate bool, args [][]byte) *parser {
 	p := &parser{
-		Request:   Request{schema: s, isAggregate: isAggregate, columns: make([]column, 1, 4)},
+		Request:   Request{isAggregate: isAggregate, columns: make([]column, 1, 4), visible: map[string]int{}},
 		Arguments: schema.Arguments{Unread: args},
 		scorer:    defaultScorer,
 		open:      &stage{},
 		sortLimit: defaultLimit,
 		limit:     defaultLimit,
 	}
-	p.visible = map[string]int{}
-	text := p.Next("the query")
+	p.text = p.Next("the query")
 	parseOwnOption := p.parseSearchOption
 	if isAggregate {
 		parseOwnOption = p.parseAggregateOption
@@ -41,20 +70,7 @@ func Parse(isAggregate bool, args [][]byte, s *schema.Schema) (*Request, error) 
 			p.parseCommonOption(option)
 		}
 	}
-	if s.JSON && p.options.Dialect > 2 {
-		// Dialects 3 and 4 differ from 2 in that they return the values of JSON as arrays.
-		p.Fail(schema.Unsupported("DIALECT 3 or 4 with an index on JSON"))
-	}
-	if p.Err == nil {
-		p.query, p.Err = query.Parse(text, s, p.options)
-	}
-	if p.Err == nil {
-		p.plan()
-	}
-	if p.Err != nil {
-		return nil, p.Err
-	}
-	return &p.Request, nil
+	return p
 }
 
 func (p *parser) parseCommonOption(option string) {
@@ -74,7 +90,7 @@ func (p *parser) parseCommonOption(option string) {
 	case "INKEYS":
 		p.options.InKeys = p.Strings(option)
 	case "TIMEOUT":
-		p.Timeout = time.Duration(p.Int(option, 0, unlimited)) * time.Millisecond
+		p.timeout = time.Duration(cmp.Or(p.Int(option, 0, unlimited), unlimited)) * time.Millisecond
 	case "SCORER":
 		p.scorer = p.Next(option)
 		if !slices.Contains(strings.Fields(scorers), p.scorer) {

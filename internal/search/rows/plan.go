@@ -19,8 +19,6 @@ const (
 
 // Request is a parsed FT.SEARCH or FT.AGGREGATE. It never changes, so goroutines may share it.
 type Request struct {
-	Timeout time.Duration // the client's TIMEOUT, or 0
-
 	schema  *schema.Schema
 	query   *query.Query
 	columns []column
@@ -66,7 +64,11 @@ type parser struct {
 	schema.Arguments
 
 	options query.Options
+	text    string // of the query
 	scorer  string
+	timeout time.Duration
+
+	expressionBytes int // of all expressions so far
 
 	// steps build the pipeline. They run after the query is parsed, because they can name its
 	// distances, and the query needs options that come last, such as PARAMS.

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/index"
@@ -240,6 +241,19 @@ func TestWriteInfo_KeepsTheOrderThatClientsReadByPosition(t *testing.T) {
 	}
 	if got, want := describeValue(info), "indexing 1 percent_indexed 0.25"; !strings.Contains(got, want) {
 		t.Errorf("FT.INFO = %s, want it to contain %q", got, want)
+	}
+}
+
+func TestTimeout_ReadsOnlyTheOption(t *testing.T) {
+	for line, want := range map[string]time.Duration{
+		"*":                    0,
+		"* PARAMS 2 timeout 5": 0,
+		"timeout timeout 5":    5 * time.Millisecond,
+		"* TIMEOUT 0":          unlimited * time.Millisecond,
+	} {
+		if got := Timeout(false, resp.Args(strings.Fields(line)...)); got != want {
+			t.Errorf("Timeout(%q) = %v, want %v", line, got, want)
+		}
 	}
 }
 

@@ -43,8 +43,9 @@ func (r *Request) Run(x *index.Index, scope index.Scope, charge func(bytes int) 
 	first := r.stages[0]
 	needed := min(first.offset, unlimited-first.limit) + first.limit
 	isUnfiltered := len(first.formulas) == 0
+	result := &Result{total: matches.Len()}
 	if isUnfiltered && needed == 0 {
-		return &Result{total: matches.Len()}, nil
+		return result, nil
 	}
 
 	e := &execution{Request: r, matches: matches, loader: scope.Load}
@@ -58,7 +59,6 @@ func (r *Request) Run(x *index.Index, scope index.Scope, charge func(bytes int) 
 		e.docs = matches.Docs()
 	}
 
-	result := &Result{total: matches.Len()}
 	best := topRows{order: &first.order, needed: needed}
 	groups := groupTable{grouping: first.group, byKey: map[string]int{}}
 	e.row = &row{values: make([]value, len(r.columns))}
@@ -243,7 +243,7 @@ func (e *execution) merge(results []*Result) (total int, rows []row) {
 func (r *Result) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(r.total), uint64(len(r.rows)))
 	for _, row := range r.rows {
-		dst = appendValues(appendText(dst, row.key), row.values...)
+		dst = appendValues(varint.AppendBytes(dst, row.key), row.values...)
 	}
 	return dst
 }

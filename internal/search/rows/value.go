@@ -94,10 +94,6 @@ func sizeOf(values ...value) (bytes int) {
 	return bytes
 }
 
-func appendText(dst []byte, s string) []byte {
-	return append(varint.Append(dst, uint64(len(s))), s...)
-}
-
 func appendValues(dst []byte, values ...value) []byte {
 	for _, v := range values {
 		dst = append(dst, byte(v.kind))
@@ -105,7 +101,7 @@ func appendValues(dst []byte, values ...value) []byte {
 		case number:
 			dst = varint.Append(dst, math.Float64bits(v.number))
 		case text:
-			dst = appendText(dst, v.text)
+			dst = varint.AppendBytes(dst, v.text)
 		case list:
 			dst = appendValues(varint.Append(dst, uint64(len(v.list))), v.list...)
 		}

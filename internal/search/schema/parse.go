@@ -21,6 +21,9 @@ func Parse(args [][]byte) (*Schema, error) {
 	if len(s.Fields) == 0 {
 		a.Failf("an index needs SCHEMA and at least one field")
 	}
+	if len(s.Prefixes) > maxPrefixes || len(s.StopWords) > maxStopWords {
+		a.Failf("an index can have at most %d prefixes and %d stop words", maxPrefixes, maxStopWords)
+	}
 	if a.Err != nil {
 		return nil, a.Err
 	}
@@ -69,7 +72,7 @@ func (s *Schema) parseOption(a *Arguments) {
 // oneOf returns the next argument, which must be one of the choices.
 func oneOf(a *Arguments, option string, choices ...string) string {
 	choice := a.Keyword(option)
-	if slices.Contains([]string{"GEOSHAPE", "SVS-VAMANA"}, choice) {
+	if choice == "GEOSHAPE" || choice == "SVS-VAMANA" {
 		a.Fail(Unsupported(choice))
 	} else if !slices.Contains(choices, choice) {
 		a.Failf("%s must be one of %s, not `%s`", option, strings.Join(choices, ", "), choice)
@@ -86,6 +89,7 @@ func (s *Schema) parseField(a *Arguments) {
 	f.Kind = Kind(oneOf(a, "the type of field `"+f.Name+"`", "TEXT", "TAG", "NUMERIC", "GEO", "VECTOR"))
 	if f.Kind == Vector {
 		f.Vector = parseVector(a)
+		f.Vector.KeepVectors = s.JSON // parsing the numbers of each candidate would be too slow
 	}
 	if f.Kind == Tag && !s.JSON {
 		f.Separator = ","
@@ -140,19 +144,22 @@ func (f *Field) parseOption(a *Arguments) bool {
 }
 
 func parseVector(outer *Arguments) VectorOptions {
-	v := VectorOptions{M: 16, EFConstruction: 200}
-	v.Algorithm = oneOf(outer, "the algorithm of a VECTOR field", "FLAT", "HNSW")
+	v := VectorOptions{Algorithm: oneOf(outer, "the algorithm of a VECTOR field", "FLAT", "HNSW")}
+	isGraph := v.Algorithm == "HNSW"
+	if isGraph {
+		v.M = 16
+		v.EFConstruction = 200
+	}
 	a := &Arguments{Unread: outer.Counted(v.Algorithm)}
 	for a.More() {
 		option := a.Keyword(v.Algorithm)
-		isGraph := v.Algorithm == "HNSW"
 		switch {
 		case option == "TYPE":
-			v.Type = oneOf(a, option, "FLOAT32", "FLOAT64", "FLOAT16", "BFLOAT16", "INT8", "UINT8")
+			v.Type = vector.Type(oneOf(a, option, "FLOAT32", "FLOAT64", "FLOAT16", "BFLOAT16", "INT8", "UINT8"))
 		case option == "DIM":
 			v.Dimension = a.Int(option, 1, vector.MaxDimension)
 		case option == "DISTANCE_METRIC":
-			v.Metric = oneOf(a, option, "L2", "IP", "COSINE")
+			v.Metric = vector.Metric(oneOf(a, option, "L2", "IP", "COSINE"))
 		case isGraph && option == "M":
 			v.M = a.Int(option, 1, 512)
 		case isGraph && option == "EF_CONSTRUCTION":

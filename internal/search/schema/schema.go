@@ -8,8 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
-// MaxFields limits the fields of a schema.
-const MaxFields = 1024
+// Limits of a schema.
+const (
+	MaxFields    = 1024
+	maxPrefixes  = 128 // each write to a document compares its key with them
+	maxStopWords = 1024
+)
 
 // Schema is the definition of an index.
 type Schema struct {
@@ -62,16 +66,13 @@ type Field struct {
 
 // VectorOptions describes a VECTOR field. Its strings are in upper case.
 type VectorOptions struct {
+	vector.Options
 	Algorithm string // FLAT or HNSW
-	Type      string // FLOAT32, FLOAT64, FLOAT16, BFLOAT16, INT8 or UINT8
-	Metric    string // L2, IP or COSINE
-	Dimension int
-
-	M, EFConstruction, EFRuntime int // of HNSW. EFRuntime is 0 unless it was given
+	EFRuntime int    // of HNSW; 0 unless it was given
 }
 
 // Bytes returns the size of one vector in a hash or a query parameter.
-func (v *VectorOptions) Bytes() int { return v.Dimension * vector.Type(v.Type).Size() }
+func (v *VectorOptions) Bytes() int { return v.Dimension * v.Type.Size() }
 
 // Field returns the field that queries call name, or nil.
 func (s *Schema) Field(name string) *Field {

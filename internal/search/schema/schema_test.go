@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
 func parse(text string) (*Schema, error) { return Parse(bytes.Fields([]byte(text))) }
@@ -24,7 +26,10 @@ func TestParse_ReadsOptionsAndFields(t *testing.T) {
 			Separator: "|", CaseSensitive: true, IndexEmpty: true,
 		},
 		{Path: "$.v", Name: "v", Kind: Vector, Number: 2, Weight: 1, IndexMissing: true, Vector: VectorOptions{
-			Algorithm: "HNSW", Type: "FLOAT32", Metric: "COSINE", Dimension: 3, M: 8, EFConstruction: 200,
+			Algorithm: "HNSW",
+			Options: vector.Options{
+				Type: "FLOAT32", Metric: "COSINE", Dimension: 3, M: 8, EFConstruction: 200, KeepVectors: true,
+			},
 		}},
 	}
 	if !reflect.DeepEqual(s.Fields, want) {
@@ -67,6 +72,9 @@ var badDefinitions = map[string]string{
 	"FILTER @n>1 SCHEMA n NUMERIC":        "FILTER in FT.CREATE is not supported by VegaDB",
 	"SKIPINITIALSCAN SCHEMA t TEXT":       "is not supported by VegaDB",
 	"LANGUAGE chinese SCHEMA t TEXT":      "is not supported by VegaDB",
+
+	"PREFIX 129 " + strings.Repeat("p ", 129) + "SCHEMA t TEXT":      "at most 128 prefixes",
+	"STOPWORDS 1025 " + strings.Repeat("w ", 1025) + "SCHEMA t TEXT": "1024 stop words",
 }
 
 func TestParse_ExplainsWhatItRefuses(t *testing.T) {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 
@@ -59,7 +60,8 @@ func (t *Table) Track(o TrackOptions) *Tracker {
 	k := &Tracker{TrackOptions: o, table: t, changed: make([]map[string]*Pinned, len(t.stripes))}
 	t.LockMask(t.AllStripes())
 	defer t.UnlockMask(t.AllStripes())
-	t.setTrackers(append(t.trackers, k))
+	t.trackers = append(t.trackers, k)
+	t.updateTrie(k, (*prefixNode).add)
 	return k
 }
 
@@ -68,12 +70,15 @@ func (k *Tracker) Stop() {
 	t := k.table
 	t.LockMask(t.AllStripes())
 	k.broken.Store(true)
-	t.setTrackers(slices.DeleteFunc(t.trackers, func(other *Tracker) bool { return other == k }))
+	t.trackers = slices.DeleteFunc(t.trackers, k.is)
+	t.updateTrie(k, (*prefixNode).remove)
 	t.UnlockMask(t.AllStripes())
 	if k.pins {
 		Cut(false, k)
 	}
 }
+
+func (k *Tracker) is(other *Tracker) bool { return k == other }
 
 // Broken reports whether the tracker has missed a change. That happens after Stop, above MaxBytes, and when its
 // database is flushed, swapped or replaced by a snapshot. A tracker never recovers.
@@ -215,8 +220,9 @@ type prefixNode struct {
 	children []*prefixNode
 }
 
-// maxPrefixDepth limits the trie. TrackOptions.Wanted checks the rest of a longer prefix.
-const maxPrefixDepth = 64
+// maxTrieNodes limits the nodes for one tracker, and so the time for which Track and Stop hold up writers. Longer
+// prefixes are cut, and TrackOptions.Wanted checks the rest.
+const maxTrieNodes = 128
 
 func (n *prefixNode) child(label byte) *prefixNode {
 	if i := slices.Index(n.labels, label); i >= 0 {
@@ -226,7 +232,7 @@ func (n *prefixNode) child(label byte) *prefixNode {
 }
 
 func (n *prefixNode) add(prefix string, k *Tracker) {
-	for _, label := range []byte(prefix[:min(len(prefix), maxPrefixDepth)]) {
+	for _, label := range []byte(prefix) {
 		if n.child(label) == nil {
 			n.labels = append(n.labels, label)
 			n.children = append(n.children, new(prefixNode))
@@ -238,18 +244,34 @@ func (n *prefixNode) add(prefix string, k *Tracker) {
 	}
 }
 
-// setTrackers replaces the trackers of the table. All stripes are locked.
-func (t *Table) setTrackers(trackers []*Tracker) {
-	var root *prefixNode
-	if len(trackers) > 0 {
-		root = new(prefixNode)
+// remove undoes add. It also removes the nodes that have become empty.
+func (n *prefixNode) remove(prefix string, k *Tracker) {
+	if prefix == "" {
+		n.trackers = slices.DeleteFunc(n.trackers, k.is)
+		return
 	}
-	for _, k := range trackers {
-		for _, prefix := range k.Prefixes {
-			root.add(prefix, k)
-		}
+	i := slices.Index(n.labels, prefix[0])
+	if i < 0 {
+		return
 	}
-	t.trackers = trackers
+	child := n.children[i]
+	child.remove(prefix[1:], k)
+	if len(child.trackers)+len(child.children) == 0 {
+		n.labels = slices.Delete(n.labels, i, i+1)
+		n.children = slices.Delete(n.children, i, i+1)
+	}
+}
+
+// updateTrie adds or removes the prefixes of a tracker, after Table.trackers has changed. All stripes are locked.
+func (t *Table) updateTrie(k *Tracker, update func(*prefixNode, string, *Tracker)) {
+	root := cmp.Or(t.stripes[0].trackers, new(prefixNode))
+	for _, prefix := range k.Prefixes {
+		depth := min(len(prefix), maxTrieNodes/len(k.Prefixes))
+		update(root, prefix[:depth], k)
+	}
+	if len(t.trackers) == 0 {
+		root = nil
+	}
 	for i := range t.stripes {
 		t.stripes[i].trackers = root
 	}

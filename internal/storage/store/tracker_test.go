@@ -128,7 +128,7 @@ func setString(t *Table, key []byte) {
 func TestTracker_NotesOnlyItsPrefixesAndItsKind(t *testing.T) {
 	table := New(Options{})
 	defer table.Close()
-	long := strings.Repeat("p", 2*maxPrefixDepth)
+	long := strings.Repeat("p", 2*maxTrieNodes)
 	tracker := table.Track(TrackOptions{Prefixes: []string{"doc:", long}, Kind: KindHash, Wanted: wantAll})
 	defer tracker.Stop()
 	for _, step := range []struct {
@@ -148,6 +148,46 @@ func TestTracker_NotesOnlyItsPrefixesAndItsKind(t *testing.T) {
 		if got := Cut(false, tracker); !slices.Equal(got, step.want) {
 			t.Errorf("%s: the noted keys are %q, want %q", step.name, got, step.want)
 		}
+	}
+}
+
+func (n *prefixNode) size() int {
+	size := 1
+	for _, child := range n.children {
+		size += child.size()
+	}
+	return size
+}
+
+// Track and Stop lock the whole table, so their work must not depend on other trackers, or on long prefixes.
+func TestTracker_ChangesOnlyAFewNodesOfTheTrie(t *testing.T) {
+	table := New(Options{})
+	defer table.Close()
+	stays := table.Track(TrackOptions{Prefixes: []string{"1:"}, Kind: KindHash, Wanted: wantAll})
+	root := table.stripes[0].trackers
+	before := root.size()
+	var prefixes []string
+	for i := range 40 {
+		prefixes = append(prefixes, fmt.Sprint(i, ":", strings.Repeat("p", 100)))
+	}
+	large := table.Track(TrackOptions{Prefixes: prefixes, Kind: KindHash, Wanted: wantAll})
+	if added := root.size() - before; added < 1 || added > maxTrieNodes {
+		t.Errorf("Track has added %d nodes to the trie, want 1 to %d", added, maxTrieNodes)
+	}
+	setField(table, prefixes[7], "1", Meta{})
+	if got := Cut(false, large); !slices.Equal(got, prefixes[7:8]) {
+		t.Errorf("the noted keys are %q, want %q", got, prefixes[7:8])
+	}
+	large.Stop()
+	large.Stop()
+	setField(table, "1:a", "1", Meta{})
+	if root.size() != before || stays.Pending() != 1 {
+		t.Errorf("after Stop, the trie has %d nodes and the other tracker %d keys, want %d and 1",
+			root.size(), stays.Pending(), before)
+	}
+	stays.Stop()
+	if table.stripes[0].trackers != nil {
+		t.Error("a table without trackers still has a trie")
 	}
 }
 

@@ -13,7 +13,8 @@ import (
 // old server logs these commands under names such as FT._CREATEIFNX and _FT._DROPINDEXIFX.
 func (r *request) indexChange() string {
 	name := r.args[0]
-	if len(r.args) < 2 || len(name) < len("ft.drop") || (name[2] != '.' && name[3] != '.') {
+	mayBeSearch := len(name) >= len("ft.drop") && (name[2] == '.' || name[3] == '.')
+	if !mayBeSearch || len(r.args) < 2 {
 		return ""
 	}
 	plain := strings.ReplaceAll(strings.ToLower(string(name)), "_", "")

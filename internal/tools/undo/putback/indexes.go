@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -11,8 +13,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// putIndexes restores the search indexes of one database. All their definitions are one key, but the Mode applies to
-// each index: after a flush, an application may have created some of them again, and the others are still missing.
+// Indexes collects the definitions of search indexes from the entries of a backup. All definitions of a database are
+// one key, but they are restored one by one: an application may have created indexes since the backup, or created
+// some of them again after a flush.
+type Indexes []backup.Entry
+
+// Take keeps an entry and returns true if it has definitions.
+func (x *Indexes) Take(e backup.Entry) bool {
+	isDefinitions := !e.Typed && database.IsDefinitions(e.Key, e.Value)
+	if isDefinitions {
+		*x = append(*x, backup.Entry{Key: slices.Clone(e.Key), Value: slices.Clone(e.Value)})
+	}
+	return isDefinitions
+}
+
+// Put restores the indexes. The Mode applies to each index as if it were a key.
+func (x Indexes) Put(ctx context.Context, db *client.Client, mode Mode) error {
+	for _, e := range x {
+		if err := putIndexes(ctx, db, e, mode); err != nil {
+			return fmt.Errorf("the search indexes in %q: %w", e.Key, err)
+		}
+	}
+	return nil
+}
+
+// putIndexes restores the search indexes of one database.
 func putIndexes(ctx context.Context, db *client.Client, old backup.Entry, mode Mode) error {
 	for {
 		now, err := db.GetEntry(ctx, string(old.Key))

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"iter"
 	"maps"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
@@ -130,13 +128,8 @@ func load(
 			late.keep(key)
 		},
 	}, cmp.Or(o.Progress, new(loader.Progress)))
-	for _, e := range in.indexes {
-		if err != nil || o.DryRun {
-			break
-		}
-		if err = putIndexes(ctx, db, e, o.Mode); err != nil {
-			err = fmt.Errorf("the search indexes in %q: %w", e.Key, err)
-		}
+	if err == nil && !o.DryRun {
+		err = in.indexes.Put(ctx, db, o.Mode)
 	}
 	c := in.counts
 	c.Missing -= late.Present
@@ -173,7 +166,7 @@ type oldEntries struct {
 	next      func() (backup.Entry, error, bool)
 	unmatched map[string]struct{} // the cluster's keys that the backup has not had so far
 	counts    Counts
-	indexes   []backup.Entry // the definitions of search indexes, which count as no keys
+	indexes   Indexes // they do not count as keys
 }
 
 func (r *oldEntries) Read(out *loader.Record) error {
@@ -183,9 +176,7 @@ func (r *oldEntries) Read(out *loader.Record) error {
 			return cmp.Or(err, io.EOF)
 		}
 		switch {
-		case !r.Only.Has(e.Key):
-		case !e.Typed && database.IsDefinitions(e.Key, e.Value):
-			r.indexes = append(r.indexes, backup.Entry{Key: slices.Clone(e.Key), Value: slices.Clone(e.Value)})
+		case !r.Only.Has(e.Key), r.indexes.Take(e):
 		case r.count(&e) && !r.DryRun:
 			*out = loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed, Accepted: true, ExpireAt: e.ExpireAt}
 			return nil

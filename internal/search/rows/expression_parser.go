@@ -1,0 +1,196 @@
+package rows
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
+
+// Limits of expressions.
+const (
+	maxExpressionDepth = 128      // of brackets, calls and prefix operators
+	maxExpressionBytes = 64 << 10 // of all expressions of a request. Compiled, they are 50 times as large
+)
+
+// operators lists the binary operators from the weakest to the strongest. "!" binds between "&&" and
+// the comparisons, so "!@a < 1" is "!(@a < 1)". A sign binds strongest, so "-2^2" is 4.
+var operators = [][]string{
+	{"||"}, {"&&"}, {"==", "!=", "<=", ">=", "<", ">"}, {"+", "-"}, {"*", "/", "%"}, {"^"},
+}
+
+const comparisonLevel = 2
+
+// expressionParser compiles the text of an APPLY or FILTER by recursive descent.
+type expressionParser struct {
+	*parser
+	source, rest string
+	depth        int
+}
+
+func (p *parser) parseFormula(source string) formula {
+	p.expressionBytes += len(source)
+	if p.expressionBytes > maxExpressionBytes {
+		p.Failf("the expressions of a query can have at most %d bytes together", maxExpressionBytes)
+		return formula{}
+	}
+	x := &expressionParser{parser: p, source: source, rest: source}
+	f := formula{expression: x.parseNested(0), work: 1 + len(source)/64}
+	if strings.TrimSpace(x.rest) != "" {
+		x.syntaxError()
+	}
+	return f
+}
+
+func (x *expressionParser) syntaxError() {
+	x.Failf("Syntax error at offset %d near '%.20s'", len(x.source)-len(x.rest), x.rest)
+	x.rest = ""
+}
+
+// take skips white space, and then the symbol if it comes next.
+func (x *expressionParser) take(symbol string) (found bool) {
+	x.rest, found = strings.CutPrefix(strings.TrimLeft(x.rest, " \t\r\n"), symbol)
+	return found
+}
+
+func (x *expressionParser) expect(symbol string) {
+	if !x.take(symbol) {
+		x.syntaxError()
+	}
+}
+
+// parseNested is parseLevel for the calls that can recur without end.
+func (x *expressionParser) parseNested(level int) expression {
+	if x.depth == maxExpressionDepth {
+		x.Failf("an expression can be nested at most %d levels deep", maxExpressionDepth)
+		return nil
+	}
+	x.depth++
+	defer func() { x.depth-- }()
+	return x.parseLevel(level)
+}
+
+// parseLevel reads an expression whose operators are at least as strong as operators[level].
+func (x *expressionParser) parseLevel(level int) expression {
+	if level == len(operators) {
+		return x.parseOperand()
+	}
+	left := x.parseLevel(level + 1)
+	for x.Err == nil {
+		i := slices.IndexFunc(operators[level], x.take)
+		if i < 0 {
+			break
+		}
+		if operator := operators[level][i]; operator == "^" { // groups from the right
+			left = operation(operator, left, x.parseNested(level))
+		} else {
+			left = operation(operator, left, x.parseLevel(level+1))
+		}
+	}
+	return left
+}
+
+func (x *expressionParser) parseOperand() expression {
+	switch {
+	case x.take("("):
+		defer x.expect(")")
+		return x.parseNested(0)
+	case x.take("!"):
+		operand := x.parseNested(comparisonLevel)
+		return func(e *execution) value { return truthOf(!operand(e).isTrue()) }
+	case x.take("-"):
+		return operation("-", constant(numberOf(0)), x.parseNested(len(operators)))
+	case x.take("+"):
+		return x.parseNested(len(operators))
+	case x.take(`"`):
+		return x.parseString('"')
+	case x.take("'"):
+		return x.parseString('\'')
+	case x.take("@"):
+		return x.parseProperty()
+	}
+	if v, n := resp.ScanDouble(x.rest); n > 0 {
+		x.rest = x.rest[n:]
+		return constant(numberOf(v))
+	}
+	return x.parseCall(strings.ToLower(x.parseName()))
+}
+
+// parseProperty reads the name after an "@".
+func (x *expressionParser) parseProperty() expression {
+	name := x.parseName()
+	i := x.property(name)
+	return func(e *execution) value {
+		if e.row.values[i].kind == absent {
+			e.fail("Could not find the value for a parameter name, consider using EXISTS if applicable for %s", name)
+		}
+		return e.row.values[i]
+	}
+}
+
+func (x *expressionParser) parseName() string {
+	rest := strings.TrimLeftFunc(x.rest, func(c rune) bool {
+		return unicode.IsLetter(c) || unicode.IsDigit(c) || strings.ContainsRune("_.$", c)
+	})
+	name := x.rest[:len(x.rest)-len(rest)]
+	x.rest = rest
+	if name == "" {
+		x.syntaxError()
+	}
+	return name
+}
+
+// parseString reads a string after its opening quote. A backslash escapes punctuation and spaces.
+func (x *expressionParser) parseString(quote byte) expression {
+	var s []byte
+	for i := 0; i < len(x.rest); i++ {
+		if x.rest[i] == quote {
+			x.rest = x.rest[i+1:]
+			return constant(textOf(string(s)))
+		}
+		hasBackslash := x.rest[i] == '\\' && i+1 < len(x.rest)
+		if hasBackslash && strings.IndexByte(escapable, x.rest[i+1]) >= 0 {
+			i++
+		}
+		s = append(s, x.rest[i])
+	}
+	x.syntaxError()
+	return nil
+}
+
+const escapable = " !\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~"
+
+// parseCall reads what follows the name of a function, or the word null.
+func (x *expressionParser) parseCall(name string) expression {
+	if name == "null" {
+		return constant(value{kind: null})
+	}
+	x.expect("(")
+	if name == "exists" { // must not evaluate its argument, which would fail if it is absent
+		x.expect("@")
+		i := x.property(x.parseName())
+		x.expect(")")
+		return func(e *execution) value { return truthOf(!e.row.values[i].isEmpty()) }
+	}
+	var args []expression
+	for x.Err == nil && !x.take(")") {
+		if args != nil {
+			x.expect(",")
+		}
+		args = append(args, x.parseNested(0))
+	}
+	f, exists := functions[name]
+	switch {
+	case name == "matched_terms":
+		x.Fail(schema.Unsupported(name))
+	case !exists:
+		x.Failf("Unknown function name '%.100s'", name)
+	case len(args) < f.least || len(args) > f.most:
+		x.Failf("wrong number of arguments for the function '%s'", name)
+	case name == "case":
+		return conditional(args[0], args[1], args[2])
+	}
+	return application(f, args)
+}

@@ -1,0 +1,92 @@
+package embedded
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+const searchMemoryLimit = 8 << 20
+
+// withSmallNode runs a test on a node with searchMemoryLimit and the index numbers.
+func withSmallNode(t *testing.T, eviction string, test func(c searcher, server *vegadb.Node)) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		server := vegadbtest.Start(t)
+		c := newSearcher(t, server.Addr(), 0)
+		c.expect("OK", "CONFIG SET maxmemory %d maxmemory-policy %s", searchMemoryLimit, eviction)
+		c.expect("OK", createNumbers)
+		c.expect("[0]", countNumbers)
+		test(c, server)
+	})
+}
+
+// writeBurst writes documents in one script. All their words differ, so their index is many times as large as they.
+func (s searcher) writeBurst(name string, documents, words int) {
+	s.t.Helper()
+	const script = `
+		for i = 1, ARGV[2] do
+			local words = {}
+			for j = 1, ARGV[3] do words[j] = ARGV[1] .. i .. 'x' .. j end
+			redis.call('HSET', 'doc:' .. ARGV[1] .. i, 't', table.concat(words, ' '))
+		end
+		return 1`
+	if err := s.Eval(s.t.Context(), script, nil, name, documents, words).Err(); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func TestSearch_FailsInsteadOfOutgrowingTheMemoryLimit(t *testing.T) {
+	for name, burst := range map[string]struct{ documents, words int }{
+		"many documents": {100, 1000},
+		"one document":   {1, 70_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSmallNode(t, "noeviction", func(c searcher, server *vegadb.Node) {
+				expectOOM := func() {
+					if reply := c.ask(countNumbers); !strings.HasPrefix(reply, "OOM") {
+						c.t.Errorf("the search of an incomplete index returned %s, want OOM", reply)
+					}
+				}
+				c.expect("1", "HSET doc:small n 1")
+				c.writeBurst("a", burst.documents, burst.words)
+				expectOOM()
+				const oneStep = 64 << 10
+				if bytes := server.IndexBytes(); bytes > memory.Ceiling(searchMemoryLimit)+oneStep {
+					c.t.Errorf("the index has %d bytes, want at most 125 %% of %d", bytes, searchMemoryLimit)
+				}
+
+				// Both deleting the documents and raising the limit make the index complete again.
+				for i := range burst.documents {
+					c.expect("1", "DEL doc:a%d", i+1)
+				}
+				c.expect("[1]", countNumbers)
+				c.writeBurst("b", burst.documents, burst.words)
+				expectOOM()
+				c.expect("OK", "CONFIG SET maxmemory 0")
+				c.expect(fmt.Sprintf("[%d]", 1+burst.documents), countNumbers)
+			})
+		})
+	}
+}
+
+func TestSearch_EvictionKeepsTheCacheFull(t *testing.T) {
+	withSmallNode(t, "allkeys-lru", func(c searcher, server *vegadb.Node) {
+		for _, name := range []string{"a", "b"} {
+			c.writeBurst(name, 6000, 20)
+			suite.Eventually(c.t, "the index is complete, and eviction has ended", func() bool {
+				count := c.ask(countNumbers)
+				return server.Facts().Memory.UsedBytes <= searchMemoryLimit && count == "["+c.ask("DBSIZE")+"]"
+			})
+			if used := server.Facts().Memory.UsedBytes; used < searchMemoryLimit/2 {
+				c.t.Errorf("eviction has left %d bytes, want at least half of %d", used, searchMemoryLimit)
+			}
+		}
+	})
+}
