@@ -9,26 +9,39 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// A scenario with accounts has several partitions. Its story shows the two-phase commit between their
-// leaders. Of Raft it shows only the elections in partition 0, whose leader is the coordinator.
+// This file narrates two-phase commit, for scenarios with accounts. Each account is a key in its own
+// partition, and the leader of partition 0 is the coordinator. A transfer takes these steps:
+//
+//	coordinator            leader of an account
+//	    │ ──── PREPARE ───►  locks the key
+//	    │ ◄───── yes ──────
+//	    │ ──── FINISH ────►  applies its half of the transfer, and unlocks the key
+//
+// A new coordinator first sends FENCE, to learn how far the transfer has come in each partition.
+//
+// onExchange draws these messages, and onParticipated describes their effects. Such a story leaves out
+// Raft, except for the elections in partition 0.
 
-// account is a partition with one key.
+// account is the state of an account, as the leader of its partition has it.
 type account struct {
 	world.Account
-	leader int // 0: none
-	locked bool
-	log    []Cell
-	knows  string // of the transfer: one of the answers to FENCE
+	leader   int    // number of the node; 0: none
+	locked   bool   // a transfer is prepared and not finished
+	log      []Cell // the coordinator's messages that the leader has applied
+	progress string // of the transfer in this partition
 }
 
-// The answers to FENCE.
+// The progress of a transfer in one partition. These texts are also the labels of the answers to FENCE.
 const (
-	knowsNothing  = "never seen"
-	knowsPrepared = "prepared"
-	knowsDone     = "carried out"
+	transferUnseen   = "never seen"
+	transferPrepared = "prepared"
+	transferApplied  = "carried out"
 )
 
-// accountIn returns the account of a partition, or nil.
+// applyCode is the function of the product that applies a coordinator's message.
+const applyCode = "statemachine.Group.Apply"
+
+// accountIn returns the account in a partition, or nil if the partition has none.
 func (t *narrator) accountIn(partition int) *account {
 	if partition < 1 || partition > len(t.accounts) {
 		return nil
@@ -36,75 +49,89 @@ func (t *narrator) accountIn(partition int) *account {
 	return t.accounts[partition-1]
 }
 
-// onAccountReplica follows the leader of an account's partition.
+// onAccountReplica records that a node has started or stopped leading the partition of an account.
 func (t *narrator) onAccountReplica(n *nodeView, r world.Replica) {
-	a := t.accountIn(int(r.Group) - 1)
-	if a == nil || r.Leads == (a.leader == n.at) {
+	a := t.accountIn(int(r.Group) - 1) // group 0 is the meta group
+	switch {
+	case a == nil:
 		return
-	}
-	a.leader = 0
-	if r.Leads {
+	case r.Leads && a.leader != n.at:
 		a.leader = n.at
+	case !r.Leads && a.leader == n.at:
+		a.leader = 0
+	default:
+		return
 	}
 	t.addState(n)
 }
 
-// showAccount puts on a node's card the account whose partition the node leads.
-func (t *narrator) showAccount(s *State) {
-	var about []string
-	if s.Role == "leader" {
-		about = append(about, "coordinator")
+// showAccount adds a node's roles to its card: coordinator, and leader of an account.
+func (t *narrator) showAccount(card *State) {
+	var roles []string
+	if card.Role == "leader" { // of partition 0
+		roles = append(roles, "coordinator")
 	}
 	for _, a := range t.accounts {
-		if a.leader == s.Node && s.Role != "down" {
-			about = append(about, a.Key+when(a.locked, ", locked"))
-			s.Value = a.Value
-			s.Log = slices.Clone(a.log[max(0, len(a.log)-2):])
+		if a.leader == card.Node && card.Role != "down" {
+			roles = append(roles, a.Key+when(a.locked, ", locked"))
+			card.Value = a.Value
+			card.Log = slices.Clone(a.log[max(0, len(a.log)-cellsOnCard):])
 		}
 	}
-	s.About = strings.Join(about, " · ")
+	card.About = strings.Join(roles, " · ")
 }
 
-// first reports whether a sentence is still to be told, and notes it.
-func (t *narrator) first(sentence string) bool {
-	was := t.told[sentence]
-	t.told[sentence] = true
-	return !was
+// firstTime reports whether it is called with these values for the first time. Coordinators send each
+// message to both partitions, and repeat lost ones, but the story describes each step once.
+func (t *narrator) firstTime(values ...any) bool {
+	key := fmt.Sprintln(values...)
+	seen := t.told[key]
+	t.told[key] = true
+	return !seen
 }
 
-// onExchange handles a message between the coordinator and the leader of a partition.
+// onExchange draws a message that node n sends: a request of the coordinator, or a partition's answer.
 func (t *narrator) onExchange(n *nodeView, e *world.Exchange) {
 	if t.accountIn(e.Partition) == nil || t.now < 0 {
 		return
 	}
-	a := t.arrow(n.at, e.Message, "raft")
-	name := messageName(e.Request)
+	arrow := t.arrow(n.at, e.Message, "raft")
 	if e.Answer != nil {
-		text := t.answerText(e)
-		t.send(a, text, text == "")
+		label := t.answerLabel(e)
+		t.send(arrow, label, label == "")
 		return
 	}
-	switch m := e.Request.(type) {
-	case *txn.Prepare:
-		t.transfer = m.ID
-		if t.first(fmt.Sprint(name, m.ID)) {
-			t.step("", "coordinator.Coordinator.Commit", "%s is the **coordinator**. It runs the transfer on "+
-				"copies, and sends each partition its half: **PREPARE**.", nodeName(n.at))
-		}
-	case *txn.Finish:
-		if m.Commit && m.Epoch == m.ID.Epoch && t.first(fmt.Sprint(name, m.ID)) {
-			t.markAt(-.3, n.at, "voted", "committed", false)
-			t.stepAt(-.3, "good", "coordinator.Coordinator.Commit",
-				"Both partitions have voted yes, so the transfer is **committed**. %s sends **FINISH** to both.",
-				capital(nodeName(n.at)))
-		}
-	}
-	minor := a.Lost && !t.first(fmt.Sprint("lost ", name, a.From, a.To))
-	t.send(a, name, minor)
-	if a.Lost && !minor {
-		t.stepAt(1, "bad", "", "The %s for %s gets lost.", name, nodeName(a.To))
+	t.tellRequest(n, e.Request)
+	name := messageName(e.Request)
+	lostAgain := arrow.Lost && !t.firstTime("lost", name, arrow.From, arrow.To)
+	t.send(arrow, name, lostAgain)
+	if arrow.Lost && !lostAgain {
+		t.stepAt(1, "bad", "", "The %s for %s gets lost.", name, nodeName(arrow.To))
 	}
 }
+
+// tellRequest adds the sentence for the first PREPARE of a transfer, or for its commit.
+func (t *narrator) tellRequest(coordinator *nodeView, request txn.Message) {
+	const code = "coordinator.Coordinator.Commit"
+	switch m := request.(type) {
+	case *txn.Prepare:
+		t.transfer = m.ID
+		if t.firstTime("prepare", m.ID) {
+			t.step("", code, "%s is the **coordinator**. It runs the transfer on "+
+				"copies, and sends each partition its half: **PREPARE**.", coordinator)
+		}
+	case *txn.Finish:
+		if m.Commit && !isRecovery(m) && t.firstTime("commit", m.ID) {
+			t.markAt(-.3, coordinator.at, "voted", "committed", false)
+			t.stepAt(-.3, "good", code,
+				"Both partitions have voted yes, so the transfer is **committed**. Node %d sends **FINISH** to both.",
+				coordinator.at)
+		}
+	}
+}
+
+// isRecovery reports whether a FINISH comes from a successor of the coordinator that started the transfer.
+func isRecovery(m *txn.Finish) bool { return m.Epoch > m.ID.Epoch }
 
 func messageName(m txn.Message) string {
 	switch m.(type) {
@@ -116,93 +143,85 @@ func messageName(m txn.Message) string {
 	return "FENCE"
 }
 
-// answerText returns the label of an answer; "": it is not important.
-func (t *narrator) answerText(e *world.Exchange) string {
-	_, prepares := e.Request.(*txn.Prepare)
-	_, fences := e.Request.(*txn.Fence)
-	switch {
-	case prepares && e.Answer.Verdict == txn.Yes:
-		return "yes"
-	case prepares:
-		return "no"
-	case !fences:
-		return ""
-	case !e.Answer.Pending.IsZero():
-		return knowsPrepared
-	case slices.Contains(e.Answer.Shared, t.transfer):
-		return knowsDone
+// answerLabel returns the label of a partition's answer. The answer to FINISH is unimportant, and has none.
+func (t *narrator) answerLabel(e *world.Exchange) string {
+	switch e.Request.(type) {
+	case *txn.Prepare:
+		return choose(e.Answer.Verdict == txn.Yes, "yes", "no")
+	case *txn.Fence:
+		if !e.Answer.Pending.IsZero() {
+			return transferPrepared
+		}
+		return choose(slices.Contains(e.Answer.Shared, t.transfer), transferApplied, transferUnseen)
 	}
-	return knowsNothing
+	return ""
 }
 
-// tellCoordinator adds that the new leader of partition 0 begins its recovery.
-func (t *narrator) tellCoordinator(n *nodeView) {
+// tellNewCoordinator adds that the new leader of partition 0 starts the recovery.
+func (t *narrator) tellNewCoordinator(n *nodeView) {
 	t.step("good", "coordinator.Coordinator.Run",
 		"%s has won the election in partition 0, so it is the **new coordinator**. "+
-			"It asks each partition what has happened there: **FENCE**.", nodeName(n.at))
+			"It asks each partition what has happened there: **FENCE**.", n)
 }
 
-// onParticipated handles a message that the leader of an account's partition has applied.
+// onParticipated updates an account after its leader n has applied a message of the coordinator.
 func (t *narrator) onParticipated(n *nodeView, e world.Participated) {
 	a := t.accountIn(e.Partition)
 	if a == nil || a.leader != n.at {
 		return
 	}
-	const code = "statemachine.Group.Apply"
-	name := nodeName(n.at)
-	was := a.locked
+	wasLocked := a.locked
 	a.locked = e.Locked
 	a.Value = e.Values[e.Partition-1]
-	if t.now < 0 { // the first values
-		t.addState(n)
-		return
+	if t.now >= 0 { // before the story, a transaction writes the first values
+		if !t.tellEffect(n, a, e.Message, wasLocked) {
+			return
+		}
+		a.log = append(a.log, Cell{messageName(e.Message), "committed"})
 	}
-	switch m := e.Message.(type) {
-	case *txn.Prepare:
-		if was || !a.locked {
-			return
-		}
-		a.knows = knowsPrepared
-		t.markAt(-.2, n.at, "locked", a.Key+" locked", false)
-		t.stepAt(-.2, "", code, "%s has PREPARE in its log. It **locks** %s, changes nothing yet, and votes **yes**.",
-			name, a.Key)
-	case *txn.Finish:
-		if !was || a.locked {
-			return
-		}
-		if m.Epoch > m.ID.Epoch && t.first(fmt.Sprint("decision", m.ID)) {
-			t.stepAt(-.3, "odd", "coordinator.decide", "The new coordinator has decided: **%s**.", decision(m))
-		}
-		a.knows = choose(m.Commit, knowsDone, knowsNothing)
-		t.markAt(-.2, n.at, "value", a.Key+" = "+a.Value, false)
-		t.stepAt(-.2, "", code, "%s %s its half, and unlocks: **%s = %s**.",
-			name, choose(m.Commit, "carries out", "drops"), a.Key, a.Value)
-	case *txn.Fence:
-		if !t.first(fmt.Sprint("fence", m.Epoch, a.Key)) {
-			return
-		}
-		t.markAt(-.2, n.at, "asked", a.knows, false)
-		t.stepAt(-.2, "", code, "%s refuses the old coordinator from now on. Its answer for %s: **%s**.",
-			name, a.Key, a.knows)
-	}
-	a.log = append(a.log, Cell{messageName(e.Message), "committed"})
 	t.addState(n)
 }
 
-func decision(m *txn.Finish) string { return choose(m.Commit, "commit", "abort") }
-
-func choose(first bool, a, b string) string {
-	if first {
-		return a
+// tellEffect describes the effect of a message on an account. It returns false if there was none, as after a
+// repeated message or a refused PREPARE.
+func (t *narrator) tellEffect(n *nodeView, a *account, message txn.Message, wasLocked bool) bool {
+	switch m := message.(type) {
+	case *txn.Prepare:
+		if wasLocked || !a.locked {
+			return false
+		}
+		a.progress = transferPrepared
+		t.markAt(-.2, n.at, "locked", a.Key+" locked", false)
+		t.stepAt(-.2, "", applyCode,
+			"%s has PREPARE in its log. It **locks** %s, changes nothing yet, and votes **yes**.", n, a.Key)
+	case *txn.Finish:
+		if !wasLocked || a.locked {
+			return false
+		}
+		if isRecovery(m) && t.firstTime("decision", m.ID) {
+			t.stepAt(-.3, "odd", "coordinator.decide", "The new coordinator has decided: **%s**.",
+				choose(m.Commit, "commit", "abort"))
+		}
+		a.progress = choose(m.Commit, transferApplied, transferUnseen)
+		t.markAt(-.2, n.at, "value", a.Key+" = "+a.Value, false)
+		t.stepAt(-.2, "", applyCode, "%s %s its half, and unlocks: **%s = %s**.",
+			n, choose(m.Commit, "carries out", "drops"), a.Key, a.Value)
+	case *txn.Fence:
+		if !t.firstTime("fence", m.Epoch, a.Key) {
+			return false
+		}
+		t.markAt(-.2, n.at, "asked", a.progress, false)
+		t.stepAt(-.2, "", applyCode, "%s refuses the old coordinator from now on. Its answer for %s: **%s**.",
+			n, a.Key, a.progress)
 	}
-	return b
+	return true
 }
 
-// endLinkFaults ends the picture of a cut link when its node stops. The cut between nodes 1 and 3
-// would otherwise cover node 2 during the whole recovery.
+// endLinkFaults stops drawing the cut links of a node that has stopped. Otherwise, the cut between nodes 1
+// and 3 would cover node 2 during the whole recovery.
 func (t *narrator) endLinkFaults(n *nodeView) {
 	for _, s := range t.story.Spans {
-		if t.accounts != nil && s.What == "link" && s.Place == n.at && s.To == 0 {
+		if s.What == "link" && s.Place == n.at && s.To == 0 {
 			s.To = t.now
 		}
 	}

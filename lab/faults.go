@@ -7,8 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// faultWords contains for each kind of fault its label in the diagram, and the sentences for its begin and end.
-var faultWords = map[string][3]string{
+// faultText has the label of a fault in the diagram, and the sentences for its start and its end.
+// An operator's command has no duration, and so no label.
+type faultText struct{ label, starts, ends string }
+
+var faultTexts = map[string]faultText{
 	"replies":  {"answers get lost", "The network breaks, in one direction: what {node} answers to clients gets lost.", ""},
 	"requests": {"requests get lost", "The network breaks, in one direction: what clients ask {node} gets lost.", ""},
 	"link":     {"no connection", "{node} and {peer} do not hear each other any more.", "{node} and {peer} hear each other again."},
@@ -30,45 +33,37 @@ func (t *narrator) suffers(node int, faults ...string) bool {
 	})
 }
 
-// onFault handles the begin or end of a fault.
-func (t *narrator) onFault(node int, e world.Fault) {
-	what := e.Name
-	ends := e.Ends
-	if t.order.Flags != "" {
-		t.step("bad", "", "%s: %s.", nodeName(node), what)
-		return
-	}
-	words := faultWords[what]
-	say := func(text string) string {
-		return strings.NewReplacer("{node}", nodeName(node), "{peer}", nodeName(e.Peer)).Replace(text)
-	}
-	if ends {
+// onFault handles the start or the end of a fault.
+func (t *narrator) onFault(n *nodeView, e world.Fault) {
+	text := faultTexts[e.Name]
+	fill := strings.NewReplacer("{node}", n.String(), "{peer}", nodeName(e.Peer)).Replace
+	switch {
+	case t.order.Flags != "":
+		t.step("bad", "", "%s: %s.", n, e.Name)
+	case e.Ends:
 		for _, s := range t.story.Spans {
-			if s.What == what && s.Place == node && s.Peer == e.Peer && s.To == 0 {
+			if s.What == e.Name && s.Place == n.at && s.Peer == e.Peer && s.To == 0 {
 				s.To = t.now
 			}
 		}
-		if words[2] != "" && t.nodes[node-1].role != "down" {
-			t.step("", "", "%s", say(words[2]))
+		if text.ends != "" && n.role != "down" {
+			t.step("", "", "%s", fill(text.ends))
 		}
-		return
+	case text.label == "":
+		t.step("", "", "%s", fill(text.starts))
+	default:
+		if t.visible && e.Peer == 0 && t.justStarted(e.Name) { // one sentence for a fault of all nodes
+			t.story.Steps[len(t.story.Steps)-1].Text = strings.ReplaceAll(text.starts, "{node}", "all nodes")
+		} else {
+			t.step("bad", "", "%s", fill(text.starts))
+		}
+		span := &Span{From: max(t.now, t.story.FromMs), What: e.Name, Place: n.at, Peer: e.Peer, Text: text.label}
+		t.story.Spans = append(t.story.Spans, span)
 	}
+}
+
+// justStarted reports whether the newest span is a fault of this kind that starts now.
+func (t *narrator) justStarted(fault string) bool {
 	spans := t.story.Spans
-	everywhere := len(spans) > 0 && spans[len(spans)-1].What == what && spans[len(spans)-1].From == t.now && e.Peer == 0
-	if words[0] == "" { // an operator's command, which has no duration
-		t.step("", "", "%s", say(words[1]))
-		return
-	}
-	t.story.Spans = append(spans, &Span{
-		From:  max(t.now, t.story.FromMs),
-		What:  what,
-		Place: node,
-		Peer:  e.Peer,
-		Text:  words[0],
-	})
-	if everywhere && t.visible { // one sentence for a fault of all nodes
-		t.story.Steps[len(t.story.Steps)-1].Text = strings.ReplaceAll(words[1], "{node}", "all nodes")
-		return
-	}
-	t.step("bad", "", "%s", say(words[1]))
+	return len(spans) > 0 && spans[len(spans)-1].What == fault && spans[len(spans)-1].From == t.now
 }

@@ -43,10 +43,7 @@ func (t *narrator) onMembers(m world.Members) {
 
 // listed names nodes: "nodes 1, 2 and 3".
 func listed(nodes []int) string {
-	if len(nodes) < 2 {
-		return "node " + enumerate(nodes)
-	}
-	return "nodes " + enumerate(nodes)
+	return choose(len(nodes) < 2, "node ", "nodes ") + enumerate(nodes)
 }
 
 // enumerate lists numbers: "1, 2 and 3".

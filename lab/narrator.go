@@ -33,7 +33,7 @@ type narrator struct {
 
 	accounts []*account      // of the scenario
 	transfer txn.ID          // of the last PREPARE
-	told     map[string]bool // sentences about them, to avoid repetitions
+	told     map[string]bool // see firstTime
 
 	// number of clients that repeat an operation many times; the story omits these messages
 	bulk int
@@ -64,7 +64,7 @@ func newNarrator(o *Order, r *world.Result) *narrator {
 	if sc := r.Config.Scenario; sc != nil {
 		t.story.Nodes += sc.Spares
 		for _, a := range sc.Accounts {
-			t.accounts = append(t.accounts, &account{Account: a, knows: knowsNothing})
+			t.accounts = append(t.accounts, &account{Account: a, progress: transferUnseen})
 		}
 	}
 	t.survey(r.Events)
@@ -147,6 +147,17 @@ func capital(s string) string {
 	return strings.ToUpper(s[:1]) + s[1:]
 }
 
+// choose returns yes or no, as a condition is true or false.
+func choose(condition bool, yes, no string) string {
+	if condition {
+		return yes
+	}
+	return no
+}
+
+// when returns a text if a condition is true, and otherwise "".
+func when(condition bool, text string) string { return choose(condition, text, "") }
+
 func nodeName(place int) string { return fmt.Sprintf("node %d", place) }
 
 // tell adds an event to the story.
@@ -181,7 +192,7 @@ func (t *narrator) tellOfPerson(p *person, what any) {
 func (t *narrator) tellOfNode(n *nodeView, what any) {
 	switch e := what.(type) {
 	case world.Fault:
-		t.onFault(n.at, e)
+		t.onFault(n, e)
 	case world.Process:
 		t.onProcess(n, e.Up)
 	case world.Ready:

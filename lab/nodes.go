@@ -33,6 +33,12 @@ type nodeView struct {
 	starts    int
 }
 
+// String returns the node's name in sentences: "node 2".
+func (n *nodeView) String() string { return nodeName(n.at) }
+
+// cellsOnCard is the number of log entries that the card of a node shows.
+const cellsOnCard = 2
+
 // bulkStateMs is the minimum time between two states of a node while a client repeats an operation many times.
 const bulkStateMs = 100
 
@@ -58,22 +64,15 @@ func (t *narrator) onAppended(n *nodeView, entries world.Appended) {
 		}
 		t.markAt(0, n.at, "entry", when(leads, text), false)
 		if leads {
-			log := "its log, a file on its disk"
-			if t.commitsInMemory() {
-				log = "its log, without waiting for the disk"
-			}
+			log := choose(t.commitsInMemory(), "its log, without waiting for the disk", "its log, a file on its disk")
 			t.detail(0, "", "raftgroup.Host.Propose", "%s writes “%s” at the end of %s, and sends it to the others.",
-				nodeName(n.at), text, log)
+				n, text, log)
 		}
 	}
 	if !leads && changes >= missedEntries {
 		t.detail(0, "good", "raftgroup.Host.Receive", "%s gets the %d changes that it has missed.",
-			nodeName(n.at), changes)
+			n, changes)
 	}
-}
-
-func when(is bool, text string) string {
-	return choose(is, text, "")
 }
 
 // onApplied notes the effect of an entry. The node's next state shows it.
@@ -187,49 +186,45 @@ func roleOf(st *world.Replica) string {
 // addState adds the state of a node for its card. While a client repeats an operation many times,
 // some states are enough.
 func (t *narrator) addState(n *nodeView) {
-	n.late = t.visible && t.bulk > 0 && n.role == n.shown.Role &&
-		n.state.Term == n.shown.Term && t.now < n.shown.At+bulkStateMs
+	sameRole := n.role == n.shown.Role && n.state.Term == n.shown.Term
+	n.late = t.visible && t.bulk > 0 && sameRole && t.now < n.shown.At+bulkStateMs
 	if n.late {
 		return
 	}
-	s := State{At: t.now, Node: n.at, Role: n.role, Term: n.state.Term, Snapshot: n.snapshot}
-	s.Value = cmp.Or(n.value, t.order.Nothing)
-	if t.now < t.story.FromMs { // the initial state
-		s.At = t.story.FromMs
-		t.story.States = slices.DeleteFunc(t.story.States, func(o State) bool { return o.Node == n.at })
+	s := State{
+		At: max(t.now, t.story.FromMs), Node: n.at, Role: n.role, Term: n.state.Term, Snapshot: n.snapshot,
+		Value: cmp.Or(n.value, t.order.Nothing), Log: n.newestCells(),
 	}
 	if n.role == "leader" && t.now < 0 {
 		t.story.Leader = n.at
 	}
-	for i := n.state.Last; i > 0 && len(s.Log) < 2; i-- {
+	if t.accounts != nil {
+		t.showAccount(&s)
+	}
+	states := t.story.States
+	if t.now < t.story.FromMs { // s is the new initial state
+		states = slices.DeleteFunc(states, func(other State) bool { return other.Node == n.at })
+	}
+	if last := len(states) - 1; last >= 0 && states[last].Node == n.at && states[last].At == s.At {
+		states = states[:last]
+	}
+	t.story.States = append(states, s)
+	n.shown = s
+}
+
+// newestCells returns the last entries of clients in the node's log, oldest first.
+func (n *nodeView) newestCells() (cells []Cell) {
+	for i := n.state.Last; i > 0 && len(cells) < cellsOnCard; i-- {
 		text, known := n.texts[i]
 		if !known {
 			break
 		}
-		if text == "" {
-			continue
-		}
-		is := "written"
-		switch {
-		case i <= n.state.Commit:
-			is = "committed"
-		case i <= n.state.Synced:
-			is = "disk"
-		}
-		s.Log = append([]Cell{{text, is}}, s.Log...)
-	}
-	if t.accounts != nil {
-		t.showAccount(&s)
-	}
-	if len(t.story.States) > 0 {
-		if last := &t.story.States[len(t.story.States)-1]; last.Node == n.at && last.At == s.At {
-			*last = s
-			n.shown = s
-			return
+		if text != "" {
+			uncommitted := choose(i <= n.state.Synced, "disk", "written")
+			cells = slices.Insert(cells, 0, Cell{text, choose(i <= n.state.Commit, "committed", uncommitted)})
 		}
 	}
-	t.story.States = append(t.story.States, s)
-	n.shown = s
+	return cells
 }
 
 // addLateStates adds the states that addState has put off, if their time has come.
@@ -250,12 +245,10 @@ func (t *narrator) commitsInMemory() bool {
 // tellCommit adds the commit of a client's entry at the leader.
 func (t *narrator) tellCommit(n *nodeView) {
 	t.markAt(-.3, n.at, "commit", "committed", false)
-	where := "on disk"
-	if t.commitsInMemory() {
-		where = "in memory"
-	}
+	where := choose(t.commitsInMemory(), "in memory", "on disk")
+	voters := len(t.members.Voters)
 	t.detail(-.3, "good", "etcd raft", "%s of %s nodes have it %s. That is a majority: the change is **committed**.",
-		capital(count(len(t.members.Voters)/2+1)), count(len(t.members.Voters)), where)
+		count(voters/2+1), count(voters), where)
 }
 
 func count(n int) string {
@@ -272,20 +265,17 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 		return
 	}
 	leads := n.state.Leads
-	value := n.value
-	if value == "" {
-		value = t.nothing()
-	}
+	value := cmp.Or(n.value, t.nothing())
 	if n.value != old {
 		t.markAt(-.2, n.at, "value", t.order.Key+" = "+value, !leads)
 		switch {
 		case leads && n.change.Index <= n.inherited:
-			t.detail(-.2, "", "statemachine.Group.Apply",
+			t.detail(-.2, "", applyCode,
 				"%s carries out a change that was in its log before it led: **%s = %s**.",
-				nodeName(n.at), t.order.Key, value)
+				n, t.order.Key, value)
 		case leads:
-			t.detail(-.2, "", "statemachine.Group.Apply", "%s carries it out: **%s = %s**.%s",
-				nodeName(n.at), t.order.Key, value, when(t.awaited(n), " It sends the answer."))
+			t.detail(-.2, "", applyCode, "%s carries it out: **%s = %s**.%s",
+				n, t.order.Key, value, when(t.awaited(n), " It sends the answer."))
 		}
 		return
 	}
@@ -294,7 +284,7 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 		if leads {
 			t.stepAt(-.2, "good", "statemachine.Sessions.begin",
 				"%s has #%s in its list of completed requests. It changes nothing, and sends the same answer again.",
-				nodeName(n.at), number)
+				n, number)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package lab
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -159,40 +158,29 @@ func (t *narrator) onRequest(p *person, r *world.Request) {
 	p.asked = a.To
 	p.tags[number] = true
 	if a.Lost && t.bulk == 0 {
-		t.stepAt(1, "bad", "", "The request is lost on the way. %s never hears of it.", capital(nodeName(a.To)))
+		t.stepAt(1, "bad", "", "The request is lost on the way. Node %d never hears of it.", a.To)
 	}
 }
 
-func numbered(tag int) string {
-	if tag == 0 {
-		return ""
-	}
-	return " #" + strconv.Itoa(tag)
-}
+func numbered(tag int) string { return when(tag != 0, fmt.Sprint(" #", tag)) }
 
 // title names a node, and adds whether it leads.
 func (t *narrator) title(n *nodeView) string {
 	newer := func(o *nodeView) bool { return o.role == "leader" && o.state.Term > n.state.Term }
-	switch {
-	case n.role != "leader":
-		return nodeName(n.at)
-	case slices.ContainsFunc(t.nodes, newer):
-		return nodeName(n.at) + ", the old leader"
-	}
-	return nodeName(n.at) + ", the leader"
+	role := choose(slices.ContainsFunc(t.nodes, newer), ", the old leader", ", the leader")
+	return n.String() + when(n.role == "leader", role)
 }
 
 // tellAttempt adds an attempt of a client to send its operation.
 func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
 	whom := t.title(t.nodes[a.To-1])
 	switch {
-	case p.tries == 0 && number > 0 && !t.order.Brief:
-		t.step("", "client", "%s The app asks %s. The request has a number: **#%d**.",
-			p.say(p.verb.Sentence), whom, number)
-	case p.tries == 0 && t.order.Brief:
-		t.step("", "client", "%s", p.say(p.verb.Sentence))
 	case p.tries == 0:
-		t.step("", "client", "%s The app asks %s.", p.say(p.verb.Sentence), whom)
+		details := fmt.Sprintf(" The app asks %s.", whom)
+		if number > 0 {
+			details += fmt.Sprintf(" The request has a number: **#%d**.", number)
+		}
+		t.step("", "client", "%s%s", p.say(p.verb.Sentence), when(!t.order.Brief, details))
 	case !p.writes() && a.To == p.asked:
 		t.once(p, a, "retry.State.Next", "%s's app asks %s again.", p.name, nodeName(a.To))
 	case !p.writes():
@@ -219,21 +207,22 @@ func (t *narrator) once(p *person, a *Arrow, code, format string, args ...any) {
 
 // onResponse handles a node's reply to the last attempt of a client. Replies to earlier ones are left out.
 func (t *narrator) onResponse(n *nodeView, r *world.Response) {
-	if t.person(r.To).request != r.Request {
+	p := t.person(r.To)
+	if p.request != r.Request {
 		return
 	}
 	a := t.arrow(n.at, r.Message, "client")
 	text := t.responseText(r)
 	refuses := text == notMe
-	t.send(a, text, t.bulk > 0 && t.person(a.To).tries != 2)
+	t.send(a, text, t.bulk > 0 && p.tries != 2)
 	if refuses && !a.Lost && t.bulk == 0 {
-		t.once(t.person(a.To), a, "partition.RaftState.Begin",
-			"%s does not lead, or cannot prove that it does. It refuses to answer.", nodeName(a.From))
+		t.once(p, a, "partition.RaftState.Begin",
+			"%s does not lead, or cannot prove that it does. It refuses to answer.", n)
 	}
 	if !a.Lost || t.bulk > 0 {
 		return
 	}
-	if p := t.person(a.To); p.writes() && r.Status == wire.OK {
+	if p.writes() && r.Status == wire.OK {
 		t.stepAt(1, "bad", "", "The answer “%s” gets lost. The cluster has done it, and %s does not know.",
 			text, p.name)
 	} else if !refuses {
@@ -304,10 +293,7 @@ func (t *narrator) onReturn(p *person, e world.Return) {
 	if p.step.Times > 1 && (len(p.script) == 0 || !continues(&p.step, &p.script[0])) {
 		p.repeats.To = t.now
 		t.markAt(1.1, p.at, "reply", a.Value, false)
-		done := "All"
-		if p.failed > 0 {
-			done = fmt.Sprint(p.step.Times-p.failed, " of")
-		}
+		done := choose(p.failed == 0, "All", fmt.Sprint(p.step.Times-p.failed, " of"))
 		t.stepAt(1, "", "", "%s %d are done. The longest that %s had to wait for an answer was **%s**.",
 			done, p.step.Times, p.name, seconds(p.longest))
 	}
@@ -318,33 +304,35 @@ func (t *narrator) onReturn(p *person, e world.Return) {
 
 // tellOutcome adds the outcome of an operation.
 func (t *narrator) tellOutcome(p *person, a Answer) {
-	kind := "reply"
-	if a.Old || a.Foreign || a.Value == "unknown" || a.Value == "failed" || a.Value == "refused" {
-		kind = "odd"
-	}
-	t.markAt(.6, p.at, kind, a.Value, false)
+	isOdd := a.Old || a.Foreign || slices.Contains([]string{"unknown", "failed", "refused"}, a.Value)
+	t.markAt(.6, p.at, choose(isOdd, "odd", "reply"), a.Value, false)
+	tone, code, sentence := t.outcomeSentence(p, a)
+	t.stepAt(.5, tone, code, "%s", strings.NewReplacer("{who}", p.name, "{value}", a.Value).Replace(sentence))
+}
+
+// outcomeSentence returns the sentence for an outcome, with the placeholders {who} and {value}.
+func (t *narrator) outcomeSentence(p *person, a Answer) (tone, code, sentence string) {
 	switch {
 	case a.Value == "unknown":
-		t.stepAt(.5, "odd", "client.ErrUnknownOutcome", "The app stops, and tells %s the truth: **unknown**.", p.name)
+		return "odd", "client.ErrUnknownOutcome", "The app stops, and tells {who} the truth: **unknown**."
 	case a.Value == "failed":
-		t.stepAt(.5, "odd", "client", "The app gives up, and tells %s: **no answer**.", p.name)
+		return "odd", "client", "The app gives up, and tells {who}: **no answer**."
 	case a.Do == "lock" && a.Value == "refused":
-		t.stepAt(.5, "odd", "", "%s **does not get the lock**: somebody has it.", p.name)
+		return "odd", "", "{who} **does not get the lock**: somebody has it."
 	case a.Do == "lock":
-		t.stepAt(.5, "", "", "%s **has the lock**.", p.name)
+		return "", "", "{who} **has the lock**."
 	case a.Value == "refused":
-		t.stepAt(.5, "odd", "command.PutOp", "%s's app is told: **refused**.", p.name)
+		return "odd", "command.PutOp", "{who}'s app is told: **refused**."
 	case t.bulk > 0:
-		t.stepAt(.5, "odd", "", "%s had to wait **%.1f seconds** for this one answer.", p.name, a.Ms/1000)
+		return "odd", "", fmt.Sprintf("{who} had to wait **%.1f seconds** for this one answer.", a.Ms/1000)
 	case a.Foreign:
-		t.stepAt(.5, "bad", "", "%s sees **%s**. Nobody has ever written that.", p.name, a.Value)
+		return "bad", "", "{who} sees **{value}**. Nobody has ever written that."
 	case a.Old && a.Value == t.nothing():
-		t.stepAt(.5, "bad", "", "%s sees **%s**. What was saved is missing.", p.name, a.Value)
+		return "bad", "", "{who} sees **{value}**. What was saved is missing."
 	case a.Old:
-		t.stepAt(.5, "odd", "", "%s sees **%s**: an old value.", p.name, a.Value)
+		return "odd", "", "{who} sees **{value}**: an old value."
 	case p.writes():
-		t.stepAt(.5, "", "", "%s's app has its answer: **%s**.", p.name, a.Value)
-	default:
-		t.stepAt(.5, "", "", "%s sees **%s**.", p.name, a.Value)
+		return "", "", "{who}'s app has its answer: **{value}**."
 	}
+	return "", "", "{who} sees **{value}**."
 }

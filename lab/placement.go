@@ -66,7 +66,8 @@ const (
 
 func (p *Placement) story() (*Story, error) {
 	r, known := rules[p.Rule]
-	if !known || p.Nodes < 1 || p.Nodes >= maxNodes || p.Partitions < 1 || p.Partitions > 64 {
+	inRange := min(p.Nodes, p.Partitions) >= 1 && p.Nodes < maxNodes && p.Partitions <= 64
+	if !known || !inRange {
 		return nil, errors.New("a placement needs a rule, 1 to 6 nodes and 1 to 64 partitions")
 	}
 	before := r.place(p.Partitions, p.Nodes, nil)

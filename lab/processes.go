@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/sim/world"
@@ -24,7 +25,9 @@ func (t *narrator) onProcess(n *nodeView, up bool) {
 		n.role = "down"
 		n.value = ""
 		n.change = world.Applied{}
-		t.endLinkFaults(n)
+		if t.accounts != nil {
+			t.endLinkFaults(n)
+		}
 	}
 	t.addState(n)
 }
@@ -34,19 +37,19 @@ func (t *narrator) onFatal(n *nodeView, e world.Fatal) {
 	why := gist(e.Text)
 	if e.Starting {
 		t.markAt(0, n.at, "down", "does not start", false)
-		t.step("good", "node.Load", "%s does not start. Its message: `%s`", nodeName(n.at), why)
+		t.step("good", "node.Load", "%s does not start. Its message: `%s`", n, why)
 		return
 	}
 	t.markAt(0, n.at, "down", "ends", false)
 	t.step("odd", "raftgroup.Host", "%s notices that something is very wrong, and stops. Its message: `%s`",
-		nodeName(n.at), why)
+		n, why)
 }
 
 // onHalted handles a replica that contradicts its leader.
 func (t *narrator) onHalted(n *nodeView) {
 	t.markAt(0, n.at, "down", "halts", false)
 	t.step("odd", "raftgroup.Host", "%s notices that the leader lacks some of its committed entries. "+
-		"It **halts**, and keeps its files.", nodeName(n.at))
+		"It **halts**, and keeps its files.", n)
 }
 
 // gist returns the first sentence of an error, without the context before it and the advice after it.
@@ -68,12 +71,12 @@ func (t *narrator) onSnapshot(n *nodeView, index uint64) {
 	case t.order.Brief || n.snapshot > 0:
 	case t.snapped:
 		t.step("", "node.truncator.Round",
-			"%s writes a snapshot, too. Each node does that when its own log has become long.", nodeName(n.at))
+			"%s writes a snapshot, too. Each node does that when its own log has become long.", n)
 	default:
 		t.snapped = true
 		t.step("", "node.truncator.Round",
 			"%s writes a **snapshot**: all that it knows, in one file. It does not need the log before that any more.",
-			nodeName(n.at))
+			n)
 	}
 	n.snapshot = index
 	t.addState(n)
@@ -92,23 +95,17 @@ func (t *narrator) tellRecovery(n *nodeView) {
 	n.replayed += n.writes(n.state.Applied, n.state.Last)
 	steps := t.story.Steps
 	if len(steps) > 0 && steps[len(steps)-1].Code == "replay.Group" && t.now < steps[len(steps)-1].At+togetherMs {
-		steps[len(steps)-1].Text += " " + capital(nodeName(n.at)) + " starts, too."
+		steps[len(steps)-1].Text += fmt.Sprintf(" Node %d starts, too.", n.at)
 		return
 	}
-	from := "the snapshot with which the cluster began"
-	if n.snapshot > 0 {
-		from = "its newest **snapshot**"
-	}
-	entries := "entries"
-	if n.replayed == 1 {
-		entries = "entry"
-	}
+	from := choose(n.snapshot > 0, "its newest **snapshot**", "the snapshot with which the cluster began")
+	entries := choose(n.replayed == 1, "entry", "entries")
 	if t.bulk > 0 { // there is room for the details
-		t.step("", "datadir.Open", "%s starts again. Its memory is empty. What it knew is on its disk.", nodeName(n.at))
+		t.step("", "datadir.Open", "%s starts again. Its memory is empty. What it knew is on its disk.", n)
 		t.stepAt(1, "good", "replay.Group", "It loads %s, and then reads **%d** %s from its log.",
 			from, n.replayed, entries)
 		return
 	}
 	t.step("", "replay.Group", "%s starts again. It loads %s, and then reads **%d** %s from its log.",
-		nodeName(n.at), from, n.replayed, entries)
+		n, from, n.replayed, entries)
 }

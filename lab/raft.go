@@ -89,14 +89,11 @@ func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, matter
 		}
 		return fmt.Sprintf("vote for me in term %d", r.GetTerm()), true
 	case raftpb.MsgPreVoteResp, raftpb.MsgVoteResp:
-		if r.GetReject() {
-			return "no", true
-		}
-		return "yes", true
+		return choose(r.GetReject(), "no", "yes"), true
 	case raftpb.MsgTimeoutNow:
 		if from.yields <= r.GetTerm() {
 			t.step("", "reconfig.Mover.Drive", "%s **hands over** the leadership to %s.",
-				nodeName(a.From), nodeName(a.To))
+				from, nodeName(a.To))
 		}
 		from.yields = r.GetTerm() + 1
 		t.nodes[a.To-1].succeeds = r.GetTerm() + 1
@@ -128,7 +125,7 @@ func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 	if before == "vote" && how == "vote" && term > termBefore {
 		n.seeks = "again"
 		t.detail(0, "odd", "raft campaign",
-			"%s has not won, and begins **term %d**. Each further attempt raises its term again.", nodeName(n.at), term)
+			"%s has not won, and begins **term %d**. Each further attempt raises its term again.", n, term)
 		return
 	}
 	if before == how || (before == "again" && how == "vote") {
@@ -136,39 +133,39 @@ func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 	}
 	n.seeks = how
 	if how == "pre" {
-		t.detail(0, "odd", "raft PreVote", wouldVote, nodeName(n.at))
+		t.detail(0, "odd", "raft PreVote", wouldVote, n)
 		return
 	}
 	asked := ""
 	last := len(t.story.Steps) - 1
-	if before == "pre" && last >= 0 && t.story.Steps[last].Text == capital(fmt.Sprintf(wouldVote, nodeName(n.at))) {
+	if before == "pre" && last >= 0 && t.story.Steps[last].Text == capital(fmt.Sprintf(wouldVote, n)) {
 		t.story.Steps = t.story.Steps[:last] // one sentence for both questions
 		asked = "Enough others would vote for it. "
 	}
 	t.detail(0, "odd", "raft campaign",
-		"%s has heard no leader for a while. %sIt begins **term %d**, and asks for votes.", nodeName(n.at), asked, term)
+		"%s has heard no leader for a while. %sIt begins **term %d**, and asks for votes.", n, asked, term)
 }
 
 // tellRole adds that a node becomes the leader or stops leading.
 func (t *narrator) tellRole(n *nodeView, now *world.Replica) {
-	switch name := nodeName(n.at); {
+	switch {
 	case now.Leads == n.state.Leads, t.story.Nodes == 1:
 	case now.Leads:
 		t.markAt(0, n.at, "leads", fmt.Sprintf("leads, term %d", now.Term), false)
 		if t.accounts != nil {
-			t.tellCoordinator(n)
+			t.tellNewCoordinator(n)
 		} else if n.succeeds != now.Term {
 			t.step("good", "raftgroup.Host",
-				"%s has the votes of a majority. It **leads** from now on, in term %d.", name, now.Term)
+				"%s has the votes of a majority. It **leads** from now on, in term %d.", n, now.Term)
 		}
 	case n.yields == now.Term:
 	case now.Term > n.state.Term:
-		t.step("odd", "raft Step", "%s hears of a newer term, %d, and stops leading.", name, now.Term)
+		t.step("odd", "raft Step", "%s hears of a newer term, %d, and stops leading.", n, now.Term)
 	case !slices.Contains(t.members.Voters, n.at) && !slices.Contains(t.members.Outgoing, n.at):
 		t.step("odd", "statemachine.Group",
-			"%s learns that it is not in the list of nodes any more, and stops leading.", name)
+			"%s learns that it is not in the list of nodes any more, and stops leading.", n)
 	default:
 		t.step("odd", "raft CheckQuorum",
-			"%s has not heard a majority for a while. It **stops leading**: somebody else may lead by now.", name)
+			"%s has not heard a majority for a while. It **stops leading**: somebody else may lead by now.", n)
 	}
 }

@@ -29,33 +29,14 @@ func (s *Story) Sketch() Sketch {
 	for i := range lanes {
 		k.Lanes = append(k.Lanes, (2*i+1)*50/lanes)
 	}
-	var times []float64
-	for _, a := range s.Arrows {
-		if !a.Minor {
-			times = append(times, a.Left)
-		}
-	}
-	for _, f := range s.Spans {
-		times = append(times, f.From, f.To)
-	}
-	for _, m := range s.Marks {
-		if m.Kind == "snap" {
-			times = append(times, m.At)
-		}
-	}
-	slices.Sort(times)
-	times = slices.Compact(times)
-	times = times[:min(len(times), sketchLines)]
+	times := s.firstTimes()
 	y := func(t float64) int {
 		i, _ := slices.BinarySearch(times, t)
 		return 2 + i*(sketchHeight-6)/max(len(times), 1)
 	}
 	for _, f := range s.Spans {
-		kind := "fault"
+		kind := choose(f.What == "repeats" || f.What == "aside", f.What, "fault")
 		end := sketchHeight
-		if f.What == "repeats" || f.What == "aside" {
-			kind = f.What
-		}
 		if f.To > 0 {
 			end = y(f.To)
 		}
@@ -77,4 +58,25 @@ func (s *Story) Sketch() Sketch {
 		}
 	}
 	return k
+}
+
+// firstTimes returns the first different times at which a sketch shows something, in ascending order.
+func (s *Story) firstTimes() []float64 {
+	var times []float64
+	for _, a := range s.Arrows {
+		if !a.Minor {
+			times = append(times, a.Left)
+		}
+	}
+	for _, f := range s.Spans {
+		times = append(times, f.From, f.To)
+	}
+	for _, m := range s.Marks {
+		if m.Kind == "snap" {
+			times = append(times, m.At)
+		}
+	}
+	slices.Sort(times)
+	times = slices.Compact(times)
+	return times[:min(len(times), sketchLines)]
 }

@@ -2,7 +2,6 @@ package experiments
 
 import (
 	"encoding/json"
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -85,14 +84,7 @@ type Link struct {
 
 // Order returns the run for a cell.
 func (e *Experiment) Order(row, col int) *lab.Order {
-	text, err := json.Marshal(&e.Run) // a deep copy
-	if err != nil {
-		panic(err)
-	}
-	o := &lab.Order{}
-	if err := json.Unmarshal(text, o); err != nil {
-		panic(err)
-	}
+	o := &All()[e.Number-1].Run // a fresh copy, which Turn may change
 	e.Turn(o, row, col)
 	return o
 }
@@ -119,14 +111,4 @@ func All() []*Experiment {
 		replication(), readLevels(), fsync(), partition(), retries(), elections(),
 		halfPartition(), membership(), snapshots(), damage(), hashing(), locks(), transactions(),
 	}
-}
-
-// Named returns an experiment by its number.
-func Named(number int) (*Experiment, error) {
-	for _, e := range All() {
-		if e.Number == number {
-			return e, nil
-		}
-	}
-	return nil, fmt.Errorf("there is no experiment %d", number)
 }

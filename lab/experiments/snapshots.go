@@ -1,7 +1,6 @@
 package experiments
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/lab"
@@ -38,7 +37,7 @@ func snapshots() *Experiment {
 					AtMs:   20,
 					Do:     "put",
 					Key:    "note",
-					Value:  fmt.Sprint(text),
+					Value:  text,
 					Times:  []int{150, 50, 300}[row],
 					EachMs: 20,
 				}},

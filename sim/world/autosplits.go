@@ -41,24 +41,22 @@ func (w *World) endsAutoSplits() bool {
 	return w.sets("auto-split", "off")
 }
 
-// sets changes a setting of the cluster, and waits until all nodes know it.
-func (w *World) sets(key, value string) bool {
+// setEventually changes a setting of the cluster. If that fails for too long, the run fails.
+func (w *World) setEventually(key, value string) bool {
 	ctx, cancel := w.liveness()
 	defer cancel()
-	ok := w.eventually(ctx, "the setting "+key, func() error { return w.operator.set(key, value) })
-	time.Sleep(splitPeriod)
-	return ok
+	return w.eventually(ctx, "the setting "+key, func() error { return w.operator.set(key, value) })
+}
+
+// sets is setEventually, and waits until all nodes know the setting.
+func (w *World) sets(key, value string) bool {
+	defer time.Sleep(splitPeriod)
+	return w.setEventually(key, value)
 }
 
 // countAutoSplit counts the splits in the nodes' logs, by their reason.
 func (w *World) countAutoSplit(r *slog.Record) {
-	if r.Message != "automatic split" {
-		return
+	if r.Message == "automatic split" {
+		w.countEvent("split for " + attribute(r, "for").String())
 	}
-	r.Attrs(func(a slog.Attr) bool {
-		if a.Key == "for" {
-			w.countEvent("split for " + a.Value.String())
-		}
-		return true
-	})
 }

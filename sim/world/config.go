@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -104,7 +103,7 @@ func (c Config) withDefaults() Config {
 	if c.Nodes == 0 && c.uses(featureSingle) {
 		c.Nodes = 1
 	}
-	draw := rand.New(rand.NewPCG(c.Seed, streamConfig))
+	draw := c.stream(streamConfig)
 	c.Nodes = cmp.Or(c.Nodes, 3+2*(draw.IntN(4)/3))
 	c.Partitions = cmp.Or(c.Partitions, 1+draw.IntN(4))
 	c.Clients = cmp.Or(c.Clients, 3+draw.IntN(6))

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -31,6 +32,26 @@ func (w *World) damage(m *machine, choose func(*disk) []string) {
 			w.fail("the simulator cannot damage %s: %v", name, err)
 		}
 	}
+}
+
+// contentOf returns the content of a file.
+func contentOf(fs vfs.FS, name string) ([]byte, error) {
+	f, err := fs.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.NewSectionReader(f, 0, unlimited))
+}
+
+// overwrite replaces the content of a file, and syncs it.
+func overwrite(fs vfs.FS, name string, content []byte) error {
+	f, err := fs.OpenReadWrite(name)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(content, 0)
+	return errors.Join(err, f.Sync(), f.Close())
 }
 
 // anyFile chooses one file.
@@ -61,28 +82,22 @@ func (d *disk) filesIn(dir string) (files []string) {
 // damage flips a bit of a file, or copies a sector to a wrong place. It spares the last batch of
 // the log: see "Not in the model".
 func (d *disk) damage(name string) error {
-	f, err := d.mem.OpenReadWrite(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	content, err := io.ReadAll(io.NewSectionReader(f, 0, unlimited))
+	content, err := contentOf(d.mem, name)
 	if err != nil {
 		return err
 	}
 	before := d.batches()
 	spoiled, how := d.corrupt(slices.Clone(content))
-	if _, err := f.WriteAt(spoiled, 0); err != nil {
+	if err := overwrite(d.mem, name, spoiled); err != nil {
 		return err
 	}
 	if after := d.batches(); after >= 0 && after < before {
-		_, err := f.WriteAt(content, 0)
-		return errors.Join(err, f.Sync())
+		return overwrite(d.mem, name, content)
 	}
 	d.damaged = true
 	d.w.log.Info("FAULT "+how, "file", name)
 	d.w.countEvent("file damaged")
-	return f.Sync()
+	return nil
 }
 
 func (d *disk) corrupt(b []byte) (spoiled []byte, how string) {

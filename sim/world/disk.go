@@ -103,9 +103,11 @@ func (d *disk) cutPower() {
 
 // before runs before each operation.
 func (d *disk) before(op vfs.Op) error {
-	if d.shortage &&
-		(op.Kind == vfs.OpCreate || op.Kind == vfs.OpOpen || op.Kind == vfs.OpList || op.Kind == vfs.OpSyncDir) {
-		return syscall.EMFILE
+	switch op.Kind {
+	case vfs.OpCreate, vfs.OpOpen, vfs.OpList, vfs.OpSyncDir: // these need a descriptor
+		if d.shortage {
+			return syscall.EMFILE
+		}
 	}
 	if !op.Kind.Changes() {
 		return nil

@@ -39,7 +39,7 @@ var faults = []fault{
 	}},
 	{kindKill, "restart", func(_ *World, m *machine) { m.restart() }},
 	{kindLinks, "link cut", func(w *World, m *machine) {
-		w.link(m, w.other(m), simnet.Path{Cut: true})
+		w.link(m, w.other(m), cutPath)
 	}},
 	{kindLinks, "machine cut off", func(w *World, m *machine) {
 		way := w.faultRand.IntN(3) // 0: both directions
@@ -74,10 +74,10 @@ var faults = []fault{
 	{kindLinks, "replies lost", func(w *World, m *machine) {
 		from := m.address
 		to := w.anyClient()
-		w.route(from, to, simnet.Path{Cut: true})
+		w.route(from, to, cutPath)
 		w.later(w.short(), func() { w.net.Reset(from, to) })
 	}},
-	{kindLinks, "client cut off", func(w *World, m *machine) { w.route(w.anyClient(), m.address, simnet.Path{Cut: true}) }},
+	{kindLinks, "client cut off", func(w *World, m *machine) { w.route(w.anyClient(), m.address, cutPath) }},
 	{kindDamage, "damage", func(w *World, m *machine) { w.damage(m, (*disk).anyFile) }},
 	{kindDamage, "damage of snapshots", func(w *World, m *machine) { w.damage(m, (*disk).snapshotsOfOne) }},
 	{kindDescriptors, "no descriptors", (*World).exhaustDescriptors},
@@ -149,12 +149,6 @@ func (w *World) heal() {
 	}
 }
 
-// endFaultLater calls end after up to 3 s, and when the faults end.
-func (w *World) endFaultLater(end func()) {
-	w.later(w.long(), end)
-	w.faultEnders = append(w.faultEnders, end)
-}
-
 // sleepAbout sleeps for a random time with an average in ms. It returns false if ctx ends first.
 func sleepAbout(ctx context.Context, rng *rand.Rand, ms int64) bool {
 	timeutil.Sleep(ctx, 1+upTo(rng, milliseconds(2*ms)))
@@ -170,14 +164,18 @@ func (w *World) cutPower(m *machine) {
 
 // exhaustDescriptors lets a running node open no file and no socket for some time.
 func (w *World) exhaustDescriptors(m *machine) {
-	if l := m.running; m.ready() {
-		m.disk.shortage = true
-		l.network.SetDescriptors(1)
-		w.endFaultLater(func() {
-			m.disk.shortage = false
-			l.network.SetDescriptors(0)
-		})
+	if !m.ready() {
+		return
 	}
+	network := m.running.network
+	m.disk.shortage = true
+	network.SetDescriptors(1)
+	end := func() {
+		m.disk.shortage = false
+		network.SetDescriptors(0)
+	}
+	w.later(w.long(), end)
+	w.faultEnders = append(w.faultEnders, end)
 }
 
 // other returns another machine, if there is one.
@@ -198,23 +196,31 @@ func (w *World) anyClient() string {
 func (w *World) link(from, to *machine, p simnet.Path) { w.route(from.address, to.address, p) }
 
 // route is link for addresses.
-func (w *World) route(from, to string, p simnet.Path) {
+func (w *World) route(from, to string, p simnet.Path) { w.later(w.long(), w.changePath(from, to, p)) }
+
+// changePath changes the network from one address to another, until the faults end or end is called.
+func (w *World) changePath(from, to string, p simnet.Path) (end func()) {
 	w.net.SetPath(from, to, p)
-	w.endFaultLater(func() { w.net.SetPath(from, to, normal) })
+	end = func() { w.net.SetPath(from, to, normal) }
+	w.faultEnders = append(w.faultEnders, end)
+	return end
 }
 
 // cut cuts the network between two machines for some time.
 func (w *World) cut(a, b *machine, there, back bool) {
 	if there {
-		w.link(a, b, simnet.Path{Cut: true})
+		w.link(a, b, cutPath)
 	}
 	if back {
-		w.link(b, a, simnet.Path{Cut: true})
+		w.link(b, a, cutPath)
 	}
 }
 
 // normal is a network in a data centre.
 var normal = simnet.Path{Latency: 100 * time.Microsecond, Jitter: 200 * time.Microsecond}
+
+// cutPath is a network in which nothing arrives.
+var cutPath = simnet.Path{Cut: true}
 
 // announce logs and counts a fault of a machine.
 func (w *World) announce(fault string, m *machine) {

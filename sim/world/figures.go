@@ -59,19 +59,9 @@ func (c *Counts) add(what string, n int) {
 	(*c)[what] += n
 }
 
-// tally is one of the maps of Figures.
-type tally struct {
-	name   string
-	counts *Counts
-}
-
-func (f *Figures) tallies() []tally {
-	return []tally{
-		{"features", &f.Features},
-		{"faults", &f.Faults},
-		{"events", &f.Events},
-		{"operations", &f.Operations},
-		{"outcomes", &f.Outcomes},
+func (c *Counts) addAll(other Counts) {
+	for what, n := range other {
+		c.add(what, n)
 	}
 }
 
@@ -86,12 +76,11 @@ func (f *Figures) Add(o *Figures) {
 		f.Idle = o.Idle
 		f.Phases = o.Phases
 	}
-	sums := f.tallies()
-	for i, t := range o.tallies() {
-		for what, n := range *t.counts {
-			sums[i].counts.add(what, n)
-		}
-	}
+	f.Features.addAll(o.Features)
+	f.Faults.addAll(o.Faults)
+	f.Events.addAll(o.Events)
+	f.Operations.addAll(o.Operations)
+	f.Outcomes.addAll(o.Outcomes)
 }
 
 // String returns the figures as text for people.
@@ -99,11 +88,8 @@ func (f *Figures) String() string {
 	text := fmt.Sprintf("%-11s %d clusters, %d failed, %.1f simulated minutes, %d starts of nodes, hash %016x\n",
 		"seeds",
 		f.Seeds, f.Failed, float64(f.SimulatedMs)/60_000, f.NodeStarts, f.Hash)
-	for _, t := range f.tallies() {
-		if len(*t.counts) > 0 {
-			text += t.String() + "\n"
-		}
-	}
+	text += f.Features.line("features") + f.Faults.line("faults") + f.Events.line("events") +
+		f.Operations.line("operations") + f.Outcomes.line("outcomes")
 	if f.Idle != (Idle{}) {
 		text += fmt.Sprintf("%-11s %v\n", "idle", f.Idle)
 	}
@@ -114,16 +100,16 @@ func (f *Figures) String() string {
 	return text
 }
 
-// String lists the counts, highest first.
-func (t tally) String() string {
-	counts := *t.counts
-	total := 0
-	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
-		return cmp.Or(counts[b]-counts[a], strings.Compare(a, b))
-	})
-	for i, name := range names {
-		total += counts[name]
-		names[i] = fmt.Sprintf("%s %d", name, counts[name])
+// line lists the counts, highest first. Without counts, it returns "".
+func (c Counts) line(title string) string {
+	if len(c) == 0 {
+		return ""
 	}
-	return fmt.Sprintf("%-11s %d: %s", t.name, total, strings.Join(names, ", "))
+	total := 0
+	names := slices.SortedFunc(maps.Keys(c), func(a, b string) int { return cmp.Or(c[b]-c[a], strings.Compare(a, b)) })
+	for i, name := range names {
+		total += c[name]
+		names[i] = fmt.Sprintf("%s %d", name, c[name])
+	}
+	return fmt.Sprintf("%-11s %d: %s\n", title, total, strings.Join(names, ", "))
 }

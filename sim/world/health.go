@@ -12,7 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
 // This file takes the cluster at its word: when it says that it is healthy, or that a node is ready,
@@ -52,11 +51,7 @@ func (w *World) drillForming() error {
 	for _, m := range w.others(founder) {
 		w.cut(m, founder, w.faultRand.IntN(3) > 0, false)
 	}
-	put := func(ctx context.Context, db *client.Client) error {
-		_, err := db.Put(ctx, key, nil)
-		return err
-	}
-	if !w.eventually(ctx, "the first write", func() error { return w.operator.with(askTimeout, put) }) {
+	if !w.eventually(ctx, "the first write", func() error { return w.operator.put(key, nil) }) {
 		return nil // already reported
 	}
 	w.wipe(pick(w.faultRand, append(w.present(), founder, founder)))
@@ -88,10 +83,10 @@ func (w *World) drillEmptyVolumes(ctx context.Context, db *client.Client, _ *mac
 	}
 	// The simulated data is so small that it would be copied before a mistake could show. A pause
 	// stands in for the long copy of real data.
-	if err := w.operator.ask(wire.AdminRequest{Op: wire.AdminPause}); err != nil {
+	if err := w.operator.order(wire.AdminPause); err != nil {
 		return err
 	}
-	w.later(12*time.Second, func() { _ = w.operator.ask(wire.AdminRequest{Op: wire.AdminResume}) })
+	w.later(12*time.Second, func() { _ = w.operator.order(wire.AdminResume) })
 	for _, old := range w.present()[:3] {
 		successor := w.wipe(old)
 		for !successor.passesReadiness() {
@@ -110,14 +105,12 @@ func (m *machine) passesReadiness() bool { return m.ready() && m.running.node.St
 // drillLongOutage keeps a node off for longer than replace-after. Another node is destroyed just
 // before it returns, so the cluster needs the votes of the first one.
 func (w *World) drillLongOutage(_ context.Context, _ *client.Client, away *machine, _ string) error {
-	replaceAfter := wire.AdminRequest{Op: wire.AdminSettings, Key: "replace-after", Value: "1s"}
-	if err := w.operator.ask(replaceAfter); err != nil {
+	if err := w.operator.set("replace-after", "1s"); err != nil {
 		return err
 	}
 	away.kill()
 	time.Sleep(15 * time.Second)
-	replaceAfter.Value = "10m"
-	err := w.operator.ask(replaceAfter)
+	err := w.operator.set("replace-after", "10m")
 	w.wipe(w.other(away))
 	away.start()
 	return err
@@ -128,8 +121,8 @@ func (w *World) drillLongOutage(_ context.Context, _ *client.Client, away *machi
 func (w *World) drillBridge(_ context.Context, _ *client.Client, leader *machine, _ string) error {
 	followers := slices.DeleteFunc(slices.Clone(w.placed.Partitions[0].Voters), func(id string) bool { return id == leader.id })
 	far := w.machineOf(pick(w.faultRand, followers))
-	w.net.SetPath(leader.address, far.address, simnet.Path{Cut: true})
-	defer w.net.SetPath(leader.address, far.address, normal)
+	repair := w.changePath(leader.address, far.address, cutPath)
+	defer repair()
 	time.Sleep(15 * time.Second)
 	before, err := w.operator.status()
 	time.Sleep(10 * time.Second)

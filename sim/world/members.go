@@ -107,7 +107,7 @@ func (o *operator) readdress(m *machine) {
 // and switches removed nodes off.
 func (o *operator) cleanUp(st *wire.ClusterStatus) {
 	if st.Paused {
-		_ = o.ask(wire.AdminRequest{Op: wire.AdminResume})
+		_ = o.order(wire.AdminResume)
 	}
 	for _, n := range st.Nodes {
 		if m := o.w.machineOf(n.ID); n.State == wire.NodeDown && (m == nil || m.gone) {

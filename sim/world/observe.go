@@ -110,12 +110,9 @@ func (o *observer) logged(r *slog.Record) {
 	case "PHASE":
 		o.add(0, Phase(name))
 	case "FAULT":
-		r.Attrs(func(a slog.Attr) bool {
-			if a.Key == "machine" {
-				o.add(int(a.Value.Int64()), Fault{Name: name})
-			}
-			return true
-		})
+		if machine := attribute(r, "machine"); machine.Kind() == slog.KindInt64 {
+			o.add(int(machine.Int64()), Fault{Name: name})
+		}
 	}
 }
 

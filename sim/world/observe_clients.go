@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"math"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -71,9 +72,10 @@ func (o *observer) clientConnOf(client, node netip.AddrPort) *clientConn {
 // advance passes a segment to its flow. decode returns the message of a frame, or nil.
 func (o *observer) advance(f *flow, s simnet.Segment, decode func(frame []byte) *Message) {
 	if s.Arrived {
-		for f.arrived += len(s.Data); len(f.underWay) > 0 &&
-			f.underWay[0].end <= f.arrived; f.underWay = f.underWay[1:] {
+		f.arrived += len(s.Data)
+		for len(f.underWay) > 0 && f.underWay[0].end <= f.arrived {
 			f.underWay[0].Arrived = o.now()
+			f.underWay = f.underWay[1:]
 		}
 		return
 	}
@@ -107,7 +109,8 @@ func (o *observer) request(t *clientConn, frame []byte) *Message {
 		return nil
 	}
 	ofAccounts := q.Op == wire.OpCommand && o.w.stage != nil
-	if !ofAccounts && q.Op != wire.OpGet && q.Op != wire.OpPut && q.Op != wire.OpDelete && q.Op != wire.OpIncrement {
+	ofOneKey := slices.Contains([]wire.Op{wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpIncrement}, q.Op)
+	if !ofAccounts && !ofOneKey {
 		return nil
 	}
 	r := &Request{

@@ -104,6 +104,17 @@ func (o *operator) ask(r wire.AdminRequest) error {
 	return err
 }
 
+// order sends a request without arguments.
+func (o *operator) order(op wire.AdminOp) error { return o.ask(wire.AdminRequest{Op: op}) }
+
+// put writes a key through a random running member.
+func (o *operator) put(key string, value []byte) error {
+	return o.with(askTimeout, func(ctx context.Context, db *client.Client) error {
+		_, err := db.Put(ctx, key, value)
+		return err
+	})
+}
+
 // status returns the status of the cluster.
 func (o *operator) status() (*wire.ClusterStatus, error) {
 	st := new(wire.ClusterStatus)
@@ -135,11 +146,7 @@ func (o *operator) split(*machine) {
 
 // writeAboveLimit writes a value that only some nodes accept as leaders. All must accept it as followers.
 func (o *operator) writeAboveLimit(m *machine) {
-	err := o.with(askTimeout, func(ctx context.Context, db *client.Client) error {
-		_, err := db.Put(ctx, "large-"+strconv.Itoa(m.number), make([]byte, higherLimit))
-		return err
-	})
-	if err == nil {
+	if o.put("large-"+strconv.Itoa(m.number), make([]byte, higherLimit)) == nil {
 		o.w.countEvent("value above a node's limit")
 	}
 }

@@ -3,6 +3,10 @@
 package world
 
 import (
+	"cmp"
+	"encoding/binary"
+	"hash"
+	"hash/fnv"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -57,7 +61,7 @@ func (v *replicaChecker) Applies(
 		time.Sleep(v.duration(entry))
 	}
 	e := v.note(g, index, term, hashOf(entry))
-	o := &hashingSink{entry: e, inner: sink, hash: fnvOffset, halfway: func() { v.checkHidden(t, index, entry) }}
+	o := &hashingSink{entry: e, inner: sink, hash: fnv.New64a(), halfway: func() { v.checkHidden(t, index, entry) }}
 	if command.HasSessions(entry) && command.Count(entry) == 1 { // no workload exhausts the reply budget
 		o.dropped = func() { v.checkUnknownOutcome(g, index) }
 	}
@@ -84,7 +88,7 @@ func (v *replicaChecker) Applies(
 	before := g.Locks()
 	o.applied = func() {
 		if l := g.Locks(); l != nil {
-			o.hash = hashNumbers(o.hash, l.ID.Epoch, l.ID.Counter)
+			o.add(l.ID.Epoch, l.ID.Counter)
 		}
 		v.batches.applied(g, m, before)
 	}
@@ -95,10 +99,9 @@ func (v *replicaChecker) Applies(
 // operation can be a part of a batch whose first attempt had more. The session cannot tell which of
 // its results belongs to that part, so an unknown outcome is correct.
 func (v *replicaChecker) checkUnknownOutcome(g *statemachine.Group, index uint64) {
-	if !v.splitAt.IsZero() {
-		return
+	if v.splitAt.IsZero() {
+		v.w.fail("group %d has not stored the reply that a retry at index %d needs", g.ID(), index)
 	}
-	v.w.fail("group %d has not stored the reply that a retry at index %d needs", g.ID(), index)
 }
 
 // note compares an entry with what other replicas have applied at its index.
@@ -130,9 +133,8 @@ func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *
 	if o.applied != nil {
 		o.applied()
 	}
-	if o.entry.results == 0 {
-		o.entry.results = o.hash
-	} else if o.entry.results != o.hash {
+	o.entry.results = cmp.Or(o.entry.results, o.hash.Sum64())
+	if o.entry.results != o.hash.Sum64() {
 		v.w.fail("the entry at index %d of group %d has different results on two replicas", index, g.ID())
 	}
 }
@@ -141,7 +143,7 @@ func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *
 type hashingSink struct {
 	entry   *seenEntry
 	inner   command.Sink
-	hash    uint64
+	hash    hash.Hash64
 	halfway func() // called at the second result
 	dropped func() // called if a session no longer has the result; may be nil
 	applied func() // called after the entry; may be nil
@@ -149,7 +151,7 @@ type hashingSink struct {
 
 // Result implements command.Sink.
 func (o *hashingSink) Result(i int, r *command.Result) {
-	o.hash = hashNumbers(o.hash, uint64(r.Status)<<8|uint64(r.Kind), uint64(r.Int), r.Version, hashOf(r.Bytes))
+	o.add(uint64(r.Status)<<8|uint64(r.Kind), uint64(r.Int), r.Version, hashOf(r.Bytes))
 	if r.Status == wire.UnknownOutcome && o.dropped != nil {
 		o.dropped()
 	}
@@ -161,16 +163,9 @@ func (o *hashingSink) Result(i int, r *command.Result) {
 	}
 }
 
-const fnvOffset = 14695981039346656037
-
-func hashNumbers(hash uint64, numbers ...uint64) uint64 {
-	for _, n := range numbers {
-		for range 8 {
-			hash = (hash ^ n&0xff) * 1099511628211
-			n >>= 8
-		}
-	}
-	return hash
+// add adds numbers to the hash.
+func (o *hashingSink) add(numbers ...uint64) {
+	_ = binary.Write(o.hash, binary.LittleEndian, numbers) // a hash accepts every write
 }
 
 // valueOf returns a string as it is, and another type in the format of DUMP.

@@ -2,6 +2,7 @@ package world
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/tools/history"
@@ -33,19 +34,14 @@ func (r *Result) String() string {
 	if !r.Failed() {
 		return line
 	}
-	var b strings.Builder
-	for _, l := range r.lines {
-		fmt.Fprintln(&b, l)
-	}
-	fmt.Fprintln(&b, line)
+	report := slices.Concat(r.lines, []string{line})
 	for _, broken := range r.Broken {
-		fmt.Fprintf(&b, "BROKEN %s\n", broken)
+		report = append(report, "BROKEN "+broken)
 	}
 	if r.History.Verdict != history.Legal {
-		fmt.Fprintf(&b, "BROKEN the history is %v\n%s\n", r.History.Verdict, r.History.String())
+		report = append(report, fmt.Sprintf("BROKEN the history is %v\n%s", r.History.Verdict, r.History.String()))
 	}
-	fmt.Fprintf(&b, "faults: %s; features: %s\n", c.Faults, c.Features)
-	return b.String()
+	return fmt.Sprintf("%s\nfaults: %s; features: %s\n", strings.Join(report, "\n"), c.Faults, c.Features)
 }
 
 // shownLines is the number of lines of logs in a report.
@@ -60,12 +56,5 @@ func (r *Result) log(line string) {
 	}
 }
 
-// note adds an event to the hash (FNV-1a).
-func (r *Result) note(event string) {
-	if r.Hash == 0 {
-		r.Hash = 14695981039346656037
-	}
-	for i := range len(event) {
-		r.Hash = (r.Hash ^ uint64(event[i])) * 1099511628211
-	}
-}
+// note adds an event to the hash.
+func (r *Result) note(event string) { r.Hash = hashOf(fmt.Append(nil, r.Hash, event)) }

@@ -79,19 +79,10 @@ func (w *World) newestEpoch() (epoch uint64) {
 // startAll starts the machines that are off, and waits until the cluster has converged.
 func (w *World) startAll() bool {
 	for _, m := range w.present() {
-		if m.running == nil {
-			m.start()
-		}
+		m.start()
 	}
-	return w.ready() && w.allowMoves() && w.awaitConvergence()
-}
-
-// allowMoves lets three partitions for each node move at the same time.
-func (w *World) allowMoves() bool {
-	ctx, cancel := w.liveness()
-	defer cancel()
-	moves := strconv.Itoa(min(3*w.cfg.Nodes, 1000))
-	return w.eventually(ctx, "a setting", func() error { return w.operator.set("max-moves", moves) })
+	moves := strconv.Itoa(min(3*w.cfg.Nodes, 1000)) // three partitions for each node may move at the same time
+	return w.ready() && w.setEventually("max-moves", moves) && w.awaitConvergence()
 }
 
 // measureIdle counts what the nodes send without clients. A message is one write to a socket.

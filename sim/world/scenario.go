@@ -150,36 +150,50 @@ func (sc *Scenario) Check(nodes int) error {
 	if !slices.Contains([]string{"", "always", "everysec", "never"}, sc.Fsync) {
 		return fmt.Errorf("%q is no policy for fsync: always, everysec or never", sc.Fsync)
 	}
-	known := func(name string) bool { return placeOf(name) >= 1 && placeOf(name) <= nodes+sc.Spares }
-	for _, steps := range sc.Clients {
-		for _, st := range steps {
-			switch {
-			case !slices.Contains(Operations(), st.Do):
-				return fmt.Errorf("%q is no operation: %v", st.Do, Operations())
-			case st.usesAccounts() && len(sc.Accounts) == 0:
-				return fmt.Errorf("the operation %q needs accounts", st.Do)
-			case st.Node != "" && !known(st.Node):
-				return fmt.Errorf("there is no node %q", st.Node)
-			case st.AtMs < 0 || st.EachMs < 0 || st.AgeMs < 0:
-				return fmt.Errorf("the operation %q of %q has a negative time", st.Do, st.Key)
-			}
+	machines := nodes + sc.Spares
+	for _, st := range slices.Concat(sc.Clients...) {
+		if err := st.check(machines, sc.Accounts); err != nil {
+			return err
 		}
 	}
 	for _, f := range sc.Faults {
-		switch {
-		case !slices.Contains(FaultKinds(), f.What):
-			return fmt.Errorf("%q is no fault: %v", f.What, FaultKinds())
-		case f.AtMs < 0 || f.ForMs < 0:
-			return fmt.Errorf("the fault %q begins before 0 ms, or ends before it begins", f.What)
-		case f.Finish && (f.What != "link" || f.ForMs != 0):
-			return errors.New("only the fault link, without an end, can wait for a FINISH")
-		case !known(f.Node) && f.Node != "all":
-			return fmt.Errorf("the fault %q at %d ms: there is no node %q, only 1 to %d",
-				f.What, f.AtMs, f.Node, nodes+sc.Spares)
-		case (f.What == "link" || f.What == "split" || f.Peer != "") && !known(f.Peer):
-			return fmt.Errorf("the fault %q at %d ms needs a second node, from 1 to %d",
-				f.What, f.AtMs, nodes+sc.Spares)
+		if err := f.check(machines); err != nil {
+			return err
 		}
 	}
 	return sc.checkAccounts(nodes)
+}
+
+// isNode reports whether a name means one of so many machines.
+func isNode(name string, machines int) bool { return placeOf(name) >= 1 && placeOf(name) <= machines }
+
+func (st *Step) check(machines int, accounts []Account) error {
+	switch {
+	case !slices.Contains(Operations(), st.Do):
+		return fmt.Errorf("%q is no operation: %v", st.Do, Operations())
+	case st.usesAccounts() && len(accounts) == 0:
+		return fmt.Errorf("the operation %q needs accounts", st.Do)
+	case st.Node != "" && !isNode(st.Node, machines):
+		return fmt.Errorf("there is no node %q", st.Node)
+	case min(st.AtMs, st.EachMs, st.AgeMs) < 0:
+		return fmt.Errorf("the operation %q of %q has a negative time", st.Do, st.Key)
+	}
+	return nil
+}
+
+func (f *ScheduledFault) check(machines int) error {
+	hasPeer := f.What == "link" || f.What == "split" || f.Peer != ""
+	switch {
+	case !slices.Contains(FaultKinds(), f.What):
+		return fmt.Errorf("%q is no fault: %v", f.What, FaultKinds())
+	case f.AtMs < 0 || f.ForMs < 0:
+		return fmt.Errorf("the fault %q begins before 0 ms, or ends before it begins", f.What)
+	case f.Finish && (f.What != "link" || f.ForMs != 0):
+		return errors.New("only the fault link, without an end, can wait for a FINISH")
+	case f.Node != "all" && !isNode(f.Node, machines):
+		return fmt.Errorf("the fault %q at %d ms: there is no node %q, only 1 to %d", f.What, f.AtMs, f.Node, machines)
+	case hasPeer && !isNode(f.Peer, machines):
+		return fmt.Errorf("the fault %q at %d ms needs a second node, from 1 to %d", f.What, f.AtMs, machines)
+	}
+	return nil
 }

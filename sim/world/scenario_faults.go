@@ -6,12 +6,9 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"io"
-	"path"
 	"slices"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
@@ -63,7 +60,7 @@ func (s *stage) injectFault(f ScheduledFault, m *machine) (end func()) {
 		return m.start
 	case "flip":
 		m.kill()
-		if err := flipText(m.disk.mem, f.Text); err != nil {
+		if err := m.disk.flipText(f.Text); err != nil {
 			s.w.fail("node %d: %s%v", m.number, NoFlip, err)
 		}
 		return m.start
@@ -123,25 +120,15 @@ func (s *stage) cut(paths [][2]string, change int) {
 }
 
 // flipText flips the lowest bit of the last byte of a text in the log.
-func flipText(fs vfs.FS, text string) error {
-	names, err := fs.List(logDir)
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		f, err := fs.OpenReadWrite(path.Join(logDir, name))
+func (d *disk) flipText(text string) error {
+	for _, name := range d.filesIn(logDir) {
+		content, err := contentOf(d.mem, name)
 		if err != nil {
 			return err
 		}
-		defer f.Close()
-		b, err := io.ReadAll(io.NewSectionReader(f, 0, unlimited))
-		if err != nil {
-			return err
-		}
-		if at := bytes.Index(b, []byte(text)); at >= 0 && text != "" {
-			at += len(text) - 1
-			_, err = f.WriteAt([]byte{b[at] ^ 1}, int64(at))
-			return errors.Join(err, f.Sync())
+		if at := bytes.Index(content, []byte(text)); at >= 0 && text != "" {
+			content[at+len(text)-1] ^= 1
+			return overwrite(d.mem, name, content)
 		}
 	}
 	return errors.New("the text is not in the log")

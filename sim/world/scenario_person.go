@@ -141,7 +141,8 @@ func (p *person) lock(ctx context.Context) history.Reply {
 func (p *person) asks(r *Request) {
 	p.attempt = r
 	time.AfterFunc(ClientTimeout, func() {
-		if p.attempt != r || (p.reply != nil && p.reply.Request == r && p.reply.Arrived != 0) {
+		answered := p.reply != nil && p.reply.Request == r && p.reply.Arrived != 0
+		if p.attempt != r || answered {
 			return
 		}
 		w := p.s.w

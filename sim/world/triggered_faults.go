@@ -36,12 +36,8 @@ type triggeredFault struct {
 // that clients can see it.
 var triggeredFaults = []fault{
 	{kindLinks, "messages late", func(w *World, m *machine) {
-		from := m.address
-		to := w.other(m).address
-		w.net.SetPath(from, to, simnet.Path{Latency: w.short()})
-		end := func() { w.net.SetPath(from, to, normal) }
+		end := w.changePath(m.address, w.other(m).address, simnet.Path{Latency: w.short()})
 		w.later(w.short(), end)
-		w.faultEnders = append(w.faultEnders, end)
 	}},
 	{kindStalls, "short disk stall", func(w *World, m *machine) { m.disk.stall = time.Now().Add(w.short()) }},
 	{kindPauses, "long pause", func(w *World, m *machine) { m.pause(time.Second + w.short()) }},

@@ -14,7 +14,7 @@ import (
 )
 
 // verify starts a round of the consistency check. checkComparison sees the results.
-func (o *operator) verify(*machine) { _ = o.ask(wire.AdminRequest{Op: wire.AdminVerify}) }
+func (o *operator) verify(*machine) { _ = o.order(wire.AdminVerify) }
 
 // replaceReplica replaces a replica on m. That is a loss of m's data, which only one machine may have.
 func (o *operator) replaceReplica(m *machine) {

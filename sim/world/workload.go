@@ -17,7 +17,7 @@ import (
 // To add one, write a file workload_NAME.go, and add it to startWorkloads and features_workload.go.
 // Prove with a patch in sim/mutants that its checker can fail.
 type workload interface {
-	// run works until ctx ends. Requests in progress may take longer.
+	// run works until ctx ends, or starts users who do (user.start). Requests in progress may take longer.
 	run(ctx context.Context)
 	// check is called after run, when the cluster has recovered.
 	check(ctx context.Context)
@@ -70,7 +70,7 @@ func (w *World) startWorkloads(ctx context.Context) {
 		case featurePipelines:
 			start(&pipelines{w: w})
 		case featureLogins:
-			w.workloads.logins = &logins{admin: w.newUser(name, 0).speakRedis(clientPort)}
+			w.workloads.logins = &logins{admin: w.newRedisUser(name, 0)}
 			start(w.workloads.logins)
 		case featureExpiry:
 			start(&expiry{user: w.newUser(name, 1)})

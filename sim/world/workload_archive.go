@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -100,11 +99,11 @@ func (l *archives) remove(name string) {
 func (l *archives) usableUntil() (time.Duration, error) {
 	asked := l.w.rec.Now()
 	s, err := l.w.operator.status()
-	if a := s.Archive; err == nil && (a == nil || !a.Complete || a.Problem != "" || a.Error != "") {
-		err = fmt.Errorf("its status is %+v", a)
-	}
 	if err != nil {
 		return 0, err
+	}
+	if a := s.Archive; a == nil || !a.Complete || a.Problem+a.Error != "" {
+		return 0, fmt.Errorf("its status is %+v", a)
 	}
 	return asked - time.Duration(s.Archive.LagMs)*time.Millisecond, nil
 }
@@ -134,9 +133,9 @@ func (l *archives) restore() (c claim, verified bool, err error) {
 
 // sample restores the archive, and keeps the state with what verify and the status have said about it.
 func (l *archives) sample() {
-	trusted := time.Since(l.lostAt) > noticeLoss
+	lossNoticed := time.Since(l.lostAt) > noticeLoss
 	until, unusable := l.usableUntil()
-	trusted = trusted && unusable == nil
+	trusted := lossNoticed && unusable == nil
 	c, verified, err := l.restore()
 	if err != nil && trusted {
 		// A node that does not answer delays the status by seconds, and a full disk may cause a gap meanwhile.
@@ -145,7 +144,8 @@ func (l *archives) sample() {
 		trusted = unusable == nil
 		c, verified, err = l.restore()
 	}
-	if err != nil && (verified || trusted || errors.Is(err, archive.ErrFork)) {
+	mustSucceed := verified || trusted
+	if (err != nil && mustSucceed) || errors.Is(err, archive.ErrFork) {
 		l.w.fail("the archive cannot be restored (verified: %t, usable by its status: %t): %v", verified, trusted, err)
 	}
 	if trusted {
@@ -212,7 +212,7 @@ func (l *archives) checkRewind(want int64) {
 		w.fail("the fork of the archive does not end")
 		return
 	}
-	if c, _, err := l.restore(); err != nil || fmt.Sprint(c.state[rewoundKey]) != "["+strconv.FormatInt(want, 10)+"]" {
+	if c, _, err := l.restore(); err != nil || fmt.Sprint(c.state[rewoundKey]) != array(fmt.Sprint(want)) {
 		w.fail("the chosen timeline of the archive has %v instead of %d: %v", c.state[rewoundKey], want, err)
 	}
 	w.countEvent("archive: forks")

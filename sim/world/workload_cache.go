@@ -5,6 +5,7 @@ package world
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -110,19 +111,15 @@ func (l *cache) count(ctx context.Context, from, to int) (n int, ok bool) {
 		for i := first; i < to; i += cacheTags {
 			args = append(args, l.key(i))
 		}
-		ok = l.w.eventually(ctx, "counting the keys of the cache", func() error {
-			reply := l.send(ctx, args[1], true, args...)
-			some := 0
-			if err := errorOf(reply); err != nil {
-				return err
-			}
-			_, err := fmt.Sscan(reply.Got, &some)
-			n += some
-			return err
-		})
+		got, ok := l.readEventually(ctx, args[1], args...)
 		if !ok {
 			return 0, false
 		}
+		some, err := strconv.Atoi(got)
+		if err != nil {
+			l.w.fail("EXISTS of the cache's keys has returned %s", got)
+		}
+		n += some
 	}
 	return n, true
 }

@@ -3,11 +3,11 @@
 package world
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
@@ -30,17 +30,12 @@ const (
 
 func (l *databases) run(ctx context.Context) {
 	l.rec = history.NewRecorder(l.w.rec.Now)
-	var all sync.WaitGroup
 	for i := range 2 {
-		u := l.w.newUser(featureDatabases, i).speakRedis(clientPort)
-		all.Go(func() {
-			u.repeat(ctx, func(ctx context.Context) {
-				l.write(ctx, u)
-				l.read(ctx, u)
-			})
+		l.w.newRedisUser(featureDatabases, i).start(ctx, func(ctx context.Context, u *user) {
+			l.write(ctx, u)
+			l.read(ctx, u)
 		})
 	}
-	all.Wait()
 }
 
 func (l *databases) write(ctx context.Context, u *user) {
@@ -97,7 +92,7 @@ func (l *databases) send(
 
 func (l *databases) check(ctx context.Context) {
 	l.w.correctClocks()
-	u := l.w.newUser(featureDatabases, 0).speakRedis(clientPort)
+	u := l.w.newRedisUser(featureDatabases, 0)
 	l.w.eventually(ctx, "reading a database", func() error { return errorOf(l.read(ctx, u)) })
 	l.w.checkObject(featureDatabases, l.rec.History(), databasesModel)
 }
@@ -105,11 +100,8 @@ func (l *databases) check(ctx context.Context) {
 // databasesModel is the model of both databases. For each, the state has the common value of its
 // keys, and that of the key "extra".
 func databasesModel(state, request string) (reply, next string) {
-	values := strings.Fields(state)
+	values := strings.Fields(cmp.Or(state, "nil nil nil nil"))
 	args := strings.Fields(request)
-	if state == "" {
-		values = []string{"nil", "nil", "nil", "nil"}
-	}
 	keys := len(strings.Fields(databaseKeys))
 	count := 0
 	if values[0] != "nil" {
@@ -126,11 +118,10 @@ func databasesModel(state, request string) (reply, next string) {
 		values[1] = "x"
 	case "swapdb":
 		values = slices.Concat(values[2:], values[:2])
-	case "flushdb":
-		values[0] = "nil"
-		values[1] = "nil"
 	case "clear":
 		reply = fmt.Sprint(count)
+		fallthrough
+	case "flushdb":
 		values[0] = "nil"
 		values[1] = "nil"
 	case "count":

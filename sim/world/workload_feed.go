@@ -28,7 +28,7 @@ func newFeed(r *replay) *feed {
 	for i := range keys {
 		l.keys = append(l.keys, keyBetween("feed", i*ring.Slots/keys, (i+1)*ring.Slots/keys-1))
 	}
-	r.observers = append(r.observers, l.compareKeys)
+	r.afterEach = l.compareKeys
 	return l
 }
 
@@ -75,28 +75,31 @@ func (l *feed) readCommands(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			own := slices.DeleteFunc(t.Commands, func(c client.Command) bool {
-				return len(c.Keys) != 1 || !slices.Contains(l.keys, c.Keys[0])
-			})
-			if len(own) == 0 {
-				continue
-			}
-			writes := map[string]int{} // a batch may also have an earlier MSET, whose client has given up
-			for _, c := range own {
-				writes[string(c.Args[2])]++
-			}
+			writes := l.countWrites(t.Commands)
 			for _, value := range slices.Sorted(maps.Keys(writes)) {
 				if writes[value] != len(l.keys) || seen[value] {
 					return fmt.Errorf("it has %d of the writes of %s; a repetition: %v", writes[value], value, seen[value])
 				}
 				seen[value] = true
 			}
-			if l.rng.IntN(5) == 0 {
+			if len(writes) > 0 && l.rng.IntN(5) == 0 {
 				break
 			}
 		}
 	}
 	return err
+}
+
+// countWrites counts the writes to the workload's keys, by value. A transaction can have several values, because a
+// batch may include an earlier MSET whose client has given up.
+func (l *feed) countWrites(commands []client.Command) map[string]int {
+	writes := map[string]int{}
+	for _, c := range commands {
+		if len(c.Keys) == 1 && slices.Contains(l.keys, c.Keys[0]) {
+			writes[string(c.Args[2])]++
+		}
+	}
+	return writes
 }
 
 // isPassing reports whether the client could not get the topology.

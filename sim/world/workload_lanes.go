@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/tools/history"
@@ -32,15 +31,10 @@ const (
 )
 
 func (l lanes) run(ctx context.Context) {
-	var all sync.WaitGroup
-	start := func(u *user, step func(visit)) {
-		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { step(visit{u, l.current(), ctx}) }) })
-	}
 	for i, port := range []string{clusterPort, clientPort} {
-		start(l.w.newUser(l.name, i).speakRedis(port), func(v visit) { v.sendScripts(i) })
+		l.start(ctx, l.w.newUser(l.name, i).speakRedis(port), func(v visit) { v.sendScripts(i) })
 	}
-	start(l.w.newUser(l.name, 2), disturbLanes)
-	all.Wait()
+	l.start(ctx, l.w.newUser(l.name, 2), disturbLanes)
 }
 
 // laneKey returns the first key more often than the others, so that neighbouring requests meet.
@@ -65,9 +59,8 @@ func (v visit) sendScripts(connection int) {
 		name := pick(v.rng, []string{"swap", "claim", "claim", "take", "take", "peek"})
 		key := v.laneKey()
 		value := v.value()
-		op := history.Op{Client: v.number, Kind: history.Do, Key: v.key}
-		op.Value = fmt.Sprintf("%s %s %s %d", name, key, value, connection)
-		calls = append(calls, v.rec.Begin(op))
+		request := fmt.Sprintf("%s %s %s %d", name, key, value, connection)
+		calls = append(calls, v.rec.Begin(history.Op{Client: v.number, Kind: history.Do, Key: v.key, Value: request}))
 		v.redis.write(deadline, "eval", laneScripts[name], "1", key, value)
 		time.Sleep(v.upTo(laneGap))
 	}

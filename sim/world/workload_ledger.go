@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
@@ -41,6 +40,14 @@ type item struct {
 	deleting, deleted time.Duration // when it was sent, and acknowledged
 }
 
+// mustExist reports whether a read that has started at a time must find the item.
+func (it item) mustExist(since time.Duration) bool {
+	return it.created != 0 && it.created < since && it.deleting == 0
+}
+
+// mustBeGone reports whether a read that has started at a time must not find the item.
+func (it item) mustBeGone(since time.Duration) bool { return it.deleted != 0 && it.deleted < since }
+
 const pairPrefix, itemPrefix = "pair-", "item-"
 
 func itemKey(i int) string { return itemPrefix + strconv.Itoa(i) }
@@ -55,8 +62,7 @@ func newLedger(w *World) *ledger {
 }
 
 func (l *ledger) run(ctx context.Context) {
-	var all sync.WaitGroup
-	all.Go(func() { l.repeat(ctx, l.increment) })
+	l.start(ctx, l.increment)
 	l.repeat(ctx, func(ctx context.Context) {
 		if l.rng.IntN(2) == 0 {
 			l.changeItems(ctx)
@@ -64,10 +70,9 @@ func (l *ledger) run(ctx context.Context) {
 			_, _ = l.readPair(ctx, &l.pairs[l.rng.IntN(len(l.pairs))]) // may fail during faults
 		}
 	})
-	all.Wait()
 }
 
-func (l *ledger) increment(ctx context.Context) {
+func (l *ledger) increment(ctx context.Context, _ *user) {
 	p := &l.pairs[l.rng.IntN(len(l.pairs))]
 	var b client.Batch
 	b.Increment(p.keys[0], 1)
@@ -171,13 +176,12 @@ func (l *ledger) checkCopy(reader string, since mark, got map[string]client.Entr
 			l.checkCounter(reader, &l.pairs[i], counted(got[key].Value), since.least[i])
 		}
 	}
-	before := func(t time.Duration) bool { return t != 0 && t < since.time }
 	for i, it := range l.items {
 		switch e, found := got[itemKey(i)]; {
-		case !found && before(it.created) && it.deleting == 0:
+		case !found && it.mustExist(since.time):
 			l.w.fail("%s that began at %v lacks %s, which was created at %v",
 				reader, since.time, itemKey(i), it.created)
-		case found && before(it.deleted):
+		case found && it.mustBeGone(since.time):
 			l.w.fail("%s that began at %v has %s, which was deleted at %v", reader, since.time, e.Key, it.deleted)
 		case found && string(e.Value) != e.Key:
 			l.w.fail("%s has the value %q for %s", reader, e.Value, e.Key)

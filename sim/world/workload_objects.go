@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
@@ -56,13 +55,14 @@ func (l *objects) current() *object {
 }
 
 func (l *objects) run(ctx context.Context) {
-	var all sync.WaitGroup
-	for _, u := range []*user{
-		l.w.newUser(l.name, 0), l.w.newUser(l.name, 1), l.w.newUser(l.name, 2).speakRedis(clientPort),
-	} {
-		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { l.step(visit{u, l.current(), ctx}) }) })
-	}
-	all.Wait()
+	l.start(ctx, l.w.newUser(l.name, 0), l.step)
+	l.start(ctx, l.w.newUser(l.name, 1), l.step)
+	l.start(ctx, l.w.newRedisUser(l.name, 2), l.step)
+}
+
+// start lets a user visit the current object at each beat.
+func (l *objects) start(ctx context.Context, u *user, step func(visit)) {
+	u.start(ctx, func(ctx context.Context, u *user) { step(visit{u, l.current(), ctx}) })
 }
 
 func (l *objects) check(ctx context.Context) {
@@ -89,7 +89,7 @@ type visit struct {
 func (v visit) record(kind history.Kind, request string, do func() history.Reply) history.Reply {
 	call := v.rec.Begin(history.Op{Client: v.number, Kind: kind, Key: v.key, Value: request})
 	reply := do()
-	reply.Got = strings.ReplaceAll(reply.Got, largeFiller(), largeMark)
+	reply.Got = strings.ReplaceAll(reply.Got, largeFiller, largeMark)
 	call.End(reply)
 	v.w.log.Debug("REQUEST", "client", v.number, "key", v.key, "request", request,
 		"outcome", reply.Outcome, "reply", reply.Got+reply.Error)
@@ -110,15 +110,15 @@ func (v visit) write(format string, args ...any) history.Reply {
 
 func (v visit) command(kind history.Kind, text string) history.Reply {
 	text = strings.ReplaceAll(text, "@", v.key)
-	args := strings.Fields(strings.ReplaceAll(text, largeMark, largeFiller()))
+	args := strings.Fields(strings.ReplaceAll(text, largeMark, largeFiller))
 	return v.record(kind, text, func() history.Reply { return v.send(v.ctx, v.key, !kind.Writes(), args...) })
 }
 
 // largeMark stands for largeFiller in requests, replies and models, which so stay short.
 const largeMark = "…"
 
-// largeFiller returns the end of a large value. A reply with it counts as large for a session.
-func largeFiller() string { return strings.Repeat("_", 5000) }
+// largeFiller is the end of a large value. A reply with it counts as large for a session.
+var largeFiller = strings.Repeat("_", 5000)
 
 // checkObject fails the run if a model cannot explain a history of a workload.
 func (w *World) checkObject(workload string, h history.History, model history.Object) {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
@@ -32,8 +31,8 @@ type pipelines struct {
 // pushedList is a list that one connection fills in one round.
 type pushedList struct {
 	key    string
-	pushes []push // the element of each is its index
-	length int    // the highest that a reply has shown
+	pushes []*push // the element of each is its index
+	length int     // the highest that a reply has shown
 }
 
 type push struct {
@@ -78,20 +77,16 @@ func mixedPush(u *user, key, element string) [][]string {
 }
 
 func (l *pipelines) run(ctx context.Context) {
-	var all sync.WaitGroup
 	for i := range 4 {
-		u := l.w.newUser(featurePipelines, i).speakRedis(clientPort)
-		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { l.fill(ctx, u, min(i, mixedPushes)) }) })
+		style := min(i, mixedPushes)
+		l.w.newRedisUser(featurePipelines, i).start(ctx, func(ctx context.Context, u *user) { l.fill(ctx, u, style) })
 	}
-	reader := l.w.newUser(featurePipelines, 4).speakRedis(clientPort)
-	all.Go(func() { reader.repeat(ctx, func(ctx context.Context) { l.measure(ctx, reader) }) })
-	writer := l.w.newUser(featurePipelines, 5)
-	all.Go(func() { writer.repeat(ctx, writer.putAtOnce) })
-	all.Wait()
+	l.w.newRedisUser(featurePipelines, 4).start(ctx, l.measure)
+	l.w.newUser(featurePipelines, 5).start(ctx, putConcurrently)
 }
 
-// putAtOnce sends native writes to one key together. They could share a log entry, but no version.
-func (u *user) putAtOnce(ctx context.Context) {
+// putConcurrently sends two native writes to one key. They may share a log entry, but not a version.
+func putConcurrently(ctx context.Context, u *user) {
 	var versions [2]uint64 // 0 after an error
 	var all sync.WaitGroup
 	for i := range versions {
@@ -157,50 +152,57 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 		}
 		var commands []byte
 		for range 1 + u.rng.IntN(4) {
-			p := push{group: group}
-			element := fmt.Sprint(len(list.pushes))
-			lines := [][]string{append(pick(u.rng, ways), list.key, element)}
-			if style == mixedPushes {
-				lines = mixedPush(u, list.key, element)
+			for _, args := range list.addPush(u, style, group, ways) {
+				commands = resp.AppendCommand(commands, args)
 			}
-			for _, line := range lines {
-				commands = resp.AppendCommand(commands, line)
-			}
-			p.ahead = len(lines) - 1
-			if style != scriptedPushes && u.rng.IntN(2) == 0 {
-				p.marker = fmt.Sprintf("{%s}%0*d", list.key, u.rng.IntN(4), len(list.pushes)) // of any length
-				commands = resp.AppendCommand(commands, []string{"set", p.marker, "1"})
-				commands = resp.AppendCommand(commands, []string{"llen", list.key})
-			}
-			list.pushes = append(list.pushes, p)
 		}
-		_ = c.conn.SetWriteDeadline(deadline)
-		_, _ = c.conn.Write(commands) // after an error there is no reply
+		c.writeRaw(deadline, commands)
 		time.Sleep(u.upTo(pushGap))
 	}
+	l.receiveReplies(c, list, deadline)
+}
+
+// addPush adds a push to the list, and returns its commands. ways has the beginnings of commands that push.
+func (list *pushedList) addPush(u *user, style, group int, ways [][]string) [][]string {
+	element := fmt.Sprint(len(list.pushes))
+	commands := [][]string{append(pick(u.rng, ways), list.key, element)}
+	if style == mixedPushes {
+		commands = mixedPush(u, list.key, element)
+	}
+	p := &push{group: group, ahead: len(commands) - 1}
+	if style != scriptedPushes && u.rng.IntN(2) == 0 {
+		p.marker = fmt.Sprintf("{%s}%0*d", list.key, u.rng.IntN(4), len(list.pushes)) // of any length
+		commands = append(commands, []string{"set", p.marker, "1"}, []string{"llen", list.key})
+	}
+	list.pushes = append(list.pushes, p)
+	return commands
+}
+
+// receiveReplies reads the replies to all pushes of a list, and checks the lengths in them.
+func (l *pipelines) receiveReplies(c *redisConn, list *pushedList, deadline time.Time) {
 	pushed := 0 // the length that the latest acknowledged push has returned
-	for i := range list.pushes {
-		for range list.pushes[i].ahead {
+	for i, p := range list.pushes {
+		for range p.ahead {
 			c.receive(deadline)
 		}
-		reply := c.receive(deadline)
-		reply.Got = strings.Trim(reply.Got, "[OK ]") // EXEC returns [7] or [OK 7]
-		if strings.HasPrefix(reply.Error, "!NOSCRIPT") {
+		p.reply = c.receive(deadline)
+		p.reply.Got = strings.Trim(p.reply.Got, "[OK ]") // EXEC returns [7] or [OK 7]
+		// NOSCRIPT is a definite answer, so redisReply puts it into Got.
+		if strings.HasPrefix(p.reply.Got, "!NOSCRIPT") {
 			l.w.fail("%s: the proxy has not sent the source of a script", list.key)
 		}
-		if reply.Outcome == history.OK {
-			pushed = integer(reply.Got)
+		if p.reply.Outcome == history.OK {
+			pushed = integer(p.reply.Got)
 			list.length = max(list.length, pushed)
 		}
-		list.pushes[i].reply = reply
-		l.w.countEvent(featurePipelines + ": " + string(reply.Outcome))
-		if list.pushes[i].marker == "" {
+		l.w.countEvent(featurePipelines + ": " + string(p.reply.Outcome))
+		if p.marker == "" {
 			continue
 		}
-		list.pushes[i].marked = c.receive(deadline).Outcome == history.OK
+		p.marked = c.receive(deadline).Outcome == history.OK
 		seen := c.receive(deadline)
-		if seen.Outcome == history.OK && (integer(seen.Got) < pushed || integer(seen.Got) > i+1) {
-			l.w.fail("%s has the length %s behind the push of %d, after %d", list.key, seen.Got, i, pushed)
+		if length := integer(seen.Got); seen.Outcome == history.OK && (length < pushed || length > i+1) {
+			l.w.fail("%s has the length %d behind the push of %d, after %d", list.key, length, i, pushed)
 		}
 	}
 }
@@ -213,28 +215,24 @@ func (l *pipelines) isolate(m *machine) {
 	for _, other := range w.others(m) {
 		from := m.address
 		to := other.address
-		w.net.SetPath(from, to, simnet.Path{Cut: true})
+		w.changePath(from, to, cutPath)
 		w.later(pushGap, func() { w.net.Reset(from, to) })
-		w.faultEnders = append(w.faultEnders, func() { w.net.SetPath(from, to, normal) })
 	}
 }
 
 func (l *pipelines) check(ctx context.Context) {
 	u := l.w.newUser(featurePipelines, 0)
 	for _, list := range l.lists {
-		var got history.Reply
-		read := func(args ...string) bool {
-			return l.w.eventually(ctx, "reading "+list.key, func() error {
-				got = u.send(ctx, list.key, true, args...)
-				return errorOf(got)
-			})
-		}
 		newest := 0
 		for _, p := range list.pushes {
-			if !p.marked || !read("vega", "version", p.marker) {
+			if !p.marked {
 				continue
 			}
-			version := integer(strings.Trim(got.Got, "[]"))
+			got, ok := u.readEventually(ctx, list.key, "vega", "version", p.marker)
+			if !ok {
+				return
+			}
+			version := integer(strings.Trim(got, "[]"))
 			passedBatch := slices.ContainsFunc(l.w.replicaChecker.besideBatch, func(entry string) bool {
 				return strings.Contains(entry, p.marker)
 			})
@@ -243,12 +241,13 @@ func (l *pipelines) check(ctx context.Context) {
 			}
 			newest = version
 		}
-		if !read("lrange", list.key, "0", "-1") {
+		got, ok := u.readEventually(ctx, list.key, "lrange", list.key, "0", "-1")
+		if !ok {
 			return
 		}
-		l.w.result.note(list.key + got.Got)
-		if problem := list.problem(strings.Fields(strings.Trim(got.Got, "[]"))); problem != "" {
-			l.w.fail("%s is %s: %s", list.key, got.Got, problem)
+		l.w.result.note(list.key + got)
+		if problem := list.problem(strings.Fields(strings.Trim(got, "[]"))); problem != "" {
+			l.w.fail("%s is %s: %s", list.key, got, problem)
 		}
 	}
 }

@@ -70,13 +70,11 @@ func queueModel(state, request string) (reply, next string) {
 	at := 0
 	switch args[0] {
 	case "lrange":
-		return "[" + state + "]", state
+		return array(state), state
 	case "rpush":
-		list = append(list, args[2])
-		return strconv.Itoa(len(list)), strings.Join(list, " ")
+		return strconv.Itoa(len(list) + 1), strings.TrimSpace(state + " " + args[2])
 	case "lpush":
-		list = append([]string{args[2]}, list...)
-		return strconv.Itoa(len(list)), strings.Join(list, " ")
+		return strconv.Itoa(len(list) + 1), strings.TrimSpace(args[2] + " " + state)
 	case "rpop":
 		at = len(list) - 1
 	}
@@ -93,7 +91,7 @@ func queueModel(state, request string) (reply, next string) {
 	case "lmove":
 		list = append(list, reply)
 	case "blpop":
-		reply = "[" + args[1] + " " + reply + "]"
+		reply = array(args[1], reply)
 	}
 	return reply, strings.Join(list, " ")
 }
@@ -108,7 +106,7 @@ type blockedPops struct {
 func (l *blockedPops) key(i int) string { return fmt.Sprintf("wake-%d-%d", l.w.cfg.Seed%100, i) }
 
 func (l *blockedPops) run(context.Context) {
-	l.asleep = [2]*user{l.w.newUser("sleeper", 0), l.w.newUser("sleeper", 1).speakRedis(clientPort)}
+	l.asleep = [2]*user{l.w.newUser("sleeper", 0), l.w.newRedisUser("sleeper", 1)}
 	for i, u := range l.asleep {
 		go func() {
 			for u.blockingPop(l.key(i), time.Hour).Outcome != history.OK {

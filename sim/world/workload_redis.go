@@ -35,6 +35,11 @@ func (u *user) speakRedis(port string) *user {
 	return u
 }
 
+// newRedisUser returns a user who sends Redis commands to client ports.
+func (w *World) newRedisUser(workload string, i int) *user {
+	return w.newUser(workload, i).speakRedis(clientPort)
+}
+
 func (c *redisConn) connect(ctx context.Context) error {
 	if c.conn != nil {
 		return nil
@@ -78,8 +83,13 @@ func (c *redisConn) do(ctx context.Context, args ...string) history.Reply {
 
 // write sends a command on an open connection.
 func (c *redisConn) write(deadline time.Time, args ...string) {
+	c.writeRaw(deadline, resp.AppendCommand(nil, args))
+}
+
+// writeRaw sends encoded commands with one write.
+func (c *redisConn) writeRaw(deadline time.Time, commands []byte) {
 	_ = c.conn.SetWriteDeadline(deadline)
-	_, _ = c.conn.Write(resp.AppendCommand(nil, args)) // after an error there is no reply
+	_, _ = c.conn.Write(commands) // after an error there is no reply
 }
 
 // receive waits for a reply or a message.
@@ -113,10 +123,10 @@ func redisReply(text string) history.Reply {
 // readPlain reads a reply and returns it as text: 3, nil, OK, [a [b c]], !ERR syntax error.
 func readPlain(in *resp.ReplyReader) (string, error) {
 	v, err := in.ReadValue()
-	return plainText(&v), err
+	return plainText(v), err
 }
 
-func plainText(v *resp.Value) string {
+func plainText(v resp.Value) string {
 	switch {
 	case v.Null:
 		return "nil"
@@ -128,8 +138,8 @@ func plainText(v *resp.Value) string {
 		return strings.TrimSpace(string(v.Bulk))
 	}
 	var all []string
-	for i := range v.Elements {
-		all = append(all, plainText(&v.Elements[i]))
+	for _, element := range v.Elements {
+		all = append(all, plainText(element))
 	}
 	return array(all...)
 }

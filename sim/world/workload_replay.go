@@ -4,6 +4,7 @@ package world
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,8 +30,8 @@ type replay struct {
 	tables  map[int]*store.Table
 	lost    bool // no node has the next records
 	stop    context.CancelFunc
-	// observers are called after each transaction. An error fails the run.
-	observers []func() error
+	// afterEach is called after each transaction. An error fails the run.
+	afterEach func() error
 }
 
 func newReplay(w *World) *replay {
@@ -89,12 +90,7 @@ func (l *replay) apply(t *changelog.Transaction) error {
 	if t.Partial && !l.w.mayLoseChangeLog() { // a reader needs no lost part that has changed nothing
 		return fmt.Errorf("at %v, it has half of a transaction", l.merger.Position())
 	}
-	for _, observe := range l.observers {
-		if err := observe(); err != nil {
-			return err
-		}
-	}
-	return nil
+	return l.afterEach()
 }
 
 // find returns a copy of a key in the tables.
@@ -164,30 +160,32 @@ func (l *replay) check(ctx context.Context) {
 
 // compare returns an error unless the tables have the entries of a scan. Keys that may have expired do not count.
 func (l *replay) compare(want map[string]client.Entry) (err error) {
+	unseen := maps.Clone(want)
 	for _, number := range slices.Sorted(maps.Keys(l.tables)) { // splits may arrive in any order
-		table := l.tables[number]
-		for _, key := range slices.CompactFunc(keysOf(table), bytes.Equal) {
-			withEntry(table, key, func(_ *store.Stripe, _ uint64, e *store.Entry) {
-				w, found := want[string(key)]
-				value := valueOf(e)
-				expiresAt := time.UnixMilli(e.ExpireAt)
-				switch {
-				case e.Definitions() != nil: // no scan shows them
-				case !found && e.ExpireAt != 0 && time.Until(expiresAt) <= l.w.skew.ahead+time.Second:
-				case !found || w.Version != e.Version || !bytes.Equal(w.Value, value) ||
-					(e.ExpireAt != 0 && !w.ExpiresAt.Equal(expiresAt)):
-					err = fmt.Errorf("it has %q in version %d with %.80q, and the cluster %+v", key, e.Version, value, w)
-				default:
-					w.Key = "" // compared
-					want[string(key)] = w
+		for _, key := range keysOf(l.tables[number]) {
+			withEntry(l.tables[number], key, func(_ *store.Stripe, _ uint64, e *store.Entry) {
+				delete(unseen, string(key))
+				if w, found := want[string(key)]; !l.matches(e, w, found) {
+					err = fmt.Errorf("it has %q in version %d with %.80q, and the cluster %+v", key, e.Version, valueOf(e), w)
 				}
 			})
 		}
 	}
-	for key, e := range want {
-		if e.Key != "" && err == nil {
-			return fmt.Errorf("it lacks %q, and is at %v", key, l.merger.Position())
-		}
+	for key := range unseen {
+		err = cmp.Or(err, fmt.Errorf("it lacks %q, and is at %v", key, l.merger.Position()))
 	}
 	return err
+}
+
+// matches reports whether a replayed entry agrees with the result of a scan.
+func (l *replay) matches(e *store.Entry, scanned client.Entry, found bool) bool {
+	expiresAt := time.UnixMilli(e.ExpireAt)
+	switch {
+	case e.Definitions() != nil: // no scan shows them
+		return true
+	case !found:
+		return e.ExpireAt != 0 && time.Until(expiresAt) <= l.w.skew.ahead+time.Second
+	}
+	sameExpiry := e.ExpireAt == 0 || scanned.ExpiresAt.Equal(expiresAt)
+	return sameExpiry && scanned.Version == e.Version && bytes.Equal(scanned.Value, valueOf(e))
 }

@@ -6,10 +6,8 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -71,11 +69,11 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	}
 	now := time.Now()
 	since := time.UnixMilli(st.ChangeLog.SinceMs)
-	if !w.mayLoseChangeLog() && since.After(now.Add(time.Second-shortRetention)) && since.After(l.writes[0].sent) {
+	required := now.Add(time.Second - shortRetention) // undo must reach back so far, if the disks have space
+	if !w.mayLoseChangeLog() && since.After(required) && since.After(l.writes[0].sent) {
 		w.fail("undo reaches back only %v, although the disks have space", now.Sub(since))
 	}
-	target := slices.MaxFunc([]time.Time{since, now.Add(time.Second - shortRetention), l.writes[0].sent.Add(beat)},
-		time.Time.Compare)
+	target := slices.MaxFunc([]time.Time{since, required, l.writes[0].sent.Add(beat)}, time.Time.Compare)
 	past, err := undo.Open(ctx, l.client)
 	if err != nil {
 		return err
@@ -94,15 +92,16 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	}
 	restored := -1
 	if fields := state[counterKey]; fields != nil {
-		restored, _ = strconv.Atoi(fields[0])
+		restored = integer(fields[0])
 	}
 	// A write without a reply may take effect after later ones. A transaction of another workload
 	// can keep a partition's last writes out.
 	const slack = requestTime
+	mayBeLate := restored >= 0 && l.writes[restored].acknowledged.IsZero()
 	for number, write := range l.writes {
 		tooNew := number == restored && write.sent.After(target.Add(2*time.Millisecond))
 		missed := number > restored && !write.acknowledged.IsZero() && write.acknowledged.Before(target.Add(-slack))
-		if tooNew || (missed && (restored < 0 || !l.writes[restored].acknowledged.IsZero())) {
+		if tooNew || (missed && !mayBeLate) {
 			w.fail("the state at %v has write %d, which write %d contradicts", target.Sub(w.began), restored, number)
 		}
 	}
@@ -149,12 +148,7 @@ func fileWith(fs vfs.FS, name, text string) string {
 			return found
 		}
 	}
-	f, err := fs.Open(name)
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
-	if content, _ := io.ReadAll(io.NewSectionReader(f, 0, unlimited)); bytes.Contains(content, []byte(text)) {
+	if content, _ := contentOf(fs, name); bytes.Contains(content, []byte(text)) { // a folder has no content
 		return name
 	}
 	return ""

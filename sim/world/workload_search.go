@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/tools/history"
@@ -55,15 +54,11 @@ func newSearches(w *World) *searches {
 }
 
 func (l *searches) run(ctx context.Context) {
-	var all sync.WaitGroup
-	start := func(u *user, step func(context.Context, *user)) {
-		all.Go(func() { u.repeat(ctx, func(ctx context.Context) { step(ctx, u) }) })
-	}
-	start(l.w.newUser(featureSearch, 0), l.increment)
-	start(l.w.newUser(featureSearch, 1), l.changeNotes)
-	start(l.w.newUser(featureSearch, 2).speakRedis(clientPort), l.changeIndexes)
+	l.w.newUser(featureSearch, 0).start(ctx, l.increment)
+	l.w.newUser(featureSearch, 1).start(ctx, l.changeNotes)
+	l.w.newRedisUser(featureSearch, 2).start(ctx, l.changeIndexes)
 	for i := 3; i < 6; i++ {
-		start(l.w.newUser(featureSearch, i).speakRedis(clientPort), func(ctx context.Context, u *user) {
+		l.w.newRedisUser(featureSearch, i).start(ctx, func(ctx context.Context, u *user) {
 			time.Sleep(u.upTo(10 * time.Millisecond)) // so that it meets each step of a two-phase commit
 			_ = l.search(ctx, u)                      // may fail during faults
 			if u.rng.IntN(4) == 0 {
@@ -71,7 +66,6 @@ func (l *searches) run(ctx context.Context) {
 			}
 		})
 	}
-	all.Wait()
 }
 
 func (l *searches) increment(ctx context.Context, u *user) {
@@ -197,14 +191,13 @@ func (l *searches) checkPairs(found map[string]int, from int, before [3]document
 
 func (l *searches) checkNotes(found map[string]int, since time.Duration, started time.Time) error {
 	const rounding = 3 * time.Millisecond
-	before := func(t time.Duration) bool { return t != 0 && t < since }
 	for _, n := range l.notes {
 		_, has := found[n.key]
 		mayHaveExpired := time.Until(n.expireAt) <= l.w.skew.ahead+rounding
 		switch late := started.Sub(n.expireAt); {
-		case !has && before(n.created) && n.deleting == 0 && !mayHaveExpired:
+		case !has && n.mustExist(since) && !mayHaveExpired:
 			return fmt.Errorf("it lacks %s, which was created at %v", n.key, n.created)
-		case has && before(n.deleted):
+		case has && n.mustBeGone(since):
 			return fmt.Errorf("it has %s, which was deleted at %v", n.key, n.deleted)
 		case has && late > l.w.skew.behind+rounding:
 			return fmt.Errorf("it has %s, %v after its expiry", n.key, late)
@@ -215,7 +208,7 @@ func (l *searches) checkNotes(found map[string]int, since time.Duration, started
 
 // check sends searches to random nodes, each until it has a result.
 func (l *searches) check(ctx context.Context) {
-	u := l.w.newUser(featureSearch, 6).speakRedis(clientPort)
+	u := l.w.newRedisUser(featureSearch, 6)
 	defer u.redis.close()
 	for range 2 * len(l.w.machines) {
 		l.w.eventually(ctx, "a search", func() error {

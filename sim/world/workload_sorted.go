@@ -5,6 +5,7 @@ package world
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,76 +40,60 @@ func sortedStep(v visit) {
 	}
 }
 
-// ranked is a member of a sorted set in the model.
-type ranked struct {
-	member string
-	score  int
-}
-
 // sortedModel is the model of a sorted set. The state has its members and scores as ZRANGE returns them.
 func sortedModel(state, request string) (reply, next string) {
 	words := strings.Fields(state)
+	scores := map[string]int{}
+	for pair := range slices.Chunk(words, 2) {
+		scores[pair[0]] = integer(pair[1])
+	}
 	args := strings.Fields(request)
-	var all []ranked
-	for i := 0; i < len(words); i += 2 {
-		score := integer(words[i+1])
-		all = append(all, ranked{words[i], score})
-	}
 	member := args[len(args)-1]
-	score := 0
-	if len(args) > 3 {
-		score = integer(args[len(args)-2])
-	}
-	at := slices.IndexFunc(all, func(r ranked) bool { return r.member == member })
+	score := integer(args[len(args)-2])
+	old, exists := scores[member]
+	reply = "0"
 	switch args[0] {
 	case "zrange":
-		return "[" + state + "]", state
+		return array(state), state
 	case "zcount":
-		least := integer(args[2])
-		return strconv.Itoa(len(slices.DeleteFunc(all, func(r ranked) bool { return r.score < least }))), state
+		maps.DeleteFunc(scores, func(_ string, other int) bool { return other < score })
+		return strconv.Itoa(len(scores)), state
 	case "zrank":
-		if at < 0 {
+		if !exists {
 			return "nil", state
 		}
-		return strconv.Itoa(at), state
-	case "zrem":
-		if at < 0 {
-			return "0", state
-		}
-		return "1", rankedText(slices.Delete(all, at, at+1))
+		return strconv.Itoa(slices.Index(words, member) / 2), state
 	case "zpopmin":
-		if len(all) == 0 {
-			return "[]", state
-		}
-		return "[" + rankedText(all[:1]) + "]", rankedText(all[1:])
-	case "zincrby":
-		if at >= 0 {
-			score += all[at].score
-		}
-		reply = strconv.Itoa(score)
-	case "zadd":
-		reply = "0"
-		if at < 0 || (args[2] == "gt" && score > all[at].score) {
+		first := min(2, len(words))
+		return array(words[:first]...), strings.Join(words[first:], " ")
+	case "zrem":
+		if exists {
 			reply = "1"
-		} else if args[2] == "gt" {
+		}
+		delete(scores, member)
+	case "zincrby":
+		scores[member] += score
+		reply = strconv.Itoa(scores[member])
+	case "zadd":
+		onlyGreater := args[2] == "gt" // with CH, so that the reply also counts a change
+		if exists && onlyGreater && score <= old {
 			return reply, state
 		}
+		if !exists || onlyGreater {
+			reply = "1"
+		}
+		scores[member] = score
 	}
-	if at < 0 {
-		at = len(all)
-		all = append(all, ranked{member: member})
-	}
-	all[at].score = score
-	slices.SortFunc(all, func(a, b ranked) int {
-		return cmp.Or(cmp.Compare(a.score, b.score), cmp.Compare(a.member, b.member))
-	})
-	return reply, rankedText(all)
+	return reply, rankedText(scores)
 }
 
-func rankedText(all []ranked) string {
-	words := make([]string, 0, 2*len(all))
-	for _, r := range all {
-		words = append(words, r.member, strconv.Itoa(r.score))
+// rankedText returns the members with their scores, in the order of their ranks.
+func rankedText(scores map[string]int) string {
+	ranked := slices.SortedFunc(maps.Keys(scores), func(a, b string) int {
+		return cmp.Or(scores[a]-scores[b], cmp.Compare(a, b))
+	})
+	for i, member := range ranked {
+		ranked[i] += " " + strconv.Itoa(scores[member])
 	}
-	return strings.Join(words, " ")
+	return strings.Join(ranked, " ")
 }

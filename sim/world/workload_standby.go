@@ -4,7 +4,6 @@ package world
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -85,8 +84,7 @@ func (l *standbyWorkload) run(ctx context.Context) {
 // usable returns the status of the standby, or nil unless it calls the standby usable.
 func (l *standbyWorkload) usable(ctx context.Context) *wire.StandbyStatus {
 	var reply wire.AdminStandbyReply
-	text, err := l.target.Admin(ctx, (&wire.AdminRequest{Op: wire.AdminStandby}).Append(nil))
-	if err != nil || json.Unmarshal(text, &reply) != nil || reply.Standby == nil || reply.Standby.Problem != "" {
+	if askAt(ctx, l.target, wire.AdminStandby, &reply) != nil || reply.Standby == nil || reply.Standby.Problem != "" {
 		return nil
 	}
 	return reply.Standby

@@ -3,6 +3,7 @@
 package world
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -57,104 +58,90 @@ func (v visit) consume() {
 	}
 }
 
-// streamState is the state of a stream with one consumer group.
+// streamState is the state of a stream with one consumer group. The model keeps it as JSON.
 type streamState struct {
-	added   int      // entries; the first has the ID 1-0
-	waiting []string // values of the entries that were not delivered yet
-	pending []string // "seq consumer value" of each entry that was not acknowledged, by ID
-	group   bool
+	Added   int           // entries; the first has the ID 1-0
+	Waiting []streamEntry `json:",omitempty"` // not delivered yet
+	Pending []streamEntry `json:",omitempty"` // delivered and not acknowledged, by ID
+	Group   bool
 }
 
-func (s *streamState) String() string {
-	return fmt.Sprintf("%d,%v,%s,%s", s.added, s.group, strings.Join(s.waiting, ";"), strings.Join(s.pending, ";"))
-}
+type streamEntry struct{ ID, Value, Consumer string }
 
-func parseStream(text string) (s streamState) {
-	if parts := strings.Split(text, ","); len(parts) == 4 {
-		s.added = integer(parts[0])
-		split := func(r rune) bool { return r == ';' }
-		s.group = parts[1] == "true"
-		s.waiting = strings.FieldsFunc(parts[2], split)
-		s.pending = strings.FieldsFunc(parts[3], split)
-	}
-	return s
-}
+// String returns the entry as a reply shows it.
+func (e streamEntry) String() string { return fmt.Sprintf("[%s [f %s]]", e.ID, e.Value) }
 
 // streamModel is the model of the stream.
 func streamModel(state, request string) (reply, next string) {
-	s := parseStream(state)
-	args := strings.Fields(request)
+	var s streamState
+	_ = json.Unmarshal([]byte(state), &s) // the first state is empty
+	reply = s.execute(strings.Fields(request))
+	text, _ := json.Marshal(s) // it has only strings, numbers and booleans
+	return reply, string(text)
+}
+
+func (s *streamState) execute(args []string) (reply string) {
 	switch args[0] {
 	case "xgroup":
-		if s.group {
-			return "!BUSYGROUP", state
+		if s.Group {
+			return "!BUSYGROUP"
 		}
-		s.group = true
-		reply = "OK"
+		s.Group = true
+		return "OK"
 	case "xadd":
-		reply = fmt.Sprintf("1-%d", s.added)
-		s.added++
-		s.waiting = append(s.waiting, args[4])
+		id := fmt.Sprint("1-", s.Added)
+		s.Added++
+		s.Waiting = append(s.Waiting, streamEntry{ID: id, Value: args[4]})
+		return id
 	case "xlen":
-		reply = strconv.Itoa(s.added)
-	case "xpending":
-		reply = s.summary()
+		return strconv.Itoa(s.Added)
 	case "xack":
-		reply = "0"
-		s.pending = slices.DeleteFunc(s.pending, func(p string) bool {
-			found := strings.HasPrefix(p, strings.TrimPrefix(args[3], "1-")+" ")
-			if found {
-				reply = "1"
-			}
-			return found
-		})
+		before := len(s.Pending)
+		s.Pending = slices.DeleteFunc(s.Pending, func(e streamEntry) bool { return e.ID == args[3] })
+		return strconv.Itoa(before - len(s.Pending))
 	case "xreadgroup":
-		reply = s.deliver(args[3], args[len(args)-2])
+		return s.deliver(args[3], args[len(args)-2])
 	case "xautoclaim":
-		if reply = "[0-0 [] []]"; len(s.pending) == 0 {
-			break
+		if len(s.Pending) == 0 {
+			return "[0-0 [] []]"
 		}
-		p := strings.Fields(s.pending[0])
-		then := "0-0"
-		if len(s.pending) > 1 {
-			seq, _, _ := strings.Cut(s.pending[1], " ")
-			then = "1-" + seq
+		cursor := "0-0"
+		if len(s.Pending) > 1 {
+			cursor = s.Pending[1].ID
 		}
-		s.pending[0] = p[0] + " " + args[3] + " " + p[2]
-		reply = fmt.Sprintf("[%s [[1-%s [f %s]]] []]", then, p[0], p[2])
+		s.Pending[0].Consumer = args[3]
+		return fmt.Sprintf("[%s [%v] []]", cursor, s.Pending[0])
 	}
-	return reply, s.String()
+	return s.summary()
 }
 
 // deliver gives all new entries to a consumer.
 func (s *streamState) deliver(consumer, key string) string {
-	if len(s.waiting) == 0 {
+	if len(s.Waiting) == 0 {
 		return "nil"
 	}
-	var all []string
-	for i, value := range s.waiting {
-		seq := s.added - len(s.waiting) + i
-		all = append(all, fmt.Sprintf("[1-%d [f %s]]", seq, value))
-		s.pending = append(s.pending, fmt.Sprintf("%d %s %s", seq, consumer, value))
+	for _, e := range s.Waiting {
+		e.Consumer = consumer
+		s.Pending = append(s.Pending, e)
 	}
-	s.waiting = nil
-	return "[[" + key + " [" + strings.Join(all, " ") + "]]]"
+	reply := fmt.Sprintf("[[%s %v]]", key, s.Waiting)
+	s.Waiting = nil
+	return reply
 }
 
 // summary is the reply of XPENDING.
 func (s *streamState) summary() string {
-	if len(s.pending) == 0 {
+	n := len(s.Pending)
+	if n == 0 {
 		return "[0 nil nil nil]"
 	}
-	counts := make(map[string]int)
-	for _, p := range s.pending {
-		counts[strings.Fields(p)[1]]++
+	counts := map[string]int{}
+	for _, e := range s.Pending {
+		counts[e.Consumer]++
 	}
-	names := slices.Sorted(maps.Keys(counts))
-	for i, name := range names {
-		names[i] = fmt.Sprintf("[%s %d]", name, counts[name])
+	consumers := slices.Sorted(maps.Keys(counts))
+	for i, name := range consumers {
+		consumers[i] = fmt.Sprintf("[%s %d]", name, counts[name])
 	}
-	first, _, _ := strings.Cut(s.pending[0], " ")
-	last, _, _ := strings.Cut(s.pending[len(s.pending)-1], " ")
-	return fmt.Sprintf("[%d 1-%s 1-%s [%s]]", len(s.pending), first, last, strings.Join(names, " "))
+	return fmt.Sprintf("[%d %s %s %v]", n, s.Pending[0].ID, s.Pending[n-1].ID, consumers)
 }

@@ -57,6 +57,11 @@ func (u *user) repeat(ctx context.Context, step func(context.Context)) {
 	}
 }
 
+// start is repeat in a new goroutine. The checks of the workloads wait for its end.
+func (u *user) start(ctx context.Context, step func(context.Context, *user)) {
+	u.w.workloads.running.Go(func() { u.repeat(ctx, func(ctx context.Context) { step(ctx, u) }) })
+}
+
 // disconnect resets the connections of the user's machine. Faults at random times rarely fall
 // between a request and its reply.
 func (u *user) disconnect() {
@@ -90,6 +95,16 @@ func (u *user) send(ctx context.Context, key string, readOnly bool, args ...stri
 		u.w.fail("the reply to %q is %q", args, raw)
 	}
 	return redisReply(text)
+}
+
+// readEventually repeats a read until it has a reply. If ctx ends first, the run fails and ok is false.
+func (u *user) readEventually(ctx context.Context, key string, args ...string) (got string, ok bool) {
+	ok = u.w.eventually(ctx, "reading "+key, func() error {
+		reply := u.send(ctx, key, true, args...)
+		got = reply.Got
+		return errorOf(reply)
+	})
+	return got, ok
 }
 
 // replyOf converts a result of the Go client. It promises that a write has no effect after any error but one.

@@ -259,28 +259,39 @@ func (l *logs) Enabled(_ context.Context, level slog.Level) bool {
 func (l *logs) Handle(_ context.Context, r slog.Record) error {
 	l.w.observer.logged(&r)
 	l.w.countAutoSplit(&r)
-	var b strings.Builder
-	fmt.Fprintf(&b, "%11.6f %-5v%s %s", time.Since(l.w.began).Seconds(), r.Level, l.attrs, r.Message)
-	r.Attrs(func(a slog.Attr) bool { fmt.Fprintf(&b, " %s=%v", a.Key, a.Value); return true })
+	line := fmt.Sprintf("%11.6f %-5v%s %s", time.Since(l.w.began).Seconds(), r.Level, l.attrs, r.Message)
+	for a := range r.Attrs {
+		line += " " + a.String()
+	}
 	if r.Level >= slog.LevelInfo { // the same events with and without Verbose
-		l.w.result.log(b.String())
+		l.w.result.log(line)
 	}
 	if l.w.cfg.Verbose {
-		fmt.Fprintln(os.Stderr, b.String())
+		fmt.Fprintln(os.Stderr, line)
 	}
-	l.w.checkComparison(r.Message, b.String())
+	l.w.checkComparison(r.Message, line)
 	return nil
 }
 
 func (l *logs) WithAttrs(attrs []slog.Attr) slog.Handler {
 	more := *l
 	for _, a := range attrs {
-		more.attrs += fmt.Sprintf(" %s=%v", a.Key, a.Value)
+		more.attrs += " " + a.String()
 	}
 	return &more
 }
 
 func (l *logs) WithGroup(string) slog.Handler { return l }
+
+// attribute returns the value of a record's attribute, or the zero Value.
+func attribute(r *slog.Record, key string) slog.Value {
+	for a := range r.Attrs {
+		if a.Key == key {
+			return a.Value
+		}
+	}
+	return slog.Value{}
+}
 
 // timeLimit returns a context that ends after d, and not with a phase of the run.
 func timeLimit(d time.Duration) (context.Context, context.CancelFunc) {

@@ -106,7 +106,9 @@ printf '.:26253 {\n  kubernetes cluster.local {\n    kubeconfig %s test\n    ttl
 
 openssl genrsa -out "$work/accounts.key" 2048 2>/dev/null
 echo 'token,admin,1,system:masters' >"$work/tokens.csv"
-daemon etcd "$work/etcdnode" --name test --data-dir "$work/etcd" --client 127.0.0.1:26379 --peer 127.0.0.1:26380 --cluster test=http://127.0.0.1:26380
+daemon etcd "$work/etcdnode" --name test --data-dir "$work/etcd" --log-level error --initial-cluster test=http://127.0.0.1:26380 \
+	--listen-client-urls http://127.0.0.1:26379 --advertise-client-urls http://127.0.0.1:26379 \
+	--listen-peer-urls http://127.0.0.1:26380 --initial-advertise-peer-urls http://127.0.0.1:26380
 daemon apiserver kube-apiserver --etcd-servers http://127.0.0.1:26379 --secure-port 26443 --cert-dir "$work/certs" --token-auth-file "$work/tokens.csv" \
 	--service-account-key-file "$work/accounts.key" --service-account-signing-key-file "$work/accounts.key" --service-account-issuer https://kubernetes.default.svc \
 	--service-cluster-ip-range 10.96.0.0/16 --authorization-mode RBAC --kubelet-preferred-address-types InternalIP

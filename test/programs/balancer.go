@@ -7,39 +7,25 @@ import (
 	"time"
 )
 
-// balancer gives programs one address for several servers, as a load balancer or a service of Kubernetes does.
-type balancer struct {
-	listener net.Listener
-	target   func() string // address of a server that is good now; "": none
-}
-
-func newBalancer(target func() string) (*balancer, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
-	}
-	b := &balancer{listener: l, target: target}
-	go func() {
-		for {
-			client, err := l.Accept()
-			if errors.Is(err, net.ErrClosed) {
-				return
-			}
-			if err == nil {
-				go b.serve(client)
-			}
+// balance gives programs one address for several servers, as a load balancer or a service of Kubernetes does.
+// target returns the address of a server that works now, or "". balance returns when the listener is closed.
+func balance(l net.Listener, target func() string) {
+	for {
+		client, err := l.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
 		}
-	}()
-	return b, nil
+		if err == nil {
+			go forward(client, target)
+		}
+	}
 }
 
-func (b *balancer) addr() string { return b.listener.Addr().String() }
-
-// serve connects a client with a server until one of them closes. Without a server, the client's
-// connection is closed at once.
-func (b *balancer) serve(client net.Conn) {
+// forward connects a client with a server until one of them closes. Without a server, it closes the client's
+// connection immediately.
+func forward(client net.Conn, target func() string) {
 	defer client.Close()
-	server, err := net.DialTimeout("tcp", b.target(), time.Second)
+	server, err := net.DialTimeout("tcp", target(), time.Second)
 	if err != nil {
 		return
 	}

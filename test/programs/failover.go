@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -69,11 +70,12 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 	if err != nil {
 		return 0, err
 	}
-	balancer, err := newBalancer(group.target)
+	balancer, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return 0, err
 	}
-	defer balancer.listener.Close()
+	defer balancer.Close()
+	go balance(balancer, group.target)
 	queues, err := findQueues(o, dir)
 	if err != nil {
 		return 0, err
@@ -81,7 +83,7 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 	produced := make(chan error, len(queues))
 	for _, q := range queues {
 		for _, role := range []string{"work", "produce"} {
-			cmd, err := q.start(o, balancer.addr(), role)
+			cmd, err := q.start(o, balancer.Addr().String(), role)
 			if err != nil {
 				return 0, err
 			}
@@ -103,12 +105,6 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 	defer log.Close()
 	killing, cancel := context.WithTimeout(ctx, o.failover)
 	defer cancel()
-	if o.accepted > 0 {
-		go func() {
-			awaitAccepted(killing, queues, o.accepted)
-			cancel()
-		}()
-	}
 	kills, leaders, err := group.killAgain(killing, log)
 	for _, q := range queues {
 		err = errors.Join(err, os.WriteFile(filepath.Join(q.dir, "stop"), nil, 0o600))
@@ -156,6 +152,17 @@ func findQueues(o options, dir string) ([]*queue, error) {
 	return queues, nil
 }
 
+// findQueue returns the queue with this name.
+func findQueue(o options, dir, name string) (*queue, error) {
+	queues, err := findQueues(o, dir)
+	for _, q := range queues {
+		if q.name == name {
+			return q, nil
+		}
+	}
+	return nil, errors.Join(fmt.Errorf("there is no queue %q", name), err)
+}
+
 // start starts the producer or the worker.
 func (q *queue) start(o options, addr, role string) (*exec.Cmd, error) {
 	log, err := os.Create(filepath.Join(q.dir, role+".log"))
@@ -176,18 +183,6 @@ func (q *queue) start(o options, addr, role string) (*exec.Cmd, error) {
 func (q *queue) works() error {
 	_, err := os.Stat(filepath.Join(q.dir, "ran"))
 	return err
-}
-
-// awaitAccepted returns when the queues together have accepted a number of jobs, or when ctx has ended.
-func awaitAccepted(ctx context.Context, queues []*queue, jobs int) {
-	for sum := 0; sum < jobs && ctx.Err() == nil; {
-		time.Sleep(upTime)
-		sum = 0
-		for _, q := range queues {
-			accepted, _, _, _ := q.count() // the count at the end reports errors
-			sum += accepted
-		}
-	}
 }
 
 // waitForJobs waits until all accepted jobs have run, or none has for too long.

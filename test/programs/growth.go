@@ -83,11 +83,10 @@ func compareQueueRates(ctx context.Context, o options) error {
 
 // queueRate measures BullMQ after the cluster has grown to so many nodes under its load.
 func (c *growingCluster) queueRate(ctx context.Context, nodes int) (float64, error) {
-	queues, err := findQueues(c.o, c.dir)
+	q, err := findQueue(c.o, c.dir, "bullmq")
 	if err != nil {
 		return 0, err
 	}
-	q := queues[slices.IndexFunc(queues, func(q *queue) bool { return q.name == "bullmq" })]
 	return q.rate(ctx, c.o, c.Node(1).Addr, func() error {
 		if nodes == len(c.Nodes()) {
 			return nil

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -31,12 +30,9 @@ func main() {
 	flag.IntVar(&o.partitions, "partitions", 12, "number of partitions of the cluster")
 	flag.BoolVar(&o.kill, "kill", true, "kill the leader of the cluster when a program has written its first key")
 	flag.DurationVar(&o.limit, "limit", 5*time.Minute, "time limit of each program")
-	flag.BoolVar(&o.json, "json", false, "print the results as JSON")
 	flag.BoolVar(&o.updateDocs, "update-docs", false, "write the results into test/programs/RESULTS.md")
 	flag.DurationVar(&o.failover, "failover", 0,
 		"enqueue jobs for this time while nodes are killed, and count those that are lost, instead of the programs")
-	flag.IntVar(&o.accepted, "accepted", 0,
-		"with --failover: end as soon as the queues together have accepted this many jobs")
 	flag.DurationVar(&o.rate, "rate", 0,
 		"with --addr: print the jobs per second that the named queue runs in this time, instead of the programs")
 	flag.BoolVar(&o.growth, "growth", false,
@@ -62,10 +58,9 @@ type options struct {
 	limit             time.Duration
 	nodes, partitions int
 	kill, growth      bool
-	json, updateDocs  bool
+	updateDocs        bool
 	names             []string // empty: all programs
 	failover          time.Duration
-	accepted          int
 	redis             string
 	rate              time.Duration
 }
@@ -111,22 +106,15 @@ func runPrograms(ctx context.Context, o options, programs []program, servers []*
 				worse = append(worse, p.Name+" ("+s.name+")")
 			}
 		}
-		if !o.json {
-			p.print()
-		}
+		p.print()
 	}
-	if o.json {
-		err = json.NewEncoder(os.Stdout).Encode(programs)
-	} else {
-		printSums(programs)
-	}
+	printSums(programs)
 	if o.updateDocs {
-		info, infoErr := servers[0].client.InfoMap(ctx, "server").Result()
-		version := info["Server"]["vegadb_version"]
-		return errors.Join(err, infoErr, writeRecord(programs, version))
+		info, err := servers[0].client.InfoMap(ctx, "server").Result()
+		return errors.Join(err, writeRecord(programs, info["Server"]["vegadb_version"]))
 	}
 	if len(worse) > 0 {
-		return errors.Join(err, fmt.Errorf("passed before, fail now: %s", strings.Join(worse, ", ")))
+		return fmt.Errorf("passed before, fail now: %s", strings.Join(worse, ", "))
 	}
-	return err
+	return nil
 }

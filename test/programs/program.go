@@ -21,20 +21,19 @@ import (
 const goProgram = "go-program"
 
 type program struct {
-	Name    string   `json:"program"`
-	Library string   `json:"library"`
-	Version string   `json:"version"`
-	Checks  string   `json:"checks"`
-	Results []result `json:"results"`
+	Name    string
+	Version string
+	Checks  string
+	Results []result
 	command []string
 }
 
 // result is what a program did on one server.
 type result struct {
-	Server  string  `json:"server"`
-	Pass    bool    `json:"pass"`
-	Seconds float64 `json:"seconds"`
-	Output  string  `json:"output"`
+	Server  string
+	Pass    bool
+	Seconds float64
+	Output  string
 }
 
 // find returns the programs with these names, or all, by name.
@@ -50,7 +49,6 @@ func find(tools string, names []string) ([]program, error) {
 	for name, p := range golang.Programs {
 		programs = append(programs, program{
 			Name:    name,
-			Library: p.Module,
 			Version: golang.Version(p.Module),
 			Checks:  p.Checks,
 			command: []string{self, goProgram, name},
@@ -108,7 +106,7 @@ func findScripts(tools string) ([]program, error) {
 			}
 			name := strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
 			programs = append(programs, program{
-				Name: name, Library: library, Version: string(version[1]), Checks: string(first[2]),
+				Name: name, Version: string(version[1]), Checks: string(first[2]),
 				command: slices.Concat(interpreter, []string{filepath.Join(tools, file)}),
 			})
 		}

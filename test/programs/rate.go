@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"time"
 )
@@ -27,15 +26,11 @@ func printRate(ctx context.Context, o options) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	queues, err := findQueues(o, dir)
+	q, err := findQueue(o, dir, o.names[0])
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(queues, func(q *queue) bool { return q.name == o.names[0] })
-	if i < 0 {
-		return fmt.Errorf("there is no queue %q", o.names[0])
-	}
-	rate, err := queues[i].rate(ctx, o, o.addr, func() error { return nil })
+	rate, err := q.rate(ctx, o, o.addr, func() error { return nil })
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -31,10 +31,9 @@ type replicated struct {
 	leader func(context.Context) string // address; "": nobody knows
 	target func() string                // where clients connect
 	spared *node                        // is never killed; nil: none
-	whole  func(context.Context) error  // an error: wait before the next node is killed; nil: never wait
+	calm   bool                         // the next node is killed only when Redis's replica has all data again
 
-	mu   sync.Mutex
-	down *node // guarded by mu
+	down atomic.Pointer[node] // nil: all nodes run
 }
 
 // node is a server of a group.
@@ -119,7 +118,7 @@ func startRouter(ctx context.Context, o options, dir string) (*replicated, error
 	}
 	router.Command = []string{
 		filepath.Join(o.tools, "vega-router"), "--addr", router.Addr, "--admin-addr", "", "--cluster",
-		g.nodes[0].addr + "," + g.nodes[1].addr + "," + g.nodes[2].addr,
+		strings.Join(g.cluster.Addrs()[:3], ","),
 	}
 	g.daemons = append(g.daemons, router)
 	g.name = strings.Replace(g.name, "all nodes", "router", 1)
@@ -176,7 +175,7 @@ func startRedis(ctx context.Context, o options, dir string) (*replicated, error)
 func startRedisCalm(ctx context.Context, o options, dir string) (*replicated, error) {
 	g, err := startRedis(ctx, o, dir)
 	g.name += ", rare failures"
-	g.whole = g.hasReplica
+	g.calm = true
 	return g, err
 }
 
@@ -193,10 +192,8 @@ func (g *replicated) hasReplica(ctx context.Context) error {
 
 // running is a random node that is not down.
 func (g *replicated) running() *node {
-	g.mu.Lock()
-	defer g.mu.Unlock()
 	for {
-		if n := g.nodes[rand.IntN(len(g.nodes))]; n != g.down {
+		if n := g.nodes[rand.IntN(len(g.nodes))]; n != g.down.Load() {
 			return n
 		}
 	}
@@ -224,21 +221,17 @@ func (g *replicated) killAgain(ctx context.Context, log io.Writer) (kills, leade
 			leaders++
 		}
 		kills++
-		g.mu.Lock()
-		g.down = victim
-		g.mu.Unlock()
+		g.down.Store(victim)
 		fmt.Fprintf(log, "%s kill %s, leader %s\n", time.Now().UTC().Format(time.StampMilli), victim.addr, leader)
 		victim.Kill()
 		time.Sleep(downTime)
 		if err := startAgain(victim); err != nil {
 			return kills, leaders, err
 		}
-		g.mu.Lock()
-		g.down = nil
-		g.mu.Unlock()
-		if g.whole != nil {
-			calm := context.WithoutCancel(ctx)
-			if err := wait(calm, g.name, func() error { return g.whole(calm) }); err != nil {
+		g.down.Store(nil)
+		if g.calm {
+			ctx := context.WithoutCancel(ctx)
+			if err := wait(ctx, g.name, func() error { return g.hasReplica(ctx) }); err != nil {
 				return kills, leaders, err
 			}
 		}

@@ -135,7 +135,8 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	if b.rounds < 1 || b.each <= 0 {
 		return errors.New("--rounds and --each must be above zero")
 	}
-	if b.updateDocs && (b.quick || b.only.String() != "" || b.against != "" || b.profiles != "") {
+	fullRun := !b.quick && b.only.String() == "" && b.hasTargets()
+	if b.updateDocs && !fullRun {
 		return errors.New("--update-docs needs a full run: leave out --quick, --only, --against and --server-profiles")
 	}
 	if b.quick {
@@ -177,24 +178,32 @@ func (b *bench) scaled(n int) int {
 	return n
 }
 
-// runRow starts the servers of a row, and runs its tests.
-func (b *bench) runRow(ctx context.Context, r row) (results []result, err error) {
+// hasTargets reports whether the peers run that the targets are about.
+func (b *bench) hasTargets() bool { return b.against == "" && b.profiles == "" }
+
+// products returns the sides of a row, ours first.
+func (b *bench) products(r row) []product {
 	products := []product{b.vega("VegaDB", b.server)}
-	hasTargets := b.against == "" && b.profiles == "" // otherwise the peers that they are about do not run
-	if r.withEtcd && hasTargets {
+	switch {
+	case !b.hasTargets():
+		return append(products, b.peers...) // the other build, if there is one
+	case r.onlyRedis:
+		return append(products, b.peers[0])
+	case r.withEtcd:
 		products = append(products, b.etcd)
-	}
-	if r.baseline != "" && hasTargets {
+	case r.baseline != "":
 		products = append(products, b.baseline(r.baseline))
 	}
-	if !r.withoutRedis || b.against != "" {
-		products = append(products, b.peers...)
+	if r.withoutRedis {
+		return products
 	}
-	if r.onlyRedis && hasTargets {
-		products = products[:2]
-	}
+	return append(products, b.peers...)
+}
+
+// runRow starts the servers of a row, and runs its tests.
+func (b *bench) runRow(ctx context.Context, r row) (results []result, err error) {
 	var sides []*side
-	for _, start := range products {
+	for _, start := range b.products(r) {
 		s := new(side)
 		defer func() { err = errors.Join(err, s.close()) }()
 		if err := start(ctx, r.setup, s); err != nil {
@@ -220,7 +229,7 @@ func (b *bench) runRow(ctx context.Context, r row) (results []result, err error)
 		results = append(results, geometricMeans(r.mean, results)...)
 	}
 	for i := range results {
-		if !hasTargets {
+		if !b.hasTargets() {
 			results[i].targets = nil
 		}
 		if !r.withEtcd {

@@ -163,23 +163,21 @@ func (b *bench) vega(name, program string) product {
 		}
 		s.cluster = c
 		s.closers = append(s.closers, c)
-		var addrs []string
 		for _, n := range c.Nodes() {
-			addrs = append(addrs, n.Addr)
 			s.processes = append(s.processes, n)
 			if b.profiles != "" {
 				go b.saveProfiles(ctx, n)
 			}
 		}
 		s.library = func() (workload.Target, error) {
-			db, err := client.Open(ctx, client.Options{Addresses: addrs})
+			db, err := client.Open(ctx, client.Options{Addresses: c.Addrs()})
 			if err == nil {
 				s.closers = append(s.closers, db)
 			}
 			return workload.Native{Client: db}, err
 		}
 		if o.Standalone {
-			s.addrs[atLeader] = addrs[0]
+			s.addrs[atLeader] = c.Node(1).Addr
 			return nil
 		}
 		leader, err := c.Leader(ctx, 0)
@@ -280,7 +278,7 @@ func (b *bench) redis(r release) product {
 	}
 }
 
-// etcd is three processes of cmd/etcdnode.
+// etcd is three processes of cmd/etcdnode. They sync their logs before every reply, as etcd does by default.
 func (b *bench) etcd(ctx context.Context, _ setup, s *side) error {
 	s.name = "etcd"
 	program := filepath.Join(b.dir, "etcdnode")
@@ -294,13 +292,19 @@ func (b *bench) etcd(ctx context.Context, _ setup, s *side) error {
 	var members, addrs []string
 	for i, d := range nodes {
 		name := fmt.Sprint("node", i)
-		peer := fmt.Sprint("127.0.0.1:", d.Port+1)
-		d.Command = []string{program, "--name", name, "--data-dir", d.Dir, "--client", d.Addr, "--peer", peer}
-		members = append(members, name+"=http://"+peer)
+		url := "http://" + d.Addr
+		peer := fmt.Sprint("http://127.0.0.1:", d.Port+1)
+		d.Command = []string{
+			program, "--name", name, "--data-dir", d.Dir, "--log-level=error",
+			"--quota-backend-bytes=8589934592", // 8 GiB instead of 2, so that long runs do not end in an alarm
+			"--listen-client-urls", url, "--advertise-client-urls", url,
+			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+		}
+		members = append(members, name+"="+peer)
 		addrs = append(addrs, d.Addr)
 	}
 	for _, d := range nodes {
-		d.Command = append(d.Command, "--cluster", strings.Join(members, ","))
+		d.Command = append(d.Command, "--initial-cluster", strings.Join(members, ","))
 		if err := d.Launch(); err != nil {
 			return err
 		}

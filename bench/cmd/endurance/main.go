@@ -77,7 +77,7 @@ func run(ctx context.Context, o options) (err error) {
 		}
 		err = errors.Join(err, c.Close())
 	}()
-	addrs := []string{c.Node(1).Addr, c.Node(2).Addr, c.Node(3).Addr}
+	addrs := c.Addrs()
 	db, err := client.Open(ctx, client.Options{Addresses: addrs, Timeout: callTimeout})
 	if err != nil {
 		return err

@@ -3,13 +3,13 @@ package golang
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	redigo "github.com/gomodule/redigo/redis"
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
 	"github.com/valkey-io/valkey-go"
+	"golang.org/x/sync/errgroup"
 )
 
 var ctx = context.Background()
@@ -57,21 +57,17 @@ func goRedisWatch(addr string) {
 		})
 		return err
 	}
-	var wg sync.WaitGroup
-	failures := make(chan error, 20)
+	var clients errgroup.Group
 	for range 20 {
-		wg.Go(func() {
-			err := c.Watch(ctx, increment, "counter")
-			for err == redis.TxFailedErr {
-				err = c.Watch(ctx, increment, "counter")
+		clients.Go(func() error {
+			for {
+				if err := c.Watch(ctx, increment, "counter"); err != redis.TxFailedErr {
+					return err
+				}
 			}
-			failures <- err
 		})
 	}
-	wg.Wait()
-	for range 20 {
-		check(<-failures)
-	}
+	check(clients.Wait())
 	equal("counters", must(c.MGet(ctx, "counter", "commits").Result()), []any{"20", "20"})
 }
 
@@ -88,46 +84,45 @@ func redigoClient(addr string) {
 	equal("script", must(redigo.Int(script.Do(c, "a", 5))), 7)
 }
 
-// rueidisCache and valkeyCache read through the client's own cache, which the server invalidates
-// when another client writes. They accept a server that invalidates too much, as a cluster does.
-func rueidisCache(addr string) {
-	open := func() rueidis.Client {
-		return must(rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}}))
-	}
-	c := open()
-	other := open()
-	set := func(value string) {
-		check(other.Do(ctx, other.B().Set().Key("a").Value(value).Ex(time.Minute).Build()).Error())
-	}
-	get := func() rueidis.RedisResult { return c.DoCache(ctx, c.B().Get().Key("a").Cache(), time.Minute) }
-	set("1")
-	equal("get", must(get().ToString()), "1")
-	equal("get again", must(get().ToString()), "1")
-	set("2")
-	for must(get().ToString()) != "2" {
+// checkCache reads the key a through a client's own cache, which the server invalidates when another client
+// writes. It accepts a server that invalidates too much, as a cluster does.
+func checkCache(set func(value string) error, get func() (string, error)) {
+	check(set("1"))
+	equal("get", must(get()), "1")
+	equal("get again", must(get()), "1")
+	check(set("2"))
+	for must(get()) != "2" {
 		time.Sleep(time.Millisecond)
 	}
-	equal("invalidated", must(get().ToString()), "2")
+	equal("invalidated", must(get()), "2")
+}
+
+func rueidisCache(addr string) {
+	c := newRueidis(addr)
+	other := newRueidis(addr)
+	checkCache(
+		func(v string) error {
+			return other.Do(ctx, other.B().Set().Key("a").Value(v).Ex(time.Minute).Build()).Error()
+		},
+		func() (string, error) { return c.DoCache(ctx, c.B().Get().Key("a").Cache(), time.Minute).ToString() })
 }
 
 func valkeyCache(addr string) {
-	open := func() valkey.Client {
-		return must(valkey.NewClient(valkey.ClientOption{InitAddress: []string{addr}}))
-	}
-	c := open()
-	other := open()
-	set := func(value string) {
-		check(other.Do(ctx, other.B().Set().Key("a").Value(value).Ex(time.Minute).Build()).Error())
-	}
-	get := func() valkey.ValkeyResult { return c.DoCache(ctx, c.B().Get().Key("a").Cache(), time.Minute) }
-	set("1")
-	equal("get", must(get().ToString()), "1")
-	equal("get again", must(get().ToString()), "1")
-	set("2")
-	for must(get().ToString()) != "2" {
-		time.Sleep(time.Millisecond)
-	}
-	equal("invalidated", must(get().ToString()), "2")
+	c := newValkey(addr)
+	other := newValkey(addr)
+	checkCache(
+		func(v string) error {
+			return other.Do(ctx, other.B().Set().Key("a").Value(v).Ex(time.Minute).Build()).Error()
+		},
+		func() (string, error) { return c.DoCache(ctx, c.B().Get().Key("a").Cache(), time.Minute).ToString() })
+}
+
+func newRueidis(addr string) rueidis.Client {
+	return must(rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}}))
+}
+
+func newValkey(addr string) valkey.Client {
+	return must(valkey.NewClient(valkey.ClientOption{InitAddress: []string{addr}}))
 }
 
 func newGoRedis(addr string) *redis.Client { return redis.NewClient(&redis.Options{Addr: addr}) }

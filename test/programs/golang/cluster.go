@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/rueidis"
-	"github.com/valkey-io/valkey-go"
 )
 
 // repeat repeats a command until it succeeds, as an application has to: a cluster client gives up
@@ -64,14 +62,14 @@ func goRedisCluster(addr string) {
 // rueidisCluster and valkeyCluster let the library detect the kind of server. If it took a cluster's
 // Redis Cluster port for a single server, MOVED would end the program.
 func rueidisCluster(addr string) {
-	c := must(rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}}))
+	c := newRueidis(addr)
 	fiftyKeys(
 		func(key string) error { return c.Do(ctx, c.B().Set().Key(key).Value(key).Build()).Error() },
 		func(key string) (string, error) { return c.Do(ctx, c.B().Get().Key(key).Build()).ToString() })
 }
 
 func valkeyCluster(addr string) {
-	c := must(valkey.NewClient(valkey.ClientOption{InitAddress: []string{addr}}))
+	c := newValkey(addr)
 	fiftyKeys(
 		func(key string) error { return c.Do(ctx, c.B().Set().Key(key).Value(key).Build()).Error() },
 		func(key string) (string, error) { return c.Do(ctx, c.B().Get().Key(key).Build()).ToString() })

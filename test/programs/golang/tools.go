@@ -133,7 +133,6 @@ func redisExporter(addr string) {
 	e := must(exporter.NewRedisExporter("redis://"+addr, exporter.Options{
 		Namespace:       "redis",
 		CheckSingleKeys: "db0=a",
-		Registry:        nil,
 	}))
 	server := httptest.NewServer(e)
 	metrics := page(http.DefaultClient, server.URL+"/metrics")
