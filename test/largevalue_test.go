@@ -25,9 +25,7 @@ func TestLargeValue_OnASlowNetworkCostsNoElection(t *testing.T) {
 	c := clustertest.Start(t, options)
 	for _, from := range c.Nodes() {
 		for _, to := range c.Others(from) {
-			if err := c.Network.Slow(from.Number, to.Number, 0, bytesPerSecond); err != nil {
-				t.Fatal(err)
-			}
+			c.Link(from, to).Slow(0, bytesPerSecond)
 		}
 	}
 	before := electionsSoFar(t, c)

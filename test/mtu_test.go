@@ -22,9 +22,7 @@ func TestMTU_NodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
 	bad := c.Node(1)
 	began := time.Now()
 	for _, to := range c.Others(bad) {
-		if err := c.Network.Swallow(bad.Number, to.Number, largest); err != nil {
-			t.Fatal(err)
-		}
+		c.Link(bad, to).Swallow(largest)
 	}
 	c.Event("large packets of %s vanish", bad)
 	cl := c.Client(t)

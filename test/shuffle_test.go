@@ -23,10 +23,7 @@ func TestShuffle_ClusterWhoseFramesAreDoubledAndReorderedKeepsItsPromises(t *tes
 		beside:   []clustertest.Fault{clustertest.Shuffled()},
 		count:    4, calm: 200 * time.Millisecond,
 	}.run(t)
-	frames, err := c.ShuffleFrames(false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	frames := c.ShuffleFrames(false)
 	t.Logf("%d frames were doubled or late", frames)
 	if frames < 20 {
 		t.Errorf("only %d frames were doubled or late: nothing is proved", frames)

@@ -94,7 +94,8 @@ func (m *model) begin(s *state, epoch int, jobs set, coin bool) bool {
 		}
 	}
 	all := m.ops[jobs.first()].kind == backup
-	if !s.won.has(epoch) || n == m.batches || (all && s.called&jobs != 0) {
+	repeatsBackup := all && s.called&jobs != 0
+	if !s.won.has(epoch) || n == m.batches || repeatsBackup {
 		return false
 	}
 	batch := &s.batches[n]
@@ -271,7 +272,8 @@ func (m *model) deliverFinish(s *state, n, p, epoch int) bool {
 func (m *model) deliverFence(s *state, n, p, epoch int, lost bool) bool {
 	batch := &s.batches[n]
 	o := &batch.by[epoch-1]
-	if !s.won.has(epoch) || !batch.parts.has(p) || epoch <= batch.id.epoch() || (!o.asks && !s.isPending(n)) {
+	isSuccessor := s.won.has(epoch) && epoch > batch.id.epoch()
+	if !isSuccessor || !batch.parts.has(p) || !(o.asks || s.isPending(n)) {
 		return false
 	}
 	o.asks = true

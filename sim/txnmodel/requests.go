@@ -63,7 +63,8 @@ func (m *model) collect(s *state, i, k, lag int) bool {
 	p := s.owner(k)
 	part := &s.parts[p]
 	single := m.shortcut == collectOnce // then it is a linearizable read of each key
-	if r.collected.has(k) || (single && (lag > 0 || m.locks(s, p).written.has(k))) {
+	isLinearizable := lag == 0 && !m.locks(s, p).written.has(k)
+	if r.collected.has(k) || (single && !isLinearizable) {
 		return false
 	}
 	s.call(i)

@@ -192,8 +192,5 @@ const noDirectFiles = "cluster/raftgroup cluster/statemachine command engine/...
 	"node/recorder node/snapshots auth storage/... tools/archive tools/backup types/..."
 
 // fileCalls are the functions of package os that noDirectFiles may not call.
-var fileCalls = map[string]bool{
-	"Create": true, "CreateTemp": true, "Mkdir": true, "MkdirAll": true, "MkdirTemp": true, "Open": true,
-	"OpenFile": true, "ReadDir": true, "ReadFile": true, "Remove": true, "RemoveAll": true, "Rename": true,
-	"Stat": true, "Truncate": true, "WriteFile": true, "Link": true, "Symlink": true,
-}
+const fileCalls = "Create CreateTemp Mkdir MkdirAll MkdirTemp Open OpenFile ReadDir ReadFile Remove RemoveAll Rename " +
+	"Stat Truncate WriteFile Link Symlink"

@@ -2,9 +2,6 @@ package archtest
 
 import (
 	"go/ast"
-	"go/parser"
-	"go/token"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -23,12 +20,7 @@ func TestComments_ReferToIdentifiersThatExist(t *testing.T) {
 	type mention struct{ where, name string }
 	var mentions []mention
 	for _, f := range files {
-		fset := token.NewFileSet()
-		parsed, err := parser.ParseFile(fset, filepath.Join(root, f.Path), nil, parser.ParseComments|parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		ast.Inspect(parsed, func(n ast.Node) bool {
+		ast.Inspect(f.Syntax, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.FuncDecl:
 				declared[n.Name.Name] = true
@@ -45,10 +37,10 @@ func TestComments_ReferToIdentifiersThatExist(t *testing.T) {
 			}
 			return true
 		})
-		for _, group := range parsed.Comments {
+		for _, group := range f.Syntax.Comments {
 			text := strings.ReplaceAll(group.Text(), "\n", " ")
 			for _, m := range reference.FindAllStringSubmatch(text, -1) {
-				mentions = append(mentions, mention{fset.Position(group.Pos()).String(), m[1]})
+				mentions = append(mentions, mention{f.Positions.Position(group.Pos()).String(), m[1]})
 			}
 		}
 	}

@@ -2,7 +2,6 @@ package archtest
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -19,7 +18,7 @@ func violations(files []sourceFile) []string {
 			continue
 		}
 		for _, call := range f.OSCalls {
-			if fileCalls[call] {
+			if matches(fileCalls, call) {
 				out = append(out, fmt.Sprintf("%s: calls os.%s: use package vfs", f.Path, call))
 			}
 		}
@@ -39,7 +38,7 @@ func checkImport(f sourceFile, imported string) string {
 	}
 	if !ours {
 		for packages, banned := range mustNotImport {
-			if matches(packages, f.Package) && slices.Contains(strings.Fields(banned), imported) {
+			if matches(packages, f.Package) && matches(banned, imported) {
 				return "the package promises to do without it"
 			}
 		}
@@ -94,6 +93,5 @@ func relative(imported string) (string, bool) {
 	if imported == module {
 		return ".", true
 	}
-	rest, ok := strings.CutPrefix(imported, module+"/")
-	return rest, ok
+	return strings.CutPrefix(imported, module+"/")
 }

@@ -8,37 +8,31 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strconv"
+	"regexp"
 	"strings"
 )
 
-// sourceFile contains the facts about a Go file that the rules need.
+// sourceFile is a parsed Go file.
 type sourceFile struct {
 	Path    string   // relative to the module's root
 	Package string   // directory relative to the root, "." for the root
 	Test    bool     // _test.go
 	Imports []string // import paths as written
 	OSCalls []string // functions of package os that it uses
+
+	Syntax    *ast.File
+	Positions *token.FileSet
 }
 
 // readModule parses every Go file of the module. It skips nested modules, testdata and hidden directories.
-func readModule(root string) ([]sourceFile, error) {
-	var files []sourceFile
-	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
-		if err != nil {
+func readModule(root string) (files []sourceFile, err error) {
+	err = fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil || name == ".":
 			return err
-		}
-		if d.IsDir() {
-			if name == root {
-				return nil
-			}
-			base := d.Name()
-			if strings.HasPrefix(base, ".") || strings.HasPrefix(base, "_") || base == "testdata" || isModule(name) {
-				return filepath.SkipDir
-			}
-			return nil
-		}
-		if !strings.HasSuffix(name, ".go") {
+		case d.IsDir() && (skippedFolder.MatchString(d.Name()) || isModule(filepath.Join(root, name))):
+			return fs.SkipDir
+		case path.Ext(name) != ".go":
 			return nil
 		}
 		f, err := readFile(root, name)
@@ -48,36 +42,31 @@ func readModule(root string) ([]sourceFile, error) {
 	return files, err
 }
 
+// skippedFolder matches the folders that the go command ignores.
+var skippedFolder = regexp.MustCompile(`^[._]|^testdata$`)
+
 func isModule(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "go.mod"))
 	return err == nil
 }
 
-func readFile(root, name string) (sourceFile, error) {
-	rel, err := filepath.Rel(root, name)
+func readFile(root, name string) (f sourceFile, err error) {
+	f = sourceFile{Path: name, Package: path.Dir(name), Test: strings.HasSuffix(name, "_test.go")}
+	f.Positions = token.NewFileSet()
+	const mode = parser.ParseComments | parser.SkipObjectResolution
+	f.Syntax, err = parser.ParseFile(f.Positions, filepath.Join(root, name), nil, mode)
 	if err != nil {
-		return sourceFile{}, err
+		return f, err
 	}
-	rel = filepath.ToSlash(rel)
-	parsed, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
-	if err != nil {
-		return sourceFile{}, err
+	for _, spec := range f.Syntax.Imports {
+		f.Imports = append(f.Imports, strings.Trim(spec.Path.Value, `"`))
 	}
-	f := sourceFile{Path: rel, Package: path.Dir(rel), Test: strings.HasSuffix(rel, "_test.go")}
-	for _, spec := range parsed.Imports {
-		imported, err := strconv.Unquote(spec.Path.Value)
-		if err != nil {
-			return sourceFile{}, err
-		}
-		f.Imports = append(f.Imports, imported)
-	}
-	ast.Inspect(parsed, func(n ast.Node) bool {
+	for n := range ast.Preorder(f.Syntax) {
 		if sel, ok := n.(*ast.SelectorExpr); ok {
 			if pkg, ok := sel.X.(*ast.Ident); ok && pkg.Name == "os" {
 				f.OSCalls = append(f.OSCalls, sel.Sel.Name)
 			}
 		}
-		return true
-	})
+	}
 	return f, nil
 }

@@ -2,9 +2,6 @@ package archtest
 
 import (
 	"go/ast"
-	"go/parser"
-	"go/token"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -92,21 +89,14 @@ func TestPages_NameOnlyMutantsThatExist(t *testing.T) {
 
 // namesOfModule returns all Go files, declared and selected names, and each member with its type or package.
 func namesOfModule(t *testing.T) map[string]bool {
-	names := map[string]bool{}
-	err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.Contains(path, "testdata") {
-			return err
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-		if err != nil {
-			return err
-		}
-		names[filepath.Base(path)] = true
-		addNames(names, file)
-		return nil
-	})
+	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
+	}
+	names := map[string]bool{}
+	for _, f := range files {
+		names[filepath.Base(f.Path)] = true
+		addNames(names, f.Syntax)
 	}
 	return names
 }

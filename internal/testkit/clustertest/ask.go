@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -35,19 +36,16 @@ type reader struct {
 func (r *reader) next(parse func([]byte) (message []byte, n int, err error)) ([]byte, error) {
 	for {
 		message, n, err := parse(r.buf)
+		if err != nil || n > 0 {
+			r.buf = r.buf[n:]
+			return message, err
+		}
+		more := make([]byte, 64<<10)
+		n, err = io.ReadAtLeast(r.conn, more, 1)
 		if err != nil {
 			return nil, err
 		}
-		if n > 0 {
-			r.buf = r.buf[n:]
-			return message, nil
-		}
-		more := make([]byte, 64<<10)
-		n, err = r.conn.Read(more)
 		r.buf = append(r.buf, more[:n]...)
-		if err != nil && n == 0 {
-			return nil, err
-		}
 	}
 }
 

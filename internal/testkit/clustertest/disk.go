@@ -35,14 +35,12 @@ func newDisk(under string, size int64) (*disk, error) {
 		backingFile: filepath.Join(under, "disk.img"),
 		dir:         filepath.Join(under, mountPrefix+strconv.Itoa(os.Getpid())),
 	}
-	if err := os.WriteFile(d.backingFile, nil, 0o600); err != nil {
-		return nil, err
-	}
-	if err := errors.Join(os.Truncate(d.backingFile, size), os.Mkdir(d.dir, 0o700)); err != nil {
+	err := errors.Join(os.WriteFile(d.backingFile, nil, 0o600), os.Truncate(d.backingFile, size), os.Mkdir(d.dir, 0o700))
+	if err != nil {
 		return nil, err
 	}
 	// Reserve no blocks for root, and leave no initialization for later.
-	err := command("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", d.backingFile)
+	err = command("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", d.backingFile)
 	if err != nil {
 		return nil, err
 	}

@@ -38,7 +38,7 @@
 // it, so that every write and fsync waits. This needs root and loop devices.
 //
 // With Options.Faulty the server is built with package faultfs, which injects faults into its disk and wall
-// clock. Node.Order makes the Nth operation fail, wait or end the process. Node.CutPower removes unsynced
+// clock. Node.Order makes the Nth operation fail, be delayed or end the process. Node.CutPower removes unsynced
 // data from the data directory, like a power cut.
 //
 // # Requirements

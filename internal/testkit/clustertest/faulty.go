@@ -96,9 +96,10 @@ func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error
 
 // ClockOff changes the wall clock of a node by a given time, and later back.
 func ClockOff(pick Pick, during, by time.Duration) Fault {
-	return onNode(fmt.Sprintf("clock off by %v", by), pick, during,
-		func(_ context.Context, n *Node) error { return n.Order(faultfs.Orders{ClockMs: by.Milliseconds()}) },
-		func(n *Node, _ context.Context) error { return n.Order(faultfs.Orders{}) })
+	return onNode(fmt.Sprintf("clock off by %v", by), pick, during, func(n *Node) (Heal, error) {
+		correct := func(context.Context) error { return n.Order(faultfs.Orders{}) }
+		return correct, n.Order(faultfs.Orders{ClockMs: by.Milliseconds()})
+	})
 }
 
 // ForgetPower marks everything in the data directory as synced. The node must not be running.

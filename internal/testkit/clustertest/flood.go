@@ -3,6 +3,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"context"
 	"net"
 
@@ -28,10 +29,7 @@ func (n *Node) Flood(
 	go func() { sent <- send(conn, count, request) }()
 	err = receive(conn, count, reply)
 	conn.Close() // makes the sender stop
-	if failed := <-sent; err == nil {
-		err = failed
-	}
-	return err
+	return cmp.Or(err, <-sent)
 }
 
 func send(conn net.Conn, count int, request func(i int) wire.Request) error {

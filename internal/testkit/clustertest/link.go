@@ -14,12 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// link is the connection from one node to another: one direction, with its faults.
-type link struct {
-	mu    sync.Mutex
-	open  chan struct{} // closed while bytes may pass; guarded by mu
-	delay time.Duration // guarded by mu
-	rate  int           // bytes per second, 0: no limit; guarded by mu
+// Link is one direction between two nodes of a Proxied network, with its faults. It is safe for concurrent use.
+type Link struct {
+	mu   sync.Mutex
+	open chan struct{} // closed while bytes may pass; guarded by mu
+
+	delay atomic.Int64 // a time.Duration
+	rate  atomic.Int64 // bytes per second; 0: no limit
 
 	relays  sync.Map     // its keys are the *relay that use the link
 	largest atomic.Int64 // bytes that pass at once; 0: any number
@@ -28,13 +29,13 @@ type link struct {
 	frames    atomic.Int64 // number of repeated or reordered frames
 }
 
-func newLink() *link {
-	l := &link{open: make(chan struct{})}
+func newLink() *Link {
+	l := &Link{open: make(chan struct{})}
 	close(l.open)
 	return l
 }
 
-func (l *link) hold() {
+func (l *Link) hold() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if isClosed(l.open) {
@@ -42,7 +43,7 @@ func (l *link) hold() {
 	}
 }
 
-func (l *link) release() {
+func (l *Link) release() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !isClosed(l.open) {
@@ -50,17 +51,28 @@ func (l *link) release() {
 	}
 }
 
-func (l *link) slow(delay time.Duration, rate int) {
+// opened returns a channel that is closed when bytes may pass.
+func (l *Link) opened() <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.delay = delay
-	l.rate = rate
+	return l.open
 }
 
-func (l *link) state() (open <-chan struct{}, delay time.Duration, rate int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.open, l.delay, l.rate
+// Slow delays the data, and limits it to a number of bytes per second. Zeros end that.
+func (l *Link) Slow(delay time.Duration, bytesPerSecond int64) {
+	l.delay.Store(int64(delay))
+	l.rate.Store(bytesPerSecond)
+}
+
+// Swallow stops a connection when a single read has more than so many bytes, as when large packets are dropped.
+// The receiver gets no error. 0 ends that for new connections.
+func (l *Link) Swallow(bytes int64) { l.largest.Store(bytes) }
+
+// Reset closes the connections. The node can open new ones.
+func (l *Link) Reset() {
+	for r := range l.relays.Range {
+		r.(*relay).cut()
+	}
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -74,7 +86,7 @@ func isClosed(c <-chan struct{}) bool {
 
 // relay forwards one connection over a link.
 type relay struct {
-	link   *link
+	link   *Link
 	ends   [2]net.Conn
 	ctx    context.Context // ends when the connection is broken
 	cancel context.CancelFunc
@@ -143,10 +155,7 @@ func (r *relay) carry(from, to net.Conn, first []byte, s *shuffler) {
 	wg.Wait()
 }
 
-func (r *relay) due() time.Time {
-	_, delay, _ := r.link.state()
-	return time.Now().Add(delay)
-}
+func (r *relay) due() time.Time { return time.Now().Add(time.Duration(r.link.delay.Load())) }
 
 // deliver writes the pieces that arrive, and then signals the end.
 func (r *relay) deliver(to net.Conn, way <-chan piece) {
@@ -168,17 +177,15 @@ func (r *relay) ripe(p piece) bool {
 	if r.ctx.Err() != nil {
 		return false
 	}
-	_, _, rate := r.link.state()
 	pause := time.Until(p.due)
-	if rate > 0 {
+	if rate := r.link.rate.Load(); rate > 0 {
 		pause = max(pause, 0) + time.Duration(len(p.bytes))*time.Second/time.Duration(rate)
 	}
 	if pause > 0 && !timeutil.Sleep(r.ctx, pause) {
 		return false
 	}
-	open, _, _ := r.link.state()
 	select {
-	case <-open:
+	case <-r.link.opened():
 		return true
 	case <-r.ctx.Done():
 		return false

@@ -19,11 +19,7 @@ func (c *Cluster) Drain(ctx context.Context, n *Node) error {
 	if err != nil {
 		return err
 	}
-	return Poll(ctx, func() error {
-		s, err := c.Status(ctx)
-		if err != nil {
-			return err
-		}
+	return c.awaitStatus(ctx, func(s *wire.ClusterStatus) error {
 		for _, p := range s.Partitions {
 			if status.HasReplica(&p, id) {
 				return fmt.Errorf("drain %s: partition %d is still on it", n, p.Number)
@@ -132,12 +128,7 @@ func Snapshots() Fault {
 }
 
 // RollingRestart restarts every node, one after the other; each waits until the previous one is ready.
-func RollingRestart() Fault { return rolling("rolling restart", "") }
-
-// RollingUpgrade is a RollingRestart that also replaces every node's program.
-func RollingUpgrade(server string) Fault {
-	return rolling("rolling upgrade", server)
-}
+func RollingRestart() Fault { return RollingUpgrade("") }
 
 // Upgrade stops the node if it is running, and starts it with another program.
 func (n *Node) Upgrade(ctx context.Context, server string) error {
@@ -150,10 +141,10 @@ func (n *Node) Upgrade(ctx context.Context, server string) error {
 	return n.Start(ctx)
 }
 
-// rolling restarts the nodes one after the other, with another program unless server is empty.
-func rolling(name, server string) Fault {
+// RollingUpgrade is a RollingRestart that also replaces every node's program, unless server is empty.
+func RollingUpgrade(server string) Fault {
 	return Fault{
-		Name: name,
+		Name: "rolling restart",
 		Inject: func(_ context.Context, c *Cluster, _ *rand.Rand) (Heal, error) {
 			return func(ctx context.Context) error {
 				for _, n := range c.running() {

@@ -18,7 +18,7 @@ type mesh struct {
 	mu    sync.Mutex
 	nodes map[int]*Node    // guarded by mu
 	ids   map[string]int   // nodes by id; guarded by mu
-	links map[[2]int]*link // links by caller and destination; guarded by mu
+	links map[[2]int]*Link // links by caller and destination; guarded by mu
 
 	ctx     context.Context // its end closes all sockets
 	cancel  context.CancelFunc
@@ -26,7 +26,7 @@ type mesh struct {
 }
 
 func newMesh() *mesh {
-	m := &mesh{nodes: map[int]*Node{}, ids: map[string]int{}, links: map[[2]int]*link{}}
+	m := &mesh{nodes: map[int]*Node{}, ids: map[string]int{}, links: map[[2]int]*Link{}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
@@ -72,8 +72,7 @@ func (m *mesh) serve(caller net.Conn, to *Node) {
 	defer context.AfterFunc(m.ctx, func() { caller.Close() })()
 	hello := make([]byte, helloPeek)
 	caller.SetReadDeadline(time.Now().Add(helloWithin))
-	n, err := io.ReadFull(caller, hello)
-	if err != nil {
+	if _, err := io.ReadFull(caller, hello); err != nil {
 		return
 	}
 	caller.SetReadDeadline(time.Time{})
@@ -88,7 +87,7 @@ func (m *mesh) serve(caller net.Conn, to *Node) {
 	defer context.AfterFunc(m.ctx, r.cut)()
 	link.relays.Store(r, nil)
 	defer link.relays.Delete(r)
-	r.run(hello[:n])
+	r.run(hello)
 }
 
 // who returns the number of the node that sent the hello. It returns 0 if the node is unknown or uses TLS.
@@ -110,7 +109,7 @@ func (m *mesh) who(hello []byte) int {
 	return m.ids[id]
 }
 
-func (m *mesh) link(from, to int) *link {
+func (m *mesh) link(from, to int) *Link {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	l := m.links[[2]int{from, to}]
@@ -121,6 +120,9 @@ func (m *mesh) link(from, to int) *link {
 	return l
 }
 
+// Link returns the link from one node to another. It panics unless the network is Proxied.
+func (c *Cluster) Link(from, to *Node) *Link { return c.Network.(*mesh).link(from.Number, to.Number) }
+
 func (m *mesh) Block(from, to int) error {
 	m.link(from, to).hold()
 	return nil
@@ -128,29 +130,6 @@ func (m *mesh) Block(from, to int) error {
 
 func (m *mesh) Unblock(from, to int) error {
 	m.link(from, to).release()
-	return nil
-}
-
-func (m *mesh) Slow(from, to int, delay time.Duration, bytesPerSecond int) error {
-	m.link(from, to).slow(delay, bytesPerSecond)
-	return nil
-}
-
-func (m *mesh) Shuffle(from, to int, on bool) (frames int, err error) {
-	l := m.link(from, to)
-	l.shuffling.Store(on)
-	return int(l.frames.Load()), nil
-}
-
-func (m *mesh) Swallow(from, to int, bytes int) error {
-	m.link(from, to).largest.Store(int64(bytes))
-	return nil
-}
-
-func (m *mesh) Reset(from, to int) error {
-	for r := range m.link(from, to).relays.Range {
-		r.(*relay).cut()
-	}
 	return nil
 }
 

@@ -127,7 +127,7 @@ func TestMesh_BreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
 	if !hears(there, "the rest", long) || !hears(back, "the rest", long) {
 		t.Fatal("an open mesh does not let pass")
 	}
-	m.Reset(1, 2)
+	m.link(1, 2).Reset()
 	there.SetReadDeadline(time.Now().Add(long))
 	if _, err := there.Read(make([]byte, 1)); err == nil || os.IsTimeout(err) {
 		t.Errorf("the connection lives: %v", err)
@@ -155,11 +155,11 @@ func TestMesh_DelaysAndSlows(t *testing.T) {
 		}
 		return time.Since(began)
 	}
-	m.Slow(1, 2, 60*time.Millisecond, 0)
+	m.link(1, 2).Slow(60*time.Millisecond, 0)
 	if took := timed("delayed, there and back"); took < 120*time.Millisecond {
 		t.Errorf("it took %s", took)
 	}
-	m.Slow(1, 2, 0, 100_000)
+	m.link(1, 2).Slow(0, 100_000)
 	if took := timed(strings.Repeat("x", 10_000) + "slow end"); took < 200*time.Millisecond {
 		t.Errorf("it took %s", took)
 	}

@@ -10,7 +10,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 )
 
 // namespaces is a network in which each node has its own network namespace. A bridge in the test's
@@ -22,12 +22,10 @@ import (
 // To block a direction, the sender gets a wrong hardware address for the receiver. Its packets are then
 // lost without an error.
 type namespaces struct {
-	direct // for the faults that it does not have
+	direct // for advertise
 	bridge string
-	subnet int // S
-
-	mu    sync.Mutex
-	nodes map[int]string // namespaces by node; guarded by mu
+	subnet int          // S
+	nodes  atomic.Int64 // the highest number of a node
 }
 
 // nowhere is a hardware address that no interface has.
@@ -35,13 +33,14 @@ const nowhere = "02:00:00:00:ff:ff"
 
 func newNamespaces() (*namespaces, error) {
 	sweepNamespaces()
-	n := &namespaces{bridge: fmt.Sprintf("vg%x%c", os.Getpid(), 'a'+rand.IntN(26)), nodes: map[int]string{}}
+	n := &namespaces{bridge: fmt.Sprintf("vg%x%c", os.Getpid(), 'a'+rand.IntN(26))}
 	used, err := exec.Command("ip", "-4", "-o", "address").Output()
 	if err != nil {
 		return nil, err
 	}
-	for n.subnet = rand.IntN(256); strings.Contains(string(used),
-		fmt.Sprintf(" 198.18.%d.", n.subnet)); n.subnet = rand.IntN(256) {
+	n.subnet = rand.IntN(256)
+	for strings.Contains(string(used), fmt.Sprintf(" 198.18.%d.", n.subnet)) {
+		n.subnet = rand.IntN(256)
 	}
 	return n, IP(
 		"link add "+n.bridge+" type bridge",
@@ -82,9 +81,7 @@ func (n *namespaces) enter(node *Node) []string {
 func (n *namespaces) prepare(node int) error {
 	name := n.name(node)
 	outside := fmt.Sprintf("%s%d", n.bridge, node)
-	n.mu.Lock()
-	n.nodes[node] = name
-	n.mu.Unlock()
+	n.nodes.Store(int64(node))
 	return IP(
 		"netns add "+name,
 		"link add "+outside+" type veth peer name eth0 netns "+name,
@@ -106,10 +103,8 @@ func (n *namespaces) neighbour(from, to int, hardware string) error {
 }
 
 func (n *namespaces) close() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, name := range n.nodes {
-		IP("netns delete " + name) // this also deletes its end of the interface pair
+	for i := range int(n.nodes.Load()) {
+		IP("netns delete " + n.name(i+1)) // this also deletes its end of the interface pair
 	}
 	IP("link delete " + n.bridge)
 }

@@ -44,9 +44,9 @@ func (n Nemesis) Run(ctx context.Context, c *Cluster) (struck int, err error) {
 		return 0, nil
 	}
 	rng := rand.New(rand.NewPCG(n.Seed, 0xfa17))
-	pause := cmp.Or(n.Pause, 500*time.Millisecond)
+	calm := cmp.Or(n.Pause, 500*time.Millisecond)
 	for n.Count == 0 || struck < n.Count {
-		if !timeutil.Sleep(ctx, around(rng, pause)) {
+		if !timeutil.Sleep(ctx, around(rng, calm)) {
 			return struck, nil
 		}
 		if err := n.injectOnce(ctx, c, n.Faults[rng.IntN(len(n.Faults))], rng); err != nil {
@@ -102,46 +102,45 @@ func (c *Cluster) running() []*Node {
 
 // Kill kills a node and later starts it again.
 func Kill(pick Pick, down time.Duration) Fault {
-	return onNode("kill -9", pick, down, func(_ context.Context, n *Node) error { n.Kill(); return nil }, (*Node).Start)
+	return onNode("kill -9", pick, down, func(n *Node) (Heal, error) {
+		n.Kill()
+		return n.Start, nil
+	})
 }
 
 // Terminate stops a node cleanly and later starts it again.
 func Terminate(pick Pick, down time.Duration) Fault {
-	return onNode("stop", pick, down, func(ctx context.Context, n *Node) error {
-		// Ignore the end of the test's ctx: the node must be stopped completely.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopWithin)
+	return onNode("stop", pick, down, func(n *Node) (Heal, error) {
+		ctx, cancel := context.WithTimeout(context.Background(), stopWithin) // the end of the test must not interrupt it
 		defer cancel()
-		return n.Terminate(ctx)
-	}, (*Node).Start)
-}
-
-// Pause stops a process (SIGSTOP), to simulate a long pause of the runtime or a starved CPU.
-func Pause(pick Pick, pause time.Duration) Fault {
-	return onNode("pause", pick, pause,
-		func(_ context.Context, n *Node) error { return n.Pause() },
-		func(n *Node, _ context.Context) error { return n.Resume() })
-}
-
-// Stutter pauses a process repeatedly for short times, to simulate a slow disk or a busy machine.
-func Stutter(pick Pick, during, each time.Duration) Fault {
-	return repeated("stutter", pick, during, each, func(n *Node) (Heal, error) {
-		return func(context.Context) error { return n.Resume() }, n.Pause()
+		return n.Start, n.Terminate(ctx)
 	})
 }
 
+// Pause stops a process (SIGSTOP), to simulate a long pause of the runtime or a starved CPU.
+func Pause(pick Pick, during time.Duration) Fault { return onNode("pause", pick, during, pause) }
+
+// Stutter pauses a process repeatedly for short times, to simulate a slow disk or a busy machine.
+func Stutter(pick Pick, during, each time.Duration) Fault {
+	return repeated("stutter", pick, during, each, pause)
+}
+
+func pause(n *Node) (Heal, error) { return healBy(n.Resume), n.Pause() }
+
 // FullDisk fills the disk of a node. It needs Options.DiskBytes.
 func FullDisk(pick Pick, full time.Duration) Fault {
-	return onNode("full disk", pick, full,
-		func(_ context.Context, n *Node) error { return n.FillDisk() },
-		func(n *Node, _ context.Context) error { return n.FreeDisk() })
+	return onNode("full disk", pick, full, func(n *Node) (Heal, error) { return healBy(n.FreeDisk), n.FillDisk() })
 }
 
 // StalledDisk makes every write and fsync of a node wait. It needs Options.DiskBytes.
 func StalledDisk(pick Pick, stalled time.Duration) Fault {
-	return onNode("stalled disk", pick, stalled,
-		func(_ context.Context, n *Node) error { return n.FreezeDisk(2*stalled + healWithin) },
-		func(n *Node, _ context.Context) error { return n.ThawDisk() })
+	return onNode("stalled disk", pick, stalled, func(n *Node) (Heal, error) {
+		return healBy(n.ThawDisk), n.FreezeDisk(2*stalled + healWithin)
+	})
 }
+
+// healBy returns a Heal that needs no context.
+func healBy(end func() error) Heal { return func(context.Context) error { return end() } }
 
 // picked returns a fault that hits the node chosen by pick.
 func picked(
@@ -178,15 +177,7 @@ func repeated(name string, pick Pick, during, each time.Duration, strike func(*N
 	})
 }
 
-// onNode returns a fault of one node: do starts it, and undo ends it.
-func onNode(
-	name string,
-	pick Pick,
-	during time.Duration,
-	do func(context.Context, *Node) error,
-	undo func(*Node, context.Context) error,
-) Fault {
-	return picked(name, pick, during, func(ctx context.Context, n *Node, _ *rand.Rand) (Heal, error) {
-		return func(ctx context.Context) error { return undo(n, ctx) }, do(ctx, n)
-	})
+// onNode is picked for a fault that needs neither a context nor random numbers.
+func onNode(name string, pick Pick, during time.Duration, strike func(*Node) (Heal, error)) Fault {
+	return picked(name, pick, during, func(_ context.Context, n *Node, _ *rand.Rand) (Heal, error) { return strike(n) })
 }

@@ -4,7 +4,6 @@ package clustertest
 
 import (
 	"errors"
-	"time"
 )
 
 // NetworkKind is the kind of connections between the nodes of a cluster.
@@ -17,25 +16,12 @@ const (
 )
 
 // Network is the network between the nodes. from and to are node numbers. A fault lasts until it is ended
-// explicitly. The methods are safe for concurrent use.
+// explicitly. The methods are safe for concurrent use. A Proxied network has more faults: see Cluster.Link.
 type Network interface {
 	// Block stops all data from one node to another. The receiver gets no error: connections stay open.
 	Block(from, to int) error
 	// Unblock ends Block.
 	Unblock(from, to int) error
-	// Reset closes the connections that one node has opened to another. The node can open new ones.
-	Reset(from, to int) error
-	// Slow delays the data from one node to another, and limits it to a number of bytes per second. Zeros
-	// end it.
-	Slow(from, to int, delay time.Duration, bytesPerSecond int) error
-
-	// Shuffle starts or stops repeating and reordering the frames from one node to another. It returns the
-	// number of such frames so far.
-	Shuffle(from, to int, on bool) (frames int, err error)
-
-	// Swallow stops a connection from one node to another when more than so many bytes come at
-	// once, as when large packets are dropped. The receiver gets no error. 0 ends it for new connections.
-	Swallow(from, to int, bytes int) error
 
 	prepare(n int) error               // called before a node's first start
 	host(n int) string                 // IP address of the node
@@ -44,7 +30,7 @@ type Network interface {
 	close()
 }
 
-// errNoFaults means that this kind of network does not support a fault.
+// errNoFaults means that the nodes connect directly, so that the network has no faults.
 var errNoFaults = errors.New("this kind of network has no such fault")
 
 // newNetwork creates the network. The cluster closes it.
@@ -61,14 +47,10 @@ func newNetwork(kind NetworkKind) (Network, error) {
 // direct is a Network without faults.
 type direct struct{}
 
-func (direct) Block(int, int) error                    { return errNoFaults }
-func (direct) Unblock(int, int) error                  { return nil }
-func (direct) Reset(int, int) error                    { return errNoFaults }
-func (direct) Slow(int, int, time.Duration, int) error { return errNoFaults }
-func (direct) Shuffle(int, int, bool) (int, error)     { return 0, errNoFaults }
-func (direct) Swallow(int, int, int) error             { return errNoFaults }
-func (direct) prepare(int) error                       { return nil }
-func (direct) host(int) string                         { return "127.0.0.1" }
-func (direct) enter(*Node) []string                    { return nil }
-func (direct) advertise(*Node) (string, error)         { return "", nil }
-func (direct) close()                                  {}
+func (direct) Block(int, int) error            { return errNoFaults }
+func (direct) Unblock(int, int) error          { return nil }
+func (direct) prepare(int) error               { return nil }
+func (direct) host(int) string                 { return "127.0.0.1" }
+func (direct) enter(*Node) []string            { return nil }
+func (direct) advertise(*Node) (string, error) { return "", nil }
+func (direct) close()                          {}

@@ -12,35 +12,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// direction is the data from one node to another.
-type direction struct{ from, to *Node }
-
-// cut blocks directions. heal opens them again.
-func (c *Cluster) cut(directions []direction) (heal Heal, err error) {
-	for _, d := range directions {
-		err = errors.Join(err, c.Network.Block(d.from.Number, d.to.Number))
-	}
-	return func(context.Context) error {
-		var err error
-		for _, d := range directions {
-			err = errors.Join(err, c.Network.Unblock(d.from.Number, d.to.Number))
+// cut blocks the data from each of the senders to each of the receivers and, if bothWays is true, back.
+func (c *Cluster) cut(senders, receivers []*Node, bothWays bool) (Heal, error) {
+	each := func(change func(from, to int) error) (err error) {
+		for _, from := range senders {
+			for _, to := range receivers {
+				err = errors.Join(err, change(from.Number, to.Number))
+				if bothWays {
+					err = errors.Join(err, change(to.Number, from.Number))
+				}
+			}
 		}
 		return err
-	}, err
-}
-
-// between returns the directions between a node and others: outgoing, incoming or both.
-func between(n *Node, others []*Node, out, in bool) []direction {
-	var all []direction
-	for _, o := range others {
-		if out {
-			all = append(all, direction{n, o})
-		}
-		if in {
-			all = append(all, direction{o, n})
-		}
 	}
-	return all
+	return func(context.Context) error { return each(c.Network.Unblock) }, each(c.Network.Block)
 }
 
 // except returns all nodes except n, running or not.
@@ -48,33 +33,33 @@ func (c *Cluster) except(n *Node) []*Node {
 	return slices.DeleteFunc(c.Nodes(), func(other *Node) bool { return other == n })
 }
 
-// cutting returns a fault that blocks the outgoing or incoming data of a node, or both.
-func cutting(name string, pick Pick, during time.Duration, out, in bool) Fault {
-	return picked(name, pick, during, func(_ context.Context, n *Node, _ *rand.Rand) (Heal, error) {
-		return n.cluster.cut(between(n, n.cluster.except(n), out, in))
-	})
-}
+// isolate cuts all connections between the node and the others.
+func (n *Node) isolate() (Heal, error) { return n.cluster.cut([]*Node{n}, n.cluster.except(n), true) }
 
 // Isolate cuts all connections between a node and the others.
 func Isolate(pick Pick, during time.Duration) Fault {
-	return cutting("isolate", pick, during, true, true)
+	return onNode("isolate", pick, during, (*Node).isolate)
 }
 
 // Deafen blocks all data to a node, but not from it.
 func Deafen(pick Pick, during time.Duration) Fault {
-	return cutting("deafen", pick, during, false, true)
+	return onNode("deafen", pick, during, func(n *Node) (Heal, error) {
+		return n.cluster.cut(n.cluster.except(n), []*Node{n}, false)
+	})
 }
 
 // Mute blocks all data from a node, but not to it.
 func Mute(pick Pick, during time.Duration) Fault {
-	return cutting("mute", pick, during, true, false)
+	return onNode("mute", pick, during, func(n *Node) (Heal, error) {
+		return n.cluster.cut([]*Node{n}, n.cluster.except(n), false)
+	})
 }
 
 // Triangle blocks the data between a node and one other. Both can still reach the rest.
 func Triangle(pick Pick, during time.Duration) Fault {
 	return picked("partial triangle", pick, during, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
 		others := n.cluster.except(n)
-		return n.cluster.cut(between(n, []*Node{others[rng.IntN(len(others))]}, true, true))
+		return n.cluster.cut([]*Node{n}, []*Node{others[rng.IntN(len(others))]}, true)
 	})
 }
 
@@ -89,20 +74,14 @@ func Split(during time.Duration) Fault {
 			minority := nodes[:len(nodes)/2]
 			majority := nodes[len(nodes)/2:]
 			c.Event("split: %v from %v", minority, majority)
-			var cuts []direction
-			for _, n := range minority {
-				cuts = append(cuts, between(n, majority, true, true)...)
-			}
-			return c.cut(cuts)
+			return c.cut(minority, majority, true)
 		},
 	}
 }
 
 // Flap cuts and restores the connections of a node repeatedly.
 func Flap(pick Pick, during, each time.Duration) Fault {
-	return repeated("flap", pick, during, each, func(n *Node) (Heal, error) {
-		return n.cluster.cut(between(n, n.cluster.except(n), true, true))
-	})
+	return repeated("flap", pick, during, each, (*Node).isolate)
 }
 
 // Lossy repeatedly closes the connections between nodes, and delays their data by different times. It needs
@@ -112,36 +91,29 @@ func Lossy(during, delay time.Duration) Fault {
 		Name: "lossy network",
 		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			nodes := c.Nodes()
-			pause := func(context.Context) error {
-				var err error
-				for _, d := range c.directions() {
-					err = errors.Join(err, c.Network.Slow(d.from.Number, d.to.Number, 0, 0))
-				}
-				return err
-			}
 			ctx, cancel := context.WithTimeout(ctx, during)
 			defer cancel()
 			for ctx.Err() == nil {
 				from := nodes[rng.IntN(len(nodes))]
 				to := c.except(from)[rng.IntN(len(nodes)-1)]
-				err := errors.Join(
-					c.Network.Slow(from.Number, to.Number, time.Duration(rng.Int64N(int64(delay)+1)), 0),
-					c.Network.Reset(to.Number, from.Number),
-				)
-				if err != nil {
-					return pause, err
-				}
+				c.Link(from, to).Slow(time.Duration(rng.Int64N(int64(delay)+1)), 0)
+				c.Link(to, from).Reset()
 				timeutil.Sleep(ctx, around(rng, delay))
 			}
-			return pause, nil
+			for _, l := range c.links() {
+				l.Slow(0, 0)
+			}
+			return nil, nil
 		},
 	}
 }
 
-// directions returns both directions between any two nodes.
-func (c *Cluster) directions() (all []direction) {
-	for _, n := range c.Nodes() {
-		all = append(all, between(n, c.except(n), true, false)...)
+// links returns the links between any two nodes, in both directions.
+func (c *Cluster) links() (all []*Link) {
+	for _, from := range c.Nodes() {
+		for _, to := range c.except(from) {
+			all = append(all, c.Link(from, to))
+		}
 	}
 	return all
 }

@@ -5,7 +5,6 @@ package clustertest
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"math/rand/v2"
 	"slices"
 )
@@ -22,7 +21,7 @@ const (
 // shuffler repeats frames of a stream, and swaps others with the next frame, while its link has shuffling
 // on.
 type shuffler struct {
-	link   *link
+	link   *Link
 	rng    *rand.Rand
 	buf    []byte
 	passed int    // bytes of the hello that have passed
@@ -31,8 +30,8 @@ type shuffler struct {
 
 // newShuffler returns the shuffler for a stream that begins with these bytes of a hello, or nil if the
 // stream has no frames.
-func newShuffler(l *link, hello []byte) *shuffler {
-	if len(hello) <= helloPurpose || hello[helloPurpose] != forFrames {
+func newShuffler(l *Link, hello []byte) *shuffler {
+	if hello[helloPurpose] != forFrames {
 		return nil
 	}
 	return &shuffler{
@@ -84,13 +83,12 @@ func (s *shuffler) frame(out, frame []byte) []byte {
 
 // ShuffleFrames starts to repeat a tenth of the frames between nodes, and to swap another tenth with the
 // next frame. Call it with false to stop. It returns the number of such frames so far. It needs proxies.
-func (c *Cluster) ShuffleFrames(on bool) (frames int, err error) {
-	for _, d := range c.directions() {
-		count, failed := c.Network.Shuffle(d.from.Number, d.to.Number, on)
-		frames += count
-		err = errors.Join(err, failed)
+func (c *Cluster) ShuffleFrames(on bool) (frames int64) {
+	for _, l := range c.links() {
+		l.shuffling.Store(on)
+		frames += l.frames.Load()
 	}
-	return frames, err
+	return frames
 }
 
 // Shuffled is ShuffleFrames as a fault that lasts for a whole Torment.
@@ -98,8 +96,8 @@ func Shuffled() Fault {
 	return Fault{
 		Name: "shuffled frames",
 		Inject: func(_ context.Context, c *Cluster, _ *rand.Rand) (Heal, error) {
-			_, err := c.ShuffleFrames(true)
-			return nil, err
+			c.ShuffleFrames(true)
+			return nil, nil
 		},
 	}
 }

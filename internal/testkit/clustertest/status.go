@@ -57,29 +57,17 @@ func AnyLeader(ctx context.Context, c *Cluster, rng *rand.Rand) (*Node, error) {
 }
 
 // MetaLeader chooses the leader of the meta group.
-func MetaLeader(ctx context.Context, c *Cluster, _ *rand.Rand) (*Node, error) {
-	var leader *Node
-	err := Poll(ctx, func() error {
-		s, err := c.Status(ctx)
-		if err != nil {
-			return err
+func MetaLeader(ctx context.Context, c *Cluster, _ *rand.Rand) (leader *Node, err error) {
+	err = c.awaitStatus(ctx, func(s *wire.ClusterStatus) error {
+		for _, n := range c.Nodes() {
+			if id, err := n.ID(); err == nil && id == s.Meta.Leader {
+				leader = n
+				return nil
+			}
 		}
-		leader = c.byID(s.Meta.Leader)
-		if leader == nil {
-			return errNoLeader
-		}
-		return nil
+		return errNoLeader
 	})
 	return leader, err
-}
-
-func (c *Cluster) byID(id string) *Node {
-	for _, n := range c.Nodes() {
-		if its, err := n.ID(); err == nil && its == id {
-			return n
-		}
-	}
-	return nil
 }
 
 // Status returns the state of the cluster from the first running node that answers.
@@ -107,12 +95,15 @@ func (c *Cluster) Command(ctx context.Context, req wire.AdminRequest, reply any)
 
 // WaitSettled waits until every partition has its preferred leader and all its voters on active nodes, and
 // no replica is moving.
-func (c *Cluster) WaitSettled(ctx context.Context) error {
+func (c *Cluster) WaitSettled(ctx context.Context) error { return c.awaitStatus(ctx, status.Converged) }
+
+// awaitStatus waits until check accepts the status of the cluster.
+func (c *Cluster) awaitStatus(ctx context.Context, check func(*wire.ClusterStatus) error) error {
 	return Poll(ctx, func() error {
 		s, err := c.Status(ctx)
 		if err != nil {
 			return err
 		}
-		return status.Converged(&s)
+		return check(&s)
 	})
 }

@@ -5,10 +5,13 @@ package faultfs
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"syscall"
 )
 
 // sectorBytes is the unit of a disk write.
@@ -30,7 +33,7 @@ func Cut(root string, rng *rand.Rand) error {
 		err = c.readIDs()
 	}
 	if err == nil {
-		err = c.directory(".", true, true)
+		err = c.directory(".")
 	}
 	if err != nil {
 		return fmt.Errorf("cut the power of %s: %w", root, err)
@@ -66,117 +69,97 @@ func (c *cut) readIDs() error {
 
 func (c *cut) coin() bool { return c.rng != nil && c.rng.IntN(2) == 0 }
 
-// names are the files of a directory, with their numbers, and its subdirectories.
-type names struct {
+// listing is the content of a directory: its files with their numbers, and its subdirectories.
+type listing struct {
 	files map[string]uint64
 	dirs  map[string]bool
-	all   []string // sorted
 }
 
-// list reads a directory, which may be missing. kept means that the files are copies with other inodes.
-func (c *cut) list(dir string, kept bool) (names, error) {
-	n := names{files: map[string]uint64{}, dirs: map[string]bool{}}
+// list reads a directory. A missing one is empty. kept means that the files are copies with other inodes.
+func (c *cut) list(dir string, kept bool) (listing, error) {
+	l := listing{map[string]uint64{}, map[string]bool{}}
 	entries, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return n, err
+	if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
+		return l, err
 	}
 	for _, e := range entries {
-		n.all = append(n.all, e.Name())
 		if e.IsDir() {
-			n.dirs[e.Name()] = true
+			l.dirs[e.Name()] = true
 			continue
 		}
 		id, err := inode(filepath.Join(dir, e.Name()))
 		if err != nil {
-			return n, err
+			return l, err
 		}
 		if kept {
 			id = c.ids[id]
 		}
-		n.files[e.Name()] = id
+		l.files[e.Name()] = id
 	}
-	return n, nil
+	return l, nil
+}
+
+// namesIn returns the keys of both maps, sorted.
+func namesIn[V any](a, b map[string]V) []string {
+	both := maps.Clone(a)
+	maps.Copy(both, b)
+	return slices.Sorted(maps.Keys(both))
 }
 
 // directory decides which entries of a surviving directory survive. It compares the synced state with the
-// present one.
-func (c *cut) directory(within string, synced, there bool) error {
-	if err := os.MkdirAll(filepath.Join(c.out, within), 0o700); err != nil {
+// current one.
+func (c *cut) directory(within string) error {
+	synced, errSynced := c.list(filepath.Join(c.dir, treeDir, within), true)
+	current, errCurrent := c.list(filepath.Join(c.root, within), false)
+	if err := errors.Join(errSynced, errCurrent, os.MkdirAll(filepath.Join(c.out, within), 0o700)); err != nil {
 		return err
 	}
-	var was, is names
-	var err error
-	if synced {
-		if was, err = c.list(filepath.Join(c.dir, treeDir, within), true); err != nil {
-			return err
-		}
-	}
-	if there {
-		if is, err = c.list(filepath.Join(c.root, within), false); err != nil {
-			return err
-		}
-	}
-	if err := c.files(within, was, is); err != nil {
+	if err := c.files(within, synced, current); err != nil {
 		return err
 	}
-	seen := map[string]bool{}
-	for _, name := range append(was.all, is.all...) {
-		if seen[name] || (!was.dirs[name] && !is.dirs[name]) {
+	for _, name := range namesIn(synced.dirs, current.dirs) {
+		survives := synced.dirs[name]
+		if survives != current.dirs[name] && c.coin() { // its creation or removal has reached the disk
+			survives = current.dirs[name]
+		}
+		if !survives {
 			continue
 		}
-		seen[name] = true
-		if was.dirs[name] != is.dirs[name] && c.coin() != is.dirs[name] {
-			continue // decided with the parent directory
-		}
-		if err := c.directory(filepath.Join(within, name), was.dirs[name], is.dirs[name]); err != nil {
+		if err := c.directory(filepath.Join(within, name)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// files decides which names survive. Names that belonged to the same file one after the other change
-// together.
-func (c *cut) files(within string, was, is names) error {
-	group := map[string]string{} // links from a name towards the first name of its group
-	var head func(string) string
-	head = func(name string) string {
-		if next, ok := group[name]; ok {
-			return head(next)
+// files decides which names of files survive. A rename is atomic, so names that have belonged to the same file
+// form a group: all of them get their synced state, or all get the current one.
+func (c *cut) files(within string, synced, current listing) error {
+	chosen := map[string]listing{}
+	var choose func(name string, state listing)
+	choose = func(name string, state listing) {
+		if _, decided := chosen[name]; decided {
+			return
 		}
-		return name
-	}
-	first := map[uint64]string{}
-	for _, n := range []names{was, is} {
-		for _, name := range n.all {
-			id, ok := n.files[name]
-			if !ok {
-				continue
-			}
-			if _, ok := first[id]; !ok {
-				first[id] = name
-			}
-			if a, b := head(first[id]), head(name); a != b {
-				group[a] = b
+		chosen[name] = state
+		for _, l := range []listing{synced, current} {
+			for other, id := range l.files {
+				if id == synced.files[name] || id == current.files[name] {
+					choose(other, state)
+				}
 			}
 		}
 	}
-	changed := map[string]bool{}
-	seen := map[string]bool{}
-	for _, name := range append(was.all, is.all...) {
-		if seen[name] || was.dirs[name] || is.dirs[name] {
+	for _, name := range namesIn(synced.files, current.files) {
+		if synced.dirs[name] || current.dirs[name] {
 			continue
 		}
-		seen[name] = true
-		g := head(name)
-		if _, decided := changed[g]; !decided {
-			changed[g] = c.coin()
+		if c.coin() {
+			choose(name, current)
+		} else {
+			choose(name, synced)
 		}
-		from := was
-		if changed[g] {
-			from = is
-		}
-		if id, ok := from.files[name]; ok {
+		if id, exists := chosen[name].files[name]; exists {
 			if err := c.file(filepath.Join(within, name), id); err != nil {
 				return err
 			}

@@ -15,7 +15,7 @@
 // # What it can do
 //
 //   - A [Rule] applies to the Nth operation of a kind, on files that match a pattern. The operation fails
-//     with an error of the operating system, waits for other orders, is delayed, or ends the process like
+//     with an error of the operating system, is delayed, or ends the process like
 //     SIGKILL, before or after the operation.
 //   - [Orders] can change the wall clock. The monotonic clock does not change.
 //   - A power cut: in [ShadowDir], next to the data directory, the server keeps a copy of the synced data.

@@ -20,7 +20,6 @@ type Action string
 // The actions.
 const (
 	Fail  Action = "fail"  // the operation fails with Rule.Errno
-	Stall Action = "stall" // the operation waits until there are other orders, and is then executed
 	Delay Action = "delay" // the operation waits for Rule.DelayMs, and is then executed
 	Kill  Action = "kill"  // the process ends as with SIGKILL
 )
@@ -44,15 +43,9 @@ type Rule struct {
 }
 
 func (r *Rule) matches(op vfs.Op, within string, after bool) bool {
-	if r.After != after || (len(r.Kinds) == 0 && !op.Kind.Changes()) ||
-		(len(r.Kinds) > 0 && !slices.Contains(r.Kinds, op.Kind)) {
-		return false
-	}
-	if r.Path == "" {
-		return true
-	}
-	ok, err := path.Match(r.Path, within)
-	return ok && err == nil
+	hasKind := slices.Contains(r.Kinds, op.Kind) || (len(r.Kinds) == 0 && op.Kind.Changes())
+	hasPath, _ := path.Match(r.Path, within) // an invalid pattern matches nothing
+	return r.After == after && hasKind && (hasPath || r.Path == "")
 }
 
 // Orders are the faults of a server from now on.
@@ -61,11 +54,9 @@ type Orders struct {
 	ClockMs int64 // difference between the wall clock and the true time
 }
 
-// Report contains the effects of the orders.
+// Report contains what the server has done.
 type Report struct {
-	Ops     int64   // operations since the start of the process that change the state after a power cut
-	Struck  []int64 // number of faults for each rule of the present orders
-	Waiting int64   // operations that are waiting because of Stall
+	Ops int64 // operations since the start of the process that change the state after a power cut
 }
 
 // rules are the active orders. Every operation of the file system calls the hooks.
@@ -73,18 +64,13 @@ type rules struct {
 	root string
 	kill func()
 
-	mu      sync.Mutex
-	orders  Orders        // guarded by mu
-	seen    []int64       // by rule; guarded by mu
-	struck  []int64       // by rule; guarded by mu
-	changed chan struct{} // closed when there are other orders; guarded by mu
-	ops     int64         // guarded by mu
-	waiting int64         // guarded by mu
+	mu     sync.Mutex
+	orders Orders  // guarded by mu
+	seen   []int64 // by rule; guarded by mu
+	ops    int64   // guarded by mu
 }
 
-func newRules(root string) *rules {
-	return &rules{root: root, kill: killSelf, changed: make(chan struct{})}
-}
+func newRules(root string) *rules { return &rules{root: root, kill: killSelf} }
 
 // killSelf ends the process immediately.
 func killSelf() {
@@ -97,15 +83,12 @@ func (r *rules) set(o Orders) {
 	defer r.mu.Unlock()
 	r.orders = o
 	r.seen = make([]int64, len(o.Rules))
-	r.struck = make([]int64, len(o.Rules))
-	close(r.changed)
-	r.changed = make(chan struct{})
 }
 
 func (r *rules) report() Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return Report{Ops: r.ops, Struck: slices.Clone(r.struck), Waiting: r.waiting}
+	return Report{Ops: r.ops}
 }
 
 // clockOff returns the difference between the wall clock and the true time.
@@ -129,15 +112,10 @@ func (r *rules) strike(op vfs.Op, after bool) error {
 	if !ok {
 		return nil
 	}
-	rule, changed := r.find(op, filepath.ToSlash(within), after)
+	rule := r.find(op, filepath.ToSlash(within), after)
 	switch rule.Action {
 	case Fail:
 		return fmt.Errorf("%s %s: %w (by order of a test)", op.Kind, op.Name, rule.Errno)
-	case Stall:
-		<-changed
-		r.mu.Lock()
-		r.waiting--
-		r.mu.Unlock()
 	case Delay:
 		time.Sleep(time.Duration(rule.DelayMs) * time.Millisecond)
 	case Kill:
@@ -147,34 +125,28 @@ func (r *rules) strike(op vfs.Op, after bool) error {
 }
 
 // find counts an operation and returns the rule that applies to it, or a rule without an action.
-func (r *rules) find(op vfs.Op, within string, after bool) (found Rule, changed <-chan struct{}) {
+func (r *rules) find(op vfs.Op, within string, after bool) (found Rule) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if op.Kind.Changes() && !after {
 		r.ops++
 	}
-	for i := range r.orders.Rules {
-		rule := &r.orders.Rules[i]
+	for i, rule := range r.orders.Rules {
 		if !rule.matches(op, within, after) {
 			continue
 		}
 		r.seen[i]++
-		if nth := r.seen[i] - rule.Skip; nth >= 1 && (rule.Count == 0 || nth <= rule.Count) && found.Action == "" {
-			found = *rule
-			r.struck[i]++
+		nth := r.seen[i] - rule.Skip
+		isActive := nth >= 1 && (rule.Count == 0 || nth <= rule.Count)
+		if isActive && found.Action == "" {
+			found = rule
 		}
 	}
-	if found.Action == Stall {
-		r.waiting++
-	}
-	return found, r.changed
+	return found
 }
 
 // inside returns the path of name relative to root, if name is below root.
 func inside(root, name string) (string, bool) {
 	within, err := filepath.Rel(root, name)
-	if err != nil || !filepath.IsLocal(within) {
-		return "", false
-	}
-	return within, true
+	return within, err == nil && filepath.IsLocal(within)
 }

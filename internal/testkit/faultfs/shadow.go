@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -66,10 +67,10 @@ func (s *state) take() (lo, hi int64) {
 // wholeFile is the end of the range for a file that an earlier process has written.
 const wholeFile = 1 << 62
 
-// openShadow returns fs, and records the syncs below root. Existing data counts as synced, unless an
+// openShadow returns files, and records the syncs below root. Existing data counts as synced, unless an
 // earlier process has left a shadow.
-func openShadow(fs vfs.FS, root string, after func(vfs.Op)) (*shadow, error) {
-	s := &shadow{FS: fs, root: root, dir: ShadowDir(root), after: after, states: map[uint64]*state{}}
+func openShadow(files vfs.FS, root string, after func(vfs.Op)) (*shadow, error) {
+	s := &shadow{FS: files, root: root, dir: ShadowDir(root), after: after, states: map[uint64]*state{}}
 	if _, err := os.Stat(s.dir); err == nil {
 		return s, nil
 	}
@@ -84,7 +85,7 @@ func openShadow(fs vfs.FS, root string, after func(vfs.Op)) (*shadow, error) {
 	}
 	s.dir = begun
 	if _, err := os.Stat(root); err == nil {
-		if err := s.adopt("."); err != nil {
+		if err := s.adopt(); err != nil {
 			return nil, err
 		}
 	}
@@ -92,40 +93,26 @@ func openShadow(fs vfs.FS, root string, after func(vfs.Op)) (*shadow, error) {
 	return s, os.Rename(begun, s.dir)
 }
 
-// adopt marks a directory with all its content as durable.
-func (s *shadow) adopt(within string) error {
-	entries, err := os.ReadDir(filepath.Join(s.root, within))
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		at := filepath.Join(within, e.Name())
-		if e.IsDir() {
-			if err := os.Mkdir(filepath.Join(s.dir, treeDir, at), 0o700); err != nil {
-				return err
-			}
-			if err := s.adopt(at); err != nil {
-				return err
-			}
-			continue
-		}
-		id, err := s.id(filepath.Join(s.root, at))
+// adopt marks the data directory with all its content as durable.
+func (s *shadow) adopt() error {
+	return fs.WalkDir(os.DirFS(s.root), ".", func(within string, e fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		content, err := os.ReadFile(filepath.Join(s.root, at))
-		if err == nil {
-			err = os.WriteFile(s.path(keptDir, id), content, 0o600)
+		durable := filepath.Join(s.dir, treeDir, within)
+		if e.IsDir() {
+			return os.MkdirAll(durable, 0o700)
 		}
-		if err == nil {
-			err = os.Link(s.path(keptDir, id), filepath.Join(s.dir, treeDir, at))
-		}
+		name := filepath.Join(s.root, within)
+		id, err := s.id(name)
 		if err != nil {
 			return err
 		}
 		s.states[id] = &state{}
-	}
-	return nil
+		content, err := os.ReadFile(name)
+		kept := s.path(keptDir, id)
+		return errors.Join(err, os.WriteFile(kept, content, 0o600), os.Link(kept, durable))
+	})
 }
 
 func (s *shadow) path(part string, id uint64) string {

@@ -64,12 +64,8 @@ func (p *Process) Dial(ctx context.Context, address string, keepAlive net.KeepAl
 // knock tries to connect, and tries again if there is no answer. mu is held.
 func (c *conn) knock(to netip.AddrPort, try int) {
 	n := c.host.net
-	there := c.host
-	if !to.Addr().IsLoopback() {
-		there = n.hosts[to.Addr()]
-	}
 	way := route{c.host.address, to.Addr()}
-	if there == c.host {
+	if to.Addr().IsLoopback() {
 		way.to = c.host.address
 	}
 	n.after(n.latency(way), func() {
@@ -89,14 +85,13 @@ func (c *conn) knock(to netip.AddrPort, try int) {
 }
 
 // waits reports whether the connection has no answer yet. mu is held.
-func (c *conn) waits() bool { return !c.established && c.err == nil && !c.closed }
+func (c *conn) waits() bool { return !c.established && !c.gone() }
 
 // arrive answers a new connection on the machine that is called. mu is held.
 func (c *conn) arrive(way route, to netip.AddrPort) {
 	n := c.host.net
 	h := n.hosts[way.to]
-	gate := n.state(way).Connect
-	if h == nil || gate == Ignored {
+	if h == nil {
 		return
 	}
 	l := h.listener(to)
@@ -107,7 +102,7 @@ func (c *conn) arrive(way route, to netip.AddrPort) {
 	n.after(n.latency(back), func() {
 		switch {
 		case !c.waits() || n.loses(back, 0):
-		case l == nil || l.closed || gate == Refused:
+		case l == nil || l.closed:
 			c.fail(syscall.ECONNREFUSED)
 		default:
 			c.establish(l, to)

@@ -239,8 +239,6 @@ func TestDial_FailsAsInARealNetwork(t *testing.T) {
 			{"a closed port", one + ":701", Path{}, syscall.ECONNREFUSED, 2 * time.Millisecond},
 			{"no machine", "10.0.0.9:700", Path{}, syscall.ETIMEDOUT, 127 * time.Second},
 			{"a cut network", one + ":700", Path{Cut: true}, syscall.ETIMEDOUT, 127 * time.Second},
-			{"a firewall that refuses", one + ":700", Path{Connect: Refused}, syscall.ECONNREFUSED, 2 * time.Millisecond},
-			{"a firewall that ignores", one + ":700", Path{Connect: Ignored}, syscall.ETIMEDOUT, 127 * time.Second},
 		} {
 			c.path.Latency = time.Millisecond
 			w.net.SetPath(two, one, c.path)
@@ -252,10 +250,6 @@ func TestDial_FailsAsInARealNetwork(t *testing.T) {
 			w.took(time.Since(began), c.after)
 			if err == nil {
 				conn.Close()
-			}
-			if c.path.Connect != Accepted {
-				w.send(w.caller, 1) // the firewall leaves this connection alone
-				w.receive(w.server, 1)
 			}
 		}
 		ctx, cancel := context.WithTimeout(w.Context(), time.Second)

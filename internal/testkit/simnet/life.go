@@ -1,6 +1,7 @@
 package simnet
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"syscall"
@@ -89,7 +90,8 @@ func (c *conn) vanish() {
 
 // forget removes the connection from the machine when the kernel has nothing more to do for it.
 func (c *conn) forget() {
-	if c.err != nil || (c.closed && (c.peer == nil || c.out.ended)) {
+	allSent := c.peer == nil || c.out.ended
+	if c.err != nil || (c.closed && allSent) {
 		c.host.conns = slices.DeleteFunc(c.host.conns, func(other *conn) bool { return other == c })
 	}
 }
@@ -103,15 +105,12 @@ const (
 // watch starts the keepalive probes.
 func (c *conn) watch() {
 	k := &c.keepAlive
-	if !k.Enable || k.Idle == 0 {
-		k.Idle = usualIdle
+	if !k.Enable {
+		*k = net.KeepAliveConfig{}
 	}
-	if !k.Enable || k.Interval == 0 {
-		k.Interval = usualIdle
-	}
-	if !k.Enable || k.Count == 0 {
-		k.Count = usualProbes
-	}
+	k.Idle = cmp.Or(k.Idle, usualIdle)
+	k.Interval = cmp.Or(k.Interval, usualIdle)
+	k.Count = cmp.Or(k.Count, usualProbes)
 	c.hear()
 	c.host.net.after(k.Idle, c.probe)
 }
@@ -136,18 +135,13 @@ func (c *conn) probe() {
 	switch {
 	case reached && (c.peer.host.off || c.peer.err != nil):
 		c.fail(syscall.ECONNRESET)
-		return
 	case reached:
 		c.hear()
+		n.after(k.Idle, c.probe)
 	case c.probes == k.Count:
 		c.fail(syscall.ETIMEDOUT)
-		return
 	default:
 		c.probes++
-	}
-	if c.probes > 0 {
 		n.after(k.Interval, c.probe)
-	} else {
-		n.after(k.Idle, c.probe)
 	}
 }

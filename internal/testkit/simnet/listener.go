@@ -1,6 +1,7 @@
 package simnet
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"slices"
@@ -54,10 +55,7 @@ func (h *host) resolve(address string) (netip.AddrPort, error) {
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
-	if host == "" {
-		host = "0.0.0.0"
-	}
-	at, err := netip.ParseAddrPort(net.JoinHostPort(host, port))
+	at, err := netip.ParseAddrPort(net.JoinHostPort(cmp.Or(host, "0.0.0.0"), port))
 	if err != nil {
 		return at, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 	}

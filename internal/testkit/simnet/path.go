@@ -16,19 +16,7 @@ type Path struct {
 	// MTU is the size in bytes above which packets vanish, without a message to the sender; 0: no
 	// limit. Ethernet's packets have up to 1500 bytes.
 	MTU int
-	// Connect decides about new connections in this direction. Existing ones go on.
-	Connect Connect
 }
-
-// Connect is how a firewall treats new connections.
-type Connect int
-
-// Ways to treat new connections.
-const (
-	Accepted Connect = iota
-	Refused          // the caller gets ECONNREFUSED
-	Ignored          // the caller gets no answer
-)
 
 // route is a direction between two machines.
 type route struct{ from, to netip.Addr }
@@ -51,13 +39,6 @@ func (n *Network) SetDefault(p Path) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.usual = p
-}
-
-// Path returns the present state from one machine to another.
-func (n *Network) Path(from, to string) Path {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.state(route{netip.MustParseAddr(from), netip.MustParseAddr(to)})
 }
 
 func (n *Network) path(r route) *path {
@@ -110,5 +91,6 @@ const (
 // loses draws whether a segment of size bytes is lost on its way.
 func (n *Network) loses(r route, size int) bool {
 	p := n.state(r)
-	return p.Cut || (p.MTU > 0 && min(size, packetData)+packetHeader > p.MTU) || (p.Loss > 0 && n.random.Float64() < p.Loss)
+	tooLarge := p.MTU > 0 && min(size, packetData)+packetHeader > p.MTU
+	return p.Cut || tooLarge || (p.Loss > 0 && n.random.Float64() < p.Loss)
 }

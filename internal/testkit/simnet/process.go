@@ -141,8 +141,8 @@ func (h *host) freePort() uint16 {
 // listener returns the listener for an address of the machine, or nil. mu is held.
 func (h *host) listener(at netip.AddrPort) *listener {
 	for _, l := range h.listeners {
-		if l.at.Port() == at.Port() &&
-			(l.at.Addr().IsUnspecified() || at.Addr().IsUnspecified() || l.at.Addr() == at.Addr()) {
+		anyAddress := l.at.Addr().IsUnspecified() || at.Addr().IsUnspecified()
+		if l.at == at || (anyAddress && l.at.Port() == at.Port()) {
 			return l
 		}
 	}
