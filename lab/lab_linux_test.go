@@ -101,7 +101,7 @@ func TestStory_ValueAfterADeleteOrAnUnknownWriteIsNotOld(t *testing.T) {
 	var got []string
 	for _, a := range simulator.Run(t, o).Answers {
 		if got = append(got, a.Value); a.Old || a.Foreign {
-			t.Errorf("%+v", a)
+			t.Errorf("the story has the answer %+v, want one that is neither old nor foreign", a)
 		}
 	}
 	if want := []string{"done", "done", "nothing", "unknown", "2"}; !slices.Equal(got, want) {

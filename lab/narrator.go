@@ -28,7 +28,7 @@ type narrator struct {
 	changes   []world.Applied        // of Order.Key, as the first node has applied them
 	group     uint32                 // Raft group that the story describes: that of Order.Key
 	snapped   bool                   // snapshots were explained
-	members   world.Members          // the present configuration
+	members   world.Members          // the current configuration
 	indexJump string                 // describes a change of the voters without a joint configuration
 
 	accounts []*account      // of the scenario

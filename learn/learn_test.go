@@ -167,7 +167,7 @@ func TestPages_ShowTheRealOutput(t *testing.T) {
 		build.Args = append(build.Args, "./"+step)
 	}
 	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, output)
+		t.Fatalf("building the steps failed: %v\n%s", err, output)
 	}
 	for _, step := range repeatable {
 		t.Run(step, func(t *testing.T) {

@@ -74,7 +74,7 @@ func checkArchive(t *testing.T, o clustertest.Options) {
 		t.Fatal("the newest state:", err)
 	}
 	if problems, err := r.Verify(t.Context(), nil); err != nil || len(problems) > 0 {
-		t.Fatal(problems, err)
+		t.Fatalf("Verify = %v, %v; want no problems", problems, err)
 	}
 	work.Ended = archived
 	work.CheckPoints(undo.FromArchive(r), 100)

@@ -27,7 +27,7 @@ func gone(t *testing.T, cl *client.Client, key string) time.Duration {
 		return err
 	})
 	if err != nil {
-		t.Errorf("%s: %v", key, err)
+		t.Errorf("waiting for %s to expire: %v", key, err)
 	}
 	return time.Since(began)
 }
@@ -47,7 +47,7 @@ func TestClock_BuiltServerWhoseClockIsSetBackAndForwardExpiresByItsLog(t *testin
 	is := func(when, key string) {
 		t.Helper()
 		if _, err := cl.Get(within(t), key); err != nil {
-			t.Errorf("%s: %s: %v", when, key, err)
+			t.Errorf("%s: Get(%s) = %v, want the value", when, key, err)
 		}
 	}
 	put("for ever")

@@ -122,7 +122,7 @@ func (c *crasher) intact(when string) {
 	c.t.Helper()
 	c.n.Order(faultfs.Orders{})
 	if err := c.n.Start(within(c.t)); err != nil {
-		c.t.Fatalf("%s: %v", when, err)
+		c.t.Fatalf("%s: the node does not start again: %v", when, err)
 	}
 	for key, values := range c.may {
 		r, err := c.n.Get(within(c.t), key, wire.Linearizable)

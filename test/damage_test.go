@@ -46,7 +46,7 @@ func readFiles(t *testing.T, dir string) files {
 		}
 		within, _ := filepath.Rel(dir, path)
 		if filepath.Dir(within) == "history" && filepath.Ext(within) == ".open" {
-			return err // each start makes these anew from the log
+			return err // each start rebuilds these from the log
 		}
 		all[within] = string(text)
 		return err

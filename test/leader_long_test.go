@@ -94,7 +94,7 @@ func TestLeader_ServiceGoesOnWithOneDirectionOrOneSideCut(t *testing.T) {
 		later := mustPut(t, cl, "k", fmt.Sprint("later ", i))
 		t.Logf("%s: a write took %s, and %s a second later", cut.name, first.Round(time.Millisecond), later.Round(time.Millisecond))
 		if got, err := cl.Get(within(t), "k"); err != nil || string(got) != fmt.Sprint("later ", i) {
-			t.Errorf("%s: %q, %v", cut.name, got, err)
+			t.Errorf("%s: Get = %q, %v; want the latest write", cut.name, got, err)
 		}
 		for _, d := range cut.cuts {
 			if err := c.Network.Unblock(nodes[d[0]].Number, nodes[d[1]].Number); err != nil {

@@ -26,7 +26,7 @@ func TestLimits_BuiltServerRefusesWhatItCannotKeepWithoutATrace(t *testing.T) {
 	_, longKey := cl.Put(within(t), mark+strings.Repeat("k", 1<<20), []byte("value"))
 	for what, err := range map[string]error{"a value beyond the limit": tooLong, "a key beyond the limit": longKey} {
 		if !errors.Is(err, client.ErrTooLarge) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("Put of %s = %v, want ErrTooLarge", what, err)
 		}
 	}
 	for name, text := range readFiles(t, n.DataDir()) {

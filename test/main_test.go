@@ -1,7 +1,7 @@
 //go:build unix
 
-// Package test holds the tests of built servers under faults: kills, pauses, cut networks, full and stalled disks. What
-// clients saw meanwhile is recorded and judged.
+// Package test holds the tests of built servers under faults: kills, pauses, cut networks, full and stalled disks. The
+// tests record the replies that clients get meanwhile, and check them.
 //
 // `go test ./...` runs the tests of single nodes and a few of clusters. The others have the build tag long:
 // `go test -tags long ./...` runs each for a few faults, and `make test-cluster TIME=10m` for a given time (-lasting).
@@ -23,7 +23,7 @@ import (
 )
 
 var (
-	lasting = flag.Duration("lasting", 0, "how long each test of this package torments its cluster; 0: for a few faults")
+	lasting = flag.Duration("lasting", 0, "how long each test of this package injects faults; 0: for a few faults")
 	older   = flag.String("older", "", "path of an older vega-server, from which a cluster is upgraded: see make test-upgrade")
 	seedSet = flag.Uint64("seed", 0, "seed of every random choice; 0: that of suite.Seed")
 )
@@ -34,17 +34,17 @@ func TestMain(m *testing.M) {
 	os.Exit(clustertest.Main(m))
 }
 
-// scenario is what most tests of this package are: clients at work, faults that strike, a history that must be legal.
+// scenario is the form of most tests in this package: clients work during faults, and their history must be legal.
 type scenario struct {
 	options  clustertest.Options
 	workload history.Workload
 	faults   []clustertest.Fault
-	beside   []clustertest.Fault // of a second nemesis, at work at the same time
+	beside   []clustertest.Fault // of a second nemesis, which runs concurrently
 	count    int                 // of faults of each nemesis, without -lasting
 	calm     time.Duration       // between two faults
 }
 
-// shortest bounds a test without -lasting.
+// shortest is the time limit of a test without -lasting.
 const shortest = 2 * time.Minute
 
 func (s scenario) run(t *testing.T) (*clustertest.Cluster, clustertest.Tormented) {
@@ -72,10 +72,10 @@ func (s scenario) run(t *testing.T) (*clustertest.Cluster, clustertest.Tormented
 	return c, c.Torment(t, s.workload, during, nemeses...)
 }
 
-// waitLimit bounds what a test waits for; the machine may be busy.
+// waitLimit is the timeout for anything that a test waits for. It is long, because the machine may be busy.
 const waitLimit = 2 * time.Minute
 
-// within returns a context that ends when patience does.
+// within returns a context that ends after waitLimit.
 func within(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)

@@ -42,7 +42,7 @@ func peakBytes(t *testing.T, n *clustertest.Node) int64 {
 // overloaded floods a cluster whose disks are slow with far more than they can take.
 func overloaded(t *testing.T, nodes int) {
 	t.Parallel()
-	const conns, writes, size = 8, 1500, 16 << 10 // together about 190 MiB, offered at once
+	const conns, writes, size = 8, 1500, 16 << 10 // together about 190 MiB, sent without waiting
 	c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Standalone: nodes == 1, Partitions: 1, Faulty: true,
 		Args: []string{"--max-value-bytes", "32KiB", "--log-queue-bytes", "1MiB", "--max-pipeline-bytes", "4MiB"}})
 	for _, n := range c.Nodes() {

@@ -75,7 +75,7 @@ func countUp(t *testing.T, counters []*counter) (stop func()) {
 				default:
 				}
 				if err := k.next(k.n + 1); err != nil {
-					t.Errorf("%s: %v", k.name, err)
+					t.Errorf("the next increment of %s failed: %v", k.name, err)
 					return
 				}
 				k.n++
@@ -126,7 +126,7 @@ func TestRouter_ThroughRoutersEveryWriteCountsOnceWhileNodesAreKilled(t *testing
 	}
 }
 
-// transactionCounter counts a key and a list up together, by the present value.
+// transactionCounter counts a key and a list up together, by the current value.
 func transactionCounter(t *testing.T, addr string, i int) *counter {
 	t.Helper()
 	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Timeout: waitLimit})

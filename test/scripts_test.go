@@ -186,7 +186,7 @@ func (c respConn) do(args ...string) string {
 		reply = append(reply, buf[:n]...)
 	}
 	if err != nil {
-		c.t.Errorf("%.40q: %v", args, err)
+		c.t.Errorf("reading the reply to %.40q failed: %v", args, err)
 	}
 	return string(reply)
 }

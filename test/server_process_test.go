@@ -191,7 +191,7 @@ func testStopAndRestart(t *testing.T, path string) {
 		}
 	}
 	if err := p.stop(t, syscall.SIGTERM); err != nil {
-		t.Errorf("%v\n%s", err, p.stderr.String())
+		t.Errorf("after SIGTERM, the server ended with %v, want exit code 0:\n%s", err, p.stderr.String())
 	}
 
 	p = start(t, path, "--data-dir", dir)
@@ -199,7 +199,7 @@ func testStopAndRestart(t *testing.T, path string) {
 		t.Errorf("after the restart: %s", got)
 	}
 	if err := p.stop(t, os.Interrupt); err != nil {
-		t.Errorf("%v\n%s", err, p.stderr.String())
+		t.Errorf("after SIGINT, the server ended with %v, want exit code 0:\n%s", err, p.stderr.String())
 	}
 }
 
@@ -335,7 +335,7 @@ func testCheck(t *testing.T, path string) {
 	for _, command := range []string{"check", "repair"} {
 		out, err := exec.Command(path, command, data).CombinedOutput()
 		if err != nil || !regexp.MustCompile(`(?m)^verdict: ok$`).Match(out) {
-			t.Errorf("%s: %v\n%s", command, err, out)
+			t.Errorf("vega-server %s ended with %v, want the verdict ok:\n%s", command, err, out)
 		}
 	}
 	if after := tree(t, data); after != before {
@@ -356,7 +356,7 @@ func testShutdown(t *testing.T, path string) {
 	select {
 	case err := <-p.ended:
 		if err != nil {
-			t.Errorf("%v\n%s", err, p.stderr.String())
+			t.Errorf("the server ended with %v, want exit code 0:\n%s", err, p.stderr.String())
 		}
 	case <-time.After(time.Minute):
 		t.Fatal("it does not end")

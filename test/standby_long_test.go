@@ -244,7 +244,7 @@ func TestStandby_ShowsPrefixesUnderKillsUntilItsSourceIsLost(t *testing.T) {
 		text, err := s.client(within(t), "promote", "--json").Output()
 		var result struct{ Complete time.Time }
 		if err := cmp.Or(err, json.Unmarshal(text, &result)); err != nil || result.Complete.IsZero() {
-			t.Fatalf("%s: %v", text, err)
+			t.Fatalf("promote --json printed %s with the error %v, want the time up to which it is complete", text, err)
 		}
 		t.Logf("it has the writes up to %v before the loss", lost.Sub(result.Complete))
 		s.work.Halt()

@@ -111,7 +111,7 @@ func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 		if got.gap > 20*time.Second || got.answered == 0 {
 			t.Errorf("no connection between %v: service stood still: %v", cut, got)
 		}
-		if len(cut) > 1 && got.gap < 200*time.Millisecond { // a node that is cut off altogether leads on for a while, in vain
+		if len(cut) > 1 && got.gap < 200*time.Millisecond { // a node without any connection stays the leader for a while, but commits nothing
 			t.Errorf("no connection between %v: nobody has noticed: nothing is cut", cut)
 		}
 	}

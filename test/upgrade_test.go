@@ -446,7 +446,7 @@ func (u *upgrade) checkReplicas() {
 			return nil
 		})
 		if err != nil {
-			t.Errorf("%s: %v", n, err)
+			t.Errorf("the check of %s failed: %v", n, err)
 		}
 	}
 	if code, said := vegaClient(t, u.cluster, "cluster", "verify"); code != 0 {

@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// killAll kills all nodes at once, and starts them again.
+// killAll kills all nodes at the same moment, and starts them again.
 func killAll() clustertest.Fault {
 	return clustertest.Fault{Name: "kill all nodes", For: 200 * time.Millisecond,
 		Inject: func(_ context.Context, c *clustertest.Cluster, _ *rand.Rand) (func(context.Context) error, error) {
@@ -48,7 +48,7 @@ func saveAll(cl *client.Client) clustertest.Fault {
 }
 
 // Counters are counted up while leaders are killed, restarted and changed. Their watchers see every number once and in order, also one that
-// starts anew from its last position again and again.
+// restarts from its last position again and again.
 func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	options := three

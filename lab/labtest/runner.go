@@ -52,7 +52,7 @@ func (r *Runner) Run(t testing.TB, o *lab.Order) *lab.Story {
 		err = json.Unmarshal(text, story)
 	}
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", order, err, &report)
+		t.Fatalf("the simulator failed on the order %s: %v\n%s", order, err, &report)
 	}
 	return story
 }

@@ -60,7 +60,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	return serve(ctx, l, where, out)
 }
 
-// serve serves the page at once, and the simulator as soon as it is built.
+// serve serves the page immediately, and the simulator as soon as it is built.
 func serve(ctx context.Context, l net.Listener, dir string, out io.Writer) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

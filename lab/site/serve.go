@@ -22,7 +22,7 @@ func Serve(ctx context.Context, l net.Listener, dir string, built <-chan struct{
 					return
 				}
 			}
-			w.Header().Set("Cache-Control", "no-cache") // so that a new build is visible at once
+			w.Header().Set("Cache-Control", "no-cache") // so that a new build is visible immediately
 			w.Header().Set("Content-Security-Policy",
 				"default-src 'self' 'wasm-unsafe-eval'; style-src 'self' 'unsafe-inline'; img-src 'self' data:")
 			files.ServeHTTP(w, r)

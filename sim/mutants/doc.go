@@ -15,7 +15,7 @@
 // clusters that find the bug soonest. The command in the folder run checks both, without changing the source.
 // To study a bug in an editor or a debugger, use git apply, and afterwards git apply -R.
 //
-// To add or mend a mutant, make the mistake in the source, put the output of git diff -U2 below the header,
+// To add or fix a mutant, make the mistake in the source, put the output of git diff -U2 below the header,
 // and undo the mistake. This package finds a hunk by its text and ignores its line numbers, so a patch becomes
 // stale only when its own lines change. go test ./sim/mutants reports that within a second.
 package mutants

@@ -54,7 +54,7 @@ func TestPatches_ApplyAndNameATestThatExists(t *testing.T) {
 		}
 		for name, text := range files {
 			if _, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution); err != nil {
-				t.Errorf("%s: %v", patch, err)
+				t.Errorf("%s produces a file that does not parse: %v", patch, err)
 			}
 		}
 	}

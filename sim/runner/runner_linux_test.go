@@ -112,6 +112,6 @@ func TestSeeds_SameSeedGivesTheSameRunAlsoWithMoreLogs(t *testing.T) {
 
 func TestRunner_ProcessWithoutAResultIsAFailedRun(t *testing.T) {
 	if r := program.Run(t.Context(), 7, "-no-such-flag"); !r.Failed() || r.Why() == "" || !strings.Contains(r.Report, "-seed 7 -no-such-flag") {
-		t.Errorf("%+v", r)
+		t.Errorf("Run with an unknown flag = %+v, want a failed run with a reason and its command", r)
 	}
 }

@@ -4,7 +4,7 @@ package seeded
 
 import _ "unsafe" // for go:linkname
 
-// Restart begins all random numbers anew from a seed, and sets the clock to the next full second.
+// Restart restarts all random numbers from a seed, and sets the clock to the next full second.
 // The rest of the run does not depend on what the program has computed before. So two different
 // programs can make the same run. No other goroutine may exist.
 func Restart(seed uint64) { restart(seed) }

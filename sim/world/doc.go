@@ -63,7 +63,7 @@
 //
 // These rules hold after the faults have ended:
 //
-//  7. Within 90 seconds, the members are exactly the running nodes, at their present addresses.
+//  7. Within 90 seconds, the members are exactly the running nodes, at their current addresses.
 //     Every partition has the wanted number of replicas, on active nodes, in as many zones as
 //     possible. Moves and splits have ended (placement.go).
 //     With automatic splits, there are enough partitions for the nodes (autosplits.go).
@@ -95,7 +95,7 @@
 //	pubsub        a message arrives at most once, in the order of its connection; when the faults have ended, all arrive
 //	pipelines     the writes, transactions and scripts of a connection to a client port take effect once and in
 //	              order, and none after one with an unknown outcome that has not
-//	logins        a node that starts never accepts a replaced password or a deleted user, and never refuses the present one
+//	logins        a node that starts never accepts a replaced password or a deleted user, and never refuses the current one
 //	expiry        an entry is visible until a node's clock has reached its time, and not after all clocks or the log have
 //	batches       the writes to one partition become visible together, and once
 //	scans         a scan returns each entry that exists all the time, and none that was deleted before

@@ -141,7 +141,7 @@ func (w *World) drillMissedSplit(ctx context.Context, db *client.Client, leader 
 var blackHole = simnet.Path{Latency: normal.Latency, MTU: 1400}
 
 // drillBlackHole drops the large packets of a leader. Another node must take over, and the first
-// must not become leader again at once.
+// must not become leader again immediately.
 func (w *World) drillBlackHole(ctx context.Context, db *client.Client, leader *machine, key string) error {
 	w.setLinksOf(leader, blackHole)
 	defer w.setLinksOf(leader, normal)

@@ -49,7 +49,7 @@ func (i Idle) String() string {
 		"%.2f ms of a processor", i.Messages, i.MostMessages, i.Bytes, i.Peers, i.CPUMs)
 }
 
-// Counts says how often each thing has happened.
+// Counts has the number of occurrences of each event, by name.
 type Counts map[string]int
 
 func (c *Counts) add(what string, n int) {

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file takes the cluster at its word: when it says that it is healthy, or that a node is ready,
+// This file tests the health reports. When the cluster reports that it is healthy, or that a node is ready,
 // the simulator destroys a node. The ordinary checks then show whether a write was lost, and whether
 // the other nodes serve again.
 

@@ -159,7 +159,7 @@ func (m *machine) decommission() {
 	m.cutPower()
 }
 
-// kill ends the process at once. What it has written stays in the page cache. Called by a goroutine
+// kill ends the process immediately. What it has written stays in the page cache. Called by a goroutine
 // of the machine, it does not return.
 func (m *machine) kill() {
 	l := m.running

@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// replicaChecker sees every entry that any replica applies. It reports at once when two replicas differ.
+// replicaChecker sees every entry that any replica applies. It reports immediately when two replicas differ.
 type replicaChecker struct {
 	w       *World
 	entries map[logPlace]*seenEntry

@@ -32,7 +32,7 @@ type subscriber struct {
 	*user
 	command   []string
 	listening bool
-	got       map[int]bool // on the present connection
+	got       map[int]bool // on the current connection
 }
 
 func (l *messages) run(ctx context.Context) {

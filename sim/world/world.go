@@ -32,7 +32,7 @@ type World struct {
 	log            *slog.Logger
 	result         *Result
 	replicaChecker *replicaChecker
-	faultsEnded    bool // the faults have ended
+	faultsEnded    bool
 
 	workloads workloads
 	skew      skew

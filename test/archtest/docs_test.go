@@ -83,7 +83,7 @@ func TestDecisions_EachHasANumberADateAndAStatusAndIsListed(t *testing.T) {
 var dateAndStatus = regexp.MustCompile(
 	`\A# .+\n\nDate: \d{4}-\d\d-\d\d · Status: (accepted|accepted, amended by \[.+|superseded by \[.+)\n`)
 
-// hasAnchor says whether a file or directory exists and, for a page and a name, has a heading of that name.
+// hasAnchor reports whether a file or directory exists and, for a page and a name, has a heading of that name.
 func hasAnchor(path, anchor string) bool {
 	info, err := os.Stat(path)
 	if err != nil || anchor == "" || info.IsDir() || !strings.HasSuffix(path, ".md") {

@@ -79,7 +79,7 @@ func TestFaults_EachFaultHasTestsAndACommandThatRunsThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, wrong := range faultProblems(string(text), testsOfModule(t)) {
-		t.Errorf("%s: %s", page, wrong)
+		t.Errorf("the table of faults in %s is wrong: %s", page, wrong)
 	}
 }
 
@@ -112,7 +112,7 @@ func TestFaults_FaultThatIsMissingOrUnprovedIsNoticed(t *testing.T) {
 	}
 }
 
-// faultProblems says what is wrong with the tables of docs/reliability.md: rows of fault, guarantee, tests and command,
+// faultProblems returns the problems in the tables of docs/reliability.md: rows of fault, guarantee, tests and command,
 // of which those that begin a fault have its number.
 func faultProblems(page string, packages map[string][]string) (wrong []string) {
 	next := 1

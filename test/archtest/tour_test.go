@@ -78,7 +78,7 @@ func TestPages_NameOnlyMutantsThatExist(t *testing.T) {
 		for _, match := range mutantCommand.FindAllStringSubmatch(string(text), -1) {
 			named++
 			if _, err := os.Stat(filepath.Join(root, "sim/mutants/patches", match[1]+".patch")); err != nil {
-				t.Errorf("%s: %v", page, err)
+				t.Errorf("%s names a mutant without a patch: %v", page, err)
 			}
 		}
 	}

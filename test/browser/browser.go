@@ -76,7 +76,7 @@ func (p *Page) Click(selector string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, patience)
 	defer cancel()
-	// The page may draw the element anew between the search and the click. The click then has not happened.
+	// The page may redraw the element between the search and the click. The click then has not happened.
 	var err error
 	for range 5 {
 		err = chromedp.Do(ctx, chromedp.Click(chromedp.CSS(selector)))
@@ -100,12 +100,12 @@ func (p *Page) Wait(expression string) {
 	}
 }
 
-// Value is what a JavaScript expression is.
+// Value returns the value of a JavaScript expression.
 func Value[T any](p *Page, expression string) T {
 	p.t.Helper()
 	v, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](expression))
 	if err != nil {
-		p.t.Fatalf("%s: %v", expression, err)
+		p.t.Fatalf("evaluating %s failed: %v", expression, err)
 	}
 	return v
 }

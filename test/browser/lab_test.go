@@ -314,7 +314,7 @@ func sameWithoutBrowser(t *testing.T, o *lab.Order, hash string) {
 	}
 }
 
-// Visitors with a slow connection see the question at once, and the simulator soon after.
+// Visitors with a slow connection see the question immediately, and the simulator soon after.
 func TestLab_SiteIsSmall(t *testing.T) {
 	size := func(pattern string) (sum, largest int64) {
 		files, _ := filepath.Glob(filepath.Join(siteDir, pattern))

@@ -44,7 +44,7 @@ func execute(t *testing.T, command ...string) result {
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	if err := cmd.Run(); err != nil && (ctx.Err() != nil || !errors.As(err, new(*exec.ExitError))) {
-		t.Fatalf("%q: %v\n%s%s", command, err, &stdout, &stderr)
+		t.Fatalf("running %q failed: %v\n%s%s", command, err, &stdout, &stderr)
 	}
 	return result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }

@@ -72,7 +72,7 @@ func compareAll(t *testing.T, what, from, to string) int64 {
 	server := func(address string) redis.Server { return redis.Server{Address: address, Timeout: time.Minute} }
 	result, err := follow.Compare(t.Context(), []follow.Shard{{Server: server(from)}}, server(to), 0, func(int64) {})
 	if err != nil {
-		t.Fatal(what, err)
+		t.Fatalf("%s: Compare failed: %v", what, err)
 	}
 	for _, d := range result.Differences {
 		t.Errorf("%s: database %d, %q: %s", what, d.Database, d.Key, d.What)

@@ -103,7 +103,7 @@ func followMovingSlots(t *testing.T, program string) {
 		}
 		r, err := follow.Compare(ctx, now, target, 0, func(int64) {})
 		if err != nil || len(r.Differences) > 0 || r.Keys != 6 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Compare = %+v, %v; want 6 keys without differences", r, err)
 		}
 		return
 	}

@@ -55,7 +55,7 @@ func leadGenerated(t *testing.T, program string) {
 	if !strings.Contains(old.Do("COMMAND", "INFO", "hpexpire"), "hpexpire") { // it cannot have hashes whose fields expire
 		g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return f.name[0] == 'H' && strings.Contains(f.name, "EX") })
 	}
-	// After these commands everything is sent anew, which would hide wrong changes.
+	// After these commands everything is sent again, which would hide wrong changes.
 	g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return strings.HasPrefix(f.name, "FLUSH") || f.name == "SWAPDB" })
 	run := func(n int) {
 		for range n {

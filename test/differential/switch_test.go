@@ -196,7 +196,7 @@ func switchUnderLoad(t *testing.T, old oldWorld) {
 	time.Sleep(2 * time.Second) // of writes that are followed
 	change, err := exec.CommandContext(ctx, clustertest.Client(t), append([]string{"follow", "--switch", "--addr", node.Addr()}, old.follow...)...).CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v: %s\n%s", err, change, following.String())
+		t.Fatalf("follow --switch failed with %v: %s\nthe follower printed:\n%s", err, change, following.String())
 	}
 	t.Logf("%s", strings.SplitN(string(change), "\n", 2)[0])
 	time.Sleep(time.Second) // of writes to VegaDB

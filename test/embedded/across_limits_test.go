@@ -177,7 +177,7 @@ func TestAcrossPartitions_SPopAfterRenameRemovesTheMembersThatItReturns(t *testi
 		const move = `redis.call('RENAME', KEYS[1], KEYS[2]) return redis.call('SPOP', KEYS[2], 20)`
 		popped, err := c.proxy.Eval(ctx, move, []string{from, to}).StringSlice()
 		if err != nil || len(popped) != 20 {
-			t.Fatal(popped, err)
+			t.Fatalf("the script popped %v with the error %v, want 20 members", popped, err)
 		}
 		for _, member := range popped {
 			if c.proxy.SIsMember(ctx, to, member).Val() {
@@ -218,7 +218,7 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 						t.Logf("%q: %v", args, err)
 					}
 					if err == nil || !name.MatchString(err.Error()) {
-						t.Errorf("%q: %v", args, err)
+						t.Errorf("%q returned %v, want an error that names the limit", args, err)
 					}
 				})
 			}
@@ -275,7 +275,7 @@ func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) 
 			} {
 				err := c.proxy.Do(ctx, args...).Err()
 				if err == nil || !strings.HasPrefix(err.Error(), "ERR a value is too large to change its partition") {
-					t.Errorf("%q: %v", args, err)
+					t.Errorf("%q returned %v, want an error that the value is too large to change its partition", args, err)
 				}
 				if n, err := c.proxy.Exists(ctx, to, to+"2").Result(); n != 0 || err != nil {
 					t.Fatalf("%q has written %d keys: %v", args, n, err)
@@ -380,7 +380,7 @@ func TestAcrossPartitions_AScriptWithoutKeysGoesOnAfterAWriteAboveTheMemoryLimit
 		const script = `local refusal = redis.pcall('SET', ARGV[1], 1) return {refusal.err, redis.call('DEL', ARGV[2])}`
 		reply, err := c.proxy.Eval(ctx, script, nil, c.tag(0)+"new", c.tag(1)+"old").Slice()
 		if err != nil || len(reply) != 2 || !strings.HasPrefix(fmt.Sprint(reply[0]), "OOM") || reply[1] != int64(1) {
-			t.Fatal(reply, err)
+			t.Fatalf("the script returned %v, %v; want OOM and one deleted key", reply, err)
 		}
 	})
 }

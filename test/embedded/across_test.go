@@ -75,7 +75,7 @@ func (s *spread) awaitWaiters(n int) {
 func keepLeadersSpread(t *testing.T, cluster *vegadb.DevCluster) {
 	admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
 	if reply, err := admin.Admin(t.Context(), []byte(`{"op":"settings","key":"leaders","value":"spread"}`)); err != nil {
-		t.Fatalf("%s %v", reply, err)
+		t.Fatalf("setting leaders to spread returned %s, %v; want success", reply, err)
 	}
 }
 

@@ -247,7 +247,7 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 				c.ask("GET flushed")
 				c.conn.Send(flush + "\r\nECHO end")
 				if got := c.until("end"); !strings.Contains(strings.Join(got, " "), "invalidate") {
-					t.Errorf("%s: %q", flush, got)
+					t.Errorf("after %s, the client got %q, want an invalidation", flush, got)
 				}
 			}
 		}
@@ -262,7 +262,7 @@ func TestClientTracking_OwnWriteWithoutEffectInvalidatesNothing(t *testing.T) {
 			c.ask(write)
 		}
 		if len(c.pushes) > 0 {
-			t.Errorf("%q", c.pushes)
+			t.Errorf("the client got the pushes %q, want none", c.pushes)
 		}
 	})
 }

@@ -172,7 +172,7 @@ func TestClusterClients_MayReadFromReplicas(t *testing.T) {
 		}
 		for range 50 {
 			if v, err := c.Get(ctx, "k").Result(); err != nil || v != "v" {
-				t.Fatalf("%q, %v", v, err)
+				t.Fatalf("GET k = %q, %v; want v", v, err)
 			}
 		}
 		serving := 0

@@ -99,7 +99,7 @@ func TestClusterScan_FindsEveryKeyOfTheClusterAlsoDuringASplit(t *testing.T) {
 				return
 			}
 			if reply, err := admin.Admin(t.Context(), []byte(`{"op":"split","partition":0}`)); err != nil {
-				t.Fatalf("%s %v", reply, err)
+				t.Fatalf("the split returned %s, %v; want success", reply, err)
 			}
 			awaitPartitions(t, admin, 4)
 		}

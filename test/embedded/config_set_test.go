@@ -104,7 +104,7 @@ func TestConfigGet_GetsNoPermIfTheUserOfTheRouterLacksTheRight(t *testing.T) {
 	dialRESP3(t, addr).expect("ACL SETUSER default -config|get -flushall", "OK")
 	for _, command := range []string{"CONFIG GET maxmemory-policy", "FLUSHALL"} {
 		if got := router.ask(command); !strings.HasPrefix(got, "NOPERM") {
-			t.Errorf("%s: %s", command, got)
+			t.Errorf("%s at the router = %s, want NOPERM", command, got)
 		}
 	}
 }

@@ -112,7 +112,7 @@ func (b *browser) run(line string) string {
 	code, text := b.send("POST", "/console/command", string(body))
 	var reply struct{ Text string }
 	if err := json.Unmarshal([]byte(text), &reply); err != nil || code != 200 {
-		b.t.Fatalf("%s: %d %s", line, code, text)
+		b.t.Fatalf("the console answered %s with %d %s, want 200 and JSON", line, code, text)
 	}
 	return reply.Text
 }
@@ -199,7 +199,7 @@ func TestConsole_OnlyTheClientPortCanAllowWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := b.run("SET k v"); got != "OK" {
-		t.Errorf("%s", got)
+		t.Errorf("SET k v = %s, want OK", got)
 	}
 }
 
@@ -256,13 +256,13 @@ func TestConsole_KeysAreFoundByPatternWithTheirExpiryAndSize(t *testing.T) {
 	}
 	shop := all(b, "shop:*")
 	if k := shop["shop:1"]; len(shop) != 2 || k.Type != "string" || k.Size != 5 || k.TTL <= 0 || k.TTL > 100_000 {
-		t.Errorf("%+v", shop)
+		t.Errorf("the keys shop:* are %+v, want two, and shop:1 as a string of 5 bytes with an expiry", shop)
 	}
 	if k := shop["shop:\x00\xff"]; k.Name != `"shop:\x00\xff"` || k.TTL != -1 {
-		t.Errorf("%+v", k)
+		t.Errorf("the binary key is listed as %+v, want a quoted name and no expiry", k)
 	}
 	if some := all(b, "o*:1?"); len(some) != 10 {
-		t.Errorf("%+v", some)
+		t.Errorf("the keys o*:1? are %+v, want ten", some)
 	}
 	if every := all(b, ""); len(every) != 303 {
 		t.Errorf("%d keys", len(every))
@@ -334,7 +334,7 @@ func TestConsole_PipelineReturnsRepliesAsJSON(t *testing.T) {
 	}
 	b.run("SETRANGE large 600000 x")
 	if got := b.want(200, "POST", "/console/pipeline", pipeline(0, "GET large", "GET large")); got != `{"large":true}` {
-		t.Errorf("%.200s", got)
+		t.Errorf("the pipeline returned %.200s, want a report that the reply is too large", got)
 	}
 	b.want(400, "POST", "/console/pipeline", pipeline(0, ""))
 	b.want(400, "POST", "/console/pipeline", pipeline(0, slices.Repeat([]string{"PING"}, 2001)...))
@@ -380,7 +380,7 @@ func TestConsole_LiveShowsWhatTheUserMayDo(t *testing.T) {
 			t.Fatal(err)
 		}
 		if live.Rights != want || live.State != "ready" || len(live.About) == 0 {
-			t.Errorf("%+v", live)
+			t.Errorf("the live state is %+v, want a ready node with a description and the user's rights", live)
 		}
 	}
 }
@@ -435,7 +435,7 @@ func TestConsole_ForStatisticsShowsNothingElse(t *testing.T) {
 func TestConsole_SaysThatANodeIsAlone(t *testing.T) {
 	b := startConsole(t, config.ConsoleRead)
 	if got := b.want(200, "GET", "/console/cluster", ""); !strings.Contains(got, `"alone":true`) {
-		t.Errorf("%s", got)
+		t.Errorf("/console/cluster = %s, want a node that is alone", got)
 	}
 	b.as("rea").want(403, "POST", "/console/admin", `{"op":"users"}`)
 	b.want(403, "POST", "/console/admin", `{"op":"pause"}`)

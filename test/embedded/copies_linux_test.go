@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -71,6 +72,7 @@ type copyRoute func(key string, commands [][]string) string
 
 // The test is not parallel, because it counts the bytes of the whole process.
 func TestSmallChange_CostsTheSameForALargeValueOfEveryType(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // page faults of a growing heap would count as copies
 	for _, typ := range types.Table().Types() {
 		for _, group := range typ.Groups {
 			if _, ok := smallChanges[group.Name]; !ok {
@@ -160,7 +162,7 @@ func testSmallChanges(t *testing.T, c *pushClient, tag, otherTag string, routes 
 			}
 		}
 		if reply := route(key, commands); reply[0] == '-' || strings.Contains(reply, "\n-") {
-			t.Fatalf("%s: %.300q", lines, reply)
+			t.Fatalf("%s returned %.300q, want no error", lines, reply)
 		}
 	}
 	for group, row := range smallChanges {

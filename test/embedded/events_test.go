@@ -81,7 +81,7 @@ func TestConfigSet_KeyspaceEventsReachANodeThatIsDown(t *testing.T) {
 		}
 		// As in Redis, letters may be repeated, also more often than the cluster could store them.
 		if got := c.conn.Do("CONFIG", "SET", "notify-keyspace-events", "E"+strings.Repeat("l", 500_000)); got != "+OK\r\n" {
-			t.Fatalf("%.200s", got)
+			t.Fatalf("CONFIG SET with repeated letters = %.200s, want OK", got)
 		}
 		restarted, err := cluster.Restart(2)
 		if err != nil {

@@ -143,7 +143,7 @@ func TestFollowerRead_IsForwardedIfTheLeaderMustSeeIt(t *testing.T) {
 			before := readsAtFollowers(follower)
 			for command := range strings.SplitSeq(step.commands, "; ") {
 				if reply, _ := c.ask(command); reply != "+OK" && reply != "v" {
-					t.Fatalf("%s: %s", command, reply)
+					t.Fatalf("%s = %s, want OK or v", command, reply)
 				}
 			}
 			if n := readsAtFollowers(follower) - before; n != step.atFollower {

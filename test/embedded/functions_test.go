@@ -73,7 +73,7 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 		for i := range 20 { // in all partitions
 			for n, port := range []int{1, 3, 5} {
 				if got, err := ports[port].FCall(ctx, "count", []string{fmt.Sprint("k", i)}).Int(); got != n+1 || err != nil {
-					t.Fatalf("%d, %v", got, err)
+					t.Fatalf("FCALL count = %d, %v; want %d", got, err, n+1)
 				}
 			}
 		}
@@ -109,7 +109,7 @@ func TestFunctions_ClusterClientMayRepeatAChangeAtEachNode(t *testing.T) {
 			t.Helper()
 			for _, c := range []*redis.Client{first, second} {
 				if err := c.Do(t.Context(), args...).Err(); err != nil {
-					t.Fatalf("%q: %v", args[1], err)
+					t.Fatalf("FUNCTION %q failed: %v", args[1], err)
 				}
 			}
 			if plain.Do(t.Context(), args...).Err() == nil {

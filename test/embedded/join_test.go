@@ -246,7 +246,7 @@ func TestJoin_NodeThatHasMovedTellsItsAddressToAPeerThatCannotReachIt(t *testing
 	})
 }
 
-// awaitHealthy waits until all nodes are members at their present addresses, and have their replicas.
+// awaitHealthy waits until all nodes are members at their current addresses, and have their replicas.
 func awaitHealthy(t *testing.T, nodes []*vegadb.Node) {
 	t.Helper()
 	suite.Eventually(t, "the cluster is healthy", func() bool {

@@ -153,7 +153,7 @@ func TestEval_WhoseFirstKeyVariesIsNotExecutedAgain(t *testing.T) {
 			script := "return redis.call('INCR', " + varying + " .. ':' .. ARGV[1])"
 			sequence++
 			if got := send(0, script); got != ":1" {
-				t.Fatalf("%s: %q", varying, got)
+				t.Fatalf("the script whose key depends on %s returned %q, want 1", varying, got)
 			}
 			for range 8 {
 				if got := send(wire.CommandRetry, script); got != ":1" && !strings.Contains(got, "earlier attempt") {

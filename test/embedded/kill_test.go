@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -29,6 +30,7 @@ func TestMain(m *testing.M) {
 	if spec := os.Getenv(serverEnv); spec != "" {
 		serveUntilKilled(spec)
 	}
+	debug.SetGCPercent(400) // the heap is small, so the default would spend an eighth of the time on collections
 	os.Exit(m.Run())
 }
 
@@ -172,7 +174,7 @@ func checkPromises(t *testing.T, addr string, promises []promise, round int) {
 		}
 		n, err := strconv.ParseInt(v, 10, 64)
 		if err != nil {
-			t.Fatalf("%s = %q", key, v)
+			t.Fatalf("the counter %s is %q, want a number", key, v)
 		}
 		return n
 	}

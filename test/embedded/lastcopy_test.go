@@ -79,7 +79,7 @@ func TestLastCopy_OneNodesCopyOfALostClusterBecomesANewOne(t *testing.T) {
 		before := contents(t, from)
 		report, err := node.RecoverLastCopy(ctx, node.Options{Commands: types.Table(), Dir: from}, "")
 		if err != nil || report.Keys != int64(len(keys)) || len(report.Missing)+len(report.Behind) > 0 || report.NewCluster != "" {
-			t.Fatalf("%+v, %v", report, err)
+			t.Fatalf("RecoverLastCopy = %+v, %v; want all keys, and nothing missing or behind", report, err)
 		}
 		if report.Node != name {
 			t.Errorf("the report is about the node %s, want %s", report.Node, name)

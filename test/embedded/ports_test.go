@@ -149,7 +149,7 @@ func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
 			{"127.0.0.2:7000", config.RedisClusterAuto, ""}, // the first node has that port
 		} {
 			if got := vegadbtest.Start(t, at(test.addr, test.setting)).RedisClusterAddr(); got != test.want {
-				t.Errorf("%+v: %q", test, got)
+				t.Errorf("with %s and %q, RedisClusterAddr() = %q, want %q", test.addr, test.setting, got, test.want)
 			}
 		}
 		if text := log.String(); strings.Count(text, `WARN msg="the Redis Cluster port stays closed`) != 1 {

@@ -110,7 +110,7 @@ func TestPipeline_RequestThatFailsLeavesItsNeighboursAlone(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startThreeNodes(t, spreadPartitions)
-		other := dialRESP3(t, cluster.Addrs()[0], "ACL SETUSER ana on >secret ~* &* +@all -del")
+		other := dialRESP3(t, cluster.Addrs()[0], "ACL SETUSER ana on nopass ~* &* +@all -del")
 		c := dialRESP3(t, cluster.Addrs()[1])
 		soon(t, "OK", func() string { return c.ask("AUTH ana secret") })
 		c.expect("WATCH watched", "OK")

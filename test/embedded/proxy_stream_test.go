@@ -209,7 +209,7 @@ func TestBLPop_AtTheLeaderSurvivesATransfer(t *testing.T) {
 				c := longTimeoutClient(t, addr)
 				all.Go(func() {
 					if err := c.BLPop(ctx, 20*time.Second, "jobs").Err(); err != nil {
-						t.Errorf("%s: %v", addr, err)
+						t.Errorf("BLPOP at %s returned %v, want an element", addr, err)
 					}
 				})
 				suite.Eventually(t, "the client is blocked", func() bool {
@@ -278,7 +278,7 @@ func TestEvalRO_RepeatedAtTheCoordinatorFailsNoOtherRequest(t *testing.T) {
 		send := func(req wire.Request) {
 			var reply wire.Response
 			if err := proxy.Forward(ctx, 1, &req, &reply); err != nil || string(reply.Body) != ":1\r\n" {
-				t.Errorf("%q, %v", reply.Body, err)
+				t.Errorf("Forward returned %q, %v; want 1", reply.Body, err)
 			}
 		}
 		repeated := first

@@ -43,7 +43,7 @@ func (c *plainClient) ask(command string) (reply string, elements []string) {
 	line := func() string {
 		text, err := c.in.ReadString('\n')
 		if err != nil {
-			c.t.Fatalf("%s: %v", command, err)
+			c.t.Fatalf("reading the reply to %s failed: %v", command, err)
 		}
 		return strings.TrimSuffix(text, "\r\n")
 	}

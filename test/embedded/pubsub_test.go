@@ -39,7 +39,7 @@ func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 			sub := subscribe(ctx, channel)
 			defer sub.Close()
 			if _, err := sub.Receive(ctx); err != nil {
-				t.Fatalf("%s: %v", port, err)
+				t.Fatalf("subscribing at %s failed: %v", port, err)
 			}
 			subscribers = append(subscribers, sub.Channel())
 		}

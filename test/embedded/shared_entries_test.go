@@ -95,7 +95,7 @@ func TestPipeline_WritesThatMoveValuesHaveAnEntryEach(t *testing.T) {
 	})
 }
 
-// sendFrames sends native requests at once, and returns their replies by ID.
+// sendFrames sends native requests with one write, and returns their replies by ID.
 func sendFrames(t *testing.T, addr string, requests []wire.Request) []wire.Response {
 	t.Helper()
 	c := dialPlain(t, addr)
@@ -113,7 +113,7 @@ func sendFrames(t *testing.T, addr string, requests []wire.Request) []wire.Respo
 			input = append(input, b)
 			message, n, invalid := parse(input)
 			if err != nil || invalid != nil {
-				t.Fatal(err, invalid)
+				t.Fatalf("reading a reply failed with %v, and parsing it with %v", err, invalid)
 			}
 			if n > 0 {
 				return message

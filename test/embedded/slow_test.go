@@ -203,7 +203,7 @@ func TestSlowRequest_DelaysNoWriteToOtherKeys(t *testing.T) {
 	}
 }
 
-// The reads that share a connection to the node are more than it runs at once.
+// More reads share a connection to the node than the node runs concurrently.
 func TestLongReads_OfOneConnectionAllEnd(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -284,7 +284,7 @@ func testSlowRead(t *testing.T, c *pushClient, named *command.Spec, a, b string,
 		}
 		lines := strings.NewReplacer("$a", a, "$b", b).Replace(strings.ReplaceAll(form, "$r", read))
 		if reply := key.during(t, c, lines, write); strings.Contains(reply, "work-limit") {
-			t.Errorf("%s: %s", lines, reply)
+			t.Errorf("%s returned %s, want no error about work-limit", lines, reply)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func TestSwapDB_ExchangesTheDatabasesOfAllPartitionsOfACluster(t *testing.T) {
 			{"MSET a 1 b 2 c 3", "+OK"}, {"SWAPDB 0 1", "+OK"}, {"EXISTS a b c", ":0"}, {"SELECT 1", "+OK"}, {"EXISTS a b c", ":3"},
 		} {
 			if reply, _ := c.ask(step[0]); reply != step[1] {
-				t.Fatalf("%s: %s", step[0], reply)
+				t.Fatalf("%s = %s, want %s", step[0], reply, step[1])
 			}
 		}
 	})

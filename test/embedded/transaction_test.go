@@ -53,7 +53,7 @@ func TestEval_ScriptsFindTheirKeysInACluster(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := script.Run(ctx, c, nil, key, i).Err(); err != nil {
-				t.Errorf("%s: %v", key, err)
+				t.Errorf("the script for the key %s failed: %v", key, err)
 			} else if n, err := c.Get(ctx, key).Int(); n != i || err != nil {
 				t.Errorf("the script has set %s to %d, but it is %d, %v", key, i, n, err)
 			}

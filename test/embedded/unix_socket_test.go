@@ -33,14 +33,14 @@ func TestUnixSocket_ReplacesAStaleFileAndServesClients(t *testing.T) {
 	withSocket := func(c *vegadb.Config) { c.UnixSocket, c.UnixSocketMode = path, 0o660 }
 	node := vegadbtest.Start(t, withSocket)
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o660 {
-		t.Fatalf("%v, %v", info, err)
+		t.Fatalf("Stat of the socket = %v, %v; want the mode 0660", info, err)
 	}
 	mustSay(t, "a second node", refused(t, withSocket), "--unix-socket", "in use")
 
 	c := openRedis(t, &redis.Options{Network: "unix", Addr: path})
 	exerciseGoRedis(t, c)
 	if line, err := c.Do(t.Context(), "CLIENT", "INFO").Text(); err != nil || !strings.Contains(line, " flags=U ") {
-		t.Errorf("%q, %v", line, err)
+		t.Errorf("CLIENT INFO = %q, %v; want flags=U", line, err)
 	}
 	vegadbtest.Stop(t, node)
 	if _, err := os.Stat(path); !os.IsNotExist(err) {

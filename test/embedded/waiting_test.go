@@ -129,7 +129,7 @@ func TestBLPop_AtTheLeaderLeavesAnEarlierClientItsElement(t *testing.T) {
 		time.Sleep(50 * time.Millisecond) // simulated: it has its place
 		pusher.expect("RPUSH q a b", "2")
 		if err := <-answered; err != nil || reply.Status != wire.OK {
-			t.Fatal(err, reply.Status)
+			t.Fatalf("the waiting request ended with the error %v and the status %v, want OK", err, reply.Status)
 		}
 		second.expect("BLPOP q 0", "q a")
 		third.conn.Send("BLPOP q 0")

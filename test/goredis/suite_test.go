@@ -81,7 +81,7 @@ func judge(t *testing.T, results []result, exceptions []exception) {
 		i := slices.IndexFunc(exceptions, func(e exception) bool { return e.name.MatchString(r.name) })
 		switch {
 		case r.failure != "" && i < 0:
-			t.Errorf("%s\n%s", r.name, r.failure)
+			t.Errorf("%s fails, and is not among the exceptions:\n%s", r.name, r.failure)
 		case r.failure == "" && i >= 0:
 			t.Errorf("%s passes, but line %d of the exceptions lists it", r.name, exceptions[i].line)
 		}

@@ -151,7 +151,7 @@ func (n *network) writeSecrets() {
 	server := clustertest.Server(n.t)
 	output, err := exec.Command(server, "certs", certs, "vega=vega,vega.vegadb.svc,*.vega-nodes.vegadb.svc").CombinedOutput()
 	if err != nil {
-		n.t.Fatalf("%v\n%s", err, output)
+		n.t.Fatalf("vega-server certs failed: %v\n%s", err, output)
 	}
 	n.must(os.Rename(filepath.Join(certs, "vega"), secrets))
 	n.must(os.Rename(filepath.Join(certs, "ca.crt"), filepath.Join(secrets, "ca.crt")))

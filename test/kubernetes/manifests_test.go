@@ -75,7 +75,7 @@ func (m *manifests) add(t *testing.T, file string, document []byte) {
 		t.Fatalf("%s: unexpected %+v", file, head)
 	}
 	if err := yaml.UnmarshalStrict(document, into); err != nil {
-		t.Errorf("%s, %s: %v", file, head.Kind, err)
+		t.Errorf("%s has an invalid %s: %v", file, head.Kind, err)
 	}
 }
 

@@ -23,7 +23,7 @@ type network struct {
 	dir    string // volumes and logs
 	bridge string
 	subnet string
-	next   int // last byte of the next address: a pod that is created anew gets a new one
+	next   int // last byte of the next address: a recreated pod gets a new one
 	pods   []*pod
 }
 
@@ -153,7 +153,7 @@ func (p *pod) exec(command ...string) string {
 	all := p.inside(command)
 	output, err := exec.CommandContext(p.net.t.Context(), all[0], all[1:]...).CombinedOutput()
 	if err != nil {
-		p.net.t.Fatalf("%s: %s: %v\n%s", p.name, strings.Join(command, " "), err, output)
+		p.net.t.Fatalf("in the pod %s, %s failed: %v\n%s", p.name, strings.Join(command, " "), err, output)
 	}
 	return string(output)
 }

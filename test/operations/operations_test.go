@@ -184,7 +184,7 @@ func (p *player) play(machine string, b *markdown.Block, c markdown.Command) {
 		return nil
 	})
 	if err != nil {
-		p.t.Errorf("%s:%d: %s\n%v", page, b.Line, c.Text, err)
+		p.t.Errorf("%s:%d: the command does not work as printed: %s\n%v", page, b.Line, c.Text, err)
 		if !c.Compared {
 			p.t.FailNow()
 		}
@@ -217,7 +217,7 @@ func (p *player) run(machine, text string) (string, error) {
 func (p *player) sh(machine, text string) {
 	p.t.Helper()
 	if output, err := p.run(machine, text); err != nil {
-		p.t.Fatalf("%s\n%v\n%s", text, err, output)
+		p.t.Fatalf("the script failed: %s\n%v\n%s", text, err, output)
 	}
 }
 

@@ -178,7 +178,7 @@ func (w *world) stop(machine, name string) error {
 	return nil
 }
 
-// kill ends a node at once, like a machine that loses power.
+// kill ends a node immediately, like a machine that loses power.
 func (w *world) kill(machine string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

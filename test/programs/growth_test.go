@@ -120,7 +120,7 @@ func (c *growingCluster) startScript(t *testing.T, name, script string, roles ..
 	}
 	if err := wait(t.Context(), name, q.works); err != nil {
 		output, _ := os.ReadFile(filepath.Join(q.dir, roles[0]+".log")) // it may explain the error
-		t.Fatalf("%v\n%s", err, output)
+		t.Fatalf("the queue runs no job: %v\n%s", err, output)
 	}
 	return q, func() {
 		must(t, os.WriteFile(filepath.Join(q.dir, "stop"), nil, 0o600))
@@ -128,7 +128,7 @@ func (c *growingCluster) startScript(t *testing.T, name, script string, roles ..
 			err := waits[i]()
 			output, _ := os.ReadFile(filepath.Join(q.dir, role+".log")) // without it, there is no PASS
 			if err != nil || !strings.HasSuffix(string(output), "PASS\n") {
-				t.Errorf("%s %s: %v\n%s", name, role, err, output)
+				t.Errorf("%s %s ended with %v, want PASS as its last line:\n%s", name, role, err, output)
 			}
 		}
 	}

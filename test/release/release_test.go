@@ -84,7 +84,7 @@ func TestRelease_IsRefusedForAVersionInDevelopment(t *testing.T) {
 	}
 	out, err := exec.CommandContext(t.Context(), "../../scripts/release.sh").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "set Release") {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("release.sh ended with %v and printed %s, want an error that says to set Release", err, out)
 	}
 }
 
@@ -93,7 +93,7 @@ func single(t *testing.T, pattern string) string {
 	t.Helper()
 	files, err := filepath.Glob(pattern)
 	if err != nil || len(files) != 1 {
-		t.Fatalf("%s: %v %v", pattern, files, err)
+		t.Fatalf("Glob(%s) = %v, %v; want one file", pattern, files, err)
 	}
 	return files[0]
 }
@@ -103,7 +103,7 @@ func command(t *testing.T, name string, args ...string) string {
 	cmd := exec.CommandContext(t.Context(), name, args...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", cmd, err, out)
+		t.Fatalf("running %s failed: %v\n%s", cmd, err, out)
 	}
 	return strings.TrimSpace(string(out))
 }

@@ -61,7 +61,7 @@ func newObserver(t *testing.T, s server, client *realredis.Conn) *observer {
 
 func (o *observer) expectOK(conn *realredis.Conn, line string) {
 	if got := conn.Do(strings.Fields(line)...); got != "+OK\r\n" {
-		o.t.Fatalf("%s: %q", line, got)
+		o.t.Fatalf("%s = %q, want OK", line, got)
 	}
 }
 

@@ -165,7 +165,7 @@ func readFile(t *testing.T, path string) (steps []step) {
 			continue
 		}
 		if err != nil {
-			t.Fatalf("%s: %v", st.place, err)
+			t.Fatalf("%s: the line cannot be parsed: %v", st.place, err)
 		}
 		steps = append(steps, st)
 	}

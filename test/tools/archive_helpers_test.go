@@ -150,6 +150,7 @@ func (w *world) awaitUploads() {
 		if time.Since(since) > 3*time.Minute {
 			w.Fatal("the lag stays at", lag)
 		}
+		time.Sleep(50 * time.Millisecond) // each status costs processor time, also on a simulated clock
 		time.Sleep(50 * time.Millisecond)
 	}
 }
@@ -162,7 +163,7 @@ func (w *world) do(args ...string) string {
 	}
 	reply, err := w.db.DoRaw(w.Context(), raw, false, 2)
 	if err != nil || reply[0] == '-' {
-		w.Fatalf("%v: %q, %v", args[0], reply, err)
+		w.Fatalf("%v = %q, %v; want no error", args[0], reply, err)
 	}
 	return string(reply)
 }

@@ -473,6 +473,7 @@ func TestArchive_ReplacesALostObjectWithinTenSeconds(t *testing.T) {
 			lose(w)
 			lostAt := time.Now()
 			suite.EventuallySucceeds(w, func() error {
+				time.Sleep(200 * time.Millisecond) // simulated; a restore costs real time
 				if got, err := w.valuesAt(undo.Latest()); got != "[3] [3]" {
 					return fmt.Errorf("%s, %v", got, err)
 				}

@@ -99,7 +99,7 @@ func open(t testing.TB, fs vfs.FS, dir string) *backup.Backup {
 	}
 	problems, err := b.Verify(t.Context(), nil)
 	if err != nil || len(problems) > 0 {
-		t.Fatal(problems, err)
+		t.Fatalf("Verify = %v, %v; want no problems", problems, err)
 	}
 	return b
 }

@@ -30,7 +30,7 @@ func TestRestore_AcceptsWhatANodeHasAccepted(t *testing.T) {
 		}
 		reply, err := db.DoKey(t.Context(), words[1], words, args[0] == "DUMP", 2)
 		if err != nil || reply[0] == '-' {
-			t.Fatalf("%.30q: %.100s %v", args, reply, err)
+			t.Fatalf("%.30q = %.100s, %v; want no error", args, reply, err)
 		}
 		return reply
 	}
@@ -61,10 +61,10 @@ func TestRestore_AcceptsWhatANodeHasAccepted(t *testing.T) {
 	for e, err := range open(t, fs, "/b").All(t.Context()) {
 		if err == nil {
 			record := loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed}
-			err = store(t.Context(), []loader.Record{record}, func(_ int, err error) { t.Errorf("%.6s: %.200v", e.Key, err) })
+			err = store(t.Context(), []loader.Record{record}, func(_ int, err error) { t.Errorf("the restore refused the key %.6s: %.200v", e.Key, err) })
 		}
 		if err != nil {
-			t.Fatalf("%.6s: %.200v", e.Key, err)
+			t.Fatalf("restoring the key %.6s failed: %.200v", e.Key, err)
 		}
 		if !bytes.Equal(do(from, "DUMP", string(e.Key)), do(to, "DUMP", string(e.Key))) {
 			t.Errorf("%.6s differs after the restore", e.Key)

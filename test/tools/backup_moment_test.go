@@ -23,7 +23,7 @@ func execute(t *testing.T, db *client.Client, args ...string) {
 		raw = append(raw, []byte(arg))
 	}
 	if reply, err := db.DoRaw(t.Context(), raw, false, 2); err != nil || reply[0] == '-' {
-		t.Errorf("%v: %q, %v", args, reply, err)
+		t.Errorf("%v = %q, %v; want no error", args, reply, err)
 	}
 }
 
@@ -50,7 +50,7 @@ func checkOneMoment(t *testing.T, db *client.Client) {
 		fs := vfs.NewMem()
 		m, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{})
 		if err != nil || m.Moment.IsZero() || m.Token != 0 {
-			t.Fatalf("%+v: %v", m, err)
+			t.Fatalf("Take = %+v, %v; want a moment and no token", m, err)
 		}
 		got := contents(t, open(t, fs, "/b"))
 		steps := 0

@@ -32,7 +32,7 @@ func call(t testing.TB, db *client.Client, args ...string) string {
 	}
 	reply, err := db.DoRaw(t.Context(), raw, false, 2)
 	if err != nil || reply[0] == '-' {
-		t.Fatalf("%.40q: %s %v", args, reply, err)
+		t.Fatalf("%.40q = %s, %v; want no error", args, reply, err)
 	}
 	return string(reply)
 }
@@ -106,7 +106,7 @@ func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
 			file, refusal := synchronize(t, addr, fileOnly)
 			path := filepath.Join(t.TempDir(), "dump.rdb")
 			if err := os.WriteFile(path, file, 0o600); err != nil || refusal != "" {
-				t.Fatal(err, refusal)
+				t.Fatalf("writing the file returned %v, and SYNC the refusal %q; want neither", err, refusal)
 			}
 			expectCopy(t, db, path)
 		}
@@ -123,9 +123,9 @@ func TestSync_RefusesReplicasAndUsersWithoutTheRight(t *testing.T) {
 		"-ERR SYNC is only for redis-cli --rdb of version 6.2 or later. Instead of --cluster backup": {},
 		"-ERR SYNC is only for":  {"REPLCONF capa eof"},
 		"-ERR Unrecognized":      {"REPLCONF listening-port 6379"},
-		"-NOPERM User reader":    {"ACL SETUSER reader on >p ~* +@read +replconf", "AUTH reader p", fileOnly},
+		"-NOPERM User reader":    {"ACL SETUSER reader on nopass ~* +@read +replconf", "AUTH reader p", fileOnly},
 		"-ERR Command not allow": {fileOnly, "MULTI"},
-		"":                       {"ACL SETUSER saver on >p +sync +replconf", "AUTH saver p", fileOnly},
+		"":                       {"ACL SETUSER saver on nopass +sync +replconf", "AUTH saver p", fileOnly},
 	} {
 		if _, got := synchronize(t, addr, commands...); !strings.HasPrefix(got, want) || (want == "" && got != "") {
 			t.Errorf("%q: %q, want %q", commands, got, want)

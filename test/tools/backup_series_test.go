@@ -94,7 +94,7 @@ func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
 	}
 	path, m, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 1, daily(5))
 	if !errors.Is(err, backup.ErrNotEmpty) || m == nil {
-		t.Fatal(m, err)
+		t.Fatalf("TakeNext = %v, %v; want a manifest and ErrNotEmpty", m, err)
 	}
 	open(t, fs, path.String())
 	open(t, fs, "/b/2030-01-04T040000Z")

@@ -57,7 +57,7 @@ func TestBackup_HoldsWhatTheClusterHeld(t *testing.T) {
 			}
 			names, err := fs.List("/backups/one")
 			if err != nil || len(names) != 6 {
-				t.Errorf("%v %v", names, err)
+				t.Errorf("the backup has the files %v (%v), want six", names, err)
 			}
 		})
 	}
@@ -177,13 +177,13 @@ func TestBackup_IsResumedFromItsOwnClusterAlone(t *testing.T) {
 		t.Fatal("not interrupted")
 	}
 	if _, err := backup.Take(t.Context(), serve(t, 2), backup.Local(fs, "/b"), backup.Options{Resume: true}); err == nil || !strings.Contains(err.Error(), "choose another directory") {
-		t.Errorf("%v", err)
+		t.Errorf("resuming with another server returned %v, want a refusal", err)
 	}
 }
 
 func TestBackup_OutlivesLeadersThatChange(t *testing.T) {
 	t.Parallel()
-	// On disk: there what is forgotten is no obstacle to what is begun anew.
+	// On a real disk, the files of an abandoned backup do not prevent a new one.
 	db := serve(t, 3, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	want := fill(t, db, suite.Size(180, 300))
 	fs := vfs.NewMem()
@@ -235,14 +235,14 @@ func TestBackup_EndsWhenAPartitionCannotBeServed(t *testing.T) {
 				return p == 1, answer(reply)
 			}}, backup.Local(fs, "/b"), backup.Options{RetryTimeout: time.Millisecond, Parallel: 1})
 			if err == nil || !strings.Contains(err.Error(), "partition 1: ") {
-				t.Errorf("%v", err)
+				t.Errorf("Take returned %v, want an error that names partition 1", err)
 			}
 			if _, err := backup.Open(backup.Local(fs, "/b")); !errors.Is(err, backup.ErrIncomplete) {
 				t.Errorf("open: %v", err)
 			}
 			names, err := fs.List("/b")
 			if err != nil || strings.Contains(strings.Join(names, " "), "partition-00001") {
-				t.Errorf("%v %v", names, err)
+				t.Errorf("the backup has the files %v (%v), want none of partition 1", names, err)
 			}
 		})
 	}
@@ -265,7 +265,7 @@ func TestBackup_ThatCannotBeginLeavesNothing(t *testing.T) {
 			return true, nil
 		}}, backup.Local(fs, dir), backup.Options{})
 		if !errors.Is(err, client.ErrPermission) {
-			t.Errorf("%s: %v", dir, err)
+			t.Errorf("Take to %s returned %v, want ErrPermission", dir, err)
 		}
 		if _, err := backup.Open(backup.Local(fs, dir)); !errors.Is(err, backup.ErrNoBackup) {
 			t.Errorf("%s: open: %v", dir, err)
@@ -369,7 +369,7 @@ func TestBackup_FullDiskIsSaidAndLeavesNoCompleteBackup(t *testing.T) {
 	disk := vfs.NewMem()
 	disk.SetLimit(m.Files[0].Bytes + m.Files[1].Bytes + m.Files[2].Bytes/2)
 	if _, err := backup.Take(t.Context(), db, backup.Local(disk, "/b"), backup.Options{Parallel: 1}); err == nil || !strings.Contains(err.Error(), "no space") {
-		t.Errorf("%v", err)
+		t.Errorf("Take on a full disk returned %v, want an error about space", err)
 	}
 	if _, err := backup.Open(backup.Local(disk, "/b")); !errors.Is(err, backup.ErrIncomplete) {
 		t.Errorf("open: %v", err)
@@ -417,7 +417,7 @@ func TestBackup_DamageIsNamedByFile(t *testing.T) {
 			}
 			problems, err := b.Verify(t.Context(), nil)
 			if err != nil || len(problems) != 1 || !errors.Is(problems[0], backup.ErrDamaged) || !strings.Contains(problems[0].Error(), victim) {
-				t.Errorf("%v %v", problems, err)
+				t.Errorf("Verify = %v, %v; want one ErrDamaged that names the file", problems, err)
 			}
 			var last error
 			for _, err := range b.All(t.Context()) {
@@ -508,7 +508,7 @@ func TestBackup_ManifestsThatCannotBeAreRefused(t *testing.T) {
 		}
 		f.Close()
 		if _, err := backup.Open(backup.Local(fs, "/b")); !errors.Is(err, c.want) || !strings.Contains(err.Error(), path) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Open returned %v, want %v with the path", name, err, c.want)
 		}
 	}
 }

@@ -100,23 +100,27 @@ func TestBackup_RestoresAllTypes(t *testing.T) {
 		}
 		reply, err := db.DoRaw(t.Context(), request, false, 2)
 		if err != nil || reply[0] == '-' {
-			t.Fatalf("%.100q: %s %v", args, reply, err)
+			t.Fatalf("%.100q = %s, %v; want no error", args, reply, err)
 		}
 		return string(reply)
 	}
 	for _, n := range []int{3, 3000} {
+		size := strconv.Itoa(n)
+		var members, fields, scored []string
 		for i := range n {
 			name := strconv.Itoa(i)
-			size := strconv.Itoa(n)
-			do(from, "HSET", "hash"+size, name, strings.Repeat("v", i%100))
-			do(from, "SADD", "set"+size, name)
-			do(from, "ZADD", "sorted"+size, name+".5", name)
-			do(from, "RPUSH", "list"+size, name)
-			do(from, "XADD", "stream"+size, name+"-1", "field", name)
+			members = append(members, name)
+			fields = append(fields, name, strings.Repeat("v", i%100))
+			scored = append(scored, name+".5", name)
 		}
-		do(from, "JSON.SET", "json"+strconv.Itoa(n), "$", "["+strings.Repeat(`{"b":1.5,"a":"x"},`, n)+"null]")
+		do(from, append([]string{"HSET", "hash" + size}, fields...)...)
+		do(from, append([]string{"SADD", "set" + size}, members...)...)
+		do(from, append([]string{"ZADD", "sorted" + size}, scored...)...)
+		do(from, append([]string{"RPUSH", "list" + size}, members...)...)
+		const addEntries = "for _, name in ipairs(ARGV) do redis.call('XADD', KEYS[1], name .. '-1', 'field', name) end"
+		do(from, append([]string{"EVAL", addEntries, "1", "stream" + size}, members...)...)
+		do(from, "JSON.SET", "json"+size, "$", "["+strings.Repeat(`{"b":1.5,"a":"x"},`, n)+"null]")
 		for i := range 3 { // two layers
-			size := strconv.Itoa(n)
 			do(from, "BF.INSERT", "bloom"+size, "CAPACITY", "2", "EXPANSION", size, "ITEMS", strconv.Itoa(i))
 		}
 	}
@@ -149,7 +153,7 @@ func TestBackup_RestoresAllTypes(t *testing.T) {
 		}
 	}
 	if found != 15 {
-		t.Errorf("%d entries", found)
+		t.Errorf("the backup has %d entries, want 15", found)
 	}
 	if ttl := do(to, "TTL", "list3000"); ttl == ":-1\r\n" {
 		t.Error("a list has lost its expiry")

@@ -270,11 +270,11 @@ func (m *move) expectMissing(texts ...string) {
 func (m *move) expectEqual() {
 	m.Helper()
 	if r, err := m.switchOver(false); err != nil {
-		m.Fatalf("%v: %q", err, r.Missing)
+		m.Fatalf("the switch failed with %v; missing: %q", err, r.Missing)
 	}
 	r, err := follow.Compare(m.Context(), m.shards(), m.target(), 0, func(int64) {})
 	if err != nil || len(r.Differences) > 0 || r.Keys == 0 {
-		m.Errorf("%+v, %v", r, err)
+		m.Errorf("Compare = %+v, %v; want some keys and no differences", r, err)
 	}
 }
 

@@ -49,7 +49,7 @@ func TestSwitch_CountsOmissionsThatTheStateCannotName(t *testing.T) {
 	r, err := startMove(t, old.Server, smallValues).switchOver(false)
 	if n := len(r.Missing); !errors.Is(err, follow.ErrMissing) || r.Missing[n-1].Reason != fmt.Sprint(50-(n-1),
 		" more, which follow has printed") {
-		t.Errorf("%q, %v", r.Missing, err)
+		t.Errorf("the switch reported %q, %v; want ErrMissing and the number of further keys", r.Missing, err)
 	}
 }
 
@@ -63,7 +63,7 @@ func TestSwitch_NeedsForceAfterACommandThatWasNotRepeated(t *testing.T) {
 	m.follow()
 	r, err := m.switchOver(true)
 	if err != nil || len(r.Missing) != 2 || old.setting("min-replicas-to-write") == "0" {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("the forced switch returned %+v, %v; want two missing keys and a fenced source", r, err)
 	}
 }
 
@@ -95,7 +95,7 @@ func TestSwitch_FencesThePrimaryOfAReplica(t *testing.T) {
 	m.must(err)
 	const undo = "[[min-replicas-max-lag 0] [min-replicas-to-write 1]]"
 	if f := r.Fences[0]; f.Address != primary.Address || fmt.Sprint(f.Undo) != undo || !f.Replicas {
-		t.Errorf("%+v", f)
+		t.Errorf("the fence is %+v, want one at the primary that undoes both settings", f)
 	}
 	if primary.setting("min-replicas-to-write") != "1000000" || primary.setting("min-replicas-max-lag") == "0" {
 		t.Error("the primary accepts writes")
@@ -210,7 +210,7 @@ func TestCompare_AcceptsWhatReplicasOfStreamsLack(t *testing.T) {
 	m := move{rig: vega, source: old.Server}
 	r, err := follow.Compare(t.Context(), m.shards(), m.target(), 0, func(int64) {})
 	if err != nil || len(r.Differences) > 0 || r.Keys != 2 {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Compare = %+v, %v; want 2 keys without differences", r, err)
 	}
 }
 
@@ -254,6 +254,6 @@ func TestSwitch_NamesADatabaseThatVegaDBLacks(t *testing.T) {
 	m.expectMissing("database 16 has 2 keys")
 	r, err := follow.Compare(m.Context(), m.shards(), m.target(), 0, func(int64) {})
 	if err != nil || len(r.Missing) != 1 {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Compare = %+v, %v; want one report of missing data", r, err)
 	}
 }

@@ -77,7 +77,7 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 		}
 		write(-1)
 		if r, err := follow.Compare(ctx, []follow.Shard{{Server: first}}, second, 0, func(int64) {}); err != nil || len(r.Differences) > 0 {
-			t.Errorf("%+v, %v", r.Differences, err)
+			t.Errorf("Compare found %+v, %v; want no differences", r.Differences, err)
 		}
 		for _, db := range []string{"2", "0"} {
 			for _, args := range [][]string{{"SELECT", db}, {"FLUSHDB"}, {"MSET", "a", "1", "b", "2", "c", "3"}} {
@@ -162,7 +162,7 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 func TestLead_EndsIfItsUserMayNotReadTheKeys(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		node := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
-		if _, err := node.Do(t.Context(), "ACL", "SETUSER", "shop", "on", ">secret", "~shop:*", "+@read"); err != nil {
+		if _, err := node.Do(t.Context(), "ACL", "SETUSER", "shop", "on", "nopass", "~shop:*", "+@read"); err != nil {
 			t.Fatal(err)
 		}
 		db := inprocess.Open(t, client.Options{Addresses: []string{node.Address}, Username: "shop", Password: "secret"})

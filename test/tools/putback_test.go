@@ -98,10 +98,10 @@ func TestPutBack_RestoresTheExtremesOfEveryType(t *testing.T) {
 		following.await()
 		counts, err := putback.Put(t.Context(), to, backUp(t, from), putback.Options{Now: time.Now})
 		if err != nil || counts.Missing != len(extremes) || counts.Gone != 0 {
-			t.Fatalf("%+v, %.300v", counts, err)
+			t.Fatalf("Put = %+v, %.300v; want all keys counted as missing, and none as gone", counts, err)
 		}
 		if err := difference(t.Context(), from, to); err != nil {
-			t.Errorf("%.600v", err)
+			t.Errorf("the clusters differ after Put: %.600v", err)
 		}
 		following.awaitEqual()
 		startFollower(t, &standby.Follower{Source: from, Target: late}).awaitEqual()
@@ -205,7 +205,7 @@ func TestStage_InterruptedValueLeavesNothingBehind(t *testing.T) {
 			}
 		}
 		conn := dial(t, n.Addr())
-		must(conn.Do("ACL", "SETUSER", "writer", "on", ">password", "~*", "+@write"))
+		must(conn.Do("ACL", "SETUSER", "writer", "on", "nopass", "~*", "+@write"))
 		must(conn.Do("AUTH", "writer", "password"))
 		if _, err := conn.Do("VEGA", "STAGE", "k", "0", ""); !strings.HasPrefix(fmt.Sprint(err), "NOPERM") {
 			t.Errorf("a chunk of a user who is no administrator: %v", err)
@@ -257,7 +257,7 @@ func TestUndo_CountsNoErrorsWhenItSucceeds(t *testing.T) {
 		for _, n := range cluster.Nodes() {
 			for _, c := range n.Facts().Commands {
 				if strings.Contains(c.Name, "HISTORY") && c.Errors > 0 {
-					t.Errorf("%+v", c)
+					t.Errorf("the command has the statistics %+v, want no errors", c)
 				}
 			}
 		}
@@ -269,7 +269,7 @@ func TestLoad_UserWhoIsNoAdministratorStoresWhatFitsIntoOneRequest(t *testing.T)
 	bubble.Test(t, func(t *testing.T) {
 		store := func(maxValue func(*vegadb.Config), elements int) (err error) {
 			n := vegadbtest.Start(t, maxValue)
-			must(dial(t, n.Addr()).Do("ACL", "SETUSER", "writer", "on", ">password", "~*", "+@all", "-@admin"))
+			must(dial(t, n.Addr()).Do("ACL", "SETUSER", "writer", "on", "nopass", "~*", "+@all", "-@admin"))
 			writer := inprocess.Open(t, client.Options{
 				Addresses: []string{n.Addr()}, Username: "writer", Password: "password", Timeout: time.Minute,
 			})

@@ -67,7 +67,7 @@ func run(t *testing.T, db *client.Client, commands ...[]any) (reply any) {
 	for _, c := range commands {
 		var err error
 		if reply, err = db.Do(t.Context(), c[0].(string), c[1:]...); err != nil {
-			t.Fatalf("%.100v: %v", c, err)
+			t.Fatalf("the command %.100v failed: %v", c, err)
 		}
 	}
 	return reply

@@ -129,7 +129,7 @@ func TestReplay_IsForAdministratorsOfAStandby(t *testing.T) {
 			refuses(put[:5], "cannot replay")
 			refuses("\x0b\x00\x02\x04EVAL\x01x", "cannot replay")
 			refuses("\x0b\x00\x01\x04PING", "cannot replay")
-			for _, line := range []string{"ACL SETUSER w on >password ~* +@all -acl", "AUTH w password"} {
+			for _, line := range []string{"ACL SETUSER w on nopass ~* +@all -acl", "AUTH w password"} {
 				if _, err := conn.Do(strings.Fields(line)...); err != nil {
 					t.Fatal(err)
 				}
@@ -292,7 +292,7 @@ func TestStandby_StaysPromotedUntilItIsReplaced(t *testing.T) {
 		f := startFollower(t, &standby.Follower{Source: source, Target: to.db})
 		f.await()
 		if _, err := standby.Promote(t.Context(), to.db, false); errors.Join(err, f.result()) != nil {
-			t.Fatal(err, f.err)
+			t.Fatalf("Promote returned %v, and the follower %v; want no errors", err, f.err)
 		}
 		run(t, to.db, words("LPOP", "jobs"))
 		to.restart()

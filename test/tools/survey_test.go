@@ -33,14 +33,14 @@ func TestSurvey_DescribesVegaDB(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r.Keys != 3 || r.Sampled != 2 || len(r.Types) != 2 || len(r.Missing) != 0 {
-			t.Errorf("%+v", r)
+			t.Errorf("the survey is %+v, want 3 keys, 2 of them sampled, 2 types and nothing missing", r)
 		}
 		if r.Needed < 3<<15 || r.Needed > 1<<18 { // one and a half times the two keys, which have 64 KiB and little more
 			t.Errorf("%d bytes are needed", r.Needed)
 		}
 		for _, kind := range r.Types {
 			if kind.Name == "string" && kind.LargestKey != "large" {
-				t.Errorf("%+v", kind)
+				t.Errorf("the strings are reported as %+v, want large as the largest key", kind)
 			}
 		}
 	})
@@ -68,7 +68,7 @@ func TestSurvey_NamesLargeKeysOutsideOfItsSample(t *testing.T) {
 		}
 		if len(r.Missing) != 2 || !strings.HasPrefix(r.Missing[0], `database 0, key "bitmap"`) ||
 			!strings.HasPrefix(r.Missing[1], `database 3, key "jobs"`) {
-			t.Errorf("%q, %q", r.Missing, r.Differs)
+			t.Errorf("the survey reports %q as missing and %q as different, want bitmap and jobs as missing", r.Missing, r.Differs)
 		}
 	})
 }

@@ -206,7 +206,7 @@ func TestFeed_RefusesAPositionThatLacksAPartition(t *testing.T) {
 		for i := range whole {
 			position := slices.Delete(slices.Clone(whole), i, i+1).Text(cluster)
 			if _, err := s.db.Feed(t.Context(), client.After(position)); !errors.Is(err, client.ErrInvalidArgument) {
-				t.Errorf("%s: %v", position, err)
+				t.Errorf("Feed after %s returned %v, want ErrInvalidArgument", position, err)
 			}
 		}
 	})

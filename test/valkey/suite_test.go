@@ -84,7 +84,7 @@ func TestSuite_WhatPassesOnValkeyPasses(t *testing.T) {
 				if slices.ContainsFunc(differences, func(d *regexp.Regexp) bool { return d.MatchString(file + " " + name) }) {
 					t.Logf("listed: %s", name)
 				} else {
-					t.Errorf("%s\n%s", name, failure)
+					t.Errorf("%s fails, and is not among the listed differences:\n%s", name, failure)
 				}
 			}
 			t.Logf("%d of %d", good, count)

@@ -47,7 +47,7 @@ func TestRunTest_BeginsEachRoundWithAnotherSide(t *testing.T) {
 	sides := []*side{{name: "a"}, {name: "b"}}
 	first, err := b.runTest(t.Context(), counting, sides)
 	if err != nil || order != "abba" || !slices.Equal(first[0].sides[0].values, series{1, 4}) {
-		t.Fatal(order, first, err)
+		t.Fatalf("runTest ran the sides in the order %q and returned %v, %v; want abba, and the values 1 and 4 for the first side", order, first, err)
 	}
 	second, _ := b.runTest(t.Context(), counting, sides)
 	mean := geometricMeans(test{}, append(first, second...))[0].sides[0].values
@@ -127,7 +127,7 @@ func TestQueue_NoticesALostJob(t *testing.T) {
 		_, err = runWorkload(t.Context(), q, cfg)
 	}
 	if err != nil || len(q.finished) != 15 || q.checkJobs(t.Context()) != nil {
-		t.Fatal(q.finished, err)
+		t.Fatalf("the queue finished the jobs %v with the error %v, want 15 jobs and none lost", q.finished, err)
 	}
 	c := q.clients[0]
 	c.Do(t.Context(), c.B().Lpop().Key("q:wait").Build())

@@ -145,7 +145,7 @@ func (q *queueTarget) Close() error {
 
 const programs = repository + "/test/programs"
 
-// removal is a program for Node.js. It adds 4,000 jobs to a queue of BullMQ, or removes them all at once.
+// removal is a program for Node.js. It adds 4,000 jobs to a queue of BullMQ, or removes them all concurrently.
 const removal = `
 const [libraries, url, action] = process.argv.slice(1);
 const { Queue } = require(libraries + '/node/node_modules/bullmq');

@@ -22,7 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
-// setup says which servers a row needs. All sides acknowledge a write at the same moment, except that Redis
+// setup describes the servers that a row needs. All sides acknowledge a write at the same moment, except that Redis
 // and Valkey do not wait for their replicas.
 type setup struct {
 	fsync string // "always"; "": nothing is written to disk
@@ -45,7 +45,7 @@ func (u setup) prefix() []string {
 		"-e inject=fdatasync:delay_enter=", u.syncDelay.Microseconds()))
 }
 
-// port says where the load enters a cluster of VegaDB. Redis gets all load at its primary.
+// port is the place where the load enters a cluster of VegaDB. Redis gets all load at its primary.
 type port int
 
 const (

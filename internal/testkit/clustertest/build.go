@@ -55,7 +55,7 @@ func program(t testing.TB, built func() (string, error)) string {
 	return path
 }
 
-// build compiles a program from the present source tree.
+// build compiles a program from the current source tree.
 func build(name, source string) (string, error) {
 	// The test may be in another module, such as bench.
 	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/prakashpandey/vegadb").Output()

@@ -34,7 +34,7 @@ type Options struct {
 	// default: no limit.
 	LossyClients time.Duration
 
-	// path of the nodes' program, for example of an older release; default: built from the present sources
+	// path of the nodes' program, for example of an older release; default: built from the current sources
 	Server string
 
 	Args   []string // additional flags for every node; the last of several equal flags counts

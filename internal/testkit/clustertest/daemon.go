@@ -73,7 +73,7 @@ func (d *Daemon) Await(ctx context.Context, ready func() error) error {
 // Kill ends the process with SIGKILL and waits for its end.
 func (d *Daemon) Kill() { d.process.kill() }
 
-// Pid returns the process id of the present or last process.
+// Pid returns the process id of the current or last process.
 func (d *Daemon) Pid() int { return d.process.cmd.Process.Pid }
 
 // Close kills the server and deletes its files.

@@ -13,7 +13,7 @@
 //
 // # Processes
 //
-// The server is built once per test binary from the present source tree, with the assertions of package
+// The server is built once per test binary from the current source tree, with the assertions of package
 // invariants if the test has them. Each node has its own data directory, ports and log file in a
 // temporary directory. A server process ends with the test binary. On Linux this holds even if the test
 // panics or is killed (PR_SET_PDEATHSIG). If a server ends without a request, the test fails. After a

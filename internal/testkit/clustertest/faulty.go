@@ -63,7 +63,7 @@ func PowerCut(pick Pick, down time.Duration) Fault {
 	})
 }
 
-// PowerCutOfAll simulates a power cut of all nodes at once.
+// PowerCutOfAll simulates a power cut of all nodes at the same moment.
 func PowerCutOfAll(down time.Duration) Fault {
 	return Fault{
 		Name: "power cut of all",

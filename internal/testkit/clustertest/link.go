@@ -23,7 +23,7 @@ type Link struct {
 	rate  atomic.Int64 // bytes per second; 0: no limit
 
 	relays  sync.Map     // its keys are the *relay that use the link
-	largest atomic.Int64 // bytes that pass at once; 0: any number
+	largest atomic.Int64 // bytes that may pass in one read; 0: any number
 
 	shuffling atomic.Bool  // frames are repeated and reordered
 	frames    atomic.Int64 // number of repeated or reordered frames

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// peer is a node as the mesh sees it: an identity, and a port that sends back whatever comes.
+// peer starts a fake node: it has an id, and a port that echoes its input.
 func peer(t *testing.T, m *mesh, number int) (advertised string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -66,7 +66,7 @@ func say(t *testing.T, conn net.Conn, text string) {
 	}
 }
 
-// hears reads until want has come, or nothing comes for a while.
+// hears reports whether want arrives within the given time.
 func hears(conn net.Conn, want string, within time.Duration) bool {
 	conn.SetReadDeadline(time.Now().Add(within))
 	got := ""
@@ -95,7 +95,7 @@ func TestMesh_HoldsOneDirectionAndDeliversLater(t *testing.T) {
 	there := call(t, 1, two)
 	back := call(t, 2, one)
 	if !hears(there, "the rest", long) || !hears(back, "the rest", long) {
-		t.Fatal("an open mesh does not let pass")
+		t.Fatal("the hello did not come back through a mesh without faults")
 	}
 	m.Block(1, 2)
 	say(t, there, "held")
@@ -104,7 +104,7 @@ func TestMesh_HoldsOneDirectionAndDeliversLater(t *testing.T) {
 		t.Error("the other direction is held too")
 	}
 	if hears(there, "held", short) {
-		t.Error("what is blocked has passed")
+		t.Error("data passed a blocked link")
 	}
 	late := call(t, 1, two)
 	if hears(late, "the rest", short) {
@@ -112,7 +112,7 @@ func TestMesh_HoldsOneDirectionAndDeliversLater(t *testing.T) {
 	}
 	m.Unblock(1, 2)
 	if !hears(there, "held", long) || !hears(late, "the rest", long) {
-		t.Error("what was held is lost")
+		t.Error("the held data did not arrive after Unblock")
 	}
 }
 
@@ -125,7 +125,7 @@ func TestMesh_BreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
 	there := call(t, 1, two)
 	back := call(t, 2, one)
 	if !hears(there, "the rest", long) || !hears(back, "the rest", long) {
-		t.Fatal("an open mesh does not let pass")
+		t.Fatal("the hello did not come back through a mesh without faults")
 	}
 	m.link(1, 2).Reset()
 	there.SetReadDeadline(time.Now().Add(long))
@@ -134,7 +134,7 @@ func TestMesh_BreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
 	}
 	say(t, back, "passes")
 	if !hears(back, "passes", long) || !hears(call(t, 1, two), "the rest", long) {
-		t.Error("more is broken than was asked for")
+		t.Error("Reset broke the other direction or a new connection")
 	}
 }
 
@@ -145,7 +145,7 @@ func TestMesh_DelaysAndSlows(t *testing.T) {
 	peer(t, m, 1)
 	conn := call(t, 1, peer(t, m, 2))
 	if !hears(conn, "the rest", long) {
-		t.Fatal("an open mesh does not let pass")
+		t.Fatal("the hello did not come back through a mesh without faults")
 	}
 	timed := func(text string) time.Duration {
 		began := time.Now()
@@ -157,11 +157,11 @@ func TestMesh_DelaysAndSlows(t *testing.T) {
 	}
 	m.link(1, 2).Slow(60*time.Millisecond, 0)
 	if took := timed("delayed, there and back"); took < 120*time.Millisecond {
-		t.Errorf("it took %s", took)
+		t.Errorf("the round trip took only %s, want the link to slow it down", took)
 	}
 	m.link(1, 2).Slow(0, 100_000)
 	if took := timed(strings.Repeat("x", 10_000) + "slow end"); took < 200*time.Millisecond {
-		t.Errorf("it took %s", took)
+		t.Errorf("the round trip took only %s, want the link to slow it down", took)
 	}
 }
 
@@ -175,7 +175,7 @@ func TestMesh_PassesOnWhereAStreamEnds(t *testing.T) {
 	conn.SetReadDeadline(time.Now().Add(long))
 	all, err := io.ReadAll(conn)
 	if err != nil || !strings.HasSuffix(string(all), "the end") {
-		t.Errorf("%q, %v", all, err)
+		t.Errorf("reading to the end of the stream returned %q, %v; want all that was sent", all, err)
 	}
 }
 

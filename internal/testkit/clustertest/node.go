@@ -42,7 +42,7 @@ type Node struct {
 	socket    string             // the commander's
 
 	mu      sync.Mutex
-	process *Program    // present or last process; nil: none so far. guarded by mu
+	process *Program    // current or last process; nil: none so far. guarded by mu
 	asked   bool        // the process was asked to end. guarded by mu
 	served  atomic.Bool // it has been ready before
 	retired atomic.Bool // it was removed from the cluster and must not be started again
@@ -229,7 +229,7 @@ func (n *Node) ExpectExit(ctx context.Context) (code int, err error) {
 	}
 }
 
-// Pid returns the process id of the present or last process.
+// Pid returns the process id of the current or last process.
 func (n *Node) Pid() int { return n.current(false).cmd.Process.Pid }
 
 // Log returns the last lines of the server's output, over all its runs.

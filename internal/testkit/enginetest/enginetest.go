@@ -87,7 +87,7 @@ func Write(t testing.TB, data *dataset.Dataset, line string) {
 		err = data.Set.Writer.SubmitAndWait(data.Ctx, partition.Part{Partition: data.Partition(args[1]), Entry: entry})
 	}
 	if err != nil {
-		t.Errorf("%.40s: %v", line, err)
+		t.Errorf("the write %.40s failed: %v", line, err)
 	}
 }
 

@@ -87,7 +87,7 @@ type Commander struct {
 
 	mu     sync.Mutex
 	orders Orders   // guarded by mu
-	conn   net.Conn // connection to the present process; nil: none; guarded by mu
+	conn   net.Conn // connection to the current process; nil: none; guarded by mu
 	in     *json.Decoder
 	closed bool
 }

@@ -181,7 +181,7 @@ func (c *cut) file(within string, id uint64) error {
 	return os.WriteFile(filepath.Join(c.out, within), content, 0o600)
 }
 
-// content decides which content of a file survives: the synced content, the present one, or a mix of
+// content decides which content of a file survives: the synced content, the current one, or a mix of
 // sectors.
 func (c *cut) content(within string, id uint64) ([]byte, error) {
 	synced, err := os.ReadFile(filepath.Join(c.dir, keptDir, strconv.FormatUint(id, 10)))

@@ -6,7 +6,7 @@
 // Command faultyserver, next to this package, runs the command of vega-server with this disk and clock.
 // It behaves like any other server unless the environment variable [Variable] contains
 // the path of a unix socket. A test listens on this socket ([Listen]). The server gets its [Orders] from
-// the test before it uses its data directory, and obeys new orders at once. If the socket closes, the last
+// the test before it uses its data directory, and obeys new orders immediately. If the socket closes, the last
 // orders stay active.
 //
 //	c, err := faultfs.Listen(socket)

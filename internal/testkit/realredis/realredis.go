@@ -77,7 +77,7 @@ func Dial(t testing.TB, address string, setup ...string) *Conn {
 // Do executes a command. If the connection breaks or no reply comes, the result begins with "lost: ".
 func (c *Conn) Do(args ...string) string { return c.Pipeline([][]string{args})[0] }
 
-// Pipeline sends all commands at once and returns one reply for each.
+// Pipeline sends all commands with one write and returns one reply for each.
 func (c *Conn) Pipeline(commands [][]string) []string {
 	var request []byte
 	for _, args := range commands {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// world is a connection in a network whose time passes at once.
+// world is a connection in a network with simulated time.
 type world struct {
 	*testing.T
 	net            *Network

@@ -115,7 +115,7 @@ func (c *conn) watch() {
 	c.host.net.after(k.Idle, c.probe)
 }
 
-// hear notes that something has arrived from the other side.
+// hear records that data has arrived from the other side.
 func (c *conn) hear() { c.heard, c.probes = c.host.net.now(), 0 }
 
 // probe finds out whether the other machine still knows the connection, if there was nothing to

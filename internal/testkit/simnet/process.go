@@ -103,7 +103,7 @@ func (n *Network) PowerOff(address string) {
 	}
 }
 
-// Reset breaks all connections between two machines, and both sides notice at once. Some firewalls
+// Reset breaks all connections between two machines, and both sides notice immediately. Some firewalls
 // and load balancers do that.
 func (n *Network) Reset(a, b string) {
 	from := netip.MustParseAddr(a)

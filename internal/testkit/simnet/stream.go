@@ -173,7 +173,7 @@ func (s *stream) acknowledge() {
 	})
 }
 
-// take moves received bytes to b. If the sender waits for room, it hears about it.
+// take moves received bytes to b. If the sender waits for room, it is woken.
 func (s *stream) take(b []byte) int {
 	total := 0
 	for total < len(b) && len(s.unread) > 0 {

@@ -83,7 +83,7 @@ func (w *Traffic) call(ctx context.Context, c *checker.Caller, pause time.Durati
 		if c.Step(request) == history.OK {
 			w.succeeded.Add(1)
 		} else {
-			timeutil.Sleep(ctx, 20*time.Millisecond) // a node that is down refuses a connection at once
+			timeutil.Sleep(ctx, 20*time.Millisecond) // a node that is down refuses a connection immediately
 		}
 		cancel()
 	}

@@ -129,9 +129,9 @@ func TestConsole_KeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
 	p.Click(".value .main")
 	p.Wait(`!document.querySelector('#told').hidden`)
 	if v, err := db.Get(t.Context(), "cart:1"); err != nil || string(v) != "new" {
-		t.Errorf("%q, %v", v, err)
+		t.Errorf("Get after the edit = %q, %v; want new", v, err)
 	}
-	p.Wait(`document.querySelector('.value').textContent.includes('· 3 B')`) // the buttons are drawn anew, too
+	p.Wait(`document.querySelector('.value').textContent.includes('· 3 B')`) // the buttons are redrawn, too
 	p.Click(".value .danger")
 	p.Wait(`document.querySelector('dialog[open]')`)
 	p.Click("dialog .main")

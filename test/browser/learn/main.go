@@ -101,7 +101,7 @@ func draw(ctx context.Context, url string) (string, error) {
 	return chromedp.Run(ctx, chromedp.Evaluate[string]("window.lab.picture()"))
 }
 
-// play opens an experiment in a reader's place who wants no motion: its run is at its end at once.
+// play opens an experiment with reduced motion, so that its run jumps to the end.
 func play(ctx context.Context, url string, width, height int64) error {
 	if err := chromedp.Do(ctx, chromedp.EmulateViewport(width, height)); err != nil {
 		return err
