@@ -213,7 +213,10 @@ var samplePage = Page{After: 4, Last: 9, Changed: 2, Passed: BatchID{2, 6}, Line
 }}
 
 func TestFile_ReturnsItsPageOrReportsDamage(t *testing.T) {
-	file := AppendBlock(AppendHeader(nil, 3), samplePage)
+	head := samplePage
+	head.Records = nil
+	records := samplePage.Append(nil)[len(head.Append(nil)):]
+	file := append(AppendBlockHead(AppendHeader(nil, 3), head, records), records...)
 	read := func(b []byte) (Page, error) {
 		if err := CheckHeader(bytes.NewReader(b), 3); err != nil {
 			return Page{}, err

@@ -18,12 +18,15 @@ const (
 	blockHeaderBytes = 8
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+var (
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+	le         = binary.LittleEndian
+)
 
 // AppendHeader appends the beginning of a file.
 func AppendHeader(dst []byte, partition int) []byte {
-	dst = binary.LittleEndian.AppendUint32(append(dst, fileMagic...), fileVersion)
-	return binary.LittleEndian.AppendUint32(dst, uint32(partition))
+	dst = le.AppendUint32(append(dst, fileMagic...), fileVersion)
+	return le.AppendUint32(dst, uint32(partition))
 }
 
 // CheckHeader returns an error unless r is a file of this version with the records of a partition.
@@ -53,19 +56,9 @@ func AppendBlockHead(dst []byte, head Page, parts ...[]byte) []byte {
 			checksum = crc32.Update(checksum, castagnoli, step)
 		}
 	}
-	binary.LittleEndian.PutUint32(dst[at:], uint32(size))
-	binary.LittleEndian.PutUint32(dst[at+4:], checksum)
+	le.PutUint32(dst[at:], uint32(size))
+	le.PutUint32(dst[at+4:], checksum)
 	return dst
-}
-
-// AppendBlock appends the block with a page.
-func AppendBlock(dst []byte, p Page) []byte {
-	var records []byte
-	for i := range p.Records {
-		records = p.Records[i].Append(records)
-	}
-	p.Records = nil
-	return append(AppendBlockHead(dst, p, records), records...)
 }
 
 // BlockHead describes a block. Its checksum has not been checked.
@@ -86,8 +79,8 @@ func ReadBlockHead(r io.ReaderAt, offset, size int64) (h BlockHead, err error) {
 		return h, err
 	}
 	d := decoderOf(b[blockHeaderBytes:])
-	length := binary.LittleEndian.Uint32(b)
-	h = BlockHead{d.Number(), d.Number(), offset + blockHeaderBytes + int64(length), binary.LittleEndian.Uint32(b[4:])}
+	length := le.Uint32(b)
+	h = BlockHead{d.Number(), d.Number(), offset + blockHeaderBytes + int64(length), le.Uint32(b[4:])}
 	if d.Failed || h.Next > size || length > math.MaxInt32 {
 		return BlockHead{}, ErrDamaged
 	}
@@ -148,5 +141,7 @@ func (f FileName) String() string {
 // ParseFileName reads the result of FileName.String.
 func ParseFileName(name string) (f FileName, ok bool) {
 	_, _ = fmt.Sscanf(name, "p%d-%d-%d-%d", &f.Partition, &f.After, &f.Last, &f.Time) // an open file has two
-	return f, f.String() == name && f.Partition >= 0 && f.Partition < MaxPartitions && (!f.Sealed() || f.Last > f.After)
+	validPartition := f.Partition >= 0 && f.Partition < MaxPartitions
+	validIndexes := !f.Sealed() || f.Last > f.After
+	return f, f.String() == name && validPartition && validIndexes
 }

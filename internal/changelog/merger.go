@@ -177,11 +177,16 @@ func (m *Merger) Next() *Transaction {
 // choose returns the queue whose first record comes next; nil: none.
 func (m *Merger) choose() (oldest *queue) {
 	// Within one millisecond, a look at all other partitions would find nothing better.
-	if q := m.recent; q != nil && len(q.records) > 0 && q.records[0].Time <= m.next.Time() && m.ready(q) {
-		return q
+	sameTime := m.recent != nil && len(m.recent.records) > 0 && m.recent.records[0].Time <= m.next.Time()
+	if sameTime && m.ready(m.recent) {
+		return m.recent
 	}
 	for _, q := range m.queues {
-		if len(q.records) > 0 && (oldest == nil || q.records[0].Time < oldest.records[0].Time) && m.ready(q) {
+		if len(q.records) == 0 {
+			continue
+		}
+		older := oldest == nil || q.records[0].Time < oldest.records[0].Time
+		if older && m.ready(q) {
 			oldest = q
 		}
 	}

@@ -48,7 +48,8 @@ func (p *Partition[N]) KeepNewer(old *Partition[N], named func(*N) bool, health 
 	if leader == nil || !named(leader) || old.term == 0 {
 		return
 	}
-	if p.term < old.term || (p.term == old.term && old.moved && health(leader) == Well) {
+	redirectedSince := p.term == old.term && old.moved
+	if p.term < old.term || (redirectedSince && health(leader) == Well) {
 		p.leader.Store(leader)
 		p.term = old.term
 		p.moved = old.moved

@@ -57,7 +57,7 @@ func (s *Session) Begin(c Clock, now time.Time, random uint64) {
 }
 
 // Full reports whether the session has no unused numbers.
-func (s *Session) Full() bool { return s.next-s.acked >= Window }
+func (s *Session) Full() bool { return s.Outstanding() >= Window }
 
 // Number returns a new sequence number and the acknowledged mark. The session must not be full.
 func (s *Session) Number() (sequence, acked uint64) {

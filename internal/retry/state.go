@@ -39,7 +39,8 @@ func (s *State) Decided() bool { return s.Outcome == Replied && Decides(s.Status
 // Unknown reports whether the request may or may not have taken effect, if there is no further attempt. If
 // Unknown is false and there was no definite reply, the request has not taken effect.
 func (s *State) Unknown(r Request) bool {
-	return r.Writes && !s.Decided() && (s.MayHaveExecuted || s.Outcome.Unanswered())
+	mayHaveExecuted := s.MayHaveExecuted || s.Outcome.Unanswered()
+	return r.Writes && mayHaveExecuted && !s.Decided()
 }
 
 // Retriable reports whether the same request may be sent again and may get another answer: nothing was

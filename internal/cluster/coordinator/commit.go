@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
@@ -159,9 +160,7 @@ func (e *epoch) prepare(ctx context.Context, id txn.ID, b *Batch) (verdicts []tx
 			ID: id, Participants: participants, AllKeys: b.AllKeys,
 			LastSlot: part.LastSlot, AfterIndex: part.AfterIndex, Body: part.Body,
 		}
-		body := make(exchange.Writer, 0, len(part.Body)+64)
-		body.Number(b.Owner)
-		body.Number(uint64(b.Now))
+		body := varint.Append(make([]byte, 0, len(part.Body)+64), b.Owner, uint64(b.Now))
 		request := exchange.Request{Kind: exchange.Prepare, Partition: part.Partition, Body: message.Append(body)}
 		calls[i] = e.exchange.Start(request)
 	}

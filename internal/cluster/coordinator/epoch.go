@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
@@ -39,7 +40,9 @@ type participant struct {
 }
 
 func (p *participant) free() bool {
-	return p.fence != nil && !p.undecided && !p.inBatch && (p.unanswered == 0 || p.mayFollow)
+	recovered := p.fence != nil && !p.undecided
+	finished := p.unanswered == 0 || p.mayFollow
+	return recovered && finished && !p.inBatch
 }
 
 func newEpoch(c *Coordinator, number uint64) *epoch {
@@ -150,17 +153,15 @@ func (e *epoch) awaitAnswer(call *exchange.Call, request exchange.Request) (answ
 		if err == nil {
 			answer, err = txn.DecodeAnswer(body)
 		}
-		if err == nil && answer.Verdict == txn.Stale {
-			e.end()
-		}
 		if err == nil {
+			if answer.Verdict == txn.Stale {
+				e.end()
+			}
 			return answer, answer.Verdict == txn.Yes
 		}
-		select {
-		case <-time.After(pause):
-			call = e.exchange.Start(request)
-		case <-e.ctx.Done():
+		if !timeutil.Sleep(e.ctx, pause) {
 			return answer, false
 		}
+		call = e.exchange.Start(request)
 	}
 }

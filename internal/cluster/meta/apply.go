@@ -88,11 +88,10 @@ func (s *State) Apply(index uint64, timestampMs int64, command []byte) (Result, 
 
 // Lookup returns the result of a recently applied command.
 func (s *State) Lookup(id RequestID) (Result, bool) {
-	recent := s.recentRequests()
 	// Search from the newest, because callers usually look for a recent request.
-	for i := len(recent) - 1; i >= 0; i-- {
-		if recent[i].ID == id {
-			return recent[i].Result, true
+	for _, r := range slices.Backward(s.recentRequests()) {
+		if r.ID == id {
+			return r.Result, true
 		}
 	}
 	return Result{}, false
@@ -104,7 +103,7 @@ func (s *State) recentRequests() []request { return s.recent[max(0, len(s.recent
 
 func (s *State) recordRequest(id RequestID, result Result) {
 	if len(s.recent) >= 2*maxRecent {
-		s.recent = slices.Clone(s.recent[len(s.recent)-maxRecent:])
+		s.recent = slices.Clone(s.recentRequests())
 	}
 	s.recent = append(s.recent, request{id, result})
 }

@@ -37,6 +37,6 @@ func (p *planner) planCrossedMarks() {
 		}
 	}
 	if marks.Cmp(before) != 0 {
-		p.Commands = append(p.Commands, &SetSetting{Key: crossedSetting, Value: marks.Text(16)})
+		p.propose(&SetSetting{Key: crossedSetting, Value: marks.Text(16)})
 	}
 }

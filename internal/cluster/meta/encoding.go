@@ -1,10 +1,13 @@
 package meta
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 // StateVersion is the version of the encoding of a State.
@@ -36,6 +39,7 @@ func Decode(b []byte) (*State, error) {
 	s := new(State)
 	e := encodedState{State: s}
 	err := decodeStrict(b, &e)
+	// A newer version may have fields that cause an error here, so its number counts even then.
 	if e.Version > StateVersion || (err == nil && e.Version != StateVersion) {
 		return nil, fmt.Errorf("state of the meta group: %w: its version is %d, this program knows %d",
 			ErrNotUnderstood, e.Version, StateVersion)
@@ -60,27 +64,34 @@ func (s *State) check() error {
 		return errors.New("it has too many members, partitions, settings, tombstones or users")
 	case len(s.Members) == 0 || s.initialPartitions() == 0:
 		return errors.New("it has no member or no partition")
-	case !slices.IsSortedFunc(s.Tombstones, compareIDs):
+	case !slices.IsSortedFunc(s.Tombstones, ring.NodeID.Compare):
 		return errors.New("the tombstones are not in order")
 	}
-	for i := range s.Members {
-		if i > 0 && compareIDs(s.Members[i-1].ID, s.Members[i].ID) >= 0 {
+	return cmp.Or(s.checkMembers(), s.checkSettings(), s.checkGroups(), s.checkSplits())
+}
+
+func (s *State) checkMembers() error {
+	for i, m := range s.Members {
+		longestAddress := max(len(m.Addr), len(m.PeerAddr), len(m.AdminAddr), len(m.RedisClusterAddr))
+		switch {
+		case i > 0 && s.Members[i-1].ID.Compare(m.ID) >= 0:
 			return errors.New("the members are not in order")
-		}
-		m := &s.Members[i]
-		if max(len(m.Addr), len(m.PeerAddr), len(m.AdminAddr), len(m.RedisClusterAddr)) > maxAddress ||
-			len(m.Name) > maxName || len(m.Zone) > maxZone || len(m.Version) > maxVersion {
+		case longestAddress > maxAddress, len(m.Name) > maxName, len(m.Zone) > maxZone, len(m.Version) > maxVersion:
 			return fmt.Errorf("the description of the node %v is too long", m.ID)
-		}
-		if s.Tombstoned(m.ID) != (m.State == Removed) {
+		case s.Tombstoned(m.ID) != (m.State == Removed):
 			return fmt.Errorf("the node %v is %v, and its tombstone says otherwise", m.ID, m.State)
 		}
 	}
+	return nil
+}
+
+// checkSettings checks the settings and the function libraries.
+func (s *State) checkSettings() error {
 	for i, set := range s.Settings {
-		if len(set.Key) > maxSettingKey || len(set.Value) > maxSettingValue {
+		switch {
+		case len(set.Key) > maxSettingKey, len(set.Value) > maxSettingValue:
 			return errors.New("a setting is too long")
-		}
-		if i > 0 && s.Settings[i-1].Key >= set.Key {
+		case i > 0 && s.Settings[i-1].Key >= set.Key:
 			return errors.New("the settings are not in order")
 		}
 	}
@@ -89,33 +100,36 @@ func (s *State) check() error {
 			return errors.New(r.Text)
 		}
 	}
+	return nil
+}
+
+func (s *State) checkGroups() error {
 	for g := range uint64(len(s.Placements) + 1) {
 		pl := s.Group(g)
-		if g > 0 && (len(pl.Target) > MaxReplicas || len(pl.Actual) > maxActual) {
+		if isPartition := g > 0; isPartition && (len(pl.Target) > MaxReplicas || len(pl.Actual) > maxActual) {
 			return fmt.Errorf("group %d has too many replicas", g)
 		}
-		if err := pl.check(); err != nil {
+		if err := cmp.Or(pl.checkReplicas(pl.Target), pl.checkReplicas(pl.Actual)); err != nil {
 			return fmt.Errorf("group %d: %w", g, err)
 		}
 	}
-	return s.checkSplits()
+	return nil
 }
 
-func (p *Placement) check() error {
-	for _, list := range [][]Replica{p.Target, p.Actual} {
-		if p.AwaitsSplit() && len(list) == 0 {
-			continue
+// checkReplicas checks the target or the actual replicas of p.
+func (p *Placement) checkReplicas(list []Replica) error {
+	if p.AwaitsSplit() && len(list) == 0 {
+		return nil
+	}
+	if len(votersOf(list)) == 0 || len(list) > MaxMembers {
+		return errors.New("no voter, or too many replicas")
+	}
+	for i, r := range list {
+		if r.ID == 0 || r.ID >= p.NextID {
+			return fmt.Errorf("a replica has the id %d, but the next new id is %d", r.ID, p.NextID)
 		}
-		if len(votersOf(list)) == 0 || len(list) > MaxMembers {
-			return errors.New("no voter, or too many replicas")
-		}
-		for i, r := range list {
-			if r.ID == 0 || r.ID >= p.NextID {
-				return fmt.Errorf("a replica has the id %d, but the next new id is %d", r.ID, p.NextID)
-			}
-			if slices.ContainsFunc(list[:i], func(o Replica) bool { return o.ID == r.ID }) {
-				return fmt.Errorf("two replicas have the id %d", r.ID)
-			}
+		if hasID(list[:i], r.ID) {
+			return fmt.Errorf("two replicas have the id %d", r.ID)
 		}
 	}
 	return nil

@@ -31,7 +31,11 @@ func (c *SetLibraries) apply(s *State) (bool, Result) {
 	if c.Replayed != s.Standby() {
 		return refuse(Invalid, "a standby takes the function libraries of its source, and no other cluster does")
 	}
-	if seen := s.Libraries; (seen == nil && c.Seen != 0) || (seen != nil && c.Seen != seen.Revision) {
+	var revision uint64
+	if s.Libraries != nil {
+		revision = s.Libraries.Revision
+	}
+	if c.Seen != revision {
 		return refuse(Stale, "another client has changed the function libraries; try again")
 	}
 	l := &Libraries{s.Index, c.Libraries}
@@ -53,7 +57,9 @@ func (c *SetLibraries) ApplyAlone(s *State, id RequestID) Result {
 func (l *Libraries) check() Result {
 	size := 0
 	for i, lib := range l.All {
-		if !validText(lib.Name, maxLibraryName) || lib.Name == "" || (i > 0 && l.All[i-1].Name >= lib.Name) {
+		validName := lib.Name != "" && validText(lib.Name, maxLibraryName)
+		inOrder := i == 0 || l.All[i-1].Name < lib.Name
+		if !validName || !inOrder {
 			return newResult(Invalid,
 				"the function libraries are not in the order of their names, or a name is not text of 1 to %d bytes",
 				maxLibraryName)

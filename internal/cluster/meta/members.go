@@ -51,13 +51,14 @@ func (d *Describe) check() error {
 	case !validText(d.Version, maxVersion):
 		return fmt.Errorf("the version %.32q is not text of at most %d bytes", d.Version, maxVersion)
 	}
-	for _, a := range []struct{ name, value string }{
-		{"client", d.Addr}, {"peer", d.PeerAddr}, {"admin", d.AdminAddr}, {"Redis Cluster", d.RedisClusterAddr},
+	for _, a := range []struct {
+		name, value string
+		optional    bool
+	}{
+		{"client", d.Addr, false}, {"peer", d.PeerAddr, false},
+		{"admin", d.AdminAddr, true}, {"Redis Cluster", d.RedisClusterAddr, true},
 	} {
-		if a.value == "" && (a.name == "admin" || a.name == "Redis Cluster") {
-			continue
-		}
-		if !validAddress(a.value) {
+		if omitted := a.optional && a.value == ""; !omitted && !validAddress(a.value) {
 			return fmt.Errorf("the %s address %.64q is not host:port", a.name, a.value)
 		}
 	}
@@ -72,11 +73,8 @@ func validText(s string, limit int) bool {
 
 // validAddress accepts HOST:PORT with a host that is not empty, [V6]:PORT included.
 func validAddress(s string) bool {
-	if !validText(s, maxAddress) {
-		return false
-	}
 	colon := strings.LastIndexByte(s, ':')
-	if colon < 1 {
+	if colon < 1 || !validText(s, maxAddress) {
 		return false
 	}
 	host := s[:colon]
@@ -95,8 +93,7 @@ const addressInUse = "the %s address %s belongs to the node %v, which is up; " +
 
 // conflict returns why d conflicts with the other members, or OK.
 func (s *State) conflict(d *Describe) Result {
-	for i := range s.Members {
-		m := &s.Members[i]
+	for _, m := range s.Members {
 		switch {
 		case m.State == Removed || !m.Up():
 			// This run of the node has ended, so its address is free.
@@ -363,7 +360,7 @@ func (s *State) setState(m Member, state MemberState) bool {
 }
 
 func (s *State) addTombstone(id ring.NodeID) {
-	if at, found := slices.BinarySearchFunc(s.Tombstones, id, compareIDs); !found {
+	if at, found := slices.BinarySearchFunc(s.Tombstones, id, ring.NodeID.Compare); !found {
 		s.Tombstones = slices.Insert(slices.Clone(s.Tombstones), at, id)
 	}
 }

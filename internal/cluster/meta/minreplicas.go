@@ -65,8 +65,8 @@ func (s *State) DropSafeguards() {
 // fewestVoters returns the lowest number of voters that a partition has, or is about to have.
 func (s *State) fewestVoters() int {
 	fewest := MaxReplicas
-	for i := range s.Placements {
-		if pl := &s.Placements[i]; !pl.AwaitsSplit() {
+	for _, pl := range s.Placements {
+		if !pl.AwaitsSplit() {
 			fewest = min(fewest, len(votersOf(pl.Actual)), len(pl.Target))
 		}
 	}
@@ -101,7 +101,7 @@ func (s *State) setMinReplicas(value string) (bool, Result) {
 func (p *planner) planMinReplicas() {
 	s := p.s
 	if s.Setting(settingForming) != "" && s.Forming() == 0 {
-		p.Commands = append(p.Commands, &SetSetting{Key: settingForming})
+		p.propose(&SetSetting{Key: settingForming})
 	}
 	if s.number(SettingVersion) < int(clusterversion.V2) {
 		return
@@ -110,10 +110,10 @@ func (p *planner) planMinReplicas() {
 	safe := s.highestMinimum() >= safeVoters
 	switch {
 	case stored > s.Replicas: // otherwise a later rise of Replicas would stop writes
-		p.Commands = append(p.Commands, &SetSetting{SettingMinReplicas, strconv.Itoa(s.Replicas)})
+		p.propose(&SetSetting{SettingMinReplicas, strconv.Itoa(s.Replicas)})
 	case stored == 0 && safe:
-		p.Commands = append(p.Commands, &SetSetting{SettingMinReplicas, strconv.Itoa(defaultMinReplicas)})
+		p.propose(&SetSetting{SettingMinReplicas, strconv.Itoa(defaultMinReplicas)})
 	case stored == 1 && s.highestMinimum() == 1:
-		p.Commands = append(p.Commands, &SetSetting{Key: SettingMinReplicas})
+		p.propose(&SetSetting{Key: SettingMinReplicas})
 	}
 }

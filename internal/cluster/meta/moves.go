@@ -28,8 +28,7 @@ const (
 // target of a move was changed back, the entry may have neither From nor To: the group will drop a learner.
 func Moves(s *State) []Move {
 	var moves []Move
-	for i := range s.Placements {
-		pl := &s.Placements[i]
+	for i, pl := range s.Placements {
 		if pl.Converged() || pl.AwaitsSplit() {
 			continue
 		}
@@ -40,12 +39,12 @@ func Moves(s *State) []Move {
 			}
 			m.To = r.Node
 			m.Step = Adding
-			if find(pl.Actual, r.Node, r.ID) >= 0 {
+			if hasReplica(pl.Actual, r) {
 				m.Step = Copying
 			}
 		}
 		for _, r := range pl.Actual {
-			if r.Role == Voter && find(pl.Target, r.Node, r.ID) < 0 {
+			if r.Role == Voter && !hasReplica(pl.Target, r) {
 				m.From = r.Node
 			}
 		}

@@ -3,8 +3,6 @@ package meta
 import (
 	"fmt"
 	"slices"
-
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 // SetTargets changes the targets of groups. Each group is checked separately: if a target cannot be
@@ -26,28 +24,23 @@ type GroupTarget struct {
 func (c *SetTargets) Type() string { return "set-targets" }
 
 func (c *SetTargets) apply(s *State) (bool, Result) {
-	var changed bool
-	var refused int
-	var first Result
+	changed := false
+	var refusals []Result
 	for i := range c.Groups {
-		did, r := s.setTarget(&c.Groups[i])
-		changed = changed || did
+		groupChanged, r := s.setTarget(&c.Groups[i])
+		changed = changed || groupChanged
 		if r.Code != OK {
-			refused++
-			if refused == 1 {
-				first = r
-			}
+			refusals = append(refusals, r)
 		}
 	}
-	switch {
-	case refused == 0:
+	switch len(refusals) {
+	case 0:
 		return changed, Result{}
-	case refused == len(c.Groups):
-		return changed, first
-	default:
-		return changed, newResult(OK, "%d of %d groups were not changed; the first because: %s",
-			refused, len(c.Groups), first.Text)
+	case len(c.Groups):
+		return changed, refusals[0]
 	}
+	return changed, newResult(OK, "%d of %d groups were not changed; the first because: %s",
+		len(refusals), len(c.Groups), refusals[0].Text)
 }
 
 func (s *State) setTarget(t *GroupTarget) (bool, Result) {
@@ -86,13 +79,13 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 	}
 	next = pl.NextID
 	for i, r := range t.Replicas {
-		if slices.ContainsFunc(t.Replicas[:i], func(o Replica) bool { return o.Node == r.Node || o.ID == r.ID }) {
+		if earlier := t.Replicas[:i]; onNode(earlier, r.Node) || hasID(earlier, r.ID) {
 			return 0, fmt.Errorf("node %v or replica %d twice", r.Node, r.ID)
 		}
-		if r.Role > Learner || (t.Group != 0 && r.Role != Voter) {
+		if validRole := r.Role == Voter || (r.Role == Learner && t.Group == 0); !validRole {
 			return 0, fmt.Errorf("replica %d is a %v: a partition's target has voters only", r.ID, r.Role)
 		}
-		if find(pl.Actual, r.Node, r.ID) >= 0 || find(pl.Target, r.Node, r.ID) >= 0 {
+		if hasReplica(pl.Actual, r) || hasReplica(pl.Target, r) {
 			continue
 		}
 		// The replica is new.
@@ -107,9 +100,11 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 			return 0, fmt.Errorf("a new replica on node %v, which still has another one", r.Node)
 		}
 	}
-	if more, fewer := voterChanges(pl.Actual, t.Replicas); more > 1 || fewer > 1 {
+	added := votersNotIn(t.Replicas, pl.Actual)
+	removed := votersNotIn(pl.Actual, t.Replicas)
+	if added > 1 || removed > 1 {
 		return 0, fmt.Errorf("the target adds %d voters and removes %d: at most one of each is allowed at a time",
-			more, fewer)
+			added, removed)
 	}
 	if len(votersOf(t.Replicas)) == 0 {
 		return 0, fmt.Errorf("no voter")
@@ -117,24 +112,23 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 	return next, nil
 }
 
-// find returns the index of a replica in a list, whatever its role, or -1.
-func find(list []Replica, node ring.NodeID, id uint64) int {
-	return slices.IndexFunc(list, func(r Replica) bool { return r.Node == node && r.ID == id })
+// hasReplica reports whether a list contains a replica, in any role.
+func hasReplica(list []Replica, r Replica) bool {
+	return slices.ContainsFunc(list, func(other Replica) bool { return other.Node == r.Node && other.ID == r.ID })
 }
 
-// voterChanges counts the voters that are only in to, and those that are only in from.
-func voterChanges(from, to []Replica) (more, fewer int) {
-	for _, r := range to {
-		if r.Role == Voter && !slices.Contains(from, r) {
-			more++
+func hasID(list []Replica, id uint64) bool {
+	return slices.ContainsFunc(list, func(r Replica) bool { return r.ID == id })
+}
+
+// votersNotIn counts the voters of a list that are not voters of the other list.
+func votersNotIn(list, other []Replica) (count int) {
+	for _, r := range list {
+		if r.Role == Voter && !slices.Contains(other, r) {
+			count++
 		}
 	}
-	for _, r := range from {
-		if r.Role == Voter && !slices.Contains(to, r) {
-			fewer++
-		}
-	}
-	return more, fewer
+	return count
 }
 
 // Report contains the replicas of groups, sent by the leaders of these groups. An outdated report has no
@@ -169,26 +163,30 @@ func (c *Report) apply(s *State) (bool, Result) {
 				"group %d: a configuration has 1 to %d replicas and at least one voter", g.Group, limit)
 		}
 		for i, r := range g.Replicas {
-			if r.ID == 0 || r.ID >= 1<<63 || r.Role > Learner ||
-				slices.ContainsFunc(g.Replicas[:i], func(o Replica) bool { return o.ID == r.ID }) {
+			valid := r.ID != 0 && r.ID < 1<<63 && r.Role <= Learner
+			if !valid || hasID(g.Replicas[:i], r.ID) {
 				return refuse(Invalid, "group %d: replica %d is invalid or listed twice", g.Group, r.ID)
 			}
 		}
 	}
+	// All reports are valid, so the state may change now.
 	changed := false
-	for i := range c.Groups {
-		changed = s.report(&c.Groups[i]) || changed
+	for _, g := range c.Groups {
+		if s.report(g) {
+			changed = true
+		}
 	}
 	return changed, Result{}
 }
 
-func (s *State) report(g *GroupReport) bool {
+// report stores the configuration of a group, and reports whether it is newer than the stored one.
+func (s *State) report(g GroupReport) bool {
 	pl := s.Group(g.Group)
-	if g.Index <= pl.ActualIndex && !pl.AwaitsSplit() {
+	isNew := pl.AwaitsSplit()
+	if g.Index <= pl.ActualIndex && !isNew {
 		return false
 	}
-	left := pl.Actual
-	isNew := pl.AwaitsSplit()
+	previous := pl.Actual
 	pl.Actual = slices.Clone(g.Replicas)
 	pl.ActualIndex = g.Index
 	if isNew {
@@ -200,7 +198,7 @@ func (s *State) report(g *GroupReport) bool {
 	// If the group has removed a replica while its target was changed back to include it, the replica must
 	// not return with an id that has voted.
 	for i, r := range pl.Target {
-		if find(left, r.Node, r.ID) >= 0 && find(pl.Actual, r.Node, r.ID) < 0 {
+		if hasReplica(previous, r) && !hasReplica(pl.Actual, r) {
 			pl.Target = slices.Clone(pl.Target)
 			pl.Target[i].ID = pl.NextID
 			pl.NextID++

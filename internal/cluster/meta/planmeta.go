@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -29,27 +28,24 @@ func (p *planner) planMetaGroup() {
 	if len(desired) == 0 {
 		return
 	}
-	voters := slices.Clone(now)
 	promote := slices.IndexFunc(desired, func(id ring.NodeID) bool { return !onNode(now, id) })
-	var demote []Replica
-	for _, r := range now {
-		if !slices.Contains(desired, r.Node) {
-			demote = append(demote, r)
-		}
-	}
-	slices.SortStableFunc(demote, func(a, b Replica) int { return cmp.Compare(p.urgencyOf(a), p.urgencyOf(b)) })
-	if p.s.Paused && (len(demote) == 0 || !p.gone(demote[0].Node)) {
+	demote := p.undesired(now, desired)
+	hasNew := promote >= 0
+	hasOld := len(demote) > 0
+	if purges := hasOld && p.gone(demote[0].Node); p.s.Paused && !purges {
 		return
 	}
-	if len(demote) > 0 && promote < 0 && !p.mayShrink(now, demote[0], want) {
+	if hasOld && !hasNew && !p.mayShrink(now, demote[0], want) {
 		return // the node keeps its vote until another node can take it
 	}
-	if len(demote) > 0 && (promote < 0 || len(now) >= len(desired) || p.dead(demote[0].Node)) {
+
+	voters := slices.Clone(now)
+	// A group with too few voters grows first, unless the old voter is dead anyway.
+	if growsFirst := hasNew && len(now) < len(desired); hasOld && (!growsFirst || p.dead(demote[0].Node)) {
 		voters = slices.DeleteFunc(voters, func(r Replica) bool { return r == demote[0] })
 	}
-	if promote >= 0 {
-		at := slices.IndexFunc(pl.Target, func(r Replica) bool { return r.Node == desired[promote] })
-		voters = append(voters, Replica{pl.Target[at].Node, pl.Target[at].ID, Voter})
+	if hasNew {
+		voters = append(voters, pl.Target[indexOnNode(pl.Target, desired[promote])])
 	}
 	p.setVoters(voters)
 }
@@ -60,17 +56,12 @@ func (p *planner) setVoters(voters []Replica) {
 	target := slices.Clone(pl.Target)
 	for i, r := range target {
 		target[i].Role = Learner
-		if find(voters, r.Node, r.ID) >= 0 {
+		if hasReplica(voters, r) {
 			target[i].Role = Voter
 		}
 	}
 	if !slices.Equal(target, pl.Target) && p.majority(pl.Actual) && p.majority(target) {
-		p.targets = append(p.targets, GroupTarget{
-			Group:       0,
-			Revision:    pl.Revision,
-			ActualIndex: pl.ActualIndex,
-			Replicas:    target,
-		})
+		p.setTarget(0, target)
 	}
 }
 
@@ -80,8 +71,7 @@ func (p *planner) setVoters(voters []Replica) {
 func (p *planner) desiredMetaVoters(now []Replica) (desired []ring.NodeID, want int) {
 	var eligible []ring.Member
 	inZone := map[string]int{}
-	for i := range p.s.Members {
-		m := &p.s.Members[i]
+	for _, m := range p.s.Members {
 		if m.State != Active {
 			continue
 		}

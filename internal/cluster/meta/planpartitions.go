@@ -44,60 +44,64 @@ func (p *planner) planPartitions() {
 	if len(members) == 0 {
 		return // no active node can store replicas
 	}
-	present := make([][]ring.NodeID, len(p.s.Placements))
-	moving := 0
-	for i := range p.s.Placements {
-		pl := &p.s.Placements[i]
-		present[i] = nodesOf(pl.Target)
+	current, moving := p.reviewMoves()
+	desired := ring.Place(members, len(current), p.s.Replicas, current)
+	if p.v.LeadersTogether {
+		p.colocateLeaders(desired, current)
+	}
+
+	moves, reorders := p.possibleSteps(desired)
+	moves = moves[:min(len(moves), max(p.maxMoves-moving, 0))]
+	reorders = reorders[:min(len(reorders), maxReorders)]
+	for _, m := range slices.Concat(moves, reorders) {
+		p.setTarget(m.partition+1, m.target)
+	}
+}
+
+// reviewMoves looks at the partitions that are moving or splitting already, and cancels the moves that are no
+// longer useful. It returns the nodes that each partition is going to have, and how many moves count for maxMoves.
+func (p *planner) reviewMoves() (current [][]ring.NodeID, moving int) {
+	current = p.s.targetNodes()
+	for i, pl := range p.s.Placements {
 		switch {
 		case pl.Converged():
 		case pl.AwaitsSplit():
 			p.splitting[i] = true
 			p.splitting[pl.From.Partition] = true
-		case p.targetObsolete(pl):
-			present[i] = nodesOf(votersOf(pl.Actual))
-			p.revertTarget(i)
-		case !votersDiffer(votersOf(pl.Actual), pl.Target): // only a learner has to be removed, which costs nothing
+		case p.targetObsolete(&pl):
+			// Return to the current voters. The next Plan decides about the next step.
+			voters := votersOf(pl.Actual)
+			current[i] = nodesOf(voters)
+			if p.majority(voters) {
+				p.setTarget(i+1, voters)
+			}
+		case !votersDiffer(pl.Actual, pl.Target): // only a learner has to be removed, which costs nothing
 		case p.majority(pl.Actual) && p.majority(pl.Target): // otherwise it waits for nodes, and blocks no other move
 			moving++
 		}
 	}
-	desired := ring.Place(members, len(present), p.s.Replicas, present)
-	if p.v.LeadersTogether {
-		p.colocateLeaders(desired, present)
-	}
+	return current, moving
+}
 
-	var moves [urgencies][]move
-	var reorders []move
-	for i := range p.s.Placements {
-		pl := &p.s.Placements[i]
+// possibleSteps returns the next step of each partition that can take one now: the moves of replicas, the most
+// urgent first, and the steps that only change the preferred leader.
+func (p *planner) possibleSteps(desired [][]ring.NodeID) (moves, reorders []move) {
+	var byUrgency [urgencies][]move
+	for i, pl := range p.s.Placements {
 		if !pl.Converged() || p.splitting[i] {
 			continue
 		}
-		target, why := p.step(pl, desired[i])
+		target, why := p.step(&pl, desired[i])
+		paused := p.s.Paused && why != purging
 		switch {
-		case p.sameOrder(pl.Target, target) && !votersDiffer(pl.Target, target):
-		case p.s.Paused && why != purging:
-		case !p.majority(pl.Target) || !p.majority(target): // too few of its nodes are up
-		case !votersDiffer(pl.Target, target):
-			if p.mayReorder(pl.Target, desired[i]) {
-				reorders = append(reorders, move{i, target})
-			}
-		default:
-			moves[why] = append(moves[why], move{i, target})
+		case paused, !p.majority(pl.Target), !p.majority(target):
+		case votersDiffer(pl.Target, target):
+			byUrgency[why] = append(byUrgency[why], move{i, target})
+		case !p.sameOrder(pl.Target, target) && p.mayReorder(pl.Target, desired[i]):
+			reorders = append(reorders, move{i, target})
 		}
 	}
-	for _, list := range moves {
-		for _, m := range list {
-			if moving < p.maxMoves {
-				p.setTarget(m.partition, m.target)
-				moving++
-			}
-		}
-	}
-	for _, m := range reorders[:min(len(reorders), maxReorders)] {
-		p.setTarget(m.partition, m.target)
-	}
+	return slices.Concat(byUrgency[:]...), reorders
 }
 
 // mayReorder reports whether a partition without a move may get another preferred leader, because its
@@ -112,11 +116,11 @@ func (p *planner) mayReorder(from []Replica, desired []ring.NodeID) bool {
 		!slices.ContainsFunc(from, func(r Replica) bool { return !slices.Contains(desired, r.Node) })
 }
 
-// setTarget plans a partition's new target.
-func (p *planner) setTarget(partition int, target []Replica) {
-	pl := &p.s.Placements[partition]
+// setTarget plans a group's new target. 0 is the meta group, p+1 is partition p.
+func (p *planner) setTarget(group int, target []Replica) {
+	pl := p.s.Group(uint64(group))
 	p.targets = append(p.targets, GroupTarget{
-		Group: uint64(partition) + 1, Revision: pl.Revision, ActualIndex: pl.ActualIndex, Replicas: target,
+		Group: uint64(group), Revision: pl.Revision, ActualIndex: pl.ActualIndex, Replicas: target,
 	})
 }
 
@@ -124,27 +128,24 @@ func (p *planner) setTarget(partition int, target []Replica) {
 // replica has died or is being drained, or so many nodes have died that the target would have no majority,
 // while the present voters have one.
 func (p *planner) targetObsolete(pl *Placement) bool {
-	lost := p.majority(pl.Actual) && !p.majority(pl.Target)
+	losesMajority := p.majority(pl.Actual) && !p.majority(pl.Target)
 	for _, r := range votersOf(pl.Target) {
-		if (!slices.Contains(pl.Actual, r) && !p.wanted(r.Node)) || (lost && p.dead(r.Node)) {
+		isNew := !slices.Contains(pl.Actual, r)
+		if (isNew && !p.wanted(r.Node)) || (losesMajority && p.dead(r.Node)) {
 			return true
 		}
 	}
 	return false
 }
 
-// revertTarget plans that a partition returns to its present voters. The next Plan decides about the next step.
-func (p *planner) revertTarget(partition int) {
-	pl := &p.s.Placements[partition]
-	if target := votersOf(pl.Actual); p.majority(pl.Actual) {
-		p.setTarget(partition, target)
-	}
-}
+// votersDiffer reports whether the lists have different voters, in any order.
+func votersDiffer(a, b []Replica) bool { return votersNotIn(a, b)+votersNotIn(b, a) > 0 }
 
-// votersDiffer reports whether the lists differ in more than their order.
-func votersDiffer(from, to []Replica) bool {
-	more, fewer := voterChanges(from, to)
-	return more+fewer > 0
+// undesired returns the replicas of a list that are not on a desired node, the most urgent to remove first.
+func (p *planner) undesired(list []Replica, desired []ring.NodeID) []Replica {
+	drops := slices.DeleteFunc(slices.Clone(list), func(r Replica) bool { return slices.Contains(desired, r.Node) })
+	slices.SortStableFunc(drops, func(a, b Replica) int { return cmp.Compare(p.urgencyOf(a), p.urgencyOf(b)) })
+	return drops
 }
 
 // step returns the next target of a partition that is not moving, towards the desired nodes. It returns the
@@ -154,8 +155,7 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	adds := slices.DeleteFunc(slices.Clone(desired), func(id ring.NodeID) bool {
 		return onNode(from, id) || !p.alive(id)
 	})
-	drops := slices.DeleteFunc(slices.Clone(from), func(r Replica) bool { return slices.Contains(desired, r.Node) })
-	slices.SortStableFunc(drops, func(a, b Replica) int { return cmp.Compare(p.urgencyOf(a), p.urgencyOf(b)) })
+	drops := p.undesired(from, desired)
 	add := len(adds) > 0
 	drop := len(drops) > 0
 	if add && drop {
@@ -167,10 +167,11 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	}
 	switch {
 	case add && drop && len(from) < len(desired) && why > replacing:
+		// The partition has too few replicas, and the old one still works: it stays until the next step.
 		drop = false
 		why = growing
 	case add && drop && why == rebalancing && !p.allAlive(from):
-		// this can wait until all nodes are back
+		// Rebalancing can wait until all nodes are back.
 		add = false
 		drop = false
 	case drop && !add:
@@ -185,8 +186,7 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 		target = append(target, Replica{Node: adds[0], ID: pl.NextID})
 	}
 	// Sort by the desired order, with the preferred leader first and other replicas last.
-	place := func(r Replica) int { return rankIn(desired, r.Node) }
-	slices.SortStableFunc(target, func(a, b Replica) int { return cmp.Compare(place(a), place(b)) })
+	slices.SortStableFunc(target, func(a, b Replica) int { return rankIn(desired, a.Node) - rankIn(desired, b.Node) })
 	return target, why
 }
 

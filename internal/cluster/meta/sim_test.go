@@ -154,7 +154,7 @@ func (s *sim) nextConfig(g *simGroup) []Replica {
 	target := g.seen.Target
 	// Learners first: whoever is not there at all.
 	for _, r := range target {
-		if find(g.config, r.Node, r.ID) < 0 {
+		if !hasReplica(g.config, r) {
 			return append(slices.Clone(g.config), Replica{r.Node, r.ID, Learner})
 		}
 	}
@@ -178,7 +178,7 @@ func sameReplicas(a, b []Replica) bool {
 func (s *sim) reconfigure(group uint64, next []Replica) {
 	g := s.groups[group]
 	for _, r := range next {
-		if find(g.config, r.Node, r.ID) >= 0 {
+		if hasReplica(g.config, r) {
 			continue
 		}
 		if g.used[r.ID] {
@@ -197,7 +197,7 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 	}
 	// A target is one step from the configuration that was reported, and the group at most one step further: so there
 	// are two when a change was taken back just as it was made.
-	if more, fewer := voterChanges(g.config, next); more > 2 || fewer > 2 {
+	if votersNotIn(next, g.config) > 2 || votersNotIn(g.config, next) > 2 {
 		s.t.Fatalf("group %d: from %v to %v at once", group, g.config, next)
 	}
 	g.config = next

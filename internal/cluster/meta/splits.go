@@ -63,7 +63,7 @@ func (c *Split) apply(s *State) (bool, Result) {
 // damaged replica of the parent was replaced after the reservation. A node cannot have both replicas.
 func (s *State) adoptIDs(pl *Placement) {
 	for i, wanted := range pl.Target {
-		at := slices.IndexFunc(pl.Actual, func(r Replica) bool { return r.Node == wanted.Node })
+		at := indexOnNode(pl.Actual, wanted.Node)
 		if at >= 0 && pl.Actual[at].ID != wanted.ID {
 			pl.Target = slices.Clone(pl.Target)
 			pl.Target[i].ID = pl.Actual[at].ID

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -154,15 +153,8 @@ type Placement struct {
 
 // Converged reports whether the group has exactly the desired replicas.
 func (p *Placement) Converged() bool {
-	if len(p.Target) != len(p.Actual) {
-		return false
-	}
-	for _, r := range p.Target {
-		if !slices.Contains(p.Actual, r) {
-			return false
-		}
-	}
-	return true
+	missing := func(r Replica) bool { return !slices.Contains(p.Actual, r) }
+	return len(p.Target) == len(p.Actual) && !slices.ContainsFunc(p.Target, missing)
 }
 
 // Setting is a setting of the whole cluster. This package does not interpret keys and values.
@@ -191,7 +183,7 @@ func (s *State) ActiveMembers() (count int) {
 }
 
 func (s *State) memberIndex(id ring.NodeID) (int, bool) {
-	return slices.BinarySearchFunc(s.Members, id, func(m Member, id ring.NodeID) int { return compareIDs(m.ID, id) })
+	return slices.BinarySearchFunc(s.Members, id, func(m Member, id ring.NodeID) int { return m.ID.Compare(id) })
 }
 
 // Group returns the placement of a group, or nil if it does not exist. 0 is the meta group, p+1 is partition p.
@@ -207,11 +199,9 @@ func (s *State) Group(group uint64) *Placement {
 
 // Tombstoned reports whether a node with this id was removed.
 func (s *State) Tombstoned(id ring.NodeID) bool {
-	_, found := slices.BinarySearchFunc(s.Tombstones, id, compareIDs)
+	_, found := slices.BinarySearchFunc(s.Tombstones, id, ring.NodeID.Compare)
 	return found
 }
-
-func compareIDs(a, b ring.NodeID) int { return bytes.Compare(a[:], b[:]) }
 
 // Clone returns a copy that does not change when s changes.
 func (s *State) Clone() *State {

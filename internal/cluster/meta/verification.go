@@ -97,13 +97,11 @@ func (c *RecordHashes) apply(s *State) (bool, Result) {
 	v := Verification{Round: c.Round, TimeMs: c.TimeMs, Index: c.Index, Hashes: c.Hashes}
 	majority, hasMajority, differ := tally(c.Hashes)
 	for _, r := range pl.Actual {
+		// A replica that was not checked keeps its earlier verdict. So do all if nothing can be concluded.
 		suspect := slices.Contains(pl.Verification.Suspects, r.ID)
 		for _, h := range c.Hashes {
-			checked := h.ID == r.ID && h.Skipped == ""
-			if checked && hasMajority {
-				suspect = h.Hash != majority
-			} else if checked && differ {
-				suspect = true
+			if checked := h.ID == r.ID && h.Skipped == ""; checked && (hasMajority || differ) {
+				suspect = !hasMajority || h.Hash != majority
 			}
 		}
 		if suspect {
@@ -122,13 +120,13 @@ func tally(hashes []ReplicaHash) (majority uint64, hasMajority, differ bool) {
 	voters := 0
 	votes := map[uint64]int{}
 	for _, h := range hashes {
-		vote := 0
+		weight := 0 // a learner's hash still gets its entry in votes
 		if h.Role == Voter {
-			vote = 1
+			weight = 1
 		}
-		voters += vote
+		voters += weight
 		if h.Skipped == "" {
-			votes[h.Hash] += vote
+			votes[h.Hash] += weight
 		}
 	}
 	for hash, count := range votes {
@@ -159,12 +157,12 @@ func (c *ReplaceReplica) apply(s *State) (bool, Result) {
 		return refuse(Invalid, "there is no partition %d", c.Partition)
 	}
 	pl := &s.Placements[c.Partition]
-	at := slices.IndexFunc(pl.Actual, func(r Replica) bool { return r.Node == c.Node })
+	at := indexOnNode(pl.Actual, c.Node)
 	if at < 0 {
 		return refuse(Invalid, "node %v has no replica of partition %d", c.Node, c.Partition)
 	}
 	id := pl.Actual[at].ID
-	replacing := slices.ContainsFunc(pl.Actual, func(r Replica) bool { return r.ID == pl.Replace })
+	replacing := hasID(pl.Actual, pl.Replace)
 	agreed := slices.Contains(pl.Verification.Suspects, id) && !pl.Verification.NoMajority
 	switch {
 	case id == pl.Replace:

@@ -80,7 +80,7 @@ func (r *replica) isExclusive(e *raftpb.Entry) bool {
 	if recordType(e) != RecordEntry {
 		return recordType(e) == RecordConf
 	}
-	return r.host.traits(r.c.Group, e.Data).Exclusive
+	return r.host.traits(r.group, e.Data).Exclusive
 }
 
 // beforeExclusive returns the number of entries before the first exclusive one.
@@ -121,7 +121,9 @@ func (l *Loop) apply(until int64) (applied bool, err error) {
 		if b == nil {
 			break
 		}
-		if !l.applyWatched(b) {
+		step := l.watchdog.Begin()
+		b.Apply()
+		if stillOwner := l.watchdog.End(step); !stillOwner {
 			l.applied <- b
 			return false, errTakenOver
 		}
@@ -132,13 +134,6 @@ func (l *Loop) apply(until int64) (applied bool, err error) {
 		l.hasApplied = true
 	}
 	return applied, nil
-}
-
-// applyWatched applies a batch, and reports whether the calling goroutine is still the loop's afterwards.
-func (l *Loop) applyWatched(b *Batch) (owner bool) {
-	step := l.watchdog.Begin()
-	b.Apply()
-	return l.watchdog.End(step)
 }
 
 // takeOver makes the calling goroutine the loop's. The watchdog calls it while a batch takes too long.
@@ -152,7 +147,7 @@ func (l *Loop) takeOver() {
 // NextBatch returns entries to apply, or nil. Call Apply and then Applied.
 func (h *Host) NextBatch() *Batch {
 	for h.HasBatch() {
-		if r := h.batches.Pop(); h.replicas[r.c.Group] == r {
+		if r := h.batches.Pop(); h.replicas[r.group] == r {
 			rest := r.unapplied.remaining()
 			return r.beginBatch(rest[:r.beforeExclusive(rest)])
 		}
@@ -230,7 +225,7 @@ func (r *replica) endBatch() error {
 	r.host.counters.Applied += b.applied
 	r.host.counters.Refused += b.refused
 	if b.err != nil {
-		return fmt.Errorf("group %d, %w", r.c.Group, b.err)
+		return fmt.Errorf("group %d, %w", r.group, b.err)
 	}
 	return r.recordApplied(entries)
 }
@@ -245,7 +240,7 @@ func (r *replica) recordApplied(entries []*raftpb.Entry) error {
 		q.done = 0
 		for _, response := range q.messages.Pop().GetResponses() {
 			if err := r.rn.Step(response); err != nil {
-				return fmt.Errorf("group %d: %w", r.c.Group, err)
+				return fmt.Errorf("group %d: %w", r.group, err)
 			}
 		}
 	}

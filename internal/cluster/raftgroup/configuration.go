@@ -54,6 +54,8 @@ type replicaNode struct {
 	node ring.NodeID
 }
 
+func (p replicaNode) compare(other replicaNode) int { return cmp.Compare(p.id, other.id) }
+
 // Alone returns the configuration of a group that was created on a single node.
 func Alone(node ring.NodeID) *Configuration {
 	return Among(Replica{FirstReplica, node, Voter})
@@ -70,7 +72,7 @@ func Among(replicas ...Replica) *Configuration {
 		}
 		c.nodes = append(c.nodes, replicaNode{r.ID, r.Node})
 	}
-	slices.SortFunc(c.nodes, func(a, b replicaNode) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(c.nodes, replicaNode.compare)
 	return c
 }
 
@@ -174,7 +176,7 @@ func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []by
 		return nil, fmt.Errorf("index %d: a configuration change with a context that cannot be read", index)
 	}
 	next.nodes = slices.DeleteFunc(next.nodes, func(p replicaNode) bool { return !next.Has(p.id) })
-	slices.SortFunc(next.nodes, func(a, b replicaNode) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(next.nodes, replicaNode.compare)
 	return next, nil
 }
 

@@ -55,7 +55,12 @@ func (w *logWriter) checkSpace() {
 	free, left, limited := w.log.FreeBytes()
 	w.freeBytes = free + left
 	w.claimed = 0
-	full := len(w.backlog) > 0 || (limited && (free < w.reserve/4 || (w.full && free < w.reserve)))
+	// A full log needs more free space before it accepts writes again (hysteresis).
+	needed := w.reserve / 4
+	if w.full {
+		needed = w.reserve
+	}
+	full := w.HasBacklog() || (limited && free < needed)
 	if full != w.full {
 		w.full = full
 		w.disk.Full(full, free+left)
@@ -108,7 +113,10 @@ type Disks struct {
 func (k *Disks) Refusal(conf *Configuration) error {
 	most := conf.isQuorum(func(id uint64) (hasSpace bool) {
 		node, _ := conf.Node(id)
-		return (node == k.Self && !k.Full) || (node != k.Self && !k.PeerFull(node))
+		if node == k.Self {
+			return !k.Full
+		}
+		return !k.PeerFull(node)
 	})
 	switch {
 	case most && !k.Full:
@@ -137,7 +145,7 @@ func (w *logWriter) admit(p *Proposal) error {
 
 // ProposeMeta proposes a command of the meta group. It may use the reserve. Call it only on the loop.
 func (w *logWriter) ProposeMeta(entry []byte) {
-	if st, ok := w.host.Status(MetaGroup); ok && st.Leads && len(w.backlog) > 0 {
+	if st, ok := w.host.Status(MetaGroup); ok && st.Leads && w.HasBacklog() {
 		return // the proposer will try again
 	}
 	w.host.Propose(Proposal{Group: MetaGroup, Entry: entry})
@@ -184,7 +192,7 @@ func (w *logWriter) limitEntries(m *Message) {
 
 // appendBacklog appends the records of the backlog for which there is space now.
 func (w *logWriter) appendBacklog() error {
-	for len(w.backlog) > 0 {
+	for w.HasBacklog() {
 		b := &w.backlog[0]
 		done, pos, err := w.append(b.recs)
 		b.recs = b.recs[done:]

@@ -15,7 +15,7 @@ func (h *Host) StateRecords() []wal.Record {
 		// index may refer to entries that are not in the log yet. Applied entries are always in the log.
 		hard := r.written
 		hard.Commit = max(hard.Commit, r.applied)
-		recs = append(recs, StateRecord(r.c.Group, hard))
+		recs = append(recs, StateRecord(r.group, hard))
 	}
 	return recs
 }
@@ -26,12 +26,12 @@ func (r *replica) firstRecords(recs []wal.Record) []wal.Record {
 		// Recovery must apply the split before it reads the records of this replica.
 		hard := parent.written
 		hard.Commit = max(hard.Commit, r.c.Applied)
-		origin := Origin{Parent: r.c.Parent, Term: r.c.AppliedTerm, Index: r.c.Applied, Replica: r.c.Hard.Replica}
-		recs = append(recs, StateRecord(r.c.Parent, hard), ForkRecord(r.c.Group, origin))
+		origin := Origin{Parent: r.c.Parent, Term: r.c.AppliedTerm, Index: r.c.Applied, Replica: r.id}
+		recs = append(recs, StateRecord(r.c.Parent, hard), ForkRecord(r.group, origin))
 	}
-	recs = append(recs, StateRecord(r.c.Group, r.written))
+	recs = append(recs, StateRecord(r.group, r.written))
 	if r.c.Diverged {
-		recs = append(recs, ResetRecord(r.c.Group, r.applied, r.appliedTerm))
+		recs = append(recs, ResetRecord(r.group, r.applied, r.appliedTerm))
 	}
 	return recs
 }

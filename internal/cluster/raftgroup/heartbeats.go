@@ -25,8 +25,8 @@ type heartbeatBatch struct {
 
 // isPlainHeartbeat reports whether a message may wait for the next common heartbeat.
 func isPlainHeartbeat(m *raftpb.Message) bool {
-	return (m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgHeartbeatResp) &&
-		m.Context == nil && !m.GetReject()
+	beats := m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgHeartbeatResp
+	return beats && m.Context == nil && !m.GetReject()
 }
 
 // learnerBatches is the number of batches of which a learner that lacks nothing gets one heartbeat, with

@@ -99,7 +99,7 @@ const (
 
 func (h *Host) raftConfig(r *replica) *raft.Config {
 	return &raft.Config{
-		ID:                        r.c.Hard.Replica,
+		ID:                        r.id,
 		ElectionTick:              h.o.ElectionTicks,
 		HeartbeatTick:             h.o.HeartbeatTicks,
 		Storage:                   r.log,
@@ -130,7 +130,7 @@ func (h *Host) Add(c RaftConfig) error {
 	}
 	h.replicas[c.Group] = r
 	h.order = append(h.order, r)
-	slices.SortFunc(h.order, func(a, b *replica) int { return int(a.c.Group) - int(b.c.Group) })
+	slices.SortFunc(h.order, func(a, b *replica) int { return int(a.group) - int(b.group) })
 	return nil
 }
 
@@ -183,9 +183,17 @@ func (h *Host) PendingBytes() (bytes int64) {
 // Has reports whether this node has a replica of the group, and returns its id.
 func (h *Host) Has(group uint32) (replica uint64, ok bool) {
 	if r := h.replicas[group]; r != nil {
-		return r.c.Hard.Replica, true
+		return r.id, true
 	}
 	return 0, false
+}
+
+// activeReplica returns the replica of a group if it has this id and has not halted. Otherwise it returns nil.
+func (h *Host) activeReplica(group uint32, id uint64) *replica {
+	if r := h.replicas[group]; r != nil && r.id == id && !r.halted {
+		return r
+	}
+	return nil
 }
 
 // Unreachable reports that a node cannot be reached at the moment.
@@ -196,7 +204,7 @@ func (h *Host) Unreachable(node ring.NodeID) {
 		}
 		r.large.drop(node)
 		for _, p := range r.conf.nodes {
-			if p.node == node && p.id != r.c.Hard.Replica {
+			if p.node == node && p.id != r.id {
 				r.rn.ReportUnreachable(p.id)
 			}
 		}

@@ -63,15 +63,15 @@ func (r *replica) checkCommitProgress() {
 		return
 	}
 	for _, other := range r.conf.nodes {
-		if other.id != r.c.Hard.Replica && r.conf.votes(other.id) {
+		if other.id != r.id && r.conf.votes(other.id) {
 			h.beginPause()
 			h.logger.Warningf(
 				"group %d: nothing was committed for %d ms, although the others answer: another replica should lead",
-				r.c.Group, h.now-r.progress.changedAt)
+				r.group, h.now-r.progress.changedAt)
 			// A message of a later term ends a leadership. Raft allows a term without a leader at any time.
 			r.step(&raftpb.Message{
 				Type: raftpb.MsgHeartbeatResp.Enum(),
-				To:   proto.Uint64(r.c.Hard.Replica),
+				To:   proto.Uint64(r.id),
 				From: proto.Uint64(other.id),
 				Term: proto.Uint64(r.term + 1),
 			})

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/watchdog"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -133,8 +134,7 @@ func (l *Loop) serve() error {
 
 // nextTick returns a channel that delivers at the next tick, but not sooner than in a millisecond.
 func (l *Loop) nextTick() <-chan time.Time {
-	period := time.Duration(l.o.TickMs) * time.Millisecond
-	return time.After(max(period-l.o.Clock()%period, time.Millisecond))
+	return timeutil.AlignedClock(l.o.Clock).Next(time.Duration(l.o.TickMs) * time.Millisecond)
 }
 
 // scheduleWakeUp wakes the loop for work that needs no new event.
@@ -174,7 +174,7 @@ func (l *Loop) end() {
 		r.Waiter.Failed(wal.ErrClosed)
 	}
 	for len(l.host.order) > 0 {
-		l.host.Remove(l.host.order[0].c.Group)
+		l.host.Remove(l.host.order[0].group)
 	}
 	close(l.done)
 }

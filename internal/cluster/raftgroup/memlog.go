@@ -92,19 +92,14 @@ func (l *memLog) Snapshot() (*raftpb.Snapshot, error) {
 
 // append adds entries. They replace existing entries with the same or a higher index.
 func (l *memLog) append(entries []*raftpb.Entry) {
+	// Entries that compact has removed are committed, so they are the same.
+	for len(entries) > 0 && entries[0].GetIndex() <= l.offset {
+		entries = entries[1:]
+	}
 	if len(entries) == 0 {
 		return
 	}
-	first := entries[0].GetIndex()
-	if first <= l.offset { // entries removed by compact are committed, so they are the same
-		skip := min(int(l.offset-first)+1, len(entries))
-		entries = entries[skip:]
-		if len(entries) == 0 {
-			return
-		}
-		first = entries[0].GetIndex()
-	}
-	keep := int(first - l.offset - 1)
+	keep := int(entries[0].GetIndex() - l.offset - 1)
 	for _, e := range l.entries[keep:] {
 		l.bytes -= entryBytes(e)
 	}

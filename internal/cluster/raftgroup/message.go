@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -170,10 +171,7 @@ func decodeMessage(b []byte) (*Message, error) {
 	v.reject = flags&msgReject != 0
 	r.Reject = &v.reject
 	if flags&msgContext != 0 {
-		r.Context = d.Bytes()
-		if r.Context == nil {
-			r.Context = []byte{}
-		}
+		r.Context = d.Bytes() // not nil, even if it is empty
 	}
 	if flags&msgEntries != 0 {
 		r.Entries = d.entries()
@@ -207,12 +205,8 @@ func isValid(m *raftpb.Message) bool {
 	entries := m.GetEntries()
 	switch m.GetType() {
 	case raftpb.MsgProp: // only leaders propose configuration changes
-		for _, e := range entries {
-			if e.GetType() != raftpb.EntryNormal {
-				return false
-			}
-		}
-		return m.GetTerm() == 0 && len(entries) > 0
+		changesMembers := func(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal }
+		return m.GetTerm() == 0 && len(entries) > 0 && !slices.ContainsFunc(entries, changesMembers)
 	case raftpb.MsgReadIndex:
 		return m.GetTerm() == 0 && len(entries) == 1
 	case raftpb.MsgReadIndexResp:

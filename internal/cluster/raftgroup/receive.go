@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -16,14 +17,11 @@ const maxTerm = 1 << 62
 // isPeer reports whether id can be the id of another replica. A message with this replica's own id would
 // make Raft answer itself. Raft also reserves some ids for its internal threads.
 func (r *replica) isPeer(id uint64) bool {
-	return id != 0 && id != r.c.Hard.Replica && !raft.IsLocalMsgTarget(id)
+	return id != 0 && id != r.id && !raft.IsLocalMsgTarget(id)
 }
 
 // acceptable reports whether a message of another replica may be passed to Raft.
 func (r *replica) acceptable(m *raftpb.Message) bool {
-	if r.halted {
-		return false
-	}
 	h := r.host
 	switch m.GetType() {
 	case raftpb.MsgApp:
@@ -36,22 +34,12 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:
 		// A follower does not need these answers. With a higher term, they would make it forget its leader,
 		// and that the leader's lease may still be valid.
-		return r.role != raft.StateFollower && (m.GetType() != raftpb.MsgHeartbeatResp || r.readContexts.includes(m))
-	case raftpb.MsgAppResp:
 		if r.role == raft.StateFollower {
 			return false
 		}
-		// The follower has committed more than this leader has in its log. So this leader has lost entries
-		// that it had acknowledged before its election. Raft would count the follower as having entries
-		// that it does not have.
-		if !m.GetReject() && m.GetTerm() == r.term && r.leads() &&
-			m.GetIndex() > r.log.last() && r.conf.Has(m.GetFrom()) {
-			h.failLostLog(r, m.GetIndex())
-			return false
-		}
-		if !m.GetReject() {
-			r.acceptedIn[m.GetFrom()] = m.GetTerm()
-		}
+		return m.GetType() != raftpb.MsgHeartbeatResp || r.readContexts.includes(m)
+	case raftpb.MsgAppResp:
+		return r.role != raft.StateFollower && (m.GetReject() || r.acceptAcknowledgement(m))
 	case raftpb.MsgHeartbeat:
 		if m.GetCommit() > r.log.last() && m.GetTerm() >= r.term {
 			h.failLostLog(r, m.GetCommit())
@@ -63,15 +51,22 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 	case raftpb.MsgReadIndex:
 		return len(r.conf.Voters) != 1 || !r.commitUnknown()
 	case raftpb.MsgProp:
-		if !r.c.Forward {
-			return false
-		}
-		for _, e := range m.GetEntries() { // reject entries that no replica could apply
-			if len(e.GetData()) < r.c.MinEntryBytes {
-				return false
-			}
-		}
+		tooShort := func(e *raftpb.Entry) bool { return len(e.GetData()) < r.c.MinEntryBytes } // no replica could apply it
+		return r.c.Forward && !slices.ContainsFunc(m.GetEntries(), tooShort)
 	}
+	return true
+}
+
+// acceptAcknowledgement records that a follower has accepted an append. It stops the host instead if the follower
+// has committed more than this leader has in its log: this leader has then lost entries that it had acknowledged
+// before its election. Raft would count the follower as having entries that it does not have.
+func (r *replica) acceptAcknowledgement(m *raftpb.Message) bool {
+	beyondLog := m.GetTerm() == r.term && m.GetIndex() > r.log.last()
+	if beyondLog && r.leads() && r.conf.Has(m.GetFrom()) {
+		r.host.failLostLog(r, m.GetIndex())
+		return false
+	}
+	r.acceptedIn[m.GetFrom()] = m.GetTerm()
 	return true
 }
 
@@ -84,8 +79,7 @@ func (c *readContexts) record(m *raftpb.Message) {
 		return
 	}
 	if m.GetTerm() != c.term {
-		c.term = m.GetTerm()
-		c.upTo = 0
+		*c = readContexts{term: m.GetTerm()}
 	}
 	c.upTo = max(c.upTo, le.Uint64(m.GetContext()))
 }
@@ -120,7 +114,7 @@ func (h *Host) failLostLog(r *replica, index uint64) {
 	if h.failed == nil {
 		h.failed = fmt.Errorf(
 			"group %d: %w: up to index %d, its log ends at %d: was an older copy of the disk put back? "+
-				"Start the node with a new data directory, as a new member", r.c.Group, ErrAmnesia, index, r.log.last())
+				"Start the node with a new data directory, as a new member", r.group, ErrAmnesia, index, r.log.last())
 	}
 }
 

@@ -58,7 +58,7 @@ func (h *Host) Reconfigure(group uint32, c Change) error {
 // Transfer transfers the leadership to another voter. The lease ends first.
 func (h *Host) Transfer(group uint32, to uint64) {
 	r := h.replicas[group]
-	if r == nil || !r.leads() || r.transferring != 0 || to == r.c.Hard.Replica {
+	if r == nil || !r.leads() || r.transferring != 0 || to == r.id {
 		return
 	}
 	r.transferring = h.now
@@ -85,13 +85,13 @@ func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 	}
 	if err != nil {
 		return fmt.Errorf("group %d, index %d: a configuration change that cannot be read: %w",
-			r.c.Group, e.GetIndex(), err)
+			r.group, e.GetIndex(), err)
 	}
 	r.conf = next
 	r.sealAt = r.log.last()
 	r.seal = true
 	r.c.Machine.Advance(e.GetIndex(), e.GetTerm(), next)
-	fx.changed(r.c.Group)
+	fx.changed(r.group)
 	return r.recordApplied(r.unapplied.remaining()[:1])
 }
 

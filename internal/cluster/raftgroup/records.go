@@ -111,10 +111,13 @@ func GoneRecord(group uint32, replica uint64) wal.Record {
 
 func decodeNumber(rec *wal.Record) (uint64, error) {
 	if len(rec.Payload) != resetBytes {
-		return 0, fmt.Errorf("group %d: log record of type %d has %d bytes, want %d",
-			rec.Group, rec.Type, len(rec.Payload), resetBytes)
+		return 0, wrongSize(rec, resetBytes)
 	}
 	return le.Uint64(rec.Payload), nil
+}
+
+func wrongSize(rec *wal.Record, want int) error {
+	return fmt.Errorf("group %d: log record of type %d has %d bytes, want %d", rec.Group, rec.Type, len(rec.Payload), want)
 }
 
 // Origin is the content of a RecordFork.
@@ -139,8 +142,7 @@ func ForkRecord(group uint32, o Origin) wal.Record {
 // DecodeOrigin reads a RecordFork.
 func DecodeOrigin(rec *wal.Record) (Origin, error) {
 	if len(rec.Payload) != originBytes {
-		return Origin{}, fmt.Errorf("group %d: log record of type %d has %d bytes, want %d",
-			rec.Group, rec.Type, len(rec.Payload), originBytes)
+		return Origin{}, wrongSize(rec, originBytes)
 	}
 	return Origin{
 		Parent:  le.Uint32(rec.Payload),

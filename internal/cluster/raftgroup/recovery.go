@@ -201,7 +201,7 @@ func (r *Recovery) otherHistory(rec *wal.Record) bool {
 		return false
 	}
 	if rec.Index == r.base.Index+1 {
-		r.diverged = (r.termAtBase != 0 && r.termAtBase != r.base.Term) || rec.Term < r.base.Term
+		r.diverged = r.differsAtBase() || rec.Term < r.base.Term
 	}
 	return r.diverged
 }
@@ -290,7 +290,8 @@ func (r *Recovery) remove(rec *wal.Record) error {
 // Invalidates reports whether rec makes everything that was applied so far invalid, because the replica was
 // removed. A snapshot after which no entry was applied belongs to a later replica, so it stays valid.
 func (r *Recovery) Invalidates(rec *wal.Record) bool {
-	return rec.Type == RecordGone && (r.returned > r.base.Index || r.base.Index == 0 || r.forked)
+	onlySnapshot := r.base.Index != 0 && !r.forked && r.returned <= r.base.Index
+	return rec.Type == RecordGone && !onlySnapshot
 }
 
 // Next returns the next entry that was held back and is now committed, or nil.
@@ -355,8 +356,11 @@ func (r *Recovery) NeedsCommits() bool { return r.raft }
 // Diverged reports whether the log belongs to a different history than the snapshot. Then the caller must
 // write a RecordReset before any other record.
 func (r *Recovery) Diverged() bool {
-	return r.diverged || (r.raft && r.termAtBase != 0 && r.termAtBase != r.base.Term)
+	return r.diverged || (r.raft && r.differsAtBase())
 }
+
+// differsAtBase reports whether the log has another term than the snapshot at the snapshot's index.
+func (r *Recovery) differsAtBase() bool { return r.termAtBase != 0 && r.termAtBase != r.base.Term }
 
 // Gone returns the highest id of a removed replica; 0: none.
 func (r *Recovery) Gone() uint64 { return r.gone }

@@ -171,7 +171,7 @@ func (h *Host) beginRound(fx *Effects) {
 		if len(r.reads.unassigned)+len(r.reads.asked) == 0 {
 			continue
 		}
-		if h.replicas[r.c.Group] == r && r.role == raft.StateLeader && !r.commitUnknown() {
+		if h.replicas[r.group] == r && r.role == raft.StateLeader && !r.commitUnknown() {
 			r.addQuestions()
 		}
 	}
@@ -197,11 +197,11 @@ func (r *replica) addQuestions() {
 	q := &r.host.rounds
 	last := q.lastRank(r)
 	for _, v := range r.conf.nodes {
-		if v.id == r.c.Hard.Replica || !r.conf.votes(v.id) {
+		if v.id == r.id || !r.conf.votes(v.id) {
 			continue
 		}
 		if p := q.peer(v.node); last == 0 || (p.rank != 0 && p.rank <= last) {
-			e := roundEntry{group: r.c.Group, to: v.id, from: r.c.Hard.Replica, term: r.term}
+			e := roundEntry{group: r.group, to: v.id, from: r.id, term: r.term}
 			p.entries = e.append(p.entries)
 		}
 	}
@@ -216,12 +216,12 @@ func (q *rounds) lastRank(r *replica) int {
 	}
 	ranks := make([]int, 0, 8)
 	for _, v := range r.conf.nodes {
-		if rank := q.peer(v.node).rank; rank != 0 && v.id != r.c.Hard.Replica && r.conf.votes(v.id) {
+		if rank := q.peer(v.node).rank; rank != 0 && v.id != r.id && r.conf.votes(v.id) {
 			ranks = append(ranks, rank)
 		}
 	}
 	need := len(r.conf.Voters) / 2
-	if !r.conf.votes(r.c.Hard.Replica) {
+	if !r.conf.votes(r.id) {
 		need++
 	}
 	if need == 0 || need > len(ranks) {
@@ -268,8 +268,8 @@ func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 	yes := q.confirmations[:0]
 	for d := decoderOf(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
-		switch r := h.replicas[e.group]; {
-		case r == nil || r.halted || r.c.Hard.Replica != e.to:
+		switch r := h.activeReplica(e.group, e.to); {
+		case r == nil:
 			continue
 		case e.index != 0:
 			e.index, e.time = r.answerFollower(&e)
@@ -297,8 +297,8 @@ func (h *Host) receiveAnswer(from ring.NodeID, m *Round) {
 	}
 	for d := decoderOf(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
-		switch r := h.replicas[e.group]; {
-		case r == nil || r.halted || r.c.Hard.Replica != e.to || r.term != e.term || !r.conf.votes(e.from):
+		switch r := h.activeReplica(e.group, e.to); {
+		case r == nil || r.term != e.term || !r.conf.votes(e.from):
 		case r.role == raft.StateLeader:
 			r.reads.answer(e.from, m.Seq)
 			r.completeRounds()
@@ -379,7 +379,7 @@ func (r *replica) completeRounds() {
 	q := &r.reads
 	for n := len(q.asked); n > 0; n-- {
 		confirms := func(id uint64) bool { // the answer to a later round counts, too
-			return id == r.c.Hard.Replica ||
+			return id == r.id ||
 				slices.ContainsFunc(q.answers, func(a roundAnswer) bool { return a.id == id && a.seq >= q.asked[n-1].seq })
 		}
 		if !r.conf.isQuorum(confirms) {

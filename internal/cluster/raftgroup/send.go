@@ -1,7 +1,6 @@
 package raftgroup
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
@@ -49,7 +48,7 @@ func (r *replica) send(m *raftpb.Message, fx *Effects) {
 	if m.GetType() == raftpb.MsgSnap {
 		r.pins[m.GetTo()] = r.log.offset // keep the entries that the follower needs after the snapshot
 		fx.Snapshots = append(fx.Snapshots, SendSnapshot{
-			Group: r.c.Group,
+			Group: r.group,
 			To:    m.GetTo(),
 			Node:  node,
 			Term:  m.GetTerm(),
@@ -60,20 +59,20 @@ func (r *replica) send(m *raftpb.Message, fx *Effects) {
 	}
 	if isPlainHeartbeat(m) {
 		if !r.skipsHeartbeat(m) {
-			r.host.heartbeats.add(node, r.c.Group, m)
+			r.host.heartbeats.add(node, r.group, m)
 		}
 		return
 	}
 	copiesAll := !slices.ContainsFunc(m.GetEntries(), isUncopied)
 	if copiesAll && r.isForSpare(m) {
-		r.host.spare.add(node, r.c.Group, m)
+		r.host.spare.add(node, r.group, m)
 		return
 	}
 	r.host.spare.release(node, r.host.now, fx)
 	if copiesAll {
-		fx.Out[node] = AppendMessage(fx.Out[node], r.c.Group, m)
+		fx.Out[node] = AppendMessage(fx.Out[node], r.group, m)
 	} else if !isLarge(m) || r.large.begin(node, m, r.host.now) {
-		fx.addLarge(node, r.c.Group, m)
+		fx.addLarge(node, r.group, m)
 	}
 }
 
@@ -91,7 +90,7 @@ func (l *Loop) send() {
 	for _, large := range l.fx.Large {
 		l.to = append(l.to, large.Node)
 	}
-	slices.SortFunc(l.to, func(a, b ring.NodeID) int { return bytes.Compare(a[:], b[:]) })
+	slices.SortFunc(l.to, ring.NodeID.Compare)
 	for _, node := range slices.Compact(l.to) {
 		if !l.sendTo(node) {
 			l.lost = append(l.lost, node)
@@ -190,8 +189,8 @@ func (h *Host) Receive(from ring.NodeID, m *Message) {
 		h.receiveRound(from, m.Round)
 		return
 	}
-	r := h.replicas[m.Group]
-	if r == nil || m.Raft.GetTo() != r.c.Hard.Replica || !r.isPeer(m.Raft.GetFrom()) || !r.acceptable(m.Raft) {
+	r := h.activeReplica(m.Group, m.Raft.GetTo())
+	if r == nil || !r.isPeer(m.Raft.GetFrom()) || !r.acceptable(m.Raft) {
 		return
 	}
 	if kind := m.Raft.GetType(); h.abstains && (kind == raftpb.MsgPreVote || kind == raftpb.MsgPreVoteResp) {
@@ -218,7 +217,7 @@ func (r *replica) step(m *raftpb.Message) {
 	defer func() {
 		if p := recover(); p != nil && r.host.failed == nil {
 			r.host.failed = fmt.Errorf("group %d: %w: a %v of replica %d at term %d: %v",
-				r.c.Group, ErrImpossible, m.GetType(), m.GetFrom(), m.GetTerm(), p)
+				r.group, ErrImpossible, m.GetType(), m.GetFrom(), m.GetTerm(), p)
 		}
 	}()
 	_ = r.rn.Step(m)

@@ -32,8 +32,8 @@ func (h *Host) SnapshotArrived(
 	index, snapTerm uint64,
 	conf *Configuration,
 ) bool {
-	r := h.replicas[group]
-	if r == nil || r.halted || r.c.Hard.Replica != to || r.installing || r.incoming != nil || r.applying() {
+	r := h.activeReplica(group, to)
+	if r == nil || r.installing || r.incoming != nil || r.applying() {
 		return false
 	}
 	if !r.isPeer(sender) || term == 0 || term > maxTerm || conf.check() != nil {

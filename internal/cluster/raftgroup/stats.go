@@ -41,7 +41,7 @@ func (r *replica) addStats(s *stats.Raft) {
 		r.addProgress(s, commit)
 	case r.lead == 0:
 		s.Leaderless++
-	case slices.Contains(r.conf.Learners, r.c.Hard.Replica):
+	case slices.Contains(r.conf.Learners, r.id):
 		s.Learners++
 	default:
 		s.Followers++
@@ -66,7 +66,7 @@ func (r *replica) addStats(s *stats.Raft) {
 // addProgress adds the other replicas of a group that is led here.
 func (r *replica) addProgress(s *stats.Raft, commit uint64) {
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if id == r.c.Hard.Replica {
+		if id == r.id {
 			return
 		}
 		// RecentActive cannot be used: Raft clears it after each check.

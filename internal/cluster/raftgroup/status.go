@@ -48,7 +48,7 @@ type Progress struct {
 // Groups calls f with the number of each group that has a replica on this node, in ascending order.
 func (h *Host) Groups(f func(group uint32)) {
 	for _, r := range h.order {
-		f(r.c.Group)
+		f(r.group)
 	}
 }
 
@@ -61,7 +61,7 @@ func (h *Host) Status(group uint32) (Status, bool) {
 	b := r.rn.BasicStatus()
 	s := Status{
 		Group:        group,
-		Replica:      r.c.Hard.Replica,
+		Replica:      r.id,
 		Leader:       r.lead,
 		Leads:        r.role == raft.StateLeader,
 		Term:         b.GetTerm(),
@@ -97,7 +97,7 @@ func (h *Host) Progress(group uint32, f func(Progress)) {
 	}
 	commit := r.rn.BasicStatus().GetCommit()
 	r.rn.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
-		if id == r.c.Hard.Replica {
+		if id == r.id {
 			return
 		}
 		active := r.active(id, &pr)
@@ -117,7 +117,7 @@ func (r *replica) recordActive() {
 	}
 	maps.DeleteFunc(r.lastActive, func(id uint64, at int64) bool { return at < r.host.now-r.activeMs(id) })
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if pr.RecentActive && id != r.c.Hard.Replica {
+		if pr.RecentActive && id != r.id {
 			r.lastActive[id] = r.host.now
 		}
 	})
@@ -133,7 +133,7 @@ func (r *replica) active(id uint64, pr *tracker.Progress) bool {
 func (r *replica) slowest() uint64 {
 	lowest := r.applied
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if id != r.c.Hard.Replica && pr.Match > 0 && r.active(id, &pr) {
+		if id != r.id && pr.Match > 0 && r.active(id, &pr) {
 			lowest = min(lowest, pr.Match)
 		}
 	})

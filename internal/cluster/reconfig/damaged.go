@@ -1,6 +1,7 @@
 package reconfig
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -13,40 +14,27 @@ import (
 // then an operator can restore the files.
 //
 // If most voters of a group are damaged or unavailable, the group has no leader, so no replica is removed.
-func damaged(st *raftgroup.Status, v *View) uint64 {
-	if v.Damaged == nil || st.Group == 0 {
+func (d *driver) damaged() (id uint64) {
+	if d.v.Damaged == nil || d.st.Group == metaGroup {
 		return 0
 	}
-	progress := v.progress(st)
-	voters := 0
-	healthy := 0
-	found := uint64(0)
-	for _, r := range st.Conf.Replicas() {
-		broken := r.ID != st.Replica && v.Damaged(st.Group, r)
-		if broken && found == 0 {
-			found = r.ID
-		}
-		if r.Role == raftgroup.Voter {
-			voters++
-			if progress[r.ID].Active && !broken {
-				healthy++
-			}
+	healthyVoters := 0
+	for _, r := range d.st.Conf.Replicas() {
+		if r.ID != d.st.Replica && d.v.Damaged(d.st.Group, r) {
+			id = cmp.Or(id, r.ID)
+		} else if r.Role == raftgroup.Voter && d.progress[r.ID].Active {
+			healthyVoters++
 		}
 	}
-	if 2*healthy <= voters {
+	if 2*healthyVoters <= len(d.st.Conf.Voters) {
 		return 0
 	}
-	return found
+	return id
 }
 
 // mayReplace reports whether the group can now remove the replica that meta.ReplaceReplica has named.
 // That replica still votes, so all other voters must be available.
-func mayReplace(st *raftgroup.Status, id uint64, v *View) bool {
-	if !slices.Contains(st.Conf.Voters, id) || len(st.Conf.Voters) < 2 {
-		return false
-	}
-	progress := v.progress(st)
-	return !slices.ContainsFunc(st.Conf.Voters, func(other uint64) bool {
-		return other != id && !progress[other].Active
-	})
+func (d *driver) mayReplace(id uint64) bool {
+	voters := d.st.Conf.Voters
+	return slices.Contains(voters, id) && len(voters) > 1 && d.votersAreActive(id)
 }

@@ -19,23 +19,20 @@ const defaultLearnerTimeout = 15 * time.Second
 // reuses the id of a dropped replica, because it may have acknowledged entries with it. When the learner
 // has been removed from the configuration, the meta group gives the replica in the target a new id
 // (meta.Report), and the move starts again.
-func (m *Mover) lostLearner(
-	st *raftgroup.Status, pl *meta.Placement, v *View, progress map[uint64]raftgroup.Progress, now time.Time,
-) uint64 {
-	s := m.stepOf(st.Group)
-	silent := uint64(0)
-	for _, r := range st.Conf.Replicas() {
-		inactiveLearner := r.Role == raftgroup.Learner && !progress[r.ID].Active
-		if st.Group > 0 && inactiveLearner && find(pl.Target, r.ID) != nil && v.Heard(r.Node) {
+func (d *driver) lostLearner() uint64 {
+	var silent uint64
+	for _, r := range d.st.Conf.Replicas() {
+		inactiveLearner := r.Role == raftgroup.Learner && !d.progress[r.ID].Active
+		if d.st.Group != metaGroup && inactiveLearner && find(d.pl.Target, r.ID) != nil && d.v.Heard(r.Node) {
 			silent = r.ID
 			break
 		}
 	}
-	if silent != s.silent {
-		s.silent = silent
-		s.since = now
+	if silent != d.silentLearner {
+		d.silentLearner = silent
+		d.silentSince = d.now
 	}
-	if silent == 0 || now.Sub(s.since) < m.LearnerTimeout {
+	if d.now.Sub(d.silentSince) < d.LearnerTimeout {
 		return 0
 	}
 	return silent

@@ -16,20 +16,21 @@ type Mover struct {
 	// KeepLeaders is like PinLeader for all groups, without an end.
 	KeepLeaders bool
 
-	steps            map[uint32]*step
+	groups           map[uint32]*history
 	moves, transfers spacing // spacing of rebalancing moves and of leader transfers
 }
 
-// step records the last changes that this node has made to a group.
-type step struct {
-	conf        uint64 // index of the configuration before the change
-	at          time.Time
-	transferred time.Time // time of the last leader transfer; see PinLeader
-	reported    uint64    // index of the last reported configuration
-	changed     time.Time // time of that report
-	// silent is the id of a learner that should become a voter but has not answered from the time since on.
-	silent uint64
-	since  time.Time
+// history records what this node has last done to a group, so that it does not repeat a step too soon.
+type history struct {
+	proposedFrom uint64 // index of the configuration that the last proposed change started from
+	proposedAt   time.Time
+	reported     uint64 // index of the last reported configuration
+	reportedAt   time.Time
+	// transferredAt is the time of the last leader transfer. While it is in the future, the leader is pinned.
+	transferredAt time.Time
+
+	silentLearner uint64 // see lostLearner; 0: none
+	silentSince   time.Time
 }
 
 const (
@@ -54,18 +55,18 @@ const metaGroup = 0
 func New(partitions int) *Mover {
 	return &Mover{
 		LearnerTimeout: defaultLearnerTimeout,
-		steps:          make(map[uint32]*step),
+		groups:         make(map[uint32]*history),
 		moves:          newSpacing(movesSpread, partitions, maxMoveInterval),
 		transfers:      newSpacing(transfersSpread, partitions, maxTransferInterval),
 	}
 }
 
-// stepOf returns the record of a group, which is empty at first.
-func (m *Mover) stepOf(group uint32) *step {
-	if m.steps[group] == nil {
-		m.steps[group] = new(step)
+// historyOf returns the history of a group, which is empty at first.
+func (m *Mover) historyOf(group uint32) *history {
+	if m.groups[group] == nil {
+		m.groups[group] = new(history)
 	}
-	return m.steps[group]
+	return m.groups[group]
 }
 
 // View is the node's information in addition to a group's status and placement.
@@ -90,13 +91,6 @@ type View struct {
 	HasReservedSplit func(group uint32) bool
 }
 
-// progress returns the state of a group's replicas by their id. The leader's own replica is only Active.
-func (v *View) progress(st *raftgroup.Status) map[uint64]raftgroup.Progress {
-	all := map[uint64]raftgroup.Progress{st.Replica: {Active: true}}
-	v.Progress(st.Group, func(p raftgroup.Progress) { all[p.ID] = p })
-	return all
-}
-
 // Action is the next step. The zero Action means that there is nothing to do.
 type Action struct {
 	Report   *meta.GroupReport // send it to the meta group, which does not have this configuration yet
@@ -106,202 +100,247 @@ type Action struct {
 	Damaged  uint64            // replica that Change removes because its node has reported it as damaged
 }
 
+// driver has the facts from which one call of Drive chooses the next step of a group.
+type driver struct {
+	*Mover
+	*history
+	st  *raftgroup.Status
+	pl  *meta.Placement
+	v   *View
+	now time.Time
+	// progress has the state of the group's replicas by their id. The leader's own replica is only Active.
+	progress map[uint64]raftgroup.Progress
+}
+
 // Drive returns the next step for a group of which this node is the leader.
 func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now time.Time) Action {
+	progress := map[uint64]raftgroup.Progress{st.Replica: {Active: true}}
+	v.Progress(st.Group, func(p raftgroup.Progress) { progress[p.ID] = p })
+	d := driver{m, m.historyOf(st.Group), st, pl, v, now, progress}
+
 	if v.Declines {
-		if a := m.nextTransfer(st, pl, v, now); a.Transfer != 0 || !v.CanReconfigure {
+		if a := d.giveUpLeadership(); a.Transfer != 0 || !v.CanReconfigure {
 			return a
 		}
 	}
 	if st.Transferring || st.Conf.Joint() || !st.Sealed {
-		return Action{}
+		return Action{} // the last step has not ended yet
 	}
-	s := m.stepOf(st.Group)
 	if st.Conf.Index != pl.ActualIndex {
 		// Wait until the meta state on this node contains the last step. Otherwise the target may be older
 		// than that step.
-		if st.Conf.Index < pl.ActualIndex || st.Conf.Index == s.reported {
-			return Action{}
-		}
-		s.reported = st.Conf.Index
-		s.changed = now
-		return Action{
-			Report: &meta.GroupReport{Group: uint64(st.Group), Index: st.Conf.Index, Replicas: actual(st.Conf)},
-		}
+		return d.report()
 	}
-	if (st.Conf.Index == s.conf && now.Sub(s.at) < stepTimeout) || pl.Revision < st.Conf.Revision {
+	changeInFlight := st.Conf.Index == d.proposedFrom && now.Sub(d.proposedAt) < stepTimeout
+	targetIsOutdated := pl.Revision < st.Conf.Revision
+	if changeInFlight || targetIsOutdated {
 		return Action{}
 	}
-	if id := damaged(st, v); id != 0 {
-		s.conf = st.Conf.Index
-		s.at = now
-		return Action{Change: &raftgroup.Change{Remove: []uint64{id}, Revision: pl.Revision}, Damaged: id}
-	}
-	if mayReplace(st, pl.Replace, v) {
-		if pl.Replace == st.Replica { // a leader cannot remove itself
-			declining := *v
-			declining.Declines = true
-			return m.nextTransfer(st, pl, &declining, now)
-		}
-		s.conf = st.Conf.Index
-		s.at = now
-		return Action{Change: &raftgroup.Change{Remove: []uint64{pl.Replace}, Revision: pl.Revision}}
-	}
-	change, lost, wait := m.next(st, pl, v, now)
-	switch {
-	case st.Group != metaGroup && len(change.Add) > 0 && isRebalancing(st, pl, v) && !m.moves.take(now):
-		return Action{}
-	case len(change.Add)+len(change.Promote)+len(change.Demote)+len(change.Remove) > 0:
-		s.conf = st.Conf.Index
-		s.at = now
-		change.Revision = pl.Revision
-		return Action{Change: &change, Lost: lost}
-	case wait:
-		return Action{}
-	}
-	return m.nextTransfer(st, pl, v, now)
+	return d.nextStep()
 }
 
 // NotReported records that a report may not have reached the meta group. Drive will return it again.
 func (m *Mover) NotReported(group uint32) {
-	m.stepOf(group).reported = 0
+	m.historyOf(group).reported = 0
 }
 
 // PinLeader prevents a transfer to the preferred leader until the given time.
 func (m *Mover) PinLeader(group uint32, until time.Time) {
-	m.stepOf(group).transferred = until
+	m.historyOf(group).transferredAt = until
 }
 
-// actual converts a configuration to the format of the meta state.
-func actual(c *raftgroup.Configuration) []meta.Replica {
-	var all []meta.Replica
-	for _, r := range c.Replicas() {
+// report reports the group's configuration, once, if it is newer than the one in the meta state.
+func (d *driver) report() Action {
+	conf := d.st.Conf
+	if conf.Index < d.pl.ActualIndex || conf.Index == d.reported {
+		return Action{}
+	}
+	d.reported = conf.Index
+	d.reportedAt = d.now
+
+	report := &meta.GroupReport{Group: uint64(d.st.Group), Index: conf.Index}
+	for _, r := range conf.Replicas() {
 		role := meta.Voter
 		if r.Role == raftgroup.Learner {
 			role = meta.Learner
 		}
-		all = append(all, meta.Replica{Node: r.Node, ID: r.ID, Role: role})
+		report.Replicas = append(report.Replicas, meta.Replica{Node: r.Node, ID: r.ID, Role: role})
 	}
-	return all
+	return Action{Report: report}
 }
 
-// next returns the next change from a group's configuration towards its target. lost is a learner
-// that the change removes. wait means that replicas must catch up first.
-func (m *Mover) next(
-	st *raftgroup.Status, pl *meta.Placement, v *View, now time.Time,
-) (c raftgroup.Change, lost uint64, wait bool) {
-	have := st.Conf.Replicas()
-	for _, r := range have {
-		if r.Role == raftgroup.Learner && blocksSplit(st.Group, r.Node, v) {
-			return raftgroup.Change{Remove: []uint64{r.ID}}, 0, false
+// nextStep returns the most urgent step from the group's configuration towards its target.
+func (d *driver) nextStep() Action {
+	// Replicas that must go are removed first, without waiting for their replacements.
+	if id := d.damaged(); id != 0 {
+		return Action{Change: d.remove(id), Damaged: id}
+	}
+	if id := d.pl.Replace; d.mayReplace(id) {
+		if id == d.st.Replica { // a leader cannot remove itself
+			return d.giveUpLeadership()
+		}
+		return Action{Change: d.remove(id)}
+	}
+	for _, r := range d.st.Conf.Replicas() {
+		if r.Role == raftgroup.Learner && d.blocksSplit(r.Node) {
+			return Action{Change: d.remove(r.ID)}
 		}
 	}
-	for _, t := range pl.Target {
-		missing := !slices.ContainsFunc(have, func(r raftgroup.Replica) bool { return r.ID == t.ID })
-		if missing && !blocksSplit(st.Group, t.Node, v) {
-			c.Add = append(c.Add, raftgroup.Replica{ID: t.ID, Node: t.Node})
+
+	// New replicas start as learners.
+	if missing := d.missingReplicas(); len(missing) > 0 {
+		if d.isRebalancing() && !d.moves.take(d.now) {
+			return Action{}
+		}
+		return Action{Change: d.propose(raftgroup.Change{Add: missing})}
+	}
+	if id := d.lostLearner(); id != 0 {
+		return Action{Change: d.remove(id), Lost: id}
+	}
+
+	// When the learners have caught up, one change gives all replicas their roles. The leadership moves last.
+	change, ready := d.changeOfRoles()
+	switch {
+	case !ready:
+		return Action{}
+	case len(change.Promote)+len(change.Demote)+len(change.Remove) > 0:
+		return Action{Change: d.propose(change)}
+	}
+	return d.transferToPreferred()
+}
+
+// propose records that a change is about to be proposed, and completes it.
+func (d *driver) propose(c raftgroup.Change) *raftgroup.Change {
+	d.proposedFrom = d.st.Conf.Index
+	d.proposedAt = d.now
+	c.Revision = d.pl.Revision
+	return &c
+}
+
+func (d *driver) remove(id uint64) *raftgroup.Change {
+	return d.propose(raftgroup.Change{Remove: []uint64{id}})
+}
+
+// missingReplicas returns the replicas of the target that the group should add now.
+func (d *driver) missingReplicas() (missing []raftgroup.Replica) {
+	for _, t := range d.pl.Target {
+		if !d.st.Conf.Has(t.ID) && !d.blocksSplit(t.Node) {
+			missing = append(missing, raftgroup.Replica{ID: t.ID, Node: t.Node})
 		}
 	}
-	if len(c.Add) > 0 {
-		return c, 0, false
+	return missing
+}
+
+// changeOfRoles returns the change that promotes, demotes and removes replicas as the target requires. It leaves
+// the leader's own replica to the next leader. ready is false while the group must wait for some replicas.
+func (d *driver) changeOfRoles() (c raftgroup.Change, ready bool) {
+	if voters, active := d.targetVoters(); active <= voters/2 {
+		return c, false // the change could not be committed
 	}
-	progress := v.progress(st)
-	if id := m.lostLearner(st, pl, v, progress, now); id != 0 {
-		return raftgroup.Change{Remove: []uint64{id}}, id, false
-	}
-	voters := 0
-	alive := 0
-	for _, t := range pl.Target {
-		if t.Role == meta.Voter {
-			voters++
-			if progress[t.ID].Active {
-				alive++
-			}
-		}
-	}
-	if alive <= voters/2 { // the change could not be committed
-		return raftgroup.Change{}, 0, true
-	}
-	for _, r := range have {
-		t := find(pl.Target, r.ID)
-		switch {
-		case t == nil:
-			if r.ID != st.Replica {
-				c.Remove = append(c.Remove, r.ID)
-			}
-		case t.Role == meta.Voter && r.Role == raftgroup.Learner:
-			if !progress[r.ID].CaughtUp {
-				return raftgroup.Change{}, 0, true
+	for _, r := range d.st.Conf.Replicas() {
+		switch wanted := find(d.pl.Target, r.ID); {
+		case wanted != nil && wanted.Role == meta.Voter && r.Role == raftgroup.Learner:
+			if !d.progress[r.ID].CaughtUp {
+				return c, false
 			}
 			c.Promote = append(c.Promote, r.ID)
-		case t.Role == meta.Learner && r.Role == raftgroup.Voter && r.ID != st.Replica:
+		case r.ID == d.st.Replica:
+		case wanted == nil:
+			c.Remove = append(c.Remove, r.ID)
+		case wanted.Role == meta.Learner && r.Role == raftgroup.Voter:
 			c.Demote = append(c.Demote, r.ID)
 		}
 	}
-	return c, 0, false
+	return c, true
+}
+
+// targetVoters counts the voters of the target, and the active ones among them.
+func (d *driver) targetVoters() (voters, active int) {
+	for _, t := range d.pl.Target {
+		if t.Role != meta.Voter {
+			continue
+		}
+		voters++
+		if d.progress[t.ID].Active {
+			active++
+		}
+	}
+	return voters, active
+}
+
+// votersAreActive reports whether all current voters are active, apart from the replica except (0: none).
+func (d *driver) votersAreActive(except uint64) bool {
+	return !slices.ContainsFunc(d.st.Conf.Voters, func(id uint64) bool { return id != except && !d.progress[id].Active })
 }
 
 // blocksSplit reports whether a learner on a node would stop a split for as long as the node is away.
 // A group with a learner does not split, and its target does not change before the split has ended.
 // Such a learner replaces a damaged replica.
-func blocksSplit(group uint32, node ring.NodeID, v *View) bool {
-	return v.HasReservedSplit != nil && !v.Heard(node) && v.HasReservedSplit(group)
+func (d *driver) blocksSplit(node ring.NodeID) bool {
+	return d.v.HasReservedSplit != nil && !d.v.Heard(node) && d.v.HasReservedSplit(d.st.Group)
 }
 
-// isRebalancing reports whether a move can wait without a risk: the group has the desired number of voters, and
-// all are active.
-func isRebalancing(st *raftgroup.Status, pl *meta.Placement, v *View) bool {
-	progress := v.progress(st)
-	voters := 0
-	for _, r := range st.Conf.Replicas() {
-		if r.Role == raftgroup.Learner {
-			continue
-		}
-		if !progress[r.ID].Active {
-			return false
-		}
-		voters++
-	}
-	for _, t := range pl.Target {
-		if t.Role == meta.Voter {
-			voters--
-		}
-	}
-	return voters >= 0
+// isRebalancing reports whether a move can wait without a risk: the group is a partition with the desired number
+// of voters, and all are active.
+func (d *driver) isRebalancing() bool {
+	wanted, _ := d.targetVoters()
+	return d.st.Group != metaGroup && len(d.st.Conf.Voters) >= wanted && d.votersAreActive(0)
 }
 
-// nextTransfer returns a leader transfer if there should be one: to the preferred replica, away
-// from a replica that will be removed, or away from a node that declines leadership.
-func (m *Mover) nextTransfer(st *raftgroup.Status, pl *meta.Placement, v *View, now time.Time) Action {
-	s := m.stepOf(st.Group)
-	mine := slices.IndexFunc(pl.Target, func(r meta.Replica) bool { return r.ID == st.Replica && r.Role == meta.Voter })
-	pinned := s.transferred.After(now) && mine >= 0 // see PinLeader; does not apply to a replica that will be removed
-	empty := mine > 0 && v.Empty != nil && v.Empty(st.Group)
-	delay := transferDelay
-	if empty {
-		delay = emptyTransferDelay
-	}
-	pinned = pinned || (mine >= 0 && (m.KeepLeaders || now.Sub(s.changed) < delay))
-	if (pinned || (!s.transferred.After(now) && now.Sub(s.transferred) < TransferInterval)) && !v.Declines {
+// giveUpLeadership transfers the leadership to any replica that can take it, without a delay.
+func (d *driver) giveUpLeadership() Action { return d.transferTo(d.firstAbleToLead(d.pl.Target)) }
+
+// transferToPreferred transfers the leadership to a replica that comes before this one in the target. If this
+// replica will lose its vote, any replica of the target is preferred.
+func (d *driver) transferToPreferred() Action {
+	pinned := d.transferredAt.After(d.now)
+	if justTried := !pinned && d.now.Sub(d.transferredAt) < TransferInterval; justTried {
 		return Action{}
 	}
-	if !v.Declines && (mine == 0 || (mine > 0 && st.Group == metaGroup)) {
+
+	preferred := d.pl.Target
+	empty := false
+	rank := slices.IndexFunc(preferred, func(r meta.Replica) bool { return r.ID == d.st.Replica && r.Role == meta.Voter })
+	if staysVoter := rank >= 0; staysVoter {
+		hasBetter := rank > 0 && d.st.Group != metaGroup // the order of the meta group's target means nothing
+		if !hasBetter || pinned || d.KeepLeaders {
+			return Action{}
+		}
+		preferred = preferred[:rank]
+		empty = d.v.Empty != nil && d.v.Empty(d.st.Group)
+		delay := transferDelay
+		if empty {
+			delay = emptyTransferDelay
+		}
+		if d.now.Sub(d.reportedAt) < delay {
+			return Action{}
+		}
+	}
+
+	// The transfer of an empty partition delays no request, so it needs no spacing.
+	to := d.firstAbleToLead(preferred)
+	if to != 0 && !empty && !d.transfers.take(d.now) {
 		return Action{}
 	}
-	progress := v.progress(st)
-	for i, t := range pl.Target {
-		if i == mine && !v.Declines {
-			return Action{} // the more preferred replicas are not ready
-		}
-		if progress[t.ID].CaughtUp && !progress[t.ID].Learner && !v.PeerDeclines(t.Node) {
-			if !v.Declines && !empty && !m.transfers.take(now) {
-				return Action{}
-			}
-			s.transferred = now
-			return Action{Transfer: t.ID}
+	return d.transferTo(to)
+}
+
+// firstAbleToLead returns the id of the first candidate that can take the leadership now, or 0.
+func (d *driver) firstAbleToLead(candidates []meta.Replica) uint64 {
+	for _, r := range candidates {
+		if p := d.progress[r.ID]; p.CaughtUp && !p.Learner && !d.v.PeerDeclines(r.Node) {
+			return r.ID
 		}
 	}
-	return Action{}
+	return 0
+}
+
+// transferTo returns a leader transfer to a replica, and records its time. It does nothing for the id 0.
+func (d *driver) transferTo(id uint64) Action {
+	if id != 0 {
+		d.transferredAt = d.now
+	}
+	return Action{Transfer: id}
 }
 
 // Unwanted reports whether node self should drop its replica with status st, because the group has

@@ -66,7 +66,7 @@ func (t *Table) Source() uint64 { return t.source }
 // Set stores a copy of an entry.
 func (t *Table) Set(e Entry) {
 	i, found := slices.BinarySearchFunc(t.entries, e.Node, func(v versioned, node ring.NodeID) int {
-		return bytes.Compare(v.Node[:], node[:])
+		return v.Node.Compare(node)
 	})
 	if !found {
 		t.entries = slices.Insert(t.entries, i, versioned{})

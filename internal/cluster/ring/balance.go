@@ -99,19 +99,11 @@ func (b *balancer) run() {
 		source, sink := b.extremes(stuck)
 		switch {
 		case source >= 0 && b.acct(source).over():
-			if sink >= 0 && b.acct(sink).belowCeiling() && b.step(source, sink) {
-				continue
-			}
-			if !b.path(source, func(n int) bool { return b.acct(n).belowCeiling() }, false) {
-				stuck[source] = true
-			}
+			movedDirectly := sink >= 0 && b.acct(sink).belowCeiling() && b.step(source, sink)
+			stuck[source] = !movedDirectly && !b.path(source, (*account).belowCeiling, false)
 		case sink >= 0 && b.acct(sink).under():
-			if source >= 0 && b.acct(source).spare() && b.step(source, sink) {
-				continue
-			}
-			if !b.path(sink, func(n int) bool { return b.acct(n).spare() }, true) {
-				stuck[sink] = true
-			}
+			movedDirectly := source >= 0 && b.acct(source).spare() && b.step(source, sink)
+			stuck[sink] = !movedDirectly && !b.path(sink, (*account).spare, true)
 		default:
 			return
 		}
@@ -165,32 +157,20 @@ func (b *balancer) step(from, to int) bool {
 
 // path moves along a shortest path from start to a node that end accepts; with backwards, along a path from
 // such a node to start. It reports whether there was a path.
-func (b *balancer) path(start int, end func(n int) bool, backwards bool) bool {
+func (b *balancer) path(start int, end func(*account) bool, backwards bool) bool {
 	const unseen, root = -2, -1
-	previous := make([]int, len(b.lists))
-	for n := range previous {
-		previous[n] = unseen
-	}
+	previous := slices.Repeat([]int{unseen}, len(b.lists))
 	previous[start] = root
 	queue := []int{start}
 	for len(queue) > 0 {
 		at := queue[0]
 		queue = queue[1:]
 		for next := range len(b.lists) {
-			if previous[next] != unseen {
-				continue
-			}
-			from := at
-			to := next
-			if backwards {
-				from = next
-				to = at
-			}
-			if b.find(from, to) < 0 {
+			if previous[next] != unseen || b.find(ordered(at, next, backwards)) < 0 {
 				continue
 			}
 			previous[next] = at
-			if end(next) {
+			if end(b.acct(next)) {
 				return b.take(next, previous, backwards)
 			}
 			queue = append(queue, next)
@@ -199,16 +179,19 @@ func (b *balancer) path(start int, end func(n int) bool, backwards bool) bool {
 	return false
 }
 
+// ordered returns the two nodes of a step of a search in the direction in which the item moves.
+func ordered(near, far int, backwards bool) (from, to int) {
+	if backwards {
+		return far, near
+	}
+	return near, far
+}
+
 // take moves along the path that previous describes, from last back to the start. It reports whether every
 // step was possible.
 func (b *balancer) take(last int, previous []int, backwards bool) bool {
 	for at := last; previous[at] >= 0; at = previous[at] {
-		from := previous[at]
-		to := at
-		if backwards {
-			from, to = to, from
-		}
-		if !b.step(from, to) {
+		if !b.step(ordered(previous[at], at, backwards)) {
 			return false
 		}
 	}

@@ -6,13 +6,5 @@ package ring
 // A read barrier is for a partition, not for a slot. If the partition has given the key's slot
 // away since, the new one may have newer values, and the parent may have deleted its entry.
 func Keeps(before, now *Table, p int) bool {
-	if before == now {
-		return true
-	}
-	if p >= before.Len() {
-		return false
-	}
-	first, last := before.Range(p)
-	nowFirst, nowLast := now.Range(p)
-	return first == nowFirst && last == nowLast
+	return before == now || (p < before.Len() && before.ranges[p] == now.ranges[p])
 }

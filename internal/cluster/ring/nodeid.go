@@ -1,6 +1,7 @@
 package ring
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 )
@@ -14,6 +15,9 @@ func (id NodeID) String() string { return hex.EncodeToString(id[:]) }
 
 // IsZero reports whether id is the zero NodeID, which no node has.
 func (id NodeID) IsZero() bool { return id == NodeID{} }
+
+// Compare orders ids by their bytes.
+func (id NodeID) Compare(other NodeID) int { return bytes.Compare(id[:], other[:]) }
 
 // ParseNodeID is the inverse of String.
 func ParseNodeID(s string) (NodeID, error) {

@@ -1,7 +1,6 @@
 package ring
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 )
@@ -54,7 +53,7 @@ type account struct {
 }
 
 // The goal is that every account is between the floor and the ceiling of its share.
-func (a *account) floor() int         { return shareFloor(a.share) }
+func (a *account) floor() int         { return int(a.share >> shareBits) }
 func (a *account) ceil() int          { return shareCeil(a.share) }
 func (a *account) over() bool         { return a.have > a.ceil() }
 func (a *account) under() bool        { return a.have < a.floor() }
@@ -76,7 +75,7 @@ type placement struct {
 func newPlacement(members []Member, partitions, replicas int) *placement {
 	sorted := slices.Clone(members)
 	slices.SortFunc(sorted, func(a, b Member) int {
-		return cmp.Or(bytes.Compare(a.ID[:], b.ID[:]), cmp.Compare(a.Capacity, b.Capacity), cmp.Compare(a.Zone, b.Zone))
+		return cmp.Or(a.ID.Compare(b.ID), cmp.Compare(a.Capacity, b.Capacity), cmp.Compare(a.Zone, b.Zone))
 	})
 	sorted = slices.CompactFunc(sorted, func(a, b Member) bool { return a.ID == b.ID })
 	pl := &placement{
@@ -126,11 +125,7 @@ func (pl *placement) keep(present [][]NodeID) {
 		}
 	}
 	for p := range pl.sets {
-		for {
-			at := pl.surplus(p)
-			if at < 0 {
-				break
-			}
+		for at := pl.surplus(p); at >= 0; at = pl.surplus(p) {
 			pl.nodes[pl.sets[p][at]].held.have--
 			pl.sets[p] = slices.Delete(pl.sets[p], at, at+1)
 		}
@@ -142,7 +137,7 @@ func (pl *placement) keep(present [][]NodeID) {
 // with too many replicas it chooses the one on the node furthest above its share. If several are equal, it
 // chooses the last, because the first is the leader.
 func (pl *placement) surplus(p int) int {
-	var counts = make([]int, len(pl.zones))
+	counts := make([]int, len(pl.zones))
 	for _, n := range pl.sets[p] {
 		counts[pl.nodes[n].zone]++
 	}
@@ -150,9 +145,9 @@ func (pl *placement) surplus(p int) int {
 	// places.
 	used := 0
 	places := pl.replicas
-	for z := range pl.zones {
-		used += max(0, counts[z]-pl.zones[z].lo)
-		places -= pl.zones[z].lo
+	for z, zone := range pl.zones {
+		used += max(0, counts[z]-zone.lo)
+		places -= zone.lo
 	}
 	worst := -1
 	for at, n := range pl.sets[p] {

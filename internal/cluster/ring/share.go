@@ -13,8 +13,7 @@ const (
 	shareOne  = uint64(1) << shareBits
 )
 
-func shareFloor(s uint64) int { return int(s >> shareBits) }
-func shareCeil(s uint64) int  { return int((s + shareOne - 1) >> shareBits) }
+func shareCeil(s uint64) int { return int((s + shareOne - 1) >> shareBits) }
 
 // mulDiv returns a×b/c, rounded down. The result must fit into 64 bits: b ≤ c, or a is small.
 func mulDiv(a, b, c uint64) uint64 {
@@ -37,17 +36,16 @@ type quota struct {
 // To find λ, each round fixes all claims that exceed a limit on the side with the larger sum; it can be
 // proved that these stay at their limit. There is at most one round per claim.
 func divide(total uint64, claims []quota) {
-	free := make([]int, len(claims))
-	for i := range free {
-		free[i] = i
+	free := make([]*quota, len(claims))
+	for i := range claims {
+		free[i] = &claims[i]
 	}
 	for len(free) > 0 {
 		var weight, over, under uint64
-		for _, i := range free {
-			weight += claims[i].weight
+		for _, c := range free {
+			weight += c.weight
 		}
-		for _, i := range free {
-			c := &claims[i]
+		for _, c := range free {
 			c.got = mulDiv(total, c.weight, weight)
 			if c.got > c.hi {
 				over += c.got - c.hi
@@ -59,8 +57,7 @@ func divide(total uint64, claims []quota) {
 			return
 		}
 		rest := free[:0]
-		for _, i := range free {
-			c := &claims[i]
+		for _, c := range free {
 			switch {
 			case over >= under && c.got > c.hi:
 				c.got = c.hi
@@ -69,7 +66,7 @@ func divide(total uint64, claims []quota) {
 				c.got = c.lo
 				total -= c.got
 			default:
-				rest = append(rest, i)
+				rest = append(rest, c)
 			}
 		}
 		free = rest
@@ -100,21 +97,20 @@ func makeZones(nodes []node, r int) []zone {
 	}
 	slices.SortFunc(zones, func(a, b zone) int { return cmp.Compare(a.name, b.name) })
 	for left := r; left > 0; {
-		wanted := 0
+		var open []*zone // those with a node for one more replica
 		for z := range zones {
 			if zones[z].hi < len(zones[z].nodes) {
-				wanted++
+				open = append(open, &zones[z])
 			}
 		}
-		for z := range zones {
-			if zones[z].hi < len(zones[z].nodes) {
-				zones[z].hi++
-				if wanted <= left {
-					zones[z].lo++
-				}
+		fullRound := len(open) <= left
+		for _, z := range open {
+			z.hi++
+			if fullRound {
+				z.lo++
 			}
 		}
-		left -= min(wanted, left)
+		left -= len(open)
 	}
 	for z := range zones {
 		for _, n := range zones[z].nodes {
@@ -132,26 +128,27 @@ func makeZones(nodes []node, r int) []zone {
 func (pl *placement) setShares() {
 	perZone := make([]quota, len(pl.zones))
 	all := uint64(pl.partitions) << shareBits
-	for z := range pl.zones {
-		perZone[z] = quota{lo: uint64(pl.zones[z].lo) * all, hi: uint64(pl.zones[z].hi) * all}
-		for _, n := range pl.zones[z].nodes {
+	for z, zone := range pl.zones {
+		perZone[z] = quota{lo: uint64(zone.lo) * all, hi: uint64(zone.hi) * all}
+		for _, n := range zone.nodes {
 			perZone[z].weight += pl.nodes[n].weight
 		}
 	}
 	divide(uint64(pl.replicas)*all, perZone)
-	for z := range pl.zones {
-		perNode := make([]quota, len(pl.zones[z].nodes))
-		for i, n := range pl.zones[z].nodes {
+
+	for z, zone := range pl.zones {
+		perNode := make([]quota, len(zone.nodes))
+		for i, n := range zone.nodes {
 			perNode[i] = quota{weight: pl.nodes[n].weight, hi: all}
 		}
 		divide(perZone[z].got, perNode)
-		for i, n := range pl.zones[z].nodes {
+		for i, n := range zone.nodes {
 			pl.nodes[n].held.share = perNode[i].got
 		}
 	}
 	firsts := make([]quota, len(pl.nodes))
-	for n := range pl.nodes {
-		firsts[n] = quota{weight: pl.nodes[n].weight, hi: pl.nodes[n].held.share}
+	for n, node := range pl.nodes {
+		firsts[n] = quota{weight: node.weight, hi: node.held.share}
 	}
 	if pl.replicas > 0 {
 		divide(all, firsts)

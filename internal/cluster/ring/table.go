@@ -75,13 +75,13 @@ func tableOf(firsts []uint16) (*Table, error) {
 	t := &Table{ranges: make([]slotRange, len(firsts))}
 	var order []int // of the partitions with slots
 	for p, first := range firsts {
-		if first < Slots {
+		switch {
+		case first < Slots:
 			order = append(order, p)
-		} else {
-			t.ranges[p] = (slotRange{1, 0})
-			if first != NoSlots {
-				return nil, fmt.Errorf("partition %d begins at slot %d", p, first)
-			}
+		case first == NoSlots:
+			t.ranges[p] = slotRange{1, 0}
+		default:
+			return nil, fmt.Errorf("partition %d begins at slot %d", p, first)
 		}
 	}
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(firsts[a], firsts[b]) })

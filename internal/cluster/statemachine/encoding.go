@@ -150,8 +150,8 @@ func (s *Sessions) append(dst []byte) []byte {
 	for _, ses := range all {
 		dst = append(dst, ses.id[:]...)
 		dst = varint.Append(dst, ses.acked, uint64(ses.count()))
-		for i := range ses.outcomes[ses.head:] {
-			dst = ses.outcomes[ses.head+i].append(dst)
+		for _, o := range ses.outcomes[ses.head:] {
+			dst = o.append(dst)
 		}
 	}
 	return dst
@@ -186,49 +186,33 @@ func (d *decoder) sessions() *Sessions {
 	s.term = d.Number()
 	s.since = d.Signed()
 	s.reclaimedAt = d.Signed()
-	n := d.Count(18)
-	for range n {
+	for range d.Count(18) {
 		ses := &session{}
 		copy(ses.id[:], d.Fixed(16))
 		id := command.Session{ID: ses.id}
 		ses.created = id.CreatedAt()
 		ses.acked = d.Number()
-		outcomes := d.Count(2)
-		for range outcomes {
+		for range d.Count(2) {
 			ses.outcomes = append(ses.outcomes, d.outcome())
-			if d.Failed {
-				return s
-			}
 			s.outcomes++
 			s.account(ses, &ses.outcomes[len(ses.outcomes)-1], 1)
 		}
 		s.byID[ses.id] = ses
 		s.capacity += cap(ses.outcomes)
-		if d.Failed {
-			return s
-		}
 	}
 	return s
 }
 
 func (d *decoder) outcome() outcome {
 	o := outcome{seq: d.Number(), at: d.Signed()}
-	results := d.Count(7)
-	for range results {
+	for range d.Count(7) {
 		r := result{status: wire.Status(d.AtMost(math.MaxUint16))}
 		r.kind = command.ResultKind(d.Byte())
 		r.cut = d.Byte() == 1
 		r.int = d.Signed()
 		r.version = d.Number()
 		r.expireAt = d.Signed()
-		var value []byte
-		if b := d.Bytes(); len(b) > 0 {
-			value = append([]byte(nil), b...)
-		}
-		if d.Failed {
-			return o
-		}
-		o.add(r, value)
+		o.add(r, d.Bytes())
 	}
 	return o
 }

@@ -74,7 +74,8 @@ func (g *LockGate) HasReleased() bool { return len(g.delayed) > 0 && len(g.openB
 // Admit delays the proposals that must wait, and releases those that need no longer wait. Those that have waited
 // for MaxLockWaitMs fail with ErrLocked.
 func (g *LockGate) Admit(arrived []raftgroup.Proposal, nowMs int64) (admitted, expired []raftgroup.Proposal, reason error) {
-	if len(g.delayed) == 0 && (len(arrived) == 0 || (!g.mayBeLocked() && !slices.ContainsFunc(arrived, isMessage))) {
+	allPass := len(arrived) == 0 || (!g.mayBeLocked() && !slices.ContainsFunc(arrived, isMessage))
+	if allPass && len(g.delayed) == 0 {
 		return arrived, nil, nil // nearly always
 	}
 	open := g.openBatches()

@@ -22,7 +22,7 @@ func (g *Group) OutcomeAt(id command.Session, now int64) (r command.Result, isNe
 func (s *Sessions) lookup(id command.Session, timestamp int64) (r command.Result, isNew bool) {
 	expired := command.Result{Status: wire.SessionExpired}
 	created := id.CreatedAt()
-	if created > timestamp+lifetimeMs || created+lifetimeMs <= timestamp || id.Seq == 0 {
+	if !isValid(created, timestamp) || id.Seq == 0 {
 		return expired, false
 	}
 	ses := s.byID[id.ID]
@@ -75,7 +75,9 @@ func checkedByLock(entry []byte) bool {
 func (s *Sessions) executes(id command.Session, timestamp int64) bool {
 	_, isNew := s.lookup(id, timestamp)
 	ses := s.byID[id.ID]
-	return isNew && (ses == nil || !s.atOutcomeLimit(ses) || id.Seq > ses.outcomes[ses.head].seq)
+	// At the limit, begin drops the oldest outcome. That refuses a write that is even older.
+	tooOld := ses != nil && s.atOutcomeLimit(ses) && id.Seq <= ses.outcomes[ses.head].seq
+	return isNew && !tooOld
 }
 
 // recordAll stores the results of an entry with AppendOnce that was executed.

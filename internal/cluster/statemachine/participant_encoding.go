@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -46,9 +47,7 @@ func (s *participant) append(dst []byte, logTime int64) []byte {
 	return binary.AppendVarint(dst, logTime)
 }
 
-func appendID(dst []byte, id txn.ID) []byte {
-	return binary.AppendUvarint(binary.AppendUvarint(dst, id.Epoch), id.Counter)
-}
+func appendID(dst []byte, id txn.ID) []byte { return varint.Append(dst, id.Epoch, id.Counter) }
 
 func flagIf(set bool, flag byte) byte {
 	if set {
@@ -65,7 +64,7 @@ func (d *decoder) participant() (s participant, logTime int64) {
 	}
 	s.shared = map[int]txn.ID{}
 	for range d.Count(3) {
-		other := d.partition()
+		other := int(d.slot())
 		s.shared[other] = d.id()
 	}
 	flags := d.Byte()
@@ -79,7 +78,7 @@ func (d *decoder) participant() (s participant, logTime int64) {
 		keys:       map[string]bool{},
 	}
 	for range d.Count(1) {
-		l.Participants = append(l.Participants, d.partition())
+		l.Participants = append(l.Participants, int(d.slot()))
 	}
 	for range d.Count(2) {
 		key := d.Bytes()
@@ -92,13 +91,8 @@ func (d *decoder) participant() (s participant, logTime int64) {
 
 func (d *decoder) id() txn.ID { return txn.ID{Epoch: d.Number(), Counter: d.Number()} }
 
-func (d *decoder) partition() int {
-	n := d.Number()
-	if n >= ring.Slots {
-		d.Fail()
-	}
-	return int(n)
-}
+// slot reads a slot or the number of a partition.
+func (d *decoder) slot() uint16 { return uint16(d.AtMost(ring.Slots - 1)) }
 
 // entry returns a copy of an entry of package command, or nil.
 func (d *decoder) entry() []byte {

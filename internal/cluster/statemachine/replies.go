@@ -250,7 +250,8 @@ func (s *Sessions) reclaim(entry []byte, timestamp int64) {
 		full[class] = s.stored[class] >= total || (s.stored[class] > 0 && s.nodeLimit(class) == command.NoReplyBudget)
 	}
 	tooMany := s.outcomes >= maxOutcomesTotal*3/4
-	if (!full[smallReply] && !full[largeReply] && !tooMany) || checkedByLock(entry) {
+	needed := full[smallReply] || full[largeReply] || tooMany
+	if !needed || checkedByLock(entry) {
 		return
 	}
 	s.reclaimedAt = timestamp

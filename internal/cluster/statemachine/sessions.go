@@ -3,6 +3,7 @@ package statemachine
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 
@@ -103,7 +104,7 @@ func (s *Sessions) begin(
 ) (record command.Sink, execute bool) {
 	s.purge(timestamp)
 	created := id.CreatedAt()
-	if created > timestamp+lifetimeMs || created+lifetimeMs <= timestamp || id.Seq == 0 {
+	if !isValid(created, timestamp) || id.Seq == 0 {
 		answerExpired(sink, count)
 		return nil, false
 	}
@@ -146,6 +147,11 @@ func (s *Sessions) begin(
 	}
 	s.outcomes++
 	return s, true
+}
+
+// isValid reports whether a session that was created at one time accepts writes at a log time.
+func isValid(created, timestamp int64) bool {
+	return timestamp < created+lifetimeMs && created <= timestamp+lifetimeMs
 }
 
 // atOutcomeLimit reports whether a new write of ses replaces its oldest outcome.
@@ -278,14 +284,9 @@ func (s *Sessions) drop(ses *session) {
 
 // sorted returns the sessions sorted by creation time and id.
 func (s *Sessions) sorted() []*session {
-	all := make([]*session, 0, len(s.byID))
-	for _, ses := range s.byID {
-		all = append(all, ses)
-	}
-	slices.SortFunc(all, func(a, b *session) int {
+	return slices.SortedFunc(maps.Values(s.byID), func(a, b *session) int {
 		return cmp.Or(cmp.Compare(a.created, b.created), bytes.Compare(a.id[:], b.id[:]))
 	})
-	return all
 }
 
 // stepBack handles a log time that goes back to now. By the later time, purge may have forgotten
@@ -337,17 +338,12 @@ func (s *Sessions) acknowledge(ses *session, seq uint64) {
 
 // keep stores the result of one operation.
 func (o *outcome) keep(r *command.Result) {
-	kept := result{status: r.Status, kind: r.Kind, int: r.Int, version: r.Version, expireAt: r.ExpireAt}
-	var value []byte
-	if len(r.Bytes) > 0 {
-		value = bytes.Clone(r.Bytes)
-	}
-	o.add(kept, value)
+	o.add(result{status: r.Status, kind: r.Kind, int: r.Int, version: r.Version, expireAt: r.ExpireAt}, r.Bytes)
 }
 
-// add appends the result of the next operation. value may be nil.
+// add appends the result of the next operation. It copies value, which may be empty.
 func (o *outcome) add(r result, value []byte) {
-	if o.extra == nil && (o.n > 0 || value != nil) {
+	if o.extra == nil && (o.n > 0 || len(value) > 0) {
 		o.extra = &extra{}
 	}
 	if o.n == 0 {
@@ -355,12 +351,12 @@ func (o *outcome) add(r result, value []byte) {
 	} else {
 		o.extra.more = append(o.extra.more, r)
 	}
-	if value != nil {
+	if len(value) > 0 {
 		if o.extra.values == nil { // then most results of a batch have a value
 			o.extra.values = make([][]byte, 0, 1+cap(o.extra.more))
 		}
 		o.extra.values = append(o.extra.values, make([][]byte, o.n+1-len(o.extra.values))...)
-		o.extra.values[o.n] = value
+		o.extra.values[o.n] = bytes.Clone(value)
 	}
 	o.n++
 }

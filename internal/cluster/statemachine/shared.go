@@ -55,8 +55,11 @@ func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 	slow := 0
 	for n, p := range queue {
 		w, ok := p.Waiter.(StreamWaiter)
-		if !ok || p.Early != nil || command.StepsBack(p.Entry) ||
-			command.Timestamp(p.Entry) != command.Timestamp(queue[0].Entry) {
+		if !ok || p.Early != nil {
+			return n
+		}
+		// A shared entry has one timestamp.
+		if command.StepsBack(p.Entry) || command.Timestamp(p.Entry) != command.Timestamp(queue[0].Entry) {
 			return n
 		}
 		sharesEntry, sharesVersion := w.MayShare()
@@ -67,6 +70,7 @@ func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 		if !sharesEntry || slow > maxSlowMembers || size > k.c.SharedBytes {
 			return n
 		}
+		// Find the write's pipeline. If it has none or may not share a version, it counts as a pipeline by itself.
 		pipeline := w.Stream()
 		id, numbered := command.EntrySession(p.Entry)
 		if id.After != 0 {
@@ -78,6 +82,7 @@ func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 		if numbered {
 			pipelineOfWrite[sessionWrite{id.ID, id.Seq}] = pipeline
 		}
+		// The write may not use a key of another pipeline.
 		usedByOther := func(key []byte) bool {
 			hash := maphash.Bytes(keySeed, key)
 			user := pipelineOfKey[hash]
@@ -113,7 +118,7 @@ func (k *EntryPacker) combine(members []raftgroup.Proposal) raftgroup.Proposal {
 type sharedWaiter struct {
 	refusal func(reason error) error
 	members []sharingWaiter
-	present int // the member that is being applied
+	current int // the member that is being applied
 }
 
 type sharingWaiter struct {
@@ -122,7 +127,7 @@ type sharingWaiter struct {
 }
 
 // Result implements WriteWaiter.
-func (w *sharedWaiter) Result(i int, r *command.Result) { w.members[w.present].Result(i, r) }
+func (w *sharedWaiter) Result(i int, r *command.Result) { w.members[w.current].Result(i, r) }
 
 // Done implements WriteWaiter.
 func (w *sharedWaiter) Done() {
@@ -161,8 +166,8 @@ func (g *Group) applyMembers(
 			return err
 		}
 		if w != nil {
-			w.members[w.present].refusal = err
-			w.present++
+			w.members[w.current].refusal = err
+			w.current++
 		}
 	}
 	g.recordChanges(t, index, entry)

@@ -1,9 +1,10 @@
 package statemachine
 
 import (
-	"encoding/binary"
+	"cmp"
 	"slices"
 
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -34,10 +35,10 @@ func (g *Group) Moved() func(key []byte) bool {
 // MaySplit reports whether an entry with this split would have an effect now. A group does not
 // split while its replicas change.
 func (g *Group) MaySplit(s command.Split) bool {
-	return s.At > 0 && s.At < ring.Slots && (g.movedSlots.end == 0 || s.At < g.movedSlots.end) &&
-		s.Into >= 0 && s.Into < ring.Slots &&
-		!g.conf.Joint() && len(g.conf.Learners) == 0 &&
-		!g.HasSplit(s.Into)
+	ownsSlot := s.At > 0 && s.At < cmp.Or(g.movedSlots.end, ring.Slots)
+	isNewPartition := s.Into >= 0 && s.Into < ring.Slots && !g.HasSplit(s.Into)
+	replicasChange := g.conf.Joint() || len(g.conf.Learners) > 0
+	return ownsSlot && isNewPartition && !replicasChange
 }
 
 // HasSplit reports whether a split of this group has made the partition into.
@@ -106,25 +107,17 @@ func (g *Group) Fork() *Group {
 
 // append encodes the moved slots: end uvarint | number uvarint | at uvarint, into uvarint, for each split.
 func (b *movedSlots) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(dst, uint64(b.end))
-	dst = binary.AppendUvarint(dst, uint64(len(b.splits)))
+	dst = varint.Append(dst, uint64(b.end), uint64(len(b.splits)))
 	for _, s := range b.splits {
-		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.At)), uint64(s.Into))
+		dst = varint.Append(dst, uint64(s.At), uint64(s.Into))
 	}
 	return dst
 }
 
 func (d *decoder) movedSlots() (b movedSlots) {
-	slot := func() uint16 {
-		n := d.Number()
-		if n >= ring.Slots {
-			d.Fail()
-		}
-		return uint16(n)
-	}
-	b.end = slot()
+	b.end = d.slot()
 	for range d.Count(2) {
-		b.splits = append(b.splits, command.Split{At: slot(), Into: int(slot())})
+		b.splits = append(b.splits, command.Split{At: d.slot(), Into: int(d.slot())})
 	}
 	return b
 }

@@ -3,6 +3,7 @@ package status
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -57,15 +58,14 @@ func (h *Health) Caveat() string {
 
 // Line returns the verdict, the reasons, the problems and the notes in one line.
 func (h *Health) Line() string {
-	text := h.Verdict.String() + h.Caveat()
-	colon := ": "
+	var details []string
 	for _, r := range h.Reasons {
-		text = text + colon + r.Text
-		colon = "; "
+		details = append(details, r.Text)
 	}
-	for _, note := range slices.Concat(h.Problems, h.Notes) {
-		text = text + colon + note
-		colon = "; "
+	details = slices.Concat(details, h.Problems, h.Notes)
+	text := h.Verdict.String() + h.Caveat()
+	if len(details) > 0 {
+		text += ": " + strings.Join(details, "; ")
 	}
 	return text
 }
@@ -127,9 +127,8 @@ func (h *Health) judgeSafetyNets(st *wire.ClusterStatus) {
 
 func (h *Health) judgePartitions(v *View) {
 	var leaderless, minority, belowMinimum, fewer, behind []int
-	for i := range v.Status.Partitions {
-		p := &v.Status.Partitions[i]
-		c := v.replicas(p)
+	for _, p := range v.Status.Partitions {
+		c := v.replicas(&p)
 		switch {
 		case c.live < c.majority:
 			minority = append(minority, p.Number)
@@ -178,8 +177,7 @@ func (h *Health) judgeLinks(v *View) {
 
 func (h *Health) judgeNodes(v *View) {
 	newest := 0 // the highest cluster version that a node is waiting for
-	for i := range v.Status.Nodes {
-		n := &v.Status.Nodes[i]
+	for _, n := range v.Status.Nodes {
 		switch n.State {
 		case wire.NodeRemoved:
 			continue
@@ -189,7 +187,7 @@ func (h *Health) judgeNodes(v *View) {
 				h.because(Degraded, "node %s is down", n.Name)
 			}
 		case wire.NodeDraining:
-			h.noteEmptying(n)
+			h.noteEmptying(&n)
 		case wire.NodeJoining:
 			h.note("node %s is joining", n.Name)
 		}

@@ -6,8 +6,7 @@ import "slices"
 // because the usual remedy for the others is to delete a data directory.
 func (h *Health) judgeHistories(v *View) {
 	var setBack []string
-	for i := range v.Status.Nodes {
-		n := &v.Status.Nodes[i]
+	for _, n := range v.Status.Nodes {
 		setBack = append(setBack, n.SetBack...)
 		if len(n.Halted) == 0 {
 			continue

@@ -26,39 +26,29 @@ func (v *View) WhyNotReady(joined bool) string {
 		return ""
 	}
 	isNew := joined || self.Replicas == 0
+
 	var behind []int
-	others := slices.Clone(st.Meta.Voters) // the voters whose place this node could take
-	if slices.Contains(others, self.ID) {
-		others = nil
+	var others []string // the voters of the groups in which this node has no vote: it could take their place
+	if !slices.Contains(st.Meta.Voters, self.ID) {
+		others = slices.Clone(st.Meta.Voters)
 	}
-	for i := range st.Partitions {
-		p := &st.Partitions[i]
-		if c := v.replicas(p); c.live < c.majority {
+	for _, p := range st.Partitions {
+		if c := v.replicas(&p); c.live < c.majority {
 			continue
 		}
-		votes := slices.Contains(p.Voters, self.ID)
-		needed := isNew || len(p.Voters) < len(p.Target) // for example, its own replica was damaged
-		awaitsVote := !votes && needed && slices.Contains(p.Target, self.ID)
-		if awaitsVote || (votes && !v.hasCaughtUp(p, self.ID)) {
+		if v.isBehind(&p, self.ID, isNew) {
 			behind = append(behind, p.Number)
 		}
-		if !votes {
+		if !slices.Contains(p.Voters, self.ID) {
 			others = append(others, p.Voters...)
 		}
 	}
 	if len(behind) > 0 {
 		return "this node is catching up with " + partitionList(behind)
 	}
-	for _, id := range others {
-		n := v.Node(id)
-		if n == nil || !v.Down(id) {
-			continue
-		}
-		neverSeen := n.LastSeenMsAgo < 0
-		if n.PeerAddr == self.PeerAddr || (isNew && neverSeen) {
-			return fmt.Sprintf("this node has not taken over from node %s, which is down: "+
-				"see vega-client cluster status", n.Name)
-		}
+	if n := v.predecessor(self, others, isNew); n != nil {
+		return fmt.Sprintf("this node has not taken over from node %s, which is down: "+
+			"see vega-client cluster status", n.Name)
 	}
 	if isNew && v.placementPending() {
 		return "this node is waiting for its share of the replicas: see vega-client cluster status"
@@ -66,14 +56,29 @@ func (v *View) WhyNotReady(joined bool) string {
 	return ""
 }
 
-// hasCaughtUp reports whether the leader of a partition knows that a node's replica is current.
-func (v *View) hasCaughtUp(p *wire.PartitionStatus, node string) bool {
-	if v.Down(p.Leader) || v.Damaged(p.Number, node) {
-		return false
+// isBehind reports whether a node must still catch up with a partition: it is waiting for its vote, or it has
+// one and the leader does not know that its replica is current.
+func (v *View) isBehind(p *wire.PartitionStatus, node string, isNew bool) bool {
+	if !slices.Contains(p.Voters, node) {
+		needed := isNew || len(p.Voters) < len(p.Target) // for example, its own replica was damaged
+		return needed && slices.Contains(p.Target, node)
 	}
-	return slices.ContainsFunc(p.Replicas, func(r wire.ReplicaStatus) bool {
-		return r.Node == node && isCurrent(p, &r)
-	})
+	current := slices.ContainsFunc(p.Replicas, func(r wire.ReplicaStatus) bool { return r.Node == node && isCurrent(p, &r) })
+	return !current || v.Down(p.Leader) || v.Damaged(p.Number, node)
+}
+
+// predecessor returns the first of some voters that is down and that self probably replaces, or nil.
+func (v *View) predecessor(self *wire.NodeStatus, voters []string, isNew bool) *wire.NodeStatus {
+	for _, id := range voters {
+		n := v.Node(id)
+		if n == nil || !v.Down(id) {
+			continue
+		}
+		if neverSeen := n.LastSeenMsAgo < 0; n.PeerAddr == self.PeerAddr || (isNew && neverSeen) {
+			return n
+		}
+	}
+	return nil
 }
 
 // placementPending reports whether the cluster is about to move replicas or split partitions. Those
@@ -83,5 +88,6 @@ func (v *View) placementPending() bool {
 	anyDown := slices.ContainsFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.State == wire.NodeDown })
 	splitting := slices.ContainsFunc(st.Partitions, func(p wire.PartitionStatus) bool { return p.Splitting > 0 })
 	lacksMetaVoters := len(st.Meta.Voters) < min(v.Members(), safeVoters)
-	return !anyDown && (splitting || lacksMetaVoters || len(st.Moves)+st.MovesWaiting+st.Splits.Waiting > 0)
+	stepsPlanned := len(st.Moves)+st.MovesWaiting+st.Splits.Waiting > 0
+	return !anyDown && (splitting || lacksMetaVoters || stepsPlanned)
 }

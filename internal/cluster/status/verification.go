@@ -10,9 +10,8 @@ import (
 // judgeVerification reports the replicas that hold different data, and those that were not checked.
 func (h *Health) judgeVerification(v *View) {
 	var incomplete []int
-	for i := range v.Status.Partitions {
-		p := &v.Status.Partitions[i]
-		if text := v.ReplicaDifference(p); text != "" {
+	for _, p := range v.Status.Partitions {
+		if text := v.ReplicaDifference(&p); text != "" {
 			h.because(Degraded, "%s", text)
 		} else if len(p.Verification.Unchecked) > 0 && len(p.Replicas) > 1 {
 			incomplete = append(incomplete, p.Number)

@@ -51,14 +51,13 @@ func (v *View) Damaged(partition int, node string) bool {
 }
 
 // Members returns the number of nodes that may hold replicas.
-func (v *View) Members() int {
-	n := 0
+func (v *View) Members() (count int) {
 	for i := range v.Status.Nodes {
 		if MayHold(&v.Status.Nodes[i]) {
-			n++
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 // MayHold reports whether the node should hold replicas.
@@ -87,8 +86,7 @@ type replicas struct {
 func (v *View) replicas(p *wire.PartitionStatus) replicas {
 	// A target changes by one replica at a time, so compare with the final number of replicas.
 	c := replicas{wanted: max(len(p.Target), min(v.Status.Replicas, v.Members()))}
-	for i := range p.Replicas {
-		r := &p.Replicas[i]
+	for _, r := range p.Replicas {
 		if r.Role == wire.ReplicaLearner {
 			continue
 		}
@@ -101,7 +99,7 @@ func (v *View) replicas(p *wire.PartitionStatus) replicas {
 			continue
 		}
 		c.live++
-		if isCurrent(p, r) {
+		if isCurrent(p, &r) {
 			c.current++
 		}
 	}
@@ -114,7 +112,8 @@ func (v *View) replicas(p *wire.PartitionStatus) replicas {
 
 // isCurrent reports whether a replica has the whole log, or receives it continuously.
 func isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
-	return r.State == "" || r.State == "replicate" || (p.Commit > 0 && r.Match >= p.Commit)
+	hasAll := p.Commit > 0 && r.Match >= p.Commit
+	return hasAll || r.State == "" || r.State == "replicate"
 }
 
 // lacksVoters reports whether a group has fewer voters than it should, or a voter that is down.
@@ -137,8 +136,8 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	case len(p.Verification.Differing) > 0:
 		return "replicas differ", Degraded
 	}
-	for i := range v.Status.Moves {
-		if m := &v.Status.Moves[i]; m.Partition == p.Number {
+	for _, m := range v.Status.Moves {
+		if m.Partition == p.Number {
 			return fmt.Sprintf("%s %.0f %%", m.Step, m.Percent), v.copiesVerdict(c)
 		}
 	}

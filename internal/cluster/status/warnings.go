@@ -28,7 +28,8 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 		}
 	}
 	// A pause does not delay a forced removal.
-	if v.Status.Paused && (leaves || r.Op == wire.AdminRebalance) && !r.Force {
+	movesReplicas := leaves || r.Op == wire.AdminRebalance
+	if v.Status.Paused && movesReplicas && !r.Force {
 		warn("placement is paused: nothing is moved until vega-client cluster resume")
 	}
 	return warnings
@@ -37,13 +38,12 @@ func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 // lostWith returns the partitions that have no majority of live replicas without the node.
 func (v *View) lostWith(node string) []int {
 	var lost []int
-	for i := range v.Status.Partitions {
-		p := &v.Status.Partitions[i]
-		c := v.replicas(p)
-		if slices.Contains(votersOf(p), node) && !v.Down(node) {
+	for _, p := range v.Status.Partitions {
+		c := v.replicas(&p)
+		if slices.Contains(votersOf(&p), node) && !v.Down(node) {
 			c.live--
 		}
-		if c.live < c.majority && HasReplica(p, node) {
+		if c.live < c.majority && HasReplica(&p, node) {
 			lost = append(lost, p.Number)
 		}
 	}

@@ -14,15 +14,13 @@ type Integer interface{ int | int64 | uint64 }
 
 // NounOf returns the singular or plural of noun.
 func NounOf(n int, noun string) string {
-	if n != 1 {
-		if stem, isY := strings.CutSuffix(noun, "y"); isY && !strings.HasSuffix(stem, "e") {
-			// copy → copies, but key → keys
-			noun = stem + "ies"
-		} else {
-			noun += "s"
-		}
+	if n == 1 {
+		return noun
 	}
-	return noun
+	if stem, isY := strings.CutSuffix(noun, "y"); isY && !strings.HasSuffix(stem, "e") {
+		return stem + "ies" // copy → copies, but key → keys
+	}
+	return noun + "s"
 }
 
 // Ranges formats ascending numbers as "3, 7–12, …" and shortens long lists.

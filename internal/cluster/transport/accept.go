@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 // accept accepts connections until the listener is closed.
@@ -28,10 +27,8 @@ func (t *Transport) accept() {
 			if t.logLimiter.allow("accept") {
 				t.log.Error("cannot accept a peer's connection", "error", err)
 			}
-			select {
-			case <-t.ctx.Done():
+			if !timeutil.Sleep(t.ctx, t.limits.PauseMin) {
 				return
-			case <-time.After(t.limits.PauseMin):
 			}
 			continue
 		}
@@ -63,9 +60,7 @@ func (t *Transport) addHandshake(c *conn) {
 func (t *Transport) removeHandshake(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if i := slices.Index(t.waiting, c); i >= 0 {
-		t.waiting = slices.Delete(t.waiting, i, i+1)
-	}
+	t.waiting = slices.DeleteFunc(t.waiting, func(other *conn) bool { return other == c })
 }
 
 // serve handles an incoming connection from start to end.
@@ -88,43 +83,55 @@ func (t *Transport) serve(c *conn) {
 		}
 		return
 	}
-	p, refusal := t.checkHello(h)
-	if refusal == nil {
-		refusal = t.establish(c, h)
-	}
+	p, refusal := t.admit(c, h)
 	if refusal != nil {
-		if t.logLimiter.allow(refusal.Code.String() + h.from.String()) {
-			level := slog.LevelWarn
-			if refusal.Code == CopyRunning || refusal.Code == DuplicateID {
-				level = slog.LevelError
-			}
-			t.log.Log(t.ctx, level, "refused a peer", "peer", h.from, "from", c.RemoteAddr(),
-				"purpose", h.purpose, "reason", refusal.Code, "text", refusal.Text)
-		}
-		if refusal.Code == WrongCluster && t.options.WrongCluster != nil && !h.to.IsZero() {
-			t.options.WrongCluster(h.cluster, h.to)
-		}
-		b := (&answer{version: t.newest(), code: refusal.Code, text: refusal.Text}).append(nil)
-		c.Write(append(b, c.proof.tag(b)...))
+		t.sendRefusal(c, h, refusal)
 		return
 	}
 	defer t.removeEstablished(h)
-	switch h.purpose {
-	case purposeFrames:
-		err = t.receiveFrames(c, p, h)
-	case purposeSnapshot:
-		err = t.receiveSnapshot(c, h)
-	case purposeUrgent:
-		err = t.receiveUrgent(c, p, h)
-	case purposeCall:
-		err = t.receiveCall(c, h)
-	case purposeRequests:
-		err = t.receiveRequests(c, h)
-	}
+
+	err = t.servePurpose(c, p, h)
 	if err != nil && t.ctx.Err() == nil && t.logLimiter.allow(h.purpose.String()+from) {
 		t.log.Warn("closed a peer's connection",
 			"peer", h.from, "from", c.RemoteAddr(), "purpose", h.purpose, "error", err)
 	}
+}
+
+// sendRefusal logs why a hello is refused, and sends the reason to the other side.
+func (t *Transport) sendRefusal(c *conn, h hello, refusal *RefusedError) {
+	if t.logLimiter.allow(refusal.Code.String() + h.from.String()) {
+		level := slog.LevelWarn
+		if refusal.Code == CopyRunning || refusal.Code == DuplicateID {
+			level = slog.LevelError
+		}
+		t.log.Log(t.ctx, level, "refused a peer", "peer", h.from, "from", c.RemoteAddr(),
+			"purpose", h.purpose, "reason", refusal.Code, "text", refusal.Text)
+	}
+	if refusal.Code == WrongCluster && t.options.WrongCluster != nil && !h.to.IsZero() {
+		t.options.WrongCluster(h.cluster, h.to)
+	}
+	b := (&answer{version: t.newest(), code: refusal.Code, text: refusal.Text}).append(nil)
+	c.Write(append(b, c.proof.tag(b)...))
+}
+
+// servePurpose answers an accepted hello, and then uses the connection for its purpose until it ends.
+func (t *Transport) servePurpose(c *conn, p *peer, h hello) error {
+	if h.purpose == purposeFrames {
+		return t.receiveFrames(c, p, h) // it answers only after it has replaced the peer's previous connection
+	}
+	if err := c.sendAnswer(h); err != nil {
+		return err
+	}
+	switch h.purpose {
+	case purposeSnapshot:
+		return t.receiveSnapshot(c, h)
+	case purposeUrgent:
+		return c.receiveAll(p.receiveUrgent, h.boot)
+	case purposeCall:
+		return t.receiveCall(c, h)
+	}
+	t.receiveRequests(c) // checkHello accepts no other purpose
+	return nil
 }
 
 // host returns the address of the other side without the port.
@@ -143,12 +150,11 @@ func (c *conn) acceptHello(pause time.Duration) (hello, error) {
 	if err := c.SetDeadline(time.Now().Add(c.t.limits.Handshake)); err != nil {
 		return hello{}, err
 	}
-	if err := c.upgrade(ctx, false); errors.As(err, new(tls.RecordHeaderError)) {
-		return hello{}, fmt.Errorf(
-			"the other side does not speak TLS, and this node's peer port does: "+
-				"give both the same peer TLS settings: %w",
-			err)
-	} else if err != nil {
+	if err := c.upgrade(ctx, false); err != nil {
+		if errors.As(err, new(tls.RecordHeaderError)) {
+			err = fmt.Errorf("the other side does not speak TLS, and this node's peer port does: "+
+				"give both the same peer TLS settings: %w", err)
+		}
 		return hello{}, err
 	}
 	if err := c.beginProof(false); err != nil {
@@ -178,14 +184,17 @@ func (c *conn) sendAnswer(h hello) error {
 	return c.send(append(b, c.proof.tag(b)...))
 }
 
-// checkHello decides whether the sender of a hello is accepted. The peer is nil for nodes outside the cluster.
-func (t *Transport) checkHello(h hello) (*peer, *RefusedError) {
-	refuse := func(code RefusalCode, format string, args ...any) (*peer, *RefusedError) {
-		return nil, &RefusedError{Code: code, Text: fmt.Sprintf(format, args...)}
-	}
+func refuse(code RefusalCode, format string, args ...any) *RefusedError {
+	return &RefusedError{Code: code, Text: fmt.Sprintf(format, args...)}
+}
+
+// checkHello refuses a hello that is invalid, or was meant for another node, cluster or version.
+func (t *Transport) checkHello(h hello) *RefusedError {
 	self := t.options.Node
 	cluster := t.options.Cluster
 	nonMember := h.cluster.IsZero()
+	knownPurpose := h.purpose >= purposeFrames && h.purpose <= purposeUrgent
+	servesPurpose := knownPurpose && (h.purpose != purposeRequests || t.options.Requests != nil)
 	switch {
 	case h.highest < t.oldest():
 		return refuse(WrongVersion,
@@ -197,8 +206,7 @@ func (t *Transport) checkHello(h hello) (*peer, *RefusedError) {
 			"you speak versions %d to %d of the peer protocol, this node only %d to %d: "+
 				"upgrade this node first, by way of a release between the two",
 			h.lowest, h.highest, t.oldest(), t.newest())
-	case h.from.IsZero() || h.purpose < purposeFrames || h.purpose > purposeUrgent ||
-		(h.purpose == purposeRequests && t.options.Requests == nil):
+	case h.from.IsZero() || !servesPurpose:
 		return refuse(BadRequest, "the hello lacks a node id or a known purpose")
 	case h.from == self && h.boot == t.options.Boot:
 		return refuse(OwnAddress, "this is your own address")
@@ -217,34 +225,38 @@ func (t *Transport) checkHello(h hello) (*peer, *RefusedError) {
 		return refuse(BadRequest, "the hello does not say who is expected here")
 	case !h.to.IsZero() && h.to != self:
 		return refuse(WrongNode, "node %s lives at this address, not node %s", self, h.to)
-	case nonMember:
-		return nil, nil
+	}
+	return nil
+}
+
+// admit decides whether an incoming connection is accepted, and counts it if so. The peer is nil for nodes
+// outside the cluster.
+func (t *Transport) admit(c *conn, h hello) (*peer, *RefusedError) {
+	if refusal := t.checkHello(h); refusal != nil {
+		return nil, refusal
+	}
+	if nonMember := h.cluster.IsZero(); nonMember {
+		return nil, t.establish(c, h)
 	}
 	if t.options.Admit != nil {
 		if err := t.options.Admit(h.from, h.boot); err != nil {
 			if refusal, ok := errors.AsType[*RefusedError](err); ok {
 				return nil, refusal
 			}
-			return refuse(NotAdmitted, "%v", err)
+			return nil, refuse(NotAdmitted, "%v", err)
 		}
 	}
-	p := t.peer(h.from)
-	if p == nil {
-		return refuse(Busy, "this node knows %d nodes already, its limit", t.limits.Peers)
-	}
-	if p.stalePeer(h.boot) {
-		return refuse(DuplicateID,
-			"a newer process has connected with your node id %s: "+
-				"a copy of the data directory is running; stop one of them",
-			h.from)
-	}
-	return p, nil
-}
-
-func (t *Transport) peer(node ring.NodeID) *peer {
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.peerLocked(node)
+	p := t.peerLocked(h.from)
+	t.mu.Unlock()
+	switch {
+	case p == nil:
+		return nil, refuse(Busy, "this node knows %d nodes already, its limit", t.limits.Peers)
+	case p.stalePeer(h.boot):
+		return nil, refuse(DuplicateID, "a newer process has connected with your node id %s: "+
+			"a copy of the data directory is running; stop one of them", h.from)
+	}
+	return p, t.establish(c, h)
 }
 
 // establish counts a connection whose handshake is complete, or refuses it if there are too many.
@@ -254,27 +266,16 @@ func (t *Transport) establish(c *conn, h hello) *RefusedError {
 	nonMember := h.cluster.IsZero()
 	switch {
 	case t.established >= t.limits.Connections:
-		return &RefusedError{Code: Busy, Text: fmt.Sprintf("this node has %d connections, its limit", t.established)}
+		return refuse(Busy, "this node has %d connections, its limit", t.established)
 	case h.purpose == purposeSnapshot && t.receiving >= t.limits.Snapshots:
-		return &RefusedError{
-			Code: Busy,
-			Text: fmt.Sprintf("this node receives %d snapshots, its limit; try again", t.receiving),
-		}
+		return refuse(Busy, "this node receives %d snapshots, its limit; try again", t.receiving)
 	case nonMember && t.nonMemberCalls >= t.limits.NonMemberCalls:
-		return &RefusedError{
-			Code: Busy,
-			Text: fmt.Sprintf("this node answers %d nodes that are not of the cluster, its limit; try again",
-				t.nonMemberCalls),
-		}
+		return refuse(Busy, "this node answers %d nodes that are not of the cluster, its limit; try again",
+			t.nonMemberCalls)
 	}
-	t.established++
-	if nonMember {
-		t.nonMemberCalls++
-	} else {
+	t.countEstablished(h, 1)
+	if !nonMember {
 		c.node = h.from
-	}
-	if h.purpose == purposeSnapshot {
-		t.receiving++
 	}
 	c.purpose = h.purpose
 	return nil
@@ -283,11 +284,16 @@ func (t *Transport) establish(c *conn, h hello) *RefusedError {
 func (t *Transport) removeEstablished(h hello) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.established--
+	t.countEstablished(h, -1)
+}
+
+// countEstablished adds n to the counters of incoming connections like h. t.mu is held.
+func (t *Transport) countEstablished(h hello, n int) {
+	t.established += n
 	if h.purpose == purposeSnapshot {
-		t.receiving--
+		t.receiving += n
 	}
 	if h.cluster.IsZero() {
-		t.nonMemberCalls--
+		t.nonMemberCalls += n
 	}
 }

@@ -20,9 +20,9 @@ func (t *Transport) Call(ctx context.Context, addr string, kind uint8, body []by
 
 // CallNode sends a request to a node whose address Resolve knows.
 func (t *Transport) CallNode(ctx context.Context, to ring.NodeID, kind uint8, body []byte) ([]byte, error) {
-	addr, ok := t.options.Resolve(to)
-	if !ok {
-		return nil, fmt.Errorf("node %s: %w", to, ErrUnknownNode)
+	addr, err := t.addressOf(to)
+	if err != nil {
+		return nil, err
 	}
 	return t.call(ctx, addr, to, kind, body)
 }
@@ -54,9 +54,6 @@ func (t *Transport) call(ctx context.Context, addr string, to ring.NodeID, kind 
 
 // receiveCall answers one call.
 func (t *Transport) receiveCall(c *conn, h hello) error {
-	if err := c.sendAnswer(h); err != nil {
-		return err
-	}
 	from := h.from
 	largest := t.limits.CallBytes
 	if h.cluster.IsZero() {

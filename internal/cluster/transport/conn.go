@@ -5,10 +5,12 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -57,15 +59,13 @@ func (c *conn) abort() { c.raw.Close() }
 func (c *conn) send(b []byte) error {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	for len(b) > 0 {
-		piece := b[:min(len(b), writePiece)]
+	for piece := range slices.Chunk(b, writePiece) {
 		if err := c.SetWriteDeadline(time.Now().Add(c.t.limits.Write)); err != nil {
 			return err
 		}
 		if _, err := c.Write(piece); err != nil {
 			return err
 		}
-		b = b[len(piece):]
 	}
 	return nil
 }
@@ -84,15 +84,7 @@ func (c *conn) withKeepalives(ctx context.Context, f func(ctx context.Context)) 
 	ctx, cancel := context.WithCancel(ctx)
 	var beat sync.WaitGroup
 	beat.Go(func() {
-		timer := time.NewTimer(c.t.keepaliveEvery())
-		defer timer.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-timer.C:
-				timer.Reset(c.t.keepaliveEvery())
-			}
+		for timeutil.Sleep(ctx, c.t.keepaliveEvery()) {
 			if err := c.send(keepalive[:]); err != nil {
 				cancel()
 				c.abort()
@@ -121,12 +113,11 @@ func (c *conn) upgrade(ctx context.Context, dialled bool) error {
 	if config == nil {
 		return nil
 	}
-	var secure *tls.Conn
+	wrap := tls.Server
 	if dialled {
-		secure = tls.Client(c.Conn, config)
-	} else {
-		secure = tls.Server(c.Conn, config)
+		wrap = tls.Client
 	}
+	secure := wrap(c.Conn, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		return err
 	}

@@ -40,6 +40,14 @@ func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, what 
 	return c, a, nil
 }
 
+// addressOf returns the current address of a node, or an error that matches ErrUnknownNode.
+func (t *Transport) addressOf(node ring.NodeID) (string, error) {
+	if addr, ok := t.options.Resolve(node); ok {
+		return addr, nil
+	}
+	return "", fmt.Errorf("node %s: %w", node, ErrUnknownNode)
+}
+
 // cause returns the original reason if the context or the transport has ended. Otherwise it returns err.
 func (t *Transport) cause(ctx context.Context, err error) error {
 	switch {
@@ -104,7 +112,7 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 
 // noAnswer returns a clear error if the hello got no valid answer.
 func (c *conn) noAnswer(addr string, err error) error {
-	if refused := (*RefusedError)(nil); errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*RefusedError](err); ok {
 		refused.Addr = addr
 		return refused
 	}
@@ -112,7 +120,7 @@ func (c *conn) noAnswer(addr string, err error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) && !overTLS {
 		err = c.probeProtocol(err)
 	}
-	if other := (*notAnAnswerError)(nil); errors.As(err, &other) {
+	if other, ok := errors.AsType[*notAnAnswerError](err); ok {
 		return &NotAPeerError{Addr: addr, Text: other.describe(overTLS)}
 	}
 	hint := ""
@@ -149,7 +157,7 @@ func tlsAdvice(addr string, err error) error {
 			"the peer port of %s does not use TLS, but this node does: use the same peer TLS settings on all nodes: %w",
 			addr, err)
 	}
-	if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
+	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
 		return fmt.Errorf("%s: no answer to the TLS handshake: %w", addr, err)
 	}
 	return fmt.Errorf("%s: TLS: %w (the certificates of all nodes must be signed by the CA that all nodes have)",

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -30,17 +31,14 @@ const (
 	SetBack      RefusalCode = 11 // the other side has seen this node in a later state than its data directory has
 )
 
-var refusalNames = [...]string{
+var refusalNames = map[RefusalCode]string{
 	WrongVersion: "wrong version", BadRequest: "bad request", WrongCluster: "wrong cluster", WrongNode: "wrong node",
 	OwnAddress: "own address", CopyRunning: "copy running", DuplicateID: "duplicate node id",
 	NotAdmitted: "not admitted", Busy: "busy", NotProved: "not proved", SetBack: "set back",
 }
 
 func (c RefusalCode) String() string {
-	if int(c) < len(refusalNames) && refusalNames[c] != "" {
-		return refusalNames[c]
-	}
-	return fmt.Sprintf("refusal %d", uint16(c))
+	return cmp.Or(refusalNames[c], fmt.Sprintf("refusal %d", uint16(c)))
 }
 
 // RefusedError means that the other side has refused the connection.

@@ -61,7 +61,7 @@ func TestFrames_LargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {
 	if !a.SendLarge(z.id, []byte("head "), data) {
 		t.Fatal("refused")
 	}
-	q := &a.peer(z.id).queue
+	q := &a.knownPeer(z.id).queue
 	q.mu.Lock()
 	n := q.inUse
 	q.mu.Unlock()

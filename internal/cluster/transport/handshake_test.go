@@ -250,7 +250,7 @@ func TestHandshake_ProcessThatIsReplacedAfterItsHelloDoesNotLockTheNewerOut(t *t
 	hello := func(boot uint64) hello { h := validHello(z, purposeFrames); h.boot = boot; return h }
 	older := dialRaw(t, z.Addr())
 	shake(t, older, hello(1))
-	p := z.peer(hello(1).from)
+	p := z.knownPeer(hello(1).from)
 	p.confirmBoot(1) // on its earlier connection
 	p.confirmBoot(2)
 

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -32,21 +33,12 @@ const (
 	purposeUrgent   purpose = 5
 )
 
-func (p purpose) String() string {
-	switch p {
-	case purposeFrames:
-		return "frames"
-	case purposeSnapshot:
-		return "snapshot"
-	case purposeCall:
-		return "call"
-	case purposeRequests:
-		return "requests"
-	case purposeUrgent:
-		return "urgent frames"
-	}
-	return fmt.Sprintf("purpose %d", uint8(p))
+var purposeNames = map[purpose]string{
+	purposeFrames: "frames", purposeSnapshot: "snapshot", purposeCall: "call", purposeRequests: "requests",
+	purposeUrgent: "urgent frames",
 }
+
+func (p purpose) String() string { return cmp.Or(purposeNames[p], fmt.Sprintf("purpose %d", uint8(p))) }
 
 // hello is the first message on a connection, from the side that has dialled.
 type hello struct {
@@ -106,14 +98,10 @@ func readHello(src io.Reader) (hello, error) {
 	if crc32.Checksum(b[:helloSize-4], castagnoli) != le.Uint32(b[helloSize-4:]) {
 		return h, errHello
 	}
-	h.lowest = b[5]
-	h.highest = b[6]
-	h.purpose = purpose(b[7])
-	copy(h.cluster[:], b[8:])
-	copy(h.from[:], b[24:])
-	copy(h.to[:], b[40:])
-	h.boot = le.Uint64(b[56:])
-	return h, nil
+	return hello{
+		lowest: b[5], highest: b[6], purpose: purpose(b[7]),
+		cluster: ring.NodeID(b[8:]), from: ring.NodeID(b[24:]), to: ring.NodeID(b[40:]), boot: le.Uint64(b[56:]),
+	}, nil
 }
 
 // answer is the accepting side's answer to a hello.
@@ -166,13 +154,10 @@ func readAnswer(src io.Reader) (answer, error) {
 	if crc32.Update(crc32.Checksum(b[:answerSize-4], castagnoli), castagnoli, text) != le.Uint32(b[answerSize-4:]) {
 		return a, errors.New("the answer to the hello does not match its checksum")
 	}
-	a.version = b[5]
-	a.code = RefusalCode(le.Uint16(b[6:]))
-	copy(a.node[:], b[8:])
-	copy(a.cluster[:], b[24:])
-	a.boot = le.Uint64(b[40:])
-	a.text = printable(text)
-	return a, nil
+	return answer{
+		version: b[5], code: RefusalCode(le.Uint16(b[6:])),
+		node: ring.NodeID(b[8:]), cluster: ring.NodeID(b[24:]), boot: le.Uint64(b[40:]), text: printable(text),
+	}, nil
 }
 
 // notAnAnswerError is the error of the dialling side if the answer does not start with the magic bytes.
@@ -183,12 +168,14 @@ func (e *notAnAnswerError) Error() string { return "what answers is not a node's
 // describe returns a guess of the kind of server that has answered. overTLS: this node and the
 // connection use TLS.
 func (e *notAnAnswerError) describe(overTLS bool) string {
-	switch first := string(e.first[:]); {
+	first := string(e.first[:])
+	isTLSRecord := (first[0] == 0x15 || first[0] == 0x16) && first[1] == 3 // an alert or a handshake
+	switch {
 	case strings.HasPrefix(first, "HTTP/"):
 		return "HTTP answers there, as at a node's port for metrics; peer ports are 8344 by default"
 	case first[0] == '-' || first[0] == '+' || first[0] >= 0x80:
 		return "a port for clients answers there, of a node, a router or a Redis server; peer ports are 8344 by default"
-	case (first[0] == 0x15 || first[0] == 0x16) && first[1] == 3 && !overTLS:
+	case isTLSRecord && !overTLS:
 		return "TLS answers there, and this node's peer port does not speak it: is it another port " +
 			"of a node (peer ports are 8344 by default)? If not, give both the same peer TLS settings"
 	}

@@ -1,6 +1,9 @@
 package transport
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Limits protect a node against its peers: they limit its memory and its waiting time. A zero field means
 // the default.
@@ -34,29 +37,29 @@ type Limits struct {
 }
 
 func (l *Limits) setDefaults() {
-	for _, d := range []struct {
-		field *int
-		value int
-	}{
-		{&l.FrameBytes, 65 << 20}, {&l.QueueBytes, 64 << 20}, {&l.OfflineBytes, 4 << 20},
-		{&l.CallBytes, 8 << 20}, {&l.NonMemberCallBytes, 64 << 10},
-		{&l.Connections, 1024}, {&l.Handshakes, 128}, {&l.Snapshots, 64}, {&l.NonMemberCalls, 8}, {&l.Peers, 1024},
-	} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
-	for _, d := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{
-		{&l.Dial, 2 * time.Second}, {&l.Handshake, 5 * time.Second}, {&l.Frame, 30 * time.Second},
-		{&l.Write, 10 * time.Second}, {&l.Keepalive, time.Second}, {&l.Idle, 5 * time.Second},
-		{&l.Unused, 15 * time.Second}, {&l.Call, time.Minute},
-		{&l.PauseMin, 50 * time.Millisecond}, {&l.PauseMax, time.Second},
-	} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
+	setDefault(&l.FrameBytes, 65<<20)
+	setDefault(&l.QueueBytes, 64<<20)
+	setDefault(&l.OfflineBytes, 4<<20)
+	setDefault(&l.CallBytes, 8<<20)
+	setDefault(&l.NonMemberCallBytes, 64<<10)
+
+	setDefault(&l.Connections, 1024)
+	setDefault(&l.Handshakes, 128)
+	setDefault(&l.Snapshots, 64)
+	setDefault(&l.NonMemberCalls, 8)
+	setDefault(&l.Peers, 1024)
+
+	setDefault(&l.Dial, 2*time.Second)
+	setDefault(&l.Handshake, 5*time.Second)
+	setDefault(&l.Frame, 30*time.Second)
+	setDefault(&l.Write, 10*time.Second)
+	setDefault(&l.Keepalive, time.Second)
+	setDefault(&l.Idle, 5*time.Second)
+	setDefault(&l.Unused, 15*time.Second)
+	setDefault(&l.Call, time.Minute)
+	setDefault(&l.PauseMin, 50*time.Millisecond)
+	setDefault(&l.PauseMax, time.Second)
 }
+
+// setDefault sets a field that is zero.
+func setDefault[T comparable](field *T, value T) { *field = cmp.Or(*field, value) }

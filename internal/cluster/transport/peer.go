@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -66,29 +67,18 @@ func (p *peer) run(ctx context.Context) {
 			p.failed(addr, ErrUnknownNode)
 			return
 		}
-		began := time.Now()
-		c, a, err := t.open(ctx, addr, p.node, purposeFrames)
-		if err == nil {
-			p.version.Store(uint32(a.version))
-			p.up(addr)
-			if t.options.Connected != nil {
-				t.options.Connected(p.node)
-			}
-			end := p.startUrgent(ctx, addr)
-			err = p.stream(ctx, c, &p.queue)
-			end()
-			c.release()
-			if time.Since(began) > t.limits.PauseMax {
-				pause.Reset()
-			}
+		lasted, err := p.connectAndSend(ctx, addr)
+		if lasted > t.limits.PauseMax { // the connection has worked, so the backoff starts again
+			pause.Reset()
 		}
 		if ctx.Err() != nil {
 			p.failed(addr, ErrClosed)
 			return
 		}
 		if err != errUnused {
-			was := p.failed(addr, err)
-			if lost := p.discard(&p.queue); (lost || was) && t.options.Lost != nil {
+			wasConnected := p.failed(addr, err)
+			discarded := p.discard(&p.queue)
+			if (wasConnected || discarded) && t.options.Lost != nil {
 				t.options.Lost(p.node)
 			}
 		}
@@ -104,6 +94,30 @@ func (p *peer) run(ctx context.Context) {
 			pause.Reset()
 		}
 	}
+}
+
+// connectAndSend opens a connection and sends frames over it. It returns why the connection has ended or could not
+// be opened, and the time for which it has existed.
+func (p *peer) connectAndSend(ctx context.Context, addr string) (lasted time.Duration, err error) {
+	began := time.Now()
+	c, a, err := p.t.open(ctx, addr, p.node, purposeFrames)
+	if err != nil {
+		return 0, err
+	}
+	defer c.release()
+	p.version.Store(uint32(a.version))
+	p.up(addr)
+	if p.t.options.Connected != nil {
+		p.t.options.Connected(p.node)
+	}
+
+	urgentCtx, stopUrgent := context.WithCancel(ctx)
+	var urgent sync.WaitGroup
+	urgent.Go(func() { p.runUrgent(urgentCtx, addr) })
+	err = p.stream(ctx, c, &p.queue)
+	stopUrgent()
+	urgent.Wait()
+	return time.Since(began), err
 }
 
 // discard drops the queued frames, and reports whether there were any. Raft repeats the messages
@@ -128,59 +142,52 @@ func (p *peer) up(addr string) {
 }
 
 // failed records why there is no connection, and logs it unless the reason is the same as before.
-func (p *peer) failed(addr string, err error) (was bool) {
+func (p *peer) failed(addr string, err error) (wasConnected bool) {
 	p.queue.setLimit(p.t.limits.OfflineBytes)
 	text := err.Error()
 	p.mu.Lock()
-	was = p.connected
-	if was {
-		p.connected = false
-	}
-	known := !was && (text == p.logged || !p.t.logLimiter.allow("dial "+p.node.String()))
-	if !known {
+	wasConnected = p.connected
+	isNews := wasConnected || (text != p.logged && p.t.logLimiter.allow("dial "+p.node.String()))
+	if isNews {
 		p.logged = text
 	}
+	p.connected = false
 	p.addr = addr
 	p.lastErr = text
 	p.mu.Unlock()
-	switch {
-	case known || err == ErrClosed:
-	case was:
-		p.t.log.Warn("lost the connection to a peer", "peer", p.node, "addr", addr, "error", text)
-	default:
-		p.t.log.Warn("cannot connect to a peer; will keep trying", "peer", p.node, "addr", addr, "error", text)
+
+	if isNews && err != ErrClosed {
+		message := "cannot connect to a peer; will keep trying"
+		if wasConnected {
+			message = "lost the connection to a peer"
+		}
+		p.t.log.Warn(message, "peer", p.node, "addr", addr, "error", text)
 	}
-	return was
+	return wasConnected
 }
 
 // stream writes a queue to a connection until ctx ends or the connection fails.
 func (p *peer) stream(ctx context.Context, c *conn, q *queue) error {
 	defer context.AfterFunc(ctx, c.abort)()
-	readErr := make(chan error, 1)
+	// The other side sends only keepalives. Reading them detects a dead connection.
+	var readErr error
+	readEnded := make(chan struct{})
 	p.t.tasks.Go(func() {
-		readErr <- readKeepalives(c.frames(0, p.t.limits.Idle))
+		frames := c.frames(0, p.t.limits.Idle)
+		for readErr == nil {
+			_, readErr = frames.next()
+		}
+		close(readEnded)
 		c.abort() // stops a write in progress
 	})
-	err := p.write(c, readErr, q)
+	writeErr := p.write(c, q, readEnded)
 	c.abort()
-	if cause := <-readErr; err == nil {
-		err = cause
-	}
-	return err
+	<-readEnded
+	return cmp.Or(writeErr, readErr)
 }
 
-// readKeepalives reads keepalives until the connection ends.
-func readKeepalives(frames *frameReader) error {
-	for {
-		if _, err := frames.next(); err != nil {
-			return err
-		}
-	}
-}
-
-// write sends keepalives and the queued frames. It returns nil when the reader has ended, and
-// leaves the reader's error in readErr.
-func (p *peer) write(c *conn, readErr chan error, q *queue) error {
+// write sends the greeting, and then the queued frames and keepalives. It returns nil when stop is closed.
+func (p *peer) write(c *conn, q *queue, stop <-chan struct{}) error {
 	var greeting []byte // without one, the frame is a keepalive
 	if p.t.options.Greeting != nil {
 		greeting = p.t.options.Greeting()
@@ -190,60 +197,64 @@ func (p *peer) write(c *conn, readErr chan error, q *queue) error {
 	}
 	timer := time.NewTimer(p.t.keepaliveEvery())
 	defer timer.Stop()
-	wrote := time.Now()
+	lastWrite := time.Now()
 	for {
 		select {
-		case err := <-readErr:
-			readErr <- err
+		case <-stop:
 			return nil
-		case <-timer.C:
-			q.trim()
-			if q == &p.queue && p.unused() {
-				return errUnused
-			}
-			every := p.t.keepaliveEvery()
-			if time.Since(wrote) >= every {
-				if err := c.send(keepalive[:]); err != nil {
-					return err
-				}
-				wrote = time.Now()
-			}
-			timer.Reset(every - time.Since(wrote))
-			continue
+
 		case <-q.wake:
-		}
-		for {
-			chunks := q.take()
-			if len(chunks) == 0 {
-				q.done()
-				break
-			}
-			wrote = time.Now()
-			for _, chunk := range chunks {
-				chunk.seal()
-				err := c.send(chunk.b)
-				for i := 0; i < len(chunk.large) && err == nil; i++ {
-					err = c.send(chunk.large[i])
-				}
+			for chunks := q.take(); len(chunks) > 0; chunks = q.take() {
+				lastWrite = time.Now()
+				err := c.sendChunks(chunks)
+				frames, bytes := q.done()
 				if err != nil {
-					frames, _ := q.done()
 					p.dropped.Add(uint64(frames))
 					return err
 				}
+				p.sentFrames.Add(uint64(frames))
+				p.sentBytes.Add(uint64(bytes))
 			}
-			frames, bytes := q.done()
-			p.sentFrames.Add(uint64(frames))
-			p.sentBytes.Add(uint64(bytes))
+			q.done() // ends the last take, which was empty
+
+		case <-timer.C:
+			q.trim()
+			if isMain := q == &p.queue; isMain && p.unused() {
+				return errUnused
+			}
+			every := p.t.keepaliveEvery()
+			if time.Since(lastWrite) >= every {
+				if err := c.send(keepalive[:]); err != nil {
+					return err
+				}
+				lastWrite = time.Now()
+			}
+			timer.Reset(every - time.Since(lastWrite))
 		}
 	}
 }
 
+// sendChunks writes the result of queue.take.
+func (c *conn) sendChunks(chunks []chunk) error {
+	for _, chunk := range chunks {
+		chunk.seal()
+		if err := c.send(chunk.b); err != nil {
+			return err
+		}
+		for _, part := range chunk.large {
+			if err := c.send(part); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // incoming is the connection on which a peer's frames arrive.
 type incoming struct {
-	c     *conn
-	boot  uint64
-	since time.Time
-	done  chan struct{} // closed after the last call of the Handler for this connection
+	c    *conn
+	boot uint64
+	done chan struct{} // closed after the last call of the Handler for this connection
 
 	urgentMu sync.Mutex // held while an urgent frame is handled
 	up       bool       // guarded by urgentMu: urgent frames may be handled

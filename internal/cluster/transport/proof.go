@@ -39,8 +39,8 @@ const (
 // proof is the state of the proof on one connection; nil: the node has no secret. Both sides process the
 // same messages in the same order.
 type proof struct {
-	key     []byte // changes with each message
-	dialled bool   // this side has dialled
+	key     []byte    // changes with each message
+	out, in direction // of the messages that this side sends and receives
 }
 
 // errNotProved is the error if one side has another secret or none.
@@ -65,11 +65,7 @@ func (p *proof) tag(parts ...[]byte) []byte {
 	if p == nil {
 		return nil
 	}
-	d := toDialler
-	if p.dialled {
-		d = fromDialler
-	}
-	tag := p.sum(d, parts...)
+	tag := p.sum(p.out, parts...)
 	p.advance(tag)
 	return tag
 }
@@ -79,11 +75,7 @@ func (p *proof) check(message, tag []byte) error {
 	if p == nil {
 		return nil
 	}
-	d := fromDialler
-	if p.dialled {
-		d = toDialler
-	}
-	if !hmac.Equal(p.sum(d, message), tag) {
+	if !hmac.Equal(p.sum(p.in, message), tag) {
 		return errNotProved
 	}
 	p.advance(tag)
@@ -131,14 +123,16 @@ func (c *conn) beginProof(dialled bool) error {
 	if err != nil {
 		return err
 	}
+	p := &proof{key: secret, out: fromDialler, in: toDialler}
 	if !dialled {
 		if _, err := c.Write(mine); err != nil {
 			return err
 		}
-		mine, theirs = theirs, mine
+		p.out, p.in = p.in, p.out
+		mine, theirs = theirs, mine // both sides hash the dialler's nonce first
 	}
-	c.proof = &proof{key: secret, dialled: dialled}
-	c.proof.key = c.proof.sum(nextKey, mine, theirs)
+	p.key = p.sum(nextKey, mine, theirs)
+	c.proof = p
 	return nil
 }
 

@@ -27,10 +27,7 @@ type chunk struct {
 // would delay the caller of add.
 func (c *chunk) seal() {
 	if c.large != nil {
-		crc := crc32.Checksum(c.b[frameHeader:], castagnoli)
-		for _, part := range c.large {
-			crc = crc32.Update(crc, castagnoli, part)
-		}
+		crc := checksum(crc32.Checksum(c.b[frameHeader:], castagnoli), c.large)
 		putHeader(c.b, len(c.b)-frameHeader+sizeOf(c.large), crc)
 	}
 }
@@ -70,11 +67,7 @@ const (
 // half full accepts any frame: otherwise a stream of small frames could starve a large one.
 func (q *queue) add(size int, parts [][]byte) addResult {
 	var header [frameHeader]byte
-	var crc uint32
-	for _, part := range parts {
-		crc = crc32.Update(crc, castagnoli, part)
-	}
-	putHeader(header[:], size, crc)
+	putHeader(header[:], size, checksum(0, parts))
 
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -115,13 +108,8 @@ func (q *queue) count(size int) {
 	q.bytes += size
 	q.frames++
 	if q.frames == 1 {
-		q.notify()
+		timeutil.Signal(q.wake)
 	}
-}
-
-// notify wakes the sender.
-func (q *queue) notify() {
-	timeutil.Signal(q.wake)
 }
 
 // put copies b into the chunks. mu is held.

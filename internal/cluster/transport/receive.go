@@ -13,7 +13,7 @@ var errReplaced = errors.New("a newer process has connected with the same node i
 
 // receiveFrames passes a peer's frames to the Handler until the connection ends.
 func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
-	in := &incoming{c: c, boot: h.boot, since: t.now(), done: make(chan struct{})}
+	in := &incoming{c: c, boot: h.boot, done: make(chan struct{})}
 	old := p.setIncoming(in)
 	defer close(in.done)
 	defer p.clearIncoming(in)
@@ -38,8 +38,13 @@ func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
 		return err
 	}
 	timeutil.Signal(p.dialNow)
-	var err error
-	c.withKeepalives(t.ctx, func(context.Context) { err = p.deliver(c, h.boot) })
+	return c.receiveAll(p.deliver, h.boot)
+}
+
+// receiveAll runs the receive loop of a connection while it sends keepalives. It is no error if the other side
+// closes the connection between two frames.
+func (c *conn) receiveAll(loop func(c *conn, boot uint64) error, boot uint64) (err error) {
+	c.withKeepalives(c.t.ctx, func(context.Context) { err = loop(c, boot) })
 	if err == io.EOF {
 		return nil
 	}

@@ -16,14 +16,12 @@ const (
 
 // sendReply sends the result of the Handler.
 func (c *conn) sendReply(body []byte, err error) error {
+	status := []byte{replyOK}
 	if err != nil {
-		text := err.Error()
-		return c.sendTagged([]byte{replyError}, []byte(text[:min(len(text), maxErrorText)]))
+		status[0] = replyError
+		body = []byte(err.Error())
+		body = body[:min(len(body), maxErrorText)]
 	}
-	return c.sendTagged([]byte{replyOK}, body)
-}
-
-func (c *conn) sendTagged(status, body []byte) error {
 	return c.send(appendFrame(nil, status, body, c.proof.tag(status, body)))
 }
 

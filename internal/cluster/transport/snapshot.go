@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -27,11 +28,11 @@ const (
 func (t *Transport) SendSnapshot(
 	ctx context.Context, to ring.NodeID, header []byte, size int64, body io.Reader, pace func(n int),
 ) error {
-	addr, ok := t.options.Resolve(to)
-	switch {
-	case !ok:
-		return fmt.Errorf("node %s: %w", to, ErrUnknownNode)
-	case len(header) > t.limits.CallBytes:
+	addr, err := t.addressOf(to)
+	if err != nil {
+		return err
+	}
+	if len(header) > t.limits.CallBytes {
 		return fmt.Errorf("the header of a snapshot has %d bytes, the limit is %d", len(header), t.limits.CallBytes)
 	}
 	c, peer, err := t.open(ctx, addr, to, purposeSnapshot)
@@ -85,7 +86,8 @@ func (c *conn) sendBody(header []byte, size int64, body io.Reader, pace func(int
 			return true, fmt.Errorf("reading the snapshot that is being sent: %w", err)
 		}
 		sent += int64(n)
-		if size >= 0 && (sent > size || (end && sent < size)) {
+		wrongSize := sent > size || (end && sent < size)
+		if size >= 0 && wrongSize {
 			return true, fmt.Errorf("the snapshot does not have the announced size of %d bytes", size)
 		}
 		if n > 0 {
@@ -104,9 +106,6 @@ func (c *conn) sendBody(header []byte, size int64, body io.Reader, pace func(int
 
 // receiveSnapshot passes an incoming snapshot to the Handler.
 func (t *Transport) receiveSnapshot(c *conn, h hello) error {
-	if err := c.sendAnswer(h); err != nil {
-		return err
-	}
 	frames := c.frames(max(t.limits.CallBytes+snapshotHeader, 1+bodyPiece), t.limits.Idle)
 	first, err := frames.next()
 	if err != nil {
@@ -116,7 +115,7 @@ func (t *Transport) receiveSnapshot(c *conn, h hello) error {
 		return fmt.Errorf("the first frame of a snapshot has only %d bytes and no header", len(first))
 	}
 	size := int64(le.Uint64(first))
-	header := append([]byte(nil), first[snapshotHeader:]...)
+	header := bytes.Clone(first[snapshotHeader:])
 	body := &bodyReader{frames: frames, size: max(size, -1)}
 	c.withKeepalives(t.ctx, func(ctx context.Context) {
 		if err = t.options.Handler.Snapshot(ctx, h.from, header, body.size, body); err == nil {
@@ -148,12 +147,10 @@ func (b *bodyReader) Read(p []byte) (int, error) {
 		return 0, nil
 	}
 	for len(b.rest) == 0 {
-		if b.err == nil {
-			b.err = b.more()
-		}
 		if b.err != nil {
 			return 0, b.err
 		}
+		b.err = b.more()
 	}
 	n := copy(p, b.rest)
 	b.rest = b.rest[n:]

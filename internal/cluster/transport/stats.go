@@ -2,7 +2,6 @@ package transport
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
@@ -13,11 +12,10 @@ import (
 // include headers.
 func (t *Transport) Stats() []stats.Peer {
 	t.mu.RLock()
-	peers := slices.Collect(maps.Values(t.peers))
-	t.mu.RUnlock()
-	all := make([]stats.Peer, len(peers))
-	for i, p := range peers {
-		all[i] = p.stats()
+	defer t.mu.RUnlock()
+	all := make([]stats.Peer, 0, len(t.peers))
+	for _, p := range t.peers {
+		all = append(all, p.stats())
 	}
 	slices.SortFunc(all, func(a, b stats.Peer) int { return cmp.Compare(a.ID, b.ID) })
 	return all
@@ -26,9 +24,7 @@ func (t *Transport) Stats() []stats.Peer {
 // CannotConnect reports whether the last attempt to connect to a node has failed, or its connection
 // has broken. It is false for a node that no frame was ever sent to.
 func (t *Transport) CannotConnect(node ring.NodeID) bool {
-	t.mu.RLock()
-	p := t.peers[node]
-	t.mu.RUnlock()
+	p := t.knownPeer(node)
 	if p == nil {
 		return false
 	}

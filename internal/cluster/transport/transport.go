@@ -109,8 +109,7 @@ type Options struct {
 	ManyPeers func() bool
 
 	Limits Limits
-	Logger *slog.Logger     // nil: no log
-	Now    func() time.Time // nil: time.Now. Only for statistics
+	Logger *slog.Logger // nil: no log
 }
 
 // Transport sends messages between this node and its peers. See the package comment.
@@ -118,7 +117,6 @@ type Transport struct {
 	options    Options
 	limits     Limits
 	log        *slog.Logger
-	now        func() time.Time
 	listener   net.Listener    // nil: no peer port
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
@@ -151,20 +149,14 @@ func New(options Options) (*Transport, error) {
 		return nil, fmt.Errorf("transport: a secret of %d bytes, not %d", len(options.Secret), SecretBytes)
 	}
 	t := &Transport{
-		options: options, limits: options.Limits, log: options.Logger, now: options.Now,
+		options: options, limits: options.Limits, log: options.Logger,
 		peers: map[ring.NodeID]*peer{}, conns: map[*conn]struct{}{},
 	}
 	t.limits.setDefaults()
-	if t.options.Network == nil {
-		t.options.Network = network.OS()
-	}
-	if t.log == nil {
-		t.log = slog.New(slog.DiscardHandler)
-	}
-	if t.now == nil {
-		t.now = time.Now
-	}
-	t.logLimiter.now, t.failures.now = t.now, t.now
+	setDefault(&t.options.Network, network.OS())
+	setDefault(&t.log, slog.New(slog.DiscardHandler))
+	t.logLimiter.now = time.Now
+	t.failures.now = time.Now
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	if options.Listen == "" {
 		return t, nil
@@ -224,9 +216,7 @@ func (t *Transport) SendLarge(to ring.NodeID, head []byte, data ...[]byte) bool 
 }
 
 func (t *Transport) queueFrame(to ring.NodeID, size int, add func(*queue) addResult) bool {
-	t.mu.RLock()
-	p := t.peers[to]
-	t.mu.RUnlock()
+	p := t.knownPeer(to)
 	if p == nil {
 		if p = t.start(to); p == nil {
 			return false
@@ -278,6 +268,13 @@ func (t *Transport) start(node ring.NodeID) *peer {
 	return p
 }
 
+// knownPeer returns the state for a node, or nil if there is none yet.
+func (t *Transport) knownPeer(node ring.NodeID) *peer {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.peers[node]
+}
+
 // peerLocked returns the state for a node, or nil if there are too many nodes or the transport is closed.
 func (t *Transport) peerLocked(node ring.NodeID) *peer {
 	if t.closed {
@@ -307,23 +304,20 @@ func (t *Transport) Disconnect(node ring.NodeID) {
 }
 
 // Close closes all connections and waits until no method of the Handler is running. Queued frames are lost.
-func (t *Transport) Close() error {
+func (t *Transport) Close() (err error) {
+	defer t.tasks.Wait() // after the unlock, because the tasks need mu to end
 	t.mu.Lock()
+	defer t.mu.Unlock()
 	if t.closed {
-		t.mu.Unlock()
-		t.tasks.Wait()
 		return nil
 	}
 	t.closed = true
 	t.cancel()
-	var err error
 	if t.listener != nil {
 		err = t.listener.Close()
 	}
 	for c := range t.conns {
 		c.abort()
 	}
-	t.mu.Unlock()
-	t.tasks.Wait()
 	return err
 }

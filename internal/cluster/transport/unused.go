@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // In a large cluster, a node has frames for few of the other nodes. Connections to all of them would
@@ -40,5 +42,5 @@ func (p *peer) awaitFrame(ctx context.Context) {
 			return
 		}
 	}
-	p.queue.notify() // for the next connection
+	timeutil.Signal(p.queue.wake) // for the next connection
 }

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"io"
 	"math/rand/v2"
 
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
@@ -21,9 +20,7 @@ const urgentBytes = 4 << 20
 // SendUrgent is SendParts for a small frame that must not wait behind others, and may overtake
 // them. Without a connection for urgent frames, it uses the main connection.
 func (t *Transport) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
-	t.mu.RLock()
-	p := t.peers[to]
-	t.mu.RUnlock()
+	p := t.knownPeer(to)
 	size := sizeOf(parts)
 	if p != nil && size > 0 && size <= urgentBytes && p.urgent.add(size, parts) == added {
 		return true
@@ -31,20 +28,7 @@ func (t *Transport) SendUrgent(to ring.NodeID, parts ...[]byte) bool {
 	return t.SendParts(to, parts...)
 }
 
-// startUrgent keeps a connection for urgent frames until the function that it returns is called.
-func (p *peer) startUrgent(ctx context.Context, addr string) (end func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	p.t.tasks.Go(func() {
-		defer close(ended)
-		p.runUrgent(ctx, addr)
-	})
-	return func() {
-		cancel()
-		<-ended
-	}
-}
-
+// runUrgent keeps a connection for urgent frames until ctx ends.
 func (p *peer) runUrgent(ctx context.Context, addr string) {
 	t := p.t
 	for ctx.Err() == nil {
@@ -66,32 +50,21 @@ func (p *peer) runUrgent(ctx context.Context, addr string) {
 
 // receiveUrgent passes a peer's urgent frames to the Handler, as long as the same process has a
 // main connection.
-func (t *Transport) receiveUrgent(c *conn, p *peer, h hello) error {
-	if err := c.sendAnswer(h); err != nil {
-		return err
-	}
-	var err error
-	c.withKeepalives(t.ctx, func(context.Context) {
-		frames := c.frames(urgentBytes, t.limits.Idle)
-		for first := true; ; first = false {
-			var frame []byte
-			frame, err = frames.next()
-			if first && err == nil {
-				err = p.checkGreeting(h.boot, frame)
-			}
-			if err != nil {
-				return
-			}
-			if len(frame) > 0 {
-				p.receivedFrames.Add(1)
-				p.deliverUrgent(h.boot, frame)
-			}
+func (p *peer) receiveUrgent(c *conn, boot uint64) error {
+	frames := c.frames(urgentBytes, p.t.limits.Idle)
+	for first := true; ; first = false {
+		frame, err := frames.next()
+		if first && err == nil {
+			err = p.checkGreeting(boot, frame)
 		}
-	})
-	if err == io.EOF {
-		return nil
+		if err != nil {
+			return err
+		}
+		if len(frame) > 0 {
+			p.receivedFrames.Add(1)
+			p.deliverUrgent(boot, frame)
+		}
 	}
-	return err
 }
 
 // deliverUrgent passes an urgent frame to the Handler, between PeerUp and PeerDown of the process

@@ -14,7 +14,7 @@ func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "first")
-	suite.Eventually(t, "a connection for urgent frames", func() bool { return a.peer(z.id).urgent.isOpen() })
+	suite.Eventually(t, "a connection for urgent frames", func() bool { return a.knownPeer(z.id).urgent.isOpen() })
 	hold := make(chan struct{})
 	stuck := make(chan struct{}, 1)
 	release := sync.OnceFunc(func() { close(hold) })

@@ -22,9 +22,7 @@ func (t *Transport) oldest() uint8 {
 // Version returns the highest version that this node and a peer both support, according to their last
 // handshake; 0: no handshake since the start of this process.
 func (t *Transport) Version(node ring.NodeID) uint8 {
-	t.mu.RLock()
-	p := t.peers[node]
-	t.mu.RUnlock()
+	p := t.knownPeer(node)
 	if p == nil {
 		return 0
 	}

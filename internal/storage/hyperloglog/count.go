@@ -3,6 +3,7 @@ package hyperloglog
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 )
 
 // ranks are all registers of a value.
@@ -15,9 +16,15 @@ const (
 	highBits = 0x80808080_80808080
 )
 
-func ranksOf(v []byte) (*ranks, error) {
+// ranksOf returns the registers of the union of some values.
+func ranksOf(values ...[]byte) (*ranks, error) {
 	all := new(ranks)
-	return all, all.raise(v)
+	for _, v := range values {
+		if err := all.raise(v); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
 }
 
 // raise sets each register to that of v if it is lower.
@@ -53,15 +60,11 @@ func (all *ranks) raise(v []byte) error {
 
 // Merge returns a value with the elements of all values, which Check accepts. It is dense if one of them is.
 func Merge(values ...[]byte) ([]byte, error) {
-	all := new(ranks)
-	asDense := false
-	for _, v := range values {
-		if err := all.raise(v); err != nil {
-			return nil, err
-		}
-		asDense = asDense || IsDense(v)
+	all, err := ranksOf(values...)
+	if err != nil {
+		return nil, err
 	}
-	if !asDense {
+	if !slices.ContainsFunc(values, IsDense) {
 		if v := newSparse(all); v != nil {
 			return v, nil
 		}
@@ -88,10 +91,11 @@ func newSparse(all *ranks) []byte {
 	for i := 0; i < registers; {
 		rank := all[i]
 		n := 1
-		for i+n < registers && all[i+n] == rank && (rank == 0 || n < runMost) {
+		for i+n < registers && all[i+n] == rank && (rank == 0 || n < runMost) { // only runs of zeros can be longer
 			n++
 		}
-		if v = appendRun(v, n, rank); rank > rankMost || len(v) > sparseMost {
+		v = appendRun(v, n, rank)
+		if rank > rankMost || len(v) > sparseMost {
 			return nil
 		}
 		i += n
@@ -117,13 +121,11 @@ func Count(values ...[]byte) (uint64, error) {
 		err := h.count(v)
 		return h.estimate(), err
 	}
-	all := new(ranks)
-	for _, v := range values {
-		if err := all.raise(v); err != nil {
-			return 0, err
-		}
+	all, err := ranksOf(values...)
+	if err != nil {
+		return 0, err
 	}
-	err := h.count(newDense(all))
+	err = h.count(newDense(all))
 	return h.estimate(), err
 }
 

@@ -1,10 +1,6 @@
 package snapshot
 
-import (
-	"fmt"
-
-	"github.com/prakashpandey/vegadb/internal/base/vfs"
-)
+import "github.com/prakashpandey/vegadb/internal/base/vfs"
 
 // Candidates are the snapshots from which a group can be loaded.
 type Candidates struct {
@@ -19,15 +15,23 @@ type Candidates struct {
 	Bad uint64
 }
 
+// newestBytes returns the size of the file that is tried first.
+func (c *Candidates) newestBytes() int64 {
+	if len(c.Files) == 0 {
+		return 0
+	}
+	return c.Files[0].Bytes
+}
+
 // Choose returns the candidates of each group, in the order of groups.
 func Choose(fs vfs.FS, dir string, groups []uint32) ([]Candidates, error) {
 	infos, err := List(fs, dir)
 	if err != nil {
 		return nil, err
 	}
-	names, err := fs.List(dir)
+	names, err := listNames(fs, dir)
 	if err != nil {
-		return nil, fmt.Errorf("snapshot: list %s: %w", dir, err)
+		return nil, err
 	}
 	out := make([]Candidates, len(groups))
 	byGroup := make(map[uint32]*Candidates, len(groups))
@@ -42,9 +46,10 @@ func Choose(fs vfs.FS, dir string, groups []uint32) ([]Candidates, error) {
 		}
 	}
 	for _, name := range names {
-		if group, index, ok := parseBadName(name); ok && byGroup[group] != nil {
-			byGroup[group].MustReach = max(byGroup[group].MustReach, index)
-			byGroup[group].Bad = max(byGroup[group].Bad, index)
+		group, index, ok := parseBadName(name)
+		if c := byGroup[group]; ok && c != nil {
+			c.MustReach = max(c.MustReach, index)
+			c.Bad = max(c.Bad, index)
 		}
 	}
 	return out, nil

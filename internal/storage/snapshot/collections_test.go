@@ -66,8 +66,8 @@ func TestCollections_ComeBackFromAFile(t *testing.T) {
 	}
 	_, err := Load(fs, info.Path, func(Meta) (Sink, error) { return back.LoadAll, nil })
 	check(t, err)
-	if back.Len() != 10 || back.Expiring() != 10 {
-		t.Errorf("%d entries come back, %d of them expire", back.Len(), back.Expiring())
+	if back.Len() != 10 || back.Stats().Expiring != 10 {
+		t.Errorf("%d entries come back, %d of them expire", back.Len(), back.Stats().Expiring)
 	}
 	for name, kind := range collectionKinds {
 		for _, prefix := range []string{"large ", "small "} {

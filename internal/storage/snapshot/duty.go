@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/scheduler"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // DutyCycle limits background work to about half of a core (its duty cycle): after a slice of work it rests for
-// as long as the work took. On a busy machine a slice takes longer, and so does the rest. A nil *Duty does
-// not rest. A Duty belongs to one goroutine.
+// as long as the work took. On a busy machine a slice takes longer, and so does the rest. A nil *DutyCycle does
+// not rest. It belongs to one goroutine.
 type DutyCycle struct {
 	clock func() time.Time
 	begun time.Time // start of the present slice; zero: the next call starts a slice
@@ -27,7 +28,7 @@ const (
 	dutyEntries = 64
 )
 
-// NewDutyCycle returns a Duty that measures time with clock.
+// NewDutyCycle returns a DutyCycle that measures time with clock.
 func NewDutyCycle(clock func() time.Time) *DutyCycle { return &DutyCycle{clock: clock} }
 
 // Rest is called between two pieces of the work, as often as the caller likes. It sleeps only when a slice
@@ -41,11 +42,7 @@ func (d *DutyCycle) Rest(ctx context.Context) error {
 		d.yield()
 		return nil
 	}
-	t := time.NewTimer(rest)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
+	if !timeutil.Sleep(ctx, rest) {
 		return ctx.Err()
 	}
 	d.begun = d.clock()

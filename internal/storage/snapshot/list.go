@@ -36,9 +36,9 @@ func ListGroup(fs vfs.FS, dir string, group uint32) ([]Info, error) {
 }
 
 func list(fs vfs.FS, dir string, wanted func(group uint32) bool) ([]Info, error) {
-	names, err := fs.List(dir)
+	names, err := listNames(fs, dir)
 	if err != nil {
-		return nil, fmt.Errorf("snapshot: list %s: %w", dir, err)
+		return nil, err
 	}
 	var infos []Info
 	for _, name := range names {
@@ -86,18 +86,16 @@ func Prune(fs vfs.FS, dir string, group uint32, keep int, remove func(path strin
 	// If this fails, a removed snapshot may come back after a power cut; that is harmless, because it is
 	// valid. The sync lets the file system free the space.
 	if removed {
-		if err := fs.SyncDir(dir); err != nil {
-			failed = append(failed, fmt.Errorf("snapshot: sync %s: %w", dir, err))
-		}
+		failed = append(failed, syncDir(fs, dir))
 	}
 	return errors.Join(failed...)
 }
 
 // Bad returns the paths of a group's files that were renamed to *.bad.
 func Bad(fs vfs.FS, dir string, group uint32) (paths []string, err error) {
-	names, err := fs.List(dir)
+	names, err := listNames(fs, dir)
 	if err != nil {
-		return nil, fmt.Errorf("snapshot: list %s: %w", dir, err)
+		return nil, err
 	}
 	for _, name := range names {
 		if g, _, ok := parseBadName(name); ok && g == group {
@@ -111,9 +109,9 @@ func Bad(fs vfs.FS, dir string, group uint32) (paths []string, err error) {
 // removed for good. The log must already say so durably: if a crash interrupts Drop, the next start finds
 // that record and calls Drop again.
 func Drop(fs vfs.FS, dir string, group uint32) error {
-	names, err := fs.List(dir)
+	names, err := listNames(fs, dir)
 	if err != nil {
-		return fmt.Errorf("snapshot: list %s: %w", dir, err)
+		return err
 	}
 	removed := false
 	for _, name := range names {
@@ -128,10 +126,7 @@ func Drop(fs vfs.FS, dir string, group uint32) error {
 	if !removed {
 		return nil
 	}
-	if err := fs.SyncDir(dir); err != nil {
-		return fmt.Errorf("snapshot: sync %s: %w", dir, err)
-	}
-	return nil
+	return syncDir(fs, dir)
 }
 
 // groupOf returns the group of a file of any kind.

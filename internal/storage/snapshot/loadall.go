@@ -10,13 +10,13 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
 // LoadOptions configure LoadAll.
 type LoadOptions struct {
-	// Workers is the number of files that are read at the same time; less than 1 means 1. A single worker
-	// runs in the caller's goroutine.
+	// Workers is the number of files that are read at the same time; less than 1 means 1.
 	Workers int
 	// ConcurrentSinks allows several calls of one Sink at the same time. Then a large file gets its share of
 	// the Workers. The parts of a collection still come in their order.
@@ -75,84 +75,46 @@ type Loaded struct {
 // Using an older snapshot is safe only if the log still has all later records. Pass the result and the log
 // to a raftgroup.Recovery to check this.
 func LoadAll(ctx context.Context, fs vfs.FS, dir string, groups []uint32, o LoadOptions) ([]Loaded, error) {
-	l, err := newLoader(fs, dir, groups, o)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	// Load the largest files first, so that the workers finish at about the same time.
-	order := slices.Clone(l.plans)
-	slices.SortStableFunc(order, func(a, b *plan) int { return cmp.Compare(b.bytes(), a.bytes()) })
-	var workers sync.WaitGroup
-	running := make(chan struct{}, max(o.Workers, 1))
-	for _, p := range order {
-		running <- struct{}{}
-		if ctx.Err() != nil {
-			break
-		}
-		workers.Go(func() {
-			if err := l.group(ctx, p); err != nil {
-				cancel(err)
-			}
-			<-running
-		})
-	}
-	workers.Wait()
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	out := make([]Loaded, len(l.plans))
-	for i, p := range l.plans {
-		out[i] = p.Loaded
-	}
-	return out, nil
-}
-
-// plan holds the candidates of one group and the result. Only one worker at a time uses it.
-type plan struct {
-	Loaded
-	files []Info
-}
-
-func (p *plan) bytes() int64 {
-	if len(p.files) == 0 {
-		return 0
-	}
-	return p.files[0].Bytes
-}
-
-type loader struct {
-	fs    vfs.FS
-	o     LoadOptions
-	plans []*plan
-
-	mu          sync.Mutex
-	done, total int64 // guarded by mu
-}
-
-func newLoader(fs vfs.FS, dir string, groups []uint32, o LoadOptions) (*loader, error) {
 	chosen, err := Choose(fs, dir, groups)
 	if err != nil {
 		return nil, err
 	}
 	l := &loader{fs: fs, o: o}
-	for _, c := range chosen {
-		p := &plan{Loaded: Loaded{Group: c.Group, MustReach: c.MustReach, Bad: c.Bad}, files: c.Files}
-		l.plans = append(l.plans, p)
-		l.total += p.bytes()
+	out := make([]Loaded, len(chosen))
+	order := make([]int, len(chosen))
+	for i, c := range chosen {
+		out[i] = Loaded{Group: c.Group, MustReach: c.MustReach, Bad: c.Bad}
+		order[i] = i
+		l.total += c.newestBytes()
 	}
-	return l, nil
+
+	// Load the largest files first, so that the workers finish at about the same time.
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(chosen[b].newestBytes(), chosen[a].newestBytes()) })
+	err = timeutil.Parallel(ctx, len(order), max(o.Workers, 1), func(ctx context.Context, i int) error {
+		return l.group(ctx, chosen[order[i]].Files, &out[order[i]])
+	})
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
 }
 
-// group loads the newest usable candidate of p.
-func (l *loader) group(ctx context.Context, p *plan) error {
+type loader struct {
+	fs vfs.FS
+	o  LoadOptions
+
+	mu          sync.Mutex
+	done, total int64 // guarded by mu
+}
+
+// group loads the first usable one of a group's files, and records the result in p.
+func (l *loader) group(ctx context.Context, files []Info, p *Loaded) error {
 	opened := false
 	open := func(m Meta) (Sink, error) {
 		opened = true
 		return l.o.Open(m)
 	}
-	for i, c := range p.files {
+	for i, c := range files {
 		if i > 0 {
 			l.progress(0, c.Bytes)
 		}
@@ -168,7 +130,6 @@ func (l *loader) group(ctx context.Context, p *plan) error {
 			return nil
 		}
 		problem := Problem{Path: c.Path, Err: err}
-		var unreadable *readError
 		switch {
 		case ctx.Err() != nil:
 			return err
@@ -177,7 +138,7 @@ func (l *loader) group(ctx context.Context, p *plan) error {
 			if err != nil {
 				return errors.Join(problem.Err, err)
 			}
-		case !errors.As(err, &unreadable):
+		case !errors.As(err, new(*readError)):
 			return err
 		}
 		p.Problems = append(p.Problems, problem)

@@ -23,18 +23,10 @@ func FileName(group uint32, index uint64) string {
 
 // ParseName is the inverse of FileName. It accepts only names that FileName can return.
 func ParseName(name string) (group uint32, index uint64, ok bool) {
-	body, found := strings.CutSuffix(name, suffix)
-	body, isP := strings.CutPrefix(body, "p")
-	g, i, dash := strings.Cut(body, "-")
-	if !found || !isP || !dash {
+	if _, err := fmt.Sscanf(name, "p%d-%d", &group, &index); err != nil || FileName(group, index) != name {
 		return 0, 0, false
 	}
-	g64, err1 := strconv.ParseUint(g, 10, 32)
-	i64, err2 := strconv.ParseUint(i, 10, 64)
-	if err1 != nil || err2 != nil || FileName(uint32(g64), i64) != name {
-		return 0, 0, false
-	}
-	return uint32(g64), i64, true
+	return group, index, true
 }
 
 // receivedName returns the temporary name of a file that is being received or sent. tag makes the name
@@ -88,9 +80,9 @@ func SetAside(fs vfs.FS, path string) (string, error) {
 // directory. If the log were then truncated, a power cut could undo the rename, and both snapshot and log
 // would be lost.
 func Clean(fs vfs.FS, dir string) error {
-	names, err := fs.List(dir)
+	names, err := listNames(fs, dir)
 	if err != nil {
-		return fmt.Errorf("snapshot: list %s: %w", dir, err)
+		return err
 	}
 	for _, name := range names {
 		if _, ok := parseUnfinished(name); !ok {
@@ -100,6 +92,19 @@ func Clean(fs vfs.FS, dir string) error {
 			return fmt.Errorf("snapshot: remove an unfinished file: %w", err)
 		}
 	}
+	return syncDir(fs, dir)
+}
+
+// listNames returns the names of all files in dir.
+func listNames(fs vfs.FS, dir string) ([]string, error) {
+	names, err := fs.List(dir)
+	if err != nil {
+		return nil, fmt.Errorf("snapshot: list %s: %w", dir, err)
+	}
+	return names, nil
+}
+
+func syncDir(fs vfs.FS, dir string) error {
 	if err := fs.SyncDir(dir); err != nil {
 		return fmt.Errorf("snapshot: sync %s: %w", dir, err)
 	}

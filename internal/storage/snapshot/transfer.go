@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -42,10 +43,7 @@ func WriteForSend(
 	fail := func(err error) (io.ReadCloser, Info, error) {
 		return nil, Info{}, fmt.Errorf("snapshot: write group %d at index %d to send it: %w", m.Group, m.Index, err)
 	}
-	tmp, err := temporary(dir, m.Group, m.Index, rand.Reader)
-	if err != nil {
-		return fail(err)
-	}
+	tmp := temporary(dir, m)
 	info, err = writeFile(ctx, fs, tmp, newHeader(m, &o), img, &o, 0)
 	if err != nil {
 		return fail(discard(fs, tmp, err))
@@ -68,27 +66,19 @@ type transient struct {
 func (t *transient) Close() error { return discard(t.fs, t.path, t.File.Close()) }
 
 // temporary returns a path for a temporary snapshot file, with a random part.
-func temporary(dir string, group uint32, index uint64, random io.Reader) (string, error) {
+func temporary(dir string, m Meta) string {
 	var tag [8]byte
-	if _, err := io.ReadFull(random, tag[:]); err != nil {
-		return "", fmt.Errorf("draw a temporary name: %w", err)
-	}
-	return filepath.Join(dir, receivedName(group, index, tag)), nil
+	rand.Read(tag[:]) // never fails
+	return filepath.Join(dir, receivedName(m.Group, m.Index, tag))
 }
 
 // ReceiveOptions configure Receive. All fields are optional.
 type ReceiveOptions struct {
-	// MaxBytes limits the size of the file; 0 means no limit.
-	MaxBytes int64
-	// Pacer limits the rate of writing. All receptions should share one.
-	Pacer *Pacer
 	// DutyCycle limits the share of a core that the reception uses.
 	DutyCycle *DutyCycle
 	// BeforePublish is called when the file is complete, verified, and durable under its temporary name.
 	// info includes State, and Path is that name. After an error, the file is removed instead of published.
 	BeforePublish func(ctx context.Context, info Info) error
-	// Rand is the source of unique temporary names. Default: crypto/rand.Reader.
-	Rand io.Reader
 }
 
 // Receive reads a snapshot of size bytes from r, as sent with OpenForSend on another node, into dir, and
@@ -144,10 +134,7 @@ func (in *incoming) begin(check func(Meta) error) error {
 	if in.size < headerBytes+footerBytes {
 		return fmt.Errorf("%d bytes were announced; header and footer alone take %d", in.size, headerBytes+footerBytes)
 	}
-	if in.o.MaxBytes > 0 && in.size > in.o.MaxBytes {
-		return fmt.Errorf("%d bytes were announced, the limit is %d", in.size, in.o.MaxBytes)
-	}
-	if _, err := in.read(in.front[:], 0); err != nil {
+	if err := in.read(in.front[:], 0); err != nil {
 		return err
 	}
 	var err error
@@ -160,24 +147,20 @@ func (in *incoming) begin(check func(Meta) error) error {
 			return err
 		}
 	}
-	random := in.o.Rand
-	if random == nil {
-		random = rand.Reader
-	}
-	in.tmp, err = temporary(in.dir, in.h.Group, in.h.Index, random)
-	return err
+	in.tmp = temporary(in.dir, in.h.Meta)
+	return nil
 }
 
 // read fills b with the bytes at offset off of the file.
-func (in *incoming) read(b []byte, off int64) (int, error) {
+func (in *incoming) read(b []byte, off int64) error {
 	n, err := io.ReadFull(in.r, b)
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return n, fmt.Errorf("the sender ended after %d of %d bytes: %w", off+int64(n), in.size, io.ErrUnexpectedEOF)
+		return fmt.Errorf("the sender ended after %d of %d bytes: %w", off+int64(n), in.size, io.ErrUnexpectedEOF)
 	case err != nil:
-		return n, fmt.Errorf("after %d of %d bytes: %w", off+int64(n), in.size, err)
+		return fmt.Errorf("after %d of %d bytes: %w", off+int64(n), in.size, err)
 	}
-	return n, nil
+	return nil
 }
 
 // finish writes the file, verifies it by reading it back, and renames it.
@@ -207,24 +190,21 @@ func (in *incoming) writeFile(ctx context.Context) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	return err
+	return cmp.Or(err, f.Close())
 }
 
-// copyTo writes the whole file to f within the rate limit, and syncs it in steps.
+// copyTo writes the whole file to f, and syncs it in steps.
 func (in *incoming) copyTo(ctx context.Context, f vfs.File) error {
 	buf := make([]byte, min(in.size, readChunkBytes))
 	have := copy(buf, in.front[:]) // these bytes were already read
 	unsynced := 0
 	for off := int64(0); off < in.size; {
 		n := int(min(int64(len(buf)), in.size-off))
-		if _, err := in.read(buf[have:n], off+int64(have)); err != nil {
+		if err := in.read(buf[have:n], off+int64(have)); err != nil {
 			return err
 		}
 		have = 0
-		if err := in.o.Pacer.Wait(ctx, n); err != nil {
+		if err := ctx.Err(); err != nil {
 			return err
 		}
 		if _, err := f.Write(buf[:n]); err != nil {

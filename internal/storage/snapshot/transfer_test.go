@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand"
 	"reflect"
 	"runtime"
 	"slices"
@@ -210,13 +209,11 @@ func TestTransfer_WhatIsNotWantedIsRefusedBeforeAnythingIsWritten(t *testing.T) 
 		read    int64 // at most
 	}{
 		"check says no":         {check: func(Meta) error { return no }, want: no, says: testDir, read: headerBytes},
-		"too large":             {options: ReceiveOptions{MaxBytes: int64(len(file)) - 1}, says: "the limit is"},
 		"too small":             {size: headerBytes + footerBytes - 1, says: "header and footer alone take 192"},
 		"less than nothing":     {size: -5, says: "-5 bytes were announced"},
 		"not a snapshot":        {file: bytes.Repeat([]byte("x"), 500), want: ErrCorrupt, says: "not a VegaDB snapshot", read: headerBytes},
 		"of a newer version":    {file: newer, want: ErrVersion, says: "version 2", read: headerBytes},
 		"the other side breaks": {file: []byte{}, size: 1000, want: io.ErrUnexpectedEOF, says: "after 0 of 1000 bytes"},
-		"no random name":        {options: ReceiveOptions{Rand: iotest.ErrReader(no)}, want: no, read: headerBytes},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := newMem(t)
@@ -382,21 +379,23 @@ func TestTransfer_FullDiskGivesWhatWasReceivedBack(t *testing.T) {
 	check(t, err)
 }
 
-func TestTransfer_ReceivingEndsWithTheContextAndKeepsThePace(t *testing.T) {
+func TestTransfer_ReceivingEndsWithTheContext(t *testing.T) {
 	fs := newMem(t)
 	file := readFile(t, fs, write(t, fs, testMeta(1, 900), incompressible(900, 1000, 3)).Path)
 	check(t, fs.Remove(pathOf(1, 900)))
 	ctx, cancel := context.WithCancel(context.Background())
-	// At this rate the second chunk has to wait for hours.
-	pacer := NewPacer(10, time.Now)
 	r, w := io.Pipe()
 	var sender sync.WaitGroup
 	sender.Go(func() {
-		_, err := w.Write(file[:2*readChunkBytes]) // returns when the second chunk has been read
+		_, err := w.Write(file[:readChunkBytes]) // returns when the first chunk has been read
 		cancel()
+		if err == nil { // only the context ends the transfer: the sender continues
+			_, err = w.Write(file[readChunkBytes:])
+		}
 		w.CloseWithError(err)
 	})
-	_, err := Receive(ctx, fs, testDir, r, int64(len(file)), nil, ReceiveOptions{Pacer: pacer})
+	_, err := Receive(ctx, fs, testDir, r, int64(len(file)), nil, ReceiveOptions{})
+	r.Close()
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("error is %v", err)
 	}
@@ -414,7 +413,7 @@ func TestTransfer_ReceivingHoldsLittleOfALargeSnapshot(t *testing.T) {
 	defer f.Close()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	_, err = Receive(context.Background(), vfs.OS(), to, f, n, nil, ReceiveOptions{MaxBytes: n})
+	_, err = Receive(context.Background(), vfs.OS(), to, f, n, nil, ReceiveOptions{})
 	runtime.ReadMemStats(&after)
 	check(t, err)
 	if got := after.TotalAlloc - before.TotalAlloc; n < 20<<20 || got > 2<<20 {
@@ -462,7 +461,7 @@ func FuzzReceive(f *testing.F) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		info, err := Receive(context.Background(), fs, testDir, bytes.NewReader(file), int64(len(file))+more, nil,
-			ReceiveOptions{MaxBytes: 1 << 40, Rand: rand.New(rand.NewSource(1))})
+			ReceiveOptions{})
 		runtime.ReadMemStats(&after)
 		if got, most := after.TotalAlloc-before.TotalAlloc, uint64(fuzzAllocBytes+16*len(file))+6*gatheredBytes(file); got > most {
 			t.Errorf("%d bytes made receiving allocate %d", len(file), got)

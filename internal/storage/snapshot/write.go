@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,10 +107,7 @@ func writeFile(
 		return Info{}, err
 	}
 	info, err := encode(ctx, f, h, img, o, syncEvery)
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	return info, err
+	return info, cmp.Or(err, f.Close())
 }
 
 // output is a file that is being written.

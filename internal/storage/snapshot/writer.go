@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/klauspost/compress/s2"
 
@@ -38,9 +39,8 @@ type fileWriter struct {
 const maxBackoff = 16
 
 func newFileWriter(ctx context.Context, f output, h header, o *WriteOptions, syncEvery int64) (*fileWriter, error) {
-	w := &fileWriter{ctx: ctx, f: f, pacer: o.Pacer, duty: o.DutyCycle, syncEvery: syncEvery}
 	front := h.encode() // also sets h.crc
-	w.h = h
+	w := &fileWriter{ctx: ctx, f: f, h: h, pacer: o.Pacer, duty: o.DutyCycle, syncEvery: syncEvery}
 	w.foot.headerCRC = h.crc
 	w.sums.seed = h.crc
 	w.raw = make([]byte, blockHeaderBytes, blockHeaderBytes+blockTargetBytes)
@@ -49,16 +49,14 @@ func newFileWriter(ctx context.Context, f output, h header, o *WriteOptions, syn
 
 // addState writes the group's state, before the first entry.
 func (w *fileWriter) addState(state []byte) error {
-	for len(state) > 0 {
+	for piece := range slices.Chunk(state, blockTargetBytes) {
 		if err := w.ctx.Err(); err != nil {
 			return err
 		}
-		n := min(len(state), blockTargetBytes)
-		w.raw = append(w.raw, state[:n]...)
+		w.raw = append(w.raw, piece...)
 		if err := w.flush(kindState); err != nil {
 			return err
 		}
-		state = state[n:]
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/zeebo/xxh3"
+
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
 // Checksum returns a 64-bit hash of the data in a view. next is TableView.Next, or a filter in
@@ -64,8 +66,8 @@ func (c *checksum) addEntry(e *Entry) error {
 			c.addElement(e.Kind, elements.elem(i))
 		}
 	default:
-		for d := (decoder{b: e.Value}); len(d.b) > 0; {
-			c.addElement(e.Kind, d.part())
+		for d := (varint.Reader{Unread: e.Value}); len(d.Unread) > 0; {
+			c.addElement(e.Kind, d.Bytes())
 		}
 	}
 	return nil

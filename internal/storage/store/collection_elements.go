@@ -11,8 +11,16 @@ import (
 // splice replaces elements of a packed value.
 func (c *Collection) splice(from, to int, e ...[]byte) {
 	c.changes++
-	c.packed = c.packed.splice(c.scratchBuffers[c.scratchIndex], from, to, e...)
-	c.scratchBuffers[c.scratchIndex] = c.packed
+	c.setPacked(c.packed.splice(c.scratch(), from, to, e...))
+}
+
+// scratch returns the scratch buffer that c.packed does not use, for the next packed value.
+func (c *Collection) scratch() []byte { return c.scratchBuffers[c.scratchIndex][:0] }
+
+// setPacked replaces the packed value by one that was written to the result of scratch.
+func (c *Collection) setPacked(v packed) {
+	c.packed = v
+	c.scratchBuffers[c.scratchIndex] = v
 	c.scratchIndex ^= 1
 }
 
@@ -30,11 +38,7 @@ func (c *Collection) overwritePacked(i int, e []byte) bool {
 }
 
 // copyPacked makes the packed value a copy in one of the scratch buffers.
-func (c *Collection) copyPacked() {
-	c.packed = append(c.scratchBuffers[c.scratchIndex][:0], c.packed...)
-	c.scratchBuffers[c.scratchIndex] = c.packed
-	c.scratchIndex ^= 1
-}
+func (c *Collection) copyPacked() { c.setPacked(append(c.scratch(), c.packed...)) }
 
 // total returns the number of elements, for a stream including those of its Side.
 func (c *Collection) total() int {

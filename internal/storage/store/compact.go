@@ -1,7 +1,9 @@
 package store
 
 import (
+	"cmp"
 	"runtime"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
@@ -161,10 +163,7 @@ func (s *shard) slotOf(ref uint32) *uint32 {
 	cell := cellOf(s.hashOf(ref))
 	g, at, _ := s.segmentAt(cell)
 	rangeIndex := rangeOf(cell, at.shift, s.ranges)
-	if p := slotIn(g.bucket(rangeIndex), ref); p != nil {
-		return p
-	}
-	if p := slotIn(g.bucket(s.next(rangeIndex)), ref); p != nil {
+	if p := cmp.Or(slotIn(g.bucket(rangeIndex), ref), slotIn(g.bucket(s.next(rangeIndex)), ref)); p != nil {
 		return p
 	}
 	for i := s.ranges; i < s.ranges+s.stash; i++ {
@@ -176,10 +175,8 @@ func (s *shard) slotOf(ref uint32) *uint32 {
 }
 
 func slotIn(b *bucket, ref uint32) *uint32 {
-	for i := range b.refs {
-		if b.refs[i] == ref {
-			return &b.refs[i]
-		}
+	if i := slices.Index(b.refs[:], ref); i >= 0 {
+		return &b.refs[i]
 	}
 	return nil
 }

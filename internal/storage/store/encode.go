@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
 // AppendTo appends all elements to dst, in the form that Load reads: their number, then their
@@ -62,84 +64,55 @@ func (c *Collection) Load(b []byte) error {
 	}
 	c.changes++
 	c.packed = nil
-	d := decoder{b: b}
+	d := varint.Reader{Unread: b}
 	c.load(&d)
 	if c.kind == KindStream {
 		c.side.load(&d)
 	}
-	for c.kind == KindHash && len(d.b) > 0 && !d.bad {
-		field := d.part()
-		at := int64(d.uvarint())
-		d.bad = d.bad || at <= 0 || !c.SetExpiry(field, at)
+	for c.kind == KindHash && len(d.Unread) > 0 {
+		field := d.Bytes()
+		if at := int64(d.Number()); at <= 0 || !c.SetExpiry(field, at) {
+			return errCollection
+		}
 	}
-	if d.bad || len(d.b) > 0 {
+	if d.Failed || len(d.Unread) > 0 {
 		return errCollection
 	}
 	return nil
 }
 
-func (c *Collection) load(d *decoder) {
-	for n := d.uvarint(); n > 0 && !d.bad; n-- {
-		switch c.kind {
-		case KindSorted:
-			score := d.score()
-			if member := d.part(); !d.bad {
-				c.SetScore(member, score)
-			}
-		case KindSet:
-			if member := d.part(); !d.bad {
-				c.Set(member, nil)
-			}
-		case KindList:
-			if value := d.part(); !d.bad {
-				c.Insert(c.Len(), value)
-			}
+// load adds the elements of one encoded list, until d fails.
+func (c *Collection) load(d *varint.Reader) {
+	for range d.Number() {
+		var e Element
+		if c.kind == KindSorted {
+			e.Score = readScore(d)
+		}
+		if c.kind != KindList {
+			e.Key = d.Bytes()
+		}
+		if c.kind != KindSet && c.kind != KindSorted {
+			e.Value = d.Bytes()
+		}
+		switch {
+		case d.Failed:
+			return
+		case c.kind == KindStream: // Set knows whether c is the stream or its Side
+			c.Set(e.Key, e.Value)
 		default:
-			key := d.part()
-			value := d.part()
-			if !d.bad {
-				c.Set(key, value)
-			}
+			c.storeOne(e)
 		}
 	}
 }
 
-// decoder reads numbers and parts until the data proves to be bad.
-type decoder struct {
-	b   []byte
-	bad bool
-}
-
-func (d *decoder) uvarint() uint64 {
-	n, size := binary.Uvarint(d.b)
-	if size <= 0 {
-		d.bad = true
+func readScore(d *varint.Reader) float64 {
+	b := d.Fixed(8)
+	if d.Failed {
 		return 0
 	}
-	d.b = d.b[size:]
-	return n
-}
-
-func (d *decoder) take(n uint64) []byte {
-	if n > uint64(len(d.b)) {
-		d.bad = true
+	score := math.Float64frombits(le.Uint64(b))
+	if math.IsNaN(score) {
+		d.Fail()
 	}
-	if d.bad {
-		return nil
-	}
-	p := d.b[:n:n]
-	d.b = d.b[n:]
-	return p
-}
-
-func (d *decoder) part() []byte { return d.take(d.uvarint()) }
-
-func (d *decoder) score() float64 {
-	b := d.take(8)
-	if d.bad {
-		return 0
-	}
-	f := math.Float64frombits(le.Uint64(b))
-	d.bad = f != f
-	return f
+	return score
 }

@@ -69,14 +69,10 @@ func (t *Table) retire(r retired) {
 	t.retired = append(t.retired, r)
 }
 
-func (t *Table) nextRetired() (r retired) {
+func (t *Table) nextRetired() retired {
 	t.retiredMu.Lock()
 	defer t.retiredMu.Unlock()
-	if last := len(t.retired) - 1; last >= 0 {
-		r, t.retired[last] = t.retired[last], r
-		t.retired = t.retired[:last]
-	}
-	return r
+	return pop(&t.retired)
 }
 
 // emptyRetired gives up some trees of retired shards. It reports whether there may be more.

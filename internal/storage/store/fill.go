@@ -9,128 +9,166 @@ import (
 // is that of Set, SetScore or Insert for one after the other, but Fill takes less time. at returns
 // element i; its slices must not be views into the collection.
 func (c *Collection) Fill(n int, at func(i int) Element) {
-	for i := 0; i < n && c.kind == KindHash; i++ {
-		if at(i).ExpireAt != 0 {
-			c.stripe.table.fields.note()
-			break
-		}
+	if n == 0 {
+		return
 	}
-	small, done := c.fillPacked(n, at)
-	if !small {
-		done = c.fillTrees(n, at)
+	if c.kind == KindHash && anyExpires(n, at) {
+		c.stripe.table.fields.note()
 	}
-	for i := 0; i < n && !done; i++ {
-		c.store1(at(i))
+	fits, filled := c.fillPacked(n, at)
+	if !fits {
+		filled = c.fillTrees(n, at)
+	}
+	if filled {
+		return
+	}
+	// The fast paths cannot handle duplicate keys, or sort a packed value. They have changed nothing.
+	for i := range n {
+		c.storeOne(at(i))
 	}
 }
 
-// encode writes an element to c.elem.
-func (c *Collection) encode(e *Element) []byte {
+func anyExpires(n int, at func(i int) Element) bool {
+	for i := range n {
+		if at(i).ExpireAt != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// encode returns the stored form of an element, which is valid until the next call.
+func (c *Collection) encode(e Element) []byte {
 	if c.kind == KindSorted {
 		return c.write(e.Key, nil, scoreBits(e.Score))
 	}
 	return c.write(e.Key, e.Value, uint64(e.ExpireAt))
 }
 
-// store1 stores one element.
-func (c *Collection) store1(e Element) {
+// storeOne adds an element, or replaces the element with the same key.
+func (c *Collection) storeOne(e Element) {
 	switch c.kind {
 	case KindList:
 		c.Insert(c.Len(), e.Value)
 	case KindSorted:
 		c.SetScore(e.Key, e.Score)
 	case KindHash, KindStream:
-		c.add(e.Key, c.encode(&e))
+		c.add(e.Key, c.encode(e))
 	default:
 		c.Set(e.Key, e.Value)
 	}
 }
 
-// fillPacked is Fill for a packed value. small reports whether the elements fit. Even then, done is
-// false if they are not in order or if one of them replaces another.
-func (c *Collection) fillPacked(n int, at func(i int) Element) (small, done bool) {
-	if n == 0 || n > packedCount {
-		return n == 0, n == 0
+// fillPacked is Fill for a packed value. fits reports whether the elements are few and small enough for one.
+// Even then, filled is false if they cannot be stored in the given order.
+func (c *Collection) fillPacked(n int, at func(i int) Element) (fits, filled bool) {
+	if n > packedCount {
+		return false, false
 	}
-	var ends [packedCount + 1]int
-	var seen keyFilter
-	done = true
-	all := c.scratchBuffers[c.scratchIndex^1][:0]
+	// Encode all elements first, because their total size decides the width of the packed value's offsets.
+	// Element i is data[starts[i]:starts[i+1]].
+	var starts [packedCount + 1]int
+	spare := &c.scratchBuffers[c.scratchIndex^1]
+	data := (*spare)[:0]
 	for i := range n {
-		element := at(i)
-		e := c.encode(&element)
-		if key := c.main.order.keyOf(e); c.kind != KindList && c.kind != KindStream && done && seen.add(key) {
-			for j := range i {
-				done = done && string(c.main.order.keyOf(all[ends[j]:ends[j+1]])) != string(key)
-			}
-		}
-		if i > 0 && c.kind == KindSorted {
-			done = done && bytes.Compare(all[ends[i-1]:], e) < 0
-		}
-		if i > 0 && c.kind == KindDocument {
-			done = done && bytes.Compare(byKey.keyOf(all[ends[i-1]:]), element.Key) < 0
-		}
-		if all = append(all, e...); packedSize(i+1, len(all)) > packedMost {
+		data = append(data, c.encode(at(i))...)
+		if packedSize(i+1, len(data)) > packedMost {
 			return false, false
 		}
-		ends[i+1] = len(all)
+		starts[i+1] = len(data)
 	}
-	c.scratchBuffers[c.scratchIndex^1] = all
-	if !done {
+	*spare = data
+	if !c.canPackAsIs(data, starts[:n+1]) {
 		return true, false
 	}
-	w := newPackedWriter(c.scratchBuffers[c.scratchIndex], n, len(all))
-	for _, start := range ends[:n] {
+
+	w := newPackedWriter(c.scratch(), n, len(data))
+	for _, start := range starts[:n] {
 		w.start(start)
 	}
-	c.packed = append(w.v, all...)
-	c.scratchBuffers[c.scratchIndex] = c.packed
-	c.scratchIndex ^= 1
+	c.setPacked(append(w.v, data...))
 	c.changes++
 	return true, true
+}
+
+// canPackAsIs reports whether the encoded elements of fillPacked have distinct keys, and are sorted if their
+// kind requires that.
+func (c *Collection) canPackAsIs(data []byte, starts []int) bool {
+	if c.kind == KindList || c.kind == KindStream { // a list has no keys, and FillStream has sorted a stream
+		return true
+	}
+	order := c.main.order
+	var seen keyFilter
+	var previous []byte
+	for i := range len(starts) - 1 {
+		element := data[starts[i]:starts[i+1]]
+		key := order.keyOf(element)
+		if seen.add(key) {
+			for j := range i {
+				if bytes.Equal(order.keyOf(data[starts[j]:starts[j+1]]), key) {
+					return false
+				}
+			}
+		}
+		if order.hashed() { // packed hashes and sets keep the order of insertion
+			continue
+		}
+		sortKey := key
+		if c.kind == KindSorted {
+			sortKey = element // the score, then the member
+		}
+		if i > 0 && bytes.Compare(previous, sortKey) >= 0 {
+			return false
+		}
+		previous = sortKey
+	}
+	return true
 }
 
 // keyFilter finds most keys that were not added before (a Bloom filter with one hash).
 type keyFilter [16]uint64
 
 // add adds a key and reports whether it may have been added before.
-func (f *keyFilter) add(key []byte) bool {
+func (f *keyFilter) add(key []byte) (maybeSeen bool) {
 	h := elementHash(key)
 	word := &f[h>>6&15]
 	bit := uint64(1) << (h & 63)
-	was := *word&bit != 0
+	maybeSeen = *word&bit != 0
 	*word |= bit
-	return was
+	return maybeSeen
 }
 
 // fillTrees is Fill for trees. It adds the elements in the order of the trees, which is faster and
-// leaves full nodes. It returns false if an element replaces another.
-func (c *Collection) fillTrees(n int, at func(i int) Element) bool {
-	places, different := inOrder(c.main.order, n, at)
-	var members []placed
-	if c.kind == KindSorted && different {
-		members, different = inOrder(byField, n, at)
+// leaves full nodes. It returns false, and changes nothing, if two elements have the same key.
+func (c *Collection) fillTrees(n int, at func(i int) Element) (filled bool) {
+	mainOrder, distinct := sortElements(c.main.order, n, at)
+	var memberOrder []placed // only a sorted set has its members in a second tree
+	if c.kind == KindSorted && distinct {
+		memberOrder, distinct = sortElements(byField, n, at)
 	}
-	if !different {
+	if !distinct {
 		return false
 	}
 	c.grow()
 	c.take()
-	f := filler{tree: &c.main}
-	for _, p := range places {
-		element := at(p.i)
-		f.add(c.encode(&element), p.key)
+
+	main := filler{tree: &c.main}
+	for _, p := range mainOrder {
+		main.add(c.encode(at(p.i)), p.key)
 	}
-	f.end()
-	f = filler{tree: &c.members}
-	for _, p := range members {
-		element := at(p.i)
-		f.add(c.memberOf(c.encode(&element)), p.key)
+	main.end()
+
+	members := filler{tree: &c.members}
+	for _, p := range memberOrder {
+		members.add(c.memberOf(c.encode(at(p.i))), p.key)
 	}
-	f.end()
-	for i := 0; i < n && c.kind == KindHash; i++ {
-		if element := at(i); element.ExpireAt != 0 {
-			c.addTime(c.encode(&element))
+	members.end()
+
+	if c.kind == KindHash { // its second tree has the fields that expire
+		for i := range n {
+			if field := at(i); field.ExpireAt != 0 {
+				c.addTime(c.encode(field))
+			}
 		}
 	}
 	return true
@@ -142,7 +180,7 @@ type StreamElements struct {
 	list  []streamElement
 }
 
-// streamElement is an element in StreamElements.bytes.
+// streamElement has the offsets of an element in StreamElements.bytes.
 type streamElement struct{ key, value, end int }
 
 // Add adds an entry of the stream, or an element of its Side. It copies the key and the value.
@@ -177,8 +215,9 @@ func (c *Collection) FillStream(l *StreamElements) {
 	if !slices.IsSortedFunc(l.list, compare) {
 		slices.SortStableFunc(l.list, compare)
 	}
+	// Remove duplicates in place. Of the elements with equal keys, the one that was added last stays.
 	n := 0
-	for i, e := range l.list { // of equal keys, the last one stays
+	for i, e := range l.list {
 		if i+1 == len(l.list) || compare(e, l.list[i+1]) != 0 {
 			l.list[n] = e
 			n++
@@ -188,41 +227,4 @@ func (c *Collection) FillStream(l *StreamElements) {
 		e := l.list[i]
 		return Element{Key: keyOf(e), Value: l.bytes[e.value:e.end]}
 	})
-}
-
-// placed is element i with its number in an order.
-type placed struct {
-	key uint64
-	i   int
-}
-
-// inOrder returns the places of n elements in an order, and whether all are different.
-func inOrder(o order, n int, at func(i int) Element) (places []placed, different bool) {
-	places = make([]placed, n)
-	for i := range places {
-		places[i].i = i
-		if o != byPlace {
-			element := at(i)
-			places[i].key = o.targetOf(element.Key, scoreBits(element.Score)).key
-		}
-	}
-	if o == byPlace {
-		return places, true
-	}
-	compare := func(a, b placed) int {
-		switch {
-		case a.key < b.key:
-			return -1
-		case a.key > b.key:
-			return 1
-		}
-		return bytes.Compare(at(a.i).Key, at(b.i).Key)
-	}
-	places = sortPlaces(places, compare)
-	for i := 1; i < n; i++ {
-		if places[i-1].key == places[i].key && compare(places[i-1], places[i]) == 0 {
-			return places, false
-		}
-	}
-	return places, true
 }

@@ -1,9 +1,45 @@
 package store
 
 import (
+	"bytes"
+	"cmp"
 	"math/bits"
 	"slices"
 )
+
+// placed is the index of an element for Fill, with the number by which an order sorts it: see order.targetOf.
+type placed struct {
+	key uint64
+	i   int
+}
+
+// sortElements sorts n elements by an order, and reports whether no two are equal in it.
+func sortElements(o order, n int, at func(i int) Element) (places []placed, distinct bool) {
+	places = make([]placed, n)
+	for i := range places {
+		places[i].i = i
+	}
+	if o == byPlace { // a list keeps the given order
+		return places, true
+	}
+	for i := range places {
+		e := at(i)
+		places[i].key = o.targetOf(e.Key, scoreBits(e.Score)).key
+	}
+	compare := func(a, b placed) int {
+		if a.key != b.key {
+			return cmp.Compare(a.key, b.key)
+		}
+		return bytes.Compare(at(a.i).Key, at(b.i).Key)
+	}
+	places = sortPlaces(places, compare)
+	for i := 1; i < n; i++ {
+		if places[i-1].key == places[i].key && compare(places[i-1], places[i]) == 0 {
+			return nil, false
+		}
+	}
+	return places, true
+}
 
 // sortPlaces returns the places in the order of compare, which must order them by key first. It is
 // a bucket sort: hashes are spread evenly, so most buckets have at most one place, and few

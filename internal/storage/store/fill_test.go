@@ -50,7 +50,7 @@ func TestFill_DoesWhatSingleElementsDo(t *testing.T) {
 				c.Fill(len(elements), func(i int) Element { return elements[i] })
 			} else {
 				for _, e := range elements {
-					c.store1(e)
+					c.storeOne(e)
 				}
 			}
 			packed[i] = !c.large

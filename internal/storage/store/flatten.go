@@ -1,6 +1,10 @@
 package store
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/prakashpandey/vegadb/internal/base/varint"
+)
 
 // Parts of a value. A TableView returns a large collection as several entries: first a FirstPart, then
 // as many NextParts as it needs. All have the same key and metadata, and come directly one after
@@ -54,11 +58,11 @@ var errPart = errors.New("store: a part of a large collection is damaged")
 
 // appendPart appends the elements of a part to the trees.
 func (c *Collection) appendPart(b []byte) error {
-	d := decoder{b: b}
+	d := varint.Reader{Unread: b}
 	o := c.main.order
-	for len(d.b) > 0 {
-		e := d.part()
-		if d.bad || !validElement(c.kind, e) {
+	for len(d.Unread) > 0 {
+		e := d.Bytes()
+		if d.Failed || !validElement(c.kind, e) {
 			return errPart
 		}
 		x := target{key: o.numberOf(e)}
@@ -66,10 +70,9 @@ func (c *Collection) appendPart(b []byte) error {
 			x.rest = o.keyOf(e)
 		}
 		c.main.seek(int(c.main.count), &c.p)
-		if c.p.pos > 0 && o != byPlace {
-			if last := c.p; o.compare(c.main.nodes.node(last.leaf).elem(o, last.pos-1), &x) >= 0 {
-				return errPart
-			}
+		hasPredecessor := c.p.pos > 0 && o != byPlace
+		if hasPredecessor && o.compare(c.main.nodes.node(c.p.leaf).elem(o, c.p.pos-1), &x) >= 0 {
+			return errPart
 		}
 		c.main.insert(&c.p, e, uint8(x.key))
 		c.addToIndex(e)
@@ -84,29 +87,34 @@ func validElement(kind uint8, e []byte) bool {
 		return true
 	case KindSorted:
 		return len(e) >= 8
-	case KindHash, KindStream, KindDocument:
-		d := decoder{b: e}
-		if kind == KindHash && len(e) > 0 && e[0] == expiring {
-			d.take(expiringHead)
-			if d.bad || expiryOf(e) <= 0 {
-				return false
-			}
+	case KindHash:
+		if len(e) >= expiringHead && expiryOf(e) > 0 {
+			e = e[expiringHead:]
 		}
-		l := d.take(1)
-		if d.bad || l[0] == expiring {
-			return false
-		}
-		n := uint64(l[0])
-		if n == 255 {
-			if l = d.take(4); d.bad {
-				return false
-			}
-			n = load4(l)
-		}
-		key := d.take(n)
-		return !d.bad && (kind == KindHash || len(key) > 0)
+		return keyLength(e) >= 0
+	case KindStream, KindDocument:
+		return keyLength(e) > 0
 	}
 	return false
+}
+
+// keyLength returns the length of the key that appendKey has written at the start of e, or -1 if e does not
+// start with a whole key.
+func keyLength(e []byte) int {
+	if len(e) == 0 || e[0] == expiring {
+		return -1
+	}
+	length, at := uint64(e[0]), 1
+	if length == 255 {
+		if len(e) < 5 {
+			return -1
+		}
+		length, at = load4(e[1:]), 5
+	}
+	if length > uint64(len(e)-at) {
+		return -1
+	}
+	return int(length)
 }
 
 // valid reports whether v can be the packed value of a collection.

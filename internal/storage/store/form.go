@@ -70,8 +70,7 @@ func (c *Collection) grow() {
 	c.large = true
 	c.owns = true
 	for i := range c.packed.len() {
-		e := c.packed.elem(i)
-		c.insertNew(e)
+		c.insertNew(c.packed.elem(i))
 	}
 	c.packed = nil
 }
@@ -104,18 +103,16 @@ func (c *Collection) pack() {
 	if packedSize(n, size) > packedMost/2 {
 		return
 	}
-	var v packed
-	if n > 0 {
-		to := newPackedWriter(c.scratchBuffers[c.scratchIndex], n, size)
-		for i := range n {
-			to.add(c.raw(i, &w))
-		}
-		v = to.v
-		c.scratchBuffers[c.scratchIndex] = v
-		c.scratchIndex ^= 1
+	if n == 0 {
+		c.drop()
+		return
+	}
+	to := newPackedWriter(c.scratch(), n, size)
+	for i := range n {
+		to.add(c.raw(i, &w))
 	}
 	c.drop()
-	c.packed = v
+	c.setPacked(to.v)
 }
 
 // drop removes all elements from trees that c owns.

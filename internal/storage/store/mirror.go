@@ -58,7 +58,7 @@ func (m *Mirror) Broken() bool { return m.tracker.Broken() }
 func (m *Mirror) Pending() int { return m.tracker.Pending() }
 
 // Scanned reports whether Scan has visited the whole table.
-func (m *Mirror) Scanned() bool { return m.cursor >= 1<<cellBits }
+func (m *Mirror) Scanned() bool { return m.cursor >= cells }
 
 // Scan copies the next entries, also expired ones. It returns false at the end of the table.
 func (m *Mirror) Scan() (more bool) {
@@ -78,7 +78,7 @@ func (m *Mirror) Scan() (more bool) {
 		step := scanBudget{entries: atOnce, ranges: mirrorEntries, keyBytes: mirrorBytes}
 		s := m.from.Stripe(m.cursor << hashRest)
 		s.Lock()
-		m.cursor = s.shard.scanSegment(&all, m.cursor, 1<<cellBits, &step, &e, visit)
+		m.cursor = s.shard.scanSegment(&all, m.cursor, cells, &step, &e, visit)
 		s.Unlock()
 	}
 	return !m.Scanned()

@@ -117,7 +117,9 @@ func (h *nodeHeap) drop(ref uint32) {
 // sweep frees about budget nodes that have no references. It reports whether there may be more.
 func (h *nodeHeap) sweep(budget int) bool {
 	for budget > 0 {
-		ref := h.nextDead()
+		h.mu.Lock()
+		ref := pop(&h.dead)
+		h.mu.Unlock()
 		if ref == 0 {
 			return false
 		}
@@ -129,16 +131,6 @@ func (h *nodeHeap) sweep(budget int) bool {
 		h.free(ref)
 	}
 	return true
-}
-
-func (h *nodeHeap) nextDead() (ref uint32) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if last := len(h.dead) - 1; last >= 0 {
-		ref = h.dead[last]
-		h.dead = h.dead[:last]
-	}
-	return ref
 }
 
 // full reports whether 31/32 of the addresses are used.

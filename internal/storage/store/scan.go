@@ -44,7 +44,7 @@ func (b *scanBudget) spent() bool { return b.entries <= 0 || b.ranges <= 0 || b.
 // ScanOnly is Scan for the entries that pass a filter. Other entries do not count towards n, and
 // segments without an entry of the database are not read.
 func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (next uint64) {
-	cursor &= 1<<cellBits - 1
+	cursor %= cells
 	n = max(n, 1)
 	left := scanBudget{entries: n, ranges: 4*n + 64, keyBytes: MaxScannedKeyBytes}
 	live := t.unexpired(fn)
@@ -52,9 +52,9 @@ func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (ne
 	for most := f.Skipped + MaxSkipped; !left.spent() && f.Skipped < most; {
 		s := t.Stripe(cursor << hashRest)
 		s.Lock()
-		cursor = s.shard.scanSegment(f, cursor, 1<<cellBits, &left, &e, live)
+		cursor = s.shard.scanSegment(f, cursor, cells, &left, &e, live)
 		s.Unlock()
-		if cursor >= 1<<cellBits {
+		if cursor >= cells {
 			return 0
 		}
 	}
@@ -74,7 +74,7 @@ func (t *Table) ScanToMultiple(f *Filter, cursor, unit uint64, fn func(e *Entry)
 		cursor = s.shard.scanSegment(f, cursor, until, &left, &e, live)
 		s.Unlock()
 	}
-	return until & (1<<cellBits - 1)
+	return until % cells
 }
 
 // unexpired returns a function that calls fn for the entries that have not expired by the log's time.
@@ -90,9 +90,10 @@ func (t *Table) unexpired(fn func(e *Entry)) func(e *Entry) {
 // scanSegment continues the scan in one segment until the segment ends or the budget is spent. It
 // visits no entry from the cell until on.
 func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *Entry, fn func(e *Entry)) uint64 {
-	g, at, ok := s.segmentAt(cell)
-	wanted := ^uint32(0)
-	if f.Database != database.All {
+	// Skip the whole stripe, or the segment, if it has no entry that passes the filter.
+	filtered := f.Database != database.All
+	wanted := ^uint32(0) // bits as in segmentHeader.databases
+	if filtered {
 		wanted = 1 << s.layout.liesAt(f.Database)
 		if s.countOf(f.Database).Entries == 0 {
 			f.Skipped++
@@ -100,18 +101,20 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 			return end
 		}
 	}
-	if !ok || g.header().count == 0 {
+	g, at, ok := s.segmentAt(cell)
+	switch {
+	case !ok || g.header().count == 0:
 		left.ranges--
 		return at.end()
-	}
-	if g.header().databases&wanted == 0 {
+	case g.header().databases&wanted == 0:
 		f.Skipped++
 		return at.end()
 	}
-	mixed := g.header().databases&^wanted != 0
+
+	hasUnwanted := g.header().databases&^wanted != 0
 	// A database with a few keys comes in one page, as in Redis: the ranges of a segment that fits into
 	// the page are free. The work stays bounded, because each such segment has entries, which count.
-	fits := f.Database != database.All && int(g.header().count) <= left.entries
+	fitsInPage := filtered && int(g.header().count) <= left.entries
 	var refs [maxRangeEntries]uint32
 	// rangeStart divides, which takes longer than reading an empty range. So it is called only at the limits.
 	first := rangeOf(cell, at.shift, s.ranges)
@@ -123,20 +126,23 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 		if left.spent() {
 			return max(cell, at.rangeStart(rangeIndex, s.ranges))
 		}
-		if mixed {
+		if hasUnwanted {
 			f.Skipped++
-		} else if !fits {
+		} else if !fitsInPage {
 			left.ranges--
 		}
+
 		// The cursor points into the middle of a range if segments were merged since the last call. The
 		// first entries of this range were then visited already.
-		within := rangeIndex == first && at.rangeStart(rangeIndex, s.ranges) < cell
-		last := endsEarly && at.rangeStart(rangeIndex+1, s.ranges) > until
+		cutAtStart := rangeIndex == first && at.rangeStart(rangeIndex, s.ranges) < cell
+		cutAtEnd := endsEarly && at.rangeStart(rangeIndex+1, s.ranges) > until
 		for _, ref := range refs[:s.refsOfRange(g, at, rangeIndex, &refs)] {
-			if (within && cellOf(s.hashOf(ref)) < cell) || (last && cellOf(s.hashOf(ref)) >= until) {
-				continue
+			if cutAtStart || cutAtEnd { // otherwise the key need not be hashed
+				if own := cellOf(s.hashOf(ref)); own < cell || own >= until {
+					continue
+				}
 			}
-			if mixed && databaseBit(s.block(ref).key()) != wanted {
+			if hasUnwanted && databaseBit(s.block(ref).key()) != wanted {
 				f.Skipped++
 				continue
 			}

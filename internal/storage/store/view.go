@@ -2,6 +2,7 @@ package store
 
 import (
 	"math/bits"
+	"slices"
 	"sync/atomic"
 	"unsafe"
 
@@ -373,12 +374,7 @@ func (v *stripeView) unpin(b saved) {
 // locked.
 func (v *stripeView) detach() {
 	s := v.stripe
-	for i, other := range s.views {
-		if other == v {
-			s.views = append(s.views[:i:i], s.views[i+1:]...)
-			break
-		}
-	}
+	s.views = slices.DeleteFunc(s.views, func(other *stripeView) bool { return other == v })
 	s.newest = 0
 	if n := len(s.views); n > 0 {
 		s.newest = s.views[n-1].number

@@ -89,7 +89,7 @@ func (r *repair) run() error {
 	if len(r.kept) == 0 {
 		return nil
 	}
-	last := r.kept[len(r.kept)-1]
+	last := r.last()
 	if last.batches == 0 {
 		return r.setAside(last.name)
 	}

@@ -85,7 +85,6 @@ type Log struct {
 	prepareWake chan struct{} // to prepare; capacity 1
 	failed      chan struct{} // closed when failure is set
 	stop        chan struct{} // closed when run has written everything at the end
-	stopOnce    sync.Once
 	done        sync.WaitGroup
 }
 
@@ -128,9 +127,8 @@ func Open(o Options, replay func(Record) error) (*Log, error) {
 		l.closeFiles()
 		return nil, err
 	}
-	l.done.Add(2)
-	go l.run()
-	go l.prepare()
+	l.done.Go(l.run)
+	l.done.Go(l.prepare)
 	return l, nil
 }
 
@@ -176,14 +174,12 @@ func (l *Log) NotifyDurable(pos uint64, fn func()) {
 
 // Sync makes everything appended so far durable. If the context ends first, the records may still become
 // durable.
-func (l *Log) Sync(ctx context.Context) error {
-	reached := make(chan struct{})
-	l.NotifyDurable(l.appended.Load(), func() { close(reached) })
-	return l.await(ctx, reached)
-}
+func (l *Log) Sync(ctx context.Context) error { return l.awaitDurable(ctx, l.appended.Load()) }
 
-// await waits for reached, for a failure or for the end of ctx.
-func (l *Log) await(ctx context.Context, reached <-chan struct{}) error {
+// awaitDurable waits until pos is durable, the log has failed, or ctx has ended.
+func (l *Log) awaitDurable(ctx context.Context, pos uint64) error {
+	reached := make(chan struct{})
+	l.NotifyDurable(pos, func() { close(reached) })
 	select {
 	case <-reached:
 		return nil
@@ -219,19 +215,18 @@ func (l *Log) fail(err error) {
 // refused as soon as Close is called.
 func (l *Log) Close() error {
 	l.mu.Lock()
-	if l.closing {
-		l.mu.Unlock()
-		l.done.Wait()
-		return l.failureOf()
-	}
+	first := !l.closing
 	l.closing = true
 	l.mu.Unlock()
+
 	l.wakeRun()
 	l.done.Wait()
-	l.closeFiles()
 	err := l.failureOf()
-	invariants.Check(err != nil || l.durable.Load() == l.appended.Load(),
-		"closed at position %d with %d durable", l.appended.Load(), l.durable.Load())
+	if first {
+		l.closeFiles()
+		invariants.Check(err != nil || l.durable.Load() == l.appended.Load(),
+			"closed at position %d with %d durable", l.appended.Load(), l.durable.Load())
+	}
 	return err
 }
 
@@ -239,10 +234,7 @@ func (l *Log) closeFiles() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segments {
-		if s.f != nil {
-			s.f.Close()
-			s.f = nil
-		}
+		s.close()
 	}
 }
 

@@ -42,7 +42,6 @@ func (l *Log) wakePreparer() {
 
 // prepare is the goroutine that keeps segments ready.
 func (l *Log) prepare() {
-	defer l.done.Done()
 	retry := time.NewTimer(spaceRetry)
 	defer retry.Stop()
 	for {
@@ -244,11 +243,11 @@ func (l *Log) nextZeros() (next zeroRange, ahead int64) {
 func (l *Log) zeroAhead() (worked bool, err error) {
 	l.mu.Lock()
 	next, ahead := l.nextZeros()
-	if !l.zerosHelp() || l.closing || next.seg == nil || ahead >= l.zeroTarget() {
-		l.mu.Unlock()
+	wanted := l.zerosHelp() && !l.closing && next.seg != nil && ahead < l.zeroTarget()
+	l.mu.Unlock()
+	if !wanted {
 		return false, nil
 	}
-	l.mu.Unlock()
 	// This uses its own file descriptor. The operating system reports a failed write-back once per
 	// descriptor. With a shared descriptor, this sync could receive the report that the writer needs to
 	// see, and the writer would acknowledge lost data.

@@ -116,11 +116,10 @@ func (r *reader) restFrom(id identity, off int64) (rest, error) {
 			return out, err
 		}
 		if !bytes.Equal(b, zeros[:len(b)]) {
-			first, last := nonZero(b)
 			if out.dirtyTo == off {
-				out.dirtyFrom = at + first
+				out.dirtyFrom = at + int64(len(b)-len(bytes.TrimLeft(b, "\x00")))
 			}
-			out.dirtyTo = at + last + 1
+			out.dirtyTo = at + int64(len(bytes.TrimRight(b, "\x00")))
 			if err := r.commitsIn(id, off, at, &out); err != nil {
 				return out, err
 			}
@@ -128,18 +127,6 @@ func (r *reader) restFrom(id identity, off int64) (rest, error) {
 		at += int64(len(b))
 	}
 	return out, nil
-}
-
-// nonZero returns the positions of the first and the last non-zero byte of b. There must be one.
-func nonZero(b []byte) (first, last int64) {
-	last = int64(len(b)) - 1
-	for b[first] == 0 {
-		first++
-	}
-	for b[last] == 0 {
-		last--
-	}
-	return first, last
 }
 
 // commitsIn verifies everything that looks like a commit record within the block at off.

@@ -64,34 +64,29 @@ func (l *Log) cut(w *walk) error {
 	dir := l.o.Dir
 	if n := w.tornBytes(); n > 0 {
 		l.o.Logger.Warn("cutting the log after its last complete batch: what follows was never acknowledged as durable",
-			"segment", w.kept[len(w.kept)-1].name, "offset", w.kept[len(w.kept)-1].end, "bytes", n,
-			"unsyncedBatches", w.unsyncedBatches())
+			"segment", w.last().name, "offset", w.last().end, "bytes", n, "unsyncedBatches", w.unsyncedBatches())
 	}
 	for _, base := range w.leftover {
 		if err := fs.Remove(filepath.Join(dir, base)); err != nil {
 			return err
 		}
 	}
-	spares := len(w.later)
-	for i := len(w.later) - 1; i >= 0; i-- {
-		// A prepared segment is used as it is if nothing was written to it and it is large enough.
-		if s := w.later[i]; s.rest.dirtyFrom < s.rest.dirtyTo || s.size < l.o.SegmentBytes {
-			spares = i
-		}
-	}
-	for i := len(w.later) - 1; i >= spares; i-- {
-		if err := fs.Remove(w.later[i].name); err != nil {
+	// A prepared segment is used as it is if nothing was written to it and it is large enough.
+	unusable := func(s *found) bool { return s.rest.dirtyFrom < s.rest.dirtyTo || s.size < l.o.SegmentBytes }
+	for slices.ContainsFunc(w.later, unusable) {
+		newest := len(w.later) - 1
+		if err := fs.Remove(w.later[newest].name); err != nil {
 			return err
 		}
 		if err := fs.SyncDir(dir); err != nil {
 			return err
 		}
+		w.later = w.later[:newest]
 	}
-	w.later = w.later[:spares]
 	if len(w.kept) == 0 {
 		return nil
 	}
-	return zeroRest(l.o.FS, w.kept[len(w.kept)-1])
+	return zeroRest(fs, w.last())
 }
 
 // adopt takes over the segments that the walk has found.
@@ -115,8 +110,7 @@ func (l *Log) adopt(w *walk) error {
 			return fmt.Errorf("fsync log: %w", err)
 		}
 		if full {
-			s.f.Close()
-			s.f = nil
+			s.close()
 			continue
 		}
 		if err := l.reserve(s, found.end); err != nil {
@@ -125,7 +119,7 @@ func (l *Log) adopt(w *walk) error {
 		l.bypassCache(s.f)
 	}
 	l.tailAt = len(w.kept) - 1
-	l.tailEnd = w.kept[l.tailAt].end
+	l.tailEnd = w.last().end
 	l.writtenSeq = w.next - 1
 	l.syncedSeq = w.next - 1
 	l.marked = w.marked

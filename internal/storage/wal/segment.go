@@ -2,7 +2,6 @@ package wal
 
 import (
 	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -33,6 +32,14 @@ type segment struct {
 	indexes  indexRanges // guarded by indexMu
 }
 
+// close closes the segment's file, if it is open. Requires Log.mu.
+func (s *segment) close() {
+	if s.f != nil {
+		s.f.Close()
+		s.f = nil
+	}
+}
+
 func segmentName(dir string, number uint64) string {
 	return filepath.Join(dir, fmt.Sprintf("%016d%s", number, segmentSuffix))
 }
@@ -52,11 +59,9 @@ func segmentNumber(base string) (uint64, bool) {
 // is damaged; it cannot be the result of an interrupted creation.
 func createSegment(fs vfs.FS, dir string, number uint64, size int64, now time.Time) (*segment, error) {
 	var salt [8]byte
-	if _, err := rand.Read(salt[:]); err != nil {
-		return nil, fmt.Errorf("salt for a log segment: %w", err)
-	}
+	rand.Read(salt[:]) // never fails
 	s := &segment{
-		identity: newIdentity(number, binary.LittleEndian.Uint64(salt[:])),
+		identity: newIdentity(number, le.Uint64(salt[:])),
 		name:     segmentName(dir, number),
 		capacity: size,
 		zeroed:   headerBytes,
@@ -170,12 +175,11 @@ func (g *groupIndexes) above(watermark *groupIndexes) []uint32 {
 			groups = append(groups, uint32(group))
 		}
 	}
-	large := len(groups)
 	for group, index := range g.sparse {
 		if index > watermark.get(group) {
 			groups = append(groups, group)
 		}
 	}
-	slices.Sort(groups[large:])
+	slices.Sort(groups)
 	return groups
 }

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
@@ -115,16 +116,12 @@ func (l *Log) publish(pos, seq uint64, took time.Duration) {
 func (l *Log) notify(pos uint64) {
 	l.mu.Lock()
 	var reached []waiter
-	kept := l.waiters[:0]
-	for _, w := range l.waiters {
+	l.waiters = slices.DeleteFunc(l.waiters, func(w waiter) bool {
 		if w.pos <= pos {
 			reached = append(reached, w)
-		} else {
-			kept = append(kept, w)
 		}
-	}
-	clear(l.waiters[len(kept):])
-	l.waiters = kept
+		return w.pos <= pos
+	})
 	l.mu.Unlock()
 	for _, w := range reached {
 		w.fn()
@@ -144,7 +141,6 @@ func (l *Log) retire() {
 		if next := l.segments[i+1]; next.firstSeq == 0 {
 			continue // a batch for this segment may still be in the queue
 		}
-		s.f.Close()
-		s.f = nil
+		s.close()
 	}
 }

@@ -21,7 +21,7 @@ func (l *Log) SetLowWatermark(group uint32, index uint64) {
 // that its records no longer prevent truncation. Everything appended for the group must be durable.
 func (l *Log) Forget(group uint32) {
 	l.mu.Lock()
-	segments := append([]*segment(nil), l.segments...)
+	segments := slices.Clone(l.segments)
 	l.mu.Unlock()
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
@@ -124,11 +124,8 @@ func (l *Log) forget(s *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	invariants.Check(l.segments[0] == s && l.tailAt > 0, "segment %d is not the oldest", s.number)
-	if s.f != nil {
-		s.f.Close()
-		s.f = nil
-	}
-	l.segments = append([]*segment(nil), l.segments[1:]...)
+	s.close()
+	l.segments = slices.Clone(l.segments[1:])
 	l.tailAt--
 	l.diskIsTight = false
 }

@@ -91,13 +91,12 @@ func (w *walk) readAll(numbers []uint64, visit func(Record) error) error {
 			return nil
 		}
 		s, err := w.readSegment(number, ended, visit)
-		var bad *CorruptError
-		switch {
-		case errors.As(err, &bad):
+		if bad, ok := errors.AsType[*CorruptError](err); ok {
 			w.damage = bad
 			w.skip(numbers[i:])
 			return nil
-		case err != nil:
+		}
+		if err != nil {
 			return err
 		}
 		if i > 0 && s.firstSeq == 0 {
@@ -196,13 +195,15 @@ func (s *found) add(records []byte, seq uint64, visit func(Record) error) error 
 	return nil
 }
 
+// last returns the segment in which the log ends. There must be one.
+func (w *walk) last() *found { return w.kept[len(w.kept)-1] }
+
+// afterEnd returns the segments that have bytes after the end of the log.
+func (w *walk) afterEnd() []*found { return slices.Concat(w.kept[max(0, len(w.kept)-1):], w.later) }
+
 // lookThroughRest searches everything after the end of the log.
 func (w *walk) lookThroughRest() error {
-	targets := w.later
-	if n := len(w.kept); n > 0 {
-		targets = append([]*found{w.kept[n-1]}, w.later...)
-	}
-	for _, s := range targets {
+	for _, s := range w.afterEnd() {
 		f, err := w.fs.Open(s.name)
 		if err != nil {
 			return fmt.Errorf("open log segment: %w", err)
@@ -223,9 +224,9 @@ func (w *walk) judge() {
 	if w.damage != nil || len(w.kept) == 0 {
 		return
 	}
-	last := w.kept[len(w.kept)-1]
-	promised := last.rest.synced
-	for _, s := range w.later {
+	last := w.last()
+	var promised uint64
+	for _, s := range w.afterEnd() {
 		promised = max(promised, s.rest.synced)
 	}
 	at := &CorruptError{File: last.name, Offset: last.end}
@@ -252,21 +253,16 @@ func (w *walk) judge() {
 
 // unsyncedBatches counts the complete batches after the end of the log. They were never acknowledged as
 // durable, and a batch before them is missing.
-func (w *walk) unsyncedBatches() int {
-	n := 0
-	if len(w.kept) > 0 {
-		n = w.kept[len(w.kept)-1].rest.batches
-	}
-	for _, s := range w.later {
+func (w *walk) unsyncedBatches() (n int) {
+	for _, s := range w.afterEnd() {
 		n += s.rest.batches
 	}
 	return n
 }
 
 // tornBytes counts the non-zero bytes after the end of the log.
-func (w *walk) tornBytes() int64 {
-	n := int64(0)
-	for _, s := range slices.Concat(w.kept[max(0, len(w.kept)-1):], w.later) {
+func (w *walk) tornBytes() (n int64) {
+	for _, s := range w.afterEnd() {
 		n += s.rest.dirtyTo - s.rest.dirtyFrom
 	}
 	return n
