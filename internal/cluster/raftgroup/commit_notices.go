@@ -31,14 +31,10 @@ func (all *commitNotices) canSkip(m *raftpb.Message, later []*raftpb.Message, la
 		return true
 	}
 	n := all.of(m.GetTo())
-	if len(m.GetEntries()) == 0 && m.GetCommit() > n.commit && !n.skipped && m.GetCommit() < last {
-		n.commit = m.GetCommit()
-		n.skipped = true
-		return true
-	}
+	onlyNewCommit := len(m.GetEntries()) == 0 && m.GetCommit() > n.commit
+	n.skipped = onlyNewCommit && !n.skipped && m.GetCommit() < last
 	n.commit = m.GetCommit()
-	n.skipped = false
-	return false
+	return n.skipped
 }
 
 // isSuperseded reports whether the next append to the same follower has all entries of the append m. Raft

@@ -224,11 +224,11 @@ func (q *readQueue) fail(reason error, readers ...Waiter) {
 
 // restartRounds moves the reads of rounds that cannot succeed to a new round.
 func (q *readQueue) restartRounds() {
-	for i := range q.rounds {
-		q.requeue(q.rounds[i].readers, q.rounds[i].began)
+	for _, round := range q.rounds {
+		q.requeue(round.readers, round.began)
 	}
-	for i := range q.asked {
-		q.requeue(q.asked[i].readers, q.asked[i].since)
+	for _, round := range q.asked {
+		q.requeue(round.readers, round.since)
 	}
 	q.rounds = nil
 	q.asked = nil

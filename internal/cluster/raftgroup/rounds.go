@@ -385,10 +385,10 @@ func (r *replica) completeRounds() {
 		if !r.conf.isQuorum(confirms) {
 			continue
 		}
-		for i := range q.asked[:n] {
+		for _, round := range q.asked[:n] {
 			r.host.counters.ReadRoundsOK++
-			r.confirmed(q.asked[i].index, q.asked[i].began, q.asked[i].readers)
-			q.recycle(q.asked[i].readers)
+			r.confirmed(round.index, round.began, round.readers)
+			q.recycle(round.readers)
 		}
 		q.asked = slices.Delete(q.asked, 0, n)
 		return

@@ -54,11 +54,11 @@ func (r *replica) addStats(s *stats.Raft) {
 	s.QueueBytes += int64(q.queueBytes)
 	s.ProposalsPending += len(q.queue) + q.stepped.Len() + q.pending.Len()
 	s.ReadsPending += len(r.reads.unassigned) + len(r.reads.waiting) + len(r.reads.following)
-	for i := range r.reads.rounds {
-		s.ReadsPending += len(r.reads.rounds[i].readers)
+	for _, round := range r.reads.rounds {
+		s.ReadsPending += len(round.readers)
 	}
-	for i := range r.reads.asked {
-		s.ReadsPending += len(r.reads.asked[i].readers)
+	for _, round := range r.reads.asked {
+		s.ReadsPending += len(round.readers)
 	}
 	s.ApplyLag += commit - min(r.applied, commit)
 }

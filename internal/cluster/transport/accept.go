@@ -83,7 +83,7 @@ func (t *Transport) serve(c *conn) {
 		}
 		return
 	}
-	p, refusal := t.admit(c, h)
+	p, refusal := t.admit(h)
 	if refusal != nil {
 		t.sendRefusal(c, h, refusal)
 		return
@@ -231,12 +231,12 @@ func (t *Transport) checkHello(h hello) *RefusedError {
 
 // admit decides whether an incoming connection is accepted, and counts it if so. The peer is nil for nodes
 // outside the cluster.
-func (t *Transport) admit(c *conn, h hello) (*peer, *RefusedError) {
+func (t *Transport) admit(h hello) (*peer, *RefusedError) {
 	if refusal := t.checkHello(h); refusal != nil {
 		return nil, refusal
 	}
 	if nonMember := h.cluster.IsZero(); nonMember {
-		return nil, t.establish(c, h)
+		return nil, t.establish(h)
 	}
 	if t.options.Admit != nil {
 		if err := t.options.Admit(h.from, h.boot); err != nil {
@@ -256,11 +256,11 @@ func (t *Transport) admit(c *conn, h hello) (*peer, *RefusedError) {
 		return nil, refuse(DuplicateID, "a newer process has connected with your node id %s: "+
 			"a copy of the data directory is running; stop one of them", h.from)
 	}
-	return p, t.establish(c, h)
+	return p, t.establish(h)
 }
 
 // establish counts a connection whose handshake is complete, or refuses it if there are too many.
-func (t *Transport) establish(c *conn, h hello) *RefusedError {
+func (t *Transport) establish(h hello) *RefusedError {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	nonMember := h.cluster.IsZero()
@@ -274,10 +274,6 @@ func (t *Transport) establish(c *conn, h hello) *RefusedError {
 			t.nonMemberCalls)
 	}
 	t.countEstablished(h, 1)
-	if !nonMember {
-		c.node = h.from
-	}
-	c.purpose = h.purpose
 	return nil
 }
 

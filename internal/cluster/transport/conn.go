@@ -11,7 +11,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/network"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
 // writePiece is the number of bytes to which one write deadline applies.
@@ -22,9 +21,7 @@ type conn struct {
 	net.Conn          // for reads and writes
 	raw      net.Conn // the TCP connection below TLS
 	t        *Transport
-	node     ring.NodeID // node on the other side; zero: not known yet, or not a member. guarded by t.mu
-	purpose  purpose     // guarded by t.mu
-	proof    *proof      // nil: no secret; set by the handshake, then used by the goroutine that sends or reads a reply
+	proof    *proof // nil: no secret; set by the handshake, then used by the goroutine that sends or reads a reply
 	writing  sync.Mutex
 }
 

@@ -103,10 +103,6 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 	case !h.cluster.IsZero() && a.cluster != h.cluster:
 		return answer{}, fmt.Errorf("%s: a node of another cluster answered", addr)
 	}
-	t.mu.Lock()
-	c.node = a.node
-	c.purpose = what
-	t.mu.Unlock()
 	return a, c.SetDeadline(time.Time{})
 }
 

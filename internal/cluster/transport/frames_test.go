@@ -247,14 +247,18 @@ func TestFrames_ConnectionWithoutTrafficStaysUp(t *testing.T) {
 	}
 }
 
-func TestFrames_DisconnectEndsBothStreams(t *testing.T) {
+func TestFrames_PeerWithoutAnAddressGetsNoneUntilItHasOneAgain(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
 	sendUntilHeard(t, a, z, "hello")
 	sendUntilHeard(t, z, a, "hello")
 	b.set(z.id, "")
-	a.Disconnect(z.id)
+	a.mu.Lock()
+	for c := range a.conns {
+		c.abort()
+	}
+	a.mu.Unlock()
 	a.waitFor(t, "2 down", 1)
 	z.waitFor(t, "1 down", 1)
 	suite.Eventually(t, "no more frames to be taken", func() bool { return !a.Send(z.id, []byte("x")) })

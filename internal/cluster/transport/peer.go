@@ -23,8 +23,7 @@ type peer struct {
 	urgent  queue
 	dialNow chan struct{} // capacity 1: the other side is alive, dial now
 
-	stop  context.CancelFunc // guarded by t.mu; stops run
-	ended chan struct{}      // guarded by t.mu; closed when the last run has ended
+	ended chan struct{} // guarded by t.mu; closed when the last run has ended
 
 	usage usage // only used by run
 

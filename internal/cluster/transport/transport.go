@@ -251,18 +251,15 @@ func (t *Transport) start(node ring.NodeID) *peer {
 		return nil
 	}
 	if p.queue.start(t.limits.OfflineBytes) {
-		ctx, cancel := context.WithCancel(t.ctx)
-		p.stop = cancel
 		before := p.ended
 		ended := make(chan struct{})
 		p.ended = ended
 		t.tasks.Go(func() {
 			defer close(ended)
-			defer cancel()
 			if before != nil {
 				<-before
 			}
-			p.run(ctx)
+			p.run(t.ctx)
 		})
 	}
 	return p
@@ -286,21 +283,6 @@ func (t *Transport) peerLocked(node ring.NodeID) *peer {
 		t.peers[node] = p
 	}
 	return p
-}
-
-// Disconnect closes all connections with a node, for example after its removal. The next Send connects
-// again if Resolve still knows the node.
-func (t *Transport) Disconnect(node ring.NodeID) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if p := t.peers[node]; p != nil && p.stop != nil {
-		p.stop()
-	}
-	for c := range t.conns {
-		if c.node == node && c.purpose != purposeCall {
-			c.abort()
-		}
-	}
 }
 
 // Close closes all connections and waits until no method of the Handler is running. Queued frames are lost.

@@ -30,24 +30,17 @@ const (
 	runMost  = 4  // registers in a run with a rank
 )
 
-func appendZeros(v []byte, n int) []byte {
+// appendRun appends n registers with a rank. Only a run of zeros can be longer than runMost.
+func appendRun(v []byte, n int, rank uint8) []byte {
 	switch {
 	case n == 0:
 		return v
+	case rank > 0:
+		return append(v, 0x80|(rank-1)<<2|byte(n-1))
 	case n <= 64:
 		return append(v, byte(n-1))
 	}
 	return append(v, 0x40|byte((n-1)>>8), byte(n-1))
-}
-
-func appendRun(v []byte, n int, rank uint8) []byte {
-	if rank == 0 {
-		return appendZeros(v, n)
-	}
-	if n == 0 {
-		return v
-	}
-	return append(v, 0x80|(rank-1)<<2|byte(n-1))
 }
 
 // setSparse sets a register of a sparse value to rank if it is lower. It returns a new value, which

@@ -132,7 +132,7 @@ func (s *shard) evacuate(r spanRef) (moved int) {
 	shape := &spanShapes[p.class]
 	var gone [maxBlocks / 64]uint64
 	s.freeBlocks(r, &gone)
-	s.unlink(r, p)
+	s.unlink(p)
 	base := pageRef(uint32(r>>8), int(uint8(r)))
 	for i := uint32(0); i < uint32(p.fresh); i++ {
 		if gone[i>>6]&(1<<(i&63)) == 0 {

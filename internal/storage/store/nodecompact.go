@@ -57,8 +57,7 @@ func (h *heap) leaveSparse(c uint32) {
 		if p.pages == 0 || p.class >= firstRun || p.refs == leaving || !h.sparse(p) {
 			continue
 		}
-		first := m.owner[i*4+3] // see evacuateChunk
-		h.unlink(spanRef(c<<8|uint32(first)), p)
+		h.unlink(p)
 		h.free[p.class] -= uint32(spanShapes[p.class].blocks - p.live)
 		p.refs = leaving
 		h.leaves++

@@ -91,7 +91,7 @@ func (h *heap) allocSmall(class uint8) uint32 {
 	h.free[class]--
 	h.filled += int64(shape.size)
 	if s.live == shape.blocks {
-		h.unlink(r, s)
+		h.unlink(s)
 	}
 	return base + block*(shape.size>>unitShift)
 }
@@ -172,7 +172,7 @@ func (h *heap) releaseSmall(ref uint32, r spanRef, s *span) int64 {
 	}
 	s.live--
 	if s.live == 0 {
-		h.unlink(r, s)
+		h.unlink(s)
 		h.free[s.class] -= uint32(shape.blocks)
 		h.dropSpan(r, s)
 	}
@@ -217,7 +217,7 @@ func (h *heap) link(r spanRef, s *span) {
 	h.partial[s.class] = r
 }
 
-func (h *heap) unlink(r spanRef, s *span) {
+func (h *heap) unlink(s *span) {
 	if s.prev != 0 {
 		h.span(s.prev).next = s.next
 	} else {

@@ -157,11 +157,12 @@ func (t *tree) middle(n node, pos, size int) int {
 	sum := 0
 	for i := range l {
 		next := size + per
-		if i < pos {
-			a, b := n.bounds(t.order, i, i+1)
-			next = b - a + per
-		} else if i > pos {
-			a, b := n.bounds(t.order, i-1, i)
+		if i != pos {
+			old := i // the element's place without the new one
+			if i > pos {
+				old--
+			}
+			a, b := n.bounds(t.order, old, old+1)
 			next = b - a + per
 		}
 		if i > 0 && 2*sum+next > total {

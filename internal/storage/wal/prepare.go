@@ -42,8 +42,6 @@ func (l *Log) wakePreparer() {
 
 // prepare is the goroutine that keeps segments ready.
 func (l *Log) prepare() {
-	retry := time.NewTimer(spaceRetry)
-	defer retry.Stop()
 	for {
 		worked, err := l.prepareStep()
 		if err != nil {
@@ -52,14 +50,13 @@ func (l *Log) prepare() {
 		if worked && !l.stopping() {
 			continue
 		}
-		retry.Reset(spaceRetry)
-		timer := retry.C
-		if !l.lacksSpace() {
-			timer = nil
+		var retry <-chan time.Time
+		if l.lacksSpace() {
+			retry = time.After(spaceRetry)
 		}
 		select {
 		case <-l.prepareWake:
-		case <-timer:
+		case <-retry:
 		case <-l.stop:
 			return
 		case <-l.failed:
