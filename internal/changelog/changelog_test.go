@@ -203,7 +203,7 @@ func TestTransaction_HasEachFlushOnceBetweenTheCommandsOfAllParts(t *testing.T) 
 		got += fmt.Sprintf("%s ", c.Args[0])
 	}
 	if got != "a b flush c d " || err != nil {
-		t.Error(got, err)
+		t.Errorf("Commands() = %q, %v, want a b flush c d", got, err)
 	}
 }
 
@@ -225,7 +225,7 @@ func TestFile_ReturnsItsPageOrReportsDamage(t *testing.T) {
 		return page, err
 	}
 	if page, err := read(file); err != nil || !reflect.DeepEqual(page, samplePage) {
-		t.Errorf("%+v, %v", page, err)
+		t.Errorf("ReadBlock() = %+v, %v, want %+v", page, err, samplePage)
 	}
 	for at := range file {
 		flipped := bytes.Clone(file)
@@ -256,7 +256,7 @@ func TestLineage_RefusesACursorAfterAFork(t *testing.T) {
 		{Index: 20, Timeline: 7}: false, {Index: 15, Timeline: 9}: false, {Index: 15}: true,
 	} {
 		if err := l.Check(c); (err == nil) != valid {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("Check(%+v) = %v, want valid = %v", c, err, valid)
 		}
 	}
 	for i := range maxBranches - 1 {
@@ -270,7 +270,7 @@ func TestLineage_RefusesACursorAfterAFork(t *testing.T) {
 func TestFileName_RoundTrips(t *testing.T) {
 	for _, want := range []FileName{{3, 17, 0, 0}, {0, 0, 905, 1766080012345}} {
 		if got, ok := ParseFileName(want.String()); !ok || got != want {
-			t.Errorf("%s: %+v, %v", want, got, ok)
+			t.Errorf("ParseFileName(%q) = %+v, %v, want the same fields", want.String(), got, ok)
 		}
 		if _, ok := ParseFileName(want.String() + ".tmp"); ok {
 			t.Errorf("%s.tmp is accepted", want)

@@ -35,7 +35,7 @@
 //     then attempts continue until the caller's deadline.
 //   - A topology that is older than the latest known leader does not replace that leader.
 //
-// The package has no goroutines, locks, sockets, clocks or random sources: the present time and random
+// The package has no goroutines, locks, sockets, clocks or random sources: the current time and random
 // numbers are arguments. Only [Partition.Leader], [Partition.Pick], [Partition.Elsewhere] and
 // [CrossPartitionScripts] are safe for concurrent use.
 package retry

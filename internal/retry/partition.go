@@ -124,7 +124,7 @@ func Any[N any](nodes []*N, random uint64, health func(*N) Health) *N {
 }
 
 // Redirect records that a node has redirected the client to another leader, named. named is nil if the node
-// does not know the leader. elsewhere means that there is another node to try at once; changed means that
+// does not know the leader. elsewhere means that there is another node to try immediately; changed means that
 // the known leader has changed.
 func (p *Partition[N]) Redirect(from, named *N) (elsewhere, changed bool) {
 	switch leader := p.leader.Load(); {

@@ -79,7 +79,7 @@ func TestPick_ChoosesTheNodeToAsk(t *testing.T) {
 				n := p.Pick(c.relaxed, &rotation, random(uint64(i)<<59), (*peer).how)
 				got[n.String()] = true
 				if !slices.Contains(c.want, n.String()) {
-					t.Fatalf("%v", n)
+					t.Fatalf("Pick() = %v, want one of %v", n, c.want)
 				}
 			}
 			if len(got) != len(c.want) {
@@ -89,7 +89,7 @@ func TestPick_ChoosesTheNodeToAsk(t *testing.T) {
 	}
 }
 
-func TestPick_ReplicasAreAskedInTurnWhileNobodyLeads(t *testing.T) {
+func TestPick_RotatesThroughReplicasWithoutALeader(t *testing.T) {
 	a, b, c := peers()
 	var p Partition[peer]
 	p.Set(nil, 0, []*peer{a, b, c}, nil)
@@ -109,13 +109,13 @@ func TestPick_AnyIsOneThatIsWellOrElseOneThatIsThere(t *testing.T) {
 	b.health = Silent
 	for i := range uint64(8) {
 		if n := Any([]*peer{a, nil, b, c}, i<<61, (*peer).how); n != c {
-			t.Errorf("%v", n)
+			t.Errorf("Any() = %v, want the healthy node %v", n, c)
 		}
 		if n := Any([]*peer{nil, a}, i<<61, (*peer).how); n != a {
-			t.Errorf("%v", n)
+			t.Errorf("Any() = %v, want the only node %v", n, a)
 		}
 		if n := Any(nil, i<<61, (*peer).how); n != nil {
-			t.Errorf("%v", n)
+			t.Errorf("Any() without nodes = %v, want nil", n)
 		}
 	}
 }

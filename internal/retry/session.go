@@ -102,7 +102,7 @@ type Clock struct {
 	At time.Time // when the hello arrived
 }
 
-// Read returns the server's present time in unix ms, assuming that both clocks run at the same speed. It
+// Read returns the server's current time in unix ms, assuming that both clocks run at the same speed. It
 // returns 0 if the server's time is unknown.
 func (c Clock) Read(now time.Time) uint64 {
 	if c.Ms == 0 {

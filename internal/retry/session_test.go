@@ -56,7 +56,7 @@ func TestSession_AcknowledgedIsEverythingUpToTheFirstOutstandingWrite(t *testing
 	})
 }
 
-func TestSession_IsAsOldAsTheServersClockSays(t *testing.T) {
+func TestSession_GetsItsAgeFromTheServersClock(t *testing.T) {
 	told := time.Unix(5000, 0)
 	now := told.Add(1500 * time.Millisecond)
 	for _, c := range []struct {
@@ -109,7 +109,7 @@ func TestSession_ClockNeedsResyncWhenAYoungSessionIsRefusedAndItsTimeIsOld(t *te
 	} {
 		now := born.Add(c.session)
 		if got := (Clock{At: now.Add(-c.clock)}).NeedsResync(s, ages, now); got != c.want {
-			t.Errorf("%s: %v", c.name, got)
+			t.Errorf("%s: NeedsResync() = %v, want %v", c.name, got, c.want)
 		}
 	}
 }

@@ -90,7 +90,7 @@ type Decision struct {
 }
 
 // Next decides about the next attempt from the result of the last one. elsewhere is for NOT_LEADER and
-// means that there is another node to try at once, see [Partition.Redirect]. hint is the pause that the
+// means that there is another node to try immediately, see [Partition.Redirect]. hint is the pause that the
 // server has requested, or 0.
 func (s *State) Next(elsewhere bool, hint time.Duration, random uint64) Decision {
 	if s.Outcome != Replied {

@@ -197,7 +197,7 @@ func TestRetry_UnknownOutcomesAndExpiredSessionsEnd(t *testing.T) {
 		}
 	}
 	if l := s.Next(false, 0, 0); l.Renew != Plain || !l.Again {
-		t.Errorf("%+v", l)
+		t.Errorf("Next() = %+v, want another attempt without a session", l)
 	}
 }
 

@@ -133,14 +133,14 @@ func (b *Borders) addWide(h *histogram, r wideRequests) {
 	}
 }
 
-// Window has the requests of the present period and of some before it.
+// Window has the requests of the current period and of some before it.
 type Window struct {
 	Length time.Duration
 	narrow []int64 // sums over the buckets below the index; nil: no request
 	wide   []wideRequests
 }
 
-// Window returns the requests of the present period and of so many before it, at most Minute.
+// Window returns the requests of the current period and of so many before it, at most Minute.
 func (b *Borders) Window(now time.Duration, periods int) Window {
 	w := Window{Length: time.Duration(periods)*b.length + now%b.length}
 	b.mu.Lock()

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// Minute is the number of periods that a Meter remembers, in addition to the present one.
+	// Minute is the number of periods that a Meter remembers, in addition to the current one.
 	Minute = int(time.Minute / Period)
 	// MaxListed is the length of a list of kinds of requests.
 	MaxListed = 10
@@ -24,7 +24,7 @@ const (
 // and the patterns of the keys. It is safe for concurrent use. The zero value is ready.
 type Meter struct {
 	mu      sync.Mutex
-	periods [Minute + 1]period // guarded by mu; the present one first
+	periods [Minute + 1]period // guarded by mu; the current one first
 }
 
 type period struct {
@@ -46,7 +46,7 @@ func (m *Meter) EndPeriod(totals stats.TransactionCounts) {
 	m.periods[0] = period{before: totals}
 }
 
-// Recent returns the part of totals that belongs to the present period and to so many before it, at most Minute.
+// Recent returns the part of totals that belongs to the current period and to so many before it, at most Minute.
 func (m *Meter) Recent(totals stats.TransactionCounts, periods int) stats.TransactionCounts {
 	m.mu.Lock()
 	defer m.mu.Unlock()

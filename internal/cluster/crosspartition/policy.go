@@ -20,7 +20,7 @@ type Policy struct {
 
 // Observe takes the writes of all nodes in one period, and returns whether the leaders should
 // be together. That begins when a quarter of the writes have crossed partitions for a minute, and ends
-// after ten minutes below 5 %. A period without writes counts as 0 %. together is the present state.
+// after ten minutes below 5 %. A period without writes counts as 0 %. together is the current state.
 func (p *Policy) Observe(together bool, across, within uint64) bool {
 	switch share := float64(across) / float64(max(across+within, 1)); {
 	case share >= togetherShare:

@@ -8,7 +8,7 @@
 // request, which might itself wait for the locks that a FINISH releases. A request for this node goes straight
 // to the Handler.
 //
-// Start sends at once, so requests to one node arrive in the order of their starts, unless frames are
+// Start sends immediately, so requests to one node arrive in the order of their starts, unless frames are
 // lost. Wait repeats a request that has no answer, or whose receiver does not lead the partition. So
 // every request must be idempotent.
 //

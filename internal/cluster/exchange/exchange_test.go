@@ -46,11 +46,11 @@ func TestCall_IsRepeatedUntilItHasAFinalAnswer(t *testing.T) {
 		})
 		request := Request{Kind: Fetch, Partition: 7, Body: []byte{9}}
 		if body, err := x.Start(request).Wait(t.Context()); err != nil || !slices.Equal(body, []byte{9, byte(Fetch), 7}) {
-			t.Fatal(body, err)
+			t.Fatalf("Wait() = %v, %v, want the body, kind and partition of the request", body, err)
 		}
 		_, err := x.Start(request).Wait(t.Context())
 		if refusal, ok := errors.AsType[*wire.Error](err); !ok || refusal.Status != wire.TooLarge || len(x.calls) > 0 {
-			t.Fatal(err, x.calls)
+			t.Fatalf("Wait() = %v with the open calls %v, want TooLarge and no open call", err, x.calls)
 		}
 	})
 }

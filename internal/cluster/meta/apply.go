@@ -16,7 +16,7 @@ const (
 	RemovedNode       // the node was removed and cannot come back under its id
 	Conflict          // conflicts with another node
 	WrongCluster      // the command is for another cluster
-	NotNow            // not allowed in the present state
+	NotNow            // not allowed in the current state
 	Stale             // based on a state that has changed since
 	LimitReached      // exceeds a limit in limits.go
 )

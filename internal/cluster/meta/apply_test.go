@@ -186,7 +186,7 @@ func TestApply_TargetsChangeOneReplicaAtATime(t *testing.T) {
 	stale.Groups[0].Revision--
 	both := &SetTargets{append(m.target(2, r(0, 1), r(3, 2)).Groups, stale.Groups...)}
 	if got := m.do(t, both); got.Code != OK || !strings.HasPrefix(got.Text, "1 of 2 groups were not changed") || len(m.Group(2).Target) != 2 {
-		t.Fatalf("%+v", got)
+		t.Fatalf("SetTargets with one stale group = %+v, want OK with only the other group changed", got)
 	}
 	m.must(t, &Drain{nodeID(4)})
 	m.converge(t)
@@ -201,7 +201,7 @@ func TestApply_ReportsThatAreOlderHaveNoEffect(t *testing.T) {
 	m.must(t, &Report{[]GroupReport{{1, 4, two[:1]}}})
 	m.must(t, &Report{[]GroupReport{{1, 5, two[:1]}}})
 	if got := m.Group(1); len(got.Actual) != 2 || got.ActualIndex != 5 || got.NextID != 3 {
-		t.Fatalf("%+v", got)
+		t.Fatalf("after outdated reports the placement is %+v, want 2 replicas at index 5 and NextID 3", got)
 	}
 	m.refused(t, Invalid, &Report{[]GroupReport{{2, 9, two}}})
 	m.refused(t, Invalid, &Report{[]GroupReport{{1, 9, nil}}})
@@ -221,7 +221,7 @@ func TestApply_ReplicaLeftBehindDoesNotReturnUnderItsID(t *testing.T) {
 	m.must(t, m.target(1, r0))
 	m.must(t, &Report{[]GroupReport{{1, 5, []Replica{r1}}}})
 	if got := m.Group(1); len(got.Target) != 1 || got.Target[0] != (Replica{nodeID(0), 3, Voter}) || got.NextID != 4 || got.Revision != m.Index {
-		t.Fatalf("%+v", got)
+		t.Fatalf("after the report the placement is %+v, want a target with the new id 3 and NextID 4", got)
 	}
 }
 
@@ -234,7 +234,7 @@ func TestApply_ChangesSettings(t *testing.T) {
 	m.must(t, &SetSetting{"c", ""})
 	m.must(t, &SetSetting{"d", ""})
 	if fmt.Sprint(m.Settings) != "[{a 1} {b 2}]" || m.Setting("b") != "2" || m.Setting("c") != "" {
-		t.Fatalf("%v", m.Settings)
+		t.Fatalf("the settings are %v, want [{a 1} {b 2}]", m.Settings)
 	}
 	m.refused(t, Invalid, &SetSetting{"", "1"})
 	m.refused(t, Invalid, &SetSetting{"a", strings.Repeat("x", maxSettingValue+1)})
@@ -251,7 +251,7 @@ func TestApply_ChangesSettings(t *testing.T) {
 	m.must(t, &Pause{})
 	m.must(t, &RequestRebalance{})
 	if m.UsersDoc == "" || m.Replicas != 5 || !m.Paused || m.RebalanceMs != m.TimestampMs {
-		t.Fatalf("%+v", m.State)
+		t.Fatalf("the state is %+v, want users, 5 replicas, a pause and the time of the rebalance", m.State)
 	}
 	m.must(t, &Resume{})
 }
@@ -332,7 +332,7 @@ func TestApply_WhatIsNotUnderstoodHaltsAndChangesNothing(t *testing.T) {
 	} {
 		before := string(m.Encode())
 		if _, err := m.Apply(m.Index+1, m.TimestampMs+1, []byte(command)); !errors.Is(err, ErrNotUnderstood) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Apply() = %v, want ErrNotUnderstood", name, err)
 		}
 		if string(m.Encode()) != before {
 			t.Errorf("%s: it changed the state", name)

@@ -128,7 +128,7 @@ func TestCodec_EveryOpHasACommand(t *testing.T) {
 		id := RequestID{1}
 		gotID, got, err := DecodeCommand(mustEncode(id, op))
 		if err != nil || gotID != id || !reflect.DeepEqual(got, op) {
-			t.Fatalf("%s: %v %+v (%v)", kind, gotID, got, err)
+			t.Fatalf("%s: DecodeCommand() = %v, %+v, %v, want %v, %+v", kind, gotID, got, err, id, op)
 		}
 	}
 }

@@ -6,7 +6,7 @@
 //
 //   - State with its method Apply executes the commands of the log. Encode and Decode convert it to and
 //     from a snapshot.
-//   - Plan is the controller. It compares the desired state with the present state, and returns commands
+//   - Plan is the controller. It compares the desired state with the current state, and returns commands
 //     that reduce the difference. The leader of the meta group calls it.
 //   - JudgeSplits is the policy of automatic splits, which Plan follows (splitpolicy.go).
 //   - Moves lists the running moves for people.

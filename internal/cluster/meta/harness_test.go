@@ -61,7 +61,7 @@ func (m *machine) do(t tb, op Op) Result {
 	t.Helper()
 	command, err := EncodeCommand(m.requestID(), op)
 	if err != nil {
-		t.Fatalf("%v", err)
+		t.Fatalf("EncodeCommand(%s) failed: %v", op.Type(), err)
 	}
 	return m.apply(t, command)
 }
@@ -106,7 +106,7 @@ func visiblePart(s *State) string {
 func (m *machine) must(t tb, op Op) {
 	t.Helper()
 	if r := m.do(t, op); r.Code != OK {
-		t.Fatalf("%s: %v: %s", op.Type(), r.Code, r.Text)
+		t.Fatalf("Apply(%s) = %v (%q), want ok", op.Type(), r.Code, r.Text)
 	}
 }
 

@@ -18,7 +18,7 @@ type Library struct {
 // SetLibraries replaces all libraries, if they are still those that the proposer has seen. The
 // proposer must check the code.
 type SetLibraries struct {
-	Seen      uint64    `json:"seen"`      // revision of the present libraries; 0: there were never any
+	Seen      uint64    `json:"seen"`      // revision of the current libraries; 0: there were never any
 	Libraries []Library `json:"libraries"` // ascending by name
 	// Replayed is set if they are those of a standby's source. A standby takes no others.
 	Replayed bool `json:"replayed,omitempty"`

@@ -317,7 +317,7 @@ func (c *Undrain) apply(s *State) (bool, Result) {
 }
 
 // Remove moves all replicas away from a node and then removes it for ever. Force is for a node that will
-// not come back: it is removed at once, and its replicas are replaced by new ones.
+// not come back: it is removed immediately, and its replicas are replaced by new ones.
 type Remove struct {
 	Node  ring.NodeID `json:"node"`
 	Force bool        `json:"force"`

@@ -43,10 +43,10 @@ func TestAddress_LeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress(t *testi
 		do(op)
 	}
 	if r := do(&UpdateMember{Node: now}); r.Code != OK {
-		t.Errorf("%v %s", r.Code, r.Text)
+		t.Errorf("UpdateMember with the new address = %v (%q), want ok", r.Code, r.Text)
 	}
 	if m := s.Member(was.ID); m.PeerAddr != now.PeerAddr || !m.Up() || !now.Is(m) {
-		t.Errorf("%+v", m)
+		t.Errorf("the member is %+v, want it up at %s", m, now.PeerAddr)
 	}
 	again := now
 	again.Boot++

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-func TestNameOf_TellsAllMembersApart(t *testing.T) {
+func TestNameOf_IsUniqueForEachMember(t *testing.T) {
 	member := func(id byte, name, addr string) Member {
 		return Member{ID: ring.NodeID{0x3f, id}, Name: name, Addr: addr}
 	}

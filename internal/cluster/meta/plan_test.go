@@ -150,7 +150,7 @@ func TestPlan_DeadNodeIsReplacedAfterTheGraceAndNotBefore(t *testing.T) {
 
 // The wall clock of the node that leads is set forward, or is ahead of that of the one that led before it: nobody is taken for
 // dead who has only just gone.
-func TestPlan_ClockThatIsSetForwardMakesNobodyDead(t *testing.T) {
+func TestPlan_ClockJumpForwardMakesNoNodeDead(t *testing.T) {
 	s := grow(t, seeded(1), 5, 10, 3)
 	s.graceMs = 600_000
 	s.up[nodeID(3)] = false
@@ -172,7 +172,7 @@ func TestPlan_ClockThatIsSetForwardMakesNobodyDead(t *testing.T) {
 	}
 }
 
-func TestPlan_RemovingByForceReplacesAtOnceAndEvenWhenPaused(t *testing.T) {
+func TestPlan_ForcedRemovalReplacesImmediatelyEvenWhenPaused(t *testing.T) {
 	s := grow(t, seeded(1), 5, 10, 3)
 	s.graceMs = 1 << 40
 	id := nodeID(3)
@@ -253,7 +253,7 @@ func TestController_NeverCostsAGroupItsMajority(t *testing.T) {
 	}
 }
 
-func TestPlan_ReplicasThatNobodyCanReplaceAreKept(t *testing.T) {
+func TestPlan_ReplicasWithoutAReplacementAreKept(t *testing.T) {
 	s := grow(t, seeded(1), 3, 6, 3)
 	id := nodeID(1)
 	s.up[id] = false
@@ -356,15 +356,15 @@ func TestController_KeepsTrackOfWhoIsUp(t *testing.T) {
 	}
 	v.Alive[nodeID(1)] = false
 	if d := Plan(s.State, v); !reflect.DeepEqual(d.Commands, []Op{&MarkDown{nodeID(1), describe(1).Boot}}) {
-		t.Fatalf("%v", d.Commands)
+		t.Fatalf("Plan() with a silent node = %v, want only MarkDown", d.Commands)
 	}
 	s.must(t, &MarkDown{nodeID(1), describe(1).Boot})
 	if d := Plan(s.State, v); len(d.Commands) != 0 {
-		t.Fatalf("%v", d.Commands)
+		t.Fatalf("Plan() after MarkDown = %v, want no command", d.Commands)
 	}
 	v.Alive[nodeID(1)] = true
 	if d := Plan(s.State, v); !reflect.DeepEqual(d.Commands, []Op{&MarkUp{nodeID(1), describe(1).Boot}}) {
-		t.Fatalf("%v", d.Commands)
+		t.Fatalf("Plan() after the node's return = %v, want only MarkUp", d.Commands)
 	}
 }
 
@@ -390,7 +390,7 @@ func TestPlan_MovesShowHowFarTheyAre(t *testing.T) {
 	m.join(t, 1)
 	m.converge(t)
 	if got := Moves(m.State); len(got) != 0 {
-		t.Fatalf("%v", got)
+		t.Fatalf("Moves() of a converged cluster = %v, want none", got)
 	}
 	r0 := Replica{nodeID(0), 1, Voter}
 	r1 := Replica{nodeID(1), 2, Voter}
@@ -398,7 +398,7 @@ func TestPlan_MovesShowHowFarTheyAre(t *testing.T) {
 	want := func(step Step, from, to ring.NodeID) {
 		t.Helper()
 		if got := Moves(m.State); len(got) != 1 || got[0] != (Move{1, from, to, step}) {
-			t.Fatalf("%v", got)
+			t.Fatalf("Moves() = %v, want only %v", got, Move{1, from, to, step})
 		}
 	}
 	want(Adding, nodeID(0), nodeID(1))
@@ -408,7 +408,7 @@ func TestPlan_MovesShowHowFarTheyAre(t *testing.T) {
 	want(Removing, nodeID(0), ring.NodeID{})
 	m.must(t, &Report{[]GroupReport{{2, 7, []Replica{r1}}}})
 	if got := Moves(m.State); len(got) != 0 {
-		t.Fatalf("%v", got)
+		t.Fatalf("Moves() after the last report = %v, want none", got)
 	}
 }
 
@@ -478,7 +478,7 @@ func TestPlan_MoveThatHasBecomePointlessIsTakenBack(t *testing.T) {
 			s.control()
 		}
 		if m := Moves(s.State)[0]; m.To != to || m.From != nodeID(1) {
-			t.Fatalf("%+v", m)
+			t.Fatalf("the first move is %+v, want one from %v to %v", m, nodeID(1), to)
 		}
 		happens(s, to)
 		s.run(100)
@@ -536,7 +536,7 @@ func TestPlan_WhatHealsComesBeforeWhatTidies(t *testing.T) {
 	s.converged()
 }
 
-func TestPlan_WhatIsLostForeverIsDroppedEvenWhenNobodyCanTakeItsPlaceYet(t *testing.T) {
+func TestPlan_PermanentlyLostReplicaIsDroppedWithoutAReplacement(t *testing.T) {
 	s := growInOneZone(t, 4, 8, 3)
 	s.graceMs = 1 << 40
 	s.up[nodeID(2)] = false

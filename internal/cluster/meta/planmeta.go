@@ -65,7 +65,7 @@ func (p *planner) setVoters(voters []Replica) {
 	}
 }
 
-// desiredMetaVoters returns the nodes that should be voters: different zones first, then present
+// desiredMetaVoters returns the nodes that should be voters: different zones first, then current
 // voters. A node can become a voter only if it is up and its learner has caught up. want is the
 // final number of voters. It counts dead members too, so that their death does not shrink the group.
 func (p *planner) desiredMetaVoters(now []Replica) (desired []ring.NodeID, want int) {

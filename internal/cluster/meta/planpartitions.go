@@ -105,7 +105,7 @@ func (p *planner) possibleSteps(desired [][]ring.NodeID) (moves, reorders []move
 }
 
 // mayReorder reports whether a partition without a move may get another preferred leader, because its
-// replicas are on the right nodes, or because the present preferred leader is on a node that should have no
+// replicas are on the right nodes, or because the current preferred leader is on a node that should have no
 // replicas. While replicas cannot move to the desired nodes, the order of the others is not meaningful, and
 // would change with every call.
 func (p *planner) mayReorder(from []Replica, desired []ring.NodeID) bool {
@@ -126,7 +126,7 @@ func (p *planner) setTarget(group int, target []Replica) {
 
 // targetObsolete reports whether a group is moving to a target that is no longer useful: the node of the new
 // replica has died or is being drained, or so many nodes have died that the target would have no majority,
-// while the present voters have one.
+// while the current voters have one.
 func (p *planner) targetObsolete(pl *Placement) bool {
 	losesMajority := p.majority(pl.Actual) && !p.majority(pl.Target)
 	for _, r := range votersOf(pl.Target) {

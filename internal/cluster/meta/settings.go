@@ -168,7 +168,7 @@ func (c *SetReplicas) apply(s *State) (bool, Result) {
 	return changed, Result{}
 }
 
-// RequestRebalance makes the controller check the placement at once, and every leader of a group transfer
+// RequestRebalance makes the controller check the placement now, and every leader of a group transfer
 // the leadership to its preferred replica. It is not necessary for the balance, because the controller also
 // works without it.
 type RequestRebalance struct{}

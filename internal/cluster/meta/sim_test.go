@@ -152,13 +152,13 @@ func (s *sim) drive(group uint64) {
 // nextConfig returns the configuration that follows, nil if the target is reached or cannot be got nearer to now.
 func (s *sim) nextConfig(g *simGroup) []Replica {
 	target := g.seen.Target
-	// Learners first: whoever is not there at all.
+	// Learners first: the replicas that are missing.
 	for _, r := range target {
 		if !hasReplica(g.config, r) {
 			return append(slices.Clone(g.config), Replica{r.Node, r.ID, Learner})
 		}
 	}
-	// Then all at once, when those that are to vote are up and have had time to catch up.
+	// Then all roles in one change, when the future voters are up and have had time to catch up.
 	if sameReplicas(g.config, target) || !s.live(target) {
 		return nil
 	}
@@ -237,7 +237,7 @@ func (s *sim) checkConverged() {
 		}
 	}
 	if slices.ContainsFunc(members, func(m ring.Member) bool { return !s.up[m.ID] }) {
-		return // somebody's return is being waited for
+		return // waiting for a node to return
 	}
 	present := make([][]ring.NodeID, len(s.Placements))
 	for i := range s.Placements {
@@ -392,7 +392,7 @@ func (s *sim) lostGroup() bool {
 func (s *sim) event() {
 	id := s.Members[s.draw(len(s.Members))].ID
 	if !s.live(s.groups[0].config) {
-		s.up[id] = !s.Tombstoned(id) // nothing can be asked; somebody returns
+		s.up[id] = !s.Tombstoned(id) // no progress is possible until a node returns
 		return
 	}
 	switch s.draw(14) {

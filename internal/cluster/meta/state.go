@@ -47,7 +47,7 @@ const (
 	Active   MemberState = iota // has replicas
 	Draining                    // its replicas are being moved away; it stays a member
 	Leaving                     // its replicas are being moved away; then it is removed
-	Removed                     // removed by force: its replicas are replaced at once, its id is already a tombstone
+	Removed                     // removed by force: its replicas are replaced immediately, its id is already a tombstone
 )
 
 var memberStates = []string{"active", "draining", "leaving", "removed"}
@@ -128,7 +128,7 @@ type Replica struct {
 	Role Role        `json:"role"`
 }
 
-// Placement contains the desired and the present replicas of a group.
+// Placement contains the desired and the current replicas of a group.
 type Placement struct {
 	// Target contains the desired replicas, with the preferred leader first. The replicas of a partition
 	// are all voters. Those of the meta group are voters and learners, and their order has no meaning.

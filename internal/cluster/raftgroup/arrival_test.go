@@ -39,10 +39,10 @@ func TestSnapshot_IsRecordedWithItsCommitIndex(t *testing.T) {
 	b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
 	b.work()
 	if len(b.records) != 2 || b.records[0].Type != RecordReset || b.records[1].Type != RecordState {
-		t.Fatalf("%+v", b.records)
+		t.Fatalf("the records are %+v, want a reset and then a hard state", b.records)
 	}
 	if h, err := decodeHardState(&b.records[1]); err != nil || h.Commit != 50 {
-		t.Errorf("%+v, %v", h, err)
+		t.Errorf("decodeHardState() = %+v, %v, want the commit index 50", h, err)
 	}
 }
 

@@ -27,7 +27,7 @@ func candidate(t *testing.T) *byHand {
 // TestCandidate_ReplicaAsksForVotesOnceItsOwnIsOnDisk: those of others are enough to lead by. Should
 // it crash before its own is on disk, it would not know that it had led in that term. It could
 // be elected in it once more, by a voter that has heard nothing of it since, and append other
-// entries under the same indexes and the same term; whoever has the first ones would
+// entries under the same indexes and the same term; a replica with the first ones would
 // acknowledge these as the same.
 func TestCandidate_ReplicaAsksForVotesOnceItsOwnIsOnDisk(t *testing.T) {
 	b := candidate(t)
@@ -73,9 +73,9 @@ func TestCandidate_WhoDoesNotStandAnyMoreAsksForNoVotes(t *testing.T) {
 	}
 }
 
-// TestCandidate_ReplicaThatHearsNobodyKeepsItsTerm: it asks first whether it could win. With a higher term, one that was cut off for a while would
+// TestCandidate_IsolatedReplicaKeepsItsTerm: it asks first whether it could win. With a higher term, one that was cut off for a while would
 // make a leader step down that serves everybody else.
-func TestCandidate_ReplicaThatHearsNobodyKeepsItsTerm(t *testing.T) {
+func TestCandidate_IsolatedReplicaKeepsItsTerm(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.status().Term
 	for range 100 {

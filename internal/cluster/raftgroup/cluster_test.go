@@ -14,7 +14,7 @@ func TestGroup_ProposalIsAnsweredWhenItIsAppliedEverywhereItCounts(t *testing.T)
 	o := w.witness.put(w.mustLead(), "k", 10)
 	w.run(300)
 	if !o.over || o.err != nil {
-		t.Fatalf("%+v", o)
+		t.Fatalf("the outcome is %+v, want a success", o)
 	}
 	w.quiesce()
 	for _, n := range w.nodes {

@@ -39,7 +39,7 @@ func (all *commitNotices) canSkip(m *raftpb.Message, later []*raftpb.Message, la
 
 // isSuperseded reports whether the next append to the same follower has all entries of the append m. Raft
 // repeats its probe, of up to maxMessageBytes, for each answer to a heartbeat. And a follower that was paused
-// answers all heartbeats of that time at once.
+// answers all heartbeats of that time in one burst.
 func isSuperseded(m *raftpb.Message, later []*raftpb.Message) bool {
 	for _, next := range later {
 		if next.GetType() == raftpb.MsgApp && next.GetTo() == m.GetTo() && next.GetTerm() == m.GetTerm() {

@@ -89,7 +89,7 @@
 // [Loop] owns one goroutine, the only one that uses its Host. During a long apply, a new goroutine takes its
 // place, and the old one only finishes its [Batch], the committed entries of one group. Run returns when all these
 // goroutines are done. The loop waits for nothing but the log: while its queue is full, while it prepares a
-// segment, and for the writes and fsyncs that a weak policy needs at once.
+// segment, and for the writes and fsyncs that a weak policy needs immediately.
 //
 // The only lock is that of the [Inbox]. Nothing outside is called while it is held, so a caller may hold its
 // own locks, except around DoAndWait and Receive, which wait for the loop.

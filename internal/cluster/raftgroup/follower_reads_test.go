@@ -102,7 +102,7 @@ func TestFollowerRead_NodeAsksALeaderOnceForAllGroups(t *testing.T) {
 	other := commitIs(1)
 	other.group = c.Group
 	if b.hearRound(2, b.question(), true, commitIs(1), other); !here.done || !there.done {
-		t.Errorf("%+v, %+v", here, there)
+		t.Errorf("the reads of the two groups are %+v and %+v, want both done", here, there)
 	}
 }
 
@@ -223,7 +223,7 @@ func TestFollowerRead_LeaderNeverAnswersWithoutAMajority(t *testing.T) {
 		b := leaderOf(t, voters(3))
 		b.r.conf = conf
 		if e := b.answerTo(2, b.status().Term, 1); e.index != 0 {
-			t.Errorf("%s: %+v", name, e)
+			t.Errorf("%s: the answer is %+v, want a refusal (index 0)", name, e)
 		}
 	}
 

@@ -6,7 +6,7 @@ package raftgroup
 // groupCommit decides whether new proposals wait until the running sync of the node's own log has ended.
 //
 // Records that are appended now cannot become durable before the next sync anyway. If the node proposes all
-// of them at once after the present sync, each group sends one message to each follower, and each follower
+// of them together after the current sync, each group sends one message to each follower, and each follower
 // does one append. Otherwise there would be several messages and appends. With many writers this is most of
 // the cost of a write. The price is that the followers get the proposals slightly later. A few writers
 // would notice this delay, so they do not wait.

@@ -84,7 +84,7 @@ func TestHandOver_ReadThatWaitsForTheNextLeaderDoesNotWaitForEver(t *testing.T) 
 	}
 }
 
-func TestHandOver_LeadershipThatIsLostOtherwiseFailsItsReadsAtOnce(t *testing.T) {
+func TestHandOver_LeadershipLostWithoutATransferFailsReadsImmediately(t *testing.T) {
 	for _, lease := range []bool{false, true} {
 		b, _, read, _ := handedOver(t, false, lease)
 		if !errors.Is(read.err, ErrNotLeader) {

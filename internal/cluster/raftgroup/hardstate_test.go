@@ -30,11 +30,11 @@ func TestHardState_RecordedTermNeverGoesBackForAGroupThatBeginsWithASnapshot(t *
 	}
 }
 
-// TestHardState_EntryOnDiskTellsOfTheConfigurationThatItWasAppendedIn: a founder takes others in
+// TestHardState_EntryOnDiskImpliesTheConfigurationInWhichItWasAppended: a founder takes others in
 // one step after the other, each of which has been committed when the next is made. Should
 // it come up with the configuration before, it could elect itself without those who have a
 // majority by then.
-func TestHardState_EntryOnDiskTellsOfTheConfigurationThatItWasAppendedIn(t *testing.T) {
+func TestHardState_EntryOnDiskImpliesTheConfigurationInWhichItWasAppended(t *testing.T) {
 	b := newByHand(t, voters(1), func(c *RaftConfig) { c.Campaign = true })
 	propose := func() {
 		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})

@@ -62,7 +62,7 @@ type randomHistory struct {
 var events = []func(w *world, n *node){
 	func(w *world, n *node) { w.blink(n, w.rng.IntN(1500)) },
 	func(w *world, n *node) { w.blink(n, 0) },
-	func(w *world, n *node) { // all crash at once
+	func(w *world, n *node) { // all crash at the same time
 		if w.rng.IntN(4) == 0 {
 			for _, n := range w.nodes {
 				w.blink(n, 0)

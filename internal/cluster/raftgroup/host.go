@@ -48,7 +48,7 @@ type Host struct {
 	failed   error // error that every later Work returns
 }
 
-// NewHost returns a host without groups. nowMs is the present time.
+// NewHost returns a host without groups. nowMs is the current time.
 func NewHost(o Options, nowMs int64) *Host {
 	o.setDefaults()
 	h := &Host{
@@ -71,7 +71,7 @@ const MaxTicks = 3
 // one election timeout. So after a confirmed round, no other leader can be elected for that time.
 //
 // The lease counts from before the round was sent. It is shorter than the election timeout for three
-// reasons: a voter may catch up on several ticks after a pause, its next tick may come at once, and clocks
+// reasons: a voter may catch up on several ticks after a pause, its next tick may come immediately, and clocks
 // may run at different speeds (10 %).
 func (h *Host) leaseMs() int64 {
 	ms := int64(h.o.ElectionTicks-MaxTicks-1) * h.o.TickMs * 9 / 10

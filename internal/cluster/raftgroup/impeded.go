@@ -16,7 +16,7 @@ import (
 // further failure doubles the pause (exponential backoff).
 //
 // The fault may have been with a follower, such as a stalled disk. Then all nodes of a majority can be in a
-// pause at once. So a replica does stand for election if its group has found no other leader for a while.
+// pause at the same time. So a replica does stand for election if its group has found no other leader for a while.
 // That time begins again with each term: another replica has then won its pre-vote, so it can be elected, and
 // only split votes have prevented that.
 

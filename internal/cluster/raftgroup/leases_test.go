@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Fault 27: whoever is told to stand for election is voted for whatever lease there is,
+// Fault 27: the target of a leader transfer gets votes regardless of any lease,
 // and may be told late.
 func TestLease_NoLeaseIsTakenInATermInWhichLeadershipWasToBeHandedOver(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
@@ -35,7 +35,7 @@ func TestLease_NoLeaseIsTakenInATermInWhichLeadershipWasToBeHandedOver(t *testin
 		b.pass(50)
 	}
 	if s := b.status(); !s.Leads || s.Transferring {
-		t.Fatalf("%+v", s)
+		t.Fatalf("Status() = %+v, want a leader without a transfer", s)
 	}
 	if read(); b.lease != 0 {
 		t.Error("a lease is taken although the other may still be told to stand for election")
@@ -117,7 +117,7 @@ func TestLease_FollowerKeepsItsLeaderWhateverResponsesItGets(t *testing.T) {
 	}
 }
 
-// Raft answers reads of a group with one voter at once: before it is known what was
+// Raft answers reads of a group with one voter immediately: before it is known what was
 // committed in an earlier life.
 func TestLease_OnlyVoterReadsNothingBeforeItHasCommittedInItsTerm(t *testing.T) {
 	conf := &Configuration{Voters: []uint64{1}, Learners: []uint64{2}, nodes: voters(2).nodes}
@@ -219,7 +219,7 @@ func TestLease_HoldsInItsTermAndUntilItEnds(t *testing.T) {
 		{"without leading", 100, 99, 3, 3, false, false},
 	} {
 		if got := LeaseHolds(c.until, c.now, c.granted, c.term, c.leads); got != c.want {
-			t.Errorf("%s: %v", c.name, got)
+			t.Errorf("%s: LeaseHolds() = %v, want %v", c.name, got, c.want)
 		}
 	}
 }

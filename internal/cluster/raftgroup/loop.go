@@ -24,7 +24,7 @@ type Loop struct {
 	env  Environment
 	stop <-chan struct{}
 
-	taken       requests // of the present iteration
+	taken       requests // of the current iteration
 	fx          Effects
 	groupCommit groupCommit
 	ticks       int64 // the time up to which the host has had its ticks, in ticks
@@ -39,7 +39,7 @@ type Loop struct {
 
 	// The state for long applies: see apply.go.
 	watchdog   *watchdog.Watchdog
-	hasApplied bool        // in the present iteration
+	hasApplied bool        // in the current iteration
 	detached   int         // batches that former goroutines of the loop still apply
 	applied    chan *Batch // receives these batches when they are done
 

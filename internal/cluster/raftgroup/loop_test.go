@@ -171,7 +171,7 @@ func TestLoop_PauseSkipsTicksButTheTimeBeforeTheStartDoesNot(t *testing.T) {
 	}
 }
 
-func TestLoop_NothingIsAcknowledgedBeforeTheLogSaysThatItIsDurable(t *testing.T) {
+func TestLoop_NothingIsAcknowledgedBeforeItIsDurable(t *testing.T) {
 	w := &surroundings{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
 	takeTurnsUntilItLeads(t, w, d)
@@ -200,7 +200,7 @@ func TestLoop_MessagesLeaveAfterTheRecordsInTheOrderOfNodes(t *testing.T) {
 	}
 	first := slices.IndexFunc(w.events, func(e string) bool { return e[0] == 's' })
 	if first < 0 || !slices.Equal(w.events[first:first+4], []string{"send 2", "send 3", "send 4", "send 5"}) {
-		t.Errorf("%v", w.events)
+		t.Errorf("the events are %v, want sends to the nodes 2 to 5 in that order", w.events)
 	}
 }
 
@@ -225,7 +225,7 @@ func TestTurn_WaitsForRoomInTheLogsQueueAndLosesNothing(t *testing.T) {
 	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 	w.turn(t, d)
 	if want := []string{"maintain", "flush", "pause", "flush", "pause", "append", "kick"}; !slices.Equal(w.events, want) {
-		t.Errorf("%v", w.events)
+		t.Errorf("the events are %v, want %v", w.events, want)
 	}
 	w.durable = w.pos
 	w.turn(t, d)
@@ -282,7 +282,7 @@ func TestDisk_WhatAFullDiskHasNoRoomForIsAppendedLaterInOrder(t *testing.T) {
 	}
 }
 
-func TestDisk_FullDiskRefusesProposalsAndSaysWhenItIsNotAnyMore(t *testing.T) {
+func TestDisk_FullDiskRefusesProposalsAndReportsItsRecovery(t *testing.T) {
 	w := &surroundings{}
 	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
 	takeTurnsUntilItLeads(t, w, d)
@@ -301,7 +301,7 @@ func TestDisk_FullDiskRefusesProposalsAndSaysWhenItIsNotAnyMore(t *testing.T) {
 	w.limited = false
 	w.turn(t, d)
 	if want := []string{"full true", "no space, lacks true", "maintain", "maintain", "full false", "maintain"}; !slices.Equal(w.events, want) {
-		t.Errorf("%v", w.events)
+		t.Errorf("the events are %v, want %v", w.events, want)
 	}
 }
 
@@ -339,7 +339,7 @@ func TestDisk_ThatDoesNotAnswerIsNoticed(t *testing.T) {
 	w.durable = w.pos
 	w.turn(t, d)
 	if i := slices.Index(w.events, "stalled true"); i < 0 || !slices.Contains(w.events[i:], "stalled false") {
-		t.Errorf("%v", w.events)
+		t.Errorf("the events are %v, want the start of a stall and then its end", w.events)
 	}
 }
 

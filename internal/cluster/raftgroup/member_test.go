@@ -131,7 +131,7 @@ func TestMember_WithoutAMajorityNeitherWritesNorReads(t *testing.T) {
 	})
 }
 
-func TestMember_RefusesAStrangerAndAnEmptyEntry(t *testing.T) {
+func TestMember_RefusesANonMemberAndAnEmptyEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		if _, err := Open(MemberConfig{Dir: "log", FS: vfs.NewMem(), Self: nodeID(4), Members: []ring.NodeID{{1}}}); err == nil {
 			t.Error("a node that is no member is opened")

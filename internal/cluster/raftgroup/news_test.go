@@ -44,7 +44,7 @@ func leading(t *testing.T) *byHand {
 	return b
 }
 
-func TestCommitNotice_FollowersHearAtOnceThatTheNewestEntryIsCommitted(t *testing.T) {
+func TestCommitNotice_CommitOfTheNewestEntryIsSentImmediately(t *testing.T) {
 	b := leading(t)
 	index := b.propose("a")
 	b.newsTo()
@@ -71,7 +71,7 @@ func TestCommitNotice_NewsOfACommitWaitForThoseOfTheEntriesBehindIt(t *testing.T
 
 // The entries behind may never be committed, and news of commits may be all that there is
 // to say for long: when the window of appends under way is full.
-func TestCommitNotice_OfTwoNewsInARowOneIsTold(t *testing.T) {
+func TestCommitNotice_TwoInARowAreNeverBothSkipped(t *testing.T) {
 	b := leading(t)
 	first := b.propose("a")
 	second := b.propose("b")

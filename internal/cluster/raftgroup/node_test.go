@@ -324,7 +324,7 @@ func (n *node) shorten() {
 	})
 }
 
-// sendSnapshot sends a file that will do, made anew if need be. It takes a while, and
+// sendSnapshot sends a suitable file, and writes a new one if necessary. It takes a while, and
 // may fail.
 func (n *node) sendSnapshot(s SendSnapshot) {
 	w := n.w

@@ -31,7 +31,7 @@ func restored(t *testing.T, base BaseSnapshot, recs []wal.Record) (handed []stri
 
 // The commit index that Raft has may be one of entries that overwrite those in the log and
 // are not recorded yet.
-func TestRaft_HardStateRecordedAnewCommitsNothingThatIsOverwritten(t *testing.T) {
+func TestRaft_RewrittenHardStateCommitsNoOverwrittenEntry(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.appends(2, 2, 1, 1, 1, 2, 2)
 	b.work()
@@ -180,7 +180,7 @@ func TestRaft_ReplicaThatHasLostWhatItAcknowledgedHalts(t *testing.T) {
 	b.hear(m)
 	err := b.h.Work(&b.fx)
 	if !errors.Is(err, ErrAmnesia) || !strings.Contains(err.Error(), "up to index 7, its log ends at 1") {
-		t.Errorf("%v", err)
+		t.Errorf("Work() = %v, want ErrAmnesia with the indexes 7 and 1", err)
 	}
 }
 

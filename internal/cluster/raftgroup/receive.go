@@ -51,7 +51,8 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 	case raftpb.MsgReadIndex:
 		return len(r.conf.Voters) != 1 || !r.commitUnknown()
 	case raftpb.MsgProp:
-		tooShort := func(e *raftpb.Entry) bool { return len(e.GetData()) < r.c.MinEntryBytes } // no replica could apply it
+		// No replica could apply an entry that is too short.
+		tooShort := func(e *raftpb.Entry) bool { return len(e.GetData()) < r.c.MinEntryBytes }
 		return r.c.Forward && !slices.ContainsFunc(m.GetEntries(), tooShort)
 	}
 	return true

@@ -58,7 +58,7 @@ func (s stranger) message(b *byHand) *raftpb.Message {
 }
 
 // TestReceive_NoMessageEndsTheProcess gives a replica in every role all sorts of messages. It may
-// halt, with the reason, if one shows that somebody has forgotten; nothing else may come of
+// halt, with the reason, if one shows that a replica has lost its state; nothing else may come of
 // it.
 func TestReceive_NoMessageEndsTheProcess(t *testing.T) {
 	seed := suite.Seed(t)
@@ -111,9 +111,9 @@ func TestReceive_LeaderWithoutWhatOthersHaveCommittedHalts(t *testing.T) {
 	}
 }
 
-// TestReceive_ConfirmationsThatNobodyAskedForAreDropped: an earlier life of the leader may have
+// TestReceive_UnrequestedConfirmationsAreDropped: an earlier life of the leader may have
 // asked for them, in the same term. Raft would look for reads that are not there.
-func TestReceive_ConfirmationsThatNobodyAskedForAreDropped(t *testing.T) {
+func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.lead()
 	b.ack()

@@ -117,7 +117,8 @@ func decodeNumber(rec *wal.Record) (uint64, error) {
 }
 
 func wrongSize(rec *wal.Record, want int) error {
-	return fmt.Errorf("group %d: log record of type %d has %d bytes, want %d", rec.Group, rec.Type, len(rec.Payload), want)
+	return fmt.Errorf("group %d: log record of type %d has %d bytes, want %d",
+		rec.Group, rec.Type, len(rec.Payload), want)
 }
 
 // Origin is the content of a RecordFork.

@@ -297,7 +297,7 @@ func TestRecovery_RecordsThatCannotBeReadAreNoGap(t *testing.T) {
 		"gone":         {Group: 1, Type: RecordGone},
 	} {
 		if _, err := NewRecovery(1, BaseSnapshot{}).Add(&rec); err == nil || errors.Is(err, ErrGap) || !strings.Contains(err.Error(), "group 1") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Add() = %v, want an error that names group 1 and is not ErrGap", name, err)
 		}
 	}
 }
@@ -374,7 +374,7 @@ func TestRecovery_OfARaftGroupFindsWhatWasRecorded(t *testing.T) {
 				h.Commit = rapid.Uint64Range(h.Commit, last).Draw(t, "commit")
 				recs = append(recs, StateRecord(1, h))
 			case "snapshot":
-				// What the segments before hold is recorded anew before they go.
+				// What the segments before hold is recorded again before they go.
 				images = append(images, image{BaseSnapshot{Index: h.Commit, Term: terms[h.Commit], Raft: true, MustReach: h.Commit}, len(recs)})
 				recs = append(recs, StateRecord(1, h))
 			case "install":

@@ -171,7 +171,7 @@ func TestReadRound_JointConfigurationNeedsBothMajorities(t *testing.T) {
 	}
 }
 
-func TestReadRound_ReplicaSaysYesToTheLeaderThatItFollowsAlone(t *testing.T) {
+func TestReadRound_ReplicaConfirmsOnlyItsOwnLeader(t *testing.T) {
 	good := roundEntry{group: testGroup, to: 1, from: 2, term: 2}
 	for name, c := range map[string]struct {
 		change func(e *roundEntry)
@@ -204,7 +204,7 @@ func TestReadRound_ReplicaSaysYesToTheLeaderThatItFollowsAlone(t *testing.T) {
 }
 
 // Who has given its vote in a later term says no to the leader of the earlier one.
-func TestReadRound_ReplicaThatHasVotedSaysNo(t *testing.T) {
+func TestReadRound_ReplicaThatHasVotedDoesNotConfirm(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.pass(2000) // it does not hear of its leader any more
@@ -219,7 +219,7 @@ func TestReadRound_ReplicaThatHasVotedSaysNo(t *testing.T) {
 	b.asked()
 	b.hearRound(2, 1, false, roundEntry{group: testGroup, to: 1, from: 2, term: 2})
 	if sent := b.asked(); len(sent) != 1 || len(sent[0].entries()) > 0 {
-		t.Errorf("%+v", sent)
+		t.Errorf("the replica has sent %+v, want one answer without entries", sent)
 	}
 }
 
@@ -267,12 +267,12 @@ func TestReadRound_GroupTakesNoPartBeforeItsLeaderKnowsWhatIsCommitted(t *testin
 	}
 }
 
-func TestReadRound_OnlyVoterNeedsToAskNobody(t *testing.T) {
+func TestReadRound_SingleVoterSendsNoQuestion(t *testing.T) {
 	b := newByHand(t, voters(1), func(c *RaftConfig) { c.Campaign = true })
 	b.pass(100)
 	for range 3 {
 		if w := b.read(); !w.done || w.err != nil {
-			t.Errorf("%+v", w)
+			t.Errorf("the read is %+v, want it done without an error", w)
 		}
 	}
 }
@@ -305,7 +305,7 @@ func TestReadRound_RoundIsForAllGroupsAndAllReads(t *testing.T) {
 	}
 	b.yes(asked[0])
 	if !first.done || !second.done || third.done {
-		t.Errorf("%v %v %v", first.done, second.done, third.done)
+		t.Errorf("the three reads are done: %v, %v, %v, want true, true, false", first.done, second.done, third.done)
 	}
 	next := b.asked()
 	if len(next) != 1 || len(next[0].entries()) != 1 || next[0].m.Seq == asked[0].m.Seq {
@@ -406,7 +406,7 @@ func TestReadRound_WhoLeadsNoMoreGivesNoLeave(t *testing.T) {
 	b.hear(newMessage(raftpb.MsgHeartbeat, 2, b.status().Term+1))
 	b.work()
 	if !errors.Is(w.err, ErrNotLeader) {
-		t.Errorf("%+v", w)
+		t.Errorf("the read is %+v, want ErrNotLeader", w)
 	}
 	b.yes(asked[0])
 	if w.done {
@@ -422,10 +422,10 @@ func TestReadRound_RoundThatIsDamagedIsRefused(t *testing.T) {
 	whole := appendRound(nil, 1<<60, false, e.append(nil))
 	var got *Round
 	if err := DecodeMessages(whole, func(m *Message) { got = m.Round }); err != nil || got == nil || got.Seq != 1<<60 || got.Answer {
-		t.Fatalf("%+v, %v", got, err)
+		t.Fatalf("DecodeMessages() gave %+v, %v, want a question with the sequence number 1<<60", got, err)
 	}
 	if all := (sentRound{m: got}).entries(); len(all) != 1 || all[0] != e {
-		t.Errorf("%+v", all)
+		t.Errorf("the round has the entries %+v, want only %+v", all, e)
 	}
 	head := len(appendRound(nil, 1<<60, false, nil))
 	for cut := 5; cut < len(whole); cut++ {

@@ -179,7 +179,7 @@ func (l *Loop) receive(f Frame) {
 	}
 }
 
-// Receive processes a message from another node. It drops messages that do not fit the present state; that
+// Receive processes a message from another node. It drops messages that do not fit the current state; that
 // is safe, because Raft repeats important messages.
 //
 // Raft panics if a message contradicts its state, for example after another node has lost data. acceptable

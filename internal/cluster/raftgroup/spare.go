@@ -9,7 +9,7 @@ import (
 )
 
 // Optimisation: fewer frames to the follower that no commit waits for. Without this file, every follower would
-// get each append at once.
+// get each append immediately.
 //
 // A group of three commits with the leader and one follower. The other follower is the spare: it gets
 // the same messages, but at most one frame in Options.SpareDelayMs. So it wakes up, syncs its log and answers

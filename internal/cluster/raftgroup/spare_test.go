@@ -114,7 +114,7 @@ func TestSpare_KeepsNoLargeBuffer(t *testing.T) {
 	}
 }
 
-// A follower that was paused answers all heartbeats of that time at once.
+// A follower that was paused answers all heartbeats of that time in one burst.
 func TestLeader_ProbesOnceForManyAnswersToHeartbeats(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.lead()

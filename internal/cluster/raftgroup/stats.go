@@ -24,7 +24,7 @@ func countRole(c *stats.Raft, was, is raft.StateType) {
 	}
 }
 
-// Stats returns the present values. It visits every group, so do not call it on the hot path.
+// Stats returns the current values. It visits every group, so do not call it on the hot path.
 func (h *Host) Stats() stats.Raft {
 	s := h.counters
 	for _, r := range h.order {

@@ -9,7 +9,7 @@ import (
 )
 
 // What an operator is told of a failover is what has happened.
-func TestStats_CountersTellWhatBecameOfAFailover(t *testing.T) {
+func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	c := newWorld(t, 3, 0, 7)
 	l := c.mustLead()
 	c.run(500)

@@ -7,7 +7,7 @@ import (
 )
 
 // peers.Gossip asks for the status between Receive and Work, when Raft may know of a later term already.
-func TestStatus_NeverSaysThatAReplicaLeadsInATermOfAnother(t *testing.T) {
+func TestStatus_NeverReportsLeadershipInAnotherLeadersTerm(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	b.pass(1000)
 	term := b.lead()

@@ -16,7 +16,7 @@ func asksForVote(m *Message) bool {
 	return m.Raft.GetType() == raftpb.MsgVote || m.Raft.GetType() == raftpb.MsgPreVote
 }
 
-// A witness sees all nodes at once, and notices what must never happen:
+// A witness observes all nodes, and detects violations of the invariants:
 //
 //   - two leaders in one term, or one in two lives;
 //   - two nodes with different entries at one index, or different states after it;

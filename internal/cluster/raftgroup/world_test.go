@@ -35,7 +35,7 @@ type world struct {
 	loss, twice, late float64
 	cut               map[[2]int]bool  // from node, to node: nothing passes
 	stored            map[[2]int]int64 // nor until then, but it is not lost
-	errands           []errand         // what happens later than at once
+	errands           []errand         // delayed events
 
 	electionTicks, heartbeatTicks int
 }
@@ -113,7 +113,7 @@ func (w *world) until(what string, ok func() bool) {
 	w.witness.fatalf("not within a minute: %s\n%s", what, w.describe())
 }
 
-// describe is for whoever looks for the cause of a failure.
+// describe helps to find the cause of a failure.
 func (w *world) describe() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "wanted %v, waiting %d\n", w.admin.wanted, w.witness.waiting())

@@ -4,7 +4,7 @@
 // leader reports the new configuration. The package also decides about leader transfers to the preferred
 // replica.
 //
-// A replica that its own node reports as damaged is removed at once (damaged.go). The meta group then gives
+// A replica that its own node reports as damaged is removed immediately (damaged.go). The meta group then gives
 // the replica in the target a new id, and it is added like any other. The same happens to a replica that an
 // administrator wants replaced (meta.ReplaceReplica). While a split is reserved, a silent node
 // gets no learner, because the split would wait for it.
@@ -13,7 +13,7 @@
 // leader can continue. The state of a Mover only prevents repeated requests, and too many moves at the same
 // time.
 //
-// The package has no goroutine, clock, randomness, file or socket. The caller calls Drive with the present
+// The package has no goroutine, clock, randomness, file or socket. The caller calls Drive with the current
 // time and executes the returned Action. Package node does this in a goroutine.
 //
 //	a := m.Drive(&status, placement, &view, now)     // of a group that this node leads
@@ -21,8 +21,8 @@
 //
 // # Invariants
 //
-//   - There is no change before the meta state contains the present configuration. There is none during a
-//     joint configuration, none while a crash of all nodes could lose the present configuration, and none for
+//   - There is no change before the meta state contains the current configuration. There is none during a
+//     joint configuration, none while a crash of all nodes could lose the current configuration, and none for
 //     a target that is older than the last one.
 //   - A replica becomes a voter only after it has caught up as a learner, and only while most of the
 //     target's voters are available.

@@ -270,7 +270,9 @@ func (d *driver) targetVoters() (voters, active int) {
 
 // votersAreActive reports whether all current voters are active, apart from the replica except (0: none).
 func (d *driver) votersAreActive(except uint64) bool {
-	return !slices.ContainsFunc(d.st.Conf.Voters, func(id uint64) bool { return id != except && !d.progress[id].Active })
+	return !slices.ContainsFunc(d.st.Conf.Voters, func(id uint64) bool {
+		return id != except && !d.progress[id].Active
+	})
 }
 
 // blocksSplit reports whether a learner on a node would stop a split for as long as the node is away.
@@ -300,7 +302,9 @@ func (d *driver) transferToPreferred() Action {
 
 	preferred := d.pl.Target
 	empty := false
-	rank := slices.IndexFunc(preferred, func(r meta.Replica) bool { return r.ID == d.st.Replica && r.Role == meta.Voter })
+	rank := slices.IndexFunc(preferred, func(r meta.Replica) bool {
+		return r.ID == d.st.Replica && r.Role == meta.Voter
+	})
 	if staysVoter := rank >= 0; staysVoter {
 		hasBetter := rank > 0 && d.st.Group != metaGroup // the order of the meta group's target means nothing
 		if !hasBetter || pinned || d.KeepLeaders {

@@ -37,15 +37,15 @@
 // its share, rounded up or down. The numbers of preferred leaders are as close to the shares as the places
 // of the replicas allow.
 //
-// # Why the present placement is an argument
+// # Why the current placement is an argument
 //
-// Pure consistent hashing with bounded loads needs only the circle, not the present placement. But it has
+// Pure consistent hashing with bounded loads needs only the circle, not the current placement. But it has
 // two disadvantages. Its balance is only as good as its bound: nodes have half to 1.15 times their share.
 // And when a node is at its bound, replicas move on to the next node below its bound, so a change of members also
 // moves replicas between old nodes. With 20 nodes, up to 1.5 times as many replicas move as a new node
 // needs; with 50 nodes, more than twice as many (docs/decisions has the figures).
 //
-// With the present placement as an argument, the movement is minimal. Also, a controller that moves
+// With the current placement as an argument, the movement is minimal. Also, a controller that moves
 // replicas one by one gets the same target after each step. The price is that a placement depends on its
 // history. This history is part of the replicated state anyway.
 //

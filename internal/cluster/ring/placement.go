@@ -13,7 +13,7 @@ type Member struct {
 }
 
 // Place decides which nodes store each partition. Each partition gets min(replicas, number of members)
-// different nodes; the first is the preferred leader. present is the present placement; it may be nil,
+// different nodes; the first is the preferred leader. present is the current placement; it may be nil,
 // shorter or outdated. Replicas stay where they are if the rules allow it. The package comment lists the
 // rules.
 //
@@ -110,7 +110,7 @@ func (pl *placement) inZone(p, zone int) int {
 	return count
 }
 
-// keep takes over the valid part of the present placement: only members, each once, and not too many
+// keep takes over the valid part of the current placement: only members, each once, and not too many
 // replicas per zone. It removes excess replicas from the nodes that are furthest above their share.
 func (pl *placement) keep(present [][]NodeID) {
 	index := make(map[NodeID]int, len(pl.nodes))

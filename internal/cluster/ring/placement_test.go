@@ -159,7 +159,7 @@ func TestPlacement_KeepsItsRulesWhateverTheMembersWere(t *testing.T) {
 	})
 }
 
-func TestPlacement_TakesAnyPresent(t *testing.T) {
+func TestPlacement_AcceptsAnyCurrentPlacement(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		partitions, replicas := drawShape(t)
 		members := drawMembers(t, "members")
@@ -221,7 +221,7 @@ func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 	}
 }
 
-// The same holds after any history of joins and leaves, not only for a placement that was made at once. In 120,000
+// The same holds after any history of joins and leaves, not only for a placement that was made in one step. In 120,000
 // histories at most 4 replicas more than necessary moved, and 5 more partitions than a node's share got another first.
 func TestPlacement_MembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
@@ -306,7 +306,7 @@ func placeWithoutPresent(members []Member, partitions, replicas int) [][]NodeID 
 	return out
 }
 
-// What taking the present placement as an argument buys. Run with -v for the figures of docs/decisions.
+// What taking the current placement as an argument buys. Run with -v for the figures of docs/decisions.
 func TestPlace_IsMoreEvenThanTheCircleAloneAndMovesNoMoreThanItMust(t *testing.T) {
 	const partitions, replicas, tries = 256, 3, 20
 	for _, n := range []int{3, 4, 6, 10, 20, 50} {

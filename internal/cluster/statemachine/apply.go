@@ -150,7 +150,7 @@ func (g *Group) stepBack(t *store.Table, index uint64, to int64) {
 //
 //	the stored results   the write was executed before
 //	SessionExpired       the group can no longer tell whether it was
-//	Busy                 its predecessor was not executed, or the budget for replies is used up at present
+//	Busy                 its predecessor was not executed, or the budget for replies is currently used up
 //	TooLarge             it has several ops, whose replies together are too large to be stored
 //
 // The budget is checked here and not in refuse, because a retry must get its stored results even if the budget

@@ -11,7 +11,7 @@
 //	group.Prepare(&rec, now, entry)    // sets the timestamp and the index
 //	pos, err := log.Append(&rec)       // after an error, nothing has changed
 //	group.Accept(entry)                // the index is used
-//	group.Apply(table, index, term, entry, sink)  // at once; only the reply waits for the log
+//	group.Apply(table, index, term, entry, sink)  // immediately; only the reply waits for the log
 //
 // In a cluster, package raftgroup orders and commits the entries. It knows nothing of their content, and asks
 // this package through LockGate (gate.go), EntryPacker (packer.go, shared.go) and Classify. Both kinds of

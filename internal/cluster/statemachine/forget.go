@@ -20,7 +20,7 @@ func (g *Group) OldestCopy() int64 {
 }
 
 // forget drops the copies up to a log time. A retry then gets UnknownOutcome, and a watcher that
-// lacks these changes reads the keys anew.
+// lacks these changes reads the keys again.
 func (g *Group) forget(upTo int64) {
 	g.sessions.eachWithValue(func(ses *session, o *outcome) {
 		if o.at <= upTo {

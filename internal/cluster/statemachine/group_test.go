@@ -132,7 +132,7 @@ func TestGroup_RepeatedWriteCountsOnceAlthoughTheClockWasAheadAndThenBehind(t *t
 		incrementAt(t, g, tab, now, at)
 	}
 	if r := incrementAt(t, g, tab, now, now+1); r.Status != wire.OK || r.Int != 1 {
-		t.Errorf("%+v", r)
+		t.Errorf("the increment returned %+v, want OK and 1", r)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 // OutcomeAt returns the result of a session's write if the group has executed it, or SessionExpired if the result
 // is no longer stored, or Busy if it has not executed the predecessor. isNew is true if the write may be executed.
-// now is the time of the entry that would have the write, in unix ms, or 0 for the present log time. The session
+// now is the time of the entry that would have the write, in unix ms, or 0 for the current log time. The session
 // may expire in between.
 func (g *Group) OutcomeAt(id command.Session, now int64) (r command.Result, isNew bool) {
 	return g.sessions.lookup(id, max(now, g.appliedTime))

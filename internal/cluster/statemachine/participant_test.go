@@ -24,7 +24,7 @@ import (
 var update = flag.Bool("update", false, "write the output in testdata/participant anew")
 
 // Each file in testdata/participant applies entries to partition 0, one by one. The README.md there explains the commands.
-// -update writes the output anew.
+// -update rewrites the output.
 func TestParticipant_TracesAreTrue(t *testing.T) {
 	if *update {
 		if err := flag.Set("rewrite", "true"); err != nil {

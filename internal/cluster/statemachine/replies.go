@@ -36,7 +36,7 @@ const (
 	// resultBytes is the memory of one result of a batch, without its value.
 	resultBytes = 32
 	// ProtectedMs is how long a reply stays although other clients need its budget, in log time. A
-	// client repeats a write at once, and a waiting write has 5 s by default.
+	// client repeats a write immediately, and a waiting write has 5 s by default.
 	ProtectedMs = 4000
 	// reclaimEveryMs limits how often a full group searches for replies that it may drop.
 	reclaimEveryMs = 100
@@ -45,7 +45,7 @@ const (
 // replyBudget is the part of Sessions that limits the stored replies. All fields except stored and
 // node are replicated.
 type replyBudget struct {
-	node     command.ReplyBudget // of the present entry
+	node     command.ReplyBudget // of the current entry
 	stored   [sizeClasses]int64  // bytes, in all sessions
 	maxValue int64               // max-value-bytes of the latest write; 0: no entry had a session
 	// since is the log time of the first entry in term. Replies are protected from then on again,
@@ -74,7 +74,7 @@ func (r *replyBudget) limits(class sizeClass) (perSession, total int64) {
 	return total / 4, total
 }
 
-// nodeLimit returns the limit of the present entry for a class, in bytes. It can be command.NoReplyBudget.
+// nodeLimit returns the limit of the current entry for a class, in bytes. It can be command.NoReplyBudget.
 func (r *replyBudget) nodeLimit(class sizeClass) int64 {
 	limit := r.node.Large
 	if class == smallReply {

@@ -158,7 +158,7 @@ func TestSessions_StoreALargeReplyOrRefuseItsWrite(t *testing.T) {
 	}
 }
 
-func TestSessions_AFullSessionStallsNobodyElse(t *testing.T) {
+func TestSessions_AFullSessionStallsNoOtherSession(t *testing.T) {
 	r := newReplyGroup(t)
 	r.want("the first", r.pop(1, 2, 0, 5*mebibyte), wire.OK)
 	r.want("a large one of the same session", r.pop(1, 3, 0, 5000), wire.Busy)

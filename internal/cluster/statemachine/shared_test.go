@@ -184,7 +184,7 @@ func TestSharedEntry_IsInvisibleUntilItsLastMemberIsApplied(t *testing.T) {
 	}
 }
 
-// A replica looks at the ops of all members at once, and then skips its own look at plain members.
+// A replica looks at the ops of all members together, and then skips its own look at plain members.
 func TestSharedEntry_FailedCheckStopsOnlyItsTransaction(t *testing.T) {
 	data := table(t)
 	g := NewGroup(types.Table(), 1, State{})

@@ -89,7 +89,7 @@ func TestSplit_GroupRefusesTheSlotsThatItHasGivenAway(t *testing.T) {
 	// All of it is the same after a restart.
 	again, err := RestoreGroup(types.Table(), 1, d.State(), d.AppendState(nil))
 	if err != nil || len(again.Splits()) != 1 || again.Splits()[0] != (command.Split{At: at, Into: 5}) {
-		t.Fatalf("%v, %v", again, err)
+		t.Fatalf("RestoreGroup() = %v, %v, want a group with the one split at %d", again, err, at)
 	}
 	if err := again.Apply(d.table, d.index+1, 3, put(gone), nil); err != ErrMoved {
 		t.Errorf("after a restart: %v", err)
@@ -109,7 +109,7 @@ func TestSplit_NewGroupRefusesWhatItsParentHadGivenAwayBefore(t *testing.T) {
 		gone = "high"
 	}
 	if err := d.Fork().Apply(d.table, d.index+1, 4, put(gone), nil); err != ErrMoved {
-		t.Errorf("%v", err)
+		t.Errorf("Apply() of a moved key in the new group = %v, want ErrMoved", err)
 	}
 }
 
@@ -130,7 +130,7 @@ func TestSplit_ThatIsImpossibleHasNoEffect(t *testing.T) {
 		d.SetConfiguration(raftgroup.Among(c.members...))
 		before := d.AppendState(nil)
 		if err := d.apply(split(c.split.At, c.split.Into), nil); err != nil || d.Fork() != nil || !bytes.Equal(before, d.AppendState(nil)) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Apply() = %v, want no error, no new group and an unchanged state", name, err)
 		}
 	}
 }
@@ -155,7 +155,7 @@ func TestSplit_WriteThatIsRepeatedAfterASplitIsFoundInTheNewGroup(t *testing.T) 
 		t.Fatal(err)
 	}
 	if result.Status != wire.OK || result.Int != 1 {
-		t.Errorf("%+v", result)
+		t.Errorf("the result is %+v, want OK and 1", result)
 	}
 }
 

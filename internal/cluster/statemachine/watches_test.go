@@ -46,7 +46,7 @@ func (w *watcher) all(t rapid.TB, key string, prefix bool, from wire.WatchPositi
 	for _, body := range c.Bodies {
 		var change wire.Change
 		if rest, err := change.Decode(body); err != nil || len(rest) != 0 {
-			t.Fatalf("%x: %v", body, err)
+			t.Fatalf("Decode(%x) = %v with %d bytes left, want one whole change", body, err, len(rest))
 		}
 		list = append(list, change)
 	}
@@ -244,7 +244,7 @@ func TestWatch_Ends(t *testing.T) {
 	put(3, 99)
 	c, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 4}, 1)
 	if !ok || c.News == nil || c.Until != 100 {
-		t.Fatalf("%+v, %v", c, ok)
+		t.Fatalf("Changes() = %+v, %v, want a channel for news and the end time 100", c, ok)
 	}
 	put(4, 100)
 	<-c.News

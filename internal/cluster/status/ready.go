@@ -63,7 +63,9 @@ func (v *View) isBehind(p *wire.PartitionStatus, node string, isNew bool) bool {
 		needed := isNew || len(p.Voters) < len(p.Target) // for example, its own replica was damaged
 		return needed && slices.Contains(p.Target, node)
 	}
-	current := slices.ContainsFunc(p.Replicas, func(r wire.ReplicaStatus) bool { return r.Node == node && isCurrent(p, &r) })
+	current := slices.ContainsFunc(p.Replicas, func(r wire.ReplicaStatus) bool {
+		return r.Node == node && isCurrent(p, &r)
+	})
 	return !current || v.Down(p.Leader) || v.Damaged(p.Number, node)
 }
 

@@ -38,7 +38,7 @@ func TestCodec_HellosAndAnswersDecodeToWhatWasEncoded(t *testing.T) {
 			text: strings.Repeat("t", rapid.IntRange(0, maxText).Draw(t, "text")),
 		}
 		if got, err := readAnswer(bytes.NewReader(a.append(nil))); err != nil || got != a {
-			t.Fatalf("%+v, %v", got, err)
+			t.Fatalf("readAnswer() = %+v, %v, want %+v", got, err, a)
 		}
 		b[rapid.IntRange(0, helloSize-1).Draw(t, "damaged byte")] ^= 1 << rapid.IntRange(0, 7).Draw(t, "damaged bit")
 		if _, err := readHello(bytes.NewReader(b)); err == nil {
@@ -64,7 +64,7 @@ func TestCodec_TextsFromTheNetworkAreFitForALog(t *testing.T) {
 	a := answer{version: 1, code: Busy, text: "two\nlines\x1b[31m and \xff" + strings.Repeat("x", 1000)}
 	got, err := readAnswer(bytes.NewReader(a.append(nil)))
 	if err != nil || len(got.text) != maxText || strings.ContainsFunc(got.text, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		t.Errorf("%q, %v", got.text, err)
+		t.Errorf("readAnswer() has the text %q and the error %v, want %d printable bytes", got.text, err, maxText)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestCodec_SnapshotsBodyIsCompleteOnlyWithItsEnd(t *testing.T) {
 		body := &bodyReader{frames: &frameReader{src: bytes.NewReader(bytes.Join(test.stream, nil)), max: 1 << 10}, size: test.size}
 		switch _, err := io.ReadAll(body); {
 		case test.want == "" && err != nil, test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)):
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: reading the body returned %v, want %q (empty: no error)", name, err, test.want)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (c *conn) release() {
 	delete(c.t.conns, c)
 }
 
-// abort closes the connection at once, also during reads and writes. It skips TLS's closing message,
+// abort closes the connection immediately, also during reads and writes. It skips TLS's closing message,
 // because sending it could block. That is safe, because every message of this protocol has a known end.
 func (c *conn) abort() { c.raw.Close() }
 

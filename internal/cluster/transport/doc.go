@@ -64,7 +64,7 @@
 //	         8  16 bytes cluster id; zero: not a member yet, so it may only call
 //	        24  16 bytes sender's node id
 //	        40  16 bytes receiver's node id as the sender knows it; zero: any node (only for calls)
-//	        56  u64 boot: drawn anew by each process of the sender
+//	        56  u64 boot: chosen at random by each process of the sender
 //	        64  u32 CRC-32C of bytes 0 to 64
 //
 //	answer   0  magic "VNODE"

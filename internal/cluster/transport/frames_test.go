@@ -112,7 +112,7 @@ func TestSend_NeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
 		return !a.Send(z.id, frame) && a.peerStats(z.id).Connected
 	})
 	if s := a.peerStats(z.id); s.Dropped == 0 || s.QueueBytes > 1<<20 {
-		t.Errorf("%+v", s)
+		t.Errorf("the peer's statistics are %+v, want dropped frames and at most 1 MiB in the queue", s)
 	}
 	close(release)
 	suite.Eventually(t, "room again", func() bool { return a.Send(z.id, frame) })
@@ -144,7 +144,7 @@ func TestFrames_FlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
 	a.waitFor(t, "2 up 2", 1)
 }
 
-func TestFrames_PeerThatIsHeardFromIsDialledAtOnce(t *testing.T) {
+func TestFrames_PeerThatConnectsIsDialledImmediately(t *testing.T) {
 	b := newBook()
 	slow := withLimits(func(l *Limits) { l.PauseMin, l.PauseMax = time.Hour, time.Hour })
 	a := startNode(t, b, 1, slow)
@@ -254,11 +254,11 @@ func TestFrames_PeerWithoutAnAddressGetsNoneUntilItHasOneAgain(t *testing.T) {
 	sendUntilHeard(t, a, z, "hello")
 	sendUntilHeard(t, z, a, "hello")
 	b.set(z.id, "")
-	a.mu.Lock()
+	a.Transport.mu.Lock()
 	for c := range a.conns {
 		c.abort()
 	}
-	a.mu.Unlock()
+	a.Transport.mu.Unlock()
 	a.waitFor(t, "2 down", 1)
 	z.waitFor(t, "1 down", 1)
 	suite.Eventually(t, "no more frames to be taken", func() bool { return !a.Send(z.id, []byte("x")) })
@@ -284,7 +284,7 @@ func TestFrames_LostFramesAreReported(t *testing.T) {
 	}
 }
 
-func TestClose_EndsEverythingAndSaysSo(t *testing.T) {
+func TestClose_EndsEverythingWithErrClosed(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)

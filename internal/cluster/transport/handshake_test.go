@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-func TestHandshake_EveryRefusalSaysWhyToTheOneRefused(t *testing.T) {
+func TestHandshake_EveryRefusalSendsItsReason(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withBoot(7), func(o *Options) {
 		o.Admit = func(node ring.NodeID, boot uint64) error {
@@ -80,7 +80,7 @@ func TestHandshake_AddressThatHasGoneToAnotherNodeGetsNoFrames(t *testing.T) {
 	z := startNode(t, b, 2) // and the book is right again
 	sendUntilHeard(t, a, z, "found")
 	if s := a.peerStats(z.id); s.LastError != "" || !s.Connected {
-		t.Errorf("%+v", s)
+		t.Errorf("the peer's statistics are %+v, want a connection and no error", s)
 	}
 	if other.count("1: for node 2 only") != 0 {
 		t.Error("the wrong node got the frame")
@@ -91,7 +91,7 @@ func TestHandshake_NodeWithoutAClusterTakesOnlyCallsOfNonMembers(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, func(o *Options) { o.Cluster = ring.NodeID{} })
 	if a := shake(t, dialRaw(t, z.Addr()), validHello(z, purposeFrames)); a.code != WrongCluster || !strings.Contains(a.text, "does not belong to a cluster yet") {
-		t.Errorf("%v %q", a.code, a.text)
+		t.Errorf("the answer is %v (%q), want WrongCluster because the node has no cluster yet", a.code, a.text)
 	}
 }
 
@@ -123,7 +123,7 @@ func TestHandshake_DialledSideMustBeWhoItIsTakenFor(t *testing.T) {
 		}()
 		b.set(nodeID(3), l.Addr().String())
 		if _, err := a.CallNode(t.Context(), nodeID(3), 1, nil); err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: CallNode() = %v, want an error with %q", name, err, test.want)
 		}
 		l.Close()
 		<-done
@@ -223,7 +223,7 @@ func TestHandshake_OfTwoProcessesWithOneNodeIDTheNewerStays(t *testing.T) {
 	}
 }
 
-// A hello may wait in the kernel of a node that is slow while its sender ends and starts anew. It must not lock the
+// A hello may wait in the kernel of a node that is slow while its sender restarts. It must not lock the
 // sender's next life out.
 func TestHandshake_HelloFromBeforeARestartDoesNotReplaceTheNewProcessForGood(t *testing.T) {
 	b := newBook()
@@ -244,7 +244,7 @@ func TestHandshake_HelloFromBeforeARestartDoesNotReplaceTheNewProcessForGood(t *
 	}
 }
 
-// The older process dials again at once, so its hello can be accepted just before the newer one's first frame.
+// The older process dials again immediately, so its hello can be accepted just before the newer one's first frame.
 func TestHandshake_ProcessThatIsReplacedAfterItsHelloDoesNotLockTheNewerOut(t *testing.T) {
 	z := startNode(t, newBook(), 2)
 	hello := func(boot uint64) hello { h := validHello(z, purposeFrames); h.boot = boot; return h }
@@ -267,7 +267,7 @@ func TestHandshake_ProcessThatIsReplacedAfterItsHelloDoesNotLockTheNewerOut(t *t
 	}
 }
 
-func TestHandshake_RealNodesWithOneIDAreTold(t *testing.T) {
+func TestHandshake_NodesWithTheSameIDAreNotified(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2)
 	original := startNode(t, b, 1, withBoot(1))
@@ -285,7 +285,7 @@ func TestHandshake_RealNodesWithOneIDAreTold(t *testing.T) {
 	}
 }
 
-func TestHandshake_SlowHandshakesKeepNobodyOut(t *testing.T) {
+func TestHandshake_SlowHandshakesBlockNoOtherNode(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Handshakes = 4 }))
 	var slow []net.Conn
@@ -312,7 +312,7 @@ func TestHandshake_ThatTakesTooLongIsCutOff(t *testing.T) {
 		c := dialRaw(t, z.Addr())
 		c.Write(said)
 		if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: reading returned %v, want the node to close the connection", name, err)
 		}
 	}
 	c := dialRaw(t, z.Addr()) // a call without a request
@@ -322,7 +322,7 @@ func TestHandshake_ThatTakesTooLongIsCutOff(t *testing.T) {
 	}
 }
 
-func TestHandshake_ConnectionsAreBoundedAndTheRefusedAreTold(t *testing.T) {
+func TestHandshake_ConnectionsBeyondTheLimitAreRefusedWithAReason(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Connections, l.Snapshots, l.NonMemberCalls, l.Peers = 3, 1, 1, 1 }))
 	h := validHello(z, purposeSnapshot)
@@ -420,7 +420,7 @@ func TestHandshake_NodesSpeakTheHighestVersionThatBothKnow(t *testing.T) {
 	}
 }
 
-func TestHandshake_NodeThatDoesNotSpeakWhatTheClusterHasAgreedOnIsToldToBeUpgraded(t *testing.T) {
+func TestHandshake_NodeBelowTheAgreedVersionIsAskedToUpgrade(t *testing.T) {
 	b := newBook()
 	refused := make(chan *RefusedError, 100)
 	older := startNode(t, b, 1, func(o *Options) {

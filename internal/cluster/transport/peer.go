@@ -266,7 +266,7 @@ func (p *peer) stalePeer(boot uint64) bool {
 	return slices.Contains(p.stale, boot)
 }
 
-// setIncoming makes in the present connection, and returns the previous one.
+// setIncoming makes in the current connection, and returns the previous one.
 func (p *peer) setIncoming(in *incoming) *incoming {
 	p.mu.Lock()
 	defer p.mu.Unlock()

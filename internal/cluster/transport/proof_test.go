@@ -34,7 +34,7 @@ func TestSecret_NodesWithTheSameSecretTalk(t *testing.T) {
 	sendUntilHeard(t, a, z, "hello")
 	z.calls(echo)
 	if reply, err := a.CallNode(t.Context(), z.id, 1, []byte("question")); err != nil || string(reply) != "question" {
-		t.Errorf("%q, %v", reply, err)
+		t.Errorf("CallNode() = %q, %v, want the echo of the request", reply, err)
 	}
 	z.calls(func(context.Context, ring.NodeID, uint8, []byte) ([]byte, error) { return nil, errors.New("no") })
 	if _, err := a.CallNode(t.Context(), z.id, 1, nil); !errors.As(err, new(*RemoteError)) {
@@ -97,7 +97,7 @@ func TestSecret_ProofCannotBeRepeated(t *testing.T) {
 	suite.Eventually(t, "the repetition to be refused", func() bool { return strings.Contains(z.logs.String(), errNotProved.Error()) })
 }
 
-// Whoever sits between two nodes can cut them off, but not put a request of his own into a call.
+// An attacker between two nodes can cut them off, but cannot inject a request into a call.
 func TestSecret_CallCannotBeAlteredOnTheWay(t *testing.T) {
 	b := newBook()
 	z := startNode(t, b, 2, withSecret(7))
@@ -206,7 +206,7 @@ func TestSecret_IsKeptInAFile(t *testing.T) {
 		}
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("%v, %v", info.Mode(), err)
+		t.Errorf("Stat() of the secret = %v, %v, want the mode 0600", info, err)
 	}
 	secret, err := ReadSecret(path)
 	if err != nil || len(secret) != SecretBytes {

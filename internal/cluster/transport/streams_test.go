@@ -31,11 +31,11 @@ func TestCall_IsAnsweredOrRefusedByTheOtherNodesHandler(t *testing.T) {
 		"by address": func(kind uint8, body []byte) ([]byte, error) { return a.Call(t.Context(), z.Addr(), kind, body) },
 	} {
 		if reply, err := call(7, []byte("hello")); err != nil || string(reply) != "1 7 hello" {
-			t.Errorf("%s: %q, %v", name, reply, err)
+			t.Errorf("%s: the call returned %q, %v, want %q", name, reply, err, "1 7 hello")
 		}
 		_, err := call(9, nil)
 		if remote := (*RemoteError)(nil); !errors.As(err, &remote) || remote.Node != z.id || remote.Text != "there is no kind 9" {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: a call of an unknown kind returned %v, want the handler's RemoteError", name, err)
 		}
 	}
 	suite.Eventually(t, "the connections to be gone", func() bool { return z.accepted() == 0 })
@@ -49,7 +49,7 @@ func TestCall_NonMemberMayCallAndNothingElse(t *testing.T) {
 	})
 	a := startNode(t, b, 1, func(o *Options) { o.Cluster = ring.NodeID{} })
 	if reply, err := a.Call(t.Context(), z.Addr(), 1, []byte("may I join?")); err != nil || string(reply) != "stranger: true" {
-		t.Fatalf("%q, %v", reply, err)
+		t.Fatalf("Call() by a node without a cluster = %q, %v, want %q", reply, err, "stranger: true")
 	}
 	if _, err := a.Call(t.Context(), z.Addr(), 1, make([]byte, 65<<10)); err == nil {
 		t.Error("a stranger's request of 65 KiB was taken")

@@ -78,7 +78,7 @@ type Options struct {
 	// TLS is used for both directions; certs.Certificates.Mutual returns it. nil: plain TCP.
 	TLS *tls.Config
 
-	// Resolve returns the present address of a node. It is called before each dial. It must be fast, and
+	// Resolve returns the current address of a node. It is called before each dial. It must be fast, and
 	// the caller of Send may hold locks during the call.
 	Resolve func(node ring.NodeID) (addr string, ok bool)
 	Handler Handler

@@ -1,5 +1,5 @@
 // Package txn has the log entries with which a batch of transactions takes effect in several
-// partitions at once, their answers, and their encodings. It does no I/O.
+// partitions together, their answers, and their encodings. It does no I/O.
 //
 // The protocol is two-phase commit without a log of the coordinator (as in Sinfonia, Aguilera et al.,
 // 2007): a batch is committed as soon as every participant has logged its Prepare and voted Yes.

@@ -157,7 +157,7 @@ func TestDamage_FileUnderAnotherSnapshotsNameIsRefused(t *testing.T) {
 	for _, path := range []string{pathOf(1, 40), pathOf(2, 41)} {
 		writeFileBytes(t, fs, path, readFile(t, fs, info.Path))
 		if _, err := Verify(fs, path); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "holds group 2 at index 40") {
-			t.Errorf("%s: %v", filepath.Base(path), err)
+			t.Errorf("Verify(%s) = %v, want ErrCorrupt that names the real group and index", filepath.Base(path), err)
 		}
 	}
 	// A copy under a name of its own, say a backup, is not held against it.

@@ -14,7 +14,7 @@ import (
 // not rest. It belongs to one goroutine.
 type DutyCycle struct {
 	clock func() time.Time
-	begun time.Time // start of the present slice; zero: the next call starts a slice
+	begun time.Time // start of the current slice; zero: the next call starts a slice
 	busy  time.Time // no yield before this time
 }
 

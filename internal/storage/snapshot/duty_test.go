@@ -17,7 +17,7 @@ func TestDuty_RestsForAsLongAsItWorked(t *testing.T) {
 		{dutySlice - 1, 0},                         // within the slice
 		{1, dutySlice},                             // which ends here
 		{3 * dutySlice, 4 * dutySlice},             // all the time since it began
-		{time.Hour, dutyRest}, {-2 * time.Hour, 0}, // a clock that was set back begins anew
+		{time.Hour, dutyRest}, {-2 * time.Hour, 0}, // a clock that was set back starts again
 		{dutySlice, dutySlice},
 	} {
 		now = now.Add(c.worked)

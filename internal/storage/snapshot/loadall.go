@@ -89,7 +89,9 @@ func LoadAll(ctx context.Context, fs vfs.FS, dir string, groups []uint32, o Load
 	}
 
 	// Load the largest files first, so that the workers finish at about the same time.
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(chosen[b].newestBytes(), chosen[a].newestBytes()) })
+	slices.SortStableFunc(order, func(a, b int) int {
+		return cmp.Compare(chosen[b].newestBytes(), chosen[a].newestBytes())
+	})
 	err = timeutil.Parallel(ctx, len(order), max(o.Workers, 1), func(ctx context.Context, i int) error {
 		return l.group(ctx, chosen[order[i]].Files, &out[order[i]])
 	})

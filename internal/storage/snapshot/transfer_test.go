@@ -282,7 +282,7 @@ func TestTransfer_TwoReceptionsOfOneSnapshotDoNotMeet(t *testing.T) {
 				return nil
 			}})
 			if err != nil || info.Path != pathOf(1, 700) {
-				t.Errorf("%+v, %v", info, err)
+				t.Errorf("Receive() = %+v, %v, want the path %s", info, err, pathOf(1, 700))
 			}
 		})
 	}

@@ -75,7 +75,7 @@ func (t *Table) FreeGarbage() {
 	}
 }
 
-// compactAll does at once for all chunks what Sweep does for a few.
+// compactAll does in one call for all chunks what Sweep does for a few.
 func (t *Table) compactAll() {
 	for i := range t.stripes {
 		s := &t.stripes[i]

@@ -1,7 +1,7 @@
 package store
 
 // Each entry has the generation of its last use, in the 5 upper bits of its kind. All tables of a
-// Memory share the number of the present generation. It advances when an eighth of all entries has
+// Memory share the number of the current generation. It advances when an eighth of all entries has
 // it, or when new data has filled an eighth of the limit, which a few large values can do. So an entry's age, the number of generations since its last use, is comparable between tables,
 // and does not depend on how fast time passes. Decision 0047 has the alternatives.
 //
@@ -55,7 +55,7 @@ func (s *shard) forgetUse(b block) {
 	}
 }
 
-// countUses adds entries to the present generation.
+// countUses adds entries to the current generation.
 func (s *shard) countUses(n int64) {
 	s.uses += n
 	if lot := s.mem.useLot.Load(); s.uses <= lot && s.uses >= -lot {
@@ -105,7 +105,7 @@ func (m *Memory) turnedOver() bool {
 	return limit > 0 && data-m.baseline.Load() >= limit/8
 }
 
-// NextGeneration begins a generation if the present one is full. It needs all tables, and locks their stripes.
+// NextGeneration begins a generation if the current one is full. It needs all tables, and locks their stripes.
 func (m *Memory) NextGeneration(tables []*Table) {
 	m.aging.Lock()
 	defer m.aging.Unlock()

@@ -7,7 +7,7 @@ import (
 )
 
 // TestCollection_ReplicasHaveTheSameOrder does the same changes in two tables. One of them has views, which
-// make its nodes different, and is loaded anew from a view several times. Form and order must stay the same.
+// make its nodes different, and is reloaded from a view several times. Form and order must stay the same.
 func TestCollection_ReplicasHaveTheSameOrder(t *testing.T) {
 	smallNodes(t)
 	for seed := range uint64(20) {

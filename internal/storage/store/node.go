@@ -10,7 +10,7 @@ type node struct{ p unsafe.Pointer }
 
 const (
 	leafHead  = 12
-	leafLeast = 24 // so that 8 tags can be read at once
+	leafLeast = 24 // so that 8 tags can be read in one step
 	innerHead = 8
 	childSize = 16
 )

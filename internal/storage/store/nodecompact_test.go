@@ -47,7 +47,7 @@ func TestSparseNodes_AreGivenBack(t *testing.T) {
 			checkTree(t, &c.main)
 			for i := range n {
 				if _, ok := c.Get(key(i)); ok != (i*7919%n < n/10) {
-					t.Fatalf("%s: %s: %v", name, key(i), ok)
+					t.Fatalf("%s: Get(%s) found an element: %v, want %v", name, key(i), ok, !ok)
 				}
 			}
 		})

@@ -91,11 +91,11 @@ func (h *nodeHeap) book(n int64) {
 func (h *nodeHeap) retain(ref uint32) { atomic.AddUint32(h.node(ref).refs(), 1) }
 
 // shared reports whether a node has several references. If it has one, and so have all nodes above
-// it, then this stays so while the stripe is locked: only somebody who reaches the node can add a
+// it, then this stays so while the stripe is locked: only a goroutine that reaches the node can add a
 // reference.
 func (h *nodeHeap) shared(ref uint32) bool { return atomic.LoadUint32(h.node(ref).refs()) > 1 }
 
-// drop removes a reference to a node. A leaf without references is freed at once, an inner node by sweep.
+// drop removes a reference to a node. A leaf without references is freed immediately, an inner node by sweep.
 func (h *nodeHeap) drop(ref uint32) {
 	n := h.node(ref)
 	left := atomic.AddUint32(n.refs(), ^uint32(0))

@@ -8,7 +8,7 @@ import (
 )
 
 // TestElementHash_IsPartOfTheFormat: the order of hashes and sets depends on this function, on all replicas and in all
-// versions. If it fails, mend the function, not the test.
+// versions. If it fails, fix the function, not the test.
 func TestElementHash_IsPartOfTheFormat(t *testing.T) {
 	for in, want := range map[string]uint64{
 		"":                               0x3bb07a841863dbc2,
@@ -37,7 +37,7 @@ func TestScoreBits_HaveTheOrderOfScores(t *testing.T) {
 		}
 	}
 	if !slices.IsSorted(order) {
-		t.Errorf("%x", order)
+		t.Errorf("the numbers %x are not in ascending order", order)
 	}
 	if zero := math.Copysign(0, -1); scoreBits(zero) != scoreBits(0) {
 		t.Error("-0 and 0 differ")

@@ -41,7 +41,7 @@ func mustAppend(tb testing.TB, l *Log, recs ...*Record) uint64 {
 	}
 }
 
-// BenchmarkAppend is the cost to the appender: the records are written by somebody else.
+// BenchmarkAppend is the cost to the appender: the records are written by another goroutine.
 func BenchmarkAppend(b *testing.B) {
 	for _, size := range []int{100, 1000, 10000} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
@@ -155,7 +155,7 @@ func BenchmarkReplay(b *testing.B) {
 		n := uint64(0)
 		l, err := Open(o, func(Record) error { n++; return nil })
 		if err != nil || n != r.Index {
-			b.Fatal(n, err)
+			b.Fatalf("Open() replayed %d records with the error %v, want %d", n, err, r.Index)
 		}
 		l.Close()
 	}

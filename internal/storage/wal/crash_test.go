@@ -135,7 +135,7 @@ func (r *crashRun) verify(disk *vfs.Mem, p promise, op vfs.Op) {
 	if err != nil {
 		fail(err)
 	}
-	// What a restart has shown must stay, even if the next crash comes at once.
+	// What a restart has shown must stay, even if the next crash comes immediately.
 	p = promise{durable: last, calls: p.calls[:last:last], lowWatermarks: p.lowWatermarks}
 	extra := rec(77, 1, 100)
 	if _, err := l.Append(extra); err == nil {

@@ -324,13 +324,13 @@ func TestRepair_CutsAtTheDamageAndSetsTheRestAside(t *testing.T) {
 	}
 }
 
-func TestCheck_OfASoundLogSaysSoAndRepairLeavesItAlone(t *testing.T) {
+func TestCheck_FindsNoDamageInAnIntactLogAndRepairLeavesItAlone(t *testing.T) {
 	batches := simpleBatches(30, 900)
 	m := builtLog(t, batches)
 	before := tree(t, m)
 	rep, err := Check(m, testDir)
 	if err != nil || rep.Damage != nil || rep.TornBytes != 0 || rep.Batches != 30 || rep.Records != uint64(len(flat(batches))) {
-		t.Fatalf("%+v, %v", rep, err)
+		t.Fatalf("Check() = %+v, %v, want an intact log with 30 batches and all records", rep, err)
 	}
 	rep, err = Repair(m, testDir, false)
 	if err != nil || len(rep.Actions) != 0 || tree(t, m) != before {

@@ -56,8 +56,8 @@ func (f *reportedOnceFile) Sync() error {
 	return f.File.Sync()
 }
 
-// Fault 7: whoever else syncs the log's files must not take the report of a failure from the one who acknowledges.
-func TestDescriptors_NobodyElseTakesTheReportOfAFailedWriteFromTheWriter(t *testing.T) {
+// Fault 7: another sync of the log's files must not consume the error that the writer needs to see.
+func TestDescriptors_OnlyTheWriterReceivesTheErrorOfAFailedWrite(t *testing.T) {
 	disk := &reportedOnceFS{FS: vfs.NewMem(), failed: map[*reportedOnceFile]bool{}}
 	o := small(disk, Always)
 	o.SegmentBytes = 1 << 20 // space for zeros ahead

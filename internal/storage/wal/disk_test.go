@@ -197,7 +197,7 @@ func TestDisk_LogOnAFullDiskOpens(t *testing.T) {
 	}
 }
 
-func TestDisk_NewLogOnAFullDiskSaysSo(t *testing.T) {
+func TestDisk_NewLogOnAFullDiskFailsWithErrNoSpace(t *testing.T) {
 	m := vfs.NewMem()
 	m.SetLimit(4096)
 	if _, err := Open(small(m, Always), func(Record) error { return nil }); !errors.Is(err, ErrNoSpace) {
@@ -358,7 +358,7 @@ func TestDisk_WhatWasCutDoesNotComeBackLater(t *testing.T) {
 
 	rep, err := Check(m, testDir)
 	if err != nil || rep.Damage != nil || rep.UnsyncedBatches != 2 {
-		t.Fatalf("%+v, %v", rep, err)
+		t.Fatalf("Check() = %+v, %v, want no damage and 2 unsynced batches", rep, err)
 	}
 	// The new batch ends where the old fourth one begins, and has the number before it: a mark of batch 2 is
 	// written when the log opens, then comes batch 3.

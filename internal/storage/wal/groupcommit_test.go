@@ -28,7 +28,7 @@ func TestGroupCommit_LockstepCallersAreWaitedForUpToHalf(t *testing.T) {
 	}
 }
 
-func TestGroupCommit_WaitingEndsWhenNobodyComesOrTimeIsUp(t *testing.T) {
+func TestGroupCommit_WaitEndsWithoutNewAppendsOrAtItsTimeLimit(t *testing.T) {
 	var g groupCommit
 	g.synced(50, 0, 200*time.Microsecond)
 	if g.more(3, 60*time.Microsecond, groupCommitQuiet) {
@@ -72,7 +72,7 @@ func TestGroupCommit_PausesOnlyForASlowDiskWithSeveralCallers(t *testing.T) {
 		var g groupCommit
 		g.synced(c.released, c.arrived, c.took)
 		if got := g.pause(); got != c.want {
-			t.Errorf("%+v: %v", c, got)
+			t.Errorf("pause() after %+v = %v, want %v", c, got, c.want)
 		}
 	}
 }

@@ -113,8 +113,11 @@ func extents(tb testing.TB, fs vfs.FS) []extent {
 	tb.Helper()
 	var out []extent
 	w, err := walkLog(fs, testDir, func(Record) error { return nil })
-	if err != nil || w.damage != nil {
-		tb.Fatal(err, w.damage)
+	if err != nil {
+		tb.Fatalf("walkLog() failed: %v", err)
+	}
+	if w.damage != nil {
+		tb.Fatalf("walkLog() found the damage %v, want none", w.damage)
 	}
 	for _, s := range w.kept {
 		f, err := fs.Open(s.name)

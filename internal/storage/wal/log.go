@@ -156,7 +156,7 @@ func (l *Log) DurablePos() uint64 { return l.durable.Load() }
 // SyncTime returns a moving average of the time that a sync takes.
 func (l *Log) SyncTime() time.Duration { return time.Duration(l.took.Load()) }
 
-// NotifyDurable calls fn when everything up to pos is durable. If this is already so, it calls fn at once
+// NotifyDurable calls fn when everything up to pos is durable. If this is already so, it calls fn immediately
 // in the caller's goroutine. Otherwise it makes the next sync happen sooner, and the goroutine that calls
 // OnDurable calls fn after OnDurable. After a failure fn is never called.
 func (l *Log) NotifyDurable(pos uint64, fn func()) {

@@ -133,8 +133,11 @@ func TestLog_FlushedRecordsSurviveTheEndOfTheProcess(t *testing.T) {
 				wg.Wait()
 				// The process ends here, the operating system does not: Mem's live contents.
 				w, err := walkLog(m, testDir, func(Record) error { return nil })
-				if err != nil || w.damage != nil {
-					t.Fatal(err, w.damage)
+				if err != nil {
+					t.Fatalf("walkLog() failed: %v", err)
+				}
+				if w.damage != nil {
+					t.Fatalf("walkLog() found the damage %v, want none", w.damage)
 				}
 				if got := w.report().Records; got != uint64(len(want)) {
 					t.Fatalf("%d records on disk after the flush, want %d", got, len(want))
@@ -274,7 +277,7 @@ func TestAppend_RecordLargerThanASegmentIsTakenAndReplayed(t *testing.T) {
 	}
 }
 
-// A caller of AppendReserved, which runs many groups, does not wait for the disk at once.
+// A caller of AppendReserved, which runs many groups, does not wait for the disk immediately.
 func TestAppend_FullQueueTakesSomeRecordsThatWereAcceptedBefore(t *testing.T) {
 	o := small(vfs.NewMem(), Always)
 	o.QueueBytes = 4 << 10

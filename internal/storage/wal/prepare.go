@@ -168,7 +168,7 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 }
 
 // bypassCache chooses direct I/O for a segment's file under policy Always (docs/decisions/0043).
-// Each write is synced at once then, so the page cache would only cost CPU time and memory. Under
+// Each write is synced immediately then, so the page cache would only cost CPU time and memory. Under
 // the other policies, a write must not wait for the disk.
 func (l *Log) bypassCache(f vfs.File) {
 	if l.o.Policy == Always {
