@@ -30,6 +30,7 @@ func isAbsent(name string) bool {
 	names := strings.Fields(absentNames)
 	container, _, _ := strings.Cut(name, "|")
 	module, _, inModule := strings.Cut(name, ".")
-	return slices.Contains(names, name) || (slices.Contains(names, container) && name[0] != '@') ||
-		(inModule && slices.Contains(strings.Fields(absentModules), module))
+	hasAbsentContainer := slices.Contains(names, container) && name[0] != '@'
+	inAbsentModule := inModule && slices.Contains(strings.Fields(absentModules), module)
+	return slices.Contains(names, name) || hasAbsentContainer || inAbsentModule
 }

@@ -131,7 +131,8 @@ func cutQuoted(line string) (word, rest string, err error) {
 func joinWords(words []string) string {
 	words = slices.Clone(words)
 	for i, word := range words {
-		if word[0] == '"' || !utf8.ValidString(word) || (word[0] == '(' && strings.Contains(word, ") ")) {
+		endsSelectorEarly := word[0] == '(' && strings.Contains(word, ") ")
+		if word[0] == '"' || !utf8.ValidString(word) || endsSelectorEarly {
 			words[i] = strconv.Quote(word)
 		}
 	}

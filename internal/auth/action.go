@@ -91,8 +91,8 @@ func (u *User) MayOnPrefix(a Action, stored []byte) bool {
 	// The stored keys of other databases begin with a zero byte.
 	oneDatabase := db != 0 || (len(stored) > 0 && stored[0] != 0)
 	return u.allows(func(s *selector) bool {
-		return s.actions.has(a) && s.allowsPrefix(prefix, actionCommands[a].use) &&
-			(s.allowsAllDatabases() || (oneDatabase && s.allowsDatabase(db)))
+		hasDatabases := s.allowsAllDatabases() || (oneDatabase && s.allowsDatabase(db))
+		return hasDatabases && s.actions.has(a) && s.allowsPrefix(prefix, actionCommands[a].use)
 	})
 }
 

@@ -133,9 +133,7 @@ func (l *Limiter) evict(now time.Time) {
 func network(addr netip.Addr) netip.Addr {
 	addr = addr.Unmap()
 	if addr.Is6() {
-		if p, err := addr.WithZone("").Prefix(64); err == nil {
-			return p.Addr()
-		}
+		return netip.PrefixFrom(addr, 64).Masked().Addr() // without the zone
 	}
 	return addr
 }

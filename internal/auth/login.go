@@ -51,7 +51,8 @@ func (s *Users) WithoutPassword(addr netip.Addr, name string) *User {
 
 func (s *Users) withoutPassword(addr netip.Addr, name string) *User {
 	u := s.Find(name)
-	if u == nil || !u.enabled || !u.noPassword || (name == DefaultName && s.protected && !isLoopback(addr)) {
+	protected := name == DefaultName && s.protected && !isLoopback(addr)
+	if u == nil || !u.enabled || !u.noPassword || protected {
 		return nil
 	}
 	return u

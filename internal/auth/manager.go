@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"strings"
@@ -71,9 +72,7 @@ type Manager struct {
 // NewManager reads the users file of the settings. With the setting in-memory, its users apply at once.
 // Otherwise the node has no users until Attach and Run have been called. logger may be nil.
 func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, logger *slog.Logger) (*Manager, error) {
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	m := &Manager{
 		Users:     NewUsers(commands, settings.ExpectsPasswords() && !settings.AllowNoAuth),
 		fs:        fs,

@@ -70,8 +70,8 @@ func (u *User) derive() {
 	for _, s := range u.selectors {
 		s.deriveActions()
 		u.writes = u.writes || s.allowsAWrite()
-		u.all = u.all || (s.commands == *s.table.categories["all"] && s.allowsPrefix(nil, readWrite) &&
-			s.allChannels && s.allowsAllDatabases())
+		allData := s.allowsPrefix(nil, readWrite) && s.allChannels && s.allowsAllDatabases()
+		u.all = u.all || (allData && s.commands == *s.table.categories["all"])
 	}
 	u.rights = joinWords(rulesOf(u.selectors))
 	u.deriveQuickRights()

@@ -102,7 +102,8 @@ func (s *ClusterScan) WriteReply(w *resp.Writer, keys *KeyList, next uint64, slo
 	tag := s.tag
 	partition := CursorPartition(next)
 	moved := partition != CursorPartition(s.Cursor)
-	if (next == 0 && !s.Begins) || (moved && s.OneSlot) {
+	finished := next == 0 && !s.Begins
+	if finished || (moved && s.OneSlot) {
 		w.BulkString("0")
 		keys.Write(w)
 		return
@@ -144,7 +145,7 @@ func ParseSlotStats(args [][]byte) (s SlotStats, err *resp.Error) {
 	case resp.EqualFold(args[2], "slotsrange") && len(args) == 5:
 		return parseSlotRange(args[3], args[4])
 	case !resp.EqualFold(args[2], "orderby"):
-		return s, resp.Errorf("ERR",
+		return s, resp.Errf(
 			"unknown subcommand or wrong number of arguments for '%.128s'. Try CLUSTER HELP.", args[1])
 	case !resp.EqualFold(args[3], "key-count"):
 		return s, resp.Err("Unrecognized sort metric for ORDERBY.")
@@ -182,7 +183,7 @@ func parseSlotRange(first, last []byte) (s SlotStats, err *resp.Error) {
 	}
 	s.Last, err = ParseSlot(last)
 	if err == nil && s.First > s.Last {
-		err = resp.Errorf("ERR", "Start slot number %d is greater than end slot number %d", s.First, s.Last)
+		err = resp.Errf("Start slot number %d is greater than end slot number %d", s.First, s.Last)
 	}
 	return s, err
 }

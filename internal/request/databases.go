@@ -67,9 +67,7 @@ func SlotOfKey(key []byte) uint16 {
 	return ring.Slot(key)
 }
 
-var (
-	errNoDatabase = resp.Err("DB index is out of range")
-)
+var errNoDatabase = resp.Err("DB index is out of range")
 
 // ParseDatabase parses the number of a database.
 func ParseDatabase(number []byte) (db int, err *resp.Error) {
@@ -123,10 +121,8 @@ func FlushedDatabase(spec *command.Spec, args [][]byte, selected int) (db int, e
 // CheckFlush checks the arguments of a flush. ASYNC and SYNC have the same effect, because the time
 // does not depend on the amount of data.
 func CheckFlush(args [][]byte) *resp.Error {
-	switch {
-	case len(args) > 2:
-		return ErrSyntax
-	case len(args) == 2 && !resp.EqualFold(args[1], "async") && !resp.EqualFold(args[1], "sync"):
+	validOption := len(args) == 2 && (resp.EqualFold(args[1], "async") || resp.EqualFold(args[1], "sync"))
+	if len(args) > 1 && !validOption {
 		return ErrSyntax
 	}
 	return nil

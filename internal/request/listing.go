@@ -109,7 +109,7 @@ func (l *KeyList) Size() int { return len(l.encoded.Buf) }
 func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
 	const step = 16 << 10
 	if limit > 0 && int64(l.Size()) > limit {
-		return resp.Errorf("ERR", "the keys that match exceed output-limit (%d bytes): use SCAN", limit)
+		return resp.Errf("the keys that match exceed output-limit (%d bytes): use SCAN", limit)
 	}
 	missing := 2*(l.Size()+extra)/step*step - l.charged
 	if missing <= 0 {
@@ -131,11 +131,9 @@ func (l *KeyList) RemoveRepeats(account resp.Account) error {
 	}
 	keys := make([][]byte, 0, l.N)
 	for rest := l.encoded.Buf; len(rest) > 0; {
-		head := bytes.IndexByte(rest, '\r')
-		size, _ := strconv.Atoi(string(rest[1:head])) // written by Add
-		end := head + size + len("\r\n\r\n")
-		keys = append(keys, rest[:end])
-		rest = rest[end:]
+		var key []byte
+		key, rest, _ = resp.CutValue(rest) // cannot fail: Add has written it
+		keys = append(keys, key)
 	}
 	slices.SortFunc(keys, bytes.Compare)
 	keys = slices.CompactFunc(keys, bytes.Equal)
@@ -155,7 +153,7 @@ func (l *KeyList) Release(account resp.Account) {
 // Write writes the keys as an array.
 func (l *KeyList) Write(w *resp.Writer) {
 	w.Array(l.N)
-	w.Buf = append(w.Buf, l.encoded.Buf...)
+	w.Raw(l.encoded.Buf)
 }
 
 // WriteScan writes the reply of SCAN: the next cursor and the keys.

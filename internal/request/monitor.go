@@ -2,6 +2,7 @@ package request
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -36,7 +37,7 @@ func (m *MonitorLines) Add(from string, c Command, limit int) {
 			m.Database = db
 		}
 	}
-	shown := append([][]byte(nil), c.Args...)
+	shown := slices.Clone(c.Args)
 	keys := c.Spec.KeysOf(c.Args)
 	for i := range keys.Len() {
 		_, shown[keys.Place(i)] = database.Split(keys.At(i))

@@ -3,7 +3,6 @@ package request
 import (
 	"bytes"
 	"cmp"
-	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -39,7 +38,8 @@ func IsNull(reply []byte) bool {
 // array does not have n elements. A negative n accepts any number.
 func Elements(reply []byte, n int) (elements [][]byte, ok bool) {
 	head, rest, ok := resp.CutReply(reply)
-	if !ok || head.Kind != '*' || head.Null || (n >= 0 && head.N != int64(n)) {
+	isArray := ok && head.Kind == '*' && !head.Null
+	if !isArray || (n >= 0 && head.N != int64(n)) {
 		return nil, false
 	}
 	for range head.N {
@@ -48,7 +48,7 @@ func Elements(reply []byte, n int) (elements [][]byte, ok bool) {
 		if !ok {
 			return nil, false
 		}
-		elements = append(elements, slices.Clip(element))
+		elements = append(elements, element)
 	}
 	return elements, len(rest) == 0
 }
@@ -58,7 +58,7 @@ func Array(elements [][]byte) []byte {
 	var w resp.Writer
 	w.Array(len(elements))
 	for _, e := range elements {
-		w.Buf = append(w.Buf, e...)
+		w.Raw(e)
 	}
 	return w.Buf
 }

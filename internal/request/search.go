@@ -67,6 +67,6 @@ func (r *Request) AuthorizeIndex(prefixes []string) error {
 
 // WrapSearch returns the envelope of an FT.* command. address is that of the client.
 func (r *Request) WrapSearch(address string) [][]byte {
-	selection := [][]byte{[]byte("select"), []byte(strconv.Itoa(r.Database))}
+	selection := resp.Args("select", strconv.Itoa(r.Database))
 	return WrapRights(r.Rights(), address, slices.Concat(selection, r.Commands[0].Args))
 }

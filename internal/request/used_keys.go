@@ -68,10 +68,7 @@ func (u *UsedKeys) AppendTo(w *resp.Writer) {
 		return
 	}
 	w.Array(2)
-	w.Array(len(u.read))
-	for _, key := range slices.Sorted(maps.Keys(u.read)) {
-		w.BulkString(key)
-	}
+	w.Strings(slices.Sorted(maps.Keys(u.read)))
 	w.Array(2 * len(u.written))
 	for _, key := range slices.Sorted(maps.Keys(u.written)) {
 		w.BulkString(key)

@@ -123,7 +123,7 @@ func TestInfo_KeySizesAreThoseOfRedis(t *testing.T) {
 func TestInfo_HasWhatExportersAndLibrariesLookFor(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
-	set := &h.srv.shared.Counters.Commands[h.srv.shared.Table.Find("set").ID]
+	set := &h.srv.shared.Counters.Commands[h.srv.shared.Commands.Find("set").ID]
 	set.Add(98, 10*time.Microsecond)
 	set.Add(2, time.Millisecond)
 	set.Add(900, 0) // inside scripts: they must not lower the percentiles

@@ -69,7 +69,7 @@ func writeUsers(t testing.TB, path string, users [][2]string) {
 func (h *harness) rewriteUsers(name, rest string) {
 	h.t.Helper()
 	writeUsers(h.t, h.users, [][2]string{{name, rest}})
-	if err := h.srv.shared.Options.UserManager.Reload(h.t.Context()); err != nil {
+	if err := h.srv.shared.UserManager.Reload(h.t.Context()); err != nil {
 		h.t.Fatal(err)
 	}
 }

@@ -52,9 +52,9 @@ func New(o Options) *Server {
 	shared.NewNative = s.native.NewFrontEnd
 	if o.NewEngine != nil {
 		shared.Engine = o.NewEngine(request.Environment{
-			Host: engineHost{s.redis, shared.Hub}, Commands: shared.Table, Live: shared.Live, Users: shared.Users,
+			Host: engineHost{s.redis, shared.Hub}, Commands: shared.Commands, Live: shared.Live, Users: shared.Users,
 			Scripts: shared.Scripts, Buffers: shared.Buffers, Limits: &shared.Limits,
-			Logger: shared.Logger, Clock: shared.Options.Clock, Network: shared.Options.Network,
+			Logger: shared.Logger, Clock: shared.Clock, Network: shared.Network,
 		})
 		context.AfterFunc(shared.Ctx, shared.Engine.Cancel)
 	}
@@ -73,16 +73,17 @@ func New(o Options) *Server {
 
 // Start listens on addr and serves clients. While the node is loading, clients get an error that says so.
 func (s *Server) Start(addr string) error {
+	shared := s.shared
 	bound, err := s.driver.Start(addr)
 	if err != nil {
 		return fmt.Errorf("listen on %s: %w", addr, err)
 	}
-	s.shared.Addr.Store(bound)
-	s.shared.CheckConnections(s.shared.Live.Current())
-	s.shared.Background.Go(s.shared.RunReaper)
-	s.shared.Background.Go(s.native.RunPusher)
-	if !s.shared.HasNode() {
-		s.shared.Background.Go(s.redis.PollNodes)
+	shared.Addr.Store(&bound)
+	shared.CheckConnections(shared.Live.Current())
+	shared.Background.Go(shared.RunReaper)
+	shared.Background.Go(s.native.RunPusher)
+	if !shared.HasNode() {
+		shared.Background.Go(s.redis.PollNodes)
 	}
 	return nil
 }
@@ -116,7 +117,7 @@ func (s *Server) StartUnix(path string, mode fs.FileMode) error {
 }
 
 // Addr returns the address that clients connect to.
-func (s *Server) Addr() netip.AddrPort { return s.shared.Addr.Load() }
+func (s *Server) Addr() netip.AddrPort { return *s.shared.Addr.Load() }
 
 // ID returns the node's id. In a process without a node, it is new at each start.
 func (s *Server) ID() string {
@@ -130,15 +131,16 @@ func (s *Server) LoginLimiter() *auth.Limiter { return s.shared.LoginLimiter }
 // Stop refuses new connections and reads no more input. It answers all earlier requests and closes every
 // connection, until ctx ends.
 func (s *Server) Stop(ctx context.Context) (err error) {
+	shared := s.shared
 	s.stopOnce.Do(func() {
-		s.shared.Sessions.Close()
-		if s.shared.Engine != nil {
-			s.shared.Engine.Drain()
+		shared.Sessions.Close()
+		if shared.Engine != nil {
+			shared.Engine.Drain()
 		}
-		for _, ses := range s.shared.Sessions.Open() {
+		for _, ses := range shared.Sessions.Open() {
 			ses.Interrupt(session.ServerStops)
 		}
-		timeout := time.AfterFunc(netloop.StopTimeout, s.shared.Cancel)
+		timeout := time.AfterFunc(netloop.StopTimeout, shared.Cancel)
 		defer timeout.Stop()
 		if s.clusterDriver != nil {
 			err = s.clusterDriver.Stop(ctx)
@@ -148,14 +150,14 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 			s.unixSocket.Close() // removes the file; some drivers have closed it already
 		}
 		err = errors.Join(err, s.driver.Stop(ctx), s.nodes.Stop(ctx))
-		if n := s.shared.InFlight.Load(); n > 0 && err != nil {
-			s.shared.Logger.Warn("some requests were not complete at the end of shutdown-timeout", "requests", n)
+		if n := shared.InFlight.Load(); n > 0 && err != nil {
+			shared.Logger.Warn("some requests were not complete at the end of shutdown-timeout", "requests", n)
 		}
-		s.shared.Cancel()
-		s.shared.Background.Wait()
-		s.shared.Hub.Close()
-		if s.shared.Engine != nil {
-			s.shared.Engine.Close()
+		shared.Cancel()
+		shared.Background.Wait()
+		shared.Hub.Close()
+		if shared.Engine != nil {
+			shared.Engine.Close()
 		}
 	})
 	return err
@@ -215,7 +217,7 @@ func (h engineHost) Publish(
 		h.Hub.Publish(session.ChannelKind(sharded), channel, payload, position)
 		return
 	}
-	if _, err := h.Options.Cluster.Publish(ctx, from, sharded, string(channel), payload); err != nil {
+	if _, err := h.Cluster.Publish(ctx, from, sharded, string(channel), payload); err != nil {
 		h.Logger.Warn("a message of a script did not reach all nodes", "error", err)
 	}
 }

@@ -46,27 +46,26 @@ func withoutCount(text []byte) []byte {
 }
 
 func (s *Stream) equal(t *Stream) bool {
-	return s.Last == t.Last && s.MaxDeleted == t.MaxDeleted && s.Added == t.Added &&
-		slices.EqualFunc(s.Entries, t.Entries, func(x, y StreamEntry) bool {
-			return x.ID == y.ID && slices.EqualFunc(x.Fields, y.Fields, bytes.Equal)
-		}) &&
-		slices.EqualFunc(sortedGroups(s), sortedGroups(t), func(x, y Group) bool {
-			// Some versions refuse to count more than there was.
-			x.Read, y.Read = min(x.Read, int64(s.Added)), min(y.Read, int64(s.Added))
-			return x.equal(&y)
-		})
+	sameEntry := func(x, y StreamEntry) bool { return x.ID == y.ID && slices.EqualFunc(x.Fields, y.Fields, bytes.Equal) }
+	sameGroup := func(x, y Group) bool {
+		// Some versions never count more reads than the stream has had entries.
+		sameRead := min(x.Read, int64(s.Added)) == min(y.Read, int64(s.Added))
+		return sameRead && bytes.Equal(x.Name, y.Name) && x.Last == y.Last && x.hasSamePending(&y)
+	}
+	sameHeader := s.Last == t.Last && s.MaxDeleted == t.MaxDeleted && s.Added == t.Added
+	return sameHeader && slices.EqualFunc(s.Entries, t.Entries, sameEntry) &&
+		slices.EqualFunc(sortedGroups(s), sortedGroups(t), sameGroup)
 }
 
 func sortedGroups(s *Stream) []Group {
 	return slices.SortedFunc(slices.Values(s.Groups), func(x, y Group) int { return bytes.Compare(x.Name, y.Name) })
 }
 
-func (g *Group) equal(h *Group) bool {
-	return bytes.Equal(g.Name, h.Name) && g.Last == h.Last && g.Read == h.Read &&
-		slices.EqualFunc(g.Pending, h.Pending, func(x, y Pending) bool {
-			return x.ID == y.ID && x.Delivered == y.Delivered && x.Count == y.Count &&
-				bytes.Equal(g.ownerOf(x), h.ownerOf(y))
-		})
+func (g *Group) hasSamePending(h *Group) bool {
+	return slices.EqualFunc(g.Pending, h.Pending, func(x, y Pending) bool {
+		return x.ID == y.ID && x.Delivered == y.Delivered && x.Count == y.Count &&
+			bytes.Equal(g.ownerOf(x), h.ownerOf(y))
+	})
 }
 
 // ownerOf returns the name of the consumer of a pending entry; nil if it has none.

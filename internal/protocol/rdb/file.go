@@ -93,15 +93,13 @@ func NewReader(in io.Reader) (*Reader, error) {
 	head := r.d.take(9)
 	redis := bytes.HasPrefix(head, []byte("REDIS"))
 	valkey := bytes.HasPrefix(head, []byte("VALKEY"))
-	digits := head[min(len(head), 5):]
-	if valkey {
-		digits = head[6:]
-	}
-	version, err := strconv.Atoi(string(digits))
+	digits := bytes.TrimPrefix(head, []byte("REDIS"))
 	newest := newestRedis
 	if valkey {
+		digits = head[len("VALKEY"):]
 		newest = newestValkey
 	}
+	version, err := strconv.Atoi(string(digits))
 	switch {
 	case r.d.err != nil && !errors.Is(r.d.err, ErrCutOff):
 		return nil, r.d.err
@@ -290,8 +288,8 @@ func (r *Reader) damaged(err error) error {
 // Value decodes the present value. Its strings are views of Raw.
 func (r *Reader) Value() (*Value, error) {
 	d := decoder{b: r.Raw[1:]}
-	v, err := d.value(r.Raw[0])
-	if err != nil {
+	v := new(Value)
+	if err := d.valueTo(v, r.Raw[0]); err != nil {
 		return nil, r.damaged(err)
 	}
 	return v, nil

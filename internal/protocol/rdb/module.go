@@ -109,7 +109,7 @@ func (d *decoder) moduleItems() (items []Item) {
 }
 
 func (m *ModuleValue) append(dst []byte) []byte {
-	id := uint64(0)
+	var id uint64
 	for i := range len(m.Name) {
 		id = id<<6 | uint64(strings.IndexByte(moduleLetters, m.Name[i]))
 	}

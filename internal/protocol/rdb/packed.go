@@ -26,7 +26,9 @@ func (d *decoder) integers(b []byte) (members [][]byte) {
 	}
 	width := le.Uint32(b)
 	n := le.Uint32(b[4:])
-	if b = b[8:]; (width != 2 && width != 4 && width != 8) || uint64(n)*uint64(width) != uint64(len(b)) {
+	b = b[8:]
+	knownWidth := width == 2 || width == 4 || width == 8
+	if !knownWidth || uint64(n)*uint64(width) != uint64(len(b)) {
 		d.fail(errBad)
 		return nil
 	}
@@ -89,9 +91,8 @@ func (l *listpack) number() int64 {
 	text, n := l.entry()
 	if text != nil {
 		var err error
-		if n, err = strconv.ParseInt(string(text), 10, 64); err != nil {
-			l.d.fail(errBad)
-		}
+		n, err = strconv.ParseInt(string(text), 10, 64)
+		l.d.require(err == nil)
 	}
 	return n
 }
@@ -115,10 +116,9 @@ func (l *listpack) entry() (text []byte, n int64) {
 // packedEntry decodes an entry of a listpack, which is a number if text is nil. size is that of its
 // encoding and data, or 0 if it is damaged.
 func packedEntry(b []byte) (text []byte, n int64, size int) {
-	// of a text; of a number
-	head := 1
-	length := 0
-	width := 0
+	head := 1   // bytes before a text
+	length := 0 // of a text
+	width := 0  // of a number
 	switch first := int(b[0]); {
 	case first < 0x80:
 		return nil, int64(first), 1
@@ -156,9 +156,7 @@ func (d *decoder) zipmap(b []byte) (parts [][]byte) {
 		if n < 254 {
 			return uint64(n)
 		}
-		if n > 254 {
-			z.fail(errBad)
-		}
+		z.require(n == 254)
 		return uint64(uint32(signed(z.take(4))))
 	}
 	z.u8() // the number is not exact above 253
@@ -207,9 +205,8 @@ func (d *decoder) zipped(b []byte) (parts [][]byte) {
 // zippedEntry is packedEntry for a ziplist.
 func (d *decoder) zippedEntry(b []byte) (part []byte, size int) {
 	first := b[0]
-	// of a text
-	head := 1
-	n := 0
+	head := 1 // bytes before a text
+	n := 0    // length of a text
 	switch first >> 6 {
 	case 0:
 		n = int(first)

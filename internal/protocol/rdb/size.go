@@ -18,19 +18,18 @@ func (v *Value) Longest() int {
 		return v.Module.Bytes()
 	}
 	n := len(v.Text)
-	for i := range v.Elements {
-		n = max(n, len(v.Elements[i].Key), len(v.Elements[i].Value))
+	for _, e := range v.Elements {
+		n = max(n, len(e.Key), len(e.Value))
 	}
 	if v.Stream == nil {
 		return n
 	}
-	for i := range v.Stream.Entries {
-		for _, part := range v.Stream.Entries[i].Fields {
+	for _, entry := range v.Stream.Entries {
+		for _, part := range entry.Fields {
 			n = max(n, len(part))
 		}
 	}
-	for i := range v.Stream.Groups {
-		g := &v.Stream.Groups[i]
+	for _, g := range v.Stream.Groups {
 		n = max(n, len(g.Name))
 		for _, c := range g.Consumers {
 			n = max(n, len(c.Name))

@@ -26,6 +26,10 @@ type Stream struct {
 // StreamID is the ID of an entry.
 type StreamID struct{ Ms, Seq uint64 }
 
+func (id StreamID) compare(other StreamID) int {
+	return cmp.Or(cmp.Compare(id.Ms, other.Ms), cmp.Compare(id.Seq, other.Seq))
+}
+
 // StreamEntry is an entry of a stream.
 type StreamEntry struct {
 	ID     StreamID
@@ -92,16 +96,11 @@ func (d *decoder) stream(code uint8) *Stream {
 	} else if len(s.Entries) > 0 {
 		s.First = s.Entries[0].ID
 	}
-	if size != uint64(len(s.Entries)) {
-		d.fail(errBad)
-	}
+	d.require(size == uint64(len(s.Entries)))
 	for range d.items {
 		g := d.group(code)
 		if code == codeStream { // Redis 6 did not count, so the count begins at the first entry that is left
-			g.Read = int64(sort.Search(len(s.Entries), func(i int) bool {
-				id := s.Entries[i].ID
-				return id.Ms > g.Last.Ms || (id.Ms == g.Last.Ms && id.Seq > g.Last.Seq)
-			}))
+			g.Read = int64(sort.Search(len(s.Entries), func(i int) bool { return s.Entries[i].ID.compare(g.Last) > 0 }))
 		}
 		s.Groups = append(s.Groups, g)
 	}
@@ -192,10 +191,8 @@ func (d *decoder) group(code uint8) (g Group) {
 			g.Released = append(g.Released, d.assign(&g, NoConsumer))
 		}
 	}
-	for i := range g.Pending {
-		if g.Pending[i].Consumer == unassigned {
-			d.fail(errBad)
-		}
+	for _, p := range g.Pending {
+		d.require(p.Consumer != unassigned)
 	}
 	return g
 }
@@ -204,7 +201,7 @@ func (d *decoder) group(code uint8) (g Group) {
 func (d *decoder) assign(g *Group, consumer int) StreamID {
 	id := d.rawID(d.take(16))
 	place, known := slices.BinarySearchFunc(g.Pending, id, func(p Pending, id StreamID) int {
-		return cmp.Or(cmp.Compare(p.ID.Ms, id.Ms), cmp.Compare(p.ID.Seq, id.Seq))
+		return p.ID.compare(id)
 	})
 	if !known {
 		d.fail(errBad)
@@ -229,14 +226,14 @@ func (s *Stream) append(dst []byte) []byte {
 	dst = append(dst, code)
 	var blocks [][]StreamEntry
 	size := 0
-	for i := range s.Entries {
+	for _, entry := range s.Entries {
 		if last := len(blocks) - 1; last < 0 || len(blocks[last]) == blockEntries || size > blockBytes {
 			blocks = append(blocks, nil)
 			size = 0
 		}
 		last := len(blocks) - 1
-		blocks[last] = append(blocks[last], s.Entries[i])
-		for _, f := range s.Entries[i].Fields {
+		blocks[last] = append(blocks[last], entry)
+		for _, f := range entry.Fields {
 			size += len(f)
 		}
 	}
@@ -245,13 +242,10 @@ func (s *Stream) append(dst []byte) []byte {
 		dst = appendText(dst, appendID(nil, entries[0].ID))
 		dst = appendText(dst, appendPacked(nil, blockParts(entries)))
 	}
-	dst = appendLength(dst, uint64(len(s.Entries)))
-	for _, id := range []StreamID{s.Last, s.First, s.MaxDeleted} {
-		dst = appendLength(appendLength(dst, id.Ms), id.Seq)
-	}
-	dst = appendLength(appendLength(dst, s.Added), uint64(len(s.Groups)))
-	for i := range s.Groups {
-		dst = s.Groups[i].append(dst, code)
+	dst = appendLengths(dst, uint64(len(s.Entries)), s.Last.Ms, s.Last.Seq, s.First.Ms, s.First.Seq,
+		s.MaxDeleted.Ms, s.MaxDeleted.Seq, s.Added, uint64(len(s.Groups)))
+	for _, g := range s.Groups {
+		dst = g.append(dst, code)
 	}
 	if code >= codeStream4 {
 		dst = cmp.Or(s.Producers, NewProducers()).append(dst)
@@ -261,6 +255,22 @@ func (s *Stream) append(dst []byte) []byte {
 
 func appendID(dst []byte, id StreamID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, id.Ms), id.Seq)
+}
+
+// appendIDs appends the number of IDs, and the IDs.
+func appendIDs(dst []byte, ids []StreamID) []byte {
+	dst = appendLength(dst, uint64(len(ids)))
+	for _, id := range ids {
+		dst = appendID(dst, id)
+	}
+	return dst
+}
+
+func appendLengths(dst []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		dst = appendLength(dst, n)
+	}
+	return dst
 }
 
 // blockParts is the opposite of streamBlock.
@@ -274,8 +284,7 @@ func blockParts(entries []StreamEntry) (parts [][]byte) {
 		parts = append(parts, first.Fields[i])
 	}
 	number(0)
-	for i := range entries {
-		e := &entries[i]
+	for _, e := range entries {
 		same := len(e.Fields) == len(first.Fields)
 		for i := 0; i < len(e.Fields) && same; i += 2 {
 			same = string(e.Fields[i]) == string(first.Fields[i])
@@ -302,9 +311,8 @@ func blockParts(entries []StreamEntry) (parts [][]byte) {
 }
 
 func (g *Group) append(dst []byte, code uint8) []byte {
-	dst = appendLength(appendLength(appendText(dst, g.Name), g.Last.Ms), g.Last.Seq)
-	dst = appendLength(dst, uint64(g.Read))
-	dst = appendLength(dst, uint64(len(g.Pending)))
+	dst = appendText(dst, g.Name)
+	dst = appendLengths(dst, g.Last.Ms, g.Last.Seq, uint64(g.Read), uint64(len(g.Pending)))
 	owned := map[int][]StreamID{} // by consumer
 	for _, p := range g.Pending {
 		owned[p.Consumer] = append(owned[p.Consumer], p.ID)
@@ -316,16 +324,10 @@ func (g *Group) append(dst []byte, code uint8) []byte {
 		if code >= codeStream3 {
 			dst = le.AppendUint64(dst, uint64(c.Active))
 		}
-		dst = appendLength(dst, uint64(len(owned[i])))
-		for _, id := range owned[i] {
-			dst = appendID(dst, id)
-		}
+		dst = appendIDs(dst, owned[i])
 	}
 	if code >= codeStream5 {
-		dst = appendLength(dst, uint64(len(g.Released)))
-		for _, id := range g.Released {
-			dst = appendID(dst, id)
-		}
+		dst = appendIDs(dst, g.Released)
 	}
 	return dst
 }

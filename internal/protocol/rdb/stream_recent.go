@@ -41,8 +41,11 @@ func NewProducers() *Producers {
 
 // Unused reports whether p is nil or the state of a new stream.
 func (p *Producers) Unused() bool {
-	return p == nil || (p.Seconds == DefaultSeconds && p.MaxRequests == DefaultRequests &&
-		len(p.List) == 0 && p.Added == 0 && p.Duplicates == 0)
+	if p == nil {
+		return true
+	}
+	hasDefaults := p.Seconds == DefaultSeconds && p.MaxRequests == DefaultRequests
+	return hasDefaults && len(p.List) == 0 && p.Added == 0 && p.Duplicates == 0
 }
 
 func (d *decoder) producers() *Producers {
@@ -60,15 +63,14 @@ func (d *decoder) producers() *Producers {
 }
 
 func (p *Producers) append(dst []byte) []byte {
-	dst = appendLength(appendLength(dst, p.Seconds), p.MaxRequests)
-	dst = appendLength(dst, uint64(len(p.List)))
+	dst = appendLengths(dst, p.Seconds, p.MaxRequests, uint64(len(p.List)))
 	for _, producer := range p.List {
 		dst = appendLength(appendText(dst, producer.Name), uint64(len(producer.Requests)))
 		for _, r := range producer.Requests {
-			dst = appendLength(appendLength(appendText(dst, r.Key), r.Entry.Ms), r.Entry.Seq)
+			dst = appendLengths(appendText(dst, r.Key), r.Entry.Ms, r.Entry.Seq)
 		}
 	}
-	return appendLength(appendLength(dst, p.Added), p.Duplicates)
+	return appendLengths(dst, p.Added, p.Duplicates)
 }
 
 // UsesRelease reports whether XNACK has left a trace in the group: a released entry, or the

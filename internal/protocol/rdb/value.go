@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -121,13 +122,7 @@ func (e UnsupportedError) Error() string {
 // Skippable reports whether a Reader finds the keys behind such a value.
 func (e UnsupportedError) Skippable() bool { return e.Code == codeModule || e.Code == codeArray }
 
-// value reads a value of a type.
-func (d *decoder) value(code uint8) (*Value, error) {
-	v := &Value{}
-	return v, d.valueTo(v, code)
-}
-
-// valueTo is value with room for elements in v.
+// valueTo reads a value of a type into v, and reuses its room for elements.
 func (d *decoder) valueTo(v *Value, code uint8) error {
 	switch code {
 	case codeString:
@@ -175,18 +170,15 @@ func (d *decoder) list(v *Value, code uint8) {
 		add(d.zipped(d.text()))
 		return
 	}
+	const plainNode = 1 // in codeListQuick2, a node that is one element instead of a listpack
 	for range d.items {
-		switch code {
-		case codeList:
-			add([][]byte{d.text()})
-		case codeListQuick:
+		switch {
+		case code == codeListQuick:
 			add(d.zipped(d.text()))
+		case code == codeList || d.length() == plainNode:
+			add([][]byte{d.text()})
 		default:
-			if plain := d.length() == 1; plain {
-				add([][]byte{d.text()})
-			} else {
-				add(d.packed(d.text()))
-			}
+			add(d.packed(d.text()))
 		}
 	}
 }
@@ -210,9 +202,7 @@ func (d *decoder) set(v *Value, code uint8) {
 
 func (d *decoder) sorted(v *Value, code uint8) {
 	add := func(member []byte, score float64) {
-		if score != score {
-			d.fail(errBad)
-		}
+		d.require(!math.IsNaN(score))
 		v.Elements = append(v.Elements, Element{Key: member, Score: score})
 	}
 	if code == codeSorted || code == codeSortedText {
@@ -228,9 +218,7 @@ func (d *decoder) sorted(v *Value, code uint8) {
 	}
 	for parts := d.tuples(code == codeSortedPack, 2); len(parts) > 0; parts = parts[2:] {
 		score, err := strconv.ParseFloat(string(parts[1]), 64)
-		if err != nil {
-			d.fail(errBad)
-		}
+		d.require(err == nil)
 		add(parts[0], score)
 	}
 }
@@ -246,9 +234,7 @@ func (d *decoder) scoreText() float64 {
 		return math.Inf(-1)
 	default:
 		score, err := strconv.ParseFloat(string(d.take(uint64(n))), 64)
-		if err != nil {
-			d.fail(errBad)
-		}
+		d.require(err == nil)
 		return score
 	}
 }
@@ -257,7 +243,7 @@ func (d *decoder) hash(v *Value, code uint8) {
 	add := func(field, value []byte, at int64) {
 		v.Elements = append(v.Elements, Element{Key: field, Value: value, ExpireAt: at})
 	}
-	first := int64(0)
+	var first int64
 	if code == codeHashTimes || code == codeHashPackTime {
 		first = int64(d.u64())
 	}
@@ -275,15 +261,13 @@ func (d *decoder) hash(v *Value, code uint8) {
 	case codeHashPackTime:
 		for parts := d.tuples(true, 3); len(parts) > 0; parts = parts[3:] {
 			at, err := strconv.ParseInt(string(parts[2]), 10, 64)
-			if err != nil || at < 0 {
-				d.fail(errBad)
-			}
+			d.require(err == nil && at >= 0)
 			add(parts[0], parts[1], at)
 		}
 		return
 	}
 	for n := d.count(v); n > 0 && d.err == nil; n-- {
-		at := int64(0)
+		var at int64
 		if code == codeHashTimes {
 			if after := d.length(); after > 0 {
 				at = first + int64(after) - 1
@@ -333,7 +317,7 @@ func (v *Value) append(dst []byte) []byte {
 	for i := range v.Elements {
 		e := &v.Elements[i]
 		if first != 0 {
-			after := uint64(0)
+			var after uint64
 			if e.ExpireAt != 0 {
 				after = uint64(e.ExpireAt-first) + 1
 			}
@@ -357,10 +341,7 @@ func (v *Value) appendForValkey(dst []byte) []byte {
 	dst = appendLength(append(dst, codeHashValkey), uint64(len(v.Elements)))
 	for i := range v.Elements {
 		e := &v.Elements[i]
-		at := e.ExpireAt
-		if at == 0 {
-			at = -1
-		}
+		at := cmp.Or(e.ExpireAt, -1) // -1: never
 		dst = le.AppendUint64(appendText(appendText(dst, e.Key), e.Value), uint64(at))
 	}
 	return dst

@@ -1,11 +1,16 @@
 package resp
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/hex"
+	"slices"
+	"strings"
+)
 
 // nextInline parses one inline command: a line of words.
 func (p *Parser) nextInline(buf []byte, args [][]byte) ([][]byte, int, error) {
 	if err := foreign(buf); err != nil {
-		p.finish()
+		p.Reset()
 		return args, 0, err
 	}
 	// Search only the part that was not searched before.
@@ -21,22 +26,21 @@ func (p *Parser) nextInline(buf []byte, args [][]byte) ([][]byte, int, error) {
 		p.pos = len(buf)
 		return args, 0, nil
 	}
-	end := from + i
-	n := end + 1
-	if end > 0 && buf[end-1] == '\r' {
-		end--
-	}
-	p.finish()
+	n := from + i + 1
+	line := bytes.TrimSuffix(buf[:n-1], []byte("\r"))
+	p.Reset()
+
 	before := len(args)
-	args, ok := splitWords(buf[:end], args, p.Limits.MaxArgs, false)
+	args, ok := splitWords(line, args, p.Limits.MaxArgs, false)
+	tooMany := len(args)-before > p.Limits.MaxArgs
 	switch {
 	case !ok:
 		return args[:before], 0, protocolError("unbalanced quotes in request")
 	case looksLikeHTTP(args[before:]):
 		return args[:before], 0, ErrHTTP
-	case len(args)-before > p.Limits.MaxArgs && p.Limits.Unauthenticated:
+	case tooMany && p.Limits.Unauthenticated:
 		return args[:before], n, errUnauthenticatedArgs
-	case len(args)-before > p.Limits.MaxArgs:
+	case tooMany:
 		return args[:before], 0, protocolError("invalid multibulk length")
 	}
 	return args, n, nil
@@ -80,101 +84,90 @@ func SplitJoinedWords(line []byte) (words [][]byte, ok bool) {
 	return splitWords(line, nil, len(line), true)
 }
 
-// splitWords splits a line like Redis does. White space separates words. "Double quotes" support \xHH, \n,
-// \r, \t, \b, \a, and \ before any other byte; 'single quotes' support only \'. A closing quote must end
-// its word, unless join is true. A NUL ends the line. Words are unquoted in place. splitWords stops after
-// max+1 words. ok is false if quotes are not balanced.
+// splitWords appends the words of a line to args, with the rules of Redis. White space separates words, and a NUL
+// ends the line. A closing quote must end its word, unless join is true. Words are unquoted in place. splitWords
+// stops after max+1 words. ok is false if the quotes are not balanced.
 func splitWords(line []byte, args [][]byte, max int, join bool) (out [][]byte, ok bool) {
+	line, _, _ = bytes.Cut(line, []byte{0})
 	out = args
-	for i := 0; ; {
-		for i < len(line) && isSpace(line[i]) {
-			i++
-		}
-		if i >= len(line) || line[i] == 0 || len(out)-len(args) > max {
-			return out, true
-		}
-		start := i
-		write := i
-		for i < len(line) && !endsWord(line[i]) {
-			c := line[i]
-			if c != '"' && c != '\'' {
-				line[write] = c
-				write++
-				i++
-				continue
-			}
-			if i, write, ok = unquote(line, i+1, write, c); !ok {
-				return out, false
-			}
-			if join {
-				continue
-			}
-			if i < len(line) && line[i] != 0 && !isSpace(line[i]) {
-				return out, false
-			}
+	for len(out)-len(args) <= max {
+		line = bytes.TrimLeft(line, spaces)
+		if len(line) == 0 {
 			break
 		}
-		out = append(out, line[start:write:write])
-	}
-}
-
-// unquote copies a quoted part that begins at i to write. It returns the offset
-// after the closing quote and the new write offset.
-func unquote(line []byte, i, write int, quote byte) (next, w int, ok bool) {
-	for i < len(line) && line[i] != 0 {
-		c := line[i]
-		switch {
-		case quote == '"' && c == '\\' && i+3 < len(line) && line[i+1] == 'x' && isHex(line[i+2]) && isHex(line[i+3]):
-			c = hexValue(line[i+2])<<4 | hexValue(line[i+3])
-			i += 4
-		case quote == '"' && c == '\\' && i+1 < len(line) && line[i+1] != 0:
-			c = unescape(line[i+1])
-			i += 2
-		case quote == '\'' && c == '\\' && i+1 < len(line) && line[i+1] == '\'':
-			c = '\''
-			i += 2
-		case c == quote:
-			return i + 1, write, true
-		default:
-			i++
+		var word []byte
+		if word, line, ok = cutWord(line, join); !ok {
+			return out, false
 		}
-		line[write] = c
-		write++
+		out = append(out, slices.Clip(word))
 	}
-	return i, write, false
+	return out, true
 }
 
-func unescape(c byte) byte {
-	switch c {
-	case 'n':
-		return '\n'
-	case 'r':
-		return '\r'
-	case 't':
-		return '\t'
-	case 'b':
-		return '\b'
-	case 'a':
-		return '\a'
+// spaces are the bytes for which isspace is true in the C locale.
+const spaces = " \t\n\v\f\r"
+
+// cutWord splits a line after its first word. The unquoted word overwrites the start of the line. That is safe,
+// because it is never longer than the bytes that were read for it.
+func cutWord(line []byte, join bool) (word, rest []byte, ok bool) {
+	word = line[:0]
+	for rest = line; len(rest) > 0 && !endsWord(rest[0]); {
+		c := rest[0]
+		rest = rest[1:]
+		if c != '"' && c != '\'' {
+			word = append(word, c)
+			continue
+		}
+
+		if word, rest, ok = appendUnquoted(word, rest, c); !ok {
+			return nil, nil, false
+		}
+		if !join {
+			return word, rest, len(rest) == 0 || strings.IndexByte(spaces, rest[0]) >= 0
+		}
 	}
-	return c
+	return word, rest, true
 }
 
-// endsWord reports whether c ends an unquoted word. As in Redis, these are fewer bytes than isSpace
-// accepts.
-func endsWord(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == 0 }
-
-// isSpace is like isspace in the C locale.
-func isSpace(c byte) bool { return c == ' ' || c-'\t' < 5 }
-
-func isHex(c byte) bool { return c-'0' < 10 || (c|0x20)-'a' < 6 }
-
-func hexValue(c byte) byte {
-	if c-'0' < 10 {
-		return c - '0'
+// appendUnquoted appends text up to the closing quote to word, and returns the bytes after that quote. ok is false
+// if there is no closing quote.
+func appendUnquoted(word, text []byte, quote byte) (_, rest []byte, ok bool) {
+	for len(text) > 0 {
+		c := text[0]
+		if c == quote {
+			return word, text[1:], true
+		}
+		size := 1
+		if c == '\\' && len(text) > 1 {
+			c, size = unescape(text, quote)
+		}
+		word = append(word, c)
+		text = text[size:]
 	}
-	return (c | 0x20) - 'a' + 10
+	return nil, nil, false
 }
+
+// unescape decodes the escape sequence at the start of text, and returns its length. "Double quotes" support \xHH,
+// \n, \r, \t, \b, \a, and a backslash before any other byte. 'Single quotes' support only \'.
+func unescape(text []byte, quote byte) (c byte, size int) {
+	c = text[1]
+	if quote == '\'' && c != quote {
+		return '\\', 1
+	}
+	if c == 'x' && len(text) >= 4 {
+		var decoded [1]byte
+		if _, err := hex.Decode(decoded[:], text[2:4]); err == nil {
+			return decoded[0], 4
+		}
+	}
+	if i := strings.IndexByte("nrtba", c); i >= 0 {
+		c = "\n\r\t\b\a"[i]
+	}
+	return c, 2
+}
+
+// endsWord reports whether c ends an unquoted word. As in Redis, \v and \f do not.
+func endsWord(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
 
 // EqualFold compares s with a lower-case word and ignores ASCII case. It is used to recognize keywords in a
 // request.

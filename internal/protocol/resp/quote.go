@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"bytes"
+	"fmt"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -18,17 +20,22 @@ func Readable(b []byte) string {
 // plain reports whether b is printable text that does not look quoted. Line breaks and tabs inside text are
 // allowed, because values are often documents.
 func plain(b []byte) bool {
-	if len(b) == 0 || b[0] == '"' || b[0] == ' ' || b[len(b)-1] == ' ' || b[len(b)-1] == '\n' || !utf8.Valid(b) {
+	if len(b) == 0 || !utf8.Valid(b) {
 		return false
 	}
-	return strings.IndexFunc(string(b), func(r rune) bool {
+	first := b[0]
+	last := b[len(b)-1]
+	if first == '"' || first == ' ' || last == ' ' || last == '\n' {
+		return false
+	}
+	return !bytes.ContainsFunc(b, func(r rune) bool {
 		return !unicode.IsPrint(r) && r != '\n' && r != '\t'
-	}) < 0
+	})
 }
 
 // OneLine is like Readable, but also quotes line breaks and tabs.
 func OneLine(b []byte) string {
-	if plain(b) && !strings.ContainsAny(string(b), "\n\t") {
+	if plain(b) && !bytes.ContainsAny(b, "\n\t") {
 		return string(b)
 	}
 	return Quote(b)
@@ -53,9 +60,7 @@ func Quote(b []byte) string {
 			out.WriteString(`\t`)
 		case (r == utf8.RuneError && size == 1) || !unicode.IsPrint(r):
 			for _, c := range b[:size] {
-				out.WriteString(`\x`)
-				out.WriteByte("0123456789abcdef"[c>>4])
-				out.WriteByte("0123456789abcdef"[c&15])
+				fmt.Fprintf(&out, `\x%02x`, c)
 			}
 		default:
 			out.WriteRune(r)

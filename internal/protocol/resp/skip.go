@@ -32,7 +32,7 @@ func (s *Skipper) Skip(buf []byte) (n int, done bool, err error) {
 		}
 		length, isNumber := ParseInt(line)
 		switch {
-		case !isNumber || length < 0 || length > math.MaxInt32 || (s.started && buf[n] != '$'):
+		case !isNumber, length < 0, length > math.MaxInt32, s.started && buf[n] != '$':
 			return n, false, protocolError("invalid bulk length")
 		case s.started:
 			s.args--

@@ -6,7 +6,7 @@ import (
 )
 
 // Writer appends replies to Buf in the protocol version Proto, 2 or 3. A caller can undo a
-// partial reply: keep len(w.Buf) and truncate Buf to it. For a type that RESP2 does not have, Writer writes
+// partial reply: keep len(w.Buf) and pass it to Truncate. For a type that RESP2 does not have, Writer writes
 // the same replacement as Redis.
 type Writer struct {
 	Buf   []byte
@@ -15,12 +15,12 @@ type Writer struct {
 }
 
 // OK writes the reply of a command without a result.
-func (w *Writer) OK() { w.Buf = append(w.Buf, "+OK\r\n"...) }
+func (w *Writer) OK() { w.put("+OK\r\n") }
 
 // Simple writes a simple string. s must not contain CR or LF.
 func (w *Writer) Simple(s string) {
-	w.Buf = append(w.Buf, '+')
-	w.Buf = append(w.Buf, s...)
+	w.put("+")
+	w.put(s)
 	w.crlf()
 }
 
@@ -54,7 +54,7 @@ func (w *Writer) BulkString(s string) {
 		return
 	}
 	w.header('$', int64(len(s)))
-	w.Buf = append(w.Buf, s...)
+	w.put(s)
 	w.crlf()
 }
 
@@ -67,19 +67,19 @@ func (w *Writer) BulkInt(v int64) {
 // Null writes a null string: there is no value.
 func (w *Writer) Null() {
 	if w.Proto >= 3 {
-		w.Buf = append(w.Buf, "_\r\n"...)
+		w.put("_\r\n")
 		return
 	}
-	w.Buf = append(w.Buf, "$-1\r\n"...)
+	w.put("$-1\r\n")
 }
 
 // NullArray writes a null array.
 func (w *Writer) NullArray() {
 	if w.Proto >= 3 {
-		w.Buf = append(w.Buf, "_\r\n"...)
+		w.put("_\r\n")
 		return
 	}
-	w.Buf = append(w.Buf, "*-1\r\n"...)
+	w.put("*-1\r\n")
 }
 
 // Array begins an array; n values follow.
@@ -111,9 +111,9 @@ func (w *Writer) aggregate(kind byte, n int) {
 func (w *Writer) Bool(v bool) {
 	switch {
 	case w.Proto >= 3 && v:
-		w.Buf = append(w.Buf, "#t\r\n"...)
+		w.put("#t\r\n")
 	case w.Proto >= 3:
-		w.Buf = append(w.Buf, "#f\r\n"...)
+		w.put("#f\r\n")
 	case v:
 		w.Int(1)
 	default:
@@ -137,8 +137,8 @@ func (w *Writer) DoubleText(digits []byte) {
 	if w.lacks(len(digits)) && w.skips(1+len(digits)+2) {
 		return
 	}
-	w.Buf = append(w.Buf, ',')
-	w.Buf = append(w.Buf, digits...)
+	w.put(",")
+	w.Raw(digits)
 	w.crlf()
 }
 
@@ -153,7 +153,9 @@ func AppendDouble(dst []byte, v float64) []byte {
 	case math.IsNaN(v):
 		return append(dst, "nan"...)
 	}
-	if i := int64(v); math.Abs(v) < 1<<62 && float64(i) == v && (i != 0 || !math.Signbit(v)) {
+	i := int64(v)
+	isInteger := math.Abs(v) < 1<<62 && float64(i) == v
+	if isInteger && (i != 0 || !math.Signbit(v)) { // -0 keeps its sign
 		return strconv.AppendInt(dst, i, 10)
 	}
 	if math.Signbit(v) {
@@ -163,25 +165,20 @@ func AppendDouble(dst []byte, v float64) []byte {
 	if v == 0 {
 		return append(dst, '0')
 	}
+	const zeros = "00000000" // a number that needs more is written with an exponent
 	scratch, n, last := digitsOf(v)
 	digits := scratch[:n]
 	exp := last + n - 1
 	switch whole := exp + 1; {
 	case last >= 0 && exp < len(digits)+7:
 		dst = append(dst, digits...)
-		for range last {
-			dst = append(dst, '0')
-		}
-		return dst
+		return append(dst, zeros[:last]...)
 	case last >= 0 || (last <= -7 && max(exp, -exp) >= 4):
 		return appendScientific(dst, digits, exp)
 	case whole > 0:
 		return append(append(append(dst, digits[:whole]...), '.'), digits[whole:]...)
 	default:
-		dst = append(dst, "0."...)
-		for range -whole {
-			dst = append(dst, '0')
-		}
+		dst = append(append(dst, "0."...), zeros[:-whole]...)
 		return append(dst, digits...)
 	}
 }
@@ -205,8 +202,8 @@ func (w *Writer) BigNumber(digits string) {
 		w.BulkString(digits)
 		return
 	}
-	w.Buf = append(w.Buf, '(')
-	w.Buf = append(w.Buf, digits...)
+	w.put("(")
+	w.put(digits)
 	w.crlf()
 }
 
@@ -218,18 +215,18 @@ func (w *Writer) Verbatim(format, text string) {
 		return
 	}
 	w.header('=', int64(len(text))+4)
-	w.Buf = append(w.Buf, format[:3]...)
-	w.Buf = append(w.Buf, ':')
-	w.Buf = append(w.Buf, text...)
+	w.put(format[:3])
+	w.put(":")
+	w.put(text)
 	w.crlf()
 }
 
 // Error writes an error. It replaces CR and LF in the text by spaces. The text may quote input from a
 // client, which could otherwise forge another reply.
 func (w *Writer) Error(e *Error) {
-	w.Buf = append(w.Buf, '-')
+	w.put("-")
 	w.errorText(e.Code)
-	w.Buf = append(w.Buf, ' ')
+	w.put(" ")
 	w.errorText(e.Text)
 	w.crlf()
 }
@@ -251,6 +248,14 @@ func (w *Writer) errorText(s string) {
 		w.Buf = append(w.Buf, c)
 	}
 }
+
+// Raw appends bytes that are already encoded, such as the reply of another node.
+func (w *Writer) Raw(encoded []byte) { w.Buf = append(w.Buf, encoded...) }
+
+// Truncate removes everything that was written since Buf had this length.
+func (w *Writer) Truncate(length int) { w.Buf = w.Buf[:length] }
+
+func (w *Writer) put(s string) { w.Buf = append(w.Buf, s...) }
 
 func (w *Writer) crlf() { w.Buf = append(w.Buf, '\r', '\n') }
 

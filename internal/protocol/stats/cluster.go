@@ -62,8 +62,8 @@ func MemberStates() []string { return []string{"active", "joining", "draining", 
 
 // CountMembers returns the number of members in a state.
 func (c *Cluster) CountMembers(state string) (n int) {
-	for i := range c.Members {
-		if c.Members[i].State == state {
+	for _, m := range c.Members {
+		if m.State == state {
 			n++
 		}
 	}
@@ -73,9 +73,9 @@ func (c *Cluster) CountMembers(state string) (n int) {
 // NameOf returns the name of the member with an id, or else the id. c may be nil.
 func (c *Cluster) NameOf(id string) string {
 	if c != nil {
-		for i := range c.Members {
-			if c.Members[i].ID == id {
-				return c.Members[i].Name
+		for _, m := range c.Members {
+			if m.ID == id {
+				return m.Name
 			}
 		}
 	}

@@ -151,7 +151,7 @@ func (r *AdminRequest) Decode(body []byte) error {
 
 // check verifies that exactly the fields of the operation are set.
 func (r *AdminRequest) check() error {
-	may := AdminRequest{Op: r.Op}
+	may := AdminRequest{Op: r.Op} // the fields that the operation may have
 	switch r.Op {
 	case AdminStatus, AdminRebalance, AdminPause, AdminResume, AdminToken, AdminVerify:
 	case AdminConfirm:

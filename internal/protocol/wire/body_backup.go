@@ -17,14 +17,15 @@ func (b *BackupBody) Append(dst []byte) []byte { return appendFields(dst, b) }
 
 // Decode reads and validates the body of a BACKUP request with these operation flags.
 func (b *BackupBody) Decode(flags uint8, body []byte) error {
-	switch err := readFields(body, b).end(); {
-	case err != nil:
+	if err := readFields(body, b).end(); err != nil {
 		return err
-	case b.Partition >= maxPartitions, b.Offset > 1<<62:
-		return ErrBackup
-	case b.Token == 0 && (b.Offset != 0 || flags&(BackupEnd|BackupKeep) != 0):
-		return ErrBackup
-	case flags&BackupAll != 0 && (flags != BackupAll || b.Offset != 0 || b.Partition != 0), flags&BackupEnd != 0 && flags&BackupKeep != 0:
+	}
+
+	outOfRange := b.Partition >= maxPartitions || b.Offset > 1<<62
+	needsToken := b.Offset != 0 || flags&(BackupEnd|BackupKeep) != 0
+	// The flags exclude each other, and BackupAll names no place in a file.
+	conflicts := severalBits(flags) || (flags == BackupAll && (b.Offset != 0 || b.Partition != 0))
+	if outOfRange || conflicts || (needsToken && b.Token == 0) {
 		return ErrBackup
 	}
 	return nil

@@ -1,6 +1,9 @@
 package wire
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // The body of COMMAND is a u8 RESP version, a u32 count and that many arguments, each a u32 length and its
 // bytes. The first argument is the command's name. To write it: start := len(dst); dst = BeginCommand(dst,
@@ -47,6 +50,18 @@ func (c *CommandArgs) Decode(body []byte) error {
 // Next returns the next argument, as a view. ok is false after the last argument and after an error. The
 // caller checks the length of arguments, because the limit depends on the command.
 func (c *CommandArgs) Next() (arg []byte, ok bool, err error) { return c.nextBytes(math.MaxUint32) }
+
+// AppendAll appends the remaining arguments to args.
+func (c *CommandArgs) AppendAll(args [][]byte) ([][]byte, error) {
+	args = slices.Grow(args, c.Len())
+	for {
+		arg, ok, err := c.Next()
+		if !ok {
+			return args, err
+		}
+		args = append(args, arg)
+	}
+}
 
 // AppendCommand appends a whole body.
 func AppendCommand[B Bytes](dst []byte, respVersion uint8, args []B) []byte {

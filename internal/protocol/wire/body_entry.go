@@ -78,7 +78,8 @@ func (p *PutBody) Decode(flags uint8, body []byte, lim *Limits) error {
 	const conditions = WriteIfAbsent | WriteIfPresent | WriteIfVersion
 	const expiries = WriteTTL | WriteExpireAt | WriteKeepTTL
 	const notDumped = WriteIfPresent | WriteIfVersion | WriteKeepTTL | WriteReturnOld
-	if severalBits(flags&conditions) || severalBits(flags&expiries) || (flags&WriteDumped != 0 && flags&notDumped != 0) {
+	conflictsWithDump := flags&WriteDumped != 0 && flags&notDumped != 0
+	if severalBits(flags&conditions) || severalBits(flags&expiries) || conflictsWithDump {
 		return ErrConflict
 	}
 	if len(body) < 4 {
@@ -202,7 +203,7 @@ func (e *ExpireBody) Decode(flags uint8, body []byte, lim *Limits) error {
 // for routing requests by key, and validates nothing. It returns nil for other operations and for bodies
 // that are too short.
 func KeyOf(op Op, opFlags uint8, body []byte) []byte {
-	before := uint64(0)
+	var before uint64
 	keyLen := uint64(len(body))
 	switch op {
 	case OpGet, OpPersist:
@@ -223,7 +224,8 @@ func KeyOf(op Op, opFlags uint8, body []byte) []byte {
 	default:
 		return nil
 	}
-	if (op == OpPut || op == OpIncrement || op == OpExpire) && opFlags&(WriteTTL|WriteExpireAt) != 0 {
+	mayHaveExpiry := op == OpPut || op == OpIncrement || op == OpExpire
+	if mayHaveExpiry && opFlags&(WriteTTL|WriteExpireAt) != 0 {
 		before += 8
 	}
 	size := uint64(len(body))

@@ -23,15 +23,8 @@ const (
 
 // String returns the name, as in ADMIN: NodeActive and so on.
 func (s NodeState) String() string {
-	switch s {
-	case StateActive:
-		return NodeActive
-	case StateJoining:
-		return NodeJoining
-	case StateDraining:
-		return NodeDraining
-	case StateDown:
-		return NodeDown
+	if s <= StateDown {
+		return [...]string{NodeActive, NodeJoining, NodeDraining, NodeDown}[s]
 	}
 	return "state " + strconv.Itoa(int(s))
 }
@@ -100,26 +93,20 @@ const roleStandby = 1
 // appendLater appends the fields that later versions of the protocol added: states, terms, first
 // slots and the role. It leaves out trailing fields that contain only zeros.
 func (t *Topology) appendLater(dst []byte) []byte {
-	states := false
-	terms := false
-	for i := range t.Nodes {
-		states = states || t.Nodes[i].State != 0
-	}
-	for i := range t.Partitions {
-		terms = terms || t.Partitions[i].Term != 0
-	}
+	states := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.State != 0 })
+	terms := slices.ContainsFunc(t.Partitions, func(p TopologyPartition) bool { return p.Term != 0 })
 	more := len(t.Firsts) > 0 || t.Standby
 	if !states && !terms && !more {
 		return dst
 	}
-	for i := range t.Nodes {
-		dst = append(dst, byte(t.Nodes[i].State))
+	for _, n := range t.Nodes {
+		dst = append(dst, byte(n.State))
 	}
 	if !terms && !more {
 		return dst
 	}
-	for i := range t.Partitions {
-		dst = le.AppendUint64(dst, t.Partitions[i].Term)
+	for _, p := range t.Partitions {
+		dst = le.AppendUint64(dst, p.Term)
 	}
 	dst = appendFields(dst, t.Firsts)
 	if t.Standby {

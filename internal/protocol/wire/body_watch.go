@@ -115,7 +115,7 @@ const (
 
 // Append appends the change.
 func (c *Change) Append(dst []byte) []byte {
-	flags := uint8(0)
+	var flags uint8
 	if c.ValueCut {
 		flags |= changeValueCut
 	}

@@ -84,7 +84,8 @@ func Ops() []Op {
 // Writes reports whether the operation may change data or settings. If so, a lost reply leaves the outcome
 // unknown. For COMMAND this depends on the flag CommandReads: see Request.Writes.
 func (o Op) Writes() bool {
-	return (o >= 32 && o < 64) || o == OpFlush || o == OpCommand || o == OpAdmin || o == OpPublish
+	writesKeys := o >= 32 && o < 64
+	return writesKeys || o == OpFlush || o == OpCommand || o == OpAdmin || o == OpPublish
 }
 
 // Flags of GET (in the operation flags of the header).

@@ -1,5 +1,7 @@
 package wire
 
+import "math/bits"
+
 // Flags determine the optional fields in the header of a request, and those that the client wants in the
 // reply.
 type Flags uint16
@@ -144,32 +146,13 @@ func (r *Request) Decode(frame []byte) error {
 	return nil
 }
 
+// optionalSizes has the size of each flag's fields, in the order of the flag bits. Read only.
+var optionalSizes = [16]uint8{4, 9, 2, 8, 32, 0, 0, 10, 0, 24, 4}
+
 // optionalSize returns the size of the optional fields of f.
-func (f Flags) optionalSize() int {
-	n := 0
-	if f&FlagDeadline != 0 {
-		n += 4
-	}
-	if f&FlagConsistency != 0 {
-		n += 9
-	}
-	if f&FlagDurability != 0 {
-		n += 2
-	}
-	if f&FlagEpoch != 0 {
-		n += 8
-	}
-	if f&FlagSession != 0 {
-		n += 32
-	}
-	if f&FlagAfter != 0 {
-		n += 10
-	}
-	if f&FlagPublisher != 0 {
-		n += 24
-	}
-	if f&FlagReplyLimit != 0 {
-		n += 4
+func (f Flags) optionalSize() (n int) {
+	for ; f != 0; f &= f - 1 {
+		n += int(optionalSizes[bits.TrailingZeros16(uint16(f))])
 	}
 	return n
 }

@@ -1,5 +1,7 @@
 package wire
 
+import "math/bits"
+
 // ReplyFlags determine the optional fields in the header of a reply.
 type ReplyFlags uint8
 
@@ -45,6 +47,14 @@ type Response struct {
 	Index        uint64      // ReplyIndex: the client sends it in later reads with SessionReads
 
 	Body []byte // if the status is above 15: an error text in UTF-8, possibly empty
+}
+
+// Err returns nil for the status OK, and otherwise an *Error with the status and the body as its text.
+func (r *Response) Err() error {
+	if r.Status == OK {
+		return nil
+	}
+	return NewError(r.Status, string(r.Body))
 }
 
 // AppendHeader appends an empty length field, the fixed header and the optional fields. Append the body
@@ -98,8 +108,7 @@ func (r *Response) Append(dst []byte) []byte {
 	return dst
 }
 
-// AppendReply appends a whole reply without receipt and timing. It is the server's hot path. A version of 0
-// is left out.
+// AppendReply appends a whole reply without receipt and timing. A version of 0 is left out.
 func AppendReply(dst []byte, id uint32, status Status, version uint64, body []byte) []byte {
 	start := len(dst)
 	dst = BeginReply(dst, id, status, version)
@@ -154,29 +163,13 @@ func AppendTopologyPush(dst []byte, t *Topology) []byte {
 	return dst
 }
 
+// optionalReplySizes has the minimum size of each flag's fields, in the order of the flag bits. Read only.
+var optionalReplySizes = [8]uint8{8, 12, 24, 4, 8, 2, 8}
+
 // optionalSize returns the minimum size of the optional fields of f.
-func (f ReplyFlags) optionalSize() int {
-	n := 0
-	if f&ReplyVersion != 0 {
-		n += 8
-	}
-	if f&ReplyReceipt != 0 {
-		n += 12
-	}
-	if f&ReplyTiming != 0 {
-		n += 24
-	}
-	if f&ReplyRetryAfter != 0 {
-		n += 4
-	}
-	if f&ReplyEpoch != 0 {
-		n += 8
-	}
-	if f&ReplyLeader != 0 {
-		n += 2
-	}
-	if f&ReplyIndex != 0 {
-		n += 8
+func (f ReplyFlags) optionalSize() (n int) {
+	for ; f != 0; f &= f - 1 {
+		n += int(optionalReplySizes[bits.TrailingZeros8(uint8(f))])
 	}
 	return n
 }

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -68,17 +69,7 @@ const (
 )
 
 // String returns the word used in the status table.
-func (r Retry) String() string {
-	switch r {
-	case RetryNone:
-		return "no"
-	case RetrySafe:
-		return "safe"
-	case RetryUnknown:
-		return "unknown"
-	}
-	return "Retry(" + strconv.Itoa(int(r)) + ")"
-}
+func (r Retry) String() string { return [...]string{"no", "safe", "unknown"}[r] }
 
 // StatusInfo is one line of the status table.
 type StatusInfo struct {
@@ -131,30 +122,18 @@ var statusTable = [...]StatusInfo{
 }
 
 // Statuses returns a copy of the status table in ascending order.
-func Statuses() []StatusInfo { return append([]StatusInfo(nil), statusTable[:]...) }
+func Statuses() []StatusInfo { return slices.Clone(statusTable[:]) }
 
 // Info returns the line of s in the table. For an unknown status, for example from a newer server, it
 // returns RetryUnknown.
 func (s Status) Info() StatusInfo {
-	if i := s.find(); i >= 0 {
-		return statusTable[i]
+	for i := range statusTable {
+		if statusTable[i].Status == s {
+			return statusTable[i]
+		}
 	}
 	return StatusInfo{Status: s, Name: "STATUS_" + strconv.Itoa(int(s)), Retry: RetryUnknown, RESPCode: "ERR",
 		Description: "A status this program does not know."}
-}
-
-// Known reports whether s is in the table.
-func (s Status) Known() bool { return s.find() >= 0 }
-
-// find returns the index of s in the table, or -1. It is a hand-written binary search because the call must
-// not allocate.
-func (s Status) find() int {
-	for i := range statusTable {
-		if statusTable[i].Status == s {
-			return i
-		}
-	}
-	return -1
 }
 
 // Name returns the documented name, such as "NOT_FOUND".

@@ -29,7 +29,7 @@ func TestStatusTable_IsSortedAndComplete(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 		names[s.Name] = true
-		if !s.Status.Known() || s.Status.Info() != s || s.Status.String() != s.Name {
+		if s.Status.Info() != s || s.Status.String() != s.Name {
 			t.Errorf("%s does not find itself", s.Name)
 		}
 	}
@@ -37,7 +37,7 @@ func TestStatusTable_IsSortedAndComplete(t *testing.T) {
 
 func TestUnknownStatus_PromisesNothing(t *testing.T) {
 	s := Status(999)
-	if s.Known() || s.Name() != "STATUS_999" || s.Retry() != RetryUnknown || s.RESPCode() != "ERR" {
+	if s.Name() != "STATUS_999" || s.Retry() != RetryUnknown || s.RESPCode() != "ERR" {
 		t.Fatalf("%+v", s.Info())
 	}
 }

@@ -112,7 +112,7 @@ func humanBytes(n int64) string {
 	}
 	value := float64(n) / 1024
 	unit := 0
-	for units := "KMGTP"; value >= 1024 && unit < len(units)-1; unit++ {
+	for ; value >= 1024 && unit < len("KMGTP")-1; unit++ {
 		value /= 1024
 	}
 	return fmt.Sprintf("%.1f %ciB", value, "KMGTP"[unit])

@@ -52,7 +52,7 @@ func (s Scrape) Counter(name, help string, value float64, labels ...string) {
 // Histogram reports h with cumulative counts, as Prometheus requires.
 func (s Scrape) Histogram(name, help string, h stats.Histogram, labels ...string) {
 	buckets := make(map[float64]uint64, len(h.BoundsSeconds))
-	sum := uint64(0)
+	var sum uint64
 	for i, bound := range h.BoundsSeconds {
 		if i < len(h.Counts) {
 			sum += h.Counts[i]

@@ -25,15 +25,14 @@ import (
 // handler routes requests. The package comment lists the paths and the necessary rights.
 type handler struct {
 	opts Options
-	mux  *http.ServeMux
+	mux  http.ServeMux
 }
 
 func newHandler(o Options) *handler {
-	h := &handler{opts: o, mux: http.NewServeMux()}
+	h := &handler{opts: o}
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(collectors.NewGoCollector(),
+	registry.MustRegister(o.Metrics, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	registry.MustRegister(o.Metrics)
 	metrics := promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4})
 
 	h.mux.HandleFunc("GET /healthz", h.health)
@@ -47,11 +46,15 @@ func newHandler(o Options) *handler {
 		h.mux.Handle("GET /{$}", h.guarded(auth.Statistics, h.stats))
 	}
 	if o.DebugEndpoints {
-		h.mux.Handle("GET /debug/pprof/", h.guarded(auth.Administer, pprof.Index))
-		h.mux.Handle("GET /debug/pprof/cmdline", h.guarded(auth.Administer, pprof.Cmdline))
-		h.mux.Handle("GET /debug/pprof/profile", h.guarded(auth.Administer, pprof.Profile))
-		h.mux.Handle("GET /debug/pprof/symbol", h.guarded(auth.Administer, pprof.Symbol))
-		h.mux.Handle("GET /debug/pprof/trace", h.guarded(auth.Administer, pprof.Trace))
+		for name, serve := range map[string]http.HandlerFunc{
+			"":        pprof.Index,
+			"cmdline": pprof.Cmdline,
+			"profile": pprof.Profile,
+			"symbol":  pprof.Symbol,
+			"trace":   pprof.Trace,
+		} {
+			h.mux.Handle("GET /debug/pprof/"+name, h.guarded(auth.Administer, serve))
+		}
 	}
 	return h
 }
@@ -126,10 +129,8 @@ func (h *handler) login(r *http.Request, action auth.Action) (*auth.User, error)
 	if users == nil {
 		return auth.Everybody(), nil
 	}
-	var addr netip.Addr
-	if ap, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
-		addr = ap.Addr()
-	}
+	remote, _ := netip.ParseAddrPort(r.RemoteAddr) // zero if it is unknown
+	addr := remote.Addr()
 	if name, password, ok := r.BasicAuth(); ok && !users.Open() {
 		return users.Login(h.opts.Limiter, addr, name, password)
 	}

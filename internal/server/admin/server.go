@@ -61,11 +61,12 @@ func Serve(ln net.Listener, o Options) *HTTP {
 			WriteTimeout:      writeTimeout,
 			IdleTimeout:       idleTimeout,
 			MaxHeaderBytes:    maxHeaderBytes,
+			ConnState:         limitConnections(),
 			ErrorLog:          slog.NewLogLogger(o.Logger.Handler(), slog.LevelDebug),
 		},
 		done: make(chan struct{}),
 	}
-	ln = &limitListener{Listener: ln, max: maxConnections}
+
 	if o.TLS != nil {
 		ln = tls.NewListener(ln, o.TLS)
 	}
@@ -91,38 +92,20 @@ func (h *HTTP) Close(ctx context.Context) error {
 	return errors.Join(err, h.err)
 }
 
-// limitListener closes connections above max at once, so that the open ones continue to work.
-type limitListener struct {
-	net.Listener
-	max  int64
-	open atomic.Int64
-}
-
-func (l *limitListener) Accept() (net.Conn, error) {
-	for {
-		conn, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
+// limitConnections returns a hook for http.Server that closes each new connection above maxConnections, so that the
+// open ones continue to work.
+func limitConnections() func(net.Conn, http.ConnState) {
+	var open atomic.Int64
+	return func(conn net.Conn, state http.ConnState) {
+		switch state {
+		case http.StateNew:
+			if open.Add(1) > maxConnections {
+				conn.Close()
+			}
+		case http.StateClosed, http.StateHijacked:
+			open.Add(-1)
 		}
-		if l.open.Add(1) <= l.max {
-			return &countedConn{Conn: conn, open: &l.open}, nil
-		}
-		l.open.Add(-1)
-		conn.Close()
 	}
-}
-
-type countedConn struct {
-	net.Conn
-	open   *atomic.Int64
-	closed atomic.Bool
-}
-
-func (c *countedConn) Close() error {
-	if c.closed.CompareAndSwap(false, true) {
-		c.open.Add(-1)
-	}
-	return c.Conn.Close()
 }
 
 // Source provides the information: the running node. Its methods are called from many goroutines, also

@@ -51,9 +51,9 @@ func (c *Console) addActivity(out *Report) {
 		out.Hot = append(out.Hot, hot)
 	}
 	slow := c.opts.SlowCommands()
-	for i := range slow[:min(len(slow), slowMost)] {
-		one := LoggedCommand{LoggedCommand: slow[i]}
-		if key, cut := slow[i].Key.Bytes(); len(key) > 0 {
+	for _, command := range slow[:min(len(slow), slowMost)] {
+		one := LoggedCommand{LoggedCommand: command}
+		if key, cut := command.Key.Bytes(); len(key) > 0 {
 			one.Key = key
 			one.KeyName = nameOf(key)
 			if cut {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,7 +21,7 @@ var errNoChanges = errors.New(
 // readAdmin decodes an administrative request. If it is invalid, or the console does not execute it,
 // readAdmin answers with an error and returns false.
 func (c *Console) readAdmin(w http.ResponseWriter, r *http.Request, to *wire.AdminRequest) bool {
-	if !readLarge(w, r, to, wire.MaxAdminRequest) {
+	if !readJSON(w, r, to, wire.MaxAdminRequest) {
 		return false
 	}
 	var refusal error
@@ -45,21 +46,22 @@ func (c *Console) admin(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	node := c.recorder.lastFacts().Cluster.NameOf(request.Node) // before the request removes it
+	user := userOf(r)
 	body := request.Append(nil)
-	reply, err := c.opts.Admin(r.Context(), userOf(r), body)
+	reply, err := c.opts.Admin(r.Context(), user, body)
 	var coded *wire.Error
 	if errors.As(err, &coded) && coded.Status == wire.UnknownOutcome && r.Context().Err() == nil {
-		reply, err = c.opts.Admin(r.Context(), userOf(r), body) // a second execution has no further effect
+		reply, err = c.opts.Admin(r.Context(), user, body) // a second execution has no further effect
 	}
 	if !request.Reads() {
 		c.opts.Logger.Info("a user has changed the cluster in the console",
-			"operation", string(request.Op), "node", node, "user", userOf(r).Name,
+			"operation", string(request.Op), "node", node, "user", user.Name,
 			"remote", r.RemoteAddr, "error", err)
 	}
 	if !request.Reads() && err == nil { // so the node has checked the texts
 		c.recorder.events.Add(metrics.Event{
 			At: c.opts.Clock().UnixMilli(), Kind: "command", Text: "cluster " + string(request.Op),
-			Subject: request.Key + node, User: userOf(r).Name, Remote: r.RemoteAddr,
+			Subject: request.Key + node, User: user.Name, Remote: r.RemoteAddr,
 		})
 	}
 	respond(w, json.RawMessage(reply), err)
@@ -84,94 +86,79 @@ func (c *Console) consequences(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	out := explain(v, &request)
-	if out == nil {
+	question, button, text := explain(v, &request)
+	if question == "" {
 		fail(w, wire.ErrAdminOp)
 		return
 	}
-	out.Warnings = v.Warnings(&request)
-	writeJSON(w, out)
+	writeJSON(w, Consequences{Question: question, Text: text, Warnings: v.Warnings(&request), Button: button})
 }
 
-// explain returns the texts for a request, or nil for one that changes nothing.
-func explain(v *status.View, r *wire.AdminRequest) *Consequences {
+// explain returns the texts for a request. They are empty if it changes nothing.
+func explain(v *status.View, r *wire.AdminRequest) (question, button, text string) {
 	name := v.Name(r.Node)
-	replicas := 0
-	leads := 0
-	if n := v.Node(r.Node); n != nil {
-		replicas = n.Replicas
-		leads = n.Leads
-	}
+	node := cmp.Or(v.Node(r.Node), &wire.NodeStatus{})
 	switch r.Op {
 	case wire.AdminDrain:
-		return &Consequences{Question: "Drain " + name + "?", Button: "Drain",
-			Text: fmt.Sprintf("%s and %s move to other nodes. The node stays a member, "+
+		return "Drain " + name + "?", "Drain",
+			fmt.Sprintf("%s and %s move to other nodes. The node stays a member, "+
 				"and clients are not interrupted. You can cancel the drain at any time.",
-				status.CountOf(replicas, "replica"), status.CountOf(leads, "leadership"))}
+				status.CountOf(node.Replicas, "replica"), status.CountOf(node.Leads, "leadership"))
 	case wire.AdminUndrain:
-		return &Consequences{Question: "Cancel the drain of " + name + "?", Button: "Cancel the drain",
-			Text: "The node may hold replicas again, and the cluster moves some to it."}
+		return "Cancel the drain of " + name + "?", "Cancel the drain",
+			"The node may hold replicas again, and the cluster moves some to it."
 	case wire.AdminRemove:
 		if r.Force {
-			return &Consequences{Question: "Remove " + name + " at once?", Button: "Remove at once",
-				Text: "Do this only if the node is down and will not come back, " +
+			return "Remove " + name + " at once?", "Remove at once",
+				"Do this only if the node is down and will not come back, " +
 					"for example because its disk is lost. Other nodes create its replicas " +
-					"again from the remaining copies. Its id can never be used again."}
+					"again from the remaining copies. Its id can never be used again."
 		}
-		return &Consequences{Question: "Remove " + name + " for good?", Button: "Remove",
-			Text: fmt.Sprintf("%s move to other nodes. Then the node stops being a member, "+
+		return "Remove " + name + " for good?", "Remove",
+			fmt.Sprintf("%s move to other nodes. Then the node stops being a member, "+
 				"and its id can never be used again: to come back, its machine needs an empty data directory.",
-				status.CountOf(replicas, "replica"))}
+				status.CountOf(node.Replicas, "replica"))
 	case wire.AdminRebalance:
-		return &Consequences{Question: "Balance the nodes now?", Button: "Rebalance",
-			Text: "The cluster compares the placement of replicas and leaders with the ideal one, " +
-				"and starts the necessary moves. It also does this by itself at regular intervals."}
+		return "Balance the nodes now?", "Rebalance",
+			"The cluster compares the placement of replicas and leaders with the ideal one, " +
+				"and starts the necessary moves. It also does this by itself at regular intervals."
 	case wire.AdminPause:
-		return &Consequences{Question: "Pause all moves?", Button: "Pause",
-			Text: "No replicas move until you resume, not even for drains. " +
-				"Leaders still change when nodes come and go, so reads and writes work."}
+		return "Pause all moves?", "Pause",
+			"No replicas move until you resume, not even for drains. " +
+				"Leaders still change when nodes come and go, so reads and writes work."
 	case wire.AdminResume:
-		return &Consequences{
-			Question: "Continue the moves?",
-			Button:   "Resume",
-			Text:     "The cluster moves replicas again where that is necessary.",
-		}
+		return "Continue the moves?", "Resume",
+			"The cluster moves replicas again where that is necessary."
 	case wire.AdminTransfer:
-		return &Consequences{
-			Question: fmt.Sprintf("Make %s the leader of partition %d?", name, *r.Partition),
-			Button:   "Transfer",
-			Text: "Writes to the partition wait for a moment. Later, " +
-				"the cluster may move the leadership again to balance the nodes.",
-		}
+		return fmt.Sprintf("Make %s the leader of partition %d?", name, *r.Partition), "Transfer",
+			"Writes to the partition wait for a moment. Later, " +
+				"the cluster may move the leadership again to balance the nodes."
 	case wire.AdminSplit:
-		return &Consequences{Question: fmt.Sprintf("Split partition %d?", *r.Partition), Button: "Split",
-			Text: "A new partition gets the upper half of its slots. Requests for these " +
-				"keys wait until their nodes have copied them. A split cannot be undone."}
+		return fmt.Sprintf("Split partition %d?", *r.Partition), "Split",
+			"A new partition gets the upper half of its slots. Requests for these " +
+				"keys wait until their nodes have copied them. A split cannot be undone."
 	case wire.AdminVerify:
-		return &Consequences{Question: "Compare all replicas now?", Button: "Verify",
-			Text: "The replicas hash their data in the background. The status shows any difference."}
+		return "Compare all replicas now?", "Verify",
+			"The replicas hash their data in the background. The status shows any difference."
 	case wire.AdminReplace:
-		return &Consequences{
-			Question: fmt.Sprintf("Replace the replica of partition %d on %s?", *r.Partition, name),
-			Button:   "Replace",
-			Text:     "The node deletes its copy of the partition, and gets a new one from the leader.",
-		}
+		return fmt.Sprintf("Replace the replica of partition %d on %s?", *r.Partition, name), "Replace",
+			"The node deletes its copy of the partition, and gets a new one from the leader."
 	case wire.AdminSettings:
-		return &Consequences{Question: fmt.Sprintf("Set %s to %q on all nodes?", r.Key, r.Value), Button: "Set",
-			Text: "The setting applies at once to all nodes, and to those that join later."}
+		return fmt.Sprintf("Set %s to %q on all nodes?", r.Key, r.Value), "Set",
+			"The setting applies at once to all nodes, and to those that join later."
 	case wire.AdminUsers:
-		return &Consequences{Question: "Replace the users of all nodes?", Button: "Replace",
-			Text: "The users in the file replace those of the cluster. " +
-				"Users who are not in it must log in again, and cannot."}
+		return "Replace the users of all nodes?", "Replace",
+			"The users in the file replace those of the cluster. " +
+				"Users who are not in it must log in again, and cannot."
 	case wire.AdminStandby:
-		return &Consequences{Question: fmt.Sprintf("Turn standby %s?", r.Value), Button: "Change",
-			Text: "A standby refuses all writes of clients. vega-client follow and promote change this safely."}
+		return fmt.Sprintf("Turn standby %s?", r.Value), "Change",
+			"A standby refuses all writes of clients. vega-client follow and promote change this safely."
 	case wire.AdminRestore:
-		return &Consequences{Question: "Announce a restore?", Button: "Announce",
-			Text: "With a version offset, the versions of all keys rise. vega-client does this before a restore."}
+		return "Announce a restore?", "Announce",
+			"With a version offset, the versions of all keys rise. vega-client does this before a restore."
 	case wire.AdminToken:
-		return &Consequences{Question: "Show the cluster's secret?", Button: "Show",
-			Text: "A new node needs it to join. A person who has it can add nodes, and so read and write everything."}
+		return "Show the cluster's secret?", "Show",
+			"A new node needs it to join. A person who has it can add nodes, and so read and write everything."
 	}
-	return nil
+	return "", "", ""
 }

@@ -75,10 +75,11 @@ type statusCache struct {
 
 // status returns the status of the cluster. It may be statusFor old, unless fresh is set.
 func (c *Console) status(ctx context.Context, fresh bool) (*status.View, error) {
-	c.cache.mu.Lock()
-	defer c.cache.mu.Unlock()
-	if now := c.opts.Clock(); !fresh && c.cache.last != nil && now.Sub(c.cache.at) < statusFor {
-		return c.cache.last, nil
+	cache := &c.cache
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if now := c.opts.Clock(); !fresh && cache.last != nil && now.Sub(cache.at) < statusFor {
+		return cache.last, nil
 	}
 	request := wire.AdminRequest{Op: wire.AdminStatus}
 	body, err := c.opts.Admin(ctx, nil, request.Append(nil))
@@ -89,8 +90,9 @@ func (c *Console) status(ctx context.Context, fresh bool) (*status.View, error) 
 	if err := json.Unmarshal(body, &st); err != nil {
 		return nil, err
 	}
-	c.cache.last, c.cache.at = status.New(&st), c.opts.Clock()
-	return c.cache.last, nil
+	cache.last = status.New(&st)
+	cache.at = c.opts.Clock()
+	return cache.last, nil
 }
 
 // cluster returns the state of the cluster.
@@ -138,23 +140,22 @@ func describe(v *status.View) *Cluster {
 		out.Reasons = append(out.Reasons, reason.Text)
 	}
 	place := map[string]int{}
-	for i := range st.Nodes {
-		n := &st.Nodes[i]
+	for _, n := range st.Nodes {
 		if n.State == wire.NodeRemoved {
 			continue
 		}
 		place[n.ID] = len(out.Nodes)
 		out.Nodes = append(out.Nodes, Node{
-			NodeStatus: *n,
+			NodeStatus: n,
 			Self:       n.ID == st.Node,
 			Leads:      n.ID == st.Meta.Leader,
-			Link:       link(n),
+			Link:       link(&n),
 		})
 	}
 	rest := []Partition{} // without a problem
-	for i := range st.Partitions {
-		out.Keys += st.Partitions[i].Keys
-		p := partitionOf(v, &st.Partitions[i], place)
+	for _, partition := range st.Partitions {
+		out.Keys += partition.Keys
+		p := partitionOf(v, &partition, place)
 		if len(st.Partitions) > partitionsMost && p.Text == "" {
 			rest = append(rest, p)
 		} else if len(out.Partitions) < partitionsMost {
@@ -174,11 +175,11 @@ func partitionOf(v *status.View, p *wire.PartitionStatus, place map[string]int) 
 	if at, ok := place[p.Leader]; ok {
 		out.Leader = at
 	}
-	for i := range p.Replicas {
-		at, ok := place[p.Replicas[i].Node]
+	for _, replica := range p.Replicas {
+		at, ok := place[replica.Node]
 		switch {
 		case !ok:
-		case p.Replicas[i].Role == wire.ReplicaLearner:
+		case replica.Role == wire.ReplicaLearner:
 			out.Learners = append(out.Learners, at)
 		default:
 			out.Replicas = append(out.Replicas, at)
@@ -190,7 +191,7 @@ func partitionOf(v *status.View, p *wire.PartitionStatus, place map[string]int) 
 // link returns the address of another node's console, if it can be reached from other machines.
 func link(n *wire.NodeStatus) string {
 	host, _, err := net.SplitHostPort(n.AdminAddr)
-	if ip := net.ParseIP(host); err != nil || (ip != nil && ip.IsUnspecified()) {
+	if err != nil || net.ParseIP(host).IsUnspecified() {
 		return ""
 	}
 	return "//" + n.AdminAddr + "/"

@@ -89,9 +89,9 @@ func TestCluster_EveryChangeSaysWhatItDoes(t *testing.T) {
 		case wire.AdminStatus, wire.AdminConfirm:
 			continue
 		}
-		c := explain(v, r)
-		if r.Reads() || c == nil || c.Text == "" || c.Button == "" || !strings.HasSuffix(c.Question, "?") {
-			t.Errorf("%s: %+v", op, c)
+		question, button, text := explain(v, r)
+		if r.Reads() || text == "" || button == "" || !strings.HasSuffix(question, "?") {
+			t.Errorf("explain(%s) = %q, %q, %q, want a question, a button and a text", op, question, button, text)
 		}
 	}
 }

@@ -88,7 +88,7 @@ type commandReply struct {
 // command executes one command of the user.
 func (c *Console) command(w http.ResponseWriter, r *http.Request) {
 	var request commandRequest
-	if !readJSON(w, r, &request) {
+	if !readJSON(w, r, &request, maxRequestBytes) {
 		return
 	}
 	args, err := request.words()
@@ -120,7 +120,7 @@ func (c *Console) pipeline(w http.ResponseWriter, r *http.Request) {
 		Database int        `json:"database"`
 		Commands [][][]byte `json:"commands"`
 	}
-	if !c.mayRead(w) || !readLarge(w, r, &request, pipelineBytes) {
+	if !c.mayRead(w) || !readJSON(w, r, &request, pipelineBytes) {
 		return
 	}
 	for i, args := range request.Commands {

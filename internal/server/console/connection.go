@@ -42,18 +42,15 @@ func (c *Console) connect(r *http.Request, db int) (*connection, error) {
 		return nil, errBusy
 	}
 	conn := c.opts.Connect(userOf(r), addressOf(r))
-	if err := conn.SetDeadline(time.Now().Add(commandWithin)); err != nil {
-		conn.Close()
-		<-c.running
-		return nil, err
-	}
 	cn := &connection{console: c, conn: conn, reader: resp.NewReplyReader(conn)}
 	cn.reader.SetBudget(maxReplyBytes)
-	if db != 0 {
-		if _, err := cn.ask(resp.Args("SELECT", strconv.Itoa(db))...); err != nil {
-			cn.close()
-			return nil, err
-		}
+	err := conn.SetDeadline(time.Now().Add(commandWithin))
+	if err == nil && db != 0 {
+		_, err = cn.ask(resp.Args("SELECT", strconv.Itoa(db))...)
+	}
+	if err != nil {
+		cn.close()
+		return nil, err
 	}
 	return cn, nil
 }

@@ -57,13 +57,13 @@ type Options struct {
 // Console serves the page and its requests.
 type Console struct {
 	opts     Options
-	mux      *http.ServeMux
+	mux      http.ServeMux
 	recorder *Recorder
 	requests *auth.Limiter // per address
 	running  chan struct{} // requests that execute commands
-	backups  chan struct{} // backups that are being sent: one at a time
+	sending  sync.Mutex    // held while a backup is sent
 	cache    statusCache
-	guard    *http.CrossOriginProtection
+	guard    http.CrossOriginProtection
 	cancel   context.CancelFunc
 	done     sync.WaitGroup
 }
@@ -77,13 +77,11 @@ func New(o Options) *Console {
 		o.Clock = time.Now
 	}
 	c := &Console{
-		opts:     o,
-		mux:      http.NewServeMux(),
+		opts: o,
+
 		recorder: newRecorder(o.Source, o.Clock),
 		requests: auth.NewLimiter(requestsPerMinute, o.Clock, nil),
 		running:  make(chan struct{}, commandsAtOnce),
-		backups:  make(chan struct{}, 1),
-		guard:    http.NewCrossOriginProtection(),
 	}
 	c.recorder.freeDisk = o.FreeDisk
 	files, err := fs.Sub(page, "page")
@@ -96,15 +94,19 @@ func New(o Options) *Console {
 		w.Header().Set("Content-Type", "text/css; charset=utf-8")
 		w.Write(theme.CSS)
 	})
-	c.mux.HandleFunc("GET /console/live", c.live)
-	c.mux.HandleFunc("GET /console/cluster", c.cluster)
-	c.mux.HandleFunc("GET /console/activity", c.activity)
-	c.mux.HandleFunc("POST /console/keys", c.keys)
-	c.mux.HandleFunc("POST /console/pipeline", c.pipeline)
-	c.mux.HandleFunc("POST /console/command", c.command)
-	c.mux.HandleFunc("POST /console/consequences", c.consequences)
-	c.mux.HandleFunc("POST /console/admin", c.admin)
-	c.mux.HandleFunc("POST /console/backup", c.backup)
+	for pattern, serve := range map[string]http.HandlerFunc{
+		"GET /console/live":          c.live,
+		"GET /console/cluster":       c.cluster,
+		"GET /console/activity":      c.activity,
+		"POST /console/keys":         c.keys,
+		"POST /console/pipeline":     c.pipeline,
+		"POST /console/command":      c.command,
+		"POST /console/consequences": c.consequences,
+		"POST /console/admin":        c.admin,
+		"POST /console/backup":       c.backup,
+	} {
+		c.mux.Handle(pattern, serve)
+	}
 
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
@@ -191,24 +193,20 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	}
 	reply := Live{Rights: c.rights(userOf(r)), Types: c.typeViews(), Reports: c.reports(r, &request)}
 	reply.Facts = c.recorder.lastFacts()
-	reply.State = admin.Describe(c.opts.Source.State())
+	state := c.opts.Source.State()
+	reply.State = admin.Describe(state)
 	reply.About = admin.About(reply.Facts, c.opts.Clock())
 	reply.Facts.Commands = nil
 	reply.Facts.Cluster = nil
 	reply.Facts.Log.Fsync = stats.Histogram{}
-	reply.Facts.State = c.opts.Source.State()
+	reply.Facts.State = state
 	writeJSON(w, reply)
 }
 
 // readJSON decodes the body of a request, or answers with an error. Web pages of other sites cannot
 // send this content type without asking first, so it protects browsers that do not say where a
-// request comes from.
-func readJSON(w http.ResponseWriter, r *http.Request, to any) bool {
-	return readLarge(w, r, to, maxRequestBytes)
-}
-
-// readLarge is readJSON with another limit.
-func readLarge(w http.ResponseWriter, r *http.Request, to any, most int64) bool {
+// request comes from. The body may have most bytes.
+func readJSON(w http.ResponseWriter, r *http.Request, to any, most int64) bool {
 	if r.Header.Get("Content-Type") != "application/json" {
 		http.Error(w, "the body must be application/json", http.StatusUnsupportedMediaType)
 		return false

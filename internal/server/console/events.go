@@ -39,7 +39,8 @@ type eventFinder struct {
 
 // look adds the events since the last call.
 func (e *eventFinder) look(f *stats.Facts, now time.Time) {
-	if f.Cluster == nil || !f.Cluster.Member || (e.members == nil && !f.State.Ready) {
+	starting := e.members == nil && !f.State.Ready
+	if f.Cluster == nil || !f.Cluster.Member || starting {
 		return
 	}
 	add := func(kind, format string, args ...any) {

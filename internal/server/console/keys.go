@@ -50,7 +50,7 @@ type keysReply struct {
 // keys searches keys by pattern and type. A search over many keys needs several requests.
 func (c *Console) keys(w http.ResponseWriter, r *http.Request) {
 	var request keysRequest
-	if !c.mayRead(w) || !readJSON(w, r, &request) {
+	if !c.mayRead(w) || !readJSON(w, r, &request, maxRequestBytes) {
 		return
 	}
 	c.answerWith(w, r, request.Database, func(cn *connection) (any, error) {
@@ -119,7 +119,7 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 		return nil, err
 	}
 	keys := make([]Key, 0, len(found))
-	sizes := [][][]byte(nil)
+	var sizes [][][]byte
 	for i, key := range found {
 		kind := &replies[2*i]
 		ttl := &replies[2*i+1]

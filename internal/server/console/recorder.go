@@ -202,18 +202,14 @@ func compare(old, now *stats.Facts, seconds float64) (Sample, []Command) {
 	if now.Cluster != nil {
 		s.Lag = [2]uint64{now.Cluster.Raft.MostLag, now.Cluster.Raft.ApplyLag}
 	}
-	before := map[string]*stats.Command{}
-	for i := range old.Commands {
-		before[old.Commands[i].Name] = &old.Commands[i]
+	before := map[string]stats.Command{}
+	for _, c := range old.Commands {
+		before[c.Name] = c
 	}
 	var all stats.Histogram
 	commands := make([]Command, 0, len(now.Commands))
-	for i := range now.Commands {
-		c := &now.Commands[i]
+	for _, c := range now.Commands {
 		was := before[c.Name]
-		if was == nil {
-			was = &stats.Command{}
-		}
 		d := difference(was.Latency, c.Latency)
 		q := quantiles(d)
 		command := Command{

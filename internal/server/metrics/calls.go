@@ -72,24 +72,17 @@ func (c *Calls) Stats() (st stats.Command, called bool) {
 const latencyBuckets = 13
 
 // latencyBucket returns the bucket of a duration.
-func latencyBucket(d time.Duration) int {
-	bound := time.Microsecond
-	for i := range latencyBuckets - 1 {
-		if d <= bound {
-			return i
-		}
-		bound *= 4
+func latencyBucket(d time.Duration) (bucket int) {
+	for bucket < latencyBuckets-1 && d > time.Microsecond<<(2*bucket) {
+		bucket++
 	}
-	return latencyBuckets - 1
+	return bucket
 }
 
 // LatencyBounds returns the upper limits of all buckets except the last, in seconds.
-func LatencyBounds() []float64 {
-	bounds := make([]float64, latencyBuckets-1)
-	bound := time.Microsecond
-	for i := range bounds {
-		bounds[i] = bound.Seconds()
-		bound *= 4
+func LatencyBounds() (bounds []float64) {
+	for i := range latencyBuckets - 1 {
+		bounds = append(bounds, (time.Microsecond << (2 * i)).Seconds())
 	}
 	return bounds
 }

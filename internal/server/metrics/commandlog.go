@@ -21,8 +21,7 @@ const SlowAfter = config.DefaultSlowAfter * time.Microsecond
 // SlowLog is the CommandLog of slow commands, for SLOWLOG and LATENCY.
 type SlowLog struct {
 	CommandLog
-	last   atomic.Int64 // unix ms of the last line
-	passed atomic.Int64 // commands since then that were not logged
+	LogLimiter // for the warnings about slow commands
 	// Forgotten is the ID of the last command that LATENCY does not show.
 	Forgotten atomic.Int64
 }
@@ -79,10 +78,16 @@ const (
 // Init charges the memory of the commands to a budget.
 func (l *CommandLog) Init(memory *budget.Budget) { l.account.Open(memory) }
 
-// MayLog reports whether a log line may be written at the time now (unix ms). It allows one each
-// second, so that a slow disk does not fill itself with log lines. skipped is the number of
-// refusals since the last line.
-func (l *SlowLog) MayLog(now int64) (skipped int64, ok bool) {
+// LogLimiter allows one log line a second, so that a frequent event cannot fill the disk. It is safe for
+// concurrent use.
+type LogLimiter struct {
+	last   atomic.Int64 // unix ms of the last line
+	passed atomic.Int64 // events since then that were not logged
+}
+
+// MayLog reports whether a log line may be written at the time now (unix ms). skipped is the number
+// of refusals since the last line.
+func (l *LogLimiter) MayLog(now int64) (skipped int64, ok bool) {
 	last := l.last.Load()
 	if now-last < time.Second.Milliseconds() || !l.last.CompareAndSwap(last, now) {
 		l.passed.Add(1)
@@ -150,7 +155,7 @@ const (
 func SlowWords(spec *command.Spec, args [][]byte) []string {
 	secret := len(args)
 	if spec.Flags&(command.FlagAdmin|command.FlagNoAuth) != 0 {
-		secret = len(strings.Fields(strings.ReplaceAll(spec.FullName(), "|", " ")))
+		secret = 1 + strings.Count(spec.FullName(), "|")
 	}
 	keys := spec.KeysOf(args)
 	args = WithoutLogin(spec, args)

@@ -110,7 +110,7 @@ func (r *Rates) Update(c *Counters) {
 	if took < ratesEvery.Seconds() {
 		return
 	}
-	calls := uint64(0)
+	var calls uint64
 	c.eachCommand(func(command *Calls) { calls += command.calls.Load() })
 	in := c.BytesIn.Load()
 	out := c.BytesOut.Load()

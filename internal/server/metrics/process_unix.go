@@ -10,22 +10,21 @@ import (
 
 // CPUSeconds returns the process's CPU time so far.
 func CPUSeconds() (user, system float64) {
-	var u unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
-		return 0, 0
-	}
-	seconds := func(tv unix.Timeval) float64 { return float64(tv.Sec) + float64(tv.Usec)/1e6 }
-	return seconds(u.Utime), seconds(u.Stime)
+	u := resourceUsage()
+	return float64(u.Utime.Nano()) / 1e9, float64(u.Stime.Nano()) / 1e9
+}
+
+// resourceUsage returns zeros if the system call fails.
+func resourceUsage() (u unix.Rusage) {
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &u)
+	return u
 }
 
 // PeakBytes returns the most physical memory that the process has used.
 func PeakBytes() int64 {
-	var u unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
+	peak := int64(resourceUsage().Maxrss)
 	if runtime.GOOS == "darwin" {
-		return int64(u.Maxrss)
+		return peak
 	}
-	return int64(u.Maxrss) * 1024
+	return peak * 1024 // other systems report KiB
 }

@@ -27,7 +27,7 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 		if err == nil && !seesKeys {
 			w.Buf, err = wire.AdminReplyWithoutKeys(body, w.Buf)
 		}
-		if err == nil && len(w.Buf) > int(s.shared.Limits.MaxFrame)/2 {
+		if err == nil && len(w.Buf) > int(s.limits.MaxFrame)/2 {
 			return request.ErrFrameSize
 		}
 		return err
@@ -62,7 +62,7 @@ func serveStats(s *frontEnd, req *wire.Request) error {
 	if err := wire.CheckEmpty(req.Body); err != nil {
 		return err
 	}
-	body, err := json.Marshal(s.shared.Options.Facts())
+	body, err := json.Marshal(s.shared.Facts())
 	if err != nil {
 		return err
 	}

@@ -31,18 +31,17 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 	if err := body.Decode(req.OpFlags, req.Body); err != nil {
 		return err
 	}
-	switch {
-	case int(body.Partition) >= s.shared.PartitionCount():
-		if s.shared.HasProxy() && int(body.Partition) < s.shared.PartitionCount()+2 {
-			return errNotHereYet
-		}
+	switch beyond := int(body.Partition) - s.shared.PartitionCount(); {
+	case beyond >= 0 && beyond < 2 && s.shared.HasProxy():
+		return errNotHereYet
+	case beyond >= 0:
 		return errNoPartition
 	case s.backups >= backupsPerSession:
 		return wire.Errorf(wire.Busy, "a connection may have %d BACKUP requests in progress; wait for a reply",
 			backupsPerSession)
 	}
 	flags := req.OpFlags
-	deadline := time.Duration(0)
+	var deadline time.Duration
 	if req.Flags&wire.FlagDeadline != 0 {
 		deadline = time.Duration(req.DeadlineMs) * time.Millisecond
 	}

@@ -32,7 +32,7 @@ func (s *frontEnd) Consume(data []byte) int {
 			n += took
 			continue
 		}
-		frame, took, err := wire.ParseFrame(data[n:], s.shared.Limits.MaxFrame)
+		frame, took, err := wire.ParseFrame(data[n:], s.limits.MaxFrame)
 		if err != nil {
 			s.WriteFinalError(err)
 			s.conn.Fail(metrics.ClosedProtocolError, err)
@@ -50,20 +50,21 @@ func (s *frontEnd) Consume(data []byte) int {
 // MustWait reports whether the client has too many requests in progress, or its waiting reads use too
 // much memory.
 func (s *frontEnd) MustWait() bool {
-	return s.conn.Queue.Open > 0 && (s.conn.Queue.Open >= int(s.shared.Limits.MaxInFlight) || s.conn.Backend.Full())
+	return s.conn.Queue.Open > 0 && (s.conn.Queue.Open >= int(s.limits.MaxInFlight) || s.conn.Backend.Full())
 }
 
 // executeFrame executes one request.
 func (s *frontEnd) executeFrame(frame []byte) {
+	conn := s.conn
 	req := &s.req
 	err := req.Decode(frame)
 	if err != nil {
 		req.Flags = 0 // the request could not be decoded, so its flags are unknown
 	}
 	s.id = s.identify(req)
-	s.calls = &s.conn.Meter.Traffic.Native[req.Op]
-	pending := s.conn.Queue.Open
-	start, until := s.conn.BeginUnorderedReply()
+	s.calls = &conn.Meter.Traffic.Native[req.Op]
+	pending := conn.Queue.Open
+	start, until := conn.BeginUnorderedReply()
 	if err == nil {
 		err = s.admitHeader(req)
 	}
@@ -73,18 +74,18 @@ func (s *frontEnd) executeFrame(frame []byte) {
 	if err == nil {
 		err = s.serveOp(req)
 	}
-	if s.conn.Queue.Open == pending {
-		s.conn.Meter.Batch.Count(s.calls) // otherwise emit counts it
+	if conn.Queue.Open == pending {
+		conn.Meter.Batch.Count(s.calls) // otherwise emit counts it
 	}
 	if err != nil {
-		s.conn.Meter.Batch.Fail(s.calls)
+		conn.Meter.Batch.Fail(s.calls)
 		s.writeFailure(&s.id, err)
 	}
-	if waits := s.conn.EndUnorderedReply(start, until); waits {
-		s.conn.Meter.Batch.MarkLate()
+	if waits := conn.EndUnorderedReply(start, until); waits {
+		conn.Meter.Batch.MarkLate()
 	}
-	if req.Op == wire.OpCommand && time.Since(s.conn.Meter.Batch.Began) > maxBatchTime {
-		s.conn.ResumeAfter(session.RetryDelay)
+	if req.Op == wire.OpCommand && time.Since(conn.Meter.Batch.Began) > maxBatchTime {
+		conn.ResumeAfter(session.RetryDelay)
 	}
 	req.Body = nil
 }
@@ -179,7 +180,7 @@ func (s *frontEnd) runPrefetched(data []byte) (took int) {
 	var frames [request.PrefetchCommands][]byte
 	n := 0
 	for off := 0; n < len(frames) && off < len(data); n++ {
-		frame, size, err := wire.ParseFrame(data[off:], s.shared.Limits.MaxFrame)
+		frame, size, err := wire.ParseFrame(data[off:], s.limits.MaxFrame)
 		if err != nil || size == 0 {
 			break
 		}
@@ -207,8 +208,8 @@ func (s *frontEnd) runPrefetched(data []byte) (took int) {
 // decodeForPrefetch decodes a GET or PUT for prefetching. For any other request, op has no code.
 func (s *frontEnd) decodeForPrefetch(op *request.Op, frame []byte) {
 	var req wire.Request
-	if req.Decode(frame) != nil || (req.Op != wire.OpGet && req.Op != wire.OpPut) ||
-		decodeOp(op, req.Op, req.OpFlags, req.Body, &s.shared.Limits) != nil {
+	isGetOrPut := req.Decode(frame) == nil && (req.Op == wire.OpGet || req.Op == wire.OpPut)
+	if !isGetOrPut || decodeOp(op, req.Op, req.OpFlags, req.Body, s.limits) != nil {
 		*op = request.Op{}
 	}
 }

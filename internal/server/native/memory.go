@@ -19,12 +19,12 @@ func (s *frontEnd) requestCost(req *wire.Request) int {
 		}
 	case wire.OpGetBatch:
 		var keys wire.Keys
-		if keys.Decode(req.Body, &s.shared.Limits) == nil {
+		if keys.Decode(req.Body, s.limits) == nil {
 			cost += keys.Len() * session.ArgBytes
 		}
 	case wire.OpWriteBatch:
 		var items wire.WriteItems
-		if items.Decode(req.Body, &s.shared.Limits) == nil {
+		if items.Decode(req.Body, s.limits) == nil {
 			cost += items.Len() * session.ItemBytes
 		}
 	}
@@ -33,15 +33,16 @@ func (s *frontEnd) requestCost(req *wire.Request) int {
 
 // reserveForRequest charges a native request.
 func (s *frontEnd) reserveForRequest(req *wire.Request) error {
-	s.conn.Memory.Request = s.requestCost(req)
-	if s.conn.Memory.Covers(0) || (s.conn.Memory.Request <= session.SmallRequest && s.conn.Queue.Open == 0) {
+	memory := &s.conn.Memory
+	memory.Request = s.requestCost(req)
+	small := memory.Request <= session.SmallRequest
+	if memory.Covers(0) || (small && s.conn.Queue.Open == 0) {
 		return nil
 	}
-	err := s.conn.Memory.Charge(0)
+	err := memory.Charge(0)
 	// A forwarding node or router sends the small requests of some clients beside the large ones of others.
-	if err != nil && s.conn.Memory.Request <= session.SmallRequest &&
-		s.conn.Account.TakeReserve(s.conn.Memory.Request) {
-		s.conn.Memory.Charged += s.conn.Memory.Request
+	if err != nil && small && s.conn.Account.TakeReserve(memory.Request) {
+		memory.Charged += memory.Request
 		return nil
 	}
 	return err

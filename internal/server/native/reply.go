@@ -47,10 +47,10 @@ func (s *frontEnd) identify(frame *wire.Request) frameID {
 // finishFrame puts a header in front of the body that begins at start in the output. It reports whether
 // the reply is a failure.
 func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (failed bool) {
-	size := len(s.conn.Out.Buf) - start
+	size := len(s.out.Buf) - start
 	// The client would close the connection, which many requests may share.
-	if id.command && size+wire.MaxReplyHeader > int(s.shared.Limits.MaxFrame) {
-		s.conn.Out.Buf = s.conn.Out.Buf[:start]
+	if id.command && size+wire.MaxReplyHeader > int(s.limits.MaxFrame) {
+		s.out.Truncate(start)
 		if id.reads {
 			s.writeFailure(id, request.ErrFrameSize)
 		} else {
@@ -74,19 +74,19 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 		}
 		header = head.AppendHeader(scratch[:0])
 	}
-	failed = head.Status > wire.VersionMismatch || (id.command && request.CountError(s.conn.Out.Buf[start:]) > 0)
-	buf := append(s.conn.Out.Buf, header...)
+	failed = head.Status > wire.VersionMismatch || (id.command && request.CountError(s.out.Buf[start:]) > 0)
+	buf := append(s.out.Buf, header...)
 	copy(buf[start+len(header):], buf[start:start+size])
 	copy(buf[start:], header)
 	wire.FinishFrame(buf, start)
-	s.conn.Out.Buf = buf
+	s.out.Buf = buf
 	return failed
 }
 
 // writeReply appends a complete reply to the present request.
 func (s *frontEnd) writeReply(body []byte) {
-	start := len(s.conn.Out.Buf)
-	s.conn.Out.Buf = append(s.conn.Out.Buf, body...)
+	start := len(s.out.Buf)
+	s.out.Raw(body)
 	s.finishFrame(&s.id, &wire.Response{}, start)
 }
 
@@ -117,19 +117,19 @@ func (s *frontEnd) writeFailure(id *frameID, err error) {
 		if id.repeatable {
 			reply.MarkUnrecorded()
 		}
-		start := len(s.conn.Out.Buf)
-		s.conn.Out.Error(own)
+		start := len(s.out.Buf)
+		s.out.Error(own)
 		s.finishFrame(id, &reply.Head, start)
 		return
 	}
 	status, text := request.StatusOf(err)
 	if moved, ok := errors.AsType[*request.MovedError](err); ok {
-		s.conn.Out.Buf = wire.AppendNotLeader(s.conn.Out.Buf, id.id, moved.Address, id.epoch, text)
+		s.out.Buf = wire.AppendNotLeader(s.out.Buf, id.id, moved.Address, id.epoch, text)
 		return
 	}
 	var retry uint32
 	if status == wire.Busy && !errors.Is(err, request.ErrReplyBudgetFull) {
 		retry = busyRetryMs
 	}
-	s.conn.Out.Buf = wire.AppendErrorReply(s.conn.Out.Buf, id.id, status, retry, text)
+	s.out.Buf = wire.AppendErrorReply(s.out.Buf, id.id, status, retry, text)
 }

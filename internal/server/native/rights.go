@@ -22,8 +22,8 @@ func (s *frontEnd) auditOp(req *wire.Request) {
 		if r.Op == wire.AdminStandby && r.Value == "" {
 			return // a follower repeats its report of progress or of a problem, which changes no data and no role
 		}
-		if r.Node != "" && s.conn.Shared.HasNode() {
-			r.Node = s.conn.Shared.Local.Admin.Stats().Cluster.NameOf(r.Node)
+		if r.Node != "" && s.shared.HasNode() {
+			r.Node = s.shared.Local.Admin.Stats().Cluster.NameOf(r.Node)
 		}
 		subject := strings.TrimSpace(string(r.Op) + " " + r.Key + r.Node) // the value of a setting may be a secret
 		switch r.Op {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -41,12 +42,12 @@ func NewService(shared *session.Shared, broadcaster Broadcaster, onTopology func
 	}
 	s.RefreshEpoch()
 	if shared.HasNode() {
-		shared.Local.State.OnTopology(s.noteTopology)
+		shared.Local.State.OnTopology(func() { timeutil.Signal(s.topologyChanged) }) // the node must not be blocked
 	}
 	return s
 }
 
 // NewFrontEnd returns the front end for a session whose client has begun a native hello.
 func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
-	return &frontEnd{conn: conn, shared: s.Shared, service: s}
+	return &frontEnd{conn: conn, out: &conn.Out, limits: &s.Limits, shared: s.Shared, service: s}
 }

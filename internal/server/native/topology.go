@@ -12,12 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// noteTopology wakes the pusher after a change of the topology. The node calls it, so it must return
-// quickly.
-func (s *Service) noteTopology() {
-	timeutil.Signal(s.topologyChanged)
-}
-
 func serveTopology(s *frontEnd, req *wire.Request) error {
 	if err := wire.CheckEmpty(req.Body); err != nil {
 		return err
@@ -63,8 +57,7 @@ func pushPause(nodes int) time.Duration {
 
 // RunPusher sends new topologies to clients.
 func (s *Service) RunPusher() {
-	pause := time.NewTicker(pushEvery)
-	defer pause.Stop()
+
 	var next time.Time // of the next push
 	for behind := false; ; {
 		if !behind {
@@ -85,11 +78,8 @@ func (s *Service) RunPusher() {
 				next = time.Now().Add(pushPause(len(t.Nodes)))
 			}
 		}
-		pause.Reset(pushEvery)
-		select {
-		case <-s.Ctx.Done():
+		if !timeutil.Sleep(s.Ctx, pushEvery) {
 			return
-		case <-pause.C:
 		}
 	}
 }
@@ -128,7 +118,7 @@ func (s *Service) PushToAll() (behind bool) {
 func (s *frontEnd) pushTopology(p *push) {
 	p.queued.Store(false)
 	t, version := s.conn.Topology()
-	if s.conn.Closing || len(s.conn.Out.Buf) >= session.PauseOutput || version <= p.version.Load() {
+	if s.conn.Closing || len(s.out.Buf) >= session.PauseOutput || version <= p.version.Load() {
 		return
 	}
 	if s.conn.Login.CurrentUser() == nil {
@@ -136,5 +126,5 @@ func (s *frontEnd) pushTopology(p *push) {
 		return
 	}
 	p.version.Store(version)
-	s.conn.Out.Buf = wire.AppendTopologyPush(s.conn.Out.Buf, t)
+	s.out.Buf = wire.AppendTopologyPush(s.out.Buf, t)
 }

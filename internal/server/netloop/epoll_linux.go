@@ -1,6 +1,7 @@
 package netloop
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -63,10 +64,9 @@ type loop struct {
 	// See takeover_linux.go.
 	commands *watchdog.Watchdog
 	rest     iterationRest
-	detached int // sessions
-	// draining: the loop reads no more input, and closes connections when all their requests are answered.
-	// ending: the loop waits for nothing more.
-	draining, ending bool
+	detached int  // the number of sessions that other goroutines have kept
+	draining bool // the loop reads no more input, and closes each connection after its last reply
+	ending   bool // the loop closes everything without waiting
 
 	mu        sync.Mutex
 	delivered []delivery // guarded by mu
@@ -87,9 +87,9 @@ const (
 )
 
 func newLoopDriver(o Options, threads int) Driver {
-	if threads == 0 {
-		threads = defaultIOThreads()
-	}
+	// By default, half of the CPUs are left for the log, snapshots, the garbage collector and the kernel's
+	// network code.
+	threads = cmp.Or(threads, max(1, runtime.GOMAXPROCS(0)/2))
 	d := new(loopDriver)
 	opts := o.withDefaults()
 	for range threads {
@@ -106,10 +106,6 @@ func newLoopDriver(o Options, threads int) Driver {
 	}
 	return d
 }
-
-// defaultIOThreads returns half the number of CPUs. The other half is for the log, snapshots, the garbage
-// collector and the kernel's network code.
-func defaultIOThreads() int { return max(1, runtime.GOMAXPROCS(0)/2) }
 
 // Start implements Driver.
 func (d *loopDriver) Start(addr string) (bound netip.AddrPort, err error) {
@@ -250,22 +246,25 @@ func (l *loop) serve() (owner bool) {
 			l.opts.Logger.Error("event loop ended", "err", os.NewSyscallError("epoll_wait", err))
 			return true
 		}
-		mail := false
-		for i := range max(n, 0) {
-			switch ev := &events[i]; ev.Fd {
-			case int32(l.wakeup):
-				mail = true
-			case int32(l.listener):
+
+		hasMail := false
+		for _, event := range events[:max(n, 0)] {
+			if c := l.conns[event.Fd]; c != nil {
+				c.handle(event.Events)
+				continue
+			}
+			switch int(event.Fd) {
+			case l.wakeup:
+				hasMail = true
+			case l.listener:
 				l.accept()
-			default:
-				if c := l.conns[ev.Fd]; c != nil {
-					c.handle(ev.Events)
-				} else if f := l.lingering[ev.Fd]; f != nil {
-					l.discard(f)
+			default: // the socket of a connection that has ended, perhaps earlier in this iteration
+				if socket := l.lingering[event.Fd]; socket != nil {
+					l.discard(socket)
 				}
 			}
 		}
-		if mail && l.readMail() {
+		if hasMail && l.readMail() {
 			return true
 		}
 		l.finishIteration()
@@ -276,39 +275,43 @@ func (l *loop) serve() (owner bool) {
 	return true
 }
 
-// finishIteration continues the sessions that can continue, writes the new log entries of this iteration, and sends
-// the replies.
+// finishIteration ends an iteration in three steps. It resumes the sessions that can continue, flushes the log once
+// for all of them, and only then sends their replies.
 func (l *loop) finishIteration() {
-	var pos uint64
 	log := l.opts.Log
 	touched := l.touched
 	l.touched = l.previous[:0] // sending may mark a connection for the next iteration
+
+	// Resume. A session may take so long that another goroutine takes over the loop, and needs the list then.
+	var needed uint64 // the highest log position that a reply depends on
 	l.rest.touched = touched
 	for _, c := range touched {
 		c.due = false
 		if c.detached != nil {
 			continue
 		}
-		until := c.resume().DependsOn
+		dependsOn := c.resume().DependsOn
 		if c.gotInput {
 			c.gotInput = false
-			l.syncer.note(!log.Safe(until))
+			l.syncer.note(!log.Safe(dependsOn))
 		}
-		pos = max(pos, until)
+		needed = max(needed, dependsOn)
 	}
 	l.rest.touched = nil
-	failed := false
-	if !log.Safe(pos) {
+
+	// Flush, unless the loop is going to sync the log itself.
+	logFailed := false
+	if !log.Safe(needed) {
 		l.syncer.wanted = l.opts.SyncAlways && l.syncer.onLoop(log.SyncTime())
-		if !l.syncer.wanted {
-			failed = log.FlushLog(pos) != nil
-		}
+		logFailed = !l.syncer.wanted && log.FlushLog(needed) != nil
 	}
+
+	// Send. Replies that are not safe yet stay in their sessions, which join l.holding.
 	for i, c := range touched {
 		touched[i] = nil
 		switch {
 		case c.detached != nil:
-		case failed:
+		case logFailed:
 			c.end()
 		default:
 			c.send()

@@ -16,8 +16,8 @@ type lingeringSocket struct {
 
 // linger takes over the socket of an ended connection. op is the epoll operation: add or modify.
 func (l *loop) linger(fd int32, op int) {
-	if (len(l.lingering) >= l.maxLingering() && !l.draining) || l.ending ||
-		unix.Shutdown(int(fd), unix.SHUT_WR) != nil || l.control(op, fd, unix.EPOLLIN) != nil {
+	tooMany := len(l.lingering) >= max(1, l.opts.MaxLingering/len(l.driver.loops)) && !l.draining
+	if tooMany || l.ending || unix.Shutdown(int(fd), unix.SHUT_WR) != nil || l.control(op, fd, unix.EPOLLIN) != nil {
 		unix.Close(int(fd))
 		return
 	}
@@ -25,9 +25,6 @@ func (l *loop) linger(fd int32, op int) {
 	l.lingering[fd] = f
 	l.closeLater(f)
 }
-
-// maxLingering returns how many such sockets this loop may have. Further ones are closed at once.
-func (l *loop) maxLingering() int { return max(1, l.opts.MaxLingering/len(l.driver.loops)) }
 
 // closeLater closes the socket after lingerTime. If the client has received replies in this time,
 // it waits again.
@@ -50,8 +47,9 @@ func (l *loop) closeLater(f *lingeringSocket) {
 
 // discard reads and ignores input of an ended connection.
 func (l *loop) discard(f *lingeringSocket) {
-	n, err := rawRead(f.fd, l.in)
-	if (n == 0 && err == 0) || (err != 0 && err != unix.EAGAIN && err != unix.EINTR) {
+	n, err := rawIO(unix.SYS_READ, f.fd, l.in, 0)
+	stillOpen := (err == 0 && n > 0) || err == unix.EAGAIN || err == unix.EINTR
+	if !stillOpen {
 		l.closeLingering(f)
 	}
 }

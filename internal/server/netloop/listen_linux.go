@@ -14,18 +14,19 @@ import (
 )
 
 // listen opens a TCP port with package net. Accepted sockets inherit its options.
-func (l *loop) listen(addr string) (netip.AddrPort, error) {
+func (l *loop) listen(addr string) (bound netip.AddrPort, err error) {
 	ln, err := net.Listen("tcp", addr)
 	if err != nil {
-		return netip.AddrPort{}, err
+		return bound, err
 	}
 	defer ln.Close()
-	bound, err := addrPortOf(ln.Addr())
-	if err != nil {
-		return netip.AddrPort{}, err
+
+	bound, err = addrPortOf(ln.Addr())
+	if err == nil {
+		err = l.copyListener(ln.(*net.TCPListener))
 	}
-	if err := l.copyListener(ln.(*net.TCPListener)); err != nil {
-		return netip.AddrPort{}, err
+	if err != nil {
+		return bound, err
 	}
 	err = errors.Join(unix.SetsockoptInt(l.listener, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1),
 		setKeepalive(l.listener, config.DefaultTCPKeepalive))
@@ -72,8 +73,8 @@ func (l *loop) accept() {
 		}
 		other := d.loops[int(d.next.Add(1))%len(d.loops)]
 		if other == l {
-			l.adopt(int32(fd))
-		} else if !other.post(func() { other.adopt(int32(fd)) }) {
+			l.adopt(fd)
+		} else if !other.post(func() { other.adopt(fd) }) {
 			unix.Close(fd)
 		}
 	}
@@ -99,34 +100,34 @@ func (l *loop) pauseAccepting(err error) {
 }
 
 // adopt adds a new connection to this loop.
-func (l *loop) adopt(fd int32) {
-	c := &conn{loop: l, fd: fd, events: unix.EPOLLIN}
-	remote, err1 := endpoint(unix.Getpeername(int(fd)))
-	local, err2 := endpoint(unix.Getsockname(int(fd)))
+func (l *loop) adopt(fd int) {
+	c := &conn{loop: l, fd: int32(fd), events: unix.EPOLLIN}
+	remote, err1 := endpoint(unix.Getpeername(fd))
+	local, err2 := endpoint(unix.Getsockname(fd))
 	if err1 != nil || err2 != nil {
-		unix.Close(int(fd)) // it was closed again at once
+		unix.Close(fd) // it was closed again at once
 		return
 	}
 	if idle := l.opts.Settings.Current().TCPKeepalive; idle != config.DefaultTCPKeepalive && remote != UnixPeer() {
-		setKeepalive(int(fd), idle) // after an error, the connection keeps the listener's options
+		setKeepalive(fd, idle) // after an error, the connection keeps the listener's options
 	}
 	ses, refusal := l.opts.Host.Accept(c, remote, local)
 	if ses == nil && l.opts.TLS != nil { // the reason would cost a handshake
-		unix.Close(int(fd))
+		unix.Close(fd)
 		return
 	}
 	if ses == nil {
-		unix.Write(int(fd), refusal)
-		l.linger(fd, unix.EPOLL_CTL_ADD)
+		unix.Write(fd, refusal)
+		l.linger(c.fd, unix.EPOLL_CTL_ADD)
 		return
 	}
 	c.ses = ses
-	if err := l.control(unix.EPOLL_CTL_ADD, fd, c.events); err != nil {
+	if err := l.control(unix.EPOLL_CTL_ADD, c.fd, c.events); err != nil {
 		l.opts.Logger.Warn("connection dropped", "err", err)
 		c.end()
 		return
 	}
-	l.conns[fd] = c
+	l.conns[c.fd] = c
 	if l.opts.TLS != nil {
 		c.startHandshake()
 	}

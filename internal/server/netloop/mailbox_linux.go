@@ -1,5 +1,7 @@
 package netloop
 
+import "golang.org/x/sys/unix"
+
 // delivery is a result on its way to a session.
 type delivery struct {
 	to     *conn
@@ -25,7 +27,7 @@ func (l *loop) wake() {
 	}
 	l.awake = true
 	one := [8]byte{1}
-	if _, errno := rawWrite(int32(l.wakeup), one[:]); errno != 0 {
+	if _, errno := rawIO(unix.SYS_WRITE, int32(l.wakeup), one[:], 0); errno != 0 {
 		l.opts.Logger.Error("wake an event loop", "err", errno)
 	}
 }
@@ -34,7 +36,7 @@ func (l *loop) wake() {
 // must end.
 func (l *loop) readMail() (stop bool) {
 	var counter [8]byte
-	rawRead(int32(l.wakeup), counter[:])
+	rawIO(unix.SYS_READ, int32(l.wakeup), counter[:], 0)
 	l.mu.Lock()
 	delivered := l.delivered
 	posted := l.posted

@@ -57,7 +57,7 @@ func (p *parker) check(fd uintptr) (done bool) {
 	return p.n > 0 || p.errno != 0
 }
 
-// rawEpoll returns the events that are ready. It does not wait, so like rawRead it need not tell
+// rawEpoll returns the events that are ready. It does not wait, so like rawIO it need not tell
 // Go's scheduler.
 func rawEpoll(epoll int, events []unix.EpollEvent) (int, unix.Errno) {
 	n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])),

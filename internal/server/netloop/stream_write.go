@@ -82,7 +82,8 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 		timeutil.Signal(l.wake) // there is more output, or the session was only waiting for space
 	}
 	timeutil.Signal(l.more)
-	return out, l.broken || (l.unsent.len() == 0 && (st.Over() || (readerGone && st.Idle())))
+	finished := st.Over() || (readerGone && st.Idle())
+	return out, l.broken || (finished && l.unsent.len() == 0)
 }
 
 // send sends out to the client. It returns false if the connection is broken.
@@ -122,10 +123,7 @@ func (l *streamConn) fail() {
 // end closes the connection and removes it from the host after the reader has ended.
 func (l *streamConn) end() {
 	l.conn.Close()
-	l.mu.Lock()
-	l.broken = true
-	timeutil.Signal(l.more)
-	l.mu.Unlock()
+	l.breakOff()
 	<-l.gone
 	d := l.driver
 	d.mu.Lock()

@@ -51,7 +51,8 @@ type Exporter struct {
 // New starts an exporter. It connects to the collector when there is a span to send.
 func New(o Options) (*Exporter, error) {
 	u, err := url.Parse(o.Endpoint)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
 		return nil, fmt.Errorf("%q is not the address of an OpenTelemetry collector, such as http://127.0.0.1:4318",
 			o.Endpoint)
 	}
@@ -104,19 +105,21 @@ func (e *Exporter) run(ctx context.Context) {
 		}
 		spans = spans[:0]
 	}
+	add := func(s Span) {
+		spans = append(spans, s)
+		if len(spans) == spansAtOnce {
+			send()
+		}
+	}
 	for {
 		select {
 		case s := <-e.queue:
-			if spans = append(spans, s); len(spans) == spansAtOnce {
-				send()
-			}
+			add(s)
 		case <-ticker.C:
 			send()
 		case <-e.closing:
 			for len(e.queue) > 0 && ctx.Err() == nil {
-				if spans = append(spans, <-e.queue); len(spans) == spansAtOnce {
-					send()
-				}
+				add(<-e.queue)
 			}
 			send()
 			return

@@ -14,6 +14,29 @@ import (
 
 const context1 = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
+// request has the fields of an OTLP message that the tests check. JSON matches their names in any case.
+type request struct {
+	ResourceSpans []struct {
+		Resource   struct{ Attributes []keyValue }
+		ScopeSpans []struct{ Spans []span }
+	}
+}
+
+type span struct {
+	TraceID, SpanID string
+	ParentID        string `json:"parentSpanId"`
+	Start           string `json:"startTimeUnixNano"`
+	End             string `json:"endTimeUnixNano"`
+	Attributes      []keyValue
+	Status          *struct{ Message string }
+}
+
+type keyValue struct {
+	Value struct {
+		String string `json:"stringValue"`
+	}
+}
+
 func TestExporter_SpansReachTheCollector(t *testing.T) {
 	got := make(chan request, 2) // a busy machine may send the spans one by one
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

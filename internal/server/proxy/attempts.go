@@ -66,7 +66,8 @@ func (p *partitionRequest) begin() {
 	p.setReplyLimit()
 	viaCoordinator := p.mayGoViaCoordinator() && f.changesDestinationOften()
 	p.chooseNode(viaCoordinator)
-	if viaCoordinator || f.hasStreamSuccessor() || (f.program != nil && f.mayStream() && f.conn.streamsScripts) {
+	expectsScripts := f.program != nil && f.mayStream() && f.conn.streamsScripts // as after the previous script
+	if viaCoordinator || f.hasStreamSuccessor() || expectsScripts {
 		p.chooseJobOrDirect()
 	}
 	if p.count > 0 {
@@ -109,7 +110,7 @@ func (p *partitionRequest) attempt() {
 		p.executeLocally()
 		return
 	}
-	(*c.cluster.client.Load()).Send(c.ctx, p.partition, c.clientLane, &p.req, &p.reply, p)
+	c.cluster.connected().Send(c.ctx, p.partition, c.clientLane, &p.req, &p.reply, p)
 }
 
 // Receive implements Receiver.

@@ -56,7 +56,8 @@ func (p *partitionRequest) setReplyLimit() {
 	const most = 1 << 30
 	f := p.parent
 	p.req.Flags &^= wire.FlagReplyLimit
-	if f.share > 0 && !p.req.Writes() && (!f.hasTurn || len(f.members) > 0) {
+	mayBeRefused := f.share > 0 && !p.req.Writes()
+	if mayBeRefused && (!f.hasTurn || len(f.members) > 0) {
 		p.req.Flags |= wire.FlagReplyLimit
 		p.req.ReplyLimit = uint32(min(int64(f.share)*int64(1+len(f.members)), most))
 	}

@@ -43,7 +43,7 @@ func (c *ConnBackend) forwardBatch(r *request.Request, slots *ring.Table, out *r
 		c.sendFrame(r.Frame, b.subBatches[0].partition, completeFrame)
 		return true
 	}
-	c.cluster.CountDivided()
+	c.cluster.stats.divided.Add(1)
 	f := c.newForwardedFrame(r.Frame, len(b.subBatches))
 	for i, s := range b.subBatches {
 		wire.FinishBatch(s.body, 0, len(s.itemIndexes))

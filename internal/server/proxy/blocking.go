@@ -317,7 +317,7 @@ func (w *waiter) resolveIDs() error {
 		if string(*id) != "$" {
 			continue
 		}
-		last := [][]byte{[]byte("XREVRANGE"), keys.At(i), []byte("+"), []byte("-"), []byte("COUNT"), []byte("1")}
+		last := resp.Args("XREVRANGE", string(keys.At(i)), "+", "-", "COUNT", "1")
 		req := newCommandRequest(wire.CommandReads, last)
 		reply, err := w.send(w.ctx, w.conn.cluster.RequestTimeout(), keys.At(i), req)
 		if err != nil {

@@ -50,10 +50,11 @@ const (
 // mayBundle reports whether a request may be in a bundle. Examples that may not: BLPOP, WATCH, and a write
 // whose reply can be large, such as LPOP with a count.
 func mayBundle(r *request.Request, to route) bool {
-	if r.Form != request.Single || (to.scope < 0 && !to.crossPartition && !to.joinedScripts) || r.AtLeader {
+	hasKnownKeys := to.scope >= 0 || to.crossPartition || to.joinedScripts
+	if r.Form != request.Single || !hasKnownKeys || r.AtLeader {
 		return false
 	}
-	switch spec, args := r.Commands[0].Spec, r.Commands[0].Args; {
+	switch spec, args := r.FirstSpec(), r.Commands[0].Args; {
 	case spec.Wait != nil, spec.Flags&command.FlagNoMulti != 0:
 		return false
 	case spec.Kind == command.KindWrite:
@@ -82,7 +83,7 @@ func readsOf(cmd *request.Command, to route) int {
 // because the replies of one log entry share a size limit.
 func returnsData(spec *command.Spec, args [][]byte) bool {
 	if spec.Name == "set" {
-		return slices.ContainsFunc(args[3:], func(option []byte) bool { return bytes.EqualFold(option, []byte("get")) })
+		return slices.ContainsFunc(args[3:], func(option []byte) bool { return resp.EqualFold(option, "get") })
 	}
 	return spec.ReturnsData || strings.HasPrefix(spec.Name, "get")
 }
@@ -103,12 +104,14 @@ func (c *ConnBackend) addToBundle(r *request.Request, to route) bool {
 	count := len(f.members) + 2
 	reads := f.reads + readsOf(cmd, to)
 	writes := f.streamable || cmd.Spec.Kind == command.KindWrite
+	tooLargeForEntry := count > maxBundled || reads > request.MaxReadsInEntry ||
+		reads*c.window.Largest > maxBundledBytes
 	switch {
 	case size > maxBundledBytes:
 		return false
 	case !writes && count*c.window.Largest > maxBundledReplies:
 		return false
-	case writes && (count > maxBundled || reads > request.MaxReadsInEntry || reads*c.window.Largest > maxBundledBytes):
+	case writes && tooLargeForEntry:
 		return false
 	case writes:
 		f.streamable = true

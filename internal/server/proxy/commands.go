@@ -7,26 +7,30 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// forwardCommands sends the request of a RESP client to the partitions of its keys.
+// forwardCommands sends the request of a RESP client to the partitions of its keys. The request joins an open bundle
+// if it can. Otherwise it becomes a forwardedRequest at the end of its scope's queue.
 func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.Table) {
-	failed := c.order.failed.includes(to.scope)
-	bundles := !failed && mayBundle(r, to)
-	if bundles && r.Commands[0].Spec.Kind == command.KindWrite {
+	followsFailure := c.order.failed.includes(to.scope)
+	short := !followsFailure && mayBundle(r, to)
+	if short && r.FirstSpec().Kind == command.KindWrite {
 		// The reply is short, so the write does not count against the window. Otherwise a client that sends
-		// many writes and disconnects at once would lose the writes that still wait for the window.
+		// many writes and disconnects immediately would lose the writes that still wait for the window.
 		c.window.Widen()
 	}
-	bundles = bundles && !to.joinedScripts
+	bundles := short && !to.joinedScripts
 	if bundles && c.addToBundle(r, to) {
 		return
 	}
+
+	// Encode the request.
 	var f *forwardedRequest
-	if r.Form == request.Single && !request.IsScript(r.Commands[0].Spec) {
+	if r.Form == request.Single && !request.IsScript(r.FirstSpec()) {
 		f = c.newCommand(r, to, slots)
 	} else {
 		f = c.newProgram(r, to)
@@ -37,27 +41,34 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 	for i := range f.parts {
 		setConsistency(r, &f.parts[i].req)
 	}
-	f.route = to
 	f.level = levelOf(r)
-	if !r.AtLeader && f.waiter == nil { // WATCH has short replies, and a blocking command is never in a pipeline
-		f.replyAllowance = c.newAllowance()
-	}
 	if f.level != wire.SessionReads {
 		c.sessionIndexes = nil // they would miss the index of this request
 	}
-	f.skipped = failed && f.parts[0].req.Writes()
+
+	// Count it against the connection's limits.
+	if !r.AtLeader && f.waiter == nil { // WATCH has short replies, and a blocking command is never in a pipeline
+		f.replyAllowance = c.newAllowance()
+	}
 	f.countBytes()
+
+	// Put it into its queue.
+	f.route = to
 	f.isRESP = true
+	f.skipped = followsFailure && f.parts[0].req.Writes()
 	f.streamable = f.streamable || to.joinedScripts
 	c.order.add(f)
 	if to.scope == allPartitions {
-		c.order.hasJobs = (c.order.hasJobs && f.prev != nil) || slices.ContainsFunc(r.Commands, needsJob)
+		followsJobs := c.order.hasJobs && f.prev != nil
+		c.order.hasJobs = followsJobs || slices.ContainsFunc(r.Commands, needsJob)
 	}
+
+	// Send it now, or at the end of the input if later commands may join its bundle or its stream.
 	if bundles {
 		f.open = true
 		f.reads = readsOf(&r.Commands[0], to)
 	}
-	if bundles || f.program != nil { // later commands may join its bundle or its stream
+	if bundles || f.program != nil {
 		c.unsent = append(c.unsent, f)
 	} else {
 		f.sendIfAllowed()
@@ -69,7 +80,7 @@ func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table
 	if to.crossPartition && r.AtLeader { // WATCH needs each key's version from that key's leader
 		return c.newDivided(r, slots)
 	}
-	spec := r.Commands[0].Spec
+	spec := r.FirstSpec()
 	args := r.Commands[0].Args
 	if request.IsSearch(spec) {
 		args = r.WrapSearch(c.address)
@@ -91,7 +102,7 @@ func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table
 func (p *partitionRequest) setCommand(r *request.Request, partition int, args [][]byte) {
 	p.partition = partition
 	p.req.Op = wire.OpCommand
-	if spec := r.Commands[0].Spec; spec.Kind == command.KindRead || request.IsQuery(spec) {
+	if spec := r.FirstSpec(); spec.Kind == command.KindRead || request.IsQuery(spec) {
 		p.req.OpFlags = wire.CommandReads
 	}
 	if r.AtLeader {
@@ -110,12 +121,13 @@ func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest
 		f.program = new(request.Copy)
 	}
 	f.program.Set(r)
-	f.parts[0].partition = to.partition
-	f.parts[0].req.Op = wire.OpCommand
-	f.parts[0].req.Flags |= wire.FlagPublisher
-	f.parts[0].req.Publisher = r.Publisher
+	p := &f.parts[0]
+	p.partition = to.partition
+	p.req.Op = wire.OpCommand
+	p.req.Flags |= wire.FlagPublisher
+	p.req.Publisher = r.Publisher
 	if r.ScriptCalls != nil {
-		f.parts[0].req.OpFlags |= wire.CommandScriptCalls
+		p.req.OpFlags |= wire.CommandScriptCalls
 	}
 	f.ownDeadline = true // so that the node stops an endless script
 	for _, cmd := range r.Commands {
@@ -126,19 +138,21 @@ func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest
 		}
 	}
 	f.encodeProgram()
-	f.streamable = r.Form == request.Single || (!r.OnlyReads() && !slices.ContainsFunc(r.Commands, differsInJob))
+	isScript := r.Form == request.Single
+	f.streamable = isScript || (!r.OnlyReads() && !slices.ContainsFunc(r.Commands, differsInJob))
 	if to.crossPartition {
 		f.markCrossPartition(r)
 	}
-	if r.Form != request.Single {
-		for _, cmd := range r.Commands {
-			c.client.Audit(&r.Caller, cmd.Spec, cmd.Args)
-		}
-		c.window.Widen() // for the reply to MULTI
-		f.complete = completeTransaction
+	if isScript {
+		f.complete = completeWithReply
 		return f
 	}
-	f.complete = completeWithReply
+
+	for _, cmd := range r.Commands {
+		c.client.Audit(&r.Caller, cmd.Spec, cmd.Args)
+	}
+	c.window.Widen() // for the reply to MULTI
+	f.complete = completeTransaction
 	return f
 }
 
@@ -149,8 +163,8 @@ func (f *forwardedRequest) encodeProgram() {
 	if r.Form != request.Single {
 		r.Commands = slices.Clone(r.Commands)
 		if selectsDatabase(&r) {
-			number := []byte(strconv.Itoa(r.Database))
-			first := request.Command{Spec: c.proxy.Commands.Find("select"), Args: [][]byte{[]byte("select"), number}}
+			args := resp.Args("select", strconv.Itoa(r.Database))
+			first := request.Command{Spec: c.proxy.Commands.Find("select"), Args: args}
 			r.Commands = slices.Insert(r.Commands, 0, first)
 		}
 		c.addSources(r.Commands) // after a NOSCRIPT, the other commands would already have run
@@ -163,8 +177,9 @@ func (f *forwardedRequest) encodeProgram() {
 // process does. It reports whether it has changed the request.
 func (p *partitionRequest) addMissingSource() bool {
 	f := p.parent
-	if f.program == nil || f.program.Form != request.Single || p.err != nil ||
-		request.ErrorCode(p.reply.Body) != request.ErrNoScript.Code || !f.conn.addSources(f.program.Commands) {
+	isScript := f.program != nil && f.program.Form == request.Single
+	unknownAtNode := isScript && p.err == nil && request.ErrorCode(p.reply.Body) == request.ErrNoScript.Code
+	if !unknownAtNode || !f.conn.addSources(f.program.Commands) {
 		return false
 	}
 	f.encodeProgram()
@@ -232,7 +247,7 @@ func (c *ConnBackend) addSources(commands []request.Command) (changed bool) {
 		}
 		sent[string(cmd.Args[1])] = true
 		name := strings.Replace(cmd.Spec.Name, "sha", "", 1)
-		args := slices.Concat([][]byte{[]byte(name), []byte(known.Source())}, cmd.Args[2:])
+		args := slices.Concat(resp.Args(name, known.Source()), cmd.Args[2:])
 		commands[i] = request.Command{Spec: c.proxy.Commands.Find(name), Args: args}
 		changed = true
 	}
@@ -270,7 +285,8 @@ func (f *forwardedRequest) track(r *request.Request) {
 // levelOf returns the consistency level of forwarded reads. A client with a cache reads at the leader:
 // a follower could return an old value after the leader's invalidation has arrived.
 func levelOf(r *request.Request) wire.Consistency {
-	if r.AtLeader || (r.Tracker != nil && r.Level != wire.ConsistencyDefault && r.Level != wire.Lease) {
+	mayUseFollower := r.Level != wire.ConsistencyDefault && r.Level != wire.Lease
+	if r.AtLeader || (r.Tracker != nil && mayUseFollower) {
 		return wire.Linearizable
 	}
 	return r.Level
@@ -303,9 +319,12 @@ func (c *ConnBackend) requireSessionIndex(p *partitionRequest) {
 	p.req.Flags |= wire.FlagConsistency
 	p.req.Consistency = wire.Linearizable
 	p.req.ConsistencyArg = 0
-	if !p.parent.crossPartition && p.partition < len(c.sessionIndexes) && c.sessionIndexes[p.partition] > 0 {
+	if p.parent.crossPartition || p.partition >= len(c.sessionIndexes) {
+		return
+	}
+	if index := c.sessionIndexes[p.partition]; index > 0 {
 		p.req.Consistency = wire.SessionReads
-		p.req.ConsistencyArg = c.sessionIndexes[p.partition]
+		p.req.ConsistencyArg = index
 	}
 }
 

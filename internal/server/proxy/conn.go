@@ -119,7 +119,7 @@ func (c *ConnBackend) Admit(r *request.Request) error {
 		return nil
 	}
 	c.window.Widen() // the reply QUEUED is short, so it does not count against the window
-	if c.nodeBackend != nil && r.Commands[0].Spec.Flags&command.FlagDenyOOM != 0 {
+	if c.nodeBackend != nil && r.FirstSpec().Flags&command.FlagDenyOOM != 0 {
 		// As in Redis, the client gets the OOM error when it queues the command, not only at EXEC.
 		if key := r.FirstKey(); key != nil && c.nodeBackend.LacksMemoryFor(key) {
 			return request.ErrOutOfMemory
@@ -175,13 +175,13 @@ func (c *ConnBackend) startForwarding(
 		return c.forwardFrame(r, slots, out)
 	}
 	to := routeOf(r, slots)
-	if r.Form == request.Single && request.IsQuery(r.Commands[0].Spec) {
+	if r.Form == request.Single && request.IsQuery(r.FirstSpec()) {
 		// Like any read across partitions, a query runs on this node. A router spreads its clients over the leaders.
 		to.partition = int(c.clientLane) % slots.Len()
 		to.crossPartition = true
 	}
 	switch {
-	case r.Form == request.Single && r.Commands[0].Spec.Access == command.AccessRead:
+	case r.Form == request.Single && r.FirstSpec().Access == command.AccessRead:
 	case to.scope >= 0:
 		c.client.State().Written |= slots.SlotSet(to.partition)
 	default:
@@ -191,7 +191,7 @@ func (c *ConnBackend) startForwarding(
 	switch {
 	case !c.mayEnter(to.scope, slots):
 		return false, request.ErrProxyWaits // the front end repeats it after the earlier replies
-	case r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindServer:
+	case r.Form == request.Single && r.FirstSpec().Kind == command.KindServer:
 		return c.forwardKeyspace(r, to, slots)
 	}
 	c.forwardCommands(r, to, slots)
@@ -293,8 +293,11 @@ func (c *ConnBackend) Close() {
 	}
 }
 
-// clientError converts an error to the type that a RESP client or a native client expects. It keeps the text
-// from the other node, because that has the details, such as which partition has no leader.
+// RESPError converts an error of this package for a RESP client. It keeps the text from the other node, because
+// that has the details, such as which partition has no leader.
+func RESPError(err error) *resp.Error { return request.RESPError(clientError(err, true)) }
+
+// clientError converts an error to the type that a RESP client or a native client expects.
 func clientError(err error, forRESP bool) error {
 	if _, isReply := errors.AsType[*resp.Error](err); isReply || request.IsBusy(err) {
 		return err
@@ -307,7 +310,7 @@ func clientError(err error, forRESP bool) error {
 }
 
 // WriteError writes an error of this package for a RESP client.
-func WriteError(w *resp.Writer, err error) { request.WriteError(w, clientError(err, true)) }
+func WriteError(w *resp.Writer, err error) { w.Error(RESPError(err)) }
 
 // NativeError returns an error of this package, or nil, for a native client.
 func NativeError(err error) error {

@@ -46,7 +46,7 @@ func (c *Cluster) isKnownCrossPartition(r *request.Request, nowMs int64) bool {
 // recordCrossPartition records that a request has needed the coordinator. It ignores transactions, because
 // there any of the commands may be the reason.
 func (c *Cluster) recordCrossPartition(r *request.Request, nowMs int64) {
-	if r.Form == request.Single && request.IsScript(r.Commands[0].Spec) {
+	if r.Form == request.Single && request.IsScript(r.FirstSpec()) {
 		c.crossPartitionScripts.Add(r.Commands[0].Args[1], nowMs)
 	}
 }
@@ -58,9 +58,9 @@ const atCoordinator = ring.Slots
 // recently needed the coordinator goes there at once, which saves a refused attempt.
 func (p *partitionRequest) destination() int {
 	f := p.parent
-	c := p.parent.conn
-	if (p.goesToCoordinator() && !p.viaCoordinator) ||
-		(f.program != nil && c.cluster.isKnownCrossPartition(&f.program.Request, c.nowMs)) {
+	c := f.conn
+	flagged := p.goesToCoordinator() && !p.viaCoordinator
+	if flagged || (f.program != nil && c.cluster.isKnownCrossPartition(&f.program.Request, c.nowMs)) {
 		return atCoordinator
 	}
 	return p.partition

@@ -10,7 +10,7 @@ import (
 // hidingArguments returns complete, with one more step if the request is FUNCTION STATS of a user who
 // is no administrator. The node trusts this process, so it shows the arguments of another client's call.
 func hidingArguments(r *request.Request, complete func(*forwardedRequest)) func(*forwardedRequest) {
-	spec := r.Commands[0].Spec
+	spec := r.FirstSpec()
 	if spec.Name != "stats" || spec.FullName() != "function|stats" || r.Rights().MayAdmin() {
 		return complete
 	}

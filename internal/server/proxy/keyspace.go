@@ -18,7 +18,7 @@ import (
 
 // forwardKeyspace executes a command without keys for a RESP client.
 func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.Table) (pending bool, err error) {
-	spec := r.Commands[0].Spec
+	spec := r.FirstSpec()
 	args := request.CloneArgs(r.Commands[0].Args)
 	caller := r.Caller
 	switch spec.Name {
@@ -29,7 +29,7 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 		c.forwardCommands(r, to, slots)
 	case "dbsize":
 		c.inBackground(r, c.cluster.RequestTimeout(), func(ctx context.Context, w *resp.Writer) error {
-			n, err := c.cluster.Count(ctx, caller.Database)
+			n, err := c.cluster.connected().Count(ctx, caller.Database)
 			w.Int(n)
 			return err
 		})
@@ -40,7 +40,7 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 		}
 		c.inBackground(r, c.cluster.RequestTimeout(), func(ctx context.Context, w *resp.Writer) error {
 			w.OK()
-			return c.cluster.Flush(ctx, db)
+			return c.cluster.connected().Flush(ctx, db)
 		})
 	default:
 		c.inBackground(r, 0, func(ctx context.Context, w *resp.Writer) error {

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -32,10 +33,7 @@ func (c *Cluster) probeLeaders(db *client.Client) {
 		stillFailing := map[string]time.Time{}
 		unreachable := ""
 		for _, address := range silentLeaders(c.ctx, db) {
-			since, known := failingSince[address]
-			if !known {
-				since = started
-			}
+			since := cmp.Or(failingSince[address], started)
 			stillFailing[address] = since
 			if time.Since(since) >= unreachableAfter {
 				unreachable = address

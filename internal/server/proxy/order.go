@@ -55,7 +55,7 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 		}
 		return to
 	}
-	spec := r.Commands[0].Spec
+	spec := r.FirstSpec()
 	args := r.Commands[0].Args
 	onData := spec.Kind == command.KindRead || spec.Kind == command.KindWrite
 	if onData && spec.OneKey() {

@@ -21,39 +21,54 @@ type readRun struct {
 	length  int  // reads that were forwarded since then, although this node can answer them
 }
 
+// interrupt ends the run at a request that this node cannot answer by itself.
+func (run *readRun) interrupt() {
+	run.mixed = run.inInput
+	run.length = 0
+}
+
 // maxForwardedRun is the number of consecutive reads that may join a bundle of writes. Further reads wait for
 // the replies to the writes, and then take the shortcut.
 const maxForwardedRun = request.MaxReadsInEntry
 
-// tryLocalRead executes a read at once, or lets it wait with an error in out. It returns false if the request
-// must be forwarded. That includes reads at the level SessionReads and reads of a client with a cache, because
-// only a forwardedRequest records their indexes and keys.
+// tryLocalRead executes a read immediately, or makes it wait with an error in out. It returns false if the request
+// must be forwarded.
 func (c *ConnBackend) tryLocalRead(r *request.Request, out *request.Reply) (handled bool) {
-	if c.nodeBackend == nil || !r.Ordered() {
+	node := c.nodeBackend
+	if node == nil || !r.Ordered() {
 		return false
 	}
 	run := &c.reads
-	isRead := r.Form == request.Single && r.Commands[0].Spec.Kind == command.KindRead &&
-		r.Commands[0].Spec.Wait == nil && !r.AtLeader && r.Tracker == nil && r.Level != wire.SessionReads
-	run.inInput = run.inInput || isRead
-	if isRead && c.pending == 0 && !run.mixed {
+	plainRead := r.Form == request.Single && r.FirstSpec().Kind == command.KindRead && r.FirstSpec().Wait == nil
+	// Only a forwardedRequest goes to the leader for WATCH, and records the keys for a client's cache and the
+	// indexes for SessionReads.
+	needsForwarding := r.AtLeader || r.Tracker != nil || r.Level == wire.SessionReads
+	if !plainRead || needsForwarding {
+		run.interrupt()
+		return false
+	}
+
+	run.inInput = true
+	if c.pending == 0 && !run.mixed {
 		run.length = 0
-		if c.nodeBackend.TryRead(r, out) {
+		if node.TryRead(r, out) {
 			c.sessionIndexes = nil // they would miss the index of this read
 			return true
 		}
 	}
-	if isRead {
-		to := routeOf(r, c.Slots())
-		isRead = to.scope >= 0 && (c.nodeBackend.Leads(to.partition) || c.nodeBackend.Follows(to.partition))
-	}
-	if !isRead {
-		run.mixed = run.inInput
-		run.length = 0
+
+	to := routeOf(r, c.Slots())
+	hasReplica := to.scope >= 0 && (node.Leads(to.partition) || node.Follows(to.partition))
+	if !hasReplica {
+		run.interrupt()
 		return false
 	}
+
+	// This node could answer the read after the pending requests. Waiting for them pays only for a long run.
 	run.length++
-	run.mixed = run.mixed && run.length < maxForwardedRun
+	if run.length >= maxForwardedRun {
+		run.mixed = false
+	}
 	if run.length <= maxForwardedRun || c.pending == 0 {
 		return false
 	}

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -24,10 +25,7 @@ func (c *Cluster) StoreSetting(ctx context.Context, key, value string) error {
 func (c *Cluster) Admin(ctx context.Context, r wire.AdminRequest) ([]byte, error) {
 	var reply wire.Response
 	err := c.forward(ctx, AnyPartition, &wire.Request{Op: wire.OpAdmin, Body: r.Append(nil)}, &reply, false)
-	if err == nil && reply.Status != wire.OK {
-		err = wire.NewError(reply.Status, string(reply.Body))
-	}
-	return reply.Body, err
+	return reply.Body, cmp.Or(err, reply.Err())
 }
 
 // Member is a node of the cluster.

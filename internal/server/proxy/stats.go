@@ -32,9 +32,6 @@ func (c *counters) countStatus(s wire.Status) {
 	c.failures[s].Add(1)
 }
 
-// CountDivided counts a request that was divided by partition.
-func (c *Cluster) CountDivided() { c.stats.divided.Add(1) }
-
 // Stats returns the counters.
 func (c *Cluster) Stats() Stats {
 	s := Stats{

@@ -70,17 +70,22 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 	}
 	before := &prev.parts[0]
 	needsAttempt := p.phase == unsent || (p.phase == answered && !p.hasFinalResult())
-	if !needsAttempt || before.phase != sent || before.count == f.prevAttempt || before.key.session == nil {
+	// The request names the predecessor by its idempotency key, and follows each of its attempts at most once.
+	mayFollow := before.phase == sent && before.key.session != nil && before.count != f.prevAttempt
+	if !needsAttempt || !mayFollow {
 		return false
 	}
 	// All requests of a stream must go to the same node, because only that node can keep their
 	// order.
 	destination := p.destination()
-	toCoordinator := destination == atCoordinator ||
-		(before.goesToCoordinator() && prev.depth < maxDepthViaCoordinator && p.mayGoViaCoordinator())
-	if toCoordinator != before.goesToCoordinator() || (!toCoordinator && destination != before.partition) {
+	streamAtCoordinator := before.goesToCoordinator()
+	followsStream := streamAtCoordinator && prev.depth < maxDepthViaCoordinator && p.mayGoViaCoordinator()
+	toCoordinator := destination == atCoordinator || followsStream
+	sameNode := toCoordinator == streamAtCoordinator && (toCoordinator || destination == before.partition)
+	if !sameNode {
 		return false
 	}
+
 	p.chooseNode(toCoordinator)
 	p.chooseJobOrDirect()
 	if !p.setIdempotencyKey(before.key) {
@@ -102,7 +107,8 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 // The stored results of the two forms differ, so all attempts with one key must have the same form.
 func (p *partitionRequest) chooseJobOrDirect() {
 	f := p.parent
-	if f.scope == allPartitions && p.key.session == nil && (p.goesToCoordinator() || f.conn.order.hasJobs) {
+	amongJobs := f.scope == allPartitions && (p.goesToCoordinator() || f.conn.order.hasJobs)
+	if amongJobs && p.key.session == nil {
 		p.req.OpFlags = p.req.OpFlags&^wire.CommandReads | wire.CommandJob
 		p.req.Flags &^= wire.FlagConsistency
 	}

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -100,9 +101,7 @@ func (r *relay) supervise(ctx context.Context, run *relayRun) {
 		if len(polled) == 0 && r.starting() {
 			pause = connectEvery
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
+		if timeutil.Sleep(ctx, pause) {
 			r.stopUnused()
 		}
 	}
@@ -131,7 +130,7 @@ func (r *relay) pollNewPartitions(ctx context.Context, run *relayRun, polled map
 // every feed, so the first reply invalidates the keys that were read before it.
 func (r *relay) pollPartition(ctx context.Context, run *relayRun, partition int) {
 	started := sync.OnceFunc(func() { run.starting.Add(-1) })
-	position := uint64(0)
+	var position uint64
 	for {
 		events, err := r.poll(ctx, partition, position)
 		if ctx.Err() != nil {
@@ -163,11 +162,9 @@ func (r *relay) poll(ctx context.Context, partition int, from uint64) (wire.Even
 		Body:    body.Append(nil),
 	}
 	var reply wire.Response
-	if err := r.hub.cluster.Forward(ctx, partition, &req, &reply); err != nil {
+	err := r.hub.cluster.Forward(ctx, partition, &req, &reply)
+	if err := cmp.Or(err, reply.Err()); err != nil {
 		return wire.Events{}, err
-	}
-	if reply.Status != wire.OK {
-		return wire.Events{}, wire.NewError(reply.Status, string(reply.Body))
 	}
 	return wire.DecodeEvents(reply.Body)
 }

@@ -111,28 +111,21 @@ func (c *Client) Unsubscribe(kind Kind, name []byte) {
 	c.releaseRelay()
 }
 
-// Confirm writes the reply to one name of a command such as "subscribe".
+// Confirm writes the reply to one name of a command such as "subscribe". name is nil if an "unsubscribe" has found
+// no subscription.
 func (c *Client) Confirm(w *resp.Writer, command string, kind Kind, name []byte) {
 	w.Push(3)
 	w.BulkString(command)
-	w.Bulk(name)
-	w.Int(c.countLike(kind))
-}
-
-// ConfirmNone writes the reply to a command such as "unsubscribe" that has found nothing to end.
-func (c *Client) ConfirmNone(w *resp.Writer, command string, kind Kind) {
-	w.Push(3)
-	w.BulkString(command)
-	w.Null()
-	w.Int(c.countLike(kind))
-}
-
-// countLike returns the number in a confirmation. Sharded channels are counted by themselves.
-func (c *Client) countLike(kind Kind) int64 {
-	if kind == Sharded {
-		return int64(c.Count(Sharded))
+	if name == nil {
+		w.Null()
+	} else {
+		w.Bulk(name)
 	}
-	return int64(c.Count(Channel) + c.Count(Pattern))
+	if kind == Sharded { // sharded channels are counted separately
+		w.Count(c.Count(Sharded))
+	} else {
+		w.Count(c.Count(Channel) + c.Count(Pattern))
+	}
 }
 
 func (c *Client) unsubscribeFromAll() {
@@ -242,9 +235,10 @@ func (c *Client) writeMessages(w *resp.Writer, messages []*Message) (after uint6
 	var last *Message
 	var head []byte // of last
 	for _, m := range messages {
+		sameSubscription := last != nil && m.Kind == last.Kind && m.Name == last.Name
 		switch {
-		case last != nil && m.Kind == last.Kind && m.Name == last.Name && m.Kind != Pattern && m.Key == nil:
-			w.Buf = append(w.Buf, head...)
+		case sameSubscription && m.Kind != Pattern && m.Key == nil:
+			w.Raw(head)
 		case user.MayReceive(m.Kind.action(), m.Channel) && (m.Key == nil || seesEvent(user, m)):
 			start := len(w.Buf)
 			writeMessageHead(w, m)

@@ -2,8 +2,6 @@ package redis
 
 import (
 	"cmp"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"slices"
 	"strings"
@@ -11,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 func aclHandlers() map[string]handler {
@@ -45,6 +44,21 @@ func errACLArguments(args [][]byte) *resp.Error {
 	return resp.Errf("unknown subcommand or wrong number of arguments for '%s'. Try ACL HELP.", args[1])
 }
 
+// parseACLNumber parses the optional number after a subcommand of ACL.
+func parseACLNumber(args [][]byte, byDefault int64) (int64, *resp.Error) {
+	switch {
+	case len(args) == 2:
+		return byDefault, nil
+	case len(args) > 3:
+		return 0, errACLArguments(args)
+	}
+	n, ok := resp.ParseInt(args[2])
+	if !ok {
+		return 0, request.ErrNotInteger
+	}
+	return n, nil
+}
+
 // handleACLGetUser adds Valkey's field databases where it disturbs no client of Redis: at the end, and in
 // selectors only if the user is limited to databases.
 func handleACLGetUser(s *frontEnd, cmd call) {
@@ -56,36 +70,28 @@ func handleACLGetUser(s *frontEnd, cmd call) {
 	}
 	d := u.Describe()
 	limited := slices.ContainsFunc(d.Selectors, func(r auth.Rights) bool { return r.Databases != auth.AllDatabases })
-	w.Map(7)
-	w.BulkString("flags")
-	w.Set(len(d.Flags))
-	for _, flag := range d.Flags {
-		w.BulkString(flag)
-	}
-	w.BulkString("passwords")
-	w.Strings(d.Passwords)
-	writeRights(w, d.Selectors[0])
-	w.BulkString("selectors")
-	w.Array(len(d.Selectors) - 1)
-	for _, r := range d.Selectors[1:] {
-		w.Map(3 + boolToInt(limited))
-		writeRights(w, r)
-		if limited {
-			writeRules(w, "databases", r.Databases)
+	writeSelectors := func() {
+		w.Array(len(d.Selectors) - 1)
+		for _, r := range d.Selectors[1:] {
+			fields := fieldsOf(r)
+			if limited {
+				fields = append(fields, "databases", r.Databases)
+			}
+			w.Pairs(fields...)
 		}
 	}
-	writeRules(w, "databases", d.Selectors[0].Databases)
+	root := d.Selectors[0]
+	fields := append([]any{"flags", resp.Set(d.Flags), "passwords", d.Passwords}, fieldsOf(root)...)
+	w.Pairs(append(fields, "selectors", writeSelectors, "databases", root.Databases)...)
 }
 
-func writeRights(w *resp.Writer, r auth.Rights) {
-	writeRules(w, "commands", r.Commands...)
-	writeRules(w, "keys", r.Keys...)
-	writeRules(w, "channels", r.Channels...)
-}
-
-func writeRules(w *resp.Writer, name string, rules ...string) {
-	w.BulkString(name)
-	w.BulkString(strings.Join(rules, " "))
+// fieldsOf returns the rules of a selector as names and values for ACL GETUSER.
+func fieldsOf(r auth.Rights) []any {
+	return []any{
+		"commands", strings.Join(r.Commands, " "),
+		"keys", strings.Join(r.Keys, " "),
+		"channels", strings.Join(r.Channels, " "),
+	}
 }
 
 func handleACLCat(s *frontEnd, cmd call) {
@@ -93,10 +99,10 @@ func handleACLCat(s *frontEnd, cmd call) {
 		s.out.Error(errACLArguments(cmd.args))
 		return
 	}
-	names := s.shared.Table.Categories()
+	names := s.shared.Commands.Categories()
 	if len(cmd.args) > 2 {
 		var known bool
-		if names, known = s.shared.Table.NamesInCategory(strings.ToLower(string(cmd.args[2]))); !known {
+		if names, known = s.shared.Commands.NamesInCategory(strings.ToLower(string(cmd.args[2]))); !known {
 			s.out.Errf("Unknown category '%s'", cmd.args[2])
 			return
 		}
@@ -111,8 +117,8 @@ func handleACLDryRun(s *frontEnd, cmd call) {
 		return
 	}
 	asked := slices.Clone(cmd.args[3:])
-	spec, err := s.shared.Table.Resolve(asked)
-	switch known := s.shared.Table.Lookup(asked[0]); {
+	spec, err := s.shared.Commands.Resolve(asked)
+	switch known := s.shared.Commands.Lookup(asked[0]); {
 	case known == nil, len(known.Subs) > 0 && len(asked) > 1 && known.Sub(asked[1]) == nil:
 		s.out.Errf("Command '%s' not found", asked[0])
 		return
@@ -130,25 +136,15 @@ func handleACLDryRun(s *frontEnd, cmd call) {
 }
 
 func handleACLGenPass(s *frontEnd, cmd call) {
-	if len(cmd.args) > 3 {
-		s.out.Error(errACLArguments(cmd.args))
+	bits, err := parseACLNumber(cmd.args, 256)
+	if err != nil {
+		s.out.Error(err)
 		return
-	}
-	bits := int64(256)
-	if len(cmd.args) > 2 {
-		n, ok := resp.ParseInt(cmd.args[2])
-		if !ok {
-			s.out.Error(request.ErrNotInteger)
-			return
-		}
-		bits = n
 	}
 	if bits <= 0 || bits > 4096 {
 		s.out.Errf(
 			"ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
 		return
 	}
-	random := make([]byte, (bits+7)/8)
-	rand.Read(random) // never fails: see its documentation
-	s.out.BulkString(hex.EncodeToString(random)[:(bits+3)/4])
+	s.out.BulkString(session.RandomHex(int(bits+3) / 4))
 }

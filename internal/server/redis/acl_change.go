@@ -10,7 +10,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
@@ -76,9 +75,7 @@ func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 		if err := s.service.changeSettings(pairs); err != nil {
 			return err
 		}
-		password := s.settings().RequirePass
-		err := users.RequirePass(ctx, by, password)
-		if err != nil {
+		if err := users.RequirePass(ctx, by, s.settings().RequirePass); err != nil {
 			s.service.changeSettings(before)
 			return err
 		}
@@ -91,28 +88,26 @@ func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 	})
 }
 
-// usersChange changes the users for the client's user by, and writes the reply. An error replaces the reply.
+// usersChange changes the users, and writes the reply. An error replaces the reply. by is the client's user.
 type usersChange func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error
 
 // changeUsers runs change in the background. If the client has removed its own user, it gets the reply
 // before its connection ends.
 func changeUsers(s *frontEnd, spec *command.Spec, change usersChange) {
-	users := s.shared.Options.UserManager
+	users := s.shared.UserManager
 	by := s.conn.Login.User
 	revoked := false
 	s.conn.Login.ChangesUsers.Store(true)
-	s.async(spec, func(ctx context.Context, w *resp.Writer) {
-		if err := change(ctx, w, users, by); err != nil {
-			reply, ok := errors.AsType[*resp.Error](err)
-			if coded, isCoded := errors.AsType[*wire.Error](err); isCoded {
-				reply = request.RESPError(coded)
-			} else if !ok {
-				reply = resp.Errf("%s", err)
-			}
-			w.Buf = w.Buf[:0]
-			w.Error(reply)
-		}
+	s.async(spec, func(ctx context.Context, w *resp.Writer) error {
+		err := change(ctx, w, users, by)
 		revoked = s.shared.EndRevoked(s.conn)
+		if coded, ok := errors.AsType[*wire.Error](err); ok {
+			return coded
+		}
+		if _, isReply := errors.AsType[*resp.Error](err); err != nil && !isReply {
+			return resp.Err(err.Error())
+		}
+		return err
 	}, func() {
 		s.conn.Login.ChangesUsers.Store(false)
 		if revoked {

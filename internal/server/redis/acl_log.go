@@ -7,7 +7,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
@@ -33,24 +32,17 @@ func DescribeClient(conn *session.Session) string {
 }
 
 func handleACLLog(s *frontEnd, cmd call) {
-	count := int64(10)
-	switch {
-	case len(cmd.args) > 3:
-		s.out.Error(errACLArguments(cmd.args))
-		return
-	case len(cmd.args) == 3 && resp.EqualFold(cmd.args[2], "reset"):
+	if len(cmd.args) == 3 && resp.EqualFold(cmd.args[2], "reset") {
 		s.shared.Refusals.Reset()
 		s.out.OK()
 		return
-	case len(cmd.args) == 3:
-		n, ok := resp.ParseInt(cmd.args[2])
-		if !ok {
-			s.out.Error(request.ErrNotInteger)
-			return
-		}
-		count = max(n, 0)
 	}
-	shown := s.shared.Refusals.Newest(count)
+	count, err := parseACLNumber(cmd.args, 10)
+	if err != nil {
+		s.out.Error(err)
+		return
+	}
+	shown := s.shared.Refusals.Newest(max(count, 0))
 	s.out.Array(len(shown))
 	for _, r := range shown {
 		s.out.Pairs(

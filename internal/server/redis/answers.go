@@ -28,7 +28,7 @@ type answer func(s *Service, w *resp.Writer, q question)
 // handler, because they can wait or say more if a connection sends them. Example: WAIT.
 func newAnswers(table *command.Table) []answer {
 	named := map[string]answer{
-		"ping":     func(_ *Service, w *resp.Writer, q question) { writePing(w, q.Spec, q.Args) },
+		"ping":     func(_ *Service, w *resp.Writer, q question) { writePing(w, q.Args) },
 		"echo":     func(_ *Service, w *resp.Writer, q question) { w.Bulk(q.Args[1]) },
 		"time":     func(_ *Service, w *resp.Writer, q question) { writeTime(w, q.now) },
 		"unwatch":  func(_ *Service, w *resp.Writer, _ question) { w.OK() },
@@ -71,12 +71,12 @@ func handleQuestion(s *frontEnd, cmd call) {
 	q := question{
 		Command: request.Command{Spec: cmd.spec, Args: cmd.args},
 		user:    s.conn.Login.User,
-		now:     s.shared.Options.Clock(),
+		now:     s.shared.Clock(),
 	}
 	s.service.answers[cmd.spec.ID](s.service, s.out, q)
 	request.EndLimit(s.out, &s.limit)
 }
 
 func answerCommand(s *Service, w *resp.Writer, q question) {
-	catalog.WriteCommand(s.Table, w, q.Args)
+	catalog.WriteCommand(s.Commands, w, q.Args)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
-	"github.com/prakashpandey/vegadb/internal/server/redis/clients"
 	"github.com/prakashpandey/vegadb/internal/server/session"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
 // blocked is a command such as BLPOP that waits until one of its keys has something for it (see
@@ -105,15 +105,25 @@ func (s *frontEnd) signalBlocked(event uint32) bool {
 
 // keysOfBlockedClients counts the keys for which the RESP clients of this process wait.
 func (s *Service) keysOfBlockedClients() (all, streams int) {
-	keys := clients.AwaitedKeys{}
+	keys := map[string]bool{}
+	streamKeys := map[string]bool{}
 	for _, conn := range s.Sessions.Open() {
-		if front := frontEndOf(conn); front != nil {
-			if b := front.blocked.Load(); b != nil {
-				keys.Add(b.spec, b.args)
+		front := frontEndOf(conn)
+		if front == nil {
+			continue
+		}
+		b := front.blocked.Load()
+		if b == nil {
+			continue
+		}
+		for _, key := range b.spec.Wait.SourcesOf(b.spec, b.args) {
+			keys[string(key)] = true
+			if b.spec.Wait.Kind == store.KindStream {
+				streamKeys[string(key)] = true
 			}
 		}
 	}
-	return len(keys), keys.Streams()
+	return len(keys), len(streamKeys)
 }
 
 func (b *blocked) handleEvents() {
@@ -145,8 +155,7 @@ func (b *blocked) handleEvents() {
 		b.s.conn.Closing = true
 		b.end(false)
 	case events&eventLate != 0:
-		b.pending.Buf.NullArray()
-		b.end(false)
+		b.timeOut()
 	case !b.admit(b.args): // the user's rights or the partition's leader may have changed
 	default:
 		b.try()
@@ -177,7 +186,7 @@ func (b *blocked) try() {
 		args, refusal := b.next()
 		switch {
 		case refusal != nil:
-			b.pending.Buf.Buf = append(b.pending.Buf.Buf, refusal...)
+			b.pending.Buf.Raw(refusal)
 			b.end(false)
 		case args == nil:
 			b.beginWaiting()
@@ -226,7 +235,9 @@ func (b *blocked) attempt() (again bool) {
 
 // takeReply ends the command with the reply of an attempt. It returns true if that has found nothing.
 func (b *blocked) takeReply(reply *request.Reply) (again bool) {
-	if tracked := noteOf(b.pending).tracked; tracked != nil && (reply.Err != nil || request.IsNull(reply.W.Buf)) {
+	body := reply.W.Buf
+	isNull := request.IsNull(body)
+	if tracked := noteOf(b.pending).tracked; tracked != nil && (reply.Err != nil || isNull) {
 		tracked.Blocks()
 	}
 	switch {
@@ -237,15 +248,14 @@ func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 		time.AfterFunc(session.RetryDelay, func() { b.signal(eventWoken) })
 	case reply.Err != nil:
 		b.fail(reply.Err)
-	case b.isLastAttempt && (request.IsNull(reply.W.Buf) || countsAsEmpty(request.ErrorCode(reply.W.Buf))):
-		b.pending.Buf.NullArray()
-		b.end(false)
-	case request.IsNull(reply.W.Buf):
+	case b.isLastAttempt && (isNull || countsAsEmpty(request.ErrorCode(body))):
+		b.timeOut()
+	case isNull:
 		b.foundNothing = true
 		return true
 	default:
-		b.pending.Buf.Buf = append(b.pending.Buf.Buf, reply.W.Buf...)
-		b.end(request.CountError(reply.W.Buf) == 0)
+		b.pending.Buf.Raw(body)
+		b.end(request.CountError(body) == 0)
 	}
 	return false
 }
@@ -284,10 +294,16 @@ func countsAsEmpty(code string) bool {
 // fail ends the command with an error.
 func (b *blocked) fail(err error) {
 	if b.isLastAttempt && countsAsEmpty(request.RESPError(err).Code) {
-		b.pending.Buf.NullArray()
-	} else {
-		b.pending.Reply.Err = err
+		b.timeOut()
+		return
 	}
+	b.pending.Reply.Err = err
+	b.end(false)
+}
+
+// timeOut ends the command with a null reply.
+func (b *blocked) timeOut() {
+	b.pending.Buf.NullArray()
 	b.end(false)
 }
 

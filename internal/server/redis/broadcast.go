@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -26,7 +27,7 @@ import (
 // broadcastCommand is such a command.
 type broadcastCommand struct {
 	// here executes it for this process. SCRIPT KILL and its relatives may wait in a cluster.
-	here func(s *Service, w *resp.Writer, spec *command.Spec, args [][]byte)
+	here func(s *Service, w *resp.Writer, args [][]byte)
 
 	join func(replies [][]byte) []byte
 	// everywhere executes it for the cluster, if that takes more than to join the replies.
@@ -112,8 +113,9 @@ func (s *frontEnd) broadcastInBackground(cmd call) *session.PendingReply {
 	args := request.CloneArgs(cmd.args)
 	user := s.conn.Login.User
 	toAll := s.reachesOthers(cmd.spec)
-	return s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
+	return s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
 		s.service.Broadcast(ctx, w, user, cmd.spec, args, toAll)
+		return nil
 	}, nil)
 }
 
@@ -128,9 +130,9 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 	case c.lists && !user.Unrestricted():
 		all := resp.Writer{Proto: w.Proto}
 		s.Broadcast(ctx, &all, auth.Everybody(), spec, args, toAll)
-		w.Buf = append(w.Buf, proxy.Filter(all.Buf, user.SeesChannel)...)
+		w.Raw(proxy.Filter(all.Buf, user.SeesChannel))
 	case !toAll:
-		c.here(s, w, spec, args)
+		c.here(s, w, args)
 	case c.oneClient && s.succeedsHere(ctx, args):
 		w.Int(1)
 	case !s.HasNode() && c.reach&nodesOnly == 0 && s.delegate(ctx, w, args):
@@ -142,7 +144,7 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 			w.Error(err)
 			return
 		}
-		w.Buf = append(w.Buf, c.join(replies)...)
+		w.Raw(c.join(replies))
 	}
 }
 
@@ -157,15 +159,14 @@ func (s *Service) delegate(ctx context.Context, w *resp.Writer, args [][]byte) b
 	req := commandRequest(w.Proto, args)
 	req.OpFlags = wire.CommandToAll
 	var reply wire.Response
-	switch err := s.Options.Cluster.Forward(ctx, proxy.AnyPartition, req, &reply); {
-	case err != nil:
-		proxy.WriteError(w, err)
-	case reply.Status == wire.Unsupported:
+	err := s.Cluster.Forward(ctx, proxy.AnyPartition, req, &reply)
+	if err == nil && reply.Status == wire.Unsupported {
 		return false
-	case reply.Status != wire.OK:
-		proxy.WriteError(w, wire.NewError(reply.Status, string(reply.Body)))
-	default:
-		w.Buf = append(w.Buf, reply.Body...)
+	}
+	if err := cmp.Or(err, reply.Err()); err != nil {
+		proxy.WriteError(w, err)
+	} else {
+		w.Raw(reply.Body)
 	}
 	return true
 }
@@ -189,7 +190,7 @@ func (s *Service) recipients(ctx context.Context, to reach) (all []recipient, er
 	if !s.HasProxy() {
 		return all, nil
 	}
-	members, err := s.Options.Cluster.Members(ctx)
+	members, err := s.Cluster.Members(ctx)
 	for _, m := range members {
 		ask := func(ctx context.Context, proto int, args [][]byte) ([]byte, error) {
 			return m.Forward(ctx, commandRequest(proto, args))
@@ -201,12 +202,12 @@ func (s *Service) recipients(ctx context.Context, to reach) (all []recipient, er
 
 // executeHere executes the share of this process in a broadcast.
 func (s *Service) executeHere(_ context.Context, proto int, args [][]byte) ([]byte, error) {
-	spec, err := s.Table.Resolve(args)
+	spec, err := s.Commands.Resolve(args)
 	if err != nil || !s.IsBroadcast(spec) {
 		return []byte("-ERR this version does not know the command\r\n"), nil
 	}
 	w := resp.Writer{Proto: proto}
-	s.broadcasts[spec.FullName()].here(s, &w, spec, args)
+	s.broadcasts[spec.FullName()].here(s, &w, args)
 	return w.Buf, nil
 }
 
@@ -224,7 +225,7 @@ func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach
 	defer cancel()
 	all, err := s.recipients(ctx, to)
 	if err != nil {
-		return nil, proxyError(err)
+		return nil, proxy.RESPError(err)
 	}
 	replies := make([][]byte, len(all))
 	errs := make([]error, len(all))
@@ -249,21 +250,22 @@ func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach
 	confirmed := 0
 	for i, r := range all {
 		excused := to&bestEffort != 0 || (r.down && to&evenIfDown == 0)
-		switch {
-		case errs[i] == nil && request.ErrorCode(replies[i]) == "ERR":
-			problems = append(problems, r.name+": "+errorOfReply(replies[i]).Text)
-		case errs[i] == nil:
-			confirmed++
-		case !excused:
-			problems = append(problems, r.name+": "+proxyError(errs[i]).Text)
+		if errs[i] != nil {
+			if !excused {
+				problems = append(problems, r.name+": "+proxy.RESPError(errs[i]).Text)
+			}
+			continue
 		}
-		if errs[i] == nil {
-			arrived = append(arrived, replies[i])
+		arrived = append(arrived, replies[i])
+		if request.ErrorCode(replies[i]) == "ERR" {
+			problems = append(problems, r.name+": "+errorOfReply(replies[i]).Text)
+		} else {
+			confirmed++
 		}
 	}
 	switch {
 	case len(arrived) == 0:
-		return nil, proxyError(errors.Join(errs...))
+		return nil, proxy.RESPError(errors.Join(errs...))
 	case confirmed == 0: // for example, a syntax error
 		return arrived, errorOfReply(arrived[0])
 	case len(problems) > 0:

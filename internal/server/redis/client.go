@@ -4,9 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
@@ -14,12 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/redis/clients"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
-
-// finishNaming ends a command that sets the client's name, or reports its error.
-func finishNaming(s *frontEnd, err *resp.Error) {
-	s.publishInfo()
-	writeOKOr(s.out, err)
-}
 
 // publishInfo updates the client's data for CLIENT LIST, when something of it has changed.
 func (s *frontEnd) publishInfo() {
@@ -46,23 +38,18 @@ func (s *frontEnd) publishWork() {
 	if t.open {
 		queued = int64(len(t.queue))
 	}
-	set := func(to *atomic.Int64, v int64) {
-		if to.Load() != v {
-			to.Store(v)
-		}
-	}
-	set(&m.Queued, queued)
-	set(&m.Watched, int64(len(t.watched)))
-	set(&m.Transaction, int64(t.bytes))
-	set(&m.Command, int64(s.last))
-	set(&m.Calls, s.calls)
+	m.Queued.Set(queued)
+	m.Watched.Set(int64(len(t.watched)))
+	m.Transaction.Set(int64(t.bytes))
+	m.Command.Set(int64(s.last))
+	m.Calls.Set(s.calls)
 }
 
 // Describe returns the session for CLIENT LIST. It is safe for concurrent use.
 func Describe(conn *session.Session) clients.Entry {
 	meta := &conn.Status
 	c := clients.Entry{
-		Table: conn.Shared.Table,
+		Table: conn.Shared.Commands,
 		ID:    conn.ID, Remote: conn.RemoteAddr, Local: conn.LocalAddr,
 		OpenedAt: meta.OpenedAt, LastActive: meta.LastActive.Load(),
 		Protocol: metrics.Protocol(meta.Protocol.Load()), Listening: meta.Subscribed.Load(),
@@ -100,7 +87,7 @@ func handleClientList(s *frontEnd, cmd call) {
 }
 
 // listClients executes CLIENT LIST for this process.
-func listClients(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
+func listClients(s *Service, w *resp.Writer, args [][]byte) {
 	var all []clients.Entry
 	for _, conn := range s.Clients() {
 		all = append(all, Describe(conn))
@@ -109,23 +96,23 @@ func listClients(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
 }
 
 // unblockClient executes CLIENT UNBLOCK for this process.
-func unblockClient(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
-	event := uint32(eventLate)
-	if len(args) > 3 {
-		switch {
-		case len(args) > 4, !resp.EqualFold(args[3], "timeout") && !resp.EqualFold(args[3], "error"):
-			w.Error(errUnblockReason)
-			return
-		case resp.EqualFold(args[3], "error"):
-			event = eventUnblocked
-		}
+func unblockClient(s *Service, w *resp.Writer, args [][]byte) {
+	var event uint32
+	switch reason := strings.ToLower(string(args[len(args)-1])); {
+	case len(args) == 3, len(args) == 4 && reason == "timeout":
+		event = eventLate
+	case len(args) == 4 && reason == "error":
+		event = eventUnblocked
+	default:
+		w.Errf("CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
+		return
 	}
 	id, ok := resp.ParseInt(args[2])
 	if !ok {
 		w.Error(request.ErrNotInteger)
 		return
 	}
-	n := int64(0)
+	var n int64
 	for _, other := range s.Clients() {
 		if front := frontEndOf(other); other.ID == uint64(id) && front != nil && front.signalBlocked(event) {
 			n = 1
@@ -133,8 +120,6 @@ func unblockClient(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
 	}
 	w.Int(n)
 }
-
-var errUnblockReason = resp.Err("CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 
 // clientNames holds the names that a client has set for itself and its library.
 type clientNames struct{ Name, LibName, LibVersion string }
@@ -144,46 +129,45 @@ const MaxNameBytes = 1 << 10
 
 var ErrLongName = resp.Errf("a name may have at most %d bytes", MaxNameBytes)
 
-// validName reports whether every byte is a visible ASCII character.
-func validName(name []byte) bool {
-	return !slices.ContainsFunc(name, func(b byte) bool { return b < '!' || b > '~' })
-}
-
-// SetName executes CLIENT SETNAME.
-func (n *clientNames) SetName(args [][]byte) *resp.Error {
-	if !validName(args[2]) {
-		return errClientName
+// checkName returns an error if a name is too long, or has a byte that is not a visible ASCII character. what
+// names it in the error.
+func checkName(what string, name []byte) *resp.Error {
+	if slices.ContainsFunc(name, func(b byte) bool { return b < '!' || b > '~' }) {
+		return resp.Errf("%s cannot contain spaces, newlines or special characters.", what)
 	}
-	if len(args[2]) > MaxNameBytes {
+	if len(name) > MaxNameBytes {
 		return ErrLongName
 	}
-	n.Name = string(args[2])
 	return nil
 }
 
-// WriteName answers CLIENT GETNAME.
-func (n *clientNames) WriteName(w *resp.Writer) {
-	if n.Name == "" {
-		w.Null()
+// setName sets one of the client's names if it is valid, and writes the reply.
+func (s *frontEnd) setName(field *string, what string, name []byte) {
+	err := checkName(what, name)
+	if err == nil {
+		*field = string(name)
+	}
+	s.publishInfo()
+	writeOKOr(s.out, err)
+}
+
+func handleSetName(s *frontEnd, cmd call) { s.setName(&s.names.Name, "Client names", cmd.args[2]) }
+
+func handleGetName(s *frontEnd, _ call) {
+	if s.names.Name == "" {
+		s.out.Null()
 		return
 	}
-	w.BulkString(n.Name)
+	s.out.BulkString(s.names.Name)
 }
 
-// SetInfo executes CLIENT SETINFO.
-func (n *clientNames) SetInfo(args [][]byte) *resp.Error {
-	attribute := strings.ToLower(string(args[2]))
-	switch {
-	case attribute != "lib-name" && attribute != "lib-ver":
-		return resp.Errf("Unrecognized option '%s'", args[2])
-	case !validName(args[3]):
-		return resp.Errf("%s cannot contain spaces, newlines or special characters.", attribute)
-	case len(args[3]) > MaxNameBytes:
-		return ErrLongName
-	case attribute == "lib-name":
-		n.LibName = string(args[3])
+func handleSetInfo(s *frontEnd, cmd call) {
+	switch attribute := strings.ToLower(string(cmd.args[2])); attribute {
+	case "lib-name":
+		s.setName(&s.names.LibName, attribute, cmd.args[3])
+	case "lib-ver":
+		s.setName(&s.names.LibVersion, attribute, cmd.args[3])
 	default:
-		n.LibVersion = string(args[3])
+		s.out.Errf("Unrecognized option '%s'", cmd.args[2])
 	}
-	return nil
 }

@@ -43,7 +43,7 @@ func handleImportSource(s *frontEnd, cmd call) {
 }
 
 // pauseClients executes CLIENT PAUSE for this process.
-func pauseClients(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
+func pauseClients(s *Service, w *resp.Writer, args [][]byte) {
 	d, err := parseTimeout(args[2])
 	all := len(args) == 3 || resp.EqualFold(args[3], "all")
 	switch {
@@ -59,7 +59,7 @@ func pauseClients(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
 	}
 }
 
-func unpauseClients(s *Service, w *resp.Writer, _ *command.Spec, _ [][]byte) {
+func unpauseClients(s *Service, w *resp.Writer, _ [][]byte) {
 	s.Hooks.unpause()
 	w.OK()
 }
@@ -88,7 +88,7 @@ func handleClientKill(s *frontEnd, cmd call) {
 		if reply.Kind != ':' {
 			return
 		}
-		s.out.Buf = s.out.Buf[:start]
+		s.out.Truncate(start)
 		switch killed := reply.N + int64(boolToInt(killsItself)); {
 		case !old:
 			s.out.Int(killed)
@@ -101,7 +101,7 @@ func handleClientKill(s *frontEnd, cmd call) {
 }
 
 // killClients executes CLIENT KILL for this process, and replies with the number of closed connections.
-func killClients(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
+func killClients(s *Service, w *resp.Writer, args [][]byte) {
 	filter, err := clients.ParseKill(args[2:], s.clientScope(0))
 	if err != nil {
 		w.Error(err)
@@ -151,7 +151,7 @@ func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error)
 	s.conn.Muted = spec == nil || spec.Group != "pubsub" || !strings.HasSuffix(spec.Name, "subscribe")
 	// otherwise earlier replies may be added, and this one has a pending reply
 	mark := len(s.out.Buf)
-	alone := s.conn.Queue.Head == nil
+	alone := !s.hasPending()
 	if before == replySkip {
 		s.replyMode = replyOn
 	}
@@ -160,7 +160,7 @@ func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error)
 	case s.conn.Postponed: // it will be executed later
 		s.replyMode = before
 	case s.conn.Muted && alone:
-		s.out.Buf = s.out.Buf[:mark]
+		s.out.Truncate(mark)
 	}
 	s.conn.Muted = false
 }

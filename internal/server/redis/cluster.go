@@ -1,11 +1,6 @@
 package redis
 
-import (
-	"slices"
-
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-)
+import "github.com/prakashpandey/vegadb/internal/protocol/resp"
 
 // clusterHandlers answer as a Redis Cluster does. The client port and a router show one shard.
 func clusterHandlers() map[string]handler {
@@ -51,7 +46,7 @@ func (s *Service) MyRedisID() string {
 // viewOf returns the cluster as the client is shown it.
 func viewOf(s *frontEnd) clusterView {
 	self, _ := s.shared.Identity()
-	return clusterView{Topology: s.conn.RedisTopology(), Self: self, TLS: s.shared.Options.TLS != nil}
+	return clusterView{Topology: s.conn.RedisTopology(), Self: self, TLS: s.shared.TLS != nil}
 }
 
 // fromView returns the handler for a subcommand without arguments.
@@ -63,7 +58,7 @@ func fromView(write func(clusterView, *resp.Writer)) handler {
 // themselves send this command. Their users have named one server, so they should stay at it.
 func handleClusterShards(s *frontEnd, _ call) {
 	view := viewOf(s)
-	self := slices.IndexFunc(view.Topology.Nodes, func(n wire.TopologyNode) bool { return n.ID == view.Self })
+	self := view.indexOf(redisNodeID(view.Self))
 	if !s.conn.RedisCluster && self >= 0 {
 		view.Topology.Partitions[0].Leader = uint16(self)
 	}

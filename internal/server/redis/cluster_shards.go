@@ -34,7 +34,7 @@ type shard struct {
 }
 
 // nodes returns the master and then the replicas.
-func (s *shard) nodes() []uint16 { return slices.Insert(slices.Clone(s.replicas), 0, s.master) }
+func (s *shard) nodes() []uint16 { return append([]uint16{s.master}, s.replicas...) }
 
 // shardMap is a topology in the form of Redis Cluster.
 type shardMap struct {

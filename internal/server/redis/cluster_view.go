@@ -23,6 +23,11 @@ type clusterView struct {
 // redisNodeID converts a node's id to the form of Redis Cluster: 40 hexadecimal digits.
 func redisNodeID(id string) string { return id + "00000000" }
 
+// indexOf returns the index of the node with a redisNodeID, or -1.
+func (v clusterView) indexOf(redisID string) int {
+	return slices.IndexFunc(v.Topology.Nodes, func(n wire.TopologyNode) bool { return redisNodeID(n.ID) == redisID })
+}
+
 // portOf returns the port of an address, or 0.
 func portOf(addr string) int64 {
 	_, text := request.SplitAddress(addr)
@@ -52,15 +57,17 @@ func (v clusterView) WriteInfo(w *resp.Writer) {
 		state = "fail"
 	}
 	var b infoText
-	b.Field("cluster_state", state)
-	b.Field("cluster_slots_assigned", ring.Slots)
-	b.Field("cluster_slots_ok", ring.Slots-leaderless-failed)
-	b.Field("cluster_slots_pfail", leaderless)
-	b.Field("cluster_slots_fail", failed)
-	b.Field("cluster_known_nodes", len(t.Nodes))
-	b.Field("cluster_size", len(shardsOf(t).shards))
-	b.Field("cluster_current_epoch", t.Epoch)
-	b.Field("cluster_my_epoch", t.Epoch)
+	b.Add(
+		"cluster_state", state,
+		"cluster_slots_assigned", ring.Slots,
+		"cluster_slots_ok", ring.Slots-leaderless-failed,
+		"cluster_slots_pfail", leaderless,
+		"cluster_slots_fail", failed,
+		"cluster_known_nodes", len(t.Nodes),
+		"cluster_size", len(shardsOf(t).shards),
+		"cluster_current_epoch", t.Epoch,
+		"cluster_my_epoch", t.Epoch,
+	)
 	w.Verbatim("txt", b.String())
 }
 
@@ -84,17 +91,15 @@ func (v clusterView) nodeLine(m *shardMap, n uint16) string {
 		flags = append(flags, "fail")
 		link = "disconnected"
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s %s@%d %s %s 0 0 %d %s", redisNodeID(node.ID), request.RedisAddress(node.Address),
+	line := fmt.Sprintf("%s %s@%d %s %s 0 0 %d %s", redisNodeID(node.ID), request.RedisAddress(node.Address),
 		portOf(node.Address), strings.Join(flags, ","), master, t.Epoch, link)
 	for _, r := range m.rangesOf(n) {
-		if r.first == r.last {
-			fmt.Fprintf(&b, " %d", r.first)
-		} else {
-			fmt.Fprintf(&b, " %d-%d", r.first, r.last)
+		line += fmt.Sprint(" ", r.first)
+		if r.first != r.last {
+			line += fmt.Sprint("-", r.last)
 		}
 	}
-	return b.String()
+	return line
 }
 
 // WriteNodes answers CLUSTER NODES.
@@ -103,8 +108,7 @@ func (v clusterView) WriteNodes(w *resp.Writer) {
 	m := shardsOf(t)
 	var b strings.Builder
 	for n := range t.Nodes {
-		b.WriteString(v.nodeLine(m, uint16(n)))
-		b.WriteByte('\n')
+		b.WriteString(v.nodeLine(m, uint16(n)) + "\n")
 	}
 	w.Verbatim("txt", b.String())
 }
@@ -113,7 +117,7 @@ func (v clusterView) WriteNodes(w *resp.Writer) {
 func (v clusterView) WriteMyShardID(w *resp.Writer) {
 	t := v.Topology
 	id := v.Self
-	if me := slices.IndexFunc(t.Nodes, func(n wire.TopologyNode) bool { return n.ID == id }); me >= 0 {
+	if me := v.indexOf(redisNodeID(id)); me >= 0 {
 		id = t.Nodes[shardsOf(t).masterOf(uint16(me))].ID
 	}
 	w.BulkString(redisNodeID(id))
@@ -122,7 +126,7 @@ func (v clusterView) WriteMyShardID(w *resp.Writer) {
 // WriteReplicas lists the replicas of a master.
 func (v clusterView) WriteReplicas(w *resp.Writer, master []byte) {
 	t := v.Topology
-	at := slices.IndexFunc(t.Nodes, func(n wire.TopologyNode) bool { return redisNodeID(n.ID) == string(master) })
+	at := v.indexOf(string(master))
 	if at < 0 {
 		w.Errf("Unknown node %.100s", master)
 		return
@@ -147,26 +151,23 @@ func (v clusterView) WriteSlots(w *resp.Writer) {
 	t := v.Topology
 	shards := shardsOf(t).shards
 	ranges := 0
-	for i := range shards {
-		ranges += len(shards[i].ranges)
+	for _, shard := range shards {
+		ranges += len(shard.ranges)
 	}
 	w.Array(ranges)
-	for i := range shards {
-		nodes := shards[i].nodes()
-		for _, r := range shards[i].ranges {
+	for _, shard := range shards {
+		nodes := shard.nodes()
+		for _, r := range shard.ranges {
 			w.Array(2 + len(nodes))
 			w.Int(int64(r.first))
 			w.Int(int64(r.last))
 			for _, n := range nodes {
-				writeSlotNode(w, &t.Nodes[n])
+				node := &t.Nodes[n]
+				host, _ := request.SplitAddress(node.Address)
+				w.List(host, portOf(node.Address), redisNodeID(node.ID), []string{})
 			}
 		}
 	}
-}
-
-func writeSlotNode(w *resp.Writer, n *wire.TopologyNode) {
-	host, _ := request.SplitAddress(n.Address)
-	w.List(host, portOf(n.Address), redisNodeID(n.ID), []string{})
 }
 
 // WriteShards answers CLUSTER SHARDS.
@@ -174,8 +175,7 @@ func (v clusterView) WriteShards(w *resp.Writer) {
 	t := v.Topology
 	shards := shardsOf(t).shards
 	w.Array(len(shards))
-	for i := range shards {
-		shard := &shards[i]
+	for _, shard := range shards {
 		w.Map(2)
 		w.BulkString("slots")
 		w.Array(2 * len(shard.ranges))
@@ -223,10 +223,8 @@ func (v clusterView) writeShardNode(w *resp.Writer, n *wire.TopologyNode, master
 // WriteLinks lists the peers from which this node receives messages. Redis's statistics about each
 // link are missing.
 func (v clusterView) WriteLinks(w *resp.Writer) {
-	t := v.Topology
-	me := v.Self
-	peers := slices.DeleteFunc(slices.Clone(t.Nodes), func(n wire.TopologyNode) bool {
-		return n.ID == me || n.State == wire.StateDown
+	peers := slices.DeleteFunc(slices.Clone(v.Topology.Nodes), func(n wire.TopologyNode) bool {
+		return n.ID == v.Self || n.State == wire.StateDown
 	})
 	slices.SortFunc(peers, func(a, b wire.TopologyNode) int { return cmp.Compare(a.ID, b.ID) })
 	w.Array(len(peers))

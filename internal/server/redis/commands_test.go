@@ -39,7 +39,7 @@ func TestHello_SaysWhatItAsksFor(t *testing.T) {
 		"HELLO 4":                       "NOPROTO unsupported protocol version",
 		"HELLO 3 AUTH ann":              "ERR Syntax error in HELLO option 'AUTH'",
 		"HELLO 3 SETNAME":               "ERR Syntax error in HELLO option 'SETNAME'",
-		"HELLO 3 SETNAME a\x01":         errClientName.Error(),
+		"HELLO 3 SETNAME a\x01":         "ERR Client names cannot contain spaces, newlines or special characters.",
 	} {
 		h, err := parseHello(argsOf(line), 2)
 		got := fmt.Sprintf("%d user=%s name=%s", h.Proto, h.User, h.Name)
@@ -52,17 +52,6 @@ func TestHello_SaysWhatItAsksFor(t *testing.T) {
 	}
 }
 
-func TestAuth_HasAPasswordAndPerhapsAName(t *testing.T) {
-	for line, want := range map[string]string{"AUTH pw": "default pw", "AUTH ann pw": "ann pw"} {
-		if name, password, err := parseAuth(argsOf(line)); err != nil || name+" "+password != want {
-			t.Errorf("%q: got %s %s %v, want %s", line, name, password, err, want)
-		}
-	}
-	if _, _, err := parseAuth(argsOf("AUTH a b c")); err != request.ErrSyntax {
-		t.Errorf("too many arguments: got %v", err)
-	}
-}
-
 func TestAuth_LimitedLoginIsToldWhenToTryAgain(t *testing.T) {
 	limited := fmt.Errorf("login: %w", &auth.LimitedError{RetryAfter: 1500 * time.Millisecond})
 	if got := loginError(limited).Error(); !strings.HasSuffix(got, "try again in 2 s") {
@@ -70,40 +59,6 @@ func TestAuth_LimitedLoginIsToldWhenToTryAgain(t *testing.T) {
 	}
 	if got := loginError(errors.New("any other")); got != errWrongPassword {
 		t.Errorf("got %v, want that of a wrong password", got)
-	}
-}
-
-func TestClientSetName_RemembersTheNames(t *testing.T) {
-	var names clientNames
-	if err := names.SetName(argsOf("CLIENT SETNAME me")); err != nil {
-		t.Fatal(err)
-	}
-	if err := names.SetInfo(argsOf("CLIENT SETINFO LIB-NAME lib")); err != nil {
-		t.Fatal(err)
-	}
-	if err := names.SetInfo(argsOf("CLIENT SETINFO lib-ver 1")); err != nil {
-		t.Fatal(err)
-	}
-	if got := reply(names.WriteName); got != "$2\r\nme\r\n" {
-		t.Errorf("CLIENT GETNAME: %q", got)
-	}
-	if want := (clientNames{Name: "me", LibName: "lib", LibVersion: "1"}); names != want {
-		t.Errorf("%+v", names)
-	}
-}
-
-func TestClientSetName_NamesAreVisibleASCII(t *testing.T) {
-	var n clientNames
-	for _, name := range []string{"a b", "a\n", "é", "\x7f"} {
-		if err := n.SetName([][]byte{nil, nil, []byte(name)}); err != errClientName {
-			t.Errorf("SETNAME %q: %v", name, err)
-		}
-		if err := n.SetInfo([][]byte{nil, nil, []byte("lib-ver"), []byte(name)}); err == nil {
-			t.Errorf("SETINFO %q is taken", name)
-		}
-	}
-	if err := n.SetInfo(argsOf("CLIENT SETINFO lib-age 3")); err == nil || n != (clientNames{}) {
-		t.Errorf("an unknown attribute: %v, %+v", err, n)
 	}
 }
 
@@ -157,7 +112,7 @@ func TestReadLevels_AreNamedByTheWordsThatChooseThem(t *testing.T) {
 }
 
 func TestInfo_HasTheSectionsThatWereAskedFor(t *testing.T) {
-	write := func(_ infoView, b *infoText) { b.Field("of", "x") }
+	write := func(_ infoView, b *infoText) { b.Add("of", "x") }
 	sections := []infoSection{{Name: "One", Write: write}, {Name: "Two", Write: write}, {Name: "More", Write: write, Extra: true}}
 	text := func(names ...string) string {
 		var parts []string
@@ -177,8 +132,8 @@ func TestInfo_HasTheSectionsThatWereAskedFor(t *testing.T) {
 		}
 	}
 	var b infoText
-	b.Flag("on", true)
-	if got, want := b.String(), "on:1\r\n"; got != want {
+	b.Add("on", true, "n", 7)
+	if got, want := b.String(), "on:1\r\nn:7\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

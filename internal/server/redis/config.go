@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -15,7 +14,7 @@ func handleConfigGet(s *frontEnd, cmd call) {
 		handleBroadcast(s, cmd)
 		return
 	}
-	pairs := s.shared.Options.Parameters(matchSettings(cmd.args))
+	pairs := s.shared.Parameters(matchSettings(cmd.args))
 	for i, p := range pairs {
 		if p.Name == "databases" && s.conn.RedisCluster { // some clients tell the kind of server by it
 			pairs[i].Value = "1"
@@ -46,8 +45,10 @@ func handleConfigSet(s *frontEnd, cmd call) {
 		s.service.sender.SendLater(pairs)
 		s.out.OK()
 	default:
-		srv := s.service
-		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) { writeOKOr(w, srv.sender.Send(ctx, pairs)) }, nil)
+		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
+			writeOKOr(w, s.service.sender.Send(ctx, pairs))
+			return nil
+		}, nil)
 	}
 }
 
@@ -57,16 +58,16 @@ func (s *Service) changeSettings(pairs []config.Pair) *resp.Error {
 }
 
 // rewriteHere executes CONFIG REWRITE for this node.
-func rewriteHere(s *Service, w *resp.Writer, _ *command.Spec, _ [][]byte) {
-	if s.Options.RewriteSettings == nil {
+func rewriteHere(s *Service, w *resp.Writer, _ [][]byte) {
+	if s.RewriteSettings == nil {
 		w.Errf("The server is running without a config file")
 		return
 	}
-	if err := s.Live.WhileUnchanged(s.Options.RewriteSettings); err != nil {
+	if err := s.Live.WhileUnchanged(s.RewriteSettings); err != nil {
 		w.Errf("Rewriting config file: %s", err)
 		return
 	}
-	s.Options.UserManager.Rewritten(s.Ctx)
+	s.UserManager.Rewritten(s.Ctx)
 	w.OK()
 }
 
@@ -76,13 +77,13 @@ func (s *Service) applySettings(old, now *config.Server) error {
 	s.Local.Memory.SetMemoryLimit(now.MemoryLimit)
 	s.Local.Memory.SetEviction(now.Eviction)
 	s.Hub.SetKeyspaceEvents(now.KeyspaceEvents)
-	s.Options.UserManager.Configure(now)
+	s.UserManager.Configure(now)
 	s.Hooks.timeEach(now.MeasuresEach())
 	if now.MaxConnections != old.MaxConnections {
 		s.CheckConnections(now)
 	}
-	if s.Options.SettingsChanged != nil {
-		return s.Options.SettingsChanged(old, now)
+	if s.SettingsChanged != nil {
+		return s.SettingsChanged(old, now)
 	}
 	return nil
 }

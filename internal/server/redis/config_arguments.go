@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -20,22 +21,14 @@ func parseSettings(args [][]byte) (pairs []config.Pair, err *resp.Error) {
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, config.Pair{Name: strings.ToLower(string(args[i])), Value: string(args[i+1])})
 	}
-	if name := repeatedName(pairs); name != "" {
-		return nil, resp.Errf(configFailed, name, "duplicate parameter")
-	}
-	return pairs, nil
-}
-
-// repeatedName returns the name of the first pair whose setting an earlier pair has, or "".
-func repeatedName(pairs []config.Pair) string {
 	seen := map[string]bool{}
 	for _, p := range pairs {
 		if seen[ownName(p)] {
-			return p.Name
+			return nil, resp.Errf(configFailed, p.Name, "duplicate parameter")
 		}
 		seen[ownName(p)] = true
 	}
-	return ""
+	return pairs, nil
 }
 
 // ownName returns the same name for both names of a setting.
@@ -78,7 +71,7 @@ func settingError(name string, err error) *resp.Error {
 func matchSettings(args [][]byte) func(name string) bool {
 	return func(name string) bool {
 		return slices.ContainsFunc(args[2:], func(pattern []byte) bool {
-			return glob.Match([]byte(strings.ToLower(string(pattern))), []byte(name))
+			return glob.Match(bytes.ToLower(pattern), []byte(name))
 		})
 	}
 }

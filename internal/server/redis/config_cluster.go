@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -30,11 +29,11 @@ func (s *Service) acceptSettings(pairs []config.Pair) *resp.Error {
 
 // isOfRouter reports whether a name is that of a router's own setting, which hides the one of the nodes.
 func (s *Service) isOfRouter(name string) bool {
-	return name == "requirepass" || len(s.Options.Parameters(func(own string) bool { return own == name })) > 0
+	return name == "requirepass" || len(s.Parameters(func(own string) bool { return own == name })) > 0
 }
 
 // setHere executes CONFIG SET for another process.
-func setHere(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
+func setHere(s *Service, w *resp.Writer, args [][]byte) {
 	pairs, err := parseSettings(args)
 	if err == nil {
 		s.eventsMu.Lock()
@@ -60,8 +59,8 @@ func setEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byt
 }
 
 // getHere executes CONFIG GET for another process.
-func getHere(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
-	writeSettings(w, s.Options.Parameters(matchSettings(args)))
+func getHere(s *Service, w *resp.Writer, args [][]byte) {
+	writeSettings(w, s.Parameters(matchSettings(args)))
 }
 
 // nodeParameters returns the names that a router's CONFIG GET has to ask a node for: those that match, and
@@ -78,7 +77,7 @@ func (s *Service) nodeParameters(args [][]byte) (names [][]byte) {
 // getWithNodes executes CONFIG GET at the client port or the router. A router adds the settings of one
 // node to its own. If no node answers, that is an error unless the router has a setting that matches.
 func getWithNodes(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
-	pairs := s.Options.Parameters(matchSettings(args))
+	pairs := s.Parameters(matchSettings(args))
 	if names := s.nodeParameters(args); !s.HasNode() && len(names) > 0 {
 		ofNode, err := s.sender.Get(ctx, slices.Concat(args[:2], names))
 		if err != nil && len(pairs) == 0 {

@@ -91,8 +91,8 @@ func (x *settingsSender) setOnNodes(ctx context.Context, pairs []config.Pair) *r
 			return err
 		}
 	}
-	if err := x.service.Options.Cluster.StoreSetting(ctx, "keyspace-events", pairs[events].Value); err != nil {
-		return x.sendError(proxyError(err))
+	if err := x.service.Cluster.StoreSetting(ctx, "keyspace-events", pairs[events].Value); err != nil {
+		return x.sendError(proxy.RESPError(err))
 	}
 	return x.execute(ctx, resp.Args("config", "set", eventsSetting, pairs[events].Value), bestEffort)
 }
@@ -157,13 +157,6 @@ func (x *settingsSender) sendError(cause *resp.Error) *resp.Error {
 func errorOfReply(reply []byte) *resp.Error {
 	code, text, _ := strings.Cut(strings.TrimSpace(string(reply[1:])), " ")
 	return resp.NewError(code, text)
-}
-
-// proxyError returns an error of package proxy as its clients get it.
-func proxyError(err error) *resp.Error {
-	w := resp.Writer{Proto: 2}
-	proxy.WriteError(&w, err)
-	return errorOfReply(w.Buf)
 }
 
 // Get returns the reply of one node to a CONFIG GET.

@@ -11,13 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
 // handlePing answers in the form of a message while a RESP2 client listens to channels, because it
 // expects nothing else then.
 func handlePing(s *frontEnd, cmd call) {
 	if !s.subscribed() || s.out.Proto > 2 {
-		writePing(s.out, cmd.spec, cmd.args)
+		writePing(s.out, cmd.args)
 		return
 	}
 	var message []byte
@@ -47,15 +48,17 @@ func handleReset(s *frontEnd, _ call) {
 	s.out.Simple("RESET")
 }
 
+// handleAuth executes AUTH [user] password.
 func handleAuth(s *frontEnd, cmd call) {
-	name, password, err := parseAuth(cmd.args)
-	switch {
-	case err != nil:
-		s.out.Error(err)
-	case len(cmd.args) == 2 && s.shared.Users.WithoutPassword(s.conn.RemoteAddr.Addr(), name) != nil:
+	switch words := resp.Words(cmd.args[1:]); {
+	case len(words) == 2:
+		authenticate(s, cmd.spec, words[0], words[1], (*resp.Writer).OK)
+	case len(words) != 1:
+		s.out.Error(request.ErrSyntax)
+	case s.shared.Users.WithoutPassword(s.conn.RemoteAddr.Addr(), auth.DefaultName) != nil:
 		s.out.Error(errNoPassword)
 	default:
-		authenticate(s, cmd.spec, name, password, (*resp.Writer).OK)
+		authenticate(s, cmd.spec, auth.DefaultName, words[0], (*resp.Writer).OK)
 	}
 }
 
@@ -69,21 +72,18 @@ func authenticate(s *frontEnd, spec *command.Spec, name, password string, succes
 		return
 	}
 	s.publishWork() // for the entry in ACL LOG
-	w := s.async(spec, func(_ context.Context, w *resp.Writer) {
-		var err error
-		user, err = s.conn.Login.Authenticate(strings.ToUpper(spec.Name), name, password)
-		if err != nil {
-			w.Error(loginError(s.shared.UnlessRemoved(err)))
+	var reply *session.PendingReply
+	reply = s.async(spec, func(context.Context, *resp.Writer) (err error) {
+		if user, err = s.conn.Login.Authenticate(strings.ToUpper(spec.Name), name, password); err != nil {
+			return loginError(s.shared.UnlessRemoved(err))
 		}
-	}, nil)
-	w.Then = func() {
-		s.conn.Barrier = false
-		if user == nil {
-			return
+		return nil
+	}, func() {
+		if user != nil {
+			s.conn.Login.LogIn(user)
+			success(&reply.Buf)
 		}
-		s.conn.Login.LogIn(user)
-		success(&w.Buf)
-	}
+	})
 }
 
 // handleHello sets the protocol version. It can also log the user in and set the connection's name.
@@ -100,7 +100,15 @@ func handleHello(s *frontEnd, cmd call) {
 			s.names.Name = newName
 		}
 		s.publishInfo()
-		writeHello(w, s.conn.ID, redisMode(s.conn.RedisCluster), s.service.replicationRole("replica"))
+		w.Pairs(
+			"server", "redis",
+			"version", Version,
+			"proto", w.Proto,
+			"id", s.conn.ID,
+			"mode", redisMode(s.conn.RedisCluster),
+			"role", s.service.replicationRole("replica"),
+			"modules", func() { writeModules(w) },
+		)
 	}
 	switch {
 	case h.User != nil:
@@ -155,11 +163,8 @@ func parseHello(args [][]byte, proto int) (h helloArgs, err *resp.Error) {
 		case option == "setname" && len(rest) >= 2:
 			h.Name = rest[1]
 			rest = rest[2:]
-			if !validName(h.Name) {
-				return h, errClientName
-			}
-			if len(h.Name) > MaxNameBytes {
-				return h, ErrLongName
+			if err := checkName("Client names", h.Name); err != nil {
+				return h, err
 			}
 		default:
 			return h, resp.Errf("Syntax error in HELLO option '%s'", rest[0])
@@ -168,40 +173,16 @@ func parseHello(args [][]byte, proto int) (h helloArgs, err *resp.Error) {
 	return h, nil
 }
 
-// writeHello writes HELLO's reply. mode is "standalone" or "cluster".
-func writeHello(w *resp.Writer, id uint64, mode, role string) {
-	w.Pairs(
-		"server", "redis",
-		"version", Version,
-		"proto", w.Proto,
-		"id", id,
-		"mode", mode,
-		"role", role,
-		"modules", func() { writeModules(w) },
-	)
-}
-
 // writePing answers PING [message].
-func writePing(w *resp.Writer, spec *command.Spec, args [][]byte) {
+func writePing(w *resp.Writer, args [][]byte) {
 	switch len(args) {
 	case 1:
 		w.Simple("PONG")
 	case 2:
 		w.Bulk(args[1])
 	default:
-		w.Errf("wrong number of arguments for '%s' command", spec.FullName())
+		w.Errf("wrong number of arguments for 'ping' command")
 	}
-}
-
-// parseAuth parses the arguments of AUTH [user] password.
-func parseAuth(args [][]byte) (name, password string, err *resp.Error) {
-	switch len(args) {
-	case 2:
-		return auth.DefaultName, string(args[1]), nil
-	case 3:
-		return string(args[1]), string(args[2]), nil
-	}
-	return "", "", request.ErrSyntax
 }
 
 // loginError returns the reply for an error of auth.Users.Login.
@@ -229,5 +210,4 @@ var (
 	errNoPassword = resp.Err(
 		"AUTH <password> called without any password configured for the default user. " +
 			"Are you sure your configuration is correct?")
-	errClientName = resp.Err("Client names cannot contain spaces, newlines or special characters.")
 )

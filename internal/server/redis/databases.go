@@ -11,7 +11,7 @@ func handleMove(s *frontEnd, cmd call) {
 		s.out.Errf("MOVE is not allowed in cluster mode")
 		return
 	}
-	_, invalid := request.RewriteMove(s.shared.Table, cmd.args) // dispatch has rewritten every valid MOVE
+	_, invalid := request.RewriteMove(s.shared.Commands, cmd.args) // dispatch has rewritten every valid MOVE
 	s.out.Error(invalid)
 }
 
@@ -36,7 +36,8 @@ func handleSelect(s *frontEnd, cmd call) {
 // parseSelect parses the arguments of SELECT.
 func parseSelect(s *frontEnd, args [][]byte) (db int, err *resp.Error) {
 	db, err = request.ParseDatabase(args[1])
-	if err != request.ErrNotInteger && (err != nil || db > 0) && s.conn.RedisCluster {
+	otherDatabase := db > 0 || (err != nil && err != request.ErrNotInteger)
+	if otherDatabase && s.conn.RedisCluster {
 		err = request.ErrClusterDatabase
 	}
 	return db, err
@@ -51,5 +52,7 @@ func (s *frontEnd) selectDatabase(db int) {
 	}
 }
 
-// isMove reports whether spec, which may be nil, is MOVE.
-func isMove(spec *command.Spec) bool { return spec != nil && spec.Name == "move" && spec.Parent == nil }
+// isMove reports whether a command is MOVE. It compares the kind first, because that is cheaper than the name.
+func isMove(spec *command.Spec) bool {
+	return spec.Kind == command.KindServer && spec.Name == "move" && spec.Parent == nil
+}

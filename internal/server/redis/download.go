@@ -2,8 +2,6 @@ package redis
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"fmt"
 	"io"
 	"time"
@@ -85,15 +83,14 @@ func (d *download) Begin(conn *session.Session) {
 		conn.Out.Error(errReplica)
 		return
 	}
-	var mark [20]byte
-	rand.Read(mark[:]) // never fails: see its documentation
+
 	ctx, cancel := context.WithCancel(conn.Shared.Ctx)
 	in, out := io.Pipe()
 	context.AfterFunc(ctx, func() { out.CloseWithError(ctx.Err()) })
 	entries := !d.functionsOnly
-	conn.Shared.Background.Go(func() { out.CloseWithError(conn.Shared.Options.WriteRDB(ctx, out, entries)) })
+	conn.Shared.Background.Go(func() { out.CloseWithError(conn.Shared.WriteRDB(ctx, out, entries)) })
 	d.transfer = &transfer{
-		file: in, ctx: ctx, cancel: cancel, mark: hex.EncodeToString(mark[:]), piece: make([]byte, pieceBytes),
+		file: in, ctx: ctx, cancel: cancel, mark: session.RandomHex(40), piece: make([]byte, pieceBytes),
 	}
 	d.Continue(conn)
 }
@@ -127,7 +124,7 @@ func (d *download) send(conn *session.Session, piece []byte, err error) {
 			out.Buf = fmt.Appendf(out.Buf, "$EOF:%s\r\n", t.mark)
 		}
 		t.begun = true
-		out.Buf = append(out.Buf, piece...)
+		out.Raw(piece)
 		return
 	}
 	d.Close()

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// handler executes a command of kind KindServer. It writes the reply to s.w, or starts an asynchronous
+// handler executes a command of kind KindServer. It writes the reply to s.out, or starts an asynchronous
 // reply.
 type handler func(s *frontEnd, cmd call)
 
@@ -20,19 +20,11 @@ type call struct {
 	args [][]byte
 }
 
-// handlers holds the handlers by Spec.ID.
-type handlers []handler
-
-// serve calls the handler of spec.
-func (h handlers) serve(s *frontEnd, spec *command.Spec, args [][]byte) {
-	h[spec.ID](s, call{spec, args})
-}
-
-// newHandlers assigns the handlers to the KindServer commands. If a command or a handler has no partner,
-// all tests of this package fail.
+// newHandlers returns the handlers of the KindServer commands by Spec.ID. It panics if a command has no handler, or
+// a handler has no command.
 //
 // Without a node (in vega-router), commands about a single node are refused.
-func newHandlers(table *command.Table, answers []answer, hasNode bool) handlers {
+func newHandlers(table *command.Table, answers []answer, hasNode bool) []handler {
 	named := basicHandlers()
 	for _, group := range []map[string]handler{
 		aclHandlers(), clusterHandlers(), monitoringHandlers(), sentinelHandlers(),
@@ -44,12 +36,13 @@ func newHandlers(table *command.Table, answers []answer, hasNode bool) handlers 
 		named[name] = handleOnBackend
 	}
 	if !hasNode {
-		for name, refusal := range nodeCommands() {
-			named[name] = func(s *frontEnd, _ call) { s.out.Error(refusal) }
+		for _, name := range nodeCommands {
+			named[name] = refuseWith("a router does not support this command: connect to a node")
 		}
+		named["shutdown"] = refuseWith("clients cannot stop a router; send SIGTERM to its process")
 	}
 	broadcasts := broadcastCommands()
-	h := make(handlers, table.MaxID()+1)
+	h := make([]handler, table.MaxID()+1)
 	for id := range h {
 		spec := table.ByID(uint16(id))
 		if spec.Kind != command.KindServer {
@@ -90,9 +83,9 @@ func basicHandlers() map[string]handler {
 		"swapdb": handleSwap,
 
 		// CLIENT and MONITOR
-		"client|setname": func(s *frontEnd, cmd call) { finishNaming(s, s.names.SetName(cmd.args)) },
-		"client|setinfo": func(s *frontEnd, cmd call) { finishNaming(s, s.names.SetInfo(cmd.args)) },
-		"client|getname": func(s *frontEnd, _ call) { s.names.WriteName(s.out) },
+		"client|setname": handleSetName,
+		"client|setinfo": handleSetInfo,
+		"client|getname": handleGetName,
 		"client|id":      func(s *frontEnd, _ call) { s.out.Int(int64(s.conn.ID)) },
 		"client|info": func(s *frontEnd, _ call) {
 			s.publishWork()
@@ -119,7 +112,7 @@ func basicHandlers() map[string]handler {
 		"config|rewrite": handleSlowBroadcast,
 		"bgrewriteaof":   handleRewrite,
 		"lolwut": func(s *frontEnd, _ call) {
-			s.out.BulkString("VegaDB ver. " + s.shared.Options.Version + "\n")
+			s.out.BulkString("VegaDB ver. " + s.shared.Version + "\n")
 		},
 		"module|list": func(s *frontEnd, _ call) { writeModules(s.out) },
 		"config|resetstat": func(s *frontEnd, _ call) {
@@ -151,13 +144,13 @@ func basicHandlers() map[string]handler {
 	}
 }
 
-// nodeCommands returns the commands that need a node, with the errors of a process without one.
-func nodeCommands() map[string]*resp.Error {
-	askANode := resp.Err("a router does not support this command: connect to a node")
-	return map[string]*resp.Error{
-		"save": askANode, "bgsave": askANode, "bgrewriteaof": askANode, "lastsave": askANode,
-		"acl|setuser": askANode, "acl|deluser": askANode, "acl|save": askANode, "acl|load": askANode,
-		"cluster|slot-stats": askANode, "sentinel|failover": askANode, "sync": askANode,
-		"shutdown": {Code: "ERR", Text: "clients cannot stop a router; send SIGTERM to its process"},
-	}
+// nodeCommands are the commands that a router refuses, besides SHUTDOWN. Read only.
+var nodeCommands = []string{
+	"save", "bgsave", "bgrewriteaof", "lastsave", "acl|setuser", "acl|deluser", "acl|save", "acl|load",
+	"cluster|slot-stats", "sentinel|failover", "sync",
+}
+
+// refuseWith returns a handler that always replies with an error.
+func refuseWith(text string) handler {
+	return func(s *frontEnd, _ call) { s.out.Error(resp.Err(text)) }
 }

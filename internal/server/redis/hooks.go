@@ -22,7 +22,15 @@ type commandHooks struct {
 	all      bool       // guarded by mu; the pause is for reads, too
 }
 
-// update sets active. mu is held.
+// change calls edit with mu held, and then updates Active.
+func (x *commandHooks) change(edit func()) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	edit()
+	x.update()
+}
+
+// update sets Active. mu is held.
 func (x *commandHooks) update() {
 	x.Active.Store(len(x.monitors) > 0 || x.timed || x.profiled || time.Now().Before(x.until))
 }
@@ -34,43 +42,26 @@ func (x *commandHooks) present() []*monitor {
 	return x.monitors
 }
 
-// timeEach lets each command be timed, or not.
-func (x *commandHooks) timeEach(each bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.timed = each
-	x.update()
-}
+// timeEach sets whether each command is timed by itself.
+func (x *commandHooks) timeEach(each bool) { x.change(func() { x.timed = each }) }
 
 // followProfiler activates the hooks as long as HOTKEYS collects.
 func (x *commandHooks) followProfiler(p *hotkeys.Profiler) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.profiled = p.Active()
-	x.update()
+	x.change(func() { x.profiled = p.Active() })
 }
 
-// pause lets clients wait, as CLIENT PAUSE does. A longer pause stays, and so does one for all commands.
+// pause executes CLIENT PAUSE. It never shortens a pause in progress, and never limits one to writes.
 func (x *commandHooks) pause(d time.Duration, all bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	until := time.Now().Add(d)
-	if time.Now().Before(x.until) {
-		all = all || x.all
-	}
-	x.all = all
-	if until.After(x.until) {
-		x.until = until
-	}
-	x.update()
+	x.change(func() {
+		now := time.Now()
+		x.all = all || (x.all && now.Before(x.until))
+		if until := now.Add(d); until.After(x.until) {
+			x.until = until
+		}
+	})
 }
 
-func (x *commandHooks) unpause() {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.until = time.Time{}
-	x.update()
-}
+func (x *commandHooks) unpause() { x.change(func() { x.until = time.Time{} }) }
 
 // paused reports whether a command has to wait.
 func (x *commandHooks) paused(spec *command.Spec) bool {
@@ -83,7 +74,8 @@ func (x *commandHooks) paused(spec *command.Spec) bool {
 	mayWrite := spec.Kind == command.KindEngine && spec.Flags&command.FlagReadOnly == 0
 	publishes := spec.Name == "publish" || spec.Name == "spublish"
 	writes := spec.Flags&command.FlagWrite != 0 || mayWrite || publishes || spec.Name == "exec"
-	return writes || (x.all && (spec.Parent == nil || spec.Parent.Name != "client"))
+	isClient := spec.Parent != nil && spec.Parent.Name == "client" // otherwise CLIENT UNPAUSE would wait too
+	return writes || (x.all && !isClient)
 }
 
 // pauseStep is how often a paused client looks whether it may go on.

@@ -35,7 +35,7 @@ func hotKeysHandlers() map[string]handler {
 		},
 	} {
 		handlers["hotkeys|"+name] = func(s *frontEnd, cmd call) {
-			execute(s, cmd.args[2:], s.shared.Options.Clock())
+			execute(s, cmd.args[2:], s.shared.Clock())
 			s.service.Hooks.followProfiler(&s.service.hotKeys)
 		}
 	}

@@ -47,10 +47,10 @@ func infoSections(s *Service) []infoSection {
 	}
 	if !s.HasNode() {
 		all = slices.DeleteFunc(all, func(section infoSection) bool {
-			return slices.Contains([]string{"Memory", "Persistence"}, section.Name)
+			return section.Name == "Memory" || section.Name == "Persistence"
 		})
 	}
-	if s.Options.Cluster != nil && (s.Options.Cluster.View() != nil || !s.HasNode()) {
+	if s.Cluster != nil && (s.Cluster.View() != nil || !s.HasNode()) {
 		all = append(all, infoSection{Name: "Forwarding", Write: infoForwarding})
 	}
 	return all
@@ -68,15 +68,15 @@ func handleInfo(s *frontEnd, cmd call) {
 		return
 	}
 	own := request.CloneArgs(cmd.args)
-	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
+	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
 		if ofCluster {
 			view.databases = view.countInCluster(ctx)
 		}
 		if withSizes {
-			writeInfoWithKeySizes(w, own, view)
-			return
+			return writeInfoWithKeySizes(w, own, view)
 		}
-		writeInfo(w, own, view, infoSections(view.Service))
+		writeInfo(w, own, view, infoSections(s.service))
+		return nil
 	}, nil)
 }
 
@@ -85,12 +85,12 @@ const infoCountTimeout = time.Second
 
 // countInCluster returns nil if a leader is missing or slow: INFO must answer in an outage, too.
 func (s infoView) countInCluster(ctx context.Context) []wire.DatabaseCount {
-	if v := s.Options.Cluster.View(); v != nil && v.Leaderless > 0 {
+	if v := s.Cluster.View(); v != nil && v.Leaderless > 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, infoCountTimeout)
 	defer cancel()
-	counts, err := s.Options.Cluster.CountByDatabase(ctx)
+	counts, err := s.Cluster.CountByDatabase(ctx)
 	if err != nil {
 		return nil
 	}
@@ -99,141 +99,162 @@ func (s infoView) countInCluster(ctx context.Context) []wire.DatabaseCount {
 
 func infoServer(s infoView, b *infoText) {
 	_, clusterID := s.Identity()
-	b.Field("redis_version", Version)
-	b.Field("redis_mode", redisMode(s.asCluster))
-	b.Field("vegadb_version", s.Options.Version)
-	b.Field("vegadb_role", s.role())
-	b.Field("os", runtime.GOOS)
-	b.Field("arch_bits", 32<<(^uint(0)>>63))
-	b.Field("go_version", runtime.Version())
-	b.Field("process_id", os.Getpid())
-	b.Field("process_supervised", "no")
-	b.Field("run_id", s.MyRedisID())
-	b.Field("cluster_id", clusterID)
-	b.Field("tcp_port", s.Addr.Load().Port())
-	b.Field("uptime_in_seconds", int64(s.uptime().Seconds()))
-	b.Field("uptime_in_days", int64(s.uptime().Hours()/24))
-	b.Field("server_time_usec", s.Options.Clock().UnixMicro())
-	b.Field("io_threads_active", 0)
-	b.Field("data_dir", s.Live.Current().DataDir)
+	b.Add(
+		"redis_version", Version,
+		"redis_mode", redisMode(s.asCluster),
+		"vegadb_version", s.Version,
+		"vegadb_role", s.role(),
+		"os", runtime.GOOS,
+		"arch_bits", strconv.IntSize,
+		"go_version", runtime.Version(),
+		"process_id", os.Getpid(),
+		"process_supervised", "no",
+		"run_id", s.MyRedisID(),
+		"cluster_id", clusterID,
+		"tcp_port", s.Addr.Load().Port(),
+		"uptime_in_seconds", int64(s.uptime().Seconds()),
+		"uptime_in_days", int64(s.uptime().Hours()/24),
+		"server_time_usec", s.Clock().UnixMicro(),
+		"io_threads_active", 0,
+		"data_dir", s.Live.Current().DataDir,
+	)
 }
 
 func infoClients(s infoView, b *infoText) {
 	st := s.Stats()
-	connected := int64(0)
+	var connected int64
 	for _, n := range st.Connections {
 		connected += n
 	}
-	b.Field("connected_clients", connected)
-	b.Field("maxclients", s.Live.Current().MaxConnections)
-	for _, p := range []metrics.Protocol{metrics.ProtocolRESP, metrics.ProtocolNative, metrics.ProtocolUnknown} {
-		b.Field("clients_"+p.String(), st.Connections[p.String()])
+	b.Add(
+		"connected_clients", connected,
+		"maxclients", s.Live.Current().MaxConnections,
+	)
+	for _, protocol := range []string{"resp", "native", "unknown"} {
+		b.Add("clients_"+protocol, st.Connections[protocol])
 	}
-	b.Field("blocked_clients", s.CountBlocked())
-	b.Field("tracking_clients", s.Hub.TrackingClients())
+
 	var keys, streams int
 	if s.viaProxy {
 		keys, streams = s.keysOfBlockedClients()
 	} else if s.Engine != nil {
 		keys, streams = s.Engine.AwaitedKeys(store.KindStream)
 	}
-	b.Field("total_blocking_keys", keys)
-	b.Field("total_blocking_keys_on_nokey", streams) // their readers look again when the key is deleted
+	b.Add(
+		"blocked_clients", s.CountBlocked(),
+		"tracking_clients", s.Hub.TrackingClients(),
+		"total_blocking_keys", keys,
+		"total_blocking_keys_on_nokey", streams, // their readers look again when the key is deleted
+	)
 }
 
 func infoPersistence(s infoView, b *infoText) {
 	st := s.Local.Stats()
-	b.Flag("loading", !s.Local.Ready() || !s.Users.Known())
-	b.Field("durability", st.Node.Durability)
-	b.Field("rdb_changes_since_last_save", s.Local.Snapshots.Unsaved())
-	b.Flag("rdb_bgsave_in_progress", st.Snapshot.Running)
-	b.Field("rdb_last_save_time", s.lastSaveUnix())
-	b.Field("rdb_last_bgsave_status", okOrErr(st.Snapshot.LastError == ""))
-	b.Field("rdb_last_bgsave_time_sec", int64(st.Snapshot.LastDurationSeconds))
-	b.Field("rdb_current_bgsave_time_sec", -1)
-	b.Field("rdb_saves", st.Snapshot.Written)
-	b.Flag("aof_enabled", st.Node.Durability != "in-memory")
-	b.Flag("aof_rewrite_in_progress", st.Snapshot.Erasing)
-	b.Field("aof_rewrite_scheduled", 0)
-	b.Field("aof_last_rewrite_time_sec", -1)
-	b.Field("aof_current_rewrite_time_sec", -1)
-	b.Field("aof_last_bgrewrite_status", okOrErr(!st.Snapshot.EraseFailed))
-	b.Field("aof_current_size", st.Log.DiskBytes)
-	b.Field("aof_last_write_status", okOrErr(!st.Log.NoSpace))
-	b.Field("log_segments", st.Log.Segments)
-	b.Field("log_bytes_appended", st.Log.RecordBytes)
-	b.Field("log_fsyncs", st.Log.Fsyncs)
+	b.Add(
+		"loading", !s.Local.Ready() || !s.Users.Known(),
+		"durability", st.Node.Durability,
+		"rdb_changes_since_last_save", s.Local.Snapshots.Unsaved(),
+		"rdb_bgsave_in_progress", st.Snapshot.Running,
+		"rdb_last_save_time", s.lastSaveUnix(),
+		"rdb_last_bgsave_status", okOrErr(st.Snapshot.LastError == ""),
+		"rdb_last_bgsave_time_sec", int64(st.Snapshot.LastDurationSeconds),
+		"rdb_current_bgsave_time_sec", -1,
+		"rdb_saves", st.Snapshot.Written,
+		"aof_enabled", st.Node.Durability != "in-memory",
+		"aof_rewrite_in_progress", st.Snapshot.Erasing,
+		"aof_rewrite_scheduled", 0,
+		"aof_last_rewrite_time_sec", -1,
+		"aof_current_rewrite_time_sec", -1,
+		"aof_last_bgrewrite_status", okOrErr(!st.Snapshot.EraseFailed),
+		"aof_current_size", st.Log.DiskBytes,
+		"aof_last_write_status", okOrErr(!st.Log.NoSpace),
+		"log_segments", st.Log.Segments,
+		"log_bytes_appended", st.Log.RecordBytes,
+		"log_fsyncs", st.Log.Fsyncs,
+	)
 }
 
 func infoStats(s infoView, b *infoText) {
 	st := s.Stats()
 	n := s.Local.Stats()
-	b.Field("total_connections_received", st.Accepted)
-	b.Field("total_commands_processed", st.Calls)
-	b.Field("instantaneous_ops_per_sec", s.Rates.Calls.Load())
-	b.Field("total_net_input_bytes", st.ReceivedBytes)
-	b.Field("total_net_output_bytes", st.SentBytes)
-	b.Field("instantaneous_input_kbps", s.Rates.KBIn.Load())
-	b.Field("instantaneous_output_kbps", s.Rates.KBOut.Load())
-	b.Field("rejected_connections",
-		st.Closed[metrics.ClosedTooMany.String()]+st.Closed[metrics.ClosedTooManyFromAddress.String()])
-	b.Field("expired_keys", n.Node.Expired)
-	b.Field("evicted_keys", n.Node.Evicted)
-	b.Field("evicted_clients", st.Closed[metrics.ClosedBufferLimit.String()])
-	b.Field("client_query_buffer_limit_disconnections", st.Closed[metrics.ClosedInputLimit.String()])
-	b.Field("client_output_buffer_limit_disconnections", st.Closed[metrics.ClosedOutputLimit.String()])
-	b.Field("keyspace_hits", st.Hits)
-	b.Field("keyspace_misses", st.Misses)
-	b.Field("pubsub_channels", len(s.Hub.Names(pubsub.Channel, nil)))
-	b.Field("pubsub_patterns", s.Hub.Patterns())
-	b.Field("pubsubshard_channels", len(s.Hub.Names(pubsub.Sharded, nil)))
-	b.Field("latest_fork_usec", 0)
-	b.Field("total_error_replies", errorsOf(st.Commands))
-	b.Field("acl_access_denied_auth", st.AuthFailures)
+	closed := &s.Counters.Closed
 	denied := &s.Counters.Denied
-	b.Field("acl_access_denied_cmd", denied.Commands.Load())
-	b.Field("acl_access_denied_key", denied.Keys.Load())
-	b.Field("acl_access_denied_channel", denied.Channels.Load())
-	b.Field("acl_access_denied_db", denied.Databases.Load())
-	b.Field("slowlog_commands_count", st.SlowCommands)
-	b.Field("undone_attempts", st.Undone)
-	b.Field("writes_refused_over_memory_limit", n.Memory.RefusedWrites)
+	var failed uint64
+	for _, c := range st.Commands {
+		failed += c.Errors
+	}
+	b.Add(
+		"total_connections_received", st.Accepted,
+		"total_commands_processed", st.Calls,
+		"instantaneous_ops_per_sec", s.Rates.Calls.Load(),
+		"total_net_input_bytes", st.ReceivedBytes,
+		"total_net_output_bytes", st.SentBytes,
+		"instantaneous_input_kbps", s.Rates.KBIn.Load(),
+		"instantaneous_output_kbps", s.Rates.KBOut.Load(),
+		"rejected_connections", closed[metrics.ClosedTooMany].Load()+closed[metrics.ClosedTooManyFromAddress].Load(),
+		"expired_keys", n.Node.Expired,
+		"evicted_keys", n.Node.Evicted,
+		"evicted_clients", closed[metrics.ClosedBufferLimit].Load(),
+		"client_query_buffer_limit_disconnections", closed[metrics.ClosedInputLimit].Load(),
+		"client_output_buffer_limit_disconnections", closed[metrics.ClosedOutputLimit].Load(),
+		"keyspace_hits", st.Hits,
+		"keyspace_misses", st.Misses,
+		"pubsub_channels", len(s.Hub.Names(pubsub.Channel, nil)),
+		"pubsub_patterns", s.Hub.Patterns(),
+		"pubsubshard_channels", len(s.Hub.Names(pubsub.Sharded, nil)),
+		"latest_fork_usec", 0,
+		"total_error_replies", failed,
+		"acl_access_denied_auth", st.AuthFailures,
+		"acl_access_denied_cmd", denied.Commands.Load(),
+		"acl_access_denied_key", denied.Keys.Load(),
+		"acl_access_denied_channel", denied.Channels.Load(),
+		"acl_access_denied_db", denied.Databases.Load(),
+		"slowlog_commands_count", st.SlowCommands,
+		"undone_attempts", st.Undone,
+		"writes_refused_over_memory_limit", n.Memory.RefusedWrites,
+	)
 }
 
 // infoReplication reports every node as a master, because each leads partitions or could do so. On a standby, all
 // are replicas.
 func infoReplication(s infoView, b *infoText) {
-	b.Field("role", s.replicationRole("slave"))
-	b.Field("connected_slaves", 0)
-	b.Field("master_replid", s.MyRedisID())
-	b.Field("master_repl_offset", s.logOffset())
-	b.Field("second_repl_offset", -1)
-	b.Field("repl_backlog_active", 0)
-	b.Field("repl_backlog_size", 0)
+	b.Add(
+		"role", s.replicationRole("slave"),
+		"connected_slaves", 0,
+		"master_replid", s.MyRedisID(),
+		"master_repl_offset", s.logOffset(),
+		"second_repl_offset", -1,
+		"repl_backlog_active", 0,
+		"repl_backlog_size", 0,
+	)
 	c := s.Local.Stats().Cluster
 	if c == nil || !c.Clustered {
 		return
 	}
 	connected := slices.DeleteFunc(c.Peers, func(p stats.Peer) bool { return !p.Connected })
-	b.Field("peers_connected", len(connected))
-	b.Field("raft_groups_led", c.Raft.Leaders)
-	b.Field("raft_groups_followed", c.Raft.Followers+c.Raft.Learners)
-	b.Field("raft_groups_leaderless", c.Raft.Leaderless)
-	b.Field("raft_apply_lag_entries", c.Raft.ApplyLag)
-	b.Field("raft_laggards", c.Raft.Laggards)
-	b.Field("raft_log_memory_bytes", c.Raft.LogMemoryBytes)
+	b.Add(
+		"peers_connected", len(connected),
+		"raft_groups_led", c.Raft.Leaders,
+		"raft_groups_followed", c.Raft.Followers+c.Raft.Learners,
+		"raft_groups_leaderless", c.Raft.Leaderless,
+		"raft_apply_lag_entries", c.Raft.ApplyLag,
+		"raft_laggards", c.Raft.Laggards,
+		"raft_log_memory_bytes", c.Raft.LogMemoryBytes,
+	)
 }
 
 func infoCPU(_ infoView, b *infoText) {
 	user, system := metrics.CPUSeconds()
-	b.Field("used_cpu_sys", fmt.Sprintf("%.6f", system))
-	b.Field("used_cpu_user", fmt.Sprintf("%.6f", user))
+	b.Add(
+		"used_cpu_sys", fmt.Sprintf("%.6f", system),
+		"used_cpu_user", fmt.Sprintf("%.6f", user),
+	)
 }
 
 func infoCommandStats(s infoView, b *infoText) {
 	for _, c := range s.Stats().Commands {
 		usec := 1e6 * c.Latency.SumSeconds
-		b.Field("cmdstat_"+strings.ToLower(c.Name),
+		b.Add("cmdstat_"+strings.ToLower(c.Name),
 			fmt.Sprintf("calls=%d,usec=%.0f,usec_per_call=%.2f,rejected_calls=0,failed_calls=%d",
 				c.Calls, usec, usec/float64(max(c.Calls, 1)), c.Errors))
 	}
@@ -244,37 +265,41 @@ func infoLatencyStats(s infoView, b *infoText) {
 		h := c.Latency
 		h.Counts[0] -= c.Untimed
 		if h.Count() > 0 {
-			b.Field("latency_percentiles_usec_"+strings.ToLower(c.Name), fmt.Sprintf("p50=%.3f,p99=%.3f,p99.9=%.3f",
+			b.Add("latency_percentiles_usec_"+strings.ToLower(c.Name), fmt.Sprintf("p50=%.3f,p99=%.3f,p99.9=%.3f",
 				1e6*h.Quantile(.5), 1e6*h.Quantile(.99), 1e6*h.Quantile(.999)))
 		}
 	}
 }
 
 func infoCluster(s infoView, b *infoText) {
-	b.Flag("cluster_enabled", s.asCluster)
+	b.Add("cluster_enabled", s.asCluster)
 	if !s.Local.Clustered() {
 		return
 	}
 	st := s.Local.Stats()
 	t, _ := s.Local.Topology()
-	b.Field("cluster_epoch", t.Epoch)
-	b.Field("cluster_nodes", len(t.Nodes))
-	b.Field("partitions", s.PartitionCount())
-	b.Field("partitions_led", st.Node.Led)
-	b.Field("partitions_held", st.Node.Replicated)
+	b.Add(
+		"cluster_epoch", t.Epoch,
+		"cluster_nodes", len(t.Nodes),
+		"partitions", s.PartitionCount(),
+		"partitions_led", st.Node.Led,
+		"partitions_held", st.Node.Replicated,
+	)
 	c := st.Cluster
 	if c == nil {
 		return
 	}
-	b.Field("cluster_nodes_down", c.CountMembers(wire.NodeDown))
-	b.Field("cluster_meta_leader", c.MetaLeader)
-	b.Field("cluster_detached", c.Detached)
-	b.Field("cluster_replicas_wanted", c.Replicas)
-	b.Field("partitions_without_leader", c.Partitions.WithoutLeader)
-	b.Field("partitions_degraded", c.Partitions.Degraded)
-	b.Field("partitions_without_majority", c.Partitions.WithoutMajority)
-	b.Field("partitions_moving", len(c.Moves))
-	b.Field("sessions", c.Sessions)
+	b.Add(
+		"cluster_nodes_down", c.CountMembers(wire.NodeDown),
+		"cluster_meta_leader", c.MetaLeader,
+		"cluster_detached", c.Detached,
+		"cluster_replicas_wanted", c.Replicas,
+		"partitions_without_leader", c.Partitions.WithoutLeader,
+		"partitions_degraded", c.Partitions.Degraded,
+		"partitions_without_majority", c.Partitions.WithoutMajority,
+		"partitions_moving", len(c.Moves),
+		"sessions", c.Sessions,
+	)
 }
 
 func infoKeyspace(s infoView, b *infoText) {
@@ -284,16 +309,9 @@ func infoKeyspace(s infoView, b *infoText) {
 	}
 	for db, n := range counts {
 		if n.Entries > 0 {
-			b.Field(fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n.Entries, n.Expiring))
+			b.Add(fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n.Entries, n.Expiring))
 		}
 	}
-}
-
-func errorsOf(commands []stats.Command) (n uint64) {
-	for i := range commands {
-		n += commands[i].Errors
-	}
-	return n
 }
 
 func okOrErr(ok bool) string {
@@ -305,20 +323,24 @@ func okOrErr(ok bool) string {
 
 // infoForwarding adds information about forwarded requests and the cluster.
 func infoForwarding(s infoView, b *infoText) {
-	st := s.Options.Cluster.Stats()
-	b.Field("requests_forwarded", st.Total)
-	b.Field("commands_cut_by_partition", st.Divided)
-	b.Flag("cluster_reached", s.Options.Cluster.Err() == nil)
-	v := s.Options.Cluster.View()
+	st := s.Cluster.Stats()
+	b.Add(
+		"requests_forwarded", st.Total,
+		"commands_cut_by_partition", st.Divided,
+		"cluster_reached", s.Cluster.Err() == nil,
+	)
+	v := s.Cluster.View()
 	if v == nil {
 		return
 	}
-	b.Field("cluster_id", v.ClusterID)
-	b.Field("cluster_epoch", v.Epoch)
-	b.Field("cluster_nodes", v.Nodes)
-	b.Field("cluster_nodes_down", v.NodesDown)
-	b.Field("cluster_partitions", v.Slots.Len())
-	b.Field("cluster_partitions_without_leader", v.Leaderless)
+	b.Add(
+		"cluster_id", v.ClusterID,
+		"cluster_epoch", v.Epoch,
+		"cluster_nodes", v.Nodes,
+		"cluster_nodes_down", v.NodesDown,
+		"cluster_partitions", v.Slots.Len(),
+		"cluster_partitions_without_leader", v.Leaderless,
+	)
 }
 
 // role returns the name of the program in INFO.
@@ -332,39 +354,41 @@ func (s *Service) role() string {
 func infoErrorStats(s infoView, b *infoText) {
 	counts := s.Counters.ErrorCodes.Counts()
 	for _, code := range slices.Sorted(maps.Keys(counts)) {
-		b.Field("errorstat_"+code, fmt.Sprint("count=", counts[code]))
+		b.Add("errorstat_"+code, fmt.Sprint("count=", counts[code]))
 	}
 }
 
 func infoMemory(s infoView, b *infoText) {
 	st := s.Local.Stats().Memory
 	m := s.memoryFigures()
-	b.Field("used_memory", st.UsedBytes)
-	b.Field("used_memory_human", humanSize(st.UsedBytes))
 	scripts, size := s.Scripts.Cached()
-	b.Field("used_memory_scripts", size)
-	b.Field("number_of_cached_scripts", scripts)
-	b.Field("used_memory_rss", m.resident)
-	b.Field("used_memory_rss_human", humanSize(m.resident))
-	b.Field("used_memory_peak", m.peak)
-	b.Field("used_memory_peak_human", humanSize(m.peak))
-	b.Field("used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(st.UsedBytes)/float64(max(m.peak, 1))))
-	b.Field("used_memory_overhead", m.heap)
-	b.Field("used_memory_startup", 0)
-	b.Field("used_memory_dataset", st.UsedBytes)
-	b.Field("used_memory_go_heap", m.heap)
-	b.Field("mem_clients_normal", s.Buffers.Used())
-	b.Field("mem_clients_slaves", 0)
-	b.Field("mem_fragmentation_ratio", fmt.Sprintf("%.2f", float64(m.resident)/float64(max(st.UsedBytes+m.heap, 1))))
-	b.Field("mem_fragmentation_bytes", m.resident-st.UsedBytes-m.heap)
-	b.Field("lazyfree_pending_objects", 0)
-	b.Field("active_defrag_running", 0)
-	b.Field("maxmemory", st.LimitBytes)
-	b.Field("maxmemory_human", humanSize(st.LimitBytes))
-	b.Field("maxmemory_policy", s.Live.Current().Eviction)
-	b.Field("output_held", s.Unsent.Load())
-	b.Field("buffers_used", s.Buffers.Used())
-	b.Field("buffer_limit", s.Buffers.Limit())
+	b.Add(
+		"used_memory", st.UsedBytes,
+		"used_memory_human", humanSize(st.UsedBytes),
+		"used_memory_scripts", size,
+		"number_of_cached_scripts", scripts,
+		"used_memory_rss", m.resident,
+		"used_memory_rss_human", humanSize(m.resident),
+		"used_memory_peak", m.peak,
+		"used_memory_peak_human", humanSize(m.peak),
+		"used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(st.UsedBytes)/float64(max(m.peak, 1))),
+		"used_memory_overhead", m.heap,
+		"used_memory_startup", 0,
+		"used_memory_dataset", st.UsedBytes,
+		"used_memory_go_heap", m.heap,
+		"mem_clients_normal", s.Buffers.Used(),
+		"mem_clients_slaves", 0,
+		"mem_fragmentation_ratio", fmt.Sprintf("%.2f", float64(m.resident)/float64(max(st.UsedBytes+m.heap, 1))),
+		"mem_fragmentation_bytes", m.resident-st.UsedBytes-m.heap,
+		"lazyfree_pending_objects", 0,
+		"active_defrag_running", 0,
+		"maxmemory", st.LimitBytes,
+		"maxmemory_human", humanSize(st.LimitBytes),
+		"maxmemory_policy", s.Live.Current().Eviction,
+		"output_held", s.Unsent.Load(),
+		"buffers_used", s.Buffers.Used(),
+		"buffer_limit", s.Buffers.Limit(),
+	)
 }
 
 // humanSize formats bytes as Redis does in INFO: 512B, 64.45K, 19.95M.

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/request"
 )
 
 // Redis updates the histograms of INFO keysizes with each write. Here writes pay nothing for them, and the
@@ -17,18 +16,18 @@ func asksForKeySizes(args [][]byte) bool {
 }
 
 // writeInfoWithKeySizes counts all keys and answers INFO. It must not run on an event loop.
-func writeInfoWithKeySizes(w *resp.Writer, args [][]byte, view infoView) {
+func writeInfoWithKeySizes(w *resp.Writer, args [][]byte, view infoView) error {
 	sizes, err := view.Engine.KeySizes()
 	if err != nil {
-		request.WriteError(w, err)
-		return
+		return err
 	}
 	section := infoSection{Name: "Keysizes", Extra: true, Write: func(_ infoView, b *infoText) {
 		for i := range sizes {
 			if name, bins, known := sizes[i].Field(); known {
-				b.Field(name, bins)
+				b.Add(name, bins)
 			}
 		}
 	}}
 	writeInfo(w, args, view, append(infoSections(view.Service), section))
+	return nil
 }

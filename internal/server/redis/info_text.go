@@ -2,6 +2,7 @@ package redis
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -10,11 +11,16 @@ import (
 // infoText is the text of INFO and similar commands: lines of name:value.
 type infoText struct{ strings.Builder }
 
-// Field adds a line.
-func (b *infoText) Field(name string, value any) { fmt.Fprintf(b, "%s:%v\r\n", name, value) }
-
-// Flag adds a line with 1 or 0.
-func (b *infoText) Flag(name string, value bool) { b.Field(name, boolToInt(value)) }
+// Add adds lines. Its arguments are alternating names and values. It writes a bool as 1 or 0.
+func (b *infoText) Add(namesAndValues ...any) {
+	for pair := range slices.Chunk(namesAndValues, 2) {
+		value := pair[1]
+		if flag, ok := value.(bool); ok {
+			value = boolToInt(flag)
+		}
+		fmt.Fprintf(b, "%s:%v\r\n", pair[0], value)
+	}
+}
 
 // boolToInt returns 1 for true and 0 for false.
 func boolToInt(v bool) int {
@@ -43,8 +49,8 @@ func wantedSections(args [][]byte) sectionNames {
 }
 
 func (n sectionNames) include(section infoSection) bool {
-	usual := len(n) == 0 || n["default"]
-	return n["all"] || n["everything"] || n[strings.ToLower(section.Name)] || (usual && !section.Extra)
+	byDefault := !section.Extra && (len(n) == 0 || n["default"])
+	return byDefault || n["all"] || n["everything"] || n[strings.ToLower(section.Name)]
 }
 
 // writeInfo answers INFO [section …].

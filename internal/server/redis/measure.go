@@ -145,7 +145,7 @@ func keyUse(s *frontEnd, spec *command.Spec, args [][]byte) *hotkeys.Use {
 
 func recordUse(s *frontEnd, use *hotkeys.Use, replyBytes int) {
 	use.Bytes += int64(replyBytes)
-	if !s.service.hotKeys.Record(use, s.shared.Options.Clock()) {
+	if !s.service.hotKeys.Record(use, s.shared.Clock()) {
 		s.service.Hooks.followProfiler(&s.service.hotKeys)
 	}
 }

@@ -11,26 +11,27 @@ func (t *transaction) cost() int { return 3*t.bytes + len(t.queue)*session.ItemB
 // reserveForCommand charges a RESP command that needs more than the account covers. It returns
 // false if the command was refused, or has to wait for the replies to earlier ones.
 func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
-	if s.conn.Queue.Head != nil && s.shared.LowOnBuffers() {
+	memory := &s.conn.Memory
+	if s.hasPending() && s.shared.LowOnBuffers() {
 		s.postpone(args)
 		return false
 	}
 	queued := s.transaction.open && !endsTransaction(spec)
-	if s.conn.Memory.Request <= session.SmallRequest && !queued && spec.Name != "watch" && s.conn.Queue.Head == nil {
+	if memory.Request <= session.SmallRequest && !queued && spec.Name != "watch" && !s.hasPending() {
 		return true
 	}
 	more := 0
 	switch {
 	case queued || spec.Name == "watch": // its part of transaction.cost is larger than RequestCost
-		more = s.conn.Memory.Request / 2
+		more = memory.Request / 2
 	case spec.Wait != nil: // see block
-		more = s.conn.Memory.Request
+		more = memory.Request
 	}
-	err := s.conn.Memory.Charge(more)
+	err := memory.Charge(more)
 	switch {
 	case err == nil:
 		return true
-	case s.conn.Queue.Head != nil:
+	case s.hasPending():
 		s.postpone(args)
 		return false
 	case queued:

@@ -22,7 +22,7 @@ func writeModules(w *resp.Writer) {
 
 func infoModules(_ infoView, b *infoText) {
 	for _, name := range modules {
-		b.Field("module", fmt.Sprintf("name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]",
+		b.Add("module", fmt.Sprintf("name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]",
 			name, moduleVersion))
 	}
 }

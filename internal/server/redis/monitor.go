@@ -34,10 +34,7 @@ func handleMonitor(s *frontEnd, _ call) {
 		s.monitor = m
 		s.monitoring.Store(true)
 		x := &s.service.Hooks
-		x.mu.Lock()
-		x.monitors = append(slices.Clone(x.monitors), m)
-		x.update()
-		x.mu.Unlock()
+		x.change(func() { x.monitors = append(slices.Clone(x.monitors), m) })
 	}
 	s.out.OK()
 }
@@ -48,10 +45,9 @@ func stopMonitor(s *frontEnd) {
 		return
 	}
 	x := &s.service.Hooks
-	x.mu.Lock()
-	x.monitors = slices.DeleteFunc(slices.Clone(x.monitors), func(m *monitor) bool { return m == s.monitor })
-	x.update()
-	x.mu.Unlock()
+	x.change(func() {
+		x.monitors = slices.DeleteFunc(slices.Clone(x.monitors), func(m *monitor) bool { return m == s.monitor })
+	})
 	s.monitor = nil
 	s.monitoring.Store(false)
 }
@@ -83,7 +79,8 @@ func (s *frontEnd) monitorCommand(spec *command.Spec, args [][]byte) {
 		shown.queued = string(queued.Text)
 	}
 	earlier := s.conn.Queue.Tail
-	if request.IsScript(spec) || spec.Name == "exec" || (earlier != nil && noteOf(earlier).shown != nil) {
+	behindUnshown := earlier != nil && noteOf(earlier).shown != nil
+	if request.IsScript(spec) || spec.Name == "exec" || behindUnshown {
 		s.unshown = shown
 		return
 	}
@@ -137,7 +134,7 @@ func (m *monitor) deliver() {
 	case !s.conn.Login.LoadUser().May(auth.Monitor):
 		stopMonitor(s)
 	default:
-		s.out.Buf = append(s.out.Buf, lines...)
+		s.out.Raw(lines)
 		written = len(lines)
 	}
 	s.conn.Messages.Dequeue(len(lines))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -64,8 +63,8 @@ func (s *Service) latencies() []metrics.LoggedCommand {
 }
 
 func longest(all []metrics.LoggedCommand) (ms int64) {
-	for i := range all {
-		ms = max(ms, slowMs(all[i]))
+	for _, c := range all {
+		ms = max(ms, slowMs(c))
 	}
 	return ms
 }
@@ -76,9 +75,9 @@ func handleLatencyLatest(s *frontEnd, _ call) {
 		s.out.Array(0)
 		return
 	}
-	last := &all[len(all)-1]
+	last := all[len(all)-1]
 	s.out.Array(1)
-	s.out.List(latencyEvent, last.At/1000, slowMs(*last), longest(all))
+	s.out.List(latencyEvent, last.At/1000, slowMs(last), longest(all))
 }
 
 func handleLatencyHistory(s *frontEnd, cmd call) {
@@ -87,14 +86,13 @@ func handleLatencyHistory(s *frontEnd, cmd call) {
 		all = s.service.latencies()
 	}
 	s.out.Array(len(all))
-	for i := range all {
-		s.out.List(all[i].At/1000, slowMs(all[i]))
+	for _, c := range all {
+		s.out.List(c.At/1000, slowMs(c))
 	}
 }
 
 func handleLatencyReset(s *frontEnd, cmd call) {
-	named := len(cmd.args) == 2 ||
-		slices.ContainsFunc(cmd.args[2:], func(event []byte) bool { return string(event) == latencyEvent })
+	named := len(cmd.args) == 2 || slices.Contains(resp.Words(cmd.args[2:]), latencyEvent)
 	all := s.service.latencies()
 	if !named || len(all) == 0 {
 		s.out.Int(0)
@@ -118,14 +116,15 @@ func handleLatencyDoctor(s *frontEnd, _ call) {
 }
 
 func handleLatencyHistogram(s *frontEnd, cmd call) {
+	names := resp.Words(cmd.args[2:])
 	var all []stats.Command
 	for _, c := range s.shared.Stats().Commands {
-		asked := func(name []byte) bool {
-			container, _, _ := strings.Cut(c.Name, "|")
-			return strings.EqualFold(string(name), c.Name) || strings.EqualFold(string(name), container)
+		container, _, _ := strings.Cut(c.Name, "|")
+		matches := func(name string) bool {
+			return strings.EqualFold(name, c.Name) || strings.EqualFold(name, container)
 		}
-		if c.Calls > 0 && !strings.HasPrefix(c.Name, "native.") &&
-			(len(cmd.args) == 2 || slices.ContainsFunc(cmd.args[2:], asked)) {
+		wanted := len(names) == 0 || slices.ContainsFunc(names, matches)
+		if wanted && c.Calls > 0 && !strings.HasPrefix(c.Name, "native.") {
 			all = append(all, c)
 		}
 	}
@@ -142,7 +141,7 @@ func handleLatencyHistogram(s *frontEnd, cmd call) {
 func writeHistogram(w *resp.Writer, buckets []uint64) {
 	var pairs []any
 	limit := 1
-	sum := uint64(0)
+	var sum uint64
 	for _, n := range buckets {
 		sum += n
 		if n > 0 {
@@ -177,21 +176,22 @@ func handleMemoryStats(s *frontEnd, _ call) {
 
 func handleMemoryDoctor(s *frontEnd, _ call) {
 	st := s.shared.Local.Stats().Memory
-	text := "The data takes " + strconv.FormatInt(st.UsedBytes, 10) + " bytes"
+	text := fmt.Sprintf("The data takes %d bytes", st.UsedBytes)
 	switch {
 	case st.LimitBytes == 0:
 		text += ", and there is no limit: set memory-limit, so that the operating system does not end the server."
 	case st.UsedBytes > st.LimitBytes/10*9:
 		text += ", more than 90 % of memory-limit: delete data, let it expire, or add memory or nodes."
 	default:
-		text += " of " + strconv.FormatInt(st.LimitBytes, 10) + " that memory-limit allows. Nothing needs to be done."
+		text += fmt.Sprintf(" of %d that memory-limit allows. Nothing needs to be done.", st.LimitBytes)
 	}
 	s.out.Verbatim("txt", text)
 }
 
 func handleMemoryPurge(s *frontEnd, cmd call) {
-	s.async(cmd.spec, func(_ context.Context, w *resp.Writer) {
+	s.async(cmd.spec, func(_ context.Context, w *resp.Writer) error {
 		debug.FreeOSMemory()
 		w.OK()
+		return nil
 	}, nil)
 }

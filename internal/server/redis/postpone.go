@@ -17,40 +17,41 @@ func (s *frontEnd) postpone(args [][]byte) {
 
 // RunPostponed executes the stored command. It reports whether the session can continue.
 func (s *frontEnd) RunPostponed() bool {
+	conn := s.conn
 	if s.download.Active() {
-		s.download.Continue(s.conn)
+		s.download.Continue(conn)
 		return false
 	}
 	h := &s.postponed
-	s.conn.Postponed = false
+	conn.Postponed = false
 	args := h.args
 	h.args = nil // this command may stop the session again
-	s.conn.Meter.Batch.Begin()
+	conn.Meter.Batch.Begin()
 	if s.awaitsReadBarrier {
 		s.awaitsReadBarrier = false
-		s.conn.Meter.Waited = time.Since(s.waitingSince)
+		conn.Meter.Waited = time.Since(s.waitingSince)
 	}
-	spec, err := s.shared.Table.Resolve(args)
+	spec, err := s.shared.Commands.Resolve(args)
 	if s.paused && (err != nil || !s.service.Hooks.paused(spec)) {
 		countAsPaused(s, false)
 	}
-	s.executeAs(spec, args, err)
-	if !s.conn.Postponed {
+	s.execute(spec, args, err)
+	if !conn.Postponed {
 		s.retrying = false
 	}
 	if s.awaitsReadBarrier {
-		s.awaitReadBarriers(s.conn.RestOfInput())
+		s.awaitReadBarriers(conn.RestOfInput())
 	}
-	s.conn.Meter.EndBatch()
+	conn.Meter.EndBatch()
 	s.publishWork()
-	if !s.conn.Postponed && len(args) <= keepArgs {
+	if !conn.Postponed && len(args) <= session.KeepArgs {
 		clear(args) // they would keep the buffer in memory
 		h.args = args[:0]
 	}
-	if cap(h.buf) > session.KeepBufferBytes && !s.conn.Postponed {
+	if cap(h.buf) > session.KeepBufferBytes && !conn.Postponed {
 		h.buf = nil
 	}
-	return !s.conn.Paused && !s.conn.Closing
+	return !conn.Paused && !conn.Closing
 }
 
 // maxLookAhead limits the commands for which awaitReadBarriers requests read barriers. Later commands mostly use the
@@ -60,27 +61,28 @@ const maxLookAhead = 256
 // awaitReadBarriers stops the session until the read barriers of the postponed read and of the reads at the
 // start of rest have passed.
 func (s *frontEnd) awaitReadBarriers(rest []byte) {
+	conn := s.conn
 	for i, more := 0, true; more && i < maxLookAhead && len(rest) > 0 && rest[0] == '*'; i++ { // see parseForPrefetch
-		args, took, err := s.parser.Next(rest, s.conn.Args[:0])
+		args, took, err := s.parser.Next(rest, conn.Args[:0])
 		if err != nil || len(args) == 0 {
 			break
 		}
 		rest = rest[took:]
-		s.conn.Args = args
-		spec, err := s.shared.Table.Resolve(args)
+		conn.Args = args
+		spec, err := s.shared.Commands.Resolve(args)
 		if err != nil || spec.Kind != command.KindRead || spec.FirstKey == 0 {
 			break
 		}
 		s.StoreKeys(spec, args)
-		more = s.conn.Engine.RequestReadBarrier(&s.conn.Request, args[spec.FirstKey])
+		more = conn.Engine.RequestReadBarrier(&conn.Request, args[spec.FirstKey])
 	}
 	s.parser.Reset()
 	s.Release()
-	s.conn.DropArgs()
-	w := s.conn.NewPendingReply() // it has no reply
-	s.conn.Queue.Push(w)
+	conn.DropArgs()
+	w := conn.NewPendingReply() // it has no reply
+	conn.Queue.Push(w)
 	s.waitingSince = w.Began
-	s.conn.Engine.AwaitReadBarriers(&w.Reply)
+	conn.Engine.AwaitReadBarriers(&w.Reply)
 }
 
 // waitForUnpause postpones a command during CLIENT PAUSE. A server that stops refuses the command instead,
@@ -124,6 +126,3 @@ func (c *argsCopy) set(args [][]byte) {
 		rest = rest[len(arg):]
 	}
 }
-
-// keepArgs is the maximum number of arguments that are kept for reuse.
-const keepArgs = 64

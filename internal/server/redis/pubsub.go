@@ -1,9 +1,9 @@
 package redis
 
 import (
+	"bytes"
 	"context"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
@@ -78,7 +78,7 @@ func unsubscribeHandler(kind pubsub.Kind) handler {
 			client.Confirm(s.out, cmd.spec.Name, kind, name)
 		}
 		if len(names) == 0 {
-			client.ConfirmNone(s.out, cmd.spec.Name, kind)
+			client.Confirm(s.out, cmd.spec.Name, kind, nil)
 		}
 		s.conn.Status.Subscribed.Store(client.Subscribed())
 		s.publishInfo()
@@ -98,32 +98,29 @@ func resetPubSub(s *frontEnd) {
 func publishHandler(kind pubsub.Kind) handler {
 	return func(s *frontEnd, cmd call) {
 		if !s.shared.HasProxy() {
-			s.out.Int(int64(s.shared.Hub.Publish(kind, cmd.args[1], cmd.args[2], s.conn.Gate.Until)))
+			s.out.Count(s.shared.Hub.Publish(kind, cmd.args[1], cmd.args[2], s.conn.Gate.Until))
 			return
 		}
 		channel := string(cmd.args[1])
-		message := append([]byte(nil), cmd.args[2]...)
+		message := bytes.Clone(cmd.args[2])
 		from := s.nextPublisher()
-		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
-			n, err := s.shared.Options.Cluster.Publish(ctx, from, kind == pubsub.Sharded, channel, message)
+		s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
+			n, err := s.shared.Cluster.Publish(ctx, from, kind == pubsub.Sharded, channel, message)
 			if err != nil {
-				proxy.WriteError(w, err)
-				return
+				return proxy.RESPError(err)
 			}
 			w.Int(n)
+			return nil
 		}, nil)
 	}
 }
 
 // kindOfChannels returns the channels that a subcommand of PUBSUB is about.
-func kindOfChannels(spec *command.Spec) pubsub.Kind {
-	if strings.HasPrefix(spec.Name, "shard") {
-		return pubsub.Sharded
-	}
-	return pubsub.Channel
+func kindOfChannels(subcommand []byte) pubsub.Kind {
+	return session.ChannelKind(bytes.HasPrefix(bytes.ToLower(subcommand), []byte("shard")))
 }
 
-func listChannels(s *Service, w *resp.Writer, spec *command.Spec, args [][]byte) {
+func listChannels(s *Service, w *resp.Writer, args [][]byte) {
 	var pattern *glob.Pattern
 	if len(args) > 2 {
 		var bad *resp.Error
@@ -132,19 +129,18 @@ func listChannels(s *Service, w *resp.Writer, spec *command.Spec, args [][]byte)
 			return
 		}
 	}
-	names := s.Hub.Names(kindOfChannels(spec), pattern)
-	w.Strings(names)
+	w.Strings(s.Hub.Names(kindOfChannels(args[1]), pattern))
 }
 
-func countSubscribers(s *Service, w *resp.Writer, spec *command.Spec, args [][]byte) {
+func countSubscribers(s *Service, w *resp.Writer, args [][]byte) {
 	w.Array(2 * len(args[2:]))
 	for _, name := range args[2:] {
 		w.Bulk(name)
-		w.Int(int64(s.Hub.Count(kindOfChannels(spec), string(name))))
+		w.Count(s.Hub.Count(kindOfChannels(args[1]), string(name)))
 	}
 }
 
-func countPatterns(s *Service, w *resp.Writer, _ *command.Spec, _ [][]byte) {
+func countPatterns(s *Service, w *resp.Writer, _ [][]byte) {
 	w.Count(s.Hub.Patterns())
 }
 
@@ -196,7 +192,7 @@ func (u *subscriber) writePushes() {
 	if u.s.conn.Closing || u.s.conn.Closed() {
 		return
 	}
-	u.client.WriteInvalidations(&u.s.conn.Out)
+	u.client.WriteInvalidations(u.s.out)
 	u.writeMessages()
 }
 

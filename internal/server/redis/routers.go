@@ -83,7 +83,7 @@ func (r *routerRegistry) running() (names []string) {
 // missedRouters returns the routers that poll other nodes, but that this node does not know. A broadcast
 // cannot reach them.
 func (s *Service) missedRouters(ctx context.Context) (missed []string) {
-	members, _ := s.Options.Cluster.Members(ctx) // the broadcast itself reports errors
+	members, _ := s.Cluster.Members(ctx) // the broadcast itself reports errors
 	s.routers.mu.Lock()
 	known := maps.Clone(s.routers.byName)
 	s.routers.mu.Unlock()
@@ -166,7 +166,7 @@ func (s *Service) AnswerRouter(ctx context.Context, conn *session.Session, poll 
 func (s *Service) PollNodes() {
 	var polled sync.Map // by node id
 	for more := true; more; more = timeutil.Sleep(s.Ctx, pollRetry) {
-		members, _ := s.Options.Cluster.Members(s.Ctx) // package proxy logs why the cluster does not answer
+		members, _ := s.Cluster.Members(s.Ctx) // package proxy logs why the cluster does not answer
 		for _, m := range members {
 			if _, running := polled.LoadOrStore(m.ID, true); !running {
 				s.Background.Go(func() {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
@@ -18,7 +17,7 @@ import (
 // applications can send a new one with each call. A node that lacks a script asks the others (FindScript).
 
 // loadScript executes SCRIPT LOAD for this process.
-func loadScript(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
+func loadScript(s *Service, w *resp.Writer, args [][]byte) {
 	if loaded, err := s.Scripts.Load(string(args[2])); err != nil {
 		request.WriteError(w, request.ScriptError(err))
 	} else {
@@ -51,7 +50,7 @@ func loadEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]by
 var errFlushOption = resp.Err("SCRIPT FLUSH only support SYNC|ASYNC option")
 
 // flushScripts executes SCRIPT FLUSH for the cache of this process.
-func flushScripts(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
+func flushScripts(s *Service, w *resp.Writer, args [][]byte) {
 	if request.CheckFlush(args[1:]) != nil {
 		w.Error(errFlushOption)
 		return
@@ -83,7 +82,7 @@ func flushEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]b
 }
 
 // findScriptsHere executes SCRIPT EXISTS and SCRIPT SHOW for this process.
-func findScriptsHere(s *Service, w *resp.Writer, _ *command.Spec, args [][]byte) {
+func findScriptsHere(s *Service, w *resp.Writer, args [][]byte) {
 	s.writeScripts(s.Ctx, w, args, s.ownScript)
 }
 
@@ -187,11 +186,11 @@ func (s *Service) searchScript(ctx context.Context, digest []byte) (source []byt
 }
 
 // killScript executes SCRIPT KILL and FUNCTION KILL.
-func killScript(s *Service, w *resp.Writer, spec *command.Spec, _ [][]byte) {
+func killScript(s *Service, w *resp.Writer, args [][]byte) {
 	if s.Engine == nil {
 		return // nodes do not send it to routers
 	}
-	if err := s.Engine.KillScript(spec.Parent.Name == "function"); err != nil {
+	if err := s.Engine.KillScript(resp.EqualFold(args[0], "function")); err != nil {
 		request.WriteError(w, err)
 		return
 	}

@@ -3,6 +3,7 @@ package redis
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,7 +30,7 @@ var (
 
 func sentinelHandlers() map[string]handler {
 	handlers := map[string]handler{
-		"sentinel|failover":                handleFailover,
+		"sentinel|failover":                ofMaster(handleFailover),
 		"sentinel|get-master-addr-by-name": handleMasterAddr,
 		"sentinel|masters": func(s *frontEnd, _ call) {
 			names := s.service.sentinelNames()
@@ -38,11 +39,11 @@ func sentinelHandlers() map[string]handler {
 				writeMaster(s, name)
 			}
 		},
-		"sentinel|master":    ofMaster(writeMaster),
-		"sentinel|replicas":  ofMaster(func(s *frontEnd, _ string) { s.out.Array(0) }),
-		"sentinel|slaves":    ofMaster(func(s *frontEnd, _ string) { s.out.Array(0) }),
-		"sentinel|sentinels": ofMaster(func(s *frontEnd, _ string) { writeSentinels(s) }),
-		"sentinel|ckquorum":  ofMaster(func(s *frontEnd, _ string) { checkQuorum(s) }),
+		"sentinel|master":    ofMaster(func(s *frontEnd, cmd call) { writeMaster(s, string(cmd.args[2])) }),
+		"sentinel|replicas":  ofMaster(handleNoReplicas),
+		"sentinel|slaves":    ofMaster(handleNoReplicas),
+		"sentinel|sentinels": ofMaster(handleSentinels),
+		"sentinel|ckquorum":  ofMaster(handleCheckQuorum),
 		"sentinel|myid":      handleMyID,
 	}
 	for name, h := range handlers {
@@ -57,16 +58,18 @@ func sentinelHandlers() map[string]handler {
 	return handlers
 }
 
-// ofMaster returns a handler for a subcommand about one name.
-func ofMaster(answer func(s *frontEnd, name string)) handler {
+// ofMaster refuses a subcommand unless its argument is one of sentinel-names.
+func ofMaster(h handler) handler {
 	return func(s *frontEnd, cmd call) {
-		if name := string(cmd.args[2]); slices.Contains(s.service.sentinelNames(), name) {
-			answer(s, name)
-		} else {
+		if !slices.Contains(s.service.sentinelNames(), string(cmd.args[2])) {
 			s.out.Error(errNoMaster)
+			return
 		}
+		h(s, cmd)
 	}
 }
+
+func handleNoReplicas(s *frontEnd, _ call) { s.out.Array(0) }
 
 // sentinelNames returns the names under which clients find this server.
 func (s *Service) sentinelNames() []string {
@@ -109,8 +112,8 @@ func (s *Service) publishSwitch(from, to string) {
 	oldHost, oldPort := request.SplitAddress(from)
 	host, port := request.SplitAddress(to)
 	for _, name := range s.sentinelNames() {
-		s.Hub.Publish(pubsub.Channel, []byte(switchChannel),
-			[]byte(strings.Join([]string{name, oldHost, oldPort, host, port}, " ")), 0)
+		message := fmt.Appendf(nil, "%s %s %s %s %s", name, oldHost, oldPort, host, port)
+		s.Hub.Publish(pubsub.Channel, []byte(switchChannel), message, 0)
 	}
 }
 
@@ -146,7 +149,7 @@ func sentinels(s *frontEnd) (others []wire.TopologyNode) {
 	return others
 }
 
-func writeSentinels(s *frontEnd) {
+func handleSentinels(s *frontEnd, _ call) {
 	others := sentinels(s)
 	s.out.Array(len(others))
 	for _, n := range others {
@@ -163,8 +166,8 @@ func writeSentinels(s *frontEnd) {
 	}
 }
 
-// checkQuorum tells whether a majority of the nodes is up.
-func checkQuorum(s *frontEnd) {
+// handleCheckQuorum reports whether a majority of the nodes is up.
+func handleCheckQuorum(s *frontEnd, _ call) {
 	others := sentinels(s)
 	usable := 1
 	for _, n := range others {
@@ -175,17 +178,12 @@ func checkQuorum(s *frontEnd) {
 			"%d usable Sentinels. Not enough available Sentinels to reach the specified quorum for this master", usable)
 		return
 	}
-	s.out.Simple("OK " + strconv.Itoa(usable) +
-		" usable Sentinels. Quorum and failover authorization can be reached")
+	s.out.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable))
 }
 
 // handleFailover transfers the leadership of the first partition to another node, and replies when that node
 // leads. AnnounceMaster then tells the clients.
 func handleFailover(s *frontEnd, cmd call) {
-	if !slices.Contains(s.service.sentinelNames(), string(cmd.args[2])) {
-		s.out.Error(errNoMaster)
-		return
-	}
 	t, _ := s.shared.Local.Topology()
 	if len(t.Nodes) < 2 {
 		s.out.Error(errNoReplica)
@@ -193,7 +191,7 @@ func handleFailover(s *frontEnd, cmd call) {
 	}
 	admin := s.shared.Local.Admin
 	first := t.Partitions[0]
-	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
+	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
 		var err error = errNoReplica
 		for _, replica := range first.Replicas {
 			if replica == first.Leader || t.Nodes[replica].State == wire.StateDown {
@@ -202,9 +200,9 @@ func handleFailover(s *frontEnd, cmd call) {
 			transfer := wire.AdminRequest{Op: wire.AdminTransfer, Node: t.Nodes[replica].ID, Partition: new(0)}
 			if _, err = admin.Execute(ctx, transfer.Append(nil)); err == nil {
 				w.OK()
-				return
+				return nil
 			}
 		}
-		request.WriteError(w, err)
+		return err
 	}, nil)
 }

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -18,12 +17,9 @@ func (s *Service) lastSaveUnix() int64 {
 }
 
 func handleSave(s *frontEnd, cmd call) {
-	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
-		if err := s.shared.Local.Snapshots.Write(ctx); err != nil {
-			request.WriteError(w, err)
-			return
-		}
+	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
 		w.OK()
+		return s.shared.Local.Snapshots.Write(ctx)
 	}, nil)
 }
 
@@ -36,32 +32,30 @@ func handleRewrite(s *frontEnd, _ call) {
 	s.out.Simple("Background append only file rewriting started")
 }
 
+// handleBGSave executes BGSAVE [SCHEDULE | CANCEL].
 func handleBGSave(s *frontEnd, cmd call) {
-	if len(cmd.args) == 2 && resp.EqualFold(cmd.args[1], "cancel") {
-		if s.shared.Local.Snapshots.Cancel() {
-			s.out.Simple("Background saving cancelled")
-		} else {
-			s.out.Errf("Background saving is currently not in progress or scheduled")
-		}
-		return
-	}
-	if len(cmd.args) > 2 || (len(cmd.args) == 2 && !strings.EqualFold(string(cmd.args[1]), "schedule")) {
+	snapshots := s.shared.Local.Snapshots
+	hasOption := func(name string) bool { return len(cmd.args) == 2 && resp.EqualFold(cmd.args[1], name) }
+	switch {
+	case hasOption("cancel") && snapshots.Cancel():
+		s.out.Simple("Background saving cancelled")
+	case hasOption("cancel"):
+		s.out.Errf("Background saving is currently not in progress or scheduled")
+	case len(cmd.args) > 1 && !hasOption("schedule"):
 		s.out.Error(request.ErrSyntax)
-		return
-	}
-	if s.shared.Local.Snapshots.Status().Running && len(cmd.args) == 1 {
+	case len(cmd.args) == 1 && snapshots.Status().Running:
 		s.out.Errf("Background save already in progress")
-		return
+	default:
+		if _, err := snapshots.Start(); err != nil {
+			request.WriteError(s.out, err)
+			return
+		}
+		s.out.Simple("Background saving started")
 	}
-	if _, err := s.shared.Local.Snapshots.Start(); err != nil {
-		request.WriteError(s.out, err)
-		return
-	}
-	s.out.Simple("Background saving started")
 }
 
 // uptime returns how long the server has been running.
-func (s *Service) uptime() time.Duration { return s.Options.Clock().Sub(s.Counters.StartedAt) }
+func (s *Service) uptime() time.Duration { return s.Clock().Sub(s.Counters.StartedAt) }
 
 // writeTime answers TIME.
 func writeTime(w *resp.Writer, now time.Time) {

@@ -18,7 +18,7 @@ import (
 type Service struct {
 	*session.Shared
 
-	commands   handlers
+	handlers   []handler // by Spec.ID
 	answers    []answer
 	broadcasts map[string]*broadcastCommand
 	routers    routerRegistry
@@ -38,10 +38,10 @@ type Service struct {
 
 // NewService panics if a command of the table has no handler.
 func NewService(shared *session.Shared) *Service {
-	s := &Service{Shared: shared, answers: newAnswers(shared.Table), broadcasts: broadcastCommands()}
+	s := &Service{Shared: shared, answers: newAnswers(shared.Commands), broadcasts: broadcastCommands()}
 	s.sender.service = s
 	s.routers.byName = map[string]*polling{}
-	s.commands = newHandlers(shared.Table, s.answers, shared.HasNode())
+	s.handlers = newHandlers(shared.Commands, s.answers, shared.HasNode())
 	s.Hooks.timeEach(shared.Live.Current().MeasuresEach())
 	return s
 }

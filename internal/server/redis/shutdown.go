@@ -29,14 +29,14 @@ func handleShutdown(s *frontEnd, cmd call) {
 		s.out.Error(err)
 		return
 	}
-	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) {
+	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
 		if options["save"] {
 			if err := s.shared.Local.Snapshots.Write(ctx); err != nil && !options["force"] {
-				request.WriteError(w, err)
-				return
+				return err
 			}
 		}
-		s.shared.Options.Shutdown()
+		s.shared.Shutdown()
+		return nil
 	}, func() { s.conn.Fail(metrics.ClosedShutdown, nil) })
 }
 
@@ -49,7 +49,7 @@ func (s *Service) refuseShutdown(options map[string]bool) *resp.Error {
 		return resp.Err("No shutdown in progress.")
 	case options["failover"] && !s.HasProxy():
 		return resp.Err("SHUTDOWN FAILOVER is only supported in cluster mode.")
-	case s.Options.Shutdown == nil:
+	case s.Shutdown == nil:
 		return resp.Err("this server is part of another program: only that program can stop it")
 	case options["safe"] && !options["force"]:
 		t, _ := s.Local.Topology()

@@ -72,7 +72,7 @@ func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 		s.tracked.UsedUnknown()
 	}
 	start := len(s.out.Buf)
-	alone := s.conn.Queue.Head == nil
+	alone := !s.hasPending()
 	s.serveNow(spec, args)
 	if !s.conn.Postponed && !s.transaction.open && spec.FullName() != "client|caching" {
 		tracker.ForgetChoice()

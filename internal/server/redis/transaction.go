@@ -65,6 +65,14 @@ var (
 	errTooManyWatched      = resp.Errf("too many watched keys: a connection may have %d", maxWatchedKeys)
 )
 
+// memoryOf returns the memory of a copy of arguments, in bytes.
+func memoryOf(args [][]byte) (size int) {
+	for _, arg := range args {
+		size += len(arg) + argOverhead
+	}
+	return size
+}
+
 // reset ends the transaction. The watched keys are forgotten with it.
 func (t *transaction) reset() { *t = transaction{} }
 
@@ -141,10 +149,7 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 	} else if err := s.admitQueued(spec, args); err != nil {
 		return err
 	}
-	size := 0
-	for _, arg := range args {
-		size += len(arg) + argOverhead
-	}
+	size := memoryOf(args)
 	switch {
 	case request.IsSearch(spec):
 		return request.ErrSearchInMulti
@@ -250,7 +255,7 @@ func handleExec(s *frontEnd, cmd call) {
 	if err == nil {
 		err = s.conn.Admit(r, false) // rights, memory and leader may have changed since the commands were queued
 	}
-	if err != nil && s.conn.Queue.Head != nil { // the error comes after the earlier replies
+	if err != nil && s.hasPending() { // the error comes after the earlier replies
 		s.retrySoon(cmd.args)
 		return
 	}
@@ -336,7 +341,7 @@ func refuseExec(s *frontEnd, err error) {
 func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 	reply := s.out.Buf[start:]
 	if len(t.watched) > 0 && redirects(request.ErrorCode(reply)) {
-		s.out.Buf = s.out.Buf[:start]
+		s.out.Truncate(start)
 		s.out.NullArray()
 		reply = s.out.Buf[start:]
 	}
@@ -348,14 +353,14 @@ func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 		s.selectDatabase(t.database)
 		return
 	}
-	s.out.Buf = s.out.Buf[:start]
+	s.out.Truncate(start)
 	s.out.Array(len(t.queue))
 	for i, c := range t.queue {
 		switch {
 		case here[i]:
 			executeInExec(s, c)
 		case len(replies) > 0:
-			s.out.Buf = append(s.out.Buf, replies[0]...)
+			s.out.Raw(replies[0])
 			replies = replies[1:]
 		}
 	}
@@ -366,7 +371,7 @@ func executeInExec(s *frontEnd, c request.Command) {
 	start := len(s.out.Buf)
 	s.conn.Login.Audit(c.Spec, c.Args)
 	s.withinExec = true
-	s.service.commands.serve(s, c.Spec, c.Args)
+	s.service.handlers[c.Spec.ID](s, call{c.Spec, c.Args})
 	s.withinExec = false
 	s.conn.Meter.Counts.Commands[c.Spec.ID].Observe(0, request.CountError(s.out.Buf[start:]) > 0)
 }

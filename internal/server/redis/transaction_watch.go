@@ -28,10 +28,7 @@ func redirects(code string) bool {
 // handleWatch asks the backend for the versions of keys.
 func handleWatch(s *frontEnd, cmd call) {
 	t := &s.transaction
-	size := 0
-	for _, key := range cmd.args[1:] {
-		size += len(key) + argOverhead
-	}
+	size := memoryOf(cmd.args[1:])
 	switch {
 	case t.open:
 		s.out.Error(errWatchInMulti)
@@ -48,10 +45,13 @@ func handleWatch(s *frontEnd, cmd call) {
 	r.User = nil // the user may run WATCH, but perhaps not the command that it needs
 	r.AtLeader = true
 	r.Commands = []request.Command{{
-		Spec: s.shared.Table.Find("vega|version"),
+		Spec: s.shared.Commands.Find("vega|version"),
 		Args: append(resp.Args("vega", "version"), keys...),
 	}}
-	if err := admitWatch(s, r, cmd.spec, cmd.args); err != nil {
+	if err := s.conn.Admit(r, false); err != nil {
+		if s.nearWatchedKeys(cmd.spec, cmd.args) && s.losesWatch(request.RESPError(err).Code) {
+			err = errWatchLost
+		}
 		request.WriteError(s.out, err)
 		return
 	}
@@ -63,15 +63,6 @@ func handleWatch(s *frontEnd, cmd call) {
 	if s.conn.Queue.Tail != nil && !s.conn.Postponed {
 		s.stopUntil(s.conn.Queue.Tail, nil)
 	}
-}
-
-// admitWatch admits the request for the versions.
-func admitWatch(s *frontEnd, r *request.Request, spec *command.Spec, args [][]byte) error {
-	err := s.conn.Admit(r, false)
-	if err != nil && s.nearWatchedKeys(spec, args) && s.losesWatch(request.RESPError(err).Code) {
-		return errWatchLost
-	}
-	return err
 }
 
 // finishWatch takes the versions from the backend's reply, which begins at start in the output.
@@ -93,7 +84,7 @@ func finishWatch(s *frontEnd, keys [][]byte, size int, slots *ring.Table, start 
 		}
 	}
 	t.bytes += size
-	s.out.Buf = s.out.Buf[:start]
+	s.out.Truncate(start)
 	s.out.OK()
 }
 
@@ -139,7 +130,7 @@ func (s *frontEnd) losesWatch(code string) bool {
 // replaceRedirection replaces a reply for which losesWatch is true. It begins at start in the output.
 func (s *frontEnd) replaceRedirection(start int) {
 	if s.losesWatch(request.ErrorCode(s.out.Buf[start:])) {
-		s.out.Buf = s.out.Buf[:start]
+		s.out.Truncate(start)
 		s.out.Error(errWatchLost)
 	}
 }

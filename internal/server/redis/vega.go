@@ -37,23 +37,26 @@ func (s *frontEnd) readLevel() readLevel {
 }
 
 func handleVegaInfo(s *frontEnd, _ call) {
-	t, _ := s.shared.Local.Topology()
-	st := s.shared.Local.Stats().Node
-	nodeID, clusterID := s.shared.Identity()
+	shared := s.shared
+	t, _ := shared.Local.Topology()
+	st := shared.Local.Stats().Node
+	nodeID, clusterID := shared.Identity()
 	var b infoText
-	b.Field("vegadb_version", s.shared.Options.Version)
-	b.Field("vegadb_role", s.service.role())
-	b.Field("node_id", nodeID)
-	b.Field("cluster_id", clusterID)
-	b.Flag("clustered", s.shared.Local.Clustered())
-	b.Field("epoch", t.Epoch)
-	b.Field("nodes", len(t.Nodes))
-	b.Field("partitions", s.shared.PartitionCount())
-	b.Field("partitions_led", st.Led)
-	b.Field("partitions_held", st.Replicated)
-	b.Field("durability", s.shared.Local.DurabilityName())
-	b.Field("consistency", s.readLevel().String())
-	b.Flag("reads_from_replicas", s.fromReplicas)
+	b.Add(
+		"vegadb_version", shared.Version,
+		"vegadb_role", s.service.role(),
+		"node_id", nodeID,
+		"cluster_id", clusterID,
+		"clustered", shared.Local.Clustered(),
+		"epoch", t.Epoch,
+		"nodes", len(t.Nodes),
+		"partitions", shared.PartitionCount(),
+		"partitions_led", st.Led,
+		"partitions_held", st.Replicated,
+		"durability", shared.Local.DurabilityName(),
+		"consistency", s.readLevel(),
+		"reads_from_replicas", s.fromReplicas,
+	)
 	if s.conn.UsesProxy() {
 		infoForwarding(infoView{Service: s.service}, &b)
 	}
@@ -85,11 +88,7 @@ func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 			"unknown level '%.50s': linearizable, lease, session, bounded <ms>, local or default", args[2])
 	}
 	r.Level = level
-	want := 3
-	if level == wire.Bounded {
-		want = 4
-	}
-	if len(args) != want {
+	if len(args) != 3+boolToInt(level == wire.Bounded) { // only bounded has an argument
 		return r, request.ErrSyntax
 	}
 	if level == wire.Bounded {
@@ -108,7 +107,7 @@ func handleVegaTrace(s *frontEnd, cmd call) {
 	if len(cmd.args) == 3 {
 		var err error
 		if parent, err = otlp.ParseParent(string(cmd.args[2])); err != nil {
-			s.out.Error(resp.Err(err.Error()))
+			s.out.Errf("%v", err)
 			return
 		}
 	}

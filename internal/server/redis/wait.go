@@ -113,24 +113,25 @@ func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 	s.copyWait.Store(w)
 	s.signalMissedEvents()
 	s.shared.BlockedClients.Add(1)
-	reply := s.async(cmd.spec, func(_ context.Context, out *resp.Writer) {
+	reply := s.async(cmd.spec, func(_ context.Context, out *resp.Writer) error {
 		err := s.service.pollCopies(ctx, w)
 		cancel()
 		s.copyWait.Store(nil)
 		s.shared.BlockedClients.Add(-1)
 		switch {
 		case w.interruptedBy(eventUnblocked):
-			out.Error(errUnblocked)
+			return errUnblocked
 		case w.interruptedBy(eventStopped):
-			out.Error(errStopsBlocking)
+			return errStopsBlocking
 		case w.interruptedBy(eventHungUp): // as in Redis, there is no reply, and later input is not executed
 		case err != nil:
-			out.Errf("%v", err)
+			return resp.Err(err.Error())
 		case w.sync:
 			out.List(w.got.leader, w.got.replicas)
 		default:
 			out.Int(w.got.replicas)
 		}
+		return nil
 	}, func() { s.conn.Closing = s.conn.Closing || w.interruptedBy(eventHungUp) })
 	reply.SlowOnPurpose = true
 }
@@ -155,7 +156,7 @@ func (s *Service) pollCopies(ctx context.Context, w *copyWait) error {
 			return nil
 		}
 		if w.timeout == 0 && limit == wire.ConfirmTimeout && s.HasProxy() {
-			if err := s.Options.Cluster.Version().Check("counting these copies", clusterversion.V2); err != nil {
+			if err := s.Cluster.Version().Check("counting these copies", clusterversion.V2); err != nil {
 				return err
 			}
 		}
@@ -170,7 +171,7 @@ func (s *Service) askAllNodes(ctx context.Context, body []byte) [][]byte {
 		reply, _ := s.Local.Admin.Execute(ctx, body)
 		return [][]byte{reply}
 	}
-	replies, _ := s.Options.Cluster.ForwardToAll(ctx, &wire.Request{Op: wire.OpAdmin, Body: body})
+	replies, _ := s.Cluster.ForwardToAll(ctx, &wire.Request{Op: wire.OpAdmin, Body: body})
 	return replies
 }
 

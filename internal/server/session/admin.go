@@ -17,7 +17,7 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 		return nil, err
 	}
 	if !s.HasNode() {
-		return s.Options.Cluster.Admin(ctx, r)
+		return s.Cluster.Admin(ctx, r)
 	}
 	if !s.Local.Ready() { // the console calls Admin without a session
 		return nil, ErrNativeLoading
@@ -25,7 +25,7 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 	if r.Op != wire.AdminUsers {
 		return s.Local.Admin.Execute(ctx, body)
 	}
-	reply, err := adminUsers(ctx, s.Options.UserManager, by, &r)
+	reply, err := adminUsers(ctx, s.UserManager, by, &r)
 	if _, hasStatus := errors.AsType[*wire.Error](err); err != nil && !hasStatus {
 		err = wire.NewError(wire.InvalidArgument, err.Error())
 	}

@@ -36,6 +36,7 @@ func (l *Login) AuditOperation(name, subject string) {
 // safe for concurrent use.
 func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 	s := l.session
+	shared := s.Shared
 	attrs := []any{"command", name}
 	if subject != "" {
 		subject = shortened(subject)
@@ -57,15 +58,15 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 		remote = shortened(claimed.Address) + ", via " + user + " at " + remote
 		user = shortened(claimed.User)
 	}
-	s.Shared.Logger.Info(auditMessage, attrs...)
+	shared.Logger.Info(auditMessage, attrs...)
 	switch name := strings.ToUpper(strings.TrimPrefix(name, "native.")); name {
 	case "FLUSHALL", "FLUSHDB", "SWAPDB", "FLUSH":
-		if s.Shared.HasNode() {
-			s.Shared.Local.Admin.NoteFlush(name, shortened(user), remote)
+		if shared.HasNode() {
+			shared.Local.Admin.NoteFlush(name, shortened(user), remote)
 		}
 	}
-	s.Shared.Audited.Add(metrics.Event{
-		At: s.Shared.NowMs(), Kind: "command", Text: name, Subject: subject, User: user, Remote: remote,
+	shared.Audited.Add(metrics.Event{
+		At: shared.NowMs(), Kind: "command", Text: name, Subject: subject, User: user, Remote: remote,
 	})
 }
 

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -19,6 +20,12 @@ import (
 // (backpressure), which keeps the other half for requests that cannot be divided.
 func (s *Shared) LowOnBuffers() bool { return s.Buffers.Used() > s.Buffers.Limit()/2 }
 
+// wouldBeLow reports whether LowOnBuffers would be true with n more bytes in use.
+func (s *Shared) wouldBeLow(n int) bool { return s.Buffers.Used()+int64(n) > s.Buffers.Limit()/2 }
+
+// excess returns by how many bytes buffer-limit is exceeded. It is negative while there is room.
+func (s *Shared) excess() int64 { return s.Buffers.Used() - s.Buffers.Limit() }
+
 // trimPool lets the idle buffers of the pool have a quarter of buffer-limit, as long as requests use at most half
 // of it. So both together stay within the limit.
 func (s *Shared) trimPool() {
@@ -32,7 +39,7 @@ func (s *Shared) trimPool() {
 // TakeBuffers charges n bytes to an account. If the budget is used up, it ends a connection or script
 // that holds much more than this account would. Otherwise one client could keep the whole budget.
 func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
-	if s.Buffers.Used()+int64(n) > s.Buffers.Limit()/2 {
+	if s.wouldBeLow(n) {
 		buffers.Trim(0)
 	}
 	if account.Take(n) {
@@ -99,12 +106,13 @@ func (s *Session) evict() {
 		return
 	}
 	time.AfterFunc(evictTime, s.Link.Disconnect)
-	s.Link.Deliver(&PendingReply{s: s, signal: func() {
+	closeWithError := s.NewSignal(func() {
 		if !s.Closing && !s.Closed() {
 			s.Closing = true
 			s.dropInput(request.ErrEvicted)
 		}
-	}})
+	})
+	closeWithError.Deliver()
 }
 
 // The memory of a connection without requests, in bytes. Both include freeBytes.
@@ -125,18 +133,15 @@ func (s *Shared) connectionsWithin(limit int64) int {
 // the client port.
 func (s *Shared) UseDriver(driver netloop.Driver) {
 	s.connectionBytes = loopConnectionBytes
-	if _, streams := driver.(*netloop.Streams); streams || s.Options.TLS != nil {
+	if _, streams := driver.(*netloop.Streams); streams || s.TLS != nil {
 		s.connectionBytes = streamConnectionBytes
 	}
 }
 
 // MaxConnections returns the maximum number of client connections.
 func (s *Shared) MaxConnections(c *config.Server) int {
-	most := min(c.MaxConnections, s.connectionsWithin(c.BufferLimit))
-	if s.Descriptors.Clients == 0 {
-		return most
-	}
-	return min(most, s.Descriptors.Clients)
+	byDescriptors := cmp.Or(s.Descriptors.Clients, c.MaxConnections) // 0: the limit on open files is unknown
+	return min(c.MaxConnections, s.connectionsWithin(c.BufferLimit), byDescriptors)
 }
 
 // CheckConnections logs a warning if the process cannot have max-connections connections.

@@ -23,14 +23,24 @@ type ClientInfo struct {
 
 // ClientActivity is what changes with requests.
 type ClientActivity struct {
-	Command     atomic.Int64 // ID of the last command's spec, and 1; 0: none
-	Calls       atomic.Int64 // commands executed
-	In, Out     atomic.Int64 // bytes received and sent
-	Unread      atomic.Int64 // bytes of an incomplete command or of commands that wait
-	Unsent      atomic.Int64 // bytes
-	Queued      atomic.Int64 // commands in an open transaction; -1: none is open
-	Watched     atomic.Int64 // keys
-	Transaction atomic.Int64 // bytes that the two take
+	Command     Gauge // ID of the last command's spec, and 1; 0: none
+	Calls       Gauge // commands executed
+	In, Out     Gauge // bytes received and sent
+	Unread      Gauge // bytes of an incomplete command or of commands that wait
+	Unsent      Gauge // bytes
+	Queued      Gauge // commands in an open transaction; -1: none is open
+	Watched     Gauge // keys
+	Transaction Gauge // bytes that the two take
+}
+
+// Gauge is a number that one goroutine writes and others read.
+type Gauge struct{ atomic.Int64 }
+
+// Set stores n if it differs from the current value. An atomic store costs much more than a load.
+func (g *Gauge) Set(n int64) {
+	if g.Load() != n {
+		g.Store(n)
+	}
 }
 
 // UnixPeer returns the remote address of all clients of the Unix socket.
@@ -55,7 +65,8 @@ func (s *Session) fromRouter() bool {
 	}
 	user := s.Login.LoadUser()
 	atLogin := s.Status.HelloUser.Load()
-	return user.MayAdmin() && user.CanLogIn() && (atLogin == nil || user.HasSameLogin(atLogin))
+	isAdmin := user.MayAdmin() && user.CanLogIn()
+	return isAdmin && (atLogin == nil || user.HasSameLogin(atLogin))
 }
 
 // PublishInfo replaces what CLIENT LIST says about the connection. It fills in User and RESP.

@@ -1,5 +1,7 @@
 package session
 
+import "slices"
+
 // Gate holds replies back until the log is safe up to the position that they depend on: durable
 // with fsync always (node.Safe). The data changes as soon as a write arrives, so a reply to a
 // write, and a reply to a read that has seen it, must not be sent earlier.
@@ -110,9 +112,7 @@ func (g *Gate) release(safe func(pos uint64) bool) []byte {
 	}
 	out := g.Delayed[0].buf
 	g.bytes -= len(out)
-	copy(g.Delayed, g.Delayed[1:])
-	g.Delayed[len(g.Delayed)-1] = delayedReplies{}
-	g.Delayed = g.Delayed[:len(g.Delayed)-1]
+	g.Delayed = slices.Delete(g.Delayed, 0, 1)
 	if len(g.Delayed) == 0 && cap(g.Delayed) > keepDelayed {
 		g.Delayed = nil
 	}

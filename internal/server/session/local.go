@@ -9,9 +9,7 @@ import (
 // their requests, and it refuses the commands that need a node (nodeCommands).
 func (s *Shared) AttachNode() {
 	if !s.HasNode() {
-		var id [16]byte
-		rand.Read(id[:]) // never fails: see its documentation
-		s.routerID = hex.EncodeToString(id[:])
+		s.routerID = RandomHex(32)
 		return
 	}
 	s.Slots = s.Local.State.Slots()
@@ -30,7 +28,7 @@ func (s *Shared) Identity() (nodeID, clusterID string) {
 // NowMs returns the node's time in unix ms. It is used for expiry, timestamps and limits.
 func (s *Shared) NowMs() int64 {
 	if !s.HasNode() {
-		return s.Options.Clock().UnixMilli()
+		return s.Clock().UnixMilli()
 	}
 	return s.Local.State.Now()
 }
@@ -48,13 +46,20 @@ func (s *Shared) HasNode() bool { return s.Local.Exists() }
 
 // HasProxy reports whether other processes may have data or subscribers: this is a router, or a node with a peer
 // address.
-func (s *Shared) HasProxy() bool { return s.Options.Cluster != nil }
+func (s *Shared) HasProxy() bool { return s.Cluster != nil }
 
 // IsStandby reports whether the cluster refuses the writes of clients. A router learns that within a second.
 func (s *Shared) IsStandby() bool {
 	if s.HasNode() {
 		return s.Local.State.IsStandby()
 	}
-	view := s.Options.Cluster.View()
+	view := s.Cluster.View()
 	return view != nil && view.Standby
+}
+
+// RandomHex returns n hexadecimal digits from a cryptographically secure source.
+func RandomHex(n int) string {
+	random := make([]byte, (n+1)/2)
+	rand.Read(random) // never fails: see its documentation
+	return hex.EncodeToString(random)[:n]
 }

@@ -120,7 +120,7 @@ func (s *Shared) noteLockout(addr netip.Addr, report bool) {
 // UnlessRemoved returns err, except that a removed node does not answer auth.ErrLoading: it will never get the
 // users. Both protocols call it before they send that error.
 func (s *Shared) UnlessRemoved(err error) error {
-	if removal := s.Options.Removal; err == auth.ErrLoading && removal != nil {
+	if removal := s.Removal; err == auth.ErrLoading && removal != nil {
 		return cmp.Or(removal(), err)
 	}
 	return err

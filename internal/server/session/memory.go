@@ -75,7 +75,9 @@ func (m *Memory) Recount() {
 		return
 	}
 	need = roundToStep(max(need, 0))
-	if need > m.Charged || need < m.Charged-chargeStep || (need == 0 && m.Charged > 0) {
+	// One spare step stays charged, so that a connection near a boundary does not change the account each time.
+	overcharged := need < m.Charged-chargeStep || (need == 0 && m.Charged > 0)
+	if need > m.Charged || overcharged {
 		m.session.Account.Add(need - m.Charged)
 		m.Charged = need
 	}
@@ -86,6 +88,3 @@ func (w *PendingReply) Charge(n int) {
 	w.cost += n
 	w.s.Memory.waiting += n
 }
-
-// release returns the request's memory to the budget.
-func (w *PendingReply) release() { w.Charge(-w.cost) }

@@ -68,9 +68,7 @@ func (m *UnreadMessages) Wrote(n int) {
 // after each attempt to send.
 func (s *Session) recordUnsent(size int) {
 	n := int64(size)
-	if unsent := &s.Status.Activity.Unsent; unsent.Load() != n {
-		unsent.Store(n)
-	}
+	s.Status.Activity.Unsent.Set(n)
 	if written := &s.Messages.written; written.Load() > n {
 		written.Store(n)
 	}

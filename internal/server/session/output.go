@@ -30,14 +30,13 @@ func (s *Session) ChargeOutput(held *int, now int) {
 // exceedsBuffers reports whether buffer-limit is exceeded, and this connection has to give way: it
 // holds much, and evicting a larger one does not help. It is safe for concurrent use.
 func (s *Session) exceedsBuffers() bool {
-	limit := s.Shared.Buffers.Limit()
 	held := s.Account.Held()
-	excess := s.Shared.Buffers.Used() - limit
+	excess := s.Shared.excess()
 	if excess <= 0 || held <= budget.Small {
 		return false
 	}
 	// Evicted memory is freed later, so the excess needs a limit of its own.
-	return !s.Shared.evictAbove(held, excess) || excess > limit/8
+	return !s.Shared.evictAbove(held, excess) || excess > s.Shared.Buffers.Limit()/8
 }
 
 // CheckOutput closes a connection if its client leaves too much output unread. held is the size of unsent
@@ -106,7 +105,7 @@ func (s *Shared) pausesOutput(bytes int) bool { return bytes >= PauseOutput || s
 // limitNewOutput ends the connection if its latest replies have exceeded buffer-limit. The reply to
 // a write cannot be refused, and an event loop serves many connections before it sends anything.
 func (s *Session) limitNewOutput() {
-	if len(s.Out.Buf) > budget.Small && s.Shared.Buffers.Used() > s.Shared.Buffers.Limit() {
+	if len(s.Out.Buf) > budget.Small && s.Shared.excess() > 0 {
 		s.limitOutput(0)
 	}
 	if s.abrupt {

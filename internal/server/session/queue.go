@@ -154,11 +154,12 @@ func (s *Session) endPending(w *PendingReply) {
 	s.Switched = s.Switched && q.Open > 0
 	s.Shared.InFlight.Add(-1)
 	s.ChargeOutput(&w.Reply.Charged, 0)
-	w.release()
+	w.Charge(-w.cost)
 	if cap(w.Buf.Buf) > request.SmallReplyBytes {
 		w.Buf.Buf = nil // nobody pays for it any more, and its request may still refer to w
 	}
-	if q.freeCount >= maxFreeReplies || (q.freeCount >= fewFreeReplies && s.Shared.LowOnBuffers()) {
+	hasEnough := q.freeCount >= maxFreeReplies || (q.freeCount >= fewFreeReplies && s.Shared.LowOnBuffers())
+	if hasEnough {
 		return
 	}
 	// These may refer to the arguments of a job or a transaction.
@@ -191,7 +192,8 @@ func (s *Session) receive(w *PendingReply) {
 		return
 	}
 	reply := &w.Reply
-	if reply.Step != nil && (!reply.InOrder || w.Detached) && !reply.Step.Resume(reply, s.Now) {
+	runsNow := !reply.InOrder || w.Detached // otherwise Drain runs the step, at the front of the queue
+	if reply.Step != nil && runsNow && !reply.Step.Resume(reply, s.Now) {
 		return
 	}
 	s.MarkDone(w)
@@ -291,7 +293,7 @@ func (s *Session) emit(w *PendingReply, start int) {
 		if len(s.Out.Buf) == 0 && len(w.Buf.Buf) > maxCopiedReply {
 			s.Out.Buf, w.Buf.Buf = w.Buf.Buf, nil
 		}
-		s.Out.Buf = append(s.Out.Buf, w.Buf.Buf...)
+		s.Out.Raw(w.Buf.Buf)
 		failed = s.FrontEnd.FinishReply(w, start)
 	}
 	if w.Counts != nil {
@@ -321,9 +323,7 @@ func (m *Meter) countPending(w *PendingReply, failed bool) {
 func (s *Session) CanResume() bool {
 	switch {
 	case s.Queue.stalled:
-	case !s.Paused, s.Closing, s.Barrier, s.Backend.Full():
-		return false
-	case s.FrontEnd.MustWait():
+	case !s.Paused, s.Closing, s.Barrier, s.Backend.Full(), s.FrontEnd.MustWait():
 		return false
 	}
 	return !s.outputFull()

@@ -19,26 +19,17 @@ const TrimAfter = 3 * time.Second
 // are dropped.
 const refusedTimeout = 5 * time.Second
 
-// recordRefusal counts a refused connection. It logs at most one line per second, so that an attacker cannot
-// fill the disk.
-func (s *Shared) recordRefusal(remote netip.AddrPort, reason metrics.CloseReason) {
+// refuse counts and logs a refused connection, and returns the reply for it. Its protocol is still unknown, so it
+// gets a RESP error, which people can read too. The Go client knows these texts.
+func (s *Shared) refuse(remote netip.AddrPort, reason metrics.CloseReason) []byte {
 	count := s.Counters.Closed[reason].Add(1)
-	if !s.Sessions.WorthLogging(s.NowMs()) {
-		return
+	if _, ok := s.refusalLog.MayLog(s.NowMs()); ok {
+		s.Logger.Warn("connections refused", "reason", reason.String(), "remote", remote, "refused_so_far", count)
 	}
-	s.Logger.Warn("connections refused", "reason", reason.String(), "remote", remote, "refused_so_far", count)
-}
-
-// refusal returns the reply to a refused connection. Its protocol is still unknown, so it gets a RESP
-// error, which people can read too. The Go client knows these texts.
-func (s *Shared) refusal(reason metrics.CloseReason) []byte {
-	switch reason {
-	case metrics.ClosedTooMany, metrics.ClosedTooManyFromAddress:
-		return []byte(tooManyClients)
-	case metrics.ClosedShutdown:
+	if reason == metrics.ClosedShutdown {
 		return []byte("-ERR the server is shutting down\r\n")
 	}
-	return nil
+	return []byte("-ERR max number of clients reached\r\n")
 }
 
 // recordClose counts and logs a connection that the server closes.
@@ -73,12 +64,14 @@ func (s *Shared) RunReaper() {
 	}
 }
 
+// ReapAll calls Reap for all connections.
 func (s *Shared) ReapAll(now int64) {
 	for _, ses := range s.Sessions.Open() {
 		s.Reap(ses, now)
 	}
 }
 
+// Reap closes a connection that has exceeded a timeout, or frees its buffers if it is idle. now is in unix ms.
 func (s *Shared) Reap(ses *Session, now int64) {
 	c := s.Live.Current()
 	over := func(since int64, limit time.Duration) bool {
@@ -118,7 +111,3 @@ func (s *Shared) Disconnect(ses *Session, reason metrics.CloseReason, why string
 	s.recordClose(ses, reason, errors.New(why))
 	go ses.Link.Disconnect() // it may lock the session, and so may the caller: PUBLISH to a channel of its own
 }
-
-// tooManyClients is the reply to a connection above the limit. Its protocol is still unknown, so it
-// gets the RESP error, which people can read too.
-const tooManyClients = "-ERR max number of clients reached\r\n"

@@ -55,7 +55,8 @@ func checkSlots(r *request.Request) error {
 
 // trackLedKeys prepares a request of a caching client that may read on other nodes.
 func (s *Session) trackLedKeys(r *request.Request) {
-	if s.Shared.HasProxy() && (s.Backend == s.Proxy || r.Form != request.Single || !r.Commands[0].Spec.OneKey()) {
+	readsOneLocalKey := s.Backend != s.Proxy && r.Form == request.Single && r.FirstSpec().OneKey()
+	if s.Shared.HasProxy() && !readsOneLocalKey {
 		r.Tracker = ledKeys{r.Tracker, s.Engine}
 	}
 }

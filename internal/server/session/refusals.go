@@ -62,8 +62,8 @@ func (l *Refusals) add(r Refusal, keep int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	at := slices.IndexFunc(l.all, func(old Refusal) bool {
-		return old.Reason == r.Reason && old.Context == r.Context && old.Object == r.Object &&
-			old.User == r.User && r.Latest-old.Latest <= joinedMs
+		same := old.Reason == r.Reason && old.Context == r.Context && old.Object == r.Object && old.User == r.User
+		return same && r.Latest-old.Latest <= joinedMs
 	})
 	r.ID = l.nextID
 	r.First = r.Latest

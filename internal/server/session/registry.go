@@ -5,52 +5,44 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// registry counts open connections and enforces the limits on them. C is the type of a connection. It is safe
-// for concurrent use.
-type registry[C comparable] struct {
+// registry counts open connections and enforces the limits on them. It is safe for concurrent use.
+type registry struct {
 	mu         sync.Mutex
-	closed     bool               // guarded by mu
-	open       map[C]struct{}     // guarded by mu
-	perAddress map[netip.Addr]int // guarded by mu
+	closed     bool                  // guarded by mu
+	open       map[*Session]struct{} // guarded by mu
+	perAddress map[netip.Addr]int    // guarded by mu
 
-	// refusalLogged is the time at which a refused connection was last logged, in unix ms.
-	refusalLogged atomic.Int64
 }
 
 // Admit adds a new connection, or returns why it is refused. It calls enter to create the connection while
 // the registry is locked.
-func (d *registry[C]) Admit(
-	from netip.Addr, most, mostPerAddress int, enter func() C,
-) (c C, refused metrics.CloseReason) {
+func (d *registry) Admit(
+	from netip.Addr, most, mostPerAddress int, enter func() *Session,
+) (*Session, metrics.CloseReason) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	clients := len(d.open) - d.perAddress[netip.Addr{}] // connections from nodes have no address
 	switch {
 	case d.closed:
-		return c, metrics.ClosedShutdown
+		return nil, metrics.ClosedShutdown
 	case most > 0 && clients >= most:
-		return c, metrics.ClosedTooMany
+		return nil, metrics.ClosedTooMany
 	case mostPerAddress > 0 && d.perAddress[from] >= mostPerAddress:
-		return c, metrics.ClosedTooManyFromAddress
+		return nil, metrics.ClosedTooManyFromAddress
 	}
-	if d.open == nil {
-		d.open = make(map[C]struct{})
-		d.perAddress = make(map[netip.Addr]int)
-	}
-	c = enter()
+	c := enter()
 	d.open[c] = struct{}{}
 	d.perAddress[from]++
 	return c, metrics.ClosedNot
 }
 
 // Leave removes a connection. It reports whether the connection was there.
-func (d *registry[C]) Leave(c C, from netip.Addr) bool {
+func (d *registry) Leave(c *Session) bool {
+	from := c.RemoteAddr.Addr()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, known := d.open[c]; !known {
@@ -65,29 +57,22 @@ func (d *registry[C]) Leave(c C, from netip.Addr) bool {
 }
 
 // Close lets the registry refuse all new connections.
-func (d *registry[C]) Close() {
+func (d *registry) Close() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.closed = true
 }
 
 // Closed reports whether Close was called.
-func (d *registry[C]) Closed() bool {
+func (d *registry) Closed() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.closed
 }
 
 // Open returns the open connections.
-func (d *registry[C]) Open() []C {
+func (d *registry) Open() []*Session {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Collect(maps.Keys(d.open))
-}
-
-// WorthLogging reports whether a refused connection must be logged now (unix ms). That is at most one per
-// second, so that an attacker cannot fill the disk.
-func (d *registry[C]) WorthLogging(now int64) bool {
-	last := d.refusalLogged.Load()
-	return now-last >= time.Second.Milliseconds() && d.refusalLogged.CompareAndSwap(last, now)
 }

@@ -9,63 +9,66 @@ import (
 
 var here, there = netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 
-func TestAccept_KeepsToItsLimits(t *testing.T) {
-	var d registry[int]
-	enter := func(from netip.Addr, id int, want metrics.CloseReason) {
+func newRegistry() *registry {
+	return &registry{open: map[*Session]struct{}{}, perAddress: map[netip.Addr]int{}}
+}
+
+func TestRegistry_EnforcesItsLimits(t *testing.T) {
+	d := newRegistry()
+	admit := func(from netip.Addr, want metrics.CloseReason) *Session {
 		t.Helper()
-		entered := false
-		c, refused := d.Admit(from, 3, 2, func() int { entered = true; return id })
-		if refused != want || entered != (want == metrics.ClosedNot) || (entered && c != id) {
-			t.Fatalf("connection %d from %s: %d, refused %q (made: %v), want %q", id, from, c, refused, entered, want)
+		ses := &Session{RemoteAddr: netip.AddrPortFrom(from, 1)}
+		created := false
+		got, refused := d.Admit(from, 3, 2, func() *Session { created = true; return ses })
+		if refused != want || created != (want == metrics.ClosedNot) || created != (got == ses) {
+			t.Fatalf("Admit(%s) = %p, %q (created: %v), want the reason %q", from, got, refused, created, want)
 		}
+		return ses
 	}
-	enter(here, 1, metrics.ClosedNot)
-	enter(here, 2, metrics.ClosedNot)
-	enter(here, 3, metrics.ClosedTooManyFromAddress)
-	enter(there, 4, metrics.ClosedNot)
-	enter(there, 5, metrics.ClosedTooMany)
+	first := admit(here, metrics.ClosedNot)
+	second := admit(here, metrics.ClosedNot)
+	refused := admit(here, metrics.ClosedTooManyFromAddress)
+	third := admit(there, metrics.ClosedNot)
+	admit(there, metrics.ClosedTooMany)
 	if n := len(d.Open()); n != 3 {
-		t.Fatalf("%d connections are in, want 3", n)
+		t.Fatalf("Open returned %d connections, want 3", n)
 	}
-	if !d.Leave(1, here) || d.Leave(1, here) || d.Leave(3, here) {
-		t.Fatal("who leaves is not counted once")
+	if !d.Leave(first) || d.Leave(first) || d.Leave(refused) {
+		t.Fatal("Leave must return true exactly once, and only for an admitted connection")
 	}
-	enter(here, 6, metrics.ClosedNot)
+	fourth := admit(here, metrics.ClosedNot)
 	if d.Closed() {
-		t.Fatal("the door is closed")
+		t.Fatal("Closed() = true before Close")
 	}
 	d.Close()
-	enter(there, 7, metrics.ClosedShutdown)
+	admit(there, metrics.ClosedShutdown)
 	if !d.Closed() {
-		t.Fatal("the door is open")
+		t.Fatal("Closed() = false after Close")
 	}
-	for _, left := range []struct {
-		c    int
-		from netip.Addr
-	}{{2, here}, {4, there}, {6, here}} {
-		if !d.Leave(left.c, left.from) {
-			t.Errorf("%d was not in", left.c)
+	for _, ses := range []*Session{second, third, fourth} {
+		if !d.Leave(ses) {
+			t.Errorf("Leave(%s) = false for an open connection", ses.RemoteAddr)
 		}
 	}
 	if len(d.perAddress) != 0 || len(d.Open()) != 0 {
-		t.Errorf("what is left: %v", d.perAddress)
+		t.Errorf("the registry still counts %v after all connections have left", d.perAddress)
 	}
 }
 
-func TestAccept_AdmitsEverybodyWithoutLimits(t *testing.T) {
-	var d registry[int]
+func TestRegistry_AdmitsAllConnectionsWithoutLimits(t *testing.T) {
+	d := newRegistry()
 	for i := range 1000 {
-		if _, refused := d.Admit(here, 0, 0, func() int { return i }); refused != metrics.ClosedNot {
-			t.Fatalf("connection %d: %s", i, refused)
+		if _, refused := d.Admit(here, 0, 0, func() *Session { return new(Session) }); refused != metrics.ClosedNot {
+			t.Fatalf("Admit refused connection %d with %q, want no limit", i, refused)
 		}
 	}
 }
 
 func TestAccept_RefusalsAreLoggedOncePerSecond(t *testing.T) {
-	var d registry[int]
+	var shared Shared
 	logged := 0
 	for now := int64(5000); now < 7500; now += 10 {
-		if d.WorthLogging(now) {
+		if _, ok := shared.refusalLog.MayLog(now); ok {
 			logged++
 		}
 	}

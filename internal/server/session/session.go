@@ -11,129 +11,168 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// Link connects a session with its driver. It is safe for concurrent use.
+// Link is the session's handle on its driver. It is safe for concurrent use.
 type Link interface {
-	// Deliver passes a finished pending reply to the session's goroutine, which calls Complete.
+	// Deliver hands a finished pending reply to the session's goroutine, which then calls Session.Complete.
 	Deliver(w *PendingReply)
-	// Disconnect closes the connection soon. It may be called from any goroutine.
+	// Disconnect closes the connection soon, without waiting for unsent replies.
 	Disconnect()
-	// Trim lets the session free its buffers.
+	// Trim makes the session's goroutine call Session.Trim.
 	Trim()
 }
 
-// Session is the state of one connection. The package comment says which goroutine may use it.
+// Session is the state of one client connection.
+//
+// It has no lock. Its driver and its front end use it from one goroutine at a time, which the comments call
+// "the session's goroutine". Other goroutines may use only the first two groups of fields.
 type Session struct {
-	Shared     *Shared
-	Link       Link
-	ID         uint64
-	RemoteAddr netip.AddrPort
-	LocalAddr  netip.AddrPort
+	// The identity of the connection. These fields are set before the first input, and never change.
 
-	Protocol      metrics.Protocol
-	Closing       bool        // send the output, then close
-	abrupt        bool        // close at once, because the client does not read its replies
-	Disconnecting atomic.Bool // closed by Disconnect, which has already counted it
-	Login         Login
-	// Account is the connection's part of buffer-limit. Any goroutine may use it. It is closed with
-	// the connection, which returns all its bytes.
+	Shared       *Shared
+	Link         Link
+	ID           uint64 // as in CLIENT ID
+	RemoteAddr   netip.AddrPort
+	LocalAddr    netip.AddrPort
+	RedisCluster bool // the client has connected to the Redis Cluster port: see redis_cluster.go
+
+	// State that is shared with other goroutines.
+
+	// Status has the data for CLIENT LIST and for the timeouts.
+	Status Status
+	// State tells the backends whether the client still waits for its replies.
+	State request.ClientState
+	// Account is the connection's share of buffer-limit. Closing the connection returns all its bytes.
 	Account budget.Account
-	Memory  Memory
+	// Messages counts the Pub/Sub messages, invalidations and MONITOR lines that the client has not read.
+	Messages UnreadMessages
+	// Disconnecting is set once another goroutine has started to close the connection, and has logged the reason.
+	Disconnecting atomic.Bool
 
-	input  inputBuffer
-	Paused bool // the session reads no more input, see CanResume
-	// Barrier stops the session until work on another goroutine is done.
+	// Input: bytes arrive in input, and the front end turns them into requests.
+
+	input    inputBuffer
+	Protocol metrics.Protocol // unknown until the first byte arrives
+	FrontEnd FrontEnd         // the one for RESP, unless the first byte selects the native protocol
+	Login    Login
+
+	// Flow control. CanResume decides when a paused session continues.
+
+	// Paused is set while the session buffers its input instead of executing it.
+	Paused bool
+	// Barrier keeps the session paused until work on another goroutine is done, such as a password check.
 	Barrier bool
+	// Postponed is set while the front end holds a parsed request that cannot run yet: see FrontEnd.RunPostponed.
+	Postponed bool
+	// Closing is set when the session ignores further input. The driver sends the remaining replies, and then
+	// closes the connection.
+	Closing bool
+	// abrupt makes a closing session drop its remaining replies, because the client does not read them.
+	abrupt bool
+
+	// Execution: requests for data go to Backend.
+
+	// Backend is Engine or Proxy. Until the node is ready, it is a loadingBackend, which refuses everything.
+	Backend request.Backend
+	Engine  request.LocalBackend // the data of this node; nil in a router
+	Proxy   request.Backend      // the data of the whole cluster; nil until the session needs it
+	// Switched is set while requests are still pending on the previous Backend. Only sessions of the Redis Cluster
+	// port switch backends. New requests must wait meanwhile, because a backend orders only its own requests.
+	Switched bool
+
+	// Values that Refresh reads once for each batch of input, so that a request does not have to.
+
+	Now   int64 // unix ms
+	Ready bool  // the node has loaded its data
+	Busy  Busy  // a script has been running for too long
+
+	// The current request. The next one reuses these fields, so a request allocates nothing.
+
+	Request request.Request
+	Command [1]request.Command // the storage of Request.Commands for a single command
+	Args    [][]byte           // the storage for parsed arguments, which point into the input
+	Hint    request.Hint       // the location of the first key, if it was prefetched
+	Reply   request.Reply      // the result, unless the backend has deferred it
+	Muted   bool               // the client does not want the reply (CLIENT REPLY)
+	// RequestReusable is set if the next command can use Request as it is, and only has to replace Command.
+	// Filling in all of Request for each command would add 5% to the cost of a GET.
+	RequestReusable bool
+
+	// Output: a reply goes to Out, directly or through Queue. Gate then holds it until the log is safe.
 
 	Queue ReplyQueue
+	Out   resp.Writer // Out.Buf is the output buffer in both protocols
 	Gate  Gate
+	// unordered is set for the native protocol, which sends each reply as soon as it is ready.
+	unordered bool
 
-	// RedisCluster is set for a client of the Redis Cluster port: see redis_cluster.go.
-	RedisCluster bool
-	// Backend executes the requests for data. It is Engine or Proxy as soon as Ready is set: see chooseBackend.
-	Backend request.Backend
-	Engine  request.LocalBackend // nil in a router
-	Proxy   request.Backend      // nil until it is needed
-	// Switched is set at the Redis Cluster port while requests are pending that the other backend executes.
-	Switched bool
-	State    request.ClientState
+	// Accounting.
 
-	// Values that Refresh has read.
-	Now   int64 // unix ms
-	Ready bool
-	Busy  Busy
-
-	// The present request. These are fields, so that they need no allocation.
-	Request request.Request
-	// RequestReusable is set while Request needs only another command to be the next Request. Making it
-	// anew would cost a twentieth of a GET.
-	RequestReusable bool
-	Command         [1]request.Command
-	Args            [][]byte
-	Hint            request.Hint // of its first key
-	Reply           request.Reply
-
-	Meter    Meter
-	Messages UnreadMessages
-
-	Out resp.Writer // w.Buf is the session's output, in both protocols
-
-	// FrontEnd is that of RESP until the first byte shows another protocol.
-	FrontEnd  FrontEnd
-	unordered bool // replies are sent when they are ready, not in the order of the requests
-	Postponed bool // the front end has a parsed request that waits: see FrontEnd.RunPostponed
-	Muted     bool // the present request gets no reply
-
-	Status Status
+	Memory Memory // the bytes that are charged to Account
+	Meter  Meter  // the counts and latencies of commands
 }
 
-// Status is the part of a session that other goroutines may read, for example for CLIENT LIST.
+// Status is the part of a session that any goroutine may read. All times are in unix ms.
 type Status struct {
-	OpenedAt   int64        // unix ms
-	LastActive atomic.Int64 // time of the last request or reply
-	frameSince atomic.Int64 // unix ms; since then a command is incomplete; 0: none
-	working    atomic.Bool  // the server is executing the connection's input
-	pending    atomic.Bool  // a request has no reply yet, so the client is not idle
-	OutSince   atomic.Int64 // unix ms; since then output is unread; 0: none
-	refused    atomic.Bool  // see refuseOutput
-	// HelloUser is the user as it was when a native client logged in.
-	HelloUser  atomic.Pointer[auth.User]
-	LoggedIn   atomic.Bool  // logged in, or no login necessary
-	hashing    atomic.Bool  // the server is checking a password
-	excusedMs  atomic.Int64 // time that handshake-timeout does not count: earlier checks, and the start
-	Subscribed atomic.Bool  // the client has subscribed to channels
-	Proxied    atomic.Bool  // the client sees one server: see AttachProxy
-	Protocol   atomic.Uint32
+	// What CLIENT LIST shows.
+
+	OpenedAt   int64
+	LastActive atomic.Int64  // the time of the last request or reply
+	Protocol   atomic.Uint32 // a copy of Session.Protocol
+	Subscribed atomic.Bool   // the client has subscribed to channels
+	Proxied    atomic.Bool   // the client sees the cluster as one server: see AttachProxy
 	Info       atomic.Pointer[ClientInfo]
-	user       atomic.Pointer[auth.User] // login.user; see LoadUser
 	Activity   ClientActivity
-	// trimmed is the time of the last call of Trim.
-	trimmed atomic.Int64
+
+	// The user.
+
+	user      atomic.Pointer[auth.User] // a copy of Login.User: see LoadUser
+	HelloUser atomic.Pointer[auth.User] // the user of a native client, as it was during the handshake
+
+	// What the reaper needs to enforce the timeouts (reaper.go).
+
+	LoggedIn   atomic.Bool  // the client has logged in, or needs no login
+	hashing    atomic.Bool  // the server is checking the client's password
+	excusedMs  atomic.Int64 // delays caused by the server, which handshake-timeout does not count
+	working    atomic.Bool  // the server is executing the client's input, so no timeout applies
+	pending    atomic.Bool  // a request has no reply yet, so the client is not idle
+	frameSince atomic.Int64 // when an incomplete request started to arrive; 0: there is none
+	OutSince   atomic.Int64 // when the client last read some of the waiting output; 0: no output waits
+	refused    atomic.Bool  // the client has exceeded an output limit: see refuseOutput
+	trimmed    atomic.Int64 // when the reaper last freed the session's buffers
 }
 
 // KeepBufferBytes is the maximum size of a buffer that an idle connection keeps.
 const KeepBufferBytes = 4 << 10
 
-// Refresh reads the clock, the user and the node's state once for all available input.
+// KeepArgs is the maximum capacity of an argument list that is kept for the next command.
+const KeepArgs = 64
+
+// Refresh reads the clock, the node's state and the user's current rights. The session calls it once for each
+// batch of input, and all requests of that batch use the results.
 func (s *Session) Refresh() {
-	shared := s.Shared
-	s.Now = shared.NowMs()
+	s.Now = s.Shared.NowMs()
 	if !s.Ready {
 		s.chooseBackend()
 	}
-	s.Busy.update(s.Ready && shared.Engine != nil && shared.Engine.ScriptOverdue(s.Status.Proxied.Load()), s.Now)
-	s.RequestReusable = false
+
+	engine := s.Shared.Engine
+	scriptOverdue := s.Ready && engine != nil && engine.ScriptOverdue(s.Status.Proxied.Load())
+	s.Busy.update(scriptOverdue, s.Now)
+
+	s.RequestReusable = false // Request has the old time and the old rights
 	s.Login.CurrentUser()
 }
 
-// Idle reports whether everything that was asked for has been answered.
+// Idle reports whether all requests so far have been answered.
 func (s *Session) Idle() bool { return s.Queue.Open == 0 && !s.Paused && len(s.Gate.Delayed) == 0 }
 
-// Trim gives back what the session keeps for reuse. A connection that is idle
-// then holds little more than its entry in the tables of connections.
+// Trim frees the buffers that the session keeps for reuse, so that an idle connection needs little memory. It does
+// nothing while a request is in progress or incomplete.
 func (s *Session) Trim() {
-	if !s.Idle() || s.input.off < len(s.input.buf) {
+	if !s.Idle() || s.input.unread() > 0 {
 		return
 	}
+
 	s.input = inputBuffer{}
 	s.Args = nil
 	s.Queue.Free = nil
@@ -146,7 +185,24 @@ func (s *Session) Trim() {
 	s.Memory.Recount()
 }
 
-// Fail ends the connection for a reason that the operator should see.
+// DropArgs clears all references to the arguments of the executed commands. They point into the input buffer, and
+// would keep the garbage collector from freeing it.
+func (s *Session) DropArgs() {
+	s.RequestReusable = false
+	s.Command[0].Args = nil
+	s.Request.Commands = nil
+	s.Request.Checks = nil
+
+	if cap(s.Args) > KeepArgs {
+		s.Args = nil
+		return
+	}
+	clear(s.Args[:cap(s.Args)]) // an earlier command may have had more arguments
+	s.Args = s.Args[:0]
+}
+
+// Fail closes the connection after the remaining replies. It counts and logs the reason, unless the session is
+// already closing.
 func (s *Session) Fail(reason metrics.CloseReason, err error) {
 	if s.Closing {
 		return
@@ -158,33 +214,20 @@ func (s *Session) Fail(reason metrics.CloseReason, err error) {
 // Closed reports whether the driver has closed the connection. It is safe for concurrent use.
 func (s *Session) Closed() bool { return s.State.Closed.Load() }
 
-// Interrupt ends all requests that wait for keys. It is safe for concurrent use.
+// Interrupt ends the blocked requests of the connection, such as BLPOP. It is safe for concurrent use.
 func (s *Session) Interrupt(why Interruption) {
 	if front := s.LoadFrontEnd(); front != nil {
-		front.Interrupt(why)
+		front.Interrupt(why) // RESP commands wait in the front end
 	}
 	if s.Engine != nil {
-		s.Engine.Interrupt()
+		s.Engine.Interrupt() // native requests wait in the engine
 	}
 }
 
-// hangUp ends the waiting of a client that has closed its side of the connection. Otherwise an element
-// could be removed for nobody. A script may go on for a while, because the client may still read its reply.
-func (s *Session) hangUp() {
+// HangUp is called when the client has closed its side of the connection. It ends the blocked requests, because
+// a BLPOP could otherwise remove an element that no client receives. Other requests continue, because the client
+// may still read their replies. It is safe for concurrent use.
+func (s *Session) HangUp() {
 	s.State.HungUp.Store(true)
 	s.Interrupt(ClientHungUp)
-}
-
-// DropArgs clears the references to the input, and frees a large argument list.
-func (s *Session) DropArgs() {
-	s.RequestReusable = false
-	s.Command[0].Args = nil
-	s.Request.Commands = nil
-	s.Request.Checks = nil
-	if cap(s.Args) > 64 {
-		s.Args = nil
-		return
-	}
-	clear(s.Args[:cap(s.Args)]) // an earlier command may have had more arguments
-	s.Args = s.Args[:0]
 }

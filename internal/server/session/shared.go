@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"io"
@@ -75,21 +76,16 @@ type Options struct {
 // Shared is what all sessions of a process have in common. Its methods are safe for concurrent use, once
 // the server has set the fields that NewShared leaves empty.
 type Shared struct {
-	Options      Options
-	Live         *config.Live
-	Logger       *slog.Logger
-	Table        *command.Table
+	Options
 	Limits       wire.Limits
-	Users        *auth.Users
 	LoginLimiter *auth.Limiter
 
 	// The server sets these before it accepts connections.
 	NewRESP, NewNative func(*Session) FrontEnd
-	DescribeClient     func(*Session) string // the line of CLIENT LIST
-	Engine             request.Engine        // nil without a node
-	Addr               BoundAddr             // of the client port
+	DescribeClient     func(*Session) string          // the line of CLIENT LIST
+	Engine             request.Engine                 // nil without a node
+	Addr               atomic.Pointer[netip.AddrPort] // of the client port; zero until it is bound
 
-	Local      nodeapi.Local
 	Slots      *atomic.Pointer[ring.Table] // the node's; nil without one
 	Durability wire.Durability             // of writes
 	routerID   string                      // of a process without a node: 32 hexadecimal digits, new at each start
@@ -102,7 +98,8 @@ type Shared struct {
 	led   []bool      // partitions at the last call of CheckLeaders
 	ledBy *ring.Table // the slots at that time
 
-	Sessions    registry[*Session]
+	Sessions    registry
+	refusalLog  metrics.LogLimiter // so that refused connections cannot fill the disk
 	NextID      atomic.Uint64
 	Descriptors netloop.Descriptors
 	// Buffers counts the memory of all connections and scripts against buffer-limit. Memory that
@@ -134,12 +131,14 @@ func NewShared(o Options, redisVersion string) *Shared {
 	o.setDefaults()
 	c := o.Live.Current()
 	s := &Shared{
-		Options: o, Local: o.Local, Live: o.Live, Logger: o.Logger, Users: o.Users, Table: o.Commands,
+		Options:     o,
+		Sessions:    registry{open: map[*Session]struct{}{}, perAddress: map[netip.Addr]int{}},
 		Limits:      nativeLimits(c),
 		Durability:  durabilityOf(o.Local.DurabilityName()),
 		Descriptors: netloop.DivideDescriptors(netloop.DescriptorLimit()),
 		Buffers:     budget.New(func() int64 { return o.Live.Current().BufferLimit }),
 	}
+	s.Addr.Store(new(netip.AddrPort))
 	s.Ctx, s.Cancel = context.WithCancel(context.Background())
 	s.LoginLimiter = auth.NewLimiter(c.AuthFailuresPerMinute, o.Clock, s.noteLockout)
 	s.Hub = s.newHub()
@@ -152,7 +151,7 @@ func NewShared(o Options, redisVersion string) *Shared {
 		Flushes:      s.ScriptFlushes,
 	})
 	s.proxies = proxy.Proxy{
-		Cluster: o.Cluster, Commands: s.Table, Live: s.Live, Scripts: s.Scripts, Limits: s.Limits,
+		Cluster: o.Cluster, Commands: s.Commands, Live: s.Live, Scripts: s.Scripts, Limits: s.Limits,
 		Connections: s.openConnections,
 		Users:       s.Users,
 		NowMs:       s.NowMs,
@@ -201,12 +200,9 @@ func (o *Options) setDefaults() {
 	if o.Clock == nil {
 		o.Clock = time.Now
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Parameters == nil {
-		live := o.Live
-		o.Parameters = func(match func(string) bool) []config.Pair { return config.Parameters(live.Current(), match) }
+		o.Parameters = func(match func(string) bool) []config.Pair { return config.Parameters(o.Live.Current(), match) }
 	}
 	if o.Users == nil && o.UserManager == nil {
 		o.UserManager, _ = auth.NewManager(o.Commands, nil, &config.Server{InMemory: true}, o.Logger) // no file
@@ -214,9 +210,7 @@ func (o *Options) setDefaults() {
 	if o.Users == nil {
 		o.Users = o.UserManager.Users
 	}
-	if o.Network == nil {
-		o.Network = network.OS()
-	}
+	o.Network = cmp.Or(o.Network, network.OS())
 }
 
 // Draining reports whether Stop was called.
@@ -226,19 +220,11 @@ func (s *Shared) Draining() bool { return s.Sessions.Closed() }
 func (s *Shared) Admit(from, to netip.AddrPort, l Link) (*Session, metrics.CloseReason) {
 	c := s.Live.Current()
 	return s.Sessions.Admit(from.Addr(), s.MaxConnections(c), c.MaxConnectionsPerAddress, func() *Session {
-		return s.register(l, from, to, &s.Counters)
+		return s.newSession(l, from, to, &s.Counters)
 	})
 }
 
-// register counts a connection in traffic, and makes its session.
-func (s *Shared) register(l Link, from, to netip.AddrPort, traffic *metrics.Counters) *Session {
-	s.Buffers.Add(s.connectionBytes)
-	traffic.Accepted.Add(1)
-	traffic.Connections[metrics.ProtocolUnknown].Add(1)
-	return s.newSession(l, from, to, traffic)
-}
-
-// Remove counts a connection out.
+// Remove frees the resources of a closed connection.
 func (s *Shared) Remove(ses *Session) {
 	ses.State.Closed.Store(true)
 	for _, backend := range ses.backends() {
@@ -246,13 +232,18 @@ func (s *Shared) Remove(ses *Session) {
 	}
 	ses.FrontEnd.Close()
 	ses.Account.Close()
-	if s.Sessions.Leave(ses, ses.RemoteAddr.Addr()) {
+	if s.Sessions.Leave(ses) {
 		s.Buffers.Give(s.connectionBytes)
 		ses.Meter.Traffic.Connections[ses.Status.Protocol.Load()].Add(-1)
 	}
 }
 
+// newSession makes the session of a new connection, and counts it in traffic.
 func (s *Shared) newSession(l Link, from, to netip.AddrPort, traffic *metrics.Counters) *Session {
+	s.Buffers.Add(s.connectionBytes)
+	traffic.Accepted.Add(1)
+	traffic.Connections[metrics.ProtocolUnknown].Add(1)
+
 	ses := &Session{Shared: s, Link: l, ID: s.NextID.Add(1), RemoteAddr: from, LocalAddr: to}
 	ses.Login.session = ses
 	ses.Memory.session = ses
@@ -313,19 +304,3 @@ func (b compileBudget) Take(n int) error {
 func (b compileBudget) TakeSpare(int) bool { return false }
 
 func (b compileBudget) Give(n int) { b.srv.Buffers.Give(n) }
-
-// BoundAddr is the address of a listener. Its first clients may be served before it is known.
-type BoundAddr struct {
-	addr atomic.Pointer[netip.AddrPort]
-}
-
-// Store sets the address.
-func (b *BoundAddr) Store(addr netip.AddrPort) { b.addr.Store(&addr) }
-
-// Load returns the zero value until Store is called.
-func (b *BoundAddr) Load() netip.AddrPort {
-	if addr := b.addr.Load(); addr != nil {
-		return *addr
-	}
-	return netip.AddrPort{}
-}

@@ -31,7 +31,7 @@ func (m *Meter) EndBatch() {
 		each = m.Batch.Each(took) + m.Waited
 		took += m.Waited
 		m.deferCounting(runs, each)
-		if took > metrics.SlowAfter || took > m.session.Shared.SlowLimit() || m.session.Shared.tracer != nil {
+		if shared := m.session.Shared; took > min(metrics.SlowAfter, shared.SlowLimit()) || shared.tracer != nil {
 			m.noteBatch(runs, took)
 		}
 	}
@@ -108,28 +108,26 @@ func (m *Meter) TimesEach() bool {
 func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
 	s := m.session
 	var names []string
-	calls := uint64(0)
-	errors := uint64(0)
-	for i := range runs {
-		name := runs[i].Command.Name()
-		if runs[i].Calls == 0 || name == "vega|trace" { // late, or no work
+	var calls uint64
+	failed := false
+	for _, run := range runs {
+		name := run.Command.Name()
+		if run.Calls == 0 || name == "vega|trace" { // late, or no work
 			continue
 		}
 		names = append(names, name)
-		calls += runs[i].Calls
-		errors += runs[i].Errors
+		calls += run.Calls
+		failed = failed || run.Errors > 0
 	}
 	if len(names) == 0 {
 		return
 	}
+	name := strings.Join(names, " ")
 	if took > s.Shared.SlowLimit() && !m.TimesEach() {
-		s.Shared.NoteSlow(s, strings.Join(names, " "), nil, m.batchKey(), took)
+		s.Shared.NoteSlow(s, name, nil, m.batchKey(), took)
 	}
 	if s.Shared.tracer.Wants(m.Parent, calls, took) {
-		m.trace(metrics.Traced{
-			Name: strings.Join(names, " "), Calls: calls, Took: took,
-			Failed: errors > 0, Parent: m.Parent,
-		})
+		m.trace(metrics.Traced{Name: name, Calls: calls, Took: took, Failed: failed, Parent: m.Parent})
 	}
 }
 

@@ -32,7 +32,7 @@ func (s *Session) Topology() (t *wire.Topology, version uint64) {
 func (s *Session) proxyTopology() *wire.Topology {
 	id, clusterID := s.Shared.Identity()
 	if s.UsesProxy() {
-		if v := s.Shared.Options.Cluster.View(); v != nil {
+		if v := s.Shared.Cluster.View(); v != nil {
 			clusterID = v.ClusterID
 		}
 	}

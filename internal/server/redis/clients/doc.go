@@ -1,5 +1,5 @@
 // Package clients describes connections as CLIENT LIST and CLIENT INFO do, and parses the conditions of CLIENT
-// LIST and CLIENT KILL. It also counts the keys of blocked clients for INFO. It has no state.
+// LIST and CLIENT KILL.  It has no state.
 //
 //	filter, err := clients.ParseKill(args[2:], scope) // NAME worker NOT-DB 0
 //	if filter.Matches(&entry) { … }
