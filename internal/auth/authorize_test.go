@@ -20,7 +20,7 @@ func resolve(t testing.TB, line string) (spec *command.Spec, args [][]byte) {
 	}
 	spec, err := types.Table().Resolve(args)
 	if err != nil {
-		t.Fatal(line, err)
+		t.Fatalf("Resolve(%q) failed: %v", line, err)
 	}
 	return spec, args
 }
@@ -127,7 +127,7 @@ func TestQuickRights_AllowOnlyWhatTheSelectorsAllow(t *testing.T) {
 			eachCommand(key, func(spec *command.Spec, args [][]byte) {
 				quick := user.AllowsOnFastPath(spec, args) || user.allowsOneKey(spec, args)
 				if quick && user.authorizeBySelectors(spec, args, 0) != nil {
-					t.Fatalf("%q: %q", rules, args)
+					t.Fatalf("with the rules %q, the fast path allows %q, but the selectors refuse it", rules, args)
 				}
 			})
 		}
@@ -173,7 +173,7 @@ func TestPatterns_LimitAUserToAPrefix(t *testing.T) {
 	const odd, pattern = "[a] b*\\\x00?", `\[a]\x20b\*\\\x00\?*`
 	u := userWith(t, "+@all ~"+pattern+" &"+pattern)
 	if !u.MayOnPrefix(Get, []byte(odd)) || u.SeesKey([]byte("a b*\\\x00?")) || !u.SeesChannel([]byte(odd+"x")) {
-		t.Errorf("%q", u.rights)
+		t.Errorf("the rights are %q, want access only to keys and channels that start with %q", u.rights, odd)
 	}
 }
 
@@ -217,7 +217,7 @@ func TestDelegation_GivesOnlyTheRightsThatAllUsersOnTheWayHave(t *testing.T) {
 			"EVAL s 0": "ok", "EVAL_RO s 0": "command eval_ro",
 		})
 		if u.MayAdmin() || u.SeesKey([]byte("a")) || u.SeesKey([]byte("c")) || !u.SeesKey([]byte("b")) {
-			t.Errorf("%q", u.Delegation())
+			t.Errorf("the delegated rights are %q, want access to the key b only, and no administration", u.Delegation())
 		}
 	}
 	if _, err := node.Delegated("u", [][]byte{[]byte(">slow")}); err == nil {

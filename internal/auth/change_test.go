@@ -47,7 +47,7 @@ func TestPasswords_OfAUserShareOneDerivation(t *testing.T) {
 	d := dialect{commands: testTable, iterations: minIterations}
 	u, err := d.edit("u", nil, []string{">a", ">b", ">a", ">c", "<b", "#" + hashOfP})
 	if err != nil || len(u.passwords) != 3 || u.passwords.cost() != minIterations {
-		t.Fatalf("%v: %v", u, err)
+		t.Fatalf("edit() = %v, %v, want a user with 3 passwords at the minimum cost", u, err)
 	}
 	for password, want := range map[string]int{"a": 1, "b": 0, "c": 1, "p": 1} {
 		if got := len(u.passwords.matching(password, derive)); got != want {

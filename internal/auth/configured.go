@@ -291,7 +291,7 @@ func (m *Manager) reviewFile(ctx context.Context, required requirePass) error {
 	return nil
 }
 
-// Rewritten records that CONFIG REWRITE has put the present requirepass into the node's settings.
+// Rewritten records that CONFIG REWRITE has put the current requirepass into the node's settings.
 func (m *Manager) Rewritten(ctx context.Context) {
 	password := m.live.Load().RequirePass
 	_ = m.exclusively(ctx, func(ctx context.Context) error { // after an error, the next edit is a conflict

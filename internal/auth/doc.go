@@ -39,7 +39,7 @@
 //   - A start or a reload never opens a cluster that asks for a login. It never undoes a change of the users,
 //     unless the operator has edited the same user in the command line or redis.conf of a standalone node.
 //   - A change replaces all users at once, or none.
-//   - A User is a snapshot. Code that acts for it later asks Users.Current for the present rights.
+//   - A User is a snapshot. Code that acts for it later asks Users.Current for the current rights.
 //   - The rules of a user, the caches and the limiter have a maximum size.
 //
 // Checking a password takes tens to hundreds of milliseconds. Logins and changes block for that

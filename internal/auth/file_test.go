@@ -63,7 +63,7 @@ func FuzzUsersFile(f *testing.F) {
 		}
 		again, err := fast().parse(doc.String())
 		if err != nil || again.String() != doc.String() {
-			t.Errorf("%v: %q", err, doc)
+			t.Errorf("parse(%q) returned the error %v or other users, want the same users", doc, err)
 		}
 	})
 }

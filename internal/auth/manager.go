@@ -69,7 +69,7 @@ type Manager struct {
 	serving  bool   // guarded by latestMu; Users get each new revision
 }
 
-// NewManager reads the users file of the settings. With the setting in-memory, its users apply at once.
+// NewManager reads the users file of the settings. With the setting in-memory, its users apply immediately.
 // Otherwise the node has no users until Attach and Run have been called. logger may be nil.
 func NewManager(commands *command.Table, fs vfs.FS, settings *config.Server, logger *slog.Logger) (*Manager, error) {
 	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
@@ -129,7 +129,7 @@ func (m *Manager) Attach(store Store) {
 	}
 }
 
-// Run gets the present users from a majority, applies an edited users file, and only then lets clients
+// Run gets the current users from a majority, applies an edited users file, and only then lets clients
 // in. Call it when the node has loaded its data. It returns nil when ctx ends. It returns an error, and lets
 // nobody in, if a standalone node cannot apply its settings.
 func (m *Manager) Run(ctx context.Context) error {
@@ -274,7 +274,7 @@ func (m *Manager) latest() (users userSet, revision uint64, err error) {
 	return users, revision, err
 }
 
-// update is the only way in which users change. It stores the users that edit makes of the present ones,
+// update is the only way in which users change. It stores the users that edit makes of the current ones,
 // with a compare-and-swap. If another node was faster, it calls edit again. by names the author in the
 // log. The caller holds changing.
 func (m *Manager) update(ctx context.Context, by string, edit func(stored userSet) (userSet, error)) error {

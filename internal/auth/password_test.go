@@ -13,7 +13,7 @@ func TestHash_VerifiesItsPasswordAndNoOther(t *testing.T) {
 		}
 		s, err := parseStored(text)
 		if err != nil {
-			t.Fatalf("%s: %v", text, err)
+			t.Fatalf("parseStored(%q) failed: %v", text, err)
 		}
 		if len(passwords{s}.matching(password, derive)) != 1 {
 			t.Errorf("the password %q is not accepted", password)

@@ -100,11 +100,11 @@ func TestStoredUsers_HaveTheRightsThatWereSet(t *testing.T) {
 		text := userSet{"u": user}.String()
 		doc, err := reader.parse(text)
 		if err != nil || len(doc) != 1 || text != strings.ToValidUTF8(text, "") {
-			t.Fatalf("%q: %v: %q", rules, err, text)
+			t.Fatalf("rules %q: parse(%q) returned the error %v, want one user and valid UTF-8", rules, text, err)
 		}
 		loaded := doc["u"]
 		if loaded.CanLogIn() != user.CanLogIn() || len(loaded.selectors) != len(user.selectors) {
-			t.Fatalf("%q: %s", rules, loaded.Line())
+			t.Fatalf("rules %q: the loaded user is %s, want the same login state and selectors", rules, loaded.Line())
 		}
 		for _, line := range []string{"GET a", "SET b1 1", "INCR a)", "SELECT 1", "CONFIG SET a b", "PUBLISH a b", "KEYS *"} {
 			if want, got := verdict(t, user, line), verdict(t, loaded, line); got != want {

@@ -130,7 +130,7 @@ func (s *Users) admitGuests() {
 	s.replace(userSet{DefaultName: guest}, 0)
 }
 
-// All returns the present users, sorted by name.
+// All returns the current users, sorted by name.
 func (s *Users) All() []*User { return s.table.Load().users.sorted() }
 
 // Find returns the user with a name, or nil.

@@ -226,7 +226,7 @@ func TestReload_ReplacesAllUsersOrNone(t *testing.T) {
 		t.Errorf("the old password, which was remembered, still works: %v", err)
 	}
 	if u, err := s.Authenticate("alice", "changed"); err != nil || u.MayWrite() {
-		t.Errorf("%+v, %v", u, err)
+		t.Errorf("Authenticate with the changed password = %+v, %v, want a user who may not write", u, err)
 	}
 	if u := s.Current(alice); u == nil || u.MayWrite() {
 		t.Errorf("Current(alice) = %+v", u)
@@ -330,7 +330,7 @@ func TestInstall_EndsLoginsOfAUserWhoMayHaveBeenDeletedInAMissedRevision(t *test
 		must(t, err)
 		must(t, s.Install("user ann "+tc.rules, tc.revision))
 		if (s.Current(ann) != nil) != tc.stays {
-			t.Errorf("%+v: %v", tc, s.Current(ann))
+			t.Errorf("after installing %q, Current(ann) = %v, want a user: %v", tc.rules, s.Current(ann), tc.stays)
 		}
 	}
 }

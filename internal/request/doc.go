@@ -28,7 +28,7 @@
 //
 //   - Every Request that Execute gets has exactly one Reply.
 //   - A Reply with Err has no bytes. The status of Err says whether the request may have taken effect.
-//   - A request that is answered at once needs no allocation.
+//   - A request that is answered immediately needs no allocation.
 //
 // Sockets, logins and the order of replies belong to package session.
 package request

@@ -186,7 +186,7 @@ func TestBackpressure_StreamThatNeverPausesIsNotCutOff(t *testing.T) {
 	c.send("PI")
 	for range 100 {
 		if got := c.send("NG\r\nPI"); got != "+PONG\r\n" {
-			t.Fatalf("%q", got)
+			t.Fatalf("a PING that arrives in two parts returned %q, want PONG", got)
 		}
 		if why := h.reaped(c, time.Second); why != "" {
 			t.Fatalf("cut off: %s", why)
@@ -253,7 +253,7 @@ func TestBackpressure_WaitIsNotTakenBackBeforeItIsDelivered(t *testing.T) {
 	}
 	c.ses.Complete(first)
 	if got := c.take(); got != "+OK\r\n+OK\r\n+OK\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("the output is %q, want three OK replies", got)
 	}
 }
 
@@ -262,7 +262,7 @@ func TestBackpressure_GarbageBehindALoginDoesNotLoseItsReply(t *testing.T) {
 	h := guarded(t, harnessOptions{})
 	c := h.connect()
 	if got := c.send("AUTH root root\r\n*1\r\nx"); got != "+OK\r\n-ERR Protocol error: expected '$', got 'x'\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("AUTH and a malformed request returned %q, want OK and a protocol error", got)
 	}
 	if !(&session.Connection{Session: c.ses}).State().Over() || c.ses.Queue.Open != 0 {
 		t.Error("the session goes on")

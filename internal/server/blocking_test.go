@@ -152,7 +152,7 @@ func TestXReadGroup_WaitsUntilAnEntryCanBeClaimed(t *testing.T) {
 	})
 }
 
-func TestBlockingCommands_AnswerAtOnceIfTheyCan(t *testing.T) {
+func TestBlockingCommands_AnswerImmediatelyIfTheyCan(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		c := h.talker(t)
 		c.asks("RPUSH a 1 2 3 4 5\r\nSET s x\r\n", ":5", "+OK")
@@ -187,7 +187,7 @@ func TestBLPop_BlockedClientIsReleased(t *testing.T) {
 	})
 }
 
-// Whoever has disconnected takes nothing, and the next client gets the element.
+// A client that has disconnected takes nothing, and the next client gets the element.
 func TestBLPop_ElementIsNotRemovedForAClientThatIsGone(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness) {
 		gone := h.talker(t)
@@ -298,7 +298,7 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	wait := func() {
 		t.Helper()
 		if got := c.input("BLPOP a 0\r\n"); got != "" {
-			t.Fatalf("%q", got)
+			t.Fatalf("BLPOP on an empty list returned %q, want it to block", got)
 		}
 	}
 	push := func() {
@@ -320,13 +320,13 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	c.ready()
 	p.commit(2) // the other client was faster
 	if got := c.ready(); got != "" {
-		t.Fatalf("%q", got)
+		t.Fatalf("the blocked client received %q, want no reply yet", got)
 	}
 	push()
 	c.ready()
 	p.fail(partition.ErrUnknownOutcome, h.engine().partition([]byte("a")).Number)
 	if got := c.ready(); !strings.HasPrefix(got, "-UNKNOWN") && !strings.HasPrefix(got, "-ERR") {
-		t.Errorf("%q", got)
+		t.Errorf("the blocked client received %q, want UNKNOWN or ERR", got)
 	}
 	p.Node.PartitionSet().Writer.Submit(h.engine().partition([]byte("a")), h.srv.shared.NowMs(), command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
 
@@ -334,7 +334,7 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	p.elsewhere("10.0.0.2:8342", h.engine().partition([]byte("a")).Number)
 	h.srv.shared.CheckLeaders()
 	if got := c.ready(); !strings.HasPrefix(got, "-MOVED ") {
-		t.Errorf("%q", got)
+		t.Errorf("the blocked client received %q, want MOVED", got)
 	}
 	p.elsewhere("", h.engine().partition([]byte("a")).Number)
 	delete(p.leaders, h.engine().partition([]byte("a")).Number)
@@ -342,7 +342,7 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	p.leaderless(h.engine().partition([]byte("a")).Number)
 	h.srv.shared.CheckLeaders()
 	if got := c.ready(); !strings.HasPrefix(got, "-UNBLOCKED ") {
-		t.Errorf("%q", got)
+		t.Errorf("the blocked client received %q, want UNBLOCKED", got)
 	}
 	if n := h.srv.shared.BlockedClients.Load(); n != 0 {
 		t.Errorf("%d clients are still blocked", n)
@@ -409,7 +409,7 @@ func TestRetry_OfACommandThatFindsTheNodeBusyIsShownOnce(t *testing.T) {
 	lines := bufio.NewReader(monitor)
 	write(t, monitor, "MONITOR\r\n")
 	if line, err := lines.ReadString('\n'); line != "+OK\r\n" {
-		t.Fatal(line, err)
+		t.Fatalf("the reply is %q, %v, want OK", line, err)
 	}
 	busy.refusals.Store(5)
 	c.asks("SET k v\r\n", "+OK")

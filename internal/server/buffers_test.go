@@ -145,7 +145,7 @@ func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
 			"for i = 1, 2000 do redis.pcall(" + call + ") end"
 		got := c.send(asRequest("EVAL", source, "0") + "DBSIZE\r\nSCRIPT FLUSH\r\n")
 		if !strings.HasPrefix(got, "-ERR not enough memory") || !strings.HasSuffix(got, ":0\r\n+OK\r\n") {
-			t.Errorf("%s: %.200q", call, got)
+			t.Errorf("a script with %s returned %.200q, want a memory error and no keys", call, got)
 		}
 		if used := h.srv.shared.Buffers.Used(); used > idle+1<<10 { // SLOWLOG may have it
 			t.Errorf("%s: %d bytes stay charged", call, used-idle)
@@ -170,7 +170,7 @@ func TestBufferLimit_BoundsNamesAndTheScriptCache(t *testing.T) {
 		{"CLIENT", "SETNAME", name}, {"CLIENT", "SETINFO", "lib-ver", name}, {"HELLO", "2", "SETNAME", name},
 	} {
 		if got := c.send(asRequest(args...)); got != "-ERR "+redis.ErrLongName.Text+"\r\n" {
-			t.Errorf("%s: %.80q", args[1], got)
+			t.Errorf("%s with a long name returned %.80q, want ErrLongName", args[1], got)
 		}
 	}
 	for i := range 100 {

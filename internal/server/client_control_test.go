@@ -70,7 +70,7 @@ func TestMonitor_ShowsTheCommandsOfOthers(t *testing.T) {
 	lines := strings.Split(strings.TrimSuffix(watching.take(), "\r\n"), "\r\n")
 	want := []string{`"SELECT" "2"`, `"SET" "k" "a\r\n"`, `"MULTI"`, `"DISCARD"`}
 	if len(lines) != len(want) {
-		t.Fatalf("%q", lines)
+		t.Fatalf("MONITOR showed %q, want %q", lines, want)
 	}
 	for i := range want {
 		if !strings.HasSuffix(lines[i], fmt.Sprintf(" [2 127.0.0.1:4000] %s", want[i])) || lines[i][0] != '+' {

@@ -41,7 +41,7 @@ func TestClientList_TakesTheFiltersOfValkey(t *testing.T) {
 		}
 	}
 	if got := c.send("CLIENT KILL ID 1 2 NOT-NAME idle\r\n"); got != ":1\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("CLIENT KILL with ID and NOT-NAME returned %q, want 1", got)
 	}
 }
 
@@ -57,11 +57,11 @@ func TestShutdown_SafeKeepsTheMajorities(t *testing.T) {
 	p.change(topology)
 	c := h.connect()
 	if got := c.send("SHUTDOWN SAFE FAILOVER\r\n"); !strings.Contains(got, "8 partitions would have no majority") || stopped {
-		t.Fatalf("%q", got)
+		t.Fatalf("SHUTDOWN SAFE returned %q (stopped: %v), want a refusal that names 8 partitions", got, stopped)
 	}
 	p.change(threeNodes(8))
 	if got := c.send("SHUTDOWN SAFE FAILOVER\r\n"); !stopped {
-		t.Errorf("%q", got)
+		t.Errorf("SHUTDOWN SAFE returned %q, want the node to stop", got)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 	}
 	p.commit(2)
 	if got := c.ready(); got != "+OK\r\n+OK\r\n" {
-		t.Fatalf("%q", got)
+		t.Fatalf("the replies are %q, want OK twice", got)
 	}
 	if reads, writes := p.waiting(); reads != 1 || writes != 0 {
 		t.Fatalf("%d reads and %d writes are under way, want the first read", reads, writes)
@@ -35,13 +35,13 @@ func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
 	c.bring()
 	p.grant(0, nil) // the session does not look ahead at inline commands
 	if got := c.ready(); got != "$1\r\n1\r\n$1\r\n1\r\n" {
-		t.Fatalf("%q", got)
+		t.Fatalf("the replies are %q, want the value 1 twice", got)
 	}
 	p.commit(1)
 	c.bring()
 	p.grant(0, nil)
 	if got := c.ready(); got != "+OK\r\n$1\r\n2\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("the replies are %q, want OK and the value 2", got)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 	c.ses.Input(fmt.Appendf(nil, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", size, strings.Repeat("x", size)))
 	p.commit(1)
 	if got := c.ready(); got != "+OK\r\n" {
-		t.Fatalf("%.80q", got)
+		t.Fatalf("the reply is %.80q, want OK", got)
 	}
 	native := h.connectNative()
 	for name, conn := range map[string]*testConn{"resp": c, "native": native} {
@@ -234,10 +234,10 @@ func TestCluster_FullNodeSendsWritesToTheLeader(t *testing.T) {
 	there := h.keyIn(1)
 	p.elsewhere("10.0.0.2:7000", 1)
 	if got := c.input("SET " + there + " v\r\n"); !strings.HasPrefix(got, "-MOVED ") {
-		t.Errorf("%q", got)
+		t.Errorf("SET on a key of another node returned %q, want MOVED", got)
 	}
 	if got := c.input("SET " + here + " v\r\n"); !strings.HasPrefix(got, "-OOM ") {
-		t.Errorf("%q", got)
+		t.Errorf("SET on a local key returned %q, want OOM", got)
 	}
 	expect(t, "there", n.put(there, "v"), wire.NotLeader, "")
 	expect(t, "here", n.put(here, "v"), wire.MemoryLimit, "")
@@ -318,10 +318,10 @@ func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.
 		n.bring()
 		if reply = n.one(n.frames()); what == "elsewhere" {
 			if text != fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))) || reply.Status != wire.NotLeader {
-				t.Errorf("%s: %q, %+v", what, text, reply)
+				t.Errorf("%s: the replies are %q and %+v, want MOVED and NOT_LEADER", what, text, reply)
 			}
 		} else if text != "-CLUSTERDOWN "+string(reply.Body)+"\r\n" || reply.Status != wire.Unavailable {
-			t.Errorf("%s: %q, %+v", what, text, reply)
+			t.Errorf("%s: the replies are %q and %+v, want CLUSTERDOWN and UNAVAILABLE with one text", what, text, reply)
 		}
 	}
 }
@@ -483,7 +483,7 @@ func TestCluster_ScansAndCountsExtendToWhatTheNodeLeads(t *testing.T) {
 	p.leaderless(4) // perhaps this node is cut off: nothing is left out without a word
 	for _, command := range []string{"DBSIZE", "KEYS *", "SCAN 0 COUNT 1000"} {
 		if got := c.send(command + "\r\n"); !strings.HasPrefix(got, "-CLUSTERDOWN The leaders of some partitions are unknown") {
-			t.Errorf("%s: %q", command, got)
+			t.Errorf("%s returned %q, want CLUSTERDOWN because of unknown leaders", command, got)
 		}
 	}
 	if got := c.input("SCAN 0 COUNT 10\r\n"); !strings.HasPrefix(got, "*2\r\n") {

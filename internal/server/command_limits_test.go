@@ -67,7 +67,7 @@ func TestLimits_HoldAloneInTransactionsAndInScripts(t *testing.T) {
 			"script":      `EVAL "redis.call('INCR', '{k}n') return redis.pcall(unpack(ARGV))" 0 ` + line,
 		} {
 			if got := c.send(request + "\r\n"); !strings.Contains(got, want) {
-				t.Errorf("%.30s, %s: %.200q", line, way, got)
+				t.Errorf("%.30s (%s) returned %.200q, want %q", line, way, got, want)
 			}
 			if got := words(c.send("LLEN {k}list\r\nEXISTS {k}result other\r\n")); got != ":200 :0" {
 				t.Fatalf("%.30s, %s has changed the data: %s", line, way, got)

@@ -52,7 +52,7 @@ func TestCommandLog_NamesTheKeyOfADeferredReply(t *testing.T) {
 	p.commit(1)
 	c.settle()
 	if got := logged(&h.srv.shared.LargeReplies); got != "100011 [getdel k]" {
-		t.Errorf("%s", got)
+		t.Errorf("the log of large replies has %q, want only GETDEL k with 100011 bytes", got)
 	}
 }
 
@@ -62,7 +62,7 @@ func TestCommandLog_SharesTheSlowCommandsWithSlowLog(t *testing.T) {
 	c.send("GET k\r\nCONFIG SET slowlog-log-slower-than 1000000000\r\n")
 	slow := c.send("SLOWLOG GET\r\n")
 	if !strings.HasPrefix(slow, "*2\r\n") || c.send("COMMANDLOG GET 10 slow\r\n") != slow {
-		t.Errorf("%q", slow)
+		t.Errorf("SLOWLOG GET returned %q, want two entries, the same as in COMMANDLOG GET", slow)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestHotKeysCommand_AddsUpBytesByKeyUntilItsTimeIsOver(t *testing.T) {
 	c.send("SET a 1\r\nMSET b 2 c 3\r\nGET d\r\n")
 	c.send("SELECT 1\r\nMULTI\r\nINCR e\r\nEXEC\r\n")
 	if got := c.send("HOTKEYS START METRICS 1 CPU\r\nHOTKEYS RESET\r\n"); strings.Count(got, "-ERR hotkey tracking session") != 2 {
-		t.Errorf("%q", got)
+		t.Errorf("HOTKEYS START and RESET during tracking returned %q, want two errors", got)
 	}
 	h.clock.Advance(11 * time.Second)
 	c.send(strings.Repeat("GET late\r\n", 10))
@@ -84,10 +84,10 @@ func TestHotKeysCommand_AddsUpBytesByKeyUntilItsTimeIsOver(t *testing.T) {
 	want := regexp.MustCompile(`^\*1 \*18 \$15 tracking-active :0 .* collection-duration-ms :10000 .* ` +
 		`by-net-bytes \*6 \$1 e :\d+ \$1 a :32 \$1 d :25 $`)
 	if got := strings.ReplaceAll(c.send("HOTKEYS GET\r\n"), "\r\n", " "); !want.MatchString(got) {
-		t.Errorf("%s", got)
+		t.Errorf("HOTKEYS GET returned %s, want a match of %s", got, want)
 	}
 	if got := c.send("HOTKEYS STOP\r\nHOTKEYS RESET\r\nHOTKEYS GET\r\n"); got != "$-1\r\n+OK\r\n$-1\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("HOTKEYS STOP, RESET and GET returned %q, want nil, OK and nil", got)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestHotKeysCommand_CountsDeferredCommandsOfTheChosenSlots(t *testing.T) {
 	want := regexp.MustCompile(`selected-slots \*2 \*2 :7 :8 \*1 :15495 .* net-bytes-all-commands-selected-slots :32 ` +
 		`\$\d+ net-bytes-all-commands-all-slots :64 .* by-cpu-time-us \*2 \$1 a :[1-9]\d* \$12 by-net-bytes \*2 \$1 a :32 $`)
 	if got := strings.ReplaceAll(c.send("HOTKEYS GET\r\n"), "\r\n", " "); !want.MatchString(got) {
-		t.Errorf("%s", got)
+		t.Errorf("HOTKEYS GET returned %s, want a match of %s", got, want)
 	}
 }
 
@@ -113,7 +113,7 @@ func TestInfo_KeySizesAreThoseOfRedis(t *testing.T) {
 		"RPUSH l" + strings.Repeat(" e", 2000) + "\r\n")
 	want := "# Keysizes\r\ndb0_distrib_strings_sizes:0=1,1=2,4K=1\r\ndb0_distrib_sets_items:4=1\r\ndb2_distrib_lists_items:1K=1\r\n"
 	if got := c.send("INFO keysizes\r\n"); got != fmt.Sprintf("$%d\r\n%s\r\n", len(want), want) {
-		t.Errorf("%q", got)
+		t.Errorf("INFO keysizes returned %q, want %q", got, want)
 	}
 	if got := c.send("INFO all\r\n"); strings.Contains(got, "Keysizes") {
 		t.Error("INFO ALL visits all keys")
@@ -137,7 +137,7 @@ func TestInfo_HasWhatExportersAndLibrariesLookFor(t *testing.T) {
 		"HELLO 2":           `\nbf\r`,
 	} {
 		if got := c.send(line + "\r\n"); !regexp.MustCompile(want).MatchString(got) {
-			t.Errorf("%s: %q", line, got)
+			t.Errorf("%s returned %q, want a match of %s", line, got, want)
 		}
 	}
 }

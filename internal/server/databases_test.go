@@ -62,18 +62,18 @@ func TestDatabases_KeepKeysThatBeginLikeStoredKeys(t *testing.T) {
 		t.Errorf("database 0 shows the key of database 1: %q", got)
 	}
 	if got := c.send("SELECT 3\r\nCLIENT INFO\r\nSELECT 0\r\n"); !strings.Contains(got, " db=3 ") {
-		t.Errorf("%q", got)
+		t.Errorf("CLIENT INFO after SELECT 3 returned %q, want db=3", got)
 	}
 	c.send("*3\r\n$3\r\nSET\r\n$5\r\n\x00db1k\r\n$4\r\nzero\r\n")
 	if got := c.send(odd + "KEYS *\r\nSELECT 1\r\nGET k\r\n"); got != "$4\r\nzero\r\n*1\r\n$5\r\n\x00db1k\r\n+OK\r\n$3\r\none\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("the replies are %q, want a key that looks like one of database 1 to stay in database 0", got)
 	}
 }
 
 func TestDatabases_UsersHaveTheSamePrefixesInEveryDatabase(t *testing.T) {
 	c := guarded(t, harnessOptions{}).connect()
 	if got := c.send("AUTH shop shop\r\nSELECT 1\r\nSET shop:1 x\r\nSET other x\r\nKEYS *\r\nEXISTS shop:1\r\n"); !strings.HasPrefix(got, "+OK\r\n+OK\r\n+OK\r\n-NOPERM") || !strings.HasSuffix(got, "*1\r\n$6\r\nshop:1\r\n:1\r\n") {
-		t.Errorf("%q", got)
+		t.Errorf("the replies in database 1 are %q, want access to shop:1 only", got)
 	}
 }
 
@@ -112,7 +112,7 @@ func TestSwapDB_DatabasesAreExchangedAtOneMoment(t *testing.T) {
 		swapper := h.connect()
 		for range 300 {
 			if got := swapper.send("SWAPDB 0 1\r\n"); got != "+OK\r\n" {
-				t.Errorf("%q", got)
+				t.Errorf("SWAPDB 0 1 returned %q, want OK", got)
 				return
 			}
 		}

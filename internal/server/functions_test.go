@@ -17,7 +17,7 @@ func TestFCall_RunsTheFunctionsOfALibrary(t *testing.T) {
 	_, c := scriptClient(t, harnessOptions{})
 	ctx := t.Context()
 	if name, err := c.FunctionLoad(ctx, counters).Result(); name != "counters" || err != nil {
-		t.Fatalf("%q, %v", name, err)
+		t.Fatalf("FUNCTION LOAD = %q, %v, want counters", name, err)
 	}
 	for _, q := range []struct {
 		got  *redis.Cmd
@@ -100,7 +100,7 @@ func TestFunctionKill_KilledFunctionHasWrittenNothing(t *testing.T) {
 	h.await("a running function", func() bool { return h.runningScripts() > 0 })
 	stats, err := c.FunctionStats(ctx).Result()
 	if run, running := stats.RunningScript(); err != nil || !running || fmt.Sprint(run.Command) != "[fcall endless 1 k]" {
-		t.Errorf("%+v, %v", run, err)
+		t.Errorf("FUNCTION STATS = %+v, %v, want the running call of endless", run, err)
 	}
 	if err := c.ScriptKill(ctx).Err(); err == nil {
 		t.Error("SCRIPT KILL has ended a function")
@@ -123,6 +123,6 @@ func TestExec_ReadOnlyScriptDoesNotBindTheRestOfItsTransaction(t *testing.T) {
 		return p.Set(t.Context(), "k", "v", 0).Err()
 	})
 	if err != nil {
-		t.Errorf("%v, %v", replies, err)
+		t.Errorf("the commands returned %v, %v, want no error", replies, err)
 	}
 }

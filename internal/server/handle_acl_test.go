@@ -11,7 +11,7 @@ func TestACL_AnswersItsSubcommands(t *testing.T) {
 	shop := h.connect()
 	c := h.connect()
 	if got := shop.send("AUTH shop wrong\r\nAUTH shop shop\r\nGET other\r\nCONFIG GET save\r\nACL WHOAMI\r\nACL USERS\r\n"); !strings.Contains(got, "$4\r\nshop\r\n") || strings.Count(got, "-NOPERM") != 3 {
-		t.Fatalf("%q", got)
+		t.Fatalf("the commands of the user shop returned %q, want its name and three NOPERM errors", got)
 	}
 	c.send("AUTH root root\r\n")
 	for _, test := range []struct{ request, want string }{
@@ -36,7 +36,7 @@ func TestACL_AnswersItsSubcommands(t *testing.T) {
 	}
 	if got := c.send("ACL LIST\r\n"); !strings.Contains(got, "user shop on #pbkdf2-sha256$10000$") ||
 		!strings.Contains(got, " ~shop:* resetchannels &shop:** +@all -@admin -flushall ") {
-		t.Errorf("%q", got)
+		t.Errorf("ACL LIST returned %q, want the user shop with its password hash and rules", got)
 	}
 	log := c.send("ACL LOG\r\n")
 	for _, part := range []string{"*4\r\n", "reason\r\n$4\r\nauth", "object\r\n$4\r\nAUTH", "reason\r\n$3\r\nkey", "object\r\n$5\r\nother", "object\r\n$10\r\nconfig|get", "username\r\n$4\r\nshop"} {
@@ -45,7 +45,7 @@ func TestACL_AnswersItsSubcommands(t *testing.T) {
 		}
 	}
 	if got := c.send("ACL LOG RESET\r\nACL LOG\r\nACL GENPASS 5\r\n"); !strings.HasPrefix(got, "+OK\r\n*0\r\n$2\r\n") {
-		t.Errorf("%q", got)
+		t.Errorf("ACL LOG RESET, LOG and GENPASS 5 returned %q, want OK, an empty log and two digits", got)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestACL_ChangesUsers(t *testing.T) {
 		t.Errorf("bob: %q", got)
 	}
 	if got := c.send("ACL DELUSER bob nobody\r\n"); got != ":1\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("ACL DELUSER bob nobody returned %q, want 1", got)
 	}
 	if got := bob.send("GET a1\r\n"); !strings.HasPrefix(got, "-NOAUTH") {
 		t.Errorf("a removed user gets %q", got)
@@ -96,14 +96,14 @@ func TestACLLog_SaysWhereACommandWasRefused(t *testing.T) {
 			"count :1 reason command context lua object del username bob"},
 	} {
 		if got := c.send(test.requests + "\r\n"); !strings.HasPrefix(got, test.reply) {
-			t.Errorf("%q: %q", test.requests, got)
+			t.Errorf("%q returned %q, want the prefix %q", test.requests, got, test.reply)
 		}
 		if got := words(root.send("ACL LOG 1\r\n")); !strings.Contains(got, test.entry) {
-			t.Errorf("%q: %s", test.requests, got)
+			t.Errorf("ACL LOG after %q returned %s, want %q", test.requests, got, test.entry)
 		}
 	}
 	if got := root.send("INFO stats\r\n"); !strings.Contains(got, "denied_cmd:1\r\nacl_access_denied_key:3\r\n") {
-		t.Errorf("%q", got)
+		t.Errorf("INFO stats returned %q, want 1 denied command and 3 denied keys", got)
 	}
 }
 
@@ -140,10 +140,10 @@ func TestRequirePass_LocksOutNewConnectionsOnly(t *testing.T) {
 	got := c.send("PING\r\nAUTH wrong\r\nAUTH pw\r\nPING\r\nRESET\r\nPING\r\n")
 	if want := "-NOAUTH Authentication required.\r\n"; !strings.HasPrefix(got, want+"-WRONGPASS") ||
 		!strings.HasSuffix(got, "+OK\r\n+PONG\r\n+RESET\r\n"+want) {
-		t.Errorf("%q", got)
+		t.Errorf("the replies are %q, want NOAUTH before the login and again after RESET", got)
 	}
 	if got := old.send("CONFIG SET requirepass \"\"\r\n") + waiting.send("PING\r\n"); got != "+OK\r\n+PONG\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("removing requirepass and a PING without a login returned %q, want OK and PONG", got)
 	}
 }
 
@@ -158,6 +158,6 @@ func TestSubkeyEvents_NeedTheRightToReadTheKey(t *testing.T) {
 	c.collect()
 	got := c.take()
 	if strings.Contains(got, "hidden") || !strings.Contains(got, "shown") || !strings.Contains(got, "__keyspace@0__:w") {
-		t.Errorf("%q", got)
+		t.Errorf("the subscriber received %q, want only the messages that its user may see", got)
 	}
 }

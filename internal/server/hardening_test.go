@@ -344,7 +344,7 @@ func TestLimits_RepliesThatNobodyReadsAreBounded(t *testing.T) {
 	slow := h.connect()
 	slow.ses.CheckOutput(10, false)
 	h.clock.Advance(29 * time.Second)
-	slow.ses.CheckOutput(10, true) // it has taken some: the deadline begins anew
+	slow.ses.CheckOutput(10, true) // the client has read some output, which restarts the deadline
 	if got := h.reaped(slow, 29*time.Second); got != "" {
 		t.Errorf("cut off although it reads: %s", got)
 	}

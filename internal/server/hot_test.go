@@ -22,7 +22,7 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 	}
 	found := h.srv.HotKeys()
 	if len(found) < 2 || string(found[0].Key) != "hot" || string(found[1].Key) != "warm" {
-		t.Fatalf("%+v", found)
+		t.Fatalf("HotKeys() = %+v, want hot, then warm", found)
 	}
 	// 16,000 reads and 1,600 writes, of which one in 16 is counted: five standard deviations.
 	if reads := found[0].Reads; reads < 13_500 || reads > 18_500 || found[0].Writes != 0 {

@@ -21,7 +21,7 @@ func TestKeys_EmptyPatternMatchesTheEmptyKeyOnly(t *testing.T) {
 		"*4\r\n$4\r\nSCAN\r\n$1\r\n0\r\n$5\r\nMATCH\r\n$0\r\n\r\n": "*2\r\n$1\r\n0\r\n*0\r\n",
 	} {
 		if got := c.send(request); got != want {
-			t.Errorf("%q: %q", request, got)
+			t.Errorf("%q returned %q, want %q", request, got, want)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 	c.ses.FrontEnd.Consume([]byte("MGET secret-key\r\n"))
 	c.ses.Meter.EndBatch()
 	if line := log.String(); !strings.Contains(line, `msg="slow command" command=mget`) || !strings.Contains(line, "client=1") || strings.Contains(line, "secret") {
-		t.Errorf("%s", line)
+		t.Errorf("the log has %s, want a slow mget of client 1 without its arguments", line)
 	}
 	h.srv.shared.NoteSlow(c.ses, "get", nil, metrics.ShortKey{}, time.Second)
 	if lines := strings.Count(log.String(), "\n"); lines != 1 {

@@ -34,7 +34,7 @@ func TestLatency_OfAWriteIncludesTheDisk(t *testing.T) {
 	began := time.Now()
 	write(t, reader, "GET absent\r\n")
 	if line, err := bufio.NewReader(reader).ReadString('\n'); line != "$-1\r\n" {
-		t.Fatalf("%q, %v", line, err)
+		t.Fatalf("the reader received %q, %v, want nil", line, err)
 	}
 	if _, calls := seconds(h, "set"); calls != 0 {
 		t.Errorf("%d writes are counted before their replies", calls)
@@ -42,7 +42,7 @@ func TestLatency_OfAWriteIncludesTheDisk(t *testing.T) {
 	h.await("the disk has stalled long enough", func() bool { return time.Since(began) > stalled })
 	release()
 	if line, err := bufio.NewReader(writer).ReadString('\n'); line != "+OK\r\n" {
-		t.Fatalf("%q, %v", line, err)
+		t.Fatalf("the writer received %q, %v, want OK", line, err)
 	}
 	writing, calls := seconds(h, "set")
 	if calls != 1 || writing < stalled.Seconds() {
@@ -61,7 +61,7 @@ func TestLatency_CommandsOfTheConsoleAreNotPartOfTheLoad(t *testing.T) {
 	h.srv.ServeUser(there, h.srv.Addr(), auth.Everybody())
 	go here.Write([]byte("GET absent\r\n"))
 	if line, err := bufio.NewReader(here).ReadString('\n'); line != "$-1\r\n" {
-		t.Fatalf("%q, %v", line, err)
+		t.Fatalf("the reader received %q, %v, want nil", line, err)
 	}
 	if s := h.srv.Stats(); s.Calls != 0 || s.Misses != 0 {
 		t.Errorf("%d calls, %d misses", s.Calls, s.Misses)

@@ -43,7 +43,7 @@ func TestLinger_ClientCanReadWhyItsConnectionEnds(t *testing.T) {
 			go keepSending(conn, strings.Repeat("PING\r\n", 100))
 			time.Sleep(20 * time.Millisecond) // the client reads late: what it sends meets a connection that is over
 			if out, err := io.ReadAll(conn); string(out) != test.want || err != nil {
-				t.Errorf("%s: %q, %v", test.name, out, err)
+				t.Errorf("%s: the client read %q, %v, want %q and EOF", test.name, out, err, test.want)
 			}
 			conn.Close()
 			h.await("the connection has gone", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 })
@@ -82,7 +82,7 @@ func TestLinger_ClientCanReadWhyItsConnectionEndsOverTLS(t *testing.T) {
 	go keepSending(conn, strings.Repeat("PING\r\n", 100))
 	time.Sleep(20 * time.Millisecond) // the client reads late, as above
 	if out, err := io.ReadAll(conn); string(out) != "-ERR Protocol error: expected '$', got 'x'\r\n" || err != nil {
-		t.Errorf("%q, %v", out, err)
+		t.Errorf("the client read %q, %v, want the protocol error and EOF", out, err)
 	}
 }
 

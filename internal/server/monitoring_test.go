@@ -27,7 +27,7 @@ func TestSlowLog_HasTheWordsOfRequests(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	if got := c.send("CONFIG SET slowlog-max-len 1 slowlog-log-slower-than 0\r\nGET k\r\nSLOWLOG LEN\r\n"); !strings.HasSuffix(got, ":1\r\n") {
-		t.Errorf("%q", got)
+		t.Errorf("SLOWLOG LEN with slowlog-max-len 1 returned %q, want 1", got)
 	}
 }
 
@@ -41,7 +41,7 @@ func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 	c.settle()
 	slow := h.srv.SlowCommands()
 	if last := slow[slices.IndexFunc(slow, func(s metrics.LoggedCommand) bool { return slices.Contains(s.Args, "k") })]; last.Seconds >= time.Hour.Seconds() {
-		t.Errorf("%+v", last)
+		t.Errorf("the slow log entry is %+v, want a duration of less than an hour", last)
 	}
 }
 
@@ -86,20 +86,20 @@ func TestMonitoringCommands_AnswerAsRedisDoes(t *testing.T) {
 		}
 	}
 	if got := c.send("LATENCY HISTOGRAM set\r\n"); !strings.HasPrefix(got, "*2\r\n$3\r\nset\r\n*4\r\n$5\r\ncalls\r\n:1\r\n$14\r\nhistogram_usec\r\n*2\r\n") {
-		t.Errorf("%q", got)
+		t.Errorf("LATENCY HISTOGRAM set returned %q, want one call in one bucket", got)
 	}
 	if got := c.send("RPUSH l 0123456789 0123456789\r\nMEMORY USAGE l\r\n"); got != ":2\r\n:47\r\n" {
 		t.Errorf("a list: %q", got)
 	}
 	if got := c.send("MEMORY STATS\r\nMEMORY DOCTOR\r\nLATENCY DOCTOR\r\nINFO\r\n"); !strings.Contains(got, "keys.count\r\n:2\r\n") || strings.Contains(got, "-ERR") {
-		t.Errorf("%q", got)
+		t.Errorf("MEMORY, LATENCY and INFO returned %q, want a count of 2 keys and no error", got)
 	}
 }
 
 func TestWaitAOF_WaitsForTheDisk(t *testing.T) {
 	h := newHarness(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.EverySec})
 	if got := h.connect().send("SET a b\r\nWAITAOF 1 0 0\r\n"); got != "+OK\r\n*2\r\n:1\r\n:0\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("SET and WAITAOF 1 0 0 returned %q, want OK and [1 0]", got)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestMigrate_ShowsItsLoginInNoLogAndToNoMonitor(t *testing.T) {
 		watching.take(), c.send("SLOWLOG GET\r\n"), c.send("COMMANDLOG GET 10 large-request\r\n"),
 	} {
 		if strings.Contains(text, "secret") || !strings.Contains(text, "AUTH2") || !strings.Contains(text, "KEYS") {
-			t.Errorf("%q", text)
+			t.Errorf("the command is shown as %q, want AUTH2 and KEYS but no password", text)
 		}
 	}
 }

@@ -71,7 +71,7 @@ func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 		c.bring()
 		r := c.one(c.frames())
 		if r.Status != wire.OK || r.Consistency != wire.Linearizable || r.Term != 1 || r.Flags&wire.ReplyIndex == 0 || r.SyncNs == 0 || r.ApplyNs == 0 {
-			t.Errorf("%s: %+v", name, r)
+			t.Errorf("%s returned %+v, want a linearizable OK with term 1, an index and timings", name, r)
 		}
 		c.ask(req)
 		p.grant(0, &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"})
@@ -108,7 +108,7 @@ func TestNative_BatchOfReadsAsksOncePerPartition(t *testing.T) {
 	p.elsewhere("10.0.0.2:7000", 1)
 	p.leaderless(2)
 	if got := c.ask(wire.Request{Op: wire.OpGetBatch, Body: keysBody(keys...)}); len(got) != 0 {
-		t.Fatalf("%+v", got)
+		t.Fatalf("GET_BATCH returned %+v, want no reply yet", got)
 	}
 	if reads, _ := p.waiting(); reads != 3 || len(p.levels()) != 5 {
 		t.Fatalf("%d reads wait", reads)
@@ -154,7 +154,7 @@ func TestNative_RefusalsTellWhereToGo(t *testing.T) {
 	} {
 		req := make(there)
 		if r := c.one(c.ask(req)); r.Status != wire.NotLeader || string(r.Leader) != "10.0.0.2:7000" || r.Flags&wire.ReplyEpoch != 0 {
-			t.Errorf("%s: %+v", name, r)
+			t.Errorf("%s returned %+v, want NOT_LEADER with the leader's address and no epoch", name, r)
 		}
 		req.Flags = wire.FlagEpoch
 		req.Epoch = 3
@@ -353,11 +353,11 @@ func TestNative_SessionsGoIntoEntries(t *testing.T) {
 		p.commit(writes)
 		c.bring()
 		if r := c.one(c.frames()); r.Status > wire.VersionMismatch {
-			t.Errorf("%v: %+v", req.Op, r)
+			t.Errorf("%v returned %+v, want OK or a failed condition", req.Op, r)
 		}
 		for _, entry := range p.entries {
 			if got, ok := command.EntrySession(entry); !ok || got != (command.Session{ID: id, Seq: seq, Acked: seq - 1}) {
-				t.Errorf("%v: %+v, %v", req.Op, got, ok)
+				t.Errorf("the log entry of %v has the session %+v, %v, want ID %v and sequence %d", req.Op, got, ok, id, seq)
 			}
 		}
 		if want := map[wire.Op]int{wire.OpWriteBatch: 2}[req.Op]; len(p.entries) != max(want, 1) {
@@ -367,7 +367,7 @@ func TestNative_SessionsGoIntoEntries(t *testing.T) {
 	plain := wire.Request{Op: wire.OpPut, Body: put.body}
 	for what, req := range map[string]wire.Request{"sequence 0": with(plain, 0, 0), "acknowledged already": with(plain, 5, 5)} {
 		if r := c.one(c.ask(req)); r.Status != wire.InvalidArgument {
-			t.Errorf("%s: %+v", what, r)
+			t.Errorf("%s returned %+v, want INVALID_ARGUMENT", what, r)
 		}
 	}
 	id[0] = 0xff
@@ -469,7 +469,7 @@ func TestNative_AdminRequestsGoToTheNode(t *testing.T) {
 	}
 	expect(t, "pause", ask(`{"op":"pause"}`), wire.OK, `{"did":"pause"}`)
 	if r := ask(`{"op":"explode"}`); r.Status != wire.Unsupported {
-		t.Errorf("%+v", r)
+		t.Errorf("an unknown admin operation returned %+v, want UNSUPPORTED", r)
 	}
 	p.admin = func([]byte) ([]byte, error) { return make([]byte, h.srv.shared.Limits.MaxFrame), nil }
 	if r := ask(`{"op":"pause"}`); r.Status != wire.TooLarge {
@@ -500,7 +500,7 @@ func TestNative_ReadWhosePartitionIsSplitWhileItWaitsIsRefused(t *testing.T) {
 		p.grant(0, nil)
 		c.bring()
 		if r := c.one(c.frames()); r.Status != wire.Unavailable {
-			t.Errorf("%s: %+v", name, r)
+			t.Errorf("%s returned %+v, want UNAVAILABLE", name, r)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 		}
 		for name, c := range map[string]struct {
 			request []string
-			mend    func() error
+			repair  func() error
 		}{
 			"FCALL":          {[]string{"FCALL", "a", "1", key}, library("a")},
 			"FCALL in MULTI": {[]string{"VEGA", "EXEC", "1", key, "*", "4", "FCALL", "b", "1", key}, library("b")},
@@ -104,7 +104,7 @@ func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 			bubble.Step(t, "no attempt writes after an error: "+name, func(t *testing.T) {
 				client := connect(t)
 				first := client.do(1, c.request...)
-				if err := c.mend(); err != nil {
+				if err := c.repair(); err != nil {
 					t.Fatal(err)
 				}
 				late := client.do(1, c.request...)

@@ -27,7 +27,7 @@ func (c *testConn) roundTrip(req wire.Request) (reply wire.Response) {
 		c.h.t.Fatalf("%v: %d bytes of output are not one frame: %v", req.Op, len(out), err)
 	}
 	if err := reply.Decode(frame); err != nil || reply.ID != req.ID {
-		c.h.t.Fatalf("%v: %+v, %v", req.Op, reply, err)
+		c.h.t.Fatalf("the reply to %v is %+v, %v, want one with ID %d", req.Op, reply, err, req.ID)
 	}
 	c.largest = max(c.largest, n)
 	return reply
@@ -157,7 +157,7 @@ func TestNative_DeletesIncrementsExpiresAndPersists(t *testing.T) {
 		expect(t, "creates with expiry", incr(5, wire.WriteTTL, 3000), wire.OK, string(wire.AppendInt(nil, 5)))
 		expect(t, "keeps the expiry", incr(-7, wire.WriteTTL, 90_000), wire.OK, string(wire.AppendInt(nil, -2)))
 		c.h.clock.Advance(4 * time.Second)
-		expect(t, "begins anew", incr(1, 0, 0), wire.OK, string(wire.AppendInt(nil, 1)))
+		expect(t, "starts over", incr(1, 0, 0), wire.OK, string(wire.AppendInt(nil, 1)))
 		expect(t, "overflow", incr(1<<63-1, 0, 0), wire.Overflow, "")
 		c.put("word", "w")
 		expect(t, "not a number", c.do(wire.OpIncrement, 0, wire.AppendIncrement(nil, 0, "word", 1, 0)), wire.NotInteger, "")
@@ -209,7 +209,7 @@ func itemResults(t *testing.T, r wire.Response) (all []wire.ItemResult) {
 	t.Helper()
 	var results wire.ItemResults
 	if err := results.Decode(r.Body); err != nil || r.Status != wire.OK {
-		t.Fatalf("%v %q: %v", r.Status, r.Body, err)
+		t.Fatalf("the reply is %v %q (decoding error: %v), want OK with results", r.Status, r.Body, err)
 	}
 	for {
 		var item wire.ItemResult
@@ -558,7 +558,7 @@ func TestScript_EndedByItsDeadlineNamesTheSetting(t *testing.T) {
 	endless.DeadlineMs = 1
 	reply := string(c.roundTrip(endless).Body)
 	if !strings.Contains(reply, "without a write") || !strings.Contains(reply, "proxy-timeout") {
-		t.Errorf("%q", reply)
+		t.Errorf("the endless script returned %q, want it stopped without a write by proxy-timeout", reply)
 	}
 	expect(t, "its write", c.do(wire.OpGet, 0, []byte("k")), wire.NotFound, "")
 }

@@ -32,7 +32,7 @@ type peer struct {
 	missing   map[int]bool  // partitions of which it has no replica
 	recheck   error         // what EndRead says
 	quiet     bool          // asked is not kept
-	atOnce    bool          // reads that must wait have leave before BeginRead returns
+	atOnce    bool          // read barriers complete before BeginRead returns
 	asked     []askedRead
 	reads     []partition.ReadWaiter // that wait for leave
 	writes    []pendingWrite         // that wait to be committed

@@ -146,7 +146,7 @@ func (c *lineConn) skipTo(last string) {
 	for {
 		line, err := c.in.ReadString('\n')
 		if err != nil || line[0] == '-' {
-			c.l.t.Fatalf("%q, %v", line, err)
+			c.l.t.Fatalf("the reply is %q, %v, want no error", line, err)
 		}
 		if strings.TrimSpace(line) == last {
 			return
@@ -165,7 +165,7 @@ func TestPendingBatch_ScriptsThatWaitTooLongGetClusterDown(t *testing.T) {
 		}
 		for _, c := range waiting {
 			if line, err := c.in.ReadString('\n'); !strings.HasPrefix(line, "-CLUSTERDOWN") {
-				t.Errorf("%q, %v", line, err)
+				t.Errorf("the reply is %q, %v, want CLUSTERDOWN", line, err)
 			}
 		}
 		l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})

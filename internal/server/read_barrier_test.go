@@ -124,13 +124,13 @@ func TestReadBarrier_CoversNoReadBehindAWrite(t *testing.T) {
 	c.bring()
 	p.commit(1)
 	if got := c.ready(); got != "$-1\r\n+OK\r\n" {
-		t.Fatalf("%q", got)
+		t.Fatalf("the replies are %q, want nil and OK", got)
 	}
 	p.wantReadBarriers(t, 0, 1)
 	p.grant(0, nil)
 	p.grant(0, nil)
 	if got := c.ready(); got != "$-1\r\n$1\r\n1\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("the replies are %q, want nil and the value 1", got)
 	}
 }
 

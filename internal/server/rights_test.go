@@ -60,7 +60,7 @@ func TestPushes_ObeyTheRightsAtTheMomentOfDelivery(t *testing.T) {
 			"narrowed": func(h *harness, _ *testConn) {
 				h.setUsers([2]string{"bob", authtest.Reader("shop:") + " %R~__key* &__key**"})
 			},
-			"created anew": func(h *harness, _ *testConn) {
+			"recreated": func(h *harness, _ *testConn) {
 				h.setUsers()
 				h.setUsers([2]string{"bob", authtest.Admin})
 			},
@@ -150,7 +150,7 @@ func TestWatch_ShowsNoChangeToAUserWhoHasLostTheKey(t *testing.T) {
 	h.setUsers([2]string{"viewer", authtest.Reader("shop:")})
 	h.as("root").send("SET k secret\r\n")
 	if got := c.send(""); strings.Contains(got, "secret") || !strings.Contains(got, `(user viewer may not run 'native.WATCH' on the key "k")`) {
-		t.Errorf("%q", got)
+		t.Errorf("the watcher received %q, want a permission error and no value", got)
 	}
 }
 
@@ -160,7 +160,7 @@ func TestNativeSession_SurvivesChangesAfterItsUserWasRemoved(t *testing.T) {
 	for range 2 {
 		h.setUsers()
 		if r := c.do(wire.OpGet, 0, []byte("k")); r.Status != wire.Unauthenticated {
-			t.Errorf("%v", r.Status)
+			t.Errorf("GET returned %v, want UNAUTHENTICATED", r.Status)
 		}
 	}
 }
@@ -173,7 +173,7 @@ func TestLogin_GetsTheRightsOfAChangeDuringThePasswordCheck(t *testing.T) {
 	h.setUsers([2]string{"shop", authtest.Reader("")})
 	c.ses.Complete(checked)
 	if got := c.send("SET shop:k 1\r\n"); !strings.HasPrefix(got, "+OK\r\n-NOPERM") {
-		t.Errorf("%q", got)
+		t.Errorf("the output after SET is %q, want OK and NOPERM", got)
 	}
 }
 
@@ -182,7 +182,7 @@ func TestAdministrators_WaitUntilTheStoredUsersAreLoaded(t *testing.T) {
 	h.beforeLoad()
 	got := words(h.as("root").send("ACL WHOAMI\r\nCONFIG SET console write\r\n"))
 	if !strings.Contains(got, "root -LOADING") {
-		t.Errorf("%q", got)
+		t.Errorf("ACL WHOAMI and CONFIG SET returned %q, want root and LOADING", got)
 	}
 }
 
@@ -195,7 +195,7 @@ func TestFunctionStats_ShowsArgumentsOnlyToAdministrators(t *testing.T) {
 	h.await("the function runs", func() bool { return strings.Contains(root.send("FUNCTION STATS\r\n"), "secret") })
 	got := h.as("shop").send("FUNCTION STATS\r\n")
 	if !strings.Contains(got, "spin") || strings.Contains(got, "secret") {
-		t.Errorf("%q", got)
+		t.Errorf("FUNCTION STATS returned %q, want the function's name but not its arguments", got)
 	}
 	root.send("FUNCTION KILL\r\n")
 	busy.settle()

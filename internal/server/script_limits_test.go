@@ -37,7 +37,7 @@ func TestEval_WithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
 	h.await("an overdue script", func() bool { return h.engine().ScriptOverdue(false) })
 	for _, q := range [][2]string{{"EXEC", "EXECABORT Transaction discarded because of: BUSY"}, {"PING", "BUSY"}} {
 		if err := tx.Do(ctx, q[0]).Err(); !strings.HasPrefix(fmt.Sprint(err), q[1]) {
-			t.Errorf("%s: %v", q[0], err)
+			t.Errorf("%s returned %v, want the prefix %q", q[0], err, q[1])
 		}
 	}
 	if err := tx.ScriptKill(ctx).Err(); err != nil {

@@ -49,7 +49,7 @@ func TestEval_ScriptsThatOnlyReadAddNothingToTheLogOfACluster(t *testing.T) {
 			wg.Go(func() {
 				for range 25 {
 					if n, err := c.Eval(ctx, "if redis.call('GET', KEYS[1]) == 'x' then redis.call('DEL', KEYS[1]) end return redis.call('STRLEN', KEYS[1])", []string{key}).Int(); n != 1 || err != nil {
-						t.Errorf("%d, %v", n, err)
+						t.Errorf("EVAL = %d, %v, want 1", n, err)
 					}
 				}
 			})
@@ -134,7 +134,7 @@ func TestEval_RepeatedScriptThatNowOnlyReadsGetsTheFirstReply(t *testing.T) {
 		c := newNativeClient(t, servers[0])
 		for _, try := range []string{"first", "repeated"} {
 			if got := c.do(1, "EVAL", "if redis.call('EXISTS', KEYS[1]) == 1 then return 'taken' end redis.call('SET', KEYS[1], 1) return 'mine'", "1", key); got != bulk("mine") {
-				t.Errorf("%s: %q", try, got)
+				t.Errorf("%s: EVAL returned %q, want mine", try, got)
 			}
 		}
 	})

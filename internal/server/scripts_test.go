@@ -38,7 +38,7 @@ func TestEvalSha_WorksThroughAClient(t *testing.T) {
 		}
 	}
 	if n, err := c.Get(ctx, "k").Int(); n != 3 || err != nil {
-		t.Errorf("k = %d, %v", n, err)
+		t.Errorf("GET k = %d, %v, want 3", n, err)
 	}
 
 	digest, err := c.ScriptLoad(ctx, "return ARGV[1]").Result()
@@ -306,7 +306,7 @@ func TestEval_PipelineOfScriptsRunsInOrderAndSharesCommits(t *testing.T) {
 	other.Wait()
 }
 
-func TestEval_FewScriptsWithLargeRepliesRunAtOnce(t *testing.T) {
+func TestEval_FewScriptsWithLargeRepliesRunConcurrently(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.preload("k", 1<<20)
 	c := h.connect()

@@ -164,12 +164,12 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 }
 
 // ServeNode serves a connection on which another node, or this one, forwards requests of its
-// clients. That node has checked the clients' rights and counted their connections. It returns at once.
+// clients. That node has checked the clients' rights and counted their connections. It returns immediately.
 func (s *Server) ServeNode(conn net.Conn) { s.nodes.Serve(conn, s.shared.AcceptNode) }
 
 // ServeUser serves a connection inside this process, for a user who has logged in outside of it,
 // for example in the console. from is the user's address. Its commands reach the whole cluster. It
-// returns at once.
+// returns immediately.
 func (s *Server) ServeUser(conn net.Conn, from netip.AddrPort, user *auth.User) {
 	s.nodes.Serve(conn, func(c netloop.Socket) netloop.Session { return s.shared.AcceptUser(c, from, user) })
 }

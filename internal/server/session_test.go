@@ -120,7 +120,7 @@ func allocatesNothing(t *testing.T, c *testConn, requests ...[]byte) {
 	}
 }
 
-// With peers, neither reads that have leave at once allocate nor those that wait for it.
+// With peers, reads do not allocate, whether or not they wait for their read barrier.
 func TestGet_AllocatesNothingInACluster(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	h.preload("key:000000000001", 8)

@@ -21,7 +21,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// timeout is how long the tests here wait for what should come at once.
+// timeout is how long the tests here wait for what should come immediately.
 const timeout = time.Minute
 
 // listen opens the harness's server with the driver of that name.
@@ -222,7 +222,7 @@ func TestSockets_ThousandConnectionsComeAndGo(t *testing.T) {
 			for i, conn := range conns {
 				conn.SetDeadline(time.Now().Add(timeout))
 				if line, err := bufio.NewReader(conn).ReadString('\n'); line != "+PONG\r\n" || err != nil {
-					t.Fatalf("%q, %v", line, err)
+					t.Fatalf("PING returned %q, %v, want PONG", line, err)
 				}
 				if i%3 == 0 {
 					conn.(*net.TCPConn).SetLinger(0) // ends with a reset

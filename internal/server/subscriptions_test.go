@@ -160,7 +160,7 @@ func TestSubscribe_UserWhoWasRemovedHearsNothing(t *testing.T) {
 		t.Error("the connection stays open")
 	}
 	if got := sub.pushed(); got != "" {
-		t.Errorf("%q", got)
+		t.Errorf("the subscriber received %q, want nothing", got)
 	}
 }
 

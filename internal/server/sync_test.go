@@ -30,7 +30,7 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	answered := func() {
 		t.Helper()
 		if line, err := replies.ReadString('\n'); line != "+OK\r\n" {
-			t.Fatalf("%q, %v", line, err)
+			t.Fatalf("the reply is %q, %v, want OK", line, err)
 		}
 	}
 	turns := log.syncs.Load

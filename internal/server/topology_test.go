@@ -142,7 +142,7 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 			for _, command := range []string{"CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES", "CLUSTER INFO", "CLUSTER MYID", "READONLY", "READWRITE", "ASKING"} {
 				detects := command == "CLUSTER SHARDS" || command == "CLUSTER NODES"
 				if got := c.input(command + "\r\n"); (got == disabled) != (tc.refuses && detects) {
-					t.Errorf("%s: %q", command, got)
+					t.Errorf("%s returned %q, want a refusal: %v", command, got, tc.refuses && detects)
 				}
 			}
 		})
@@ -162,7 +162,7 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	p.change(topology)
 	c, hello := h.connectPushed()
 	if hello.Features != wire.FeaturePush|wire.FeatureSessions || hello.Epoch != 7 || hello.TimeMs != uint64(h.srv.shared.NowMs()) {
-		t.Errorf("%+v", hello)
+		t.Errorf("the server's hello is %+v, want pushes, sessions, epoch 7 and the current time", hello)
 	}
 	quiet := h.connectNative()
 	resp := h.connect()
@@ -172,7 +172,7 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 		for _, r := range c.frames() {
 			var topology wire.Topology
 			if err := topology.Decode(r.Body); err != nil || r.Kind != wire.KindTopology || r.ID != 0 {
-				t.Fatalf("%+v: %v", r, err)
+				t.Fatalf("the pushed frame is %+v (decoding error: %v), want a topology with ID 0", r, err)
 			}
 			all = append(all, topology)
 		}
@@ -188,7 +188,7 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	h.srv.native.PushToAll()
 	h.srv.native.PushToAll()
 	if got := pushed(); len(got) != 1 || got[0].Epoch != 10 || got[0].Nodes[2].Address != "10.0.0.3:7000" || got[0].Partitions[4].Term != 5 {
-		t.Errorf("%+v", got)
+		t.Errorf("the pushed topologies are %+v, want one with epoch 10, the third node and term 5", got)
 	}
 	if h.srv.native.PushToAll() || len(pushed()) != 0 {
 		t.Error("pushed twice")
@@ -209,7 +209,7 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	topology.Epoch++
 	p.change(topology)
 	if r := c.one(c.ask(wire.Request{Op: wire.OpTopology})); r.Status != wire.OK {
-		t.Errorf("%+v", r)
+		t.Errorf("TOPOLOGY returned %+v, want OK", r)
 	}
 	if h.srv.native.PushToAll() || len(pushed()) != 0 {
 		t.Error("pushed what was asked for")

@@ -63,7 +63,7 @@ func TestClientTracking_RedirectedInvalidationPrecedesTheNextReplyOfItsTarget(t 
 	target.ses.Input([]byte("PING\r\n")) // the driver has read this before it has delivered the signal
 	target.collect()
 	if got := target.take(); got != ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n+PONG\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("the target of the redirection received %q, want an invalidation of k and PONG", got)
 	}
 }
 

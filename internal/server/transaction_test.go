@@ -156,7 +156,7 @@ func TestExec_TransactionsAreAtomicForEachOther(t *testing.T) {
 					reply, _ := r.ReadString('\n')
 					var n int
 					if _, err := fmt.Sscanf(reply, ":%d", &n); err != nil {
-						t.Errorf("%q: %v", reply, err)
+						t.Errorf("the reply is %q, want an integer: %v", reply, err)
 						return
 					}
 					sum += n
@@ -200,7 +200,7 @@ func TestMultiKeyCommands_AreAtomic(t *testing.T) {
 		}
 		stripe(last).Unlock()
 		if got := <-done; strings.HasPrefix(got, "-") {
-			t.Errorf("%s: %s", command, got)
+			t.Errorf("%s returned %s, want no error", command, got)
 		}
 	}
 }

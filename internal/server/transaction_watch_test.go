@@ -22,7 +22,7 @@ func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
 			c.input("WATCH " + key + "\r\n")
 			move(p)
 			if got := c.input(transaction); got != aborted {
-				t.Errorf("%s, %s: %q", name, command, got)
+				t.Errorf("%s, %s: the transaction returned %q, want %q", name, command, got, aborted)
 			}
 			if got := c.input(transaction); !strings.Contains(got, "-EXECABORT") {
 				t.Errorf("%s, %s, without WATCH: %q", name, command, got)
@@ -43,7 +43,7 @@ func TestExec_AnswersNilOnlyIfNothingWasExecuted(t *testing.T) {
 		c.input("WATCH " + key + "\r\nMULTI\r\nSET " + key + " 1\r\nEXEC\r\n")
 		p.fail(fault)
 		if got := c.ready(); got != want {
-			t.Errorf("%v: %q", fault, got)
+			t.Errorf("with the fault %v, the transaction returned %q, want %q", fault, got, want)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 func TestChecksum_IsThatOfRedis(t *testing.T) {
 	if got := checksum(0, []byte("123456789")); got != 0xe9c6d914c4b8d9ca {
-		t.Errorf("%#x", got)
+		t.Errorf("checksum(123456789) = %#x, want 0xe9c6d914c4b8d9ca", got)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestDump_ReadsValuesOfRealServers(t *testing.T) {
 		}
 		v, err := Restore(payload)
 		if err != nil {
-			t.Errorf("%s, %s: %v", fields[0], fields[1], err)
+			t.Errorf("Restore of %s %s failed: %v", fields[0], fields[1], err)
 			continue
 		}
 		if got := text(v); got != fields[1] {

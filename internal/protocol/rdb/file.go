@@ -58,7 +58,7 @@ type Reader struct {
 	// SavedAt is when the server started to write the file, in Unix seconds; 0: unknown. The first Next sets it.
 	SavedAt int64
 
-	// The present key, after Next has returned true.
+	// The current key, after Next has returned true.
 	Key      []byte // valid until the next call of Next
 	Database int
 	ExpireAt int64  // unix ms; 0: never
@@ -78,8 +78,8 @@ type Reader struct {
 
 	in     io.Reader
 	buf    []byte // what was read and is still needed; d.b is the end of it
-	begin  int    // of the present key in buf
-	hidden byte   // the end of the present key, where Raw has the type
+	begin  int    // of the current key in buf
+	hidden byte   // the end of the current key, where Raw has the type
 	before int64  // bytes of the file before buf
 	sum    uint64 // of these bytes
 	d      decoder
@@ -123,7 +123,7 @@ const readBytes = 1 << 20
 // more reads until at least n bytes wait in d.b.
 func (r *Reader) more(n uint64) error {
 	at := len(r.buf) - len(r.d.b)
-	if r.begin > 0 { // what is before the present key is not needed any more
+	if r.begin > 0 { // what is before the current key is not needed any more
 		r.sum = checksum(r.sum, r.buf[:r.begin])
 		r.before += int64(r.begin)
 		r.buf = r.buf[:copy(r.buf, r.buf[r.begin:])]
@@ -256,10 +256,10 @@ func (r *Reader) entry(code uint8) bool {
 	return true
 }
 
-// IsString reports whether the present value is a string.
+// IsString reports whether the current value is a string.
 func (r *Reader) IsString() bool { return r.Raw[0] == codeString }
 
-// Text decodes the present value, which is a string. The result is valid until the next call of Next.
+// Text decodes the current value, which is a string. The result is valid until the next call of Next.
 func (r *Reader) Text() ([]byte, error) {
 	d := decoder{b: r.Raw[1:], scratch: r.d.scratch[:0]}
 	text := d.text()
@@ -270,7 +270,7 @@ func (r *Reader) Text() ([]byte, error) {
 	return text, nil
 }
 
-// Soonest returns when the present key, or the first field of it, expires, in unix ms; 0: never, or
+// Soonest returns when the current key, or the first field of it, expires, in unix ms; 0: never, or
 // the value is damaged.
 func (r *Reader) Soonest() int64 {
 	if FieldsExpire(r.Raw) {
@@ -285,7 +285,7 @@ func (r *Reader) damaged(err error) error {
 	return fmt.Errorf("at byte %d: key %.64q: %w", r.Offset, r.Key, err)
 }
 
-// Value decodes the present value. Its strings are views of Raw.
+// Value decodes the current value. Its strings are views of Raw.
 func (r *Reader) Value() (*Value, error) {
 	d := decoder{b: r.Raw[1:]}
 	v := new(Value)

@@ -83,7 +83,7 @@ func TestZipmap_HasLongValuesAndUnusedBytes(t *testing.T) {
 	want := &Value{Type: Hash, Elements: []Element{{Key: []byte("a"), Value: []byte("v")}, {Key: []byte("b"),
 		Value: []byte(long)}}}
 	if err != nil || !got.Equal(want) {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("the decoded value is %+v, %v, want %+v", got, err, want)
 	}
 }
 

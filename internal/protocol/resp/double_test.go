@@ -11,7 +11,7 @@ func TestParseDouble_TakesWhatRedisTakes(t *testing.T) {
 		"inf": math.Inf(1), "+Infinity": math.Inf(1), "-INF": math.Inf(-1),
 	} {
 		if got, ok := ParseDouble([]byte(text)); !ok || got != want {
-			t.Errorf("%q: %v, %v", text, got, ok)
+			t.Errorf("ParseDouble(%q) = %v, %v, want %v, true", text, got, ok, want)
 		}
 	}
 	for _, text := range []string{"", " 1", "1 ", "abc", ".", "-", "1e", "0x", "0x_1", "1_0", "nan", "-nan", "infinit", "1e400", "-1e400", "1e-400", "1\x00"} {

@@ -14,7 +14,7 @@ func TestParseInt_TakesOneSpellingOnly(t *testing.T) {
 		"0": 0, "1": 1, "-1": -1, "10": 10, "9223372036854775807": 1<<63 - 1, "-9223372036854775808": -1 << 63,
 	} {
 		if got, ok := ParseInt([]byte(text)); !ok || got != want {
-			t.Errorf("%q: %d, %v", text, got, ok)
+			t.Errorf("ParseInt(%q) = %d, %v, want %d, true", text, got, ok, want)
 		}
 	}
 	for _, text := range []string{

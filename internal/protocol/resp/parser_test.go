@@ -225,7 +225,7 @@ func TestParser_ArgumentsAreAppended(t *testing.T) {
 			args, _, _ = p.Next(buf, args)
 		}
 		if got := quoted(args); got != `"a" "b"`+"\n" {
-			t.Errorf("%q: %s", pieces, got)
+			t.Errorf("parsing the pieces %q returned %s, want the arguments a and b", pieces, got)
 		}
 	}
 }
@@ -258,7 +258,7 @@ func TestParser_AnnouncedLengthsAllocateNothing(t *testing.T) {
 		for range runs {
 			p := Parser{Limits: DefaultLimits()}
 			if _, n, err := p.Next([]byte(input), nil); n != 0 || err != nil {
-				t.Fatal(n, err)
+				t.Fatalf("Next on an incomplete request = %d, %v, want 0 bytes and no error", n, err)
 			}
 		}
 		runtime.ReadMemStats(&after)
@@ -275,7 +275,7 @@ func TestParser_ForgetsALargeCommand(t *testing.T) {
 	p := Parser{Limits: DefaultLimits()}
 	p.Next(input[:len(input)-1], nil)
 	if _, n, err := p.Next(input, nil); n != len(input) || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("Next consumed %d bytes with the error %v, want %d bytes", n, err, len(input))
 	}
 	if cap(p.complete) > maxKeptSpans {
 		t.Fatalf("room for %d arguments is kept", cap(p.complete))

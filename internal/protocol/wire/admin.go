@@ -27,7 +27,7 @@ const (
 	AdminDrain     AdminOp = "drain"     // node; moves its replicas and leaders to other nodes; the node stays a member
 	AdminUndrain   AdminOp = "undrain"   // node; cancels a drain
 	AdminRemove    AdminOp = "remove"    // node, force; drains the node, then removes it from the cluster for ever
-	AdminRebalance AdminOp = "rebalance" // compares the placement with the ring's target at once
+	AdminRebalance AdminOp = "rebalance" // compares the placement with the ring's target immediately
 	AdminPause     AdminOp = "pause"     // moves no more replicas; a move that can no longer be undone is completed
 	AdminResume    AdminOp = "resume"    // ends a pause
 	AdminTransfer  AdminOp = "transfer"  // partition, node; the node becomes the partition's leader
@@ -71,7 +71,7 @@ type AdminRequest struct {
 	Op        AdminOp `json:"op"`
 	Node      string  `json:"node,omitempty"`      // id of 32 hexadecimal digits
 	Partition *int    `json:"partition,omitempty"` // number of a partition
-	// Force removes a node at once. It is for a node that is down and will not come back: the cluster
+	// Force removes a node immediately. It is for a node that is down and will not come back: the cluster
 	// replaces its replicas by copies of the remaining ones. It also splits the only partition of a cluster,
 	// and replaces a replica that no majority differs from.
 	Force    bool   `json:"force,omitempty"`
@@ -315,7 +315,7 @@ type PartitionStatus struct {
 	Number   int             `json:"number"`
 	Leader   string          `json:"leader,omitempty"` // node; "" if no leader is known
 	Term     uint64          `json:"term"`
-	Epoch    uint64          `json:"epoch"` // log index of the present configuration (list of replicas)
+	Epoch    uint64          `json:"epoch"` // log index of the current configuration (list of replicas)
 	Commit   uint64          `json:"commit,omitempty"`
 	Keys     int64           `json:"keys"`
 	Bytes    int64           `json:"bytes"` // memory of one replica
@@ -404,7 +404,7 @@ type ClusterStatus struct {
 	Nodes        []NodeStatus      `json:"nodes"`
 	Partitions   []PartitionStatus `json:"partitions"`
 	Moves        []MoveStatus      `json:"moves"`
-	// MovesWaiting is the number of partitions whose replicas will be moved later, after the present moves.
+	// MovesWaiting is the number of partitions whose replicas will be moved later, after the current moves.
 	MovesWaiting int `json:"moves_waiting"`
 	// TargetsChange is set if some partition is about to get other replicas or another preferred leader.
 	TargetsChange bool               `json:"targets_change,omitempty"`

@@ -5,7 +5,7 @@ import "github.com/prakashpandey/vegadb/internal/base/database"
 // Bytes is the type constraint for keys and values.
 type Bytes interface{ ~string | ~[]byte }
 
-// maxTTL is the longest time to live, in ms: 146 million years. So its sum with the present time
+// maxTTL is the longest time to live, in ms: 146 million years. So its sum with the current time
 // cannot overflow.
 const maxTTL = 1<<62 - 1
 

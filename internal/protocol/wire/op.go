@@ -104,7 +104,7 @@ const (
 
 	WriteTTL       uint8 = 1 << 3 // PUT, INCREMENT, EXPIRE: time to live in ms, counted from execution
 	WriteExpireAt  uint8 = 1 << 4 // PUT, INCREMENT, EXPIRE: expiry time in unix ms
-	WriteKeepTTL   uint8 = 1 << 5 // PUT: keep the present expiry time
+	WriteKeepTTL   uint8 = 1 << 5 // PUT: keep the current expiry time
 	WriteReturnOld uint8 = 1 << 6 // PUT, DELETE: return the old value
 	WriteDumped    uint8 = 1 << 7 // PUT: the value has any type and is what DUMP returns for it
 )

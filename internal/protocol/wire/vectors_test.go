@@ -464,7 +464,7 @@ func readVectors(t testing.TB, name string, into any) {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		t.Fatalf("%s: %v", name, err)
+		t.Fatalf("decoding the vector %s failed: %v", name, err)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestStatusTable_IsSortedAndComplete(t *testing.T) {
 		}
 		last = int(s.Status)
 		if names[s.Name] || s.Name == "" || s.Description == "" || s.RESPCode == "" {
-			t.Errorf("%+v", s)
+			t.Errorf("status %+v: want a unique name, a description and a RESP code", s)
 		}
 		names[s.Name] = true
 		if s.Status.Info() != s || s.Status.String() != s.Name {
@@ -38,7 +38,7 @@ func TestStatusTable_IsSortedAndComplete(t *testing.T) {
 func TestUnknownStatus_PromisesNothing(t *testing.T) {
 	s := Status(999)
 	if s.Name() != "STATUS_999" || s.Retry() != RetryUnknown || s.RESPCode() != "ERR" {
-		t.Fatalf("%+v", s.Info())
+		t.Fatalf("Status(999).Info() = %+v, want STATUS_999, RetryUnknown and ERR", s.Info())
 	}
 }
 
@@ -146,7 +146,7 @@ func TestParseFrame_WaitsForEveryByte(t *testing.T) {
 func TestParseHello_JudgesTheFirstByteAlone(t *testing.T) {
 	for _, first := range []string{"*", "P", "\x16", "\xd6X"} {
 		if _, _, err := ParseHello([]byte(first)); err != ErrMagic {
-			t.Errorf("%q: %v", first, err)
+			t.Errorf("ParseHello(%q) returned %v, want ErrMagic", first, err)
 		}
 	}
 	whole := (&ClientHello{MinVersion: 1, MaxVersion: 1}).Append(nil)
@@ -167,7 +167,7 @@ func TestHello_IgnoresWhatLaterVersionsAdd(t *testing.T) {
 	payload, _, _ := ParseHello(c.Append(nil))
 	var got ClientHello
 	if err := got.Decode(append(bytes.Clone(payload), "more"...)); err != nil || got != c {
-		t.Fatalf("%+v %v", got, err)
+		t.Fatalf("Decode with trailing bytes = %+v, %v, want %+v", got, err, c)
 	}
 	for i := range payload {
 		if err := got.Decode(payload[:i]); err == nil {
@@ -178,12 +178,12 @@ func TestHello_IgnoresWhatLaterVersionsAdd(t *testing.T) {
 	payload, _, _ = ParseHello(s.Append(nil))
 	var gotServer ServerHello
 	if err := gotServer.Decode(append(bytes.Clone(payload), "more"...)); err != nil || gotServer != s {
-		t.Fatalf("%+v %v", gotServer, err)
+		t.Fatalf("Decode with trailing bytes = %+v, %v, want %+v", gotServer, err, s)
 	}
 	for i := range payload {
 		if i == len(payload)-8 { // what a server without the time sends
 			if err := gotServer.Decode(payload[:i]); err != nil || gotServer.TimeMs != 0 {
-				t.Fatalf("%+v %v", gotServer, err)
+				t.Fatalf("Decode of the first %d bytes = %+v, %v, want a hello without a time", i, gotServer, err)
 			}
 			continue
 		}
@@ -247,7 +247,7 @@ func TestUnknownKind_OfReplyIsNoError(t *testing.T) {
 	var got Response
 	frame := []byte{9, 0xFF, 0, 0, 5, 0, 0, 0, 'l'}
 	if err := got.Decode(frame); err != nil || got.Kind != 9 || got.ID != r.ID {
-		t.Fatalf("%+v %v", got, err)
+		t.Fatalf("Decode = %+v, %v, want kind 9 and ID %d", got, err, r.ID)
 	}
 }
 
@@ -337,7 +337,7 @@ func TestReplyHeaders_RoundTrip(t *testing.T) {
 		encoded := r.Append(nil)
 		frame, n, err := ParseFrame(encoded, 1<<20)
 		if err != nil || n != len(encoded) {
-			t.Fatal(n, err)
+			t.Fatalf("ParseFrame consumed %d bytes with the error %v, want %d bytes", n, err, len(encoded))
 		}
 		var got Response
 		if err := got.Decode(frame); err != nil {
@@ -371,10 +371,10 @@ func TestNotLeader_SaysWhereToGo(t *testing.T) {
 		frame, n, _ := ParseFrame(encoded, 1<<20)
 		var r Response
 		if err := r.Decode(frame); err != nil || n != len(encoded) {
-			t.Fatal(n, err)
+			t.Fatalf("decoding consumed %d bytes with the error %v, want %d bytes", n, err, len(encoded))
 		}
 		if r.Status != NotLeader || r.ID != 9 || r.Flags != c.flags || string(r.Leader) != c.leader || r.Epoch != c.epoch || string(r.Body) != "text" {
-			t.Errorf("%+v: %+v", c, r)
+			t.Errorf("the decoded reply is %+v, want NOT_LEADER with %+v", r, c)
 		}
 	}
 	long := AppendNotLeader(nil, 9, strings.Repeat("x", 5000), 0, "")
@@ -395,12 +395,12 @@ func TestTopology_WithoutLaterFieldsMeansAllActive(t *testing.T) {
 			t.Errorf("without the last %d bytes: %v", cut, err)
 		}
 		if cut == 12 && (got.Nodes[0].State != StateActive || got.Partitions[0].Term != 0 || got.Firsts != nil) {
-			t.Errorf("%+v", got)
+			t.Errorf("the truncated topology decodes to %+v, want defaults for the missing fields", got)
 		}
 	}
 	var got Topology
 	if err := got.Decode(append(encoded, "more"...)); err != nil || !reflect.DeepEqual(got, full) {
-		t.Errorf("%+v %v", got, err)
+		t.Errorf("Decode with trailing bytes = %+v, %v, want %+v", got, err, full)
 	}
 }
 
@@ -484,7 +484,7 @@ func TestTopology_NamesAStandbyWithAndWithoutFirstSlots(t *testing.T) {
 			Firsts: firsts, Standby: true}
 		var got Topology
 		if err := got.Decode(want.Append(nil)); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%+v %v", got, err)
+			t.Errorf("Decode = %+v, %v, want %+v", got, err, want)
 		}
 	}
 }

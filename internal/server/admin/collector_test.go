@@ -18,7 +18,7 @@ func TestMetrics_FollowPrometheusConventions(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range problems {
-		t.Errorf("%s: %s", p.Metric, p.Text)
+		t.Errorf("the linter rejects the metric %s: %s", p.Metric, p.Text)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestMetrics_OfANodeWithoutPeersSayNothingOfACluster(t *testing.T) {
 func TestMetrics_WorkWithAnEmptySource(t *testing.T) {
 	w := get(t, newHandler(options(&fake{})), "/metrics", "", "")
 	if w.Code != 200 {
-		t.Fatalf("%d %s", w.Code, w.Body)
+		t.Fatalf("GET /metrics = %d %s, want status 200", w.Code, w.Body)
 	}
 	wantContains(t, w.Body.String(), "vegadb_ready 0\n", "vegadb_log_fsync_duration_seconds_count 0\n", "vegadb_snapshot_last_success_timestamp_seconds 0\n")
 	if bad := regexp.MustCompile(`(?m)^vegadb_.*(NaN| -).*$`).FindString(w.Body.String()); bad != "" {

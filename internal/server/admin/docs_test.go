@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write docs/metrics.md anew")
+var update = flag.Bool("update", false, "regenerate docs/metrics.md")
 
 // Pages, alerts and dashboards may only name metrics that exist.
 func TestMetrics_ThatAreNamedElsewhereExist(t *testing.T) {

@@ -42,7 +42,7 @@ func TestReadyz_IsWithProgressUntilDataCanBeServed(t *testing.T) {
 				Percent float64
 			}
 			if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || got.State != tc.state || got.Percent != tc.state.Percent() || w.Code != tc.code {
-				t.Errorf("%s: %d %s: %v", ask, w.Code, w.Body, err)
+				t.Errorf("%s = %d %s, %v, want status %d and state %v", ask, w.Code, w.Body, err, tc.code, tc.state)
 			}
 		}
 	}
@@ -52,14 +52,14 @@ func TestStats_AreTheFacts(t *testing.T) {
 	source := busyNode()
 	w := get(t, newHandler(options(source)), "/api/v1/stats", "", "")
 	if w.Code != 200 || w.Header().Get("Content-Type") != "application/json" {
-		t.Fatalf("%d, %v", w.Code, w.Header())
+		t.Fatalf("GET /api/v1/stats = %d with the headers %v, want 200 and JSON", w.Code, w.Header())
 	}
 	var got stats.Facts
 	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
 		t.Fatal(err)
 	}
 	if got.Node.Keys != 1234567 || got.Server.Connections["resp"] != 40 || len(got.Commands) != 2 || got.Commands[1].Latency.Count() != 1234567 {
-		t.Errorf("%+v", got)
+		t.Errorf("GET /api/v1/stats = %+v, want 1234567 keys, 40 RESP connections and 2 commands", got)
 	}
 	wantContains(t, w.Body.String(), `"used_bytes"`, `"refused_no_space_total": 2`, `"durability": "always"`)
 }
@@ -97,7 +97,7 @@ func TestConsole_KnowsItsUser(t *testing.T) {
 	o.Users = threeUsers(t)
 	h := newHandler(o)
 	if got := get(t, h, "/console/x", "rea", "rea").Body.String(); got != "GET /console/x rea" {
-		t.Errorf("%q", got)
+		t.Errorf("GET /console/x = %q, want the console to see the path and the user rea", got)
 	}
 	if w := get(t, h, "/console/x", "", ""); w.Code != 401 {
 		t.Errorf("without a password: %d", w.Code)
@@ -115,7 +115,7 @@ func TestHandler_OnlyReadingAndOnlyWhatThereIs(t *testing.T) {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(method, "/api/v1/stats", nil))
 		if w.Code != http.StatusMethodNotAllowed {
-			t.Errorf("%s: %d", method, w.Code)
+			t.Errorf("%s /api/v1/stats = %d, want status 405", method, w.Code)
 		}
 	}
 }

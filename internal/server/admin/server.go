@@ -51,7 +51,7 @@ type HTTP struct {
 	err    error         // set before done is closed
 }
 
-// Serve starts to serve on ln and returns at once. Close stops it and closes ln.
+// Serve starts to serve on ln and returns immediately. Close stops it and closes ln.
 func Serve(ln net.Listener, o Options) *HTTP {
 	h := &HTTP{
 		server: &http.Server{

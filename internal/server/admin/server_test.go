@@ -31,7 +31,7 @@ func TestServe_AnswersUntilClosedAndLeavesNothingBehind(t *testing.T) {
 	body, err := io.ReadAll(resp.Body)
 	resp.Body.Close()
 	if err != nil || string(body) != "ok\n" {
-		t.Errorf("%q, %v", body, err)
+		t.Errorf("the response body is %q, %v, want ok", body, err)
 	}
 	client.CloseIdleConnections()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

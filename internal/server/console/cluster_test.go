@@ -31,19 +31,19 @@ func TestCluster_MapNamesNodesByTheirPlace(t *testing.T) {
 	st.Partitions[2].Replicas[1].Role = wire.ReplicaLearner
 	c := describe(status.New(st))
 	if len(c.Nodes) != 2 || !c.Nodes[0].Self || !c.Nodes[1].Leads || c.Nodes[0].Link != "//10.0.0.1:8343/" || c.Nodes[1].Link != "" {
-		t.Errorf("%+v", c.Nodes)
+		t.Errorf("the nodes are %+v, want this node with a link, then the leader without one", c.Nodes)
 	}
 	if p := c.Partitions[0]; p.Leader != 0 || fmt.Sprint(p.Replicas) != "[0 1]" || p.Text != "" {
-		t.Errorf("%+v", p)
+		t.Errorf("partition 0 is %+v, want leader 0, replicas 0 and 1, and no text", p)
 	}
 	if p := c.Partitions[1]; p.Leader != -1 || p.Verdict != int(status.Unavailable) {
-		t.Errorf("%+v", p)
+		t.Errorf("partition 1 is %+v, want it unavailable and without a leader", p)
 	}
 	if p := c.Partitions[2]; fmt.Sprint(p.Replicas, p.Learners) != "[0] [1]" {
-		t.Errorf("%+v", p)
+		t.Errorf("partition 2 is %+v, want replica 0 and learner 1", p)
 	}
 	if c.Verdict != "unavailable" || len(c.Reasons) == 0 || len(c.Differences) != 1 || c.Differences[0].Values[nodeB] != "2" {
-		t.Errorf("%+v", c)
+		t.Errorf("describe() = %+v, want the verdict unavailable with reasons, and one differing setting", c)
 	}
 }
 

@@ -41,6 +41,6 @@
 // # Cost
 //
 // A Recorder samples the node's statistics for all open pages together: once per second while a
-// page is open, and every 5 s otherwise, so that the charts show the past at once. Everything else
+// page is open, and every 5 s otherwise, so that the charts show the past immediately. Everything else
 // is done on request. Requests per address, rows, bytes and waiting times are limited; see the constants.
 package console

@@ -42,14 +42,14 @@ func TestRecorder_SamplesAreRatesSinceTheOneBefore(t *testing.T) {
 	}
 	got := all[0]
 	if got.At != s.now.UnixMilli() || got.Operations["get"] != 50 || got.Operations["set"] != 2 || got.Evicted != 3 || got.Expired != 4 || got.Memory != 77 || got.Lag != [2]uint64{5, 6} {
-		t.Errorf("%+v", got)
+		t.Errorf("the sample is %+v, want 50 gets, 2 sets, 3 evicted, 4 expired, memory 77 and lag [5 6]", got)
 	}
 	if p50 := got.Latency[0]; p50 < 1e-6 || p50 > 4e-6 {
 		t.Errorf("p50 is %g, and almost all commands took 1 to 4 µs", p50)
 	}
 	if len(commands) != 2 || commands[0].Calls != 110 || commands[1].Errors != 1 || commands[1].Failed != 2 ||
 		len(got.Errors) != 1 || got.Errors["set"] != 1 {
-		t.Errorf("%+v", commands)
+		t.Errorf("the commands are %+v and the errors %v, want 110 calls and one error of set", commands, got.Errors)
 	}
 	if newer, _ := r.since(got.At); len(newer) != 0 {
 		t.Error("a sample is sent twice")
@@ -67,7 +67,7 @@ func TestRecorder_CountersThatWereResetGiveNoNegativeRates(t *testing.T) {
 	r.take()
 	all, _ := r.since(0)
 	if len(all) != 1 || all[0].Expired != 0 || all[0].Operations["get"] != 0 {
-		t.Errorf("%+v", all)
+		t.Errorf("since(0) = %+v, want one sample without expired keys or gets", all)
 	}
 }
 
@@ -134,7 +134,7 @@ func TestRecorder_RareCommandsShareAnEntry(t *testing.T) {
 	r.take()
 	all, _ := r.since(0)
 	if got := all[0].Operations; len(got) != operationsKept+1 || got[Others] != 1+2+3 || got["c14"] != 15 {
-		t.Errorf("%v", got)
+		t.Errorf("the operations are %v, want the %d most frequent and the sum of the others", got, operationsKept)
 	}
 }
 

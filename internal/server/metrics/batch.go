@@ -39,7 +39,7 @@ func (b *Batch) Begin() {
 // Calls returns the number of commands in the batch so far.
 func (b *Batch) Calls() uint64 { return b.calls }
 
-// Arrival returns when the present request has arrived: at the start of its batch, or now if it is
+// Arrival returns when the current request has arrived: at the start of its batch, or now if it is
 // not part of one.
 func (b *Batch) Arrival() time.Time {
 	if b.Began.IsZero() {

@@ -13,7 +13,7 @@ import (
 const (
 	// hotEvery: one of this many commands is sampled.
 	hotEvery = 16
-	// hotWindow is how long one round of counting takes. The result covers the last round and the present one.
+	// hotWindow is how long one round of counting takes. The result covers the last round and the current one.
 	hotWindow = 10 * time.Second
 	// hotFor is how long keys are sampled after the last call of Top.
 	hotFor = 30 * time.Second
@@ -65,7 +65,7 @@ func (h *HotKeys) note(key []byte, now int64, write bool, uses float64) {
 	h.now.keys.Add(key, write, uses)
 }
 
-// rotate begins a new round when the present one is over. mu is held.
+// rotate starts a new round when the current one is over. mu is held.
 func (h *HotKeys) rotate(now int64) {
 	if age := now - h.now.began; age >= hotWindow.Milliseconds() {
 		h.was = h.now

@@ -20,7 +20,7 @@ func TestHotKeys_TakeLimitedMemory(t *testing.T) {
 		t.Errorf("%d keys are counted", n)
 	}
 	if found := h.Top(now); string(found[0].Key) != "hot" || found[0].Writes < 10_000*hotEvery*.9 {
-		t.Errorf("%+v", found[0])
+		t.Errorf("Top()[0] = %+v, want the key hot with at least 90%% of its writes", found[0])
 	}
 }
 
@@ -32,6 +32,6 @@ func TestHotKeys_CountsNativeRequests(t *testing.T) {
 		h.NoteRequest(&wire.Request{Op: wire.OpGet, Body: []byte("k")}, now)
 	}
 	if found := h.Top(now); len(found) != 1 || string(found[0].Key) != "k" || found[0].Reads == 0 {
-		t.Errorf("%+v", found)
+		t.Errorf("Top() = %+v, want only the key k, with reads", found)
 	}
 }

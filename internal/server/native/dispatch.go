@@ -153,7 +153,7 @@ func (s *frontEnd) serveOp(req *wire.Request) error {
 var errAskANode = wire.NewError(wire.Unsupported,
 	"a router or a Unix socket does not serve this operation: connect to the addr of a node instead")
 
-// async answers the present request on a goroutine of its own. work appends the body of the reply.
+// async answers the current request on a new goroutine. work appends the body of the reply.
 func (s *frontEnd) async(work func(ctx context.Context, w *resp.Writer) error) *session.PendingReply {
 	w := s.conn.InBackground(work)
 	*frameIDOf(w) = s.id

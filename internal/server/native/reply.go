@@ -83,7 +83,7 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 	return failed
 }
 
-// writeReply appends a complete reply to the present request.
+// writeReply appends a complete reply to the current request.
 func (s *frontEnd) writeReply(body []byte) {
 	start := len(s.out.Buf)
 	s.out.Raw(body)

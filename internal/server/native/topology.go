@@ -114,7 +114,7 @@ func (s *Service) PushToAll() (behind bool) {
 	return behind
 }
 
-// pushTopology sends the present topology. It runs on the session's goroutine.
+// pushTopology sends the current topology. It runs on the session's goroutine.
 func (s *frontEnd) pushTopology(p *push) {
 	p.queued.Store(false)
 	t, version := s.conn.Topology()

@@ -15,7 +15,7 @@ import (
 )
 
 // acceptPause is the pause after a failed accept. Usually there are no free descriptors, and trying again
-// at once would only waste CPU time.
+// immediately would only waste CPU time.
 const acceptPause = 10 * time.Millisecond
 
 // acceptAll accepts connections until the listener is closed or fails after the end of ctx, and passes them to

@@ -72,7 +72,7 @@ func TestAccept_StoppingServerWithoutDescriptorsDoesNotSpin(t *testing.T) {
 
 func TestStop_HurriesConnectionsThenCutsThemOff(t *testing.T) {
 	var none sync.WaitGroup
-	fail := func() { t.Error("nobody was there to closeStalled or to cut off") }
+	fail := func() { t.Error("waitEnded closed connections, although none was open") }
 	if err := waitEnded(t.Context(), &none, fail, fail); err != nil {
 		t.Errorf("nothing to wait for: %v", err)
 	}
@@ -81,7 +81,7 @@ func TestStop_HurriesConnectionsThenCutsThemOff(t *testing.T) {
 	running.Add(1)
 	began := time.Now()
 	if err := waitEnded(t.Context(), &running, running.Done, fail); err != nil || time.Since(began) < StopTimeout {
-		t.Errorf("hurried after %v: %v", time.Since(began), err)
+		t.Errorf("waitEnded returned %v after %v, want nil after at least %v", err, time.Since(began), StopTimeout)
 	}
 
 	running.Add(1)

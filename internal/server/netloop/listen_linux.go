@@ -84,7 +84,7 @@ func (l *loop) accept() {
 const acceptAgain = 100 * time.Millisecond
 
 // pauseAccepting leaves new connections in the kernel's queue for a moment. Usually there are no free
-// descriptors, and trying again at once would only waste CPU time.
+// descriptors, and trying again immediately would only waste CPU time.
 func (l *loop) pauseAccepting(err error) {
 	l.opts.Logger.Warn("cannot accept connections", "err", os.NewSyscallError("accept4", err))
 	listen := func(events uint32) {
@@ -105,7 +105,7 @@ func (l *loop) adopt(fd int) {
 	remote, err1 := endpoint(unix.Getpeername(fd))
 	local, err2 := endpoint(unix.Getsockname(fd))
 	if err1 != nil || err2 != nil {
-		unix.Close(fd) // it was closed again at once
+		unix.Close(fd) // it was closed again immediately
 		return
 	}
 	if idle := l.opts.Settings.Current().TCPKeepalive; idle != config.DefaultTCPKeepalive && remote != UnixPeer() {

@@ -15,7 +15,7 @@ import (
 // A goroutine in a system call keeps its processor until Go's scheduler notices that, up to 10 ms later. That
 // is the cheapest way to wait for a single node, whose loops do all the work themselves. But in a cluster each
 // request also needs the worker and the transport, in a router the goroutines that forward it, and during a
-// start others load the data. A parked loop gives its processor to them at once.
+// start others load the data. A parked loop gives its processor to them immediately.
 //
 // An epoll descriptor is readable while it has events, so Go can wait for it as for a socket. Go's poller wakes
 // for each of these events, also while the loop is busy. So it gets its own copy of the descriptor, which

@@ -43,7 +43,7 @@ func NewStreams(o Options) *Streams {
 	return d
 }
 
-// Serve serves a connection that was opened elsewhere. It works without Start, and returns at once.
+// Serve serves a connection that was opened elsewhere. It works without Start, and returns immediately.
 // open replaces Host.Accept; if it returns nil, the connection is closed.
 func (d *Streams) Serve(conn net.Conn, open func(Socket) Session) {
 	l := d.newConn(conn)

@@ -35,7 +35,7 @@ func (l *streamConn) write() {
 	}
 }
 
-// linger waits until the client closes its side. It returns at once if the client has no more replies to
+// linger waits until the client closes its side. It returns immediately if the client has no more replies to
 // read.
 func (l *streamConn) linger() {
 	l.mu.Lock()

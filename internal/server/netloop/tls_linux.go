@@ -148,7 +148,7 @@ func (c *conn) notifyClose() bool {
 	return c.flush()
 }
 
-// endTLS sends what the socket takes at once, such as an alert, and frees the rest.
+// endTLS sends what the socket takes immediately, such as an alert, and frees the rest.
 func (c *conn) endTLS() {
 	c.notifyClose()
 	c.tls.sealed = nil

@@ -176,7 +176,7 @@ func TestTLS_DamagedRecordEndsTheConnection(t *testing.T) {
 		socket.held[len(socket.held)-1]++
 		socket.Conn.Write(socket.held)
 		if out, err := io.ReadAll(conn); len(out) > 0 || err == nil || !strings.Contains(err.Error(), "bad record MAC") {
-			t.Errorf("%q, %v", out, err)
+			t.Errorf("the client read %q, %v, want no data and the alert bad record MAC", out, err)
 		}
 	})
 }
@@ -191,7 +191,7 @@ func TestTLS_HandshakeHasATimeLimit(t *testing.T) {
 		socket := dial(t, addr)
 		socket.Write([]byte{22})
 		if out, err := io.ReadAll(socket); len(out) > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("%q, %v", out, err)
+			t.Errorf("the client read %q, %v, want the server to close without data", out, err)
 		}
 	})
 }
@@ -206,7 +206,7 @@ func TestTLS_ClientNeedsItsCertificate(t *testing.T) {
 			conn := tls.Client(dial(t, addr), settings)
 			io.WriteString(conn, "hello")
 			if out, err := io.ReadAll(conn); len(out) > 0 || err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-				t.Errorf("%q, %v", out, err)
+				t.Errorf("the client read %q, %v, want no data and an error other than a timeout", out, err)
 			}
 		}
 		settings.Certificates = []tls.Certificate{cert}

@@ -43,7 +43,7 @@ func TestExporter_SpansReachTheCollector(t *testing.T) {
 		text, err := io.ReadAll(r.Body)
 		var q request
 		if err != nil || json.Unmarshal(text, &q) != nil || r.URL.Path != "/v1/traces" || r.Header.Get("Content-Type") != "application/json" {
-			t.Errorf("%s %v %s", r.URL, r.Header, text)
+			t.Errorf("the collector received %s %v %s, want JSON at /v1/traces", r.URL, r.Header, text)
 		}
 		got <- q
 	}))
@@ -54,7 +54,7 @@ func TestExporter_SpansReachTheCollector(t *testing.T) {
 	}
 	parent, err := ParseParent(context1)
 	if err != nil || !parent.Sampled {
-		t.Fatalf("%+v %v", parent, err)
+		t.Fatalf("ParseParent(%q) = %+v, %v, want a sampled parent", context1, parent, err)
 	}
 	start := time.Unix(1, 5)
 	e.Add(Span{Name: "SET", Parent: parent, Start: start, End: start.Add(time.Millisecond), Attributes: []Attribute{{"client.address", "::1"}}, Error: "OOM"})
@@ -69,10 +69,10 @@ func TestExporter_SpansReachTheCollector(t *testing.T) {
 	get := spans[1]
 	if set.TraceID != "4bf92f3577b34da6a3ce929d0e0e4736" || set.ParentID != "00f067aa0ba902b7" || set.Start != "1000000005" || set.End != "1001000005" ||
 		set.Status.Message != "OOM" || set.Attributes[0].Value.String != "::1" || all.Resource.Attributes[0].Value.String != "vegadb" {
-		t.Errorf("%+v", all)
+		t.Errorf("the exported spans are %+v, want SET with its parent, times, error and attributes", all)
 	}
 	if len(get.TraceID) != 32 || get.TraceID == set.TraceID || len(get.SpanID) != 16 || get.ParentID != "" || get.Status != nil {
-		t.Errorf("%+v", get)
+		t.Errorf("the span of GET is %+v, want a new trace without a parent or a status", get)
 	}
 }
 

@@ -55,7 +55,7 @@ func (c *Cluster) recordCrossPartition(r *request.Request, nowMs int64) {
 const atCoordinator = ring.Slots
 
 // destination returns the partition whose leader can execute the request, or atCoordinator. A script that has
-// recently needed the coordinator goes there at once, which saves a refused attempt.
+// recently needed the coordinator goes there immediately, which saves a refused attempt.
 func (p *partitionRequest) destination() int {
 	f := p.parent
 	c := f.conn

@@ -26,7 +26,7 @@
 //
 // Within a partition, the requests of a RESP connection take effect in the order of their arrival. So do
 // all requests that may use several partitions, such as scripts and transactions (order.go). Consecutive
-// writes, scripts and transactions form a stream: each is sent at once and names its predecessor, and the
+// writes, scripts and transactions form a stream: each is sent immediately and names its predecessor, and the
 // partition or the coordinator keeps their order (stream.go). Any other request waits for the reply to its
 // predecessor. After a failure, the later requests get no further attempt (failures.go). Native requests
 // have no order.

@@ -9,12 +9,12 @@ import (
 // This file is a shortcut for reads that this node can answer while no earlier request is pending. Such a read
 // needs no forwardedRequest. It stays in the input buffer until its read barrier has passed, and then the
 // engine writes the reply to the output. So a pipeline of reads costs nearly as little as on a single node, and
-// replies are made only as fast as the client takes them. If the engine cannot answer at once, the read is
+// replies are made only as fast as the client takes them. If the engine cannot answer immediately, the read is
 // forwarded like any other request.
 //
 // A few reads among writes are cheaper in the bundle of those writes, because they need no read barrier there.
 
-// readRun decides whether the reads of a connection are executed at once.
+// readRun decides whether the reads of a connection are executed immediately.
 type readRun struct {
 	inInput bool // the current input has had a read
 	mixed   bool // the last request that had to be forwarded came after a read in the same input

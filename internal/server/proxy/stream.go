@@ -6,7 +6,7 @@ import (
 )
 
 // A write, script or transaction does not wait for the reply to the previous one of its scope. It is sent
-// at once, and names the sequence number of that predecessor. The partition or the coordinator executes it
+// immediately, and names the sequence number of that predecessor. The partition or the coordinator executes it
 // only if the predecessor was executed, and otherwise refuses it with BUSY.
 //
 //	RPUSH q a   sequence 7            ─▶ lost with the old leader
@@ -59,7 +59,7 @@ func (f *forwardedRequest) sendSuccessors() {
 	}
 }
 
-// sendBehindPredecessor sends the request behind the present attempt of its predecessor, if it needs another attempt
+// sendBehindPredecessor sends the request behind the current attempt of its predecessor, if it needs another attempt
 // and may have one. It reports whether it has sent the request.
 func (f *forwardedRequest) sendBehindPredecessor() bool {
 	c := f.conn

@@ -85,7 +85,7 @@ func TestScan_ChecksItsArguments(t *testing.T) {
 	}
 	for line, good := range map[string]bool{"FLUSHALL": true, "FLUSHALL async": true, "FLUSHALL SYNC": true, "FLUSHALL now": false, "FLUSHALL sync sync": false} {
 		if err := request.CheckFlush(argsOf(line)); (err == nil) != good {
-			t.Errorf("%q: %v", line, err)
+			t.Errorf("CheckFlush(%q) = %v, want success: %v", line, err, good)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 // transaction is what a connection has sent since MULTI, and the keys that it watches.
 //
 //	WATCH stock        version 7 is noted
-//	GET stock          executed at once
+//	GET stock          executed immediately
 //	MULTI
 //	DECR stock         QUEUED, after the checks that do not depend on the data
 //	EXEC               one Request: is stock still at version 7?, DECR stock
@@ -39,7 +39,7 @@ type transaction struct {
 	watchedIn []int
 }
 
-// transactionBuffers is the memory of a transaction. Allocating it anew would take half of the time.
+// transactionBuffers is the memory of a transaction. Allocating it each time would take half of the time.
 type transactionBuffers struct {
 	arena request.Arena
 	queue []request.Command
@@ -93,7 +93,7 @@ func (s *frontEnd) dropTransaction() {
 	s.transaction.reset()
 }
 
-// endsQueueing reports whether a command is executed at once, also after MULTI.
+// endsQueueing reports whether a command is executed immediately, also after MULTI.
 func endsQueueing(spec *command.Spec) bool {
 	if spec.Kind != command.KindServer || spec.Parent != nil {
 		return false

@@ -35,7 +35,7 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 	return json.Marshal(reply)
 }
 
-// adminUsers executes the operation users. The reply has the present users of the cluster, also if this
+// adminUsers executes the operation users. The reply has the current users of the cluster, also if this
 // node was lagging: routers rely on that.
 func adminUsers(
 	ctx context.Context, users *auth.Manager, by *auth.User, r *wire.AdminRequest,

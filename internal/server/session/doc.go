@@ -17,7 +17,7 @@
 //
 // # Order
 //
-// A request that is not answered at once gets a PendingReply (queue.go). RESP replies are sent in the order
+// A request that is not answered immediately gets a PendingReply (queue.go). RESP replies are sent in the order
 // of the requests, so all later ones queue behind it. Native replies have the id of their request, and are
 // sent when they are ready.
 //

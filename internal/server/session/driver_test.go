@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// An evicted connection returns its share of buffer-limit at once, and other connections take it.
+// An evicted connection returns its share of buffer-limit immediately, and other connections take it.
 func TestClose_FreesTheBuffersOfASessionThatIsStillReferredTo(t *testing.T) {
 	buffers := map[string]weak.Pointer[byte]{}
 	allocate := func(name string) []byte {

@@ -7,7 +7,7 @@ import "slices"
 // write, and a reply to a read that has seen it, must not be sent earlier.
 //
 // Replies to RESP requests keep their order: a reply also waits for all earlier ones. Native
-// replies have no order, so those that depend on nothing are sent at once.
+// replies have no order, so those that depend on nothing are sent immediately.
 type Gate struct {
 	// Until is the log position that the output in Session.Out depends on. It never decreases.
 	Until uint64

@@ -45,7 +45,7 @@ func (m *Memory) Needed() int {
 	return m.Request + m.waiting + m.buffers + transaction - freeBytes
 }
 
-// Covers reports whether the present request needs no call of Charge. transaction is as in
+// Covers reports whether the current request needs no call of Charge. transaction is as in
 // FrontEnd.Memory.
 func (m *Memory) Covers(transaction int) bool {
 	return m.Request+m.waiting+m.buffers+transaction-freeBytes <= m.Charged

@@ -87,7 +87,7 @@ func (s *Session) unusedReply() *PendingReply {
 	return w
 }
 
-// NewPendingReply returns a pending reply for the present request. For RESP, push it to the queue next.
+// NewPendingReply returns a pending reply for the current request. For RESP, push it to the queue next.
 func (s *Session) NewPendingReply() *PendingReply {
 	w := s.unusedReply()
 	w.reset()
@@ -95,7 +95,7 @@ func (s *Session) NewPendingReply() *PendingReply {
 	return w
 }
 
-// beginPending counts the pending reply of the present request.
+// beginPending counts the pending reply of the current request.
 func (s *Session) beginPending(w *PendingReply) {
 	w.Muted = s.Muted
 	w.Began = s.Meter.Batch.Arrival()

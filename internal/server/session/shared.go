@@ -52,7 +52,7 @@ type Options struct {
 	TLS         *tls.Config     // nil: plain TCP
 	Logger      *slog.Logger
 	Clock       func() time.Time
-	// Shutdown is called when a client requests the end of the process. It must return at once.
+	// Shutdown is called when a client requests the end of the process. It must return immediately.
 	Shutdown func()
 	// SettingsChanged is called after CONFIG SET. If it returns an error, the change is undone. May be nil.
 	SettingsChanged func(old, now *config.Server) error

@@ -19,7 +19,7 @@ type Meter struct {
 	// another node forwards requests, because that node has counted them.
 	Traffic *metrics.Counters
 	Parent  *otlp.Parent // trace of the client that the commands belong to; nil: none
-	// Waited is how long the present commands have waited for their read barriers. It is part of their latency.
+	// Waited is how long the current commands have waited for their read barriers. It is part of their latency.
 	Waited time.Duration
 }
 
@@ -56,7 +56,7 @@ func (s *Shared) SlowLimit() time.Duration {
 // a node forwards requests.
 func (m *Meter) OfClient() bool { return m.Traffic == &m.session.Shared.Counters }
 
-// batchKey returns the key of the present batch, if the batch is a single command.
+// batchKey returns the key of the current batch, if the batch is a single command.
 func (m *Meter) batchKey() (key metrics.ShortKey) {
 	if m.Batch.Calls() == 1 && m.session.Queue.Open == 0 {
 		key.Set(m.Batch.FirstKey)

@@ -170,7 +170,7 @@ func (o *Options) selects(key []byte) bool {
 	return found
 }
 
-// Profile returns the present or last profile; ok is false if there is none.
+// Profile returns the current or last profile; ok is false if there is none.
 func (p *Profiler) Profile(now time.Time) (r Profile, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
