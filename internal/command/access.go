@@ -74,11 +74,9 @@ func Restricted(args [][]byte) int {
 	return before + int(n)
 }
 
-// redisCategories returns the ACL categories that every Redis has, in its order.
-func redisCategories() []string {
-	return strings.Fields(`keyspace read write set sortedset list hash string bitmap hyperloglog geo
-		stream pubsub admin fast slow blocking dangerous connection transaction scripting`)
-}
+// redisCategories are the ACL categories that every Redis has, in its order.
+const redisCategories = `keyspace read write set sortedset list hash string bitmap hyperloglog geo
+	stream pubsub admin fast slow blocking dangerous connection transaction scripting`
 
 // categoriesOf returns the ACL categories that follow from a command's flags, its group and
 // Spec.Categories.

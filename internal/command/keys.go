@@ -26,6 +26,26 @@ func (s *Spec) KeysOf(args [][]byte) KeyList {
 	return KeyList{args: args, first: s.FirstKey, step: s.KeyStep, size: (last-s.FirstKey)/s.KeyStep + 1}
 }
 
+// KeyPlaces returns a result for Spec.FindKeys: n places from first on, at a distance of step. It is read-only.
+func KeyPlaces(first, n, step int) []int {
+	if end := first + n; step == 1 && end <= len(ascending) {
+		return ascending[first:end:end]
+	}
+	places := make([]int, n)
+	for i := range places {
+		places[i] = first + i*step
+	}
+	return places
+}
+
+// ascending has the number i at place i. It saves most allocations of KeyPlaces, and never changes.
+var ascending = func() (places [64]int) {
+	for i := range places {
+		places[i] = i
+	}
+	return places
+}()
+
 // OneKey reports whether args[1] is the only key of every request. Hot paths then save the call of KeysOf.
 func (s *Spec) OneKey() bool { return s.LastKey == 1 && s.FindKeys == nil && s.FindPatterns == nil }
 

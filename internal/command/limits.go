@@ -254,7 +254,8 @@ func (s *Spec) NeedsOwnRecord(args [][]byte) bool {
 // IsLongRead reports whether a command is a read whose work can exceed that of its arguments and its
 // reply, or whose reply can have any number of elements. LRANGE is one, and HMGET is not.
 func (s *Spec) IsLongRead() bool {
-	return s.Kind == KindRead && !s.ShortRead && (s.Flags&FlagFast == 0 || s.Unbounded != nil)
+	bounded := s.Flags&FlagFast != 0 && s.Unbounded == nil
+	return s.Kind == KindRead && !s.ShortRead && !bounded
 }
 
 // AlwaysUnbounded is Spec.Unbounded for a fast command that always needs limits.

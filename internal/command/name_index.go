@@ -1,10 +1,6 @@
 package command
 
-import (
-	"math/bits"
-
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-)
+import "math/bits"
 
 // maxName is the length of the longest name that fits into two overlapping 8-byte words.
 const maxName = 16
@@ -53,11 +49,8 @@ type namePlace struct {
 
 // newNameIndex returns an empty nameIndex with room for a number of names.
 func newNameIndex(names int) *nameIndex {
-	size := 1
-	for size < 8*names {
-		size *= 2
-	}
-	return &nameIndex{shift: uint(64 - bits.TrailingZeros(uint(size))), places: make([]namePlace, size)}
+	sizeBits := bits.Len(uint(max(8*names, 1) - 1))
+	return &nameIndex{shift: uint(64 - sizeBits), places: make([]namePlace, 1<<sizeBits)}
 }
 
 // add adds a new name in lower case.
@@ -86,16 +79,7 @@ func (x *nameIndex) place(name packedName, n int) *namePlace {
 func (x *nameIndex) find(name []byte) *Spec {
 	n := len(name)
 	if uint(n-1) >= maxName {
-		return x.findLong(name)
+		return findSpec(x.long, name)
 	}
 	return x.place(packName(name), n).value
-}
-
-func (x *nameIndex) findLong(name []byte) *Spec {
-	for _, s := range x.long {
-		if resp.EqualFold(name, s.Name) {
-			return s
-		}
-	}
-	return nil
 }

@@ -32,7 +32,7 @@ type Sideload struct {
 
 // Sideloads returns these ops of an entry. An invalid entry has none.
 func Sideloads(entry []byte) (all []Sideload) {
-	if len(entry) < HeaderBytes || entry[offFlags]&entrySideload == 0 {
+	if !hasFlag(entry, entrySideload) {
 		return nil
 	}
 	err := eachOp(nil, entry, func(o *op) {
@@ -49,12 +49,8 @@ func Sideloads(entry []byte) (all []Sideload) {
 // take executes opTake.
 func (a *Applier) take(s *store.Stripe, h uint64, i int) {
 	o := &a.op
-	r := &a.result
-	if s.PutOffered(h, o.key, uint64(o.delta), store.Meta{Version: a.index, ExpireAt: o.expireAt, Kind: o.kind}) {
-		r.Version = a.index
-		r.ExpireAt = o.expireAt
-	} else {
-		r.Status = wire.InvalidArgument
+	if !s.PutOffered(h, o.key, uint64(o.delta), store.Meta{Version: a.index, ExpireAt: o.expireAt, Kind: o.kind}) {
+		a.result.Status = wire.InvalidArgument
 	}
-	a.emit(i)
+	a.emitChange(i, o.expireAt)
 }

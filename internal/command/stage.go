@@ -78,8 +78,8 @@ func (s staging) load(b []byte, expireAt int64) (rest []byte, ok bool) {
 			break
 		}
 		stripe, h, found := c.data.Find(s.value, &c.entry)
-		if found != (e.Part == store.NextPart) || (found && c.entry.Kind != e.Kind) ||
-			c.Table().TypeOf(e.Kind) == nil || stripe.Load(h, &e) != nil {
+		inSequence := found == (e.Part == store.NextPart) && (!found || c.entry.Kind == e.Kind)
+		if !inSequence || c.Table().TypeOf(e.Kind) == nil || stripe.Load(h, &e) != nil {
 			return nil, false
 		}
 		b = rest

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -78,11 +79,11 @@ type Group struct {
 	Category string // the ACL category of all its commands; "": none
 }
 
-// InGroup joins lists of commands, and sets their Spec.Group.
+// InGroup joins lists of commands, and sets the Spec.Group of those that have none.
 func InGroup(name string, lists ...[]*Spec) []*Spec {
 	specs := slices.Concat(lists...)
 	for _, s := range specs {
-		s.Group = name
+		s.Group = cmp.Or(s.Group, name)
 	}
 	return specs
 }

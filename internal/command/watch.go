@@ -1,7 +1,5 @@
 package command
 
-import "github.com/prakashpandey/vegadb/internal/base/database"
-
 // Watch is a request to remember the changes of a key, or of all keys with a prefix.
 type Watch struct {
 	Key    string
@@ -52,22 +50,17 @@ func ForgetOf(entry []byte) (upTo int64, ok bool) {
 
 // Swaps returns the databases that an entry exchanges.
 func Swaps(entry []byte) (a, b int, ok bool) {
-	h, ops, err := decodeHeader(entry)
-	if err != nil || h.count != 1 || len(ops) < 2 || ops[0] != opSwap {
-		return 0, 0, false
-	}
-	a, b = (&op{flags: OpFlags(ops[1])}).swapped()
-	return a, b, true
+	var o op
+	ok = o.decodeSole(entry, opSwap)
+	a, b = o.swapped()
+	return a, b, ok
 }
 
 // Flushes returns the database that an entry empties; database.All: all of them.
 func Flushes(entry []byte) (db int, ok bool) {
-	h, ops, err := decodeHeader(entry)
-	if err != nil || h.count != 1 || len(ops) < 2 || ops[0] != opFlush {
+	var o op
+	if !o.decodeSole(entry, opFlush) {
 		return 0, false
 	}
-	if flags := OpFlags(ops[1]); flags&flushOne != 0 {
-		return int(flags &^ flushOne), true
-	}
-	return database.All, true
+	return o.flushed(), true
 }

@@ -3,7 +3,7 @@ package catalog
 import "github.com/prakashpandey/vegadb/internal/command"
 
 func clusterCommands() []*command.Spec {
-	const flags = immediate
+
 	specs := []*command.Spec{
 		{
 			Name: "cluster", Since: "3.0.0", SubFlags: command.FlagStale,
@@ -23,11 +23,11 @@ func clusterCommands() []*command.Spec {
 			Summary: "Marks the next request as redirected by ASK. VegaDB never sends ASK, so this has no effect.",
 		},
 		{
-			Name: "readonly", Flags: flags, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
+			Name: "readonly", Flags: immediate, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
 			Summary: "At the Redis Cluster port, allows stale reads from any replica, unless VEGA CONSISTENCY is set.",
 		},
 		{
-			Name: "readwrite", Flags: flags, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
+			Name: "readwrite", Flags: immediate, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
 			Summary: "Ends READONLY.",
 		},
 	}

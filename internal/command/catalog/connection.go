@@ -50,20 +50,14 @@ func connectionCommands() []*command.Spec {
 			Subs:    clientSubcommands(),
 		},
 		{
-			Name: "command", Arity: -1, Flags: command.AlwaysServed, SubFlags: command.AlwaysServed,
+			Name: "command", Group: "server", Arity: -1, Flags: command.AlwaysServed, SubFlags: command.AlwaysServed,
 			Categories: "connection", Since: "2.8.13", Complexity: "O(N), N being the number of commands",
 			Summary: "Describes all commands.",
 			Tips:    tipsAnyOrder,
 			Subs:    commandSubcommands(),
 		},
 	}
-	for _, s := range specs {
-		s.Group = "connection"
-		if s.Name == "command" {
-			s.Group = "server"
-		}
-	}
-	return specs
+	return command.InGroup("connection", specs)
 }
 
 // clientFilters returns the syntax of the conditions of CLIENT LIST and CLIENT KILL.

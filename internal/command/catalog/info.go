@@ -9,40 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// flagNames are the flags in the order and spelling of COMMAND INFO. Read only.
-var flagNames = []struct {
-	flag command.Flags
-	name string
-}{
-	{command.FlagWrite, "write"},
-	{command.FlagReadOnly, "readonly"},
-	{command.FlagDenyOOM, "denyoom"},
-	{command.FlagAdmin, "admin"},
-	{command.FlagPubSub, "pubsub"},
-	{command.FlagNoScript, "noscript"},
-	{command.FlagBlocking, "blocking"},
-	{command.FlagLoading, "loading"},
-	{command.FlagStale, "stale"},
-	{command.FlagSkipMonitor, "skip_monitor"},
-	{command.FlagSkipSlowlog, "skip_slowlog"},
-	{command.FlagFast, "fast"},
-	{command.FlagNoAuth, "no_auth"},
-	{command.FlagNoMandatoryKeys, "no_mandatory_keys"},
-	{command.FlagNoAsyncLoading, "no_async_loading"},
-	{command.FlagNoMulti, "no_multi"},
-	{command.FlagAllowBusy, "allow_busy"},
-}
-
-func flagWords(s *command.Spec) (words []string) {
-	for _, f := range flagNames {
-		if s.Flags&f.flag != 0 {
-			words = append(words, f.name)
-		}
-	}
+func flagWords(s *command.Spec) []string {
 	if slices.ContainsFunc(s.KeySpecs, movable) {
-		words = append(words, "movablekeys")
+		return append(s.Flags.Names(), "movablekeys")
 	}
-	return words
+	return s.Flags.Names()
 }
 
 // WriteInfo writes a command's entry in the reply of COMMAND INFO. s is nil for an unknown command.
@@ -96,12 +67,12 @@ func WriteDocs(w *resp.Writer, s *command.Spec) {
 
 func writeArgs(w *resp.Writer, args []syntax.Arg) {
 	w.Array(len(args))
-	for i := range args {
-		writeArg(w, &args[i])
+	for _, a := range args {
+		writeArg(w, a)
 	}
 }
 
-func writeArg(w *resp.Writer, a *syntax.Arg) {
+func writeArg(w *resp.Writer, a syntax.Arg) {
 	fields := []any{"name", a.Name, "type", string(a.Type)}
 	if a.Type != syntax.Token && a.Type != syntax.OneOf && a.Type != syntax.Block {
 		fields = append(fields, "display_text", a.Name)

@@ -46,7 +46,8 @@ func doMemoryUsage(c *command.Call) {
 	samples := int64(memorySamples)
 	if len(c.Args) > 3 {
 		n, ok := resp.ParseInt(c.Args[len(c.Args)-1])
-		if len(c.Args) != 5 || !resp.EqualFold(c.Args[3], "samples") || (ok && n < 0) {
+		wellFormed := len(c.Args) == 5 && resp.EqualFold(c.Args[3], "samples")
+		if !wellFormed || (ok && n < 0) {
 			c.W.Error(command.ErrSyntax)
 			return
 		}

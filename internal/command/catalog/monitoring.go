@@ -61,7 +61,7 @@ func monitoringCommands() []*command.Spec {
 			Subs:    hotKeysSubcommands(),
 		},
 	}
-	return append(command.InGroup("server", specs), waitCommands()...)
+	return command.InGroup("server", specs, waitCommands())
 }
 
 func commandLogSubcommands() []*command.Spec {
@@ -143,7 +143,7 @@ func latencySubcommands() []*command.Spec {
 }
 
 func waitCommands() []*command.Spec {
-	tips := "request_policy:all_shards response_policy:agg_min"
+
 	return []*command.Spec{
 		{
 			Name:       "wait",
@@ -151,7 +151,7 @@ func waitCommands() []*command.Spec {
 			Since:      "3.0.0",
 			Complexity: "O(1)",
 			Syntax:     "numreplicas:integer timeout:integer",
-			Tips:       tips,
+			Tips:       "request_policy:all_shards response_policy:agg_min",
 			Flags:      command.FlagBlocking,
 			Categories: "-keyspace connection",
 			Summary:    "Waits until replicas have this connection's writes, and returns how many do.",

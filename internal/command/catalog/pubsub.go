@@ -1,10 +1,6 @@
 package catalog
 
-import (
-	"strings"
-
-	"github.com/prakashpandey/vegadb/internal/command"
-)
+import "github.com/prakashpandey/vegadb/internal/command"
 
 // pubsubCommands are the commands of publish and subscribe. Channels are no keys: see
 // Spec.ChannelsOf.
@@ -13,33 +9,34 @@ func pubsubCommands() []*command.Spec {
 	const publishes = command.FlagPubSub | immediate
 	help := command.HelpSubcommand("6.2.0")
 	help.Categories = "-pubsub"
-	subscribe := func(name, since, syntax, complexity, summary string) *command.Spec {
-		s := &command.Spec{
-			Name:       name,
-			Flags:      flags,
-			Since:      since,
-			Complexity: complexity,
-			Syntax:     syntax,
-			Summary:    summary,
-		}
-		if strings.Contains(syntax, "shardchannel") { // cluster clients route by it
-			s.KeySpecs = []command.KeySpec{command.KeysFrom(1, "not_key")}
-		}
-		return s
-	}
 	specs := []*command.Spec{
-		subscribe("subscribe", "2.0.0", "channel...",
-			"O(N), N being the number of channels", "Listens for messages in channels."),
-		subscribe("unsubscribe", "2.0.0", "[channel...]", "O(N), N being the number of channels",
-			"Stops listening in channels, or in all."),
-		subscribe("psubscribe", "2.0.0", "pattern:pattern...", "O(N), N being the number of patterns",
-			"Listens for messages in all channels whose names match a pattern."),
-		subscribe("punsubscribe", "2.0.0", "[pattern:pattern...]",
-			"O(N), N being the number of patterns", "Stops listening for patterns, or for all."),
-		subscribe("ssubscribe", "7.0.0", "shardchannel...", "O(N), N being the number of channels",
-			"Listens for messages in sharded channels."),
-		subscribe("sunsubscribe", "7.0.0", "[shardchannel...]", "O(N), N being the number of channels",
-			"Stops listening in sharded channels, or in all."),
+		{
+			Name: "subscribe", Flags: flags, Since: "2.0.0", Syntax: "channel...",
+			Complexity: "O(N), N being the number of channels",
+			Summary:    "Listens for messages in channels.",
+		},
+		{
+			Name: "unsubscribe", Like: "subscribe", Syntax: "[channel...]",
+			Summary: "Stops listening in channels, or in all.",
+		},
+		{
+			Name: "psubscribe", Like: "subscribe", Syntax: "pattern:pattern...",
+			Complexity: "O(N), N being the number of patterns",
+			Summary:    "Listens for messages in all channels whose names match a pattern.",
+		},
+		{
+			Name: "punsubscribe", Like: "psubscribe", Syntax: "[pattern:pattern...]",
+			Summary: "Stops listening for patterns, or for all.",
+		},
+		{
+			Name: "ssubscribe", Like: "subscribe", Since: "7.0.0", Syntax: "shardchannel...",
+			KeySpecs: []command.KeySpec{command.KeysFrom(1, "not_key")}, // cluster clients route by the channel
+			Summary:  "Listens for messages in sharded channels.",
+		},
+		{
+			Name: "sunsubscribe", Like: "ssubscribe", Syntax: "[shardchannel...]",
+			Summary: "Stops listening in sharded channels, or in all.",
+		},
 		{
 			Name: "publish", Flags: publishes, Since: "2.0.0", Syntax: "channel message",
 			Complexity: "O(N+M), N being the number of subscribers of the channel, M that of all patterns",

@@ -168,20 +168,5 @@ func scriptKeys(args [][]byte) []int {
 	if !ok || n < 0 || n > int64(len(args)-at-1) {
 		return nil
 	}
-	if end := at + 1 + int(n); end <= len(ascending) {
-		return ascending[at+1 : end : end]
-	}
-	places := make([]int, n)
-	for i := range places {
-		places[i] = at + 1 + i
-	}
-	return places
+	return command.KeyPlaces(at+1, int(n), 1)
 }
-
-// ascending has the number i at place i. It saves the allocation of a script's places, and never changes.
-var ascending = func() (places [64]int) {
-	for i := range places {
-		places[i] = i
-	}
-	return places
-}()

@@ -45,9 +45,7 @@ func serverCommands() []*command.Spec {
 			Summary: "Starts writing a snapshot in the background, and erases deleted values from the files.",
 		},
 		{
-			Name:  "sync",
-			Flags: forAdmins | command.FlagNoAsyncLoading | command.FlagNoMulti,
-			Since: "1.0.0", Complexity: everyKey,
+			Name: "sync", Like: "save",
 			Summary: "Sends the whole cluster as a snapshot file of Redis, for redis-cli --rdb.",
 		},
 		{

@@ -26,8 +26,9 @@ func doInstall(c *command.Call) {
 	replace := resp.EqualFold(c.Args[5], "replace")
 	sum, isSum := resp.ParseInt(c.Args[3])
 	expireAt, isTime := resp.ParseInt(c.Args[4])
+	hasCondition := replace || resp.EqualFold(c.Args[5], "nx")
 	switch {
-	case !isSum || !isTime || expireAt < 0 || (!replace && !resp.EqualFold(c.Args[5], "nx")):
+	case !isSum, !isTime, expireAt < 0, !hasCondition:
 		c.W.Error(command.ErrSyntax)
 	case sum == 0 || (!replace && c.Peek(key) != nil):
 		command.Install(c, key, 0, 0) // it only discards

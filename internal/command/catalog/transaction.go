@@ -4,10 +4,10 @@ import "github.com/prakashpandey/vegadb/internal/command"
 
 // transactionCommands are the commands around a transaction.
 func transactionCommands() []*command.Spec {
-	const flags = notInScripts | command.FlagFast
+	const flags = notInScripts | command.FlagFast | command.FlagAllowBusy
 	specs := []*command.Spec{
 		{
-			Name: "multi", Flags: flags | command.FlagAllowBusy, Since: "1.2.0",
+			Name: "multi", Flags: flags, Since: "1.2.0",
 			Summary: "Begins a transaction: the commands up to EXEC are executed together.",
 		},
 		{
@@ -16,18 +16,18 @@ func transactionCommands() []*command.Spec {
 			Summary: "Executes all commands of the transaction, or none if a watched key has changed.",
 		},
 		{
-			Name: "discard", Flags: flags | command.FlagAllowBusy,
+			Name: "discard", Flags: flags,
 			Since: "2.0.0", Complexity: "O(N), N being the number of commands",
 			Summary: "Ends the transaction without executing it.",
 		},
 		{
-			Name: "watch", Flags: flags | command.FlagAllowBusy,
+			Name: "watch", Flags: flags,
 			LastKey: -1, KeyFlags: "RO",
 			Since: "2.2.0", Complexity: "O(N), N being the number of keys", Syntax: "key...",
 			Summary: "Lets the next EXEC execute nothing if one of the keys has changed by then.",
 		},
 		{
-			Name: "unwatch", Flags: flags | command.FlagAllowBusy, Since: "2.2.0",
+			Name: "unwatch", Flags: flags, Since: "2.2.0",
 			Summary: "Forgets the watched keys.",
 		},
 	}

@@ -111,7 +111,7 @@ func (rc *redisConn) Line(line string) string {
 	p := resp.Parser{Limits: resp.DefaultLimits()}
 	args, _, err := p.Next([]byte(line+"\r\n"), nil)
 	if err != nil || len(args) == 0 {
-		rc.t.Fatalf("%q: %v", line, err)
+		rc.t.Fatalf("parsing %q: got %d arguments and error %v, want a command", line, len(args), err)
 	}
 	var w resp.Writer
 	w.Array(len(args))

@@ -65,22 +65,23 @@ type outline struct {
 // valid reports whether commands can safely use a filter that a client has described.
 func (o *outline) valid() bool {
 	var items uint64
-	for i := range o.descriptors {
-		if !o.descriptors[i].valid() {
+	for _, d := range o.descriptors {
+		if !d.valid() {
 			return false
 		}
-		items += o.descriptors[i].items
+		items += d.items
 	}
 	known := o.options&^allOptions == 0 && o.options&optionHash64 != 0
 	expands := o.expansion <= maxExpansion && (o.expansion > 0 || !o.scales())
-	return known && expands && o.layers > 0 && o.layers <= maxLayers && items == o.items
+	layered := o.layers > 0 && o.layers <= maxLayers
+	return known && expands && layered && items == o.items
 }
 
 // size is summary.size for a valid outline.
 func (o *outline) size() int64 {
 	size := int64(filterOverhead)
-	for i := range o.descriptors {
-		size += o.descriptors[i].size()
+	for _, d := range o.descriptors {
+		size += d.size()
 	}
 	return size
 }
@@ -139,10 +140,7 @@ func doLoadChunk(c *command.Call) {
 
 func loadFirstChunk(c *command.Call, chunk []byte) {
 	o, err := decodeFirstChunk(chunk, c.MaxValue)
-	if c.ReplyIfError(err) {
-		return
-	}
-	if c.MayGrow(int(o.size())) {
+	if !c.ReplyIfError(err) && c.MayGrow(int(o.size())) {
 		create(c, o.header, o.descriptors)
 		c.W.OK()
 	}

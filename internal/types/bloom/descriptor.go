@@ -62,7 +62,7 @@ func (d *descriptor) valid() bool {
 	sized := d.bytes > 0 && d.bytes <= maxCount && d.bits == 8*d.bytes
 	counted := d.capacity > 0 && d.capacity <= maxCount && d.items <= maxCount
 	hashed := d.hashes > 0 && d.hashes <= maxHashes && d.log2 < 64 && 1<<d.log2 <= d.bits
-	return sized && counted && hashed && d.errorRate > 0 && d.errorRate < 1
+	return sized && counted && hashed && validRate(d.errorRate)
 }
 
 // newDescriptor returns the smallest layer that holds capacity items with an error rate below 1. The

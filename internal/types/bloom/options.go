@@ -1,7 +1,6 @@
 package bloom
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
@@ -16,20 +15,21 @@ const (
 	maxExpansion = 32768
 )
 
-// Errors with the texts of Redis. Some begin with an ordinary word instead of a code.
+// Errors with the texts of Redis.
 var (
-	errNotFound = redisError("ERR not found")
-	errExists   = redisError("ERR item exists")
-	errFull     = redisError("ERR non scaling filter is full")
-	errBadData  = redisError("ERR received bad data")
+	errNotFound = resp.Err("not found")
+	errExists   = resp.Err("item exists")
+	errFull     = resp.Err("non scaling filter is full")
+	errBadData  = resp.Err("received bad data")
 )
 
 // Errors for the limits of this server.
 var (
-	errTooLarge      = redisError("ERR the filter would be larger than max-value-bytes")
-	errRateExhausted = redisError("ERR the filter cannot get a layer with a lower error rate")
+	errTooLarge      = resp.Err("the filter would be larger than max-value-bytes")
+	errRateExhausted = resp.Err("the filter cannot get a layer with a lower error rate")
 )
 
+// redisError is for a text of Redis that starts with an ordinary word instead of a code.
 func redisError(text string) *resp.Error {
 	code, rest, _ := strings.Cut(text, " ")
 	return resp.NewError(code, rest)
@@ -79,31 +79,29 @@ func parseReserve(args [][]byte) (s settings, err *resp.Error) {
 	capacity, isCapacity := resp.ParseInt(args[3])
 	switch {
 	case !isRate:
-		return s, redisError("ERR bad error rate")
+		return s, resp.Err("bad error rate")
 	case !validRate(rate):
-		return s, redisError("ERR error rate must be in the range (0.000000, 1.000000)")
+		return s, resp.Err("error rate must be in the range (0.000000, 1.000000)")
 	case !isCapacity:
-		return s, redisError("ERR bad capacity")
+		return s, resp.Err("bad capacity")
 	case !validCapacity(capacity):
 		return s, resp.Errf("capacity must be in the range [1, %d]", maxCapacity)
 	}
 	options := args[4:]
-	find := func(word string) int {
-		return slices.IndexFunc(options, func(arg []byte) bool { return resp.EqualFold(arg, word) })
-	}
+
 	s = settings{errorRate: rate, capacity: capacity, expansion: rdb.BloomExpansion}
-	s.nonScaling = find("nonscaling") >= 0
-	at := find("expansion")
+	s.nonScaling = parse.Contains(options, "nonscaling")
+	at := parse.Index(options, "expansion")
 	if at < 0 {
 		return s, nil
 	}
 	if at+1 == len(options) {
-		return s, redisError("ERR no expansion")
+		return s, resp.Err("no expansion")
 	}
 	expansion, ok := resp.ParseInt(options[at+1])
 	switch {
 	case !ok:
-		return s, redisError("ERR bad expansion")
+		return s, resp.Err("bad expansion")
 	case expansion != 0 && s.nonScaling:
 		return s, redisError("Nonscaling filters cannot expand")
 	case !validExpansion(expansion):
@@ -152,26 +150,26 @@ var errUnknownOption = redisError("Unknown argument received")
 // option reads an option of BF.INSERT, and returns the number of its arguments; 0 for ITEMS.
 func (in *insertion) option(word, value []byte) (used int, err *resp.Error) {
 	var ok bool
-	switch {
-	case resp.EqualFold(word, "items"):
+	switch parse.Keyword(word) {
+	case "items":
 		return 0, nil
-	case resp.EqualFold(word, "nocreate"):
+	case "nocreate":
 		in.noCreate = true
 		return 1, nil
-	case resp.EqualFold(word, "nonscaling"):
+	case "nonscaling":
 		in.nonScaling = true
 		return 1, nil
-	case resp.EqualFold(word, "error"):
+	case "error":
 		in.errorRate, ok = resp.ParseDouble(value)
 		if !ok || !validRate(in.errorRate) {
 			return 0, redisError("Bad error rate")
 		}
-	case resp.EqualFold(word, "capacity"):
+	case "capacity":
 		in.capacity, ok = resp.ParseInt(value)
 		if !ok || !validCapacity(in.capacity) {
 			return 0, redisError("Bad capacity")
 		}
-	case resp.EqualFold(word, "expansion"):
+	case "expansion":
 		in.expansion, ok = resp.ParseInt(value)
 		if !ok || !validExpansion(in.expansion) {
 			return 0, redisError("Bad expansion")

@@ -18,16 +18,14 @@ func open(c *command.Call) (f filter, ok bool) {
 	return filter{blob}, ok && exists
 }
 
-func doExists(c *command.Call) { replyPresent(c) }
-
 func doMExists(c *command.Call) {
 	c.W.Array(len(c.Args) - 2)
-	replyPresent(c)
+	doExists(c)
 }
 
-// replyPresent replies for each item whether the filter probably has it. As in Redis, a key of
+// doExists replies for each item whether the filter probably has it. As in Redis, a key of
 // another type has no items.
-func replyPresent(c *command.Call) {
+func doExists(c *command.Call) {
 	items := c.Args[2:]
 	var f filter
 	if e := c.Peek(c.Args[1]); e != nil && e.Kind == kind {

@@ -1,6 +1,8 @@
 package bloom
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -20,7 +22,7 @@ func Type() *command.Type {
 		StoreEvent: "restore",
 		Family: command.Family{
 			Groups:   []command.Group{{Name: "bf", Title: "Bloom filters", Category: "bloom"}},
-			Commands: command.InGroup("bf", writes(), reads()),
+			Commands: slices.Concat(writes(), reads()),
 		},
 		Encoding:    func(*store.Entry) string { return "raw" },
 		Format:      rdb.Module,
@@ -116,7 +118,6 @@ func reads() []*command.Spec {
 	}
 	for _, s := range specs {
 		s.Flags = command.FastRead
-		s.KeyFlags = "RO access"
 		s.Since = "8.0.0"
 		s.Unbounded = command.AlwaysUnbounded
 	}

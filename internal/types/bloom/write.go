@@ -72,13 +72,13 @@ func create(c *command.Call, h header, layers []descriptor) filter {
 // extend adds empty layers to the filter, which has this length now, and returns it for changes.
 func extend(c *command.Call, length int, layers []descriptor) filter {
 	end := length
-	for i := range layers {
-		end += descriptorBytes + int(layers[i].bytes)
+	for _, d := range layers {
+		end += descriptorBytes + int(d.bytes)
 	}
 	f := filter{c.EditBlob(c.Args[1], end, store.PageBytes)}
-	for i := range layers {
-		f.Write(length, layers[i].append(nil))
-		length += descriptorBytes + int(layers[i].bytes)
+	for _, d := range layers {
+		f.Write(length, d.append(nil))
+		length += descriptorBytes + int(d.bytes)
 	}
 	h := f.header()
 	h.layers += uint32(len(layers))
@@ -114,8 +114,11 @@ func doAdd(c *command.Call) {
 	}
 }
 
+// insertionParser is parseAdd or parseInsert.
+type insertionParser func(args [][]byte) (insertion, *resp.Error)
+
 // doInsert returns Do for BF.MADD and BF.INSERT. The reply ends with the first item that fails.
-func doInsert(read func(args [][]byte) (insertion, *resp.Error)) func(*command.Call) {
+func doInsert(read insertionParser) func(*command.Call) {
 	return func(c *command.Call) {
 		in, err := read(c.Args)
 		if c.ReplyIfError(err) {
@@ -226,7 +229,7 @@ func (a *adder) add(item []byte) bool {
 }
 
 // insertGrowth returns Spec.Growth for the commands that add items.
-func insertGrowth(read func(args [][]byte) (insertion, *resp.Error)) growthFunc {
+func insertGrowth(read insertionParser) func(*command.Sizes, [][]byte) (least, most int64) {
 	return func(s *command.Sizes, args [][]byte) (least, most int64) {
 		in, err := read(args)
 		if err != nil {
@@ -247,8 +250,6 @@ func insertGrowth(read func(args [][]byte) (insertion, *resp.Error)) growthFunc 
 		return least, planFor(filter{}, &in.settings, items, s.MaxValue).bytes
 	}
 }
-
-type growthFunc = func(s *command.Sizes, args [][]byte) (least, most int64)
 
 func reserveGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 	settings, err := parseReserve(args)

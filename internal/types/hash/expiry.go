@@ -176,10 +176,7 @@ func doHGetEX(c *command.Call) {
 	x := fieldExpiry{other: "persist"}
 	fields, err := parseFields(c.Args[2:], 1, otherFaults,
 		func(args [][]byte) (int, *resp.Error) { return x.option(c.Args[0], args, c.Now) })
-	if c.ReplyIfError(err) {
-		return
-	}
-	if !mayReplyFields(c, h, fields) {
+	if c.ReplyIfError(err) || !mayReplyFields(c, h, fields) {
 		return
 	}
 	if x.chosen {
@@ -219,13 +216,19 @@ type fieldSetting struct {
 func (x *fieldSetting) parse(args [][]byte, now int64) (err *resp.Error) {
 	x.expiry.other = "keepttl"
 	x.fields, err = parseFields(args[2:], 2, otherFaults, func(rest [][]byte) (int, *resp.Error) {
-		if used, err := existsOption(&x.ofFields, rest[0]); used > 0 || err != nil {
-			return used, err
+		ofFields := existenceOption(rest[0], "fnx", "fxx")
+		ofKey := existenceOption(rest[0], "nx", "xx")
+		switch {
+		case ofFields != 0 && x.ofFields != 0:
+			return 0, resp.Err("Only one of FXX or FNX arguments can be specified")
+		case ofKey != 0 && x.ofKey&^ofKey != 0:
+			return 0, command.ErrSyntax
+		case ofFields == 0 && ofKey == 0:
+			return x.expiry.option(args[0], rest, now)
 		}
-		if used, err := keyOption(&x.ofKey, rest[0]); used > 0 || err != nil {
-			return used, err
-		}
-		return x.expiry.option(args[0], rest, now)
+		x.ofFields |= ofFields
+		x.ofKey |= ofKey
+		return 1, nil
 	})
 	return err
 }
@@ -245,8 +248,7 @@ func (x *fieldSetting) allowed(c *command.Call, h *store.Collection) bool {
 
 func doHSetEX(c *command.Call) {
 	var x fieldSetting
-	err := x.parse(c.Args, c.Now)
-	if c.ReplyIfError(err) {
+	if c.ReplyIfError(x.parse(c.Args, c.Now)) {
 		return
 	}
 	h := openHash(c)

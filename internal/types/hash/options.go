@@ -113,34 +113,9 @@ func conditionOption(flags *command.OpFlags, arg []byte) (used int, err *resp.Er
 	return 1, nil
 }
 
-// existsOption reads FNX or FXX.
-func existsOption(flags *command.OpFlags, arg []byte) (used int, err *resp.Error) {
-	flag := command.IfAbsent
-	if resp.EqualFold(arg, "fxx") {
-		flag = command.IfPresent
-	} else if !resp.EqualFold(arg, "fnx") {
-		return 0, nil
-	}
-	if *flags != 0 {
-		return 0, resp.Err("Only one of FXX or FNX arguments can be specified")
-	}
-	*flags = flag
-	return 1, nil
-}
-
-// keyOption reads NX or XX.
-func keyOption(flags *command.OpFlags, arg []byte) (used int, err *resp.Error) {
-	flag := command.IfAbsent
-	if resp.EqualFold(arg, "xx") {
-		flag = command.IfPresent
-	} else if !resp.EqualFold(arg, "nx") {
-		return 0, nil
-	}
-	if *flags != 0 && *flags != flag {
-		return 0, command.ErrSyntax
-	}
-	*flags = flag
-	return 1, nil
+// existenceOption returns IfAbsent or IfPresent if arg is the option with that name, and otherwise 0.
+func existenceOption(arg []byte, ifAbsent, ifPresent string) command.OpFlags {
+	return [...]command.OpFlags{0, command.IfAbsent, command.IfPresent}[parse.Choice(arg, ifAbsent, ifPresent)]
 }
 
 // fieldExpiry is the expiry in HGETEX and HSETEX.

@@ -1,6 +1,8 @@
 package hash
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -18,7 +20,7 @@ func Type() *command.Type {
 			Groups: []command.Group{
 				{Name: "hash", Title: "Hashes", Category: "hash"},
 			},
-			Commands: command.InGroup("hash", hashWrites(), hashReads(), hashExpiryCommands()),
+			Commands: slices.Concat(hashCommands(), hashExpiryCommands()),
 		},
 		Encoding:          encoding,
 		Format:            rdb.Hash,

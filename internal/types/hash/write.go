@@ -1,7 +1,6 @@
 package hash
 
 import (
-	"math"
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -92,13 +91,14 @@ func doHIncrBy(c *command.Call) {
 			return
 		}
 	}
-	if (by > 0 && v > math.MaxInt64-by) || (by < 0 && v < math.MinInt64-by) {
+	sum := v + by
+	if (sum > v) != (by > 0) {
 		c.W.Error(command.ErrOverflow)
 		return
 	}
 	var scratch [20]byte
-	replaceValue(c, h, strconv.AppendInt(scratch[:0], v+by, 10), e.ExpireAt)
-	c.W.Int(v + by)
+	replaceValue(c, h, strconv.AppendInt(scratch[:0], sum, 10), e.ExpireAt)
+	c.W.Int(sum)
 }
 
 func doHIncrByFloat(c *command.Call) {
@@ -125,10 +125,7 @@ func doHIncrByFloat(c *command.Call) {
 		}
 	}
 	sum, err := parse.AddFloats(old, c.Args[3])
-	if c.ReplyIfError(err) {
-		return
-	}
-	if !c.MayReply(len(sum)) { // it can have thousands of digits
+	if c.ReplyIfError(err) || !c.MayReply(len(sum)) { // the sum can have thousands of digits
 		return
 	}
 	replaceValue(c, h, sum, e.ExpireAt)

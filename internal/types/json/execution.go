@@ -2,6 +2,7 @@ package json
 
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
@@ -9,6 +10,7 @@ import (
 type execution struct {
 	budget
 	args      [][]byte
+	w         *resp.Writer
 	doc       document
 	parser    parser
 	paths     pathParser
@@ -30,6 +32,7 @@ func execute(do func(x *execution)) func(*command.Call) {
 		}
 		x.budget = budget{call: c}
 		x.args = c.Args
+		x.w = c.W
 		start := len(c.W.Buf)
 		do(x)
 		if x.err != nil {
@@ -57,6 +60,7 @@ func newExecution() *execution {
 // reset drops large buffers, and the views into the request, which may be large.
 func (x *execution) reset() {
 	x.args = nil
+	x.w = nil
 	x.doc.detached = false
 	x.parser.reset()
 	x.printer.reset()
@@ -93,8 +97,10 @@ func (x *execution) intArg(place int, absent int64) int64 {
 
 // atMost checks the number of arguments, with the command's name.
 func (x *execution) atMost(n int) bool {
-	return len(x.args) <= n || x.fail(parse.ErrArity(x.args[0]))
+	return len(x.args) <= n || x.failArity()
 }
+
+func (x *execution) failArity() bool { return x.fail(parse.ErrArity(x.args[0])) }
 
 // open opens the document at key, which may be absent.
 func (x *execution) open(key []byte) bool {
@@ -106,10 +112,14 @@ func (x *execution) open(key []byte) bool {
 	return x.ok()
 }
 
+// openAtPath reads the arguments key [path], and opens the document, which may be absent.
+func (x *execution) openAtPath() bool { return x.atMost(3) && x.pathArg(2) && x.open(x.args[1]) }
+
+// exists checks that the open document is present.
+func (x *execution) exists() bool { return x.doc.root != nil || x.fail(errNoKey) }
+
 // openPresent opens the document of the first argument, which must exist.
-func (x *execution) openPresent() bool {
-	return x.open(x.args[1]) && (x.doc.root != nil || x.fail(errNoKey))
-}
+func (x *execution) openPresent() bool { return x.open(x.args[1]) && x.exists() }
 
 // eachMatch calls found for the values that x.path selects, for a read.
 func (x *execution) eachMatch(found func(v value) bool) {

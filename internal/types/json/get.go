@@ -1,7 +1,6 @@
 package json
 
 import (
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
@@ -14,20 +13,21 @@ func doGet(x *execution) {
 	} else if len(paths) == 1 {
 		x.paths.parse(paths[0], &x.path)
 	}
-	switch {
-	case !x.ok(), !x.open(x.args[1]):
-	case x.doc.root == nil:
-		x.call.W.Null()
-	default:
-		x.printer.printReply(func() {
-			if len(paths) > 1 {
-				x.printSeveral(paths)
-			} else if !x.printMatches(x.path.legacy) {
-				x.fail(errNoPath)
-			}
-			x.printer.sendText()
-		})
+	if !x.ok() || !x.open(x.args[1]) {
+		return
 	}
+	if x.doc.root == nil {
+		x.w.Null()
+		return
+	}
+	x.printer.printReply(func() {
+		if len(paths) > 1 {
+			x.printSeveral(paths)
+		} else if !x.printMatches(x.path.legacy) {
+			x.fail(errNoPath)
+		}
+		x.printer.sendText()
+	})
 }
 
 // getOptions reads the options of JSON.GET, and appends its other arguments to paths.
@@ -35,17 +35,16 @@ func (x *execution) getOptions(paths [][]byte) [][]byte {
 	for args := x.args[2:]; len(args) > 0; args = args[1:] {
 		var option *[]byte
 		var format []byte
-		switch arg := args[0]; {
-		case len(arg) == 0 || arg[0] == '$' || arg[0] == '.':
-		case resp.EqualFold(arg, "noescape"): // has had no effect since version 2 of Redis's module
+		switch parse.Keyword(args[0]) {
+		case "noescape": // has had no effect since version 2 of Redis's module
 			continue
-		case resp.EqualFold(arg, "indent"):
+		case "indent":
 			option = &x.printer.indent
-		case resp.EqualFold(arg, "newline"):
+		case "newline":
 			option = &x.printer.newline
-		case resp.EqualFold(arg, "space"):
+		case "space":
 			option = &x.printer.space
-		case resp.EqualFold(arg, "format"):
+		case "format":
 			option = &format
 		}
 		switch {
@@ -53,7 +52,7 @@ func (x *execution) getOptions(paths [][]byte) [][]byte {
 			paths = append(paths, args[0])
 			continue
 		case len(args) == 1:
-			x.fail(parse.ErrArity(x.args[0]))
+			x.failArity()
 			return nil
 		}
 		args = args[1:]
@@ -67,7 +66,7 @@ func (x *execution) getOptions(paths [][]byte) [][]byte {
 
 // checkFormat checks the argument of the option FORMAT, which some clients send with its default.
 func (x *execution) checkFormat(format []byte) bool {
-	return resp.EqualFold(format, "string") || resp.EqualFold(format, "json") || x.fail(errFormat)
+	return parse.Choice(format, "string", "json") != 0 || x.fail(errFormat)
 }
 
 // printMatches prints an array of the values that x.path selects, or only the first one. It returns
@@ -114,7 +113,7 @@ func (x *execution) printSeveral(paths [][]byte) {
 // doMGet replies with null for a key of another type, as MGET does.
 func doMGet(x *execution) {
 	keys := x.args[1 : len(x.args)-1]
-	w := x.call.W
+	w := x.w
 	if !x.pathArg(len(x.args) - 1) {
 		return
 	}

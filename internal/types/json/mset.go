@@ -3,8 +3,6 @@ package json
 import (
 	"maps"
 	"slices"
-
-	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
 // tripleArgs is the number of arguments for one value of JSON.MSET: key, path and value.
@@ -20,7 +18,7 @@ type targets struct {
 // triples add, and is skipped if they remove its place.
 func doMSet(x *execution) {
 	if (len(x.args)-1)%tripleArgs != 0 {
-		x.fail(parse.ErrArity(x.args[0]))
+		x.failArity()
 		return
 	}
 	var resolved []targets
@@ -42,7 +40,7 @@ func doMSet(x *execution) {
 	if x.ok() && x.call.RecordsSteps() {
 		x.recordTriples()
 	}
-	x.call.W.OK()
+	x.w.OK()
 }
 
 // resolveTargets returns the places that x.path names in the open document.

@@ -118,12 +118,6 @@ func floatOf(v value) float64 {
 	return f
 }
 
-// bigIntOf returns an integer.
-func bigIntOf(v value) *big.Int {
-	n, _ := new(big.Int).SetString(string(v.body()), 10)
-	return n
-}
-
 // compareNumbers compares exactly, also integers that no float64 can hold.
 func (d *document) compareNumbers(a, b value) int {
 	x, xIsInt := intOf(a)
@@ -142,7 +136,8 @@ func (d *document) compareNumbers(a, b value) int {
 		if isFloat(v.body()) {
 			return big.NewFloat(f)
 		}
-		return new(big.Float).SetInt(bigIntOf(v))
+		n, _ := new(big.Int).SetString(string(v.body()), 10)
+		return new(big.Float).SetInt(n)
 	}
 	return exact(a).Cmp(exact(b))
 }

@@ -112,7 +112,7 @@ func (p *parser) value() bool {
 // wordAt returns the value of true, false or null at the start of text; "" for anything else.
 func wordAt(text []byte) string {
 	for _, v := range [...]string{trueValue, falseValue, nullValue} {
-		if word := v[1:]; len(text) >= len(word) && string(text[:len(word)]) == word {
+		if bytes.HasPrefix(text, []byte(v[1:])) {
 			return v
 		}
 	}

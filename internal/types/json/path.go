@@ -51,7 +51,8 @@ const (
 
 // isLegacy reports whether a path has the syntax from before JSONPath: ., .a.b or a.b.
 func isLegacy(text []byte) bool {
-	return len(text) == 0 || text[0] != '$' || (len(text) > 1 && text[1] != '.' && text[1] != '[')
+	rest, hasRoot := bytes.CutPrefix(text, []byte("$"))
+	return !hasRoot || (len(rest) > 0 && rest[0] != '.' && rest[0] != '[')
 }
 
 // surelySingular is a quick test without parsing. It may be false for a singular path.
@@ -60,7 +61,8 @@ func surelySingular(text []byte) bool {
 		if b > '?' { // most bytes are letters
 			continue
 		}
-		if b == '*' || b == '?' || b == ',' || b == ':' || (b == '.' && i > 0 && text[i-1] == '.') {
+		descends := b == '.' && i > 0 && text[i-1] == '.'
+		if descends || b == '*' || b == '?' || b == ',' || b == ':' {
 			return false
 		}
 	}
@@ -121,7 +123,7 @@ func (p *pathParser) peek() byte {
 // accept consumes a token if it comes next, after any spaces.
 func (p *pathParser) accept(token string) bool {
 	p.peek()
-	found := len(p.text)-p.at >= len(token) && string(p.text[p.at:p.at+len(token)]) == token
+	found := bytes.HasPrefix(p.text[p.at:], []byte(token))
 	if found {
 		p.at += len(token)
 	}

@@ -10,7 +10,7 @@ import (
 
 // replyEach writes an array with one reply for each value that x.path selects.
 func (x *execution) replyEach(reply func(v value)) {
-	w := x.call.W
+	w := x.w
 	collection.ReplyCounted(w, w.Array, func() (n int) {
 		x.eachMatch(func(v value) bool {
 			reply(v)
@@ -31,15 +31,17 @@ type typedRead struct {
 }
 
 // do executes a command with the arguments key [path].
-func (r *typedRead) do(x *execution) {
+func (r typedRead) do(x *execution) {
 	if x.atMost(3) && x.pathArg(2) {
 		r.replyTo(x, func(v value) { r.reply(x, v) })
 	}
 }
 
 func (r *typedRead) replyTo(x *execution, reply func(v value)) {
+	if !x.open(x.args[1]) {
+		return
+	}
 	switch {
-	case !x.open(x.args[1]):
 	case x.doc.root == nil && x.path.legacy:
 		x.replyNullOr(r.noKeyLegacy)
 	case x.doc.root == nil:
@@ -51,7 +53,7 @@ func (r *typedRead) replyTo(x *execution, reply func(v value)) {
 			if v.is(r.of) {
 				reply(v)
 			} else {
-				x.call.W.Null()
+				x.w.Null()
 			}
 		})
 	}
@@ -72,38 +74,13 @@ func (x *execution) replyNullOr(err *resp.Error) {
 	if err != nil {
 		x.fail(err)
 	}
-	x.call.W.Null()
+	x.w.Null()
 }
 
-func replyLength(x *execution, v value) { x.call.W.Count(x.doc.length(v)) }
-
-func strLen() *typedRead {
-	return &typedRead{
-		of: typeString, reply: replyLength,
-		noKey: errNoKey, noValue: errNoPath, otherType: errExpected(typeString),
-	}
-}
-
-func arrLen() *typedRead {
-	return &typedRead{
-		of: typeArray, reply: replyLength,
-		noKey: errNoKey, noValue: errNoPath, otherType: errNoSuch(typeArray),
-	}
-}
-
-func objLen() *typedRead {
-	return &typedRead{
-		of: typeObject, reply: replyLength,
-		noKey: errNoSuch(typeObject), otherType: errExpected(typeObject),
-	}
-}
-
-func objKeys() *typedRead {
-	return &typedRead{of: typeObject, reply: replyNames, noKey: errNoKey, otherType: errNoSuch(typeObject)}
-}
+func replyLength(x *execution, v value) { x.w.Count(x.doc.length(v)) }
 
 func replyNames(x *execution, v value) {
-	w := x.call.W
+	w := x.w
 	w.Array(x.doc.length(v))
 	x.doc.eachMember(v, func(name []byte, _ value) bool {
 		w.Bulk(unescape(name))
@@ -124,7 +101,7 @@ func arrIndex() func(x *execution) {
 			return
 		}
 		if wanted := x.parser.parse(x.args[3]); wanted != nil {
-			read.replyTo(x, func(v value) { x.call.W.Int(int64(x.doc.indexOf(v, wanted, start, stop))) })
+			read.replyTo(x, func(v value) { x.w.Int(int64(x.doc.indexOf(v, wanted, start, stop))) })
 		}
 	}
 }
@@ -149,26 +126,22 @@ func (d *document) indexOf(array, wanted value, start, stop int64) (place int) {
 }
 
 func doType(x *execution) {
-	if !x.atMost(3) || !x.pathArg(2) || !x.open(x.args[1]) {
+	if !x.openAtPath() {
 		return
 	}
-	w := x.call.W
+	w := x.w
 	if w.Proto >= 3 {
 		w.Array(1)
 	}
-	if x.doc.root != nil && !x.path.legacy {
-		x.replyEach(func(v value) { w.BulkString(v.typeName()) })
-		return
-	}
-	var v value
-	if x.doc.root != nil {
-		v = x.firstMatch()
-	}
-	if v == nil {
+	if x.doc.root == nil {
 		w.Null()
-		return
+	} else if !x.path.legacy {
+		x.replyEach(func(v value) { w.BulkString(v.typeName()) })
+	} else if v := x.firstMatch(); v != nil {
+		w.BulkString(v.typeName())
+	} else {
+		w.Null()
 	}
-	w.BulkString(v.typeName())
 }
 
 // replyAny replies for the values of any type that x.path selects in a present document.
@@ -183,18 +156,19 @@ func (x *execution) replyAny(reply func(v value)) {
 }
 
 func doResp(x *execution) {
-	switch {
-	case !x.atMost(3), !x.pathArg(2), !x.open(x.args[1]):
-	case x.doc.root == nil:
-		x.call.W.Null()
-	default:
+	if !x.openAtPath() {
+		return
+	}
+	if x.doc.root == nil {
+		x.w.Null()
+	} else {
 		x.replyAny(x.replyAsResp)
 	}
 }
 
 // replyAsResp writes a value as JSON.RESP does.
 func (x *execution) replyAsResp(v value) {
-	w := x.call.W
+	w := x.w
 	d := &x.doc
 	switch v.valueType() {
 	case typeNull:
@@ -236,10 +210,12 @@ func replyNumber(w *resp.Writer, v value) {
 
 // doDebugMemory executes JSON.DEBUG MEMORY key [path].
 func doDebugMemory(x *execution) {
-	w := x.call.W
+	w := x.w
 	d := &x.doc
+	if !x.atMost(4) || !x.pathArg(3) || !x.open(x.args[2]) {
+		return
+	}
 	switch {
-	case !x.atMost(4), !x.pathArg(3), !x.open(x.args[2]):
 	case d.root == nil && x.path.legacy:
 		w.Int(0)
 	case d.root == nil:

@@ -143,19 +143,19 @@ func (x *execution) replyResults(t valueType, reply func(r *result)) {
 
 // replyAll writes x.results as an array, with null for values of another type.
 func (x *execution) replyAll(reply func(r *result)) {
-	x.call.W.Array(len(x.results))
+	x.w.Array(len(x.results))
 	for i := range x.results {
 		if x.results[i].applied {
 			reply(&x.results[i])
 		} else {
-			x.call.W.Null()
+			x.w.Null()
 		}
 	}
 }
 
 // lastApplied returns the result for a legacy path. If there is none, the command fails.
 func (x *execution) lastApplied(t valueType) *result {
-	for i := len(x.results) - 1; i >= 0; i-- {
+	for i := range slices.Backward(x.results) {
 		if x.results[i].applied {
 			return &x.results[i]
 		}
@@ -167,6 +167,6 @@ func (x *execution) lastApplied(t valueType) *result {
 // updateLengths is update for a command that replies with the new lengths.
 func (x *execution) updateLengths(t valueType, change func(old value, r *result) value) {
 	if x.update(t, change) {
-		x.replyResults(t, func(r *result) { x.call.W.Int(int64(r.number)) })
+		x.replyResults(t, func(r *result) { x.w.Int(int64(r.number)) })
 	}
 }

@@ -9,42 +9,40 @@ import (
 
 // The writes in this file change values of one type, and leave the others as they are.
 
-// calculate returns the function for JSON.NUMINCRBY and its relatives.
-func calculate(op operation) func(x *execution) {
-	return func(x *execution) {
-		if !x.pathArg(2) {
-			return
+// do executes JSON.NUMINCRBY and its relatives.
+func (op operation) do(x *execution) {
+	if !x.pathArg(2) {
+		return
+	}
+	operand := x.parser.parse(x.args[3])
+	if operand != nil && !operand.is(typeNumber) {
+		x.fail(errBadNumber)
+	}
+	if !x.ok() || !x.openPresent() {
+		return
+	}
+	change := func(old value, r *result) value {
+		start := len(x.parser.out)
+		x.convert(old.body())
+		x.convert(operand.body())
+		out, err := op.apply(x.call, x.parser.out, old, operand)
+		if err != nil {
+			x.fail(err)
+			return nil
 		}
-		operand := x.parser.parse(x.args[3])
-		if operand != nil && !operand.is(typeNumber) {
-			x.fail(errBadNumber)
-		}
-		if !x.ok() || !x.openPresent() {
-			return
-		}
-		change := func(old value, r *result) value {
-			start := len(x.parser.out)
-			x.convert(old.body())
-			x.convert(operand.body())
-			out, err := op.apply(x.call, x.parser.out, old, operand)
-			if err != nil {
-				x.fail(err)
-				return nil
-			}
-			x.work(op.steps())
-			x.parser.out = out
-			r.text = out[start:]
-			return x.doc.exchange(old, r.text)
-		}
-		if x.update(typeNumber, change) {
-			x.replyNumbers()
-		}
+		x.work(op.steps())
+		x.parser.out = out
+		r.text = out[start:]
+		return x.doc.exchange(old, r.text)
+	}
+	if x.update(typeNumber, change) {
+		x.replyNumbers()
 	}
 }
 
 // replyNumbers writes the new numbers: in RESP3 as an array, and in RESP2 as JSON text.
 func (x *execution) replyNumbers() {
-	w := x.call.W
+	w := x.w
 	switch {
 	case w.Proto >= 3:
 		x.replyAll(func(r *result) { replyNumber(w, r.text) })
@@ -70,7 +68,7 @@ func (x *execution) replyNumbers() {
 }
 
 func doToggle(x *execution) {
-	if !x.atMost(3) || !x.pathArg(2) || !x.openPresent() {
+	if !x.openAtPath() || !x.exists() {
 		return
 	}
 	change := func(old value, r *result) value {
@@ -86,9 +84,9 @@ func doToggle(x *execution) {
 	}
 	x.replyResults(typeBoolean, func(r *result) {
 		if x.path.legacy {
-			x.call.W.BulkString([...]string{"false", "true"}[r.number])
+			x.w.BulkString([...]string{"false", "true"}[r.number])
 		} else {
-			x.call.W.Int(int64(r.number))
+			x.w.Int(int64(r.number))
 		}
 	})
 }
@@ -189,9 +187,9 @@ func doArrPop(x *execution) {
 	}
 	x.replyResults(typeArray, func(r *result) {
 		if r.text == nil {
-			x.call.W.Null()
+			x.w.Null()
 		} else {
-			x.call.W.Bulk(r.text)
+			x.w.Bulk(r.text)
 		}
 	})
 }

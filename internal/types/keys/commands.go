@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
@@ -84,21 +83,19 @@ func keyCommands() []*command.Spec {
 			Tips:    "request_policy:all_shards nondeterministic_output_order",
 		},
 	}
-	specs = slices.Concat(specs, renameCommands(), sortCommands())
-	specs = append(specs, objectCommand(), &command.Spec{
+	randomKey := &command.Spec{
 		Name: "randomkey", Flags: command.FlagReadOnly,
 		Since: "1.0.0", Complexity: "O(1)",
 		Summary: "Returns any key.",
 		Tips:    "request_policy:all_shards response_policy:special nondeterministic_output",
-	})
-	return command.InGroup("generic", specs)
+	}
+	return append(slices.Concat(specs, renameCommands(), sortCommands()), objectCommand(), randomKey)
 }
 
 func expiryCommands() []*command.Spec {
-	const flags = command.FastWrite
-	specs := []*command.Spec{
+	return []*command.Spec{
 		{
-			Name: "expire", Flags: flags, KeyFlags: "RW update",
+			Name: "expire", Flags: command.FastWrite, KeyFlags: "RW update",
 			Since: "1.0.0", Syntax: "key seconds" + parse.ConditionSyntax,
 			Summary: "Sets the expiry of a key, in seconds from now.",
 			Encode:  encodeExpiry(parse.InSeconds), Reply: command.ReplyInt,
@@ -122,58 +119,49 @@ func expiryCommands() []*command.Spec {
 			Encode:  encodeExpiry(parse.AtMillis),
 		},
 		{
-			Name: "persist", Flags: flags, KeyFlags: "RW update",
+			Name: "persist", Flags: command.FastWrite, KeyFlags: "RW update",
 			Since: "2.2.0", Syntax: "key",
 			Summary: "Removes the expiry of a key.",
 			Encode:  encodePersist, Reply: command.ReplyInt,
 		},
-	}
-	return command.InGroup("generic", specs, expiryReads())
-}
 
-func expiryReads() []*command.Spec {
-	const flags = command.FastRead
-	return []*command.Spec{
 		{
-			Name: "ttl", Flags: flags,
+			Name: "ttl", Flags: command.FastRead,
 			Since: "1.0.0", Syntax: "key",
 			Summary: "Returns the remaining time to live of a key in seconds; -1: no expiry, -2: no such key.",
 			Tips:    "nondeterministic_output",
-			Do:      doTTL, ShortRead: true,
+			Do:      doTTL(true, 1000), ShortRead: true,
 		},
 		{
 			Name: "pttl", Like: "ttl",
 			Since:   "2.6.0",
 			Summary: "Returns the remaining time to live of a key in milliseconds; -1: no expiry, -2: no such key.",
-			Do:      doPTTL,
+			Do:      doTTL(true, 1),
 		},
 		{
-			Name: "expiretime", Flags: flags,
+			Name: "expiretime", Flags: command.FastRead,
 			Since: "7.0.0", Syntax: "key",
 			Summary: "Returns the time at which a key expires, in unix seconds; -1: no expiry, -2: no such key.",
-			Do:      doExpireTime, ShortRead: true,
+			Do:      doTTL(false, 1000), ShortRead: true,
 		},
 		{
 			Name: "pexpiretime", Like: "expiretime",
 			Summary: "Returns the time at which a key expires, in unix milliseconds; -1: no expiry, -2: no such key.",
-			Do:      doPExpireTime,
+			Do:      doTTL(false, 1),
 		},
 	}
 }
 
 // migrateKeys finds the keys of MIGRATE: the third argument, or those after KEYS.
-func migrateKeys(args [][]byte) (places []int) {
+func migrateKeys(args [][]byte) []int {
 	for i := 6; i < len(args) && len(args[3]) == 0; i++ {
-		switch {
-		case resp.EqualFold(args[i], "auth"):
+		switch parse.Keyword(args[i]) {
+		case "auth":
 			i++
-		case resp.EqualFold(args[i], "auth2"):
+		case "auth2":
 			i += 2
-		case resp.EqualFold(args[i], "keys"):
-			for i++; i < len(args); i++ {
-				places = append(places, i)
-			}
-			return places
+		case "keys":
+			return command.KeyPlaces(i+1, len(args)-i-1, 1)
 		}
 	}
 	return []int{3}

@@ -1,10 +1,6 @@
 package keys
 
-import (
-	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
-)
+import "github.com/prakashpandey/vegadb/internal/command"
 
 // Replies of TTL and similar commands when the key has no expiry or does not exist.
 const (
@@ -12,19 +8,22 @@ const (
 	replyNoKey    = -2
 )
 
-// writeExpiry replies with the time from since to the entry's expiry, in ms or rounded to the nearest
-// second.
-func writeExpiry(w *resp.Writer, e *store.Entry, since int64, seconds bool) {
-	switch {
-	case e == nil:
-		w.Int(replyNoKey)
-	case e.ExpireAt == 0:
-		w.Int(replyNoExpiry)
-	case seconds:
-		ms := e.ExpireAt - since
-		w.Int(ms/1000 + (ms%1000+500)/1000)
-	default:
-		w.Int(e.ExpireAt - since)
+// doTTL returns Spec.Do for a command that replies when a key expires, or with left, how long it has left. The time
+// is rounded to the nearest unit, which is in ms.
+func doTTL(left bool, unit int64) func(*command.Call) {
+	return func(c *command.Call) {
+		switch e := c.Peek(c.Args[1]); {
+		case e == nil:
+			c.W.Int(replyNoKey)
+		case e.ExpireAt == 0:
+			c.W.Int(replyNoExpiry)
+		default:
+			ms := e.ExpireAt
+			if left {
+				ms -= c.Now
+			}
+			c.W.Int(ms/unit + (ms%unit+unit/2)/unit)
+		}
 	}
 }
 
@@ -46,11 +45,3 @@ func doType(c *command.Call) {
 	}
 	c.W.Simple(c.Table().TypeName(e.Kind))
 }
-
-func doTTL(c *command.Call) { writeExpiry(c.W, c.Peek(c.Args[1]), c.Now, true) }
-
-func doPTTL(c *command.Call) { writeExpiry(c.W, c.Peek(c.Args[1]), c.Now, false) }
-
-func doExpireTime(c *command.Call) { writeExpiry(c.W, c.Peek(c.Args[1]), 0, true) }
-
-func doPExpireTime(c *command.Call) { writeExpiry(c.W, c.Peek(c.Args[1]), 0, false) }

@@ -97,10 +97,10 @@ type copyOptions struct {
 func parseCopy(args [][]byte) (o copyOptions, err *resp.Error) {
 	o.db = -1
 	for i := 3; i < len(args); i++ {
-		switch word := args[i]; {
-		case resp.EqualFold(word, "replace"):
+		switch word := parse.Keyword(args[i]); {
+		case word == "replace":
 			o.replace = true
-		case resp.EqualFold(word, "db") && i+1 < len(args):
+		case word == "db" && i+1 < len(args):
 			i++
 			o.db, err = parse.Integer(args[i])
 			if err != nil {

@@ -33,11 +33,13 @@ func parseBatch(args [][]byte) (b batch, err *resp.Error) {
 	if len(args) != 3 {
 		return b, command.ErrSyntax
 	}
-	b.exactly = resp.EqualFold(args[0], "exactly")
-	b.oneByOne = resp.EqualFold(args[2], "obo")
-	if (!b.exactly && !resp.EqualFold(args[0], "count")) || (!b.oneByOne && !resp.EqualFold(args[2], "bulk")) {
+	selector := parse.Choice(args[0], "exactly", "count")
+	ordering := parse.Choice(args[2], "obo", "bulk")
+	if selector == 0 || ordering == 0 {
 		return b, command.ErrSyntax
 	}
+	b.exactly = selector == 1
+	b.oneByOne = ordering == 1
 	b.count, err = parse.PositiveCount(args[1])
 	return b, err
 }
@@ -47,8 +49,7 @@ func moveBatch(c *command.Call, options [][]byte) {
 	from, fromErr := parseListEnd(c.Args[3])
 	to, toErr := parseListEnd(c.Args[4])
 	b, err := parseBatch(options)
-	if err = cmp.Or(fromErr, toErr, err); err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(cmp.Or(fromErr, toErr, err)) {
 		return
 	}
 	source := openList(c)

@@ -1,6 +1,8 @@
 package list
 
 import (
+	"cmp"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -28,11 +30,8 @@ func parseListEnd(word []byte) (end listEnd, err *resp.Error) {
 
 // push adds an element at this end of list.
 func (end listEnd) push(list *store.Collection, value []byte) {
-	if end == left {
-		list.Insert(0, value)
-		return
-	}
-	list.Insert(list.Len(), value)
+	at, _ := end.places(list, 0)
+	list.Insert(at, value)
 }
 
 // places returns the places from … to-1 of n elements at this end of list.
@@ -59,14 +58,10 @@ func (end listEnd) pop(c *command.Call, list *store.Collection, n int) {
 	list.Cut(from, to)
 }
 
-// pushElements executes LPUSH and its relatives.
-func pushElements(c *command.Call, end listEnd, onlyExisting bool) {
+// doPush executes LPUSH and RPUSH.
+func (end listEnd) doPush(c *command.Call) {
 	list := openList(c)
-	switch {
-	case list == nil:
-		return
-	case onlyExisting && list.Len() == 0:
-		c.W.Int(0)
+	if list == nil {
 		return
 	}
 	for _, value := range c.Args[2:] {
@@ -75,8 +70,15 @@ func pushElements(c *command.Call, end listEnd, onlyExisting bool) {
 	c.W.Count(list.Len())
 }
 
-// popElements executes LPOP and RPOP.
-func popElements(c *command.Call, end listEnd) {
+// doPushX executes LPUSHX and RPUSHX.
+func (end listEnd) doPushX(c *command.Call) {
+	if openExisting(c, func() { c.W.Int(0) }) != nil {
+		end.doPush(c)
+	}
+}
+
+// doPop executes LPOP and RPOP.
+func (end listEnd) doPop(c *command.Call) {
 	if len(c.Args) > 3 {
 		parse.RefuseArity(c)
 		return
@@ -112,13 +114,11 @@ func doLMPop(c *command.Call) {
 }
 
 func doLMove(c *command.Call) {
-	from, err := parseListEnd(c.Args[3])
-	to, err2 := parseListEnd(c.Args[4])
-	if err != nil || err2 != nil {
-		c.W.Error(command.ErrSyntax)
-		return
+	from, fromErr := parseListEnd(c.Args[3])
+	to, toErr := parseListEnd(c.Args[4])
+	if !c.ReplyIfError(cmp.Or(fromErr, toErr)) {
+		moveElement(c, from, to)
 	}
-	moveElement(c, from, to)
 }
 
 func doRPopLPush(c *command.Call) { moveElement(c, right, left) }
@@ -127,28 +127,21 @@ func doRPopLPush(c *command.Call) { moveElement(c, right, left) }
 func moveElement(c *command.Call, from, to listEnd) {
 	source := c.Args[1]
 	destination := c.Args[2]
-	s := c.Open(source, store.KindList)
+	s := openExisting(c, c.W.Null)
 	if s == nil {
-		return
-	}
-	if s.Len() == 0 {
-		c.W.Null()
 		return
 	}
 	d := c.Open(destination, store.KindList)
 	if d == nil {
 		return
 	}
-	i := 0
-	if from == right {
-		i = s.Len() - 1
-	}
-	if !collection.MayReplyRange(c, s, i, i+1) {
+	i, end := from.places(s, 1)
+	if !collection.MayReplyRange(c, s, i, end) {
 		return
 	}
 	var small [128]byte
 	value := append(small[:0], s.At(i).Value...) // the change of the lists may overwrite it
-	s.Cut(i, i+1)
+	s.Cut(i, end)
 	to.push(d, value)
 	c.RecordRemoval(from.popCommand(), source, 1)
 	c.RecordStep(to.pushCommand(), destination, value)

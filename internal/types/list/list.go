@@ -14,12 +14,8 @@ import (
 var errIndexRange = resp.Err("index out of range")
 
 func doLIndex(c *command.Call) {
-	list := openList(c)
-	switch {
-	case list == nil:
-		return
-	case list.Len() == 0: // Redis does not look at the index then
-		c.W.Null()
+	list := openExisting(c, c.W.Null) // Redis ignores the index if the key is absent
+	if list == nil {
 		return
 	}
 	index, ok := parse.Int(c, c.Args[2])
@@ -42,12 +38,8 @@ func placeOf(index int64, n int) (i int, ok bool) {
 }
 
 func doLSet(c *command.Call) {
-	list := openList(c)
-	switch {
-	case list == nil:
-		return
-	case list.Len() == 0:
-		c.W.Error(command.ErrNoKey)
+	list := openExisting(c, func() { c.W.Error(command.ErrNoKey) })
+	if list == nil {
 		return
 	}
 	index, ok := parse.Int(c, c.Args[2])
@@ -103,12 +95,8 @@ func doLInsert(c *command.Call) {
 		c.W.Error(command.ErrSyntax)
 		return
 	}
-	list := openList(c)
-	switch {
-	case list == nil:
-		return
-	case list.Len() == 0:
-		c.W.Int(0)
+	list := openExisting(c, func() { c.W.Int(0) })
+	if list == nil {
 		return
 	}
 	for i, e := range list.From(0) {
@@ -168,3 +156,13 @@ func removeAt(list *store.Collection, found []int) {
 
 // openList is Open for the list that the first argument names.
 func openList(c *command.Call) *store.Collection { return c.Open(c.Args[1], store.KindList) }
+
+// openExisting is openList for a list that must exist. If it does not, openExisting calls replyAbsent and returns nil.
+func openExisting(c *command.Call, replyAbsent func()) *store.Collection {
+	list := openList(c)
+	if list != nil && list.Len() == 0 {
+		replyAbsent()
+		return nil
+	}
+	return list
+}

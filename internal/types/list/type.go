@@ -48,34 +48,34 @@ func encoding(entry *store.Entry) string {
 }
 
 // listpackBytes returns the size of an element: a type, the value, and its length for the way back.
-func listpackBytes(value []byte) (n int) {
+func listpackBytes(value []byte) int {
 	if v, ok := resp.ParseInt(value); ok {
-		switch {
-		case v >= 0 && v < 1<<7:
-			n = 1
-		case v >= -1<<12 && v < 1<<12:
-			n = 2
-		case v >= -1<<15 && v < 1<<15:
-			n = 3
-		case v >= -1<<23 && v < 1<<23:
-			n = 4
-		case v >= -1<<31 && v < 1<<31:
-			n = 5
-		default:
-			n = 9
-		}
-	} else {
-		switch n = len(value); {
-		case n < 1<<6:
-			n++
-		case n < 1<<12:
-			n += 2
-		default:
-			n += 5
-		}
+		return listpackIntBytes(v)
+	}
+	n := len(value)
+	switch {
+	case n < 1<<6:
+		n++
+	case n < 1<<12:
+		n += 2
+	default:
+		n += 5
 	}
 	if n < 1<<7 {
 		return n + 1
 	}
 	return n + 2
+}
+
+// listpackIntBytes is listpackBytes for an integer.
+func listpackIntBytes(v int64) int {
+	if v >= 0 && v < 1<<7 {
+		return 2
+	}
+	for i, bits := range [...]int{13, 16, 24, 32} { // each size has one byte more
+		if limit := int64(1) << (bits - 1); v >= -limit && v < limit {
+			return 3 + i
+		}
+	}
+	return 10
 }

@@ -15,14 +15,14 @@ func waitingListCommands() []*command.Spec {
 	batch := &command.Wait{Kind: store.KindList, Sources: 1, Limit: parse.TimeoutAt(5), Ready: readyToMoveBatch}
 	pop := collection.WaitBeforeTimeout(store.KindList)
 	multiPop := collection.WaitNumbered(store.KindList)
-	specs := []*command.Spec{
+	return []*command.Spec{
 		{
 			Name: "blpop", Flags: flags, KeyFlags: "RW access delete", LastKey: -2,
 			Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key... timeout",
 			Summary: "Removes the first element of the first list that has any, " +
 				"and returns the list's key and it. Waits until there is one.",
 			Wait:  pop,
-			Do:    collection.CheckTimeout(pop, func(c *command.Call) { popBlocking(c, left) }),
+			Do:    collection.CheckTimeout(pop, left.doBlockingPop),
 			Event: "lpop", OtherEvent: "lpop",
 			ReturnsData: true,
 		},
@@ -30,7 +30,7 @@ func waitingListCommands() []*command.Spec {
 			Name: "brpop", Like: "blpop",
 			Summary: "Removes the last element of the first list that has any, " +
 				"and returns the list's key and it. Waits until there is one.",
-			Do:    collection.CheckTimeout(pop, func(c *command.Call) { popBlocking(c, right) }),
+			Do:    collection.CheckTimeout(pop, right.doBlockingPop),
 			Event: "rpop", OtherEvent: "rpop",
 		},
 		{
@@ -62,11 +62,10 @@ func waitingListCommands() []*command.Spec {
 			Wait:    move, Do: collection.CheckTimeout(move, doRPopLPush),
 		},
 	}
-	return command.InGroup("list", specs)
 }
 
-// popBlocking executes BLPOP and BRPOP, but does not wait.
-func popBlocking(c *command.Call, end listEnd) {
+// doBlockingPop executes BLPOP and BRPOP, but does not wait.
+func (end listEnd) doBlockingPop(c *command.Call) {
 	if key, list := collection.FirstNonEmpty(c, c.Args[1:len(c.Args)-1], store.KindList); list != nil {
 		c.W.Array(2)
 		c.ReplyKey(key)

@@ -1,6 +1,8 @@
 package set
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -19,7 +21,7 @@ func Type() *command.Type {
 			Groups: []command.Group{
 				{Name: "set", Title: "Sets", Category: "set"},
 			},
-			Commands: command.InGroup("set", setWrites(), setReads(), setCombinations()),
+			Commands: slices.Concat(setCommands(), setCombinations()),
 		},
 		Encoding:          encoding,
 		Format:            rdb.Set,

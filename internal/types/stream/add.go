@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -68,10 +69,7 @@ func doXAdd(c *command.Call) {
 		}
 	}
 	id, err := wanted.after(s.last, c.Now)
-	if c.ReplyIfError(err) {
-		return
-	}
-	if !s.mayTrim(c, &t, entriesPerNode) {
+	if c.ReplyIfError(err) || !s.mayTrim(c, &t, entriesPerNode) {
 		return
 	}
 	s.add(id, fields)
@@ -112,10 +110,7 @@ func parseNewID(arg []byte) (n newID, err *resp.Error) {
 	if string(arg) == "*" {
 		return newID{next: true}, nil
 	}
-	if end := len(arg) - 2; end > 0 && string(arg[end:]) == "-*" {
-		n.nextSeq = true
-		arg = arg[:end]
-	}
+	arg, n.nextSeq = bytes.CutSuffix(arg, []byte("-*"))
 	n.streamID, err = parseStreamID(arg, 0)
 	return n, err
 }
@@ -128,9 +123,7 @@ func (n newID) after(last streamID, now int64) (streamID, *resp.Error) {
 		return last, resp.Err("The stream has exhausted the last possible ID, unable to add more items")
 	case n.next && uint64(now) > last.ms:
 		return streamID{ms: uint64(now)}, nil
-	case n.next:
-		return following, nil
-	case n.nextSeq && n.ms == last.ms && last.seq < math.MaxUint64:
+	case n.next, n.nextSeq && n.ms == last.ms && last.seq < math.MaxUint64:
 		return following, nil
 	case !last.less(n.streamID):
 		return last, errStreamTop
@@ -144,12 +137,12 @@ func doXSetID(c *command.Call) {
 	added := int64(-1)
 	for i := 3; i < len(c.Args) && err == nil; i += 2 {
 		more := i+1 < len(c.Args)
-		switch word := c.Args[i]; {
-		case resp.EqualFold(word, "entriesadded") && more:
+		switch word := parse.Keyword(c.Args[i]); {
+		case word == "entriesadded" && more:
 			if added, err = parse.Integer(c.Args[i+1]); added < 0 {
 				err = resp.Err("entries_added must be positive")
 			}
-		case resp.EqualFold(word, "maxdeletedid") && more:
+		case word == "maxdeletedid" && more:
 			if deleted, err = parseStreamID(c.Args[i+1], 0); err == nil && id.less(deleted) {
 				err = resp.Err("The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
 			}
@@ -160,12 +153,10 @@ func doXSetID(c *command.Call) {
 	if c.ReplyIfError(err) {
 		return
 	}
-	s := openStream(c, c.Args[1])
+	s := openExisting(c, c.Args[1])
 	switch {
 	case s == nil:
 		return
-	case !s.exists:
-		err = command.ErrNoKey
 	case id.less(s.deleted):
 		err = resp.Err("The ID specified in XSETID is smaller than current max_deleted_entry_id")
 	case id.less(s.lastPresent()):

@@ -67,13 +67,9 @@ func parseDeletions(args [][]byte) (r references, ids [][]byte, err *resp.Error)
 	return r, ids, nil
 }
 
-func doXDelEx(c *command.Call) {
-	deleteEntries(c, c.Args[2:], nil)
-}
+func doXDelEx(c *command.Call) { deleteEntries(c, c.Args[2:], nil) }
 
-func doXAckDel(c *command.Call) {
-	deleteEntries(c, c.Args[3:], c.Args[2])
-}
+func doXAckDel(c *command.Call) { deleteEntries(c, c.Args[3:], c.Args[2]) }
 
 // deleteEntries executes XDELEX, and with the name of a group XACKDEL, which only deletes entries
 // that it has acknowledged.

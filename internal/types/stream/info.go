@@ -2,6 +2,7 @@ package stream
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -33,29 +34,23 @@ func namedGroup(c *command.Call, s *stream) *group {
 // groupOptions are the arguments of XGROUP CREATE and SETID after the ID.
 type groupOptions struct {
 	create bool  // MKSTREAM
-	read   int64 // ENTRIESREAD
-}
-
-// entriesRead returns ENTRIESREAD for a group of s, which cannot have read more entries than were
-// added.
-func (o groupOptions) entriesRead(s *stream) int64 {
-	return min(o.read, s.added)
+	read   int64 // ENTRIESREAD. A group cannot have read more entries than were added
 }
 
 // parseGroupOptions parses them. If something is wrong, it replies with an error and returns false.
 func parseGroupOptions(c *command.Call, mayCreate bool) (o groupOptions, ok bool) {
 	o.read = unknownRead
 	for i := 5; i < len(c.Args); i++ {
-		switch word := c.Args[i]; {
-		case mayCreate && resp.EqualFold(word, "mkstream"):
+		switch word := parse.Keyword(c.Args[i]); {
+		case mayCreate && word == "mkstream":
 			o.create = true
-		case resp.EqualFold(word, "entriesread") && i+1 < len(c.Args):
+		case word == "entriesread" && i+1 < len(c.Args):
 			i++
 			o.read, ok = parse.Int(c, c.Args[i])
 			if !ok {
 				return o, false
 			}
-			if o.read < 0 && o.read != unknownRead {
+			if o.read < unknownRead {
 				c.W.Errf("value for ENTRIESREAD must be positive or -1")
 				return o, false
 			}
@@ -96,8 +91,8 @@ func doXGroupCreate(c *command.Call) {
 	last := s.last
 	if string(c.Args[4]) != "$" {
 		var err *resp.Error
-		if last, err = parseStreamID(c.Args[4], 0); err != nil {
-			c.W.Error(err)
+		last, err = parseStreamID(c.Args[4], 0)
+		if c.ReplyIfError(err) {
 			return
 		}
 	}
@@ -105,7 +100,7 @@ func doXGroupCreate(c *command.Call) {
 		c.W.Errorf("BUSYGROUP", "Consumer Group name already exists")
 		return
 	}
-	s.create(c.Args[3], last, o.entriesRead(s))
+	s.create(c.Args[3], last, min(o.read, s.added))
 	c.W.OK()
 }
 
@@ -123,7 +118,7 @@ func doXGroupSetID(c *command.Call) {
 		return
 	}
 	g.last = g.stream.last
-	g.read = o.entriesRead(g.stream)
+	g.read = min(o.read, g.added)
 	if string(c.Args[4]) != "$" {
 		var err *resp.Error
 		g.last, err = parseRangeEnd(c.Args[4], false, 0)
@@ -235,25 +230,21 @@ func doXInfoStream(c *command.Call) {
 	full := len(c.Args) > 3
 	count := int64(10)
 	switch options := c.Args[3:]; {
-	case !full:
+	case !full, len(options) == 1 && resp.EqualFold(options[0], "full"):
 	case len(options) == 1 && resp.EqualFold(options[0], "requests"):
 		s.producers(c.Now).writeRequests(c)
 		return
-	case len(options) != 1 && len(options) != 3, !resp.EqualFold(options[0], "full"),
-		len(options) == 3 && !resp.EqualFold(options[1], "count"):
-		refuseArguments(c)
-		return
-	case len(options) == 3:
-		var ok bool
-		if count, ok = parse.Int(c, options[2]); !ok {
+	case len(options) == 3 && resp.EqualFold(options[0], "full") && resp.EqualFold(options[1], "count"):
+		n, ok := parse.Int(c, options[2])
+		if !ok {
 			return
 		}
-		if count < 0 {
-			count = 10
+		if n >= 0 {
+			count = cmp.Or(n, -1) // 0 means all
 		}
-	}
-	if count == 0 {
-		count = -1
+	default:
+		refuseArguments(c)
+		return
 	}
 	var more []any
 	if full {

@@ -142,6 +142,15 @@ type claim struct {
 	justID   bool
 }
 
+// newClaim reads the least idle time of the named command. After an error, to which it has replied, ok is false.
+func newClaim(c *command.Call, name string) (t claim, ok bool) {
+	idle, ok := resp.ParseInt(c.Args[4])
+	if !ok {
+		c.W.Errf("Invalid min-idle-time argument for %s", name)
+	}
+	return claim{idle: idle, at: c.Now, times: -1}, ok
+}
+
 // mayClaim is MayReply for an entry that may be claimed.
 func (t *claim) mayClaim(c *command.Call, id streamID) bool {
 	c.AddWork(recordSteps)
@@ -199,13 +208,11 @@ func doXClaim(c *command.Call) {
 	if g == nil {
 		return
 	}
-	t := claim{group: g, at: c.Now, times: -1}
-	var ok bool
-	t.idle, ok = resp.ParseInt(c.Args[4])
+	t, ok := newClaim(c, "XCLAIM")
 	if !ok {
-		c.W.Errf("Invalid min-idle-time argument for XCLAIM")
 		return
 	}
+	t.group = g
 	var ids []streamID
 	options := c.Args[5:]
 	for len(options) > 0 {
@@ -261,25 +268,25 @@ func (t *claim) parse(options [][]byte, now int64) (force bool, last streamID, e
 	}
 	for i := 0; i < len(options) && err == nil; i++ {
 		more := i+1 < len(options)
-		switch word := options[i]; {
-		case resp.EqualFold(word, "force"):
+		switch word := parse.Keyword(options[i]); {
+		case word == "force":
 			force = true
-		case resp.EqualFold(word, "justid"):
+		case word == "justid":
 			t.justID = true
-		case resp.EqualFold(word, "idle") && more:
+		case word == "idle" && more:
 			i++
 			t.at = now - number(i, "IDLE")
-		case resp.EqualFold(word, "time") && more:
+		case word == "time" && more:
 			i++
 			t.at = number(i, "TIME")
-		case resp.EqualFold(word, "retrycount") && more:
+		case word == "retrycount" && more:
 			i++
 			t.times = max(number(i, "RETRYCOUNT"), -1)
-		case resp.EqualFold(word, "lastid") && more:
+		case word == "lastid" && more:
 			i++
 			last, err = parseStreamID(options[i], 0)
 		default:
-			err = resp.Errf("Unrecognized XCLAIM option '%s'", command.Quoted(word))
+			err = resp.Errf("Unrecognized XCLAIM option '%s'", command.Quoted(options[i]))
 		}
 	}
 	if t.at < 0 || t.at > now { // clients calculate with their own clocks
@@ -292,11 +299,8 @@ func (t *claim) parse(options [][]byte, now int64) (force bool, last streamID, e
 const claimAttempts = 10
 
 func doXAutoClaim(c *command.Call) {
-	t := claim{at: c.Now, times: -1}
-	var ok bool
-	t.idle, ok = resp.ParseInt(c.Args[4])
+	t, ok := newClaim(c, "XAUTOCLAIM")
 	if !ok {
-		c.W.Errf("Invalid min-idle-time argument for XAUTOCLAIM")
 		return
 	}
 	first, err := parseRangeStart(c.Args[5])
@@ -305,14 +309,14 @@ func doXAutoClaim(c *command.Call) {
 	}
 	count := int64(100)
 	for i := 6; i < len(c.Args); i++ {
-		switch word := c.Args[i]; {
-		case resp.EqualFold(word, "count") && i+1 < len(c.Args):
+		switch word := parse.Keyword(c.Args[i]); {
+		case word == "count" && i+1 < len(c.Args):
 			i++
 			if count, ok = resp.ParseInt(c.Args[i]); !ok || count < 1 || count > math.MaxInt64/16 {
 				c.W.Errf("COUNT must be > 0")
 				return
 			}
-		case resp.EqualFold(word, "justid"):
+		case word == "justid":
 			t.justID = true
 		default:
 			c.W.Error(command.ErrSyntax)

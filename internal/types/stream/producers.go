@@ -190,8 +190,8 @@ func contentKey(fields [][]byte) []byte {
 		h := hasher.Sum128()
 		sum.Lo += h.Lo
 		sum.Hi += h.Hi
-		xor.Lo = xor.Lo ^ h.Lo
-		xor.Hi = xor.Hi ^ h.Hi
+		xor.Lo ^= h.Lo
+		xor.Hi ^= h.Hi
 	}
 	key := binary.LittleEndian.AppendUint64(make([]byte, 0, 16), sum.Lo^bits.RotateLeft64(xor.Hi, 1))
 	return binary.LittleEndian.AppendUint64(key, sum.Hi^bits.RotateLeft64(xor.Lo, 1))

@@ -2,6 +2,8 @@ package stream
 
 import (
 	"bytes"
+	"cmp"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -19,16 +21,16 @@ func xrange(c *command.Call, first, last []byte, backwards bool) {
 		return
 	}
 	count := int64(-1)
-	for i := 4; i < len(c.Args); i += 2 {
-		if i+1 == len(c.Args) || !resp.EqualFold(c.Args[i], "count") {
+	for option := range slices.Chunk(c.Args[4:], 2) {
+		if len(option) == 1 || !resp.EqualFold(option[0], "count") {
 			c.W.Error(command.ErrSyntax)
 			return
 		}
-		var ok bool
-		if count, ok = parse.Int(c, c.Args[i+1]); !ok {
+		n, ok := parse.Int(c, option[1])
+		if !ok {
 			return
 		}
-		count = max(count, 0)
+		count = max(n, 0)
 	}
 	s := openStream(c, c.Args[1])
 	switch {
@@ -57,64 +59,15 @@ type streamRead struct {
 
 // parse parses a request. It does not check the IDs.
 func (r *streamRead) parse(args [][]byte) *resp.Error {
-	name := "xread"
 	isGroup := len(args[0]) == len("xreadgroup")
-	if isGroup {
-		name = "xreadgroup"
-	}
 	r.count = -1
 	r.quota = noQuota
-	for i := 1; i < len(args) && r.keys == nil; i++ {
-		more := len(args) - i - 1
-		switch word := args[i]; {
-		case resp.EqualFold(word, "block") && more > 0:
-			i++
-			r.block = args[i]
-			if ms, ok := resp.ParseInt(r.block); !ok {
-				return resp.Err("timeout is not an integer or out of range")
-			} else if ms < 0 {
-				return resp.Err("timeout is negative")
-			}
-		case resp.EqualFold(word, "count") && more > 0:
-			i++
-			var ok bool
-			r.count, ok = resp.ParseInt(args[i])
-			if !ok {
-				return command.ErrNotInteger
-			}
-			if r.count <= 0 {
-				r.count = -1
-			}
-		case resp.EqualFold(word, "streams") && more > 0:
-			if more%2 != 0 {
-				symbols := ", '+', or '$'"
-				if isGroup {
-					symbols = " or '>'"
-				}
-				return resp.Errf(
-					"Unbalanced '%s' list of streams: for each stream key an ID%s must be specified.",
-					name, symbols)
-			}
-			r.keys = args[i+1:][:more/2]
-			r.ids = args[i+1+more/2:]
-		case resp.EqualFold(word, "group") && more >= 2 && isGroup:
-			r.group = args[i+1]
-			r.consumer = args[i+2]
-			i += 2
-		case resp.EqualFold(word, "noack") && isGroup:
-			r.noAck = true
-		case resp.EqualFold(word, "group") && more >= 2:
-			return resp.Err("The GROUP option is only supported by XREADGROUP. You called XREAD instead.")
-		case resp.EqualFold(word, "noack"):
-			return resp.Err("The NOACK option is only supported by XREADGROUP. You called XREAD instead.")
-		case more > 0:
-			i++
-			if err := r.parseRecent(word, args[i], isGroup); err != nil {
-				return err
-			}
-		default:
-			return command.ErrSyntax
+	for args = args[1:]; len(args) > 0 && r.keys == nil; {
+		used, err := r.option(args, isGroup)
+		if err != nil {
+			return err
 		}
+		args = args[used:]
 	}
 	switch {
 	case r.keys == nil:
@@ -127,55 +80,96 @@ func (r *streamRead) parse(args [][]byte) *resp.Error {
 	return nil
 }
 
-// parseRecent parses an option of Redis 8.4 and later with its number.
-func (r *streamRead) parseRecent(word, number []byte, isGroup bool) *resp.Error {
-	n, ok := resp.ParseInt(number)
-	switch isClaim := resp.EqualFold(word, "claim"); {
-	case isClaim && !isGroup:
-		return resp.Err("The CLAIM option is only supported by XREADGROUP. You called XREAD instead.")
-	case isClaim && !ok:
-		return resp.Err("min-idle-time is not an integer or out of range")
-	case isClaim && n < 0:
-		return resp.Err("min-idle-time must be a positive integer")
-	case isClaim:
+// option parses the option at the start of args, and returns the number of its arguments.
+func (r *streamRead) option(args [][]byte, isGroup bool) (used int, err *resp.Error) {
+	word := parse.Keyword(args[0])
+	switch {
+	case word == "noack":
+		r.noAck = true
+		return 1, requireGroup(isGroup, "NOACK")
+	case len(args) == 1:
+		return 0, command.ErrSyntax
+	case word == "streams":
+		return len(args), r.parseStreams(args[1:], isGroup)
+	case word == "group" && len(args) > 2:
+		r.group = args[1]
+		r.consumer = args[2]
+		return 3, requireGroup(isGroup, "GROUP")
+	}
+
+	// All other options have one number.
+	n, err := parse.Integer(args[1])
+	switch word {
+	case "block":
+		r.block = args[1]
+		if err != nil {
+			err = resp.Err("timeout is not an integer or out of range")
+		} else if n < 0 {
+			err = resp.Err("timeout is negative")
+		}
+	case "count":
+		r.count = n
+		if n <= 0 {
+			r.count = -1
+		}
+	case "claim":
 		r.claims = true
 		r.idle = n
-	case !isQuota(word):
-		return command.ErrSyntax
-	case !ok:
-		return command.ErrNotInteger
-	case n < 1:
-		return resp.Errf("%s must be a positive integer", bytes.ToUpper(word))
-	case resp.EqualFold(word, "maxcount"):
-		r.quota.entries = n
+		if err != nil {
+			err = resp.Err("min-idle-time is not an integer or out of range")
+		} else if n < 0 {
+			err = resp.Err("min-idle-time must be a positive integer")
+		}
+		err = cmp.Or(requireGroup(isGroup, "CLAIM"), err)
+	case "maxcount", "maxsize":
 		r.quota.given = true
+		if word == "maxcount" {
+			r.quota.entries = n
+		} else {
+			r.quota.bytes = n
+		}
+		if err == nil && n < 1 {
+			err = resp.Errf("%s must be a positive integer", bytes.ToUpper(args[0]))
+		}
 	default:
-		r.quota.bytes = n
-		r.quota.given = true
+		err = command.ErrSyntax
 	}
-	return nil
+	return 2, err
 }
 
-func isQuota(word []byte) bool {
-	return resp.EqualFold(word, "maxcount") || resp.EqualFold(word, "maxsize")
+// requireGroup returns the error for an option of XREADGROUP, if the request is an XREAD.
+func requireGroup(isGroup bool, option string) *resp.Error {
+	if isGroup {
+		return nil
+	}
+	return resp.Errf("The %s option is only supported by XREADGROUP. You called XREAD instead.", option)
+}
+
+// parseStreams parses the arguments after STREAMS: the keys, and then an ID for each.
+func (r *streamRead) parseStreams(args [][]byte, isGroup bool) *resp.Error {
+	switch {
+	case len(args)%2 == 0:
+		r.keys = args[:len(args)/2]
+		r.ids = args[len(args)/2:]
+		return nil
+	case isGroup:
+		return resp.Err("Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified.")
+	}
+	return resp.Err("Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified.")
 }
 
 // streamReadKeys finds the keys of XREAD and XREADGROUP. If it finds none, the last argument counts
 // as one: the request is an error.
 func streamReadKeys(args [][]byte) []int {
 	for i := 1; i < len(args); i++ {
-		switch word := args[i]; {
-		case resp.EqualFold(word, "block"), resp.EqualFold(word, "count"), resp.EqualFold(word, "claim"), isQuota(word):
+		switch parse.Keyword(args[i]) {
+		case "block", "count", "claim", "maxcount", "maxsize":
 			i++
-		case resp.EqualFold(word, "group"):
+		case "group":
 			i += 2
-		case resp.EqualFold(word, "streams"):
-			places := make([]int, 0, 1)
-			for n := range (len(args) - i - 1) / 2 {
-				places = append(places, i+1+n)
-			}
-			if len(places) > 0 {
-				return places
+		case "streams":
+			if n := (len(args) - i - 1) / 2; n > 0 {
+				return command.KeyPlaces(i+1, n, 1)
 			}
 		}
 	}
@@ -217,8 +211,7 @@ func (r *streamRead) open(c *command.Call) (sources []streamSource, ok bool) {
 				return nil, false
 			}
 		}
-		if err := x.parse(r.ids[i]); err != nil {
-			c.W.Error(err)
+		if c.ReplyIfError(x.parse(r.ids[i])) {
 			return nil, false
 		}
 		x.claims = r.claims && x.new && !seen[x.stream]
@@ -263,21 +256,21 @@ func (x *streamSource) ready() bool {
 
 func doXRead(c *command.Call) {
 	var r streamRead
-	err := r.parse(c.Args)
-	if c.ReplyIfError(err) {
+	if c.ReplyIfError(r.parse(c.Args)) {
 		return
 	}
 	sources, ok := r.open(c)
 	if !ok {
 		return
 	}
-	if r.group != nil && !r.mayDeliver(c, sources) {
+	if r.group == nil {
+		for _, key := range r.keys {
+			c.Peek(key) // Redis counts two hits or misses for each stream
+		}
+	} else if !r.mayDeliver(c, sources) {
 		return
 	}
-	for i := 0; r.group == nil && i < len(r.keys); i++ {
-		c.Peek(r.keys[i]) // Redis counts two hits or misses for each stream
-	}
-	collection.ReplyCounted(c.W, func(n int) {
+	header := func(n int) {
 		switch {
 		case n == 0:
 			c.W.NullArray()
@@ -286,7 +279,8 @@ func doXRead(c *command.Call) {
 		default:
 			c.W.Array(n)
 		}
-	}, func() (n int) {
+	}
+	collection.ReplyCounted(c.W, header, func() (n int) {
 		for i := range sources {
 			if r.write(c, &sources[i]) {
 				n++

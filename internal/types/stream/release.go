@@ -139,8 +139,8 @@ func (r *refusal) parse(args [][]byte) (err *resp.Error) {
 		return resp.Err("mode must be SILENT, FAIL, or FATAL")
 	}
 	for args = args[1:]; len(args) > 0; args = args[1:] {
-		switch word, more := args[0], len(args) > 1; {
-		case resp.EqualFold(word, "ids") && more:
+		switch word, more := parse.Keyword(args[0]), len(args) > 1; {
+		case word == "ids" && more:
 			n, ok := resp.ParseInt(args[1])
 			if !ok || n < 1 {
 				return resp.Err("numids must be a positive integer")
@@ -150,9 +150,9 @@ func (r *refusal) parse(args [][]byte) (err *resp.Error) {
 			}
 			r.ids = args[2:][:n]
 			args = args[1+n:]
-		case resp.EqualFold(word, "force"):
+		case word == "force":
 			r.force = true
-		case resp.EqualFold(word, "retrycount") && more:
+		case word == "retrycount" && more:
 			args = args[1:]
 			r.times, err = parse.Integer(args[0])
 			if r.times < 0 {
@@ -162,7 +162,7 @@ func (r *refusal) parse(args [][]byte) (err *resp.Error) {
 				return err
 			}
 		default:
-			return resp.Errf("Unrecognized XNACK option '%s'", command.Quoted(word))
+			return resp.Errf("Unrecognized XNACK option '%s'", command.Quoted(args[0]))
 		}
 	}
 	if r.ids == nil {

@@ -238,8 +238,8 @@ func (s *stream) between(first, last streamID) (from, to int) {
 	return s.BelowKey(s.entryKey(first), false), s.BelowKey(s.entryKey(last), true)
 }
 
-// writeEntries writes an array of entries, and returns their number. limit is the greatest number; -1: all.
-func writeEntries(c *command.Call, s *stream, first, last streamID, limit int64, backwards bool) int {
+// writeEntries writes an array of entries. limit is the greatest number; -1: all.
+func writeEntries(c *command.Call, s *stream, first, last streamID, limit int64, backwards bool) {
 	from, to := s.between(first, last)
 	if n := endOf(from, to, limit) - from; backwards {
 		from = to - n
@@ -254,5 +254,4 @@ func writeEntries(c *command.Call, s *stream, first, last streamID, limit int64,
 		}
 		s.writeEntry(c.W, e)
 	}
-	return to - from
 }

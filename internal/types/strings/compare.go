@@ -56,19 +56,10 @@ const (
 )
 
 func testOf(word []byte) test {
-	switch {
-	case len(word) < len("ifeq"): // most options of SET
+	if len(word) < len("ifeq") { // most options of SET
 		return noTest
-	case resp.EqualFold(word, "ifeq"):
-		return ifEqual
-	case resp.EqualFold(word, "ifne"):
-		return ifNotEqual
-	case resp.EqualFold(word, "ifdeq"):
-		return ifDigestEqual
-	case resp.EqualFold(word, "ifdne"):
-		return ifDigestNotEqual
 	}
-	return noTest
+	return test(parse.Choice(word, "ifeq", "ifne", "ifdeq", "ifdne")) // in the order of the constants
 }
 
 func (t test) hasDigest() bool { return t == ifDigestEqual || t == ifDigestNotEqual }
@@ -165,16 +156,6 @@ func deleteIf(c *command.Call, x comparison, value []byte) {
 		c.W.Int(1)
 	default:
 		c.W.Int(0)
-	}
-}
-
-// setCompared returns SET with a test. The op of the other forms of SET cannot compare values.
-func setCompared() *command.Spec {
-	return &command.Spec{
-		Flags:      command.GrowingWrite,
-		KeyFlags:   "RW access update",
-		KeyFlagsOf: setKeyFlags,
-		Do:         doSetCompared,
 	}
 }
 

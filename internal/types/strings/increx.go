@@ -34,39 +34,39 @@ var (
 // parse reads the options. Each may be given once.
 func (x *boundedIncrement) parse(args [][]byte) *resp.Error {
 	for ; len(args) > 0; args = args[1:] {
-		word := args[0]
+		word := parse.Keyword(args[0])
 		timed := x.unit != parse.NoExpiry || x.persist
 		switch {
-		case resp.EqualFold(word, "saturate") && !x.saturate:
+		case word == "saturate" && !x.saturate:
 			x.saturate = true
-		case resp.EqualFold(word, "persist") && !timed && !x.onlyFirst:
+		case word == "persist" && !timed && !x.onlyFirst:
 			x.persist = true
-		case resp.EqualFold(word, "enx") && !x.persist && !x.onlyFirst:
+		case word == "enx" && !x.persist && !x.onlyFirst:
 			x.onlyFirst = true
 		case len(args) == 1:
 			return command.ErrSyntax
 		default:
-			args = args[1:]
-			if err := x.parseValue(word, args[0], timed); err != nil {
+			if err := x.parseValue(args[0], args[1], timed); err != nil {
 				return err
 			}
+			args = args[1:]
 		}
 	}
 	return nil
 }
 
 // parseValue reads an option that has a value.
-func (x *boundedIncrement) parseValue(word, value []byte, timed bool) *resp.Error {
+func (x *boundedIncrement) parseValue(option, value []byte, timed bool) *resp.Error {
 	if value == nil {
 		value = []byte{}
 	}
-	switch {
-	case resp.EqualFold(word, "byint") && x.by == nil:
+	switch word, unit := parse.Keyword(option), parse.ExpiryOption(option); {
+	case word == "byint" && x.by == nil:
 		x.by = value
 		if _, ok := resp.ParseInt(value); !ok {
 			return resp.Err("Increment is not an integer or out of range")
 		}
-	case resp.EqualFold(word, "byfloat") && x.by == nil:
+	case word == "byfloat" && x.by == nil:
 		x.by = value
 		x.float = true
 		by, ok := parse.LongFloat(value)
@@ -76,12 +76,12 @@ func (x *boundedIncrement) parseValue(word, value []byte, timed bool) *resp.Erro
 		if by.IsInf() {
 			return resp.Err("BYFLOAT increment cannot be Infinity")
 		}
-	case resp.EqualFold(word, "lbound") && x.lower == nil:
+	case word == "lbound" && x.lower == nil:
 		x.lower = value
-	case resp.EqualFold(word, "ubound") && x.upper == nil:
+	case word == "ubound" && x.upper == nil:
 		x.upper = value
-	case parse.ExpiryOption(word) != parse.NoExpiry && !timed:
-		x.unit = parse.ExpiryOption(word)
+	case unit != parse.NoExpiry && !timed:
+		x.unit = unit
 		x.expiry = value
 	default:
 		return command.ErrSyntax
@@ -255,10 +255,8 @@ func (x *boundedIncrement) store(c *command.Call, value []byte) {
 
 // incrEXEvent is Spec.EventOf.
 func incrEXEvent(args [][]byte, _ *command.KeyList, _ int) string {
-	for _, word := range args[2:] {
-		if resp.EqualFold(word, "byfloat") {
-			return "incrbyfloat"
-		}
+	if parse.Contains(args[2:], "byfloat") {
+		return "incrbyfloat"
 	}
 	return "incrby"
 }

@@ -1,8 +1,11 @@
 package strings
 
 import (
+	"slices"
+
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
 // lcsOptions are the options of LCS.
@@ -11,21 +14,20 @@ type lcsOptions struct {
 	shortest                     int64 // of the ranges in the reply
 }
 
-func (o *lcsOptions) parse(args [][]byte) *resp.Error {
+func (o *lcsOptions) parse(args [][]byte) (err *resp.Error) {
 	for i := 0; i < len(args); i++ {
-		switch word := args[i]; {
-		case resp.EqualFold(word, "idx"):
+		switch word := parse.Keyword(args[i]); {
+		case word == "idx":
 			o.ranges = true
-		case resp.EqualFold(word, "len"):
+		case word == "len":
 			o.length = true
-		case resp.EqualFold(word, "withmatchlen"):
+		case word == "withmatchlen":
 			o.rangeLengths = true
-		case resp.EqualFold(word, "minmatchlen") && i+1 < len(args):
+		case word == "minmatchlen" && i+1 < len(args):
 			i++
-			var ok bool
-			o.shortest, ok = resp.ParseInt(args[i])
-			if !ok {
-				return command.ErrNotInteger
+			o.shortest, err = parse.Integer(args[i])
+			if err != nil {
+				return err
 			}
 		default:
 			return command.ErrSyntax
@@ -49,8 +51,7 @@ func doLCS(c *command.Call) {
 		}
 	}
 	var o lcsOptions
-	if err := o.parse(c.Args[3:]); err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(o.parse(c.Args[3:])) {
 		return
 	}
 	a := texts[0]
@@ -81,12 +82,7 @@ func doLCS(c *command.Call) {
 }
 
 func (o *lcsOptions) write(w *resp.Writer, ranges []lcsRange, length int) {
-	shown := ranges[:0]
-	for _, r := range ranges {
-		if int64(r.n) >= o.shortest {
-			shown = append(shown, r)
-		}
-	}
+	shown := slices.DeleteFunc(ranges, func(r lcsRange) bool { return int64(r.n) < o.shortest })
 	w.Pairs("matches", func() {
 		w.Array(len(shown))
 		for _, r := range shown {

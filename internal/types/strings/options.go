@@ -28,6 +28,9 @@ type stringOptions struct {
 	compare  comparison
 }
 
+// existence has the flags of NX and XX.
+const existence = command.IfAbsent | command.IfPresent
+
 // The commands have different options.
 const (
 	allowedSet = iota
@@ -40,32 +43,38 @@ const (
 func parseStringOptions(name []byte, args [][]byte, allowed int, now int64) (o stringOptions, err *resp.Error) {
 	var chosen parse.ExpiryUnit
 	var expiry []byte // the number after that unit
+	writes := allowed != allowedGetEX
 	for i := 0; i < len(args); i++ {
 		word := args[i]
+		hasValue := i+1 < len(args)
 		switch {
-		case allowed != allowedGetEX && resp.EqualFold(word, "nx") && o.flags&command.IfPresent == 0:
+		case writes && resp.EqualFold(word, "nx"):
 			o.flags |= command.IfAbsent
-		case allowed != allowedGetEX && resp.EqualFold(word, "xx") && o.flags&command.IfAbsent == 0:
+		case writes && resp.EqualFold(word, "xx"):
 			o.flags |= command.IfPresent
+		case writes && resp.EqualFold(word, "keepttl"):
+			o.flags |= command.KeepTTL
+		case !writes && resp.EqualFold(word, "persist"):
+			o.persist = true
 		case allowed == allowedSet && resp.EqualFold(word, "get"):
 			o.flags |= command.ReturnOld
-		case allowed == allowedSet && i+1 < len(args) && o.accepts(testOf(word)):
+		case allowed == allowedSet && hasValue && o.accepts(testOf(word)):
 			i++
 			o.compare = comparison{testOf(word), args[i]}
-		case allowed != allowedGetEX && resp.EqualFold(word, "keepttl") && chosen == parse.NoExpiry:
-			o.flags |= command.KeepTTL
-		case allowed == allowedGetEX && resp.EqualFold(word, "persist") && chosen == parse.NoExpiry:
-			o.persist = true
 		default:
 			unit := parse.ExpiryOption(word)
-			if unit == parse.NoExpiry || i+1 == len(args) || o.flags&command.KeepTTL != 0 || o.persist ||
-				(chosen != parse.NoExpiry && chosen != unit) {
+			changesUnit := chosen != parse.NoExpiry && chosen != unit
+			if unit == parse.NoExpiry || !hasValue || changesUnit {
 				return o, command.ErrSyntax
 			}
 			i++
 			chosen = unit
 			expiry = args[i]
 		}
+	}
+	hasNoTime := o.persist || o.flags&command.KeepTTL != 0
+	if o.flags&existence == existence || (hasNoTime && chosen != parse.NoExpiry) {
+		return o, command.ErrSyntax
 	}
 	if chosen != parse.NoExpiry {
 		o.expireAt, err = expiryFromNow(name, expiry, chosen, now)
@@ -76,6 +85,5 @@ func parseStringOptions(name []byte, args [][]byte, allowed int, now int64) (o s
 // accepts reports whether a test may follow the options so far. As in Redis, NX and XX may stand
 // after a test, but not before it.
 func (o *stringOptions) accepts(t test) bool {
-	const existence = command.IfAbsent | command.IfPresent
 	return t != noTest && o.flags&existence == 0 && (o.compare.test == noTest || o.compare.test == t)
 }

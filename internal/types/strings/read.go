@@ -2,50 +2,45 @@ package strings
 
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
 func doGetRange(c *command.Call) {
-	part, err := substring(c.Args, c.Peek(c.Args[1]))
-	if c.ReplyIfError(err) {
-		return
-	}
-	c.ReplyValue(part)
-}
-
-// substring returns the part of a string that GETRANGE asks for. e is nil if the key is absent.
-func substring(args [][]byte, e *store.Entry) ([]byte, *resp.Error) {
-	from, to, err := parse.Integers(args[2], args[3])
+	e := c.Peek(c.Args[1])
+	first, last, err := parse.Integers(c.Args[2], c.Args[3])
 	switch {
 	case err != nil:
-		return nil, err
+		c.W.Error(err)
 	case e == nil:
-		return nil, nil
+		c.ReplyValue(nil)
 	case e.Kind != command.KindString:
-		return nil, command.ErrWrongType
+		c.W.Error(command.ErrWrongType)
+	case isReversed(first, last):
+		c.ReplyValue(nil)
+	default:
+		from, to := clampRange(first, last, e.Bytes())
+		c.ReplyValue(e.Blob().Read(int(from), int(to)))
 	}
-	from, end := substringRange(from, to, e.Bytes())
-	return e.Blob().Read(int(from), int(end)), nil
 }
 
-// substringRange converts the places of GETRANGE to the bounds of a slice of a string with n bytes.
-func substringRange(from, to, n int64) (start, end int64) {
-	if from < 0 && to < 0 && from > to {
+// isReversed reports whether a range of GETRANGE or BITCOUNT is empty in any string. In Redis, nothing is between
+// -2 and -3, even if both mean the first byte.
+func isReversed(first, last int64) bool { return last < first && first < 0 }
+
+// clampRange converts the first and the last place of a range to the places from … to-1 of n bytes or bits. Negative
+// places count from the end, and places before the string mean its start.
+func clampRange(first, last, n int64) (from, to int64) {
+	if first < 0 {
+		first = max(first+n, 0)
+	}
+	if last < 0 {
+		last = max(last+n, 0)
+	}
+	last = min(last, n-1)
+	if first > last {
 		return 0, 0
 	}
-	if from < 0 {
-		from = max(from+n, 0)
-	}
-	if to < 0 {
-		to = max(to+n, 0)
-	}
-	to = min(to, n-1)
-	if from > to {
-		return 0, 0
-	}
-	return from, to + 1
+	return first, last + 1
 }
 
 func doGet(c *command.Call) {

@@ -92,10 +92,7 @@ func doIncrByFloat(c *command.Call) {
 		old = []byte("0")
 	}
 	sum, err := parse.AddFloats(old, c.Args[2])
-	if c.ReplyIfError(err) {
-		return
-	}
-	if !c.MayReply(len(sum)) { // it can have thousands of digits
+	if c.ReplyIfError(err) || !c.MayReply(len(sum)) { // the sum can have thousands of digits
 		return
 	}
 	c.W.Bulk(sum)
@@ -121,12 +118,9 @@ func doMSetNX(c *command.Call) {
 
 // msetexKeys finds the keys of MSETEX: every second argument after their number. If the number is
 // wrong, it returns those that it can mean.
-func msetexKeys(args [][]byte) (places []int) {
+func msetexKeys(args [][]byte) []int {
 	n, _ := resp.ParseInt(args[1])
-	for i := range max(1, min(n, int64(len(args)-2)/2)) {
-		places = append(places, 2+2*int(i))
-	}
-	return places
+	return command.KeyPlaces(2, int(max(1, min(n, int64(len(args)-2)/2))), 2)
 }
 
 func doMSetEX(c *command.Call) {
@@ -145,8 +139,11 @@ func doMSetEX(c *command.Call) {
 		return
 	}
 	for _, i := range places {
-		present := c.Peek(c.Args[i]) != nil
-		if (present && o.flags&command.IfAbsent != 0) || (!present && o.flags&command.IfPresent != 0) {
+		violated := command.IfPresent
+		if c.Peek(c.Args[i]) != nil {
+			violated = command.IfAbsent
+		}
+		if o.flags&violated != 0 {
 			c.W.Int(0)
 			return
 		}

@@ -22,7 +22,8 @@ func Type() *command.Type {
 				{Name: "bitmap", Title: "Bits of strings", Category: "bitmap"},
 				{Name: "hyperloglog", Title: "HyperLogLog", Category: "hyperloglog"},
 			},
-			Commands: slices.Concat(stringCommands(), bitCommands(), hyperloglogCommands()),
+			Commands: slices.Concat(
+				stringCommands(), moreStringCommands(), comparingCommands(), bitCommands(), hyperloglogCommands()),
 		},
 		Encoding:    encoding,
 		Format:      rdb.String,

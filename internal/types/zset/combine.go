@@ -20,50 +20,53 @@ func sortedCombinations() []*command.Spec {
 			"K the number of sources and M the number of members in the result"
 		diff = "O(N*K + M log M), N being the size of the first source, " +
 			"K the number of sources and M the number of members in the result"
-		sources   = "numkeys:integer key..."
-		weights   = " [WEIGHTS weight:double...] [AGGREGATE aggregate:(SUM | MIN | MAX | COUNT)]"
-		inUnion   = "the members of several sorted sets"
-		inAll     = "the members that several sorted sets have in common"
-		inFirst   = "the members of the first sorted set that no other one has"
-		andNumber = " and returns their number."
+		sources = "numkeys:integer key..."
+		weights = " [WEIGHTS weight:double...] [AGGREGATE aggregate:(SUM | MIN | MAX | COUNT)]"
 	)
-	read := func(name, since, complexity, syntax, summary string, do func(c *command.Call)) *command.Spec {
-		return &command.Spec{
-			Name: name, Flags: command.FlagReadOnly, FindKeys: parse.FindNumberedKeys(1),
-			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")},
-			Since:    since, Complexity: complexity, Syntax: syntax, Summary: summary, Do: do,
-		}
-	}
-	write := func(name, since, complexity, syntax, summary string, op setOperation) *command.Spec {
-		return &command.Spec{
-			Name:       name,
-			Flags:      command.GrowingWrite,
-			FindKeys:   parse.FindNumberedKeys(2, 1),
-			KeySpecs:   []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysCounted(2, "RO access")},
-			Since:      since,
-			Complexity: complexity,
-			Syntax:     "destination:key " + syntax,
-			Summary:    summary,
-			Do:         func(c *command.Call) { storeCombined(c, op) },
-			Growth:     command.GrowthOfResult,
-		}
-	}
 	return []*command.Spec{
-		read("zunion", "6.2.0", union, sources+weights+" [WITHSCORES]",
-			"Returns "+inUnion+".", func(c *command.Call) { replyCombined(c, inAny) }),
-		read("zinter", "6.2.0", inter, sources+weights+" [WITHSCORES]",
-			"Returns "+inAll+".", func(c *command.Call) { replyCombined(c, inEach) }),
-		read("zdiff", "6.2.0", diff, sources+" [WITHSCORES]", "Returns "+inFirst+".",
-			func(c *command.Call) { replyCombined(c, onlyFirst) }),
-		read("zintercard", "7.0.0", inter, sources+" [LIMIT limit:integer]",
-			"Returns how many members several sorted sets have in common.", doZInterCard),
-		write("zunionstore", "2.0.0", union, sources+weights, "Stores "+inUnion+andNumber, inAny),
-		write("zinterstore", "2.0.0", inter, sources+weights, "Stores "+inAll+andNumber, inEach),
-		write("zdiffstore", "6.2.0", diff, sources, "Stores "+inFirst+andNumber, onlyFirst),
+		{
+			Name: "zunion", Flags: command.FlagReadOnly, FindKeys: parse.FindNumberedKeys(1),
+			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")},
+			Since:    "6.2.0", Complexity: union, Syntax: sources + weights + " [WITHSCORES]",
+			Summary: "Returns the members of several sorted sets.",
+			Do:      inAny.reply,
+		},
+		{
+			Name: "zinter", Like: "zunion", Complexity: inter,
+			Summary: "Returns the members that several sorted sets have in common.",
+			Do:      inEach.reply,
+		},
+		{
+			Name: "zdiff", Like: "zunion", Complexity: diff, Syntax: sources + " [WITHSCORES]",
+			Summary: "Returns the members of the first sorted set that no other one has.",
+			Do:      onlyFirst.reply,
+		},
+		{
+			Name: "zintercard", Like: "zinter", Since: "7.0.0", Syntax: sources + " [LIMIT limit:integer]",
+			Summary: "Returns how many members several sorted sets have in common.",
+			Do:      doZInterCard,
+		},
+		{
+			Name: "zunionstore", Flags: command.GrowingWrite, FindKeys: parse.FindNumberedKeys(2, 1),
+			KeySpecs: []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysCounted(2, "RO access")},
+			Since:    "2.0.0", Complexity: union, Syntax: "destination:key " + sources + weights,
+			Summary: "Stores the members of several sorted sets and returns their number.",
+			Do:      inAny.store,
+			Growth:  command.GrowthOfResult,
+		},
+		{
+			Name: "zinterstore", Like: "zunionstore", Complexity: inter,
+			Summary: "Stores the members that several sorted sets have in common and returns their number.",
+			Do:      inEach.store,
+		},
+		{
+			Name: "zdiffstore", Like: "zunionstore",
+			Since: "6.2.0", Complexity: diff, Syntax: "destination:key " + sources,
+			Summary: "Stores the members of the first sorted set that no other one has and returns their number.",
+			Do:      onlyFirst.store,
+		},
 	}
 }
-
-func isCount(word []byte) bool { return resp.EqualFold(word, "count") }
 
 // setOperation says which members of several sorted sets are in the result.
 type setOperation uint8
@@ -88,12 +91,32 @@ func (s *source) score(e store.Element) float64 {
 	return s.weight * e.Score
 }
 
+// aggregate is the option AGGREGATE, which combines the scores that a member has in several sources.
+type aggregate int
+
+const (
+	bySum aggregate = iota + 1
+	byMin
+	byMax
+	byCount // the sum of the weights
+)
+
+// of combines two scores. Only b can be NaN, and MIN and MAX then ignore it.
+func (by aggregate) of(a, b float64) float64 {
+	switch {
+	case by == bySum, by == byCount:
+		return orZero(a + b)
+	case by == byMin && b < a, by == byMax && b > a:
+		return b
+	}
+	return a
+}
+
 // sortedMerge is a request of ZUNION and its relatives.
 type sortedMerge struct {
 	op         setOperation
 	sources    []source
-	aggregate  func(a, b float64) float64
-	counts     bool // AGGREGATE COUNT: a score is the sum of the weights
+	aggregate  aggregate
 	withScores bool
 	limit      int64 // the most members; 0: all
 }
@@ -126,16 +149,15 @@ func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
 		if s.Collection == nil {
 			return false
 		}
-		s.plain = s.Kind() == store.KindSet
+
 		m.sources = append(m.sources, s)
 	}
-	m.aggregate = addScores
-	if err := m.options(c, rest[number:], options); err != nil {
-		c.W.Error(err)
+	m.aggregate = bySum
+	if c.ReplyIfError(m.options(rest[number:], options)) {
 		return false
 	}
-	for i := range m.sources {
-		m.sources[i].plain = m.sources[i].plain || m.counts
+	for i, s := range m.sources {
+		m.sources[i].plain = s.Kind() == store.KindSet || m.aggregate == byCount
 	}
 	if m.op != onlyFirst { // sums depend on the order
 		slices.SortStableFunc(m.sources, func(a, b source) int { return cmp.Compare(a.Len(), b.Len()) })
@@ -145,11 +167,11 @@ func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
 
 var errWeight = resp.Err("weight value is not a float")
 
-func (m *sortedMerge) options(c *command.Call, args [][]byte, options mergeOptions) *resp.Error {
+func (m *sortedMerge) options(args [][]byte, options mergeOptions) *resp.Error {
 	weighted := m.op != onlyFirst && options != mergeCounts
 	for len(args) > 0 {
-		switch word := args[0]; {
-		case weighted && len(args) > len(m.sources) && resp.EqualFold(word, "weights"):
+		switch word := parse.Keyword(args[0]); {
+		case weighted && len(args) > len(m.sources) && word == "weights":
 			for i := range m.sources {
 				var ok bool
 				m.sources[i].weight, ok = resp.ParseDouble(args[i+1])
@@ -158,17 +180,16 @@ func (m *sortedMerge) options(c *command.Call, args [][]byte, options mergeOptio
 				}
 			}
 			args = args[len(m.sources)+1:]
-		case weighted && len(args) > 1 && resp.EqualFold(word, "aggregate"):
-			m.aggregate = aggregateOf(args[1])
-			m.counts = isCount(args[1])
-			if m.aggregate == nil {
+		case weighted && len(args) > 1 && word == "aggregate":
+			m.aggregate = aggregate(parse.Choice(args[1], "sum", "min", "max", "count"))
+			if m.aggregate == 0 {
 				return command.ErrSyntax
 			}
 			args = args[2:]
-		case options == mergeReturns && resp.EqualFold(word, "withscores"):
+		case options == mergeReturns && word == "withscores":
 			m.withScores = true
 			args = args[1:]
-		case options == mergeCounts && len(args) > 1 && resp.EqualFold(word, "limit"):
+		case options == mergeCounts && len(args) > 1 && word == "limit":
 			var ok bool
 			m.limit, ok = resp.ParseInt(args[1])
 			if !ok || m.limit < 0 {
@@ -181,30 +202,6 @@ func (m *sortedMerge) options(c *command.Call, args [][]byte, options mergeOptio
 	}
 	return nil
 }
-
-func aggregateOf(word []byte) func(a, b float64) float64 {
-	switch {
-	case resp.EqualFold(word, "sum"), isCount(word):
-		return addScores
-	case resp.EqualFold(word, "min"):
-		return func(a, b float64) float64 {
-			if b < a { // not if b is not a number
-				return b
-			}
-			return a
-		}
-	case resp.EqualFold(word, "max"):
-		return func(a, b float64) float64 {
-			if b > a {
-				return b
-			}
-			return a
-		}
-	}
-	return nil
-}
-
-func addScores(a, b float64) float64 { return orZero(a + b) }
 
 // orZero returns 0 for what is not a number: infinity minus infinity, and 0 times infinity.
 func orZero(v float64) float64 {
@@ -223,17 +220,13 @@ type scored struct {
 // result returns the members of the result with their scores, in the order of a sorted set. It
 // returns nil if the command has exceeded its limits.
 func (m *sortedMerge) result(c *command.Call) (found []scored) {
-	add := func(member []byte, score float64) bool {
-		found = append(found, scored{member, score})
-		return c.MayBorrow(command.MergedBytes)
-	}
-	switch m.op {
-	case inAny:
+	if m.op == inAny {
 		found = m.union(c)
-	case inEach:
-		m.intersection(c, add)
-	case onlyFirst:
-		m.difference(c, add)
+	} else {
+		m.filter(c, func(member []byte, score float64) bool {
+			found = append(found, scored{member, score})
+			return c.MayBorrow(command.MergedBytes)
+		})
 	}
 	const sortSteps = 2 // for each member
 	if !c.MayWork(sortSteps * len(found)) {
@@ -255,7 +248,7 @@ func (m *sortedMerge) union(c *command.Call) (found []scored) {
 			}
 			score := orZero(s.score(e))
 			if at, again := place[string(e.Key)]; again {
-				found[at].score = m.aggregate(found[at].score, score)
+				found[at].score = m.aggregate.of(found[at].score, score)
 				continue
 			}
 			if !c.MayBorrow(command.MergedBytes + len(e.Key)) {
@@ -268,50 +261,39 @@ func (m *sortedMerge) union(c *command.Call) (found []scored) {
 	return found
 }
 
-// intersection calls each for every member that all sources have, until each returns false.
-func (m *sortedMerge) intersection(c *command.Call, each func(member []byte, score float64) bool) {
+// filter executes an intersection or a difference, whose members are all in the first source. It calls each for
+// them until each returns false.
+func (m *sortedMerge) filter(c *command.Call, each func(member []byte, score float64) bool) {
 	first := &m.sources[0]
-	others := m.sources[1:]
-next:
 	for _, e := range first.From(0) {
 		c.AddWork(1)
-		score := orZero(first.score(e))
-		for i := range others {
-			if !c.MayWork(command.StepsOf(len(e.Key))) {
-				return
-			}
-			same, ok := others[i].Get(e.Key)
-			if !ok {
-				continue next
-			}
-			score = m.aggregate(score, others[i].score(same))
-		}
-		if !each(e.Key, score) {
+		score, kept := m.lookUp(c, e.Key, orZero(first.score(e)))
+		if (kept && !each(e.Key, score)) || c.Refused() {
 			return
 		}
 	}
 }
 
-// difference calls each for every member that only the first source has, until each returns false.
-func (m *sortedMerge) difference(c *command.Call, each func(member []byte, score float64) bool) {
-next:
-	for _, e := range m.sources[0].From(0) {
-		c.AddWork(1)
-		for _, other := range m.sources[1:] {
-			if !c.MayWork(command.StepsOf(len(e.Key))) {
-				return
-			}
-			if _, ok := other.Get(e.Key); ok {
-				continue next
-			}
+// lookUp looks for a member of the first source in the other ones. It returns whether the member belongs to the
+// result, and its score there.
+func (m *sortedMerge) lookUp(c *command.Call, member []byte, score float64) (_ float64, kept bool) {
+	for _, other := range m.sources[1:] {
+		if !c.MayWork(command.StepsOf(len(member))) {
+			return 0, false
 		}
-		if !each(e.Key, m.sources[0].score(e)) {
-			return
+		e, found := other.Get(member)
+		if found != (m.op == inEach) {
+			return 0, false
+		}
+		if found {
+			score = m.aggregate.of(score, other.score(e))
 		}
 	}
+	return score, true
 }
 
-func replyCombined(c *command.Call, op setOperation) {
+// reply executes ZUNION, ZINTER and ZDIFF.
+func (op setOperation) reply(c *command.Call) {
 	m := sortedMerge{op: op}
 	if !m.read(c, 1, mergeReturns) {
 		return
@@ -324,7 +306,8 @@ func replyCombined(c *command.Call, op setOperation) {
 	}
 }
 
-func storeCombined(c *command.Call, op setOperation) {
+// store executes ZUNIONSTORE, ZINTERSTORE and ZDIFFSTORE.
+func (op setOperation) store(c *command.Call) {
 	m := sortedMerge{op: op}
 	if !m.read(c, 2, mergeStores) {
 		return
@@ -354,7 +337,7 @@ func doZInterCard(c *command.Call) {
 		return
 	}
 	n := int64(0)
-	m.intersection(c, func([]byte, float64) bool {
+	m.filter(c, func([]byte, float64) bool {
 		n++
 		return n != m.limit
 	})

@@ -8,11 +8,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-func sortedCommands() []*command.Spec {
-	return command.InGroup("sorted-set",
-		sortedAdditions(), sortedMembers(), sortedRanges(), sortedPops(), sortedCombinations())
-}
-
 func sortedMembers() []*command.Spec {
 	const logarithmic = "O(log N), N being the size of the sorted set"
 	return []*command.Spec{

@@ -48,13 +48,15 @@ var errUnit = resp.Err("unsupported unit provided. please use M, KM, FT, MI")
 
 // parseUnit returns the length of a unit in metres.
 func parseUnit(word []byte) (metres float64, err *resp.Error) {
-	for _, unit := range []struct {
-		name   string
-		metres float64
-	}{{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}} {
-		if resp.EqualFold(word, unit.name) {
-			return unit.metres, nil
-		}
+	switch parse.Keyword(word) {
+	case "m":
+		return 1, nil
+	case "km":
+		return 1000, nil
+	case "ft":
+		return 0.3048, nil
+	case "mi":
+		return 1609.34, nil
 	}
 	return 0, errUnit
 }
@@ -76,8 +78,8 @@ func parsePlace(args [][]byte) (lon, lat float64, err *resp.Error) {
 func doGeoAdd(c *command.Call) {
 	var a addition
 	places := c.Args[2:]
-	for len(places) > 0 && !resp.EqualFold(places[0], "gt") && !resp.EqualFold(places[0], "lt") &&
-		!resp.EqualFold(places[0], "incr") && a.option(places[0]) {
+	isOption := func(arg []byte) bool { return parse.Choice(arg, "nx", "xx", "ch") != 0 && a.option(arg) }
+	for len(places) > 0 && isOption(places[0]) {
 		places = places[1:]
 	}
 	if len(places) == 0 || len(places)%3 != 0 || (a.absent && a.present) {

@@ -19,18 +19,17 @@ var (
 )
 
 // readCircle reads the circle of GEORADIUS and GEORADIUSBYMEMBER, which comes before the options.
-func (g *geoSearch) readCircle(args [][]byte, z *store.Collection) *resp.Error {
+func (g *geoSearch) readCircle(args [][]byte, z *store.Collection) (err *resp.Error) {
 	switch {
 	case g.modern, g.member && z.Len() == 0:
 		return nil
 	case g.member:
-		if err := g.centreOn(z, args[2]); err != nil {
-			return err
-		}
+		err = g.centreOn(z, args[2])
 	default:
-		if err := g.centreAt(args[2:]); err != nil {
-			return err
-		}
+		err = g.centreAt(args[2:])
+	}
+	if err != nil {
+		return err
 	}
 	return g.readRadius(args[g.options-2:])
 }
@@ -132,30 +131,31 @@ func (g *geoSearch) readOptions(args [][]byte, z *store.Collection) *resp.Error 
 // option reads an option that all commands have, or one for storing. It returns how many arguments
 // it has, 0 if it is another one.
 func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
-	switch word := args[0]; {
-	case resp.EqualFold(word, "withdist"):
+	takesKey := g.stores && !g.modern && len(args) > 1
+	switch word := parse.Keyword(args[0]); {
+	case word == "withdist":
 		g.withDist = true
-	case resp.EqualFold(word, "withhash"):
+	case word == "withhash":
 		g.withHash = true
-	case resp.EqualFold(word, "withcoord"):
+	case word == "withcoord":
 		g.withCoord = true
-	case resp.EqualFold(word, "any"):
+	case word == "any":
 		g.any = true
-	case resp.EqualFold(word, "asc"):
+	case word == "asc":
 		g.order = 1
-	case resp.EqualFold(word, "desc"):
+	case word == "desc":
 		g.order = -1
-	case resp.EqualFold(word, "count") && len(args) > 1:
+	case word == "count" && len(args) > 1:
 		g.count, err = parse.Integer(args[1])
 		if g.count <= 0 {
 			return 0, cmp.Or(err, errGeoCount)
 		}
 		return 2, nil
-	case g.stores && g.modern && resp.EqualFold(word, "storedist"):
+	case g.stores && g.modern && word == "storedist":
 		g.storeDist = true
-	case g.stores && !g.modern && len(args) > 1 && (resp.EqualFold(word, "store") || resp.EqualFold(word, "storedist")):
+	case takesKey && (word == "store" || word == "storedist"):
 		g.store = args[1]
-		g.storeDist = len(word) > len("store")
+		g.storeDist = word == "storedist"
 		return 2, nil
 	default:
 		return 0, nil
@@ -165,19 +165,19 @@ func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 
 // areaOption reads the centre or the size of GEOSEARCH.
 func (g *geoSearch) areaOption(args [][]byte, z *store.Collection) (n int, err *resp.Error) {
-	switch word := args[0]; {
-	case resp.EqualFold(word, "bypolygon") && len(args) > 2 &&
-		(g.centre == centrePolygon || (g.centre == 0 && !g.shaped)):
+	mayBePolygon := g.centre == centrePolygon || (g.centre == 0 && !g.shaped)
+	switch word := parse.Keyword(args[0]); {
+	case word == "bypolygon" && len(args) > 2 && mayBePolygon:
 		n, err = g.readPolygon(args[1:])
 		return 1 + n, err
 	case g.centre == centrePolygon:
-	case resp.EqualFold(word, "frommember") && len(args) > 1 && g.centre != centrePlace:
+	case word == "frommember" && len(args) > 1 && g.centre != centrePlace:
 		return 2, g.centreOn(z, args[1])
-	case resp.EqualFold(word, "fromlonlat") && len(args) > 2 && g.centre != centreMember:
+	case word == "fromlonlat" && len(args) > 2 && g.centre != centreMember:
 		return 3, g.centreAt(args[1:])
-	case resp.EqualFold(word, "byradius") && len(args) > 2 && !g.area.Box:
+	case word == "byradius" && len(args) > 2 && !g.area.Box:
 		return 3, g.readRadius(args[1:])
-	case resp.EqualFold(word, "bybox") && len(args) > 3 && (g.area.Box || !g.shaped):
+	case word == "bybox" && len(args) > 3 && (g.area.Box || !g.shaped):
 		return 4, g.readBox(args[1:])
 	}
 	return 0, nil

@@ -16,13 +16,13 @@ func sortedPops() []*command.Spec {
 			Unbounded: command.UnboundedWithCount,
 			Since:     "5.0.0", Complexity: complexity, Syntax: "key [count]",
 			Summary:     "Removes the members with the lowest scores and returns them.",
-			Do:          func(c *command.Call) { popSorted(c, lowest) },
+			Do:          lowest.doPop,
 			ReturnsData: true,
 		},
 		{
 			Name: "zpopmax", Like: "zpopmin",
 			Summary: "Removes the members with the highest scores and returns them.",
-			Do:      func(c *command.Call) { popSorted(c, highest) },
+			Do:      highest.doPop,
 		},
 		{
 			Name:     "zmpop",
@@ -75,8 +75,8 @@ func (end sortedEnd) pop(c *command.Call, z *store.Collection, count int64, form
 	z.Cut(from, to)
 }
 
-// popSorted executes ZPOPMIN and ZPOPMAX.
-func popSorted(c *command.Call, end sortedEnd) {
+// doPop executes ZPOPMIN and ZPOPMAX.
+func (end sortedEnd) doPop(c *command.Call) {
 	count, ok := parse.OptionalCount(c)
 	if !ok {
 		return

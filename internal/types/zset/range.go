@@ -30,6 +30,7 @@ type sortedRange struct {
 	low, high     border
 	offset, limit int64 // LIMIT: how many members are skipped, and the most after them; negative: all
 	withScores    bool
+	chooses       bool // options can set unit and reverse, as in ZRANGE and ZRANGESTORE
 }
 
 // border is an end of a range by score or by member.
@@ -48,25 +49,24 @@ var (
 	errLexScores = resp.Err("syntax error, WITHSCORES not supported in combination with BYLEX")
 )
 
-// options reads what follows the range. Only ZRANGE and ZRANGESTORE can choose the unit and the
-// direction, and ZRANGESTORE has no WITHSCORES.
-func (r *sortedRange) options(args [][]byte, choose, scores bool) (err *resp.Error) {
+// parse reads the two ends of a range and the options after them. scores allows WITHSCORES.
+func (r *sortedRange) parse(request [][]byte, scores bool) (err *resp.Error) {
 	r.limit = -1
-	for ; len(args) > 0; args = args[1:] {
-		switch word := args[0]; {
-		case scores && resp.EqualFold(word, "withscores"):
+	for args := request[2:]; len(args) > 0; args = args[1:] {
+		switch word := parse.Keyword(args[0]); {
+		case scores && word == "withscores":
 			r.withScores = true
-		case resp.EqualFold(word, "limit") && len(args) > 2:
+		case word == "limit" && len(args) > 2:
 			r.offset, r.limit, err = parse.Integers(args[1], args[2])
 			if err != nil {
 				return err
 			}
 			args = args[2:]
-		case choose && !r.reverse && resp.EqualFold(word, "rev"):
+		case r.chooses && !r.reverse && word == "rev":
 			r.reverse = true
-		case choose && r.unit == byRank && resp.EqualFold(word, "byscore"):
+		case r.chooses && r.unit == byRank && word == "byscore":
 			r.unit = byScore
-		case choose && r.unit == byRank && resp.EqualFold(word, "bylex"):
+		case r.chooses && r.unit == byRank && word == "bylex":
 			r.unit = byMember
 		default:
 			return command.ErrSyntax
@@ -78,7 +78,7 @@ func (r *sortedRange) options(args [][]byte, choose, scores bool) (err *resp.Err
 	case r.unit == byMember && r.withScores:
 		return errLexScores
 	}
-	return nil
+	return r.borders(request[0], request[1])
 }
 
 // borders reads the first and the last argument of the range. In the reverse direction, ranges by
@@ -124,9 +124,9 @@ func parseMemberBorder(arg []byte) (b border, ok bool) {
 	switch {
 	case len(arg) == 0:
 		return b, false
-	case len(arg) == 1 && arg[0] == '-':
+	case string(arg) == "-":
 		return border{infinite: -1}, true
-	case len(arg) == 1 && arg[0] == '+':
+	case string(arg) == "+":
 		return border{infinite: 1}, true
 	}
 	return border{member: arg[1:], open: arg[0] == '('}, arg[0] == '(' || arg[0] == '['

@@ -13,7 +13,7 @@ func waitingSortedCommands() []*command.Spec {
 	const flags = command.FlagWrite | command.FlagBlocking
 	pop := collection.WaitBeforeTimeout(store.KindSorted)
 	multiPop := collection.WaitNumbered(store.KindSorted)
-	specs := []*command.Spec{
+	return []*command.Spec{
 		{
 			Name:       "bzpopmin",
 			Flags:      flags | command.FlagFast,
@@ -25,7 +25,7 @@ func waitingSortedCommands() []*command.Spec {
 			Summary: "Removes the member with the lowest score from " +
 				"the first sorted set that has any. Waits until there is one.",
 			Wait:  pop,
-			Do:    collection.CheckTimeout(pop, func(c *command.Call) { popBlocking(c, lowest) }),
+			Do:    collection.CheckTimeout(pop, lowest.doBlockingPop),
 			Event: "zpopmin", OtherEvent: "zpopmin",
 			ReturnsData: true,
 		},
@@ -33,7 +33,7 @@ func waitingSortedCommands() []*command.Spec {
 			Name: "bzpopmax", Like: "bzpopmin",
 			Summary: "Removes the member with the highest score from " +
 				"the first sorted set that has any. Waits until there is one.",
-			Do:    collection.CheckTimeout(pop, func(c *command.Call) { popBlocking(c, highest) }),
+			Do:    collection.CheckTimeout(pop, highest.doBlockingPop),
 			Event: "zpopmax", OtherEvent: "zpopmax",
 		},
 		{
@@ -48,11 +48,10 @@ func waitingSortedCommands() []*command.Spec {
 			Do:        collection.CheckTimeout(multiPop, collection.SkipTimeout(doZMPop)),
 		},
 	}
-	return command.InGroup("sorted-set", specs)
 }
 
-// popBlocking executes BZPOPMIN and BZPOPMAX, but does not wait.
-func popBlocking(c *command.Call, end sortedEnd) {
+// doBlockingPop executes BZPOPMIN and BZPOPMAX, but does not wait.
+func (end sortedEnd) doBlockingPop(c *command.Call) {
 	key, z := collection.FirstNonEmpty(c, c.Args[1:len(c.Args)-1], store.KindSorted)
 	if z == nil {
 		return

@@ -73,8 +73,7 @@ func MultiPop[End any](
 	}
 	end, endErr := parseEnd(options[0])
 	count, countErr := parse.PopCount(options[1:])
-	if err := cmp.Or(endErr, countErr); err != nil {
-		c.W.Error(err)
+	if c.ReplyIfError(cmp.Or(endErr, countErr)) {
 		return
 	}
 	if key, found := FirstNonEmpty(c, keys, kind); found != nil {

@@ -48,11 +48,9 @@ func FirstReady(c *command.Call, keys [][]byte, kind uint8, again bool) (key []b
 // CheckTimeout returns a function that checks the time-out of a request before it executes do.
 func CheckTimeout(w *command.Wait, do func(c *command.Call)) func(c *command.Call) {
 	return func(c *command.Call) {
-		if _, _, err := w.Limit(c.Args); err != nil {
-			c.W.Error(err)
-			return
+		if _, _, err := w.Limit(c.Args); !c.ReplyIfError(err) {
+			do(c)
 		}
-		do(c)
 	}
 }
 

@@ -48,30 +48,20 @@ func (u ExpiryUnit) Absolute(v, now int64) (at int64, ok bool) {
 
 // ExpiryOption returns the unit of EX, PX, EXAT or PXAT, and NoExpiry for any other word.
 func ExpiryOption(word []byte) ExpiryUnit {
-	switch {
-	case resp.EqualFold(word, "ex"):
-		return InSeconds
-	case resp.EqualFold(word, "px"):
-		return InMillis
-	case resp.EqualFold(word, "exat"):
-		return AtSeconds
-	case resp.EqualFold(word, "pxat"):
-		return AtMillis
-	}
-	return NoExpiry
+	return ExpiryUnit(Choice(word, "ex", "px", "exat", "pxat")) // in the order of the constants
 }
 
 // ExpireConditions reads the options NX, XX, GT and LT. The error is an *resp.Error.
 func ExpireConditions(args [][]byte) (flags command.OpFlags, err error) {
 	for _, word := range args {
-		switch {
-		case resp.EqualFold(word, "nx"):
+		switch Keyword(word) {
+		case "nx":
 			flags |= command.ExpireNX
-		case resp.EqualFold(word, "xx"):
+		case "xx":
 			flags |= command.ExpireXX
-		case resp.EqualFold(word, "gt"):
+		case "gt":
 			flags |= command.ExpireGT
-		case resp.EqualFold(word, "lt"):
+		case "lt":
 			flags |= command.ExpireLT
 		default:
 			return 0, resp.Errf("Unsupported option %s", command.Quoted(word))

@@ -19,9 +19,8 @@ const (
 )
 
 var (
-	ErrNotFloat  = resp.Err("value is not a valid float")
-	errNaNOrInf  = resp.Err("increment would produce NaN or Infinity")
-	floatLetters = []byte("0123456789+-.eE")
+	ErrNotFloat = resp.Err("value is not a valid float")
+	errNaNOrInf = resp.Err("increment would produce NaN or Infinity")
 )
 
 // AddFloats returns the sum of two numbers in Redis's form: without exponent, and with as few
@@ -57,9 +56,7 @@ func FloatText(x *big.Float) []byte {
 		return []byte("0")
 	}
 	text := x.Append(nil, 'f', floatDecimals)
-	if text = bytes.TrimRight(text, "0"); text[len(text)-1] == '.' {
-		text = text[:len(text)-1]
-	}
+	text = bytes.TrimSuffix(bytes.TrimRight(text, "0"), []byte("."))
 	if string(text) == "-0" {
 		text = text[1:]
 	}
@@ -81,12 +78,8 @@ func LongFloat(b []byte) (*big.Float, bool) {
 		if bytes.IndexByte(digits, '_') >= 0 {
 			return nil, false
 		}
-	default:
-		for _, c := range b {
-			if bytes.IndexByte(floatLetters, c) < 0 {
-				return nil, false
-			}
-		}
+	case len(bytes.Trim(b, "0123456789+-.eE")) > 0:
+		return nil, false
 	}
 	// A long exponent would take long to calculate.
 	if at := bytes.LastIndexAny(b, "eEpP"); at >= 0 && len(bytes.TrimLeft(b[at+1:], "+-0")) > len("99999") {

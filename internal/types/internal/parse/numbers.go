@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -109,12 +110,7 @@ func FindNumberedKeys(at int, before ...int) func(args [][]byte) []int {
 	return func(args [][]byte) []int {
 		n, _ := resp.ParseInt(args[at])
 		n = max(1, min(n, int64(len(args)-at-1)))
-		found := make([]int, 0, len(before)+int(n))
-		found = append(found, before...)
-		for i := range int(n) {
-			found = append(found, at+1+i)
-		}
-		return found
+		return slices.Concat(before, command.KeyPlaces(at+1, int(n), 1))
 	}
 }
 
