@@ -75,3 +75,11 @@ func (L thread) optText(n int, otherwise string) string {
 	}
 	return L.text(n)
 }
+
+// lastIndex returns an argument that ends a range of a table, or by default the table's length.
+func (L thread) lastIndex(n int, t *lua.LTable) int {
+	if L.Get(n) == lua.LNil {
+		return tableLength(t)
+	}
+	return L.int32(n)
+}

@@ -38,13 +38,6 @@ type chunk struct {
 // nameMark begins the names that the VM sees.
 const nameMark = "\x00script"
 
-type syntaxError struct {
-	line int
-	text string
-}
-
-func (e *syntaxError) Error() string { return e.text }
-
 // compile compiles source. number tells the chunks of one VM apart: 0 is the script itself.
 func compile(source, name string, number int, l linker) (c *chunk, err error) {
 	defer func() {
@@ -200,7 +193,6 @@ func explainSyntax(name, source string, err error) error {
 	lastLine := 1 + strings.Count(strings.TrimRight(source, "\n"), "\n")
 	var parsed *parse.Error
 	var compiled *lua.CompileError
-	var own *syntaxError
 	switch {
 	case errors.As(err, &parsed):
 		line := parsed.Pos.Line
@@ -214,8 +206,6 @@ func explainSyntax(name, source string, err error) error {
 		return fmt.Errorf("%s:%d: %s near '%s'", name, line, message, token)
 	case errors.As(err, &compiled):
 		return fmt.Errorf("%s:%d: %s", name, compiled.Line, compiled.Message)
-	case errors.As(err, &own):
-		return fmt.Errorf("%s:%d: %s", name, own.line, own.text)
 	}
 	return fmt.Errorf("%s:%d: %w", name, lastLine, err)
 }
@@ -231,9 +221,7 @@ func chunkName(name string) string {
 	if end := strings.IndexAny(line, "\r\n"); end >= 0 {
 		line = line[:end]
 	}
-	if len(line) > shown {
-		line = line[:shown]
-	}
+	line = line[:min(len(line), shown)]
 	if len(line) < len(name) {
 		line += "..."
 	}

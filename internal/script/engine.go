@@ -52,9 +52,7 @@ func New(o Options) *Engine {
 		o.Budget = unlimited{}
 	}
 	o.IdleVMs = cmp.Or(o.IdleVMs, 4)
-	if o.Version == "" {
-		o.Version = "7.2.0"
-	}
+	o.Version = cmp.Or(o.Version, "7.2.0")
 	return &Engine{
 		options: o,
 		natives: newNatives(),
@@ -198,9 +196,7 @@ func (e *Engine) Run(w *resp.Writer, s *Script, in Input) error {
 	}
 	vm := e.take()
 	err := vm.run(w, s, &in)
-	if !vm.broken {
-		e.release(vm)
-	}
+	e.release(vm)
 	return err
 }
 
@@ -219,7 +215,11 @@ func (e *Engine) take() *machine {
 	return newVM(e.options, e.natives)
 }
 
+// release keeps a machine for the next run, unless it is broken or enough are idle.
 func (e *Engine) release(vm *machine) {
+	if vm.broken {
+		return
+	}
 	for i := range e.idle {
 		if e.idle[i].Load() == nil && e.idle[i].CompareAndSwap(nil, vm) {
 			return

@@ -101,29 +101,27 @@ func (L thread) explain(raw string) string {
 	p, pc := c.locate(instruction)
 	inst := p.Code[pc]
 	o := operands{L: L.LState, proto: p, pc: pc}
+	verb := "perform arithmetic on"
+	operand := argB(inst)
 	switch op := opcode(inst); {
 	case text == "attempt to call a non-function object":
-		text = o.raiseTypeError("call", argA(inst))
+		verb = "call"
+		operand = argA(inst)
 	case strings.HasPrefix(text, "attempt to index a non-table"):
-		operand := argB(inst)
+		verb = "index"
 		if op == lua.OP_SETTABLE || op == lua.OP_SETTABLEKS {
 			operand = argA(inst)
 		}
-		text = o.raiseTypeError("index", operand)
 	case strings.HasPrefix(text, "cannot perform"):
-		operand := argB(inst)
 		if _, ok := toNumber(o.value(operand)); ok {
 			operand = argC(inst)
 		}
-		text = o.raiseTypeError("perform arithmetic on", operand)
-	case text == "__unm undefined":
-		text = o.raiseTypeError("perform arithmetic on", argB(inst))
 	case text == "__len undefined":
-		text = o.raiseTypeError("get length of", argB(inst))
-	default:
-		text = plainText(text)
+		verb = "get length of"
+	case text != "__unm undefined":
+		return c.position(instruction) + ": " + plainText(text)
 	}
-	return c.position(instruction) + ": " + text
+	return c.position(instruction) + ": " + o.typeError(verb, operand, o.value(operand))
 }
 
 var plainTexts = map[string]string{
@@ -150,7 +148,6 @@ func plainText(text string) string {
 // operands are those of the instruction that failed.
 type operands struct {
 	L     *lua.LState
-	level int // of the function
 	proto *lua.FunctionProto
 	pc    int
 }
@@ -159,17 +156,13 @@ func (o operands) value(operand int) lua.LValue {
 	if operand&constantBit != 0 {
 		return o.proto.Constants[operand&^constantBit]
 	}
-	frame, _ := o.L.GetStack(o.level)
+	frame, _ := o.L.GetStack(0)
 	_, v := o.L.GetLocal(frame, operand+1)
 	return v
 }
 
-// raiseTypeError returns "attempt to index field 'x' (a nil value)".
-func (o operands) raiseTypeError(verb string, operand int) string {
-	return o.raiseTypeErrorOf(verb, operand, o.value(operand))
-}
-
-func (o operands) raiseTypeErrorOf(verb string, operand int, v lua.LValue) string {
+// typeError returns a text such as "attempt to index field 'x' (a nil value)". v is the value of the operand.
+func (o operands) typeError(verb string, operand int, v lua.LValue) string {
 	if operand&constantBit == 0 {
 		if kind, name := describe(o.proto, o.pc, operand); kind != "" {
 			return fmt.Sprintf("attempt to %s %s '%s' (a %s value)", verb, kind, name, v.Type())
@@ -194,7 +187,7 @@ func (L thread) badOperand(verb string, n int, v lua.LValue) {
 	case n == 2 && op != lua.OP_UNM:
 		operand = argC(inst)
 	}
-	text := operands{L: L.LState, level: 1, proto: p, pc: pc}.raiseTypeErrorOf(verb, operand, v)
+	text := operands{proto: p, pc: pc}.typeError(verb, operand, v)
 	L.raiseText(L.where(1) + text)
 }
 

@@ -14,24 +14,9 @@ type directive struct {
 
 // parseDirective reads a directive after its '%'.
 func (L thread) parseDirective(s string) (d directive, n int) {
-	d.prec = -1
-	for ; n < len(s); n++ {
-		switch s[n] {
-		case '-':
-			d.left = true
-		case '+':
-			d.plus = true
-		case ' ':
-			d.blank = true
-		case '#':
-			d.alt = true
-		case '0':
-			d.zero = true
-		default:
-			goto width
-		}
-	}
-width:
+	n = len(s) - len(strings.TrimLeft(s, "-+ #0"))
+	has := func(flag string) bool { return strings.Contains(s[:n], flag) }
+	d = directive{left: has("-"), plus: has("+"), blank: has(" "), alt: has("#"), zero: has("0"), prec: -1}
 	if n > 5 {
 		L.fail("invalid format (repeated flags)")
 	}
@@ -42,16 +27,15 @@ width:
 		return v
 	}
 	d.width = two()
-	if n < len(s) && s[n] == '.' {
+	if byteAt(s, n) == '.' {
 		n++
 		d.prec = two()
 	}
-	if n < len(s) && isDigit(s[n]) {
+	d.verb = byteAt(s, n)
+	if isDigit(d.verb) {
 		L.fail("invalid format (width or precision too long)")
 	}
-	if n < len(s) {
-		d.verb = s[n]
-	}
+
 	return d, n + 1
 }
 
@@ -65,7 +49,7 @@ func stringFormat(L thread) int {
 			b = append(b, format[i])
 			continue
 		}
-		if i+1 < len(format) && format[i+1] == '%' {
+		if byteAt(format, i+1) == '%' {
 			b = append(b, '%')
 			i++
 			continue
@@ -95,10 +79,10 @@ func (L thread) format(b []byte, d directive, arg int) []byte {
 		}
 	case 'd', 'i':
 		v := toInt64(L.number(arg))
-		sign := d.sign(v < 0)
-		b = d.integer(b, sign, strconv.FormatUint(magnitude(v), 10))
+		figures, negative := strings.CutPrefix(strconv.FormatInt(v, 10), "-")
+		b = d.integer(b, d.sign(negative), figures)
 	case 'o', 'u', 'x', 'X':
-		b = d.unsigned(b, uint64(toUint64(L.number(arg))))
+		b = d.unsigned(b, toUint64(L.number(arg)))
 	case 'e', 'E', 'f', 'g', 'G':
 		b = d.float(b, L.number(arg))
 	case 'q':
@@ -108,29 +92,16 @@ func (L thread) format(b []byte, d directive, arg int) []byte {
 		if d.prec < 0 && len(s) >= 100 { // Lua adds a long text as it is
 			return append(b, s...)
 		}
-		if end := strings.IndexByte(s, 0); end >= 0 {
-			s = s[:end]
-		}
+		s, _, _ = strings.Cut(s, "\x00")
 		if d.prec >= 0 {
 			s = s[:min(d.prec, len(s))]
 		}
 		d.zero = false
 		b = d.pad(b, "", s)
 	default:
-		option := ""
-		if d.verb != 0 {
-			option = string([]byte{d.verb})
-		}
-		L.fail("invalid option '%%%s' to 'format'", option)
+		L.fail("invalid option '%%%s' to 'format'", string([]byte{d.verb})) // fail drops a zero byte
 	}
 	return b
-}
-
-func magnitude(v int64) uint64 {
-	if v < 0 {
-		return -uint64(v)
-	}
-	return uint64(v)
 }
 
 // toUint64 converts as gcc does on x86-64.

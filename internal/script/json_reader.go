@@ -30,9 +30,7 @@ func (r *jsonReader) document() lua.LValue {
 	r.next()
 	v := r.parse()
 	r.next()
-	if r.kind != "T_END" {
-		r.expected("the end")
-	}
+	r.expect("T_END", "the end")
 	return v
 }
 
@@ -54,12 +52,8 @@ func (r *jsonReader) parse() lua.LValue {
 	case "T_STRING", "T_NUMBER", "T_BOOLEAN", "T_NULL":
 		return r.value
 	case "T_OBJ_BEGIN":
-		r.descend()
-		defer func() { r.depth-- }()
 		return r.object()
 	case "T_ARR_BEGIN":
-		r.descend()
-		defer func() { r.depth-- }()
 		return r.array()
 	}
 	r.expected("value")
@@ -67,52 +61,54 @@ func (r *jsonReader) parse() lua.LValue {
 }
 
 func (r *jsonReader) object() lua.LValue {
+	r.descend()
 	t := r.newTable(0)
-	r.next()
-	if r.kind == "T_OBJ_END" {
-		return t
-	}
-	for {
-		if r.kind != "T_STRING" {
-			r.expected("object key string")
-		}
+	for more := r.first("T_OBJ_END"); more; more = r.following("T_OBJ_END", "comma or object end") {
+		r.expect("T_STRING", "object key string")
 		key := r.value
 		r.next()
-		if r.kind != "T_COLON" {
-			r.expected("colon")
-		}
+		r.expect("T_COLON", "colon")
 		r.next()
 		r.addEntry(t, key, r.parse())
-		r.next()
-		if r.kind == "T_OBJ_END" {
-			return t
-		}
-		if r.kind != "T_COMMA" {
-			r.expected("comma or object end")
-		}
-		r.next()
 	}
+	r.depth--
+	return t
 }
 
 func (r *jsonReader) array() lua.LValue {
+	r.descend()
 	t := r.newTable(4)
 	if r.markArrays {
 		t.Metatable = r.arrayMark
 	}
-	r.next()
-	if r.kind == "T_ARR_END" {
-		return t
-	}
-	for i := 1; ; i++ {
+	for i, more := 1, r.first("T_ARR_END"); more; i++ {
 		r.addElement(t, i, r.parse())
-		r.next()
-		if r.kind == "T_ARR_END" {
-			return t
-		}
-		if r.kind != "T_COMMA" {
-			r.expected("comma or array end")
-		}
-		r.next()
+		more = r.following("T_ARR_END", "comma or array end")
+	}
+	r.depth--
+	return t
+}
+
+// first moves to the first item of a container that ends with the token end. It returns false if there is none.
+func (r *jsonReader) first(end string) bool {
+	r.next()
+	return r.kind != end
+}
+
+// following is first for the items after a comma.
+func (r *jsonReader) following(end, expected string) bool {
+	if !r.first(end) {
+		return false
+	}
+	r.expect("T_COMMA", expected)
+	r.next()
+	return true
+}
+
+// expect raises an error unless the current token is of this kind.
+func (r *jsonReader) expect(kind, what string) {
+	if r.kind != kind {
+		r.expected(what)
 	}
 }
 
@@ -128,11 +124,11 @@ var jsonMarks = [256]string{
 func isJSONSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
 
 func (r *jsonReader) next() {
-	for r.at < len(r.data) && isJSONSpace(r.data[r.at]) {
+	for isJSONSpace(byteAt(r.data, r.at)) {
 		r.at++
 	}
 	r.start = r.at
-	if r.at >= len(r.data) || r.data[r.at] == 0 {
+	if byteAt(r.data, r.at) == 0 {
 		r.kind = "T_END"
 		return
 	}
@@ -194,13 +190,13 @@ func (r *jsonReader) text() {
 	r.at++
 	rest := r.data[r.at:]
 	end := span(rest, func(c byte) bool { return c != '"' && c != '\\' && c != 0 })
-	if end < len(rest) && rest[end] == '"' {
+	if byteAt(rest, end) == '"' {
 		r.word("T_STRING", r.substring(rest[:end]), end+1)
 		return
 	}
 	var b []byte
 	for {
-		if r.at >= len(r.data) || r.data[r.at] == 0 {
+		if byteAt(r.data, r.at) == 0 {
 			r.bad("unexpected end of string")
 			return
 		}
@@ -227,10 +223,7 @@ func (r *jsonReader) bad(reason string) { r.kind, r.start = reason, r.at }
 
 // escape reads an escape sequence after its backslash.
 func (r *jsonReader) escape(b []byte) ([]byte, bool) {
-	c := byte(0)
-	if r.at < len(r.data) {
-		c = r.data[r.at]
-	}
+	c := byteAt(r.data, r.at)
 	if c == 'u' {
 		code, ok := r.unicode()
 		if !ok {
@@ -241,7 +234,7 @@ func (r *jsonReader) escape(b []byte) ([]byte, bool) {
 		return utf8.AppendRune(b, code), true
 	}
 	at := strings.IndexByte(`"\/btnfr`, c)
-	if at < 0 || c == 0 {
+	if at < 0 {
 		r.at--
 		r.bad("invalid escape code")
 		return b, false

@@ -2,6 +2,7 @@ package script
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -70,11 +71,9 @@ func baseCollectGarbage(L thread) int {
 	}
 	L.optInteger(2, 0)
 	if option == "step" {
-		L.Push(lua.LTrue)
-	} else {
-		L.Push(lua.LNumber(0))
+		return L.pushAll(lua.LTrue)
 	}
-	return 1
+	return L.pushNumber(0)
 }
 
 func baseError(L thread) int {
@@ -210,8 +209,7 @@ func baseXpcall(L thread) int {
 		L.Insert(lua.LTrue, 1)
 		return L.GetTop()
 	}
-	L.Push(handler)
-	L.Push(err.Object)
+	L.pushAll(handler, err.Object)
 	if err := L.protect(1, 1); err != nil {
 		L.Push(err.Object)
 	}
@@ -262,10 +260,7 @@ func baseToString(L thread) int {
 		return L.pushBuffer(appendNumber(L.arena.buffer[:0], float64(typed)))
 	}
 	if fn := metamethod(L, v, "__tostring"); fn != lua.LNil {
-		L.Push(fn)
-		L.Push(v)
-		L.invoke(1, 1)
-		return 1
+		return L.pushAll(L.apply(fn, v))
 	}
 	L.Push(lua.LString(L.describeValue(v)))
 	return 1
@@ -307,16 +302,14 @@ func baseToNumber(L thread) int {
 	if base < 2 || base > 36 {
 		L.badArgument(2, "base out of range")
 	}
-	if n, ok := parseInteger(s, uint64(base)); ok {
-		L.Push(lua.LNumber(n))
-	} else {
-		L.Push(lua.LNil)
+	if n, ok := parseInteger(s, base); ok {
+		return L.pushNumber(n)
 	}
-	return 1
+	return L.pushAll(lua.LNil)
 }
 
 // parseInteger is C's strtoul, with white space around the figures.
-func parseInteger(s string, base uint64) (float64, bool) {
+func parseInteger(s string, base int) (float64, bool) {
 	s = strings.Trim(s, space)
 	negative := strings.HasPrefix(s, "-")
 	if negative || strings.HasPrefix(s, "+") {
@@ -325,28 +318,15 @@ func parseInteger(s string, base uint64) (float64, bool) {
 	if base == 16 && len(s) > 2 && s[0] == '0' && s[1]|32 == 'x' {
 		s = s[2:]
 	}
-	if s == "" {
+
+	// ParseUint stops at an overflow, and would not see an invalid figure after it.
+	figures := "0123456789abcdefghijklmnopqrstuvwxyz"[:base]
+	if s == "" || strings.Trim(s, figures+strings.ToUpper(figures)) != "" {
 		return 0, false
 	}
-	var n uint64
-	overflow := false
-	for i := range len(s) {
-		figure := uint64(36)
-		switch c := s[i]; {
-		case isDigit(c):
-			figure = uint64(c - '0')
-		case isAlpha(c):
-			figure = uint64(c|32-'a') + 10
-		}
-		if figure >= base {
-			return 0, false
-		}
-		next := n*base + figure
-		overflow = overflow || n > (1<<64-1-figure)/base
-		n = next
-	}
-	if overflow {
-		return float64(uint64(1<<64 - 1)), true
+	n, err := strconv.ParseUint(s, base, 64)
+	if err != nil {
+		return float64(n), true // the largest number, whatever the sign
 	}
 	if negative {
 		n = -n
@@ -357,12 +337,7 @@ func parseInteger(s string, base uint64) (float64, bool) {
 func baseUnpack(L thread) int {
 	t := L.open(L.table(1))
 	from := L.optInt32(2, 1)
-	var to int
-	if L.Get(3) == lua.LNil {
-		to = tableLength(t)
-	} else {
-		to = L.int32(3)
-	}
+	to := L.lastIndex(3, t)
 	if from > to {
 		return 0
 	}
@@ -388,10 +363,7 @@ func baseLoad(L thread) int {
 	var source []byte
 	for {
 		L.tick()
-		L.Push(reader)
-		L.invoke(0, 1)
-		piece := L.Get(-1)
-		L.Pop(1)
+		piece := L.apply(reader)
 		text, ok := toText(piece)
 		if piece == lua.LNil || (ok && text == "") {
 			return L.load(string(source), name)

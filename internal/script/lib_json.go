@@ -3,6 +3,7 @@ package script
 import (
 	"math"
 	"slices"
+	"strings"
 
 	lua "github.com/yuin/gopher-lua"
 )
@@ -290,19 +291,11 @@ func escapedBytes(s string) int {
 	return n
 }
 
+// escape returns the escape sequence of a control character.
 func escape(c byte) string {
-	const hex = "0123456789abcdef"
-	switch c {
-	case '\b':
-		return `\b`
-	case '\t':
-		return `\t`
-	case '\n':
-		return `\n`
-	case '\f':
-		return `\f`
-	case '\r':
-		return `\r`
+	if i := strings.IndexByte("\b\t\n\f\r", c); i >= 0 {
+		return `\b\t\n\f\r`[2*i : 2*i+2]
 	}
+	const hex = "0123456789abcdef"
 	return `\u00` + string([]byte{hex[c>>4], hex[c&15]})
 }

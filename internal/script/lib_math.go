@@ -19,26 +19,22 @@ func (r *random) next() float64 {
 
 func mathRandom(L thread) int {
 	r := L.random.next()
+	from := 1
 	switch L.GetTop() {
 	case 0:
-		L.Push(lua.LNumber(r))
+		return L.pushNumber(r)
 	case 1:
-		to := L.int32(1)
-		if to < 1 {
-			L.badArgument(1, "interval is empty")
-		}
-		L.Push(lua.LNumber(math.Floor(r*float64(to)) + 1))
 	case 2:
-		from := L.int32(1)
-		to := L.int32(2)
-		if from > to {
-			L.badArgument(2, "interval is empty")
-		}
-		L.Push(lua.LNumber(math.Floor(r*float64(int32(to-from+1))) + float64(from)))
+		from = L.int32(1)
 	default:
 		L.fail("wrong number of arguments")
 	}
-	return 1
+	last := L.GetTop()
+	to := L.int32(last)
+	if from > to {
+		L.badArgument(last, "interval is empty")
+	}
+	return L.pushNumber(math.Floor(r*float64(int32(to-from+1))) + float64(from))
 }
 
 // mathFunctions returns the math library of the reference manual, section 5.6.
@@ -46,12 +42,8 @@ func mathFunctions() map[string]function {
 	functions := map[string]function{
 		"random":     mathRandom,
 		"randomseed": func(L thread) int { L.random.seed(int32(L.int32(1))); return 0 },
-		"max": func(L thread) int {
-			return extreme(L, func(a, b float64) bool { return a > b })
-		},
-		"min": func(L thread) int {
-			return extreme(L, func(a, b float64) bool { return a < b })
-		},
+		"max":        extreme(func(a, b float64) bool { return a > b }),
+		"min":        extreme(func(a, b float64) bool { return a < b }),
 		"ldexp": func(L thread) int {
 			return L.pushNumber(math.Ldexp(L.number(1), L.int32(2)))
 		},
@@ -102,12 +94,14 @@ func mathFunctions() map[string]function {
 	return functions
 }
 
-func extreme(L thread, better func(a, b float64) bool) int {
-	best := L.number(1)
-	for i := 2; i <= L.GetTop(); i++ {
-		if f := L.number(i); better(f, best) {
-			best = f
+func extreme(better func(a, b float64) bool) function {
+	return func(L thread) int {
+		best := L.number(1)
+		for i := 2; i <= L.GetTop(); i++ {
+			if f := L.number(i); better(f, best) {
+				best = f
+			}
 		}
+		return L.pushNumber(best)
 	}
-	return L.pushNumber(best)
 }

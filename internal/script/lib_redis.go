@@ -211,11 +211,9 @@ func redisErrorReply(L thread) int {
 
 func redisStatusReply(L thread) int {
 	if _, ok := oneText(L); ok {
-		L.Push(L.record(okField, L.Get(1)))
-	} else {
-		L.Push(L.errorTable("wrong number or type of arguments"))
+		return L.pushAll(L.record(okField, L.Get(1)))
 	}
-	return 1
+	return L.pushAll(L.errorTable("wrong number or type of arguments"))
 }
 
 // maxLogBytes limits the text of redis.log.

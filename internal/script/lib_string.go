@@ -54,11 +54,9 @@ func stringSub(L thread) int {
 	from := max(offset(L.integer(2), len(s)), 1)
 	to := min(offset(L.optInteger(3, -1), len(s)), len(s))
 	if from > to {
-		L.Push(lua.LString(""))
-	} else {
-		L.Push(L.substring(s[from-1 : to]))
+		return L.pushAll(lua.LString(""))
 	}
-	return 1
+	return L.pushAll(L.substring(s[from-1 : to]))
 }
 
 func stringByte(L thread) int {
@@ -131,21 +129,16 @@ func stringFind(L thread, find bool) int {
 		}
 		return L.pushAll(lua.LNumber(from+at+1), lua.LNumber(from+at+len(pattern)))
 	}
+	pattern, anchored := strings.CutPrefix(pattern, "^")
 	m := &matcher{thread: L, subject: s, pattern: pattern}
-	p := 0
-	if strings.HasPrefix(pattern, "^") {
-		p = 1
-	}
 	for ; from <= len(s); from++ {
-		if end := m.try(from, p); end >= 0 {
+		if end := m.try(from); end >= 0 {
 			if !find {
 				return m.push(from, end, true)
 			}
-			L.Push(lua.LNumber(from + 1))
-			L.Push(lua.LNumber(end))
-			return m.push(from, end, false) + 2
+			return L.pushAll(lua.LNumber(from+1), lua.LNumber(end)) + m.push(from, end, false)
 		}
-		if p == 1 {
+		if anchored {
 			break
 		}
 	}
@@ -160,7 +153,7 @@ func stringGmatch(L thread) int {
 	L.Push(L.closure(func(L thread) int {
 		m := &matcher{thread: L, subject: s, pattern: pattern}
 		for at := from; at <= len(s); at++ {
-			end := m.try(at, 0)
+			end := m.try(at)
 			if end < 0 {
 				continue
 			}
@@ -185,30 +178,24 @@ func stringGsub(L thread) int {
 		L.badArgument(3, "string/function/table expected")
 	}
 	most := L.optInteger(4, len(s)+1)
+	pattern, anchored := strings.CutPrefix(pattern, "^")
 	m := &matcher{thread: L, subject: s, pattern: pattern}
-	p := 0
-	if strings.HasPrefix(pattern, "^") {
-		p = 1
-	}
 	var b []byte
 	at := 0
 	count := 0
 	for count < most {
-		end := m.try(at, p)
+		end := m.try(at)
 		if end >= 0 {
 			count++
 			b = m.replace(b, replacement, at, end)
 		}
-		switch {
-		case end > at:
+		if end > at {
 			at = end
-		case at < len(s):
-			b = m.append(b, s[at:at+1])
-			at++
-		default:
+		} else { // no match or an empty one: the next character stays
+			b = m.append(b, s[at:min(at+1, len(s))])
 			at++
 		}
-		if at > len(s) || p == 1 {
+		if at > len(s) || anchored {
 			break
 		}
 	}
@@ -250,8 +237,7 @@ func (m *matcher) replace(b []byte, by lua.LValue, from, to int) []byte {
 func (m *matcher) expand(b []byte, text string, from, to int) []byte {
 	m.work(len(text))
 	for i := 0; i < len(text); i++ {
-		c := text[i]
-		if c != '%' {
+		if text[i] != '%' {
 			b = m.append(b, text[i:i+1])
 			continue
 		}

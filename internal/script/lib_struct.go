@@ -1,7 +1,9 @@
 package script
 
 import (
+	"cmp"
 	"math"
+	"strings"
 
 	lua "github.com/yuin/gopher-lua"
 )
@@ -34,33 +36,33 @@ func (L thread) layout() *layout {
 }
 
 // next returns the next option with its size. Options that set the byte order or the alignment are carried out
-// and returned as ' '.
-func (l *layout) next() (option byte, size int, ok bool) {
+// and returned as ' '. The option is 0 at the end.
+func (l *layout) next() (option byte, size int) {
 	l.tick()
-	if l.format == "" || l.format[0] == 0 {
-		return 0, 0, false
+	c := byteAt(l.format, 0)
+	if c == 0 {
+		return 0, 0
 	}
-	c := l.format[0]
 	l.format = l.format[1:]
 	switch c {
 	case 'b', 'B', 'x':
-		return c, 1, true
+		return c, 1
 	case 'h', 'H':
-		return c, 2, true
+		return c, 2
 	case 'l', 'L', 'd', 'T':
-		return c, 8, true
+		return c, 8
 	case 'f':
-		return c, 4, true
+		return c, 4
 	case 's':
-		return c, 0, true
+		return c, 0
 	case 'c':
-		return c, l.count(1), true
+		return c, l.count(1)
 	case 'i', 'I':
 		n := l.count(4)
 		if n > maxIntegerSize {
 			l.fail("integral size %d is larger than limit of %d", n, maxIntegerSize)
 		}
-		return c, n, true
+		return c, n
 	case ' ':
 	case '>':
 		l.big = true
@@ -77,7 +79,7 @@ func (l *layout) next() (option byte, size int, ok bool) {
 			l.badArgument(1, "invalid format option '%c'", c)
 		}
 	}
-	return ' ', 0, true
+	return ' ', 0
 }
 
 func (l *layout) count(otherwise int) int {
@@ -110,69 +112,60 @@ func structPack(L thread) int {
 	L.Push(lua.LNil) // Redis calls a missing value nil
 	var b []byte
 	arg := 2
-	for {
-		option, size, ok := l.next()
-		if !ok {
-			break
-		}
+	for option, size := l.next(); option != 0; option, size = l.next() {
 		b = L.grow(b, 2*maxIntegerSize) // for the padding and a number
 		b = append(b, make([]byte, l.padding(option, len(b), size))...)
-		switch option {
-		case ' ':
-			continue
-		case 'x':
+		if option == 'x' {
 			b = append(b, 0)
-			continue
-		case 'f':
-			b = l.appendBytes(b, uint64(math.Float32bits(float32(L.number(arg)))), size)
-		case 'd':
-			b = l.appendBytes(b, math.Float64bits(L.number(arg)), size)
-		case 'c', 's':
-			s := L.text(arg)
-			if size == 0 {
-				size = len(s)
-			}
-			if len(s) < size {
-				L.badArgument(arg+1, "string too short") // Redis counts one too many
-			}
-			b = L.grow(b, size+1)
-			b = append(b, s[:size]...)
-			if option == 's' {
-				b = append(b, 0)
-			}
-		default:
-			f := L.number(arg)
-			v := uint64(toInt64(f))
-			if f >= 1<<63 {
-				v = toUint64(f)
-			}
-			b = l.appendBytes(b, v, size)
+		} else if option != ' ' {
+			b = l.appendArgument(b, arg, option, size)
+			arg++
 		}
-		arg++
 	}
-	L.Push(lua.LString(b))
-	return 1
+	return L.pushAll(lua.LString(b))
 }
 
-func (l *layout) appendBytes(b []byte, v uint64, size int) []byte {
-	for i := range size {
-		if l.big {
-			i = size - 1 - i
+// appendArgument packs one argument.
+func (l *layout) appendArgument(b []byte, arg int, option byte, size int) []byte {
+	if option == 'c' || option == 's' {
+		s := l.text(arg)
+		size = cmp.Or(size, len(s))
+		if len(s) < size {
+			l.badArgument(arg+1, "string too short") // Redis counts one too many
 		}
-		b = append(b, byte(v>>(8*i)))
+		b = append(l.grow(b, size+1), s[:size]...)
+		if option == 's' {
+			b = append(b, 0)
+		}
+		return b
+	}
+	f := l.number(arg)
+	bits := toUint64(f)
+	switch option {
+	case 'f':
+		bits = uint64(math.Float32bits(float32(f)))
+	case 'd':
+		bits = math.Float64bits(f)
+	}
+	for i := range size {
+		b = append(b, byte(bits>>(8*l.significance(i, size))))
 	}
 	return b
+}
+
+// significance converts between the place of a byte in a number of this size, and its distance from the lowest byte.
+func (l *layout) significance(i, size int) int {
+	if l.big {
+		return size - 1 - i
+	}
+	return i
 }
 
 func structSize(L thread) int {
 	l := L.layout()
 	l.sizing = true
 	total := 0
-	for {
-		option, size, ok := l.next()
-		if !ok {
-			break
-		}
+	for option, size := l.next(); option != 0; option, size = l.next() {
 		total += l.padding(option, total, size)
 		if option == 's' {
 			L.badArgument(1, "option 's' has no fixed size")
@@ -192,70 +185,69 @@ func structUnpack(L thread) int {
 		L.badArgument(3, "offset must be 1 or greater")
 	}
 	L.SetTop(2)
-	need := func(size int) {
-		if size > len(data) || uint(at) > uint(len(data)-size) {
-			L.badArgument(2, "data string too short")
-		}
-	}
 	for {
 		if l.format != "" {
-			need(0)
+			l.take(data, at, 0)
 		}
-		option, size, ok := l.next()
-		if !ok {
+		option, size := l.next()
+		if option == 0 {
 			break
 		}
 		if L.GetTop()+2 > maxStack {
 			L.fail("stack overflow (too many results)")
 		}
 		at += l.padding(option, at, size)
-		need(size)
-		switch option {
-		case ' ', 'x':
-		case 'f':
-			L.Push(lua.LNumber(math.Float32frombits(uint32(l.bytes(data[at : at+size])))))
-		case 'd':
-			L.Push(lua.LNumber(math.Float64frombits(l.bytes(data[at : at+size]))))
-		case 'c':
-			if size == 0 {
-				n, ok := toNumber(L.Get(-1))
-				if !ok || L.GetTop() < 3 {
-					L.fail("format 'c0' needs a previous size")
-				}
-				size = int(min(toUint64(float64(n)), uint64(len(data)+1)))
-				L.Pop(1)
-				need(size)
-			}
-			L.Push(L.substring(data[at : at+size]))
-		case 's':
-			for size = 0; ; size++ {
-				if at+size >= len(data) {
-					L.fail("unfinished string in data")
-				}
-				if data[at+size] == 0 {
-					break
-				}
-			}
-			L.Push(L.substring(data[at : at+size]))
-			size++
-		default:
-			L.Push(l.integer(data[at:at+size], isLower(option)))
-		}
-		at += size
+		at += l.unpack(data, at, option, size)
 	}
 	L.Push(lua.LNumber(at + 1))
 	return L.GetTop() - 2
+}
+
+// take returns a part of the data, or raises an error if the data is too short.
+func (l *layout) take(data string, at, size int) string {
+	if size > len(data) || uint(at) > uint(len(data)-size) {
+		l.badArgument(2, "data string too short")
+	}
+	return data[at : at+size]
+}
+
+// unpack pushes the value of one option, and returns its size in the data.
+func (l *layout) unpack(data string, at int, option byte, size int) int {
+	field := l.take(data, at, size)
+	switch option {
+	case ' ', 'x':
+	case 'f':
+		l.Push(lua.LNumber(math.Float32frombits(uint32(l.bytes(field)))))
+	case 'd':
+		l.Push(lua.LNumber(math.Float64frombits(l.bytes(field))))
+	case 'c':
+		if size == 0 { // the previous value is the size, and is no result
+			n, ok := toNumber(l.Get(-1))
+			if !ok || l.GetTop() < 3 {
+				l.fail("format 'c0' needs a previous size")
+			}
+			l.Pop(1)
+			field = l.take(data, at, int(min(toUint64(float64(n)), uint64(len(data)+1))))
+		}
+		l.Push(l.substring(field))
+	case 's':
+		text, _, ended := strings.Cut(data[at:], "\x00")
+		if !ended {
+			l.fail("unfinished string in data")
+		}
+		l.Push(l.substring(text))
+		return len(text) + 1
+	default:
+		l.Push(l.integer(field, isLower(option)))
+	}
+	return len(field)
 }
 
 // bytes returns the lower 64 bits of a number of any size.
 func (l *layout) bytes(data string) uint64 {
 	var v uint64
 	for i := range min(len(data), 8) {
-		at := i
-		if l.big {
-			at = len(data) - 1 - i
-		}
-		v |= uint64(data[at]) << (8 * i)
+		v |= uint64(data[l.significance(i, len(data))]) << (8 * i)
 	}
 	return v
 }
@@ -265,8 +257,6 @@ func (l *layout) integer(data string, signed bool) lua.LNumber {
 	if !signed {
 		return lua.LNumber(v)
 	}
-	if unused := 64 - 8*min(len(data), 8); unused > 0 {
-		return lua.LNumber(int64(v<<unused) >> unused)
-	}
-	return lua.LNumber(int64(v))
+	unused := 64 - 8*min(len(data), 8)
+	return lua.LNumber(int64(v<<unused) >> unused)
 }

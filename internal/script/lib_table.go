@@ -66,7 +66,17 @@ func nextEntry(t *lua.LTable, key lua.LValue) (next, value lua.LValue) {
 	return t.Next(key)
 }
 
-// entries yields the keys and values of a table in the order of pairs. The table must not change meanwhile.
+// pairs yields the keys and values of a table, as Lua's function of that name does.
+func pairs(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
+	return func(yield func(key, value lua.LValue) bool) {
+		key, value := t.Next(lua.LNil)
+		for key != lua.LNil && yield(key, value) {
+			key, value = nextEntry(t, key)
+		}
+	}
+}
+
+// entries is pairs without allocations for the keys. The table must not change meanwhile.
 func (vm *machine) entries(t *lua.LTable) iter.Seq2[lua.LValue, lua.LValue] {
 	return func(yield func(key, value lua.LValue) bool) {
 		f := fieldsOf(t)
@@ -160,7 +170,7 @@ func tableRemove(L thread) int {
 func tableMaxn(L thread) int {
 	largest := 0.0
 	t := L.open(L.table(1))
-	for key, _ := t.Next(lua.LNil); key != lua.LNil; key, _ = t.Next(key) {
+	for key := range pairs(t) {
 		L.tick()
 		if n, ok := key.(lua.LNumber); ok {
 			largest = math.Max(largest, float64(n))
@@ -170,18 +180,10 @@ func tableMaxn(L thread) int {
 }
 
 func tableConcat(L thread) int {
-	separator := ""
-	if L.Get(2) != lua.LNil { // checked first, as in Lua
-		separator = L.text(2)
-	}
+	separator := L.optText(2, "") // checked first, as in Lua
 	t := L.open(L.table(1))
 	from := L.optInt32(3, 1)
-	var to int
-	if L.Get(4) == lua.LNil {
-		to = tableLength(t)
-	} else {
-		to = L.int32(4)
-	}
+	to := L.lastIndex(4, t)
 	b := L.arena.buffer[:0]
 	for i := from; i <= to; i++ {
 		L.tick()
@@ -203,7 +205,7 @@ func tableConcat(L thread) int {
 func tableForeach(L thread) int {
 	t := L.open(L.table(1))
 	fn := L.function(2)
-	for key, value := t.Next(lua.LNil); key != lua.LNil; key, value = nextEntry(t, key) {
+	for key, value := range pairs(t) {
 		if L.visit(fn, key, value) {
 			return 1
 		}
@@ -323,9 +325,5 @@ func (s *sorter) before(a, b lua.LValue) bool {
 	if s.less == nil {
 		return s.LessThan(a, b)
 	}
-	s.pushAll(s.less, a, b)
-	s.invoke(2, 1)
-	less := lua.LVAsBool(s.Get(-1))
-	s.Pop(1)
-	return less
+	return lua.LVAsBool(s.apply(s.less, a, b))
 }

@@ -3,6 +3,7 @@ package script
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -65,9 +66,7 @@ func (e *Engine) loadLibrary(source string, budget Budget) (*Library, error) {
 	defer limit.Stop()
 	vm := e.take()
 	err = vm.register(&Script{source: source, chunk: c}, all, &Input{Control: control, Budget: budget})
-	if !vm.broken {
-		e.release(vm)
-	}
+	e.release(vm)
 	if err != nil {
 		return nil, err
 	}
@@ -125,9 +124,7 @@ const badName = "Library names can only contain letters, numbers, " +
 	"or underscores(_) and must be at least one character long"
 
 func validName(name string) bool {
-	return name != "" && !strings.ContainsFunc(name, func(r rune) bool {
-		return r >= 0x80 || (r != '_' && !isDigit(byte(r)) && !isAlpha(byte(r)))
-	})
+	return name != "" && span(name, func(c byte) bool { return c == '_' || isAlnum(c) }) == len(name)
 }
 
 // registration is what the code of a library has registered.
@@ -233,12 +230,8 @@ func registerFunction(L thread, own string) int {
 		return 0
 	case !validName(f.Name):
 		problem = badName
-	default:
-		for _, other := range into.functions {
-			if other.Name == f.Name {
-				problem = "Function already exists in the library"
-			}
-		}
+	case slices.ContainsFunc(into.functions, func(other *Function) bool { return other.Name == f.Name }):
+		problem = "Function already exists in the library"
 	}
 	if problem != "" {
 		L.raiseTable(problem)
@@ -257,7 +250,7 @@ func registerFunction(L thread, own string) int {
 func (f *Function) readArguments(t *lua.LTable, own string) (callback lua.LValue, problem string) {
 	callback = lua.LNil
 	named := false
-	for key, value := t.Next(lua.LNil); key != lua.LNil; key, value = t.Next(key) {
+	for key, value := range pairs(t) {
 		ok := true
 		switch name, _ := toText(key); name {
 		case "function_name":

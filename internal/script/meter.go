@@ -168,7 +168,7 @@ func (m *meter) look() bool {
 	}
 	slow := elapsed-m.checked > checkTime
 	switch q := m.input.Quota; {
-	case q != nil && (q.Steps < 0 || (q.Time > 0 && elapsed > q.Time)):
+	case q != nil && q.usedUp(elapsed):
 		m.stop(ErrQuota)
 	case slow || m.unchecked >= checkSteps:
 		m.check(slow)

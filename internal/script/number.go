@@ -12,7 +12,9 @@ import (
 
 // appendNumber writes f as Lua 5.1 does: C's "%.14g".
 func appendNumber(b []byte, f float64) []byte {
-	if i := int64(f); float64(i) == f && i > -1e14 && i < 1e14 && (i != 0 || !math.Signbit(f)) {
+	i := int64(f)
+	shortInteger := float64(i) == f && i > -1e14 && i < 1e14
+	if shortInteger && (i != 0 || !math.Signbit(f)) { // -0 keeps its sign
 		return strconv.AppendInt(b, i, 10)
 	}
 	if !math.IsInf(f, 0) && f == f {
@@ -96,7 +98,7 @@ func scanNumber(s string) (f float64, length int) {
 		whole = 10*whole + int64(s[length]-'0')
 		length++
 	}
-	if length == 0 || (length < len(s) && (s[length] == '.' || isAlnum(s[length]))) {
+	if next := byteAt(s, length); length == 0 || next == '.' || isAlnum(next) {
 		return resp.ScanDouble(s)
 	}
 	return float64(whole), length

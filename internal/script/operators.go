@@ -109,11 +109,7 @@ func (L thread) binary(event string, a, b lua.LValue, raiseTypeError func()) lua
 	if fn == lua.LNil {
 		raiseTypeError()
 	}
-	L.pushAll(fn, a, b)
-	L.invoke(2, 1)
-	v := L.Get(-1)
-	L.Pop(1)
-	return v
+	return L.apply(fn, a, b)
 }
 
 // metamethod is that of a table or userdata. The metatable of strings has only this package's own ones.

@@ -44,72 +44,51 @@ func (m *matcher) match(s, p int) int {
 
 // items is match without the counting.
 func (m *matcher) items(s, p int) int {
-	for p < len(m.pattern) {
+	for s >= 0 && p < len(m.pattern) {
 		switch c := m.pattern[p]; {
 		case c == '(':
 			return m.open(s, p)
 		case c == ')':
 			return m.close(s, p+1)
-		case c == '$' && p+1 == len(m.pattern):
+		case m.pattern[p:] == "$":
 			if s == len(m.subject) {
 				return s
 			}
 			return -1
-		case c == '%' && p+1 < len(m.pattern) && m.pattern[p+1] == 'b':
-			if s = m.balanced(s, p+2); s < 0 {
-				return -1
-			}
-			p += 4
+		case c == '%' && byteAt(m.pattern, p+1) == 'b':
+			s = m.balanced(s, p+2)
+			p += len("%bxy")
 			continue
-		case c == '%' && p+1 < len(m.pattern) && m.pattern[p+1] == 'f':
-			p += 2
-			if p >= len(m.pattern) || m.pattern[p] != '[' {
-				m.fail("missing '[' after '%%f' in pattern")
-			}
-			end := m.itemEnd(p)
-			if m.inSet(m.at(s-1), p, end) || !m.inSet(m.at(s), p, end) {
-				return -1
-			}
-			p = end
+		case c == '%' && byteAt(m.pattern, p+1) == 'f':
+			s, p = m.frontier(s, p+2)
 			continue
-		case c == '%' && p+1 < len(m.pattern) && isDigit(m.pattern[p+1]):
-			text, ok := m.back(m.pattern[p+1])
-			m.scan(len(text))
-			if !ok || !strings.HasPrefix(m.subject[s:], text) {
-				return -1
-			}
-			s += len(text)
-			p += 2
+		case c == '%' && isDigit(byteAt(m.pattern, p+1)):
+			s = m.backReference(s, m.pattern[p+1])
+			p += len("%1")
 			continue
 		}
+
+		// The item matches one character, and may have a quantifier.
 		end := m.itemEnd(p)
 		m.tick()
-		suffix := byte(0)
-		if end < len(m.pattern) {
-			suffix = m.pattern[end]
-		}
-		fits := s < len(m.subject) && m.fits(m.subject[s], p, end)
-		switch suffix {
-		case '?':
+		fits := m.fits(s, p, end)
+		switch quantifier := byteAt(m.pattern, end); {
+		case quantifier == '*':
+			return m.longest(s, p, end)
+		case quantifier == '-':
+			return m.shortest(s, p, end)
+		case quantifier == '?':
 			if fits {
 				if e := m.match(s+1, end+1); e >= 0 {
 					return e
 				}
 			}
 			p = end + 1
-		case '*':
-			return m.longest(s, p, end)
-		case '+':
-			if !fits {
-				return -1
-			}
+		case !fits:
+			return -1
+		case quantifier == '+':
 			return m.longest(s+1, p, end)
-		case '-':
-			return m.shortest(s, p, end)
 		default:
-			if !fits {
-				return -1
-			}
 			s++
 			p = end
 		}
@@ -117,17 +96,30 @@ func (m *matcher) items(s, p int) int {
 	return s
 }
 
-// at returns a byte of the subject, 0 before and after it.
-func (m *matcher) at(s int) byte {
-	if uint(s) < uint(len(m.subject)) {
-		return m.subject[s]
+// frontier matches %f[set]; p is the position of the set. It returns s or -1, and the end of the set.
+func (m *matcher) frontier(s, p int) (_, end int) {
+	if byteAt(m.pattern, p) != '[' {
+		m.fail("missing '[' after '%%f' in pattern")
+	}
+	end = m.itemEnd(p)
+	if m.inSet(byteAt(m.subject, s-1), p, end) || !m.inSet(byteAt(m.subject, s), p, end) {
+		return -1, end
+	}
+	return s, end
+}
+
+// byteAt returns a byte of a string, and 0 before and after it.
+func byteAt(s string, i int) byte {
+	if uint(i) < uint(len(s)) {
+		return s[i]
 	}
 	return 0
 }
 
+// longest matches as many repetitions of the item between p and end as the rest of the pattern allows.
 func (m *matcher) longest(s, p, end int) int {
 	n := 0
-	for s+n < len(m.subject) && m.fits(m.subject[s+n], p, end) {
+	for m.fits(s+n, p, end) {
 		n++
 	}
 	m.work(n / 4)
@@ -139,22 +131,24 @@ func (m *matcher) longest(s, p, end int) int {
 	return -1
 }
 
+// shortest matches as few repetitions as the rest of the pattern needs.
 func (m *matcher) shortest(s, p, end int) int {
 	for {
 		if e := m.match(s, end+1); e >= 0 {
 			return e
 		}
-		if s >= len(m.subject) || !m.fits(m.subject[s], p, end) {
+		if !m.fits(s, p, end) {
 			return -1
 		}
 		s++
 	}
 }
 
+// open starts a capture, and matches the rest of the pattern.
 func (m *matcher) open(s, p int) int {
 	c := capture{s, unclosed}
 	p++
-	if p < len(m.pattern) && m.pattern[p] == ')' {
+	if byteAt(m.pattern, p) == ')' {
 		c.length = position
 		p++
 	}
@@ -170,6 +164,7 @@ func (m *matcher) open(s, p int) int {
 	return e
 }
 
+// close ends the innermost open capture, and matches the rest of the pattern.
 func (m *matcher) close(s, p int) int {
 	for i := len(m.captures) - 1; i >= 0; i-- {
 		c := &m.captures[i]
@@ -212,17 +207,18 @@ func (m *matcher) balanced(s, p int) int {
 	return -1
 }
 
-// back returns the text of an earlier capture: %1 to %9. A position is no text, and matches nothing.
-func (m *matcher) back(figure byte) (string, bool) {
+// backReference matches the text of an earlier capture: %1 to %9. A position is no text, and matches nothing.
+func (m *matcher) backReference(s int, figure byte) int {
 	i := int(figure) - '1'
 	if i < 0 || i >= len(m.captures) || m.captures[i].length == unclosed {
 		m.fail("invalid capture index")
 	}
 	c := m.captures[i]
-	if c.length == position {
-		return "", false
+	m.scan(max(c.length, 0))
+	if c.length == position || !strings.HasPrefix(m.subject[s:], m.subject[c.from:c.from+c.length]) {
+		return -1
 	}
-	return m.subject[c.from : c.from+c.length], true
+	return s + c.length
 }
 
 // itemEnd returns the end of the single-character item at p.
@@ -236,25 +232,29 @@ func (m *matcher) itemEnd(p int) int {
 		}
 		return p + 1
 	case '[':
-		if p < len(m.pattern) && m.pattern[p] == '^' {
+		if byteAt(m.pattern, p) == '^' {
 			p++
 		}
-		for first := true; first || p >= len(m.pattern) || m.pattern[p] != ']'; first = false {
+		// The first character belongs to the set even if it is a closing bracket.
+		for first := p; p == first || byteAt(m.pattern, p) != ']'; p++ {
 			if p >= len(m.pattern) {
 				m.fail("malformed pattern (missing ']')")
 			}
-			if m.pattern[p] == '%' && p+1 < len(m.pattern) {
+			if m.pattern[p] == '%' {
 				p++
 			}
-			p++
 		}
 		return p + 1
 	}
 	return p
 }
 
-// fits reports whether a character matches the item between p and end.
-func (m *matcher) fits(c byte, p, end int) bool {
+// fits reports whether the subject has a character at s that matches the item between p and end.
+func (m *matcher) fits(s, p, end int) bool {
+	if s >= len(m.subject) {
+		return false
+	}
+	c := m.subject[s]
 	switch m.pattern[p] {
 	case '.':
 		return true
@@ -294,36 +294,18 @@ func (m *matcher) inSet(c byte, p, end int) bool {
 	return negated
 }
 
+// classes has the test for each letter of a class such as %d. Read only.
+var classes = [256]func(c byte) bool{
+	'a': isAlpha, 'c': isCntrl, 'd': isDigit, 'l': isLower, 'p': isPunct, 's': isSpace, 'u': isUpper, 'w': isAlnum,
+	'x': isHex, 'z': func(c byte) bool { return c == 0 },
+}
+
+// inClass reports whether c matches the character after a %. A capital letter is the complement of its class.
 func inClass(c, class byte) bool {
-	var in bool
-	switch class | 32 {
-	case 'a':
-		in = isAlpha(c)
-	case 'c':
-		in = isCntrl(c)
-	case 'd':
-		in = isDigit(c)
-	case 'l':
-		in = isLower(c)
-	case 'p':
-		in = isPunct(c)
-	case 's':
-		in = isSpace(c)
-	case 'u':
-		in = isUpper(c)
-	case 'w':
-		in = isAlnum(c)
-	case 'x':
-		in = isHex(c)
-	case 'z':
-		in = c == 0
-	default:
-		return class == c
+	if in := classes[class|32]; in != nil {
+		return in(c) != isUpper(class)
 	}
-	if !isAlpha(class) {
-		return class == c
-	}
-	return in != isUpper(class)
+	return class == c
 }
 
 // value returns a capture (from 0). Without captures, the whole match counts as the first.
@@ -367,7 +349,7 @@ func (m *matcher) push(from, to int, whole bool) int {
 }
 
 // try matches the whole pattern at a position of the subject.
-func (m *matcher) try(s, p int) int {
+func (m *matcher) try(s int) int {
 	m.captures = m.captures[:0]
-	return m.match(s, p)
+	return m.match(s, 0)
 }

@@ -32,6 +32,11 @@ func (q *Quota) Charge(steps int) bool {
 	return q.Steps >= 0
 }
 
+// usedUp reports whether a run that has taken this long must end.
+func (q *Quota) usedUp(elapsed time.Duration) bool {
+	return q.Steps < 0 || (q.Time > 0 && elapsed > q.Time)
+}
+
 // Cancel ends the run when Input.Call returns. The reply of that call is ignored.
 func (q *Quota) Cancel() { q.Steps = cancelled }
 

@@ -3,6 +3,7 @@ package script
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -22,16 +23,6 @@ type replyReader struct {
 
 const maxReplyDepth = 128
 
-func (r *replyReader) line() ([]byte, error) {
-	end := bytes.Index(r.buf, []byte("\r\n"))
-	if end < 0 {
-		return nil, errReply
-	}
-	line := r.buf[:end]
-	r.buf = r.buf[end+2:]
-	return line, nil
-}
-
 func (r *replyReader) take(n int) ([]byte, error) {
 	if n < 0 || len(r.buf) < n+2 {
 		return nil, errReply
@@ -50,10 +41,11 @@ func (r *replyReader) value() (lua.LValue, error) {
 }
 
 func (r *replyReader) convert() (lua.LValue, error) {
-	line, err := r.line()
-	if err != nil || len(line) == 0 || r.depth > maxReplyDepth {
+	line, after, ok := bytes.Cut(r.buf, []byte("\r\n"))
+	if !ok || len(line) == 0 || r.depth > maxReplyDepth {
 		return nil, errReply
 	}
+	r.buf = after
 	kind := line[0]
 	rest := line[1:]
 	if kind != '$' && kind != ':' && kind != '*' { // most of the others become a table with one field
@@ -126,7 +118,7 @@ func (r *replyReader) array(n int) (lua.LValue, error) {
 }
 
 // table reads a map, or a set as a table from each member to true.
-func (r *replyReader) table(kind string, n int, pairs bool) (lua.LValue, error) {
+func (r *replyReader) table(kind string, n int, hasValues bool) (lua.LValue, error) {
 	t := r.newTable(0)
 	for range n {
 		key, err := r.value()
@@ -134,7 +126,7 @@ func (r *replyReader) table(kind string, n int, pairs bool) (lua.LValue, error) 
 			return nil, err
 		}
 		var value lua.LValue = lua.LTrue
-		if pairs {
+		if hasValues {
 			if value, err = r.value(); err != nil {
 				return nil, err
 			}
@@ -166,13 +158,10 @@ func (vm *machine) commandError(text string) *lua.LTable {
 // the code ERR.
 func (vm *machine) errorTable(text string) *lua.LTable {
 	code := "ERR"
-	message := text
-	if len(text) > 0 && text[0] == '-' {
-		message = text[1:]
-		if first, rest, found := strings.Cut(message, " "); found {
-			code = first
-			message = rest
-		}
+	message, hasCode := strings.CutPrefix(text, "-")
+	if first, rest, found := strings.Cut(message, " "); hasCode && found {
+		code = first
+		message = rest
 	}
 	return vm.record(lua.LString("err"), lua.LString(code+" "+strings.Trim(message, "\r\n")))
 }
@@ -258,7 +247,7 @@ func (w *replyWriter) table(t *lua.LTable) {
 	}
 	if entries, ok := t.RawGetString("map").(*lua.LTable); ok {
 		w.Map(entryCount(entries))
-		for key, value := entries.Next(lua.LNil); key != lua.LNil; key, value = entries.Next(key) {
+		for key, value := range pairs(entries) {
 			w.value(key)
 			w.value(value)
 		}
@@ -266,7 +255,7 @@ func (w *replyWriter) table(t *lua.LTable) {
 	}
 	if members, ok := t.RawGetString("set").(*lua.LTable); ok {
 		w.Set(entryCount(members))
-		for key, _ := members.Next(lua.LNil); key != lua.LNil; key, _ = members.Next(key) {
+		for key := range pairs(members) {
 			w.value(key)
 		}
 		return
@@ -287,7 +276,7 @@ func (w *replyWriter) array(t *lua.LTable) {
 
 func entryCount(t *lua.LTable) int {
 	n := 0
-	for key, _ := t.Next(lua.LNil); key != lua.LNil; key, _ = t.Next(key) {
+	for range pairs(t) {
 		n++
 	}
 	return n
@@ -295,9 +284,7 @@ func entryCount(t *lua.LTable) int {
 
 // failure writes an error whose text begins with its code.
 func (w *replyWriter) failure(text string) {
-	w.Buf = append(w.Buf, '-')
-	w.Buf = append(w.Buf, oneLine(text)...)
-	w.Buf = append(w.Buf, "\r\n"...)
+	w.Buf = fmt.Appendf(w.Buf, "-%s\r\n", oneLine(text))
 }
 
 // oneLine replaces what would end a line of the protocol.

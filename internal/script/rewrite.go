@@ -93,6 +93,15 @@ func place(at ast.PositionHolder, nodes ...ast.PositionHolder) {
 	}
 }
 
+// replace rewrites expressions in their places, and skips those that are nil.
+func (r *rewriter) replace(places ...*ast.Expr) {
+	for _, e := range places {
+		if *e != nil {
+			*e = r.expr(*e)
+		}
+	}
+}
+
 func (r *rewriter) exprs(list []ast.Expr) {
 	for i := range list {
 		list[i] = r.expr(list[i])
@@ -110,36 +119,27 @@ func (r *rewriter) expr(e ast.Expr) ast.Expr {
 	case *ast.Comma3Expr:
 		r.vararg = r.vararg || r.functions == 0
 	case *ast.AttrGetExpr:
-		e.Object = r.expr(e.Object)
-		e.Key = r.expr(e.Key)
+		r.replace(&e.Object, &e.Key)
 	case *ast.TableExpr:
 		return r.table(e)
 	case *ast.FuncCallExpr:
-		if e.Func != nil {
-			e.Func = r.expr(e.Func)
-		}
-		if e.Receiver != nil {
-			e.Receiver = r.expr(e.Receiver)
-		}
+		r.replace(&e.Func, &e.Receiver)
 		r.exprs(e.Args)
 	case *ast.LogicalOpExpr:
-		e.Lhs = r.expr(e.Lhs)
-		e.Rhs = r.expr(e.Rhs)
+		r.replace(&e.Lhs, &e.Rhs)
 	case *ast.RelationalOpExpr:
-		e.Lhs = r.expr(e.Lhs)
-		e.Rhs = r.expr(e.Rhs)
+		r.replace(&e.Lhs, &e.Rhs)
 	case *ast.StringConcatOpExpr:
 		return r.concat(e)
 	case *ast.ArithmeticOpExpr:
-		e.Lhs = r.expr(e.Lhs)
-		e.Rhs = r.expr(e.Rhs)
+		r.replace(&e.Lhs, &e.Rhs)
 		if e.Operator == "%" && !r.wholeModulus(e.Lhs, e.Rhs) {
 			return call(e, moduloName, e.Lhs, e.Rhs)
 		}
 	case *ast.UnaryMinusOpExpr:
-		e.Expr = r.expr(e.Expr)
+		r.replace(&e.Expr)
 	case *ast.UnaryNotOpExpr:
-		e.Expr = r.expr(e.Expr)
+		r.replace(&e.Expr)
 	case *ast.UnaryLenOpExpr:
 		return call(e, lengthName, r.expr(e.Expr))
 	case *ast.FunctionExpr:
@@ -162,7 +162,7 @@ func (r *rewriter) number(e *ast.NumberExpr) {
 	if f, ok := parseNumber(e.Value); ok {
 		e.Value = strconv.FormatFloat(float64(f), 'g', -1, 64)
 	} else if r.err == nil {
-		r.err = &syntaxError{line: e.Line(), text: "malformed number near '" + e.Value + "'"}
+		r.err = &lua.CompileError{Line: e.Line(), Message: "malformed number near '" + e.Value + "'"}
 	}
 }
 
@@ -210,10 +210,7 @@ func (r *rewriter) table(e *ast.TableExpr) ast.Expr {
 	short := r.operands <= maxOperands/2 // a function has 200 registers
 	var elements, named []ast.Expr
 	for _, f := range e.Fields {
-		if f.Key != nil {
-			f.Key = r.expr(f.Key)
-		}
-		f.Value = r.expr(f.Value)
+		r.replace(&f.Key, &f.Value)
 		if f.Key != nil {
 			setSingle(f.Value, true) // gopher-lua would add the further values of the last field as elements
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
 )
 
@@ -39,17 +40,17 @@ func (r *rewriter) stmt(s ast.Stmt) ast.Stmt {
 		r.exprs(s.Exprs)
 		hideFromItsValue(s)
 	case *ast.FuncCallStmt:
-		s.Expr = r.expr(s.Expr)
+		r.replace(&s.Expr)
 	case *ast.DoBlockStmt:
 		r.stmts(s.Stmts)
 	case *ast.WhileStmt:
-		s.Condition = r.expr(s.Condition)
+		r.replace(&s.Condition)
 		return r.loop(s, &s.Stmts)
 	case *ast.RepeatStmt:
-		s.Condition = r.expr(s.Condition)
+		r.replace(&s.Condition)
 		return r.loop(s, &s.Stmts)
 	case *ast.IfStmt:
-		s.Condition = r.expr(s.Condition)
+		r.replace(&s.Condition)
 		r.stmts(s.Then)
 		r.stmts(s.Else)
 	case *ast.NumberForStmt:
@@ -68,7 +69,7 @@ func (r *rewriter) stmt(s ast.Stmt) ast.Stmt {
 		r.exprs(s.Exprs)
 	case *ast.LabelStmt, *ast.GotoStmt:
 		if r.err == nil {
-			r.err = &syntaxError{line: s.Line(), text: "goto is not supported: Lua 5.1 does not have it"}
+			r.err = &lua.CompileError{Line: s.Line(), Message: "goto is not supported: Lua 5.1 does not have it"}
 		}
 	}
 	return s

@@ -55,7 +55,6 @@ type machine struct {
 	reply []byte
 }
 
-// The limits of Lua 5.1.
 // A thread is a machine and the Lua state that is running in it: the main state or a coroutine.
 // Functions written in Go take their arguments from its stack, and push their results there. It is
 // passed by value and called L, as in Lua's C API.
@@ -64,6 +63,7 @@ type thread struct {
 	*lua.LState
 }
 
+// The limits of Lua 5.1.
 const (
 	maxCalls   = 20000 // LUAI_MAXCALLS
 	maxNesting = 199   // LUAI_MAXCCALLS, without the server's own call
@@ -164,12 +164,8 @@ func (L thread) writable(t *lua.LTable) {
 
 // invoke calls a Lua value from Go. The function and its arguments are on the stack, as for L.Call.
 func (L thread) invoke(args, results int) {
-	switch v := L.Get(-1 - args).(type) {
-	case *lua.LFunction:
-	default:
-		if metamethod(L, v, "__call") == lua.LNil {
-			L.raiseText("attempt to call a " + v.Type().String() + " value")
-		}
+	if v := L.Get(-1 - args); v.Type() != lua.LTFunction && metamethod(L, v, "__call") == lua.LNil {
+		L.raiseText("attempt to call a " + v.Type().String() + " value")
 	}
 	if L.nesting >= maxNesting {
 		L.raiseText("C stack overflow")
@@ -177,6 +173,15 @@ func (L thread) invoke(args, results int) {
 	L.nesting++
 	L.Call(args, results)
 	L.nesting--
+}
+
+// apply is invoke for a function that is not on the stack. It returns the first result.
+func (L thread) apply(fn lua.LValue, args ...lua.LValue) lua.LValue {
+	L.Push(fn)
+	L.invoke(L.pushAll(args...), 1)
+	result := L.Get(-1)
+	L.Pop(1)
+	return result
 }
 
 // protect is invoke that returns an error instead of raising it.
