@@ -48,9 +48,9 @@ func isJob(r *request.Request, migrate *command.Spec) bool {
 		return r.Form == request.Transaction || r.Form == request.AllOrNothing || r.Form == request.Queued
 	}
 	spec := r.Commands[0].Spec
-	hasKeys := request.RoleInTransaction(spec) == request.OnData && spec.Keyed()
-	hasKeys = hasKeys || request.UsesDefinitions(spec)
-	return !r.Awaits && !r.IsWatch() && (hasKeys || spec == migrate || r.IsReplay())
+	usesKeys := request.RoleInTransaction(spec) == request.OnData && spec.Keyed()
+	usesData := usesKeys || request.UsesDefinitions(spec) || spec == migrate || r.IsReplay()
+	return usesData && !r.Awaits && !r.IsWatch()
 }
 
 // locate finds the one partition of a request in a cluster, and checks that this node leads it. It does not check

@@ -27,7 +27,7 @@ func clusterCommands() []*command.Spec {
 			Summary: "At the Redis Cluster port, allows stale reads from any replica, unless VEGA CONSISTENCY is set.",
 		},
 		{
-			Name: "readwrite", Flags: immediate, Categories: "connection", Since: "3.0.0", Complexity: "O(1)",
+			Name: "readwrite", Like: "readonly",
 			Summary: "Ends READONLY.",
 		},
 	}

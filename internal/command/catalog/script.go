@@ -117,9 +117,8 @@ func functionSubcommands() []*command.Spec {
 			Summary:    "Returns all libraries in the format of FUNCTION RESTORE, also that of Redis.",
 		},
 		{
-			Name: "flush", Kind: command.KindEngine, Flags: command.FlagWrite,
+			Name: "flush", Like: "delete",
 			Complexity: "O(N), N being the number of functions",
-			Tips:       tipsAllShardsSucceed,
 			Syntax:     "[flush-type:(ASYNC | SYNC)]",
 			Summary:    "Deletes all libraries.",
 		},

@@ -4,7 +4,7 @@ import (
 	"bufio"
 	"flag"
 	"fmt"
-	"io"
+
 	"net"
 	"path/filepath"
 	"strconv"
@@ -19,10 +19,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// With -redis the cases of testdata/conformance are put to a real Redis instead,
-// in its databases 0 and 1, which are flushed; add -rewrite to write down what it
-// says. That is where the expectations come from. Two addresses, separated by a
-// comma, do for servers with one database.
+// With -redis, the cases of testdata/conformance run against a real Redis instead, and flush its databases 0 and 1.
+// Add -rewrite to record its replies, which is where the expected ones come from. For servers with one database,
+// pass two addresses, separated by a comma.
 var redisAddr = flag.String("redis", "", "address of a Redis to check the conformance cases against")
 
 // conn executes one command line and returns the reply's bytes.
@@ -113,42 +112,19 @@ func (rc *redisConn) Line(line string) string {
 	if err != nil || len(args) == 0 {
 		rc.t.Fatalf("parsing %q: got %d arguments and error %v, want a command", line, len(args), err)
 	}
-	var w resp.Writer
-	w.Array(len(args))
-	for _, arg := range args {
-		w.Bulk(arg)
-	}
-	if _, err := rc.c.Write(w.Buf); err != nil {
+	if _, err := rc.c.Write(resp.AppendCommand(nil, args)); err != nil {
 		rc.t.Fatal(err)
 	}
-	return rc.reply()
-}
-
-func (rc *redisConn) reply() string {
-	line, err := rc.r.ReadString('\n')
-	if err != nil {
-		rc.t.Fatal(err)
-	}
-	n, _ := strconv.Atoi(strings.TrimSpace(line[1:]))
-	switch line[0] {
-	case '$', '=':
-		if n < 0 {
-			return line
-		}
-		body := make([]byte, n+2)
-		if _, err := io.ReadFull(rc.r, body); err != nil {
+	for reply := ""; ; {
+		more, err := rc.r.ReadString('\n') // every reply ends with a line break
+		if err != nil {
 			rc.t.Fatal(err)
 		}
-		return line + string(body)
-	case '%':
-		n *= 2
-		fallthrough
-	case '*', '~', '>':
-		for range n {
-			line += rc.reply()
+		reply += more
+		if _, _, complete := resp.CutValue([]byte(reply)); complete {
+			return reply
 		}
 	}
-	return line
 }
 
 // WalkConformance runs a subtest for each conformance file of all types. dir is the folder of

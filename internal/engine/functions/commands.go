@@ -57,7 +57,7 @@ func functionLoad(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 	replace := false
 	for _, option := range args[2 : len(args)-1] {
 		if replace = resp.EqualFold(option, "replace"); !replace {
-			return resp.Errorf("ERR", "Unknown option given: %s", option)
+			return resp.Errf("Unknown option given: %s", option)
 		}
 	}
 	code := args[len(args)-1]
@@ -72,7 +72,7 @@ func functionLoad(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 		case at < 0:
 			return append(all, added), nil
 		case !replace && !f.repeats(all[at], added):
-			return nil, resp.Errorf("ERR", "Library '%s' already exists", loaded.Name)
+			return nil, resp.Errf("Library '%s' already exists", loaded.Name)
 		}
 		all[at] = added
 		return all, nil
@@ -119,7 +119,7 @@ func functionFlush(ctx context.Context, f access, w *resp.Writer, args [][]byte)
 }
 
 func functionArguments(args [][]byte) error {
-	return resp.Errorf("ERR", "unknown subcommand or wrong number of arguments for '%s'. Try FUNCTION HELP.", args[1])
+	return resp.Errf("unknown subcommand or wrong number of arguments for '%s'. Try FUNCTION HELP.", args[1])
 }
 
 func functionDump(ctx context.Context, f access, w *resp.Writer, _ [][]byte) error {
@@ -152,7 +152,7 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 	}
 	sources, err := rdb.RestoreLibraries(args[2])
 	if err != nil {
-		return resp.Errorf("ERR", "%s", err)
+		return resp.Errf("%s", err)
 	}
 	if err = f.restore(ctx, sources, policy); err == nil {
 		w.OK()
@@ -184,7 +184,7 @@ func (f access) restore(ctx context.Context, sources [][]byte, policy string) er
 			case policy == "replace", f.repeats(all[at], l):
 				all[at] = l
 			default:
-				return nil, resp.Errorf("ERR", "Library %s already exists", l.Name)
+				return nil, resp.Errf("Library %s already exists", l.Name)
 			}
 		}
 		return all, nil
@@ -209,7 +209,7 @@ func functionList(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 			}
 			pattern = compiled
 		default:
-			return resp.Errorf("ERR", "Unknown argument %s", args[i])
+			return resp.Errf("Unknown argument %s", args[i])
 		}
 	}
 	set, err := f.load(ctx)

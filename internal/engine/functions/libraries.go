@@ -103,7 +103,7 @@ func compiledBytes(all []library) (n int) {
 // that does not increase their memory, so that a client can delete libraries after buffer-limit was lowered.
 func (f *Libraries) checkSize(all, before []library) error {
 	if most := script.CodeBytes(f.o.Buffers.Limit()); compiledBytes(all) > max(most, compiledBytes(before)) {
-		return resp.Errorf("ERR", "the compiled libraries would need more than %d bytes: see buffer-limit", most)
+		return resp.Errf("the compiled libraries would need more than %d bytes: see buffer-limit", most)
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func checkFunctionNames(all []library) error {
 		for _, f := range l.Functions {
 			name := strings.ToLower(f.Name)
 			if other, taken := owner[name]; taken && other != i {
-				return resp.Errorf("ERR", "Function %s already exists", f.Name)
+				return resp.Errf("Function %s already exists", f.Name)
 			}
 			owner[name] = i
 		}

@@ -244,9 +244,4 @@ func (k *migrant) appendCommand(w *resp.Writer, replace bool) bool {
 	return true
 }
 
-func writeCommand(w *resp.Writer, args ...[]byte) {
-	w.Array(len(args))
-	for _, arg := range args {
-		w.Bulk(arg)
-	}
-}
+func writeCommand(w *resp.Writer, args ...[]byte) { w.Buf = resp.AppendCommand(w.Buf, args) }

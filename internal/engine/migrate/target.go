@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -31,7 +32,7 @@ var (
 	errMigrateRead    = resp.NewError("IOERR", "error or timeout reading to target instance")
 )
 
-// Read implements io.Reader. The timeout begins anew for each call, so a long reply may take longer in total.
+// Read implements io.Reader. The timeout starts again for each call, so a long reply may take longer in total.
 func (t *target) Read(p []byte) (int, error) {
 	if err := t.conn.SetReadDeadline(time.Now().Add(t.timeout)); err != nil {
 		return 0, err
@@ -41,15 +42,13 @@ func (t *target) Read(p []byte) (int, error) {
 
 func (t *target) write(p []byte) error {
 	const piece = 64 << 10
-	for len(p) > 0 {
+	for part := range slices.Chunk(p, piece) {
 		if err := t.conn.SetWriteDeadline(time.Now().Add(t.timeout)); err != nil {
 			return err
 		}
-		n, err := t.conn.Write(p[:min(len(p), piece)])
-		if err != nil {
+		if _, err := t.conn.Write(part); err != nil {
 			return err
 		}
-		p = p[n:]
 	}
 	return nil
 }
@@ -98,7 +97,7 @@ func (t *target) answer() (refusal, err error) {
 	err = t.in.Skip()
 	var refused resp.ServerError
 	if errors.As(err, &refused) {
-		return resp.Errorf("ERR", "Target instance replied with error: %s", refused), nil
+		return resp.Errf("Target instance replied with error: %s", refused), nil
 	}
 	if err != nil {
 		return nil, errMigrateRead

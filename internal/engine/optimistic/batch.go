@@ -138,7 +138,7 @@ func newBatch(e *Runner) *batch {
 //
 // This is the one place that chooses the source and the committer of a job.
 func (b *batch) execute() (ended int) {
-	// clusterCommitter has its own
+	// These are the defaults. clusterCommitter replaces them.
 	b.reservations = b.runner.reservations
 	b.timeLimit = batchTime
 	switch {
@@ -172,23 +172,7 @@ func (b *batch) runAttempts(from copySource, c committer) (ended int) {
 		if b.maxJobs == 0 {
 			break
 		}
-		began := time.Now()
-		waited := b.cluster.Waited
-		n, again := b.attempt()
-		tookLong := time.Since(began)-(b.cluster.Waited-waited) > slowAfter
-		b.maxJobs = n
-		b.jobs = b.taken[:n]
-		b.outcomes = nil
-
-		err := c.commit(again)
-		if errors.Is(err, errConflict) {
-			if n == 1 && tookLong {
-				b.leaveLane()
-			}
-			err = c.resolveConflict(err)
-		} else if isRefusal(err) {
-			err = b.halve(err)
-		}
+		err := b.attemptAndCommit()
 		if errors.Is(err, errPostponed) {
 			break
 		}
@@ -200,10 +184,38 @@ func (b *batch) runAttempts(from copySource, c committer) (ended int) {
 	return 0
 }
 
+// attemptAndCommit runs the first jobs once, and commits them. It returns errRunAgain, errPostponed, or the final
+// result of b.jobs.
+func (b *batch) attemptAndCommit() error {
+	began := time.Now()
+	waited := b.cluster.Waited
+	n, again := b.attempt()
+	tookLong := time.Since(began)-(b.cluster.Waited-waited) > slowAfter // without the waits for other nodes
+	b.maxJobs = n
+	b.jobs = b.taken[:n]
+	b.outcomes = nil
+
+	err := b.committer.commit(again)
+	switch {
+	case errors.Is(err, errConflict):
+		if n == 1 && tookLong { // the next attempt would delay the other jobs just as much
+			b.leaveLane()
+		}
+		return b.committer.resolveConflict(err)
+	case isRefusal(err):
+		return b.halve(err)
+	}
+	return err
+}
+
 // isRefusal reports whether a leader has refused a commit for its size, or for the state of the leader.
 func isRefusal(err error) bool {
-	return errors.Is(err, wal.ErrTooLarge) || errors.Is(err, wal.ErrNoSpace) || errors.Is(err, standby.ErrReadOnly) ||
-		errors.Is(err, memory.ErrLimit) || errors.Is(err, remote.ErrValueTooLarge)
+	return isAny(err, wal.ErrTooLarge, wal.ErrNoSpace, standby.ErrReadOnly, memory.ErrLimit, remote.ErrValueTooLarge)
+}
+
+// isAny is errors.Is for several targets.
+func isAny(err error, targets ...error) bool {
+	return err != nil && slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
 // halve repeats a refused commit with half of its jobs. So in the end only the job that has caused the refusal
@@ -219,7 +231,8 @@ func (b *batch) halve(refusal error) error {
 // countConflict adds a conflict to each job, and returns the highest count. It returns an error if the jobs
 // must give up.
 func (b *batch) countConflict() (conflicts int, err error) {
-	if (b.keys != nil && b.keys.Expired()) || (b.partitions != nil && b.partitions.Expired()) {
+	keysExpired := b.keys != nil && b.keys.Expired()
+	if keysExpired || (b.partitions != nil && b.partitions.Expired()) {
 		return 0, reserve.ErrTooLong
 	}
 	for _, j := range b.jobs {
@@ -271,29 +284,37 @@ func (b *batch) attempt() (n int, again bool) {
 		writes := ws.writes
 		messages := len(ws.messages)
 		err := b.runJob(j)
-		switch {
-		case err == nil:
-		case errors.Is(err, errPostponed), errors.Is(err, errRolledBack) && n > 0:
+		if err == nil {
+			continue
+		}
+		rolledBack := errors.Is(err, errRolledBack)
+		if errors.Is(err, errPostponed) || (rolledBack && n > 0) {
 			return n, true // the writes of this job are mixed with those of the earlier ones
-		case errors.Is(err, errRolledBack):
-			if !b.pipeline.drain() { // the job may have changed the copies of batches in flight
-				return 1, true
-			}
-			b.dropWrites()
-			j.awaitsCommit = true
-			return 1, false
-		default:
-			j.fail(err)
-			if j.outcome == outcomeFailed && b.mayStoreError(j) {
-				j.outcome = outcomeErrorToStore
-			}
-			ws.messages = ws.messages[:messages]
-			if ws.writes != writes {
-				return n + 1, true
-			}
+		}
+		if rolledBack {
+			return 1, !b.rollBack(j)
+		}
+		j.fail(err)
+		if j.outcome == outcomeFailed && b.mayStoreError(j) {
+			j.outcome = outcomeErrorToStore
+		}
+		ws.messages = ws.messages[:messages]
+		if ws.writes != writes {
+			return n + 1, true
 		}
 	}
 	return n, false
+}
+
+// rollBack drops the writes of the attempt's only job, and keeps its reply. It returns false if the job must run
+// again, because a batch in flight has failed.
+func (b *batch) rollBack(j *job) bool {
+	if !b.pipeline.drain() { // the job may have changed the copies of batches in flight
+		return false
+	}
+	b.dropWrites()
+	j.awaitsCommit = true
+	return true
 }
 
 // mayShareCommit reports whether the job at index n can share a commit with the jobs before it.
@@ -347,7 +368,8 @@ func (b *batch) runJob(j *job) error {
 	if b.listed && b.source.listingExpired() {
 		ws.abortErr = reserve.ErrTooLong
 	}
-	if ws.abortErr != nil && (err == nil || errors.Is(err, errRolledBack) || endsAttempt(ws.abortErr)) {
+	hasOwnError := err != nil && !errors.Is(err, errRolledBack)
+	if ws.abortErr != nil && (!hasOwnError || endsAttempt(ws.abortErr)) {
 		err = ws.abortErr
 	}
 	if err == nil && ws.writes != writes {

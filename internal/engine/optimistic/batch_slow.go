@@ -86,7 +86,7 @@ func (b *batch) whyStop() error {
 	if err == nil || endsAttempt(err) {
 		return err
 	}
-	return resp.Errorf("ERR", "%s", err)
+	return resp.Errf("%s", err)
 }
 
 // endCommand implements supervisor. A reply can contain an element of a large collection, whose size no copy
@@ -148,5 +148,5 @@ func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call r
 	case endsAttempt(control.Cause()):
 		return control.Cause()
 	}
-	return resp.Errorf("ERR", "%s", control.Cause())
+	return resp.Errf("%s", control.Cause())
 }

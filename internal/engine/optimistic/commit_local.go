@@ -17,7 +17,8 @@ import (
 // other keys, it needs no further check.
 func (s *localSource) takeSnapshotForReader(j *job, confirmCopies func() error) error {
 	alone := s.running == 0 && (len(s.taken) == 1 || j.slow)
-	if s.keys == nil || !alone || (!j.readOnly && s.ws.userMayWrite()) {
+	mayWrite := !j.readOnly && s.ws.userMayWrite()
+	if s.keys == nil || !alone || mayWrite {
 		return nil
 	}
 	defer s.releaseKeys()

@@ -75,7 +75,11 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 	return c.moveToFront(len(c.taken), func(j *job) bool {
 		delay := j.delay
 		j.delay = nil
-		if delay == nil || delay.Failure == nil || (delay.Ended() && !delay.Failed() && j.timeouts <= maxTimeouts) {
+		if delay == nil || delay.Failure == nil {
+			return false
+		}
+		answered := delay.Ended() && !delay.Failed()
+		if answered && j.timeouts <= maxTimeouts {
 			return false
 		}
 		c.runner.endJobs([]*job{j}, nil, 0, delay.Failure)

@@ -301,7 +301,9 @@ func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (guardKe
 			continue
 		}
 		_, _, found := c.lookUp([]byte(k.key), e)
-		if (found && e.Version <= c.unwritten) || (!found && k.version == 0) {
+		unchanged := found && e.Version <= c.unwritten
+		stillAbsent := !found && k.version == 0
+		if unchanged || stillAbsent {
 			continue
 		}
 		changed[k.key] = number

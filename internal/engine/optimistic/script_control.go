@@ -51,10 +51,11 @@ func (s *Scripts) whyStop(b *batch, since time.Time) error {
 	if client.Closed.Load() || j.conn.gone.Load() {
 		return errAbandoned
 	}
-	if (!j.deadline.IsZero() && now.After(j.deadline)) || (j.timeLimit > 0 && now.Sub(since) > j.timeLimit) {
+	took := now.Sub(since)
+	pastDeadline := !j.deadline.IsZero() && now.After(j.deadline)
+	if pastDeadline || (j.timeLimit > 0 && took > j.timeLimit) {
 		return errTooLate
 	}
-	took := now.Sub(since)
 	timeout := time.Duration(s.timeout.Load())
 	if b.runsLong() || took > timeout {
 		if err := b.noteSlow(); err != nil {

@@ -110,7 +110,8 @@ func (s *partitionSource) awaitUnlocked(p *partition.Partition, key []byte) erro
 	left := slowAfter - time.Since(pending.Since)
 	// A key that the transaction only reads can be copied. But its lock delays the job's commit, and with it the
 	// whole lane, so a job that may write stops here if the lock is old.
-	if pending.Locks == nil || (!pending.Writes(key) && (left > 0 || s.ws.job.readOnly)) {
+	toleratesLock := left > 0 || s.ws.job.readOnly
+	if pending.Locks == nil || (!pending.Writes(key) && toleratesLock) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(s.runner.Ctx, left)

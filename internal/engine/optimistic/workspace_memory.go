@@ -115,13 +115,14 @@ func (m *jobMemory) add(n int) error {
 // the whole job fails.
 func (ws *workspace) charge(n int) error {
 	err := ws.memory.add(n)
-	if err != nil {
-		if ws.movesValue && n >= remote.LargeMoveBytes && (err == errWorkspaceFull || err == script.ErrMemory) {
-			err = remote.ErrValueTooLarge
-		}
-		return ws.supervisor.abort(err)
+	if err == nil {
+		return nil
 	}
-	return nil
+	largeMove := ws.movesValue && n >= remote.LargeMoveBytes
+	if largeMove && (err == errWorkspaceFull || err == script.ErrMemory) {
+		err = remote.ErrValueTooLarge
+	}
+	return ws.supervisor.abort(err)
 }
 
 // borrow works like charge, for bytes that stay only until endCommand. It is store.Options.Admit for the copies.

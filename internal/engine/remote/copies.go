@@ -175,8 +175,9 @@ func (v *View) Execute(c *Command, keys [][]byte, version uint64) (*Outcome, err
 		return outcome, err
 	}
 	oneKey := len(r.remoteKeys)+len(r.others) == 1
+	repeatable := oneKey || outcome.Steps.Len() > 0 // key by key
 	for key, value := range outcome.changed {
-		if !value.complete() && (v.remoteKeys[key] == nil || (!oneKey && outcome.Steps.Len() == 0)) {
+		if !value.complete() && (v.remoteKeys[key] == nil || !repeatable) {
 			return nil, v.FetchValues(keys...)
 		}
 	}

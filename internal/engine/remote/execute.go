@@ -319,7 +319,10 @@ func (x *execution) write(entry []byte, limits command.Limits, out *exchange.Wri
 	}
 	x.append(out)
 	for i, key := range x.keys {
-		if _, _, exists := x.Find(key, &e); (exists && e.Version == versionAfter) || (!exists && existed[i]) {
+		_, _, exists := x.Find(key, &e)
+		written := exists && e.Version == versionAfter
+		deleted := !exists && existed[i]
+		if written || deleted {
 			maxBytes := int64(2 * smallBytes)
 			out.Bytes(key)
 			appendKey(out, x.copies, key, &maxBytes)
@@ -330,9 +333,7 @@ func (x *execution) write(entry []byte, limits command.Limits, out *exchange.Wri
 
 // Find implements command.Data. No other goroutine uses the copies, so they need no lock.
 func (x *execution) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
-	h = x.copies.Hash(key)
-	s = x.copies.Stripe(h)
-	found = s.Find(h, key, e) && !command.Expired(e.ExpireAt, x.now)
+	s, h, found = command.FindIn(x.copies, key, e, x.now)
 	if found {
 		x.Hits++
 	} else {

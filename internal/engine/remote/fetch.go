@@ -102,10 +102,10 @@ func (v *View) fetchLarge(d *remoteKey) (*fetchedValue, error) {
 // that the transfer of expectedBytes takes.
 func (v *View) fetch(keys map[int][]string, mostBytes, expectedBytes int) error {
 	requests := map[int]exchange.Writer{}
-	for partition := range keys {
+	for partition, names := range keys {
 		var out exchange.Writer
 		out.Int(mostBytes)
-		for _, key := range keys[partition] {
+		for _, key := range names {
 			out.String(key)
 		}
 		requests[partition] = out
@@ -202,8 +202,8 @@ func appendParts(out *exchange.Writer, large *store.DetachedValue) {
 	view := large.NewView()
 	defer view.Close()
 	for parts := view.Next(nil); len(parts) > 0; parts = view.Next(parts) {
-		for i := range parts {
-			appendPart(out, parts[i].Part, parts[i].Value)
+		for _, e := range parts {
+			appendPart(out, e.Part, e.Value)
 		}
 	}
 	out.Bool(false)

@@ -119,10 +119,10 @@ func expiryCommands() []*command.Spec {
 			Encode:  encodeExpiry(parse.AtMillis),
 		},
 		{
-			Name: "persist", Flags: command.FastWrite, KeyFlags: "RW update",
+			Name: "persist", Like: "expire",
 			Since: "2.2.0", Syntax: "key",
 			Summary: "Removes the expiry of a key.",
-			Encode:  encodePersist, Reply: command.ReplyInt,
+			Encode:  encodePersist,
 		},
 
 		{
