@@ -53,10 +53,10 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 		mustApply(t, x.table, 1, 50, dead)
 		r := mustApply(t, x.table, 2, 100, c.op)[0]
 		if r.status != wire.OK {
-			t.Errorf("%s: %v", name, r.status)
+			t.Errorf("%s on an expired key: got status %v, want OK", name, r.status)
 		}
 		if e, ok := find(x.table, "k"); !ok || !bytes.Equal(e.Value, c.want.Value) || e.Version != c.want.Version || e.ExpireAt != c.want.ExpireAt {
-			t.Errorf("%s: %+v", name, e)
+			t.Errorf("%s left the entry %+v, want %+v", name, e, c.want)
 		}
 	}
 	for name, op := range map[string][]byte{
@@ -68,7 +68,7 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 		x := newMachine(t)
 		mustApply(t, x.table, 1, 50, dead)
 		if r := mustApply(t, x.table, 2, 100, op)[0]; r.status != wire.NotFound || r.n != 0 {
-			t.Errorf("%s: %+v", name, r)
+			t.Errorf("%s on an expired key = %+v, want NotFound and the count 0", name, r)
 		}
 	}
 }
@@ -86,7 +86,7 @@ func TestApply_ExpiryIsJudgedByTheTimestamp(t *testing.T) {
 	}
 }
 
-func TestApply_OldValueIsToldBeforeItIsOverwritten(t *testing.T) {
+func TestApply_ReturnsTheOldValueBeforeOverwritingIt(t *testing.T) {
 	x := newMachine(t)
 	key := []byte("k")
 	results := mustApply(t, x.table, 1, 0,
@@ -128,7 +128,7 @@ func TestApply_OtherKindsAreLeftAlone(t *testing.T) {
 		s.Put(h, key, []byte("5"), store.Meta{Version: 1, Kind: otherKind})
 		s.Unlock()
 		if r := mustApply(t, x.table, 2, 50, c.op)[0]; r.status != c.want {
-			t.Errorf("%s: %v", name, r.status)
+			t.Errorf("%s: got status %v, want %v", name, r.status, c.want)
 		}
 		if e, ok := find(x.table, "k"); c.left != (ok && e.Kind == otherKind && string(e.Value) == "5") {
 			t.Errorf("%s: left %+v", name, e)
@@ -136,11 +136,11 @@ func TestApply_OtherKindsAreLeftAlone(t *testing.T) {
 	}
 }
 
-func TestFlush_EmptiesAndSaysSo(t *testing.T) {
+func TestFlush_EmptiesTheTableAndReturnsOK(t *testing.T) {
 	x := newMachine(t)
 	mustApply(t, x.table, 1, 0, AppendPut(nil, []byte("a"), nil, PutOp{}), AppendPut(nil, []byte("b"), nil, PutOp{}))
 	if r := mustApply(t, x.table, 2, 0, AppendFlush(nil, database.All)); len(r) != 1 || r[0].status != wire.OK {
-		t.Errorf("%+v", r)
+		t.Errorf("a flush returned %+v, want one result with the status OK", r)
 	}
 	if n := x.table.Len(); n != 0 {
 		t.Errorf("%d entries are left", n)
@@ -321,7 +321,7 @@ func TestApply_EntryBornExpiredTakesNoMemory(t *testing.T) {
 		"increment": AppendIncr(nil, key, 1, IncrOp{ExpireAt: 50}),
 	} {
 		if r := mustApply(t, x.table, 1, 50, op)[0]; r.status != wire.OK {
-			t.Errorf("%s: %v", name, r.status)
+			t.Errorf("%s: got status %v, want OK", name, r.status)
 		}
 		if n := x.table.Len(); n != 0 {
 			t.Errorf("%s: %d entries are held", name, n)
@@ -366,6 +366,6 @@ func TestBatch_IsInvisibleUntilAllOfItIsDone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(l.taken) != 20 || slices.Contains(l.taken, false) {
-		t.Errorf("%v", l.taken)
+		t.Errorf("locks that were taken: got %v, want true 20 times", l.taken)
 	}
 }

@@ -4,7 +4,7 @@ package command
 // their work (Call.AddWork). See docs/decisions/0080.
 type Checkpoint interface {
 	// MayContinue is called when commands have counted CheckpointSteps or more, with their number. It may
-	// block. After false, the command is refused with ErrWorkLimit. A read ends at once then. A write may
+	// block. After false, the command is refused with ErrWorkLimit. A read ends immediately then. A write may
 	// have made changes, so only a write on copies can have a Checkpoint.
 	MayContinue(steps int) bool
 }

@@ -15,7 +15,7 @@ type Growth struct {
 	// Computed is an upper bound for the results of commands with Spec.Growth. The entry's length
 	// is a bound for the other commands.
 	Computed int64
-	// Offered says that the entry takes a value which is already in memory: see AppendTake.
+	// Offered means that the entry takes a value which is already in memory: see AppendTake.
 	Offered bool
 }
 
@@ -116,7 +116,7 @@ type Sizes struct {
 	ends  map[string]int64 // lengths of the blobs that earlier ops of the entry have made much longer
 }
 
-// ValueBytes returns the present size of the value at key; 0 if it is absent.
+// ValueBytes returns the current size of the value at key; 0 if it is absent.
 func (s *Sizes) ValueBytes(key []byte) int64 { return s.data.ValueBytes(key) }
 
 // Visit calls f with the entry of key, if there is one. f must be short: a stripe is locked.

@@ -78,7 +78,7 @@ func (k *KeyList) At(i int) []byte { return k.args[k.Place(i)] }
 // Keyed reports whether the command has keys. A request may still have none: EVAL script 0.
 func (s *Spec) Keyed() bool { return s.FirstKey != 0 || s.FindKeys != nil }
 
-// PatternsOf returns the patterns of the keys that a request uses beside those of KeysOf.
+// PatternsOf returns the patterns of the keys that a request uses besides those of KeysOf.
 func (s *Spec) PatternsOf(args [][]byte) [][]byte {
 	if s.FindPatterns == nil {
 		return nil
@@ -97,12 +97,12 @@ type KeySpec struct {
 	Index   int
 	Keyword string
 
-	// Counted says that the first argument is the number of keys. Otherwise Last is the place of
+	// Counted means that the first argument is the number of keys. Otherwise Last is the place of
 	// the last key after the first; a negative Last counts from the end of the request.
 	Counted bool
 	Last    int
 	Step    int // from one key to the next
-	// Share says that only the first 1/Share of the remaining arguments are keys; 0: all.
+	// Share means that only the first 1/Share of the remaining arguments are keys; 0: all.
 	Share int
 }
 

@@ -45,7 +45,7 @@ var (
 // needs a new version of the peer protocol.
 const (
 	BytesPerStep    = 64  // comparing or copying so many bytes is one step
-	ElementOverhead = 32  // bytes of an element beside its content, in a reply or in the table
+	ElementOverhead = 32  // bytes of an element besides its content, in a reply or in the table
 	MergedBytes     = 128 // scratch memory for a member of a union or an intersection
 	openKeyBytes    = 2048
 	openKeySteps    = 8
@@ -316,7 +316,7 @@ func MayTakeLong(entry []byte) bool {
 	return first == opCheck || first == opOnce || first == opTime || first == opTransaction
 }
 
-// Fields of hashes can expire. A field that has expired is absent at once for all commands: reads
+// Fields of hashes can expire. A field that has expired is absent immediately for all commands: reads
 // skip it, and the next write to the hash removes it. If no client writes, package node does: see
 // AppendRemoveExpired.
 

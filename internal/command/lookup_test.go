@@ -20,7 +20,7 @@ func TestLookup_EveryCommandIsFoundInAnyCase(t *testing.T) {
 			}
 		}
 		if got := theTable.Lookup(name); got != want {
-			t.Fatalf("%q: %v", name, got)
+			t.Fatalf("Lookup(%q) = %v, want %v", name, got, want)
 		}
 	})
 }
@@ -44,7 +44,7 @@ func TestLookup_OnlyCommandsAreFound(t *testing.T) {
 		}
 		got := theTable.Lookup(name)
 		if want := names[strings.ToLower(string(name))] && isASCII(name); want != (got != nil) {
-			t.Fatalf("%q: %v", name, got)
+			t.Fatalf("Lookup(%q) = %v, want a command: %v", name, got, want)
 		}
 	})
 }

@@ -37,7 +37,7 @@ func TestMissing_ErrorNamesTheUnsupportedFeature(t *testing.T) {
 	} {
 		got := unknownCommand([][]byte{[]byte(name)}).Text
 		if !strings.HasSuffix(got, "(not supported: VegaDB has no "+want+")") {
-			t.Errorf("%s: %q", name, got)
+			t.Errorf("unknownCommand(%s) = %q, want it to name the missing feature %q", name, got, want)
 		}
 	}
 }

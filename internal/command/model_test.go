@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// model is what a table means, as simply as it can be said. It shares no code with
+// model is the simplest possible specification of a table. It shares no code with
 // Apply but the decoding of ops.
 type model map[string]modelEntry
 
@@ -284,7 +284,7 @@ func keepOutcomes(into *[]outcomeOf) Sink {
 	})
 }
 
-func TestApply_DoesWhatTheModelSays(t *testing.T) {
+func TestApply_MatchesTheModel(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		table := store.New(store.Options{})
 		replica := store.New(store.Options{Stripes: 1})

@@ -15,7 +15,7 @@ import (
 
 // The bytes are those of the package comment's drawing. They are in logs on
 // disks: a change here needs a new cluster version.
-func TestEntry_EncodingIsWhatTheFormatSays(t *testing.T) {
+func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
 	key := []byte("key")
 	value := []byte("va")
 	long := []byte(strings.Repeat("x", 200))
@@ -113,7 +113,7 @@ func TestEntry_CanBeGivenASession(t *testing.T) {
 	})
 }
 
-func TestEntry_SessionTellsWhenItWasCreated(t *testing.T) {
+func TestEntry_SessionContainsItsCreationTime(t *testing.T) {
 	s := Session{ID: [16]byte{6: 1, 7: 2, 15: 9}}
 	if got := s.CreatedAt(); got != 0x0102 {
 		t.Errorf("created at %d", got)
@@ -144,7 +144,7 @@ func TestValueLimit_IsRoundedDownALittle(t *testing.T) {
 	})
 }
 
-func TestEntry_WhatThisVersionDoesNotKnowIsNamed(t *testing.T) {
+func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 	sound := AppendPut(Begin(nil), []byte("key"), []byte("value"), PutOp{Flags: IfVersion, ExpireAt: 1})
 	changed := func(at int, b byte) []byte {
 		entry := append([]byte(nil), sound...)
@@ -180,7 +180,7 @@ func TestEntry_WhatThisVersionDoesNotKnowIsNamed(t *testing.T) {
 		x := newMachine(t)
 		err := theTable.Apply(x.table, 42, c.entry, nil)
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "entry 42") {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: Apply returned %v, want an error with %q and the index 42", c.name, err, c.want)
 		}
 		if theTable.Validate(c.entry) == nil {
 			t.Errorf("%s: Validate accepts what Apply refuses", c.name)

@@ -39,7 +39,7 @@ func Members(entry []byte) iter.Seq[[]byte] {
 
 // LockMembers is Lock for a shared entry. It also does SetLocked, and leaves the checks to Apply.
 func (a *Applier) LockMembers(t *store.Table, entry []byte) (mask uint64, err error) {
-	// ChangedAllKeys must not tell of an earlier entry if no member is applied
+	// ChangedAllKeys must not report an earlier entry if no member is applied
 	a.flushed = false
 	a.swapped = false
 	a.plain = true

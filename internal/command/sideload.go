@@ -8,7 +8,7 @@ import (
 // Ops for values that are too large for the log. Package sideload describes them.
 
 // AppendLend appends an op that changes nothing. It tells recovery that the sideloaded value with
-// this number is the present value of key. The entry needs SetSideload.
+// this number is the current value of key. The entry needs SetSideload.
 func AppendLend(dst, key []byte, number uint64) []byte {
 	return appendNumber(appendKey(dst, opLend, 0, key), int64(number))
 }

@@ -53,7 +53,7 @@ type Type struct {
 	// RestoredBytes returns the size of a restored value for Limits.Growth; nil: the size of its
 	// text and its elements.
 	RestoredBytes func(v *rdb.Value) int
-	// ElementBytes estimates the memory of an element for MEMORY USAGE. large says that the
+	// ElementBytes estimates the memory of an element for MEMORY USAGE. large means that the
 	// collection is a tree. nil: MEMORY USAGE returns the size of the whole value.
 	ElementBytes func(e *store.Element, large bool) int
 

@@ -24,7 +24,7 @@ func TestUnconditional_OnlyAPlainPutHasAnOutcomeThatIsKnownBeforehand(t *testing
 		"no entry":        {nil, false},
 	} {
 		if got := Unconditional(c.entry); got != c.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("Unconditional(%s) = %v, want %v", name, got, c.want)
 		}
 	}
 }

@@ -17,7 +17,7 @@ type Options struct {
 	Version string
 	// MaxMemory is how many bytes a running script may keep, or a compilation may need. Default: 256 MiB.
 	MaxMemory int
-	// CacheBytes returns the present limit on the memory of compiled scripts. Scripts that were not
+	// CacheBytes returns the current limit on the memory of compiled scripts. Scripts that were not
 	// used for a long time are dropped first. Default: 64 MiB.
 	CacheBytes func() int
 	// CacheChanged is called with each change of that memory, in bytes. It may be nil.
@@ -31,7 +31,7 @@ type Options struct {
 	IdleVMs int
 }
 
-// Engine compiles and runs scripts. Its methods may be called by several goroutines at once.
+// Engine compiles and runs scripts. Its methods may be called by several goroutines concurrently.
 type Engine struct {
 	options Options
 	natives natives
@@ -127,7 +127,7 @@ func (e *Engine) FindSource(source []byte) *Script {
 	return e.cache.get(digest[:])
 }
 
-// Flush empties the cache. Running scripts go on.
+// Flush empties the cache. Running scripts continue.
 func (e *Engine) Flush() {
 	e.cache.mu.Lock()
 	defer e.cache.mu.Unlock()

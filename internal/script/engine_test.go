@@ -120,7 +120,7 @@ func TestRun_KilledScriptEndsWhateverItDoes(t *testing.T) {
 		select {
 		case err := <-done:
 			if !errors.Is(err, ErrKilled) || !strings.HasPrefix(string(w.Buf), "-ERR Script killed by user with SCRIPT KILL... script: ") {
-				t.Errorf("%s: %v, %q", source, err, w.Buf)
+				t.Errorf("Run(%s) returned %v and replied %q, want ErrKilled and its error reply", source, err, w.Buf)
 			}
 		case <-time.After(30 * time.Second):
 			t.Fatalf("%s: still running", source)
@@ -146,7 +146,7 @@ func TestMemory_IsBounded(t *testing.T) {
 		w := resp.Writer{Proto: 2}
 		e.Run(&w, load(t, e, source), Input{Call: echo})
 		if !strings.HasPrefix(string(w.Buf), "-ERR not enough memory script: ") {
-			t.Errorf("%s: %.200q", source, w.Buf)
+			t.Errorf("Run(%s) replied %.200q, want the error for too little memory", source, w.Buf)
 		}
 	}
 	if got := evaluate(e, "local s for i = 1, 3000 do s = ('x'):rep(100000) end return #s"); got != ":100000\r\n" {
@@ -200,7 +200,7 @@ func TestRun_DeepSourceIsRefused(t *testing.T) {
 		"return 1" + strings.Repeat(" + 1", 1e5),
 	} {
 		if _, err := e.Load(source); err == nil || !strings.HasPrefix(err.Error(), "ERR Error compiling script (new function): user_script:1: ") {
-			t.Errorf("%.30s…: %v", source, err)
+			t.Errorf("Load(%.30s…) returned %v, want a compile error in line 1", source, err)
 		}
 	}
 }
@@ -293,7 +293,7 @@ func FuzzScript(f *testing.F) {
 		w := resp.Writer{Proto: 3}
 		e.Run(&w, s, Input{Call: echo, Control: control})
 		if strings.Contains(string(w.Buf), "internal error") {
-			t.Errorf("%q", w.Buf)
+			t.Errorf("Run replied %q, want no internal error", w.Buf)
 		}
 	})
 }

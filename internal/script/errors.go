@@ -68,7 +68,7 @@ func (L thread) raiseText(text string) { L.raise(lua.LString(text)) }
 
 // onError is called by the VM for each error, with the error value on top of the stack.
 func (L thread) onError() {
-	if L.meter.stopped == ErrQuota { // nobody reads this error
+	if L.meter.stopped == ErrQuota { // this error is never read
 		panic(&lua.ApiError{Type: lua.ApiErrorRun, Object: lua.LNil, StackTrace: "-"})
 	}
 	value := L.Get(-1)

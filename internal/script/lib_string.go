@@ -158,7 +158,7 @@ func stringGmatch(L thread) int {
 				continue
 			}
 			from = end
-			if end == at { // an empty match: go on behind the next character
+			if end == at { // an empty match: continue after the next character
 				from++
 			}
 			return m.push(at, end, true)

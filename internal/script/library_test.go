@@ -12,7 +12,7 @@ func loadFunction(t *testing.T, e *Engine, code string) *Function {
 	t.Helper()
 	l, err := e.LoadLibrary("#!lua name=lib\n" + code)
 	if err != nil {
-		t.Fatalf("%s: %v", code, err)
+		t.Fatalf("LoadLibrary(%s) failed: %v", code, err)
 	}
 	return l.Functions[0]
 }
@@ -89,7 +89,7 @@ func TestLibrary_NothingOfACallIsVisibleToTheNext(t *testing.T) {
 		w := resp.Writer{Proto: 2}
 		e.Run(&w, &f.Script, Input{Call: echo})
 		if string(w.Buf) != ":1\r\n" {
-			t.Fatalf("%q", w.Buf)
+			t.Fatalf("the function replied %q, want the integer 1", w.Buf)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestFunctions_HaveAttributes(t *testing.T) {
 	f := loadFunction(t, e, "redis.register_function{function_name='f', description='d', flags={'allow-oom', 'no-writes'}, callback=function() end}")
 	flags := f.Flags()
 	if names := strings.Join(flags.Names(), " "); f.Name != "f" || f.Description != "d" || names != "no-writes allow-oom" {
-		t.Fatalf("%+v %s", f, names)
+		t.Fatalf("got the function %+v with the flags %q, want name f, description d, no-writes and allow-oom", f, names)
 	}
 }
 

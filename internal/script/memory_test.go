@@ -47,7 +47,7 @@ func TestCompileCost_CoversTheCompiler(t *testing.T) {
 		source := strings.Repeat(piece, 500)
 		_, before := heapBytes()
 		if _, err := compile(source, "test", 0, linker{natives: shared}); err != nil {
-			t.Fatalf("%q: %v", piece, err)
+			t.Fatalf("compiling repetitions of %q failed: %v", piece, err)
 		}
 		_, after := heapBytes()
 		if cost := compileCost(source, 1<<30); after-before > cost {

@@ -151,7 +151,7 @@ func (m *meter) afterCommand() {
 	}
 }
 
-// look applies the quota, and makes a check if one is due. It reports whether the run goes on.
+// look applies the quota, and makes a check if one is due. It reports whether the run continues.
 func (m *meter) look() bool {
 	if m.input == nil { // the machine is being set up
 		return true

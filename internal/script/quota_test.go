@@ -14,7 +14,7 @@ func runWithQuota(t *testing.T, e *Engine, source string, in Input) {
 	e.release(vm)
 	w := resp.Writer{Proto: 2, Buf: []byte("before")}
 	if err := e.Run(&w, load(t, e, source), in); err != ErrQuota || string(w.Buf) != "before" {
-		t.Errorf("%s: %v, %.80q", source, err, w.Buf)
+		t.Errorf("Run(%s) returned %v and left the output %.80q, want ErrQuota and no reply", source, err, w.Buf)
 	}
 	const next = `local n = 0 local function add() n = n + 1 end
 		coroutine.wrap(add)() add() return {n, pcall(add)}`
@@ -58,7 +58,7 @@ func TestQuota_EndsAnyLongRun(t *testing.T) {
 	runWithQuota(t, e, "while true do end", Input{Quota: &Quota{Steps: 1 << 30, Time: time.Microsecond}})
 }
 
-func TestQuota_CommandEndsTheRunAtOnce(t *testing.T) {
+func TestQuota_CommandEndsTheRunImmediately(t *testing.T) {
 	e := New(Options{})
 	for _, source := range []string{
 		"return redis.call('A')",

@@ -27,7 +27,7 @@ func readRecords(t *testing.T) []record {
 		for i, column := range columns[1:] {
 			text, err := strconv.Unquote(column)
 			if err != nil {
-				t.Fatalf("%s: %v", line, err)
+				t.Fatalf("a column of the line %s is not a quoted string: %v", line, err)
 			}
 			if i == 0 {
 				r.redis = text

@@ -145,7 +145,7 @@ func (vm *machine) pushMain(c *chunk) {
 
 func (vm *machine) end() {
 	clear(vm.chunks)
-	// Large registers and lists would stay with the machine. A new one is cheap beside such a run.
+	// Large registers and lists would stay with the machine. A new one is cheap compared with such a run.
 	vm.broken = vm.broken || vm.meter.grew
 	vm.meter.end()
 	vm.input = Input{}

@@ -104,7 +104,7 @@ func TestLimits_RefuseAWriteOnEveryReplicaWithoutAChange(t *testing.T) {
 			leader.ApplyLimited(c.limits, &replies, line)
 			follower.ApplyLimited(c.limits, nil, line)
 			if replies[0] != replyOf(c.want) {
-				t.Errorf("%s: %.80q", name, replies[0])
+				t.Errorf("%s: got the reply %.80q, want %q", name, replies[0], replyOf(c.want))
 			}
 			if commandtest.Fingerprint(leader.Data, leader.Now) != before || commandtest.Fingerprint(follower.Data, leader.Now) != before {
 				t.Fatalf("%s has changed the data", name)
@@ -183,7 +183,7 @@ func TestSort_IsAReadAlthoughAPatternIsTheWordStore(t *testing.T) {
 	}
 }
 
-func TestRestore_CountsWhatItsPayloadBecomes(t *testing.T) {
+func TestRestore_CountsTheDecodedSizeOfItsPayload(t *testing.T) {
 	stream := &rdb.Stream{Last: rdb.StreamID{Ms: 100}, Added: 100}
 	for i := range uint64(100) {
 		fields := [][]byte{make([]byte, 1000), []byte("v")} // the payload has the name only once

@@ -27,7 +27,7 @@ func largeValues(t *testing.T) (x *commandtest.Executor, keys []string) {
 	x = commandtest.New(t, types.Table(), 2)
 	do := func(format string, args ...any) {
 		if reply := x.Run(words(fmt.Sprintf(format, args...))); reply[0] == '-' {
-			t.Fatalf("%s: %s", format, reply)
+			t.Fatalf("%s = %q, want no error", format, reply)
 		}
 	}
 	do(`JSON.SET json $ {"a":[]}`)
@@ -158,7 +158,7 @@ func measure(x *commandtest.Executor, keys []string, spec *command.Spec, args []
 }
 
 // Both work-limit and the engine's treatment of slow commands depend on the work that commands count. The
-// unit of time is a step of SINTERCARD, measured beside each command, so the machine's speed does not count.
+// unit of time is a step of SINTERCARD, measured besides each command, so the machine's speed does not count.
 func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 	const (
 		factor        = 16 // by which a step may be slower than that unit
@@ -177,7 +177,7 @@ func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 		name := fmt.Sprintf("%.30q", args[:min(len(args), 7)])
 		spec, err := table.Resolve(args)
 		if err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Resolve failed: %v", name, err)
 			continue
 		}
 		tested[spec.FullName()] = true
@@ -202,7 +202,7 @@ func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 		t.Logf("%5.1f units for each of %d steps, %v: %s", ratio, c.work, c.total, name)
 		switch isRead := spec.Kind == command.KindRead; {
 		case c.reply[0] == '-':
-			t.Errorf("%s: %s", name, c.reply)
+			t.Errorf("%s: got the reply %q, want no error", name, c.reply)
 		case ratio > factor:
 			t.Errorf("%s counts too little work: a step takes %.0f units", name, ratio)
 		case ratioUnnoticed > factor:

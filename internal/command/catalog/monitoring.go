@@ -61,7 +61,7 @@ func monitoringCommands() []*command.Spec {
 			Subs:    hotKeysSubcommands(),
 		},
 	}
-	return command.InGroup("server", specs, waitCommands())
+	return append(command.InGroup("server", specs), waitCommands()...)
 }
 
 func commandLogSubcommands() []*command.Spec {

@@ -31,12 +31,12 @@ type conn interface {
 }
 
 // Conformance runs each file in testdata/conformance twice, on a RESP2 and on a RESP3 connection
-// with data of their own. Directives:
+// with separate data. Directives:
 //
 //	run       each input line is a command, quoted as inline commands are; each
 //	          output line is its reply, and behind " | " the reply in RESP3
 //	          where that differs
-//	advance   the argument is a duration by which both clocks go on
+//	advance   the argument is a duration by which both clocks advance
 func Conformance(t *testing.T, table *command.Table) {
 	datadriven.Walk(t, "testdata/conformance", func(t *testing.T, path string) {
 		conns := [2]conn{New(t, table, 2), New(t, table, 3)}
@@ -75,7 +75,7 @@ func Conformance(t *testing.T, table *command.Table) {
 	})
 }
 
-// redisConn speaks to a real Redis.
+// redisConn is a connection to a real Redis.
 type redisConn struct {
 	t testing.TB
 	c net.Conn
@@ -101,7 +101,7 @@ func dialRedis(t testing.TB, proto int) *redisConn {
 	return rc
 }
 
-// Advance waits: a real Redis has a clock of its own.
+// Advance waits: a real Redis has its own clock.
 func (rc *redisConn) Advance(d time.Duration) { <-time.After(d) }
 
 // Line sends the command as an array, as libraries do: inline commands cannot

@@ -49,7 +49,7 @@ func (x *Executor) FieldEvents(f func()) string {
 	return strings.Join(x.events.fields, ", ")
 }
 
-// WantEvents checks the events of commands. Each runs on an Executor of its own, after prepare.
+// WantEvents checks the events of commands. Each runs on its own Executor, after prepare.
 func WantEvents(t *testing.T, table *command.Table, prepare func(x *Executor), want map[string]string) {
 	t.Helper()
 	for line, events := range want {

@@ -35,7 +35,7 @@ func TestSyntax_BecomesArguments(t *testing.T) {
 	} {
 		got, err := Parse(c.syntax)
 		if err != nil || !reflect.DeepEqual(got, c.want) {
-			t.Errorf("%q: %+v, %v", c.syntax, got, err)
+			t.Errorf("Parse(%q) = %+v, %v, want %+v", c.syntax, got, err, c.want)
 		}
 		if plain := Print(got); plain != c.plain {
 			t.Errorf("%q prints as %q, want %q", c.syntax, plain, c.plain)
@@ -46,7 +46,7 @@ func TestSyntax_BecomesArguments(t *testing.T) {
 func TestSyntax_FaultySyntaxIsRefused(t *testing.T) {
 	for _, syntax := range []string{"[key", "key]", "(a", "a | b", "[]", "[a |]", "[a | ]", "()", ":", "key :", ")"} {
 		if args, err := Parse(syntax); err == nil {
-			t.Errorf("%q: %+v", syntax, args)
+			t.Errorf("Parse(%q) = %+v, want an error", syntax, args)
 		}
 	}
 }

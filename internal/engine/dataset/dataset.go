@@ -95,7 +95,7 @@ func (d *Dataset) LatestPosition() (position uint64) {
 	return position
 }
 
-// MaxValueBytes returns the present value of the setting max-value-bytes.
+// MaxValueBytes returns the current value of the setting max-value-bytes.
 func (d *Dataset) MaxValueBytes() int64 { return d.Live.Current().MaxValueBytes }
 
 // ReadLimits returns the limits of a read. Its reply and its scratch memory are also charged to the

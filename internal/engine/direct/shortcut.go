@@ -50,10 +50,7 @@ func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *re
 	}
 	s.sink.only = spec
 	s.sink.out = out.W
-	s.sink.mode = 0
-	if spec.Mode != nil {
-		s.sink.mode = spec.Mode(cmd.Args)
-	}
+
 	number := int(cmd.Hint.Partition)
 	if !cmd.Hint.Valid {
 		number = at.Slots.Of(cmd.Args[1])

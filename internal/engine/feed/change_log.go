@@ -185,7 +185,7 @@ func (h *changeLogReader) await(news <-chan struct{}) error {
 		case <-end.C:
 			return nil
 		case <-h.draining.Done():
-			return dataset.ErrShuttingDown // after an empty reply, the client would ask again at once
+			return dataset.ErrShuttingDown // after an empty reply, the client would ask again immediately
 		case <-leaderCheck.C:
 		}
 	}

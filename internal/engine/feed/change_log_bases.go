@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file has the forms of HISTORY that a restore needs beside the records: the inventory, base snapshots, and
+// This file has the forms of HISTORY that a restore needs besides the records: the inventory, base snapshots, and
 // the search for flushes and swaps.
 
 const (

@@ -123,7 +123,7 @@ func TestWatch_RefusesAPositionWhoseChangesWereNotKept(t *testing.T) {
 	})
 }
 
-func TestWatch_TellsAnUnknownPartitionFromARecentSplit(t *testing.T) {
+func TestWatch_DistinguishesAnUnknownPartitionFromARecentSplit(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f fixture) {
 		q := watchOf("")
 		q.Flags = wire.WatchPrefix

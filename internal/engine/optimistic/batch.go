@@ -47,7 +47,7 @@ var (
 	errKeyReserved = fmt.Errorf("%w, or will change", errConflict)
 	// errPostponed ends an attempt whose jobs go back to their lane, and run later.
 	errPostponed = errors.New("the job runs later")
-	// errRunAgain ends an attempt whose jobs run again at once.
+	// errRunAgain ends an attempt whose jobs run again immediately.
 	errRunAgain = errors.New("the jobs run again")
 
 	errTooManyConflicts = resp.NewError("TRYAGAIN", "other clients change the script's keys too often")

@@ -12,7 +12,7 @@ import (
 
 // This file has the steps that standaloneCommitter and partitionCommitter share.
 
-// takeSnapshotForReader lets other writers go on while a job runs that has a reservation, but cannot write. It
+// takeSnapshotForReader lets other writers continue while a job runs that has a reservation, but cannot write. It
 // copies the reserved keys, confirms that they show one moment, and ends the reservation. If the job uses no
 // other keys, it needs no further check.
 func (s *localSource) takeSnapshotForReader(j *job, confirmCopies func() error) error {

@@ -9,7 +9,7 @@ import (
 )
 
 // standaloneCommitter commits the jobs of a standaloneSource. It writes one entry for each used partition. The
-// node applies them at once, and together.
+// node applies them immediately, and together.
 type standaloneCommitter struct{ standaloneSource }
 
 // hasFixedPartition implements committer. Partition 0 gets all jobs without declared keys.

@@ -32,7 +32,7 @@ type crossPartitionState struct {
 }
 
 // isDelayed reports whether a job waits for the end of a delay. A job whose client would give up meanwhile does
-// not wait for a partition. It fails at once, so that the client knows that nothing was written.
+// not wait for a partition. It fails immediately, so that the client knows that nothing was written.
 func (j *job) isDelayed() bool {
 	if j.delay == nil || j.delay.Ended() {
 		return false

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-func TestOutcome_SaysWhetherTheReplyHoldsForAllAttempts(t *testing.T) {
+func TestOutcome_ReportsWhetherTheReplyHoldsForAllAttempts(t *testing.T) {
 	commit := func(result outcome) func(*job) { return func(j *job) { setOutcomes([]*job{j}, result) } }
 	fail := func(err error) func(*job) { return func(j *job) { j.fail(err) } }
 	failToStore := func(j *job) {

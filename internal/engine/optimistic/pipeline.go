@@ -12,7 +12,7 @@ import (
 )
 
 // SHORTCUT. On the plain path, a lane waits for each commit before it runs the next batch. In a cluster that is a
-// Raft round, so the lane proposes the entry and runs the next batch at once. This saves 20 to 30 % of the CPU,
+// Raft round, so the lane proposes the entry and runs the next batch immediately. This saves 20 to 30 % of the CPU,
 // and more time on slow disks. The plain path gives the same result.
 //
 // The next batch must see the writes of the batches in flight, and must not take effect without them. Ordinary

@@ -8,7 +8,7 @@ import (
 // spareBatches is the number of batches that remain when slow jobs have taken all that they may.
 const spareBatches = 4
 
-// slowSemaphore limits how many slow jobs run at once, so that batches remain for short jobs on other keys. A job
+// slowSemaphore limits how many slow jobs run concurrently, so that batches remain for short jobs on other keys. A job
 // that cannot acquire it waits in its lane without a goroutine, and begins again when it has got the semaphore.
 // It is safe for concurrent use.
 type slowSemaphore struct {

@@ -38,7 +38,7 @@ type source interface {
 	apply(op writeOp) (applied bool, err error)
 	// Log keeps an entry with one op for the commit of the key's partition.
 	Log(key, entry []byte)
-	// valueEntry returns an entry that stores the present value of a key, or deletes the key. It returns nil if
+	// valueEntry returns an entry that stores the current value of a key, or deletes the key. It returns nil if
 	// the last write has not changed the key.
 	valueEntry(key []byte) ([]byte, error)
 

@@ -29,7 +29,7 @@ const (
 	// maxLongReads limits the long reads of one connection, because their replies are in memory at the same time.
 	maxLongReads = 8
 	// After freeSteps, a long read needs Service.longReadSemaphore, and keeps it for timeSliceSteps. Many long
-	// reads at once would leave no processor for Raft and for short requests.
+	// concurrent reads would leave no processor for Raft and for short requests.
 	freeSteps      = 50_000
 	timeSliceSteps = 1_000_000
 	// hangUpTimeout limits a read whose client has closed its side of the connection. Such a client may still

@@ -154,7 +154,7 @@ func (t *Table) Ahead(own *Keys) (keys map[string]struct{}, age time.Duration) {
 	return keys, age
 }
 
-// Add adds a reservation. It may be granted at once.
+// Add adds a reservation. It may be granted immediately.
 func (t *Table) Add(own *Keys) {
 	own.table = t
 	own.ready = make(chan struct{})

@@ -156,7 +156,7 @@ func TestBFAdd_EndsWhenTheErrorRateCannotBeHalved(t *testing.T) {
 	x := start(t)
 	reply := x.Line("BF.INSERT k CAPACITY 1 EXPANSION 1 ERROR 1e-320 ITEMS" + items("i", 100))
 	if !strings.HasSuffix(reply, "-ERR the filter cannot get a layer with a lower error rate\r\n") {
-		t.Errorf("%q", reply)
+		t.Errorf("BF.INSERT = %q, want it to end with the error for an exhausted error rate", reply)
 	}
 	if got := x.do("RESTORE", "copy", "0", string(x.dump("k"))); got != "+OK\r\n" {
 		t.Errorf("RESTORE: %q", got)
@@ -206,7 +206,7 @@ func TestLimits_RefuseAWriteWithoutAChangeOnEveryReplica(t *testing.T) {
 		args := bytes.Fields([]byte(c.line))
 		spec, _ := leader.Commands.Resolve(args)
 		if !spec.NeedsLimits(args) || replies[0] != errorReply(c.want) {
-			t.Errorf("%.40s: %.100q", c.line, replies)
+			t.Errorf("%.40s = %.100q, want a request that needs limits and fails with %v", c.line, replies, c.want)
 		}
 	}
 }
@@ -233,7 +233,7 @@ func TestLimits_NoFilterIsLargerThanTheLargestValue(t *testing.T) {
 		strings.Fields("BF.MADD grows" + items("i", 10_000)),
 	} {
 		if reply := limited(args...); !strings.HasSuffix(reply, tooLarge) {
-			t.Errorf("%.30q: %.100q", args[:3], reply)
+			t.Errorf("%.30q = %.100q, want it to end with %q", args[:3], reply, tooLarge)
 		}
 	}
 	x.want("EXISTS k", ":0\r\n")

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// filterOverhead and layerOverhead are the bytes that a filter and a layer count beside their bits.
+	// filterOverhead and layerOverhead are the bytes that a filter and a layer count besides their bits.
 	// With them, the size of a filter equals rdb.ModuleValue.Bytes of its dump, which RESTORE limits.
 	filterOverhead = 32
 	layerOverhead  = 64

@@ -106,7 +106,7 @@ func doHExpire(unit parse.ExpiryUnit) func(*command.Call) {
 // doHTTL returns when fields expire, or with left, how long they have left. -1: never; -2: the field is absent.
 func doHTTL(left bool, unit int64) func(*command.Call) {
 	return func(c *command.Call) {
-		eachField(c, c.Open(c.Args[1], store.KindHash), func(_ []byte, e store.Element, found bool) {
+		eachField(c, readHash(c), func(_ []byte, e store.Element, found bool) {
 			at := e.ExpireAt
 			switch {
 			case !found:

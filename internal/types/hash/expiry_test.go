@@ -99,6 +99,6 @@ func TestSort_DoesNotSeeAnExpiredField(t *testing.T) {
 	x.Line("HSETEX h1 PX 10 FIELDS 1 f x")
 	x.Now += 10
 	if got := x.Line("SORT l BY h*->f GET h*->f"); got != "*1\r\n$-1\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("SORT with an expired field = %q, want an array with one null", got)
 	}
 }

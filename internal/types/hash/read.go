@@ -16,13 +16,13 @@ func writeField(c *command.Call, h *store.Collection, field []byte) {
 }
 
 func doHGet(c *command.Call) {
-	if h := c.Open(c.Args[1], store.KindHash); h != nil {
+	if h := readHash(c); h != nil {
 		writeField(c, h, c.Args[2])
 	}
 }
 
 func doHMGet(c *command.Call) {
-	h := c.Open(c.Args[1], store.KindHash)
+	h := readHash(c)
 	if h == nil {
 		return
 	}
@@ -45,7 +45,7 @@ func doHVals(c *command.Call) { writeFields(c, c.W.Array, func(e store.Element) 
 
 // writeFields writes all fields of a hash after a header with their number.
 func writeFields(c *command.Call, header func(n int), write func(store.Element)) {
-	h := c.Open(c.Args[1], store.KindHash)
+	h := readHash(c)
 	if h == nil {
 		return
 	}
@@ -59,20 +59,20 @@ func writeFields(c *command.Call, header func(n int), write func(store.Element))
 }
 
 func doHLen(c *command.Call) {
-	if h := c.Open(c.Args[1], store.KindHash); h != nil {
+	if h := readHash(c); h != nil {
 		c.W.Count(h.Len() - h.Expired(c.Now))
 	}
 }
 
 func doHExists(c *command.Call) {
-	if h := c.Open(c.Args[1], store.KindHash); h != nil {
+	if h := readHash(c); h != nil {
 		_, found := liveField(c, h, c.Args[2])
 		c.W.Int(collection.OneIf(found))
 	}
 }
 
 func doHStrLen(c *command.Call) {
-	if h := c.Open(c.Args[1], store.KindHash); h != nil {
+	if h := readHash(c); h != nil {
 		e, _ := liveField(c, h, c.Args[2])
 		c.W.Count(len(e.Value))
 	}
@@ -81,3 +81,6 @@ func doHStrLen(c *command.Call) {
 func doHRandField(c *command.Call) {
 	collection.Random(c, store.KindHash, "withvalues", func(e store.Element) { c.W.Bulk(e.Value) })
 }
+
+// readHash is Open for the hash that the first argument names, if the command only reads. See also openHash.
+func readHash(c *command.Call) *store.Collection { return c.Open(c.Args[1], store.KindHash) }

@@ -50,7 +50,7 @@ const (
 	deletePrefix // all records whose keys begin with write.key
 )
 
-// writeBytes is the scratch memory of a write beside its key and record.
+// writeBytes is the scratch memory of a write besides its key and record.
 const writeBytes = 96
 
 // load reads the root record.

@@ -95,7 +95,7 @@ func TestRestore_NamesAVersionThatItCannotRead(t *testing.T) {
 	for _, version := range []int{0, 5} {
 		got := newDatabase(t).do("RESTORE", "k", "0", payload(version, "1"))
 		if !strings.Contains(got, fmt.Sprintf("version %d of the format of ReJSON-RL", version)) {
-			t.Errorf("%q", got)
+			t.Errorf("RESTORE of version %d = %q, want an error that names the version", version, got)
 		}
 	}
 }

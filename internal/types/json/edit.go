@@ -106,7 +106,7 @@ func (d *document) exchange(old, v value) value {
 	return d.adopt(v)
 }
 
-// nameSize returns what a member adds to the size beside its value.
+// nameSize returns what a member adds to the size besides its value.
 func nameSize(name []byte) int64 { return int64(len(name) + len(`"":`)) }
 
 // emptyContainerSize is the result of measure for [] and {}.

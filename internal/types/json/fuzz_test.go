@@ -36,7 +36,7 @@ func FuzzParse(f *testing.F) {
 			stricter := strings.Contains(reply, "UTF-8") || strings.Contains(reply, "recursion") ||
 				strings.Contains(reply, "invalid escape") || strings.Contains(reply, "out of range")
 			if (err == nil && !stricter) || !strings.Contains(reply, " at line ") {
-				t.Fatalf("%q: %q", text, reply)
+				t.Fatalf("parsing %q replied %q, want an error with its line, and only for invalid JSON", text, reply)
 			}
 			return
 		}

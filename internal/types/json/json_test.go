@@ -171,7 +171,7 @@ func TestEdit_OfOneValueTakesLittleWorkInALargeDocument(t *testing.T) {
 		for _, line := range []string{"JSON.SET k %s 12345678", "JSON.NUMINCRBY k %s 1", "JSON.DEL k %s"} {
 			line = fmt.Sprintf(line, s.path(bytes))
 			if reply := db.limited(command.Limits{Work: 500}, line); reply[0] == '-' || reply == ":0\r\n" {
-				t.Errorf("%s: %s: %q", s.name, line, reply)
+				t.Errorf("%s: %s = %q, want success within 500 steps", s.name, line, reply)
 			}
 		}
 		db.checkRecords("k")
@@ -290,7 +290,7 @@ func wantAllOrNothing(t *testing.T, text, line string, limits func(n int64) comm
 	db.want(db.do("JSON.GET", "copy"), "JSON.GET", "k")
 }
 
-func TestLimits_StopWhatAShortRequestCanCause(t *testing.T) {
+func TestLimits_RefuseShortRequestsWithLargeEffects(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "deep", "$", strings.Repeat("[", 100)+strings.Repeat("]", 100))
 	db.want(ok, "JSON.SET", "k", "$", shapes()[4].document(4000))
@@ -324,7 +324,7 @@ func TestPath_CannotMultiplyTheMatchesOfASmallDocument(t *testing.T) {
 	for _, name := range []string{"JSON.GET", "JSON.TYPE", "JSON.DEL", "JSON.ARRPOP"} {
 		for _, path := range []string{"$..*..*..*..*..*..*", "$" + strings.Repeat("[0,0]", 40)} {
 			if got := db.limited(limits, name+" k "+path); !strings.Contains(got, "too often") {
-				t.Errorf("%s %.20s: %.100q", name, path, got)
+				t.Errorf("%s %.20s = %.100q, want the error for too many matches", name, path, got)
 			}
 		}
 	}

@@ -59,7 +59,7 @@ func (p *parser) parse(text []byte) value {
 	return p.out[start:]
 }
 
-// failAt reports an error at the present byte. Lines and columns count from 1, columns in bytes.
+// failAt reports an error at the current byte. Lines and columns count from 1, columns in bytes.
 func (p *parser) failAt(problem string) bool {
 	if p.at == len(p.text) {
 		problem = "EOF while parsing a value"

@@ -99,7 +99,7 @@ func (p *pathParser) parse(text []byte, to *path) bool {
 	return p.segments(to) && (p.at == len(text) || p.expected("`.` or `[`"))
 }
 
-// expected reports an error at the present byte. Positions count bytes from 1.
+// expected reports an error at the current byte. Positions count bytes from 1.
 func (p *pathParser) expected(what string) bool {
 	return p.fail(resp.Errf("invalid path: expected %s at position %d", what, p.at+1))
 }

@@ -17,7 +17,7 @@ type replySize struct {
 	mayCount bool // this is the first pass
 	counting bool // the texts are counted, but not kept
 	finished int  // bytes of the earlier texts of the reply
-	dropped  int  // bytes of the present text that are not in printer.text
+	dropped  int  // bytes of the current text that are not in printer.text
 	longest  int  // of the earlier texts
 }
 

@@ -22,7 +22,7 @@ func TestDump_EveryTypeSurvivesDumpAndRestore(t *testing.T) {
 		"XADD stream 1-1 a b", "XADD stream 2-1 a c d e", "XADD stream 3-1 x y", "XDEL stream 2-1", "XGROUP CREATE stream g 0", "XREADGROUP GROUP g me COUNT 1 STREAMS stream >",
 	} {
 		if reply := run(strings.Fields(line)...); strings.HasPrefix(reply, "-") {
-			t.Fatalf("%s: %s", line, reply)
+			t.Fatalf("%s = %q, want no error", line, reply)
 		}
 	}
 	for key, look := range map[string][]string{

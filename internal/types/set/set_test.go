@@ -57,7 +57,7 @@ func TestSRandMember_RepeatedMembersHaveALimit(t *testing.T) {
 }
 
 // WATCH and compare-and-set rely on it.
-func TestSAdd_AddingWhatASetHasIsNoChange(t *testing.T) {
+func TestSAdd_OfAnExistingMemberChangesNothing(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	version := func() string { return x.Line("VEGA VERSION s") }
 	x.Line("SADD s a b")

@@ -65,7 +65,7 @@ func TestStreamEntry_StoredFormatCanBeReadAndContinued(t *testing.T) {
 	x.Line("XADD s 5-* a 8")
 	const want = "*2 *2 $3 5-1 *2 $1 a $1 7 *2 $3 5-2 *2 $1 a $1 8 "
 	if got := strings.ReplaceAll(x.Line("XRANGE s 5 6"), "\r\n", " "); got != want {
-		t.Errorf("%x: %s", value, got)
+		t.Errorf("XRANGE with the stored value %x = %q, want %q", value, got, want)
 	}
 }
 

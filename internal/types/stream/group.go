@@ -13,7 +13,7 @@ type group struct {
 	last   streamID // delivered last
 	read   int64    // entries read, counted from the first one ever; unknownRead
 	newest uint32   // number of the newest consumer
-	// indexed says that the pending entries can be found by their times: see release.go.
+	// indexed means that the pending entries can be found by their times: see release.go.
 	indexed  bool
 	releases int64 // entries that XNACK has ever released
 }

@@ -336,7 +336,7 @@ func doXAutoClaim(c *command.Call) {
 	t.consumer.save()
 }
 
-// claimFrom writes the reply of XAUTOCLAIM: the ID from which the next call goes on, what was
+// claimFrom writes the reply of XAUTOCLAIM: the ID from which the next call continues, what was
 // claimed, and the IDs of entries that do not exist any more.
 func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 	g := t.group

@@ -183,7 +183,7 @@ type streamSource struct {
 	group  *group
 	after  streamID // read the entries after it
 	new    bool     // XREADGROUP with the ID >
-	// claims says that CLAIM applies. If a request names a stream twice, it applies only the first
+	// claims means that CLAIM applies. If a request names a stream twice, it applies only the first
 	// time, so that no entry is in the reply twice.
 	claims bool
 }

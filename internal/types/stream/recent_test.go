@@ -143,7 +143,7 @@ func TestXAdd_RemovesTheRequestsOfProducersThatHaveGone(t *testing.T) {
 		s.Line(fmt.Sprintf("XADD s IDMP p %d MAXLEN 0 * f v", i))
 	}
 	if dump := s.values("DUMP s"); strings.Contains(dump, "gone") {
-		t.Errorf("%q", dump)
+		t.Errorf("DUMP = %q, want a payload without %q", dump, "gone")
 	}
 }
 

@@ -43,7 +43,7 @@ const (
 	sideExpiring
 )
 
-// be is the byte order of the records beside the entries: their keys sort like the numbers in them.
+// be is the byte order of the records next to the entries: their keys sort like the numbers in them.
 var be = binary.BigEndian
 
 // streamBytes is the size of the value of sideStream, if the stream is not compact.
@@ -59,7 +59,7 @@ type stream struct {
 	added        int64                 // entries ever added
 	newest       uint32                // number of the newest group
 	scratch      []byte                // for keys; at first keyScratch
-	restored     *store.StreamElements // collects all elements of a new stream; nil: they are stored at once
+	restored     *store.StreamElements // collects all elements of a new stream; nil: they are stored immediately
 	keyScratch   [32]byte
 	valueScratch [streamBytes + 8 + maxShapeBytes]byte
 	entryFormat
@@ -181,7 +181,7 @@ func (s *stream) count(prefix []byte) int64 {
 	return int64(to - from)
 }
 
-// first returns the lowest ID of the present entries, or 0-0.
+// first returns the lowest ID of the existing entries, or 0-0.
 func (s *stream) first() streamID {
 	if s.Len() == 0 {
 		return streamID{}
@@ -189,7 +189,7 @@ func (s *stream) first() streamID {
 	return s.idOf(s.At(0).Key)
 }
 
-// lastPresent returns the highest ID of the present entries, or 0-0.
+// lastPresent returns the highest ID of the existing entries, or 0-0.
 func (s *stream) lastPresent() streamID {
 	if s.Len() == 0 {
 		return streamID{}

@@ -56,7 +56,7 @@ func TestXGroup_GroupsStayConsistent(t *testing.T) {
 			}
 			x.Now += rng.Int64N(3)
 			if reply := x.Line(line); strings.HasPrefix(reply, "-ERR ") && !strings.Contains(reply, "requires the key to exist") {
-				t.Fatalf("%s: %s", line, reply)
+				t.Fatalf("%s = %q, want no error", line, reply)
 			}
 			if i%100 == 0 {
 				checkSide(t, x, line)
@@ -120,7 +120,7 @@ func checkSide(t *testing.T, x *commandtest.Executor, after string) {
 }
 
 // The replies are those of Redis, whose nodes have 100 entries.
-func TestXTrim_RoughTrimmingRemovesWholeNodes(t *testing.T) {
+func TestXTrim_ApproximateTrimmingRemovesWholeNodes(t *testing.T) {
 	x := commandtest.New(t, testTable(t), 2)
 	for range 330 {
 		x.Line("XADD s * a b")

@@ -105,7 +105,7 @@ type lcsTable struct {
 
 func newLCSTable(a, b []byte) *lcsTable {
 	t := &lcsTable{a: a, b: b, shortenA: make([]uint64, (len(a)*len(b)+63)/64)}
-	row := make([]uint32, len(b)+1) // the lengths for the present prefix of a
+	row := make([]uint32, len(b)+1) // the lengths for the current prefix of a
 	bit := 0
 	for _, x := range a {
 		diagonal := uint32(0)

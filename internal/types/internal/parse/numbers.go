@@ -158,7 +158,7 @@ func timeout(arg []byte) (time.Duration, *resp.Error) {
 	return Milliseconds(math.Ceil(seconds * 1000)), nil
 }
 
-// Milliseconds converts a time-out. Some hundred years are for ever.
+// Milliseconds converts a time-out. More than a few hundred years means no time-out.
 func Milliseconds(ms float64) time.Duration {
 	if ms > float64(math.MaxInt64/time.Millisecond) {
 		return 0
