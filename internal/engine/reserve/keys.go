@@ -21,8 +21,9 @@ const (
 )
 
 // ErrTooLong is the error of a job whose reservation has expired. Never change it.
-var ErrTooLong = resp.Errf("nothing was written: other writes wait for a script or transaction that lists keys or that meets "+
-	"conflicts, so it has to end within %v (%v if it delays writes to other keys, or its user may only read)",
+var ErrTooLong = resp.Errf(
+	"nothing was written: other writes wait for a script or transaction that lists keys or that meets "+
+		"conflicts, so it has to end within %v (%v if it delays writes to other keys, or its user may only read)",
 	Longest, Brief)
 
 // Table has the reservations of one node. It is safe for concurrent use.
