@@ -15,8 +15,8 @@ type Bounds struct{ First, Last time.Duration }
 // Pause is an exponential backoff: the pause doubles each time. The zero value starts with the first pause.
 type Pause struct{ next time.Duration }
 
-// Next returns the present pause, and doubles the next one. If the bounds change between calls, the
-// pause continues to grow from its present value.
+// Next returns the current pause, and doubles the next one. If the bounds change between calls, the
+// pause continues to grow from its current value.
 func (p *Pause) Next(b Bounds) time.Duration {
 	now := max(p.next, b.First)
 	p.next = min(2*now, max(b.Last, now))

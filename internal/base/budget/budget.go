@@ -14,10 +14,10 @@ type Budget struct {
 	used  atomic.Int64
 }
 
-// New returns an unused budget. limit returns the present limit in bytes, and must be fast.
+// New returns an unused budget. limit returns the current limit in bytes, and must be fast.
 func New(limit func() int64) *Budget { return &Budget{limit: limit} }
 
-// Limit returns the present limit in bytes.
+// Limit returns the current limit in bytes.
 func (b *Budget) Limit() int64 { return b.limit() }
 
 // Used returns the bytes in use. They exceed the limit only after Add, or after the limit was lowered.

@@ -23,33 +23,33 @@ func commandLogSettings(c *Server) []*Setting {
 			Help: "microseconds from which on a command is in SLOWLOG; -1 for never",
 			Detail: "From the default on, the commands of a pipeline are timed together, and their " +
 				"arguments are not remembered. With less, each command is timed, which costs about 0.1 µs.",
-			value: intValue{&c.SlowAfter, -1, 1 << 40},
+			value: intValue(&c.SlowAfter, -1, 1<<40),
 		},
 		{
 			Name: "slowlog-max-len", Redis: "commandlog-slow-execution-max-len",
 			Example: "1000", Runtime: true,
 			Help:  "slow commands that SLOWLOG remembers",
-			value: intValue{&c.SlowKept, 0, 100_000},
+			value: intValue(&c.SlowKept, 0, 100_000),
 		},
 		{
 			Name: "commandlog-request-larger-than", Example: "100000", Runtime: true,
 			Help: "bytes from which on a request is in COMMANDLOG; -1 for never", Detail: cost,
-			value: intValue{&c.LargeRequestBytes, -1, 1 << 40},
+			value: intValue(&c.LargeRequestBytes, -1, 1<<40),
 		},
 		{
 			Name: "commandlog-large-request-max-len", Example: "1000", Runtime: true,
 			Help:  "large requests that COMMANDLOG remembers",
-			value: intValue{&c.LargeRequestsKept, 0, 100_000},
+			value: intValue(&c.LargeRequestsKept, 0, 100_000),
 		},
 		{
 			Name: "commandlog-reply-larger-than", Example: "100000", Runtime: true,
 			Help: "bytes of its reply from which on a command is in COMMANDLOG; -1 for never", Detail: cost,
-			value: intValue{&c.LargeReplyBytes, -1, 1 << 40},
+			value: intValue(&c.LargeReplyBytes, -1, 1<<40),
 		},
 		{
 			Name: "commandlog-large-reply-max-len", Example: "1000", Runtime: true,
 			Help:  "commands with large replies that COMMANDLOG remembers",
-			value: intValue{&c.LargeRepliesKept, 0, 100_000},
+			value: intValue(&c.LargeRepliesKept, 0, 100_000),
 		},
 	}
 }

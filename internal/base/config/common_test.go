@@ -7,7 +7,7 @@ func TestCommon_OnlySettingsThatNodesShouldShareAreCommon(t *testing.T) {
 	c.Fsync = FsyncEverySec
 	common := Common(&c)
 	if common["fsync"] != FsyncEverySec || common["max-value-bytes"] == "" {
-		t.Errorf("%v", common)
+		t.Errorf("Common() = %v, want fsync everysec and a value for max-value-bytes", common)
 	}
 	for _, own := range []string{"addr", "data-dir", "advertise-addr", "zone", "capacity", "tls-key", "users-file"} {
 		if value, ok := common[own]; ok {

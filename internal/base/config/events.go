@@ -20,16 +20,13 @@ func (v eventsValue) Set(text string) error {
 		return fmt.Errorf("%q is no class of events: use letters of %s, A for all of them, and K, E or both",
 			excerpt(other), AllKeyspaceEvents)
 	}
-	all := true
 	set := ""
 	for _, class := range AllKeyspaceEvents {
-		if strings.ContainsRune(text, 'A') || strings.ContainsRune(text, class) {
+		if strings.ContainsRune(text, class) {
 			set += string(class)
-		} else {
-			all = false
 		}
 	}
-	if all {
+	if set == AllKeyspaceEvents || strings.Contains(text, "A") {
 		set = "A"
 	}
 	for _, other := range otherEventLetters {

@@ -38,12 +38,8 @@ func (t *Table[T]) ApplyFile(c *T, path string, data []byte) ([]string, error) {
 	}
 	keys := slices.Sorted(maps.Keys(raw))
 
-	rows := map[string]*SettingOf[T]{}
-	for _, s := range t.Rows {
-		rows[s.Name] = s
-	}
 	for _, k := range keys {
-		s := rows[k]
+		s := t.row(k)
 		if s == nil {
 			return nil, fmt.Errorf("%s: unknown setting %q%s", path, excerpt(k), t.suggestion(k, asWritten))
 		}

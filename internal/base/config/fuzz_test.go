@@ -46,7 +46,7 @@ func FuzzFile(f *testing.F) {
 	})
 }
 
-// allocationCeiling is far above what a file of maxFileBytes costs.
+// allocationCeiling is far above the allocations for a file of maxFileBytes.
 const allocationCeiling = 64 << 20
 
 // Files made to be expensive, at the limit of size: deep nesting, deep keys,

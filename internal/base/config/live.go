@@ -30,10 +30,10 @@ func NewLive(c Server) *Live {
 	return l
 }
 
-// Current returns the present settings. The caller must not change the result.
+// Current returns the current settings. The caller must not change the result.
 func (l *Live) Current() *Server { return l.current.Load() }
 
-// WhileUnchanged calls f with the present settings, which do not change until f returns. It returns f's error.
+// WhileUnchanged calls f with the current settings, which do not change until f returns. It returns f's error.
 func (l *Live) WhileUnchanged(f func(now *Server) error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

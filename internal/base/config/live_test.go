@@ -14,7 +14,7 @@ func TestSet_ChangesAllPairsOrNone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c := l.Current(); c.MemoryLimit != 100<<20 || c.LogLevel != "debug" {
-		t.Errorf("%+v", c)
+		t.Errorf("Current() = %+v, want a memory limit of 100 MiB and the log level debug", c)
 	}
 	var ve *ValueError
 	for _, tc := range []struct {
@@ -58,7 +58,7 @@ func TestSet_ConcurrentSetsAreNotLost(t *testing.T) {
 	}
 	wg.Wait()
 	if c := l.Current(); c.MemoryLimit != 1<<20+199 || c.MaxConnections != 1<<20+199 || c.MaxConnectionsPerAddress != 1<<20+199 {
-		t.Errorf("%+v", c)
+		t.Errorf("Current() = %+v, want the last value of each writer", c)
 	}
 }
 
@@ -85,6 +85,6 @@ func TestParameters_SpeakRedisUnderRedisNames(t *testing.T) {
 	}
 	some := Parameters(&c, func(n string) bool { return n == "save" })
 	if !slices.Equal(some, []Pair{{"save", ""}}) {
-		t.Errorf("%v", some)
+		t.Errorf("Parameters(save) = %v, want only save with an empty value", some)
 	}
 }

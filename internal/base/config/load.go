@@ -70,19 +70,17 @@ func (t *Table[T]) AddFlags(flags *pflag.FlagSet) {
 // source of each value.
 func (t *Table[T]) Resolve(
 	flags *pflag.FlagSet, env []string, readFile func(string) ([]byte, error),
-) (T, Origins, error) {
-	var none T
+) (none T, _ Origins, _ error) {
 	c := t.defaults()
 	from := Origins{}
 	for _, s := range t.Rows {
 		from[s.Name] = FromDefault
 	}
 
-	vars, path, err := t.readEnv(env)
+	vars, path, err := t.readEnv(flags, env)
 	if err != nil {
 		return none, nil, err
 	}
-	path = filePath(flags, path)
 	if path != "" {
 		data, err := readFile(path)
 		if err != nil {
@@ -110,49 +108,39 @@ func (t *Table[T]) Resolve(
 			from[s.Name] = FromFlag
 		}
 	}
-	if err := t.applyBindAndPort(flags, &c, from); err != nil {
-		return none, nil, err
+	err = t.applyBindAndPort(flags, &c, from)
+	if err == nil && t.Adjust != nil {
+		err = t.Adjust(&c, from)
 	}
-	if t.Adjust != nil {
-		if err := t.Adjust(&c, from); err != nil {
-			return none, nil, err
-		}
+	if err == nil {
+		err = t.validate(&c)
 	}
-	if err := t.validate(&c); err != nil {
+	if err != nil {
 		return none, nil, err
 	}
 	return c, from, nil
 }
 
-// filePath returns the path of the configuration file. fromEnv is that of the environment.
-func filePath(flags *pflag.FlagSet, fromEnv string) string {
-	if f := flags.Lookup(FileFlag); f != nil && f.Changed {
-		return f.Value.String()
-	}
-	return fromEnv
-}
-
 // FilePath returns the path of the configuration file that Resolve has read; "": none.
 func (t *Table[T]) FilePath(flags *pflag.FlagSet, env []string) string {
-	_, path, _ := t.readEnv(env) // Resolve has reported the error
-	return filePath(flags, path)
+	_, path, _ := t.readEnv(flags, env) // Resolve has reported the error
+	return path
 }
 
 // readEnv selects the program's variables from env. An unknown variable with the program's prefix is an
 // error: if a misspelled limit were ignored, the server would run without that limit. Variables of other
-// programs are skipped.
-func (t *Table[T]) readEnv(env []string) (vars map[string]string, file string, err error) {
+// programs are skipped. file is the path of the configuration file, for which a flag overrides the variable.
+func (t *Table[T]) readEnv(flags *pflag.FlagSet, env []string) (vars map[string]string, file string, err error) {
 	known := map[string]bool{}
 	for _, s := range t.Rows {
 		known[t.Env(s)] = true
 	}
-	variable := func(name string) string { return t.Env(&SettingOf[T]{Name: name}) }
 	vars = map[string]string{}
 	for _, e := range env {
 		name, text, ok := strings.Cut(e, "=")
 		switch {
 		case !ok || !strings.HasPrefix(name, t.EnvPrefix):
-		case name == t.fileEnv():
+		case name == t.variable(FileFlag):
 			file = text
 		case name == EnvPrefix+"ADDR" && strings.Contains(text, ","):
 			// A list of nodes is meant for vega-client: a server has one address.
@@ -160,8 +148,11 @@ func (t *Table[T]) readEnv(env []string) (vars map[string]string, file string, e
 			vars[name] = text
 		case !t.foreignEnv(name):
 			return nil, "", fmt.Errorf("unknown environment variable %s%s",
-				name, t.suggestion(name, variable, t.fileEnv()))
+				name, t.suggestion(name, t.variable, t.variable(FileFlag)))
 		}
+	}
+	if flags.Changed(FileFlag) {
+		file = flags.Lookup(FileFlag).Value.String()
 	}
 	return vars, file, nil
 }

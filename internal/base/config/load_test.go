@@ -118,7 +118,7 @@ func TestLoad_FileTakesBareNumbersAndBooleans(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !c.InMemory || c.MemoryLimit != 1<<30 || c.IdleTimeout.Seconds() != 90 || c.TLSMinVersion != "1.2" {
-		t.Errorf("%+v", c)
+		t.Errorf("Load() = %+v, want in-memory, 1 GiB, an idle timeout of 90 s and TLS 1.2", c)
 	}
 }
 
@@ -196,7 +196,7 @@ func TestLoad_VariablesOfOthersAreIgnored(t *testing.T) {
 		"VEGA_PORT_8342_TCP_ADDR=10.0.0.1", "VEGA_DB_SERVICE_PORT_DATA=8342", "VEGA_DB_PORT=tcp://x", "VEGAS=1", "HOME=/root", "odd",
 	}, files(nil))
 	if err != nil || c != Default() {
-		t.Errorf("%v, %+v", err, c)
+		t.Errorf("Load() returned error %v and %+v, want the defaults", err, c)
 	}
 }
 

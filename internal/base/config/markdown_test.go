@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 // ServerMarkdown and Golden are for reference_test.go, which imports a package that imports this one.
@@ -64,14 +65,14 @@ func limits(v value) string {
 		return lo + " to " + hi
 	}
 	switch v := v.(type) {
-	case intValue:
+	case rangeValue[int]:
 		return fmt.Sprintf("%d to %d", v.min, v.max)
-	case sizeValue:
+	case rangeValue[int64]:
 		if v.min == 1 && v.max == maxSize {
 			return ""
 		}
 		return between(FormatSize(v.min), FormatSize(v.max), v.max == maxSize)
-	case durationValue:
+	case rangeValue[time.Duration]:
 		return between(formatDuration(v.min), formatDuration(v.max), v.max == maxDuration)
 	default:
 		return ""

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -16,8 +15,10 @@ func (t *Table[T]) addRedisFlags(flags *pflag.FlagSet) {
 	flags.String("bind", "", "the host of addr, as in Redis")
 	flags.Uint16("port", 0, "the port of addr, as in Redis")
 	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if i := slices.IndexFunc(t.Rows, func(s *SettingOf[T]) bool { return s.Redis == name }); i >= 0 && name != "" {
-			name = t.Rows[i].Name
+		for _, s := range t.Rows {
+			if s.Redis == name && name != "" {
+				return pflag.NormalizedName(s.Name)
+			}
 		}
 		return pflag.NormalizedName(name)
 	})
@@ -31,7 +32,7 @@ func (t *Table[T]) applyBindAndPort(flags *pflag.FlagSet, c *T, from Origins) er
 	if flags.Changed("addr") {
 		return errors.New("--addr has a host and a port: give it without --bind and --port")
 	}
-	addr := t.Rows[slices.IndexFunc(t.Rows, func(s *SettingOf[T]) bool { return s.Name == "addr" })]
+	addr := t.row("addr")
 	host, port, err := net.SplitHostPort(addr.Get(c))
 	if err != nil {
 		return &ValueError{addr.Name, fmt.Errorf("%q is not host:port", addr.Get(c))}

@@ -18,8 +18,7 @@ type section[T any] struct {
 func (t *Table[T]) sections() []section[T] {
 	all := []section[T]{{heading: headingMain}}
 	for _, name := range t.Main {
-		i := slices.IndexFunc(t.Rows, func(s *SettingOf[T]) bool { return s.Name == name })
-		all[0].rows = append(all[0].rows, t.Rows[i])
+		all[0].rows = append(all[0].rows, t.row(name))
 	}
 	for _, group := range t.Groups {
 		rows := slices.DeleteFunc(slices.Clone(t.Rows), func(s *SettingOf[T]) bool {
@@ -117,7 +116,7 @@ func (t *Table[T]) ChangedText(c *T) string {
 // the same escape sequences for them.
 func tomlValue(v value) string {
 	switch v.(type) {
-	case boolValue, intValue:
+	case boolValue, rangeValue[int]:
 		return v.String()
 	default:
 		return strconv.Quote(strings.ToValidUTF8(v.String(), "\uFFFD"))

@@ -79,7 +79,7 @@ func TestRequirePass_IsNeitherPrintedNorQuoted(t *testing.T) {
 	for _, file := range []string{text, `requirepass = "hunter2\n"`, `requirepass = hunter2`, `requirepass = "hunter2`} {
 		_, err := Load([]string{"--config=f"}, nil, files(map[string]string{"f": file}))
 		if err == nil || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%.30q: %v", file, err)
+			t.Errorf("Load(%.30q) returned error %v, want one without the password", file, err)
 		}
 	}
 	if _, err := Load([]string{"--requirepass=hunter2\n"}, nil, files(nil)); err == nil ||

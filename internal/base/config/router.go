@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"time"
@@ -106,21 +105,21 @@ func clusterSettings(r *Router) []*SettingOf[Router] {
 			Name: "cluster-connections", Example: "4",
 			Help:   "connections to each node, shared by all clients",
 			Detail: "A small number is best, because requests are sent in batches.",
-			value:  intValue{&r.ClusterConnections, 1, 16},
+			value:  intValue(&r.ClusterConnections, 1, 16),
 		},
 		{
 			Name: "request-timeout", Example: "2s",
 			Help: "timeout for a request without its own deadline, including retries",
 			Detail: "RESP requests have no deadline; native requests may have one. If a write " +
 				"gets no answer in time, its outcome is unknown, and the client gets that error.",
-			value: durationValue{&r.RequestTimeout, 10 * time.Millisecond, 10 * time.Minute, false},
+			value: durationValue(&r.RequestTimeout, 10*time.Millisecond, 10*time.Minute),
 		},
 		{
 			Name: "max-requests", Example: "10000",
 			Help: "maximum number of requests in progress towards the cluster, over all connections",
 			Detail: "At the limit the router stops reading from " +
 				"clients until some requests are answered (backpressure).",
-			value: intValue{&r.MaxRequests, 1, 10_000_000},
+			value: intValue(&r.MaxRequests, 1, 10_000_000),
 		},
 	}
 }
@@ -157,24 +156,21 @@ func frontRows() []*SettingOf[Router] {
 // Validate checks the limits of each setting, and then combinations of settings. The error is one line that
 // names the setting and says how to fix it.
 func (r *Router) Validate() error {
-	if err := RouterTable().checkRows(r); err != nil {
-		return err
-	}
-	if err := r.Front.checkExposure(r.ClusterUser != "", "the cluster users and the router --cluster-user"); err != nil {
-		return err
-	}
-	if err := r.Front.checkFront(); err != nil {
+	err := cmp.Or(
+		RouterTable().checkRows(r),
+		r.Front.checkExposure(r.ClusterUser != "", "the cluster users and the router --cluster-user"),
+		r.Front.checkFront(),
+	)
+	if err != nil {
 		return err
 	}
 	addresses := r.Addresses()
 	if len(addresses) == 0 {
-		return &ValueError{
-			"cluster", errors.New("is empty: give the address of at least one node, --cluster host:port"),
-		}
+		return invalid("cluster", "is empty: give the address of at least one node, --cluster host:port")
 	}
 	for _, a := range addresses {
 		if _, _, err := net.SplitHostPort(a); err != nil {
-			return &ValueError{"cluster", fmt.Errorf("%q is not host:port", excerpt(a))}
+			return invalid("cluster", "%q is not host:port", excerpt(a))
 		}
 	}
 	switch {

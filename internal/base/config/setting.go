@@ -1,6 +1,9 @@
 package config
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // SettingOf is the definition of one setting: one row in the table of a program whose settings have the
 // type T. Flags, environment variables, file keys, --help, the documentation and CONFIG GET/SET are all
@@ -57,6 +60,11 @@ type ValueError struct {
 
 func (e *ValueError) Error() string { return e.Setting + ": " + e.Err.Error() }
 func (e *ValueError) Unwrap() error { return e.Err }
+
+// invalid returns a *ValueError.
+func invalid(setting, format string, args ...any) error {
+	return &ValueError{setting, fmt.Errorf(format, args...)}
+}
 
 // Lookup finds a setting of the server by its name or its Redis name, in upper or lower case. It returns
 // nil if there is none.

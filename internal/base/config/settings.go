@@ -63,7 +63,7 @@ func listenSettings(c *Server) []*Setting {
 			Detail: "After a timeout, the outcome of a write is unknown. An election takes up to two seconds. " +
 				"The time behind earlier requests that make progress does not count. " +
 				"Raise the setting if a single script or command runs for seconds.",
-			value: durationValue{&c.ProxyTimeout, 10 * time.Millisecond, 10 * time.Minute, false},
+			value: durationValue(&c.ProxyTimeout, 10*time.Millisecond, 10*time.Minute),
 		},
 		{
 			Name: "unix-socket", Redis: "unixsocket", Example: "/run/vegadb/vega.sock",
@@ -152,7 +152,7 @@ func dataSettings(c *Server) []*Setting {
 				"it](operations.md#split-partitions). Two kinds of node cannot split, and begin with 16: one " +
 				"without a peer address on more than 8 CPUs, and one with replicas 1. The number cannot be " +
 				"changed later.",
-			value: intValue{&c.Partitions, 0, 4096},
+			value: intValue(&c.Partitions, 0, 4096),
 		},
 		{
 			Name: "memory-limit", Redis: "maxmemory", Example: "2GiB", Runtime: true,
@@ -161,7 +161,7 @@ func dataSettings(c *Server) []*Setting {
 				"much](operations.md#the-most-memory-that-a-node-uses). Less than 1 MiB refuses all new data. " +
 				"In a container or cgroup with a memory limit, 0 means what the other limits leave. In a cluster, writes " +
 				"fail when any replica's node is above its limit.",
-			value: sizeValue{&c.MemoryLimit, 1, maxSize, true},
+			value: sizeValue(&c.MemoryLimit, 1, maxSize).orZero("none"),
 		},
 		{
 			Name: "eviction", Redis: "maxmemory-policy", Example: "allkeys-lru", Runtime: true,
@@ -187,7 +187,7 @@ func dataSettings(c *Server) []*Setting {
 			Help: "largest value of one key",
 			Detail: "It applies to a string, and to each element of a collection; a key may have 512 KiB. Each " +
 				"node checks only its own clients' writes.",
-			value: sizeValue{&c.MaxValueBytes, 1 << 10, 512 << 20, false},
+			value: sizeValue(&c.MaxValueBytes, 1<<10, 512<<20),
 		},
 		{
 			Name: "read-consistency", Example: "lease", Runtime: true,
@@ -199,13 +199,13 @@ func dataSettings(c *Server) []*Setting {
 		{
 			Name: "read-max-age", Example: "200ms", Runtime: true,
 			Help:  "default maximum age of the data for reads with level bounded",
-			value: durationValue{&c.ReadMaxAge, time.Millisecond, time.Hour, false},
+			value: durationValue(&c.ReadMaxAge, time.Millisecond, time.Hour),
 		},
 		{
 			Name: "sweep-budget", Example: "5ms",
 			Help:   "time spent every 100 ms on removing expired keys from memory",
 			Detail: "If many keys have expired or memory is full, it is at least 25ms. Clients never see an expired key.",
-			value:  durationValue{&c.SweepBudget, 10 * time.Microsecond, 50 * time.Millisecond, false},
+			value:  durationValue(&c.SweepBudget, 10*time.Microsecond, 50*time.Millisecond),
 		},
 	}
 }
@@ -254,7 +254,7 @@ func peerSettings(c *Server) []*Setting {
 			Name: "replicas", Example: "5",
 			Help:   "replicas of each partition, when this node creates a cluster",
 			Detail: "Later it is [a setting of the whole cluster](#settings-of-the-whole-cluster).",
-			value:  intValue{&c.Replicas, 1, 9},
+			value:  intValue(&c.Replicas, 1, 9),
 		},
 		{
 			Name: "name", Example: "db1",
@@ -272,7 +272,7 @@ func peerSettings(c *Server) []*Setting {
 		{
 			Name: "capacity", Example: "2",
 			Help:  "weight of this node; a node with 2 gets twice as many replicas as a node with 1",
-			value: intValue{&c.Capacity, 1, 1000},
+			value: intValue(&c.Capacity, 1, 1000),
 		},
 		{
 			Name: "peer-tls-cert", Example: "/etc/vegadb/peer.crt",
@@ -299,42 +299,42 @@ func logSettings(c *Server) []*Setting {
 			Name: "log-segment-bytes", Example: "256MiB",
 			Help:   "size of one file of the log",
 			Detail: "It is allocated in advance, and is larger if a value needs that.",
-			value:  sizeValue{&c.LogSegmentBytes, 1 << 20, 4 << 30, false},
+			value:  sizeValue(&c.LogSegmentBytes, 1<<20, 4<<30),
 		},
 		{
 			Name: "log-queue-bytes", Example: "128MiB",
 			Help:  "size of the queue of writes that wait for the disk; when it is full, writes get the error BUSY",
-			value: sizeValue{&c.LogQueueBytes, 1 << 20, 16 << 30, false},
+			value: sizeValue(&c.LogQueueBytes, 1<<20, 16<<30),
 		},
 		{
 			Name: "snapshot-log-bytes", Example: "1GiB",
 			Help:   "write snapshots when the log is larger than this and larger than the data",
 			Detail: "A longer log needs more disk space and more time at the next start.",
-			value:  sizeValue{&c.SnapshotLogBytes, 1 << 20, maxSize, false},
+			value:  sizeValue(&c.SnapshotLogBytes, 1<<20, maxSize),
 		},
 		{
 			Name: "snapshot-keep", Example: "3",
 			Help:   "number of snapshots to keep of each partition",
 			Detail: "The server uses an older snapshot if the newest is damaged.",
-			value:  intValue{&c.SnapshotKeep, 1, 100},
+			value:  intValue(&c.SnapshotKeep, 1, 100),
 		},
 		{
 			Name: "snapshot-rate", Example: "50MiB",
 			Help:  "rate limit for writing snapshots, in bytes per second; 0 for no limit",
-			value: sizeValue{&c.SnapshotRate, 64 << 10, maxSize, true},
+			value: sizeValue(&c.SnapshotRate, 64<<10, maxSize).orZero("none"),
 		},
 		{
 			Name: "history", Example: "24h",
 			Help:   "how long to keep the committed changes on the disk; 0 to record none",
 			Detail: "The change feed and undo read them, and get nothing older. Use the same value on all nodes.",
-			value:  durationValue{&c.History, time.Minute, maxDuration, true},
+			value:  durationValue(&c.History, time.Minute, maxDuration).orZero("never"),
 		},
 		{
 			Name: "history-disk-percent", Example: "10",
 			Help: "share of the free disk space that the change log may use; the oldest changes go first",
 			Detail: "The space of the change log itself counts as free, and that for the next snapshots does not. " +
 				"What undo needs for the last minute may take up to seven eighths.",
-			value: intValue{&c.HistoryDiskPercent, 1, 40},
+			value: intValue(&c.HistoryDiskPercent, 1, 40),
 		},
 	}
 }
@@ -344,7 +344,7 @@ func securitySettings(c *Server) []*Setting {
 		{
 			Name: "auth-failures-per-minute", Example: "5",
 			Help:  "failed logins per minute from one address; then it must wait; 0 for no limit",
-			value: intValue{&c.AuthFailuresPerMinute, 0, 1_000_000},
+			value: intValue(&c.AuthFailuresPerMinute, 0, 1_000_000),
 		},
 		{
 			Name: "tls-cert", Example: "/etc/vegadb/server.crt",
@@ -391,70 +391,70 @@ func limitSettings(c *Server) []*Setting {
 			Name: "max-connections", Redis: "maxclients", Example: "500", Runtime: true,
 			Help:   "maximum number of connections",
 			Detail: "`ulimit -n` can allow fewer; the log says so at the start.",
-			value:  intValue{&c.MaxConnections, 1, 10_000_000},
+			value:  intValue(&c.MaxConnections, 1, 10_000_000),
 		},
 		{
 			Name: "max-connections-per-address", Example: "100", Runtime: true,
 			Help:  "maximum number of connections from one address; 0 for no limit",
-			value: intValue{&c.MaxConnectionsPerAddress, 0, 10_000_000},
+			value: intValue(&c.MaxConnectionsPerAddress, 0, 10_000_000),
 		},
 		{
 			Name: "max-query-bytes", Redis: "client-query-buffer-limit", Example: "128MiB",
 			Help:   "maximum size of one command with all its arguments",
 			Detail: "At least `max-value-bytes` plus 64 KiB.",
-			value:  sizeValue{&c.MaxQueryBytes, 64 << 10, 2 << 30, false},
+			value:  sizeValue(&c.MaxQueryBytes, 64<<10, 2<<30),
 		},
 		{
 			Name: "max-pipeline-bytes", Example: "16MiB",
 			Help:   "maximum input of one connection that waits for earlier commands; above it: closed",
 			Detail: "One command of up to `max-query-bytes` is not counted.",
-			value:  sizeValue{&c.MaxPipelineBytes, 64 << 10, 2 << 30, false},
+			value:  sizeValue(&c.MaxPipelineBytes, 64<<10, 2<<30),
 		},
 		{
 			Name: "output-limit", Example: "32MiB", Runtime: true,
 			Help:   "maximum size of unsent replies of one connection; above it: closed",
 			Detail: "A client that reads slowly, or only after a short pipeline, is slowed down instead.",
-			value:  sizeValue{&c.OutputLimit, 64 << 10, maxSize, false},
+			value:  sizeValue(&c.OutputLimit, 64<<10, maxSize),
 		},
 		{
 			Name: "buffer-limit", Example: "2GiB", Runtime: true,
 			Help: "memory for the requests, replies and scripts of all connections together",
 			Detail: "At least `output-limit`, and four times `max-value-bytes`. When it is used up, " +
 				"the connections that hold the most get errors, and small requests continue.",
-			value: sizeValue{&c.BufferLimit, 1 << 20, maxSize, false},
+			value: sizeValue(&c.BufferLimit, 1<<20, maxSize),
 		},
 		{
 			Name: "work-limit", Example: "500000000", Runtime: true,
 			Help: "elements that one command, or the writes of one transaction or script, may visit",
 			Detail: "Above it, a command fails and changes nothing. A union of 30 sets with a million members " +
 				"each visits 30 million, and other writes to the partition wait meanwhile.",
-			value: intValue{&c.WorkLimit, 1000, math.MaxInt32},
+			value: intValue(&c.WorkLimit, 1000, math.MaxInt32),
 		},
 		{
 			Name: "handshake-timeout", Example: "10s", Runtime: true,
 			Help:  "timeout for the TLS and native handshakes and, with a users file, for the login",
-			value: durationValue{&c.HandshakeTimeout, 100 * time.Millisecond, maxDuration, false},
+			value: durationValue(&c.HandshakeTimeout, 100*time.Millisecond, maxDuration),
 		},
 		{
 			Name: "frame-timeout", Example: "1m", Runtime: true,
 			Help:  "timeout for receiving one complete command, from its first byte",
-			value: durationValue{&c.FrameTimeout, 100 * time.Millisecond, maxDuration, false},
+			value: durationValue(&c.FrameTimeout, 100*time.Millisecond, maxDuration),
 		},
 		{
 			Name: "write-timeout", Example: "10s", Runtime: true,
 			Help:  "timeout for a client that does not read its replies",
-			value: durationValue{&c.WriteTimeout, 100 * time.Millisecond, maxDuration, false},
+			value: durationValue(&c.WriteTimeout, 100*time.Millisecond, maxDuration),
 		},
 		{
 			Name: "idle-timeout", Redis: "timeout", Example: "5m", Runtime: true,
 			Help:  "timeout for a connection without commands; 0 for never",
-			value: durationValue{&c.IdleTimeout, time.Second, maxDuration, true},
+			value: durationValue(&c.IdleTimeout, time.Second, maxDuration).orZero("never"),
 		},
 		{
 			Name: "tcp-keepalive", Example: "1m", Runtime: true, Redis: "tcp-keepalive",
 			Help:   "idle time after which the system checks that a client is still there; 0 for never",
 			Detail: "A change applies to new connections.",
-			value:  durationValue{&c.TCPKeepalive, time.Second, 9 * time.Hour, true},
+			value:  durationValue(&c.TCPKeepalive, time.Second, 9*time.Hour).orZero("never"),
 		},
 	}
 }
@@ -466,12 +466,12 @@ func processSettings(c *Server) []*Setting {
 			Help: "milliseconds of a script after which the node's RESP clients get BUSY; 0 for never",
 			Detail: "A slow script blocks no other command. " +
 				"Set this only for programs that notice such a script by the error BUSY, as with Redis.",
-			value: intValue{&c.BusyAfter, 0, 1 << 30},
+			value: intValue(&c.BusyAfter, 0, 1<<30),
 		},
 		{
 			Name: "io-threads", Redis: "io-threads", Example: "4",
 			Help:  "number of event loops for connections; 0 for half the number of CPUs",
-			value: intValue{&c.IOThreads, 0, 1024},
+			value: intValue(&c.IOThreads, 0, 1024),
 		},
 		{
 			Name: "log-format", Example: "json",
@@ -490,7 +490,7 @@ func processSettings(c *Server) []*Setting {
 		{
 			Name: "trace-every", Example: "10000",
 			Help:  "with otlp-endpoint: also trace one in this number of commands; 0 for none",
-			value: intValue{&c.TraceEvery, 0, 1 << 30},
+			value: intValue(&c.TraceEvery, 0, 1<<30),
 		},
 		{
 			Name: "log-level", Example: "debug", Runtime: true,
@@ -501,7 +501,7 @@ func processSettings(c *Server) []*Setting {
 			Name: "shutdown-timeout", Example: "3s",
 			Help:   "time that running commands have to finish after SIGTERM",
 			Detail: "Connections that are still busy are then closed. The log is flushed in any case.",
-			value:  durationValue{&c.ShutdownTimeout, 100 * time.Millisecond, 10 * time.Minute, false},
+			value:  durationValue(&c.ShutdownTimeout, 100*time.Millisecond, 10*time.Minute),
 		},
 	}
 }

@@ -111,10 +111,7 @@ func distance(a, b string) int {
 				row[j] = min(row[j], prev2[j-2]+1)
 			}
 		}
-		free := prev2
-		prev2 = prev
-		prev = row
-		row = free
+		prev2, prev, row = prev, row, prev2 // the oldest row is reused
 	}
 	return prev[len(b)]
 }

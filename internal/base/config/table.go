@@ -33,12 +33,22 @@ func ServerTable() *Table[Server] {
 func (t *Table[T]) SkipValidation() { t.validate = func(*T) error { return nil } }
 
 // Env returns the environment variable of a setting, for example VEGA_MEMORY_LIMIT.
-func (t *Table[T]) Env(s *SettingOf[T]) string { return t.EnvPrefix + upper(s.Name) }
+func (t *Table[T]) Env(s *SettingOf[T]) string { return t.variable(s.Name) }
 
-// fileEnv returns the environment variable for the path of the configuration file.
-func (t *Table[T]) fileEnv() string { return t.EnvPrefix + upper(FileFlag) }
+// variable returns the environment variable for the name of a flag.
+func (t *Table[T]) variable(name string) string {
+	return t.EnvPrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+}
 
-func upper(name string) string { return strings.ToUpper(strings.ReplaceAll(name, "-", "_")) }
+// row returns the setting with a name, or nil.
+func (t *Table[T]) row(name string) *SettingOf[T] {
+	for _, s := range t.Rows {
+		if s.Name == name {
+			return s
+		}
+	}
+	return nil
+}
 
 // checkRows checks the limits of each setting.
 func (t *Table[T]) checkRows(c *T) error {

@@ -23,7 +23,8 @@ func (c *Server) HasPasswords() bool {
 func (c *Server) ExpectsPasswords() bool {
 	adminIsLocal, _ := loopback(c.AdminAddr)
 	waived := c.Unprotected() && (adminIsLocal || c.AdminAddr == "")
-	return c.HasPasswords() || (c.Join != "" && c.TLSClientCA == "" && !waived)
+	getsUsersOfCluster := c.Join != "" && c.TLSClientCA == "" && !waived
+	return c.HasPasswords() || getsUsersOfCluster
 }
 
 // Unprotected reports whether protected-mode is off.
@@ -61,7 +62,7 @@ func userSettings(c *Server) []*Setting {
 		{
 			Name: "acllog-max-len", Example: "1000", Runtime: true,
 			Help:  "number of entries that ACL LOG keeps",
-			value: intValue{&c.ACLLogMaxLen, 0, 10_000},
+			value: intValue(&c.ACLLogMaxLen, 0, 10_000),
 		},
 	}
 }

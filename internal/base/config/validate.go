@@ -1,11 +1,13 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -17,23 +19,27 @@ const queryOverheadBytes = 64 << 10
 // Validate checks the limits of each setting, and then combinations of settings. The error is one line that
 // names the setting and says how to fix it. Validate uses neither disk nor network.
 func (c *Server) Validate() error {
-	if err := ServerTable().checkRows(c); err != nil {
-		return err
+	return cmp.Or(
+		ServerTable().checkRows(c),
+		c.checkExposure(c.ExpectsPasswords(), "--users-file or --requirepass"),
+		c.checkFront(),
+		c.checkNode(),
+		c.checkPeerCredentials(),
+		c.checkClusterAddresses(),
+		c.checkPeers(),
+	)
+}
+
+// checkNode checks the data directory and the name.
+func (c *Server) checkNode() error {
+	switch {
+	case c.DataDir == "" && !c.InMemory:
+		return invalid("data-dir", "must not be empty unless in-memory is set")
+	case c.Name != NameOfHost(c.Name):
+		return invalid("name", "%q is not a name: use at most 64 letters, digits, "+
+			"'.', '-' and '_', and begin with a letter or a digit", excerpt(c.Name))
 	}
-	if err := c.checkExposure(c.ExpectsPasswords(), "--users-file or --requirepass"); err != nil {
-		return err
-	}
-	if err := c.checkFront(); err != nil {
-		return err
-	}
-	if c.DataDir == "" && !c.InMemory {
-		return &ValueError{"data-dir", errors.New("must not be empty unless in-memory is set")}
-	}
-	if c.Name != NameOfHost(c.Name) {
-		return &ValueError{"name", fmt.Errorf("%q is not a name: use at most 64 letters, digits, "+
-			"'.', '-' and '_', and begin with a letter or a digit", excerpt(c.Name))}
-	}
-	return c.checkPeers()
+	return nil
 }
 
 // nodeName matches the name of a node. Its first character is not '-', which would look like a flag.
@@ -45,59 +51,62 @@ func NameOfHost(host string) string { return nodeName.FindString(host) }
 
 // HasPeers reports whether the node has peers, or may get some, according to its settings.
 func (c *Server) HasPeers() bool {
-	return c.PeerAddr != PeerNone && !c.InMemory && (c.PeerAddr != PeerAuto || c.Join != "" ||
-		c.ClusterSecretFile != "" || c.PeerTLSCert != "" || c.AdvertisePeerAddr != "")
+	usesPeerSetting := cmp.Or(c.Join, c.ClusterSecretFile, c.PeerTLSCert, c.AdvertisePeerAddr) != ""
+	wantsPeers := c.PeerAddr != PeerAuto || usesPeerSetting
+	return wantsPeers && c.PeerAddr != PeerNone && !c.InMemory
 }
 
-// checkPeers checks how the node meets other nodes.
-func (c *Server) checkPeers() error {
-	given := 0
-	for _, file := range []string{c.PeerTLSCert, c.PeerTLSKey, c.PeerTLSCA} {
-		if file != "" {
-			given++
-		}
-	}
-	if given != 0 && given != 3 {
+// checkPeerCredentials checks that the settings choose at most one way to authenticate other nodes.
+func (c *Server) checkPeerCredentials() error {
+	files := []string{c.PeerTLSCert, c.PeerTLSKey, c.PeerTLSCA}
+	usesTLS := cmp.Or(files...) != ""
+	switch {
+	case usesTLS && slices.Contains(files, ""):
 		return errors.New("peer-tls-cert, peer-tls-key and peer-tls-ca: give all three or none")
-	}
-	if given != 0 && c.ClusterSecretFile != "" {
+	case usesTLS && c.ClusterSecretFile != "":
 		return errors.New("cluster-secret-file and peer-tls-cert: " +
 			"give one of them, because certificates authenticate peers too")
 	}
+	return nil
+}
+
+// checkClusterAddresses checks the form of the advertised addresses, and of those in Join.
+func (c *Server) checkClusterAddresses() error {
 	for name, addr := range map[string]string{
 		"advertise-addr":               c.AdvertiseAddr,
 		"advertise-peer-addr":          c.AdvertisePeerAddr,
 		"advertise-redis-cluster-addr": c.AdvertiseRedisClusterAddr,
 	} {
 		host, port, err := net.SplitHostPort(addr)
-		if addr != "" && (err != nil || host == "" || port == "" || port == "0") {
-			return &ValueError{name, fmt.Errorf("%q is not host:port", addr)}
+		dialable := err == nil && host != "" && port != "" && port != "0"
+		if addr != "" && !dialable {
+			return invalid(name, "%q is not host:port", addr)
 		}
 	}
 	for _, addr := range c.Seeds() {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
-			return &ValueError{"join", fmt.Errorf("%q is not host:port", addr)}
+			return invalid("join", "%q is not host:port", addr)
 		}
 	}
-	if c.InMemory && c.Join != "" {
-		return &ValueError{"join", errors.New("a node with in-memory cannot have peers")}
-	}
-	if c.PeerAddr == PeerNone && c.Join != "" {
-		return &ValueError{"join", errors.New("a node without peers (peer-addr none) cannot join a cluster")}
-	}
-	if !c.HasPeers() {
+	return nil
+}
+
+// checkPeers checks that a node which meets other nodes can be reached, and authenticates them.
+func (c *Server) checkPeers() error {
+	_, badPeerAddr := loopback(c.PeerAddr)
+	switch {
+	case c.Join != "" && c.InMemory:
+		return invalid("join", "a node with in-memory cannot have peers")
+	case c.Join != "" && c.PeerAddr == PeerNone:
+		return invalid("join", "a node without peers (peer-addr none) cannot join a cluster")
+	case !c.HasPeers():
 		return nil
-	}
-	if c.AdvertiseAddr == "" && everyAddress(c.Addr) {
-		return &ValueError{"addr", fmt.Errorf("%s is a wildcard address: set --advertise-addr to the address that "+
-			"clients of the cluster can reach", c.Addr)}
-	}
-	if c.PeerAddr != PeerAuto {
-		if _, err := loopback(c.PeerAddr); err != nil {
-			return &ValueError{"peer-addr", fmt.Errorf("%w, auto or none", err)}
-		}
-	}
-	if given == 0 && c.ClusterSecretFile == "" && !c.AllowNoAuth {
+	case c.AdvertiseAddr == "" && everyAddress(c.Addr):
+		return invalid("addr", "%s is a wildcard address: set --advertise-addr to the address that "+
+			"clients of the cluster can reach", c.Addr)
+	case c.PeerAddr != PeerAuto && badPeerAddr != nil:
+		return invalid("peer-addr", "%w, auto or none", badPeerAddr)
+	case c.PeerTLSCert == "" && c.ClusterSecretFile == "" && !c.AllowNoAuth:
 		return errors.New("cluster-secret-file: missing, and peers are not authenticated: " +
 			"everyone who can reach the peer port could read and write everything; " +
 			"set it to a file, which the first node creates, " +
@@ -151,34 +160,28 @@ func (c *Server) RaiseLimits() {
 
 // checkFront checks the settings for clients: TLS and limits.
 func (c *Server) checkFront() error {
-	if (c.TLSCert == "") != (c.TLSKey == "") {
-		return errors.New("tls-cert and tls-key: give both or neither")
-	}
-	if c.TLSClientCA != "" && c.TLSCert == "" {
-		return errors.New("tls-client-ca: needs tls-cert and tls-key, since only TLS carries client certificates")
-	}
-	if c.AdminTLS && c.TLSCert == "" {
-		return errors.New("admin-tls: needs tls-cert and tls-key")
-	}
 	request := c.MaxValueBytes + queryOverheadBytes
-	if c.MaxQueryBytes < request {
-		return fmt.Errorf(
-			"max-query-bytes: %s leaves no room for the largest value: raise it to %s or lower max-value-bytes (%s)",
-			FormatSize(c.MaxQueryBytes), FormatSize(request), FormatSize(c.MaxValueBytes))
+	buffers := requestCopies * c.MaxValueBytes
+	tooSmall := func(problem string, limit, needed int64) error {
+		return fmt.Errorf(problem+": raise it to %s or lower max-value-bytes (%s)",
+			FormatSize(limit), FormatSize(needed), FormatSize(c.MaxValueBytes))
 	}
-	if c.OutputLimit < request {
-		return fmt.Errorf("output-limit: %s is too small to reply with the largest value: "+
-			"raise it to %s or lower max-value-bytes (%s)",
-			FormatSize(c.OutputLimit), FormatSize(request), FormatSize(c.MaxValueBytes))
-	}
-	if c.BufferLimit < c.OutputLimit {
+	switch {
+	case (c.TLSCert == "") != (c.TLSKey == ""):
+		return errors.New("tls-cert and tls-key: give both or neither")
+	case c.TLSClientCA != "" && c.TLSCert == "":
+		return errors.New("tls-client-ca: needs tls-cert and tls-key, since only TLS carries client certificates")
+	case c.AdminTLS && c.TLSCert == "":
+		return errors.New("admin-tls: needs tls-cert and tls-key")
+	case c.MaxQueryBytes < request:
+		return tooSmall("max-query-bytes: %s leaves no room for the largest value", c.MaxQueryBytes, request)
+	case c.OutputLimit < request:
+		return tooSmall("output-limit: %s is too small to reply with the largest value", c.OutputLimit, request)
+	case c.BufferLimit < c.OutputLimit:
 		return fmt.Errorf("buffer-limit: %s is below output-limit (%s)",
 			FormatSize(c.BufferLimit), FormatSize(c.OutputLimit))
-	}
-	if least := requestCopies * c.MaxValueBytes; c.BufferLimit < least {
-		return fmt.Errorf(
-			"buffer-limit: %s is too small to write the largest value: raise it to %s or lower max-value-bytes (%s)",
-			FormatSize(c.BufferLimit), FormatSize(least), FormatSize(c.MaxValueBytes))
+	case c.BufferLimit < buffers:
+		return tooSmall("buffer-limit: %s is too small to write the largest value", c.BufferLimit, buffers)
 	}
 	return nil
 }
@@ -187,40 +190,34 @@ func (c *Server) checkFront() error {
 // not reach them. flags names the settings that bring passwords.
 func (c *Server) checkExposure(passwords bool, flags string) error {
 	if c.Addr == "" {
-		return &ValueError{"addr", errors.New("must not be empty: clients need an address to connect to")}
+		return invalid("addr", "must not be empty: clients need an address to connect to")
 	}
-	exempt := c.TLSClientCA != "" || c.Unprotected()
-	for _, port := range []struct {
-		setting, addr   string
-		skip            bool
-		needsNoPassword bool
-	}{
-		{"addr", c.Addr, false, exempt},
-		{
-			"redis-cluster-addr", c.RedisClusterAddr,
-			c.RedisClusterAddr == RedisClusterAuto || c.RedisClusterAddr == RedisClusterNone, exempt,
-		},
-		{"admin-addr", c.AdminAddr, c.AdminAddr == "", false},
-	} {
-		if port.skip {
-			continue
-		}
-		local, err := loopback(port.addr)
+	checkPort := func(setting, addr string, mayBePublic bool) error {
+		local, err := loopback(addr)
 		if err != nil {
-			return &ValueError{port.setting, err}
+			return &ValueError{setting, err}
 		}
-		if !local && !passwords && !port.needsNoPassword && !c.AllowNoAuth {
-			return &ValueError{port.setting, fmt.Errorf("%s can be reached from other machines and no password is set: "+
-				"give %s, or --allow-no-auth to allow access without a password", port.addr, flags)}
+		if local || mayBePublic {
+			return nil
 		}
+		return invalid(setting, "%s can be reached from other machines and no password is set: "+
+			"give %s, or --allow-no-auth to allow access without a password", addr, flags)
 	}
-	if host, port, _ := net.SplitHostPort(c.Addr); port != "0" && c.Addr == c.AdminAddr {
-		return &ValueError{
-			"admin-addr",
-			fmt.Errorf("is the same as addr (%s): they need different ports", net.JoinHostPort(host, port)),
-		}
+	// Client certificates and protected-mode do not apply to the admin port.
+	publicAdmin := passwords || c.AllowNoAuth
+	publicData := publicAdmin || c.TLSClientCA != "" || c.Unprotected()
+
+	err := checkPort("addr", c.Addr, publicData)
+	if c.RedisClusterAddr != RedisClusterAuto && c.RedisClusterAddr != RedisClusterNone {
+		err = cmp.Or(err, checkPort("redis-cluster-addr", c.RedisClusterAddr, publicData))
 	}
-	return nil
+	if c.AdminAddr != "" {
+		err = cmp.Or(err, checkPort("admin-addr", c.AdminAddr, publicAdmin))
+	}
+	if _, port, _ := net.SplitHostPort(c.Addr); err == nil && port != "0" && c.Addr == c.AdminAddr {
+		return invalid("admin-addr", "is the same as addr (%s): they need different ports", c.Addr)
+	}
+	return err
 }
 
 // everyAddress reports whether addr is a wildcard such as 0.0.0.0, to which other machines cannot connect.

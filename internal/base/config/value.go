@@ -82,26 +82,72 @@ func (v boolValue) redis() string {
 	return "no"
 }
 
-type intValue struct {
-	p        *int
-	min, max int
+// rangeValue is a number between two limits: a count, a size or a duration.
+type rangeValue[N ~int | ~int64] struct {
+	p         *N
+	min, max  N
+	kind      string
+	parse     func(string) (N, error)
+	format    func(N) string
+	redisUnit N      // CONFIG GET counts in this unit
+	zeroMeans string // such as "never"; if it is set, 0 is accepted although it is below min
 }
 
-func (v intValue) Set(text string) error {
+func intValue(p *int, min, max int) rangeValue[int] {
+	return rangeValue[int]{p, min, max, "number", parseInt, strconv.Itoa, 1, ""}
+}
+
+// sizeValue is a number of bytes.
+func sizeValue(p *int64, min, max int64) rangeValue[int64] {
+	return rangeValue[int64]{p, min, max, "size", ParseSize, FormatSize, 1, ""}
+}
+
+// durationValue is a Go duration ("30s", "2m"). A number without a unit means seconds, as for timeouts in Redis.
+func durationValue(p *time.Duration, min, max time.Duration) rangeValue[time.Duration] {
+	return rangeValue[time.Duration]{p, min, max, "duration", parseDuration, formatDuration, time.Second, ""}
+}
+
+// orZero also accepts 0, with a special meaning.
+func (v rangeValue[N]) orZero(meaning string) value {
+	v.zeroMeans = meaning
+	return v
+}
+
+func (v rangeValue[N]) Set(text string) error {
+	n, err := v.parse(text)
+	if err == nil {
+		err = v.checkRange(n)
+	}
+	if err == nil {
+		*v.p = n
+	}
+	return err
+}
+
+func (v rangeValue[N]) String() string { return v.format(*v.p) }
+func (v rangeValue[N]) Type() string   { return v.kind }
+func (v rangeValue[N]) redis() string  { return fmt.Sprintf("%d", *v.p/v.redisUnit) }
+func (v rangeValue[N]) check() error   { return v.checkRange(*v.p) }
+
+func (v rangeValue[N]) checkRange(n N) error {
+	inRange := v.min <= n && n <= v.max
+	if inRange || (n == 0 && v.zeroMeans != "") {
+		return nil
+	}
+	err := fmt.Errorf("%s is outside %s to %s", v.format(n), v.format(v.min), v.format(v.max))
+	if v.zeroMeans != "" {
+		return fmt.Errorf("%w (or 0 for %s)", err, v.zeroMeans)
+	}
+	return err
+}
+
+func parseInt(text string) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		return fmt.Errorf("%q is not a whole number", excerpt(text))
+		return 0, fmt.Errorf("%q is not a whole number", excerpt(text))
 	}
-	if err := (intValue{&n, v.min, v.max}).check(); err != nil {
-		return err
-	}
-	*v.p = n
-	return nil
+	return n, nil
 }
-func (v intValue) String() string { return strconv.Itoa(*v.p) }
-func (v intValue) Type() string   { return "number" }
-func (v intValue) redis() string  { return v.String() }
-func (v intValue) check() error   { return checkRange(*v.p, v.min, v.max, strconv.Itoa, false, "") }
 
 // modeValue is the permissions of a file, as an octal number.
 type modeValue struct{ p *fs.FileMode }
@@ -118,74 +164,6 @@ func (v modeValue) String() string { return strconv.FormatUint(uint64(v.p.Perm()
 func (v modeValue) Type() string   { return "octal" }
 func (v modeValue) check() error   { return nil }
 func (v modeValue) redis() string  { return v.String() }
-
-// sizeValue is a number of bytes. If zeroOK is true, 0 means "none" and is accepted although it is below
-// min.
-type sizeValue struct {
-	p        *int64
-	min, max int64
-	zeroOK   bool
-}
-
-func (v sizeValue) Set(text string) error {
-	n, err := ParseSize(text)
-	if err != nil {
-		return err
-	}
-	w := v
-	w.p = &n
-	if err := w.check(); err != nil {
-		return err
-	}
-	*v.p = n
-	return nil
-}
-func (v sizeValue) String() string { return FormatSize(*v.p) }
-func (v sizeValue) Type() string   { return "size" }
-func (v sizeValue) redis() string  { return strconv.FormatInt(*v.p, 10) }
-func (v sizeValue) check() error {
-	return checkRange(*v.p, v.min, v.max, FormatSize, v.zeroOK, "none")
-}
-
-// checkRange checks the limits of a number. With zeroOK, 0 is accepted too, and zero says what it means.
-func checkRange[N ~int | ~int64](n, low, high N, format func(N) string, zeroOK bool, zero string) error {
-	if (low <= n && n <= high) || (n == 0 && zeroOK) {
-		return nil
-	}
-	err := fmt.Errorf("%s is outside %s to %s", format(n), format(low), format(high))
-	if zeroOK {
-		return fmt.Errorf("%w (or 0 for %s)", err, zero)
-	}
-	return err
-}
-
-// durationValue is a Go duration ("30s", "2m"). A number without unit means seconds, as for timeouts in
-// Redis. If zeroOK is true, 0 means "never".
-type durationValue struct {
-	p        *time.Duration
-	min, max time.Duration
-	zeroOK   bool
-}
-
-func (v durationValue) Set(text string) error {
-	d, err := parseDuration(text)
-	if err != nil {
-		return err
-	}
-	w := v
-	w.p = &d
-	if err := w.check(); err != nil {
-		return err
-	}
-	*v.p = d
-	return nil
-}
-func (v durationValue) String() string { return formatDuration(*v.p) }
-func (v durationValue) Type() string   { return "duration" }
-func (v durationValue) redis() string  { return strconv.FormatInt(int64(*v.p/time.Second), 10) }
-func (v durationValue) check() error {
-	return checkRange(*v.p, v.min, v.max, formatDuration, v.zeroOK, "never")
-}
 
 func parseDuration(text string) (time.Duration, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {

@@ -118,6 +118,7 @@ func (b *bounds) near(c cell) bool {
 // endsBefore reports whether the bounds end within a cell in one of the directions.
 func (b *bounds) endsBefore(c cell, eastward, northward int32) bool {
 	west, east, south, north := c.borders()
-	return (northward < 0 && south < b.south) || (northward > 0 && north > b.north) ||
-		(eastward < 0 && west < b.west) || (eastward > 0 && east > b.east)
+	endsVertically := (northward < 0 && south < b.south) || (northward > 0 && north > b.north)
+	endsHorizontally := (eastward < 0 && west < b.west) || (eastward > 0 && east > b.east)
+	return endsVertically || endsHorizontally
 }

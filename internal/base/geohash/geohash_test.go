@@ -50,7 +50,7 @@ func TestTrigonometry_IsThatOfPackageMath(t *testing.T) {
 	})
 }
 
-// What is in an area is in its ranges, unless the area is so large or so far north or south that Redis misses places too.
+// Every point of an area is in its ranges, unless the area is so large or so far north or south that Redis misses places too.
 func TestRanges_HaveAllPlacesOfAnArea(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		a := Area{Radius: rapid.Float64Range(1, 300_000).Draw(t, "radius")}
@@ -78,7 +78,7 @@ func TestRanges_HaveAllPlacesOfAnArea(t *testing.T) {
 func TestDecode_TakesAnyScore(t *testing.T) {
 	for _, score := range []float64{-1, 0.5, 1e300, -1e300, math.Inf(1), math.Inf(-1), 1 << 60} {
 		if lon, lat := Decode(score); !(math.Abs(lon) <= MaxLon && math.Abs(lat) <= MaxLat) {
-			t.Errorf("%v: %v %v", score, lon, lat)
+			t.Errorf("Decode(%v) = %v, %v, want a longitude and a latitude within the limits", score, lon, lat)
 		}
 	}
 }

@@ -11,7 +11,7 @@
 // If it stood still, no key would expire for that time. If it went back, it would contradict the timestamps in
 // the log, and a new key could be expired from the start.
 //
-// A larger difference means that one of the clocks is wrong. Then this clock follows the wall clock at once,
+// A larger difference means that one of the clocks is wrong. Then this clock follows the wall clock immediately,
 // also backwards, and ignores timestamps that are too far ahead. The log time is corrected by the next entry
 // (statemachine.LogTime.SetTimestamp).
 //

@@ -21,7 +21,7 @@ func TestClock_NodesTimeIsSmoothWithinTheToleranceAndFollowsTheWallClockBeyond(t
 	at(10*hour+8, 8, 10*hour+4*second+7)                   // back again: on at half speed from where it was
 	at(10*hour+8*second+6, 8*second+6, 10*hour+8*second+6) // eight seconds later they meet
 	at(11*hour, 9*second, 11*hour)                         // an hour ahead
-	at(10*hour+10*second, 10*second, 10*hour+10*second)    // and right again at once
+	at(10*hour+10*second, 10*second, 10*hour+10*second)    // and right again immediately
 	at(10*hour+11*second, 11*second, 10*hour+11*second)
 }
 

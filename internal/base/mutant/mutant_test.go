@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// behind stands for what is behind a mutant's condition in the product.
+// behind stands for the product code that a mutant's condition guards.
 //
 //go:noinline
 func behind(n int) int { return n * n }

@@ -7,7 +7,7 @@
 //	}
 //
 // Two schedulers decide who runs. Go's interrupts a goroutine only after 10 ms, and Linux's a
-// thread after a millisecond or more. Yield asks both. If nothing else can run, it returns at once.
+// thread after a millisecond or more. Yield asks both. If nothing else can run, it returns immediately.
 package scheduler
 
 import (

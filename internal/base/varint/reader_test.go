@@ -27,6 +27,6 @@ func TestReader_RefusesNumbersAboveTheirLimit(t *testing.T) {
 	list := Reader{Unread: []byte{2, 0, 0, 0}}
 	number := Reader{Unread: []byte{2}}
 	if list.Count(2) != 0 || !list.Failed || number.AtMost(1) != 0 || !number.Failed {
-		t.Errorf("%+v, %+v", list, number)
+		t.Errorf("the readers are %+v and %+v, want both to fail and return 0", list, number)
 	}
 }

@@ -140,7 +140,7 @@ func TestCutPower_NothingWorksAfterCutPower(t *testing.T) {
 		"sync":    func(FS) error { return f.Sync() },
 	} {
 		if err := do(m); !errors.Is(err, ErrPowerCut) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s after the power cut returned %v, want ErrPowerCut", name, err)
 		}
 	}
 	must(t, left.MkdirAll("/d")) // the clone is a disk like any other
@@ -393,6 +393,6 @@ func TestMkdirAllSync_SurvivesAnyCrash(t *testing.T) {
 	dir := t.TempDir() + "/a/b"
 	must(t, MkdirAllSync(OS(), dir))
 	if info, err := OS().Stat(dir); err != nil || !info.IsDir {
-		t.Fatal(info, err)
+		t.Fatalf("Stat() = %+v, %v, want a directory", info, err)
 	}
 }

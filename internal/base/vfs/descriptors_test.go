@@ -16,7 +16,7 @@ func TestOpen_WaitsForADescriptor(t *testing.T) {
 		t.Fatal(err)
 	}
 	lowered := limit
-	lowered.Cur = 0 // what is open stays open
+	lowered.Cur = 0 // open files stay open
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &lowered); err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ func TestDirectIO_RefusedDirectWriteGoesToThePageCache(t *testing.T) {
 	}
 	for i, b := range []byte("abc") {
 		if n, err := f.WriteAt([]byte{b}, int64(i)); n != 1 || err != nil {
-			t.Fatal(n, err)
+			t.Fatalf("WriteAt() = %d, %v, want 1 byte written", n, err)
 		}
 		want[i] = b
 	}

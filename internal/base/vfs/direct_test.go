@@ -82,7 +82,7 @@ func TestDirectIO_MemClearsTheRestOfABlockAsDirectWritesDo(t *testing.T) {
 	want := bytes.Repeat([]byte{1}, 2*BlockBytes)
 	f := bypassed(t, fs, "file", want)
 	if n, err := f.WriteAt([]byte{2}, 10); n != 1 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("WriteAt() = %d, %v, want 1 byte written", n, err)
 	}
 	want[10] = 2
 	clear(want[11:BlockBytes])

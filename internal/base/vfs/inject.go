@@ -70,25 +70,12 @@ type injectFS struct {
 // ask calls the hook for an operation on one name.
 func (i *injectFS) ask(kind Kind, name string) error { return i.hook(Op{Kind: kind, Name: name}) }
 
-func (i *injectFS) Create(name string) (File, error) {
-	if err := i.ask(OpCreate, name); err != nil {
-		return nil, err
-	}
-	return i.wrap(i.fs.Create(name))
-}
+func (i *injectFS) Create(name string) (File, error) { return i.open(OpCreate, name, i.fs.Create) }
 
-func (i *injectFS) Open(name string) (File, error) {
-	if err := i.ask(OpOpen, name); err != nil {
-		return nil, err
-	}
-	return i.wrap(i.fs.Open(name))
-}
+func (i *injectFS) Open(name string) (File, error) { return i.open(OpOpen, name, i.fs.Open) }
 
 func (i *injectFS) OpenReadWrite(name string) (File, error) {
-	if err := i.ask(OpOpen, name); err != nil {
-		return nil, err
-	}
-	return i.wrap(i.fs.OpenReadWrite(name))
+	return i.open(OpOpen, name, i.fs.OpenReadWrite)
 }
 
 func (i *injectFS) Remove(name string) error {
@@ -112,19 +99,17 @@ func (i *injectFS) MkdirAll(dir string) error {
 	return i.fs.MkdirAll(dir)
 }
 
-func (i *injectFS) List(dir string) ([]string, error) {
-	if err := i.ask(OpList, dir); err != nil {
-		return nil, err
+// query calls the hook, and then an operation with a result unless the hook has failed.
+func query[T any](i *injectFS, kind Kind, name string, do func(string) (T, error)) (none T, err error) {
+	if err := i.ask(kind, name); err != nil {
+		return none, err
 	}
-	return i.fs.List(dir)
+	return do(name)
 }
 
-func (i *injectFS) Stat(name string) (Info, error) {
-	if err := i.ask(OpStat, name); err != nil {
-		return Info{}, err
-	}
-	return i.fs.Stat(name)
-}
+func (i *injectFS) List(dir string) ([]string, error) { return query(i, OpList, dir, i.fs.List) }
+
+func (i *injectFS) Stat(name string) (Info, error) { return query(i, OpStat, name, i.fs.Stat) }
 
 func (i *injectFS) SyncDir(dir string) error {
 	if err := i.ask(OpSyncDir, dir); err != nil {
@@ -133,21 +118,12 @@ func (i *injectFS) SyncDir(dir string) error {
 	return i.fs.SyncDir(dir)
 }
 
-func (i *injectFS) Lock(name string) (io.Closer, error) {
-	if err := i.ask(OpLock, name); err != nil {
-		return nil, err
-	}
-	return i.fs.Lock(name)
-}
+func (i *injectFS) Lock(name string) (io.Closer, error) { return query(i, OpLock, name, i.fs.Lock) }
 
-func (i *injectFS) Free(dir string) (uint64, error) {
-	if err := i.ask(OpFree, dir); err != nil {
-		return 0, err
-	}
-	return i.fs.Free(dir)
-}
+func (i *injectFS) Free(dir string) (uint64, error) { return query(i, OpFree, dir, i.fs.Free) }
 
-func (i *injectFS) wrap(f File, err error) (File, error) {
+func (i *injectFS) open(kind Kind, name string, open func(string) (File, error)) (File, error) {
+	f, err := query(i, kind, name, open)
 	if err != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ func (m *Mem) SyncDir(dir string) error {
 	}
 	kept := m.ops[:0]
 	for _, op := range m.ops {
-		if op.concerns(d) {
+		if slices.ContainsFunc(op.links, func(l link) bool { return l.dir == d }) {
 			op.makeDurable(func(d *memDir) map[string]any { return d.durable })
 		} else {
 			kept = append(kept, op)
@@ -63,15 +63,6 @@ func (m *Mem) SyncDir(dir string) error {
 	}
 	m.ops = kept
 	return nil
-}
-
-func (c *dirChange) concerns(d *memDir) bool {
-	for _, l := range c.links {
-		if l.dir == d {
-			return true
-		}
-	}
-	return false
 }
 
 // makeDurable applies the change to the durable entries of its directories. The function entries returns

@@ -39,17 +39,10 @@ func (w memWrite) apply(contents []byte) []byte {
 
 // setLen truncates b or extends it with zeros.
 func setLen(b []byte, n int64) []byte {
-	if n <= int64(cap(b)) {
-		old := int64(len(b))
-		b = b[:n]
-		if n > old {
-			clear(b[old:])
-		}
-		return b
+	if n <= int64(len(b)) {
+		return b[:n]
 	}
-	grown := make([]byte, n, n+n/4)
-	copy(grown, b)
-	return grown
+	return append(b, make([]byte, n-int64(len(b)))...)
 }
 
 // do applies a change to the content that programs see, if there is space, and records that it is not
@@ -98,155 +91,131 @@ type memFile struct {
 
 func (f *memFile) Name() string { return f.name }
 
-// begin locks the file system and checks that it has power, and that the file is open and allows
-// the operation. The caller unlocks.
-func (f *memFile) begin(op string, write bool) error {
+// use runs an operation on the open file with the file system's lock. It adds the file's name to the error.
+func (f *memFile) use(op string, write bool, do func() error) (err error) {
 	f.fs.mu.Lock()
+	defer f.fs.mu.Unlock()
 	switch {
 	case f.fs.off:
-		return pathError(op, f.name, ErrPowerCut)
+		err = ErrPowerCut
 	case f.closed:
-		return pathError(op, f.name, os.ErrClosed)
+		err = os.ErrClosed
 	case write && !f.write:
-		return pathError(op, f.name, syscall.EBADF)
+		err = syscall.EBADF
+	default:
+		err = do()
 	}
-	return nil
+	if err == nil || err == io.EOF {
+		return err
+	}
+	return pathError(op, f.name, err)
 }
 
-func (f *memFile) Read(p []byte) (int, error) {
-	err := f.begin("read", false)
-	defer f.fs.mu.Unlock()
-	if err != nil {
-		return 0, err
-	}
-	if len(p) == 0 {
-		return 0, nil
-	}
-	if f.off >= int64(len(f.node.data)) {
-		return 0, io.EOF
-	}
-	n := copy(p, f.node.data[f.off:])
-	f.off += int64(n)
-	return n, nil
-}
-
-func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
-	err := f.begin("read", false)
-	defer f.fs.mu.Unlock()
-	if err != nil {
-		return 0, err
-	}
-	if off < 0 {
-		return 0, pathError("read", f.name, syscall.EINVAL)
-	}
-	n := 0
-	if off < int64(len(f.node.data)) {
-		n = copy(p, f.node.data[off:])
-	}
-	if n < len(p) {
-		return n, io.EOF
-	}
-	return n, nil
-}
-
-func (f *memFile) Write(p []byte) (int, error) {
-	err := f.begin("write", true)
-	defer f.fs.mu.Unlock()
-	if err != nil {
-		return 0, err
-	}
-	n, err := f.writeAt(p, f.off)
-	f.off += int64(n)
+func (f *memFile) Read(p []byte) (n int, err error) {
+	err = f.use("read", false, func() error {
+		n = f.node.readAt(p, f.off)
+		f.off += int64(n)
+		if n == 0 && len(p) > 0 {
+			return io.EOF
+		}
+		return nil
+	})
 	return n, err
 }
 
-func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
-	err := f.begin("write", true)
-	defer f.fs.mu.Unlock()
-	if err != nil {
-		return 0, err
-	}
-	if off < 0 {
-		return 0, pathError("write", f.name, syscall.EINVAL)
-	}
-	n, err := f.writeAt(f.padded(p, off), off)
-	return min(n, len(p)), err
+func (n *memNode) readAt(p []byte, off int64) int {
+	return copy(p, n.data[min(off, int64(len(n.data))):])
 }
 
-func (f *memFile) writeAt(p []byte, off int64) (int, error) {
-	if len(p) == 0 {
-		return 0, nil
-	}
-	data := bytes.Clone(p)
-	if err := f.fs.do(f.node, memWrite{off: off, data: data}); err != nil {
-		return 0, pathError("write", f.name, err)
+func (f *memFile) ReadAt(p []byte, off int64) (n int, err error) {
+	err = f.use("read", false, func() error {
+		if off < 0 {
+			return syscall.EINVAL
+		}
+		if n = f.node.readAt(p, off); n < len(p) {
+			return io.EOF
+		}
+		return nil
+	})
+	return n, err
+}
+
+func (f *memFile) Write(p []byte) (int, error) {
+	err := f.use("write", true, func() error {
+		err := f.writeAt(p, f.off)
+		if err == nil {
+			f.off += int64(len(p))
+		}
+		return err
+	})
+	return written(p, err)
+}
+
+// written returns the result of a write, which stores all of p or nothing.
+func written(p []byte, err error) (int, error) {
+	if err != nil {
+		return 0, err
 	}
 	return len(p), nil
 }
 
-func (f *memFile) Sync() error {
-	err := f.begin("sync", false)
-	defer f.fs.mu.Unlock()
-	if err != nil {
-		return err
+func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
+	return written(p, f.use("write", true, func() error {
+		if off < 0 {
+			return syscall.EINVAL
+		}
+		return f.writeAt(f.padded(p, off), off)
+	}))
+}
+
+func (f *memFile) writeAt(p []byte, off int64) error {
+	if len(p) == 0 {
+		return nil
 	}
-	f.node.sync()
-	return nil
+	return f.fs.do(f.node, memWrite{off: off, data: bytes.Clone(p)})
+}
+
+func (f *memFile) Sync() error {
+	return f.use("sync", false, func() error {
+		f.node.sync()
+		return nil
+	})
 }
 
 func (f *memFile) Truncate(size int64) error {
-	err := f.begin("truncate", true)
-	defer f.fs.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	if size < 0 {
-		return pathError("truncate", f.name, syscall.EINVAL)
-	}
-	if err := f.fs.resize(f.node, size); err != nil {
-		return pathError("truncate", f.name, err)
-	}
-	return nil
+	return f.use("truncate", true, func() error {
+		if size < 0 {
+			return syscall.EINVAL
+		}
+		return f.fs.resize(f.node, size)
+	})
 }
 
 // Allocate grows the file: a Mem file counts every byte of its size as used.
 func (f *memFile) Allocate(off, n int64) error {
-	err := f.begin("allocate", true)
-	defer f.fs.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	if off < 0 || n <= 0 {
-		return pathError("allocate", f.name, syscall.EINVAL)
-	}
-	if off+n <= int64(len(f.node.data)) {
-		return nil
-	}
-	if err := f.fs.resize(f.node, off+n); err != nil {
-		return pathError("allocate", f.name, err)
-	}
-	return nil
+	return f.use("allocate", true, func() error {
+		if off < 0 || n <= 0 {
+			return syscall.EINVAL
+		}
+		return f.fs.resize(f.node, max(off+n, int64(len(f.node.data))))
+	})
 }
 
-func (f *memFile) Size() (int64, error) {
-	err := f.begin("size", false)
-	defer f.fs.mu.Unlock()
-	if err != nil {
-		return 0, err
-	}
-	return int64(len(f.node.data)), nil
+func (f *memFile) Size() (size int64, err error) {
+	err = f.use("size", false, func() error {
+		size = int64(len(f.node.data))
+		return nil
+	})
+	return size, err
 }
 
 func (f *memFile) Close() error {
-	err := f.begin("close", false)
-	defer f.fs.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	f.closed = true
-	f.node.open--
-	f.fs.release(f.node)
-	return nil
+	return f.use("close", false, func() error {
+		f.closed = true
+		f.node.open--
+		f.fs.release(f.node)
+		return nil
+	})
 }
 
 func (f *memFile) BypassCache() {

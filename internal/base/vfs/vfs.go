@@ -63,7 +63,7 @@ type File interface {
 	// read as zeros. If the file system cannot reserve blocks, the error is errors.ErrUnsupported; writing
 	// zeros then has the same effect.
 	Allocate(off, n int64) error
-	// BypassCache lets WriteAt go to the disk at once instead of to the page cache (direct I/O), if
+	// BypassCache lets WriteAt go to the disk directly instead of to the page cache (direct I/O), if
 	// the file system can do that. It saves CPU time if each write is synced and not read again.
 	// Sync is still needed.
 	//

@@ -41,9 +41,6 @@ func (w *Watchdog) Begin() (step uint64) {
 // End marks the end of a step, and reports whether the caller still owns the loop.
 func (w *Watchdog) End(step uint64) (owner bool) { return w.step.CompareAndSwap(step, step+1) }
 
-// Steps returns the number of steps that have ended, or were taken over. It is safe for concurrent use.
-func (w *Watchdog) Steps() uint64 { return w.step.Load() / 2 }
-
 func (w *Watchdog) arm() {
 	if !w.armed.Swap(true) {
 		w.timer.Reset(time.Duration(w.timeout.Load()))
