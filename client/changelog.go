@@ -11,36 +11,36 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // gapWait is how long a History waits for a node that does not answer, and may have the missing records.
 const gapWait = 20 * time.Second
 
-// History reads the change log of a cluster, with the operation HISTORY. It is a changelog.Source for the programs of
-// this module, because its types are internal. Other programs use Feed. Its methods are safe for concurrent
-// use. While no server answers, they keep trying until their context ends.
-type History struct {
-	Client *Client
-	Flags  uint8         // wire.HistoryCommands, wire.HistoryConfirm
-	Wait   time.Duration // for the first record of a page; 0: Read does not wait
-	// KnownGap reports whether the caller expects a gap after an index. Read then does not wait for nodes that
-	// are down. It may be nil.
-	KnownGap func(partition int, after uint64) bool
+// historyReader implements changelog.History with the operation HISTORY. It is safe for concurrent use.
+type historyReader struct {
+	changelog.HistoryOptions
+	c *Client
 
 	mu      sync.Mutex
 	cluster string // guarded by mu; the first digits of the cluster's id; "": not known yet
 }
 
+// History returns a new reader of the change log.
+func (c rawClient) History(o changelog.HistoryOptions) changelog.History {
+	return &historyReader{HistoryOptions: o, c: c.Client}
+}
+
 // FormatPosition returns a position as text, with the cluster that has answered so far.
-func (h *History) FormatPosition(p changelog.Position) string {
+func (h *historyReader) FormatPosition(p changelog.Position) string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return p.Text(h.cluster)
 }
 
 // ParsePosition reads a result of FormatPosition. From now on, h refuses the replies of other clusters.
-func (h *History) ParsePosition(text string) (changelog.Position, error) {
+func (h *historyReader) ParsePosition(text string) (changelog.Position, error) {
 	cluster, p, err := changelog.ParsePosition(text)
 	if err != nil {
 		return nil, changeLogError(wire.InvalidArgument, err.Error())
@@ -53,7 +53,7 @@ func changeLogError(status wire.Status, message string) *Error {
 }
 
 // expect returns an error unless a cluster is the one that h has known so far.
-func (h *History) expect(cluster string) error {
+func (h *historyReader) expect(cluster string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.cluster = cmp.Or(h.cluster, cluster)
@@ -64,8 +64,8 @@ func (h *History) expect(cluster string) error {
 }
 
 // Read implements changelog.Source. A gap is also ErrCompacted.
-func (h *History) Read(ctx context.Context, partition int, after uint64) (page changelog.Page, err error) {
-	body := wire.HistoryBody{Partition: uint32(partition), WaitMs: uint32(h.Wait.Milliseconds()), After: after}
+func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (page changelog.Page, err error) {
+	body := wire.HistoryBody{Partition: uint32(partition), WaitMs: uint32(h.WaitMs), After: after}
 	encoded, err := h.fetch(ctx, h.Flags, body)
 	if err == nil {
 		page, err = changelog.DecodePage(encoded)
@@ -81,14 +81,16 @@ func (h *History) Read(ctx context.Context, partition int, after uint64) (page c
 
 // Ends returns the newest place of every partition. Each is after all writes that were acknowledged before
 // the call. Together they may lie between the parts of a later one: see Newest.
-func (h *History) Ends(ctx context.Context) (changelog.Position, error) { return h.EndsAfter(ctx, nil) }
+func (h *historyReader) Ends(ctx context.Context) (changelog.Position, error) {
+	return h.EndsAfter(ctx, nil)
+}
 
 // EndsAfter is Ends with an error unless the cluster can continue after a position, which may be nil. A reader
 // calls it before it takes anything: one partition may have new writes while another one has lost old ones.
-func (h *History) EndsAfter(ctx context.Context, from changelog.Position) (changelog.Position, error) {
-	t, err := h.Client.Topology(ctx)
+func (h *historyReader) EndsAfter(ctx context.Context, from changelog.Position) (changelog.Position, error) {
+	t, err := h.c.Topology(ctx)
 	for from != nil && isTransient(err) && timeutil.Sleep(ctx, watchRetryPause) { // a reader waits for its cluster
-		t, err = h.Client.Topology(ctx)
+		t, err = h.c.Topology(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -136,7 +138,7 @@ func positionError(cause error) error {
 	return &Error{Op: wire.OpHistory.Name(), Status: Status(status), Cause: cause}
 }
 
-func (h *History) endsOf(ctx context.Context, partitions []int) ([]changelog.End, error) {
+func (h *historyReader) endsOf(ctx context.Context, partitions []int) ([]changelog.End, error) {
 	ends := make([]changelog.End, len(partitions))
 	errs := make([]error, len(partitions))
 	var all sync.WaitGroup
@@ -158,7 +160,7 @@ var errReached = errors.New("the position is reached")
 
 // Newest returns a position between two transactions. It is after all writes that were acknowledged before the
 // call, and before all that begin after it.
-func (h *History) Newest(ctx context.Context) (changelog.Position, error) {
+func (h *historyReader) Newest(ctx context.Context) (changelog.Position, error) {
 	first, err := h.Ends(ctx)
 	if err != nil {
 		return nil, err
@@ -183,7 +185,7 @@ func (h *History) Newest(ctx context.Context) (changelog.Position, error) {
 }
 
 // fetch returns all pieces of a reply.
-func (h *History) fetch(ctx context.Context, flags uint8, body wire.HistoryBody) (all []byte, err error) {
+func (h *historyReader) fetch(ctx context.Context, flags uint8, body wire.HistoryBody) (all []byte, err error) {
 	for {
 		reply, err := h.ask(ctx, flags, body)
 		if err != nil {
@@ -210,7 +212,7 @@ func (h *History) fetch(ctx context.Context, flags uint8, body wire.HistoryBody)
 
 // ask returns the body of a reply from the leader. If the leader lacks the records, another node may have them:
 // a replica that began earlier, or one that was removed.
-func (h *History) ask(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
+func (h *historyReader) ask(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
 	var missingSince time.Time
 	for {
 		reply, err := h.askLeader(ctx, flags, body)
@@ -238,15 +240,15 @@ func (h *History) ask(ctx context.Context, flags uint8, body wire.HistoryBody) (
 	}
 }
 
-func (h *History) timeout() time.Duration { return max(h.Client.opts.Timeout, watchTimeout) }
+func (h *historyReader) timeout() time.Duration { return max(h.c.opts.Timeout, watchTimeout) }
 
-func (h *History) askLeader(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, h.Wait+h.timeout())
+func (h *historyReader) askLeader(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(h.WaitMs)*time.Millisecond+h.timeout())
 	defer cancel()
-	h.Client.searchPartition(ctx, int(body.Partition)) // it may have just been split off
+	h.c.searchPartition(ctx, int(body.Partition)) // it may have just been split off
 	var reply wire.Response
 	req := wire.Request{Op: wire.OpHistory, OpFlags: flags, Body: body.Append(nil)}
-	if err := h.Client.Forward(ctx, int(body.Partition), &req, &reply); err != nil {
+	if err := rawclient.Of(h.c).Forward(ctx, int(body.Partition), &req, &reply); err != nil {
 		return nil, err
 	}
 	if reply.Status != wire.OK {
@@ -256,8 +258,8 @@ func (h *History) askLeader(ctx context.Context, flags uint8, body wire.HistoryB
 }
 
 // askAll returns the reply of any node that has the records; nil: none.
-func (h *History) askAll(ctx context.Context, flags uint8, body wire.HistoryBody) (reply []byte, allAnswered bool) {
-	c := h.Client
+func (h *historyReader) askAll(ctx context.Context, flags uint8, body wire.HistoryBody) (reply []byte, allAnswered bool) {
+	c := h.c
 	ctx, cancel := context.WithTimeout(ctx, h.timeout())
 	defer cancel()
 	calls := c.callsToAll(ctx, wire.OpHistory, flags|wire.HistoryHere, body.Append(nil))

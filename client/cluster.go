@@ -35,7 +35,10 @@ func (c *Client) Count(ctx context.Context, opts ...Option) (total int64, err er
 }
 
 // DatabaseCount has the number of entries in one database, and of those that have an expiry time.
-type DatabaseCount = wire.DatabaseCount
+type DatabaseCount = struct {
+	Entries  int64
+	Expiring int64
+}
 
 // CountByDatabase is Count for each database. The index of the result is the number of the database.
 func (c *Client) CountByDatabase(ctx context.Context, opts ...Option) ([]DatabaseCount, error) {

@@ -31,7 +31,7 @@ func (c *Command) Name() string { return string(c.Args[0]) }
 
 // Feed delivers all changes of a cluster, in all databases. It is not safe for concurrent use.
 type Feed struct {
-	source *History
+	source *historyReader
 	merger *changelog.Merger
 }
 
@@ -52,7 +52,9 @@ type Feed struct {
 // example because it was set back to a copy, the error is ErrOtherTimeline. The user needs the rights for GET and
 // DUMP on all keys.
 func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
-	source := &History{Client: c, Flags: wire.HistoryCommands, Wait: watchWait}
+	source := &historyReader{c: c}
+	source.Flags = wire.HistoryCommands
+	source.WaitMs = watchWait.Milliseconds()
 	begin := func() (changelog.Position, error) { return source.Newest(ctx) }
 	for _, o := range opts {
 		if o.kind != optAfter {

@@ -7,17 +7,23 @@ import (
 	"errors"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
 // AnyPartition is the partition of a request that any node can execute, and of a COMMAND without
-// declared keys. Forward follows the redirects of such a COMMAND to the keys that it uses.
+// declared keys. Only the proxies of this module need it.
 const AnyPartition = -1
 
+// rawClient implements rawclient.API. Its methods use internal types, so Client must not have them.
+type rawClient struct{ *Client }
+
+// rawHandle lets Client embed a rawclient.Handle without an exported field.
+type rawHandle = rawclient.Handle
+
 // Forward sends one request of the native protocol to the node that serves a partition, and returns the
-// reply. It is for proxies of this module, such as vega-router. Other programs use Get, Put and so on,
-// because the types of Forward are internal.
+// reply.
 //
 // The client sets the id, deadline and epoch in the header; the deadline is that of ctx, unless req
 // has wire.FlagTimeLimit. It sends everything else unchanged, including the session and sequence number. The
@@ -27,7 +33,7 @@ const AnyPartition = -1
 // If a node answered, Forward stores the answer in reply, with a copy of the body, even if the node refused
 // the request. Ignore the id in reply. If no node answered, Forward returns an *Error. ErrUnknownOutcome
 // means that req may have been executed.
-func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
+func (c rawClient) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
 	if req.Op == wire.OpScan && c.searchPartition(ctx, partition) && ctx.Err() == nil {
 		// the cursor is past the last partition
 		*reply = wire.Response{Status: wire.OK, Body: wire.BeginScanPage(nil)}
@@ -38,7 +44,7 @@ func (c *Client) Forward(ctx context.Context, partition int, req *wire.Request, 
 }
 
 // ForwardAgain is Forward for a write with a session that an earlier attempt may have executed.
-func (c *Client) ForwardAgain(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
+func (c rawClient) ForwardAgain(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
 	cl := c.rawCall(partition, req)
 	cl.try.MayHaveExecuted = true
 	cl.markRetry()
@@ -72,23 +78,16 @@ func (c *Client) rawCall(partition int, req *wire.Request) *call {
 	return cl
 }
 
-// Receiver takes the outcome of Send.
-type Receiver interface {
-	// Receive is called once, on any goroutine, and must not block. err is as in Forward. retriable
-	// reports whether another attempt may get another answer.
-	Receive(err error, retriable bool)
-}
-
 // detached is the part of a call of Send.
 type detached struct {
 	client  *Client
-	to      Receiver
+	to      rawclient.Receiver
 	reply   *wire.Response
 	lane    uint32
 	inOrder bool // later requests must not overtake it, as they do with a large frame
 }
 
-// MaxOrderedBytes is the size of a body up to which Send keeps the order of requests.
+// MaxOrderedBytes is the size of a body up to which the proxies of this module keep the order of requests.
 const MaxOrderedBytes = 1 << 20
 
 // Send is one attempt of Forward that does not wait for the reply. Options.Timeout limits it, and it
@@ -96,10 +95,10 @@ const MaxOrderedBytes = 1 << 20
 // leave req and reply alone until Receive is called, which may be before Send returns.
 //
 // Requests with the same lane reach a node in the order of the calls, as long as no connection fails.
-func (c *Client) Send(partition int, lane uint32, req *wire.Request, reply *wire.Response, to Receiver) {
+func (c rawClient) Send(partition int, lane uint32, req *wire.Request, reply *wire.Response, to rawclient.Receiver) {
 	cl := c.rawCall(partition, req)
 	cl.dst = reply.Body[:0]
-	cl.detached = detached{client: c, to: to, reply: reply, lane: lane, inOrder: len(req.Body) <= MaxOrderedBytes}
+	cl.detached = detached{client: c.Client, to: to, reply: reply, lane: lane, inOrder: len(req.Body) <= MaxOrderedBytes}
 	c.sweeper.setTimeout(cl, false)
 	if c.launch(context.Background(), cl) == nil {
 		c.deliver(cl)
@@ -141,8 +140,8 @@ func (cl *call) copyReply(reply *wire.Response) {
 
 // ForwardToAll sends the operation and the body of req to every node that is not known to be down.
 // It returns the body of each successful reply that arrives before the deadline of ctx (without one:
-// within a second), or an error if there is none. Like Forward, it is for proxies of this module.
-func (c *Client) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
+// within a second), or an error if there is none.
+func (c rawClient) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
 	if _, limited := ctx.Deadline(); !limited {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, publishTimeout)
@@ -163,8 +162,7 @@ func (c *Client) ForwardToAll(ctx context.Context, req *wire.Request) (replies [
 }
 
 // ForwardTo sends a request to the node with an ID, and returns the body of its reply. It makes one attempt.
-// Like Forward, it is for proxies of this module.
-func (c *Client) ForwardTo(ctx context.Context, nodeID string, req *wire.Request) ([]byte, error) {
+func (c rawClient) ForwardTo(ctx context.Context, nodeID string, req *wire.Request) ([]byte, error) {
 	cl := c.rawCall(AnyPartition, req)
 	defer c.release(cl)
 	if c.routes.Load() != nil { // otherwise there is only one server
@@ -197,9 +195,19 @@ func (c *Client) nodeWithID(id string) *node {
 // Offer contains the values that a server has announced in its handshake. A proxy can announce the
 // same to its own clients.
 type Offer struct {
-	Limits   wire.Limits
+	Limits   Limits
 	Sessions bool   // the server supports sessions
 	ClockMs  uint64 // the server's clock now, unix ms; 0: unknown
+}
+
+// Limits are the largest requests that a server accepts.
+type Limits struct {
+	MaxFrame    uint32 // bytes of a request or a reply
+	MaxKey      uint32 // bytes
+	MaxValue    uint32 // bytes
+	MaxBatch    uint32 // items of one batch
+	MaxScan     uint32 // entries of one page of a scan
+	MaxInFlight uint32 // unanswered requests on one connection
 }
 
 // Offer returns the announcement of a connected node. It returns false if there is none.
@@ -210,7 +218,7 @@ func (c *Client) Offer() (Offer, bool) {
 			if cn == nil {
 				continue
 			}
-			return Offer{Limits: cn.limits, Sessions: cn.sessions, ClockMs: cn.clock.Read(time.Now())}, true
+			return Offer{Limits: Limits(cn.limits), Sessions: cn.sessions, ClockMs: cn.clock.Read(time.Now())}, true
 		}
 	}
 	return Offer{}, false

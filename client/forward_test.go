@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -31,7 +32,7 @@ func TestForward_SendsTheRequestAsItIs(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		var reply wire.Response
-		must(t, c.Forward(ctx, 3, &req, &reply))
+		must(t, rawclient.Of(c).Forward(ctx, 3, &req, &reply))
 		if !reflect.DeepEqual(req, before) {
 			t.Error("the request was changed")
 		}
@@ -57,17 +58,17 @@ func TestForward_SendsTheRequestAsItIs(t *testing.T) {
 func TestForward_ReturnsRefusalsAsReplies(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		var reply wire.Response
-		must(t, c.Forward(t.Context(), 0, &wire.Request{Op: wire.OpGet, Body: []byte("none")}, &reply))
+		must(t, rawclient.Of(c).Forward(t.Context(), 0, &wire.Request{Op: wire.OpGet, Body: []byte("none")}, &reply))
 		if reply.Status != wire.NotFound || len(reply.Body) != 0 {
 			t.Errorf("%+v", reply)
 		}
-		must(t, c.Forward(t.Context(), 0, &wire.Request{Op: wire.OpPut, Body: []byte{1}}, &reply))
+		must(t, rawclient.Of(c).Forward(t.Context(), 0, &wire.Request{Op: wire.OpPut, Body: []byte{1}}, &reply))
 		if reply.Status != wire.InvalidArgument || len(reply.Body) == 0 {
 			t.Errorf("%+v", reply)
 		}
 		_, err := c.Put(t.Context(), "k", []byte("v"))
 		must(t, err)
-		must(t, c.Forward(t.Context(), AnyPartition, &wire.Request{Op: wire.OpGet, Body: []byte("k")}, &reply))
+		must(t, rawclient.Of(c).Forward(t.Context(), AnyPartition, &wire.Request{Op: wire.OpGet, Body: []byte("k")}, &reply))
 		if reply.Status != wire.OK || string(reply.Body) != "v" || reply.Flags != wire.ReplyVersion {
 			t.Errorf("%+v", reply)
 		}
@@ -82,7 +83,7 @@ func TestForward_TellsWhatItCannotKnow(t *testing.T) {
 			return true
 		})
 		var reply wire.Response
-		err := c.Forward(t.Context(), 0, &wire.Request{Op: wire.OpPersist, Body: []byte("k")}, &reply)
+		err := rawclient.Of(c).Forward(t.Context(), 0, &wire.Request{Op: wire.OpPersist, Body: []byte("k")}, &reply)
 		wantErr(t, err, ErrUnknownOutcome)
 	})
 }
@@ -118,14 +119,14 @@ func TestForwardToAll_AsksAgainForTheInventoryOfANodeThatHasRestarted(t *testing
 			return true
 		}, nil)
 		req := wire.Request{Op: wire.OpHistory, OpFlags: wire.HistoryInventory | wire.HistoryHere}
-		replies, err := c.ForwardToAll(t.Context(), &req)
+		replies, err := rawclient.Of(c).ForwardToAll(t.Context(), &req)
 		must(t, err)
 		if want := [][]byte{{0}, {1}, {2}}; !reflect.DeepEqual(replies, want) {
 			t.Errorf("replies %v, want %v", replies, want)
 		}
 
 		fc.kill(2)
-		replies, err = c.ForwardToAll(t.Context(), &req)
+		replies, err = rawclient.Of(c).ForwardToAll(t.Context(), &req)
 		must(t, err)
 		if want := [][]byte{{0}, {1}}; !reflect.DeepEqual(replies, want) {
 			t.Errorf("with a dead node: replies %v, want %v", replies, want)

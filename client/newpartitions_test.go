@@ -3,6 +3,7 @@ package client
 import (
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -45,7 +46,7 @@ func TestSplit_VisitsOfAllPartitionsLearnOfASplit(t *testing.T) {
 		},
 		"backup": func(t *testing.T, fc *fakeCluster, c *Client) int {
 			answer(fc, wire.OpBackup, nothing)
-			must(t, c.Forward(t.Context(), 0, &wire.Request{Op: wire.OpBackup, Body: new(wire.BackupBody).Append(nil)}, new(wire.Response)))
+			must(t, rawclient.Of(c).Forward(t.Context(), 0, &wire.Request{Op: wire.OpBackup, Body: new(wire.BackupBody).Append(nil)}, new(wire.Response)))
 			topology, err := c.Topology(t.Context())
 			must(t, err)
 			return len(topology.Partitions)
@@ -108,7 +109,7 @@ func TestSplit_ProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
 			req := wire.Request{Op: wire.OpScan, OpFlags: wire.ScanKeysOnly, Body: wire.AppendScan(nil, uint64(want.partition)<<cursorBits, 10, "")}
 			var reply wire.Response
 			var page wire.ScanPage
-			must(t, c.Forward(t.Context(), want.partition, &req, &reply))
+			must(t, rawclient.Of(c).Forward(t.Context(), want.partition, &req, &reply))
 			must(t, page.Decode(req.OpFlags, reply.Body))
 			if page.Len() != want.keys || page.NextCursor != want.next {
 				t.Errorf("partition %d: %d keys, next cursor %#x", want.partition, page.Len(), page.NextCursor)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -22,6 +23,7 @@ import (
 //
 // Lock order: Client.mu, then a link's mu, then a connection's mu.
 type Client struct {
+	rawHandle
 	opts   Options
 	prefix string          // of the stored keys of Options.Database
 	idle   chan *redisConn // connections that Do may use again
@@ -117,6 +119,7 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	c := &Client{opts: opts, byAddress: map[string]*node{}, changed: make(chan struct{}), stale: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.closing = c.ctx.Done()
+	c.rawHandle = rawclient.NewHandle(rawClient{c})
 	c.prefix = string(database.Prefix(opts.Database))
 	c.idle = make(chan *redisConn, maxIdleRedisConns)
 	c.calls.New = func() any {

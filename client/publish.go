@@ -38,17 +38,16 @@ func (p *publisher) setHeader(req *wire.Request) {
 // if no node answers, Publish returns an error. A message never arrives after one that was published
 // after its call had returned.
 func (c *Client) Publish(ctx context.Context, channel string, message []byte) (receivers int64, err error) {
-	return c.ForwardMessage(ctx, wire.Publisher{}, false, channel, message)
+	return rawClient{c}.ForwardMessage(ctx, wire.Publisher{}, false, channel, message)
 }
 
 // PublishSharded is Publish for channels of SSUBSCRIBE.
 func (c *Client) PublishSharded(ctx context.Context, channel string, message []byte) (receivers int64, err error) {
-	return c.ForwardMessage(ctx, wire.Publisher{}, true, channel, message)
+	return rawClient{c}.ForwardMessage(ctx, wire.Publisher{}, true, channel, message)
 }
 
-// ForwardMessage publishes a message for another publisher, or as the client's own if from is zero. Like Forward,
-// it is for proxies of this module.
-func (c *Client) ForwardMessage(
+// ForwardMessage publishes a message for another publisher, or as the client's own if from is zero.
+func (c rawClient) ForwardMessage(
 	ctx context.Context, from wire.Publisher, sharded bool, channel string, message []byte,
 ) (receivers int64, err error) {
 	var flags uint8

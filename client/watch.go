@@ -188,7 +188,8 @@ func (w *Watcher) request(
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait+timeout)
 	defer cancel()
-	err := w.c.Forward(ctx, p.number, &wire.Request{Op: wire.OpWatch, OpFlags: flags, Body: body.Append(nil)}, reply)
+	req := wire.Request{Op: wire.OpWatch, OpFlags: flags, Body: body.Append(nil)}
+	err := rawClient{w.c}.Forward(ctx, p.number, &req, reply)
 	if err == nil && reply.Status != wire.OK {
 		err = &Error{Op: wire.OpWatch.Name(), Key: w.key, Status: Status(reply.Status), Message: string(reply.Body)}
 	}

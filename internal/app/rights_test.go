@@ -24,6 +24,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
@@ -413,7 +414,7 @@ func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
 				db := c.open(addr, u.name)
 				for _, op := range wire.Ops() { // the role is checked before the body
 					var reply wire.Response
-					err := db.Forward(t.Context(), 0, &wire.Request{Op: op}, &reply)
+					err := rawclient.Of(db).Forward(t.Context(), 0, &wire.Request{Op: op}, &reply)
 					text := fmt.Sprint(string(reply.Body), err)
 					refused := strings.Contains(text, "User "+u.name+" has no permissions to run the 'native."+op.Name()+"'") &&
 						!strings.Contains(text, "on all keys") // the keys of HISTORY come after the role
@@ -438,7 +439,7 @@ func TestRefusals_NameUserOperationAndKeyOutsideOfRedisCommands(t *testing.T) {
 			_, publishErr := db.Publish(ctx, "other", nil)
 			raw := func(op wire.Op, flags uint8, body []byte) error {
 				var reply wire.Response
-				err := db.Forward(ctx, 0, &wire.Request{Op: op, OpFlags: flags, Body: body}, &reply)
+				err := rawclient.Of(db).Forward(ctx, 0, &wire.Request{Op: op, OpFlags: flags, Body: body}, &reply)
 				return fmt.Errorf("%v %s %v", reply.Status, reply.Body, err)
 			}
 			watch := (&wire.WatchBody{Key: []byte("sho")}).Append(nil)

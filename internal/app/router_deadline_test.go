@@ -7,6 +7,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -32,7 +33,7 @@ func TestScript_OfANativeClientGetsRequestTimeoutAtMost(t *testing.T) {
 	}
 	defer c.Close()
 	body := appendCommand(nil, 2, [][]byte{[]byte("eval"), []byte("return 1"), []byte("0")})
-	if err := c.Forward(ctx, 0, &wire.Request{Op: wire.OpCommand, Body: body}, new(wire.Response)); err != nil {
+	if err := rawclient.Of(c).Forward(ctx, 0, &wire.Request{Op: wire.OpCommand, Body: body}, new(wire.Response)); err != nil {
 		t.Fatal(err)
 	}
 	if got := <-left; got <= 0 || got > timeout {

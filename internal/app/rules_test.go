@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -110,7 +111,7 @@ func TestRules_LimitKeysChannelsAndDatabasesOnEveryWayIn(t *testing.T) {
 					request.Body = wire.AppendDelete(nil, test.flags, test.key, 0)
 				}
 				var reply wire.Response
-				err := db.Forward(t.Context(), 0, &request, &reply)
+				err := rawclient.Of(db).Forward(t.Context(), 0, &request, &reply)
 				if err != nil || (reply.Status == wire.PermissionDenied) == test.allowed {
 					t.Errorf("%+v at the %s: %v, %v", test, port, reply.Status, err)
 				}

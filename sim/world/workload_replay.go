@@ -24,7 +24,7 @@ import (
 // of its own. These must end with the cluster's data.
 type replay struct {
 	*user
-	source  *client.History
+	source  changelog.History
 	merger  *changelog.Merger
 	applier *redo.Applier
 	tables  map[int]*store.Table
@@ -41,7 +41,7 @@ func newReplay(w *World) *replay {
 		start = append(start, changelog.Cursor{Partition: number})
 		l.tables[number] = store.New(store.Options{Stripes: 1})
 	}
-	l.source = &client.History{Client: l.client, Wait: time.Second}
+	l.source = changelog.OpenHistory(l.client, changelog.HistoryOptions{WaitMs: 1000})
 	l.merger = changelog.NewMerger(start)
 	return l
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -46,7 +47,7 @@ func (r *retrier) send(sequence int, args ...string) string {
 	req.Session = r.session
 	req.Sequence = uint64(sequence)
 	var reply wire.Response
-	if err := r.db.Forward(r.t.Context(), client.AnyPartition, &req, &reply); err != nil {
+	if err := rawclient.Of(r.db).Forward(r.t.Context(), client.AnyPartition, &req, &reply); err != nil {
 		return err.Error()
 	}
 	if reply.Status != wire.OK {

@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -139,7 +140,7 @@ func TestPipeline_RequestThatFailsLeavesItsNeighboursAlone(t *testing.T) {
 	})
 }
 
-// receiver is a client.Receiver.
+// receiver is a rawclient.Receiver.
 type receiver chan error
 
 func (r receiver) Receive(err error, _ bool) { r <- err }
@@ -163,7 +164,7 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 			var reply wire.Response
 			suite.Eventually(t, "the coordinator answers", func() bool {
 				done := make(receiver, 1)
-				proxy.Send(0, 0, &req, &reply, done)
+				rawclient.Of(proxy).Send(0, 0, &req, &reply, done)
 				return <-done == nil && (reply.Status == wire.OK || reply.Status == wire.Busy)
 			})
 			body := map[wire.Status]string{wire.OK: ":1\r\n", wire.Busy: "the predecessor was not executed"}[want]
@@ -196,7 +197,7 @@ func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 
 		read := readInStream(0)
 		reply := wire.Response{}
-		if err := proxy.ForwardAgain(t.Context(), 0, &read, &reply); err != nil || string(reply.Body) != "$1\r\n1\r\n" {
+		if err := rawclient.Of(proxy).ForwardAgain(t.Context(), 0, &read, &reply); err != nil || string(reply.Body) != "$1\r\n1\r\n" {
 			t.Errorf("a repeated read: %v, %q, %v", reply.Status, reply.Body, err)
 		}
 	})
@@ -224,7 +225,7 @@ func TestStream_RepeatedReadGetsItsLargeReply(t *testing.T) {
 			read.Session[8] = flags
 			for attempt := range 2 {
 				var reply wire.Response
-				err := proxy.ForwardAgain(t.Context(), partition, &read, &reply)
+				err := rawclient.Of(proxy).ForwardAgain(t.Context(), partition, &read, &reply)
 				if err != nil || !strings.Contains(string(reply.Body), value) {
 					t.Errorf("flags %d, attempt %d: %v, %.80q, %v", flags, attempt+1, reply.Status, reply.Body, err)
 				}

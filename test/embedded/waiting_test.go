@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -125,7 +126,7 @@ func TestBLPop_AtTheLeaderLeavesAnEarlierClientItsElement(t *testing.T) {
 		defer cancel()
 		var reply wire.Response
 		answered := make(chan error)
-		go func() { answered <- otherNode.Forward(ctx, 0, &await, &reply) }()
+		go func() { answered <- rawclient.Of(otherNode).Forward(ctx, 0, &await, &reply) }()
 		time.Sleep(50 * time.Millisecond) // simulated: it has its place
 		pusher.expect("RPUSH q a b", "2")
 		if err := <-answered; err != nil || reply.Status != wire.OK {

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -43,13 +44,24 @@ func fill(t testing.TB, db *client.Client, n int) map[string]string {
 	return want
 }
 
-// hooked is a Cluster with a hook before each BACKUP; true: the hook has answered.
-type hooked struct {
-	backup.Cluster
-	hook func(partition int, body *wire.BackupBody, reply *wire.Response) (bool, error)
+// backupHook runs before each BACKUP. It returns true if it has answered the request.
+type backupHook func(partition int, body *wire.BackupBody, reply *wire.Response) (bool, error)
+
+// hooked returns db with a hook.
+func hooked(db backup.Cluster, hook backupHook) backup.Cluster {
+	type inner struct{ backup.Cluster } // one level deeper, so that the new Handle hides that of db
+	return struct {
+		inner
+		rawclient.Handle
+	}{inner{db}, rawclient.NewHandle(hookedAPI{rawclient.Of(db), hook})}
 }
 
-func (h hooked) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
+type hookedAPI struct {
+	rawclient.API
+	hook backupHook
+}
+
+func (h hookedAPI) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
 	var body wire.BackupBody
 	if err := body.Decode(req.OpFlags, req.Body); err != nil {
 		return err
@@ -61,7 +73,7 @@ func (h hooked) Forward(ctx context.Context, partition int, req *wire.Request, r
 	body.Most = 300
 	small := *req
 	small.Body = body.Append(nil)
-	return h.Cluster.Forward(ctx, partition, &small, reply)
+	return h.API.Forward(ctx, partition, &small, reply)
 }
 
 // contents walks a backup.

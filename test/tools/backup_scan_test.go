@@ -139,14 +139,14 @@ func TestScan_NeverMixesTwoMoments(t *testing.T) {
 	for partition, want := range []error{nil, backup.ErrInterrupted} {
 		lost := false
 		entries := 0
-		_, err := backup.Scan(t.Context(), hooked{db, func(p int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
+		_, err := backup.Scan(t.Context(), hooked(db, func(p int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
 			if lost || p != partition || body.Offset == 0 {
 				return false, nil
 			}
 			lost = true
 			*reply = wire.Response{Status: wire.NotFound}
 			return true, nil
-		}}, backup.Options{}, func(backup.Entry) error {
+		}), backup.Options{}, func(backup.Entry) error {
 			entries++
 			return nil
 		})

@@ -49,10 +49,10 @@ func TestSeries_OldBackupsGoOnlyAfterANewOneIsComplete(t *testing.T) {
 	wantSeries(t, fs, "2030-01-02T040000Z", "2030-01-03T040000Z")
 
 	// The second partition fails, so a part of a backup is left.
-	failing := hooked{db, func(partition int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
+	failing := hooked(db, func(partition int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 		*reply = wire.Response{Status: wire.PermissionDenied}
 		return partition == 1, nil
-	}}
+	})
 	o := daily(4)
 	o.Parallel = 1
 	path, _, err := backup.TakeNext(t.Context(), failing, backup.Local(fs, "/b"), 1, o)
@@ -103,12 +103,12 @@ func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
 func TestSeries_OneBackupOfASeriesAtATime(t *testing.T) {
 	db := serve(t, 1)
 	fs := vfs.NewMem()
-	second := hooked{db, func(int, *wire.BackupBody, *wire.Response) (bool, error) {
+	second := hooked(db, func(int, *wire.BackupBody, *wire.Response) (bool, error) {
 		if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 1, daily(2)); !errors.Is(err, backup.ErrRunning) {
 			t.Errorf("a second backup at the same time: %v", err)
 		}
 		return false, nil
-	}}
+	})
 	if _, _, err := backup.TakeNext(t.Context(), second, backup.Local(fs, "/b"), 1, daily(1)); err != nil {
 		t.Fatal(err)
 	}
@@ -129,12 +129,12 @@ func TestSeries_WithoutALockLeavesARunningBackupAlone(t *testing.T) {
 		}
 	}
 	var once sync.Once
-	slow := hooked{db, func(partition int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
+	slow := hooked(db, func(partition int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
 		if partition == 1 {
 			once.Do(func() { takeOn(2) })
 		}
 		return false, nil
-	}}
+	})
 	o := daily(1)
 	o.Parallel = 1
 	if _, _, err := backup.TakeNext(t.Context(), slow, dir, 5, o); err != nil {

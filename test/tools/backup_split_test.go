@@ -29,17 +29,17 @@ func TestBackup_AfterOrDuringASplitLacksNothing(t *testing.T) {
 		equal(t, contents(t, open(t, fs, "/after")), want)
 
 		// The split comes after the moment, so the old partition's file has all its keys.
-		splitting := func(partition int) hooked {
+		splitting := func(partition int) backup.Cluster {
 			var splitting longlock.Mutex // the readers of other partitions wait for the split
 			var once sync.Once
-			return hooked{db, func(_ int, body *wire.BackupBody, _ *wire.Response) (bool, error) {
+			return hooked(db, func(_ int, body *wire.BackupBody, _ *wire.Response) (bool, error) {
 				if body.Offset > 0 {
 					splitting.Lock()
 					defer splitting.Unlock()
 					once.Do(func() { split(t, db, partition) })
 				}
 				return false, nil
-			}}
+			})
 		}
 		if _, err := backup.Take(t.Context(), splitting(1), backup.Local(fs, "/during"), backup.Options{}); err != nil {
 			t.Fatal(err)

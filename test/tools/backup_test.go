@@ -102,12 +102,12 @@ func interrupt(t *testing.T, db backup.Cluster, fs vfs.FS) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	_, err := backup.Take(ctx, hooked{db, func(partition int, body *wire.BackupBody, _ *wire.Response) (bool, error) {
+	_, err := backup.Take(ctx, hooked(db, func(partition int, body *wire.BackupBody, _ *wire.Response) (bool, error) {
 		if partition == 3 && body.Offset > 0 {
 			cancel()
 		}
 		return false, nil
-	}}, backup.Local(fs, "/b"), backup.Options{Parallel: 1})
+	}), backup.Local(fs, "/b"), backup.Options{Parallel: 1})
 	if !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
@@ -118,12 +118,12 @@ func resume(t *testing.T, db backup.Cluster, fs vfs.FS) string {
 	t.Helper()
 	var mu sync.Mutex
 	asked := map[int]bool{}
-	_, err := backup.Take(t.Context(), hooked{db, func(partition int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
+	_, err := backup.Take(t.Context(), hooked(db, func(partition int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		asked[partition] = true
 		return false, nil
-	}}, backup.Local(fs, "/b"), backup.Options{Resume: true})
+	}), backup.Local(fs, "/b"), backup.Options{Resume: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,12 +167,12 @@ func TestBackup_ResumedWithoutASnapshotOfItsMomentTakesANewMoment(t *testing.T) 
 func TestBackup_IsResumedFromItsOwnClusterAlone(t *testing.T) {
 	fs := vfs.NewMem()
 	ctx, cancel := context.WithCancel(t.Context())
-	_, err := backup.Take(ctx, hooked{serve(t, 2), func(p int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
+	_, err := backup.Take(ctx, hooked(serve(t, 2), func(p int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
 		if p == 1 {
 			cancel()
 		}
 		return false, nil
-	}}, backup.Local(fs, "/b"), backup.Options{Parallel: 1})
+	}), backup.Local(fs, "/b"), backup.Options{Parallel: 1})
 	if err == nil {
 		t.Fatal("not interrupted")
 	}
@@ -188,7 +188,7 @@ func TestBackup_OutlivesLeadersThatChange(t *testing.T) {
 	want := fill(t, db, suite.Size(180, 300))
 	fs := vfs.NewMem()
 	var n, forgotten, busy atomic.Int64
-	_, err := backup.Take(t.Context(), hooked{db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
+	_, err := backup.Take(t.Context(), hooked(db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
 		switch i := n.Add(1); {
 		case body.Offset > 0 && i%9 == 0 && forgotten.Load() < 6:
 			forgotten.Add(1)
@@ -202,7 +202,7 @@ func TestBackup_OutlivesLeadersThatChange(t *testing.T) {
 			return true, &client.Error{Status: client.Status(wire.Unavailable)}
 		}
 		return false, nil
-	}}, backup.Local(fs, "/b"), backup.Options{})
+	}), backup.Local(fs, "/b"), backup.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,9 +231,9 @@ func TestBackup_EndsWhenAPartitionCannotBeServed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()
-			_, err := backup.Take(t.Context(), hooked{db, func(p int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
+			_, err := backup.Take(t.Context(), hooked(db, func(p int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 				return p == 1, answer(reply)
-			}}, backup.Local(fs, "/b"), backup.Options{RetryTimeout: time.Millisecond, Parallel: 1})
+			}), backup.Local(fs, "/b"), backup.Options{RetryTimeout: time.Millisecond, Parallel: 1})
 			if err == nil || !strings.Contains(err.Error(), "partition 1: ") {
 				t.Errorf("Take returned %v, want an error that names partition 1", err)
 			}
@@ -260,10 +260,10 @@ func TestBackup_ThatCannotBeginLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, dir := range []string{"/there", "/new"} {
-		_, err := backup.Take(t.Context(), hooked{db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
+		_, err := backup.Take(t.Context(), hooked(db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 			*reply = wire.Response{Status: wire.PermissionDenied}
 			return true, nil
-		}}, backup.Local(fs, dir), backup.Options{})
+		}), backup.Local(fs, dir), backup.Options{})
 		if !errors.Is(err, client.ErrPermission) {
 			t.Errorf("Take to %s returned %v, want ErrPermission", dir, err)
 		}
@@ -284,10 +284,10 @@ func TestBackup_ThatCannotBeginLeavesNothing(t *testing.T) {
 func TestBackup_ThatCouldNotBeginIsTakenAgainAfterAPowerCut(t *testing.T) {
 	t.Parallel()
 	db := serve(t, 2)
-	refused := hooked{db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
+	refused := hooked(db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 		*reply = wire.Response{Status: wire.PermissionDenied}
 		return true, nil
-	}}
+	})
 	seed := int64(suite.Seed(t))
 	rng := rand.New(rand.NewSource(seed))
 	for range 20 {

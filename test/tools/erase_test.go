@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -102,7 +103,7 @@ func TestHistory_ReadersGetNothingOlderThanTheSetting(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, db := startWithHistory(t, 1, time.Minute)
 		watch := must(db.Watch(t.Context(), "person"))
-		source := &client.History{Client: db}
+		source := changelog.OpenHistory(db, changelog.HistoryOptions{})
 		start := must(source.Ends(t.Context()))
 		must(db.Do(t.Context(), "MSET", "person", secret, "other", "old", "b", "old"))
 		written := time.Now()

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
@@ -158,7 +160,7 @@ func TestBackup_InterruptedBackupIsSaidToBeOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := backup.Take(ctx, interrupted{c, cancel}, backup.Local(vfs.OS(), dir), backup.Options{Parallel: 1}); err == nil {
+	if _, err := backup.Take(ctx, interrupted(c, cancel), backup.Local(vfs.OS(), dir), backup.Options{Parallel: 1}); err == nil {
 		t.Fatal("not interrupted")
 	}
 	w.run(t, "restore", dir).want(t, exitCheck, "", "~contains an incomplete backup of ")
@@ -170,17 +172,24 @@ func TestBackup_InterruptedBackupIsSaidToBeOne(t *testing.T) {
 	w.run(t, "backup", filepath.Dir(dir)).want(t, exitUsage, "", "~is not empty")
 }
 
-// interrupted is a cluster of which partition 1 makes somebody press Ctrl-C.
-type interrupted struct {
-	backup.Cluster
+// interrupted returns a cluster that calls ctrlC at the first request for partition 1.
+func interrupted(db *client.Client, ctrlC func()) backup.Cluster {
+	return struct {
+		*client.Client
+		rawclient.Handle
+	}{db, rawclient.NewHandle(interruptingAPI{rawclient.Of(db), ctrlC})}
+}
+
+type interruptingAPI struct {
+	rawclient.API
 	ctrlC func()
 }
 
-func (c interrupted) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
+func (c interruptingAPI) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
 	if partition == 1 {
 		c.ctrlC()
 	}
-	return c.Cluster.Forward(ctx, partition, req, reply)
+	return c.API.Forward(ctx, partition, req, reply)
 }
 
 func TestBackup_ManifestsAreForMachinesToo(t *testing.T) {

@@ -111,7 +111,8 @@ func distance(a, b string) int {
 				row[j] = min(row[j], prev2[j-2]+1)
 			}
 		}
-		prev2, prev, row = prev, row, prev2 // the oldest row is reused
+		prev2, prev = prev, prev2
+		prev, row = row, prev // the oldest row is reused
 	}
 	return prev[len(b)]
 }

@@ -8,11 +8,15 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
 // dialed implements Client with package client.
-type dialed struct{ *client.Client }
+type dialed struct {
+	*client.Client
+	rawclient.API
+}
 
 // Dial connects to the first address that answers.
 func Dial(ctx context.Context, o client.Options) (Client, error) {
@@ -20,14 +24,14 @@ func Dial(ctx context.Context, o client.Options) (Client, error) {
 	if err != nil {
 		return nil, err // not a nil *client.Client in an interface
 	}
-	return dialed{c}, nil
+	return dialed{c, rawclient.Of(c)}, nil
 }
 
 // Send implements Client. Only the client's timeout ends the attempt, whatever happens to ctx.
 func (d dialed) Send(
 	_ context.Context, partition int, lane uint32, req *wire.Request, reply *wire.Response, to Receiver,
 ) {
-	d.Client.Send(partition, lane, req, reply, to)
+	d.API.Send(partition, lane, req, reply, to)
 }
 
 // Count implements Client.
@@ -77,7 +81,8 @@ func (d dialed) View(ctx context.Context) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &View{ClusterID: t.ClusterID, Slots: slots, Epoch: t.Epoch, Nodes: len(t.Nodes), Limits: offer.Limits}
+	v := &View{ClusterID: t.ClusterID, Slots: slots, Epoch: t.Epoch, Nodes: len(t.Nodes),
+		Limits: wire.Limits(offer.Limits)}
 	v.Standby = t.Standby
 	if offer.Sessions {
 		v.Features = wire.FeatureSessions

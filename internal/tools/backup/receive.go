@@ -11,6 +11,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/backoff"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -133,7 +134,7 @@ func (r *reception) askOnce(
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	var reply wire.Response
-	if err := r.t.db.Forward(ctx, r.partition, req, &reply); err != nil {
+	if err := rawclient.Of(r.t.db).Forward(ctx, r.partition, req, &reply); err != nil {
 		var failed *client.Error
 		again := errors.As(err, &failed) && wire.Status(failed.Status).Retry() != wire.RetryNone
 		return piece, again, err

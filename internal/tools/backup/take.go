@@ -11,13 +11,13 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 )
 
 // Cluster is the cluster to back up. *client.Client implements it.
 type Cluster interface {
 	Topology(ctx context.Context) (client.Topology, error)
-	Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error
+	rawclient.Holder
 	DoRaw(ctx context.Context, args [][]byte, readOnly bool, respVersion int, opts ...client.Option) ([]byte, error)
 }
 

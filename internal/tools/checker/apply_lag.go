@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
 // ApplyLag measures which writes a restore to a time must have. A transaction is acknowledged before its partitions
@@ -22,7 +23,7 @@ type appliedMark struct{ before, by time.Duration }
 // Observe waits until all partitions have applied the acknowledged writes, or ctx ends. It writes nothing.
 func (s *ApplyLag) Observe(ctx context.Context, db *client.Client, now func() time.Duration) {
 	before := now()
-	source := client.History{Client: db}
+	source := changelog.OpenHistory(db, changelog.HistoryOptions{})
 	if _, err := source.Ends(ctx); err != nil {
 		return
 	}

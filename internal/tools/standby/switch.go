@@ -74,7 +74,8 @@ func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, er
 // source becomes a standby without a Follower. paused is the time in which neither cluster took writes. If that
 // would exceed limit, the source takes writes again. So it does after any error that does not say otherwise.
 func Switch(ctx context.Context, source, standby *client.Client, limit time.Duration) (paused time.Duration, err error) {
-	s := switcher{source: &client.History{Client: source}, target: &target{db: standby}}
+	history := changelog.OpenHistory(source, changelog.HistoryOptions{})
+	s := switcher{source: source, history: history, target: &target{db: standby}}
 	if _, err := adminAll(ctx, source, ""); err != nil {
 		return 0, fmt.Errorf("the source: %w", err)
 	}
@@ -116,8 +117,9 @@ func within(ctx context.Context, limit time.Duration, f func(context.Context) er
 
 // switcher is the state of one call of Switch.
 type switcher struct {
-	source *client.History
-	target *target
+	source  *client.Client
+	history changelog.History // of source
+	target  *target
 }
 
 var errBehind = errors.New("the standby has not caught up in time: does vega-client follow run, and what does it print?")
@@ -147,14 +149,14 @@ func (s *switcher) reached(ctx context.Context, ends *changelog.Position) (bool,
 	case t.state.Position == "":
 		return false, ErrIncomplete
 	}
-	position, err := s.source.ParsePosition(t.state.Position) // the next call refuses another cluster
+	position, err := s.history.ParsePosition(t.state.Position) // the next call refuses another cluster
 	if err == nil && *ends == nil {
-		*ends, err = s.source.EndsAfter(ctx, position) // on another timeline, a higher index means nothing
+		*ends, err = s.history.EndsAfter(ctx, position) // on another timeline, a higher index means nothing
 	}
 	if err != nil || !changelog.NewMerger(position).Reached(*ends) {
 		return false, err
 	}
-	dump, err := missingLibraries(ctx, s.source.Client, t.db)
+	dump, err := missingLibraries(ctx, s.source, t.db)
 	return dump == nil && err == nil, err
 }
 
@@ -168,7 +170,7 @@ func (s *switcher) reopen(ctx context.Context) error {
 	if err == nil && role.Standby == nil {
 		return errors.New("the standby was promoted meanwhile, so the source goes on refusing writes")
 	}
-	if _, err := admin(ctx, s.source.Client, wire.AdminRequest{Value: off}); err != nil {
+	if _, err := admin(ctx, s.source, wire.AdminRequest{Value: off}); err != nil {
 		return fmt.Errorf("the source may refuse writes now: run vega-client promote there: %w", err)
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
@@ -29,7 +30,7 @@ func copyVersionOffset(ctx context.Context, from, to *client.Client) error {
 func (t *target) raiseVersions(ctx context.Context) error {
 	var index uint64
 	var age time.Duration
-	if position, err := new(client.History).ParsePosition(t.state.Position); err == nil { // otherwise it has none
+	if _, position, err := changelog.ParsePosition(t.state.Position); err == nil { // otherwise it has none
 		index = position.MaxIndex()
 		age = time.Since(time.UnixMilli(t.state.CompleteMs))
 	}

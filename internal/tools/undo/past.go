@@ -12,6 +12,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/changelog"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/tools/archive"
@@ -43,15 +44,16 @@ type Past struct {
 
 // Open lists the snapshots and records on all nodes of a cluster. The user must be an administrator.
 func Open(ctx context.Context, db *client.Client) (*Past, error) {
-	source := &running{client.History{Client: db, Flags: wire.HistoryUndo}}
+	p := &Past{}
+	o := changelog.HistoryOptions{Flags: wire.HistoryUndo, KnownGap: p.hasGapAfter}
+	source := &running{changelog.OpenHistory(db, o), db}
+	p.Source = source
+	o.Flags |= wire.HistoryEvents | wire.HistoryCommands
+	p.events = changelog.OpenHistory(db, o)
 	pieces, err := source.askAll(ctx, wire.HistoryInventory, wire.HistoryBody{})
 	if err != nil {
 		return nil, err
 	}
-	events := &client.History{Client: db, Flags: wire.HistoryUndo | wire.HistoryEvents | wire.HistoryCommands}
-	p := &Past{Source: source, events: events}
-	source.KnownGap = p.hasGapAfter
-	events.KnownGap = p.hasGapAfter
 	p.Oldest = math.MaxInt64
 	for _, piece := range pieces {
 		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); { // a proxy sends those of all nodes
@@ -112,10 +114,13 @@ func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (releas
 }
 
 // running is a running cluster as a Source.
-type running struct{ client.History }
+type running struct {
+	changelog.History
+	db *client.Client
+}
 
 func (r *running) Functions(ctx context.Context) ([]byte, error) {
-	return backup.Functions(ctx, r.Client)
+	return backup.Functions(ctx, r.db)
 }
 
 // askAll returns the replies of the nodes that have an answer.
@@ -123,7 +128,7 @@ func (r *running) askAll(ctx context.Context, flag uint8, body wire.HistoryBody)
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	req := wire.Request{Op: wire.OpHistory, OpFlags: flag | wire.HistoryHere, Body: body.Append(nil)}
-	replies, err := r.Client.ForwardToAll(ctx, &req)
+	replies, err := rawclient.Of(r.db).ForwardToAll(ctx, &req)
 	if first, ok := errors.AsType[*client.Error](err); ok { // all nodes tend to give the same reason
 		return nil, first
 	}

@@ -1,0 +1,97 @@
+package archtest
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// unreachableTypes have exported methods with internal types, but no public declaration of the client mentions
+// them. Only package rawclient leads to them.
+var unreachableTypes = []string{"rawClient", "historyReader"}
+
+// Programs outside the module cannot import internal packages, so they could not use such a declaration.
+func TestClient_PublicAPIHasNoInternalTypes(t *testing.T) {
+	files, err := readModule(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	checked := 0
+	for _, f := range files {
+		if f.Test || !matches("client/...", f.Package) {
+			continue
+		}
+		parsed, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, f.Path), nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		forbidden := slices.Clone(unreachableTypes)
+		for _, imported := range f.Imports {
+			if strings.Contains(imported, "/internal/") {
+				forbidden = append(forbidden, path.Base(imported))
+			}
+		}
+		visitPublicTypes(parsed, func(name string, typ ast.Node) {
+			checked++
+			if used := firstUse(typ, forbidden); used != "" {
+				t.Errorf("%s: %s uses %s, want only public types: see package rawclient", f.Path, name, used)
+			}
+		})
+	}
+	if checked < 100 {
+		t.Errorf("checked %d declarations of the client, want at least 100", checked)
+	}
+}
+
+// visitPublicTypes visits the type of each exported function, method, type and variable.
+func visitPublicTypes(file *ast.File, visit func(name string, typ ast.Node)) {
+	ast.Inspect(file, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.FuncDecl:
+			if n.Name.IsExported() && (n.Recv == nil || firstUse(n.Recv.List[0].Type, unreachableTypes) == "") {
+				visit(n.Name.Name, n.Type)
+			}
+			return false
+		case *ast.TypeSpec:
+			if n.Name.IsExported() {
+				visit(n.Name.Name, n.Type)
+			}
+		case *ast.ValueSpec:
+			if n.Names[0].IsExported() && n.Type != nil {
+				visit(n.Names[0].Name, n.Type)
+			}
+		}
+		return true
+	})
+}
+
+// firstUse returns the first of the names that a type mentions outside of its unexported fields, or "".
+func firstUse(typ ast.Node, names []string) (used string) {
+	var visit func(n ast.Node) bool
+	visit = func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.StructType:
+			for _, field := range n.Fields.List {
+				if len(field.Names) == 0 || slices.ContainsFunc(field.Names, (*ast.Ident).IsExported) {
+					ast.Inspect(field.Type, visit)
+				}
+			}
+			return false
+		case *ast.Field: // the name of a parameter may equal that of a package
+			ast.Inspect(n.Type, visit)
+			return false
+		case *ast.Ident:
+			if used == "" && slices.Contains(names, n.Name) {
+				used = n.Name
+			}
+		}
+		return true
+	}
+	ast.Inspect(typ, visit)
+	return used
+}
