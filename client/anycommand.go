@@ -38,10 +38,10 @@ func (c *Client) Do(ctx context.Context, command string, args ...any) (any, erro
 		return c.doNatively(ctx, name, words, places, opts)
 	}
 	if instead, ok := connectionCommands[name]; ok {
-		return nil, invalidCommand(command, "the client's connections are shared: use "+instead)
+		return nil, invalidArgument(command, "", "the client's connections are shared: use "+instead)
 	}
 	if len(opts) > 0 {
-		return nil, invalidCommand(command, opts[0].misplaced())
+		return nil, invalidArgument(command, "", opts[0].misplaced())
 	}
 	return c.doInRESP(ctx, name, words)
 }
@@ -73,8 +73,9 @@ var connectionCommands = map[string]string{
 	"readonly": "WithConsistency", "readwrite": "WithConsistency", "monitor": "vega-client", "quit": "Close",
 }
 
-func invalidCommand(command, message string) error {
-	return &Error{Op: command, Status: statusInvalidArgument, Message: message}
+// invalidArgument returns the error for a call that the client refuses. key may be empty.
+func invalidArgument(op, key, message string) error {
+	return &Error{Op: op, Key: key, Status: statusInvalidArgument, Message: message}
 }
 
 // commandWords converts the arguments of Do to text, and separates the options.
@@ -87,7 +88,7 @@ func commandWords(command string, args []any) (words []string, opts []Option, er
 		}
 		word, ok := wordOf(arg)
 		if !ok {
-			return nil, nil, invalidCommand(command,
+			return nil, nil, invalidArgument(command, "",
 				fmt.Sprintf("argument %d is a %T: pass a string, a []byte, a number or a bool", i+1, arg))
 		}
 		words = append(words, word)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 
@@ -141,6 +142,19 @@ func (cl *call) ifSent(sent, unsent retry.Outcome) retry.Outcome {
 	return unsent
 }
 
+// repliedWith reports whether a node has answered the last attempt with a status.
+func (cl *call) repliedWith(status wire.Status) bool {
+	return cl.try.Outcome == retry.Replied && cl.try.Status == status
+}
+
+// replyHas reports whether the last reply has an optional field.
+func (cl *call) replyHas(field wire.ReplyFlags) bool {
+	return cl.hasReplyFields && cl.reply.Flags&field != 0
+}
+
+// isBatch reports whether the call has many items, each with its own status.
+func (cl *call) isBatch() bool { return cl.req.Op == wire.OpWriteBatch || cl.req.Op == wire.OpGetBatch }
+
 // allowsFollower reports whether the call is a read that any replica may answer.
 func (cl *call) allowsFollower() bool {
 	return cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency >= wire.SessionReads &&
@@ -162,7 +176,7 @@ func (cl *call) request() retry.Request {
 
 // boundToNode reports whether the call cannot be sent to another node.
 func (cl *call) boundToNode() bool {
-	return cl.pin != nil || (cl.partition < 0 && (cl.req.Op == wire.OpWriteBatch || cl.req.Op == wire.OpGetBatch))
+	return cl.pin != nil || (cl.partition < 0 && cl.isBatch())
 }
 
 // bodySize returns the approximate size of the request's body.
@@ -224,35 +238,27 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 			cl.key = o.text
 		case optPageSize:
 			cl.limit = uint32(min(o.n, 1<<31))
-		default:
-			cl.applyHeader(o)
+		case optConsistency:
+			cl.req.Flags |= wire.FlagConsistency
+			cl.req.Consistency = wire.Consistency(o.n)
+		case optMaxStaleness:
+			cl.req.Flags |= wire.FlagConsistency
+			cl.req.Consistency = wire.Bounded
+			cl.req.ConsistencyArg = o.n
+		case optDurability:
+			cl.setDurability()
+			cl.req.Durability = wire.Durability(o.n)
+		case optAcks:
+			cl.setDurability()
+			cl.req.Acks = wire.Acks(o.n)
+		case optReceipt:
+			cl.req.Flags |= wire.FlagReceipt | wire.FlagTiming
+			cl.receipt = o.receipt
+		case optPrevious:
+			cl.previous = o.before
 		}
 	}
 	return nil
-}
-
-// applyHeader handles the options that are stored in the request's header or return something.
-func (cl *call) applyHeader(o *Option) {
-	switch o.kind {
-	case optConsistency:
-		cl.req.Flags |= wire.FlagConsistency
-		cl.req.Consistency = wire.Consistency(o.n)
-	case optMaxStaleness:
-		cl.req.Flags |= wire.FlagConsistency
-		cl.req.Consistency = wire.Bounded
-		cl.req.ConsistencyArg = o.n
-	case optDurability:
-		cl.setDurability()
-		cl.req.Durability = wire.Durability(o.n)
-	case optAcks:
-		cl.setDurability()
-		cl.req.Acks = wire.Acks(o.n)
-	case optReceipt:
-		cl.req.Flags |= wire.FlagReceipt | wire.FlagTiming
-		cl.receipt = o.receipt
-	case optPrevious:
-		cl.previous = o.before
-	}
 }
 
 // fillPrevious fills the variable of WithPrevious. The server sends the previous entry in every answer,
@@ -277,15 +283,12 @@ func (cl *call) setDurability() {
 }
 
 func (cl *call) invalidArgument(message string) error {
-	return &Error{Op: cl.opName(), Key: cl.errorKey(), Status: statusInvalidArgument, Message: message}
+	return invalidArgument(cl.opName(), cl.errorKey(), message)
 }
 
 // opName returns the name of the operation for error messages and observers.
 func (cl *call) opName() string {
-	if cl.name != "" {
-		return cl.name
-	}
-	return cl.req.Op.Name()
+	return cmp.Or(cl.name, cl.req.Op.Name())
 }
 
 // errorKey returns the key for error messages. A SCAN has none.

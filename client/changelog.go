@@ -139,20 +139,13 @@ func positionError(cause error) error {
 }
 
 func (h *historyReader) endsOf(ctx context.Context, partitions []int) ([]changelog.End, error) {
-	ends := make([]changelog.End, len(partitions))
-	errs := make([]error, len(partitions))
-	var all sync.WaitGroup
-	for i, number := range partitions {
-		all.Go(func() {
-			encoded, err := h.fetch(ctx, wire.HistoryEnd, wire.HistoryBody{Partition: uint32(number)})
-			if err == nil {
-				ends[i], err = changelog.DecodeEnd(encoded)
-			}
-			errs[i] = err
-		})
-	}
-	all.Wait()
-	return ends, cmp.Or(errs...)
+	return Gather(ctx, partitions, func(ctx context.Context, number int) (changelog.End, error) {
+		encoded, err := h.fetch(ctx, wire.HistoryEnd, wire.HistoryBody{Partition: uint32(number)})
+		if err != nil {
+			return changelog.End{}, err
+		}
+		return changelog.DecodeEnd(encoded)
+	})
 }
 
 // errReached ends a changelog.Follow.

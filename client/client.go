@@ -22,13 +22,19 @@ type Entry struct {
 
 // Get returns the value of key, or ErrNotFound.
 func (c *Client) Get(ctx context.Context, key string, opts ...Option) ([]byte, error) {
+	return c.get(ctx, key, nil, opts)
+}
+
+// get reads a value into dst, or into new memory if dst is nil. After an error it returns dst.
+func (c *Client) get(ctx context.Context, key string, dst []byte, opts []Option) ([]byte, error) {
 	cl := c.begin(wire.OpGet, c.stored(key))
 	defer c.release(cl)
 	if err := cl.apply(opts, readOptions); err != nil {
-		return nil, err
+		return dst, err
 	}
+	cl.dst = dst
 	if err := c.do(ctx, cl); err != nil {
-		return nil, err
+		return dst, err
 	}
 	return cl.dst, nil
 }
@@ -37,19 +43,7 @@ func (c *Client) Get(ctx context.Context, key string, opts ...Option) ([]byte, e
 // the start and grows it if necessary. If dst is large enough, the call allocates no memory. Do not use dst
 // before GetInto returns.
 func (c *Client) GetInto(ctx context.Context, key string, dst []byte, opts ...Option) ([]byte, error) {
-	cl := c.begin(wire.OpGet, c.stored(key))
-	defer c.release(cl)
-	if err := cl.apply(opts, readOptions); err != nil {
-		return dst[:0], err
-	}
-	if dst == nil {
-		dst = []byte{}
-	}
-	cl.dst = dst[:0]
-	if err := c.do(ctx, cl); err != nil {
-		return dst[:0], err
-	}
-	return cl.dst, nil
+	return c.get(ctx, key, dst[:0], opts)
 }
 
 // GetEntry returns the value, version and expiry of key, or ErrNotFound.

@@ -18,19 +18,11 @@ import (
 // may include expired entries that are not deleted yet. During a split, it may count the moving
 // entries twice. The nodes count at slightly different times.
 func (c *Client) Count(ctx context.Context, opts ...Option) (total int64, err error) {
-	opts = c.inDatabase(opts)
-	add := func(calls []*call) error {
-		total = 0
-		for _, cl := range calls {
-			n, err := wire.DecodeInt(cl.dst)
-			if err != nil {
-				return c.malformed(cl, err)
-			}
-			total += n
-		}
-		return nil
-	}
-	err = c.onLeaders(ctx, opts, readOptions|optDatabase, 0, add)
+	err = c.onLeaders(ctx, c.inDatabase(opts), readOptions|optDatabase, 0, func(body []byte) error {
+		n, err := wire.DecodeInt(body)
+		total += n
+		return err
+	})
 	return total, err
 }
 
@@ -43,14 +35,7 @@ type DatabaseCount = struct {
 // CountByDatabase is Count for each database. The index of the result is the number of the database.
 func (c *Client) CountByDatabase(ctx context.Context, opts ...Option) ([]DatabaseCount, error) {
 	sums := make([]DatabaseCount, database.Count)
-	add := func(calls []*call) error {
-		for _, cl := range calls {
-			if err := wire.AddDatabaseCounts(sums, cl.dst); err != nil {
-				return c.malformed(cl, err)
-			}
-		}
-		return nil
-	}
+	add := func(body []byte) error { return wire.AddDatabaseCounts(sums, body) }
 	if err := c.onLeaders(ctx, opts, readOptions, wire.CountByDatabase, add); err != nil {
 		return nil, err
 	}
@@ -120,11 +105,8 @@ func (c *Client) Snapshot(ctx context.Context, opts ...Option) error {
 	for _, cl := range calls {
 		cl.dst = cl.scratch[:0]
 	}
-	errs := c.doAll(ctx, calls)
-	for _, cl := range calls {
-		c.release(cl)
-	}
-	failed := slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	defer c.releaseAll(calls)
+	failed := slices.DeleteFunc(c.doAll(ctx, calls), func(err error) bool { return err == nil })
 	if len(failed) == 1 {
 		return failed[0]
 	}
@@ -204,11 +186,8 @@ func (c *Client) doAll(ctx context.Context, calls []*call) []error {
 		if !inTime[i] {
 			continue
 		}
-		if conns[i] != nil {
-			conns[i].await(ctx, cl)
-			if c.succeeded(cl) {
-				continue
-			}
+		if conns[i] != nil && c.awaitSuccess(ctx, cl, conns[i]) {
+			continue
 		}
 		wg.Go(func() { errs[i] = c.retryOrFail(ctx, cl, deadlines[i]) })
 	}
@@ -221,12 +200,18 @@ func (c *Client) doAll(ctx context.Context, calls []*call) []error {
 	return errs
 }
 
-// onLeaders sends COUNT to every node that leads a partition, and passes the calls to done when all have
+func (c *Client) releaseAll(calls []*call) {
+	for _, cl := range calls {
+		c.release(cl)
+	}
+}
+
+// onLeaders sends COUNT to every node that leads a partition, and passes each reply to add when all have
 // succeeded. If a leader changes in between, a partition may be missing or counted twice. Then onLeaders
 // asks all leaders again.
 func (c *Client) onLeaders(
 	ctx context.Context, opts []Option, allowed optionKind,
-	flags uint8, done func([]*call) error,
+	flags uint8, add func(reply []byte) error,
 ) error {
 	if c.routes.Load() != nil {
 		var cancel context.CancelFunc
@@ -235,7 +220,7 @@ func (c *Client) onLeaders(
 	}
 	var pause backoff.Pause
 	for {
-		again, err := c.onLeadersOnce(ctx, opts, allowed, flags, done)
+		again, err := c.onLeadersOnce(ctx, opts, allowed, flags, add)
 		if !again {
 			return err
 		}
@@ -253,24 +238,16 @@ func (c *Client) onLeadersOnce(
 	opts []Option,
 	allowed optionKind,
 	flags uint8,
-	done func([]*call) error,
+	add func(reply []byte) error,
 ) (again bool, err error) {
 	const op = wire.OpCount
 	r := c.routes.Load()
 	leaders, complete := r.leaders()
 	if !complete {
-		return true, &Error{
-			Op:      op.Name(),
-			Status:  statusUnavailable,
-			Message: "the leader of a partition is not known",
-		}
+		return true, &Error{Op: op.Name(), Status: statusUnavailable, Message: "the leader of a partition is not known"}
 	}
 	var calls []*call
-	defer func() {
-		for _, cl := range calls {
-			c.release(cl)
-		}
-	}()
+	defer func() { c.releaseAll(calls) }()
 	targets := distinct(leaders)
 	if r == nil {
 		targets = []*node{nil} // a single server: the routes decide
@@ -301,9 +278,8 @@ func (c *Client) onLeadersOnce(
 			continue
 		}
 		cl := calls[i]
-		retry := cl.singleAttempt && !cl.outcomeUnknown() &&
-			(cl.try.Outcome == retry.Untried || c.worthRetrying(cl)) && ctx.Err() == nil
-		return retry, err
+		repeatable := cl.singleAttempt && !cl.outcomeUnknown() && c.mayTryAgain(cl)
+		return repeatable && ctx.Err() == nil, err
 	}
 	// A node counts only the partitions that it leads, so a new partition could be missing: see
 	// discoverPartitions.
@@ -312,16 +288,17 @@ func (c *Client) onLeadersOnce(
 		return true, &Error{Op: op.Name(), Status: statusUnavailable, Cause: errNoTopology}
 	}
 	if after, _ := c.routes.Load().leaders(); !slices.Equal(leaders, after) {
-		return true, &Error{
-			Op:      op.Name(),
-			Status:  statusUnavailable,
-			Message: "a leader changed during the call",
-		}
+		return true, &Error{Op: op.Name(), Status: statusUnavailable, Message: "a leader changed during the call"}
 	}
 	if receipt != nil {
 		*receipt = receipts[0]
 	}
-	return false, done(calls)
+	for _, cl := range calls {
+		if err := add(cl.dst); err != nil {
+			return false, c.malformed(cl, err)
+		}
+	}
+	return false, nil
 }
 
 // leaders returns the leader of each partition. complete is false if one of them is unknown. Without

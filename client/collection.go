@@ -119,20 +119,13 @@ func popOrWait[T any](
 	opFlags uint8,
 	as func(*reply) T,
 	args, blocking []string,
-) (T, error) {
-	wait := false
+) (none T, _ error) {
 	for _, o := range opts {
-		if wait = o.kind == optWait; !wait {
-			var none T
-			return none, &Error{
-				Op:      args[0],
-				Key:     v.key,
-				Status:  statusInvalidArgument,
-				Message: o.misplaced(),
-			}
+		if o.kind != optWait {
+			return none, invalidArgument(args[0], v.key, o.misplaced())
 		}
 	}
-	if !wait {
+	if len(opts) == 0 {
 		return runCommand(ctx, v, opFlags, as, args)
 	}
 	for {

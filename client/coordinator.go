@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
 // The coordinator, which is the leader of partition 0, executes the writes whose keys are in several
@@ -28,7 +27,7 @@ func (cl *call) destination() int {
 
 // needsCoordinator reports whether the last reply asks for the coordinator, and the call can go there.
 func (cl *call) needsCoordinator() bool {
-	return cl.try.Outcome == retry.Replied && cl.try.Status == wire.NeedsCoordinator &&
+	return cl.repliedWith(wire.NeedsCoordinator) &&
 		cl.req.Op == wire.OpCommand && cl.req.OpFlags&(wire.CommandAcross|wire.CommandAwait) == 0
 }
 

@@ -26,12 +26,14 @@ func (c *Client) execute(ctx context.Context, cl *call) error {
 	if !ok {
 		return c.failure(cl, nil)
 	}
-	err := c.attempt(ctx, cl, deadline)
+	var err error
+	if cn := c.launch(ctx, cl); cn == nil || !c.awaitSuccess(ctx, cl, cn) {
+		err = c.retryOrFail(ctx, cl, deadline)
+	}
 	if cl.session != nil {
 		cl.leaveSession()
 	}
-	op := cl.req.Op
-	if (op == wire.OpScan || op == wire.OpBackup || op == wire.OpWatch) && err == nil && cl.coversPartition() {
+	if err == nil && cl.coversPartition() {
 		return c.discoverPartitions(ctx, cl, deadline)
 	}
 	return err
@@ -69,18 +71,14 @@ func (cl *call) setDeadline(deadline time.Time) bool {
 	return true
 }
 
-// attempt tries once. If that fails and another attempt may help, it calls retry.
-func (c *Client) attempt(ctx context.Context, cl *call, deadline time.Time) error {
-	return c.finish(ctx, cl, deadline, c.launch(ctx, cl))
-}
-
 // launch sends the call on an open connection and returns the connection. It returns nil if the call could
 // not be sent.
 func (c *Client) launch(ctx context.Context, cl *call) *conn {
 	n := c.firstNode(c.route(cl))
 	cl.node = n.address
 	cn := n.linkOf(cl).conn.Load()
-	if cn == nil || (cl.pin != nil && cn != cl.pin) || !c.send(ctx, cl, cn) {
+	lostPin := cl.pin != nil && cn != cl.pin
+	if cn == nil || lostPin || !c.send(ctx, cl, cn) {
 		return nil
 	}
 	return cn
@@ -116,21 +114,20 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	return cn.submit(ctx, cl)
 }
 
-// finish waits for the outcome of a call that was launched on cn, and tries again if necessary. If cn is
-// nil, the call was not launched.
-func (c *Client) finish(ctx context.Context, cl *call, deadline time.Time, cn *conn) error {
-	if cn != nil {
-		cn.await(ctx, cl)
-		if c.succeeded(cl) {
-			return nil
-		}
-	}
-	return c.retryOrFail(ctx, cl, deadline)
+// awaitSuccess waits for the outcome of a call that was sent on cn, and reports whether it has succeeded.
+func (c *Client) awaitSuccess(ctx context.Context, cl *call, cn *conn) bool {
+	cn.await(ctx, cl)
+	return c.succeeded(cl)
+}
+
+// mayTryAgain reports whether the call was never sent, or is worth a retry.
+func (c *Client) mayTryAgain(cl *call) bool {
+	return cl.try.Outcome == retry.Untried || c.worthRetrying(cl)
 }
 
 // retryOrFail handles a first attempt that failed or was not possible.
 func (c *Client) retryOrFail(ctx context.Context, cl *call, deadline time.Time) error {
-	if cl.singleAttempt || (cl.try.Outcome != retry.Untried && !c.worthRetrying(cl)) {
+	if cl.singleAttempt || !c.mayTryAgain(cl) {
 		return c.failure(cl, nil)
 	}
 	return c.retry(ctx, cl, deadline)
@@ -171,7 +168,7 @@ func (cl *call) recordIndex(seen *tokens) {
 		return
 	}
 	index := cl.version
-	hasIndex := cl.hasReplyFields && cl.reply.Flags&wire.ReplyIndex != 0
+	hasIndex := cl.replyHas(wire.ReplyIndex)
 	if hasIndex {
 		index = max(index, cl.reply.Index)
 	}
@@ -185,28 +182,24 @@ func (cl *call) recordIndex(seen *tokens) {
 	if hasIndex && cl.tokenGeneration != 0 {
 		seen.renewed(cl)
 	}
-	if cl.try.Status == wire.OK && cl.partition >= 0 &&
-		(cl.req.Op == wire.OpWriteBatch || cl.req.Op == wire.OpGetBatch) {
+	if cl.try.Status == wire.OK && cl.partition >= 0 && cl.isBatch() {
 		cl.try.Status = sharedRefusal(cl.dst)
 	}
 }
 
 func (cl *call) fillReceipt() {
 	*cl.receipt = Receipt{Node: cl.node, Version: cl.version}
-	if !cl.hasReplyFields {
-		return
-	}
 	r := &cl.reply
-	if r.Flags&wire.ReplyReceipt != 0 {
+	if cl.replyHas(wire.ReplyReceipt) {
 		cl.receipt.Term = r.Term
 		cl.receipt.Consistency = Consistency(r.Consistency)
 		cl.receipt.Acks = Acks(r.Acks)
 		cl.receipt.Durability = Durability(r.Durability)
 	}
-	if r.Flags&wire.ReplyIndex != 0 {
+	if cl.replyHas(wire.ReplyIndex) {
 		cl.receipt.Index = r.Index
 	}
-	if r.Flags&wire.ReplyTiming != 0 {
+	if cl.replyHas(wire.ReplyTiming) {
 		cl.receipt.Queue = time.Duration(r.QueueNs)
 		cl.receipt.Apply = time.Duration(r.ApplyNs)
 		cl.receipt.Sync = time.Duration(r.SyncNs)

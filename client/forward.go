@@ -109,7 +109,7 @@ func (c rawClient) Send(partition int, lane uint32, req *wire.Request, reply *wi
 func (c *Client) deliver(cl *call) {
 	to := cl.detached.to
 	var err error
-	retriable := cl.try.Outcome == retry.Untried || c.worthRetrying(cl)
+	retriable := c.mayTryAgain(cl)
 	if cl.try.Outcome == retry.Replied {
 		cl.copyReply(cl.detached.reply)
 	} else {
@@ -213,11 +213,7 @@ type Limits struct {
 // Offer returns the announcement of a connected node. It returns false if there is none.
 func (c *Client) Offer() (Offer, bool) {
 	for _, n := range *c.all.Load() {
-		for _, l := range n.links {
-			cn := l.conn.Load()
-			if cn == nil {
-				continue
-			}
+		if cn := n.link(0).conn.Load(); cn != nil {
 			return Offer{Limits: Limits(cn.limits), Sessions: cn.sessions, ClockMs: cn.clock.Read(time.Now())}, true
 		}
 	}

@@ -58,18 +58,15 @@ func (j JSONReader) GetAll(ctx context.Context, path string, to any) error {
 
 // request returns the arguments of a command, with the values as JSON text.
 func (j JSONReader) request(name, path string, values ...any) ([]string, error) {
-	invalid := func(message string) error {
-		return &Error{Op: name, Key: j.key, Status: statusInvalidArgument, Message: message}
-	}
 	// The server would take any other for a path in the old syntax, which has other replies.
 	if path != "$" && !strings.HasPrefix(path, "$.") && !strings.HasPrefix(path, "$[") {
-		return nil, invalid("a path is $, or begins with $. or $[")
+		return nil, invalidArgument(name, j.key, "a path is $, or begins with $. or $[")
 	}
 	args := []string{name, j.key, path}
 	for _, value := range values {
 		text, err := json.Marshal(value)
 		if err != nil {
-			return nil, invalid(err.Error())
+			return nil, invalidArgument(name, j.key, err.Error())
 		}
 		args = append(args, string(text))
 	}

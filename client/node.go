@@ -98,16 +98,23 @@ func (n *node) retire() {
 	}
 }
 
+// conns yields the open connections.
+func (n *node) conns(yield func(*conn) bool) {
+	for _, l := range n.links {
+		if cn := l.conn.Load(); cn != nil && !yield(cn) {
+			return
+		}
+	}
+}
+
 // closeIdle closes the connections of a retired node that have no open calls. It reports whether
 // all are closed.
 func (n *node) closeIdle() (allClosed bool) {
 	allClosed = true
-	for _, l := range n.links {
-		if cn := l.conn.Load(); cn != nil {
-			allClosed = false
-			if cn.idle() {
-				cn.fail(errRetired)
-			}
+	for cn := range n.conns {
+		allClosed = false
+		if cn.idle() {
+			cn.fail(errRetired)
 		}
 	}
 	return allClosed
@@ -145,18 +152,16 @@ func (n *node) firstAttempt(ctx context.Context) (ended bool, err error) {
 
 // reachable reports whether the node has an open connection.
 func (n *node) reachable() bool {
-	for _, l := range n.links {
-		if l.conn.Load() != nil {
-			return true
-		}
+	for range n.conns {
+		return true
 	}
 	return false
 }
 
 // silent reports whether replies are missing on a connection and nothing has arrived there for a while.
 func (n *node) silent() bool {
-	for _, l := range n.links {
-		if cn := l.conn.Load(); cn != nil && cn.silent.Load() {
+	for cn := range n.conns {
+		if cn.silent.Load() {
 			return true
 		}
 	}

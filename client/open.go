@@ -52,10 +52,9 @@ type Client struct {
 	stale            chan struct{} // capacity 1: request the topology
 	topologyRequests atomic.Uint32 // counter that spreads topology requests over the nodes
 
-	ctx     context.Context // ends with Close
-	cancel  context.CancelFunc
-	closing <-chan struct{} // Done channel of ctx
-	wg      sync.WaitGroup  // all goroutines of the client
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup // all goroutines of the client
 }
 
 // Limits and defaults of Options.
@@ -78,9 +77,7 @@ func (o Options) withDefaults() (Options, error) {
 		}
 	}
 	o.Addresses = slices.Clone(o.Addresses)
-	if o.Connections == 0 {
-		o.Connections = 1
-	}
+	o.Connections = cmp.Or(o.Connections, 1)
 	if o.Connections < 0 || o.Connections > maxConnections {
 		return o, fmt.Errorf("vegadb: Options.Connections is %d: it must lie between 1 and %d",
 			o.Connections, maxConnections)
@@ -89,19 +86,10 @@ func (o Options) withDefaults() (Options, error) {
 		return o, fmt.Errorf("vegadb: Options.Database is %d: it must lie between 0 and %d",
 			o.Database, database.Count-1)
 	}
-	if o.Timeout == 0 {
-		o.Timeout = defaultTimeout
-	}
-	if o.DialTimeout <= 0 {
-		o.DialTimeout = defaultDialTimeout
-	}
-	if o.MaxInFlight <= 0 {
-		o.MaxInFlight = defaultMaxInFlight
-	}
-	o.MaxInFlight = min(o.MaxInFlight, maxMaxInFlight)
-	if o.MaxInFlightBytes <= 0 {
-		o.MaxInFlightBytes = defaultInFlightBytes
-	}
+	o.Timeout = cmp.Or(o.Timeout, defaultTimeout) // a negative one means no limit
+	o.DialTimeout = cmp.Or(max(o.DialTimeout, 0), defaultDialTimeout)
+	o.MaxInFlight = min(cmp.Or(max(o.MaxInFlight, 0), defaultMaxInFlight), maxMaxInFlight)
+	o.MaxInFlightBytes = cmp.Or(max(o.MaxInFlightBytes, 0), defaultInFlightBytes)
 	if o.Dial == nil {
 		o.Dial = (&net.Dialer{}).DialContext
 	}
@@ -118,7 +106,6 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	}
 	c := &Client{opts: opts, byAddress: map[string]*node{}, changed: make(chan struct{}), stale: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.closing = c.ctx.Done()
 	c.rawHandle = rawclient.NewHandle(rawClient{c})
 	c.prefix = string(database.Prefix(opts.Database))
 	c.idle = make(chan *redisConn, maxIdleRedisConns)
@@ -152,7 +139,9 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 	defer next.Stop()
 	c.seeds[0].start()
 	began := time.Now()
-	for started, due := 1, false; ; {
+	started := 1
+	lastIsSilent := false // the seed that was started last has not answered for nextSeedAfter
+	for {
 		changed := c.changes()
 		failures := make([]error, started)
 		waiting := false
@@ -173,10 +162,11 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 			failures[i] = err
 			waiting = waiting || !ended
 		}
-		if started < len(c.seeds) && ctx.Err() == nil && (due || failures[started-1] != nil) {
+		tryNext := lastIsSilent || failures[started-1] != nil
+		if tryNext && started < len(c.seeds) && ctx.Err() == nil {
 			c.seeds[started].start()
 			started++
-			due = false
+			lastIsSilent = false
 			next.Reset(nextSeedAfter)
 			continue
 		}
@@ -186,7 +176,7 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 		select {
 		case <-changed:
 		case <-next.C:
-			due = true
+			lastIsSilent = true
 		case <-ctx.Done():
 		}
 	}
@@ -262,7 +252,7 @@ func (c *Client) notifyChange() {
 	c.notifyChangeLocked()
 }
 
-// notifyChangeLocked is like announce, but needs mu.
+// notifyChangeLocked is like notifyChange, but needs mu.
 func (c *Client) notifyChangeLocked() {
 	close(c.changed)
 	c.changed = make(chan struct{})

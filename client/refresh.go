@@ -26,7 +26,7 @@ func (c *Client) refreshLoop() {
 	for {
 		select {
 		case <-c.stale:
-		case <-c.closing:
+		case <-c.ctx.Done():
 			return
 		}
 		if time.Since(last) > time.Second {
@@ -72,26 +72,21 @@ func (c *Client) refresh(ctx context.Context) bool {
 
 // requestTopology requests the topology from a node and reports whether the node answered.
 func (c *Client) requestTopology(ctx context.Context, n *node) bool {
-	for i := range n.links {
-		if cn := n.links[i].conn.Load(); cn != nil {
-			return c.requestTopologyOn(ctx, cn)
-		}
-	}
-	return false
+	cn := n.link(0).conn.Load()
+	return cn != nil && c.requestTopologyOn(ctx, cn)
 }
 
-// requestTopologyOn is ask for one connection.
+// requestTopologyOn is requestTopology for one connection.
 func (c *Client) requestTopologyOn(ctx context.Context, cn *conn) bool {
 	ctx, cancel := context.WithTimeout(ctx, topologyTimeout)
 	defer cancel()
 	cl := c.begin(wire.OpTopology, "")
 	defer c.release(cl)
 	c.sweeper.setTimeout(cl, true)
-	cn.roundTrip(ctx, cl)
-	if cl.try.Outcome != retry.Replied || cl.try.Status != wire.OK {
-		return false
+	if cn.submit(ctx, cl) {
+		cn.await(ctx, cl)
 	}
-	return c.receiveTopology(cl.dst, cn)
+	return cl.repliedWith(wire.OK) && c.receiveTopology(cl.dst, cn)
 }
 
 // firstTopology requests the topology from a seed, and reports whether the client now knows where to send calls.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -16,7 +17,7 @@ func (cl *call) innerStatus() wire.Status {
 		return wire.OK
 	case isTransientError(cl.dst):
 		return wire.UnknownOutcome // only this attempt was refused: an earlier one may have been executed
-	case cl.hasReplyFields && cl.reply.Flags&wire.ReplyRetryAfter != 0:
+	case cl.replyHas(wire.ReplyRetryAfter):
 		return wire.SessionExpired // the server has not stored this reply, so no retry can decide
 	}
 	return wire.OK
@@ -26,7 +27,7 @@ func (cl *call) innerStatus() wire.Status {
 // and not on the data.
 func isTransientError(reply []byte) bool {
 	code, _, _ := bytes.Cut(reply, []byte(" "))
-	return string(code) == "-BUSY" || string(code) == "-TRYAGAIN" || string(code) == "-OOM"
+	return slices.Contains([]string{"-BUSY", "-TRYAGAIN", "-OOM"}, string(code))
 }
 
 // batchStatus returns SessionExpired or Busy if every write of a batch has that status. If only

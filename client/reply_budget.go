@@ -6,7 +6,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
 // A partition stores the replies of writes until the client acknowledges them. It refuses a write
@@ -18,7 +17,7 @@ const smallReplyBytes = 4 << 10
 // exceedsReplyBudget reports whether the last attempt was refused because the partition could not store its
 // reply. A full queue is BUSY too, but that reply has a time to wait.
 func (cl *call) exceedsReplyBudget() bool {
-	return cl.try.Outcome == retry.Replied && cl.try.Status == wire.Busy && cl.retryAfter() == 0
+	return cl.repliedWith(wire.Busy) && cl.retryAfter() == 0
 }
 
 // signalReplyBudget wakes the write that has waited longest, after a large reply has arrived. Otherwise the

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,16 +34,8 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 	last := c.newLastRefusal(ctx, cl, bounded)
 	for {
 		last.note(cl)
-		wait, again := c.nextAttempt(cl)
-		if !again {
-			return c.failure(cl, nil)
-		}
-		if cl.exceedsReplyBudget() {
-			if err := cl.via.awaitReplyBudget(ctx, wait, began); err != nil {
-				return c.failure(cl, err)
-			}
-		} else if wait > 0 && !timeutil.Sleep(ctx, wait) {
-			return c.failure(cl, ctx.Err())
+		if err := c.pauseBeforeAttempt(ctx, cl, began); err != nil {
+			return err
 		}
 		cn, err := c.connection(ctx, cl)
 		if err != nil {
@@ -61,11 +54,8 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 			return c.failure(cl, nil)
 		}
 		cl.markRetry()
-		if c.send(ctx, cl, cn) {
-			cn.await(ctx, cl)
-			if c.succeeded(cl) {
-				return nil
-			}
+		if c.send(ctx, cl, cn) && c.awaitSuccess(ctx, cl, cn) {
+			return nil
 		}
 		if last.explainTimeout(cl) {
 			return c.failure(cl, context.DeadlineExceeded)
@@ -76,6 +66,23 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 	}
 }
 
+// pauseBeforeAttempt waits for the backoff of a call that has been retried since began. It returns the call's
+// error if there must be no other attempt.
+func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *call, began time.Time) error {
+	wait, again := c.nextAttempt(cl)
+	switch {
+	case !again:
+		return c.failure(cl, nil)
+	case cl.exceedsReplyBudget():
+		if err := cl.via.awaitReplyBudget(ctx, wait, began); err != nil {
+			return c.failure(cl, err)
+		}
+	case wait > 0 && !timeutil.Sleep(ctx, wait):
+		return c.failure(cl, ctx.Err())
+	}
+	return nil
+}
+
 // nextAttempt evaluates the last attempt. It returns how long to wait before the next one; again is false if
 // there must be no other attempt.
 func (c *Client) nextAttempt(cl *call) (wait time.Duration, again bool) {
@@ -83,8 +90,7 @@ func (c *Client) nextAttempt(cl *call) (wait time.Duration, again bool) {
 		c.redirectToCoordinator(cl)
 		return 0, true
 	}
-	elsewhere := cl.try.Outcome == retry.Replied && cl.try.Status == wire.NotLeader &&
-		c.redirect(cl, cl.via.link.node, cl.leader)
+	elsewhere := cl.repliedWith(wire.NotLeader) && c.redirect(cl, cl.via.link.node, cl.leader)
 	decision := cl.try.Next(elsewhere, cl.retryAfter(), rand.Uint64())
 	if decision.Refresh && (cl.try.Outcome == retry.Replied || c.routes.Load() != nil) {
 		c.refreshSoon()
@@ -176,36 +182,35 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 			c.refreshSoon()
 			again = time.After(poll.Take(retry.ElectPauses, rand.Uint64()))
 		}
-		ended := false
 		select {
 		case <-changed:
 		case <-again:
-		case <-c.closing:
+		case <-c.ctx.Done():
 		case <-ctx.Done():
-			ended = true
-		}
-		if ended {
-			e := &Error{Status: statusUnavailable, Cause: ctx.Err()}
-			if errors.Is(ctx.Err(), context.Canceled) {
-				e.Status = statusCanceled
-			}
-			if err != nil {
-				e.Message = "not connected: " + err.Error()
-			}
-			if to := cl.destination(); clustered && to >= 0 && cl.target == nil {
-				e.Message = fmt.Sprintf("not connected to a leader of partition %d, which may have no majority", to)
-				if err != nil {
-					e.Message += ": " + err.Error()
-				}
-			}
-			return nil, c.annotate(cl, e)
+			return nil, c.annotate(cl, cl.notConnected(ctx.Err(), err, clustered))
 		}
 	}
 }
 
+// notConnected returns the error of a call whose context has ended while it waited for a connection. dialErr is
+// the error of the last attempt to connect, or nil.
+func (cl *call) notConnected(cause, dialErr error, clustered bool) *Error {
+	e := &Error{Status: statusUnavailable, Cause: cause}
+	if errors.Is(cause, context.Canceled) {
+		e.Status = statusCanceled
+	}
+	if to := cl.destination(); clustered && to >= 0 && cl.target == nil {
+		e.Message = fmt.Sprintf("not connected to a leader of partition %d, which may have no majority", to)
+	}
+	if dialErr != nil {
+		e.Message = cmp.Or(e.Message, "not connected") + ": " + dialErr.Error()
+	}
+	return e
+}
+
 // retryAfter returns how long the server asks to wait; 0: no value.
 func (cl *call) retryAfter() time.Duration {
-	if !cl.hasReplyFields || cl.reply.Flags&wire.ReplyRetryAfter == 0 {
+	if !cl.replyHas(wire.ReplyRetryAfter) {
 		return 0
 	}
 	return time.Duration(cl.reply.RetryAfterMs) * time.Millisecond

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -58,13 +59,17 @@ func (c *Client) route(cl *call) *node {
 		}
 	}
 	to := cl.destination()
-	if to < 0 || to >= len(r.parts) {
-		return c.anyNode(r)
-	}
-	if n := r.parts[to].Pick(cl.allowsFollower(), &cl.rotation, rand.Uint64, (*node).health); n != nil {
-		return n
+	if r.has(to) {
+		if n := r.parts[to].Pick(cl.allowsFollower(), &cl.rotation, rand.Uint64, (*node).health); n != nil {
+			return n
+		}
 	}
 	return c.anyNode(r)
+}
+
+// has reports whether there is a route for a partition. r may be nil.
+func (r *routes) has(partition int) bool {
+	return r != nil && partition >= 0 && partition < len(r.parts)
 }
 
 // place returns the partition of a call, or AnyPartition.
@@ -108,8 +113,8 @@ func (c *Client) receiveTopology(encoded []byte, from *conn) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed || len(t.Nodes) == 0 || len(t.Partitions) == 0 ||
-		t.ClusterID != c.clusterID || c.hasNewer(t, from) || c.hasTopology(encoded) {
+	usable := len(t.Nodes) > 0 && len(t.Partitions) > 0 && t.ClusterID == c.clusterID
+	if c.closed || !usable || c.hasNewer(t, from) || c.hasTopology(encoded) {
 		return true
 	}
 	slots, err := ring.FromFirsts(len(t.Partitions), t.Firsts)
@@ -262,12 +267,10 @@ func (c *Client) nodeOf(t *wire.TopologyNode, from *conn) *node {
 
 // mapped returns the address to dial for an advertised address.
 func (c *Client) mapped(address string) string {
-	if c.opts.AddressMap != nil {
-		if to := c.opts.AddressMap(address); to != "" {
-			return to
-		}
+	if c.opts.AddressMap == nil {
+		return address
 	}
-	return address
+	return cmp.Or(c.opts.AddressMap(address), address)
 }
 
 // redirect handles a node's answer that it does not lead the call's partition. address is the leader that
@@ -285,7 +288,7 @@ func (c *Client) redirect(cl *call, from *node, address string) bool {
 	}
 	r := c.routes.Load()
 	to := cl.destination()
-	if r == nil || to < 0 || to >= len(r.parts) {
+	if !r.has(to) {
 		cl.hint = n
 		return n != nil && n != from
 	}

@@ -5,7 +5,6 @@ import (
 	"iter"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
 // defaultPageSize is the number of entries that Scan fetches per request.
@@ -124,6 +123,5 @@ func (c *Client) scanPageOnce(
 
 // wrongNode reports whether the call failed because it went to the wrong node or connection.
 func (cl *call) wrongNode() bool {
-	return cl.try.Outcome.Lost() ||
-		(cl.try.Outcome == retry.Replied && (cl.try.Status == wire.NotLeader || cl.try.Status == wire.WrongEpoch))
+	return cl.try.Outcome.Lost() || cl.repliedWith(wire.NotLeader) || cl.repliedWith(wire.WrongEpoch)
 }

@@ -114,8 +114,9 @@ func (cn *conn) attachAbandoned(attempt sentAttempt, d *abandonedWrite) {
 // usesSession reports whether the call is a write that may use a session.
 func (cl *call) usesSession() bool {
 	op := cl.req.Op
-	return cl.req.Flags&wire.FlagSession == 0 && !cl.acksLeaderOnly() &&
-		((op >= 32 && op < 64) || (op == wire.OpCommand && cl.req.OpFlags&wire.CommandReads == 0))
+	isWriteOp := op >= 32 && op < 64 // see the table of operations in docs/protocol.md
+	isWriteCommand := op == wire.OpCommand && cl.req.OpFlags&wire.CommandReads == 0
+	return (isWriteOp || isWriteCommand) && cl.req.Flags&wire.FlagSession == 0 && !cl.acksLeaderOnly()
 }
 
 // acksLeaderOnly reports whether the call is a Put that only the leader must acknowledge. Such a

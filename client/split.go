@@ -304,7 +304,7 @@ func (b *batchRun) storeOutcome(p *batchPart, err error, moved []int) []int {
 		return moved
 	case cl.outcomeUnknown():
 		b.err = err
-	case cl.singleAttempt && (cl.try.Outcome == retry.Untried || b.c.worthRetrying(cl)),
+	case cl.singleAttempt && b.c.mayTryAgain(cl),
 		cl.try.Outcome == retry.Replied && cl.boundToNode() && cl.wrongNode():
 		for at := range p.len(b) {
 			moved = append(moved, p.index(at))
@@ -320,9 +320,7 @@ func (b *batchRun) storeOutcome(p *batchPart, err error, moved []int) []int {
 // fail stores the error of an item.
 func (b *batchRun) fail(i int, err error) {
 	b.failed++
-	if b.err == nil {
-		b.err = err
-	}
+	b.err = cmp.Or(b.err, err)
 	if e, ok := err.(*Error); ok {
 		b.results[i].Status = e.Status
 	}
@@ -349,9 +347,9 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 		r := &b.results[i]
 		r.Status = Status(item.Status)
 		r.Version = item.Version
+		misrouted := item.Status == wire.NotLeader || item.Status == wire.WrongEpoch
 		switch {
-		case item.Status == wire.NotLeader || item.Status == wire.WrongEpoch ||
-			(item.Status == wire.Unavailable && cl.singleAttempt):
+		case misrouted, item.Status == wire.Unavailable && cl.singleAttempt:
 			if cl.partition < 0 || cl.singleAttempt {
 				moved = append(moved, i)
 			}
@@ -419,7 +417,7 @@ func (c *Client) awaitRoutes(ctx context.Context) *routes {
 		case <-changed:
 		case <-time.After(pause.Take(retry.ElectPauses, rand.Uint64())):
 		case <-ctx.Done():
-		case <-c.closing:
+		case <-c.ctx.Done():
 			return nil
 		}
 	}

@@ -82,30 +82,18 @@ func (c *Client) sweep() {
 	for {
 		select {
 		case <-s.wake:
-		case <-c.closing:
+		case <-c.ctx.Done():
 			return
 		}
 		ticker.Reset(s.tick)
 		for idle := 0; idle < idleTicks; {
 			select {
 			case <-ticker.C:
-			case <-c.closing:
+			case <-c.ctx.Done():
 				return
 			}
-			now := s.now.Add(1)
-			busy := false
-			for _, n := range *c.all.Load() {
-				for _, l := range n.links {
-					if cn := l.conn.Load(); cn != nil && cn.expire(now, s.tick) {
-						busy = true
-					}
-				}
-				if n.retired.Load() && !c.releaseRetired(n) {
-					busy = true
-				}
-			}
 			idle++
-			if busy {
+			if c.sweepOnce(s.now.Add(1)) {
 				idle = 0
 			}
 		}
@@ -119,17 +107,28 @@ func (c *Client) sweep() {
 	}
 }
 
+// sweepOnce does the work of one tick. It reports whether the sweeper is still needed.
+func (c *Client) sweepOnce(now uint32) (busy bool) {
+	for _, n := range *c.all.Load() {
+		for cn := range n.conns {
+			busy = cn.expire(now, c.sweeper.tick) || busy
+		}
+		if n.retired.Load() && !c.releaseRetired(n) {
+			busy = true
+		}
+	}
+	return busy
+}
+
 // busy reports whether any connection has unanswered or waiting calls.
 func (c *Client) busy() bool {
 	for _, n := range *c.all.Load() {
-		for _, l := range n.links {
-			if cn := l.conn.Load(); cn != nil {
-				cn.mu.Lock()
-				busy := cn.inFlight > 0
-				cn.mu.Unlock()
-				if busy {
-					return true
-				}
+		for cn := range n.conns {
+			cn.mu.Lock()
+			busy := cn.inFlight > 0
+			cn.mu.Unlock()
+			if busy {
+				return true
 			}
 		}
 	}
@@ -141,25 +140,26 @@ func (c *Client) busy() bool {
 func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	client := cn.link.node.client
 	silent := cn.silent.Load()
-	covered := false
+	sharedInUse := false
 	cn.mu.Lock()
 	busy = cn.inFlight > 0
 	late := cn.endCalls(func(cl *call) retry.Outcome {
-		covered = covered || cl.sharesContext
+		sharedInUse = sharedInUse || cl.sharesContext
 		if cl.position > cn.oldestAnswered {
 			cl.expires = now + client.sweeper.timeoutTicks
 		}
-		switch {
-		case cl.timedOut(now):
+		if timedOut := cl.mayExpire && int32(now-cl.expires) >= 0; timedOut {
 			return cl.ifSent(retry.TimedOutSent, retry.TimedOut)
-		case silent && (cl.state == callWaiting || cl.request().Repeatable()) && client.hasOtherNode(cl, cn):
+		}
+		mayMove := silent && (cl.state == callWaiting || cl.request().Repeatable())
+		if mayMove && client.hasOtherNode(cl, cn) {
 			cl.cause = errSilent
 			return cl.ifSent(retry.Stalled, retry.LostUnsent)
 		}
 		return retry.Untried
 	})
 	cn.oldestAnswered = noneAnswered
-	if !covered {
+	if !sharedInUse {
 		cn.shared.reset() // another context may be shared now
 	}
 	cn.mu.Unlock()
@@ -173,10 +173,6 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	return busy
 }
 
-func (cl *call) timedOut(now uint32) bool {
-	return cl.mayExpire && int32(now-cl.expires) >= 0
-}
-
 // checkSilence checks a peer that has not answered all requests. A request may just be slow, so the
 // client sends a PING before it closes the connection.
 func (cn *conn) checkSilence(tick time.Duration) {
@@ -188,9 +184,9 @@ func (cn *conn) checkSilence(tick time.Duration) {
 	}
 	before := cn.silentFor
 	cn.silentFor += tick
-	if cn.silentFor >= silentAfter && cn.silent.CompareAndSwap(false, true) &&
-		cn.link.node.client.routes.Load() != nil {
-		cn.link.node.client.refreshSoon() // the leader may have changed
+	becameSilent := cn.silentFor >= silentAfter && cn.silent.CompareAndSwap(false, true)
+	if c := cn.link.node.client; becameSilent && c.routes.Load() != nil {
+		c.refreshSoon() // the leader may have changed
 	}
 	switch {
 	case before < probeAfter && cn.silentFor >= probeAfter:
@@ -210,10 +206,7 @@ func (c *Client) hasOtherNode(cl *call, cn *conn) bool {
 		return r.replaced(cn.link.node)
 	}
 	to := cl.destination()
-	if r == nil || to < 0 || to >= len(r.parts) {
-		return false
-	}
-	return r.parts[to].Elsewhere(cl.allowsFollower(), cn.link.node, (*node).health)
+	return r.has(to) && r.parts[to].Elsewhere(cl.allowsFollower(), cn.link.node, (*node).health)
 }
 
 // sendProbe sends a PING without waiting for the reply.

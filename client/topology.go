@@ -85,7 +85,7 @@ func (c *Client) WatchTopology(ctx context.Context) iter.Seq[Topology] {
 			case <-changed:
 			case <-ctx.Done():
 				return
-			case <-c.closing:
+			case <-c.ctx.Done():
 				return
 			}
 		}

@@ -101,7 +101,7 @@ func (tx *Txn) end(ctx context.Context, result error) (again bool, err error) {
 		return again, result
 	case tx.err != nil:
 		return false, tx.err
-	case len(tx.results) == 0 && (len(tx.keys) == 0 || (len(tx.keys) == 1 && !tx.keys[0].required)):
+	case len(tx.keys) == 0, len(tx.keys) == 1 && len(tx.results) == 0 && !tx.keys[0].required:
 		return false, nil // a single read needs no comparison
 	}
 	committed, err := tx.commit(ctx)
@@ -211,12 +211,7 @@ func (tx *Txn) mayRead(key string) error {
 	if tx == nil || !tx.keyState(key).written {
 		return nil
 	}
-	return &Error{
-		Op:      txnName,
-		Key:     key,
-		Status:  statusInvalidArgument,
-		Message: "the transaction has already written this key: read first, then write",
-	}
+	return invalidArgument(txnName, key, "the transaction has already written this key: read first, then write")
 }
 
 // Later is the result of a write in a transaction.

@@ -118,7 +118,7 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 	after := ""
 	for i := range opts {
 		if opts[i].kind != optAfter {
-			return nil, w.invalidArgument(opts[i].misplaced())
+			return nil, invalidArgument(wire.OpWatch.Name(), w.key, opts[i].misplaced())
 		}
 		after = opts[i].text
 	}
@@ -159,10 +159,6 @@ func (w *Watcher) begin(ctx context.Context, p *watchedPartition) error {
 		p.timeline = changelog.Timeline(reply.Version)
 	}
 	return nil
-}
-
-func (w *Watcher) invalidArgument(message string) error {
-	return &Error{Op: wire.OpWatch.Name(), Key: w.key, Status: statusInvalidArgument, Message: message}
 }
 
 // request sends a request to the leader of a partition.
@@ -371,7 +367,7 @@ func (w *Watcher) Position() string {
 // setPosition reads a Position. That of a prefix lacks the partitions that were split off later: the
 // changes of their parents name them.
 func (w *Watcher) setPosition(text string) error {
-	invalid := w.invalidArgument(fmt.Sprintf("%q is not a position of this watch", text))
+	invalid := invalidArgument(wire.OpWatch.Name(), w.key, fmt.Sprintf("%q is not a position of this watch", text))
 	if !w.prefix {
 		if w.parts[0].parse(text) != nil {
 			return invalid

@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -36,10 +37,7 @@ return 0`
 // Allow takes n permits of a key and returns 0, or takes none and returns how long to wait before
 // the next attempt. n must not exceed Burst.
 func (l Limiter) Allow(ctx context.Context, key string, n int) (wait time.Duration, err error) {
-	burst := l.Burst
-	if burst == 0 {
-		burst = l.Rate
-	}
+	burst := cmp.Or(l.Burst, l.Rate)
 	if l.Rate <= 0 || l.Per <= 0 || n <= 0 || n > burst {
 		return 0, fmt.Errorf(
 			"recipes: %d permits of %d, %d in %v: all must be above zero, and no more can be taken than fit",

@@ -2,6 +2,7 @@ package recipes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -21,10 +22,7 @@ type Options struct {
 }
 
 func (o Options) ttl() time.Duration {
-	if o.TTL <= 0 {
-		return 10 * time.Second
-	}
-	return o.TTL
+	return cmp.Or(max(o.TTL, 0), 10*time.Second)
 }
 
 // ErrLost is the cause of the end of Lock.Context if the lock was not released: it could not be
@@ -60,7 +58,6 @@ func TryAcquire(ctx context.Context, db *client.Client, key string, o Options) (
 	case errors.Is(err, client.ErrAlreadyExists):
 		return nil, nil
 	case errors.Is(err, client.ErrUnknownOutcome):
-		l.version = 0
 		l.release() // in case the Put has taken effect
 		return nil, err
 	case err != nil:
