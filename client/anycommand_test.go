@@ -221,12 +221,12 @@ func TestDatabase_AppliesToAllCalls(t *testing.T) {
 	}
 	got, err := c.GetBatch(ctx, []string{"txn", "n", "batch"})
 	if err != nil || string(got[0].Value)+string(got[1].Value)+string(got[2].Value) != "three6b" {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("GetBatch() = %+v, %v, want the values three, 6 and b", got, err)
 	}
 	for change, err := range w.Changes(ctx) {
 		isCollection := change.Key == "hash" || change.Key == "list"
 		if err != nil || change.Key == "unwatched" || change.LeftOut != isCollection {
-			t.Fatalf("%+v, %v", change, err)
+			t.Fatalf("Changes() yielded %+v, %v, want a watched key with LeftOut only for a collection", change, err)
 		}
 		if change.Key == "hash" { // there is no order between partitions
 			break

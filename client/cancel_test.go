@@ -174,7 +174,7 @@ func TestCancel_LateReplyNeverReachesACallThatTookThePlace(t *testing.T) {
 			}
 			got, err := c.Get(context.Background(), key)
 			if err != nil || string(got) != key {
-				t.Fatalf("%q %v", got, err)
+				t.Fatalf("Get() = %q, %v, want %q", got, err, key)
 			}
 		}
 	})
@@ -212,7 +212,7 @@ func TestCancel_EndsACallThatWaitsForTheWindow(t *testing.T) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if _, ok := s.entries["second"]; !ok || len(s.entries) != 1 {
-			t.Errorf("%v", s.entries)
+			t.Errorf("the server has the entries %v, want only the key second", s.entries)
 		}
 	}, func(o *Options) { o.MaxInFlight = 2 })
 }
@@ -238,7 +238,7 @@ func TestWindow_WaitingForTheWindowTimesOut(t *testing.T) {
 		}
 		wg.Wait()
 		if kinds["sent"] != 1 || kinds["waited"] != 2 {
-			t.Errorf("%v", kinds)
+			t.Errorf("the outcomes of the calls are %v, want 1 sent and 2 waited", kinds)
 		}
 	}, func(o *Options) { o.MaxInFlight = 1 })
 }
@@ -281,7 +281,7 @@ func TestBusy_IsRetriedAfterTheHint(t *testing.T) {
 		_, err := c.Put(context.Background(), "k", nil)
 		must(t, err)
 		if len(times) != 3 || times[1].Sub(times[0]) < 700*time.Millisecond || times[2].Sub(times[1]) < 700*time.Millisecond {
-			t.Errorf("%v", times)
+			t.Errorf("the attempts arrived at %v, want 3 that are at least 700 ms apart", times)
 		}
 	})
 }
@@ -300,7 +300,7 @@ func TestBusy_KeepsItsCauseIfTheLastAttemptOfAReadTimesOut(t *testing.T) {
 		defer cancel()
 		_, err := c.Get(ctx, "k")
 		if e := wantErr(t, err, ErrBusy); e.Message != "queue is full" {
-			t.Errorf("%+v", e)
+			t.Errorf("the error is %+v, want the server's message that the queue is full", e)
 		}
 	})
 }
@@ -322,7 +322,7 @@ func TestBusy_UntilTheDeadlineIsErrBusy(t *testing.T) {
 			cancel()
 			e := wantErr(t, err, ErrBusy)
 			if e.RetryAfter != 300*time.Millisecond || !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("%+v", e)
+				t.Errorf("the error is %+v, want RetryAfter 300 ms and DeadlineExceeded", e)
 			}
 			if took := time.Since(began); took < 1500*time.Millisecond || took > 2200*time.Millisecond {
 				t.Errorf("gave up after %v", took)
@@ -342,7 +342,7 @@ func TestRetry_VerdictsAreNotRetried(t *testing.T) {
 			_, err := c.Put(context.Background(), "k", nil)
 			var e *Error
 			if !errors.As(err, &e) || e.Status != Status(status) || !strings.HasSuffix(e.Message, "because") {
-				t.Errorf("%v", err)
+				t.Errorf("the error is %v, want an *Error with status %v and the server's message", err, status)
 			}
 			if n := s.requests.Load(); n != 1 {
 				t.Errorf("%v: %d requests", status, n)

@@ -143,12 +143,12 @@ func count(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan stru
 		if n < low || n > high {
 			t.Errorf("%s of %s shows %d, want %d to %d", what, key, n, low, high)
 		}
-		low = max(n, low) // high stays: what is unknown may still come
+		low = max(n, low) // high stays: a write with an unknown outcome may still take effect
 	}
 	for {
 		select {
 		case <-stop:
-			// Everything is repaired: what was under way has ended or will never be.
+			// Everything is repaired: each earlier request has ended, or will never be executed.
 			n, err := c.Increment(context.Background(), key, 0)
 			must(t, err)
 			look(n, "the last look")
@@ -206,7 +206,7 @@ func count(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan stru
 		cancel()
 		if err != nil && !errors.Is(err, ErrUnknownOutcome) && !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrTimeout) &&
 			!errors.Is(err, ErrBusy) && !errors.Is(err, ErrNotFound) {
-			t.Errorf("%s: %v", key, err)
+			t.Errorf("the call on %s returned %v, want success or an error that a fault explains", key, err)
 		}
 		time.Sleep(time.Duration(rng.IntN(50)) * time.Millisecond)
 	}
@@ -233,7 +233,7 @@ func TestChaos_UnknownIncrementsStayRareWithSessions(t *testing.T) {
 			callers.Go(func() {
 				for i := range int64(200) {
 					if n, err := c.Increment(context.Background(), fmt.Sprint(w), 1); n != i+1 || err != nil {
-						t.Error(n, i+1, err)
+						t.Errorf("Increment() = %d, %v, want %d", n, err, i+1)
 					}
 					time.Sleep(time.Millisecond)
 				}

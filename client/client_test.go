@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestMain ignores what the server's libraries have started in their init.
+// TestMain ignores the goroutines that the server's libraries start in init.
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
 	goleak.VerifyTestMain(m, goleak.IgnoreCurrent())
@@ -56,7 +56,7 @@ func eachServer(t *testing.T, f func(t *testing.T, c *Client)) {
 	t.Run("real over TLS", func(t *testing.T) { real(t, true) })
 }
 
-// What the tests with a real server use. They are in package client_test, because package vegadb imports this one.
+// Helpers for the tests with a real server. Those are in package client_test, because package vegadb imports this one.
 var (
 	Must    = must
 	WantErr = wantErr
@@ -100,7 +100,7 @@ func TestPut_StoresWhatGetReturns(t *testing.T) {
 		}
 		_, err := c.Get(ctx, "absent")
 		if e := wantErr(t, err, ErrNotFound); e.Key != "absent" || e.Op != "GET" || e.Node == "" {
-			t.Fatalf("%+v", e)
+			t.Fatalf("the error is %+v, want one that names GET, the key and the node", e)
 		}
 	})
 }
@@ -153,12 +153,12 @@ func TestPut_HonoursItsConditions(t *testing.T) {
 		_, err = c.Put(ctx, "k", []byte("4"), WithPrevious(&before))
 		must(t, err)
 		if !before.Found || string(before.Value) != "3" {
-			t.Fatalf("%+v", before)
+			t.Fatalf("WithPrevious stored %+v, want the value 3", before)
 		}
 		_, err = c.Put(ctx, "k", []byte("5"), IfAbsent(), WithPrevious(&before))
 		wantErr(t, err, ErrAlreadyExists)
 		if !before.Found || string(before.Value) != "4" {
-			t.Fatalf("%+v", before)
+			t.Fatalf("WithPrevious stored %+v after a refusal, want the value 4", before)
 		}
 	})
 }
@@ -168,7 +168,7 @@ func TestDelete_RemovesTheKey(t *testing.T) {
 		ctx := context.Background()
 		deleted, err := c.Delete(ctx, "k")
 		if deleted || err != nil {
-			t.Fatal(deleted, err)
+			t.Fatalf("Delete() of an absent key = %v, %v, want false", deleted, err)
 		}
 		version, err := c.Put(ctx, "k", []byte("v"))
 		must(t, err)
@@ -177,11 +177,11 @@ func TestDelete_RemovesTheKey(t *testing.T) {
 		var before Previous
 		deleted, err = c.Delete(ctx, "k", IfVersion(version), WithPrevious(&before))
 		if !deleted || err != nil || string(before.Value) != "v" {
-			t.Fatal(deleted, err, before)
+			t.Fatalf("Delete() = %v, %v with previous %+v, want true and the value v", deleted, err, before)
 		}
 		deleted, err = c.Delete(ctx, "k", WithPrevious(&before))
 		if deleted || err != nil || before.Found {
-			t.Fatal(deleted, err, before)
+			t.Fatalf("Delete() = %v, %v with previous %+v, want false and no entry", deleted, err, before)
 		}
 	})
 }
@@ -204,7 +204,7 @@ func TestIncrement_ReturnsTheNewNumber(t *testing.T) {
 		_, err = c.Increment(ctx, "limited", 1, WithTTL(time.Hour))
 		must(t, err)
 		if ttl, err := c.TTL(ctx, "limited"); err != nil || ttl <= 0 || ttl > time.Hour {
-			t.Fatal(ttl, err)
+			t.Fatalf("TTL() = %v, %v, want up to an hour", ttl, err)
 		}
 	})
 }
@@ -222,7 +222,7 @@ func TestExpiry_IsSetAndRemoved(t *testing.T) {
 		must(t, err)
 		ttl, err := c.TTL(ctx, "k")
 		if ttl != NoExpiry || err != nil {
-			t.Fatal(ttl, err)
+			t.Fatalf("TTL() = %v, %v, want NoExpiry", ttl, err)
 		}
 		version, err := c.Persist(ctx, "k") // changes nothing
 		if version != first || err != nil {
@@ -246,13 +246,13 @@ func TestExpiry_IsSetAndRemoved(t *testing.T) {
 		e, err := c.GetEntry(ctx, "k")
 		must(t, err)
 		if left := time.Until(e.ExpiresAt); left <= 0 || left > time.Minute || string(e.Value) != "v" || e.Version == 0 {
-			t.Fatalf("%+v", e)
+			t.Fatalf("GetEntry() = %+v, want the value v, a version and an expiry within a minute", e)
 		}
 		_, err = c.Persist(ctx, "k")
 		must(t, err)
 		e, err = c.GetEntry(ctx, "k")
 		if err != nil || !e.ExpiresAt.IsZero() {
-			t.Fatalf("%+v %v", e, err)
+			t.Fatalf("GetEntry() = %+v, %v, want no expiry", e, err)
 		}
 		_, err = c.Put(ctx, "k", nil, WithExpireAt(time.Unix(0, 0)))
 		must(t, err)
@@ -298,7 +298,7 @@ func TestOptions_HeaderOptionsTravel(t *testing.T) {
 	r := <-seen
 	if r.Durability != wire.DurabilityEverySec || r.Acks != wire.AcksLeader || r.Flags&wire.FlagDeadline == 0 ||
 		r.DeadlineMs == 0 || r.DeadlineMs > 60_001 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("the server got %+v, want the durability, the acks and the deadline of the call", r)
 	}
 	want := Receipt{Node: s.address(), Version: receipt.Version, Term: 7, Consistency: Linearizable, Acks: AcksQuorum,
 		Durability: SyncAlways, Queue: 1, Apply: 2, Sync: 3}
@@ -308,7 +308,7 @@ func TestOptions_HeaderOptionsTravel(t *testing.T) {
 	_, err = c.Get(context.Background(), "k", WithMaxStaleness(2*time.Second))
 	must(t, err)
 	if r = <-seen; r.Consistency != wire.Bounded || r.ConsistencyArg != 2000 || r.Flags&wire.FlagDeadline != 0 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("the server got %+v, want a bounded read of 2000 ms without a deadline", r)
 	}
 	// Nothing of the last call clings to the pooled object.
 	_, err = c.Get(context.Background(), "k", WithDurability(SyncAlways))
@@ -316,7 +316,7 @@ func TestOptions_HeaderOptionsTravel(t *testing.T) {
 	_, err = c.Get(context.Background(), "k")
 	must(t, err)
 	if r = <-seen; r.Flags != 0 || r.OpFlags != 0 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("the server got %+v, want no flags of an earlier call", r)
 	}
 }
 
@@ -325,7 +325,7 @@ func TestBatch_AnswersEachItem(t *testing.T) {
 		ctx := context.Background()
 		var b Batch
 		if results, err := c.Batch(ctx, &b); results != nil || err != nil {
-			t.Fatal(results, err)
+			t.Fatalf("Batch() of no writes = %v, %v, want nil", results, err)
 		}
 		for range 2 { // a batch can be used again
 			b.Reset()
@@ -348,20 +348,20 @@ func TestBatch_AnswersEachItem(t *testing.T) {
 			}
 			want := []string{"OK", "NOT_FOUND", "OK", "ALREADY_EXISTS", "VERSION_MISMATCH", "OK", "OK", "OK"}
 			if !slices.Equal(names, want) {
-				t.Fatalf("%v", names)
+				t.Fatalf("Batch() returned the statuses %v, want %v", names, want)
 			}
 			if results[2].Int == 0 || results[5].Int != 2 || results[0].Version == 0 || !results[0].Found() || results[0].Err() != nil {
-				t.Fatalf("%+v", results)
+				t.Fatalf("Batch() = %+v, want the sums of the increments and the version of the put", results)
 			}
 			wantErr(t, results[4].Err(), ErrVersionMismatch)
 		}
 		results, err := c.GetBatch(ctx, []string{"a", "absent", "n"})
 		must(t, err)
 		if string(results[0].Value) != "2" || results[1].Found() || !errors.Is(results[1].Err(), ErrNotFound) || string(results[2].Value) != "4" {
-			t.Fatalf("%+v", results)
+			t.Fatalf("GetBatch() = %+v, want the stored values, and ErrNotFound for the absent key", results)
 		}
 		if results, err := c.GetBatch(ctx, nil); results != nil || err != nil {
-			t.Fatal(results, err)
+			t.Fatalf("GetBatch() of no keys = %v, %v, want nil", results, err)
 		}
 	})
 }
@@ -382,13 +382,13 @@ func TestScan_FindsTheKeys(t *testing.T) {
 		for e, err := range c.Scan(ctx, WithPrefix("user:"), WithPageSize(10)) {
 			must(t, err)
 			if e.Version == 0 || len(e.Value) != 1 || !e.ExpiresAt.IsZero() {
-				t.Fatalf("%+v", e)
+				t.Fatalf("Scan() yielded %+v, want a version, a value of one byte and no expiry", e)
 			}
 			got = append(got, e.Key)
 		}
 		slices.Sort(got)
 		if !slices.Equal(got, want) {
-			t.Fatalf("%v", got)
+			t.Fatalf("Scan() yielded %v, want %v", got, want)
 		}
 		count := 0
 		for e, err := range c.Scan(ctx, WithKeysOnly()) {
@@ -421,10 +421,10 @@ func TestServerCalls_AreAnswered(t *testing.T) {
 	_, err := c.Put(ctx, "k", nil)
 	must(t, err)
 	if n, err := c.Count(ctx); n != 1 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("Count() = %d, %v, want 1", n, err)
 	}
 	if stats, err := c.Stats(ctx); string(stats) != `{"keys":1}` || err != nil {
-		t.Fatal(string(stats), err)
+		t.Fatalf("Stats() = %s, %v, want one key", string(stats), err)
 	}
 	must(t, c.Snapshot(ctx, WithWait()))
 	topology, err := c.Topology(ctx)
@@ -432,11 +432,11 @@ func TestServerCalls_AreAnswered(t *testing.T) {
 	want := Topology{Epoch: 1, ClusterID: "c", Nodes: []TopologyNode{{ID: "n", Address: s.address(), State: "active"}},
 		Partitions: []TopologyPartition{{Leader: 0, Replicas: []int{0}, LastSlot: 8191}, {Leader: -1, Replicas: []int{}, FirstSlot: 8192, LastSlot: 16383}}}
 	if !reflect.DeepEqual(topology, want) {
-		t.Fatalf("%+v", topology)
+		t.Fatalf("Topology() = %+v, want %+v", topology, want)
 	}
 	must(t, c.Flush(ctx))
 	if n, err := c.Count(ctx); n != 0 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("Count() = %d, %v, want 0", n, err)
 	}
 }
 
@@ -471,7 +471,7 @@ func TestError_TextSaysWhatWhereAndWhy(t *testing.T) {
 		RetryAfter: 20 * time.Millisecond, Cause: context.DeadlineExceeded}
 	want := `vegadb: PUT "k\n" on h:1: BUSY: queue is full: context deadline exceeded (retry after 20ms)`
 	if e.Error() != want {
-		t.Fatalf("%s", e)
+		t.Fatalf("Error() = %q, want %q", e.Error(), want)
 	}
 	e.Message = e.Cause.Error()
 	if strings.Count(e.Error(), e.Message) != 1 {

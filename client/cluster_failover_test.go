@@ -25,7 +25,7 @@ func TestFailover_DeadNodeStallsOnlyItsPartitionsAndOnlyUntilANewLeaderIsKnown(t
 					_, err := c.Put(context.Background(), fc.keyIn(p), nil)
 					took := time.Since(began)
 					if err != nil {
-						t.Error(p, err)
+						t.Errorf("the call to partition %d returned %v, want success after the failover", p, err)
 					}
 					if p%3 != 1 && took != 0 {
 						t.Errorf("partition %d is led by a node that is well and took %v", p, took)
@@ -117,7 +117,7 @@ func TestFailover_HungNodesCallsMoveToTheNewLeader(t *testing.T) {
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			if n, err := c.Increment(context.Background(), key, 1); n != 2 || err != nil {
-				t.Error(n, err)
+				t.Errorf("Increment() = %d, %v, want 2", n, err)
 			}
 		})
 		wg.Go(func() {
@@ -133,15 +133,15 @@ func TestFailover_HungNodesCallsMoveToTheNewLeader(t *testing.T) {
 		if took := time.Since(began); took < silentAfter || took > silentAfter+200*time.Millisecond {
 			t.Errorf("moved after %v", took)
 		}
-		// New calls need not wait, and what the hung node executes late has no effect.
+		// New calls need not wait, and a request that the hung node executes late has no effect.
 		began = time.Now()
 		if n, err := c.Increment(context.Background(), key, 1); n != 3 || err != nil || time.Since(began) != 0 {
-			t.Error(n, err, time.Since(began))
+			t.Errorf("Increment() = %d, %v after %v, want 3 without a wait", n, err, time.Since(began))
 		}
 		fc.unhang(1)
 		synctest.Wait()
 		if n, err := c.Increment(context.Background(), key, 0); n != 3 || err != nil {
-			t.Error(n, err)
+			t.Errorf("Increment() = %d, %v, want 3", n, err)
 		}
 	})
 }
@@ -155,7 +155,7 @@ func TestFailover_SlowLeaderKeepsItsCalls(t *testing.T) {
 		fc.unhang(1)
 		must(t, <-result)
 		if log := fc.executed(); len(log) != 1 {
-			t.Errorf("%v", log)
+			t.Errorf("the cluster executed %v, want one request", log)
 		}
 	}, func(o *Options) { o.Timeout = time.Minute })
 }
@@ -185,7 +185,7 @@ func TestFailover_CallsThatWaitForAHungNodesWindowMove(t *testing.T) {
 		fc.failOver(1)
 		wg.Wait()
 		if n, err := c.Increment(context.Background(), fc.keyIn(1), 0); n != 5 || err != nil {
-			t.Error(n, err)
+			t.Errorf("Increment() = %d, %v, want 5", n, err)
 		}
 	}, func(o *Options) { o.MaxInFlight = 2 })
 }

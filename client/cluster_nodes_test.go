@@ -141,12 +141,12 @@ func TestAddressMap_LeadsThroughForwardedPorts(t *testing.T) {
 		}
 		top, err := c.Topology(context.Background())
 		if err != nil || top.Nodes[1].Address != fakeAddress(1) {
-			t.Errorf("%+v %v", top, err)
+			t.Errorf("Topology() = %+v, %v, want the advertised address of node 1", top, err)
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		if asked["forwarded-1:9"] != 1 || asked["forwarded-2:9"] != 1 || asked[fakeAddress(1)] != 0 {
-			t.Errorf("%v", asked)
+			t.Errorf("the client dialled %v, want each mapped address once and no advertised one", asked)
 		}
 	}, func(o *Options) {
 		dial := o.Dial
@@ -185,7 +185,7 @@ func TestWatchTopology_YieldsEveryLastState(t *testing.T) {
 		cancel()
 		wg.Wait()
 		if !slices.Equal(leaders, []int{0, 1, -1, 2}) {
-			t.Errorf("%v", leaders)
+			t.Errorf("WatchTopology() yielded the leaders %v, want 0, 1, -1 and 2", leaders)
 		}
 		done := make(chan struct{})
 		go func() {
@@ -208,7 +208,7 @@ func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 		}
 		var receipt Receipt
 		if n, err := c.Count(ctx, WithReceipt(&receipt)); n != 100 || err != nil || receipt.Node == "" {
-			t.Error(n, err, receipt)
+			t.Errorf("Count() = %d, %v with receipt %+v, want 100 and a node", n, err, receipt)
 		}
 		// A leader that changes meanwhile does not spoil the sum.
 		moved := false
@@ -223,7 +223,7 @@ func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 			return false
 		}, nil)
 		if n, err := c.Count(ctx); n != 100 || err != nil {
-			t.Error(n, err)
+			t.Errorf("Count() = %d, %v, want 100", n, err)
 		}
 		// Nor one that dies.
 		fc.on(nil, nil)
@@ -242,7 +242,7 @@ func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 		}
 		must(t, c.Flush(ctx))
 		if n, err := c.Count(ctx); n != 0 || err != nil {
-			t.Error(n, err)
+			t.Errorf("Count() = %d, %v, want 0", n, err)
 		}
 	})
 }

@@ -40,7 +40,7 @@ func TestRelaxedReads_GoToReplicasOfTheOwnZone(t *testing.T) {
 			must(t, err)
 		}
 		if n := count(); n[0] != 60 || n[1] == 0 || n[2] == 0 || n[1]+n[2] != 60 {
-			t.Errorf("%v", n)
+			t.Errorf("the nodes executed %v reads, want 60 on the leader and 60 spread over the followers", n)
 		}
 		// With the zone out, the others serve.
 		fc.kill(1)
@@ -49,7 +49,7 @@ func TestRelaxedReads_GoToReplicasOfTheOwnZone(t *testing.T) {
 		_, err = c.Get(context.Background(), key, WithMaxStaleness(time.Second))
 		must(t, err)
 		if n := count(); n[0] != 1 {
-			t.Errorf("%v", n)
+			t.Errorf("the nodes executed %v reads, want 1 on node 0", n)
 		}
 	}, func(o *Options) { o.Zone = "b" })
 }
@@ -73,7 +73,7 @@ func TestRelaxedReads_ReplicaThatRefusesARelaxedReadSendsItToTheLeader(t *testin
 			}
 		}
 		if top, _ := c.Topology(context.Background()); top.Partitions[0].Leader != 0 {
-			t.Errorf("%+v", top.Partitions[0])
+			t.Errorf("Topology() has the partition %+v, want leader 0", top.Partitions[0])
 		}
 	})
 }
@@ -158,7 +158,7 @@ func TestSessionReads_AskForWhatTheClientHasSeen(t *testing.T) {
 		must(t, err)
 		read(key)
 		fc.mu.Lock()
-		fc.applied[0] += 100 // somebody else's writes
+		fc.applied[0] += 100 // the writes of another client
 		newest := fc.applied[0]
 		fc.mu.Unlock()
 		read(key) // its reply tells the index

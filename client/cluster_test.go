@@ -21,10 +21,10 @@ func TestRouting_EachRequestGoesToTheLeaderOfItsKey(t *testing.T) {
 			_, err := c.Put(ctx, key, []byte("1"))
 			must(t, err)
 			if n, err := c.Increment(ctx, key, 4); n != 5 || err != nil {
-				t.Fatal(n, err)
+				t.Fatalf("Increment() = %d, %v, want 5", n, err)
 			}
 			if v, err := c.Get(ctx, key); string(v) != "5" || err != nil {
-				t.Fatalf("%q %v", v, err)
+				t.Fatalf("Get() = %q, %v, want 5", v, err)
 			}
 			_, err = c.Expire(ctx, key, time.Hour)
 			must(t, err)
@@ -111,7 +111,7 @@ func TestRouting_TopologyOfANodeThatIsBehindUndoesNothing(t *testing.T) {
 		synctest.Wait()
 		_, err := c.Put(context.Background(), fc.keyIn(0), nil)
 		must(t, err)
-		// Neither does it undo what a refusal has taught.
+		// Nor does it replace a leader that the client has learned from a redirect.
 		fc.mu.Lock()
 		before := fc.topology()
 		fc.mu.Unlock()
@@ -137,7 +137,7 @@ func TestRouting_TopologyOfANodeThatIsBehindUndoesNothing(t *testing.T) {
 		fc.nodes[0].push(wire.AppendTopologyPush(nil, &older))
 		synctest.Wait()
 		if top, err := c.Topology(context.Background()); err != nil || top.Epoch != 1 {
-			t.Errorf("%+v %v", top, err)
+			t.Errorf("Topology() = %+v, %v, want epoch 1", top, err)
 		}
 	})
 }
@@ -166,7 +166,7 @@ func TestRouting_PartitionWithoutALeaderIsServedSoonAfterTheElection(t *testing.
 						t.Errorf("took %v", took)
 					}
 					if n, err := c.Increment(context.Background(), fc.keyIn(0), 0); n != 20 || err != nil {
-						t.Error(n, err)
+						t.Errorf("Increment() = %d, %v, want 20", n, err)
 					}
 				})
 			})
@@ -195,7 +195,7 @@ func TestRouting_SplitPartitionIsFoundWithItsSessions(t *testing.T) {
 		}, nil)
 		for _, key := range keys {
 			if v, err := c.Get(ctx, key, WithConsistency(SessionReads)); string(v) != key || err != nil {
-				t.Fatalf("%q %v", v, err)
+				t.Fatalf("Get() = %q, %v, want %q", v, err, key)
 			}
 		}
 		_, err := c.GetBatch(ctx, keys)

@@ -39,7 +39,7 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 		})
 		reply, err := c.DoRaw(context.Background(), [][]byte{[]byte("GETRANGE"), []byte("k"), nil}, true, 3)
 		if err != nil || string(reply) != "$2\r\nhi\r\n" {
-			t.Errorf("%q %v", reply, err)
+			t.Errorf("DoRaw(GETRANGE) = %q, %v, want the bulk string hi", reply, err)
 		}
 		large := bytes.Repeat([]byte("x"), 100_000)
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
@@ -95,14 +95,14 @@ func TestAdmin_CarriesJSON(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
 			if r.Op != wire.OpAdmin || string(r.Body) != `{"op":"status"}` {
-				t.Errorf("%v %s", r.Op, r.Body)
+				t.Errorf("the server got %v with %s, want ADMIN with the status request", r.Op, r.Body)
 			}
 			fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte(`{"nodes":[]}`))
 			return true
 		})
 		reply, err := c.Admin(context.Background(), []byte(`{"op":"status"}`))
 		if err != nil || string(reply) != `{"nodes":[]}` {
-			t.Errorf("%s %v", reply, err)
+			t.Errorf("Admin() = %s, %v, want the server's empty list of nodes", reply, err)
 		}
 	})
 }

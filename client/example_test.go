@@ -97,7 +97,7 @@ func ExampleClient_CompareAndPut() {
 		}
 		_, err = c.CompareAndPut(ctx, "stock", e.Version, []byte(strconv.Itoa(left-1)))
 		if errors.Is(err, client.ErrVersionMismatch) {
-			continue // somebody else was faster: look again
+			continue // another client was faster: read again
 		}
 		fmt.Println(left-1, "left", err)
 		return

@@ -109,7 +109,7 @@ func ExampleStream_Group() {
 	// Output: ann has logged in
 }
 
-// Sell what is there, and never more.
+// Sell only as many as are in stock.
 func ExampleClient_Transact() {
 	c, stop := start()
 	defer stop()

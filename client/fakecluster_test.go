@@ -178,7 +178,7 @@ func (fc *fakeCluster) lead(node int, partitions ...int) {
 	}
 }
 
-// failOver gives what a node leads to the next member that is up.
+// failOver moves the partitions that a node leads to the next member that is up.
 func (fc *fakeCluster) failOver(node int) {
 	fc.mu.Lock()
 	to := -1
@@ -198,7 +198,7 @@ func (fc *fakeCluster) failOver(node int) {
 	fc.lead(to, moved...)
 }
 
-// push tells every client of a node that can talk what the topology is.
+// push sends the topology to every client of a reachable node.
 func (fc *fakeCluster) push() {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
@@ -518,7 +518,7 @@ func (fc *fakeCluster) executeScan(node int, fs *fakeSession, r *wire.Request) {
 	fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, body)
 }
 
-// executeAll counts what the node leads, or flushes everything. Needs mu.
+// executeAll counts the keys of the partitions that the node leads, or flushes everything. Needs mu.
 func (fc *fakeCluster) executeAll(node int, fs *fakeSession, r *wire.Request) {
 	fc.store.mu.Lock()
 	defer fc.store.mu.Unlock()
@@ -557,7 +557,7 @@ func (fc *fakeCluster) refusals() int {
 	return fc.refused
 }
 
-// executed returns, and forgets, what was executed where.
+// executed returns and clears the list of executed requests with their nodes.
 func (fc *fakeCluster) executed() []string {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()

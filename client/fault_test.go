@@ -36,14 +36,14 @@ func TestConnection_LostWithARequestOutEndsOrRepeatsIt(t *testing.T) {
 		_, err = c.Put(context.Background(), "k", []byte("w"))
 		e := wantErr(t, err, ErrUnknownOutcome)
 		if !errors.Is(err, io.ErrUnexpectedEOF) || e.Node != "fake:1" {
-			t.Errorf("%v", err)
+			t.Errorf("the error is %v, want ErrUnexpectedEOF on node fake:1", err)
 		}
 		_, err = c.Increment(context.Background(), "n", 1)
 		must(t, err)
 		dropOnce()
 		value, err := c.Get(context.Background(), "k") // a read is simply repeated
 		if err != nil || string(value) != "v" {
-			t.Errorf("%q %v", value, err)
+			t.Errorf("Get() = %q, %v, want v", value, err)
 		}
 		dropOnce()
 		if results, err := c.GetBatch(context.Background(), []string{"k"}); err != nil || !results[0].Found() {
@@ -140,7 +140,7 @@ func TestConnection_WrongPasswordLaterFailsAtOnce(t *testing.T) {
 		began := time.Now()
 		_, err := c.Get(context.Background(), "k")
 		if e := wantErr(t, err, ErrUnauthenticated); e.Message != "user was removed" || e.Op != "GET" {
-			t.Errorf("%+v", e)
+			t.Errorf("the error is %+v, want GET with the server's message", e)
 		}
 		if time.Since(began) != 0 {
 			t.Error("it waited for its deadline")
@@ -252,7 +252,7 @@ func TestConnection_RepliesMayComeByteByByte(t *testing.T) {
 			must(t, err)
 			got, err := c.Get(context.Background(), "k")
 			if err != nil || !bytes.Equal(got, value) {
-				t.Fatal(len(got), err)
+				t.Fatalf("Get() returned %d bytes, %v, want the stored value", len(got), err)
 			}
 		}
 	}, func(o *Options) {

@@ -49,7 +49,7 @@ func (u *feedUser) do(line string) {
 		args = append(args, word)
 	}
 	if _, err := u.c.Do(u.Context(), words[0], args...); err != nil && !errors.Is(err, ErrNotFound) {
-		u.Fatalf("%.80s: %v", line, err)
+		u.Fatalf("Do(%.80s) returned %v, want success", line, err)
 	}
 }
 

@@ -60,17 +60,17 @@ func TestForward_ReturnsRefusalsAsReplies(t *testing.T) {
 		var reply wire.Response
 		must(t, rawclient.Of(c).Forward(t.Context(), 0, &wire.Request{Op: wire.OpGet, Body: []byte("none")}, &reply))
 		if reply.Status != wire.NotFound || len(reply.Body) != 0 {
-			t.Errorf("%+v", reply)
+			t.Errorf("Forward(GET) of an absent key stored %+v, want NOT_FOUND without a body", reply)
 		}
 		must(t, rawclient.Of(c).Forward(t.Context(), 0, &wire.Request{Op: wire.OpPut, Body: []byte{1}}, &reply))
 		if reply.Status != wire.InvalidArgument || len(reply.Body) == 0 {
-			t.Errorf("%+v", reply)
+			t.Errorf("Forward() of a malformed PUT stored %+v, want INVALID_ARGUMENT with a message", reply)
 		}
 		_, err := c.Put(t.Context(), "k", []byte("v"))
 		must(t, err)
 		must(t, rawclient.Of(c).Forward(t.Context(), AnyPartition, &wire.Request{Op: wire.OpGet, Body: []byte("k")}, &reply))
 		if reply.Status != wire.OK || string(reply.Body) != "v" || reply.Flags != wire.ReplyVersion {
-			t.Errorf("%+v", reply)
+			t.Errorf("Forward(GET) stored %+v, want the value v with a version", reply)
 		}
 	})
 }
@@ -99,7 +99,7 @@ func TestOffer_IsWhatTheServerHasTold(t *testing.T) {
 	c := open(t, s)
 	o, ok := c.Offer()
 	if !ok || o.Limits.MaxValue != 12345 || !o.Sessions || o.ClockMs < now || o.ClockMs > now+60_000 {
-		t.Errorf("%+v, %v", o, ok)
+		t.Errorf("Offer() = %+v, %v, want the server's limit, sessions and clock", o, ok)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// notes writes down what an observer is told.
+// notes records the calls to an observer.
 type notes struct {
 	mu    sync.Mutex
 	lines []string // guarded by mu
@@ -63,7 +63,7 @@ func TestGetAndExpire_ReturnsTheValueAndSetsItsExpiry(t *testing.T) {
 	_, err = c.CompareAndPut(ctx, "session", version, []byte("bob"), KeepTTL())
 	Must(t, err)
 	if ttl, err := c.TTL(ctx, "session"); ttl < time.Minute || err != nil {
-		t.Errorf("%v %v", ttl, err)
+		t.Errorf("TTL() = %v, %v, want at least a minute", ttl, err)
 	}
 	_, _, err = c.GetAndExpire(ctx, "session", 0)
 	WantErr(t, err, ErrInvalidArgument)

@@ -83,7 +83,7 @@ func answersEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Co
 	ctx := context.Background()
 	top, err := c.Topology(ctx)
 	if err != nil || len(top.Nodes) != 3 {
-		t.Fatalf("%+v %v", top, err)
+		t.Fatalf("Topology() = %+v, %v, want 3 nodes", top, err)
 	}
 	var b Batch
 	var keys []string
@@ -101,12 +101,13 @@ func answersEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Co
 		must(t, err)
 		for i := range results {
 			if string(results[i].Value) != keys[i] {
-				t.Fatalf("%s: %+v", keys[i], results[i])
+				t.Fatalf("GetBatch() for %s = %+v, want the key as its value", keys[i], results[i])
 			}
 		}
 		var receipt Receipt
 		if v, err := c.Get(ctx, keys[0], append(opts, WithReceipt(&receipt))...); string(v) != keys[0] || err != nil || receipt.Index == 0 {
-			t.Fatalf("%q %v %+v", v, err, receipt)
+			t.Fatalf("Get() = %q, %v with receipt %+v, want the key as its value and a complete receipt",
+				v, err, receipt)
 		}
 	}
 	var seen []string
@@ -120,23 +121,23 @@ func answersEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Co
 		t.Fatalf("a scan found %d of %d", len(seen), len(want))
 	}
 	if n, err := c.Count(ctx); n != 300 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("Count() = %d, %v, want 300", n, err)
 	}
 	for i, n := range top.Nodes {
 		must(t, c.Ping(ctx, WithNode(n.ID)))
 		stats, err := c.Stats(ctx, WithNode(n.Address))
 		if err != nil || len(stats) == 0 {
-			t.Fatal(i, err)
+			t.Fatalf("Stats() of node %d returned error %v, want statistics", i, err)
 		}
 	}
 	reply, err := c.DoRaw(ctx, [][]byte{[]byte("STRLEN"), []byte(keys[42])}, true, 2)
 	if err != nil || string(reply) != ":6\r\n" {
-		t.Fatalf("%q %v", reply, err)
+		t.Fatalf("DoRaw(STRLEN) = %q, %v, want 6", reply, err)
 	}
 	must(t, c.Snapshot(ctx))
 	must(t, c.Flush(ctx))
 	if n, err := c.Count(ctx); n != 0 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("Count() = %d, %v, want 0", n, err)
 	}
 }
 

@@ -132,7 +132,7 @@ func TestRealServer_ServesTheClientOverTLS(t *testing.T) {
 		must(t, err)
 		got, err := c.Get(ctx, "k")
 		if err != nil || len(got) != len(value) {
-			t.Fatal(len(got), err)
+			t.Fatalf("Get() returned %d bytes, %v, want %d", len(got), err, len(value))
 		}
 	}
 	_, err = Open(ctx, Options{Addresses: []string{node.Addr()}, TLS: &tls.Config{}})
@@ -184,7 +184,7 @@ func TestRealServer_ServesManyGoroutines(t *testing.T) {
 	}
 	wg.Wait()
 	if n, err := c.Count(context.Background()); err != nil || n != 1000 {
-		t.Fatal(n, err)
+		t.Fatalf("Count() = %d, %v, want 1000", n, err)
 	}
 }
 
@@ -273,9 +273,9 @@ func TestBatch_RestoresValuesOfAllTypes(t *testing.T) {
 		}
 	}
 	if value, err := c.Hash("copy").Get(ctx, "field"); err != nil || string(value) != "value" {
-		t.Errorf("%q, %v", value, err)
+		t.Errorf("Hash.Get() = %q, %v, want the restored value", value, err)
 	}
 	if e, err := c.Get(ctx, "last"); err != nil || string(e) != "v" {
-		t.Errorf("%q, %v", e, err)
+		t.Errorf("Get() = %q, %v, want v", e, err)
 	}
 }

@@ -35,14 +35,14 @@ func TestSession_WriteWhoseReplyWasLostTakesEffectOnce(t *testing.T) {
 		key := fc.keyIn(1)
 		loseReplies(fc, wire.OpIncrement, 3)
 		if n, err := c.Increment(ctx, key, 5); n != 5 || err != nil {
-			t.Error(n, err)
+			t.Errorf("Increment() = %d, %v, want 5", n, err)
 		}
 		loseReplies(fc, wire.OpPut, 2)
 		_, err := c.Put(ctx, "absent", nil, IfAbsent())
 		must(t, err)
 		loseReplies(fc, wire.OpDelete, 1)
 		if deleted, err := c.Delete(ctx, "absent"); !deleted || err != nil {
-			t.Error(deleted, err)
+			t.Errorf("Delete() = %v, %v, want true", deleted, err)
 		}
 		loseReplies(fc, wire.OpWriteBatch, 2)
 		var b Batch
@@ -54,7 +54,7 @@ func TestSession_WriteWhoseReplyWasLostTakesEffectOnce(t *testing.T) {
 		must(t, err)
 		for i := range results {
 			if want := int64(i%2 + 1); results[i].Int != want {
-				t.Errorf("%d: %+v", i, results[i])
+				t.Errorf("result %d of Batch() is %+v, want the sum %d", i, results[i], want)
 			}
 		}
 		loseReplies(fc, wire.OpCommand, 1)
@@ -134,7 +134,7 @@ func TestSession_RefusalAfterALostReplyDoesNotMakeTheOutcomeKnown(t *testing.T) 
 			wantErr(t, err, ErrUnknownOutcome)
 			text := err.Error()
 			if !strings.Contains(text, "may or may not have taken effect") || strings.Contains(text, "refused") {
-				t.Errorf("%v: %s", status, text)
+				t.Errorf("the error after %v is %q, want an unknown outcome that mentions no refusal", status, text)
 			}
 		})
 	}
@@ -218,9 +218,9 @@ func TestSession_UnknownOutcomeFromTheServerIsRepeatedUnderTheSession(t *testing
 			}
 		})
 		if n, err := c.Increment(context.Background(), "k", 1); n != 1 || err != nil {
-			t.Error(n, err)
+			t.Errorf("Increment() = %d, %v, want 1", n, err)
 		}
-		// But not for ever: an outcome that cannot be told stays so.
+		// The retries have a limit, after which the outcome stays unknown.
 		answers = -100
 		_, err := c.Increment(context.Background(), "k", 1)
 		wantErr(t, err, ErrUnknownOutcome)
@@ -245,13 +245,13 @@ func TestSession_ExpiredSessionIsReplacedWhenNothingWasExecuted(t *testing.T) {
 			return false
 		}, nil)
 		if n, err := c.Increment(context.Background(), "k", 1); n != 1 || err != nil || len(sessions) != 2 {
-			t.Error(n, err, sessions)
+			t.Errorf("Increment() = %d, %v in sessions %v, want 1 in two sessions", n, err, sessions)
 		}
 		var b Batch
 		b.Increment("k", 1)
 		clear(sessions)
 		if results, err := c.Batch(context.Background(), &b); err != nil || results[0].Int != 2 {
-			t.Error(results, err)
+			t.Errorf("Batch() = %+v, %v, want the sum 2", results, err)
 		}
 	})
 }
@@ -314,7 +314,8 @@ func TestSessions_AreNumberedFromOneAndTellTheServersTime(t *testing.T) {
 		requests := seen()
 		for i, r := range requests {
 			if r.Sequence != uint64(i+1) || r.Acknowledged != uint64(i) || r.Session != requests[0].Session {
-				t.Errorf("%+v", r)
+				t.Errorf("the server got %+v, want sequence %d of the same session, with all earlier ones acknowledged",
+					r, i+1)
 			}
 		}
 		born := time.UnixMilli(int64(binary.BigEndian.Uint64(requests[0].Session[:])))
@@ -430,7 +431,7 @@ func TestSession_WriteThatTimedOutIsAcknowledgedWhenItsConnectionIsGone(t *testi
 		cn.mu.Lock()
 		s := cn.session
 		if s == nil || s.Acked() != 0 || s.Outstanding() != 1 {
-			t.Errorf("%+v", s)
+			t.Errorf("the session is %+v, want one outstanding write and none acknowledged", s)
 		}
 		cn.mu.Unlock()
 		fc.unhang(1)

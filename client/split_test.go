@@ -40,11 +40,11 @@ func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {
 		results, err := c.Batch(ctx, &b, WithReceipt(&receipt))
 		must(t, err)
 		if len(results) != 101 || receipt.Node == "" {
-			t.Fatal(len(results), receipt)
+			t.Fatalf("Batch() returned %d results and receipt %+v, want 101 and a node", len(results), receipt)
 		}
 		for i, r := range results[:100] {
 			if r.Version == 0 || r.Err() != nil || (i%2 == 1 && r.Int != int64(i)) {
-				t.Errorf("%d: %+v", i, r)
+				t.Errorf("result %d of Batch() is %+v, want success with a version, and the sum of an increment", i, r)
 			}
 		}
 		wantErr(t, results[100].Err(), ErrNotFound)
@@ -57,7 +57,7 @@ func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {
 				want = fmt.Sprint(i)
 			}
 			if string(r.Value) != want || !r.Found() {
-				t.Errorf("%d: %+v", i, r)
+				t.Errorf("result %d of GetBatch() is %+v, want %q", i, r, want)
 			}
 		}
 		wantErr(t, results[100].Err(), ErrNotFound)
@@ -89,7 +89,7 @@ func TestGetBatchInto_ReusesItsBufferAndShowsNothingOld(t *testing.T) {
 			}
 			for i, r := range results {
 				if found := keys[i] != "absent"; r.Found() != found || (found && string(r.Value) != keys[i]) || (!found && r.Value != nil) {
-					t.Errorf("%s: %+v", keys[i], r)
+					t.Errorf("the result for %s is %+v, want the key as its value unless it is absent", keys[i], r)
 				}
 			}
 			return results
@@ -126,7 +126,7 @@ func TestBatch_ItemsOfABatchThatMovedAreSentAgainAlone(t *testing.T) {
 		must(t, err)
 		for i, r := range results {
 			if r.Int != 1 {
-				t.Errorf("%d: %+v", i, r)
+				t.Errorf("result %d of Batch() is %+v, want the sum 1", i, r)
 			}
 		}
 		fc.lead(0, 1)
@@ -136,7 +136,7 @@ func TestBatch_ItemsOfABatchThatMovedAreSentAgainAlone(t *testing.T) {
 		must(t, err)
 		for i, r := range got {
 			if string(r.Value) != "1" {
-				t.Errorf("%d: %+v", i, r)
+				t.Errorf("result %d of GetBatch() is %+v, want the value 1", i, r)
 			}
 		}
 		for _, line := range fc.executed() {
@@ -168,7 +168,7 @@ func TestBatch_WaitsForTheNewLeaderOfAPart(t *testing.T) {
 				must(t, err)
 				for i, r := range results {
 					if r.Int != 1 {
-						t.Errorf("%d: %+v", i, r)
+						t.Errorf("result %d of Batch() is %+v, want the sum 1", i, r)
 					}
 				}
 			})
@@ -199,13 +199,13 @@ func TestBatch_OfWhichAPartFailedSaysWhich(t *testing.T) {
 		results, err := c.Batch(ctx, &b)
 		e := wantErr(t, err, ErrUnknownOutcome)
 		if len(results) != 3 || results[0].Err() != nil || results[2].Err() != nil {
-			t.Fatalf("%+v", results)
+			t.Fatalf("Batch() = %+v, want 3 results of which the first and the last succeeded", results)
 		}
 		wantErr(t, results[1].Err(), ErrUnavailable)
 		if !errors.Is(e, ErrUnavailable) { // the cause
 			t.Error(e)
 		}
-		// Nothing at all was done: then that is what the error says.
+		// If no write was executed, the error reports that.
 		b.Reset()
 		b.Put(fc.keyIn(1), nil)
 		ctx, cancel = context.WithTimeout(context.Background(), time.Second)
@@ -213,14 +213,15 @@ func TestBatch_OfWhichAPartFailedSaysWhich(t *testing.T) {
 		results, err = c.Batch(ctx, &b)
 		wantErr(t, err, ErrUnavailable)
 		if results != nil {
-			t.Errorf("%+v", results)
+			t.Errorf("Batch() = %+v, want no results", results)
 		}
 		ctx, cancel = context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		results, err = c.GetBatch(ctx, []string{fc.keyIn(0), fc.keyIn(1), fc.keyIn(2)})
 		wantErr(t, err, ErrUnavailable)
 		if len(results) != 3 || results[0].Err() != nil || results[1].Err() == nil {
-			t.Errorf("%+v", results)
+			t.Errorf("the batch returned %+v, want 3 results of which the first succeeded and the second failed",
+				results)
 		}
 	})
 }

@@ -100,7 +100,7 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 			return nil
 		}))
 		Must(t, c.Transact(ctx, func(tx *Txn) error { return nil }))
-		for _, readFirst := range []bool{true, false} { // the condition contradicts what was read
+		for _, readFirst := range []bool{true, false} { // the condition contradicts the earlier read
 			WantErr(t, c.Transact(ctx, func(tx *Txn) error {
 				if readFirst {
 					tx.Get(ctx, "{a}text")

@@ -18,13 +18,13 @@ func TestParseURL_ReturnsTheOptions(t *testing.T) {
 	}
 	if o.Username != "ann" || o.Password != "p@ss/word" || o.Name != "shop" || o.Zone != "a" || o.Connections != 3 || !o.NoSessions ||
 		o.Timeout != 500*time.Millisecond || o.DialTimeout != 2*time.Second || o.MaxInFlight != 10 || o.MaxInFlightBytes != 1000 {
-		t.Errorf("%+v", o)
+		t.Errorf("ParseURL() = %+v, want every parameter of the URL", o)
 	}
 	if o.TLS == nil || o.TLS.ServerName != "db" || !o.TLS.InsecureSkipVerify {
 		t.Errorf("TLS: %+v", o.TLS)
 	}
 	if o, err = ParseURL("vega://localhost"); err != nil || o.TLS != nil || o.Username != "" || len(o.Addresses) != 1 {
-		t.Errorf("%+v %v", o, err)
+		t.Errorf("ParseURL() = %+v, %v, want one address without TLS or a user", o, err)
 	}
 }
 

@@ -76,7 +76,7 @@ func TestWatcher_SeesEveryChangeOnce(t *testing.T) {
 	must(t, err)
 	for _, err := range w.Changes(ctx) {
 		if !errors.Is(err, ErrCompacted) {
-			t.Errorf("%v", err)
+			t.Errorf("Changes() yielded %v, want ErrCompacted", err)
 		}
 	}
 }
@@ -190,7 +190,7 @@ func TestWatcher_NeedsTheRightToAllItsKeys(t *testing.T) {
 	defer c.Close()
 	for prefix, may := range map[string]bool{"shop:": true, "shop:cart:": true, "shop": false, "": false, "bank:": false} {
 		if _, err := c.WatchPrefix(t.Context(), prefix); (err == nil) != may || (!may && !errors.Is(err, ErrPermission)) {
-			t.Errorf("%q: %v", prefix, err)
+			t.Errorf("WatchPrefix(%q) returned %v, want permission: %v", prefix, err, may)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TestLock_HasOneHolderAtATime(t *testing.T) {
 				for range 5 {
 					l, err := recipes.Acquire(t.Context(), db, "lock", long)
 					if err != nil {
-						t.Errorf("%d: %v", i, err)
+						t.Errorf("Acquire() in worker %d returned %v, want the lock", i, err)
 						return
 					}
 					if n := holders.Add(1); n != 1 {

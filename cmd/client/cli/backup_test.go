@@ -23,7 +23,7 @@ func partitions(n int) func(*vegadb.Config) {
 	return func(c *vegadb.Config) { c.Partitions = n }
 }
 
-// someData fills a node with what is hard to carry over.
+// someData fills a node with data that is hard to copy correctly.
 func someData(t *testing.T, w world) {
 	t.Helper()
 	var lines strings.Builder
@@ -202,7 +202,7 @@ func TestBackup_ManifestsAreForMachinesToo(t *testing.T) {
 		Files []struct{ Name, SHA256 string }
 	}
 	if err != nil || json.Unmarshal(text, &m) != nil || len(m.Files) != 2 || len(m.Files[0].SHA256) != 64 {
-		t.Errorf("%v %s", err, text)
+		t.Errorf("reading the manifest returned %v and %s, want two files with checksums", err, text)
 	}
 }
 
@@ -230,7 +230,7 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 	from.run(t, "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitOK, "~2 partitions with ", "")
 	text, err := os.ReadFile(metrics)
 	if err != nil || !strings.Contains(string(text), "vegadb_backup_last_success_timestamp_seconds{") {
-		t.Errorf("%v: %s", err, text)
+		t.Errorf("reading the metrics returned %v and %s, want the time of the last success", err, text)
 	}
 	if info, err := os.Stat(metrics); err != nil || info.Mode().Perm() != 0o644 {
 		t.Errorf("node_exporter cannot read it: %v %v", info, err)
@@ -241,7 +241,7 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 	// A failure leaves the metrics as they were, so their age grows.
 	world{flags: []string{"--addr", "127.0.0.1:1", "--timeout", "100ms"}}.run(t, "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitUnreachable, "", "~")
 	if after, err := os.ReadFile(metrics); err != nil || string(after) != string(text) {
-		t.Errorf("%v: %s", err, after)
+		t.Errorf("reading the metrics returned %v and %s, want them unchanged", err, after)
 	}
 	from.run(t, "backup", folder, "--keep", "0").want(t, exitUsage, "", "~--keep must be at least 1")
 	from.run(t, "backup", folder, "--keep", "3", "--resume").want(t, exitUsage, "", "~--resume needs")

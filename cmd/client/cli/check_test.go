@@ -30,7 +30,7 @@ func TestCheck_FindsAServerThatKeepsItsPromisesLegal(t *testing.T) {
 	var op history.Op
 	for lines := bufio.NewScanner(bytes.NewReader(text)); lines.Scan(); {
 		if err := json.Unmarshal(lines.Bytes(), &op); err != nil || !strings.HasPrefix(op.Key, "check:42-") {
-			t.Fatalf("%v %+v", err, op)
+			t.Fatalf("decoding a line of the history returned %v and %+v, want a key with the run's prefix", err, op)
 		}
 	}
 	if op.Key == "" {
@@ -71,7 +71,7 @@ lost value: a lacks 1
 	}
 }
 
-// TestCheck_CatchesALostWrite has somebody delete what the callers have written.
+// TestCheck_CatchesALostWrite deletes the callers' keys during the check.
 func TestCheck_CatchesALostWrite(t *testing.T) {
 	w := serve(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -93,7 +93,7 @@ func TestCheck_CatchesALostWrite(t *testing.T) {
 		t.Errorf("the evidence is gone:\n%s", r.out)
 	}
 	if text, err := os.ReadFile(html); err != nil || !bytes.Contains(text, []byte("<html")) {
-		t.Errorf("%v: %.100s", err, text)
+		t.Errorf("reading the picture returned %v and %.100s, want HTML", err, text)
 	}
 }
 

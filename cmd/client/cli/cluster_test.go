@@ -178,19 +178,19 @@ func TestCluster_NodesAndPartitionsAreListed(t *testing.T) {
 	w.run(t, "cluster", "partitions").want(t, exitOK, "~  0       0–2047  db1     1,500  400 KiB  db2 !db3   2 of 3 replicas", "")
 	w.run(t, "cluster", "partitions").want(t, exitOK, "~!db3 db1", "")
 	if r := w.run(t, "cluster", "partitions", "--node", "10.0.0.1:8342"); strings.Count(r.out, "\n") != 9 {
-		t.Errorf("%s", r.out)
+		t.Errorf("cluster partitions --node printed %q, want 9 lines", r.out)
 	}
 	if r := w.run(t, "--json", "cluster", "nodes"); strings.Count(r.out, "\n") != 3 || !strings.Contains(r.out, `"peer_addr":"10.0.0.3:8344"`) {
-		t.Errorf("%s", r.out)
+		t.Errorf("cluster nodes --json printed %q, want 3 lines with peer addresses", r.out)
 	}
 	if r := w.run(t, "--json", "cluster", "partitions"); strings.Count(r.out, "\n") != 8 {
-		t.Errorf("%s", r.out)
+		t.Errorf("cluster partitions --json printed %q, want 8 lines", r.out)
 	}
 	f.change(func(f *fakeCluster) { f.status = threeNodes() })
 	w.run(t, "cluster", "partitions", "--problems").want(t, exitOK, "none\n", "")
 	var st wire.ClusterStatus
 	if err := json.Unmarshal([]byte(w.run(t, "--json", "cluster", "status").out), &st); err != nil || len(st.Partitions) != 8 {
-		t.Errorf("%v %+v", err, st)
+		t.Errorf("decoding cluster status --json returned %v and %+v, want all partitions", err, st)
 	}
 }
 
@@ -366,7 +366,7 @@ func TestCluster_StatesOfNodesAreShownWithTheTimeByTheClusterSClock(t *testing.T
 		c.edit(&st.Nodes[2])
 		f.change(func(f *fakeCluster) { f.status = st })
 		if r := w.run(t, "cluster", "nodes"); !strings.Contains(r.out, c.want) {
-			t.Errorf("%s: %s", c.name, r.out)
+			t.Errorf("%s: cluster nodes printed %q, want %q in it", c.name, r.out, c.want)
 		}
 	}
 	// Copies are not missed that a node which is being emptied does not have to hold.
@@ -411,7 +411,7 @@ func TestDrain_ProgressCountsMovesThatAreHalfDone(t *testing.T) {
 		st.Moves = []wire.MoveStatus{{From: nodeC, To: nodeA, Percent: 50, BytesPerSecond: 1 << 20}, {From: nodeA, Percent: 50}}
 		text := drainText(newView(&st), &st.Nodes[2], 8, 9e9)
 		if !strings.Contains(text, " 56 %  4 of 8 replicas left, 1.0 MiB/s, 7s to go") {
-			t.Errorf("%s", text)
+			t.Errorf("drainText() = %q, want 56 %% with 4 of 8 replicas left, the rate and the remaining time", text)
 		}
 	})
 }
@@ -461,7 +461,7 @@ func TestUsers_AreListedAndReplaced(t *testing.T) {
 	}
 	w.run(t, "cluster", "users", "--set", name).want(t, exitOK, "2 users on every node\n", "")
 	if asked := f.asked(); asked[len(asked)-1].Document != "user ops\n" {
-		t.Errorf("%+v", asked)
+		t.Errorf("the server got %+v, want the users file in the last request", asked)
 	}
 	w.stdin = " \n"
 	w.run(t, "cluster", "users", "--set", "-").want(t, exitError, "", "~is empty")

@@ -167,10 +167,10 @@ func TestScan_ToAPipeKeepsOneEntryPerLine(t *testing.T) {
 		w.run(t, "set", "many:"+strings.Repeat("x", i), "v")
 	}
 	if r := w.run(t, "scan", "--prefix", "many:", "--limit", "7", "--keys-only"); strings.Count(r.out, "\n") != 7 {
-		t.Errorf("%q", r.out)
+		t.Errorf("scan --limit 7 printed %q, want 7 lines", r.out)
 	}
 	if r := w.run(t, "scan", "--prefix", "many:", "--page-size", "4"); strings.Count(r.out, "\n") != 30 {
-		t.Errorf("%q", r.out)
+		t.Errorf("scan --page-size 4 printed %q, want 30 lines", r.out)
 	}
 }
 
@@ -203,7 +203,7 @@ func TestLoad_NamesBadLines(t *testing.T) {
 	w.run(t, "--json", "load", "-", "--format", "jsonl", "--on-error", "skip").want(t, exitOK, `~"loaded":2`, "~skipped")
 	w.stdin = strings.Repeat("bad\n", 50)
 	if r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip"); strings.Count(r.err, "\n") != 22 || !strings.Contains(r.err, "counted, but not printed") {
-		t.Errorf("%s", r.err)
+		t.Errorf("load --on-error skip printed %q, want 22 lines with the skipped records and a summary", r.err)
 	}
 	w.stdin = jsonLine("big", strings.Repeat("x", 2<<20)) + jsonLine("small", "1") // the node's limit is 1 MiB
 	r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip")
@@ -234,11 +234,11 @@ func TestBench_ReportsAndVerifies(t *testing.T) {
 		r.want(t, exitOK, "~verified: every acknowledged write is there", "~seed 7")
 		r.want(t, exitOK, "~run     2,000 requests in ", "~")
 		if strings.Contains(r.out, "errors:") {
-			t.Errorf("%q: %s", args, r.out)
+			t.Errorf("bench %q printed %s, want no errors", args, r.out)
 		}
 	}
 	if text, err := os.ReadFile(plot); err != nil || !bytes.HasPrefix(text, []byte("<svg")) {
-		t.Errorf("%v %.40q", err, text)
+		t.Errorf("reading the plot returned %v and %.40q, want SVG", err, text)
 	}
 	w.run(t, "dbsize").want(t, exitOK, "0\n", "")
 	w.run(t, "bench", "--records", "300", "--count", "10", "--keep").want(t, exitOK, "~run ", "~")
@@ -254,7 +254,8 @@ func TestBench_ReportsAndVerifies(t *testing.T) {
 		} `json:"run"`
 	}
 	if err := json.Unmarshal([]byte(r.out), &report); err != nil || report.Run.Ops != 500 || report.Settings.Seed != 42 || report.Settings.Protocol != "native" {
-		t.Errorf("%v %+v %.200s", err, report, r.out)
+		t.Errorf("decoding bench --json returned %v and %+v from %.200s, want 500 operations with seed 42",
+			err, report, r.out)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// result is what a run of vega-client left behind.
+// result is the output and the exit code of a run of vega-client.
 type result struct {
 	code     int
 	out, err string

@@ -123,7 +123,7 @@ func refusesImport(t *testing.T, file, want string) {
 		err = node.Close(t.Context())
 	}
 	if err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("%s: %v", file, err)
+		t.Errorf("loading %s returned %v, want an error with %q", file, err, want)
 	}
 }
 

@@ -77,7 +77,7 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		r := w.run(t, "--json", "cluster", "partitions", "--node", "node4")
 		var p wire.PartitionStatus
 		if err := json.NewDecoder(strings.NewReader(r.out)).Decode(&p); err != nil || len(p.Replicas) != 3 {
-			t.Fatalf("%v %+v %s", err, p, r.err)
+			t.Fatalf("decoding a partition returned %v and %+v (stderr %q), want 3 replicas", err, p, r.err)
 		}
 		w.run(t, "cluster", "transfer", strconv.Itoa(p.Number), "node4").want(t, exitOK, "~partition ", "")
 		w.run(t, "cluster", "remove", added.Addr(), "--wait", "--within", "2m").want(t, exitOK, "~is no longer a member", "")

@@ -129,7 +129,7 @@ func TestSubscribeAndMonitor_PrintUntilInterrupted(t *testing.T) {
 		}()
 		lines := bufio.NewReader(output)
 		if line, _ := lines.ReadString('\n'); line != c.first+"\n" {
-			t.Fatalf("%s: %q", c.args, line)
+			t.Fatalf("%s printed %q first, want %q", c.args, line, c.first)
 		}
 		w.run(t, "publish", "news", long)
 		for found := false; !found; {
@@ -158,7 +158,7 @@ func TestReplies_AreReadableRawOrJSON(t *testing.T) {
 	} {
 		v, err := resp.NewReplyReader(strings.NewReader(strings.ReplaceAll(c.reply, "|", "\r\n"))).ReadValue()
 		if err != nil {
-			t.Fatal(c.reply, err)
+			t.Fatalf("ReadValue(%q) returned %v, want a reply", c.reply, err)
 		}
 		for i, want := range []string{c.readable, c.raw, c.json} {
 			s := &session{replies: replyFormat{raw: i == 1, between: "\n", after: "\n"}}

@@ -18,7 +18,7 @@ func TestRemovedNode_NamesItsRemovalBeforeAndAfterARestart(t *testing.T) {
 		removed := cluster.Nodes()[3]
 		var w world
 		if r := w.run(t, "--addr", member, "cluster", "remove", removed.Addr(), "--wait"); r.code != exitOK {
-			t.Fatalf("%+v", r)
+			t.Fatalf("cluster remove --wait returned %+v, want exit code 0", r)
 		}
 		refuses := func() {
 			t.Helper()

@@ -208,7 +208,7 @@ func TestHistory_FollowsTheXDGDirectories(t *testing.T) {
 	} {
 		got := historyFile(func(name string) string { return map[string]string{"XDG_STATE_HOME": c.state, "HOME": c.home}[name] })
 		if got != c.want {
-			t.Errorf("%+v: %s", c, got)
+			t.Errorf("historyFile() for %+v = %q, want %q", c, got, c.want)
 		}
 	}
 }

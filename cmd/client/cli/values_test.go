@@ -11,12 +11,12 @@ func TestValues_TimesToLiveParse(t *testing.T) {
 		"7d": 7 * 24 * time.Hour, "250ms": 250 * time.Millisecond,
 	} {
 		if got, err := parseTTL(text); err != nil || got != want {
-			t.Errorf("%s: %v, %v", text, got, err)
+			t.Errorf("parseTTL(%s) = %v, %v, want %v", text, got, err, want)
 		}
 	}
 	for _, bad := range []string{"", "0", "-5", "-5s", "x", "d", "1.5d", "9223372036854775807", "200000d"} {
 		if got, err := parseTTL(bad); err == nil {
-			t.Errorf("%q: %v", bad, got)
+			t.Errorf("parseTTL(%q) = %v, want an error", bad, got)
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// run executes a program of the server's settings. It runs by noting what it was given.
+// run executes a program of the server's settings. The program only records its settings.
 func run(args, environ []string, ran func(config.Server) error) (code int, out, complaints string) {
 	var stdout, stderr bytes.Buffer
 	p := &Program[config.Server]{
@@ -113,7 +113,7 @@ func TestProgram_StoppingHasTheTimeItIsGiven(t *testing.T) {
 			return nil
 		})
 		if err != nil || !strings.Contains(log.String(), `because="a reason" timeout=3s`) || !strings.Contains(log.String(), "msg=stopped") {
-			t.Errorf("%v: %s", err, log)
+			t.Errorf("Run() returned %v and logged %s, want a clean stop with its reason and timeout", err, log)
 		}
 		if err := s.Run("", func(context.Context) error { return errors.New("boom") }); err == nil || err.Error() != "stopped, but not cleanly: boom" {
 			t.Errorf("got %v", err)
@@ -172,7 +172,7 @@ func TestLog_IsOfTheFormAndLevelThatTheSettingsSay(t *testing.T) {
 		level.Set(slog.LevelInfo)
 		logger.Info("c")
 		if text := out.String(); strings.Contains(text, "a\n") || !strings.Contains(text, want) || strings.Count(text, "\n") != 2 {
-			t.Errorf("%s: %s", format, text)
+			t.Errorf("the %s logger wrote %q, want only the enabled message, with %q", format, text, want)
 		}
 	}
 }

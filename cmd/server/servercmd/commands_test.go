@@ -56,10 +56,10 @@ func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 	}
 	c, err := config.Load([]string{"--config=x"}, nil, func(string) ([]byte, error) { return []byte(w.out.String()), nil })
 	if err != nil || c.MemoryLimit != 1<<30 || !c.InMemory || c.UsersFile != users {
-		t.Errorf("%v, %+v", err, c)
+		t.Errorf("Load() of the converted file returned %v and %+v, want 1 GiB, in-memory and the users file", err, c)
 	}
 	if text, err := os.ReadFile(users); err != nil || !strings.Contains(string(text), "-flushall") {
-		t.Errorf("%q, %v", text, err)
+		t.Errorf("reading the users file returned %q, %v, want the rule -flushall", text, err)
 	}
 	if w, code := convert(); code != 1 || w.out.String() != "" || !strings.Contains(w.err.String(), "exists and was not changed: name a new file") {
 		t.Errorf("a second time: code %d, %s", code, w.err.String())
@@ -81,14 +81,14 @@ func TestConfig_PrintsAFileThatGivesTheSameSettings(t *testing.T) {
 	}
 	c, err := config.Load([]string{"--config=x"}, nil, func(string) ([]byte, error) { return []byte(text), nil })
 	if err != nil || c.Partitions != 8 || c.Fsync != "never" || c.MemoryLimit != 1<<30 {
-		t.Errorf("%v, %+v", err, c)
+		t.Errorf("Load() of the printed settings returned %v and %+v, want 8 partitions, fsync never and 1 GiB", err, c)
 	}
 }
 
 func TestVersion_IsPrinted(t *testing.T) {
 	w := newWorld("version")
 	if code := Run(&w.Env); code != 0 || !strings.HasPrefix(w.out.String(), "vega-server "+vegadb.Build()+" (cluster version ") {
-		t.Errorf("%d: %q", code, w.out.String())
+		t.Errorf("Run() = %d with output %q, want 0 and the version", code, w.out.String())
 	}
 }
 
@@ -116,12 +116,14 @@ func TestHashPassword_MakesWhatTheUsersFileWants(t *testing.T) {
 			code := Run(&w.Env)
 			if tc.fail != "" {
 				if code != 1 || !strings.Contains(w.err.String(), tc.fail) || w.out.String() != "" {
-					t.Errorf("%d: %q, %q", code, w.out.String(), w.err.String())
+					t.Errorf("Run() = %d with output %q and errors %q, want 1 and only the error %q",
+						code, w.out.String(), w.err.String(), tc.fail)
 				}
 				return
 			}
 			if code != 0 || strings.Count(w.out.String(), "\n") != 1 {
-				t.Fatalf("%d: %q, %q", code, w.out.String(), w.err.String())
+				t.Fatalf("Run() = %d with output %q and errors %q, want 0 and one line",
+					code, w.out.String(), w.err.String())
 			}
 			if strings.Contains(w.out.String()+w.err.String(), "s3cret") {
 				t.Error("the password is shown")

@@ -34,7 +34,8 @@ func TestCheckAndRepair_AcceptADirectoryInOrder(t *testing.T) {
 			t.Errorf("%v: exit code %d: %s%s", args, code, w.out.String(), w.err.String())
 		}
 		if !strings.Contains(w.out.String(), "verdict: ok") || w.err.String() != "" {
-			t.Errorf("%v: %q, %q", args, w.out.String(), w.err.String())
+			t.Errorf("%v printed %q and the errors %q, want the verdict ok and no error",
+				args, w.out.String(), w.err.String())
 		}
 	}
 }
@@ -60,7 +61,7 @@ func TestCheckAndRepair_SayWhatIsDamagedAndChangeNothing(t *testing.T) {
 		if args[1] == "--json" {
 			var r datadir.Report
 			if err := json.Unmarshal([]byte(w.out.String()), &r); err != nil || r.Verdict != datadir.Damaged {
-				t.Errorf("%v: %s", err, w.out.String())
+				t.Errorf("decoding the report returned %v for %s, want the verdict damaged", err, w.out.String())
 			}
 		}
 		f, err = w.FS.Open("d/VEGA")

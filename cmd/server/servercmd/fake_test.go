@@ -36,7 +36,7 @@ func (b *buffer) String() string {
 
 // fakeNode is a Node that does what its fields say.
 type fakeNode struct {
-	loaded    chan error            // WaitReady returns what is sent
+	loaded    chan error            // WaitReady returns the value that is sent
 	close     func() error          // nil: Close succeeds at once
 	reload    func() error          // nil: Reload succeeds
 	reloads   chan struct{}         // one per Reload
@@ -129,7 +129,7 @@ func (w *world) start() <-chan int {
 
 var errBoom = errors.New("boom")
 
-// wantOneLine checks what a failing command leaves on standard error.
+// wantOneLine checks the standard error of a failing command.
 func wantOneLine(t *testing.T, w *world, parts ...string) {
 	t.Helper()
 	text := w.err.String()

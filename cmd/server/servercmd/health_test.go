@@ -26,7 +26,7 @@ func TestHealth_FollowsReadyz(t *testing.T) {
 	var out bytes.Buffer
 	for _, addr := range []string{"127.0.0.1:" + port, "0.0.0.0:" + port, ":" + port} {
 		if err := checkHealth(t.Context(), &out, "http://", addr); err != nil {
-			t.Errorf("%s: %v", addr, err)
+			t.Errorf("checkHealth(%s) = %v, want nil", addr, err)
 		}
 	}
 	status = http.StatusServiceUnavailable

@@ -32,13 +32,13 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	}
 	text, err := os.ReadFile(file)
 	if err != nil || string(text) != "max-connections = 10 # few\n" {
-		t.Errorf("%q, %v", text, err)
+		t.Errorf("reading the rewritten file returned %q, %v, want the new value and the old comment", text, err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o640 {
-		t.Errorf("%v, %v", info.Mode(), err)
+		t.Errorf("the rewritten file has mode %v (error %v), want 0640", info.Mode(), err)
 	}
 	if files, _ := os.ReadDir(dir); len(files) != 2 {
-		t.Errorf("%v", files)
+		t.Errorf("the directory has %v, want 2 files and no temporary one", files)
 	}
 	if rewriter("", c, c) != nil {
 		t.Error("there is no file to write")

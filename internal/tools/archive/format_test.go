@@ -44,7 +44,7 @@ func FuzzUnseal_RefusesAnyChange(f *testing.F) {
 		sealed := binary.LittleEndian.AppendUint32(block, checksum("path", block))
 		sealed[at%uint(len(sealed))] ^= flip
 		if got, ok := unseal("path", sealed); ok != (flip == 0) || (ok && !bytes.Equal(got, content)) {
-			t.Errorf("%q, %v", got, ok)
+			t.Errorf("unseal() = %q, %v, want the content only if no bit is flipped", got, ok)
 		}
 		unseal("path", content)
 	})
@@ -99,7 +99,7 @@ func TestReader_ReadsEachRecordOnceFromUploadsThatOverlap(t *testing.T) {
 		return nil
 	})
 	if string(got) != "123456789" || err != nil {
-		t.Errorf("%s, %v", got, err)
+		t.Errorf("the content is %s, %v, want 123456789", got, err)
 	}
 }
 

@@ -55,7 +55,7 @@ func load(t *testing.T, dir, pair, ca string) *certs.Certificates {
 	return c
 }
 
-// What the authority creates must be accepted where it belongs, by the code of the server, and nowhere else.
+// The server's code must accept each certificate for its intended use, and for no other.
 func TestAuthority_CertificatesAreGoodForTheirPurposeOnly(t *testing.T) {
 	dir := t.TempDir()
 	a := open(t, dir, time.Now())
@@ -146,7 +146,7 @@ func TestAuthority_OnlyWhatExpiresOrIsDamagedIsReplaced(t *testing.T) {
 		}
 	}
 	if cert, err := parse(filepath.Join(dir, "db1/peer.crt")); err != nil || !slices.Equal(hostsOf(cert), []string{"b"}) {
-		t.Errorf("%v, %v", hostsOf(cert), err)
+		t.Errorf("the peer certificate has the hosts %v (error %v), want only b", hostsOf(cert), err)
 	}
 }
 

@@ -15,7 +15,7 @@ func TestCheckPrefix_FindsHalfOfATransfer(t *testing.T) {
 		{State{"account-0": {"-5"}, "account-1": {"5"}}, false},
 	} {
 		if err := w.CheckPrefix(c.state, 0, 1); (err == nil) != c.legal {
-			t.Errorf("%v: %v", c.state, err)
+			t.Errorf("CheckPrefix(%v) = %v, want legal: %v", c.state, err, c.legal)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func TestSpool_EndsAfterItsData(t *testing.T) {
 	go s.fill(io.MultiReader(bytes.NewReader([]byte("abc")), brokenReader{}))
 	got, err := io.ReadAll(s)
 	if string(got) != "abc" || !errors.Is(err, errBroken) {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("ReadAll() = %q, %v, want abc and the writer's error", got, err)
 	}
 }
 

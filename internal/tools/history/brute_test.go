@@ -63,7 +63,7 @@ func drawHistory(t *rapid.T, kinds []Kind, versions bool) History {
 	return h
 }
 
-// reply gives op the reply that fits the entry and returns what the entry is then, or was.
+// reply gives op the reply that fits the entry and returns the entry's new state, or its last one.
 func reply(t *rapid.T, op *Op, entry State, version uint64) State {
 	op.Reply = Reply{Outcome: OK, Found: entry.Present, Version: version}
 	next := State{Present: true, Value: rapid.SampledFrom([]string{"", "v"}).Draw(t, "numeric") + formatInt(int64(version)), Version: version}

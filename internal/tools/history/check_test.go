@@ -140,7 +140,7 @@ func TestCheck_ReportCanBeReadByPeopleProgramsAndBrowsers(t *testing.T) {
 	}
 	var back Report
 	if err := json.Unmarshal(data, &back); err != nil || back.Verdict != Illegal || len(back.Problems) != len(r.Problems) {
-		t.Errorf("%v\n%s", err, data)
+		t.Errorf("decoding the report returned %v, want the same verdict and problems:\n%s", err, data)
 	}
 	var page bytes.Buffer
 	if err := r.Problems[len(r.Problems)-1].WriteHTML(&page); err != nil || !strings.Contains(page.String(), "get k") {

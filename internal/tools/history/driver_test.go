@@ -92,7 +92,7 @@ func TestWorkload_OnACorrectStoreIsLegalAndHasEveryOperation(t *testing.T) {
 	for _, what := range []string{"get", "getsession", "getbounded", "getlocal", "getlease", "put", "delete", "increment",
 		"compare-and-put", "stored by compare-and-put"} {
 		if counts[what] < 20 {
-			t.Errorf("%s: %d", what, counts[what])
+			t.Errorf("the history has %q %d times, want at least 20", what, counts[what])
 		}
 	}
 }
@@ -138,7 +138,7 @@ func TestWorkload_WhatIsInFlightBelongsToTheHistory(t *testing.T) {
 	read.End(Reply{Outcome: OK, Found: true, Got: "a", Version: 7})
 	h := rec.History()
 	if h[0].Outcome != Unknown || h[0].Return != Open || h[1].Call != 2 || h[1].Return != 3 {
-		t.Errorf("%+v", h)
+		t.Errorf("History() = %+v, want an open operation, and one from time 2 to 3", h)
 	}
 	if r := Check(h, Options{}); r.Verdict != Legal {
 		t.Error(r)

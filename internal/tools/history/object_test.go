@@ -39,7 +39,7 @@ func TestCheck_TransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
 		"an effect that is undone":         {History{at(0, 0, lost(do(""))), at(1, 2, read("0 1")), at(3, 4, read("1 0"))}, Illegal},
 	} {
 		if got, problem := CheckObject(c.h, bank, Options{}); got != c.want || (problem != nil) != (got == Illegal) {
-			t.Errorf("%s: %s, %v", name, got, problem)
+			t.Errorf("%s: CheckObject() = %s, %v, want %s", name, got, problem, c.want)
 		}
 	}
 	if got, _ := CheckObject(History{at(0, 1, do("ok")), at(2, 3, read("0 1"))}, bank, Options{Steps: 1}); got != Undecided {

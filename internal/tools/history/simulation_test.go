@@ -9,7 +9,7 @@ import (
 // simulation is a store with clients in virtual time: at each turn a client that is drawn begins an operation, has its
 // operation take effect, or gets its reply. Everything follows from the seed.
 //
-// bug names what is wrong with the store. A bug strikes only where it must show in the history, whatever
+// bug is a defect of the store. A bug strikes only where it must show in the history, whatever
 // operations of unknown outcome might explain; shown counts the strikes.
 type simulation struct {
 	rng    *rand.Rand
@@ -27,7 +27,7 @@ type simulation struct {
 	shown   int
 }
 
-// simEntry is what a key held from some moment on.
+// simEntry is the content of a key from some moment on.
 type simEntry struct {
 	present bool
 	value   string
@@ -178,7 +178,7 @@ func (s *simulation) settled(key string, t int64) bool {
 	return e.present && e.acked > 0 && e.acked < t
 }
 
-// observe adds a read of the newest entry by somebody who is asked at once.
+// observe adds a read of the newest entry by a client that gets its reply immediately.
 func (s *simulation) observe(key string) {
 	s.now += 2
 	s.h = append(s.h, Op{Client: observer, Kind: Get, Key: key, Call: s.now - 1, Return: s.now, Reply: show(s.last(key))})
@@ -330,7 +330,7 @@ func (s *simulation) mustShow(c *simClient, op Op, e simEntry, call int64) bool 
 	return false
 }
 
-// phantom is a value that was written somewhere, by somebody, and will not be there.
+// phantom is a value that was written, but never takes effect.
 func (s *simulation) phantom(read Op, outcome Reply, end int64) Reply {
 	w := Op{Client: observer + 1 + s.writes, Kind: Put, Key: read.Key, Value: s.value(), Call: read.Call, Return: end, Reply: outcome}
 	s.h = append(s.h, w)

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// memory is a server that keeps what it is given.
+// memory is a server that stores the records that it receives.
 type memory struct {
 	mu      sync.Mutex
 	values  map[string]string

@@ -56,11 +56,11 @@ func TestPieces_EachTypeIsTheSameInPieces(t *testing.T) {
 		want := manyPieces(kind)
 		r := Record{Key: database.AppendKey(nil, 3, []byte("large")), Value: rdb.Dump(want), Typed: true}
 		if err := storeStaged(t.Context(), db, &r, false); err != nil {
-			t.Fatal(kind, err)
+			t.Fatalf("storeStaged() of a %v = %v, want nil", kind, err)
 		}
 		payload, err := readInPieces(t.Context(), db, string(r.Key))
 		if err != nil {
-			t.Fatal(kind, err)
+			t.Fatalf("readInPieces() of a %v returned %v, want its payload", kind, err)
 		}
 		if got, err := rdb.Restore(payload); err != nil || !got.Equal(want) {
 			t.Errorf("type %d has changed: %v", kind, err)

@@ -30,7 +30,7 @@ func TestRDB_SnapshotForRedisHasEachKeyOnce(t *testing.T) {
 		got += string(r.Key)
 	}
 	if got != "abc" || err != io.EOF {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("reading the snapshot returned %q, %v, want abc and io.EOF", got, err)
 	}
 }
 

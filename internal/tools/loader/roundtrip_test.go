@@ -126,7 +126,7 @@ func TestDump_GetsItsNameOnlyWhenItIsWhole(t *testing.T) {
 	}
 	text, err := os.ReadFile(name)
 	if err != nil || string(text) != `{"key":"k","value":"v"}`+"\n" {
-		t.Fatalf("%q, %v", text, err)
+		t.Fatalf("reading the dump returned %q, %v, want the one record", text, err)
 	}
 }
 

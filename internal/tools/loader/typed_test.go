@@ -70,7 +70,7 @@ func TestTypedValues_WhatJSONCannotHoldIsAPayload(t *testing.T) {
 	in, _ := NewInput(&file, Options{})
 	var r Record
 	if err := in.Read(&r); err != nil || !r.Typed || !bytes.Equal(r.Value, payload) {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Read() returned %+v, %v, want a typed record with the same payload", r, err)
 	}
 	for line, want := range map[string]string{
 		`{"key":"k","value_type":"hash","value":["a"]}`:       "not an object",
@@ -80,7 +80,7 @@ func TestTypedValues_WhatJSONCannotHoldIsAPayload(t *testing.T) {
 	} {
 		in, _ := NewInput(strings.NewReader(line), Options{Format: JSONL})
 		if err := in.Read(&r); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", line, err)
+			t.Errorf("Read() of %s = %v, want an error with %q", line, err, want)
 		}
 	}
 }

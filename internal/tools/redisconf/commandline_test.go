@@ -34,7 +34,7 @@ func TestDirectives_ConvertedOnesGetAVerdictOfTheirOwn(t *testing.T) {
 		}
 		r, err := convert(tls+name+" "+value, "1", "")
 		if err != nil {
-			t.Errorf("%s %s: %v", name, value, err)
+			t.Errorf("converting %s %s returned %v, want no error", name, value, err)
 		} else if line := r.Lines[3]; line.Reason == unknown {
 			t.Errorf("got %q, but the name is listed as converted", line)
 		}

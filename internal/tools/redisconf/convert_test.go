@@ -89,7 +89,7 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 	} {
 		r, err := convert(test.text)
 		if err != nil {
-			t.Errorf("%s: %v", test.text, err)
+			t.Errorf("converting %s returned %v, want no error", test.text, err)
 			continue
 		}
 		settings, verdicts := summary(r)
@@ -103,7 +103,7 @@ func TestConvert_FollowsIncludesFromTheLastDir(t *testing.T) {
 	r, err := convert("dir /etc;maxclients 1;include conf.d/*.conf;include none/*;timeout 3",
 		"/etc/conf.d/a.conf", "maxclients 2;timeout 2", "/etc/conf.d/b.conf", "maxclients 3")
 	if err != nil || r.Settings.MaxConnections != 3 || r.Settings.IdleTimeout.Seconds() != 3 {
-		t.Fatalf("%+v, %v", r, err)
+		t.Fatalf("convert() = %+v, %v, want 3 connections and a timeout of 3 s", r, err)
 	}
 	if got, want := r.Lines[3].String(), "/etc/conf.d/a.conf:1: maxclients: not needed: /etc/conf.d/b.conf:1 replaces it"; got != want {
 		t.Errorf("%s, want %s", got, want)
@@ -118,7 +118,7 @@ func TestConvert_FailsWhereItCouldGiveMoreAccess(t *testing.T) {
 		"user a on;user a off", "user",
 	} {
 		if _, err := convert(text); err == nil || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("converting %s returned %v, want an error without the secret", text, err)
 		}
 	}
 }
@@ -132,7 +132,7 @@ func TestConvert_UsersKeepTheirPasswordsAndLoseRenamedCommands(t *testing.T) {
 	}
 	for _, line := range r.Lines {
 		if strings.Contains(line.String()+r.Users, "secret") {
-			t.Errorf("%s\n%s", line, r.Users)
+			t.Errorf("the output contains the secret, want it hidden:\n%s\n%s", line, r.Users)
 		}
 	}
 	r.Settings.UsersFile = filepath.Join(t.TempDir(), "users.acl")
@@ -143,7 +143,7 @@ func TestConvert_UsersKeepTheirPasswordsAndLoseRenamedCommands(t *testing.T) {
 	settings.InMemory = true
 	users, err := auth.NewManager(types.Table(), vfs.OS(), &settings, nil)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, r.Users)
+		t.Fatalf("NewManager() returned %v, want it to accept these users:\n%s", err, r.Users)
 	}
 	if users.Find("default").CanLogIn() {
 		t.Error("default has an invalid rule, and can log in")
@@ -155,7 +155,7 @@ func TestConvert_UsersKeepTheirPasswordsAndLoseRenamedCommands(t *testing.T) {
 		for command, want := range map[string]bool{"flushall": false, "keys": false, "get": true} {
 			args := [][]byte{[]byte(command), []byte("x")}
 			if err := users.Find(name).Authorize(types.Table().Find(command), args, 0); (err == nil) != want {
-				t.Errorf("%s, %s: %v", name, command, err)
+				t.Errorf("Authorize(%s, %s) = %v, want allowed: %v", name, command, err, want)
 			}
 		}
 	}
@@ -171,7 +171,8 @@ func TestConvert_RequirePassBecomesAHashInTheUsersFile(t *testing.T) {
 		want := fmt.Sprintf("user default on #%x ", sha256.Sum256([]byte("secret A)")))
 		if !strings.HasPrefix(r.Users, want) || strings.Count(r.Users, "\n") != 1 ||
 			strings.Contains(settings, "secret") {
-			t.Errorf("%s: %s\n%s", more, settings, r.Users)
+			t.Errorf("converting with %s gave these settings and users, want no clear password:\n%s\n%s",
+				more, settings, r.Users)
 		}
 	}
 }
@@ -188,7 +189,7 @@ func FuzzConvert(f *testing.F) {
 		}
 		for _, line := range r.Lines {
 			if line.Verdict == "" || line.Reason == "" {
-				t.Errorf("%s", line)
+				t.Errorf("the line is %q, want a verdict and a reason", line)
 			}
 		}
 	})
@@ -200,7 +201,7 @@ func TestConvert_JoinsTheQuotedPartsOfAWordAsValkeyDoes(t *testing.T) {
 	} {
 		r, err := convert("unixsocket /" + word)
 		if err != nil || r.Settings.UnixSocket != "/"+want {
-			t.Errorf("%s: %+v, %v", word, r, err)
+			t.Errorf("converting the word %s returned %+v, %v, want the socket /%s", word, r, err, want)
 		}
 	}
 	if _, err := convert(`unixsocket "ab"c"d`); err == nil {

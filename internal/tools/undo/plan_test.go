@@ -117,7 +117,7 @@ func TestPlan_TakesNoBaseFromRightAfterTheEvent(t *testing.T) {
 		events, _ := appendEvent(nil, &changelog.Record{Index: 2, Time: 2, Batch: batch})
 		plan, err := past.Plan(t.Context(), events[0].Before())
 		if err != nil || plan.Cut.Text("") != "/0:1,1:1" {
-			t.Errorf("%+v: %+v, %v", batch, plan, err)
+			t.Errorf("Plan() before %+v = %+v, %v, want the cut /0:1,1:1", batch, plan, err)
 		}
 	}
 }

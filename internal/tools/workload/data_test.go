@@ -27,7 +27,7 @@ func TestSizes_Parse(t *testing.T) {
 	for text, want := range map[string]Sizes{"0": {0, 0}, "100": {100, 100}, "64-1024": {64, 1024}} {
 		got, err := ParseSizes(text)
 		if err != nil || got != want || got.String() != text {
-			t.Errorf("%s: %v, %v", text, got, err)
+			t.Errorf("ParseSizes(%s) = %v, %v, want %v", text, got, err, want)
 		}
 	}
 	for _, bad := range []string{"", "x", "-1", "5-4", "1-", "99999999999"} {

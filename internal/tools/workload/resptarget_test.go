@@ -209,7 +209,7 @@ func TestRESP_ConnectsAnewAfterAnError(t *testing.T) {
 		ops[0] = Op{Kind: Read, Key: []byte("k")}
 		conn.Do(context.Background(), ops, false)
 		if ops[0].Err != nil || string(ops[0].Got) != "v" {
-			t.Fatalf("%v, %q", ops[0].Err, ops[0].Got)
+			t.Fatalf("the read returned error %v and %q, want the value v", ops[0].Err, ops[0].Got)
 		}
 		_ = conn.Close()
 		_ = target.Close()
@@ -237,7 +237,7 @@ func TestRESP_Authenticates(t *testing.T) {
 }
 
 func TestRESP_LargePipelinesDoNotWaitForEachOther(t *testing.T) {
-	// Requests and replies of many MiB at once: whoever only writes, or only
+	// Requests and replies of many MiB together: a side that only writes, or only
 	// reads, is stuck when the buffers between are full.
 	server := startRESPServer(t)
 	target := NewRESP(redis.Server{Address: server.listener.Addr().String(), Timeout: 20 * time.Second}, 0, 1)

@@ -159,7 +159,7 @@ func TestVerification_FindsLostWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	if report.Violations.Count == 0 || !strings.Contains(report.Violations.First[0], "although a write of it was acknowledged") {
-		t.Fatalf("%+v", report.Violations)
+		t.Fatalf("the violations are %+v, want a lost write first", report.Violations)
 	}
 }
 
@@ -181,7 +181,7 @@ func TestVerification_FindsVanishedAndDamagedRecords(t *testing.T) {
 	}
 	all := strings.Join(report.Violations.First, "\n")
 	if !strings.Contains(all, "user000000000007: not found") && report.Violations.Count < 2 {
-		t.Fatalf("%+v", report.Violations)
+		t.Fatalf("the violations are %+v, want the missing record or at least two others", report.Violations)
 	}
 }
 
@@ -265,7 +265,7 @@ func TestRun_ErrorsAreCountedAndTheLoadGoesOn(t *testing.T) {
 			t.Errorf("errors %v", report.Run.Errors)
 		}
 		if report.Violations.Count != 0 {
-			t.Errorf("%+v", report.Violations)
+			t.Errorf("the violations are %+v, want none", report.Violations)
 		}
 	})
 }
@@ -331,7 +331,8 @@ func TestRun_InterruptedRunReportsWhatItDid(t *testing.T) {
 		}
 		report, err := Run(ctx, server, cfg)
 		if err != nil || !report.Interrupted || report.Run.Ops < 11_000 || len(report.Run.Errors) != 0 {
-			t.Fatalf("%v, %+v", err, report.Run)
+			t.Fatalf("Run() returned %v and %+v, want an interrupted run of at least 11,000 operations without errors",
+				err, report.Run)
 		}
 	})
 }
@@ -360,11 +361,11 @@ func TestReport_IsJSONAndPlots(t *testing.T) {
 	}
 	text, err := json.Marshal(report)
 	if err != nil || !bytes.Contains(text, []byte(`"read-modify-write"`)) || !bytes.Contains(text, []byte(`"seed":1`)) {
-		t.Fatalf("%v %s", err, text)
+		t.Fatalf("Marshal() returned %v and %s, want the kinds of requests and the seed", err, text)
 	}
 	var out bytes.Buffer
 	if err := WritePlot(&out, report); err != nil || !strings.Contains(out.String(), ">read-modify-write</text>") {
-		t.Errorf("%v: %s", err, &out)
+		t.Errorf("WritePlot() returned %v and %s, want a legend with read-modify-write", err, &out)
 	}
 	if err := WritePlot(&bytes.Buffer{}, &Report{}); err == nil {
 		t.Error("plotted nothing")

@@ -65,7 +65,7 @@ func (w *world) awaitArchive(t *testing.T, wanted func(s *wire.ArchiveStatus, wa
 			return
 		}
 		if waited > 3*time.Minute {
-			t.Fatalf("%+v, %v", s.Archive, err)
+			t.Fatalf("the archive's status is %+v, %v after 3 minutes, want it to be up to date", s.Archive, err)
 		}
 	}
 }
