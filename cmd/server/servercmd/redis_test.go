@@ -226,3 +226,17 @@ func TestRedisName_ClosesTheRedisClusterPortButTheFlagPortDoesNot(t *testing.T) 
 		}
 	}
 }
+
+func TestRedisFlags_ErrorsDoNotRepeatAPassword(t *testing.T) {
+	for arg, want := range map[string]string{
+		"--requirepass hunter'2": "--requirepass: a quote is not closed",
+		`--masterauth "hunter2`:  "--masterauth: a quote is not closed",
+		"--requirepas hunter2":   "unknown flag --requirepas",
+	} {
+		w := newWorld("config", arg)
+		code := Run(&w.Env)
+		if got := w.err.String(); code != 1 || !strings.Contains(got, want) || strings.Contains(got, "hunter") {
+			t.Errorf("Run(%q) = %d with the error %q, want 1 and %q without the password", arg, code, got, want)
+		}
+	}
+}

@@ -30,19 +30,28 @@ const dependent = "dir bind port appendfsync aclfile unixsocket unixsocketperm p
 
 // Take keeps the flags of Redis, and returns the other arguments. own has the server's flags, which Take
 // rewrites from Redis's spelling: "--MaxMemory 1gb" in one argument becomes --maxmemory=1gb. Unknown
-// flags are returned as they are, so that the server reports them.
+// flags are returned too, so that the server reports them.
 func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) {
+	// A single dash means standard input only as the first or the last argument.
 	isStdin := func(i int) bool { return args[i] == Stdin && (i == 0 || i == len(args)-1) }
+	isWord := func(i int) bool { return i < len(args) && !strings.HasPrefix(args[i], "--") && !isStdin(i) }
 	for i := 0; i < len(args); i++ {
 		if isStdin(i) {
 			l.Files = append(l.Files, Stdin)
 			continue
 		}
 		line := parseFlag(args[i])
+		if line.unclosedQuote { // Apply reports it. The server's own error would quote the argument, which may be a password
+			l.flags = append(l.flags, line)
+			continue
+		}
 		flag := own.Lookup(line.Name)
-		isRedis := isDirective(line.Name)
-		if flag == nil && !isRedis {
-			others = append(others, args[i])
+		if flag == nil && !isDirective(line.Name) {
+			if len(line.args) > 0 { // without "=", the server's error would quote the value as a part of the name
+				others = append(others, line.forServer()...)
+			} else {
+				others = append(others, args[i])
+			}
 			continue
 		}
 		// The first value may look like a flag, as in --requirepass --secret.
@@ -51,18 +60,11 @@ func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) 
 			i++
 			line.args = []string{args[i]}
 		}
-		hasMoreWords := func() bool {
-			return i+1 < len(args) && !strings.HasPrefix(args[i+1], "--") && !isStdin(i+1)
-		}
-		// The server's own error would quote the second word of a password.
-		splitPassword := line.Name == "requirepass" && (len(line.args) > 1 || hasMoreWords())
-		// Redis's timeout has no unit, and limits the wait for replicas. The server's own needs a unit.
-		waitsForReplicas := line.Name == "shutdown-timeout" && strings.Trim(line.joined(), "0123456789") == ""
-		if flag != nil && !listed(dependent, line.Name) && !splitPassword && !waitsForReplicas {
+		if flag != nil && !line.needsRulesOfRedis(isWord(i+1)) {
 			others = append(others, line.forServer()...)
 			continue
 		}
-		for hasMoreWords() {
+		for isWord(i + 1) {
 			i++
 			line.args = append(line.args, args[i])
 		}
@@ -71,15 +73,29 @@ func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) 
 	return others
 }
 
+// needsRulesOfRedis reports whether the converter must handle a flag although the server has one of this name.
+func (l *Line) needsRulesOfRedis(wordsFollow bool) bool {
+	switch l.Name {
+	case "requirepass": // the server's own error would quote the second word of a password
+		return len(l.args) > 1 || wordsFollow
+	case "shutdown-timeout": // that of Redis has no unit, and limits the wait for replicas
+		return strings.Trim(l.joined(), "0123456789") == ""
+	}
+	return listed(dependent, l.Name)
+}
+
 // parseFlag parses --name, --name=value, and "--name value…". For another argument, the line has no name.
 func parseFlag(arg string) *Line {
 	line := &Line{}
 	text, isFlag := strings.CutPrefix(arg, "--")
-	if name, value, ok := strings.Cut(text, "="); isFlag && ok && !strings.Contains(name, " ") {
-		line.Name = strings.ToLower(name)
-		line.args = []string{value}
-	} else if isFlag {
-		line.setWords([]byte(text))
+	if !isFlag {
+		return line
+	}
+	if name, value, ok := strings.Cut(text, "="); ok && !strings.Contains(name, " ") {
+		return &Line{Name: strings.ToLower(name), args: []string{value}}
+	}
+	if words := strings.Fields(text); !line.setWords([]byte(text)) && len(words) > 1 {
+		return &Line{Name: strings.ToLower(words[0]), unclosedQuote: true}
 	}
 	return line
 }
@@ -129,6 +145,9 @@ func (l *CommandLine) Apply(settings config.Server, o Options) (*Result, error) 
 		}
 	}
 	for _, line := range l.flags {
+		if line.unclosedQuote {
+			return nil, fmt.Errorf("%s: a quote is not closed", line.place())
+		}
 		if err := c.add(line, 0); err != nil {
 			return nil, err
 		}

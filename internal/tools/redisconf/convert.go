@@ -53,12 +53,13 @@ const (
 
 // Line is a directive of the old configuration.
 type Line struct {
-	File    string // "": the line is a flag
-	Number  int
-	Name    string // in lower case
-	Verdict Verdict
-	Reason  string
-	args    []string // they may be secret
+	File          string // "": the line is a flag
+	Number        int
+	Name          string // in lower case
+	Verdict       Verdict
+	Reason        string
+	args          []string // they may be secret
+	unclosedQuote bool     // the values of this flag cannot be parsed
 }
 
 // place returns "redis.conf:7: maxmemory", or "--maxmemory" for a flag.
@@ -265,7 +266,7 @@ func (c *converter) convertDurability() {
 			hasSnapshots = true
 		}
 	}
-	if c.Settings.InMemory && (hasLog || (hasSnapshots && len(saves) > 0)) {
+	if wantsDisk := hasLog || (hasSnapshots && len(saves) > 0); wantsDisk && c.Settings.InMemory {
 		c.fail(cmp.Or(append(saves, aofLine)...), "asks for data on disk, but in-memory is set: remove one of them")
 	}
 	fsyncLine, policy := c.text("appendfsync", c.Settings.Fsync)

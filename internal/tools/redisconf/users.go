@@ -12,7 +12,6 @@ import (
 // convertUsers converts user, aclfile, requirepass and rename-command. It reports whether the user default can
 // log in without a password.
 func (c *converter) convertUsers() (open bool) {
-	parser := auth.NewUsers(types.Table(), false)
 	c.readACLFile()
 	forbidden := c.convertRenames()
 	lines := c.all("user")
@@ -27,10 +26,12 @@ func (c *converter) convertUsers() (open bool) {
 		passwordLine = nil
 		password = ""
 	}
-	isDefault := func(l *Line) bool { return len(l.args) > 0 && l.args[0] == auth.DefaultName }
-	if !slices.ContainsFunc(lines, isDefault) && (len(lines)+len(forbidden) > 0 || password != "") {
+	changesDefault := len(lines)+len(forbidden) > 0 || password != ""
+	if changesDefault && !slices.ContainsFunc(lines, (*Line).isDefaultUser) {
 		lines = append(lines, &Line{args: []string{auth.DefaultName, "on", "nopass", "~*", "&*", "+@all"}})
 	}
+
+	parser := auth.NewUsers(types.Table(), false)
 	open = true
 	seen := map[string]bool{}
 	for _, line := range lines {
@@ -39,18 +40,10 @@ func (c *converter) convertUsers() (open bool) {
 			continue
 		}
 		seen[line.args[0]] = true
-		earlier := c.Users
-		user := c.convertUser(parser, line, forbidden)
-		if !isDefault(line) {
-			continue
-		}
-		open = user != nil && user.CanLogIn() && !user.NeedsPassword()
-		if open && password != "" { // as a hash in the file, so that no server that gets the file is open
-			c.Users = earlier
-			withPassword := &Line{args: append(slices.Clone(line.args), ">"+password)}
-			if c.convertUser(parser, withPassword, forbidden) == nil {
-				c.fail(passwordLine, "is too long")
-			}
+		if line.isDefaultUser() {
+			open = c.convertDefaultUser(parser, line, forbidden, passwordLine)
+		} else {
+			c.convertUser(parser, line, forbidden)
 		}
 	}
 	switch {
@@ -72,6 +65,25 @@ func (c *converter) convertUsers() (open bool) {
 		open = false
 	}
 	return open
+}
+
+func (l *Line) isDefaultUser() bool { return len(l.args) > 0 && l.args[0] == auth.DefaultName }
+
+// convertDefaultUser is convertUser for the user default. It reports whether the rules let that user log in without
+// a password. The user then gets the one of requirepass as a hash, so that no server that reads the file is open.
+func (c *converter) convertDefaultUser(parser *auth.Users, line *Line, forbidden []string, requirepass *Line) bool {
+	otherUsers := c.Users
+	user := c.convertUser(parser, line, forbidden)
+	open := user != nil && user.CanLogIn() && !user.NeedsPassword()
+	if !open || requirepass == nil || c.value(requirepass) == "" {
+		return open
+	}
+	c.Users = otherUsers
+	withPassword := &Line{args: append(slices.Clone(line.args), ">"+c.value(requirepass))}
+	if c.convertUser(parser, withPassword, forbidden) == nil {
+		c.fail(requirepass, "is too long")
+	}
+	return true
 }
 
 // convertUser adds the user of a line to the ACL file, without the forbidden commands. It returns nil if the user
