@@ -37,7 +37,7 @@ type call struct {
 	placed          bool        // partition was computed from the key
 	tokenGeneration uint64      // see tokens.prepare; 0: the call renews no token
 	target          *node       // send only to this node; nil: the routes decide
-	singleAttempt   bool        // only one attempt, on the present connection
+	singleAttempt   bool        // only one attempt, on the current connection
 	pin             *conn       // send only on this connection
 	receipt         *Receipt
 	previous        *Previous

@@ -97,7 +97,7 @@ const putOptions = writeOptions | optTTL | optExpireAt | optKeepTTL |
 	optIfAbsent | optIfPresent | optIfVersion | optPrevious
 
 // CompareAndPut stores value only if the entry still has the given version; version 0 means "only if there
-// is no entry". It returns the new version, or ErrVersionMismatch with the present version in
+// is no entry". It returns the new version, or ErrVersionMismatch with the current version in
 // Error.Version. Use it to change a value without losing the changes of others:
 //
 //	e, err := c.GetEntry(ctx, "profile")

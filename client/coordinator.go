@@ -8,8 +8,8 @@ import (
 )
 
 // The coordinator, which is the leader of partition 0, executes the writes whose keys are in several
-// partitions. Any node executes such a read. If the client knows the keys, it sets wire.CommandAcross at
-// once. Otherwise a node answers NEEDS_COORDINATOR, and the client repeats the call with that flag and
+// partitions. Any node executes such a read. If the client knows the keys, it sets wire.CommandAcross
+// immediately. Otherwise a node answers NEEDS_COORDINATOR, and the client repeats the call with that flag and
 // with the same session and sequence number.
 
 // across reports whether the call goes to the coordinator.

@@ -90,7 +90,7 @@ type Error struct {
 	Key        string        // the key, if there is one
 	Node       string        // address of the node that answered or was asked
 	Status     Status        // kind of error
-	Version    uint64        // if a condition was not met: the entry's present version, 0 if there is no entry
+	Version    uint64        // if a condition was not met: the entry's current version, 0 if there is no entry
 	Message    string        // message of the server or the client
 	RetryAfter time.Duration // how long the server asks to wait before the next try; 0: no value
 	Cause      error         // underlying error: of a context or the network, or ErrClosed

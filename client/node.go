@@ -34,7 +34,7 @@ type node struct {
 
 	started    atomic.Bool // changed under client.mu
 	retired    atomic.Bool // changed under client.mu
-	inTopology bool        // the present topology contains it; guarded by client.mu
+	inTopology bool        // the current topology contains it; guarded by client.mu
 }
 
 // link maintains one connection to a node. One goroutine (run) connects, reads from the connection,

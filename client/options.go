@@ -73,7 +73,7 @@ const (
 	Lease        = Consistency(wire.Lease)        // the same, if clocks do not drift much
 	SessionReads = Consistency(wire.SessionReads) // includes everything that this client has written or read
 	BoundedReads = Consistency(wire.Bounded)      // not older than the age in WithMaxStaleness
-	LocalReads   = Consistency(wire.Local)        // the present data of the replica that is asked
+	LocalReads   = Consistency(wire.Local)        // the current data of the replica that is asked
 )
 
 // Durability decides when a write is acknowledged.
@@ -162,7 +162,7 @@ func WithExpireAt(t time.Time) Option {
 	return Option{kind: optExpireAt, flag: wire.WriteExpireAt, n: unixMs(t)}
 }
 
-// KeepTTL lets a Put keep the present expiry of the entry. Without KeepTTL, WithTTL or WithExpireAt, a Put
+// KeepTTL lets a Put keep the current expiry of the entry. Without KeepTTL, WithTTL or WithExpireAt, a Put
 // removes the expiry.
 func KeepTTL() Option { return Option{kind: optKeepTTL, flag: wire.WriteKeepTTL} }
 

@@ -146,7 +146,7 @@ func (c *Client) hasTopology(encoded []byte) bool {
 	return c.topology != nil && bytes.Equal(encoded, c.encoded) && !c.routes.Load().hasRedirects()
 }
 
-// setTopology replaces the present topology. Needs mu.
+// setTopology replaces the current topology. Needs mu.
 func (c *Client) setTopology(t *wire.Topology, slots *ring.Table, from *conn) {
 	old := c.routes.Load()
 	if isSingleServer(t, from) {
@@ -209,7 +209,7 @@ func dialable(address string) bool {
 	return err != nil || !ip.IsUnspecified()
 }
 
-// newRoutes returns the routes for a topology. old are the present routes. Needs mu.
+// newRoutes returns the routes for a topology. old are the current routes. Needs mu.
 func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, from *conn, old *routes) *routes {
 	for _, n := range *c.all.Load() {
 		n.inTopology = false

@@ -68,7 +68,7 @@ func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, erro
 type scanPosition struct {
 	cursor   uint64
 	via      *conn // the connection on which cursor is valid, inside a partition
-	restarts int   // restarts of the present partition
+	restarts int   // restarts of the current partition
 }
 
 // advance moves to the next page.

@@ -49,7 +49,7 @@ func (s *sweeper) init(timeout time.Duration) {
 	s.tick = maxTick
 	if timeout > 0 {
 		s.tick = min(max(timeout/ticksPerTimeout, minTick), maxTick)
-		// Add one, because the present tick has already begun.
+		// Add one, because the current tick has already begun.
 		s.timeoutTicks = uint32(min((timeout+s.tick-1)/s.tick+1, 1<<30))
 	}
 }

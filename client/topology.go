@@ -68,7 +68,7 @@ func (c *Client) Topology(ctx context.Context) (Topology, error) {
 	return publicTopology(&w, slots), nil
 }
 
-// WatchTopology yields the present topology and then each newer one. It ends when ctx ends, the client is
+// WatchTopology yields the current topology and then each newer one. It ends when ctx ends, the client is
 // closed, or the loop stops. A slow loop may miss versions, but never the newest one. It waits until the
 // first topology is known; with a server that sends none, it waits until ctx ends.
 func (c *Client) WatchTopology(ctx context.Context) iter.Seq[Topology] {
@@ -92,7 +92,7 @@ func (c *Client) WatchTopology(ctx context.Context) iter.Seq[Topology] {
 	}
 }
 
-// view returns the present topology and its change number. ok is false if there is none yet.
+// view returns the current topology and its change number. ok is false if there is none yet.
 func (c *Client) view() (t Topology, number uint64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

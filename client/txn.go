@@ -46,7 +46,7 @@ type txnKey struct {
 //		return nil
 //	})
 //
-// Reads need a context and return the present data. Writes are only collected; a *Later has the
+// Reads need a context and return the current data. Writes are only collected; a *Later has the
 // result after the commit. If another client has changed one of the keys that fn has read, nothing
 // is written, and Transact calls fn again. So fn must not have effects of its own. If it returns an
 // error, Transact returns it, and nothing is written.

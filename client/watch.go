@@ -47,7 +47,7 @@ type Change struct {
 	Value   []byte // nil: deleted, or left out
 	Version uint64 // of the entry after the change. In one partition, versions grow with each write
 	// LeftOut is set if the key has a value that is not in Value, because it is Typed or has more
-	// than 1 MiB. Read the key to get the present one.
+	// than 1 MiB. Read the key to get the current one.
 	LeftOut bool
 	// Typed is set if the value is a hash, a list or another type of Redis, not a byte string. A Feed
 	// shows how such values change.
@@ -94,14 +94,14 @@ const (
 //	}
 //
 // When Watch returns, the watch is in place: Changes returns every change from then on, once and in
-// order, also if nodes fail or restart meanwhile. To begin with the present value, read the key
+// order, also if nodes fail or restart meanwhile. To begin with the current value, read the key
 // after Watch, and skip the changes up to its version.
 //
 // After continues an earlier watch, from a Watcher's Position or from the version of an entry.
 //
 // The cluster remembers the changes of watched keys for 10 minutes, and at most 8 MiB in each
 // partition. A watcher that reads too slowly or returns too late gets ErrCompacted. It has then
-// missed changes, and has to begin anew: Watch, and read the keys. The same holds after
+// missed changes, and has to start again: Watch, and read the keys. The same holds after
 // ErrOtherTimeline.
 func (c *Client) Watch(ctx context.Context, key string, opts ...Option) (*Watcher, error) {
 	return c.watch(ctx, &Watcher{c: c, key: c.stored(key)}, opts)

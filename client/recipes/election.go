@@ -34,7 +34,7 @@ func Lead(
 	}
 }
 
-// Leader returns the Options.Owner of the present leader, or of the holder of a lock. ok is false
+// Leader returns the Options.Owner of the current leader, or of the holder of a lock. ok is false
 // if there is none. It may have changed when Leader returns; client.Watch follows the changes.
 func Leader(ctx context.Context, db *client.Client, key string) (owner string, ok bool, err error) {
 	value, err := db.Get(ctx, key)

@@ -119,7 +119,7 @@ func (l *Lock) Key() string { return l.key }
 // returns why it has ended.
 func (l *Lock) Context() context.Context { return l.ctx }
 
-// Release ends the lock, so that others get it at once. If no server answers, Release returns after
+// Release ends the lock, so that others get it immediately. If no server answers, Release returns after
 // the TTL at the latest. More calls have no effect.
 func (l *Lock) Release() {
 	l.cancel(context.Canceled)
@@ -159,7 +159,7 @@ func (l *Lock) renew(until time.Time) {
 	}
 }
 
-// extend sets the time to live anew, if the lock is still there.
+// extend renews the time to live, if the lock is still there.
 func (l *Lock) extend(ctx context.Context) error {
 	version, err := l.db.Put(ctx, l.key, l.value, client.IfVersion(l.version), client.WithTTL(l.ttl))
 	if err == nil {

@@ -64,7 +64,6 @@ them are left. The systemd timer vega-backup.timer uses this.
 	cmd.Flags().StringVar(&job.metrics, "metrics-file", "",
 		"after success, write time and size to `FILE` for node_exporter's textfile collector")
 	verify := a.backupVerifyCommand()
-	verify.Flags().SortFlags = false
 	a.addTimelineFlag(verify)
 	cmd.AddCommand(verify, a.backupChooseCommand())
 	return cmd
@@ -89,17 +88,6 @@ type backupJob struct {
 	keep    int    // 0: dir is the directory of this backup alone
 	metrics string // file for node_exporter; "": none
 	options backup.Options
-}
-
-// take writes the backup, and returns where it is.
-func (j *backupJob) take(
-	ctx context.Context, db backup.Cluster, dir backup.Folder,
-) (backup.Folder, *backup.Manifest, error) {
-	if j.keep > 0 {
-		return backup.TakeNext(ctx, db, dir, j.keep, j.options)
-	}
-	m, err := backup.Take(ctx, db, dir, j.options)
-	return dir, m, err
 }
 
 // backupFolder returns the folder of a path or an s3:// URL.
@@ -136,7 +124,12 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 	show, stop := a.backupProgress("backed up")
 	job.options.Progress = show
 	begin := a.env.Now()
-	dir, m, err := job.take(ctx, db, dir)
+	var m *backup.Manifest
+	if job.keep > 0 {
+		dir, m, err = backup.TakeNext(ctx, db, dir, job.keep, job.options)
+	} else {
+		m, err = backup.Take(ctx, db, dir, job.options)
+	}
 	stop()
 	if m != nil && job.metrics != "" {
 		err = errors.Join(err, writeMetrics(job.metrics, m))

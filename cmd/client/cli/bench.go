@@ -155,13 +155,11 @@ func (b *benchFlags) complete() error {
 
 // classify returns the error class for the report.
 func classify(err error) string {
-	var failed *client.Error
-	var server resp.ServerError
-	switch {
-	case errors.As(err, &failed):
+	if failed, ok := errors.AsType[*client.Error](err); ok {
 		return failed.Status.String()
-	case errors.As(err, &server):
-		return server.Class()
+	}
+	if refusal, ok := errors.AsType[resp.ServerError](err); ok {
+		return refusal.Class()
 	}
 	return deepest(err)
 }
@@ -238,11 +236,8 @@ func (a *app) showTick(line *statusLine, t workload.Tick) {
 	if t.Errors > 0 {
 		text += a.errStyle().red(fmt.Sprintf("   %s errors", status.Thousands(t.Errors)))
 	}
-	switch {
-	case line.on:
-		line.show(text)
-	case !a.json && !t.Last:
-		a.note(strings.TrimRight(text, " "))
+	if line.on || !t.Last {
+		a.showOrPrint(line, text)
 	}
 }
 

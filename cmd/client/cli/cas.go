@@ -43,12 +43,6 @@ func (p *casFlags) bind(cmd *cobra.Command) {
 	exclusive(cmd, "ttl", "expire-at", "keep-ttl")
 }
 
-func (a *app) printVersion(key string, version uint64) error {
-	fields := keyFields(key)
-	fields["version"] = version
-	return a.printDone(fmt.Sprintf("version %d", version), strconv.FormatUint(version, 10), fields)
-}
-
 // value returns the value for cas: from the argument at position i, from standard input, or from a file.
 func (a *app) value(args []string, i int, file string) ([]byte, error) {
 	switch {
@@ -99,7 +93,9 @@ present version.`,
 			if err != nil {
 				return fmt.Errorf("%s: %w", resp.OneLine([]byte(args[0])), err)
 			}
-			return a.printVersion(args[0], version)
+			fields := keyFields(args[0])
+			fields["version"] = version
+			return a.printDone(fmt.Sprint("version ", version), fmt.Sprint(version), fields)
 		},
 	}
 	p.bind(cmd)

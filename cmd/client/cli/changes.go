@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"encoding/base64"
+	"context"
 	"errors"
 	"fmt"
 	"unicode/utf8"
@@ -31,10 +31,10 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
   vega-client changes --prefix job:
   vega-client changes config --json --from 17`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("prefix") || len(args) == 0 {
+			if cmd.Flags().Changed("prefix") {
 				return exactly()(cmd, args)
 			}
-			return exactly("KEY")(cmd, args)
+			return between(0, "KEY")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
@@ -62,20 +62,7 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 			if err != nil {
 				return err
 			}
-			n := 0
-			for change, err := range w.Changes(ctx) {
-				if err == nil {
-					err = a.printChange(&change, w)
-				}
-				if err != nil {
-					return err
-				}
-				n++
-				if n == limit {
-					break
-				}
-			}
-			return nil
+			return a.printChanges(ctx, w, limit)
 		},
 	}
 	f := cmd.Flags()
@@ -85,45 +72,67 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 	return cmd
 }
 
-func (a *app) printChange(c *client.Change, w *client.Watcher) error {
-	value := c.Value
-	switch {
-	case c.Typed:
-		value = []byte("(not a byte string)")
-	case c.LeftOut:
-		value = []byte("(more than 1 MiB)")
-	}
-	var err error
-	switch {
-	case a.json:
-		fields := keyFields(c.Key)
-		fields["type"] = c.Type.String()
-		fields["version"] = c.Version
-		fields["position"] = w.Position()
-		switch {
-		case c.Typed:
-			fields["value_left_out"] = "not a byte string"
-		case c.LeftOut:
-			fields["value_left_out"] = "more than 1 MiB"
-		case c.Value == nil:
-		case utf8.Valid(c.Value):
-			fields["value"] = string(c.Value)
-		default:
-			fields["value_base64"] = base64.StdEncoding.EncodeToString(c.Value)
+// printChanges prints the changes of a watch. limit is their maximum number; 0: no limit.
+func (a *app) printChanges(ctx context.Context, w *client.Watcher, limit int) error {
+	printed := 0
+	for change, err := range w.Changes(ctx) {
+		if err != nil {
+			return err
 		}
-		writeJSON(a.env.Out, fields)
-	case a.env.OutTerminal:
-		s := a.outStyle()
-		err = a.printf("%s  %s  %s\n",
-			s.dim(fmt.Sprintf("%-8s", c.Type)), s.cyan(resp.OneLine([]byte(c.Key))),
-			shorten(resp.OneLine(value), max(a.env.Width()-len(c.Key)-12, 20)))
-	default:
-		line := append([]byte(c.Type.String()), '\t')
-		line = append(appendEscaped(line, []byte(c.Key)), '\t')
-		_, err = a.env.Out.Write(append(appendEscaped(line, value), '\n'))
-	}
-	if err != nil {
-		return errors.Join(errors.New("the changes cannot be printed"), err)
+		if err := a.printChange(&change, w); err != nil {
+			return errors.Join(errCannotPrint, err)
+		}
+		printed++
+		if printed == limit {
+			break
+		}
 	}
 	return nil
+}
+
+var errCannotPrint = errors.New("the changes cannot be printed")
+
+// whyLeftOut returns the reason why a change has no value, or "".
+func whyLeftOut(c *client.Change) string {
+	switch {
+	case c.Typed:
+		return "not a byte string"
+	case c.LeftOut:
+		return "more than 1 MiB"
+	}
+	return ""
+}
+
+func changeJSON(c *client.Change, position string) map[string]any {
+	fields := keyFields(c.Key)
+	fields["type"] = c.Type.String()
+	fields["version"] = c.Version
+	fields["position"] = position
+	switch why := whyLeftOut(c); {
+	case why != "":
+		fields["value_left_out"] = why
+	case c.Value == nil:
+	case utf8.Valid(c.Value):
+		fields["value"] = string(c.Value)
+	default:
+		fields["value_base64"] = c.Value // package json encodes it
+	}
+	return fields
+}
+
+func (a *app) printChange(c *client.Change, w *client.Watcher) error {
+	if a.json {
+		return a.printJSON(changeJSON(c, w.Position()))
+	}
+	value := c.Value
+	if why := whyLeftOut(c); why != "" {
+		value = []byte("(" + why + ")")
+	}
+	if a.env.OutTerminal {
+		s := a.outStyle()
+		return a.printf("%s  %s  %s\n",
+			s.dim(fmt.Sprintf("%-8s", c.Type)), s.cyan(resp.OneLine([]byte(c.Key))),
+			shorten(resp.OneLine(value), max(a.env.Width()-len(c.Key)-12, 20)))
+	}
+	return a.printf("%s\t%s\t%s\n", c.Type, appendEscaped(nil, []byte(c.Key)), appendEscaped(nil, value))
 }

@@ -3,14 +3,12 @@ package cli
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
-	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -152,13 +150,7 @@ func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error
 		}
 	}
 	line := a.statusLine()
-	note := func(text string) {
-		if line.on {
-			line.show(text)
-		} else if !a.json {
-			a.note(strings.TrimRight(text, " "))
-		}
-	}
+	note := func(text string) { a.showOrPrint(line, text) }
 	o.OnTick = func(t checker.Tick) { note(a.checkTick(t, f.duration)) }
 	o.OnPhase = func(p checker.Phase) {
 		if p != checker.Working {
@@ -236,8 +228,7 @@ func (a *app) checkTick(t checker.Tick, of time.Duration) string {
 	text := fmt.Sprintf("%4.0f s  %s ok, %s failed, %s unknown",
 		t.Elapsed.Seconds(), status.Thousands(t.OK), status.Thousands(t.Failed), status.Thousands(t.Unknown))
 	if of > 0 {
-		share := float64(t.Elapsed) / float64(of)
-		text = fmt.Sprintf("%s  %s", bar(share), text)
+		text = bar(float64(t.Elapsed)/float64(of)) + "  " + text
 	}
 	if t.Silent > 0 {
 		text += a.errStyle().yellow(fmt.Sprintf("  no answer for %.0f s", t.Silent.Seconds()))
@@ -248,7 +239,7 @@ func (a *app) checkTick(t checker.Tick, of time.Duration) string {
 // writeFiles writes the files that the flags ask for.
 func (f *checkFlags) writeFiles(r *checker.Result) error {
 	if f.historyFile != "" {
-		if err := writeHistory(f.historyFile, r); err != nil {
+		if err := createFile(f.historyFile, func(w io.Writer) error { return writeHistory(w, r) }); err != nil {
 			return fmt.Errorf("--history: %w", err)
 		}
 	}
@@ -262,12 +253,8 @@ func (f *checkFlags) writeFiles(r *checker.Result) error {
 	return nil
 }
 
-func writeHistory(name string, r *checker.Result) error {
-	file, err := os.Create(name)
-	if err != nil {
-		return err
-	}
-	out := bufio.NewWriter(file) // it keeps the first error for Flush
+func writeHistory(w io.Writer, r *checker.Result) error {
+	out := bufio.NewWriter(w) // it keeps the first error for Flush
 	for _, op := range r.History {
 		writeJSON(out, op)
 	}
@@ -276,5 +263,5 @@ func writeHistory(name string, r *checker.Result) error {
 			writeJSON(out, t)
 		}
 	}
-	return errors.Join(out.Flush(), file.Close())
+	return out.Flush()
 }

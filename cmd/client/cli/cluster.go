@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,9 +64,12 @@ func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (
 	if errors.Is(err, client.ErrUnknownOutcome) && ctx.Err() == nil {
 		text, err = db.Admin(ctx, body)
 	}
-	for end := a.env.Now().Add(15 * time.Second); request.Force &&
-		errors.Is(err, client.ErrInvalidArgument) && a.env.Now().Before(end) &&
-		a.seemsDown(ctx, request.Node) && timeutil.Sleep(ctx, 200*time.Millisecond); {
+	// The cluster refuses a removal by force until it is sure that the node is down.
+	giveUp := a.env.Now().Add(15 * time.Second)
+	for request.Force && errors.Is(err, client.ErrInvalidArgument) && a.env.Now().Before(giveUp) {
+		if !a.seemsDown(ctx, request.Node) || !timeutil.Sleep(ctx, 200*time.Millisecond) {
+			break
+		}
 		text, err = db.Admin(ctx, body)
 	}
 	if err != nil {
@@ -121,7 +125,7 @@ func describes(n *wire.NodeStatus, arg string) bool {
 	case before == name, before == name+":"+port:
 		return strings.HasPrefix(n.ID, digits)
 	case strings.Contains(arg, ":"):
-		return n.State != wire.NodeRemoved && (arg == n.Addr || arg == n.PeerAddr || arg == n.AdminAddr)
+		return n.State != wire.NodeRemoved && slices.Contains([]string{n.Addr, n.PeerAddr, n.AdminAddr}, arg)
 	}
 	return len(arg) >= leastIDDigits && strings.HasPrefix(n.ID, strings.ToLower(arg))
 }

@@ -85,7 +85,11 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 		return notYet(name + " is no longer being emptied: somebody has cancelled this")
 	case err != nil:
 		if ctx.Err() != nil && !a.json {
-			a.sayItGoesOn(&request, name)
+			undo := "; vega-client cluster undrain " + name + " cancels it"
+			if request.Force {
+				undo = ""
+			}
+			a.notef("it continues without this command%s", undo)
 		}
 		return err
 	}
@@ -104,15 +108,6 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 		"replicas_moved": total,
 		"seconds":        took.Truncate(time.Millisecond).Seconds(),
 	})
-}
-
-// sayItGoesOn prints a hint after the user has interrupted a wait.
-func (a *app) sayItGoesOn(request *wire.AdminRequest, name string) {
-	back := ""
-	if !request.Force {
-		back = "; vega-client cluster undrain " + name + " cancels it"
-	}
-	a.notef("it continues without this command%s", back)
 }
 
 // drainText returns the progress line of a drain.

@@ -80,14 +80,14 @@ func statusText(v *view, l layout, now time.Time) string {
 	return text + v.transactionsText(l)
 }
 
-// layout has what a table needs to know of the output.
+// layout describes the output for a table.
 type layout struct {
 	style
 	width   int
 	verbose bool // with ids, epochs, terms and protocol versions
 }
 
-// layout returns that of standard output. In a pipe, nothing is shortened.
+// layout returns the layout of standard output. In a pipe, nothing is shortened.
 func (a *app) layout() layout {
 	if a.env.OutTerminal {
 		return layout{a.outStyle(), a.env.Width(), a.verbose}
@@ -152,7 +152,9 @@ has no vote yet. ! marks a replica on a node that is down.`,
 			var chosen []*wire.PartitionStatus
 			for _, p := range st.Partitions {
 				_, state := v.PartitionState(&p)
-				if (on == "" || status.HasReplica(&p, on)) && (!problems || state != status.Healthy || p.Moving) {
+				isOnNode := on == "" || status.HasReplica(&p, on)
+				hasProblem := state != status.Healthy || p.Moving
+				if isOnNode && (hasProblem || !problems) {
 					chosen = append(chosen, &p)
 				}
 			}

@@ -100,8 +100,8 @@ func (a *app) printUsers(reply *wire.AdminUsersReply) error {
 	return a.print(a.layout().table(columns, rows))
 }
 
-// tellUsers says who can use the data that a restore or a standby has brought. Users do not travel with
-// data, and its source may have had passwords. The data is there in any case, so it returns no error.
+// tellUsers prints which users can access the data of a restore or a standby. Users are not copied with
+// the data, and its source may have had passwords. The data is there in any case, so it returns no error.
 func (a *app) tellUsers(ctx context.Context) {
 	var reply wire.AdminUsersReply
 	_, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminUsers}, &reply)

@@ -56,7 +56,7 @@ func (s *session) complete(before string) (head string, candidates []string) {
 	return head, nil
 }
 
-// firstWords returns all that a line can begin with.
+// firstWords returns all words that can start a line.
 func (s *session) firstWords() []string {
 	names := append(commandNames(s.tree()), "clear", "exit")
 	for _, spec := range types.Table().All() {
@@ -115,8 +115,9 @@ func fileNames(word string) []string {
 	var out []string
 	for _, e := range entries {
 		name := e.Name()
-		if !strings.HasPrefix(name, base) || (strings.HasPrefix(name, ".") && base == "") ||
-			strings.ContainsAny(name, " '\"\\") {
+		hidden := strings.HasPrefix(name, ".") && base == ""
+		needsQuotes := strings.ContainsAny(name, " '\"\\")
+		if !strings.HasPrefix(name, base) || hidden || needsQuotes {
 			continue
 		}
 		if e.IsDir() {

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 )
 
-// typingAids are what the shell gives its line editor.
+// typingAids are the history, completion and hints for the line editor.
 type typingAids struct {
 	history *lineHistory
 	// complete returns candidates for the last word before the cursor. head is the text before that word.

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,7 +31,7 @@ func (a *app) printFeed(ctx context.Context, db *client.Client, options []client
 			err = a.printTransaction(&t, n)
 		}
 		if err != nil {
-			return errors.Join(errors.New("the changes cannot be printed"), err)
+			return errors.Join(errCannotPrint, err)
 		}
 		if n == limit {
 			break
@@ -52,7 +51,7 @@ type feedCommand struct {
 	Database   *int     `json:"db,omitempty"`
 	TimeMs     int64    `json:"time_ms"`
 	Args       []string `json:"args,omitempty"`
-	ArgsBase64 []string `json:"args_base64,omitempty"`
+	ArgsBase64 [][]byte `json:"args_base64,omitempty"`
 }
 
 func transactionJSON(t *client.Transaction, position string) feedLine {
@@ -62,13 +61,10 @@ func transactionJSON(t *client.Transaction, position string) feedLine {
 		if c.Database >= 0 {
 			out.Database = &c.Database
 		}
-		binary := slices.ContainsFunc(c.Args, func(arg []byte) bool { return !utf8.Valid(arg) })
-		for _, arg := range c.Args {
-			if binary {
-				out.ArgsBase64 = append(out.ArgsBase64, base64.StdEncoding.EncodeToString(arg))
-			} else {
-				out.Args = append(out.Args, string(arg))
-			}
+		if slices.ContainsFunc(c.Args, func(arg []byte) bool { return !utf8.Valid(arg) }) {
+			out.ArgsBase64 = c.Args // package json encodes them
+		} else {
+			out.Args = resp.Words(c.Args)
 		}
 		line.Commands = append(line.Commands, out)
 	}

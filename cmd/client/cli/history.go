@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -42,9 +41,6 @@ func reachOf(past *undo.Past) *wire.ChangeLogStatus {
 	return &wire.ChangeLogStatus{SinceMs: since, Lacking: lacking}
 }
 
-// eventTime formats a time as --to takes it.
-func eventTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
-
 func (a *app) listHistory(ctx context.Context, place string) error {
 	past, archived, err := a.openPast(ctx, place)
 	if err != nil {
@@ -70,7 +66,7 @@ func (a *app) listHistory(ctx context.Context, place string) error {
 	for _, e := range events {
 		user := resp.OneLine([]byte(cmp.Or(e.User, "–")))
 		from := resp.OneLine([]byte(cmp.Or(e.Client, "–")))
-		rows = append(rows, plainCells(strconv.FormatUint(e.ID, 10), eventTime(e.Time), e.Command, user, from))
+		rows = append(rows, plainCells(strconv.FormatUint(e.ID, 10), preciseTime(e.Time), e.Command, user, from))
 	}
 	if len(rows) == 0 {
 		return a.print(head + "  no flushes or swaps\n")

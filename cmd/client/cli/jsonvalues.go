@@ -30,7 +30,9 @@ func indentJSON(v *resp.Value, scalars bool) {
 		}
 	}
 	text := bytes.Trim(v.Bulk, " \t\r\n")
-	if v.Kind != '$' || (!scalars && bytes.IndexAny(text, "{[") != 0) || !utf8.Valid(text) || isTooDeep(text) {
+
+	wanted := scalars || bytes.IndexAny(text, "{[") == 0
+	if v.Kind != '$' || !wanted || !utf8.Valid(text) || isTooDeep(text) {
 		return
 	}
 	var out bytes.Buffer

@@ -27,7 +27,7 @@ machines reach needs one.`,
 			if err != nil {
 				return usagef("%v: write HOST:PORT, for example 127.0.0.1:6390", err)
 			}
-			if ip := net.ParseIP(host); password == "" && host != "localhost" && (ip == nil || !ip.IsLoopback()) {
+			if local := host == "localhost" || net.ParseIP(host).IsLoopback(); password == "" && !local {
 				return usagef("without a password, everybody who reaches %s can read all data: set REDISCLI_AUTH",
 					args[0])
 			}

@@ -1,11 +1,12 @@
 package cli
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
 // The oldest lines of the history are dropped at these limits.
@@ -46,15 +47,7 @@ func (h *lineHistory) add(line string) error {
 	if err := os.MkdirAll(filepath.Dir(h.file), 0o700); err != nil {
 		return err
 	}
-	file, err := os.CreateTemp(filepath.Dir(h.file), ".client_history.*")
-	if err != nil {
-		return err
-	}
-	_, err = file.WriteString(text)
-	if err := errors.Join(err, file.Close()); err != nil {
-		return errors.Join(err, os.Remove(file.Name()))
-	}
-	return os.Rename(file.Name(), h.file)
+	return vfs.ReplaceOSFile(h.file, []byte(text), 0o600)
 }
 
 // mayHavePassword reports whether a line must stay out of the history.

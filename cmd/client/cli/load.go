@@ -176,17 +176,15 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	sumErr := a.loadSummary(name, in.Format, &p, a.env.since(begin))
 	if sure := p.Sure(); err != nil && sure > 0 {
 		advice := fmt.Sprintf("to continue there: --skip %d", sure)
-		if errors.Is(err, rdb.ErrCutOff) {
-			advice = "VegaDB has only a part of the data: load a complete copy of the file"
-		}
-		if errors.As(err, new(rdb.UnsupportedError)) { // --skip does not get past such a record
-			advice = "VegaDB has only the keys before it"
-		}
-		if errors.Is(err, rdb.ErrDamaged) {
-			advice = "any loaded key or value may be wrong: delete them, and load an intact copy of the file"
-		}
-		if errors.Is(err, rdb.ErrAppendOnly) {
+		switch {
+		case errors.Is(err, rdb.ErrAppendOnly):
 			advice = "the loaded keys lack the later writes: delete them"
+		case errors.Is(err, rdb.ErrDamaged):
+			advice = "any loaded key or value may be wrong: delete them, and load an intact copy of the file"
+		case errors.As(err, new(rdb.UnsupportedError)): // --skip does not get past such a record
+			advice = "VegaDB has only the keys before it"
+		case errors.Is(err, rdb.ErrCutOff):
+			advice = "VegaDB has only a part of the data: load a complete copy of the file"
 		}
 		return &loader.PartialError{Err: err, Advice: advice}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/prakashpandey/vegadb/client"
@@ -45,16 +46,11 @@ func keyFields(key string) map[string]any {
 func appendEscaped(dst, b []byte) []byte {
 	text := utf8.Valid(b)
 	for _, c := range b {
-		switch {
-		case c == '\t':
-			dst = append(dst, '\\', 't')
-		case c == '\n':
-			dst = append(dst, '\\', 'n')
-		case c == '\r':
-			dst = append(dst, '\\', 'r')
-		case c == '\\':
-			dst = append(dst, '\\', '\\')
-		case c < ' ' || c == 0x7F || (c >= utf8.RuneSelf && !text):
+		isControl := c < ' ' || c == 0x7F
+		switch i := strings.IndexByte("\t\n\r\\", c); {
+		case i >= 0:
+			dst = append(dst, '\\', `tnr\`[i])
+		case isControl, c >= utf8.RuneSelf && !text:
 			dst = fmt.Appendf(dst, `\x%02x`, c)
 		default:
 			dst = append(dst, c)

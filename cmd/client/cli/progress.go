@@ -39,24 +39,29 @@ func (l *statusLine) show(text string) {
 	l.shown = true
 }
 
-// notef prints a permanent line above the status line.
-func (l *statusLine) notef(format string, args ...any) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.shown {
-		fmt.Fprint(l.w, "\r\x1b[K")
-		l.shown = false
+// showOrPrint updates the status line. Without a terminal, it prints the text as a line of its own.
+func (a *app) showOrPrint(line *statusLine, text string) {
+	if line.on {
+		line.show(text)
+	} else if !a.json {
+		a.note(strings.TrimRight(text, " "))
 	}
-	fmt.Fprintf(l.w, format+"\n", args...)
 }
 
-func (l *statusLine) wipe() {
+// notef prints a permanent line above the status line.
+func (l *statusLine) notef(format string, args ...any) { l.replace(fmt.Sprintf(format+"\n", args...)) }
+
+func (l *statusLine) wipe() { l.replace("") }
+
+// replace removes the status line, and prints a text in its place.
+func (l *statusLine) replace(text string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.shown {
-		fmt.Fprint(l.w, "\r\x1b[K")
-		l.shown = false
+		text = "\r\x1b[K" + text
 	}
+	l.shown = false
+	fmt.Fprint(l.w, text)
 }
 
 // bar returns a progress bar for a share from 0 to 1.

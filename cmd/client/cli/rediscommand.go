@@ -53,7 +53,9 @@ func (a *app) redisCommand(ctx context.Context, words []string) error {
 // send sends a Redis command and prints its reply. It never repeats a command.
 func (a *app) send(ctx context.Context, words []string) error {
 	s := a.session
-	if s.prompting && s.remote.conn != nil && !s.remote.inTransaction() && s.remote.closedByServer() {
+	// A person may have been idle during a restart of the server.
+	mayReconnect := s.prompting && s.remote.conn != nil && !s.remote.inTransaction()
+	if mayReconnect && s.remote.closedByServer() {
 		s.remote.close()
 	}
 	if err := a.connect(ctx); err != nil {
@@ -83,7 +85,6 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 	r := &a.session.remote
 	defer context.AfterFunc(ctx, r.abort)()
 	spec, _ := specOf(words)
-	name := strings.ToLower(words[0])
 	var deadline time.Time
 	if a.hasTimeLimit && !waits(spec) {
 		deadline = time.Now().Add(a.timeout)
@@ -91,44 +92,53 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 	_ = r.conn.SetDeadline(deadline) // a closed connection fails below
 	r.conn.Send(words...)
 	if err := r.conn.Flush(); err != nil {
-		return a.lost(ctx, r, spec, err)
+		return a.lost(ctx, spec, err)
 	}
-	subscribes := slices.Contains([]string{"subscribe", "psubscribe", "ssubscribe"}, name)
-	endless := (subscribes || name == "monitor") && !r.inMulti
-	left := 1
-	if strings.HasSuffix(name, "unsubscribe") && !r.inMulti {
-		left = max(1, len(words)-1) // one for each channel
+
+	// Inside MULTI, every command has the single reply QUEUED.
+	name := strings.ToLower(words[0])
+	endless := !r.inMulti && slices.Contains([]string{"subscribe", "psubscribe", "ssubscribe", "monitor"}, name)
+	repliesLeft := 1
+	if !r.inMulti && strings.HasSuffix(name, "unsubscribe") {
+		repliesLeft = max(1, len(words)-1) // one for each channel
 	}
-	for first := true; left > 0 || endless; first = false {
+	for first := true; repliesLeft > 0 || endless; first = false {
 		reply, err := r.conn.ReadValue()
 		if err != nil {
-			return a.lost(ctx, r, spec, err)
+			return a.lost(ctx, spec, err)
 		}
-		if reply.Kind != '>' || strings.HasSuffix(name, "subscribe") {
-			left--
+		isPush := reply.Kind == '>'
+		if !isPush || strings.HasSuffix(name, "subscribe") {
+			repliesLeft--
 		}
-		if reply.Kind != '>' && !endless {
-			if err := a.session.track(words, &reply); err != nil {
-				r.close() // the next command connects again
-			}
+		if !isPush && !endless && a.session.track(words, &reply) != nil {
+			r.close() // the next command connects again
 		}
 		if reply.Err() != nil {
 			return a.session.replyError(string(reply.Bulk), words)
 		}
 		if endless && first {
-			defer r.close() // it takes no other commands any more
+			defer r.close() // the connection accepts no other commands now
 			_ = r.conn.SetDeadline(time.Time{})
 			if a.env.OutTerminal && a.env.ErrTerminal {
 				a.note(a.errStyle().dim("Reading messages. Ctrl-C stops it."))
 			}
 		}
-		for part := range slices.Chunk(a.formatReply(spec, &reply), printBytes) {
-			if _, err := a.env.Out.Write(part); err != nil {
-				return err
-			}
-			if a.env.OutTerminal && len(part) == printBytes && ctx.Err() != nil {
-				return a.lost(ctx, r, spec, ctx.Err())
-			}
+		if err := a.printReply(ctx, spec, &reply); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// printReply prints a reply in parts, so that Ctrl-C can stop a long one.
+func (a *app) printReply(ctx context.Context, spec *command.Spec, reply *resp.Value) error {
+	for part := range slices.Chunk(a.formatReply(spec, reply), printBytes) {
+		if _, err := a.env.Out.Write(part); err != nil {
+			return err
+		}
+		if a.env.OutTerminal && len(part) == printBytes && ctx.Err() != nil {
+			return a.lost(ctx, spec, ctx.Err())
 		}
 	}
 	return nil
@@ -141,25 +151,33 @@ func waits(spec *command.Spec) bool {
 
 // mayWrite reports whether a command can change data or settings.
 func mayWrite(spec *command.Spec) bool {
-	return spec == nil || (spec.Flags&(command.FlagWrite|command.FlagAdmin) != 0 && spec.Name != "monitor") ||
-		spec.Kind == command.KindEngine || spec.Name == "exec" || spec.Name == "publish"
+	if spec == nil {
+		return true
+	} // a newer server may know the command
+	flagged := spec.Flags&(command.FlagWrite|command.FlagAdmin) != 0 && spec.Name != "monitor"
+	return flagged || spec.Kind == command.KindEngine || spec.Name == "exec" || spec.Name == "publish"
 }
 
 // lost closes a connection on which a command got no reply, and returns the error for the user.
-func (a *app) lost(ctx context.Context, r *remote, spec *command.Spec, cause error) error {
-	queuing := r.inMulti && (spec == nil || spec.Name != "exec")
+func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
+	r := &a.session.remote
+	is := func(name string) bool { return spec != nil && spec.Name == name }
+	queuing := r.inMulti && !is("exec")
 	wasInTransaction := r.inTransaction()
 	r.close()
 	timedOut := errors.Is(cause, os.ErrDeadlineExceeded)
-	if spec != nil && spec.Name == "shutdown" && !queuing && !timedOut && ctx.Err() == nil {
+	interrupted := ctx.Err() != nil
+	closedByServer := !timedOut && !interrupted
+	if is("shutdown") && !queuing && closedByServer {
 		return nil // a server that stops does not reply
 	}
 	e := &explanation{Exit: exitUnreachable, Status: "UNAVAILABLE", endsScript: true}
 	e.Message = fmt.Sprintf("the connection to %s was lost: %s", r.address, deepest(cause))
+	safeToInterrupt := (waits(spec) || !mayWrite(spec)) && !wasInTransaction
 	switch {
-	case ctx.Err() != nil && (waits(spec) || !mayWrite(spec)) && !wasInTransaction:
+	case interrupted && safeToInterrupt:
 		return ctx.Err()
-	case ctx.Err() != nil:
+	case interrupted:
 		e.Exit = exitInterrupted
 		e.Message = "interrupted"
 	case timedOut:

@@ -180,12 +180,12 @@ func forCobra(root *cobra.Command, args []string) ([]string, error) {
 	case len(words) == 0 || flags.ArgsLenAtDash() == 0:
 		return args, nil
 	case !isRedisCommand(root, words):
-		for i, c := 0, subcommand(root, words[0]); c != nil; i++ {
-			words[i] = c.Name()
-			if i+1 == len(words) {
+		parent := root
+		for i, word := range words {
+			if parent = subcommand(parent, word); parent == nil {
 				break
 			}
-			c = subcommand(c, words[i+1])
+			words[i] = parent.Name()
 		}
 		return args, nil
 	case asksForHelp(words):

@@ -73,8 +73,8 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 			r.close()
 		}
 	}
-	var spare remote // the connection to a starting node
-	var refusal error
+	var spare remote  // the connection to a starting node
+	var refusal error // of a node that is out of service
 	for started, failed := 0, 0; failed < len(o.Addresses); {
 		if started < len(o.Addresses) {
 			go try(o.Addresses[started])
@@ -171,7 +171,11 @@ func (s *session) setupCommands() (commands [][]string) {
 func prepare(conn *redis.Conn, commands [][]string) error {
 	for _, words := range commands {
 		reply, err := conn.Do(words...)
-		if err != nil && (reply.Err() == nil || words[0] == "SELECT" || requiresTLS(err.Error())) {
+		if err == nil {
+			continue
+		}
+		connectionFailed := reply.Err() == nil || requiresTLS(err.Error())
+		if connectionFailed || words[0] == "SELECT" {
 			return err
 		}
 	}
@@ -183,16 +187,10 @@ func prepare(conn *redis.Conn, commands [][]string) error {
 func (s *session) track(words []string, reply *resp.Value) error {
 	r := &s.remote
 	name := strings.ToLower(words[0])
+	endsTransaction := (name == "exec" || name == "discard") && !isArityError(reply)
 	switch {
-	case r.inMulti && (name == "exec" || name == "discard") && !isArityError(reply):
-		for i, result := range reply.Elements {
-			if i < len(r.queued) && r.queued[i] != nil && result.Err() == nil {
-				s.selected(r.queued[i])
-			}
-		}
-		r.inMulti = false
-		r.watching = false
-		r.queued = nil
+	case r.inMulti && endsTransaction:
+		s.endTransaction(reply.Elements)
 	case reply.Err() != nil:
 	case name == "reset":
 		s.conn.database = 0
@@ -221,6 +219,19 @@ func (s *session) track(words []string, reply *resp.Value) error {
 		}
 	}
 	return nil
+}
+
+// endTransaction applies each queued SELECT that has succeeded. results are those of EXEC.
+func (s *session) endTransaction(results []resp.Value) {
+	r := &s.remote
+	for i := range min(len(results), len(r.queued)) {
+		if r.queued[i] != nil && results[i].Err() == nil {
+			s.selected(r.queued[i])
+		}
+	}
+	r.inMulti = false
+	r.watching = false
+	r.queued = nil
 }
 
 func isArityError(reply *resp.Value) bool {

@@ -27,7 +27,8 @@ type replyFormat struct {
 func (f *replyFormat) choose(terminal, asJSON bool) {
 	f.raw = f.raw || (!terminal && !f.readable)
 	f.version = 2
-	if f.resp3 || (!f.resp2 && (asJSON || (terminal && !f.raw))) {
+	prefersMaps := asJSON || (terminal && !f.raw)
+	if f.resp3 || (prefersMaps && !f.resp2) {
 		f.version = 3
 	}
 }
@@ -41,7 +42,8 @@ var textCommands = []string{
 // formatReply returns a reply as it is printed. It may change v. spec may be nil.
 func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
 	f := &a.session.replies
-	isText := v.Kind == '=' || (v.Kind == '$' && spec != nil && slices.Contains(textCommands, spec.FullName()))
+	ofTextCommand := spec != nil && slices.Contains(textCommands, spec.FullName())
+	isText := v.Kind == '=' || (v.Kind == '$' && ofTextCommand)
 	switch {
 	case a.json:
 		return append(appendJSON(nil, v), '\n')

@@ -2,8 +2,10 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"strings"
 	"unicode/utf8"
 
@@ -57,25 +59,11 @@ object as in a dump. With a cursor as its argument, scan is the Redis command.`,
 				options = append(options, client.WithKeysOnly())
 			}
 			w := newEntryWriter(a, keysOnly, valuesOnly)
-			n := 0
-			for e, err := range loader.Entries(cmd.Context(), db, options...) {
-				key := []byte(e.Key)
+			err = w.writeAll(loader.Entries(cmd.Context(), db, options...), limit, func(key []byte) bool {
 				inOtherDatabase := a.session.conn.database == 0 && !database.Plain(key)
-				if err == nil && (inOtherDatabase || !compiled.Match(key)) {
-					continue
-				}
-				if err == nil {
-					err = w.write(&e)
-				}
-				if err != nil {
-					return errors.Join(err, w.out.Flush())
-				}
-				n++
-				if n == limit {
-					break
-				}
-			}
-			return w.out.Flush()
+				return !inOtherDatabase && compiled.Match(key)
+			})
+			return cmp.Or(err, w.out.Flush())
 		},
 	}
 	f := cmd.Flags()
@@ -91,61 +79,76 @@ object as in a dump. With a cursor as its argument, scan is the Redis command.`,
 
 // entryWriter prints entries as they arrive.
 type entryWriter struct {
+	*app
 	out          *bufio.Writer
-	json         loader.Writer // nil: no JSON
+	jsonl        loader.Writer // nil without --json
 	keys, values bool
-	terminal     bool // print each entry at once, in one line
-	width        func() int
-	style        style
 	escaped      []byte
 }
 
 func newEntryWriter(a *app, keysOnly, valuesOnly bool) *entryWriter {
-	w := &entryWriter{
-		out: bufio.NewWriterSize(a.env.Out, 64<<10), keys: !valuesOnly, values: !keysOnly,
-		terminal: a.env.OutTerminal, width: a.env.Width, style: a.outStyle(),
-	}
+	w := &entryWriter{app: a, out: bufio.NewWriterSize(a.env.Out, 64<<10), keys: !valuesOnly, values: !keysOnly}
 	if a.json {
-		w.json, _ = loader.NewWriter(w.out, loader.JSONL) // JSONL is always supported
+		w.jsonl, _ = loader.NewWriter(w.out, loader.JSONL) // JSONL is always supported
 	}
 	return w
 }
 
-func (w *entryWriter) write(e *client.Entry) error {
-	if err := w.writeOne(e); err != nil {
-		return err
-	}
-	if w.terminal {
-		return w.out.Flush()
+// writeAll writes the entries with a wanted key. limit is their maximum number; 0: no limit.
+func (w *entryWriter) writeAll(entries iter.Seq2[client.Entry, error], limit int, wanted func([]byte) bool) error {
+	written := 0
+	for e, err := range entries {
+		if err != nil {
+			return err
+		}
+		if !wanted([]byte(e.Key)) {
+			continue
+		}
+		err = w.write(&e)
+		if err == nil && w.env.OutTerminal {
+			err = w.out.Flush() // a person sees each entry as it arrives
+		}
+		written++
+		if err != nil || written == limit {
+			return err
+		}
 	}
 	return nil
 }
 
-func (w *entryWriter) writeOne(e *client.Entry) error {
-	value := e.Value
-	if e.Typed && w.json == nil {
-		value = []byte(loader.Describe(e.Value))
-	}
+func (w *entryWriter) write(e *client.Entry) error {
 	switch {
-	case w.json != nil && !w.values:
-		writeJSON(w.out, keyFields(e.Key))
-		return nil
-	case w.json != nil:
-		return errors.Join(w.json.Write(toRecord(e)), w.json.Flush())
-	case w.terminal:
-		var parts []string
-		used := 0
-		if w.keys {
-			key := resp.OneLine([]byte(e.Key))
-			parts = append(parts, w.style.cyan(key))
-			used = utf8.RuneCountInString(key) + 2
-		}
-		if w.values {
-			parts = append(parts, shorten(resp.OneLine(value), max(w.width()-used, 20)))
-		}
-		_, err := fmt.Fprintln(w.out, strings.Join(parts, "  "))
-		return err
+	case w.json && !w.values:
+		return writeJSON(w.out, keyFields(e.Key))
+	case w.json:
+		return errors.Join(w.jsonl.Write(toRecord(e)), w.jsonl.Flush())
+	case e.Typed:
+		e.Value = []byte(loader.Describe(e.Value))
 	}
+	if w.env.OutTerminal {
+		return w.writeShort(e)
+	}
+	return w.writeEscaped(e)
+}
+
+// writeShort writes an entry for a person. It shortens the value to the width of the terminal.
+func (w *entryWriter) writeShort(e *client.Entry) error {
+	var parts []string
+	width := w.env.Width()
+	if w.keys {
+		key := resp.OneLine([]byte(e.Key))
+		parts = append(parts, w.outStyle().cyan(key))
+		width -= utf8.RuneCountInString(key) + 2
+	}
+	if w.values {
+		parts = append(parts, shorten(resp.OneLine(e.Value), max(width, 20)))
+	}
+	_, err := fmt.Fprintln(w.out, strings.Join(parts, "  "))
+	return err
+}
+
+// writeEscaped writes an entry for a program: key, tab, value.
+func (w *entryWriter) writeEscaped(e *client.Entry) error {
 	w.escaped = w.escaped[:0]
 	if w.keys {
 		w.escaped = appendEscaped(w.escaped, []byte(e.Key))
@@ -154,7 +157,7 @@ func (w *entryWriter) writeOne(e *client.Entry) error {
 		w.escaped = append(w.escaped, '\t')
 	}
 	if w.values {
-		w.escaped = appendEscaped(w.escaped, value)
+		w.escaped = appendEscaped(w.escaped, e.Value)
 	}
 	w.escaped = append(w.escaped, '\n')
 	_, err := w.out.Write(w.escaped)

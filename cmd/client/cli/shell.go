@@ -123,7 +123,11 @@ func isQuit(word string) bool {
 // prompt runs the interactive shell.
 func (s *session) prompt(ctx context.Context, a *app) error {
 	s.prompting = true
-	if err := s.greet(ctx, a); err != nil {
+	// Connect first, so that a wrong address is reported before the first command.
+	if err := a.connect(ctx); err != nil {
+		return err
+	}
+	if err := a.printf("vega-client %s. Type a Redis command, help, or quit.\n", version.Build()); err != nil {
 		return err
 	}
 	// From now on, Ctrl-C ends a line, not the shell.
@@ -166,15 +170,6 @@ func (s *session) promptText() string {
 		text += "(TX)"
 	}
 	return text + "> "
-}
-
-// greet connects at once, so that a wrong address is reported before the first command.
-func (s *session) greet(ctx context.Context, a *app) error {
-	if err := a.connect(ctx); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(s.env.Out, "vega-client %s. Type a Redis command, help, or quit.\n", version.Build())
-	return err
 }
 
 // line runs one line. It returns false if the shell must end.

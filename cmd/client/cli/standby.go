@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
 
@@ -23,16 +25,12 @@ func (a *app) openBoth(ctx context.Context, url string, flags *sourceFlags) (sou
 	if o.Database != 0 || a.session.conn.database != 0 {
 		return nil, nil, usagef("a standby has all databases: name none")
 	}
-	if o.Password == "" {
-		o.Password = a.env.Getenv("REDISCLI_AUTH")
-	}
+	o.Password = cmp.Or(o.Password, a.env.Getenv("REDISCLI_AUTH"))
 	config, err := flags.files.tls()
 	if err != nil {
 		return nil, nil, err
 	}
-	if config != nil {
-		o.TLS = config
-	}
+	o.TLS = cmp.Or(config, o.TLS)
 	if target, err = a.db(ctx); err != nil {
 		return nil, nil, err
 	}
@@ -56,7 +54,7 @@ func preciseTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return eventTime(t)
+	return archive.FormatTime(t.UnixMilli())
 }
 
 // followCluster keeps a standby equal to its source until the promotion.

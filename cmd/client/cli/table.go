@@ -86,8 +86,8 @@ func fit(columns []column, widths []int, width int) {
 	for ; total > width; total-- {
 		widest := -1
 		for i := range columns {
-			if columns[i].flexible && widths[i] > max(columns[i].least, 1) &&
-				(widest < 0 || widths[i] > widths[widest]) {
+			canShrink := columns[i].flexible && widths[i] > max(columns[i].least, 1)
+			if canShrink && (widest < 0 || widths[i] > widths[widest]) {
 				widest = i
 			}
 		}

@@ -11,7 +11,7 @@ import (
 // LimitHeap gives Go's garbage collector a soft limit until stop is called. Without one, garbage may
 // grow as large as the memory in use, and the process would need twice its buffer-limit.
 //
-// bytes returns the present limit; it is called once a second. A lower limit from GOMEMLIMIT
+// bytes returns the current limit; it is called once a second. A lower limit from GOMEMLIMIT
 // stays in force. The limit follows a heap that needs more, such as that of a busy cluster,
 // because the collector would otherwise run without a pause.
 func LimitHeap(bytes func() int64) (stop func()) {

@@ -71,7 +71,7 @@ func devPort(addr string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
+	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
 		return 0, fmt.Errorf("--dev: the nodes must have a loopback address; %s is not one", addr)
 	}
 	return strconv.Atoi(text)

@@ -23,7 +23,7 @@ type Env struct {
 
 	// Signals delivers SIGINT, SIGTERM and SIGHUP.
 	Signals <-chan os.Signal
-	// Exit ends the process at once. It is used when the server must not continue, for example after a
+	// Exit ends the process immediately. It is used when the server must not continue, for example after a
 	// failed fsync.
 	Exit func(code int)
 	// Terminal reports whether w is a terminal.

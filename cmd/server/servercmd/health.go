@@ -47,7 +47,7 @@ func checkHealth(ctx context.Context, out io.Writer, scheme, addr string) error 
 	if err != nil {
 		return errors.New("the server has no admin-addr, so its health is unknown")
 	}
-	if ip := net.ParseIP(host); host == "" || (ip != nil && ip.IsUnspecified()) {
+	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "localhost"
 	}
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)

@@ -59,26 +59,22 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 		}
 		return heap.Load()
 	})()
-	node, err := r.launch(vegadb.Config{
-		Server:         c,
-		Import:         cfg.Import,
-		ImportTimeline: cfg.ImportTimeline,
-		RedisFiles:     cfg.RedisFiles,
-		ObjectStore:    s3.Open,
-		OnRewrite:      rewriter(file, start, c),
-		Logger:         r.logger,
-		OnFatal:        env.fatal,
-		OnShutdown:     func() { timeutil.Signal(r.asked) },
-		// systemctl start must return now, because the operator may start the nodes one after another.
-		OnWaitForCluster: func() {
-			commandline.NotifyReady(env.Environ, r.logger, "waiting for the other nodes of --join")
-		},
-		OnSettings: func(_, now *config.Server) error {
-			level.Set(config.SlogLevel(now.LogLevel))
-			heap.Store(now.HeapBytes())
-			return nil
-		},
-	})
+	cfg.Server = c
+	cfg.ObjectStore = s3.Open
+	cfg.OnRewrite = rewriter(file, start, c)
+	cfg.Logger = r.logger
+	cfg.OnFatal = env.fatal
+	cfg.OnShutdown = func() { timeutil.Signal(r.asked) }
+	// systemctl start must return now, because the operator may start the nodes one after another.
+	cfg.OnWaitForCluster = func() {
+		commandline.NotifyReady(env.Environ, r.logger, "waiting for the other nodes of --join")
+	}
+	cfg.OnSettings = func(_, now *config.Server) error {
+		level.Set(config.SlogLevel(now.LogLevel))
+		heap.Store(now.HeapBytes())
+		return nil
+	}
+	node, err := r.launch(cfg)
 	if errors.Is(err, errStopped) {
 		return nil
 	}
@@ -174,7 +170,7 @@ func (r *running) loop(started time.Time) error {
 	}
 }
 
-// stop stops the node normally, or at once after a second signal.
+// stop stops the node normally, or immediately after a second signal.
 func (r *running) stop(why string) error {
 	s := commandline.Stop{
 		Timeout: r.settings.ShutdownTimeout, Signals: r.env.Signals, Logger: r.logger,

@@ -62,11 +62,8 @@ func (v *volume) files() (map[string]fs.FileInfo, error) {
 			return nil, err
 		}
 		for _, entry := range entries {
-			name := entry.Name()
 			path := filepath.Join(dir, entry.Name())
-			isNamed := path == v.snapshot() || name == v.names.AppendFile
-			hasExtension := filepath.Ext(name) == ".rdb" || filepath.Ext(name) == ".aof"
-			if !isNamed && (!hasExtension || strings.HasPrefix(name, "temp-")) {
+			if !v.isDataFile(path) {
 				continue
 			}
 			info, err := os.Stat(path)
@@ -79,6 +76,13 @@ func (v *volume) files() (map[string]fs.FileInfo, error) {
 		}
 	}
 	return files, nil
+}
+
+func (v *volume) isDataFile(path string) bool {
+	name := filepath.Base(path)
+	isNamed := path == v.snapshot() || name == v.names.AppendFile
+	hasExtension := filepath.Ext(name) == ".rdb" || filepath.Ext(name) == ".aof"
+	return isNamed || (hasExtension && !strings.HasPrefix(name, "temp-"))
 }
 
 // plan decides what to do about Redis's files. It sets c.Import and c.RedisFiles, or returns an error:
@@ -99,27 +103,9 @@ func (v *volume) plan(c *vegadb.Config) error {
 		return fmt.Errorf("cannot look for Redis's data: %w", err)
 	}
 	if !c.InMemory {
-		used, recorded, err := datadir.Peek(v.fs, c.DataDir)
-		if err != nil || len(files)+len(recorded) == 0 {
+		if isNew, err := v.compareWithFirstStart(c, files); !isNew || err != nil {
 			return err
 		}
-		checksums := []string{} // not nil, so that it replaces the record of a failed import
-		for path := range files {
-			sum, err := checksum(path)
-			if err != nil {
-				return err
-			}
-			if used && !slices.Contains(recorded, sum) {
-				return fmt.Errorf("%s is new or has changed since VegaDB first started here, "+
-					"so it may have other data than %s: to keep VegaDB's data, move Redis's files out of %s; "+
-					"to import Redis's data instead, move VegaDB's files away", path, c.DataDir, v.dir)
-			}
-			checksums = append(checksums, sum)
-		}
-		if used {
-			return nil
-		}
-		c.RedisFiles = checksums
 	}
 	if len(files) == 0 || c.Import != "" {
 		return nil
@@ -134,6 +120,32 @@ func (v *volume) plan(c *vegadb.Config) error {
 	}
 	c.Import = v.snapshot()
 	return nil
+}
+
+// compareWithFirstStart returns an error if Redis's files have changed since the data directory was created. For
+// a new data directory, it stores their checksums in c instead.
+func (v *volume) compareWithFirstStart(c *vegadb.Config, files map[string]fs.FileInfo) (isNew bool, err error) {
+	used, recorded, err := datadir.Peek(v.fs, c.DataDir)
+	if err != nil || len(files)+len(recorded) == 0 {
+		return !used, err
+	}
+	checksums := []string{} // not nil, so that it replaces the record of a failed import
+	for path := range files {
+		sum, err := checksum(path)
+		if err != nil {
+			return false, err
+		}
+		if used && !slices.Contains(recorded, sum) {
+			return false, fmt.Errorf("%s is new or has changed since VegaDB first started here, "+
+				"so it may have other data than %s: to keep VegaDB's data, move Redis's files out of %s; "+
+				"to import Redis's data instead, move VegaDB's files away", path, c.DataDir, v.dir)
+		}
+		checksums = append(checksums, sum)
+	}
+	if !used {
+		c.RedisFiles = checksums
+	}
+	return !used, nil
 }
 
 // clockSlack covers the coarse clock of file systems, and the time from Redis's fork to its first write.

@@ -159,8 +159,7 @@ func (a *Archiver) newMarker() (marker, error) {
 func (a *Archiver) Start() {
 	a.started = a.o.Node.Now()
 	a.running.Go(func() {
-		tick := time.NewTicker(uploadEvery)
-		defer tick.Stop()
+		tick := time.Tick(uploadEvery)
 		for {
 			place, _ := a.o.Node.ArchiveSettings()
 			a.turnTo(place)
@@ -168,7 +167,7 @@ func (a *Archiver) Start() {
 				a.serve(place)
 			}
 			select {
-			case <-tick.C:
+			case <-tick:
 			case <-a.stopping:
 				return
 			}
@@ -247,7 +246,7 @@ func (a *Archiver) endRound(id int, err error) {
 	})
 }
 
-// Counts returns the present totals.
+// Counts returns the current totals.
 func (a *Archiver) Counts() Counts {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -79,8 +79,8 @@ func readMarker(dir backup.Folder) (m marker, err error) {
 	if m.Version > formatVersion {
 		return m, fmt.Errorf("%s has format version %d: use a newer program", dir, m.Version)
 	}
-	if err != nil || m.Format != formatName || m.ClusterID != clusters[0] ||
-		m.Partitions < 1 || m.Partitions > changelog.MaxPartitions {
+	validPartitions := m.Partitions >= 1 && m.Partitions <= changelog.MaxPartitions
+	if err != nil || m.Format != formatName || m.ClusterID != clusters[0] || !validPartitions {
 		return m, fmt.Errorf("%s is %w", f.Name(), backup.ErrDamaged)
 	}
 	return m, nil
@@ -91,7 +91,7 @@ func errForeign(dir backup.Folder, cluster string) error {
 }
 
 // claim makes an empty folder the archive of a cluster, unless it is that already. It does not rely on conditional
-// writes: of two clusters that claim a folder at once, at least one sees the marker of the other, and gives up.
+// writes: of two clusters that claim a folder concurrently, at least one sees the marker of the other, and gives up.
 func claim(dir backup.Folder, m marker) error {
 	names, err := dir.List()
 	if err != nil {

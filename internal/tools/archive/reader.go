@@ -30,7 +30,7 @@ type Reader struct {
 	problems []error // of the objects that Open could do without
 }
 
-// track is what an archive has of one partition.
+// track lists the archived objects of one partition.
 type track struct {
 	objects []object // in ascending order of both ends; none lies within another
 	bases   []Base   // in ascending order
@@ -233,7 +233,8 @@ func (r *Reader) find(partition int, after uint64) ([]object, error) {
 	}
 	t := r.tracks[partition]
 	rest := t.objects[sort.Search(len(t.objects), func(i int) bool { return t.objects[i].last > after }):]
-	if t.lost || (after < t.end && (len(rest) == 0 || rest[0].after > after)) {
+	hasNext := len(rest) > 0 && rest[0].after <= after
+	if t.lost || (after < t.end && !hasNext) {
 		return nil, &changelog.GapError{Partition: partition, After: after}
 	}
 	return rest, nil

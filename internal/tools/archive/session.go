@@ -175,7 +175,7 @@ func (s *session) changeLogEnd(partition int) (end changelog.End, confirmed bool
 	return s.node.End(ctx, partition)
 }
 
-// startNodeJob uploads what belongs to no partition, and checks that it is still there.
+// startNodeJob uploads the objects that belong to no partition, and checks that they still exist.
 func (s *session) startNodeJob() {
 	var requests string // the path of the last upload
 	checkedAt := time.Now()

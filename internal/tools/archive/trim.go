@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// aged is what the retention knows of a partition.
+// aged lists the objects of a partition for the retention.
 type aged struct {
 	contents
 	old    []Base           // from before the horizon, oldest first
@@ -17,7 +17,7 @@ type aged struct {
 }
 
 // trim deletes the objects that no state of a timeline from a time on needs. horizon is in unix ms. Several nodes
-// may run it at once, and it may end at any point.
+// may run it concurrently, and it may end at any point.
 func (s store) trim(ctx context.Context, t *timeline, reports []*report, horizon int64) error {
 	for _, r := range reports {
 		if r.Abandoned && r.Time < horizon {

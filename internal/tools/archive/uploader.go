@@ -29,7 +29,7 @@ type uploader struct {
 
 	end     head // of the node's log, at the beginning of the round
 	resumed bool // the following fields are set
-	// The archive has all records after from, up to cursor. born is set if the partition begins at from.
+	// The archive has all records after from, up to cursor. startsAtBeginning is set if the partition begins at from.
 	from, cursor      uint64
 	startsAtBeginning bool
 	complete          int64     // as head.Complete, for cursor
@@ -46,7 +46,8 @@ func (u *uploader) round() (done bool, err error) {
 	leads := u.leads(u.partition)
 	single := !u.node.Clustered()
 	end, confirmed, err := u.changeLogEnd(u.partition)
-	if err != nil || (!u.resumed && !(leads && confirmed)) {
+	mayUpload := u.resumed || (leads && confirmed) // only a confirmed leader can find the restore point
+	if err != nil || !mayUpload {
 		return !leads, err
 	}
 	u.end = head{end.Index, end.Lineage, u.complete, single}
@@ -60,9 +61,10 @@ func (u *uploader) round() (done bool, err error) {
 	}
 	for atEnd := false; !atEnd; {
 		atEnd, err = u.uploadNext()
-		if _, gap := errors.AsType[*changelog.GapError](err); gap && !leads {
-			return true, nil
-		} else if gap {
+		if _, gap := errors.AsType[*changelog.GapError](err); gap {
+			if !leads {
+				return true, nil
+			}
 			err = u.skipGap()
 		}
 		if err == nil {
@@ -147,7 +149,7 @@ func (u *uploader) resume() error {
 }
 
 // unbroken returns the lowest index after which objects have all records up to last. They are a result of
-// withoutRepeats. born is true if the partition begins there.
+// withoutRepeats. startsAtBeginning is true if the partition begins there.
 func unbroken(objects []object, last uint64) (from uint64, startsAtBeginning bool) {
 	from = last
 	for _, o := range slices.Backward(objects) {
@@ -238,9 +240,9 @@ func (u *uploader) beginArchive() error {
 		if err == nil && !old {
 			start.start = span.After
 		}
-		if start.start == span.After && span.Since == 0 && (span.After == 0) == root {
-			start.startsAtBeginning = true
-		}
+		// A root partition starts at index 0, and any other one at the index of its split.
+		spanStartsPartition := span.Since == 0 && (span.After == 0) == root
+		start.startsAtBeginning = start.start == span.After && spanStartsPartition
 	}
 	u.restart(start)
 	return nil
@@ -312,7 +314,8 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	o.origin = origin{u.end.Lineage.At(o.last), u.process}
 	page, atEnd, err := u.collect(&o, b)
 	// Even without records, an object must show that the archive has the beginning of the partition.
-	if err != nil || (o.last == o.after && (u.objects > 0 || !o.chapter.startsAtBeginning)) {
+	showsBeginning := u.objects == 0 && o.chapter.startsAtBeginning
+	if err != nil || (o.last == o.after && !showsBeginning) {
 		return atEnd, err
 	}
 	if o.last >= u.end.Index {

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -143,8 +144,9 @@ func parseManifest(text []byte) (*Manifest, error) {
 	for i := range m.Files {
 		f := &m.Files[i]
 		sum, err := hex.DecodeString(f.SHA256)
-		if f.Partition <= last || f.Partition >= m.Partitions ||
-			f.Name != fileName(f.Partition) || f.Bytes < 0 || err != nil || len(sum) != 32 {
+		inOrder := last < f.Partition && f.Partition < m.Partitions
+		validSum := err == nil && len(sum) == sha256.Size
+		if !inOrder || !validSum || f.Name != fileName(f.Partition) || f.Bytes < 0 {
 			return nil, damaged("entry %d of its files is invalid: partition %d, %.40q", i, f.Partition, f.Name)
 		}
 		last = f.Partition
@@ -152,23 +154,15 @@ func parseManifest(text []byte) (*Manifest, error) {
 	return m, nil
 }
 
-// file returns the file of a partition, or nil.
-func (m *Manifest) file(partition int) *File {
-	for i := range m.Files {
-		if m.Files[i].Partition == partition {
-			return &m.Files[i]
-		}
-	}
-	return nil
+// find returns the index in Files at which the file of a partition is, or belongs.
+func (m *Manifest) find(partition int) (at int, found bool) {
+	return slices.BinarySearchFunc(m.Files, partition, func(f File, partition int) int { return f.Partition - partition })
 }
 
 // add inserts a file in the order of partitions.
 func (m *Manifest) add(f File) {
-	at := 0
-	for at < len(m.Files) && m.Files[at].Partition < f.Partition {
-		at++
-	}
-	if at < len(m.Files) && m.Files[at].Partition == f.Partition {
+	at, found := m.find(f.Partition)
+	if found {
 		m.Files[at] = f
 		return
 	}
@@ -285,18 +279,11 @@ func Open(dir Folder) (*Backup, error) {
 	return &Backup{Manifest: *m, dir: dir}, nil
 }
 
-// ForeignError means that a backup belongs to another cluster than the target of a restore. The user must
-// confirm such a restore.
-type ForeignError struct{ Backup, Cluster string }
-
-func (e *ForeignError) Error() string {
-	return fmt.Sprintf("the backup is from cluster %.8s, but this is cluster %.8s", e.Backup, e.Cluster)
-}
-
-// Fits returns a *ForeignError if the backup does not belong to the cluster with this id.
+// Fits returns an error if the backup does not belong to the cluster with this id. The user must confirm such a
+// restore.
 func (b *Backup) Fits(clusterID string) error {
 	if b.ClusterID != clusterID {
-		return &ForeignError{b.ClusterID, clusterID}
+		return fmt.Errorf("the backup is from cluster %.8s, but this is cluster %.8s", b.ClusterID, clusterID)
 	}
 	return nil
 }

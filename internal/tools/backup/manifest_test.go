@@ -15,8 +15,9 @@ func FuzzManifest(f *testing.F) {
 			return
 		}
 		for i := range m.Files {
-			if m.file(m.Files[i].Partition) != &m.Files[i] || m.Files[i].Name != filepath.Base(m.Files[i].Name) {
-				t.Fatalf("%+v", m.Files[i])
+			if at, _ := m.find(m.Files[i].Partition); at != i || m.Files[i].Name != filepath.Base(m.Files[i].Name) {
+				t.Fatalf("parseManifest() accepted the file %+v, want sorted partitions and names without a directory",
+					m.Files[i])
 			}
 		}
 	})

@@ -103,7 +103,7 @@ func (t *taker) missing() (partitions []int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for p := range t.m.Partitions {
-		if t.m.file(p) == nil {
+		if _, found := t.m.find(p); !found {
 			partitions = append(partitions, p)
 		}
 	}

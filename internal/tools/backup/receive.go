@@ -117,8 +117,8 @@ func (r *reception) ask(ctx context.Context, flags uint8) (wire.BackupPiece, err
 	begun := r.t.o.Now()
 	for {
 		piece, again, err := r.askOnce(ctx, within, &req)
-		if err == nil || !again || flags&wire.BackupEnd != 0 ||
-			r.t.o.Now().Sub(begun) > r.t.o.RetryTimeout || ctx.Err() != nil {
+		mayRetry := err != nil && again && flags&wire.BackupEnd == 0
+		if !mayRetry || r.t.o.Now().Sub(begun) > r.t.o.RetryTimeout || ctx.Err() != nil {
 			return piece, err
 		}
 		if !pause.Sleep(ctx, pauses) {

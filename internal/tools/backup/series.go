@@ -22,7 +22,7 @@ const (
 // ErrRunning means that another process is writing a backup into the same series.
 var ErrRunning = errors.New("another backup into this directory is running")
 
-// TakeNext writes a backup into a new folder in dir, which is named after the present time.
+// TakeNext writes a backup into a new folder in dir, which is named after the current time.
 // After that it removes the oldest complete backups of the same cluster, so that keep of them are
 // left; keep is at least 1. If the backup fails, all complete backups stay. Incomplete ones, which
 // earlier calls left behind, are removed first; if dir has no lock, only after a week. TakeNext never

@@ -163,7 +163,7 @@ func (c *Caller) work(ctx context.Context, w *history.Workload, count *counting)
 		count.note(outcome)
 		pause := time.Duration(c.rng.Int64N(int64(2*w.Pause) + 1))
 		if outcome != history.OK {
-			pause += 10 * time.Millisecond // a node that is down refuses a connection at once
+			pause += 10 * time.Millisecond // a node that is down refuses a connection immediately
 		}
 		timeutil.Sleep(ctx, pause)
 	}
@@ -210,7 +210,8 @@ func (r *Result) judge(o Options) {
 // clean deletes the keys of a legal history.
 func (r *Result) clean(ctx context.Context, c *client.Client, keys []string, o Options) {
 	r.Left = len(keys)
-	if o.Keep || r.Promised.Verdict != history.Legal || (r.Transactions != nil && r.Transactions.Verdict != history.Legal) {
+	legal := r.Promised.Verdict == history.Legal && (r.Transactions == nil || r.Transactions.Verdict == history.Legal)
+	if o.Keep || !legal {
 		return
 	}
 	o.OnPhase(Cleaning)

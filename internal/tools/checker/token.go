@@ -53,7 +53,7 @@ func (t *token) history(more ...history.Op) history.History {
 // command returns a command with all keys of the token.
 func (t *token) command(first ...string) []string { return slices.Concat(first, t.keys) }
 
-// nextTokenRequest returns the present token, and the number of requests that it has had.
+// nextTokenRequest returns the current token, and the number of requests that it has had.
 func (c *Caller) nextTokenRequest() (t *token, requests int) {
 	w := c.w
 	w.mu.Lock()

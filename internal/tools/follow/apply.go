@@ -220,7 +220,7 @@ func (f *Follower) prepareSwap(u *unit) error {
 	return nil
 }
 
-// restoreDue sends the fetched values that belong to the present offset.
+// restoreDue sends the fetched values that belong to the current offset.
 func (f *Follower) restoreDue() {
 	for {
 		v, ok := f.repairs.due(f.offset)

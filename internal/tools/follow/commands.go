@@ -43,7 +43,8 @@ func (r *request) otherDatabase() int {
 		return -1
 	}
 	for i, arg := range r.args {
-		if (r.is("move") && i == 2) || (i > 3 && resp.EqualFold(r.args[i-1], "db")) {
+		isOption := i > 3 && resp.EqualFold(r.args[i-1], "db") // COPY source destination DB n
+		if isOption || (i == 2 && r.is("move")) {
 			return databaseNumber(arg)
 		}
 	}

@@ -333,7 +333,7 @@ func (c *comparison) differs(old, vega *[2]resp.Value, within time.Duration) str
 		return "only in VegaDB"
 	}
 	const margin = 100 // ms, for different clocks
-	if apart := old[1].N - vega[1].N; apart > margin+within.Milliseconds() || -apart > margin+within.Milliseconds() {
+	if apart := old[1].N - vega[1].N; max(apart, -apart) > margin+within.Milliseconds() {
 		return fmt.Sprintf("its time to live is %d ms, and %d ms in VegaDB", old[1].N, vega[1].N)
 	}
 	if string(old[0].Bulk) == string(vega[0].Bulk) {

@@ -231,7 +231,7 @@ func (f *Follower) stream(c *commands) error {
 	}
 }
 
-// maintain handles what has failed, fetches wrong keys, and saves the state.
+// maintain handles failed requests, fetches wrong keys, and saves the state.
 func (f *Follower) maintain() error {
 	if err := f.ctx.Err(); err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 //
 // When a slot moves, the giver logs deletions and the receiver logs writes, and the two streams have
 // no common order. So all Followers end. New ones begin when the cluster is at rest, and those with
-// other slots than before copy their data anew. A failover is handled in the same way.
+// other slots than before copy their data again. A failover is handled in the same way.
 type Migration struct {
 	Options // without Slots
 
@@ -30,7 +30,7 @@ const (
 	restTime = 300 * time.Millisecond
 )
 
-// Followers returns the present Followers. It may be called from any goroutine.
+// Followers returns the current Followers. It may be called from any goroutine.
 func (m *Migration) Followers() []*Follower {
 	if all := m.followers.Load(); all != nil {
 		return *all
@@ -113,7 +113,7 @@ func (m *Migration) follow(ctx context.Context, shards []Shard) error {
 	return context.Cause(ctx)
 }
 
-// shards reads the present shards from Source, or else from one of the known primaries.
+// shards reads the current shards from Source, or else from one of the known primaries.
 func (m *Migration) shards(ctx context.Context, known []Shard) ([]Shard, error) {
 	shards, err := Shards(ctx, m.Source)
 	for i := 0; err != nil && i < len(known); i++ {

@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
@@ -69,7 +70,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 func (f *Follower) finishSnapshot(snapshot *loader.RDBReader) error {
 	for _, library := range snapshot.Libraries() {
 		var load request
-		load.replace([]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), library)
+		load.replace(append(resp.Args("FUNCTION", "LOAD", "REPLACE"), library)...)
 		f.send(sent{unit: unit{requests: []request{load}}, replies: 1})
 	}
 	for _, what := range snapshot.LeftOut() {
@@ -79,7 +80,7 @@ func (f *Follower) finishSnapshot(snapshot *loader.RDBReader) error {
 	return f.handleFailures()
 }
 
-// awaitCapacity deletes what VegaDB has, if that is allowed.
+// awaitCapacity deletes VegaDB's keys, if that is allowed.
 func (f *Follower) awaitCapacity() error {
 	if err := f.invalidateState(); err != nil {
 		return err
@@ -123,7 +124,9 @@ func (f *Follower) deleteSlots(db int) error {
 		if err != nil {
 			return err
 		}
-		if p := placeOf([]byte(e.Key)); f.foreign(p) || isState(e.Key) || (db != database.All && db != p.db) {
+		p := placeOf([]byte(e.Key))
+		inDatabase := db == database.All || db == p.db
+		if !inDatabase || f.foreign(p) || isState(e.Key) {
 			continue
 		}
 		b.Delete(e.Key)
@@ -132,9 +135,6 @@ func (f *Follower) deleteSlots(db int) error {
 				return err
 			}
 		}
-	}
-	if b.Len() == 0 {
-		return nil
 	}
 	return flush()
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // spool holds what the old server has sent and VegaDB has not got yet. The old server ends the
-// connection of a replica that reads too slowly, so the link's goroutine always writes at once. Up
+// connection of a replica that reads too slowly, so the link's goroutine always writes immediately. Up
 // to memoryBytes wait in memory, and the rest in a temporary file.
 type spool struct {
 	mu       sync.Mutex

@@ -70,7 +70,7 @@ func (s *savedState) continues(slots []SlotRange) bool {
 	return s.id != noReplicationID && s.slots == slotsSum(slots)
 }
 
-// noReplicationID is the id in a state whose data must be copied anew.
+// noReplicationID is the id in a state whose data must be copied again.
 const noReplicationID = "none"
 
 // invalidateState prevents that a Follower continues, or a switch-over begins, before the next
@@ -182,8 +182,8 @@ func (f *Follower) saveState() error {
 	}
 	applied := f.target.applied.Load()
 	age := time.Since(f.lastSave)
-	if age < stateEvery || (applied == f.saved && age < lookEvery) || !f.repairs.idle() ||
-		f.target.repairing() || f.target.hasFailed() || f.id == "" {
+	due := age >= lookEvery || (age >= stateEvery && applied != f.saved)
+	if !due || f.id == "" || !f.hasNoWrongKeys() {
 		return nil
 	}
 	old := f.state
@@ -195,6 +195,11 @@ func (f *Follower) saveState() error {
 	})
 	f.target.flush()
 	return nil
+}
+
+// hasNoWrongKeys reports whether no key needs a repair, or waits for the reply to one.
+func (f *Follower) hasNoWrongKeys() bool {
+	return f.repairs.idle() && !f.target.repairing() && !f.target.hasFailed()
 }
 
 // createState writes the state where there is none: after the first copy, and after a FLUSHALL.

@@ -23,7 +23,7 @@ type sent struct {
 	before   int64         // the effect is only right if it was executed before this time, in unix ms of VegaDB; 0: always
 }
 
-// failure is what did not take effect as on the old server.
+// failure is a request that had another effect than on the old server.
 type failure struct {
 	sent
 	err error
@@ -114,7 +114,7 @@ func (t *target) drain() {
 	}
 }
 
-// flush sends what is in the buffer. An error ends the connection, and receive tells about it.
+// flush sends what is in the buffer. An error ends the connection, and receive reports it.
 func (t *target) flush() {
 	if err := t.conn.Flush(); err != nil {
 		_ = t.conn.Conn.Close() // so that receive ends

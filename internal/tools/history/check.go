@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"maps"
 	"runtime"
 	"slices"
@@ -25,18 +26,10 @@ type Options struct {
 }
 
 func (o Options) withDefaults() Options {
-	if o.Timeout == 0 {
-		o.Timeout = 30 * time.Second
-	}
-	if o.Steps == 0 {
-		o.Steps = 20_000_000
-	}
-	if o.Memory == 0 {
-		o.Memory = 1 << 30
-	}
-	if o.MinimiseTime == 0 {
-		o.MinimiseTime = 10 * time.Second
-	}
+	o.Timeout = cmp.Or(o.Timeout, 30*time.Second)
+	o.Steps = cmp.Or(o.Steps, 20_000_000)
+	o.Memory = cmp.Or(o.Memory, 1<<30)
+	o.MinimiseTime = cmp.Or(o.MinimiseTime, 10*time.Second)
 	return o
 }
 

@@ -33,7 +33,7 @@ type minimiser struct {
 
 func (m *minimiser) late() bool { return time.Now().After(m.until) }
 
-// try replaces the present history by h and start if they are illegal too.
+// try replaces the current history by h and start if they are illegal too.
 func (m *minimiser) try(h History, start State) bool {
 	if m.late() || search(h, start, m.limits) != Illegal {
 		return false
@@ -103,7 +103,8 @@ func (m *minimiser) dropRange(from, size int) bool {
 
 // observes reports whether an operation with a known outcome has changed nothing.
 func observes(op Op) bool {
-	return op.Outcome == OK && (op.Kind == Get || ((op.Kind == Delete || op.Kind == CompareAndPut) && !op.Found))
+	missed := (op.Kind == Delete || op.Kind == CompareAndPut) && !op.Found
+	return op.Outcome == OK && (op.Kind == Get || missed)
 }
 
 // absorb turns the oldest writes into the initial state. It leaves one write, so that the reader can see
@@ -176,8 +177,8 @@ func after(w Op) (State, bool) {
 // dropWrites removes writes that no remaining operation has seen, except the last one.
 func (m *minimiser) dropWrites() {
 	for i := 0; i < len(m.h) && !m.late(); {
-		if (acknowledged(m.h) == 1 && m.h[i].Outcome == OK) || !unobserved(m.h, i) ||
-			!m.try(slices.Delete(slices.Clone(m.h), i, i+1), m.start) {
+		isLast := acknowledged(m.h) == 1 && m.h[i].Outcome == OK
+		if isLast || !unobserved(m.h, i) || !m.try(slices.Delete(slices.Clone(m.h), i, i+1), m.start) {
 			i++
 		}
 	}
@@ -191,11 +192,11 @@ func unobserved(h History, i int) bool {
 		return false
 	}
 	for j, op := range h {
-		if j == i {
-			continue
+		depends := observesPut(h, w, op)
+		if w.Kind == Delete {
+			depends = observesAbsence(op)
 		}
-		if op.Kind == Increment || (w.Kind == Delete && observesAbsence(op)) ||
-			(w.Kind != Delete && observesPut(h, w, op)) {
+		if j != i && (depends || op.Kind == Increment) {
 			return false
 		}
 	}
@@ -218,9 +219,11 @@ func observesPut(h History, w, op Op) bool {
 	case Get:
 		return op.Found && op.Got == w.Value
 	case CompareAndPut:
-		return v == 0 || op.Expect == v || (op.Outcome == OK && !op.Found && op.Version == v)
+		sawVersion := op.Outcome == OK && !op.Found && op.Version == v
+		return v == 0 || op.Expect == v || sawVersion
 	case Delete:
-		return op.Outcome == OK && op.Found && (v == 0 || written(op) == 0 || !putBetween(h, v, op.Version))
+		unknownOrder := v == 0 || written(op) == 0
+		return op.Outcome == OK && op.Found && (unknownOrder || !putBetween(h, v, op.Version))
 	}
 	return false
 }

@@ -194,7 +194,7 @@ func (s State) remove(version uint64) (State, bool) {
 	return s, true
 }
 
-// plus returns the value after an increment. It returns false if the present value is not an integer.
+// plus returns the value after an increment. It returns false if the current value is not an integer.
 func (s State) plus(delta int64) (int64, bool) {
 	if !s.Present {
 		return delta, true

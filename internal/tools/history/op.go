@@ -77,7 +77,7 @@ type Reply struct {
 	Got   string `json:"got,omitempty"` // get: the value; of an Object: the reply
 	Sum   int64  `json:"sum,omitempty"` // increment: the new value
 	// Version is the version of the entry that was read or written. After a compare-and-put that did not
-	// match, it is the present version, or 0 if there is no entry. In other cases 0 means unknown.
+	// match, it is the current version, or 0 if there is no entry. In other cases 0 means unknown.
 	Version uint64 `json:"version,omitempty"`
 	Node    string `json:"node,omitempty"`  // node that answered, for people
 	Error   string `json:"error,omitempty"` // cause of the failure, for people
@@ -96,9 +96,8 @@ func (o Op) String() string {
 }
 
 func (o Op) call() string {
-	switch {
-	case o.Kind == Do, o.Kind == Get && o.Value != "":
-		return fmt.Sprintf("%s: %s", o.Key, o.Value)
+	if o.isOnObject() {
+		return o.Key + ": " + o.Value
 	}
 	switch o.Kind {
 	case Put:
@@ -125,7 +124,7 @@ func (o Op) reply() string {
 	}
 	text := "ok"
 	switch {
-	case o.Kind == Do, o.Kind == Get && o.Value != "":
+	case o.isOnObject():
 		return strconv.Quote(o.Got)
 	case o.Kind == CompareAndPut && !o.Found:
 		return fmt.Sprintf("mismatch, the version is %d", o.Version)
@@ -150,3 +149,5 @@ func short(value string) string {
 	}
 	return strconv.Quote(value)
 }
+
+func (o Op) isOnObject() bool { return o.Kind == Do || (o.Kind == Get && o.Value != "") }

@@ -90,7 +90,7 @@ func written(op Op) uint64 {
 // shown returns the version of the entry that a successful operation has read or written, or 0 if there was
 // none.
 func shown(op Op) uint64 {
-	if op.Outcome != OK || (op.Kind == Delete && !op.Found) || (op.Kind == Get && !op.Found) {
+	if noEntry := (op.Kind == Delete || op.Kind == Get) && !op.Found; noEntry || op.Outcome != OK {
 		return 0
 	}
 	return op.Version
@@ -171,8 +171,10 @@ func checkKept(h History, _ Options) *Problem {
 		if written(op) > written(newest) {
 			newest = op
 		}
-		maybeDeleted = maybeDeleted ||
-			(op.Kind == Delete && op.Outcome != Failed && (op.Version == 0 || op.Outcome == Unknown))
+		versionUnknown := op.Version == 0 || op.Outcome == Unknown
+		if op.Kind == Delete && op.Outcome != Failed && versionUnknown {
+			maybeDeleted = true
+		}
 	}
 	v := written(newest)
 	switch {
@@ -248,8 +250,9 @@ func checkSessions(h History, _ Options) *Problem {
 
 // notOlder compares the version of a read with the minimum version.
 func notOlder(promise string, h History, known, read Op, minVersion uint64) *Problem {
+	mayBeNewEnough := func(op Op) bool { return op.Found && (op.Version == 0 || op.Version >= minVersion) }
 	switch {
-	case minVersion == 0 || (read.Found && (read.Version == 0 || read.Version >= minVersion)):
+	case minVersion == 0, mayBeNewEnough(read):
 		return nil
 	case read.Found:
 		return broken(promise, []Op{known, read}, "it must return version %d or later, but returned %d",
@@ -259,7 +262,7 @@ func notOlder(promise string, h History, known, read Op, minVersion uint64) *Pro
 		if op.Kind != Delete || op.Outcome == Failed || op.Call > read.Return {
 			continue
 		}
-		if op.Outcome == Unknown || (op.Found && (op.Version == 0 || op.Version >= minVersion)) {
+		if op.Outcome == Unknown || mayBeNewEnough(op) {
 			return nil
 		}
 	}

@@ -11,11 +11,11 @@ const unseen = "(a value that no client has read)"
 // events prepares the history of one key for the search. It leaves out operations without an effect or
 // information: failed operations, reads without a reply, and reads with a level that is not linearizable.
 //
-// If blind is true, it also leaves out writes with an unknown outcome that no client has seen. If the
+// Unless withUnseen is true, it also leaves out writes with an unknown outcome that no client has seen. If the
 // history is legal without them, it is legal with them, because they may take effect after everything else.
 // So this cheaper search comes first. If it finds the history illegal, the full search is still needed: for
 // example, a later delete may have found such a write.
-func events(h History, start State, blind bool) []event {
+func events(h History, start State, withUnseen bool) []event {
 	delta, hasIncrements := commonDelta(h)
 	seen := map[int]sighting{}
 	if !hasIncrements { // a sum may be equal to a value that was put
@@ -24,16 +24,15 @@ func events(h History, start State, blind bool) []event {
 	var out []event
 	for i := range h {
 		op := &h[i]
+		sight, wasSeen := seen[i]
 		switch {
 		case irrelevant(*op):
 		case op.Outcome == OK:
 			out = append(out, event{op, true, -1})
-		default:
-			if sight, ok := seen[i]; ok {
-				out = append(out, event{proven(op, sight), true, -1})
-			} else if blind || op.Kind == Delete || op.Kind == Increment {
-				out = append(out, event{op, false, -1})
-			}
+		case wasSeen:
+			out = append(out, event{proven(op, sight), true, -1})
+		case withUnseen, op.Kind == Delete, op.Kind == Increment:
+			out = append(out, event{op, false, -1})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b event) int { return cmp.Compare(a.Call, b.Call) })
@@ -55,16 +54,18 @@ func sightings(h History, start State) map[int]sighting {
 		writer[start.Value] = -1
 	}
 	for i, op := range h {
-		if (op.Kind == Put || op.Kind == CompareAndPut) && op.Outcome != Failed {
-			if _, taken := writer[op.Value]; taken {
-				i = -1
-			}
-			writer[op.Value] = i
+		storesValue := op.Kind == Put || op.Kind == CompareAndPut
+		if !storesValue || op.Outcome == Failed {
+			continue
 		}
+		if _, taken := writer[op.Value]; taken {
+			i = -1
+		}
+		writer[op.Value] = i
 	}
 	seen := make(map[int]sighting)
 	for _, op := range h {
-		if op.Kind != Get || op.Outcome != OK || !op.Found || !op.Level.Linearizes() {
+		if op.Kind != Get || irrelevant(op) || !op.Found {
 			continue
 		}
 		i, ok := writer[op.Got]
@@ -92,21 +93,22 @@ func proven(op *Op, s sighting) *Op {
 
 // commonDelta returns the most frequent delta of increments with an unknown outcome, and whether there are
 // any increments.
-func commonDelta(h History) (delta int64, any bool) {
+func commonDelta(h History) (delta int64, hasIncrements bool) {
 	count := make(map[int64]int)
 	for _, op := range h {
 		if op.Kind != Increment || op.Outcome == Failed {
 			continue
 		}
-		any = true
-		if op.Outcome == Unknown {
-			count[op.Delta]++
-			if count[op.Delta] > count[delta] {
-				delta = op.Delta
-			}
+		hasIncrements = true
+		if op.Outcome != Unknown {
+			continue
+		}
+		count[op.Delta]++
+		if count[op.Delta] > count[delta] {
+			delta = op.Delta
 		}
 	}
-	return delta, any
+	return delta, hasIncrements
 }
 
 // rank numbers the interchangeable events among the uncertain ones, which are in the order of their calls.
@@ -115,10 +117,8 @@ func rank(events []event, delta int64, hasIncrements bool) {
 	next := func(n *int) int { *n++; return *n - 1 }
 	for i := range events {
 		e := &events[i]
-		if e.certain {
-			continue
-		}
 		switch {
+		case e.certain:
 		case e.Kind == Delete:
 			e.rank = next(&deletes)
 		case e.Kind == Increment && e.Delta == delta:
@@ -137,5 +137,6 @@ func readAnywhere(events []event, value string) bool {
 
 // irrelevant reports whether an operation says nothing about linearizability.
 func irrelevant(op Op) bool {
-	return op.Outcome == Failed || (op.Kind == Get && (op.Outcome != OK || !op.Level.Linearizes()))
+	provesOrder := op.Outcome == OK && op.Level.Linearizes()
+	return op.Outcome == Failed || (op.Kind == Get && !provesOrder)
 }

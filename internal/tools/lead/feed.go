@@ -156,7 +156,7 @@ func (r *replica) changes(ctx context.Context, list []client.Change) error {
 // dumpsAtOnce is the number of keys whose values are requested together.
 const dumpsAtOnce = 64
 
-// dumps returns the present values of those keys whose values are not in the changes.
+// dumps returns the current values of those keys whose values are not in the changes.
 func (r *replica) dumps(ctx context.Context, list []client.Change) (payloads []string, err error) {
 	payloads = make([]string, len(list))
 	errs := make([]error, len(list))
@@ -193,7 +193,7 @@ func (r *replica) pass(list []client.Change, payloads []string) {
 	}
 }
 
-// dump returns the present value of a key as DUMP does; "": it does not exist.
+// dump returns the current value of a key as DUMP does; "": it does not exist.
 func (r *replica) dump(ctx context.Context, key string) (string, error) {
 	reply, err := r.o.Client.DoRaw(ctx, resp.Args("DUMP", key), true, 2)
 	if err != nil {
@@ -206,7 +206,7 @@ func (r *replica) dump(ctx context.Context, key string) (string, error) {
 	return string(v.Bulk), err
 }
 
-// convert returns a payload of DUMP that the replica can read. A Redis does not tell its version,
+// convert returns a payload of DUMP that the replica can read. Redis does not send its version,
 // so streams have the format that all versions know.
 func (r *replica) convert(payload []byte) ([]byte, error) {
 	switch {
@@ -230,7 +230,7 @@ type changed struct {
 // FLUSHALL for the replica would delete later writes.
 var errFlushed = errors.New("a database was emptied: the replica gets everything anew")
 
-// collect takes all changes at once, because VegaDB does not keep them for long.
+// collect takes all changes immediately, because VegaDB does not keep them for long.
 func (c *changed) collect(ctx context.Context, w *client.Watcher) error {
 	for change, err := range w.Changes(ctx) {
 		if err != nil {

@@ -149,7 +149,7 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 	return r.w.Flush()
 }
 
-// options reads what a replica tells about itself: alternating names and values. Valkey tells its
+// options reads a replica's description of itself: alternating names and values. Valkey sends its
 // version, and Redis does not.
 func (r *replica) options(pairs [][]byte) {
 	for ; len(pairs) > 1; pairs = pairs[2:] {

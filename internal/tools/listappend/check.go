@@ -134,7 +134,11 @@ func (c *checker) checkPlaces(l *list) {
 				"the append of %d to %s has returned the length %d", a.Value, l.key, a.Length)
 		}
 		for i, op := range t.Ops {
-			if op.Key == l.key && i != a.index && l.follows(&op, place) != (i > a.index) && (seen || op.Reads()) {
+			if op.Key != l.key || i == a.index {
+				continue
+			}
+			orderIsKnown := seen || op.Reads()
+			if orderIsKnown && l.follows(&op, place) != (i > a.index) {
 				c.report(Misplaced, l, []int{a.txn, l.longest},
 					"the place of %d in %s contradicts the order of its own transaction", a.Value, l.key)
 			}

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Announce comes before data is put back. The cluster writes what, such as "undo --exact", to its audit log,
+// Call Announce before data is restored. The cluster writes the text what, such as "undo --exact", to its audit log,
 // and raises its version offset to at least the given one. Announce returns the cluster's offset. With "" and
 // 0 it only reads. The user must be an administrator.
 func Announce(

@@ -236,8 +236,7 @@ func (j *jsonlWriter) Write(r *Record) error {
 	if readable != nil {
 		out.Value = readable
 	} else {
-		payload := base64.StdEncoding.EncodeToString(r.Value)
-		out.ValueBase64 = &payload
+		out.ValueBase64 = new(base64.StdEncoding.EncodeToString(r.Value))
 	}
 	return j.enc.Encode(&out)
 }
@@ -245,11 +244,9 @@ func (j *jsonlWriter) Write(r *Record) error {
 // jsonText returns b as text or, if b is not valid UTF-8, in base64.
 func jsonText(b []byte) (text, inBase64 *string) {
 	if utf8.Valid(b) {
-		s := string(b)
-		return &s, nil
+		return new(string(b)), nil
 	}
-	s := base64.StdEncoding.EncodeToString(b)
-	return nil, &s
+	return nil, new(base64.StdEncoding.EncodeToString(b))
 }
 
 func (j *jsonlWriter) Flush() error { return j.w.Flush() }

@@ -62,18 +62,17 @@ func NewOutput(w io.Writer, name string, f Format) (*Output, error) {
 
 // Commit completes the output: it writes everything to disk and gives the file its final name.
 func (o *Output) Commit() error {
-	if err := o.Flush(); err != nil {
-		return errors.Join(err, o.Abort())
-	}
-	if o.compress != nil {
-		if err := o.compress.Close(); err != nil {
-			return errors.Join(err, o.Abort())
-		}
+	err := o.Flush()
+	if err == nil && o.compress != nil {
+		err = o.compress.Close()
 	}
 	if o.file == nil {
-		return nil
+		return err
 	}
-	if err := errors.Join(o.file.Chmod(0o600), o.file.Sync()); err != nil {
+	if err == nil {
+		err = errors.Join(o.file.Chmod(0o600), o.file.Sync())
+	}
+	if err != nil {
 		return errors.Join(err, o.Abort())
 	}
 	temporary := o.file.Name()

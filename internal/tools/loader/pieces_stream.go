@@ -15,7 +15,7 @@ import (
 // positions of the groups are those of the first request. So a group never skips an entry: after a
 // load, it gets the entries again that it has read during the dump.
 func (k *remoteKey) stream() *rdb.Stream {
-	info := k.do(true, [][]byte{[]byte("XINFO"), []byte("STREAM"), k.key, []byte("FULL"), []byte("COUNT"), decimal(1)})
+	info := k.do(true, resp.Args("XINFO", "STREAM", string(k.key), "FULL", "COUNT", "1"))
 	if k.ignore("ERR no such key") {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (k *remoteKey) producers(info resp.Value, last rdb.StreamID) *rdb.Producers
 		return p
 	}
 	places := map[string]int{}
-	for _, r := range k.do(true, [][]byte{[]byte("XINFO"), []byte("STREAM"), k.key, []byte("REQUESTS")}).Elements {
+	for _, r := range k.do(true, resp.Args("XINFO", "STREAM", string(k.key), "REQUESTS")).Elements {
 		name := nth(r, 0).Bulk
 		id := k.streamID(nth(r, 2))
 		if cmp.Or(cmp.Compare(id.Ms, last.Ms), cmp.Compare(id.Seq, last.Seq)) > 0 {

@@ -114,6 +114,6 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 // deleteIfLarger deletes a key if that frees more than so many bytes, and reports whether it did.
 func deleteIfLarger(ctx context.Context, db *client.Client, key []byte, bytes int) bool {
 	k := &remoteKey{ctx: ctx, db: db, key: key}
-	usage := k.do(true, [][]byte{[]byte("MEMORY"), []byte("USAGE"), key})
+	usage := k.do(true, append(resp.Args("MEMORY", "USAGE"), key))
 	return usage.N > int64(max(bytes, chunkBytes)) && k.do(false, [][]byte{[]byte("DEL"), key}).N == 1
 }

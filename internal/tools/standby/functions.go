@@ -58,7 +58,7 @@ func (f *Follower) copyFunctions(ctx context.Context) error {
 }
 
 // repeat runs a task until ctx ends. It is for the state that has no change log. Its errors do not stop the data,
-// and each is told once.
+// and each is logged once.
 func (f *Follower) repeat(ctx context.Context, task func(context.Context) error) {
 	told := ""
 	for ctx.Err() == nil {

@@ -41,7 +41,8 @@ func (s *stream) addPart(ctx context.Context, r *changelog.Record) (staged bool,
 	s.ops = command.AppendTime(s.ops, r.Time)
 	var e command.Effect
 	rest, err := e.Decode(r.Ops)
-	if err != nil || len(rest) > 0 || e.Name != "store" || e.Kind == store.KindString || len(e.Value) <= groupBytes {
+	storesOneValue := err == nil && len(rest) == 0 && e.Name == "store"
+	if !storesOneValue || e.Kind == store.KindString || len(e.Value) <= groupBytes {
 		s.ops = append(s.ops, r.Ops...)
 		return false, nil
 	}

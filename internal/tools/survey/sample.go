@@ -3,6 +3,7 @@ package survey
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -105,9 +106,7 @@ func (m *measurement) add(key, kind, encoding string, ttl int64, payload []byte)
 		t.Largest = len(payload)
 		t.LargestKey = key
 	}
-	entry := command.AppendCall(command.Begin(nil), [][]byte{
-		[]byte("restore"), []byte(key), strconv.AppendInt(nil, max(ttl, 0), 10), payload,
-	})
+	entry := command.AppendCall(command.Begin(nil), resp.Args("restore", key, fmt.Sprint(max(ttl, 0)), string(payload)))
 	m.index++
 	command.SetTimestamp(entry, time.Now().UnixMilli())
 	// The value of an unknown module has no place in the table; the report names the module.

@@ -141,7 +141,8 @@ func (s *survey) databases() {
 	}
 	// Kvrocks counts its keys only on request, and shows 0 or an old number until then.
 	key, _ := s.c.Do("RANDOMKEY")
-	if s.info["kvrocks_version"] != "" || (s.report.Keys == 0 && key.Kind == '$' && !key.Null) {
+	hasKeys := key.Kind == '$' && !key.Null
+	if s.info["kvrocks_version"] != "" || (s.report.Keys == 0 && hasKeys) {
 		s.report.Keys = -1
 	}
 	if used > 1 {

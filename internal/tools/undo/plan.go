@@ -36,7 +36,8 @@ func (t Target) allows(b *changelog.BaseSnapshot) bool {
 	if slices.ContainsFunc(t.batch.Members, hasEvent) {
 		return false
 	}
-	return b.Time <= t.time && (t.event == 0 || b.Partition != 0 || b.Index < t.event)
+	includesEvent := t.event != 0 && b.Partition == 0 && b.Index >= t.event
+	return b.Time <= t.time && !includesEvent
 }
 
 // Plan says how to make a state. Its records have been read once.
@@ -59,7 +60,7 @@ func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
 	left := p.candidates(target)
 	for {
 		plan := &Plan{past: p, target: target, bases: left.newest()}
-		late, err := plan.cut(ctx, target)
+		late, err := plan.cut(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -93,8 +94,8 @@ func (p *Past) candidates(target Target) candidates {
 	return c
 }
 
-// drop gives up the newest base snapshot of a partition. Only damaged records can speak against the empty base
-// snapshot.
+// drop gives up the newest base snapshot of a partition. The empty base snapshot can be unusable only
+// if records are damaged.
 func (c candidates) drop(partition int) error {
 	if len(c[partition]) == 0 || c[partition][0].Index == 0 {
 		return changelog.ErrDamaged
@@ -127,7 +128,7 @@ func (c candidates) newest() map[int]changelog.BaseSnapshot {
 }
 
 // cut sets Cut and Time. late are the partitions whose base snapshot has something that is after the cut.
-func (p *Plan) cut(ctx context.Context, target Target) (late []int, err error) {
+func (p *Plan) cut(ctx context.Context) (late []int, err error) {
 	var from changelog.Position
 	var latest int64
 	born := map[int]bool{}
@@ -144,7 +145,7 @@ func (p *Plan) cut(ctx context.Context, target Target) (late []int, err error) {
 	beyondEnd := func(partition int, r *changelog.Record) bool { return r.Index > ends[partition].Index }
 	m := changelog.NewMerger(from)
 	m.Stop = func(partition int, r *changelog.Record) bool {
-		return target.excludes(partition, r) || beyondEnd(partition, r)
+		return p.target.excludes(partition, r) || beyondEnd(partition, r)
 	}
 	err = changelog.Drain(ctx, p.past.Source, m, func(t *changelog.Transaction) error {
 		latest = max(latest, t.Time())
@@ -208,51 +209,69 @@ func (p *Plan) lookBeyond(ctx context.Context, m *changelog.Merger, now int64) (
 	if horizon == 0 || len(p.past.Ends) == 1 {
 		return nil, nil
 	}
-	open := map[int]changelog.BatchID{} // the batch that a partition has to pass
-	withoutID := map[int]bool{}         // the partitions that may still be in their time on a single node
+	s := p.newLateSearch(newest)
+	if s.done() {
+		return nil, nil
+	}
+	err = changelog.Drain(ctx, p.past.Source, m, func(t *changelog.Transaction) error {
+		now = t.Time()
+		s.visit(t, p.bases)
+		// No base snapshot has a later transaction than one that all partitions still have to apply, such as a flush.
+		isInAll := len(t.Parts) >= len(p.Cut) && len(t.Parts) == len(m.Position())
+		if isInAll || s.done() {
+			return errFound
+		}
+		return nil
+	})
+	_, gap := errors.AsType[*changelog.GapError](err)
+	gapIsTooLate := gap && len(s.open) == 0 && now > horizon // such a gap must not prevent a restore
+	if err == errFound || gapIsTooLate {
+		return s.late, nil
+	}
+	return s.late, err
+}
+
+// lateSearch is the state of lookBeyond.
+type lateSearch struct {
+	open      map[int]changelog.BatchID // the batch that a partition has to pass
+	withoutID map[int]bool              // the partitions that may still be in their time on a single node
+	late      []int                     // the result
+}
+
+// newLateSearch starts at the cut. newest is the last batch that any base snapshot has passed.
+func (p *Plan) newLateSearch(newest changelog.BatchID) *lateSearch {
+	s := &lateSearch{open: map[int]changelog.BatchID{}, withoutID: map[int]bool{}}
 	cut := byPartition(p.Cut)
 	for _, end := range p.past.Ends {
 		last := slices.MinFunc([]changelog.BatchID{newest, end.Passed}, changelog.BatchID.Compare)
 		passed := cut[end.Partition].Passed
 		if passed.Compare(last) < 0 {
-			open[end.Partition] = last
+			s.open[end.Partition] = last
 		}
 		if passed == (changelog.BatchID{}) {
-			withoutID[end.Partition] = true
+			s.withoutID[end.Partition] = true
 		}
 	}
-	if len(open) == 0 && len(withoutID) == 0 {
-		return nil, nil
-	}
-	err = changelog.Drain(ctx, p.past.Source, m, func(t *changelog.Transaction) error {
-		now = t.Time()
-		batch := &t.Parts[0].Batch
-		for _, member := range batch.Members {
-			isMember := func(part changelog.Part) bool { return part.Partition == member.Partition }
-			// A part is also missing if it had no ops and is no longer kept. An empty base snapshot cannot have it.
-			if !slices.ContainsFunc(t.Parts, isMember) && p.bases[member.Partition].Index > 0 {
-				late = append(late, member.Partition)
-				continue
-			}
-			if batch.ID.Compare(open[member.Partition]) >= 0 {
-				delete(open, member.Partition)
-			}
-			if batch.ID != (changelog.BatchID{}) {
-				delete(withoutID, member.Partition)
-			}
+	return s
+}
+
+func (s *lateSearch) done() bool { return s.late != nil || len(s.open)+len(s.withoutID) == 0 }
+
+// visit examines a transaction after the cut. If one of its parts is missing, a base snapshot already includes it.
+func (s *lateSearch) visit(t *changelog.Transaction, bases map[int]changelog.BaseSnapshot) {
+	batch := &t.Parts[0].Batch
+	for _, member := range batch.Members {
+		isMember := func(part changelog.Part) bool { return part.Partition == member.Partition }
+		// A part is also missing if it had no ops and is no longer kept. An empty base snapshot cannot have it.
+		if !slices.ContainsFunc(t.Parts, isMember) && bases[member.Partition].Index > 0 {
+			s.late = append(s.late, member.Partition)
+			continue
 		}
-		// No base snapshot has a later transaction than one that all partitions still have to apply, such as a flush.
-		isInAll := len(t.Parts) >= len(p.Cut) && len(t.Parts) == len(m.Position())
-		if late != nil || isInAll || (len(open) == 0 && len(withoutID) == 0) {
-			return errFound
+		if batch.ID.Compare(s.open[member.Partition]) >= 0 {
+			delete(s.open, member.Partition)
 		}
-		return nil
-	})
-	if _, gap := errors.AsType[*changelog.GapError](err); gap && len(open) == 0 && now > horizon {
-		err = nil // a later gap must not prevent a restore
+		if batch.ID != (changelog.BatchID{}) {
+			delete(s.withoutID, member.Partition)
+		}
 	}
-	if err == errFound {
-		err = nil
-	}
-	return late, err
 }

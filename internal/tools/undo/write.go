@@ -29,8 +29,8 @@ type Selection struct {
 func (s *Selection) Has(stored []byte) bool {
 	db, key := database.Split(stored)
 	begins := func(prefix string) bool { return bytes.HasPrefix(key, []byte(prefix)) }
-	return ((len(s.Databases) == 0 && db < database.Count) || slices.Contains(s.Databases, db)) &&
-		(len(s.Prefixes) == 0 || slices.ContainsFunc(s.Prefixes, begins))
+	inDatabase := (len(s.Databases) == 0 && db < database.Count) || slices.Contains(s.Databases, db)
+	return inDatabase && (len(s.Prefixes) == 0 || slices.ContainsFunc(s.Prefixes, begins))
 }
 
 // maxLostUploads is how often Write begins again because the store has lost an upload.

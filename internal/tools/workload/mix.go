@@ -71,7 +71,8 @@ func parseShares(s string) (Mix, error) {
 			}
 		}
 		share, err := strconv.ParseFloat(text, 64)
-		if kind == kinds || err != nil || share < 0 || math.IsInf(share, 0) || math.IsNaN(share) {
+		validShare := err == nil && share >= 0 && !math.IsInf(share, 0) // NaN fails the comparison
+		if kind == kinds || !validShare {
 			return m, fmt.Errorf(
 				"workload %q: %q is not one of read, update, insert, scan, read-modify-write with a share", s, part)
 		}

@@ -72,8 +72,7 @@ func parseURL(place string) (bucket, prefix string, err error) {
 func newClient() (*minio.Client, error) {
 	endpoint, err := url.Parse(
 		cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
-	if err != nil || (endpoint.Scheme != "http" && endpoint.Scheme != "https") ||
-		endpoint.Host == "" || endpoint.User != nil || strings.Trim(endpoint.Path, "/") != "" {
+	if err != nil || !isEndpoint(endpoint) {
 		return nil, errors.New("AWS_ENDPOINT_URL must be https://HOST[:PORT] or http://HOST[:PORT]")
 	}
 	secure := endpoint.Scheme == "https"
@@ -95,6 +94,12 @@ func newClient() (*minio.Client, error) {
 		Transport: transport,
 		Region:    cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
 	})
+}
+
+// isEndpoint reports whether a URL has only the scheme of HTTP or HTTPS, a host and perhaps a port.
+func isEndpoint(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Host != "" && u.User == nil && strings.Trim(u.Path, "/") == ""
 }
 
 func newTransport(secure bool) (*http.Transport, error) {
