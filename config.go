@@ -21,7 +21,7 @@ func Build() string { return version.Build() }
 // docs/configuration.md describes them.
 type Config struct {
 	config.Server
-	// Import is a backup, an archive, or a snapshot file of Redis or Valkey, with which a new node begins.
+	// Import is a backup, an archive, or a snapshot file of Redis or Valkey, with which a new node starts.
 	// Its data directory must be new.
 	Import string
 	// ImportTimeline chooses a timeline if Import is an archive that has forked. The error of Start lists them.
@@ -37,12 +37,12 @@ type Config struct {
 	// OnFatal is called when the node could lose data if it continued, for example after a failed fsync. It
 	// must end the process. Default: panic in a goroutine of the node.
 	OnFatal func(error)
-	// OnShutdown is called when a client sends SHUTDOWN. It must return at once. Default: clients cannot
+	// OnShutdown is called when a client sends SHUTDOWN. It must return immediately. Default: clients cannot
 	// stop the node.
 	OnShutdown func()
 	// OnSettings is called after a client has changed settings (CONFIG SET).
 	OnSettings func(old, now *config.Server) error
-	// OnRewrite writes the present settings into the configuration file (CONFIG REWRITE). Default:
+	// OnRewrite writes the current settings into the configuration file (CONFIG REWRITE). Default:
 	// there is no file.
 	OnRewrite func(now *config.Server) error
 	// OnWaitForCluster is called, perhaps repeatedly, while a new node cannot finish starting because

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -20,9 +21,8 @@ import (
 // DevCluster is a cluster of several nodes in this process, on loopback. It is for experiments and tests.
 // Its nodes are the same as those of vega-server.
 type DevCluster struct {
-	cfg  DevConfig
-	dir  string // directory of the nodes' data; removed by Close if temp is true
-	temp bool
+	cfg DevConfig
+	dir string // has the nodes' data directories: cfg.Dir, or else a temporary directory
 
 	mu    sync.Mutex
 	nodes []*Node // guarded by mu; nil: stopped
@@ -52,14 +52,13 @@ func StartDevCluster(ctx context.Context, n int, cfg DevConfig) (*DevCluster, er
 		cfg.Node.Server = config.Default()
 	}
 	c := &DevCluster{cfg: cfg, dir: cfg.Dir}
+	var err error
 	if c.dir == "" {
-		dir, err := os.MkdirTemp("", "vegadb-dev-")
-		if err != nil {
-			return nil, err
-		}
-		c.dir = dir
-		c.temp = true
-	} else if err := os.MkdirAll(c.dir, 0o700); err != nil {
+		c.dir, err = os.MkdirTemp("", "vegadb-dev-")
+	} else {
+		err = os.MkdirAll(c.dir, 0o700)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if c.cfg.Node.ClusterSecretFile == "" && c.cfg.Node.PeerTLSCert == "" {
@@ -148,7 +147,7 @@ func (c *DevCluster) Stop(ctx context.Context, i int) error {
 func (c *DevCluster) Nodes() []*Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return append([]*Node(nil), c.nodes...)
+	return slices.Clone(c.nodes)
 }
 
 // Addrs returns the client addresses of the running nodes.
@@ -177,9 +176,7 @@ func (c *DevCluster) WaitSettled(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if !timeutil.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("the cluster has not converged: %w: %w", err, ctx.Err())
 		}
 	}
@@ -210,19 +207,13 @@ func (c *DevCluster) converged(ctx context.Context) error {
 
 // Close stops all nodes, and removes their data if it was temporary.
 func (c *DevCluster) Close(ctx context.Context) error {
-	var errs []error
+	errs := make([]error, len(c.Nodes()))
 	var all sync.WaitGroup
-	nodes := c.Nodes()
-	errs = make([]error, len(nodes), len(nodes)+1)
-	for i := range nodes {
-		all.Add(1)
-		go func() {
-			defer all.Done()
-			errs[i] = c.Stop(ctx, i)
-		}()
+	for i := range errs {
+		all.Go(func() { errs[i] = c.Stop(ctx, i) })
 	}
 	all.Wait()
-	if c.temp {
+	if c.cfg.Dir == "" {
 		errs = append(errs, os.RemoveAll(c.dir))
 	}
 	return errors.Join(errs...)

@@ -86,9 +86,7 @@ func Start(cfg Config) (*Node, error) {
 
 // Launch starts a node and returns when its ports are open. The data loads in the background.
 func Launch(cfg Config) (*Node, error) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if err := cfg.Validate(); err != nil && !cfg.simulated() {
 		return nil, err
 	}
@@ -115,6 +113,7 @@ func Launch(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	if err := n.open(); err != nil {
+		n.stopTraces(context.Background())
 		n.unbind()
 		return nil, err
 	}
@@ -123,7 +122,7 @@ func Launch(cfg Config) (*Node, error) {
 }
 
 // open locks the data directory and opens the ports.
-func (n *Node) open() (err error) {
+func (n *Node) open() error {
 	o, err := n.nodeOptions()
 	if err != nil {
 		return err
@@ -131,11 +130,6 @@ func (n *Node) open() (err error) {
 	if err := n.startTraces(); err != nil {
 		return err
 	}
-	defer func() {
-		if err != nil {
-			n.stopTraces(context.Background())
-		}
-	}()
 	n.node, err = node.Open(o)
 	if err != nil {
 		return err
@@ -203,9 +197,9 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		MaxValueBytes:      c.MaxValueBytes,
 		Logger:             c.Logger,
 		OnFatal:            c.OnFatal,
-	}
-	o.RestoreLibraries = func(ctx context.Context, sources [][]byte) error {
-		return n.server.RestoreFunctions(ctx, sources) // the server exists by then
+		RestoreLibraries: func(ctx context.Context, sources [][]byte) error {
+			return n.server.RestoreFunctions(ctx, sources) // the server exists by then
+		},
 	}
 	if o.OnFatal == nil {
 		o.OnFatal = func(err error) { panic(err) }
@@ -273,7 +267,7 @@ func (n *Node) awaitUsers(ctx context.Context) error {
 	}
 }
 
-// logUsersOfImport says who can use imported data, whose source may have had passwords.
+// logUsersOfImport logs who can use imported data, whose source may have had passwords.
 func (n *Node) logUsersOfImport() {
 	users, open := n.users.Summary()
 	n.logger.Info("an import brings no users: those of this node's settings apply", "users", users)
@@ -282,7 +276,7 @@ func (n *Node) logUsersOfImport() {
 	}
 }
 
-// Users says who can log in, for people. open is set if clients need no login.
+// Users returns a readable summary of the users who can log in. open is set if clients need no login.
 func (n *Node) Users() (summary string, open bool) { return n.users.Summary() }
 
 // Ready is closed when the data is loaded.
@@ -327,10 +321,10 @@ func (n *Node) Done() <-chan struct{} { return n.closed }
 func (n *Node) Close(ctx context.Context) error {
 	n.closeOnce.Do(func() {
 		defer close(n.closed)
-		n.stopWatchers() // and the load
+		n.stopWatchers() // this also interrupts the load
 		<-n.loaded
 		n.node.HandOver(ctx)
-		errs := []error{n.close(ctx)}
+		err := n.ports.Close(ctx)
 		if n.archiver != nil {
 			n.archiver.Stop()
 		}
@@ -338,8 +332,7 @@ func (n *Node) Close(ctx context.Context) error {
 		if n.console != nil {
 			n.console.Close()
 		}
-		errs = append(errs, n.node.Close())
-		n.closeErr = errors.Join(errs...)
+		n.closeErr = errors.Join(err, n.node.Close())
 	})
 	return n.closeErr
 }

@@ -57,7 +57,8 @@ func (n *archivedNode) DumpFunctions(ctx context.Context) (revision uint64, dump
 
 // newArchiver returns nil for a node without a disk. A simulated node needs a simulated store.
 func (n *Node) newArchiver() archiver {
-	if inBrowser || n.cfg.InMemory || (n.cfg.simulated() && n.cfg.ObjectStore == nil) {
+	lacksStore := n.cfg.simulated() && n.cfg.ObjectStore == nil
+	if inBrowser || n.cfg.InMemory || lacksStore {
 		return nil
 	}
 	return archive.New(archive.Options{Node: &n.archived, Open: n.cfg.openArchive, Logger: n.cfg.Logger})

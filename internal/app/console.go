@@ -42,7 +42,7 @@ func (n *Node) askPeers(ctx context.Context, request []byte) map[string][]byte {
 }
 
 // report answers askPeers of another node.
-func (n *Node) report(request []byte) ([]byte, error) {
+func (n *Node) report(_ context.Context, request []byte) ([]byte, error) {
 	select {
 	case <-n.ready: // the peer port opens before the console exists
 		if n.console != nil {

@@ -8,27 +8,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// State returns for the admin API whether the node can serve data.
+// State reports whether the node can serve data, for the admin API.
 func (n *Node) State() stats.State {
 	p := n.node.Progress()
-	s := stats.State{
-		Ready:    n.node.Ready(),
-		Joining:  p.Joining,
-		Stopping: n.server.Draining(),
-		What:     p.What,
-		Done:     p.Done,
-		Total:    p.Total,
+	s := stats.State{Joining: p.Joining, Stopping: n.server.Draining()}
+	if !n.node.Ready() {
+		s.What = p.What
+		s.Done = p.Done
+		s.Total = p.Total
+		return s
 	}
-	if s.Ready {
-		s.What = ""
-		s.Done = 0
-		s.Total = 0
-		s.Reason = n.node.Status().WhyNotReady()
-		if s.Reason == "" && !n.users.Known() {
-			s.Reason = "waiting for the users from a majority of the nodes"
-		}
-		s.Ready = s.Reason == ""
+	s.Reason = n.node.Status().WhyNotReady()
+	if s.Reason == "" && !n.users.Known() {
+		s.Reason = "waiting for the users from a majority of the nodes"
 	}
+	s.Ready = s.Reason == ""
 	return s
 }
 

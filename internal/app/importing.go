@@ -26,26 +26,23 @@ func (c *Config) checkImport() error {
 }
 
 // openImport opens Config.Import, which is a file, a backup or an archive.
-func (c *Config) openImport(ctx context.Context) (importer.Source, error) {
+func (c *Config) openImport(ctx context.Context) (from importer.Source, err error) {
 	place := c.Import
 	dir := backup.Local(vfs.OS(), filepath.Dir(place))
-	name := filepath.Base(place)
-	isFile := true
+	name := filepath.Base(place) // of a file in dir; "": dir itself is the source
 	if backup.IsObjectURL(place) {
-		var err error
 		dir, name, err = c.splitObjectURL(ctx, place)
 		if err != nil {
-			return importer.Source{}, err
+			return from, err
 		}
-		isFile = name != ""
 	} else if info, err := os.Stat(place); err == nil && info.IsDir() {
 		dir = backup.Local(vfs.OS(), place)
-		isFile = false
+		name = ""
 	}
-	if isFile && rdb.HasAppendOnlyName(name) {
-		return importer.Source{}, fmt.Errorf("%s: %w", place, rdb.ErrAppendOnly)
-	}
-	if isFile {
+	if name != "" {
+		if rdb.HasAppendOnlyName(name) {
+			return from, fmt.Errorf("%s: %w", place, rdb.ErrAppendOnly)
+		}
 		f, err := dir.Open(name)
 		if !backup.IsObjectURL(place) || !errors.Is(err, os.ErrNotExist) {
 			return importer.Source{File: f}, err
@@ -60,7 +57,7 @@ func (c *Config) openImport(ctx context.Context) (importer.Source, error) {
 		err = fmt.Errorf("not a snapshot file, and %w; %w", err, rdb.ErrAppendOnly)
 	}
 	if err != nil {
-		return importer.Source{}, err
+		return from, err
 	}
 	return importer.Source{
 		Load: b.Load, Entries: b.Entries, Bytes: b.Bytes, Libraries: b.LibrarySources(),

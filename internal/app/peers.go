@@ -3,6 +3,7 @@ package app
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net"
 	"strconv"
 
@@ -63,29 +64,25 @@ func (n *Node) clusterOptions() (*node.ClusterOptions, error) {
 		if err != nil {
 			return nil, err
 		}
-		o.TLS, err = peerCerts.Mutual()
-		if err != nil {
-			return nil, err
-		}
 		n.certs[peerPort] = peerCerts
+		o.TLS, err = peerCerts.Mutual()
+		return o, err
 	}
 	return o, nil
 }
 
-// loadSecret reads the cluster's secret. The first node of a cluster makes it, if nobody has.
-func (n *Node) loadSecret(o *node.ClusterOptions) error {
+// loadSecret reads the cluster's secret. The first node of a cluster creates it if the file is missing.
+func (n *Node) loadSecret(o *node.ClusterOptions) (err error) {
 	path := n.cfg.ClusterSecretFile
 	if len(o.Join) == 0 {
-		created, err := transport.CreateSecret(path)
+		o.SecretCreated, err = transport.CreateSecret(path)
 		if err != nil {
 			return err
 		}
-		o.SecretCreated = created
-		if created {
-			n.logger.Info("created the cluster's secret: other nodes need a copy of the file", "file", path)
-		}
 	}
-	var err error
+	if o.SecretCreated {
+		n.logger.Info("created the cluster's secret: other nodes need a copy of the file", "file", path)
+	}
 	o.Secret, err = transport.ReadSecret(path)
 	return err
 }
@@ -95,7 +92,7 @@ func (n *Node) loadSecret(o *node.ClusterOptions) error {
 func autoAddr(host, addr string, offset int) string {
 	_, port, _ := net.SplitHostPort(addr)
 	p, _ := strconv.Atoi(port)
-	if p == 0 || p+offset > 65535 {
+	if p == 0 || p+offset > math.MaxUint16 {
 		return net.JoinHostPort(host, "0")
 	}
 	return net.JoinHostPort(host, strconv.Itoa(p+offset))

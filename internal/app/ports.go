@@ -151,9 +151,9 @@ func (p *ports) certificateExpiry() map[string]time.Time {
 	return expiry
 }
 
-// close stops accepting connections, answers all earlier requests, and closes every connection, until ctx
+// Close stops accepting connections, answers all earlier requests, and closes every connection, until ctx
 // ends.
-func (p *ports) close(ctx context.Context) error {
+func (p *ports) Close(ctx context.Context) error {
 	p.stopWatchers()
 	p.watchers.Wait()
 	err := p.server.Stop(ctx)

@@ -16,7 +16,7 @@ const redisClusterPortOffset = 3
 // does not stop the node. Another port would not help, because clients could not guess it.
 func (n *Node) startRedisCluster() error {
 	addr := n.cfg.RedisClusterAddr
-	isDefault := n.cfg.RedisClusterAddr == config.RedisClusterAuto
+	isDefault := addr == config.RedisClusterAuto
 	if addr == config.RedisClusterNone {
 		return nil
 	}

@@ -36,14 +36,11 @@ func clientOptions(s *config.Router) (client.Options, error) {
 			return o, fmt.Errorf("cluster-password-file: the first line of %s is empty", s.ClusterPasswordFile)
 		}
 	}
+	var err error
 	if s.UsesTLS() {
-		var err error
 		o.TLS, err = clientTLS(s)
-		if err != nil {
-			return o, err
-		}
 	}
-	return o, nil
+	return o, err
 }
 
 func clientTLS(s *config.Router) (*tls.Config, error) {

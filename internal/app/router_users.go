@@ -9,18 +9,14 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
-	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
-	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
 // usersFollower gives a router the users of its cluster. A node answers only after a majority has confirmed
 // them, so each answer is at least as new as the one before. One goroutine uses it at a time.
 type usersFollower struct {
-	cluster *proxy.Cluster
-	users   *auth.Users
-	logger  *slog.Logger
+	*Router
 
 	document string // the users in use; "": none
 	failure  string // the last error that was logged; "": the last request has succeeded
@@ -35,7 +31,7 @@ const (
 
 // fetchFirst tries once to get the users, so that the first clients of a healthy cluster get no error.
 func (f *usersFollower) fetchFirst() {
-	for began := time.Now(); f.cluster.Connecting() && time.Since(began) < usersTimeout; {
+	for began := time.Now(); f.proxy.Connecting() && time.Since(began) < usersTimeout; {
 		time.Sleep(time.Millisecond)
 	}
 	f.update(context.Background())
@@ -51,7 +47,7 @@ func (f *usersFollower) follow(ctx context.Context, interval time.Duration) {
 // update gets the users. A router that is cut off keeps those that it last knew, as a node does. But if the
 // cluster refuses to show them, the router could go on forwarding requests and would miss all changes.
 func (f *usersFollower) update(ctx context.Context) {
-	if f.cluster.View() == nil {
+	if f.proxy.View() == nil {
 		return // package proxy logs why
 	}
 	err := f.fetch(ctx)
@@ -77,7 +73,7 @@ func (f *usersFollower) update(ctx context.Context) {
 func (f *usersFollower) fetch(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, usersTimeout)
 	defer cancel()
-	body, err := f.cluster.Admin(ctx, wire.AdminRequest{Op: wire.AdminUsers, Seen: wire.UsersMark(f.document)})
+	body, err := f.proxy.Admin(ctx, wire.AdminRequest{Op: wire.AdminUsers, Seen: wire.UsersMark(f.document)})
 	if err != nil {
 		return err
 	}

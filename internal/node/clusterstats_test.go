@@ -95,7 +95,7 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		suite.Eventually(t, "the node is removed", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
-			_, err := left.Admin(ctx, []byte(fmt.Sprintf(`{"op":"remove","node":%q,"force":true}`, gone.nodeID)))
+			_, err := left.Admin(ctx, []byte(fmt.Sprintf(`{"op":"remove","node":%q,"force":true}`, gone.nodeID.String())))
 			return err == nil
 		})
 		c.start(2)
@@ -114,7 +114,7 @@ func TestClusterStats_NodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T)
 		suite.Eventually(t, "the node is drained", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
-			_, err := c.nodes[0].Admin(ctx, []byte(fmt.Sprintf(`{"op":"drain","node":%q}`, n.nodeID)))
+			_, err := c.nodes[0].Admin(ctx, []byte(fmt.Sprintf(`{"op":"drain","node":%q}`, n.nodeID.String())))
 			return err == nil
 		})
 		suite.Eventually(t, "the node is empty", func() bool {

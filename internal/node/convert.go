@@ -26,7 +26,7 @@ import (
 // See docs/decisions/0099.
 
 // convert brings the partitions into the mode of this process, and makes that durable.
-func (r *recovery) convert(ctx context.Context, log *wal.Log) error {
+func (r *recovery) convert(ctx context.Context) error {
 	state := r.describe()
 	toRaft := r.opts.hasPeerAddr()
 	groups := slices.DeleteFunc(slices.Clone(r.groups[1:]), func(g *recoveringGroup) bool {
@@ -55,15 +55,15 @@ func (r *recovery) convert(ctx context.Context, log *wal.Log) error {
 		batches = append(batches, records)
 	}
 	for _, records := range batches {
-		_, err := log.AppendReserved(records...)
+		_, err := r.log.AppendReserved(records...)
 		for errors.Is(err, wal.ErrBusy) && timeutil.Sleep(ctx, time.Millisecond) { // its next file is not ready yet
-			_, err = log.AppendReserved(records...)
+			_, err = r.log.AppendReserved(records...)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if err := log.Sync(ctx); err != nil {
+	if err := r.log.Sync(ctx); err != nil {
 		return err
 	}
 	for _, rec := range slices.Concat(batches...) { // so the node is in the state that a later start would find
@@ -115,12 +115,18 @@ var errHadPeers = errors.New("the data directory belongs to a cluster of several
 
 // hadPeers reports whether the recovered directory shows any trace of another node.
 func (r *recovery) hadPeers() bool {
-	return !r.alone() || slices.ContainsFunc(r.groups[1:], func(g *recoveringGroup) bool {
+	wasReplicated := func(g *recoveringGroup) bool {
 		return g.Gone() > 0 || (g.NeedsCommits() && !r.onlyReplica(g.Group()))
-	})
+	}
+	return !r.alone() || slices.ContainsFunc(r.groups[1:], wasReplicated)
 }
 
 // onlyReplica reports whether the configuration of a partition is still that of its first replica.
 func (r *recovery) onlyReplica(group uint32) bool {
-	return r.partitions[group-1].Group().Configuration().IsAlone(r.dir.Node)
+	return r.configuration(group).IsAlone(r.dir.Node)
+}
+
+// configuration returns the members of a partition's group, as far as recovery has got.
+func (r *recovery) configuration(group uint32) *raftgroup.Configuration {
+	return r.partitions[group-1].Group().Configuration()
 }

@@ -113,7 +113,7 @@ func (c *cacheNodes) churn(n *Node, kind, prefix string, keys int) {
 		c.fill(kind, fmt.Sprint(prefix, i))
 		evicted := uint64(0)
 		for _, other := range c.all {
-			evicted += other.set.Limiter.Evictor.Evicted()
+			evicted += other.set.Limiter.Evictor.Evicted.Load()
 		}
 		if data := n.set.Limiter.Usage.Data(); (evicted > 0 && data < cacheLimit/10*9) || data > memory.Ceiling(cacheLimit) {
 			c.t.Fatalf("after %d writes and %d evictions, the cache has %d bytes", i, evicted, data)

@@ -94,9 +94,15 @@ func (r *recovery) readLastCopy(ctx context.Context) (*LastCopy, error) {
 		return nil, err
 	}
 	report := &LastCopy{Cluster: r.dir.Cluster.String()}
-	for _, e := range r.groups[0].Tail() { // the last change of a password may be among them
-		if err := r.meta.Replay(e); err != nil {
-			return nil, err
+	for i, g := range r.groups { // the last change of a password may be in the tail of the meta group
+		for _, e := range g.Tail() {
+			if err := g.Apply(e); err != nil {
+				return nil, err
+			}
+			isWrite := i > 0 && e.Type == raftgroup.RecordEntry && command.TimelineOf(e.Payload) == 0
+			if isWrite {
+				report.Unconfirmed++
+			}
 		}
 	}
 	report.Node = r.meta.NameOf(r.dir.Node)
@@ -104,17 +110,7 @@ func (r *recovery) readLastCopy(ctx context.Context) (*LastCopy, error) {
 		report.Users = state.UsersDoc
 		report.MinReplicas = state.MinReplicas()
 	}
-	for i, g := range r.groups[1:] {
-		for _, e := range g.Tail() {
-			if err := r.partitions[i].Replay(e); err != nil {
-				return nil, err
-			}
-			if e.Type == raftgroup.RecordEntry && command.TimelineOf(e.Payload) == 0 {
-				report.Unconfirmed++
-			}
-		}
-	}
-	splitOff, made, err := r.completeSplits()
+	splitOff, completed, err := r.completeSplits()
 	if err != nil {
 		return nil, err
 	}
@@ -123,12 +119,13 @@ func (r *recovery) readLastCopy(ctx context.Context) (*LastCopy, error) {
 	state := r.describe()
 	for i, p := range r.partitions[:report.Partitions] {
 		voters := len(p.Group().Configuration().Voters)
+		absent := state.StatusOf(r.groups[i+1]) == statusAbsent && !slices.Contains(completed, i)
+		neverFilled := voters == 0 && p.Group().State().Index == 0 && r.dir.HadPeers()
 		switch {
-		case (state.StatusOf(r.groups[i+1]) == statusAbsent && !slices.Contains(made, i)) ||
-			(voters == 0 && p.Group().State().Index == 0 && r.dir.HadPeers()):
+		case absent || neverFilled:
 			report.Missing = append(report.Missing, i)
 			p.Reset()
-		case voters > 2:
+		case voters > 2: // the other voters were a majority without this one
 			report.Behind = append(report.Behind, i)
 		}
 	}
@@ -139,23 +136,26 @@ func (r *recovery) readLastCopy(ctx context.Context) (*LastCopy, error) {
 	return report, err
 }
 
-// endBatches ends the pending transactions across partitions. A batch is committed if one participant has
-// committed it or all have it pending. Otherwise a part of it is missing, and it is dropped.
+// mayCommit reports whether a pending batch is complete: one participant has committed it, or all have it pending.
+func (r *recovery) mayCommit(batch *partition.Locks) bool {
+	allPending := true
+	for _, number := range batch.Participants {
+		g := r.partitions[number].Group()
+		if g.Committed(batch.ID) {
+			return true
+		}
+		allPending = allPending && g.Locks() != nil && g.Locks().ID == batch.ID
+	}
+	return allPending
+}
+
+// endBatches commits the pending transactions across partitions that are complete, and drops the others.
 func (r *recovery) endBatches(report *LastCopy) (err error) {
 	commits := map[txn.ID]bool{}
 	for _, p := range r.partitions {
-		l := p.Group().Locks()
-		if l == nil {
-			continue
+		if l := p.Group().Locks(); l != nil {
+			commits[l.ID] = r.mayCommit(l)
 		}
-		committed := false
-		prepared := true
-		for _, number := range l.Participants {
-			other := r.partitions[number].Group()
-			committed = committed || other.Committed(l.ID)
-			prepared = prepared && other.Locks() != nil && other.Locks().ID == l.ID
-		}
-		commits[l.ID] = committed || prepared
 	}
 	for _, commit := range commits {
 		if commit {
@@ -172,47 +172,47 @@ func (r *recovery) endBatches(report *LastCopy) (err error) {
 }
 
 // completeSplits completes the splits that recovery has found. splitOff has the origin of each
-// partition that a split has created, in ascending order. made lists the partitions whose splits
+// partition that a split has created, in ascending order. completed lists the partitions whose splits
 // were incomplete.
-func (r *recovery) completeSplits() (splitOff []*meta.SplitFrom, made []int, err error) {
-	learn := func(into int, from meta.SplitFrom) {
+func (r *recovery) completeSplits() (splitOff []*meta.SplitFrom, completed []int, err error) {
+	setOrigin := func(into int, from meta.SplitFrom) {
 		for r.dir.Partitions+len(splitOff) <= into {
 			splitOff = append(splitOff, nil)
 		}
 		splitOff[into-r.dir.Partitions] = &from
 	}
 	if view := r.meta.View(); view != nil {
-		for i := range view.Placements {
-			if pl := &view.Placements[i]; pl.From != nil && !pl.AwaitsSplit() {
-				learn(i, *pl.From)
+		for i, pl := range view.Placements {
+			if pl.From != nil && !pl.AwaitsSplit() {
+				setOrigin(i, *pl.From)
 			}
 		}
 	}
-	ready := func() error { return nil }
+	noPause := func() error { return nil }
 	for _, p := range r.partitions {
 		for _, split := range p.Group().Splits() {
-			learn(split.Into, meta.SplitFrom{Partition: p.Number, At: split.At})
+			setOrigin(split.Into, meta.SplitFrom{Partition: p.Number, At: split.At})
 		}
 		for _, f := range p.Recovered.Forks {
 			if f.Restored {
 				continue
 			}
-			made = append(made, f.Into)
-			if q := r.partitions[f.Into]; q.Group().State().Index == 0 {
-				q.SetGroup(f.Group)
-				err = errors.Join(err, f.Fill(q.Table, ready))
+			completed = append(completed, f.Into)
+			if child := r.partitions[f.Into]; child.Group().State().Index == 0 { // it has no snapshot yet
+				child.SetGroup(f.Group)
+				err = errors.Join(err, f.Fill(child.Table, noPause))
 			}
 			f.View.Close()
 		}
 		p.Recovered.Forks = nil
 		p.Splits.Reset()
-		err = errors.Join(err, p.Splits.DropMoved(p.Table, p.Group().Moved(), ready))
+		err = errors.Join(err, p.Splits.DropMoved(p.Table, p.Group().Moved(), noPause))
 	}
 	if i := slices.Index(splitOff, nil); i >= 0 {
 		err = errors.Join(err,
 			fmt.Errorf("this node does not know yet which slots partition %d has", r.dir.Partitions+i))
 	}
-	return splitOff, made, err
+	return splitOff, completed, err
 }
 
 // writeLastCopy writes the recovered data into a new data directory.

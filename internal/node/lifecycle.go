@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -15,11 +14,17 @@ import (
 // Then it starts the node's goroutines, and the node is ready. Call it once. If it returns an error, close
 // the node.
 func (n *Node) Load(ctx context.Context) error {
-	ctx, err := n.lifecycle.beginLoad(ctx)
-	if err != nil {
-		return err
+	if n.loadCalled.Swap(true) && n.closing.Err() == nil {
+		return errors.New("the node has been loaded before")
 	}
-	defer n.lifecycle.loading.Done()
+	n.loading.Lock()
+	defer n.loading.Unlock()
+	if n.closing.Err() != nil {
+		return nodeapi.ErrClosed
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(n.closing, cancel)()
 	if err := n.load(ctx); err != nil {
 		return err
 	}
@@ -29,24 +34,26 @@ func (n *Node) Load(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
-	return n.lifecycle.endLoad(func() {
-		n.progress.begin("ready")
-		n.set.SetReady(true)
-		n.joining.Store(false)
-		n.wg.Go(func() { n.sweeper.Run(n.ctx.Done()) })
-		n.wg.Go(func() { n.set.Limiter.Evictor.Run(n.ctx.Done()) })
-		n.wg.Go(func() { n.set.Limiter.Maintain(n.ctx.Done()) })
-		if n.network != nil {
-			n.loop.Do(n.gossip.Broadcast) // for the peers that have connected during the load
-		}
-		if n.Clustered() {
-			n.spawn(func(ctx context.Context) { n.status.AwaitReplicas(ctx, n.dir) })
-		}
-		if n.dir != nil {
-			n.spawn(n.snapshots.Run)
-			n.spawn(n.files.WriteSideloaded)
-		}
-	})
+	if n.closing.Err() != nil {
+		return nodeapi.ErrClosed
+	}
+	n.progress.begin("ready")
+	n.set.SetReady(true)
+	n.joining.Store(false)
+	n.wg.Go(func() { n.sweeper.Run(n.ctx.Done()) })
+	n.wg.Go(func() { n.set.Limiter.Evictor.Run(n.ctx.Done()) })
+	n.wg.Go(func() { n.set.Limiter.Maintain(n.ctx.Done()) })
+	if n.network != nil {
+		n.loop.Do(n.gossip.Broadcast) // for the peers that have connected during the load
+	}
+	if n.Clustered() {
+		n.spawn(func(ctx context.Context) { n.status.AwaitReplicas(ctx, n.dir) })
+	}
+	if n.dir != nil {
+		n.spawn(n.snapshots.Run)
+		n.spawn(n.files.WriteSideloaded)
+	}
+	return nil
 }
 
 // HandOver is replicas.Mover.HandOver. It does nothing while the node is not ready, or has no peers.
@@ -61,7 +68,9 @@ func (n *Node) HandOver(ctx context.Context) {
 // times, each call returns when the node is closed.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
-		n.lifecycle.close()
+		n.beginClosing()
+		n.loading.Lock() // waits for a running Load
+		defer n.loading.Unlock()
 		n.set.SetReady(false)
 		n.cancel()
 		n.backups.Close()
@@ -100,49 +109,4 @@ func (n *Node) fatal(doing string, err error) {
 			n.opts.OnFatal(err)
 		}
 	})
-}
-
-// lifecycle ensures that Load is called once, and that Close can interrupt it.
-type lifecycle struct {
-	mu      sync.Mutex
-	cancel  context.CancelFunc // guarded by mu; interrupts Load, and is nil before Load
-	closing bool               // guarded by mu
-	loading sync.WaitGroup     // counts a running Load
-}
-
-// beginLoad records that Load is running. Load calls loading.Done when it ends.
-func (l *lifecycle) beginLoad(ctx context.Context) (context.Context, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closing {
-		return nil, nodeapi.ErrClosed
-	}
-	if l.cancel != nil {
-		return nil, errors.New("the node has been loaded before")
-	}
-	l.loading.Add(1)
-	ctx, l.cancel = context.WithCancel(ctx)
-	return ctx, nil
-}
-
-// endLoad calls start, unless Close was called in the meantime.
-func (l *lifecycle) endLoad(start func()) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.closing {
-		return nodeapi.ErrClosed
-	}
-	start()
-	return nil
-}
-
-// close makes sure that no Load is running or can start.
-func (l *lifecycle) close() {
-	l.mu.Lock()
-	l.closing = true
-	if l.cancel != nil {
-		l.cancel()
-	}
-	l.mu.Unlock()
-	l.loading.Wait()
 }

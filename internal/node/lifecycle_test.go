@@ -49,7 +49,7 @@ func TestClose_BreaksOffALoad(t *testing.T) {
 			t.Errorf("figures while loading: %+v", st)
 		}
 		go func() { closed <- n.Close() }()
-		suite.Eventually(t, "the node closes", func() bool { n.lifecycle.mu.Lock(); defer n.lifecycle.mu.Unlock(); return n.lifecycle.closing })
+		suite.Eventually(t, "the node closes", func() bool { return n.closing.Err() != nil })
 		if len(closed) > 0 {
 			t.Error("Close does not wait for Load")
 		}

@@ -48,7 +48,7 @@ func (n *Node) load(ctx context.Context) error {
 		}
 	}
 	if n.opts.Import != "" {
-		if err := r.importData(ctx, n.set.Limiter.Usage, n.catalog.Versions); err != nil {
+		if err := r.importData(ctx); err != nil {
 			return err
 		}
 	}
@@ -85,7 +85,7 @@ func (n *Node) load(ctx context.Context) error {
 		return err
 	}
 	if n.opts.Import != "" {
-		if err := r.endImport(ctx, n.catalog.Versions); err != nil {
+		if err := r.endImport(ctx); err != nil {
 			return err
 		}
 	}

@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/admin"
 	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/copies/backups"
@@ -41,7 +43,7 @@ type Node struct {
 	logger            *slog.Logger
 	dir               *datadir.Dir // nil: nothing is stored on disk
 	log               *wal.Log     // nil: nothing is stored on disk; set by Load
-	nodeID, clusterID string
+	nodeID, clusterID ring.NodeID
 	timeline          changelog.Timeline     // of the entries that this process adds to a log
 	byDefault         bool                   // nobody has chosen the number of partitions
 	firstVersion      clusterversion.Version // of a cluster that this node founds
@@ -90,13 +92,16 @@ type Node struct {
 	progress loadProgress
 	joining  atomic.Bool // Load is waiting for the cluster's state
 
-	lifecycle lifecycle
-	ctx       context.Context // ends with Close
-	cancel    context.CancelFunc
-	wg        sync.WaitGroup // the goroutines for which Close waits
-	closeOnce sync.Once
-	closeErr  error
-	fatalOnce sync.Once
+	loadCalled   atomic.Bool
+	loading      longlock.Mutex  // held during Load and Close
+	closing      context.Context // ends when Close is called, and interrupts Load
+	beginClosing context.CancelFunc
+	ctx          context.Context // ends during Close, after Load has returned
+	cancel       context.CancelFunc
+	wg           sync.WaitGroup // the goroutines for which Close waits
+	closeOnce    sync.Once
+	closeErr     error
+	fatalOnce    sync.Once
 }
 
 // syncLog makes everything durable that was appended to the log. Parts get this function when they are created,
@@ -127,7 +132,7 @@ func (n *Node) Keyspace() *transactions.Keyspace { return n.keyspace }
 func (n *Node) Gossip() *peers.Gossip { return n.gossip }
 
 // Identity returns the ids of the node and its cluster, each with 32 hexadecimal digits.
-func (n *Node) Identity() (nodeID, clusterID string) { return n.nodeID, n.clusterID }
+func (n *Node) Identity() (nodeID, clusterID string) { return n.nodeID.String(), n.clusterID.String() }
 
 // SplitMeter returns nil if the node can have no peers.
 func (n *Node) SplitMeter() *traffic.SplitMeter { return n.splitMeter }

@@ -65,6 +65,7 @@ func newNode(o Options) *Node {
 	n := &Node{opts: o, logger: o.Logger, clock: o.stopwatch()}
 	n.now = monoclock.Clock{Wall: o.Clock, Elapsed: o.Elapsed, Start: o.Clock()}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.closing, n.beginClosing = context.WithCancel(n.ctx)
 	return n
 }
 
@@ -74,14 +75,11 @@ func (n *Node) openDataDir() error {
 		if n.opts.Cluster != nil {
 			return errors.New("a node that keeps nothing on disk cannot have peers: it would forget whom it voted for")
 		}
-		var ids [2]datadir.ID
-		for i := range ids {
-			if _, err := io.ReadFull(n.opts.Rand, ids[i][:]); err != nil {
+		for _, id := range []*ring.NodeID{&n.nodeID, &n.clusterID} {
+			if _, err := io.ReadFull(n.opts.Rand, id[:]); err != nil {
 				return fmt.Errorf("make a node identity: %w", err)
 			}
 		}
-		n.nodeID = ids[0].String()
-		n.clusterID = ids[1].String()
 		return nil
 	}
 	want := datadir.Want{
@@ -92,11 +90,11 @@ func (n *Node) openDataDir() error {
 		Rand:       n.opts.Rand,
 		Now:        n.opts.Clock,
 	}
-	version, err := n.opts.findCluster(&want)
+	var err error
+	n.firstVersion, err = n.opts.findCluster(&want)
 	if err != nil {
 		return err
 	}
-	n.firstVersion = version
 	dir, err := datadir.Open(n.opts.FS, n.opts.Dir, want)
 	if err != nil {
 		return err
@@ -104,8 +102,8 @@ func (n *Node) openDataDir() error {
 	n.dir = dir
 	n.byDefault = n.opts.Partitions == 0 && dir.Partitions == want.Default
 	n.opts.Partitions = dir.Partitions
-	n.nodeID = dir.Node.String()
-	n.clusterID = dir.Cluster.String()
+	n.nodeID = dir.Node
+	n.clusterID = dir.Cluster
 	return nil
 }
 
@@ -121,9 +119,8 @@ func (n *Node) makeParts(boot uint64) {
 	if boot != 0 {
 		n.loop = o.newLoop(boot>>8, n.clock, func(err error) { n.fatal("replicate", err) })
 	}
-	self, _ := ring.ParseNodeID(n.nodeID) // this node has formatted it
 	n.peers = peers.NewStates()
-	n.leaders = peers.NewLeaders(self, maxPartitions+1)
+	n.leaders = peers.NewLeaders(n.nodeID, maxPartitions+1)
 	n.meta = metagroup.New(n.loop, o.Rand, n.now.Now)
 	n.logger = n.meta.Logger(o.Logger)
 	o.Logger = n.logger
@@ -142,11 +139,13 @@ func (n *Node) makeParts(boot uint64) {
 		AtMarker:   n.hasher.AtMarker,
 	})
 	n.lost = replicas.NewLost()
-	n.topology = members.NewTopologyCache(n.clusterID, n.meta, n.leaders, n.set, n.dir)
+	n.topology = &members.TopologyCache{
+		ClusterID: n.clusterID, Meta: n.meta, Leaders: n.leaders, Partitions: n.set, Dir: n.dir,
+	}
 	if c := o.Cluster; boot != 0 {
 		n.set.SetLoop(n.loop)
 		n.network = peers.NewNetwork(meta.Describe{
-			ID: self, Boot: boot, PeerAddr: c.AdvertisePeer, Zone: c.Zone, Capacity: max(c.Capacity, 1),
+			ID: n.nodeID, Boot: boot, PeerAddr: c.AdvertisePeer, Zone: c.Zone, Capacity: max(c.Capacity, 1),
 			Name: c.Name, Version: c.Version,
 		}, n.meta, n.peers, n.Ready, n.joining.Load)
 		parts := traffic.Config{Partitions: n.set, Meta: n.meta, Leaders: n.leaders, Network: n.network}
@@ -155,7 +154,7 @@ func (n *Node) makeParts(boot uint64) {
 		n.topology.OnTopology(n.transactions.TopologyChanged)
 	}
 	n.keyspace = &transactions.Keyspace{Partitions: n.set, Cluster: n.transactions, Rand: o.Rand}
-	n.catalog.Libraries = catalog.NewLibraries(n.meta, n.network, &n.standby)
+	n.catalog.Libraries = &catalog.Libraries{Meta: n.meta, Network: n.network, Standby: &n.standby}
 	n.catalog.Scripts = &catalog.Scripts{Meta: n.meta, Network: n.network}
 	n.catalog.Versions = &catalog.Versions{Meta: n.meta, Network: n.network}
 	n.admin = admin.Executor{Versions: n.catalog.Versions, Confirm: n.set.Confirm}
@@ -166,7 +165,8 @@ func (n *Node) makeParts(boot uint64) {
 	})
 	n.status = status.Collector{
 		Identity: stats.Node{
-			NodeID: n.nodeID, ClusterID: n.clusterID, StartedAt: n.now.Start, Durability: n.set.Log.DurabilityName(),
+			NodeID: n.nodeID.String(), ClusterID: n.clusterID.String(),
+			StartedAt: n.now.Start, Durability: n.set.Log.DurabilityName(),
 		},
 		Commands: o.Commands, Partitions: n.set, Sweeper: n.sweeper, Snapshots: n.snapshots,
 		ChangeLog: n.changeLog, Standby: &n.standby,
@@ -190,15 +190,14 @@ func (n *Node) makeStorageParts() {
 	if n.dir != nil {
 		disk = n.files
 	}
-	cluster, _ := ring.ParseNodeID(n.clusterID) // this node has formatted it
 	n.backups = backups.NewManager(backups.ManagerOptions{
 		Partitions: n.set, Barrier: n.transactions.CommitBarrier, Disk: disk, Pacer: pacer,
-		Cluster: cluster, Founding: o.Partitions, Rand: o.Rand, Clock: o.Clock,
+		Cluster: n.clusterID, Founding: o.Partitions, Rand: o.Rand, Clock: o.Clock,
 	})
-	n.changeLog = changes.NewLog(changes.LogOptions{
+	n.changeLog = &changes.Log{
 		FS: o.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Commands: o.Commands, Snapshots: n.files,
 		Keep: o.History, DiskPercent: o.HistoryDiskPercent, FileBytes: o.HistoryFileBytes,
 		BufferBytes:   min(4*int64(o.messageBytes()), 128<<20), // config.Server.HeapBytes counts on this
 		VersionOffset: n.catalog.Versions.VersionOffset, Logger: n.logger,
-	})
+	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/admin"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/status"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -127,7 +128,7 @@ type ClusterOptions struct {
 	// OnWait is members.Search.OnWait.
 	OnWait func()
 	// Report answers peers.CallReport of another node. It may be nil.
-	Report func(request []byte) ([]byte, error)
+	Report peers.CallHandler
 
 	// FirstUsers are the users of a cluster that this node begins: see catalog.Users.
 	FirstUsers string
@@ -156,21 +157,15 @@ func withDefaults(o Options) Options {
 	if o.Rand == nil {
 		o.Rand = rand.Reader
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	if o.CPUs == 0 {
-		o.CPUs = runtime.GOMAXPROCS(0)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	o.CPUs = cmp.Or(o.CPUs, runtime.GOMAXPROCS(0))
 	if o.Partitions == 0 && o.Dir == "" {
 		o.Partitions = o.defaultPartitions()
 	}
 	if o.LogQueueBytes <= 0 {
 		o.LogQueueBytes = defaultQueueBytes
 	}
-	if o.SweepBudget == 0 {
-		o.SweepBudget = time.Millisecond
-	}
+	o.SweepBudget = cmp.Or(o.SweepBudget, time.Millisecond)
 	o.SnapshotKeep = max(o.SnapshotKeep, 1)
 	return o
 }
@@ -185,8 +180,11 @@ const (
 // defaultPartitions returns the number of partitions with which a new node or cluster begins: one, because
 // that is fastest, unless it cannot split when it needs more. See docs/decisions/0069.
 func (o *Options) defaultPartitions() int {
-	hasPeers := o.hasPeerAddr()
-	if (hasPeers && o.Cluster.Replicas == 1) || (!hasPeers && o.CPUs > onePartitionCPUs) {
+	several := o.CPUs > onePartitionCPUs
+	if o.hasPeerAddr() {
+		several = o.Cluster.Replicas == 1
+	}
+	if several {
 		return severalPartitions
 	}
 	return 1

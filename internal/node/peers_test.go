@@ -275,7 +275,7 @@ func (c *testCluster) holdEverywhere(want map[string]string) {
 			for key, value := range want {
 				p := n.set.Partition([]byte(key))
 				if n.set.Reader.HasReplica(p) && lookUp(p, key) != value {
-					why = fmt.Sprintf("%s on %s", key, n.nodeID)
+					why = fmt.Sprintf("%s on %s", key, n.nodeID.String())
 					return false
 				}
 			}

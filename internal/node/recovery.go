@@ -6,15 +6,9 @@ import (
 	"fmt"
 	"runtime"
 
-	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
-	"github.com/prakashpandey/vegadb/internal/node/replicas"
-	"github.com/prakashpandey/vegadb/internal/node/sideload"
-	"github.com/prakashpandey/vegadb/internal/node/snapshots"
-	"github.com/prakashpandey/vegadb/internal/node/split"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
@@ -23,20 +17,9 @@ import (
 // recovery restores the partitions and the meta group from a data directory: first from their snapshots, then from
 // the records of the log. Node.load calls its steps in order. It exists only during a start.
 type recovery struct {
-	opts       *Options
-	timeline   changelog.Timeline // of this process
-	dir        *datadir.Dir
-	set        *partition.Set
-	partitions []*partition.Partition // all of set
-	meta       *metagroup.Replica
-	files      *snapshots.Store
-	sideloaded *sideload.Files
-	progress   *loadProgress
-	lost       *replicas.Lost
-	libraries  [][]byte // the sources of the imported function libraries
-	// These are nil on a node that cannot have peers.
-	remover  *replicas.Remover
-	splitter *split.Splitter
+	*Node
+	partitions []*partition.Partition // all partitions of the node
+	libraries  [][]byte               // the sources of the imported function libraries
 
 	// The results of the steps. The index of both slices is the group.
 	loaded   []snapshot.Loaded
@@ -44,13 +27,7 @@ type recovery struct {
 	replayed int64 // approximate bytes of the log's records that no snapshot contains
 }
 
-func (n *Node) newRecovery() *recovery {
-	return &recovery{
-		opts: &n.opts, timeline: n.timeline, dir: n.dir,
-		set: n.set, partitions: n.set.Partitions(), meta: n.meta, files: n.files,
-		sideloaded: n.sideloaded, progress: &n.progress, lost: n.lost, remover: n.remover, splitter: n.splitter,
-	}
-}
+func (n *Node) newRecovery() *recovery { return &recovery{Node: n, partitions: n.set.Partitions()} }
 
 // loadSnapshots loads the snapshots of all groups: first the meta group, then the partitions.
 func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
@@ -92,8 +69,8 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 			return fmt.Errorf("%s: %w", l.Path, err)
 		}
 		p.SetGroup(g)
-		if r.dir.Joined.IsZero() && len(p.Group().Configuration().Voters) == 0 && p.Number < r.dir.Partitions {
-			p.Group().SetConfiguration(raftgroup.Alone(r.dir.Node))
+		if r.dir.Joined.IsZero() && len(g.Configuration().Voters) == 0 && p.Number < r.dir.Partitions {
+			g.SetConfiguration(raftgroup.Alone(r.dir.Node))
 		}
 		r.files.SetNewest(l.Group, l.Meta.Index)
 	}
@@ -121,9 +98,9 @@ func (r *recovery) openForLoad(m snapshot.Meta) (snapshot.Sink, error) {
 // prepareGroups starts the recovery of each group from its loaded snapshot.
 func (r *recovery) prepareGroups() {
 	marks := r.dir.LowWatermarks()
-	for i := range r.loaded {
-		group := r.loaded[i].Group
-		g := newRecoveringGroup(&r.loaded[i], marks[group], r.alone() && (group == 0 || r.onlyReplica(group)))
+	for _, loaded := range r.loaded {
+		group := loaded.Group
+		g := newRecoveringGroup(&loaded, marks[group], r.alone() && (group == 0 || r.onlyReplica(group)))
 		r.groups = append(r.groups, g)
 		if group == 0 {
 			g.Apply = r.meta.Replay

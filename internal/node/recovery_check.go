@@ -68,11 +68,8 @@ func (n *recoveredNode) checkGone(g *recoveringGroup) error {
 					r.ID, g.Gone()))
 		}
 	}
-	if n.StatusOf(g) == statusAbsent {
-		return nil // nothing is served until the cluster confirms it
-	}
-	if n.View == nil {
-		return nil
+	if n.StatusOf(g) == statusAbsent || n.View == nil {
+		return nil // nothing is served of an absent replica until the cluster confirms it
 	}
 	// The group had peers when its leader reported this configuration.
 	if pl := n.View.Group(uint64(g.Group())); pl != nil && pl.ActualIndex > 0 {
@@ -105,8 +102,8 @@ func (n *recoveredNode) StatusOf(g *recoveringGroup) replicaStatus {
 	if _, raft := g.Raft(); raft {
 		return statusRaft
 	}
-	if n.Joined || g.Gone() > 0 ||
-		(n.Founding > 0 && int(g.Group()) > n.Founding && !n.Configuration(g.Group()).IsAlone(n.ID)) {
+	splitOff := n.Founding > 0 && int(g.Group()) > n.Founding
+	if n.Joined || g.Gone() > 0 || (splitOff && !n.Configuration(g.Group()).IsAlone(n.ID)) {
 		return statusAbsent
 	}
 	return statusStandalone

@@ -6,7 +6,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
 // describe returns what the directory and the recovered groups show about the whole node.
@@ -18,26 +17,24 @@ func (r *recovery) describe() *recoveredNode {
 		View:          r.meta.View(),
 		Founding:      r.dir.Partitions,
 		Damaged:       r.lost.IsDamaged,
-		Configuration: func(group uint32) *raftgroup.Configuration { return r.partitions[group-1].Group().Configuration() },
+		Configuration: r.configuration,
 	}
 }
 
 // restoreGroups creates the replicas that the node had before it stopped, in the mode of this process. The Raft loop
 // is not running yet. If the node has neither a cluster nor one to join, it founds a cluster.
-func (r *recovery) restoreGroups(
-	ctx context.Context, log *wal.Log, self meta.Describe, settings []meta.Setting,
-) error {
+func (r *recovery) restoreGroups(ctx context.Context) error {
 	state := r.describe()
 	if err := state.CheckGroups(r.groups); err != nil {
 		return err
 	}
 	if _, started := r.groups[0].Raft(); !started && !state.Joined && r.meta.View() == nil {
-		r.meta.Bootstrap(r.firstMetaState(self, settings), raftgroup.Alone(r.dir.Node))
+		r.meta.Bootstrap(r.firstMetaState(), raftgroup.Alone(r.dir.Node))
 		if err := r.files.WriteMeta(ctx); err != nil {
 			return fmt.Errorf("begin the cluster's state: %w", err)
 		}
 	}
-	if err := r.convert(ctx, log); err != nil {
+	if err := r.convert(ctx); err != nil {
 		return fmt.Errorf("convert the data directory, because --peer-addr was added or removed: %w", err)
 	}
 	for _, g := range r.groups[1:] {
@@ -87,20 +84,20 @@ func (r *recovery) quarantine(group int, why error) (damaged bool, refusal strin
 		return false, "" // the log lacks records, perhaps also votes of other groups
 	}
 	refusal = r.remover.Quarantine(g.Group(), hard, why, r.loaded[group].Problems)
-	if refusal != "" {
-		return false, refusal
+	if refusal == "" {
+		g.Reset()
 	}
-	g.Reset()
-	return true, ""
+	return refusal == "", refusal
 }
 
 // firstMetaState returns the state of a new cluster whose only member is this node.
-func (r *recovery) firstMetaState(d meta.Describe, settings []meta.Setting) *meta.State {
+func (r *recovery) firstMetaState() *meta.State {
 	self := meta.Member{JoinedMs: r.set.Now()}
+	d := r.network.Describe()
 	d.CopyTo(&self)
 	state := meta.Bootstrap(r.dir.Cluster, self, r.dir.Partitions, r.opts.Cluster.Replicas)
 	state.UsersDoc = r.opts.Cluster.FirstUsers
 	state.UsersRevision = 1
-	state.Settings = settings
+	state.Settings = r.firstSettings()
 	return state
 }

@@ -1,15 +1,13 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"runtime"
-	"sync"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
-	"github.com/prakashpandey/vegadb/internal/node/catalog"
 	"github.com/prakashpandey/vegadb/internal/node/copies/importer"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
@@ -22,7 +20,7 @@ import (
 // crash while the snapshots are written: see datadir.Dir.BeginImport.
 
 // importData fills the tables from the source of Options.Import, and saves them if the node has a disk.
-func (r *recovery) importData(ctx context.Context, memory *store.Memory, versions *catalog.Versions) error {
+func (r *recovery) importData(ctx context.Context) error {
 	r.progress.begin("import")
 	now := r.set.Now()
 	from, err := r.opts.OpenImport(ctx)
@@ -33,7 +31,7 @@ func (r *recovery) importData(ctx context.Context, memory *store.Memory, version
 		Name:          r.opts.Import,
 		Commands:      r.opts.Commands,
 		Slots:         r.set.Slots().Load(),
-		Memory:        memory,
+		Memory:        r.set.Limiter.Usage,
 		NewTable:      func(number, keys int) *store.Table { return r.partitions[number].ReplaceTable(keys) },
 		Now:           now,
 		MaxValueBytes: r.opts.MaxValueBytes,
@@ -48,7 +46,7 @@ func (r *recovery) importData(ctx context.Context, memory *store.Memory, version
 		p.SetGroup(statemachine.NewGroup(r.opts.Commands, partition.GroupID(p.Number), first))
 		p.Table.SetTime(now)
 	}
-	versions.Observe(uint64(from.VersionOffset))
+	r.catalog.Versions.Observe(uint64(from.VersionOffset))
 	if r.dir == nil {
 		return nil
 	}
@@ -73,24 +71,17 @@ func (r *recovery) saveImported(ctx context.Context) error {
 	}
 	r.progress.begin("snapshots")
 	// With two writers for each CPU, some snapshots are compressed while others wait for the disk.
-	writers := make(chan struct{}, 2*runtime.GOMAXPROCS(0))
-	errs := make([]error, r.dir.Partitions)
-	var all sync.WaitGroup
-	for i, p := range r.partitions[:len(errs)] {
-		writers <- struct{}{}
-		all.Go(func() {
-			defer func() { <-writers }()
-			p.Group().SetConfiguration(raftgroup.Alone(r.dir.Node))
-			errs[i] = r.files.WriteImported(ctx, p, &r.loaded[partition.GroupID(i)])
-		})
-	}
-	all.Wait()
-	return cmp.Or(errs...)
+	return timeutil.Parallel(ctx, r.dir.Partitions, 2*runtime.GOMAXPROCS(0), func(ctx context.Context, i int) error {
+		p := r.partitions[i]
+		p.Group().SetConfiguration(raftgroup.Alone(r.dir.Node))
+		return r.files.WriteImported(ctx, p, &r.loaded[partition.GroupID(i)])
+	})
 }
 
 // endImport makes an import durable. The meta group must run, because it stores the version offset
 // and the function libraries.
-func (r *recovery) endImport(ctx context.Context, versions *catalog.Versions) error {
+func (r *recovery) endImport(ctx context.Context) error {
+	versions := r.catalog.Versions
 	if offset := uint64(versions.VersionOffset()); offset > 0 {
 		if err := versions.Raise(ctx, offset); err != nil {
 			return fmt.Errorf("import: %w", err)

@@ -18,7 +18,7 @@ import (
 
 func (c *testCluster) transfer(asked *Node, partition int, to *Node) (reply wire.AdminReply) {
 	c.t.Helper()
-	request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID, Partition: &partition}
+	request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID.String(), Partition: &partition}
 	suite.Eventually(c.t, "the transfer is possible", func() bool { // not while a leader is elected
 		text, err := asked.Admin(c.t.Context(), request.Append(nil))
 		if err != nil {
@@ -125,7 +125,7 @@ func TestTransfer_ToANodeWithoutAReplicaIsNotWorthARetryAtAnyNode(t *testing.T) 
 		refusals := 0
 		for _, to := range c.nodes {
 			for _, asked := range c.nodes {
-				request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID, Partition: new(0)}
+				request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID.String(), Partition: new(0)}
 				_, err := asked.Admin(t.Context(), request.Append(nil))
 				if e, ok := errors.AsType[*wire.Error](err); ok && strings.Contains(e.Text, "no voting replica") {
 					refusals++

@@ -54,19 +54,16 @@ func (a *Executor) Execute(ctx context.Context, request []byte) ([]byte, error) 
 	if err := r.Decode(request); err != nil {
 		return nil, err
 	}
-	if r.Op == wire.AdminRestore {
+	switch {
+	case r.Op == wire.AdminRestore:
 		return a.Versions.Restore(ctx, &r)
-	}
-	if r.Op == wire.AdminConfirm {
+	case r.Op == wire.AdminConfirm:
 		return json.Marshal(a.Confirm(ctx, ring.SlotSet(r.Slots), r.Sync))
-	}
-	if a.Status == nil {
+	case a.Status == nil:
 		return nil, nodeapi.ErrNotClustered
-	}
-	if a.Halted(0) { // its view of the cluster is out of date, and it cannot propose
+	case a.Halted(0): // its view of the cluster is out of date, and it cannot propose
 		return nil, wire.NewError(wire.Unavailable, members.MetaHaltedText)
-	}
-	if r.Op == wire.AdminStandby {
+	case r.Op == wire.AdminStandby:
 		return a.Standby(ctx, &r)
 	}
 	return a.execute(ctx, &r)

@@ -33,8 +33,8 @@ func TestLibraries_ChangeNeedsThePresentRevisionAndCountsOncePerWrite(t *testing
 	synctest.Test(t, func(t *testing.T) {
 		r, network := start(t)
 		for name, l := range map[string]*Libraries{
-			"in the meta group": NewLibraries(r, network, new(standby.State)),
-			"in memory":         NewLibraries(nil, nil, new(standby.State)),
+			"in the meta group": {Meta: r, Network: network, Standby: new(standby.State)},
+			"in memory":         {Standby: new(standby.State)},
 		} {
 			ctx := t.Context()
 			write := &command.Session{Seq: 1}

@@ -24,36 +24,31 @@ var ErrLibrariesChanged = errors.New("the function libraries have changed meanwh
 // Libraries stores the libraries of functions (FUNCTION LOAD). They are part of the meta group's state, so every
 // node has them. It is safe for concurrent use.
 type Libraries struct {
-	meta    *metagroup.Replica
-	network *peers.Network // nil: the node has no meta group, and keeps the libraries in local
-	standby *standby.State
+	Meta    *metagroup.Replica
+	Network *peers.Network // nil: the node has no meta group, and keeps the libraries only in its memory
+	Standby *standby.State
 
 	mu    sync.Mutex
 	local meta.State // only its libraries and recent requests are used; guarded by mu
 }
 
-// NewLibraries returns the libraries of a node. If network is nil, they are only in this node's memory.
-func NewLibraries(m *metagroup.Replica, network *peers.Network, role *standby.State) *Libraries {
-	return &Libraries{meta: m, network: network, standby: role}
-}
-
 // Get returns the present function libraries; nil: there were never any. A new pointer means
 // that they have changed. After a start, it waits until the meta state is current.
 func (l *Libraries) Get(ctx context.Context) (*meta.Libraries, error) {
-	if l.network == nil {
+	if l.Network == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return l.local.Libraries, nil
 	}
-	if !l.meta.Current() && !l.meta.Sync(ctx, peers.CallTimeout) {
+	if !l.Meta.Current() && !l.Meta.Sync(ctx, peers.CallTimeout) {
 		return nil, partition.ErrNoLeader
 	}
-	return l.meta.View().Libraries, nil
+	return l.Meta.View().Libraries, nil
 }
 
 // CheckFormed refuses a client's change while a new cluster takes no writes. Call it after Get.
 func (l *Libraries) CheckFormed() error {
-	if view := l.meta.View(); l.network != nil && view.Forming() > 0 {
+	if view := l.Meta.View(); l.Network != nil && view.Forming() > 0 {
 		return partition.NoReplicasError(view)
 	}
 	return nil
@@ -66,39 +61,39 @@ func (l *Libraries) CheckFormed() error {
 func (l *Libraries) Set(
 	ctx context.Context, by *command.Session, seen *meta.Libraries, all []meta.Library, replayed bool,
 ) error {
-	if replayed && !l.standby.On() {
+	if replayed && !l.Standby.On() {
 		return standby.ErrNotStandby
 	}
 	op := &meta.SetLibraries{Libraries: all, Replayed: replayed}
 	if seen != nil {
 		op.Seen = seen.Revision
 	}
-	if l.network == nil {
+	if l.Network == nil {
 		return libraryError(l.setLocal(by, op))
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 	defer cancel()
 	// Applications load the same library at each start or connection. That needs no entry.
 	if seen != nil && slices.EqualFunc(seen.All, all, sameLibrary) && l.isLatest(ctx, seen) {
-		l.network.AwaitPeers(ctx)
+		l.Network.AwaitPeers(ctx)
 		return nil
 	}
 	var result meta.Result
 	var err error
 	if by == nil {
-		result, err = l.meta.Propose(ctx, op)
+		result, err = l.Meta.Propose(ctx, op)
 	} else {
-		id, _ := attemptOf(l.meta.View(), by)
-		result, err = l.meta.ProposeAs(ctx, id, op)
+		id, _ := attemptOf(l.Meta.View(), by)
+		result, err = l.Meta.ProposeAs(ctx, id, op)
 	}
 	if err != nil {
 		return wire.NewError(wire.UnknownOutcome, err.Error())
 	}
-	if result.Code != meta.OK && !replayed && l.meta.View().Standby() {
+	if result.Code != meta.OK && !replayed && l.Meta.View().Standby() {
 		return standby.ErrReadOnly
 	}
 	if err = libraryError(result); err == nil {
-		l.network.AwaitPeers(ctx)
+		l.Network.AwaitPeers(ctx)
 	}
 	return err
 }
@@ -108,23 +103,23 @@ func sameLibrary(a, b meta.Library) bool { return a.Name == b.Name && bytes.Equa
 // isLatest reports whether a linearizable read of the meta group finds these libraries. It
 // returns false if the read fails.
 func (l *Libraries) isLatest(ctx context.Context, seen *meta.Libraries) bool {
-	synced := l.meta.Sync(ctx, peers.CatchUpTimeout)
-	latest := l.meta.View().Libraries
+	synced := l.Meta.Sync(ctx, peers.CatchUpTimeout)
+	latest := l.Meta.View().Libraries
 	return synced && latest != nil && latest.Revision == seen.Revision
 }
 
 // SetBy reports whether this node has applied a Set of this write. Then it waits
 // for the other nodes, as Set does.
 func (l *Libraries) SetBy(ctx context.Context, by *command.Session) (done bool) {
-	if l.network == nil {
+	if l.Network == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		_, done = attemptOf(&l.local, by)
 		return done
 	}
-	view := l.meta.View()
+	view := l.Meta.View()
 	if _, done = attemptOf(view, by); done {
-		l.network.AwaitPeers(ctx)
+		l.Network.AwaitPeers(ctx)
 	}
 	return done
 }

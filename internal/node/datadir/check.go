@@ -32,7 +32,6 @@ type inspection struct {
 	inUse      bool          // the log has been used: FLOORS or a snapshot exists
 	groups     []*groupCheck // by group number: the meta group, then the partitions
 	plan       []step
-	stuck      bool // there is a problem that Repair cannot solve
 }
 
 // step is one change that Repair makes.
@@ -42,31 +41,42 @@ type step func(fs vfs.FS) error
 // Repair cannot solve it.
 func (in *inspection) add(f Finding, steps ...step) {
 	if f.Severity != Note && len(steps) == 0 {
-		in.stuck = true
+		in.report.Startable = false
+	}
+	if f.Severity == SevDamaged {
+		in.report.Verdict = Damaged
+	} else if f.Severity == SevRepairable && in.report.Verdict == OK {
+		in.report.Verdict = Repairable
 	}
 	in.report.Findings = append(in.report.Findings, f)
 	in.plan = append(in.plan, steps...)
 }
 
-// addNewerFormat reports a file that this program cannot judge, and so must not repair.
-func (in *inspection) addNewerFormat(path string, err error) {
-	in.add(Finding{
-		Severity: SevDamaged,
-		File:     path,
-		What:     err.Error(),
-		Advice:   "use the version of VegaDB that wrote it, or a later one",
-	})
+// note adds a finding that needs no action.
+func (in *inspection) note(path, what string) {
+	in.add(Finding{Severity: Note, File: path, What: what})
 }
+
+// addUnusable reports a file that this program cannot read, and cannot repair either.
+func (in *inspection) addUnusable(path string, err error, advice string) {
+	in.add(Finding{Severity: SevDamaged, File: path, What: err.Error(), Advice: advice})
+}
+
+// useNewerVersion is the advice for a file of an unknown format.
+const useNewerVersion = "use the version of VegaDB that wrote it, or a later one"
 
 // inspect checks the whole directory. fs must be read-only.
 func inspect(fs vfs.FS, dir string) (*inspection, error) {
 	in := &inspection{
-		fs:     fs,
-		dir:    dir,
-		report: Report{Dir: dir, Snapshots: []SnapshotState{}, Groups: []GroupState{}, Findings: []Finding{}},
+		fs:  fs,
+		dir: dir,
+		report: Report{
+			Dir: dir, Verdict: OK, Startable: true, // until add gets a problem
+			Snapshots: []SnapshotState{}, Groups: []GroupState{}, Findings: []Finding{},
+		},
 	}
 	if _, err := fs.List(dir); err != nil {
-		return nil, fmt.Errorf("data directory %s: %w", dir, err)
+		return nil, inDir(dir, err)
 	}
 	known, err := in.identity()
 	if err != nil {
@@ -75,11 +85,10 @@ func inspect(fs vfs.FS, dir string) (*inspection, error) {
 	if known {
 		for _, look := range []func() error{in.readWatermarks, in.snapshots, in.log, in.joins, in.unknownFiles} {
 			if err := look(); err != nil {
-				return nil, fmt.Errorf("data directory %s: %w", dir, err)
+				return nil, inDir(dir, err)
 			}
 		}
 	}
-	in.judge()
 	return in, nil
 }
 
@@ -87,53 +96,29 @@ func (in *inspection) file(elem ...string) string {
 	return filepath.Join(append([]string{in.dir}, elem...)...)
 }
 
-func (in *inspection) judge() {
-	r := &in.report
-	r.Verdict = OK
-	r.Startable = !in.stuck
-	for _, f := range r.Findings {
-		switch f.Severity {
-		case SevDamaged:
-			r.Verdict = Damaged
-		case SevRepairable:
-			if r.Verdict == OK {
-				r.Verdict = Repairable
-			}
-		}
-	}
-}
-
 // identity reads the manifest. Without a manifest nothing else can be checked.
 func (in *inspection) identity() (known bool, err error) {
+	const restore = "restore " + manifestFile + " from a copy of this directory"
 	path := in.file(manifestFile)
-	if exists, err := holdsData(in.fs, in.dir); err != nil {
-		in.add(Finding{
-			Severity: SevDamaged,
-			File:     path,
-			What:     err.Error(),
-			Advice:   "restore " + manifestFile + " from a copy of this directory, or name the right directory",
-		})
+	exists, err := Exists(in.fs, in.dir)
+	if err != nil {
+		in.addUnusable(path, err, restore+", or name the right directory")
 		return false, nil
-	} else if !exists {
-		in.add(Finding{Severity: Note, What: "the directory has no data; a server would create a new node in it"})
+	}
+	if !exists {
+		in.note("", "the directory has no data; a server would create a new node in it")
 		return false, nil
 	}
 	m, err := readManifest(in.fs, path)
 	switch {
 	case errors.Is(err, ErrNewerFormat):
-		in.addNewerFormat(path, err)
+		in.addUnusable(path, err, useNewerVersion)
 		return false, nil
 	case errors.Is(err, ErrDamaged):
-		in.add(Finding{
-			Severity: SevDamaged,
-			File:     path,
-			What:     err.Error(),
-			Advice: "restore " + manifestFile +
-				" from a copy of this directory; the file never changes, so any copy is correct",
-		})
+		in.addUnusable(path, err, restore+"; the file never changes, so any copy is correct")
 		return false, nil
 	case err != nil:
-		return false, fmt.Errorf("data directory %s: %w", in.dir, err)
+		return false, inDir(in.dir, err)
 	}
 	in.manifest = m
 	in.report.Node = m.Node.String()
@@ -142,12 +127,12 @@ func (in *inspection) identity() (known bool, err error) {
 	return true, nil
 }
 
-func (in *inspection) readWatermarks() error {
+func (in *inspection) readWatermarks() (err error) {
 	path := in.file(watermarksFile)
-	watermarks, inUse, err := readWatermarks(in.fs, path)
+	in.watermarks, in.inUse, err = readWatermarks(in.fs, path)
 	switch {
 	case errors.Is(err, ErrNewerFormat):
-		in.addNewerFormat(path, err)
+		in.addUnusable(path, err, useNewerVersion)
 	case errors.Is(err, ErrDamaged):
 		in.add(Finding{
 			Severity: SevRepairable, File: path, What: err.Error(),
@@ -156,8 +141,6 @@ func (in *inspection) readWatermarks() error {
 	case err != nil:
 		return err
 	}
-	in.watermarks = watermarks
-	in.inUse = inUse
 	return nil
 }
 
@@ -170,7 +153,7 @@ func (in *inspection) snapshots() error {
 		ids[i] = uint32(i)
 	}
 	if _, err := in.fs.List(dir); errors.Is(err, os.ErrNotExist) {
-		in.add(Finding{Severity: Note, File: dir, What: "the directory is missing; a server would create it"})
+		in.note(dir, "the directory is missing; a server would create it")
 		for _, id := range ids {
 			in.groups = append(in.groups, &groupCheck{loaded: snapshot.Loaded{Group: id}})
 		}
@@ -190,13 +173,12 @@ func (in *inspection) snapshots() error {
 			}
 			in.noteSnapshot(file, info, err)
 			in.inUse = true
-			if err == nil && g.loaded.Path == "" {
-				g.loaded.Meta = info.Meta
-				g.loaded.Path = info.Path
-			}
 			if err != nil {
 				g.loaded.Bad = max(g.loaded.Bad, file.Index)
 				g.loaded.Problems = append(g.loaded.Problems, snapshot.Problem{Path: file.Path, Err: err})
+			} else if g.loaded.Path == "" {
+				g.loaded.Meta = info.Meta
+				g.loaded.Path = info.Path
 			}
 		}
 	}
@@ -236,22 +218,16 @@ func (in *inspection) unknownFiles() error {
 		damagedDir, redisFile, usersFile, operatorFile, StartsFile, JoiningFile, haltedFile,
 	}
 	if _, err := (&Dir{fs: in.fs, path: in.dir}).UsersRecord(); err != nil {
-		in.add(Finding{Severity: Note, File: in.file(usersFile),
-			What: "damaged; no data is lost, but an edit of the users file needs ACL LOAD"})
+		in.note(in.file(usersFile), "damaged; no data is lost, but an edit of the users file needs ACL LOAD")
 	}
 	for _, name := range names {
 		if !slices.Contains(ours, strings.TrimSuffix(name, ".tmp")) {
-			in.add(Finding{Severity: Note, File: in.file(name), What: "not a file of VegaDB; ignored"})
+			in.note(in.file(name), "not a file of VegaDB; ignored")
 		}
 	}
 	if kept, err := in.fs.List(in.file(damagedDir)); err == nil && len(kept) > 0 {
-		in.add(Finding{
-			Severity: Note,
-			File:     in.file(damagedDir),
-			What: fmt.Sprintf("%d damaged files: %s; a server adds files until there are %d; "+
-				"remove them when you no longer need them",
-				len(kept), someOf(kept), MaxDamaged),
-		})
+		in.note(in.file(damagedDir), fmt.Sprintf("%d damaged files: %s; a server adds files until there are %d; "+
+			"remove them when you no longer need them", len(kept), someOf(kept), MaxDamaged))
 	}
 	for _, sub := range []string{logDir, snapshotsDir} {
 		names, err := in.fs.List(in.file(sub))
@@ -259,19 +235,12 @@ func (in *inspection) unknownFiles() error {
 			return err
 		}
 		for _, name := range names {
+			path := in.file(sub, name)
 			switch {
 			case strings.Contains(name, ".bad"), strings.HasSuffix(name, ".cut"):
-				in.add(Finding{
-					Severity: Note,
-					File:     in.file(sub, name),
-					What:     "moved aside earlier because it was damaged; remove it when you no longer need it",
-				})
+				in.note(path, "moved aside earlier because it was damaged; remove it when you no longer need it")
 			case strings.HasSuffix(name, ".tmp"):
-				in.add(Finding{
-					Severity: Note,
-					File:     in.file(sub, name),
-					What:     "unfinished; a server removes it at start",
-				})
+				in.note(path, "unfinished; a server removes it at start")
 			}
 		}
 	}

@@ -66,7 +66,7 @@ func (in *inspection) log() error {
 	}
 	rep, err := wal.Check(in.fs, dir)
 	if errors.Is(err, wal.ErrVersion) {
-		in.addNewerFormat(dir, err)
+		in.addUnusable(dir, err, useNewerVersion)
 		return nil
 	}
 	if err != nil {
@@ -74,13 +74,8 @@ func (in *inspection) log() error {
 	}
 	in.report.Log = LogState{Segments: rep.Segments, Bytes: rep.Bytes, Records: rep.Records, TornBytes: rep.TornBytes}
 	if rep.TornBytes > 0 {
-		in.add(Finding{
-			Severity: Note,
-			File:     dir,
-			What: fmt.Sprintf(
-				"%d bytes after the last complete batch: an incomplete write from a crash, "+
-					"never acknowledged as durable; the next start removes them", rep.TornBytes),
-		})
+		in.note(dir, fmt.Sprintf("%d bytes after the last complete batch: an incomplete write from a crash, "+
+			"never acknowledged as durable; the next start removes them", rep.TornBytes))
 	}
 	// Replay the records up to the damage: what can be repaired depends on the groups that are affected.
 	in.startRecovery()
@@ -90,9 +85,9 @@ func (in *inspection) log() error {
 	return in.logDamage(dir, rep.Damage)
 }
 
-// startAnew is the advice for a cluster node that has lost acknowledged writes or votes. If it continued
+// startEmpty is the advice for a cluster node that has lost acknowledged writes or votes. If it continued
 // with its old identity, it could vote or acknowledge twice.
-const startAnew = "start the node with a new, empty --data-dir and --join: it gets a new " +
+const startEmpty = "start the node with a new, empty --data-dir and --join: it gets a new " +
 	"identity and copies its data from the other nodes; then remove the old node from the cluster"
 
 // letOthersReplace is the advice for a replica of which only snapshots are damaged.
@@ -108,9 +103,9 @@ func (in *inspection) noLog(dir string) {
 	}
 	switch {
 	case !in.inUse:
-		in.add(Finding{Severity: Note, File: dir, What: "there is no log yet; a server would create one"})
+		in.note(dir, "there is no log yet; a server would create one")
 	case in.hadPeers():
-		f.Advice = startAnew
+		f.Advice = startEmpty
 		in.add(f)
 	default:
 		f.Repair = []string{"create a new, empty log"}
@@ -141,7 +136,7 @@ func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
 		What:     "the log is damaged: " + damage.Reason,
 	}
 	if in.hadPeers() {
-		f.Advice = startAnew
+		f.Advice = startEmpty
 		in.add(f)
 		return nil
 	}
@@ -167,7 +162,8 @@ func (in *inspection) hadPeers() bool {
 		return true
 	}
 	return slices.ContainsFunc(in.groups, func(g *groupCheck) bool {
-		return g.id() != metaGroup && (g.reconfigured || (!in.inUse && g.usesRaft()))
+		mayHaveHadPeers := !in.inUse && g.usesRaft()
+		return g.id() != metaGroup && (g.reconfigured || mayHaveHadPeers)
 	})
 }
 

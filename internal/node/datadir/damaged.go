@@ -40,7 +40,7 @@ func (d *Dir) MakeDamagedDir(more int) error {
 func (d *Dir) KeepDamaged(paths ...string) error {
 	for _, path := range paths {
 		if err := keepAside(d.fs, d.path, path); err != nil {
-			return d.named(err)
+			return inDir(d.path, err)
 		}
 	}
 	return nil

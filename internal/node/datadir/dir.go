@@ -95,13 +95,13 @@ func Open(fs vfs.FS, path string, want Want) (*Dir, error) {
 	if err := mkdirDurably(fs, path); err != nil {
 		return nil, fmt.Errorf("create data directory %s: %w", path, err)
 	}
-	lock, err := takeLock(fs, path)
+	var err error
+	d.lock, err = takeLock(fs, path)
 	if err != nil {
 		return nil, err
 	}
-	d.lock = lock
 	if err := d.openLocked(want); err != nil {
-		lock.Close()
+		d.Close()
 		return nil, err
 	}
 	return d, nil
@@ -110,12 +110,12 @@ func Open(fs vfs.FS, path string, want Want) (*Dir, error) {
 // judge reads the manifest, if there is one, and returns an error if the directory does not match want. It
 // changes nothing.
 func (d *Dir) judge(want Want) (exists bool, err error) {
-	if exists, err = holdsData(d.fs, d.path); !exists || err != nil {
+	if exists, err = Exists(d.fs, d.path); !exists || err != nil {
 		return exists, err
 	}
 	d.Manifest, err = readManifest(d.fs, d.file(manifestFile))
 	if err != nil {
-		return true, d.named(err)
+		return true, inDir(d.path, err)
 	}
 	if want.Partitions != 0 && want.Partitions != d.Partitions {
 		return true, fmt.Errorf(
@@ -123,7 +123,7 @@ func (d *Dir) judge(want Want) (exists bool, err error) {
 				"%w; remove --partitions, or use another --data-dir",
 			d.path, d.Partitions, want.Partitions, ErrPartitions)
 	}
-	if want.Cluster != (ID{}) && want.Cluster != d.Cluster {
+	if !want.Cluster.IsZero() && want.Cluster != d.Cluster {
 		return true, fmt.Errorf(
 			"data directory %s belongs to cluster %s, but --join leads to cluster %s: "+
 				"%w; use an empty --data-dir, or remove --join",
@@ -132,34 +132,27 @@ func (d *Dir) judge(want Want) (exists bool, err error) {
 	if interrupted, err := d.judgeImport(want); interrupted || err != nil {
 		return true, err
 	}
-	lost, err := logLost(d.fs, d.path)
-	if err != nil {
-		return true, d.named(err)
-	}
-	if lost {
-		return true, fmt.Errorf(
-			"data directory %s: %w: %s or a snapshot proves that there was one, but %s contains no segment; "+
-				"if the node belongs to a cluster, start it with a new, empty --data-dir and --join: "+
-				"it gets a new identity and copies its data from the other nodes; "+
-				"if it is a single node, restore %s from a copy, or try 'vega-server repair'",
-			d.path, ErrLogLost, watermarksFile, logDir, logDir)
-	}
-	return true, nil
+	return true, inDir(d.path, d.checkLog())
 }
 
-// logLost reports whether the log was used but no longer exists.
+// checkLog returns ErrLogLost if the log was used but no longer exists.
 //
 // FLOORS exists from the first time that the log was opened, before anything relied on it (MarkInUse), and
-// a log always has at least one segment. logLost looks for FLOORS first, because during the very first
+// a log always has at least one segment. checkLog looks for FLOORS first, because during the very first
 // start the log exists before FLOORS. If FLOORS is missing too, a snapshot proves the same, because no
 // snapshot is published without a log.
-func logLost(fs vfs.FS, path string) (bool, error) {
-	used, err := logUsed(fs, path)
-	if err != nil || !used {
-		return false, err
+func (d *Dir) checkLog() error {
+	if used, err := logUsed(d.fs, d.path); err != nil || !used {
+		return err
 	}
-	there, err := wal.Exists(fs, filepath.Join(path, logDir))
-	return !there, err
+	if there, err := wal.Exists(d.fs, d.LogDir()); err != nil || there {
+		return err
+	}
+	return fmt.Errorf("%w: %s or a snapshot proves that there was one, but %s contains no segment; "+
+		"if the node belongs to a cluster, start it with a new, empty --data-dir and --join: "+
+		"it gets a new identity and copies its data from the other nodes; "+
+		"if it is a single node, restore %s from a copy, or try 'vega-server repair'",
+		ErrLogLost, watermarksFile, logDir, logDir)
 }
 
 // logUsed reports whether the log has been used.
@@ -174,9 +167,9 @@ func logUsed(fs vfs.FS, path string) (bool, error) {
 	return len(published) > 0, err
 }
 
-// holdsData reports whether a directory has a manifest. A directory without a manifest must be empty;
-// otherwise holdsData returns an error.
-func holdsData(fs vfs.FS, path string) (exists bool, err error) {
+// Exists reports whether there is a data directory at path. A directory without a manifest must be empty;
+// otherwise Exists returns an error.
+func Exists(fs vfs.FS, path string) (exists bool, err error) {
 	if err := vfs.CheckLocal(path); err != nil {
 		return false, fmt.Errorf("data directory: %w", err)
 	}
@@ -185,7 +178,7 @@ func holdsData(fs vfs.FS, path string) (exists bool, err error) {
 		return false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("data directory %s: %w", path, err)
+		return false, inDir(path, err)
 	}
 	if slices.Contains(names, manifestFile) {
 		return true, nil
@@ -202,7 +195,7 @@ func holdsData(fs vfs.FS, path string) (exists bool, err error) {
 		case logDir, snapshotsDir:
 			inside, err := fs.List(filepath.Join(path, name))
 			if err != nil {
-				return false, fmt.Errorf("data directory %s: %w", path, err)
+				return false, inDir(path, err)
 			}
 			if len(inside) > 0 {
 				return false, lost(filepath.Join(name, inside[0]))
@@ -250,15 +243,15 @@ func (d *Dir) openLocked(want Want) error {
 	if err == nil && want.RedisFiles != nil {
 		err = d.Store(redisFile, want.RedisFiles)
 	}
-	return d.named(err)
+	return inDir(d.path, err)
 }
 
-// named adds the directory to an error. It returns nil for nil.
-func (d *Dir) named(err error) error {
+// inDir adds the path of a data directory to an error. It returns nil for nil.
+func inDir(path string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("data directory %s: %w", d.path, err)
+	return fmt.Errorf("data directory %s: %w", path, err)
 }
 
 // reopen prepares a directory that has a manifest.
@@ -290,10 +283,8 @@ func (d *Dir) reopen() (err error) {
 	return nil
 }
 
-func (d *Dir) create(want Want) error {
-	partitions := cmp.Or(want.Partitions, max(want.Default, 1))
-	var err error
-	d.Manifest, err = newManifest(partitions, want.Cluster, want.Rand, want.Now())
+func (d *Dir) create(want Want) (err error) {
+	d.Manifest, err = newManifest(cmp.Or(want.Partitions, max(want.Default, 1)), want.Cluster, want.Rand, want.Now())
 	if err != nil {
 		return err
 	}
@@ -348,29 +339,17 @@ func (d *Dir) LowWatermarks() map[uint32]uint64 {
 // SetLowWatermarks raises the low watermarks of the given groups and returns when they are durable. Call it before
 // truncating the log. A low watermark never decreases; if no low watermark rises, SetLowWatermarks writes nothing.
 func (d *Dir) SetLowWatermarks(byGroup map[uint32]uint64) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	next := d.next()
-	for g, i := range byGroup {
-		next.byGroup[g] = max(next.byGroup[g], i)
-	}
-	if maps.Equal(next.byGroup, d.watermarks.byGroup) {
-		return nil
-	}
-	return d.write(next)
+	return d.changeWatermarks(func(next *watermarks) {
+		for group, index := range byGroup {
+			next.byGroup[group] = max(next.byGroup[group], index)
+		}
+	})
 }
 
 // DropLowWatermark durably removes the low watermark of a group. Call it after this node's replica of the group
 // has been removed: a later replica of the group starts again, and need not reach the index of the old one.
 func (d *Dir) DropLowWatermark(group uint32) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if _, has := d.watermarks.byGroup[group]; !has {
-		return nil
-	}
-	next := d.next()
-	delete(next.byGroup, group)
-	return d.write(next)
+	return d.changeWatermarks(func(next *watermarks) { delete(next.byGroup, group) })
 }
 
 // MarkInUse durably records that the log is used. From then on, Open returns ErrLogLost if there is no
@@ -381,21 +360,14 @@ func (d *Dir) MarkInUse() error {
 	if d.marked {
 		return nil
 	}
-	return d.write(d.next())
+	return d.write(d.watermarks)
 }
 
 // MarkHadPeers durably records that the node is a member of a cluster with other nodes. Call it before
 // another node may rely on this one. The mark is permanent. Repair never gives up the log of such a node,
 // because the log contains its votes.
 func (d *Dir) MarkHadPeers() error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.watermarks.clustered {
-		return nil
-	}
-	next := d.next()
-	next.clustered = true
-	return d.write(next)
+	return d.changeWatermarks(func(next *watermarks) { next.clustered = true })
 }
 
 // HadPeers reports whether the node was created to join a cluster, or whether MarkHadPeers was ever
@@ -409,15 +381,23 @@ func (d *Dir) readWatermarks() (err error) {
 	return err
 }
 
-// next returns a copy of the low watermarks, to be changed. Requires mu.
-func (d *Dir) next() watermarks {
-	return watermarks{byGroup: maps.Clone(d.watermarks.byGroup), clustered: d.watermarks.clustered}
+// changeWatermarks calls change with a copy of the content of FLOORS, and writes the result if it differs.
+func (d *Dir) changeWatermarks(change func(next *watermarks)) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	next := d.watermarks
+	next.byGroup = maps.Clone(next.byGroup)
+	change(&next)
+	if next.clustered == d.watermarks.clustered && maps.Equal(next.byGroup, d.watermarks.byGroup) {
+		return nil
+	}
+	return d.write(next)
 }
 
 // write makes next durable as the content of FLOORS. Requires mu.
 func (d *Dir) write(next watermarks) error {
 	if err := vfs.ReplaceFile(d.fs, d.file(watermarksFile), next.encode()); err != nil {
-		return d.named(err)
+		return inDir(d.path, err)
 	}
 	d.watermarks = next
 	d.marked = true

@@ -19,7 +19,7 @@ const redisFile = "REDIS"
 // Peek reports whether a server has used the directory at path, and which Want.RedisFiles it has recorded.
 // A directory with an interrupted import is not used. Peek changes nothing, and needs no lock.
 func Peek(fs vfs.FS, path string) (used bool, redisFiles []string, err error) {
-	if exists, err := holdsData(fs, path); !exists {
+	if exists, err := Exists(fs, path); !exists {
 		return false, nil, err
 	}
 	d := &Dir{fs: fs, path: path}
@@ -48,7 +48,7 @@ func (d *Dir) judgeImport(want Want) (interrupted bool, err error) {
 	case err == nil:
 		return true, nil
 	case !errors.Is(err, os.ErrNotExist):
-		return false, d.named(err)
+		return false, inDir(d.path, err)
 	case !want.Import:
 		return false, nil
 	}
@@ -58,7 +58,7 @@ func (d *Dir) judgeImport(want Want) (interrupted bool, err error) {
 			"nothing was changed; use another --data-dir, or start without --import",
 			ErrNotNew)
 	}
-	return false, d.named(err)
+	return false, inDir(d.path, err)
 }
 
 // clearImport deletes what an interrupted import has left.
@@ -77,7 +77,10 @@ func (d *Dir) clearImport() error {
 			return err
 		}
 	}
-	return removeIfThere(d.fs, d.file(watermarksFile))
+	if err := d.fs.Remove(d.file(watermarksFile)); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // BeginImport durably notes that the directory is being filled. Until EndImport, it can only be
@@ -97,11 +100,4 @@ func (d *Dir) EndImport() error {
 		return err
 	}
 	return d.fs.SyncDir(d.path)
-}
-
-func removeIfThere(fs vfs.FS, path string) error {
-	if err := fs.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
 }

@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"strings"
 
@@ -27,7 +28,7 @@ func (in *inspection) joins() error {
 		case complete:
 		case g.unreadable != nil:
 			in.add(Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.id(), What: g.unreadable.Error(),
-				Advice: "use the version of VegaDB that wrote it, or a later one"})
+				Advice: useNewerVersion})
 		case in.hasVotes(g):
 			in.lost(g, ends)
 		case g.recovery.Gap() != nil:
@@ -69,14 +70,13 @@ func (in *inspection) state(g *groupCheck) []GroupState {
 
 // lost reports that acknowledged writes or votes of a Raft replica are missing.
 func (in *inspection) lost(g *groupCheck, err error) {
-	f := Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.id(), What: err.Error(), Advice: startAnew}
-	if g.damage != nil && in.hadPeers() {
+	f := Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.id(), What: err.Error(), Advice: startEmpty}
+	if !in.hadPeers() {
+		f.Advice = "restore the missing snapshots or log segments from a copy, if there is one"
+	} else if g.damage != nil {
 		if _, only := g.damage.Lost(); only {
 			f.Advice = letOthersReplace
 		}
-	}
-	if !in.hadPeers() {
-		f.Advice = "restore the missing snapshots or log segments from a copy, if there is one"
 	}
 	in.add(f)
 }
@@ -86,15 +86,14 @@ func (in *inspection) lost(g *groupCheck, err error) {
 func (in *inspection) badSnapshots(g *groupCheck, complete bool) error {
 	for _, p := range g.loaded.Problems {
 		f := Finding{Severity: SevDamaged, File: p.Path, Group: g.id(), What: p.Err.Error()}
-		var at *snapshot.FileError
-		if errors.As(p.Err, &at) {
+		if at, ok := errors.AsType[*snapshot.FileError](p.Err); ok {
 			f.Offset = at.Offset
 			f.What = fmt.Sprintf("%v: %s", at.Kind, at.Reason)
 		}
 		if !errors.Is(p.Err, snapshot.ErrCorrupt) {
 			f.Advice = "move the file out of the directory if it does not belong here"
 			if errors.Is(p.Err, snapshot.ErrVersion) {
-				f.Advice = "use the version of VegaDB that wrote it, or a later one"
+				f.Advice = useNewerVersion
 			}
 			in.add(f)
 			continue
@@ -180,12 +179,12 @@ func (in *inspection) behind(g *groupCheck) {
 
 // lowerWatermarks writes FLOORS so that no group must reach an index that it cannot reach.
 func (in *inspection) lowerWatermarks(fs vfs.FS) error {
-	next := watermarks{byGroup: make(map[uint32]uint64, len(in.watermarks.byGroup)), clustered: in.watermarks.clustered}
-	for id, mark := range in.watermarks.byGroup {
+	next := in.watermarks
+	next.byGroup = maps.Clone(next.byGroup)
+	for id, mark := range next.byGroup {
 		if g := in.group(id); g != nil && g.recovery.Gap() == nil {
-			mark = min(mark, g.recovery.Applied())
+			next.byGroup[id] = min(mark, g.recovery.Applied())
 		}
-		next.byGroup[id] = mark
 	}
 	return vfs.ReplaceFile(fs, in.file(watermarksFile), next.encode())
 }

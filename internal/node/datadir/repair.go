@@ -35,7 +35,7 @@ func Repair(fs vfs.FS, dir string, o Options) (Report, error) {
 	if !o.Apply || len(in.plan) == 0 {
 		return in.report, nil
 	}
-	if in.stuck {
+	if !in.report.Startable {
 		return in.report, fmt.Errorf(
 			"data directory %s: nothing was changed, "+
 				"because some problems cannot be repaired automatically: see the advice above",
@@ -68,7 +68,7 @@ func lockIfThere(fs vfs.FS, dir string) (io.Closer, error) {
 		return io.NopCloser(nil), nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("data directory %s: %w", dir, err)
+		return nil, inDir(dir, err)
 	}
 	return takeLock(fs, dir)
 }

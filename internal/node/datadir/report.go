@@ -133,9 +133,13 @@ func (r *Report) Lines() []string {
 	add("  log: %d segments, %d records, %d bytes", r.Log.Segments, r.Log.Records, r.Log.Bytes)
 	// For the groups of a single node, the log has all the information.
 	if slices.ContainsFunc(r.Groups, func(g GroupState) bool { return g.Kind != Standalone }) {
-		for i := range r.Groups {
-			add("  %s", r.Groups[i].line())
+		for _, g := range r.Groups {
+			add("  %s", g.line())
 		}
+	}
+	action := "repair would"
+	if r.Applied {
+		action = "done"
 	}
 	for _, f := range r.Findings {
 		place := f.File
@@ -147,11 +151,7 @@ func (r *Report) Lines() []string {
 		}
 		add("%s: %s%s", f.Severity, place, f.What)
 		for _, step := range f.Repair {
-			if r.Applied {
-				add("    done: %s", step)
-			} else {
-				add("    repair would: %s", step)
-			}
+			add("    %s: %s", action, step)
 		}
 		if f.Lost != "" {
 			add("    lost: %s", f.Lost)

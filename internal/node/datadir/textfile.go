@@ -34,6 +34,14 @@ type textLine struct {
 	key, value string
 }
 
+// damagedAt returns ErrDamaged with the place of the damage and a description.
+func damagedAt(path string, offset int, format string, args ...any) error {
+	return fmt.Errorf("%s: %w at offset %d: %s", path, ErrDamaged, offset, fmt.Sprintf(format, args...))
+}
+
+// textFile returns the content of a file: its first line "name version", the lines, and the checksum.
+func textFile(name, lines string) string { return sealText(fmt.Sprintln(name, textVersion) + lines) }
+
 // sealText appends the line with the checksum.
 func sealText(body string) string {
 	return fmt.Sprintf("%scrc32c %08x\n", body, crc32.Checksum([]byte(body), castagnoli))
@@ -42,33 +50,30 @@ func sealText(body string) string {
 // openText verifies the checksum of a text and its first line "name version".
 // It returns the lines between the first line and the checksum.
 func openText(path, text, name string) (lines []textLine, err error) {
-	damaged := func(off int, format string, args ...any) error {
-		return fmt.Errorf("%s: %w at offset %d: %s", path, ErrDamaged, off, fmt.Sprintf(format, args...))
-	}
 	body, hasEnd := strings.CutSuffix(text, "\n")
 	at := strings.LastIndexByte(body, '\n') + 1
 	sum, isSum := strings.CutPrefix(body[at:], "crc32c ")
 	if !hasEnd || !isSum {
-		return nil, damaged(len(text), "the checksum line at the end is missing: the file is cut short")
+		return nil, damagedAt(path, len(text), "the checksum line at the end is missing: the file is cut short")
 	}
 	if want := fmt.Sprintf("%08x", crc32.Checksum([]byte(text[:at]), castagnoli)); sum != want {
-		return nil, damaged(at, "checksum is %q, computed %s", sum, want)
+		return nil, damagedAt(path, at, "checksum is %q, computed %s", sum, want)
 	}
 	for off := 0; off < at; {
 		line, _, _ := strings.Cut(text[off:at], "\n")
 		key, value, ok := strings.Cut(line, " ")
 		if !ok {
-			return nil, damaged(off, "a line without a value: %q", line)
+			return nil, damagedAt(path, off, "a line without a value: %q", line)
 		}
 		lines = append(lines, textLine{off, key, value})
 		off += len(line) + 1
 	}
 	if len(lines) == 0 || lines[0].key != name {
-		return nil, damaged(0, "it does not begin with %q", name)
+		return nil, damagedAt(path, 0, "it does not begin with %q", name)
 	}
 	version, err := strconv.ParseUint(lines[0].value, 10, 32)
 	if err != nil || version == 0 {
-		return nil, damaged(0, "version %q is not a number from 1 on", lines[0].value)
+		return nil, damagedAt(path, 0, "version %q is not a number from 1 on", lines[0].value)
 	}
 	if version > textVersion {
 		return nil, fmt.Errorf(
@@ -91,14 +96,12 @@ func readText(fs vfs.FS, path string) (string, error) {
 		return "", err
 	}
 	if size > maxTextBytes {
-		return "", fmt.Errorf("%s: %w at offset %d: it has %d bytes, at most %d are expected",
-			path, ErrDamaged, maxTextBytes, size, maxTextBytes)
+		return "", damagedAt(path, maxTextBytes, "it has %d bytes, at most %d are expected", size, maxTextBytes)
 	}
 	b := make([]byte, size)
-	if n, err := f.ReadAt(b, 0); n != len(b) && err != nil && !errors.Is(err, io.EOF) {
+	n, err := f.ReadAt(b, 0)
+	if n != len(b) && err != nil && !errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("read %s: %w", path, err)
-	} else {
-		b = b[:n]
 	}
-	return string(b), nil
+	return string(b[:n]), nil
 }

@@ -41,7 +41,7 @@ func (d *Dir) readRecord(name, format string) (string, error) {
 func (d *Dir) SetUsersRecord(lines string) error { return d.writeRecord(usersFile, usersFormat, lines) }
 
 func (d *Dir) writeRecord(name, format, lines string) error {
-	return vfs.ReplaceFile(d.fs, d.file(name), sealText(fmt.Sprintln(format, textVersion)+lines))
+	return vfs.ReplaceFile(d.fs, d.file(name), textFile(format, lines))
 }
 
 // NewOperatorPassword writes a random password into the file OPERATOR, and returns it. If the disk is

@@ -21,15 +21,14 @@ type watermarks struct {
 }
 
 func (f *watermarks) encode() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s %d\n", watermarksName, textVersion)
+	var lines strings.Builder
 	if f.clustered {
-		b.WriteString("clustered yes\n")
+		lines.WriteString("clustered yes\n")
 	}
 	for _, g := range slices.Sorted(maps.Keys(f.byGroup)) {
-		fmt.Fprintf(&b, "group %d %d\n", g, f.byGroup[g])
+		fmt.Fprintln(&lines, "group", g, f.byGroup[g])
 	}
-	return sealText(b.String())
+	return textFile(watermarksName, lines.String())
 }
 
 func decodeWatermarks(path, text string) (watermarks, error) {
@@ -47,9 +46,8 @@ func decodeWatermarks(path, text string) (watermarks, error) {
 		g, err1 := strconv.ParseUint(group, 10, 32)
 		i, err2 := strconv.ParseUint(index, 10, 64)
 		_, double := f.byGroup[uint32(g)]
-		if err := errors.Join(err1, err2); l.key != "group" || err != nil || double {
-			return watermarks{}, fmt.Errorf("%s: %w at offset %d: not a group's low watermark: %q",
-				path, ErrDamaged, l.off, l.key+" "+l.value)
+		if l.key != "group" || err1 != nil || err2 != nil || double {
+			return watermarks{}, damagedAt(path, l.off, "not a group's low watermark: %q", l.key+" "+l.value)
 		}
 		f.byGroup[uint32(g)] = i
 	}

@@ -59,7 +59,7 @@ func (m *Member) handleJoin(ctx context.Context, body []byte) ([]byte, error) {
 	reply := joinReply{verdict: verdictOf(result)}
 	if reply.OK {
 		m.Logger.Info("admitted a node to the cluster",
-			"node", op.Node.ID, "peerAddr", op.Node.PeerAddr, "proof", m.Network.Admission())
+			"node", op.Node.ID, "peerAddr", op.Node.PeerAddr, "proof", m.Network.Admission)
 	}
 	view := m.Meta.View()
 	for _, r := range view.Meta.Target {
@@ -67,8 +67,8 @@ func (m *Member) handleJoin(ctx context.Context, body []byte) ([]byte, error) {
 			reply.Replica = r.ID
 		}
 	}
-	for i := range view.Members {
-		reply.Peers = append(reply.Peers, peerInfo{view.Members[i].ID, view.Members[i].PeerAddr})
+	for _, member := range view.Members {
+		reply.Peers = append(reply.Peers, peerInfo{member.ID, member.PeerAddr})
 	}
 	return json.Marshal(reply)
 }

@@ -80,7 +80,7 @@ func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (paus
 		result, err = m.Meta.Propose(ctx, &meta.UpdateMember{Node: d})
 		v = verdictOf(result)
 	} else {
-		v, err = m.announceTo(ctx, &others[round/2%len(others)], d)
+		err = m.Network.CallJSON(ctx, others[round/2%len(others)].ID, peers.CallAnnounce, d, &v)
 	}
 	switch {
 	case err != nil:
@@ -94,19 +94,7 @@ func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (paus
 	case !v.OK:
 		m.Logger.Error("the cluster does not accept what this node says of itself", "said", v.Text)
 	}
-	var refused *transport.RefusedError
-	notAdmitted := errors.As(err, &refused) && refused.Code == transport.NotAdmitted
-	return v.Gone || notAdmitted || (v.OK && halted)
-}
-
-func (m *Member) announceTo(ctx context.Context, known *meta.Member, d meta.Describe) (v verdict, err error) {
-	body, err := json.Marshal(d)
-	if err != nil {
-		return v, err
-	}
-	reply, err := m.Network.CallNode(ctx, known.ID, peers.CallAnnounce, body)
-	if err == nil {
-		err = json.Unmarshal(reply, &v)
-	}
-	return v, err
+	refused, isRefusal := errors.AsType[*transport.RefusedError](err)
+	removed := v.Gone || (isRefusal && refused.Code == transport.NotAdmitted)
+	return removed || (v.OK && halted)
 }

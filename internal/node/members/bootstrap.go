@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
@@ -80,7 +81,7 @@ func (o Search) Find(exists bool, want *datadir.Want) (common clusterversion.Ver
 		}
 		return s.version, nil // its log may already hold entries of this version
 	}
-	info, err := s.run(o.OnWait)
+	info, err := s.run()
 	if err != nil || info == nil { // without info, this node creates the cluster
 		return s.common, err
 	}
@@ -110,13 +111,12 @@ func call(ctx context.Context, t *transport.Transport, addr string, kind uint8, 
 
 // seedSearch is a new node's search for its cluster. It also answers other new nodes.
 type seedSearch struct {
+	Search
 	logger    *slog.Logger
 	transport *transport.Transport
 	id        ring.NodeID // temporary id for the search
-	seeds     []string
-	imports   string  // see Search.Import
-	own       int     // position of this node in the --join list; -1: not in the list
-	failed    []error // by address: why it does not count as a new node with the same list; nil: it does
+	own       int         // position of this node in the --join list; -1: not in the list
+	failed    []error     // by address: why it does not count as a new node with the same list; nil: it does
 
 	version clusterversion.Version // the newest that this node supports
 	common  clusterversion.Version // the newest that all seeds which have answered support too
@@ -127,8 +127,7 @@ func (o Search) start(exists bool) (s *seedSearch, err error) {
 	t := o.Transport
 	s = &seedSearch{
 		logger:  t.Logger,
-		seeds:   o.Seeds,
-		imports: o.Import,
+		Search:  o,
 		own:     slices.Index(o.Seeds, o.Addr),
 		failed:  make([]error, len(o.Seeds)),
 		version: t.NewestVersion,
@@ -154,7 +153,7 @@ func (s *seedSearch) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte
 	if kind != peers.CallInfo {
 		return nil, errors.New("this node does not belong to a cluster yet")
 	}
-	return json.Marshal(clusterInfo{Node: s.id, Join: s.seeds, Version: s.version, Import: s.imports})
+	return json.Marshal(clusterInfo{Node: s.id, Join: s.Seeds, Version: s.version, Import: s.Import})
 }
 
 // The other methods of transport.Handler ignore frames and refuse snapshots.
@@ -169,7 +168,7 @@ func (*seedSearch) Snapshot(context.Context, ring.NodeID, []byte, int64, io.Read
 // run asks the addresses until one of them belongs to a cluster, and returns that cluster. It returns nil
 // if this node must create the cluster. A node whose own address is in the list waits for the others
 // without a time limit. Any other node gives up after joinTimeout.
-func (s *seedSearch) run(onWait func()) (*clusterInfo, error) {
+func (s *seedSearch) run() (*clusterInfo, error) {
 	ctx := context.Background()
 	if s.own < 0 {
 		var cancel context.CancelFunc
@@ -185,21 +184,19 @@ func (s *seedSearch) run(onWait func()) (*clusterInfo, error) {
 		waiting := errors.Join(s.failed...)
 		if waiting == nil && s.own == 0 {
 			s.logger.Info("all seeds are new nodes, and this one is the first of them: it begins the cluster",
-				"join", s.seeds)
+				"join", s.Seeds)
 			return nil, nil
 		}
 		if time.Since(logged) >= seedsLogEvery {
 			logged = time.Now()
 			s.logWaiting()
-			if onWait != nil {
-				onWait()
+			if s.OnWait != nil {
+				s.OnWait()
 			}
 		}
-		select {
-		case <-time.After(joinPause):
-		case <-ctx.Done():
+		if !timeutil.Sleep(ctx, joinPause) {
 			if waiting == nil {
-				waiting = fmt.Errorf("all nodes of --join are new, and %s has not begun a cluster yet", s.seeds[0])
+				waiting = fmt.Errorf("all nodes of --join are new, and %s has not begun a cluster yet", s.Seeds[0])
 			}
 			return nil, fmt.Errorf(
 				"cannot join a cluster: %s; are the addresses of --join peer "+
@@ -214,12 +211,12 @@ func (s *seedSearch) run(onWait func()) (*clusterInfo, error) {
 func (s *seedSearch) logWaiting() {
 	for i, err := range s.failed {
 		if err != nil {
-			s.logger.Warn("waiting for a seed to answer", "seed", s.seeds[i], "err", err)
+			s.logger.Warn("waiting for a seed to answer", "seed", s.Seeds[i], "err", err)
 		}
 	}
 	if errors.Join(s.failed...) == nil {
 		s.logger.Info("all seeds are new nodes; waiting for the first of them to begin the cluster",
-			"first", s.seeds[0])
+			"first", s.Seeds[0])
 	}
 }
 
@@ -227,11 +224,11 @@ func (s *seedSearch) logWaiting() {
 // error if another attempt would not help.
 func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 	answered := map[ring.NodeID]string{}
-	for i, addr := range s.seeds {
+	for i, addr := range s.Seeds {
 		if i == s.own {
 			continue
 		}
-		info, err := s.querySeed(ctx, addr)
+		info, err := askCluster(ctx, s.transport, addr)
 		if err == nil && !info.Cluster.IsZero() {
 			return info, nil
 		}
@@ -246,16 +243,16 @@ func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 			return nil, fmt.Errorf("cannot join a cluster: %w", err)
 		}
 	}
-	if !slices.ContainsFunc(s.failed, func(err error) bool {
-		return err == nil || !errors.As(err, new(*transport.NotAPeerError))
-	}) {
+	mayBePeer := func(err error) bool { return !errors.As(err, new(*transport.NotAPeerError)) }
+	if !slices.ContainsFunc(s.failed, mayBePeer) {
 		return nil, fmt.Errorf("cannot join a cluster: %s", oneLine(errors.Join(s.failed...)))
 	}
 	return nil, nil
 }
 
-func (s *seedSearch) querySeed(ctx context.Context, addr string) (*clusterInfo, error) {
-	reply, err := call(ctx, s.transport, addr, peers.CallInfo, nil)
+// askCluster asks the node at a peer address which cluster it belongs to.
+func askCluster(ctx context.Context, t *transport.Transport, addr string) (*clusterInfo, error) {
+	reply, err := call(ctx, t, addr, peers.CallInfo, nil)
 	if err != nil {
 		return nil, withAddress(addr, err)
 	}
@@ -270,12 +267,12 @@ func (s *seedSearch) querySeed(ctx context.Context, addr string) (*clusterInfo, 
 // founder of the cluster. It also checks that no node answers at two addresses: a name with several
 // nodes behind it gives no information about each of them.
 func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, answered map[ring.NodeID]string) error {
-	if s.own >= 0 && !slices.Equal(info.Join, s.seeds) {
+	if s.own >= 0 && !slices.Equal(info.Join, s.Seeds) {
 		return fmt.Errorf("%s is a new node with another list of seeds (%s): "+
 			"--join must be the same on all nodes that begin a cluster together",
 			addr, strings.Join(info.Join, ","))
 	}
-	if s.own == 0 && info.Import != "" && info.Import != s.imports {
+	if s.own == 0 && info.Import != "" && info.Import != s.Import {
 		return fmt.Errorf("%s has --import %s, but only this node can import, because it is the first of --join: "+
 			"give it the same option", addr, info.Import)
 	}
@@ -290,9 +287,11 @@ func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, answered map[rin
 // certificate is not trusted.
 func isPermanent(err error) bool {
 	var refused *transport.RefusedError
-	return (errors.As(err, &refused) && refused.Code != transport.Busy) ||
-		errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.CertificateInvalidError)) ||
-		errors.As(err, new(tls.AlertError)) || errors.As(err, new(tls.RecordHeaderError))
+	if errors.As(err, &refused) && refused.Code != transport.Busy {
+		return true
+	}
+	untrusted := errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.CertificateInvalidError))
+	return untrusted || errors.As(err, new(tls.AlertError)) || errors.As(err, new(tls.RecordHeaderError))
 }
 
 // withAddress adds the address to err, if err does not contain it.

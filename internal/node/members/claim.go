@@ -32,14 +32,14 @@ func (m *Member) WrongCluster(other, expected ring.NodeID) {
 		return // the node has peers of its own, or was recovered from the last copy of that cluster
 	}
 	m.claim.Store(&claim{cluster: other, node: expected, at: m.Peers.NowMs()})
-	if !m.Own.SetAddressClaimed(true) {
+	if !m.Own.AddressClaimed.Swap(true) {
 		m.Logger.Error("this node takes no writes: " + m.claimReason())
 	}
 }
 
 // claimReason returns the reason why the node must not accept clients, or "".
 func (m *Member) claimReason() string {
-	if !m.Own.AddressClaimed() {
+	if !m.Own.AddressClaimed.Load() {
 		return ""
 	}
 	last := m.claim.Load() // WrongCluster has stored it before it set the flag
@@ -53,9 +53,9 @@ func (m *Member) claimReason() string {
 
 // expireClaim lets the node accept clients when no other cluster expects its node here any more.
 func (m *Member) expireClaim() {
-	if m.Own.AddressClaimed() &&
+	if m.Own.AddressClaimed.Load() &&
 		(m.Dir.HadPeers() || m.Peers.NowMs()-m.claim.Load().at > claimDuration.Milliseconds()) {
-		m.Own.SetAddressClaimed(false)
+		m.Own.AddressClaimed.Store(false)
 		m.Logger.Info("no other cluster claims this node's peer address any more: it takes writes")
 	}
 }

@@ -42,17 +42,17 @@ func (r *refusals) shouldLog(addr, text string, now time.Time) bool {
 }
 
 // recent returns the message of a peer that has recently refused this node.
-func (r *refusals) recent(now time.Time) (text string, recent bool) {
+func (r *refusals) recent(now time.Time) (text string, found bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, last := range r.byAddr {
 		if now.Sub(last.at) < refusalLogInterval+contactTimeout {
 			// if there are several, always choose the same one
 			text = max(text, last.text)
-			recent = true
+			found = true
 		}
 	}
-	return text, recent
+	return text, found
 }
 
 // MetaHaltedText explains why a node with a halted replica of the meta group is not ready.

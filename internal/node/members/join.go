@@ -49,25 +49,32 @@ func (m *Member) Join(ctx context.Context) error {
 			return err
 		}
 		if reply != nil {
-			for _, p := range reply.Peers {
-				m.Peers.SetJoined(p.ID, p.PeerAddr)
-			}
-			var addErr error
-			if !m.Loop.DoAndWait(func() {
-				if _, here := m.Loop.Host().Has(0); !here {
-					addErr = m.Meta.Start(raftgroup.HardState{Replica: reply.Replica}, nil, false)
-				}
-			}) {
-				return nodeapi.ErrClosed
-			}
-			if addErr != nil {
-				return addErr
+			if err := m.startMetaReplica(reply); err != nil {
+				return err
 			}
 		}
 		if m.awaitState(ctx) {
 			return ctx.Err()
 		}
 	}
+}
+
+// startMetaReplica creates the replica of the meta group that the cluster has assigned to this node, unless an
+// earlier reply has. The group's leader then sends the cluster's state.
+func (m *Member) startMetaReplica(reply *joinReply) error {
+	for _, p := range reply.Peers {
+		m.Peers.SetJoined(p.ID, p.PeerAddr)
+	}
+	var err error
+	ran := m.Loop.DoAndWait(func() {
+		if _, exists := m.Loop.Host().Has(0); !exists {
+			err = m.Meta.Start(raftgroup.HardState{Replica: reply.Replica}, nil, false)
+		}
+	})
+	if !ran {
+		return nodeapi.ErrClosed
+	}
+	return err
 }
 
 // joinedMeanwhile reports whether an earlier request to join has succeeded after all. This node's
@@ -116,19 +123,18 @@ func (m *Member) requestJoin(ctx context.Context, body []byte) (*joinReply, erro
 		if err := json.Unmarshal(b, &reply); err != nil {
 			return nil, fmt.Errorf("join by %s: %w", addr, err)
 		}
-		if reply.Conflict && m.conflicts < maxConflicts {
+		switch {
+		case reply.OK:
+			return &reply, nil
+		case reply.Conflict && m.conflicts < maxConflicts:
 			m.conflicts++
 			m.Logger.Warn("cannot join yet", "seed", addr, "err", reply.Text)
-			return nil, nil
-		}
-		if !reply.OK && strings.Contains(reply.Text, lostDataText) && m.joinedMeanwhile(ctx) {
+		case strings.Contains(reply.Text, lostDataText) && m.joinedMeanwhile(ctx):
 			m.Logger.Info("this node has caught up while it asked to join again", "seed", addr)
-			return nil, nil
-		}
-		if !reply.OK {
+		default:
 			return nil, fmt.Errorf("the cluster does not take this node in: %s", reply.Text)
 		}
-		return &reply, nil
+		return nil, nil
 	}
 	return nil, nil
 }

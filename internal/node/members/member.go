@@ -84,12 +84,11 @@ func (m *Member) Run(ctx context.Context, eachSecond func()) {
 			removed--
 			continue
 		}
-		view := m.Meta.View()
 		d := m.Network.Describe()
-		if known := view.Member(d.ID); known == nil || !sameMember(known, &d) {
-			if m.announce(ctx, d, round) {
-				removed = removedRetryRounds
-			}
+		known := m.Meta.View().Member(d.ID)
+		upToDate := known != nil && sameMember(known, &d)
+		if !upToDate && m.announce(ctx, d, round) {
+			removed = removedRetryRounds
 		}
 	}
 }

@@ -113,11 +113,11 @@ func TestClaim_NodeRefusesWritesUntilNobodyHasClaimedItsAddressForAWhile(t *test
 		m := listen(t, freeAddrs(t, 1)[0], ring.NodeID{})
 		m.WrongCluster(ring.NodeID{8}, ring.NodeID{9})
 		time.Sleep(claimDuration) // on the simulated clock
-		if m.expireClaim(); !m.Own.AddressClaimed() || !strings.Contains(m.Detached(), "--join") {
+		if m.expireClaim(); !m.Own.AddressClaimed.Load() || !strings.Contains(m.Detached(), "--join") {
 			t.Errorf("too early: %q", m.Detached())
 		}
 		time.Sleep(time.Millisecond)
-		if m.expireClaim(); m.Own.AddressClaimed() || m.Detached() != "" {
+		if m.expireClaim(); m.Own.AddressClaimed.Load() || m.Detached() != "" {
 			t.Errorf("afterwards: %q", m.Detached())
 		}
 	})

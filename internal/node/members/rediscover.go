@@ -2,10 +2,7 @@ package members
 
 import (
 	"context"
-	"encoding/json"
 	"time"
-
-	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
 // Finding peers after all addresses have changed. The addresses of the nodes are in the meta state, and a
@@ -41,9 +38,8 @@ func (m *Member) identifyPeer(ctx context.Context, addr string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	reply, err := call(ctx, m.Network.Transport, addr, peers.CallInfo, nil)
-	var info clusterInfo
-	if err != nil || json.Unmarshal(reply, &info) != nil || info.Node.IsZero() || info.Node == m.Network.Self() {
+	info, err := askCluster(ctx, m.Network.Transport, addr)
+	if err != nil || info.Node.IsZero() || info.Node == m.Network.Self() {
 		return
 	}
 	if m.Peers.SetHint(info.Node, addr) {

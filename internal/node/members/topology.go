@@ -17,11 +17,11 @@ import (
 // TopologyCache tells clients the members of the cluster, and the replicas and leaders of the partitions.
 // It is safe for concurrent use.
 type TopologyCache struct {
-	clusterID  string
-	meta       *metagroup.Replica
-	leaders    *peers.Leaders
-	partitions *partition.Set
-	dir        *datadir.Dir // nil without a disk; then the meta group has no state
+	ClusterID  ring.NodeID
+	Meta       *metagroup.Replica // may have no state
+	Leaders    *peers.Leaders
+	Partitions *partition.Set
+	Dir        *datadir.Dir // nil without a disk; then the meta group has no state
 
 	changes   atomic.Uint64
 	listeners []func()
@@ -29,13 +29,6 @@ type TopologyCache struct {
 	mu           sync.Mutex
 	latest       *wire.Topology // guarded by mu
 	latestNumber uint64         // guarded by mu; the number when latest was made
-}
-
-// NewTopologyCache returns the topology of a node. Its meta group may have no state.
-func NewTopologyCache(
-	clusterID string, m *metagroup.Replica, l *peers.Leaders, set *partition.Set, dir *datadir.Dir,
-) *TopologyCache {
-	return &TopologyCache{clusterID: clusterID, meta: m, leaders: l, partitions: set, dir: dir}
 }
 
 // OnTopology adds a function that is called after each change of the topology, on a goroutine of the node.
@@ -67,29 +60,29 @@ func (c *TopologyCache) Topology() (*wire.Topology, uint64) {
 // KeyspaceEvents returns the cluster's setting keyspace-events; "": each node uses its own. A change of the
 // setting counts as a change of the topology.
 func (c *TopologyCache) KeyspaceEvents() string {
-	if view := c.meta.View(); view != nil {
+	if view := c.Meta.View(); view != nil {
 		return view.Setting(metagroup.SettingEvents)
 	}
 	return ""
 }
 
 func (c *TopologyCache) build() *wire.Topology {
-	view := c.meta.View()
-	slots := c.partitions.Slots().Load()
+	view := c.Meta.View()
+	slots := c.Partitions.Slots().Load()
 	t := &wire.Topology{
-		Epoch: 1, ClusterID: c.clusterID, Standby: c.partitions.IsStandby(),
+		Epoch: 1, ClusterID: c.ClusterID.String(), Standby: c.Partitions.IsStandby(),
 		Firsts: slots.Firsts(), Partitions: make([]wire.TopologyPartition, slots.Len()),
 	}
 	if view != nil {
 		t.Epoch = view.Epoch
 	}
-	if view != nil && c.dir.HadPeers() {
+	if view != nil && c.Dir.HadPeers() {
 		c.addMembers(t, view)
 		return t
 	}
 	// A node that has always been alone announces no address. Clients keep the one that they have dialed, which
 	// also works behind a port mapping.
-	t.Nodes = []wire.TopologyNode{{ID: c.leaders.Self().String()}}
+	t.Nodes = []wire.TopologyNode{{ID: c.Leaders.Self().String()}}
 	for p := range t.Partitions {
 		t.Partitions[p].Replicas = []uint16{0}
 	}
@@ -99,14 +92,13 @@ func (c *TopologyCache) build() *wire.Topology {
 // addMembers fills in the nodes of a cluster, and the leader and the replicas of each partition.
 func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 	at := make(map[ring.NodeID]uint16, len(view.Members))
-	for i := range view.Members {
-		m := &view.Members[i]
-		at[m.ID] = uint16(len(t.Nodes))
+	for i, m := range view.Members {
+		at[m.ID] = uint16(i)
 		t.Nodes = append(t.Nodes, wire.TopologyNode{
 			ID:      m.ID.String(),
 			Address: m.Addr,
 			Zone:    m.Zone,
-			State:   nodeState(m),
+			State:   nodeState(&m),
 
 			RedisClusterAddress: m.RedisClusterAddr,
 		})
@@ -115,11 +107,10 @@ func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 		group := partition.GroupID(p)
 		part := &t.Partitions[p]
 		part.Leader = wire.NoLeader
-		if leader, term := c.leaders.Get(group); !leader.IsZero() {
-			if i, ok := at[leader]; ok {
-				part.Leader = i
-				part.Term = term
-			}
+		leader, term := c.Leaders.Get(group)
+		if i, ok := at[leader]; ok && !leader.IsZero() {
+			part.Leader = i
+			part.Term = term
 		}
 		pl := view.Group(uint64(group))
 		if pl == nil {

@@ -29,7 +29,7 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 	bubble.Test(t, func(t *testing.T) {
 		founder, joiner := startPair(t)
 		dir := listen(t, "127.0.0.1:0", ring.NodeID{}).Dir // has had no peers
-		c := NewTopologyCache("", founder.Meta, founder.Leaders, newPartitions(t), dir)
+		c := &TopologyCache{Meta: founder.Meta, Leaders: founder.Leaders, Partitions: newPartitions(t), Dir: dir}
 		told := 0
 		c.OnTopology(func() { told++ })
 		alone, first := c.Topology()
@@ -39,7 +39,7 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 		if err := dir.MarkHadPeers(); err != nil {
 			t.Fatal(err)
 		}
-		c.leaders.Set(partition.GroupID(0), 7, joiner.Network.Self())
+		c.Leaders.Set(partition.GroupID(0), 7, joiner.Network.Self())
 		if cached, _ := c.Topology(); cached != alone {
 			t.Error("the topology is not cached")
 		}
@@ -61,15 +61,12 @@ func TestController_MarksASilentMemberAsDownOnlyAfterItsOwnGracePeriod(t *testin
 	bubble.Test(t, func(t *testing.T) {
 		m, joiner := startPair(t)
 		joiner.Network.Close()
-		c := NewController(ControllerConfig{
-			Loop: m.Loop, Meta: m.Meta, Member: m, Network: m.Network, Peers: m.Peers,
-			Partitions: newPartitions(t), Usage: noUsage{}, Clock: m.Clock, Logger: discard,
-		})
+		c := NewController(m, newPartitions(t), noUsage{})
 		began := time.Now()
 		go c.Run(t.Context())
 		suite.Eventually(t, "the member is down", func() bool { return !m.Meta.View().Member(joiner.Network.Self()).Up() })
 		if time.Since(began) < newLeaderGrace {
-			t.Errorf("after %v", time.Since(began))
+			t.Errorf("the member was marked as down after %v, want at least %v", time.Since(began), newLeaderGrace)
 		}
 	})
 }

@@ -52,8 +52,10 @@ func (l *Limiter) NewAdmission(group Group, commands *command.Table) *Admission 
 // has so many entries, and first is the one for this partition. A single short SET need not.
 func (a *Admission) NeedsEstimate(first []byte, entries int) bool {
 	limit := a.limiter.Usage.Limit()
-	return limit >= MinLimit &&
-		(entries > 1 || a.limiter.UnderPressure() || int64(len(first)) > slack(limit) || !a.commands.Plain(first))
+	if limit < MinLimit {
+		return false
+	}
+	return entries > 1 || a.limiter.UnderPressure() || int64(len(first)) > slack(limit) || !a.commands.Plain(first)
 }
 
 // Estimate adds to sum what an entry would add to the table of a standalone partition.

@@ -1,9 +1,11 @@
 package memory
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
@@ -126,8 +128,10 @@ func (a *ClientAccount) Keeps(kind int) bool { return a.bytes[kind].Load() > 0 }
 func (a *ClientAccount) aboveShare(kind int, bufferLimit int64) bool {
 	limit := bufferLimit / limitDivisors[kind]
 	ifAllWereAlike := a.bytes[kind].Load() * a.node.replicas.Load()
-	return ifAllWereAlike >= limit &&
-		(a.node.bytes[kind].Load() >= limit || (a.node.partial.Load() && ifAllWereAlike >= 2*limit))
+	if ifAllWereAlike < limit {
+		return false
+	}
+	return a.node.bytes[kind].Load() >= limit || (a.node.partial.Load() && ifAllWereAlike >= 2*limit)
 }
 
 // Budget returns the limits for the partition's next entry. id is the session of the write, or zero. Its
@@ -165,15 +169,10 @@ func (a *ClientAccount) withFairShare(kind int, free int64) int64 {
 
 // followerFull reports whether another node with a replica of the partition cannot store more large replies.
 func (a *ClientAccount) followerFull() bool {
-	if !a.node.peers.AnyHasFlag(peers.RepliesFull) {
-		return false
-	}
-	for _, other := range a.group.Replicas() {
-		if a.node.peers.HasFlag(other.Node, peers.RepliesFull) && !a.node.peers.Silent(other.Node) {
-			return true
-		}
-	}
-	return false
+	others := a.node.peers
+	return others.AnyHasFlag(peers.RepliesFull) && slices.ContainsFunc(a.group.Replicas(), func(r raftgroup.Replica) bool {
+		return others.AliveWithFlag(r.Node, peers.RepliesFull)
+	})
 }
 
 // SetBudget writes the budget into an entry that has its timestamp, if the entry can add memory for clients.

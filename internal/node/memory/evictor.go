@@ -15,8 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Partitions gives an Evictor the data of a node.
+// Partitions gives a Limiter and its Evictor the data of a node.
 type Partitions interface {
+	// Ready reports whether recovery has ended, and the tables are not closed yet.
+	Ready() bool
+	// Tables returns the tables that can be locked without waiting for a long entry. It takes no lock of a partition.
+	Tables() []*store.Table
 	// Clustered reports whether deletions must be committed by Raft groups.
 	Clustered() bool
 	// IsStandby reports whether the node belongs to a standby, which deletes only what its source deletes.
@@ -48,15 +52,15 @@ type Source struct {
 // It works in rounds: it computes the shortage in bytes, chooses keys of that size from a sample of all
 // partitions (sample.go), and waits until they are deleted.
 type Evictor struct {
+	Evicted    atomic.Uint64 // counts the keys that this node has evicted as a leader
 	usage      *store.Memory
 	expiry     *Expiry
 	partitions Partitions
 	peers      *peers.States
 	view       func() *meta.State // the state of the meta group, or nil
 
-	policy  atomic.Pointer[evictionPolicy] // nil: noeviction
-	wake    chan struct{}
-	evicted atomic.Uint64
+	policy atomic.Pointer[evictionPolicy] // nil: noeviction
+	wake   chan struct{}
 	// exhausted is set if eviction cannot free memory. Then writes are refused.
 	exhausted atomic.Bool
 	// indexedBytes is the size of the tables to which the size of the search indexes belongs.
@@ -106,9 +110,6 @@ func (e *Evictor) SetEviction(name string) {
 	}
 	e.Wake() // the limit may be lower, too
 }
-
-// Evicted returns the number of keys that this node has evicted as a leader.
-func (e *Evictor) Evicted() uint64 { return e.evicted.Load() }
 
 // Wake makes Run check whether memory is short. It does not block.
 func (e *Evictor) Wake() { timeutil.Signal(e.wake) }
@@ -229,8 +230,8 @@ func (e *Evictor) round() bool {
 		return false
 	}
 	var freed int64
-	for i := range victims {
-		freed += victims[i].bytes
+	for _, v := range victims {
+		freed += v.bytes
 	}
 	if !own {
 		e.surplus += max(freed-need, 0)
@@ -238,7 +239,7 @@ func (e *Evictor) round() bool {
 	e.idle = 0
 	e.exhausted.Store(false)
 	deleted, applied := e.partitions.Evict(victims)
-	e.evicted.Add(uint64(deleted))
+	e.Evicted.Add(uint64(deleted))
 	if deleted > 0 && e.sample.led > 0 {
 		e.usage.CountEvicted(int64(float64(freed) / e.sample.led)) // the other leaders evict their shares
 	}

@@ -33,14 +33,6 @@ func farOver(usage *store.Memory) bool {
 	return limit > 0 && usage.Data() > limit+slack(limit)
 }
 
-// Tables gives a Limiter the tables of a node. Its methods must not take the lock of a partition.
-type Tables interface {
-	// Ready reports whether recovery has ended, and the tables are not closed yet.
-	Ready() bool
-	// Tables returns the tables that can be locked without waiting for a long entry.
-	Tables() []*store.Table
-}
-
 // Limiter decides whether a node has memory for more data.
 type Limiter struct {
 	Usage   *store.Memory // the limit, and the size of the data
@@ -50,9 +42,12 @@ type Limiter struct {
 	// OnChange is called after SetMemoryLimit, so that the node broadcasts Flags at once. It may be nil.
 	OnChange func()
 
-	tables    Tables
-	tableFull atomic.Bool   // a table has used up its addresses; see store.Table.Full
-	refused   atomic.Uint64 // writes refused at the memory limit
+	// TableFull is set by the sweeper while a table has used up its addresses: see store.Table.Full. Eviction
+	// does not help then.
+	TableFull atomic.Bool
+	Refused   atomic.Uint64 // counts the writes that were refused at the memory limit
+
+	tables Partitions
 
 	// Bytes that writes will add: proposed entries, their computed results, and running scripts.
 	proposed, computed, scripts atomic.Int64
@@ -66,7 +61,7 @@ type Limiter struct {
 
 // New returns a Limiter that evicts nothing until SetEviction is called. others has the flags of the other nodes,
 // and view returns the state of the meta group, or nil.
-func New(usage *store.Memory, tables Tables, parts Partitions, others *peers.States, view func() *meta.State) *Limiter {
+func New(usage *store.Memory, parts Partitions, others *peers.States, view func() *meta.State) *Limiter {
 	expiry := &Expiry{Wanted: make(chan struct{}, 1), usage: usage, partitions: parts}
 	evictor := &Evictor{
 		usage: usage, expiry: expiry, partitions: parts, peers: others, view: view,
@@ -74,12 +69,12 @@ func New(usage *store.Memory, tables Tables, parts Partitions, others *peers.Sta
 	}
 	return &Limiter{
 		Usage: usage, Expiry: expiry, Evictor: evictor, Clients: &ClientBudget{peers: others},
-		tables: tables, peers: others, view: view,
+		tables: parts, peers: others, view: view,
 	}
 }
 
 // over reports whether this node has reached its memory limit, or whether a table cannot grow any more.
-func (l *Limiter) over() bool { return l.Usage.Over() || l.tableFull.Load() || l.belowMinimum() }
+func (l *Limiter) over() bool { return l.Usage.Over() || l.TableFull.Load() || l.belowMinimum() }
 
 // belowMinimum reports whether the limit is below MinLimit. Such a limit refuses all growth,
 // whatever the size of the data.
@@ -87,15 +82,6 @@ func (l *Limiter) belowMinimum() bool {
 	limit := l.Usage.Limit()
 	return limit > 0 && limit < MinLimit
 }
-
-// SetTableFull records whether any table has used up its addresses. Eviction does not help then.
-func (l *Limiter) SetTableFull(full bool) { l.tableFull.Store(full) }
-
-// TableFull returns the last value of SetTableFull.
-func (l *Limiter) TableFull() bool { return l.tableFull.Load() }
-
-// Refused returns the number of writes that were refused at the memory limit.
-func (l *Limiter) Refused() uint64 { return l.refused.Load() }
 
 // Full reports whether the node has reached its limit, and neither expiry nor eviction can help. It may evict
 // keys itself, so the caller must hold no lock.
@@ -106,21 +92,25 @@ func (l *Limiter) Full() bool {
 	if !l.over() {
 		return false
 	}
-	freeing := !l.tableFull.Load() && (l.Evictor.freesMemory() || l.Expiry.due())
+	freeing := !l.TableFull.Load() && (l.Evictor.freesMemory() || l.Expiry.due())
 	return !freeing && l.over() // the sweeper may just have made room
 }
 
 // awaitsExpiry reports whether writes that add data must wait for the sweeper. With eviction, they may first use
 // the slack.
 func (l *Limiter) awaitsExpiry() bool {
-	return l.Usage.Over() && (farOver(l.Usage) || !l.Evictor.canEvict()) && l.Expiry.pending()
+	if !l.Usage.Over() {
+		return false
+	}
+	mayUseSlack := !farOver(l.Usage) && l.Evictor.canEvict()
+	return !mayUseSlack && l.Expiry.pending()
 }
 
 // Refuses is Full for a caller that refuses a write if the result is true. It counts the refusal.
 func (l *Limiter) Refuses() bool {
 	full := l.Full()
 	if full {
-		l.refused.Add(1)
+		l.Refused.Add(1)
 	}
 	return full
 }
@@ -128,7 +118,8 @@ func (l *Limiter) Refuses() bool {
 // RefusesReplay is Refuses for the writes that a standby gets from its source. They may lead up to the
 // ceiling, because the source may be at the same limit, and its next write may be the eviction.
 func (l *Limiter) RefusesReplay() bool {
-	return (l.tableFull.Load() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage.Limit())) && l.Refuses()
+	atHardLimit := l.TableFull.Load() || l.belowMinimum() || l.Usage.Data() > Ceiling(l.Usage.Limit())
+	return atHardLimit && l.Refuses()
 }
 
 // UnderPressure reports whether writes that add data must wait for the sweeper, the evictor or the tables' upkeep.
@@ -138,7 +129,8 @@ func (l *Limiter) UnderPressure() bool {
 	if limit < MinLimit {
 		return false
 	}
-	return l.Usage.UnderPressure() || l.awaitsExpiry() || (l.Usage.Data() > Ceiling(limit) && l.Evictor.canEvict())
+	evictionLags := l.Usage.Data() > Ceiling(limit) && l.Evictor.canEvict()
+	return l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags
 }
 
 // errFreeing delays a write while the evictor or the tables' upkeep lags behind.
@@ -170,7 +162,7 @@ func (l *Limiter) fits(bytes int64) bool {
 	case l.Evictor.enabled() && bytes <= limit/4*3 && l.evictable() >= l.Usage.Data()+bytes-limit:
 		return true
 	}
-	l.refused.Add(1)
+	l.Refused.Add(1)
 	return false
 }
 

@@ -37,7 +37,7 @@ func newFakeNode(t *testing.T, limit int64) *fakeNode {
 	n := &fakeNode{table: store.New(store.Options{Memory: usage})}
 	t.Cleanup(n.table.Close)
 	view := &meta.State{Members: []meta.Member{{ID: follower.Node}}}
-	n.Limiter = New(usage, n, n, peers.NewStates(), func() *meta.State { return view })
+	n.Limiter = New(usage, n, peers.NewStates(), func() *meta.State { return view })
 	n.Clients.Tick(1, 1)
 	return n
 }
@@ -121,8 +121,8 @@ func TestLimiter_RefusesAtTheLimitUnlessItCanEvict(t *testing.T) {
 			t.Errorf("%+v: an empty node refuses writes", c)
 		}
 		n.fill("key", testLimit*9/8)
-		if n.Refuses() != c.refuses || n.Refused() > 0 != c.refuses || n.Evictor.Evicted() == 0 != c.refuses {
-			t.Errorf("%+v: %d writes refused, %d keys evicted", c, n.Refused(), n.Evictor.Evicted())
+		if n.Refuses() != c.refuses || n.Refused.Load() > 0 != c.refuses || n.Evictor.Evicted.Load() == 0 != c.refuses {
+			t.Errorf("%+v: %d writes refused, %d keys evicted", c, n.Refused.Load(), n.Evictor.Evicted.Load())
 		}
 	}
 }

@@ -25,7 +25,8 @@ func stepOf(flags uint16) byte { return min(byte(flags)>>peers.StepShift, larges
 
 // Flags returns the state of this node's memory, which the node broadcasts to its peers.
 func (l *Limiter) Flags() (flags uint16) {
-	if l.Usage.UnderPressure() || l.awaitsExpiry() || (farOver(l.Usage) && l.Evictor.enabled()) {
+	evictionLags := farOver(l.Usage) && l.Evictor.enabled()
+	if l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags {
 		flags = peers.Pressure
 	}
 	if l.Clients.full() {
@@ -58,7 +59,7 @@ func (l *Limiter) SetMemoryLimit(bytes int64) {
 const flagsDelay = 500 * time.Millisecond
 
 // flagsOutdated reports whether the peers' flags may still be about a lower limit. CONFIG SET at a client
-// port raises the limit on all nodes at once, and the client's next write may arrive before their new flags.
+// port raises the limit on all nodes together, and the client's next write may arrive before their new flags.
 func (l *Limiter) flagsOutdated() bool { return isAhead(l.flagsValidAt.Load()) }
 
 // PlacementFull reports whether another node with a replica of a partition has reported that its
@@ -72,7 +73,7 @@ func (l *Limiter) PlacementFull(partition int) bool {
 		return false
 	}
 	for _, r := range view.Placements[partition].Target {
-		if l.peers.HasFlag(r.Node, peers.OverMemory) && !l.peers.Silent(r.Node) {
+		if l.peers.AliveWithFlag(r.Node, peers.OverMemory) {
 			return true
 		}
 	}
@@ -96,12 +97,13 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 		flags := l.peers.Flags(other.Node)
 		silent := l.peers.Silent(other.Node)
 		full := flags&peers.OverMemory != 0 && !evicts
+		overfull := stepOf(flags) >= overfullStep && !l.belowMinimum()
 		switch {
 		case silent && l.Evictor.enabled(): // nothing is evicted for a dead node: see Evictor.peerShortage
 		case full && l.Expiry.outdatesFlags():
 			err = errFreeing
-		case full && (!checked || (stepOf(flags) >= overfullStep && !l.belowMinimum())):
-			l.refused.Add(1)
+		case full && (!checked || overfull):
+			l.Refused.Add(1)
 			return ErrLimit
 		case silent:
 		case full && l.Evictor.enabled(): // nothing can be evicted, so waiting would not help

@@ -84,7 +84,7 @@ func (r *Replica) Start(hard raftgroup.HardState, tail []raftgroup.Entry, diverg
 		Packer:        statemachine.NewPacker(statemachine.PackerConfig{LogTime: r.logTime}),
 		MinEntryBytes: timestampBytes,
 		Forward:       true,
-		Campaign:      slices.Equal(conf.Voters, []uint64{hard.Replica}) && len(conf.Outgoing) == 0,
+		Campaign:      slices.Equal(conf.Voters, []uint64{hard.Replica}) && !conf.Joint(),
 	})
 }
 
@@ -154,10 +154,10 @@ func (r *Replica) replace(group *statemachine.Group, state *meta.State, timestam
 // Reset empties the replica.
 func (r *Replica) Reset() {
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.group = statemachine.NewGroup(nil, 0, statemachine.State{})
 	r.state = nil
 	r.view.Store(nil)
-	r.mu.Unlock()
 }
 
 // Replay applies a log entry during recovery.

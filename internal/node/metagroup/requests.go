@@ -23,6 +23,13 @@ func (r *Replica) Propose(ctx context.Context, op meta.Op) (meta.Result, error) 
 	return r.ProposeAs(ctx, id, op)
 }
 
+// ProposeWithin is Propose with a time limit.
+func (r *Replica) ProposeWithin(ctx context.Context, limit time.Duration, op meta.Op) (meta.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return r.Propose(ctx, op)
+}
+
 // ProposeAs is Propose with an idempotency key: if the group has executed a command with this id,
 // it returns that result.
 func (r *Replica) ProposeAs(ctx context.Context, id meta.RequestID, op meta.Op) (meta.Result, error) {
@@ -42,17 +49,12 @@ func (r *Replica) ProposeAs(ctx context.Context, id meta.RequestID, op meta.Op) 
 		delete(r.waiting, id)
 		r.mu.Unlock()
 	}()
-	again := time.NewTimer(0)
-	defer again.Stop()
 	for {
+		entry := append(le.AppendUint64(nil, uint64(r.now())), b...)
+		r.loop.Do(func() { r.loop.ProposeMeta(entry) })
 		select {
-		case <-again.C:
-			// Propose it again from time to time, because a forwarded proposal can be lost. The id makes
-			// sure that it counts only once.
-			entry := le.AppendUint64(nil, uint64(r.now()))
-			entry = append(entry, b...)
-			r.loop.Do(func() { r.loop.ProposeMeta(entry) })
-			again.Reset(time.Second)
+		case <-time.After(time.Second):
+			// Propose it again, because a forwarded proposal can be lost. The id ensures that it counts only once.
 		case result := <-outcome:
 			result.Text = r.WithNames(result.Text)
 			return result, nil

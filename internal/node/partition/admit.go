@@ -39,7 +39,7 @@ func (s *Set) admitWriter(part *Part, writes []byte) error {
 	if !s.Ready() {
 		return wal.ErrClosed
 	}
-	standby := s.c.Standby
+	standby := s.Standby
 	if (standby.On() || part.Replayed) && isClientWrite(writes, part.Sink) {
 		if err := standby.Admit(part.Replayed); err != nil {
 			return err
@@ -76,7 +76,7 @@ func (w standaloneWriter) admit(parts []Part) error {
 // the request takes the plain path, which gives the reason.
 func (w standaloneWriter) admitsInPlace(p *Partition) bool {
 	s := w.set
-	return s.Ready() && !s.c.Standby.On() && p.writeLock == nil && !s.Limiter.UnderPressure()
+	return s.Ready() && !s.Standby.On() && p.writeLock == nil && !s.Limiter.UnderPressure()
 }
 
 // admit checks a write to a Raft group, which needs its leader, enough voters, space in the queue, and disk
@@ -93,7 +93,7 @@ func (w raftWriter) admit(part *Part) (err error) {
 		return err
 	}
 	switch {
-	case s.c.Own.AddressClaimed():
+	case s.Own.AddressClaimed.Load():
 		return ErrAddressClaimed
 	case message != nil && message.aheadMs > monoclock.Tolerance:
 		return ErrClockBehind
@@ -103,13 +103,13 @@ func (w raftWriter) admit(part *Part) (err error) {
 		return nil
 	}
 	if !s.hasEnoughVoters(p) && isClientWrite(writes, part.Sink) {
-		return NoReplicasError(s.c.View())
+		return NoReplicasError(s.View())
 	}
-	if err := s.c.Commands.CheckEntry(writes, s.c.Version); err != nil {
+	if err := s.Commands.CheckEntry(writes, s.Version); err != nil {
 		return wire.NewError(wire.Unsupported, err.Error())
 	}
 	if err := w.queueSpaceFor(p); err != nil {
-		s.Writer.busy.Add(1)
+		s.Writer.RefusedBusy.Add(1)
 		return err
 	}
 	if w.tooLarge(writes) {
@@ -140,16 +140,16 @@ func (s *Set) hasEnoughVoters(p *Partition) bool {
 
 // queueSpaceFor returns a wal.BusyError if too many bytes wait for a majority or for slow followers.
 func (w raftWriter) queueSpaceFor(p *Partition) error {
-	c := &w.set.c
-	loop := w.set.raftLoop
+	s := w.set
+	loop := s.raftLoop
 	switch pendingBytes := loop.PendingBytes(); {
-	case pendingBytes >= 2*c.QueueBytes:
+	case pendingBytes >= 2*s.QueueBytes:
 		return wal.BusyError("the writes that wait for a majority have filled twice log-queue-bytes; " +
 			"try again, and check the nodes' disks and network")
-	case loop.LogBytes() > c.QueueBytes+c.KeepBytes:
+	case loop.LogBytes() > s.QueueBytes+s.KeepBytes:
 		return wal.BusyError("the Raft logs in memory exceed their share by log-queue-bytes; " +
 			"try again, and look for a node that lags in vega-client cluster status")
-	case pendingBytes >= c.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):
+	case pendingBytes >= s.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):
 		// A partition that makes no progress leaves the rest of the queue to the others.
 		return wal.BusyError("the partition makes no progress, and half of log-queue-bytes is in use; " +
 			"try again, and see vega-client cluster status")
@@ -170,7 +170,7 @@ func isClientWrite(writes []byte, sink Waiter) bool {
 // because a script can both write and return a value of the largest size.
 func (w raftWriter) tooLarge(entry []byte) bool {
 	size := int64(len(entry))
-	limit := w.set.c.MaxRecordBytes
+	limit := w.set.MaxRecordBytes
 	if size <= limit || limit <= 0 {
 		return false
 	}
@@ -179,20 +179,21 @@ func (w raftWriter) tooLarge(entry []byte) bool {
 
 // spaceFor returns an error if disks do not have enough space for a write to p; see raftgroup.Disks.
 func (w *Writer) spaceFor(p *Partition) error {
-	c := &w.set.c
-	if !c.Own.HasFlag(peers.DiskFull) && !c.Peers.AnyHasFlag(peers.DiskFull) {
+	s := w.set
+	full := s.Own.HasFlag(peers.DiskFull)
+	if !full && !s.Peers.AnyHasFlag(peers.DiskFull) {
 		return nil
 	}
 	disks := raftgroup.Disks{
-		Self:       c.Leaders.Self(),
-		Full:       c.Own.HasFlag(peers.DiskFull),
-		FullMs:     w.set.raftLoop.NowMs() - c.Own.DiskFullSince(),
+		Self:       s.Leaders.Self(),
+		Full:       full,
+		FullMs:     s.raftLoop.NowMs() - s.Own.DiskFullSince.Load(),
 		TransferMs: 2 * reconfig.TransferInterval.Milliseconds(),
-		PeerFull:   func(node ring.NodeID) bool { return c.Peers.HasFlag(node, peers.DiskFull) },
+		PeerFull:   func(node ring.NodeID) bool { return s.Peers.HasFlag(node, peers.DiskFull) },
 	}
 	err := disks.Refusal(p.raft.Configuration())
 	if err == wal.ErrNoSpace {
-		w.noSpace.Add(1)
+		w.RefusedNoSpace.Add(1)
 	}
 	return err
 }
@@ -202,7 +203,7 @@ func (w *Writer) spaceFor(p *Partition) error {
 func (w *Writer) NoSpace(group uint32, lacks bool) error {
 	err := w.spaceFor(w.set.all[group-1])
 	if err == nil && lacks {
-		w.noSpace.Add(1)
+		w.RefusedNoSpace.Add(1)
 		return wal.ErrNoSpace
 	}
 	return err

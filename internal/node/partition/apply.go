@@ -28,7 +28,7 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 	p.mu.Lock()
 	f, err := p.apply(index, term, entry, sink)
 	if err == nil && command.IsVerify(entry) {
-		p.set.c.AtMarker(p.backupView())
+		p.set.AtMarker(p.backupView())
 	}
 	timestamp := p.group.Timestamp()
 	p.clients.Update(p.group.Kept())
@@ -42,7 +42,7 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 		return fmt.Errorf("partition %d: written by a newer version? Start that version: %w", p.Number, err)
 	}
 	p.raft.SetApplied(index)
-	p.set.c.Clock.Reached(timestamp)
+	p.set.Clock.Reached(timestamp)
 	return err
 }
 
@@ -88,10 +88,10 @@ func (m *machine) Refusal(err error) error {
 // statemachine.Group.Apply advances the log time and detects retries, and command.Applier.Apply changes the table.
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork.Fork, err error) {
 	err = p.applyAndRecord(index, term, entry, sink)
-	f = p.Splits.AfterApply(p.group, p.Table, p.set.c.Memory, entry)
+	f = p.Splits.AfterApply(p.group, p.Table, p.set.Memory, entry)
 	if _, ok := command.TransactionOf(entry); ok {
 		if id := p.group.Barrier(); !id.IsZero() && p.raft.Leads() && !p.replacing {
-			p.set.c.AtBarrier(id, p.backupView())
+			p.set.AtBarrier(id, p.backupView())
 		}
 		p.batch.update(p.group)
 	}

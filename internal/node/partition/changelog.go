@@ -15,8 +15,8 @@ var ErrNoChangeLog = wire.NewError(wire.Unsupported,
 // Track returns the partition's change log; nil: the node records none.
 func (p *Partition) Track() *recorder.Track {
 	t := p.track.Load()
-	if t == nil && p.set.changeLog != nil {
-		t = p.set.changeLog.Track(p.Number)
+	if t == nil && p.set.Recorder != nil {
+		t = p.set.Recorder.Track(p.Number)
 		p.track.Store(t)
 	}
 	return t
@@ -69,7 +69,7 @@ func (p *Partition) lineage() changelog.Lineage {
 	if p.Mode() != ModeStandalone || !p.needsTimeline() {
 		return p.group.Lineage()
 	}
-	return p.group.Lineage().With(changelog.Branch{Timeline: p.set.c.Timeline, From: p.group.Last() + 1})
+	return p.group.Lineage().With(changelog.Branch{Timeline: p.set.Timeline, From: p.group.Last() + 1})
 }
 
 // ReadChangeLog is recorder.Track.Read with what the replica knows without files. So there is no gap unless a change
@@ -95,8 +95,9 @@ func (p *Partition) ReadChangeLog(after uint64) (page changelog.Page, atEnd bool
 		page.Passed = changelog.BatchID(g.Passed())
 	}
 	for _, split := range g.SplitRecords() {
-		if after < split.Index && split.Index <= page.Last &&
-			(len(page.Records) == 0 || split.Index < page.Records[0].Index) { // its file is gone
+		inPage := after < split.Index && split.Index <= page.Last
+		fileGone := len(page.Records) == 0 || split.Index < page.Records[0].Index
+		if inPage && fileGone {
 			page.Last = split.Index
 			atEnd = false
 			page.Records = []changelog.Record{split}

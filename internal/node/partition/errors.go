@@ -30,7 +30,7 @@ func (e *NotLeaderError) Error() string {
 // election is in progress, or there is no majority. The request was not executed and will not be.
 var ErrNoLeader = errors.New("the partition has no leader at present; try again in a moment")
 
-// detailedError is ErrNoLeader or ErrLocked with a text that names partitions.
+// detailedError matches an error such as ErrNoLeader, but has a different text.
 type detailedError struct {
 	kind error
 	text string
@@ -132,13 +132,5 @@ func WithStatus(err error) error {
 	if !ok {
 		return err
 	}
-	return &statusError{err, wire.NewError(status, text)}
+	return &detailedError{errors.Join(err, wire.NewError(status, text)), err.Error()}
 }
-
-type statusError struct {
-	cause  error
-	status *wire.Error
-}
-
-func (e *statusError) Error() string   { return e.cause.Error() }
-func (e *statusError) Unwrap() []error { return []error{e.cause, e.status} }

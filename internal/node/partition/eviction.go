@@ -11,7 +11,7 @@ import (
 )
 
 // IsStandby reports whether the cluster refuses the writes of clients.
-func (s *Set) IsStandby() bool { return s.c.Standby.On() }
+func (s *Set) IsStandby() bool { return s.Standby.On() }
 
 // EvictionSources implements memory.Partitions.
 func (s *Set) EvictionSources() (sources []memory.Source, stalled bool) {
@@ -39,8 +39,8 @@ func (s *Set) EvictionSources() (sources []memory.Source, stalled bool) {
 func (s *Set) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 	flags := command.IfVersion | command.Evicted
 	maxEntryBytes := 256 << 10 // bytes of an entry, before its last key
-	if s.c.MaxRecordBytes > 0 {
-		maxEntryBytes = min(maxEntryBytes, int(s.c.MaxRecordBytes/4))
+	if s.MaxRecordBytes > 0 {
+		maxEntryBytes = min(maxEntryBytes, int(s.MaxRecordBytes/4))
 	}
 	slices.SortStableFunc(victims, func(a, b memory.Victim) int { return a.Partition - b.Partition })
 	var outcomes []*evictOutcome
@@ -106,7 +106,7 @@ func (o *evictOutcome) Result(_ int, r *command.Result) {
 func (o *evictOutcome) Done()        { close(o.done) }
 func (o *evictOutcome) Failed(error) { close(o.done) }
 
-// Tables implements memory.Tables.
+// Tables implements memory.Partitions.
 func (s *Set) Tables() (tables []*store.Table) {
 	for _, p := range s.Present() {
 		if !p.Stalled() {

@@ -20,8 +20,10 @@ const (
 // Follows reports whether BeginRead with wire.AtFollower is worth a try. With an LRU or LFU policy it is not:
 // the leader chooses the keys to evict, so it must see which ones are read.
 func (r *Reader) Follows(p *Partition) bool {
-	return r.HasReplica(p) && !p.Leads() && !r.set.c.Memory.CountsUses() &&
-		p.raft.overdue.Load() == 0 && p.raft.nowMs() >= p.raft.pausedUntil.Load()
+	if !r.HasReplica(p) || p.Leads() || r.set.Memory.CountsUses() {
+		return false
+	}
+	return p.raft.overdue.Load() == 0 && p.raft.nowMs() >= p.raft.pausedUntil.Load()
 }
 
 // LeaderTime returns the time by which a read with ReadGrant.AtFollower must judge expiry, in unix ms. Call

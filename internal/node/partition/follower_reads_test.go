@@ -20,7 +20,7 @@ func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 		s := newSet(t)
 		r := s.Reader
 		p := s.all[0]
-		s.c.Leaders.Set(GroupID(0), 1, other)
+		s.Leaders.Set(GroupID(0), 1, other)
 		p.SetMode(ModeRaft)
 		p.raft.SetStatus(followerStatus)
 
@@ -73,7 +73,8 @@ func TestFollowerRead_TimeIsNotBeforeTheLogsUnlessThatIsWrong(t *testing.T) {
 // A follower may apply an entry, and show it, before its leader has applied it.
 func TestLease_ReadWaitsForEntriesThatAreCommitted(t *testing.T) {
 	var r RaftState
-	r.init(atReadTime, unled)
+	r.nowMs = atReadTime
+	r.leaderUnknown = unled
 	r.SetStatus(leaderStatus)
 	r.SetLease(2 * readTime)
 	r.SetApplied(6)

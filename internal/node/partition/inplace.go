@@ -56,7 +56,7 @@ func (w *Writer) SubmitApplied(now int64, parts []Part) (pos uint64, err error) 
 			return 0, err
 		}
 	}
-	if err := w.set.c.Standby.Admit(false); err != nil {
+	if err := w.set.Standby.Admit(false); err != nil {
 		return 0, err
 	}
 	for i := range parts {

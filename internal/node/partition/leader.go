@@ -20,10 +20,10 @@ func (r *Reader) Leader(p *Partition) error {
 	if p.transferringLeadership() {
 		return ErrTransferring
 	}
-	c := &r.set.c
-	leader, _ := c.Leaders.Get(GroupID(p.Number))
-	view := c.View()
-	if leader.IsZero() || leader == c.Leaders.Self() || view == nil {
+	s := r.set
+	leader, _ := s.Leaders.Get(GroupID(p.Number))
+	view := s.View()
+	if leader.IsZero() || leader == s.Leaders.Self() || view == nil {
 		return NoLeaderError(p.Number)
 	}
 	m := view.Member(leader)

@@ -20,8 +20,8 @@ func (p *Partition) Replicas() []raftgroup.Replica {
 // A caller that builds a command.Commit must decide with it whether a script or transaction may add
 // data. Submit cannot: the entry does not show whether a script has the flag allow-oom.
 func (w *Writer) OverMemoryLimitIn(p *Partition) bool {
-	return w.set.Limiter.Refuses() ||
-		(p != nil && p.Mode() == ModeRaft && p.raft.Leads() && w.set.Limiter.FollowersRefuse(p))
+	leadsGroup := p != nil && p.Mode() == ModeRaft && p.raft.Leads()
+	return w.set.Limiter.Refuses() || (leadsGroup && w.set.Limiter.FollowersRefuse(p))
 }
 
 // endReservations calls end with the lock of p.admission, if there are reservations.

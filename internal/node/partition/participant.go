@@ -38,7 +38,7 @@ func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done 
 		part.Internal = true
 	}
 	if prepares && len(prepare.Body) > 0 {
-		body, err := w.set.c.Commands.SplitCommit(prepare.Body)
+		body, err := w.set.Commands.SplitCommit(prepare.Body)
 		if err != nil {
 			return fmt.Errorf("batch %v, partition %d: %w", prepare.ID, p.Number, err)
 		}

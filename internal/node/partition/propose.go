@@ -50,7 +50,7 @@ func (w raftWriter) propose(part *Part, now int64, owned bool) error {
 	p := part.Partition
 	entry := part.Entry
 	logTime := p.raft.LogTime()
-	logTime.SetTimestamp(entry, w.set.c.Standby.Timestamp(logTime, now))
+	logTime.SetTimestamp(entry, w.set.Standby.Timestamp(logTime, now))
 	message, _ := part.Sink.(*messageWaiter)
 	if message != nil {
 		message.writes = nil // they belong to the caller, and may be large

@@ -57,7 +57,8 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 		{"one that is not", func(r *RaftState) { r.SetStatus(followerStatus); r.shared.SetFresh(readTime - 51) }, wire.Bounded, 50, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
 	} {
 		var r RaftState
-		r.init(atReadTime, c.unled)
+		r.nowMs = atReadTime
+		r.leaderUnknown = c.unled
 		c.is(&r)
 		answer, g := r.Begin(c.level, c.arg)
 		if answer == readNow {
@@ -88,7 +89,8 @@ func TestReadState_WhatWasReadIsShownOnlyIfTheGrantStillHolds(t *testing.T) {
 		{wire.Local, "it is dropped", func(r *RaftState) { r.Drop() }, readNotHere},
 	} {
 		var r RaftState
-		r.init(atReadTime, unled)
+		r.nowMs = atReadTime
+		r.leaderUnknown = unled
 		r.SetStatus(leaderStatus)
 		r.SetLease(2 * readTime)
 		answer, g := r.Begin(c.level, noArg)
@@ -104,7 +106,8 @@ func TestReadState_WhatWasReadIsShownOnlyIfTheGrantStillHolds(t *testing.T) {
 
 func TestReadState_ChecksOfAReadAllocateNothing(t *testing.T) {
 	var r RaftState
-	r.init(atReadTime, unled)
+	r.nowMs = atReadTime
+	r.leaderUnknown = unled
 	r.SetStatus(leaderStatus)
 	r.SetLease(2 * readTime)
 	r.shared.SetFresh(readTime)
@@ -122,7 +125,8 @@ func BenchmarkReadState(b *testing.B) {
 	for _, level := range []wire.Consistency{wire.Lease, wire.Local} {
 		b.Run(fmt.Sprintf("level=%d", level), func(b *testing.B) {
 			var r RaftState
-			r.init(atReadTime, unled)
+			r.nowMs = atReadTime
+			r.leaderUnknown = unled
 			r.SetStatus(leaderStatus)
 			r.SetLease(2 * readTime)
 			b.ReportAllocs()

@@ -57,7 +57,7 @@ func (r *Reader) BeginRead(p *Partition, level wire.Consistency, arg uint64, w R
 	}
 	// single node: every applied write is visible
 	grant := ReadGrant{Level: wire.Linearizable}
-	err := error(nil)
+	var err error
 	if !p.IsStandalone() {
 		grant, err = r.beginRead(p, level, arg, w)
 	}
@@ -86,20 +86,17 @@ func (r *Reader) beginRead(p *Partition, level wire.Consistency, arg uint64, w R
 		g = p.raft.afterApplying(g)
 	}
 	switch {
-	case answer == readNow && mode == ModeRaft:
-		return g, nil
-	case g.AtFollower && mode == ModeRaft:
-		r.readAtFollower(p, w)
-		return g, nil
-	case answer == readWait && mode == ModeRaft:
-		if !r.set.raftLoop.Read(raftgroup.Read{Group: GroupID(p.Number), At: g.mark, Lease: g.lease, Waiter: w}) {
-			return ReadGrant{}, wal.ErrClosed
-		}
-		return g, nil
 	case answer == readNotLeader:
 		return ReadGrant{}, cmp.Or(r.Leader(p), ErrNoLeader)
+	case answer == readNotHere, mode != ModeRaft:
+		return ReadGrant{}, r.leaderOr(p, ErrNotHere)
+	case answer == readNow:
+	case g.AtFollower:
+		r.readAtFollower(p, w)
+	case !r.set.raftLoop.Read(raftgroup.Read{Group: GroupID(p.Number), At: g.mark, Lease: g.lease, Waiter: w}):
+		return ReadGrant{}, wal.ErrClosed
 	}
-	return ReadGrant{}, r.leaderOr(p, ErrNotHere)
+	return g, nil
 }
 
 func (r *Reader) leaderOr(p *Partition, otherwise error) error {

@@ -39,7 +39,7 @@ func (p *Partition) Reset() {
 	p.Splits.Reset()
 	p.Table.Clear()
 	p.Table.SetTime(0)
-	p.group = statemachine.NewGroup(p.set.c.Commands, p.group.ID(), statemachine.State{})
+	p.group = statemachine.NewGroup(p.set.Commands, p.group.ID(), statemachine.State{})
 	p.batch.update(p.group)
 }
 

@@ -47,5 +47,5 @@ func (p *Partition) OutcomeAt(id command.Session, now int64) (r command.Result, 
 // nextTimestamp returns the time by which an entry that is written now is judged. On a standby, that is earlier than
 // now. p.mu is held.
 func (p *Partition) nextTimestamp(now int64) int64 {
-	return p.set.c.Standby.Timestamp(p.group.LogTime(), now)
+	return p.set.Standby.Timestamp(p.group.LogTime(), now)
 }

@@ -25,7 +25,7 @@ func (w *Writer) NewSideload(to *Partition, e *store.Entry) *Sideload {
 	return &Sideload{
 		to: to,
 		Value: sideload.Value{
-			Number: w.set.c.Sideloads.Next(), Group: GroupID(to.Number),
+			Number: w.set.Sideloads.Next(), Group: GroupID(to.Number),
 			Held: to.Table.DetachValueFor(e),
 		},
 	}
@@ -48,11 +48,11 @@ func (w *Writer) SubmitAtomic(ctx context.Context, parts []Part, loads []*Sidelo
 		defer s.to.Table.Withdraw(s.Number)
 		values = append(values, &s.Value)
 	}
-	if len(loads) == 0 || !w.set.c.Persistent {
+	if len(loads) == 0 || !w.set.Persistent {
 		return w.SubmitAll(w.set.Now(), parts)
 	}
-	if err = w.set.c.CheckSpace(ctx, values); err == nil {
-		err = w.set.c.Sideloads.Commit(ctx, values, func() (err error) {
+	if err = w.set.CheckSpace(ctx, values); err == nil {
+		err = w.set.Sideloads.Commit(ctx, values, func() (err error) {
 			pos, err = w.lendAndTake(parts, loads)
 			return err
 		})

@@ -76,7 +76,7 @@ func (p *Partition) Replace(m snapshot.Meta, load func() error, addSplit func(co
 	if err := load(); err != nil {
 		return err
 	}
-	g, err := RestoreGroup(p.set.c.Commands, m)
+	g, err := RestoreGroup(p.set.Commands, m)
 	if err != nil {
 		return err
 	}

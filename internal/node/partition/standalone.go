@@ -55,8 +55,7 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 // needsTimeline reports whether the next standalone entry of p must begin a timeline. That happens at the first
 // write after a restart, so that a start alone writes nothing, and needs no space. p.mu is held.
 func (p *Partition) needsTimeline() bool {
-	c := &p.set.c
-	return c.Restarted && p.group.Lineage().Newest() != c.Timeline
+	return p.set.Restarted && p.group.Lineage().Newest() != p.set.Timeline
 }
 
 // beginTimeline writes the entry that must precede a part, if any. The partition is locked.
@@ -65,7 +64,7 @@ func (w standaloneWriter) beginTimeline(part *Part) error {
 	if !p.needsTimeline() {
 		return nil
 	}
-	entry := command.AppendTimeline(command.Begin(nil), uint32(w.set.c.Timeline))
+	entry := command.AppendTimeline(command.Begin(nil), uint32(w.set.Timeline))
 	_, err := w.write(&Part{Partition: p, Entry: entry, Internal: part.Internal}, p.group.Timestamp())
 	return err
 }
@@ -98,11 +97,8 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 		}
 		if p.group.LogTime().Ahead(now) {
 			// setting log time back locks the whole table, so it needs an entry of its own
-			if _, err := w.write(&Part{
-				Partition: p,
-				Entry:     command.AppendClock(command.Begin(nil)),
-				Internal:  part.Internal,
-			}, now); err != nil {
+			clock := &Part{Partition: p, Entry: command.AppendClock(command.Begin(nil)), Internal: part.Internal}
+			if _, err := w.write(clock, now); err != nil {
 				return 0, err
 			}
 		}
@@ -191,7 +187,7 @@ func (p *Partition) prepare(now int64, entry []byte) {
 	p.clients.SetBudget(entry)
 	if invariants.Enabled {
 		// Check the entry now, because every later start must be able to apply it.
-		err := p.set.c.Commands.Validate(entry)
+		err := p.set.Commands.Validate(entry)
 		invariants.Check(err == nil, "an entry that cannot be applied is never proposed: %v", err)
 	}
 }
@@ -204,7 +200,7 @@ func (p *Partition) applyPrepared(entry []byte, sink command.Sink) error {
 		// This node has encoded the entry itself. So its memory is probably damaged, and continuing could
 		// cause more damage.
 		err = fmt.Errorf("partition %d: %w", p.Number, err)
-		p.set.c.Fatal("apply an entry", err)
+		p.set.Fatal("apply an entry", err)
 		return err
 	}
 	if command.HasSessions(entry) { // the sweeper counts the effects of other entries: watches and purged sessions

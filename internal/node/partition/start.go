@@ -16,10 +16,10 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	p.mu.Lock()
 	st := p.group.State()
 	conf := p.group.Configuration()
-	timestamp := p.group.Timestamp()
+	logTime := statemachine.LogTime(p.group.Timestamp())
 	p.batch.update(p.group)
 	p.mu.Unlock()
-	p.raft.Start(st.Index, conf, statemachine.LogTime(timestamp))
+	p.raft.Start(st.Index, conf, logTime)
 	p.raft.shared.Now = p.set.Now
 	p.SetMode(ModeRaft)
 	m := &machine{p, onSplit}
@@ -31,16 +31,16 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	start.Reads = &p.raft.shared
 	start.Batches = true
 	start.History = &history{p, p.Lineage()}
-	start.Gate = statemachine.NewGate(p.set.c.Commands, &p.batch.PublishedLocks)
+	start.Gate = statemachine.NewGate(p.set.Commands, &p.batch.PublishedLocks)
 	start.Packer = statemachine.NewPacker(statemachine.PackerConfig{
 		LogTime:     m.logTime,
 		TimestampAt: entryTimestampAt,
-		Timeline:    p.set.c.Timeline,
-		SharedBytes: p.set.c.SharedBytes,
-		Commands:    p.set.c.Commands,
+		Timeline:    p.set.Timeline,
+		SharedBytes: p.set.SharedBytes,
+		Commands:    p.set.Commands,
 		Refusal:     m.Refusal,
 	})
-	if slices.Equal(conf.Voters, []uint64{start.Hard.Replica}) && len(conf.Outgoing) == 0 {
+	if slices.Equal(conf.Voters, []uint64{start.Hard.Replica}) && !conf.Joint() {
 		start.Campaign = true // the only voter need not wait for an election timeout
 	}
 	return p.set.raftLoop.Host().Add(start)

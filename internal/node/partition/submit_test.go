@@ -52,14 +52,14 @@ func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 		want    error
 	}{
 		{"the node closes", func(s *Set) { s.SetReady(false) }, wal.ErrClosed},
-		{"its address is claimed", func(s *Set) { pretendRaft(s, true); s.c.Own.SetAddressClaimed(true) }, ErrAddressClaimed},
+		{"its address is claimed", func(s *Set) { pretendRaft(s, true); s.Own.AddressClaimed.Swap(true) }, ErrAddressClaimed},
 		{"a standby", func(s *Set) {
-			s.c.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
+			s.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
 		}, standby.ErrReadOnly},
 		{"a write lock", func(s *Set) { s.Writer.LockWrites(t.Context(), s.all[:1]) }, errWriteLocked},
 		{"no leader", func(s *Set) { pretendRaft(s, false) }, ErrNoLeader},
-		{"a full queue", func(s *Set) { pretendRaft(s, true); s.c.QueueBytes = 0 }, wal.ErrBusy},
-		{"a large entry", func(s *Set) { pretendRaft(s, true); s.c.MaxRecordBytes = 8 }, wal.ErrTooLarge},
+		{"a full queue", func(s *Set) { pretendRaft(s, true); s.QueueBytes = 0 }, wal.ErrBusy},
+		{"a large entry", func(s *Set) { pretendRaft(s, true); s.MaxRecordBytes = 8 }, wal.ErrTooLarge},
 	} {
 		s := newSet(t)
 		c.prepare(s)
@@ -84,7 +84,7 @@ func TestAdmit_RefusesOnEveryWayToTheLogOfASingleNode(t *testing.T) {
 	}{
 		{"the node closes", func(s *Set) { s.SetReady(false) }, wal.ErrClosed},
 		{"it has become a standby", func(s *Set) {
-			s.c.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
+			s.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
 		}, standby.ErrReadOnly},
 	} {
 		s := newSet(t)
@@ -134,7 +134,7 @@ func TestLockStandalone_YieldsToAWriteLockWithoutEndingIt(t *testing.T) {
 func TestAdmit_FollowerNamesTheLeader(t *testing.T) {
 	s := newSet(t)
 	pretendRaft(s, false)
-	s.c.Leaders.Set(GroupID(0), 2, other)
+	s.Leaders.Set(GroupID(0), 2, other)
 	_, err := s.Writer.Submit(s.all[0], s.Now(), incr("a"), newOutcome())
 	if to, ok := errors.AsType[*NotLeaderError](err); !ok || to.Addr != "other:6379" {
 		t.Errorf("got %v", err)

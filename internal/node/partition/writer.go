@@ -9,7 +9,8 @@ type Writer struct {
 	sequencer // a standaloneWriter or a raftWriter, for the life of the process
 	set       *Set
 
-	busy, noSpace atomic.Uint64 // see Refused
+	// The writes to Raft groups that were refused because the queue was full, and because disks were.
+	RefusedBusy, RefusedNoSpace atomic.Uint64
 }
 
 // sequencer gives each write its position in the order of its partition, and writes it to the log. There is one
@@ -52,6 +53,3 @@ type Part struct {
 	// helps to free space, and it does not wait for a WriteLock.
 	Internal bool
 }
-
-// Refused returns how many writes to Raft groups were refused because the queue was full, and because disks were.
-func (w *Writer) Refused() (busy, noSpace uint64) { return w.busy.Load(), w.noSpace.Load() }

@@ -96,7 +96,7 @@ func (g *Gossip) SetFlags(mask, flags uint16) (changed bool) {
 		return false
 	}
 	if after&^before&DiskFull != 0 {
-		g.Own.diskFullSince.Store(g.Loop.NowMs())
+		g.Own.DiskFullSince.Store(g.Loop.NowMs())
 	}
 	g.Own.flags.Store(uint32(after))
 	g.Broadcast()
@@ -155,9 +155,9 @@ func (g *Gossip) Broadcast() {
 		g.sequence++
 		g.frame = g.encode()
 	}
-	for i := range view.Members {
-		if id := view.Members[i].ID; id != g.Leaders.self && g.relay.sendsDirectly(id, changed) {
-			g.Network.SendUrgent(id, g.frame)
+	for _, m := range view.Members {
+		if m.ID != g.Leaders.self && g.relay.sendsDirectly(m.ID, changed) {
+			g.Network.SendUrgent(m.ID, g.frame)
 		}
 	}
 	g.relay.report(g.frame[1:])

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -53,15 +54,13 @@ type linkReport struct {
 func (g *Gossip) CheckLinks() {
 	members := g.Network.meta.View().Members
 	frame := []byte{FrameUnreachable}
-	for i := range members {
-		if id := members[i].ID; id != g.Leaders.self && !g.reaches(id) && !g.isRefusal(id) {
-			frame = append(frame, id[:]...)
+	for _, m := range members {
+		if m.ID != g.Leaders.self && !g.reaches(m.ID) && !g.isRefusal(m.ID) {
+			frame = append(frame, m.ID[:]...)
 		}
 	}
-	for i := range members {
-		if id := members[i].ID; len(frame) > 1 && g.states.inContact(id) {
-			g.Network.SendUrgent(id, frame)
-		}
+	if len(frame) > 1 {
+		g.sendToContacts(members, frame)
 	}
 	now := g.states.NowMs()
 	if ends, _ := g.BrokenLinks(); len(ends) > 0 {
@@ -72,6 +71,15 @@ func (g *Gossip) CheckLinks() {
 		g.links.declineUntil = now + declineMs
 	}
 	g.SetFlag(LinkBroken, now < g.links.declineUntil)
+}
+
+// sendToContacts sends an urgent frame to the members that this node has heard from recently.
+func (g *Gossip) sendToContacts(members []meta.Member, frame []byte) {
+	for _, m := range members {
+		if g.states.inContact(m.ID) {
+			g.Network.SendUrgent(m.ID, frame)
+		}
+	}
 }
 
 // TrustLinks lets the node lead again without delay, unless a link is still broken. On the loop.

@@ -55,6 +55,11 @@ type Network struct {
 	*transport.Transport // set by Listen
 	// Starts is set before Listen. Without it, no peer is refused for an old copy of its data directory.
 	Starts *Starts
+	// ReceiveSnapshot is set before Listen.
+	ReceiveSnapshot SnapshotHandler
+	// Admission is how other nodes prove that they belong to the cluster; "": the node has no port for them. Listen
+	// sets it.
+	Admission string
 
 	meta           *metagroup.Replica
 	states         *States
@@ -63,12 +68,10 @@ type Network struct {
 	logger         *slog.Logger
 
 	self          meta.Describe // PeerAddr is "" without a peer port
-	admission     string
 	newestVersion uint8
 
-	frames    [256]FrameHandler // index: kind
-	calls     [256]CallHandler  // index: kind
-	snapshots SnapshotHandler
+	frames [256]FrameHandler // index: kind
+	calls  [256]CallHandler  // index: kind
 }
 
 // NewNetwork returns the network of the node self. Its PeerAddr may be empty; then Listen sets it.
@@ -89,9 +92,6 @@ func (n *Network) HandleFrame(kind uint8, h FrameHandler) { n.frames[kind] = h }
 // HandleCall sets the handler of a kind of calls.
 func (n *Network) HandleCall(kind uint8, h CallHandler) { n.calls[kind] = h }
 
-// HandleSnapshots sets the handler of snapshots.
-func (n *Network) HandleSnapshots(h SnapshotHandler) { n.snapshots = h }
-
 // Listen creates the transport. It adds to o this node's identity, the handlers, and all options that depend
 // on the meta state or on States. NewGossip must have been called.
 func (n *Network) Listen(o transport.Options) (err error) {
@@ -108,14 +108,14 @@ func (n *Network) Listen(o transport.Options) (err error) {
 	o.Connected = n.gossip.greet
 	o.ManyPeers = n.gossip.relay.large.Load
 	n.logger = o.Logger
-	n.admission = admission(&o)
+	n.Admission = admission(&o)
 	n.newestVersion = cmp.Or(o.NewestVersion, clusterversion.Newest)
 	n.Transport, err = transport.New(o)
 	if err != nil || n.self.PeerAddr != "" || o.Listen == "" {
 		return err
 	}
-	host, _, err := net.SplitHostPort(n.Addr())
-	if ip := net.ParseIP(host); err == nil && ip != nil && ip.IsUnspecified() {
+	host, _, _ := net.SplitHostPort(n.Addr()) // the listener has formatted it
+	if net.ParseIP(host).IsUnspecified() {
 		n.Close()
 		return fmt.Errorf("peer address %s is every address of this machine: "+
 			"say with --advertise-peer-addr which one others reach it by", n.Addr())
@@ -135,9 +135,6 @@ func admission(o *transport.Options) string {
 	}
 	return wire.AdmitAnyone
 }
-
-// Admission returns how other nodes prove that they belong to the cluster; "": the node has no port for them.
-func (n *Network) Admission() string { return n.admission }
 
 // admit refuses removed members, and processes that run on an old copy of their data directory.
 func (n *Network) admit(node ring.NodeID, boot uint64) error {
@@ -182,10 +179,10 @@ func (n *Network) Describe() meta.Describe {
 func (n *Network) DialMember(ctx context.Context, addr string) (net.Conn, error) {
 	var found *meta.Member
 	if view := n.meta.View(); view != nil {
-		for i := range view.Members {
+		for _, m := range view.Members {
 			// A dead member shares its address with its successor for a while.
-			if m := &view.Members[i]; m.Addr == addr && (found == nil || m.Up()) {
-				found = m
+			if m.Addr == addr && (found == nil || m.Up()) {
+				found = &m
 			}
 		}
 	}
@@ -309,7 +306,7 @@ func (d dispatcher) Snapshot(ctx context.Context, from ring.NodeID, header []byt
 	if !d.running() {
 		return errStarting
 	}
-	return d.snapshots(ctx, from, header, size, body)
+	return d.ReceiveSnapshot(ctx, from, header, size, body)
 }
 
 func (d dispatcher) Call(ctx context.Context, _ ring.NodeID, kind uint8, body []byte) ([]byte, error) {

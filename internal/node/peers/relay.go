@@ -130,9 +130,9 @@ func (g *Gossip) ReloadLeaders() {
 
 // silentMembers returns the members without a recent sign of life. On the loop.
 func (r *relayer) silentMembers() (silent []ring.NodeID) {
-	for i := range r.view.Members {
-		if id := r.view.Members[i].ID; id != r.Leaders.self && r.states.Silent(id) {
-			silent = append(silent, id)
+	for _, m := range r.view.Members {
+		if m.ID != r.Leaders.self && r.states.Silent(m.ID) {
+			silent = append(silent, m.ID)
 		}
 	}
 	return silent
@@ -142,15 +142,8 @@ func (r *relayer) silentMembers() (silent []ring.NodeID) {
 func (r *relayer) sendNews() {
 	table := r.lockTable()
 	defer r.mu.Unlock() // updates leave in the order of their versions
-	news, ok := table.News()
-	if !ok {
-		return
-	}
-	frame := news.Append([]byte{FrameUpdate})
-	for i := range r.view.Members {
-		if id := r.view.Members[i].ID; r.states.inContact(id) {
-			r.Network.SendUrgent(id, frame)
-		}
+	if news, ok := table.News(); ok {
+		r.sendToContacts(r.view.Members, news.Append([]byte{FrameUpdate}))
 	}
 }
 

@@ -143,10 +143,11 @@ func (s *Starts) admit(node ring.NodeID, boot uint64) error {
 	if s.refused[node] != boot {
 		return nil
 	}
+	text := SetBackText
 	if len(s.Dir.Halted()) > 0 {
-		return &transport.RefusedError{Code: transport.SetBack, Text: setBackButNeededText}
+		text = setBackButNeededText
 	}
-	return &transport.RefusedError{Code: transport.SetBack, Text: SetBackText}
+	return &transport.RefusedError{Code: transport.SetBack, Text: text}
 }
 
 // refuses reports whether this node refuses a peer.

@@ -100,11 +100,10 @@ func (s *States) setBootLocked(node ring.NodeID, boot uint64) *peerContact {
 // recordRelayed records that the relay hears all members except for the silent ones.
 func (s *States) recordRelayed(view *meta.State, silent []ring.NodeID) {
 	now := s.NowMs()
-	for i := range view.Members {
-		id := view.Members[i].ID
-		switch contact := s.contactWith(id); {
+	for _, m := range view.Members {
+		switch contact := s.contactWith(m.ID); {
 		case contact == nil:
-		case slices.Contains(silent, id):
+		case slices.Contains(silent, m.ID):
 			contact.relayedAt.Store(min(contact.relayedAt.Load(), now-SilentMs))
 		default:
 			contact.relayedAt.Store(now)
@@ -120,10 +119,9 @@ func (s *States) inContact(node ring.NodeID) bool {
 
 // contactWith returns the last contact with a node, or nil.
 func (s *States) contactWith(node ring.NodeID) *peerContact {
-	if at, ok := s.heard.Load(node); ok {
-		return at.(*peerContact)
-	}
-	return nil
+	found, _ := s.heard.Load(node)
+	contact, _ := found.(*peerContact)
+	return contact
 }
 
 // Boots returns the numbers that identify the last known process of each peer.
@@ -136,15 +134,15 @@ func (s *States) Boots() (boots []uint64) {
 
 // recordContact records a message of a connected peer.
 func (s *States) recordContact(node ring.NodeID) {
-	if at := s.contactWith(node); at != nil {
-		at.at.Store(s.NowMs())
+	if contact := s.contactWith(node); contact != nil {
+		contact.at.Store(s.NowMs())
 	}
 }
 
 // Alive reports whether this run of a node has given a sign of life within the last few seconds.
 func (s *States) Alive(node ring.NodeID, boot uint64) bool {
-	at := s.contactWith(node)
-	return at != nil && at.boot == boot && s.NowMs()-at.last() < SilentMs
+	contact := s.contactWith(node)
+	return contact != nil && contact.boot == boot && s.NowMs()-contact.last() < SilentMs
 }
 
 // Silent reports whether neither this node nor the relay has heard a node for a few seconds.
@@ -152,8 +150,8 @@ func (s *States) Silent(node ring.NodeID) bool { return s.NowMs()-s.LastHeard(no
 
 // LastHeard returns the NowMs time of the last contact with a node; 0: never.
 func (s *States) LastHeard(node ring.NodeID) int64 {
-	if at := s.contactWith(node); at != nil {
-		return at.last()
+	if contact := s.contactWith(node); contact != nil {
+		return contact.last()
 	}
 	return 0
 }
@@ -168,33 +166,38 @@ func (s *States) LastHeardUnix(node ring.NodeID) int64 {
 
 // resolve returns a node's peer address. view is the state of the meta group, or nil.
 func (s *States) resolve(view *meta.State, node ring.NodeID) (string, bool) {
-	if view != nil {
-		if m := view.Member(node); m != nil {
-			// If the node was restarted since the last update of the meta state, use the address that it
-			// has sent itself. If too many nodes have moved, the meta state could not be updated. But if
-			// the node is silent, this may also be the old run, so try both addresses in turn.
-			if at := s.contactWith(node); at != nil && at.boot != m.Boot {
-				if addr := at.addr.Load(); addr != nil && (!s.Silent(node) || s.NowMs()/1000%2 == 0) {
-					return *addr, true
-				}
-			}
-			if addr, ok := s.hints.Load(node); ok && s.Silent(node) {
-				return addr.(string), true
-			}
-			return m.PeerAddr, true
+	contact := s.contactWith(node)
+	var sent *string // the address that the node itself has sent
+	if contact != nil {
+		sent = contact.addr.Load()
+	}
+	silent := s.Silent(node)
+
+	if view == nil || view.Member(node) == nil {
+		// A node may have joined while this one was down. If the new node leads the meta group, this
+		// node gets the new meta state only by answering it.
+		removed := view != nil && view.Tombstoned(node)
+		if sent != nil && !silent && !removed {
+			return *sent, true
 		}
+		joined, _ := s.joined.Load(node)
+		addr, ok := joined.(string)
+		return addr, ok
 	}
-	// A node may have joined while this one was down. If the new node leads the meta group, this
-	// node gets the new meta state only by answering it.
-	if at := s.contactWith(node); at != nil && !s.Silent(node) && (view == nil || !view.Tombstoned(node)) {
-		if addr := at.addr.Load(); addr != nil {
-			return *addr, true
-		}
+
+	// If the node was restarted since the last update of the meta state, use the address that it has sent. If too
+	// many nodes have moved, the meta state could not be updated. But if the node is silent, the address may also be
+	// that of an older process, so try both addresses in turn.
+	m := view.Member(node)
+	restarted := sent != nil && contact.boot != m.Boot
+	evenSecond := s.NowMs()/1000%2 == 0
+	if restarted && (!silent || evenSecond) {
+		return *sent, true
 	}
-	if addr, ok := s.joined.Load(node); ok {
-		return addr.(string), true
+	if hint, ok := s.hints.Load(node); ok && silent {
+		return hint.(string), true
 	}
-	return "", false
+	return m.PeerAddr, true
 }
 
 // SetJoined records the peer address of a member, as the cluster has told it to this node when it joined.
@@ -212,8 +215,8 @@ func (s *States) ClearHints() { s.hints.Clear() }
 
 // setAddr records the peer address that a node has sent.
 func (s *States) setAddr(node ring.NodeID, addr string) {
-	if at := s.contactWith(node); at != nil && (at.addr.Load() == nil || *at.addr.Load() != addr) {
-		at.addr.Store(&addr)
+	if contact := s.contactWith(node); contact != nil {
+		contact.addr.Store(&addr)
 	}
 }
 
@@ -254,6 +257,11 @@ func (s *States) Flags(node ring.NodeID) uint16 {
 // HasFlag reports whether a peer has set a flag.
 func (s *States) HasFlag(node ring.NodeID, flag uint16) bool { return s.Flags(node)&flag != 0 }
 
+// AliveWithFlag reports whether a peer has set a flag, and is not silent.
+func (s *States) AliveWithFlag(node ring.NodeID, flag uint16) bool {
+	return s.HasFlag(node, flag) && !s.Silent(node)
+}
+
 // anyAliveHasFlag is AnyHasFlag without the silent peers.
 func (s *States) anyAliveHasFlag(flag uint16) bool {
 	if !s.AnyHasFlag(flag) {
@@ -274,12 +282,11 @@ func (s *States) AnyHasFlag(flag uint16) bool { return uint16(s.anyFlag.Load())&
 
 // SetDamaged records which replicas are damaged on a peer: their ids, by group.
 func (s *States) SetDamaged(node ring.NodeID, replicas map[uint32]uint64) {
-	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	reported := make(map[uint32]damagedPeer, len(replicas))
 	for group, id := range replicas {
-		reported[group] = damagedPeer{id, now}
+		reported[group] = damagedPeer{id, time.Now()}
 		if before := s.damaged[node][group]; before.id == id {
 			reported[group] = before
 		}

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -47,12 +48,11 @@ func (n *Network) nodesBehind(needed clusterversion.Version) (names []string) {
 	if view == nil {
 		return nil
 	}
-	for i := range view.Members {
-		m := &view.Members[i]
+	for _, m := range view.Members {
 		// In a large cluster, most nodes never connect to each other.
 		sameBuild := n.Version(m.ID) == 0 && m.Version == n.self.Version && m.Up()
 		if m.State != meta.Removed && !n.Supports(m.ID, needed) && !sameBuild {
-			names = append(names, view.NameOf(m))
+			names = append(names, view.NameOf(&m))
 		}
 	}
 	slices.Sort(names)
@@ -62,8 +62,24 @@ func (n *Network) nodesBehind(needed clusterversion.Version) (names []string) {
 // ErrUnsupported means that a call was not sent, because the peer may be too old for it.
 var ErrUnsupported = errors.New("the node is not known to support this call")
 
-// CallNode is transport.Transport.CallNode, but returns ErrUnsupported for a call that is too new.
+// CallJSON is CallNode for a call whose request and reply are JSON.
+func (n *Network) CallJSON(ctx context.Context, to ring.NodeID, kind uint8, request, reply any) error {
+	body, err := json.Marshal(request)
+	if err == nil {
+		body, err = n.CallNode(ctx, to, kind, body)
+	}
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, reply)
+}
+
+// CallNode is transport.Transport.CallNode, but returns ErrUnsupported for a call that is too new. A call to this
+// node goes directly to its handler.
 func (n *Network) CallNode(ctx context.Context, to ring.NodeID, kind uint8, body []byte) ([]byte, error) {
+	if to == n.self.ID {
+		return n.calls[kind](ctx, body)
+	}
 	if !n.Supports(to, newerCalls[kind]) {
 		return nil, fmt.Errorf("call %d to node %s: %w", kind, n.meta.NameOf(to), ErrUnsupported)
 	}

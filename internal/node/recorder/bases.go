@@ -31,25 +31,20 @@ func (r *Recorder) baseSnapshots() []baseSnapshot {
 	return r.bases
 }
 
-// ScanSnapshots notices new and removed snapshots. r may be nil.
+// ScanSnapshots notices new and removed snapshots. It reads only the new ones. r may be nil.
 func (r *Recorder) ScanSnapshots() {
 	if r == nil {
 		return
 	}
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
-	r.scanSnapshots()
-}
-
-// scanSnapshots reads only the files that are new. r.trimming is held.
-func (r *Recorder) scanSnapshots() {
 	known := map[string]baseSnapshot{}
 	for _, b := range r.baseSnapshots() {
 		known[b.name] = b
 	}
 	var found []baseSnapshot
-	for _, dir := range []string{r.o.SnapshotDir, r.o.Dir} {
-		names, _ := r.o.FS.List(dir) // the change log's directory may not exist yet
+	for _, dir := range []string{r.SnapshotDir, r.Dir} {
+		names, _ := r.FS.List(dir) // the change log's directory may not exist yet
 		for _, name := range names {
 			if group, _, ok := snapshot.ParseName(name); !ok || group == 0 {
 				continue
@@ -58,7 +53,7 @@ func (r *Recorder) scanSnapshots() {
 			if !ok {
 				b, ok = r.describe(dir, name)
 			}
-			b.retired = dir == r.o.Dir
+			b.retired = dir == r.Dir
 			if ok {
 				r.Track(b.Partition) // so that the base snapshot expires
 				found = append(found, b)
@@ -85,12 +80,12 @@ func (r *Recorder) setBases(all []baseSnapshot) {
 // describe reads the beginning of a snapshot. It deletes a retired one that is damaged or of another cluster.
 func (r *Recorder) describe(dir, name string) (b baseSnapshot, ok bool) {
 	path := filepath.Join(dir, name)
-	info, err := snapshot.ReadInfo(r.o.FS, path)
+	info, err := snapshot.ReadInfo(r.FS, path)
 	if err == nil {
-		b.BaseSnapshot, b.oldestCopy, err = r.o.Describe(info.Meta)
+		b.BaseSnapshot, b.oldestCopy, err = r.Describe(info.Meta)
 	}
-	if (errors.Is(err, snapshot.ErrCorrupt) || errors.Is(err, snapshot.ErrForeign)) && dir == r.o.Dir {
-		r.o.Logger.Warn("a useless base snapshot is deleted", "err", errors.Join(err, r.o.FS.Remove(path)))
+	if (errors.Is(err, snapshot.ErrCorrupt) || errors.Is(err, snapshot.ErrForeign)) && dir == r.Dir {
+		r.Logger.Warn("a useless base snapshot is deleted", "err", errors.Join(err, r.FS.Remove(path)))
 	}
 	b.Created = info.Created
 	b.name = name
@@ -101,12 +96,12 @@ func (r *Recorder) describe(dir, name string) (b baseSnapshot, ok bool) {
 // Retire takes a snapshot that the node would delete. If the change log exceeds its limit, the oldest files are gone
 // when Retire returns.
 func (r *Recorder) Retire(path string) error {
-	if r.makeDir() != nil || r.o.FS.Rename(path, filepath.Join(r.o.Dir, filepath.Base(path))) != nil {
-		return r.o.FS.Remove(path)
+	if r.makeDir() != nil || r.FS.Rename(path, filepath.Join(r.Dir, filepath.Base(path))) != nil {
+		return r.FS.Remove(path)
 	}
 	r.ScanSnapshots()
 	r.trim()
-	return r.o.FS.SyncDir(r.o.Dir)
+	return r.FS.SyncDir(r.Dir)
 }
 
 // removeBase deletes a retired base snapshot. r.trimming is held.
@@ -114,11 +109,11 @@ func (r *Recorder) removeBase(old baseSnapshot) error {
 	r.setBases(slices.DeleteFunc(slices.Clone(r.baseSnapshots()), func(b baseSnapshot) bool {
 		return b.retired && b.name == old.name
 	}))
-	err := r.o.FS.Remove(filepath.Join(r.o.Dir, old.name))
+	err := r.FS.Remove(filepath.Join(r.Dir, old.name))
 	if err == nil || errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	r.o.Logger.Warn("an old base snapshot was not deleted", "err", err)
+	r.Logger.Warn("an old base snapshot was not deleted", "err", err)
 	return err
 }
 
@@ -126,15 +121,15 @@ func (r *Recorder) removeBase(old baseSnapshot) error {
 // without one.
 func (r *Recorder) ReadBaseSnapshot(partition int, index uint64, p []byte, offset int64) (n int, size int64, err error) {
 	// The node may keep an older snapshot for long, in case the newest one is damaged.
-	expired := r.cutoff(r.o.Keep) - marginMs
+	expired := r.cutoff(r.Keep) - marginMs
 	replaces := func(b baseSnapshot) bool { return b.Partition == partition && b.Index > index && b.Time < expired }
 	if slices.ContainsFunc(r.baseSnapshots(), replaces) {
 		return 0, 0, os.ErrNotExist
 	}
 	name := snapshot.FileName(uint32(partition+1), index)
-	f, err := r.o.FS.Open(filepath.Join(r.o.SnapshotDir, name))
+	f, err := r.FS.Open(filepath.Join(r.SnapshotDir, name))
 	if errors.Is(err, os.ErrNotExist) {
-		f, err = r.o.FS.Open(filepath.Join(r.o.Dir, name))
+		f, err = r.FS.Open(filepath.Join(r.Dir, name))
 	}
 	if err != nil {
 		return 0, 0, err
@@ -151,7 +146,7 @@ func (r *Recorder) ReadBaseSnapshot(partition int, index uint64, p []byte, offse
 
 // Inventory returns the base snapshots, spans and requests.
 func (r *Recorder) Inventory() changelog.Inventory {
-	all := changelog.Inventory{Spans: r.findSpans(), Requests: r.requests.list()}
+	all := changelog.Inventory{Spans: r.findSpans(), Requests: r.Requests()}
 	all.Oldest = r.oldestTarget()
 	all.Holds = r.Holds()
 	for _, b := range r.baseSnapshots() {

@@ -84,7 +84,7 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	}
 	g.trimTo(0)
 	g.expectBases(80)
-	if names, _ := g.fs.List(g.o.Dir); g.Stats().DiskBytes != 0 || !slices.Equal(names, []string{requestsFile}) {
+	if names, _ := g.fs.List(g.Dir); g.Stats().DiskBytes != 0 || !slices.Equal(names, []string{requestsFile}) {
 		t.Errorf("without space: %+v, %v", g.Stats(), names)
 	}
 }

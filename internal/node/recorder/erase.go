@@ -46,7 +46,8 @@ func (t *Track) erase(upTo int64) (cleanFrom uint64, err error) {
 		page := changelog.Page{After: f.name.After, Last: f.name.After}
 		_ = t.readFile(f, &page) // the page has the records before an error
 		isEmpty := len(page.Records) == 0
-		if (isEmpty && page.Last < f.last) || (!isEmpty && page.Records[0].Time <= upTo) {
+		unreadable := isEmpty && page.Last < f.last
+		if unreadable || (!isEmpty && page.Records[0].Time <= upTo) {
 			err = errors.Join(err, t.remove(f))
 			cleanFrom = math.MaxUint64
 			continue

@@ -22,7 +22,7 @@ func (r *Recorder) Holds() []changelog.RetentionHold {
 	if r == nil {
 		return nil
 	}
-	now := r.o.Now()
+	now := r.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(r.holds), func(h changelog.RetentionHold) bool {
@@ -42,12 +42,12 @@ func (r *Recorder) Hold(h changelog.RetentionHold, begin bool) {
 	same := func(other changelog.RetentionHold) bool { return other.Time == h.Time && other.ReadOnly == h.ReadOnly }
 	if !begin {
 		all = slices.DeleteFunc(all, same)
-	} else if !slices.ContainsFunc(all, same) && h.Time >= r.cutoff(r.o.Keep)-marginMs {
-		h.Until = r.o.Now() + holdFor.Milliseconds()
+	} else if !slices.ContainsFunc(all, same) && h.Time >= r.cutoff(r.Keep)-marginMs {
+		h.Until = r.Now() + holdFor.Milliseconds()
 		all = append(all[max(len(all)+1-maxHolds, 0):], h)
 	}
 	if err := r.setHolds(all); err != nil {
-		r.o.Logger.Warn("after a restart, this node will not keep the change log for the running undo", "err", err)
+		r.Logger.Warn("after a restart, this node will not keep the change log for the running undo", "err", err)
 	}
 }
 
@@ -60,12 +60,12 @@ func (r *Recorder) setHolds(all []changelog.RetentionHold) error {
 	if err := cmp.Or(err, r.makeDir()); err != nil {
 		return err
 	}
-	return vfs.ReplaceFile(r.o.FS, filepath.Join(r.o.Dir, holdsFile), string(text))
+	return vfs.ReplaceFile(r.FS, filepath.Join(r.Dir, holdsFile), string(text))
 }
 
 // cutoff returns the time so long ago, or that of an older hold, in unix ms.
 func (r *Recorder) cutoff(age time.Duration) int64 {
-	oldest := r.o.Now() - age.Milliseconds()
+	oldest := r.Now() - age.Milliseconds()
 	for _, h := range r.Holds() {
 		oldest = min(oldest, h.Time)
 	}
@@ -74,7 +74,7 @@ func (r *Recorder) cutoff(age time.Duration) int64 {
 
 // oldestTarget returns changelog.Inventory.Oldest.
 func (r *Recorder) oldestTarget() int64 {
-	if oldest := r.cutoff(r.o.Keep); oldest > r.o.Created {
+	if oldest := r.cutoff(r.Keep); oldest > r.Created {
 		return oldest
 	}
 	return 0

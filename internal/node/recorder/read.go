@@ -78,7 +78,7 @@ func (t *Track) Read(after uint64) (page changelog.Page, atEnd bool, err error) 
 
 // readFile extends an empty page by blocks of a file, unless a change between the two is missing. t.io is held.
 func (t *Track) readFile(f *file, page *changelog.Page) (err error) {
-	in, err := t.r.o.FS.Open(t.r.path(f.name))
+	in, err := t.r.FS.Open(t.r.path(f.name))
 	if err != nil {
 		return err
 	}

@@ -3,8 +3,10 @@ package recorder
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -54,7 +56,7 @@ const (
 
 // Recorder has the change log of all partitions of a node. Its methods are safe for concurrent use.
 type Recorder struct {
-	o Options
+	Options
 
 	mu     sync.Mutex
 	tracks []*Track         // guarded by mu; in ascending order of partitions. Only copies are changed
@@ -83,12 +85,16 @@ type Recorder struct {
 func Open(o Options) (*Recorder, error) {
 	o.BufferBytes = cmp.Or(o.BufferBytes, 128<<20)
 	o.FileBytes = cmp.Or(o.FileBytes, 16<<20)
-	r := &Recorder{o: o, due: make(chan struct{}, 1)}
-	names, err := list(o.FS, o.Dir)
-	if err != nil {
-		return nil, fmt.Errorf("open the change log: %w", err)
+	r := &Recorder{Options: o, due: make(chan struct{}, 1)}
+	entries, err := o.FS.List(o.Dir)
+	if errors.Is(err, os.ErrNotExist) { // it is created with the first file
+		err = nil
 	}
-	for _, name := range names {
+	for _, entry := range entries {
+		name, ok := changelog.ParseFileName(entry)
+		if !ok {
+			continue
+		}
 		if !name.Sealed() {
 			err = cmp.Or(err, o.FS.Remove(r.path(name)))
 			continue
@@ -107,7 +113,7 @@ func Open(o Options) (*Recorder, error) {
 	return r, nil
 }
 
-func (r *Recorder) path(name changelog.FileName) string { return filepath.Join(r.o.Dir, name.String()) }
+func (r *Recorder) path(name changelog.FileName) string { return filepath.Join(r.Dir, name.String()) }
 
 // Track returns the change log of a partition.
 func (r *Recorder) Track(partition int) *Track {
@@ -191,10 +197,10 @@ func (r *Recorder) Close() {
 // countGap counts a gap, and logs its cause unless that was done recently.
 func (r *Recorder) countGap(partition int, cause error) {
 	r.lost.Add(1)
-	now := r.o.Now()
+	now := r.Now()
 	last := r.warnedAt.Load()
 	if now-last >= warnEvery.Milliseconds() && r.warnedAt.CompareAndSwap(last, now) {
-		r.o.Logger.Warn("the change log on this node has a gap; the data is not affected",
+		r.Logger.Warn("the change log on this node has a gap; the data is not affected",
 			"partition", partition, "cause", cause)
 	}
 }

@@ -155,10 +155,10 @@ func TestGap_IsKnownWhateverItsCause(t *testing.T) {
 			g.fs.SetLimit(1 << 40)
 		},
 		"a slow disk": func(g *rig) {
-			g.buffered.Add(g.o.BufferBytes)
+			g.buffered.Add(g.BufferBytes)
 			g.put(2, key)
 			g.put(1, make([]byte, 2*largeBytes))
-			g.buffered.Add(-g.o.BufferBytes)
+			g.buffered.Add(-g.BufferBytes)
 		},
 	} {
 		t.Run(cause, func(t *testing.T) {
@@ -193,7 +193,7 @@ func TestRead_ReportsADamagedFileAsAGap(t *testing.T) {
 func TestCheckFiles_NoticesLostFilesAndTheHistoryGoesOn(t *testing.T) {
 	for cause, countGap := range map[string]func(g *rig, path string) error{
 		"a deleted directory": func(g *rig, path string) error {
-			return errors.Join(g.fs.Remove(path), g.fs.Remove(g.o.Dir))
+			return errors.Join(g.fs.Remove(path), g.fs.Remove(g.Dir))
 		},
 		"a truncated file": func(g *rig, path string) error {
 			out, _ := g.fs.OpenReadWrite(path)
@@ -229,7 +229,7 @@ func TestTrim_DeletesByAgeAndByShareOldestFirst(t *testing.T) {
 	g.fs.SetLimit(1500 << 10) // a tenth is enough for three files
 	g.trim()
 	g.expect(Range{2, 5})
-	g.o.Keep = time.Hour
+	g.Keep = time.Hour
 	g.trim()
 	g.expect(Range{3, 5})
 	g.now += 24 * time.Hour.Milliseconds()
@@ -246,7 +246,7 @@ func TestTrim_DeletesNothingThatIsOldOnlyByAClockThatHasJumped(t *testing.T) {
 		g.snapshot()
 	}
 	right := g.now
-	g.o.Ago = func(age time.Duration) int64 { return right - age.Milliseconds() }
+	g.Ago = func(age time.Duration) int64 { return right - age.Milliseconds() }
 	g.now += 2 * time.Hour.Milliseconds()
 	g.trim()
 	g.now = right

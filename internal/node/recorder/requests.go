@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/changelog"
@@ -24,7 +25,7 @@ const (
 type requests struct {
 	mu      sync.Mutex
 	all     []changelog.Request // guarded by mu; oldest first
-	unsaved bool                // guarded by mu
+	unsaved atomic.Bool
 }
 
 // NoteRequest remembers a request, whose texts have at most a kilobyte. It does not block. r may be nil.
@@ -36,22 +37,23 @@ func (r *Recorder) NoteRequest(request changelog.Request) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.all = append(q.all[max(len(q.all)+1-maxRequests, 0):], request)
-	q.unsaved = true
+	q.unsaved.Store(true)
 	timeutil.Signal(r.due) // so that a kill rarely loses it
 }
 
-// Requests returns the last requests, oldest first.
-func (r *Recorder) Requests() []changelog.Request { return r.requests.list() }
-
-func (q *requests) list() []changelog.Request {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return slices.Clone(q.all)
+// Requests returns the last requests, oldest first. r may be nil.
+func (r *Recorder) Requests() []changelog.Request {
+	if r == nil {
+		return nil
+	}
+	r.requests.mu.Lock()
+	defer r.requests.mu.Unlock()
+	return slices.Clone(r.requests.all)
 }
 
 // load reads a small file with JSON, if there is one.
 func (r *Recorder) load(name string, into any) {
-	f, err := r.o.FS.Open(filepath.Join(r.o.Dir, name))
+	f, err := r.FS.Open(filepath.Join(r.Dir, name))
 	if err != nil {
 		return
 	}
@@ -61,19 +63,14 @@ func (r *Recorder) load(name string, into any) {
 
 // saveRequests writes the file if there are new requests.
 func (r *Recorder) saveRequests() {
-	q := &r.requests
-	q.mu.Lock()
-	unsaved := q.unsaved
-	q.unsaved = false
-	q.mu.Unlock()
-	if !unsaved || r.makeDir() != nil {
+	if !r.requests.unsaved.Swap(false) || r.makeDir() != nil {
 		return
 	}
-	f, err := r.o.FS.Create(filepath.Join(r.o.Dir, requestsFile))
+	f, err := r.FS.Create(filepath.Join(r.Dir, requestsFile))
 	if err == nil {
-		err = errors.Join(json.NewEncoder(f).Encode(q.list()), f.Close())
+		err = errors.Join(json.NewEncoder(f).Encode(r.Requests()), f.Close())
 	}
 	if err != nil {
-		r.o.Logger.Warn("the users of the last flushes are not stored", "err", err)
+		r.Logger.Warn("the users of the last flushes are not stored", "err", err)
 	}
 }

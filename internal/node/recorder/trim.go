@@ -35,7 +35,7 @@ const (
 func (r *Recorder) used() int64 { return r.onDisk.Load() + r.baseBytes.Load() }
 
 // share returns the bytes that Options.DiskPercent allows.
-func (r *Recorder) share() int64 { return r.space.Load() / 100 * int64(r.o.DiskPercent) }
+func (r *Recorder) share() int64 { return r.space.Load() / 100 * int64(r.DiskPercent) }
 
 // Capacity returns the most bytes that the change log may have.
 func (r *Recorder) Capacity() int64 { return r.space.Load() / freePart * (freePart - 1) }
@@ -43,14 +43,14 @@ func (r *Recorder) Capacity() int64 { return r.space.Load() / freePart * (freePa
 // measure looks at the disk, and returns the new Capacity. r.trimming is held: a file that is being deleted
 // would count neither as used nor as free.
 func (r *Recorder) measure() int64 {
-	free, err := r.o.FS.Free(filepath.Dir(r.o.Dir))
+	free, err := r.FS.Free(filepath.Dir(r.Dir))
 	if err != nil { // some systems cannot tell
 		const guess = 10 << 30
 		free = guess
 	}
 	space := int64(min(free, math.MaxInt64/4)) + r.used()
 	if r.running.Load() {
-		space -= r.o.Reserved()
+		space -= r.Reserved()
 	}
 	space = max(space, 0)
 	r.space.Store(space)
@@ -72,7 +72,7 @@ func (r *Recorder) FreeSpace(bytes int64) {
 // may be nil.
 func (r *Recorder) Expect(bytes int64) {
 	if r != nil && r.running.Load() {
-		r.trimFor(max(bytes-r.o.Reserved(), 0))
+		r.trimFor(max(bytes-r.Reserved(), 0))
 	}
 }
 
@@ -95,8 +95,8 @@ func (r *Recorder) trim() {
 // trimTo is trim with a limit in bytes instead of Capacity. r.trimming is held.
 func (r *Recorder) trimTo(most int64) {
 	defer r.measure()
-	expired := min(r.cutoff(r.o.Keep), r.o.Ago(r.o.Keep)) - marginMs // a jump of the clock must delete nothing
-	lastMinute := min(r.cutoff(recent), r.o.Ago(recent)) - marginMs
+	expired := min(r.cutoff(r.Keep), r.Ago(r.Keep)) - marginMs // a jump of the clock must delete nothing
+	lastMinute := min(r.cutoff(recent), r.Ago(recent)) - marginMs
 	for _, old := range r.inDeletionOrder() {
 		limit := most
 		switch {
@@ -162,7 +162,7 @@ func (r *Recorder) inDeletionOrder() (all []neededFile) {
 // needs returns the retired base snapshots of a track and then its files, each oldest first.
 func (t *Track) needs(bases []baseSnapshot) (all []neededFile) {
 	end := int64(always)
-	if removed := t.r.o.Removed; removed != nil && removed(t.partition) {
+	if removed := t.r.Removed; removed != nil && removed(t.partition) {
 		t.mu.Lock()
 		end = t.newest.time
 		t.mu.Unlock()
@@ -205,6 +205,6 @@ func (t *Track) removeOld(f *file) {
 		return
 	}
 	if err := t.remove(f); err != nil {
-		t.r.o.Logger.Warn("an old file of the change log was not deleted", "err", err)
+		t.r.Logger.Warn("an old file of the change log was not deleted", "err", err)
 	}
 }

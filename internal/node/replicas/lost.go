@@ -18,16 +18,13 @@ type Lost struct {
 	damaged map[uint32]*damagedReplica // by group; guarded by mu
 	gone    map[uint32]uint64          // by group: highest id of a removed replica; guarded by mu
 
-	dropped, replaced atomic.Uint64 // replicas that were removed since the start, and the damaged ones among them
+	Dropped, Replaced atomic.Uint64 // replicas that were removed since the start, and the damaged ones among them
 }
 
 // NewLost returns an empty list.
 func NewLost() *Lost {
 	return &Lost{damaged: make(map[uint32]*damagedReplica), gone: make(map[uint32]uint64)}
 }
-
-// Counts returns how many replicas were removed since the start, and how many of them were damaged.
-func (l *Lost) Counts() (dropped, replaced uint64) { return l.dropped.Load(), l.replaced.Load() }
 
 // Damaged returns the last hard state of the group's damaged replica. Its Replica is 0 if there is none.
 func (l *Lost) Damaged(group uint32) (hard raftgroup.HardState) {

@@ -2,7 +2,6 @@ package replicas
 
 import (
 	"context"
-	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -10,38 +9,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
-	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
-
-// MoverConfig has the dependencies of a Mover.
-type MoverConfig struct {
-	// Steps decides the next step of each move. Only the loop uses it.
-	Steps      *reconfig.Mover
-	Loop       *raftgroup.Loop
-	Meta       *metagroup.Replica
-	Network    *peers.Network
-	Gossip     *peers.Gossip
-	Peers      *peers.States
-	Leaders    *peers.Leaders
-	Own        *peers.Own
-	Partitions *partition.Set
-	Logger     *slog.Logger
-	// Go runs a task on a new goroutine. Its context ends when the node stops.
-	Go func(task func(context.Context))
-}
 
 // Mover moves the replicas and the leadership of the groups that this node leads to where the meta state wants
 // them. Package reconfig decides the next step for each group, and the Mover executes it.
 type Mover struct {
-	MoverConfig
+	Config
+	Steps    *reconfig.Mover // decides the next step of each move; only the loop uses it
 	schedule schedule
 }
 
 // NewMover registers the handlers of the calls for leader transfers, so call it before Network.Listen.
-func NewMover(c MoverConfig) *Mover {
-	m := &Mover{MoverConfig: c}
+func NewMover(c Config, steps *reconfig.Mover) *Mover {
+	m := &Mover{Config: c, Steps: steps}
 	c.Network.HandleCall(peers.CallTransfer, peers.NoReply(m.handleTransfer))
 	c.Network.HandleCall(peers.CallPinLeader, peers.NoReply(m.handlePinLeader))
 	return m
@@ -134,9 +115,7 @@ func (m *Mover) transfer(group uint32, to uint64) {
 // lost, the next pass repeats it.
 func (m *Mover) report(groups []meta.GroupReport) {
 	m.Go(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
-		defer cancel()
-		if _, err := m.Meta.Propose(ctx, &meta.Report{Groups: groups}); err != nil {
+		if _, err := m.Meta.ProposeWithin(ctx, peers.CallTimeout, &meta.Report{Groups: groups}); err != nil {
 			m.Loop.Do(func() {
 				for _, g := range groups {
 					m.Steps.NotReported(uint32(g.Group))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -13,8 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
-	"github.com/prakashpandey/vegadb/internal/node/datadir"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
@@ -48,21 +45,13 @@ type damagedReplica struct {
 // Remover deletes replicas that this node must not or cannot run any more: damaged ones, and those
 // that their groups have removed. Set its exported fields before use.
 type Remover struct {
-	FS         vfs.FS
-	Dir        *datadir.Dir
-	Loop       *raftgroup.Loop
-	Meta       *metagroup.Replica
-	Network    *peers.Network
-	Partitions *partition.Set
-	Lost       *Lost
-	Logger     *slog.Logger
+	Config
+	FS vfs.FS
 
 	// DropFiles deletes the snapshots of a partition, and empties its table.
 	DropFiles func(*partition.Partition) error
 	// SyncLog makes everything durable that was appended to the node's log.
 	SyncLog func(context.Context) error
-	// Go runs a task on a new goroutine. Its context ends when the node stops.
-	Go func(task func(context.Context))
 
 	badFiles int // number of damaged files that must be moved to damaged/; used by Quarantine
 }
@@ -161,14 +150,15 @@ func (r *Remover) removeDamaged(group uint32, pl *meta.Placement) {
 
 // discard deletes a damaged replica after its group has removed it.
 func (r *Remover) discard(ctx context.Context, p *partition.Partition, damaged *damagedReplica) {
+	group := partition.GroupID(p.Number)
 	done := r.retry(ctx, p, func() error { return r.markBad(damaged) }) &&
-		r.retry(ctx, p, func() error { return r.recordGone(ctx, partition.GroupID(p.Number), damaged.hard.Replica) }) &&
+		r.retry(ctx, p, func() error { return r.recordGone(ctx, group, damaged.hard.Replica) }) &&
 		r.retry(ctx, p, func() error { return r.DropFiles(p) })
 	if !done {
 		return
 	}
-	r.Lost.setDamaged(partition.GroupID(p.Number), nil)
-	r.Lost.replaced.Add(1)
+	r.Lost.setDamaged(group, nil)
+	r.Lost.Replaced.Add(1)
 	r.Logger.Warn("removed a damaged replica; its damaged files are in "+
 		r.Dir.DamagedDir()+"; other nodes send the data for a new replica",
 		"partition", p.Number, "replica", damaged.hard.Replica)
@@ -191,7 +181,7 @@ func (r *Remover) markBad(damaged *damagedReplica) error {
 func (r *Remover) recordGone(ctx context.Context, group uint32, id uint64) (err error) {
 	ran := r.Loop.DoAndWait(func() {
 		if err = r.Loop.Record(raftgroup.GoneRecord(group, id)); err == nil {
-			r.Lost.dropped.Add(1)
+			r.Lost.Dropped.Add(1)
 			r.Lost.SetGone(group, id)
 		}
 	})
@@ -219,7 +209,7 @@ func (r *Remover) RemoveUnwanted(st *raftgroup.Status, pl *meta.Placement) (remo
 		return false // try again later
 	}
 	r.Logger.Info("a replica is no longer needed here and is dropped", "partition", p.Number, "replica", st.Replica)
-	r.Lost.dropped.Add(1)
+	r.Lost.Dropped.Add(1)
 	p.Raft().Drop() // reads in progress must not return data that is about to be deleted
 	r.Loop.Host().Remove(st.Group)
 	r.Lost.SetGone(st.Group, st.Replica)

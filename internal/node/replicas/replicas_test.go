@@ -51,8 +51,10 @@ func newSupervisor(t *testing.T, placements []meta.Placement) *Supervisor {
 	})
 	set.SetLoop(loop)
 	t.Cleanup(set.CloseTables)
+	dir := new(datadir.Dir)
+	dir.Node = self
 	return &Supervisor{
-		Self: self, Loop: loop, Meta: group, Partitions: set, Lost: NewLost(), Splits: new(fakeSplits),
+		Config: Config{Dir: dir, Loop: loop, Meta: group, Partitions: set, Lost: NewLost()}, Splits: new(fakeSplits),
 		Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
 	}
 }
@@ -106,8 +108,7 @@ func TestUnknownGroup_CreatesOnlyAReplicaThatIsWantedAndWasNeverHere(t *testing.
 func TestQuarantine_NeedsAMajorityOfOtherVotersThatTheMetaStateKnows(t *testing.T) {
 	voters := []meta.Replica{{ID: 1, Node: self}, {ID: 2, Node: second}, {ID: 3, Node: third}}
 	s := newSupervisor(t, []meta.Placement{{Actual: voters}, {Actual: voters[:2]}})
-	r := Remover{Meta: s.Meta, Dir: new(datadir.Dir)}
-	r.Dir.Node = self
+	r := Remover{Config: s.Config}
 	for group, want := range map[uint32]string{1: "", 2: "no majority", 3: "does not know"} {
 		if got := r.checkReplaceable(group); !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("group %d: the refusal is %q, want %q", group, got, want)

@@ -1,6 +1,7 @@
 package replicas
 
 import (
+	"context"
 	"encoding/binary"
 	"log/slog"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
@@ -30,21 +32,31 @@ type Splits interface {
 	Copying() bool
 }
 
+// Config has the dependencies that the Supervisor, the Mover and the Remover have in common.
+type Config struct {
+	Dir        *datadir.Dir
+	Loop       *raftgroup.Loop
+	Meta       *metagroup.Replica
+	Network    *peers.Network
+	Gossip     *peers.Gossip
+	Peers      *peers.States
+	Leaders    *peers.Leaders
+	Own        *peers.Own
+	Partitions *partition.Set
+	Lost       *Lost
+	Logger     *slog.Logger
+	// Go runs a task on a new goroutine. Its context ends when the node stops.
+	Go func(task func(context.Context))
+}
+
 // Supervisor creates and removes this node's replicas, and does their periodic work. Except for Refusal and
 // NoSpace, which package partition has, it implements raftgroup.Supervisor and raftgroup.DiskMonitor. Set its
 // exported fields before use. All methods except for Wake and ReceiveDamaged run on the loop.
 type Supervisor struct {
-	Self       ring.NodeID
-	Loop       *raftgroup.Loop
-	Meta       *metagroup.Replica
-	Gossip     *peers.Gossip
-	Peers      *peers.States
-	Partitions *partition.Set
-	Lost       *Lost
-	Mover      *Mover
-	Remover    *Remover
-	Splits     Splits
-	Logger     *slog.Logger
+	Config
+	Mover   *Mover
+	Remover *Remover
+	Splits  Splits
 
 	// KeepBytes is the most that all groups together keep of their logs in memory.
 	KeepBytes int64
@@ -92,23 +104,31 @@ func (s *Supervisor) Maintain() {
 		return
 	}
 	s.checkImpeded()
+	s.maintainGroups(view, now)
+}
+
+// maintainGroups is one pass over the groups.
+func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
 	others := s.Mover.peerView()
 	var reports []meta.GroupReport
 	moving := false
 	for _, group := range s.groupsToMaintain(view) {
 		pl := view.Group(uint64(group))
-		if pl.From != nil {
+		splitOff := pl.From != nil
+		if splitOff {
 			s.Splits.Maintain(int(group)-1, pl, now)
 		}
 		st, here := s.Loop.Host().Status(group)
-		if here && pl.From != nil && !st.Halted {
+		if !here {
+			s.Remover.removeDamaged(group, pl) // the replica of the meta group is never in quarantine
+			continue
+		}
+		if splitOff && !st.Halted {
 			s.OfferSnapshot(&st, now)
 		}
+		// A partition without Actual is new, and the meta state does not have its replicas yet.
+		placementKnown := s.Meta.Current() && len(pl.Actual) > 0
 		switch {
-		case !here:
-			if group > 0 {
-				s.Remover.removeDamaged(group, pl)
-			}
 		case st.Halted:
 			s.keepHalted(&st)
 		case st.Leads:
@@ -116,11 +136,8 @@ func (s *Supervisor) Maintain() {
 			if r := s.Mover.advanceMove(&st, pl, others, now); r != nil {
 				reports = append(reports, *r)
 			}
-		case group > 0 && s.Meta.Current() && len(pl.Actual) > 0:
-			// without Actual, the partition is new and not in the meta state yet
-			if s.Remover.RemoveUnwanted(&st, pl) {
-				s.Gossip.ReloadLeaders()
-			}
+		case group > 0 && placementKnown && s.Remover.RemoveUnwanted(&st, pl):
+			s.Gossip.ReloadLeaders()
 		}
 	}
 	if len(reports) > 0 {
@@ -137,13 +154,13 @@ func (s *Supervisor) keepHalted(st *raftgroup.Status) {
 	if st.Group > 0 {
 		s.Partitions.OfGroup(st.Group).Raft().SetStatus(st)
 	}
-	if s.Remover.Dir.IsHalted(st.Group) {
+	if s.Dir.IsHalted(st.Group) {
 		return
 	}
 	s.Logger.Error("a replica has halted, because its committed entries contradict its leader's: "+
 		"it may have the only copy of acknowledged writes, so do not delete this data directory",
 		"group", st.Group, "commit", st.Commit, "see", "docs/operations.md#a-replica-has-halted")
-	if err := s.Remover.Dir.MarkHalted(st.Group); err != nil {
+	if err := s.Dir.MarkHalted(st.Group); err != nil {
 		s.Logger.Error("cannot record that a replica has halted: copy the data directory before a restart", "err", err)
 	}
 }
@@ -186,8 +203,8 @@ func (s *Supervisor) UnknownGroup(m *raftgroup.Message) {
 	}
 	p := s.Partitions.OfGroup(m.Group)
 	pl := view.Group(uint64(m.Group))
-	if pl == nil || p.Mode() != partition.ModeAbsent || s.Lost.IsDamaged(m.Group) ||
-		!reconfig.ShouldCreate(pl, s.Self, to, s.Lost.GoneUpTo(m.Group)) {
+	vacant := p.Mode() == partition.ModeAbsent && !s.Lost.IsDamaged(m.Group)
+	if pl == nil || !vacant || !reconfig.ShouldCreate(pl, s.Dir.Node, to, s.Lost.GoneUpTo(m.Group)) {
 		return
 	}
 	p.Open()

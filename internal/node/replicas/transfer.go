@@ -47,28 +47,24 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 		return false, err
 	}
 	// Pin the new leader first. Otherwise it would transfer the leadership back at once.
-	if node == m.Leaders.Self() {
-		err = m.handlePinLeader(body)
-	} else {
-		pinning, cancel := context.WithTimeout(ctx, pinTimeout)
-		defer cancel()
-		_, err = m.Network.CallNode(pinning, node, peers.CallPinLeader, body)
-	}
-	if err != nil {
+	pinning, cancel := context.WithTimeout(ctx, pinTimeout)
+	defer cancel()
+	if _, err := m.Network.CallNode(pinning, node, peers.CallPinLeader, body); err != nil {
 		return false, wire.Errorf(wire.InvalidArgument, "the node %v does not answer, so it cannot lead: %v", node, err)
 	}
-	var to *partition.NotLeaderError
-	switch err := m.Partitions.Reader.Leader(m.Partitions.Partitions()[number]); {
-	case err == nil:
-		if err := m.handleTransfer(body); err != nil {
-			return false, transferRefusal(err)
-		}
-	case errors.As(err, &to):
-		if _, err := m.Network.CallNode(ctx, to.Leader, peers.CallTransfer, body); err != nil {
-			return false, transferRefusal(err)
-		}
-	default:
+	leader := m.Leaders.Self()
+	err = m.Partitions.Reader.Leader(m.Partitions.Partitions()[number])
+	if other, ok := errors.AsType[*partition.NotLeaderError](err); ok {
+		leader = other.Leader
+	} else if err != nil {
 		return false, err
+	}
+	if _, err := m.Network.CallNode(ctx, leader, peers.CallTransfer, body); err != nil {
+		status := wire.Unavailable
+		if strings.Contains(err.Error(), noVoter) {
+			status = wire.InvalidArgument
+		}
+		return false, wire.NewError(status, err.Error())
 	}
 	for deadline := time.Now().Add(peers.CallTimeout); !leads(); {
 		if time.Now().After(deadline) {
@@ -88,14 +84,6 @@ const pinTimeout = 2 * time.Second
 
 // noVoter is part of an error of handleTransfer. Only the text of an error reaches another node.
 const noVoter = "has no voting replica"
-
-// transferRefusal gives an error of the leader's handleTransfer its status.
-func transferRefusal(err error) error {
-	if strings.Contains(err.Error(), noVoter) {
-		return wire.NewError(wire.InvalidArgument, err.Error())
-	}
-	return wire.NewError(wire.Unavailable, err.Error())
-}
 
 // decodeTransfer decodes a transferRequest.
 func (m *Mover) decodeTransfer(body []byte) (r transferRequest, err error) {

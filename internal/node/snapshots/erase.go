@@ -29,8 +29,8 @@ const (
 // erase is a round that erases. It returns the bytes of the snapshots that it has written.
 func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 	log := s.store.log
-	partitions := s.store.o.Partitions
-	upTo := partitions.Now() - s.o.History.Milliseconds()
+	partitions := s.store.Partitions
+	upTo := partitions.Now() - s.History.Milliseconds()
 	// Stored replies and watched changes can contain old values, and would get into the new snapshots.
 	err = retryErase(ctx, "a leader has not dropped old replies", func() (bool, error) {
 		return s.dropCopies(ctx, upTo)
@@ -93,15 +93,15 @@ func retryErase(ctx context.Context, reason string, step func() (done bool, err 
 // dropCopies reports whether no replica on this node has replies or watched changes up to a log time.
 // Otherwise it asks the leaders to drop them, because they are replicated state.
 func (s *Scheduler) dropCopies(ctx context.Context, upTo int64) (done bool, err error) {
-	partitions := s.store.o.Partitions
+	partitions := s.store.Partitions
 	if len(s.withCopies(upTo)) == 0 {
 		return true, nil
 	}
 	if partitions.Now()-upTo < statemachine.ProtectedMs { // a client may still repeat its write
 		return false, nil
 	}
-	if s.o.Cluster != nil {
-		s.o.Cluster.Network.CallAll(ctx, peers.CallForget, strconv.AppendInt(nil, upTo, 10))
+	if s.Cluster != nil {
+		s.Cluster.Network.CallAll(ctx, peers.CallForget, strconv.AppendInt(nil, upTo, 10))
 	}
 	s.forget(upTo)
 	return false, nil
@@ -109,7 +109,7 @@ func (s *Scheduler) dropCopies(ctx context.Context, upTo int64) (done bool, err 
 
 // withCopies returns the partitions that have replies or watched changes up to a log time.
 func (s *Scheduler) withCopies(upTo int64) []*partition.Partition {
-	all := slices.Clone(s.store.o.Partitions.Present())
+	all := slices.Clone(s.store.Partitions.Present())
 	return slices.DeleteFunc(all, func(p *partition.Partition) bool { return p.OldestCopy() > upTo })
 }
 
@@ -125,7 +125,7 @@ func (s *Scheduler) handleForget(_ context.Context, body []byte) ([]byte, error)
 // forget submits an entry that drops the replies and watched changes up to a log time, to each partition that has
 // some. It ignores errors: the node that erases asks again if this node is busy, or does not lead the partition.
 func (s *Scheduler) forget(upTo int64) {
-	partitions := s.store.o.Partitions
+	partitions := s.store.Partitions
 	for _, p := range s.withCopies(upTo) {
 		entry := command.AppendForget(command.Begin(nil), upTo)
 		if pos, err := partitions.Writer.Submit(p, partitions.Now(), entry, nil); err == nil {

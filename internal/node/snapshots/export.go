@@ -21,13 +21,13 @@ func (s *Store) pathOf(group uint32, index uint64) string {
 
 // open opens an existing snapshot. Of its Info, only Meta and Bytes are set.
 func (s *Store) open(path string) (io.ReadCloser, snapshot.Info, error) {
-	file, size, m, err := snapshot.OpenForSend(s.o.FS, path)
+	file, size, m, err := snapshot.OpenForSend(s.FS, path)
 	return file, snapshot.Info{Meta: m, Bytes: size}, err
 }
 
 // openForReplica opens a snapshot of the group from which a log that begins at index first can continue.
 func (s *Store) openForReplica(ctx context.Context, group uint32, first uint64) (io.ReadCloser, snapshot.Info, error) {
-	infos, err := snapshot.ListGroup(s.o.FS, s.path, group)
+	infos, err := snapshot.ListGroup(s.FS, s.path, group)
 	if err != nil {
 		return nil, snapshot.Info{}, err
 	}
@@ -56,14 +56,14 @@ func (s *Store) openForReplica(ctx context.Context, group uint32, first uint64) 
 
 // partitionOf returns the partition of a group above 0.
 func (s *Store) partitionOf(group uint32) *partition.Partition {
-	return s.o.Partitions.Partitions()[group-1]
+	return s.Partitions.Partitions()[group-1]
 }
 
 func (s *Store) writeTemporary(
 	ctx context.Context, m snapshot.Meta, entries snapshot.Source,
 ) (io.ReadCloser, snapshot.Info, error) {
 	s.freeSpaceFor(s.partitionOf(m.Group))
-	return snapshot.WriteForSend(ctx, s.o.FS, s.path, m, entries, s.lowPriority())
+	return snapshot.WriteForSend(ctx, s.FS, s.path, m, entries, s.lowPriority())
 }
 
 // OpenForBackup returns a file with the state of a partition at m.Index, which entries must have.
@@ -94,5 +94,5 @@ func (s *Store) VerifyNewest(ctx context.Context, p *partition.Partition, atLeas
 	if index < atLeast {
 		return snapshot.Info{}, errors.New("its replica is being split or replaced")
 	}
-	return snapshot.Verify(s.o.FS, s.pathOf(group, index))
+	return snapshot.Verify(s.FS, s.pathOf(group, index))
 }

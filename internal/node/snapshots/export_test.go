@@ -22,7 +22,7 @@ func TestStore_BackupIsNotOlderThanItsBeginning(t *testing.T) {
 	}
 	// The partition has no snapshot, then a current one, then an old one, and a current one again.
 	for index := uint64(1); index <= 2; index++ {
-		put(t, s.o.Partitions, "key", "value")
+		put(t, s.Partitions, "key", "value")
 		wantBackupAt(index)
 		_, err := s.Write(t.Context(), p)
 		check(t, err)

@@ -44,19 +44,19 @@ func (g *localGroups) list() (groups []uint32) {
 	if g.cluster != nil {
 		groups = append(groups, 0)
 	}
-	for _, p := range g.store.o.Partitions.Present() {
+	for _, p := range g.store.Partitions.Present() {
 		if group := partition.GroupID(p.Number); g.cluster == nil || !g.cluster.Lost.IsDamaged(group) {
 			groups = append(groups, group)
 		}
 	}
-	return slices.DeleteFunc(groups, g.store.o.Dir.IsHalted)
+	return slices.DeleteFunc(groups, g.store.Dir.IsHalted)
 }
 
 // idle reports whether a group's newest snapshot contains all its data. index is the group's last applied index.
 // hasPeers means that the group has other replicas, which can send another snapshot.
 func (g *localGroups) idle(group uint32) (index uint64, hasPeers, idle bool) {
 	if group == 0 {
-		state, _ := g.store.o.Meta.SnapshotState()
+		state, _ := g.store.Meta.SnapshotState()
 		index = state.Index
 	} else {
 		p := g.store.partitionOf(group)
@@ -101,12 +101,11 @@ func (g *localGroups) recordStates(ctx context.Context) (pos uint64, err error) 
 // appendEmpty appends an entry without effect to an idle group, and then writes a snapshot. It returns
 // errCannotAppend if the meta group has no majority.
 func (g *localGroups) appendEmpty(ctx context.Context, group uint32) (bytes int64, err error) {
-	logger := g.store.o.Logger
+	logger := g.store.Logger
 	if group == 0 {
-		limited, cancel := context.WithTimeout(ctx, peers.CallTimeout)
-		defer cancel()
 		// This repeats the node's entry in the meta state, so it changes nothing.
-		if _, err := g.store.o.Meta.Propose(limited, &meta.UpdateMember{Node: g.cluster.Network.Describe()}); err != nil {
+		op := &meta.UpdateMember{Node: g.cluster.Network.Describe()}
+		if _, err := g.store.Meta.ProposeWithin(ctx, peers.CallTimeout, op); err != nil {
 			logger.Debug("the log cannot be truncated further now", "err", err)
 			return 0, fmt.Errorf("%w: %w", errCannotAppend, err)
 		}
@@ -117,7 +116,7 @@ func (g *localGroups) appendEmpty(ctx context.Context, group uint32) (bytes int6
 		return 0, nil // a replica with peers has already given up its log: see truncator.releaseIdle
 	}
 	entry := command.AppendClock(command.Begin(nil))
-	err = g.store.o.Partitions.Writer.SubmitAndWait(ctx, partition.Part{Partition: p, Entry: entry, Internal: true})
+	err = g.store.Partitions.Writer.SubmitAndWait(ctx, partition.Part{Partition: p, Entry: entry, Internal: true})
 	if errors.Is(err, wal.ErrNoSpace) {
 		logger.Warn("the log cannot be truncated further, because the disk is full", "partition", p.Number)
 	}

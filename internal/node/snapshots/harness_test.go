@@ -82,7 +82,7 @@ func begunStore(t *testing.T) *Store {
 
 // indexesOnDisk returns the indexes of the snapshots of partition 0, newest first.
 func indexesOnDisk(t *testing.T, s *Store) (indexes []uint64) {
-	infos, err := snapshot.ListGroup(s.o.FS, s.path, 1)
+	infos, err := snapshot.ListGroup(s.FS, s.path, 1)
 	check(t, err)
 	for _, info := range infos {
 		indexes = append(indexes, info.Index)

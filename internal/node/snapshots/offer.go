@@ -48,15 +48,15 @@ func (s *Sender) Offer(st *raftgroup.Status, now time.Time) {
 	}
 	state.quietSince = now
 	for _, r := range st.Conf.Replicas() {
-		if r.Node == s.store.o.Dir.Node || r.Role != raftgroup.Voter || s.o.Peers.Silent(r.Node) {
+		if r.Node == s.store.Dir.Node || r.Role != raftgroup.Voter || s.Peers.Silent(r.Node) {
 			continue
 		}
 		what := raftgroup.SendSnapshot{Group: st.Group, Node: r.Node, To: r.ID, From: st.Replica, Term: offerTerm}
 		state.inFlight.Add(1)
-		s.o.Go(func() {
+		s.Go(func() {
 			defer state.inFlight.Add(-1)
 			if err := s.send(what); err != nil { // this is usual, because most nodes have their replica
-				s.store.o.Logger.Debug("an offered snapshot was not taken", "group", what.Group, "to", r.Node, "err", err)
+				s.store.Logger.Debug("an offered snapshot was not taken", "group", what.Group, "to", r.Node, "err", err)
 			}
 		})
 	}
@@ -75,15 +75,15 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 		return r.unwantedError(group, id)
 	}
 	p := r.store.partitionOf(group)
-	r.o.Splitter.StopCopy(p.Number)
+	r.Splitter.StopCopy(p.Number)
 	lacks := false
 	reserved := false
-	if !r.o.Loop.DoAndWait(func() { lacks = r.o.Splitter.Misses(group, id) }) || !lacks {
+	if !r.Loop.DoAndWait(func() { lacks = r.Splitter.Misses(group, id) }) || !lacks {
 		return r.unwantedError(group, id)
 	}
 	var first snapshot.Meta
 	_, err := r.save(ctx, group, size, body, func(_ context.Context, info snapshot.Info) error {
-		if g, err := groupOf(info.Meta); err == nil && g.Configuration().ReplicaOn(r.store.o.Dir.Node) == id {
+		if g, err := groupOf(info.Meta); err == nil && g.Configuration().ReplicaOn(r.store.Dir.Node) == id {
 			reserved = r.reserve(group, id)
 		}
 		if !reserved {
@@ -96,14 +96,14 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 		return err
 	}
 	if !errors.Is(err, errLoaded) { // the parent may already rely on the reservation; a restart undoes it
-		r.o.Fatal("begin a new partition", fmt.Errorf("offered snapshot of partition %d: %w", p.Number, err))
+		r.Fatal("begin a new partition", fmt.Errorf("offered snapshot of partition %d: %w", p.Number, err))
 		return err
 	}
 	r.store.SetNewest(group, 0) // load has counted the offered file
-	if !r.o.Splitter.Adopt(p, raftgroup.HardState{Replica: id, Term: first.Term, Commit: first.Index}) {
+	if !r.Splitter.Adopt(p, raftgroup.HardState{Replica: id, Term: first.Term, Commit: first.Index}) {
 		return nodeapi.ErrClosed
 	}
-	r.store.o.Logger.Info("a replica begins with a snapshot of another node, because this node has missed the split",
+	r.store.Logger.Info("a replica begins with a snapshot of another node, because this node has missed the split",
 		"partition", p.Number, "index", first.Index)
 	return nil
 }
@@ -112,8 +112,8 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 // one of them was first.
 func (r *Receiver) reserve(group uint32, id uint64) bool {
 	lacks := false
-	return r.o.Loop.DoAndWait(func() {
-		if lacks = r.o.Splitter.Misses(group, id); lacks {
+	return r.Loop.DoAndWait(func() {
+		if lacks = r.Splitter.Misses(group, id); lacks {
 			p := r.store.partitionOf(group)
 			p.Open()
 			p.SetMode(partition.ModeForming)

@@ -49,7 +49,7 @@ type ReceiverOptions struct {
 
 // Receiver stores the snapshots that other nodes send, and loads them into the tables.
 type Receiver struct {
-	o     ReceiverOptions
+	ReceiverOptions
 	store *Store
 	// accepted has the snapshots that a group has accepted, and will install next. Only the Raft loop uses it.
 	accepted map[uint32]snapshot.Info
@@ -59,7 +59,7 @@ type Receiver struct {
 
 // NewReceiver returns the Receiver of a node with a data directory.
 func NewReceiver(files *Store, o ReceiverOptions) *Receiver {
-	return &Receiver{o: o, store: files, accepted: map[uint32]snapshot.Info{}}
+	return &Receiver{ReceiverOptions: o, store: files, accepted: map[uint32]snapshot.Info{}}
 }
 
 // Receive is the peers.SnapshotHandler of a node. It puts the file in place only if the replica needs it. The
@@ -85,7 +85,7 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 		}
 		conf = g.Configuration()
 		lineage := g.Lineage().Append(nil)
-		r.o.Loop.Do(func() { r.o.Loop.Host().CheckSnapshot(h.Group, h.Term, info.Index, info.Term, lineage) })
+		r.Loop.Do(func() { r.Loop.Host().CheckSnapshot(h.Group, h.Term, info.Index, info.Term, lineage) })
 		if h.Group > 0 {
 			publishing := &r.store.groups[h.Group].publishing
 			publishing.Lock()
@@ -112,8 +112,8 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 	r.received.Add(1)
 	r.receivedBytes.Add(uint64(info.Bytes))
 	taken := false
-	r.o.Loop.DoAndWait(func() {
-		taken = r.o.Loop.Host().SnapshotArrived(from, h.Group, h.To, h.From, h.Term, info.Index, info.Term, conf)
+	r.Loop.DoAndWait(func() {
+		taken = r.Loop.Host().SnapshotArrived(from, h.Group, h.To, h.From, h.Term, info.Index, info.Term, conf)
 		if taken { // not earlier, because another snapshot may be about to be installed
 			r.accepted[h.Group] = info
 		}
@@ -139,12 +139,12 @@ func (r *Receiver) save(
 		return snapshot.Info{}, fmt.Errorf("the disk of this node has %d bytes left, the snapshot takes %d", free, size)
 	}
 	check := func(m snapshot.Meta) error {
-		if m.Group != group || m.Cluster != s.o.Dir.Cluster || int(m.Partitions) != s.o.Dir.Partitions {
+		if m.Group != group || m.Cluster != s.Dir.Cluster || int(m.Partitions) != s.Dir.Partitions {
 			return errors.New("it is another group's or another cluster's")
 		}
 		return nil
 	}
-	return snapshot.Receive(ctx, vfs.WaitingForDescriptors(r.o.Context, s.o.FS), s.path, body, size, check,
+	return snapshot.Receive(ctx, vfs.WaitingForDescriptors(r.Context, s.FS), s.path, body, size, check,
 		snapshot.ReceiveOptions{DutyCycle: snapshot.NewDutyCycle(time.Now), BeforePublish: beforePublish})
 }
 
@@ -156,15 +156,18 @@ var errUpToDate = errors.New("the replica has all of it already")
 // yet. It cannot be used while records wait for disk space, because they may contain state that must be on
 // disk first.
 func (r *Receiver) checkWanted(h transferHeader, index uint64) error {
-	self := r.store.o.Dir.Node
+	self := r.store.Dir.Node
 	err := r.unwantedError(h.Group, h.To) // also if the Raft loop has ended
-	r.o.Loop.DoAndWait(func() {
-		st, ok := r.o.Loop.Host().Status(h.Group)
+	r.Loop.DoAndWait(func() {
+		st, ok := r.Loop.Host().Status(h.Group)
+		running := ok && st.Replica == h.To && !st.Halted
+		if !running || st.Installing || st.Term > h.Term {
+			return
+		}
 		switch {
-		case !ok || st.Halted || st.Replica != h.To || st.Installing || st.Term > h.Term:
 		case st.Commit >= index:
 			err = errUpToDate
-		case r.o.Loop.HasBacklog():
+		case r.Loop.HasBacklog():
 			err = fmt.Errorf("node %s has to write down other things first: %w", self, wal.ErrNoSpace)
 		case h.Group > 0 && !r.store.partitionOf(h.Group).AcceptSnapshot(index):
 			err = fmt.Errorf("node %s has to write the first snapshot of a new partition first", self)
@@ -177,7 +180,7 @@ func (r *Receiver) checkWanted(h transferHeader, index uint64) error {
 
 func (r *Receiver) unwantedError(group uint32, to uint64) error {
 	return fmt.Errorf("replica %d of group %d on node %s has no use for it: it has a newer state, or is gone",
-		to, group, r.store.o.Dir.Node)
+		to, group, r.store.Dir.Node)
 }
 
 // groupOf returns the state of the Raft group in a snapshot.
@@ -195,24 +198,24 @@ func (r *Receiver) Install(in raftgroup.Install) {
 	info := r.accepted[in.Group]
 	delete(r.accepted, in.Group)
 	if info.Index != in.Index {
-		r.o.Fatal("install a snapshot",
+		r.Fatal("install a snapshot",
 			fmt.Errorf("group %d: wanted index %d, received %d", in.Group, in.Index, info.Index))
 		return
 	}
 	if in.Group > 0 {
 		r.store.partitionOf(in.Group).Raft().BeginReplace()
 	}
-	r.o.Go(func() {
+	r.Go(func() {
 		if err := r.load(info); err != nil {
-			if r.o.Context.Err() == nil {
-				r.o.Fatal("install a snapshot", err)
+			if r.Context.Err() == nil {
+				r.Fatal("install a snapshot", err)
 			}
 			return
 		}
 		r.installed.Add(1)
-		r.o.Loop.Do(func() {
-			r.o.Loop.Host().Installed(in.Group, in.Index, in.Term)
-			r.o.Installed(in.Group)
+		r.Loop.Do(func() {
+			r.Loop.Host().Installed(in.Group, in.Index, in.Term)
+			r.Installed(in.Group)
 		})
 	})
 }
@@ -223,27 +226,27 @@ func (r *Receiver) load(info snapshot.Info) error {
 	m := info.Meta
 	if m.Group == 0 {
 		defer s.SetNewest(0, m.Index)
-		return s.o.Meta.Restore(partition.StateOf(m), m.State)
+		return s.Meta.Restore(partition.StateOf(m), m.State)
 	}
 	p := s.partitionOf(m.Group)
 	err := p.Replace(m, func() error {
 		// The load cannot be cancelled, because the table must not stay half loaded.
 		put := snapshot.NewDutyCycle(time.Now).Sink(context.Background(), p.Table.LoadAll)
-		_, err := snapshot.Load(vfs.WaitingForDescriptors(r.o.Context, s.o.FS), info.Path,
+		_, err := snapshot.Load(vfs.WaitingForDescriptors(r.Context, s.FS), info.Path,
 			func(snapshot.Meta) (snapshot.Sink, error) { return put, nil })
 		return err
-	}, r.o.Splitter.AddSplit)
+	}, r.Splitter.AddSplit)
 	if err != nil {
 		return err
 	}
 	s.SetNewest(m.Group, m.Index)
-	r.o.Clock.Reached(m.Timestamp)
+	r.Clock.Reached(m.Timestamp)
 	if o := p.Table.Observer(); o != nil {
 		o.Cleared()
 	}
-	s.o.Logger.Debug("a snapshot was installed", "partition", p.Number, "index", m.Index, "entries", p.Table.Len())
-	if err := s.prune(m.Group, s.o.Keep); err != nil {
-		s.o.Logger.Warn("cannot remove older snapshots; the next snapshot tries again", "partition", p.Number, "err", err)
+	s.Logger.Debug("a snapshot was installed", "partition", p.Number, "index", m.Index, "entries", p.Table.Len())
+	if err := s.prune(m.Group, s.Keep); err != nil {
+		s.Logger.Warn("cannot remove older snapshots; the next snapshot tries again", "partition", p.Number, "err", err)
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func (p *roundPause) roundEnded(nowMs int64, err error, logFull bool) (again boo
 // LogHasGrown reports whether the log has grown since the last round by more than SchedulerOptions.LogBytes, and
 // by more than the size of the data. So snapshots write at most about as much as the log does.
 func (s *Scheduler) LogHasGrown() bool {
-	return s.o.LogBytes > 0 && s.store.growth.bytes(s.store.recordBytes()) > max(s.o.LogBytes, s.store.o.Memory.Data())
+	return s.LogBytes > 0 && s.store.growth.bytes(s.store.recordBytes()) > max(s.LogBytes, s.store.Memory.Data())
 }
 
 // logFull reports whether the log cannot grow because the disk is full.
@@ -74,7 +74,7 @@ func (s *Scheduler) logFull() bool {
 
 // due reports whether a round should start without a request.
 func (s *Scheduler) due() bool {
-	now := s.store.o.Clock()
+	now := s.store.Clock()
 	if (s.LogHasGrown() || s.logFull()) && s.pause.over(now.UnixMilli()) {
 		return true
 	}
@@ -90,7 +90,7 @@ const gapRoundEvery = 10 * time.Second
 // base snapshot.
 func (s *Scheduler) changeLogNeedsSnapshots(now time.Time) bool {
 	r := s.store.recorder
-	all := s.store.o.Partitions.Partitions()
+	all := s.store.Partitions.Partitions()
 	changed := false
 	hasGap := false
 	for number, span := range changelog.NewestSpans(r.Spans()) {
@@ -104,7 +104,7 @@ func (s *Scheduler) changeLogNeedsSnapshots(now time.Time) bool {
 	}
 	log := s.store.log.Stats()
 	step := stepBytes(r.Capacity()+log.DiskBytes, s.store.sizes.newest.Load())
-	if now.Sub(s.unchangedAt) >= s.o.History/2 || s.store.growth.bytes(int64(log.RecordBytes)) > step {
+	if now.Sub(s.unchangedAt) >= s.History/2 || s.store.growth.bytes(int64(log.RecordBytes)) > step {
 		return true
 	}
 	if !hasGap || r.Capacity() == 0 || now.Sub(s.filledGapAt) < max(gapRoundEvery, 10*s.roundTook) {

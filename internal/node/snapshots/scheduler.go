@@ -26,7 +26,7 @@ type SchedulerOptions struct {
 // request, when the log has grown, when the disk is full, and when the change log needs base snapshots. It
 // implements nodeapi.Snapshots.
 type Scheduler struct {
-	o      SchedulerOptions
+	SchedulerOptions
 	store  *Store
 	groups *localGroups
 
@@ -47,10 +47,10 @@ type Scheduler struct {
 // NewScheduler returns a Scheduler that queues requests until Run is called.
 func NewScheduler(files *Store, o SchedulerOptions) *Scheduler {
 	s := &Scheduler{
-		o:      o,
-		store:  files,
-		groups: &localGroups{store: files, cluster: o.Cluster},
-		pause:  roundPause{keep: files.o.Keep, freeBytes: files.freeBytes},
+		SchedulerOptions: o,
+		store:            files,
+		groups:           &localGroups{store: files, cluster: o.Cluster},
+		pause:            roundPause{keep: files.Keep, freeBytes: files.freeBytes},
 	}
 	if o.Cluster != nil {
 		o.Cluster.Network.HandleCall(peers.CallForget, s.handleForget)
@@ -60,13 +60,13 @@ func NewScheduler(files *Store, o SchedulerOptions) *Scheduler {
 
 // truncator must be called after Store.Begin.
 func (s *Scheduler) truncator() *truncator {
-	return &truncator{groups: s.groups, files: s.store, log: s.store.log, growth: &s.store.growth, keep: s.store.o.Keep}
+	return &truncator{groups: s.groups, files: s.store, log: s.store.log, growth: &s.store.growth, keep: s.store.Keep}
 }
 
 // Truncate deletes the part of the log that the existing snapshots allow. The node calls it after recovery, because
 // it may have stopped in the middle of a round.
 func (s *Scheduler) Truncate(ctx context.Context) error {
-	return s.truncator().truncate(ctx, s.store.o.Keep)
+	return s.truncator().truncate(ctx, s.store.Keep)
 }
 
 // Start requests a snapshot of every group, and returns at once. wait returns the result of a round that has started
@@ -80,7 +80,7 @@ func (s *Scheduler) Erase() error {
 }
 
 func (s *Scheduler) request(erase bool) (wait func(context.Context) error, err error) {
-	if s.store.o.Dir == nil {
+	if s.store.Dir == nil {
 		return nil, partition.WithStatus(nodeapi.ErrNotPersistent)
 	}
 	s.mu.Lock()
@@ -159,11 +159,11 @@ func (s *Scheduler) Status() stats.Snapshot {
 
 // Unsaved returns how many entries the readable replicas have applied since their newest snapshots.
 func (s *Scheduler) Unsaved() (entries uint64) {
-	if !s.store.o.Partitions.Ready() {
+	if !s.store.Partitions.Ready() {
 		return 0 // recovery uses the partitions without their locks
 	}
-	for _, p := range s.store.o.Partitions.Present() {
-		if s.store.o.Partitions.Reader.HasReplica(p) {
+	for _, p := range s.store.Partitions.Present() {
+		if s.store.Partitions.Reader.HasReplica(p) {
 			applied := p.State().Index
 			entries += applied - min(applied, s.store.Newest(partition.GroupID(p.Number)))
 		}
@@ -186,7 +186,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 			}
 		}
 		err := s.round(ctx)
-		if s.pause.roundEnded(s.store.o.Clock().UnixMilli(), err, s.logFull()) {
+		if s.pause.roundEnded(s.store.Clock().UnixMilli(), err, s.logFull()) {
 			s.store.RequestRound()
 		}
 	}
@@ -194,7 +194,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 
 // round executes one round, and gives its result to the requests that were queued at its start.
 func (s *Scheduler) round(ctx context.Context) (err error) {
-	began := s.store.o.Clock()
+	began := s.store.Clock()
 	roundCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	waiters, erases := s.begin(cancel)
@@ -211,7 +211,7 @@ func (s *Scheduler) round(ctx context.Context) (err error) {
 	case roundCtx.Err() != nil:
 		err = ErrCancelled
 	default:
-		s.store.o.Logger.Error("snapshot failed; no data is lost, because the log is kept", "err", err)
+		s.store.Logger.Error("snapshot failed; no data is lost, because the log is kept", "err", err)
 	}
 	s.finish(began, bytes, err)
 	for _, done := range waiters {
@@ -250,7 +250,7 @@ func (s *Scheduler) finish(began time.Time, bytes int64, err error) {
 		st.Written++
 		st.LastError = ""
 		st.LastBytes = bytes
-		st.LastOK = s.store.o.Clock()
+		st.LastOK = s.store.Clock()
 		s.unchangedAt = began
 		s.roundTook = st.LastOK.Sub(began)
 		st.LastDurationSeconds = max(s.roundTook, 0).Seconds()

@@ -28,14 +28,14 @@ func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
 	s := run(t, files)
 	first := files.log.FirstSegment()
 	for range 100 {
-		put(t, files.o.Partitions, "key", strings.Repeat("x", 1000))
+		put(t, files.Partitions, "key", strings.Repeat("x", 1000))
 	}
 	check(t, s.Write(t.Context()))
 	if files.log.FirstSegment() != first {
 		t.Error("the log is truncated behind a single snapshot")
 	}
 	check(t, s.Write(t.Context()))
-	if got := files.o.Dir.LowWatermarks()[1]; got != 100 || files.log.FirstSegment() == first {
+	if got := files.Dir.LowWatermarks()[1]; got != 100 || files.log.FirstSegment() == first {
 		t.Errorf("low watermark %d, first segment %d", got, files.log.FirstSegment())
 	}
 	// The partition was idle in the second round, so it has got an empty entry and a second snapshot.
@@ -51,11 +51,11 @@ func TestScheduler_EraseRemovesAnOverwrittenValueFromAllFiles(t *testing.T) {
 	files := begunStore(t)
 	s := run(t, files)
 	onDisk := func() (found bool) {
-		for _, dir := range []string{files.path, files.o.Dir.LogDir()} {
-			names, err := files.o.FS.List(dir)
+		for _, dir := range []string{files.path, files.Dir.LogDir()} {
+			names, err := files.FS.List(dir)
 			check(t, err)
 			for _, name := range names {
-				if f, err := files.o.FS.Open(filepath.Join(dir, name)); err == nil {
+				if f, err := files.FS.Open(filepath.Join(dir, name)); err == nil {
 					content, err := io.ReadAll(f)
 					check(t, errors.Join(err, f.Close()))
 					found = found || bytes.Contains(content, []byte("secret"))
@@ -64,9 +64,9 @@ func TestScheduler_EraseRemovesAnOverwrittenValueFromAllFiles(t *testing.T) {
 		}
 		return found
 	}
-	put(t, files.o.Partitions, "key", "secret")
+	put(t, files.Partitions, "key", "secret")
 	check(t, s.Write(t.Context()))
-	put(t, files.o.Partitions, "key", "public")
+	put(t, files.Partitions, "key", "public")
 	if !onDisk() {
 		t.Fatal("the test does not find the value")
 	}

@@ -47,7 +47,7 @@ type SenderOptions struct {
 
 // Sender sends snapshots to replicas on other nodes.
 type Sender struct {
-	o        SenderOptions
+	SenderOptions
 	store    *Store
 	slots    chan struct{} // limits the number of snapshots that are being sent
 	progress sync.Map      // group → *sendProgress of its last transfer
@@ -69,32 +69,32 @@ type sendProgress struct {
 // NewSender returns the Sender of a node with a data directory.
 func NewSender(files *Store, o SenderOptions) *Sender {
 	return &Sender{
-		o: o, store: files, slots: make(chan struct{}, maxSending), offers: make([]offerState, len(files.groups)),
+		SenderOptions: o, store: files, slots: make(chan struct{}, maxSending), offers: make([]offerState, len(files.groups)),
 	}
 }
 
 // SendSnapshot sends a snapshot in the background, and reports the result to the Raft group. Call it on the Raft
 // loop.
 func (s *Sender) SendSnapshot(what raftgroup.SendSnapshot) {
-	s.o.Go(func() {
+	s.Go(func() {
 		err := s.send(what)
 		if err == nil {
 			s.sent.Add(1)
 		} else {
 			s.failed.Add(1)
 		}
-		if err != nil && s.o.Context.Err() == nil {
-			s.store.o.Logger.Warn("a snapshot was not sent; it is tried again",
+		if err != nil && s.Context.Err() == nil {
+			s.store.Logger.Warn("a snapshot was not sent; it is tried again",
 				"group", what.Group, "to", what.Node, "err", err)
 			// Raft would request the snapshot again at once, and the cause of the failure may last longer.
-			timeutil.Sleep(s.o.Context, sendAgainAfter)
+			timeutil.Sleep(s.Context, sendAgainAfter)
 		}
-		s.o.Loop.Do(func() { s.o.Loop.Host().SnapshotSent(what.Group, what.To, err == nil) })
+		s.Loop.Do(func() { s.Loop.Host().SnapshotSent(what.Group, what.To, err == nil) })
 	})
 }
 
 func (s *Sender) send(what raftgroup.SendSnapshot) error {
-	ctx := s.o.Context
+	ctx := s.Context
 	select {
 	case s.slots <- struct{}{}:
 		defer func() { <-s.slots }()
@@ -110,12 +110,12 @@ func (s *Sender) send(what raftgroup.SendSnapshot) error {
 	if err != nil {
 		return err
 	}
-	s.store.o.Logger.Debug("sending a snapshot",
+	s.store.Logger.Debug("sending a snapshot",
 		"group", what.Group, "index", info.Index, "to", what.Node, "bytes", info.Bytes)
 	at := &sendProgress{began: time.Now(), to: what.Node, total: info.Bytes}
 	s.progress.Store(what.Group, at)
 	defer at.ended.Store(true)
-	return s.o.Transport.SendSnapshot(ctx, what.Node, header, info.Bytes, file, func(bytes int) {
+	return s.Transport.SendSnapshot(ctx, what.Node, header, info.Bytes, file, func(bytes int) {
 		at.bytes.Add(int64(bytes))
 		s.sentBytes.Add(uint64(bytes))
 		s.pace(bytes)
@@ -124,9 +124,9 @@ func (s *Sender) send(what raftgroup.SendSnapshot) error {
 
 // pace waits as long as the cluster's setting move-rate requires after so many bytes.
 func (s *Sender) pace(bytes int) {
-	rate, _ := strconv.ParseInt(metagroup.Setting(s.store.o.Meta.View(), metagroup.SettingMoveRate), 10, 64)
+	rate, _ := strconv.ParseInt(metagroup.Setting(s.store.Meta.View(), metagroup.SettingMoveRate), 10, 64)
 	if rate > 0 {
-		timeutil.Sleep(s.o.Context, s.limiter.reserve(bytes, rate))
+		timeutil.Sleep(s.Context, s.limiter.reserve(bytes, rate))
 	}
 }
 

@@ -32,9 +32,9 @@ func TestSender_SnapshotReplacesTheTableOfTheReceiver(t *testing.T) {
 	from := begunStore(t)
 	to := begunStore(t)
 	wire := new(fakeTransport)
-	put(t, from.o.Partitions, "a", "1")
-	put(t, from.o.Partitions, "b", "2")
-	put(t, to.o.Partitions, "old", "3")
+	put(t, from.Partitions, "a", "1")
+	put(t, from.Partitions, "b", "2")
+	put(t, to.Partitions, "old", "3")
 	sender := NewSender(from, SenderOptions{Transport: wire, Context: t.Context()})
 	check(t, sender.send(raftgroup.SendSnapshot{Group: 1, To: 2, From: 3, Term: 4, First: 2}))
 	if want := "01000000" + "0200000000000000" + "0300000000000000" + "0400000000000000"; fmt.Sprintf("%x", wire.header) != want {
@@ -53,7 +53,7 @@ func TestSender_SnapshotReplacesTheTableOfTheReceiver(t *testing.T) {
 	if _, err := save(); err == nil {
 		t.Fatal("a snapshot of another cluster is accepted")
 	}
-	to.o.Dir.Cluster = from.o.Dir.Cluster
+	to.Dir.Cluster = from.Dir.Cluster
 	info, err := save()
 	check(t, err)
 	check(t, receiver.load(info))

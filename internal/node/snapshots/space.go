@@ -57,7 +57,7 @@ func (g *logGrowth) addSideloaded(bytes int64) { g.sideloaded.Add(bytes) }
 func (s *Store) ReservedBytesAt(recordBytes int64) int64 {
 	const minBytes = 64 << 10
 	round := s.roundBytes(recordBytes)
-	return max(0, int64(s.o.Keep)*round-s.sizes.all.Load()) + round/8 + minBytes + s.o.Sideloaded.Reserved()
+	return max(0, int64(s.Keep)*round-s.sizes.all.Load()) + round/8 + minBytes + s.Sideloaded.Reserved()
 }
 
 // ReservedBytes is ReservedBytesAt for the present size of the log.
@@ -68,11 +68,11 @@ func (s *Store) recordBytes() int64 { return int64(s.log.Stats().RecordBytes) }
 // roundBytes returns how large a round of snapshots can be. It is at most as large as the data in memory, and at
 // most as large as the last round with everything that was written since.
 func (s *Store) roundBytes(recordBytes int64) int64 {
-	return min(s.o.Memory.Data(), s.sizes.newest.Load()+max(0, s.growth.bytes(recordBytes)))
+	return min(s.Memory.Data(), s.sizes.newest.Load()+max(0, s.growth.bytes(recordBytes)))
 }
 
 // freeBytes returns the free space of the disk.
-func (s *Store) freeBytes() (uint64, error) { return s.o.FS.Free(s.path) }
+func (s *Store) freeBytes() (uint64, error) { return s.FS.Free(s.path) }
 
 // freeSpaceFor lets the change log delete old files if the disk has no space for a snapshot of p. Keeping that
 // space free all the time would shorten the period that undo can reach.
@@ -98,7 +98,7 @@ func (s *Store) CheckSpace(ctx context.Context, values []*sideload.Value) error 
 	if fits() {
 		return nil
 	}
-	if err := s.o.Sideloaded.Flush(ctx); err != nil || fits() { // files are smaller than their reservations
+	if err := s.Sideloaded.Flush(ctx); err != nil || fits() { // files are smaller than their reservations
 		return err
 	}
 	s.RequestRound()
@@ -112,11 +112,11 @@ func (s *Store) WriteSideloaded(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.o.Sideloaded.Due:
+		case <-s.Sideloaded.Due:
 		case <-retry:
 		}
-		if err := s.o.Sideloaded.Flush(ctx); err != nil && ctx.Err() == nil {
-			s.o.Logger.Error(
+		if err := s.Sideloaded.Flush(ctx); err != nil && ctx.Err() == nil {
+			s.Logger.Error(
 				"a renamed or copied collection is not in its file yet; no data is lost, because the log is kept",
 				"err", err)
 			retry = time.After(noSpaceRetryAfter)

@@ -36,7 +36,7 @@ type StoreOptions struct {
 // Store writes, opens and deletes the snapshot files of the replicas on this node. Its methods are safe for
 // concurrent use.
 type Store struct {
-	o    StoreOptions
+	StoreOptions
 	path string // the directory of the snapshots
 
 	// Begin sets these two.
@@ -70,9 +70,9 @@ type groupState struct {
 // NewStore returns a Store that knows no snapshots yet. It does not touch the disk.
 func NewStore(o StoreOptions) *Store {
 	s := &Store{
-		o:           o,
-		groups:      make([]groupState, len(o.Partitions.Partitions())+1),
-		roundWanted: make(chan struct{}, 1),
+		StoreOptions: o,
+		groups:       make([]groupState, len(o.Partitions.Partitions())+1),
+		roundWanted:  make(chan struct{}, 1),
 	}
 	if o.Dir != nil {
 		s.path = o.Dir.SnapshotDir()
@@ -99,14 +99,14 @@ func (s *Store) SetNewest(group uint32, index uint64) { s.groups[group].newest.S
 
 // lowPriority returns the options for a write that leaves most of the disk and of a CPU to clients.
 func (s *Store) lowPriority() snapshot.WriteOptions {
-	return snapshot.WriteOptions{Pacer: s.o.Pacer, DutyCycle: snapshot.NewDutyCycle(time.Now), Now: s.o.Clock}
+	return snapshot.WriteOptions{Pacer: s.Pacer, DutyCycle: snapshot.NewDutyCycle(time.Now), Now: s.Clock}
 }
 
 // capture is Partition.Capture, with the fields that tie a snapshot to this cluster.
 func (s *Store) capture(p *partition.Partition, known uint64) (snapshot.Meta, *store.TableView) {
 	m, view := p.Capture(known)
-	m.Partitions = uint32(s.o.Dir.Partitions)
-	m.Cluster = s.o.Dir.Cluster
+	m.Partitions = uint32(s.Dir.Partitions)
+	m.Cluster = s.Dir.Cluster
 	return m, view
 }
 
@@ -123,7 +123,7 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 	defer view.Close()
 	// A replay of p's log could recreate a collection that was renamed to another partition. The snapshot
 	// cannot, so the collection needs its own file first.
-	if err := s.o.Sideloaded.Flush(ctx); err != nil {
+	if err := s.Sideloaded.Flush(ctx); err != nil {
 		return 0, err
 	}
 	s.freeSpaceFor(p)
@@ -138,12 +138,12 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 		// a gap after the previous snapshot.
 		return s.log.Sync(ctx)
 	}
-	info, err := snapshot.Write(ctx, s.o.FS, s.path, m, view, o)
+	info, err := snapshot.Write(ctx, s.FS, s.path, m, view, o)
 	if err != nil {
 		return 0, err
 	}
 	state.newest.Store(m.Index)
-	return info.Bytes, s.prune(m.Group, s.o.Keep)
+	return info.Bytes, s.prune(m.Group, s.Keep)
 }
 
 // Save is Write that reports whether p has a snapshot afterwards.
@@ -157,7 +157,7 @@ func (s *Store) Save(ctx context.Context, p *partition.Partition) (saved bool, e
 func (s *Store) WriteImported(ctx context.Context, p *partition.Partition, loaded *snapshot.Loaded) error {
 	m, view := s.capture(p, partition.NoSnapshot)
 	defer view.Close()
-	info, err := snapshot.Write(ctx, s.o.FS, s.path, m, view, snapshot.WriteOptions{Now: s.o.Clock})
+	info, err := snapshot.Write(ctx, s.FS, s.path, m, view, snapshot.WriteOptions{Now: s.Clock})
 	if err != nil {
 		return err
 	}
@@ -173,23 +173,23 @@ func (s *Store) WriteMeta(ctx context.Context) error {
 	state := &s.groups[0]
 	state.writing.Lock()
 	defer state.writing.Unlock()
-	at, encoded := s.o.Meta.SnapshotState()
+	at, encoded := s.Meta.SnapshotState()
 	if encoded == nil || at.Index == state.newest.Load() {
 		return nil
 	}
-	o := snapshot.WriteOptions{Now: s.o.Clock}
+	o := snapshot.WriteOptions{Now: s.Clock}
 	if s.log != nil {
 		o.BeforePublish = s.log.Sync
 	}
-	_, err := snapshot.Write(ctx, s.o.FS, s.path, snapshot.Meta{
+	_, err := snapshot.Write(ctx, s.FS, s.path, snapshot.Meta{
 		Term: at.Term, Index: at.Index, Timestamp: at.Timestamp,
-		Partitions: uint32(s.o.Dir.Partitions), Cluster: s.o.Dir.Cluster, State: encoded, Raft: true,
+		Partitions: uint32(s.Dir.Partitions), Cluster: s.Dir.Cluster, State: encoded, Raft: true,
 	}, noEntries{}, o)
 	if err != nil {
 		return err
 	}
 	state.newest.Store(at.Index)
-	return s.prune(0, s.o.Keep)
+	return s.prune(0, s.Keep)
 }
 
 // noEntries is the table of the meta group, which has only a state.
@@ -201,12 +201,12 @@ func (noEntries) Next([]store.Entry) []store.Entry { return nil }
 // prune removes the snapshots of a group, except the newest keep. If the node has a change log, that takes the
 // snapshots of partitions over as its base snapshots.
 func (s *Store) prune(group uint32, keep int) error {
-	remove := s.o.FS.Remove
+	remove := s.FS.Remove
 	if s.recorder != nil && group > 0 {
 		defer s.recorder.ScanSnapshots()
 		remove = s.recorder.Retire
 	}
-	return snapshot.Prune(s.o.FS, s.path, group, keep, remove)
+	return snapshot.Prune(s.FS, s.path, group, keep, remove)
 }
 
 // Drop empties a partition and deletes its files. It waits for a snapshot that is being written or put in place.
@@ -223,30 +223,30 @@ func (s *Store) Drop(p *partition.Partition) error {
 
 	s.truncating.Lock()
 	defer s.truncating.Unlock()
-	damaged, err := snapshot.Bad(s.o.FS, s.path, group)
+	damaged, err := snapshot.Bad(s.FS, s.path, group)
 	if err != nil {
 		return err
 	}
-	if err := s.o.Dir.KeepDamaged(damaged...); err != nil {
+	if err := s.Dir.KeepDamaged(damaged...); err != nil {
 		return err
 	}
 	_ = s.prune(group, 0) // snapshot.Drop deletes the files that the change log could not take
-	if err := snapshot.Drop(s.o.FS, s.path, group); err != nil {
+	if err := snapshot.Drop(s.FS, s.path, group); err != nil {
 		return err
 	}
 	// The next replica of the group may start at a lower index.
-	if err := s.o.Dir.DropLowWatermark(group); err != nil {
+	if err := s.Dir.DropLowWatermark(group); err != nil {
 		return err
 	}
 	s.log.Forget(group)
-	return s.o.Sideloaded.Release(map[uint32]uint64{group: math.MaxUint64})
+	return s.Sideloaded.Release(map[uint32]uint64{group: math.MaxUint64})
 }
 
 // withSnapshots calls f with the list of all snapshots. No replica is dropped until f returns.
 func (s *Store) withSnapshots(f func([]snapshot.Info) error) error {
 	s.truncating.Lock()
 	defer s.truncating.Unlock()
-	infos, err := snapshot.List(s.o.FS, s.path)
+	infos, err := snapshot.List(s.FS, s.path)
 	if err != nil {
 		return err
 	}
@@ -256,8 +256,8 @@ func (s *Store) withSnapshots(f func([]snapshot.Info) error) error {
 
 // saveLowWatermarks durably records, for each group, the index up to which the log is no longer needed.
 func (s *Store) saveLowWatermarks(marks map[uint32]uint64) error {
-	if err := s.o.Dir.SetLowWatermarks(marks); err != nil {
+	if err := s.Dir.SetLowWatermarks(marks); err != nil {
 		return err
 	}
-	return s.o.Sideloaded.Release(marks)
+	return s.Sideloaded.Release(marks)
 }

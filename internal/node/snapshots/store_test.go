@@ -9,7 +9,7 @@ import (
 func TestStore_WritesOnlyAfterAChangeAndKeepsTheNewest(t *testing.T) {
 	s := begunStore(t)
 	for range 3 {
-		put(t, s.o.Partitions, "key", "value")
+		put(t, s.Partitions, "key", "value")
 		for _, changed := range []bool{true, false} {
 			if bytes, err := s.Write(t.Context(), s.partitionOf(1)); err != nil || (bytes > 0) != changed {
 				t.Fatalf("changed %v: %d bytes, %v", changed, bytes, err)
@@ -24,11 +24,11 @@ func TestStore_WritesOnlyAfterAChangeAndKeepsTheNewest(t *testing.T) {
 func TestStore_DropLeavesNothingOfAReplica(t *testing.T) {
 	s := begunStore(t)
 	p := s.partitionOf(1)
-	put(t, s.o.Partitions, "key", "value")
+	put(t, s.Partitions, "key", "value")
 	_, err := s.Write(t.Context(), p)
 	check(t, errors.Join(err, s.saveLowWatermarks(map[uint32]uint64{1: 1})))
 	check(t, s.Drop(p))
-	if len(indexesOnDisk(t, s)) > 0 || s.Newest(1) > 0 || p.Table.Len() > 0 || len(s.o.Dir.LowWatermarks()) > 0 {
-		t.Errorf("files %v, newest %d, %d keys, marks %v", indexesOnDisk(t, s), s.Newest(1), p.Table.Len(), s.o.Dir.LowWatermarks())
+	if len(indexesOnDisk(t, s)) > 0 || s.Newest(1) > 0 || p.Table.Len() > 0 || len(s.Dir.LowWatermarks()) > 0 {
+		t.Errorf("files %v, newest %d, %d keys, marks %v", indexesOnDisk(t, s), s.Newest(1), p.Table.Len(), s.Dir.LowWatermarks())
 	}
 }

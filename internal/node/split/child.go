@@ -22,7 +22,7 @@ type applied struct {
 // early copy is complete, and routes the moved slots to it. On the loop, or before it runs.
 func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 	// The child's replica has the id of the parent's replica on this node.
-	id := f.Group.Configuration().ReplicaOn(s.c.Network.Self())
+	id := f.Group.Configuration().ReplicaOn(s.Network.Self())
 	a := &applied{f, parent, s.all[f.Into], raftgroup.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index}}
 	a.child.Open()
 	var reserved int64
@@ -44,14 +44,14 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 		f.SetDuplicateBytes(0)
 	}
 	s.AddSplit(f.Split)
-	s.c.Group.Go(func() {
+	s.Group.Go(func() {
 		defer s.reserved.Add(-reserved)
 		defer f.SetDuplicateBytes(0)
 		started := !late || s.startLate(a)
 		f.View.Close()
 		if started && s.awaitMajority(a) && s.dropMoved(a) == nil {
 			parent.Splits.EndSplit()
-			s.c.Logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", f.Into)
+			s.Logger.Info("a partition is split", "partition", parent.Number, "slot", f.At, "new", f.Into)
 		}
 	})
 }
@@ -62,7 +62,7 @@ func (s *Splitter) startAtOnce(a *applied, vote *raftgroup.Message) {
 	a.child.SetFork(a.Fork)
 	a.parent.Splits.CountMoved(a.Fork, a.child.Table)
 	// As during a leader transfer, requests wait for the election instead of failing.
-	a.child.Raft().BeginTransfer(s.c.Loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)
+	a.child.Raft().BeginTransfer(s.Loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)
 	start := raftgroup.RaftConfig{Hard: a.hard, Parent: partition.GroupID(a.parent.Number), Campaign: a.parent.Leads()}
 	if !s.startRaft(a.child, start) {
 		return
@@ -72,7 +72,7 @@ func (s *Splitter) startAtOnce(a *applied, vote *raftgroup.Message) {
 		return
 	}
 	if from, ok := a.Group.Configuration().Node(vote.Raft.GetFrom()); ok {
-		s.c.Loop.Host().Receive(from, vote)
+		s.Loop.Host().Receive(from, vote)
 	}
 }
 
@@ -81,11 +81,11 @@ func (s *Splitter) startLate(a *applied) bool {
 	if !a.Filled {
 		err := a.Fill(a.child.Table, func() error {
 			a.SetDuplicateBytes(a.child.Table.Stats().Data)
-			return s.c.Context.Err()
+			return s.Context.Err()
 		})
 		if err != nil {
-			if s.c.Context.Err() == nil {
-				s.c.Fatal("copy the entries of a new partition", err)
+			if s.Context.Err() == nil {
+				s.Fatal("copy the entries of a new partition", err)
 			}
 			return false
 		}
@@ -93,20 +93,20 @@ func (s *Splitter) startLate(a *applied) bool {
 	a.child.SetFork(a.Fork)
 	a.parent.Splits.CountMoved(a.Fork, a.child.Table)
 	return s.save(a.child) &&
-		s.c.Loop.Do(func() { s.startRaft(a.child, raftgroup.RaftConfig{Hard: a.hard, Campaign: a.parent.Leads()}) })
+		s.Loop.Do(func() { s.startRaft(a.child, raftgroup.RaftConfig{Hard: a.hard, Campaign: a.parent.Leads()}) })
 }
 
 // Adopt saves a child that has loaded an offered snapshot (see Misses), and starts its replica. It returns false if
 // the node closes. It must not be called on the loop.
 func (s *Splitter) Adopt(child *partition.Partition, hard raftgroup.HardState) bool {
-	return s.save(child) && s.c.Loop.Do(func() { s.startRaft(child, raftgroup.RaftConfig{Hard: hard}) })
+	return s.save(child) && s.Loop.Do(func() { s.startRaft(child, raftgroup.RaftConfig{Hard: hard}) })
 }
 
 // startRaft adds the child's replica to the loop. It returns false after a fatal error.
 func (s *Splitter) startRaft(child *partition.Partition, start raftgroup.RaftConfig) bool {
 	err := child.StartRaft(start, s.Begin)
 	if err != nil {
-		s.c.Fatal("begin a new partition", err)
+		s.Fatal("begin a new partition", err)
 	}
 	return err == nil
 }
@@ -114,7 +114,7 @@ func (s *Splitter) startRaft(child *partition.Partition, start raftgroup.RaftCon
 // saveLater writes the first snapshot of a child that is running. The parent keeps its log until then.
 func (s *Splitter) saveLater(parent, child *partition.Partition) {
 	parent.Splits.AddUnsaved(1)
-	s.c.Group.Go(func() {
+	s.Group.Go(func() {
 		if s.save(child) {
 			parent.Splits.AddUnsaved(-1)
 		}
@@ -124,17 +124,17 @@ func (s *Splitter) saveLater(parent, child *partition.Partition) {
 // save waits until a child has a snapshot, or is removed. It returns false if the node closes.
 func (s *Splitter) save(child *partition.Partition) bool {
 	for {
-		saved, err := s.c.Snapshots.Save(s.c.Context, child)
+		saved, err := s.Snapshots.Save(s.Context, child)
 		if (err == nil && saved) || child.Mode() == partition.ModeAbsent {
 			return true
 		}
 		pause := longPause // the child is being replaced, or is split itself
-		if err != nil && s.c.Context.Err() == nil {
-			s.c.Logger.Error("cannot write the first snapshot of a new partition; it is tried again",
+		if err != nil && s.Context.Err() == nil {
+			s.Logger.Error("cannot write the first snapshot of a new partition; it is tried again",
 				"partition", child.Number, "err", err)
 			pause = retryAfter
 		}
-		if !timeutil.Sleep(s.c.Context, pause) {
+		if !timeutil.Sleep(s.Context, pause) {
 			return false
 		}
 	}
@@ -145,7 +145,7 @@ func (s *Splitter) save(child *partition.Partition) bool {
 // The proof is any committed entry after the split's index. The removal of this node's replica is such an entry.
 func (s *Splitter) awaitMajority(a *applied) bool {
 	for a.child.Raft().Applied() <= a.First.Index && a.child.Mode() != partition.ModeAbsent {
-		if !timeutil.Sleep(s.c.Context, shortPause) {
+		if !timeutil.Sleep(s.Context, shortPause) {
 			return false
 		}
 	}
@@ -154,8 +154,8 @@ func (s *Splitter) awaitMajority(a *applied) bool {
 
 // dropMoved deletes the moved keys from the parent's table. An error means that the node closes.
 func (s *Splitter) dropMoved(a *applied) error {
-	if s.c.BeforeDrop != nil {
-		s.c.BeforeDrop(s.c.Context)
+	if s.BeforeDrop != nil {
+		s.BeforeDrop(s.Context)
 	}
 	duty := snapshot.NewDutyCycle(time.Now)
 	bytes := float64(a.DuplicateBytes())
@@ -170,6 +170,6 @@ func (s *Splitter) dropMoved(a *applied) error {
 	}
 	return a.parent.Splits.DropMoved(a.parent.Table, moved, func() error {
 		a.SetDuplicateBytes(int64(bytes * max(1-dropped/keys, 0)))
-		return duty.Rest(s.c.Context)
+		return duty.Rest(s.Context)
 	})
 }

@@ -53,7 +53,7 @@ const (
 // mayCopy reports whether this node should copy for a reserved split. On the loop.
 func (s *Splitter) mayCopy(parent *partition.Partition, child int) bool {
 	return parent.Mode() == partition.ModeRaft &&
-		s.mayCreate(child, parent.Raft().Configuration().ReplicaOn(s.c.Network.Self()))
+		s.mayCreate(child, parent.Raft().Configuration().ReplicaOn(s.Network.Self()))
 }
 
 // startCopy starts the copy for a reserved split, unless it has been started. On the loop.
@@ -61,7 +61,7 @@ func (s *Splitter) startCopy(parent *partition.Partition, split command.Split) {
 	if s.copies[split.Into] != nil || !s.mayCopy(parent, split.Into) {
 		return
 	}
-	ctx, cancel := context.WithCancel(s.c.Context)
+	ctx, cancel := context.WithCancel(s.Context)
 	c := &earlyCopy{
 		Split:     split,
 		parent:    parent,
@@ -76,7 +76,7 @@ func (s *Splitter) startCopy(parent *partition.Partition, split command.Split) {
 	s.newest = c
 	c.child.Open()
 	c.child.SetMode(partition.ModeForming)
-	s.c.Group.Go(func() {
+	s.Group.Go(func() {
 		defer close(c.done)
 		if s.reserve(ctx, c) {
 			for range maxAttempts {
@@ -85,7 +85,7 @@ func (s *Splitter) startCopy(parent *partition.Partition, split command.Split) {
 				}
 			}
 		}
-		s.c.Loop.DoAndWait(func() { s.reserved.Add(-c.release()) })
+		s.Loop.DoAndWait(func() { s.reserved.Add(-c.release()) })
 	})
 }
 
@@ -117,7 +117,7 @@ func (s *Splitter) expireCopy(child int, now time.Time) {
 // StopCopy ends the copy for a child and waits for that, or prevents its start. It must not be called on the loop.
 func (s *Splitter) StopCopy(child int) {
 	var c *earlyCopy
-	ran := s.c.Loop.DoAndWait(func() {
+	ran := s.Loop.DoAndWait(func() {
 		c = s.copies[child]
 		if c == nil {
 			s.copies[child] = &earlyCopy{cancel: func() {}}
@@ -163,7 +163,7 @@ func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 		// A large string that changes all the time must not take much of the partition's time.
 		rest := max(2*time.Since(began), shortPause)
 		if err == nil && !c.ready.Swap(true) {
-			c.asking.Do(func() { s.c.Group.Go(func() { s.awaitPeers(ctx, c) }) })
+			c.asking.Do(func() { s.Group.Go(func() { s.awaitPeers(ctx, c) }) })
 		}
 		timeutil.Sleep(ctx, rest) // the next step reports the end of ctx
 	}

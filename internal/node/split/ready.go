@@ -19,12 +19,12 @@ import (
 func (s *Splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 	request := binary.AppendUvarint(nil, uint64(c.Into))
 	copying := func(r raftgroup.Replica) bool {
-		if r.Node == s.c.Network.Self() || s.c.Peers.Silent(r.Node) {
+		if r.Node == s.Network.Self() || s.Peers.Silent(r.Node) {
 			return false
 		}
 		call, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 		defer cancel()
-		ready, err := s.c.Network.CallNode(call, r.Node, peers.CallSplitReady, request)
+		ready, err := s.Network.CallNode(call, r.Node, peers.CallSplitReady, request)
 		return err == nil && string(ready) != "\x01"
 	}
 	var pause backoff.Pause
@@ -34,7 +34,7 @@ func (s *Splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 		}
 	}
 	c.allReady.Store(true)
-	s.c.MaintainSoon()
+	s.MaintainSoon()
 }
 
 // handleReady answers the leader's question.
@@ -44,10 +44,10 @@ func (s *Splitter) handleReady(_ context.Context, body []byte) ([]byte, error) {
 		return nil, errors.New("not the number of a partition")
 	}
 	ready := false
-	s.c.Loop.DoAndWait(func() {
+	s.Loop.DoAndWait(func() {
 		if c := s.copies[int(child)]; c != nil {
 			ready = c.ready.Load() || !c.ownsChild
-		} else if pl := s.c.View().Group(child + 1); pl != nil {
+		} else if pl := s.View().Group(child + 1); pl != nil {
 			ready = !pl.AwaitsSplit() || !s.mayCopy(s.all[pl.From.Partition], int(child))
 		}
 	})

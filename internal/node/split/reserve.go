@@ -31,7 +31,7 @@ func (s *Splitter) ReservedBytes() int64 { return s.reserved.Load() }
 
 // fits reports whether a further copy of this size stays below the ceiling.
 func (s *Splitter) fits(bytes int64) bool {
-	usage := s.c.Partitions.Limiter.Usage
+	usage := s.Partitions.Limiter.Usage
 	limit := usage.Limit()
 	return limit < memory.MinLimit || usage.Data()+s.ReservedBytes()+bytes <= memory.Ceiling(limit)
 }
@@ -59,7 +59,7 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 			continue
 		}
 		if !warned {
-			s.c.Logger.Warn("a split waits for memory; delete something or raise memory-limit",
+			s.Logger.Warn("a split waits for memory; delete something or raise memory-limit",
 				"partition", c.parent.Number, "bytes", need)
 			warned = true
 		}
@@ -67,7 +67,7 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 			return false
 		}
 	}
-	s.c.Loop.DoAndWait(func() {
+	s.Loop.DoAndWait(func() {
 		if c.ownsChild {
 			c.reservedBytes = need
 			s.reserved.Add(need)
@@ -79,7 +79,7 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 // blocksRepair reports whether a node of the partition is down or leaves. Its replica cannot be
 // replaced before the split has ended, and that is more urgent than the memory limit.
 func (s *Splitter) blocksRepair(c *earlyCopy) bool {
-	view := s.c.View()
+	view := s.View()
 	return slices.ContainsFunc(view.Placements[c.Into].Target, func(r meta.Replica) bool {
 		m := view.Member(r.Node)
 		return m == nil || !m.Up() || m.State != meta.Active

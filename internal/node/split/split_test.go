@@ -100,13 +100,13 @@ func (supervisor) Refusal(uint32) error            { return raftgroup.ErrNotLead
 func (supervisor) Maintain()                       {}
 
 func (s supervisor) Changed(group uint32) {
-	st, _ := s.f.c.Loop.Host().Status(group)
+	st, _ := s.f.Loop.Host().Status(group)
 	s.f.all[group-1].Raft().SetStatus(&st)
 }
 
 // step calls Maintain, and lets three seconds pass. The first step copies, and the second one splits.
 func (f *fixture) step() {
-	f.c.Loop.DoAndWait(func() { f.Maintain(1, &f.view.Placements[1], time.Now()) })
+	f.Loop.DoAndWait(func() { f.Maintain(1, &f.view.Placements[1], time.Now()) })
 	time.Sleep(3 * time.Second)
 }
 

@@ -52,7 +52,7 @@ type Config struct {
 
 // Splitter executes the splits that the meta group has reserved.
 type Splitter struct {
-	c        Config
+	Config
 	all      []*partition.Partition
 	reserved atomic.Int64 // bytes for the copies of all splits: see reserve.go
 
@@ -67,7 +67,7 @@ const retryAfter = time.Second
 
 // New returns a Splitter, which answers peers.CallSplitReady from now on.
 func New(c Config) *Splitter {
-	s := &Splitter{c: c, all: c.Partitions.Partitions(), copies: map[int]*earlyCopy{}, notBefore: map[int]time.Time{}}
+	s := &Splitter{Config: c, all: c.Partitions.Partitions(), copies: map[int]*earlyCopy{}, notBefore: map[int]time.Time{}}
 	c.Network.HandleCall(peers.CallSplitReady, s.handleReady)
 	return s
 }
@@ -75,7 +75,7 @@ func New(c Config) *Splitter {
 // Resume continues the splits that recovery has found in the log. Call it after the replicas of all
 // partitions are set up, and before the loop runs.
 func (s *Splitter) Resume() {
-	s.AddSplitsFrom(s.c.View())
+	s.AddSplitsFrom(s.View())
 	for _, p := range s.all {
 		for _, f := range p.Recovered.Forks {
 			s.Begin(p, f)
@@ -89,12 +89,12 @@ func (s *Splitter) Resume() {
 
 // AddSplit routes the slots of a split to the child, unless that is done. Any goroutine may call it.
 func (s *Splitter) AddSplit(split command.Split) {
-	isNew, err := s.c.Partitions.AddSplit(split)
+	isNew, err := s.Partitions.AddSplit(split)
 	if err != nil {
-		s.c.Fatal("split a partition", err)
+		s.Fatal("split a partition", err)
 	}
 	if isNew {
-		s.c.SlotsChanged()
+		s.SlotsChanged()
 	}
 }
 
@@ -104,8 +104,8 @@ func (s *Splitter) AddSplitsFrom(view *meta.State) {
 	if view == nil {
 		return
 	}
-	for i := range view.Placements {
-		if pl := &view.Placements[i]; pl.From != nil && !pl.AwaitsSplit() {
+	for i, pl := range view.Placements {
+		if pl.From != nil && !pl.AwaitsSplit() {
 			s.AddSplit(command.Split{At: pl.From.At, Into: i})
 		}
 	}
@@ -131,7 +131,8 @@ func (s *Splitter) Copying() bool { return len(s.copies) > 0 }
 // maySwitch reports whether the split of a copy would now delay no request. Splits take effect in the
 // order of their numbers, because a scan or a count would wait for a partition that is left out.
 func (s *Splitter) maySwitch(c *earlyCopy) bool {
-	return c.ready.Load() && c.allReady.Load() && (len(s.c.Partitions.Present()) >= c.Into || s.blocksRepair(c))
+	copied := c.ready.Load() && c.allReady.Load()
+	return copied && (len(s.Partitions.Present()) >= c.Into || s.blocksRepair(c))
 }
 
 // propose proposes the entry of a split, if this node leads the parent. On the loop.
@@ -139,7 +140,7 @@ func (s *Splitter) propose(parent *partition.Partition, split command.Split) {
 	if !parent.Raft().Leads() || time.Now().Before(s.notBefore[parent.Number]) {
 		return
 	}
-	if st, _ := s.c.Loop.Host().Status(partition.GroupID(parent.Number)); st.Applying {
+	if st, _ := s.Loop.Host().Status(partition.GroupID(parent.Number)); st.Applying {
 		return // the parent's lock may be held for seconds
 	}
 	var may bool
@@ -149,8 +150,8 @@ func (s *Splitter) propose(parent *partition.Partition, split command.Split) {
 	}
 	s.Postpone(parent.Number, retryAfter)
 	part := partition.Part{Partition: parent, Entry: command.AppendSplit(command.Begin(nil), split), Internal: true}
-	if _, err := s.c.Partitions.Writer.SubmitAll(s.c.Partitions.Now(), []partition.Part{part}); err != nil {
-		s.c.Logger.Debug("a split was not proposed; it is tried again", "partition", parent.Number, "err", err)
+	if _, err := s.Partitions.Writer.SubmitAll(s.Partitions.Now(), []partition.Part{part}); err != nil {
+		s.Logger.Debug("a split was not proposed; it is tried again", "partition", parent.Number, "err", err)
 	}
 }
 
@@ -160,18 +161,20 @@ func (s *Splitter) Postpone(parent int, by time.Duration) { s.notBefore[parent] 
 // mayCreate reports whether this node has never had the replica of a child with this id. On the loop, or before
 // it runs.
 func (s *Splitter) mayCreate(child int, id uint64) bool {
-	return s.all[child].Mode() == partition.ModeAbsent && s.c.Replicas.MayCreate(partition.GroupID(child), id)
+	return s.all[child].Mode() == partition.ModeAbsent && s.Replicas.MayCreate(partition.GroupID(child), id)
 }
 
 // Misses reports whether this node should have the replica with this id of a partition that was split off, and has
 // never begun it. Such a node may take a snapshot that another replica offers, and pass it to Adopt. On the loop.
 func (s *Splitter) Misses(group uint32, id uint64) bool {
-	view := s.c.View()
+	view := s.View()
 	if view == nil || group == 0 || uint64(group) > uint64(len(s.all)) {
 		return false
 	}
 	pl := view.Group(uint64(group))
-	mine := func(r meta.Replica) bool { return r.Node == s.c.Network.Self() && r.ID == id }
-	return pl != nil && pl.From != nil && s.mayCreate(int(group)-1, id) &&
-		(pl.AwaitsSplit() || slices.ContainsFunc(pl.Actual, mine))
+	if pl == nil || pl.From == nil || !s.mayCreate(int(group)-1, id) {
+		return false
+	}
+	mine := func(r meta.Replica) bool { return r.Node == s.Network.Self() && r.ID == id }
+	return pl.AwaitsSplit() || slices.ContainsFunc(pl.Actual, mine)
 }

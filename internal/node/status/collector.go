@@ -5,14 +5,11 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/copies/changes"
 	"github.com/prakashpandey/vegadb/internal/node/members"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
-	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
@@ -38,19 +35,13 @@ type Collector struct {
 
 // Cluster has the parts of a node that can have peers.
 type Cluster struct {
-	Meta         *metagroup.Replica
-	Leaders      *peers.Leaders
-	Peers        *peers.States
-	Network      *peers.Network
-	Gossip       *peers.Gossip
-	Loop         *raftgroup.Loop
-	Member       *members.Member
-	Topology     *members.TopologyCache
-	Lost         *replicas.Lost
-	Sender       *snapshots.Sender
-	Receiver     *snapshots.Receiver
-	Splits       *traffic.SplitMeter
-	Transactions *traffic.TransactionMeter
+	*members.Member // with the meta replica, the network, the loop and the state of the peers
+	Topology        *members.TopologyCache
+	Lost            *replicas.Lost
+	Sender          *snapshots.Sender
+	Receiver        *snapshots.Receiver
+	Splits          *traffic.SplitMeter
+	Transactions    *traffic.TransactionMeter
 
 	// What the program around the node reports. Each may be nil.
 	Archiver     Archive
@@ -72,7 +63,7 @@ func (c *Collector) Stats() stats.Facts {
 	f := stats.Facts{
 		Node: c.Identity,
 		Memory: stats.Memory{
-			UsedBytes: limiter.Usage.Data(), LimitBytes: limiter.Usage.Limit(), RefusedWrites: limiter.Refused(),
+			UsedBytes: limiter.Usage.Data(), LimitBytes: limiter.Usage.Limit(), RefusedWrites: limiter.Refused.Load(),
 		},
 		Log:      stats.Log{Fsync: stats.Histogram{BoundsSeconds: []float64{}}}, // not null in JSON
 		Snapshot: c.Snapshots.Status(),
@@ -80,9 +71,9 @@ func (c *Collector) Stats() stats.Facts {
 	}
 	node := &f.Node
 	node.Partitions = len(c.Partitions.Present())
-	node.Expired = c.Sweeper.Expired()
-	node.ClockJumps = c.Sweeper.ClockJumps()
-	node.Evicted = limiter.Evictor.Evicted()
+	node.Expired = c.Sweeper.Expired.Load()
+	node.ClockJumps = c.Sweeper.ClockJumps.Load()
+	node.Evicted = limiter.Evictor.Evicted.Load()
 	now := c.Partitions.Now()
 	replay := c.Standby.Status(now)
 	if replay != nil {
@@ -95,9 +86,8 @@ func (c *Collector) Stats() stats.Facts {
 	f.ChangeLog = c.ChangeLog.Stats()
 	node.Unusable = unusable(f.ChangeLog, c.archive(), replay)
 	if c.Log != nil {
-		_, noSpace := c.Partitions.Writer.Refused()
 		f.Log = c.Log.Stats()
-		f.Log.RefusedNoSpace += noSpace
+		f.Log.RefusedNoSpace += c.Partitions.Writer.RefusedNoSpace.Load()
 	}
 	return f
 }
@@ -145,7 +135,7 @@ func (c *Collector) clusterStats() *stats.Cluster {
 	leader, term := k.Leaders.Get(0)
 	s := &stats.Cluster{
 		Clustered:  c.Partitions.Clustered(),
-		MetaLeader: nodeName(leader), MetaTerm: term, MetaContact: fromUnixMs(k.Member.LastContact()),
+		MetaLeader: nodeName(leader), MetaTerm: term, MetaContact: fromUnixMs(k.LastContact()),
 		Members: []stats.Member{}, Moves: []stats.Move{},
 		Raft: k.Loop.Stats(), Peers: k.Network.Stats(), Transactions: k.Transactions.Stats(),
 	}
@@ -154,12 +144,13 @@ func (c *Collector) clusterStats() *stats.Cluster {
 	ends, _ := k.Gossip.BrokenLinks()
 	s.BrokenLinks = len(ends)
 	s.Raft.LogMemoryBytes = k.Loop.LogBytes()
-	s.Raft.Busy, _ = c.Partitions.Writer.Refused()
+	s.Raft.Busy = c.Partitions.Writer.RefusedBusy.Load()
 	k.Sender.AddStats(&s.Snapshots)
 	k.Receiver.AddStats(&s.Snapshots)
 	s.Snapshots.Damaged = len(k.Lost.DamagedGroups())
-	s.Snapshots.Halted = len(k.Member.Dir.Halted())
-	s.Snapshots.Dropped, s.Snapshots.Replaced = k.Lost.Counts()
+	s.Snapshots.Halted = len(k.Dir.Halted())
+	s.Snapshots.Dropped = k.Lost.Dropped.Load()
+	s.Snapshots.Replaced = k.Lost.Replaced.Load()
 	s.Reads.ByLevel = map[string]uint64{}
 	for _, p := range c.Partitions.Present() {
 		s.Partitions.Total++
@@ -176,7 +167,7 @@ func (c *Collector) clusterStats() *stats.Cluster {
 
 // addView adds the statistics that come from the state of the meta group.
 func (k *Cluster) addView(s *stats.Cluster, view *meta.State) {
-	s.Member = view.Member(k.Leaders.Self()) != nil && !k.Member.Removed()
+	s.Member = view.Member(k.Leaders.Self()) != nil && !k.Removed()
 	s.Epoch = view.Epoch
 	s.Replicas = view.Replicas
 	s.MinReplicas = view.MinReplicas()
@@ -197,5 +188,5 @@ func (c *Collector) Detached() string {
 	if c.Cluster == nil || !c.Partitions.Ready() {
 		return ""
 	}
-	return c.Cluster.Member.Detached()
+	return c.Cluster.Detached()
 }

@@ -42,7 +42,7 @@ func (c *Collector) Report() Report {
 	k := c.Cluster
 	recorder := c.ChangeLog.Recorder()
 	r := Report{
-		Node:  wire.NodeStatus{Admission: k.Network.Admission(), ClockJumps: c.Sweeper.ClockJumps()},
+		Node:  wire.NodeStatus{Admission: k.Network.Admission, ClockJumps: c.Sweeper.ClockJumps.Load()},
 		Sends: k.Sender.Reports(), Transactions: k.Transactions.Report(),
 		ChangeLog: recorder.Spans(), Holds: recorder.Holds(), Archive: c.archive(),
 	}
@@ -58,7 +58,7 @@ func (c *Collector) Report() Report {
 	if k.UsersProblem != nil {
 		r.Node.UsersProblem = k.UsersProblem()
 	}
-	r.Node.DiskFails = k.Gossip.Own.HasFlag(peers.DiskFull | peers.DiskStalled)
+	r.Node.DiskFails = k.Own.HasFlag(peers.DiskFull | peers.DiskStalled)
 	ends, _ := k.Gossip.BrokenLinks()
 	for _, id := range ends {
 		r.Node.Unreachable = append(r.Node.Unreachable, id.String())
@@ -66,7 +66,7 @@ func (c *Collector) Report() Report {
 	for _, group := range k.Lost.DamagedGroups() {
 		r.Node.Damaged = append(r.Node.Damaged, int(group)-1)
 	}
-	for _, group := range k.Member.Dir.Halted() {
+	for _, group := range k.Dir.Halted() {
 		r.Node.Halted = append(r.Node.Halted, int(group)-1)
 	}
 	r.Node.SetBack = k.Network.Starts.SetBack()

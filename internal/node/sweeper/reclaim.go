@@ -35,7 +35,7 @@ func (s *Sweeper) reclaim() (enough bool) {
 // at the deadline or because the data is below the memory limit.
 func (s *Sweeper) sweepAll(deadline time.Time) (complete bool) {
 	usage := s.set.Limiter.Usage
-	began := s.c.Clock.Wall()
+	began := s.Clock.Wall()
 	usage.ResetExpiry()
 	unfinished := slices.Clone(s.set.Present())
 	for i := range s.states {

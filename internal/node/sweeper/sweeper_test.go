@@ -84,8 +84,8 @@ func TestSweeper_MovesLogTimeOnWhenNobodyWrites(t *testing.T) {
 	if got := b.sweepAfter(200 * time.Millisecond); got != 1 || b.p.Table.Len() != 1 {
 		t.Errorf("%d entries move log time on, %d keys; want 1 and 1: only log time expires a key", got, b.p.Table.Len())
 	}
-	if b.sweepAfter(0) != 0 || b.p.Table.Len() != 0 || b.Expired() != 1 {
-		t.Errorf("the key is not swept: %d keys, %d expired", b.p.Table.Len(), b.Expired())
+	if b.sweepAfter(0) != 0 || b.p.Table.Len() != 0 || b.Expired.Load() != 1 {
+		t.Errorf("the key is not swept: %d keys, %d expired", b.p.Table.Len(), b.Expired.Load())
 	}
 	for range 3 {
 		if b.sweepAfter(time.Minute) != 0 {
@@ -194,14 +194,14 @@ func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T
 		}
 		b.sweepAfter(time.Second) // advances the log's time
 		began := b.now
-		b.c.Budget = c.budget
-		b.c.Clock = &monoclock.Clock{Wall: func() time.Time {
+		b.Budget = c.budget
+		b.Clock = &monoclock.Clock{Wall: func() time.Time {
 			b.now = b.now.Add(stepTakes)
 			return b.now
 		}}
 		b.catchUp([]*partition.Partition{b.p}, began)
-		if took := b.now.Sub(began); took != c.want+stepTakes || b.Expired() == 0 {
-			t.Errorf("%s: the round took %v and deleted %d keys, want it to end after %v", c.name, took, b.Expired(), c.want)
+		if took := b.now.Sub(began); took != c.want+stepTakes || b.Expired.Load() == 0 {
+			t.Errorf("%s: the round took %v and deleted %d keys, want it to end after %v", c.name, took, b.Expired.Load(), c.want)
 		}
 	}
 }

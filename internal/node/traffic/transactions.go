@@ -20,7 +20,7 @@ import (
 
 // TransactionMeter counts the writes that cross partitions on this node.
 type TransactionMeter struct {
-	c                Config
+	Config
 	batches          func() coordinator.Stats
 	across, attempts atomic.Uint64
 	meter            crosspartition.Meter
@@ -29,7 +29,7 @@ type TransactionMeter struct {
 // NewTransactionMeter returns a meter that answers peers.CallWrites from now on. batches returns the counters of
 // this node's coordinator.
 func NewTransactionMeter(c Config, batches func() coordinator.Stats) *TransactionMeter {
-	m := &TransactionMeter{c: c, batches: batches}
+	m := &TransactionMeter{Config: c, batches: batches}
 	c.Network.HandleCall(peers.CallWrites, peers.ReplyJSON(m.lastPeriod))
 	return m
 }
@@ -54,7 +54,7 @@ func (m *TransactionMeter) totals() stats.TransactionCounts {
 		Across: m.across.Load(), Attempts: m.attempts.Load(),
 		Committed: batches.Committed, Aborted: batches.Aborted, Unknown: batches.Unknown, Recovered: batches.Recovered,
 	}
-	for _, p := range m.c.Partitions.Present() {
+	for _, p := range m.Partitions.Present() {
 		p.AddWriteStats(&counts)
 	}
 	return counts
@@ -70,10 +70,10 @@ func (m *TransactionMeter) Report() *wire.TransactionStatus {
 		Recent:         m.meter.Recent(m.totals(), crosspartition.Minute),
 		CrossPartition: m.meter.Top(),
 	}
-	if view := m.c.Meta.View(); view != nil {
+	if view := m.Meta.View(); view != nil {
 		s.LeadersTogether = metagroup.LeadersTogether(view)
 	}
-	for _, p := range m.c.Partitions.Present() {
+	for _, p := range m.Partitions.Present() {
 		if b := p.Pending(); b.Locks != nil && p.Raft().Leads() {
 			addPending(s, wire.PendingStatus{
 				ID: b.ID.String(), AgeMs: time.Since(b.Since).Milliseconds(),
@@ -139,8 +139,8 @@ func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 	var policy crosspartition.Policy
 	for range timeutil.Ticks(ctx.Done(), crosspartition.Period) {
 		m.meter.EndPeriod(m.totals())
-		view := m.c.Meta.View()
-		if view == nil || !m.c.Leaders.IsSelf(0) {
+		view := m.Meta.View()
+		if view == nil || !m.Leaders.IsSelf(0) {
 			policy = crosspartition.Policy{}
 			continue
 		}
@@ -148,7 +148,7 @@ func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 		together := false
 		if metagroup.Setting(view, metagroup.SettingLeaders) == metagroup.PlaceAuto {
 			var sum stats.TransactionCounts
-			for _, counts := range peers.AskAll(ctx, m.c.Network, peers.CallWrites, m.lastPeriod()) {
+			for _, counts := range peers.AskAll(ctx, m.Network, peers.CallWrites, m.lastPeriod()) {
 				sum.Add(counts)
 			}
 			together = policy.Observe(was, sum.Across, sum.Within)
@@ -167,8 +167,6 @@ func (m *TransactionMeter) storeDecision(ctx context.Context, together bool) err
 	if together {
 		op.Value = "yes"
 	}
-	ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
-	defer cancel()
-	_, err := m.c.Meta.Propose(ctx, op)
+	_, err := m.Meta.ProposeWithin(ctx, peers.CallTimeout, op)
 	return err
 }

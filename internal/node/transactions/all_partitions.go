@@ -143,11 +143,7 @@ func (m *Manager) changeAtCoordinator(ctx context.Context, c databaseChange) *wi
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
 	var result changeResult
-	reply, err := json.Marshal(c)
-	if err == nil {
-		reply, err = m.Network.CallNode(ctx, leader, peers.CallChangeDatabases, reply)
-	}
-	if err != nil || json.Unmarshal(reply, &result) != nil {
+	if m.Network.CallJSON(ctx, leader, peers.CallChangeDatabases, c, &result) != nil {
 		return WireError(partition.ErrUnknownOutcome)
 	}
 	if result.Status == wire.OK {
@@ -163,7 +159,8 @@ func (m *Manager) handleChange(ctx context.Context, body []byte) ([]byte, error)
 		return nil, err
 	}
 	exists := func(db int) bool { return db >= 0 && db < database.Count }
-	if !exists(c.B) || (!exists(c.A) && (c.Swap || c.A != database.All)) {
+	flushesAll := !c.Swap && c.A == database.All
+	if !exists(c.B) || (!exists(c.A) && !flushesAll) {
 		return nil, fmt.Errorf("there is no such database: %s", body)
 	}
 	var result changeResult

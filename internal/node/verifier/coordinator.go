@@ -2,7 +2,6 @@ package verifier
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -44,8 +43,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 			return
 		case <-c.Clock.Next(checkEvery):
 		}
-		for more := true; more && c.active(ctx); {
-			more = c.step(ctx)
+		for c.active(ctx) && c.step(ctx) {
 		}
 	}
 }
@@ -73,9 +71,7 @@ func (c *Coordinator) step(ctx context.Context) bool {
 }
 
 func (c *Coordinator) propose(ctx context.Context, op meta.Op) bool {
-	ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
-	defer cancel()
-	result, err := c.Meta.Propose(ctx, op)
+	result, err := c.Meta.ProposeWithin(ctx, peers.CallTimeout, op)
 	return err == nil && result.Code == meta.OK
 }
 
@@ -136,14 +132,7 @@ func (c *Coordinator) ask(ctx context.Context, node ring.NodeID, r hashRequest) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 	defer cancel()
-	body, _ := json.Marshal(r) // it has only numbers
-	var err error
-	if node == c.Network.Self() {
-		body, err = c.Hasher.Handle(ctx, body)
-	} else {
-		body, err = c.Network.CallNode(ctx, node, peers.CallHash, body)
-	}
-	if err != nil || json.Unmarshal(body, &reply) != nil {
+	if c.Network.CallJSON(ctx, node, peers.CallHash, r, &reply) != nil {
 		return skipped(errNoAnswer)
 	}
 	return reply

@@ -26,8 +26,8 @@ func Builds(version clusterversion.Version, builds ...string) string {
 
 func buildsOf(view *meta.State) string {
 	var builds []string
-	for i := range view.Members {
-		builds = append(builds, view.Members[i].Version)
+	for _, m := range view.Members {
+		builds = append(builds, m.Version)
 	}
 	return Builds(metagroup.AgreedVersion(view), builds...)
 }
@@ -40,9 +40,9 @@ func roundDue(view *meta.State, now int64) string {
 	last := view.VerifyStartedMs
 	if last == 0 { // the first interval starts when the cluster gets its second node
 		last = now
-		for i := range view.Members {
-			if joined := view.Members[i].JoinedMs; joined != 0 {
-				last = min(last, joined)
+		for _, m := range view.Members {
+			if m.JoinedMs != 0 {
+				last = min(last, m.JoinedMs)
 			}
 		}
 	}

@@ -59,7 +59,7 @@ func (m *Manager) newPart(view *partition.BackupView) *backupPart {
 
 // writeSoon writes the file of a part in the background, after those of earlier calls.
 func (m *Manager) writeSoon(part *backupPart) {
-	if m.o.Disk == nil {
+	if m.Disk == nil {
 		return
 	}
 	// The writes that the barrier has stopped get the processor and the disk first.
@@ -78,8 +78,8 @@ func (m *Manager) awaitFile(ctx context.Context, part *backupPart) error {
 		return part.result()
 	default:
 	}
-	if m.o.Disk == nil && !m.inMemory.claim(part) {
-		m.open.closeIdle(m.o.Clock(), backupIdle) // for the next attempt
+	if m.Disk == nil && !m.inMemory.claim(part) {
+		m.open.closeIdle(m.Clock(), backupIdle) // for the next attempt
 		return wire.Errorf(wire.Busy, "a node without a disk keeps only %d files of backups; "+
 			"try again when one has been read", maxBackupsInMemory)
 	}
@@ -114,16 +114,16 @@ func (m *Manager) writeOnce(part *backupPart) {
 
 func (m *Manager) write(part *backupPart) error {
 	view := part.view
-	meta := part.view.Meta
-	meta.Partitions = uint32(m.o.Founding)
-	meta.Cluster = m.o.Cluster
+	meta := view.Meta
+	meta.Partitions = uint32(m.Founding)
+	meta.Cluster = m.Cluster
 	open := m.writeInMemory
-	if m.o.Disk != nil {
-		open = m.o.Disk.OpenForBackup
+	if m.Disk != nil {
+		open = m.Disk.OpenForBackup
 	}
 	file, info, err := open(part.ctx, meta, view)
 	switch {
-	case m.o.Disk == nil && errors.Is(err, syscall.ENOSPC):
+	case m.Disk == nil && errors.Is(err, syscall.ENOSPC):
 		return ErrTooLargeForMemory
 	case err != nil:
 		return fmt.Errorf("write partition %d for a backup: %w", view.Partition, err)
@@ -147,7 +147,7 @@ func (m *Manager) writeInMemory(
 ) (io.ReadCloser, snapshot.Info, error) {
 	fs := vfs.NewMem() // it is freed together with the file
 	fs.SetLimit(backupMemory)
-	return snapshot.WriteForSend(ctx, fs, "/", meta, entries, snapshot.WriteOptions{Now: m.o.Clock})
+	return snapshot.WriteForSend(ctx, fs, "/", meta, entries, snapshot.WriteOptions{Now: m.Clock})
 }
 
 // readAt reads from the written file.
@@ -177,55 +177,6 @@ func (part *backupPart) close() {
 	if part.file != nil {
 		_ = part.file.Close() // no write can be lost, and the next start removes a temporary file
 		part.file = nil
-	}
-}
-
-// backupParts are the partitions of one backup on this node.
-type backupParts struct {
-	mu  sync.Mutex
-	all map[int]*backupPart // guarded by mu
-}
-
-func (s *backupParts) add(part *backupPart) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.all == nil {
-		s.all = map[int]*backupPart{}
-	}
-	s.all[part.view.Partition] = part
-}
-
-func (s *backupParts) get(number int) *backupPart {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.all[number]
-}
-
-func (s *backupParts) empty() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.all) == 0
-}
-
-// remove closes one part.
-func (s *backupParts) remove(number int) {
-	s.mu.Lock()
-	part := s.all[number]
-	delete(s.all, number)
-	s.mu.Unlock()
-	if part != nil {
-		part.close()
-	}
-}
-
-// close closes all parts.
-func (s *backupParts) close() {
-	s.mu.Lock()
-	all := s.all
-	s.all = nil
-	s.mu.Unlock()
-	for _, part := range all {
-		part.close()
 	}
 }
 

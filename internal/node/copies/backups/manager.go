@@ -41,7 +41,7 @@ type ManagerOptions struct {
 
 // Manager has the open backups of a node. It implements nodeapi.Backups. Its methods are safe for concurrent use.
 type Manager struct {
-	o        ManagerOptions
+	ManagerOptions
 	open     openBackups
 	ctx      context.Context // ends with Close
 	cancel   context.CancelFunc
@@ -52,7 +52,7 @@ type Manager struct {
 
 // NewManager returns a Manager without backups. The partitions must call its AtBarrier.
 func NewManager(o ManagerOptions) *Manager {
-	m := &Manager{o: o}
+	m := &Manager{ManagerOptions: o}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
@@ -75,26 +75,26 @@ func (m *Manager) Len() int { return m.open.Len() }
 //
 // In a cluster, this node must be the coordinator. Errors: those of the coordinator, nodeapi.ErrBackupBusy.
 func (m *Manager) BeginAll(ctx context.Context, replaced uint64) (token uint64, partitions int, err error) {
-	if !m.o.Partitions.Ready() {
+	if !m.Partitions.Ready() {
 		return 0, 0, nodeapi.ErrClosed
 	}
 	m.open.End(replaced)
-	if m.o.Partitions.Clustered() {
-		id, partitions, err := m.o.Barrier(ctx)
+	if m.Partitions.Clustered() {
+		id, partitions, err := m.Barrier(ctx)
 		return barrierToken(id), partitions, partition.WithStatus(err)
 	}
 	if token, err = m.newToken(); err != nil {
 		return 0, 0, err
 	}
-	if err := m.open.Reserve(maxBackups, m.o.Clock()); err != nil {
+	if err := m.open.Reserve(maxBackups, m.Clock()); err != nil {
 		return 0, 0, err
 	}
 	backup := &openBackup{Token: token}
-	views := m.o.Partitions.BackupViews()
+	views := m.Partitions.BackupViews()
 	for _, view := range views {
 		backup.add(m.newPart(view))
 	}
-	if err := m.open.Add(backup, m.o.Clock()); err != nil {
+	if err := m.open.Add(backup, m.Clock()); err != nil {
 		return 0, 0, partition.WithStatus(err)
 	}
 	for _, view := range views {
@@ -108,7 +108,7 @@ func (m *Manager) BeginAll(ctx context.Context, replaced uint64) (token uint64, 
 // newToken returns the token for a backup of a standalone node. It has the highest bit set.
 func (m *Manager) newToken() (uint64, error) {
 	var random [8]byte
-	if _, err := io.ReadFull(m.o.Rand, random[:]); err != nil {
+	if _, err := io.ReadFull(m.Rand, random[:]); err != nil {
 		return 0, fmt.Errorf("create the token of a backup: %w", err)
 	}
 	return binary.LittleEndian.Uint64(random[:]) | 1<<63, nil
@@ -128,7 +128,7 @@ func (m *Manager) AtBarrier(id txn.ID, view *partition.BackupView) {
 	m.adding.Lock()
 	defer m.adding.Unlock()
 	token := barrierToken(id)
-	now := m.o.Clock()
+	now := m.Clock()
 	backup := m.open.Acquire(token)
 	if backup == nil && m.open.Reserve(maxBackups, now) == nil &&
 		m.open.Add(&openBackup{Token: token}, now) == nil {
@@ -155,7 +155,7 @@ func (m *Manager) Read(
 			return err
 		}
 		buf = buf[:min(int64(len(buf)), max(part.info.Size-off, 0))]
-		if err := m.o.Pacer.Wait(ctx, len(buf)); err != nil {
+		if err := m.Pacer.Wait(ctx, len(buf)); err != nil {
 			return err
 		}
 		info = part.info
@@ -179,7 +179,7 @@ func (m *Manager) use(ctx context.Context, token uint64, number int, f func(*bac
 		if backup == nil {
 			return false, nil
 		}
-		defer func() { m.open.Release(backup, m.o.Clock()) }()
+		defer func() { m.open.Release(backup, m.Clock()) }()
 		part := backup.get(number)
 		if part == nil {
 			return false, nil
@@ -190,7 +190,7 @@ func (m *Manager) use(ctx context.Context, token uint64, number int, f func(*bac
 		return err
 	}
 	// A barrier is acknowledged before its Finish is applied, so the client may be here before the view.
-	if err := m.o.Partitions.Reader.AwaitAcknowledged(ctx, m.o.Partitions.Partitions()[number]); err != nil {
+	if err := m.Partitions.Reader.AwaitAcknowledged(ctx, m.Partitions.Partitions()[number]); err != nil {
 		return partition.WithStatus(err)
 	}
 	if found, err := try(); found {
@@ -205,7 +205,7 @@ func (m *Manager) End(token uint64, number int) {
 	if backup == nil {
 		return
 	}
-	defer m.open.Release(backup, m.o.Clock())
+	defer m.open.Release(backup, m.Clock())
 	backup.remove(number)
 	m.adding.Lock()
 	defer m.adding.Unlock()

@@ -66,7 +66,7 @@ func newManager(t *testing.T) (*Manager, *atomic.Int64) {
 		Partitions: newSet(t, store.NewMemory(0)), Founding: 2, Rand: rand.Reader,
 		Clock: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) },
 	})
-	m.o.Disk = diskFunc(m.writeInMemory)
+	m.Disk = diskFunc(m.writeInMemory)
 	t.Cleanup(m.Close)
 	return m, ahead
 }
@@ -83,11 +83,11 @@ func read(t *testing.T, m *Manager, token uint64) (nodeapi.BackupInfo, error) {
 
 func TestManager_BackupHasNoWriteFromAfterBegin(t *testing.T) {
 	m, _ := newManager(t)
-	m.o.Disk = nil // so the file is written only when it is read
-	put(t, m.o.Partitions, "before", "1")
+	m.Disk = nil // so the file is written only when it is read
+	put(t, m.Partitions, "before", "1")
 	token, err := begin(t, m)
 	check(t, err)
-	put(t, m.o.Partitions, "after", "2")
+	put(t, m.Partitions, "after", "2")
 	if info, err := read(t, m, token); err != nil || info.Entries != 1 || info.Index != 1 {
 		t.Errorf("%+v, %v", info, err)
 	}

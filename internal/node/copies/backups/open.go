@@ -22,10 +22,45 @@ const (
 // openBackup is one open backup.
 type openBackup struct {
 	Token uint64
-	backupParts
+	parts sync.Map  // partition number → *backupPart
 	used  time.Time // guarded by openBackups.mu; when the last read ended
 	busy  int       // guarded by openBackups.mu; number of reads in progress
 	ended bool      // guarded by openBackups.mu; the last read must close the file
+}
+
+func (b *openBackup) add(part *backupPart) { b.parts.Store(part.view.Partition, part) }
+
+// get returns the part with a partition number, or nil.
+func (b *openBackup) get(number int) *backupPart {
+	found, _ := b.parts.Load(number)
+	part, _ := found.(*backupPart)
+	return part
+}
+
+func (b *openBackup) empty() bool {
+	for range b.parts.Range {
+		return false
+	}
+	return true
+}
+
+// remove closes the part with a partition number, if there is one.
+func (b *openBackup) remove(number any) {
+	if part, found := b.parts.LoadAndDelete(number); found {
+		part.(*backupPart).close()
+	}
+}
+
+// close closes all parts.
+func (b *openBackup) close() {
+	for number := range b.parts.Range {
+		b.remove(number)
+	}
+}
+
+// idleFor reports whether the backup has not been read for longer than limit. openBackups.mu is held.
+func (b *openBackup) idleFor(limit time.Duration, now time.Time) bool {
+	return b.busy == 0 && now.Sub(b.used) > limit
 }
 
 // openBackups keeps backups open while clients read them in pieces. The zero value is ready to use.
@@ -48,7 +83,7 @@ func (d *openBackups) Reserve(limit int, now time.Time) error {
 	if len(d.open)+d.opening >= limit {
 		var idle *openBackup
 		for _, b := range d.open {
-			if b.busy == 0 && now.Sub(b.used) > backupIdle && (idle == nil || b.used.Before(idle.used)) {
+			if b.idleFor(backupIdle, now) && (idle == nil || b.used.Before(idle.used)) {
 				idle = b
 			}
 		}
@@ -64,24 +99,21 @@ func (d *openBackups) Reserve(limit int, now time.Time) error {
 }
 
 // Add uses the reserved place for b. If the node is closing, it closes b and returns nodeapi.ErrClosed.
-func (d *openBackups) Add(b *openBackup, now time.Time) (err error) {
+func (d *openBackups) Add(b *openBackup, now time.Time) error {
 	defer d.working.Done()
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	d.opening--
 	if d.closed {
-		err = nodeapi.ErrClosed
-	} else {
-		if d.open == nil {
-			d.open = map[uint64]*openBackup{}
-		}
-		b.used = now
-		d.open[b.Token] = b
+		b.close() // no file is being written or read yet, so this does not wait
+		return nodeapi.ErrClosed
 	}
-	d.mu.Unlock()
-	if err != nil {
-		b.close()
+	if d.open == nil {
+		d.open = map[uint64]*openBackup{}
 	}
-	return err
+	b.used = now
+	d.open[b.Token] = b
+	return nil
 }
 
 // Acquire returns a backup and keeps it open until Release. It returns nil if the backup does not exist.
@@ -114,7 +146,7 @@ func (d *openBackups) End(token uint64) {
 
 // closeIdle closes the backups that have not been read for longer than limit.
 func (d *openBackups) closeIdle(now time.Time, limit time.Duration) {
-	d.end(func(b *openBackup) bool { return b.busy == 0 && now.Sub(b.used) > limit })
+	d.end(func(b *openBackup) bool { return b.idleFor(limit, now) })
 }
 
 // Close closes all backups and prevents new ones. It waits for backups that are being opened.

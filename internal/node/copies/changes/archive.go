@@ -19,7 +19,7 @@ type ArchiveSource struct{ *Log }
 
 // ArchiveSettings returns the cluster's settings archive and archive-keep.
 func (a *ArchiveSource) ArchiveSettings() (place string, keep time.Duration) {
-	view := a.o.Meta.View()
+	view := a.Meta.View()
 	if view == nil || view.Setting(metagroup.SettingArchive) == "" {
 		return "", 0
 	}
@@ -29,7 +29,7 @@ func (a *ArchiveSource) ArchiveSettings() (place string, keep time.Duration) {
 
 // Led returns the partitions that this node leads.
 func (a *ArchiveSource) Led() (numbers []int) {
-	for _, p := range a.o.Partitions.Present() {
+	for _, p := range a.Partitions.Present() {
 		if p.Leads() {
 			numbers = append(numbers, p.Number)
 		}
@@ -38,10 +38,10 @@ func (a *ArchiveSource) Led() (numbers []int) {
 }
 
 // PartitionCount returns the number of the cluster's partitions.
-func (a *ArchiveSource) PartitionCount() int { return len(a.o.Partitions.Present()) }
+func (a *ArchiveSource) PartitionCount() int { return len(a.Partitions.Present()) }
 
 func (a *ArchiveSource) at(number int) *partition.Partition {
-	return a.o.Partitions.Partitions()[number]
+	return a.Partitions.Partitions()[number]
 }
 
 // End returns the position that this node's replica has reached. confirmed is true if that includes each write that
@@ -49,7 +49,7 @@ func (a *ArchiveSource) at(number int) *partition.Partition {
 func (a *ArchiveSource) End(ctx context.Context, number int) (end changelog.End, confirmed bool, err error) {
 	p := a.at(number)
 	// A transaction across partitions is acknowledged before it is applied, so wait for a pending one.
-	confirmed = a.o.Partitions.Reader.AwaitRead(ctx, p) == nil && p.Pending().Wait(ctx) == nil
+	confirmed = a.Partitions.Reader.AwaitRead(ctx, p) == nil && p.Pending().Wait(ctx) == nil
 	_, end, err = p.ChangeLog()
 	return end, confirmed, err
 }
@@ -73,7 +73,7 @@ func (a *ArchiveSource) AwaitDurable(ctx context.Context, number int) error {
 func (a *ArchiveSource) OpenNewest(
 	ctx context.Context, number int, atLeast uint64,
 ) (b changelog.ArchivedSnapshot, f snapshot.File, err error) {
-	info, err := a.o.Snapshots.VerifyNewest(ctx, a.at(number), atLeast)
+	info, err := a.Snapshots.VerifyNewest(ctx, a.at(number), atLeast)
 	if err != nil {
 		return b, nil, err
 	}
@@ -82,7 +82,7 @@ func (a *ArchiveSource) OpenNewest(
 		return b, nil, err
 	}
 	base.Created = info.Created
-	f, err = a.o.FS.Open(info.Path)
+	f, err = a.FS.Open(info.Path)
 	return changelog.ArchivedSnapshot{
 		BaseSnapshot: base, Needs: a.needsOf(info.Meta, g), Raft: info.Raft, Bytes: info.Bytes, Entries: info.Entries,
 	}, f, err
@@ -98,7 +98,7 @@ func (a *ArchiveSource) needsOf(m snapshot.Meta, g *statemachine.Group) (needs c
 	if m.Raft {
 		return needs
 	}
-	for _, p := range a.o.Partitions.Present() {
+	for _, p := range a.Partitions.Present() {
 		if partition.GroupID(p.Number) != m.Group {
 			needs = append(needs, changelog.Cursor{Partition: p.Number, Index: p.State().Index})
 		}
@@ -108,8 +108,5 @@ func (a *ArchiveSource) needsOf(m snapshot.Meta, g *statemachine.Group) (needs c
 
 // FlushRequests returns the last flushes and swaps that clients have asked this node for.
 func (a *ArchiveSource) FlushRequests() []changelog.Request {
-	if r := a.Recorder(); r != nil {
-		return r.Requests()
-	}
-	return nil
+	return a.Recorder().Requests()
 }

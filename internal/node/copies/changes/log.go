@@ -24,8 +24,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// LogOptions configure a Log.
-type LogOptions struct {
+// Log is the change log of a node. Set its exported fields before use. It records nothing before Open. Its
+// methods are safe for concurrent use.
+type Log struct {
 	FS         vfs.FS
 	Dir        *datadir.Dir // nil: the node has no disk
 	Partitions *partition.Set
@@ -41,36 +42,28 @@ type LogOptions struct {
 
 	VersionOffset func() wire.VersionOffset
 	Logger        *slog.Logger
-}
 
-// Log is the change log of a node. Its methods are safe for concurrent use.
-type Log struct {
-	o        LogOptions
 	wal      *wal.Log // set by EndRecovery
 	recorder atomic.Pointer[recorder.Recorder]
 }
 
-// NewLog returns a Log that records nothing before Open.
-func NewLog(o LogOptions) *Log { return &Log{o: o} }
-
 // Open makes the partitions record their entries. If nothing is to be recorded, it deletes the files of an earlier
 // run.
 func (l *Log) Open() error {
-	o := &l.o
-	if o.Keep == 0 {
-		return recorder.Discard(o.FS, o.Dir.ChangeLogDir())
+	if l.Keep == 0 {
+		return recorder.Discard(l.FS, l.Dir.ChangeLogDir())
 	}
-	all := o.Partitions.Partitions()
+	all := l.Partitions.Partitions()
 	r, err := recorder.Open(recorder.Options{
-		FS:          o.FS,
-		Dir:         o.Dir.ChangeLogDir(),
-		Keep:        o.Keep,
-		DiskPercent: o.DiskPercent,
-		FileBytes:   o.FileBytes,
-		BufferBytes: o.BufferBytes,
-		Reserved:    o.Snapshots.ReservedBytes,
-		SnapshotDir: o.Dir.SnapshotDir(),
-		Describe: func(m snapshot.Meta) (base changelog.BaseSnapshot, oldestCopy int64, err error) {
+		FS:          l.FS,
+		Dir:         l.Dir.ChangeLogDir(),
+		Keep:        l.Keep,
+		DiskPercent: l.DiskPercent,
+		FileBytes:   l.FileBytes,
+		BufferBytes: l.BufferBytes,
+		Reserved:    l.Snapshots.ReservedBytes,
+		SnapshotDir: l.Dir.SnapshotDir(),
+		Describe: func(m snapshot.Meta) (changelog.BaseSnapshot, int64, error) {
 			base, g, err := l.describe(m)
 			if err != nil {
 				return base, 0, err
@@ -78,17 +71,17 @@ func (l *Log) Open() error {
 			return base, g.OldestCopy(), nil
 		},
 		Removed: func(number int) bool { return number >= len(all) || all[number].Mode() == partition.ModeAbsent },
-		Created: o.Dir.Manifest.Created.UnixMilli(),
-		Now:     o.Partitions.Now,
-		Ago:     o.Partitions.Ago,
+		Created: l.Dir.Manifest.Created.UnixMilli(),
+		Now:     l.Partitions.Now,
+		Ago:     l.Partitions.Ago,
 		SyncLog: func(ctx context.Context) error { return l.wal.Sync(ctx) },
-		Logger:  o.Logger,
+		Logger:  l.Logger,
 	})
 	if err != nil {
 		return err
 	}
 	l.recorder.Store(r)
-	o.Partitions.SetRecorder(r)
+	l.Partitions.Recorder = r
 	return nil
 }
 
@@ -101,12 +94,12 @@ func (l *Log) EndRecovery(log *wal.Log, isRaft func(group uint32) bool) (err err
 	if r == nil {
 		return nil
 	}
-	for _, p := range l.o.Partitions.Present() {
+	for _, p := range l.Partitions.Present() {
 		// An empty partition has a change log too. But a node that has joined begins without replicas.
-		if l.o.Dir.Joined.IsZero() {
+		if l.Dir.Joined.IsZero() {
 			p.Track()
 		}
-		if !isRaft(partition.GroupID(p.Number)) && !l.o.Dir.HadPeers() {
+		if !isRaft(partition.GroupID(p.Number)) && !l.Dir.HadPeers() {
 			err = errors.Join(err, p.Track().Rewind(p.State().Index))
 		}
 	}
@@ -119,10 +112,10 @@ func (l *Log) Recorder() *recorder.Recorder { return l.recorder.Load() }
 
 // describe returns a snapshot as a base snapshot, and the replicated state in it.
 func (l *Log) describe(m snapshot.Meta) (base changelog.BaseSnapshot, g *statemachine.Group, err error) {
-	if m.Cluster != l.o.Dir.Cluster {
+	if m.Cluster != l.Dir.Cluster {
 		return base, nil, snapshot.ErrForeign
 	}
-	if g, err = partition.RestoreGroup(l.o.Commands, m); err != nil {
+	if g, err = partition.RestoreGroup(l.Commands, m); err != nil {
 		return base, nil, err
 	}
 	// m.Timestamp would be wrong: it stands still while a transaction is pending, but writes to other keys go on.
@@ -137,7 +130,7 @@ func (l *Log) describe(m snapshot.Meta) (base changelog.BaseSnapshot, g *statema
 }
 
 // Holder identifies this node in a base snapshot. The files of two nodes differ, even at the same index.
-func (l *Log) Holder() uint32 { return binary.BigEndian.Uint32(l.o.Dir.Node[:]) }
+func (l *Log) Holder() uint32 { return binary.BigEndian.Uint32(l.Dir.Node[:]) }
 
 // Inventory returns the base snapshots and the ranges of records that this node has for a restore.
 func (l *Log) Inventory() (changelog.Inventory, error) {
@@ -146,9 +139,9 @@ func (l *Log) Inventory() (changelog.Inventory, error) {
 		return changelog.Inventory{}, partition.ErrNoChangeLog
 	}
 	all := r.Inventory()
-	all.ClusterID = l.o.Dir.Cluster.String()
-	all.Roots = l.o.Dir.Partitions
-	all.VersionOffset = l.o.VersionOffset()
+	all.ClusterID = l.Dir.Cluster.String()
+	all.Roots = l.Dir.Partitions
+	all.VersionOffset = l.VersionOffset()
 	return all, nil
 }
 
@@ -167,7 +160,7 @@ func (l *Log) ReadBaseSnapshot(b changelog.BaseSnapshot, offset int64, most int)
 // TooOld reports whether clients must no longer get a change with this log time: see the setting history. Watches
 // also work without a change log, so they always get the last minute.
 func (l *Log) TooOld(logTime int64) bool {
-	return logTime < l.o.Partitions.Now()-max(l.o.Keep, time.Minute).Milliseconds()
+	return logTime < l.Partitions.Now()-max(l.Keep, time.Minute).Milliseconds()
 }
 
 // Watched returns the changes of a watched key or prefix after a position in p, up to about most bytes. It returns
@@ -186,7 +179,7 @@ func (l *Log) Watched(
 // NoteFlush records the user and the client address of a flush or a swap, so that undo can show who asked for it.
 // It does not block.
 func (l *Log) NoteFlush(name, user, client string) {
-	l.Recorder().NoteRequest(changelog.Request{Time: l.o.Partitions.Now(), Command: name, User: user, Client: client})
+	l.Recorder().NoteRequest(changelog.Request{Time: l.Partitions.Now(), Command: name, User: user, Client: client})
 }
 
 // Stats returns nil if the node records nothing.
@@ -198,8 +191,8 @@ func (l *Log) Stats() *stats.ChangeLog {
 	st := r.Stats()
 	var since int64
 	newest := changelog.NewestSpans(r.Spans())
-	for _, p := range l.o.Partitions.Present() {
-		if !l.o.Partitions.Reader.HasReplica(p) {
+	for _, p := range l.Partitions.Present() {
+		if !l.Partitions.Reader.HasReplica(p) {
 			continue
 		}
 		if span := newest[p.Number]; span.Since == changelog.NoBaseSnapshot {

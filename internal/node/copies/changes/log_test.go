@@ -77,10 +77,10 @@ func newStore(t *testing.T) (*snapshots.Store, snapshots.StoreOptions, *wal.Log)
 
 func openLog(t *testing.T, keep time.Duration) *Log {
 	files, o, log := newStore(t)
-	l := NewLog(LogOptions{
+	l := &Log{
 		FS: o.FS, Dir: o.Dir, Partitions: o.Partitions, Meta: o.Meta, Commands: types.Table(), Snapshots: files,
 		Keep: keep, DiskPercent: 50, VersionOffset: func() wire.VersionOffset { return 7 }, Logger: o.Logger,
-	})
+	}
 	check(t, l.Open())
 	files.Begin(log, l.Recorder(), 0)
 	check(t, l.EndRecovery(log, func(uint32) bool { return false }))
@@ -89,11 +89,11 @@ func openLog(t *testing.T, keep time.Duration) *Log {
 
 func TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt(t *testing.T) {
 	a := ArchiveSource{openLog(t, time.Hour)}
-	put(t, a.o.Partitions, "a", "1")
+	put(t, a.Partitions, "a", "1")
 	base, file, err := a.OpenNewest(t.Context(), 0, 1)
 	check(t, err)
 	check(t, file.Close())
-	put(t, a.o.Partitions, "b", "2")
+	put(t, a.Partitions, "b", "2")
 
 	page, _, err := a.ReadPage(0, base.Index)
 	if err != nil || base.Index != 1 || len(page.Records) != 1 || page.Records[0].Index != 2 {
@@ -117,7 +117,7 @@ func TestLog_WithoutARecorderServesOnlyTheLastMinuteOfWatches(t *testing.T) {
 	if _, err := l.Inventory(); err == nil || l.Stats() != nil {
 		t.Errorf("%v, %+v", err, l.Stats())
 	}
-	if now := l.o.Partitions.Now(); l.TooOld(now) || !l.TooOld(now-61_000) {
+	if now := l.Partitions.Now(); l.TooOld(now) || !l.TooOld(now-61_000) {
 		t.Error("the limit is not a minute")
 	}
 }

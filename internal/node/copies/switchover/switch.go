@@ -10,7 +10,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
@@ -23,13 +22,7 @@ type Switch struct {
 	State      *standby.State
 	Meta       *metagroup.Replica
 	Partitions *partition.Set
-	Network    Network
-}
-
-// Network is the part of *peers.Network that a Switch needs.
-type Network interface {
-	Self() ring.NodeID
-	CallNode(ctx context.Context, node ring.NodeID, kind uint8, body []byte) ([]byte, error)
+	Network    *peers.Network
 }
 
 // standbyCall is the body of peers.CallStandby. The reply is a wire.StandbyStatus, or null.
@@ -62,46 +55,32 @@ func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	body, err := json.Marshal(standbyCall{r.Value, r.CompleteMs, r.Problem})
-	if err != nil {
-		return nil, err
-	}
+	call := standbyCall{r.Value, r.CompleteMs, r.Problem}
 	view := s.Meta.View()
 	members := view.Members
 	statuses := make([]wire.StandbyStatus, len(members))
 	errs := make([]error, len(members))
 	var all sync.WaitGroup
-	for i := range members {
-		if m := &members[i]; m.State != meta.Removed {
-			all.Go(func() { errs[i] = s.callMember(ctx, m, body, &statuses[i]) })
+	for i, m := range members {
+		switch {
+		case m.State == meta.Removed:
+		case m.Up() || m.ID == s.Network.Self():
+			all.Go(func() { errs[i] = s.Network.CallJSON(ctx, m.ID, peers.CallStandby, call, &statuses[i]) })
+		default:
+			errs[i] = errors.New("it is down")
 		}
 	}
 	all.Wait()
 	reply := wire.AdminStandbyReply{Standby: s.State.Status(s.Partitions.Now())}
 	reply.Promoted = view.Setting(meta.SettingStandby) == metagroup.Off
-	for i := range members {
-		if errs[i] != nil {
-			reply.Silent = append(reply.Silent, fmt.Sprintf("%s (%v)", members[i].Addr, errs[i]))
+	for i, err := range errs {
+		if err != nil {
+			reply.Silent = append(reply.Silent, fmt.Sprintf("%s (%v)", members[i].Addr, err))
 		} else if reply.Standby != nil {
 			reply.Standby.CompleteMs = max(reply.Standby.CompleteMs, statuses[i].CompleteMs)
 		}
 	}
 	return json.Marshal(reply)
-}
-
-func (s *Switch) callMember(ctx context.Context, m *meta.Member, body []byte, to *wire.StandbyStatus) (err error) {
-	switch {
-	case m.ID == s.Network.Self():
-		body, err = s.Handle(ctx, body)
-	case m.Up():
-		body, err = s.Network.CallNode(ctx, m.ID, peers.CallStandby, body)
-	default:
-		err = errors.New("it is down")
-	}
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(body, to)
 }
 
 // Handle answers peers.CallStandby. With Await "on", it returns when this node has applied the last write of a
