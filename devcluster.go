@@ -64,12 +64,13 @@ func StartDevCluster(ctx context.Context, n int, cfg DevConfig) (*DevCluster, er
 	if c.cfg.Node.ClusterSecretFile == "" && c.cfg.Node.PeerTLSCert == "" {
 		c.cfg.Node.ClusterSecretFile = filepath.Join(c.dir, "cluster.secret") // the first node creates it
 	}
-	for range n {
-		if _, err := c.Add(); err != nil {
-			return nil, errors.Join(err, c.Close(context.Background()))
-		}
+	for i := 0; i < n && err == nil; i++ {
+		_, err = c.Add()
 	}
-	if err := c.WaitSettled(ctx); err != nil {
+	if err == nil {
+		err = c.WaitSettled(ctx)
+	}
+	if err != nil {
 		return nil, errors.Join(err, c.Close(context.Background()))
 	}
 	return c, nil
@@ -90,35 +91,26 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 	cfg.InMemory = false
 	cfg.Name = fmt.Sprint(cmp.Or(cfg.Name, "node"), i+1)
 	cfg.DataDir = filepath.Join(c.dir, fmt.Sprintf("node%d", i+1))
-	cfg.Addr = "127.0.0.1:0"
-	cfg.AdminAddr = "127.0.0.1:0"
-	cfg.PeerAddr = "127.0.0.1:0"
+	cfg.Addr = c.addr(i, 0)
+	if cfg.AdminAddr != "" {
+		cfg.AdminAddr = c.addr(i, 1)
+	}
+	standalone := i == 0 && cfg.PeerAddr == config.PeerNone // no other node can join it
+	if !standalone {
+		cfg.PeerAddr = c.addr(i, app.PeerPortOffset)
+	}
 	if cfg.RedisClusterAddr != config.RedisClusterNone {
 		cfg.RedisClusterAddr = config.RedisClusterAuto
 	}
 	if i > 0 {
 		cfg.UnixSocket = "" // that of the first node has all data
 	}
-	if c.cfg.Port != 0 {
-		port := c.cfg.Port + i*devPortStep
-		cfg.Addr = loopbackAddr(port)
-		cfg.AdminAddr = loopbackAddr(port + 1)
-		cfg.PeerAddr = loopbackAddr(port + app.PeerPortOffset)
-	}
-	if c.cfg.Node.PeerAddr == config.PeerNone && i == 0 { // a standalone node, which no other can join
-		cfg.PeerAddr = config.PeerNone
-	}
-	if c.cfg.Node.AdminAddr == "" {
-		cfg.AdminAddr = ""
-	}
-	c.mu.Lock()
-	for j, other := range c.nodes {
+	for j, other := range c.Nodes() {
 		if other != nil && j != i {
 			cfg.Join = other.PeerAddr()
 			break
 		}
 	}
-	c.mu.Unlock()
 	node, err := Start(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("node %d: %w", i+1, err)
@@ -129,7 +121,13 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 	return node, nil
 }
 
-func loopbackAddr(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
+// addr returns the address of a port of node i, which is offset above its client port.
+func (c *DevCluster) addr(i, offset int) string {
+	if c.cfg.Port == 0 {
+		return "127.0.0.1:0"
+	}
+	return fmt.Sprintf("127.0.0.1:%d", c.cfg.Port+i*devPortStep+offset)
+}
 
 // Stop stops node i in an orderly way; Restart starts it again with its data.
 func (c *DevCluster) Stop(ctx context.Context, i int) error {

@@ -10,15 +10,12 @@ import (
 
 // State reports whether the node can serve data, for the admin API.
 func (n *Node) State() stats.State {
-	p := n.node.Progress()
-	s := stats.State{Joining: p.Joining, Stopping: n.server.Draining()}
+	s := n.node.Progress()
+	s.Stopping = n.server.Draining()
 	if !n.node.Ready() {
-		s.What = p.What
-		s.Done = p.Done
-		s.Total = p.Total
 		return s
 	}
-	s.Reason = n.node.Status().WhyNotReady()
+	s = stats.State{Stopping: s.Stopping, Joining: s.Joining, Reason: n.node.Status().WhyNotReady()}
 	if s.Reason == "" && !n.users.Known() {
 		s.Reason = "waiting for the users from a majority of the nodes"
 	}

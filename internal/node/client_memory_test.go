@@ -95,10 +95,10 @@ func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
 	entry := command.BeginSession(nil, sessionAt(n.Now(), 1))
 	entry = command.AppendDelete(entry, []byte("k"), returnOld)
 	p := n.set.Partition([]byte("k"))
-	if _, err := n.set.Writer.Submit(p, n.Now(), entry, nil); err != nil || p.Clients().MustReclaim() {
+	if _, err := n.set.Writer.Submit(p, n.Now(), entry, nil); err != nil || p.Clients.MustReclaim() {
 		t.Fatalf("%v, or the reply has no room", err)
 	}
-	if !n.set.Limiter.Clients.FreeReplies() || !p.Clients().MustReclaim() {
+	if !n.set.Limiter.Clients.FreeReplies() || !p.Clients.MustReclaim() {
 		t.Error("the reply must give way to a request")
 	}
 }

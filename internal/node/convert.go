@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
@@ -29,7 +30,7 @@ import (
 func (r *recovery) convert(ctx context.Context) error {
 	state := r.describe()
 	toRaft := r.opts.hasPeerAddr()
-	groups := slices.DeleteFunc(slices.Clone(r.groups[1:]), func(g *recoveringGroup) bool {
+	groups := slices.DeleteFunc(slices.Clone(r.groups[1:]), func(g *datadir.GroupRecovery) bool {
 		if toRaft {
 			return state.StatusOf(g) != statusStandalone
 		}
@@ -75,7 +76,7 @@ func (r *recovery) convert(ctx context.Context) error {
 }
 
 // conversionOf returns the records that convert one partition, whose only replica is on this node.
-func (r *recovery) conversionOf(g *recoveringGroup, toRaft bool) (records []*wal.Record, err error) {
+func (r *recovery) conversionOf(g *datadir.GroupRecovery, toRaft bool) (records []*wal.Record, err error) {
 	machine := r.partitions[g.Group()-1].Group()
 	if g.NeedsCommits() {
 		// The only voter is its own majority, so its whole log is committed.
@@ -115,7 +116,7 @@ var errHadPeers = errors.New("the data directory belongs to a cluster of several
 
 // hadPeers reports whether the recovered directory shows any trace of another node.
 func (r *recovery) hadPeers() bool {
-	wasReplicated := func(g *recoveringGroup) bool {
+	wasReplicated := func(g *datadir.GroupRecovery) bool {
 		return g.Gone() > 0 || (g.NeedsCommits() && !r.onlyReplica(g.Group()))
 	}
 	return !r.alone() || slices.ContainsFunc(r.groups[1:], wasReplicated)

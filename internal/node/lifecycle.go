@@ -40,14 +40,14 @@ func (n *Node) Load(ctx context.Context) error {
 	n.progress.begin("ready")
 	n.set.SetReady(true)
 	n.joining.Store(false)
-	n.wg.Go(func() { n.sweeper.Run(n.ctx.Done()) })
-	n.wg.Go(func() { n.set.Limiter.Evictor.Run(n.ctx.Done()) })
-	n.wg.Go(func() { n.set.Limiter.Maintain(n.ctx.Done()) })
+	n.spawn(n.sweeper.Run)
+	n.spawn(n.set.Limiter.Evictor.Run)
+	n.spawn(n.set.Limiter.Maintain)
 	if n.network != nil {
 		n.loop.Do(n.gossip.Broadcast) // for the peers that have connected during the load
 	}
 	if n.Clustered() {
-		n.spawn(func(ctx context.Context) { n.status.AwaitReplicas(ctx, n.dir) })
+		n.spawn(n.status.AwaitReplicas)
 	}
 	if n.dir != nil {
 		n.spawn(n.snapshots.Run)

@@ -5,15 +5,9 @@ import (
 	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
-
-// Progress is the progress of Load.
-type Progress struct {
-	What        string // "snapshots", "import", "log" or "ready"
-	Joining     bool   // Load is waiting to join a cluster
-	Done, Total int64  // bytes; Total 0: unknown
-}
 
 type loadProgress struct {
 	what        atomic.Pointer[string]
@@ -30,13 +24,14 @@ func (l *loadProgress) set(done, total int64) {
 	l.total.Store(total)
 }
 
-// Progress returns the progress of Load.
-func (n *Node) Progress() Progress {
-	p := Progress{What: "opening", Joining: n.joining.Load(), Done: n.progress.done.Load(), Total: n.progress.total.Load()}
-	if what := n.progress.what.Load(); what != nil {
-		p.What = *what
+// Progress returns the progress of Load, in the fields What, Joining, Done and Total.
+func (n *Node) Progress() stats.State {
+	p := &n.progress
+	s := stats.State{What: "opening", Joining: n.joining.Load(), Done: p.done.Load(), Total: p.total.Load()}
+	if what := p.what.Load(); what != nil {
+		s.What = *what
 	}
-	return p
+	return s
 }
 
 // load restores the data, and starts the Raft groups. A node without a disk has only what it imports.

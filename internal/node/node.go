@@ -163,7 +163,7 @@ func (n *Node) PartitionSet() *partition.Set { return n.set }
 func (n *Node) Now() int64 { return n.now.Now() }
 
 // Ago returns the time before which files may be deleted as older than age: see monoclock.Clock.Ago.
-func (n *Node) Ago(age time.Duration) int64 { return n.set.Ago(age) }
+func (n *Node) Ago(age time.Duration) int64 { return n.now.Ago(age) }
 
 // Ready reports whether Load has ended and Close was not called.
 func (n *Node) Ready() bool { return n.set.Ready() }

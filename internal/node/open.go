@@ -33,8 +33,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-var le = binary.LittleEndian
-
 // Open opens the data directory and creates empty partitions. The node can execute requests only after
 // Load. If Open returns an error, it has changed nothing.
 func Open(o Options) (*Node, error) {
@@ -43,11 +41,11 @@ func Open(o Options) (*Node, error) {
 	}
 	n := newNode(withDefaults(o))
 	// A node cannot know whether its directory is a copy, or was set back. So each start counts as a fork.
-	var timeline [4]byte
-	if _, err := io.ReadFull(n.opts.Rand, timeline[:]); err != nil {
+	var timeline uint32
+	if err := binary.Read(n.opts.Rand, binary.LittleEndian, &timeline); err != nil {
 		return nil, fmt.Errorf("choose a timeline: %w", err)
 	}
-	n.timeline = max(changelog.Timeline(le.Uint32(timeline[:])), changelog.FirstTimeline+1)
+	n.timeline = max(changelog.Timeline(timeline), changelog.FirstTimeline+1)
 	if err := n.openDataDir(); err != nil {
 		return nil, err
 	}

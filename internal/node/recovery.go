@@ -23,7 +23,7 @@ type recovery struct {
 
 	// The results of the steps. The index of both slices is the group.
 	loaded   []snapshot.Loaded
-	groups   []*recoveringGroup
+	groups   []*datadir.GroupRecovery
 	replayed int64 // approximate bytes of the log's records that no snapshot contains
 }
 
@@ -100,7 +100,7 @@ func (r *recovery) prepareGroups() {
 	marks := r.dir.LowWatermarks()
 	for _, loaded := range r.loaded {
 		group := loaded.Group
-		g := newRecoveringGroup(&loaded, marks[group], r.alone() && (group == 0 || r.onlyReplica(group)))
+		g := datadir.RecoverGroup(&loaded, marks[group], r.alone() && (group == 0 || r.onlyReplica(group)))
 		r.groups = append(r.groups, g)
 		if group == 0 {
 			g.Apply = r.meta.Replay

@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
 
 // Only the log contains the votes and acknowledged writes of a replica. A node that has lost a part
@@ -34,7 +35,7 @@ type recoveredNode struct {
 
 // CheckGroups checks the groups together, after each has been recovered and before any of them starts.
 // groups are in the order of their numbers, the meta group first.
-func (n *recoveredNode) CheckGroups(groups []*recoveringGroup) error {
+func (n *recoveredNode) CheckGroups(groups []*datadir.GroupRecovery) error {
 	var errs []error
 	hasPeers := n.HadPeers && !n.Joined
 	for _, g := range groups[1:] {
@@ -58,7 +59,7 @@ func (n *recoveredNode) CheckGroups(groups []*recoveringGroup) error {
 
 // checkGone checks a partition of which this node seems to have no replica with peers. It looks for
 // evidence that there was one.
-func (n *recoveredNode) checkGone(g *recoveringGroup) error {
+func (n *recoveredNode) checkGone(g *datadir.GroupRecovery) error {
 	// A snapshot of a later replica than the one whose removal is in the log.
 	for _, r := range n.Configuration(g.Group()).Replicas() {
 		if g.Gone() > 0 && r.Node == n.ID && r.ID > g.Gone() {
@@ -95,7 +96,7 @@ const (
 )
 
 // StatusOf returns the state of a partition after recovery.
-func (n *recoveredNode) StatusOf(g *recoveringGroup) replicaStatus {
+func (n *recoveredNode) StatusOf(g *datadir.GroupRecovery) replicaStatus {
 	if n.Damaged != nil && n.Damaged(g.Group()) {
 		return statusDamaged
 	}

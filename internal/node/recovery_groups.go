@@ -6,6 +6,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
 
 // describe returns what the directory and the recovered groups show about the whole node.
@@ -56,7 +57,7 @@ func (r *recovery) restoreGroups(ctx context.Context) error {
 }
 
 // setUpPartition starts the Raft replica of a recovered partition, or removes the files of one that is gone.
-func (r *recovery) setUpPartition(g *recoveringGroup, status replicaStatus) error {
+func (r *recovery) setUpPartition(g *datadir.GroupRecovery, status replicaStatus) error {
 	p := r.partitions[g.Group()-1]
 	hard, _ := g.Raft()
 	r.lost.SetGone(g.Group(), g.Gone())

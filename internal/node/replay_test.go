@@ -7,6 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -14,9 +15,9 @@ import (
 var recoveredID = ring.NodeID{7}
 
 // recoveredFrom returns the recovery of a group of which the log has records and no snapshot holds anything.
-func recoveredFrom(t *testing.T, number uint32, records ...wal.Record) *recoveringGroup {
+func recoveredFrom(t *testing.T, number uint32, records ...wal.Record) *datadir.GroupRecovery {
 	t.Helper()
-	g := newRecoveringGroup(&snapshot.Loaded{Group: number}, 0, number == 0)
+	g := datadir.RecoverGroup(&snapshot.Loaded{Group: number}, 0, number == 0)
 	g.Reset = func() {}
 	g.Apply = func(raftgroup.Entry) error { return nil }
 	for i := range records {
@@ -67,7 +68,7 @@ func TestReplay_LogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
 	} {
 		c.node.ID = recoveredID
 		c.node.Configuration = func(uint32) *raftgroup.Configuration { return raftgroup.Among(c.has...) }
-		groups := []*recoveringGroup{recoveredFrom(t, 0, c.meta...), recoveredFrom(t, 1, c.records...)}
+		groups := []*datadir.GroupRecovery{recoveredFrom(t, 0, c.meta...), recoveredFrom(t, 1, c.records...)}
 		err := c.node.CheckGroups(groups)
 		if err == nil != (c.finds == "") || (err != nil && !strings.Contains(err.Error(), c.finds)) {
 			t.Errorf("%s: %v", c.name, err)
@@ -80,7 +81,7 @@ func TestReplay_LogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
 
 func TestReplay_RemovedReplicasStateIsVoidBeforeALaterOnesFirstRecord(t *testing.T) {
 	var events []string
-	g := newRecoveringGroup(&snapshot.Loaded{Group: 1}, 0, false)
+	g := datadir.RecoverGroup(&snapshot.Loaded{Group: 1}, 0, false)
 	g.Reset = func() { events = append(events, "void") }
 	g.Apply = func(e raftgroup.Entry) error { events = append(events, "apply"); return nil }
 	for _, rec := range []wal.Record{stateRecord(1, 3), raftgroup.GoneRecord(1, 3), stateRecord(1, 4)} {
@@ -104,32 +105,32 @@ func TestReplay_WhatMustBeReachedIsTheHighestThatIsKnown(t *testing.T) {
 		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}}, 6, false},
 		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}, MustReach: 6}, 0, false},
 	} {
-		err := finishRecovery([]*recoveringGroup{recoveredFrom(t, 0), newRecoveringGroup(&c.loaded, c.mark, false)}, nil)
+		err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), datadir.RecoverGroup(&c.loaded, c.mark, false)}, nil)
 		if err == nil != c.complete {
 			t.Errorf("%+v, low watermark %d: %v", c.loaded, c.mark, err)
 		}
 	}
-	bad := newRecoveringGroup(&snapshot.Loaded{Group: 1, MustReach: 1}, 0, false)
-	worse := newRecoveringGroup(&snapshot.Loaded{Group: 2, MustReach: 1}, 0, false)
-	err := finishRecovery([]*recoveringGroup{bad, worse}, nil)
+	bad := datadir.RecoverGroup(&snapshot.Loaded{Group: 1, MustReach: 1}, 0, false)
+	worse := datadir.RecoverGroup(&snapshot.Loaded{Group: 2, MustReach: 1}, 0, false)
+	err := finishRecovery([]*datadir.GroupRecovery{bad, worse}, nil)
 	if one, ok := err.(interface{ Unwrap() []error }); !ok || len(one.Unwrap()) != 2 {
 		t.Errorf("of two that are incomplete one is named: %v", err)
 	}
 }
 
 func TestReplay_PartitionIsSetApartOnlyIfTheMetaGroupIsComplete(t *testing.T) {
-	incomplete := func(number uint32) *recoveringGroup {
-		return newRecoveringGroup(&snapshot.Loaded{Group: number, MustReach: 1}, 0, false)
+	incomplete := func(number uint32) *datadir.GroupRecovery {
+		return datadir.RecoverGroup(&snapshot.Loaded{Group: number, MustReach: 1}, 0, false)
 	}
 	apart := func(int, error) (bool, string) { return true, "" }
-	if err := finishRecovery([]*recoveringGroup{recoveredFrom(t, 0), incomplete(1)}, apart); err != nil {
+	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, apart); err != nil {
 		t.Errorf("not set apart: %v", err)
 	}
-	if err := finishRecovery([]*recoveringGroup{incomplete(0), incomplete(1)}, apart); err == nil {
+	if err := finishRecovery([]*datadir.GroupRecovery{incomplete(0), incomplete(1)}, apart); err == nil {
 		t.Error("what the cluster has agreed on is not known, and a replica is set apart by it")
 	}
 	refused := func(int, error) (bool, string) { return false, "nobody else has it" }
-	if err := finishRecovery([]*recoveringGroup{recoveredFrom(t, 0), incomplete(1)}, refused); err == nil || !strings.Contains(err.Error(), "nobody else has it") {
+	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, refused); err == nil || !strings.Contains(err.Error(), "nobody else has it") {
 		t.Errorf("%v", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/sideload"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
@@ -19,7 +20,7 @@ import (
 // replayer applies log records on several goroutines. Each group belongs to one of them, so the order of
 // every group is kept.
 type replayer struct {
-	groups  []*recoveringGroup // index: group number
+	groups  []*datadir.GroupRecovery // index: group number
 	workers []*replayWorker
 	wg      sync.WaitGroup
 	failed  atomic.Pointer[error]
@@ -43,9 +44,9 @@ type replayBatch struct {
 }
 
 type replayWorker struct {
-	in   chan *replayBatch
-	free chan *replayBatch
-	cur  *replayBatch
+	in, free chan *replayBatch
+	cur      *replayBatch   // collects the next records
+	pending  sync.WaitGroup // counts the batches that were sent and are not applied yet
 }
 
 const (
@@ -54,7 +55,7 @@ const (
 )
 
 func newReplayer(
-	groups []*recoveringGroup, partitions []*partition.Partition, sideloaded *sideload.Files, workers int,
+	groups []*datadir.GroupRecovery, partitions []*partition.Partition, sideloaded *sideload.Files, workers int,
 ) *replayer {
 	r := &replayer{groups: groups, partitions: partitions, sideloads: sideloaded.Replay()}
 	for range min(workers, len(groups)) {
@@ -136,7 +137,6 @@ func (r *replayer) pass(rec *wal.Record, joined []changelog.Member) error {
 	}
 	if len(w.cur.buf)+len(rec.Payload) > replayBatchBytes {
 		w.send()
-		w.cur = <-w.free
 	}
 	b := w.cur
 	start := len(b.buf)
@@ -204,22 +204,17 @@ func (r *replayer) forkOf(origin raftgroup.Origin, q *partition.Partition) *fork
 	return nil
 }
 
+// send passes the current batch to the worker, and waits for a free one.
 func (w *replayWorker) send() {
+	w.pending.Add(1)
 	w.in <- w.cur
-	w.cur = nil
+	w.cur = <-w.free
 }
 
 // drain waits until the worker has applied everything.
 func (w *replayWorker) drain() {
 	w.send()
-	var idle [replayBatches]*replayBatch
-	for i := range idle {
-		idle[i] = <-w.free
-	}
-	w.cur = idle[0]
-	for _, b := range idle[1:] {
-		w.free <- b
-	}
+	w.pending.Wait()
 }
 
 func (r *replayer) run(w *replayWorker) {
@@ -235,6 +230,7 @@ func (r *replayer) run(w *replayWorker) {
 		b.recs = b.recs[:0]
 		b.buf = b.buf[:0]
 		w.free <- b
+		w.pending.Done()
 	}
 }
 

@@ -64,7 +64,7 @@ func TestUsers_SwapNeedsThePresentRevisionAndPublishesTheResult(t *testing.T) {
 		r, network := start(t)
 		published := ""
 		seen := r.View().UsersRevision
-		u := Users{Meta: r, Network: network, Changed: func(document string, _ uint64) { published = document }}
+		u := Users{Local: peers.Local{Meta: r, Network: network}, Changed: func(document string, _ uint64) { published = document }}
 		for _, document := range []string{"first", "too late"} {
 			swapped, err := u.SwapUsers(t.Context(), seen, document)
 			if err != nil || swapped != (document == "first") || published != "first" {

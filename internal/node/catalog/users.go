@@ -6,8 +6,6 @@ import (
 	"io"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/node/datadir"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -23,10 +21,8 @@ type Catalog struct {
 // Users keeps the users of the cluster in the meta group. It implements auth.Store, which describes the methods.
 // For this package, the users are a text with a revision.
 type Users struct {
-	Meta    *metagroup.Replica
-	Network *peers.Network
-	Dir     *datadir.Dir
-	Rand    io.Reader
+	peers.Local
+	Rand io.Reader
 	// WriteSnapshot writes a snapshot of the meta group.
 	WriteSnapshot func(context.Context) error
 	// Changed gets each revision of the users, perhaps more than once. It must not block, and may be nil.

@@ -155,7 +155,7 @@ func (in *inspection) snapshots() error {
 	if _, err := in.fs.List(dir); errors.Is(err, os.ErrNotExist) {
 		in.note(dir, "the directory is missing; a server would create it")
 		for _, id := range ids {
-			in.groups = append(in.groups, &groupCheck{loaded: snapshot.Loaded{Group: id}})
+			in.groups = append(in.groups, &groupCheck{Loaded: snapshot.Loaded{Group: id}})
 		}
 		return nil
 	}
@@ -164,7 +164,7 @@ func (in *inspection) snapshots() error {
 		return err
 	}
 	for _, c := range chosen {
-		g := &groupCheck{loaded: snapshot.Loaded{Group: c.Group, MustReach: c.MustReach, Bad: c.Bad}}
+		g := &groupCheck{Loaded: snapshot.Loaded{Group: c.Group, MustReach: c.MustReach, Bad: c.Bad}}
 		in.groups = append(in.groups, g)
 		for _, file := range c.Files {
 			info, err := snapshot.Verify(in.fs, file.Path)
@@ -174,11 +174,11 @@ func (in *inspection) snapshots() error {
 			in.noteSnapshot(file, info, err)
 			in.inUse = true
 			if err != nil {
-				g.loaded.Bad = max(g.loaded.Bad, file.Index)
-				g.loaded.Problems = append(g.loaded.Problems, snapshot.Problem{Path: file.Path, Err: err})
-			} else if g.loaded.Path == "" {
-				g.loaded.Meta = info.Meta
-				g.loaded.Path = info.Path
+				g.Bad = max(g.Bad, file.Index)
+				g.Problems = append(g.Problems, snapshot.Problem{Path: file.Path, Err: err})
+			} else if g.Path == "" {
+				g.Meta = info.Meta
+				g.Path = info.Path
 			}
 		}
 	}
@@ -259,11 +259,11 @@ func someOf(names []string) string {
 // rebase returns the step that declares a group's state to be the state at the index `at`.
 func (in *inspection) rebase(g *groupCheck, at uint64) step {
 	m := snapshot.Meta{
-		Group: g.id(), Index: at, Term: max(g.term, g.loaded.Meta.Term), Timestamp: g.loaded.Meta.Timestamp,
+		Group: g.Group, Index: at, Term: max(g.term, g.Meta.Term), Timestamp: g.Meta.Timestamp,
 		Partitions: uint32(in.manifest.Partitions), Cluster: in.manifest.Cluster,
 	}
 	return func(fs vfs.FS) error {
-		_, err := snapshot.Rebase(context.Background(), fs, in.file(snapshotsDir), g.loaded.Path, m)
+		_, err := snapshot.Rebase(context.Background(), fs, in.file(snapshotsDir), g.Path, m)
 		return err
 	}
 }

@@ -18,11 +18,8 @@ const metaGroup = 0
 
 // groupCheck follows one group through its snapshots and the log.
 type groupCheck struct {
-	loaded   snapshot.Loaded     // the newest valid snapshot
-	recovery *raftgroup.Recovery // replay from that snapshot; nil if the log has an unknown version
-
-	// decides about damage if the replay is incomplete; nil: no snapshot of the group is damaged
-	damage *raftgroup.Damage
+	snapshot.Loaded                // the newest valid snapshot
+	recovery        *GroupRecovery // replay from that snapshot; nil if the log has an unknown version
 
 	term     uint64 // term of its last entry in the log
 	last     uint64 // index of its last entry in the log
@@ -38,11 +35,8 @@ type groupCheck struct {
 	reconfigured bool
 }
 
-// id returns the group's number.
-func (g *groupCheck) id() uint32 { return g.loaded.Group }
-
 // usesRaft reports whether a partition is or was a Raft group on this node.
-func (g *groupCheck) usesRaft() bool { return g.replica || g.loaded.Meta.Raft }
+func (g *groupCheck) usesRaft() bool { return g.replica || g.Meta.Raft }
 
 // group returns the group with a number, or nil if the directory does not have it.
 func (in *inspection) group(id uint32) *groupCheck {
@@ -163,14 +157,14 @@ func (in *inspection) hadPeers() bool {
 	}
 	return slices.ContainsFunc(in.groups, func(g *groupCheck) bool {
 		mayHaveHadPeers := !in.inUse && g.usesRaft()
-		return g.id() != metaGroup && (g.reconfigured || mayHaveHadPeers)
+		return g.Group != metaGroup && (g.reconfigured || mayHaveHadPeers)
 	})
 }
 
 // hasVotes reports whether a repair must not give up a part of a group's log, because the log may have votes and
 // acknowledgements on which other nodes rely.
 func (in *inspection) hasVotes(g *groupCheck) bool {
-	return g.id() == metaGroup || (g.usesRaft() && in.hadPeers())
+	return g.Group == metaGroup || (g.usesRaft() && in.hadPeers())
 }
 
 // markHadPeers is the step after FLOORS was moved aside: it saves the information that the node was a
@@ -183,26 +177,12 @@ func (in *inspection) markHadPeers(fs vfs.FS) error {
 	return vfs.ReplaceFile(fs, in.file(watermarksFile), f.encode())
 }
 
-// mustReach returns the highest index that the group is known to have reached.
-func (in *inspection) mustReach(g *groupCheck) uint64 {
-	return max(g.loaded.MustReach, in.watermarks.byGroup[g.id()], g.loaded.Meta.Index)
-}
-
 func (in *inspection) startRecovery() {
 	alone := !in.hadPeers()
 	for _, g := range in.groups {
-		m := &g.loaded.Meta
-		g.recovery = raftgroup.NewRecovery(g.id(), raftgroup.BaseSnapshot{
-			Index:     m.Index,
-			Term:      m.Term,
-			Raft:      m.Raft,
-			Alone:     alone,
-			Source:    g.loaded.Path,
-			MustReach: in.mustReach(g),
-		})
-		if g.loaded.Bad > m.Index && g.id() != metaGroup {
-			g.damage = raftgroup.NewDamage(g.id(), g.loaded.Bad, in.mustReach(g))
-		}
+		g.recovery = RecoverGroup(&g.Loaded, in.watermarks.byGroup[g.Group], alone)
+		g.recovery.Apply = func(raftgroup.Entry) error { return nil } // a check applies nothing
+		g.recovery.Reset = func() {}
 	}
 }
 
@@ -262,22 +242,8 @@ func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 		g.replica = true
 		g.reconfigured = true
 	}
-	if g.damage != nil {
-		g.damage.Add(r)
-	}
-	var applied bool
-	applied, g.unreadable = g.recovery.Add(r)
-	if g.unreadable != nil {
-		return
-	}
-	if applied {
-		if err := checkFiles(); err != nil {
-			g.recovery.SetMissingFile(err)
-		}
-	}
-	for g.recovery.Next() != nil { // a check applies nothing
-	}
-	if !raftgroup.IsEntry(r.Type) {
+	g.unreadable = g.recovery.AddWith(r, checkFiles)
+	if g.unreadable != nil || !raftgroup.IsEntry(r.Type) {
 		return
 	}
 	g.term = max(g.term, r.Term)

@@ -314,9 +314,6 @@ func (d *Dir) create(want Want) (err error) {
 
 func (d *Dir) file(name string) string { return filepath.Join(d.path, name) }
 
-// Path returns the path of the directory as given to Open.
-func (d *Dir) Path() string { return d.path }
-
 // LogDir returns the directory for package wal.
 func (d *Dir) LogDir() string { return d.file(logDir) }
 

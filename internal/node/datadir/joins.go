@@ -27,7 +27,7 @@ func (in *inspection) joins() error {
 		switch {
 		case complete:
 		case g.unreadable != nil:
-			in.add(Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.id(), What: g.unreadable.Error(),
+			in.add(Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.Group, What: g.unreadable.Error(),
 				Advice: useNewerVersion})
 		case in.hasVotes(g):
 			in.lost(g, ends)
@@ -35,7 +35,7 @@ func (in *inspection) joins() error {
 			in.gap(g)
 		default:
 			in.behind(g)
-			lowered = lowered || in.watermarks.byGroup[g.id()] > g.recovery.Applied()
+			lowered = lowered || in.watermarks.byGroup[g.Group] > g.recovery.Applied()
 		}
 	}
 	if lowered {
@@ -48,8 +48,8 @@ func (in *inspection) joins() error {
 func (in *inspection) state(g *groupCheck) []GroupState {
 	r := g.recovery
 	s := GroupState{
-		Group: g.id(), Kind: Standalone, Snapshot: g.loaded.Meta.Index, Reached: r.Applied(), MustReach: in.mustReach(g),
-		Term: max(g.term, g.loaded.Meta.Term), Commit: r.Applied(), Applied: r.Applied(), Last: r.Last(),
+		Group: g.Group, Kind: Standalone, Snapshot: g.Meta.Index, Reached: r.Applied(), MustReach: g.recovery.MustReach,
+		Term: max(g.term, g.Meta.Term), Commit: r.Applied(), Applied: r.Applied(), Last: r.Last(),
 	}
 	if hard, raft := r.Raft(); raft {
 		s.Kind = Raft
@@ -70,11 +70,11 @@ func (in *inspection) state(g *groupCheck) []GroupState {
 
 // lost reports that acknowledged writes or votes of a Raft replica are missing.
 func (in *inspection) lost(g *groupCheck, err error) {
-	f := Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.id(), What: err.Error(), Advice: startEmpty}
+	f := Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.Group, What: err.Error(), Advice: startEmpty}
 	if !in.hadPeers() {
 		f.Advice = "restore the missing snapshots or log segments from a copy, if there is one"
-	} else if g.damage != nil {
-		if _, only := g.damage.Lost(); only {
+	} else if g.recovery.Damage != nil {
+		if _, only := g.recovery.Damage.Lost(); only {
 			f.Advice = letOthersReplace
 		}
 	}
@@ -84,8 +84,8 @@ func (in *inspection) lost(g *groupCheck, err error) {
 // badSnapshots decides what to do with the damaged snapshots of a group. If the group is complete without
 // them, nothing is lost.
 func (in *inspection) badSnapshots(g *groupCheck, complete bool) error {
-	for _, p := range g.loaded.Problems {
-		f := Finding{Severity: SevDamaged, File: p.Path, Group: g.id(), What: p.Err.Error()}
+	for _, p := range g.Problems {
+		f := Finding{Severity: SevDamaged, File: p.Path, Group: g.Group, What: p.Err.Error()}
 		if at, ok := errors.AsType[*snapshot.FileError](p.Err); ok {
 			f.Offset = at.Offset
 			f.What = fmt.Sprintf("%v: %s", at.Kind, at.Reason)
@@ -100,7 +100,7 @@ func (in *inspection) badSnapshots(g *groupCheck, complete bool) error {
 		}
 		if complete {
 			f.Severity = SevRepairable
-			if p.Path > g.loaded.Path {
+			if p.Path > g.Path {
 				f.What += "; the previous snapshot and the log replace it"
 			}
 		}
@@ -111,7 +111,7 @@ func (in *inspection) badSnapshots(g *groupCheck, complete bool) error {
 		return nil
 	}
 	// The files prove that there was more data. The repair gives it up.
-	return in.asideEarlier(g.id())
+	return in.asideEarlier(g.Group)
 }
 
 // asideEarlier plans to move the *.bad files of a group, so that the next start does not require their
@@ -143,9 +143,9 @@ func (in *inspection) asideEarlier(group uint32) error {
 // gap reports that records of the group are missing between its state and the log. Only a server can apply
 // records, so the repair cannot use those before the gap: it returns to the snapshot.
 func (in *inspection) gap(g *groupCheck) {
-	id := g.id()
-	from := g.loaded.Meta.Index
-	to := max(g.last, in.mustReach(g))
+	id := g.Group
+	from := g.Meta.Index
+	to := max(g.last, g.recovery.MustReach)
 	in.add(Finding{
 		Severity: SevDamaged, File: in.file(logDir), Group: id, What: g.recovery.Gap().Error(),
 		Repair: []string{
@@ -164,9 +164,9 @@ func (in *inspection) gap(g *groupCheck) {
 // behind reports that snapshots and log join up, but end before an index that the group is known to have
 // reached.
 func (in *inspection) behind(g *groupCheck) {
-	id := g.id()
+	id := g.Group
 	reached := g.recovery.Applied()
-	must := in.mustReach(g)
+	must := g.recovery.MustReach
 	in.add(Finding{
 		Severity: SevDamaged, Group: id,
 		What: fmt.Sprintf("group %d: snapshots and log reach index %d; it is known to have reached %d",

@@ -67,11 +67,11 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 	began := time.Now()
 	yes := func() bool { return true }
 	no := func() bool { return false }
-	c := Config{
+	c := Config{Seeds: seeds, SyncLog: func(context.Context) error { return nil }}
+	c.Local = peers.Local{
 		Dir: dir, Loop: raftgroup.NewLoop(raftgroup.Options{}), Peers: peers.NewStates(), Own: new(peers.Own),
-		Leaders: peers.NewLeaders(dir.Node, 2), Logger: discard, Seeds: seeds,
-		SyncLog: func(context.Context) error { return nil },
-		Clock:   func() time.Duration { return time.Since(began) },
+		Leaders: peers.NewLeaders(dir.Node, 2), Logger: discard,
+		Clock: func() time.Duration { return time.Since(began) },
 	}
 	c.Meta = metagroup.New(c.Loop, rand.Reader, nowMs)
 	c.Network = peers.NewNetwork(meta.Describe{ID: dir.Node, Boot: 1, Addr: "client-" + addr, Capacity: 1}, c.Meta, c.Peers, yes, no)

@@ -2,29 +2,15 @@ package members
 
 import (
 	"context"
-	"log/slog"
 	"sync/atomic"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
-	"github.com/prakashpandey/vegadb/internal/node/datadir"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
 // Config has the dependencies of a Member.
 type Config struct {
-	Dir     *datadir.Dir
-	Loop    *raftgroup.Loop
-	Meta    *metagroup.Replica
-	Network *peers.Network
-	Gossip  *peers.Gossip
-	Peers   *peers.States
-	Leaders *peers.Leaders
-	Own     *peers.Own
-	Clock   timeutil.AlignedClock
-	Logger  *slog.Logger
+	peers.Local
 
 	Seeds []string // the peer addresses of --join
 	// SyncLog makes everything durable that was appended to the node's log.

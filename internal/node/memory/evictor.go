@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
@@ -139,11 +140,11 @@ func (e *Evictor) freesMemory() bool {
 	return !e.exhausted.Load()
 }
 
-// Run evicts keys after each Wake for as long as that is Needed. It returns when stop is closed.
-func (e *Evictor) Run(stop <-chan struct{}) {
+// Run evicts keys after each Wake for as long as that is Needed. It returns when ctx ends.
+func (e *Evictor) Run(ctx context.Context) {
 	for {
 		select {
-		case <-stop:
+		case <-ctx.Done():
 			return
 		case <-e.wake:
 		}
@@ -152,10 +153,8 @@ func (e *Evictor) Run(stop <-chan struct{}) {
 			if e.round() && e.usage.IndexBytes() == 0 {
 				continue
 			}
-			select {
-			case <-stop:
+			if !timeutil.Sleep(ctx, EvictionPause) {
 				return
-			case <-time.After(EvictionPause):
 			}
 		}
 		e.reset()

@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -232,11 +233,11 @@ func (l *Limiter) LogBytes(maxBytes int64) int64 {
 	return maxBytes
 }
 
-// Maintain returns free memory to the system as fast as writes take new memory, until stop is closed.
-func (l *Limiter) Maintain(stop <-chan struct{}) {
+// Maintain returns free memory to the system as fast as writes take new memory, until ctx ends.
+func (l *Limiter) Maintain(ctx context.Context) {
 	for {
 		select {
-		case <-stop:
+		case <-ctx.Done():
 			return
 		case <-l.Usage.Due():
 			l.Usage.Maintain(l.tables.Tables())

@@ -61,55 +61,53 @@ func (w standaloneWriter) admit(parts []Part) error {
 	for i := range parts {
 		p := parts[i].Partition
 		entry := parts[i].Entry
-		if err := w.set.admitWriter(&parts[i], entry); err != nil {
+		if err := w.admitWriter(&parts[i], entry); err != nil {
 			return err
 		}
 		if p.admission.NeedsEstimate(entry, len(parts)) {
 			p.admission.Estimate(&growth, p.Table, entry)
 		}
 	}
-	return w.set.Limiter.Admit(growth)
+	return w.Limiter.Admit(growth)
 }
 
 // admitsInPlace reports whether a request may change a table before it is logged (inplace.go). The request may turn
 // out to write, and to need memory. It may also only read, so it must not set WriteLock.Wanted. If the answer is no,
 // the request takes the plain path, which gives the reason.
 func (w standaloneWriter) admitsInPlace(p *Partition) bool {
-	s := w.set
-	return s.Ready() && !s.Standby.On() && p.writeLock == nil && !s.Limiter.UnderPressure()
+	return w.Ready() && !w.Standby.On() && p.writeLock == nil && !w.Limiter.UnderPressure()
 }
 
 // admit checks a write to a Raft group, which needs its leader, enough voters, space in the queue, and disk
 // space and memory on its replicas.
 func (w raftWriter) admit(part *Part) (err error) {
-	s := w.set
 	p := part.Partition
 	writes := part.Entry
 	message, _ := part.Sink.(*messageWaiter) // nil unless Participate is the caller
 	if message != nil {
 		writes = message.writes
 	}
-	if err := s.admitWriter(part, writes); err != nil {
+	if err := w.admitWriter(part, writes); err != nil {
 		return err
 	}
 	switch {
-	case s.Own.AddressClaimed.Load():
+	case w.Own.AddressClaimed.Load():
 		return ErrAddressClaimed
 	case message != nil && message.aheadMs > monoclock.Tolerance:
 		return ErrClockBehind
 	case !p.raft.Leads() && !p.transferringLeadership():
-		return s.Reader.Leader(p)
+		return w.Reader.Leader(p)
 	case message != nil && message.unlimited: // it ends a transaction, and so frees locked keys
 		return nil
 	}
-	if !s.hasEnoughVoters(p) && isClientWrite(writes, part.Sink) {
-		return NoReplicasError(s.View())
+	if !w.hasEnoughVoters(p) && isClientWrite(writes, part.Sink) {
+		return NoReplicasError(w.View())
 	}
-	if err := s.Commands.CheckEntry(writes, s.Version); err != nil {
+	if err := w.Commands.CheckEntry(writes, w.Version); err != nil {
 		return wire.NewError(wire.Unsupported, err.Error())
 	}
 	if err := w.queueSpaceFor(p); err != nil {
-		s.Writer.RefusedBusy.Add(1)
+		w.Writer.RefusedBusy.Add(1)
 		return err
 	}
 	if w.tooLarge(writes) {
@@ -119,7 +117,7 @@ func (w raftWriter) admit(part *Part) (err error) {
 	if writes == nil {
 		return nil
 	}
-	if err := s.Writer.spaceFor(p); err != nil {
+	if err := w.Writer.spaceFor(p); err != nil {
 		return err
 	}
 	p.admitted, err = p.admission.AdmitProposal(p.Table, writes)
@@ -140,16 +138,15 @@ func (s *Set) hasEnoughVoters(p *Partition) bool {
 
 // queueSpaceFor returns a wal.BusyError if too many bytes wait for a majority or for slow followers.
 func (w raftWriter) queueSpaceFor(p *Partition) error {
-	s := w.set
-	loop := s.raftLoop
+	loop := w.raftLoop
 	switch pendingBytes := loop.PendingBytes(); {
-	case pendingBytes >= 2*s.QueueBytes:
+	case pendingBytes >= 2*w.QueueBytes:
 		return wal.BusyError("the writes that wait for a majority have filled twice log-queue-bytes; " +
 			"try again, and check the nodes' disks and network")
-	case loop.LogBytes() > s.QueueBytes+s.KeepBytes:
+	case loop.LogBytes() > w.QueueBytes+w.KeepBytes:
 		return wal.BusyError("the Raft logs in memory exceed their share by log-queue-bytes; " +
 			"try again, and look for a node that lags in vega-client cluster status")
-	case pendingBytes >= s.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):
+	case pendingBytes >= w.QueueBytes/2 && (p.Stalled() || p.BatchOverdue()):
 		// A partition that makes no progress leaves the rest of the queue to the others.
 		return wal.BusyError("the partition makes no progress, and half of log-queue-bytes is in use; " +
 			"try again, and see vega-client cluster status")
@@ -170,7 +167,7 @@ func isClientWrite(writes []byte, sink Waiter) bool {
 // because a script can both write and return a value of the largest size.
 func (w raftWriter) tooLarge(entry []byte) bool {
 	size := int64(len(entry))
-	limit := w.set.MaxRecordBytes
+	limit := w.MaxRecordBytes
 	if size <= limit || limit <= 0 {
 		return false
 	}

@@ -31,7 +31,7 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 		p.set.AtMarker(p.backupView())
 	}
 	timestamp := p.group.Timestamp()
-	p.clients.Update(p.group.Kept())
+	p.Clients.Update(p.group.Kept())
 	p.mu.Unlock()
 	p.raft.EndApply(statemachine.LogTime(timestamp))
 	p.endReservations(func() { p.admission.Applied(entry) })

@@ -43,7 +43,7 @@ func (p *Partition) Watches(key []byte) bool { return p.group.Watches(key) }
 // bytes: see Outcome and CanStoreReply. The caller has called LockStandalone. now is the time that the entry will get,
 // because recovery checks the session again at that time.
 func (p *Partition) MayStoreReply(id command.Session, bytes int, now int64) bool {
-	budget := p.clients.Budget(id)
+	budget := p.Clients.Budget(id)
 	_, isNew := p.group.OutcomeAt(id, now)
 	return isNew && p.group.CanStoreReply(id, bytes, budget)
 }

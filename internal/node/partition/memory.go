@@ -3,7 +3,6 @@ package partition
 import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
-	"github.com/prakashpandey/vegadb/internal/node/memory"
 )
 
 // Replicas implements memory.Group.
@@ -35,17 +34,14 @@ func (p *Partition) endReservations(end func()) {
 }
 
 // HasWatches reports whether p records the changes of some keys for clients.
-func (p *Partition) HasWatches() bool { return p.clients.Keeps(statemachine.KeptChanges) }
+func (p *Partition) HasWatches() bool { return p.Clients.Keeps(statemachine.KeptChanges) }
 
 // UpdateMemory counts the memory that the replica keeps for clients, and ends the reservations of lost proposals.
 // The sweeper calls it, because the replica may have been loaded, replaced or removed.
 func (p *Partition) UpdateMemory() {
-	p.Locked(func(g *statemachine.Group) { p.clients.Update(g.Kept()) })
+	p.Locked(func(g *statemachine.Group) { p.Clients.Update(g.Kept()) })
 	p.endReservations(func() { p.admission.Expire(p.set.Now(), p.Leads()) })
 }
-
-// Clients returns the account of the memory that the replica keeps for clients.
-func (p *Partition) Clients() *memory.ClientAccount { return p.clients }
 
 // HasReservations reports whether proposals that are not applied yet have reserved memory.
 func (p *Partition) HasReservations() bool { return p.admission.HasReservations() }

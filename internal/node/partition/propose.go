@@ -14,7 +14,7 @@ import (
 // may go on, and propose passes it to the Raft loop. apply.go has the second half.
 
 // raftWriter is the sequencer of a node with a peer address.
-type raftWriter struct{ set *Set }
+type raftWriter struct{ *Set }
 
 // errSeveralGroups is a mistake of the caller.
 var errSeveralGroups = errors.New("a write to several Raft groups needs a transaction")
@@ -50,24 +50,24 @@ func (w raftWriter) propose(part *Part, now int64, owned bool) error {
 	p := part.Partition
 	entry := part.Entry
 	logTime := p.raft.LogTime()
-	logTime.SetTimestamp(entry, w.set.Standby.Timestamp(logTime, now))
+	logTime.SetTimestamp(entry, w.Standby.Timestamp(logTime, now))
 	message, _ := part.Sink.(*messageWaiter)
 	if message != nil {
 		message.writes = nil // they belong to the caller, and may be large
 	}
 	if message == nil || !message.unlimited {
-		p.clients.SetBudget(entry)
+		p.Clients.SetBudget(entry)
 		p.admission.Reserve(p.admitted, entry, now)
 	}
 	proposal := raftgroup.Proposal{Group: GroupID(p.Number), Entry: entry, Owned: owned, Waiter: part.Sink}
 	if early, ok := part.Sink.(LeaderWaiter); ok && early.LeaderAcks() && command.Unconditional(entry) {
 		proposal.Early = statemachine.AnswerEarly
 	}
-	if !w.set.raftLoop.Propose(proposal) {
+	if !w.raftLoop.Propose(proposal) {
 		return wal.ErrClosed
 	}
 	if _, flushesLater := part.Sink.(StreamWaiter); !flushesLater {
-		w.set.raftLoop.Flush()
+		w.raftLoop.Flush()
 	}
 	if part.Sink != nil && message == nil { // the request of a client
 		p.writes.Add(1)

@@ -27,7 +27,7 @@ func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, is
 // If not, it advances the log time of p, so that the replies of dead clients are dropped soon.
 func (w *Writer) CanStoreReply(p *Partition, id command.Session, bytes int) bool {
 	p.mu.Lock()
-	ok := p.group.CanStoreReply(id, bytes, p.clients.Budget(id))
+	ok := p.group.CanStoreReply(id, bytes, p.Clients.Budget(id))
 	p.mu.Unlock()
 	if !ok {
 		_, _ = w.Submit(p, w.set.Now(), command.AppendClock(command.Begin(nil)), nil) // the next attempt tries again

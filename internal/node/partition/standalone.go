@@ -15,7 +15,7 @@ import (
 // once. Only its reply waits until the log is safe: see Log.
 
 // standaloneWriter is the sequencer of a node without a peer address. Partition.mu orders the writes.
-type standaloneWriter struct{ set *Set }
+type standaloneWriter struct{ *Set }
 
 func (w standaloneWriter) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
 	var parts [1]Part // a literal would be copied here, which stalls the processor
@@ -64,7 +64,7 @@ func (w standaloneWriter) beginTimeline(part *Part) error {
 	if !p.needsTimeline() {
 		return nil
 	}
-	entry := command.AppendTimeline(command.Begin(nil), uint32(w.set.Timeline))
+	entry := command.AppendTimeline(command.Begin(nil), uint32(w.Timeline))
 	_, err := w.write(&Part{Partition: p, Entry: entry, Internal: part.Internal}, p.group.Timestamp())
 	return err
 }
@@ -73,8 +73,8 @@ func (w standaloneWriter) beginTimeline(part *Part) error {
 func (w standaloneWriter) write(part *Part, now int64) (pos uint64, err error) {
 	p := part.Partition
 	p.prepare(now, part.Entry)
-	if log := w.set.Log; log.wal != nil {
-		pos, err = log.append(part.Internal, &p.rec)
+	if w.Log.wal != nil {
+		pos, err = w.Log.append(part.Internal, &p.rec)
 		p.rec.Payload = nil // the payload belongs to the caller and may be large
 		if err != nil {
 			return 0, err
@@ -138,7 +138,7 @@ func (w standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
 			records[i].Type = raftgroup.StandaloneRecordJoined
 		}
 	}
-	log := w.set.Log
+	log := w.Log
 	if log.wal != nil {
 		pos, err = log.append(parts[0].Internal, records...)
 	}
@@ -184,7 +184,7 @@ func unlockTables(parts []Part) {
 // prepare sets the timestamp of the entry, and p.rec to its record. p.mu is held.
 func (p *Partition) prepare(now int64, entry []byte) {
 	p.group.Prepare(&p.rec, p.nextTimestamp(now), entry)
-	p.clients.SetBudget(entry)
+	p.Clients.SetBudget(entry)
 	if invariants.Enabled {
 		// Check the entry now, because every later start must be able to apply it.
 		err := p.set.Commands.Validate(entry)
@@ -204,7 +204,7 @@ func (p *Partition) applyPrepared(entry []byte, sink command.Sink) error {
 		return err
 	}
 	if command.HasSessions(entry) { // the sweeper counts the effects of other entries: watches and purged sessions
-		p.clients.Update(p.group.Kept())
+		p.Clients.Update(p.group.Kept())
 	}
 	return nil
 }

@@ -16,8 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
+	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -49,6 +51,21 @@ func ReplyJSON[T any](get func() T) CallHandler {
 	return func(context.Context, []byte) ([]byte, error) { return json.Marshal(get()) }
 }
 
+// Local has the parts that every piece of a node's cluster code needs: its identity, its view of the cluster, and
+// its connections.
+type Local struct {
+	Dir     *datadir.Dir
+	Loop    *raftgroup.Loop
+	Meta    *metagroup.Replica
+	Network *Network
+	Gossip  *Gossip
+	Peers   *States
+	Leaders *Leaders
+	Own     *Own
+	Clock   timeutil.AlignedClock
+	Logger  *slog.Logger
+}
+
 // Network is a node's transport with the handlers of its messages. Register all handlers before Listen.
 // Afterwards, it is safe for concurrent use.
 type Network struct {
@@ -60,6 +77,8 @@ type Network struct {
 	// Admission is how other nodes prove that they belong to the cluster; "": the node has no port for them. Listen
 	// sets it.
 	Admission string
+	// NewestVersion is the newest version of the peer protocol that this node supports. Listen sets it.
+	NewestVersion uint8
 
 	meta           *metagroup.Replica
 	states         *States
@@ -67,8 +86,7 @@ type Network struct {
 	ready, joining func() bool
 	logger         *slog.Logger
 
-	self          meta.Describe // PeerAddr is "" without a peer port
-	newestVersion uint8
+	self meta.Describe // PeerAddr is "" without a peer port
 
 	frames [256]FrameHandler // index: kind
 	calls  [256]CallHandler  // index: kind
@@ -109,7 +127,7 @@ func (n *Network) Listen(o transport.Options) (err error) {
 	o.ManyPeers = n.gossip.relay.large.Load
 	n.logger = o.Logger
 	n.Admission = admission(&o)
-	n.newestVersion = cmp.Or(o.NewestVersion, clusterversion.Newest)
+	n.NewestVersion = cmp.Or(o.NewestVersion, clusterversion.Newest)
 	n.Transport, err = transport.New(o)
 	if err != nil || n.self.PeerAddr != "" || o.Listen == "" {
 		return err

@@ -3,7 +3,6 @@ package peers
 import (
 	"context"
 	"encoding/json"
-	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -54,19 +53,11 @@ type startsFile struct {
 	Abstains bool `json:"abstains,omitempty"`
 }
 
-// StartsConfig has the dependencies of Starts.
-type StartsConfig struct {
-	Network *Network
-	Dir     *datadir.Dir
-	Clock   timeutil.AlignedClock
-	Logger  *slog.Logger
-	LogEnd  func() uint64 // the position of the end of the node's log; only Run calls it
-}
-
 // Starts keeps the marks of this node, and checks those of its peers. It is safe for concurrent use.
 type Starts struct {
-	StartsConfig
-	wake chan struct{} // lets Run store an important change immediately
+	Local
+	logEnd func() uint64 // the position of the end of the node's log; only Run calls it
+	wake   chan struct{} // lets Run store an important change immediately
 
 	mu      sync.Mutex
 	frame   []byte                 // guarded by mu; the durable history, as a frame; nil: unknown
@@ -76,8 +67,8 @@ type Starts struct {
 }
 
 // NewStarts reads the file, and registers the handler of its frames. Call it before Network.Listen.
-func NewStarts(c StartsConfig) *Starts {
-	s := &Starts{StartsConfig: c, wake: make(chan struct{}, 1), refused: map[ring.NodeID]uint64{}}
+func NewStarts(c Local, logEnd func() uint64) *Starts {
+	s := &Starts{Local: c, logEnd: logEnd, wake: make(chan struct{}, 1), refused: map[ring.NodeID]uint64{}}
 	s.file.Seen = map[string]mark{}
 	if err := c.Dir.Load(datadir.StartsFile, &s.file); err != nil {
 		c.Logger.Warn("cannot read the record of starts: old copies of data directories may go unnoticed", "err", err)
@@ -188,10 +179,10 @@ const SetBackText = "this node was set back to an old copy of its data directory
 
 // SetBack returns the ids of the members that this node refuses, in no order, and its own if a peer refuses it.
 func (s *Starts) SetBack() (ids []string) {
-	if s.Network.gossip.Own.HasFlag(SetBack) {
+	if s.Own.HasFlag(SetBack) {
 		ids = append(ids, s.Network.Self().String())
 	}
-	view := s.Network.meta.View()
+	view := s.Meta.View()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for node := range s.refused {
@@ -208,7 +199,7 @@ func (s *Starts) Run(ctx context.Context) {
 	defer s.store()
 	var marked uint64 // the end of the log at the last mark
 	for ctx.Err() == nil {
-		if end := s.LogEnd(); end != marked && s.Dir.HadPeers() {
+		if end := s.logEnd(); end != marked && s.Dir.HadPeers() {
 			marked = end
 			s.advance()
 		}
@@ -266,8 +257,8 @@ func (s *Starts) store() (frame []byte) {
 
 // broadcast sends a frame to the peers that are in contact. The others get a greeting when they connect.
 func (s *Starts) broadcast(frame []byte) {
-	for node := range s.Network.states.heard.Range {
-		if id := node.(ring.NodeID); s.Network.states.inContact(id) {
+	for node := range s.Peers.heard.Range {
+		if id := node.(ring.NodeID); s.Peers.inContact(id) {
 			s.Network.Send(id, frame)
 		}
 	}

@@ -14,14 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
-// NewestVersion returns the newest version of the peer protocol that this node supports.
-func (n *Network) NewestVersion() uint8 { return n.newestVersion }
-
 // RaiseVersion returns the command that stores a higher version of the peer protocol, if all members
 // support one; otherwise nil. The version of a member that this node has not heard from since its start
 // is unknown.
 func (n *Network) RaiseVersion(view *meta.State) meta.Op {
-	all := n.newestVersion
+	all := n.NewestVersion
 	for i := range view.Members {
 		if m := &view.Members[i]; m.ID != n.self.ID && m.State != meta.Removed {
 			all = min(all, n.Version(m.ID))
@@ -37,7 +34,7 @@ func (n *Network) RaiseVersion(view *meta.State) meta.Op {
 // take part in a mechanism of that version, and the caller must conclude nothing from its silence.
 func (n *Network) Supports(node ring.NodeID, v clusterversion.Version) bool {
 	if node == n.self.ID {
-		return v <= n.newestVersion
+		return v <= n.NewestVersion
 	}
 	return v <= n.meta.Version.Current() || v <= n.Version(node)
 }

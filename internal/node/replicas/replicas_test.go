@@ -54,8 +54,9 @@ func newSupervisor(t *testing.T, placements []meta.Placement) *Supervisor {
 	dir := new(datadir.Dir)
 	dir.Node = self
 	return &Supervisor{
-		Config: Config{Dir: dir, Loop: loop, Meta: group, Partitions: set, Lost: NewLost()}, Splits: new(fakeSplits),
-		Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+		Config: Config{Local: peers.Local{Dir: dir, Loop: loop, Meta: group}, Partitions: set, Lost: NewLost()},
+		Splits: new(fakeSplits),
+		Fatal:  func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
 	}
 }
 

@@ -3,7 +3,6 @@ package replicas
 import (
 	"context"
 	"encoding/binary"
-	"log/slog"
 	"slices"
 	"time"
 
@@ -13,8 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
-	"github.com/prakashpandey/vegadb/internal/node/datadir"
-	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
@@ -34,17 +31,9 @@ type Splits interface {
 
 // Config has the dependencies that the Supervisor, the Mover and the Remover have in common.
 type Config struct {
-	Dir        *datadir.Dir
-	Loop       *raftgroup.Loop
-	Meta       *metagroup.Replica
-	Network    *peers.Network
-	Gossip     *peers.Gossip
-	Peers      *peers.States
-	Leaders    *peers.Leaders
-	Own        *peers.Own
+	peers.Local
 	Partitions *partition.Set
 	Lost       *Lost
-	Logger     *slog.Logger
 	// Go runs a task on a new goroutine. Its context ends when the node stops.
 	Go func(task func(context.Context))
 }

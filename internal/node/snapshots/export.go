@@ -45,7 +45,7 @@ func (s *Store) openForReplica(ctx context.Context, group uint32, first uint64) 
 	writing := &s.groups[group].writing
 	writing.Lock()
 	defer writing.Unlock()
-	p := s.partitionOf(group)
+	p := s.Partitions.OfGroup(group)
 	m, view := s.capture(p, partition.NoSnapshot)
 	if view == nil {
 		return nil, snapshot.Info{}, fmt.Errorf("partition %d is being replaced or split here", p.Number)
@@ -54,15 +54,10 @@ func (s *Store) openForReplica(ctx context.Context, group uint32, first uint64) 
 	return s.writeTemporary(ctx, m, view)
 }
 
-// partitionOf returns the partition of a group above 0.
-func (s *Store) partitionOf(group uint32) *partition.Partition {
-	return s.Partitions.Partitions()[group-1]
-}
-
 func (s *Store) writeTemporary(
 	ctx context.Context, m snapshot.Meta, entries snapshot.Source,
 ) (io.ReadCloser, snapshot.Info, error) {
-	s.freeSpaceFor(s.partitionOf(m.Group))
+	s.freeSpaceFor(s.Partitions.OfGroup(m.Group))
 	return snapshot.WriteForSend(ctx, s.FS, s.path, m, entries, s.lowPriority())
 }
 

@@ -8,7 +8,7 @@ import (
 
 func TestStore_BackupIsNotOlderThanItsBeginning(t *testing.T) {
 	s := begunStore(t)
-	p := s.partitionOf(1)
+	p := s.Partitions.OfGroup(1)
 	wantBackupAt := func(index uint64) {
 		t.Helper()
 		m, view := p.Capture(partition.NoSnapshot)

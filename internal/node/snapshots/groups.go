@@ -59,7 +59,7 @@ func (g *localGroups) idle(group uint32) (index uint64, hasPeers, idle bool) {
 		state, _ := g.store.Meta.SnapshotState()
 		index = state.Index
 	} else {
-		p := g.store.partitionOf(group)
+		p := g.store.Partitions.OfGroup(group)
 		index = p.State().Index
 		hasPeers = len(p.Replicas()) > 1
 	}
@@ -71,7 +71,7 @@ func (g *localGroups) writeSnapshot(ctx context.Context, group uint32) (bytes in
 	if group == 0 {
 		return 0, g.store.WriteMeta(ctx)
 	}
-	return g.store.Write(ctx, g.store.partitionOf(group))
+	return g.store.Write(ctx, g.store.Partitions.OfGroup(group))
 }
 
 // recordStates appends the records again that must survive a truncation, and syncs them: the hard states of Raft
@@ -111,7 +111,7 @@ func (g *localGroups) appendEmpty(ctx context.Context, group uint32) (bytes int6
 		}
 		return g.writeSnapshot(ctx, group)
 	}
-	p := g.store.partitionOf(group)
+	p := g.store.Partitions.OfGroup(group)
 	if len(p.Replicas()) > 1 || !p.Leads() {
 		return 0, nil // a replica with peers has already given up its log: see truncator.releaseIdle
 	}

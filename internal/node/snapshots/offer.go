@@ -39,7 +39,7 @@ type offerState struct {
 // regularly, on the Raft loop.
 func (s *Sender) Offer(st *raftgroup.Status, now time.Time) {
 	state := &s.offers[st.Group]
-	readable := s.store.partitionOf(st.Group).Raft().Readable()
+	readable := s.store.Partitions.OfGroup(st.Group).Raft().Readable()
 	if st.Leader != 0 || state.quietSince.IsZero() || state.inFlight.Load() > 0 || !readable {
 		state.quietSince = now
 	}
@@ -74,7 +74,7 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	if group == 0 || uint64(group) >= uint64(len(r.store.groups)) {
 		return r.unwantedError(group, id)
 	}
-	p := r.store.partitionOf(group)
+	p := r.store.Partitions.OfGroup(group)
 	r.Splitter.StopCopy(p.Number)
 	lacks := false
 	reserved := false
@@ -114,7 +114,7 @@ func (r *Receiver) reserve(group uint32, id uint64) bool {
 	lacks := false
 	return r.Loop.DoAndWait(func() {
 		if lacks = r.Splitter.Misses(group, id); lacks {
-			p := r.store.partitionOf(group)
+			p := r.store.Partitions.OfGroup(group)
 			p.Open()
 			p.SetMode(partition.ModeForming)
 		}

@@ -95,7 +95,7 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 			return err
 		}
 		if h.Group > 0 {
-			r.store.partitionOf(h.Group).Track().Seal(ctx) // a start will not replay the entries before this snapshot
+			r.store.Partitions.OfGroup(h.Group).Track().Seal(ctx) // a start will not replay the entries before this snapshot
 		}
 		// The replica's first hard state was appended before the Raft loop answered. It must be durable now:
 		// recovery takes a snapshot of a Raft group without a hard state as proof of lost votes.
@@ -169,7 +169,7 @@ func (r *Receiver) checkWanted(h transferHeader, index uint64) error {
 			err = errUpToDate
 		case r.Loop.HasBacklog():
 			err = fmt.Errorf("node %s has to write down other things first: %w", self, wal.ErrNoSpace)
-		case h.Group > 0 && !r.store.partitionOf(h.Group).AcceptSnapshot(index):
+		case h.Group > 0 && !r.store.Partitions.OfGroup(h.Group).AcceptSnapshot(index):
 			err = fmt.Errorf("node %s has to write the first snapshot of a new partition first", self)
 		default:
 			err = nil
@@ -203,7 +203,7 @@ func (r *Receiver) Install(in raftgroup.Install) {
 		return
 	}
 	if in.Group > 0 {
-		r.store.partitionOf(in.Group).Raft().BeginReplace()
+		r.store.Partitions.OfGroup(in.Group).Raft().BeginReplace()
 	}
 	r.Go(func() {
 		if err := r.load(info); err != nil {
@@ -228,7 +228,7 @@ func (r *Receiver) load(info snapshot.Info) error {
 		defer s.SetNewest(0, m.Index)
 		return s.Meta.Restore(partition.StateOf(m), m.State)
 	}
-	p := s.partitionOf(m.Group)
+	p := s.Partitions.OfGroup(m.Group)
 	err := p.Replace(m, func() error {
 		// The load cannot be cancelled, because the table must not stay half loaded.
 		put := snapshot.NewDutyCycle(time.Now).Sink(context.Background(), p.Table.LoadAll)

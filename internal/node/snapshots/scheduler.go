@@ -152,7 +152,7 @@ func (s *Scheduler) Status() stats.Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	status := s.status
-	status.Running = status.Running || len(s.queued) > 0
+	status.Running = s.cancelRound != nil || len(s.queued) > 0
 	status.Erasing = status.Erasing || s.wantsErase
 	return status
 }
@@ -226,7 +226,6 @@ func (s *Scheduler) begin(cancel context.CancelFunc) (waiters []chan error, eras
 	defer s.mu.Unlock()
 	waiters = s.queued
 	s.queued = nil
-	s.status.Running = true
 	s.status.Progress = 0
 	s.status.Erasing = s.wantsErase
 	s.wantsErase = false
@@ -261,7 +260,6 @@ func (s *Scheduler) finish(began time.Time, bytes int64, err error) {
 	if st.Erasing {
 		st.EraseFailed = err != nil
 	}
-	st.Running = false
 	st.Erasing = false
 	s.cancelRound = nil
 }

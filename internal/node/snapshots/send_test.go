@@ -57,7 +57,7 @@ func TestSender_SnapshotReplacesTheTableOfTheReceiver(t *testing.T) {
 	info, err := save()
 	check(t, err)
 	check(t, receiver.load(info))
-	if p := to.partitionOf(1); p.Table.Len() != 2 || p.State().Index != 2 || to.Newest(1) != 2 {
+	if p := to.Partitions.OfGroup(1); p.Table.Len() != 2 || p.State().Index != 2 || to.Newest(1) != 2 {
 		t.Errorf("%d keys at %+v, newest snapshot %d", p.Table.Len(), p.State(), to.Newest(1))
 	}
 }

@@ -11,7 +11,7 @@ func TestStore_WritesOnlyAfterAChangeAndKeepsTheNewest(t *testing.T) {
 	for range 3 {
 		put(t, s.Partitions, "key", "value")
 		for _, changed := range []bool{true, false} {
-			if bytes, err := s.Write(t.Context(), s.partitionOf(1)); err != nil || (bytes > 0) != changed {
+			if bytes, err := s.Write(t.Context(), s.Partitions.OfGroup(1)); err != nil || (bytes > 0) != changed {
 				t.Fatalf("changed %v: %d bytes, %v", changed, bytes, err)
 			}
 		}
@@ -23,7 +23,7 @@ func TestStore_WritesOnlyAfterAChangeAndKeepsTheNewest(t *testing.T) {
 
 func TestStore_DropLeavesNothingOfAReplica(t *testing.T) {
 	s := begunStore(t)
-	p := s.partitionOf(1)
+	p := s.Partitions.OfGroup(1)
 	put(t, s.Partitions, "key", "value")
 	_, err := s.Write(t.Context(), p)
 	check(t, errors.Join(err, s.saveLowWatermarks(map[uint32]uint64{1: 1})))

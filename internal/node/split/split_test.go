@@ -64,10 +64,13 @@ func newFixture(t *testing.T) *fixture {
 	}
 	var group sync.WaitGroup
 	f.Splitter = New(Config{
-		Partitions: f.set, Loop: loop, View: view, Peers: states, Replicas: f, Snapshots: f,
-		Network:      peers.NewNetwork(meta.Describe{ID: self}, nil, states, nil, nil),
+		Local: peers.Local{
+			Loop: loop, Peers: states, Logger: slog.New(slog.DiscardHandler),
+			Network: peers.NewNetwork(meta.Describe{ID: self}, nil, states, nil, nil),
+		},
+		Partitions: f.set, View: view, Replicas: f, Snapshots: f,
 		SlotsChanged: func() {}, MaintainSoon: func() {},
-		Context: t.Context(), Group: &group, Logger: slog.New(slog.DiscardHandler), Fatal: fatal,
+		Context: t.Context(), Group: &group, Fatal: fatal,
 	})
 	f.parent.Group().SetConfiguration(raftgroup.Among(raftgroup.Replica{ID: 1, Node: self, Role: raftgroup.Voter}))
 	if err := f.parent.StartRaft(raftgroup.RaftConfig{Hard: raftgroup.HardState{Replica: 1}}, f.Begin); err != nil {

@@ -2,14 +2,12 @@ package split
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -31,11 +29,9 @@ type Snapshots interface {
 
 // Config has what a Splitter depends on.
 type Config struct {
+	peers.Local
 	Partitions *partition.Set
-	Loop       *raftgroup.Loop
 	View       func() *meta.State // the state of the meta group; nil: none yet
-	Network    *peers.Network
-	Peers      *peers.States
 	Replicas   Replicas
 	Snapshots  Snapshots
 
@@ -46,7 +42,6 @@ type Config struct {
 
 	Context context.Context // ends when the node closes
 	Group   *sync.WaitGroup
-	Logger  *slog.Logger
 	Fatal   func(doing string, err error) // reports an error after which the process must end
 }
 

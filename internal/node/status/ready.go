@@ -18,15 +18,15 @@ const readyPause = 50 * time.Millisecond
 // have: see status.View.WhyNotReady. Call it once, when the node has loaded its data.
 //
 // The check then ends for good. Later moves must not take a working node out of a load balancer.
-func (c *Collector) AwaitReplicas(ctx context.Context, dir *datadir.Dir) {
+func (c *Collector) AwaitReplicas(ctx context.Context) {
 	k := c.Cluster
 	// A new node stays new if it restarts while it copies its replicas. If the file fails, it only
 	// waits for more or less than usual.
-	joined := dir.Created && !dir.Joined.IsZero()
+	joined := k.Dir.Created && !k.Dir.Joined.IsZero()
 	if joined {
-		_ = dir.Store(datadir.JoiningFile, true)
+		_ = k.Dir.Store(datadir.JoiningFile, true)
 	} else {
-		_ = dir.Load(datadir.JoiningFile, &joined)
+		_ = k.Dir.Load(datadir.JoiningFile, &joined)
 	}
 	started := time.Now()
 	for {
@@ -49,7 +49,7 @@ func (c *Collector) AwaitReplicas(ctx context.Context, dir *datadir.Dir) {
 	}
 	k.lacks.Store(new(""))
 	if joined {
-		_ = dir.Store(datadir.JoiningFile, false)
+		_ = k.Dir.Store(datadir.JoiningFile, false)
 	}
 }
 

@@ -49,27 +49,28 @@ func (c *Collector) Report() Report {
 	if rules := metagroup.SplitRules(k.Meta.View()); rules.Auto || rules.PerNode > 0 {
 		r.Usage = k.Splits.Report()
 	}
-	if newest := k.Network.NewestVersion(); newest > metagroup.AgreedVersion(k.Meta.View()) {
-		r.Node.NewerProtocol = int(newest)
+	node := &r.Node
+	if newest := k.Network.NewestVersion; newest > metagroup.AgreedVersion(k.Meta.View()) {
+		node.NewerProtocol = int(newest)
 	}
 	if k.Settings != nil {
-		r.Node.Settings = k.Settings()
+		node.Settings = k.Settings()
 	}
 	if k.UsersProblem != nil {
-		r.Node.UsersProblem = k.UsersProblem()
+		node.UsersProblem = k.UsersProblem()
 	}
-	r.Node.DiskFails = k.Own.HasFlag(peers.DiskFull | peers.DiskStalled)
+	node.DiskFails = k.Own.HasFlag(peers.DiskFull | peers.DiskStalled)
 	ends, _ := k.Gossip.BrokenLinks()
 	for _, id := range ends {
-		r.Node.Unreachable = append(r.Node.Unreachable, id.String())
+		node.Unreachable = append(node.Unreachable, id.String())
 	}
 	for _, group := range k.Lost.DamagedGroups() {
-		r.Node.Damaged = append(r.Node.Damaged, int(group)-1)
+		node.Damaged = append(node.Damaged, int(group)-1)
 	}
 	for _, group := range k.Dir.Halted() {
-		r.Node.Halted = append(r.Node.Halted, int(group)-1)
+		node.Halted = append(node.Halted, int(group)-1)
 	}
-	r.Node.SetBack = k.Network.Starts.SetBack()
+	node.SetBack = k.Network.Starts.SetBack()
 	all := c.Partitions.Present()
 	sizes := make([]wire.PartitionStatus, len(all))
 	for i, p := range all { // not on the loop: a long entry may hold a stripe

@@ -2,7 +2,7 @@
 // of the partitions.
 //
 //	s := sweeper.New(set, config)
-//	go s.Run(stop)
+//	go s.Run(ctx)
 //
 // Ten times a second, a round visits the replicas on this node, until its time budget is used up. The next round
 // goes on where it has ended. Partitions with expired keys get the rest of the budget, and up to a quarter of a

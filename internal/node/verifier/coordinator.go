@@ -27,12 +27,8 @@ const checkEvery = 250 * time.Millisecond
 
 // Coordinator runs the comparisons. Every node has one, but only the leader of the meta group acts.
 type Coordinator struct {
-	Hasher  *Hasher
-	Meta    *metagroup.Replica
-	Network *peers.Network
-	Leaders *peers.Leaders
-	Clock   timeutil.AlignedClock
-	Logger  *slog.Logger
+	peers.Local
+	Hasher *Hasher
 }
 
 // Run is the coordinator's goroutine. It returns when ctx ends.

@@ -83,35 +83,27 @@ func (m *Manager) BeginAll(ctx context.Context, replaced uint64) (token uint64, 
 		id, partitions, err := m.Barrier(ctx)
 		return barrierToken(id), partitions, partition.WithStatus(err)
 	}
-	if token, err = m.newToken(); err != nil {
-		return 0, 0, err
+	if err := binary.Read(m.Rand, binary.LittleEndian, &token); err != nil {
+		return 0, 0, fmt.Errorf("create the token of a backup: %w", err)
 	}
+	token |= 1 << 63 // unlike the token of a barrier
 	if err := m.open.Reserve(maxBackups, m.Clock()); err != nil {
 		return 0, 0, err
 	}
 	backup := &openBackup{Token: token}
-	views := m.Partitions.BackupViews()
-	for _, view := range views {
-		backup.add(m.newPart(view))
+	var parts []*backupPart
+	for _, view := range m.Partitions.BackupViews() {
+		part := m.newPart(view)
+		backup.add(part)
+		parts = append(parts, part)
 	}
 	if err := m.open.Add(backup, m.Clock()); err != nil {
-		return 0, 0, partition.WithStatus(err)
+		return 0, 0, err
 	}
-	for _, view := range views {
-		if part := backup.get(view.Partition); part != nil {
-			m.writeSoon(part)
-		}
+	for _, part := range parts {
+		m.writeSoon(part)
 	}
-	return token, len(views), nil
-}
-
-// newToken returns the token for a backup of a standalone node. It has the highest bit set.
-func (m *Manager) newToken() (uint64, error) {
-	var random [8]byte
-	if _, err := io.ReadFull(m.Rand, random[:]); err != nil {
-		return 0, fmt.Errorf("create the token of a backup: %w", err)
-	}
-	return binary.LittleEndian.Uint64(random[:]) | 1<<63, nil
+	return token, len(parts), nil
 }
 
 // barrierToken returns the token of the backup that a barrier begins. All leaders compute the same one.

@@ -73,7 +73,7 @@ func (l *Log) Open() error {
 		Removed: func(number int) bool { return number >= len(all) || all[number].Mode() == partition.ModeAbsent },
 		Created: l.Dir.Manifest.Created.UnixMilli(),
 		Now:     l.Partitions.Now,
-		Ago:     l.Partitions.Ago,
+		Ago:     l.Partitions.Clock.Ago,
 		SyncLog: func(ctx context.Context) error { return l.wal.Sync(ctx) },
 		Logger:  l.Logger,
 	})

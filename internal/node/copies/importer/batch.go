@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
@@ -153,9 +154,7 @@ type hashedKey struct {
 
 func (w *worker) store(b *batch) error {
 	start := 0
-	for keys := b.keys; len(keys) > 0; {
-		some := keys[:min(len(keys), len(w.hashed))]
-		keys = keys[len(some):]
+	for some := range slices.Chunk(b.keys, len(w.hashed)) {
 		for i, k := range some { // so that the cache misses overlap
 			p := &w.hashed[i]
 			p.key = b.bytes[start:k.value:k.value]
