@@ -25,6 +25,10 @@ func (w *blockingWaiter) Result(int, *command.Result) {
 
 // beginLongEntry returns when the leader of a key's partition applies an entry that ends with release.
 func (c *testCluster) beginLongEntry(key string) (n *Node, w *blockingWaiter, release func()) {
+	// A starting node polls the status, which waits for the entry's mutex and so would stop the bubble's clock.
+	for _, n := range c.nodes {
+		suite.Eventually(c.t, "a node is ready", func() bool { return n.status.WhyNotReady() == "" })
+	}
 	w = &blockingWaiter{reached: make(chan struct{}), release: make(chan struct{})}
 	release = sync.OnceFunc(func() { close(w.release) })
 	c.t.Cleanup(release)

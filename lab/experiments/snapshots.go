@@ -66,7 +66,7 @@ func snapshots() *Experiment {
 			"reads again stays below a limit, however long it has run. And the log before a snapshot can be deleted.",
 		Code: []Source{
 			{"internal/node/snapshots/truncator.go", "truncator.round", "writes snapshots, and deletes the old log"},
-			{"internal/node/replay.go", "recoveringGroup.Add", "reads the log after a snapshot"},
+			{"internal/node/datadir/recovery.go", "GroupRecovery.Add", "reads the log after a snapshot"},
 		},
 		Read: []Link{
 			{"What is on the disk", "docs/operations.md"},
