@@ -48,19 +48,14 @@ func (c *Cluster) probeLeaders(db *client.Client) {
 func silentLeaders(ctx context.Context, db *client.Client) (silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	topology, _ := db.Topology(ctx) // pollView reports an error
 	var mu sync.Mutex
 	var pings sync.WaitGroup
-	asked := map[int]bool{}
-	for _, p := range topology.Partitions {
-		if p.Leader < 0 || asked[p.Leader] || topology.Nodes[p.Leader].State == wire.NodeDown {
-			continue
-		}
-		asked[p.Leader] = true
+	for address := range liveLeaders(ctx, db) {
 		pings.Go(func() {
-			address := topology.Nodes[p.Leader].Address
 			err := db.Ping(ctx, client.WithNode(address))
-			if errors.Is(err, client.ErrTimeout) || errors.Is(err, client.ErrUnavailable) {
+			failed := errors.Is(err, client.ErrTimeout) || errors.Is(err, client.ErrUnavailable)
+			// The cluster may have declared the node dead while the PING was waiting.
+			if failed && liveLeaders(ctx, db)[address] {
 				mu.Lock()
 				defer mu.Unlock()
 				silent = append(silent, address)
@@ -69,4 +64,16 @@ func silentLeaders(ctx context.Context, db *client.Client) (silent []string) {
 	}
 	pings.Wait()
 	return silent
+}
+
+// liveLeaders returns the set of addresses of the leaders that the client's topology shows as up.
+func liveLeaders(ctx context.Context, db *client.Client) map[string]bool {
+	topology, _ := db.Topology(ctx) // pollView reports an error
+	leaders := map[string]bool{}
+	for _, p := range topology.Partitions {
+		if p.Leader >= 0 && topology.Nodes[p.Leader].State != wire.NodeDown {
+			leaders[topology.Nodes[p.Leader].Address] = true
+		}
+	}
+	return leaders
 }
