@@ -119,11 +119,12 @@ test-cluster: ## built servers under kills, cut networks and bad disks, TIME for
 	VEGADB_TEST_REQUIRE=1 $(GO) test -tags long -count=1 -timeout 0 -v -p 1 -parallel 1 ./test -lasting $(TIME) -seed $(SEED) -run '$(RUN)' $(ARGS)
 
 .PHONY: test-upgrade
-test-upgrade: ## a rolling upgrade from the build of another commit: under load, with kills, new commands and a rollback (FROM=5f104624; a tag or a commit)
+test-upgrade: ## a rolling upgrade from the build of another commit: with kills, new commands and a rollback, then as docs/operations.md describes it (FROM=5f104624; Linux, root, iproute2)
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	git archive --output "$$dir/source.tar" $(FROM) && tar -xf "$$dir/source.tar" -C "$$dir" && \
-	(cd "$$dir" && CGO_ENABLED=0 $(GO) build -o older ./cmd/server) && \
-	$(GO) test -tags long -count=1 -timeout 30m -v ./test -run RollingUpgrade -older "$$dir/older" -seed $(SEED)
+	(cd "$$dir" && CGO_ENABLED=0 $(GO) build -o . ./cmd/vega-server ./cmd/vega-client ./cmd/vega-router) && \
+	$(GO) test -tags long -count=1 -timeout 30m -v ./test -run RollingUpgrade -older "$$dir/vega-server" -seed $(SEED) && \
+	$(GO) test -tags operations,upgrade -count=1 -timeout 30m -v ./test/operations -run Upgrade_ -older "$$dir"
 
 .PHONY: test-browser
 test-browser: ## the console and the laboratory in Chromium, every experiment to its verdict; it installs Chromium on Debian (root) if there is none

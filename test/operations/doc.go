@@ -6,6 +6,9 @@
 // block shows is compared with the real one; ids, times and sizes may differ. Steps in
 // operations_test.go add what the page tells in words, such as a node that dies.
 //
+// A second test installs the previous release, and upgrades it under load with the page's commands
+// (`make test-upgrade`).
+//
 // # Machines
 //
 // The page has several machines; the test has one. Each machine is a folder with its own /etc, /var

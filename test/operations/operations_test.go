@@ -121,13 +121,18 @@ type player struct {
 	blocks []markdown.Block
 }
 
-func TestPage_CommandsWorkAsPrinted(t *testing.T) {
+func newPlayer(t *testing.T) *player {
 	p := &player{t: t, blocks: markdown.Read(t, page)}
 	p.w = newWorld(t)
 	realMake, err := exec.LookPath("make")
 	p.w.must(err)
 	t.Setenv("OPS_MAKE", realMake)
 	t.Setenv("OPS_ADDRESS", fmt.Sprintf("127.%d.%d.100", 1+rand.IntN(250), rand.IntN(250)))
+	return p
+}
+
+func TestPage_CommandsWorkAsPrinted(t *testing.T) {
+	p := newPlayer(t)
 	done := map[string]bool{}
 	heading := ""
 	finish := func() {
@@ -259,8 +264,15 @@ func (p *player) clone() {
 		"vega-client": clustertest.Client(p.t),
 		"vega-router": clustertest.Router(p.t),
 	} {
-		p.w.must(os.Symlink(target, filepath.Join(p.w.root(operator), "home", name)))
+		p.link(name, target)
 	}
+}
+
+// link creates or replaces a symbolic link in the operator's home.
+func (p *player) link(name, target string) {
+	path := filepath.Join(p.w.root(operator), "home", name)
+	p.w.must(os.RemoveAll(path))
+	p.w.must(os.Symlink(target, path))
 }
 
 // writeUsers writes the page's users file, with a real hash, and the user for backups that the page asks for.

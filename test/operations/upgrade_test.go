@@ -1,0 +1,245 @@
+//go:build operations && upgrade
+
+package operations
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+var older = flag.String("older", "", "a checkout of the previous release, with its three programs built in it")
+
+func TestUpgrade_AsThePageDescribesItLosesNothing(t *testing.T) {
+	if *older == "" {
+		t.Fatal("-older is missing: run make test-upgrade")
+	}
+	p := newPlayer(t)
+	p.startOlderRelease()
+	load := p.startLoad()
+
+	// The page's first commands take a backup with the old client, and then install the new release.
+	p.clone()
+	p.playSection("Rolling upgrade")
+	p.upgradeStandby()
+	acknowledged := load.stop()
+
+	p.sh(operator, "vega-client cluster status --wait | grep 'cluster version 2'")
+	p.sh(operator, "vega-client cluster verify")
+	p.sh(operator, "vega-client cluster users | grep added")
+	p.expectOrders("the cluster", "10.0.0.1", acknowledged)
+
+	p.sh(operator, "vega-client ft.create orders prefix 1 shop:order: schema number numeric")
+	p.expectIndex("the cluster", "10.0.0.2")
+
+	p.sh(operator, "sleep 3; vega-client backup verify /backups/archive")
+	p.startOther("other", "10.1.0.1")
+	p.sh(operator, "vega-client --addr 10.1.0.1:8342 restore /backups/archive --into-other-cluster --overwrite")
+	p.expectOrders("the restored archive", "10.1.0.1", acknowledged)
+	p.expectIndex("the restored archive", "10.1.0.1")
+
+	p.sh(operator, `vega-client --addr 10.1.0.2:8342 follow "$FIRST" --switch`)
+	p.expectOrders("the standby", "10.1.0.2", acknowledged)
+	p.expectIndex("the standby", "10.1.0.2")
+}
+
+// playSection runs the sh blocks below a heading.
+func (p *player) playSection(heading string) {
+	for _, b := range p.blocks {
+		if b.Heading != heading || b.Language != "sh" {
+			continue
+		}
+		for _, c := range b.Commands() {
+			p.play(operator, &b, c)
+		}
+	}
+}
+
+// startOlderRelease starts a cluster of the previous release, with users, data in four partitions,
+// an archive and a standby.
+func (p *player) startOlderRelease() {
+	for _, name := range []string{"Makefile", "packaging", "vega-server", "vega-client", "vega-router"} {
+		p.link(name, filepath.Join(*older, name))
+	}
+	p.sh(operator, "make install")
+	p.writeUsers()
+	settings, err := os.ReadFile(filepath.Join(*older, "packaging/vega-server-cluster.conf"))
+	p.w.must(err)
+	home := filepath.Join(p.w.root(operator), "home")
+	p.w.must(os.WriteFile(filepath.Join(home, "vega-server-cluster.conf"), []byte(p.w.nets.Replace(string(settings))), 0o600))
+	p.playSection("Start a cluster")
+
+	p.sh(operator, p.loginToCluster()+" VEGA_TIMEOUT=1m")
+	p.sh(operator, "until vega-client cluster status --wait | grep '3 nodes'; do sleep 0.1; done")
+	for _, partition := range []string{"0", "0", "1"} {
+		p.sh(operator, "vega-client cluster split "+partition+" --force --wait")
+	}
+	p.sh(operator, "seq 20000 | vega-client load - --prefix key-")
+	p.sh(operator, "vega-client acl setuser added on nopass +ping")
+	p.sh(operator, "vega-client cluster settings archive /backups/archive")
+	p.startOther("standby", "10.1.0.2")
+	p.startFollower()
+	p.t.Cleanup(func() { p.stopFollower(home) })
+	status, err := p.run(operator, "vega-client cluster status --wait")
+	p.w.must(err)
+	p.t.Logf("before the upgrade:\n%s", status)
+}
+
+// upgradeStandby repeats the page's loop for the standby, and restarts its follower.
+func (p *player) upgradeStandby() {
+	var loop string
+	for _, b := range p.blocks {
+		if b.Heading == "Rolling upgrade" && strings.HasPrefix(b.Lines[0], "for host in") {
+			loop = "for host in standby; do\n" + strings.Join(b.Lines[1:], "\n")
+		}
+	}
+	loop = strings.TrimSuffix(loop, "\nvega-client cluster verify") // this standby is a single node
+	p.sh(operator, "(export VEGA_ADDR=10.1.0.2:8342\n"+loop+")")
+	p.sh(operator, "kill $(cat follow.pid)")
+	p.startFollower()
+}
+
+// startFollower runs the page's commands that start the standby's follower, and records its process id.
+func (p *player) startFollower() {
+	commands := strings.Join(p.find("A standby cluster", "sh").Lines, "\n")
+	p.sh(operator, "rm -f follow.log\n"+commands+"\necho $! > follow.pid")
+}
+
+// stopFollower ends the follower, and shows its output if the test has failed.
+func (p *player) stopFollower(home string) {
+	if output, err := os.ReadFile(filepath.Join(home, "follow.log")); err == nil && p.t.Failed() {
+		p.t.Logf("the follower's output ends with:\n%s", output[max(0, len(output)-4000):])
+	}
+	text, _ := os.ReadFile(filepath.Join(home, "follow.pid"))
+	if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
+		_ = syscall.Kill(pid, syscall.SIGTERM) // it may have ended by itself
+	}
+}
+
+// connect returns a client for one node. It does not retry, so each write is sent once.
+func (p *player) connect(address, user string) *redis.Client {
+	certificate, err := os.ReadFile(filepath.Join(p.w.root(operator), "home/certs/ca.crt"))
+	p.w.must(err)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(certificate)
+	c := redis.NewClient(&redis.Options{
+		Addr: p.w.nets.Replace(address) + ":8342", Username: user, Password: "secret", Protocol: 2,
+		TLSConfig: &tls.Config{RootCAs: roots}, MaxRetries: -1, ReadTimeout: time.Minute,
+	})
+	p.t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// orderLoad has one client at each node. Each of its transactions stores an order and appends the
+// order's number to a list, which is usually in another partition.
+type orderLoad struct {
+	t      *testing.T
+	cancel context.CancelFunc
+	done   sync.WaitGroup
+
+	mu           sync.Mutex
+	sent         int   // guarded by mu
+	acknowledged []int // guarded by mu
+}
+
+func (p *player) startLoad() *orderLoad {
+	ctx, cancel := context.WithCancel(p.t.Context())
+	l := &orderLoad{t: p.t, cancel: cancel}
+	for _, address := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
+		c := p.connect(address, "shop")
+		l.done.Go(func() {
+			for ctx.Err() == nil {
+				l.order(c)
+				time.Sleep(5 * time.Millisecond) // leaves processor time for the five servers
+			}
+		})
+	}
+	return l
+}
+
+func (l *orderLoad) order(c *redis.Client) {
+	l.mu.Lock()
+	l.sent++
+	number := l.sent
+	l.mu.Unlock()
+
+	ctx := context.Background()
+	_, err := c.TxPipelined(ctx, func(tx redis.Pipeliner) error {
+		tx.HSet(ctx, fmt.Sprint("shop:order:", number), "number", number)
+		tx.RPush(ctx, "shop:orders", number)
+		return nil
+	})
+	if err != nil {
+		return // this client's node is restarting
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.acknowledged = append(l.acknowledged, number)
+}
+
+// stop ends the load, and returns the numbers of the acknowledged orders.
+func (l *orderLoad) stop() []int {
+	l.cancel()
+	l.done.Wait()
+	l.t.Logf("%d of %d transactions were acknowledged", len(l.acknowledged), l.sent)
+	if len(l.acknowledged) < l.sent/2 || l.sent < 100 {
+		l.t.Error("want at least 100 transactions, and half of them acknowledged")
+	}
+	return l.acknowledged
+}
+
+// expectOrders checks that a server has the first data and each acknowledged order, and that every
+// transaction took effect completely and only once.
+func (p *player) expectOrders(name, address string, acknowledged []int) {
+	ctx := p.t.Context()
+	c := p.connect(address, "ops")
+	list, err := c.LRange(ctx, "shop:orders", 0, -1).Result()
+	p.w.must(err)
+	keys, err := c.Keys(ctx, "shop:order:*").Result()
+	p.w.must(err)
+	listed := map[string]bool{}
+	for _, number := range list {
+		listed["shop:order:"+number] = true
+	}
+	if len(listed) != len(list) || len(keys) != len(list) {
+		p.t.Errorf("%s has %d orders and a list of %d numbers, of which %d differ; want three equal counts",
+			name, len(keys), len(list), len(listed))
+	}
+	for _, key := range keys {
+		if !listed[key] {
+			p.t.Fatalf("%s has %s, but its number is not in the list", name, key)
+		}
+	}
+	for _, number := range acknowledged {
+		if !listed[fmt.Sprint("shop:order:", number)] {
+			p.t.Fatalf("%s lacks the acknowledged order %d", name, number)
+		}
+	}
+	if first, err := c.Keys(ctx, "key-*").Result(); len(first) != 20000 {
+		p.t.Errorf("%s has %d of the keys from before the upgrade (error: %v), want 20000", name, len(first), err)
+	}
+}
+
+// expectIndex checks that the index finds every order.
+func (p *player) expectIndex(name, address string) {
+	ctx := p.t.Context()
+	c := p.connect(address, "ops")
+	want, err := c.LLen(ctx, "shop:orders").Result()
+	p.w.must(err)
+	got, err := c.Do(ctx, "FT.SEARCH", "orders", "@number:[1 +inf]", "LIMIT", 0, 0).Int64Slice()
+	if err != nil || got[0] != want {
+		p.t.Errorf("FT.SEARCH at %s = %v, %v, want %d orders", name, got, err, want)
+	}
+}
