@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
@@ -152,6 +153,7 @@ func TestConvert_PendingTransactionKeepsTheNodeFromStartingStandalone(t *testing
 	bubble.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
 		n := open(t, modeOptions(t, disk, true))
+		time.Sleep(time.Second) // a coordinator that is still starting would end the transaction
 		p := n.set.Partitions()[0]
 		prepared := make(chan error, 1)
 		_, last := n.set.Slots().Load().Range(0)

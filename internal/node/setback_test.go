@@ -192,11 +192,20 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 				}
 				snapshotNow(t, c.nodes[0])
 				time.Sleep(time.Second)
+				termAt := func(i int) uint64 { return c.nodes[i].status.ClusterStatus(t.Context()).Partitions[0].Term }
+				oldTerm := termAt(0)
 				c.stop(0)
 				c.stop(1)
 				c.setDisk(1, old)
 				c.start(1)
 				c.start(2)
+				c.put(key, "new")
+				for termAt(2) < oldTerm { // otherwise node 0 wins the next election, and the other two halt
+					c.stop(2)
+					c.start(2)
+					c.put(key, "new")
+					time.Sleep(5 * time.Second)
+				}
 				for range 10 {
 					c.put(key, "new")
 				}

@@ -66,6 +66,13 @@ func (r *replica) contradicts(index, term uint64) bool {
 	return err == nil && (tooNew || tooOld)
 }
 
+// hasOutdatedSummary reports whether the summary of an append is too old to cover this replica's committed entries.
+// A new leader's first append is like that if it has waited in a queue. Raft would acknowledge those entries
+// without a check, and the leader would send no further summary. If the append is dropped, the leader sends another.
+func (r *replica) hasOutdatedSummary(m *raftpb.Message) bool {
+	return m.Context != nil && m.GetIndex() < r.commit && m.GetCommit() < r.commit
+}
+
 func (r *replica) hasOtherHistory(summary []byte) bool {
 	return summary != nil && r.c.History != nil && r.c.History.Contradicts(summary, r.applied)
 }

@@ -71,6 +71,23 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 	}
 }
 
+// The first append of a second leader in term 2 was sent before that leader applied anything of its own timeline.
+func TestHalt_AppendWithAnOutdatedSummaryIsNotAcknowledged(t *testing.T) {
+	for commit, wantAnswers := range map[uint64]int{1: 0, 4: 1} {
+		b := followerWithHistory(t)
+		m := newMessage(raftpb.MsgApp, 3, 2)
+		m.Index = new(uint64(1))
+		m.LogTerm = new(uint64(1))
+		m.Commit = &commit
+		m.Context = fixedHistory{{Timeline: 1}}.Summary()
+		b.hear(m)
+		b.work()
+		if got := len(b.sent(raftpb.MsgAppResp)); got != wantAnswers {
+			t.Errorf("an append with commit index %d gets %d answers, want %d", commit, got, wantAnswers)
+		}
+	}
+}
+
 func TestHalt_ReplicaSendsAndStoresNothing(t *testing.T) {
 	b := followerWithHistory(t)
 	b.h.Halt(testGroup)

@@ -26,7 +26,7 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 	switch m.GetType() {
 	case raftpb.MsgApp:
 		r.checkAppend(m)
-		return !r.halted
+		return !r.halted && !r.hasOutdatedSummary(m)
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		// After a restart, this replica does not know which leader it has supported. That leader's lease
 		// may still be valid, so the replica gives no vote until the lease has expired.
