@@ -198,7 +198,7 @@ func (n *Node) nodeOptions() (node.Options, error) {
 		Logger:             c.Logger,
 		OnFatal:            c.OnFatal,
 		RestoreLibraries: func(ctx context.Context, sources [][]byte) error {
-			return n.server.RestoreFunctions(ctx, sources) // the server exists by then
+			return n.server.Engine.RestoreFunctions(ctx, sources) // the server exists by then
 		},
 	}
 	if o.OnFatal == nil {

@@ -18,8 +18,8 @@ import (
 func (n *Node) newConsole() *console.Console {
 	o := console.Options{
 		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.server.Admin,
-		Backup: n.backup, HotKeys: n.server.HotKeys, SlowCommands: n.server.SlowCommands, Logger: n.logger,
-		AskPeers: n.askPeers, Audited: n.server.Audited,
+		Backup: n.backup, HotKeys: n.server.HotKeys, SlowCommands: n.server.SlowLog.Commands, Logger: n.logger,
+		AskPeers: n.askPeers, Audited: n.server.Audited.Since,
 	}
 	if !n.cfg.InMemory {
 		o.FreeDisk = func() (uint64, error) { return vfs.OS().Free(n.cfg.DataDir) }

@@ -104,7 +104,7 @@ func (p *ports) serveAdmin(o admin.Options) {
 		return
 	}
 	o.Hosts = p.settings.AdminNames()
-	o.Limiter = p.server.LoginLimiter()
+	o.Limiter = p.server.LoginLimiter
 	o.DebugEndpoints = p.settings.DebugEndpoints
 	o.Logger = p.logger
 	if p.settings.AdminTLS {

@@ -57,7 +57,7 @@ func (r *Router) Facts() RouterFacts {
 	st := r.server.Stats()
 	f := RouterFacts{State: r.State(), Server: st.Server, Forwards: r.proxy.Stats(), Commands: st.Commands}
 	f.Router.Version = version.Build()
-	f.Router.ID = r.server.ID()
+	f.Router.ID, _ = r.server.Identity()
 	f.Router.Addr = st.Addr
 	f.Router.StartedAt = st.StartedAt
 	f.Server.CertificateExpiry = r.certificateExpiry()

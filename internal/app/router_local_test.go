@@ -33,7 +33,7 @@ func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 	c.ask("COMMAND COUNT", fmt.Sprint(len(types.Table().All())))
 	c.ask("COMMAND GETKEYS mset a 1 b 2", "[a b]")
 	c.ask("CLUSTER KEYSLOT foo", "12182")
-	c.ask("CLUSTER MYID", r.Server().ID()+"00000000")
+	c.ask("CLUSTER MYID", r.Facts().Router.ID+"00000000")
 	c.ask("CONFIG GET maxclients", "[maxclients 10000]")
 	c.ask("CONFIG SET maxclients 5", "-ERR the settings of a router can only be changed at its start: see vega-router --help")
 	c.ask("SAVE", "-ERR a router does not support this command: connect to a node")
@@ -65,7 +65,7 @@ func TestRouter_IsALoneNodeThatHoldsEverySlot(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t))
 	c := r.dial()
 	host, port, _ := strings.Cut(r.Addr(), ":")
-	c.ask("CLUSTER SLOTS", fmt.Sprintf("[[0 16383 [%s %s %s []]]]", host, port, r.Server().ID()+"00000000"))
+	c.ask("CLUSTER SLOTS", fmt.Sprintf("[[0 16383 [%s %s %s []]]]", host, port, r.Facts().Router.ID+"00000000"))
 	c.send("CLUSTER SHARDS")
 	if got := c.reply(); !strings.Contains(got, "[0 16383]") || !strings.Contains(got, "endpoint "+host) || !strings.Contains(got, "port "+port) {
 		t.Errorf("%q", got)

@@ -99,7 +99,7 @@ func TestNative_HandshakeSpeaksForTheCluster(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t), func(s *config.Router) { s.Front.MaxValueBytes = 1 << 20 })
 	before := time.Now().UnixMilli()
 	h := r.native().hello
-	if h.Status != wire.OK || h.Version != 1 || h.ClusterID != "fake" || h.NodeID != r.Server().ID() || h.Features != wire.FeatureSessions ||
+	if h.Status != wire.OK || h.Version != 1 || h.ClusterID != "fake" || h.NodeID != r.Facts().Router.ID || h.Features != wire.FeatureSessions ||
 		h.Limits.MaxValue != 1<<20 || h.Limits.MaxInFlight != 4096 || int64(h.TimeMs) < before || h.ServerVersion != vegadb.Build() {
 		t.Errorf("%+v", h)
 	}

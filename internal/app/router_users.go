@@ -57,8 +57,7 @@ func (f *usersFollower) update(ctx context.Context) {
 	}
 	level := slog.LevelWarn
 	failure := "the cluster does not confirm its users"
-	refusal, _ := errors.AsType[*wire.Error](err)
-	if errors.Is(err, client.ErrUnauthenticated) || (refusal != nil && refusal.Status == wire.PermissionDenied) {
+	if errors.Is(err, client.ErrUnauthenticated) || wire.StatusOf(err) == wire.PermissionDenied {
 		f.users.Forget()
 		f.document = ""
 		level = slog.LevelError

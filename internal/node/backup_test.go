@@ -108,8 +108,8 @@ func TestBackup_HoldsEveryAcknowledgedWrite(t *testing.T) {
 			if got := canonical(backUp(t, n)); got != canonical(model) {
 				t.Errorf("got\n%s\nwant\n%s", got, canonical(model))
 			}
-			if n.backups.Len() != 0 {
-				t.Errorf("%d are open", n.backups.Len())
+			for range 10 { // more than may be open together, so each one must be closed at its end
+				backUp(t, n)
 			}
 		})
 	}

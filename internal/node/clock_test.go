@@ -72,7 +72,7 @@ func expiry(n *Node, key string) (at int64, there bool) {
 func sweepAll(n *Node) {
 	// The node's own sweeper is running.
 	s := sweeper.New(n.set, sweeper.Config{
-		Clock: &n.now, Ticks: n.clock, Standby: &n.standby, Budget: n.opts.SweepBudget, Logger: n.logger,
+		Clock: &n.now, Ticks: n.clock, Budget: n.opts.SweepBudget, Logger: n.logger,
 	})
 	for range 20 {
 		for _, p := range n.set.Present() {

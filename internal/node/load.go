@@ -27,11 +27,7 @@ func (l *loadProgress) set(done, total int64) {
 // Progress returns the progress of Load, in the fields What, Joining, Done and Total.
 func (n *Node) Progress() stats.State {
 	p := &n.progress
-	s := stats.State{What: "opening", Joining: n.joining.Load(), Done: p.done.Load(), Total: p.total.Load()}
-	if what := p.what.Load(); what != nil {
-		s.What = *what
-	}
-	return s
+	return stats.State{What: *p.what.Load(), Joining: n.joining.Load(), Done: p.done.Load(), Total: p.total.Load()}
 }
 
 // load restores the data, and starts the Raft groups. A node without a disk has only what it imports.

@@ -62,6 +62,7 @@ func Open(o Options) (*Node, error) {
 func newNode(o Options) *Node {
 	n := &Node{opts: o, logger: o.Logger, clock: o.stopwatch()}
 	n.now = monoclock.Clock{Wall: o.Clock, Elapsed: o.Elapsed, Start: o.Clock()}
+	n.progress.begin("opening")
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.closing, n.beginClosing = context.WithCancel(n.ctx)
 	return n
@@ -158,7 +159,7 @@ func (n *Node) makeParts(boot uint64) {
 	n.admin = admin.Executor{Versions: n.catalog.Versions, Confirm: n.set.Confirm}
 	n.makeStorageParts()
 	n.sweeper = sweeper.New(n.set, sweeper.Config{
-		Clock: &n.now, Ticks: n.clock, Standby: &n.standby, Budget: o.SweepBudget, Logger: n.logger,
+		Clock: &n.now, Ticks: n.clock, Budget: o.SweepBudget, Logger: n.logger,
 		EachRound: n.backups.Expire, // closes the backups that no client reads
 	})
 	n.status = status.Collector{
@@ -166,8 +167,7 @@ func (n *Node) makeParts(boot uint64) {
 			NodeID: n.nodeID.String(), ClusterID: n.clusterID.String(),
 			StartedAt: n.now.Start, Durability: n.set.Log.DurabilityName(),
 		},
-		Commands: o.Commands, Partitions: n.set, Sweeper: n.sweeper, Snapshots: n.snapshots,
-		ChangeLog: n.changeLog, Standby: &n.standby,
+		Partitions: n.set, Sweeper: n.sweeper, Snapshots: n.snapshots, ChangeLog: n.changeLog,
 	}
 }
 
@@ -193,7 +193,7 @@ func (n *Node) makeStorageParts() {
 		Cluster: n.clusterID, Founding: o.Partitions, Rand: o.Rand, Clock: o.Clock,
 	})
 	n.changeLog = &changes.Log{
-		FS: o.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Commands: o.Commands, Snapshots: n.files,
+		FS: o.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Snapshots: n.files,
 		Keep: o.History, DiskPercent: o.HistoryDiskPercent, FileBytes: o.HistoryFileBytes,
 		BufferBytes:   min(4*int64(o.messageBytes()), 128<<20), // config.Server.HeapBytes counts on this
 		VersionOffset: n.catalog.Versions.VersionOffset, Logger: n.logger,

@@ -73,29 +73,27 @@ func (r *recovery) setUpPartition(g *datadir.GroupRecovery, status replicaStatus
 	return nil
 }
 
-// quarantine reports whether other nodes will replace a replica that recovery cannot restore. If not, refusal is
-// the reason; it is "" if this kind of damage can never be repaired.
-func (r *recovery) quarantine(group int, why error) (damaged bool, refusal string) {
+// quarantine returns nil if other nodes will replace a replica that recovery cannot restore. Otherwise it
+// returns why, the error of that recovery.
+func (r *recovery) quarantine(group int, why error) error {
 	g := r.groups[group]
 	if r.remover == nil || !r.dir.HadPeers() || g.Damage == nil {
-		return false, ""
+		return why
 	}
 	hard, only := g.Damage.Lost()
 	if !only {
-		return false, "" // the log lacks records, perhaps also votes of other groups
+		return why // the log lacks records, perhaps also votes of other groups
 	}
-	refusal = r.remover.Quarantine(g.Group(), hard, why, r.loaded[group].Problems)
-	if refusal == "" {
-		g.Reset()
+	if refusal := r.remover.Quarantine(g.Group(), hard, why, r.loaded[group].Problems); refusal != "" {
+		return fmt.Errorf("%w; %s", why, refusal)
 	}
-	return refusal == "", refusal
+	g.Reset()
+	return nil
 }
 
 // firstMetaState returns the state of a new cluster whose only member is this node.
 func (r *recovery) firstMetaState() *meta.State {
-	self := meta.Member{JoinedMs: r.set.Now()}
-	d := r.network.Describe()
-	d.CopyTo(&self)
+	self := meta.Member{Describe: r.network.Describe(), JoinedMs: r.set.Now()}
 	state := meta.Bootstrap(r.dir.Cluster, self, r.dir.Partitions, r.opts.Cluster.Replicas)
 	state.UsersDoc = r.opts.Cluster.FirstUsers
 	state.UsersRevision = 1

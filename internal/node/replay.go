@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
@@ -14,24 +13,14 @@ import (
 // The data of a removed replica is never mixed with that of a later replica of the same group:
 // Reset is called before the first record of the later replica.
 
-// finishRecovery returns an error that names all groups that lack entries. If the meta
-// group is complete, finishRecovery calls quarantine for each incomplete partition. quarantine
-// reports whether the partition has peers that can replace this node's replica; if not, refusal may
-// contain the reason. A replica in quarantine is not part of the error. quarantine may be nil.
-func finishRecovery(
-	groups []*datadir.GroupRecovery, quarantine func(i int, err error) (quarantined bool, refusal string),
-) error {
+// finishRecovery returns an error that names all groups that lack entries. If the meta group is complete,
+// quarantine gets the error of each incomplete partition, and its result replaces that error.
+func finishRecovery(groups []*datadir.GroupRecovery, quarantine func(group int, why error) error) error {
 	errs := make([]error, len(groups))
 	for i, g := range groups {
 		errs[i] = g.Finish()
-		if errs[i] == nil || i == 0 || errs[0] != nil || quarantine == nil {
-			continue
-		}
-		switch quarantined, refusal := quarantine(i, errs[i]); {
-		case quarantined:
-			errs[i] = nil
-		case refusal != "":
-			errs[i] = fmt.Errorf("%w; %s", errs[i], refusal)
+		if metaComplete := errs[0] == nil; metaComplete && errs[i] != nil {
+			errs[i] = quarantine(i, errs[i])
 		}
 	}
 	return errors.Join(errs...)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -34,7 +35,7 @@ func stateRecord(number uint32, id uint64) wal.Record {
 
 // reportedView is what a cluster that has had a group's configuration reported agrees on.
 func reportedView() *meta.State {
-	st := meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: recoveredID}, 1, 3)
+	st := meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: recoveredID}}, 1, 3)
 	st.Placements[0].ActualIndex = 4
 	return st
 }
@@ -105,31 +106,33 @@ func TestReplay_WhatMustBeReachedIsTheHighestThatIsKnown(t *testing.T) {
 		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}}, 6, false},
 		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}, MustReach: 6}, 0, false},
 	} {
-		err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), datadir.RecoverGroup(&c.loaded, c.mark, false)}, nil)
+		err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), datadir.RecoverGroup(&c.loaded, c.mark, false)}, noQuarantine)
 		if err == nil != c.complete {
 			t.Errorf("%+v, low watermark %d: %v", c.loaded, c.mark, err)
 		}
 	}
 	bad := datadir.RecoverGroup(&snapshot.Loaded{Group: 1, MustReach: 1}, 0, false)
 	worse := datadir.RecoverGroup(&snapshot.Loaded{Group: 2, MustReach: 1}, 0, false)
-	err := finishRecovery([]*datadir.GroupRecovery{bad, worse}, nil)
+	err := finishRecovery([]*datadir.GroupRecovery{bad, worse}, noQuarantine)
 	if one, ok := err.(interface{ Unwrap() []error }); !ok || len(one.Unwrap()) != 2 {
 		t.Errorf("of two that are incomplete one is named: %v", err)
 	}
 }
 
+func noQuarantine(_ int, why error) error { return why }
+
 func TestReplay_PartitionIsSetApartOnlyIfTheMetaGroupIsComplete(t *testing.T) {
 	incomplete := func(number uint32) *datadir.GroupRecovery {
 		return datadir.RecoverGroup(&snapshot.Loaded{Group: number, MustReach: 1}, 0, false)
 	}
-	apart := func(int, error) (bool, string) { return true, "" }
+	apart := func(int, error) error { return nil }
 	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, apart); err != nil {
 		t.Errorf("not set apart: %v", err)
 	}
 	if err := finishRecovery([]*datadir.GroupRecovery{incomplete(0), incomplete(1)}, apart); err == nil {
 		t.Error("what the cluster has agreed on is not known, and a replica is set apart by it")
 	}
-	refused := func(int, error) (bool, string) { return false, "nobody else has it" }
+	refused := func(int, error) error { return errors.New("nobody else has it") }
 	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, refused); err == nil || !strings.Contains(err.Error(), "nobody else has it") {
 		t.Errorf("%v", err)
 	}

@@ -288,7 +288,7 @@ func TestVerify_LostMarkerIsProposedAgain(t *testing.T) {
 					time.Sleep(4 * time.Second)
 					return []byte(`{"skipped":"the marker was lost"}`), nil
 				}
-				return n.hasher.Handle(ctx, body)
+				return peers.HandleJSON(n.hasher.Handle)(ctx, body)
 			})
 		}
 		c.wantAllEqual(c.verify())

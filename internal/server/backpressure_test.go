@@ -76,7 +76,7 @@ func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
 	if got := c.send("MGET" + strings.Repeat(" k", 20_000) + "\r\nPING\r\n"); got != "-ERR the values exceed output-limit: request fewer keys at once\r\n+PONG\r\n" {
 		t.Errorf("20,000 values: %.80q", got)
 	}
-	h.srv.shared.Limits.MaxFrame = 1 << 20
+	h.srv.Shared.Limits.MaxFrame = 1 << 20
 	n := h.connectNative()
 	body := wire.BeginBatch(nil)
 	for range 11 {
@@ -95,7 +95,7 @@ func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
 func TestBackpressure_RepliesOfWritesFitIntoAFrame(t *testing.T) {
 	const size = 400 << 10
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.Partitions = 1 }})
-	h.srv.shared.Limits.MaxFrame = 1 << 20
+	h.srv.Shared.Limits.MaxFrame = 1 << 20
 	c := h.connect()
 	n := h.connectNative()
 	c.setLarge("k", size)
@@ -130,11 +130,11 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 	if values, refused := strings.Count(out, fmt.Sprintf("$%d\r\n", size)), strings.Count(out, "-"+wire.UnknownOutcome.RESPCode()+" "); values+refused != 20 || values > total/size || refused == 0 {
 		t.Errorf("%d values and %d refusals", values, refused)
 	}
-	if held := h.srv.shared.Unsent.Load(); held != 0 {
+	if held := h.srv.Shared.Unsent.Load(); held != 0 {
 		t.Errorf("%d bytes stay counted", held)
 	}
 
-	h.srv.shared.Limits.MaxFrame = 1 << 20 // and in one reply
+	h.srv.Shared.Limits.MaxFrame = 1 << 20 // and in one reply
 	batch := wire.BeginBatch(nil)
 	for range 10 {
 		start := len(batch)
@@ -152,7 +152,7 @@ func TestBackpressure_OldValuesOfWaitingWritesAreBounded(t *testing.T) {
 func TestBackpressure_ScansOfLargeValuesComeInPagesThatFit(t *testing.T) {
 	const keys, size = 60, 300 << 10
 	h := newHarness(t, harnessOptions{})
-	h.srv.shared.Limits.MaxFrame = 2 << 20
+	h.srv.Shared.Limits.MaxFrame = 2 << 20
 	c := h.connect()
 	for i := range keys {
 		c.setLarge(fmt.Sprintf("large-%d", i), size)
@@ -167,7 +167,7 @@ func TestBackpressure_ScansOfLargeValuesComeInPagesThatFit(t *testing.T) {
 	if n.largest > 2<<20 {
 		t.Errorf("a page of %d bytes", n.largest)
 	}
-	h.srv.shared.Limits.MaxFrame = 200 << 10
+	h.srv.Shared.Limits.MaxFrame = 200 << 10
 	scan := wire.Request{Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 10, "large-")}
 	if r := n.roundTrip(scan); r.Status != wire.TooLarge {
 		t.Errorf("one entry larger than a frame: %v", r.Status)
@@ -272,7 +272,7 @@ func TestBackpressure_GarbageBehindALoginDoesNotLoseItsReply(t *testing.T) {
 func TestNativeCommand_WhoseReplyExceedsAFrameGetsAnError(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	h.connect().setLarge("k", 600<<10)
-	h.srv.shared.Limits.MaxFrame = 1 << 20
+	h.srv.Shared.Limits.MaxFrame = 1 << 20
 	n := h.connectNative()
 	reads := strings.Fields("VEGA EXEC 0 2 GET k 2 GET k")
 	if r := n.roundTrip(commandOf(0, 2, reads...)); r.Status != wire.TooLarge {

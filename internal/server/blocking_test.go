@@ -62,7 +62,7 @@ func (c *talker) asks(requests string, want ...string) {
 // awaitBlocked waits until n clients wait for keys.
 func (h *harness) awaitBlocked(n int64) {
 	h.t.Helper()
-	h.await(fmt.Sprint(n, " blocked clients"), func() bool { return h.srv.shared.BlockedClients.Load() == n })
+	h.await(fmt.Sprint(n, " blocked clients"), func() bool { return h.srv.Shared.BlockedClients.Load() == n })
 }
 
 // onServers runs a test with both drivers and all fsync policies.
@@ -170,7 +170,7 @@ func TestBLPop_BlockedClientIsReleased(t *testing.T) {
 		other := h.talker(t)
 		c := h.talker(t)
 		c.asks("CLIENT ID\r\n", ":")
-		id := h.srv.shared.NextID.Load()
+		id := h.srv.Shared.NextID.Load()
 		c.asks("BLPOP a 0.01\r\nHELLO 3\r\n", "*-1", "%")
 		c.hears("server", "redis", "version", "8", "proto", ":3", "id", ":", "mode", "", "role", "", "modules", "*3")
 		for _, name := range []string{"bf", "ReJSON", "search"} {
@@ -328,11 +328,11 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	if got := c.ready(); !strings.HasPrefix(got, "-UNKNOWN") && !strings.HasPrefix(got, "-ERR") {
 		t.Errorf("the blocked client received %q, want UNKNOWN or ERR", got)
 	}
-	p.Node.PartitionSet().Writer.Submit(h.engine().partition([]byte("a")), h.srv.shared.NowMs(), command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
+	p.Node.PartitionSet().Writer.Submit(h.engine().partition([]byte("a")), h.srv.Shared.NowMs(), command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
 
 	wait()
 	p.elsewhere("10.0.0.2:8342", h.engine().partition([]byte("a")).Number)
-	h.srv.shared.CheckLeaders()
+	h.srv.Shared.CheckLeaders()
 	if got := c.ready(); !strings.HasPrefix(got, "-MOVED ") {
 		t.Errorf("the blocked client received %q, want MOVED", got)
 	}
@@ -340,11 +340,11 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	delete(p.leaders, h.engine().partition([]byte("a")).Number)
 	wait()
 	p.leaderless(h.engine().partition([]byte("a")).Number)
-	h.srv.shared.CheckLeaders()
+	h.srv.Shared.CheckLeaders()
 	if got := c.ready(); !strings.HasPrefix(got, "-UNBLOCKED ") {
 		t.Errorf("the blocked client received %q, want UNBLOCKED", got)
 	}
-	if n := h.srv.shared.BlockedClients.Load(); n != 0 {
+	if n := h.srv.Shared.BlockedClients.Load(); n != 0 {
 		t.Errorf("%d clients are still blocked", n)
 	}
 }

@@ -48,11 +48,11 @@ func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
 			h := newHarness(t, smallBuffers())
 			hog := h.connect()
 			other := h.connect()
-			idle := h.srv.shared.Buffers.Used()
+			idle := h.srv.Shared.Buffers.Used()
 			reply := hog.send(test.first)
 			for i := 0; i < 300 && !strings.Contains(reply, "buffer-limit"); i++ {
 				reply = hog.send(test.again)
-				if used := h.srv.shared.Buffers.Used(); used > testBufferLimit {
+				if used := h.srv.Shared.Buffers.Used(); used > testBufferLimit {
 					t.Fatalf("%d bytes are used", used)
 				}
 			}
@@ -71,7 +71,7 @@ func TestBufferLimit_RefusesAConnectionThatKeepsTooMuch(t *testing.T) {
 			}
 			hog.send("UNWATCH\r\nSCRIPT FLUSH\r\n")
 			other.send("SCRIPT FLUSH\r\n")
-			if used := h.srv.shared.Buffers.Used(); used != idle {
+			if used := h.srv.Shared.Buffers.Used(); used != idle {
 				t.Errorf("%d bytes stay charged", used-idle)
 			}
 		})
@@ -82,7 +82,7 @@ func TestBufferLimit_SmallRequestsWorkWhenItIsUsedUp(t *testing.T) {
 	h := newHarness(t, smallBuffers())
 	c := h.connect()
 	n := h.connectNative()
-	h.srv.shared.Buffers.Add(testBufferLimit)
+	h.srv.Shared.Buffers.Add(testBufferLimit)
 	large := strings.Repeat("x", 100<<10)
 	want := "-BUSY " + request.ErrBuffersFull.Text + "\r\n+OK\r\n:0\r\n"
 	if got := c.send(asRequest("SET", "large", large) + "SET small 1\r\nEXISTS large\r\n"); got != want {
@@ -116,19 +116,19 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 				other := h.dial()
 				write(t, hog, request)
 				h.await("the large request", func() bool {
-					queued := slices.ContainsFunc(h.srv.shared.Sessions.Open(), func(s *session.Session) bool {
+					queued := slices.ContainsFunc(h.srv.Shared.Sessions.Open(), func(s *session.Session) bool {
 						return s.Status.Activity.Queued.Load() == 61
 					})
-					return queued || h.srv.shared.BlockedClients.Load() > 0 ||
-						(h.runningScripts() > 0 && h.srv.shared.Buffers.Used() > 2<<20)
+					return queued || h.srv.Shared.BlockedClients.Load() > 0 ||
+						(h.runningScripts() > 0 && h.srv.Shared.Buffers.Used() > 2<<20)
 				})
-				others := h.srv.shared.Buffers.Available() - 100<<10
-				h.srv.shared.Buffers.Add(int(others))
+				others := h.srv.Shared.Buffers.Available() - 100<<10
+				h.srv.Shared.Buffers.Add(int(others))
 				write(t, other, asRequest("SET", "k", strings.Repeat("x", 200<<10)))
 				if line, err := bufio.NewReader(other).ReadString('\n'); line != "+OK\r\n" {
 					t.Errorf("the other client gets %q, %v", line, err)
 				}
-				h.await("free memory", func() bool { return h.srv.shared.Buffers.Used() < others+1<<20 })
+				h.await("free memory", func() bool { return h.srv.Shared.Buffers.Used() < others+1<<20 })
 			})
 		})
 	}
@@ -137,7 +137,7 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
 	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MaxValueBytes = 1 << 20 }})
 	c := h.connect()
-	idle := h.srv.shared.Buffers.Used()
+	idle := h.srv.Shared.Buffers.Used()
 	for _, call := range []string{
 		"'PUBLISH', 'c', s", "'EXISTS', s .. i", "'SET', 'k', s", "'SETRANGE', 'k' .. i, 1e6, 'x'",
 	} {
@@ -147,10 +147,10 @@ func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
 		if !strings.HasPrefix(got, "-ERR not enough memory") || !strings.HasSuffix(got, ":0\r\n+OK\r\n") {
 			t.Errorf("a script with %s returned %.200q, want a memory error and no keys", call, got)
 		}
-		if used := h.srv.shared.Buffers.Used(); used > idle+1<<10 { // SLOWLOG may have it
+		if used := h.srv.Shared.Buffers.Used(); used > idle+1<<10 { // SLOWLOG may have it
 			t.Errorf("%s: %d bytes stay charged", call, used-idle)
 		}
-		idle = h.srv.shared.Buffers.Used()
+		idle = h.srv.Shared.Buffers.Used()
 	}
 }
 
@@ -176,9 +176,9 @@ func TestBufferLimit_BoundsNamesAndTheScriptCache(t *testing.T) {
 	for i := range 100 {
 		c.send(asRequest("SCRIPT", "LOAD", fmt.Sprint("return ", i, strings.Repeat(" ", 50<<10))))
 	}
-	_, bytes := h.srv.shared.Scripts.Cached()
-	if bytes < testBufferLimit/16 || bytes > testBufferLimit/8 || h.srv.shared.Buffers.Used() < int64(bytes) {
-		t.Errorf("the cache has %d bytes, and %d are charged", bytes, h.srv.shared.Buffers.Used())
+	_, bytes := h.srv.Shared.Scripts.Cached()
+	if bytes < testBufferLimit/16 || bytes > testBufferLimit/8 || h.srv.Shared.Buffers.Used() < int64(bytes) {
+		t.Errorf("the cache has %d bytes, and %d are charged", bytes, h.srv.Shared.Buffers.Used())
 	}
 	library := "#!lua name=l\n" +
 		"redis.register_function{function_name='f', callback=function() end, description=('x'):rep(2e6)}"
@@ -193,7 +193,7 @@ func TestBufferLimit_SmallNativeRequestsWorkBesideLargeOnes(t *testing.T) {
 	large := n.ses.NewPendingReply()
 	large.Charge(1 << 20)
 	n.ses.Memory.Recount()
-	h.srv.shared.Buffers.Add(int(h.srv.shared.Buffers.Available()))
+	h.srv.Shared.Buffers.Add(int(h.srv.Shared.Buffers.Available()))
 	for n.ses.Memory.Needed() < n.ses.Memory.Charged {
 		large.Charge(1)
 	}
@@ -210,7 +210,7 @@ func TestBufferLimit_CountsTheFirstPartOfACommand(t *testing.T) {
 	for range 20 {
 		h.connect().send("*30000\r\n" + strings.Repeat("$0\r\n\r\n", 10_000))
 	}
-	if used := h.srv.shared.Buffers.Used(); used > testBufferLimit {
+	if used := h.srv.Shared.Buffers.Used(); used > testBufferLimit {
 		t.Errorf("%d bytes are used", used)
 	}
 }

@@ -65,7 +65,7 @@ func pipelinesWithPeers(t *testing.T, ballast int) {
 	tag := strings.NewReplacer("a", "{t}a", "b", "{t}b", "c", "{t}c", "d", "{t}d", "e", "{t}e", "{a}", "{t}x")
 	property.Check(t, func(rt *rapid.T) {
 		c := h.connect()
-		defer h.srv.shared.Remove(c.ses)
+		defer h.srv.Shared.Remove(c.ses)
 		m := newModel(base.data)
 		var keys []string
 		for _, k := range modelKeys {
@@ -146,8 +146,8 @@ func TestCluster_ReadsThatWaitedCannotAskForUnboundedOutput(t *testing.T) {
 			taken += out
 		}
 		conn.ses.Resume()
-		if !conn.ses.Idle() || conn.ses.Queue.Head != nil || h.srv.shared.InFlight.Load() != 0 {
-			t.Errorf("%s: %d waits, parked %v, %d in flight at the end", name, conn.ses.Queue.Open, conn.ses.Paused, h.srv.shared.InFlight.Load())
+		if !conn.ses.Idle() || conn.ses.Queue.Head != nil || h.srv.Shared.InFlight.Load() != 0 {
+			t.Errorf("%s: %d waits, parked %v, %d in flight at the end", name, conn.ses.Queue.Open, conn.ses.Paused, h.srv.Shared.InFlight.Load())
 		}
 	}
 }

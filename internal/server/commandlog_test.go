@@ -27,10 +27,10 @@ func TestCommandLog_HasLargeRequestsAndRepliesOnce(t *testing.T) {
 		c := h.connect()
 		c.send(fmt.Sprintf("CONFIG SET commandlog-request-larger-than %d commandlog-reply-larger-than %[1]d\r\n", limit))
 		c.send(set + "SET small v\r\nGET small\r\nGET k\r\n")
-		if got, want := logged(&h.srv.shared.LargeRequests), fmt.Sprint(len(set), " [SET k]"); got != want {
+		if got, want := logged(&h.srv.Shared.LargeRequests), fmt.Sprint(len(set), " [SET k]"); got != want {
 			t.Errorf("limit %d: requests %s, want %s", limit, got, want)
 		}
-		if got := logged(&h.srv.shared.LargeReplies); got != "100011 [GET k]" {
+		if got := logged(&h.srv.Shared.LargeReplies); got != "100011 [GET k]" {
 			t.Errorf("limit %d: replies %s", limit, got)
 		}
 		got := c.send("COMMANDLOG GET -1 large-reply\r\nCOMMANDLOG RESET LARGE-REPLY\r\nCOMMANDLOG LEN large-reply\r\n" +
@@ -51,7 +51,7 @@ func TestCommandLog_NamesTheKeyOfADeferredReply(t *testing.T) {
 	c.input("GETDEL k\r\n")
 	p.commit(1)
 	c.settle()
-	if got := logged(&h.srv.shared.LargeReplies); got != "100011 [getdel k]" {
+	if got := logged(&h.srv.Shared.LargeReplies); got != "100011 [getdel k]" {
 		t.Errorf("the log of large replies has %q, want only GETDEL k with 100011 bytes", got)
 	}
 }
@@ -123,7 +123,7 @@ func TestInfo_KeySizesAreThoseOfRedis(t *testing.T) {
 func TestInfo_HasWhatExportersAndLibrariesLookFor(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
-	set := &h.srv.shared.Counters.Commands[h.srv.shared.Commands.Find("set").ID]
+	set := &h.srv.Shared.Counters.Commands[h.srv.Shared.Commands.Find("set").ID]
 	set.Add(98, 10*time.Microsecond)
 	set.Add(2, time.Millisecond)
 	set.Add(900, 0) // inside scripts: they must not lower the percentiles

@@ -8,11 +8,11 @@ import (
 
 func TestMaxConnections_StaysWithinTheLimitOnOpenFiles(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
-	h.srv.shared.Descriptors = netloop.DivideDescriptors(20)
+	h.srv.Shared.Descriptors = netloop.DivideDescriptors(20)
 	for range 10 {
 		h.connect()
 	}
-	if got := h.srv.shared.MaxConnections(h.srv.shared.Live.Current()); got != 10 {
+	if got := h.srv.Shared.MaxConnections(h.srv.Shared.Live.Current()); got != 10 {
 		t.Errorf("%d connections are allowed, want 10", got)
 	}
 }

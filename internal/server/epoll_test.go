@@ -105,9 +105,9 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	h.await("all has been served", func() bool { return h.srv.Stats().Calls == uint64(102*n) })
 	working := memoryInUse()
 	h.clock.Advance(2 * session.TrimAfter)
-	h.srv.shared.ReapAll(h.srv.shared.NowMs())
+	h.srv.Shared.ReapAll(h.srv.Shared.NowMs())
 	trimmed := make(chan struct{})
-	for _, ses := range h.srv.shared.Sessions.Open() { // behind what the reaper has posted
+	for _, ses := range h.srv.Shared.Sessions.Open() { // behind what the reaper has posted
 		ses.Link.(*session.Connection).Socket.Do(func() { trimmed <- struct{}{} })
 		<-trimmed
 	}
@@ -117,7 +117,7 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 		unix.Close(fd)
 	}
 	fds = nil
-	h.await("all connections are closed", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 })
+	h.await("all connections are closed", func() bool { return len(h.srv.Shared.Sessions.Open()) == 0 })
 	before := memoryInUse()
 	t.Logf("%d connections hold %d bytes each, %d right after work", n, (idle-before)/int64(n), (working-before)/int64(n))
 	if (idle-before)/int64(n) > each {

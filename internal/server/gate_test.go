@@ -169,7 +169,7 @@ func TestDurability_FullLogQueueRefusesNoWriteOfASingleNode(t *testing.T) {
 	}
 	out := []byte(c.send(requests))
 	for len(out) > 0 {
-		frame, n, err := wire.ParseFrame(out, h.srv.shared.Limits.MaxFrame)
+		frame, n, err := wire.ParseFrame(out, h.srv.Shared.Limits.MaxFrame)
 		var reply wire.Response
 		if err != nil || n == 0 || reply.Decode(frame) != nil {
 			t.Fatalf("not a reply: %.40q, %v", out, err)

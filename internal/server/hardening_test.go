@@ -69,7 +69,7 @@ func writeUsers(t testing.TB, path string, users [][2]string) {
 func (h *harness) rewriteUsers(name, rest string) {
 	h.t.Helper()
 	writeUsers(h.t, h.users, [][2]string{{name, rest}})
-	if err := h.srv.shared.UserManager.Reload(h.t.Context()); err != nil {
+	if err := h.srv.Shared.UserManager.Reload(h.t.Context()); err != nil {
 		h.t.Fatal(err)
 	}
 }
@@ -247,7 +247,7 @@ func parseServerHello(t *testing.T, out string) (reply wire.ServerHello) {
 func (h *harness) reaped(c *testConn, after time.Duration) string {
 	before := h.srv.Stats().Closed
 	h.clock.Advance(after)
-	h.srv.shared.Reap(c.ses, h.srv.shared.NowMs())
+	h.srv.Shared.Reap(c.ses, h.srv.Shared.NowMs())
 	for reason, n := range h.srv.Stats().Closed {
 		if n > before[reason] {
 			return reason
@@ -262,7 +262,7 @@ func TestHandshakeTimeout_StandsStillWhileThePasswordIsChecked(t *testing.T) {
 	goOn := make(chan struct{})
 	hold := sync.OnceFunc(func() { close(checking); <-goOn })
 	var armed atomic.Bool
-	h.srv.shared.LoginLimiter = auth.NewLimiter(10, func() time.Time { // each check asks for the time
+	h.srv.Shared.LoginLimiter = auth.NewLimiter(10, func() time.Time { // each check asks for the time
 		if armed.Load() {
 			hold()
 		}
@@ -360,11 +360,11 @@ func TestLimits_ConnectionsAreLimitedInAllAndPerAddress(t *testing.T) {
 		open = append(open, h.connect())
 	}
 	addr := open[0].ses.RemoteAddr
-	if ses, why := h.srv.shared.Admit(addr, addr, open[0]); ses != nil || why != metrics.ClosedTooManyFromAddress {
+	if ses, why := h.srv.Shared.Admit(addr, addr, open[0]); ses != nil || why != metrics.ClosedTooManyFromAddress {
 		t.Errorf("a fourth connection of one address: %v", why.String())
 	}
-	h.srv.shared.Remove(open[0].ses)
-	if ses, _ := h.srv.shared.Admit(addr, addr, open[0]); ses == nil {
+	h.srv.Shared.Remove(open[0].ses)
+	if ses, _ := h.srv.Shared.Admit(addr, addr, open[0]); ses == nil {
 		t.Error("a closed connection still counts")
 	}
 }

@@ -99,9 +99,9 @@ func newHarness(t testing.TB, o harnessOptions) *harness {
 	}
 	h := &harness{t: t, srv: New(options), clock: clock, redisCluster: o.peer != nil}
 	t.Cleanup(func() {
-		h.srv.shared.Cancel()
-		h.srv.shared.Background.Wait()
-		h.srv.shared.Engine.Close()
+		h.srv.Shared.Cancel()
+		h.srv.Shared.Background.Wait()
+		h.srv.Shared.Engine.Close()
 		if err := n.Close(); err != nil {
 			t.Error(err)
 		}
@@ -116,7 +116,7 @@ func (h *harness) beforeLoad() *node.Node {
 		h.t.Fatal(err)
 	}
 	h.t.Cleanup(func() { n.Close() })
-	h.srv.shared.Local = local.New(n, n.PartitionSet().Reader, n.TopologyCache())
+	h.srv.Shared.Local = local.New(n, n.PartitionSet().Reader, n.TopologyCache())
 	return n
 }
 
@@ -138,13 +138,13 @@ func (h *harness) connect() *testConn {
 	h.t.Helper()
 	c := &testConn{h: h, delivered: make(chan *session.PendingReply, 1<<16)}
 	addr := netip.MustParseAddrPort("127.0.0.1:4000")
-	ses, refused := h.srv.shared.Admit(addr, addr, c)
+	ses, refused := h.srv.Shared.Admit(addr, addr, c)
 	if ses == nil {
 		h.t.Fatalf("connection refused: %s", refused.String())
 	}
 	c.ses = ses
 	ses.RedisCluster = h.redisCluster
-	h.t.Cleanup(func() { h.srv.shared.Remove(ses) })
+	h.t.Cleanup(func() { h.srv.Shared.Remove(ses) })
 	return c
 }
 
@@ -196,10 +196,10 @@ func (c *testConn) settle() {
 }
 
 func (c *testConn) flushLog() {
-	if !c.h.srv.shared.HasNode() {
+	if !c.h.srv.Shared.HasNode() {
 		return
 	}
-	if err := c.h.srv.shared.Local.Log.FlushLog(c.ses.Gate.Until); err != nil {
+	if err := c.h.srv.Shared.Local.Log.FlushLog(c.ses.Gate.Until); err != nil {
 		c.h.t.Error(err)
 	}
 }
@@ -207,7 +207,7 @@ func (c *testConn) flushLog() {
 // awaitLog waits until the oldest held replies may be sent.
 func (c *testConn) awaitLog() {
 	safe := make(chan struct{})
-	c.h.srv.shared.Local.Log.NotifyDurable(c.ses.Gate.Delayed[0].Pos, func() { close(safe) })
+	c.h.srv.Shared.Local.Log.NotifyDurable(c.ses.Gate.Delayed[0].Pos, func() { close(safe) })
 	select {
 	case <-safe:
 	case <-time.After(timeout):
@@ -280,7 +280,7 @@ func engineOn(n dataset.Node) func(request.Environment) request.Engine {
 	}
 }
 
-func engineOf(s *Server) testEngine { return s.shared.Engine.(testEngine) }
+func engineOf(s *Server) testEngine { return s.Shared.Engine.(testEngine) }
 
 func (h *harness) engine() testEngine { return engineOf(h.srv) }
 

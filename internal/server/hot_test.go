@@ -34,7 +34,7 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 
 	h.clock.Advance(31 * time.Second)
 	c.send(strings.Repeat("GET hot\r\n", 1000))
-	if h.srv.shared.HotKeySampler.Sampling() {
+	if h.srv.Shared.HotKeySampler.Sampling() {
 		t.Error("commands are still counted after everybody has gone")
 	}
 	if found := h.srv.HotKeys(); len(found) != 0 {
@@ -45,11 +45,11 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 func TestSlowCommands_RemembersTheLastOnes(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
-	slowKept := h.srv.shared.Live.Current().SlowKept
+	slowKept := h.srv.Shared.Live.Current().SlowKept
 	for i := range slowKept + 5 {
-		h.srv.shared.NoteSlow(c.ses, fmt.Sprint("command", i), nil, metrics.ShortKey{}, time.Second)
+		h.srv.Shared.NoteSlow(c.ses, fmt.Sprint("command", i), nil, metrics.ShortKey{}, time.Second)
 	}
-	kept := h.srv.SlowCommands()
+	kept := h.srv.SlowLog.Commands()
 	if len(kept) != slowKept || kept[0].Command != fmt.Sprint("command", slowKept+4) || kept[slowKept-1].Command != "command5" || kept[0].Seconds != 1 {
 		t.Errorf("%d commands from %+v to %+v", len(kept), kept[0], kept[len(kept)-1])
 	}

@@ -67,7 +67,7 @@ func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 	if line := log.String(); !strings.Contains(line, `msg="slow command" command=mget`) || !strings.Contains(line, "client=1") || strings.Contains(line, "secret") {
 		t.Errorf("the log has %s, want a slow mget of client 1 without its arguments", line)
 	}
-	h.srv.shared.NoteSlow(c.ses, "get", nil, metrics.ShortKey{}, time.Second)
+	h.srv.Shared.NoteSlow(c.ses, "get", nil, metrics.ShortKey{}, time.Second)
 	if lines := strings.Count(log.String(), "\n"); lines != 1 {
 		t.Errorf("%d lines within a second", lines)
 	}

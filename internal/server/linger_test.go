@@ -46,10 +46,10 @@ func TestLinger_ClientCanReadWhyItsConnectionEnds(t *testing.T) {
 				t.Errorf("%s: the client read %q, %v, want %q and EOF", test.name, out, err, test.want)
 			}
 			conn.Close()
-			h.await("the connection has gone", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 })
+			h.await("the connection has gone", func() bool { return len(h.srv.Shared.Sessions.Open()) == 0 })
 		}
 		h.dial()
-		h.await("the first connection is in", func() bool { return len(h.srv.shared.Sessions.Open()) == 1 })
+		h.await("the first connection is in", func() bool { return len(h.srv.Shared.Sessions.Open()) == 1 })
 		other := h.dial()
 		write(t, other, "PING\r\n")
 		if out, err := io.ReadAll(other); !strings.HasPrefix(string(out), "-ERR max number of clients") || err != nil {
@@ -171,10 +171,10 @@ func TestStop_DoesNotWaitForIdleConnections(t *testing.T) {
 			t.Fatal(err)
 		}
 		h.clock.Advance(2 * time.Second)
-		if idle := h.srv.shared.NowMs() - h.srv.shared.Sessions.Open()[0].Status.LastActive.Load(); idle < 2000 {
+		if idle := h.srv.Shared.NowMs() - h.srv.Shared.Sessions.Open()[0].Status.LastActive.Load(); idle < 2000 {
 			t.Error("the session counts as busy")
 		}
-		if h.stop(timeout); len(h.srv.shared.Sessions.Open()) != 0 {
+		if h.stop(timeout); len(h.srv.Shared.Sessions.Open()) != 0 {
 			t.Error("a connection is left")
 		}
 	})

@@ -291,7 +291,7 @@ func TestPipelines_AreAnsweredAsIfOneByOne(t *testing.T) {
 				}
 				property.Check(t, func(rt *rapid.T) {
 					c := h.connect()
-					defer h.srv.shared.Remove(c.ses)
+					defer h.srv.Shared.Remove(c.ses)
 					m := newModel(base.data)
 					c.send("SELECT 1\r\nFLUSHDB\r\nSELECT 2\r\nFLUSHDB\r\nSELECT 0\r\nDEL " + strings.Join(modelKeys, " ") + "\r\n")
 					var input []byte

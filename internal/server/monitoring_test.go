@@ -39,7 +39,7 @@ func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 	c.ses.FrontEnd.Consume([]byte("SET k v\r\n"))
 	p.commit(1)
 	c.settle()
-	slow := h.srv.SlowCommands()
+	slow := h.srv.SlowLog.Commands()
 	if last := slow[slices.IndexFunc(slow, func(s metrics.LoggedCommand) bool { return slices.Contains(s.Args, "k") })]; last.Seconds >= time.Hour.Seconds() {
 		t.Errorf("the slow log entry is %+v, want a duration of less than an hour", last)
 	}
@@ -49,8 +49,8 @@ func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
 func TestMonitoringCommands_AnswerAsRedisDoes(t *testing.T) {
 	h := newHarness(t, harnessOptions{})
 	c := h.connect()
-	h.srv.shared.NoteSlow(c.ses, "get set", nil, metrics.ShortKey{}, 150*time.Millisecond)
-	h.srv.shared.NoteSlow(c.ses, "keys", nil, metrics.ShortKey{}, 200*time.Millisecond)
+	h.srv.Shared.NoteSlow(c.ses, "get set", nil, metrics.ShortKey{}, 150*time.Millisecond)
+	h.srv.Shared.NoteSlow(c.ses, "keys", nil, metrics.ShortKey{}, 200*time.Millisecond)
 	for _, test := range []struct{ request, want string }{
 		{"ROLE", "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n"},
 		{"WAIT 1 1", ":0\r\n"},

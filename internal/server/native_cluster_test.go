@@ -19,7 +19,7 @@ func (c *testConn) frames() (replies []wire.Response) {
 	c.h.t.Helper()
 	out := []byte(c.take())
 	for len(out) > 0 {
-		frame, n, err := wire.ParseFrame(out, c.h.srv.shared.Limits.MaxFrame)
+		frame, n, err := wire.ParseFrame(out, c.h.srv.Shared.Limits.MaxFrame)
 		if err != nil || n == 0 {
 			c.h.t.Fatalf("%d bytes of output are no frame: %v", len(out), err)
 		}
@@ -89,8 +89,8 @@ func TestNative_ReadsWaitForReadIndex(t *testing.T) {
 			t.Errorf("%s, too late: %+v", name, r)
 		}
 	}
-	if !c.ses.Idle() || c.readBytes() != 0 || h.srv.shared.InFlight.Load() != 0 {
-		t.Errorf("idle %v, %d bytes held, %d in flight", c.ses.Idle(), c.readBytes(), h.srv.shared.InFlight.Load())
+	if !c.ses.Idle() || c.readBytes() != 0 || h.srv.Shared.InFlight.Load() != 0 {
+		t.Errorf("idle %v, %d bytes held, %d in flight", c.ses.Idle(), c.readBytes(), h.srv.Shared.InFlight.Load())
 	}
 }
 
@@ -327,7 +327,7 @@ func TestNative_SessionsGoIntoEntries(t *testing.T) {
 	h, p := clustered(t, harnessOptions{})
 	c := h.connectNative()
 	var id wire.SessionID
-	now := h.srv.shared.NowMs()
+	now := h.srv.Shared.NowMs()
 	for i := range 8 {
 		id[i] = byte(now >> (56 - 8*i))
 	}
@@ -471,7 +471,7 @@ func TestNative_AdminRequestsGoToTheNode(t *testing.T) {
 	if r := ask(`{"op":"explode"}`); r.Status != wire.Unsupported {
 		t.Errorf("an unknown admin operation returned %+v, want UNSUPPORTED", r)
 	}
-	p.admin = func([]byte) ([]byte, error) { return make([]byte, h.srv.shared.Limits.MaxFrame), nil }
+	p.admin = func([]byte) ([]byte, error) { return make([]byte, h.srv.Shared.Limits.MaxFrame), nil }
 	if r := ask(`{"op":"pause"}`); r.Status != wire.TooLarge {
 		t.Errorf("a reply larger than a frame: %+v", r.Status)
 	}
@@ -494,9 +494,9 @@ func TestNative_ReadWhosePartitionIsSplitWhileItWaitsIsRefused(t *testing.T) {
 		"GET": {Op: wire.OpGet, Body: []byte(key)}, "GETBATCH": {Op: wire.OpGetBatch, Body: keysBody(key, key)},
 		"HLEN": commandOf(wire.CommandReads, 2, "HLEN", key), "SUNION": commandOf(wire.CommandReads, 2, "SUNION", key, key),
 	} {
-		h.srv.shared.Slots.Store(before)
+		h.srv.Shared.Slots.Store(before)
 		c.ask(req)
-		h.srv.shared.Slots.Store(after)
+		h.srv.Shared.Slots.Store(after)
 		p.grant(0, nil)
 		c.bring()
 		if r := c.one(c.frames()); r.Status != wire.Unavailable {

@@ -98,7 +98,7 @@ func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
 			"VEGA COMMIT":    {[]string{"VEGA", "COMMIT", "1", key, "*", "4", "FCALL", "c", "1", key}, library("c")},
 			"EVALSHA": {
 				[]string{"EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte(set))), "1", key},
-				func() error { _, err := s.shared.Scripts.Load(set); return err },
+				func() error { _, err := s.Shared.Scripts.Load(set); return err },
 			},
 		} {
 			bubble.Step(t, "no attempt writes after an error: "+name, func(t *testing.T) {

@@ -22,7 +22,7 @@ func (c *testConn) roundTrip(req wire.Request) (reply wire.Response) {
 	c.lastID++
 	req.ID = c.lastID
 	out := c.send(string(req.Append(nil)))
-	frame, n, err := wire.ParseFrame([]byte(out), c.h.srv.shared.Limits.MaxFrame)
+	frame, n, err := wire.ParseFrame([]byte(out), c.h.srv.Shared.Limits.MaxFrame)
 	if err != nil || n != len(out) {
 		c.h.t.Fatalf("%v: %d bytes of output are not one frame: %v", req.Op, len(out), err)
 	}
@@ -360,7 +360,7 @@ func TestNative_AnswersServerOperations(t *testing.T) {
 			t.Errorf("TOPOLOGY: %+v, %v", topology, err)
 		}
 		want := wire.OK
-		if !c.h.srv.shared.Local.Persistent() {
+		if !c.h.srv.Shared.Local.Persistent() {
 			want = wire.Unsupported
 		}
 		expect(t, "SNAPSHOT, wait", c.do(wire.OpSnapshot, wire.SnapshotWait, nil), want, "")
@@ -465,7 +465,7 @@ func TestNative_OperationsAreHeldToTheUsersRights(t *testing.T) {
 func TestNative_InFlightIsLimited(t *testing.T) {
 	const limit, sent = 10, 100
 	h, p := clustered(t, harnessOptions{})
-	h.srv.shared.Limits.MaxInFlight = limit
+	h.srv.Shared.Limits.MaxInFlight = limit
 	c := h.connectNative()
 	var input []byte
 	for i := range sent {

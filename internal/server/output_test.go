@@ -52,7 +52,7 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 				h.listen(driver)
 				conn := h.dial()
 				write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 400)+"\r\n", gets))
-				h.await("the refusal", func() bool { return h.srv.shared.Counters.Closed[test.reason].Load() > 0 })
+				h.await("the refusal", func() bool { return h.srv.Shared.Counters.Closed[test.reason].Load() > 0 })
 				if held := h.srv.Stats().OutputBytes; held < 3<<20 || held > 12<<20 {
 					t.Errorf("%d bytes count as held, want 3 to 12 MiB", held)
 				}
@@ -63,7 +63,7 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 				if err != nil || whole == 0 || whole >= gets || !strings.HasPrefix(last, "-ERR ") || !strings.Contains(last, name+" ") || !strings.HasSuffix(last, "\r\n") {
 					t.Errorf("%d replies, then %q, %v", whole, last, err)
 				}
-				if n := h.srv.shared.Counters.Closed[test.reason].Load(); n != 1 {
+				if n := h.srv.Shared.Counters.Closed[test.reason].Load(); n != 1 {
 					t.Errorf("%d connections are counted as closed for %s", n, test.reason)
 				}
 			})
@@ -86,9 +86,9 @@ func TestOutput_LimitsHoldOverTLS(t *testing.T) {
 		h.await("the limit", func() bool {
 			if reason == metrics.ClosedWriteTimeout && h.srv.Stats().OutputBytes > 0 {
 				h.clock.Advance(100 * time.Millisecond)
-				h.srv.shared.ReapAll(h.srv.shared.NowMs())
+				h.srv.Shared.ReapAll(h.srv.Shared.NowMs())
 			}
-			return h.srv.shared.Counters.Closed[reason].Load() > 0
+			return h.srv.Shared.Counters.Closed[reason].Load() > 0
 		})
 		out, err := io.ReadAll(conn)
 		if len(out) >= size*gets || (reason == metrics.ClosedOutputLimit && (err != nil || !bytes.Contains(out, []byte("-ERR ")))) {

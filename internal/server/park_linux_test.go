@@ -28,7 +28,7 @@ func epollDescriptors(t *testing.T) int {
 
 // onOneLoop serves h with one event loop, and returns a function that makes it take a turn.
 func onOneLoop(t *testing.T, h *harness) (ping func()) {
-	h.srv.driver = netloop.New(h.srv.shared.DriverOptions(session.ClientPort), 1)
+	h.srv.driver = netloop.New(h.srv.Shared.DriverOptions(session.ClientPort), 1)
 	h.listen("loops")
 	conn := h.dial()
 	return func() {

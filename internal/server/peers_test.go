@@ -92,7 +92,7 @@ func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 			servers := realCluster(t, policy)
 			ctx, cancel := context.WithTimeout(t.Context(), 2*timeout)
 			defer cancel()
-			topology, _ := servers[1].shared.Local.Topology()
+			topology, _ := servers[1].Shared.Local.Topology()
 			c := redis.NewClusterClient(&redis.ClusterOptions{
 				Dialer: bubble.Dialer(t), Addrs: []string{topology.Nodes[1].RedisClusterAddress}, MaxRedirects: 16, PoolSize: 256,
 				// Otherwise new connections can wait for a mutex of go-redis, which stops the simulated clock.
@@ -202,7 +202,7 @@ func terms(servers [3]*Server) (sum uint64) {
 // preferred leader before anybody has noticed: no reply is waited for.
 func transfer(t *testing.T, servers [3]*Server, partition int) {
 	h := &harness{t: t, srv: servers[0]}
-	topology, _ := servers[0].shared.Local.Topology()
+	topology, _ := servers[0].Shared.Local.Topology()
 	to := topology.Nodes[(topology.Partitions[partition].Leader+1)%3].ID
 	conn := h.open()
 	in := bufio.NewReader(conn)

@@ -43,7 +43,7 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 				absent.say("HELLO 3\r\n" + test.listen + "\r\n")
 				var ses *session.Session
 				h.await("the client listens", func() bool {
-					for _, ses = range h.srv.shared.Sessions.Open() {
+					for _, ses = range h.srv.Shared.Sessions.Open() {
 						if c := redis.Describe(ses); c.Listening || c.Monitor || c.Tracking {
 							return c.Blocked || !strings.Contains(test.listen, "BLPOP")
 						}
@@ -63,13 +63,13 @@ func TestAbsentClient_IsDisconnectedAt32MiBWhereverItsMessagesWait(t *testing.T)
 				// Invalidations that wait for a blocked writer become one message about all keys.
 				shrinks := strings.Contains(test.listen, "TRACKING") && driver == "streams"
 				cut := ses.Disconnecting.Load()
-				used := h.srv.shared.Buffers.Used()
+				used := h.srv.Shared.Buffers.Used()
 				if (!cut && (!shrinks || used > session.MaxUnreadMessages+1<<20)) || sent < session.MaxUnreadMessages*9/10 {
 					t.Fatalf("after %d MiB: disconnected %v, %d bytes in buffers", sent>>20, cut, used)
 				}
 				absent.conn.Close()
-				h.srv.shared.Disconnect(ses, metrics.ClosedKilled, "the test is over")
-				h.await("the memory is returned", func() bool { return h.srv.shared.Buffers.Used() < 1<<20 })
+				h.srv.Shared.Disconnect(ses, metrics.ClosedKilled, "the test is over")
+				h.await("the memory is returned", func() bool { return h.srv.Shared.Buffers.Used() < 1<<20 })
 			})
 		}
 	})
@@ -118,15 +118,15 @@ func TestSubscriptions_AreLimitedInBytes(t *testing.T) {
 		for accepted < 100 && c.send(request(accepted))[0] != '-' {
 			accepted++
 		}
-		used := h.srv.shared.Buffers.Used()
+		used := h.srv.Shared.Buffers.Used()
 		if accepted == 0 || accepted*len(long) > limit/4 || used < int64(accepted*len(long)) {
 			t.Errorf("%s: %d accepted, %d bytes charged", name, accepted, used)
 		}
 		if got := words(h.connect().send("SUBSCRIBE news\r\n")); got != "*3 subscribe news :1" {
 			t.Errorf("%s: another client gets %s", name, got)
 		}
-		if c.send("RESET\r\n"); h.srv.shared.Buffers.Used() >= int64(len(long)) {
-			t.Errorf("%s: %d bytes stay charged", name, h.srv.shared.Buffers.Used())
+		if c.send("RESET\r\n"); h.srv.Shared.Buffers.Used() >= int64(len(long)) {
+			t.Errorf("%s: %d bytes stay charged", name, h.srv.Shared.Buffers.Used())
 		}
 	}
 	c := newHarness(t, harnessOptions{}).connect()
@@ -149,8 +149,8 @@ func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
 	}
 	kept := keys - told
 	if kept == 0 || kept*keyBytes > limit/8 ||
-		h.srv.shared.Buffers.Used() < int64(kept*keyBytes) {
-		t.Errorf("%d keys are kept, %d invalidated, %d bytes charged", kept, told, h.srv.shared.Buffers.Used())
+		h.srv.Shared.Buffers.Used() < int64(kept*keyBytes) {
+		t.Errorf("%d keys are kept, %d invalidated, %d bytes charged", kept, told, h.srv.Shared.Buffers.Used())
 	}
 	for i := range keys {
 		reply := c.send(encoded("SET", fmt.Sprint(i, strings.Repeat("x", keyBytes)), "x"))
@@ -160,8 +160,8 @@ func TestTrackingTable_InvalidatesOtherKeysWhenItsBytesAreUsedUp(t *testing.T) {
 		t.Errorf("%d of %d keys were invalidated", told, keys)
 	}
 	c.send(encoded("GET", strings.Repeat("x", keyBytes)))
-	if c.send("CLIENT TRACKING OFF\r\n"); h.srv.shared.Buffers.Used() >= keyBytes {
-		t.Errorf("%d bytes stay charged", h.srv.shared.Buffers.Used())
+	if c.send("CLIENT TRACKING OFF\r\n"); h.srv.Shared.Buffers.Used() >= keyBytes {
+		t.Errorf("%d bytes stay charged", h.srv.Shared.Buffers.Used())
 	}
 }
 

@@ -60,8 +60,8 @@ func TestReadBarrier_IsSharedByTheReadsOfAPipeline(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 		p.wantReadBarriers(t)
-		if !c.ses.Idle() || h.srv.shared.InFlight.Load() != 0 {
-			t.Errorf("idle %v, %d in flight", c.ses.Idle(), h.srv.shared.InFlight.Load())
+		if !c.ses.Idle() || h.srv.Shared.InFlight.Load() != 0 {
+			t.Errorf("idle %v, %d in flight", c.ses.Idle(), h.srv.Shared.InFlight.Load())
 		}
 	}
 }

@@ -38,7 +38,7 @@ func (c *testConn) pushed() string {
 func (h *harness) setUsers(users ...[2]string) {
 	h.t.Helper()
 	writeUsers(h.t, h.users, append(users, [2]string{"root", authtest.Admin}))
-	if err := h.srv.shared.UserManager.Reload(h.t.Context()); err != nil {
+	if err := h.srv.Shared.UserManager.Reload(h.t.Context()); err != nil {
 		h.t.Fatal(err)
 	}
 }

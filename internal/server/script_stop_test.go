@@ -33,7 +33,7 @@ func TestScript_EndsWhenItsClientHasLeft(t *testing.T) {
 				write(t, conn, requests)
 				h.await("a running script", func() bool { return h.runningScripts() > 0 })
 				conn.CloseWrite()
-				h.await("the end", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 && h.runningScripts() == 0 })
+				h.await("the end", func() bool { return len(h.srv.Shared.Sessions.Open()) == 0 && h.runningScripts() == 0 })
 			})
 		})
 	}
@@ -54,7 +54,7 @@ func TestScript_EndsWhenItsNativeConnectionIsClosed(t *testing.T) {
 	c := h.connectNative()
 	c.ask(commandOf(0, 2, "eval", "while true do end", "0"))
 	h.await("a running script", func() bool { return h.runningScripts() > 0 })
-	h.srv.shared.Remove(c.ses)
+	h.srv.Shared.Remove(c.ses)
 	h.await("its end", func() bool { return h.runningScripts() == 0 })
 }
 

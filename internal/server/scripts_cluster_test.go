@@ -78,7 +78,7 @@ func newNativeClient(t *testing.T, s *Server) *nativeClient {
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 	write(t, conn, string(hello.Append(nil)))
 	readServerHello(t, c.in)
-	binary.BigEndian.PutUint64(c.session[:], uint64(s.shared.NowMs()))
+	binary.BigEndian.PutUint64(c.session[:], uint64(s.Shared.NowMs()))
 	return c
 }
 

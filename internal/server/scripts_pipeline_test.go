@@ -218,7 +218,7 @@ func TestLane_BatchThatOnlyStoresRepliesHoldsNobodyUp(t *testing.T) {
 	poll := commandOf(0, 2, "EVAL", "return redis.call('GET', KEYS[1])", "1", "{a}queue")
 	poll.Flags = wire.FlagSession
 	poll.Sequence = 1
-	binary.BigEndian.PutUint64(poll.Session[:], uint64(l.h.srv.shared.NowMs()))
+	binary.BigEndian.PutUint64(poll.Session[:], uint64(l.h.srv.Shared.NowMs()))
 	l.h.connectNative().ask(poll)
 	l.appended(3)
 

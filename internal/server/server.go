@@ -27,7 +27,8 @@ type Options = session.Options
 
 // Server has the listeners and sessions of one process.
 type Server struct {
-	shared *session.Shared
+	*session.Shared // the state that all sessions share, with its statistics
+
 	redis  *redis.Service
 	native *native.Service
 
@@ -42,7 +43,7 @@ type Server struct {
 // New returns a server. Start opens it.
 func New(o Options) *Server {
 	shared := session.NewShared(o, redis.Version)
-	s := &Server{shared: shared, redis: redis.NewService(shared)}
+	s := &Server{Shared: shared, redis: redis.NewService(shared)}
 	s.native = native.NewService(shared, s.redis, func() {
 		s.redis.AnnounceMaster()
 		s.redis.FollowEventsSetting()
@@ -73,24 +74,23 @@ func New(o Options) *Server {
 
 // Start listens on addr and serves clients. While the node is loading, clients get an error that says so.
 func (s *Server) Start(addr string) error {
-	shared := s.shared
 	bound, err := s.driver.Start(addr)
 	if err != nil {
 		return fmt.Errorf("listen on %s: %w", addr, err)
 	}
-	shared.Addr.Store(&bound)
-	shared.CheckConnections(shared.Live.Current())
-	shared.Background.Go(shared.RunReaper)
-	shared.Background.Go(s.native.RunPusher)
-	if !shared.HasNode() {
-		shared.Background.Go(s.redis.PollNodes)
+	s.Shared.Addr.Store(&bound)
+	s.CheckConnections(s.Live.Current())
+	s.Background.Go(s.RunReaper)
+	s.Background.Go(s.native.RunPusher)
+	if !s.HasNode() {
+		s.Background.Go(s.redis.PollNodes)
 	}
 	return nil
 }
 
 // StartRedisCluster opens the Redis Cluster port, and returns its address. To be called after Start.
 func (s *Server) StartRedisCluster(addr string) (netip.AddrPort, error) {
-	driver := netloop.New(s.shared.DriverOptions(session.RedisClusterPort), s.shared.Live.Current().IOThreads)
+	driver := netloop.New(s.DriverOptions(session.RedisClusterPort), s.Live.Current().IOThreads)
 	bound, err := driver.Start(addr)
 	if err == nil {
 		s.clusterDriver = driver
@@ -105,9 +105,9 @@ func (s *Server) StartUnix(path string, mode fs.FileMode) error {
 	if err != nil {
 		return err
 	}
-	options := s.shared.DriverOptions(session.OneServerPort)
+	options := s.DriverOptions(session.OneServerPort)
 	options.TLS = nil
-	driver := netloop.New(options, s.shared.Live.Current().IOThreads)
+	driver := netloop.New(options, s.Live.Current().IOThreads)
 	if err := driver.StartUnix(ln); err != nil {
 		return errors.Join(err, ln.Close())
 	}
@@ -117,30 +117,20 @@ func (s *Server) StartUnix(path string, mode fs.FileMode) error {
 }
 
 // Addr returns the address that clients connect to.
-func (s *Server) Addr() netip.AddrPort { return *s.shared.Addr.Load() }
-
-// ID returns the node's id. In a process without a node, it is new at each start.
-func (s *Server) ID() string {
-	id, _ := s.shared.Identity()
-	return id
-}
-
-// LoginLimiter returns the limit for failed logins. The admin API uses the same one.
-func (s *Server) LoginLimiter() *auth.Limiter { return s.shared.LoginLimiter }
+func (s *Server) Addr() netip.AddrPort { return *s.Shared.Addr.Load() }
 
 // Stop refuses new connections and reads no more input. It answers all earlier requests and closes every
 // connection, until ctx ends.
 func (s *Server) Stop(ctx context.Context) (err error) {
-	shared := s.shared
 	s.stopOnce.Do(func() {
-		shared.Sessions.Close()
-		if shared.Engine != nil {
-			shared.Engine.Drain()
+		s.Sessions.Close()
+		if s.Engine != nil {
+			s.Engine.Drain()
 		}
-		for _, ses := range shared.Sessions.Open() {
+		for _, ses := range s.Sessions.Open() {
 			ses.Interrupt(session.ServerStops)
 		}
-		timeout := time.AfterFunc(netloop.StopTimeout, shared.Cancel)
+		timeout := time.AfterFunc(netloop.StopTimeout, s.Cancel)
 		defer timeout.Stop()
 		if s.clusterDriver != nil {
 			err = s.clusterDriver.Stop(ctx)
@@ -150,14 +140,14 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 			s.unixSocket.Close() // removes the file; some drivers have closed it already
 		}
 		err = errors.Join(err, s.driver.Stop(ctx), s.nodes.Stop(ctx))
-		if n := shared.InFlight.Load(); n > 0 && err != nil {
-			shared.Logger.Warn("some requests were not complete at the end of shutdown-timeout", "requests", n)
+		if n := s.InFlight.Load(); n > 0 && err != nil {
+			s.Logger.Warn("some requests were not complete at the end of shutdown-timeout", "requests", n)
 		}
-		shared.Cancel()
-		shared.Background.Wait()
-		shared.Hub.Close()
-		if shared.Engine != nil {
-			shared.Engine.Close()
+		s.Cancel()
+		s.Background.Wait()
+		s.Hub.Close()
+		if s.Engine != nil {
+			s.Engine.Close()
 		}
 	})
 	return err
@@ -165,39 +155,17 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 
 // ServeNode serves a connection on which another node, or this one, forwards requests of its
 // clients. That node has checked the clients' rights and counted their connections. It returns immediately.
-func (s *Server) ServeNode(conn net.Conn) { s.nodes.Serve(conn, s.shared.AcceptNode) }
+func (s *Server) ServeNode(conn net.Conn) { s.nodes.Serve(conn, s.AcceptNode) }
 
 // ServeUser serves a connection inside this process, for a user who has logged in outside of it,
 // for example in the console. from is the user's address. Its commands reach the whole cluster. It
 // returns immediately.
 func (s *Server) ServeUser(conn net.Conn, from netip.AddrPort, user *auth.User) {
-	s.nodes.Serve(conn, func(c netloop.Socket) netloop.Session { return s.shared.AcceptUser(c, from, user) })
+	s.nodes.Serve(conn, func(c netloop.Socket) netloop.Session { return s.AcceptUser(c, from, user) })
 }
-
-// Admin executes an administrative request of a user who has logged in elsewhere in this process.
-func (s *Server) Admin(ctx context.Context, by *auth.User, request []byte) ([]byte, error) {
-	return s.shared.Admin(ctx, by, request)
-}
-
-// Draining reports whether Stop was called.
-func (s *Server) Draining() bool { return s.shared.Draining() }
-
-// Stats returns the server's statistics.
-func (s *Server) Stats() metrics.Stats { return s.shared.Stats() }
-
-// SlowCommands returns the last slow commands, the newest first.
-func (s *Server) SlowCommands() []metrics.LoggedCommand { return s.shared.SlowLog.Commands() }
-
-// Audited returns the last administrative commands after a time in unix ms, the oldest first.
-func (s *Server) Audited(since int64) []metrics.Event { return s.shared.Audited.Since(since) }
 
 // HotKeys returns the keys that clients use most; see metrics.HotKeys.Top.
-func (s *Server) HotKeys() []metrics.HotKey { return s.shared.HotKeySampler.Top(s.shared.NowMs()) }
-
-// RestoreFunctions adds libraries of functions by their sources, and replaces those with the same name.
-func (s *Server) RestoreFunctions(ctx context.Context, sources [][]byte) error {
-	return s.shared.Engine.RestoreFunctions(ctx, sources)
-}
+func (s *Server) HotKeys() []metrics.HotKey { return s.HotKeySampler.Top(s.NowMs()) }
 
 // engineHost implements request.Host.
 type engineHost struct {

@@ -28,7 +28,7 @@ const timeout = time.Minute
 func (h *harness) listen(driver string) {
 	h.t.Helper()
 	if driver == "streams" {
-		h.srv.driver = netloop.NewStreams(h.srv.shared.DriverOptions(session.ClientPort))
+		h.srv.driver = netloop.NewStreams(h.srv.Shared.DriverOptions(session.ClientPort))
 	}
 	if err := h.srv.Start("127.0.0.1:0"); err != nil {
 		h.t.Fatal(err)
@@ -230,7 +230,7 @@ func TestSockets_ThousandConnectionsComeAndGo(t *testing.T) {
 				conn.Close()
 			}
 		}
-		h.await("all are forgotten", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 })
+		h.await("all are forgotten", func() bool { return len(h.srv.Shared.Sessions.Open()) == 0 })
 		st := h.srv.Stats()
 		if st.Accepted != 1000 || st.Closed["peer"] != 1000 || st.Connections["resp"]+st.Connections["unknown"] != 0 {
 			t.Errorf("accepted %d, closed by the peer %d, open %v", st.Accepted, st.Closed["peer"], st.Connections)
@@ -245,13 +245,13 @@ func TestSockets_ConnectionsPastTheLimitAreToldSoAndPlacesAreGivenBack(t *testin
 	for range 3 {
 		open = append(open, h.dial())
 	}
-	h.await("three are open", func() bool { return len(h.srv.shared.Sessions.Open()) == 3 })
+	h.await("three are open", func() bool { return len(h.srv.Shared.Sessions.Open()) == 3 })
 	out, err := io.ReadAll(h.dial())
 	if string(out) != "-ERR max number of clients reached\r\n" || err != nil {
 		t.Errorf("the fourth: %q, %v", out, err)
 	}
 	open[0].Close()
-	h.await("one has gone", func() bool { return len(h.srv.shared.Sessions.Open()) == 2 })
+	h.await("one has gone", func() bool { return len(h.srv.Shared.Sessions.Open()) == 2 })
 	conn := h.dial()
 	write(t, conn, "PING\r\nQUIT\r\n")
 	if out, err := io.ReadAll(conn); string(out) != "+PONG\r\n+OK\r\n" || err != nil {

@@ -36,7 +36,7 @@ func TestStop_AnswersWhatIsInFlight(t *testing.T) {
 		h.listen(driver)
 		conn := h.dial()
 		idle := h.dial()
-		h.await("both connections are accepted", func() bool { return len(h.srv.shared.Sessions.Open()) == 2 })
+		h.await("both connections are accepted", func() bool { return len(h.srv.Shared.Sessions.Open()) == 2 })
 		release := disk.stall()
 		defer release()
 		write(t, conn, strings.Repeat("INCR n\r\n", writes)+"GET n\r\n")
@@ -166,7 +166,7 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 				write(t, conn, input)
 				h.await("the reads wait", func() bool {
 					reads, _ := p.waiting()
-					return reads > 0 && (name == "resp" || h.srv.shared.InFlight.Load() == gets)
+					return reads > 0 && (name == "resp" || h.srv.Shared.InFlight.Load() == gets)
 				})
 				grant := func() {
 					for reads, _ := p.waiting(); reads > 0; reads-- { // one for each input
@@ -177,18 +177,18 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 					grant()
 					h.await("the output is full", func() bool {
 						if name == "resp" { // its reads wait in the input
-							return h.srv.shared.Unsent.Load() > 0
+							return h.srv.Shared.Unsent.Load() > 0
 						}
-						return h.srv.shared.InFlight.Load() < gets && h.srv.shared.InFlight.Load() > 0
+						return h.srv.Shared.InFlight.Load() < gets && h.srv.Shared.InFlight.Load() > 0
 					})
 				}
 				conn.SetLinger(0)
 				conn.Close()
-				h.await("the connection has gone", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 })
+				h.await("the connection has gone", func() bool { return len(h.srv.Shared.Sessions.Open()) == 0 })
 				if !leave {
 					grant()
 				}
-				h.await(name+": nothing is in flight", func() bool { return h.srv.shared.InFlight.Load() == 0 })
+				h.await(name+": nothing is in flight", func() bool { return h.srv.Shared.InFlight.Load() == 0 })
 			}
 		}
 	})
@@ -213,7 +213,7 @@ func TestStop_NothingStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 			conn.SetLinger(0)
 			conn.Close()
 		}
-		h.await("the connections have gone", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 })
+		h.await("the connections have gone", func() bool { return len(h.srv.Shared.Sessions.Open()) == 0 })
 		release()
 		h.await("no output is counted", func() bool { return h.srv.Stats().OutputBytes == 0 })
 		if got := h.connect().send("GET n\r\n"); got != "$2\r\n50\r\n" {

@@ -176,5 +176,5 @@ func TestPublish_ClientMayFloodItself(t *testing.T) {
 	if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the connection hangs")
 	}
-	h.await("the connection has ended", func() bool { return len(h.srv.shared.Sessions.Open()) == 0 })
+	h.await("the connection has ended", func() bool { return len(h.srv.Shared.Sessions.Open()) == 0 })
 }

@@ -19,8 +19,8 @@ import (
 func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	disk := newStallingDisk()
 	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
-	log := &countingLog{Log: h.srv.shared.Local.Log}
-	o := h.srv.shared.DriverOptions(session.ClientPort)
+	log := &countingLog{Log: h.srv.Shared.Local.Log}
+	o := h.srv.Shared.DriverOptions(session.ClientPort)
 	o.Log = log
 	h.srv.driver = netloop.New(o, 1)
 	h.listen("loops")

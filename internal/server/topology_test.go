@@ -161,7 +161,7 @@ func TestTopology_TopologiesArePushedToThoseWhoWantThem(t *testing.T) {
 	topology := threeNodes(8)
 	p.change(topology)
 	c, hello := h.connectPushed()
-	if hello.Features != wire.FeaturePush|wire.FeatureSessions || hello.Epoch != 7 || hello.TimeMs != uint64(h.srv.shared.NowMs()) {
+	if hello.Features != wire.FeaturePush|wire.FeatureSessions || hello.Epoch != 7 || hello.TimeMs != uint64(h.srv.Shared.NowMs()) {
 		t.Errorf("the server's hello is %+v, want pushes, sessions, epoch 7 and the current time", hello)
 	}
 	quiet := h.connectNative()

@@ -48,7 +48,7 @@ func TestClientTracking_ClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) 
 		invalidated("user:2")
 		c.asks("CLIENT TRACKING on bcast prefix us\r\n", "-ERR Prefix 'us' overlaps with an existing prefix 'user:'")
 		c.asks("RESET\r\nCLIENT GETREDIR\r\n", "+RESET", ":-1")
-		if n := h.srv.shared.Hub.TrackingClients(); n != 0 {
+		if n := h.srv.Shared.Hub.TrackingClients(); n != 0 {
 			t.Errorf("%d clients are tracked", n)
 		}
 	})
@@ -74,7 +74,7 @@ func TestClientTracking_InvalidationsOfARESP2ClientGoToAnother(t *testing.T) {
 		other := h.talker(t)
 		listener.asks("SUBSCRIBE __redis__:invalidate\r\n", "*3", "subscribe", "__redis__", ":1")
 		id := uint64(0)
-		for _, ses := range h.srv.shared.Sessions.Open() {
+		for _, ses := range h.srv.Shared.Sessions.Open() {
 			if ses.Status.Subscribed.Load() {
 				id = ses.ID
 			}

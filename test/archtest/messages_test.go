@@ -34,7 +34,7 @@ var messages = []struct{ dir, names string }{
 	{"internal/node/verifier", `^(hashRequest|hashReply)$`},
 	{"internal/node/snapshots", `^transferHeader$`},
 	{"internal/cluster/raftgroup", `^(isPeerMessage$|msg[A-Z]|type[A-Z]|Record[A-Z][a-z]+$|roundEntry$)`},
-	{"internal/cluster/meta", `^(newOp|envelope|CommandVersion|StateVersion|Describe|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Remove|Forget|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|SetLibraries|Library|SetReplicas|Replica|StartVerification|RecordHashes|ReplicaHash|ReplaceReplica|AddScript|FlushScripts)$`},
+	{"internal/cluster/meta", `^(newOps|envelope|CommandVersion|StateVersion|Describe|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Remove|Forget|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|SetLibraries|Library|SetReplicas|Replica|StartVerification|RecordHashes|ReplicaHash|ReplaceReplica|AddScript|FlushScripts)$`},
 	{"internal/cluster/statemachine", `^stateFormat$`},
 	{"internal/storage/snapshot", `^formatVersion$`},
 	{"internal/changelog", `^fileVersion$`},

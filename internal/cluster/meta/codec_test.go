@@ -121,8 +121,8 @@ func TestCodec_EveryOpHasACommand(t *testing.T) {
 		"join", "update-member", "mark-down", "mark-up", "drain", "undrain", "remove", "forget", "set-targets", "report",
 		"pause", "resume", "set-setting", "set-users", "set-libraries", "set-replicas", "request-rebalance",
 	} {
-		op := newOp(kind)
-		if op == nil || op.Type() != kind {
+		op := newOps()[kind]
+		if op == nil || OpName(op) != kind {
 			t.Fatalf("%s is %v", kind, op)
 		}
 		id := RequestID{1}
@@ -166,7 +166,7 @@ func FuzzApply(f *testing.F) {
 	m := busy(&testing.T{})
 	start := m.Encode()
 	for _, kind := range []string{"join", "mark-down", "drain", "forget", "set-targets", "report", "set-setting", "request-rebalance"} {
-		f.Add(mustEncode(RequestID{1}, newOp(kind)))
+		f.Add(mustEncode(RequestID{1}, newOps()[kind]))
 	}
 	f.Add(mustEncode(RequestID{1}, &Join{Cluster: testCluster, Node: describe(7)}))
 	f.Add(mustEncode(RequestID{1}, m.target(1, Replica{nodeID(1), 2, Voter}, Replica{nodeID(0), 1, Voter})))
@@ -238,7 +238,7 @@ func TestCodec_RandomCommandsKeepTheStateInOrder(t *testing.T) {
 			}
 			m.do(t, op)
 			if next != nil && next.NextID < nextID {
-				t.Fatalf("%s: NextID went from %d to %d", op.Type(), nextID, next.NextID)
+				t.Fatalf("%s: NextID went from %d to %d", OpName(op), nextID, next.NextID)
 			}
 			for _, id := range m.Tombstones {
 				gone[id.String()] = true
@@ -246,7 +246,7 @@ func TestCodec_RandomCommandsKeepTheStateInOrder(t *testing.T) {
 			for id := range gone {
 				for i := range m.Members {
 					if got := &m.Members[i]; got.ID.String() == id && got.State != Removed {
-						t.Fatalf("%s: the node %s is back", op.Type(), id)
+						t.Fatalf("%s: the node %s is back", OpName(op), id)
 					}
 				}
 			}

@@ -33,10 +33,7 @@ func describe(n int) Describe {
 }
 
 func member(n int) Member {
-	var m Member
-	d := describe(n)
-	d.CopyTo(&m)
-	return m
+	return Member{Describe: describe(n)}
 }
 
 // machine applies commands as a log would.
@@ -61,7 +58,7 @@ func (m *machine) do(t tb, op Op) Result {
 	t.Helper()
 	command, err := EncodeCommand(m.requestID(), op)
 	if err != nil {
-		t.Fatalf("EncodeCommand(%s) failed: %v", op.Type(), err)
+		t.Fatalf("EncodeCommand(%s) failed: %v", OpName(op), err)
 	}
 	return m.apply(t, command)
 }
@@ -106,7 +103,7 @@ func visiblePart(s *State) string {
 func (m *machine) must(t tb, op Op) {
 	t.Helper()
 	if r := m.do(t, op); r.Code != OK {
-		t.Fatalf("Apply(%s) = %v (%q), want ok", op.Type(), r.Code, r.Text)
+		t.Fatalf("Apply(%s) = %v (%q), want ok", OpName(op), r.Code, r.Text)
 	}
 }
 
@@ -116,10 +113,10 @@ func (m *machine) refused(t tb, code Code, op Op) (text string) {
 	before := visiblePart(m.State)
 	r := m.do(t, op)
 	if r.Code != code || r.Text == "" {
-		t.Fatalf("%s: %v (%q), want %v", op.Type(), r.Code, r.Text, code)
+		t.Fatalf("%s: %v (%q), want %v", OpName(op), r.Code, r.Text, code)
 	}
 	if visiblePart(m.State) != before {
-		t.Fatalf("%s was refused and changed something", op.Type())
+		t.Fatalf("%s was refused and changed something", OpName(op))
 	}
 	return r.Text
 }

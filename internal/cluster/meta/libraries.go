@@ -24,9 +24,6 @@ type SetLibraries struct {
 	Replayed bool `json:"replayed,omitempty"`
 }
 
-// Type is "set-libraries".
-func (c *SetLibraries) Type() string { return "set-libraries" }
-
 func (c *SetLibraries) apply(s *State) (bool, Result) {
 	if c.Replayed != s.Standby() {
 		return refuse(Invalid, "a standby takes the function libraries of its source, and no other cluster does")

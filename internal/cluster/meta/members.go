@@ -14,30 +14,17 @@ import (
 // Describe contains the information that a node sends when it joins and after every start.
 type Describe struct {
 	ID        ring.NodeID `json:"id"`
-	Addr      string      `json:"addr"`
-	PeerAddr  string      `json:"peer_addr"`
-	AdminAddr string      `json:"admin_addr"`
-	Zone      string      `json:"zone"`
-	Capacity  uint32      `json:"capacity"`
-	Version   string      `json:"version"`
-	Boot      uint64      `json:"boot"`
-
-	Name             string `json:"name,omitempty"`
+	Addr      string      `json:"addr"`       // host:port for clients
+	PeerAddr  string      `json:"peer_addr"`  // host:port for other nodes
+	AdminAddr string      `json:"admin_addr"` // host:port of the admin HTTP server; "": none
+	Zone      string      `json:"zone"`       // failure zone; "": none
+	Capacity  uint32      `json:"capacity"`   // relative to other nodes; 0 counts as 1
+	Version   string      `json:"version"`    // of its program
+	Boot      uint64      `json:"boot"`       // identifies one run of the node's process
+	// Name need not be unique; "": none. Show State.NameOf to people.
+	Name string `json:"name,omitempty"`
+	// RedisClusterAddr is host:port for clients of Redis Cluster; "": that port is closed.
 	RedisClusterAddr string `json:"redis_cluster_addr,omitempty"`
-}
-
-// CopyTo sets the fields of m that a node reports about itself.
-func (d *Describe) CopyTo(m *Member) {
-	m.ID = d.ID
-	m.Name = d.Name
-	m.Addr = d.Addr
-	m.PeerAddr = d.PeerAddr
-	m.AdminAddr = d.AdminAddr
-	m.RedisClusterAddr = d.RedisClusterAddr
-	m.Zone = d.Zone
-	m.Capacity = d.Capacity
-	m.Version = d.Version
-	m.Boot = d.Boot
 }
 
 func (d *Describe) check() error {
@@ -127,9 +114,6 @@ type Join struct {
 	Node       Describe    `json:"node"`
 }
 
-// Type is "join".
-func (c *Join) Type() string { return "join" }
-
 func (c *Join) apply(s *State) (bool, Result) {
 	if err := c.Node.check(); err != nil {
 		return refuse(Invalid, "%v", err)
@@ -160,8 +144,7 @@ func (c *Join) apply(s *State) (bool, Result) {
 		return refuse(LimitReached,
 			"%d nodes were removed from this cluster, which is the maximum: it accepts no new nodes", len(s.Tombstones))
 	}
-	m := Member{JoinedMs: s.TimestampMs}
-	c.Node.CopyTo(&m)
+	m := Member{Describe: c.Node, JoinedMs: s.TimestampMs}
 	at, _ := s.memberIndex(m.ID)
 	s.Members = slices.Insert(slices.Clone(s.Members), at, m)
 	s.Meta.Target = append(slices.Clone(s.Meta.Target), Replica{m.ID, s.Meta.NextID, Learner})
@@ -174,9 +157,6 @@ func (c *Join) apply(s *State) (bool, Result) {
 type UpdateMember struct {
 	Node Describe `json:"node"`
 }
-
-// Type is "update-member".
-func (c *UpdateMember) Type() string { return "update-member" }
 
 func (c *UpdateMember) apply(s *State) (bool, Result) {
 	if err := c.Node.check(); err != nil {
@@ -194,7 +174,7 @@ func (s *State) update(d *Describe) (bool, Result) {
 		return false, r
 	}
 	updated := *m
-	d.CopyTo(&updated)
+	updated.Describe = *d
 	updated.DownSinceMs = 0
 	return s.setMember(updated), Result{}
 }
@@ -229,9 +209,6 @@ type MarkDown struct {
 	Boot uint64      `json:"boot"` // run of the process that is down; a later run is not affected
 }
 
-// Type is "mark-down".
-func (c *MarkDown) Type() string { return "mark-down" }
-
 func (c *MarkDown) apply(s *State) (bool, Result) { return s.mark(c.Node, c.Boot, true) }
 
 // MarkUp marks a node as up again.
@@ -239,9 +216,6 @@ type MarkUp struct {
 	Node ring.NodeID `json:"node"`
 	Boot uint64      `json:"boot"`
 }
-
-// Type is "mark-up".
-func (c *MarkUp) Type() string { return "mark-up" }
 
 func (c *MarkUp) apply(s *State) (bool, Result) { return s.mark(c.Node, c.Boot, false) }
 
@@ -267,9 +241,6 @@ func (s *State) mark(id ring.NodeID, boot uint64, down bool) (bool, Result) {
 type Drain struct {
 	Node ring.NodeID `json:"node"`
 }
-
-// Type is "drain".
-func (c *Drain) Type() string { return "drain" }
 
 func (c *Drain) apply(s *State) (bool, Result) {
 	m, r := s.member(c.Node)
@@ -305,9 +276,6 @@ type Undrain struct {
 	Node ring.NodeID `json:"node"`
 }
 
-// Type is "undrain".
-func (c *Undrain) Type() string { return "undrain" }
-
 func (c *Undrain) apply(s *State) (bool, Result) {
 	m, r := s.member(c.Node)
 	if r.Code != OK {
@@ -322,9 +290,6 @@ type Remove struct {
 	Node  ring.NodeID `json:"node"`
 	Force bool        `json:"force"`
 }
-
-// Type is "remove".
-func (c *Remove) Type() string { return "remove" }
 
 func (c *Remove) apply(s *State) (bool, Result) {
 	if s.Tombstoned(c.Node) {
@@ -369,9 +334,6 @@ func (s *State) addTombstone(id ring.NodeID) {
 type Forget struct {
 	Node ring.NodeID `json:"node"`
 }
-
-// Type is "forget".
-func (c *Forget) Type() string { return "forget" }
 
 func (c *Forget) apply(s *State) (bool, Result) {
 	at, found := s.memberIndex(c.Node)

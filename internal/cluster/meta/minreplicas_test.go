@@ -79,7 +79,7 @@ func TestMinReplicas_StopsADrainUntilItIsLowered(t *testing.T) {
 	s.must(t, &Drain{nodeID(2)})
 	for _, op := range []Op{&Drain{nodeID(1)}, &Remove{Node: nodeID(1)}, &Remove{Node: nodeID(1), Force: true}} {
 		if text := s.refused(t, NotNow, op); !strings.HasSuffix(text, "settings min-replicas 1") {
-			t.Errorf("the refusal of %s is %q, want the command that lowers the minimum", op.Type(), text)
+			t.Errorf("the refusal of %s is %q, want the command that lowers the minimum", OpName(op), text)
 		}
 	}
 	s.converged()

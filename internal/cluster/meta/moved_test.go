@@ -10,8 +10,7 @@ import (
 // anybody missed it, and leads the meta group. Nobody but it can mark its earlier run down, and until then its word is not taken.
 func TestAddress_LeaderOfTheMetaGroupThatHasMovedIsKnownAtItsNewAddress(t *testing.T) {
 	was := Describe{ID: ring.NodeID{1}, Addr: "10.0.0.1:1", PeerAddr: "10.0.0.1:2", Boot: 1}
-	var m Member
-	was.CopyTo(&m)
+	m := Member{Describe: was}
 	s := Bootstrap(ring.NodeID{9}, m, 2, 3)
 	now := was
 	now.Addr = "10.0.0.7:1"

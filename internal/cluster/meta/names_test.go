@@ -9,7 +9,7 @@ import (
 
 func TestNameOf_IsUniqueForEachMember(t *testing.T) {
 	member := func(id byte, name, addr string) Member {
-		return Member{ID: ring.NodeID{0x3f, id}, Name: name, Addr: addr}
+		return Member{Describe: Describe{ID: ring.NodeID{0x3f, id}, Name: name, Addr: addr}}
 	}
 	twin := member(1, "db1", "b:8342")
 	twin.ID[15] = 1
@@ -39,8 +39,7 @@ func TestNameOf_IsUniqueForEachMember(t *testing.T) {
 
 func TestUpdateMember_ChangesTheNameUnlessItIsInvalid(t *testing.T) {
 	d := Describe{ID: nodeID(1), Name: "old", Addr: "a:1", PeerAddr: "a:2"}
-	var first Member
-	d.CopyTo(&first)
+	first := Member{Describe: d}
 	s := Bootstrap(nodeID(9), first, 1, 3)
 	for _, d.Name = range []string{"new", "a b", "a:1", "a/b", "a\n", strings.Repeat("a", maxName+1)} {
 		_, result := (&UpdateMember{d}).apply(s)

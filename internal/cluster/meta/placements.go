@@ -20,9 +20,6 @@ type GroupTarget struct {
 	Replicas    []Replica `json:"replicas"`
 }
 
-// Type is "set-targets".
-func (c *SetTargets) Type() string { return "set-targets" }
-
 func (c *SetTargets) apply(s *State) (bool, Result) {
 	changed := false
 	var refusals []Result
@@ -145,9 +142,6 @@ type GroupReport struct {
 	Index    uint64    `json:"index"`
 	Replicas []Replica `json:"replicas"`
 }
-
-// Type is "report".
-func (c *Report) Type() string { return "report" }
 
 func (c *Report) apply(s *State) (bool, Result) {
 	for _, g := range c.Groups {

@@ -2,8 +2,6 @@ package meta
 
 import (
 	"slices"
-
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
 // Scripts are the scripts of SCRIPT LOAD.
@@ -26,12 +24,6 @@ func (s *Scripts) Find(digest string) *Library {
 // code. It does not change the epoch, because the topology stays the same.
 type AddScript Library
 
-// Type is "add-script".
-func (c *AddScript) Type() string { return "add-script" }
-
-// Needs returns cluster version 2.
-func (c *AddScript) Needs() clusterversion.Version { return clusterversion.V2 }
-
 func (c *AddScript) apply(s *State) (bool, Result) {
 	if s.Scripts.Find(c.Name) != nil {
 		return false, Result{}
@@ -51,12 +43,6 @@ func (c *AddScript) apply(s *State) (bool, Result) {
 
 // FlushScripts drops all scripts.
 type FlushScripts struct{}
-
-// Type is "flush-scripts".
-func (c *FlushScripts) Type() string { return "flush-scripts" }
-
-// Needs returns cluster version 2.
-func (c *FlushScripts) Needs() clusterversion.Version { return clusterversion.V2 }
 
 func (c *FlushScripts) apply(s *State) (bool, Result) {
 	s.Scripts = Scripts{Flushes: s.Scripts.Flushes + 1}

@@ -10,9 +10,6 @@ import (
 // Pause stops all new moves, except those away from nodes removed by force.
 type Pause struct{}
 
-// Type is "pause".
-func (c *Pause) Type() string { return "pause" }
-
 func (c *Pause) apply(s *State) (bool, Result) {
 	changed := !s.Paused
 	s.Paused = true
@@ -21,9 +18,6 @@ func (c *Pause) apply(s *State) (bool, Result) {
 
 // Resume ends Pause.
 type Resume struct{}
-
-// Type is "resume".
-func (c *Resume) Type() string { return "resume" }
 
 func (c *Resume) apply(s *State) (bool, Result) {
 	changed := s.Paused
@@ -37,9 +31,6 @@ type SetSetting struct {
 	Key   string `json:"key"`
 	Value string `json:"value"`
 }
-
-// Type is "set-setting".
-func (c *SetSetting) Type() string { return "set-setting" }
 
 func (c *SetSetting) apply(s *State) (bool, Result) {
 	if c.Key == "" || !validText(c.Key, maxSettingKey) {
@@ -121,9 +112,6 @@ type RaiseVersionOffset struct {
 	Offset uint64 `json:"offset"`
 }
 
-// Type is "raise-version-offset".
-func (c *RaiseVersionOffset) Type() string { return "raise-version-offset" }
-
 func (c *RaiseVersionOffset) apply(s *State) (bool, Result) {
 	offset := strconv.FormatUint(max(c.Offset, s.VersionOffset()), 10)
 	return s.set(settingVersionOffset, offset)
@@ -135,9 +123,6 @@ type SetUsers struct {
 	Document string `json:"document"`
 	Seen     uint64 `json:"seen"` // State.UsersRevision
 }
-
-// Type is "set-users".
-func (c *SetUsers) Type() string { return "set-users" }
 
 func (c *SetUsers) apply(s *State) (bool, Result) {
 	if len(c.Document) > maxUsersBytes || !utf8.ValidString(c.Document) {
@@ -156,9 +141,6 @@ type SetReplicas struct {
 	Replicas int `json:"replicas"`
 }
 
-// Type is "set-replicas".
-func (c *SetReplicas) Type() string { return "set-replicas" }
-
 func (c *SetReplicas) apply(s *State) (bool, Result) {
 	if c.Replicas < 1 || c.Replicas > MaxReplicas {
 		return refuse(Invalid, "%d replicas: a partition has 1 to %d", c.Replicas, MaxReplicas)
@@ -172,9 +154,6 @@ func (c *SetReplicas) apply(s *State) (bool, Result) {
 // the leadership to its preferred replica. It is not necessary for the balance, because the controller also
 // works without it.
 type RequestRebalance struct{}
-
-// Type is "request-rebalance".
-func (c *RequestRebalance) Type() string { return "request-rebalance" }
 
 func (c *RequestRebalance) apply(s *State) (bool, Result) {
 	s.RebalanceMs = max(s.TimestampMs, 1)

@@ -25,9 +25,6 @@ type Split struct {
 	At        uint16 `json:"at"`
 }
 
-// Type is "split".
-func (c *Split) Type() string { return "split" }
-
 func (c *Split) apply(s *State) (bool, Result) {
 	into := len(s.Placements)
 	if c.Partition < 0 || c.Partition >= into {

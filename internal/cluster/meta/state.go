@@ -62,18 +62,7 @@ func (m *MemberState) UnmarshalText(text []byte) error { return parseName(m, mem
 
 // Member is a node of the cluster.
 type Member struct {
-	ID        ring.NodeID `json:"id"`
-	Addr      string      `json:"addr"`       // host:port for clients
-	PeerAddr  string      `json:"peer_addr"`  // host:port for other nodes
-	AdminAddr string      `json:"admin_addr"` // host:port of the admin HTTP server; "": none
-	Zone      string      `json:"zone"`       // failure zone; "": none
-	Capacity  uint32      `json:"capacity"`   // relative to other nodes; 0 counts as 1
-	Version   string      `json:"version"`    // of its program
-	Boot      uint64      `json:"boot"`       // identifies one run of the node's process
-	// Name need not be unique; "": none. Show State.NameOf to people.
-	Name string `json:"name,omitempty"`
-	// RedisClusterAddr is host:port for clients of Redis Cluster; "": that port is closed.
-	RedisClusterAddr string `json:"redis_cluster_addr,omitempty"`
+	Describe
 
 	// The following fields are set by the cluster, not by the node.
 
@@ -150,6 +139,9 @@ type Placement struct {
 	// Replace is the id of the replica that the last ReplaceReplica has named. It may be gone already.
 	Replace uint64 `json:",omitzero"`
 }
+
+// Voters returns the nodes of the voters in Actual.
+func (p *Placement) Voters() []ring.NodeID { return nodesOf(votersOf(p.Actual)) }
 
 // Converged reports whether the group has exactly the desired replicas.
 func (p *Placement) Converged() bool {

@@ -3,7 +3,6 @@ package meta
 import (
 	"slices"
 
-	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
@@ -55,12 +54,6 @@ type StartVerification struct {
 	Builds string `json:"builds"`  // see SettingVerifiedBuilds
 }
 
-// Type is "start-verification".
-func (c *StartVerification) Type() string { return "start-verification" }
-
-// Needs is for VersionOf.
-func (c *StartVerification) Needs() clusterversion.Version { return clusterversion.V2 }
-
 func (c *StartVerification) apply(s *State) (bool, Result) {
 	changed, result := (&SetSetting{Key: SettingVerifiedBuilds, Value: c.Builds}).apply(s)
 	if result.Code == OK {
@@ -79,12 +72,6 @@ type RecordHashes struct {
 	Index     uint64        `json:"index"`
 	Hashes    []ReplicaHash `json:"hashes"`
 }
-
-// Type is "record-hashes".
-func (c *RecordHashes) Type() string { return "record-hashes" }
-
-// Needs is for VersionOf.
-func (c *RecordHashes) Needs() clusterversion.Version { return clusterversion.V2 }
 
 func (c *RecordHashes) apply(s *State) (bool, Result) {
 	if c.Partition < 0 || c.Partition >= len(s.Placements) || len(c.Hashes) > maxActual {
@@ -145,12 +132,6 @@ type ReplaceReplica struct {
 	Node      ring.NodeID `json:"node"`
 	Force     bool        `json:"force"`
 }
-
-// Type is "replace-replica".
-func (c *ReplaceReplica) Type() string { return "replace-replica" }
-
-// Needs is for VersionOf.
-func (c *ReplaceReplica) Needs() clusterversion.Version { return clusterversion.V2 }
 
 func (c *ReplaceReplica) apply(s *State) (bool, Result) {
 	if c.Partition < 0 || c.Partition >= len(s.Placements) {

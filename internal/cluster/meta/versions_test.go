@@ -5,8 +5,8 @@ import (
 	"go/parser"
 	"go/token"
 	"path/filepath"
+	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -18,6 +18,24 @@ func TestVersionOf_EachOpThatRelease010LacksHasAVersion(t *testing.T) {
 	first := strings.Fields(`drain forget join mark-down mark-up pause raise-version-offset remove report
 		request-rebalance resume set-libraries set-replicas set-setting set-targets set-users
 		split undrain update-member`)
+	ops := newOps()
+	for name, op := range ops {
+		if v := VersionOf(op); slices.Contains(first, name) != (v == clusterversion.V1) {
+			t.Errorf("VersionOf(%s) = %d, want version 1 for the ops of 0.1.0 only", name, v)
+		}
+	}
+	for _, name := range first {
+		if ops[name] == nil {
+			t.Errorf("newOps() lacks %s, want all ops of 0.1.0", name)
+		}
+	}
+}
+
+func TestNewOps_ListsEveryOp(t *testing.T) {
+	listed := map[string]bool{}
+	for _, op := range newOps() {
+		listed[reflect.TypeOf(op).Elem().Name()] = true
+	}
 	paths, _ := filepath.Glob("*.go")
 	found := 0
 	for _, path := range paths {
@@ -27,17 +45,16 @@ func TestVersionOf_EachOpThatRelease010LacksHasAVersion(t *testing.T) {
 		}
 		for _, d := range file.Decls {
 			method, ok := d.(*ast.FuncDecl)
-			if !ok || method.Name.Name != "Type" || strings.HasSuffix(path, "_test.go") {
+			if !ok || method.Name.Name != "apply" || strings.HasSuffix(path, "_test.go") {
 				continue
 			}
 			found++
-			name, _ := strconv.Unquote(method.Body.List[0].(*ast.ReturnStmt).Results[0].(*ast.BasicLit).Value)
-			if v := VersionOf(newOp(name)); slices.Contains(first, name) != (v == clusterversion.V1) {
-				t.Errorf("the op %s has version %d: give each new op a method Needs", name, v)
+			if name := method.Recv.List[0].Type.(*ast.StarExpr).X.(*ast.Ident).Name; !listed[name] {
+				t.Errorf("newOps() lacks %s, want every type with a method apply", name)
 			}
 		}
 	}
-	if found < len(first) {
-		t.Errorf("found %d ops, want at least %d", found, len(first))
+	if found != len(newOps()) {
+		t.Errorf("found %d methods apply, want one for each of the %d names", found, len(newOps()))
 	}
 }

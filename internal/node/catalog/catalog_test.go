@@ -25,7 +25,7 @@ func start(t *testing.T) (*metagroup.Replica, *peers.Network) {
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	self := ring.NodeID{1}
 	r := metagroup.New(loop, rand.Reader, nowMs)
-	runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: self, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}, 1, 3))
+	runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: self, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3))
 	return r, peers.NewNetwork(meta.Describe{ID: self}, r, nil, nil, nil)
 }
 

@@ -251,7 +251,7 @@ func TestLowWatermarks_OnlyRise(t *testing.T) {
 		t.Errorf("low watermarks are %v", got)
 	}
 	// What does not rise is not written.
-	quiet := &Dir{fs: readOnly{fs}, path: testDir, watermarks: watermarks{byGroup: d.LowWatermarks()}}
+	quiet := &Dir{fs: readOnly(fs), path: testDir, watermarks: watermarks{byGroup: d.LowWatermarks()}}
 	check(t, quiet.SetLowWatermarks(map[uint32]uint64{1: 10, 2: 1}))
 	check(t, d.Close())
 	d = open(t, fs, want(0, 1))

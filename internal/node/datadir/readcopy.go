@@ -15,7 +15,7 @@ func OpenCopy(fs vfs.FS, path string) (*Dir, vfs.FS, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	d := &Dir{fs: readOnly{fs}, path: path, lock: lock}
+	d := &Dir{fs: readOnly(fs), path: path, lock: lock}
 	exists, err := d.judge(Want{})
 	if err == nil && !exists {
 		err = fmt.Errorf("data directory %s: no data", path)

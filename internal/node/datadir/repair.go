@@ -28,7 +28,7 @@ func Repair(fs vfs.FS, dir string, o Options) (Report, error) {
 		return Report{Dir: dir}, err
 	}
 	defer lock.Close()
-	in, err := inspect(readOnly{fs}, dir)
+	in, err := inspect(readOnly(fs), dir)
 	if err != nil {
 		return Report{Dir: dir}, err
 	}
@@ -47,7 +47,7 @@ func Repair(fs vfs.FS, dir string, o Options) (Report, error) {
 		}
 	}
 	in.report.Applied = true
-	after, err := inspect(readOnly{fs}, dir)
+	after, err := inspect(readOnly(fs), dir)
 	if err != nil {
 		return in.report, err
 	}

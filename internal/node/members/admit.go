@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -26,33 +27,29 @@ func (m *Member) handleInfo(context.Context, []byte) ([]byte, error) {
 	})
 }
 
-func (m *Member) handleJoin(ctx context.Context, body []byte) ([]byte, error) {
+func (m *Member) handleJoin(ctx context.Context, op *meta.Join) (any, error) {
 	if err := m.checkCanAdmit(); err != nil {
-		return nil, err
-	}
-	var op meta.Join
-	if err := json.Unmarshal(body, &op); err != nil {
 		return nil, err
 	}
 	known := m.Meta.View().Member(op.Node.ID)
 	if known != nil && known.Boot != op.Node.Boot && m.Peers.Alive(known.ID, known.Boot) {
 		// At the same address, the node was restarted while it joined.
-		return json.Marshal(joinReply{verdict: verdict{Conflict: known.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
+		return joinReply{verdict: verdict{Conflict: known.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
 			"the node %s has the same id, and is running at %s: is this a copy of its data directory? "+
 				"Start it with a new one",
-			m.Meta.NameOf(known.ID), known.PeerAddr)}})
+			m.Meta.NameOf(known.ID), known.PeerAddr)}}, nil
 	}
 	if group, voter := findVote(m.Meta.View(), op.Node.ID); voter {
-		return json.Marshal(joinReply{verdict: verdict{Text: fmt.Sprintf(
+		return joinReply{verdict: verdict{Text: fmt.Sprintf(
 			"the node %v votes in group %d already, and "+lostDataText+": its data directory has lost what was in it; "+
 				"remove that node from the cluster, and start it with a new, empty data directory",
-			m.Meta.NameOf(op.Node.ID), group)}})
+			m.Meta.NameOf(op.Node.ID), group)}}, nil
 	}
 	// From now on, other nodes rely on this node's votes, so its log must not be lost.
 	if err := m.markHadPeers(ctx); err != nil {
 		return nil, err
 	}
-	result, err := m.Meta.Propose(ctx, &op)
+	result, err := m.Meta.Propose(ctx, op)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +67,7 @@ func (m *Member) handleJoin(ctx context.Context, body []byte) ([]byte, error) {
 	for _, member := range view.Members {
 		reply.Peers = append(reply.Peers, peerInfo{member.ID, member.PeerAddr})
 	}
-	return json.Marshal(reply)
+	return reply, nil
 }
 
 // findVote reports whether a node has a vote in a group, and in which one. A node gets a vote only after its
@@ -78,10 +75,8 @@ func (m *Member) handleJoin(ctx context.Context, body []byte) ([]byte, error) {
 // it has lost its data.
 func findVote(view *meta.State, node ring.NodeID) (group int, voter bool) {
 	for group = range len(view.Placements) + 1 {
-		for _, r := range view.Group(uint64(group)).Actual {
-			if r.Node == node && r.Role == meta.Voter {
-				return group, true
-			}
+		if slices.Contains(view.Group(uint64(group)).Voters(), node) {
+			return group, true
 		}
 	}
 	return 0, false

@@ -2,7 +2,6 @@ package members
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -31,29 +30,15 @@ func verdictOf(r meta.Result) verdict {
 
 // handleAnnounce stores a member's present addresses. If the member was restarted, it first marks the old
 // run as ended, because this node is connected to the new one.
-func (m *Member) handleAnnounce(ctx context.Context, body []byte) ([]byte, error) {
-	var d meta.Describe
-	if err := json.Unmarshal(body, &d); err != nil {
-		return nil, err
-	}
+func (m *Member) handleAnnounce(ctx context.Context, d *meta.Describe) (any, error) {
 	known := m.Meta.View().Member(d.ID)
 	if known != nil && known.Up() && known.Boot != d.Boot && m.Peers.Alive(d.ID, d.Boot) {
 		if _, err := m.Meta.Propose(ctx, &meta.MarkDown{Node: known.ID, Boot: known.Boot}); err != nil {
 			return nil, err
 		}
 	}
-	result, err := m.Meta.Propose(ctx, &meta.UpdateMember{Node: d})
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(verdictOf(result))
-}
-
-// sameMember reports whether the cluster has the description d of a member.
-func sameMember(known *meta.Member, d *meta.Describe) bool {
-	described := *known
-	d.CopyTo(&described)
-	return described == *known
+	result, err := m.Meta.Propose(ctx, &meta.UpdateMember{Node: *d})
+	return verdictOf(result), err
 }
 
 // removedRetryRounds is how many rounds a removed node waits before it announces itself again: one minute.

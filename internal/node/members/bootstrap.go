@@ -112,6 +112,8 @@ func call(ctx context.Context, t *transport.Transport, addr string, kind uint8, 
 // seedSearch is a new node's search for its cluster. It also answers other new nodes.
 type seedSearch struct {
 	Search
+	transport.FrameFunc // the methods of transport.Handler other than Call: they ignore frames and refuse snapshots
+
 	logger    *slog.Logger
 	transport *transport.Transport
 	id        ring.NodeID // temporary id for the search
@@ -126,12 +128,13 @@ type seedSearch struct {
 func (o Search) start(exists bool) (s *seedSearch, err error) {
 	t := o.Transport
 	s = &seedSearch{
-		logger:  t.Logger,
-		Search:  o,
-		own:     slices.Index(o.Seeds, o.Addr),
-		failed:  make([]error, len(o.Seeds)),
-		version: t.NewestVersion,
-		common:  t.NewestVersion,
+		FrameFunc: func(ring.NodeID, []byte) {},
+		logger:    t.Logger,
+		Search:    o,
+		own:       slices.Index(o.Seeds, o.Addr),
+		failed:    make([]error, len(o.Seeds)),
+		version:   t.NewestVersion,
+		common:    t.NewestVersion,
 	}
 	if _, err := io.ReadFull(o.Rand, s.id[:]); err != nil {
 		return nil, err
@@ -154,15 +157,6 @@ func (s *seedSearch) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte
 		return nil, errors.New("this node does not belong to a cluster yet")
 	}
 	return json.Marshal(clusterInfo{Node: s.id, Join: s.Seeds, Version: s.version, Import: s.Import})
-}
-
-// The other methods of transport.Handler ignore frames and refuse snapshots.
-
-func (*seedSearch) Frame(ring.NodeID, []byte)  {}
-func (*seedSearch) PeerUp(ring.NodeID, uint64) {}
-func (*seedSearch) PeerDown(ring.NodeID)       {}
-func (*seedSearch) Snapshot(context.Context, ring.NodeID, []byte, int64, io.Reader) error {
-	return errors.New("not a member")
 }
 
 // run asks the addresses until one of them belongs to a cluster, and returns that cluster. It returns nil

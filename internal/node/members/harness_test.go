@@ -89,9 +89,7 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 
 // found makes m the only member of a new cluster.
 func found(t *testing.T, m *Member) *Member {
-	var self meta.Member
-	d := m.Network.Describe()
-	d.CopyTo(&self)
+	self := meta.Member{Describe: m.Network.Describe()}
 	runAlone(t, m.Loop, m.Meta, meta.Bootstrap(m.Dir.Cluster, self, 1, 3))
 	return m
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
-	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
@@ -65,16 +64,12 @@ func (m *Member) startMetaReplica(reply *joinReply) error {
 	for _, p := range reply.Peers {
 		m.Peers.SetJoined(p.ID, p.PeerAddr)
 	}
-	var err error
-	ran := m.Loop.DoAndWait(func() {
-		if _, exists := m.Loop.Host().Has(0); !exists {
-			err = m.Meta.Start(raftgroup.HardState{Replica: reply.Replica}, nil, false)
+	return m.OnLoop(func() error {
+		if _, exists := m.Loop.Host().Has(0); exists {
+			return nil
 		}
+		return m.Meta.Start(raftgroup.HardState{Replica: reply.Replica}, nil, false)
 	})
-	if !ran {
-		return nodeapi.ErrClosed
-	}
-	return err
 }
 
 // joinedMeanwhile reports whether an earlier request to join has succeeded after all. This node's

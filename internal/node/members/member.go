@@ -36,8 +36,8 @@ type Member struct {
 func New(c Config) *Member {
 	m := &Member{Config: c, startedMs: c.Peers.NowMs()}
 	c.Network.HandleCall(peers.CallInfo, m.handleInfo)
-	c.Network.HandleCall(peers.CallJoin, m.handleJoin)
-	c.Network.HandleCall(peers.CallAnnounce, m.handleAnnounce)
+	c.Network.HandleCall(peers.CallJoin, peers.HandleJSON(m.handleJoin))
+	c.Network.HandleCall(peers.CallAnnounce, peers.HandleJSON(m.handleAnnounce))
 	return m
 }
 
@@ -72,7 +72,7 @@ func (m *Member) Run(ctx context.Context, eachSecond func()) {
 		}
 		d := m.Network.Describe()
 		known := m.Meta.View().Member(d.ID)
-		upToDate := known != nil && sameMember(known, &d)
+		upToDate := known != nil && known.Describe == d
 		if !upToDate && m.announce(ctx, d, round) {
 			removed = removedRetryRounds
 		}

@@ -36,7 +36,7 @@ func newFakeNode(t *testing.T, limit int64) *fakeNode {
 	usage := store.NewMemory(limit)
 	n := &fakeNode{table: store.New(store.Options{Memory: usage})}
 	t.Cleanup(n.table.Close)
-	view := &meta.State{Members: []meta.Member{{ID: follower.Node}}}
+	view := &meta.State{Members: []meta.Member{{Describe: meta.Describe{ID: follower.Node}}}}
 	n.Limiter = New(usage, n, peers.NewStates(), func() *meta.State { return view })
 	n.Clients.Tick(1, 1)
 	return n

@@ -23,9 +23,9 @@ func (r *Replica) Propose(ctx context.Context, op meta.Op) (meta.Result, error) 
 	return r.ProposeAs(ctx, id, op)
 }
 
-// ProposeWithin is Propose with a time limit.
-func (r *Replica) ProposeWithin(ctx context.Context, limit time.Duration, op meta.Op) (meta.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// TryPropose is Propose for background work that is repeated anyway: it gives up after five seconds.
+func (r *Replica) TryPropose(ctx context.Context, op meta.Op) (meta.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	return r.Propose(ctx, op)
 }
@@ -60,7 +60,8 @@ func (r *Replica) ProposeAs(ctx context.Context, id meta.RequestID, op meta.Op) 
 			return result, nil
 		case <-ctx.Done():
 			return meta.Result{}, fmt.Errorf(
-				"the meta group has not agreed to %s in time: has it a leader and a majority? %w", op.Type(), ctx.Err())
+				"the meta group has not agreed to %s in time: has it a leader and a majority? %w",
+				meta.OpName(op), ctx.Err())
 		case <-r.loop.Done(): // the node is stopping or has failed
 			return meta.Result{}, nodeapi.ErrClosed
 		}
@@ -130,5 +131,5 @@ func (r *Replica) checkVersion(op meta.Op) error {
 	if set, ok := op.(*meta.SetSetting); ok {
 		return r.Version.Check("the setting "+set.Key, newerSettings[set.Key])
 	}
-	return r.Version.Check("the command "+op.Type(), meta.VersionOf(op))
+	return r.Version.Check("the command "+meta.OpName(op), meta.VersionOf(op))
 }

@@ -40,7 +40,7 @@ func TestRelay_PeerIsSilentOnlyIfNeitherTheRelayNorThisNodeHearsIt(t *testing.T)
 	s := NewStates()
 	far := ring.NodeID{1}
 	near := ring.NodeID{2}
-	view := &meta.State{Members: []meta.Member{{ID: far}, {ID: near}}}
+	view := &meta.State{Members: []meta.Member{{Describe: meta.Describe{ID: far}}, {Describe: meta.Describe{ID: near}}}}
 	s.relayed(far, 1)
 	s.Connected(near, 1)
 	s.recordRelayed(view, []ring.NodeID{far, near})

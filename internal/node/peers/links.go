@@ -149,8 +149,7 @@ func (g *Gossip) BrokenLinks() (ends []ring.NodeID, leader ring.NodeID) {
 	g.links.mu.Lock()
 	defer g.links.mu.Unlock()
 	now := g.states.NowMs()
-	byID := func(a, b ring.NodeID) int { return slices.Compare(a[:], b[:]) }
-	for _, id := range slices.SortedFunc(maps.Keys(g.links.reports), byID) {
+	for _, id := range slices.SortedFunc(maps.Keys(g.links.reports), ring.NodeID.Compare) {
 		switch report := g.links.reports[id]; {
 		case now-report.lastMs > linkRepairedMs:
 			delete(g.links.reports, id)

@@ -16,6 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
+	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/cluster/transport"
@@ -51,6 +52,21 @@ func ReplyJSON[T any](get func() T) CallHandler {
 	return func(context.Context, []byte) ([]byte, error) { return json.Marshal(get()) }
 }
 
+// HandleJSON returns the handler of a call whose request and reply are JSON. Network.CallJSON makes such calls.
+func HandleJSON[Request any](handle func(context.Context, *Request) (reply any, err error)) CallHandler {
+	return func(ctx context.Context, body []byte) ([]byte, error) {
+		var request Request
+		if err := json.Unmarshal(body, &request); err != nil {
+			return nil, err
+		}
+		reply, err := handle(ctx, &request)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(reply)
+	}
+}
+
 // Local has the parts that every piece of a node's cluster code needs: its identity, its view of the cluster, and
 // its connections.
 type Local struct {
@@ -64,6 +80,14 @@ type Local struct {
 	Own     *Own
 	Clock   timeutil.AlignedClock
 	Logger  *slog.Logger
+}
+
+// OnLoop runs f on the Raft loop, and returns its error. It returns nodeapi.ErrClosed if the loop has stopped.
+func (l *Local) OnLoop(f func() error) (err error) {
+	if !l.Loop.DoAndWait(func() { err = f() }) {
+		return nodeapi.ErrClosed
+	}
+	return err
 }
 
 // Network is a node's transport with the handlers of its messages. Register all handlers before Listen.

@@ -16,7 +16,7 @@ func TestResolve_PeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
 	peer := ring.NodeID{7}
 	known := "192.0.2.2:1"
 	was := "192.0.2.1:1"
-	view := &meta.State{Members: []meta.Member{{ID: peer, Boot: 2, PeerAddr: known}}}
+	view := &meta.State{Members: []meta.Member{{Describe: meta.Describe{ID: peer, Boot: 2, PeerAddr: known}}}}
 	s.Connected(peer, 1)
 	s.setAddr(peer, was)
 	if addr, _ := s.resolve(view, peer); addr != was && !s.Silent(peer) {

@@ -115,7 +115,7 @@ func (m *Mover) transfer(group uint32, to uint64) {
 // lost, the next pass repeats it.
 func (m *Mover) report(groups []meta.GroupReport) {
 	m.Go(func(ctx context.Context) {
-		if _, err := m.Meta.ProposeWithin(ctx, peers.CallTimeout, &meta.Report{Groups: groups}); err != nil {
+		if _, err := m.Meta.TryPropose(ctx, &meta.Report{Groups: groups}); err != nil {
 			m.Loop.Do(func() {
 				for _, g := range groups {
 					m.Steps.NotReported(uint32(g.Group))

@@ -96,19 +96,16 @@ func (r *Remover) checkReplaceable(group uint32) string {
 		// the meta group's log here may end before the split that made the partition
 		return "this node does not know where the group's other replicas are"
 	}
-	voters := 0
+	voters := view.Group(uint64(group)).Voters()
 	others := 0
-	for _, other := range view.Group(uint64(group)).Actual {
-		if other.Role == meta.Voter {
-			voters++
-			if other.Node != r.Dir.Node {
-				others++
-			}
+	for _, node := range voters {
+		if node != r.Dir.Node {
+			others++
 		}
 	}
-	if 2*others <= voters {
+	if 2*others <= len(voters) {
 		return fmt.Sprintf("the other nodes cannot replace this replica: without it, "+
-			"only %d of the group's %d voters are left, which is no majority", others, voters)
+			"only %d of the group's %d voters are left, which is no majority", others, len(voters))
 	}
 	return ""
 }
@@ -178,14 +175,16 @@ func (r *Remover) markBad(damaged *damagedReplica) error {
 }
 
 // recordGone writes to the log that the replica is gone, and waits until that is durable.
-func (r *Remover) recordGone(ctx context.Context, group uint32, id uint64) (err error) {
-	ran := r.Loop.DoAndWait(func() {
-		if err = r.Loop.Record(raftgroup.GoneRecord(group, id)); err == nil {
+func (r *Remover) recordGone(ctx context.Context, group uint32, id uint64) error {
+	err := r.OnLoop(func() error {
+		err := r.Loop.Record(raftgroup.GoneRecord(group, id))
+		if err == nil {
 			r.Lost.Dropped.Add(1)
 			r.Lost.SetGone(group, id)
 		}
+		return err
 	})
-	if !ran || errors.Is(err, wal.ErrClosed) {
+	if errors.Is(err, wal.ErrClosed) {
 		return nodeapi.ErrClosed
 	}
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -100,14 +99,11 @@ func (m *Mover) handlePinLeader(body []byte) error {
 	if err != nil {
 		return err
 	}
-	ran := m.Loop.DoAndWait(func() {
+	return m.OnLoop(func() error {
 		m.Gossip.TrustLinks() // the operator knows better whether the network is repaired
 		m.pinLeader(partition.GroupID(r.Partition))
+		return nil
 	})
-	if !ran {
-		return nodeapi.ErrClosed
-	}
-	return nil
 }
 
 // pinLeader suspends the balancing of a group's leadership for pinLeaderFor. On the loop.
@@ -123,25 +119,20 @@ func (m *Mover) handleTransfer(body []byte) error {
 		return err
 	}
 	group := partition.GroupID(r.Partition)
-	ran := m.Loop.DoAndWait(func() {
+	return m.OnLoop(func() error {
 		st, ok := m.Loop.Host().Status(group)
 		if !ok || !st.Leads {
-			err = fmt.Errorf("this node does not lead partition %d", r.Partition)
-			return
+			return fmt.Errorf("this node does not lead partition %d", r.Partition)
 		}
 		for _, rep := range st.Conf.Replicas() {
 			if rep.Node == r.Node && rep.Role == raftgroup.Voter {
 				m.pinLeader(group)
 				m.transfer(group, rep.ID)
-				return
+				return nil
 			}
 		}
-		err = fmt.Errorf("node %v %s of partition %d", r.Node, noVoter, r.Partition)
+		return fmt.Errorf("node %v %s of partition %d", r.Node, noVoter, r.Partition)
 	})
-	if !ran {
-		return nodeapi.ErrClosed
-	}
-	return err
 }
 
 // pinLeaderFor is how long a partition stays with a leader that an operator has chosen.

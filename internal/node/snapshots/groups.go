@@ -105,7 +105,7 @@ func (g *localGroups) appendEmpty(ctx context.Context, group uint32) (bytes int6
 	if group == 0 {
 		// This repeats the node's entry in the meta state, so it changes nothing.
 		op := &meta.UpdateMember{Node: g.cluster.Network.Describe()}
-		if _, err := g.store.Meta.ProposeWithin(ctx, peers.CallTimeout, op); err != nil {
+		if _, err := g.store.Meta.TryPropose(ctx, op); err != nil {
 			logger.Debug("the log cannot be truncated further now", "err", err)
 			return 0, fmt.Errorf("%w: %w", errCannotAppend, err)
 		}

@@ -42,7 +42,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	self := ring.NodeID{1}
-	f := &fixture{t: t, view: meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: self}, 1, 1)}
+	f := &fixture{t: t, view: meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: self}}, 1, 1)}
 	f.view.Placements = append(f.view.Placements,
 		meta.Placement{Target: f.view.Placements[0].Target, From: &meta.SplitFrom{At: ring.Slots / 2}})
 	view := func() *meta.State { return f.view }

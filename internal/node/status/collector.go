@@ -12,7 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/replicas"
 	"github.com/prakashpandey/vegadb/internal/node/snapshots"
-	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/node/sweeper"
 	"github.com/prakashpandey/vegadb/internal/node/traffic"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -23,12 +22,10 @@ import (
 // Collector has the parts of a node that it reads. Set the fields before the node is ready.
 type Collector struct {
 	Identity   stats.Node // has the ids, the start and the durability
-	Commands   *command.Table
 	Partitions *partition.Set
 	Sweeper    *sweeper.Sweeper
 	Snapshots  *snapshots.Scheduler
 	ChangeLog  *changes.Log
-	Standby    *standby.State
 	Log        *wal.Log // nil: the node keeps nothing on disk
 	Cluster    *Cluster // nil: the node cannot have peers
 }
@@ -75,7 +72,7 @@ func (c *Collector) Stats() stats.Facts {
 	node.ClockJumps = c.Sweeper.ClockJumps.Load()
 	node.Evicted = limiter.Evictor.Evicted.Load()
 	now := c.Partitions.Now()
-	replay := c.Standby.Status(now)
+	replay := c.Partitions.Standby.Status(now)
 	if replay != nil {
 		node.StandbyLag = new(float64(max(now-cmp.Or(replay.CompleteMs, node.StartedAt.UnixMilli()), 0)) / 1000)
 	}
@@ -101,7 +98,7 @@ func (c *Collector) addPartitions(s *stats.Node) {
 		table.Kinds[command.KindString] -= hidden
 		s.Keys += int64(table.Entries - table.Staging - hidden)
 		s.Expiring += int64(table.Expiring - table.Staging)
-		for _, typ := range c.Commands.Types() {
+		for _, typ := range c.Partitions.Commands.Types() {
 			s.Types[typ.Name] += int64(table.Kinds[typ.Kind])
 		}
 		if p.Leads() {

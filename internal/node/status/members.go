@@ -3,7 +3,6 @@ package status
 import (
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -48,28 +47,20 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 		if len(pl.Suspects()) > 0 {
 			s.Partitions.Differing++
 		}
-		voters, alive := countVoters(pl.Actual, up)
+		voters := pl.Voters()
+		alive := 0
+		for _, node := range voters {
+			if up[node] {
+				alive++
+			}
+		}
 		if alive < wanted {
 			s.Partitions.Degraded++
 		}
-		if 2*alive <= voters {
+		if 2*alive <= len(voters) {
 			s.Partitions.WithoutMajority++
 		}
 	}
-}
-
-// countVoters returns the number of voters, and how many of them are on nodes that are up.
-func countVoters(replicas []meta.Replica, up map[ring.NodeID]bool) (voters, alive int) {
-	for _, r := range replicas {
-		if r.Role != meta.Voter {
-			continue
-		}
-		voters++
-		if up[r.Node] {
-			alive++
-		}
-	}
-	return voters, alive
 }
 
 // fromUnixMs returns the zero time for 0.

@@ -112,10 +112,8 @@ func (o observer) partitions(all reports) []wire.PartitionStatus {
 
 // votersOf returns the nodes that vote in a group.
 func votersOf(pl *meta.Placement) (nodes []string) {
-	for _, r := range pl.Actual {
-		if r.Role == meta.Voter {
-			nodes = append(nodes, r.Node.String())
-		}
+	for _, node := range pl.Voters() {
+		nodes = append(nodes, node.String())
 	}
 	return nodes
 }

@@ -33,7 +33,7 @@ func (c *Collector) ClusterStatus(ctx context.Context) *wire.ClusterStatus {
 	o := observer{k.Meta.View(), k.Leaders, k.Peers}
 	s := o.merge(peers.AskAll(ctx, k.Network, peers.CallStatus, c.Report()))
 	s.ClusterID = c.Identity.ClusterID
-	s.Standby = c.Standby.Status(c.Partitions.Now())
+	s.Standby = c.Partitions.Standby.Status(c.Partitions.Now())
 	return s
 }
 

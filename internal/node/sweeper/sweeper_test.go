@@ -36,7 +36,7 @@ func newSweepBench(t *testing.T) *sweepBench {
 	})
 	set.SetReady(true)
 	t.Cleanup(set.CloseTables)
-	b.Sweeper = New(set, Config{Clock: clock, Standby: state, Logger: slog.New(slog.DiscardHandler)})
+	b.Sweeper = New(set, Config{Clock: clock, Logger: slog.New(slog.DiscardHandler)})
 	b.p = set.Partitions()[0]
 	return b
 }

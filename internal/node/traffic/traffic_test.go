@@ -15,8 +15,8 @@ var first, second = ring.NodeID{1}, ring.NodeID{2}
 
 // twoNodes returns a cluster with one partition that has a replica on both nodes.
 func twoNodes() *meta.State {
-	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{ID: first}, 1, 2)
-	view.Members = append(view.Members, meta.Member{ID: second})
+	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: first}}, 1, 2)
+	view.Members = append(view.Members, meta.Member{Describe: meta.Describe{ID: second}})
 	view.Placements[0].Actual = []meta.Replica{{Node: first, ID: 1}, {Node: second, ID: 2}}
 	return view
 }

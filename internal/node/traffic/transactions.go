@@ -167,6 +167,6 @@ func (m *TransactionMeter) storeDecision(ctx context.Context, together bool) err
 	if together {
 		op.Value = "yes"
 	}
-	_, err := m.Meta.ProposeWithin(ctx, peers.CallTimeout, op)
+	_, err := m.Meta.TryPropose(ctx, op)
 	return err
 }

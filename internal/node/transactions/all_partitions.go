@@ -1,8 +1,8 @@
 package transactions
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -99,12 +99,6 @@ func (m *Manager) CommitBarrier(ctx context.Context) (id txn.ID, partitions int,
 	return id, partitions, err
 }
 
-// changeResult is the reply to peers.CallChangeDatabases.
-type changeResult struct {
-	Status wire.Status
-	Text   string
-}
-
 // changeDatabases lets the coordinator execute a change, and asks again if the coordinator fails. Partition 0
 // stores the change's session, so the change takes effect only once.
 func (m *Manager) changeDatabases(ctx context.Context, c databaseChange) error {
@@ -142,32 +136,24 @@ func (m *Manager) changeAtCoordinator(ctx context.Context, c databaseChange) *wi
 	}
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
-	var result changeResult
+	var result wire.Error
 	if m.Network.CallJSON(ctx, leader, peers.CallChangeDatabases, c, &result) != nil {
 		return WireError(partition.ErrUnknownOutcome)
 	}
 	if result.Status == wire.OK {
 		return nil
 	}
-	return wire.NewError(result.Status, result.Text)
+	return &result
 }
 
-// handleChange answers peers.CallChangeDatabases.
-func (m *Manager) handleChange(ctx context.Context, body []byte) ([]byte, error) {
-	var c databaseChange
-	if err := json.Unmarshal(body, &c); err != nil {
-		return nil, err
-	}
+// handleChange answers peers.CallChangeDatabases with a wire.Error, whose status is OK after a success.
+func (m *Manager) handleChange(ctx context.Context, c *databaseChange) (any, error) {
 	exists := func(db int) bool { return db >= 0 && db < database.Count }
 	flushesAll := !c.Swap && c.A == database.All
 	if !exists(c.B) || (!exists(c.A) && !flushesAll) {
-		return nil, fmt.Errorf("there is no such database: %s", body)
+		return nil, fmt.Errorf("there is no such database: %+v", *c)
 	}
-	var result changeResult
-	if err := WireError(m.commitChange(ctx, c)); err != nil {
-		result = changeResult{err.Status, err.Text}
-	}
-	return json.Marshal(result)
+	return cmp.Or(WireError(m.commitChange(ctx, *c)), &wire.Error{Status: wire.OK}), nil
 }
 
 // commitChange commits a change. This node must be the coordinator.

@@ -67,7 +67,7 @@ func (c *Coordinator) step(ctx context.Context) bool {
 }
 
 func (c *Coordinator) propose(ctx context.Context, op meta.Op) bool {
-	result, err := c.Meta.ProposeWithin(ctx, peers.CallTimeout, op)
+	result, err := c.Meta.TryPropose(ctx, op)
 	return err == nil && result.Code == meta.OK
 }
 

@@ -2,7 +2,6 @@ package verifier
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -101,11 +100,7 @@ func (h *Hasher) hash(ctx context.Context, j *job, view *partition.BackupView) (
 }
 
 // Handle answers peers.CallHash.
-func (h *Hasher) Handle(ctx context.Context, body []byte) ([]byte, error) {
-	var r hashRequest
-	if err := json.Unmarshal(body, &r); err != nil {
-		return nil, err
-	}
+func (h *Hasher) Handle(ctx context.Context, r *hashRequest) (any, error) {
 	all := h.Partitions.Partitions()
 	if r.Partition < 0 || r.Partition >= len(all) {
 		return nil, fmt.Errorf("there is no partition %d", r.Partition)
@@ -113,9 +108,9 @@ func (h *Hasher) Handle(ctx context.Context, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	if r.Index == 0 {
-		return json.Marshal(h.appendMarker(ctx, all[r.Partition]))
+		return h.appendMarker(ctx, all[r.Partition]), nil
 	}
-	return json.Marshal(h.awaitHash(ctx, all[r.Partition], r.Index))
+	return h.awaitHash(ctx, all[r.Partition], r.Index), nil
 }
 
 // appendMarker proposes a marker, and waits until this node has applied one.

@@ -11,6 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/standby"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -46,7 +47,7 @@ func (r replica) applyMarker(index uint64) {
 }
 
 func (r replica) ask(index uint64) (reply hashReply) {
-	body, err := r.Handle(r.t.Context(), fmt.Appendf(nil, `{"index":%d}`, index))
+	body, err := peers.HandleJSON(r.Handle)(r.t.Context(), fmt.Appendf(nil, `{"index":%d}`, index))
 	if err == nil {
 		err = json.Unmarshal(body, &reply)
 	}
@@ -91,7 +92,7 @@ func TestHasher_GivesNoHashForAnotherIndex(t *testing.T) {
 		r.wantSkipped(6, errBehind)
 		r.p.Raft().SetApplied(9) // as by a snapshot
 		r.wantSkipped(6, errMissed)
-		if _, err := r.Handle(t.Context(), []byte(`{"partition":1}`)); err == nil {
+		if _, err := peers.HandleJSON(r.Handle)(t.Context(), []byte(`{"partition":1}`)); err == nil {
 			t.Error("a request for an unknown partition gets no error")
 		}
 	})

@@ -64,7 +64,7 @@ func (w *WriteItems) Next(item *WriteItem) (ok bool, err error) {
 	default:
 		return false, w.fail(ErrNotAWrite)
 	}
-	if int(item.OpFlags)&^item.Op.flagMask() != 0 || w.rest[2]|w.rest[3] != 0 {
+	if item.OpFlags&^ops[item.Op].flags != 0 || w.rest[2]|w.rest[3] != 0 {
 		return false, w.fail(ErrUnknownOpFlag)
 	}
 	item.Body, err = w.take(writeItemHeader, uint64(n))

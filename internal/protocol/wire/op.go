@@ -40,45 +40,57 @@ const (
 
 // Name returns the documented name, such as "GET".
 func (o Op) Name() string {
-	if name := opNames[o]; name != "" {
+	if name := ops[o].name; name != "" {
 		return name
 	}
 	return "OP_" + strconv.Itoa(int(o))
 }
 
-var opNames = [256]string{
-	OpGet:        "GET",
-	OpGetBatch:   "GETBATCH",
-	OpScan:       "SCAN",
-	OpCount:      "COUNT",
-	OpWatch:      "WATCH",
-	OpHistory:    "HISTORY",
-	OpPut:        "PUT",
-	OpDelete:     "DELETE",
-	OpIncrement:  "INCREMENT",
-	OpExpire:     "EXPIRE",
-	OpPersist:    "PERSIST",
-	OpWriteBatch: "WRITEBATCH",
-	OpPing:       "PING",
-	OpStats:      "STATS",
-	OpTopology:   "TOPOLOGY",
-	OpSnapshot:   "SNAPSHOT",
-	OpFlush:      "FLUSH",
-	OpCommand:    "COMMAND",
-	OpAdmin:      "ADMIN",
-	OpBackup:     "BACKUP",
-	OpPublish:    "PUBLISH",
-	OpRouter:     "ROUTER",
+// ops has the name and the valid operation flags of each operation. An unknown operation has no name.
+var ops = [256]struct {
+	name  string
+	flags uint8
+}{
+	OpGet:      {"GET", GetMeta | GetNoValue},
+	OpGetBatch: {"GETBATCH", 0},
+	OpScan:     {"SCAN", ScanKeysOnly | ScanAllTypes | ScanNoLarge | ScanOneDatabase | scanKind},
+	OpCount:    {"COUNT", CountListed | CountByDatabase},
+	OpWatch:    {"WATCH", WatchPrefix | WatchBegin | WatchEvents},
+	OpHistory:  {"HISTORY", allFlags},
+
+	OpPut:        {"PUT", allFlags},
+	OpDelete:     {"DELETE", WriteIfVersion | WriteReturnOld},
+	OpIncrement:  {"INCREMENT", WriteTTL | WriteExpireAt},
+	OpExpire:     {"EXPIRE", WriteTTL | WriteExpireAt | ExpireIfNone | ExpireIfSome | ExpireIfLater | ExpireIfEarlier},
+	OpPersist:    {"PERSIST", 0},
+	OpWriteBatch: {"WRITEBATCH", 0},
+
+	OpPing:     {"PING", 0},
+	OpStats:    {"STATS", 0},
+	OpTopology: {"TOPOLOGY", 0},
+	OpSnapshot: {"SNAPSHOT", SnapshotWait},
+	OpFlush:    {"FLUSH", 0},
+	OpCommand:  {"COMMAND", allFlags},
+	OpAdmin:    {"ADMIN", 0},
+	OpBackup:   {"BACKUP", BackupEnd | BackupAll | BackupKeep},
+	OpPublish:  {"PUBLISH", PublishShard | PublishCount},
+	OpRouter:   {"ROUTER", 0},
 }
+
+// allFlags stands for the flags of an operation that uses all eight bits.
+const allFlags = 0xFF
 
 // String returns the name.
 func (o Op) String() string { return o.Name() }
 
 // Ops returns every operation in ascending order.
-func Ops() []Op {
-	return []Op{OpGet, OpGetBatch, OpScan, OpCount, OpWatch, OpHistory,
-		OpPut, OpDelete, OpIncrement, OpExpire, OpPersist, OpWriteBatch,
-		OpPing, OpStats, OpTopology, OpSnapshot, OpFlush, OpCommand, OpAdmin, OpBackup, OpPublish, OpRouter}
+func Ops() (all []Op) {
+	for op := range ops {
+		if ops[op].name != "" {
+			all = append(all, Op(op))
+		}
+	}
+	return all
 }
 
 // Writes reports whether the operation may change data or settings. If so, a lost reply leaves the outcome
@@ -193,44 +205,6 @@ func ScanOfKind(kind uint8) (flags uint8) { return (kind + 1) << scanKindShift }
 // ScanWants reports whether a SCAN with these flags returns values of a kind.
 func ScanWants(flags, kind uint8) bool {
 	return flags&scanKind == 0 || flags&scanKind == ScanOfKind(kind)
-}
-
-// flagMask returns the valid operation flags of the operation, or -1 for an unknown operation.
-func (o Op) flagMask() int {
-	switch o {
-	case OpGet:
-		return int(GetMeta | GetNoValue)
-	case OpPut:
-		return int(WriteIfAbsent | WriteIfPresent | WriteIfVersion | WriteTTL |
-			WriteExpireAt | WriteKeepTTL | WriteReturnOld | WriteDumped)
-	case OpDelete:
-		return int(WriteIfVersion | WriteReturnOld)
-	case OpIncrement:
-		return int(WriteTTL | WriteExpireAt)
-	case OpExpire:
-		return int(WriteTTL | WriteExpireAt | ExpireIfNone | ExpireIfSome | ExpireIfLater | ExpireIfEarlier)
-	case OpScan:
-		return int(ScanKeysOnly | ScanAllTypes | ScanNoLarge | ScanOneDatabase | scanKind)
-	case OpWatch:
-		return int(WatchPrefix | WatchBegin | WatchEvents)
-	case OpHistory:
-		return int(HistoryCommands | HistoryConfirm | HistoryEnd | HistoryHere |
-			HistoryEvents | HistoryInventory | HistoryBase | HistoryUndo)
-	case OpSnapshot:
-		return int(SnapshotWait)
-	case OpCommand:
-		return int(CommandReads | CommandAwait | CommandUsedKeys | CommandWatch | CommandRetry |
-			CommandAcross | CommandScriptCalls | CommandJob)
-	case OpBackup:
-		return int(BackupEnd | BackupAll | BackupKeep)
-	case OpPublish:
-		return int(PublishShard | PublishCount)
-	case OpCount:
-		return int(CountListed | CountByDatabase)
-	case OpGetBatch, OpPersist, OpWriteBatch, OpPing, OpStats, OpTopology, OpFlush, OpAdmin, OpRouter:
-		return 0
-	}
-	return -1
 }
 
 // Consistency is the consistency level that a read requests and, in a receipt, the level that it got.

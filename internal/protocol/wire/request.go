@@ -129,11 +129,11 @@ func (r *Request) Decode(frame []byte) error {
 	r.Flags = Flags(le.Uint16(frame[2:]))
 	r.ID = le.Uint32(frame[4:])
 	rest := frame[HeaderSize:]
-	mask := r.Op.flagMask()
-	if mask < 0 {
+	op := &ops[r.Op]
+	if op.name == "" {
 		return ErrUnknownOp
 	}
-	if int(r.OpFlags)&^mask != 0 {
+	if r.OpFlags&^op.flags != 0 {
 		return ErrUnknownOpFlag
 	}
 	if r.Flags != 0 {

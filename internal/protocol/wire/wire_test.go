@@ -267,10 +267,10 @@ func TestStatus_FollowsFromTheError(t *testing.T) {
 }
 
 func TestHeaders_RoundTrip(t *testing.T) {
-	ops := Ops()
+	known := Ops()
 	property.Check(t, func(t *rapid.T) {
-		op := ops[rapid.IntRange(0, len(ops)-1).Draw(t, "op")]
-		r := Request{Op: op, OpFlags: rapid.Uint8().Draw(t, "opflags") & uint8(op.flagMask()), ID: rapid.Uint32().Draw(t, "id"),
+		op := known[rapid.IntRange(0, len(known)-1).Draw(t, "op")]
+		r := Request{Op: op, OpFlags: rapid.Uint8().Draw(t, "opflags") & ops[op].flags, ID: rapid.Uint32().Draw(t, "id"),
 			Flags: Flags(rapid.Uint16().Draw(t, "flags")) & knownFlags}
 		if r.Flags&FlagDeadline != 0 {
 			r.DeadlineMs = rapid.Uint32().Draw(t, "deadline")
@@ -454,7 +454,7 @@ func TestKeyOf_FindsTheKeyThatTheDecodersFind(t *testing.T) {
 	lim := DefaultLimits()
 	property.Check(t, func(t *rapid.T) {
 		op := rapid.SampledFrom([]Op{OpGet, OpPersist, OpPut, OpDelete, OpIncrement, OpExpire}).Draw(t, "op")
-		flags := rapid.Uint8().Draw(t, "flags") & uint8(op.flagMask())
+		flags := rapid.Uint8().Draw(t, "flags") & ops[op].flags
 		b := vectorBody{Key: rapid.String().Draw(t, "key"), Value: rapid.String().Draw(t, "value"),
 			Expiry: 5, IfVersion: 6, Delta: 7}
 		body := b.encode(op, flags, nil)

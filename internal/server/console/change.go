@@ -49,8 +49,7 @@ func (c *Console) admin(w http.ResponseWriter, r *http.Request) {
 	user := userOf(r)
 	body := request.Append(nil)
 	reply, err := c.opts.Admin(r.Context(), user, body)
-	var coded *wire.Error
-	if errors.As(err, &coded) && coded.Status == wire.UnknownOutcome && r.Context().Err() == nil {
+	if wire.StatusOf(err) == wire.UnknownOutcome && r.Context().Err() == nil {
 		reply, err = c.opts.Admin(r.Context(), user, body) // a second execution has no further effect
 	}
 	if !request.Reads() {

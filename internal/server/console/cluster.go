@@ -209,11 +209,10 @@ func respond(w http.ResponseWriter, result any, err error) {
 // fail answers with an error of the node.
 func fail(w http.ResponseWriter, err error) {
 	code := http.StatusBadGateway
-	var coded *wire.Error
 	switch {
 	case errors.Is(err, errBusy):
 		code = http.StatusTooManyRequests
-	case errors.As(err, &coded) && coded.Status == wire.InvalidArgument:
+	case wire.StatusOf(err) == wire.InvalidArgument:
 		code = http.StatusBadRequest
 	}
 	http.Error(w, err.Error(), code)

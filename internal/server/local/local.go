@@ -69,13 +69,17 @@ type state struct {
 	Node
 	TopologySource
 	*catalog.Versions
-	set *partition.Set
+	slotState
 }
 
-func (s state) Isolated() bool                     { return s.Gossip().Isolated() }
-func (s state) IsStandby() bool                    { return s.set.IsStandby() }
-func (s state) Slots() *atomic.Pointer[ring.Table] { return s.set.Slots() }
-func (s state) Observation() *store.Observation    { return s.set.Observation() }
+// slotState is the part of nodeapi.State that partition.Set implements.
+type slotState interface {
+	IsStandby() bool
+	Slots() *atomic.Pointer[ring.Table]
+	Observation() *store.Observation
+}
+
+func (s state) Isolated() bool { return s.Gossip().Isolated() }
 
 type limits struct {
 	*memory.Limiter

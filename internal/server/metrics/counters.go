@@ -21,8 +21,6 @@ type Counters struct {
 	BytesOut     atomic.Uint64
 	AuthFailures atomic.Uint64
 	AuthLockouts atomic.Uint64
-	// Denied counts refused commands by the right that their user lacks.
-	Denied       struct{ Commands, Keys, Channels, Databases atomic.Uint64 }
 	Hits, Misses atomic.Uint64 // keys that reads have found, and not found
 	Commands     []Calls       // index: Spec.ID
 	Native       [256]Calls    // index: wire.Op

@@ -11,7 +11,7 @@ type completingSession struct {
 	complete func(result any)
 }
 
-func (s completingSession) Complete(results []any) {
+func (s completingSession) Complete(results ...any) {
 	for _, result := range results {
 		s.complete(result)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -178,7 +179,7 @@ func infoStats(s infoView, b *infoText) {
 	st := s.Stats()
 	n := s.Local.Stats()
 	closed := &s.Counters.Closed
-	denied := &s.Counters.Denied
+	denied := &s.Refusals.Denied
 	var failed uint64
 	for _, c := range st.Commands {
 		failed += c.Errors
@@ -205,10 +206,10 @@ func infoStats(s infoView, b *infoText) {
 		"latest_fork_usec", 0,
 		"total_error_replies", failed,
 		"acl_access_denied_auth", st.AuthFailures,
-		"acl_access_denied_cmd", denied.Commands.Load(),
-		"acl_access_denied_key", denied.Keys.Load(),
-		"acl_access_denied_channel", denied.Channels.Load(),
-		"acl_access_denied_db", denied.Databases.Load(),
+		"acl_access_denied_cmd", denied[auth.NoCommand].Load(),
+		"acl_access_denied_key", denied[auth.NoKey].Load(),
+		"acl_access_denied_channel", denied[auth.NoChannel].Load(),
+		"acl_access_denied_db", denied[auth.NoDatabase].Load(),
 		"slowlog_commands_count", st.SlowCommands,
 		"undone_attempts", st.Undone,
 		"writes_refused_over_memory_limit", n.Memory.RefusedWrites,

@@ -4,12 +4,16 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 )
 
 // Refusals has the last logins and commands that were refused, for ACL LOG. It is safe for concurrent use.
 type Refusals struct {
+	// Denied counts all refused commands by auth.Reason. Reset does not change it.
+	Denied [auth.NoChannel + 1]atomic.Uint64
+
 	mu     sync.Mutex
 	nextID int64     // guarded by mu
 	all    []Refusal // guarded by mu; newest first
@@ -34,17 +38,7 @@ const (
 
 // NoteDenial records a command that the user may not run. It is safe for concurrent use.
 func (l *Login) NoteDenial(d *auth.Denial, context string) {
-	counts := &l.session.Shared.Counters.Denied
-	switch d.Reason {
-	case auth.NoCommand:
-		counts.Commands.Add(1)
-	case auth.NoKey:
-		counts.Keys.Add(1)
-	case auth.NoChannel:
-		counts.Channels.Add(1)
-	case auth.NoDatabase:
-		counts.Databases.Add(1)
-	}
+	l.session.Shared.Refusals.Denied[d.Reason].Add(1)
 	l.recordRefusal(Refusal{Reason: d.Reason.String(), Context: context, Object: d.Object, User: d.User})
 }
 

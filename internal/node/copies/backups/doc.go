@@ -15,7 +15,7 @@
 // # Invariants
 //
 //   - A backup includes every write that was acknowledged before BeginAll, and none that a power cut can undo.
-//   - At most maxBackups are open or being opened. A backup that no client reads is closed after a minute.
+//   - At most maxBackups are open. A backup that no client reads is closed after a minute.
 //   - A backup is closed exactly once, and never during a read.
 //   - After Close no backup is open, and none can be opened.
 //

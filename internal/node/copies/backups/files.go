@@ -50,15 +50,12 @@ type backupPart struct {
 	file backupFile     // guarded by mu; nil after an error or close
 }
 
-// newPart takes over a view.
-func (m *Manager) newPart(view *partition.BackupView) *backupPart {
+// addPart adds a part to a backup, and takes over its view. On a node with a disk, the part's file is written in
+// the background, after those of earlier calls.
+func (m *Manager) addPart(backup *openBackup, view *partition.BackupView) {
 	part := &backupPart{view: view, written: make(chan struct{})}
 	part.ctx, part.cancel = context.WithCancel(m.ctx)
-	return part
-}
-
-// writeSoon writes the file of a part in the background, after those of earlier calls.
-func (m *Manager) writeSoon(part *backupPart) {
+	backup.add(part)
 	if m.Disk == nil {
 		return
 	}

@@ -53,6 +53,7 @@ type Manager struct {
 // NewManager returns a Manager without backups. The partitions must call its AtBarrier.
 func NewManager(o ManagerOptions) *Manager {
 	m := &Manager{ManagerOptions: o}
+	m.open.byToken = map[uint64]*openBackup{}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
@@ -65,9 +66,6 @@ func (m *Manager) Close() {
 
 // Expire closes the backups that have not been read for a minute.
 func (m *Manager) Expire(now time.Time) { m.open.closeIdle(now, backupTimeout) }
-
-// Len returns the number of open backups.
-func (m *Manager) Len() int { return m.open.Len() }
 
 // BeginAll fixes the moment of a backup of all partitions, and returns its token and their number. The backup
 // includes every write that was acknowledged before the call. Read each partition at its leader, then call End
@@ -87,23 +85,13 @@ func (m *Manager) BeginAll(ctx context.Context, replaced uint64) (token uint64, 
 		return 0, 0, fmt.Errorf("create the token of a backup: %w", err)
 	}
 	token |= 1 << 63 // unlike the token of a barrier
-	if err := m.open.Reserve(maxBackups, m.Clock()); err != nil {
-		return 0, 0, err
-	}
-	backup := &openBackup{Token: token}
-	var parts []*backupPart
-	for _, view := range m.Partitions.BackupViews() {
-		part := m.newPart(view)
-		backup.add(part)
-		parts = append(parts, part)
-	}
-	if err := m.open.Add(backup, m.Clock()); err != nil {
-		return 0, 0, err
-	}
-	for _, part := range parts {
-		m.writeSoon(part)
-	}
-	return token, len(parts), nil
+	err = m.open.Fill(token, m.Clock(), func(backup *openBackup) {
+		for _, view := range m.Partitions.BackupViews() {
+			m.addPart(backup, view)
+			partitions++
+		}
+	})
+	return token, partitions, err
 }
 
 // barrierToken returns the token of the backup that a barrier begins. All leaders compute the same one.
@@ -116,23 +104,11 @@ func barrierToken(id txn.ID) uint64 {
 // the partition's lock held. If too many backups are open, it drops the view: the client then gets
 // nodeapi.ErrBackupGone, and begins again.
 func (m *Manager) AtBarrier(id txn.ID, view *partition.BackupView) {
-	part := m.newPart(view)
 	m.adding.Lock()
 	defer m.adding.Unlock()
-	token := barrierToken(id)
-	now := m.Clock()
-	backup := m.open.Acquire(token)
-	if backup == nil && m.open.Reserve(maxBackups, now) == nil &&
-		m.open.Add(&openBackup{Token: token}, now) == nil {
-		backup = m.open.Acquire(token)
+	if m.open.Fill(barrierToken(id), m.Clock(), func(backup *openBackup) { m.addPart(backup, view) }) != nil {
+		view.Close()
 	}
-	if backup == nil {
-		part.close()
-		return
-	}
-	defer m.open.Release(backup, now)
-	backup.add(part)
-	m.writeSoon(part)
 }
 
 // Read reads bytes from offset off of a partition's file into buf. It waits until the file is written, and limits

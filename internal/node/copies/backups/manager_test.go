@@ -137,12 +137,12 @@ func TestManager_ClosesABackupThatNobodyReads(t *testing.T) {
 	m.Expire(now.Add(backupTimeout / 2))
 	b := m.open.Acquire(token) // being read
 	m.Expire(now.Add(10 * backupTimeout))
-	if b == nil || m.Len() != 1 {
+	if b == nil || len(m.open.byToken) != 1 {
 		t.Fatal("closed too early")
 	}
 	m.open.Release(b, now.Add(10*backupTimeout))
 	m.Expire(now.Add(10*backupTimeout + backupTimeout/2))
-	if m.Len() != 1 {
+	if len(m.open.byToken) != 1 {
 		t.Fatal("closed too early after a read")
 	}
 	m.Expire(now.Add(12 * backupTimeout))

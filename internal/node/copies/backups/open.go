@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -24,7 +25,7 @@ type openBackup struct {
 	Token uint64
 	parts sync.Map  // partition number → *backupPart
 	used  time.Time // guarded by openBackups.mu; when the last read ended
-	busy  int       // guarded by openBackups.mu; number of reads in progress
+	busy  int       // guarded by openBackups.mu; number of reads and calls of Fill in progress
 	ended bool      // guarded by openBackups.mu; the last read must close the file
 }
 
@@ -63,64 +64,60 @@ func (b *openBackup) idleFor(limit time.Duration, now time.Time) bool {
 	return b.busy == 0 && now.Sub(b.used) > limit
 }
 
-// openBackups keeps backups open while clients read them in pieces. The zero value is ready to use.
+// openBackups keeps backups open while clients read them in pieces.
 type openBackups struct {
 	mu      sync.Mutex
-	open    map[uint64]*openBackup // guarded by mu; by token
-	opening int                    // guarded by mu; number of backups being opened
-	working sync.WaitGroup         // backups being opened
+	byToken map[uint64]*openBackup // guarded by mu
+	working sync.WaitGroup         // calls of Fill
 	closed  bool                   // guarded by mu
 }
 
-// Reserve reserves a place for a backup that the caller is about to open. If there is no free place, it
-// closes the backup that has been idle for the longest time.
-func (d *openBackups) Reserve(limit int, now time.Time) error {
+// Fill calls addParts with the backup of a token, which stays open during the call. It opens that backup if
+// necessary. Errors: nodeapi.ErrBackupBusy, nodeapi.ErrClosed.
+func (d *openBackups) Fill(token uint64, now time.Time, addParts func(*openBackup)) error {
+	b, err := d.beginFill(token, now)
+	if err != nil {
+		return err
+	}
+	defer d.working.Done()
+	defer d.Release(b, now)
+	addParts(b)
+	return nil
+}
+
+// beginFill acquires a backup, or opens it. If maxBackups are open, it first closes the backup that has been idle
+// for the longest time.
+func (d *openBackups) beginFill(token uint64, now time.Time) (*openBackup, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.closed {
-		return nodeapi.ErrClosed
+		return nil, nodeapi.ErrClosed
 	}
-	if len(d.open)+d.opening >= limit {
+	if d.byToken[token] == nil && len(d.byToken) >= maxBackups {
 		var idle *openBackup
-		for _, b := range d.open {
+		for _, b := range d.byToken {
 			if b.idleFor(backupIdle, now) && (idle == nil || b.used.Before(idle.used)) {
 				idle = b
 			}
 		}
 		if idle == nil {
-			return nodeapi.ErrBackupBusy
+			return nil, nodeapi.ErrBackupBusy
 		}
-		delete(d.open, idle.Token)
+		delete(d.byToken, idle.Token)
 		idle.close()
 	}
-	d.opening++
+	b := cmp.Or(d.byToken[token], &openBackup{Token: token})
+	b.busy++
+	d.byToken[token] = b
 	d.working.Add(1)
-	return nil
-}
-
-// Add uses the reserved place for b. If the node is closing, it closes b and returns nodeapi.ErrClosed.
-func (d *openBackups) Add(b *openBackup, now time.Time) error {
-	defer d.working.Done()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.opening--
-	if d.closed {
-		b.close() // no file is being written or read yet, so this does not wait
-		return nodeapi.ErrClosed
-	}
-	if d.open == nil {
-		d.open = map[uint64]*openBackup{}
-	}
-	b.used = now
-	d.open[b.Token] = b
-	return nil
+	return b, nil
 }
 
 // Acquire returns a backup and keeps it open until Release. It returns nil if the backup does not exist.
 func (d *openBackups) Acquire(token uint64) *openBackup {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	b := d.open[token]
+	b := d.byToken[token]
 	if b != nil {
 		b.busy++
 	}
@@ -149,7 +146,7 @@ func (d *openBackups) closeIdle(now time.Time, limit time.Duration) {
 	d.end(func(b *openBackup) bool { return b.idleFor(limit, now) })
 }
 
-// Close closes all backups and prevents new ones. It waits for backups that are being opened.
+// Close closes all backups and prevents new ones. It waits for calls of Fill.
 func (d *openBackups) Close() {
 	d.mu.Lock()
 	d.closed = true
@@ -162,11 +159,11 @@ func (d *openBackups) Close() {
 func (d *openBackups) end(which func(*openBackup) bool) {
 	var idle []*openBackup
 	d.mu.Lock()
-	for token, b := range d.open {
+	for token, b := range d.byToken {
 		if !which(b) {
 			continue
 		}
-		delete(d.open, token)
+		delete(d.byToken, token)
 		b.ended = true
 		if b.busy == 0 {
 			idle = append(idle, b)
@@ -176,11 +173,4 @@ func (d *openBackups) end(which func(*openBackup) bool) {
 	for _, b := range idle {
 		b.close()
 	}
-}
-
-// Len returns the number of open backups.
-func (d *openBackups) Len() int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return len(d.open)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/nodeapi"
@@ -18,55 +19,53 @@ type countedFile struct {
 
 func (f *countedFile) Close() error { f.closed++; return nil }
 
-func countedBackup(token uint64) (*openBackup, *countedFile) {
+var firstRead = time.Unix(1_000_000, 0)
+
+// addBackup opens a backup, and returns the file of its only part.
+func addBackup(t *testing.T, d *openBackups, token uint64, at time.Time) *countedFile {
+	t.Helper()
 	f := &countedFile{Reader: strings.NewReader("file")}
 	part := &backupPart{view: new(partition.BackupView), cancel: func() {}, file: f}
 	part.start.Do(func() {}) // the file is written
-	b := &openBackup{Token: token}
-	b.add(part)
-	return b, f
-}
-
-var firstRead = time.Unix(1_000_000, 0)
-
-// addBackup opens a backup.
-func addBackup(t *testing.T, d *openBackups, token uint64, at time.Time) *countedFile {
-	t.Helper()
-	if err := d.Reserve(2, at); err != nil {
-		t.Fatal(err)
-	}
-	b, f := countedBackup(token)
-	if err := d.Add(b, at); err != nil {
+	if err := d.Fill(token, at, func(b *openBackup) { b.add(part) }); err != nil {
 		t.Fatal(err)
 	}
 	return f
 }
 
 func TestOpenBackups_LongestIdleOneIsClosedForANewOneUnlessItIsRead(t *testing.T) {
-	var d openBackups
+	d := openBackups{byToken: map[uint64]*openBackup{}}
 	first := addBackup(t, &d, 1, firstRead)
 	second := addBackup(t, &d, 2, firstRead.Add(time.Second))
-	if err := d.Reserve(2, firstRead.Add(backupIdle)); !errors.Is(err, nodeapi.ErrBackupBusy) {
-		t.Errorf("one too many: %v", err)
+	for i := range uint64(maxBackups - 2) {
+		addBackup(t, &d, 10+i, firstRead.Add(time.Minute))
+	}
+	if err := d.Fill(3, firstRead.Add(backupIdle), nil); !errors.Is(err, nodeapi.ErrBackupBusy) {
+		t.Errorf("Fill() of one backup too many = %v, want %v", err, nodeapi.ErrBackupBusy)
+	}
+	if err := d.Fill(10, firstRead.Add(time.Minute), func(*openBackup) {}); err != nil || second.closed != 0 {
+		t.Errorf("Fill() of an open backup = %v and closed %d files, want nil and 0", err, second.closed)
 	}
 	b := d.Acquire(1) // being read
 	third := addBackup(t, &d, 3, firstRead.Add(time.Minute))
-	if first.closed != 0 || second.closed != 1 || d.Acquire(2) != nil || d.Len() != 2 {
-		t.Errorf("closed %d %d, %d open", first.closed, second.closed, d.Len())
+	if first.closed != 0 || second.closed != 1 || d.Acquire(2) != nil || len(d.byToken) != maxBackups {
+		t.Errorf("backups 1 and 2 were closed %d and %d times, and %d are open; want 0, 1 and %d",
+			first.closed, second.closed, len(d.byToken), maxBackups)
 	}
 	d.Release(b, firstRead.Add(time.Minute))
 	d.closeIdle(firstRead.Add(2*time.Minute), backupTimeout)
-	if d.Len() != 2 {
-		t.Error("let go too early")
+	if len(d.byToken) != maxBackups {
+		t.Errorf("%d backups are open before the timeout, want %d", len(d.byToken), maxBackups)
 	}
 	d.closeIdle(firstRead.Add(2*time.Minute+time.Second), backupTimeout)
-	if d.Len() != 0 || first.closed != 1 || third.closed != 1 {
-		t.Errorf("%d open", d.Len())
+	if len(d.byToken) != 0 || first.closed != 1 || third.closed != 1 {
+		t.Errorf("after the timeout, %d backups are open, and the files were closed %d and %d times, want 0, 1 and 1",
+			len(d.byToken), first.closed, third.closed)
 	}
 }
 
 func TestOpenBackups_FileIsClosedOnceAndNotWhileItIsRead(t *testing.T) {
-	var d openBackups
+	d := openBackups{byToken: map[uint64]*openBackup{}}
 	f := addBackup(t, &d, 1, firstRead)
 	b := d.Acquire(1)
 	d.End(1)
@@ -74,14 +73,27 @@ func TestOpenBackups_FileIsClosedOnceAndNotWhileItIsRead(t *testing.T) {
 		t.Error("closed while it is read, or found after its end")
 	}
 	if d.Release(b, firstRead); f.closed != 1 {
-		t.Errorf("closed %d times", f.closed)
+		t.Errorf("the file was closed %d times, want once", f.closed)
 	}
 	g := addBackup(t, &d, 2, firstRead)
 	d.Close()
 	if d.Close(); g.closed != 1 {
-		t.Errorf("closed %d times", g.closed)
+		t.Errorf("the file was closed %d times, want once", g.closed)
 	}
-	if err := d.Reserve(2, firstRead); !errors.Is(err, nodeapi.ErrClosed) {
-		t.Errorf("after Close: %v", err)
+	if err := d.Fill(3, firstRead, nil); !errors.Is(err, nodeapi.ErrClosed) {
+		t.Errorf("Fill() after Close = %v, want %v", err, nodeapi.ErrClosed)
 	}
+}
+
+func TestOpenBackups_CloseWaitsForFillAndClosesItsParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openBackups{byToken: map[uint64]*openBackup{}}
+		f := addBackup(t, &d, 1, firstRead)
+		go d.Fill(1, firstRead, func(*openBackup) { time.Sleep(time.Second) })
+		synctest.Wait()
+		d.Close()
+		if f.closed != 1 {
+			t.Errorf("when Close returned, the file had been closed %d times, want once", f.closed)
+		}
+	})
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
-	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
@@ -31,7 +30,6 @@ type Log struct {
 	Dir        *datadir.Dir // nil: the node has no disk
 	Partitions *partition.Set
 	Meta       *metagroup.Replica // has the settings of the archive
-	Commands   *command.Table
 	Snapshots  *snapshots.Store
 
 	// See recorder.Options. With a Keep of 0, nothing is recorded.
@@ -115,7 +113,7 @@ func (l *Log) describe(m snapshot.Meta) (base changelog.BaseSnapshot, g *statema
 	if m.Cluster != l.Dir.Cluster {
 		return base, nil, snapshot.ErrForeign
 	}
-	if g, err = partition.RestoreGroup(l.Commands, m); err != nil {
+	if g, err = partition.RestoreGroup(l.Partitions.Commands, m); err != nil {
 		return base, nil, err
 	}
 	// m.Timestamp would be wrong: it stands still while a transaction is pending, but writes to other keys go on.

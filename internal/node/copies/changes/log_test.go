@@ -78,7 +78,7 @@ func newStore(t *testing.T) (*snapshots.Store, snapshots.StoreOptions, *wal.Log)
 func openLog(t *testing.T, keep time.Duration) *Log {
 	files, o, log := newStore(t)
 	l := &Log{
-		FS: o.FS, Dir: o.Dir, Partitions: o.Partitions, Meta: o.Meta, Commands: types.Table(), Snapshots: files,
+		FS: o.FS, Dir: o.Dir, Partitions: o.Partitions, Meta: o.Meta, Snapshots: files,
 		Keep: keep, DiskPercent: 50, VersionOffset: func() wire.VersionOffset { return 7 }, Logger: o.Logger,
 	}
 	check(t, l.Open())

@@ -85,11 +85,7 @@ func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 
 // Handle answers peers.CallStandby. With Await "on", it returns when this node has applied the last write of a
 // client that it has accepted as a leader.
-func (s *Switch) Handle(ctx context.Context, body []byte) ([]byte, error) {
-	var call standbyCall
-	if err := json.Unmarshal(body, &call); err != nil {
-		return nil, err
-	}
+func (s *Switch) Handle(ctx context.Context, call *standbyCall) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, standbyTimeout+partition.MaxLockWait)
 	defer cancel()
 	for call.Await != "" && s.State.On() != (call.Await == metagroup.On) {
@@ -105,5 +101,5 @@ func (s *Switch) Handle(ctx context.Context, body []byte) ([]byte, error) {
 		}
 	}
 	s.State.Report(call.Complete, call.Problem)
-	return json.Marshal(s.State.Status(s.Partitions.Now()))
+	return s.State.Status(s.Partitions.Now()), nil
 }

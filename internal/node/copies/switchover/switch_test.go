@@ -39,14 +39,14 @@ func TestSwitch_ConfirmsTheRoleOnlyWhenTheSettingHasArrived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := Switch{State: new(standby.State), Partitions: newSet(t, store.NewMemory(0))}
 		call := []byte(`{"await":"on","complete":77}`)
-		if _, err := s.Handle(t.Context(), call); err == nil {
+		if _, err := peers.HandleJSON(s.Handle)(t.Context(), call); err == nil {
 			t.Error("a node that takes writes confirms that it is a standby")
 		}
 		time.AfterFunc(time.Second, func() {
 			s.State.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: metagroup.On}}})
 		})
 		var status wire.StandbyStatus
-		reply, err := s.Handle(t.Context(), call)
+		reply, err := peers.HandleJSON(s.Handle)(t.Context(), call)
 		if err := errors.Join(err, json.Unmarshal(reply, &status)); err != nil || status.CompleteMs != 77 {
 			t.Errorf("%s, %v", reply, err)
 		}
