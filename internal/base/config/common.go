@@ -7,10 +7,11 @@ import "slices"
 // files, is not among them.
 func Common(c *Server) map[string]string {
 	common := map[string]string{}
-	for _, s := range Settings() {
-		if slices.Contains([]string{groupData, groupLog, groupLimits}, s.Group) &&
-			!slices.Contains([]string{"data-dir", "partitions"}, s.Name) {
-			common[s.Name] = s.Get(c)
+	// These rows are bound to c. Setting.Get would build the rows again for each value, which is too slow for
+	// every status report.
+	for _, s := range slices.Concat(dataSettings(c), logSettings(c), limitSettings(c)) {
+		if s.Name != "data-dir" && s.Name != "partitions" {
+			common[s.Name] = s.value.String()
 		}
 	}
 	return common
