@@ -21,23 +21,18 @@ func TestDefinitions_EachSettingThatRelease010LacksHasAVersion(t *testing.T) {
 	}
 }
 
-// laterOp is the op "pause", as if version 2 had added it.
-type laterOp struct{ meta.Pause }
-
-func (*laterOp) Needs() clusterversion.Version { return clusterversion.V2 }
-
 func TestPropose_RefusesANewerOpUntilTheVersionIsRaised(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r, _ := start(t)
-		_, err := r.Commit(t.Context(), &laterOp{})
-		if err == nil || !strings.Contains(err.Error(), "pause needs cluster version 2") || r.View().Paused {
-			t.Errorf("at version 1, the op gets %v (paused: %v), want a refusal", err, r.View().Paused)
+		_, err := r.Commit(t.Context(), &meta.FlushScripts{})
+		if err == nil || !strings.Contains(err.Error(), "flush-scripts needs cluster version 2") {
+			t.Errorf("at version 1, the op gets %v, want a refusal", err)
 		}
 		if _, err := r.Commit(t.Context(), &meta.SetSetting{Key: SettingAgreedVersion, Value: "2"}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := r.Commit(t.Context(), &laterOp{}); err != nil || !r.View().Paused {
-			t.Errorf("at version 2, the op gets %v (paused: %v), want it executed", err, r.View().Paused)
+		if _, err := r.Commit(t.Context(), &meta.FlushScripts{}); err != nil || r.View().Scripts.Flushes != 1 {
+			t.Errorf("at version 2, the op gets %v (flushes: %d), want it executed once", err, r.View().Scripts.Flushes)
 		}
 	})
 }
