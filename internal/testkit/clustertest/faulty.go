@@ -6,8 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	oldrand "math/rand"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -53,7 +53,10 @@ func (n *Node) CutPower(rng *rand.Rand) error {
 		return fmt.Errorf("%s: %w", n, errSound)
 	}
 	n.Kill()
-	return faultfs.Cut(n.dataDir, rng)
+	if rng == nil {
+		return faultfs.Cut(n.dataDir, nil)
+	}
+	return faultfs.Cut(n.dataDir, oldrand.New(oldrand.NewSource(rng.Int64())))
 }
 
 // PowerCut simulates a power cut of a node.
@@ -103,4 +106,4 @@ func ClockOff(pick Pick, during, by time.Duration) Fault {
 }
 
 // ForgetPower marks everything in the data directory as synced. The node must not be running.
-func (n *Node) ForgetPower() error { return os.RemoveAll(faultfs.ShadowDir(n.dataDir)) }
+func (n *Node) ForgetPower() error { return faultfs.Forget(n.dataDir) }

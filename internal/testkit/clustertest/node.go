@@ -4,6 +4,7 @@ package clustertest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -165,7 +166,7 @@ func (n *Node) Retire() {
 }
 
 // Wipe deletes the node's data directory. The node must not be running.
-func (n *Node) Wipe() error { return os.RemoveAll(n.dataDir) }
+func (n *Node) Wipe() error { return errors.Join(os.RemoveAll(n.dataDir), n.ForgetPower()) }
 
 // Terminate asks the server to stop (SIGTERM) and waits until it has stopped. An exit code other than 0 is
 // an error.

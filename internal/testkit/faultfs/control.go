@@ -20,12 +20,6 @@ const Variable = "VEGADB_FAULTFS"
 // askWithin is the time limit for one exchange of messages.
 const askWithin = 20 * time.Second
 
-// message is sent by the test: new orders, or a request for a report. The server answers each with a
-// Report.
-type message struct {
-	Orders *Orders `json:",omitempty"`
-}
-
 // World is the disk and the clock of a server.
 type World struct {
 	FS      vfs.FS
@@ -50,7 +44,7 @@ func Connect(socket, root string) (World, error) {
 	if err := obey(in, out, r); err != nil {
 		return World{}, fmt.Errorf("faultfs: no orders came from %s: %w", socket, err)
 	}
-	s, err := openShadow(vfs.OS(), root, r.after)
+	journaled, err := openJournal(root, r.after)
 	if err != nil {
 		return World{}, fmt.Errorf("faultfs: %w", err)
 	}
@@ -61,20 +55,20 @@ func Connect(socket, root string) (World, error) {
 	}()
 	began := time.Now()
 	return World{
-		FS:      vfs.Inject(s, r.before),
+		FS:      vfs.Inject(journaled, r.before),
 		Clock:   func() time.Time { return time.Now().Round(0).Add(r.clockOff()) },
 		Elapsed: func() time.Duration { return time.Since(began) },
 	}, nil
 }
 
-// obey executes one message.
+// obey reads one message of the test, and answers with a Report. The message is new orders, or null.
 func obey(in *json.Decoder, out *json.Encoder, r *rules) error {
-	var m message
-	if err := in.Decode(&m); err != nil {
+	var o *Orders
+	if err := in.Decode(&o); err != nil {
 		return err
 	}
-	if m.Orders != nil {
-		r.set(*m.Orders)
+	if o != nil {
+		r.set(*o)
 	}
 	return out.Encode(r.report())
 }
@@ -124,7 +118,7 @@ func (c *Commander) greet(conn net.Conn) {
 	c.drop()
 	c.conn = conn
 	c.in = json.NewDecoder(conn)
-	c.exchange(message{Orders: &c.orders}) // an error means that it has already ended
+	c.exchange(&c.orders) // an error means that it has already ended
 }
 
 // drop forgets the process. Requires mu.
@@ -138,14 +132,14 @@ func (c *Commander) drop() {
 // errNoProcess is the error of Report if no process is running.
 var errNoProcess = errors.New("faultfs: no process has asked for orders, or it has ended")
 
-// exchange sends a message and returns the answer. Requires mu.
-func (c *Commander) exchange(m message) (Report, error) {
+// exchange sends new orders, or nil for none, and returns the answer. Requires mu.
+func (c *Commander) exchange(o *Orders) (Report, error) {
 	var r Report
 	if c.conn == nil {
 		return r, errNoProcess
 	}
 	c.conn.SetDeadline(time.Now().Add(askWithin))
-	err := json.NewEncoder(c.conn).Encode(m)
+	err := json.NewEncoder(c.conn).Encode(o)
 	if err == nil {
 		err = c.in.Decode(&r)
 	}
@@ -162,14 +156,14 @@ func (c *Commander) Order(o Orders) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.orders = o
-	c.exchange(message{Orders: &o}) // after an error, the next process gets them
+	c.exchange(&o) // after an error, the next process gets them
 }
 
 // Report returns the effects of the orders so far.
 func (c *Commander) Report() (Report, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.exchange(message{})
+	return c.exchange(nil)
 }
 
 // Close closes the socket. Servers keep their last orders.

@@ -3,220 +3,117 @@
 package faultfs
 
 import (
+	"encoding/gob"
 	"errors"
 	"fmt"
-	"maps"
-	"math/rand/v2"
+	"io"
+	"math/rand"
 	"os"
 	"path/filepath"
-	"slices"
-	"strconv"
-	"syscall"
-)
 
-// sectorBytes is the unit of a disk write.
-const sectorBytes = 512
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+)
 
 // Cut changes a data directory to the state after a power cut: synced data stays and, with an rng, a random
 // part of the unsynced data. The process must have ended. The remaining data then counts as synced.
 func Cut(root string, rng *rand.Rand) error {
-	c := &cut{
-		root: root,
-		dir:  ShadowDir(root),
-		out:  root + ".cut",
-		rng:  rng,
-		ids:  map[uint64]uint64{},
-		done: map[uint64][]byte{},
-	}
-	err := os.RemoveAll(c.out)
+	disk, _, err := replay(root)
 	if err == nil {
-		err = c.readIDs()
-	}
-	if err == nil {
-		err = c.directory(".")
+		err = export(disk.CrashClone(rng), root)
 	}
 	if err != nil {
 		return fmt.Errorf("cut the power of %s: %w", root, err)
 	}
-	return errors.Join(os.RemoveAll(root), os.RemoveAll(c.dir), os.Rename(c.out, root))
+	return Forget(root)
 }
 
-// cut is the state of one Cut.
-type cut struct {
-	root, dir, out string
-	rng            *rand.Rand
-	ids            map[uint64]uint64 // file numbers by the inodes of the kept copies
-	done           map[uint64][]byte // final contents, because a file may have two names
+// Forget deletes the journal of a data directory, so that its current content counts as synced. Call it after
+// changing the directory by hand. The process must have ended.
+func Forget(root string) error { return os.RemoveAll(journalDir(root)) }
+
+func journalDir(root string) string { return root + ".journal" }
+
+// journalFile returns the file with the records of a process. The first process has the number 0.
+func journalFile(root string, process int) string { return fmt.Sprint(journalDir(root), "/", process) }
+
+// replay returns the model of a data directory after all journaled operations, and the number of processes
+// that have written the journal. If there is no journal, it starts one with a copy of the directory.
+func replay(root string) (disk *vfs.Mem, processes int, err error) {
+	base := filepath.Join(journalDir(root), "base")
+	if _, err := os.Stat(base); err != nil {
+		partial := base + ".tmp" // the process may be killed during the copy
+		err = errors.Join(os.RemoveAll(partial), os.MkdirAll(root, 0o700), os.CopyFS(partial, os.DirFS(root)))
+		if err == nil {
+			err = os.Rename(partial, base)
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+	}
+	disk = vfs.NewMem()
+	err = copyTree(vfs.OS(), base, disk, root)
+	for ; err == nil; processes++ {
+		file, openErr := os.Open(journalFile(root, processes))
+		if errors.Is(openErr, os.ErrNotExist) {
+			break
+		}
+		err = errors.Join(openErr, replayProcess(disk, gob.NewDecoder(file)), file.Close())
+	}
+	return disk, processes, err
 }
 
-func (c *cut) readIDs() error {
-	kept, err := os.ReadDir(filepath.Join(c.dir, keptDir))
+// replayProcess executes the records of one process.
+func replayProcess(disk vfs.FS, in *gob.Decoder) error {
+	files := map[int64]vfs.File{}
+	for {
+		var r record
+		err := in.Decode(&r)
+		if err == io.EOF || err == io.ErrUnexpectedEOF { // a kill may have torn the last record
+			return nil
+		}
+		file := files[r.File]
+		if err == nil {
+			err = r.execute(disk, &file)
+		}
+		if err != nil {
+			return fmt.Errorf("replay the journal: %w", err)
+		}
+		files[r.File] = file
+	}
+}
+
+// export replaces a data directory with the content of its model.
+func export(disk vfs.FS, root string) error {
+	return errors.Join(os.RemoveAll(root), copyTree(disk, root, vfs.OS(), root))
+}
+
+// copyTree copies a file, or a directory with everything in it. It syncs the copy.
+func copyTree(from vfs.FS, source string, to vfs.FS, target string) error {
+	info, err := from.Stat(source)
 	if err != nil {
 		return err
 	}
-	for _, e := range kept {
-		its, err := inode(filepath.Join(c.dir, keptDir, e.Name()))
-		if err != nil {
-			return err
-		}
-		c.ids[its], err = strconv.ParseUint(e.Name(), 10, 64)
-		if err != nil {
-			return err
-		}
+	if !info.IsDir {
+		return copyFile(from, source, to, target)
 	}
-	return nil
+	names, err := from.List(source)
+	err = errors.Join(err, vfs.MkdirAllSync(to, target))
+	for _, name := range names {
+		err = errors.Join(err, copyTree(from, filepath.Join(source, name), to, filepath.Join(target, name)))
+	}
+	return errors.Join(err, to.SyncDir(target))
 }
 
-func (c *cut) coin() bool { return c.rng != nil && c.rng.IntN(2) == 0 }
-
-// listing is the content of a directory: its files with their numbers, and its subdirectories.
-type listing struct {
-	files map[string]uint64
-	dirs  map[string]bool
-}
-
-// list reads a directory. A missing one is empty. kept means that the files are copies with other inodes.
-func (c *cut) list(dir string, kept bool) (listing, error) {
-	l := listing{map[string]uint64{}, map[string]bool{}}
-	entries, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
-		return l, err
-	}
-	for _, e := range entries {
-		if e.IsDir() {
-			l.dirs[e.Name()] = true
-			continue
-		}
-		id, err := inode(filepath.Join(dir, e.Name()))
-		if err != nil {
-			return l, err
-		}
-		if kept {
-			id = c.ids[id]
-		}
-		l.files[e.Name()] = id
-	}
-	return l, nil
-}
-
-// namesIn returns the keys of both maps, sorted.
-func namesIn[V any](a, b map[string]V) []string {
-	both := maps.Clone(a)
-	maps.Copy(both, b)
-	return slices.Sorted(maps.Keys(both))
-}
-
-// directory decides which entries of a surviving directory survive. It compares the synced state with the
-// current one.
-func (c *cut) directory(within string) error {
-	synced, errSynced := c.list(filepath.Join(c.dir, treeDir, within), true)
-	current, errCurrent := c.list(filepath.Join(c.root, within), false)
-	if err := errors.Join(errSynced, errCurrent, os.MkdirAll(filepath.Join(c.out, within), 0o700)); err != nil {
-		return err
-	}
-	if err := c.files(within, synced, current); err != nil {
-		return err
-	}
-	for _, name := range namesIn(synced.dirs, current.dirs) {
-		survives := synced.dirs[name]
-		if survives != current.dirs[name] && c.coin() { // its creation or removal has reached the disk
-			survives = current.dirs[name]
-		}
-		if !survives {
-			continue
-		}
-		if err := c.directory(filepath.Join(within, name)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// files decides which names of files survive. A rename is atomic, so names that have belonged to the same file
-// form a group: all of them get their synced state, or all get the current one.
-func (c *cut) files(within string, synced, current listing) error {
-	chosen := map[string]listing{}
-	var choose func(name string, state listing)
-	choose = func(name string, state listing) {
-		if _, decided := chosen[name]; decided {
-			return
-		}
-		chosen[name] = state
-		for _, l := range []listing{synced, current} {
-			for other, id := range l.files {
-				if id == synced.files[name] || id == current.files[name] {
-					choose(other, state)
-				}
-			}
-		}
-	}
-	for _, name := range namesIn(synced.files, current.files) {
-		if synced.dirs[name] || current.dirs[name] {
-			continue
-		}
-		if c.coin() {
-			choose(name, current)
-		} else {
-			choose(name, synced)
-		}
-		if id, exists := chosen[name].files[name]; exists {
-			if err := c.file(filepath.Join(within, name), id); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// file writes the surviving content of a file under a surviving name.
-func (c *cut) file(within string, id uint64) error {
-	content, ok := c.done[id]
-	if !ok {
-		var err error
-		if content, err = c.content(within, id); err != nil {
-			return err
-		}
-		c.done[id] = content
-	}
-	return os.WriteFile(filepath.Join(c.out, within), content, 0o600)
-}
-
-// content decides which content of a file survives: the synced content, the current one, or a mix of
-// sectors.
-func (c *cut) content(within string, id uint64) ([]byte, error) {
-	synced, err := os.ReadFile(filepath.Join(c.dir, keptDir, strconv.FormatUint(id, 10)))
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, err
-	}
-	if c.rng == nil {
-		return synced, nil
-	}
-	all, err := os.ReadFile(filepath.Join(c.dir, liveDir, strconv.FormatUint(id, 10)))
-	if errors.Is(err, os.ErrNotExist) { // the file was created only recently
-		all, err = os.ReadFile(filepath.Join(c.root, within))
-	}
+func copyFile(from vfs.FS, source string, to vfs.FS, target string) error {
+	in, err := from.Open(source)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	switch c.rng.IntN(3) {
-	case 0:
-		return synced, nil
-	case 1:
-		return all, nil
+	defer in.Close()
+	out, err := to.Create(target)
+	if err != nil {
+		return err
 	}
-	size := len(synced)
-	if c.coin() {
-		size = len(all)
-	}
-	mixed := make([]byte, size)
-	for at := 0; at < size; at += sectorBytes {
-		from := synced
-		if c.coin() {
-			from = all
-		}
-		if at < len(from) {
-			copy(mixed[at:min(size, at+sectorBytes)], from[at:])
-		}
-	}
-	return mixed, nil
+	_, err = io.Copy(out, in)
+	return errors.Join(err, out.Sync(), out.Close())
 }

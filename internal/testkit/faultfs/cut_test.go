@@ -3,18 +3,23 @@
 package faultfs
 
 import (
+	"errors"
 	"fmt"
+	"maps"
+	oldrand "math/rand"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// disks are a directory of the machine's with a shadow, and the model of package vfs, to which the same is done.
+// disks executes each operation on a real directory with a journal, and on the model of package vfs.
 type disks struct {
 	t     *testing.T
 	root  string
@@ -27,7 +32,7 @@ func newDisks(t *testing.T) *disks {
 	d := &disks{t: t, root: filepath.Join(t.TempDir(), "data"), model: vfs.NewMem(), open: map[string][2]vfs.File{}}
 	d.restart()
 	d.both(func(fs vfs.FS) error { return fs.MkdirAll(filepath.Join(d.root, "sub")) })
-	// The root's own name is taken to be durable.
+	// The name of the root counts as durable.
 	for dir := d.root; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if err := d.model.SyncDir(filepath.Dir(dir)); err != nil {
 			t.Fatal(err)
@@ -37,9 +42,9 @@ func newDisks(t *testing.T) *disks {
 	return d
 }
 
-// restart is a process that takes the place of one that was killed.
+// restart simulates the start of a new process after a kill.
 func (d *disks) restart() {
-	s, err := openShadow(vfs.OS(), d.root, func(vfs.Op) {})
+	s, err := openJournal(d.root, func(vfs.Op) {})
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -54,11 +59,11 @@ func (d *disks) restart() {
 func (d *disks) both(do func(vfs.FS) error) {
 	d.t.Helper()
 	if a, b := do(d.real), do(d.model); (a == nil) != (b == nil) {
-		d.t.Fatalf("one disk says %v, the other %v", a, b)
+		d.t.Fatalf("the real disk returned %v, the model %v", a, b)
 	}
 }
 
-// file returns a file of both, opened if need be.
+// file returns a file on both disks, and opens it if needed.
 func (d *disks) file(name string) (f [2]vfs.File, ok bool) {
 	if f, ok := d.open[name]; ok {
 		return f, true
@@ -66,7 +71,7 @@ func (d *disks) file(name string) (f [2]vfs.File, ok bool) {
 	a, errA := d.real.OpenReadWrite(name)
 	b, errB := d.model.OpenReadWrite(name)
 	if (errA == nil) != (errB == nil) {
-		d.t.Fatalf("open %s: one disk says %v, the other %v", name, errA, errB)
+		d.t.Fatalf("open %s: the real disk returned %v, the model %v", name, errA, errB)
 	}
 	if errA == nil {
 		d.open[name] = [2]vfs.File{a, b}
@@ -74,7 +79,7 @@ func (d *disks) file(name string) (f [2]vfs.File, ok bool) {
 	return [2]vfs.File{a, b}, errA == nil
 }
 
-// forget lets go of names whose files have others now.
+// forget closes the files of names that are about to change.
 func (d *disks) forget(names ...string) {
 	for _, name := range names {
 		if f, ok := d.open[name]; ok {
@@ -85,7 +90,7 @@ func (d *disks) forget(names ...string) {
 	}
 }
 
-// step does something that is drawn.
+// step executes a random operation, and returns its description.
 func (d *disks) step(rng *rand.Rand) string {
 	dir := []string{d.root, filepath.Join(d.root, "sub")}[rng.IntN(2)]
 	name := filepath.Join(dir, string(rune('a'+rng.IntN(4))))
@@ -176,18 +181,6 @@ func contents(t *testing.T, fs vfs.FS, dir string, all map[string]string) map[st
 	return all
 }
 
-func same(a, b map[string]string) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for name, text := range a {
-		if other, ok := b[name]; !ok || other != text {
-			return false
-		}
-	}
-	return true
-}
-
 func show(all map[string]string) string {
 	var lines []string
 	for name, text := range all {
@@ -196,8 +189,8 @@ func show(all map[string]string) string {
 	return strings.Join(lines, "\n")
 }
 
-// The strictest power cut of a real directory leaves what the model in memory says.
-func TestPowerCut_LeavesWhatTheModelSays(t *testing.T) {
+// After the strictest power cut, a real directory has the same content as the model.
+func TestCut_LeavesTheSameFilesAsTheModel(t *testing.T) {
 	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for range 12 {
@@ -213,8 +206,8 @@ func TestPowerCut_LeavesWhatTheModelSays(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, want := contents(t, vfs.OS(), d.root, map[string]string{}), contents(t, d.model, d.root, map[string]string{})
-			if !same(got, want) {
-				t.Fatalf("after\n%s\nthere is\n%s\nand is to be\n%s", strings.Join(steps, "\n"), show(got), show(want))
+			if !maps.Equal(got, want) {
+				t.Fatalf("after\n%s\nthe directory has\n%s\nwant\n%s", strings.Join(steps, "\n"), show(got), show(want))
 			}
 			steps = append(steps, "power cut")
 			d.restart()
@@ -222,10 +215,10 @@ func TestPowerCut_LeavesWhatTheModelSays(t *testing.T) {
 	}
 }
 
-// A lax cut keeps what was synced, and of each sector and name what was or what is.
-func TestPowerCut_LaxPowerCutMixesSectorsAndNeverNamesOfOneFile(t *testing.T) {
+// A random cut keeps all synced data. Each other sector and name has either its old or its new state.
+func TestCut_TearsWritesButNotRenames(t *testing.T) {
 	seen := map[string]bool{}
-	for seed := range uint64(60) {
+	for seed := range int64(60) {
 		root := filepath.Join(t.TempDir(), "data")
 		if err := os.MkdirAll(root, 0o700); err != nil {
 			t.Fatal(err)
@@ -233,7 +226,7 @@ func TestPowerCut_LaxPowerCutMixesSectorsAndNeverNamesOfOneFile(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(root, "final"), []byte("old"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s, err := openShadow(vfs.OS(), root, func(vfs.Op) {})
+		s, err := openJournal(root, func(vfs.Op) {})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -252,23 +245,23 @@ func TestPowerCut_LaxPowerCutMixesSectorsAndNeverNamesOfOneFile(t *testing.T) {
 		big, err := s.Create(filepath.Join(root, "big"))
 		must(err)
 		must(s.SyncDir(root))
-		_, err = big.WriteAt([]byte(strings.Repeat("x", 4*sectorBytes)), 0)
+		_, err = big.WriteAt([]byte(strings.Repeat("x", 2048)), 0)
 		must(err)
 		must(s.Rename(filepath.Join(root, "tmp"), filepath.Join(root, "final")))
 		must(tmp.Close())
 		must(big.Close())
-		must(Cut(root, rand.New(rand.NewPCG(seed, 0))))
+		must(Cut(root, oldrand.New(oldrand.NewSource(seed))))
 		all := contents(t, vfs.OS(), root, map[string]string{})
 		final := all[filepath.Join(root, "final")]
 		hasTmp := false
 		if text, ok := all[filepath.Join(root, "tmp")]; ok {
 			hasTmp = true
 			if text != "new" {
-				t.Fatalf("seed %d: what was synced is %q", seed, text)
+				t.Fatalf("seed %d: the synced file has %q, want new", seed, text)
 			}
 		}
 		if (final == "old") != hasTmp {
-			t.Fatalf("seed %d: a rename has happened by halves:\n%s", seed, show(all))
+			t.Fatalf("seed %d: only half of a rename has survived:\n%s", seed, show(all))
 		}
 		text := all[filepath.Join(root, "big")]
 		for _, r := range text {
@@ -289,49 +282,97 @@ func TestPowerCut_LaxPowerCutMixesSectorsAndNeverNamesOfOneFile(t *testing.T) {
 	}
 }
 
-// What is written while a sync is under way belongs to the next one.
-func TestPowerCut_WhatIsWrittenDuringASyncIsKeptByTheNextOne(t *testing.T) {
-	root := filepath.Join(t.TempDir(), "data")
-	if err := os.MkdirAll(root, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	s, err := openShadow(vfs.OS(), root, func(vfs.Op) {})
+// journaled returns a journal with one empty file whose name is durable.
+func journaled(t *testing.T) (root string, f vfs.File) {
+	t.Helper()
+	root = filepath.Join(t.TempDir(), "data")
+	j, err := openJournal(root, func(vfs.Op) {})
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := s.Create(filepath.Join(root, "f"))
+	f, err = j.Create(filepath.Join(root, "f"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close()
-	if err := s.SyncDir(root); err != nil {
+	t.Cleanup(func() { f.Close() })
+	if err := j.SyncDir(root); err != nil {
 		t.Fatal(err)
 	}
-	// The write below it waits while a whole sync goes by.
-	slow := &shadowFile{File: slowWriter{f.(*shadowFile).File, f.Sync}, shadow: s, id: f.(*shadowFile).id, state: f.(*shadowFile).state}
-	if _, err := slow.WriteAt([]byte("late"), 0); err != nil {
+	return root, f
+}
+
+// wantFile checks the content of the file of journaled.
+func wantFile(t *testing.T, root, want string) {
+	t.Helper()
+	if got, err := os.ReadFile(filepath.Join(root, "f")); err != nil || string(got) != want {
+		t.Errorf("the file has %q, %v, want %q", got, err, want)
+	}
+}
+
+// slowSync calls a function during each sync.
+type slowSync struct {
+	vfs.File
+	during func()
+}
+
+func (s *slowSync) Sync() error {
+	s.during()
+	return s.File.Sync()
+}
+
+func TestCut_KeepsAWriteDuringASyncOnlyAfterTheNextSync(t *testing.T) {
+	for syncAgain, want := range map[bool]string{false: "", true: "late"} {
+		root, f := journaled(t)
+		written := make(chan error)
+		slow := &slowSync{File: f.(*journaledFile).File}
+		slow.during = sync.OnceFunc(func() {
+			go func() {
+				_, err := f.WriteAt([]byte("late"), 0)
+				written <- err
+			}()
+			runtime.Gosched()
+		})
+		f.(*journaledFile).File = slow
+		err := errors.Join(f.Sync(), <-written)
+		if syncAgain {
+			err = errors.Join(err, f.Sync())
+		}
+		if err := errors.Join(err, Cut(root, nil)); err != nil {
+			t.Fatal(err)
+		}
+		wantFile(t, root, want)
+	}
+}
+
+func TestCut_KeepsSequentialWritesAtTheirOffsets(t *testing.T) {
+	root, f := journaled(t)
+	_, err1 := f.WriteAt([]byte("abcdef"), 0)
+	_, err2 := f.Read(make([]byte, 2))
+	_, err3 := f.Write([]byte("X"))
+	_, err4 := f.Write([]byte("Y"))
+	if err := errors.Join(err1, err2, err3, err4, f.Sync(), Cut(root, nil)); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Sync(); err != nil {
+	wantFile(t, root, "abXYef")
+}
+
+func TestJournal_NextProcessUndoesAnOperationWithATornRecord(t *testing.T) {
+	root, f := journaled(t)
+	_, err1 := f.Write([]byte("whole"))
+	_, err2 := f.Write([]byte(", torn"))
+	info, err := os.Stat(journalFile(root, 0))
+	if err := errors.Join(err1, err2, err); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Truncate(journalFile(root, 0), info.Size()-3); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := openJournal(root, func(vfs.Op) {}); err != nil {
+		t.Fatal(err)
+	}
+	wantFile(t, root, "whole")
 	if err := Cut(root, nil); err != nil {
 		t.Fatal(err)
 	}
-	if got := contents(t, vfs.OS(), root, map[string]string{})[filepath.Join(root, "f")]; got != "late" {
-		t.Errorf("a power cut leaves %q", got)
-	}
-}
-
-// slowWriter does something before each write.
-type slowWriter struct {
-	vfs.File
-	before func() error
-}
-
-func (w slowWriter) WriteAt(p []byte, off int64) (int, error) {
-	if err := w.before(); err != nil {
-		return 0, err
-	}
-	return w.File.WriteAt(p, off)
+	wantFile(t, root, "") // the restart has not synced it
 }

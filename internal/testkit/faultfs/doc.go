@@ -18,27 +18,25 @@
 //     with an error of the operating system, is delayed, or ends the process like
 //     SIGKILL, before or after the operation.
 //   - [Orders] can change the wall clock. The monotonic clock does not change.
-//   - A power cut: in [ShadowDir], next to the data directory, the server keeps a copy of the synced data.
-//     After the process has ended, [Cut] changes the data directory to the state after a power cut.
+//   - A power cut: after the process has ended, [Cut] removes unsynced data from the data directory.
 //
 // # What a power cut leaves
 //
-// The model is the same as in package vfs. Synced data stays. Of unsynced data nothing survives, or a
-// random part in sectors of 512 bytes. A name survives if its directory was synced. The model works across
-// processes: if a killed process has not synced its data, a later power cut can lose it, unless the next
-// process syncs it.
+// The server works on real files, and also writes each change into a journal next to the data directory. Cut
+// replays the journal on a [vfs.Mem], cuts the power of that, and writes the result back. So real processes
+// and the simulator have the same model of a disk: see package vfs. The model works across processes: if a
+// killed process has not synced its data, a later power cut can lose it, unless the next process syncs it.
 //
-//	DIR.shadow/live/I   a hard link to each file of DIR, named by its inode number I, so that the number is not reused
-//	DIR.shadow/kept/I   its contents after a power cut
-//	DIR.shadow/tree/    the names after a power cut: hard links to files of kept
+//	DIR.journal/base/  a copy of DIR from the start of the journal; it counts as synced
+//	DIR.journal/0      the operations of the first process, in the format of encoding/gob
+//	DIR.journal/1      those of the next process, and so on
 //
-// The server copies the data of a sync into the shadow after the sync has succeeded and before it returns.
-// If the process is killed in between, the sync counts as not done, or as partly done, which can also
-// happen on a real disk.
+// An operation is recorded after it has succeeded and before it returns. If the process is killed in between,
+// the operation counts as not done, and the next process undoes it. That also undoes changes that a test has
+// made by hand, unless the test calls [Forget].
 //
 // # Left out
 //
-// The name of the data directory itself, and everything outside of it, counts as durable. A rename between
-// directories is not atomic. Cut considers only the last state of each name, not the states between two
-// changes.
+// The name of the data directory itself, and everything outside of it, counts as durable. The journal grows
+// until the next Cut or Forget.
 package faultfs

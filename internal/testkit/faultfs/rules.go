@@ -37,8 +37,8 @@ type Rule struct {
 	Action  Action        //
 	Errno   syscall.Errno // for Fail
 	DelayMs int64         // for Delay
-	// After applies the fault when the operation has been executed, but before its caller knows. It works
-	// for Sync, SyncDir and Rename, with Kill.
+	// After applies the fault when the operation has been executed, but before it returns. It works with
+	// Kill, for operations that change the disk.
 	After bool
 }
 

@@ -73,7 +73,7 @@ func TestRules_KillStrikesBeforeTheOperationOrAfterIt(t *testing.T) {
 	for _, after := range []bool{false, true} {
 		root := t.TempDir()
 		r := newRules(root)
-		s, err := openShadow(vfs.OS(), root, r.after)
+		s, err := openJournal(root, r.after)
 		if err != nil {
 			t.Fatal(err)
 		}
