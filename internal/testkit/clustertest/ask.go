@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -21,32 +19,6 @@ func (n *Node) Ask(ctx context.Context, req wire.Request) (r wire.Response, err 
 		return r, fmt.Errorf("%s, asked for %s: %w", n, req.Op.Name(), err)
 	}
 	return r, nil
-}
-
-// maxReply is the maximum size of a reply, in bytes.
-const maxReply = 64 << 20
-
-// reader reads messages from a connection.
-type reader struct {
-	conn net.Conn
-	buf  []byte
-}
-
-// next returns the next message. parse determines its length.
-func (r *reader) next(parse func([]byte) (message []byte, n int, err error)) ([]byte, error) {
-	for {
-		message, n, err := parse(r.buf)
-		if err != nil || n > 0 {
-			r.buf = r.buf[n:]
-			return message, err
-		}
-		more := make([]byte, 64<<10)
-		n, err = io.ReadAtLeast(r.conn, more, 1)
-		if err != nil {
-			return nil, err
-		}
-		r.buf = append(r.buf, more[:n]...)
-	}
 }
 
 // Get reads a key from this node.
@@ -80,30 +52,18 @@ func (n *Node) Status(ctx context.Context) (wire.ClusterStatus, error) {
 	return s, n.Command(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &s)
 }
 
-// Leads returns the partitions of which this node believes to be the leader.
-func (n *Node) Leads(ctx context.Context) ([]int, error) {
+// leads reports whether this node believes that it is the leader of a partition. An error counts as no.
+func (n *Node) leads(ctx context.Context, partition int) bool {
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
 	r, err := n.Ask(ctx, wire.Request{Op: wire.OpTopology})
-	if err != nil {
-		return nil, err
-	}
 	var t wire.Topology
-	if r.Status != wire.OK {
-		return nil, fmt.Errorf("%s, asked for its topology: %s: %s", n, r.Status, r.Body)
-	}
-	if err := t.Decode(r.Body); err != nil {
-		return nil, err
+	if err != nil || r.Status != wire.OK || t.Decode(r.Body) != nil || partition >= len(t.Partitions) {
+		return false
 	}
 	id, err := n.ID()
-	if err != nil {
-		return nil, err
-	}
-	var leads []int
-	for p := range t.Partitions {
-		if leader := t.Partitions[p].Leader; leader != wire.NoLeader && t.Nodes[leader].ID == id {
-			leads = append(leads, p)
-		}
-	}
-	return leads, nil
+	leader := t.Partitions[partition].Leader
+	return err == nil && leader != wire.NoLeader && t.Nodes[leader].ID == id
 }
 
 // errNoLeader means that no node believes to be the leader.

@@ -3,8 +3,11 @@
 package clustertest
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
 	"context"
+	"io"
 	"net"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -46,27 +49,35 @@ func send(conn net.Conn, count int, request func(i int) wire.Request) error {
 	return nil
 }
 
+// maxReply is the maximum size of a reply, in bytes.
+const maxReply = 64 << 20
+
 func receive(conn net.Conn, count int, reply func(i int, r wire.Response)) error {
-	in := reader{conn: conn}
-	payload, err := in.next(wire.ParseHello)
-	if err != nil {
-		return err
+	parse := wire.ParseHello
+	in := bufio.NewScanner(conn)
+	in.Buffer(nil, 2*maxReply)
+	in.Split(func(data []byte, _ bool) (int, []byte, error) {
+		message, n, err := parse(data)
+		return n, bytes.Clone(message), err
+	})
+	if !in.Scan() {
+		return cmp.Or(in.Err(), io.EOF)
 	}
 	var hello wire.ServerHello
-	if err := hello.Decode(payload); err != nil {
+	if err := hello.Decode(in.Bytes()); err != nil {
 		return err
 	}
 	if hello.Status != wire.OK {
 		reply(0, wire.Response{Status: hello.Status})
 		return nil
 	}
+	parse = func(b []byte) ([]byte, int, error) { return wire.ParseFrame(b, maxReply) }
 	for range count {
-		frame, err := in.next(func(b []byte) ([]byte, int, error) { return wire.ParseFrame(b, maxReply) })
-		if err != nil {
-			return err
+		if !in.Scan() {
+			return cmp.Or(in.Err(), io.EOF)
 		}
 		var r wire.Response
-		if err := r.Decode(frame); err != nil {
+		if err := r.Decode(in.Bytes()); err != nil {
 			return err
 		}
 		reply(int(r.ID), r)

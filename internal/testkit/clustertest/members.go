@@ -45,33 +45,26 @@ func (c *Cluster) commandAbout(ctx context.Context, n *Node, req wire.AdminReque
 	return req.Node, err
 }
 
-// Replace starts a new node, drains and removes a node chosen by pick, and stops it.
-func (c *Cluster) Replace(ctx context.Context, pick Pick, rng *rand.Rand) error {
-	old, err := pick(ctx, c, rng)
-	if err != nil {
-		return err
-	}
+// Replacement starts a new node, drains and removes a node chosen by pick, and stops it. The fault ends when
+// the replacement is complete.
+func Replacement(pick Pick) Fault {
+	return picked("replace a node", pick, 0, func(_ context.Context, old *Node, _ *rand.Rand) (Heal, error) {
+		return old.replace, nil // as a Heal, it is not interrupted halfway
+	})
+}
+
+func (n *Node) replace(ctx context.Context) error {
+	c := n.cluster
 	fresh, err := c.Add(ctx)
 	if err != nil {
 		return err
 	}
-	c.Event("%s is to take the place of %s", fresh, old)
-	if err := errors.Join(c.Drain(ctx, old), c.Remove(ctx, old, false)); err != nil {
+	c.Event("%s replaces %s", fresh, n)
+	if err := errors.Join(c.Drain(ctx, n), c.Remove(ctx, n, false)); err != nil {
 		return err
 	}
-	old.Retire()
+	n.Retire()
 	return nil
-}
-
-// Replacement is Replace as a fault. It ends when the replacement is complete.
-func Replacement(pick Pick) Fault {
-	return Fault{
-		Name: "replace a node",
-		Inject: func(_ context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
-			// It must not be interrupted halfway.
-			return func(ctx context.Context) error { return c.Replace(ctx, pick, rng) }, nil
-		},
-	}
 }
 
 // Transfer makes a random replica of a random partition the leader.

@@ -17,7 +17,6 @@ type mesh struct {
 
 	mu    sync.Mutex
 	nodes map[int]*Node    // guarded by mu
-	ids   map[string]int   // nodes by id; guarded by mu
 	links map[[2]int]*Link // links by caller and destination; guarded by mu
 
 	ctx     context.Context // its end closes all sockets
@@ -26,7 +25,7 @@ type mesh struct {
 }
 
 func newMesh() *mesh {
-	m := &mesh{nodes: map[int]*Node{}, ids: map[string]int{}, links: map[[2]int]*Link{}}
+	m := &mesh{nodes: map[int]*Node{}, links: map[[2]int]*Link{}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
@@ -98,15 +97,12 @@ func (m *mesh) who(hello []byte) int {
 	id := hex.EncodeToString(hello[helloCaller:helloPeek])
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if number, ok := m.ids[id]; ok {
-		return number
-	}
 	for number, node := range m.nodes {
-		if its, err := node.ID(); err == nil {
-			m.ids[its] = number
+		if nodeID, err := node.ID(); err == nil && nodeID == id {
+			return number
 		}
 	}
-	return m.ids[id]
+	return 0
 }
 
 func (m *mesh) link(from, to int) *Link {

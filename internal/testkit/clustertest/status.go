@@ -28,10 +28,7 @@ func (c *Cluster) Leader(ctx context.Context, partition int) (*Node, error) {
 	var leader *Node
 	err := Poll(ctx, func() error {
 		for _, n := range c.running() {
-			asked, cancel := context.WithTimeout(ctx, askWithin)
-			leads, err := n.Leads(asked)
-			cancel()
-			if err == nil && slices.Contains(leads, partition) {
+			if n.leads(ctx, partition) {
 				leader = n
 				return nil
 			}

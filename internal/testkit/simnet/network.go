@@ -1,11 +1,12 @@
 package simnet
 
 import (
-	"container/heap"
 	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/tidwall/btree"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
@@ -24,7 +25,7 @@ type Network struct {
 	paths  map[route]*path
 	usual  Path          // of the routes without a path of their own
 	tap    func(Segment) // nil: none
-	events events
+	events *btree.BTreeG[event]
 	number uint64 // of the last event
 }
 
@@ -42,6 +43,7 @@ func New(seed uint64) *Network {
 		hosts:  map[netip.Addr]*host{},
 		paths:  map[route]*path{},
 		usual:  Path{Latency: usualLatency},
+		events: btree.NewBTreeGOptions(event.before, btree.Options{NoLocks: true}),
 	}
 	go n.run()
 	return n
@@ -61,20 +63,9 @@ type event struct {
 	do     func() // called with mu held
 }
 
-type events []event
-
-func (e events) Len() int { return len(e) }
-func (e events) Less(i, j int) bool {
-	return e[i].at < e[j].at || (e[i].at == e[j].at && e[i].number < e[j].number)
-}
-func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
-func (e *events) Push(x any)   { *e = append(*e, x.(event)) }
-func (e *events) Pop() any {
-	last := len(*e) - 1
-	x := (*e)[last]
-	(*e)[last] = event{}
-	*e = (*e)[:last]
-	return x
+// before orders events by their time, and then by their creation.
+func (e event) before(other event) bool {
+	return e.at < other.at || (e.at == other.at && e.number < other.number)
 }
 
 // now returns the time since the network began.
@@ -83,8 +74,8 @@ func (n *Network) now() time.Duration { return time.Since(n.began) }
 // at calls do at a moment. mu is held, also while do runs.
 func (n *Network) at(moment time.Duration, do func()) {
 	n.number++
-	heap.Push(&n.events, event{moment, n.number, do})
-	if n.events[0].number == n.number {
+	n.events.Set(event{moment, n.number, do})
+	if first, _ := n.events.Min(); first.number == n.number {
 		timeutil.Signal(n.wake)
 	}
 }
@@ -116,11 +107,12 @@ func (n *Network) run() {
 func (n *Network) due() (next time.Duration, some bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for len(n.events) > 0 {
-		if wait := n.events[0].at - n.now(); wait > 0 {
+	for first, ok := n.events.Min(); ok; first, ok = n.events.Min() {
+		if wait := first.at - n.now(); wait > 0 {
 			return wait, true
 		}
-		heap.Pop(&n.events).(event).do()
+		n.events.PopMin()
+		first.do()
 	}
 	return 0, false
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
@@ -16,12 +17,7 @@ func (w *Traffic) CheckUndo(db *client.Client, points int) {
 	t := w.t
 	ctx := w.t.Context()
 	t.Helper()
-	deadline := time.Now().Add(timeout)
-	for err := db.Flush(ctx); err != nil; err = db.Flush(ctx) { // there may be an election
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
+	suite.EventuallySucceeds(t, func() error { return db.Flush(ctx) }) // there may be an election
 	past, err := undo.Open(ctx, db)
 	if err != nil {
 		t.Fatal(err)
