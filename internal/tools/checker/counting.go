@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
@@ -70,12 +69,4 @@ func (c *counting) tick() Tick {
 		t.Silent = silent
 	}
 	return t
-}
-
-// report calls on once per second until stop is called. stop waits for the last call.
-func (c *counting) report(on func(Tick)) (stop func()) {
-	if on == nil {
-		return func() {}
-	}
-	return timeutil.Every(time.Second, func() { on(c.tick()) })
 }

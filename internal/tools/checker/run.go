@@ -22,12 +22,6 @@ type Options struct {
 	Workload history.Workload
 	For      time.Duration // duration of the workload; 0: until ctx ends
 	Keep     bool          // do not delete the keys
-	// Heal is the time limit for the last reads: a cluster needs some time to recover from faults. Default
-	// 1 min.
-	Heal time.Duration
-	// Slack is the maximum difference between the clocks of the nodes, for bounded reads. Default 50 ms.
-	Slack time.Duration
-
 	// Dial, if set, adds the workload of transactions. It returns a connection in the Redis protocol
 	// that reaches all keys, such as one to the client port.
 	Dial func(context.Context) (net.Conn, error)
@@ -37,6 +31,13 @@ type Options struct {
 	OnTick  func(Tick)
 	OnPhase func(Phase)
 }
+
+const (
+	// recoveryTimeout limits the last reads, and the deletion: a cluster needs some time to recover from faults.
+	recoveryTimeout = time.Minute
+	// clockSlack is the maximum difference between the clocks of the nodes, for bounded reads.
+	clockSlack = 50 * time.Millisecond
+)
 
 // Phase is a part of a run.
 type Phase string
@@ -88,12 +89,6 @@ func Run(ctx context.Context, c *client.Client, o Options) (*Result, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if o.Heal == 0 {
-		o.Heal = time.Minute
-	}
-	if o.Slack == 0 {
-		o.Slack = 50 * time.Millisecond
-	}
 	if o.OnPhase == nil {
 		o.OnPhase = func(Phase) {}
 	}
@@ -103,7 +98,7 @@ func Run(ctx context.Context, c *client.Client, o Options) (*Result, error) {
 	r.work(ctx, c, rec, callers, o)
 
 	o.OnPhase(Reading)
-	after, cancel := context.WithTimeout(context.WithoutCancel(ctx), o.Heal)
+	after, cancel := context.WithTimeout(context.WithoutCancel(ctx), recoveryTimeout)
 	defer cancel()
 	r.Unread = history.ReadAll(after, rec, Store(c))
 	r.History = rec.History()
@@ -178,7 +173,10 @@ func (r *Result) work(ctx context.Context, c *client.Client, rec *history.Record
 	}
 	defer cancel()
 	count := newCounting(Store(c), rec.Now)
-	stop := count.report(o.OnTick)
+	if o.OnTick != nil {
+		stop := timeutil.Every(time.Second, func() { o.OnTick(count.tick()) })
+		defer stop()
+	}
 	begin := rec.Now()
 	// The first history that is full ends the work of all.
 	both, end := context.WithCancel(working)
@@ -195,11 +193,10 @@ func (r *Result) work(ctx context.Context, c *client.Client, rec *history.Record
 	others.Wait()
 	r.Took = rec.Now() - begin
 	r.Silence = count.longest(rec.Now())
-	stop()
 }
 
 func (r *Result) judge(o Options) {
-	bounds := history.Options{Slack: o.Slack}
+	bounds := history.Options{Slack: clockSlack}
 	r.Promised = history.Check(r.History, bounds)
 	if slices.ContainsFunc(o.Workload.Levels, func(l history.Level) bool { return !l.Linearizes() }) {
 		report := history.Check(r.History.AsLinearizable(), bounds)
@@ -215,7 +212,7 @@ func (r *Result) clean(ctx context.Context, c *client.Client, keys []string, o O
 		return
 	}
 	o.OnPhase(Cleaning)
-	ctx, cancel := context.WithTimeout(ctx, o.Heal)
+	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	for _, key := range keys {
 		_, err := c.Delete(ctx, key)

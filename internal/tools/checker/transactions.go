@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -77,11 +78,8 @@ const (
 
 // NewTransactions returns a workload without callers.
 func NewTransactions(o TransactionOptions) *Transactions {
-	if o.Lists == 0 {
-		o.Lists = 6
-	}
 	w := &Transactions{opts: o, keys: map[string]*key{}, counts: map[string]Counts{}}
-	for range o.Lists {
+	for range cmp.Or(o.Lists, 6) {
 		w.lists = append(w.lists, w.newKey(listKey))
 	}
 	return w

@@ -119,7 +119,7 @@ func TestCheck_SearchAgreesWithTryingEveryOrder(t *testing.T) {
 					want = Legal
 				}
 				verdicts[want]++
-				if got := search(h, State{}, Options{}.withDefaults().limits()); got != want {
+				if got := search(h, State{}, Options{}.withDefaults()); got != want {
 					t.Fatalf("the search says %s, trying every order says %s:\n%s", got, want, Problem{Ops: h})
 				}
 			})

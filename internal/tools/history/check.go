@@ -33,8 +33,6 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-func (o Options) limits() limits { return limits{o.Timeout, o.Steps, o.Memory} }
-
 // maxProblems is the maximum number of problems that are shrunk and reported. A broken store usually fails
 // on every key.
 const maxProblems = 8
@@ -103,7 +101,7 @@ func judgeKeys(keys map[string]History, o Options) []judged {
 }
 
 func judgeKey(key string, h History, o Options) judged {
-	j := judged{key: key, verdict: search(h, State{}, o.limits())}
+	j := judged{key: key, verdict: search(h, State{}, o)}
 	j.problems = brokenPromises(key, h, o)
 	if j.verdict == Illegal {
 		j.problems = append(j.problems, Problem{

@@ -54,17 +54,11 @@ func (w Workload) withDefaults() Workload {
 	w.Keys = cmp.Or(w.Keys, 8)
 	w.OpsPerKey = cmp.Or(w.OpsPerKey, 400)
 	w.MaxOps = cmp.Or(w.MaxOps, 1_000_000)
-	if w.Mix == (Mix{}) {
-		w.Mix = DefaultMix
-	}
+	w.Mix = cmp.Or(w.Mix, DefaultMix)
+	w.MaxAge = cmp.Or(w.MaxAge, time.Second)
+	w.Timeout = cmp.Or(w.Timeout, 2*time.Second)
 	if len(w.Levels) == 0 {
 		w.Levels = []Level{Linearizable}
-	}
-	if w.MaxAge == 0 {
-		w.MaxAge = time.Second
-	}
-	if w.Timeout == 0 {
-		w.Timeout = 2 * time.Second
 	}
 	return w
 }

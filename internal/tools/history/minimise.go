@@ -11,7 +11,7 @@ import (
 // state at its start. Every step turns a legal history into a legal one, so the result proves that the
 // original history is illegal.
 func minimise(h History, o Options) (State, History) {
-	m := &minimiser{limits: o.limits(), until: time.Now().Add(o.MinimiseTime)}
+	m := &minimiser{limits: o, until: time.Now().Add(o.MinimiseTime)}
 	m.h = h.ByCall()
 	m.try(m.h.without(irrelevant), m.start)
 	m.truncate()
@@ -25,7 +25,7 @@ func minimise(h History, o Options) (State, History) {
 }
 
 type minimiser struct {
-	limits limits
+	limits Options
 	until  time.Time
 	start  State
 	h      History // illegal when started from start; in order of calls

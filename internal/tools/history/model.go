@@ -96,12 +96,7 @@ func stepUncertain(s State, e event) (State, bool) {
 		if !takeTurn(&s.deletes, e.rank) {
 			return s, false
 		}
-		if s.Present {
-			s.Present = false
-			s.Value = ""
-			s.Exact = false
-		}
-		return s, true
+		return s.remove(0)
 	case CompareAndPut:
 		if next, ok := s.hasVersion(e.Expect); ok {
 			return next.overwrite(e.Value), true
@@ -165,14 +160,7 @@ func (s State) write(value string, version uint64) (State, bool) {
 	if version == 0 {
 		return s.overwrite(value), true
 	}
-	if version <= s.Version {
-		return s, false
-	}
-	s.Present = true
-	s.Value = value
-	s.Version = version
-	s.Exact = true
-	return s, true
+	return s.overwrite(value).hasVersion(version)
 }
 
 // overwrite applies a write with an unknown version.

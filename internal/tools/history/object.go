@@ -30,17 +30,11 @@ func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 	for i, op := range h {
 		ops[i] = porcupine.Operation{ClientId: op.Client, Input: i, Call: op.Call, Return: op.Return}
 	}
-	most := o.withDefaults().limits()
-	left := most.stepsFor(len(h))
 	reached := 0
 	before := ""
-	result := porcupine.CheckOperationsTimeout(porcupine.Model{
+	verdict := decide(porcupine.Model{
 		Init: func() any { return "" },
 		Step: func(state, input, _ any) (bool, any) {
-			left--
-			if left < 0 {
-				return false, state
-			}
 			i := input.(int)
 			if i > reached {
 				reached = i
@@ -49,12 +43,9 @@ func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 			reply, next := object(state.(string), h[i].Value)
 			return h[i].Outcome == Unknown || reply == h[i].Got, next
 		},
-	}, ops, most.time)
-	switch {
-	case result == porcupine.Ok:
-		return Legal, nil
-	case result == porcupine.Unknown || left < 0:
-		return Undecided, nil
+	}, ops, o.withDefaults())
+	if verdict != Illegal {
+		return verdict, nil
 	}
 	p := broken(promiseObject, endOf(h[:reached+1]),
 		"no order explains the replies up to these; one state before the last request is %q", before)

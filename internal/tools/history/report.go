@@ -71,7 +71,7 @@ func (r Report) JSON() ([]byte, error) { return json.MarshalIndent(r, "", "  ") 
 // WriteHTML writes a picture of the problem's history for a browser, drawn by porcupine.
 func (p Problem) WriteHTML(w io.Writer) error {
 	list := events(p.Ops, p.Start, true)
-	m, _ := model(p.Start, Options{}.withDefaults().Steps)
+	m := model(p.Start)
 	_, info := porcupine.CheckOperationsVerbose(m, operations(list), 10*time.Second)
 	return porcupine.Visualize(m, info, w)
 }

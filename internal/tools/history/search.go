@@ -1,8 +1,6 @@
 package history
 
 import (
-	"time"
-
 	"github.com/anishathalye/porcupine"
 )
 
@@ -15,17 +13,10 @@ const (
 	Undecided Verdict = "unknown" // the search reached a limit; the history may be legal or not
 )
 
-// limits are the limits of one search.
-type limits struct {
-	time  time.Duration
-	steps int
-	bytes int // memory for visited states
-}
-
 // search checks whether the history of one key is linearizable from the given initial state.
-func search(h History, start State, most limits) Verdict {
+func search(h History, start State, o Options) Verdict {
 	seen := events(h, start, false)
-	verdict := searchEvents(seen, start, most)
+	verdict := searchEvents(seen, start, o)
 	if verdict == Legal {
 		return Legal
 	}
@@ -33,40 +24,45 @@ func search(h History, start State, most limits) Verdict {
 	if len(all) == len(seen) {
 		return verdict
 	}
-	return searchEvents(all, start, most)
+	return searchEvents(all, start, o)
 }
 
-func searchEvents(list []event, start State, most limits) Verdict {
-	model, gaveUp := model(start, most.stepsFor(len(list)))
-	switch porcupine.CheckOperationsTimeout(model, operations(list), most.time) {
-	case porcupine.Ok:
-		return Legal
-	case porcupine.Illegal:
-		if !gaveUp() {
-			return Illegal
+func searchEvents(list []event, start State, o Options) Verdict {
+	return decide(model(start), operations(list), o)
+}
+
+// decide runs porcupine's search within the limits of the options.
+func decide(m porcupine.Model, ops []porcupine.Operation, o Options) Verdict {
+	stepsLeft := o.stepsFor(len(ops))
+	step := m.Step
+	m.Step = func(state, input, output any) (bool, any) {
+		stepsLeft--
+		if stepsLeft < 0 { // rejecting everything ends the search soon
+			return false, state
 		}
+		return step(state, input, output)
+	}
+	switch result := porcupine.CheckOperationsTimeout(m, ops, o.Timeout); {
+	case result == porcupine.Ok:
+		return Legal
+	case result == porcupine.Illegal && stepsLeft >= 0:
+		return Illegal
 	}
 	return Undecided
 }
 
 // stepsFor returns the maximum number of steps for a history of n operations: for each step the search may
 // store a set of n bits and a state.
-func (l limits) stepsFor(n int) int {
+func (o Options) stepsFor(n int) int {
 	const state = 160
-	return min(l.steps, l.bytes/(n/8+state))
+	return min(o.Steps, o.Memory/(n/8+state))
 }
 
-// model returns the model for porcupine. After the given number of steps it rejects everything, so that the
-// search ends soon, and gaveUp returns true.
-func model(start State, steps int) (m porcupine.Model, gaveUp func() bool) {
-	taken := 0
+// model returns the model of one key for porcupine.
+func model(start State) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return start },
 		Step: func(state, input, _ any) (bool, any) {
-			taken++
-			if taken > steps {
-				return false, state
-			}
 			next, ok := step(state.(State), *input.(*event))
 			return ok, next
 		},
@@ -76,7 +72,7 @@ func model(start State, steps int) (m porcupine.Model, gaveUp func() bool) {
 			return e.call() + " → " + e.reply()
 		},
 		DescribeState: func(state any) string { return state.(State).String() },
-	}, func() bool { return taken > steps }
+	}
 }
 
 func operations(list []event) []porcupine.Operation {

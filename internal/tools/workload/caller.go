@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 // caller is one of the goroutines that send requests. Only this goroutine uses it.
@@ -17,7 +19,7 @@ type caller struct {
 	values  *values
 	shard   *recorderShard
 
-	stop     <-chan struct{} // closed when the time of the phase is over
+	phase    context.Context // ends with the time of the phase; requests in progress continue
 	due      time.Time       // open loop: when to send the next group
 	interval time.Duration   // open loop: time between groups; 0: closed loop
 
@@ -27,8 +29,8 @@ type caller struct {
 }
 
 // begin prepares the caller for a phase that started at start.
-func (c *caller) begin(start time.Time, stop <-chan struct{}, paced bool) {
-	c.stop = stop
+func (c *caller) begin(phase context.Context, start time.Time, paced bool) {
+	c.phase = phase
 	c.interval = 0
 	cfg := &c.run.cfg
 	if !paced || cfg.Rate == 0 {
@@ -39,18 +41,9 @@ func (c *caller) begin(start time.Time, stop <-chan struct{}, paced bool) {
 	c.due = start.Add(c.interval * time.Duration(c.index) / time.Duration(cfg.Callers))
 }
 
-func (c *caller) stopped() bool {
-	select {
-	case <-c.stop:
-		return true
-	default:
-		return false
-	}
-}
-
 // pace waits until the next group is due and returns the time from which its latency is measured (see the
 // package comment). It returns false if the phase ended meanwhile.
-func (c *caller) pace(ctx context.Context) (time.Time, bool) {
+func (c *caller) pace() (time.Time, bool) {
 	now := time.Now()
 	if c.interval == 0 {
 		return now, true
@@ -60,28 +53,17 @@ func (c *caller) pace(ctx context.Context) (time.Time, bool) {
 	if !now.Before(due) {
 		return due, true
 	}
-	if !c.wait(ctx, due.Sub(now)) {
+	if !timeutil.Sleep(c.phase, due.Sub(now)) {
 		return now, false
 	}
 	return time.Now(), true
-}
-
-// wait returns false if the phase ended meanwhile.
-func (c *caller) wait(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-c.stop:
-	case <-ctx.Done():
-	}
-	return false
 }
 
 // step sends one group of requests of the mix.
 func (c *caller) step(ctx context.Context) bool { return c.requests(ctx, c.run.cfg.group()) }
 
 func (c *caller) requests(ctx context.Context, n int) bool {
-	begin, ok := c.pace(ctx)
+	begin, ok := c.pace()
 	if !ok {
 		return false
 	}
@@ -111,7 +93,7 @@ func (c *caller) requests(ctx context.Context, n int) bool {
 		succeeded += c.modify(ctx, begin, batch)
 	}
 	if succeeded == 0 && c.interval == 0 {
-		return c.wait(ctx, c.backoff())
+		return c.backOff()
 	}
 	return true
 }
@@ -257,9 +239,10 @@ func (c *caller) fail(err error) {
 	c.shard.failure(c.run.cfg.Classify(err))
 }
 
-// backoff returns how long to wait before the next request to a server that does not answer.
-func (c *caller) backoff() time.Duration {
-	return 10*time.Millisecond + time.Duration(c.rng.Int64N(int64(40*time.Millisecond)))
+// backOff waits before the next request to a server that does not answer. It returns false if the phase
+// ends meanwhile.
+func (c *caller) backOff() bool {
+	return timeutil.Sleep(c.phase, 10*time.Millisecond+time.Duration(c.rng.Int64N(int64(40*time.Millisecond))))
 }
 
 // bulk inserts, reads or deletes the next records below last, and retries until it succeeds.
@@ -304,7 +287,7 @@ func (c *caller) retryUntilDone(ctx context.Context) bool {
 			return true
 		}
 		c.ops = c.ops[:failed]
-		if !c.wait(ctx, c.backoff()) {
+		if !c.backOff() {
 			return false
 		}
 	}

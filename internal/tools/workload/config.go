@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -26,9 +27,6 @@ type Config struct {
 	Verify   bool
 	Seed     uint64
 
-	// GiveUp ends the run if no request has succeeded for this time; 0: 30 s. Until then errors are counted
-	// and the load continues, so that a run can measure a restart of the server.
-	GiveUp time.Duration
 	// OnTick receives the progress once per second and at the end of each phase, from one goroutine at a
 	// time. May be nil.
 	OnTick func(Tick)
@@ -62,8 +60,10 @@ type Tick struct {
 }
 
 const (
-	defaultGiveUp = 30 * time.Second
-	tickInterval  = time.Second
+	// giveUpAfter ends a run in which no request has succeeded for this time. Until then errors are counted
+	// and the load continues, so that a run can measure a restart of the server.
+	giveUpAfter  = 30 * time.Second
+	tickInterval = time.Second
 	// Loading and the final check use batches of this size, whatever is measured.
 	bulkRecords = 100
 	bulkBytes   = 1 << 20
@@ -73,12 +73,7 @@ const (
 func (c Config) Check() error { return c.complete() }
 
 func (c *Config) complete() error {
-	if c.Distribution == "" {
-		c.Distribution = c.Mix.Distribution
-	}
-	if c.GiveUp == 0 {
-		c.GiveUp = defaultGiveUp
-	}
+	c.Distribution = cmp.Or(c.Distribution, c.Mix.Distribution)
 	if c.Classify == nil {
 		c.Classify = error.Error
 	}

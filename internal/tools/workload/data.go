@@ -61,13 +61,14 @@ func keySizeNeeded(records int64) int {
 // CRC-32C in four bytes, little-endian.
 const checksumBytes = 8
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // values generates values. It belongs to one goroutine; the pool is shared and never written.
 type values struct {
 	sizes  Sizes
 	verify bool
 	rng    *rand.Rand
 	pool   []byte
-	table  *crc32.Table
 	buf    []byte // the values generated since the last reset
 }
 
@@ -83,7 +84,7 @@ func newPool(seed uint64, sizes Sizes) []byte {
 }
 
 func newValues(sizes Sizes, verify bool, rng *rand.Rand, pool []byte) *values {
-	return &values{sizes: sizes, verify: verify, rng: rng, pool: pool, table: crc32.MakeTable(crc32.Castagnoli)}
+	return &values{sizes: sizes, verify: verify, rng: rng, pool: pool}
 }
 
 // reset reuses the memory of the values generated so far.
@@ -103,8 +104,8 @@ func (v *values) next(key []byte) []byte {
 	start := v.rng.IntN(len(v.pool) - size + 1)
 	body := v.pool[start : start+size]
 	at := len(v.buf)
-	v.buf = binary.LittleEndian.AppendUint32(v.buf, crc32.Checksum(key, v.table))
-	v.buf = binary.LittleEndian.AppendUint32(v.buf, crc32.Checksum(body, v.table))
+	v.buf = binary.LittleEndian.AppendUint32(v.buf, crc32.Checksum(key, castagnoli))
+	v.buf = binary.LittleEndian.AppendUint32(v.buf, crc32.Checksum(body, castagnoli))
 	v.buf = append(v.buf, body...)
 	return v.buf[at:len(v.buf):len(v.buf)]
 }
@@ -114,10 +115,10 @@ func (v *values) check(key, value []byte) error {
 	if len(value) < checksumBytes {
 		return fmt.Errorf("a value of %d bytes cannot carry its checksum", len(value))
 	}
-	if binary.LittleEndian.Uint32(value) != crc32.Checksum(key, v.table) {
+	if binary.LittleEndian.Uint32(value) != crc32.Checksum(key, castagnoli) {
 		return errors.New("the value belongs to another key")
 	}
-	if binary.LittleEndian.Uint32(value[4:]) != crc32.Checksum(value[checksumBytes:], v.table) {
+	if binary.LittleEndian.Uint32(value[4:]) != crc32.Checksum(value[checksumBytes:], castagnoli) {
 		return errors.New("the value's bytes do not match their checksum")
 	}
 	return nil

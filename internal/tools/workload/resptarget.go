@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"sync"
 
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 
@@ -16,9 +15,8 @@ import (
 type RESP struct {
 	server redis.Server
 
-	mu     sync.Mutex
-	shared []*respShared // guarded by mu
-	opened int           // guarded by mu: number of conns returned
+	shared []*respShared
+	opened int // number of conns returned
 }
 
 // NewRESP returns the target. callers is the number of times that Conn will be called. If connections
@@ -34,8 +32,6 @@ func NewRESP(server redis.Server, connections, callers int) *RESP {
 
 // Conn returns a connection for one more caller.
 func (r *RESP) Conn(ctx context.Context) (Conn, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	i := r.opened
 	r.opened++
 	if len(r.shared) == 0 {
@@ -55,8 +51,6 @@ func (r *RESP) Conn(ctx context.Context) (Conn, error) {
 
 // Close closes the shared connections. Callers close their own connections.
 func (r *RESP) Close() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	for _, s := range r.shared {
 		if s != nil {
 			s.close()

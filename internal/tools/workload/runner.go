@@ -30,7 +30,7 @@ func Run(ctx context.Context, target Target, cfg Config) (*Report, error) {
 	if err == nil && cfg.Clean {
 		err = r.clean(ctx)
 	}
-	report.Violations = r.violations.list()
+	report.Violations = r.violations.Violations // all callers have ended
 	if ctx.Err() != nil {
 		report.Interrupted = true
 		err = nil
@@ -153,12 +153,17 @@ func (r *run) phase(ctx context.Context, name Phase, of int64, limit time.Durati
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	start := time.Now()
-	stop := make(chan struct{})
+	running := ctx
+	if limit > 0 {
+		var cancel context.CancelFunc
+		running, cancel = context.WithTimeout(ctx, limit)
+		defer cancel()
+	}
 	var callers sync.WaitGroup
 	for _, c := range r.callers {
-		c.begin(start, stop, name == PhaseRun || name == PhaseWarmup)
+		c.begin(running, start, name == PhaseRun || name == PhaseWarmup)
 		callers.Go(func() {
-			for ctx.Err() == nil && !c.stopped() && do(c, ctx) {
+			for running.Err() == nil && do(c, ctx) {
 			}
 		})
 	}
@@ -168,19 +173,12 @@ func (r *run) phase(ctx context.Context, name Phase, of int64, limit time.Durati
 	w := &watch{run: r, name: name, of: of, start: start, lastTick: start, lastSuccess: start, out: &outcome{}}
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
-	var timeUp <-chan time.Time
-	if limit > 0 {
-		timeUp = time.After(limit)
-	}
 	for {
 		select {
 		case now := <-ticker.C:
 			if err := w.tick(now, false); err != nil {
 				giveUp(err)
 			}
-		case <-timeUp:
-			close(stop)
-			timeUp = nil
 		case <-finished:
 			now := time.Now()
 			w.out.elapsed = now.Sub(start)

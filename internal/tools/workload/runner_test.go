@@ -383,7 +383,7 @@ func BenchmarkCallerOverhead(b *testing.B) {
 		b.Fatal(err)
 	}
 	c := r.callers[0]
-	c.begin(time.Now(), make(chan struct{}), true)
+	c.begin(b.Context(), time.Now(), true)
 	b.ReportAllocs()
 	for b.Loop() {
 		c.step(context.Background())

@@ -30,7 +30,7 @@ type Conn interface {
 	Close() error
 }
 
-// Target is the server under test.
+// Target is the server under test. Run calls its methods from one goroutine.
 type Target interface {
 	// Conn returns a connection for one more caller.
 	Conn(ctx context.Context) (Conn, error)

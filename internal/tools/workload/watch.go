@@ -49,7 +49,7 @@ func (w *watch) tick(now time.Time, last bool) error {
 	if w.run.cfg.OnTick != nil {
 		w.run.cfg.OnTick(t)
 	}
-	if idle := now.Sub(w.lastSuccess); idle >= w.run.cfg.GiveUp && t.Errors > 0 {
+	if idle := now.Sub(w.lastSuccess); idle >= giveUpAfter && t.Errors > 0 {
 		err := w.run.lastError.Load()
 		return fmt.Errorf("%w in phase %s: nothing has succeeded for %v: %w",
 			errGaveUp, w.name, idle.Round(time.Second), *err)
@@ -59,9 +59,8 @@ func (w *watch) tick(now time.Time, last bool) error {
 
 // violations contains the number of errors found by a verification, and the first few of them.
 type violations struct {
-	mu    sync.Mutex
-	count int64
-	first []string
+	mu         sync.Mutex
+	Violations // guarded by mu
 }
 
 const violationsShown = 10
@@ -69,14 +68,8 @@ const violationsShown = 10
 func (v *violations) add(format string, args ...any) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.count++
-	if len(v.first) < violationsShown {
-		v.first = append(v.first, fmt.Sprintf(format, args...))
+	v.Count++
+	if len(v.First) < violationsShown {
+		v.First = append(v.First, fmt.Sprintf(format, args...))
 	}
-}
-
-func (v *violations) list() Violations {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return Violations{Count: v.count, First: v.first}
 }

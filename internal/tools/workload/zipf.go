@@ -2,6 +2,7 @@ package workload
 
 import (
 	"math"
+	"math/bits"
 	"math/rand/v2"
 )
 
@@ -49,19 +50,16 @@ func (z *zipf) draw(rng *rand.Rand, n int64) int64 {
 // over the records.
 type permutation struct {
 	n    uint64
-	mask uint64 // the smallest 2^bits − 1 that covers n − 1
-	half uint
+	mask uint64 // the smallest 2^width − 1 that covers n − 1
+	half int
 }
 
 func newPermutation(n int64) permutation {
-	bits := uint(2)
-	for uint64(1)<<bits < uint64(n) {
-		bits++
-	}
-	return permutation{n: uint64(n), mask: 1<<bits - 1, half: bits / 2}
+	width := max(2, bits.Len64(uint64(n-1)))
+	return permutation{n: uint64(n), mask: 1<<width - 1, half: width / 2}
 }
 
-// of returns the value to which x is mapped. It applies invertible steps to `bits` bits until the result is
+// of returns the value to which x is mapped. It applies invertible steps to `width` bits until the result is
 // below n ("cycle walking": Black and Rogaway, "Ciphers with arbitrary finite domains", CT-RSA 2002). Fewer
 // than two rounds are needed on average.
 func (p permutation) of(x int64) int64 {
