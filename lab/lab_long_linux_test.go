@@ -12,11 +12,11 @@ import (
 
 // The link of a failed seed shows that run: the observer changes nothing, and neither does the other program.
 func TestStory_OfFlagsIsTheRunOfTheSimulator(t *testing.T) {
-	p, err := runner.Build(t.Context(), "mutants")
-	if err != nil {
+	p := runner.Program{Tags: "mutants"}
+	defer p.Remove()
+	if err := p.Build(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	defer p.Remove()
 	for seed := uint64(1); seed <= 3; seed++ {
 		want := fmt.Sprintf("%016x", p.Run(t.Context(), seed, "-safety-ms=1000").Figures.Hash)
 		if s := simulator.Run(t, &lab.Order{Flags: fmt.Sprint("-safety-ms=1000 -seed=", seed)}); s.Hash != want || len(s.Steps) == 0 {

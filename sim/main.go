@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"time"
 
-	"github.com/prakashpandey/vegadb/sim/runner"
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
@@ -34,30 +32,20 @@ func run(args []string) (failed bool, err error) {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	p := &o.program
-	if p.Path == "" {
-		if p, err = runner.Build(ctx, p.Tags); err == nil {
-			defer p.Remove()
-		}
-	} else {
-		p.Path, err = filepath.Abs(p.Path)
-		if err == nil {
-			err = p.Build(ctx)
-		}
-	}
-	if err != nil {
+	defer o.program.Remove()
+	if err := o.program.Build(ctx); err != nil {
 		return false, err
 	}
-	return runSeeds(ctx, p, o)
+	return runSeeds(ctx, o)
 }
 
 // runSeeds prints reports to the standard error, and the sums to the standard output.
-func runSeeds(ctx context.Context, p *runner.Program, o options) (failed bool, err error) {
+func runSeeds(ctx context.Context, o options) (failed bool, err error) {
 	fmt.Fprintf(os.Stderr, "seeds from %d on\n", o.seeds.First)
 	var total world.Figures
 	began := time.Now()
 	cpu := time.Duration(0)
-	for r := range p.Runs(ctx, o.seeds, o.flags...) {
+	for r := range o.program.Runs(ctx, o.seeds, o.flags...) {
 		total.Add(&r.Figures)
 		cpu += r.CPU
 		fmt.Fprint(os.Stderr, r.Report)

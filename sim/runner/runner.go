@@ -27,33 +27,32 @@ const scaleTimeout = time.Hour
 
 // Program is the built simulator.
 type Program struct {
-	Path string
+	Path string // "": Build chooses a temporary directory
 	Tags string // its build tags, with commas
 	// Replace has changed copies of source files for the build: see seeded.BuildReplacing.
 	Replace map[string]string
-}
 
-// Build builds the simulator in a temporary directory. Tags are separated by commas.
-func Build(ctx context.Context, tags string) (*Program, error) {
-	dir, err := os.MkdirTemp("", "vegadb-world-")
-	if err != nil {
-		return nil, err
-	}
-	p := &Program{Path: filepath.Join(dir, "world"), Tags: tags}
-	if err := p.Build(ctx); err != nil {
-		p.Remove()
-		return nil, err
-	}
-	return p, nil
+	temporary string // the directory that Build has created; "": none
 }
 
 // Build writes the program to p.Path, unless it is up to date.
-func (p *Program) Build(ctx context.Context) error {
+func (p *Program) Build(ctx context.Context) (err error) {
+	if p.Path == "" {
+		p.temporary, err = os.MkdirTemp("", "vegadb-world-")
+		if err != nil {
+			return err
+		}
+		p.Path = filepath.Join(p.temporary, "world")
+	}
+	p.Path, err = filepath.Abs(p.Path) // a bare name would be looked up in PATH
+	if err != nil {
+		return err
+	}
 	return seeded.BuildReplacing(ctx, p.Path, "github.com/prakashpandey/vegadb/sim/run", p.Replace, p.Tags)
 }
 
-// Remove removes the temporary directory of [Build].
-func (p *Program) Remove() { os.RemoveAll(filepath.Dir(p.Path)) }
+// Remove removes the program if it is in a temporary directory. Call it also if Build has failed.
+func (p *Program) Remove() { os.RemoveAll(p.temporary) }
 
 // Run is the result of one seed.
 type Run struct {

@@ -15,11 +15,11 @@ import (
 )
 
 // program is built once for all tests.
-var program *Program
+var program = &Program{Tags: "mutants"}
 
 func TestMain(m *testing.M) {
-	var err error
-	if program, err = Build(context.Background(), "mutants"); err != nil {
+	if err := program.Build(context.Background()); err != nil {
+		program.Remove()
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

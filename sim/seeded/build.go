@@ -7,14 +7,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"io"
 	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"time"
@@ -27,10 +25,10 @@ import (
 var ErrUnsupported = errors.New("seeded programs need Go 1.26, and Linux or WebAssembly")
 
 //go:embed _runtime/seeded.go
-var addition []byte
+var addition string
 
 //go:embed _maps/seeded.go
-var mapsAddition []byte
+var mapsAddition string
 
 // Build compiles the main package pkg (an import path, or a directory that begins with ./) with the
 // seeded runtime and writes the program to the file out. The first build compiles the standard
@@ -153,36 +151,16 @@ func goRoot(ctx context.Context, dir string) (string, error) {
 // writeOverlay writes edited copies of the files below src to dir, and a file for go build's flag
 // -overlay that names them and the replacements in more.
 func writeOverlay(src, dir string, more map[string]string) (string, error) {
+	files, err := editRuntime(src)
+	if err != nil {
+		return "", fmt.Errorf("%w: %w", ErrUnsupported, err)
+	}
 	replace := map[string]string{}
 	maps.Copy(replace, more)
-	add := func(name string, text []byte) error {
+	for name, text := range files {
 		copied := filepath.Join(dir, strings.ReplaceAll(name, "/", "_"))
-		replace[filepath.Join(src, filepath.FromSlash(name))] = copied
-		return os.WriteFile(copied, text, 0o600)
-	}
-	if err := errors.Join(add("runtime/seeded.go", addition),
-		add("internal/runtime/maps/seeded.go", mapsAddition)); err != nil {
-		return "", err
-	}
-	byFile := map[string][]edit{}
-	for _, r := range replacements {
-		byFile[r.file] = nil
-	}
-	for _, e := range edits {
-		byFile[e.file] = append(byFile[e.file], e)
-	}
-	for name, edits := range byFile {
-		text, err := os.ReadFile(filepath.Join(src, filepath.FromSlash(name)))
-		if err != nil {
-			return "", fmt.Errorf("%w: %w", ErrUnsupported, err)
-		}
-		if text, err = insert(text, edits); err == nil {
-			text, err = substitute(name, text)
-		}
-		if err != nil {
-			return "", fmt.Errorf("%w: %s: %w", ErrUnsupported, name, err)
-		}
-		if err := add(name, text); err != nil {
+		replace[filepath.Join(src, name)] = copied
+		if err := os.WriteFile(copied, []byte(text), 0o600); err != nil {
 			return "", err
 		}
 	}
@@ -194,55 +172,36 @@ func writeOverlay(src, dir string, more map[string]string) (string, error) {
 	return file, os.WriteFile(file, text, 0o600)
 }
 
-// substitute makes the replacements in a file of Go's.
-func substitute(name string, text []byte) ([]byte, error) {
-	for _, r := range replacements {
-		if r.file != name {
-			continue
+// editRuntime returns the new text of each file below src that is added or changed. Lines keep their numbers.
+func editRuntime(src string) (files map[string]string, failures error) {
+	files = map[string]string{"runtime/seeded.go": addition, "internal/runtime/maps/seeded.go": mapsAddition}
+	read := func(name string) string {
+		if text, edited := files[name]; edited {
+			return text
 		}
-		if !bytes.Contains(text, []byte(r.old)) {
-			return nil, fmt.Errorf("there is no %q", r.old)
-		}
-		text = bytes.ReplaceAll(text, []byte(r.old), []byte(r.new))
+		text, err := os.ReadFile(filepath.Join(src, name))
+		failures = errors.Join(failures, err)
+		return string(text)
 	}
-	return text, nil
-}
-
-// insert makes edits in a file of Go's. Lines keep their numbers.
-func insert(text []byte, edits []edit) ([]byte, error) {
-	files := token.NewFileSet()
-	file, err := parser.ParseFile(files, "", text, parser.SkipObjectResolution)
-	if err != nil {
-		return nil, err
-	}
-	at := map[int]string{} // statement by offset
-	end := ""
 	for _, e := range edits {
+		text := read(e.file)
 		if e.function == "" {
-			end += e.statement + "\n"
+			files[e.file] = text + e.statement + "\n"
 			continue
 		}
-		body := functionBody(file, e.function)
-		if body == nil {
-			return nil, fmt.Errorf("there is no function %s", e.function)
+		// The signature of a function or a method, up to the brace that opens its body.
+		at := regexp.MustCompile(`(?m)^func (\(.*?\) )?` + e.function + `\(.*? \{`).FindStringIndex(text)
+		if at == nil {
+			return nil, errors.Join(failures, fmt.Errorf("%s: there is no function %s", e.file, e.function))
 		}
-		at[files.Position(body.Lbrace).Offset] = e.statement
+		files[e.file] = text[:at[1]] + " " + e.statement + "; " + text[at[1]:]
 	}
-	var edited []byte
-	for i, c := range text {
-		edited = append(edited, c)
-		if statement, ok := at[i]; ok {
-			edited = append(edited, " "+statement+"; "...)
+	for _, r := range replacements {
+		text := read(r.file)
+		if !strings.Contains(text, r.old) {
+			return nil, errors.Join(failures, fmt.Errorf("%s: there is no %q", r.file, r.old))
 		}
+		files[r.file] = strings.ReplaceAll(text, r.old, r.new)
 	}
-	return append(edited, end...), nil
-}
-
-func functionBody(file *ast.File, name string) *ast.BlockStmt {
-	for _, d := range file.Decls {
-		if f, ok := d.(*ast.FuncDecl); ok && f.Name.Name == name {
-			return f.Body
-		}
-	}
-	return nil
+	return files, failures
 }

@@ -39,6 +39,26 @@ type opinion struct {
 	outcome outcome // if it is set, its FINISH entries exist
 }
 
+// hear counts the answer of partition p while the outcome is open. A coordinator and its successors decide by
+// the same rule.
+func (o *opinion) hear(r answer, p int, participants set) {
+	if r == prepared {
+		o.yes |= one(p)
+	}
+	switch {
+	case r == no:
+		o.decide(abort)
+	case r == committed, o.yes == participants:
+		o.decide(commit)
+	}
+}
+
+// decide sets the outcome. It forgets the votes, so that states that differ only in them count as one.
+func (o *opinion) decide(result outcome) {
+	o.outcome = result
+	o.yes = 0
+}
+
 type outcome uint8
 
 const (
@@ -216,24 +236,15 @@ func (m *model) deliverPrepare(s *state, n, p int, lost bool) bool {
 	vote := m.prepare(s, n, p)
 	own := batch.own()
 	m.say("%c: PREPARE %v: %v%s", 'A'+p, batch.id, vote, lostText(lost))
-	switch {
-	case lost || own.outcome != open:
-	case vote == no:
-		own.outcome = abort
-		batch.calledOff = true
-	case vote == prepared:
-		own.yes |= one(p)
-		if own.yes == batch.parts {
-			own.outcome = commit
-			for i := range batch.jobs.each {
-				if !batch.all {
-					m.reply(s, i, batch.replyOf(i))
-				}
-			}
-		}
+	if lost || own.outcome != open {
+		return true
 	}
-	if own.outcome != open {
-		own.yes = 0
+	own.hear(vote, p, batch.parts)
+	batch.calledOff = own.outcome == abort
+	if own.outcome == commit && !batch.all {
+		for i := range batch.jobs.each {
+			m.reply(s, i, batch.replyOf(i))
+		}
 	}
 	return true
 }
@@ -246,8 +257,7 @@ func (m *model) giveUp(s *state, n, epoch int) bool {
 	if !may || !batch.sent || o.outcome != open {
 		return false
 	}
-	o.outcome = abort
-	o.yes = 0
+	o.decide(abort)
 	m.say("coordinator %d gives up on %v", epoch, batch.id)
 	return true
 }
@@ -279,20 +289,8 @@ func (m *model) deliverFence(s *state, n, p, epoch int, lost bool) bool {
 	o.asks = true
 	r := m.fence(s, n, p, epoch)
 	m.say("%c: FENCE from coordinator %d: %v is %v%s", 'A'+p, epoch, batch.id, r, lostText(lost))
-	switch {
-	case lost || o.outcome != open:
-	case r == no:
-		o.outcome = abort
-	case r == committed:
-		o.outcome = commit
-	case r == prepared:
-		o.yes |= one(p)
-		if o.yes == batch.parts {
-			o.outcome = commit
-		}
-	}
-	if o.outcome != open {
-		o.yes = 0
+	if !lost && o.outcome == open {
+		o.hear(r, p, batch.parts)
 	}
 	return true
 }

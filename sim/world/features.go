@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"hash/fnv"
 	"math/rand/v2"
 	"slices"
@@ -39,10 +40,7 @@ func (c *Config) drawFeatures() string {
 			drawn = append(drawn, f.name)
 		}
 	}
-	if len(drawn) == 0 {
-		return "none"
-	}
-	return strings.Join(drawn, ",")
+	return cmp.Or(strings.Join(drawn, ","), "none")
 }
 
 // uses reports whether the run has a feature.

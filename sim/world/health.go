@@ -75,63 +75,65 @@ func (w *World) checkKept(key string) (err error) {
 	return err
 }
 
-// drillEmptyVolumes replaces the disk of one node after the other, and waits only until the node
+// emptyVolumes replaces the disk of one node after the other, and waits only until the node
 // is ready, as Kubernetes does with local disks.
-func (w *World) drillEmptyVolumes(ctx context.Context, db *client.Client, _ *machine, key string) error {
-	if _, err := db.Put(ctx, key, nil); err != nil {
+func (d drill) emptyVolumes() error {
+	if err := d.put(nil); err != nil {
 		return err
 	}
 	// The simulated data is so small that it would be copied before a mistake could show. A pause
 	// stands in for the long copy of real data.
-	if err := w.operator.order(wire.AdminPause); err != nil {
+	if err := d.operator.order(wire.AdminPause); err != nil {
 		return err
 	}
-	w.later(12*time.Second, func() { _ = w.operator.order(wire.AdminResume) })
-	for _, old := range w.present()[:3] {
-		successor := w.wipe(old)
+	d.later(12*time.Second, func() { _ = d.operator.order(wire.AdminResume) })
+	for _, old := range d.present()[:3] {
+		successor := d.wipe(old)
 		for !successor.passesReadiness() {
-			if ctx.Err() != nil {
+			if d.ctx.Err() != nil {
 				return fmt.Errorf("node %d does not become ready", successor.number)
 			}
 			time.Sleep(5 * time.Millisecond)
 		}
 	}
-	return w.checkKept(key)
+	return d.checkKept(d.key)
 }
 
 // passesReadiness reports whether /readyz would answer 200.
 func (m *machine) passesReadiness() bool { return m.ready() && m.running.node.State().Ready }
 
-// drillLongOutage keeps a node off for longer than replace-after. Another node is destroyed just
+// longOutage keeps a node off for longer than replace-after. Another node is destroyed just
 // before it returns, so the cluster needs the votes of the first one.
-func (w *World) drillLongOutage(_ context.Context, _ *client.Client, away *machine, _ string) error {
-	if err := w.operator.set("replace-after", "1s"); err != nil {
+func (d drill) longOutage() error {
+	if err := d.operator.set("replace-after", "1s"); err != nil {
 		return err
 	}
+	away := d.leader
 	away.kill()
 	time.Sleep(15 * time.Second)
-	err := w.operator.set("replace-after", "10m")
-	w.wipe(w.other(away))
+	err := d.operator.set("replace-after", "10m")
+	d.wipe(d.other(away))
 	away.start()
 	return err
 }
 
-// drillBridge cuts the link between the coordinator and another replica of its partition. Within
+// bridge cuts the link between the coordinator and another replica of its partition. Within
 // 15 s, the leaders must be on other nodes and stay there, and the status must name the link.
-func (w *World) drillBridge(_ context.Context, _ *client.Client, leader *machine, _ string) error {
-	followers := slices.DeleteFunc(slices.Clone(w.placed.Partitions[0].Voters), func(id string) bool { return id == leader.id })
-	far := w.machineOf(pick(w.faultRand, followers))
-	repair := w.changePath(leader.address, far.address, cutPath)
+func (d drill) bridge() error {
+	voters := slices.Clone(d.placed.Partitions[0].Voters)
+	followers := slices.DeleteFunc(voters, func(id string) bool { return id == d.leader.id })
+	far := d.machineOf(pick(d.faultRand, followers))
+	repair := d.changePath(d.leader.address, far.address, cutPath)
 	defer repair()
 	time.Sleep(15 * time.Second)
-	before, err := w.operator.status()
+	before, err := d.operator.status()
 	time.Sleep(10 * time.Second)
-	after, errAfter := w.operator.status()
+	after, errAfter := d.operator.status()
 	if err := errors.Join(err, errAfter); err != nil {
 		return err
 	}
 	for i, p := range before.Partitions {
-		if p.Leader == leader.id || p.Leader == far.id || p.Term != after.Partitions[i].Term {
+		if p.Leader == d.leader.id || p.Leader == far.id || p.Term != after.Partitions[i].Term {
 			return fmt.Errorf("partition %d is led by an end of the broken link, or its leader still changes", i)
 		}
 	}

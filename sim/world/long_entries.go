@@ -4,11 +4,8 @@ package world
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"time"
-
-	"github.com/prakashpandey/vegadb/client"
 )
 
 // Computing takes no simulated time. So a replica sleeps instead of applying a long command, and
@@ -29,27 +26,24 @@ func (w *World) slowEntries() {
 	}
 }
 
-// drillLongCommand writes an entry that takes seconds on every replica. That must cost no election,
+// longCommand writes an entry that takes seconds on every replica. That must cost no election,
 // and other partitions must not wait for it.
-func (w *World) drillLongCommand(ctx context.Context, db *client.Client, _ *machine, key string) error {
+func (d drill) longCommand() error {
 	const takes, promised = 3 * time.Second, 250 * time.Millisecond
 	value := []byte("a long command")
-	w.replicaChecker.duration = func(entry []byte) time.Duration {
+	d.replicaChecker.duration = func(entry []byte) time.Duration {
 		if bytes.Contains(entry, value) {
 			return takes
 		}
 		return 0
 	}
-	defer func() { w.replicaChecker.duration = nil }()
+	defer func() { d.replicaChecker.duration = nil }()
 	done := make(chan error, 1)
-	go func() {
-		_, err := db.Put(ctx, key, value)
-		done <- err
-	}()
-	others := w.placed.Partitions[1:]
+	go func() { done <- d.put(value) }()
+	others := d.placed.Partitions[1:]
 	for began, i := time.Now(), 0; time.Since(began) < takes && len(others) > 0; i++ {
 		sent := time.Now()
-		if _, err := db.Put(ctx, keyIn(&others[i%len(others)]), nil); err != nil {
+		if _, err := d.db.Put(d.ctx, keyIn(&others[i%len(others)]), nil); err != nil {
 			return err
 		}
 		if took := time.Since(sent); took > promised {
@@ -60,5 +54,5 @@ func (w *World) drillLongCommand(ctx context.Context, db *client.Client, _ *mach
 	if err := <-done; err != nil {
 		return err
 	}
-	return w.checkNoElection("a long command")
+	return d.checkNoElection("a long command")
 }

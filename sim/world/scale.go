@@ -137,9 +137,9 @@ func (w *World) loseZone() bool {
 	w.countFault("zone lost")
 	began := time.Now()
 	countsDown := func(m *machine) bool { return m.countsDown() == len(lost) }
-	failover := func() bool { return w.within(began, zoneFailover, "knows the new leaders", left, knowsLeaders) }
+	failover := func() bool { return w.within(began, zoneFailover, "know the new leaders", left, knowsLeaders) }
 	return w.timed("a zone fails, until all nodes know the new leaders", failover) &&
-		w.within(began, zoneDetection, "knows which nodes are down", left, countsDown) && w.serves() &&
+		w.within(began, zoneDetection, "know which nodes are down", left, countsDown) && w.serves() &&
 		w.timed("the zone comes back", w.startAll)
 }
 
@@ -148,10 +148,10 @@ func (w *World) within(began time.Time, limit time.Duration, what string, all []
 	for _, m := range all {
 		for !ok(m) {
 			if time.Since(began) > limit {
-				w.fail("it takes more than %v until every node %s: node %d does not", limit, what, m.number)
+				w.fail("node %d does not %s within %v", m.number, what, limit)
 				return false
 			}
-			time.Sleep(50 * time.Millisecond)
+			time.Sleep(20 * time.Millisecond)
 		}
 	}
 	return true
@@ -191,6 +191,6 @@ func (w *World) removeFifth() bool {
 		}
 	}
 	return w.awaitConvergence() &&
-		w.within(time.Now(), zoneFailover, "knows all leaders", w.machines[:stay], knowsLeaders) &&
+		w.within(time.Now(), zoneFailover, "know all leaders", w.machines[:stay], knowsLeaders) &&
 		w.serves()
 }

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -72,21 +71,21 @@ func (w *World) delayDrop(ctx context.Context) {
 // longestSplitPause is how long a request may take while its key moves to a new partition.
 const longestSplitPause = 100 * time.Millisecond
 
-// drillQuietSplit splits a partition while clients use a moving key, at each node.
+// quietSplit splits a partition while clients use a moving key, at each node.
 // No request may fail or take long.
-func (w *World) drillQuietSplit(ctx context.Context, _ *client.Client, _ *machine, _ string) error {
-	slots := w.placed.Partitions[0].Slots
+func (d drill) quietSplit() error {
+	slots := d.placed.Partitions[0].Slots
 	key := keyBetween("moving", (slots[0]+3*slots[1])/4, slots[1])
-	machines := w.present()
+	machines := d.present()
 	errs := make([]error, len(machines))
 	until := time.Now().Add(time.Second)
 	var callers sync.WaitGroup
 	for i, m := range machines {
-		callers.Go(func() { errs[i] = w.callWithoutPause(ctx, m, key, until) })
+		callers.Go(func() { errs[i] = d.callWithoutPause(d.ctx, m, key, until) })
 	}
 	time.Sleep(100 * time.Millisecond)
 	// It is refused if the cluster has just begun another split.
-	w.operator.splitFirst()
+	d.operator.splitFirst()
 	callers.Wait()
 	return errors.Join(errs...)
 }

@@ -123,7 +123,7 @@ func (w *World) startCluster() bool {
 			w.fail("the first write of the cluster: %v", err)
 		}
 	}
-	return w.ready() && w.awaitConvergence() && w.drill() && w.serves()
+	return w.ready() && w.awaitConvergence() && w.runDrills() && w.serves()
 }
 
 // live executes all phases.
@@ -173,18 +173,8 @@ func (w *World) end() {
 
 // ready waits until all nodes have joined the cluster.
 func (w *World) ready() bool {
-	ctx, cancel := w.liveness()
-	defer cancel()
-	for _, m := range w.present() {
-		for !m.ready() {
-			if ctx.Err() != nil {
-				w.fail("node %d is not ready within %d ms", m.number, w.cfg.LivenessMs)
-				return false
-			}
-			time.Sleep(20 * time.Millisecond)
-		}
-	}
-	return true
+	limit := time.Duration(w.cfg.LivenessMs) * time.Millisecond
+	return w.within(time.Now(), limit, "become ready", w.present(), (*machine).ready)
 }
 
 // stop stops everything, so that the judgement of the history takes no time of the nodes.
