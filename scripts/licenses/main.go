@@ -7,7 +7,7 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,8 +25,7 @@ func main() {
 		err = os.WriteFile(target, []byte(text), 0o644)
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "licenses:", err)
-		os.Exit(1)
+		log.Fatal("licenses: ", err)
 	}
 }
 
@@ -49,55 +48,25 @@ func collect(root string) (string, error) {
 		return "", err
 	}
 	notices := []notice{{text: strings.TrimSpace(string(own)), names: []string{"VegaDB"}}}
-	seen := map[string]bool{}
 	for _, system := range systems {
 		packages, err := linked(root, system)
 		if err != nil {
 			return "", err
 		}
 		for _, p := range packages {
-			files, err := p.legalFiles()
+			notices, err = p.addNotices(notices)
 			if err != nil {
 				return "", err
-			}
-			for _, file := range files {
-				if seen[file] {
-					continue
-				}
-				seen[file] = true
-				if notices, err = add(notices, p, file); err != nil {
-					return "", err
-				}
 			}
 		}
 	}
 	return format(notices), nil
 }
 
-// add puts a file's text under its library's name, below the same text of other libraries if there is one.
-func add(notices []notice, p pkg, file string) ([]notice, error) {
-	content, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	text := strings.TrimSpace(strings.ReplaceAll(string(content), "\r\n", "\n"))
-	name := p.module
-	if within, err := filepath.Rel(p.root, filepath.Dir(file)); err == nil && within != "." {
-		name += ", " + filepath.ToSlash(within)
-	}
-	i := slices.IndexFunc(notices, func(n notice) bool { return n.text == text })
-	if i < 0 {
-		return append(notices, notice{text, []string{name}}), nil
-	}
-	if !slices.Contains(notices[i].names, name) {
-		notices[i].names = append(notices[i].names, name)
-	}
-	return notices, nil
-}
-
 func format(notices []notice) string {
-	for _, n := range notices {
+	for i, n := range notices {
 		slices.Sort(n.names)
+		notices[i].names = slices.Compact(n.names)
 	}
 	slices.SortStableFunc(notices[1:], func(a, b notice) int { return strings.Compare(a.names[0], b.names[0]) })
 	var b strings.Builder
@@ -116,9 +85,10 @@ type pkg struct {
 	module string // "path version"
 }
 
-// linked lists the packages of libraries in the programs for one system, the standard library as one package.
-func linked(root, system string) ([]pkg, error) {
-	const fields = "{{if .Standard}}std{{else if not " +
+// linked lists the packages of libraries in the programs for one system. A package of the standard
+// library gets the root of that library as its folder.
+func linked(root, system string) (packages []pkg, err error) {
+	const fields = "{{if .Standard}}{{.Root}}\t{{.Root}}\tThe Go standard library{{else if not " +
 		".Module.Main}}{{.Dir}}\t{{.Module.Dir}}\t{{.Module.Path}} {{.Module.Version}}{{end}}"
 	cmd := exec.Command("go", "list", "-deps", "-f", fields, "./cmd/server", "./cmd/client", "./cmd/router")
 	cmd.Dir = root
@@ -128,12 +98,6 @@ func linked(root, system string) ([]pkg, error) {
 	if err != nil {
 		return nil, fmt.Errorf("go list: %w", err)
 	}
-	goroot, err := exec.Command("go", "env", "GOROOT").Output()
-	if err != nil {
-		return nil, fmt.Errorf("go env GOROOT: %w", err)
-	}
-	std := strings.TrimSpace(string(goroot))
-	packages := []pkg{{std, std, "The Go standard library"}}
 	for line := range strings.Lines(string(out)) {
 		if part := strings.Split(strings.TrimSpace(line), "\t"); len(part) == 3 {
 			packages = append(packages, pkg{part[0], part[1], part[2]})
@@ -142,25 +106,38 @@ func linked(root, system string) ([]pkg, error) {
 	return packages, nil
 }
 
-// legalFiles lists the licences and notices in the package's folder and in those above it. A
-// library must have one.
-func (p pkg) legalFiles() (files []string, err error) {
-	for dir := p.dir; ; dir = filepath.Dir(dir) {
+// addNotices adds the licences and notices in the package's folder and in those above it. A library must
+// have one. Libraries with the same text share a notice.
+func (p pkg) addNotices(notices []notice) ([]notice, error) {
+	found := false
+	for dir := p.dir; strings.HasPrefix(dir, p.root); dir = filepath.Dir(dir) {
+		name := p.module
+		if dir != p.root {
+			name += ", " + filepath.ToSlash(dir[len(p.root)+1:])
+		}
 		entries, err := os.ReadDir(dir)
 		if err != nil {
 			return nil, err
 		}
 		for _, e := range entries {
-			if e.Type() == fs.FileMode(0) && legal.MatchString(e.Name()) && filepath.Ext(e.Name()) != ".go" {
-				files = append(files, filepath.Join(dir, e.Name()))
+			if !e.Type().IsRegular() || !legal.MatchString(e.Name()) || filepath.Ext(e.Name()) == ".go" {
+				continue
+			}
+			content, err := os.ReadFile(filepath.Join(dir, e.Name()))
+			if err != nil {
+				return nil, err
+			}
+			found = true
+			text := strings.TrimSpace(strings.ReplaceAll(string(content), "\r\n", "\n"))
+			if i := slices.IndexFunc(notices, func(n notice) bool { return n.text == text }); i >= 0 {
+				notices[i].names = append(notices[i].names, name)
+			} else {
+				notices = append(notices, notice{text, []string{name}})
 			}
 		}
-		if dir == p.root {
-			break
-		}
 	}
-	if len(files) == 0 {
+	if !found {
 		return nil, errors.New(p.module + " has no licence file")
 	}
-	return files, nil
+	return notices, nil
 }

@@ -76,12 +76,15 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 	}
 	defer balancer.Close()
 	go balance(balancer, group.target)
-	queues, err := findQueues(o, dir)
-	if err != nil {
-		return 0, err
-	}
-	produced := make(chan error, len(queues))
-	for _, q := range queues {
+	libraries := []string{"asynq", "bullmq", "sidekiq"}
+	var queues []*queue
+	produced := make(chan error, len(libraries))
+	for _, library := range libraries {
+		q, err := newQueue(o, dir, library)
+		if err != nil {
+			return 0, err
+		}
+		queues = append(queues, q)
 		for _, role := range []string{"work", "produce"} {
 			cmd, err := q.start(o, balancer.Addr().String(), role)
 			if err != nil {
@@ -129,38 +132,22 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 	return lost, nil
 }
 
-func findQueues(o options, dir string) ([]*queue, error) {
+// newQueue returns the queue of a library, with a new folder in dir.
+func newQueue(o options, dir, name string) (*queue, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	queues := []*queue{
-		{name: "asynq", command: []string{self, goQueue}},
-		{name: "bullmq", command: []string{
-			filepath.Join(o.tools, "tools/bin/node"), filepath.Join(o.tools, "node/bullmq-failover.mjs"),
-		}},
-		{name: "sidekiq", command: []string{
-			filepath.Join(o.tools, "tools/bin/ruby"), filepath.Join(o.tools, "ruby/sidekiq-failover.rb"),
-		}},
+	commands := map[string][]string{
+		"asynq":   {self, goQueue},
+		"bullmq":  {o.tools + "/tools/bin/node", o.tools + "/node/bullmq-failover.mjs"},
+		"sidekiq": {o.tools + "/tools/bin/ruby", o.tools + "/ruby/sidekiq-failover.rb"},
 	}
-	for _, q := range queues {
-		q.dir = filepath.Join(dir, q.name)
-		if err := os.Mkdir(q.dir, 0o700); err != nil {
-			return nil, err
-		}
+	q := &queue{name: name, command: commands[name], dir: filepath.Join(dir, name)}
+	if q.command == nil {
+		return nil, fmt.Errorf("there is no queue %q", name)
 	}
-	return queues, nil
-}
-
-// findQueue returns the queue with this name.
-func findQueue(o options, dir, name string) (*queue, error) {
-	queues, err := findQueues(o, dir)
-	for _, q := range queues {
-		if q.name == name {
-			return q, nil
-		}
-	}
-	return nil, errors.Join(fmt.Errorf("there is no queue %q", name), err)
+	return q, os.Mkdir(q.dir, 0o700)
 }
 
 // start starts the producer or the worker.

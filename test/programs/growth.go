@@ -83,7 +83,7 @@ func compareQueueRates(ctx context.Context, o options) error {
 
 // queueRate measures BullMQ after the cluster has grown to so many nodes under its load.
 func (c *growingCluster) queueRate(ctx context.Context, nodes int) (float64, error) {
-	q, err := findQueue(c.o, c.dir, "bullmq")
+	q, err := newQueue(c.o, c.dir, "bullmq")
 	if err != nil {
 		return 0, err
 	}

@@ -26,7 +26,7 @@ func printRate(ctx context.Context, o options) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	q, err := findQueue(o, dir, o.names[0])
+	q, err := newQueue(o, dir, o.names[0])
 	if err != nil {
 		return err
 	}

@@ -11,8 +11,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-type heal = func(context.Context) error
-
 // faults returns the faults of a run. Each ends only when the cluster has converged again.
 func faults() []clustertest.Fault {
 	all := []clustertest.Fault{
@@ -24,7 +22,7 @@ func faults() []clustertest.Fault {
 		{Name: "drain", For: 5 * time.Second, Inject: drain},
 	}
 	for i, fault := range all {
-		all[i].Inject = func(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (heal, error) {
+		all[i].Inject = func(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (clustertest.Heal, error) {
 			log.Print(fault.Name)
 			end, err := fault.Inject(ctx, c, rng)
 			return func(ctx context.Context) (err error) {
@@ -39,7 +37,7 @@ func faults() []clustertest.Fault {
 }
 
 // joinAndLeave does its work while it heals, because the end of the run must not interrupt it.
-func joinAndLeave(_ context.Context, c *clustertest.Cluster, _ *rand.Rand) (heal, error) {
+func joinAndLeave(_ context.Context, c *clustertest.Cluster, _ *rand.Rand) (clustertest.Heal, error) {
 	return func(ctx context.Context) error {
 		n, err := c.Add(ctx)
 		if err != nil {
@@ -52,7 +50,7 @@ func joinAndLeave(_ context.Context, c *clustertest.Cluster, _ *rand.Rand) (heal
 }
 
 // drain takes the leaders from a node. With three nodes, its replicas have nowhere to go.
-func drain(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (heal, error) {
+func drain(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (clustertest.Heal, error) {
 	id, err := c.Node(1 + rng.IntN(3)).ID()
 	if err != nil {
 		return nil, err
