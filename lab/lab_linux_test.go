@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func TestStory_SameOrderBringsTheSameStory(t *testing.T) {
+func TestStory_SameOrderGivesTheSameStory(t *testing.T) {
 	a := simulator.Run(t, click())
 	b := simulator.Run(t, click())
 	if !reflect.DeepEqual(a, b) {
@@ -29,7 +29,7 @@ func TestStory_SameOrderBringsTheSameStory(t *testing.T) {
 	}
 }
 
-// What links rely on: a change at a moment leaves everything before it as it was.
+// Links rely on this: a change of the scenario does not affect earlier events.
 func TestStory_FaultChangesNothingBeforeIt(t *testing.T) {
 	later := click()
 	later.Scenario.Faults = append(later.Scenario.Faults, world.ScheduledFault{AtMs: 1000, What: "power", Node: "3"})
@@ -45,7 +45,7 @@ func TestStory_FaultChangesNothingBeforeIt(t *testing.T) {
 	}
 }
 
-func TestStory_TellsOfALostAnswer(t *testing.T) {
+func TestStory_DescribesALostAnswer(t *testing.T) {
 	s := simulator.Run(t, click())
 	var text strings.Builder
 	for _, step := range s.Steps {
@@ -53,7 +53,7 @@ func TestStory_TellsOfALostAnswer(t *testing.T) {
 	}
 	for _, want := range []string{"The answer “1” gets lost", "**Ana's app cannot tell.**", "with the **same number**, #1", "Ana sees **1**"} {
 		if !strings.Contains(text.String(), want) {
-			t.Errorf("nothing says %q in\n%s", want, &text)
+			t.Errorf("the story lacks %q:\n%s", want, &text)
 		}
 	}
 	if !s.Verdict.Legal || s.Found != "1" || s.Leader != 1 {
@@ -72,7 +72,7 @@ func TestStory_CommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
 	}
 }
 
-// A reader follows one key: nothing else is told, and it is still the same run.
+// A reader follows one key: the story omits the others, but the run is the same.
 func TestStory_FollowsOneKey(t *testing.T) {
 	o := click()
 	o.Scenario.Clients = append(o.Scenario.Clients, []world.Step{{AtMs: 300, Do: "put", Key: "weather", Value: "rain"}, {AtMs: 600, Do: "get", Key: "weather"}})

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/sim/runner"
 )
 
-// The link of a failed seed shows that run: the observer changes nothing, and neither does the other program.
+// The link of a failed seed shows that run: neither the observer nor the laboratory's runner changes it.
 func TestStory_OfFlagsIsTheRunOfTheSimulator(t *testing.T) {
 	p := runner.Program{Tags: "mutants"}
 	defer p.Remove()

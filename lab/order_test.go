@@ -25,7 +25,7 @@ func TestOrder_FlipThatMissesIsNoBrokenPromise(t *testing.T) {
 	}
 }
 
-func TestOrder_ThatAsksForTooMuchIsRefused(t *testing.T) {
+func TestOrder_BeyondTheLimitsIsRefused(t *testing.T) {
 	for name, change := range map[string]func(*lab.Order){
 		"no scenario":       func(o *lab.Order) { o.Scenario = nil },
 		"many nodes":        func(o *lab.Order) { o.Nodes = 100 },
@@ -47,7 +47,7 @@ func TestOrder_ThatAsksForTooMuchIsRefused(t *testing.T) {
 		o := click()
 		change(o)
 		if _, err := lab.Run(o, nil); err == nil || strings.Contains(err.Error(), "{") {
-			t.Errorf("%s: not refused in plain words: %v", name, err)
+			t.Errorf("%s: Run() returned %v, want a clear refusal", name, err)
 		}
 	}
 }

@@ -15,7 +15,7 @@ var seeds = flag.Int("seeds", 1, "run each cell with this many seeds, from its o
 
 // Every cell of every table is run; in the quick form, one of each row.
 // Its sentences, cards and finding must agree with the run. Each change
-// of the product changes what a seed brings, so a finding must not depend on the seed:
+// of the product changes the run of a seed, so a finding must not depend on the seed:
 // try a new experiment with -tags long -seeds 50.
 func TestCells_EveryCellEndsAsItsTextSays(t *testing.T) {
 	var runner labtest.Runner

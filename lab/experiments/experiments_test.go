@@ -12,8 +12,8 @@ import (
 // root is the module's directory.
 const root = "../.."
 
-// What an experiment names exists: functions, pages, and the tests that notice its bugs.
-func TestTexts_WhatTheTextsNameIsThere(t *testing.T) {
+// The functions, pages and mutants that an experiment names must exist.
+func TestTexts_ReferOnlyToThingsThatExist(t *testing.T) {
 	has := func(pattern, text string) bool {
 		files, _ := filepath.Glob(filepath.Join(root, pattern))
 		for _, name := range files {
@@ -73,7 +73,7 @@ func TestTexts_SayWhereARunDiffersFromTheProduct(t *testing.T) {
 	}
 }
 
-// The browser plays the recording, so lab/lessons tells the same run. A change of the product does
+// The browser plays the recording, so lab/lessons describes the same run. A change of the product does
 // not fail this test; a change of an experiment does, until `go -C test/browser run ./learn` has run.
 func TestRecorded_AgreesWithTheExperimentsAndTheirPages(t *testing.T) {
 	recorded := Recorded()

@@ -250,7 +250,7 @@ func claimsOf(e *Experiment, f Finding) (made []string) {
 
 // checkCell compares everything that the page says in a cell with the cell's run.
 func checkCell(t *testing.T, e *Experiment, row, col int, r run) {
-	const least, most = 4, 22 // sentences that are good to read; a second election adds some
+	const least, most = 4, 22 // a readable number of sentences; a second election adds some
 	want := e.Findings[row][col]
 	if !want.Fits(r.Found) || r.Verdict.Legal != want.Legal || len(r.Steps) < least || len(r.Steps) > most {
 		t.Errorf("%q, %+v in %d sentences; the text is for %q, legal: %v in %d to %d",
@@ -278,7 +278,7 @@ func checkCell(t *testing.T, e *Experiment, row, col int, r run) {
 	}
 }
 
-// A text that changes must not lose its check unnoticed.
+// Editing a text must not silently disable its check.
 func TestFindings_EachHasAClaimAndEachClaimIsMade(t *testing.T) {
 	for _, e := range All() {
 		var made []string

@@ -12,6 +12,6 @@ func TestLicenses_ProgramsCarryTheLicencesOfTheirLibraries(t *testing.T) {
 		t.Fatal(err)
 	}
 	if licenses.Text() != want {
-		t.Errorf("%s is not what go.mod asks for: update it with go run ./scripts/licenses", target)
+		t.Errorf("%s does not match go.mod: update it with go run ./scripts/licenses", target)
 	}
 }

@@ -49,7 +49,7 @@ func TestPatches_ApplyAndNameATestThatExists(t *testing.T) {
 		}
 		files, err := m.Apply()
 		if err != nil {
-			t.Errorf("%s no longer applies: %v\nMake the same mistake in the present code, replace the diff by "+
+			t.Errorf("%s no longer applies: %v\nMake the same mistake in the current code, replace the diff by "+
 				"the output of git diff -U2, undo the mistake, and check with: make mutants ARGS=%s", patch, err, m.Name)
 		}
 		for name, text := range files {

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// pass runs the first seeds, and returns what they did.
+// pass runs the first seeds, and returns the sum of their figures.
 func pass(t *testing.T, seeds int, flags string) (sum world.Figures) {
 	t.Helper()
 	for r := range program.Runs(t.Context(), Seeds{First: 1, Count: seeds, Workers: 2}, strings.Fields(flags)...) {
@@ -55,13 +55,13 @@ func passUntil(t *testing.T, most int, flags string, events ...string) {
 		}
 	}
 	if len(events) > 0 {
-		t.Errorf("not within %d seeds: %q", most, events)
+		t.Errorf("%d seeds did not produce the events %q", most, events)
 	}
 }
 
 func TestSeeds_Pass(t *testing.T) {
 	if sum := pass(t, suite.Size(10, 20), ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
-		t.Errorf("too little has happened:\n%v", &sum)
+		t.Errorf("the runs had too few faults, events or operations:\n%v", &sum)
 	}
 }
 

@@ -34,7 +34,7 @@
 //
 // # Machines
 //
-// A [Machine] is a group of goroutines that can be stopped and resumed, or stopped for ever like a
+// A [Machine] is a group of goroutines that can be stopped and resumed, or stopped permanently like a
 // process after kill -9. It exists in programs built by Build only (build tag faketime).
 //
 // # WebAssembly

@@ -25,7 +25,7 @@ func (m Machine) Go(f func()) {
 	}()
 }
 
-// Stop stops all goroutines of the machine where they wait next. Stopped for ever, they keep their
+// Stop stops all goroutines of the machine where they wait next. If never resumed, they keep their
 // memory and their locks: a lock that several machines use is not to be held while waiting.
 // If the caller belongs to the machine, Stop returns after Resume.
 func (m Machine) Stop() { stop(m.p) }

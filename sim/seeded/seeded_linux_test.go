@@ -78,7 +78,7 @@ func TestSeeded_SeedsDiffer(t *testing.T) {
 	}
 }
 
-// A failed run can be looked at again with more output.
+// A failed run must be repeatable with more output.
 func TestSeeded_GarbageCollectionsDoNotChangeTheRun(t *testing.T) {
 	for seed := range suite.Size[uint64](1, 5) {
 		if quiet, noisy := run(t, seed, "everything"), run(t, seed, "noise"); quiet != noisy {
@@ -100,7 +100,7 @@ func TestSeeded_TimeJumpsToTheNextTimer(t *testing.T) {
 	}
 }
 
-func TestSeeded_StoppedMachineStands(t *testing.T) {
+func TestSeeded_StoppedMachineDoesNotRun(t *testing.T) {
 	want := "10 11\n10 11\n20 21\nstops itself\nwas resumed"
 	if got := run(t, 1, "machines"); got != want {
 		t.Errorf("got %q, want %q", got, want)
@@ -128,9 +128,9 @@ func TestSeeded_UsersFlagsDoNotMatter(t *testing.T) {
 	}
 }
 
-func TestSeeded_AfterARestartThePastDoesNotMatter(t *testing.T) {
+func TestSeeded_RestartMakesTheRunIndependentOfEarlierWork(t *testing.T) {
 	if a, b := run(t, 1, "restart"), run(t, 2, "restart"); a != b {
-		t.Errorf("%s, and after another past: %s", a, b)
+		t.Errorf("the run printed %s, but %s after other work before Restart", a, b)
 	}
 }
 

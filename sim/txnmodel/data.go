@@ -12,7 +12,7 @@ const (
 	nParts   = 4
 	nOps     = 7
 	nBatches = 4
-	nPast    = 3 // a replica lags by at most so many changes
+	nPast    = 3 // a replica lags by at most this many changes
 	nTrips   = 2 // of a batch to large values: one for each job
 	nEpochs  = 3 // and one more for the recovery at the end
 )

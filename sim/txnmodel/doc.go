@@ -15,7 +15,7 @@
 // entry that was sent can be applied at any later time, any number of times, or never, and each answer
 // can be lost. This covers lost messages, retries, and elections in a partition.
 //
-// Coordinators of several epochs run side by side, and each may stop for ever at any step. This covers
+// Coordinators of several epochs run side by side, and each may stop forever at any step. This covers
 // kills, pauses and wrong failure detection. A coordinator begins with a FENCE in partition A. A client
 // may repeat a job at any time, also after its reply. There is no clock: a timeout and the expiry of a
 // key can happen at any moment.

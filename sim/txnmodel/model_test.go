@@ -41,6 +41,6 @@ func TestShortcuts_EachHasItsCounterExample(t *testing.T) {
 		}
 	}
 	if want, err := os.ReadFile(path); err != nil || string(want) != got.String() {
-		t.Errorf("%s differs (%v); if it is meant to: go test ./sim/txnmodel -update", path, err)
+		t.Errorf("%s differs (%v); if that is intended, run go test ./sim/txnmodel -update", path, err)
 	}
 }

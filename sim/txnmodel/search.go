@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// result is what a search has found. With a fault, path has the events that lead to it.
+// result is the result of a search. With a fault, path has the events that lead to it.
 type result struct {
 	states, histories int
 	commits           int // batches; only of walk
@@ -93,7 +93,7 @@ func (m *model) walk(r *rand.Rand) (res result) {
 	return res
 }
 
-// tell returns a path in words.
+// tell describes the events of a path.
 func (m *model) tell(path []int) (lines []string) {
 	m.trace = &lines
 	defer func() { m.trace = nil }()

@@ -17,7 +17,7 @@ type batches struct {
 	all  []*batch // in the order of their first PREPARE
 	byID map[txn.ID]*batch
 	// early has the partitions that prepared a batch while they had one replica. A crash can undo that, so
-	// they count as votes, but nobody waits for them to finish.
+	// they count as votes, but the checker does not wait for them to finish.
 	early    map[txn.ID][]int
 	triggers []triggeredFault
 	// coordinator is the last node that has led partition 0 when it applied an entry; nil: none.

@@ -40,7 +40,7 @@
 //	descriptors  a process can open no file and no socket
 //	damage       flipped bits and misplaced sectors. The node heals, or refuses to start and counts as lost
 //
-// In the safety phase, one machine at most is damaged or lost for good, and only in a cluster that
+// In the safety phase, one machine at most is damaged or lost permanently, and only in a cluster that
 // began with three or more. With the feature healthy, the status alone decides that (rule 6).
 //
 // These rules hold at all times:
@@ -73,7 +73,7 @@
 //
 //   - Disks that report a successful fsync but lose the data, and nodes that send wrong information.
 //   - Damage to the last batch of a log. It looks like a write that a crash has interrupted: see package wal.
-//   - Power cuts and disk errors with fsync everysec and never, except for a machine that is lost for good.
+//   - Power cuts and disk errors with fsync everysec and never, except for a machine that is lost permanently.
 //   - Monotonic clocks that jump, or differ by more than leases allow.
 //   - Data races, the server's epoll loop, TLS, rights and overload. Other tests have them.
 //
@@ -110,7 +110,7 @@
 //	              loses objects and refuses a node. It forks after a rewind, and only then
 //	standby       the same holds for a standby whenever its status calls it usable. After its promotion, it has the
 //	              data of the first cluster
-//	rewind        after all disks were set back, a feed goes on exactly if it has seen no lost write. A standby notices it.
+//	rewind        after all disks were set back, a feed continues only if it has seen no lost write. A standby notices it.
 //	              If only one node is set back, the status names it
 //	retention     on small disks, the oldest moment that the status promises is restored, and with enough space it is as
 //	              old as the setting history. After BGREWRITEAOF, no file of any node has a deleted value

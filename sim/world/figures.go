@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Figures are the sums of what one or more runs did.
+// Figures are the statistics of one or more runs.
 type Figures struct {
 	Seeds       int    `json:"seeds"`
 	Failed      int    `json:"failed"`

@@ -153,7 +153,7 @@ func (m *machine) restart() {
 	})
 }
 
-// decommission switches the machine off for good.
+// decommission switches the machine off permanently.
 func (m *machine) decommission() {
 	m.gone = true
 	m.cutPower()

@@ -19,7 +19,7 @@ func (w *World) addMachine() *machine {
 	return m
 }
 
-// present returns the machines that are not gone.
+// present returns the machines that still exist.
 func (w *World) present() []*machine {
 	return slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return m.gone })
 }
@@ -123,7 +123,7 @@ func (o *operator) cleanUp(st *wire.ClusterStatus) {
 	}
 }
 
-// others returns the present machines without m.
+// others returns all existing machines except m.
 func (w *World) others(m *machine) []*machine {
 	return slices.DeleteFunc(w.present(), func(o *machine) bool { return o == m })
 }

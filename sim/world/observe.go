@@ -36,7 +36,7 @@ type observer struct {
 	applier     *command.Applier // only to find the keys of entries
 }
 
-// observe begins to record events, if the run needs them.
+// observe starts to record events, if the run needs them.
 func (w *World) observe() {
 	if !w.cfg.Observe && w.cfg.Scenario == nil {
 		return

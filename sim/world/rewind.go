@@ -15,7 +15,7 @@ import (
 const rewoundKey = "rewound"
 
 // rewind sets all machines back to copies of their disks, as an operator does with snapshots of volumes. The logs
-// then give their indexes to other writes. A feed from before the copies must go on with exactly the new writes,
+// then give their indexes to other writes. A feed from before the copies must continue with exactly the new writes,
 // and one that has seen a lost write must end with an error.
 func (w *World) rewind() {
 	if !w.cfg.uses(featureRewind) || w.has(kindDamage) || len(w.result.Broken) > 0 { // a start may find old damage

@@ -121,7 +121,7 @@ func (w *World) joinTenth() bool {
 	return w.startAll()
 }
 
-// loseZone cuts the power in the zone of the meta group's leader. The other zones must go on. Then
+// loseZone cuts the power in the zone of the meta group's leader. The other zones must keep serving. Then
 // the zone comes back.
 func (w *World) loseZone() bool {
 	zone := w.machineOf(w.placed.Meta.Leader).zone()

@@ -164,7 +164,7 @@ func (sc *Scenario) Check(nodes int) error {
 	return sc.checkAccounts(nodes)
 }
 
-// isNode reports whether a name means one of so many machines.
+// isNode reports whether a name means one of this many machines.
 func isNode(name string, machines int) bool { return placeOf(name) >= 1 && placeOf(name) <= machines }
 
 func (st *Step) check(machines int, accounts []Account) error {

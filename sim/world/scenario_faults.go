@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
-// begin begins a fault now, and schedules its end.
+// begin starts a fault now, and schedules its end.
 func (s *stage) begin(f ScheduledFault) {
 	o := s.w.observer
 	for _, m := range s.machines(f.Node) {
@@ -32,7 +32,7 @@ func (s *stage) begin(f ScheduledFault) {
 	}
 }
 
-// injectFault begins a fault at one machine, and returns the function that ends it.
+// injectFault starts a fault at one machine, and returns the function that ends it.
 func (s *stage) injectFault(f ScheduledFault, m *machine) (end func()) {
 	lasts := milliseconds(cmp.Or(f.ForMs, s.EndMs))
 	switch f.What {

@@ -108,7 +108,7 @@ func (s *stage) opening() time.Duration {
 	return opening
 }
 
-// direct begins the faults, and returns at the end of the scenario. Nothing depends on a fault before its time.
+// direct starts the faults, and returns at the end of the scenario. Nothing depends on a fault before its time.
 func (s *stage) direct() {
 	faults := slices.SortedStableFunc(slices.Values(s.Faults),
 		func(a, b ScheduledFault) int { return cmp.Compare(a.AtMs, b.AtMs) })
@@ -126,7 +126,7 @@ func (s *stage) direct() {
 	s.await(s.EndMs)
 }
 
-// await waits until a time of the scenario. Meanwhile it begins the faults that wait for new
+// await waits until a time of the scenario. Meanwhile it starts the faults that wait for new
 // voters: soon enough to lose the first messages about them.
 func (s *stage) await(ms int64) {
 	for s.until(ms) > 0 {

@@ -84,7 +84,7 @@ func (d drill) quietSplit() error {
 		callers.Go(func() { errs[i] = d.callWithoutPause(d.ctx, m, key, until) })
 	}
 	time.Sleep(100 * time.Millisecond)
-	// It is refused if the cluster has just begun another split.
+	// It is refused if the cluster has just started another split.
 	d.operator.splitFirst()
 	callers.Wait()
 	return errors.Join(errs...)

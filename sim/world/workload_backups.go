@@ -50,7 +50,7 @@ func (l *backups) check(ctx context.Context) {
 
 var errPowerCut = errors.New("the power was cut")
 
-// take begins or resumes a backup, and checks the result. The power is cut at the cutAt-th change
+// take starts or resumes a backup, and checks the result. The power is cut at the cutAt-th change
 // of the disk, or else at the end.
 func (l *backups) take(ctx context.Context, cutAt int) error {
 	resume := l.dir != ""

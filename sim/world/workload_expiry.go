@@ -11,7 +11,7 @@ import (
 )
 
 // expiry is a workload of entries that expire. Such an entry is visible until the clock of a node
-// has reached its time. It is invisible when all clocks have, and for good when a write has found
+// has reached its time. It is invisible when all clocks have, and permanently when a write has found
 // it expired by the log's time.
 type expiry struct {
 	*user

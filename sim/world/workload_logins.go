@@ -95,7 +95,7 @@ func (l *logins) try(m *machine, applied []int) (judged bool) {
 		case reply.Got == "OK" && password != last:
 			m.w.fail("node %d accepts the password %d, although it has started after change %d", m.number, password, last)
 		case wrong && password == l.begun && !deletesUser(password) && !l.unknown:
-			m.w.fail("node %d refuses the present password %d", m.number, password)
+			m.w.fail("node %d refuses the current password %d", m.number, password)
 		case !wrong && reply.Got != "OK":
 			return false
 		}

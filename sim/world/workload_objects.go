@@ -31,7 +31,7 @@ type object struct {
 	grouped bool     // of a stream: its consumer group exists
 }
 
-// The users continue with a new object after so many requests or unknown outcomes. This keeps the
+// The users continue with a new object after this many requests or unknown outcomes. This keeps the
 // checker's search far below its limit.
 const (
 	objectRequests = 150

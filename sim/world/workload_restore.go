@@ -91,7 +91,7 @@ func largeEntries(rng *rand.Rand) (all []backup.Entry) {
 }
 
 // restore loads a backup and more entries as vega-client restore does, while a partition splits. The
-// first attempt is interrupted. After a failure it begins again, as an operator would.
+// first attempt is interrupted. After a failure it starts again, as an operator would.
 func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Rand) bool {
 	ctx, cancel := timeLimit(time.Minute)
 	db := w.clients[0].client

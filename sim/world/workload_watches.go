@@ -115,7 +115,7 @@ func (f *watcher) ended(ctx context.Context, err error) {
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
 	case errors.Is(err, client.ErrCompacted) && f.w.skew != skew{}:
-		f.w.countEvent("watches: begun anew")
+		f.w.countEvent("watches: restarted")
 	default:
 		f.w.fail("the watch of %s ends: %v", f.key, err)
 	}

@@ -25,7 +25,7 @@ type growingCluster struct {
 	dir string // for the clients
 }
 
-// withCluster calls use with a new cluster of so many nodes. 0 partitions is the default of the servers.
+// withCluster calls use with a new cluster of this many nodes. 0 partitions is the default of the servers.
 func withCluster(ctx context.Context, o options, nodes, partitions int, use func(*growingCluster) error) error {
 	dir, err := os.MkdirTemp("", "vegadb-growth-")
 	if err != nil {
@@ -81,7 +81,7 @@ func compareQueueRates(ctx context.Context, o options) error {
 	return nil
 }
 
-// queueRate measures BullMQ after the cluster has grown to so many nodes under its load.
+// queueRate measures BullMQ after the cluster has grown to this many nodes under its load.
 func (c *growingCluster) queueRate(ctx context.Context, nodes int) (float64, error) {
 	q, err := newQueue(c.o, c.dir, "bullmq")
 	if err != nil {

@@ -28,7 +28,7 @@ type program struct {
 	command []string
 }
 
-// result is what a program did on one server.
+// result is the result of a program on one server.
 type result struct {
 	Server  string
 	Pass    bool

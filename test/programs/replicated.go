@@ -28,7 +28,7 @@ type replicated struct {
 	cluster *clustertest.Cluster // nil: Redis
 	daemons []*clustertest.Daemon
 
-	leader func(context.Context) string // address; "": nobody knows
+	leader func(context.Context) string // address; "": unknown
 	target func() string                // where clients connect
 	spared *node                        // is never killed; nil: none
 	calm   bool                         // the next node is killed only when Redis's replica has all data again

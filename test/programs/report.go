@@ -48,7 +48,7 @@ const (
 
 var row = regexp.MustCompile(`(?m)^\| ([a-z0-9-]+) \|.*`)
 
-// failureMark is what the row of a program says if it fails on a server.
+// failureMark is the note in the row of a program that fails on a server.
 func failureMark(server string) string { return " **Fails: " + server + ".**" }
 
 // readRecord returns the servers on which each program passes according to the docs.

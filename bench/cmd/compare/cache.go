@@ -100,8 +100,8 @@ func massExpiry(ctx context.Context, b *bench, s *side) (round, error) {
 // trace is a client of a cache: it reads keys with a Zipf distribution, and stores those that are missing.
 type trace struct {
 	name, policy string
-	scan         int // of every 5,000 requests, so many are for keys that are never read again
-	shift        int // after every 10,000 requests, so many of the most popular keys are replaced
+	scan         int // of every 5,000 requests, this many are for keys that are never read again
+	shift        int // after every 10,000 requests, this many of the most popular keys are replaced
 }
 
 const (

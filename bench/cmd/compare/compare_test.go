@@ -35,7 +35,7 @@ func TestTableLine_JudgesTheMedianOfTheRatiosToTheBestPeer(t *testing.T) {
 	}
 }
 
-func TestRunTest_BeginsEachRoundWithAnotherSide(t *testing.T) {
+func TestRunTest_StartsEachRoundWithAnotherSide(t *testing.T) {
 	order := ""
 	counting := test{load: func(_ context.Context, _ *bench, s *side) (round, error) {
 		return func() ([]sample, error) {
@@ -115,7 +115,7 @@ func TestSweep_EveryCaseRunsWithoutAnError(t *testing.T) {
 	}
 }
 
-func TestQueue_NoticesALostJob(t *testing.T) {
+func TestQueue_DetectsALostJob(t *testing.T) {
 	q := &queueTarget{addr: vegadbtest.Start(t).Addr(), prefix: "q:"}
 	defer q.Close()
 	cfg := records(1, 0)

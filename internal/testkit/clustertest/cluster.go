@@ -131,7 +131,7 @@ func newCluster(o Options) (c *Cluster, err error) {
 	return c, err
 }
 
-// Grow adds nodes until there are so many, and waits until the cluster has converged.
+// Grow adds nodes until the cluster has this many, and waits until the cluster has converged.
 func (c *Cluster) Grow(ctx context.Context, nodes int) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()

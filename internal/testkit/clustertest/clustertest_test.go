@@ -15,7 +15,7 @@ func TestMain(m *testing.M) {
 	os.Exit(Main(m))
 }
 
-func TestTorment_FindsNothingInASoundNode(t *testing.T) {
+func TestTorment_FindsNoViolationInAHealthyNode(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})
 	n := Nemesis{Seed: 1, Count: 2, Faults: []Fault{Kill(AnyNode, 50*time.Millisecond), Pause(AnyNode, 50*time.Millisecond)}}

@@ -25,14 +25,14 @@ func (c *Cluster) command(n *Node) error {
 	return err
 }
 
-// errSound is the error of a node that was not built with package faultfs.
-var errSound = errors.New("its disk and its clock cannot fail: set Options.Faulty")
+// errNotFaulty is the error of a node that was not built with package faultfs.
+var errNotFaulty = errors.New("its disk and its clock cannot fail: set Options.Faulty")
 
 // Order sets the faults of the node's disk and clock, and replaces all earlier orders. If no process runs,
 // they apply from the first moment of the next one.
 func (n *Node) Order(o faultfs.Orders) error {
 	if n.commander == nil {
-		return fmt.Errorf("%s: %w", n, errSound)
+		return fmt.Errorf("%s: %w", n, errNotFaulty)
 	}
 	n.commander.Order(o)
 	return nil
@@ -41,7 +41,7 @@ func (n *Node) Order(o faultfs.Orders) error {
 // Report returns the effects of the orders so far.
 func (n *Node) Report() (faultfs.Report, error) {
 	if n.commander == nil {
-		return faultfs.Report{}, fmt.Errorf("%s: %w", n, errSound)
+		return faultfs.Report{}, fmt.Errorf("%s: %w", n, errNotFaulty)
 	}
 	return n.commander.Report()
 }
@@ -50,7 +50,7 @@ func (n *Node) Report() (faultfs.Report, error) {
 // an rng, a random part of the unsynced data.
 func (n *Node) CutPower(rng *rand.Rand) error {
 	if n.commander == nil {
-		return fmt.Errorf("%s: %w", n, errSound)
+		return fmt.Errorf("%s: %w", n, errNotFaulty)
 	}
 	n.Kill()
 	if rng == nil {

@@ -64,7 +64,7 @@ func (l *Link) Slow(delay time.Duration, bytesPerSecond int64) {
 	l.rate.Store(bytesPerSecond)
 }
 
-// Swallow stops a connection when a single read has more than so many bytes, as when large packets are dropped.
+// Swallow stops a connection when a single read has more than this many bytes, as when large packets are dropped.
 // The receiver gets no error. 0 ends that for new connections.
 func (l *Link) Swallow(bytes int64) { l.largest.Store(bytes) }
 

@@ -88,7 +88,7 @@ func Transfer() Fault {
 	}
 }
 
-// PartitionSplit begins to split a random partition. The split may go on during the next faults.
+// PartitionSplit starts to split a random partition. The split may continue during the next faults.
 func PartitionSplit() Fault {
 	return Fault{
 		Name: "split of a partition",

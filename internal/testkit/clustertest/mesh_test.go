@@ -45,7 +45,7 @@ func peer(t *testing.T, m *mesh, number int) (advertised string) {
 
 func identity(number int) string { return strings.Repeat("0", 31) + string(rune('0'+number)) }
 
-// call connects as a node does and gets its hello back.
+// call connects like a node, and reads the echo of its hello.
 func call(t *testing.T, from int, to string) *net.TCPConn {
 	t.Helper()
 	conn, err := net.Dial("tcp", to)
@@ -108,7 +108,7 @@ func TestMesh_HoldsOneDirectionAndDeliversLater(t *testing.T) {
 	}
 	late := call(t, 1, two)
 	if hears(late, "the rest", short) {
-		t.Error("a new connection passes")
+		t.Error("a new connection passed a blocked link")
 	}
 	m.Unblock(1, 2)
 	if !hears(there, "held", long) || !hears(late, "the rest", long) {
@@ -130,7 +130,7 @@ func TestMesh_BreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
 	m.link(1, 2).Reset()
 	there.SetReadDeadline(time.Now().Add(long))
 	if _, err := there.Read(make([]byte, 1)); err == nil || os.IsTimeout(err) {
-		t.Errorf("the connection lives: %v", err)
+		t.Errorf("Read after Reset returned %v, want a closed connection", err)
 	}
 	say(t, back, "passes")
 	if !hears(back, "passes", long) || !hears(call(t, 1, two), "the rest", long) {
@@ -151,7 +151,7 @@ func TestMesh_DelaysAndSlows(t *testing.T) {
 		began := time.Now()
 		say(t, conn, text)
 		if !hears(conn, text[len(text)-8:], long) {
-			t.Fatal("lost")
+			t.Fatal("the data did not arrive over a slow link")
 		}
 		return time.Since(began)
 	}
@@ -165,7 +165,7 @@ func TestMesh_DelaysAndSlows(t *testing.T) {
 	}
 }
 
-func TestMesh_PassesOnWhereAStreamEnds(t *testing.T) {
+func TestMesh_ForwardsTheEndOfAStream(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	defer m.close()
@@ -179,7 +179,7 @@ func TestMesh_PassesOnWhereAStreamEnds(t *testing.T) {
 	}
 }
 
-func TestMesh_ClosedMeshLeavesNothingBehind(t *testing.T) {
+func TestMesh_CloseEndsAllGoroutines(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	to := peer(t, m, 2)
@@ -199,6 +199,6 @@ func TestMesh_ClosedMeshLeavesNothingBehind(t *testing.T) {
 	select {
 	case <-closed:
 	case <-time.After(long):
-		t.Fatal("it does not end")
+		t.Fatal("close did not return")
 	}
 }

@@ -88,7 +88,7 @@ func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 		t.Fatal(err)
 	}
 	reaches(1, 2, false)
-	reaches(2, 1, false) // its packets arrive, and the answers do not
+	reaches(2, 1, false) // its packets arrive, but the answers are dropped
 	reaches(1, 3, true)
 	reaches(3, 2, true)
 	conn, err := net.DialTimeout("tcp", addr(1), time.Second)

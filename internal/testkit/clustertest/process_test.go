@@ -61,18 +61,18 @@ func TestServer_DiesWithATestThatPanics(t *testing.T) {
 	}
 }
 
-func TestServer_ThatEndsByItselfIsNoticed(t *testing.T) {
+func TestServer_UnexpectedExitIsDetected(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})
 	n := c.Node(1)
 	if how, ended := n.endedByItself(); ended {
-		t.Fatalf("it has not ended: %s", how)
+		t.Fatalf("endedByItself() = %q for a running server, want false", how)
 	}
 	p := n.process
-	p.cmd.Process.Kill() // not by way of the node
+	p.cmd.Process.Kill() // bypasses Node, so that the exit is unexpected
 	<-p.done
 	if _, ended := n.endedByItself(); !ended {
-		t.Error("it was not noticed")
+		t.Error("endedByItself() = false for a killed server")
 	}
 	if err := n.Start(t.Context()); err != nil {
 		t.Error(err)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestShuffle_FramesAreDoubledAndReorderedWholeAndNoneIsLost(t *testing.T) {
+func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 	hello := make([]byte, helloBytes)
 	copy(hello, helloMagic)
 	hello[helloPurpose] = forFrames
@@ -53,7 +53,7 @@ func TestShuffle_FramesAreDoubledAndReorderedWholeAndNoneIsLost(t *testing.T) {
 		last = max(last, frame)
 	}
 	if len(seen) != count {
-		t.Errorf("of %d frames %d have arrived", count, len(seen))
+		t.Errorf("%d frames were sent, but %d arrived", count, len(seen))
 	}
 	if doubled < count/20 || late < count/20 {
 		t.Errorf("%d frames were doubled and %d late", doubled, late)
@@ -62,6 +62,6 @@ func TestShuffle_FramesAreDoubledAndReorderedWholeAndNoneIsLost(t *testing.T) {
 		t.Errorf("%d frames are counted, %d were doubled and %d late", frames, doubled, late)
 	}
 	if newShuffler(l, append([]byte("VNODE\x01\x01\x02"), make([]byte, helloPeek-8)...)) != nil {
-		t.Error("a snapshot is shuffled")
+		t.Error("a connection for snapshots has a shuffler, want none")
 	}
 }

@@ -54,7 +54,7 @@ type Orders struct {
 	ClockMs int64 // difference between the wall clock and the true time
 }
 
-// Report contains what the server has done.
+// Report has the server's counters.
 type Report struct {
 	Ops int64 // operations since the start of the process that change the state after a power cut
 }

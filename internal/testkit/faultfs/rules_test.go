@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// connected returns a commander and the world of a server that obeys it.
+// connected returns a commander, and the disk and clock that it controls.
 func connected(t *testing.T, root string, o Orders) (*Commander, World) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "faultfs-") // the name of a socket must be short
@@ -34,7 +34,7 @@ func connected(t *testing.T, root string, o Orders) (*Commander, World) {
 	return c, w
 }
 
-func TestRules_StrikeTheOperationsThatTheyName(t *testing.T) {
+func TestRules_ApplyOnlyToMatchingOperations(t *testing.T) {
 	root := t.TempDir()
 	c, w := connected(t, root, Orders{Rules: []Rule{
 		{Kinds: []vfs.Kind{vfs.OpSync}, Path: "log/*", Skip: 1, Count: 1, Action: Fail, Errno: syscall.EIO},
@@ -55,7 +55,7 @@ func TestRules_StrikeTheOperationsThatTheyName(t *testing.T) {
 			t.Errorf("sync %d: %v, want %v", i, err, want)
 		}
 		if err := other.Sync(); err != nil {
-			t.Errorf("a file that no rule names: %v", err)
+			t.Errorf("Sync of a file that matches no rule returned %v, want nil", err)
 		}
 	}
 	r, err := c.Report()
@@ -69,7 +69,7 @@ func TestRules_StrikeTheOperationsThatTheyName(t *testing.T) {
 	}
 }
 
-func TestRules_KillStrikesBeforeTheOperationOrAfterIt(t *testing.T) {
+func TestRules_KillHappensBeforeOrAfterTheOperation(t *testing.T) {
 	for _, after := range []bool{false, true} {
 		root := t.TempDir()
 		r := newRules(root)
@@ -96,7 +96,7 @@ func TestRules_KillStrikesBeforeTheOperationOrAfterIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		if want := map[bool]string{false: "old", true: "new"}[after]; there != want {
-			t.Errorf("after %v: the end found %q, want %q", after, there, want)
+			t.Errorf("After = %v: at the kill, the file was named %q, want %q", after, there, want)
 		}
 	}
 }
@@ -107,9 +107,9 @@ func TestRules_WallClockIsMovedAndTheMonotonicIsNot(t *testing.T) {
 	c.Order(Orders{ClockMs: -time.Hour.Milliseconds()})
 	off := time.Since(w.Clock())
 	if off < 59*time.Minute || off > 61*time.Minute {
-		t.Errorf("the clock is behind by %v", off)
+		t.Errorf("the clock is behind by %v, want an hour", off)
 	}
 	if took := w.Elapsed() - before; took < 0 || took > 10*time.Minute {
-		t.Errorf("meanwhile %v have passed", took)
+		t.Errorf("Elapsed advanced by %v, want it to ignore the wall clock", took)
 	}
 }

@@ -114,7 +114,7 @@ func (c *conn) await(cond *sync.Cond, d *deadline) {
 // deadlines are moved before they pass.
 type deadline struct {
 	at    time.Time     // zero: none
-	event time.Duration // the next event that wakes those who wait; 0: none
+	event time.Duration // the next event that wakes the waiting goroutines; 0: none
 }
 
 func (d *deadline) passed() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }

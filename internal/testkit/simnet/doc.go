@@ -8,7 +8,7 @@
 //	c, err := caller.Dial(ctx, "10.0.0.1:8342", net.KeepAliveConfig{})
 //	n.SetPath("10.0.0.2", "10.0.0.1", simnet.Path{Cut: true}) // one direction only
 //	server.Kill()                                       // the process ends, its kernel closes the sockets
-//	n.PowerOff("10.0.0.1")                              // nobody is told
+//	n.PowerOff("10.0.0.1")                              // the other machine is not notified
 //
 // # Model
 //

@@ -51,7 +51,7 @@ func (w *world) receive(c net.Conn, size int) time.Duration {
 	return time.Since(began)
 }
 
-// silent fails unless nothing arrives within a time.
+// silent fails the test if data arrives within a given time.
 func (w *world) silent(c net.Conn, within time.Duration) {
 	w.Helper()
 	c.SetReadDeadline(time.Now().Add(within))
@@ -61,7 +61,7 @@ func (w *world) silent(c net.Conn, within time.Duration) {
 	c.SetReadDeadline(time.Time{})
 }
 
-// took fails unless a duration is the expected one, or up to a hundredth longer.
+// took fails the test unless a duration is as expected, or at most 1 % longer.
 func (w *world) took(got, want time.Duration) {
 	w.Helper()
 	if got < want || got > want+want/100 {
@@ -69,7 +69,7 @@ func (w *world) took(got, want time.Duration) {
 	}
 }
 
-// ends fails unless reading ends with an error after a time.
+// ends fails the test unless a read returns an error after a given time.
 func (w *world) ends(c net.Conn, want error, after time.Duration) {
 	w.Helper()
 	began := time.Now()
@@ -163,7 +163,7 @@ func TestFaults_SwitchedOffMachineIsFoundByKeepalive(t *testing.T) {
 	})
 }
 
-func TestFaults_MachineThatIsOnAgainKnowsNoConnection(t *testing.T) {
+func TestFaults_RestartedMachineResetsOldConnections(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.PowerOff(one)
 		w.send(w.caller, 1)

@@ -118,8 +118,8 @@ func (c *conn) watch() {
 // hear records that data has arrived from the other side.
 func (c *conn) hear() { c.heard, c.probes = c.host.net.now(), 0 }
 
-// probe finds out whether the other machine still knows the connection, if there was nothing to
-// hear for a while.
+// probe checks whether the other machine still knows the connection, after a time
+// without any data.
 func (c *conn) probe() {
 	n := c.host.net
 	k := &c.keepAlive

@@ -99,7 +99,7 @@ func (l *listener) Close() error {
 	return nil
 }
 
-// close resets the connections that nobody has accepted. mu is held.
+// close resets the connections that were not accepted yet. mu is held.
 func (l *listener) close() {
 	l.closed = true
 	l.process.open--

@@ -49,7 +49,7 @@ func New(seed uint64) *Network {
 	return n
 }
 
-// Close stops the network: nothing arrives any more. Goroutines that wait for a connection go on
+// Close stops the network: nothing arrives any more. Goroutines that wait for a connection keep
 // waiting, unless it is closed.
 func (n *Network) Close() {
 	close(n.stop)

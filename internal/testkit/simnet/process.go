@@ -81,7 +81,7 @@ func (p *Process) acquire() error {
 	return nil
 }
 
-// PowerOff switches a machine off. The other machines are not told: they notice by their own
+// PowerOff switches a machine off. The other machines are not notified. They detect it by their own
 // timeouts, or by a reset if the machine is on again.
 func (n *Network) PowerOff(address string) {
 	ip := netip.MustParseAddr(address)

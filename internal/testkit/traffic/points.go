@@ -36,7 +36,7 @@ func (w *Traffic) CheckUndo(db *client.Client, points int) {
 	w.CheckPoints(past, points)
 }
 
-// CheckPoints restores so many random moments of the workload, and checks each with CheckAt. It adds a quarter
+// CheckPoints restores this many random moments of the workload, and checks each with CheckAt. It adds a quarter
 // as many at the times of bases, which are the hard cases.
 func (w *Traffic) CheckPoints(past *undo.Past, points int) {
 	w.t.Helper()

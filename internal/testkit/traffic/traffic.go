@@ -89,7 +89,7 @@ func (w *Traffic) call(ctx context.Context, c *checker.Caller, pause time.Durati
 	}
 }
 
-// Await waits until so many more requests have succeeded.
+// Await waits until this many more requests have succeeded.
 func (w *Traffic) Await(requests int) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), timeout)

@@ -17,7 +17,7 @@ type ApplyLag struct {
 	marks []appliedMark // guarded by mu
 }
 
-// appliedMark says that the writes that were acknowledged before one time were applied everywhere by another.
+// appliedMark records that the writes that were acknowledged before one time were applied everywhere by another.
 type appliedMark struct{ before, by time.Duration }
 
 // Observe waits until all partitions have applied the acknowledged writes, or ctx ends. It writes nothing.

@@ -21,7 +21,7 @@ type token struct {
 	snapshots history.History // see AddSnapshot
 	requests  int             // that were sent
 	at        int             // the key to which it has probably moved last
-	taken     bool            // the callers go on with the next token
+	taken     bool            // the callers continue with the next token
 }
 
 // The requests of tokenModel. Moves are not in the history, because they change no reply.

@@ -46,7 +46,7 @@ type Transactions struct {
 	transfers []transfer
 }
 
-// keyKind says how a key stores its list.
+// keyKind is how a key stores its list.
 type keyKind string
 
 const (
@@ -113,7 +113,7 @@ func (s *step) command() []string {
 	return []string{"SET", s.Key, s.text}
 }
 
-// take stores the reply to the command. A reply of the wrong shape becomes a value that nobody has
+// take stores the reply to the command. A reply of the wrong shape becomes a value that no client has
 // appended, which the check reports.
 func (s *step) take(reply any) {
 	var values []any

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// brute decides linearizability the plain way: it tries every order that real time allows, with and without each
+// brute decides linearizability by brute force: it tries every order that real time allows, with and without each
 // operation of unknown outcome. It shares the meaning of single operations (step) with the search, and nothing of what
 // the search does to be fast: no sightings, no ranks, nothing left out.
 func brute(h History, s State) bool {
@@ -29,12 +29,12 @@ func brute(h History, s State) bool {
 	return false
 }
 
-// mayBeNext: nothing else had ended before it was called.
+// mayBeNext reports whether no other operation had ended before this one was called.
 func mayBeNext(h History, i int) bool {
 	return !slices.ContainsFunc(h, func(op Op) bool { return op.Outcome == OK && op.Return < h[i].Call })
 }
 
-// drawHistory draws a short history of one key: half sensible, because an entry is kept and replies follow it, half not.
+// drawHistory returns a short random history of one key. Only some of its replies match a real entry.
 func drawHistory(t *rapid.T, kinds []Kind, versions bool) History {
 	var h History
 	var now int64
@@ -124,7 +124,7 @@ func TestCheck_SearchAgreesWithTryingEveryOrder(t *testing.T) {
 				}
 			})
 			if verdicts[Legal] == 0 || verdicts[Illegal] == 0 {
-				t.Errorf("one-sided histories: %v", verdicts)
+				t.Errorf("the verdicts are %v, want enough legal and illegal histories", verdicts)
 			}
 		})
 	}
@@ -136,7 +136,7 @@ func TestCheck_MinimisedHistoryProvesThatTheWholeOneIsIllegal(t *testing.T) {
 		h := drawHistory(t, []Kind{Get, Get, Put, Put, Delete, CompareAndPut, Increment}, rapid.Bool().Draw(t, "versions"))
 		slices.SortStableFunc(h, func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
 		legal := brute(h, State{})
-		// Each step by itself, tried on legal histories too: it must leave them legal.
+		// Try each step separately, also on legal histories: they must stay legal.
 		for i := range h {
 			rest := slices.Delete(slices.Clone(h), i, i+1)
 			if observes(h[i]) || unobserved(h, i) {
@@ -156,14 +156,14 @@ func TestCheck_MinimisedHistoryProvesThatTheWholeOneIsIllegal(t *testing.T) {
 		}
 		start, small := minimise(h, Options{}.withDefaults())
 		if brute(small, start) {
-			t.Fatalf("what is left is legal:\n%s\nof\n%s", Problem{Start: start, Ops: small}, Problem{Ops: h})
+			t.Fatalf("the minimised history is legal:\n%s\nof\n%s", Problem{Start: start, Ops: small}, Problem{Ops: h})
 		}
 		if len(small) < len(h) {
 			smaller++
 		}
 	})
 	if smaller == 0 {
-		t.Error("nothing was ever left out")
+		t.Error("minimise never removed an operation")
 	}
 }
 

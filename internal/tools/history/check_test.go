@@ -47,7 +47,7 @@ func brokenIn(h History) string {
 	return strings.Join(names, "; ")
 }
 
-func TestCheck_EachPromiseIsJudgedByItself(t *testing.T) {
+func TestCheck_ReportsEachBrokenPromiseSeparately(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		h    History
@@ -82,18 +82,18 @@ func TestCheck_EachPromiseIsJudgedByItself(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			got := brokenIn(c.h)
 			if c.want == "" && got != "" {
-				t.Errorf("judged as broken: %s\n%s", got, Check(c.h, Options{}))
+				t.Errorf("Check() reported %s for a legal history\n%s", got, Check(c.h, Options{}))
 			}
 			for _, promise := range strings.Split(c.want, "; ") {
 				if !strings.Contains(got, promise) {
-					t.Errorf("not named: %s; named: %q", promise, got)
+					t.Errorf("Check() did not report %q, only %q", promise, got)
 				}
 			}
 		})
 	}
 }
 
-func TestCheck_SearchGivenUpIsUnknownAndNeverLegal(t *testing.T) {
+func TestCheck_AbandonedSearchIsUnknownAndNeverLegal(t *testing.T) {
 	s := newSimulation(1, "")
 	h := s.run()
 	for name, o := range map[string]Options{
@@ -103,12 +103,12 @@ func TestCheck_SearchGivenUpIsUnknownAndNeverLegal(t *testing.T) {
 	} {
 		r := Check(h, o)
 		if r.Verdict != Undecided || len(r.Undecided) == 0 {
-			t.Errorf("given up %s: %s", name, r)
+			t.Errorf("%s: a search at its limit returned %s, want the verdict unknown", name, r)
 		}
 	}
 	s = newSimulation(1, "read of a refused write")
 	if r := Check(s.run(), Options{Steps: 5}); r.Verdict != Illegal {
-		t.Errorf("what needs no search is not found: %s", r)
+		t.Errorf("Check() = %s, want the violation that needs no search", r)
 	}
 }
 

@@ -72,7 +72,7 @@ func TestWorkload_OnACorrectStoreIsLegalAndHasEveryOperation(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if n := ReadAll(ctx, rec, store); n > 0 {
-		t.Errorf("%d keys not read at the end", n)
+		t.Errorf("ReadAll() left %d keys unread, want 0", n)
 	}
 	h := rec.History()
 	r := Check(h, Options{})
@@ -97,7 +97,7 @@ func TestWorkload_OnACorrectStoreIsLegalAndHasEveryOperation(t *testing.T) {
 	}
 }
 
-func TestWorkload_EndsWithItsContextAndLeavesNothingBehind(t *testing.T) {
+func TestWorkload_EndsWithItsContextAndFinishesAllCalls(t *testing.T) {
 	rec := NewRecorder(Monotonic())
 	ctx, cancel := context.WithCancelCause(t.Context())
 	store := &mapStore{entries: map[string]State{}}
@@ -105,7 +105,7 @@ func TestWorkload_EndsWithItsContextAndLeavesNothingBehind(t *testing.T) {
 	n := rec.Len()
 	for _, op := range rec.History() {
 		if op.Return == Open {
-			t.Errorf("in flight: %s", op)
+			t.Errorf("an operation is still in flight after Run: %s", op)
 		}
 	}
 	if n < 500 || n > 600 || rec.Len() != n {
@@ -130,7 +130,7 @@ func (s stopAfter) Do(ctx context.Context, op Op) Reply {
 	return r
 }
 
-func TestWorkload_WhatIsInFlightBelongsToTheHistory(t *testing.T) {
+func TestWorkload_HistoryIncludesOperationsInFlight(t *testing.T) {
 	var now time.Duration
 	rec := NewRecorder(func() time.Duration { now++; return now })
 	flying := rec.Begin(Op{Client: 1, Kind: Put, Key: "k", Value: "a"})
@@ -150,6 +150,6 @@ func TestWorkload_WhatIsInFlightBelongsToTheHistory(t *testing.T) {
 	lost := rec.Begin(Op{Kind: Put, Key: "k", Value: "b"})
 	lost.End(Reply{Outcome: Unknown})
 	if op := rec.History()[2]; op.Return != Open {
-		t.Errorf("an unknown outcome has an end: %+v", op)
+		t.Errorf("an operation with an unknown outcome is %+v, want an open end", op)
 	}
 }

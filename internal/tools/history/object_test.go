@@ -43,6 +43,6 @@ func TestCheck_TransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
 		}
 	}
 	if got, _ := CheckObject(History{at(0, 1, do("ok")), at(2, 3, read("0 1"))}, bank, Options{Steps: 1}); got != Undecided {
-		t.Errorf("a search that has reached its limit: %s", got)
+		t.Errorf("CheckObject() = %s at its limit of steps, want unknown", got)
 	}
 }

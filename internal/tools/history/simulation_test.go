@@ -15,7 +15,7 @@ type simulation struct {
 	rng    *rand.Rand
 	bug    string
 	levels []Level
-	silent bool // replies do not tell versions
+	silent bool // replies have no versions
 
 	now     int64
 	index   uint64
@@ -51,7 +51,7 @@ const (
 	simKeys    = 3
 	simTurns   = 900
 	simClients = 5
-	observer   = 90 // number of a client that looks when something has gone wrong
+	observer   = 90 // number of the client that reads after a bug has taken effect
 )
 
 func newSimulation(seed uint64, bug string) *simulation {
@@ -86,10 +86,10 @@ func (s *simulation) run() History {
 	return s.h
 }
 
-// chance is true once in n times.
+// chance returns true with a probability of 1/n.
 func (s *simulation) chance(n int) bool { return s.rng.IntN(n) == 0 }
 
-// strikes says whether a bug does its work now, where it would show.
+// strikes decides whether a bug takes effect now. Call it only where the bug would be visible.
 func (s *simulation) strikes(bug string, shows bool) bool {
 	if s.bug != bug || !shows || !s.chance(6) {
 		return false
@@ -155,7 +155,7 @@ func (s *simulation) end(c *simClient) {
 	s.lose(c, *op)
 }
 
-// lose takes back a write after it was acknowledged.
+// lose undoes a write after it was acknowledged.
 func (s *simulation) lose(c *simClient, op Op) {
 	switch list := s.entries[op.Key]; {
 	case c.wrote < 0 && op.Kind == Put: // it was acknowledged without having taken effect
@@ -172,7 +172,7 @@ func (s *simulation) lose(c *simClient, op Op) {
 	}
 }
 
-// settled says whether a key holds an entry that was acknowledged before t.
+// settled reports whether a key holds an entry that was acknowledged before t.
 func (s *simulation) settled(key string, t int64) bool {
 	e := s.last(key)
 	return e.present && e.acked > 0 && e.acked < t
@@ -242,7 +242,7 @@ func show(e simEntry) Reply {
 	return Reply{Outcome: OK, Found: true, Got: e.value, Version: e.version}
 }
 
-// apply is the store.
+// apply executes an operation in the store.
 func (s *simulation) apply(c *simClient, op Op) Reply {
 	switch op.Kind {
 	case Put:
@@ -266,7 +266,7 @@ func (s *simulation) apply(c *simClient, op Op) Reply {
 
 func (s *simulation) compareAndPut(c *simClient, op Op) Reply {
 	old := show(s.last(op.Key))
-	// That there was no entry, a delete of unknown outcome might explain.
+	// A delete with an unknown outcome could explain a missing entry.
 	shows := !c.lost && s.last(op.Key).acked > 0 && op.Expect != 0
 	if old.Version != op.Expect && !s.strikes("compare-and-put without the comparison", shows) {
 		return Reply{Outcome: OK, Version: old.Version}
@@ -317,7 +317,7 @@ func (s *simulation) read(c *simClient, op Op) Reply {
 	return show(s.last(op.Key))
 }
 
-// mustShow says whether a read may show nothing older than e.
+// mustShow reports whether a read must return e or a newer entry.
 func (s *simulation) mustShow(c *simClient, op Op, e simEntry, call int64) bool {
 	switch op.Level {
 	case Linearizable:

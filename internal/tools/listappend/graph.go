@@ -17,7 +17,7 @@ const (
 	realTime
 )
 
-// edge says that one transaction comes before another, because of a value of a key.
+// edge means that one transaction comes before another, because of a value of a key.
 type edge struct {
 	from, to int
 	kind     edgeKind

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestZipfian_RanksFollowTheLaw(t *testing.T) {
+func TestZipfian_RanksFollowZipfsLaw(t *testing.T) {
 	const n, draws = 1000, 2_000_000
 	z := newZipf(ZipfExponent)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -82,7 +82,7 @@ func TestPermutation_ReachesEveryRecordOnce(t *testing.T) {
 }
 
 func TestPopularRecords_AreScattered(t *testing.T) {
-	// The hundred most popular of a million must not stand together.
+	// The hundred most popular of a million must not be next to each other.
 	p := newPermutation(1e6)
 	var tenths [10]int
 	for rank := range int64(100) {

@@ -96,7 +96,7 @@ func (c *Config) complete() error {
 	return nil
 }
 
-// group returns the number of requests or records that a caller has in progress at once.
+// group returns the number of requests or records that a caller has in progress at a time.
 func (c *Config) group() int { return max(c.Batch, c.Pipeline) }
 
 func (c *Config) bulk() int {

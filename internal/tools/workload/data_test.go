@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestKeys_HaveTheSizeAskedForAndDiffer(t *testing.T) {
+func TestKeys_AreDistinctAndHaveTheRequestedSize(t *testing.T) {
 	if got := string(appendKey(nil, 42, 16)); got != "user000000000042" {
 		t.Fatal(got)
 	}
@@ -37,7 +37,7 @@ func TestSizes_Parse(t *testing.T) {
 	}
 }
 
-func TestVerification_NoticesEveryChange(t *testing.T) {
+func TestVerification_DetectsEveryChange(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		sizes := Sizes{checksumBytes, 200}
 		v := newValues(sizes, true, rand.New(rand.NewPCG(1, rapid.Uint64().Draw(t, "seed"))), newPool(1, sizes))
@@ -87,7 +87,7 @@ func TestReceipts_KeepTheHighestVersion(t *testing.T) {
 		t.Fatal(got)
 	}
 	if r.least(3) != 0 || r.least(receiptChunk*receiptChunks) != 0 {
-		t.Fatal("a record that nobody wrote has a receipt")
+		t.Fatal("a record that was never written has a receipt")
 	}
-	r.acknowledged(receiptChunk*receiptChunks, 1) // beyond: forgotten, not a crash
+	r.acknowledged(receiptChunk*receiptChunks, 1) // a record beyond the capacity is ignored
 }

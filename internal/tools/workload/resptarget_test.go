@@ -56,7 +56,7 @@ func startRESPServer(t *testing.T) *respServer {
 	return s
 }
 
-// cut ends all connections.
+// cut closes all connections.
 func (s *respServer) cut() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,7 +187,7 @@ func cmpOr(n, otherwise int) int {
 	return otherwise
 }
 
-func TestRESP_ConnectsAnewAfterAnError(t *testing.T) {
+func TestRESP_ReconnectsAfterAnError(t *testing.T) {
 	for _, connections := range []int{0, 1} {
 		server := startRESPServer(t)
 		target := NewRESP(redis.Server{Address: server.listener.Addr().String()}, connections, 2)

@@ -91,7 +91,7 @@ func testConfig(t *testing.T, mix string) Config {
 	return Config{Mix: m, Records: 500, KeySize: 16, ValueSizes: Sizes{16, 64}, Callers: 4, Load: true, Count: 4000, Seed: 1}
 }
 
-func TestRun_DoesWhatWasAskedFor(t *testing.T) {
+func TestRun_SendsTheConfiguredMix(t *testing.T) {
 	for _, mix := range []string{"a", "b", "c", "d", "e", "f"} {
 		for _, group := range []struct{ batch, pipeline int }{{1, 1}, {10, 1}, {1, 10}} {
 			if mix == "e" && group.batch > 1 {
@@ -129,7 +129,7 @@ func TestRun_DoesWhatWasAskedFor(t *testing.T) {
 	}
 }
 
-func TestRun_SameSeedAsksForTheSame(t *testing.T) {
+func TestRun_SameSeedSendsTheSameRequests(t *testing.T) {
 	run := func(seed uint64) [kinds]int64 {
 		server := newFakeServer()
 		cfg := testConfig(t, "a")
@@ -245,7 +245,7 @@ func TestClosedLoop_HoldsItsDurationAndWarmsUp(t *testing.T) {
 	})
 }
 
-func TestRun_ErrorsAreCountedAndTheLoadGoesOn(t *testing.T) {
+func TestRun_CountsErrorsAndContinues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
 		server.err = func(call int64) error {
@@ -270,7 +270,7 @@ func TestRun_ErrorsAreCountedAndTheLoadGoesOn(t *testing.T) {
 	})
 }
 
-func TestRun_IsGivenUpWhenNothingSucceedsAnyMore(t *testing.T) {
+func TestRun_GivesUpWhenNoRequestSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down := errors.New("server down")
 		server := newFakeServer()
@@ -288,7 +288,7 @@ func TestRun_IsGivenUpWhenNothingSucceedsAnyMore(t *testing.T) {
 			t.Fatalf("got %v", err)
 		}
 		if report == nil || report.Run == nil {
-			t.Fatal("no report of what was done before")
+			t.Fatal("Run() gave up without a report of its earlier requests")
 		}
 		if took := time.Since(start); took > 35*time.Second {
 			t.Fatalf("took %v", took)
@@ -296,7 +296,7 @@ func TestRun_IsGivenUpWhenNothingSucceedsAnyMore(t *testing.T) {
 	})
 }
 
-func TestLoadPhase_InsistsUntilEveryRecordIsThere(t *testing.T) {
+func TestLoadPhase_RetriesUntilAllRecordsAreStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
 		server.err = func(call int64) error {
@@ -315,7 +315,7 @@ func TestLoadPhase_InsistsUntilEveryRecordIsThere(t *testing.T) {
 	})
 }
 
-func TestRun_InterruptedRunReportsWhatItDid(t *testing.T) {
+func TestRun_InterruptedRunHasAPartialReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
 		server.delay = func(int64) time.Duration { return time.Millisecond }
@@ -337,7 +337,7 @@ func TestRun_InterruptedRunReportsWhatItDid(t *testing.T) {
 	})
 }
 
-func TestRun_ContradictionsAreRefused(t *testing.T) {
+func TestRun_RejectsContradictoryOptions(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"no records": func(c *Config) { c.Records = 0 }, "no callers": func(c *Config) { c.Callers = 0 },
 		"batch and pipeline": func(c *Config) { c.Batch, c.Pipeline = 2, 2 },
@@ -348,7 +348,7 @@ func TestRun_ContradictionsAreRefused(t *testing.T) {
 		cfg := testConfig(t, "a")
 		change(&cfg)
 		if _, err := Run(context.Background(), newFakeServer(), cfg); err == nil {
-			t.Errorf("%s: ran", name)
+			t.Errorf("%s: Run() succeeded, want an error", name)
 		}
 	}
 }
@@ -368,7 +368,7 @@ func TestReport_IsJSONAndPlots(t *testing.T) {
 		t.Errorf("WritePlot() returned %v and %s, want a legend with read-modify-write", err, &out)
 	}
 	if err := WritePlot(&bytes.Buffer{}, &Report{}); err == nil {
-		t.Error("plotted nothing")
+		t.Error("WritePlot() accepted a report without a run")
 	}
 }
 
@@ -390,7 +390,7 @@ func BenchmarkCallerOverhead(b *testing.B) {
 	}
 }
 
-// nothing is a server that answers at once.
+// nothing is a server that answers immediately.
 type nothing struct{}
 
 func (nothing) Conn(context.Context) (Conn, error)     { return nothing{}, nil }

@@ -4,7 +4,7 @@ package main
 
 import "testing"
 
-func TestFaults_FromTheFieldAreFoundWhenTheyComeBack(t *testing.T) {
+func TestSimulator_FindsReintroducedRealBugs(t *testing.T) {
 	t.Chdir(root)
 	chosen, err := choose([]string{
 		"second-cluster", "stuck-clock", "follower-limit", "fatal-shortage",
