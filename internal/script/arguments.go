@@ -59,6 +59,9 @@ func (L thread) table(n int) *lua.LTable {
 	return t
 }
 
+// content is table for a function that only reads. For a read-only table, it returns the content.
+func (L thread) content(n int) *lua.LTable { return L.open(L.table(n)) }
+
 func (L thread) function(n int) *lua.LFunction {
 	f, ok := L.Get(n).(*lua.LFunction)
 	if !ok {

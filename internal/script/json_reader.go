@@ -1,12 +1,12 @@
 package script
 
 import (
-	"strconv"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/prakashpandey/vegadb/internal/base/jsonescape"
 )
 
 // jsonReader is cjson.decode. Its errors name the kinds of tokens as Lua CJSON does.
@@ -186,6 +186,7 @@ func (r *jsonReader) number() {
 	r.word("T_NUMBER", r.arena.number(f), n)
 }
 
+// text reads a string. After an error, the token starts at the byte that has caused it.
 func (r *jsonReader) text() {
 	r.at++
 	rest := r.data[r.at:]
@@ -196,79 +197,33 @@ func (r *jsonReader) text() {
 	}
 	var b []byte
 	for {
-		if byteAt(r.data, r.at) == 0 {
+		c := byteAt(r.data, r.at)
+		if c == 0 {
 			r.bad("unexpected end of string")
 			return
 		}
 		b = r.grow(b, utf8.UTFMax)
-		c := r.data[r.at]
-		r.at++
-		switch c {
-		case '"':
-			r.kind = "T_STRING"
-			r.value = lua.LString(b)
+		if c == '"' {
+			r.word("T_STRING", lua.LString(b), 1)
 			return
-		case '\\':
-			var ok bool
-			if b, ok = r.escape(b); !ok {
-				return
-			}
-		default:
+		}
+		if c != '\\' {
 			b = append(b, c)
+			r.at++
+			continue
+		}
+		switch code, size := jsonescape.Decode(bytesOf(r.data[r.at:])); {
+		case size > 0:
+			b = utf8.AppendRune(b, code)
+			r.at += size
+		case byteAt(r.data, r.at+1) == 'u':
+			r.bad("invalid unicode escape code")
+			return
+		default:
+			r.bad("invalid escape code")
+			return
 		}
 	}
 }
 
 func (r *jsonReader) bad(reason string) { r.kind, r.start = reason, r.at }
-
-// escape reads an escape sequence after its backslash.
-func (r *jsonReader) escape(b []byte) ([]byte, bool) {
-	c := byteAt(r.data, r.at)
-	if c == 'u' {
-		code, ok := r.unicode()
-		if !ok {
-			r.at--
-			r.bad("invalid unicode escape code")
-			return b, false
-		}
-		return utf8.AppendRune(b, code), true
-	}
-	at := strings.IndexByte(`"\/btnfr`, c)
-	if at < 0 {
-		r.at--
-		r.bad("invalid escape code")
-		return b, false
-	}
-	r.at++
-	return append(b, "\"\\/\b\t\n\f\r"[at]), true
-}
-
-// unicode reads uXXXX, and a second one for the other half of a surrogate pair.
-func (r *jsonReader) unicode() (rune, bool) {
-	first, ok := r.fourFigures(r.at + 1)
-	if !ok {
-		return 0, false
-	}
-	if !utf16.IsSurrogate(first) {
-		r.at += 5
-		return first, true
-	}
-	if !strings.HasPrefix(r.data[r.at+5:], `\u`) {
-		return 0, false
-	}
-	second, ok := r.fourFigures(r.at + 7)
-	code := utf16.DecodeRune(first, second)
-	if !ok || code == utf8.RuneError {
-		return 0, false
-	}
-	r.at += 11
-	return code, true
-}
-
-func (r *jsonReader) fourFigures(at int) (rune, bool) {
-	if at+4 > len(r.data) {
-		return 0, false
-	}
-	v, err := strconv.ParseUint(r.data[at:at+4], 16, 32)
-	return rune(v), err == nil
-}

@@ -140,7 +140,7 @@ func baseIpairs(L thread) int {
 
 func ipairsStep(L thread) int {
 	i := L.int32(2) + 1
-	v := tableGet(L.open(L.table(1)), i)
+	v := tableGet(L.content(1), i)
 	if v == lua.LNil {
 		return 0
 	}
@@ -150,7 +150,7 @@ func ipairsStep(L thread) int {
 }
 
 func baseNext(L thread) int {
-	key, value := nextEntry(L.open(L.table(1)), L.Get(2))
+	key, value := nextEntry(L.content(1), L.Get(2))
 	L.Push(key)
 	if key == lua.LNil {
 		return 1
@@ -165,7 +165,7 @@ func baseRawEqual(L thread) int {
 }
 
 func baseRawGet(L thread) int {
-	L.Push(L.open(L.table(1)).RawGet(L.any(2)))
+	L.Push(L.content(1).RawGet(L.any(2)))
 	return 1
 }
 
@@ -335,7 +335,7 @@ func parseInteger(s string, base int) (float64, bool) {
 }
 
 func baseUnpack(L thread) int {
-	t := L.open(L.table(1))
+	t := L.content(1)
 	from := L.optInt32(2, 1)
 	to := L.lastIndex(3, t)
 	if from > to {

@@ -3,9 +3,10 @@ package script
 import (
 	"math"
 	"slices"
-	"strings"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/prakashpandey/vegadb/internal/base/jsonescape"
 )
 
 // jsonOptions are the settings of one cjson module. Every run begins with the defaults.
@@ -33,10 +34,10 @@ func (vm *machine) openJSON() {
 }
 
 func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
-	limit := func(target *int, low, high int) function {
+	limit := func(target *int, high int) function {
 		return func(L thread) int {
 			L.most(1)
-			return L.integerOption(1, target, low, high)
+			return L.integerOption(1, target, 1, high)
 		}
 	}
 	return vm.module(nativesOf(map[string]function{
@@ -59,27 +60,27 @@ func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
 		},
 		"encode_sparse_array": func(L thread) int {
 			L.most(3)
-			return L.switchOption(1, &o.sparseConvert) + L.integerOption(2, &o.sparseRatio, 0, math.MaxInt32) +
+			return L.switchOption(&o.sparseConvert) + L.integerOption(2, &o.sparseRatio, 0, math.MaxInt32) +
 				L.integerOption(3, &o.sparseSafe, 0, math.MaxInt32)
 		},
-		"encode_max_depth":        limit(&o.encodeDepth, 1, math.MaxInt32),
-		"decode_max_depth":        limit(&o.decodeDepth, 1, math.MaxInt32),
-		"encode_number_precision": limit(&o.precision, 1, 14),
+		"encode_max_depth":        limit(&o.encodeDepth, math.MaxInt32),
+		"decode_max_depth":        limit(&o.decodeDepth, math.MaxInt32),
+		"encode_number_precision": limit(&o.precision, 14),
 		"encode_keep_buffer": func(L thread) int {
 			L.most(1)
-			return L.switchOption(1, &o.keepBuffer)
+			return L.switchOption(&o.keepBuffer)
 		},
 		"decode_array_with_array_mt": func(L thread) int {
 			L.most(1)
-			return L.switchOption(1, &o.markArrays)
+			return L.switchOption(&o.markArrays)
 		},
 		"encode_invalid_numbers": func(L thread) int {
 			L.most(1)
-			return L.choiceOption(1, &o.encodeInvalid, "off", "on", "null")
+			return L.choiceOption(&o.encodeInvalid, "off", "on", "null")
 		},
 		"decode_invalid_numbers": func(L thread) int {
 			L.most(1)
-			return L.choiceOption(1, &o.decodeInvalid, "off", "on")
+			return L.choiceOption(&o.decodeInvalid, "off", "on")
 		},
 		"new": func(L thread) int {
 			own := defaultJSON
@@ -110,18 +111,18 @@ func (L thread) integerOption(n int, target *int, low, high int) int {
 	return L.pushNumber(float64(*target))
 }
 
-func (L thread) switchOption(n int, target *bool) int {
+func (L thread) switchOption(target *bool) int {
 	choice := "off"
 	if *target {
 		choice = "on"
 	}
-	pushed := L.choiceOption(n, &choice, "off", "on")
+	pushed := L.choiceOption(&choice, "off", "on")
 	*target = choice == "on"
 	return pushed
 }
 
-func (L thread) choiceOption(n int, target *string, choices ...string) int {
-	switch v := L.Get(n).(type) {
+func (L thread) choiceOption(target *string, choices ...string) int {
+	switch v := L.Get(1).(type) {
 	case *lua.LNilType:
 	case lua.LBool:
 		*target = "off"
@@ -129,9 +130,9 @@ func (L thread) choiceOption(n int, target *string, choices ...string) int {
 			*target = "on"
 		}
 	default:
-		choice := L.text(n)
+		choice := L.text(1)
 		if !slices.Contains(choices, choice) {
-			L.badArgument(n, "invalid option '%s'", choice)
+			L.badArgument(1, "invalid option '%s'", choice)
 		}
 		*target = choice
 	}
@@ -265,13 +266,10 @@ func (w *jsonWriter) text(s string) {
 	w.buf = w.grow(w.buf, escapedBytes(s)+numberTextBytes)
 	w.buf = append(w.buf, '"')
 	for i := range len(s) {
-		switch c := s[i]; {
-		case c == '"' || c == '\\' || c == '/':
-			w.buf = append(w.buf, '\\', c)
-		case c >= ' ' && c != 0x7f:
+		if c := s[i]; isCntrl(c) || c == '"' || c == '\\' || c == '/' {
+			w.buf = jsonescape.Append(w.buf, c)
+		} else {
 			w.buf = append(w.buf, c)
-		default:
-			w.buf = append(w.buf, escape(c)...)
 		}
 	}
 	w.buf = append(w.buf, '"')
@@ -282,20 +280,11 @@ func escapedBytes(s string) int {
 	n := len(s) + 2
 	for i := range len(s) {
 		switch c := s[i]; {
-		case c < ' ' || c == 0x7f:
+		case isCntrl(c):
 			n += 5
 		case c == '"' || c == '\\' || c == '/':
 			n++
 		}
 	}
 	return n
-}
-
-// escape returns the escape sequence of a control character.
-func escape(c byte) string {
-	if i := strings.IndexByte("\b\t\n\f\r", c); i >= 0 {
-		return `\b\t\n\f\r`[2*i : 2*i+2]
-	}
-	const hex = "0123456789abcdef"
-	return `\u00` + string([]byte{hex[c>>4], hex[c&15]})
 }

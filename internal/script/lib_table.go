@@ -14,7 +14,7 @@ var tableFunctions = map[string]function{
 	"foreach":  tableForeach,
 	"foreachi": tableForeachi,
 	"getn": func(L thread) int {
-		return L.pushNumber(float64(tableLength(L.open(L.table(1)))))
+		return L.pushNumber(float64(tableLength(L.content(1))))
 	},
 	"insert": tableInsert,
 	"maxn":   tableMaxn,
@@ -169,7 +169,7 @@ func tableRemove(L thread) int {
 
 func tableMaxn(L thread) int {
 	largest := 0.0
-	t := L.open(L.table(1))
+	t := L.content(1)
 	for key := range pairs(t) {
 		L.tick()
 		if n, ok := key.(lua.LNumber); ok {
@@ -181,7 +181,7 @@ func tableMaxn(L thread) int {
 
 func tableConcat(L thread) int {
 	separator := L.optText(2, "") // checked first, as in Lua
-	t := L.open(L.table(1))
+	t := L.content(1)
 	from := L.optInt32(3, 1)
 	to := L.lastIndex(4, t)
 	b := L.arena.buffer[:0]
@@ -203,7 +203,7 @@ func tableConcat(L thread) int {
 }
 
 func tableForeach(L thread) int {
-	t := L.open(L.table(1))
+	t := L.content(1)
 	fn := L.function(2)
 	for key, value := range pairs(t) {
 		if L.visit(fn, key, value) {
@@ -214,7 +214,7 @@ func tableForeach(L thread) int {
 }
 
 func tableForeachi(L thread) int {
-	t := L.open(L.table(1))
+	t := L.content(1)
 	fn := L.function(2)
 	for i, n := 1, tableLength(t); i <= n; i++ {
 		if L.visit(fn, lua.LNumber(i), tableGet(t, i)) {

@@ -23,7 +23,7 @@ const (
 
 // reachable estimates the bytes of all values that the run can reach. It stops counting above limit.
 func (vm *machine) reachable(limit int) int {
-	w := walk{limit: limit, bytes: vm.compiled, seen: map[uintptr]struct{}{}}
+	w := walk{bytes: vm.compiled, seen: map[uintptr]bool{}}
 	w.add(vm.state)
 	for thread, fn := range vm.threads {
 		w.add(thread)
@@ -47,9 +47,8 @@ func (vm *machine) reachable(limit int) int {
 }
 
 type walk struct {
-	limit int
 	bytes int
-	seen  map[uintptr]struct{}
+	seen  map[uintptr]bool
 	block uintptr      // of the last number
 	todo  []lua.LValue // tables, functions and coroutines whose contents are not yet counted
 }
@@ -74,10 +73,10 @@ func (w *walk) add(v lua.LValue) {
 }
 
 func (w *walk) first(address uintptr) bool {
-	if _, ok := w.seen[address]; ok {
+	if w.seen[address] {
 		return false
 	}
-	w.seen[address] = struct{}{}
+	w.seen[address] = true
 	return true
 }
 
