@@ -47,7 +47,7 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 		"put if version":  {AppendPut(nil, key, []byte("new"), PutOp{Flags: IfVersion}), store.Entry{Value: []byte("new"), Version: 2}},
 		"put keeping ttl": {AppendPut(nil, key, []byte("new"), PutOp{Flags: KeepTTL}), store.Entry{Value: []byte("new"), Version: 2}},
 		"append":          {AppendAppend(nil, key, []byte("new")), store.Entry{Value: []byte("new"), Version: 2}},
-		"increment":       {AppendIncr(nil, key, 5, IncrOp{ExpireAt: 300}), store.Entry{Value: []byte("5"), Version: 2, ExpireAt: 300}},
+		"increment":       {AppendIncr(nil, key, 5, 300), store.Entry{Value: []byte("5"), Version: 2, ExpireAt: 300}},
 	} {
 		x := newMachine(t)
 		mustApply(t, x.table, 1, 50, dead)
@@ -78,10 +78,10 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 func TestApply_ExpiryIsJudgedByTheTimestamp(t *testing.T) {
 	x := newMachine(t)
 	mustApply(t, x.table, 1, 50, AppendPut(nil, []byte("k"), []byte("1"), PutOp{ExpireAt: 100}))
-	if r := mustApply(t, x.table, 2, 99, AppendIncr(nil, []byte("k"), 1, IncrOp{}))[0]; r.n != 2 || r.expireAt != 100 {
+	if r := mustApply(t, x.table, 2, 99, AppendIncr(nil, []byte("k"), 1, 0))[0]; r.n != 2 || r.expireAt != 100 {
 		t.Errorf("a millisecond before: %+v", r)
 	}
-	if r := mustApply(t, x.table, 3, 100, AppendIncr(nil, []byte("k"), 1, IncrOp{}))[0]; r.n != 1 || r.expireAt != 0 {
+	if r := mustApply(t, x.table, 3, 100, AppendIncr(nil, []byte("k"), 1, 0))[0]; r.n != 1 || r.expireAt != 0 {
 		t.Errorf("at its time: %+v", r)
 	}
 }
@@ -111,7 +111,7 @@ func TestApply_OtherKindsAreLeftAlone(t *testing.T) {
 		want wire.Status
 		left bool // the entry is as it was, but for its expiry
 	}{
-		"increment":      {AppendIncr(nil, key, 1, IncrOp{}), wire.WrongType, true},
+		"increment":      {AppendIncr(nil, key, 1, 0), wire.WrongType, true},
 		"append":         {AppendAppend(nil, key, []byte("x")), wire.WrongType, true},
 		"get":            {AppendGet(nil, key), wire.WrongType, true},
 		"put and return": {AppendPut(nil, key, []byte("x"), PutOp{Flags: ReturnOld}), wire.WrongType, true},
@@ -197,7 +197,7 @@ func TestApplier_DoesNotAllocate(t *testing.T) {
 	key := []byte("key:000000000001")
 	entries := [][]byte{
 		AppendPut(Begin(nil), key, []byte("12"), PutOp{Flags: ReturnOld}),
-		AppendIncr(Begin(nil), key, 1, IncrOp{}),
+		AppendIncr(Begin(nil), key, 1, 0),
 		AppendExpire(Begin(nil), key, 1<<40, ExpireXX),
 		AppendPut(AppendPut(Begin(nil), key, []byte("12"), PutOp{}), []byte("k2"), []byte("3"), PutOp{}),
 	}
@@ -241,7 +241,7 @@ func TestEncode_DoesNotAllocate(t *testing.T) {
 
 func FuzzApply(f *testing.F) {
 	f.Add(AppendPut(Begin(nil), []byte("k"), []byte("1"), PutOp{Flags: ReturnOld, ExpireAt: 5}))
-	f.Add(AppendIncr(BeginSession(nil, Session{Seq: 1}), []byte("k"), -1, IncrOp{}))
+	f.Add(AppendIncr(BeginSession(nil, Session{Seq: 1}), []byte("k"), -1, 0))
 	f.Add(AppendFlush(Begin(nil), database.All))
 	two := AppendExpire(AppendDelete(Begin(nil), []byte("k"), DeleteOp{Flags: IfVersion}), []byte("k"), 9, ExpireGT)
 	SetCount(two, 2)
@@ -277,7 +277,7 @@ func BenchmarkApply(b *testing.B) {
 		append func(dst, key []byte) []byte
 	}{
 		{"put", func(dst, key []byte) []byte { return AppendPut(dst, key, value, PutOp{}) }},
-		{"increment", func(dst, key []byte) []byte { return AppendIncr(dst, key, 1, IncrOp{}) }},
+		{"increment", func(dst, key []byte) []byte { return AppendIncr(dst, key, 1, 0) }},
 		{"delete", func(dst, key []byte) []byte { return AppendDelete(dst, key, DeleteOp{}) }},
 	} {
 		b.Run(bench.name, func(b *testing.B) {
@@ -318,7 +318,7 @@ func TestApply_EntryBornExpiredTakesNoMemory(t *testing.T) {
 	key := []byte("k")
 	for name, op := range map[string][]byte{
 		"put":       AppendPut(nil, key, []byte("v"), PutOp{ExpireAt: 50}),
-		"increment": AppendIncr(nil, key, 1, IncrOp{ExpireAt: 50}),
+		"increment": AppendIncr(nil, key, 1, 50),
 	} {
 		if r := mustApply(t, x.table, 1, 50, op)[0]; r.status != wire.OK {
 			t.Errorf("%s: got status %v, want OK", name, r.status)

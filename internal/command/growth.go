@@ -121,20 +121,18 @@ func (s *Sizes) ValueBytes(key []byte) int64 { return s.data.ValueBytes(key) }
 
 // Visit calls f with the entry of key, if there is one. f must be short: a stripe is locked.
 func (s *Sizes) Visit(key []byte, f func(e *store.Entry)) {
-	h := s.data.Hash(key)
-	stripe := s.data.Stripe(h)
-	stripe.Lock()
+	stripe, h := s.data.LockKey(key)
 	defer stripe.Unlock()
 	if stripe.Find(h, key, &s.entry) {
 		f(&s.entry)
 	}
 }
 
-// Extend returns by how much the blob at key grows if it needs this length. A length above MaxValue
-// adds nothing, because the command will fail.
-func (s *Sizes) Extend(key []byte, length int64) int64 {
+// Extend is Spec.Growth for a blob at key that needs this length. The growth is exact, so both results are equal. A
+// length above MaxValue adds nothing, because the command will fail.
+func (s *Sizes) Extend(key []byte, length int64) (least, most int64) {
 	if length > s.MaxValue {
-		return 0
+		return 0, 0
 	}
 	grown := max(length-max(s.ValueBytes(key), s.ends[string(key)]), 0)
 	if grown > smallPut {
@@ -143,7 +141,7 @@ func (s *Sizes) Extend(key []byte, length int64) int64 {
 		}
 		s.ends[string(key)] = length
 	}
-	return grown
+	return grown, grown
 }
 
 // GrowthOfResult is Spec.Growth for a command that stores what it computes from other keys, such as
@@ -152,9 +150,8 @@ func GrowthOfResult(s *Sizes, args [][]byte) (least, most int64) {
 	if len(s.spec.PatternsOf(args)) > 0 { // SORT with GET can store any keys, many times
 		most = s.MaxValue
 	}
-	keys := s.spec.KeysOf(args)
-	for i := range keys.Len() {
-		most += StoreFactor * s.ValueBytes(keys.At(i))
+	for key := range s.spec.KeysOf(args).All {
+		most += StoreFactor * s.ValueBytes(key)
 	}
 	return 0, most + s.Pending
 }

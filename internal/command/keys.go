@@ -1,6 +1,11 @@
 package command
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
 
 // KeyList is the keys of a request.
 type KeyList struct {
@@ -75,6 +80,15 @@ func (k *KeyList) Place(i int) int {
 // At returns the i-th key.
 func (k *KeyList) At(i int) []byte { return k.args[k.Place(i)] }
 
+// All yields the keys in their order.
+func (k KeyList) All(yield func(key []byte) bool) {
+	for i := range k.size {
+		if !yield(k.At(i)) {
+			return
+		}
+	}
+}
+
 // Keyed reports whether the command has keys. A request may still have none: EVAL script 0.
 func (s *Spec) Keyed() bool { return s.FirstKey != 0 || s.FindKeys != nil }
 
@@ -121,6 +135,9 @@ func KeysCounted(place int, flags string) KeySpec {
 
 // deriveKeys sets the range of keys and KeySpecs in the usual cases.
 func (s *Spec) deriveKeys() {
+	if n := len(s.KeySpecs); n > 0 && s.KeySpecs[n-1].Counted && s.FindKeys == nil {
+		s.FindKeys = findCountedKeys(s.KeySpecs[:n-1], s.KeySpecs[n-1])
+	}
 	if (s.KeyFlags != "" && s.FindKeys == nil) || s.LastKey != 0 {
 		s.FirstKey = cmp.Or(s.FirstKey, 1)
 		s.LastKey = cmp.Or(s.LastKey, 1)
@@ -157,4 +174,19 @@ func (s *Spec) FlagsOfKey(args [][]byte, i int) string {
 		return s.KeySpecs[0].Flags
 	}
 	return s.KeySpecs[len(s.KeySpecs)-1].Flags
+}
+
+// findCountedKeys returns FindKeys for keys that follow their number, as in ZUNIONSTORE dst 2 a b. Each of before is
+// a single key. If the number is invalid, it finds at least one key, and the command replies with an error.
+func findCountedKeys(before []KeySpec, counted KeySpec) func(args [][]byte) []int {
+	var places []int
+	for _, single := range before {
+		places = append(places, single.Index)
+	}
+	first := counted.Index + 1
+	return func(args [][]byte) []int {
+		n, _ := resp.ParseInt(args[counted.Index])
+		n = max(1, min(n, int64((len(args)-first)/counted.Step)))
+		return slices.Insert(KeyPlaces(first, int(n), counted.Step), 0, places...)
+	}
 }

@@ -237,7 +237,7 @@ func drawOp(t *rapid.T, dst []byte, now int64, index uint64) []byte {
 	case opDelete:
 		return AppendDelete(dst, key, DeleteOp{some(IfVersion, ReturnOld), version.Draw(t, "version")})
 	case opIncr:
-		return AppendIncr(dst, key, delta, IncrOp{at.Draw(t, "at")})
+		return AppendIncr(dst, key, delta, at.Draw(t, "at"))
 	case opAppend:
 		return AppendAppend(dst, key, value)
 	case opExpire:

@@ -47,10 +47,10 @@ func Sideloads(entry []byte) (all []Sideload) {
 }
 
 // take executes opTake.
-func (a *Applier) take(s *store.Stripe, h uint64, i int) {
+func (a *Applier) take(s *store.Stripe, h uint64) {
 	o := &a.op
 	if !s.PutOffered(h, o.key, uint64(o.delta), store.Meta{Version: a.index, ExpireAt: o.expireAt, Kind: o.kind}) {
 		a.result.Status = wire.InvalidArgument
 	}
-	a.emitChange(i, o.expireAt)
+	a.emitChange(o.expireAt)
 }

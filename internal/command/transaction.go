@@ -127,9 +127,7 @@ func (c *CommitParts) entryOf(ops []byte, count int) []byte {
 // CheckPasses judges a check at a log time, in unix ms. expires reports whether the key, or one of its
 // fields, has an expiry.
 func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, timestamp int64) (holds, expires bool) {
-	h := t.Hash(check.Key)
-	s := t.Stripe(h)
-	s.Lock()
+	s, h := t.LockKey(check.Key)
 	defer s.Unlock()
 	e := &a.old
 	if !s.Find(h, check.Key, e) || Expired(e.ExpireAt, timestamp) {

@@ -18,7 +18,7 @@ func TestUnconditional_OnlyAPlainPutHasAnOutcomeThatIsKnownBeforehand(t *testing
 		"put, old wanted": {AppendPut(Begin(nil), key, value, PutOp{Flags: ReturnOld}), false},
 		"of a session":    {AppendPut(BeginSession(nil, Session{Seq: 1}), key, value, PutOp{}), false},
 		"delete":          {AppendDelete(Begin(nil), key, DeleteOp{}), false},
-		"increment":       {AppendIncr(Begin(nil), key, 1, IncrOp{}), false},
+		"increment":       {AppendIncr(Begin(nil), key, 1, 0), false},
 		"batch":           {two, false},
 		"nothing":         {Begin(nil), false},
 		"no entry":        {nil, false},

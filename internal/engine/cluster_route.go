@@ -104,8 +104,8 @@ func (c *clusterConn) locateCommand(r *request.Request, cmd *request.Command) er
 		_, err := request.ListedSlot(slots, spec, cmd.Args)
 		return err
 	}
-	for i := range keys.Len() {
-		if !c.addKey(keys.At(i)) {
+	for key := range keys.All {
+		if !c.addKey(key) {
 			return request.ErrOnePartition
 		}
 	}

@@ -166,7 +166,7 @@ func TestDamage_FirstBlocksOfTheOnlySnapshotAreDiscarded(t *testing.T) {
 	for i := range counters {
 		key := fmt.Sprint("counter", i)
 		m := &mutation{ops: map[int][]byte{}, counts: map[int]int{}}
-		m.add(n, key, func(d []byte) []byte { return command.AppendIncr(d, []byte(key), 1, command.IncrOp{}) })
+		m.add(n, key, func(d []byte) []byte { return command.AppendIncr(d, []byte(key), 1, 0) })
 		if err := write(t, n, m); err != nil {
 			t.Fatal(err)
 		}

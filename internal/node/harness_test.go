@@ -84,7 +84,7 @@ func randomMutation(rng *rand.Rand, n *Node) *mutation {
 			steps = append(steps, func(s map[string]string) { delete(s, key) })
 			m.text += "delete " + key + " "
 		case 3:
-			m.add(n, counter, func(d []byte) []byte { return command.AppendIncr(d, []byte(counter), 1, command.IncrOp{}) })
+			m.add(n, counter, func(d []byte) []byte { return command.AppendIncr(d, []byte(counter), 1, 0) })
 			steps = append(steps, func(s map[string]string) {
 				v, _ := strconv.Atoi(s[counter])
 				s[counter] = strconv.Itoa(v + 1)

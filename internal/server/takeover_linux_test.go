@@ -16,8 +16,8 @@ import (
 // lockPartition locks all stripes of a key's partition, as a long command does, until unlock is called.
 func lockPartition(h *harness, key string) (unlock func()) {
 	table := h.engine().partition([]byte(key)).Table
-	table.LockMask(table.AllStripes())
-	unlock = sync.OnceFunc(func() { table.UnlockMask(table.AllStripes()) })
+	table.LockAll()
+	unlock = sync.OnceFunc(table.UnlockAll)
 	h.t.Cleanup(unlock)
 	return unlock
 }

@@ -103,9 +103,7 @@ func (l *replay) find(key string) (value string) {
 
 // withEntry calls f if a table has a key.
 func withEntry(t *store.Table, key []byte, f func(s *store.Stripe, h uint64, e *store.Entry)) {
-	h := t.Hash(key)
-	s := t.Stripe(h)
-	s.Lock()
+	s, h := t.LockKey(key)
 	defer s.Unlock()
 	var e store.Entry
 	if s.Find(h, key, &e) {

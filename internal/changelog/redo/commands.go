@@ -127,9 +127,7 @@ func Dump(commands *command.Table, e *command.Effect) ([]byte, error) {
 	if err := commands.Apply(scratch, 1, entry, nil); err != nil {
 		return nil, err
 	}
-	h := scratch.Hash(e.Key)
-	s := scratch.Stripe(h)
-	s.Lock()
+	s, h := scratch.LockKey(e.Key)
 	defer s.Unlock()
 	var stored store.Entry
 	if !s.Find(h, e.Key, &stored) {

@@ -88,8 +88,8 @@ func contents(x *commandtest.Executor, versions bool) map[string]string {
 }
 
 func valueOf(t *testing.T, x *commandtest.Executor, key string) *rdb.Value {
-	x.Data.LockMask(x.Data.AllStripes())
-	defer x.Data.UnlockMask(x.Data.AllStripes())
+	x.Data.LockAll()
+	defer x.Data.UnlockAll()
 	var e store.Entry
 	x.Find([]byte(key), &e)
 	v, err := new(rdb.Restorer).RestoreAtMost(x.Commands.Dump(&e), 0)

@@ -138,7 +138,7 @@ func (c *incrementer) work() {
 	c.session.Seq = c.seq
 	c.session.Acked = c.seq - 1
 	c.since = c.w.now
-	e := command.AppendIncr(command.BeginSession(nil, c.session), []byte(c.key), 1, command.IncrOp{})
+	e := command.AppendIncr(command.BeginSession(nil, c.session), []byte(c.key), 1, 0)
 	c.op = c.w.witness.propose(&op{v: c.w.witness, n: n}, e)
 }
 

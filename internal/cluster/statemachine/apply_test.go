@@ -13,7 +13,7 @@ type counter struct{ *divided }
 // incr applies the session's write with this sequence number, and returns its result.
 func (c counter) incr(key string, seq uint64) (r command.Result, err error) {
 	id := command.Session{ID: [16]byte{0, 0, 0, 0, 0, 15, 0x42, 0x40}, Seq: seq}
-	entry := command.AppendIncr(command.BeginSession(nil, id), []byte(key), 1, command.IncrOp{})
+	entry := command.AppendIncr(command.BeginSession(nil, id), []byte(key), 1, 0)
 	err = c.apply(entry, command.SinkFunc(func(_ int, result *command.Result) { r = *result }))
 	return r, err
 }

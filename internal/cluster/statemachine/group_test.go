@@ -78,7 +78,7 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		session := command.Session{ID: [16]byte{8: 1}, Seq: 1}
 		binary.BigEndian.PutUint64(session.ID[:], uint64(now))
 		incr := func() []byte {
-			return command.AppendIncr(command.BeginSession(nil, session), []byte("counter"), 1, command.IncrOp{})
+			return command.AppendIncr(command.BeginSession(nil, session), []byte("counter"), 1, 0)
 		}
 		apply(now, set("minute", now+60_000))
 		apply(now, set("day", now+24*hour))
@@ -88,7 +88,7 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		}
 		other := session
 		other.ID[9]++
-		apply(now+hour, command.AppendIncr(command.BeginSession(nil, other), []byte("other"), 1, command.IncrOp{})) // refused; the session is forgotten
+		apply(now+hour, command.AppendIncr(command.BeginSession(nil, other), []byte("other"), 1, 0)) // refused; the session is forgotten
 		if swept {
 			tab.Sweep(now+hour, 1000)
 		}
@@ -115,7 +115,7 @@ func incrementAt(t *testing.T, g *Group, tab *store.Table, created, at int64) (r
 	t.Helper()
 	session := command.Session{Seq: 1}
 	binary.BigEndian.PutUint64(session.ID[:], uint64(created))
-	e := command.AppendIncr(command.BeginSession(nil, session), []byte("counter"), 1, command.IncrOp{})
+	e := command.AppendIncr(command.BeginSession(nil, session), []byte("counter"), 1, 0)
 	rec := prepare(g, at, e)
 	g.Accept(e)
 	if err := g.Apply(tab, rec.Index, rec.Term, e, resultFunc(func(got *command.Result) { r = *got })); err != nil {

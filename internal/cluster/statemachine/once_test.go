@@ -29,7 +29,7 @@ func TestSession_EntryWithARepeatedWriteIsNotExecuted(t *testing.T) {
 			entry = command.AppendOnce(entry, write(seq), []byte{'+', byte('0' + seq)})
 		}
 		entry = command.AppendCheck(entry, []byte(key), version)
-		entry = command.AppendIncr(entry, []byte(key), 1, command.IncrOp{})
+		entry = command.AppendIncr(entry, []byte(key), 1, 0)
 		command.SetCount(entry, len(seqs)+2)
 		command.SetTimestamp(entry, now)
 		index++
@@ -102,7 +102,7 @@ func TestSession_WriteIsExecutedOnlyAfterItsPredecessor(t *testing.T) {
 			command.SetCount(entry, n+2)
 			entry = command.AppendOnce(entry, id, []byte(w.reply))
 		}
-		entry = command.AppendIncr(entry, key, 1, command.IncrOp{})
+		entry = command.AppendIncr(entry, key, 1, 0)
 		command.SetTimestamp(entry, now)
 		before := table.Len()
 		if err := g.Apply(table, uint64(i+1), 1, entry, nil); err != nil {

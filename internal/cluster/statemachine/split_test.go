@@ -139,7 +139,7 @@ func TestSplit_WriteThatIsRepeatedAfterASplitIsFoundInTheNewGroup(t *testing.T) 
 	d := newDivided(t)
 	id := command.Session{ID: [16]byte{0, 0, 0, 0, 0, 15, 0x42, 0x40}, Seq: 1}
 	entry := func() []byte {
-		return command.AppendIncr(command.BeginSession(nil, id), []byte("high"), 1, command.IncrOp{})
+		return command.AppendIncr(command.BeginSession(nil, id), []byte("high"), 1, 0)
 	}
 	if err := d.apply(entry(), nil); err != nil {
 		t.Fatal(err)

@@ -87,7 +87,7 @@ func TestWatch_EveryReplicaRemembersTheSameChanges(t *testing.T) {
 			case 0:
 				return command.AppendDelete(entry, key, command.DeleteOp{})
 			case 1:
-				return command.AppendIncr(entry, key, 1, command.IncrOp{ExpireAt: expires})
+				return command.AppendIncr(entry, key, 1, expires)
 			case 2:
 				return command.AppendAppend(entry, key, []byte("1"))
 			case 3:

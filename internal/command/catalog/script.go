@@ -13,7 +13,7 @@ func scriptCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
 			Name: "eval", Kind: command.KindEngine, Flags: flags,
-			FindKeys: scriptKeys, KeySpecs: writes,
+			FindKeys: keysAfterCount(1), KeySpecs: writes,
 			Since: "2.6.0", Complexity: "Depends on the script", Syntax: "script numkeys:integer [key...] [arg...]",
 			Summary: "Executes a Lua script.",
 		},
@@ -159,13 +159,15 @@ func functionSubcommands() []*command.Spec {
 	}
 }
 
-// scriptKeys is Spec.FindKeys for keys that follow their number, which may be 0 and is the second
-// argument. Example: EVAL script 2 a b x has the keys a and b.
-func scriptKeys(args [][]byte) []int {
+// keysAfterCount returns Spec.FindKeys for keys that follow their number, which may be 0 and is the second argument.
+// Example: with a step of 1, EVAL script 2 a b x has the keys a and b.
+func keysAfterCount(step int) func(args [][]byte) []int {
 	const at = 2
-	n, ok := resp.ParseInt(args[at])
-	if !ok || n < 0 || n > int64(len(args)-at-1) {
-		return nil
+	return func(args [][]byte) []int {
+		n, ok := resp.ParseInt(args[at])
+		if !ok || n < 0 || n > int64((len(args)-at-1)/step) {
+			return nil
+		}
+		return command.KeyPlaces(at+1, int(n), step)
 	}
-	return command.KeyPlaces(at+1, int(n), 1)
 }

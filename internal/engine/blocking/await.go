@@ -201,8 +201,8 @@ func (a *await) check() error {
 		if err := data.Leadership.Leader(partition); err != nil {
 			return err
 		}
-		for i := 1; i < keys.Len(); i++ {
-			if data.Partition(keys.At(i)) != partition { // a split has separated the keys
+		for key := range keys.All {
+			if data.Partition(key) != partition { // a split has separated the keys
 				return request.ErrOnePartition
 			}
 		}

@@ -174,19 +174,17 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 // await waits until the channel news reports a new record. It waits at most for the request's time limit, and
 // only while this node leads the partition.
 func (h *changeLogReader) await(news <-chan struct{}) error {
-	end := time.NewTimer(min(time.Duration(h.WaitMs)*time.Millisecond, feedMaxWait))
-	defer end.Stop()
-	leaderCheck := time.NewTicker(feedLeaderCheck)
-	defer leaderCheck.Stop()
+	end := time.After(min(time.Duration(h.WaitMs)*time.Millisecond, feedMaxWait))
+	leaderCheck := time.Tick(feedLeaderCheck)
 	for h.data.Leadership.Leads(h.partition) {
 		select {
 		case <-news:
 			return nil
-		case <-end.C:
+		case <-end:
 			return nil
 		case <-h.draining.Done():
 			return dataset.ErrShuttingDown // after an empty reply, the client would ask again immediately
-		case <-leaderCheck.C:
+		case <-leaderCheck:
 		}
 	}
 	return nil

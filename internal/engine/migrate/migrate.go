@@ -61,10 +61,8 @@ func New(c request.Command, n network.Network, step Step) (*Migration, error) {
 	if err := m.parse(c.Args); err != nil {
 		return nil, err
 	}
-	keys := c.KeyList()
-	m.keys = make([]migrant, keys.Len())
-	for i := range m.keys {
-		m.keys[i].key = keys.At(i)
+	for key := range c.Keys {
+		m.keys = append(m.keys, migrant{key: key})
 	}
 	return m, nil
 }

@@ -95,8 +95,7 @@ func (t *target) connect(ctx context.Context) (refused, err error) {
 // answer reads one reply. refusal is the target's error.
 func (t *target) answer() (refusal, err error) {
 	err = t.in.Skip()
-	var refused resp.ServerError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[resp.ServerError](err); ok {
 		return resp.Errf("Target instance replied with error: %s", refused), nil
 	}
 	if err != nil {

@@ -202,15 +202,11 @@ func (b *batch) attemptAndCommit() error {
 			b.leaveLane()
 		}
 		return b.committer.resolveConflict(err)
-	case isRefusal(err):
+	case isAny(err, wal.ErrTooLarge, wal.ErrNoSpace, standby.ErrReadOnly, memory.ErrLimit, remote.ErrValueTooLarge):
+		// A leader has refused the commit for its size, or for the state of the leader.
 		return b.halve(err)
 	}
 	return err
-}
-
-// isRefusal reports whether a leader has refused a commit for its size, or for the state of the leader.
-func isRefusal(err error) bool {
-	return isAny(err, wal.ErrTooLarge, wal.ErrNoSpace, standby.ErrReadOnly, memory.ErrLimit, remote.ErrValueTooLarge)
 }
 
 // isAny is errors.Is for several targets.

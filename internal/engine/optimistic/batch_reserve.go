@@ -15,10 +15,10 @@ import (
 // lane and waits there. The error is errPostponed then.
 func (b *batch) reserveUsedKeys(p *partition.Partition) error {
 	b.releaseKeys()
-	b.keys = &reserve.Keys{Names: make(map[string]struct{}, len(b.used)), Partition: p}
+	b.keys = &reserve.Keys{Names: make(map[string]bool, len(b.used)), Partition: p}
 	bytes := 0
 	for i := range b.used {
-		b.keys.Names[b.used[i].key] = struct{}{}
+		b.keys.Names[b.used[i].key] = true
 		bytes += reservedKeyBytes + len(b.used[i].key)
 	}
 	b.reservations.Add(b.keys)

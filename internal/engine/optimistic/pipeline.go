@@ -300,7 +300,7 @@ func (c *copySet) noteChanges(changed map[string]uint64, number uint64) (guardKe
 		if !k.written {
 			continue
 		}
-		_, _, found := c.lookUp([]byte(k.key), e)
+		found := c.lookUp([]byte(k.key), e)
 		unchanged := found && e.Version <= c.unwritten
 		stillAbsent := !found && k.version == 0
 		if unchanged || stillAbsent {

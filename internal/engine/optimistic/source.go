@@ -53,8 +53,8 @@ type copySource interface {
 	keyScanner
 	// fetch is called at the first use of a key. It puts the value into the copySet, and sets k.version.
 	fetch(k *usedKey, key []byte) error
-	// newValueEntry is valueEntry for a key whose copy has the new value e. encode returns an entry with all of e.
-	newValueEntry(key []byte, e *store.Entry, encode func() []byte) ([]byte, error)
+	// newValueEntry is valueEntry for a key whose copy has the new value e.
+	newValueEntry(key []byte, e *store.Entry) ([]byte, error)
 }
 
 // writeOp is one write of a command. MSET and DEL have one for each key.

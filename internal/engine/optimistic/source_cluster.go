@@ -176,8 +176,8 @@ func (s *clusterSource) apply(op writeOp) (applied bool, err error) {
 }
 
 // newValueEntry implements copySource. It refuses a value that is too large to change its partition.
-func (s *clusterSource) newValueEntry(_ []byte, e *store.Entry, encode func() []byte) ([]byte, error) {
-	entry, err := s.Move(e, encode)
+func (s *clusterSource) newValueEntry(key []byte, e *store.Entry) ([]byte, error) {
+	entry, err := s.Move(e, func() []byte { return storeEntry(key, e) })
 	if err != nil {
 		return nil, s.endAttempt(err)
 	}

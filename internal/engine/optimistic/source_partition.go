@@ -40,7 +40,7 @@ func (s *partitionSource) overMemoryLimit(keys command.KeyList) bool {
 	if s.partition != nil || keys.Len() == 0 {
 		return runner.Set.Writer.OverMemoryLimitIn(s.partition)
 	}
-	p := s.runner.Partition(keys.At(0))
+	p := runner.Partition(keys.At(0))
 	over := runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p)
 	if over {
 		s.choose(p) // the refused key counts as the first one, so that every attempt has the same partition
@@ -89,7 +89,7 @@ func (s *partitionSource) fetch(k *usedKey, key []byte) error {
 	// A batch in flight has changed the key, so its copy is newer than the table.
 	k.inFlight = true
 	e := &s.ws.entry
-	if _, _, found := s.lookUp(key, e); !found {
+	if !s.lookUp(key, e) {
 		return nil
 	}
 	k.version = s.pipeline.numbered(number).index.Load()

@@ -10,9 +10,6 @@ import (
 // standaloneSource copies keys from the tables of a single node. Its jobs can use all partitions.
 type standaloneSource struct{ localSource }
 
-// admit implements source.
-func (s *standaloneSource) admit(request.Command) error { return nil }
-
 // overMemoryLimit implements source.
 func (s *standaloneSource) overMemoryLimit(command.KeyList) bool { return s.runner.Limiter.Refuses() }
 
@@ -28,13 +25,13 @@ const (
 )
 
 // newValueEntry implements copySource. It keeps a large collection out of the log: see package sideload.
-func (s *standaloneSource) newValueEntry(key []byte, e *store.Entry, encode func() []byte) ([]byte, error) {
+func (s *standaloneSource) newValueEntry(key []byte, e *store.Entry) ([]byte, error) {
 	if !e.Exceeds(copyElements, copyBytes) {
-		return s.copySet.newValueEntry(key, e, encode)
+		return s.copySet.newValueEntry(key, e)
 	}
 	original := s.originalOf(e)
 	if original == nil && !e.Exceeds(resultElements, resultBytes) {
-		return s.copySet.newValueEntry(key, e, encode)
+		return s.copySet.newValueEntry(key, e)
 	}
 	load := s.runner.Set.Writer.NewSideload(s.runner.Partition(key), e)
 	if original != nil {

@@ -216,11 +216,11 @@ func (x *executor) reportMisses() {
 func (x *executor) addLocks(cmd *request.Command) {
 	keys := cmd.KeyList()
 	x.keyCount += keys.Len()
-	for i := range keys.Len() {
-		at := x.service.Locate(x.slots, keys.At(i))
+	for key := range keys.All {
+		at := x.service.Locate(x.slots, key)
 		x.locks.Add(at)
 		if len(x.located) < maxLocated {
-			x.located = append(x.located, locatedKey{keys.At(i), at})
+			x.located = append(x.located, locatedKey{key, at})
 		}
 	}
 }

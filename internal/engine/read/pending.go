@@ -114,7 +114,7 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 	if rd.isLong {
 		var long *longRead
 		long, info.Partition = reader.pin(r, rd.route.Partition)
-		if !rd.confirm(r, out, &info) {
+		if !rd.confirm(out, &info) {
 			long.release()
 			return false
 		}
@@ -123,7 +123,7 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 	}
 	reader.run(r, rd.route.Partition)
 	rd.isLong = reader.stopped
-	if rd.isLong || !rd.confirm(r, out, &info) {
+	if rd.isLong || !rd.confirm(out, &info) {
 		out.W.Buf = out.W.Buf[:start]
 	} else {
 		reader.service.AddReceipt(&r.Options, out, info)
@@ -132,7 +132,7 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 }
 
 // confirm reports whether the client may get the values that were read, and completes their receipt.
-func (rd *pendingRead) confirm(r *request.Request, out *request.Reply, info *dataset.Receipt) bool {
+func (rd *pendingRead) confirm(out *request.Reply, info *dataset.Receipt) bool {
 	if rd.batches != nil {
 		return false
 	}

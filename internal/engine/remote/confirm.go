@@ -6,7 +6,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -131,16 +130,14 @@ func (s *Service) confirm(
 
 // isCurrent reports whether a key has not changed since a replica has shown it, at the index since or later.
 func isCurrent(p *partition.Partition, check command.KeyVersion, since uint64, now int64, e *store.Entry) bool {
-	at := dataset.KeyLocation{Partition: p, Hash: p.Table.Hash(check.Key)}
-	stripe := at.Stripe()
-	stripe.Lock()
+	stripe, h := p.Table.LockKey(check.Key)
 	if _, known := stripe.HighestRemoved(); !known && check.Version == 0 {
 		stripe.Unlock()
 		p.BoundRemovals()
 		stripe.Lock()
 	}
 	defer stripe.Unlock()
-	found := stripe.Find(at.Hash, check.Key, e)
+	found := stripe.Find(h, check.Key, e)
 	switch {
 	case found && !command.Expired(e.ExpireAt, now):
 		return e.Version == check.Version

@@ -9,7 +9,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/command"
-	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -292,13 +291,12 @@ func (x *execution) copyKeys(p *partition.Partition, in *exchange.Reader) error 
 // copyOriginal copies a key if it still has this version.
 func (x *execution) copyOriginal(p *partition.Partition, key []byte, version uint64) bool {
 	var e store.Entry
-	at := dataset.KeyLocation{Partition: p, Hash: p.Table.Hash(key)}
-	at.Stripe().Lock()
-	defer at.Stripe().Unlock()
-	if !at.Stripe().Find(at.Hash, key, &e) || e.Version != version {
+	stripe, h := p.Table.LockKey(key)
+	defer stripe.Unlock()
+	if !stripe.Find(h, key, &e) || e.Version != version {
 		return false
 	}
-	x.copies.PutShared(at.Stripe(), &e, store.Meta{Version: versionBefore, ExpireAt: e.ExpireAt})
+	x.copies.PutShared(stripe, &e, store.Meta{Version: versionBefore, ExpireAt: e.ExpireAt})
 	return true
 }
 

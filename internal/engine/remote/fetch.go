@@ -165,9 +165,7 @@ func appendKey(out *exchange.Writer, t *store.Table, key []byte, maxBytes *int64
 // the value instead of its parts, because reading those must not block the stripe.
 func appendValue(out *exchange.Writer, t *store.Table, key []byte, maxBytes *int64) (large *store.DetachedValue) {
 	var e store.Entry
-	h := t.Hash(key)
-	stripe := t.Stripe(h)
-	stripe.Lock()
+	stripe, h := t.LockKey(key)
 	defer stripe.Unlock()
 	if !stripe.Find(h, key, &e) {
 		out.Int(keyAbsent)

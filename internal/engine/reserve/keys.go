@@ -53,7 +53,7 @@ func (t *Table) SetLongest(d time.Duration) { t.longest.Store(int64(d)) }
 // Keys is a reservation of keys. It is granted when no earlier reservation has any of these keys. So there is no
 // deadlock, and no job is overtaken for ever.
 type Keys struct {
-	Names     map[string]struct{}  // never changes after Add
+	Names     map[string]bool      // never changes after Add
 	Partition *partition.Partition // has the keys; nil on a single node, and across partitions
 
 	table *Table
@@ -86,7 +86,7 @@ func (k *Keys) overlaps(other *Keys) bool {
 		few, many = many, few
 	}
 	for key := range few {
-		if _, common := many[key]; common {
+		if many[key] {
 			return true
 		}
 	}
@@ -118,7 +118,7 @@ func (t *Table) OwnerOf(key []byte, own *Keys) *Keys {
 		if other == own || !other.Granted() || other.Ended() {
 			continue
 		}
-		if _, reserved := other.Names[string(key)]; reserved {
+		if other.Names[string(key)] {
 			other.wanted.Store(true)
 			return other
 		}
@@ -137,16 +137,16 @@ func (t *Table) HasKeysOf(partition *partition.Partition) bool {
 }
 
 // Ahead returns the keys for which a reservation waits, and for how long the oldest of them has been reserved.
-func (t *Table) Ahead(own *Keys) (keys map[string]struct{}, age time.Duration) {
+func (t *Table) Ahead(own *Keys) (keys map[string]bool, age time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	keys = map[string]struct{}{}
+	keys = map[string]bool{}
 	for _, other := range t.keys[:max(slices.Index(t.keys, own), 0)] {
 		for key := range own.Names {
-			if _, common := other.Names[key]; !common {
+			if !other.Names[key] {
 				continue
 			}
-			keys[key] = struct{}{}
+			keys[key] = true
 			if other.Granted() {
 				age = max(age, time.Since(other.since))
 			}

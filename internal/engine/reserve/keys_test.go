@@ -13,9 +13,9 @@ func newTable() *Table {
 }
 
 func reserve(r *Table, keys ...string) *Keys {
-	k := &Keys{Names: map[string]struct{}{}}
+	k := &Keys{Names: map[string]bool{}}
 	for _, key := range keys {
-		k.Names[key] = struct{}{}
+		k.Names[key] = true
 	}
 	r.Add(k)
 	return k

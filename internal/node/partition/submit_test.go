@@ -25,7 +25,7 @@ func newOutcome() *outcome { return &outcome{entryWaiter: make(entryWaiter, 1)} 
 func (o *outcome) Result(_ int, r *command.Result) { o.result = *r }
 
 func incr(key string) []byte {
-	return command.AppendIncr(command.Begin(nil), []byte(key), 1, command.IncrOp{})
+	return command.AppendIncr(command.Begin(nil), []byte(key), 1, 0)
 }
 
 // attachLog gives s a log in memory.

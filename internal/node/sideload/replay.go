@@ -49,9 +49,7 @@ func (r *Replay) Before(group uint32, t *store.Table, ops []command.Sideload) er
 }
 
 func (r *Replay) lend(t *store.Table, op command.Sideload) {
-	h := t.Hash(op.Key)
-	s := t.Stripe(h)
-	s.Lock()
+	s, h := t.LockKey(op.Key)
 	defer s.Unlock()
 	// If another write came first, the key has another value or none. Then no entry takes this number.
 	if e := new(store.Entry); s.Find(h, op.Key, e) && e.Large() && r.held[op.Number] == nil {

@@ -128,9 +128,8 @@ func keyUse(s *frontEnd, spec *command.Spec, args [][]byte) *hotkeys.Use {
 	add := func(spec *command.Spec, args [][]byte) {
 		use.Bytes += int64(requestBytes(args))
 		use.Write = use.Write || spec.Flags&command.FlagWrite != 0
-		keys := spec.KeysOf(args)
-		for i := range keys.Len() {
-			use.Keys = append(use.Keys, keys.At(i))
+		for key := range spec.KeysOf(args).All {
+			use.Keys = append(use.Keys, key)
 		}
 	}
 	add(spec, args)

@@ -25,7 +25,7 @@ func TestBlob_IsNeverReadAsACollection(t *testing.T) {
 		var c Collection
 		s.Find(h, key, &e)
 		c.View(&e)
-		if c.Len() != 0 || e.Exceeds(0, 0) || string(s.AppendValue(nil, h, &e)) != string(value) {
+		if c.Len() != 0 || e.Exceeds(0, 0) || string(e.AppendValue(nil)) != string(value) {
 			t.Errorf("kind %d: %d elements", kind, c.Len())
 		}
 		s.Unlock()

@@ -269,8 +269,8 @@ func TestChecksum_PausesWithinLargeValuesAndHoldsNoLock(t *testing.T) {
 		pauses := 0
 		got, err := Checksum(view.Next, checksumTime, func() error {
 			pauses++
-			table.LockMask(table.AllStripes()) // this would hang if Checksum held a stripe
-			table.UnlockMask(table.AllStripes())
+			table.LockAll() // this would hang if Checksum held a stripe
+			table.UnlockAll()
 			logicalKey{name: "large", elements: []logicalElement{{value: "overwritten"}}}.put(table, false)
 			return nil
 		})

@@ -112,8 +112,8 @@ func (m *collectionModel) copy() {
 		return
 	}
 	t := m.table
-	t.LockMask(t.AllStripes())
-	defer t.UnlockMask(t.AllStripes())
+	t.LockAll()
+	defer t.UnlockAll()
 	put := func(into *Table, key string, e *Entry) {
 		h := into.Hash([]byte(key))
 		into.Stripe(h).PutCopy(h, []byte(key), e, Meta{Version: m.op})

@@ -133,10 +133,9 @@ func (s *shard) evacuate(r spanRef) (moved int) {
 	var gone [maxBlocks / 64]uint64
 	s.freeBlocks(r, &gone)
 	s.unlink(p)
-	base := pageRef(uint32(r>>8), int(uint8(r)))
-	for i := uint32(0); i < uint32(p.fresh); i++ {
+	for i := range uint32(p.fresh) {
 		if gone[i>>6]&(1<<(i&63)) == 0 {
-			s.move(base+i*(shape.size>>unitShift), p.class)
+			s.move(shape.refOf(r, i), p.class)
 			moved++
 		}
 	}

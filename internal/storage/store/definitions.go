@@ -21,9 +21,7 @@ func (t *Table) WithDefinitions() (databases []int) {
 	var e Entry
 	for db := range database.Count {
 		key := database.IndexKey(db)
-		h := t.Hash(key)
-		s := t.Stripe(h)
-		s.Lock()
+		s, h := t.LockKey(key)
 		if s.Find(h, key, &e) && e.Definitions() != nil {
 			databases = append(databases, db)
 		}

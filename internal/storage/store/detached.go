@@ -60,10 +60,9 @@ func (v *DetachedValue) NewView() *TableView { return v.table.NewView() }
 
 // entry fills e with the value, and reports whether there is one.
 func (v *DetachedValue) entry(e *Entry) bool {
-	s := v.table.Stripe(0)
-	s.Lock()
+	s, h := v.table.LockKey(nil)
 	defer s.Unlock()
-	return s.Find(v.table.Hash(nil), nil, e)
+	return s.Find(h, nil, e)
 }
 
 // MaxBytes returns an upper bound of the value's size in a file: its size in memory.
@@ -138,13 +137,9 @@ func (e *Entry) Exceeds(elements, bytes int) bool {
 	return bytes < 0
 }
 
-// AppendValue is Stripe.AppendValue for the value.
+// AppendValue is Entry.AppendValue for the value.
 func (v *DetachedValue) AppendValue(dst []byte) []byte {
-	s := v.table.Stripe(0)
-	h := v.table.Hash(nil)
-	s.Lock()
-	defer s.Unlock()
 	var e Entry
-	s.Find(h, nil, &e)
-	return s.AppendValue(dst, h, &e)
+	v.entry(&e)
+	return e.AppendValue(dst)
 }

@@ -38,7 +38,7 @@ func (c *Collection) AppendTo(dst []byte) []byte {
 
 // AppendValue appends the value of an entry that Find has returned, in the form that
 // Collection.Load reads. A blob is appended as it is.
-func (s *Stripe) AppendValue(dst []byte, h uint64, e *Entry) []byte {
+func (e *Entry) AppendValue(dst []byte) []byte {
 	if IsBlob(e.Kind) {
 		e.Load()
 		return append(dst, e.Value...)

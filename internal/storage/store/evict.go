@@ -70,7 +70,7 @@ func (s *shard) countUses(n int64) {
 func (b block) generation() uint8 { return b.u8(1) >> generationShift }
 
 func (b block) setGeneration(g uint8) {
-	b.bytes(1, 1)[0] = b.u8(1)&kindMask | g<<generationShift
+	b.bytes(1, 1)[0] = b.kind() | g<<generationShift
 }
 
 func (b block) age(now uint32) int { return int((uint8(now) - b.generation()) & generationMask) }
@@ -128,10 +128,11 @@ func (m *Memory) NextGeneration(tables []*Table) {
 	from := uint64(now%agingSteps) * step
 	for _, t := range tables {
 		t.eachSegment(from, from+step, func(d *shard, g segment, _ segmentPosition) {
-			d.eachInBuckets(g, 0, d.ranges+d.stash, func(b block, _ uint32) {
-				if b.age(now) > MaxAge {
+			d.eachRef(g, func(ref uint32) bool {
+				if b := d.block(ref); b.age(now) > MaxAge {
 					b.setGeneration(uint8(now-MaxAge) & generationMask)
 				}
+				return true
 			})
 		})
 	}
@@ -151,20 +152,6 @@ func (t *Table) eachSegment(from, to uint64, fn func(d *shard, g segment, at seg
 		}
 		s.Unlock()
 		cell = at.end()
-	}
-}
-
-// eachInBuckets calls fn for the entries in the buckets from … to-1 of a segment.
-func (s *shard) eachInBuckets(g segment, from, to int, fn func(b block, ref uint32)) {
-	for i := from; i < to; i++ {
-		if i+fetchAhead < to {
-			s.fetch(g, i+fetchAhead)
-		}
-		for _, ref := range g.bucket(i).refs {
-			if ref != 0 {
-				fn(s.block(ref), ref)
-			}
-		}
 	}
 }
 
@@ -211,17 +198,19 @@ func (t *Table) sample(from, to uint64, expiring bool, fn func(c *Candidate)) {
 			end = rangeOf(to, at.shift, d.ranges)
 		}
 		now := t.mem.generation.Load()
-		d.eachInBuckets(g, first, end, func(b block, ref uint32) {
+		d.eachInBuckets(g, first, end, func(ref uint32) bool {
+			b := d.block(ref)
 			if expiring && b.expireAt() == 0 {
-				return
+				return true
 			}
 			d.entry(b, &e)
 			d.layout.show(&e)
 			if e.Definitions() != nil { // never evicted
-				return
+				return true
 			}
 			c = Candidate{e.Key, e.Version, e.ExpireAt, min(b.age(now), MaxAge), d.sizeOf(ref) + b.roots().bytes}
 			fn(&c)
+			return true
 		})
 	})
 }

@@ -57,7 +57,7 @@ func TestFill_DoesWhatSingleElementsDo(t *testing.T) {
 			c.Close(Meta{Version: 1})
 			var e Entry
 			if s.Find(h, []byte(key), &e) {
-				values[i] = s.AppendValue(nil, h, &e)
+				values[i] = e.AppendValue(nil)
 			}
 		}
 		s.Unlock()

@@ -11,9 +11,7 @@ import (
 // collection must come in their order. It returns an error if the value cannot be what a TableView has
 // returned.
 func (t *Table) Load(e *Entry) error {
-	h := t.Hash(e.Key)
-	s := t.Stripe(h)
-	s.Lock()
+	s, h := t.LockKey(e.Key)
 	defer s.Unlock()
 	return s.Load(h, e)
 }

@@ -112,21 +112,17 @@ func (m *Mirror) CopyChanged() (keys int) {
 
 // copyKey gives a key the state that it has in a locked shard, and returns the bytes copied.
 func (m *Mirror) copyKey(d *shard, key []byte) (bytes int) {
-	f, ok := d.find(m.from.Hash(key), key)
-	if !ok {
+	var e Entry
+	if !d.peek(m.from.Hash(key), key, &e) {
 		return m.put(key, nil)
 	}
-	var e Entry
-	d.entry(d.block(f.ref), &e)
 	d.layout.show(&e)
 	return m.put(key, &e)
 }
 
 // put stores an entry in the other table, or deletes the key if e is nil. It returns the bytes copied.
 func (m *Mirror) put(key []byte, e *Entry) (bytes int) {
-	h := m.to.Hash(key)
-	s := m.to.Stripe(h)
-	s.Lock()
+	s, h := m.to.LockKey(key)
 	defer s.Unlock()
 	if e == nil {
 		s.Delete(h, key)

@@ -75,9 +75,9 @@ func TestMirror_HasEveryChangeThatWasMadeBeforeComplete(t *testing.T) {
 		}
 		change(4000)
 		for range seed { // the keys are stored under other names than they have
-			from.LockMask(from.AllStripes())
+			from.LockAll()
 			from.SwapLocked(0, 1, index)
-			from.UnlockMask(from.AllStripes())
+			from.UnlockAll()
 			change(1000)
 		}
 		m := from.Mirror(to, evenKey)
@@ -126,9 +126,9 @@ func TestMirror_BreaksWhenAllKeysChange(t *testing.T) {
 		m := from.Mirror(to, evenKey)
 		for m.Scan() {
 		}
-		from.LockMask(from.AllStripes())
+		from.LockAll()
 		change(from)
-		from.UnlockMask(from.AllStripes())
+		from.UnlockAll()
 		if !m.Broken() || to.Len() != 2 {
 			t.Errorf("%s: broken %v, %d copies", name, m.Broken(), to.Len())
 		}

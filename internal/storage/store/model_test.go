@@ -179,9 +179,9 @@ func (m *tableModel) clear(t *rapid.T) {
 
 func (m *tableModel) clearDatabase(t *rapid.T) {
 	db := rapid.IntRange(0, 3).Draw(t, "database")
-	m.t.LockMask(m.t.AllStripes())
+	m.t.LockAll()
 	m.t.ClearDatabaseLocked(db)
-	m.t.UnlockMask(m.t.AllStripes())
+	m.t.UnlockAll()
 	for key := range m.want {
 		if of, _ := database.Split([]byte(key)); of == db {
 			m.gone(key)
@@ -197,9 +197,9 @@ func (m *tableModel) swapDatabases(t *rapid.T) {
 		return // a scan finds the entries of the other database
 	}
 	m.swap = m.version(t)
-	m.t.LockMask(m.t.AllStripes())
+	m.t.LockAll()
 	m.t.SwapLocked(a, b, m.swap)
-	m.t.UnlockMask(m.t.AllStripes())
+	m.t.UnlockAll()
 	swapped := map[string]modelEntry{}
 	for key, e := range m.want {
 		if db, plain := database.Split([]byte(key)); db == a || db == b {

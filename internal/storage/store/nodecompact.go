@@ -158,7 +158,7 @@ func (s *Stripe) leaveSpans(at *treeCursor) {
 			break
 		}
 	}
-	if at.cell >= 1<<cellBits {
+	if at.cell >= cells {
 		*at = treeCursor{}
 	}
 }
@@ -183,8 +183,7 @@ func (s *shard) nextTree(g segment, from, end uint64) (found uint32, cell uint64
 // version of the collection stay as they are, so replicas need not do the same.
 func (s *shard) moveNodes(ref uint32, place *int) (more bool) {
 	b := s.block(ref)
-	h := b.header()
-	v := b.bytes(h.valueAt(), h.valueLen)
+	v := b.value()
 	r := readRoots(v)
 	if r.main == 0 {
 		return false
@@ -204,6 +203,6 @@ func (s *shard) moveNodes(ref uint32, place *int) (more bool) {
 		}
 		total += int(t.count)
 	}
-	r.append(v[:0], h.Kind)
+	r.append(v[:0], b.kind())
 	return *place < total
 }

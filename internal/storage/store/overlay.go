@@ -209,9 +209,7 @@ func (o *overlay) freezeOriginal() bool {
 // t lacks the key. It belongs to one goroutine, and has no TableView, Tracker or Undo. While that goroutine
 // uses t, it must not hold the lock of from.
 func (t *Table) PutShared(from *Stripe, e *Entry, m Meta) {
-	h := t.Hash(e.Key)
-	s := t.Stripe(h)
-	s.Lock()
+	s, h := t.LockKey(e.Key)
 	defer s.Unlock()
 	if !e.Long() {
 		s.PutCopy(h, e.Key, e, m)

@@ -17,8 +17,8 @@ func (s *Stripe) HighestRemoved() (version uint64, known bool) {
 
 // BoundRemovals makes HighestRemoved known. index is that of the last entry that was applied to the table.
 func (t *Table) BoundRemovals(index uint64) {
-	t.LockMask(t.AllStripes())
-	defer t.UnlockMask(t.AllStripes())
+	t.LockAll()
+	defer t.UnlockAll()
 	for i := range t.stripes {
 		if d := t.stripes[i].shard; d.removed == removedUnknown {
 			d.removed = index

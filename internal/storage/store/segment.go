@@ -138,10 +138,14 @@ func (g *segmentHeader) expire(from, to int64) {
 	}
 }
 
-// eachRef calls fn for all entries of a segment.
+// eachRef calls fn for the entries of a segment. It stops and returns false if fn returns false.
 func (s *shard) eachRef(g segment, fn func(ref uint32) bool) bool {
-	n := s.ranges + s.stash
-	for i := range n {
+	return s.eachInBuckets(g, 0, s.ranges+s.stash, fn)
+}
+
+// eachInBuckets is eachRef for the buckets from … to-1.
+func (s *shard) eachInBuckets(g segment, from, to int, fn func(ref uint32) bool) bool {
+	for i := from; i < to; i++ {
 		s.fetch(g, i+fetchAhead)
 		for _, ref := range g.bucket(i).refs {
 			if ref != 0 && !fn(ref) {

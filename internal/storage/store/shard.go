@@ -226,6 +226,24 @@ func (s *shard) isKey(ref uint32, key []byte) bool {
 	return ref != 0 && bytes.Equal(s.block(ref).key(), key)
 }
 
+// blockOf returns the block of a key. Its address is nil if the key is absent.
+func (s *shard) blockOf(h uint64, key []byte) (b block) {
+	if f, ok := s.find(h, key); ok {
+		b = s.block(f.ref)
+	}
+	return b
+}
+
+// peek fills e with the entry of a key as it is stored, even if it has expired. Unlike Stripe.Find, it does not
+// count as a use.
+func (s *shard) peek(h uint64, key []byte, e *Entry) (found bool) {
+	b := s.blockOf(h, key)
+	if b.p != nil {
+		s.entry(b, e)
+	}
+	return b.p != nil
+}
+
 func (s *shard) block(ref uint32) block { return block{s.addr(ref)} }
 
 // version returns the version of an entry.

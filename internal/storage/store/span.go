@@ -1,8 +1,6 @@
 package store
 
 import (
-	"unsafe"
-
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
@@ -27,6 +25,9 @@ type span struct {
 
 // spanRef is chunk<<8 | first page; 0 is none.
 type spanRef uint32
+
+// start returns the ref of the span's first block.
+func (r spanRef) start() uint32 { return pageRef(uint32(r>>8), int(uint8(r))) }
 
 func (h *heap) span(r spanRef) *span {
 	return &h.chunks[r>>8].meta.spans[uint8(r)/4]
@@ -77,12 +78,10 @@ func (h *heap) allocSmall(class uint8) uint32 {
 		r = h.newSpan(class)
 	}
 	s := h.span(r)
-	base := pageRef(uint32(r>>8), int(uint8(r)))
 	var block uint32
 	if s.free != 0 {
 		block = uint32(s.free - 1)
-		ref := base + block*(shape.size>>unitShift)
-		s.free = le.Uint16(unsafe.Slice((*byte)(h.addr(ref)), 2))
+		s.free = *h.freeLink(shape.refOf(r, block))
 	} else {
 		block = uint32(s.fresh)
 		s.fresh++
@@ -93,8 +92,16 @@ func (h *heap) allocSmall(class uint8) uint32 {
 	if s.live == shape.blocks {
 		h.unlink(s)
 	}
-	return base + block*(shape.size>>unitShift)
+	return shape.refOf(r, block)
 }
+
+// refOf returns the ref of a block of the span r.
+func (shape *spanShape) refOf(r spanRef, block uint32) uint32 {
+	return r.start() + block*(shape.size>>unitShift)
+}
+
+// freeLink returns the place in a free block that continues the free list: see span.free.
+func (h *heap) freeLink(ref uint32) *uint16 { return (*uint16)(h.addr(ref)) }
 
 func (h *heap) newSpan(class uint8) spanRef {
 	shape := &spanShapes[class]
@@ -149,12 +156,12 @@ func (h *heap) release(ref uint32) int64 {
 
 func (h *heap) releaseSmall(ref uint32, r spanRef, s *span) int64 {
 	shape := &spanShapes[s.class]
-	block := (ref - pageRef(uint32(r>>8), int(uint8(r)))) / (shape.size >> unitShift)
+	block := (ref - r.start()) / (shape.size >> unitShift)
 	if invariants.Enabled {
 		h.checkSpan(r)
 		invariants.Check(!h.isFree(r, block), "block %#x freed twice", ref)
 	}
-	le.PutUint16(unsafe.Slice((*byte)(h.addr(ref)), 2), s.free)
+	*h.freeLink(ref) = s.free
 	s.free = uint16(block + 1)
 	h.filled -= int64(shape.size)
 	h.free[s.class]++
@@ -188,23 +195,19 @@ func (h *heap) dropSpan(r spanRef, s *span) {
 }
 
 // pin keeps a block of a class ≥ firstRun until release is called once more. See fits for its changes.
-func (h *heap) pin(ref uint32) {
-	if c := &h.chunks[ref>>offBits]; c.meta == nil {
-		c.refs++
-		return
-	}
-	_, s := h.spanOf(ref)
-	s.refs++
-}
+func (h *heap) pin(ref uint32) { *h.readersOf(ref)++ }
 
 // pins returns the number of views and overlays that read a block of a class ≥ firstRun. The table has
 // the block, too.
-func (h *heap) pins(ref uint32) int {
+func (h *heap) pins(ref uint32) int { return int(*h.readersOf(ref)) - 1 }
+
+// readersOf returns the reference count of a block that has a run or a mapping of its own.
+func (h *heap) readersOf(ref uint32) *uint32 {
 	if c := &h.chunks[ref>>offBits]; c.meta == nil {
-		return int(c.refs) - 1
+		return &c.refs
 	}
 	_, s := h.spanOf(ref)
-	return int(s.refs) - 1
+	return &s.refs
 }
 
 func (h *heap) link(r spanRef, s *span) {
@@ -234,15 +237,13 @@ func (h *heap) unlink(s *span) {
 func (h *heap) freeBlocks(r spanRef, marks *[maxBlocks / 64]uint64) (n int) {
 	s := h.span(r)
 	shape := &spanShapes[s.class]
-	base := pageRef(uint32(r>>8), int(uint8(r)))
 	for next := s.free; next != 0; n++ {
 		block := uint32(next - 1)
 		if invariants.Enabled {
 			invariants.Check(block < uint32(s.fresh) && n <= int(s.fresh), "span %#x: free list runs wild", uint32(r))
 		}
 		marks[block>>6] |= 1 << (block & 63)
-		p := h.addr(base + block*(shape.size>>unitShift))
-		next = le.Uint16(unsafe.Slice((*byte)(p), 2))
+		next = *h.freeLink(shape.refOf(r, block))
 	}
 	return n
 }

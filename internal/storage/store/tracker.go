@@ -58,8 +58,8 @@ const notedKeyBytes = 48
 // Track starts to note the changes of some keys. The caller must call Stop.
 func (t *Table) Track(o TrackOptions) *Tracker {
 	k := &Tracker{TrackOptions: o, table: t, changed: make([]map[string]*Pinned, len(t.stripes))}
-	t.LockMask(t.AllStripes())
-	defer t.UnlockMask(t.AllStripes())
+	t.LockAll()
+	defer t.UnlockAll()
 	t.trackers = append(t.trackers, k)
 	t.updateTrie(k, (*prefixNode).add)
 	return k
@@ -68,11 +68,11 @@ func (t *Table) Track(o TrackOptions) *Tracker {
 // Stop breaks the tracker and removes it from its table. It may be called more than once.
 func (k *Tracker) Stop() {
 	t := k.table
-	t.LockMask(t.AllStripes())
+	t.LockAll()
 	k.broken.Store(true)
 	t.trackers = slices.DeleteFunc(t.trackers, k.is)
 	t.updateTrie(k, (*prefixNode).remove)
-	t.UnlockMask(t.AllStripes())
+	t.UnlockAll()
 	if k.pins {
 		Cut(false, k)
 	}
@@ -95,7 +95,7 @@ func (k *Tracker) Pending() int { return int(k.pending.Load()) }
 func Cut(pin bool, trackers ...*Tracker) (keys []string) {
 	var taken []map[string]*Pinned
 	for _, k := range trackers {
-		k.table.LockMask(k.table.AllStripes())
+		k.table.LockAll()
 	}
 	for _, k := range trackers {
 		if k.Pending() > 0 {
@@ -105,7 +105,7 @@ func Cut(pin bool, trackers ...*Tracker) (keys []string) {
 		k.pins = pin
 		k.pending.Store(0)
 		k.bytes.Store(0)
-		k.table.UnlockMask(k.table.AllStripes())
+		k.table.UnlockAll()
 	}
 	for _, changed := range taken {
 		for key, old := range changed {
@@ -122,9 +122,7 @@ func Cut(pin bool, trackers ...*Tracker) (keys []string) {
 // It returns nil unless the value has the tracker's Kind. Read also returns an expired entry, and does not count as
 // a use for eviction. The caller must release the result.
 func (k *Tracker) Read(key []byte) *Pinned {
-	h := k.table.Hash(key)
-	s := k.table.Stripe(h)
-	s.Lock()
+	s, h := k.table.LockKey(key)
 	defer s.Unlock()
 	if old, changed := k.changed[k.table.StripeIndex(h)][string(key)]; changed && k.pins {
 		if old == nil {
@@ -132,11 +130,7 @@ func (k *Tracker) Read(key []byte) *Pinned {
 		}
 		return PinCollection(&old.Entry)
 	}
-	f, ok := s.shard.find(h, key)
-	if !ok {
-		return nil
-	}
-	return k.pin(s.shard, s.shard.block(f.ref))
+	return k.pin(s.shard, s.shard.blockOf(h, key))
 }
 
 // pin pins the entry in a block, if there is one of the tracker's kind.
@@ -151,7 +145,7 @@ func (k *Tracker) pin(d *shard, b block) *Pinned {
 }
 
 // hasKind reports whether there is a block, and its entry has a kind.
-func (b block) hasKind(kind uint8) bool { return b.p != nil && b.u8(1)&kindMask == kind }
+func (b block) hasKind(kind uint8) bool { return b.p != nil && b.kind() == kind }
 
 // note is the hook that runs before a key changes, if the table has trackers. old is the key's block, or zero if
 // the key is absent. kind is that of the new value.

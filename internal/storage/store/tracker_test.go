@@ -194,8 +194,8 @@ func TestTracker_ChangesOnlyAFewNodesOfTheTrie(t *testing.T) {
 func TestTracker_BreaksWhenItMissesChanges(t *testing.T) {
 	locked := func(change func(*Table)) func(*Table) {
 		return func(table *Table) {
-			table.LockMask(table.AllStripes())
-			defer table.UnlockMask(table.AllStripes())
+			table.LockAll()
+			defer table.UnlockAll()
 			change(table)
 		}
 	}

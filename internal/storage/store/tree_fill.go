@@ -58,9 +58,7 @@ func (f *filler) end() {
 		f.row = f.row[:0] // a parent takes the place of a child that has one
 		for i := range parents {
 			some := kids[i*len(kids)/parents : (i+1)*len(kids)/parents]
-			ref, n := f.newInner(len(some)+1, level)
-			copy(n.children()[:len(some)], some)
-			n.setLen(len(some))
+			ref, _ := f.newInner(some, len(some)+1, level)
 			f.row = append(f.row, child{some[0].key, ref, uint32(sumOf(some))})
 		}
 	}

@@ -11,8 +11,7 @@ func (t *tree) own(p *path) {
 	}
 	if !t.log.mayChange(t.nodes, p.leaf) {
 		old := t.nodes.node(p.leaf)
-		ref, n := t.newNode(old.size(t.order))
-		old.copyTo(n, t.order, 0, old.len())
+		ref, _ := t.copyLeaf(old, old.size(t.order))
 		t.drop(p.leaf)
 		t.point(p, p.depth, ref)
 	}
@@ -22,9 +21,7 @@ func (t *tree) own(p *path) {
 func (t *tree) copyInner(ref uint32) uint32 {
 	old := t.nodes.node(ref)
 	l := old.len()
-	to, n := t.newInner(l, old.level())
-	n.take(0, old, 0, l)
-	n.setLen(l)
+	to, n := t.newInner(old.children()[:l], l, old.level())
 	for i := range l { // so that the cache misses overlap
 		prefetch(t.nodes.node(n.child(i)).p)
 	}
@@ -35,12 +32,21 @@ func (t *tree) copyInner(ref uint32) uint32 {
 	return to
 }
 
-// newInner returns an empty inner node. It first frees dead nodes with twice as many children:
-// writers can make those much faster than Sweep frees them, for example if each write meets a long read.
-func (t *tree) newInner(children, level int) (uint32, node) {
-	t.nodes.sweep(2 * children)
-	ref, n := t.newNode(innerSize(children))
+// newInner returns an inner node that has kids, and room for capacity children. It first frees dead nodes with twice
+// as many children: writers can make those much faster than Sweep frees them, for example if each write meets a long
+// read.
+func (t *tree) newInner(kids []child, capacity, level int) (uint32, node) {
+	t.nodes.sweep(2 * capacity)
+	ref, n := t.newNode(innerSize(capacity))
 	n.setLevel(level)
+	n.setLen(copy(n.children()[:len(kids)], kids))
+	return ref, n
+}
+
+// copyLeaf returns a new leaf of this size in bytes, with the elements of old.
+func (t *tree) copyLeaf(old node, size int) (uint32, node) {
+	ref, n := t.newNode(size)
+	old.copyTo(n, t.order, 0, old.len())
 	return ref, n
 }
 
@@ -226,7 +232,7 @@ func (t *tree) setRoot(parts []uint32) {
 		t.root = parts[0]
 		return
 	}
-	ref, root := t.newInner(len(parts)+1, t.nodes.node(parts[0]).level()+1)
+	ref, root := t.newInner(nil, len(parts)+1, t.nodes.node(parts[0]).level()+1)
 	for i, part := range parts {
 		root.children()[i] = child{t.firstNumber(part), part, uint32(t.nodes.node(part).total())}
 	}
@@ -242,9 +248,7 @@ func (t *tree) widen(p *path, depth, more int) node {
 	if l+more <= n.capacity() {
 		return n
 	}
-	to, o := t.newInner(l+more+(l+more)/8+1, n.level())
-	o.take(0, n, 0, l)
-	o.setLen(l)
+	to, o := t.newInner(n.children()[:l], l+more+(l+more)/8+1, n.level())
 	t.free(ref)
 	t.point(p, depth, to)
 	return o
@@ -256,11 +260,8 @@ func (t *tree) splitInner(p *path, depth int) {
 	n := t.nodes.node(ref)
 	l := n.len()
 	var parts [2]uint32
-	for i, half := range [2][2]int{{0, l / 2}, {l / 2, l}} {
-		to, o := t.newInner(half[1]-half[0]+1, n.level())
-		o.take(0, n, half[0], half[1]-half[0])
-		o.setLen(half[1] - half[0])
-		parts[i] = to
+	for i, half := range [2][]child{n.children()[:l/2], n.children()[l/2 : l]} {
+		parts[i], _ = t.newInner(half, len(half)+1, n.level())
 	}
 	t.free(ref)
 	t.spread(p, depth, parts[:])

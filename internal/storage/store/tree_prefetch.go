@@ -24,17 +24,16 @@ func (t *Table) PrefetchElements(h uint64, key []byte, elements [][]byte) {
 	s := t.Stripe(h)
 	s.Lock()
 	defer s.Unlock()
-	f, ok := s.shard.find(h, key)
-	if !ok {
+	b := s.shard.blockOf(h, key)
+	if b.p == nil {
 		return
 	}
-	b := s.shard.block(f.ref)
-	kind := b.u8(1) & kindMask
+	kind := b.kind()
 	if IsBlob(kind) {
 		return
 	}
 	r := b.roots()
-	s.shard.nodesOf(&r).prefetchElements(r, orderOf(kind), elements, 1)
+	s.shard.nodesOf(&r).prefetchElements(r, orders[kind], elements, 1)
 }
 
 // Prefetch is PrefetchElements for the arguments of one command. It looks at every step-th

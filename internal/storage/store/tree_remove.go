@@ -25,8 +25,7 @@ func (t *tree) fit(p *path) {
 	if size >= n.blockBytes()*3/4 || classOf(uint64(grownLeafSize(size))) == n.class() {
 		return
 	}
-	ref, o := t.newNode(grownLeafSize(size))
-	n.copyTo(o, t.order, 0, n.len())
+	ref, _ := t.copyLeaf(n, grownLeafSize(size))
 	t.free(p.leaf)
 	t.point(p, p.depth, ref)
 }
@@ -49,8 +48,7 @@ func (t *tree) merge(p *path) bool {
 		if size > leafMost*3/4 {
 			continue
 		}
-		ref, o := t.newNode(grownLeafSize(size))
-		a.copyTo(o, t.order, 0, a.len())
+		ref, o := t.copyLeaf(a, grownLeafSize(size))
 		o.join(b, t.order)
 		t.drop(parent.child(i))
 		t.drop(parent.child(i + 1))
@@ -109,8 +107,7 @@ func (t *tree) mergeInner(p *path, depth int) {
 		if l+m > innerMost*3/4 {
 			continue
 		}
-		ref, o := t.newInner(l+m+1, a.level())
-		o.take(0, a, 0, l)
+		ref, o := t.newInner(a.children()[:l], l+m+1, a.level())
 		o.take(l, b, 0, m)
 		o.children()[l].key = parent.children()[i+1].key // the first key of b means nothing
 		o.setLen(l + m)
@@ -142,8 +139,7 @@ func (t *tree) shorten() {
 			return
 		}
 		old := t.root
-		child := n.child(0)
-		t.root = child
+		t.root = n.child(0)
 		t.leave(old)
 	}
 }
@@ -192,8 +188,7 @@ func (t *tree) prune(ref uint32, from, to int) uint32 {
 		return 0
 	}
 	if n.level() == 0 {
-		r, o := t.newNode(n.size(t.order))
-		n.copyTo(o, t.order, 0, n.len())
+		r, o := t.copyLeaf(n, n.size(t.order))
 		o.remove(t.order, from, to)
 		t.drop(ref)
 		return r

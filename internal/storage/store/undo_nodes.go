@@ -13,7 +13,7 @@ type nodeLog struct {
 	records []nodeRecord
 	bytes   []byte
 	// known has the nodes that are new or saved, once there are more than fewNodes records.
-	known map[nodeName]struct{}
+	known map[nodeName]bool
 }
 
 type nodeName struct {
@@ -71,8 +71,7 @@ func (l *nodeLog) save(name nodeName) bool {
 // knows reports whether a node is new or saved. Until Keep no node is freed, so a name is never reused.
 func (l *nodeLog) knows(name nodeName) bool {
 	if l.known != nil {
-		_, ok := l.known[name]
-		return ok
+		return l.known[name]
 	}
 	for i := range l.records {
 		if r := &l.records[i]; r.nodeName == name && r.kind <= nodeCreated {
@@ -89,45 +88,45 @@ func (l *nodeLog) add(r nodeRecord) {
 	case len(l.records) <= fewNodes:
 		return
 	case l.known == nil:
-		l.known = map[nodeName]struct{}{}
+		l.known = map[nodeName]bool{}
 		unknown = l.records
 	}
 	for i := range unknown {
 		if unknown[i].kind <= nodeCreated {
-			l.known[unknown[i].nodeName] = struct{}{}
+			l.known[unknown[i].nodeName] = true
 		}
 	}
 }
 
+// note records a change of a node. It returns false if there is no log.
+func (l *nodeLog) note(nodes *nodeHeap, ref uint32, kind nodeChange) bool {
+	if l != nil {
+		l.add(nodeRecord{nodeName: nodeName{nodes, ref}, kind: kind})
+	}
+	return l != nil
+}
+
 func (l *nodeLog) newNode(nodes *nodeHeap, size int) (uint32, node) {
 	ref, n := nodes.newNode(size)
-	if l != nil {
-		l.add(nodeRecord{nodeName: nodeName{nodes, ref}, kind: nodeCreated})
-	}
+	l.note(nodes, ref, nodeCreated)
 	return ref, n
 }
 
 func (l *nodeLog) retain(nodes *nodeHeap, ref uint32) {
 	nodes.retain(ref)
-	if l != nil {
-		l.add(nodeRecord{nodeName: nodeName{nodes, ref}, kind: nodeRetained})
-	}
+	l.note(nodes, ref, nodeRetained)
 }
 
 func (l *nodeLog) drop(nodes *nodeHeap, ref uint32) {
-	if l == nil {
+	if !l.note(nodes, ref, nodeDropped) {
 		nodes.drop(ref)
-		return
 	}
-	l.add(nodeRecord{nodeName: nodeName{nodes, ref}, kind: nodeDropped})
 }
 
 func (l *nodeLog) free(nodes *nodeHeap, ref uint32) {
-	if l == nil {
+	if !l.note(nodes, ref, nodeFreed) {
 		nodes.free(ref)
-		return
 	}
-	l.add(nodeRecord{nodeName: nodeName{nodes, ref}, kind: nodeFreed})
 }
 
 // retainRoots adds a reference to the trees of a collection, and dropRoots removes one.

@@ -71,8 +71,8 @@ const (
 func (t *Table) NewView() *TableView {
 	t.viewMu.Lock()
 	defer t.viewMu.Unlock()
-	t.LockMask(t.AllStripes())
-	defer t.UnlockMask(t.AllStripes())
+	t.LockAll()
+	defer t.UnlockAll()
 	if t.lastView == maxView {
 		t.renumber()
 	}

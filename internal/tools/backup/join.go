@@ -46,9 +46,7 @@ func (j *joiner) end() error {
 		return nil
 	}
 	j.open = false
-	h := j.table.Hash(j.key)
-	s := j.table.Stripe(h)
-	s.Lock()
+	s, h := j.table.LockKey(j.key)
 	var e store.Entry
 	s.Find(h, j.key, &e)
 	value := types.Table().Dump(&e)

@@ -180,9 +180,7 @@ func (w *writer) replay(ctx context.Context, table *store.Table, at changelog.Cu
 // behind that of its source.
 func (w *writer) checkStandby(table *store.Table) error {
 	key := []byte(changelog.StandbyKey)
-	hash := table.Hash(key)
-	stripe := table.Stripe(hash)
-	stripe.Lock()
+	stripe, hash := table.LockKey(key)
 	defer stripe.Unlock()
 	var e store.Entry
 	var state struct {

@@ -4,7 +4,7 @@ import "bytes"
 
 // resolve converts an index that may be negative. ok is false if v is no array with that element.
 func (d *document) resolve(v value, index int) (i int, ok bool) {
-	if !v.is(typeArray) {
+	if !v.is(Array) {
 		return 0, false
 	}
 	n := d.length(v)

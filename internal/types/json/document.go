@@ -201,7 +201,7 @@ func (d *document) find(v value, steps []step) value {
 // eachChild calls f for the values in a container, in their order. Like all methods whose names
 // begin with each, it stops and returns false if f returns false, or after an error.
 func (d *document) eachChild(v value, f func(s step, child value) bool) bool {
-	if v.is(typeObject) {
+	if v.is(Object) {
 		return d.eachMember(v, func(name []byte, child value) bool { return f(step{name: name}, child) })
 	}
 	return d.eachElement(v, 0, func(i int, child value) bool { return f(step{index: i}, child) })

@@ -200,7 +200,7 @@ func (d *document) equal(a, b value, exactType bool) bool {
 	switch {
 	case !d.work(1), t != b.valueType():
 		return false
-	case t == typeNumber && (!exactType || (isFloat(a.body()) && isFloat(b.body()))):
+	case t == Number && (!exactType || (isFloat(a.body()) && isFloat(b.body()))):
 		return d.compareNumbers(a, b) == 0
 	case !a.isContainer():
 		return bytes.Equal(d.text(a), d.text(b))

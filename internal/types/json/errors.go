@@ -28,14 +28,14 @@ var (
 )
 
 // errNoSuch is for a legacy path that selects no value of a type.
-func errNoSuch(t valueType) *resp.Error {
+func errNoSuch(t ValueType) *resp.Error {
 	what := [...]string{
-		typeBoolean: "not a bool", typeNumber: "does not contains a number",
-		typeString: "not a string", typeArray: "not an array", typeObject: "not an object",
+		Boolean: "not a bool", Number: "does not contains a number",
+		String: "not a string", Array: "not an array", Object: "not an object",
 	}
 	return resp.Err(errNoPath.Text + " or " + what[t])
 }
 
-func errExpected(t valueType) *resp.Error {
+func errExpected(t ValueType) *resp.Error {
 	return resp.Errorf("WRONGTYPE", "wrong type of path value - expected %v", t)
 }

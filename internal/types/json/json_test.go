@@ -52,8 +52,8 @@ func (db *database) limited(l command.Limits, line string) string {
 }
 
 func (db *database) visit(key string, f func(e *store.Entry)) {
-	db.Data.LockMask(db.Data.AllStripes())
-	defer db.Data.UnlockMask(db.Data.AllStripes())
+	db.Data.LockAll()
+	defer db.Data.UnlockAll()
 	var e store.Entry
 	if _, _, found := db.Find([]byte(key), &e); found {
 		f(&e)
@@ -337,8 +337,8 @@ func TestSize_StaysWithinWhatRestoreAccepts(t *testing.T) {
 	db := newDatabase(t)
 	write := func(limit int64, args ...string) string {
 		db.W.Buf = db.W.Buf[:0]
-		db.Data.LockMask(db.Data.AllStripes())
-		defer db.Data.UnlockMask(db.Data.AllStripes())
+		db.Data.LockAll()
+		defer db.Data.UnlockAll()
 		new(command.Call).Write(db.Commands.Find(args[0]), bytesOf(args), &db.W, db, db.Now, limit, 1)
 		return string(db.W.Buf)
 	}

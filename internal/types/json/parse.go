@@ -8,6 +8,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/prakashpandey/vegadb/internal/base/jsonescape"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
@@ -175,7 +176,7 @@ func (p *parser) string() bool {
 		case rest[0] != '\\':
 			return p.failAt("control character in a string")
 		}
-		r, size := decodeEscape(p.text[p.at:])
+		r, size := jsonescape.Decode(p.text[p.at:])
 		if size == 0 {
 			return p.failAt("invalid escape")
 		}
@@ -279,7 +280,7 @@ func (p *parser) roundFloats(bodyAt int) {
 	hasFloat := false
 	for at := bodyAt; at < len(p.out); at = skip(p.out, at, 1) {
 		v := value(p.out[at:])
-		if !v.is(typeNumber) {
+		if !v.is(Number) {
 			return
 		}
 		hasFloat = hasFloat || isFloat(v.body())

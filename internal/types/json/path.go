@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/prakashpandey/vegadb/internal/base/jsonescape"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -270,7 +271,7 @@ func (p *pathParser) quoted() (text []byte, ok bool) {
 			r = '\''
 			size = 2
 		case r == '\\':
-			if escaped, n := decodeEscape(rest); n > 0 {
+			if escaped, n := jsonescape.Decode(rest); n > 0 {
 				r = escaped
 				size = n
 			}

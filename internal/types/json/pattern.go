@@ -41,7 +41,7 @@ func (s *selection) matches(c *condition, text, patternText []byte) bool {
 // literalPattern checks the size of a condition's pattern, if that is part of the path.
 func (p *pathParser) literalPattern(c *condition) bool {
 	v := c.right.literal
-	if c.op != opMatches || v == nil || !v.is(typeString) {
+	if c.op != opMatches || v == nil || !v.is(String) {
 		return true
 	}
 	return parseSteps(v.body()) <= maxParseSteps || p.fail(errLongPattern)

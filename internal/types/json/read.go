@@ -23,7 +23,7 @@ func (x *execution) replyEach(reply func(v value)) {
 
 // typedRead is a read of the values of one type.
 type typedRead struct {
-	of    valueType
+	of    ValueType
 	reply func(x *execution, v value)
 	// The errors for a missing key, and for a legacy path with no value or with another type. nil:
 	// the reply is null.
@@ -91,8 +91,8 @@ func replyNames(x *execution, v value) {
 // arrIndex returns the function for JSON.ARRINDEX key path value [start [stop]].
 func arrIndex() func(x *execution) {
 	read := &typedRead{
-		of:    typeArray,
-		noKey: errNoPath, noKeyLegacy: errNoPath, noValue: errNoPath, otherType: errExpected(typeArray),
+		of:    Array,
+		noKey: errNoPath, noKeyLegacy: errNoPath, noValue: errNoPath, otherType: errExpected(Array),
 	}
 	return func(x *execution) {
 		start := x.intArg(4, 0)
@@ -171,19 +171,19 @@ func (x *execution) replyAsResp(v value) {
 	w := x.w
 	d := &x.doc
 	switch v.valueType() {
-	case typeNull:
+	case Null:
 		w.Null()
-	case typeBoolean:
+	case Boolean:
 		w.Simple(string(v.body()))
-	case typeNumber:
+	case Number:
 		x.convert(v.body())
 		replyNumber(w, v)
-	case typeString:
+	case String:
 		w.Bulk(unescape(d.text(v)))
-	case typeArray:
+	case Array:
 		w.Array(1 + d.length(v))
 		w.Simple("[")
-	case typeObject:
+	case Object:
 		w.Array(1 + 2*d.length(v))
 		w.Simple("{")
 	}

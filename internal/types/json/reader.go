@@ -79,16 +79,3 @@ func (x *execution) printed(v value) []byte {
 	x.printer.value(v)
 	return x.printer.text
 }
-
-// ValueType is the type of a JSON value.
-type ValueType = valueType
-
-// The types of values.
-const (
-	Null    = typeNull
-	Boolean = typeBoolean
-	Number  = typeNumber
-	String  = typeString
-	Array   = typeArray
-	Object  = typeObject
-)

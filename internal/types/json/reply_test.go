@@ -10,8 +10,8 @@ import (
 
 // read executes a read with a limit for its reply, and also returns the bytes that it has allocated.
 func (db *database) read(limit int64, args ...string) (reply string, allocated uint64) {
-	db.Data.LockMask(db.Data.AllStripes())
-	defer db.Data.UnlockMask(db.Data.AllStripes())
+	db.Data.LockAll()
+	defer db.Data.UnlockAll()
 	db.W.Buf = nil
 	request := bytesOf(args)
 	call := &command.Call{Limits: command.Limits{Reply: limit}}

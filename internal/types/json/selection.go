@@ -73,7 +73,7 @@ func (s *selection) apply(by *selector, v value, visit func(to step, child value
 	case by.kind == selectChild:
 		i, ok := d.resolve(v, by.index)
 		return !ok || visit(step{index: i}, d.element(v, i))
-	case !v.is(typeArray):
+	case !v.is(Array):
 		return true
 	}
 	n := d.length(v)

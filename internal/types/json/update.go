@@ -104,7 +104,7 @@ type result struct {
 
 // update calls change for each value of a type that x.path selects; see document.edit. Then
 // x.results has an entry for each selected value of any type, in the order of the path.
-func (x *execution) update(t valueType, change func(old value, r *result) value) bool {
+func (x *execution) update(t ValueType, change func(old value, r *result) value) bool {
 	edit := func(steps []step, r *result) (found bool) {
 		x.depth = len(steps)
 		x.doc.edit(steps, func(old value) value {
@@ -131,7 +131,7 @@ func (x *execution) update(t valueType, change func(old value, r *result) value)
 }
 
 // replyResults writes x.results as an array, or the last applied one for a legacy path.
-func (x *execution) replyResults(t valueType, reply func(r *result)) {
+func (x *execution) replyResults(t ValueType, reply func(r *result)) {
 	if x.path.legacy {
 		if r := x.lastApplied(t); r != nil {
 			reply(r)
@@ -154,7 +154,7 @@ func (x *execution) replyAll(reply func(r *result)) {
 }
 
 // lastApplied returns the result for a legacy path. If there is none, the command fails.
-func (x *execution) lastApplied(t valueType) *result {
+func (x *execution) lastApplied(t ValueType) *result {
 	for i := range slices.Backward(x.results) {
 		if x.results[i].applied {
 			return &x.results[i]
@@ -165,7 +165,7 @@ func (x *execution) lastApplied(t valueType) *result {
 }
 
 // updateLengths is update for a command that replies with the new lengths.
-func (x *execution) updateLengths(t valueType, change func(old value, r *result) value) {
+func (x *execution) updateLengths(t ValueType, change func(old value, r *result) value) {
 	if x.update(t, change) {
 		x.replyResults(t, func(r *result) { x.w.Int(int64(r.number)) })
 	}

@@ -104,47 +104,48 @@ func (v value) body() []byte {
 	return v[start:end]
 }
 
-// valueType is the type of a value, as clients see it.
-type valueType uint8
+// ValueType is the type of a value, as clients see it.
+type ValueType uint8
 
+// The types of values.
 const (
-	typeNull valueType = iota
-	typeBoolean
-	typeNumber
-	typeString
-	typeArray
-	typeObject
+	Null ValueType = iota
+	Boolean
+	Number
+	String
+	Array
+	Object
 )
 
-func (v value) is(t valueType) bool { return v.valueType() == t }
+func (v value) is(t ValueType) bool { return v.valueType() == t }
 
-func (v value) valueType() valueType {
+func (v value) valueType() ValueType {
 	switch v.tag() {
 	case tagString, tagLongString:
-		return typeString
+		return String
 	case tagArray, tagLongArray:
-		return typeArray
+		return Array
 	case tagObject, tagLongObject:
-		return typeObject
+		return Object
 	}
 	switch v[1] { // no literal needs a longer head
 	case 'n':
-		return typeNull
+		return Null
 	case 't', 'f':
-		return typeBoolean
+		return Boolean
 	}
-	return typeNumber
+	return Number
 }
 
-func (v value) isContainer() bool { return v.valueType() >= typeArray }
+func (v value) isContainer() bool { return v.valueType() >= Array }
 
-func (t valueType) String() string {
+func (t ValueType) String() string {
 	return [...]string{"null", "boolean", "number", "string", "array", "object"}[t]
 }
 
 // typeName returns the reply of JSON.TYPE.
 func (v value) typeName() string {
-	if v.is(typeNumber) && !isFloat(v.body()) {
+	if v.is(Number) && !isFloat(v.body()) {
 		return "integer"
 	}
 	return v.valueType().String()

@@ -15,7 +15,7 @@ func (op operation) do(x *execution) {
 		return
 	}
 	operand := x.parser.parse(x.args[3])
-	if operand != nil && !operand.is(typeNumber) {
+	if operand != nil && !operand.is(Number) {
 		x.fail(errBadNumber)
 	}
 	if !x.ok() || !x.openPresent() {
@@ -35,7 +35,7 @@ func (op operation) do(x *execution) {
 		r.text = out[start:]
 		return x.doc.exchange(old, r.text)
 	}
-	if x.update(typeNumber, change) {
+	if x.update(Number, change) {
 		x.replyNumbers()
 	}
 }
@@ -48,7 +48,7 @@ func (x *execution) replyNumbers() {
 		x.replyAll(func(r *result) { replyNumber(w, r.text) })
 		return
 	case x.path.legacy:
-		x.replyResults(typeNumber, func(r *result) { w.Bulk(value(r.text).body()) })
+		x.replyResults(Number, func(r *result) { w.Bulk(value(r.text).body()) })
 		return
 	}
 	// Without the printer, because its limits could refuse the command after its change.
@@ -79,10 +79,10 @@ func doToggle(x *execution) {
 		}
 		return x.doc.exchange(old, append(x.doc.scratch.alloc(len(toggled)), toggled...))
 	}
-	if !x.update(typeBoolean, change) {
+	if !x.update(Boolean, change) {
 		return
 	}
-	x.replyResults(typeBoolean, func(r *result) {
+	x.replyResults(Boolean, func(r *result) {
 		if x.path.legacy {
 			x.w.BulkString([...]string{"false", "true"}[r.number])
 		} else {
@@ -101,14 +101,14 @@ func doStrAppend(x *execution) {
 		return
 	}
 	tail := x.parser.parse(x.args[len(x.args)-1])
-	if tail != nil && !tail.is(typeString) {
-		x.fail(errExpected(typeString))
+	if tail != nil && !tail.is(String) {
+		x.fail(errExpected(String))
 	}
 	if !x.ok() || !x.openPresent() {
 		return
 	}
 	d := &x.doc
-	x.updateLengths(typeString, func(old value, r *result) value {
+	x.updateLengths(String, func(old value, r *result) value {
 		longer := d.scratch.build(tagString, d.text(old), tail.body(), nil)
 		r.number = d.length(longer)
 		return d.exchange(old, longer)
@@ -144,7 +144,7 @@ func (x *execution) insert(texts [][]byte, place func(n int) int64) {
 	}
 	d := &x.doc
 	values := x.parser.out
-	x.updateLengths(typeArray, func(old value, r *result) value {
+	x.updateLengths(Array, func(old value, r *result) value {
 		n := d.length(old)
 		at := place(n)
 		if at < 0 || at > int64(n) {
@@ -182,10 +182,10 @@ func doArrPop(x *execution) {
 		r.text = bytes.Clone(p.text)
 		return d.removeElements(old, i, i+1)
 	}
-	if !x.update(typeArray, change) {
+	if !x.update(Array, change) {
 		return
 	}
-	x.replyResults(typeArray, func(r *result) {
+	x.replyResults(Array, func(r *result) {
 		if r.text == nil {
 			x.w.Null()
 		} else {
@@ -201,7 +201,7 @@ func doArrTrim(x *execution) {
 	if !x.pathArg(2) || !x.openPresent() {
 		return
 	}
-	x.updateLengths(typeArray, func(old value, r *result) value {
+	x.updateLengths(Array, func(old value, r *result) value {
 		n := x.doc.length(old)
 		from := clampIndex(start, n)
 		to := min(clampIndex(stop, n)+1, n)

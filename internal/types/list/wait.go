@@ -13,16 +13,14 @@ func waitingListCommands() []*command.Spec {
 	const flags = command.FlagWrite | command.FlagBlocking
 	move := &command.Wait{Kind: store.KindList, Sources: 1, Limit: parse.TimeoutAt(-1), Ready: readyToMove}
 	batch := &command.Wait{Kind: store.KindList, Sources: 1, Limit: parse.TimeoutAt(5), Ready: readyToMoveBatch}
-	pop := collection.WaitBeforeTimeout(store.KindList)
-	multiPop := collection.WaitNumbered(store.KindList)
 	return []*command.Spec{
 		{
 			Name: "blpop", Flags: flags, KeyFlags: "RW access delete", LastKey: -2,
 			Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key... timeout",
 			Summary: "Removes the first element of the first list that has any, " +
 				"and returns the list's key and it. Waits until there is one.",
-			Wait:  pop,
-			Do:    collection.CheckTimeout(pop, left.doBlockingPop),
+			Wait:  collection.WaitBeforeTimeout(store.KindList),
+			Do:    left.doBlockingPop,
 			Event: "lpop", OtherEvent: "lpop",
 			ReturnsData: true,
 		},
@@ -30,22 +28,22 @@ func waitingListCommands() []*command.Spec {
 			Name: "brpop", Like: "blpop",
 			Summary: "Removes the last element of the first list that has any, " +
 				"and returns the list's key and it. Waits until there is one.",
-			Do:    collection.CheckTimeout(pop, right.doBlockingPop),
+			Do:    right.doBlockingPop,
 			Event: "rpop", OtherEvent: "rpop",
 		},
 		{
-			Name: "blmpop", Like: "lmpop", Flags: flags, FindKeys: parse.FindNumberedKeys(2),
+			Name: "blmpop", Like: "lmpop", Flags: flags,
 			KeySpecs:  []command.KeySpec{command.KeysCounted(2, "RW access delete")},
 			Unbounded: command.AlwaysUnbounded,
 			Syntax:    "timeout numkeys:integer key... where:(LEFT | RIGHT) [COUNT count]",
 			Summary:   "LMPOP that waits until one of the lists has an element.",
-			Wait:      multiPop, Do: collection.CheckTimeout(multiPop, collection.SkipTimeout(doLMPop)),
+			Wait:      collection.WaitNumbered(store.KindList), Do: collection.SkipTimeout(doLMPop),
 		},
 		{
 			Name: "blmove", Like: "lmove", Flags: flags | command.FlagDenyOOM,
 			Syntax:  moveSyntax + " timeout",
 			Summary: "LMOVE that waits until the source has an element.",
-			Wait:    move, Do: collection.CheckTimeout(move, doLMove),
+			Wait:    move, Do: doLMove,
 		},
 		{
 			Name: "blmovem", Like: "lmovem", Flags: flags | command.FlagDenyOOM,
@@ -53,13 +51,13 @@ func waitingListCommands() []*command.Spec {
 			Syntax:    moveSyntax + " timeout" + batchSyntax,
 			Summary:   "LMOVEM that waits until the source has an element, or with EXACTLY enough of them.",
 			Wait:      batch,
-			Do:        collection.CheckTimeout(batch, func(c *command.Call) { moveBatch(c, c.Args[6:]) }),
+			Do:        func(c *command.Call) { moveBatch(c, c.Args[6:]) },
 		},
 		{
 			Name: "brpoplpush", Like: "rpoplpush", Flags: flags | command.FlagDenyOOM,
 			Since: "2.2.0", Syntax: "source:key destination:key timeout",
 			Summary: "RPOPLPUSH that waits until the source has an element.",
-			Wait:    move, Do: collection.CheckTimeout(move, doRPopLPush),
+			Wait:    move, Do: doRPopLPush,
 		},
 	}
 }
@@ -75,11 +73,7 @@ func (end listEnd) doBlockingPop(c *command.Call) {
 }
 
 func readyToMove(c *command.Call, again bool) command.Found {
-	key, n := collection.FirstReady(c, c.Args[1:2], store.KindList, again)
-	if key == nil {
-		return command.Found{}
-	}
-	return command.Found{Args: c.Args, Key: key, N: n}
+	return collection.FirstReady(c, c.Args[1:2], store.KindList, again)
 }
 
 func readyToMoveBatch(c *command.Call, again bool) command.Found {

@@ -121,9 +121,9 @@ func (n newID) after(last streamID, now int64) (streamID, *resp.Error) {
 	switch {
 	case !ok:
 		return last, resp.Err("The stream has exhausted the last possible ID, unable to add more items")
-	case n.next && uint64(now) > last.ms:
-		return streamID{ms: uint64(now)}, nil
-	case n.next, n.nextSeq && n.ms == last.ms && last.seq < math.MaxUint64:
+	case n.next && uint64(now) > last.Ms:
+		return streamID{Ms: uint64(now)}, nil
+	case n.next, n.nextSeq && n.Ms == last.Ms && last.Seq < math.MaxUint64:
 		return following, nil
 	case !last.less(n.streamID):
 		return last, errStreamTop

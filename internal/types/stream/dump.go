@@ -10,27 +10,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-func rdbID(id streamID) rdb.StreamID { return rdb.StreamID{Ms: id.ms, Seq: id.seq} }
-
-func idOfDump(id rdb.StreamID) streamID { return streamID{id.Ms, id.Seq} }
-
 // dump returns the stream with its groups.
 func (s *stream) dump() *rdb.Stream {
 	out := &rdb.Stream{
-		First:      rdbID(s.first()),
-		Last:       rdbID(s.last),
-		MaxDeleted: rdbID(s.deleted),
+		First:      rdb.StreamID(s.first()),
+		Last:       rdb.StreamID(s.last),
+		MaxDeleted: rdb.StreamID(s.deleted),
 		Added:      uint64(s.added),
 	}
 	for _, e := range s.From(0) {
-		entry := rdb.StreamEntry{ID: rdbID(s.idOf(e.Key))}
+		entry := rdb.StreamEntry{ID: rdb.StreamID(s.idOf(e.Key))}
 		for r := s.readEntry(e.Value); r.left > 0; {
 			entry.Fields = append(entry.Fields, r.next(nil))
 		}
 		out.Entries = append(out.Entries, entry)
 	}
 	for _, g := range s.groups() {
-		group := rdb.Group{Name: g.name, Last: rdbID(g.last), Read: g.read}
+		group := rdb.Group{Name: g.name, Last: rdb.StreamID(g.last), Read: g.read}
 		places := map[uint32]int{}
 		for i, c := range g.consumers() {
 			places[c.number] = i
@@ -42,7 +38,7 @@ func (s *stream) dump() *rdb.Stream {
 		for i := from; i < to; i++ {
 			p := g.pendingAt(i)
 			group.Pending = append(group.Pending, rdb.Pending{
-				ID:        rdbID(p.id),
+				ID:        rdb.StreamID(p.id),
 				Consumer:  places[p.consumer],
 				Delivered: p.delivered(),
 				Count:     uint64(p.times),
@@ -53,7 +49,7 @@ func (s *stream) dump() *rdb.Stream {
 		}
 		slices.SortFunc(released, byTime)
 		for _, p := range released {
-			group.Released = append(group.Released, rdbID(p.id))
+			group.Released = append(group.Released, rdb.StreamID(p.id))
 		}
 		out.Groups = append(out.Groups, group)
 	}
@@ -70,7 +66,7 @@ func (p *producers) dump() *rdb.Producers {
 			p.List = append(p.List, rdb.Producer{Name: name})
 		}
 		last := &p.List[len(p.List)-1]
-		last.Requests = append(last.Requests, rdb.Request{Key: rest[16:], Entry: rdbID(streamIDOf(rest))})
+		last.Requests = append(last.Requests, rdb.Request{Key: rest[16:], Entry: rdb.StreamID(streamIDOf(rest))})
 	}
 	if p.Unused() {
 		return nil
@@ -82,14 +78,14 @@ func (p *producers) dump() *rdb.Producers {
 func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
 	s.restored = scratch
 	for _, e := range from.Entries {
-		s.add(idOfDump(e.ID), e.Fields)
+		s.add(streamID(e.ID), e.Fields)
 	}
-	s.last = idOfDump(from.Last)
-	s.deleted = idOfDump(from.MaxDeleted)
+	s.last = streamID(from.Last)
+	s.deleted = streamID(from.MaxDeleted)
 	s.added = int64(from.Added)
 	s.save()
 	for _, group := range from.Groups {
-		g := s.create(group.Name, idOfDump(group.Last), group.Read)
+		g := s.create(group.Name, streamID(group.Last), group.Read)
 		numbers := make([]uint32, len(group.Consumers))
 		for i, consumer := range group.Consumers {
 			c := g.addConsumer(consumer.Name)
@@ -103,7 +99,7 @@ func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
 			if p.Consumer != rdb.NoConsumer {
 				owner = numbers[p.Consumer]
 			}
-			g.assign(pending{id: idOfDump(p.ID), consumer: owner, at: p.Delivered, times: int64(p.Count)}, 0)
+			g.assign(pending{id: streamID(p.ID), consumer: owner, at: p.Delivered, times: int64(p.Count)}, 0)
 		}
 	}
 	s.FillStream(scratch)
@@ -130,7 +126,7 @@ func (s *stream) restoreRecent(from *rdb.Stream, now int64) {
 	p = s.producers(now) // the settings decide what has expired
 	for _, producer := range from.Producers.List {
 		for _, r := range producer.Requests {
-			if id := idOfDump(r.Entry); !id.less(p.oldest) {
+			if id := streamID(r.Entry); !id.less(p.oldest) {
 				p.remember(request{producer.Name, r.Key}, id)
 			}
 		}
@@ -140,7 +136,7 @@ func (s *stream) restoreRecent(from *rdb.Stream, now int64) {
 func (g *group) restoreReleased(released []rdb.StreamID) {
 	g.index()
 	for _, id := range released {
-		if p, ok := g.pending(idOfDump(id)); ok { // unless a damaged payload has the group twice
+		if p, ok := g.pending(streamID(id)); ok { // unless a damaged payload has the group twice
 			g.release(p)
 		}
 	}

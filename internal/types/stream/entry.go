@@ -34,10 +34,10 @@ const maxShapeBytes = 512
 
 // entryKey returns the key of an entry, which is valid until the next call of key or entryKey.
 func (s *stream) entryKey(id streamID) []byte {
-	if id.ms <= s.base {
+	if id.Ms <= s.base {
 		return id.append(append(s.scratch[:0], 0))
 	}
-	return appendOrdered(appendOrdered(s.scratch[:0], id.ms-s.base), id.seq)
+	return appendOrdered(appendOrdered(s.scratch[:0], id.Ms-s.base), id.Seq)
 }
 
 // idOf returns the ID of the entry with this key.

@@ -21,8 +21,8 @@ func TestStreamEntry_KeysOfEntriesHaveTheOrderOfTheirIDs(t *testing.T) {
 		s := stream{entryFormat: entryFormat{hasBase: true, base: number()}}
 		for range 20 {
 			a := streamID{number(), number()}
-			for _, b := range []streamID{{number(), number()}, {a.ms, number()}, {s.base, number()}} {
-				order := cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.seq, b.seq))
+			for _, b := range []streamID{{number(), number()}, {a.Ms, number()}, {s.base, number()}} {
+				order := cmp.Or(cmp.Compare(a.Ms, b.Ms), cmp.Compare(a.Seq, b.Seq))
 				if a.less(b) != (order < 0) {
 					t.Fatalf("%v less than %v: %v", a, b, a.less(b))
 				}

@@ -57,7 +57,7 @@ func (s *stream) producers(now int64) *producers {
 			*field = be.Uint64(e.Value[8*i:])
 		}
 	}
-	p.oldest.ms = uint64(max(now-1000*int64(p.Seconds)+1, 0))
+	p.oldest.Ms = uint64(max(now-1000*int64(p.Seconds)+1, 0))
 	return p
 }
 

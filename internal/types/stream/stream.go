@@ -207,7 +207,7 @@ func (s *stream) has(id streamID) bool {
 func (s *stream) add(id streamID, fields [][]byte) {
 	if !s.hasBase {
 		s.hasBase = true
-		s.base = max(id.ms, 1) - 1
+		s.base = max(id.Ms, 1) - 1
 	}
 	value := s.appendEntry(s.valueScratch[:0], fields)
 	if key := s.entryKey(id); s.restored != nil {

@@ -75,8 +75,8 @@ func TestXGroup_GroupsStayConsistent(t *testing.T) {
 }
 
 func withStream(x *commandtest.Executor, fn func(s *stream)) {
-	x.Data.LockMask(x.Data.AllStripes())
-	defer x.Data.UnlockMask(x.Data.AllStripes())
+	x.Data.LockAll()
+	defer x.Data.UnlockAll()
 	var e store.Entry
 	if _, _, found := x.Find([]byte("s"), &e); found {
 		fn(streamOf(collection.View(&e)))

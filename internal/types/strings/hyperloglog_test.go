@@ -82,16 +82,16 @@ func TestPFAdd_InPlaceCanBeRolledBack(t *testing.T) {
 	x, before := withDenseSketch(t)
 	key := []byte("sketch")
 	var undo store.Undo
-	x.Data.LockMask(x.Data.AllStripes())
+	x.Data.LockAll()
 	stripe, hash, _ := x.Find(key, new(store.Entry))
 	undo.Save(stripe, hash, key)
-	x.Data.UnlockMask(x.Data.AllStripes())
+	x.Data.UnlockAll()
 	if got := pfadd(x, visitors(2000, 3000)); got != ":1\r\n" {
 		t.Fatalf("PFADD of new elements replied %q, want 1", got)
 	}
-	x.Data.LockMask(x.Data.AllStripes())
+	x.Data.LockAll()
 	undo.Restore()
-	x.Data.UnlockMask(x.Data.AllStripes())
+	x.Data.UnlockAll()
 	if x.Line("GET sketch") != bulk(before) {
 		t.Error("the value after the rollback differs from the one before PFADD")
 	}

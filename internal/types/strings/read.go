@@ -2,6 +2,7 @@ package strings
 
 import (
 	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
@@ -30,17 +31,7 @@ func isReversed(first, last int64) bool { return last < first && first < 0 }
 // clampRange converts the first and the last place of a range to the places from … to-1 of n bytes or bits. Negative
 // places count from the end, and places before the string mean its start.
 func clampRange(first, last, n int64) (from, to int64) {
-	if first < 0 {
-		first = max(first+n, 0)
-	}
-	if last < 0 {
-		last = max(last+n, 0)
-	}
-	last = min(last, n-1)
-	if first > last {
-		return 0, 0
-	}
-	return first, last + 1
+	return collection.Places(first, max(last, -n), n)
 }
 
 func doGet(c *command.Call) {

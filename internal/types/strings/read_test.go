@@ -39,9 +39,9 @@ func TestGet_StaysWithinTheLimitsOfItsReply(t *testing.T) {
 		x.W.Buf = nil
 		payer := &account{c.remaining}
 		call := command.Call{Limits: command.Limits{Reply: int64(c.limit)}, Account: payer}
-		x.Data.LockMask(x.Data.AllStripes())
+		x.Data.LockAll()
 		call.Read(x.Commands.Find("get"), bytes.Fields([]byte("GET k")), &x.W, x, x.Now, 1)
-		x.Data.UnlockMask(x.Data.AllStripes())
+		x.Data.UnlockAll()
 		if !bytes.HasPrefix(x.W.Buf, []byte(c.want)) || payer.remaining != c.remaining {
 			t.Errorf("%+v: %.80q, and the account has %d bytes", c, x.W.Buf, payer.remaining)
 		}
@@ -54,8 +54,8 @@ func TestGet_DoesNotAllocate(t *testing.T) {
 	spec := x.Commands.Find("get")
 	args := bytes.Fields([]byte("GET k"))
 	var call command.Call
-	x.Data.LockMask(x.Data.AllStripes())
-	defer x.Data.UnlockMask(x.Data.AllStripes())
+	x.Data.LockAll()
+	defer x.Data.UnlockAll()
 	allocations := testing.AllocsPerRun(100, func() {
 		x.W.Buf = x.W.Buf[:0]
 		call.Read(spec, args, &x.W, x, x.Now, 1)

@@ -37,7 +37,7 @@ func moreStringCommands() []*command.Spec {
 			Event:   "set", OtherEvent: "set",
 		},
 		{
-			Name: "msetex", Flags: command.GrowingWrite, FindKeys: msetexKeys,
+			Name: "msetex", Flags: command.GrowingWrite,
 			Tips:     "request_policy:multi_shard response_policy:all_succeeded",
 			KeySpecs: []command.KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}},
 			Since:    "8.4.0", Complexity: every,
@@ -116,25 +116,18 @@ func doMSetNX(c *command.Call) {
 	c.W.Int(1)
 }
 
-// msetexKeys finds the keys of MSETEX: every second argument after their number. If the number is
-// wrong, it returns those that it can mean.
-func msetexKeys(args [][]byte) []int {
-	n, _ := resp.ParseInt(args[1])
-	return command.KeyPlaces(2, int(max(1, min(n, int64(len(args)-2)/2))), 2)
-}
-
 func doMSetEX(c *command.Call) {
 	n, ok := resp.ParseInt(c.Args[1])
 	if !ok || n <= 0 || n > 1<<31-1 {
 		c.W.Errf("invalid numkeys value")
 		return
 	}
-	places := msetexKeys(c.Args)
-	if int64(len(places)) < n {
+	if n > int64(len(c.Args)-2)/2 {
 		c.W.Errf("wrong number of key-value pairs")
 		return
 	}
-	o, err := parseStringOptions(c.Args[0], c.Args[2+2*len(places):], allowedMSetEX, c.Now)
+	places := command.KeyPlaces(2, int(n), 2)
+	o, err := parseStringOptions(c.Args[0], c.Args[2+2*n:], allowedMSetEX, c.Now)
 	if c.ReplyIfError(err) {
 		return
 	}
@@ -169,6 +162,5 @@ func setRangeGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 	if !ok || at < 0 || at > s.MaxValue {
 		return 0, 0
 	}
-	grown := s.Extend(args[1], at+int64(len(args[3])))
-	return grown, grown
+	return s.Extend(args[1], at+int64(len(args[3])))
 }

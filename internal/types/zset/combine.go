@@ -25,7 +25,7 @@ func sortedCombinations() []*command.Spec {
 	)
 	return []*command.Spec{
 		{
-			Name: "zunion", Flags: command.FlagReadOnly, FindKeys: parse.FindNumberedKeys(1),
+			Name: "zunion", Flags: command.FlagReadOnly,
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RO access")},
 			Since:    "6.2.0", Complexity: union, Syntax: sources + weights + " [WITHSCORES]",
 			Summary: "Returns the members of several sorted sets.",
@@ -47,7 +47,7 @@ func sortedCombinations() []*command.Spec {
 			Do:      doZInterCard,
 		},
 		{
-			Name: "zunionstore", Flags: command.GrowingWrite, FindKeys: parse.FindNumberedKeys(2, 1),
+			Name: "zunionstore", Flags: command.GrowingWrite,
 			KeySpecs: []command.KeySpec{command.KeyAt(1, "OW update"), command.KeysCounted(2, "RO access")},
 			Since:    "2.0.0", Complexity: union, Syntax: "destination:key " + sources + weights,
 			Summary: "Stores the members of several sorted sets and returns their number.",

@@ -27,7 +27,6 @@ func sortedPops() []*command.Spec {
 		{
 			Name:     "zmpop",
 			Flags:    command.FlagWrite,
-			FindKeys: parse.FindNumberedKeys(1),
 			KeySpecs: []command.KeySpec{command.KeysCounted(1, "RW access delete")},
 			Since:    "7.0.0",
 			Complexity: "O(K + M log N), K being the number of keys, " +

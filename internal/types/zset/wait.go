@@ -4,15 +4,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
-	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
 // Commands that wait for a member of a sorted set. See Wait.
 
 func waitingSortedCommands() []*command.Spec {
 	const flags = command.FlagWrite | command.FlagBlocking
-	pop := collection.WaitBeforeTimeout(store.KindSorted)
-	multiPop := collection.WaitNumbered(store.KindSorted)
 	return []*command.Spec{
 		{
 			Name:       "bzpopmin",
@@ -24,8 +21,8 @@ func waitingSortedCommands() []*command.Spec {
 			Syntax:     "key... timeout",
 			Summary: "Removes the member with the lowest score from " +
 				"the first sorted set that has any. Waits until there is one.",
-			Wait:  pop,
-			Do:    collection.CheckTimeout(pop, lowest.doBlockingPop),
+			Wait:  collection.WaitBeforeTimeout(store.KindSorted),
+			Do:    lowest.doBlockingPop,
 			Event: "zpopmin", OtherEvent: "zpopmin",
 			ReturnsData: true,
 		},
@@ -33,19 +30,18 @@ func waitingSortedCommands() []*command.Spec {
 			Name: "bzpopmax", Like: "bzpopmin",
 			Summary: "Removes the member with the highest score from " +
 				"the first sorted set that has any. Waits until there is one.",
-			Do:    collection.CheckTimeout(pop, highest.doBlockingPop),
+			Do:    highest.doBlockingPop,
 			Event: "zpopmax", OtherEvent: "zpopmax",
 		},
 		{
 			Name: "bzmpop", Like: "zmpop",
 			Flags:     flags,
-			FindKeys:  parse.FindNumberedKeys(2),
 			KeySpecs:  []command.KeySpec{command.KeysCounted(2, "RW access delete")},
 			Unbounded: command.AlwaysUnbounded,
 			Syntax:    "timeout numkeys:integer key... where:(MIN | MAX) [COUNT count]",
 			Summary:   "ZMPOP that waits until one of the sorted sets has a member.",
-			Wait:      multiPop,
-			Do:        collection.CheckTimeout(multiPop, collection.SkipTimeout(doZMPop)),
+			Wait:      collection.WaitNumbered(store.KindSorted),
+			Do:        collection.SkipTimeout(doZMPop),
 		},
 	}
 }

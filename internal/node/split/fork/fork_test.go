@@ -133,8 +133,8 @@ func TestParent_DoesNotCountMovedKeysWhileItDeletesThem(t *testing.T) {
 	p.begin()
 	f := &Fork{generations: table.Generations()}
 	change := func(a, b int) { // SWAPDB, or FLUSHDB if both are equal
-		table.LockMask(table.AllStripes())
-		defer table.UnlockMask(table.AllStripes())
+		table.LockAll()
+		defer table.UnlockAll()
 		if a == b {
 			table.ClearDatabaseLocked(a)
 			want[a] = store.Count{}

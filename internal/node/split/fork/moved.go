@@ -108,9 +108,7 @@ func (p *Parent) delete(t *store.Table, keys [][]byte) {
 	defer p.mu.Unlock()
 	var e store.Entry
 	for _, key := range keys {
-		h := t.Hash(key)
-		s := t.Stripe(h)
-		s.Lock()
+		s, h := t.LockKey(key)
 		if s.Find(h, key, &e) {
 			removed := store.Count{Entries: -1}
 			if e.ExpireAt != 0 {

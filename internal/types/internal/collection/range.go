@@ -12,7 +12,7 @@ import (
 
 // Places converts the first and the last place of a range, which count from the end if they are
 // negative, to the places from … to-1 of n elements. Example: 0 and -1 are all elements.
-func Places(first, last int64, n int) (from, to int) {
+func Places[N int | int64](first, last int64, n N) (from, to N) {
 	size := int64(n)
 	if first < 0 {
 		first = max(first+size, 0)
@@ -23,7 +23,7 @@ func Places(first, last int64, n int) (from, to int) {
 	if last = min(last, size-1); first > last {
 		return 0, 0
 	}
-	return int(first), int(last) + 1
+	return N(first), N(last) + 1
 }
 
 // Range returns the elements at the places from … to-1, the last one first if backwards is set.

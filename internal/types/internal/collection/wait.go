@@ -12,11 +12,11 @@ func WaitNumbered(kind uint8) *command.Wait {
 		if err != nil {
 			return command.Found{}
 		}
-		key, n := FirstReady(c, keys, kind, again)
-		if key == nil {
-			return command.Found{}
+		found := FirstReady(c, keys, kind, again)
+		if found.Args != nil {
+			found.Args = append([][]byte{c.Args[0], c.Args[1], []byte("1"), found.Key}, options...)
 		}
-		return command.Found{Args: append([][]byte{c.Args[0], c.Args[1], []byte("1"), key}, options...), Key: key, N: n}
+		return found
 	}
 	return &command.Wait{Kind: kind, Numbered: true, Limit: parse.TimeoutAt(1), Ready: ready}
 }
@@ -31,38 +31,29 @@ func SkipTimeout(do func(c *command.Call)) func(c *command.Call) {
 	}
 }
 
-// FirstReady returns the first key that holds a collection of a kind, and its length.
-func FirstReady(c *command.Call, keys [][]byte, kind uint8, again bool) (key []byte, n int) {
+// FirstReady finds the first key that holds a collection of a kind, and its length. It returns zero if none does.
+func FirstReady(c *command.Call, keys [][]byte, kind uint8, again bool) command.Found {
 	for _, key := range keys {
 		switch e := c.Peek(key); {
 		case e == nil:
 		case e.Kind == kind:
-			return key, c.Open(key, kind).Len()
+			return command.Found{Args: c.Args, Key: key, N: c.Open(key, kind).Len()}
 		case !again:
-			return nil, 0
+			return command.Found{}
 		}
 	}
-	return nil, 0
-}
-
-// CheckTimeout returns a function that checks the time-out of a request before it executes do.
-func CheckTimeout(w *command.Wait, do func(c *command.Call)) func(c *command.Call) {
-	return func(c *command.Call) {
-		if _, _, err := w.Limit(c.Args); !c.ReplyIfError(err) {
-			do(c)
-		}
-	}
+	return command.Found{}
 }
 
 // WaitBeforeTimeout is for commands whose keys are followed by a time-out, such as BLPOP.
 func WaitBeforeTimeout(kind uint8) *command.Wait {
 	ready := func(c *command.Call, again bool) command.Found {
 		last := len(c.Args) - 1
-		key, n := FirstReady(c, c.Args[1:last], kind, again)
-		if key == nil {
-			return command.Found{}
+		found := FirstReady(c, c.Args[1:last], kind, again)
+		if found.Args != nil {
+			found.Args = [][]byte{c.Args[0], found.Key, c.Args[last]}
 		}
-		return command.Found{Args: [][]byte{c.Args[0], key, c.Args[last]}, Key: key, N: n}
+		return found
 	}
 	return &command.Wait{Kind: kind, Limit: parse.TimeoutAt(-1), Ready: ready}
 }

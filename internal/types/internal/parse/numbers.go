@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/command"
@@ -61,10 +60,7 @@ func OptionalCount(c *command.Call) (count int64, ok bool) {
 
 // Int reads an integer argument. If it is not one, it replies with that error, and ok is false.
 func Int(c *command.Call, arg []byte) (v int64, ok bool) {
-	if v, ok = resp.ParseInt(arg); !ok {
-		c.W.Error(command.ErrNotInteger)
-	}
-	return v, ok
+	return IntAtLeast(c, math.MinInt64, arg, command.ErrNotInteger)
 }
 
 // IntAtLeast reads an integer argument that must not be below least. Otherwise it replies with err,
@@ -101,17 +97,6 @@ func NumberedKeys(args [][]byte, at int) (keys, rest [][]byte, err *resp.Error) 
 		return nil, nil, command.ErrSyntax
 	}
 	return args[:n], args[n:], nil
-}
-
-// FindNumberedKeys is Spec.FindKeys for keys that follow their number, which is args[at]. before
-// are the places of other keys. An argument must follow the number. If the number is wrong, that
-// argument counts as a key: each command with keys has at least one.
-func FindNumberedKeys(at int, before ...int) func(args [][]byte) []int {
-	return func(args [][]byte) []int {
-		n, _ := resp.ParseInt(args[at])
-		n = max(1, min(n, int64(len(args)-at-1)))
-		return slices.Concat(before, command.KeyPlaces(at+1, int(n), 1))
-	}
 }
 
 // PopCount reads the COUNT of LMPOP and ZMPOP, which is 1 if it is not there.
