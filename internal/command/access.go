@@ -22,7 +22,7 @@ const (
 	AccessLibrary
 	// AccessWrite commands change the keys, or send to the channel, that they name: SET, PUBLISH.
 	AccessWrite
-	// AccessRun commands run other commands, each with a check of its own: EVAL, VEGA EXEC.
+	// AccessRun commands run other commands, each of which is checked separately: EVAL, VEGA EXEC.
 	AccessRun
 	// AccessRead commands change nothing outside their own connection: GET, SELECT.
 	AccessRead

@@ -100,7 +100,7 @@ func (s *Spec) PatternsOf(args [][]byte) [][]byte {
 	return s.FindPatterns(args)
 }
 
-// KeySpec tells clients where a request has keys and how they are used: a key specification of
+// KeySpec describes where a request has keys and how they are used: a key specification of
 // COMMAND INFO. The server itself finds keys with Spec.KeysOf.
 type KeySpec struct {
 	Flags string // such as "RW access delete"

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// TestMain gives the tests inside package command what they cannot import.
+// TestMain passes the command table to the tests inside package command, which cannot import it.
 func TestMain(m *testing.M) {
 	command.SetTestTable(types.Table())
 	command.Fingerprint = commandtest.Fingerprint

@@ -207,7 +207,7 @@ func (m model) incr(out *outcomeOf, o op, e modelEntry, live bool, set func(stri
 	set(strconv.FormatInt(sum, 10), expireAt)
 }
 
-// drawOp draws an op on one of few keys, so that ops meet.
+// drawOp draws an op on one of few keys, so that ops often use the same key.
 func drawOp(t *rapid.T, dst []byte, now int64, index uint64) []byte {
 	key := []byte(rapid.SampledFrom([]string{"", "a", "\x00db1a", "\x00db2a", "b", "c", "{a}d", "k\x00\r\n"}).Draw(t, "key"))
 	if rapid.IntRange(0, 20).Draw(t, "long key") == 0 {

@@ -27,7 +27,7 @@ func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
 		{"header", Begin(nil), "01 00 0000 01000000 0000000000000000"},
 		{"session", BeginSession(nil, Session{[16]byte{1, 2, 15: 3}, 7, 5, 0}),
 			"01 01 0000 01000000 0000000000000000 01020000000000000000000000000003 0700000000000000 0500000000000000"},
-		// Programs that know no predecessors refuse the version 2, and the flag 2 of once.
+		// Programs without support for predecessors refuse the version 2, and the flag 2 of once.
 		{"session with a predecessor", BeginSession(nil, Session{[16]byte{1, 2, 15: 3}, 7, 2, 6}),
 			"81 01 0000 01000000 0000000000000000 01020000000000000000000000000003 0700000000000000 05000000 01000000"},
 		{"once with a predecessor", AppendOnce(nil, Session{[16]byte{1, 2, 15: 3}, 7, 2, 6}, value),

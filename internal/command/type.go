@@ -88,7 +88,7 @@ func InGroup(name string, lists ...[]*Spec) []*Spec {
 	return specs
 }
 
-// Preview tells the console how to show a value.
+// Preview describes how the console shows a value.
 type Preview struct {
 	// Size is the command, with any subcommand, that returns the size of a value, and Unit what it
 	// counts: "element". Units is the plural. They are empty if it counts bytes.

@@ -11,7 +11,7 @@ import (
 // This file has the requests that are not about given keys: flushes, libraries of functions, and requests that only
 // wait. Listings are in listing.go.
 
-// task is the part of a request that may block. It runs on a goroutine of its own, and writes the deferred reply.
+// task is the part of a request that may block. It runs on a separate goroutine, and writes the deferred reply.
 // After an error, the reply is dropped.
 type task func(later *request.Reply) error
 

@@ -38,7 +38,7 @@ type chunk struct {
 // nameMark begins the names that the VM sees.
 const nameMark = "\x00script"
 
-// compile compiles source. number tells the chunks of one VM apart: 0 is the script itself.
+// compile compiles source. number distinguishes the chunks of one VM: 0 is the script itself.
 func compile(source, name string, number int, l linker) (c *chunk, err error) {
 	defer func() {
 		// The compiler panics where it finds a limit exceeded. Nothing is shared with it.
@@ -188,7 +188,7 @@ func (c *chunk) size() int {
 	return n
 }
 
-// explainSyntax returns the error as Lua words it, as far as the parser tells.
+// explainSyntax returns the error in Lua's wording, as far as the parser's error allows.
 func explainSyntax(name, source string, err error) error {
 	lastLine := 1 + strings.Count(strings.TrimRight(source, "\n"), "\n")
 	var parsed *parse.Error

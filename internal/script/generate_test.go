@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// gen draws valid Lua expressions. rapid shrinks what fails.
+// gen draws valid Lua expressions. rapid shrinks a failing one.
 type gen struct{ *rapid.T }
 
 func (g gen) intn(n int) int { return rapid.IntRange(0, n-1).Draw(g.T, "n") }
@@ -72,7 +72,7 @@ func (g gen) text() string {
 		"\x00\x01zero\xff\xfe", "\r\n", strings.Repeat("long ", 15), strings.Repeat("longer ", 50)))
 }
 
-// quote writes a Lua string. Lua 5.1 knows decimal escapes only.
+// quote writes a Lua string. Lua 5.1 has only decimal escapes.
 func quote(s string) string {
 	var b strings.Builder
 	b.WriteByte('"')

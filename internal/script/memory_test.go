@@ -68,7 +68,7 @@ func TestLoad_RefusesSourceThatNeedsTooMuchMemory(t *testing.T) {
 }
 
 // Each script ends with a call of a command, during which the heap is measured.
-func TestRun_ChargesWhatTheScriptKeeps(t *testing.T) {
+func TestRun_ChargesTheMemoryThatTheScriptKeeps(t *testing.T) {
 	const loop = "local s, t = ('x'):rep(5e4), {} for i = 1, %d do %s end " +
 		"for i = 1, 300 do local x = s .. i end redis.call('PING')"
 	for _, test := range []struct {

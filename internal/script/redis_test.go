@@ -46,7 +46,7 @@ func newBench(t *testing.T, version int) *bench {
 	return b
 }
 
-// replies runs a script in both and returns what the client gets.
+// replies runs a script in both and returns the replies.
 func (b *bench) replies(source string, keys []string, args ...string) (redis, ours string) {
 	command := append([]string{"EVAL", source, strconv.Itoa(len(keys))}, keys...)
 	command = append(command, args...)
@@ -79,7 +79,7 @@ func (b *bench) call(dst []byte, version int, args [][]byte) []byte {
 	return append(dst, reply...)
 }
 
-// resetJSON undoes what earlier scripts have set: Redis keeps it.
+// resetJSON resets the options that earlier scripts have set: Redis keeps them.
 const resetJSON = "cjson.encode_sparse_array(false, 2, 10) cjson.encode_number_precision(14) cjson.encode_invalid_numbers(false) " +
 	"cjson.decode_invalid_numbers(true) cjson.encode_max_depth(1000) cjson.decode_max_depth(1000) "
 

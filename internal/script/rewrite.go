@@ -248,5 +248,5 @@ func (r *rewriter) bound(e ast.Expr) ast.Expr {
 // functions of the table library know that.
 const arrayLimit = 1 << 16
 
-// limitArrays tells gopher-lua, which has one limit for the whole process.
+// limitArrays sets the limit in gopher-lua, which has one for the whole process.
 var limitArrays = sync.OnceFunc(func() { lua.MaxArrayIndex = arrayLimit })

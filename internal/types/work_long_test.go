@@ -164,7 +164,7 @@ func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 		factor        = 16 // by which a step may be slower than that unit
 		samples       = 5  // noise only adds time, so the fastest one counts
 		freeSteps     = 1000
-		argumentSteps = 4 // the size of a request has limits of its own
+		argumentSteps = 4 // the size of a request has separate limits
 	)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

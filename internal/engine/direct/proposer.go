@@ -39,7 +39,7 @@ func (s *Proposer) Write(r *request.Request, at *dataset.Route, out *request.Rep
 	return true
 }
 
-// propose passes each entry to the Raft group of its partition, as a write of its own. Once the first entry is
+// propose passes each entry to the Raft group of its partition, as a separate write. Once the first entry is
 // proposed, an error fails only the items of its own partition.
 func (w *write) propose(now int64) error {
 	parts := w.parts

@@ -2,7 +2,7 @@
 //
 //	feeds := feed.New(draining, data) // one for each node
 //	run, err := feeds.Watch(query, client)
-//	err = run(&reply) // blocks, so call it on a goroutine of its own
+//	err = run(&reply) // blocks, so call it on a separate goroutine
 //
 // WATCH reads the change feed (watch.go): the changes of a key or prefix after a position in the log. If there are
 // none, it waits for the first one. Each replica keeps the changes in its memory (package statemachine). So a

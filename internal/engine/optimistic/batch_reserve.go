@@ -105,7 +105,7 @@ func (b *batch) releasePartitions() {
 
 // checkReservation returns errPostponed if the running job wants to write a key that another job has reserved.
 // The job then waits in its lane for the end of that reservation. A slow job continues until writesReservedKey
-// stops it: it will need a reservation of its own, and must find out all its keys for that.
+// stops it: it will need its own reservation, and must first discover all its keys.
 func (b *batch) checkReservation(key []byte, write bool) error {
 	j := b.ws.job
 	if !write || j.slow || b.partitions != nil {

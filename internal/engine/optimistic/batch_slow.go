@@ -73,7 +73,7 @@ func (b *batch) leaveLane() {
 	b.taken = b.taken[:1:1]
 }
 
-// whyStop implements supervisor. Each read of a transaction has a work-limit of its own, so nothing else would
+// whyStop implements supervisor. Each read of a transaction has its own work-limit, so nothing else would
 // bound the time of all of them together.
 func (b *batch) whyStop() error {
 	if !b.runsLong() {

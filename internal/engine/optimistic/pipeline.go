@@ -57,7 +57,7 @@ type pipeline struct {
 	dependOn uint64
 	// grown is how much the copies have grown since the pipeline was last empty. It counts towards
 	// maxInFlightBytes, so that the pipeline drains now and then. Otherwise the copy of a busy collection would
-	// live for ever, and share fewer and fewer nodes with its original.
+	// live forever, and share fewer and fewer nodes with its original.
 	grown int
 	// changed has the keys whose copies are newer than the node's tables, each with the number of the
 	// last batch that has changed it. It may also have keys of batches that have ended.

@@ -81,7 +81,7 @@ func (s *Scripts) whyStop(b *batch, since time.Time) error {
 func (s *Scripts) othersWait(j *job) bool {
 	lanes := s.runner.lanes
 	// If the server has stopped reading the client's input, it would not notice that the client has left. That
-	// counts like a waiting client, or the script could run for ever.
+	// counts like a waiting client, or the script could run forever.
 	if j.conn.client.State().Stalled.Load() || lanes.starved.Load() > 0 || lanes.semaphoreOf(j).hasWaiters() {
 		return true
 	}

@@ -7,7 +7,7 @@
 //
 // A stripe is a part of a table with its own lock. A Reader locks the stripes of all keys, runs the commands on the
 // tables, and unlocks the stripes (executor.go). That is the moment of the request. A read that counts more than
-// about a millisecond of work is stopped. It pins its keys, and runs again on a goroutine of its own, without locks
+// about a millisecond of work is stopped. It pins its keys, and runs again on a separate goroutine, without locks
 // (long.go).
 //
 // In a cluster, this node may have lost its leadership without knowing it. So a ReplicaReader first passes a read
@@ -20,7 +20,7 @@
 //
 // # Invariants
 //
-//   - A command or a transaction shows one moment. GETBATCH and SCAN read each key at a moment of its own.
+//   - A command or a transaction shows one moment. GETBATCH and SCAN may read each key at a different moment.
 //   - Reply.Position includes every write that the reply shows.
 //   - A read holds its stripes for about a millisecond at most.
 //

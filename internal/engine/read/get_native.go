@@ -64,7 +64,7 @@ func (x *executor) get(r *request.Request) *partition.Partition {
 	return at.Partition
 }
 
-// getBatch executes a GETBATCH. Each key is read at a moment of its own. getBatch returns the partition of the
+// getBatch executes a GETBATCH. Each key may be read at a different moment. getBatch returns the partition of the
 // keys, or nil if they are in several.
 func (x *executor) getBatch(r *request.Request) *partition.Partition {
 	data := x.service

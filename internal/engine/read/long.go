@@ -19,7 +19,7 @@ import (
 //
 //   - After the earlier requests of its connection, it locks its stripes again, pins its keys, and unlocks. The
 //     read shows the data of that moment. If it has many keys, writers pass meanwhile: see Dataset.VisitKeys.
-//   - A goroutine of its own runs the commands on the pinned entries. The connection's goroutine must not,
+//   - A separate goroutine runs the commands on the pinned entries. The connection's goroutine must not,
 //     because a native connection carries the requests of many clients.
 //
 // A long read delays no write, not even one to its own keys. See docs/decisions/0080.

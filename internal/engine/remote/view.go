@@ -54,7 +54,7 @@ func NewClient(data *dataset.Dataset, wake func()) *Client {
 
 func (c *Client) exchange() *exchange.Exchange { return c.data.Node.Transactions().Exchange }
 
-// ErrStalled is the error of a View if a partition has not answered in time. View.DelayOf tells which.
+// ErrStalled is the error of a View if a partition has not answered in time. View.DelayOf reports which.
 var ErrStalled = errors.New("a partition does not answer")
 
 // View is the cluster as one attempt of a batch sees it. One goroutine at a time uses it.

@@ -10,7 +10,7 @@ import (
 // A listing from such a replica would lack keys, and no check of a version would notice it.
 func TestView_DoesNotReadAReplicaThatIsBehindItsReservation(t *testing.T) {
 	client := &Client{replicas: make([]replica, 1)}
-	client.replicas[0].laggingUntil.Store(math.MaxInt64) // so nobody waits for it
+	client.replicas[0].laggingUntil.Store(math.MaxInt64) // so no read waits for it
 	empty := new(partition.Partition)
 	view := client.NewView(nil)
 	if !view.catchUp(empty) {

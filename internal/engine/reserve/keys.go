@@ -51,7 +51,7 @@ func New(data *dataset.Dataset, wake func()) *Table {
 func (t *Table) SetLongest(d time.Duration) { t.longest.Store(int64(d)) }
 
 // Keys is a reservation of keys. It is granted when no earlier reservation has any of these keys. So there is no
-// deadlock, and no job is overtaken for ever.
+// deadlock, and no job is overtaken forever.
 type Keys struct {
 	Names     map[string]bool      // never changes after Add
 	Partition *partition.Partition // has the keys; nil on a single node, and across partitions
@@ -197,7 +197,7 @@ func (k *Keys) Release() {
 }
 
 // gapAfter returns how long the next reservation of the same keys must wait. The writes that have waited get a
-// fifth of the time. Otherwise a queue of slow jobs would keep them out for ever.
+// fifth of the time. Otherwise a queue of slow jobs would keep them out forever.
 func (t *Table) gapAfter(ended *Keys) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()

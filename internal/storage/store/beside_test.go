@@ -8,7 +8,7 @@ import (
 )
 
 // TestViews_OfLargeHashesAreReadWhileWritersRun overwrites the fields of two hashes in order, again and again,
-// and takes views meanwhile. Each must show how far the writer had come. Memory comes from the Go heap, so
+// and takes views meanwhile. Each view must be a consistent snapshot. Memory comes from the Go heap, so
 // that the race detector sees it.
 func TestViews_OfLargeHashesAreReadWhileWritersRun(t *testing.T) {
 	smallNodes(t)

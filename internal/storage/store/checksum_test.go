@@ -135,7 +135,7 @@ func TestChecksum_IsEqualForEqualDataWithAnotherHistory(t *testing.T) {
 		want := checksumOf(tableWith(keys))
 
 		other := New(Options{Stripes: 1 << rapid.IntRange(0, 4).Draw(t, "stripe bits")})
-		other.SwapLocked(0, 2, 1) // nobody else uses the table
+		other.SwapLocked(0, 2, 1) // no other goroutine uses the table
 		for _, k := range rapid.Permutation(keys).Draw(t, "order") {
 			if k.meta.Kind == KindHash {
 				k.elements = append(slices.Clip(k.elements), logicalElement{key: "expired", expireAt: checksumTime})

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// trace is a sequence of reads of a cache. What is absent is then written.
+// trace is a sequence of reads of a cache. A key that is absent is then written.
 type trace struct {
 	name string
 	next func() uint64
@@ -130,8 +130,8 @@ func lruRatio(next func() uint64, most, reads int) float64 {
 	return float64(hits) / float64(reads/2)
 }
 
-// Eviction keeps what is used, nearly as well as an exact LRU list or better.
-func TestEviction_KeepsWhatIsUsed(t *testing.T) {
+// Eviction keeps the keys in use, nearly as well as an exact LRU list or better.
+func TestEviction_KeepsTheKeysInUse(t *testing.T) {
 	t.Parallel()
 	const reads = 300_000
 	mine := traces()
@@ -192,7 +192,7 @@ func TestAge_NeverFallsWithoutAUse(t *testing.T) {
 	}
 }
 
-// Otherwise, keys that are read all the time would share a generation with values that nobody reads.
+// Otherwise, keys that are read all the time would share a generation with values that are never read.
 func TestGeneration_EndsWhenLargeValuesHaveFilledAnEighthOfTheLimit(t *testing.T) {
 	const limit, page = 8 << 20, 300 << 10 // so four pages are more than an eighth, and two are less
 	mem := NewMemory(limit)

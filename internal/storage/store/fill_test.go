@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-func TestFill_DoesWhatSingleElementsDo(t *testing.T) {
+func TestFill_EqualsAddingElementsOneByOne(t *testing.T) {
 	smallNodes(t)
 	for seed := range suite.Size[uint64](600, 3000) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -71,7 +71,7 @@ func TestFill_DoesWhatSingleElementsDo(t *testing.T) {
 	}
 }
 
-func TestFillStream_DoesWhatSingleElementsDo(t *testing.T) {
+func TestFillStream_EqualsAddingElementsOneByOne(t *testing.T) {
 	smallNodes(t)
 	for seed := range uint64(1000) {
 		rng := rand.New(rand.NewPCG(seed, 2))

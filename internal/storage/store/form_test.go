@@ -95,8 +95,9 @@ func sameOrder(t *testing.T, a, b *Table, name string) {
 	})
 }
 
-// TestCollection_ScanSeesWhatStays scans collections while elements come and go, so that they also change their form.
-func TestCollection_ScanSeesWhatStays(t *testing.T) {
+// TestCollection_ScanReturnsEveryRemainingElement scans collections while elements come and go, so that they also
+// change their form.
+func TestCollection_ScanReturnsEveryRemainingElement(t *testing.T) {
 	smallNodes(t)
 	for _, name := range []string{"h0", "s0", "z0"} {
 		for seed := range uint64(50) {

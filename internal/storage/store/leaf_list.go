@@ -1,6 +1,6 @@
 package store
 
-// Nobody searches in the leaf of a list, so the leaf needs no starts. The tag of an element is its
+// The leaf of a list is never searched, so the leaf needs no starts. The tag of an element is its
 // length, and its offset is the sum of the tags before it. A long element has the tag longElement,
 // and begins with its length:
 //

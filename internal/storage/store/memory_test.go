@@ -21,7 +21,7 @@ func deleteKey(t *Table, name string) {
 	withKey(t, name, func(s *Stripe, h uint64, key []byte) { s.Delete(h, key) })
 }
 
-func TestData_IsWhatARestartNeeds(t *testing.T) {
+func TestData_EqualsTheMemoryNeededAfterARestart(t *testing.T) {
 	mem := NewMemory(0)
 	tab := New(Options{Memory: mem, Stripes: 1})
 	defer tab.Close()

@@ -25,19 +25,19 @@ type tableModel struct {
 	views []*viewModel
 	scan  *scanModel
 	clock int64
-	time  int64  // what the table was told
+	time  int64  // the log time that the table was given
 	swap  uint64 // version of the last swap: later ones are higher
 }
 
 func (m *tableModel) absent(e Meta) bool { return e.ExpireAt != 0 && e.ExpireAt <= m.time }
 
-// viewModel is a view with what it has to give.
+// viewModel is a view with the entries that it must return.
 type viewModel struct {
 	img  *TableView
 	want map[string]modelEntry
 }
 
-// scanModel is a scan on its way: keys that were there all the time must have been seen at its end.
+// scanModel is a scan in progress: keys that were there all the time must have been seen at its end.
 type scanModel struct {
 	cursor uint64
 	stayed map[string]bool
@@ -211,7 +211,7 @@ func (m *tableModel) swapDatabases(t *rapid.T) {
 	m.want = swapped
 }
 
-// stepBack sets the log's time back: what was absent is gone for good.
+// stepBack sets the log's time back: keys that have expired must not come back.
 func (m *tableModel) stepBack(t *rapid.T) {
 	back := int64(rapid.IntRange(1, 30).Draw(t, "back"))
 	for key, e := range m.want {

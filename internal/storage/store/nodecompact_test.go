@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestSparseNodes_AreGivenBack deletes most elements of large collections in no order. Sweep must give nearly all of the memory
-// back, while the elements stay.
+// TestSparseNodes_AreGivenBack deletes most elements of large collections in random order. Sweep must give nearly all
+// memory back, while the elements stay.
 func TestSparseNodes_AreGivenBack(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()

@@ -167,7 +167,7 @@ func (h *nodeHeap) takeBack() {
 	h.leave()
 }
 
-// close gives up the heap's memory, which nobody uses any more. It returns the chunks, for unmapQueued to unmap.
+// close releases the heap's memory, which is no longer used. It returns the chunks, for unmapQueued to unmap.
 func (h *nodeHeap) close() *heap {
 	h.mem.add(h.unreported - h.bytes)
 	h.bytes = 0

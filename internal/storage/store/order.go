@@ -133,7 +133,7 @@ func scoreOf(b uint64) float64 {
 	return math.Float64frombits(^b)
 }
 
-// elementHash orders the elements of hashes and sets. Replicas must agree on the order for ever, so
+// elementHash orders the elements of hashes and sets. Replicas must always agree on the order, so
 // it has no seed and must never change: see TestElementHash_IsPartOfTheFormat. It need not resist
 // attackers, because many elements with the same hash cost little: they are in the order of their bytes.
 //

@@ -43,7 +43,7 @@ const (
 )
 
 // newOverlay returns an overlay of a Long entry of s, which is locked. Its pages count for the table of s,
-// and for the counters. If s is nil, nobody can change the entry before the overlay is closed.
+// and for the counters. If s is nil, the entry cannot change before the overlay is closed.
 func newOverlay(s *Stripe, e *Entry, admit func(int) bool, counters ...*Memory) *overlay {
 	o := &overlay{original: e.Value, length: len(e.Value), admit: admit, counters: counters}
 	if s == nil {

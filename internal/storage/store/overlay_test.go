@@ -26,7 +26,7 @@ func valueOf(rng *rand.Rand, e Entry) (value []byte) {
 	}
 }
 
-// The model of each shared copy is a whole copy in a table of its own, which gets the same changes.
+// The model of each shared copy is a full copy in a separate table, which gets the same changes.
 func TestOverlay_BehavesLikeAWholeCopy(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	mem := NewMemory(0)
@@ -117,7 +117,7 @@ func TestOverlay_ShowsOneMomentWhileTheOriginalIsWrittenInPlace(t *testing.T) {
 	}
 }
 
-func TestOverlay_AsksBeforeItCopiesALongPart(t *testing.T) {
+func TestOverlay_NeedsPermissionToCopyALongPart(t *testing.T) {
 	original := New(Options{Stripes: 1})
 	defer original.Close()
 	copies := New(Options{Stripes: 1, Admit: func(int) bool { return false }})

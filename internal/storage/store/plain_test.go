@@ -8,7 +8,7 @@ import (
 )
 
 // plain is a collection as a slice: the model with which Collection is compared. Hashes and sets are in the order in
-// which their elements came.
+// which their elements were added.
 type plain struct {
 	kind     uint8
 	elements []Element

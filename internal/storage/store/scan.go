@@ -8,7 +8,7 @@ import (
 
 // Scan visits entries in the order of their hash, starting at cursor (0: the beginning). It returns the
 // cursor for the next call, or 0 at the end. A cursor is below 2^48 and contains the whole state of the
-// scan: it stays valid for ever, across splits and merges. A key that exists from the first call to the
+// scan: it stays valid forever, across splits and merges. A key that exists from the first call to the
 // last is visited exactly once. A key that is created or deleted meanwhile is visited at most once for each
 // time it exists.
 //

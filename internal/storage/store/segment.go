@@ -53,7 +53,7 @@ func (s *shard) insert(h uint64, ref uint32, expireAt int64, database uint32, ne
 //
 // Hashes are even, so all segments of a node fill up at the same time. If each split only when
 // full, their splits would come in a wave whenever the number of keys has doubled, and requests
-// would queue up behind them. So each segment has a limit of its own, which follows from its place:
+// would queue up behind them. So each segment has its own limit, which follows from its place:
 // for example 530 entries for one, and 700 for another.
 func (s *shard) due(g segment, at segmentPosition) bool {
 	const goldenRatio = 0x9E3779B97F4A7C15 // Fibonacci hashing (Knuth, TAOCP 6.4) spreads the places evenly

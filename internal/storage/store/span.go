@@ -201,7 +201,7 @@ func (h *heap) pin(ref uint32) { *h.readersOf(ref)++ }
 // the block, too.
 func (h *heap) pins(ref uint32) int { return int(*h.readersOf(ref)) - 1 }
 
-// readersOf returns the reference count of a block that has a run or a mapping of its own.
+// readersOf returns the reference count of a block that has its own run or mapping.
 func (h *heap) readersOf(ref uint32) *uint32 {
 	if c := &h.chunks[ref>>offBits]; c.meta == nil {
 		return &c.refs

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The newest entry of a stream lies between the other entries and the Side. New entries must fill the leaves all the same.
+// The newest entry of a stream lies between the other entries and the Side. New entries must still fill the leaves.
 func TestStream_EntriesOfAStreamFillTheirLeaves(t *testing.T) {
 	table := New(Options{Stripes: 1})
 	defer table.Close()

@@ -60,7 +60,7 @@ func TestTracker_NotesEveryChangeAndKeepsTheValuesOfTheCut(t *testing.T) {
 	}
 }
 
-// changeAndUndo changes, replaces or deletes a collection, and takes that back.
+// changeAndUndo changes, replaces or deletes a collection, and undoes the change.
 func (m *collectionModel) changeAndUndo(u *Undo, name string) {
 	exists := m.want[name] != nil
 	p := newPlain(kindOfName(name))
@@ -228,7 +228,7 @@ func TestTracker_BreaksWhenItMissesChanges(t *testing.T) {
 	}
 }
 
-// BenchmarkPut_BesideTrackers shows what trackers cost a write that concerns none of them.
+// BenchmarkPut_BesideTrackers measures the cost of trackers for a write that matches none of them.
 func BenchmarkPut_BesideTrackers(b *testing.B) {
 	for _, trackers := range []int{0, 20} {
 		b.Run(fmt.Sprint(trackers), func(b *testing.B) {
