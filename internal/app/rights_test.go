@@ -475,7 +475,7 @@ func TestRefusals_NameUserOperationAndKeyOutsideOfRedisCommands(t *testing.T) {
 			reply.Body.Close()
 			want := "User shop has no permissions to run the '" + path + "' command (it needs an administrator"
 			if reply.StatusCode != http.StatusForbidden || !strings.Contains(string(text), want) {
-				t.Errorf("%s: %s, %s", path, reply.Status, text)
+				t.Errorf("%s: status %s, body %s; want 403 with %q", path, reply.Status, text, want)
 			}
 		}
 	})
@@ -500,7 +500,7 @@ func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 					refusal = "a connection of its own"
 				}
 				if reply := console(request); changes && !strings.Contains(reply, refusal) {
-					t.Errorf("%q: %s", request, reply)
+					t.Errorf("the console answers %q with %s, want %q", request, reply, refusal)
 				}
 			}
 		})

@@ -53,7 +53,7 @@ func TestAdmin_ServerSaysHowTheRouterIs(t *testing.T) {
 	} {
 		code, body := r.get(path)
 		if code != http.StatusOK {
-			t.Errorf("%s: %d %s", path, code, body)
+			t.Errorf("GET %s = %d %s, want 200", path, code, body)
 		}
 		for _, w := range want {
 			if !strings.Contains(body, w) {
@@ -64,7 +64,7 @@ func TestAdmin_ServerSaysHowTheRouterIs(t *testing.T) {
 	var facts app.RouterFacts
 	_, body := r.get("/api/v1/stats")
 	if err := json.Unmarshal([]byte(body), &facts); err != nil || facts.Forwards.Total != 3 {
-		t.Errorf("%v %+v", err, facts)
+		t.Errorf("GET /api/v1/stats: error %v, facts %+v; want 3 forwarded requests", err, facts)
 	}
 }
 
@@ -75,10 +75,10 @@ func TestAdmin_WithoutAClusterTheRouterIsHealthyAndNotReady(t *testing.T) {
 	}
 	r.eventually("the reason is known", func() bool { return r.Proxy().Err() != proxy.ErrNotConnected })
 	if code, body := r.get("/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(body, "no cluster in this test") {
-		t.Errorf("%d %s", code, body)
+		t.Errorf("GET /readyz = %d %s, want 503 with the connection error", code, body)
 	}
 	if code, body := r.get("/metrics"); code != http.StatusServiceUnavailable { // no user may see them yet
-		t.Errorf("%d %s", code, body)
+		t.Errorf("GET /metrics = %d %s, want 503", code, body)
 	}
 }
 

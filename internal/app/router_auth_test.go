@@ -141,7 +141,7 @@ func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	}
 	results, err := app.GetBatch(t.Context(), []string{"app:1", "other", "app:none"})
 	if err != nil || status(results[0].Err()) != "<nil>" || status(results[1].Err()) != "PERMISSION_DENIED" || status(results[2].Err()) != "NOT_FOUND" {
-		t.Errorf("%v %+v", err, results)
+		t.Errorf("GetBatch: error %v, results %+v; want OK, PERMISSION_DENIED and NOT_FOUND", err, results)
 	}
 	found := 0
 	for e, err := range app.Scan(t.Context()) {
@@ -163,7 +163,7 @@ func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	for _, command := range []string{"FUNCTION FLUSH", "FUNCTION DELETE all"} { // others would lose them
 		reply, err := app.DoRaw(t.Context(), bytes.Fields([]byte(command)), false, 2)
 		if status(err) != "PERMISSION_DENIED" {
-			t.Errorf("%s: %q, %v", command, reply, err)
+			t.Errorf("%s = %q, %v; want PERMISSION_DENIED", command, reply, err)
 		}
 	}
 }
@@ -221,7 +221,7 @@ func TestAuth_FailedLoginsAreLimited(t *testing.T) {
 	c.ask("AUTH b", "-WRONGPASS invalid username-password pair or user is disabled.")
 	c.send("AUTH secret")
 	if got := c.reply(); !strings.Contains(got, "too many failed logins") {
-		t.Errorf("%q", got)
+		t.Errorf("AUTH = %q, want \"too many failed logins\"", got)
 	}
 	if n := r.Server().Stats().AuthLockouts; n != 1 {
 		t.Errorf("%d refusals by the limit are counted, want 1", n)

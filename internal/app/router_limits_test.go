@@ -42,7 +42,7 @@ func TestLimits_ClientThatWaitsForUsIsNotIdle(t *testing.T) {
 		}
 		close(b.release)
 		if got := c.reply(); got != "(nil)" {
-			t.Errorf("%q", got)
+			t.Errorf("the delayed reply is %q, want (nil)", got)
 		}
 		c.wantClosed()
 	})
@@ -165,11 +165,11 @@ func TestLimits_PipelineBehindASlowRequestIsBounded(t *testing.T) {
 	b.wait(t)
 	close(b.release)
 	if got := c.reply(); got != "(nil)" {
-		t.Errorf("%q", got)
+		t.Errorf("the delayed reply is %q, want (nil)", got)
 	}
 	for range n {
 		if got := c.reply(); got != "PONG" {
-			t.Fatalf("%q", got)
+			t.Fatalf("PING = %q, want PONG", got)
 		}
 	}
 }
@@ -219,7 +219,7 @@ func TestLimits_RequestsUnderWayAreBounded(t *testing.T) {
 	other := r.dial()
 	other.send("PING", "GET k")
 	if got := other.reply(); got != "PONG" {
-		t.Errorf("%q", got)
+		t.Errorf("PING on another connection = %q, want PONG", got)
 	}
 	if n := f.most.Load(); n > 3 {
 		t.Errorf("%d requests were under way", n)
@@ -290,7 +290,7 @@ func TestClose_AnswersWhatIsUnderWayAndTakesNothingMore(t *testing.T) {
 		return err != nil
 	})
 	if s := r.State(); !s.Stopping {
-		t.Errorf("%+v", s)
+		t.Errorf("State() = %+v, want Stopping", s)
 	}
 	close(b.release)
 	for _, want := range []string{"OK", "v"} {

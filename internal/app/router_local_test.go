@@ -68,7 +68,7 @@ func TestRouter_IsALoneNodeThatHoldsEverySlot(t *testing.T) {
 	c.ask("CLUSTER SLOTS", fmt.Sprintf("[[0 16383 [%s %s %s []]]]", host, port, r.Facts().Router.ID+"00000000"))
 	c.send("CLUSTER SHARDS")
 	if got := c.reply(); !strings.Contains(got, "[0 16383]") || !strings.Contains(got, "endpoint "+host) || !strings.Contains(got, "port "+port) {
-		t.Errorf("%q", got)
+		t.Errorf("CLUSTER SHARDS = %q, want all slots at the router's address", got)
 	}
 }
 
@@ -185,7 +185,7 @@ func TestRouter_WithoutAClusterClientsAreToldSo(t *testing.T) {
 	}
 	r.eventually("the failure is known", func() bool { return strings.Contains(r.State().What, "no cluster in this test") })
 	if s := r.State(); s.Ready {
-		t.Errorf("%+v", s)
+		t.Errorf("State() = %+v, want not Ready", s)
 	}
 	r.eventually("it is logged", func() bool { return strings.Contains(r.log.String(), "cannot be reached") })
 }
@@ -200,18 +200,18 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 	began := time.Now()
 	c.send(append(slices.Repeat([]string{"GETSET slow v"}, 100), "PING")...) // each is a request of its own
 	if got := c.reply(); got != "-ERR "+wire.Timeout.Description() {
-		t.Errorf("%q", got)
+		t.Errorf("the first GETSET = %q, want a timeout", got)
 	}
 	for range 99 {
 		if got := c.reply(); !strings.HasSuffix(got, "this one was not executed") {
-			t.Errorf("%q", got)
+			t.Errorf("a GETSET after the timeout = %q, want \"this one was not executed\"", got)
 		}
 	}
 	if took := time.Since(began); took > 20*time.Second { // and not 100 times the limit
 		t.Errorf("it took %v", took)
 	}
 	if got := c.reply(); got != "PONG" {
-		t.Errorf("%q", got)
+		t.Errorf("PING = %q, want PONG", got)
 	}
 	if n := len(b.waiting); n > 20 {
 		t.Errorf("%d requests for the key were sent", n)

@@ -101,7 +101,7 @@ func TestNative_HandshakeSpeaksForTheCluster(t *testing.T) {
 	h := r.native().hello
 	if h.Status != wire.OK || h.Version != 1 || h.ClusterID != "fake" || h.NodeID != r.Facts().Router.ID || h.Features != wire.FeatureSessions ||
 		h.Limits.MaxValue != 1<<20 || h.Limits.MaxInFlight != 4096 || int64(h.TimeMs) < before || h.ServerVersion != vegadb.Build() {
-		t.Errorf("%+v", h)
+		t.Errorf("the handshake reply is %+v, want the cluster's id and limits, and the router's id, time and build", h)
 	}
 	if c := r.native(); c.ask(wire.Request{Op: wire.OpPing, ID: 3, Body: []byte("x")}).ID != 3 {
 		t.Error("the reply has another id")
@@ -242,7 +242,7 @@ func items(t *testing.T, r wire.Response) (out []wire.ItemResult) {
 	t.Helper()
 	var results wire.ItemResults
 	if err := results.Decode(r.Body); err != nil {
-		t.Fatalf("%v %q", r.Status, r.Body)
+		t.Fatalf("cannot decode the item results: status %v, body %q", r.Status, r.Body)
 	}
 	for {
 		var item wire.ItemResult
@@ -310,7 +310,7 @@ func TestNative_BatchOfOnePartitionIsNotCut(t *testing.T) {
 	body := batchOf([]string{f.keyIn(3, 0), f.keyIn(3, 1)})
 	reply := c.ask(wire.Request{Op: wire.OpWriteBatch, Flags: wire.FlagReceipt, Body: body})
 	if len(items(t, reply)) != 2 || reply.Index != 1003 || reply.Term != 4 {
-		t.Errorf("%+v", reply)
+		t.Errorf("WriteBatch = %+v, want 2 items, index 1003 and term 4", reply)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -354,7 +354,7 @@ func TestNative_NotLeaderNeverReachesAClient(t *testing.T) {
 	}
 	c := startRouter(t, f).native()
 	if r := c.ask(wire.Request{Op: wire.OpGet, Body: []byte("k")}); r.Status != wire.Unavailable || r.Flags != 0 {
-		t.Errorf("%+v", r)
+		t.Errorf("Get = %+v, want UNAVAILABLE without flags", r)
 	}
 }
 
@@ -366,11 +366,11 @@ func TestNative_SlowNativeRequestHoldsUpNoOther(t *testing.T) {
 	c.send(wire.Request{Op: wire.OpPut, ID: 1, Body: wire.AppendPut(nil, 0, "k", "v", 0, 0)}, wire.Request{Op: wire.OpGet, ID: 2, Body: []byte("k")})
 	b.wait(t)
 	if r := c.reply(); r.ID != 2 || r.Status != wire.NotFound {
-		t.Errorf("%+v", r)
+		t.Errorf("the first reply is %+v, want NOT_FOUND for request 2", r)
 	}
 	close(b.release)
 	if r := c.reply(); r.ID != 1 || r.Status != wire.OK {
-		t.Errorf("%+v", r)
+		t.Errorf("the second reply is %+v, want OK for request 1", r)
 	}
 }
 
@@ -381,7 +381,7 @@ func TestNative_DeadlineEndsAWrite(t *testing.T) {
 	c := startRouter(t, f).native()
 	r := c.ask(wire.Request{Op: wire.OpGet, Flags: wire.FlagDeadline, DeadlineMs: 20, Body: []byte("k")})
 	if r.Status != wire.Timeout {
-		t.Errorf("%+v", r)
+		t.Errorf("a request with a deadline of 20 ms = %+v, want TIMEOUT", r)
 	}
 }
 
@@ -390,7 +390,7 @@ func TestNative_FrameThatIsTooLargeIsTheLastWord(t *testing.T) {
 	c := r.native()
 	c.Write([]byte{0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0})
 	if got := c.reply(); got.ID != 0 || got.Status != wire.TooLarge {
-		t.Errorf("%+v", got)
+		t.Errorf("the reply to an oversized frame is %+v, want TOO_LARGE with id 0", got)
 	}
 	if _, err := io.ReadAll(c); err != nil && !isReset(err) {
 		t.Error(err)
@@ -411,6 +411,6 @@ func TestNative_ReplyThatFitsNoFrameIsRefused(t *testing.T) {
 	}
 	wire.FinishBatch(get, 0, 3)
 	if r := c.ask(wire.Request{Op: wire.OpGetBatch, Body: get}); r.Status != wire.TooLarge {
-		t.Errorf("%v %q", r.Status, r.Body)
+		t.Errorf("GetBatch = %v %q, want TOO_LARGE", r.Status, r.Body)
 	}
 }

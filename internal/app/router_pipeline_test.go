@@ -335,7 +335,7 @@ func TestPipeline_WhatConcernsAllKeysWaitsForWhatWasAskedBefore(t *testing.T) {
 			t.Errorf("%s: %q, want the one key", line, got)
 		}
 		if got := c.reply(); got != "OK" {
-			t.Errorf("%q", got)
+			t.Errorf("the reply is %q, want OK", got)
 		}
 	}
 }
@@ -368,9 +368,9 @@ func TestPipeline_CommandMayArriveByteByByte(t *testing.T) {
 		}
 	}
 	if got := c.reply(); got != "OK" {
-		t.Errorf("%q", got)
+		t.Errorf("the reply is %q, want OK", got)
 	}
 	if got := c.reply(); got != "a\r\n\x00b" {
-		t.Errorf("%q", got)
+		t.Errorf("the reply is %q, want the binary value unchanged", got)
 	}
 }

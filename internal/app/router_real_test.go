@@ -139,7 +139,7 @@ func testSessionReads(t *testing.T, r *testRouter) {
 		c.ask("VEGA CONSISTENCY", strings.ToLower(level))
 		c.send("GET k1")
 		if got := c.reply(); strings.HasPrefix(got, "-") {
-			t.Errorf("%s: %q", level, got)
+			t.Errorf("GET at level %s = %q, want no error", level, got)
 		}
 	}
 	c.ask("VEGA CONSISTENCY sometimes", "-ERR unknown level 'sometimes': linearizable, lease, session, bounded <ms>, local or default")

@@ -222,7 +222,7 @@ func TestExec_AnswersNilIfAWatchedPartitionHasNoLeader(t *testing.T) {
 	c.ask("INCR k", "QUEUED")
 	c.send("EXEC")
 	if got := string(c.verbatim()); got != "*-1\r\n" {
-		t.Errorf("%q", got)
+		t.Errorf("EXEC = %q, want a nil array", got)
 	}
 }
 
@@ -241,7 +241,7 @@ func TestStream_WaitingBehindOwnScriptsUsesNoDeadline(t *testing.T) {
 	c.send(slices.Repeat([]string{"EVAL return(1) 1 k"}, scripts)...)
 	for range scripts {
 		if got := c.reply(); got != "1" {
-			t.Errorf("%q", got)
+			t.Errorf("a script returned %q, want 1", got)
 		}
 	}
 }

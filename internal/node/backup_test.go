@@ -201,7 +201,7 @@ func TestBackup_OpenBackupOutlivesItsFilesName(t *testing.T) {
 		t.Fatal("the file was not pruned: the test proves nothing")
 	}
 	if _, entries := entriesOf(t, readAll(t, n, info)); entries["k"] != "old" {
-		t.Errorf("%v", entries)
+		t.Errorf("the backup contains %v, want k=old", entries)
 	}
 }
 

@@ -330,7 +330,7 @@ func TestDamage_EntryFromTheFutureIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := refused(t, clone); !strings.Contains(err.Error(), "index 2") && !strings.Contains(err.Error(), "entry 2") {
-			t.Errorf("%q: %v", payload, err)
+			t.Errorf("a start with the entry %q failed with %v, want an error that names index 2", payload, err)
 		}
 	}
 	closeNode(t, n)

@@ -145,6 +145,6 @@ func TestEviction_EvictedKeysHaveAnEventOfTheirOwn(t *testing.T) {
 	seen.mu.Lock()
 	defer seen.mu.Unlock()
 	if seen.events["$set"] != 500 || seen.events["nnew"] != 500 || seen.events["eevicted"] == 0 || len(seen.events) != 3 {
-		t.Errorf("%v", seen.events)
+		t.Errorf("the events are %v, want only 500 set, 500 new and some evicted", seen.events)
 	}
 }

@@ -206,7 +206,7 @@ func fill(t testing.TB, n *Node, rng *rand.Rand, count int, model map[string]str
 		m := randomMutation(rng, n)
 		m.model(model)
 		if err := write(t, n, m); err != nil {
-			t.Fatalf("%s: %v", m.text, err)
+			t.Fatalf("the write %s failed: %v", m.text, err)
 		}
 	}
 	return model

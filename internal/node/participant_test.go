@@ -176,7 +176,7 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 		c.stop(1)
 		report, err := RecoverLastCopy(t.Context(), c.opts[1], "data-new")
 		if err != nil || report.CommittedBatches != 2 || report.DroppedBatches != 1 {
-			t.Fatalf("%+v: %v", report, err)
+			t.Fatalf("RecoverLastCopy = %+v, %v; want 2 committed batches and 1 dropped", report, err)
 		}
 		o := smallOptions(c.opts[1].FS, wal.Always)
 		o.Dir = "data-new"

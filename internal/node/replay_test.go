@@ -72,7 +72,7 @@ func TestReplay_LogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
 		groups := []*datadir.GroupRecovery{recoveredFrom(t, 0, c.meta...), recoveredFrom(t, 1, c.records...)}
 		err := c.node.CheckGroups(groups)
 		if err == nil != (c.finds == "") || (err != nil && !strings.Contains(err.Error(), c.finds)) {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: CheckGroups error = %v, want %q", c.name, err, c.finds)
 		}
 		if got := c.node.StatusOf(groups[1]); got != c.fate {
 			t.Errorf("%s: its fate is %d, want %d", c.name, got, c.fate)
@@ -91,7 +91,7 @@ func TestReplay_RemovedReplicasStateIsVoidBeforeALaterOnesFirstRecord(t *testing
 		}
 	}
 	if len(events) == 0 || events[0] != "void" {
-		t.Errorf("%v", events)
+		t.Errorf("the events are %v, want \"void\" first", events)
 	}
 }
 
@@ -134,6 +134,6 @@ func TestReplay_PartitionIsSetApartOnlyIfTheMetaGroupIsComplete(t *testing.T) {
 	}
 	refused := func(int, error) error { return errors.New("nobody else has it") }
 	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, refused); err == nil || !strings.Contains(err.Error(), "nobody else has it") {
-		t.Errorf("%v", err)
+		t.Errorf("finishRecovery error = %v, want the error of the callback", err)
 	}
 }

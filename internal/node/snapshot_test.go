@@ -223,7 +223,7 @@ func TestCancelSnapshot_EndsTheRoundAndLosesNothing(t *testing.T) {
 		t.Errorf("result: %v", err)
 	}
 	if status := n.snapshots.Status(); status.Running || status.Failed > 0 {
-		t.Errorf("%+v", status)
+		t.Errorf("Status() = %+v, want no running round and no failures", status)
 	}
 	closeNode(t, n)
 	holds(t, disk, wal.Always, canonical(model))

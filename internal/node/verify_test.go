@@ -29,7 +29,7 @@ func (c *testCluster) administer(r wire.AdminRequest) []byte {
 	c.t.Helper()
 	reply, err := c.nodes[0].Admin(c.t.Context(), r.Append(nil))
 	if err != nil {
-		c.t.Fatalf("%s: %v", r.Op, err)
+		c.t.Fatalf("Admin(%s) failed: %v", r.Op, err)
 	}
 	return reply
 }

@@ -53,7 +53,7 @@ func TestLibraries_ChangeNeedsThePresentRevisionAndCountsOncePerWrite(t *testing
 				t.Errorf("%s: a replayed change: %v", name, err)
 			}
 			if now, err := l.Get(ctx); err != nil || len(now.All) != 1 || now.All[0].Name != "first" {
-				t.Errorf("%s: %+v, %v", name, now, err)
+				t.Errorf("%s: Get() = %+v, %v; want only the library \"first\"", name, now, err)
 			}
 		}
 	})

@@ -161,7 +161,7 @@ func TestDirectory_NewerFormatIsRefusedAsSuch(t *testing.T) {
 		r, err := Check(fs, testDir)
 		check(t, err)
 		if r.Verdict != Damaged || r.Startable || !strings.Contains(lines(&r), "or a later one") {
-			t.Errorf("%s: %s", file, lines(&r))
+			t.Errorf("%s: the report is %s, want a damaged directory that cannot start, and a hint at a later version", file, lines(&r))
 		}
 	}
 }
@@ -178,7 +178,7 @@ func TestDirectory_EveryFlippedBitAndEveryCutOfATextFileIsFound(t *testing.T) {
 		refused := func(what string, b []byte) {
 			writeAll(t, fs, path, b)
 			if _, err := Open(fs, testDir, want(0, 1)); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), path) {
-				t.Errorf("%s, %s: %v", file, what, err)
+				t.Errorf("%s, %s: Open error = %v, want ErrDamaged with the path", file, what, err)
 			}
 		}
 		for i := range good {
@@ -227,7 +227,7 @@ func TestManifest_SaysEachThingOnce(t *testing.T) {
 		"nothing":          sealText(""),
 	} {
 		if _, err := decodeManifest("VEGA", s); !errors.Is(err, ErrDamaged) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: decodeManifest error = %v, want ErrDamaged", name, err)
 		}
 	}
 }
@@ -235,7 +235,7 @@ func TestManifest_SaysEachThingOnce(t *testing.T) {
 func TestManifest_OfADevelopmentBuildIsRefused(t *testing.T) {
 	for _, name := range []string{"vega-data", "vegadb-data"} {
 		if _, err := decodeManifest("VEGA", sealText(name+" 1\n")); !errors.Is(err, version.ErrDevelopmentFormat) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: decodeManifest error = %v, want ErrDevelopmentFormat", name, err)
 		}
 	}
 }
@@ -272,7 +272,7 @@ func TestLowWatermarks_SayEachThingOnce(t *testing.T) {
 		"a group without an index": "vegadb-floors 1\ngroup 1\n",
 	} {
 		if _, err := decodeWatermarks("FLOORS", sealText(text)); !errors.Is(err, ErrDamaged) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: decodeWatermarks error = %v, want ErrDamaged", name, err)
 		}
 	}
 }
@@ -310,7 +310,7 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 	look := func(at string, left *vfs.Mem) {
 		d, err := Open(left, testDir, want(0, 99))
 		if err != nil {
-			t.Errorf("%s: %v", at, err)
+			t.Errorf("%s: Open failed: %v", at, err)
 			return
 		}
 		defer d.Close()
@@ -322,7 +322,7 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 		}
 		for _, sub := range []string{d.LogDir(), d.SnapshotDir()} {
 			if _, err := left.List(sub); err != nil {
-				t.Errorf("%s: %v", at, err)
+				t.Errorf("%s: listing a subdirectory failed: %v", at, err)
 			}
 		}
 	}

@@ -114,7 +114,7 @@ func TestCheck_KnowsTheGroupsOfACluster(t *testing.T) {
 		}
 	}
 	if r.Verdict != OK || len(r.Findings) > 0 || !slices.Equal(states, raftStates()) {
-		t.Errorf("%+v\n%s", states, lines(&r))
+		t.Errorf("the Raft states are %+v, want the recorded ones and no findings; report:\n%s", states, lines(&r))
 	}
 	for _, s := range []string{
 		"group 0: raft, replica 1, term 1, commit 5, applied 5, last 6", "group 1: standalone, index 25",
@@ -137,7 +137,7 @@ func TestCheck_ReportOfALoneNodeListsNoGroups(t *testing.T) {
 	r, err := Check(fs, testDir)
 	check(t, err)
 	if len(r.Groups) != 2 || r.Groups[0].Kind != Standalone || r.Groups[0].Last != 45 || strings.Contains(lines(&r), "standalone") {
-		t.Errorf("%+v\n%s", r.Groups, lines(&r))
+		t.Errorf("the groups are %+v, want 2, the first standalone up to index 45, and none in the text:\n%s", r.Groups, lines(&r))
 	}
 }
 
@@ -308,7 +308,7 @@ func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.
 	r, err := Check(fs, testDir)
 	check(t, err)
 	if text := lines(&r); r.Verdict != Damaged || r.Startable || !strings.Contains(text, "group 1: raft") || !strings.Contains(text, letOthersReplace) {
-		t.Errorf("%+v\n%s", r.Verdict, text)
+		t.Errorf("the verdict is %+v, want Damaged, not startable, and the advice to replace group 1; report:\n%s", r.Verdict, text)
 	}
 	if repaired, err := Repair(fs, testDir, Options{Apply: true}); repaired.Applied {
 		t.Errorf("it was repaired: %v", err)
@@ -373,7 +373,7 @@ func TestRepair_OfLowWatermarksKeepsThatTheNodeHasPeers(t *testing.T) {
 	flip(t, fs, testDir+"/FLOORS")
 	r, err := Repair(fs, testDir, Options{Apply: true})
 	if err != nil || r.Verdict != Repairable {
-		t.Errorf("%v\n%s", err, lines(&r))
+		t.Errorf("Repair error = %v, want none and the verdict Repairable; report:\n%s", err, lines(&r))
 	}
 	d := open(t, fs, want(4, 1))
 	defer d.Close()

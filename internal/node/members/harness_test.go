@@ -106,7 +106,7 @@ func startPair(t *testing.T) (founder, joiner *Member) {
 	founder = found(t, listen(t, addrs[0], ring.NodeID{}))
 	joiner = listen(t, addrs[1], founder.Dir.Cluster, addrs[0])
 	if reply, err := askToJoin(t, joiner, joiner.Network.Describe()); err != nil || reply == nil {
-		t.Fatalf("%+v, %v", reply, err)
+		t.Fatalf("askToJoin = %+v, %v; want a reply", reply, err)
 	}
 	return founder, joiner
 }

@@ -51,7 +51,7 @@ func TestBootstrap_NameForSeveralNodesIsNoSeed(t *testing.T) {
 	first := startSearch(t, addrs[0], seeds)
 	startSearch(t, addrs[1], seeds)
 	if _, err := first.querySeeds(t.Context()); err != nil || first.failed[2] == nil || !strings.Contains(first.failed[2].Error(), "are the same node") {
-		t.Errorf("%v, %v", err, first.failed)
+		t.Errorf("querySeeds error = %v, failed seeds %v; want no error, and the third seed refused as a duplicate", err, first.failed)
 	}
 }
 
@@ -62,11 +62,11 @@ func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 		startSearch(t, seeds[0], seeds)
 		var want datadir.Want
 		if _, err := newSearch(t, seeds[1], seeds).Find(false, &want); err != nil || want.Cluster != founder.Dir.Cluster {
-			t.Fatalf("%+v, %v", want, err)
+			t.Fatalf("Find: %+v, error %v; want the founder's cluster", want, err)
 		}
 		joiner := listen(t, seeds[1], want.Cluster, seeds...)
 		if reply, err := askToJoin(t, joiner, joiner.Network.Describe()); err != nil || reply == nil || len(reply.Peers) != 2 {
-			t.Fatalf("%+v, %v", reply, err)
+			t.Fatalf("askToJoin = %+v, %v; want a reply with 2 peers", reply, err)
 		}
 		if !founder.Dir.HadPeers() {
 			t.Error("it is not noted that others rely on the founder")

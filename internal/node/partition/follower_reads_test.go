@@ -27,7 +27,7 @@ func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 		answer := make(entryWaiter, 2)
 		grant, err := r.BeginRead(p, wire.Linearizable, wire.AtFollower, answer)
 		if err != nil || !grant.Wait || !grant.AtFollower || !r.Follows(p) {
-			t.Fatalf("%+v, %v", grant, err)
+			t.Fatalf("BeginRead = %+v, %v; want a grant that waits at the follower", grant, err)
 		}
 		if err := <-answer; err == nil || time.Since(began) != followerReadTimeout {
 			t.Fatalf("after %v: %v", time.Since(began), err)

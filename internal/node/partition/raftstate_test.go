@@ -65,7 +65,7 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 			g.mark = 0
 		}
 		if answer != c.answer || g != c.grant {
-			t.Errorf("%s, %v: %d, %+v", c.name, c.level, answer, g)
+			t.Errorf("%s: Begin(%v) = %d, %+v; want %d, %+v", c.name, c.level, answer, g, c.answer, c.grant)
 		}
 	}
 }
@@ -95,7 +95,7 @@ func TestReadState_WhatWasReadIsShownOnlyIfTheGrantStillHolds(t *testing.T) {
 		r.SetLease(2 * readTime)
 		answer, g := r.Begin(c.level, noArg)
 		if answer != readNow {
-			t.Fatalf("%v: %d", c.level, answer)
+			t.Fatalf("Begin(%v) = %d, want readNow", c.level, answer)
 		}
 		c.happens(&r)
 		if got := r.End(g); got != c.want {

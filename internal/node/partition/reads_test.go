@@ -30,11 +30,11 @@ func TestLease_IsCheckedAfterTheValueIsRead(t *testing.T) {
 		p.raft.SetLease(time.Hour.Milliseconds())
 		grant, err := r.BeginRead(p, wire.Lease, 0, nil)
 		if err != nil || grant.Wait || grant.Level != wire.Lease {
-			t.Fatalf("%+v, %v", grant, err)
+			t.Fatalf("BeginRead = %+v, %v; want a lease read without a wait", grant, err)
 		}
 		c.happens(p)
 		if err := r.EndRead(p, grant); err == nil != c.holds {
-			t.Errorf("%s: %v", c.meanwhile, err)
+			t.Errorf("%s: EndRead error = %v, want success: %v", c.meanwhile, err, c.holds)
 		}
 	}
 }

@@ -245,7 +245,7 @@ func TestSubmit_OnlyVoterOfARaftGroupAcknowledgesAfterApplying(t *testing.T) {
 			t.Fatalf("position %d, %v", pos, err)
 		}
 		if err := <-o.entryWaiter; err != nil || o.result.Int != 1 {
-			t.Fatalf("%+v, %v", o.result, err)
+			t.Fatalf("the write returned %+v, %v; want 1", o.result, err)
 		}
 		if err := s.Reader.AwaitRead(t.Context(), p); err != nil || s.Reader.Applied(p) < o.result.Version {
 			t.Errorf("a linearizable read: %v, at index %d", err, s.Reader.Applied(p))

@@ -122,7 +122,7 @@ func TestRead_BeginsAtAnyIndexOfAnyFile(t *testing.T) {
 		}
 	}
 	if s := g.Stats(); s.BufferedBytes != 0 || s.Gaps != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("Stats() = %+v, want no buffered bytes and no gaps", s)
 	}
 }
 

@@ -43,7 +43,7 @@ func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
 		t.Errorf("snapshots %v, %d unsaved entries", got, s.Unsaved())
 	}
 	if st := s.Status(); st.Written != 2 || st.Running {
-		t.Errorf("%+v", st)
+		t.Errorf("Status() = %+v, want 2 written snapshots and no running round", st)
 	}
 }
 

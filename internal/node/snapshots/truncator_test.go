@@ -91,7 +91,7 @@ func TestTruncator_SavesWatermarksAndStatesBeforeItDeletes(t *testing.T) {
 	// Group 2 has fewer snapshots than are kept: all of its log stays.
 	want := []string{"(", "save map[0:5 1:15]", "mark 0 5", "mark 1 15", "record", "truncate before 77", ")"}
 	if !slices.Equal(w.events, want) {
-		t.Errorf("%q", w.events)
+		t.Errorf("truncate did %q, want %q", w.events, want)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestTruncator_DeletesNothingAfterAFailure(t *testing.T) {
 func TestTruncator_NothingIsWrittenForALogThatCannotBecomeShorter(t *testing.T) {
 	w := &fakeNode{infos: snapshotInfos(1, 20, 2)}
 	if err := w.truncator().truncate(t.Context(), 2); err != nil || slices.Contains(w.events, "record") {
-		t.Errorf("%q, %v", w.events, err)
+		t.Errorf("truncate did %q, error %v; want no record and no error", w.events, err)
 	}
 }
 
@@ -131,7 +131,7 @@ func TestTruncator_RoundWritesThenTruncatesThenUnblocksIdleGroups(t *testing.T) 
 func TestTruncator_IdleGroupsAreLeftAloneWhileABusyOnePinsTheLogToo(t *testing.T) {
 	w := &fakeNode{idleGroups: map[uint32]bool{2: true}, blocking: [][]uint32{{1, 2}}}
 	if _, err := w.truncator().round(t.Context(), noProgress); err != nil || slices.Contains(w.events, "move 2") {
-		t.Errorf("%v, %q", err, w.events)
+		t.Errorf("round: error %v, events %q; want no error and no \"move 2\"", err, w.events)
 	}
 }
 
@@ -139,12 +139,12 @@ func TestTruncator_GroupThatCannotBeMovedOnIsNoFailure(t *testing.T) {
 	for _, why := range []error{errCannotAppend, wal.ErrNoSpace} {
 		w := &fakeNode{idleGroups: map[uint32]bool{0: true}, blocking: [][]uint32{{0}}, fails: map[string]error{"move 0": fmt.Errorf("it: %w", why)}}
 		if _, err := w.truncator().round(t.Context(), noProgress); err != nil {
-			t.Errorf("%v", err)
+			t.Errorf("round error = %v, want nil if the group fails with %v", err, why)
 		}
 	}
 	w := &fakeNode{idleGroups: map[uint32]bool{0: true}, blocking: [][]uint32{{0}}, fails: map[string]error{"move 0": syscall.EIO}}
 	if _, err := w.truncator().round(t.Context(), noProgress); !errors.Is(err, syscall.EIO) || !strings.Contains(err.Error(), "meta group") {
-		t.Errorf("%v", err)
+		t.Errorf("round error = %v, want EIO and the name of the meta group", err)
 	}
 }
 

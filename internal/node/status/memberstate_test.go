@@ -30,7 +30,7 @@ func TestMemberState_IsToldWithTheTimeAtWhichItBegan(t *testing.T) {
 		got := wire.NodeStatus{Replicas: 1}
 		o.describeMember(&got, &c.member, c.answers)
 		if got.State != c.want.State || got.Since != c.want.Since || got.Draining != c.want.Draining || got.Leaving != c.want.Leaving {
-			t.Errorf("%s: %+v", c.name, got)
+			t.Errorf("%s: describeMember = %+v, want %+v", c.name, got, c.want)
 		}
 	}
 }

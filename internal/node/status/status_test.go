@@ -42,10 +42,10 @@ func leading(node ring.NodeID, term uint64, partitions ...int) Report {
 func TestMerge_BelievesTheLeaderWithTheHigherTerm(t *testing.T) {
 	s := threeNodes().merge(reports{self: leading(self, 4, 0, 1), second: leading(second, 5, 1)})
 	if s.Partitions[0].Leader != self.String() || s.Partitions[1].Leader != second.String() {
-		t.Errorf("%+v", s.Partitions)
+		t.Errorf("the partitions are %+v, want this node to lead 0 and the second node to lead 1", s.Partitions)
 	}
 	if s.Partitions[1].Slots != [2]int{ring.Slots / 2, ring.Slots - 1} || len(s.Partitions[1].Target) != 3 {
-		t.Errorf("%+v", s.Partitions[1])
+		t.Errorf("partition 1 is %+v, want the upper half of the slots and 3 target nodes", s.Partitions[1])
 	}
 }
 
@@ -56,10 +56,10 @@ func TestMerge_DescribesWhatHasNotAnsweredFromTheMetaState(t *testing.T) {
 		meta.Placement{Target: o.view.Placements[1].Target, From: &meta.SplitFrom{Partition: 1, At: ring.Slots - 100}})
 	s := o.merge(reports{self: leading(self, 4, 0)})
 	if p := s.Partitions[1]; p.Leader != third.String() || p.Term != 7 || len(p.Replicas) != 3 || p.Splitting != 2 {
-		t.Errorf("%+v", p)
+		t.Errorf("partition 1 is %+v, want the third node as leader in term 7, 3 replicas and Splitting 2", p)
 	}
 	if n := s.Nodes[2]; n.State != wire.NodeDown || n.Replicas != 2 || n.LastSeenMsAgo != -1 {
-		t.Errorf("%+v", n)
+		t.Errorf("the third node is %+v, want it down and never seen, with 2 replicas", n)
 	}
 	if len(s.Partitions) != 2 || s.Nodes[0].State != wire.NodeActive || s.Nodes[0].Meta != "voter" {
 		t.Errorf("%d partitions, %+v", len(s.Partitions), s.Nodes[0])
@@ -74,11 +74,11 @@ func TestMerge_ArchiveIsCompleteOnlyIfThatOfEveryLeaderIs(t *testing.T) {
 	a.Archive = &wire.ArchiveStatus{Place: "/archive", Complete: true, LagMs: 10}
 	b.Archive = &wire.ArchiveStatus{Place: "/archive", LagMs: 30, Error: "no space"}
 	if s := o.merge(reports{self: a, second: b}).Archive; s.Complete || s.LagMs != 30 || s.Error != "node db2: no space" {
-		t.Errorf("%+v", s)
+		t.Errorf("the archive status is %+v, want it incomplete, with the lag and the error of db2", s)
 	}
 	b.Archive = a.Archive
 	if s := o.merge(reports{self: a, second: b}).Archive; !s.Complete {
-		t.Errorf("%+v", s)
+		t.Errorf("the archive status is %+v, want it complete", s)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestDescribeGroup_TellsHowEachReplicaGetsTheLog(t *testing.T) {
 		{Node: third.String(), ID: 3, Role: wire.ReplicaLearner, State: "snapshot"},
 	}
 	if !slices.Equal(s.Replicas, want) {
-		t.Errorf("%+v", s.Replicas)
+		t.Errorf("the replicas are %+v, want %+v", s.Replicas, want)
 	}
 }
 
@@ -125,6 +125,6 @@ func TestChangeLogStatus_ReportsAGapWithoutABaseSnapshot(t *testing.T) {
 	gap := changelog.Span{Last: 5, Since: changelog.NoBaseSnapshot}
 	s := changeLogStatus(1, reports{self: {ChangeLog: []changelog.Span{gap}}})
 	if s.Problem == "" || len(s.Lacking) != 1 || changeLogStatus(1, reports{self: {}}) != nil {
-		t.Errorf("%+v", s)
+		t.Errorf("changeLogStatus = %+v, want a problem and 1 lacking partition (and nil without a change log)", s)
 	}
 }

@@ -32,7 +32,7 @@ func newSweepBench(t *testing.T) *sweepBench {
 	state := new(standby.State)
 	set := partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: store.NewMemory(0), Clock: clock, Standby: state, Own: new(peers.Own),
-		Founding: 1, MaxPartitions: 1, Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+		Founding: 1, MaxPartitions: 1, Fatal: func(doing string, err error) { t.Errorf("fatal error while %s: %v", doing, err) },
 	})
 	set.SetReady(true)
 	t.Cleanup(set.CloseTables)

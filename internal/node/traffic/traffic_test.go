@@ -39,7 +39,7 @@ func TestMergeUsage_NeedsTheLeaderAndAllReplicas(t *testing.T) {
 		"the leader knows of a split": {first: report(900, half, true), second: report(500, all, false)},
 	} {
 		if usage := mergeUsage(twoNodes(), reports); len(usage) > 0 {
-			t.Errorf("%s: %+v", name, usage[0])
+			t.Errorf("%s: mergeUsage returned %+v, want nothing", name, usage[0])
 		}
 	}
 }
@@ -65,6 +65,6 @@ func TestMergeTransactions_ListsEachPendingBatchOnceAndTheOldestFirst(t *testing
 		{Pending: []wire.PendingStatus{{ID: "old", AgeMs: 9, Locked: []int{1}}}},
 	})
 	if len(s.Pending) != 2 || s.Pending[0].AgeMs != 9 || !slices.Equal(s.Pending[0].Locked, []int{1, 3}) {
-		t.Errorf("%+v", s.Pending)
+		t.Errorf("the pending batches are %+v, want 2, the first 9 ms old and locked in partitions 1 and 3", s.Pending)
 	}
 }

@@ -42,7 +42,7 @@ func newManager(t *testing.T) *Manager {
 		Clock:    &monoclock.Clock{Wall: func() time.Time { return start }, Start: start},
 		Founding: 2, MaxPartitions: 4, QueueBytes: 1 << 20,
 		Leaders: leaders, Peers: states, Own: new(peers.Own), View: replica.View,
-		Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+		Fatal: func(doing string, err error) { t.Errorf("fatal error while %s: %v", doing, err) },
 	})
 	set.SetLoop(loop)
 	set.SetReady(true)

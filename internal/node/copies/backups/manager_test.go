@@ -31,7 +31,7 @@ func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
 		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
 		View:  func() *meta.State { return nil },
-		Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+		Fatal: func(doing string, err error) { t.Errorf("fatal error while %s: %v", doing, err) },
 	})
 	set.SetReady(true)
 	t.Cleanup(set.CloseTables)
@@ -89,7 +89,7 @@ func TestManager_BackupHasNoWriteFromAfterBegin(t *testing.T) {
 	check(t, err)
 	put(t, m.Partitions, "after", "2")
 	if info, err := read(t, m, token); err != nil || info.Entries != 1 || info.Index != 1 {
-		t.Errorf("%+v, %v", info, err)
+		t.Errorf("reading the backup = %+v, %v; want 1 entry at index 1", info, err)
 	}
 }
 
@@ -147,6 +147,6 @@ func TestManager_ClosesABackupThatNobodyReads(t *testing.T) {
 	}
 	m.Expire(now.Add(12 * backupTimeout))
 	if _, err := read(t, m, token); !errors.Is(err, nodeapi.ErrBackupGone) {
-		t.Errorf("%v", err)
+		t.Errorf("reading an expired backup: error %v, want ErrBackupGone", err)
 	}
 }

@@ -34,7 +34,7 @@ func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
 		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
 		View:  func() *meta.State { return nil },
-		Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+		Fatal: func(doing string, err error) { t.Errorf("fatal error while %s: %v", doing, err) },
 	})
 	set.SetReady(true)
 	t.Cleanup(set.CloseTables)
@@ -100,7 +100,7 @@ func TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt(t *testing.T) {
 		t.Errorf("base snapshot at %d, then %+v, %v", base.Index, page, err)
 	}
 	if all, err := a.Inventory(); err != nil || len(all.Bases) != 1 || all.VersionOffset != 7 {
-		t.Errorf("%+v, %v", all, err)
+		t.Errorf("Inventory() = %+v, %v; want 1 base snapshot and the version offset 7", all, err)
 	}
 	if _, size, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, 10); err != nil || size != base.Bytes {
 		t.Errorf("%d bytes, %v", size, err)
@@ -115,7 +115,7 @@ func TestLog_WithoutARecorderServesOnlyTheLastMinuteOfWatches(t *testing.T) {
 	l := openLog(t, 0)
 	l.NoteFlush("flushall", "user", "client")
 	if _, err := l.Inventory(); err == nil || l.Stats() != nil {
-		t.Errorf("%v, %+v", err, l.Stats())
+		t.Errorf("Inventory() error = %v, Stats() = %+v; want an error and nil", err, l.Stats())
 	}
 	if now := l.Partitions.Now(); l.TooOld(now) || !l.TooOld(now-61_000) {
 		t.Error("the limit is not a minute")

@@ -71,7 +71,7 @@ func TestRun_StoresEachKeyInItsPartitionAtTheFirstIndex(t *testing.T) {
 	for name, source := range sources {
 		o, tables := target(t, 0)
 		if _, err := Run(t.Context(), source(t), o); err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: Run failed: %v", name, err)
 		}
 		keys := 0
 		for partition, table := range tables {
@@ -92,7 +92,7 @@ func TestRun_FailsAboveTheMemoryLimit(t *testing.T) {
 	for name, source := range sources {
 		o, _ := target(t, 1)
 		if _, err := Run(t.Context(), source(t), o); err == nil || !strings.Contains(err.Error(), "memory-limit") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Run error = %v, want one that names memory-limit", name, err)
 		}
 	}
 }

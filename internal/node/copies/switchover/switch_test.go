@@ -28,7 +28,7 @@ func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
 		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
 		View:  func() *meta.State { return nil },
-		Fatal: func(doing string, err error) { t.Errorf("%s: %v", doing, err) },
+		Fatal: func(doing string, err error) { t.Errorf("fatal error while %s: %v", doing, err) },
 	})
 	set.SetReady(true)
 	t.Cleanup(set.CloseTables)
@@ -48,7 +48,7 @@ func TestSwitch_ConfirmsTheRoleOnlyWhenTheSettingHasArrived(t *testing.T) {
 		var status wire.StandbyStatus
 		reply, err := peers.HandleJSON(s.Handle)(t.Context(), call)
 		if err := errors.Join(err, json.Unmarshal(reply, &status)); err != nil || status.CompleteMs != 77 {
-			t.Errorf("%s, %v", reply, err)
+			t.Errorf("Handle = %s, %v; want a status with CompleteMs 77", reply, err)
 		}
 	})
 }

@@ -38,12 +38,12 @@ func TestFork_DividesTheEntries(t *testing.T) {
 			entry = command.AppendCall(command.Begin(nil), [][]byte{[]byte("RPUSH"), key(i), []byte("a"), []byte("b")})
 		}
 		if f, err := apply(entry); f != nil || err != nil {
-			t.Fatal(f, err)
+			t.Fatalf("apply = %v, %v; want no fork and no error", f, err)
 		}
 	}
 	f, err := apply(command.AppendSplit(command.Begin(nil), command.Split{At: at, Into: 1}))
 	if f == nil || err != nil || f.First != g.State() {
-		t.Fatal(f, err)
+		t.Fatalf("applying the split = %v, %v; want a fork of the parent's state", f, err)
 	}
 	defer f.View.Close()
 	for i := range keys { // the parent goes on
@@ -204,7 +204,7 @@ func TestMirror_FillsTheChildAtTheEntryOfTheSplit(t *testing.T) {
 	defer f.View.Close()
 	p.AbortMirror(m) // too late to have an effect
 	if !f.Filled || !p.HasMovedKeys() || f.DuplicateBytes() == 0 {
-		t.Fatalf("%+v", f)
+		t.Fatalf("the fork is %+v, want it filled, with moved keys and duplicate bytes", f)
 	}
 	for i := range keys {
 		key := fmt.Append(nil, i)
