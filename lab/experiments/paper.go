@@ -172,7 +172,7 @@ var papers = []Paper{
 				"A new node brings points of its own and takes what lies before them; everything else stays. " +
 				"But chance makes the shares uneven.",
 			"So VegaDB uses its ring only for copies that have no node: at the start, and when a node leaves. " +
-				"It skips nodes that are full. When a node joins, VegaDB begins with the present placement, " +
+				"It skips nodes that are full. When a node joins, VegaDB starts from the current placement, " +
 				"and evens it out with as few moves as possible.",
 		},
 		Puzzles: []string{

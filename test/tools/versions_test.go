@@ -172,7 +172,7 @@ func checkVersionRoutes(t *testing.T, db *client.Client, offset uint64) {
 		return nil
 	})
 	if err != nil {
-		t.Errorf("a transaction with the present version: %v", err)
+		t.Errorf("a transaction with the current version: %v", err)
 	}
 }
 

@@ -19,7 +19,7 @@ func (a *app) clusterDrainCommand() *cobra.Command {
 		Short: "Move a node's replicas elsewhere; it stays a member",
 		Long: `Move all replicas and leaderships of a node to other nodes, for example before a longer service
 of its machine. The node stays a member, and clients are not interrupted. The cluster does the
-work, so you may interrupt this command; undrain cancels the drain. To remove a node for good,
+work, so you may interrupt this command; undrain cancels the drain. To remove a node instead,
 use remove.`,
 		Example: `  vega-client cluster drain db3 --wait
   vega-client cluster drain 10.0.0.3:8342`,
@@ -75,7 +75,7 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 			undone = true
 			return true, ""
 		default: // the node that has answered does not know about the request yet
-			return false, name + " has not begun"
+			return false, name + " has not started"
 		}
 		total = max(total, n.Replicas)
 		return n.Replicas == 0 && n.Leads == 0 && !remove, drainText(v, n, total, a.env.since(begin))
@@ -153,11 +153,11 @@ func (a *app) clusterRemoveCommand() *cobra.Command {
 	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
-		Short: "Remove a node from the cluster for good",
+		Short: "Remove a node from the cluster permanently",
 		Long: `Move all replicas of a node to other nodes, as drain does, and then end its membership. The
 node's id can never be used again: to come back, its machine needs an empty data directory.
 
-With --force, a node that is down and will not come back is removed at once, for example if its
+With --force, a node that is down and will not come back is removed immediately, for example if its
 disk is lost. Its partitions get new replicas from the remaining copies. With --wait, the command
 waits until that is done. If a partition has no majority left, this does not help: start the node
 again, or restore a backup.`,
@@ -167,7 +167,7 @@ again, or restore a backup.`,
 			return a.emptyNode(cmd.Context(), args[0], wire.AdminRequest{Op: wire.AdminRemove, Force: force}, wait)
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "at once: the node is down and will not come back")
+	cmd.Flags().BoolVar(&force, "force", false, "remove it immediately: the node is down and will not come back")
 	wait.bind(cmd, "wait until the node is no longer a member and other nodes have its replicas")
 	return cmd
 }

@@ -63,7 +63,7 @@ redis://user:password@host:port, or rediss:// with TLS; the password can also be
 REDISCLI_AUTH. Of a cluster, the address of one node is enough.
 
 If either side restarts, following goes on. A new run continues where the last one has ended,
-if the old server still has the writes since then; otherwise everything is copied anew.
+if the old server still has the writes since then; otherwise everything is copied again.
 
 The switch-over, with the same URL while another vega-client follows:
 

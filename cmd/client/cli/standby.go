@@ -73,7 +73,7 @@ func (a *app) followCluster(ctx context.Context, source, target *client.Client, 
 	case errors.Is(err, standby.ErrWasPromoted):
 		return refused(err.Error(), "stop this follower; --replace deletes the data, and makes it a standby again")
 	case errors.Is(err, standby.ErrNeedsCopy):
-		return refused(err.Error(), "it keeps its data; --replace deletes that, and copies anew")
+		return refused(err.Error(), "it keeps its data; --replace deletes that and makes a new copy")
 	case err == nil:
 		line.notef("the standby was promoted")
 	}

@@ -19,8 +19,8 @@ func newRecover(env *Env) *cobra.Command {
 	var to string
 	cmd := &cobra.Command{
 		Use:   "recover DIR",
-		Short: "go on from one node's data after a cluster has lost its majority for good",
-		Long: `For emergencies: most nodes of a cluster are lost for good, and DIR is the data directory of one that is left.
+		Short: "restart from one node's data after a cluster has permanently lost its majority",
+		Long: `For emergencies: most nodes of a cluster are permanently lost, and DIR is the data directory of a survivor.
 
 Without --to, reports what this node has and what may be lost. With --to, also writes it to a new data
 directory: a node that is alone in a new cluster. The old nodes cannot talk to it. DIR is not changed.

@@ -148,7 +148,7 @@ func dataSettings(c *Server) []*Setting {
 		{
 			Name: "partitions", Example: "16",
 			Help: "number of partitions, without automatic splits; 0: the cluster decides",
-			Detail: "Leave it out: the cluster then begins with one partition and [splits " +
+			Detail: "Leave it out: the cluster then starts with one partition and [splits " +
 				"it](operations.md#split-partitions). Two kinds of node cannot split, and begin with 16: one " +
 				"without a peer address on more than 8 CPUs, and one with replicas 1. The number cannot be " +
 				"changed later.",

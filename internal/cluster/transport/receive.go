@@ -21,7 +21,7 @@ func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
 		if old.boot != h.boot {
 			t.log.Warn(
 				"a peer has connected while another process with its node id was: "+
-					"the earlier connection is closed. A peer that was started anew explains it; "+
+					"the earlier connection is closed. This is normal if the peer was restarted; "+
 					"if it happens again, a copy of its data directory is running",
 				"peer", p.node, "from", c.RemoteAddr(), "earlier", old.c.RemoteAddr())
 		}

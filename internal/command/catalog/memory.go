@@ -30,7 +30,7 @@ func memoryCommands() []*command.Spec {
 			{
 				Name: "purge", Complexity: "O(N), N being the size of the Go heap",
 				Tips:    tipsAllShardsSucceed,
-				Summary: "Returns unused memory to the operating system. The server also does this by itself.",
+				Summary: "Returns unused memory to the operating system. The server also does this automatically.",
 			},
 			command.HelpSubcommand("4.0.0"),
 		},

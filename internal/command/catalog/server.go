@@ -124,7 +124,7 @@ func configSubcommands() []*command.Spec {
 		},
 		{
 			Name: "rewrite", Since: "2.8.0", Complexity: "O(1)",
-			Summary: "Writes the present settings into the configuration file with which the server was started.",
+			Summary: "Writes the current settings into the configuration file with which the server was started.",
 			Tips:    tipsAllNodesSucceed,
 		},
 		{

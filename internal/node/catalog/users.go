@@ -30,7 +30,7 @@ type Users struct {
 }
 
 var errUsersUnconfirmed = wire.NewError(wire.Unavailable,
-	"no majority of the nodes confirms the present users; nothing was changed")
+	"no majority of the nodes confirms the current users; nothing was changed")
 
 // SyncUsers is a linearizable read of the meta group.
 func (u *Users) SyncUsers(ctx context.Context) error {

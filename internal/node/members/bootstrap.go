@@ -177,7 +177,7 @@ func (s *seedSearch) run() (*clusterInfo, error) {
 		}
 		waiting := errors.Join(s.failed...)
 		if waiting == nil && s.own == 0 {
-			s.logger.Info("all seeds are new nodes, and this one is the first of them: it begins the cluster",
+			s.logger.Info("all seeds are new nodes, and this one is the first of them: it creates the cluster",
 				"join", s.Seeds)
 			return nil, nil
 		}
@@ -190,7 +190,7 @@ func (s *seedSearch) run() (*clusterInfo, error) {
 		}
 		if !timeutil.Sleep(ctx, joinPause) {
 			if waiting == nil {
-				waiting = fmt.Errorf("all nodes of --join are new, and %s has not begun a cluster yet", s.Seeds[0])
+				waiting = fmt.Errorf("all nodes of --join are new, and %s has not created a cluster yet", s.Seeds[0])
 			}
 			return nil, fmt.Errorf(
 				"cannot join a cluster: %s; are the addresses of --join peer "+

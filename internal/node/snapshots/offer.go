@@ -103,7 +103,7 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	if !r.Splitter.Adopt(p, raftgroup.HardState{Replica: id, Term: first.Term, Commit: first.Index}) {
 		return nodeapi.ErrClosed
 	}
-	r.store.Logger.Info("a replica begins with a snapshot of another node, because this node has missed the split",
+	r.store.Logger.Info("a replica starts from a snapshot of another node, because this node has missed the split",
 		"partition", p.Number, "index", first.Index)
 	return nil
 }

@@ -137,7 +137,7 @@ type Server struct {
 	Watching      int64             `json:"watching" metric:"watch_requests" help:"Requests that wait for changes of keys (WATCH of the native protocol)."`
 	ChangesSent   uint64            `json:"watch_changes_total" metric:"watch_changes_total" help:"Changes sent to clients that watch keys."`
 	Compacted     uint64            `json:"watch_compacted_total" metric:"watch_compacted_total" help:"Requests for changes that were not remembered any more, for example because a client reads too slowly."`
-	Undone        uint64            `json:"undone_attempts_total" metric:"undone_attempts_total" help:"Scripts and transactions of a single node that could not run at once, and took the slower way."`
+	Undone        uint64            `json:"undone_attempts_total" metric:"undone_attempts_total" help:"Scripts and transactions of a single node that could not run immediately and took the slower path."`
 	AuthFailures  uint64            `json:"auth_failures_total" metric:"auth_failures_total" help:"Logins that failed."`
 	AuthLockouts  uint64            `json:"auth_lockouts_total" metric:"auth_lockouts_total" help:"Logins that were refused without a check, because their address had reached auth-failures-per-minute. The log names the address."`
 	SlowCommands  uint64            `json:"slow_commands_total" metric:"slow_commands_total" help:"Commands that took 100 ms or more. The log and the console name them."`

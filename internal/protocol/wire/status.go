@@ -85,8 +85,8 @@ var statusTable = [...]StatusInfo{
 	{OK, "OK", RetryNone, "OK", "Done."},
 	{NotFound, "NOT_FOUND", RetryNone, "ERR", "No entry has this key (or it has expired). Nothing was changed."},
 	{AlreadyExists, "ALREADY_EXISTS", RetryNone, "ERR", "The request has the option if-absent, but the key exists. Nothing was changed."},
-	{ConditionFailed, "CONDITION_FAILED", RetryNone, "ERR", "Another condition of the request does not hold, for example the condition of EXPIRE on the present expiry, or PERSIST on a key without expiry. Nothing was changed."},
-	{VersionMismatch, "VERSION_MISMATCH", RetryNone, "ERR", "The request has the option if-version, but the entry has another version. The reply contains the present version, or 0 if there is no entry. Nothing was changed."},
+	{ConditionFailed, "CONDITION_FAILED", RetryNone, "ERR", "Another condition of the request does not hold, for example the condition of EXPIRE on the current expiry, or PERSIST on a key without expiry. Nothing was changed."},
+	{VersionMismatch, "VERSION_MISMATCH", RetryNone, "ERR", "The request has the option if-version, but the entry has another version. The reply contains the current version, or 0 if there is no entry. Nothing was changed."},
 
 	{InvalidArgument, "INVALID_ARGUMENT", RetryNone, "ERR", "The options of the request contradict each other, or a value is out of range."},
 	{WrongType, "WRONG_TYPE", RetryNone, "WRONGTYPE", "The operation does not support the type of this value."},
@@ -96,8 +96,8 @@ var statusTable = [...]StatusInfo{
 	{Unsupported, "UNSUPPORTED", RetryNone, "ERR", "The server does not know this operation or option, or its configuration disables it."},
 	{UnsupportedVersion, "UNSUPPORTED_VERSION", RetryNone, "ERR", "The client and the server have no protocol version in common."},
 	{ProtocolError, "PROTOCOL_ERROR", RetryNone, "ERR", "The received bytes are not valid in this protocol. The server closes the connection."},
-	{Compacted, "COMPACTED", RetryNone, "ERR", "The server no longer has all changes since the requested place. Read the keys again, and begin a new watch."},
-	{OtherTimeline, "OTHER_TIMELINE", RetryNone, "ERR", "The requested place is not in this log: the data was set back to a copy, or has lost its last writes. Read the keys again, and begin anew."},
+	{Compacted, "COMPACTED", RetryNone, "ERR", "The server no longer has all changes since the requested place. Read the keys again, and start a new watch."},
+	{OtherTimeline, "OTHER_TIMELINE", RetryNone, "ERR", "The requested place is not in this log: the data was set back to a copy, or has lost its last writes. Read the keys again, and start over."},
 
 	{Unauthenticated, "UNAUTHENTICATED", RetryNone, "NOAUTH", "Wrong or missing credentials."},
 	{PermissionDenied, "PERMISSION_DENIED", RetryNone, "NOPERM", "The user has no right to run this operation, or no right to access this key."},

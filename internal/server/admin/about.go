@@ -82,11 +82,11 @@ func promise(durability string) string {
 	case "always":
 		return "when it is on disk"
 	case "everysec":
-		return "at once; on disk within a second"
+		return "immediately; on disk within a second"
 	case "never":
-		return "at once; on disk when the system writes it"
+		return "immediately; on disk when the system writes it"
 	default:
-		return "at once; nothing is kept on disk"
+		return "immediately; nothing is kept on disk"
 	}
 }
 

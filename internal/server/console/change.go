@@ -108,19 +108,19 @@ func explain(v *status.View, r *wire.AdminRequest) (question, button, text strin
 			"The node may hold replicas again, and the cluster moves some to it."
 	case wire.AdminRemove:
 		if r.Force {
-			return "Remove " + name + " at once?", "Remove at once",
+			return "Remove " + name + " immediately?", "Remove immediately",
 				"Do this only if the node is down and will not come back, " +
 					"for example because its disk is lost. Other nodes create its replicas " +
 					"again from the remaining copies. Its id can never be used again."
 		}
-		return "Remove " + name + " for good?", "Remove",
+		return "Remove " + name + " permanently?", "Remove",
 			fmt.Sprintf("%s move to other nodes. Then the node stops being a member, "+
 				"and its id can never be used again: to come back, its machine needs an empty data directory.",
 				status.CountOf(node.Replicas, "replica"))
 	case wire.AdminRebalance:
 		return "Balance the nodes now?", "Rebalance",
 			"The cluster compares the placement of replicas and leaders with the ideal one, " +
-				"and starts the necessary moves. It also does this by itself at regular intervals."
+				"and starts the necessary moves. It also does this automatically at regular intervals."
 	case wire.AdminPause:
 		return "Pause all moves?", "Pause",
 			"No replicas move until you resume, not even for drains. " +
@@ -144,7 +144,7 @@ func explain(v *status.View, r *wire.AdminRequest) (question, button, text strin
 			"The node deletes its copy of the partition, and gets a new one from the leader."
 	case wire.AdminSettings:
 		return fmt.Sprintf("Set %s to %q on all nodes?", r.Key, r.Value), "Set",
-			"The setting applies at once to all nodes, and to those that join later."
+			"The setting applies immediately to all nodes, and to those that join later."
 	case wire.AdminUsers:
 		return "Replace the users of all nodes?", "Replace",
 			"The users in the file replace those of the cluster. " +

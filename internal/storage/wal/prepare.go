@@ -156,7 +156,7 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 	switch {
 	case changed && full:
 		l.o.Logger.Warn("no space for another log segment: unless a snapshot frees space, "+
-			"writes will be refused when the present one is full",
+			"writes will be refused when the current one is full",
 			"segmentBytes", size, "error", err)
 		if l.o.OnNoSpace != nil {
 			l.o.OnNoSpace()

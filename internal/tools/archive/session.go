@@ -95,7 +95,7 @@ func (s *session) open(place string) (err error) {
 	switch {
 	case lost && slices.Contains(s.node.Led(), 0):
 		// Only one node does this. The others thereby notice if they see another folder.
-		s.o.Logger.Warn("the archive has lost its marker, and perhaps all objects: it begins again", "place", place)
+		s.o.Logger.Warn("the archive has lost its marker, and perhaps all objects: it starts again", "place", place)
 		s.count(Counts{Gaps: 1})
 		if err := putMarker(s.root, own); err != nil {
 			return err

@@ -161,7 +161,7 @@ func (f *Follower) follow() error {
 	var rest []byte
 	if link.Full {
 		if f.id != "" {
-			f.o.Tell("the old server no longer has all writes since the interruption: copying everything anew")
+			f.o.Tell("the old server no longer has all writes since the interruption: copying everything again")
 		}
 		f.id = "" // an interrupted copy must not be continued at this offset
 		f.offset = link.Offset

@@ -157,7 +157,7 @@ func (s *switchOver) state(shard int) (state savedState, err error) {
 	}
 	state, err = parseState(string(v.Bulk))
 	if err == nil && !state.continues(s.shards[shard].Slots) {
-		err = fmt.Errorf("%s must be copied anew, so nothing was changed: wait until vega-client follow has "+
+		err = fmt.Errorf("%s must be copied again, so nothing was changed: wait until vega-client follow has "+
 			"done that", server.Address)
 	}
 	return state, err

@@ -21,5 +21,5 @@
 //     gets the last value only.
 //   - Changes of several keys in a transaction can arrive one after the other.
 //
-// A replica that reconnects gets everything anew. FLUSHDB, FLUSHALL and SWAPDB make it reconnect.
+// A replica that reconnects gets a new full copy. FLUSHDB, FLUSHALL and SWAPDB make it reconnect.
 package lead

@@ -228,7 +228,7 @@ type changed struct {
 
 // errFlushed ends a replica's connection. Each partition reports a flush at its own time, so a
 // FLUSHALL for the replica would delete later writes.
-var errFlushed = errors.New("a database was emptied: the replica gets everything anew")
+var errFlushed = errors.New("a database was emptied: the replica gets a new full copy")
 
 // collect takes all changes immediately, because VegaDB does not keep them for long.
 func (c *changed) collect(ctx context.Context, w *client.Watcher) error {

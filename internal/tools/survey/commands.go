@@ -13,7 +13,7 @@ import (
 // different are commands that VegaDB has, but with a difference that some applications notice.
 // docs/redis-compatibility.md has the details.
 var different = map[string]string{
-	"wait":                    "returns at once, because a write is confirmed only when a majority has it",
+	"wait":                    "returns immediately, because a write is confirmed only when a majority has it",
 	"monitor":                 "shows the commands of one node",
 	"client|pause":            "concerns the clients of one node",
 	"slowlog|get":             "has arguments only if slowlog-log-slower-than is below 100000",

@@ -112,7 +112,7 @@ func reads() []*command.Spec {
 		{
 			Name: "bf.scandump", Complexity: "O(N), N being the size of the chunk",
 			Syntax:  "key iterator:integer",
-			Summary: "Returns the next part of a Bloom filter for BF.LOADCHUNK. The iterator 0 begins and ends.",
+			Summary: "Returns the next part of a Bloom filter for BF.LOADCHUNK. Iterator 0 is start and end.",
 			Do:      doScanDump,
 		},
 	}
