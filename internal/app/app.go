@@ -238,12 +238,12 @@ func (n *Node) load(ctx context.Context) {
 	close(n.ready)
 }
 
-// majorityTimeout is how long the start of a node waits for the other nodes. It must not wait for ever,
-// because the same program may be about to start them.
+// majorityTimeout is how long the start of a node waits for the other nodes. It must not wait forever, because the
+// same program may be about to start them.
 const majorityTimeout = 2 * time.Second
 
-// awaitUsers lets clients in as soon as the node has the present users, and waits for that for a while.
-// It returns an error if the node must not serve, because it cannot apply its settings about access.
+// awaitUsers lets clients in as soon as the node has the current users, and waits for that for a while. It returns an
+// error if the node must not serve, because it cannot apply its settings about access.
 func (n *Node) awaitUsers(ctx context.Context) error {
 	ended := make(chan error, 1)
 	if !n.cfg.InMemory {
@@ -303,7 +303,7 @@ func (n *Node) Reload() error {
 	return errors.Join(n.ports.Reload(), n.users.Reload(context.Background()))
 }
 
-// Settings returns the present settings. The caller must not change them.
+// Settings returns the current settings. The caller must not change them.
 func (n *Node) Settings() *config.Server { return n.live.Current() }
 
 // Snapshot writes a snapshot of every partition that has changed, and waits for it.

@@ -53,8 +53,8 @@ func (n *Node) report(_ context.Context, request []byte) ([]byte, error) {
 	return nil, errors.New("this node records no statistics: it is starting, or has no admin-addr")
 }
 
-// consoleAccess returns what the console may do now. If clients prove who they are by certificates only, the
-// console cannot know them: the admin port asks for none.
+// consoleAccess returns what the console may do now. If clients authenticate only with certificates, the console
+// cannot identify them, because the admin port does not request certificates.
 func (n *Node) consoleAccess() string {
 	if n.users.Anonymous(netip.Addr{}) != nil && n.cfg.TLSClientCA != "" {
 		return config.ConsoleNone

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// RouterTo returns the options of a router whose cluster is what open returns.
+// RouterTo returns the options of a router that connects to its cluster by calling open.
 func RouterTo(open func(context.Context) (proxy.Client, error), poll time.Duration) RouterOptions {
 	return RouterOptions{open: open, poll: poll}
 }

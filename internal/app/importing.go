@@ -47,7 +47,7 @@ func (c *Config) openImport(ctx context.Context) (from importer.Source, err erro
 		if !backup.IsObjectURL(place) || !errors.Is(err, os.ErrNotExist) {
 			return importer.Source{File: f}, err
 		}
-		dir = dir.Sub(name) // only a request tells an object from a prefix
+		dir = dir.Sub(name) // only a request can distinguish an object from a prefix
 	}
 	b, err := backup.Open(dir)
 	if errors.Is(err, backup.ErrNoBackup) {

@@ -94,7 +94,7 @@ func holdInRecovery(t *testing.T, peerAddr, password string) *startingNode {
 	return n
 }
 
-// shortTempDir is t.TempDir with a name that leaves room for that of a Unix socket.
+// shortTempDir is t.TempDir with a path short enough for a Unix socket.
 func shortTempDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("", "")
 	if err != nil {
@@ -169,7 +169,7 @@ func (n *startingNode) sendEveryCommand(port string, addr net.Addr) {
 	})
 }
 
-// sendLongInput sends what a client without a user could not send to a node that is ready.
+// sendLongInput sends more input than a ready node accepts from a client that has not logged in.
 func (n *startingNode) sendLongInput(conn *redis.Conn) {
 	conn.SendRaw([]byte("MSET" + strings.Repeat(` k "line\n"`, 20) + "\r\n"))
 	if err := conn.Flush(); err != nil {

@@ -187,7 +187,7 @@ func (c *guardedCluster) ways(user string) map[string]way {
 		all[port+", MULTI"] = func(args []string) string { return send(args, []string{"MULTI"}, args, []string{"EXEC"}) }
 		all[port+", script"] = func(args []string) string { return send(args, inScript(args)) }
 		all[port+", VEGA EXEC"] = func(args []string) string { return send(args, vegaExec("EXEC", args)) }
-		all[port+", VEGA AS"] = func(args []string) string { // asks for more rights than most users have
+		all[port+", VEGA AS"] = func(args []string) string { // needs more rights than most users have
 			return send(args, append([]string{"VEGA", "AS", "rules", "2", user, "127.0.0.1:1"}, vegaExec("COMMIT", args)...))
 		}
 		db := c.open(addr, user)
@@ -351,7 +351,7 @@ func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []st
 	}
 }
 
-func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
+func TestRights_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startGuarded(t)
@@ -374,7 +374,7 @@ func TestRights_AreTheSameForEveryCommandRoleAndWayIn(t *testing.T) {
 					turn++
 					port := []string{"Redis Cluster port", "client port", "router", "console"}[turn%4]
 					foreign := u.prefix != "" && ((named && name == "other") || (!named && leastRole(spec) == writes))
-					foreign = foreign && spec.Group != "search" // its keys are those of an index, and there is none
+					foreign = foreign && spec.Group != "search" // takes its keys from an index, which does not exist
 					allowed := u.role >= leastRole(spec) && !foreign
 					for wayName, send := range ways {
 						if strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(wayName, "native") {
@@ -510,7 +510,7 @@ func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 	})
 }
 
-func TestAudit_NamesUserAndAddressOnEveryWayIn(t *testing.T) {
+func TestAudit_NamesUserAndAddressOnEveryInterface(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startGuarded(t)
@@ -577,7 +577,7 @@ func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
 		for wayName, send := range c.ways("guest") {
 			for _, list := range []string{"CHANNELS", "SHARDCHANNELS"} {
 				reply := send([]string{"PUBSUB", list})
-				anyNode := wayName == "Redis Cluster port, native" // the client picks a node, and asks only that one
+				anyNode := wayName == "Redis Cluster port, native" // the client sends it to a single node
 				missing := !strings.Contains(reply, "shop:news") && !unavailable(reply) && !anyNode
 				if missing || strings.Contains(reply, "secret") {
 					t.Errorf("%s at the %s: %s", list, wayName, reply)

@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// get asks the router's admin server.
+// get sends a GET request to the router's admin server.
 func (r *testRouter) get(path string) (code int, body string) {
 	r.t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit}
@@ -36,7 +36,7 @@ func (r *testRouter) get(path string) (code int, body string) {
 
 func withAdmin(s *config.Router) { s.Front.AdminAddr = "127.0.0.1:0" }
 
-func TestAdmin_ServerSaysHowTheRouterIs(t *testing.T) {
+func TestAdmin_ServerReportsTheStateOfTheRouter(t *testing.T) {
 	f := newFakeCluster(t)
 	r := startRouter(t, f, withAdmin)
 	c := r.dial()
@@ -82,7 +82,7 @@ func TestAdmin_WithoutAClusterTheRouterIsHealthyAndNotReady(t *testing.T) {
 	}
 }
 
-// What docs/router.md tells people to watch has to exist.
+// The metrics that docs/router.md recommends must exist.
 func TestAdmin_MetricsInTheDocumentationExist(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "router.md"))
 	if err != nil {

@@ -109,7 +109,7 @@ func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
 		return client.Open(t.Context(), client.Options{Addresses: []string{r.Addr()}, Username: name, Password: password})
 	}
 	if _, err := open("", ""); err == nil {
-		t.Error("nobody was let in")
+		t.Error("no login succeeded")
 	}
 	if _, err := open("app", "wrong"); err == nil {
 		t.Error("a wrong password was accepted")

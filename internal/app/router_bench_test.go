@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// instantCluster answers every command with the same value at once.
+// instantCluster answers every command immediately with the same value.
 type instantCluster struct{ fakeCluster }
 
 var instantReply = []byte("$5\r\nhello\r\n")
@@ -21,8 +21,8 @@ func (*instantCluster) Forward(_ context.Context, _ int, _ *wire.Request, reply 
 	return nil
 }
 
-// BenchmarkPipelinedGet is what the router itself costs: pipelines of 100 GETs of
-// different keys over one connection, in front of a cluster that takes no time.
+// BenchmarkPipelinedGet measures the router's own overhead: pipelines of 100 GETs of different keys over one
+// connection, against a cluster that answers immediately.
 func BenchmarkPipelinedGet(b *testing.B) {
 	const depth = 100
 	c := startRouter(b, &instantCluster{fakeCluster{t: b, slots: ring.Even(64)}}).dial()

@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 // waitLimit bounds every wait of these tests for something that must happen.
 const waitLimit = time.Minute
 
-// logBuffer keeps what a router logs.
+// logBuffer collects a router's log.
 type logBuffer struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -55,7 +55,7 @@ type testRouter struct {
 	*app.Router
 	t   testing.TB
 	log *logBuffer
-	// cutOff: the router was closed with requests under way, which nobody has counted out.
+	// cutOff means that the router was closed with requests in flight, so its counters do not return to zero.
 	cutOff bool
 }
 
@@ -254,7 +254,7 @@ func (c *raw) verbatim() []byte {
 	return line
 }
 
-// ask sends an inline command and compares its reply.
+// ask sends an inline command and checks its reply.
 func (c *raw) ask(line, want string) {
 	c.t.Helper()
 	c.send(line)

@@ -16,17 +16,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// wantClosedFor waits until the only connection is closed for a reason and nothing is left of what it asked for.
+// wantClosedFor waits until the only connection is closed for the given reason and all its requests are released.
 func (r *testRouter) wantClosedFor(reason metrics.CloseReason) {
 	r.t.Helper()
 	r.eventually("a connection is closed for "+reason.String(), func() bool { return r.Server().Stats().Closed[reason.String()] == 1 })
-	r.eventually("its requests and replies are given up", func() bool {
+	r.eventually("its requests and replies are released", func() bool {
 		st := r.Server().Stats()
 		return st.InFlight == 0 && st.OutputBytes == 0
 	})
 }
 
-func TestLimits_ClientThatWaitsForUsIsNotIdle(t *testing.T) {
+func TestLimits_ClientThatWaitsForAReplyIsNotIdle(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -66,7 +66,7 @@ func narrowOutput(s *config.Router) {
 }
 
 // On the real clock, a busy machine can stop the reader for so long that it counts as one that does not read.
-func TestLimits_ManyLargeReadsAtOnceSlowDownAndAreNotCutOff(t *testing.T) {
+func TestLimits_ManyConcurrentLargeReadsAreThrottledAndNotDisconnected(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
@@ -113,7 +113,7 @@ func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 	}
 }
 
-func TestLimits_LargeRepliesThatNobodyReadsAreBounded(t *testing.T) {
+func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
 	f := newFakeCluster(t)
 	sent := largeValues(f, 100)
 	r := startRouter(t, f, narrowOutput)
@@ -150,10 +150,10 @@ func TestLimits_OutputAboveTheLimitEndsTheConnection(t *testing.T) {
 	}
 	close(b.release)
 	r.wantClosedFor(metrics.ClosedOutputLimit)
-	r.eventually("the log says why", func() bool { return strings.Contains(r.log.String(), "output-limit is 16777216") })
+	r.eventually("the log names the reason", func() bool { return strings.Contains(r.log.String(), "output-limit is 16777216") })
 }
 
-// What follows a slow request is left unread when there is much of it.
+// The router stops reading when much input is queued behind a slow request.
 func TestLimits_PipelineBehindASlowRequestIsBounded(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
@@ -174,7 +174,7 @@ func TestLimits_PipelineBehindASlowRequestIsBounded(t *testing.T) {
 	}
 }
 
-func TestLimits_PeerThatDoesNotReadIsGivenUp(t *testing.T) {
+func TestLimits_PeerThatDoesNotReadIsDisconnected(t *testing.T) {
 	t.Parallel()
 	f := newFakeCluster(t)
 	f.data["big"] = strings.Repeat("x", 1<<20)
@@ -184,7 +184,7 @@ func TestLimits_PeerThatDoesNotReadIsGivenUp(t *testing.T) {
 	r.wantClosedFor(metrics.ClosedWriteTimeout)
 }
 
-func TestLimits_ReaderThatIsSlowGetsEverything(t *testing.T) {
+func TestLimits_SlowReaderGetsEveryReply(t *testing.T) {
 	f := newFakeCluster(t)
 	f.data["big"] = strings.Repeat("x", 1<<20)
 	r := startRouter(t, f)
@@ -202,9 +202,8 @@ func TestLimits_ReaderThatIsSlowGetsEverything(t *testing.T) {
 	}
 }
 
-// Requests of all connections share one bound, and a connection that waits for it does
-// not keep others from what they have.
-func TestLimits_RequestsUnderWayAreBounded(t *testing.T) {
+// All connections share one limit on requests. A connection that waits for it does not block the others.
+func TestLimits_RequestsInFlightAreBounded(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func(args []string) bool { return args[0] == "SET" })
@@ -251,7 +250,7 @@ func TestLimits_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 	c.wantClosed()
 }
 
-func TestLimits_PeerThatGoesAwayTakesItsRequestsWithIt(t *testing.T) {
+func TestLimits_DisconnectCancelsTheRequestsOfThePeer(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })
@@ -264,7 +263,7 @@ func TestLimits_PeerThatGoesAwayTakesItsRequestsWithIt(t *testing.T) {
 	r.eventually("nothing is under way", func() bool { return r.Server().Stats().InFlight == 0 && r.connections() == 0 })
 }
 
-func TestClose_AnswersWhatIsUnderWayAndTakesNothingMore(t *testing.T) {
+func TestClose_AnswersRequestsInFlightAndAcceptsNoMore(t *testing.T) {
 	t.Parallel()
 	f := newFakeCluster(t)
 	b := newBlocker()
@@ -304,7 +303,7 @@ func TestClose_AnswersWhatIsUnderWayAndTakesNothingMore(t *testing.T) {
 	}
 }
 
-func TestClose_DoesNotWaitForEver(t *testing.T) {
+func TestClose_DoesNotWaitForever(t *testing.T) {
 	f := newFakeCluster(t)
 	b := newBlocker()
 	b.on(f, func([]string) bool { return true })

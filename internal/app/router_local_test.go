@@ -61,7 +61,7 @@ func TestRouter_CommandsWithoutKeysAreAnsweredByTheRouter(t *testing.T) {
 }
 
 // Cluster-aware clients go to the address that they came to.
-func TestRouter_IsALoneNodeThatHoldsEverySlot(t *testing.T) {
+func TestRouter_AppearsAsOneNodeWithEverySlot(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t))
 	c := r.dial()
 	host, port, _ := strings.Cut(r.Addr(), ":")
@@ -177,7 +177,7 @@ func TestRouter_ListingThatIsTooLongIsRefused(t *testing.T) {
 	c.ask("PING", "PONG")
 }
 
-func TestRouter_WithoutAClusterClientsAreToldSo(t *testing.T) {
+func TestRouter_WithoutAClusterClientsGetAnError(t *testing.T) {
 	r := startRouter(t, nil)
 	c := r.dial()
 	for _, line := range []string{"PING", "GET k", "MGET a b c d e", "DBSIZE", "KEYS *", "SCAN 0", "FLUSHALL", "CLUSTER COUNTKEYSINSLOT 1"} {
@@ -198,7 +198,7 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 	r := startRouter(t, f, func(s *config.Router) { s.RequestTimeout = 300 * time.Millisecond })
 	c := r.dial()
 	began := time.Now()
-	c.send(append(slices.Repeat([]string{"GETSET slow v"}, 100), "PING")...) // each is a request of its own
+	c.send(append(slices.Repeat([]string{"GETSET slow v"}, 100), "PING")...) // each is a separate request
 	if got := c.reply(); got != "-ERR "+wire.Timeout.Description() {
 		t.Errorf("the first GETSET = %q, want a timeout", got)
 	}
@@ -208,7 +208,7 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 		}
 	}
 	if took := time.Since(began); took > 20*time.Second { // and not 100 times the limit
-		t.Errorf("it took %v", took)
+		t.Errorf("the pipeline took %v, want at most 20 s", took)
 	}
 	if got := c.reply(); got != "PONG" {
 		t.Errorf("PING = %q, want PONG", got)

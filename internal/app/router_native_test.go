@@ -95,7 +95,7 @@ func (c *frames) ask(r wire.Request) wire.Response {
 	return c.reply()
 }
 
-func TestNative_HandshakeSpeaksForTheCluster(t *testing.T) {
+func TestNative_HandshakeDescribesTheCluster(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t), func(s *config.Router) { s.Front.MaxValueBytes = 1 << 20 })
 	before := time.Now().UnixMilli()
 	h := r.native().hello
@@ -112,8 +112,8 @@ func TestNative_HandshakeSpeaksForTheCluster(t *testing.T) {
 	}
 }
 
-// What the end client writes into the header is what the partition gets.
-func TestNative_RequestIsPassedOnAsItIs(t *testing.T) {
+// The header fields that the client sets reach the partition unchanged.
+func TestNative_RequestIsForwardedUnchanged(t *testing.T) {
 	f := newFakeCluster(t)
 	var left atomic.Int64
 	f.before = func(ctx context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
@@ -257,7 +257,7 @@ func items(t *testing.T, r wire.Response) (out []wire.ItemResult) {
 	}
 }
 
-func TestNative_BatchIsCutByPartitionUnderItsSession(t *testing.T) {
+func TestNative_BatchIsSplitByPartitionInItsSession(t *testing.T) {
 	f := newFakeCluster(t)
 	c := startRouter(t, f).native()
 	var keys []string
@@ -303,7 +303,7 @@ func TestNative_BatchIsCutByPartitionUnderItsSession(t *testing.T) {
 	}
 }
 
-func TestNative_BatchOfOnePartitionIsNotCut(t *testing.T) {
+func TestNative_BatchOfOnePartitionIsNotSplit(t *testing.T) {
 	f := newFakeCluster(t)
 	r := startRouter(t, f)
 	c := r.native()
@@ -385,7 +385,7 @@ func TestNative_DeadlineEndsAWrite(t *testing.T) {
 	}
 }
 
-func TestNative_FrameThatIsTooLargeIsTheLastWord(t *testing.T) {
+func TestNative_OversizedFrameEndsTheConnection(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t))
 	c := r.native()
 	c.Write([]byte{0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0})

@@ -41,7 +41,7 @@ func newShuffler(seed uint64) *shuffler {
 			case <-s.some:
 				for s.release(4) { // gather some, to have a choice
 				}
-			case <-quiet.C: // no more will come before one goes
+			case <-quiet.C: // no more arrive until one is released
 				s.release(1)
 			case <-ctx.Done():
 				return
@@ -51,7 +51,7 @@ func newShuffler(seed uint64) *shuffler {
 	return s
 }
 
-// release lets one request go when so many wait; false: fewer do.
+// release releases one request once the given number are waiting. It returns false if fewer are.
 func (s *shuffler) release(least int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,7 +64,7 @@ func (s *shuffler) release(least int) bool {
 	return true
 }
 
-// hold is what a fake cluster does before it executes.
+// hold is the hook that a fake cluster calls before it executes a request.
 func (s *shuffler) hold(ctx context.Context, _ int, _ *wire.Request, _ *wire.Response) (bool, error) {
 	ch := make(chan struct{})
 	s.mu.Lock()
@@ -81,7 +81,7 @@ func (s *shuffler) hold(ctx context.Context, _ int, _ *wire.Request, _ *wire.Res
 	return false, ctx.Err()
 }
 
-// randomCommand draws a command over few keys, so that many have one in common.
+// randomCommand returns a random command on a small set of keys, so that many commands share a key.
 func randomCommand(r *rand.Rand) []string {
 	key := func() string { return fmt.Sprintf("key%d", r.IntN(8)) }
 	keys := func() (out []string) {
@@ -115,9 +115,9 @@ func randomCommand(r *rand.Rand) []string {
 	return [][]string{{"DBSIZE"}, {"PING"}, {"STRLEN", key()}, {"ECHO", "x"}}[r.IntN(4)]
 }
 
-// The replies to a pipeline are those of a single node that carries out one command
-// after the other, in whatever order the cluster gets to them.
-func TestPipeline_ReadsAsIfItHadBeenCarriedOutInOrder(t *testing.T) {
+// A pipeline gets the same replies as from a single node that executes the commands in order, even if the cluster
+// reorders them.
+func TestPipeline_RepliesAsIfExecutedInOrder(t *testing.T) {
 	t.Parallel()
 	overlapped := false
 	for seed := range suite.Size[uint64](3, 8) {
@@ -168,11 +168,11 @@ func TestPipeline_ReadsAsIfItHadBeenCarriedOutInOrder(t *testing.T) {
 		})
 	}
 	if !overlapped {
-		t.Error("requests of different partitions never ran at once")
+		t.Error("requests of different partitions never ran concurrently")
 	}
 }
 
-// blocker holds the requests that hold says until they are let go.
+// blocker blocks the requests that hold selects until they are released.
 type blocker struct {
 	release chan struct{}
 	waiting chan struct{}
@@ -235,7 +235,7 @@ func TestPipeline_SlowPartitionHoldsUpNoOther(t *testing.T) {
 	}
 }
 
-// The cluster takes the requests in any order, and loses replies. Each command names a key of its own.
+// The cluster executes the requests in any order and loses replies. Each command uses a different key.
 func TestPipeline_KeepsItsOrderWithinAPartition(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -308,7 +308,7 @@ func TestPipeline_ReadsThatWaitAreSentAsOneRequest(t *testing.T) {
 	b.wait(t)
 	for i := range 5 {
 		c.send("GET k")
-		r.eventually("the read has been taken in", func() bool { return r.Server().Stats().InFlight == int64(2+i) })
+		r.eventually("the router has accepted the read", func() bool { return r.Server().Stats().InFlight == int64(2+i) })
 	}
 	close(b.release)
 	for _, want := range []string{"OK", "1", "1", "1", "1", "1"} {
@@ -317,11 +317,11 @@ func TestPipeline_ReadsThatWaitAreSentAsOneRequest(t *testing.T) {
 		}
 	}
 	if n := f.attempts.Load(); n != 2 {
-		t.Errorf("they took %d requests", n)
+		t.Errorf("the commands took %d requests, want 2", n)
 	}
 }
 
-func TestPipeline_WhatConcernsAllKeysWaitsForWhatWasAskedBefore(t *testing.T) {
+func TestPipeline_CommandOnAllKeysWaitsForEarlierCommands(t *testing.T) {
 	for _, line := range []string{"DBSIZE", "SCAN 0 COUNT 100", "KEYS *"} {
 		f := newFakeCluster(t)
 		b := newBlocker()
@@ -340,7 +340,7 @@ func TestPipeline_WhatConcernsAllKeysWaitsForWhatWasAskedBefore(t *testing.T) {
 	}
 }
 
-func TestPipeline_LongPipelineIsTakenInParts(t *testing.T) {
+func TestPipeline_LongPipelineIsProcessedInParts(t *testing.T) {
 	const n = 20_000
 	f := newFakeCluster(t)
 	r := startRouter(t, f)
@@ -356,7 +356,7 @@ func TestPipeline_LongPipelineIsTakenInParts(t *testing.T) {
 		}
 	}
 	if most := f.most.Load(); most > 1024 {
-		t.Errorf("%d requests of one connection were out at once, the limit is %d", most, 1024)
+		t.Errorf("%d requests of one connection were in flight together, want at most %d", most, 1024)
 	}
 }
 

@@ -19,8 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// What is sent once is counted once: on a machine that is slow the client must not send
-// it again.
+// The test counts requests, so the client must not resend them on a slow machine.
 func testGoRedis(t *testing.T, r *testRouter) {
 	for name, open := range map[string]func() redis.UniversalClient{
 		"RESP2": func() redis.UniversalClient {
@@ -113,7 +112,7 @@ func testGoClient(t *testing.T, r *testRouter) {
 	}
 }
 
-// exerciseGoClient makes a call of every kind and returns what they said.
+// exerciseGoClient makes a call of every kind and returns the results.
 func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 	ctx := t.Context()
 	say := func(what string, err error, values ...any) {

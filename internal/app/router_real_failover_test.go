@@ -13,9 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// Writes are carried out once, whatever happens to the nodes meanwhile: the router
-// repeats them under the sessions of its clients, and under its own for those of RESP.
-func TestFailover_WritesAreCarriedOutOnceWhileNodesStopAndStart(t *testing.T) {
+// Writes are executed exactly once while nodes fail. The router retries them in the session of a native client, or in
+// its own session for a RESP client.
+func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startDevCluster(t)

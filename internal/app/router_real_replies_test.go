@@ -34,7 +34,7 @@ func randomDataCommand(r *rand.Rand) []string {
 	case "GETSET", "APPEND", "SETNX":
 		args = append(args, key(), value())
 	case "SETEX", "PSETEX":
-		args = append(args, key(), pick("-1", "0", "x"), value()) // a right one would count from now
+		args = append(args, key(), pick("-1", "0", "x"), value()) // even a correct one would count from now
 	case "GETEX":
 		args = append(args, key())
 		if r.IntN(2) == 0 {
@@ -102,7 +102,7 @@ func testRepliesAreThoseOfANode(t *testing.T, r *testRouter, proto string) {
 		}
 		go direct.Write(pipeline)
 		go through.Write(pipeline)
-		for _, args := range commands { // to the last one, so that none runs on into the next test
+		for _, args := range commands { // all of them, so that none outlives this test
 			want := direct.verbatim()
 			got := through.verbatim()
 			if !bytes.Equal(want, got) {

@@ -9,7 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// testPipelinedScripts sends many scripts at once. They may be executed together, but must not show it.
+// testPipelinedScripts pipelines many scripts. The router may batch them, but the replies must be the same.
 func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
 	defer c.Close()
 	ctx := t.Context()

@@ -16,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// realCluster is what a router can be put in front of in these tests: a name and what
-// starts it and returns its addresses.
+// realCluster is a cluster to run a router against: its name, and a function that starts it and returns its
+// addresses.
 type realCluster struct {
 	name  string
 	start func(t *testing.T) []string
@@ -36,8 +36,8 @@ func startDevCluster(t *testing.T) *vegadb.DevCluster {
 	return vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = suite.Size(6, 16) })
 }
 
-// What clients see through routers in front of each of the real clusters. The clock and the
-// network are real, so that this test covers the event loops of routers and of nodes in a cluster.
+// This test checks the replies that clients get through a router from each real cluster. The clock and the network
+// are real, so that this test covers the event loops of routers and of nodes in a cluster.
 func TestRouter_ServesARealCluster(t *testing.T) {
 	t.Parallel()
 	for _, c := range realClusters() {
@@ -126,9 +126,9 @@ func testSessionReads(t *testing.T, r *testRouter) {
 	c.ask("SET k before", "OK")
 	c.ask("VEGA CONSISTENCY SESSION", "OK")
 	c.ask("VEGA CONSISTENCY", "session")
-	c.ask("GET k", "before") // written under another level: seen all the same
+	c.ask("GET k", "before") // written at another level, but still visible
 	for i := range 200 {
-		c.SetDeadline(time.Now().Add(waitLimit)) // for each: a slow disk takes its time for 200
+		c.SetDeadline(time.Now().Add(waitLimit)) // per write: 200 are slow on a slow disk
 		c.send(fmt.Sprintf("SET k%d %d", i%5, i), fmt.Sprintf("GET k%d", i%5))
 		if ok, got := c.reply(), c.reply(); ok != "OK" || got != fmt.Sprint(i) {
 			t.Fatalf("SET %s, GET %q, want %d", ok, got, i)

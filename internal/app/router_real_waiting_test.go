@@ -70,8 +70,8 @@ func testWaiting(t *testing.T, r *testRouter) {
 	}
 }
 
-// testWaitingForNewEntries needs a stream with an entry [f v]. No client can see when $ has got its
-// meaning, so new entries come until one of them is late enough.
+// testWaitingForNewEntries needs a stream with an entry [f v]. A client cannot see when the server resolves $, so the
+// test adds entries until one is late enough.
 func testWaitingForNewEntries(t *testing.T, r *testRouter) {
 	c := r.dial()
 	other := r.dial()

@@ -95,7 +95,7 @@ func TestBundle_TakesReadsAndWritesThatAlternate(t *testing.T) {
 	}
 }
 
-func TestBundle_ReadsThatAreRefusedTogetherAreSentApart(t *testing.T) {
+func TestBundle_ReadsThatAreRefusedTogetherAreResentSeparately(t *testing.T) {
 	for what, refusal := range map[string]wire.Response{
 		"an old node":      {Status: wire.InvalidArgument},
 		"a split":          {Status: request.ErrOnePartition.Status, Body: []byte(request.ErrOnePartition.Text)},
@@ -121,7 +121,7 @@ func TestBundle_ReadsThatAreRefusedTogetherAreSentApart(t *testing.T) {
 	}
 }
 
-func TestStream_FailingWritesAreNotSentAgainAndAgain(t *testing.T) {
+func TestStream_FailingWritesAreNotResentEndlessly(t *testing.T) {
 	const n = 500
 	f := newFakeCluster(t)
 	f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
@@ -168,7 +168,7 @@ func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
 	}
 }
 
-func TestPipeline_WritesThatAreRefusedTogetherAreSentApart(t *testing.T) {
+func TestPipeline_WritesThatAreRefusedTogetherAreResentSeparately(t *testing.T) {
 	f := newFakeCluster(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		args, _ := commandArgs(t, req)

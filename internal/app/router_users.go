@@ -44,8 +44,8 @@ func (f *usersFollower) follow(ctx context.Context, interval time.Duration) {
 	}
 }
 
-// update gets the users. A router that is cut off keeps those that it last knew, as a node does. But if the
-// cluster refuses to show them, the router could go on forwarding requests and would miss all changes.
+// update gets the users. A router that is cut off keeps those that it last knew, as a node does. But if the cluster
+// refuses to show them, the router could keep forwarding requests and would miss all changes.
 func (f *usersFollower) update(ctx context.Context) {
 	if f.proxy.View() == nil {
 		return // package proxy logs why

@@ -30,9 +30,9 @@ func (c *guardedCluster) change(args ...string) {
 	}
 }
 
-// Each user has the commands with one bit of the ID set, or cleared. So the long form has a user that tells
-// any two commands apart. The commands that the ways themselves need are always allowed.
-func TestRules_AllowExactlyTheirCommandsOnEveryWayIn(t *testing.T) {
+// Each user has the commands with one bit of the ID set, or cleared. So in the long test, any two commands differ for
+// some user. The commands that carry the requests are always allowed.
+func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startGuarded(t)
@@ -74,7 +74,7 @@ func TestRules_AllowExactlyTheirCommandsOnEveryWayIn(t *testing.T) {
 	})
 }
 
-func TestRules_LimitKeysChannelsAndDatabasesOnEveryWayIn(t *testing.T) {
+func TestRules_LimitKeysChannelsAndDatabasesOnEveryInterface(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startGuarded(t)

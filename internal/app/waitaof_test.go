@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-func TestWaitAOF_WriteOfALoneRaftNodeSurvivesAPowerCut(t *testing.T) {
+func TestWaitAOF_WriteOfASingleRaftNodeSurvivesAPowerCut(t *testing.T) {
 	start := func(disk *vfs.Mem) *redis.Conn {
 		cfg := app.Config{Server: config.Default()}
 		cfg.DataDir = "data"

@@ -17,7 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// nextVersion stands for the peer protocol of a later release.
+// nextVersion simulates the peer protocol of a later release.
 const nextVersion = clusterversion.Newest + 1
 
 func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t *testing.T) {
@@ -57,7 +57,7 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 	})
 }
 
-// The second node comes before the first one's controller has run.
+// The second node joins before the controller of the first one has run.
 func TestAgreedVersion_NewClusterNeverRefusesWhatItsFirstNodeCouldDo(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := &testCluster{t: t, version: nextVersion}

@@ -22,8 +22,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// holdRecords has records of a node's groups wait for room in its log until the result is called. The disk has some: for
-// a snapshot, say, and not for another segment of the log.
+// holdRecords makes the records of a node's groups wait for log space until the returned function is called. The disk
+// has enough space for a snapshot, but not for another log segment.
 func (c *testCluster) holdRecords(i int) (release func()) {
 	c.t.Helper()
 	n := c.nodes[i]
@@ -36,7 +36,7 @@ func (c *testCluster) holdRecords(i int) (release func()) {
 		}
 		n.log.Kick()
 	}
-	// A command of the meta group is proposed, and taken by followers, as long as there is any room.
+	// As long as there is any space, the meta group proposes a command and the followers accept it.
 	ctx, cancel := context.WithCancel(c.t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -45,7 +45,7 @@ func (c *testCluster) holdRecords(i int) (release func()) {
 	}()
 	end := sync.OnceFunc(func() { cancel(); <-done })
 	c.t.Cleanup(end)
-	suite.Eventually(c.t, "records wait for room", func() bool {
+	suite.Eventually(c.t, "records wait for space", func() bool {
 		waits := false
 		n.loop.DoAndWait(func() { waits = n.loop.HasBacklog() })
 		return waits
@@ -56,9 +56,9 @@ func (c *testCluster) holdRecords(i int) (release func()) {
 	}
 }
 
-// TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForRoom: the hard state of the replica that it is for may be among them. A start
-// that found the snapshot and not the hard state would refuse.
-func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForRoom(t *testing.T) {
+// The waiting records may include the replica's hard state. A node that found the snapshot without the hard state
+// would refuse to start.
+func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForSpace(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
@@ -79,13 +79,12 @@ func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForRoom(t *testing.T) {
 			}
 		}
 		release()
-		suite.Eventually(t, "there is room, and the snapshot is taken", func() bool { return s.to(t.Context(), n) == nil })
+		suite.Eventually(t, "the snapshot is accepted once there is space", func() bool { return s.to(t.Context(), n) == nil })
 	})
 }
 
-// TestBacklog_NobodyReliesOnANodeWhoseRecordsWaitForRoom: that others rely on it must not be durable before the hard state on which
-// they do.
-func TestBacklog_NobodyReliesOnANodeWhoseRecordsWaitForRoom(t *testing.T) {
+// The marker that other nodes rely on this one must not become durable before the hard state that they rely on.
+func TestBacklog_NoPeerReliesOnANodeWhoseRecordsWaitForSpace(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)
@@ -105,21 +104,21 @@ func TestBacklog_NobodyReliesOnANodeWhoseRecordsWaitForRoom(t *testing.T) {
 		for _, kind := range []uint8{peers.CallInfo, peers.CallJoin} {
 			_, err := asker.Call(t.Context(), n.network.PeerAddr(), kind, join)
 			if err == nil || !strings.Contains(err.Error(), wal.ErrNoSpace.Error()) || n.dir.HadPeers() {
-				t.Errorf("call %d is not told that the disk is full: %v, clustered: %v", kind, err, n.dir.HadPeers())
+				t.Errorf("call %d: error %v, HadPeers %v; want ErrNoSpace and false", kind, err, n.dir.HadPeers())
 			}
 		}
 		release()
-		suite.Eventually(t, "there is room, and others may come", func() bool {
+		suite.Eventually(t, "nodes can join once there is space", func() bool {
 			_, err := asker.Call(t.Context(), n.network.PeerAddr(), peers.CallJoin, join)
 			return err == nil
 		})
 		if !n.dir.HadPeers() {
-			t.Error("it is not noted that others rely on the node")
+			t.Error("HadPeers() = false, want true")
 		}
 	})
 }
 
-// TestBacklog_MoreRecordsThanALogSegmentHoldsAreAppended: a follower that has much to make up for gets them at once.
+// A follower that is far behind receives that many records in one batch.
 func TestBacklog_MoreRecordsThanALogSegmentHoldsAreAppended(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

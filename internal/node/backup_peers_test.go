@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// backUp backs up every partition from whoever leads it.
+// backUp backs up every partition from its current leader.
 func (c *testCluster) backUp() map[string]string {
 	c.t.Helper()
 	all := map[string]string{}
@@ -20,7 +20,7 @@ func (c *testCluster) backUp() map[string]string {
 	for p := range c.leader(0).set.Present() {
 		var n *Node
 		var info nodeapi.BackupInfo
-		suite.Eventually(c.t, fmt.Sprintf("a backup of partition %d begins", p), func() bool {
+		suite.Eventually(c.t, fmt.Sprintf("a backup of partition %d starts", p), func() bool {
 			var err error
 			token, _, err = c.leader(0).backups.BeginAll(c.t.Context(), token)
 			if err == nil {
@@ -41,7 +41,7 @@ func (c *testCluster) backUp() map[string]string {
 	return all
 }
 
-func TestBackup_OfAClusterHoldsEveryAcknowledgedWriteWhoeverLeads(t *testing.T) {
+func TestBackup_OfAClusterHoldsEveryAcknowledgedWriteWithAnyLeader(t *testing.T) {
 	t.Parallel()
 	for _, policy := range policies {
 		bubble.Run(t, policy.String(), func(t *testing.T) {
@@ -70,7 +70,7 @@ func TestBackup_OfAClusterHoldsEveryAcknowledgedWriteWhoeverLeads(t *testing.T) 
 	}
 }
 
-func TestBackup_OnlyTheCoordinatorBeginsABackup(t *testing.T) {
+func TestBackup_OnlyTheCoordinatorStartsABackup(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -80,7 +80,7 @@ func TestBackup_OnlyTheCoordinatorBeginsABackup(t *testing.T) {
 			if n == leader {
 				continue
 			}
-			suite.Eventually(t, "a follower says who leads", func() bool {
+			suite.Eventually(t, "a follower names the leader", func() bool {
 				_, _, err := n.backups.BeginAll(t.Context(), 0)
 				var elsewhere *partition.NotLeaderError
 				return errors.As(err, &elsewhere)

@@ -58,7 +58,7 @@ func entriesOf(t testing.TB, file []byte) (snapshot.Meta, map[string]string) {
 	return meta, all
 }
 
-// beginBackupOf begins a backup of a single node, and keeps only the file of p open.
+// beginBackupOf starts a backup of a single node, and keeps only the file of p open.
 func beginBackupOf(t testing.TB, n *Node, p *partition.Partition) (info nodeapi.BackupInfo, err error) {
 	token, partitions, err := n.backups.BeginAll(t.Context(), 0)
 	if err != nil {
@@ -115,9 +115,9 @@ func TestBackup_HoldsEveryAcknowledgedWrite(t *testing.T) {
 	}
 }
 
-// TestBackup_OfABusyNodeIsOfOneMoment writes a = i, then b = i, to one partition: no
-// snapshot may show b ahead of a, nor what was acknowledged before as missing.
-func TestBackup_OfABusyNodeIsOfOneMoment(t *testing.T) {
+// The test writes a = i and then b = i to one partition. No snapshot may have b ahead of a, or lack a write that was
+// acknowledged before it.
+func TestBackup_OfABusyNodeIsConsistent(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	defer n.Close()
 	p := n.set.Partition([]byte("{t}a"))
@@ -177,7 +177,7 @@ func TestBackup_TakesTheNewestSnapshotIfNothingHasChanged(t *testing.T) {
 	}
 }
 
-func TestBackup_OpenBackupOutlivesItsFilesName(t *testing.T) {
+func TestBackup_OpenBackupSurvivesTheDeletionOfItsFile(t *testing.T) {
 	disk := vfs.NewMem()
 	o := smallOptions(disk, wal.Always)
 	o.SnapshotKeep = 1
@@ -222,7 +222,7 @@ func TestBackup_NodeClosesWithOpenBackups(t *testing.T) {
 	}
 }
 
-// nodeapi.ErrBackupGone makes a resumed backup begin again. The disk's error would stop it for ever.
+// nodeapi.ErrBackupGone makes a resumed backup start over. The disk's error would stop it forever.
 func TestBackup_WhoseFileCouldNotBeWrittenIsGoneAfterItsError(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// freeAddrs returns addresses on the loopback that nobody listens on.
+// freeAddrs returns unused loopback addresses.
 func freeAddrs(t *testing.T, n int) []string {
 	t.Helper()
 	var addrs []string
@@ -35,8 +35,8 @@ func seeded(t *testing.T, addr string, seeds []string) Options {
 	return o
 }
 
-// Machines with peers begin with one partition, however many CPUs they have.
-func TestBootstrap_NodesWithOneListOfSeedsBeginOneCluster(t *testing.T) {
+// Nodes with peers start with one partition, regardless of their number of CPUs.
+func TestBootstrap_NodesWithOneListOfSeedsCreateOneCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cpus := []int{64, 16, 2}
@@ -76,7 +76,7 @@ func TestBootstrap_NodesWithOneListOfSeedsBeginOneCluster(t *testing.T) {
 	})
 }
 
-// Issue: the first node, started without seeds, came back with an empty disk and served a second cluster.
+// Regression test: the first node, started without seeds, came back with an empty disk and served a second cluster.
 func TestBootstrap_SingleNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -88,13 +88,13 @@ func TestBootstrap_SingleNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *t
 		c.start(0)
 		n := c.nodes[0]
 		if why := n.status.Detached(); !strings.Contains(why, lost.String()[:8]) || !strings.Contains(why, "--join") {
-			t.Errorf("it is ready, or says %q", why)
+			t.Errorf("Detached() = %q, want the id of the lost cluster and a hint at --join", why)
 		}
 		if _, err := n.set.Writer.Submit(n.set.Partitions()[0], n.Now(), nil, nil); !errors.Is(err, partition.ErrAddressClaimed) {
 			t.Errorf("a write: %v", err)
 		}
 		c.nodes[1].Close()
 		c.nodes[2].Close()
-		suite.Eventually(t, "the node serves when nobody claims its address any more", func() bool { return n.status.Detached() == "" })
+		suite.Eventually(t, "the node serves once its address is no longer claimed", func() bool { return n.status.Detached() == "" })
 	})
 }

@@ -96,7 +96,7 @@ func TestFreeReplies_LowersTheLimitForLargeReplies(t *testing.T) {
 	entry = command.AppendDelete(entry, []byte("k"), returnOld)
 	p := n.set.Partition([]byte("k"))
 	if _, err := n.set.Writer.Submit(p, n.Now(), entry, nil); err != nil || p.Clients.MustReclaim() {
-		t.Fatalf("%v, or the reply has no room", err)
+		t.Fatalf("Submit error = %v, want none, and enough space for the reply", err)
 	}
 	if !n.set.Limiter.Clients.FreeReplies() || !p.Clients.MustReclaim() {
 		t.Error("the reply must give way to a request")

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// fakeClock is a wall clock that can be set, beside a monotonic one that cannot.
+// fakeClock has a wall clock that the test can set, and a monotonic clock that it cannot.
 type fakeClock struct {
 	mu   sync.Mutex
 	wall time.Time
@@ -81,9 +81,8 @@ func sweepAll(n *Node) {
 	}
 }
 
-// TestClock_SetBackALittleLosesNothing sets the clock back by five seconds: timestamps do not
-// follow, a key that is set with a time to live then stays for that time, for
-// writes, for the sweeper and after a restart (fault 20).
+// The test sets the clock back by five seconds. Timestamps do not go back. A key written after that lives for its
+// full time to live, as seen by writes, by the sweeper and after a restart (fault 20).
 func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 	for _, policy := range policies {
 		clock := newFakeClock()
@@ -131,8 +130,8 @@ func TestClock_SetBackALittleLosesNothing(t *testing.T) {
 	}
 }
 
-// TestClock_SetForwardExpiresOnlyWhatExpires (fault 20).
-func TestClock_SetForwardExpiresOnlyWhatExpires(t *testing.T) {
+// TestClock_SetForwardExpiresOnlyKeysWithATimeToLive (fault 20).
+func TestClock_SetForwardExpiresOnlyKeysWithATimeToLive(t *testing.T) {
 	clock := newFakeClock()
 	disk := vfs.NewMem()
 	n := open(t, clockedOptions(clock, disk, wal.Always))
@@ -150,7 +149,7 @@ func TestClock_SetForwardExpiresOnlyWhatExpires(t *testing.T) {
 	clock.set(-time.Hour)
 	closeNode(t, n)
 	n = open(t, clockedOptions(clock, disk, wal.Always))
-	sweepAll(n) // by the log's time, which has not gone back
+	sweepAll(n) // in log time, which has not gone back
 	for key, want := range map[string]bool{"minute": false, "day": true, "ever": true} {
 		if _, there := expiry(n, key); there != want {
 			t.Errorf("%s is there: %v", key, there)
@@ -159,8 +158,8 @@ func TestClock_SetForwardExpiresOnlyWhatExpires(t *testing.T) {
 	closeNode(t, n)
 }
 
-// A clock that is a year ahead expires what has a time to live, and nothing of it is left once the clock is right: not for keys
-// that are written then, nor after a restart.
+// A clock that is a year ahead expires the keys that have a time to live. Once it is corrected, it has no effect on
+// new keys, even after a restart.
 func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	for _, policy := range policies {
@@ -186,7 +185,7 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			is("ahead", "before", false)
 			expiring("ahead", time.Hour)
 			clock.set(-year)
-			if restart { // by now the log's time alone is wrong: so are directories of older versions
+			if restart { // now only log time is wrong, as in directories of older versions
 				closeNode(t, n)
 				n = open(t, clockedOptions(clock, disk, policy))
 			}
@@ -214,7 +213,7 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 	}
 }
 
-// mustSync makes everything accepted durable: the sweeper leaves the rest alone.
+// mustSync makes all accepted writes durable, because the sweeper skips entries that are not.
 func (n *Node) mustSync(t *testing.T) {
 	t.Helper()
 	if err := n.syncIfOnDisk(t.Context()); err != nil {
@@ -222,9 +221,8 @@ func (n *Node) mustSync(t *testing.T) {
 	}
 }
 
-// TestSweeper_GivesMemoryBackWithoutAnythingExpiring: housekeeping does not
-// depend on keys with a time to live.
-func TestSweeper_GivesMemoryBackWithoutAnythingExpiring(t *testing.T) {
+// Memory must be released even if no key has a time to live.
+func TestSweeper_ReleasesMemoryEvenIfNothingExpires(t *testing.T) {
 	o := smallOptions(vfs.NewMem(), wal.Never)
 	o.Partitions = 1
 	n := open(t, o)

@@ -16,8 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// What nodes say of themselves adds up to the cluster that there is.
-func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
+// The statistics of the nodes add up to the actual state of the cluster.
+func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -65,7 +65,7 @@ func TestClusterStats_FiguresOfAClusterAreWhatHasHappened(t *testing.T) {
 	})
 }
 
-// A node that hears nothing of who leads the meta group says so; that it was removed, too.
+// A node reports that it is detached if it knows no leader of the meta group, or if it was removed.
 func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -99,13 +99,13 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 			return err == nil
 		})
 		c.start(2)
-		suite.Eventually(t, "the removed node has been told", func() bool { return strings.Contains(c.nodes[2].status.Detached(), "removed") })
+		suite.Eventually(t, "the removed node knows of its removal", func() bool { return strings.Contains(c.nodes[2].status.Detached(), "removed") })
 	})
 }
 
-// A node that has no replica of anything says so from its first moment on: it must not be
-// taken for a lone node, whose empty tables are the truth.
-func TestClusterStats_NodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T) {
+// A node without replicas reports that from the start. It must not be mistaken for a standalone node, whose empty
+// tables would be valid data.
+func TestClusterStats_NodeWithoutReplicasIsNotStandaloneAfterARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -126,14 +126,14 @@ func TestClusterStats_NodeWithoutReplicasIsNoLoneNodeAfterARestart(t *testing.T)
 			return true
 		})
 		n.Close()
-		for i := range 2 { // nobody is there to tell it more than it has
+		for i := range 2 { // no peer is running that could update it
 			c.nodes[i].Close()
 			c.nodes[i] = nil
 		}
 		c.start(2)
 		n = c.nodes[2]
 		if !n.dir.HadPeers() {
-			t.Error("it takes itself for a lone node")
+			t.Error("HadPeers() = false after the restart, want true")
 		}
 		for _, p := range n.set.Present() {
 			if _, err := n.set.Reader.BeginRead(p, wire.Local, 0, nil); err == nil || n.set.Reader.Leads(p) || n.set.Reader.HasReplica(p) {

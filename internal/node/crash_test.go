@@ -25,7 +25,7 @@ type crasher struct {
 	mu        sync.Mutex
 	mem       *vfs.Mem
 	rng       *mathrand.Rand
-	every     int // take about one in so many boundaries
+	every     int // sample about one in this many boundaries
 	safe      int // states[safe] is the newest that must survive
 	submitted int // states[submitted] is the newest that may be there
 	crashes   []crash
@@ -46,11 +46,9 @@ func (c *crasher) hook(op vfs.Op) error {
 	return nil
 }
 
-// TestPowerCut_AtAnyBoundaryLosesNothingAcknowledged runs a random workload with
-// snapshots, cuts the power at random boundaries between file operations, and
-// compares what a start finds with what may be there: with always, what was
-// acknowledged and at most the write in flight, each whole or not at all; with
-// everysec and never, a state that once was, no older than the last sync.
+// The test runs a random workload with snapshots, cuts the power at random points between file operations, and checks
+// the recovered data. With always, it must be the acknowledged writes and at most the write in flight, each complete
+// or absent. With everysec and never, it must be an earlier state that is no older than the last sync.
 func TestPowerCut_AtAnyBoundaryLosesNothingAcknowledged(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) {
@@ -108,8 +106,8 @@ func powerCuts(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 	}
 }
 
-// checkCrash starts a node on what a power cut left, twice: the first start
-// repairs what it must, the second must find the same.
+// checkCrash starts a node twice after a power cut. The first start does the repairs, and the second must find the
+// same data.
 func checkCrash(t *testing.T, policy wal.SyncPolicy, seed uint64, i int, c crash, states, texts []string) {
 	t.Helper()
 	var first string
@@ -136,9 +134,9 @@ func checkCrash(t *testing.T, policy wal.SyncPolicy, seed uint64, i int, c crash
 		seed, i, c.at, first, c.to-c.from+1, states[c.from], texts[c.to])
 }
 
-// TestCrash_WritesGoOnAfterACrash makes sure that a node which recovered from a torn
-// log can be written to and restarted: what recovery cut must not come back.
-func TestCrash_WritesGoOnAfterACrash(t *testing.T) {
+// A node that has recovered from a torn log can be written to and restarted. The records that recovery cut off must
+// not come back.
+func TestCrash_WritesContinueAfterACrash(t *testing.T) {
 	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 3))
 	cuts := mathrand.New(mathrand.NewSource(int64(seed)))

@@ -61,9 +61,8 @@ func differ(a, b []byte) (begin, end int) {
 	return begin, end
 }
 
-// TestDamage_FlippedBitInTheLogIsRefusedAndNamed damages what had been durable in the
-// middle of the log: the node does not start, says where, and changes nothing;
-// a check says the same (fault 5).
+// The test damages a durable record in the middle of the log. The node refuses to start, reports the location and
+// changes nothing. Check reports the same (fault 5).
 func TestDamage_FlippedBitInTheLogIsRefusedAndNamed(t *testing.T) {
 	t.Parallel()
 	rng := newRand(t)
@@ -124,9 +123,8 @@ func TestDamage_BlockInTheWrongPlaceIsNoticed(t *testing.T) {
 	}
 }
 
-// TestDamage_AnyOneSnapshotMayBeDamaged damages each snapshot file in turn, after one
-// round of snapshots and after many: the one before it and the log make up for it
-// (fault 6).
+// The test damages each snapshot file in turn, after one round of snapshots and after many. The node recovers from
+// the previous snapshot and the log (fault 6).
 func TestDamage_AnyOneSnapshotMayBeDamaged(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
@@ -205,8 +203,7 @@ func isNewest(t *testing.T, disk vfs.FS, path string) bool {
 	return false
 }
 
-// TestDamage_WithoutAnyGoodSnapshotTheNodeRefusesToStart damages every snapshot after
-// the log before them has gone: the node says what is missing, at every start, and
+// The test damages every snapshot after the log has been truncated. Every start reports what is missing, and the node
 // never comes up empty (fault 6).
 func TestDamage_WithoutAnyGoodSnapshotTheNodeRefusesToStart(t *testing.T) {
 	rng := newRand(t)
@@ -271,9 +268,8 @@ func snapshotTruncates(t *testing.T, n *Node) bool {
 	return n.log.Stats().TruncatedSegments > before
 }
 
-// TestDamage_CrashDuringRecoveryChangesNothing cuts the power at every boundary of a
-// start that has a torn log and unfinished files to tidy up, and starts again
-// (fault 13).
+// TestDamage_CrashDuringRecoveryChangesNothing cuts the power at every boundary of a start that has a torn log and
+// unfinished files to clean up, and starts again (fault 13).
 func TestDamage_CrashDuringRecoveryChangesNothing(t *testing.T) {
 	rng := newRand(t)
 	cuts := mathrand.New(mathrand.NewSource(rng.Int64()))
@@ -295,9 +291,8 @@ func TestDamage_CrashDuringRecoveryChangesNothing(t *testing.T) {
 	}
 }
 
-// TestDamage_WhatIsAcknowledgedIsOnDisk cuts the power right after each acknowledgement
-// and keeps only what was synced (fault 14).
-func TestDamage_WhatIsAcknowledgedIsOnDisk(t *testing.T) {
+// The test cuts the power right after each acknowledgement and keeps only the synced data (fault 14).
+func TestDamage_AcknowledgedWritesAreOnDisk(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))

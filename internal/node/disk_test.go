@@ -27,7 +27,7 @@ import (
 
 var policies = []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never}
 
-// switchable fails or stalls operations while a test says so.
+// switchable fails or stalls operations while the test has switched it on.
 type switchable struct {
 	hook atomic.Pointer[func(vfs.Op) error]
 }
@@ -54,9 +54,8 @@ func submit(n *Node, key, value string) (pos uint64, err error) {
 	return pos, err
 }
 
-// TestDisk_FailedFsyncEndsTheNode lets one fsync of the log fail and every later one
-// succeed: the node says so once, acknowledges nothing any more, and a start finds
-// what had been acknowledged (fault 7).
+// The test fails one fsync of the log and lets all later ones succeed. The node reports the failure once and
+// acknowledges nothing more. A restart finds all acknowledged writes (fault 7).
 func TestDisk_FailedFsyncEndsTheNode(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { failedFsync(t, policy) }) })
@@ -88,7 +87,7 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 		t.Errorf("sync: %v", err)
 	}
 	if err := <-fatal; !errors.Is(err, syscall.EIO) {
-		t.Errorf("OnFatal was told %v", err)
+		t.Errorf("OnFatal got %v, want EIO", err)
 	}
 	if _, err := submit(n, "later", "refused"); !errors.Is(err, syscall.EIO) {
 		t.Errorf("a write after the failure: %v", err)
@@ -126,10 +125,9 @@ func TestDisk_FailedWriteIsNotSettled(t *testing.T) {
 	}
 }
 
-// TestDisk_FullDiskRefusesWritesAndGoesOn fills the disk under the log: writes are
-// refused, reads go on, a start on the full disk works, and writes do again when
-// space returns (fault 8).
-func TestDisk_FullDiskRefusesWritesAndGoesOn(t *testing.T) {
+// The test fills the disk. Writes are refused, reads continue, the node can restart, and writes succeed again when
+// there is space (fault 8).
+func TestDisk_FullDiskRefusesWritesAndRecovers(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fullDisk(t, policy) }) })
 	}
@@ -188,8 +186,8 @@ func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 	holds(t, disk, policy, canonical(model))
 }
 
-// TestDisk_NewNodeOnAFullDiskSaysSo, and starts when there is space.
-func TestDisk_NewNodeOnAFullDiskSaysSo(t *testing.T) {
+// TestDisk_NewNodeReportsAFullDisk, and starts when there is space.
+func TestDisk_NewNodeReportsAFullDisk(t *testing.T) {
 	disk := vfs.NewMem()
 	disk.SetLimit(1000)
 	if err := refused(t, disk); (!errors.Is(err, wal.ErrNoSpace) && !errors.Is(err, syscall.ENOSPC)) || !strings.Contains(err.Error(), "space") {
@@ -199,9 +197,8 @@ func TestDisk_NewNodeOnAFullDiskSaysSo(t *testing.T) {
 	holds(t, disk, wal.Always, "")
 }
 
-// TestDisk_FailedSnapshotKeepsTheLog fails each kind of step of a round once, by a
-// full disk and by an error: the round fails with that, writes and reads go on, no
-// unfinished file stays, and a later round succeeds (fault 8).
+// The test fails each step of a snapshot round once, with a full disk and with an I/O error. The round returns that
+// error, reads and writes continue, no unfinished file remains, and a later round succeeds (fault 8).
 func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 	t.Parallel()
 	rng := newRand(t)
@@ -251,9 +248,8 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 	}
 }
 
-// TestDisk_StalledDiskAcknowledgesNothing holds an fsync back: no write is acknowledged meanwhile, nor a read that sees
-// it, other reads go on, what waits is bounded, and all of it is acknowledged when the disk goes on (the part of
-// fault 9 that concerns one node, and fault 33).
+// The test blocks an fsync. Meanwhile no write is acknowledged, nor any read that sees one. Other reads continue, and
+// the queue is bounded. Everything is acknowledged when the disk resumes (fault 9 for a single node, and fault 33).
 func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 	disk := vfs.NewMem()
 	var s switchable
@@ -278,7 +274,7 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 	<-stalled
 	last := first
 	refusals := map[error]int{}
-	for range 10 * n.opts.LogQueueBytes / 1000 { // ten times what may wait
+	for range 10 * n.opts.LogQueueBytes / 1000 { // ten times the queue's limit
 		pos, err := submit(n, "key", strings.Repeat("x", 1000))
 		if err == nil {
 			last = pos
@@ -323,13 +319,12 @@ func dependsOn(n *Node, key string) uint64 {
 	return p.Missing()
 }
 
-// TestDisk_WhatGathersBehindAnFsyncIsNotAcknowledgedWithIt: the report of one fsync
-// says nothing about the writes that came after it began (fault 14).
-func TestDisk_WhatGathersBehindAnFsyncIsNotAcknowledgedWithIt(t *testing.T) {
+// An fsync does not cover the writes that arrive after it has started (fault 14).
+func TestDisk_WritesQueuedBehindAnFsyncAreNotAcknowledgedWithIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s switchable
 		n := open(t, smallOptions(s.on(vfs.NewMem()), wal.Always))
-		synctest.Wait() // the log has prepared what it wants: from here on it syncs writes only
+		synctest.Wait() // the segments are prepared, so all further syncs are for writes
 		syncs := make(chan chan struct{}, 10)
 		s.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpSync {
@@ -364,9 +359,8 @@ func TestDisk_WhatGathersBehindAnFsyncIsNotAcknowledgedWithIt(t *testing.T) {
 	})
 }
 
-// TestDisk_TenTimesTheLoadIsRefusedAndPasses has many writers, each as fast as it can,
-// on a disk that is slow (fault 33).
-func TestDisk_TenTimesTheLoadIsRefusedAndPasses(t *testing.T) {
+// The test runs many writers at full speed on a slow disk (fault 33).
+func TestDisk_OverloadIsRefusedAndTheNodeRecovers(t *testing.T) {
 	disk := vfs.NewMem()
 	var s switchable
 	n := open(t, smallOptions(s.on(disk), wal.Always))
@@ -416,9 +410,8 @@ func TestDisk_TenTimesTheLoadIsRefusedAndPasses(t *testing.T) {
 	closeNode(t, n)
 }
 
-// TestDisk_WhatTheLogCannotTakeIsRefusedWithoutATrace: a write that would fail later is
-// refused before it has an index (fault 31).
-func TestDisk_WhatTheLogCannotTakeIsRefusedWithoutATrace(t *testing.T) {
+// A write that would fail later is refused before it gets an index (fault 31).
+func TestDisk_WriteTooLargeForTheLogIsRefusedWithoutATrace(t *testing.T) {
 	for _, policy := range policies {
 		disk := vfs.NewMem()
 		n := open(t, smallOptions(disk, policy))
@@ -431,7 +424,7 @@ func TestDisk_WhatTheLogCannotTakeIsRefusedWithoutATrace(t *testing.T) {
 		if p.Group().Last() != last {
 			t.Errorf("%v: a refused write took an index", policy)
 		}
-		mustPut(t, n, "key", strings.Repeat("y", 8000)) // and the largest allowed one is taken
+		mustPut(t, n, "key", strings.Repeat("y", 8000)) // the largest allowed write is accepted
 		want := contents(n)
 		closeNode(t, n)
 		holds(t, disk, policy, want)

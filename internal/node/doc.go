@@ -6,7 +6,7 @@
 //	pos, err := n.PartitionSet().Writer.Submit(p, n.Now(), entry, waiter)
 //	err = n.Close()
 //
-// To follow a write or a read, begin with package partition. Package raftgroup has the replication.
+// To follow a write or a read, start with package partition. Package raftgroup has the replication.
 //
 // # Parts
 //

@@ -189,7 +189,7 @@ func TestEviction_MakesRoomOnAFollowerWithASmallerLimit(t *testing.T) {
 }
 
 // The old keys are in all partitions, the new ones in only one.
-func TestEviction_TakesTheKeysThatWereNotUsedForLongest(t *testing.T) {
+func TestEviction_TakesTheLeastRecentlyUsedKeys(t *testing.T) {
 	c := singleCache(t, "allkeys-lru", 4)
 	n := c.all[0]
 	for i := range 450 {

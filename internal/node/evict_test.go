@@ -33,7 +33,7 @@ func TestEviction_MakesRoomAndKeepsWhatIsRead(t *testing.T) {
 	put := func(key string) {
 		t.Helper()
 		if n.set.Limiter.Refuses() {
-			suite.Eventually(t, "the evictor makes room", func() bool { return !n.set.Limiter.Refuses() })
+			suite.Eventually(t, "the evictor frees memory", func() bool { return !n.set.Limiter.Refuses() })
 		}
 		if err := putPatiently(t, n, []byte(key), value); err != nil {
 			t.Fatal(err)
@@ -88,7 +88,7 @@ func TestEviction_IsAsFastAsWrites(t *testing.T) {
 	}
 }
 
-// The last thing that a node says before it dies may be that its memory is full.
+// A node's last message before it dies may be that its memory is full.
 func TestEviction_DeadNodeEvictsNothing(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -128,7 +128,7 @@ func (e *evictions) KeyChanged(c *store.Change) {
 	e.events[string(c.Class)+c.Event]++
 }
 
-func TestEviction_EvictedKeysHaveAnEventOfTheirOwn(t *testing.T) {
+func TestEviction_EvictedKeysHaveTheirOwnEvent(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 1, MemoryLimit: 1 << 20})
 	seen := &evictions{events: map[string]int{}}
 	n.set.Observation().Begin(seen)
@@ -136,7 +136,7 @@ func TestEviction_EvictedKeysHaveAnEventOfTheirOwn(t *testing.T) {
 	n.set.Limiter.Evictor.SetEviction("allkeys-random")
 	value := make([]byte, 10_000)
 	for i := range 500 {
-		suite.Eventually(t, "the evictor makes room", func() bool { return !n.set.Limiter.Refuses() })
+		suite.Eventually(t, "the evictor frees memory", func() bool { return !n.set.Limiter.Refuses() })
 		key := []byte(fmt.Sprint(i))
 		if err := putPatiently(t, n, key, value); err != nil {
 			t.Fatal(err)

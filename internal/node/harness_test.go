@@ -43,8 +43,7 @@ func open(t testing.TB, o Options) *Node {
 	return n
 }
 
-// mutation is one atomic write of the workload: what it does to the model and
-// the entries that say the same to the node.
+// mutation is one atomic write of the workload: its effect on the model, and the equivalent entries for the node.
 type mutation struct {
 	text   string
 	model  func(map[string]string)
@@ -199,7 +198,7 @@ func closeNode(t testing.TB, n *Node) {
 	}
 }
 
-// fill makes count random mutations and returns what the node then holds.
+// fill applies count random mutations and returns the node's contents.
 func fill(t testing.TB, n *Node, rng *rand.Rand, count int, model map[string]string) map[string]string {
 	t.Helper()
 	for range count {
@@ -212,7 +211,7 @@ func fill(t testing.TB, n *Node, rng *rand.Rand, count int, model map[string]str
 	return model
 }
 
-// holds opens a node on disk and compares what it holds.
+// holds opens a node on disk and checks its contents.
 func holds(t testing.TB, disk vfs.FS, policy wal.SyncPolicy, want string) {
 	t.Helper()
 	n := open(t, smallOptions(disk, policy))

@@ -20,8 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// written is a cluster of three with data, part of it in snapshots that the log does not
-// reach behind, and what it holds.
+// written returns a cluster of three nodes and its contents. Part of the data is only in snapshots.
 func written(t *testing.T) (c *testCluster, want map[string]string) {
 	c = startPeers(t, 3, wal.Always)
 	want = map[string]string{}
@@ -41,7 +40,7 @@ func written(t *testing.T) (c *testCluster, want map[string]string) {
 	return c, want
 }
 
-// shortened reports whether every node's log has lost its beginning.
+// shortened reports whether every node has truncated its log.
 func (c *testCluster) shortened() bool {
 	return !slices.ContainsFunc(c.nodes, func(n *Node) bool { return n.log.Stats().TruncatedSegments == 0 })
 }
@@ -69,7 +68,7 @@ func damageGroup(t *testing.T, disk vfs.FS, group uint32) int {
 	return len(paths)
 }
 
-// replicaOn is the replica that the cluster has of a group on node i, as node by knows it.
+// replicaOn returns the replica of a group on node i, according to node by.
 func (c *testCluster) replicaOn(i int, group uint64) (r meta.Replica, settled bool) {
 	for _, n := range c.nodes {
 		if n == nil {
@@ -130,9 +129,8 @@ func (c *testCluster) healed(i int, group, id uint64) {
 	})
 }
 
-// TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence cuts the power of a node that heals at every
-// boundary of its file operations. Whatever is left, it starts: either the damaged replica is set apart
-// once more, or it is gone for good. It never comes back, and its bad files are there.
+// The test cuts the power of a healing node between any two file operations. The node always starts again: the
+// damaged replica is either quarantined again or already gone. It never comes back, and its damaged files are kept.
 func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -185,7 +183,7 @@ func TestHeal_PowerCutAtAnyBoundaryOfHealingLosesNoEvidence(t *testing.T) {
 			case damaged != 0:
 				apart++
 			case n.lost.GoneUpTo(group) < before.ID && !here:
-				t.Fatalf("cut %d, before %+v: nothing says that the replica is gone", at, crash.at)
+				t.Fatalf("cut %d, before %+v: the removal of the replica is not recorded", at, crash.at)
 			default:
 				gone++
 			}
@@ -212,9 +210,9 @@ func holdsFile(t *testing.T, disk vfs.FS, contents []byte) bool {
 	return false
 }
 
-// TestHeal_InterruptedHealingIsTakenUpAgain cuts the power of the node in the middle of giving up its damaged
+// TestHeal_InterruptedHealingResumes cuts the power of the node in the middle of giving up its damaged
 // replica, and starts it again.
-func TestHeal_InterruptedHealingIsTakenUpAgain(t *testing.T) {
+func TestHeal_InterruptedHealingResumes(t *testing.T) {
 	t.Parallel()
 	for what, at := range map[string]func(vfs.Op) bool{
 		"a bad file in damaged/ is made durable": func(op vfs.Op) bool { return op.Kind == vfs.OpSyncDir && strings.HasSuffix(op.Name, "damaged") },
@@ -282,16 +280,15 @@ func lastInLog(t *testing.T, disk *vfs.Mem, dir string, group uint32) (last uint
 	return last
 }
 
-// TestHeal_DamageThatMostReplicasHaveGivesNothingUp: two of three nodes have lost the same partition. Nobody gives
-// up what he had promised, whatever the log is shortened by meanwhile; the other partitions are served; and with the
-// files of one of them put right everything is there again.
-func TestHeal_DamageThatMostReplicasHaveGivesNothingUp(t *testing.T) {
+// Two of three nodes have lost the same partition. Neither drops its replica, even when the log is truncated, and the
+// other partitions stay available. Once the files of one node are restored, all data is back.
+func TestHeal_NoReplicaIsDroppedIfAMajorityIsDamaged(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c, want := written(t)
 		const group = 1
 		other := c.keyOf(1)
-		roll := func(nodes ...int) { // until the log of every node has lost what it begins with now
+		roll := func(nodes ...int) { // until every node has truncated the current start of its log
 			t.Helper()
 			for _, i := range nodes {
 				from := c.nodes[i].log.Stats().TruncatedSegments
@@ -376,7 +373,7 @@ func TestHeal_DamageThatMostReplicasHaveGivesNothingUp(t *testing.T) {
 	})
 }
 
-// TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart: one of two.
+// The damaged node is one of two.
 func TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -399,14 +396,14 @@ func TestHeal_WithoutAMajorityOfOthersADamagedNodeRefusesToStart(t *testing.T) {
 			n.Close()
 			if !errors.Is(err, raftgroup.ErrGap) || !strings.Contains(err.Error(), "group 1:") || !strings.Contains(err.Error(), "1 of the group's 2 voters are left") ||
 				!strings.Contains(err.Error(), "vega-server check") {
-				t.Fatalf("it refuses with: %v", err)
+				t.Fatalf("the start failed with %v, want advice to run vega-server check", err)
 			}
 		}
 	})
 }
 
-// TestHeal_SnapshotThatCannotBeReadIsReplacedToo: nothing is wrong with what the disk gives, it gives nothing. Until the
-// replica is given up, the file keeps its name: the next start may find it readable.
+// The disk returns read errors instead of bad data. The file keeps its name until the replica is dropped, because the
+// next start may be able to read it.
 func TestHeal_SnapshotThatCannotBeReadIsReplacedToo(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

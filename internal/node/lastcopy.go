@@ -246,7 +246,7 @@ func (r *recovery) writeLastCopy(ctx context.Context, fs vfs.FS, to string, repo
 	files.Begin(log, nil, 0)
 	self := raftgroup.Alone(dir.Node)
 	for _, p := range r.partitions[:report.Partitions] {
-		if p.Number >= old.Partitions && p.Group().State().Index == 0 { // without a snapshot it would not begin
+		if p.Number >= old.Partitions && p.Group().State().Index == 0 { // it cannot start without a snapshot
 			first := statemachine.State{Term: 1, Index: 1}
 			p.SetGroup(statemachine.NewGroup(r.opts.Commands, partition.GroupID(p.Number), first))
 		}

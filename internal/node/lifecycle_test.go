@@ -14,10 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestClose_BreaksOffALoad closes a node while Load reads snapshots, while it reads
-// the log, and when it is nearly through: Load ends with an error, Close waits for it, and the directory can
-// be opened again.
-func TestClose_BreaksOffALoad(t *testing.T) {
+// TestClose_InterruptsALoad closes a node while Load reads snapshots, while it reads the log, and when it is nearly
+// done: Load ends with an error, Close waits for it, and the directory can be opened again.
+func TestClose_InterruptsALoad(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -67,7 +66,7 @@ func TestClose_BreaksOffALoad(t *testing.T) {
 	}
 }
 
-func TestLifecycle_ClosedNodeTakesNothing(t *testing.T) {
+func TestLifecycle_ClosedNodeAcceptsNothing(t *testing.T) {
 	for _, dir := range []string{"", "data"} {
 		o := smallOptions(vfs.NewMem(), wal.Always)
 		o.Dir = dir
@@ -102,14 +101,14 @@ func TestLifecycle_ClosedNodeTakesNothing(t *testing.T) {
 func TestLifecycle_NodeIsLoadedOnce(t *testing.T) {
 	n := open(t, smallOptions(vfs.NewMem(), wal.Always))
 	if err := n.Load(t.Context()); err == nil {
-		t.Error("a second Load was taken")
+		t.Error("a second Load succeeded, want an error")
 	}
 	mustPut(t, n, "key", "value")
 	closeNode(t, n)
 }
 
-// TestLifecycle_BeforeLoadNothingIsTaken: a write would not be logged.
-func TestLifecycle_BeforeLoadNothingIsTaken(t *testing.T) {
+// A write before Load would not be logged.
+func TestLifecycle_NothingIsAcceptedBeforeLoad(t *testing.T) {
 	for _, policy := range policies {
 		n, err := Open(smallOptions(vfs.NewMem(), policy))
 		if err != nil {
@@ -129,9 +128,9 @@ func TestLifecycle_BeforeLoadNothingIsTaken(t *testing.T) {
 	}
 }
 
-// TestClose_BreaksOffASnapshot closes a node while a snapshot is being written: who
-// waits is told, nothing unfinished counts, and nothing is lost.
-func TestClose_BreaksOffASnapshot(t *testing.T) {
+// The test closes a node while it writes a snapshot. Waiting callers get an error, the unfinished file is ignored,
+// and no data is lost.
+func TestClose_InterruptsASnapshot(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	var s switchable
@@ -157,9 +156,9 @@ func TestClose_BreaksOffASnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !n.snapshots.Status().Running {
-		t.Error("the status does not say that it runs")
+		t.Error("the status does not show the running snapshot")
 	}
-	fill(t, n, rng, 20, model) // writes go on meanwhile
+	fill(t, n, rng, 20, model) // writes continue meanwhile
 	closed := make(chan error, 1)
 	go func() { closed <- n.Close() }()
 	<-n.ctx.Done()
@@ -169,7 +168,7 @@ func TestClose_BreaksOffASnapshot(t *testing.T) {
 	}
 	for _, done := range []func(context.Context) error{running, queued} {
 		if err := done(t.Context()); !errors.Is(err, nodeapi.ErrClosed) {
-			t.Errorf("who waited for the snapshot is told %v", err)
+			t.Errorf("waiting for the snapshot returned %v, want ErrClosed", err)
 		}
 	}
 	if st := n.snapshots.Status(); st.Running || st.Failed != 0 {
@@ -178,7 +177,7 @@ func TestClose_BreaksOffASnapshot(t *testing.T) {
 	holds(t, disk, wal.Always, canonical(model))
 }
 
-func TestLifecycle_DirectoryDecidesAboutPartitions(t *testing.T) {
+func TestLifecycle_DirectoryDeterminesTheNumberOfPartitions(t *testing.T) {
 	disk := vfs.NewMem()
 	for _, tc := range []struct {
 		dir        string
@@ -199,6 +198,6 @@ func TestLifecycle_DirectoryDecidesAboutPartitions(t *testing.T) {
 	o.Dir = "chosen"
 	o.Partitions = 8
 	if _, err := Open(o); err == nil {
-		t.Error("another number than the directory's was taken")
+		t.Error("a number of partitions other than the directory's was accepted")
 	}
 }

@@ -23,7 +23,7 @@ func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 		c.settled(3)
 		n := c.nodes[0]
 		var p *partition.Partition
-		suite.Eventually(t, "the restarted node leads something for good", func() bool {
+		suite.Eventually(t, "the restarted node is the stable leader of a partition", func() bool {
 			for _, p = range n.set.Present() {
 				if n.set.Reader.Leads(p) && n.meta.View().Group(uint64(p.Number) + 1).Target[0].Node == n.dir.Node {
 					return true

@@ -34,7 +34,7 @@ func (c *testCluster) beginLongEntry(key string) (n *Node, w *blockingWaiter, re
 	c.t.Cleanup(release)
 	entry := command.AppendPut(command.Begin(nil), []byte(key), []byte("long"), command.PutOp{})
 	entry = command.AppendLimits(entry, command.Limits{})
-	suite.Eventually(c.t, "a long entry begins", func() bool {
+	suite.Eventually(c.t, "a long entry starts", func() bool {
 		n = c.leader(c.partitionOf(key))
 		w.outcome = newOutcome()
 		if _, err := n.set.Writer.Submit(n.set.Partition([]byte(key)), n.Now(), entry, w); err != nil {

@@ -10,8 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves: the node has dropped the very id
-// that the target asks it for, and takes it for nobody's.
+// The node has dropped the replica id that the target assigns to it, so it ignores messages for that id.
 func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -23,7 +22,7 @@ func TestLearner_TargetWithAReplicaThatItsNodeHasDroppedResolves(t *testing.T) {
 		const group = 1
 		node, _, _ := c.follower(group - 1)
 		pl := node.meta.View().Group(group)
-		dropped := pl.NextID // what the next replica on that node is given
+		dropped := pl.NextID // the id of the next replica on that node
 		node.lost.SetGone(group, dropped)
 		target := make([]meta.Replica, 0, 2)
 		for _, r := range pl.Target {

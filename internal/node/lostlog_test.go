@@ -17,8 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestLostLog_NodeThatHasLostItsLogDoesNotStart: neither as if it were new, nor with what
-// its snapshots say (fault 11).
+// The node starts neither as a new node nor from its snapshots alone (fault 11).
 func TestLostLog_NodeThatHasLostItsLogDoesNotStart(t *testing.T) {
 	for _, snapshots := range []bool{false, true} {
 		disk := vfs.NewMem()
@@ -42,9 +41,9 @@ func TestLostLog_NodeThatHasLostItsLogDoesNotStart(t *testing.T) {
 	}
 }
 
-// TestLostLog_FullDiskDoesNotKeepALoneNodeFromStarting: a directory of a version that did
-// not note that its log is in use must not need space for that.
-func TestLostLog_FullDiskDoesNotKeepALoneNodeFromStarting(t *testing.T) {
+// Older versions did not record that the log is in use. Starting on their directory must not need space for that
+// marker.
+func TestLostLog_FullDiskDoesNotKeepAStandaloneNodeFromStarting(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	mustPut(t, n, "key", "value")
@@ -64,8 +63,8 @@ func TestLostLog_FullDiskDoesNotKeepALoneNodeFromStarting(t *testing.T) {
 	}
 }
 
-// afterCompany is the disk of a node of a cluster of three, the founder's or another's,
-// after some rounds of snapshots. What was written since is in its log alone.
+// afterCompany returns the disk of the founder or of another node in a cluster of three, after some snapshot rounds.
+// Later writes are only in its log.
 func afterCompany(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 	t.Helper()
 	c := startPeers(t, 3, wal.Always)
@@ -81,7 +80,7 @@ func afterCompany(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 		pl := c.nodes[node].meta.View().Group(0)
 		return len(pl.Actual) == 3 && pl.Converged() && !slices.ContainsFunc(pl.Actual, func(r meta.Replica) bool { return r.Role != meta.Voter })
 	})
-	suite.Eventually(t, "it is noted that the founder has company", func() bool { return c.nodes[0].dir.LowWatermarks()[0] > 0 })
+	suite.Eventually(t, "the founder has recorded that it has peers", func() bool { return c.nodes[0].dir.LowWatermarks()[0] > 0 })
 	disk = c.disks[node].CrashClone(nil)
 	for i, n := range c.nodes {
 		c.nodes[i] = nil
@@ -90,8 +89,8 @@ func afterCompany(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 	return disk, c.opts[node]
 }
 
-// startFounder starts the node on what is left of its disk, and reports why it does not,
-// or, if it does, which of its groups it would serve alone.
+// startFounder starts the node on the damaged disk. It returns the error, or else the groups that the node would
+// serve alone.
 func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error) {
 	t.Helper()
 	o.FS = disk
@@ -114,9 +113,8 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 	return alone, nil
 }
 
-// TestLostLog_FounderThatHasLostRecordsDoesNotServeAlone takes away files of the log, and of the
-// rest, in every way that a person could. Whatever is left, the node must not come up as
-// the lone one that it once was.
+// The test deletes log files and other files in every way that an operator might. The node must never start as the
+// standalone node that it once was.
 func TestLostLog_FounderThatHasLostRecordsDoesNotServeAlone(t *testing.T) {
 	t.Parallel()
 	for _, rounds := range []int{0, 3} {
@@ -159,7 +157,7 @@ func loseRecords(t *testing.T, rounds int) {
 				for _, anew := range []bool{false, true} {
 					all := to-from == len(segments)
 					if (anew && !all) || (all && what == "all but VEGA") || (rounds == 0 && all && what != "nothing else" && what != "partitions" && what != "meta") {
-						continue // what a new directory looks like, or one that was never used with company
+						continue // like a new directory, or one that never had peers
 					}
 					disk := whole.CrashClone(nil)
 					gone(disk)
@@ -174,7 +172,7 @@ func loseRecords(t *testing.T, rounds int) {
 						t.Errorf("without segments %d to %d of %d, without %s, a new log %v: groups %v are served alone", from, to, len(segments), what, anew, alone)
 					}
 					if all && err == nil {
-						t.Errorf("without a log, without %s, a new log %v: it starts", what, anew)
+						t.Errorf("without a log, without %s, a new log %v: the node starts, want an error", what, anew)
 					}
 				}
 			}
@@ -182,8 +180,7 @@ func loseRecords(t *testing.T, rounds int) {
 	}
 }
 
-// TestLostLog_MemberThatHasLostEverythingIsNotTakenBack: of its directory only the manifest is
-// left, which is what the directory of a node looks like that has not joined yet.
+// Only the manifest is left, so the directory looks like that of a node that has not joined yet.
 func TestLostLog_MemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -207,14 +204,15 @@ func TestLostLog_MemberThatHasLostEverythingIsNotTakenBack(t *testing.T) {
 			defer n.Close()
 			n.network.Advertise("client-2:1", "", "")
 			if err = n.Load(t.Context()); err == nil {
-				t.Fatal("it is taken back")
+				t.Fatal("Load succeeded, want the cluster to refuse the node")
 			}
 			return strings.Contains(err.Error(), "has lost what was in it")
 		})
 	})
 }
 
-// A node may catch up and get its vote while its request to join waits for a slow seed. The next seed then takes it for one that has lost everything.
+// A node may catch up and get its vote while its request to join waits for a slow seed. The next seed then mistakes
+// it for a node that has lost everything.
 func TestLostLog_NodeThatGetsItsVoteWhileItAsksToJoinIsAMember(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

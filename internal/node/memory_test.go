@@ -13,8 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// A leader with memory to spare refuses what would take a follower far above its limit, and takes writes again once there is room.
-func TestMemoryLimit_LeaderKeepsToTheMemoryLimitsOfItsFollowers(t *testing.T) {
+// A leader with free memory refuses writes that would put a follower far above its limit, and accepts them again once
+// the follower has memory.
+func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const limit = 16 << 20

@@ -45,7 +45,7 @@ type Node struct {
 	log               *wal.Log     // nil: nothing is stored on disk; set by Load
 	nodeID, clusterID ring.NodeID
 	timeline          changelog.Timeline     // of the entries that this process adds to a log
-	byDefault         bool                   // nobody has chosen the number of partitions
+	byDefault         bool                   // the number of partitions is not configured
 	firstVersion      clusterversion.Version // of a cluster that this node founds
 	now               monoclock.Clock
 	clock             timeutil.AlignedClock
@@ -116,7 +116,7 @@ func (n *Node) Admin(ctx context.Context, request []byte) ([]byte, error) {
 // Catalog returns the function libraries, the users and the offset of versions.
 func (n *Node) Catalog() catalog.Catalog { return n.catalog }
 
-// TopologyCache returns the part that tells clients the members and the leaders.
+// TopologyCache returns the component that reports the members and leaders to clients.
 func (n *Node) TopologyCache() *members.TopologyCache { return n.topology }
 
 // Network returns the connections to other nodes; nil without Options.Cluster.
@@ -128,7 +128,7 @@ func (n *Node) Transactions() *transactions.Manager { return n.transactions }
 // Keyspace returns the part that flushes and swaps databases.
 func (n *Node) Keyspace() *transactions.Keyspace { return n.keyspace }
 
-// Gossip returns what the node tells its peers about itself; nil without Options.Cluster.
+// Gossip returns the component that sends the node's state to its peers, or nil without Options.Cluster.
 func (n *Node) Gossip() *peers.Gossip { return n.gossip }
 
 // Identity returns the ids of the node and its cluster, each with 32 hexadecimal digits.

@@ -54,15 +54,15 @@ type Options struct {
 
 	Machine
 	Dir string // data directory; "": store nothing on disk
-	// Import names the first data of a new node, and OpenImport opens it. "": the node begins empty.
+	// Import names the first data of a new node, and OpenImport opens it. If it is "", the node starts empty.
 	Import     string
 	OpenImport func(context.Context) (importer.Source, error)
 	// RestoreLibraries compiles and stores the function libraries of the import, before that counts as complete.
 	RestoreLibraries func(ctx context.Context, sources [][]byte) error
 	RedisFiles       []string // see datadir.Want
 
-	// Partitions is the number with which the directory begins. 0 means the existing number, the
-	// cluster's number, or a default with automatic splits.
+	// Partitions is the initial number of partitions. 0 means the existing number, the cluster's number, or a default
+	// with automatic splits.
 	Partitions int
 
 	CPUs       int // sets the default number of partitions; 0: GOMAXPROCS
@@ -130,7 +130,7 @@ type ClusterOptions struct {
 	// Report answers peers.CallReport of another node. It may be nil.
 	Report peers.CallHandler
 
-	// FirstUsers are the users of a cluster that this node begins: see catalog.Users.
+	// FirstUsers are the users of a cluster that this node creates: see catalog.Users.
 	FirstUsers string
 	// UsersChanged gets each revision of the users, perhaps more than once. It must not block, and may be nil.
 	UsersChanged func(document string, revision uint64)
@@ -177,8 +177,8 @@ const (
 	onePartitionCPUs = 8
 )
 
-// defaultPartitions returns the number of partitions with which a new node or cluster begins: one, because
-// that is fastest, unless it cannot split when it needs more. See docs/decisions/0069.
+// defaultPartitions returns the number of partitions with which a new node or cluster starts: one, because that is
+// fastest, unless it cannot split when it needs more. See docs/decisions/0069.
 func (o *Options) defaultPartitions() int {
 	several := o.CPUs > onePartitionCPUs
 	if o.hasPeerAddr() {
@@ -210,8 +210,8 @@ func (o *Options) messageBytes() int {
 	return int(min(max(o.LogQueueBytes, 4<<20), 64<<20))
 }
 
-// mayBeClaimed reports whether members of another cluster could connect to a new node with these options, and
-// expect one of their own nodes: see members.ClaimWait. Nobody can connect if the port or the secret is new too.
+// mayBeClaimed reports whether members of another cluster could connect to a new node with these options, and expect
+// one of their own nodes: see members.ClaimWait. They cannot connect if the port or the secret is new too.
 func (o *ClusterOptions) mayBeClaimed() bool {
 	return !o.SecretCreated && len(o.Join) == 0 && o.PeerAddr != "" && !strings.HasSuffix(o.PeerAddr, ":0")
 }

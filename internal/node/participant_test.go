@@ -103,7 +103,7 @@ func TestBase_HasTheTimeOfAWriteBesideAPendingBatch(t *testing.T) {
 		c := startParticipants(t)
 		c.mustParticipate(1, setting(1, c.nthKey(1, 0), 0, 1, 2))
 		prepared := c.leader(1).Now()
-		suite.Eventually(t, "the clock goes on", func() bool { return c.leader(1).Now() > prepared+10 })
+		suite.Eventually(t, "the clock advances", func() bool { return c.leader(1).Now() > prepared+10 })
 		c.put(c.nthKey(1, 1), "later")
 		source := changes.ArchiveSource{Log: c.leader(1).changeLog}
 		base, file, err := source.OpenNewest(t.Context(), 1, c.leader(1).set.Partitions()[1].State().Index)
@@ -184,7 +184,7 @@ func TestParticipant_LastCopyEndsThePendingBatches(t *testing.T) {
 		recovered := open(t, o)
 		defer closeNode(t, recovered)
 		if got := contents(recovered); got != canonical(map[string]string{one: "new", two: "new", three: "new"}) {
-			t.Errorf("it has\n%s", got)
+			t.Errorf("want the new value for all three keys; the recovered node has\n%s", got)
 		}
 		for _, p := range recovered.set.Present() {
 			if p.Group().Locks() != nil {

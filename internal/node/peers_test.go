@@ -36,15 +36,15 @@ type testCluster struct {
 	hooks []*switchable // before each of a node's file operations
 	opts  []Options
 	ids   []ring.NodeID
-	// fatal says of a node's fatal error that it is expected; nil: none is.
+	// fatal reports whether a node's fatal error is expected. If it is nil, none is.
 	fatal func(node int, err error) bool
-	// version is the newest of the peer protocol that nodes speak when they are added; 0: that of this build.
+	// version is the newest peer protocol version of the nodes that are added; 0 means this build's version.
 	version uint8
 	// beforeDrop is ClusterOptions.BeforeDrop of the nodes that are added.
 	beforeDrop func(context.Context)
 	// history is Options.History of the nodes that are added.
 	history time.Duration
-	// partitions is the number of partitions with which the cluster begins; 0: that of smallOptions.
+	// partitions is the initial number of partitions; 0 means the number in smallOptions.
 	partitions int
 }
 
@@ -102,7 +102,7 @@ func (c *testCluster) start(i int) {
 			c.t.Errorf("node %d: fatal: %v", i, err)
 		}
 	}
-	if path := os.Getenv("VEGA_TEST_LOG"); path != "" { // for whoever looks for the cause of a failure
+	if path := os.Getenv("VEGA_TEST_LOG"); path != "" { // to help debug a failure
 		f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 		if err != nil {
 			c.t.Fatal(err)
@@ -122,8 +122,8 @@ func (c *testCluster) start(i int) {
 	c.nodes[i] = n
 }
 
-// stop cuts the power of a node, which is to come back at the same address. The node acknowledges nothing
-// between the cut and its end: the others would rely on records that its disk does not have.
+// stop cuts the power of a node, which will come back at the same address. The node acknowledges nothing between the
+// cut and its end: the others would rely on records that its disk does not have.
 func (c *testCluster) stop(i int) {
 	n := c.nodes[i]
 	c.nodes[i] = nil
@@ -314,7 +314,7 @@ func TestPeers_NodesJoinAndEveryWriteIsOnAllReplicas(t *testing.T) {
 	}
 }
 
-func TestPeers_KilledLeaderIsReplacedAndComesBack(t *testing.T) {
+func TestPeers_KilledLeaderIsReplacedAndRejoins(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
@@ -340,7 +340,7 @@ func TestPeers_KilledLeaderIsReplacedAndComesBack(t *testing.T) {
 	})
 }
 
-func TestPeers_FollowerSaysWhoLeads(t *testing.T) {
+func TestPeers_FollowerNamesTheLeader(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)

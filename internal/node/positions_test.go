@@ -22,8 +22,8 @@ func (s *switchable) hangLog() (release func()) {
 	return func() { s.clear(); close(released) }
 }
 
-// TestPositions_SnapshotWaitsForItsEntries: the image contains entries that are not durable yet. A snapshot that is newer than
-// the log would leave a gap in it after a power cut.
+// The image contains entries that are not durable yet. A snapshot that is newer than the log would leave a gap after
+// a power cut.
 func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
@@ -53,9 +53,8 @@ func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 	})
 }
 
-// TestPositions_SweeperLeavesWhatIsNotDurable: a read that misses the swept entry would depend on nothing, and after a power
-// cut the value before it would be back.
-func TestPositions_SweeperLeavesWhatIsNotDurable(t *testing.T) {
+// A read that misses the swept entry would not wait for the log, and a power cut would bring back the previous value.
+func TestPositions_SweeperSkipsEntriesThatAreNotDurable(t *testing.T) {
 	clock := newFakeClock()
 	disk := vfs.NewMem()
 	var s switchable

@@ -23,8 +23,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// sending is a snapshot as a leader would send it to a replica of p on n: of the state
-// that the replica has, declared to be one of ahead entries later and of a later term.
+// sending returns a snapshot as a leader would send it to the replica of p on n. It has the replica's own state,
+// labeled with a later term and an index that is ahead entries higher.
 type sending struct {
 	header, file []byte
 	index        uint64
@@ -73,7 +73,7 @@ func (s sending) to(ctx context.Context, n *Node) error {
 	return n.receiver.Receive(ctx, n.dir.Node, s.header, int64(len(s.file)), bytes.NewReader(s.file))
 }
 
-// follower is a node that has a replica of p and does not lead it.
+// follower returns a node that has a replica of p and does not lead it.
 func (c *testCluster) follower(number int) (*Node, *partition.Partition, *switchable) {
 	c.t.Helper()
 	leader := c.leader(number)
@@ -82,14 +82,13 @@ func (c *testCluster) follower(number int) (*Node, *partition.Partition, *switch
 			return n, p, c.hooks[i]
 		}
 	}
-	c.t.Fatal("nobody follows")
+	c.t.Fatal("no node is a follower")
 	return nil, nil, nil
 }
 
-// TestReceivedSnapshot_OfTwoSnapshotsThatArriveAtOnceOneIsInstalled: a leader that has lost its office
-// and does not know it sends one, and its successor another. Both are published before
-// the Raft loop hears of either.
-func TestReceivedSnapshot_OfTwoSnapshotsThatArriveAtOnceOneIsInstalled(t *testing.T) {
+// A deposed leader that has not noticed yet sends one snapshot, and its successor sends another. Both are published
+// before the Raft loop sees either.
+func TestReceivedSnapshot_OneOfTwoConcurrentSnapshotsIsInstalled(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
@@ -125,9 +124,9 @@ func TestReceivedSnapshot_OfTwoSnapshotsThatArriveAtOnceOneIsInstalled(t *testin
 				}
 			}
 			if taken == 0 {
-				t.Fatalf("partition %d: neither was taken: %v", partition, errs)
+				t.Fatalf("partition %d: neither snapshot was accepted: %v", partition, errs)
 			}
-			suite.Eventually(t, "the one that was taken is installed", func() bool { return p.State().Index >= taken })
+			suite.Eventually(t, "the accepted snapshot is installed", func() bool { return p.State().Index >= taken })
 		}
 	})
 }
@@ -161,8 +160,7 @@ func TestReceivedSnapshot_SnapshotIsInstalledAlthoughDescriptorsAreShortForAWhil
 	})
 }
 
-// TestReceivedSnapshot_RefusedSnapshotLeavesNoFile: what is of no use any more when it is complete is
-// not kept on disk.
+// A snapshot that is obsolete by the time it is complete is deleted.
 func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -193,9 +191,9 @@ func TestReceivedSnapshot_RefusedSnapshotLeavesNoFile(t *testing.T) {
 	})
 }
 
-// TestReceivedSnapshot_SnapshotThatTheReplicaHasIsNoFailure: a replica that was killed may have more than
-// its leader remembers. A leader that is refused sends the same snapshot for ever.
-func TestReceivedSnapshot_SnapshotThatTheReplicaHasIsNoFailure(t *testing.T) {
+// A replica that was killed may have more entries than its leader knows of. If it refused the snapshot, the leader
+// would resend it forever.
+func TestReceivedSnapshot_RedundantSnapshotIsNotAnError(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
@@ -249,7 +247,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 					t.Fatal(err)
 				}
 			} else if err := s.to(t.Context(), n); err == nil {
-				t.Error("a snapshot for a replica that is gone was taken")
+				t.Error("a snapshot for a removed replica was accepted")
 			}
 			suite.Eventually(t, "the replica is dropped", func() bool { return p.Mode() == partition.ModeAbsent })
 			hook.clear()
@@ -267,8 +265,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 	})
 }
 
-// TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain: the partition could not come back to the node
-// before its next start.
+// Without the retry, the partition could not return to the node until its next start.
 func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -296,9 +293,8 @@ func TestReceivedSnapshot_DropThatTheDiskRefusesIsTriedAgain(t *testing.T) {
 	})
 }
 
-// TestReceivedSnapshot_MetaGroupsSnapshotIsWrittenByOneAtATime: the scheduler and those who send
-// it to laggards would use the same temporary file.
-func TestReceivedSnapshot_MetaGroupsSnapshotIsWrittenByOneAtATime(t *testing.T) {
+// Otherwise the scheduler and the senders of snapshots would use the same temporary file.
+func TestReceivedSnapshot_MetaSnapshotHasOneWriterAtATime(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)

@@ -22,14 +22,14 @@ type recoveredNode struct {
 	ID       ring.NodeID
 	Joined   bool // the node joined an existing cluster; otherwise it created one
 	HadPeers bool // the data directory records that other nodes rely on this one
-	Founding int  // number of partitions with which the cluster began; 0: all. The others were split off
+	Founding int  // initial number of partitions; 0: all. The others were split off
 
 	// replicated state of the cluster, as known to this node's replica of the meta group; may be nil
 	View *meta.State
 
 	// Damaged reports whether a partition's replica is in quarantine. nil: none is.
 	Damaged func(group uint32) bool
-	// Configuration returns the present configuration of a partition's replica.
+	// Configuration returns the current configuration of a partition's replica.
 	Configuration func(group uint32) *raftgroup.Configuration
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A node with Options.Import begins with the data of a backup, or of a snapshot file of Redis. Each partition gets
-// a snapshot of that data, as if it had executed one log entry. Recovery then continues as at any other start.
+// A node with Options.Import starts with the data of a backup, or of a snapshot file of Redis. Each partition gets a
+// snapshot of that data, as if it had executed one log entry. Recovery then continues as at any other start.
 //
 // Nothing is on disk until the source was read to its end, and its checksum was right. The next start notices a
 // crash while the snapshots are written: see datadir.Dir.BeginImport.

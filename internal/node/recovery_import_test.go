@@ -64,7 +64,7 @@ func importing(disk vfs.FS, file string) Options {
 	return o
 }
 
-// load opens a node and returns what it holds.
+// load opens a node and returns its contents.
 func load(t *testing.T, o Options) (got string, err error) {
 	n, err := Open(o)
 	if err != nil {
@@ -76,7 +76,7 @@ func load(t *testing.T, o Options) (got string, err error) {
 	return got, errors.Join(err, n.Close())
 }
 
-func TestImport_InterruptedImportIsNeverTakenForTheData(t *testing.T) {
+func TestImport_InterruptedImportIsNeverMistakenForComplete(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		file := snapshotOfRedis(t, 200)
 		rng := mathrand.New(mathrand.NewSource(newRand(t).Int64()))

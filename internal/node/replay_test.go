@@ -15,7 +15,7 @@ import (
 
 var recoveredID = ring.NodeID{7}
 
-// recoveredFrom returns the recovery of a group of which the log has records and no snapshot holds anything.
+// recoveredFrom returns the recovery of a group that has log records and no data in a snapshot.
 func recoveredFrom(t *testing.T, number uint32, records ...wal.Record) *datadir.GroupRecovery {
 	t.Helper()
 	g := datadir.RecoverGroup(&snapshot.Loaded{Group: number}, 0, number == 0)
@@ -33,21 +33,21 @@ func stateRecord(number uint32, id uint64) wal.Record {
 	return raftgroup.StateRecord(number, raftgroup.HardState{Replica: id, Term: 1})
 }
 
-// reportedView is what a cluster that has had a group's configuration reported agrees on.
+// reportedView returns the meta state after a group's configuration has been reported.
 func reportedView() *meta.State {
 	st := meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: recoveredID}}, 1, 3)
 	st.Placements[0].ActualIndex = 4
 	return st
 }
 
-func TestReplay_LogThatLacksWhatANodeWasIsNoticed(t *testing.T) {
+func TestReplay_DetectsALogThatLacksTheNodesState(t *testing.T) {
 	const lost = "the log has no record of its replica of the meta group"
 	for _, c := range []struct {
 		name    string
 		node    recoveredNode
 		meta    []wal.Record
 		records []wal.Record        // of partition 0
-		has     []raftgroup.Replica // as its snapshot says
+		has     []raftgroup.Replica // according to its snapshot
 		finds   string              // "": nothing
 		fate    replicaStatus
 	}{
@@ -95,7 +95,7 @@ func TestReplay_RemovedReplicasStateIsVoidBeforeALaterOnesFirstRecord(t *testing
 	}
 }
 
-func TestReplay_WhatMustBeReachedIsTheHighestThatIsKnown(t *testing.T) {
+func TestReplay_MustReachTheHighestKnownIndex(t *testing.T) {
 	for _, c := range []struct {
 		loaded   snapshot.Loaded
 		mark     uint64
@@ -121,7 +121,7 @@ func TestReplay_WhatMustBeReachedIsTheHighestThatIsKnown(t *testing.T) {
 
 func noQuarantine(_ int, why error) error { return why }
 
-func TestReplay_PartitionIsSetApartOnlyIfTheMetaGroupIsComplete(t *testing.T) {
+func TestReplay_PartitionIsQuarantinedOnlyIfTheMetaGroupIsComplete(t *testing.T) {
 	incomplete := func(number uint32) *datadir.GroupRecovery {
 		return datadir.RecoverGroup(&snapshot.Loaded{Group: number, MustReach: 1}, 0, false)
 	}
@@ -130,7 +130,7 @@ func TestReplay_PartitionIsSetApartOnlyIfTheMetaGroupIsComplete(t *testing.T) {
 		t.Errorf("not set apart: %v", err)
 	}
 	if err := finishRecovery([]*datadir.GroupRecovery{incomplete(0), incomplete(1)}, apart); err == nil {
-		t.Error("what the cluster has agreed on is not known, and a replica is set apart by it")
+		t.Error("finishRecovery succeeded with an incomplete meta group, want an error")
 	}
 	refused := func(int, error) error { return errors.New("nobody else has it") }
 	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, refused); err == nil || !strings.Contains(err.Error(), "nobody else has it") {

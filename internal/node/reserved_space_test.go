@@ -16,13 +16,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// smallDisk has space for a dozen segments of the logs in these tests. What is written is many times that, and no
-// snapshot is due for the log's size.
+// smallDisk has space for a dozen log segments. The tests write many times that, and the log's size never triggers a
+// snapshot.
 const smallDisk = 12 * 32 << 10
 
-// TestReservedSpace_LogThatFillsItsDiskIsShortenedByItself writes much more than the disk holds over a few keys: the log leaves space
-// for snapshots, and they let it become shorter. A write may be refused meanwhile, but not for good.
-func TestReservedSpace_LogThatFillsItsDiskIsShortenedByItself(t *testing.T) {
+// The test overwrites a few keys with much more data than the disk holds. The log leaves space for snapshots, which
+// allow it to be truncated. A write may be refused temporarily.
+func TestReservedSpace_LogThatFillsItsDiskIsTruncatedAutomatically(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fillByItself(t, policy) }) })
 	}

@@ -31,7 +31,7 @@ func keyIn(n *Node, partition int) []byte {
 	}
 }
 
-// growList appends so many elements to the list of a partition that it has a tree.
+// growList appends enough elements to the list of a partition that it has a tree.
 func growList(t *testing.T, n *Node, partition, element int) {
 	t.Helper()
 	key := keyIn(n, partition)

@@ -61,9 +61,8 @@ func TestSnapshot_IdlePartitionDoesNotPinTheLog(t *testing.T) {
 	}
 }
 
-// TestSnapshot_IdleRoundsWriteNothing asks for snapshots of a node that nobody writes to:
-// the first few let the log shrink as far as it can, and then nothing is written
-// any more.
+// The test requests snapshots of an idle node. The first few shrink the log as far as possible, and later ones write
+// nothing.
 func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 	for _, keep := range []int{1, 2, 3} {
 		rng := newRand(t)
@@ -106,11 +105,9 @@ func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 	}
 }
 
-// TestSnapshot_LogsGrowthAsksForASnapshot follows what counts as grown: records since
-// the last snapshot that succeeded, those replayed at a start included, and not
-// the log that is kept to fall back on; against the larger of the setting and the
-// data's size.
-func TestSnapshot_LogsGrowthAsksForASnapshot(t *testing.T) {
+// The log's growth is the size of the records since the last successful snapshot, including those replayed at
+// startup, but not the log kept as a fallback. It is compared with the larger of the setting and the data size.
+func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 	disk := vfs.NewMem()
 	var s switchable
 	o := smallOptions(s.on(disk), wal.Always)
@@ -175,8 +172,7 @@ func TestSnapshot_LogsGrowthAsksForASnapshot(t *testing.T) {
 	closeNode(t, n)
 }
 
-// TestSnapshot_IdleMetaGroupDoesNotPinTheLog: what a cluster has agreed on about itself changes
-// rarely, and its records lie where the log begins.
+// The meta state rarely changes, so its records are at the start of the log.
 func TestSnapshot_IdleMetaGroupDoesNotPinTheLog(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

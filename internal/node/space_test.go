@@ -53,7 +53,7 @@ func (c *testCluster) putOnce(key, value string) error {
 	}
 }
 
-// fillDisk takes all space on a node's disk beyond what it has.
+// fillDisk uses up the free space on a node's disk.
 func (c *testCluster) fillDisk(i int)  { c.disks[i].SetLimit(c.disks[i].Used()) }
 func (c *testCluster) emptyDisk(i int) { c.disks[i].SetLimit(math.MaxInt64) }
 
@@ -78,7 +78,7 @@ func (c *testCluster) fillLogs(want map[string]string) {
 	}
 }
 
-// readAll reads every key at every level. What a client tries again because leadership moves may take a moment.
+// readAll reads every key at every level. Like a client, it retries for a moment while leadership moves.
 func (c *testCluster) readAll(want map[string]string) {
 	c.t.Helper()
 	for key, value := range want {
@@ -117,8 +117,8 @@ func (c *testCluster) read(key string, level wire.Consistency) (string, error) {
 	return got, n.set.Reader.EndRead(p, g)
 }
 
-// TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites: writes are refused at once, reads of all levels go on, also after a leader
-// has died, and writes are taken again when there is space.
+// Writes are refused immediately. Reads at all levels continue, even after a leader has died. Writes succeed again
+// when there is space.
 func TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
@@ -143,7 +143,7 @@ func TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *tes
 					t.Fatalf("a write on full disks: %v", err)
 				}
 			}
-			// One comes back on its full disk, and the others elect: that takes terms and votes.
+			// One node restarts on its full disk and the others hold an election, which must store terms and votes.
 			dead := c.nodes[0]
 			c.nodes[0] = nil
 			dead.Close()
@@ -167,11 +167,11 @@ func TestFullDisk_ClusterWhoseDisksAreAllFullAnswersReadsAndRefusesWrites(t *tes
 	}
 }
 
-// unknownGroup is of records that only take room. No start must find them.
+// unknownGroup is the group of the filler records. Recovery must never see them.
 const unknownGroup = 1 << 9
 
-// TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads has not even the reserve: what groups have to write down waits in memory, and reads go on.
-func TestFullDisk_LogWithoutAnyRoomLeftStopsNoReads(t *testing.T) {
+// Even the log's reserve is used up. The groups' records wait in memory, and reads continue.
+func TestFullDisk_CompletelyFullLogDoesNotStopReads(t *testing.T) {
 	t.Parallel()
 	// Such a log cannot store a vote. So a leader that a busy machine has stopped for an election timeout
 	// gets no successor, and the attempt is repeated. If the full log stops the heartbeats, all attempts fail.
@@ -249,14 +249,14 @@ func readWithoutRoom(t *testing.T) bool {
 			}
 		}
 	}
-	// The cluster has something to write down: nobody has room for that.
+	// The cluster has to store a record, but no node has space for it.
 	ctx, cancel := context.WithCancel(t.Context())
 	var background sync.WaitGroup
 	var emptied atomic.Bool
 	background.Go(func() { _, _ = c.nodes[0].meta.Propose(ctx, &meta.Pause{}) })
 	background.Go(func() { c.emptyDisksWithoutLeader(ctx, &emptied) })
 	defer func() { cancel(); background.Wait() }()
-	suite.Eventually(t, "something waits for room", func() bool {
+	suite.Eventually(t, "a record waits for space", func() bool {
 		return emptied.Load() || slices.ContainsFunc(c.nodes, func(n *Node) bool {
 			waits := false
 			n.loop.DoAndWait(func() { waits = n.loop.HasBacklog() })
@@ -271,7 +271,7 @@ func readWithoutRoom(t *testing.T) bool {
 		return false
 	}
 	if !errors.Is(err, wal.ErrNoSpace) {
-		t.Fatalf("a write without room: %v", err)
+		t.Fatalf("a write on the full disk returned %v, want ErrNoSpace", err)
 	}
 	for i := range c.nodes {
 		c.emptyDisk(i)
@@ -282,8 +282,7 @@ func readWithoutRoom(t *testing.T) bool {
 	return true
 }
 
-// TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships has others lead what it led; no write is refused for good, and it leads again when there is
-// space.
+// Other nodes take over its partitions, and writes are refused only temporarily. It leads again when there is space.
 func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -316,7 +315,7 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 		}
 		c.readAll(want)
 		if got := lookUp(full.set.Partitions()[p], "k"); got != "before" { // a local read
-			t.Errorf("it reads %q", got)
+			t.Errorf("a local read returned %q, want \"before\"", got)
 		}
 		c.emptyDisk(i)
 		suite.Eventually(t, "it leads again", func() bool { return leadsItsShare(full) })
@@ -324,9 +323,9 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 	})
 }
 
-// TestFullDisk_FollowerWhoseLastRoomGoesInOneTurnGetsRoomAgain: its worker was busy while the leader sent more than its log has room for. Only
-// a shorter log can make room on its disk, and for that the node must append a few records of its own.
-func TestFullDisk_FollowerWhoseLastRoomGoesInOneTurnGetsRoomAgain(t *testing.T) {
+// The follower's worker was busy while the leader sent more than its log can hold. Only truncating the log frees
+// space, and for that the node must append a few records itself.
+func TestFullDisk_FollowerThatFillsUpInOneTurnRecovers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)

@@ -129,7 +129,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 			n.set.Limiter.Usage.SetLimit(n.set.Partitions()[0].Table.Stats().Data * 5 / 4)
 		}
 		into := c.reserveSplit(0)
-		for key := range want { // the parent goes on
+		for key := range want { // the parent keeps taking writes
 			want[key] = strings.Repeat("y", 6<<10)
 			c.put(key, want[key])
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// split orders a partition to give its upper half to a new one, until its leader has done it.
+// split orders a partition to give its upper half to a new partition, and repeats that until the leader has done it.
 func (c *testCluster) split(parent, into int) {
 	c.t.Helper()
 	first, last := c.leader(parent).set.Slots().Load().Range(parent)
@@ -112,7 +112,7 @@ func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 	})
 }
 
-// Nodes lose their power at any moment of a split: one, or all.
+// One node or all nodes lose power at any moment of a split.
 func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	for round := range suite.Size(4, 8) {
@@ -167,7 +167,7 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 	}
 }
 
-// The way from a request to the meta group to a partition that clients use.
+// The test follows a split from the request to the meta group until clients use the new partition.
 func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -226,7 +226,7 @@ func TestSplit_FlushEmptiesTheNewPartition(t *testing.T) {
 	})
 }
 
-// A cluster that has lost all nodes but one goes on from what that node has, also after a split.
+// A cluster that has lost all nodes but one can be recovered from that node, even after a split.
 func TestSplit_LastCopyOfAClusterHasThePartitionsThatWereSplitOff(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -302,7 +302,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 			t.Fatal(err)
 		}
 
-		// The power is cut when the replica has begun, before the log stores that.
+		// The power is cut when the replica has started, before the log stores that.
 		disk := c.disks[2]
 		left := make(chan *vfs.Mem, 1)
 		cut := sync.OnceFunc(func() { left <- disk.CutPower(nil) })
@@ -317,7 +317,7 @@ func TestSplit_NodeStartsAfterAPowerCutWhileItTakesAnOfferedSnapshot(t *testing.
 		}
 		c.disks[2] = <-left
 		if keys := n.set.Partitions()[into].Table.Len(); keys != 1 {
-			t.Errorf("the replica has begun with %d keys", keys)
+			t.Errorf("the replica started with %d keys, want 1", keys)
 		}
 		c.hooks[2].clear()
 		c.stop(2)

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// A leader whose disk hangs still gives signs of life, so nobody would take over by itself.
+// A leader whose disk hangs still sends heartbeats, so no follower would start an election.
 func TestStalledDisk_NodeWhoseDiskHangsGivesUpItsLeadershipsUntilItAnswers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -35,9 +35,9 @@ func TestStalledDisk_NodeWhoseDiskHangsGivesUpItsLeadershipsUntilItAnswers(t *te
 			}
 			return nil
 		})
-		c.put("k", "after") // only somebody else can acknowledge it
+		c.put("k", "after") // only another node can acknowledge it
 		if c.leader(p) == stuck {
-			t.Error("it leads on")
+			t.Error("the node with the stalled disk is still the leader")
 		}
 		if got := c.get("k"); got != "after" {
 			t.Errorf("read %q", got)

@@ -64,10 +64,10 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 	})
 }
 
-// staysAt has a partition transferred and reports whether it stays there for longer than a
-// look for preferred leaders.
+// staysAt transfers a partition's leadership, and reports whether it stays there beyond the next check for preferred
+// leaders.
 func (c *testCluster) staysAt(number int, asked, to *Node) bool {
-	// A new cluster still moves its leaders. A node that takes the former one for the leader would do nothing.
+	// A new cluster still moves its leaders. A node that still knows only the former leader would do nothing.
 	suite.Eventually(c.t, "the asked node knows the leader", func() bool {
 		known, _ := asked.leaders.Get(partition.GroupID(number))
 		leader := c.nodes[max(slices.Index(c.ids, known), 0)]

@@ -76,7 +76,7 @@ func corrupt(n *Node, key, value string) {
 	s.Put(h, []byte(key), []byte(value), store.Meta{Version: e.Version})
 }
 
-// wantProblem checks what cluster status --check and the alert would say at each running node.
+// wantProblem checks the problem that cluster status --check and the alert would report on each running node.
 func (c *testCluster) wantProblem(text string) {
 	c.t.Helper()
 	for i, n := range c.nodes {

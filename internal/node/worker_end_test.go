@@ -19,9 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestWorker_AfterTheWorkersEndNobodyWaitsForIt: the node cannot go on, its process is about to
-// end, and what was asked of it before and is asked now is answered at once.
-func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
+// The worker has failed and the process is about to exit. Pending and new requests must fail immediately.
+func TestWorker_RequestsFailImmediatelyAfterTheWorkerHasEnded(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
@@ -69,7 +68,7 @@ func TestWorker_AfterTheWorkersEndNobodyWaitsForIt(t *testing.T) {
 		select {
 		case <-answered:
 		case <-time.After(30 * time.Second):
-			t.Fatal("somebody waits")
+			t.Fatal("a request is still waiting after 30 s")
 		}
 	})
 }

@@ -29,7 +29,7 @@ func start(t *testing.T) (*metagroup.Replica, *peers.Network) {
 	return r, peers.NewNetwork(meta.Describe{ID: self}, r, nil, nil, nil)
 }
 
-func TestLibraries_ChangeNeedsThePresentRevisionAndCountsOncePerWrite(t *testing.T) {
+func TestLibraries_ChangeNeedsTheCurrentRevisionAndCountsOncePerWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, network := start(t)
 		for name, l := range map[string]*Libraries{
@@ -59,7 +59,7 @@ func TestLibraries_ChangeNeedsThePresentRevisionAndCountsOncePerWrite(t *testing
 	})
 }
 
-func TestUsers_SwapNeedsThePresentRevisionAndPublishesTheResult(t *testing.T) {
+func TestUsers_SwapNeedsTheCurrentRevisionAndPublishesTheResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, network := start(t)
 		published := ""

@@ -32,8 +32,8 @@ type Libraries struct {
 	local meta.State // only its libraries and recent requests are used; guarded by mu
 }
 
-// Get returns the present function libraries; nil: there were never any. A new pointer means
-// that they have changed. After a start, it waits until the meta state is current.
+// Get returns the current function libraries, or nil if there never were any. A new pointer means that they have
+// changed. After a start, it waits until the meta state is current.
 func (l *Libraries) Get(ctx context.Context) (*meta.Libraries, error) {
 	if l.Network == nil {
 		l.mu.Lock()

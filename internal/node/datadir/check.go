@@ -147,7 +147,7 @@ func (in *inspection) readWatermarks() (err error) {
 // snapshots verifies every snapshot file and finds the newest of each group.
 func (in *inspection) snapshots() error {
 	dir := in.file(snapshotsDir)
-	// splits may have made more than the directory began with
+	// splits may have added to the directory's initial number
 	ids := make([]uint32, 1+ring.MaxPartitionsFor(in.manifest.Partitions))
 	for i := range ids {
 		ids[i] = uint32(i)

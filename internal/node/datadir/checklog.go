@@ -28,8 +28,7 @@ type groupCheck struct {
 	unusable int    // number of entries that cannot be applied
 	// unreadable is the error of a record that this program does not know.
 	unreadable error
-	// replica is true if the log says that the node had a replica of the group, even if some records are
-	// missing.
+	// replica is true if the log shows that the node had a replica of the group, even if some records are missing.
 	replica bool
 	// reconfigured is true if the log has a record that only a group with several replicas writes.
 	reconfigured bool
@@ -229,7 +228,7 @@ func (in *inspection) sideloads(r *wal.Record, lent map[uint64]bool) error {
 	return nil
 }
 
-// add adds the next record of the group. If a start would apply it at once, add checks its files.
+// add adds the next record of the group. If a start would apply it immediately, add checks its files.
 func (g *groupCheck) add(r *wal.Record, checkFiles func() error) {
 	g.records++
 	if g.unreadable != nil {

@@ -14,8 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// powerCuts collects what a disk would hold after a power cut before each of
-// its changes, with what had been promised by then.
+// powerCuts collects the disk image after a power cut before each change, with the indexes acknowledged by then.
 type powerCuts struct {
 	disk *vfs.Mem
 
@@ -54,8 +53,8 @@ func (p *powerCuts) hook(op vfs.Op) error {
 	return nil
 }
 
-// run writes, snapshots, gives up log and prunes as a node does, under policy.
-// What is promised is what a sync, or a published snapshot, has covered.
+// run writes, takes snapshots, truncates the log and prunes like a node with the given policy. An entry counts as
+// acknowledged once a sync or a published snapshot covers it.
 func (p *powerCuts) run(t *testing.T, policy wal.SyncPolicy, seed int64) {
 	rng := rand.New(rand.NewSource(seed))
 	fs := vfs.Inject(p.disk, p.hook)
@@ -85,8 +84,8 @@ func (p *powerCuts) run(t *testing.T, policy wal.SyncPolicy, seed int64) {
 	w.close()
 }
 
-// snapshotRound is the order of things on which everything here rests: the log
-// durable, the snapshot published, the low watermark durable, the log truncated.
+// snapshotRound does the steps in the order that recovery depends on: sync the log, publish the snapshot, store the
+// low watermark, truncate the log.
 func (p *powerCuts) snapshotRound(w *world, group uint32, last map[uint32]uint64) {
 	m := snapshot.Meta{Group: group, Term: 1, Index: last[group], Partitions: 3, Cluster: w.dir.Cluster}
 	_, err := snapshot.Write(context.Background(), w.fs, w.dir.SnapshotDir(), m, &source{n: int(m.Index)}, snapshot.WriteOptions{
@@ -106,8 +105,8 @@ func (p *powerCuts) snapshotRound(w *world, group uint32, last map[uint32]uint64
 	check(w.t, err)
 }
 
-// TestCrash_NoPowerCutLosesWhatWasPromised: faults 3, 6 and 12.
-func TestCrash_NoPowerCutLosesWhatWasPromised(t *testing.T) {
+// TestCrash_NoPowerCutLosesAcknowledgedEntries: faults 3, 6 and 12.
+func TestCrash_NoPowerCutLosesAcknowledgedEntries(t *testing.T) {
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never} {
 		t.Run(policy.String(), func(t *testing.T) {
 			for seed := range suite.Size[int64](1, 3) {
@@ -124,8 +123,8 @@ func TestCrash_NoPowerCutLosesWhatWasPromised(t *testing.T) {
 	}
 }
 
-// verify starts on what is left, also with the newest snapshot bad of every group
-// that has two, and asks a check what it thinks.
+// verify recovers from the disk image, and again with the newest snapshot damaged in every group that has two. It
+// also runs Check on it.
 func (c *powerCut) verify(t *testing.T, i int) {
 	if _, err := c.left.Stat(testDir); err != nil {
 		return // cut before there was a directory; nothing was promised
@@ -173,8 +172,8 @@ func spoilNewest(t *testing.T, fs vfs.FS) bool {
 	return spoilt
 }
 
-// TestCrash_GroupOfWhichNothingIsLeftIsNotAnEmptyGroup shows what FLOORS is for.
-func TestCrash_GroupOfWhichNothingIsLeftIsNotAnEmptyGroup(t *testing.T) {
+// The test shows why the file FLOORS is needed.
+func TestCrash_CompletelyLostGroupIsNotMistakenForAnEmptyOne(t *testing.T) {
 	fs := newMem(t)
 	w := newWorld(t, fs, 3)
 	w.append(2, 1, 40)

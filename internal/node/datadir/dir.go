@@ -55,7 +55,7 @@ type Want struct {
 	Cluster ID
 	// Former is the cluster whose last copy a new directory gets; zero: none.
 	Former ID
-	// Import says that the directory will be filled with other data, so it must be new: see BeginImport.
+	// Import means that the directory will be filled with other data, so it must be new: see BeginImport.
 	Import bool
 	// RedisFiles describes the files of Redis next to a new directory. Open records them unless this is nil.
 	RedisFiles []string

@@ -100,7 +100,7 @@ func TestDirectory_PartitionsAreFixedAtCreation(t *testing.T) {
 	assertUnchanged(t, fs, "/srv", before)
 	for _, n := range []int{-1, MaxPartitions + 1} {
 		if _, err := Open(newMem(t), testDir, want(n, 1)); err == nil {
-			t.Errorf("%d partitions are taken", n)
+			t.Errorf("Open accepted %d partitions, want an error", n)
 		}
 	}
 }
@@ -143,7 +143,7 @@ func TestDirectory_FileInPlaceOfTheDirectoryIsRefused(t *testing.T) {
 	}
 }
 
-func TestDirectory_NewerFormatIsRefusedAsSuch(t *testing.T) {
+func TestDirectory_NewerFormatIsRefusedWithItsOwnError(t *testing.T) {
 	for _, file := range []string{manifestFile, watermarksFile} {
 		fs := newMem(t)
 		d := open(t, fs, want(0, 1))
@@ -196,7 +196,7 @@ func TestDirectory_EveryFlippedBitAndEveryCutOfATextFileIsFound(t *testing.T) {
 	check(t, open(t, fs, want(0, 1)).Close())
 }
 
-func TestManifest_SaysEachThingOnce(t *testing.T) {
+func TestManifest_RefusesDuplicateAndInvalidFields(t *testing.T) {
 	id := strings.Repeat("ab", 16)
 	full := []string{"node " + id, "cluster " + id, "partitions 4", "created 2026-01-02T03:04:05Z"}
 	text := func(lines ...string) string {
@@ -250,7 +250,7 @@ func TestLowWatermarks_OnlyRise(t *testing.T) {
 	if got := d.LowWatermarks(); !maps.Equal(got, want1) {
 		t.Errorf("low watermarks are %v", got)
 	}
-	// What does not rise is not written.
+	// A watermark that does not rise is not written.
 	quiet := &Dir{fs: readOnly(fs), path: testDir, watermarks: watermarks{byGroup: d.LowWatermarks()}}
 	check(t, quiet.SetLowWatermarks(map[uint32]uint64{1: 10, 2: 1}))
 	check(t, d.Close())
@@ -261,15 +261,15 @@ func TestLowWatermarks_OnlyRise(t *testing.T) {
 	}
 }
 
-func TestLowWatermarks_SayEachThingOnce(t *testing.T) {
+func TestLowWatermarks_RefuseDuplicateAndInvalidLines(t *testing.T) {
 	for name, text := range map[string]string{
-		"a group twice":            "vegadb-floors 1\ngroup 1 5\ngroup 1 6\n",
-		"clustered twice":          "vegadb-floors 1\nclustered yes\nclustered yes\n",
-		"clustered in some way":    "vegadb-floors 1\nclustered perhaps\n",
-		"a group that is none":     "vegadb-floors 1\ngroup one 5\n",
-		"an index that is none":    "vegadb-floors 1\ngroup 1 -5\n",
-		"something else":           "vegadb-floors 1\ncolour blue\n",
-		"a group without an index": "vegadb-floors 1\ngroup 1\n",
+		"a group twice":                 "vegadb-floors 1\ngroup 1 5\ngroup 1 6\n",
+		"clustered twice":               "vegadb-floors 1\nclustered yes\nclustered yes\n",
+		"an invalid value of clustered": "vegadb-floors 1\nclustered perhaps\n",
+		"a group that is not a number":  "vegadb-floors 1\ngroup one 5\n",
+		"a negative index":              "vegadb-floors 1\ngroup 1 -5\n",
+		"something else":                "vegadb-floors 1\ncolour blue\n",
+		"a group without an index":      "vegadb-floors 1\ngroup 1\n",
 	} {
 		if _, err := decodeWatermarks("FLOORS", sealText(text)); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%s: decodeWatermarks error = %v, want ErrDamaged", name, err)
@@ -277,7 +277,7 @@ func TestLowWatermarks_SayEachThingOnce(t *testing.T) {
 	}
 }
 
-func TestLowWatermark_GoesWithItsReplica(t *testing.T) {
+func TestLowWatermark_IsRemovedWithItsReplica(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(0, 1))
 	beginLog(t, fs, d)
@@ -350,7 +350,7 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 	}
 }
 
-func TestDirectory_FailingDiskDuringCreationLeavesNoHalfIdentity(t *testing.T) {
+func TestDirectory_FailingDiskDuringCreationLeavesNoPartialIdentity(t *testing.T) {
 	failure := errors.New("disk")
 	for n := 0; ; n++ {
 		disk := newMem(t)

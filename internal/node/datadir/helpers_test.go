@@ -82,7 +82,7 @@ func writeAll(t testing.TB, fs vfs.FS, path string, b []byte) {
 	check(t, fs.SyncDir(filepath.Dir(path)))
 }
 
-// tree is everything below a path: directories end in a slash.
+// tree lists everything below a path. Directories end in a slash.
 func tree(t testing.TB, fs vfs.FS, path string) map[string]string {
 	t.Helper()
 	out := map[string]string{}
@@ -190,7 +190,7 @@ func (w *world) tryAppend(group uint32, index uint64) error {
 	return err
 }
 
-// truncate gives up the log of groups as a node does; at least one segment goes.
+// truncate truncates the log of the groups as a node does. It deletes at least one segment.
 func (w *world) truncate(watermarks map[uint32]uint64) {
 	w.t.Helper()
 	check(w.t, w.dir.SetLowWatermarks(watermarks))
@@ -213,8 +213,7 @@ func (w *world) close() {
 	check(w.t, w.dir.Close())
 }
 
-// start does what a node does at start, and gives the index up to which each
-// group's entries may be applied.
+// start recovers like a starting node, and returns the index up to which each group's entries may be applied.
 func start(fs vfs.FS, partitions int) (map[uint32]uint64, error) {
 	groups, err := restart(fs, partitions)
 	reached := map[uint32]uint64{}
@@ -226,7 +225,7 @@ func start(fs vfs.FS, partitions int) (map[uint32]uint64, error) {
 	return reached, err
 }
 
-// restart does what a node does at start, and gives what each group recovered.
+// restart recovers like a starting node, and returns the result for each group.
 func restart(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 	d, err := Open(fs, testDir, want(partitions, 99))
 	if err != nil {

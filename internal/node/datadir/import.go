@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// importFile exists while a node fills a new directory with the data of another program. Until it
-// is removed, the directory has a part of the data or all of it, and nobody has been promised anything.
+// importFile exists while a node fills a new directory with the data of another program. Until it is removed, the
+// directory has a part of the data or all of it, and no write has been acknowledged.
 const importFile = "IMPORT"
 
 // redisFile has Want.RedisFiles. It is durable before an import starts, so a complete import always has it.

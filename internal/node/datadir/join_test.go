@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-func TestJoin_DirectoryThatJoinsIsItsClustersAndSaysSo(t *testing.T) {
+func TestJoin_DirectoryRecordsTheClusterThatItJoins(t *testing.T) {
 	fs := newMem(t)
 	w := want(16, 1)
 	w.Cluster = ID{7, 7}
@@ -23,7 +23,7 @@ func TestJoin_DirectoryThatJoinsIsItsClustersAndSaysSo(t *testing.T) {
 	if !strings.HasPrefix(text, "vega-directory 1\n") || !strings.Contains(text, "\njoined 2026-01-02T03:04:05Z\n") {
 		t.Errorf("the manifest is\n%s", text)
 	}
-	// Joining again, and starting without --join, find what is there.
+	// Joining again, or starting without --join, opens the existing directory.
 	for _, cluster := range []ID{w.Cluster, {}} {
 		again := want(0, 2)
 		again.Cluster = cluster
@@ -35,8 +35,8 @@ func TestJoin_DirectoryThatJoinsIsItsClustersAndSaysSo(t *testing.T) {
 	}
 }
 
-// TestJoin_DirectoryThatIsCreatedAloneIsAsItWas: programs that know no clusters open it.
-func TestJoin_DirectoryThatIsCreatedAloneIsAsItWas(t *testing.T) {
+// Versions without cluster support must be able to open it.
+func TestJoin_StandaloneDirectoryKeepsItsFormat(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(16, 1))
 	defer d.Close()
@@ -63,7 +63,7 @@ func TestJoin_DirectoryOfAnotherClusterIsRefusedAndBothAreNamed(t *testing.T) {
 	assertUnchanged(t, fs, "/srv", before)
 }
 
-func TestJoin_ThatANodeIsClusteredStays(t *testing.T) {
+func TestJoin_ClusteredMarkerIsPermanent(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(16, 1))
 	beginLog(t, fs, d)
@@ -91,7 +91,7 @@ func TestJoin_DirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
 		"in use":        {(*Dir).MarkInUse, true},
 		"clustered":     {(*Dir).MarkHadPeers, true},
 		"some given up": {func(d *Dir) error { return d.SetLowWatermarks(map[uint32]uint64{3: 9}) }, true},
-		// Nor can it be known of an older server's that had not come to a snapshot.
+		// Nor can it be detected in the directory of an older server that never wrote a snapshot.
 		"not yet in use": {func(*Dir) error { return nil }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -121,9 +121,8 @@ func TestJoin_DirectoryThatLostItsLogIsRefusedAndNotTouched(t *testing.T) {
 	}
 }
 
-// TestJoin_NoPowerCutOfAFirstStartLooksLikeALostLog cuts the power before every change
-// that a first start makes. What is left always starts; and once the start is
-// through, it never starts without its log.
+// The test cuts the power before every change that the first start makes. The node can always start afterwards. Once
+// the first start is complete, it never starts without its log.
 func TestJoin_NoPowerCutOfAFirstStartLooksLikeALostLog(t *testing.T) {
 	for _, join := range []bool{false, true} {
 		disk := newMem(t)

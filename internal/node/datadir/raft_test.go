@@ -39,7 +39,7 @@ func (w *world) queue(recs ...wal.Record) {
 	check(w.t, err)
 }
 
-// entries are those from first to last of a group, of one term.
+// entries returns a group's entries from first to last, all of one term.
 func entries(group uint32, term, first, last uint64) (out []wal.Record) {
 	for i := first; i <= last; i++ {
 		out = append(out, wal.Record{Group: group, Type: raftgroup.RecordEntry, Term: term, Index: i, Payload: bytes.Repeat([]byte{byte(i)}, recordBytes)})
@@ -64,10 +64,9 @@ func (w *world) snapshotOf(group uint32, index, term uint64, raft bool) {
 	check(w.t, err)
 }
 
-// buildRaft makes the directory of a node with company: of the meta group it has the
-// replica 1; group 1 is still a lone node's; group 2 became a Raft group at index 10
-// and had some of its entries overwritten; a replica of group 3 was removed; group 4
-// came as a snapshot.
+// buildRaft creates the directory of a node with peers. It has replica 1 of the meta group. Group 1 is still
+// standalone. Group 2 became a Raft group at index 10, and some of its entries were overwritten. A replica of group 3
+// was removed, and group 4 arrived as a snapshot.
 func buildRaft(t testing.TB, fs vfs.FS) {
 	w := newWorld(t, fs, 4)
 	check(t, w.dir.MarkInUse())
@@ -121,7 +120,7 @@ func TestCheck_KnowsTheGroupsOfACluster(t *testing.T) {
 		"group 2: raft, replica 1, term 3, commit 16, applied 16, last 18", "group 3: replica removed", "verdict: ok",
 	} {
 		if !strings.Contains(lines(&r), s) {
-			t.Errorf("it does not say %q:\n%s", s, lines(&r))
+			t.Errorf("the report does not contain %q:\n%s", s, lines(&r))
 		}
 	}
 	groups, err := restart(fs, 4)
@@ -131,7 +130,7 @@ func TestCheck_KnowsTheGroupsOfACluster(t *testing.T) {
 	}
 }
 
-func TestCheck_ReportOfALoneNodeListsNoGroups(t *testing.T) {
+func TestCheck_ReportOfAStandaloneNodeListsNoGroups(t *testing.T) {
 	fs := newMem(t)
 	build(t, fs)
 	r, err := Check(fs, testDir)
@@ -141,8 +140,8 @@ func TestCheck_ReportOfALoneNodeListsNoGroups(t *testing.T) {
 	}
 }
 
-// TestRepair_HandlesANodeWithPeers: what nobody else knows is repaired as ever;
-// where votes or acknowledgements may be lost nothing is changed.
+// Data that no other node depends on is repaired as usual. If votes or acknowledgements may be lost, nothing is
+// changed.
 func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 	reopen := func(t testing.TB, fs vfs.FS) *world {
 		w := &world{t: t, fs: fs, dir: open(t, fs, want(4, 1))}
@@ -260,7 +259,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			}
 			for _, s := range c.says {
 				if !strings.Contains(lines(&r), s) {
-					t.Errorf("it does not say %q", s)
+					t.Errorf("the report does not contain %q", s)
 				}
 			}
 			if t.Failed() {
@@ -274,7 +273,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 			repaired, err := Repair(fs, testDir, Options{Apply: true})
 			if c.stuck {
 				if repaired.Applied {
-					t.Errorf("it was repaired: %v", err)
+					t.Errorf("Repair changed the directory (error %v), want a refusal", err)
 				}
 				assertUnchanged(t, fs, "/srv", before)
 				return
@@ -287,9 +286,8 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 	}
 }
 
-// TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired: without its snapshots nothing
-// joins up, and what says that the group has replicas comes behind that. Taken for a lone
-// node's, it would be repaired into an empty replica that keeps its vote.
+// Without its snapshots the log has a gap, and the record that shows that the group has replicas comes after the gap.
+// If it were mistaken for a standalone group, it would be repaired into an empty replica that keeps its vote.
 func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.T) {
 	fs := newMem(t)
 	w := newWorld(t, fs, 1)
@@ -311,14 +309,13 @@ func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.
 		t.Errorf("the verdict is %+v, want Damaged, not startable, and the advice to replace group 1; report:\n%s", r.Verdict, text)
 	}
 	if repaired, err := Repair(fs, testDir, Options{Apply: true}); repaired.Applied {
-		t.Errorf("it was repaired: %v", err)
+		t.Errorf("Repair changed the directory (error %v), want a refusal", err)
 	}
 	assertUnchanged(t, fs, "/srv", before)
 }
 
-// TestRepair_NodeThatCouldHaveCompanyAndIsAloneIsRepaired: it has a meta group, whose only
-// voter it is, and nobody relies on it.
-func TestRepair_NodeThatCouldHaveCompanyAndIsAloneIsRepaired(t *testing.T) {
+// The node is the only voter of its meta group, so no other node relies on it.
+func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 	build := func(fs vfs.FS) {
 		w := newWorld(t, fs, 4)
 		check(t, w.dir.MarkInUse())
@@ -354,7 +351,7 @@ func TestRepair_NodeThatCouldHaveCompanyAndIsAloneIsRepaired(t *testing.T) {
 			r, err := Check(fs, testDir)
 			check(t, err)
 			if r.Verdict != Damaged || !r.Startable || !strings.Contains(lines(&r), c.says) {
-				t.Errorf("check says\n%s", lines(&r))
+				t.Errorf("want a damaged but startable directory with the expected finding; Check reports\n%s", lines(&r))
 			}
 			_, err = Repair(fs, testDir, Options{Apply: true})
 			check(t, err)
@@ -366,8 +363,8 @@ func TestRepair_NodeThatCouldHaveCompanyAndIsAloneIsRepaired(t *testing.T) {
 	}
 }
 
-// TestRepair_OfLowWatermarksKeepsThatTheNodeHasPeers: what says so is in that file.
-func TestRepair_OfLowWatermarksKeepsThatTheNodeHasPeers(t *testing.T) {
+// The marker that the node has peers is in the same file.
+func TestRepair_OfLowWatermarksKeepsThePeersMarker(t *testing.T) {
 	fs := newMem(t)
 	buildRaft(t, fs)
 	flip(t, fs, testDir+"/FLOORS")
@@ -378,6 +375,6 @@ func TestRepair_OfLowWatermarksKeepsThatTheNodeHasPeers(t *testing.T) {
 	d := open(t, fs, want(4, 1))
 	defer d.Close()
 	if !d.HadPeers() {
-		t.Error("it is forgotten")
+		t.Error("HadPeers() = false after the repair, want true")
 	}
 }

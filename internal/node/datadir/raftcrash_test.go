@@ -14,8 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// raftLife drives one group's records, snapshots and truncation at random, and
-// remembers after each step what a start must find.
+// raftLife writes records and snapshots of one group and truncates its log at random. After each step it notes the
+// state that recovery must find.
 type raftLife struct {
 	w      *world
 	rng    *rand.Rand
@@ -37,7 +37,7 @@ type raftPoint struct {
 
 func (l *raftLife) done() { l.past = append(l.past, l.now) }
 
-// promise says that what was recorded so far has been made durable.
+// promise notes that everything recorded so far is durable.
 func (l *raftLife) promise() { l.cuts.promise(l.group, uint64(len(l.past)-1)) }
 
 func (l *raftLife) sync() {
@@ -75,8 +75,7 @@ func (l *raftLife) entries(from uint64) []wal.Record {
 	return entries(l.group, l.now.hard.Term, from, l.now.last)
 }
 
-// givePeers makes a group without peers one with them: in one batch with its last
-// entry.
+// givePeers turns a standalone group into a Raft group, in one batch with its last entry.
 func (l *raftLife) givePeers() {
 	n := &l.now
 	n.last++
@@ -91,7 +90,7 @@ func (l *raftLife) givePeers() {
 func (l *raftLife) step() {
 	n := &l.now
 	switch l.rng.Intn(8) {
-	case 0: // a new term, in which some of what is not committed is overwritten
+	case 0: // a new term, which overwrites some uncommitted entries
 		n.hard.Term += 1 + uint64(l.rng.Intn(2))
 		n.hard.Vote = uint64(l.rng.Intn(4))
 		from := n.hard.Commit + 1 + uint64(l.rng.Intn(int(n.last-n.hard.Commit)+1))
@@ -123,8 +122,8 @@ func (l *raftLife) step() {
 	}
 }
 
-// shorten is a node's round, in which this group gets a snapshot or not. What a start
-// must know of its hard state is recorded anew before the segment that has it may go.
+// shorten simulates a snapshot round, which may or may not include this group. The hard state is recorded again
+// before the segment that has it is deleted.
 func (l *raftLife) shorten(snap bool) {
 	t := l.w.t
 	dir := l.w.dir.SnapshotDir()
@@ -187,10 +186,8 @@ func (l *raftLife) install() {
 	l.sync()
 }
 
-// TestCrash_NoPowerCutLosesWhatAReplicaHasPromised: faults 3, 11, 12 and 23, of a group that
-// gets peers and of one that comes to a node that has joined. What a start finds is what
-// was recorded at some moment, and none before the last sync: term and vote, what is
-// committed, and the entries after that.
+// The test covers faults 3, 11, 12 and 23, for a standalone group that gets peers and for a group that is added to a
+// joined node. Recovery must find the term, vote, commit index and entries of some moment at or after the last sync.
 func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 	for seed := range suite.Size[int64](2, 10) {
 		p := &powerCuts{disk: newMem(t), promised: map[uint32]uint64{}}
@@ -222,7 +219,7 @@ func TestCrash_NoPowerCutLosesWhatAReplicaHasPromised(t *testing.T) {
 		p.mu.Unlock()
 		for i, c := range cuts {
 			if strings.HasPrefix(c.at, "write") && i%4 > 0 {
-				continue // most leave what the one before left
+				continue // most cuts leave the same image as the previous one
 			}
 			l.verify(t, fmt.Sprintf("seed %d, cut %d, before %s", seed, i, c.at), c)
 			if t.Failed() {

@@ -16,9 +16,9 @@ type Options struct {
 	Apply bool
 }
 
-// Repair repairs a damaged directory, so that a server can start with as much data as possible. It moves
-// files to damaged/ or to a new name beside the old one, and deletes none. The report lists, with file and
-// offset, each problem, its repair, and the data that is lost for good.
+// Repair repairs a damaged directory, so that a server can start with as much data as possible. It moves files to
+// damaged/ or to a new name beside the old one, and deletes none. The report lists, with file and offset, each
+// problem, its repair, and the data that is permanently lost.
 //
 // With Apply, Repair checks the directory again at the end, and returns an error if a server would still
 // not start. After a crash in the middle, run Repair again.

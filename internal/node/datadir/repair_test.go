@@ -12,9 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// build makes the directory the cases below start from: two of four groups hold
-// data; group 1 has snapshots at 20 and 40 and the log from before 20 on; group 2
-// has a snapshot at 30 and the log up to 33.
+// build creates the directory for the cases below. Two of four groups hold data; group 1 has snapshots at 20 and 40
+// and the log from before 20 on; group 2 has a snapshot at 30 and the log up to 33.
 func build(t testing.TB, fs vfs.FS) {
 	w := newWorld(t, fs, 4)
 	w.append(1, 1, 20)
@@ -72,7 +71,7 @@ func remove(t testing.TB, fs vfs.FS, paths ...string) {
 	check(t, fs.SyncDir(testDir+"/log"))
 }
 
-// join makes the directory one that was created to join a cluster.
+// join marks the directory as created to join a cluster.
 func join(t testing.TB, fs vfs.FS) {
 	t.Helper()
 	m, err := readManifest(fs, testDir+"/VEGA")
@@ -81,8 +80,7 @@ func join(t testing.TB, fs vfs.FS) {
 	writeAll(t, fs, testDir+"/VEGA", []byte(m.encode()))
 }
 
-// cases are what can have happened to the directory, and what is to be said and
-// done about it.
+// cases lists kinds of damage to the directory, with the expected report and repair.
 func cases(t testing.TB) map[string]struct {
 	damage  func(vfs.FS)
 	verdict Verdict
@@ -246,7 +244,7 @@ func cases(t testing.TB) map[string]struct {
 	}
 }
 
-func TestCheck_SaysWhatIsWrongAndChangesNothing(t *testing.T) {
+func TestCheck_ReportsTheDamageAndChangesNothing(t *testing.T) {
 	for name, c := range cases(t) {
 		t.Run(name, func(t *testing.T) {
 			fs := newMem(t)
@@ -260,13 +258,13 @@ func TestCheck_SaysWhatIsWrongAndChangesNothing(t *testing.T) {
 			}
 			for _, s := range c.says {
 				if !strings.Contains(lines(&r), s) {
-					t.Errorf("it does not say %q", s)
+					t.Errorf("the report does not contain %q", s)
 				}
 			}
 			dry, err := Repair(fs, testDir, Options{})
 			check(t, err)
 			if a, b := lines(&r), lines(&dry); a != b {
-				t.Errorf("a dry repair says something else:\n%s", b)
+				t.Errorf("the report of a dry repair differs:\n%s", b)
 			}
 			assertUnchanged(t, fs, "/srv", before)
 			var back Report
@@ -283,7 +281,7 @@ func TestCheck_SaysWhatIsWrongAndChangesNothing(t *testing.T) {
 	}
 }
 
-func TestRepair_MakesItStartAndDeletesNothing(t *testing.T) {
+func TestRepair_MakesTheDirectoryStartableAndDeletesNothing(t *testing.T) {
 	for name, c := range cases(t) {
 		t.Run(name, func(t *testing.T) {
 			fs := newMem(t)
@@ -309,9 +307,8 @@ func TestRepair_MakesItStartAndDeletesNothing(t *testing.T) {
 	}
 }
 
-// assertNothingDeleted: the contents of every file are still somewhere. Of a
-// log segment that was cut, what was there is in two files; of FLOORS, what it
-// said is given up.
+// assertNothingDeleted checks that the contents of every file still exist. A log segment that was cut is in two
+// files, and the old contents of FLOORS may be dropped.
 func assertNothingDeleted(t *testing.T, before, after map[string]string) {
 	t.Helper()
 	for path, content := range before {
@@ -337,7 +334,7 @@ func assertNothingDeleted(t *testing.T, before, after map[string]string) {
 			}
 		}
 		if !found {
-			t.Errorf("what was in %s is nowhere", path)
+			t.Errorf("the contents of %s were deleted", path)
 		}
 	}
 }
@@ -375,8 +372,8 @@ func TestRepair_CrashDuringRepairLeavesADirectoryToRepairAgain(t *testing.T) {
 	}
 }
 
-// TestCheck_StartHaltsWhereCheckSaysDamaged: check and start agree.
-func TestCheck_StartHaltsWhereCheckSaysDamaged(t *testing.T) {
+// Check and a start must agree about what is damaged.
+func TestCheck_StartFailsIfCheckReportsDamage(t *testing.T) {
 	for name, c := range cases(t) {
 		fs := newMem(t)
 		build(t, fs)

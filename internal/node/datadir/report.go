@@ -14,8 +14,7 @@ const (
 	OK Verdict = "ok"
 	// Repairable: there is damage, and Repair restores everything.
 	Repairable Verdict = "repairable"
-	// Damaged: writes are lost, or the directory cannot be opened. The findings say whether Repair can
-	// help.
+	// Damaged: writes are lost, or the directory cannot be opened. The findings show whether Repair can help.
 	Damaged Verdict = "damaged"
 )
 

@@ -43,7 +43,7 @@ func (d *Dir) Halted() []uint32 {
 // IsHalted reports whether the replica of a group has halted.
 func (d *Dir) IsHalted(group uint32) bool { return slices.Contains(d.Halted(), group) }
 
-// MarkHalted records for ever that the replica of a group has halted. After an error, the mark lasts until the
+// MarkHalted records permanently that the replica of a group has halted. After an error, the mark lasts until the
 // process ends. Only one goroutine may call it.
 func (d *Dir) MarkHalted(group uint32) error {
 	groups := append(slices.Clone(d.Halted()), group)

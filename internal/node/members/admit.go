@@ -15,8 +15,8 @@ import (
 
 // What a member does when another node wants to join.
 
-// handleInfo tells a node which cluster this is. This call comes first, so a node that is too old is refused
-// before it can ask to join.
+// handleInfo returns the identity of this cluster to another node. This call comes first, so a node that is too old
+// is refused before it can ask to join.
 func (m *Member) handleInfo(context.Context, []byte) ([]byte, error) {
 	if err := m.checkCanAdmit(); err != nil {
 		return nil, err
@@ -121,9 +121,9 @@ func (m *Member) checkAppended() error {
 	return nil
 }
 
-// recordPeersJoined makes it durable that the meta group has reached the index at which other
-// members joined. It returns true if no further check is needed. Without this marker, a log that
-// has lost its end would look like the log of a first node that nobody has joined.
+// recordPeersJoined makes it durable that the meta group has reached the index at which other members joined. It
+// returns true if no further check is needed. Without this marker, a log that has lost its end would look like the
+// log of a first node that never had peers.
 func (m *Member) recordPeersJoined(ctx context.Context) bool {
 	view := m.Meta.View()
 	if !m.Dir.Joined.IsZero() {

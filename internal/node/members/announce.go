@@ -28,8 +28,8 @@ func verdictOf(r meta.Result) verdict {
 	}
 }
 
-// handleAnnounce stores a member's present addresses. If the member was restarted, it first marks the old
-// run as ended, because this node is connected to the new one.
+// handleAnnounce stores a member's current addresses. If the member was restarted, it first marks the old run as
+// ended, because this node is connected to the new one.
 func (m *Member) handleAnnounce(ctx context.Context, d *meta.Describe) (any, error) {
 	known := m.Meta.View().Member(d.ID)
 	if known != nil && known.Up() && known.Boot != d.Boot && m.Peers.Alive(d.ID, d.Boot) {
@@ -48,9 +48,9 @@ const removedRetryRounds = 300
 // the cluster still counts as up.
 const conflictGraceMs = 5 * peers.SilentMs
 
-// announce sends the present addresses of this node to the cluster. It calls a different member
-// each time, because after a change of address this node may not know the leader. It returns true
-// if a further attempt is useless for now, for example because this node is no longer a member.
+// announce sends the current addresses of this node to the cluster. It calls a different member each time, because
+// after a change of address this node may not know the leader. It returns true if a further attempt is useless for
+// now, for example because this node is no longer a member.
 func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (pause bool) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

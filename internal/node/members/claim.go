@@ -29,7 +29,7 @@ type claim struct {
 // WrongCluster is transport.Options.WrongCluster: a peer expects a node of another cluster here.
 func (m *Member) WrongCluster(other, expected ring.NodeID) {
 	if m.Dir.HadPeers() || other == m.Dir.Former {
-		return // the node has peers of its own, or was recovered from the last copy of that cluster
+		return // the node has its own peers, or was recovered from the last copy of that cluster
 	}
 	m.claim.Store(&claim{cluster: other, node: expected, at: m.Peers.NowMs()})
 	if !m.Own.AddressClaimed.Swap(true) {

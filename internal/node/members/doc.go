@@ -1,4 +1,4 @@
-// Package members makes a node a member of its cluster, keeps it one, and tells clients who the members are.
+// Package members joins a node to its cluster, maintains its membership, and reports the members to clients.
 //
 //	Search           a node with a new data directory asks the --join addresses for its cluster, or learns that it
 //	                 must create one (bootstrap.go)

@@ -24,7 +24,7 @@ import (
 
 var discard = slog.New(slog.DiscardHandler)
 
-// freeAddrs returns addresses on the loopback that nobody listens on.
+// freeAddrs returns unused loopback addresses.
 func freeAddrs(t *testing.T, n int) []string {
 	t.Helper()
 	var addrs []string
@@ -39,7 +39,7 @@ func freeAddrs(t *testing.T, n int) []string {
 	return addrs
 }
 
-// startSearch begins the search of a new node that waits for others.
+// startSearch starts the seed search of a new node that waits for others.
 func startSearch(t *testing.T, addr string, seeds []string) *seedSearch {
 	t.Helper()
 	s, err := newSearch(t, addr, seeds).start(false)

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-func TestBootstrap_WhatKeepsANodeFromBeginningACluster(t *testing.T) {
+func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		addrs := freeAddrs(t, 2)
 		first := startSearch(t, addrs[0], addrs)
@@ -69,7 +69,7 @@ func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 			t.Fatalf("askToJoin = %+v, %v; want a reply with 2 peers", reply, err)
 		}
 		if !founder.Dir.HadPeers() {
-			t.Error("it is not noted that others rely on the founder")
+			t.Error("the founder's HadPeers() = false, want true")
 		}
 	})
 }
@@ -79,7 +79,7 @@ func TestBootstrap_NodeThatIsRestartedWhileItJoinsAsksAgain(t *testing.T) {
 		founder, joiner := startPair(t)
 		ask := func(addr string) error {
 			next := joiner.Network.Describe()
-			founder.Peers.Connected(next.ID, next.Boot) // the earlier run is heard
+			founder.Peers.Connected(next.ID, next.Boot) // a message from the earlier run arrives
 			next.Boot += 2
 			next.PeerAddr = addr
 			_, err := askToJoin(t, joiner, next)
@@ -103,12 +103,12 @@ func TestBootstrap_NodeKeepsAnnouncingItselfAfterAStrangerHasRefusedIt(t *testin
 		joiner.Network.Close()
 		startSearch(t, addr, []string{addr})
 		if founder.announce(t.Context(), founder.Network.Describe(), 1) {
-			t.Error("it takes the refusal for its removal")
+			t.Error("announce treats the refusal as the node's removal, want it to retry")
 		}
 	})
 }
 
-func TestClaim_NodeRefusesWritesUntilNobodyHasClaimedItsAddressForAWhile(t *testing.T) {
+func TestClaim_NodeRefusesWritesUntilItsAddressIsUnclaimedForAWhile(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		m := listen(t, freeAddrs(t, 1)[0], ring.NodeID{})
 		m.WrongCluster(ring.NodeID{8}, ring.NodeID{9})

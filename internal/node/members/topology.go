@@ -14,8 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// TopologyCache tells clients the members of the cluster, and the replicas and leaders of the partitions.
-// It is safe for concurrent use.
+// TopologyCache provides clients with the members of the cluster, and the replicas and leaders of the partitions. It
+// is safe for concurrent use.
 type TopologyCache struct {
 	ClusterID  ring.NodeID
 	Meta       *metagroup.Replica // may have no state

@@ -48,8 +48,8 @@ func (l *Limiter) NewAdmission(group Group, commands *command.Table) *Admission 
 	return &Admission{limiter: l, group: group, commands: commands, estimator: command.NewEstimator(commands)}
 }
 
-// NeedsEstimate reports whether a write to standalone partitions must pass Estimate and Limiter.Admit. It
-// has so many entries, and first is the one for this partition. A single short SET need not.
+// NeedsEstimate reports whether a write to standalone partitions must pass Estimate and Limiter.Admit. A single short
+// SET need not. entries is the write's number of entries, and first is its entry for this partition.
 func (a *Admission) NeedsEstimate(first []byte, entries int) bool {
 	limit := a.limiter.Usage.Limit()
 	if limit < MinLimit {
@@ -107,7 +107,7 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 	return Reservation{active: true, proposed: int64(len(entry)), computed: g.Computed}, nil
 }
 
-// Reserve begins the reservation for an entry that has its timestamp, and is proposed at the time now.
+// Reserve starts the reservation for an entry that has its timestamp, and is proposed at the time now.
 func (a *Admission) Reserve(r Reservation, entry []byte, now int64) {
 	if !r.active {
 		return

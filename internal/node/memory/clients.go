@@ -54,8 +54,8 @@ func (c *ClientBudget) FreeReplies() bool {
 	return true
 }
 
-// Tick must be called before the first write, and then every 100 ms. The node has replicas of so many of the
-// cluster's partitions, and they share the budget.
+// Tick must be called before the first write, and then every 100 ms. It takes the number of partitions with a replica
+// on this node, which share the budget.
 func (c *ClientBudget) Tick(replicas, partitions int) {
 	c.replicas.Store(int64(max(replicas, 1)))
 	c.partial.Store(replicas < partitions)

@@ -40,7 +40,7 @@ type Limiter struct {
 	Expiry  *Expiry
 	Evictor *Evictor
 	Clients *ClientBudget
-	// OnChange is called after SetMemoryLimit, so that the node broadcasts Flags at once. It may be nil.
+	// OnChange is called after SetMemoryLimit, so that the node broadcasts Flags immediately. It may be nil.
 	OnChange func()
 
 	// TableFull is set by the sweeper while a table has used up its addresses: see store.Table.Full. Eviction
@@ -94,7 +94,7 @@ func (l *Limiter) Full() bool {
 		return false
 	}
 	freeing := !l.TableFull.Load() && (l.Evictor.freesMemory() || l.Expiry.due())
-	return !freeing && l.over() // the sweeper may just have made room
+	return !freeing && l.over() // the sweeper may just have freed memory
 }
 
 // awaitsExpiry reports whether writes that add data must wait for the sweeper. With eviction, they may first use
@@ -153,7 +153,7 @@ func (l *Limiter) Admit(growth command.Growth) error {
 	return nil
 }
 
-// fits reports whether writes may add so many bytes at once, and counts the refusal. With eviction, they
+// fits reports whether writes may add the given number of bytes together, and counts the refusal. With eviction, they
 // must leave a quarter of the limit to the other keys.
 func (l *Limiter) fits(bytes int64) bool {
 	limit := l.Usage.Limit()
@@ -181,8 +181,8 @@ func (l *Limiter) evictable() (bytes int64) {
 	return bytes
 }
 
-// growthWithoutLimit is what one write may add to the data beyond their present size, in bytes, if
-// there is no memory limit.
+// growthWithoutLimit is what one write may add to the data beyond their current size, in bytes, if there is no memory
+// limit.
 const growthWithoutLimit = 1 << 30
 
 // MaxGrowth returns command.Limits.Growth for a write that is submitted now, in bytes. The data

@@ -169,7 +169,7 @@ func TestEvictor_TakesOneStepForAFullFollowerAndNoneForADeadOne(t *testing.T) {
 			t.Fatal("keys were evicted for a dead node")
 		}
 		n.peers.Connected(follower.Node, 1)
-		for n.Evictor.round() { // the follower is never heard again, so its flag stays
+		for n.Evictor.round() { // the follower stays silent, so its flag stays set
 		}
 		if percent := n.Usage.Data() * 100 / testLimit; percent < 70 || percent > 76 {
 			t.Errorf("%d %% of the data are left, want three quarters", percent)

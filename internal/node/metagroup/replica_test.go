@@ -85,7 +85,7 @@ func TestRestore_TakesASnapshotAndRefusesAnIncompleteOne(t *testing.T) {
 			t.Error("three bytes count as a snapshot")
 		}
 		if err := other.Restore(at, b); err != nil || !told {
-			t.Errorf("%v; told of the pause: %v", err, told)
+			t.Errorf("Restore error = %v, pause reported: %v; want nil and true", err, told)
 		}
 	})
 }

@@ -17,7 +17,7 @@ import (
 // the shortcuts. So a new limit of a node or a partition goes here: into admitWriter if it holds in both modes.
 // After an error, nothing was executed. wal.ErrBusy is backpressure: the caller tries again soon.
 //
-// A refusal stands elsewhere only if it needs something that admit cannot know. In the order of a write's way:
+// A check is outside admit only if it needs information that admit lacks. In the order in which a write meets them:
 //
 //	engine/admit.go          needs the request: the user's rights, the sizes of arguments, a key that a job has
 //	                         reserved. It also checks leader and memory early

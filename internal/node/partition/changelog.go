@@ -63,8 +63,8 @@ func (p *Partition) Lineage() changelog.Lineage {
 	return p.lineage()
 }
 
-// lineage returns the timelines of the log. On a restarted single node it includes the one that the next write
-// will begin, because a position beyond the end of the log is from another one. p.mu is held.
+// lineage returns the timelines of the log. On a restarted single node it includes the one that the next write will
+// start, because a position beyond the end of the log is from another one. p.mu is held.
 func (p *Partition) lineage() changelog.Lineage {
 	if p.Mode() != ModeStandalone || !p.needsTimeline() {
 		return p.group.Lineage()

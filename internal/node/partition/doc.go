@@ -7,7 +7,7 @@
 //	pos, err := set.Writer.Submit(p, set.Now(), entry, waiter) // a write
 //	grant, err := set.Reader.BeginRead(p, level, 0, waiter)    // a read barrier; then read p.Table
 //
-// A Partition joins a table (package store) with its state machine (package statemachine). Config.Raft says who
+// A Partition joins a table (package store) with its state machine (package statemachine). Config.Raft selects what
 // orders the writes of all partitions: a Raft group (package raftgroup), or on a standalone node a lock. Other
 // packages decide which replicas a node has, and when they are split, saved or replaced.
 //

@@ -39,8 +39,8 @@ type detailedError struct {
 func (e *detailedError) Error() string { return e.text }
 func (e *detailedError) Unwrap() error { return e.kind }
 
-// ErrTransferring is ErrNoLeader on a node that has just transferred its leadership. Submit accepts a write
-// all the same, and redirects it as soon as the next leader is known.
+// ErrTransferring is ErrNoLeader on a node that has just transferred its leadership. Submit accepts a write anyway,
+// and redirects it as soon as the next leader is known.
 var ErrTransferring error = &detailedError{
 	ErrNoLeader, "the partition is changing its leader, so nothing was executed; try again in a moment",
 }

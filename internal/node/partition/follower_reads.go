@@ -39,8 +39,8 @@ func (p *Partition) LeaderTime() int64 {
 	return max(now, int64(logTime))
 }
 
-// followerWaiter is a ReadWaiter with a timeout. It has a timer of its own, because the Raft loop does not
-// tick while it waits for a disk that hangs.
+// followerWaiter is a ReadWaiter with a timeout. It has its own timer, because the Raft loop does not tick while it
+// waits for a disk that hangs.
 type followerWaiter struct {
 	waiter ReadWaiter
 	p      *Partition

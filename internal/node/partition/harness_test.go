@@ -26,7 +26,7 @@ func newSet(t *testing.T, adjust ...func(*Config)) *Set {
 		Founding: 2, MaxPartitions: 4, QueueBytes: 1 << 20,
 		Leaders: peers.NewLeaders(self, 5), Peers: peers.NewStates(), Own: new(peers.Own),
 		View:  func() *meta.State { return view },
-		Fatal: func(doing string, err error) { t.Errorf("fatal error while %s: %v", doing, err) },
+		Fatal: func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) },
 	}
 	for _, f := range adjust {
 		f(&c)

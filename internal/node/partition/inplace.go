@@ -13,9 +13,9 @@ import (
 //	…                                  // unlock the stripes
 //	p.UnlockStandalone()
 
-// LockStandalone locks a partition of a single node against all other writes, and returns the index of its
-// next log entry. If wait is false, it does not wait for the lock. ok is false if the lock is busy, if admitsInPlace
-// refuses, or if Submit would have to write an entry of its own first. The caller must use Submit then.
+// LockStandalone locks a partition of a single node against all other writes, and returns the index of its next log
+// entry. If wait is false, it does not wait for the lock. ok is false if the lock is busy, if admitsInPlace refuses,
+// or if Submit would have to write an internal entry first. The caller must use Submit then.
 func (w *Writer) LockStandalone(p *Partition, now int64, wait bool) (index uint64, ok bool) {
 	switch {
 	case p.Mode() != ModeStandalone:

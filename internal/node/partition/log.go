@@ -7,9 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Log tells the callers of a standalone node when their replies may be sent. Such a node applies a write at once,
-// and the reply waits until the write-ahead log is safe up to the write's position. Position 0 is always safe:
-// it stands for a node without a disk, and for the writes of Raft groups, which are applied after their commit.
+// Log tells the callers of a standalone node when their replies may be sent. Such a node applies a write immediately,
+// and the reply waits until the write-ahead log is safe up to the write's position. Position 0 is always safe: it is
+// used for a node without a disk, and for the writes of Raft groups, which are applied after their commit.
 type Log struct {
 	wal        *wal.Log // nil until Attach, and without a disk
 	persistent bool
@@ -54,8 +54,8 @@ func (l *Log) Safe(pos uint64) bool {
 	return l.wal.WrittenPos() >= pos
 }
 
-// SyncHere makes everything in the log durable in the caller's goroutine, which can be cheaper than
-// FlushLog. It returns false at once if the log's own goroutine is at work. It is for fsync always.
+// SyncHere makes everything in the log durable in the caller's goroutine, which can be cheaper than FlushLog. It
+// returns false immediately if the log's own goroutine is busy. It is for fsync always.
 func (l *Log) SyncHere() bool { return l.wal.SyncHere() }
 
 // SyncTime returns how long a sync of the log usually takes.
@@ -84,7 +84,8 @@ func (l *Log) DurabilityName() string {
 	return l.policy.String()
 }
 
-// append appends records at once. Those of an internal entry may use the space that the log keeps in reserve.
+// append appends the records in one batch. Those of an internal entry may use the space that the log keeps in
+// reserve.
 func (l *Log) append(internal bool, records ...*wal.Record) (pos uint64, err error) {
 	if internal {
 		return l.wal.AppendReserved(records...)

@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file has the first half of a replicated write: submit locks the partition, admit decides whether the write
-// may go on, and propose passes it to the Raft loop. apply.go has the second half.
+// This file has the first half of a replicated write: submit locks the partition, admit decides whether the write may
+// proceed, and propose passes it to the Raft loop. apply.go has the second half.
 
 // raftWriter is the sequencer of a node with a peer address.
 type raftWriter struct{ *Set }
@@ -75,8 +75,8 @@ func (w raftWriter) propose(part *Part, now int64, owned bool) error {
 	return nil
 }
 
-// FlushProposals lets the Raft groups begin with the entries that were submitted with a StreamWaiter.
-// Otherwise these may wait until the next tick.
+// FlushProposals lets the Raft groups start on the entries that were submitted with a StreamWaiter. Otherwise these
+// may wait until the next tick.
 func (w *Writer) FlushProposals() {
 	if loop := w.set.raftLoop; loop != nil {
 		loop.Flush()

@@ -70,7 +70,7 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 	}
 }
 
-func TestReadState_WhatWasReadIsShownOnlyIfTheGrantStillHolds(t *testing.T) {
+func TestReadState_ResultIsReturnedOnlyIfTheGrantStillHolds(t *testing.T) {
 	for _, c := range []struct {
 		level   wire.Consistency
 		name    string

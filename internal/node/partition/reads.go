@@ -40,7 +40,7 @@ type ReadGrant struct {
 	// Otherwise it is for EndRead: the term for a lease, and the number of replacements of the data
 	// for other levels.
 	mark  uint64
-	lease bool // with Wait: the round should also begin a lease
+	lease bool // with Wait: the round should also start a lease
 }
 
 // BeginRead checks whether p may be read at a consistency level. arg depends on the level. For SessionReads

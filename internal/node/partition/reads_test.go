@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Between the grant and the look a reader may stand still for as long as it takes others to elect a leader, and to
-// begin to replace what is here.
+// Between the grant and the read, a reader may be paused long enough for the other nodes to elect a leader and start
+// to replace this replica's data.
 func TestLease_IsCheckedAfterTheValueIsRead(t *testing.T) {
 	conf := raftgroup.Alone(ring.NodeID{1})
 	for _, c := range []struct {

@@ -13,7 +13,7 @@ import (
 // The methods of this file take no lock. They are for recovery, to which the partitions belong until
 // Set.SetReady publishes them.
 
-// RecoveredSplits are the splits that recovery has found in the log. They go on when the Raft groups run.
+// RecoveredSplits are the splits that recovery has found in the log. They continue when the Raft groups run.
 type RecoveredSplits struct {
 	Forks  []*fork.Fork // the children that Replay has made
 	Parent *Partition   // set if this partition was made from its parent's log, and has no snapshot yet
@@ -65,7 +65,7 @@ func (p *Partition) Replay(e raftgroup.Entry) (err error) {
 	return nil
 }
 
-// ReplaceTable gives the partition an empty table for about so many keys.
+// ReplaceTable gives the partition an empty table for about the given number of keys.
 func (p *Partition) ReplaceTable(keys int) *store.Table {
 	p.Table.Close()
 	p.Table = p.newTable(keys)

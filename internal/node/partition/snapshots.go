@@ -109,7 +109,7 @@ func (p *Partition) Clear() {
 	p.mu.Lock()
 	p.Reset()
 	p.mu.Unlock()
-	// The next replica begins at a later index, so readers that lag may still need this change log.
+	// The next replica starts at a later index, so readers that lag may still need this change log.
 	p.track.Load().Seal(context.Background())
 }
 

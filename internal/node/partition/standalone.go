@@ -11,8 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file has the writes to partitions without Raft. An admitted write is appended to the log and applied at
-// once. Only its reply waits until the log is safe: see Log.
+// This file has the writes to partitions without Raft. An admitted write is appended to the log and applied
+// immediately. Only its reply waits until the log is safe: see Log.
 
 // standaloneWriter is the sequencer of a node without a peer address. Partition.mu orders the writes.
 type standaloneWriter struct{ *Set }
@@ -52,8 +52,8 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 	return w.writeAll(parts, now)
 }
 
-// needsTimeline reports whether the next standalone entry of p must begin a timeline. That happens at the first
-// write after a restart, so that a start alone writes nothing, and needs no space. p.mu is held.
+// needsTimeline reports whether the next standalone entry of p must start a timeline. That happens at the first write
+// after a restart, so that a start alone writes nothing, and needs no space. p.mu is held.
 func (p *Partition) needsTimeline() bool {
 	return p.set.Restarted && p.group.Lineage().Newest() != p.set.Timeline
 }
@@ -96,7 +96,7 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 			return 0, err
 		}
 		if p.group.LogTime().Ahead(now) {
-			// setting log time back locks the whole table, so it needs an entry of its own
+			// setting log time back locks the whole table, so it needs a separate entry
 			clock := &Part{Partition: p, Entry: command.AppendClock(command.Begin(nil)), Internal: part.Internal}
 			if _, err := w.write(clock, now); err != nil {
 				return 0, err
@@ -128,7 +128,7 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 	return pos, err
 }
 
-// appendAll appends the prepared records of all parts at once. The partitions are locked.
+// appendAll appends the prepared records of all parts in one batch. The partitions are locked.
 func (w standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
 	var few [64]*wal.Record // enough for most nodes, without an allocation
 	records := few[:0]

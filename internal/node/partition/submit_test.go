@@ -73,7 +73,7 @@ func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 	}
 }
 
-func TestAdmit_RefusesOnEveryWayToTheLogOfASingleNode(t *testing.T) {
+func TestAdmit_RefusesOnEveryWritePathOfASingleNode(t *testing.T) {
 	parts := func(s *Set) []Part {
 		return []Part{{Partition: s.all[0], Entry: incr("a"), Sink: newOutcome()}}
 	}
@@ -141,7 +141,7 @@ func TestAdmit_FollowerNamesTheLeader(t *testing.T) {
 	}
 }
 
-func TestSubmit_StandaloneWriteIsAppliedAtOnceAndSafeLater(t *testing.T) {
+func TestSubmit_StandaloneWriteIsAppliedImmediatelyAndDurableLater(t *testing.T) {
 	s := newSet(t, func(c *Config) { c.Policy = wal.Always })
 	defer attachLog(t, s).Close()
 	p := s.all[0]

@@ -46,7 +46,7 @@ func (w *Writer) LockWrites(ctx context.Context, partitions []*Partition) (*Writ
 // nothing to the log, because the owner of a WriteLock may only read.
 func (w *Writer) AwaitProposed(ctx context.Context, p *Partition) error {
 	if p.IsStandalone() {
-		return nil // its writes are applied at once
+		return nil // its writes are applied immediately
 	}
 	last, err := w.lastProposed(ctx, p)
 	if err != nil || last <= p.raft.Applied() {

@@ -131,7 +131,7 @@ func (g *Gossip) GroupChanged(st *raftgroup.Status) {
 	}
 }
 
-// Begin records that the node's groups begin to run. Call it before the node is ready.
+// Begin records that the node's groups are starting. Call it before the node is ready.
 func (g *Gossip) Begin() { g.beganMs = g.states.NowMs() }
 
 // isolatedAfterMs is the time in which a node that has loaded its data would hear from a leader.
@@ -180,7 +180,7 @@ func (g *Gossip) greet(to ring.NodeID) {
 	})
 }
 
-// encode returns this node's frame of leaders, with the present number. On the loop.
+// encode returns this node's frame of leaders, with the current number. On the loop.
 func (g *Gossip) encode() []byte {
 	frame := le.AppendUint16([]byte{FrameLeaders}, g.Own.reported())
 	frame = le.AppendUint64(frame, g.sequence)

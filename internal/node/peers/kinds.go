@@ -22,7 +22,7 @@ const (
 const (
 	CallInfo      = 1 // from a node outside the cluster: which cluster is this?
 	CallJoin      = 2
-	CallAnnounce  = 3 // from a member: its present addresses
+	CallAnnounce  = 3 // from a member: its current addresses
 	CallStatus    = 4 // the node's part of the cluster's status
 	CallTransfer  = 5 // to the leader of a partition: transfer the leadership
 	CallPinLeader = 6 // to the next leader: keep the leadership, although another replica is preferred
@@ -52,7 +52,7 @@ const (
 	DiskFull      = 2
 	OverMemory    = 4 // it has reached its memory limit
 	Pressure      = 8 // writes should wait until it has freed memory
-	StepShift     = 4 // the position of the four bits that say how far it is above its memory limit
+	StepShift     = 4 // the position of the four bits that encode how far it is above its memory limit
 	MemoryStep    = 15 << StepShift
 	RepliesFull   = 1 << 8 // it has no memory for large stored replies
 	ScriptOverdue = 1 << 9 // a script has exceeded its busy-reply-threshold

@@ -101,7 +101,7 @@ func (g *Gossip) isRefusal(id ring.NodeID) bool {
 	return g.Own.HasFlag(SetBack) || (starts != nil && starts.refuses(id))
 }
 
-// receiveUnreachable tells both ends of each link that this node can bridge.
+// receiveUnreachable notifies both ends of each link that this node can bridge.
 func (g *Gossip) receiveUnreachable(from ring.NodeID, b []byte) {
 	for ; len(b) >= idBytes; b = b[idBytes:] {
 		other := ring.NodeID(b)

@@ -79,7 +79,7 @@ type emptyMachine struct{ raftgroup.Machine }
 func (emptyMachine) Advance(uint64, uint64, *raftgroup.Configuration) {}
 func (emptyMachine) Lease(int64)                                      {}
 
-// lead makes the node the only voter of a group, and tells the peers.
+// lead makes the node the only voter of a group, and notifies the peers.
 func (n *testNode) lead(t *testing.T, group uint32) {
 	var status raftgroup.Status
 	n.Loop.DoAndWait(func() {
@@ -160,25 +160,25 @@ func TestLeaders_HighestTermCounts(t *testing.T) {
 	}
 }
 
-// A leader whose other voters have just gone does not know that yet. What it proposed would stay in its log, and
-// remove a replica after its files have been put right.
+// A leader does not notice immediately that its other voters are gone. Its proposal would stay in its log, and remove
+// a replica after the replica's files have been restored.
 func TestStates_DamageCountsOnceALeaderWithoutVotersHasSteppedDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewStates()
 		r := raftgroup.Replica{ID: 7, Node: ring.NodeID{9}}
 		s.SetDamaged(r.Node, map[uint32]uint64{1: 7})
 		time.Sleep(DamageReportDelay - time.Millisecond)
-		s.SetDamaged(r.Node, map[uint32]uint64{1: 7}) // it says so every second
+		s.SetDamaged(r.Node, map[uint32]uint64{1: 7}) // it is broadcast every second
 		if s.IsDamaged(1, r) {
-			t.Error("it counts too early")
+			t.Error("IsDamaged = true too early")
 		}
 		time.Sleep(time.Millisecond)
 		if !s.IsDamaged(1, r) || s.IsDamaged(2, r) || s.IsDamaged(1, raftgroup.Replica{ID: 8, Node: r.Node}) {
-			t.Error("it does not count, or another replica does")
+			t.Error("want IsDamaged to be true for the reported replica only")
 		}
 		s.SetDamaged(r.Node, nil)
 		if s.IsDamaged(1, r) {
-			t.Error("it is damaged although its node does not say so any more")
+			t.Error("IsDamaged = true after the node has withdrawn its report, want false")
 		}
 	})
 }

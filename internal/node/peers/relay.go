@@ -10,11 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Large clusters. In a small cluster, each node sends its frame of leaders to each other node once a second.
-// In a large one, it sends the frame to the leader of the meta group, which relays changes to all nodes, and
-// tells them which members it does not hear. Only the nodes that are in contact anyway get a change
-// directly. A node without answers from the relay behaves as in a small cluster. So leaders and failures
-// become known without the meta group too. See docs/decisions/0071.
+// Large clusters. In a small cluster, each node sends its frame of leaders to each other node once a second. In a
+// large one, it sends the frame to the leader of the meta group, which relays changes to all nodes, and reports which
+// members are silent. Only the nodes that are in contact anyway get a change directly. A node without answers from
+// the relay behaves as in a small cluster. So leaders and failures become known without the meta group too. See
+// docs/decisions/0071.
 
 const (
 	// defaultLargeFrom is the number of members from which a cluster is large.
@@ -65,8 +65,8 @@ func (r *relayer) sendsDirectly(to ring.NodeID, changed bool) bool {
 // leads reports whether this node is the relay.
 func (r *relayer) leads() bool { return r.Leaders.IsSelf(0) }
 
-// lockTable locks mu and returns the table for the present term of the meta group. The entries of an
-// earlier term may be those of processes that have ended, so each term begins with an empty table.
+// lockTable locks mu and returns the table for the current term of the meta group. The entries of an earlier term may
+// be those of processes that have ended, so each term starts with an empty table.
 func (r *relayer) lockTable() *relay.Table {
 	_, term := r.Leaders.Get(0)
 	r.mu.Lock()

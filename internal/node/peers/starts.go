@@ -25,7 +25,7 @@ import (
 // An honest node is never refused, because it sends only a history that is durable on its own disk. If it has
 // to give up its history, it starts a new era. See decision 0105.
 
-// mark says how far one process of a node has got.
+// mark records the progress of one process of a node.
 type mark struct {
 	Era   int64  `json:"era"`  // the same for all marks of a history
 	Boot  uint64 `json:"boot"` // the random id of the process
@@ -173,7 +173,7 @@ func (s *Starts) Abstains() bool {
 const setBackButNeededText = "this node was set back to an old copy of its data directory, and the cluster has " +
 	"gone on without some writes: keep it running for now, and see docs/operations.md#a-replica-has-halted"
 
-// SetBackText tells the operator of a refused node what has happened, and what to do.
+// SetBackText explains to the operator of a refused node what has happened, and what to do.
 const SetBackText = "this node was set back to an old copy of its data directory, so it has forgotten votes and " +
 	"writes: follow docs/operations.md#a-node-was-set-back before you stop it or delete anything"
 
@@ -193,8 +193,8 @@ func (s *Starts) SetBack() (ids []string) {
 	return ids
 }
 
-// Run raises this node's mark when its log has grown, stores all changes, and tells the peers. It returns when
-// ctx ends.
+// Run raises this node's mark when its log has grown, stores all changes, and notifies the peers. It returns when ctx
+// ends.
 func (s *Starts) Run(ctx context.Context) {
 	defer s.store()
 	var marked uint64 // the end of the log at the last mark

@@ -200,7 +200,7 @@ func (s *States) resolve(view *meta.State, node ring.NodeID) (string, bool) {
 	return m.PeerAddr, true
 }
 
-// SetJoined records the peer address of a member, as the cluster has told it to this node when it joined.
+// SetJoined records the peer address of a member, which this node received when it joined.
 func (s *States) SetJoined(node ring.NodeID, addr string) { s.joined.Store(node, addr) }
 
 // SetHint records a possible address of a peer, which is used while the peer is silent. It reports whether

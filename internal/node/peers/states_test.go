@@ -8,9 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// TestResolve_PeerIsLookedForWhereItsLaterRunIs: two nodes have moved one after the other, and this one knows of the later
-// run of the other only by the meta state. It has heard an earlier run, at another address.
-func TestResolve_PeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
+// Two nodes have moved, one after the other. This node knows the other's new address only from the meta state, and
+// has received messages from an earlier run at the old address.
+func TestResolve_UsesTheAddressOfThePeersLatestRun(t *testing.T) {
 	t.Parallel()
 	s := NewStates()
 	peer := ring.NodeID{7}
@@ -20,7 +20,7 @@ func TestResolve_PeerIsLookedForWhereItsLaterRunIs(t *testing.T) {
 	s.Connected(peer, 1)
 	s.setAddr(peer, was)
 	if addr, _ := s.resolve(view, peer); addr != was && !s.Silent(peer) {
-		t.Errorf("a run that is heard, and that the state does not know, is looked for at %s", addr)
+		t.Errorf("a live run that the meta state does not know resolves to the wrong address %s", addr)
 	}
 	s.contactWith(peer).at.Store(s.NowMs() - SilentMs)
 	seen := map[string]bool{}
@@ -37,7 +37,7 @@ func TestResolve_NodeAnswersAMemberWhoseJoinItHasMissed(t *testing.T) {
 	s.Connected(peer, 1)
 	s.setAddr(peer, "192.0.2.1:1")
 	if addr, _ := s.resolve(&meta.State{}, peer); addr != "192.0.2.1:1" {
-		t.Errorf("it is looked for at %q", addr)
+		t.Errorf("resolve = %q, want 192.0.2.1:1", addr)
 	}
 	if _, ok := s.resolve(&meta.State{Tombstones: []ring.NodeID{peer}}, peer); ok {
 		t.Error("a removed node is answered")

@@ -17,7 +17,7 @@ func describe(m snapshot.Meta) (changelog.BaseSnapshot, int64, error) {
 	return changelog.BaseSnapshot{Cursor: changelog.Cursor{Index: m.Index}, Time: m.Timestamp}, math.MaxInt64, nil
 }
 
-// snapshot does what a node does that keeps one snapshot.
+// snapshot simulates a snapshot round of a node that keeps one snapshot.
 func (g *rig) snapshot() {
 	g.track.Cut()
 	g.track.Seal(g.Context())
@@ -62,7 +62,7 @@ func TestBases_CoverTheWholeTimeButGiveWay(t *testing.T) {
 	g.expectBases(30, 40, 50) // 75, 50 and 25 minutes old
 	g.expect(Range{30, 50})
 	if since, _ := changelog.Reach(1, g.Inventory().Spans); since != begun+5*step-time.Hour.Milliseconds() {
-		t.Errorf("it reaches back to minute %d", (since-begun)/60_000)
+		t.Errorf("the change log reaches back to minute %d, want one hour before the last step", (since-begun)/60_000)
 	}
 
 	for range 3 { // days without a snapshot

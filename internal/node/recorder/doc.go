@@ -1,5 +1,5 @@
-// Package recorder keeps the change log of a node's replicas: for each applied entry a changelog.Record, in files of
-// its own. The replicas of a partition record independently, and get the same records.
+// Package recorder keeps the change log of a node's replicas: for each applied entry a changelog.Record, in separate
+// files. The replicas of a partition record independently, and get the same records.
 //
 //	r, err := recorder.Open(options)
 //	t := r.Track(partition)

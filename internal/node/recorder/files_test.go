@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// largeHash returns a hash with so many fields, which has not been closed.
+// largeHash returns a hash with the given number of fields. It is not closed.
 func (g *rig) largeHash(name string, fields int) *store.DetachedValue {
 	hash := g.table.Hash([]byte(name))
 	stripe := g.table.Stripe(hash)
@@ -66,7 +66,7 @@ func TestWrite_PutsTakenValuesInTheirPlaces(t *testing.T) {
 	}
 }
 
-// A copy of a huge value stops all clients if a garbage collection begins meanwhile.
+// A copy of a huge value stops all clients if a garbage collection starts meanwhile.
 func TestEncode_DoesNotCopyATakenValue(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	value := g.largeHash("a", 50_000)

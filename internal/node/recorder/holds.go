@@ -17,7 +17,7 @@ const (
 	maxHolds  = 64
 )
 
-// Holds returns a copy of the holds that have not ended, in the order in which they began. r may be nil.
+// Holds returns a copy of the holds that have not ended, in the order in which they started. r may be nil.
 func (r *Recorder) Holds() []changelog.RetentionHold {
 	if r == nil {
 		return nil
@@ -30,8 +30,8 @@ func (r *Recorder) Holds() []changelog.RetentionHold {
 	})
 }
 
-// Hold begins or ends a hold, whose Until is ignored. To begin it again does not prolong it. A
-// hold cannot bring back a time that is already too old. r may be nil.
+// Hold starts or ends a hold, whose Until is ignored. Starting it again does not prolong it. A hold cannot bring back
+// a time that is already too old. r may be nil.
 func (r *Recorder) Hold(h changelog.RetentionHold, begin bool) {
 	if r == nil {
 		return

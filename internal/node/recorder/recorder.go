@@ -43,12 +43,12 @@ type Options struct {
 	Logger  *slog.Logger
 
 	BufferBytes int64 // for records that are not written yet; default 128 MiB
-	FileBytes   int64 // from which a new file begins; default 16 MiB
+	FileBytes   int64 // the size at which a new file starts; default 16 MiB
 }
 
 const (
 	writeEvery = time.Second
-	writeBytes = 1 << 20 // so many bytes in the buffers are written at once
+	writeBytes = 1 << 20 // this many buffered bytes trigger a write
 	sealEvery  = 5 * time.Second
 	trimEvery  = 5 * time.Second // while the disk has enough space
 	warnEvery  = time.Minute
@@ -205,7 +205,7 @@ func (r *Recorder) countGap(partition int, cause error) {
 	}
 }
 
-// Stats returns the present figures.
+// Stats returns the current statistics.
 func (r *Recorder) Stats() *stats.ChangeLog {
 	return &stats.ChangeLog{
 		DiskBytes: r.used(), LimitBytes: r.share(), BufferedBytes: r.buffered.Load(), Gaps: r.lost.Load(),

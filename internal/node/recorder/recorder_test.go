@@ -105,7 +105,7 @@ func (g *rig) expect(want ...Range) {
 	}
 }
 
-func TestRead_BeginsAtAnyIndexOfAnyFile(t *testing.T) {
+func TestRead_StartsAtAnyIndexOfAnyFile(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), func(o *Options) { o.FileBytes = 400 << 10 })
 	for i := range 60 {
 		g.put(1+i%7, make([]byte, []int{10, 3000, 70_000}[i%3]))
@@ -190,7 +190,7 @@ func TestRead_ReportsADamagedFileAsAGap(t *testing.T) {
 	}
 }
 
-func TestCheckFiles_NoticesLostFilesAndTheHistoryGoesOn(t *testing.T) {
+func TestCheckFiles_DetectsLostFilesAndTheHistoryContinues(t *testing.T) {
 	for cause, countGap := range map[string]func(g *rig, path string) error{
 		"a deleted directory": func(g *rig, path string) error {
 			return errors.Join(g.fs.Remove(path), g.fs.Remove(g.Dir))

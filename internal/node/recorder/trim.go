@@ -58,7 +58,7 @@ func (r *Recorder) measure() int64 {
 	return r.Capacity()
 }
 
-// FreeSpace deletes files with so many bytes, because the log needs the space. r may be nil.
+// FreeSpace deletes files of the given total size, because the log needs the space. r may be nil.
 func (r *Recorder) FreeSpace(bytes int64) {
 	if r == nil {
 		return
@@ -76,7 +76,7 @@ func (r *Recorder) Expect(bytes int64) {
 	}
 }
 
-// trimFor trims unless so many more bytes fit into Capacity.
+// trimFor trims unless the given number of additional bytes fit into Capacity.
 func (r *Recorder) trimFor(bytes int64) {
 	r.trimming.Lock()
 	defer r.trimming.Unlock()

@@ -79,7 +79,7 @@ func (l *Lost) SetGone(group uint32, id uint64) {
 }
 
 // Records returns the log records about these replicas that must survive a truncation of the log. runs reports
-// whether the node runs a replica of a group, which has records of its own.
+// whether the node runs a replica of a group, which writes its own records.
 func (l *Lost) Records(runs func(group uint32) bool) (recs []wal.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -56,7 +56,7 @@ func newSupervisor(t *testing.T, placements []meta.Placement) *Supervisor {
 	return &Supervisor{
 		Config: Config{Local: peers.Local{Dir: dir, Loop: loop, Meta: group}, Partitions: set, Lost: NewLost()},
 		Splits: new(fakeSplits),
-		Fatal:  func(doing string, err error) { t.Errorf("fatal error while %s: %v", doing, err) },
+		Fatal:  func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) },
 	}
 }
 

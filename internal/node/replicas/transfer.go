@@ -45,7 +45,7 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 	if err != nil {
 		return false, err
 	}
-	// Pin the new leader first. Otherwise it would transfer the leadership back at once.
+	// Pin the new leader first. Otherwise it would transfer the leadership back immediately.
 	pinning, cancel := context.WithTimeout(ctx, pinTimeout)
 	defer cancel()
 	if _, err := m.Network.CallNode(pinning, node, peers.CallPinLeader, body); err != nil {

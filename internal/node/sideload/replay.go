@@ -21,7 +21,7 @@ type Replay struct {
 	held  map[uint64]*store.DetachedValue // by number
 }
 
-// Replay begins a replay. Nothing else may use f before its Close.
+// Replay starts a replay. Nothing else may use f before its Close.
 func (f *Files) Replay() *Replay { return &Replay{f, map[uint64]*store.DetachedValue{}} }
 
 // Before holds the values that an entry lends, and offers t those that it takes. The error means

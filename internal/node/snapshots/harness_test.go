@@ -32,7 +32,7 @@ func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 		Founding: 2, MaxPartitions: 2, Policy: wal.Always,
 		Leaders: peers.NewLeaders(ring.NodeID{1}, 3), Peers: peers.NewStates(), Own: new(peers.Own),
 		View:  func() *meta.State { return nil },
-		Fatal: func(doing string, err error) { t.Errorf("fatal error while %s: %v", doing, err) },
+		Fatal: func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) },
 	})
 	set.SetReady(true)
 	t.Cleanup(set.CloseTables)

@@ -15,12 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// Offered snapshots. A node that has missed a split is a voter of the new partition, but has no
-// replica of it. Usually the new partition's leader sends it a snapshot. But if another of three
-// nodes is lost first, no leader can be elected. So a replica without a leader offers its newest
-// snapshot to the other voters, and a node that never had its replica begins with that. A snapshot
-// has only committed entries, so the result is the same as if the node had applied the split and
-// these entries itself.
+// Offered snapshots. A node that has missed a split is a voter of the new partition, but has no replica of it.
+// Usually the new partition's leader sends it a snapshot. But if another of three nodes is lost first, no leader can
+// be elected. So a replica without a leader offers its newest snapshot to the other voters, and a node that never had
+// its replica starts from that snapshot. A snapshot has only committed entries, so the result is the same as if the
+// node had applied the split and these entries itself.
 
 const (
 	// offerTerm in the header of a snapshot marks it as offered. No leader has this term.
@@ -65,11 +64,11 @@ func (s *Sender) Offer(st *raftgroup.Status, now time.Time) {
 // errLoaded prevents the publication of an offered snapshot that is in the table.
 var errLoaded = errors.New("the snapshot is loaded")
 
-// ReceiveOffer begins the replica with this id from an offered snapshot, if this node lacks that replica.
+// ReceiveOffer starts the replica with this id from an offered snapshot, if this node lacks that replica.
 //
-// The offered file is not kept, because it may have snapshot.Meta.Raft set. After a crash before
-// the replica's first hard state, recovery would take such a file for proof of lost votes, and
-// refuse to start. So the node writes its own first snapshot, as after a split.
+// The offered file is not kept, because it may have snapshot.Meta.Raft set. After a crash before the replica's first
+// hard state, recovery would treat such a file as proof of lost votes, and refuse to start. So the node writes its
+// own first snapshot, as after a split.
 func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, size int64, body io.Reader) error {
 	if group == 0 || uint64(group) >= uint64(len(r.store.groups)) {
 		return r.unwantedError(group, id)

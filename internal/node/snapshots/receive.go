@@ -28,8 +28,8 @@ type Splitter interface {
 	AddSplit(command.Split)
 	// StopCopy ends the copying of keys to a new partition, and waits for that.
 	StopCopy(into int)
-	// Misses reports whether this node should have the replica with this id of a partition that was split
-	// off, and has never begun it. It is called on the Raft loop.
+	// Misses reports whether this node should have the replica with this id of a partition that was split off, and
+	// has never started it. It is called on the Raft loop.
 	Misses(group uint32, id uint64) bool
 	// Adopt writes the first snapshot of a new partition, and starts its replica. It returns false if the node
 	// closes.

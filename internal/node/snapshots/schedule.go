@@ -40,7 +40,7 @@ func (p *roundPause) over(nowMs int64) bool {
 	return err == nil && free > p.freeAtFailure && free-p.freeAtFailure >= retryFreeBytes
 }
 
-// roundEnded records the result of a round. again means that the next round should start at once. A log on a full
+// roundEnded records the result of a round. again means that the next round should start immediately. A log on a full
 // disk may need as many rounds as there are kept snapshots, because it is truncated only up to the oldest of them.
 func (p *roundPause) roundEnded(nowMs int64, err error, logFull bool) (again bool) {
 	p.futileRounds++
@@ -114,8 +114,8 @@ func (s *Scheduler) changeLogNeedsSnapshots(now time.Time) bool {
 	return true
 }
 
-// stepBytes returns after how many bytes of log a round is due, if the log and the change log share so much space,
-// and a round writes so many bytes. On a large disk, LogHasGrown starts a round earlier.
+// stepBytes returns after how many bytes of log a round is due, given the space that the log and the change log share
+// and the bytes that a round writes. On a large disk, LogHasGrown starts a round earlier.
 func stepBytes(space, round int64) int64 {
 	// Steps that are shorter than a round would fill the change log with snapshots. But the log and the change log
 	// each need space for three steps, beside the next round.

@@ -39,7 +39,7 @@ func TestRoundPause_DependsOnHowTheLastRoundsEnded(t *testing.T) {
 			again = p.roundEnded(ended, err, c.logFull)
 		}
 		if again != c.again {
-			t.Errorf("%s: another at once: %v", c.name, again)
+			t.Errorf("%s: again = %v, want %v", c.name, again, c.again)
 		}
 		for _, s := range c.steps {
 			freeNow = s.free

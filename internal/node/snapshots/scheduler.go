@@ -69,8 +69,9 @@ func (s *Scheduler) Truncate(ctx context.Context) error {
 	return s.truncator().truncate(ctx, s.store.Keep)
 }
 
-// Start requests a snapshot of every group, and returns at once. wait returns the result of a round that has started
-// after the call; call it at most once. The errors of Start match nodeapi.ErrNotPersistent or nodeapi.ErrClosed.
+// Start requests a snapshot of every group, and returns immediately. wait returns the result of a round that has
+// started after the call; call it at most once. The errors of Start match nodeapi.ErrNotPersistent or
+// nodeapi.ErrClosed.
 func (s *Scheduler) Start() (wait func(context.Context) error, err error) { return s.request(false) }
 
 // Erase requests a round that also removes deleted values from all files: see erase.go. Status has its result.
@@ -111,8 +112,8 @@ func (s *Scheduler) Write(ctx context.Context) error {
 	return wait(ctx)
 }
 
-// Cancel ends the present round, and fails the requests for the next one. It reports whether there were any.
-// Complete snapshots stay. If the log is long, a round starts again after half a minute.
+// Cancel ends the current round, and fails the requests for the next one. It reports whether there were any. Complete
+// snapshots stay. If the log is long, a round starts again after half a minute.
 func (s *Scheduler) Cancel() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,8 +147,8 @@ func (s *Scheduler) failQueued(err error) {
 	s.wantsErase = false
 }
 
-// Status returns the present state and the results of the last rounds. A requested round counts as running, even
-// if it has not started yet.
+// Status returns the current state and the results of the last rounds. A requested round counts as running, even if
+// it has not started yet.
 func (s *Scheduler) Status() stats.Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -86,7 +86,7 @@ func (s *Sender) SendSnapshot(what raftgroup.SendSnapshot) {
 		if err != nil && s.Context.Err() == nil {
 			s.store.Logger.Warn("a snapshot was not sent; it is tried again",
 				"group", what.Group, "to", what.Node, "err", err)
-			// Raft would request the snapshot again at once, and the cause of the failure may last longer.
+			// Raft would request the snapshot again immediately, and the cause of the failure may last longer.
 			timeutil.Sleep(s.Context, sendAgainAfter)
 		}
 		s.Loop.Do(func() { s.Loop.Host().SnapshotSent(what.Group, what.To, err == nil) })
@@ -122,7 +122,7 @@ func (s *Sender) send(what raftgroup.SendSnapshot) error {
 	})
 }
 
-// pace waits as long as the cluster's setting move-rate requires after so many bytes.
+// pace waits as long as the cluster's setting move-rate requires for the bytes sent.
 func (s *Sender) pace(bytes int) {
 	rate, _ := strconv.ParseInt(metagroup.Setting(s.store.Meta.View(), metagroup.SettingMoveRate), 10, 64)
 	if rate > 0 {

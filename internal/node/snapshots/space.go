@@ -60,7 +60,7 @@ func (s *Store) ReservedBytesAt(recordBytes int64) int64 {
 	return max(0, int64(s.Keep)*round-s.sizes.all.Load()) + round/8 + minBytes + s.Sideloaded.Reserved()
 }
 
-// ReservedBytes is ReservedBytesAt for the present size of the log.
+// ReservedBytes is ReservedBytesAt for the current size of the log.
 func (s *Store) ReservedBytes() int64 { return s.ReservedBytesAt(s.recordBytes()) }
 
 func (s *Store) recordBytes() int64 { return int64(s.log.Stats().RecordBytes) }

@@ -47,7 +47,7 @@ type Store struct {
 	sizes  snapshotSizes
 	growth logGrowth
 
-	// roundWanted has a message if the Scheduler should start a round at once.
+	// roundWanted has a message if the Scheduler should start a round immediately.
 	roundWanted chan struct{}
 
 	// truncating is held while the log's low watermarks are computed from the snapshots, and while the snapshots

@@ -38,7 +38,7 @@ type truncatedGroups interface {
 	recordStates(ctx context.Context) (pos uint64, err error)
 }
 
-// errCannotAppend means that the group accepts no entry at present.
+// errCannotAppend means that the group currently accepts no entries.
 var errCannotAppend = errors.New("the group accepts no entry now")
 
 // truncator writes the snapshots of a node and truncates its log. Only one goroutine may use it.
@@ -139,9 +139,9 @@ func (t *truncator) releaseIdle() (groups []uint32) {
 	return groups
 }
 
-// unblock frees the oldest segments of the log if only idle groups need them. For example, a partition that got
-// one write and one snapshot has fewer snapshots than the node keeps, and would need its segment for ever. It gets
-// an entry without effect, and a second snapshot.
+// unblock frees the oldest segments of the log if only idle groups need them. For example, a partition that got one
+// write and one snapshot has fewer snapshots than the node keeps, and would need its segment forever. It gets an
+// entry without effect, and a second snapshot.
 //
 // If an active group needs the same segment, the idle groups can wait, because the next round writes a snapshot of
 // the active group. Each group is written at most once per round. If no segment is blocked, nothing is written.

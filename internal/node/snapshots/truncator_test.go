@@ -99,7 +99,7 @@ func TestTruncator_DeletesNothingAfterAFailure(t *testing.T) {
 	for _, step := range []string{"save map[1:15]", "record"} {
 		w := &fakeNode{truncatable: true, infos: snapshotInfos(1, 20, 2), fails: map[string]error{step: errors.New("no")}}
 		if err := w.truncator().truncate(t.Context(), 2); err == nil {
-			t.Errorf("%s fails, and nobody hears of it", step)
+			t.Errorf("%s fails, but no error is returned", step)
 		}
 		if slices.ContainsFunc(w.events, func(e string) bool { return strings.HasPrefix(e, "truncate") }) {
 			t.Errorf("%s fails: %q", step, w.events)
@@ -118,7 +118,7 @@ func TestTruncator_RoundWritesThenTruncatesThenUnblocksIdleGroups(t *testing.T) 
 	w := &fakeNode{idleGroups: map[uint32]bool{0: true, 2: true}, blocking: [][]uint32{{0, 2}, {0}}}
 	bytes, err := w.truncator().round(t.Context(), noProgress)
 	want := []string{
-		"mark 2 30", // it has peers to get another snapshot from
+		"mark 2 30", // it can get another snapshot from its peers
 		"write 0", "write 1", "write 2",
 		"(", "save map[]", ")",
 		"move 0", "move 2", "(", "save map[]", ")",
@@ -135,7 +135,7 @@ func TestTruncator_IdleGroupsAreLeftAloneWhileABusyOnePinsTheLogToo(t *testing.T
 	}
 }
 
-func TestTruncator_GroupThatCannotBeMovedOnIsNoFailure(t *testing.T) {
+func TestTruncator_GroupThatCannotAdvanceIsNotAnError(t *testing.T) {
 	for _, why := range []error{errCannotAppend, wal.ErrNoSpace} {
 		w := &fakeNode{idleGroups: map[uint32]bool{0: true}, blocking: [][]uint32{{0}}, fails: map[string]error{"move 0": fmt.Errorf("it: %w", why)}}
 		if _, err := w.truncator().round(t.Context(), noProgress); err != nil {

@@ -18,7 +18,7 @@ type applied struct {
 	hard          raftgroup.HardState // with which the child's replica starts
 }
 
-// Begin is called when the parent has applied the entry of a split. It starts the child's replica, at once if the
+// Begin is called when the parent has applied the entry of a split. It starts the child's replica, immediately if the
 // early copy is complete, and routes the moved slots to it. On the loop, or before it runs.
 func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 	// The child's replica has the id of the parent's replica on this node.
@@ -140,7 +140,7 @@ func (s *Splitter) save(child *partition.Partition) bool {
 	}
 }
 
-// awaitMajority waits until a majority of the replicas has begun the child. It returns false if the node closes.
+// awaitMajority waits until a majority of the replicas has started the child. It returns false if the node closes.
 //
 // The proof is any committed entry after the split's index. The removal of this node's replica is such an entry.
 func (s *Splitter) awaitMajority(a *applied) bool {

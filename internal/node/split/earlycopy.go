@@ -39,7 +39,7 @@ type earlyCopy struct {
 }
 
 const (
-	// maxAttempts is how often a copy begins. FLUSHDB and SWAPDB make it begin again.
+	// maxAttempts is the maximum number of attempts to copy. FLUSHDB and SWAPDB make it start over.
 	maxAttempts = 4
 	// shortPause is the least pause between two rounds over the changed keys.
 	shortPause = 10 * time.Millisecond
@@ -129,8 +129,8 @@ func (s *Splitter) StopCopy(child int) {
 	}
 }
 
-// KeepVote keeps a request for a vote until the child's replica begins. The leader's node applies a split
-// first, so its request nearly always arrives too early. On the loop.
+// KeepVote keeps a request for a vote until the child's replica starts. The leader's node applies a split first, so
+// its request nearly always arrives too early. On the loop.
 func (s *Splitter) KeepVote(m *raftgroup.Message) {
 	if c := s.copies[int(m.Group)-1]; c != nil && len(m.Raft.GetEntries()) == 0 {
 		c.vote = m.Clone()
@@ -170,8 +170,8 @@ func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 	return err
 }
 
-// beginMirror begins to copy the parent's table. It waits while a snapshot replaces that table, and while the
-// replica lags behind an earlier split.
+// beginMirror starts copying the parent's table. It waits while a snapshot replaces that table, and while the replica
+// lags behind an earlier split.
 func (c *earlyCopy) beginMirror(ctx context.Context) (m *fork.Mirror, err error) {
 	c.child.Table.FreeGarbage() // of an earlier attempt; the sweeper does not know the partition yet
 	for {

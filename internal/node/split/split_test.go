@@ -46,7 +46,7 @@ func newFixture(t *testing.T) *fixture {
 	f.view.Placements = append(f.view.Placements,
 		meta.Placement{Target: f.view.Placements[0].Target, From: &meta.SplitFrom{At: ring.Slots / 2}})
 	view := func() *meta.State { return f.view }
-	fatal := func(doing string, err error) { t.Errorf("fatal error while %s: %v", doing, err) }
+	fatal := func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) }
 	states := peers.NewStates()
 	f.set = partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: store.NewMemory(0), Standby: new(standby.State),

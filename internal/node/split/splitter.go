@@ -16,8 +16,8 @@ import (
 
 // Replicas remembers the replicas that a node has lost.
 type Replicas interface {
-	// MayCreate reports whether the node may begin a replica with an id: it has never had one with this or
-	// a higher id in the group, and keeps no damaged one.
+	// MayCreate reports whether the node may start a replica with an id: it has never had one with this or a higher
+	// id in the group, and keeps no damaged one.
 	MayCreate(group uint32, id uint64) bool
 }
 
@@ -160,7 +160,7 @@ func (s *Splitter) mayCreate(child int, id uint64) bool {
 }
 
 // Misses reports whether this node should have the replica with this id of a partition that was split off, and has
-// never begun it. Such a node may take a snapshot that another replica offers, and pass it to Adopt. On the loop.
+// never started it. Such a node may take a snapshot that another replica offers, and pass it to Adopt. On the loop.
 func (s *Splitter) Misses(group uint32, id uint64) bool {
 	view := s.View()
 	if view == nil || group == 0 || uint64(group) > uint64(len(s.all)) {

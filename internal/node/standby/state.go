@@ -30,8 +30,8 @@ var (
 // State is the node's view of the setting meta.SettingStandby. The zero value is a cluster that is no standby.
 type State struct {
 	on atomic.Bool
-	// complete is the follower's last report: the cluster has all writes that its source has acknowledged before
-	// this time, unix ms. It is 0 after a start, which is safe: log time then stands still.
+	// complete is the follower's last report: the cluster has all writes that its source has acknowledged before this
+	// time, unix ms. It is 0 after a start, which is safe: log time then does not advance.
 	complete atomic.Int64
 	// problem is why the follower cannot keep the standby usable; nil: it has made progress since it said so.
 	problem atomic.Pointer[string]

@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// addMembers adds the members to the statistics, and counts the partitions that lack a leader or replicas. t has
-// the leaders that this node tells its clients.
+// addMembers adds the members to the statistics, and counts the partitions that lack a leader or replicas. t has the
+// leaders that this node reports to its clients.
 func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 	shares := sharesOf(o.view)
 	up := map[ring.NodeID]bool{}

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestMemberState_IsToldWithTheTimeAtWhichItBegan(t *testing.T) {
+func TestMemberState_IsReportedWithItsStartTime(t *testing.T) {
 	o := observer{leaders: peers.NewLeaders(ring.NodeID{9}, 1), peers: peers.NewStates()}
 	const joined, since, down = 1_000, 50_000, 90_000
 	for _, c := range []struct {

@@ -156,7 +156,7 @@ func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 // shares is what the placement gives to each node.
 type shares struct {
 	metaRoles         map[ring.NodeID]string
-	replicas, targets map[ring.NodeID]int // the present and the desired number of its replicas
+	replicas, targets map[ring.NodeID]int // the current and the desired number of its replicas
 }
 
 func sharesOf(view *meta.State) shares {

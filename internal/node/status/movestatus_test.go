@@ -9,12 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestMove_IsAsFarAsItsLeaderHasSent(t *testing.T) {
+func TestMove_ProgressIsWhatItsLeaderHasSent(t *testing.T) {
 	to := ring.NodeID{4}
 	other := ring.NodeID{5}
 	part := wire.PartitionStatus{Number: 7, Bytes: 10_000_000, Commit: 1000, Replicas: []wire.ReplicaStatus{{Node: to.String()}}}
 	copying := &meta.Move{Partition: 7, To: to, Step: meta.Copying}
-	// The file is a fifth of what it holds in memory. It is another node that sends it.
+	// The file is a fifth of the data's size in memory. Another node sends it.
 	all := reports{{1}: {Sends: []snapshots.SendReport{
 		{Partition: 6, To: to, Sent: 1, Total: 2, TookMs: 1}, {Partition: 7, To: other, Sent: 1, Total: 2, TookMs: 1},
 		{Partition: 7, To: to, Sent: 500_000, Total: 2_000_000, TookMs: 2000},
@@ -29,6 +29,6 @@ func TestMove_IsAsFarAsItsLeaderHasSent(t *testing.T) {
 	}
 	part.Replicas[0].Match = 900
 	if s := moveStatus(copying, &part, nil); s.Percent != 90 || s.SecondsLeft != -1 {
-		t.Errorf("it has 900 of 1000 entries: %+v", s)
+		t.Errorf("moveStatus with 900 of 1000 entries = %+v, want 90 percent and no time estimate", s)
 	}
 }

@@ -17,7 +17,7 @@ const readyPause = 50 * time.Millisecond
 // AwaitReplicas watches the status of the cluster until this node has the replicas that it should
 // have: see status.View.WhyNotReady. Call it once, when the node has loaded its data.
 //
-// The check then ends for good. Later moves must not take a working node out of a load balancer.
+// The check then ends permanently. Later moves must not take a working node out of a load balancer.
 func (c *Collector) AwaitReplicas(ctx context.Context) {
 	k := c.Cluster
 	// A new node stays new if it restarts while it copies its replicas. If the file fails, it only

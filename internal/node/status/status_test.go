@@ -17,7 +17,8 @@ import (
 
 var self, second, third = ring.NodeID{1}, ring.NodeID{2}, ring.NodeID{3}
 
-// threeNodes returns the first of three nodes that all have a replica of two partitions. It has heard no peer.
+// threeNodes returns the first of three nodes that all have a replica of two partitions. It has had no contact with
+// its peers.
 func threeNodes() observer {
 	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: self, Name: "db1"}}, 2, 3)
 	view.Members = append(view.Members, meta.Member{Describe: meta.Describe{ID: second, Name: "db2"}}, meta.Member{Describe: meta.Describe{ID: third, Name: "db3"}})
@@ -39,7 +40,7 @@ func leading(node ring.NodeID, term uint64, partitions ...int) Report {
 	return r
 }
 
-func TestMerge_BelievesTheLeaderWithTheHigherTerm(t *testing.T) {
+func TestMerge_PrefersTheLeaderWithTheHigherTerm(t *testing.T) {
 	s := threeNodes().merge(reports{self: leading(self, 4, 0, 1), second: leading(second, 5, 1)})
 	if s.Partitions[0].Leader != self.String() || s.Partitions[1].Leader != second.String() {
 		t.Errorf("the partitions are %+v, want this node to lead 0 and the second node to lead 1", s.Partitions)
@@ -49,7 +50,7 @@ func TestMerge_BelievesTheLeaderWithTheHigherTerm(t *testing.T) {
 	}
 }
 
-func TestMerge_DescribesWhatHasNotAnsweredFromTheMetaState(t *testing.T) {
+func TestMerge_DescribesSilentNodesFromTheMetaState(t *testing.T) {
 	o := threeNodes()
 	o.leaders.Set(2, 7, third)
 	o.view.Placements = append(o.view.Placements,
@@ -97,7 +98,7 @@ func TestAddMembers_CountsPartitionsThatLackReplicasOrALeader(t *testing.T) {
 	}
 }
 
-func TestDescribeGroup_TellsHowEachReplicaGetsTheLog(t *testing.T) {
+func TestDescribeGroup_ReportsHowEachReplicaGetsTheLog(t *testing.T) {
 	st := &raftgroup.Status{Replica: 1, Last: 9, Conf: raftgroup.Among(
 		raftgroup.Replica{ID: 1, Node: self, Role: raftgroup.Voter},
 		raftgroup.Replica{ID: 2, Node: second, Role: raftgroup.Voter},

@@ -32,7 +32,7 @@ func newSweepBench(t *testing.T) *sweepBench {
 	state := new(standby.State)
 	set := partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: store.NewMemory(0), Clock: clock, Standby: state, Own: new(peers.Own),
-		Founding: 1, MaxPartitions: 1, Fatal: func(doing string, err error) { t.Errorf("fatal error while %s: %v", doing, err) },
+		Founding: 1, MaxPartitions: 1, Fatal: func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) },
 	})
 	set.SetReady(true)
 	t.Cleanup(set.CloseTables)
@@ -75,7 +75,7 @@ func (b *sweepBench) sweepAfter(d time.Duration) (entries uint64) {
 	return b.p.State().Index - before
 }
 
-func TestSweeper_MovesLogTimeOnWhenNobodyWrites(t *testing.T) {
+func TestSweeper_AdvancesLogTimeWithoutWrites(t *testing.T) {
 	b := newSweepBench(t)
 	b.putExpiring()
 	if b.sweepAfter(0) != 0 || b.p.Table.Len() != 1 {
@@ -94,7 +94,7 @@ func TestSweeper_MovesLogTimeOnWhenNobodyWrites(t *testing.T) {
 	}
 }
 
-// Expired fields of a hash are removed although nobody writes to it, and the hash with its last field.
+// Expired fields of a hash are removed without a write to it. The hash is removed with its last field.
 func TestSweeper_RemovesExpiredFields(t *testing.T) {
 	b := newSweepBench(t)
 	b.call("hsetex key px 100 fields 1 field value")

@@ -12,6 +12,6 @@
 //
 // # Goroutines and locks
 //
-// The node calls the method Run of each meter on a goroutine of its own. All other methods are safe for concurrent
-// use. The only locks are those of package crosspartition, under which no other lock is taken.
+// The node calls the method Run of each meter in a separate goroutine. All other methods are safe for concurrent use.
+// The only locks are those of package crosspartition, under which no other lock is taken.
 package traffic

@@ -60,11 +60,11 @@ func (m *TransactionMeter) totals() stats.TransactionCounts {
 	return counts
 }
 
-// lastPeriod returns the counts of the last complete period and of the present one.
+// lastPeriod returns the counts of the last complete period and of the current one.
 func (m *TransactionMeter) lastPeriod() stats.TransactionCounts { return m.meter.Recent(m.totals(), 1) }
 
-// Report returns this node's part of the cluster's status. Only leaders report pending batches, because a
-// follower that is cut off would do so for ever.
+// Report returns this node's part of the cluster's status. Only leaders report pending batches, because a follower
+// that is cut off would do so forever.
 func (m *TransactionMeter) Report() *wire.TransactionStatus {
 	s := &wire.TransactionStatus{
 		Recent:         m.meter.Recent(m.totals(), crosspartition.Minute),
@@ -134,7 +134,7 @@ func MergeTransactions(view *meta.State, reports []*wire.TransactionStatus) *wir
 }
 
 // Run ends the periods of the meter until ctx ends. On the leader of the meta group, it also decides about the
-// setting "leaders auto". The decision is stored in the meta group, so only its timers begin again with a new leader.
+// setting "leaders auto". The decision is stored in the meta group, so only its timers restart with a new leader.
 func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 	var policy crosspartition.Policy
 	for range timeutil.Ticks(ctx.Done(), crosspartition.Period) {

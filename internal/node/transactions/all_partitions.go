@@ -29,7 +29,7 @@ const (
 	electionTimeout = 10 * time.Second
 )
 
-// retryPauses are the pauses between two attempts, in which other writes go on. Read only.
+// retryPauses are the pauses between two attempts, during which other writes proceed. Read only.
 var retryPauses = backoff.Bounds{First: 5 * time.Millisecond, Last: 500 * time.Millisecond}
 
 // errSplitting refuses a batch for all partitions while the coordinator does not know a new one. Never change it.

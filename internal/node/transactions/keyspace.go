@@ -54,7 +54,7 @@ func (k *Keyspace) change(ctx context.Context, c databaseChange, by *command.Ses
 	}
 	if by != nil {
 		c.Session = *by
-	} else { // this node itself repeats the change if the coordinator fails, so it needs a session of its own
+	} else { // this node itself repeats the change if the coordinator fails, so it needs its own session
 		c.Session.Seq = 1
 		binary.BigEndian.PutUint64(c.Session.ID[:], uint64(k.Partitions.Now()))
 		if _, err := io.ReadFull(k.Rand, c.Session.ID[8:]); err != nil {

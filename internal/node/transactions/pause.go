@@ -16,9 +16,9 @@ import (
 // maxPause limits a pause. Afterwards, batches get as much time as the pause has taken.
 const maxPause = 200 * time.Millisecond
 
-// Pause returns when the coordinator has committed its running batches, and holds back new ones. The pause ends
-// when Resume has been called for so many partitions, or after maxPause. owner must be unique in the cluster. It
-// needs cluster version 2.
+// Pause returns when the coordinator has committed its running batches, and holds back new ones. The pause ends when
+// Resume has been called for the given number of partitions, or after maxPause. owner must be unique in the cluster.
+// It needs cluster version 2.
 func (m *Manager) Pause(ctx context.Context, owner uint64, partitions int) error {
 	call := m.Exchange.Start(pauseRequest(exchange.Pause, owner, partitions))
 	defer call.Drop()
@@ -100,7 +100,7 @@ func (g *gate) handle(r exchange.Request, answer exchange.Answer) {
 	g.update()
 }
 
-// update starts or ends the pause as its owners need, and tells them when no batch is running. mu is held.
+// update starts or ends the pause as its owners need, and notifies them when no batch is running. mu is held.
 func (g *gate) update() {
 	switch {
 	case g.pause != nil && len(g.owners) == 0:

@@ -29,8 +29,8 @@ import (
 
 var self, other = ring.NodeID{1}, ring.NodeID{2}
 
-// newManager returns a Manager with two standalone partitions in memory. The clock stands still, and neither the
-// Raft loop nor the network runs.
+// newManager returns a Manager with two standalone partitions in memory. The clock is stopped, and neither the Raft
+// loop nor the network runs.
 func newManager(t *testing.T) *Manager {
 	start := time.Now()
 	loop := raftgroup.NewLoop(raftgroup.Options{})
@@ -42,7 +42,7 @@ func newManager(t *testing.T) *Manager {
 		Clock:    &monoclock.Clock{Wall: func() time.Time { return start }, Start: start},
 		Founding: 2, MaxPartitions: 4, QueueBytes: 1 << 20,
 		Leaders: leaders, Peers: states, Own: new(peers.Own), View: replica.View,
-		Fatal: func(doing string, err error) { t.Errorf("fatal error while %s: %v", doing, err) },
+		Fatal: func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) },
 	})
 	set.SetLoop(loop)
 	set.SetReady(true)

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// replica is a Hasher with one partition, whose log the test plays.
+// replica is a Hasher with one partition, whose log the test simulates.
 type replica struct {
 	*Hasher
 	t *testing.T
@@ -110,7 +110,7 @@ func TestHasher_KeepsOneViewAndOnlyForAWhile(t *testing.T) {
 		}
 		time.Sleep(keepView)
 		if views := r.p.Table.Stats().Views; views != 0 {
-			t.Errorf("%d views are open although nobody has asked, want none", views)
+			t.Errorf("%d views are open without a request, want none", views)
 		}
 		r.wantSkipped(10, errMissed)
 	})

@@ -9,7 +9,7 @@
 // partitions and writes nothing (package txn). Each leader takes its view when it applies the barrier's Finish.
 //
 // A view needs memory for each key that changes before the view is read. So a node with a disk writes all views to
-// temporary snapshot files at once, and does not wait for the client. A node without a disk writes a file into
+// temporary snapshot files immediately, and does not wait for the client. A node without a disk writes a file into
 // memory when the client asks for it.
 //
 // # Invariants
@@ -21,8 +21,8 @@
 //
 // # Goroutines and locks
 //
-// Each file is written by a goroutine of its own. Closing a backup interrupts these goroutines, and waits for them.
-// The node must call Expire regularly.
+// Each file is written by its own goroutine. Closing a backup interrupts these goroutines, and waits for them. The
+// node must call Expire regularly.
 //
 //	the partition's lock → Manager.adding → openBackups.mu → backupParts.mu, backupPart.mu
 //

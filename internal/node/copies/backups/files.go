@@ -68,7 +68,7 @@ func (m *Manager) addPart(backup *openBackup, view *partition.BackupView) {
 	})
 }
 
-// awaitFile writes the file of a part, unless that has begun, and waits for it.
+// awaitFile writes the file of a part, unless that has already started, and waits for it.
 func (m *Manager) awaitFile(ctx context.Context, part *backupPart) error {
 	select {
 	case <-part.written:
@@ -89,8 +89,8 @@ func (m *Manager) awaitFile(ctx context.Context, part *backupPart) error {
 	}
 }
 
-// result returns the error of a written part. The view is gone after a failed write, so the client
-// gets its cause only once. A resumed backup then begins again at a new moment.
+// result returns the error of a written part. The view is gone after a failed write, so the client gets its cause
+// only once. A resumed backup then starts over at a new moment.
 func (part *backupPart) result() error {
 	if part.err != nil && part.reported.Swap(true) {
 		return nodeapi.ErrBackupGone

@@ -31,7 +31,7 @@ type ManagerOptions struct {
 	Disk  Disk            // nil: files are kept in memory
 	Pacer *snapshot.Pacer // limits the speed of reads; nil: no limit
 
-	// Each file names its cluster, and the number of partitions with which that began.
+	// Each file names its cluster, and the cluster's initial number of partitions.
 	Cluster  ring.NodeID
 	Founding int
 
@@ -94,7 +94,7 @@ func (m *Manager) BeginAll(ctx context.Context, replaced uint64) (token uint64, 
 	return token, partitions, err
 }
 
-// barrierToken returns the token of the backup that a barrier begins. All leaders compute the same one.
+// barrierToken returns the token of the backup that a barrier starts. All leaders compute the same one.
 func barrierToken(id txn.ID) uint64 {
 	const counterBits = 40
 	return (id.Epoch<<counterBits ^ id.Counter) &^ (1 << 63)
@@ -102,7 +102,7 @@ func barrierToken(id txn.ID) uint64 {
 
 // AtBarrier takes the view of a partition whose leader has just applied the Finish of a barrier. It is called with
 // the partition's lock held. If too many backups are open, it drops the view: the client then gets
-// nodeapi.ErrBackupGone, and begins again.
+// nodeapi.ErrBackupGone, and starts over.
 func (m *Manager) AtBarrier(id txn.ID, view *partition.BackupView) {
 	m.adding.Lock()
 	defer m.adding.Unlock()

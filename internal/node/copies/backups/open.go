@@ -124,7 +124,7 @@ func (d *openBackups) Acquire(token uint64) *openBackup {
 	return b
 }
 
-// Release ends the use that Acquire began.
+// Release ends the use that Acquire started.
 func (d *openBackups) Release(b *openBackup, now time.Time) {
 	d.mu.Lock()
 	b.busy--

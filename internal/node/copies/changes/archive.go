@@ -59,8 +59,8 @@ func (a *ArchiveSource) ReadPage(number int, after uint64) (page changelog.Page,
 	return a.at(number).ReadChangeLog(after)
 }
 
-// AwaitDurable waits until a power cut cannot undo the records of a standalone partition. With Raft it returns at
-// once, because only committed entries have records.
+// AwaitDurable waits until a power cut cannot undo the records of a standalone partition. With Raft it returns
+// immediately, because only committed entries have records.
 func (a *ArchiveSource) AwaitDurable(ctx context.Context, number int) error {
 	if a.at(number).Latest() <= a.wal.DurablePos() {
 		return nil
@@ -88,9 +88,9 @@ func (a *ArchiveSource) OpenNewest(
 	}, f, err
 }
 
-// needsOf returns a position after all transactions of which a snapshot has a part. In a cluster, the group knows
-// its last transaction with each other partition. A standalone node applies all parts at once, so they are before
-// the present indexes of its partitions.
+// needsOf returns a position after all transactions of which a snapshot has a part. In a cluster, the group knows its
+// last transaction with each other partition. A standalone node applies all parts together, so they are before the
+// current indexes of its partitions.
 func (a *ArchiveSource) needsOf(m snapshot.Meta, g *statemachine.Group) (needs changelog.Position) {
 	for _, other := range slices.Sorted(maps.Keys(g.Shared())) {
 		needs = append(needs, changelog.Cursor{Partition: other, Passed: changelog.BatchID(g.Shared()[other])})

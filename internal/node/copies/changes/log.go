@@ -93,7 +93,7 @@ func (l *Log) EndRecovery(log *wal.Log, isRaft func(group uint32) bool) (err err
 		return nil
 	}
 	for _, p := range l.Partitions.Present() {
-		// An empty partition has a change log too. But a node that has joined begins without replicas.
+		// An empty partition has a change log too. But a node that has joined starts without replicas.
 		if l.Dir.Joined.IsZero() {
 			p.Track()
 		}
@@ -116,7 +116,7 @@ func (l *Log) describe(m snapshot.Meta) (base changelog.BaseSnapshot, g *statema
 	if g, err = partition.RestoreGroup(l.Partitions.Commands, m); err != nil {
 		return base, nil, err
 	}
-	// m.Timestamp would be wrong: it stands still while a transaction is pending, but writes to other keys go on.
+	// m.Timestamp would be wrong: it stops while a transaction is pending, but writes to other keys continue.
 	base.Time = g.Timestamp()
 	base.Holder = l.Holder()
 	base.Cursor = changelog.Cursor{Partition: int(m.Group) - 1, Index: m.Index, Passed: changelog.BatchID(g.Passed())}
@@ -162,8 +162,8 @@ func (l *Log) TooOld(logTime int64) bool {
 }
 
 // Watched returns the changes of a watched key or prefix after a position in p, up to about most bytes. It returns
-// false if this replica does not have all changes since then, or if they are too old. They may not be safe in the
-// log yet: see Partition.Latest. An entry with command.AppendWatch begins a watch.
+// false if this replica does not have all changes since then, or if they are too old. They may not be safe in the log
+// yet: see Partition.Latest. An entry with command.AppendWatch starts a watch.
 func (l *Log) Watched(
 	p *partition.Partition, key string, prefix bool, from wire.WatchPosition, most int,
 ) (c statemachine.Changes, ok bool) {

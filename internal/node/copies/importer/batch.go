@@ -120,7 +120,7 @@ func (i *job) presize(keys uint64) {
 	}
 }
 
-// add adds the present value of r.
+// add adds the current value of r.
 func (b *batch) add(key []byte, r *rdb.Reader) {
 	b.bytes = append(b.bytes, key...)
 	k := batchKey{value: len(b.bytes), expireAt: r.ExpireAt, offset: r.Offset}

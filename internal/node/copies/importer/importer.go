@@ -26,12 +26,12 @@ type Options struct {
 	Commands *command.Table
 	Slots    *ring.Table
 	Memory   *store.Memory // the import fails when the data exceeds its limit
-	// NewTable gives a partition an empty table for about so many keys, and returns it. It is not called
+	// NewTable gives a partition an empty table for about the given number of keys, and returns it. It is not called
 	// if the source has no keys.
 	NewTable      func(partition, keys int) *store.Table
 	Now           int64                   // unix ms; keys that have expired by then are left out
 	MaxValueBytes int64                   // of a string or an element; 0: command.MaxValueBytes
-	Progress      func(done, total int64) // gets bytes of the source, also from several goroutines at once
+	Progress      func(done, total int64) // gets bytes of the source, possibly from several goroutines
 	Logger        *slog.Logger
 }
 

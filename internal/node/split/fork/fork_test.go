@@ -46,7 +46,7 @@ func TestFork_DividesTheEntries(t *testing.T) {
 		t.Fatalf("applying the split = %v, %v; want a fork of the parent's state", f, err)
 	}
 	defer f.View.Close()
-	for i := range keys { // the parent goes on
+	for i := range keys { // the parent keeps taking writes
 		if _, err := apply(command.AppendDelete(command.Begin(nil), key(i), command.DeleteOp{})); err != nil != (ring.Slot(key(i)) >= at) {
 			t.Fatalf("key %d: %v", i, err)
 		}

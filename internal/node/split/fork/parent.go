@@ -36,8 +36,8 @@ type Mirror struct {
 // takes. Beyond it, the goroutine that applies entries copies them.
 const maxPending = 4096
 
-// BeginMirror begins to copy the keys of a future split from the partition's table to the child's. It returns
-// nil if the mirror of an earlier split still exists, which happens on a replica that lags.
+// BeginMirror starts copying the keys of a future split from the partition's table to the child's. It returns nil if
+// the mirror of an earlier split still exists, which happens on a replica that lags.
 func (p *Parent) BeginMirror(split command.Split, g *statemachine.Group, table, child *store.Table) *Mirror {
 	if p.mirror != nil {
 		return nil
