@@ -258,9 +258,9 @@ func inSpareDatabase(ctx context.Context, addr string, lines ...string) (reply r
 	return reply, nil
 }
 
-// storeIndexKey lets the old release store a key with the name that the definitions of indexes have now.
+// storeIndexKey lets the old release store a key whose name is now the hash tag of the definitions of indexes.
 func (u *upgrade) storeIndexKey(ctx context.Context) error {
-	_, err := inSpareDatabase(ctx, u.cluster.Node(1).Addr, "SET "+database.IndexKeyName+" mine")
+	_, err := inSpareDatabase(ctx, u.cluster.Node(1).Addr, "SET "+database.IndexTag+" mine")
 	return err
 }
 
@@ -273,7 +273,7 @@ func (u *upgrade) expectOrdinaryIndexKey(ctx context.Context) error {
 	if _, err := inSpareDatabase(ctx, u.router, create); err == nil || !strings.Contains(err.Error(), "RENAME") {
 		return fmt.Errorf("FT.CREATE beside the key of the old release: got the error %v, want advice to rename it", err)
 	}
-	value, err := inSpareDatabase(ctx, u.router, "RENAME "+database.IndexKeyName+" renamed", create, "GET renamed")
+	value, err := inSpareDatabase(ctx, u.router, "RENAME "+database.IndexTag+" renamed", create, "GET renamed")
 	if err == nil && string(value.Bulk) != "mine" {
 		return fmt.Errorf("the renamed key has the value %q, want mine", value.Bulk)
 	}

@@ -74,7 +74,7 @@ func TestDefinitions_NeverShow(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second) // of simulated time, in which the subscription reaches all nodes
 
-		const last = "{" + database.IndexKeyName + "}last" // in the same partition, so it keeps its order
+		const last = database.IndexKeyName + "last" // in the same partition, so it keeps its order
 		c.expectAll(
 			createIndex, "OK", "FT.ALIASADD al idx", "OK",
 			"KEYS *", "", "SCAN 0 COUNT 100000", "0", "DBSIZE", "0",
@@ -99,7 +99,7 @@ func TestDefinitions_NeverShow(t *testing.T) {
 			}
 			break
 		}
-		if got := c.ask("SORT " + last + " BY nosort GET vegadb:*"); strings.Contains(got, "SCHEMA") {
+		if got := c.ask("SORT " + last + " BY nosort GET {vegadb:*}:" + database.IndexKeyName[len("{vegadb:indexes}:"):]); strings.Contains(got, "SCHEMA") {
 			t.Errorf("SORT shows the definitions: %q", got)
 		}
 	})
@@ -165,15 +165,34 @@ func TestDropIndex_DeletesOnlyTheDocumentsWithDD(t *testing.T) {
 
 func TestDefinitions_LeaveAnOrdinaryKeyOfTheirNameAlone(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
-		const key = database.IndexKeyName
 		c := dialRESP3(t, addr)
-		for _, write := range []string{"SET " + key + " value", "HSET " + key + " idx SCHEMA"} {
-			c.ask(write)
-			c.expectAll(
-				"KEYS *", key, "DBSIZE", "1", "FT._LIST", "", createIndex, "~RENAME",
-				"RENAME "+key+" other", "OK", createIndex, "OK", "KEYS *", "other", "FLUSHALL", "OK",
-			)
+		for _, key := range []string{database.IndexTag, database.IndexKeyName} {
+			for _, write := range []string{"SET " + key + " value", "HSET " + key + " idx SCHEMA"} {
+				c.ask(write)
+				c.expectAll(
+					"KEYS *", key, "DBSIZE", "1", "FT._LIST", "", createIndex, "~RENAME",
+					"RENAME "+key+" other", "OK", createIndex, "OK", "KEYS *", "other", "FLUSHALL", "OK",
+				)
+			}
 		}
+	})
+}
+
+func TestDefinitions_LeaveAnOrdinaryKeyToEveryUserWithItsPattern(t *testing.T) {
+	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
+		const key = database.IndexTag
+		admin := dialRESP3(t, node, "ACL SETUSER app on >a ~* +@all -@admin", "SET "+key+" old")
+		app := logInAsApp(t, addr)
+		app.expectAll(
+			"GET "+key, "old", "APPEND "+key+" er", "5", createIndex, "~RENAME",
+			"RENAME "+key+" other", "OK", createIndex, "OK",
+		)
+		// Even a copy of real definitions is only a string under that name, and blocks no further index.
+		admin.expectAll("COPY "+database.IndexKeyName+" copy", "1")
+		app.expectAll(
+			"FT.DROPINDEX idx", "OK", "RENAME copy "+key, "OK", "FT._LIST", "", "DBSIZE", "2",
+			createIndex, "OK", "DEL "+key, "1", "FT._LIST", "idx",
+		)
 	})
 }
 
@@ -224,7 +243,7 @@ func TestDefinitions_KeepConcurrentChangesAtDifferentServers(t *testing.T) {
 
 func TestDefinitions_ARepeatedCreateWritesNoLogEntry(t *testing.T) {
 	withPool(t, func(p *pool) {
-		const key = "{" + database.IndexKeyName + "}counter"
+		const key = database.IndexKeyName + "counter"
 		first := dialRESP3(p.t, p.addrs[0], createIndex)
 		all := p.dialAll()
 		logIndex := func() (index int) { // a version is the index of the entry that has written the key

@@ -2,11 +2,14 @@ package database
 
 import "strings"
 
-// Each database keeps the definitions of its search indexes in one string, which clients do not see. Release 0.1.0
-// has not reserved the name, so a key counts as definitions only if its value also starts with DefinitionsMark.
-// With any other value, it is an ordinary key.
+// Each database keeps the definitions of its search indexes in one string, which clients do not see. Only
+// administrators may use its key. Rights depend on the name alone, and release 0.1.0 has reserved no names, so the
+// name ends in random digits that no application can have chosen. For the same reason, the key counts as
+// definitions only if its value starts with DefinitionsMark.
 const (
-	IndexKeyName    = "vegadb:indexes"
+	// IndexTag is the hash tag of the key. A key with just this name is an ordinary one.
+	IndexTag        = "vegadb:indexes"
+	IndexKeyName    = "{" + IndexTag + "}:6b1f0c9e47d2a835"
 	DefinitionsMark = "\x00\xffVegaDB index definitions\x9d\x3c\xe1\x57\x01"
 )
 
