@@ -38,13 +38,18 @@ func TestIndexes_SurviveABackupAnArchiveAndAStandby(t *testing.T) {
 		_, target := start(t, 1, 3)
 		f := startFollower(t, &standby.Follower{Source: w.db, Target: target})
 		f.await()
+		if keys := f.Status().Keys; keys != 0 {
+			t.Errorf("the standby reports %d copied keys, want 0: the definitions are no key", keys)
+		}
 		run(t, w.db, createIndex("late"))
 		f.awaitEqual()
 		expectIndexes(t, target, "on the standby", "[early late]")
 		f.stop()
 
 		dir := t.TempDir()
-		must(backup.Take(t.Context(), w.db, backup.Local(vfs.OS(), dir), backup.Options{}))
+		if m := must(backup.Take(t.Context(), w.db, backup.Local(vfs.OS(), dir), backup.Options{})); m.Entries != 0 {
+			t.Errorf("the backup reports %d entries, want 0: the definitions are no key", m.Entries)
+		}
 		_, restored := start(t, 1, 1, func(c *vegadb.Config) { c.Import = dir })
 		expectIndexes(t, restored, "after the import of a backup", "[early late]")
 
@@ -79,6 +84,23 @@ func TestIndexes_ReturnWithTheUndoOfAFlush(t *testing.T) {
 				}
 				expectIndexes(t, n.db, fmt.Sprintf("after %v and an undo in mode %d", flush, mode), want)
 			}
+		}
+	})
+}
+
+func TestIndexes_SurviveTheRestoreOfAnOrdinaryKeyOfTheirName(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		n := startNode(t, 1)
+		run(t, n.db, words("SET", database.IndexTag, "mine"))
+		fs := vfs.NewMem()
+		must(backup.Take(t.Context(), n.db, backup.Local(fs, "/b"), backup.Options{}))
+		run(t, n.db, words("DEL", database.IndexTag), createIndex("new"))
+
+		must(putback.Put(t.Context(), n.db, open(t, fs, "/b"), putback.Options{Mode: putback.Overwrite, Now: time.Now}))
+		expectIndexes(t, n.db, "after the restore", "[new]")
+		if got := must(n.db.Get(t.Context(), database.IndexTag)); string(got) != "mine" {
+			t.Errorf("the restored key has the value %q, want mine", got)
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
@@ -86,6 +87,9 @@ func (r *fileReader) verify(ctx context.Context, duty *DutyCycle) (Info, error) 
 	info := r.info()
 	look := func(e *store.Entry) error {
 		info.MaxKind = max(info.MaxKind, e.Kind)
+		if database.IsDefinitions(e.Key, e.Value) {
+			info.Hidden++
+		}
 		return nil
 	}
 	if err := r.each(ctx, duty.Sink(ctx, Each(look)), nil); err != nil {

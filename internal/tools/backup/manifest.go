@@ -39,6 +39,7 @@ type File struct {
 	Index     uint64             `json:"index"`              // index of the partition's log up to which the file contains all changes
 	Timeline  changelog.Timeline `json:"timeline,omitempty"` // of that index
 	Entries   uint64             `json:"entries"`
+	Hidden    uint64             `json:"hidden,omitempty"` // of Entries: definitions of search indexes, if the file was verified
 	Bytes     int64              `json:"bytes"`
 	SHA256    string             `json:"sha256"` // hexadecimal
 	Taken     time.Time          `json:"taken"`
@@ -62,7 +63,7 @@ type Manifest struct {
 	// Token names the snapshots of that moment on the nodes. Only an incomplete backup has it.
 	Token   uint64 `json:"token,omitempty,string"`
 	Program string `json:"program,omitempty"`
-	Entries uint64 `json:"entries"`
+	Entries uint64 `json:"entries"` // without File.Hidden
 	Bytes   int64  `json:"bytes"`
 	Files   []File `json:"files"` // in the order of partitions
 	// VersionOffset is what the cluster has added to log indexes to make the versions of keys.
@@ -192,7 +193,7 @@ func (m *Manifest) sum() {
 	m.Entries = 0
 	m.Bytes = 0
 	for i := range m.Files {
-		m.Entries += m.Files[i].Entries
+		m.Entries += m.Files[i].Entries - m.Files[i].Hidden
 		m.Bytes += m.Files[i].Bytes
 	}
 }

@@ -100,6 +100,7 @@ func checkSnapshot(dir Folder, m *Manifest, f *File) error {
 		return err
 	}
 	f.maxKind = info.MaxKind
+	f.Hidden = info.Hidden
 	return checkMeta(path, &info.Meta, m, f)
 }
 
