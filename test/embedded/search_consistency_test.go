@@ -15,6 +15,7 @@ import (
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
@@ -133,6 +134,18 @@ func TestSearch_FailsIfAPartitionIsMissing(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The query keeps a processor busy, so this test needs the real clock.
+func TestSearch_NamesTheRequestTimeoutOfARouter(t *testing.T) {
+	t.Parallel()
+	node := vegadbtest.Start(t).Addr()
+	dialRESP3(t, node, "CONFIG SET work-limit 1000000000000", createNumbers, "HSET doc:1 t a,a,a,a")
+	router := inprocess.StartRouter(t, []string{node}, func(r *config.Router) { r.RequestTimeout = 300 * time.Millisecond })
+	endless := "FT.AGGREGATE numbers * APPLY split(@t) AS l GROUPBY 30" + strings.Repeat(" @l", 30) + patiently
+	if reply, _ := dialPlain(t, router.Addr()).ask(endless); !strings.Contains(reply, "request-timeout") {
+		t.Errorf("a query that outlasts request-timeout returned %s, want an error that names the setting", reply)
+	}
 }
 
 // Scripts move units between documents in different partitions, so every consistent search finds the same sum.

@@ -88,6 +88,9 @@ func (c *ConnBackend) newCommand(r *request.Request, to route, slots *ring.Table
 	f := c.newForwardedRequest(1)
 	f.parts[0].setCommand(r, max(to.partition, 0), args)
 	f.complete = hidingArguments(r, completeWithReply)
+	if request.IsQuery(spec) {
+		f.complete = completeQuery
+	}
 	f.streamable = spec.Kind == command.KindWrite
 	if to.crossPartition {
 		f.markCrossPartition(r)
@@ -112,6 +115,18 @@ func (p *partitionRequest) setCommand(r *request.Request, partition int, args []
 }
 
 func completeWithReply(f *forwardedRequest) { setReply(f.clientReply.W, f.parts[0].replyInRESP()) }
+
+// errQueryTimeout is shared, so never change it.
+var errQueryTimeout = resp.Err(
+	"Timeout limit was reached: the router's request-timeout has ended the query, whatever its TIMEOUT is")
+
+// completeQuery is completeWithReply for a search, which may have been running when its deadline passed.
+func completeQuery(f *forwardedRequest) {
+	if p := &f.parts[0]; statusOf(&p.reply, p.err) == wire.Timeout {
+		p.err = errQueryTimeout
+	}
+	completeWithReply(f)
+}
 
 // newProgram returns the forwardedRequest of a script or transaction.
 func (c *ConnBackend) newProgram(r *request.Request, to route) *forwardedRequest {
