@@ -11,7 +11,9 @@ type code struct {
 	err    float64 // at least the Euclidean distance between the vector and scale × bytes
 }
 
+// encode returns the code of v. It may enlarge v.
 func (o *Options) encode(v []float64) code {
+	o.enlarge(v)
 	var largest, square float64
 	for _, c := range v {
 		largest = max(largest, math.Abs(c))

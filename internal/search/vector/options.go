@@ -123,6 +123,18 @@ func (o *Options) copyOf(v []float64) []byte {
 	return blob
 }
 
+// enlarge scales a tiny vector up in place if only its direction matters, because its squares would underflow to 0.
+// The factor is a power of two, which causes no rounding.
+func (o *Options) enlarge(v []float64) {
+	if o.Metric != Cosine || slices.ContainsFunc(v, func(c float64) bool { return math.Abs(c) > 0x1p-200 }) {
+		return
+	}
+	_, exponent := math.Frexp(max(slices.Max(v), -slices.Min(v)))
+	for i, c := range v {
+		v[i] = math.Ldexp(c, -exponent)
+	}
+}
+
 // distance is the exact distance between two vectors.
 func (o *Options) distance(a, b []float64) float64 {
 	var difference, dot, aa, bb float64

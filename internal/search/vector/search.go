@@ -240,6 +240,7 @@ func (s *search) distance(n *node) float64 {
 	compare := func(t Type, blob []byte) {
 		if len(blob) == o.Dimension*t.Size() {
 			t.decode(s.full, blob)
+			o.enlarge(s.full)
 			nearest = min(nearest, o.distance(s.Vector, s.full))
 		}
 	}

@@ -353,6 +353,23 @@ func TestDistance_IsDefinedAsInRedis(t *testing.T) {
 	}
 }
 
+func TestCosine_IsExactForTinyVectors(t *testing.T) {
+	for _, size := range []float64{1, 1e-100, 1e-200, 5e-324} {
+		o := Options{Type: Float64, Dimension: 2, Metric: Cosine}
+		x := New(o)
+		var blobs [][]byte
+		for doc, v := range [][]float64{{0, size}, {-size, 0}, {2 * size, 0}} {
+			blobs = append(blobs, o.copyOf(v))
+			x.Set(uint32(doc), v)
+		}
+		q := Query{Vector: []float64{size, 0}, Load: func(doc uint32, use func([]byte)) { use(blobs[doc]) }}
+		got, _ := x.Nearest(q, 3)
+		if want := []Hit{{2, 0}, {0, 1}, {1, 2}}; !slices.Equal(got, want) {
+			t.Errorf("with components of %g, the nearest are %v, want %v", size, got, want)
+		}
+	}
+}
+
 func BenchmarkNearest(b *testing.B) {
 	for name, links := range map[string]int{"FLAT": 0, "HNSW": 16} {
 		r := rand.New(rand.NewPCG(1, 1))
