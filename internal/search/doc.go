@@ -2,7 +2,7 @@
 //
 //	schema   the arguments of FT.CREATE, and the rules that split text into words
 //	query    the query language: from text to a tree
-//	index    words, tags, numbers and locations; evaluates a tree and scores the matches
+//	index    words, tags, numbers and locations; evaluates a tree, scores the matches, and meters a search
 //	vector   nearest-neighbour search for one VECTOR field
 //	rows     the options of FT.SEARCH and FT.AGGREGATE, their pipeline, and the replies
 //

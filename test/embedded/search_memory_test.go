@@ -76,6 +76,21 @@ func TestSearch_FailsInsteadOfOutgrowingTheMemoryLimit(t *testing.T) {
 	}
 }
 
+func TestDropIndex_DeletesTheDocumentsOfAnIndexThatIsOutOfMemory(t *testing.T) {
+	withSmallNode(t, "noeviction", func(c searcher, _ *vegadb.Node) {
+		c.expect("OK", "FT.DROPINDEX numbers") // so that the new index runs out of memory during its scan
+		c.expect("OK", "SET doc:string 1")
+		c.expect("1", "HSET other n 1")
+		c.writeBurst("a", 2000, 50)
+		c.expect("OK", createNumbers)
+		if reply := c.ask(countNumbers); !strings.HasPrefix(reply, "OOM") {
+			c.t.Fatalf("the search returned %s, want OOM", reply)
+		}
+		c.expect("OK", "FT.DROPINDEX numbers DD")
+		c.expect("2", "DBSIZE")
+	})
+}
+
 func TestSearch_EvictionKeepsTheCacheFull(t *testing.T) {
 	withSmallNode(t, "allkeys-lru", func(c searcher, server *vegadb.Node) {
 		for _, name := range []string{"a", "b"} {

@@ -72,6 +72,14 @@ func (r *Reader) Byte() byte {
 // Bytes reads a length, and so many bytes.
 func (r *Reader) Bytes() []byte { return r.Fixed(r.Number()) }
 
+// Strings reads a length, and that many strings. They are copies.
+func (r *Reader) Strings() (list []string) {
+	for range r.Count(1) {
+		list = append(list, string(r.Bytes()))
+	}
+	return list
+}
+
 // Append appends numbers as Reader.Number reads them.
 func Append(dst []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {
@@ -83,4 +91,13 @@ func Append(dst []byte, numbers ...uint64) []byte {
 // AppendBytes appends a string after its length, for Reader.Bytes.
 func AppendBytes[S string | []byte](dst []byte, s S) []byte {
 	return append(Append(dst, uint64(len(s))), s...)
+}
+
+// AppendStrings appends a list after its length, for Reader.Strings.
+func AppendStrings(dst []byte, list []string) []byte {
+	dst = Append(dst, uint64(len(list)))
+	for _, s := range list {
+		dst = AppendBytes(dst, s)
+	}
+	return dst
 }

@@ -18,6 +18,8 @@ type position struct {
 type barrier struct {
 	slots *ring.Table
 	times map[int]int64 // by partition: the time by which the search judges expiry, in unix ms
+	// keysOnly is set if the search only lists the keys, so it does not wait for documents that are postponed.
+	keysOnly bool
 }
 
 // readWaiter is a partition.ReadWaiter for several partitions. Its capacity is their number.

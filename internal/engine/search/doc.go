@@ -32,6 +32,7 @@
 // Writes are admitted before the index has grown for them, so the index limits itself. A document that would take
 // the node above memory-limit is postponed until the backlog is empty, because deletions and evictions free memory.
 // Postponed documents may then use up to memory.Ceiling. If one does not fit, searches fail with OOM.
+// FT.DROPINDEX with DD only needs the keys, so it finishes the scan regardless, and lists the postponed ones too.
 //
 // # Transactions across partitions
 //
@@ -53,14 +54,14 @@
 //
 //   - A search sees every write that was acknowledged before it started, and nothing that had expired by then.
 //   - It sees all of a transaction or none of it. A standalone node shows one moment. In a cluster, each partition
-//     shows a moment of its own during the search.
+//     shows its own moment during the search.
 //   - The answer covers every partition exactly once, or it is an error.
 //   - The definition of the index was the same before and after the cuts.
 //
 // # Goroutines and locks
 //
 // One goroutine reads the definitions once a second, to build and free indexes. Each index has a goroutine that
-// keeps it close to the tables, and each request of another node runs on its own. Close waits for all of them.
+// keeps it close to the tables, and each request of another node has a goroutine. Close waits for all of them.
 //
 // The lock order is localIndex.turn, localIndex.mu, and then the stripes. Service.mu is never held with any of them.
 //

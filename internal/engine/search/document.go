@@ -18,7 +18,7 @@ type document struct {
 	reading
 }
 
-// reading is what a use of a document has brought to light.
+// reading is the result of reading a document.
 type reading struct {
 	found bool
 	// deadline is when the key, or a field that has been read, expires; 0: never. So the document may change then.
@@ -59,7 +59,7 @@ func (x *localIndex) readDocument(r *replica, key []byte, now int64, use func(in
 	return d.reading
 }
 
-// endJSON records the result of a call of the JSON reader, and reports whether it has succeeded.
+// endJSON records the result of a call of the JSON reader, and reports whether it succeeded.
 func (d *document) endJSON() bool {
 	work, err := d.json.Result()
 	d.work += work

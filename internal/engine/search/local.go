@@ -1,7 +1,6 @@
 package search
 
 import (
-	"cmp"
 	"context"
 	"runtime"
 	"slices"
@@ -31,7 +30,7 @@ type localIndex struct {
 	name     string
 	schema   *schema.Schema
 
-	wake     chan struct{} // tells run that there may be work
+	wake     chan struct{} // signals run that there may be work
 	stop     context.CancelFunc
 	used     atomic.Bool   // by a search, since the service last read the definitions
 	obsolete atomic.Bool   // its definition was gone then
@@ -57,8 +56,8 @@ type localIndex struct {
 }
 
 const (
-	// keysPerStep and vectorsPerStep limit the work that is done without a look at a timeout, or at other
-	// goroutines that want their turn. Each takes a few milliseconds.
+	// keysPerStep and vectorsPerStep limit the work between two checks of the timeout, and so the time
+	// for which other goroutines wait for their turn. Each takes a few milliseconds.
 	keysPerStep    = 128
 	vectorsPerStep = 8
 	// refreshDelay lets changes collect, so that a key that is written often is not indexed each time.
@@ -131,8 +130,8 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	defer x.publish()
 	x.attachAll()
 	x.takeChanges()
-	if x.isBehind() {
-		return x.catchUpSome() == nil // otherwise the service wakes it for another try
+	if x.isBehind(false) {
+		return x.catchUpSome(false) == nil // otherwise the service wakes it for another try
 	}
 	return x.index.Maintain(vectorsPerStep)
 }
@@ -140,9 +139,10 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 func (r *replica) hasChanged() bool { return r.tracker != nil && r.tracker.Pending() > 0 }
 func (r *replica) isScanning() bool { return r.scanning }
 
-// isBehind reports whether catchUpSome has work.
-func (x *localIndex) isBehind() bool {
-	return len(x.backlog)+x.postponed.Len() > 0 || slices.ContainsFunc(x.replicas, (*replica).isScanning)
+// isBehind reports whether catchUpSome has work. With keysOnly, postponed documents do not count.
+func (x *localIndex) isBehind(keysOnly bool) bool {
+	waitsForMemory := x.postponed.Len() > 0 && !keysOnly
+	return len(x.backlog) > 0 || waitsForMemory || slices.ContainsFunc(x.replicas, (*replica).isScanning)
 }
 
 // takeChanges refills an empty backlog, with cuts that no query can use. They need not be one moment, because a key
@@ -181,8 +181,9 @@ func (x *localIndex) cut() {
 }
 
 // catchUpSome takes one step with the backlog, and one with a scan or with the postponed documents. It fails if only
-// documents are left for which the node has no memory.
-func (x *localIndex) catchUpSome() error {
+// documents are left for which the node has no memory. With keysOnly, the scan continues without memory, and
+// postpones each document that it finds.
+func (x *localIndex) catchUpSome(keysOnly bool) error {
 	left := max(len(x.backlog)-keysPerStep, 0)
 	changed := x.backlog[left:]
 	x.backlog = x.backlog[:left]
@@ -192,12 +193,12 @@ func (x *localIndex) catchUpSome() error {
 	x.refreshBelowLimit(changed)
 	scanning := slices.IndexFunc(x.replicas, (*replica).isScanning)
 	switch {
-	case scanning >= 0 && x.postponed.Len() == 0:
+	case scanning >= 0 && (keysOnly || x.postponed.Len() == 0):
 		x.refreshBelowLimit(x.scanSome(x.replicas[scanning]))
 	case left > 0: // the deletions in the backlog may free memory
-	case !x.refreshPostponed() && len(changed) == 0:
+	case !x.refreshPostponed() && len(changed) == 0 && !keysOnly:
 		return resp.Errorf("OOM", "index %s is incomplete, because it does not fit into memory-limit: "+
-			"delete keys, drop an index without DD, or raise the limit", x.name)
+			"delete keys, drop an index, or raise the limit", x.name)
 	}
 	return nil
 }
@@ -239,7 +240,7 @@ func (x *localIndex) refresh(storedKey string, room int64) (fits bool) {
 	stored := []byte(storedKey)
 	r, slot := x.ownerOf(stored)
 	if r.tracker == nil && !r.absent {
-		return true // attach will look at the key again
+		return true // attach will add the key to the backlog again
 	}
 	_, plain := database.Split(stored)
 	key := storedKey[len(stored)-len(plain):]
@@ -297,10 +298,10 @@ func (x *localIndex) followsAll(b *barrier) bool {
 	return true
 }
 
-// matches reports whether a search can use the last cut. That is so if the cut has started after the search's
+// matches reports whether a search can use the last cut. It can if the cut started after the search's
 // barrier, or if no document has changed since.
 func (x *localIndex) matches(b *barrier, earlierCuts uint64) bool {
-	if !x.pinned || x.isBehind() || !x.followsAll(b) {
+	if !x.pinned || x.isBehind(b.keysOnly) || !x.followsAll(b) {
 		return false
 	}
 	isOlder := x.cuts.Load() == earlierCuts
@@ -332,7 +333,7 @@ func (x *localIndex) advance(ctx context.Context, b *barrier) error {
 	if !x.followsAll(b) {
 		return errRetry
 	}
-	if x.isBehind() {
+	if x.isBehind(b.keysOnly) {
 		x.takeChanges()
 	} else {
 		x.cut()
@@ -340,7 +341,7 @@ func (x *localIndex) advance(ctx context.Context, b *barrier) error {
 			x.expire(x.replicas[number], now)
 		}
 	}
-	return x.catchUpSome()
+	return x.catchUpSome(b.keysOnly)
 }
 
 // expire advances the time of a partition, and adds the documents that this changes to the backlog.
@@ -354,27 +355,6 @@ func (x *localIndex) expire(r *replica, now int64) {
 		r.deadlines.set(key, 0)
 		x.backlog = append(x.backlog, key)
 	}
-}
-
-// scope returns the part of the index that a barrier covers. It is valid during query.
-func (x *localIndex) scope(b *barrier, m *meter) index.Scope {
-	scope := index.Scope{Spend: m.spend}
-	scope.Load = func(key string, use func(index.Document)) bool {
-		stored := x.storedKey(key)
-		r, _ := x.ownerOf(stored)
-		read := x.readDocument(r, stored, max(r.now, b.times[r.Number]), use)
-		m.work += read.work
-		m.err = cmp.Or(m.err, read.err)
-		return read.found
-	}
-	if len(b.times) < b.slots.Len() {
-		included := make([]bool, b.slots.Len())
-		for number := range b.times {
-			included[number] = true
-		}
-		scope.Slots = func(slot int) bool { return included[b.slots.OfSlot(uint16(slot))] }
-	}
-	return scope
 }
 
 // lateError returns the error of a search whose time has run out while it was waiting for the index.
@@ -418,7 +398,7 @@ func (x *localIndex) publish() {
 	}
 }
 
-// free stops following the tables, and gives up the memory of the index.
+// free stops following the tables, and releases the memory of the index.
 func (x *localIndex) free() {
 	x.takeTurn(context.Background())
 	defer x.endTurn()

@@ -1,7 +1,6 @@
 package search
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"math"
@@ -34,7 +33,7 @@ func inBothModes(t *testing.T, test func(fixture)) {
 			ctx, cancel := context.WithCancel(data.Ctx)
 			data.Ctx = ctx
 			s := New(data)
-			x, err := s.open(0, &definitions.Index{Name: "i", Args: bytes.Fields([]byte("PREFIX 1 doc: SCHEMA n NUMERIC"))})
+			x, err := s.open(0, &definitions.Index{Name: "i", Args: strings.Fields("PREFIX 1 doc: SCHEMA n NUMERIC")})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -61,22 +60,22 @@ func (f fixture) query(ctx context.Context, run func(documents func() string)) e
 	for i := range all {
 		all[i].partition = i
 	}
-	b, err := f.service.passBarrier(f.Context(), slots, all)
-	if err != nil {
+	r := f.service.newRound(f.Context(), question{noted: all}, nil)
+	r.index = f.index
+	if err := r.start(slots); err != nil {
 		f.Fatal(err)
 	}
-	scope := f.index.scope(b, new(meter))
 	documents := func() string {
 		var found []string
 		for _, key := range f.index.index.Keys(nil) {
-			scope.Load(key, func(d index.Document) {
+			r.Load(key, func(d index.Document) {
 				d.Values("n", func(v index.Value) { found = append(found, key+"="+string(v.Bytes)) })
 			})
 		}
 		slices.Sort(found)
 		return strings.Join(found, " ")
 	}
-	return f.index.query(ctx, b, func() error {
+	return f.index.query(ctx, r.barrier, func() error {
 		run(documents)
 		return nil
 	})
@@ -138,6 +137,18 @@ func TestQuery_KeepsItsTimeoutBehindASlowQuery(t *testing.T) {
 			f.Fatal(err)
 		}
 		f.expect("doc:a=1")
+	})
+}
+
+func TestLoad_FailsTheSearchIfADocumentIsMissing(t *testing.T) {
+	inBothModes(t, func(f fixture) {
+		r := f.service.newRound(f.Context(), question{}, nil)
+		r.index = f.index
+		r.barrier = new(barrier)
+		err := f.query(f.Context(), func(func() string) { r.Load("doc:a", func(index.Document) {}) })
+		if err != nil || !strings.Contains(fmt.Sprint(r.Err), `"doc:a" is in the index, but cannot be read`) {
+			f.Errorf("Load has set the error %v (query: %v), want one that names the document", r.Err, err)
+		}
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// meter holds one search on one node to its timeout, to work-limit and to buffer-limit. It also ends the
-// search of a client that is gone.
+// meter holds one round on one node to its timeout, to work-limit and to buffer-limit. It also ends the
+// search of a client that is gone. The index.Meter of the round calls spend and charge.
 type meter struct {
 	ctx     context.Context
 	limits  command.Limits
@@ -18,21 +18,17 @@ type meter struct {
 	client  *request.ClientState // nil if the client is on another node
 
 	work, checkedAt int64
-	bytes, charged  int
-	err             error // a document could not be read completely
+	charged         int // bytes, which the round must give back to the account
 }
 
 const (
-	// checkInterval is the work between two looks at the timeout: about a millisecond.
+	// checkInterval is the work between two checks of the timeout: about a millisecond.
 	checkInterval = 16 << 10
-	// chargeUnit is the step in which memory is charged. The first one is free.
-	chargeUnit = 64 << 10
+	// freeBytes is the memory that a round may use before it charges the account.
+	freeBytes = 64 << 10
 )
 
 func (m *meter) spend(work int) error {
-	if m.err != nil {
-		return m.err
-	}
 	m.work += int64(work)
 	if m.work > m.limits.Work {
 		return command.ErrWorkLimit
@@ -50,15 +46,9 @@ func (m *meter) spend(work int) error {
 }
 
 func (m *meter) charge(bytes int) error {
-	m.bytes += bytes
-	if unpaid := m.bytes - m.charged; unpaid >= chargeUnit {
-		if !m.account.Take(unpaid) {
-			return command.ErrBufferLimit
-		}
-		m.charged += unpaid
+	if !m.account.Take(bytes) {
+		return command.ErrBufferLimit
 	}
+	m.charged += bytes
 	return nil
 }
-
-// release returns the charged memory.
-func (m *meter) release() { m.account.Give(m.charged) }

@@ -3,19 +3,19 @@ package search
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"math"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/definitions"
 	"github.com/prakashpandey/vegadb/internal/search/index"
 	"github.com/prakashpandey/vegadb/internal/search/rows"
 )
 
-// action says what a node does with its index. The numbers are part of the peer protocol.
+// action is what a node does with its index. The numbers are part of the peer protocol.
 type action int
 
 const (
@@ -26,104 +26,165 @@ const (
 	actionKeys                     // with the keys of all documents
 )
 
-// question asks one node about some partitions.
+// question is the request to one node to search some partitions.
 type question struct {
 	action     action
 	database   int
 	definition *definitions.Index
-	aggregate  bool              // the command is FT.AGGREGATE
-	args       [][]byte          // those after the name of the index
-	statistics *index.Statistics // of the whole cluster; nil: the node's own
-	pause      uint64            // the owner of the coordinator's pause; 0: there is none
-	partitions int               // how many the cluster has, which identifies the table of slots
-	noted      []position        // the partitions to search, with the highest mark that each may have
-
-	// Each node derives these from the fields above.
-	index   *localIndex
-	request *rows.Request
+	aggregate  bool       // the command is FT.AGGREGATE
+	args       []string   // those after the name of the index
+	pause      uint64     // the owner of the coordinator's pause; 0: there is none
+	partitions int        // how many the cluster has, which identifies the table of slots
+	noted      []position // the partitions to search, with the highest mark that each may have
 }
 
-// answer is what one node has found.
-type answer struct {
-	result *rows.Result // for actionRows
-	body   []byte       // for the other actions
+// round is one node's part in one attempt at a search. The node with the client also collects the answers in it.
+type round struct {
+	*Service
+	question
+	meter
+	index.Scope
+
+	barrier *barrier // of the partitions in noted
+	index   *localIndex
+	request *rows.Request // if the action needs one
+
+	// Only the node with the client has these.
+	remote   [][]position // the partitions for each other node
+	results  []*rows.Result
+	sum      index.Statistics
+	summary  index.Summary
+	progress float64 // of the slowest node
+	keys     [][]byte
+}
+
+func (s *Service) newRound(ctx context.Context, q question, account resp.Account) *round {
+	r := &round{Service: s, question: q, progress: 1}
+	r.meter = meter{ctx: ctx, limits: s.data.ReadLimits(), account: account}
+	r.Meter = index.Meter{Spend: r.spend, Charge: r.charge, Used: -freeBytes}
+	r.Load = r.load
+	return r
+}
+
+// start passes the barrier, and limits the scope to the noted partitions.
+func (r *round) start(slots *ring.Table) (err error) {
+	if len(r.noted) < slots.Len() {
+		included := make([]bool, slots.Len())
+		for _, at := range r.noted {
+			included[at.partition] = true
+		}
+		r.Slots = func(slot int) bool { return included[slots.OfSlot(uint16(slot))] }
+	}
+	r.barrier, err = r.passBarrier(r.ctx, slots, r.noted)
+	return err
+}
+
+// hasDefinitions reports whether the barrier covers the partition with the definitions.
+func (r *round) hasDefinitions() bool {
+	_, isHere := r.barrier.times[partitionOfDefinitions(r.barrier.slots)]
+	return isHere
+}
+
+// parse sets the request, if the action needs one.
+func (r *round) parse() (err error) {
+	r.index.used.Store(true)
+	if r.action == actionRows || r.action == actionStatistics {
+		r.request, err = rows.Parse(r.aggregate, r.args, r.index.schema)
+	}
+	return err
+}
+
+// load implements index.Scope.Load. It is valid during localIndex.query.
+func (r *round) load(key string, use func(index.Document)) {
+	stored := r.index.storedKey(key)
+	owner, _ := r.index.ownerOf(stored)
+	read := r.index.readDocument(owner, stored, max(owner.now, r.barrier.times[owner.Number]), use)
+	r.Work(int(read.work))
+	r.Err = cmp.Or(r.Err, read.err)
+	if !read.found {
+		r.Failf("the document %.100q is in the index, but cannot be read", key)
+	}
+}
+
+// answer runs the question on the local replicas. It adds rows to results, and returns any other answer encoded.
+func (r *round) answer() (body []byte, err error) {
+	switch r.action {
+	case actionBarrier:
+		return nil, nil
+	case actionSummary:
+		body, err = r.summarize()
+	default:
+		r.barrier.keysOnly = r.action == actionKeys
+		err = r.index.query(r.ctx, r.barrier, func() (err error) {
+			body, err = r.answerAtCut()
+			return err
+		})
+	}
+	if err != nil || !r.hasDefinitions() {
+		return body, err
+	}
+	// The definition must not have changed since the search has read it. For example, the cut may show the
+	// documents of another database after SWAPDB.
+	set, err := r.definitionsOf(r.database, nil)
+	if current := set.Find(r.definition.Name); current == nil || !current.Equal(r.definition) {
+		return nil, cmp.Or(err, errRetry)
+	}
+	return body, nil
+}
+
+func (r *round) answerAtCut() ([]byte, error) {
+	x := r.index
+	if r.action == actionStatistics { // these sums only weigh the words, so they need not be of one moment
+		return x.index.Statistics(r.request.Query, &r.Scope)
+	}
+	if r.pause != 0 {
+		r.data.Node.Transactions().Resume(r.pause, len(r.noted))
+	}
+	for _, noted := range r.noted {
+		if x.replicas[noted.partition].markAtCut > noted.index {
+			return nil, errConflict // another partition may still lack its part of that transaction
+		}
+	}
+	if r.action == actionRows {
+		result, err := r.request.Run(x.index, &r.Scope)
+		r.results = append(r.results, result)
+		return nil, err
+	}
+	return r.listKeys(), nil
+}
+
+// listKeys returns the stored keys of all documents. As in Redis, it leaves out those that do not fit the schema.
+// Postponed documents have not been compared with the schema, so they all count.
+func (r *round) listKeys() (keys exchange.Writer) {
+	x := r.index
+	for _, key := range x.index.Keys(r.Slots) {
+		if x.index.Has(key) {
+			keys.Bytes(x.storedKey(key))
+		}
+	}
+	for _, key := range x.postponed.Keys() {
+		stored := []byte(key)
+		owner, _ := x.ownerOf(stored)
+		if now, isCovered := r.barrier.times[owner.Number]; isCovered {
+			x.readDocument(owner, stored, now, func(index.Document) { keys.Bytes(stored) })
+		}
+	}
+	return keys
 }
 
 // summaryTimeout is how long FT.INFO waits for the index to catch up. Then it reports the progress instead.
 const summaryTimeout = 100 * time.Millisecond
 
-// answer runs a question on the local replicas, which have passed a barrier.
-func (s *Service) answer(q *question, b *barrier, m *meter) (a answer, err error) {
-	x := q.index
-	scope := x.scope(b, m)
-	scope.Statistics = q.statistics
-	switch q.action {
-	case actionBarrier:
-		return a, nil
-	case actionSummary:
-		a.body, err = x.summary(m.ctx, b, scope)
-	default:
-		err = x.query(m.ctx, b, func() (err error) {
-			a, err = s.answerAtCut(q, scope, m)
-			return err
-		})
-	}
-	if _, isHere := b.times[partitionOfDefinitions(b.slots)]; isHere && err == nil {
-		err = s.checkDefinition(q)
-	}
-	return a, err
-}
-
-func (s *Service) answerAtCut(q *question, scope index.Scope, m *meter) (a answer, err error) {
-	x := q.index
-	if q.action == actionStatistics { // these sums only weigh the words, so they need not be of one moment
-		statistics, err := q.request.Statistics(x.index, scope)
-		return answer{body: statistics.Append(nil)}, err
-	}
-	if q.pause != 0 {
-		s.data.Node.Transactions().Resume(q.pause, len(q.noted))
-	}
-	for _, noted := range q.noted {
-		if x.replicas[noted.partition].markAtCut > noted.index {
-			return a, errConflict // another partition may still lack its part of that transaction
-		}
-	}
-	if q.action == actionRows {
-		a.result, err = q.request.Run(x.index, scope, m.charge)
-		return a, cmp.Or(err, m.err)
-	}
-	var keys exchange.Writer
-	for _, key := range x.index.Keys(scope.Slots) {
-		if !x.index.Has(key) {
-			continue // as in Redis, DD keeps the documents that do not fit the schema
-		}
-		keys.Bytes(x.storedKey(key))
-	}
-	return answer{body: keys}, m.charge(len(keys))
-}
-
-// checkDefinition fails if the definition has changed since the search has read it. For example, the cut may show
-// the documents of another database after SWAPDB.
-func (s *Service) checkDefinition(q *question) error {
-	set, err := s.localDefinitions(q.database)
-	if err != nil {
-		return err
-	}
-	if current := set.Find(q.definition.Name); current == nil || !current.Equal(q.definition) {
-		return errRetry
-	}
-	return nil
-}
-
-// summary returns the answer for FT.INFO. It is exact if the index catches up quickly.
-func (x *localIndex) summary(ctx context.Context, b *barrier, scope index.Scope) (body []byte, err error) {
+// summarize returns the answer for FT.INFO. It is exact if the index catches up quickly.
+func (r *round) summarize() (body []byte, err error) {
+	x := r.index
 	encode := func(progress float64) {
-		summary := x.index.Summary(scope.Slots)
-		body = summary.Append(binary.AppendUvarint(nil, math.Float64bits(progress)))
+		summary := x.index.Summary(r.Slots)
+		body = summary.Append(varint.Append(nil, math.Float64bits(progress)))
 	}
-	ctx, cancel := context.WithTimeout(ctx, summaryTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, summaryTimeout)
 	defer cancel()
-	err = x.query(ctx, b, func() error {
+	err = x.query(ctx, r.barrier, func() error {
 		encode(1)
 		return nil
 	})
@@ -140,69 +201,24 @@ func (x *localIndex) summary(ctx context.Context, b *barrier, scope index.Scope)
 	return body, nil
 }
 
-// encode appends the question to the body of an exchange.Search.
-func (q *question) encode(out *exchange.Writer) {
-	out.Int(int(q.action))
-	out.Int(q.database)
-	writeDefinition(out, q.definition)
-	out.Bool(q.aggregate)
-	writeList(out, q.args)
-	out.Number(q.pause)
-	out.Int(q.partitions)
-	writePositions(out, q.noted)
-	if q.statistics != nil {
-		*out = q.statistics.Append(*out)
+// collect adds the encoded answer of one node to the earlier ones.
+func (r *round) collect(body []byte) error {
+	if r.action == actionRows {
+		r.results = append(r.results, r.request.DecodeResult(body, &r.Scope))
+		return r.Err
 	}
-}
-
-func decodeQuestion(in *exchange.Reader) *question {
-	q := &question{
-		action:     action(in.AtMost(uint64(actionKeys))),
-		database:   int(in.AtMost(database.Count - 1)),
-		definition: &definitions.Index{Name: string(in.Bytes()), Args: readList(in)},
-		aggregate:  in.Bool(),
-		args:       readList(in),
-		pause:      in.Number(),
-		partitions: in.Int(),
+	r.Hold(len(body))
+	in := exchange.NewReader(body)
+	switch r.action {
+	case actionStatistics:
+		r.sum.Merge(&in.Reader)
+	case actionSummary:
+		r.progress = min(r.progress, math.Float64frombits(in.Number()))
+		r.summary.Merge(&in.Reader)
+	case actionKeys:
+		for in.More() {
+			r.keys = append(r.keys, in.Bytes())
+		}
 	}
-	q.noted = readPositions(in, q.partitions)
-	if in.More() {
-		q.statistics = new(index.DecodeStatistics(&in.Reader))
-	}
-	return q
-}
-
-func writeDefinition(out *exchange.Writer, d *definitions.Index) {
-	out.String(d.Name)
-	writeList(out, d.Args)
-}
-
-func writeList(out *exchange.Writer, list [][]byte) {
-	out.Int(len(list))
-	for _, item := range list {
-		out.Bytes(item)
-	}
-}
-
-func readList(in *exchange.Reader) (list [][]byte) {
-	for range in.Count() {
-		list = append(list, in.Bytes())
-	}
-	return list
-}
-
-func writePositions(out *exchange.Writer, positions []position) {
-	out.Int(len(positions))
-	for _, at := range positions {
-		out.Int(at.partition)
-		out.Number(at.index)
-	}
-}
-
-// readPositions reads positions in a cluster with so many partitions.
-func readPositions(in *exchange.Reader, partitions int) (positions []position) {
-	for range in.Count() {
-		positions = append(positions, position{int(in.AtMost(uint64(partitions - 1))), in.Number()})
-	}
-	return positions
+	return cmp.Or(r.Err, in.Err())
 }

@@ -7,19 +7,21 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/budget"
 	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/node/transactions"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/definitions"
 )
 
 // The messages between nodes. Both need cluster version 2, like the commands that cause them.
 //
 //	exchange.Definitions   request   empty
 //	                       answer    for each database, the value of its key with the definitions
-//	exchange.Search        request   id, timeout in ns, question
+//	exchange.Search        request   id, timeout in ns, question, and perhaps the cluster's statistics
 //	                       answer    the current positions of the partitions, outcome, and its body
 
 // The outcomes of an exchange.Search.
@@ -30,45 +32,79 @@ const (
 	outcomeRefusal         // the body has the code and text of an error for the client
 )
 
-// send asks the leader of the first of some partitions about all of them.
-func (s *Service) send(ctx context.Context, q question, noted []position) *exchange.Call {
-	deadline, _ := ctx.Deadline()
-	var out exchange.Writer
-	out.Number(s.lastID.Add(1))
-	out.Number(uint64(max(time.Until(deadline)*9/10, 0))) // leaves time for an error to come back
-	q.noted = noted
-	q.encode(&out)
-	r := exchange.Request{Kind: exchange.Search, Partition: noted[0].partition, Body: out}
-	return s.data.Node.Transactions().Exchange.Start(r)
+// send puts the question for some partitions to the leader of the first one.
+func (r *round) send(noted []position) *exchange.Call {
+	deadline, _ := r.ctx.Deadline()
+	timeout := max(time.Until(deadline)*9/10, 0) // leaves time for an error to come back
+	var out exchange.Writer = varint.Append(nil, r.lastID.Add(1), uint64(timeout), uint64(r.action), uint64(r.database))
+	out = r.definition.Append(out)
+	out.Bool(r.aggregate)
+	out = varint.AppendStrings(out, r.args)
+	out.Number(r.pause)
+	out.Int(r.partitions)
+	out = appendPositions(out, noted)
+	if r.Statistics != nil {
+		out = r.Statistics.Append(out)
+	}
+	request := exchange.Request{Kind: exchange.Search, Partition: noted[0].partition, Body: out}
+	return r.data.Node.Transactions().Exchange.Start(request)
 }
 
-// receive waits for the answer of another node.
-func (s *Service) receive(call *exchange.Call, q *question, m *meter) (a answer, err error) {
-	body, err := call.Wait(m.ctx)
+func decodeQuestion(in *exchange.Reader) question {
+	q := question{
+		action:     action(in.AtMost(uint64(actionKeys))),
+		database:   int(in.AtMost(database.Count - 1)),
+		definition: &definitions.Index{Name: string(in.Bytes()), Args: in.Strings()},
+		aggregate:  in.Bool(),
+		args:       in.Strings(),
+		pause:      in.Number(),
+		partitions: in.Int(),
+	}
+	q.noted = readPositions(in, q.partitions)
+	return q
+}
+
+func appendPositions(out exchange.Writer, positions []position) exchange.Writer {
+	out.Int(len(positions))
+	for _, at := range positions {
+		out.Int(at.partition)
+		out.Number(at.index)
+	}
+	return out
+}
+
+// readPositions reads positions in a cluster with that many partitions.
+func readPositions(in *exchange.Reader, partitions int) (positions []position) {
+	for range in.Count() {
+		positions = append(positions, position{int(in.AtMost(uint64(partitions - 1))), in.Number()})
+	}
+	return positions
+}
+
+// receive waits for the answer of another node, and collects it.
+func (r *round) receive(call *exchange.Call) error {
+	body, err := call.Wait(r.ctx)
 	if err != nil {
-		return a, errRetry
+		return errRetry
 	}
 	in := exchange.NewReader(body)
-	positions := readPositions(in, q.partitions)
+	positions := readPositions(in, r.partitions)
 	outcome := in.Int()
 	if err := in.Err(); err != nil {
-		return a, err
+		return err
 	}
 	for _, at := range positions {
-		s.seen[at.partition].Store(at.index)
+		r.seen[at.partition].Store(at.index)
 	}
-	switch {
-	case outcome == outcomeConflict:
-		return a, errConflict
-	case outcome == outcomeRetry:
-		return a, errRetry
-	case outcome != outcomeAnswer:
-		return a, resp.NewError(string(in.Bytes()), string(in.Bytes()))
-	case q.action == actionRows:
-		a.result, err = q.request.DecodeResult(in.Rest(), m.charge)
-		return a, err
+	switch outcome {
+	case outcomeAnswer:
+		return r.collect(in.Rest())
+	case outcomeConflict:
+		return errConflict
+	case outcomeRetry:
+		return errRetry
 	}
-	return answer{body: in.Rest()}, m.charge(len(body))
+	return resp.NewError(string(in.Bytes()), string(in.Bytes()))
 }
 
 // questionID identifies a question of another node.
@@ -104,24 +140,26 @@ func (s *Service) serve(r exchange.Request, reply exchange.Answer) {
 func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(s.data.Ctx, time.Duration(in.Number()))
 	defer cancel()
-	q := decodeQuestion(in)
-	if err := in.Err(); err != nil {
-		return nil, err
-	}
 	var account budget.Account
 	account.Open(s.data.Buffers)
 	defer account.Close()
-	m := &meter{ctx: ctx, limits: s.data.ReadLimits(), account: &account}
-	body, err := s.answerPeer(q, m)
+	r := s.newRound(ctx, decodeQuestion(in), &account)
+	if in.More() {
+		r.sum.Merge(&in.Reader)
+		r.Statistics = &r.sum
+	}
+	if err := in.Err(); err != nil {
+		return nil, err
+	}
+	body, err := r.answerPeer()
 
 	var positions []position
 	if err == nil || err == errConflict {
-		for _, at := range q.noted {
+		for _, at := range r.noted {
 			positions = append(positions, position{at.partition, s.data.Partitions[at.partition].Raft().Visible()})
 		}
 	}
-	var out exchange.Writer
-	writePositions(&out, positions)
+	out := appendPositions(nil, positions)
 	refusal, isRefused := errors.AsType[*resp.Error](err)
 	switch {
 	case err == nil:
@@ -140,45 +178,51 @@ func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 }
 
 // answerPeer is this node's part of another node's round. It returns the encoded answer.
-func (s *Service) answerPeer(q *question, m *meter) ([]byte, error) {
-	slots := s.data.Slots.Load()
-	if slots.Len() != q.partitions {
-		return nil, errRetry // one of the two nodes has not heard of a split yet
+func (r *round) answerPeer() (body []byte, err error) {
+	slots := r.data.Slots.Load()
+	if slots.Len() != r.partitions {
+		return nil, errRetry // one of the two nodes does not know of a split yet
 	}
-	b, err := s.passBarrier(m.ctx, slots, q.noted)
+	if err := r.start(slots); err != nil {
+		return nil, err
+	}
+	r.index, err = r.open(r.database, r.definition)
 	if err != nil {
 		return nil, err
 	}
-	q.index, err = s.open(q.database, q.definition)
+	if err := r.parse(); err != nil {
+		return nil, err
+	}
+	body, err = r.answer()
 	if err != nil {
 		return nil, err
 	}
-	if err := q.parse(); err != nil {
-		return nil, err
+	if r.action == actionRows {
+		body = r.results[0].Append(nil)
+		if r.limits.Reply > 0 && int64(len(body)) > r.limits.Reply {
+			return nil, command.ErrReplyLimit
+		}
 	}
-	a, err := s.answer(q, b, m)
-	if err != nil || a.result == nil {
-		return a.body, err
-	}
-	body := a.result.Append(nil)
-	if m.limits.Reply > 0 && int64(len(body)) > m.limits.Reply {
-		return nil, command.ErrReplyLimit
-	}
-	return body, m.charge(len(body))
+	r.Hold(len(body))
+	return body, r.Err
 }
 
-// fetchDefinitions reads the definitions of all databases from the leader of their partition.
-func (s *Service) fetchDefinitions(ctx context.Context) (values [database.Count][]byte, err error) {
+// fetchDefinitions returns the encoded definitions of all databases, from the leader of their partition. If isHere
+// is set, it returns nil, because this node's replica has them.
+func (s *Service) fetchDefinitions(ctx context.Context, isHere bool) (values [][]byte, err error) {
+	if isHere {
+		return nil, nil
+	}
 	r := exchange.Request{Kind: exchange.Definitions, Partition: partitionOfDefinitions(s.data.Slots.Load())}
 	call := s.data.Node.Transactions().Exchange.Start(r)
 	defer call.Drop()
 	body, err := call.Wait(ctx)
 	if err != nil {
-		return values, errRetry
+		return nil, errRetry
 	}
 	in := exchange.NewReader(body)
-	for db := range values {
-		values[db] = in.Bytes()
+	for range database.Count {
+		values = append(values, in.Bytes())
 	}
 	return values, in.Err()
 }

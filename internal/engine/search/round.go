@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
@@ -15,7 +14,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/search/definitions"
-	"github.com/prakashpandey/vegadb/internal/search/index"
 	"github.com/prakashpandey/vegadb/internal/search/rows"
 )
 
@@ -46,68 +44,41 @@ var (
 // search is one command on the node that has its client.
 type search struct {
 	*Service
-	command *request.Request
-	client  request.Client
-	action  action
+	question // without the fields that each round sets
+	command  *request.Request
+	client   request.Client
 
 	atLeaders bool // do not use this node's followers
-	// finish gets the answers of all nodes, after their cuts have ended.
-	finish func(q *question, answers []answer, m *meter) error
+
+	w    *resp.Writer // gets the reply of actionRows and actionSummary
+	keys [][]byte     // the result of actionKeys
+}
+
+func (s *Service) newSearch(r *request.Request, client request.Client, a action) *search {
+	cmd := &r.Commands[0]
+	q := question{
+		action: a, database: r.Database, aggregate: cmd.Spec.Name == "ft.aggregate", args: resp.Words(cmd.Args[2:]),
+	}
+	return &search{Service: s, question: q, command: r, client: client}
 }
 
 // Execute executes FT.SEARCH, FT.AGGREGATE or FT.INFO for the whole cluster. It blocks.
 func (s *Service) Execute(r *request.Request, client request.Client, out *request.Reply) error {
-	defer func() { out.Position = s.data.LatestPosition() }()
-	c := &search{Service: s, command: r, client: client, action: actionRows}
-	c.finish = func(q *question, answers []answer, m *meter) error { return writeRows(out.W, q, answers, m) }
-	cmd := &r.Commands[0]
-	if cmd.Spec.Name == "ft.info" {
+	c := s.newSearch(r, client, actionRows)
+	c.w = out.W
+	if r.FirstSpec().Name == "ft.info" {
 		c.action = actionSummary
-		c.finish = func(q *question, answers []answer, _ *meter) error { return writeInfo(out.W, q, answers) }
 	}
-	timeout := rows.Timeout(cmd.Spec.Name == "ft.aggregate", cmd.Args[2:])
-	return c.run(min(cmp.Or(timeout, defaultTimeout), maxTimeout))
+	err := c.run(min(cmp.Or(rows.Timeout(c.aggregate, c.args), defaultTimeout), maxTimeout))
+	out.Position = s.data.LatestPosition()
+	return err
 }
 
 // Keys returns the stored keys of all documents of the index that a command names in its first argument. It blocks.
-func (s *Service) Keys(r *request.Request, client request.Client) (keys [][]byte, err error) {
-	c := &search{Service: s, command: r, client: client, action: actionKeys}
-	c.finish = func(_ *question, answers []answer, _ *meter) error {
-		for _, a := range answers {
-			for in := exchange.NewReader(a.body); in.More(); {
-				keys = append(keys, in.Bytes())
-			}
-		}
-		return nil
-	}
-	err = c.run(defaultTimeout)
-	return keys, err
-}
-
-func writeRows(w *resp.Writer, q *question, answers []answer, m *meter) error {
-	results := make([]*rows.Result, len(answers))
-	for i, a := range answers {
-		results[i] = a.result
-	}
-	var limit resp.Limit
-	request.BeginLimit(w, &limit, m.limits.Reply, m.account)
-	defer request.EndLimit(w, &limit)
-	return q.request.Reply(w, results, m.spend, m.charge)
-}
-
-func writeInfo(w *resp.Writer, q *question, answers []answer) error {
-	var summary index.Summary
-	progress := 1.0
-	for _, a := range answers {
-		in := exchange.NewReader(a.body)
-		progress = min(progress, math.Float64frombits(in.Number()))
-		summary.Add(index.DecodeSummary(&in.Reader))
-		if err := in.Err(); err != nil {
-			return err
-		}
-	}
-	rows.WriteInfo(w, q.definition.Name, q.index.schema, summary, progress)
-	return nil
+func (s *Service) Keys(r *request.Request, client request.Client) ([][]byte, error) {
+	c := s.newSearch(r, client, actionKeys)
+	err := c.run(defaultTimeout)
+	return c.keys, err
 }
 
 // run repeats rounds until one is complete, or the time is up.
@@ -152,122 +123,109 @@ func (c *search) pausedRound(ctx context.Context) error {
 	return c.round(ctx, c.action, owner)
 }
 
-// round asks about each partition once, and finishes the search if all answers are valid.
+// round puts the question to each partition once, and finishes the search if all answers are valid.
 func (c *search) round(ctx context.Context, action action, pause uint64) error {
+	r := c.newRound(ctx, c.question, c.client)
+	defer func() { r.account.Give(r.charged) }()
+	r.client = c.client.State()
+	r.action = action
+	r.pause = pause
 	slots := c.data.Slots.Load()
-	local, remote := c.notePositions(slots)
-	b, err := c.passBarrier(ctx, slots, local)
-	if err != nil {
+	r.notePositions(slots, c.atLeaders)
+	if err := r.start(slots); err != nil {
 		return err
 	}
-	q := &question{action: action, database: c.command.Database, pause: pause, partitions: slots.Len(), noted: local}
-	if err := c.resolve(ctx, q, b); err != nil {
+	if err := r.resolve(c.command); err != nil {
 		return err
 	}
-	m := &meter{ctx: ctx, limits: c.data.ReadLimits(), account: c.client, client: c.client.State()}
-	defer m.release()
-	if action == actionRows && len(remote) > 0 && q.request.NeedsStatistics() {
-		q.statistics, err = c.collectStatistics(*q, b, remote, m)
-		if err != nil {
+	if action == actionRows && len(r.remote) > 0 && r.request.NeedsStatistics() {
+		// With each node's own statistics, the BM25 scores of different nodes could not be compared.
+		r.action = actionStatistics
+		if err := r.askAll(); err != nil {
 			return err
 		}
+		r.Statistics = &r.sum
+		r.action = actionRows
 	}
-	answers, err := c.askAll(q, b, remote, m)
-	if err != nil || action == actionBarrier {
+	if err := r.askAll(); err != nil {
 		return err
 	}
-	return c.finish(q, answers, m)
+	switch action {
+	case actionRows:
+		var limit resp.Limit
+		request.BeginLimit(c.w, &limit, r.limits.Reply, r.account)
+		defer request.EndLimit(c.w, &limit)
+		return r.request.Reply(c.w, r.results, &r.Scope)
+	case actionSummary:
+		rows.WriteInfo(c.w, r.definition.Name, r.index.schema, r.summary, r.progress)
+	case actionKeys:
+		c.keys = r.keys
+	}
+	return nil
 }
 
 // notePositions assigns each partition to this node, or else to its leader's.
-func (c *search) notePositions(slots *ring.Table) (local []position, remote [][]position) {
+func (r *round) notePositions(slots *ring.Table, atLeaders bool) {
+	r.partitions = slots.Len()
 	places := map[ring.NodeID]int{} // in remote
-	for _, p := range c.data.Partitions[:slots.Len()] {
-		at := position{p.Number, c.seen[p.Number].Load()}
-		if p.Leads() || (!c.atLeaders && c.data.Set.Reader.Follows(p)) {
+	for _, p := range r.data.Partitions[:r.partitions] {
+		at := position{p.Number, r.seen[p.Number].Load()}
+		if p.Leads() || (!atLeaders && r.data.Set.Reader.Follows(p)) {
 			at.index = max(at.index, p.Raft().Visible())
-			local = append(local, at)
+			r.noted = append(r.noted, at)
 			continue
 		}
-		leader := c.data.Node.Transactions().Leader(p.Number)
+		leader := r.data.Node.Transactions().Leader(p.Number)
 		if _, known := places[leader]; !known {
-			places[leader] = len(remote)
-			remote = append(remote, nil)
+			places[leader] = len(r.remote)
+			r.remote = append(r.remote, nil)
 		}
-		remote[places[leader]] = append(remote[places[leader]], at)
+		r.remote[places[leader]] = append(r.remote[places[leader]], at)
 	}
-	return local, remote
 }
 
 // resolve finds the current definition of the index, checks the user's rights, and parses the command.
-func (c *search) resolve(ctx context.Context, q *question, b *barrier) error {
-	_, isHere := b.times[partitionOfDefinitions(b.slots)]
-	set, err := c.definitionsFrom(ctx, isHere)(q.database)
+func (r *round) resolve(command *request.Request) error {
+	fetched, err := r.fetchDefinitions(r.ctx, r.hasDefinitions())
 	if err != nil {
 		return err
 	}
-	cmd := &c.command.Commands[0]
-	name := string(cmd.Args[1])
-	q.definition = set.Find(name)
-	if q.definition == nil {
-		return definitions.Unknown(name)
+	set, err := r.definitionsOf(r.database, fetched)
+	name := string(command.Commands[0].Args[1])
+	r.definition = set.Find(name)
+	if r.definition == nil {
+		return cmp.Or(err, definitions.Unknown(name))
 	}
-	q.aggregate = cmd.Spec.Name == "ft.aggregate"
-	q.args = cmd.Args[2:]
-	q.index, err = c.open(q.database, q.definition)
+	r.index, err = r.open(r.database, r.definition)
 	if err != nil {
 		return err
 	}
-	if err := c.command.AuthorizeIndex(q.index.schema.Prefixes); err != nil {
+	if err := command.AuthorizeIndex(r.index.schema.Prefixes); err != nil {
 		return err
 	}
-	return q.parse()
+	return r.parse()
 }
 
-// parse sets the request, if the action needs one.
-func (q *question) parse() (err error) {
-	q.index.used.Store(true)
-	if q.action == actionRows || q.action == actionStatistics {
-		q.request, err = rows.Parse(q.aggregate, q.args, q.index.schema)
-	}
-	return err
-}
-
-// collectStatistics adds up what BM25 needs to know about all documents. With each node's own statistics, the
-// scores of different nodes could not be compared.
-func (c *search) collectStatistics(q question, b *barrier, remote [][]position, m *meter) (*index.Statistics, error) {
-	q.action = actionStatistics
-	answers, err := c.askAll(&q, b, remote, m)
-	sum := new(index.Statistics)
-	for _, a := range answers {
-		in := exchange.NewReader(a.body)
-		sum.Add(index.DecodeStatistics(&in.Reader))
-		err = cmp.Or(err, in.Err())
-	}
-	return sum, err
-}
-
-// askAll puts a question to this node and the others at the same time. After an error, the answers are
-// meaningless.
-func (c *search) askAll(q *question, b *barrier, remote [][]position, m *meter) (answers []answer, err error) {
-	calls := make([]*exchange.Call, len(remote))
-	for i, noted := range remote {
-		calls[i] = c.send(m.ctx, *q, noted)
+// askAll puts the question to this node and the others at the same time, and collects the answers. After an error,
+// they are meaningless.
+func (r *round) askAll() (err error) {
+	calls := make([]*exchange.Call, len(r.remote))
+	for i, noted := range r.remote {
+		calls[i] = r.send(noted)
 		defer calls[i].Drop()
 	}
-	if len(q.noted) > 0 {
-		var a answer
-		a, err = c.answer(q, b, m)
-		answers = append(answers, a)
+	if len(r.noted) > 0 {
+		var body []byte
+		body, err = r.answer()
+		if body != nil && err == nil {
+			err = r.collect(body)
+		}
 	}
 	for _, call := range calls {
 		// After a conflict, the next round needs the positions that the other answers bring.
-		if err != nil && err != errConflict {
-			break
+		if err == nil || err == errConflict {
+			err = cmp.Or(r.receive(call), err)
 		}
-		a, failure := c.receive(call, q, m)
-		answers = append(answers, a)
-		err = cmp.Or(failure, err)
 	}
-	return answers, err
+	return err
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/cluster/exchange"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/engine/dataset"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
@@ -97,9 +96,7 @@ func (s *Service) Status() (all []stats.SearchIndex) {
 
 // open returns the index of a definition, and starts to build it if it is new.
 func (s *Service) open(db int, d *definitions.Index) (*localIndex, error) {
-	var id exchange.Writer
-	id.Int(db)
-	writeDefinition(&id, d)
+	id := d.Append([]byte{byte(db)})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if x := s.indexes[string(id)]; x != nil {
@@ -152,10 +149,13 @@ func (s *Service) openAll() (map[*localIndex]bool, error) {
 	ctx, cancel := context.WithTimeout(s.data.Ctx, watchInterval)
 	defer cancel()
 	p := s.data.Partitions[partitionOfDefinitions(s.data.Slots.Load())]
-	definitionsOf := s.definitionsFrom(ctx, !s.data.Clustered || s.data.Leadership.HasReplica(p))
+	fetched, err := s.fetchDefinitions(ctx, !s.data.Clustered || s.data.Leadership.HasReplica(p))
+	if err != nil {
+		return nil, err
+	}
 	defined := map[*localIndex]bool{}
 	for db := range database.Count {
-		set, err := definitionsOf(db)
+		set, err := s.definitionsOf(db, fetched)
 		if err != nil {
 			return nil, err
 		}
@@ -167,31 +167,26 @@ func (s *Service) openAll() (map[*localIndex]bool, error) {
 	return defined, nil
 }
 
-// definitionsFrom returns a function that gives the definitions of a database: from this node's replica if isHere
-// is set, and otherwise from one answer of the leader.
-func (s *Service) definitionsFrom(ctx context.Context, isHere bool) func(db int) (definitions.Set, error) {
-	if isHere {
-		return s.localDefinitions
-	}
-	values, err := s.fetchDefinitions(ctx)
-	return func(db int) (definitions.Set, error) {
-		if err != nil {
-			return nil, err
-		}
-		return s.parseDefinitions(db, values[db])
-	}
-}
-
 // partitionOfDefinitions returns the partition with the definitions. Their keys have one slot in all databases.
 func partitionOfDefinitions(slots *ring.Table) int { return slots.Of(database.IndexKey(0)) }
 
-// localDefinitions returns the definitions of a database from this node's replica.
-func (s *Service) localDefinitions(db int) (definitions.Set, error) {
-	value, err := s.readDefinitions(db)
-	if err != nil {
+// definitionsOf returns the definitions of a database from the result of fetchDefinitions, or from this node's
+// replica if that is nil. After an error, the Set is empty.
+func (s *Service) definitionsOf(db int, fetched [][]byte) (set definitions.Set, err error) {
+	var value []byte
+	if fetched != nil {
+		value = fetched[db]
+	} else if value, err = s.readDefinitions(db); err != nil {
 		return nil, err
 	}
-	return s.parseDefinitions(db, value)
+	if last := s.parsed[db].Load(); last != nil && bytes.Equal(last.value, value) {
+		return last.set, nil
+	}
+	set, err = definitions.Decode(value)
+	if err == nil {
+		s.parsed[db].Store(&parsedDefinitions{value, set})
+	}
+	return set, err
 }
 
 // readDefinitions returns the string with the definitions of a database from this node's replica, or nil.
@@ -214,15 +209,4 @@ func (s *Service) readDefinitions(db int) (value []byte, err error) {
 		return nil, errRetry
 	}
 	return value, nil
-}
-
-func (s *Service) parseDefinitions(db int, value []byte) (definitions.Set, error) {
-	if last := s.parsed[db].Load(); last != nil && bytes.Equal(last.value, value) {
-		return last.set, nil
-	}
-	set, err := definitions.Decode(value)
-	if err == nil {
-		s.parsed[db].Store(&parsedDefinitions{value, set})
-	}
-	return set, err
 }

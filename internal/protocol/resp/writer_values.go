@@ -17,6 +17,7 @@ func (w *Writer) Strings(list []string) {
 //
 //	string, []byte          a bulk string
 //	int, int64, uint64      an integer
+//	float64                 a double
 //	[]string                an array of strings
 //	Set                     a set of strings
 //	nil                     null
@@ -47,6 +48,8 @@ func (w *Writer) values(values []any) {
 			w.Int(v)
 		case uint64:
 			w.Int(int64(v))
+		case float64:
+			w.Double(v)
 		case []string:
 			w.Strings(v)
 		case Set:

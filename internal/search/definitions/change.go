@@ -29,8 +29,8 @@ type Check func(*schema.Schema) error
 // Change executes FT.CREATE, FT.ALTER, FT.DROPINDEX, FT.DROP or one of FT.ALIAS*. command is its name in lower case,
 // and args are the arguments after that, which have passed the check of their number. check is called for each
 // index that the command concerns. After an error, the Set must be discarded.
-func (s *Set) Change(command string, args [][]byte, check Check) error {
-	name := string(args[0])
+func (s *Set) Change(command string, args []string, check Check) error {
+	name := args[0]
 	switch command {
 	case "ft.create":
 		// As in Redis, a name hides an alias. That must not take over the searches of another user's index.
@@ -54,9 +54,9 @@ func (s *Set) Change(command string, args [][]byte, check Check) error {
 		}
 		fallthrough
 	case "ft.aliasadd":
-		return s.addAlias(name, string(args[1]), check)
+		return s.addAlias(name, args[1], check)
 	}
-	if len(args) > 2 || (len(args) == 2 && !isOptionOfDrop(command, string(args[1]))) {
+	if len(args) > 2 || (len(args) == 2 && !isOptionOfDrop(command, args[1])) {
 		return resp.Errf("unknown argument for %s", strings.ToUpper(command))
 	}
 	return s.drop(name, check)
@@ -78,7 +78,7 @@ func (x *Index) Check(check Check) error {
 	return check(parsed)
 }
 
-func (s Set) alter(name string, args [][]byte, check Check) error {
+func (s Set) alter(name string, args []string, check Check) error {
 	x := s.Find(name)
 	a := schema.Arguments{Unread: args}
 	switch {
@@ -90,7 +90,7 @@ func (s Set) alter(name string, args [][]byte, check Check) error {
 		return resp.Err("FT.ALTER needs SCHEMA ADD and at least one field")
 	}
 	// Without its own check, an argument such as NOINDEX would change the last field that the index had before.
-	if _, err := schema.Parse(append(resp.Args("SCHEMA"), a.Unread...)); err != nil {
+	if _, err := schema.Parse(append([]string{"SCHEMA"}, a.Unread...)); err != nil {
 		return err
 	}
 	x.Args = slices.Concat(x.Args, a.Unread)

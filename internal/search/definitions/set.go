@@ -16,7 +16,7 @@ type Set []Index
 // Index is the definition of one index.
 type Index struct {
 	Name    string
-	Args    [][]byte // for schema.Parse
+	Args    []string // for schema.Parse
 	Aliases []string
 }
 
@@ -26,17 +26,10 @@ var errDamaged = resp.Errf("the definitions of the indexes are damaged: an admin
 // Decode returns the Set in a value that starts with database.DefinitionsMark. nil is the empty Set. The result
 // shares no memory with value.
 func Decode(value []byte) (Set, error) {
-	r := varint.Reader{Unread: bytes.Clone(bytes.TrimPrefix(value, []byte(database.DefinitionsMark)))}
+	r := varint.Reader{Unread: bytes.TrimPrefix(value, []byte(database.DefinitionsMark))}
 	var set Set
 	for len(r.Unread) > 0 {
-		x := Index{Name: string(r.Bytes())}
-		for range r.Count(1) {
-			x.Args = append(x.Args, r.Bytes())
-		}
-		for range r.Count(1) {
-			x.Aliases = append(x.Aliases, string(r.Bytes()))
-		}
-		set = append(set, x)
+		set = append(set, Index{Name: string(r.Bytes()), Args: r.Strings(), Aliases: r.Strings()})
 	}
 	if r.Failed {
 		return nil, errDamaged
@@ -48,19 +41,14 @@ func Decode(value []byte) (Set, error) {
 func (s Set) Encode() []byte {
 	value := []byte(database.DefinitionsMark)
 	for _, x := range s {
-		value = varint.AppendBytes(value, x.Name)
-		value = appendList(value, x.Args)
-		value = appendList(value, x.Aliases)
+		value = varint.AppendStrings(x.Append(value), x.Aliases)
 	}
 	return value
 }
 
-func appendList[S string | []byte](dst []byte, list []S) []byte {
-	dst = varint.Append(dst, uint64(len(list)))
-	for _, s := range list {
-		dst = varint.AppendBytes(dst, s)
-	}
-	return dst
+// Append appends the name and the arguments, which together identify an index.
+func (x *Index) Append(dst []byte) []byte {
+	return varint.AppendStrings(varint.AppendBytes(dst, x.Name), x.Args)
 }
 
 // Find returns the index with a name, or else the one with this alias. It returns nil if there is none.
@@ -88,7 +76,7 @@ func (s Set) first(matches func(Index) bool) *Index {
 
 // Equal reports whether two indexes have the same name and arguments. Their aliases may differ.
 func (x *Index) Equal(other *Index) bool {
-	return x.Name == other.Name && slices.EqualFunc(x.Args, other.Args, bytes.Equal)
+	return x.Name == other.Name && slices.Equal(x.Args, other.Args)
 }
 
 // IsUnknown reports whether err is a result of Unknown.

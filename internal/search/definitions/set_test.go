@@ -1,7 +1,6 @@
 package definitions
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -18,8 +17,8 @@ func change(t *testing.T, value []byte, line string) ([]byte, error) {
 	if err != nil {
 		t.Fatalf("Decode(%q): %v", value, err)
 	}
-	args := bytes.Fields([]byte(line))
-	err = set.Change(string(args[0]), args[1:], func(s *schema.Schema) error {
+	args := strings.Fields(line)
+	err = set.Change(args[0], args[1:], func(s *schema.Schema) error {
 		if s.Prefixes[0] == "secret:" {
 			return errors.New("refused")
 		}
@@ -34,13 +33,13 @@ func change(t *testing.T, value []byte, line string) ([]byte, error) {
 func describe(set Set) string {
 	var all []string
 	for _, x := range set {
-		all = append(all, fmt.Sprintf("%s%v %s", x.Name, x.Aliases, bytes.Join(x.Args, []byte(" "))))
+		all = append(all, fmt.Sprintf("%s%v %s", x.Name, x.Aliases, strings.Join(x.Args, " ")))
 	}
 	return strings.Join(all, "; ")
 }
 
 func TestChange_FollowsTheRulesOfRedis(t *testing.T) {
-	hidden := Index{Name: "hidden", Args: bytes.Fields([]byte("PREFIX 1 secret: SCHEMA n TAG")), Aliases: []string{"h"}}
+	hidden := Index{Name: "hidden", Args: strings.Fields("PREFIX 1 secret: SCHEMA n TAG"), Aliases: []string{"h"}}
 	value := Set{hidden}.Encode()
 	for _, step := range []struct{ line, wantError string }{
 		{"ft.create a SCHEMA n NUMERIC", ""},
@@ -83,7 +82,7 @@ func TestChange_FollowsTheRulesOfRedis(t *testing.T) {
 
 func TestEncode_KeepsItsFormat(t *testing.T) {
 	const want = "\x00\xffVegaDB index definitions\x9d\x3c\xe1\x57\x01" + "\x03idx\x02\x06SCHEMA\x00\x01\x02al"
-	got := Set{{Name: "idx", Args: [][]byte{[]byte("SCHEMA"), {}}, Aliases: []string{"al"}}}.Encode()
+	got := Set{{Name: "idx", Args: []string{"SCHEMA", ""}, Aliases: []string{"al"}}}.Encode()
 	if string(got) != want {
 		t.Errorf("Encode returns %q, want %q", got, want)
 	}

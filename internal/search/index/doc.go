@@ -3,7 +3,7 @@
 //
 //	x := index.New(s)
 //	fits := x.Set("book:1", slot, document, room)
-//	m, err := x.Match(q, index.Scope{})
+//	m, err := x.Match(q, &index.Scope{})
 //	for _, doc := range m.Docs() { fmt.Println(m.Key(doc)) }
 //
 // Many goroutines may read an Index, or one may change it. The caller provides the lock, and holds
@@ -34,7 +34,7 @@
 //   - A term exists only while a document has it.
 //   - A document with a value that does not fit its field is left out entirely, and is counted.
 //   - A result is complete. Patterns and fuzzy words expand to all terms that they match. Only
-//     Scope.Spend limits a search, and its error is the result.
+//     Meter.Spend limits a search, and its error is the result.
 //
 // # Left out
 //

@@ -27,15 +27,3 @@ type Document interface {
 	// Fields calls visit for all fields of a hash, or once with "$" and the whole JSON document.
 	Fields(visit func(name, value []byte))
 }
-
-// Loader calls use with the document that the index has seen under a key.
-type Loader func(key string, use func(Document)) (found bool)
-
-// Scope is what a search needs from its caller. The zero value is enough for a search without
-// vectors.
-type Scope struct {
-	Slots      func(slot int) bool  // the hash slots to search; nil: all
-	Load       Loader               // for the exact vectors of hashes
-	Spend      func(work int) error // counts documents and terms. An error ends the search. May be nil
-	Statistics *Statistics          // of the whole cluster, for scores; nil: those of this index
-}

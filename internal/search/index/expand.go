@@ -44,7 +44,7 @@ func (s *search) termsOf(n *query.Node) []uint32 {
 			if n.Accepts(text) {
 				terms = append(terms, id)
 			}
-			return s.spend(1 + len(text)/stepsPerWork)
+			return s.Work(1 + len(text)/stepsPerWork)
 		})
 	}
 	slices.Sort(terms)
@@ -60,7 +60,7 @@ func (s *search) similar(d *dictionary, word string, edits int) (terms []uint32)
 	spelling := strings.Split(word, "")
 	row := make([]int, len(letters)+1)
 	cursor := d.sorted.Iter()
-	for ok := cursor.First(); ok && s.spend(1+len(row)/4); {
+	for ok := cursor.First(); ok && s.Work(1+len(row)/4); {
 		text := cursor.Key()
 		viable := viablePrefix(text, letters, edits, row)
 		if viable == len(text) && row[len(letters)] <= edits {

@@ -26,8 +26,8 @@ type Index struct {
 	stems   map[string][]uint32 // the words of each stem. A stem has no posting list of its own
 	columns []column            // by field
 
-	total    totals
-	bySlot   map[int]totals
+	total    Totals
+	bySlot   map[int]Totals
 	postings int    // entries in posting lists
 	numbers  int    // values of NUMERIC and GEO fields
 	bytes    int    // of documents, terms and failures
@@ -54,7 +54,8 @@ type failure struct {
 	reason string
 }
 
-type totals struct{ documents, length int }
+// Totals has the number of some documents, and the sum of their lengths.
+type Totals struct{ Documents, Length int }
 
 // column has the data of one field. Which parts it uses depends on the field.
 type column struct {
@@ -84,7 +85,7 @@ func New(s *schema.Schema) *Index {
 		schema: s, all: roaring.New(), columns: make([]column, len(s.Fields)),
 		words: newDictionary("word:"), missing: newDictionary("missing:"),
 		ids: map[string]uint32{}, failures: map[string]failure{},
-		stems: map[string][]uint32{}, bySlot: map[int]totals{},
+		stems: map[string][]uint32{}, bySlot: map[int]Totals{},
 	}
 	x.stemmer, _ = schema.StemmerOf(s.Language) // schema.Parse has checked the language
 	x.reader.init(x)
@@ -97,7 +98,7 @@ func New(s *schema.Schema) *Index {
 		case schema.Numeric, schema.Geo:
 			x.columns[i].numbers = newNumbers()
 		case schema.Vector:
-			x.columns[i].vectors = vector.New(f.Vector.Options)
+			x.columns[i].vectors = vector.New(f.Vector)
 		}
 	}
 	return x
@@ -117,7 +118,7 @@ func (x *Index) Set(key string, slot int, d Document, room int64) bool {
 		x.docs.items[doc] = document{key: key, slot: int32(slot)}
 		x.ids[key] = doc
 		x.all.Add(doc)
-		x.count(slot, totals{documents: 1})
+		x.count(slot, Totals{Documents: 1})
 		x.bytes += x.sizeOf(key)
 	}
 	// An unfit document is added like any other, and then deleted. That removes its new terms.
@@ -145,7 +146,7 @@ func (x *Index) Delete(key string) {
 		return
 	}
 	x.reader.read(doc, nil, 0)
-	x.count(int(x.docs.items[doc].slot), totals{documents: -1})
+	x.count(int(x.docs.items[doc].slot), Totals{Documents: -1})
 	x.bytes -= x.sizeOf(key)
 	x.all.Remove(doc)
 	x.docs.release(doc)
@@ -183,20 +184,20 @@ func (x *Index) Has(key string) bool {
 	return found
 }
 
-func (t totals) plus(other totals) totals {
-	return totals{t.documents + other.documents, t.length + other.length}
+func (t Totals) plus(other Totals) Totals {
+	return Totals{t.Documents + other.Documents, t.Length + other.Length}
 }
 
-func (x *Index) count(slot int, change totals) {
+func (x *Index) count(slot int, change Totals) {
 	x.total = x.total.plus(change)
 	x.bySlot[slot] = x.bySlot[slot].plus(change)
 }
 
-func (x *Index) totalsOf(slots func(slot int) bool) totals {
+func (x *Index) totalsOf(slots func(slot int) bool) Totals {
 	if slots == nil {
 		return x.total
 	}
-	var sum totals
+	var sum Totals
 	for slot, t := range x.bySlot {
 		if slots(slot) {
 			sum = sum.plus(t)

@@ -1,7 +1,6 @@
 package index
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -43,7 +42,7 @@ func (jsonPaths) Fields(func(name, value []byte)) {}
 type tester interface{ Fatalf(string, ...any) }
 
 func newIndex(t tester, definition string) *Index {
-	s, err := schema.Parse(bytes.Fields([]byte(definition)))
+	s, err := schema.Parse(strings.Fields(definition))
 	if err != nil {
 		t.Fatalf("%s: %v", definition, err)
 	}
@@ -60,7 +59,7 @@ func parseQuery(t tester, x *Index, text string) *query.Query {
 	return q
 }
 
-func match(t tester, x *Index, q *query.Query, scope Scope) *Matches {
+func match(t tester, x *Index, q *query.Query, scope *Scope) *Matches {
 	m, err := x.Match(q, scope)
 	if err != nil {
 		t.Fatalf("Match: %v", err)
@@ -68,7 +67,7 @@ func match(t tester, x *Index, q *query.Query, scope Scope) *Matches {
 	return m
 }
 
-func scoresOf(t tester, x *Index, q *query.Query, scope Scope) map[string]float64 {
+func scoresOf(t tester, x *Index, q *query.Query, scope *Scope) map[string]float64 {
 	m := match(t, x, q, scope)
 	scores, err := m.Scores()
 	if err != nil {
@@ -82,7 +81,7 @@ func scoresOf(t tester, x *Index, q *query.Query, scope Scope) map[string]float6
 }
 
 func wantKeys(t tester, x *Index, text, want string) {
-	keys := slices.Sorted(maps.Keys(scoresOf(t, x, parseQuery(t, x, text), Scope{})))
+	keys := slices.Sorted(maps.Keys(scoresOf(t, x, parseQuery(t, x, text), &Scope{})))
 	if got := strings.Join(keys, " "); got != want {
 		t.Fatalf("%s found %q, want %q", text, got, want)
 	}
@@ -122,8 +121,10 @@ func TestJSON_IndexesArraysAndLeavesOutUnfitDocuments(t *testing.T) {
 	if summary.Documents != 3 || summary.Failures != 1 || summary.LastErrorKey != "unfit" {
 		t.Errorf("got %+v, want 3 documents and the failure of one", summary)
 	}
-	if got := DecodeSummary(&varint.Reader{Unread: summary.Append(nil)}); got != summary {
-		t.Errorf("decoded %+v, want %+v", got, summary)
+	var decoded Summary
+	decoded.Merge(&varint.Reader{Unread: summary.Append(nil)})
+	if decoded != summary {
+		t.Errorf("decoded %+v, want %+v", decoded, summary)
 	}
 	if got := x.Summary(func(slot int) bool { return slot == 0 }); got.Failures != 0 {
 		t.Errorf("slot 0 has %d failures, want none", got.Failures)
@@ -139,9 +140,9 @@ func TestKNN_ChoosesAmongTheMatchesInTheScope(t *testing.T) {
 		x.Set(key, i, hashes[key], math.MaxInt64)
 	}
 	x.Maintain(5)
-	scope := Scope{
+	scope := &Scope{
 		Slots: func(slot int) bool { return slot != 1 },
-		Load:  func(key string, use func(Document)) bool { use(hashes[key]); return true },
+		Load:  func(key string, use func(Document)) { use(hashes[key]) },
 	}
 	for text, want := range map[string]string{
 		"@g:{1}=>[KNN 2 @v $origin AS d]":                             "map[3:9 5:25]",
@@ -212,12 +213,12 @@ func TestSpend_EndsEveryKindOfSearch(t *testing.T) {
 	limit := errors.New("too much work")
 	for name, text := range corpusQueries {
 		q := parseQuery(t, x, text)
-		if _, err := x.Match(q, Scope{Spend: func(int) error { return limit }}); !errors.Is(err, limit) {
+		if _, err := x.Match(q, &Scope{Meter: Meter{Spend: func(int) error { return limit }}}); !errors.Is(err, limit) {
 			t.Errorf("%s ended with %v, want the error of Spend", name, err)
 		}
 	}
 	total := 0
-	count := Scope{Spend: func(work int) error { total += work; return nil }}
+	count := &Scope{Meter: Meter{Spend: func(work int) error { total += work; return nil }}}
 	match(t, x, parseQuery(t, x, corpusQueries["suffix"]), count)
 	if words := len(x.words.ids); total < words {
 		t.Errorf("a walk through %d words counted %d units of work, want at least one for each", words, total)
@@ -228,7 +229,7 @@ func TestOrdered_KeepsTheFirstDocumentsAndTheirTies(t *testing.T) {
 	hashes := corpus(3000)
 	x := indexOf(t, hashes)
 	field := x.schema.Field("size")
-	m := match(t, x, parseQuery(t, x, "-@section:{s3}"), Scope{})
+	m := match(t, x, parseQuery(t, x, "-@section:{s3}"), &Scope{})
 	sizesOf := func(docs []uint32) (sizes []float64) {
 		for _, doc := range docs {
 			size, _ := m.Number(field, doc)
@@ -331,7 +332,7 @@ func FuzzMatch(f *testing.F) {
 	h := hash{"text": "b c running", "x": "y", "g": "y", "size": "1", "p": "1,1", "v": "\x00\x01"}
 	x.Set("full", 0, h, math.MaxInt64)
 	x.Set("empty", 0, hash{}, math.MaxInt64)
-	scope := Scope{Load: func(_ string, use func(Document)) bool { use(h); return true }}
+	scope := &Scope{Load: func(_ string, use func(Document)) { use(h) }}
 	f.Fuzz(func(t *testing.T, text string, dialect int) {
 		q, err := query.Parse(text, x.schema, query.Options{Dialect: dialect, Params: params})
 		if err != nil {
@@ -361,7 +362,7 @@ func BenchmarkQuery(b *testing.B) {
 			b.ReportAllocs()
 			var scores []float64
 			for b.Loop() {
-				scores, _ = match(b, x, parseQuery(b, x, corpusQueries[name]), Scope{}).Scores()
+				scores, _ = match(b, x, parseQuery(b, x, corpusQueries[name]), &Scope{}).Scores()
 			}
 			b.ReportMetric(float64(len(scores)), "matches")
 		})

@@ -1,14 +1,12 @@
 package index
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/prakashpandey/vegadb/internal/base/geohash"
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/query"
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 	"github.com/prakashpandey/vegadb/internal/search/vector"
@@ -17,50 +15,29 @@ import (
 // search is the state of one query. Its methods never change a bitmap that they receive, and may
 // return one that belongs to the index. After an error their results are meaningless.
 type search struct {
+	*Scope
 	x     *Index
 	query *query.Query
-	scope Scope
 
 	expanded  map[*query.Node][]uint32      // the terms of patterns and fuzzy words
 	distances map[string]map[uint32]float64 // by name and document
-
-	work int // not yet reported to scope.Spend
-	err  error
 }
 
-func (x *Index) newSearch(q *query.Query, scope Scope) search {
+func (x *Index) newSearch(q *query.Query, scope *Scope) search {
 	return search{
-		x: x, query: q, scope: scope,
+		Scope: scope, x: x, query: q,
 		expanded: map[*query.Node][]uint32{}, distances: map[string]map[uint32]float64{},
 	}
 }
 
-// One unit of work is a visit to a document or a term, or this many steps of a tight loop.
+// stepsPerWork is the number of steps of a tight loop that count as one unit of work.
 const stepsPerWork = 16
-
-// spend counts work, and reports whether the search may go on.
-func (s *search) spend(work int) bool {
-	s.work += work
-	if s.work >= 1024 {
-		return s.flush() == nil
-	}
-	return s.err == nil
-}
-
-// flush reports all work, and returns the error of the search.
-func (s *search) flush() error {
-	if s.err == nil && s.scope.Spend != nil {
-		s.err = s.scope.Spend(s.work)
-	}
-	s.work = 0
-	return s.err
-}
 
 func size(docs *roaring.Bitmap) int { return int(docs.GetCardinality()) }
 
 // Match finds the documents that match a query. The query must have been parsed with a schema
 // that equals that of the index. After an error, the Matches are meaningless.
-func (x *Index) Match(q *query.Query, scope Scope) (*Matches, error) {
+func (x *Index) Match(q *query.Query, scope *Scope) (*Matches, error) {
 	m := &Matches{search: x.newSearch(q, scope)}
 	candidates := x.all
 	if q.InKeys != nil {
@@ -72,28 +49,26 @@ func (x *Index) Match(q *query.Query, scope Scope) (*Matches, error) {
 		}
 	}
 	m.set = m.inScope(m.match(q.Root, candidates))
-	if q.KNN != nil && m.err == nil {
-		m.set = m.matchVector(q.KNN, m.set, func(v *vector.Index, asked vector.Query) ([]vector.Hit, error) {
-			return v.Nearest(asked, q.KNN.K)
-		})
+	if q.KNN != nil && m.Err == nil {
+		m.set = m.matchVector(q.KNN, m.set)
 	}
-	return m, m.flush()
+	return m, m.Flush()
 }
 
 // inScope returns those of docs that are in the slots of the search.
 func (s *search) inScope(docs *roaring.Bitmap) *roaring.Bitmap {
-	if s.scope.Slots == nil {
+	if s.Slots == nil {
 		return docs
 	}
-	return s.filter(docs, func(doc uint32) bool { return s.scope.Slots(int(s.x.docs.items[doc].slot)) })
+	return s.filter(docs, func(doc uint32) bool { return s.Slots(int(s.x.docs.items[doc].slot)) })
 }
 
 func (s *search) filter(docs *roaring.Bitmap, keep func(doc uint32) bool) *roaring.Bitmap {
-	if !s.spend(size(docs)) {
+	if !s.Work(size(docs)) {
 		return docs
 	}
 	return roaring.BitmapOf(slices.DeleteFunc(docs.ToArray(), func(doc uint32) bool {
-		return s.err != nil || !keep(doc)
+		return s.Err != nil || !keep(doc)
 	})...)
 }
 
@@ -107,7 +82,7 @@ func (s *search) intersect(docs, candidates *roaring.Bitmap) *roaring.Bitmap {
 // match returns the candidates that match a clause. Each clause of an intersection passes its
 // result to the next, so the expensive ones see few documents.
 func (s *search) match(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitmap {
-	if !s.spend(1) || candidates.IsEmpty() {
+	if !s.Work(1) || candidates.IsEmpty() {
 		return candidates
 	}
 	switch n.Op {
@@ -122,12 +97,12 @@ func (s *search) match(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitma
 		docs := roaring.New()
 		for _, child := range n.Children {
 			matched := s.match(child, candidates)
-			s.spend(size(matched) / stepsPerWork)
+			s.Work(size(matched) / stepsPerWork)
 			docs.Or(matched)
 		}
 		return docs
 	case query.Not:
-		s.spend(size(candidates) / stepsPerWork)
+		s.Work(size(candidates) / stepsPerWork)
 		return roaring.AndNot(candidates, s.match(n.Children[0], candidates))
 	}
 	if n.Op != query.Nothing && slices.ContainsFunc(n.Fields, func(f *schema.Field) bool { return !f.NoIndex }) {
@@ -145,19 +120,16 @@ func (s *search) matchLeaf(n *query.Node, candidates *roaring.Bitmap) *roaring.B
 		inRange := func(v float64) bool { return n.Min <= v && v <= n.Max }
 		return s.matchNumbers(c.numbers, [][2]float64{{n.Min, n.Max}}, inRange, candidates)
 	case query.Circle:
-		area := geohash.Area{Lon: n.Lon, Lat: n.Lat, Radius: n.Radius}
 		var ranges [][2]float64
-		for _, r := range area.Ranges() {
+		for _, r := range n.Area.Ranges() {
 			ranges = append(ranges, [2]float64{float64(r.First), float64(r.After)})
 		}
 		return s.matchNumbers(c.numbers, ranges, func(hash float64) bool {
-			_, inside := area.Contains(geohash.Decode(hash))
+			_, inside := n.Area.Contains(geohash.Decode(hash))
 			return inside
 		}, candidates)
 	case query.Near:
-		return s.matchVector(n.Vector, candidates, func(v *vector.Index, asked vector.Query) ([]vector.Hit, error) {
-			return v.Within(asked, n.Radius)
-		})
+		return s.matchVector(n.Vector, candidates)
 	}
 	terms := s.termsOf(n)
 	docs := s.intersect(s.union(terms), candidates)
@@ -174,7 +146,7 @@ func (s *search) matchLeaf(n *query.Node, candidates *roaring.Bitmap) *roaring.B
 // whether any of them is in one of the given fields. The words are in ascending order.
 func (s *search) occurrences(doc uint32, words []uint32, fields []*schema.Field) (frequency int, inFields bool) {
 	sequence := s.x.docs.items[doc].sequence
-	s.spend(len(sequence) / stepsPerWork)
+	s.Work(len(sequence) / stepsPerWork)
 	lowest := words[0]
 	span := words[len(words)-1] - lowest
 	var field uint32
@@ -201,18 +173,18 @@ func (s *search) matchPhrase(n *query.Node, candidates *roaring.Bitmap) *roaring
 		term := s.x.words.find(word)
 		phrase = append(phrase, term...)
 		candidates = s.intersect(s.union(term), candidates)
-		if !s.spend(1) {
+		if !s.Work(1) {
 			break
 		}
 	}
 	return s.filter(candidates, func(doc uint32) bool {
 		sequence := s.x.docs.items[doc].sequence
-		s.spend(len(sequence) / stepsPerWork)
+		s.Work(len(sequence) / stepsPerWork)
 		var field uint32
 		for i, id := range sequence {
 			if id >= marker {
 				field = id - marker
-			} else if id == phrase[0] && s.spend(len(phrase)/stepsPerWork) {
+			} else if id == phrase[0] && s.Work(len(phrase)/stepsPerWork) {
 				following := sequence[i:min(i+len(phrase), len(sequence))]
 				if slices.Equal(following, phrase) && hasField(n.Fields, field) {
 					return true
@@ -223,7 +195,7 @@ func (s *search) matchPhrase(n *query.Node, candidates *roaring.Bitmap) *roaring
 	})
 }
 
-// matchNumbers returns the candidates with a value that accepts accepts. All such values are in
+// matchNumbers returns the candidates with a value for which accepts is true. All such values are in
 // the ranges. It first tries the B-tree. If the ranges turn out to be wide, it is cheaper to look
 // each candidate up in the column.
 func (s *search) matchNumbers(
@@ -241,48 +213,44 @@ func (s *search) matchNumbers(
 			return n.value <= r[1] && steps <= maxSteps
 		})
 	}
-	s.spend(steps)
+	s.Work(steps)
 	if steps <= maxSteps {
 		return s.intersect(bitmapOf(docs), candidates)
 	}
 	return s.filter(candidates, func(doc uint32) bool {
-		s.spend(len(c.others[doc]) / stepsPerWork)
+		s.Work(len(c.others[doc]) / stepsPerWork)
 		return c.has(doc, accepts)
 	})
 }
 
-// matchVector returns the candidates that find finds, and notes their distances.
-func (s *search) matchVector(
-	v *query.Vector, candidates *roaring.Bitmap, find func(*vector.Index, vector.Query) ([]vector.Hit, error),
-) *roaring.Bitmap {
+// matchVector returns the candidates that a KNN or VECTOR_RANGE clause finds, and records their distances.
+func (s *search) matchVector(v *query.Vector, candidates *roaring.Bitmap) *roaring.Bitmap {
 	components, fits := v.Field.Vector.Decode(v.Blob)
 	if !fits {
-		s.err = resp.Err("the query vector has a component that is not a finite number")
+		s.Failf("the query vector has a component that is not a finite number")
 		return candidates
 	}
 	docs := s.x.docs.items
-	asked := vector.Query{
+	q := vector.Query{
 		Vector: components,
 		EF:     v.EFRuntime,
 		Load: func(doc uint32, use func(blob []byte)) {
-			found := s.scope.Load(docs[doc].key, func(d Document) {
+			s.Load(docs[doc].key, func(d Document) {
 				d.Values(v.Field.Path, func(value Value) { use(value.Bytes) })
 			})
-			if !found && s.err == nil {
-				s.err = resp.Errf("the document %.100q is in the index, but cannot be read", docs[doc].key)
-			}
 		},
-		Spend: func(work int) error {
-			s.spend(work)
-			return s.err
-		},
+		Spend: s.Work,
 		Order: func(a, b uint32) int { return strings.Compare(docs[a].key, docs[b].key) },
 	}
 	if candidates != s.x.all {
-		asked.Allowed = candidates
+		q.Allowed = candidates
 	}
-	hits, err := find(s.x.columns[v.Field.Number].vectors, asked)
-	s.err = cmp.Or(s.err, err)
+	var hits []vector.Hit
+	if vectors := s.x.columns[v.Field.Number].vectors; v == s.query.KNN {
+		hits = vectors.Nearest(q, v.K)
+	} else {
+		hits = vectors.Within(q, v.Radius)
+	}
 	if s.distances[v.As] == nil {
 		s.distances[v.As] = make(map[uint32]float64, len(hits))
 	}

@@ -215,7 +215,7 @@ func (m model) checkQuery(t *rapid.T, x *Index, c clause) {
 		}
 	}
 	q := parseQuery(t, x, c.text)
-	halves := []Scope{
+	halves := []*Scope{
 		{Slots: func(slot int) bool { return slot < 2 }},
 		{Slots: func(slot int) bool { return slot >= 2 }},
 	}
@@ -225,14 +225,14 @@ func (m model) checkQuery(t *rapid.T, x *Index, c clause) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		sum.Add(DecodeStatistics(&varint.Reader{Unread: statistics.Append(nil)}))
+		sum.Merge(&varint.Reader{Unread: statistics})
 	}
 	merged := map[string]float64{}
 	for _, half := range halves {
 		half.Statistics = &sum
 		maps.Copy(merged, scoresOf(t, x, q, half))
 	}
-	for _, got := range []map[string]float64{scoresOf(t, x, q, Scope{}), merged} {
+	for _, got := range []map[string]float64{scoresOf(t, x, q, &Scope{}), merged} {
 		if !maps.EqualFunc(got, want, func(a, b float64) bool { return math.Abs(a-b) < 1e-9 }) {
 			t.Fatalf("%s\ngot  %v\nwant %v", c.text, got, want)
 		}

@@ -56,7 +56,7 @@ func (c *numbers) set(doc uint32, values []float64) int {
 	return len(values) - len(old)
 }
 
-// has reports whether a document has a value that accepts accepts.
+// has reports whether a document has a value for which accepts is true.
 func (c *numbers) has(doc uint32, accepts func(float64) bool) bool {
 	if math.IsNaN(c.first[doc]) {
 		return false

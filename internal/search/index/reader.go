@@ -53,7 +53,7 @@ func (r *reader) read(doc uint32, d Document, room int64) (failure string, fits 
 	}
 	x.replaceSequence(doc, r.sequence)
 	stored := &x.docs.items[doc]
-	x.count(int(stored.slot), totals{length: r.length - stored.length})
+	x.count(int(stored.slot), Totals{Length: r.length - stored.length})
 	stored.length = r.length
 	stored.score = float32(x.schema.Score)
 	if d != nil && x.schema.ScoreField != "" {

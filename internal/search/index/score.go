@@ -19,7 +19,7 @@ const (
 // scorer adds up the scores of the matches, one term at a time.
 type scorer struct {
 	*Matches
-	statistics    Statistics
+	statistics    *Statistics
 	meanLength    float64
 	noFrequencies bool
 	scores        []float64      // parallel to Docs
@@ -31,16 +31,14 @@ type scorer struct {
 // each word, stem and tag adds its own score, if the clauses around it match the document. Of the
 // expansions of a pattern or a fuzzy word, only the first that the document has counts.
 func (m *Matches) Scores() ([]float64, error) {
-	s := scorer{Matches: m, scores: make([]float64, len(m.Docs()))}
-	if m.scope.Statistics != nil {
-		s.statistics = *m.scope.Statistics
-	} else {
-		s.statistics = m.totalStatistics()
+	s := scorer{Matches: m, statistics: m.Statistics, scores: make([]float64, len(m.Docs()))}
+	if s.statistics == nil {
+		s.statistics = &Statistics{Totals: m.x.totalsOf(m.Slots)}
 	}
 	s.meanLength = float64(s.statistics.Length) / float64(max(1, s.statistics.Documents))
 	s.noFrequencies = slices.Contains(m.x.schema.Options, "NOFREQS")
 	s.score(m.query.Root, m.set, 1)
-	return s.scores, m.flush()
+	return s.scores, m.Flush()
 }
 
 // score adds the scores of a clause for docs. If it is an intersection or a phrase, they all match it.
@@ -57,7 +55,7 @@ func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
 		having := s.union(terms)
 		frequency, known := s.statistics.Frequencies[name]
 		if !known {
-			frequency = int64(size(s.inScope(having)))
+			frequency = size(s.inScope(having))
 		}
 		others := max(0, s.statistics.Documents-frequency)
 		idf := math.Log(1 + (float64(others)+0.5)/(float64(frequency)+0.5))
@@ -79,13 +77,13 @@ func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
 
 // add scores the occurrences of some words. Without words, it scores a tag or "*", which occur once.
 func (s *scorer) add(docs *roaring.Bitmap, weight float64, words []uint32, n *query.Node) {
-	if !s.spend(size(docs)) {
+	if !s.Work(size(docs)) {
 		return
 	}
 	isExpanded := n.Op == query.Pattern || n.Op == query.Fuzzy
 	at := 0
 	list := docs.ToArray()
-	for i := 0; i < len(list) && s.err == nil; i++ {
+	for i := 0; i < len(list) && s.Err == nil; i++ {
 		if i%prefetchBatch == 0 && words != nil {
 			s.prefetch(list[i:min(i+prefetchBatch, len(list))])
 		}
@@ -140,7 +138,7 @@ func gallop(docs []uint32, from int, doc uint32) int {
 func (s *search) eachScoredTerm(n *query.Node, visit func(name string, terms []uint32)) {
 	var terms []uint32
 	switch {
-	case len(n.Fields) == 0 || s.err != nil:
+	case len(n.Fields) == 0 || s.Err != nil:
 	case n.Op == query.Stem:
 		if words := s.termsOf(n); len(words) > 0 {
 			visit("stem:"+n.Text, words)
@@ -156,7 +154,7 @@ func (s *search) eachScoredTerm(n *query.Node, visit func(name string, terms []u
 		})
 	}
 	for i, id := range terms {
-		if t := &s.x.terms.items[id]; s.spend(1) {
+		if t := &s.x.terms.items[id]; s.Work(1) {
 			visit(t.dictionary.name+t.text, terms[i:i+1])
 		}
 	}

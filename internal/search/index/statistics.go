@@ -11,20 +11,18 @@ import (
 // Statistics is what the scores of a query depend on, besides the document itself. The sum over
 // all nodes gives each document the score that it would have in one large index.
 type Statistics struct {
-	Documents   int64
-	Length      int64            // of all documents together
-	Frequencies map[string]int64 // for each scored term, the number of documents that have it
+	Totals
+	Frequencies map[string]int // for each scored term, the number of documents that have it
 }
 
-// Statistics returns the statistics of a query for the slots of a scope.
-func (x *Index) Statistics(q *query.Query, scope Scope) (Statistics, error) {
+// Statistics returns the encoded statistics of a query for the slots of a scope. See Statistics.Merge.
+func (x *Index) Statistics(q *query.Query, scope *Scope) ([]byte, error) {
 	s := x.newSearch(q, scope)
-	statistics := s.totalStatistics()
-	statistics.Frequencies = map[string]int64{}
+	statistics := Statistics{x.totalsOf(s.Slots), map[string]int{}}
 	var collect func(n *query.Node)
 	collect = func(n *query.Node) {
 		s.eachScoredTerm(n, func(name string, terms []uint32) {
-			statistics.Frequencies[name] = int64(size(s.inScope(s.union(terms))))
+			statistics.Frequencies[name] = size(s.inScope(s.union(terms)))
 		})
 		for _, child := range n.Children {
 			if n.Op != query.Not {
@@ -33,27 +31,10 @@ func (x *Index) Statistics(q *query.Query, scope Scope) (Statistics, error) {
 		}
 	}
 	collect(q.Root)
-	return statistics, s.flush()
+	return statistics.Append(nil), s.Flush()
 }
 
-func (s *search) totalStatistics() Statistics {
-	t := s.x.totalsOf(s.scope.Slots)
-	return Statistics{Documents: int64(t.documents), Length: int64(t.length)}
-}
-
-// Add adds the statistics of other slots.
-func (s *Statistics) Add(other Statistics) {
-	s.Documents += other.Documents
-	s.Length += other.Length
-	if s.Frequencies == nil {
-		s.Frequencies = map[string]int64{}
-	}
-	for name, n := range other.Frequencies {
-		s.Frequencies[name] += n
-	}
-}
-
-// Append appends what DecodeStatistics reads.
+// Append appends what Merge reads.
 func (s *Statistics) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(s.Documents), uint64(s.Length), uint64(len(s.Frequencies)))
 	for _, name := range slices.Sorted(maps.Keys(s.Frequencies)) {
@@ -62,14 +43,17 @@ func (s *Statistics) Append(dst []byte) []byte {
 	return dst
 }
 
-// DecodeStatistics reads statistics. The caller checks r.Failed.
-func DecodeStatistics(r *varint.Reader) Statistics {
-	s := Statistics{Documents: int64(r.Number()), Length: int64(r.Number()), Frequencies: map[string]int64{}}
+// Merge reads the statistics of other slots, and adds them. The caller checks r.Failed.
+func (s *Statistics) Merge(r *varint.Reader) {
+	s.Documents += int(r.Number())
+	s.Length += int(r.Number())
+	if s.Frequencies == nil {
+		s.Frequencies = map[string]int{}
+	}
 	for range r.Count(2) {
 		name := string(r.Bytes())
-		s.Frequencies[name] = int64(r.Number())
+		s.Frequencies[name] += int(r.Number())
 	}
-	return s
 }
 
 // Summary describes an index for FT.INFO.
@@ -91,7 +75,7 @@ type Summary struct {
 // Summary describes the documents in some hash slots, or in all if slots is nil.
 func (x *Index) Summary(slots func(slot int) bool) Summary {
 	s := Summary{
-		Documents: int64(x.totalsOf(slots).documents),
+		Documents: int64(x.totalsOf(slots).Documents),
 		Terms:     int64(len(x.words.ids)), Records: int64(x.postings + x.numbers), Bytes: x.Bytes(),
 	}
 	s.VectorBytes, s.Unlinked = x.vectorTotals()
@@ -112,18 +96,7 @@ func (s *Summary) counts() []*int64 {
 	return []*int64{&s.Documents, &s.Failures, &s.Terms, &s.Records, &s.Bytes, &s.VectorBytes, &s.Unlinked}
 }
 
-// Add adds the summary of another node.
-func (s *Summary) Add(other Summary) {
-	for i, n := range s.counts() {
-		*n += *other.counts()[i]
-	}
-	if s.LastError == "" {
-		s.LastError = other.LastError
-		s.LastErrorKey = other.LastErrorKey
-	}
-}
-
-// Append appends what DecodeSummary reads.
+// Append appends what Merge reads.
 func (s *Summary) Append(dst []byte) []byte {
 	for _, n := range s.counts() {
 		dst = varint.Append(dst, uint64(*n))
@@ -131,13 +104,13 @@ func (s *Summary) Append(dst []byte) []byte {
 	return varint.AppendBytes(varint.AppendBytes(dst, s.LastError), s.LastErrorKey)
 }
 
-// DecodeSummary reads a summary. The caller checks r.Failed.
-func DecodeSummary(r *varint.Reader) Summary {
-	var s Summary
+// Merge reads the summary of another node, and adds it. The caller checks r.Failed.
+func (s *Summary) Merge(r *varint.Reader) {
 	for _, n := range s.counts() {
-		*n = int64(r.Number())
+		*n += int64(r.Number())
 	}
-	s.LastError = string(r.Bytes())
-	s.LastErrorKey = string(r.Bytes())
-	return s
+	if reason, key := r.Bytes(), r.Bytes(); s.LastError == "" {
+		s.LastError = string(reason)
+		s.LastErrorKey = string(key)
+	}
 }

@@ -164,7 +164,7 @@ func (s *search) union(terms []uint32) *roaring.Bitmap {
 	for _, id := range terms {
 		t := &s.x.terms.items[id]
 		few = append(few, t.few...)
-		if t.many != nil && s.spend(size(t.many)/stepsPerWork) {
+		if t.many != nil && s.Work(size(t.many)/stepsPerWork) {
 			many = append(many, t.many)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 type parser struct {
 	scanner
 	schema  *schema.Schema
-	options Options
 	stemmer schema.Stemmer
 	query   *Query
 
@@ -30,8 +29,8 @@ func Parse(text string, s *schema.Schema, options Options) (*Query, error) {
 		return nil, err
 	}
 	q := &Query{InKeys: options.InKeys}
-	p := &parser{schema: s, options: options, stemmer: stemmer, query: q}
-	p.scanner = scanner{text: text, dialect1: options.Dialect < 2, params: options.Params}
+	p := &parser{schema: s, stemmer: stemmer, query: q}
+	p.scanner = scanner{Options: options, text: text, dialect1: options.Dialect < 2}
 	p.charge(0, len(text))
 	for i := range s.Fields {
 		f := &s.Fields[i]
@@ -50,9 +49,10 @@ func Parse(text string, s *schema.Schema, options Options) (*Query, error) {
 	}
 	clauses := []*Node{cmp.Or(q.Root, p.node(Nothing))}
 	for _, filter := range options.Filters {
-		clauses = append(clauses, p.filter(filter))
+		f := p.field(0, filter[0], schema.Numeric, schema.Geo)
+		clauses = append(clauses, p.bracketClause(0, f, filter[1:]))
 	}
-	q.Root = p.combine(And, clauses)
+	q.Root = p.combine(And, clauses...)
 	return q, p.err
 }
 
@@ -65,7 +65,7 @@ func (p *parser) node(op Op, fields ...*schema.Field) *Node {
 }
 
 // combine applies an operator to the clauses that were not dropped.
-func (p *parser) combine(op Op, clauses []*Node) *Node {
+func (p *parser) combine(op Op, clauses ...*Node) *Node {
 	clauses = slices.DeleteFunc(clauses, func(n *Node) bool { return n == nil })
 	if len(clauses) == 0 {
 		return nil
@@ -93,7 +93,7 @@ func (p *parser) union(operand func() *Node) *Node {
 	for p.accept("|") {
 		clauses = append(clauses, operand())
 	}
-	return p.combine(Or, clauses)
+	return p.combine(Or, clauses...)
 }
 
 // sequence reads operands up to the end of the expression, or up to one of the bytes in stops.
@@ -102,7 +102,7 @@ func (p *parser) sequence(operand func() *Node, stops string) *Node {
 	for p.peek() != end && !strings.Contains(")|="+stops, p.rest()[:1]) {
 		clauses = append(clauses, operand())
 	}
-	return p.combine(And, clauses)
+	return p.combine(And, clauses...)
 }
 
 func (p *parser) clause() *Node {
@@ -125,9 +125,9 @@ func (p *parser) clause() *Node {
 
 func (p *parser) unary(op Op) *Node {
 	if p.dialect1 {
-		return p.combine(op, []*Node{p.sequence(p.unionOfClauses, `-~"`)})
+		return p.combine(op, p.sequence(p.unionOfClauses, `-~"`))
 	}
-	return p.combine(op, []*Node{p.clause()})
+	return p.combine(op, p.clause())
 }
 
 func (p *parser) atom() *Node {
@@ -149,7 +149,7 @@ func (p *parser) atom() *Node {
 	for p.dialect1 && isWord && p.peek() != end && p.atWord() {
 		clauses = append(clauses, p.words())
 	}
-	return p.combine(And, clauses)
+	return p.combine(And, clauses...)
 }
 
 // takeWildcard skips a "*" that is a whole expression.
@@ -258,7 +258,7 @@ func (p *parser) attributes(n *Node) {
 		start = p.at - 1
 		name := strings.ToUpper(p.name())
 		p.expect(":")
-		value := &schema.Arguments{Unread: [][]byte{[]byte(p.value())}}
+		value := &schema.Arguments{Unread: []string{p.value()}}
 		switch {
 		case name == "WEIGHT":
 			n.Weight *= value.Float(name, 0, 1e9)

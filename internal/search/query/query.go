@@ -1,6 +1,9 @@
 package query
 
-import "github.com/prakashpandey/vegadb/internal/search/schema"
+import (
+	"github.com/prakashpandey/vegadb/internal/base/geohash"
+	"github.com/prakashpandey/vegadb/internal/search/schema"
+)
 
 // Limits of a query.
 const (
@@ -45,7 +48,7 @@ const (
 	Nothing  Op = iota // matches no document
 	Term               // Text is a word or a tag
 	Stem               // the words that the stemmer shortens to Text
-	Pattern            // the words or tags that start with Text, and that Accepts accepts
+	Pattern            // the words or tags that start with Text, and for which Accepts is true
 	Fuzzy              // the words within Edits insertions, deletions or replacements of Text
 	Missing            // ismissing(@field)
 	All                // *
@@ -53,9 +56,9 @@ const (
 	Or                 // any of the Children
 	Phrase             // the Words, one directly after the other
 	Range              // a number from Min to Max, both included
-	Circle             // a location within Radius metres of Lon and Lat
+	Circle             // a location in the Area
 	Not                // all documents but those of the only child
-	Near               // VECTOR_RANGE: a Vector within Radius
+	Near               // VECTOR_RANGE: a Vector within its Radius
 	Optional           // all documents; those of the only child score higher
 )
 
@@ -71,16 +74,17 @@ type Node struct {
 	Accepts func(term string) bool
 	Edits   int
 
-	Min, Max         float64
-	Lon, Lat, Radius float64
-	Vector           *Vector
+	Min, Max float64
+	Area     *geohash.Area
+	Vector   *Vector
 }
 
 // Vector is the vector of a KNN or VECTOR_RANGE clause.
 type Vector struct {
 	Field     *schema.Field
-	Blob      []byte // has the size that the field requires
-	K         int    // of KNN
-	EFRuntime int    // of the query, or else of the field; 0 for the default
-	As        string // the name of the distance, or "" if the query does not yield it
+	Blob      []byte  // has the size that the field requires
+	K         int     // of KNN
+	Radius    float64 // of VECTOR_RANGE
+	EFRuntime int     // 0: that of the field
+	As        string  // the name of the distance, or "" if the query does not yield it
 }

@@ -1,7 +1,6 @@
 package query
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,8 +9,8 @@ import (
 )
 
 func testSchema(t testing.TB) *schema.Schema {
-	s, err := schema.Parse(bytes.Fields([]byte("SCHEMA t TEXT u TEXT g TAG INDEXMISSING n NUMERIC p GEO " +
-		"v VECTOR HNSW 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2")))
+	s, err := schema.Parse(strings.Fields("SCHEMA t TEXT u TEXT g TAG INDEXMISSING n NUMERIC p GEO " +
+		"v VECTOR HNSW 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,8 +25,13 @@ func describe(n *Node) string {
 		Nothing: "nothing", All: "*", And: "and", Or: "or", Not: "not", Optional: "optional", Missing: "missing",
 		Term: n.Text, Stem: "+" + n.Text, Pattern: n.Text + "…", Fuzzy: fmt.Sprint(n.Text, "~", n.Edits),
 		Phrase: fmt.Sprint(n.Words), Range: fmt.Sprint(n.Min, "..", n.Max),
-		Circle: fmt.Sprint("circle ", n.Radius), Near: fmt.Sprint("near ", n.Radius),
 	}[n.Op]
+	switch n.Op {
+	case Circle:
+		text = fmt.Sprint("circle ", n.Area.Radius)
+	case Near:
+		text = fmt.Sprint("near ", n.Vector.Radius)
+	}
 	if len(n.Fields) == 1 && n.Op != Nothing {
 		text = n.Fields[0].Name + ":" + text
 	}
@@ -99,6 +103,20 @@ func TestParse_AddsStemsAndReadsKNN(t *testing.T) {
 	got := fmt.Sprintf("%s %d %d %v", describe(q.Root), q.KNN.K, q.KNN.EFRuntime, q.Distances)
 	if want := "(and (or running run +run) v:near 1) 3 7 [__v_score d]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestParse_CompilesWildcardsAndTheirEscapes(t *testing.T) {
+	for _, c := range []struct{ pattern, accepted, rejected string }{
+		{`a*c?`, "abbcé", "abbc"},
+		{`a\*\?`, "a*?", "abc"},
+		{`a\\*`, `a\bc`, "a*"},
+		{`\a\.b.\`, "a.b.", "a.bc"},
+	} {
+		q, err := Parse("w'$p'", testSchema(t), Options{Dialect: 2, Params: map[string]string{"p": c.pattern}})
+		if err != nil || !q.Root.Accepts(c.accepted) || q.Root.Accepts(c.rejected) {
+			t.Errorf("the pattern %s (error: %v) must accept %s and reject %s", c.pattern, err, c.accepted, c.rejected)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -17,7 +18,8 @@ var (
 
 // bracketClause makes a node of the items in "@field:[…]". The field is nil if its type has no
 // such clause.
-func (p *parser) bracketClause(start int, f *schema.Field, items *schema.Arguments) *Node {
+func (p *parser) bracketClause(start int, f *schema.Field, list []string) *Node {
+	items := &schema.Arguments{Unread: list}
 	n := p.node(Nothing, f)
 	if f == nil {
 		return n
@@ -28,10 +30,12 @@ func (p *parser) bracketClause(start int, f *schema.Field, items *schema.Argumen
 		p.readRange(n, items)
 	case schema.Geo:
 		n.Op = Circle
-		n.Lon = items.Float("the longitude", -geohash.MaxLon, geohash.MaxLon)
-		n.Lat = items.Float("the latitude", -geohash.MaxLat, geohash.MaxLat)
-		n.Radius = items.Float("the radius", 0, math.MaxFloat32) * metresPerUnit[items.Keyword("the unit")]
-		if n.Radius == 0 {
+		n.Area = &geohash.Area{
+			Lon:    items.Float("the longitude", -geohash.MaxLon, geohash.MaxLon),
+			Lat:    items.Float("the latitude", -geohash.MaxLat, geohash.MaxLat),
+			Radius: items.Float("the radius", 0, math.MaxFloat32) * metresPerUnit[items.Keyword("the unit")],
+		}
+		if n.Area.Radius == 0 {
 			items.Failf("expected a radius above 0, and one of the units m, km, mi and ft")
 		}
 	case schema.Vector:
@@ -39,8 +43,8 @@ func (p *parser) bracketClause(start int, f *schema.Field, items *schema.Argumen
 			items.Failf("expected VECTOR_RANGE and DIALECT 2")
 		}
 		n.Op = Near
-		n.Radius = items.Float("the radius", 0, infinity)
-		n.Vector = readVector(f, items)
+		n.Vector = &Vector{Field: f, Radius: items.Float("the radius", 0, infinity)}
+		n.Vector.readBlob(items)
 	}
 	p.finish(start, items)
 	return n
@@ -105,36 +109,25 @@ func (p *parser) comparison(start int, name string) *Node {
 	case '>':
 		bounds = []string{bound, "inf"}
 	}
-	n := p.bracketClause(start, p.field(start, name, schema.Numeric), argumentsOf(bounds))
+	n := p.bracketClause(start, p.field(start, name, schema.Numeric), bounds)
 	if operator == "!=" {
-		return p.combine(Not, []*Node{n})
+		return p.combine(Not, n)
 	}
 	return n
 }
 
-// filter makes a node of the option FILTER or GEOFILTER.
-func (p *parser) filter(args []string) *Node {
-	return p.bracketClause(0, p.field(0, args[0], schema.Numeric, schema.Geo), argumentsOf(args[1:]))
-}
-
-func argumentsOf(list []string) *schema.Arguments {
-	return &schema.Arguments{Unread: resp.Args(list...)}
-}
-
-func readVector(f *schema.Field, items *schema.Arguments) *Vector {
-	v := &Vector{Field: f, Blob: []byte(items.Next("the vector")), EFRuntime: f.Vector.EFRuntime}
-	if len(v.Blob) != f.Vector.Bytes() {
-		items.Failf("query vector blob size (%d) does not match index's expected size (%d)",
-			len(v.Blob), f.Vector.Bytes())
+func (v *Vector) readBlob(items *schema.Arguments) {
+	v.Blob = []byte(items.Next("the vector"))
+	if want := v.Field.Vector.BlobBytes(); len(v.Blob) != want {
+		items.Failf("query vector blob size (%d) does not match index's expected size (%d)", len(v.Blob), want)
 	}
-	return v
 }
 
 // nearest reads "[KNN …]" and its attributes.
 func (p *parser) nearest() {
 	start := p.at
 	p.expect("[")
-	items := p.bracket()
+	items := &schema.Arguments{Unread: p.bracket()}
 	if p.dialect1 || !items.Accept("KNN") {
 		items.Failf("expected KNN and DIALECT 2")
 	}
@@ -148,19 +141,16 @@ func (p *parser) nearest() {
 	if p.err != nil {
 		return
 	}
-	n := p.node(Nothing)
-	n.Vector = readVector(f, items)
-	n.Vector.K = k
-	p.query.KNN = n.Vector
+	v := &Vector{Field: f, K: k}
+	v.readBlob(items)
+	p.query.KNN = v
 	for items.More() {
-		p.vectorOption(n.Vector, items.Keyword("KNN"), items)
+		p.vectorOption(v, items.Keyword("KNN"), items)
 	}
 	p.finish(start, items)
-	p.attributes(n)
-	if n.Vector.As == "" {
-		n.Vector.As = "__" + name + "_score"
-	}
-	p.query.Distances = slices.Insert(p.query.Distances, 0, n.Vector.As)
+	p.attributes(&Node{Vector: v})
+	v.As = cmp.Or(v.As, "__"+name+"_score")
+	p.query.Distances = slices.Insert(p.query.Distances, 0, v.As)
 }
 
 // vectorOption reads the value of an option or an attribute of a vector clause.

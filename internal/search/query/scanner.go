@@ -16,11 +16,11 @@ const (
 
 // scanner reads the text of a query. It keeps the first error, and is then at the end of the text.
 type scanner struct {
+	Options
 	text     string
 	at       int
 	err      error
 	dialect1 bool
-	params   map[string]string
 	bytes    int // see MaxBytes
 }
 
@@ -57,7 +57,7 @@ func (s *scanner) peek() byte {
 	return end
 }
 
-// atSingleQuote reports whether a string in single quotes starts here. An apostrophe is no quote.
+// atSingleQuote reports whether a string in single quotes starts here. An apostrophe is not a quote.
 func (s *scanner) atSingleQuote() bool {
 	isApostrophe := s.at > 0 && schema.IsWordByte(s.text[s.at-1])
 	return !s.dialect1 && !isApostrophe && s.text[s.at] == '\'' && strings.Contains(s.text[s.at+1:], "'")
@@ -97,10 +97,9 @@ func (s *scanner) numberLength() int {
 }
 
 func (s *scanner) atWord() bool {
-	return s.at < len(s.text) && (isWordStart(s.text[s.at]) || s.numberLength() > 0)
+	rest := s.rest()
+	return rest != "" && (schema.IsWordByte(rest[0]) || rest[0] == '\\' || s.numberLength() > 0)
 }
-
-func isWordStart(c byte) bool { return schema.IsWordByte(c) || c == '\\' }
 
 // span reads the bytes that are in a set or escaped. It keeps the backslashes.
 func (s *scanner) span(in func(c byte) bool) string {
@@ -139,7 +138,7 @@ func (s *scanner) word() string {
 func (s *scanner) parameter() string {
 	start := s.at - 1
 	name := s.name()
-	value, found := s.params[name]
+	value, found := s.Params[name]
 	if s.dialect1 {
 		s.failAt(start, "parameters need DIALECT 2")
 	} else if !found {
@@ -177,14 +176,13 @@ func (s *scanner) value() string {
 }
 
 // bracket reads the items up to the closing square bracket.
-func (s *scanner) bracket() *schema.Arguments {
+func (s *scanner) bracket() (items []string) {
 	const maxItems = 32
-	items := &schema.Arguments{}
 	for s.skip(spaces); s.err == nil && !s.take("]"); s.skip(spaces + ",") {
-		if len(items.Unread) == maxItems {
+		if len(items) == maxItems {
 			s.fail("expected ]")
 		}
-		items.Unread = append(items.Unread, []byte(s.value()))
+		items = append(items, s.value())
 	}
 	return items
 }

@@ -28,7 +28,7 @@ func (p *parser) words() *Node {
 }
 
 func (p *parser) isStopWord(word []byte) bool {
-	return !p.options.NoStopWords && p.schema.IsStopWord(word)
+	return !p.NoStopWords && p.schema.IsStopWord(word)
 }
 
 // term reads a word or a tag, or a pattern for them.
@@ -64,8 +64,13 @@ func (p *parser) term(fields []*schema.Field, read func() string, fold func(stri
 	return n
 }
 
-// wildcardParts are an escaped character, a wildcard, or a run of other characters.
-var wildcardParts = regexp.MustCompile(`(?s)\\.?|[*?]|[^\\*?]+`)
+// wildcards turns the result of regexp.QuoteMeta for a pattern into a regular expression.
+var wildcards = strings.NewReplacer(
+	`\\\\`, `\\`, // an escaped backslash
+	`\\\*`, `\*`, `\\\?`, `\?`, // an escaped wildcard
+	`\\`, ``, // the backslash before any other character
+	`\*`, `.*`, `\?`, `.`,
+)
 
 // compile makes n match a pattern in which "*" stands for any characters, and "?" for one.
 func (p *parser) compile(start int, n *Node, pattern string) {
@@ -75,16 +80,7 @@ func (p *parser) compile(start int, n *Node, pattern string) {
 		return
 	}
 	p.clauses += len(pattern) // the compiled pattern takes about as much memory as that many nodes
-	source := wildcardParts.ReplaceAllStringFunc(pattern, func(part string) string {
-		switch part {
-		case "*":
-			return ".*"
-		case "?":
-			return "."
-		}
-		return regexp.QuoteMeta(strings.TrimPrefix(part, `\`))
-	})
-	compiled, err := regexp.Compile("(?s)^" + source + "$")
+	compiled, err := regexp.Compile("(?s)^" + wildcards.Replace(regexp.QuoteMeta(pattern)) + "$")
 	if err != nil {
 		p.failAt(start, "the pattern is not valid UTF-8")
 		return
@@ -102,7 +98,7 @@ func (p *parser) withStems(word *Node) *Node {
 		stemmed = slices.DeleteFunc(slices.Clone(stemmed), isNoStem)
 		p.clauses += len(stemmed) / 16
 	}
-	if p.options.Verbatim || len(stemmed) == 0 {
+	if p.Verbatim || len(stemmed) == 0 {
 		return word
 	}
 	forms := p.node(Stem, stemmed...)
@@ -116,7 +112,7 @@ func (p *parser) withStems(word *Node) *Node {
 		}
 		clauses = append(clauses, stem)
 	}
-	return p.combine(Or, clauses)
+	return p.combine(Or, clauses...)
 }
 
 func (p *parser) fuzzy(start int) *Node {
@@ -165,7 +161,7 @@ func (p *parser) checkEmpty(start int, n *Node) {
 	}
 }
 
-// tags reads a list of tags up to the closing brace. The field is nil if it is no TAG field.
+// tags reads a list of tags up to the closing brace. The field is nil if it is not a TAG field.
 func (p *parser) tags(f *schema.Field) *Node {
 	fields := []*schema.Field{f}
 	fold := schema.Fold

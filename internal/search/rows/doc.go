@@ -10,7 +10,7 @@
 //
 //	FT.AGGREGATE idx * FILTER "@n > 0" GROUPBY 1 @tag REDUCE AVG 1 @n AS a SORTBY 2 @a DESC
 //
-//	each node, in Run           the asking node, in Reply
+//	each node, in Run           the client's node, in Reply
 //	┌──────────────────────┐    ┌────────────────┐   ┌────────────────────────┐
 //	│ stage 1: filter, and │ ─▶ │ stage 1: merge │ ▶ │ stage 2: a = sum/count,│ ─▶ RESP
 //	│ sum and count by tag │ ─▶ │ equal groups   │   │ sort, keep 10 rows     │

@@ -3,9 +3,10 @@ package rows
 import (
 	"cmp"
 	"math"
+	"strings"
 )
 
-// expression computes a value for the current row. It reports an error with e.fail.
+// expression computes a value for the current row. It reports an error with e.Failf.
 type expression func(e *execution) value
 
 func constant(v value) expression { return func(*execution) value { return v } }
@@ -27,7 +28,7 @@ func application(f function, args []expression) expression {
 		for i, arg := range args {
 			values[i] = arg(e)
 		}
-		if size := sizeOf(values...); !e.hold(f.growth*size) || !e.work(size/bytesPerWork) {
+		if size := sizeOf(values...); !e.Hold(f.growth*size) || !e.Work(size/bytesPerWork) {
 			return value{}
 		}
 		return f.call(e, values)
@@ -54,24 +55,18 @@ func operation(operator string, left, right expression) expression {
 	case "&&":
 		return func(e *execution) value { return truthOf(left(e).isTrue() && right(e).isTrue()) }
 	}
-	truth := comparisons[operator]
+	// The result if the left side is less, equal and greater. "!=" is the same as "<>".
+	var truth [3]bool
+	for _, symbol := range strings.ReplaceAll(operator, "!=", "<>") {
+		truth[strings.IndexRune("<=>", symbol)] = true
+	}
 	return func(e *execution) value { return truthOf(truth[1+e.compare(operator, left(e), right(e))]) }
-}
-
-// comparisons has the result of each operator if the left side is less, equal and greater.
-var comparisons = map[string][3]bool{
-	"==": {false, true, false},
-	"!=": {true, false, true},
-	"<":  {true, false, false},
-	"<=": {true, true, false},
-	">":  {false, false, true},
-	">=": {false, true, true},
 }
 
 // compare returns -1, 0 or 1. Next to a number, a text that spells a number counts as that number.
 // Any other text is unequal to it, but neither less nor greater.
 func (e *execution) compare(operator string, a, b value) int {
-	e.work(sizeOf(a, b) / bytesPerWork)
+	e.Work(sizeOf(a, b) / bytesPerWork)
 	if a.kind != number && b.kind != number {
 		return compareValues(a, b)
 	}
@@ -82,16 +77,16 @@ func (e *execution) compare(operator string, a, b value) int {
 	}
 	needsOrder := operator != "==" && operator != "!="
 	if needsOrder && !a.isEmpty() && !b.isEmpty() {
-		e.fail("Error converting string to a number for '%s'", operator)
+		e.Failf("Error converting string to a number for '%s'", operator)
 	}
 	return compareValues(a, b)
 }
 
-// number returns a value as a number, and fails if it is none.
+// number returns a value as a number, and fails if it is not one.
 func (e *execution) number(v value) float64 {
 	n, ok := v.asNumber()
-	if e.work(len(v.text)/bytesPerWork) && !ok {
-		e.fail("Invalid numeric value %.100q", v)
+	if e.Work(len(v.text)/bytesPerWork) && !ok {
+		e.Failf("Invalid numeric value %.100q", v)
 	}
 	return n
 }

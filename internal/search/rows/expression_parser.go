@@ -124,7 +124,7 @@ func (x *expressionParser) parseProperty() expression {
 	i := x.property(name)
 	return func(e *execution) value {
 		if e.row.values[i].kind == absent {
-			e.fail("Could not find the value for a parameter name, consider using EXISTS if applicable for %s", name)
+			e.Failf("Could not find the value for a parameter name, consider using EXISTS if applicable for %s", name)
 		}
 		return e.row.values[i]
 	}

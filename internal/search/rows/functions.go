@@ -108,7 +108,8 @@ func (e *execution) expandFormat(format string, replace func(letter byte) (s str
 			s, ok = replace(after[0])
 		}
 		if !ok {
-			return e.fail("Unknown format specifier or missing argument at '%%%.20s'", after).text
+			e.Failf("Unknown format specifier or missing argument at '%%%.20s'", after)
+			return ""
 		}
 		out.WriteString(s)
 		format = after[1:]
@@ -134,7 +135,7 @@ func split(e *execution, args []value) value {
 	for i, arg := range args {
 		options[i] = arg.String()
 	}
-	if !e.work(len(options[0]) * len(options[1]+options[2]) / (16 * bytesPerWork)) {
+	if !e.Work(len(options[0]) * len(options[1]+options[2]) / (16 * bytesPerWork)) {
 		return value{}
 	}
 	parts := listOf()
@@ -166,7 +167,8 @@ func formatTime(e *execution, args []value) value {
 // parseTime returns null for a text that does not have the format.
 func parseTime(e *execution, args []value) value {
 	if strings.ContainsAny(args[1].String(), "0123456789") { // package time would read them as a layout
-		return e.fail("a digit in the format of parsetime is not supported by VegaDB")
+		e.Failf("a digit in the format of parsetime is not supported by VegaDB")
+		return value{}
 	}
 	layout := e.expandFormat(args[1].String(), func(letter byte) (string, bool) {
 		layout, ok := timeLayouts[letter]
@@ -192,7 +194,8 @@ func geoDistance(e *execution, args []value) value {
 		degrees = append(degrees, e.number(arg))
 	}
 	if len(degrees) != 4 {
-		return e.fail("geodistance needs two locations")
+		e.Failf("geodistance needs two locations")
+		return value{}
 	}
 	return numberOf(math.Round(100*geohash.Distance(degrees[0], degrees[1], degrees[2], degrees[3])) / 100)
 }

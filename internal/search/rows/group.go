@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
@@ -95,7 +94,7 @@ func (p *parser) planReducer(r reduction) expression {
 	if r.function == "COUNT" && len(r.args) == 0 {
 		return p.addFold(constant(numberOf(1)), addNumber, value{})
 	}
-	a := &schema.Arguments{Unread: resp.Args(r.args...)}
+	a := &schema.Arguments{Unread: r.args}
 	defer func() {
 		if a.More() || a.Err != nil {
 			p.Failf("Bad arguments for %.100s", r.function)
@@ -111,7 +110,7 @@ func (p *parser) planReducer(r reduction) expression {
 		all := p.addFold(input, appendValue, value{})
 		return func(e *execution) value {
 			values := all(e).list
-			e.work(len(values))
+			e.Work(len(values))
 			slices.SortFunc(values, compareValues)
 			return reduce(values)
 		}
@@ -166,9 +165,9 @@ func (p *parser) planFirstValue(column int, by order) expression {
 	}
 	first := p.addFold(input, func(e *execution, state *value, input value) {
 		if len(input.list) != width+1 {
-			e.fail("another node has sent a malformed search result")
+			e.Failf("another node has sent a malformed search result")
 		} else if state.kind == absent || by.compare(asRow(input), asRow(*state)) < 0 {
-			e.hold(sizeOf(input) - sizeOf(*state))
+			e.Hold(sizeOf(input) - sizeOf(*state))
 			*state = input
 		}
 	}, value{})
@@ -195,7 +194,7 @@ func keepExtreme(sign int) combiner {
 }
 
 func appendValue(e *execution, state *value, input value) {
-	if e.hold(sizeOf(input)) {
+	if e.Hold(sizeOf(input)) {
 		*state = listOf(append(state.list, elements(input)...)...)
 	}
 }
@@ -262,7 +261,7 @@ func (t *groupTable) expand(e *execution, n int, key []byte) {
 	for _, v := range elements(e.row.values[t.keys[n].from]) {
 		v.kind = max(v.kind, null)
 		e.row.values[t.keys[n].to] = v
-		if e.work(1 + len(t.folds)/16 + len(v.text)/bytesPerWork) {
+		if e.Work(1 + len(t.folds)/16 + len(v.text)/bytesPerWork) {
 			t.expand(e, n+1, appendValues(key, v))
 		}
 	}
@@ -287,7 +286,7 @@ func (t *groupTable) find(e *execution, key []byte) []value {
 	for _, k := range t.keys {
 		group.values[k.to] = e.row.values[k.to]
 	}
-	e.hold(rowBytes + group.size())
+	e.Hold(rowBytes + group.size())
 	t.byKey[group.key] = len(t.rows)
 	t.rows = append(t.rows, group)
 	return group.values

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/index"
 	"github.com/prakashpandey/vegadb/internal/search/schema"
@@ -55,7 +56,7 @@ func words(t testing.TB, line string) [][]byte {
 
 func newCluster(t testing.TB, nodes int, definition string) *cluster {
 	t.Helper()
-	s, err := schema.Parse(words(t, definition))
+	s, err := schema.Parse(resp.Words(words(t, definition)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,13 +73,18 @@ func (c *cluster) add(key string, fields ...string) {
 	c.nodes[len(c.documents)%len(c.nodes)].Set(key, 0, c.documents[key], math.MaxInt64)
 }
 
-func (c *cluster) load(key string, use func(index.Document)) bool {
-	c.loads++
-	d, found := c.documents[key]
-	if found {
-		use(d)
+// scope returns the scope of one command.
+func (c *cluster) scope() *index.Scope {
+	scope := &index.Scope{Meter: index.Meter{Spend: c.spend, Charge: c.charge}}
+	scope.Load = func(key string, use func(index.Document)) {
+		c.loads++
+		if d, found := c.documents[key]; found {
+			use(d)
+		} else {
+			scope.Failf("%q cannot be read", key)
+		}
 	}
-	return found
+	return scope
 }
 
 func (c *cluster) spend(work int) error {
@@ -102,28 +108,29 @@ func (c *cluster) execute(w *resp.Writer, args [][]byte) error {
 	c.loads = 0
 	c.work = 0
 	c.charged = 0
-	r, err := Parse(string(args[0]) == "AGGREGATE", args[1:], c.schema)
+	r, err := Parse(string(args[0]) == "AGGREGATE", resp.Words(args[1:]), c.schema)
 	if err != nil {
 		return err
 	}
-	scope := index.Scope{Load: c.load, Spend: c.spend}
+	scope := c.scope()
 	if r.NeedsStatistics() && len(c.nodes) > 1 {
 		var sum index.Statistics
 		for _, x := range c.nodes {
-			share, err := r.Statistics(x, scope)
+			share, err := x.Statistics(r.Query, scope)
 			if err != nil {
 				return err
 			}
-			sum.Add(share)
+			sum.Merge(&varint.Reader{Unread: share})
 		}
 		scope.Statistics = &sum
 	}
 	var results []*Result
 	for i, x := range c.nodes {
-		result, err := r.Run(x, scope, c.charge)
+		result, err := r.Run(x, scope)
 		if err == nil && i > 0 {
 			message := result.Append(nil)
-			result, err = r.DecodeResult(message, c.charge)
+			result = r.DecodeResult(message, scope)
+			err = scope.Err
 			clear(message)
 		}
 		if err != nil {
@@ -131,7 +138,7 @@ func (c *cluster) execute(w *resp.Writer, args [][]byte) error {
 		}
 		results = append(results, result)
 	}
-	return r.Reply(w, results, c.spend, c.charge)
+	return r.Reply(w, results, scope)
 }
 
 // do returns the reply in RESP2 as text, such as "[1 key [name value]]", or the error.

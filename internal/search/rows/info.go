@@ -14,9 +14,7 @@ import (
 // node-redis 4 reads the first 27 fields by position, so they must keep Redis's order. The figures
 // that describe Redis's own data structures are 0.
 func WriteInfo(w *resp.Writer, name string, s *schema.Schema, summary index.Summary, progress float64) {
-	double := func(v float64) func() { return func() { w.Double(v) } }
-	megabytes := func(bytes int64) func() { return double(float64(bytes) / (1 << 20)) }
-	zero := double(0)
+	const megabyte = 1 << 20
 
 	definition := []any{"key_type", "HASH", "prefixes", s.Prefixes}
 	if s.JSON {
@@ -25,7 +23,7 @@ func WriteInfo(w *resp.Writer, name string, s *schema.Schema, summary index.Summ
 	if s.Language != "english" {
 		definition = append(definition, "default_language", s.Language)
 	}
-	definition = append(definition, "default_score", double(s.Score))
+	definition = append(definition, "default_score", s.Score)
 	if s.ScoreField != "" {
 		definition = append(definition, "score_field", s.ScoreField)
 	}
@@ -45,25 +43,25 @@ func WriteInfo(w *resp.Writer, name string, s *schema.Schema, summary index.Summ
 		"max_doc_id", summary.Documents,
 		"num_terms", summary.Terms,
 		"num_records", summary.Records,
-		"inverted_sz_mb", megabytes(summary.Bytes - summary.VectorBytes),
-		"vector_index_sz_mb", megabytes(summary.VectorBytes),
+		"inverted_sz_mb", float64(summary.Bytes-summary.VectorBytes) / megabyte,
+		"vector_index_sz_mb", float64(summary.VectorBytes) / megabyte,
 		"total_inverted_index_blocks", 0,
-		"offset_vectors_sz_mb", zero,
-		"doc_table_size_mb", zero,
-		"sortable_values_size_mb", zero,
-		"key_table_size_mb", zero,
-		"tag_overhead_sz_mb", zero,
-		"text_overhead_sz_mb", zero,
-		"total_index_memory_sz_mb", megabytes(summary.Bytes),
-		"geoshapes_sz_mb", zero,
-		"records_per_doc_avg", double(float64(summary.Records) / float64(max(1, summary.Documents))),
-		"bytes_per_record_avg", zero,
-		"offsets_per_term_avg", zero,
-		"offset_bits_per_record_avg", zero,
+		"offset_vectors_sz_mb", 0.0,
+		"doc_table_size_mb", 0.0,
+		"sortable_values_size_mb", 0.0,
+		"key_table_size_mb", 0.0,
+		"tag_overhead_sz_mb", 0.0,
+		"text_overhead_sz_mb", 0.0,
+		"total_index_memory_sz_mb", float64(summary.Bytes) / megabyte,
+		"geoshapes_sz_mb", 0.0,
+		"records_per_doc_avg", float64(summary.Records) / float64(max(1, summary.Documents)),
+		"bytes_per_record_avg", 0.0,
+		"offsets_per_term_avg", 0.0,
+		"offset_bits_per_record_avg", 0.0,
 		"hash_indexing_failures", summary.Failures,
-		"total_indexing_time", zero,
+		"total_indexing_time", 0.0,
 		"indexing", int(truthOf(progress < 1).number),
-		"percent_indexed", double(progress),
+		"percent_indexed", progress,
 		"Index Errors", func() {
 			w.Pairs("indexing failures", summary.Failures,
 				"last indexing error", cmp.Or(summary.LastError, "N/A"),
@@ -81,7 +79,7 @@ func writeAttribute(w *resp.Writer, f schema.Field) {
 	pairs := []any{"identifier", f.Path, "attribute", f.Name, "type", f.Kind}
 	switch v := f.Vector; f.Kind {
 	case schema.Text:
-		pairs = append(pairs, "WEIGHT", func() { w.Double(f.Weight) })
+		pairs = append(pairs, "WEIGHT", f.Weight)
 	case schema.Tag:
 		pairs = append(pairs, "SEPARATOR", f.Separator)
 	case schema.Vector:

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/query"
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
@@ -18,16 +17,16 @@ const (
 )
 
 // Parse reads the arguments of FT.SEARCH or FT.AGGREGATE that follow the name of the index. Its errors
-// are of type *resp.Error. The Request shares no memory with args.
-func Parse(isAggregate bool, args [][]byte, s *schema.Schema) (*Request, error) {
+// are of type *resp.Error.
+func Parse(isAggregate bool, args []string, s *schema.Schema) (*Request, error) {
 	p := parseOptions(isAggregate, args)
 	p.schema = s
-	if s.JSON && p.options.Dialect > 2 {
+	if s.JSON && p.Dialect > 2 {
 		// Dialects 3 and 4 differ from 2 in that they return the values of JSON as arrays.
 		p.Fail(schema.Unsupported("DIALECT 3 or 4 with an index on JSON"))
 	}
 	if p.Err == nil {
-		p.query, p.Err = query.Parse(p.text, s, p.options)
+		p.Query, p.Err = query.Parse(p.text, s, p.Options)
 	}
 	if p.Err == nil {
 		p.plan()
@@ -40,15 +39,15 @@ func Parse(isAggregate bool, args [][]byte, s *schema.Schema) (*Request, error) 
 
 // Timeout returns the TIMEOUT among the arguments for Parse, or 0 if there is none. It needs no schema,
 // because the timeout also applies to finding the index. TIMEOUT 0 gives a very long time.
-func Timeout(isAggregate bool, args [][]byte) time.Duration {
-	if !slices.ContainsFunc(args, func(arg []byte) bool { return resp.EqualFold(arg, "timeout") }) {
+func Timeout(isAggregate bool, args []string) time.Duration {
+	if !slices.ContainsFunc(args, func(arg string) bool { return strings.EqualFold(arg, "timeout") }) {
 		return 0 // saves most searches the second parse
 	}
 	return parseOptions(isAggregate, args).timeout
 }
 
 // parseOptions is the part of Parse that does not depend on the schema.
-func parseOptions(isAggregate bool, args [][]byte) *parser {
+func parseOptions(isAggregate bool, args []string) *parser {
 	p := &parser{
 		Request:   Request{isAggregate: isAggregate, columns: make([]column, 1, 4), visible: map[string]int{}},
 		Arguments: schema.Arguments{Unread: args},
@@ -58,16 +57,14 @@ func parseOptions(isAggregate bool, args [][]byte) *parser {
 		limit:     defaultLimit,
 	}
 	p.text = p.Next("the query")
-	parseOwnOption := p.parseSearchOption
-	if isAggregate {
-		parseOwnOption = p.parseAggregateOption
-	}
 	for n := 0; p.More(); n++ {
 		if n == maxOptions {
 			p.Failf("a query can have at most %d options", maxOptions)
 		}
-		if option := p.Keyword(""); !parseOwnOption(option) {
-			p.parseCommonOption(option)
+		if option := p.Keyword(""); isAggregate {
+			p.parseAggregateOption(option)
+		} else {
+			p.parseSearchOption(option)
 		}
 	}
 	return p
@@ -76,19 +73,19 @@ func parseOptions(isAggregate bool, args [][]byte) *parser {
 func (p *parser) parseCommonOption(option string) {
 	switch option {
 	case "DIALECT":
-		p.options.Dialect = p.Int(option, 1, 4)
+		p.Dialect = p.Int(option, 1, 4)
 	case "PARAMS":
 		p.parseParameters()
 	case "VERBATIM":
-		p.options.Verbatim = true
+		p.Verbatim = true
 	case "NOSTOPWORDS":
-		p.options.NoStopWords = true
+		p.NoStopWords = true
 	case "LANGUAGE":
-		p.options.Language = strings.ToLower(p.Next(option))
+		p.Language = strings.ToLower(p.Next(option))
 	case "INFIELDS":
-		p.options.InFields = p.Strings(option)
+		p.InFields = p.Strings(option)
 	case "INKEYS":
-		p.options.InKeys = p.Strings(option)
+		p.InKeys = p.Strings(option)
 	case "TIMEOUT":
 		p.timeout = time.Duration(cmp.Or(p.Int(option, 0, unlimited), unlimited)) * time.Millisecond
 	case "SCORER":
@@ -107,16 +104,16 @@ func (p *parser) parseCommonOption(option string) {
 
 func (p *parser) parseParameters() {
 	pairs := p.Strings("PARAMS")
-	if len(pairs)%2 != 0 || p.options.Params != nil {
+	if len(pairs)%2 != 0 || p.Params != nil {
 		p.Failf("PARAMS must be given once, with pairs of a name and a value")
 		return
 	}
-	p.options.Params = map[string]string{}
+	p.Params = map[string]string{}
 	for pair := range slices.Chunk(pairs, 2) {
-		if _, exists := p.options.Params[pair[0]]; exists {
+		if _, exists := p.Params[pair[0]]; exists {
 			p.Failf("Duplicate parameter `%.100s`", pair[0])
 		}
-		p.options.Params[pair[0]] = pair[1]
+		p.Params[pair[0]] = pair[1]
 	}
 }
 
@@ -134,7 +131,7 @@ func parseDirection(a *schema.Arguments) (descending bool) {
 	return !a.Accept("ASC") && a.Accept("DESC")
 }
 
-func (p *parser) parseSearchOption(option string) (isKnown bool) {
+func (p *parser) parseSearchOption(option string) {
 	switch option {
 	case "NOCONTENT":
 		p.noContent = true
@@ -158,14 +155,13 @@ func (p *parser) parseSearchOption(option string) (isKnown bool) {
 		if option == "GEOFILTER" {
 			filter = append(filter, p.Next(option), p.Next(option))
 		}
-		p.options.Filters = append(p.options.Filters, filter)
+		p.Filters = append(p.Filters, filter)
 	default:
-		return false
+		p.parseCommonOption(option)
 	}
-	return true
 }
 
-func (p *parser) parseAggregateOption(option string) (isKnown bool) {
+func (p *parser) parseAggregateOption(option string) {
 	later := func(step func()) { p.steps = append(p.steps, step) }
 	switch option {
 	case "ADDSCORES":
@@ -200,7 +196,7 @@ func (p *parser) parseAggregateOption(option string) (isKnown bool) {
 		source := p.Next(option)
 		later(func() { p.open.formulas = append(p.open.formulas, p.parseFormula(source)) })
 	case "SORTBY":
-		keys := p.Counted(option)
+		keys := p.Strings(option)
 		limit := 0
 		if p.Accept("MAX") {
 			limit = p.Int("MAX", 0, unlimited)
@@ -221,9 +217,8 @@ func (p *parser) parseAggregateOption(option string) (isKnown bool) {
 		}
 		later(func() { p.planGroups(keys, reductions) })
 	default:
-		return false
+		p.parseCommonOption(option)
 	}
-	return true
 }
 
 // parseAlias reads an optional "AS name".
@@ -235,7 +230,7 @@ func (p *parser) parseAlias(otherwise string) string {
 }
 
 // parseOrder reads properties, each with an optional direction.
-func (p *parser) parseOrder(args [][]byte) (o order) {
+func (p *parser) parseOrder(args []string) (o order) {
 	for a := (schema.Arguments{Unread: args}); a.More() && p.Err == nil; {
 		name := a.Next("")
 		if !strings.HasPrefix(name, "@") || len(o.keys) == maxSortKeys {

@@ -19,8 +19,9 @@ const (
 
 // Request is a parsed FT.SEARCH or FT.AGGREGATE. It never changes, so goroutines may share it.
 type Request struct {
+	Query *query.Query
+
 	schema  *schema.Schema
-	query   *query.Query
 	columns []column
 	stages  []*stage
 	visible map[string]int // the columns that later steps can name, and that the reply shows
@@ -62,8 +63,8 @@ type formula struct {
 type parser struct {
 	Request
 	schema.Arguments
+	query.Options
 
-	options query.Options
 	text    string // of the query
 	scorer  string
 	timeout time.Duration
@@ -122,7 +123,7 @@ func (p *parser) source(name string, asStored bool) (c column, isKnown bool) {
 	switch {
 	case name == "__key":
 		c.read = func(e *execution) value { return textOf(e.key()) }
-	case slices.Contains(p.query.Distances, name):
+	case slices.Contains(p.Query.Distances, name):
 		c.read = func(e *execution) value { return optional(e.matches.Distance(name, e.doc())) }
 	case f == nil && p.isHidden(name):
 		return c, false
@@ -212,7 +213,7 @@ func (p *parser) endStage(offset, limit int) *stage {
 
 // plan builds the columns and stages, after the options and the query are parsed.
 func (p *parser) plan() {
-	if knn := p.query.KNN; knn != nil {
+	if knn := p.Query.KNN; knn != nil {
 		distance, _ := p.source(knn.As, false)
 		p.open.order.keys = []sortKey{{column: p.use(p.addColumn(distance))}}
 		p.endStage(0, min(knn.K, unlimited))
@@ -224,7 +225,7 @@ func (p *parser) plan() {
 	if p.addScores {
 		p.show("__score", p.scoreColumn())
 	}
-	p.load(p.query.Distances)
+	p.load(p.Query.Distances)
 	for _, step := range p.steps {
 		if p.Err == nil {
 			step()
@@ -239,7 +240,7 @@ func (p *parser) plan() {
 }
 
 func (p *parser) planSearch() {
-	isRanked := p.sortBy == nil && p.query.KNN == nil
+	isRanked := p.sortBy == nil && p.Query.KNN == nil
 	if p.limit > 0 && (isRanked || p.withScores) {
 		p.addColumn(p.scoreColumn())
 	}
@@ -262,7 +263,7 @@ func (p *parser) planSearch() {
 		p.load(p.returned)
 	default:
 		// As in Redis, distances and the sort field come first, and a hash's field keeps its text.
-		p.load(p.query.Distances)
+		p.load(p.Query.Distances)
 		for _, name := range p.sortBy {
 			c, _ := p.source(name, true)
 			if c.field != nil && c.field.Path == name {

@@ -5,14 +5,15 @@ import (
 	"strconv"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/search/index"
 )
 
 // Reply merges the results of all nodes, runs the rest of the pipeline, and writes the reply. If it
 // fails, it writes nothing. It changes the results, so they can be used only once.
-func (r *Request) Reply(w *resp.Writer, results []*Result, spend, charge func(int) error) error {
-	e := &execution{Request: r, meter: meter{spend: spend, charge: charge}}
+func (r *Request) Reply(w *resp.Writer, results []*Result, scope *index.Scope) error {
+	e := &execution{Request: r, Scope: scope}
 	total, rows := e.merge(results)
-	if err := e.finish(); err != nil {
+	if err := e.Flush(); err != nil {
 		return err
 	}
 	if r.withCursor {

@@ -217,7 +217,7 @@ func TestRequest_FailsAtTheLimitsOfMemoryAndWork(t *testing.T) {
 func TestRun_FailsIfADocumentCannotBeRead(t *testing.T) {
 	c := fruit(t, 1)
 	delete(c.documents, "b")
-	if got := c.do(t, "SEARCH *"); !strings.Contains(got, `"b" is in the index, but cannot be read`) {
+	if got := c.do(t, "SEARCH *"); !strings.Contains(got, `"b" cannot be read`) {
 		t.Errorf("got %s, want an error instead of a partial reply", got)
 	}
 }
@@ -251,7 +251,7 @@ func TestTimeout_ReadsOnlyTheOption(t *testing.T) {
 		"timeout timeout 5":    5 * time.Millisecond,
 		"* TIMEOUT 0":          unlimited * time.Millisecond,
 	} {
-		if got := Timeout(false, resp.Args(strings.Fields(line)...)); got != want {
+		if got := Timeout(false, strings.Fields(line)); got != want {
 			t.Errorf("Timeout(%q) = %v, want %v", line, got, want)
 		}
 	}
@@ -279,11 +279,11 @@ func FuzzDecodeResult(f *testing.F) {
 	var requests []*Request
 	for i, example := range examples {
 		args := words(f, example.command)
-		r, err := Parse(string(args[0]) == "AGGREGATE", args[1:], c.schema)
+		r, err := Parse(string(args[0]) == "AGGREGATE", resp.Words(args[1:]), c.schema)
 		if err != nil {
 			f.Fatal(err)
 		}
-		result, err := r.Run(c.nodes[0], index.Scope{Load: c.load}, c.charge)
+		result, err := r.Run(c.nodes[0], c.scope())
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -293,8 +293,9 @@ func FuzzDecodeResult(f *testing.F) {
 	f.Fuzz(func(t *testing.T, i uint, message []byte) {
 		r := requests[i%uint(len(requests))]
 		w := &resp.Writer{Proto: 2}
-		result, err := r.DecodeResult(message, c.charge)
-		if err == nil && r.Reply(w, []*Result{result}, c.spend, c.charge) == nil {
+		scope := c.scope()
+		result := r.DecodeResult(message, scope)
+		if scope.Err == nil && r.Reply(w, []*Result{result}, scope) == nil {
 			describe(t, w.Buf)
 		}
 	})

@@ -6,7 +6,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/search/index"
-	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
 // Result has one node's rows after the first stage of a Request.
@@ -28,15 +27,10 @@ func (r *row) size() int { return rowBytes + len(r.key) + sizeOf(r.values...) }
 // with the sum of their statistics.
 func (r *Request) NeedsStatistics() bool { return r.score != 0 }
 
-// Statistics returns the share of an index in the statistics for the request's scores.
-func (r *Request) Statistics(x *index.Index, scope index.Scope) (index.Statistics, error) {
-	return x.Statistics(r.query, scope)
-}
-
-// Run runs the query and the first stage on one index. It calls charge for the memory that it uses.
-// The Result stays valid when the index or the documents change.
-func (r *Request) Run(x *index.Index, scope index.Scope, charge func(bytes int) error) (*Result, error) {
-	matches, err := x.Match(r.query, scope)
+// Run runs the query and the first stage on one index. The Result stays valid when the index or the
+// documents change.
+func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
+	matches, err := x.Match(r.Query, scope)
 	if err != nil {
 		return nil, err
 	}
@@ -48,13 +42,16 @@ func (r *Request) Run(x *index.Index, scope index.Scope, charge func(bytes int) 
 		return result, nil
 	}
 
-	e := &execution{Request: r, matches: matches, loader: scope.Load}
-	e.meter = meter{spend: scope.Spend, charge: charge}
+	e := &execution{Request: r, Scope: scope, matches: matches}
 	if r.NeedsStatistics() {
-		e.scores, e.err = matches.Scores()
+		e.scores, e.Err = matches.Scores()
 	}
-	if f, descending := r.numericOrder(); f != nil && isUnfiltered && !r.NeedsStatistics() {
-		e.docs = matches.Ordered(f, descending, needed)
+	var by sortKey // column 0 has no field
+	if len(first.order.keys) > 0 && first.group == nil {
+		by = first.order.keys[0]
+	}
+	if numeric := r.columns[by.column].field; numeric != nil && isUnfiltered && !r.NeedsStatistics() {
+		e.docs = matches.Ordered(numeric, by.descending, needed)
 	} else {
 		e.docs = matches.Docs()
 	}
@@ -64,10 +61,10 @@ func (r *Request) Run(x *index.Index, scope index.Scope, charge func(bytes int) 
 	e.row = &row{values: make([]value, len(r.columns))}
 	for i := 0; i < len(e.docs) && e.workOnRow(); i++ {
 		e.row.match = i
-		used := e.used
+		used := e.Used
 		e.read(true)
 		passes := e.evaluate(first.formulas)
-		e.used = used // the row is charged again if it is kept
+		e.Used = used // the row is charged again if it is kept
 		switch {
 		case !passes:
 			result.total--
@@ -83,37 +80,38 @@ func (r *Request) Run(x *index.Index, scope index.Scope, charge func(bytes int) 
 		best.prune(e)
 		result.rows = best.rows
 		clear(best.rows[len(best.rows):cap(best.rows)]) // the dropped rows are no longer charged
-		for i := 0; i < len(best.rows) && e.work(1); i++ {
+		for i := 0; i < len(best.rows) && e.Work(1); i++ {
 			e.row = &best.rows[i]
 			e.read(false)
 		}
 	}
-	return result, e.finish()
-}
-
-// numericOrder returns the NUMERIC field that the first stage sorts by, or nil.
-func (r *Request) numericOrder() (f *schema.Field, descending bool) {
-	keys := r.stages[0].order.keys
-	if len(keys) == 0 || r.stages[0].group != nil {
-		return nil, false
-	}
-	return r.columns[keys[0].column].field, keys[0].descending
+	return result, e.Flush()
 }
 
 // execution is the state of one call of Run, DecodeResult or Reply.
 type execution struct {
 	*Request
-	meter
+	*index.Scope
 	row *row // the current one
 
 	// Only Run has these.
 	matches *index.Matches
 	docs    []uint32
 	scores  []float64 // of docs
-	loader  index.Loader
 }
 
-func (e *execution) workOnRow() bool { return e.work(1 + len(e.columns)/16) }
+func (e *execution) workOnRow() bool { return e.Work(1 + len(e.columns)/16) }
+
+// bytesPerWork is the length of a text that takes about as long to process as a row.
+const bytesPerWork = 1024
+
+// copyText charges and copies bytes. Large values also count as work.
+func (e *execution) copyText(b []byte) string {
+	if !e.Hold(len(b)) || !e.Work(len(b)/bytesPerWork) {
+		return ""
+	}
+	return string(b)
+}
 
 // key returns the key of the current row. Run reads it only on demand, because that is a cache miss.
 func (e *execution) key() string {
@@ -141,8 +139,8 @@ func (e *execution) read(early bool) {
 		}
 		needsDocument = needsDocument || (c.path != "" && v.kind == absent)
 	}
-	if needsDocument && !e.loader(e.key(), func(d index.Document) { e.readDocument(d, early) }) {
-		e.fail("the document %.100q is in the index, but cannot be read", e.key())
+	if needsDocument {
+		e.Load(e.key(), func(d index.Document) { e.readDocument(d, early) })
 	}
 }
 
@@ -150,7 +148,7 @@ func (e *execution) readDocument(d index.Document, early bool) {
 	for i := range e.columns {
 		c := &e.columns[i]
 		v := &e.row.values[i]
-		if c.early == early && c.path != "" && v.kind == absent && e.work(1) {
+		if c.early == early && c.path != "" && v.kind == absent && e.Work(1) {
 			d.Values(c.path, func(found index.Value) {
 				if v.kind == absent { // of the matches of a JSONPath, the first counts
 					*v = e.convert(found)
@@ -166,7 +164,7 @@ func (e *execution) readDocument(d index.Document, early bool) {
 	}
 	fields := make([]value, 0, 16)
 	d.Fields(func(name, content []byte) {
-		if !e.isHidden(string(name)) && e.hold(2*valueBytes) {
+		if !e.isHidden(string(name)) && e.Hold(2*valueBytes) {
 			fields = append(fields, textOf(e.copyText(name)), textOf(e.copyText(content)))
 		}
 	})
@@ -189,14 +187,14 @@ func (e *execution) convert(v index.Value) value {
 // evaluate runs formulas on the current row, and reports whether the row passes the filters.
 func (e *execution) evaluate(formulas []formula) bool {
 	for _, f := range formulas {
-		used := e.used
+		used := e.Used
 		v := f.expression(e)
-		e.used = used
+		e.Used = used
 		if f.column != 0 {
 			e.row.values[f.column] = v
-			e.hold(sizeOf(v))
+			e.Hold(sizeOf(v))
 		}
-		if !e.work(f.work) || (f.column == 0 && !v.isTrue()) {
+		if !e.Work(f.work) || (f.column == 0 && !v.isTrue()) {
 			return false
 		}
 	}
@@ -249,17 +247,17 @@ func (r *Result) Append(dst []byte) []byte {
 }
 
 // DecodeResult reads the result that another node has computed for the same arguments. The Result
-// shares no memory with message.
-func (r *Request) DecodeResult(message []byte, charge func(bytes int) error) (*Result, error) {
-	e := &execution{meter: meter{charge: charge}}
+// shares no memory with message. The caller checks scope.Err.
+func (r *Request) DecodeResult(message []byte, scope *index.Scope) *Result {
+	e := &execution{Scope: scope}
 	reader := &varint.Reader{Unread: message}
 	result := &Result{total: int(reader.AtMost(unlimited))}
-	for n := reader.Count(len(r.columns)); n > 0 && e.hold(rowBytes); n-- {
+	for n := reader.Count(len(r.columns)); n > 0 && e.Hold(rowBytes); n-- {
 		key := e.copyText(reader.Bytes())
 		result.rows = append(result.rows, row{key: key, values: e.decodeValues(reader, len(r.columns), 0)})
 	}
 	if reader.Failed || len(reader.Unread) > 0 {
-		e.fail("another node has sent a malformed search result")
+		e.Failf("another node has sent a malformed search result")
 	}
-	return result, e.err
+	return result
 }

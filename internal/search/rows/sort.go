@@ -58,7 +58,7 @@ func (t *topRows) add(e *execution) {
 		return
 	}
 	e.row.key = e.key()
-	if (t.last != nil && t.order.compare(*e.row, *t.last) > 0) || !e.hold(e.row.size()) {
+	if (t.last != nil && t.order.compare(*e.row, *t.last) > 0) || !e.Hold(e.row.size()) {
 		return
 	}
 	// Reuse the values of a row that prune has dropped.
@@ -79,7 +79,7 @@ func (t *topRows) prune(e *execution) {
 	}
 	slices.SortFunc(t.rows, t.order.compare)
 	for _, dropped := range t.rows[t.needed:] {
-		e.used -= dropped.size()
+		e.Used -= dropped.size()
 	}
 	t.rows = t.rows[:t.needed]
 	t.last = &t.rows[t.needed-1]

@@ -111,7 +111,7 @@ func appendValues(dst []byte, values ...value) []byte {
 
 // decodeValues reads n values, and charges their memory.
 func (e *execution) decodeValues(r *varint.Reader, n, depth int) []value {
-	if depth > maxListDepth || !e.hold(n*valueBytes) {
+	if depth > maxListDepth || !e.Hold(n*valueBytes) {
 		r.Fail()
 		return nil
 	}

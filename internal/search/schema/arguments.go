@@ -9,7 +9,7 @@ import (
 // Arguments reads the arguments of a command from left to right. It keeps the first error, so the
 // caller checks Err only once, at the end. After an error, no arguments are left.
 type Arguments struct {
-	Unread [][]byte
+	Unread []string
 	Err    error
 }
 
@@ -29,7 +29,7 @@ func (a *Arguments) Failf(format string, args ...any) { a.Fail(resp.Errf(format,
 
 // Accept skips the next argument if it is the keyword, in any case.
 func (a *Arguments) Accept(keyword string) bool {
-	found := a.More() && strings.EqualFold(string(a.Unread[0]), keyword)
+	found := a.More() && strings.EqualFold(a.Unread[0], keyword)
 	if found {
 		a.Unread = a.Unread[1:]
 	}
@@ -44,7 +44,7 @@ func (a *Arguments) Next(option string) string {
 	}
 	next := a.Unread[0]
 	a.Unread = a.Unread[1:]
-	return string(next)
+	return next
 }
 
 // Keyword returns the next argument in upper case.
@@ -69,19 +69,10 @@ func (a *Arguments) Float(option string, low, high float64) float64 {
 	return v
 }
 
-// Counted reads a count, and returns that many arguments.
-func (a *Arguments) Counted(option string) [][]byte {
+// Strings reads a count, and returns that many arguments. Unless it fails, the result is not nil.
+func (a *Arguments) Strings(option string) []string {
 	n := a.Int("the count of "+option, 0, max(0, len(a.Unread)-1))
 	list := a.Unread[:n]
 	a.Unread = a.Unread[n:]
-	return list
-}
-
-// Strings is Counted for strings. The result is not nil.
-func (a *Arguments) Strings(option string) []string {
-	list := []string{}
-	for _, arg := range a.Counted(option) {
-		list = append(list, string(arg))
-	}
 	return list
 }

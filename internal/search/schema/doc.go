@@ -1,6 +1,6 @@
 // Package schema parses the definition of an index, and splits text into words.
 //
-//	s, err := schema.Parse(bytes.Fields([]byte("PREFIX 1 book: SCHEMA title TEXT year NUMERIC")))
+//	s, err := schema.Parse(strings.Fields("PREFIX 1 book: SCHEMA title TEXT year NUMERIC"))
 //	s.Field("year").Kind // schema.Numeric
 //
 // The stored definition of an index is the list of these arguments. FT.ALTER appends the arguments

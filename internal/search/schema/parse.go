@@ -9,7 +9,7 @@ import (
 )
 
 // Parse parses the arguments of FT.CREATE that follow the name. Errors are of type *resp.Error.
-func Parse(args [][]byte) (*Schema, error) {
+func Parse(args []string) (*Schema, error) {
 	a := &Arguments{Unread: args}
 	s := &Schema{Language: "english", Score: 1, byName: map[string]int{}, stopWords: map[string]bool{}}
 	for a.More() && !a.Accept("SCHEMA") {
@@ -56,7 +56,7 @@ func (s *Schema) parseOption(a *Arguments) {
 	case "SCORE_FIELD":
 		s.ScoreField = a.Next(option)
 	case "STOPWORDS":
-		s.StopWords = a.Strings(option)
+		s.StopWords = slices.Clone(a.Strings(option))
 		for i, word := range s.StopWords {
 			s.StopWords[i] = Fold(word)
 		}
@@ -143,14 +143,14 @@ func (f *Field) parseOption(a *Arguments) bool {
 	return true
 }
 
-func parseVector(outer *Arguments) VectorOptions {
-	v := VectorOptions{Algorithm: oneOf(outer, "the algorithm of a VECTOR field", "FLAT", "HNSW")}
+func parseVector(outer *Arguments) vector.Options {
+	v := vector.Options{Algorithm: oneOf(outer, "the algorithm of a VECTOR field", "FLAT", "HNSW")}
 	isGraph := v.Algorithm == "HNSW"
 	if isGraph {
 		v.M = 16
 		v.EFConstruction = 200
 	}
-	a := &Arguments{Unread: outer.Counted(v.Algorithm)}
+	a := &Arguments{Unread: outer.Strings(v.Algorithm)}
 	for a.More() {
 		option := a.Keyword(v.Algorithm)
 		switch {

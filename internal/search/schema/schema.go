@@ -61,18 +61,8 @@ type Field struct {
 
 	Weight    float64 // of a TEXT field
 	Separator string  // of a TAG field: one byte, or "" if values are not split
-	Vector    VectorOptions
+	Vector    vector.Options
 }
-
-// VectorOptions describes a VECTOR field. Its strings are in upper case.
-type VectorOptions struct {
-	vector.Options
-	Algorithm string // FLAT or HNSW
-	EFRuntime int    // of HNSW; 0 unless it was given
-}
-
-// Bytes returns the size of one vector in a hash or a query parameter.
-func (v *VectorOptions) Bytes() int { return v.Dimension * v.Type.Size() }
 
 // Field returns the field that queries call name, or nil.
 func (s *Schema) Field(name string) *Field {

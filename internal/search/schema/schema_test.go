@@ -1,7 +1,6 @@
 package schema
 
 import (
-	"bytes"
 	"reflect"
 	"slices"
 	"strings"
@@ -10,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
-func parse(text string) (*Schema, error) { return Parse(bytes.Fields([]byte(text))) }
+func parse(text string) (*Schema, error) { return Parse(strings.Fields(text)) }
 
 func TestParse_ReadsOptionsAndFields(t *testing.T) {
 	s, err := parse("on json prefix 2 a: b: LANGUAGE German SCORE 0.5 STOPWORDS 1 Der schema " +
@@ -25,11 +24,9 @@ func TestParse_ReadsOptionsAndFields(t *testing.T) {
 			Path: "$.g", Name: "$.g", Kind: Tag, Number: 1, Weight: 1,
 			Separator: "|", CaseSensitive: true, IndexEmpty: true,
 		},
-		{Path: "$.v", Name: "v", Kind: Vector, Number: 2, Weight: 1, IndexMissing: true, Vector: VectorOptions{
+		{Path: "$.v", Name: "v", Kind: Vector, Number: 2, Weight: 1, IndexMissing: true, Vector: vector.Options{
 			Algorithm: "HNSW",
-			Options: vector.Options{
-				Type: "FLOAT32", Metric: "COSINE", Dimension: 3, M: 8, EFConstruction: 200, KeepVectors: true,
-			},
+			Type:      "FLOAT32", Metric: "COSINE", Dimension: 3, M: 8, EFConstruction: 200, KeepVectors: true,
 		}},
 	}
 	if !reflect.DeepEqual(s.Fields, want) {

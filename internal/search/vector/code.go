@@ -67,7 +67,7 @@ func (x *Index) lowerBound(a, b *code, dot int32) float64 {
 	if gap < 0 {
 		return 0
 	}
-	if x.options.Metric == Cosine {
+	if x.Metric == Cosine {
 		return gap * gap / 2
 	}
 	return gap * gap

@@ -3,7 +3,8 @@
 //
 //	x := vector.New(vector.Options{Dimension: 2, Metric: vector.L2, KeepVectors: true})
 //	x.Set(7, []float64{3, 4})
-//	hits, err := x.Nearest(vector.Query{Vector: []float64{0, 0}}, 10) // document 7, distance 25
+//	q := vector.Query{Vector: []float64{0, 0}, Spend: meter.Work, Order: cmp.Compare[uint32]}
+//	hits := x.Nearest(q, 10) // document 7, distance 25
 //
 // # Codes
 //
@@ -23,7 +24,7 @@
 // A sample of √n nodes replaces the upper layers, so there are no levels, no random numbers and
 // no entry point that could be deleted.
 //
-// Set and Delete are cheap, because they leave the graph to Link, which the owner calls in the
+// Set is cheap, because it leaves the graph to Link, which the owner calls in the
 // background. Searches never wait for it: they compare the unlinked vectors one by one, and pass
 // through deleted nodes without returning them.
 //
@@ -32,7 +33,7 @@
 //
 // # Concurrency and determinism
 //
-// Any number of goroutines may search together. Set, Delete and Link need exclusive access.
+// Any number of goroutines may search together. Set and Link need exclusive access.
 //
 // The same calls give the same results on all processors. Dot products of codes are integers.
 // Products of floats are converted explicitly, as in float64(a*b), which keeps the compiler from

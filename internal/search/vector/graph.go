@@ -130,7 +130,7 @@ func (x *Index) Link(n int) (more bool) {
 
 func (x *Index) insert(s *scratch, slot uint32) {
 	// Half of EFConstruction was measured to give the recall that Redis has with all of it.
-	ef := min(max(x.options.EFConstruction/2, x.degree), 1000)
+	ef := min(max(x.EFConstruction/2, x.degree), 1000)
 	n := &x.nodes[slot]
 	n.links = make([]uint32, 0, x.degree)
 	x.chooseLinks(s, n, x.walk(s, &n.code, ef))

@@ -10,7 +10,7 @@ import (
 
 // Index holds the vectors of one field.
 type Index struct {
-	options      Options
+	Options
 	innerProduct bool
 	degree       int // the most links of a node; 0 without a graph
 
@@ -39,7 +39,7 @@ type node struct {
 // New returns an empty index. It keeps M and EFConstruction within limits, so that neither a
 // node's size nor the time of one step of Link can be unreasonable.
 func New(o Options) *Index {
-	x := &Index{options: o, innerProduct: o.Metric == InnerProduct, nodes: make([]node, 1)}
+	x := &Index{Options: o, innerProduct: o.Metric == InnerProduct, nodes: make([]node, 1)}
 	if o.M > 0 {
 		x.degree = 2 * min(max(o.M, 4), 128)
 	}
@@ -50,9 +50,9 @@ func New(o Options) *Index {
 // Bytes estimates the memory of the index. It falls as soon as a vector is deleted: Link frees
 // the rest, and the few bytes of an empty slot are reused.
 func (x *Index) Bytes() int64 {
-	each := int(unsafe.Sizeof(node{})) + x.options.Dimension + 16 + 4*x.degree
-	if x.options.KeepVectors {
-		each += x.options.Dimension * x.options.copyType().Size()
+	each := int(unsafe.Sizeof(node{})) + x.Dimension + 16 + 4*x.degree
+	if x.KeepVectors {
+		each += x.Dimension * x.copyType().Size()
 	}
 	return int64(x.vectors*each + 4*len(x.first))
 }
@@ -60,8 +60,9 @@ func (x *Index) Bytes() int64 {
 // Pending returns the number of vectors that Link has yet to add to the graph or remove from it.
 func (x *Index) Pending() int { return int(x.pending.GetCardinality()) }
 
-// Set replaces the vectors of a document. Each must fit (Options.Fits). A document with several
-// vectors has the distance of the nearest one. An unchanged vector keeps its place in the graph.
+// Set replaces the vectors of a document, or deletes them if it gets none. Each must fit
+// (Options.Fits). A document with several vectors has the distance of the nearest one. An unchanged
+// vector keeps its place in the graph.
 func (x *Index) Set(doc uint32, vectors ...[]float64) {
 	if missing := int(doc) + 1 - len(x.first); missing > 0 {
 		x.first = append(x.first, make([]uint32, missing)...)
@@ -70,7 +71,7 @@ func (x *Index) Set(doc uint32, vectors ...[]float64) {
 	x.first[doc] = 0
 	var last uint32
 	for _, v := range vectors {
-		c := x.options.encode(v)
+		c := x.encode(v)
 		slot := old
 		if n := &x.nodes[old]; n.scale == c.scale && slices.Equal(n.bytes, c.bytes) {
 			old = n.next
@@ -92,9 +93,6 @@ func (x *Index) Set(doc uint32, vectors ...[]float64) {
 	}
 }
 
-// Delete removes the vectors of a document, if it has any.
-func (x *Index) Delete(doc uint32) { x.Set(doc) }
-
 func (x *Index) allocate() uint32 {
 	slot := uint32(len(x.nodes))
 	if n := len(x.free); n > 0 {
@@ -113,8 +111,8 @@ func (x *Index) allocate() uint32 {
 func (x *Index) store(slot, doc uint32, c code, v []float64) {
 	n := &x.nodes[slot]
 	*n = node{code: c, doc: doc, live: true, links: n.links, linked: n.linked}
-	if x.options.KeepVectors {
-		n.copy = x.options.copyOf(v)
+	if x.KeepVectors {
+		n.copy = x.copyOf(v)
 	}
 }
 

@@ -53,25 +53,31 @@ type Options struct {
 	Type      Type
 	Dimension int // from 1 to MaxDimension
 	Metric    Metric
+	Algorithm string // FLAT or HNSW, as FT.CREATE has named it
 
 	// M is HNSW's parameter: a node has up to 2M links. With 0 there is no graph (FLAT).
 	M int
 	// EFConstruction is HNSW's parameter: a higher value builds a better graph, more slowly.
 	EFConstruction int
+	// EFRuntime is the default of Query.EF; 0: defaultEF.
+	EFRuntime int
 	// KeepVectors stores a copy of each vector, so that searches need no Query.Load.
 	// It is for JSON, where parsing the numbers of each candidate would be too slow.
 	KeepVectors bool
 }
 
+// BlobBytes returns the size of a binary vector, as in a hash or a query parameter.
+func (o *Options) BlobBytes() int { return o.Dimension * o.Type.Size() }
+
 // Fits reports whether v has the right dimension, and only finite components that fit a float32.
-func (o Options) Fits(v []float64) bool {
+func (o *Options) Fits(v []float64) bool {
 	unfit := func(c float64) bool { return math.IsNaN(c) || math.Abs(c) > math.MaxFloat32 }
 	return len(v) == o.Dimension && !slices.ContainsFunc(v, unfit)
 }
 
 // Decode returns the components of a binary vector, and whether it fits the field.
-func (o Options) Decode(blob []byte) (v []float64, ok bool) {
-	if len(blob) != o.Dimension*o.Type.Size() {
+func (o *Options) Decode(blob []byte) (v []float64, ok bool) {
+	if len(blob) != o.BlobBytes() {
 		return nil, false
 	}
 	v = make([]float64, o.Dimension)

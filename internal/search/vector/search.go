@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// defaultEF is the number of candidates that a walk keeps, unless the query says otherwise.
+	// defaultEF is the number of candidates that a walk keeps, unless EF_RUNTIME is set.
 	defaultEF = 100
 	// scanPerCandidate is the number of codes that a scan compares in the time that a walk needs
 	// for each candidate that it keeps.
@@ -19,7 +19,7 @@ const (
 	batchSize = 64
 )
 
-// Query is what Nearest and Within have in common. Only Vector is always required.
+// Query is what Nearest and Within have in common.
 type Query struct {
 	Vector  []float64       // must fit (Options.Fits)
 	Allowed *roaring.Bitmap // the documents to choose from; nil allows all
@@ -28,9 +28,10 @@ type Query struct {
 	// Load calls use with the binary vector that was last set for a document.
 	// It is required unless the index has KeepVectors.
 	Load func(doc uint32, use func(blob []byte))
-	// Spend is told how many vectors were compared. Its error ends the search.
-	Spend func(work int) error
-	// Order orders documents at the same distance. By default, their numbers do.
+	// Spend receives the number of compared vectors. If it returns false, the search ends with a
+	// meaningless result.
+	Spend func(work int) bool
+	// Order orders documents at the same distance.
 	Order func(a, b uint32) int
 }
 
@@ -41,10 +42,10 @@ type Hit struct {
 }
 
 // Nearest returns the k nearest documents, nearest first. It returns fewer only if there are no more.
-func (x *Index) Nearest(q Query, k int) ([]Hit, error) {
+func (x *Index) Nearest(q Query, k int) []Hit {
 	k = min(k, x.vectors)
 	if k <= 0 {
-		return nil, nil
+		return nil
 	}
 	s := x.newSearch(q, k, math.Inf(1))
 	defer x.scratch.Put(s.scratch)
@@ -55,8 +56,8 @@ func (x *Index) Nearest(q Query, k int) ([]Hit, error) {
 }
 
 // Within returns all documents whose distance is at most radius, nearest first.
-func (x *Index) Within(q Query, radius float64) ([]Hit, error) {
-	s := x.newSearch(q, math.MaxInt32, x.options.round(radius))
+func (x *Index) Within(q Query, radius float64) []Hit {
+	s := x.newSearch(q, math.MaxInt32, x.round(radius))
 	defer x.scratch.Put(s.scratch)
 	s.scan()
 	return s.result()
@@ -73,8 +74,8 @@ type search struct {
 	k      int
 	limit  float64 // no document beyond this distance can be in the result
 	hits   []Hit
-	trimAt int // the length of hits at which they are sorted and cut to k again
-	err    error
+	trimAt int  // the length of hits at which they are sorted and cut to k again
+	ended  bool // by Spend
 
 	postpones bool // flush collects candidates in scratch.postponed, instead of re-ranking them
 }
@@ -89,11 +90,8 @@ type bounded struct {
 const maxPostponed = 8192
 
 func (x *Index) newSearch(q Query, k int, limit float64) *search {
-	if q.Order == nil {
-		q.Order = cmp.Compare[uint32]
-	}
 	s := &search{Query: q, scratch: x.scratch.Get().(*scratch), x: x, k: k, limit: limit, trimAt: k}
-	s.target = x.options.encode(q.Vector)
+	s.target = x.encode(q.Vector)
 	s.full = make([]float64, len(q.Vector))
 	s.slots = s.slots[:0]
 	s.work = 0
@@ -109,7 +107,7 @@ func (s *search) useGraph() bool {
 		allowed = min(allowed, int(s.Allowed.GetCardinality()))
 	}
 	// Aim at twice as many nodes as needed. The fewer nodes qualify, the wider the walk must be.
-	ef := max(cmp.Or(s.EF, defaultEF), max(2*s.k, 10)*x.linked/max(allowed, 1))
+	ef := max(cmp.Or(s.EF, x.EFRuntime, defaultEF), max(2*s.k, 10)*x.linked/max(allowed, 1))
 	if ef >= min(allowed, x.linked)/scanPerCandidate {
 		return false
 	}
@@ -122,7 +120,7 @@ func (s *search) useGraph() bool {
 		if n := &x.nodes[slot]; n.live && (s.Allowed == nil || s.Allowed.Contains(n.doc)) {
 			s.offer(slot)
 		}
-		return s.err == nil
+		return !s.ended
 	}
 	for _, c := range found {
 		offerIfAllowed(c.slot())
@@ -160,7 +158,7 @@ func (s *search) scan() {
 		for slot := x.first[doc]; slot != 0; slot = x.nodes[slot].next {
 			s.offer(slot)
 		}
-		return s.err == nil
+		return !s.ended
 	}
 	if s.Allowed != nil {
 		s.Allowed.Iterate(offerDocument)
@@ -191,9 +189,7 @@ func (s *search) flush() {
 	if len(s.postponed) >= maxPostponed {
 		s.rankPostponed()
 	}
-	if s.Spend != nil && s.err == nil {
-		s.err = s.Spend(s.work)
-	}
+	s.ended = s.ended || !s.Spend(s.work)
 	s.work = 0
 }
 
@@ -234,7 +230,7 @@ func (s *search) rank(slot uint32) {
 
 // distance returns the exact distance of a node's document from the query.
 func (s *search) distance(n *node) float64 {
-	o := &s.x.options
+	o := &s.x.Options
 	nearest := math.Inf(1)
 	s.work++
 	compare := func(t Type, blob []byte) {
@@ -270,11 +266,8 @@ func (s *search) trim() {
 	s.trimAt = s.k + s.k/2 + 1
 }
 
-func (s *search) result() ([]Hit, error) {
+func (s *search) result() []Hit {
 	s.flush()
 	s.trim()
-	if s.err != nil {
-		return nil, s.err
-	}
-	return s.hits, nil
+	return s.hits
 }

@@ -3,7 +3,6 @@ package vector
 import (
 	"cmp"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"hash/fnv"
 	"math"
@@ -36,10 +35,17 @@ func (m *model) set(doc uint32, vectors ...[]float64) {
 func (m *model) query(v []float64, allowed *roaring.Bitmap) Query {
 	load := func(doc uint32, use func([]byte)) {
 		for _, v := range m.docs[doc] {
-			use(m.options.copyOf(v))
+			use(m.copyOf(v))
 		}
 	}
-	return Query{Vector: v, Allowed: allowed, Load: load}
+	q := plainQuery(v)
+	q.Allowed = allowed
+	q.Load = load
+	return q
+}
+
+func plainQuery(v []float64) Query {
+	return Query{Vector: v, Spend: func(int) bool { return true }, Order: cmp.Compare[uint32]}
 }
 
 // all returns every allowed document, nearest first.
@@ -50,7 +56,7 @@ func (m *model) all(q Query) (hits []Hit) {
 		}
 		hit := Hit{doc, math.Inf(1)}
 		for _, v := range vectors {
-			hit.Distance = min(hit.Distance, m.options.distance(q.Vector, v))
+			hit.Distance = min(hit.Distance, m.distance(q.Vector, v))
 		}
 		hits = append(hits, hit)
 	}
@@ -68,12 +74,12 @@ func (m *model) recall(t *testing.T, queries [][]float64, allowed *roaring.Bitma
 	for _, v := range queries {
 		q := m.query(v, allowed)
 		q.EF = 40
-		q.Spend = func(n int) error { work += n; return nil }
+		q.Spend = func(n int) bool { work += n; return true }
 		want := m.all(q)
 		want = want[:min(10, len(want))]
-		got, err := m.Nearest(q, 10)
-		if err != nil || len(got) != len(want) {
-			t.Fatalf("Nearest returned %d hits and the error %v, want %d hits", len(got), err, len(want))
+		got := m.Nearest(q, 10)
+		if len(got) != len(want) {
+			t.Fatalf("Nearest returned %d hits, want %d", len(got), len(want))
 		}
 		for _, hit := range got {
 			if m.docs[hit.Doc] == nil || (allowed != nil && !allowed.Contains(hit.Doc)) {
@@ -141,13 +147,13 @@ func compareWithBruteForce(t *testing.T, r *rand.Rand, m *model, v []float64) {
 	}
 	all := m.all(q)
 	k := r.IntN(20)
-	if got, _ := m.Nearest(q, k); !slices.Equal(got, all[:min(k, len(all))]) {
+	if got := m.Nearest(q, k); !slices.Equal(got, all[:min(k, len(all))]) {
 		t.Fatalf("the %d nearest are %v, want %v", k, got, all[:min(k, len(all))])
 	}
 	if k < len(all) {
 		radius := all[k].Distance
 		want := slices.DeleteFunc(all, func(h Hit) bool { return h.Distance > radius })
-		if got, _ := m.Within(q, radius); !slices.Equal(got, want) {
+		if got := m.Within(q, radius); !slices.Equal(got, want) {
 			t.Fatalf("within %v are %v, want %v", radius, got, want)
 		}
 	}
@@ -262,7 +268,7 @@ func TestGraph_IsTheSameOnAllProcessors(t *testing.T) {
 		m.Link(2)
 		q := m.query(v, nil)
 		q.EF = 5
-		hits, _ := m.Nearest(q, 3)
+		hits := m.Nearest(q, 3)
 		fmt.Fprint(digest, hits)
 	}
 	for _, n := range m.nodes {
@@ -283,7 +289,7 @@ func TestSet_LeavesAnUnchangedVectorInTheGraph(t *testing.T) {
 	}
 }
 
-func TestDelete_FreesMemoryAndSlots(t *testing.T) {
+func TestSet_WithoutVectorsFreesMemoryAndSlots(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	m := newModel(Options{Dimension: 64, Metric: L2, M: 16})
 	for range 5 {
@@ -293,7 +299,7 @@ func TestDelete_FreesMemoryAndSlots(t *testing.T) {
 		m.Link(50)
 		full := m.Bytes()
 		for doc := range uint32(100) {
-			m.Delete(doc)
+			m.Set(doc)
 		}
 		if empty := m.Bytes(); empty > full/50 {
 			t.Errorf("the index has %d bytes when empty and %d when full, want at most 2 %%", empty, full)
@@ -305,18 +311,18 @@ func TestDelete_FreesMemoryAndSlots(t *testing.T) {
 	}
 }
 
-func TestSearch_StopsAtTheErrorOfSpend(t *testing.T) {
+func TestSearch_StopsWhenSpendRefuses(t *testing.T) {
 	m := newModel(Options{Dimension: 1, Metric: L2})
 	for doc := range uint32(1000) {
 		m.set(doc, []float64{float64(doc)})
 	}
-	tooMuch := errors.New("too much work")
 	q := m.query([]float64{0}, nil)
 	loads := 0
 	q.Load = func(uint32, func([]byte)) { loads++ }
-	q.Spend = func(int) error { return tooMuch }
-	if hits, err := m.Within(q, 1e9); hits != nil || !errors.Is(err, tooMuch) || loads > batchSize {
-		t.Errorf("got %d hits and %v after %d loads, want only the error after one batch", len(hits), err, loads)
+	q.Spend = func(int) bool { return false }
+	m.Within(q, 1e9)
+	if loads > batchSize {
+		t.Errorf("Within loaded %d vectors, want at most one batch of %d", loads, batchSize)
 	}
 }
 
@@ -337,7 +343,7 @@ func TestDecode_ReadsEachTypeAndRejectsUnfitVectors(t *testing.T) {
 		{Float32, "000040400000807f", nil}, // infinity
 	} {
 		blob, _ := hex.DecodeString(c.blob)
-		got, ok := Options{Type: c.t, Dimension: 2}.Decode(blob)
+		got, ok := (&Options{Type: c.t, Dimension: 2}).Decode(blob)
 		if ok != (c.want != nil) || (ok && !slices.Equal(got, c.want)) {
 			t.Errorf("%s %s decodes to %v, %v, want %v", c.t, c.blob, got, ok, c.want)
 		}
@@ -362,8 +368,9 @@ func TestCosine_IsExactForTinyVectors(t *testing.T) {
 			blobs = append(blobs, o.copyOf(v))
 			x.Set(uint32(doc), v)
 		}
-		q := Query{Vector: []float64{size, 0}, Load: func(doc uint32, use func([]byte)) { use(blobs[doc]) }}
-		got, _ := x.Nearest(q, 3)
+		q := plainQuery([]float64{size, 0})
+		q.Load = func(doc uint32, use func([]byte)) { use(blobs[doc]) }
+		got := x.Nearest(q, 3)
 		if want := []Hit{{2, 0}, {0, 1}, {1, 2}}; !slices.Equal(got, want) {
 			t.Errorf("with components of %g, the nearest are %v, want %v", size, got, want)
 		}
@@ -381,7 +388,7 @@ func BenchmarkNearest(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				x.Nearest(Query{Vector: around(r, make([]float64, 100), 1)}, 10)
+				x.Nearest(plainQuery(around(r, make([]float64, 100), 1)), 10)
 			}
 		})
 	}
