@@ -140,7 +140,7 @@ func TestSearch_FailsIfAPartitionIsMissing(t *testing.T) {
 func TestSearch_NamesTheRequestTimeoutOfARouter(t *testing.T) {
 	t.Parallel()
 	node := vegadbtest.Start(t).Addr()
-	dialRESP3(t, node, "CONFIG SET work-limit 1000000000000", createNumbers, "HSET doc:1 t a,a,a,a")
+	dialRESP3(t, node, "CONFIG SET work-limit 2000000000", createNumbers).expect("HSET doc:1 t a,a,a,a", "1")
 	router := inprocess.StartRouter(t, []string{node}, func(r *config.Router) { r.RequestTimeout = 300 * time.Millisecond })
 	endless := "FT.AGGREGATE numbers * APPLY split(@t) AS l GROUPBY 30" + strings.Repeat(" @l", 30) + patiently
 	if reply, _ := dialPlain(t, router.Addr()).ask(endless); !strings.Contains(reply, "request-timeout") {

@@ -190,8 +190,8 @@ func TestDefinitions_LeaveAnOrdinaryKeyToEveryUserWithItsPattern(t *testing.T) {
 		// Even a copy of real definitions is only a string under that name, and blocks no further index.
 		admin.expectAll("COPY "+database.IndexKeyName+" copy", "1")
 		app.expectAll(
-			"FT.DROPINDEX idx", "OK", "RENAME copy "+key, "OK", "FT._LIST", "", "DBSIZE", "2",
-			createIndex, "OK", "DEL "+key, "1", "FT._LIST", "idx",
+			"FT.DROPINDEX idx", "OK", "RENAME copy "+key, "OK", "FT.INFO idx", "~no such index", "DBSIZE", "2",
+			createIndex, "OK", "DEL "+key, "1", "FT.INFO idx", "~index_name idx",
 		)
 	})
 }
