@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -15,7 +16,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// nemesis disturbs a cluster at random until stop is closed, and repairs it at the end.
+// The faults that nemesis injects.
+const (
+	faultLeaderChange = iota
+	faultElection     // a partition has no leader for a while
+	faultCrash
+	faultHang
+	faultDroppedConnections
+	faultNoHints       // switches leader hints and topology pushes on or off
+	faultStaleTopology // a node that is behind pushes an old topology
+	faultLostReplies   // writes are executed, but their replies are lost or replaced by UnknownOutcome
+	faultRefusals
+	faultKinds
+)
+
+// nemesis injects random faults until stop is closed, and then repairs the cluster. At most one node is down
+// and at most one hangs at a time.
 func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 	nodes := len(fc.nodes)
 	partitions := len(fc.leaders)
@@ -35,14 +51,14 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 		}
 		node := rng.IntN(nodes)
 		p := rng.IntN(partitions)
-		switch rng.IntN(9) {
-		case 0:
+		switch rng.IntN(faultKinds) {
+		case faultLeaderChange:
 			fc.lead(node, p)
-		case 1:
+		case faultElection:
 			fc.lead(-1, p)
 			time.Sleep(time.Duration(rng.IntN(300)) * time.Millisecond)
 			fc.lead(node, p)
-		case 2:
+		case faultCrash:
 			fc.revive(down)
 			down = node
 			fc.kill(node)
@@ -50,27 +66,27 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 				time.Sleep(time.Duration(rng.IntN(1500)) * time.Millisecond)
 			}
 			fc.failOver(node)
-		case 3:
+		case faultHang:
 			fc.unhang(hung)
 			hung = node
 			fc.hang(node)
 			time.Sleep(time.Duration(rng.IntN(1500)) * time.Millisecond)
 			fc.failOver(node)
-		case 4:
+		case faultDroppedConnections:
 			fc.nodes[node].dropConnections()
-		case 5:
+		case faultNoHints:
 			fc.mu.Lock()
 			fc.hints = rng.IntN(2) == 0
 			fc.pushing = rng.IntN(4) > 0
 			fc.mu.Unlock()
-		case 6: // a node that is behind
+		case faultStaleTopology:
 			fc.mu.Lock()
 			old := fc.topology()
 			fc.mu.Unlock()
 			time.AfterFunc(time.Duration(rng.IntN(300))*time.Millisecond, func() {
 				fc.nodes[node].push(wire.AppendTopologyPush(nil, old))
 			})
-		case 7: // replies are lost, or come as unknown
+		case faultLostReplies:
 			var left atomic.Int32
 			left.Store(int32(rng.IntN(20)))
 			closes := rng.IntN(2) == 0
@@ -78,13 +94,14 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 				if !r.Writes() || left.Add(-1) < 0 {
 					return
 				}
-				if fs.out = nil; closes {
+				fs.out = nil
+				if closes {
 					fs.nc.Close()
 				} else {
 					fs.out = wire.AppendErrorReply(nil, r.ID, wire.UnknownOutcome, 0, "")
 				}
 			})
-		case 8: // refusals
+		case faultRefusals:
 			var left atomic.Int32
 			left.Store(int32(rng.IntN(20)))
 			status := []wire.Status{wire.Busy, wire.Unavailable, wire.ShuttingDown, wire.NotLeader}[rng.IntN(4)]
@@ -99,47 +116,49 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 	}
 }
 
-// TestChaos_IncrementsTakeEffectOnceWhateverHappens has callers count on keys of their own
-// while the cluster is disturbed. Each increment that was answered must have been applied
-// once, each that is unknown at most once, and each read must show them. The fake
+// Each caller increments its own key while nemesis injects faults. An acknowledged increment must be applied
+// exactly once, an increment with an unknown outcome at most once, and reads must agree with that. The fake
 // cluster checks sequence numbers and acknowledgements.
 func TestChaos_IncrementsTakeEffectOnceWhateverHappens(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			answered, unknown := disturbed(t, seed)
+			answered, unknown := runChaos(t, seed)
 			if answered < 500 {
-				t.Errorf("%d increments were answered", answered)
+				t.Errorf("%d increments were answered, want at least 500", answered)
 			}
 			t.Logf("%d answered, %d unknown", answered, unknown)
 		})
 	}
 }
 
-func disturbed(t *testing.T, seed uint64) (answered, unknown int64) {
+// runChaos runs 12 callers against nemesis for 20 seconds of fake time. It returns the number of increments
+// that were answered, and the number with an unknown outcome.
+func runChaos(t *testing.T, seed uint64) (answered, unknown int64) {
 	clusterBubble(t, 5, 10, func(t *testing.T, fc *fakeCluster, c *Client) {
 		stop := make(chan struct{})
-		var workers, disturber sync.WaitGroup
-		disturber.Go(func() { nemesis(fc, rand.New(rand.NewPCG(seed, 1)), stop) })
+		var workers, faults sync.WaitGroup
+		faults.Go(func() { nemesis(fc, rand.New(rand.NewPCG(seed, 1)), stop) })
 		for w := range 12 {
 			workers.Go(func() {
-				a, u := count(t, c, fmt.Sprint("counter-", w), rand.New(rand.NewPCG(seed, uint64(100+w))), stop)
+				a, u := runCounter(t, c, fmt.Sprint("counter-", w), rand.New(rand.NewPCG(seed, uint64(100+w))), stop)
 				atomic.AddInt64(&answered, a)
 				atomic.AddInt64(&unknown, u)
 			})
 		}
 		time.Sleep(20 * time.Second)
 		close(stop)
-		disturber.Wait()
+		faults.Wait()
 		workers.Wait()
 	}, func(o *Options) { o.MaxInFlight = 8 })
 	return answered, unknown
 }
 
-// count is one caller: it knows between which bounds its counter must be.
-func count(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan struct{}) (answered, unknown int64) {
-	low, high := int64(0), int64(0) // of the counter
-	look := func(n int64, what string) {
+// runCounter reads and increments one key until stop is closed. It checks each value that it sees against two
+// bounds: low counts the increments that were certainly applied, and high those that may have been.
+func runCounter(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan struct{}) (answered, unknown int64) {
+	var low, high int64
+	check := func(n int64, what string) {
 		if n < low || n > high {
 			t.Errorf("%s of %s shows %d, want %d to %d", what, key, n, low, high)
 		}
@@ -151,7 +170,7 @@ func count(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan stru
 			// Everything is repaired: each earlier request has ended, or will never be executed.
 			n, err := c.Increment(context.Background(), key, 0)
 			must(t, err)
-			look(n, "the last look")
+			check(n, "the final read")
 			return answered, unknown
 		default:
 		}
@@ -162,13 +181,13 @@ func count(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan stru
 			var value []byte
 			if value, err = c.Get(ctx, key); err == nil {
 				n, _ := strconv.ParseInt(string(value), 10, 64)
-				look(n, "a read")
+				check(n, "a read")
 			}
 		case 1:
 			var results []Result
 			if results, err = c.GetBatch(ctx, []string{"x", key, "y", "z"}); err == nil && results[1].Found() {
 				n, _ := strconv.ParseInt(string(results[1].Value), 10, 64)
-				look(n, "a batch of reads")
+				check(n, "a batch of reads")
 			}
 		case 2:
 			var b Batch
@@ -178,15 +197,19 @@ func count(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan stru
 			var results []Result
 			high += 2
 			results, err = c.Batch(ctx, &b)
+			lastErr := err // of the second increment, or of the whole batch if there are no results
+			if results != nil {
+				lastErr = results[2].Err()
+			}
 			switch {
-			case len(results) == 3 && results[2].Err() == nil:
+			case len(results) == 3 && lastErr == nil:
 				low += 2
-				look(results[2].Int, "a batch")
+				check(results[2].Int, "a batch")
 				answered += 2
-			case results != nil && !errors.Is(results[2].Err(), ErrUnknownOutcome), results == nil && !errors.Is(err, ErrUnknownOutcome):
-				high -= 2
-			default:
+			case errors.Is(lastErr, ErrUnknownOutcome):
 				unknown += 2
+			default:
+				high -= 2
 			}
 		default:
 			var n int64
@@ -195,7 +218,7 @@ func count(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan stru
 			switch {
 			case err == nil:
 				low++
-				look(n, "an increment")
+				check(n, "an increment")
 				answered++
 			case errors.Is(err, ErrUnknownOutcome):
 				unknown++
@@ -204,12 +227,17 @@ func count(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan stru
 			}
 		}
 		cancel()
-		if err != nil && !errors.Is(err, ErrUnknownOutcome) && !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrTimeout) &&
-			!errors.Is(err, ErrBusy) && !errors.Is(err, ErrNotFound) {
+		if err != nil && !isExpectedUnderFaults(err) {
 			t.Errorf("the call on %s returned %v, want success or an error that a fault explains", key, err)
 		}
 		time.Sleep(time.Duration(rng.IntN(50)) * time.Millisecond)
 	}
+}
+
+// isExpectedUnderFaults reports whether a fault, or a read before the first increment, explains err.
+func isExpectedUnderFaults(err error) bool {
+	expected := []error{ErrUnknownOutcome, ErrUnavailable, ErrTimeout, ErrBusy, ErrNotFound}
+	return slices.ContainsFunc(expected, func(target error) bool { return errors.Is(err, target) })
 }
 
 func TestChaos_UnknownIncrementsStayRareWithSessions(t *testing.T) {

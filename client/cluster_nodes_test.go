@@ -13,65 +13,64 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// setMembers starts a new epoch with the given members. It does not push the topology to clients.
+func (fc *fakeCluster) setMembers(epoch uint64, members ...int) {
+	fc.mu.Lock()
+	defer fc.mu.Unlock()
+	fc.epoch = epoch
+	fc.members = members
+}
+
 func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 	clusterBubble(t, 4, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
-		open := func(node int) int {
+		connections := func(node int) int {
 			synctest.Wait()
 			s := fc.nodes[node]
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			return len(s.conns)
 		}
-		if open(3) != 1 {
+		if connections(3) != 1 {
 			t.Fatal("node 3 is not connected")
 		}
-		// A call is under way when the node is dropped: it is answered first.
+		// Node 3 leaves during a call. The client keeps the connection until the call is answered.
 		fc.hang(3)
 		result := make(chan error)
 		go func() { _, err := c.Get(context.Background(), fc.keyIn(3)); result <- err }()
 		synctest.Wait()
-		fc.mu.Lock()
-		fc.epoch = 2
-		fc.members = []int{0, 1, 2}
-		fc.mu.Unlock()
+		fc.setMembers(2, 0, 1, 2)
 		fc.lead(-1, 3)
 		time.Sleep(300 * time.Millisecond)
-		if open(3) != 1 {
+		if connections(3) != 1 {
 			t.Error("the connection was closed while a call was under way")
 		}
 		fc.unhang(3)
 		fc.lead(0, 3)
 		wantErr(t, <-result, ErrNotFound)
 		time.Sleep(300 * time.Millisecond)
-		if open(3) != 0 {
+		if connections(3) != 0 {
 			t.Error("node 3 is still connected")
 		}
 		if n := len(*c.all.Load()); n != 3 {
-			t.Errorf("%d nodes are kept", n)
+			t.Errorf("the client keeps %d nodes, want 3", n)
 		}
 		_, err := c.Put(context.Background(), fc.keyIn(3), nil)
 		must(t, err)
-		// It comes back; the seed goes.
-		fc.mu.Lock()
-		fc.epoch = 3
-		fc.members = []int{1, 2, 3}
-		fc.mu.Unlock()
+		// Node 3 rejoins, and node 0, the seed, leaves.
+		fc.setMembers(3, 1, 2, 3)
 		fc.lead(3, 0, 3)
 		time.Sleep(300 * time.Millisecond)
-		if open(3) != 1 || open(0) != 0 {
-			t.Errorf("%d connections to node 3, %d to node 0", open(3), open(0))
+		if connections(3) != 1 || connections(0) != 0 {
+			t.Errorf("%d connections to node 3, %d to node 0, want 1 and 0", connections(3), connections(0))
 		}
 		_, err = c.Put(context.Background(), fc.keyIn(3), nil)
 		must(t, err)
 	})
 }
 
-func TestSeeds_AreAskedAgainWhenNobodyElseCanBeReached(t *testing.T) {
+func TestSeeds_AreDialledAgainWhenNoMemberIsReachable(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
-		fc.mu.Lock()
-		fc.epoch = 2
-		fc.members = []int{1, 2}
-		fc.mu.Unlock()
+		fc.setMembers(2, 1, 2)
 		fc.lead(1, 0, 1, 2)
 		time.Sleep(time.Second) // node 0, the only seed, is parked
 		fc.kill(1)
@@ -85,7 +84,7 @@ func TestSeeds_AreAskedAgainWhenNobodyElseCanBeReached(t *testing.T) {
 		_, err := c.Put(context.Background(), fc.keyIn(1), nil)
 		must(t, err)
 		if took := time.Since(began); took > time.Second {
-			t.Errorf("took %v", took)
+			t.Errorf("Put() took %v, want at most 1s", took)
 		}
 	})
 }
@@ -109,7 +108,7 @@ func TestTopology_LoneServerBecomesACluster(t *testing.T) {
 		fc.pushing = false
 		fc.mu.Unlock()
 		fc.lead(1, 1)
-		_, err = c.Put(context.Background(), fc.keyIn(1), nil) // learns by the refusal
+		_, err = c.Put(context.Background(), fc.keyIn(1), nil) // the refusal makes the client fetch the topology
 		must(t, err)
 		// A batch that was meant for a lone server is split when items are refused.
 		synctest.Wait()
@@ -132,7 +131,7 @@ func TestTopology_LoneServerBecomesACluster(t *testing.T) {
 }
 
 func TestAddressMap_LeadsThroughForwardedPorts(t *testing.T) {
-	asked := map[string]int{}
+	dialled := map[string]int{}
 	var mu sync.Mutex
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		for p := range 3 {
@@ -145,20 +144,20 @@ func TestAddressMap_LeadsThroughForwardedPorts(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if asked["forwarded-1:9"] != 1 || asked["forwarded-2:9"] != 1 || asked[fakeAddress(1)] != 0 {
-			t.Errorf("the client dialled %v, want each mapped address once and no advertised one", asked)
+		if dialled["forwarded-1:9"] != 1 || dialled["forwarded-2:9"] != 1 || dialled[fakeAddress(1)] != 0 {
+			t.Errorf("the client dialled %v, want each mapped address once and no advertised one", dialled)
 		}
 	}, func(o *Options) {
 		dial := o.Dial
 		o.AddressMap = func(a string) string {
 			if a == fakeAddress(0) {
-				return "" // as it is
+				return "" // keep the address
 			}
 			return strings.Replace(strings.Replace(a, "node", "forwarded", 1), ":1", ":9", 1)
 		}
 		o.Dial = dialer(func(a string) string {
 			mu.Lock()
-			asked[a]++
+			dialled[a]++
 			mu.Unlock()
 			return strings.Replace(strings.Replace(a, "forwarded", "node", 1), ":9", ":1", 1)
 		}, dial)
@@ -210,14 +209,14 @@ func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 		if n, err := c.Count(ctx, WithReceipt(&receipt)); n != 100 || err != nil || receipt.Node == "" {
 			t.Errorf("Count() = %d, %v with receipt %+v, want 100 and a node", n, err, receipt)
 		}
-		// A leader that changes meanwhile does not spoil the sum.
+		// The sum is correct even if a leader changes during the count.
 		moved := false
 		fc.on(func(node int, _ *fakeSession, r *wire.Request) bool {
 			fc.mu.Lock()
-			now := r.Op == wire.OpCount && !moved
-			moved = moved || now
+			first := r.Op == wire.OpCount && !moved
+			moved = moved || first
 			fc.mu.Unlock()
-			if now {
+			if first {
 				fc.lead((node+1)%3, node)
 			}
 			return false
@@ -225,7 +224,7 @@ func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 		if n, err := c.Count(ctx); n != 100 || err != nil {
 			t.Errorf("Count() = %d, %v, want 100", n, err)
 		}
-		// Nor one that dies.
+		// It is also correct if a leader dies.
 		fc.on(nil, nil)
 		fc.kill(2)
 		synctest.Wait()
@@ -238,7 +237,7 @@ func TestCountAndFlush_AskAllLeaders(t *testing.T) {
 		time.Sleep(time.Second)
 		fc.failOver(2)
 		if n := <-result; n != 100 {
-			t.Error(n)
+			t.Errorf("Count() across a failover = %d, want 100", n)
 		}
 		must(t, c.Flush(ctx))
 		if n, err := c.Count(ctx); n != 0 || err != nil {
@@ -260,7 +259,7 @@ func TestFlush_IsSentOnceAndItsLostReplyIsAnUnknownOutcome(t *testing.T) {
 		wantErr(t, c.Flush(context.Background()), ErrUnknownOutcome)
 		fc.on(nil, nil)
 		if flushes != 1 {
-			t.Errorf("it was sent %d times", flushes)
+			t.Errorf("FLUSH was sent %d times, want once", flushes)
 		}
 		_, err := c.Count(context.Background(), WithTTL(time.Second))
 		wantErr(t, err, ErrInvalidArgument)
@@ -283,7 +282,7 @@ func TestWithNode_AsksThatNode(t *testing.T) {
 			for _, name := range []string{fmt.Sprint("id-", i), fakeAddress(i)} {
 				must(t, c.Ping(ctx, WithNode(name)))
 				if at != i {
-					t.Errorf("ping of %s went to %d", name, at)
+					t.Errorf("ping of %s went to node %d, want %d", name, at, i)
 				}
 				_, err := c.Stats(ctx, WithNode(name))
 				must(t, err)
@@ -291,7 +290,7 @@ func TestWithNode_AsksThatNode(t *testing.T) {
 				must(t, err)
 				must(t, c.Snapshot(ctx, WithNode(name)))
 				if at != i {
-					t.Errorf("snapshot of %s went to %d", name, at)
+					t.Errorf("snapshot of %s went to node %d, want %d", name, at, i)
 				}
 			}
 		}
@@ -308,7 +307,7 @@ func TestWithNode_AsksThatNode(t *testing.T) {
 		}, nil)
 		must(t, c.Snapshot(ctx, WithWait()))
 		if snapshots != 3 {
-			t.Errorf("%d snapshots", snapshots)
+			t.Errorf("Snapshot() reached %d nodes, want 3", snapshots)
 		}
 	})
 }

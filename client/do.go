@@ -21,6 +21,7 @@ func (c *Client) do(ctx context.Context, cl *call) error {
 	return err
 }
 
+// execute is do without the observer.
 func (c *Client) execute(ctx context.Context, cl *call) error {
 	deadline, ok := c.applyDeadline(ctx, cl)
 	if !ok {
@@ -92,6 +93,7 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	if !cn.checkLimits(cl) {
 		return false
 	}
+	// Clear the flags that the server on this connection does not support.
 	if !cn.timeLimits {
 		cl.req.Flags &^= wire.FlagTimeLimit
 	}
@@ -133,7 +135,8 @@ func (c *Client) retryOrFail(ctx context.Context, cl *call, deadline time.Time) 
 	return c.retry(ctx, cl, deadline)
 }
 
-// succeeded checks the outcome of an attempt.
+// succeeded reports whether the last attempt has succeeded. It also records the reply's log index for
+// session reads, and fills in the receipt.
 func (c *Client) succeeded(cl *call) bool {
 	if cl.try.Outcome != retry.Replied {
 		return false
@@ -145,9 +148,9 @@ func (c *Client) succeeded(cl *call) bool {
 		return false
 	}
 	if cl.req.Op == wire.OpWriteBatch || cl.try.MayHaveExecuted {
-		cl.try.Status = cl.innerStatus()
+		cl.try.Status = cl.innerStatus() // the body of an OK reply may contain a refusal
 		if cl.try.Status != wire.OK {
-			cl.text = "" // of an earlier attempt
+			cl.text = "" // drop the error message of an earlier attempt
 			return false
 		}
 	}
@@ -173,7 +176,7 @@ func (cl *call) recordIndex(seen *tokens) {
 		index = max(index, cl.reply.Index)
 	}
 	switch {
-	case cl.raw:
+	case cl.raw: // a forwarded request (see Forward) is not recorded
 	case index != 0:
 		seen.record(cl, index)
 	case cl.req.Op == wire.OpCommand && cl.req.Writes():

@@ -17,7 +17,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-func TestConnection_LostWithARequestOutEndsOrRepeatsIt(t *testing.T) {
+// wantConnections checks how many connections the server has accepted so far.
+func wantConnections(t *testing.T, s *fakeServer, want int64) {
+	t.Helper()
+	if got := s.accepted.Load(); got != want {
+		t.Errorf("the server accepted %d connections, want %d", got, want)
+	}
+}
+
+func TestConnection_LossRetriesAReadAndLeavesAWriteUnknown(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		_, err := c.Put(context.Background(), "k", []byte("v"))
 		must(t, err)
@@ -47,15 +55,13 @@ func TestConnection_LostWithARequestOutEndsOrRepeatsIt(t *testing.T) {
 		}
 		dropOnce()
 		if results, err := c.GetBatch(context.Background(), []string{"k"}); err != nil || !results[0].Found() {
-			t.Error(err)
+			t.Errorf("GetBatch() = %v, %v, want the key to be found", results, err)
 		}
-		if n := s.accepted.Load(); n != 4 {
-			t.Errorf("%d connections", n)
-		}
+		wantConnections(t, s, 4)
 	})
 }
 
-func TestConnection_WriteThatNeverLeftIsSentAgain(t *testing.T) {
+func TestConnection_UnsentWriteIsRetried(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		swallow(s, wire.OpPut)
 		var wg sync.WaitGroup
@@ -64,9 +70,9 @@ func TestConnection_WriteThatNeverLeftIsSentAgain(t *testing.T) {
 			wantErr(t, err, ErrUnknownOutcome)
 		})
 		synctest.Wait()
-		wg.Go(func() { // waits for the window
+		wg.Go(func() { // blocks on MaxInFlight, so it is not sent
 			if _, err := c.Increment(context.Background(), "waiting", 1); err != nil {
-				t.Error(err)
+				t.Errorf("Increment() = %v, want success on the new connection", err)
 			}
 		})
 		synctest.Wait()
@@ -74,12 +80,12 @@ func TestConnection_WriteThatNeverLeftIsSentAgain(t *testing.T) {
 		s.dropConnections()
 		wg.Wait()
 		if n, err := c.Increment(context.Background(), "waiting", 0); n != 1 || err != nil {
-			t.Errorf("executed %d times, %v", n, err)
+			t.Errorf("the counter is %d (error: %v), want 1", n, err)
 		}
 	}, func(o *Options) { o.MaxInFlight = 1 })
 }
 
-func TestConnection_ServerThatCannotBeReachedIsTriedAgainAndAgain(t *testing.T) {
+func TestConnection_UnreachableServerIsDialledWithBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPipeServer(t)
 		var mu sync.Mutex
@@ -106,17 +112,17 @@ func TestConnection_ServerThatCannotBeReachedIsTriedAgainAndAgain(t *testing.T) 
 		_, err := c.Put(context.Background(), "k", nil)
 		e := wantErr(t, err, ErrUnavailable)
 		if took := time.Since(began); took < 4*time.Second || took > 6*time.Second || e.Message == "" {
-			t.Errorf("%v after %v", err, took)
+			t.Errorf("Put() = %v after %v, want an error with a message after 4s to 6s", err, took)
 		}
 		time.Sleep(time.Hour - time.Since(began))
 		mu.Lock()
 		if n := len(dials); n < 1000 || n > 4000 { // at most every second, at least every two
-			t.Errorf("%d dials in an hour", n)
+			t.Errorf("%d dials in an hour, want 1000 to 4000", n)
 		}
 		longest := retry.DialPauses.Last
 		for i := 20; i < len(dials)-1; i++ {
 			if gap := dials[i+1].Sub(dials[i]); gap < longest/2 || gap > longest {
-				t.Errorf("gap of %v", gap)
+				t.Errorf("the pause after dial %d is %v, want %v to %v", i, gap, longest/2, longest)
 				break
 			}
 		}
@@ -129,7 +135,7 @@ func TestConnection_ServerThatCannotBeReachedIsTriedAgainAndAgain(t *testing.T) 
 	})
 }
 
-func TestConnection_WrongPasswordLaterFailsAtOnce(t *testing.T) {
+func TestConnection_RejectedLoginOnReconnectFailsImmediately(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.hello = func(wire.ClientHello) wire.ServerHello {
 			return wire.ServerHello{Status: wire.Unauthenticated, Message: "user was removed"}
@@ -142,8 +148,8 @@ func TestConnection_WrongPasswordLaterFailsAtOnce(t *testing.T) {
 		if e := wantErr(t, err, ErrUnauthenticated); e.Message != "user was removed" || e.Op != "GET" {
 			t.Errorf("the error is %+v, want GET with the server's message", e)
 		}
-		if time.Since(began) != 0 {
-			t.Error("it waited for its deadline")
+		if took := time.Since(began); took != 0 {
+			t.Errorf("Get() failed after %v, want it to fail immediately", took)
 		}
 	})
 }
@@ -156,14 +162,14 @@ func TestConnection_EndsAtGarbageFromTheServer(t *testing.T) {
 		return b
 	}
 	for name, garbage := range map[string][]byte{
-		"an HTTP reply":            []byte("HTTP/1.1 400 Bad Request\r\n\r\n"),
-		"a frame of 4 GiB":         {0xFF, 0xFF, 0xFF, 0xFF, 0, 0},
-		"a frame of no bytes":      {0, 0, 0, 0},
-		"a reply nobody asked for": frame(0, 0, 0, 0xABCD1234),
-		"a reply to slot 0 of old": frame(0, 0, 0, 0),
-		"last words":               frame(0, 0, uint16(wire.TooLarge), 0, []byte("too much")...),
-		"flags of another time":    frame(0, 0xFF, 0, 0),
-		"header fields cut off":    frame(0, 1, 0, 0, 1, 2, 3),
+		"an HTTP reply":               []byte("HTTP/1.1 400 Bad Request\r\n\r\n"),
+		"a frame of 4 GiB":            {0xFF, 0xFF, 0xFF, 0xFF, 0, 0},
+		"a frame of no bytes":         {0, 0, 0, 0},
+		"a reply with an unknown ID":  frame(0, 0, 0, 0xABCD1234),
+		"a stale reply with ID 0":     frame(0, 0, 0, 0),
+		"an error for the connection": frame(0, 0, uint16(wire.TooLarge), 0, []byte("too much")...),
+		"unknown flags":               frame(0, 0xFF, 0, 0),
+		"header fields cut off":       frame(0, 1, 0, 0, 1, 2, 3),
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
@@ -175,10 +181,8 @@ func TestConnection_EndsAtGarbageFromTheServer(t *testing.T) {
 					return true
 				})
 				_, err := c.Get(context.Background(), "k")
-				wantErr(t, err, ErrNotFound) // asked again over a new connection
-				if n := s.accepted.Load(); n != 2 {
-					t.Errorf("%d connections", n)
-				}
+				wantErr(t, err, ErrNotFound) // retried on a new connection
+				wantConnections(t, s, 2)
 			})
 		})
 	}
@@ -189,7 +193,7 @@ func TestConnection_MalformedReplyToAWriteIsAnUnknownOutcome(t *testing.T) {
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
 			reply := wire.Response{ID: r.ID}
 			b := reply.Append(nil)
-			b[5] = 0xFF // flags that nobody knows
+			b[5] = 0xFF // unknown flags
 			fs.out = append(fs.out, b...)
 			return true
 		})
@@ -221,17 +225,15 @@ func TestConnection_MalformedBodyIsAProtocolErrorOfThatCallAlone(t *testing.T) {
 		}
 		_, err = c.Put(ctx, "k", nil)
 		must(t, err)
-		if n := s.accepted.Load(); n != 1 {
-			t.Errorf("%d connections", n)
-		}
+		wantConnections(t, s, 1)
 	})
 }
 
-func TestConnection_NewsFromALaterServerAreDropped(t *testing.T) {
+func TestConnection_UnknownFrameKindIsIgnored(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
-			news := wire.Response{Kind: 7, Body: []byte("something new")}
-			fs.out = news.Append(fs.out)
+			unknown := wire.Response{Kind: 7, Body: []byte("something new")}
+			fs.out = unknown.Append(fs.out)
 			return false
 		})
 		_, err := c.Put(context.Background(), "k", nil)
@@ -264,7 +266,7 @@ func TestConnection_RepliesMayComeByteByByte(t *testing.T) {
 	})
 }
 
-func TestConnection_ServerThatDoesNotReadStallsNobodyForEver(t *testing.T) {
+func TestConnection_CallsTimeOutIfTheServerStopsReading(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		stuck := make(chan struct{})
 		s.on(func(*fakeSession, *wire.Request) bool { <-stuck; return true })
@@ -276,7 +278,7 @@ func TestConnection_ServerThatDoesNotReadStallsNobodyForEver(t *testing.T) {
 				began := time.Now()
 				_, err := c.Put(ctx, "k", make([]byte, i*10_000))
 				if !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != time.Second {
-					t.Errorf("%v after %v", err, time.Since(began))
+					t.Errorf("Put() = %v after %v, want DeadlineExceeded after 1s", err, time.Since(began))
 				}
 			})
 		}
@@ -294,13 +296,13 @@ func TestClose_EndsCallsThatWait(t *testing.T) {
 		var mu sync.Mutex
 		unknown := 0
 		closed := 0
-		for range 5 { // two are out, three wait for the window
+		for range 5 { // two are sent, three block on MaxInFlight
 			wg.Go(func() {
 				_, err := c.Put(context.Background(), "k", nil)
 				mu.Lock()
 				defer mu.Unlock()
 				if !errors.Is(err, ErrClosed) {
-					t.Error(err)
+					t.Errorf("Put() = %v, want ErrClosed", err)
 				}
 				if errors.Is(err, ErrUnknownOutcome) {
 					unknown++
@@ -314,7 +316,7 @@ func TestClose_EndsCallsThatWait(t *testing.T) {
 		must(t, c.Close())
 		wg.Wait()
 		if unknown != 2 || closed != 3 {
-			t.Errorf("%d unknown, %d closed", unknown, closed)
+			t.Errorf("%d calls have an unknown outcome and %d were only closed, want 2 and 3", unknown, closed)
 		}
 		_, err := c.Get(context.Background(), "k")
 		wantErr(t, err, ErrClosed)
@@ -359,7 +361,7 @@ func TestClose_EndsAStalledHandshake(t *testing.T) {
 			t.Error("Close waited for the handshake")
 		}
 		if len(stalled) == 0 {
-			t.Error("nothing stalled")
+			t.Error("the client did not reconnect, so no handshake stalled")
 		}
 		s.stop()
 	})
@@ -382,7 +384,7 @@ func TestConnection_ReturnsAfterARestartOfTheServer(t *testing.T) {
 	}
 }
 
-func TestConnection_ServerThatStartsAnewIsAccepted(t *testing.T) {
+func TestConnection_ServerWithANewClusterIDIsAccepted(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		_, err := c.Put(context.Background(), "k", nil)
 		must(t, err)
@@ -405,7 +407,7 @@ func TestConnection_SecondAddressTakesOver(t *testing.T) {
 	first.stop()
 	must(t, c.Ping(ctx))
 	if second.requests.Load() == 0 {
-		t.Fatal("the second server was not asked")
+		t.Fatal("the second server got no request")
 	}
 }
 
@@ -443,7 +445,7 @@ func TestConnection_CallWaitsUntilAFailedConnectionIsReplaced(t *testing.T) {
 		cn.err = net.ErrClosed // the goroutine that opens connections does not know yet
 		cn.mu.Unlock()
 		if again, err := c.connection(ctx, cl); err == nil {
-			t.Errorf("a failed connection is used again: %v", again == cn)
+			t.Errorf("connection() succeeded (with the failed connection: %v), want a timeout", again == cn)
 		}
 		cn.mu.Lock()
 		cn.err = nil

@@ -2,65 +2,66 @@ package lab
 
 import "slices"
 
-// Sketch is a small picture of a story: its messages and faults without text. The width is 100 and
-// the height 44.
+// Sketch is a thumbnail of a story: a sequence diagram of its messages and faults, without text. It is
+// 100 units wide and 44 high, and time runs downwards.
 type Sketch struct {
-	Lanes []int    `json:"lanes"`
-	Lines [][5]any `json:"lines"` // kind (client, raft, move, lost, fault, repeats or snap), x1, y1, x2, y2
+	Lanes []int    `json:"lanes"` // x of each lane: first the people, then the nodes
+	Lines [][5]any `json:"lines"` // kind (client, raft, move, lost, fault, aside, repeats or snap), x1, y1, x2, y2
 }
 
 const (
 	sketchHeight = 44
-	sketchLines  = 24 // maximum; the first ones
+	sketchRows   = 24 // a sketch shows only this many points in time
 )
 
-// Sketch draws the first important messages and faults. Each has the same height, because their
-// times are too different.
+// Sketch draws the first important messages and faults. The rows are evenly spaced and not to scale,
+// because a message takes far less time than a fault.
 func (s *Story) Sketch() Sketch {
-	k := Sketch{Lines: [][5]any{}}
+	sketch := Sketch{Lines: [][5]any{}}
 	lanes := len(s.People) + s.Nodes
 	x := func(place int) int {
 		lane := place - 1 + len(s.People)
 		if place >= firstPerson {
 			lane = place - firstPerson
 		}
-		return (2*lane + 1) * 50 / lanes
+		return (2*lane + 1) * 50 / lanes // the middle of the lane
 	}
 	for i := range lanes {
-		k.Lanes = append(k.Lanes, (2*i+1)*50/lanes)
+		sketch.Lanes = append(sketch.Lanes, (2*i+1)*50/lanes)
 	}
 	times := s.firstTimes()
 	y := func(t float64) int {
 		i, _ := slices.BinarySearch(times, t)
 		return 2 + i*(sketchHeight-6)/max(len(times), 1)
 	}
-	for _, f := range s.Spans {
-		kind := choose(f.What == "repeats" || f.What == "aside", f.What, "fault")
+	for _, span := range s.Spans {
+		kind := choose(span.What == "repeats" || span.What == "aside", span.What, "fault")
 		end := sketchHeight
-		if f.To > 0 {
-			end = y(f.To)
+		if span.To > 0 {
+			end = y(span.To)
 		}
-		k.Lines = append(k.Lines, [5]any{kind, x(f.Place), y(f.From), x(f.Place), end})
+		sketch.Lines = append(sketch.Lines, [5]any{kind, x(span.Place), y(span.From), x(span.Place), end})
 	}
 	for _, m := range s.Marks {
 		if m.Kind == "snap" {
-			k.Lines = append(k.Lines, [5]any{"snap", x(m.Place), y(m.At), x(m.Place), y(m.At) + 4})
+			sketch.Lines = append(sketch.Lines, [5]any{"snap", x(m.Place), y(m.At), x(m.Place), y(m.At) + 4})
 		}
 	}
 	for _, a := range s.Arrows {
 		kind := a.Kind
 		to := x(a.To)
 		if a.Lost {
-			kind, to = "lost", (x(a.From)+x(a.To))/2
+			kind = "lost"
+			to = (x(a.From) + to) / 2 // the arrow ends halfway
 		}
 		if at := y(a.Left); !a.Minor && at < sketchHeight-4 {
-			k.Lines = append(k.Lines, [5]any{kind, x(a.From), at, to, at + 3})
+			sketch.Lines = append(sketch.Lines, [5]any{kind, x(a.From), at, to, at + 3})
 		}
 	}
-	return k
+	return sketch
 }
 
-// firstTimes returns the first different times at which a sketch shows something, in ascending order.
+// firstTimes returns the first distinct times at which a sketch shows something, in ascending order.
 func (s *Story) firstTimes() []float64 {
 	var times []float64
 	for _, a := range s.Arrows {
@@ -68,8 +69,8 @@ func (s *Story) firstTimes() []float64 {
 			times = append(times, a.Left)
 		}
 	}
-	for _, f := range s.Spans {
-		times = append(times, f.From, f.To)
+	for _, span := range s.Spans {
+		times = append(times, span.From, span.To)
 	}
 	for _, m := range s.Marks {
 		if m.Kind == "snap" {
@@ -78,5 +79,5 @@ func (s *Story) firstTimes() []float64 {
 	}
 	slices.Sort(times)
 	times = slices.Compact(times)
-	return times[:min(len(times), sketchLines)]
+	return times[:min(len(times), sketchRows)]
 }

@@ -33,8 +33,8 @@ type LastCopy struct {
 	// latest writes may be lost.
 	Behind []int
 
-	// Batches of transactions across partitions that were pending. Other nodes may have committed those that
-	// are dropped.
+	// CommittedBatches and DroppedBatches count the pending transactions across partitions that recovery has
+	// committed and dropped. Other nodes may have committed a dropped one.
 	CommittedBatches, DroppedBatches int
 
 	Unconfirmed int    // number of writes that may not have been committed; they are kept
@@ -43,7 +43,7 @@ type LastCopy struct {
 
 	MinReplicas int // of the old cluster; 0: unknown. The new cluster has 1
 
-	splitOff []*meta.SplitFrom // partitions that splits have created
+	splitOff []*meta.SplitFrom // the origin of each partition that a split has created
 }
 
 // RecoverLastCopy reads the data directory o.Dir of a stopped node, and does not change it. If to
@@ -94,7 +94,9 @@ func (r *recovery) readLastCopy(ctx context.Context) (*LastCopy, error) {
 		return nil, err
 	}
 	report := &LastCopy{Cluster: r.dir.Cluster.String()}
-	for i, g := range r.groups { // the last change of a password may be in the tail of the meta group
+	// Apply the uncommitted tail of each group. That includes the meta group (0), whose tail may have the
+	// last change of a password.
+	for i, g := range r.groups {
 		for _, e := range g.Tail() {
 			if err := g.Apply(e); err != nil {
 				return nil, err
@@ -136,7 +138,8 @@ func (r *recovery) readLastCopy(ctx context.Context) (*LastCopy, error) {
 	return report, err
 }
 
-// mayCommit reports whether a pending batch is complete: one participant has committed it, or all have it pending.
+// mayCommit reports whether a pending batch is complete: one participant has committed it, or all
+// participants have it pending.
 func (r *recovery) mayCommit(batch *partition.Locks) bool {
 	allPending := true
 	for _, number := range batch.Participants {
@@ -239,7 +242,7 @@ func (r *recovery) writeLastCopy(ctx context.Context, fs vfs.FS, to string, repo
 	if err := dir.MarkInUse(); err != nil {
 		return err
 	}
-	// The tables have all sideloaded values, so the new directory needs no files of them.
+	// The tables have all sideloaded values, so the new directory needs no separate files for them.
 	files := snapshots.NewStore(snapshots.StoreOptions{
 		FS: fs, Dir: dir, Partitions: r.set, Meta: r.meta, Sideloaded: sideload.New(), Keep: 1, Clock: r.opts.Clock,
 	})

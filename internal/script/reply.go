@@ -17,12 +17,13 @@ var errReply = errors.New("ERR malformed reply of a command")
 // A replyReader converts a command's reply to Lua values, as Redis documents it in "Data type conversion".
 type replyReader struct {
 	thread
-	buf   []byte
-	depth int
+	buf   []byte // the RESP that has not been read yet
+	depth int    // current nesting, up to maxReplyDepth
 }
 
 const maxReplyDepth = 128
 
+// take consumes the n bytes of a bulk string and the CRLF after them, and charges them to the script.
 func (r *replyReader) take(n int) ([]byte, error) {
 	if n < 0 || len(r.buf) < n+2 {
 		return nil, errReply
@@ -33,6 +34,7 @@ func (r *replyReader) take(n int) ([]byte, error) {
 	return b, nil
 }
 
+// value reads the next RESP value, including its nested values.
 func (r *replyReader) value() (lua.LValue, error) {
 	r.depth++
 	v, err := r.convert()
@@ -40,6 +42,7 @@ func (r *replyReader) value() (lua.LValue, error) {
 	return v, err
 }
 
+// convert does the work of value, which tracks the depth.
 func (r *replyReader) convert() (lua.LValue, error) {
 	line, after, ok := bytes.Cut(r.buf, []byte("\r\n"))
 	if !ok || len(line) == 0 || r.depth > maxReplyDepth {
@@ -66,6 +69,7 @@ func (r *replyReader) convert() (lua.LValue, error) {
 	case '(':
 		return r.record(lua.LString("big_number"), lua.LString(rest)), nil
 	}
+	// For all other types, the line is an integer or a length.
 	n, err := strconv.Atoi(stringOf(rest))
 	if err != nil {
 		return nil, errReply
@@ -79,7 +83,7 @@ func (r *replyReader) convert() (lua.LValue, error) {
 		}
 		b, err := r.take(n)
 		return r.arena.text(b), err
-	case '=':
+	case '=': // a verbatim string, such as "txt:hello"
 		b, err := r.take(n)
 		if err != nil || n < 4 {
 			return nil, errReply
@@ -106,7 +110,7 @@ func (r *replyReader) convert() (lua.LValue, error) {
 }
 
 func (r *replyReader) array(n int) (lua.LValue, error) {
-	t := r.newTable(min(n, len(r.buf)/3))
+	t := r.newTable(min(n, len(r.buf)/3)) // an element takes at least 3 bytes, so a false n cannot allocate much
 	for i := range n {
 		v, err := r.value()
 		if err != nil {
@@ -154,8 +158,8 @@ func (vm *machine) commandError(text string) *lua.LTable {
 	return t
 }
 
-// errorTable makes the table that stands for an error. Text that begins with '-' has a code; other text gets
-// the code ERR.
+// errorTable returns the table {err = "CODE message"}. If text starts with '-' and has several words, the
+// first word is the code. Otherwise the code is ERR.
 func (vm *machine) errorTable(text string) *lua.LTable {
 	code := "ERR"
 	message, hasCode := strings.CutPrefix(text, "-")
@@ -173,11 +177,12 @@ type replyWriter struct {
 	depth int
 }
 
-// maxResultDepth is the nesting at which Redis's Lua stack ends.
+// maxResultDepth is the nesting depth at which Redis runs out of Lua stack.
 const maxResultDepth = maxStack - 5
 
+// value writes a Lua value as RESP. Numbers are truncated to integers, as in Redis.
 func (w *replyWriter) value(v lua.LValue) {
-	if !w.fits("") { // a table can contain another one many times
+	if !w.fits("") { // charge every value: a small table can refer to a large one many times
 		return
 	}
 	if w.depth >= maxResultDepth {
@@ -210,12 +215,15 @@ func (w *replyWriter) value(v lua.LValue) {
 	}
 }
 
-// fits counts a value with this text. After false, the script is stopped and the reply is dropped.
+// fits charges a value with this text to the script's memory limit. If it returns false, the script is
+// stopped, and its reply is dropped.
 func (w *replyWriter) fits(text lua.LString) bool {
-	const head = 12 // its type, length and line ends, on average
-	return w.vm.meter.Done() == nil && w.vm.meter.fits(head+len(text))
+	const overhead = 12 // its type, length and line ends, on average
+	return w.vm.meter.Done() == nil && w.vm.meter.fits(overhead+len(text))
 }
 
+// table writes a Lua table. A special field selects the type of the reply: {err = "ERR no"} is an error,
+// {ok = "OK"} a simple string, {double = 1.5} a double, and so on. Any other table is an array.
 func (w *replyWriter) table(t *lua.LTable) {
 	if len(fieldsOf(t).strdict) == 0 {
 		w.array(t)
@@ -238,9 +246,10 @@ func (w *replyWriter) table(t *lua.LTable) {
 		return
 	}
 	if text, ok := t.RawGetString("verbatim_string").(*lua.LTable); ok {
-		format, ok1 := text.RawGetString("format").(lua.LString)
-		content, ok2 := text.RawGetString("string").(lua.LString)
-		if ok1 && ok2 && w.fits(content) {
+		format, hasFormat := text.RawGetString("format").(lua.LString)
+		content, hasContent := text.RawGetString("string").(lua.LString)
+		if hasFormat && hasContent && w.fits(content) {
+			// RESP3 requires a format of exactly three bytes, so cut or pad it.
 			w.Verbatim((string(format[:min(len(format), 3)]) + "   ")[:3], string(content))
 			return
 		}
@@ -287,7 +296,7 @@ func (w *replyWriter) failure(text string) {
 	w.Buf = fmt.Appendf(w.Buf, "-%s\r\n", oneLine(text))
 }
 
-// oneLine replaces what would end a line of the protocol.
+// oneLine replaces CR and LF with spaces, because they would end a line of RESP.
 func oneLine(s string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(s, "\r", " "), "\n", " ")
 }

@@ -1,4 +1,4 @@
-// Command licenses collects the licences of what VegaDB's programs are built from, and writes them to
+// Command licenses collects the licences of the libraries in VegaDB's programs, and writes them to
 // internal/base/licenses/LICENSES.txt:
 //
 //	go run ./scripts/licenses
@@ -16,7 +16,7 @@ import (
 	"strings"
 )
 
-// target is where the collection is embedded from, seen from the module's root.
+// target is the file that the programs embed, relative to the module's root.
 const target = "internal/base/licenses/LICENSES.txt"
 
 func main() {
@@ -29,11 +29,11 @@ func main() {
 	}
 }
 
-// systems are those that the programs are released for: some libraries are part of one only.
+// systems are the operating systems of a release. Some libraries are linked on only one of them.
 var systems = []string{"linux", "darwin", "windows"}
 
-// legal matches the names of files with licences and notices.
-var legal = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice|patents)([-._].*)?$`)
+// licenceFile matches the names of files with licences and notices.
+var licenceFile = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice|patents)([-._].*)?$`)
 
 // notice is one text and the libraries that it belongs to.
 type notice struct {
@@ -41,7 +41,7 @@ type notice struct {
 	names []string // "module version", with the file's folder if that is not the module's root
 }
 
-// collect returns the text for the module in root.
+// collect returns the contents of LICENSES.txt for the module in root.
 func collect(root string) (string, error) {
 	own, err := os.ReadFile(filepath.Join(root, "LICENSE"))
 	if err != nil {
@@ -63,6 +63,7 @@ func collect(root string) (string, error) {
 	return format(notices), nil
 }
 
+// format returns the notices as one text: VegaDB's own first, then the others by the name of the library.
 func format(notices []notice) string {
 	for i, n := range notices {
 		slices.Sort(n.names)
@@ -71,9 +72,9 @@ func format(notices []notice) string {
 	slices.SortStableFunc(notices[1:], func(a, b notice) int { return strings.Compare(a.names[0], b.names[0]) })
 	var b strings.Builder
 	b.WriteString("VegaDB's licence, then those of the libraries that its programs are built from.\n")
+	rule := strings.Repeat("=", 80)
 	for _, n := range notices {
-		fmt.Fprintf(&b, "\n%s\n%s\n%s\n\n%s\n",
-			strings.Repeat("=", 80), strings.Join(n.names, "\n"), strings.Repeat("=", 80), n.text)
+		fmt.Fprintf(&b, "\n%s\n%s\n%s\n\n%s\n", rule, strings.Join(n.names, "\n"), rule, n.text)
 	}
 	return b.String()
 }
@@ -81,7 +82,7 @@ func format(notices []notice) string {
 // pkg is a package of a library.
 type pkg struct {
 	dir    string
-	root   string // the library's
+	root   string // the root directory of the library
 	module string // "path version"
 }
 
@@ -106,8 +107,8 @@ func linked(root, system string) (packages []pkg, err error) {
 	return packages, nil
 }
 
-// addNotices adds the licences and notices in the package's folder and in those above it. A library must
-// have one. Libraries with the same text share a notice.
+// addNotices adds the licences and notices in the package's folder and in its parents, up to the library's
+// root. It returns an error if there are none. Libraries with the same text share a notice.
 func (p pkg) addNotices(notices []notice) ([]notice, error) {
 	found := false
 	for dir := p.dir; strings.HasPrefix(dir, p.root); dir = filepath.Dir(dir) {
@@ -120,7 +121,7 @@ func (p pkg) addNotices(notices []notice) ([]notice, error) {
 			return nil, err
 		}
 		for _, e := range entries {
-			if !e.Type().IsRegular() || !legal.MatchString(e.Name()) || filepath.Ext(e.Name()) == ".go" {
+			if !e.Type().IsRegular() || !licenceFile.MatchString(e.Name()) || filepath.Ext(e.Name()) == ".go" {
 				continue
 			}
 			content, err := os.ReadFile(filepath.Join(dir, e.Name()))

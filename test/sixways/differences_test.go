@@ -26,7 +26,7 @@ type rule struct {
 // inRedis are the differences that Redis 8.8 has, too.
 var inRedis = []rule{
 	{"Lua has its own errors for unknown commands and wrong numbers of arguments", func(d difference) bool {
-		return d.way == lua && d.aspect == reply && refusedUnseen.MatchString(d.plain[reply]) &&
+		return d.way == lua && d.aspect == reply && refusedByServer.MatchString(d.plain[reply]) &&
 			refusedInLua.MatchString(d.got[reply])
 	}},
 	{"Lua has one kind of null, and its numbers are floating-point numbers", func(d difference) bool {
@@ -39,8 +39,8 @@ var inNative = rule{"native clients have no CLIENT TRACKING", func(d difference)
 	return d.way == native && d.aspect == trackedKeys
 }}
 
-// inCluster is the price of getting the invalidation for an own write with its reply. A key is invalidated
-// only once for each read, so its next real change then causes no invalidation.
+// inCluster is the price of delivering the invalidation for a client's own write together with the reply.
+// A key is invalidated only once for each read, so its next real change then causes no invalidation.
 var inCluster = rule{"in a cluster, a write may invalidate a key that it names and leaves unchanged", func(d difference) bool {
 	if d.way != proxy || d.aspect != trackedKeys {
 		return false
@@ -90,15 +90,15 @@ func explain(d difference) string {
 }
 
 var (
-	refusedUnseen = regexp.MustCompile(`^-ERR (unknown (sub)?command|wrong number of arguments)`)
-	refusedInLua  = regexp.MustCompile(`^-ERR (Unknown Redis command|Wrong number of args) call`)
-	integer       = regexp.MustCompile(`(?m)^:-?\d{16,}`)
+	refusedByServer = regexp.MustCompile(`^-ERR (unknown (sub)?command|wrong number of arguments)`)
+	refusedInLua    = regexp.MustCompile(`^-ERR (Unknown Redis command|Wrong number of args) call`)
+	longInteger     = regexp.MustCompile(`(?m)^:-?\d{16,}`)
 )
 
 // throughLua returns a reply after its conversion to Lua and back.
 func throughLua(reply string) string {
 	reply = strings.ReplaceAll(reply, "*-1\r\n", "$-1\r\n")
-	return integer.ReplaceAllStringFunc(reply, func(text string) string {
+	return longInteger.ReplaceAllStringFunc(reply, func(text string) string {
 		number, _ := strconv.ParseFloat(text[1:], 64)
 		return ":" + strconv.FormatInt(int64(number), 10)
 	})

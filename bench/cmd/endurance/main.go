@@ -1,7 +1,7 @@
 // Command endurance runs three nodes of VegaDB under load, with one fault after the other.
 //
 //	make endurance                    an hour
-//	make endurance ARGS="--for 10m"   too short to say much about leaks
+//	make endurance ARGS="--for 10m"   too short to find slow leaks
 //
 // It fails if a call fails, if a history is not legal, or if a resource grows (usage.go).
 package main
@@ -45,13 +45,13 @@ type options struct {
 
 func main() {
 	var o options
-	flag.DurationVar(&o.length, "for", time.Hour, "how long")
+	flag.DurationVar(&o.length, "for", time.Hour, "duration of the run")
 	flag.DurationVar(&o.rest, "rest", 20*time.Second, "average time between two faults")
 	flag.Float64Var(&o.rate, "rate", 1000, "keys per second of each of the three workloads")
 	flag.Int64Var(&o.entries, "entries", 100_000, "keys in use")
-	flag.Uint64Var(&o.seed, "seed", rand.Uint64()>>12, "of load and faults")
+	flag.Uint64Var(&o.seed, "seed", rand.Uint64()>>12, "seed of the load and the faults")
 	flag.StringVar(&o.server, "server", "../vega-server", "the vega-server to run")
-	flag.StringVar(&o.dir, "dir", "", "where the nodes keep their files (default: among the temporary files)")
+	flag.StringVar(&o.dir, "dir", "", "directory for the files of the nodes (default: a temporary directory)")
 	flag.Parse()
 	log.Printf("%v with seed %d", o.length, o.seed)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -84,20 +84,20 @@ func run(ctx context.Context, o options) (err error) {
 	}
 	defer db.Close()
 
-	all, ctx := errgroup.WithContext(ctx)
+	group, ctx := errgroup.WithContext(ctx)
 	running, cancel := context.WithTimeout(ctx, o.length)
 	defer cancel()
-	all.Go(func() error { return o.load(ctx, workload.Native{Client: db}, "read=60,update=39,scan=1", 1) })
-	all.Go(func() error { return o.load(ctx, workload.Native{Client: db}, "update=1", 20) })
-	all.Go(func() error { return o.load(ctx, goRedis(addrs), "a", 1) })
-	all.Go(func() error { return check(running, db, o.seed) })
-	all.Go(func() error {
+	group.Go(func() error { return o.load(ctx, workload.Native{Client: db}, "read=60,update=39,scan=1", 1) })
+	group.Go(func() error { return o.load(ctx, workload.Native{Client: db}, "update=1", 20) })
+	group.Go(func() error { return o.load(ctx, goRedis(addrs), "a", 1) })
+	group.Go(func() error { return check(running, db, o.seed) })
+	group.Go(func() error {
 		count, err := clustertest.Nemesis{Seed: o.seed, Pause: o.rest, Faults: faults()}.Run(running, c)
 		log.Printf("%d faults", count)
 		return err
 	})
 	used := watchUsage(running, c, o.length)
-	if err := all.Wait(); err != nil {
+	if err := group.Wait(); err != nil {
 		return err
 	}
 	return used.check(os.Stdout)
@@ -134,7 +134,7 @@ func goRedis(addrs []string) workload.Target {
 		Addrs: addrs,
 		// Only the deadline ends a call, as in the Go client.
 		MaxRedirects: 10_000,
-		// A dead node sends no MOVED, and the default is a minute.
+		// A dead node sends no MOVED, and by default the client reloads the slots only once a minute.
 		ClusterStateReloadInterval: 2 * time.Second,
 		// With the default dialer, a call skips an address that it has failed to dial, even if
 		// that node has restarted and leads again.
@@ -143,10 +143,11 @@ func goRedis(addrs []string) workload.Target {
 	do := func(ctx context.Context, ops []workload.Op) error {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		if op := ops[0]; op.Kind != workload.Read {
+		op := ops[0]
+		if op.Kind != workload.Read {
 			return c.Set(ctx, string(op.Key), op.Value, time.Second+rand.N(time.Minute)).Err()
 		}
-		if err := c.Get(ctx, string(ops[0].Key)).Err(); !errors.Is(err, redis.Nil) {
+		if err := c.Get(ctx, string(op.Key)).Err(); !errors.Is(err, redis.Nil) {
 			return err
 		}
 		return nil
@@ -165,7 +166,7 @@ func check(ctx context.Context, db *client.Client, seed uint64) error {
 			Levels: levels[i%len(levels)], Prefix: fmt.Sprintf("check:%d:", i),
 		}})
 		if err != nil && i > 0 && ctx.Err() != nil {
-			break // the time has ended before this history began
+			break // the run ended before this history started
 		}
 		if err != nil {
 			return err

@@ -2,7 +2,11 @@ package geohash
 
 import "math"
 
-// earthRadius is in metres. It is Redis's.
+// This file has its own sin, cos and arcsin, and wraps products in float64(), so that every processor
+// computes the same bits. The conversions look redundant, but they keep the compiler from emitting a
+// fused multiply-add. See "Invariants" in the package comment.
+
+// earthRadius is in metres. Redis uses the same value.
 const earthRadius = 6372797.560856
 
 const degree = math.Pi / 180
@@ -20,14 +24,15 @@ func Distance(lon1, lat1, lon2, lat2 float64) float64 {
 	return 2 * earthRadius * arcsinRoot(h)
 }
 
+// alongMeridian returns the distance in metres between two locations with the same longitude.
 func alongMeridian(lat1, lat2 float64) float64 {
 	return earthRadius * math.Abs(float64(lat2*degree)-float64(lat1*degree))
 }
 
-// Coefficients of the Taylor series for sine and cosine after their first terms, in powers of x².
-// With |x| ≤ π/4 the rest is below the precision of a float64.
+// Coefficients of the Taylor series for sine, cosine and arctangent, without their leading terms, in
+// powers of x². The omitted terms are below the precision of a float64 if |x| ≤ π/4 (arctangent: about 0.1).
 var (
-	sineTerms = [...]float64{
+	sinTerms = [...]float64{
 		-1. / 6, 1. / 120, -1. / 5040, 1. / 362880, -1. / 39916800,
 		1. / 6227020800, -1. / 1307674368000, 1. / 355687428096000,
 	}
@@ -35,9 +40,10 @@ var (
 		1. / 24, -1. / 720, 1. / 40320, -1. / 3628800, 1. / 479001600,
 		-1. / 87178291200, 1. / 20922789888000, -1. / 6402373705728000,
 	}
-	arcTerms = [...]float64{-1. / 3, 1. / 5, -1. / 7, 1. / 9, -1. / 11, 1. / 13, -1. / 15, 1. / 17}
+	arctanTerms = [...]float64{-1. / 3, 1. / 5, -1. / 7, 1. / 9, -1. / 11, 1. / 13, -1. / 15, 1. / 17}
 )
 
+// polynomial returns t[0] + t[1]*x + … + t[7]*x^7, by Horner's method.
 func polynomial(x float64, t *[8]float64) (sum float64) {
 	for i := len(t) - 1; i >= 0; i-- {
 		sum = float64(sum*x) + t[i]
@@ -61,7 +67,7 @@ func quarterTurns(x float64, add int) float64 {
 	quarter := int(turns) + add
 	var y float64
 	if quarter&1 == 0 {
-		y = x + float64(float64(x*z)*polynomial(z, &sineTerms))
+		y = x + float64(float64(x*z)*polynomial(z, &sinTerms))
 	} else {
 		half := z / 2
 		one := 1 - half
@@ -73,13 +79,13 @@ func quarterTurns(x float64, add int) float64 {
 	return y
 }
 
-// arcsinRoot returns the arcsine of the root of x, which is from 0 to 1. It halves the angle until
-// the series for the arctangent ends soon.
+// arcsinRoot returns arcsin(√x) for x from 0 to 1. It halves the angle four times, so that the series
+// for the arctangent converges quickly, and multiplies the result by 16.
 func arcsinRoot(x float64) float64 {
 	t := math.Sqrt(x) / (1 + math.Sqrt(max(0, 1-x))) // the tangent of half the angle
 	for range 3 {
 		t /= 1 + math.Sqrt(1+float64(t*t))
 	}
 	z := float64(t * t)
-	return 16 * (t + float64(float64(t*z)*polynomial(z, &arcTerms)))
+	return 16 * (t + float64(float64(t*z)*polynomial(z, &arctanTerms)))
 }

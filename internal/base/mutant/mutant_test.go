@@ -6,23 +6,24 @@ import (
 	"testing"
 )
 
-// behind stands for the product code that a mutant's condition guards.
+// guarded stands for the product code that a mutant's condition guards.
 //
 //go:noinline
-func behind(n int) int { return n * n }
+func guarded(n int) int { return n * n }
 
 //go:noinline
 func product(n int) int {
 	if On(EarlyAck) {
-		return behind(n)
+		return guarded(n)
 	}
 	return n
 }
 
-// What nothing calls is not linked: this test's own program shows whether the compiler has removed the call.
-func TestMutant_NothingBehindAMutantIsInABuildWithoutTheTag(t *testing.T) {
+// The linker drops functions that are never called. So the test searches its own binary for the name of
+// guarded, to see whether the compiler has removed the call.
+func TestMutant_GuardedCodeIsLinkedOnlyWithTheBuildTag(t *testing.T) {
 	if got := product(3); got != 3 {
-		t.Fatalf("%d: a mutant is on", got)
+		t.Fatalf("product(3) = %d, want 3: no mutant should be on", got)
 	}
 	path, err := os.Executable()
 	if err != nil {
@@ -32,12 +33,13 @@ func TestMutant_NothingBehindAMutantIsInABuildWithoutTheTag(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	function := func(name string) []byte { return append([]byte("internal/base/mutant."), name...) }
-	if !bytes.Contains(program, function("product")) {
-		t.Fatal("functions cannot be found in this program by their names")
+	// The name is built at run time, because a string constant would itself be in the binary.
+	symbol := func(name string) []byte { return append([]byte("internal/base/mutant."), name...) }
+	if !bytes.Contains(program, symbol("product")) {
+		t.Fatal("the test binary does not contain the name of product, so the search for guarded proves nothing")
 	}
-	if linked := bytes.Contains(program, function("behind")); linked != Enabled {
-		t.Errorf("what is behind a mutant is in the program: %v; mutants are compiled in: %v", linked, Enabled)
+	if linked := bytes.Contains(program, symbol("guarded")); linked != Enabled {
+		t.Errorf("guarded is linked: %v, want %v (the value of Enabled)", linked, Enabled)
 	}
 }
 
@@ -45,7 +47,7 @@ func TestSwitch_TurnsOneBugOn(t *testing.T) {
 	if !Enabled {
 		defer func() {
 			if recover() == nil {
-				t.Error("a mutant can be asked for where there are none")
+				t.Error("Switch(EarlyAck) did not panic in a build without mutants")
 			}
 		}()
 		Switch(None)
@@ -54,20 +56,22 @@ func TestSwitch_TurnsOneBugOn(t *testing.T) {
 	}
 	Switch(EarlyAck)
 	if !On(EarlyAck) || On(SkippedFsync) {
-		t.Error("not the one that was asked for")
+		t.Errorf("after Switch(EarlyAck): On(EarlyAck) = %v, On(SkippedFsync) = %v, want true, false",
+			On(EarlyAck), On(SkippedFsync))
 	}
-	if Switch(None); On(EarlyAck) {
-		t.Error("still on")
+	Switch(None)
+	if On(EarlyAck) {
+		t.Error("EarlyAck is still on after Switch(None)")
 	}
 }
 
-func TestMutant_EachHasANameOfItsOwn(t *testing.T) {
+func TestMutant_NamesAreUnique(t *testing.T) {
 	for _, b := range All() {
 		if got, ok := Named(b.String()); !ok || got != b || b.String() == "" {
-			t.Errorf("%d is called %q, which is %d", b, b, got)
+			t.Errorf("Named(%q) = %d, %v, want %d, true and a name that is not empty", b, got, ok, b)
 		}
 	}
 	if _, ok := Named("no such mutant"); ok {
-		t.Error("a name that nobody has")
+		t.Error("Named() accepts an unknown name")
 	}
 }

@@ -18,7 +18,8 @@ func (h fixedHistory) Contradicts(summary []byte, applied uint64) bool {
 	return changelog.Lineage(h).Contradicts(changelog.DecodeLineage(summary), applied)
 }
 
-// The replica has committed the indexes 2 to 4 of term 2, and has the uncommitted index 5.
+// followerWithHistory returns a follower that has committed the indexes 2 to 4 of term 2, and has the
+// uncommitted index 5. Its timeline 7 starts at index 2.
 func followerWithHistory(t *testing.T) *byHand {
 	b := newByHand(t, voters(3), func(c *RaftConfig) {
 		c.History = fixedHistory{{Timeline: 1}, {Timeline: 7, From: 2}}
@@ -40,17 +41,31 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 		}
 	}
 	type branch = changelog.Branch
+	type msgApp struct {
+		term, prev, prevTerm, commit uint64
+		entryTerms                   []uint64
+	}
+	// appendFrom3 delivers a MsgApp from replica 3.
+	appendFrom3 := func(m msgApp) func(*byHand) {
+		return func(b *byHand) { b.appends(3, m.term, m.prev, m.prevTerm, m.commit, m.entryTerms...) }
+	}
 	for _, test := range []struct {
 		name  string
 		event func(*byHand)
 		halts bool
 	}{
-		{"the same entries again", func(b *byHand) { b.appends(3, 3, 1, 1, 4, 2, 2, 2, 3) }, false},
-		{"another uncommitted entry", func(b *byHand) { b.appends(3, 3, 4, 2, 4, 3) }, false},
-		{"a leader of an earlier term", func(b *byHand) { b.appends(3, 1, 1, 1, 1, 1, 1) }, false},
-		{"another committed entry", func(b *byHand) { b.appends(3, 3, 3, 2, 4, 3) }, true},
-		{"another entry before the append", func(b *byHand) { b.appends(3, 3, 3, 3, 4) }, true},
-		{"an older term after the committed entries", func(b *byHand) { b.appends(3, 3, 9, 1, 4) }, true},
+		{"the same entries again",
+			appendFrom3(msgApp{term: 3, prev: 1, prevTerm: 1, commit: 4, entryTerms: []uint64{2, 2, 2, 3}}), false},
+		{"another uncommitted entry",
+			appendFrom3(msgApp{term: 3, prev: 4, prevTerm: 2, commit: 4, entryTerms: []uint64{3}}), false},
+		{"a leader of an earlier term",
+			appendFrom3(msgApp{term: 1, prev: 1, prevTerm: 1, commit: 1, entryTerms: []uint64{1, 1}}), false},
+		{"another committed entry",
+			appendFrom3(msgApp{term: 3, prev: 3, prevTerm: 2, commit: 4, entryTerms: []uint64{3}}), true},
+		{"another entry before the append",
+			appendFrom3(msgApp{term: 3, prev: 3, prevTerm: 3, commit: 4}), true},
+		{"an older term after the committed entries",
+			appendFrom3(msgApp{term: 3, prev: 9, prevTerm: 1, commit: 4}), true},
 		{"the same timeline", withLineage(branch{Timeline: 7, From: 2}, branch{Timeline: 8, From: 5}), false},
 		{"a leader that has applied less", withLineage(branch{Timeline: 1}), false},
 		{"a lineage that starts later", withLineage(branch{Timeline: 8, From: 9}), false},
@@ -117,6 +132,6 @@ func TestLeader_SendsItsLineageUntilAFollowerHasAcceptedAnAppend(t *testing.T) {
 		hasLineage[m.GetTo()] = m.Context != nil
 	}
 	if len(hasLineage) != 2 || hasLineage[2] || !hasLineage[3] {
-		t.Errorf("the appends have a lineage: %v, want one only for replica 3", hasLineage)
+		t.Errorf("appends with a lineage, by recipient: %v, want map[2:false 3:true]", hasLineage)
 	}
 }

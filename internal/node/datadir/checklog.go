@@ -48,11 +48,11 @@ func (in *inspection) group(id uint32) *groupCheck {
 // log checks the log and passes its records, up to the first damage, to the groups.
 func (in *inspection) log() error {
 	dir := in.file(logDir)
-	there, err := wal.Exists(in.fs, dir)
+	exists, err := wal.Exists(in.fs, dir)
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		in.startRecovery()
 		in.noLog(dir)
 		return nil
@@ -72,7 +72,7 @@ func (in *inspection) log() error {
 	}
 	// Replay the records up to the damage: what can be repaired depends on the groups that are affected.
 	in.startRecovery()
-	if err := in.feed(dir); err != nil || rep.Damage == nil {
+	if err := in.replay(dir); err != nil || rep.Damage == nil {
 		return err
 	}
 	return in.logDamage(dir, rep.Damage)
@@ -111,7 +111,7 @@ func (in *inspection) noLog(dir string) {
 // beginLog returns the step that creates an empty log if there is none.
 func (in *inspection) beginLog(dir string) step {
 	return func(fs vfs.FS) error {
-		if there, err := wal.Exists(fs, dir); there || err != nil {
+		if exists, err := wal.Exists(fs, dir); exists || err != nil {
 			return err
 		}
 		if err := mkdirDurably(fs, dir); err != nil {
@@ -121,6 +121,8 @@ func (in *inspection) beginLog(dir string) step {
 	}
 }
 
+// logDamage reports a damaged log. Only a node that never had peers gets a repair, which cuts the log at
+// the damage.
 func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
 	f := Finding{
 		Severity: SevDamaged,
@@ -133,11 +135,11 @@ func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
 		in.add(f)
 		return nil
 	}
-	would, err := wal.Repair(in.fs, dir, true)
+	dryRun, err := wal.Repair(in.fs, dir, true)
 	if err != nil {
 		return err
 	}
-	f.Repair = would.Actions
+	f.Repair = dryRun.Actions
 	f.Lost = "all later writes that are not in a snapshot; the bytes stay in files ending in .cut"
 	f.Advice = "restore the file from a copy if you have one; then nothing is lost"
 	in.add(f, func(fs vfs.FS) error {
@@ -147,9 +149,9 @@ func (in *inspection) logDamage(dir string, damage *wal.CorruptError) error {
 	return nil
 }
 
-// hadPeers reports whether the node is or was a member of a cluster with other nodes. FLOORS contains
-// this. Without FLOORS, any partition that uses Raft may have had peers. The meta group proves nothing, because
-// also a standalone node has it.
+// hadPeers reports whether the node is or was a member of a cluster with other nodes. The file FLOORS
+// records this. Without FLOORS, any partition that uses Raft may have had peers. The meta group proves nothing,
+// because a standalone node has it too.
 func (in *inspection) hadPeers() bool {
 	if in.watermarks.clustered || !in.manifest.Joined.IsZero() {
 		return true
@@ -176,6 +178,7 @@ func (in *inspection) markHadPeers(fs vfs.FS) error {
 	return vfs.ReplaceFile(fs, in.file(watermarksFile), f.encode())
 }
 
+// startRecovery prepares each group for a replay that checks the records but does not apply them.
 func (in *inspection) startRecovery() {
 	alone := !in.hadPeers()
 	for _, g := range in.groups {
@@ -185,15 +188,16 @@ func (in *inspection) startRecovery() {
 	}
 }
 
-// feed runs the log's own recovery, so the check sees the same as a start. Recovery stops at its first
-// attempt to change something, which comes after the last record, or at the damage already reported.
-func (in *inspection) feed(dir string) error {
+// replay runs the log's own recovery, so the check sees the same records as a starting node. The file system
+// is read-only, so recovery always ends with an error: at its first write, which comes after the last record,
+// or at the damage that the caller reports.
+func (in *inspection) replay(dir string) error {
 	strays := make(map[uint32]int)
 	lent := make(map[uint64]bool)
 	log, err := wal.Open(wal.Options{FS: in.fs, Dir: dir}, func(r wal.Record) error {
 		raftgroup.Unjoin(&r)
 		if g := in.group(r.Group); g != nil {
-			g.add(&r, func() error { return in.sideloads(&r, lent) })
+			g.add(&r, func() error { return in.checkSideloads(&r, lent) })
 		} else {
 			strays[r.Group]++
 		}
@@ -214,14 +218,16 @@ func (in *inspection) feed(dir string) error {
 	return err
 }
 
-// sideloads returns an error if an entry takes a value that no earlier entry has lent, and that has
-// no valid file.
-func (in *inspection) sideloads(r *wal.Record, lent map[uint64]bool) error {
+// checkSideloads returns an error if a record needs a sideloaded value that is not available: no earlier
+// entry has lent it, and it has no valid file. It adds the values that the record lends to lent.
+func (in *inspection) checkSideloads(r *wal.Record, lent map[uint64]bool) error {
 	for _, op := range statemachine.Sideloads(r) {
 		if op.Lend || lent[op.Number] {
 			lent[op.Number] = true
-		} else if _, err := snapshot.Verify(in.fs,
-			in.file(sideloadDir, snapshot.FileName(r.Group, op.Number))); err != nil {
+			continue
+		}
+		path := in.file(sideloadDir, snapshot.FileName(r.Group, op.Number))
+		if _, err := snapshot.Verify(in.fs, path); err != nil {
 			return err
 		}
 	}

@@ -64,14 +64,15 @@ type Evictor struct {
 	wake   chan struct{}
 	// exhausted is set if eviction cannot free memory. Then writes are refused.
 	exhausted atomic.Bool
-	// indexedBytes is the size of the tables to which the size of the search indexes belongs.
+	// indexedBytes is the size that the tables had when a search index last caught up with them. The
+	// current size of the indexes corresponds to that much data: see ownShortage.
 	indexedBytes atomic.Int64
 
 	mu      sync.Mutex                 // held during a round; guards the fields below
 	sample  sample                     // kept for its buffers
 	targets map[ring.NodeID]peerTarget // of the peers that are above their limit
-	// surplus is how many bytes were evicted for peers beyond their steps, because a key cannot be evicted
-	// in part. Without it, a leader of few keys would lose as many as the others.
+	// surplus is how many bytes were evicted for peers beyond their targets, because only whole keys can be
+	// evicted. It is deducted from the next step. Otherwise a leader of few keys would lose as many as the others.
 	surplus int64
 	idle    int // rounds in a row that have left the eviction to other leaders
 }
@@ -87,8 +88,8 @@ const (
 	EvictionPause = 10 * time.Millisecond
 	// maxRoundsPerWrite bounds how long one write may have to help the evictor.
 	maxRoundsPerWrite = 64
-	// lfuNewAge ranks a key that was used only once before the reused keys, by about the size of
-	// the cache.
+	// lfuNewAge is the age at which a new key starts under LFU, so that keys that were used only once are
+	// evicted before keys that were used again. The head start is about the size of the cache.
 	lfuNewAge = 12
 	// giveUpAfter is the number of idle rounds after which writes are refused instead of delayed.
 	giveUpAfter = 300
@@ -198,7 +199,8 @@ func (e *Evictor) ownShortage() int64 {
 	return int64(float64(shortage) * tableShare)
 }
 
-// round evicts some keys. It returns false if it has evicted none.
+// round evicts one batch of keys, and returns false if it has evicted none. A shortage on this node comes
+// before that of a peer. round also sets exhausted, which decides whether writes at the limit are refused.
 func (e *Evictor) round() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -207,32 +209,38 @@ func (e *Evictor) round() bool {
 		return false
 	}
 	from, stalled := e.partitions.EvictionSources()
+
+	// Find the number of bytes to free. Evict nothing while deleting expired keys may be enough.
 	need := e.ownShortage()
-	own := need > 0
-	if !own && !e.expiry.outdatesFlags() {
+	forSelf := need > 0
+	if !forSelf && !e.expiry.outdatesFlags() {
 		from, need = e.peerShortage(from, stalled)
 	}
-	if need <= 0 || (own && e.expiry.due()) {
+	if need <= 0 || (forSelf && e.expiry.due()) {
 		return false
 	}
+
+	// Choose the victims from a sample.
 	if !e.sample.refill(policy, from, need, e.partitions.Now()) {
 		e.exhausted.Store(!stalled) // a stalled partition may have keys for a later round
 		return false
 	}
-	if own { // other deletions may have happened meanwhile
+	if forSelf { // other deletions may have happened meanwhile
 		need = min(need, e.ownShortage())
 	}
 	victims := e.sample.choose(need, e.usage.Limit(), e.idle)
-	if len(victims) == 0 {
+	if len(victims) == 0 { // leave this round to the other leaders
 		e.idle++
 		e.exhausted.Store(e.idle > giveUpAfter && farOver(e.usage))
 		return false
 	}
+
+	// Delete the victims, and account for them.
 	var freed int64
 	for _, v := range victims {
 		freed += v.bytes
 	}
-	if !own {
+	if !forSelf {
 		e.surplus += max(freed-need, 0)
 	}
 	e.idle = 0
@@ -245,7 +253,7 @@ func (e *Evictor) round() bool {
 	return applied
 }
 
-// peerTarget is the data that the partitions of a peer above its limit may have.
+// peerTarget is the size to which this node shrinks the partitions that it shares with a peer above its limit.
 type peerTarget struct {
 	bytes int64
 	setAt int64 // peers.States.NowMs
@@ -275,11 +283,12 @@ func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need 
 		}
 		shared, data := sharedWith(id, all)
 		t, known := e.targets[id]
+		// Take a step if the peer has no target yet, or is still above its limit after the target was reached.
 		if !known || (data <= t.bytes && e.peers.LastHeard(id) > t.setAt+lowerTargetAfterMs) {
 			step := data << stepOf(flags) / stepsPerData
-			paid := min(step, e.surplus)
-			e.surplus -= paid
-			t = peerTarget{data - step + paid, e.peers.NowMs()}
+			credit := min(step, e.surplus)
+			e.surplus -= credit
+			t = peerTarget{data - step + credit, e.peers.NowMs()}
 			e.targets[id] = t
 		}
 		if len(shared) > 0 && data-t.bytes > need {

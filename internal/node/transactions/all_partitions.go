@@ -32,22 +32,23 @@ const (
 // retryPauses are the pauses between two attempts, during which other writes proceed. Read only.
 var retryPauses = backoff.Bounds{First: 5 * time.Millisecond, Last: 500 * time.Millisecond}
 
-// errSplitting refuses a batch for all partitions while the coordinator does not know a new one. Never change it.
+// errSplitting refuses a batch for all partitions while the coordinator does not know the new partition
+// of a split yet. It is shared, so do not modify it.
 var errSplitting = wire.NewError(wire.Unavailable,
 	"a partition is being split, and nothing was executed; try again")
 
 // commitInAll commits a batch in all partitions, and repeats it after temporary errors until ctx ends. This node
-// must be the coordinator. body returns the share of a partition. done is called after a partition has voted no.
-// If it returns true, the batch is no longer needed, and commitInAll returns the zero ID.
+// must be the coordinator. body returns the part of the batch for one partition. done is called after a partition
+// has voted no. If done returns true, the batch is no longer needed, and commitInAll returns the zero ID.
 func (m *Manager) commitInAll(ctx context.Context, body func(number int) []byte, done func() bool) (txn.ID, error) {
 	var pause backoff.Pause
 	for timeout := firstVoteTimeout; ; {
 		id, err := m.attemptInAll(ctx, body, timeout)
-		silent, isSilent := errors.AsType[*coordinator.UnavailableError](err)
+		unavailable, timedOut := errors.AsType[*coordinator.UnavailableError](err)
 		switch {
-		case isSilent:
+		case timedOut:
 			timeout = min(2*timeout, lastVoteTimeout)
-			err = wire.NewError(wire.Unavailable, silent.Error())
+			err = wire.NewError(wire.Unavailable, unavailable.Error())
 		case errors.Is(err, coordinator.ErrMoved):
 			err = errSplitting
 		case !errors.Is(err, coordinator.ErrConflict):
@@ -63,6 +64,8 @@ func (m *Manager) commitInAll(ctx context.Context, body func(number int) []byte,
 	}
 }
 
+// attemptInAll makes one attempt for commitInAll, and waits up to timeout for the votes. It first takes the
+// semaphore AllPartitions.
 func (m *Manager) attemptInAll(
 	ctx context.Context, body func(number int) []byte, timeout time.Duration,
 ) (id txn.ID, err error) {
@@ -84,7 +87,8 @@ func (m *Manager) attemptInAll(
 }
 
 // CommitBarrier commits a batch that changes nothing, but has one position in the log of every partition. A backup
-// takes each partition at that position, and so shows one moment of the cluster. This node must be the coordinator.
+// takes each partition at that position, and so is a consistent point-in-time snapshot of the cluster.
+// This node must be the coordinator.
 func (m *Manager) CommitBarrier(ctx context.Context) (id txn.ID, partitions int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
@@ -94,12 +98,12 @@ func (m *Manager) CommitBarrier(ctx context.Context) (id txn.ID, partitions int,
 	}
 	id, err = m.commitInAll(ctx, noBody, func() bool { return false })
 	if errors.Is(err, partition.ErrUnknownOutcome) {
-		err = partition.ErrNoLeader // a barrier changes nothing, so the client may ask again
+		err = partition.ErrNoLeader // a barrier changes nothing, so the client may retry
 	}
 	return id, partitions, err
 }
 
-// changeDatabases lets the coordinator execute a change, and asks again if the coordinator fails. Partition 0
+// changeDatabases sends a change to the coordinator, and retries if the coordinator fails. Partition 0
 // stores the change's session, so the change takes effect only once.
 func (m *Manager) changeDatabases(ctx context.Context, c databaseChange) error {
 	deadline := time.Now().Add(electionTimeout)
@@ -113,8 +117,11 @@ func (m *Manager) changeDatabases(ctx context.Context, c databaseChange) error {
 		uncertain = uncertain || err.Status == wire.UnknownOutcome
 		// The caller retries NoReplicas itself, and needs to get it before its deadline.
 		temporary := err.Status.Retry() != wire.RetryNone && err.Status != wire.NoReplicas
+		mayRetry := temporary && time.Now().Before(deadline) && m.Partitions.Ready()
+		if mayRetry && pause.Sleep(ctx, retryPauses) {
+			continue
+		}
 		switch {
-		case temporary && time.Now().Before(deadline) && m.Partitions.Ready() && pause.Sleep(ctx, retryPauses):
 		case uncertain:
 			return partition.ErrUnknownOutcome
 		case err.Status == wire.NotLeader:
@@ -170,16 +177,17 @@ func (m *Manager) commitChange(ctx context.Context, c databaseChange) error {
 		commit.Execute(0, c.appendOp(nil), 1) // neither op depends on the time
 		return commit.Entry()
 	}
-	var first command.Result
-	repeated := func() (found bool) {
+	// Partition 0 votes no if the session is not new: an earlier attempt was committed, or the session has expired.
+	var earlier command.Result
+	repeated := func() bool {
 		result, isNew := set.Writer.Outcome(set.Partitions()[0], c.Session)
-		first = result
+		earlier = result
 		return !isNew
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*lastVoteTimeout)
 	defer cancel()
 	id, err := m.commitInAll(ctx, body, repeated)
-	if err == nil && id.IsZero() && first.Status != wire.OK {
+	if err == nil && id.IsZero() && earlier.Status != wire.OK {
 		return errExpiredSession
 	}
 	return err

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// keysWanted is the number of keys that a search returns, if there are as many.
-	keysWanted = 100
-	// keysMost is the largest number of keys that it returns.
-	keysMost = 200
-	// searchFor is the time after which a search returns the keys that it has found so far.
-	searchFor = 300 * time.Millisecond
-	// scanLeast and scanMost limit the number of keys that one SCAN visits.
-	scanLeast, scanMost = 100, 12_800
+	// targetKeys is the number of keys after which a search stops.
+	targetKeys = 100
+	// maxKeys is the most keys that a search should return.
+	maxKeys = 200
+	// searchTimeLimit is the time after which a search returns the keys that it has found so far.
+	searchTimeLimit = 300 * time.Millisecond
+	// minScanCount and maxScanCount limit the number of keys that one SCAN visits.
+	minScanCount, maxScanCount = 100, 12_800
 	// scanReplyBytes limits the reply to one SCAN. A node ends a page after about 1 MiB of keys, and
 	// a proxy may join two pages.
 	scanReplyBytes = 4 << 20
@@ -63,6 +63,7 @@ func (c *Console) keys(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
+// mayRead reports whether the console may show keys. If not, it replies with 403.
 func (c *Console) mayRead(w http.ResponseWriter) bool {
 	if c.opts.Access() == config.ConsoleNone {
 		http.Error(w, errStatisticsOnly.Error(), http.StatusForbidden)
@@ -71,14 +72,15 @@ func (c *Console) mayRead(w http.ResponseWriter) bool {
 	return true
 }
 
-// search scans until it has found enough keys, by number or by bytes, or for a limited time.
+// search runs SCAN until it has found enough keys, by number or by bytes, or until searchTimeLimit has passed.
+// It doubles COUNT each time, so that a pattern with few matches needs few round trips.
 func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor string, err error) {
 	defer cn.reader.SetBudget(maxReplyBytes)
 	began := c.opts.Clock()
-	visits := scanLeast
+	count := minScanCount
 	foundBytes := 0
-	for cursor = max(r.Cursor, "0"); ; {
-		args := resp.Args("SCAN", cursor, "MATCH", cmp.Or(r.Pattern, "*"), "COUNT", strconv.Itoa(visits))
+	for cursor = max(r.Cursor, "0"); ; { // "" sorts before "0"
+		args := resp.Args("SCAN", cursor, "MATCH", cmp.Or(r.Pattern, "*"), "COUNT", strconv.Itoa(count))
 		if r.Type != "" {
 			args = append(args, resp.Args("TYPE", r.Type)...)
 		}
@@ -91,8 +93,8 @@ func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor
 			return nil, "", err
 		}
 		batch := answer.Elements[1].Elements
-		if len(found)+len(batch) > keysMost && visits > scanLeast {
-			visits = scanLeast // the keys are dense here: search this part again in smaller steps
+		if len(found)+len(batch) > maxKeys && count > minScanCount {
+			count = minScanCount // the keys are dense here: search this part again in smaller steps
 			continue
 		}
 		for _, item := range batch {
@@ -100,11 +102,11 @@ func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor
 			foundBytes += len(item.Bulk)
 		}
 		cursor = string(answer.Elements[0].Bulk)
-		enough := len(found) >= keysWanted || foundBytes >= maxReplyBytes
-		if cursor == "0" || enough || c.opts.Clock().Sub(began) > searchFor {
+		enough := len(found) >= targetKeys || foundBytes >= maxReplyBytes
+		if cursor == "0" || enough || c.opts.Clock().Sub(began) > searchTimeLimit {
 			return found, cursor, nil
 		}
-		visits = min(2*visits, scanMost)
+		count = min(2*count, maxScanCount)
 	}
 }
 
@@ -127,7 +129,7 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 			return nil, err
 		}
 		k := Key{Key: key, Name: resp.OneLine(key), Type: string(kind.Bulk), TTL: number(ttl)}
-		if k.Type != "none" { // the key has expired since
+		if k.Type != "none" { // "none": the key has expired or was deleted since the SCAN
 			keys = append(keys, k)
 			sizes = append(sizes, append(bytes.Fields([]byte(cn.preview(k.Type).Size)), key))
 		}

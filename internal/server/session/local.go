@@ -48,7 +48,8 @@ func (s *Shared) HasNode() bool { return s.Local.Exists() }
 // address.
 func (s *Shared) HasProxy() bool { return s.Cluster != nil }
 
-// IsStandby reports whether the cluster refuses the writes of clients. A router learns that within a second.
+// IsStandby reports whether the cluster refuses the writes of clients. On a router, the answer may be
+// up to a second old.
 func (s *Shared) IsStandby() bool {
 	if s.HasNode() {
 		return s.Local.State.IsStandby()

@@ -17,18 +17,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-// feed sends a snapshot and then all changes.
-func (r *replica) feed(ctx context.Context, mark bool) error {
+// feed sends a snapshot and then all changes, until an error occurs or ctx ends. psync is false if the
+// replica has sent the old command SYNC, which is not supported.
+func (r *replica) feed(ctx context.Context, psync bool) error {
 	began := time.Now()
 	watcher, err := r.o.Client.WatchPrefix(ctx, "")
 	if err != nil {
 		return fmt.Errorf("watch all keys: %w", err)
 	}
-	changed := &changed{last: map[string]int{}, some: make(chan struct{}, 1)}
+	queue := &changeQueue{last: map[string]int{}, ready: make(chan struct{}, 1)}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	go func() { cancel(changed.collect(ctx, watcher)) }()
-	n, err := r.snapshot(ctx, mark)
+	go func() { cancel(queue.collect(ctx, watcher)) }()
+	n, err := r.sendSnapshot(ctx, psync)
 	if err != nil {
 		return err
 	}
@@ -49,8 +50,8 @@ func (r *replica) feed(ctx context.Context, mark bool) error {
 			return context.Cause(ctx)
 		case <-ping.C:
 			r.send("PING")
-		case <-changed.some:
-			if err := r.changes(ctx, changed.take()); err != nil {
+		case <-queue.ready:
+			if err := r.sendChanges(ctx, queue.take()); err != nil {
 				return err
 			}
 		}
@@ -67,23 +68,24 @@ func (r *replica) flush() error {
 	return r.w.Flush()
 }
 
-// deadline lets each write of a snapshot take its own time.
-type deadline struct{ r *replica }
+// deadlineWriter renews the write deadline before each write, so that a large snapshot does not time out.
+type deadlineWriter struct{ r *replica }
 
-func (d deadline) Write(p []byte) (int, error) {
+func (d deadlineWriter) Write(p []byte) (int, error) {
 	if err := d.r.conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
 		return 0, err
 	}
 	return d.r.w.Write(p)
 }
 
-// snapshot sends all keys as a snapshot file, with a mark behind it.
-func (r *replica) snapshot(ctx context.Context, marked bool) (n int64, err error) {
-	if !marked {
-		return 0, fmt.Errorf("the replica is older than Redis 4")
+// sendSnapshot sends all keys as an RDB file, and returns their number. The length is not known in advance,
+// so a random EOF mark ends the file, as in Redis's diskless replication.
+func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, err error) {
+	if !psync {
+		return 0, errors.New("the replica is older than Redis 4")
 	}
 	mark := randomName()
-	out := deadline{r}
+	out := deadlineWriter{r}
 	if _, err := fmt.Fprintf(out, "+FULLRESYNC %s 0\r\n$EOF:%s\r\n", randomName(), mark); err != nil {
 		return 0, err
 	}
@@ -141,36 +143,38 @@ func (r *replica) send(args ...string) {
 	_, _ = r.w.Write(resp.AppendCommand(nil, args)) // flush returns the error
 }
 
-// changes sends the new state of keys.
-func (r *replica) changes(ctx context.Context, list []client.Change) error {
-	for some := range slices.Chunk(list, dumpsAtOnce) {
-		payloads, err := r.dumps(ctx, some)
+// sendChanges sends the new state of the changed keys.
+func (r *replica) sendChanges(ctx context.Context, list []client.Change) error {
+	for chunk := range slices.Chunk(list, dumpBatchSize) {
+		payloads, err := r.dumps(ctx, chunk)
 		if err != nil {
 			return err
 		}
-		r.pass(some, payloads)
+		r.sendCommands(chunk, payloads)
 	}
 	return nil
 }
 
-// dumpsAtOnce is the number of keys whose values are requested together.
-const dumpsAtOnce = 64
+// dumpBatchSize is the number of keys whose values are requested together.
+const dumpBatchSize = 64
 
-// dumps returns the current values of those keys whose values are not in the changes.
+// dumps fetches the values that the changes do not carry: those of other types than string, and those that
+// were left out. payloads[i] belongs to list[i].
 func (r *replica) dumps(ctx context.Context, list []client.Change) (payloads []string, err error) {
 	payloads = make([]string, len(list))
 	errs := make([]error, len(list))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range list {
 		if c := &list[i]; c.Typed || c.LeftOut {
-			all.Go(func() { payloads[i], errs[i] = r.dump(ctx, c.Key) })
+			wg.Go(func() { payloads[i], errs[i] = r.dump(ctx, c.Key) })
 		}
 	}
-	all.Wait()
+	wg.Wait()
 	return payloads, errors.Join(errs...)
 }
 
-func (r *replica) pass(list []client.Change, payloads []string) {
+// sendCommands sends a SET, RESTORE or DEL for each change. payloads is the result of dumps.
+func (r *replica) sendCommands(list []client.Change, payloads []string) {
 	for i := range list {
 		c := &list[i]
 		db, key := database.Split([]byte(c.Key))
@@ -182,7 +186,7 @@ func (r *replica) pass(list []client.Change, payloads []string) {
 		case c.Type == client.Deleted, c.Type == client.Expired:
 			r.send("DEL", string(key))
 		case c.Typed, c.LeftOut:
-			if payloads[i] != "" { // else the deletion is the next change
+			if payloads[i] != "" { // otherwise the key is gone, and a later change deletes it
 				r.send("RESTORE", string(key), strconv.FormatInt(at, 10), payloads[i], "REPLACE", "ABSTTL")
 			}
 		case at != 0:
@@ -193,7 +197,7 @@ func (r *replica) pass(list []client.Change, payloads []string) {
 	}
 }
 
-// dump returns the current value of a key as DUMP does; "": it does not exist.
+// dump returns the current value of a key in the format of DUMP, or "" if the key does not exist.
 func (r *replica) dump(ctx context.Context, key string) (string, error) {
 	reply, err := r.o.Client.DoRaw(ctx, resp.Args("DUMP", key), true, 2)
 	if err != nil {
@@ -218,20 +222,21 @@ func (r *replica) convert(payload []byte) ([]byte, error) {
 	return rdb.ForRedis(payload)
 }
 
-// changed has the last change of each key that the replica does not have yet.
-type changed struct {
-	mu   sync.Mutex
-	list []client.Change // guarded by mu
-	last map[string]int  // place in list; guarded by mu
-	some chan struct{}   // has an element if there is a change
+// changeQueue holds the changes that the replica does not have yet. It keeps only the last change of each key.
+type changeQueue struct {
+	mu    sync.Mutex
+	list  []client.Change // guarded by mu
+	last  map[string]int  // position in list, by key; guarded by mu
+	ready chan struct{}   // is signalled after each change
 }
 
 // errFlushed ends a replica's connection. Each partition reports a flush at its own time, so a
 // FLUSHALL for the replica would delete later writes.
 var errFlushed = errors.New("a database was emptied: the replica gets a new full copy")
 
-// collect takes all changes immediately, because VegaDB does not keep them for long.
-func (c *changed) collect(ctx context.Context, w *client.Watcher) error {
+// collect moves changes from the watcher to the queue as they arrive, because VegaDB does not keep them for
+// long. It returns when the watch fails or ctx ends.
+func (c *changeQueue) collect(ctx context.Context, w *client.Watcher) error {
 	for change, err := range w.Changes(ctx) {
 		if err != nil {
 			return err
@@ -248,12 +253,13 @@ func (c *changed) collect(ctx context.Context, w *client.Watcher) error {
 			c.list = append(c.list, change)
 		}
 		c.mu.Unlock()
-		timeutil.Signal(c.some)
+		timeutil.Signal(c.ready)
 	}
 	return ctx.Err()
 }
 
-func (c *changed) take() (list []client.Change) {
+// take empties the queue and returns its changes.
+func (c *changeQueue) take() (list []client.Change) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	list = c.list

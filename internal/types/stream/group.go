@@ -10,8 +10,8 @@ type group struct {
 	*stream
 	name   []byte
 	number uint32
-	last   streamID // delivered last
-	read   int64    // entries read, counted from the first one ever; unknownRead
+	last   streamID // ID of the last delivered entry
+	read   int64    // entries read, counted from the first one ever added; or unknownRead
 	newest uint32   // number of the newest consumer
 	// indexed means that the pending entries can be found by their times: see release.go.
 	indexed  bool
@@ -27,18 +27,19 @@ type consumer struct {
 	group  *group
 	name   []byte
 	number uint32
-	seen   int64 // unix ms
-	active int64 // unix ms; -1: never
+	seen   int64 // last attempt to read or claim, unix ms
+	active int64 // last successful read or claim, unix ms; -1: never
 }
 
 // pending is an entry that a group has delivered and that was not acknowledged yet.
 type pending struct {
 	id       streamID
 	consumer uint32 // or noConsumer
-	at       int64  // delivered last, unix ms; without a consumer: see firstRelease
-	times    int64  // delivered so often
+	at       int64  // time of the last delivery, unix ms; without a consumer: see firstRelease
+	times    int64  // number of deliveries
 }
 
+// groupOf decodes a group's record. stream.go shows the layout of all records.
 func groupOf(s *stream, name, v []byte) *group {
 	g := &group{
 		stream: s, name: name, number: be.Uint32(v), last: streamIDOf(v[4:]),
@@ -80,6 +81,7 @@ func (s *stream) create(name []byte, last streamID, read int64) *group {
 	return g
 }
 
+// save writes the group's record.
 func (g *group) save() {
 	var scratch [40]byte
 	v := g.last.append(be.AppendUint32(scratch[:0], g.number))
@@ -99,6 +101,7 @@ func (g *group) destroy() {
 	}
 }
 
+// consumerOf decodes a consumer's record.
 func consumerOf(g *group, name, v []byte) *consumer {
 	return &consumer{
 		group: g, name: name, number: be.Uint32(v),
@@ -120,7 +123,7 @@ func (g *group) consumers() (all []*consumer) {
 	from, to := g.span(g.groupKey(sideConsumer))
 	g.addWork(to - from)
 	for e := range collection.Range(g.side, from, to, false) {
-		all = append(all, consumerOf(g, e.Key[5:], e.Value))
+		all = append(all, consumerOf(g, e.Key[5:], e.Value)) // the name follows the kind and the group
 	}
 	return all
 }
@@ -137,8 +140,8 @@ func (g *group) touchConsumer(name []byte, now int64) *consumer {
 	return c
 }
 
-// readingConsumer is touchConsumer for the commands that create a consumer in passing. key is that
-// of the stream.
+// readingConsumer is touchConsumer for commands that create a consumer implicitly, such as XREADGROUP. If
+// the consumer is new, it adds a keyspace event for key, the key of the stream.
 func readingConsumer(c *command.Call, key []byte, g *group, name []byte) *consumer {
 	before := g.newest
 	r := g.touchConsumer(name, c.Now)
@@ -156,6 +159,7 @@ func (g *group) addConsumer(name []byte) *consumer {
 	return &consumer{group: g, name: name, number: g.newest, active: -1}
 }
 
+// save writes the consumer's record.
 func (r *consumer) save() {
 	var scratch [20]byte
 	v := be.AppendUint32(scratch[:0], r.number)
@@ -175,7 +179,7 @@ func (r *consumer) remove() {
 	from, to := g.span(g.groupKey(sideOwned, r.number))
 	ids := make([]streamID, 0, to-from)
 	for e := range collection.Range(g.side, from, to, false) {
-		ids = append(ids, streamIDOf(e.Key[9:]))
+		ids = append(ids, streamIDOf(e.Key[9:])) // the ID follows the kind, the group and the consumer
 	}
 	g.side.Cut(from, to)
 	for _, id := range ids {
@@ -192,14 +196,13 @@ func (g *group) nameOf(number uint32) []byte {
 	return e.Value
 }
 
+// pendingOf decodes the record of a pending entry.
 func pendingOf(id streamID, v []byte) pending {
-	return pending{
-		id, be.Uint32(v), int64(be.Uint64(v[4:])), int64(be.Uint64(v[12:])),
-	}
+	return pending{id, be.Uint32(v), int64(be.Uint64(v[4:])), int64(be.Uint64(v[12:]))}
 }
 
-// places returns the places from … to-1 in the Side of the pending entries with IDs from first to
-// last: of a consumer, or of all if owner is nil.
+// places returns the range [from, to) of positions in the Side that hold the pending entries with IDs from
+// first to last. The range covers the entries of owner, or of the whole group if owner is nil.
 func (g *group) places(owner *consumer, first, last streamID) (from, to int) {
 	if last.less(first) {
 		return 0, 0
@@ -214,7 +217,7 @@ func (g *group) places(owner *consumer, first, last streamID) (from, to int) {
 	return from, g.side.BelowKey(last.append(prefix()), true)
 }
 
-// pendingAt returns the pending entry at one of these places.
+// pendingAt returns the pending entry at a position in a range that places has returned.
 func (g *group) pendingAt(i int) pending {
 	e := g.side.At(i)
 	id := streamIDOf(e.Key[len(e.Key)-16:])
@@ -234,7 +237,7 @@ func (g *group) pending(id streamID) (p pending, ok bool) {
 	return pendingOf(id, e.Value), true
 }
 
-// assign makes p a pending entry of its consumer. before is the consumer that it had, or 0.
+// assign makes p a pending entry of its consumer. before is its previous consumer, or 0 if it was not pending.
 func (g *group) assign(p pending, before uint32) {
 	var scratch [20]byte
 	v := be.AppendUint32(scratch[:0], p.consumer)
@@ -253,7 +256,7 @@ func (g *group) assign(p pending, before uint32) {
 	g.put(p.id.append(g.groupKey(sideOwned, p.consumer)), nil)
 }
 
-// acknowledge removes a pending entry.
+// acknowledge removes a pending entry, and reports whether it existed.
 func (g *group) acknowledge(id streamID) bool {
 	p, ok := g.pending(id)
 	if ok {
@@ -264,7 +267,7 @@ func (g *group) acknowledge(id streamID) bool {
 	return ok
 }
 
-// advance records that the group has read the entry after its last one.
+// advance records that the group has read id, the entry after g.last. first is the stream's first ID.
 func (g *group) advance(id, first streamID) {
 	switch {
 	case g.read != unknownRead && !g.last.less(first) && !g.hasGapAfter(g.last):
@@ -287,13 +290,13 @@ func (s *stream) distance(id, first streamID) int64 {
 	switch {
 	case s.added == 0:
 		return 0
-	case length == 0 && !s.last.less(id), id == s.last:
+	case length == 0 && !s.last.less(id), id == s.last: // no entry follows id
 		return s.added
-	case !id.isZero() && id.less(s.deleted), s.last.less(id):
+	case !id.isZero() && id.less(s.deleted), s.last.less(id): // before a deleted entry, or in the future
 		return unknownRead
 	case !s.deleted.isZero() && !s.deleted.less(first): // a gap may follow
 		return unknownRead
-	case id.less(first):
+	case id.less(first): // all missing entries were trimmed from the start
 		return s.added - length
 	case id == first:
 		return s.added - length + 1
@@ -307,7 +310,7 @@ func (g *group) lag() any {
 	length := int64(g.Len())
 	switch {
 	case length == 0 || (g.last.less(first) && g.deleted.less(first)):
-		return length // nothing is left to read, or everything without a gap
+		return length // the stream is empty, or the group has read none of it and it has no gaps
 	case g.read != unknownRead && !g.hasGapAfter(g.last):
 		return g.added - g.read
 	}

@@ -36,28 +36,29 @@ func writeDocs(name, seed string) error {
 
 // updateTable moves a mutant to the row of a result. The other mutants keep their results and dates.
 func updateTable(text, name, result string) (string, error) {
-	old := table.FindStringSubmatch(text)
-	if old == nil {
+	match := table.FindStringSubmatch(text) // the whole table, its header, its rows
+	if match == nil {
 		return "", fmt.Errorf("%s has no table of searches", page)
 	}
 	names := map[string][]string{result: {name}}
-	for _, cells := range row.FindAllStringSubmatch(old[2], -1) {
+	for _, cells := range row.FindAllStringSubmatch(match[2], -1) {
 		for other := range strings.SplitSeq(cells[2], ", ") {
 			if other != name {
 				names[cells[1]] = append(names[cells[1]], other)
 			}
 		}
 	}
-	changed := old[1]
+	changed := match[1]
 	for _, result := range slices.SortedFunc(maps.Keys(names), byDateAndSeed) {
 		slices.Sort(names[result])
 		changed += fmt.Sprintf("| %s | %s |\n", result, strings.Join(names[result], ", "))
 	}
-	return strings.Replace(text, old[0], changed, 1), nil
+	return strings.Replace(text, match[0], changed, 1), nil
 }
 
-// byDateAndSeed puts the newest date first, and seed 9 before seed 10.
+// byDateAndSeed orders results such as "2026-01-31 | 9". It puts the newest date first, and seed 9
+// before seed 10.
 func byDateAndSeed(a, b string) int {
-	const date = len(time.DateOnly)
-	return cmp.Or(cmp.Compare(b[:date], a[:date]), len(a)-len(b), cmp.Compare(a, b))
+	const dateLen = len(time.DateOnly)
+	return cmp.Or(cmp.Compare(b[:dateLen], a[:dateLen]), len(a)-len(b), cmp.Compare(a, b))
 }

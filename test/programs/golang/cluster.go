@@ -8,8 +8,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// repeat repeats a command until it succeeds, as an application has to: a cluster client gives up
-// before a new leader is elected.
+// repeat retries a command until it succeeds, for up to 40 seconds. An application has to do the same,
+// because a cluster client gives up before a new leader is elected.
 func repeat(command func() error) {
 	for end := time.Now().Add(40 * time.Second); ; time.Sleep(100 * time.Millisecond) {
 		if err := command(); err == nil || time.Now().After(end) {
