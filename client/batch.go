@@ -31,52 +31,45 @@ func (b *Batch) Reset() {
 // Put adds a Put. It accepts the options of Client.Put, except WithPrevious and the options for a whole
 // batch (WithDurability, WithAcks, WithReceipt): pass those to Client.Batch.
 func (b *Batch) Put(key string, value []byte, opts ...Option) {
-	cl := call{key: key, value: value}
-	b.add(wire.OpPut, &cl, opts, putOptions&^(writeOptions|optPrevious))
+	b.add(wire.OpPut, 0, &call{key: key, value: value}, opts, putOptions&^(writeOptions|optPrevious))
 }
 
 // Restore adds a write that replaces key by a value of any type. payload is what the command DUMP
 // has returned, of VegaDB, Redis or Valkey. Options: WithTTL, WithExpireAt, IfAbsent.
 func (b *Batch) Restore(key string, payload []byte, opts ...Option) {
-	cl := call{key: key, value: payload}
-	cl.req.OpFlags = wire.WriteDumped
-	b.add(wire.OpPut, &cl, opts, optTTL|optExpireAt|optIfAbsent)
+	b.add(wire.OpPut, wire.WriteDumped, &call{key: key, value: payload}, opts, optTTL|optExpireAt|optIfAbsent)
 }
 
 // CompareAndPut adds a CompareAndPut.
 func (b *Batch) CompareAndPut(key string, version uint64, value []byte, opts ...Option) {
-	cl := call{key: key, value: value, ifVersion: version}
-	cl.req.OpFlags = wire.WriteIfVersion
-	b.add(wire.OpPut, &cl, opts, optTTL|optExpireAt|optKeepTTL)
+	b.add(wire.OpPut, wire.WriteIfVersion, &call{key: key, value: value, ifVersion: version},
+		opts, optTTL|optExpireAt|optKeepTTL)
 }
 
 // Delete adds a Delete. Option: IfVersion.
 func (b *Batch) Delete(key string, opts ...Option) {
-	cl := call{key: key}
-	b.add(wire.OpDelete, &cl, opts, optIfVersion)
+	b.add(wire.OpDelete, 0, &call{key: key}, opts, optIfVersion)
 }
 
 // Increment adds an Increment. Options: WithTTL, WithExpireAt.
 func (b *Batch) Increment(key string, delta int64, opts ...Option) {
-	cl := call{key: key, delta: delta}
-	b.add(wire.OpIncrement, &cl, opts, optTTL|optExpireAt)
+	b.add(wire.OpIncrement, 0, &call{key: key, delta: delta}, opts, optTTL|optExpireAt)
 }
 
 // Expire adds an Expire. Options: IfNoExpiry, IfExpiry, IfLater, IfEarlier.
 func (b *Batch) Expire(key string, ttl time.Duration, opts ...Option) {
-	cl := call{key: key, expiry: ttlMs(ttl)}
-	cl.req.OpFlags = wire.WriteTTL
-	b.add(wire.OpExpire, &cl, opts, optIfNoExpiry|optIfExpiry|optIfLater|optIfEarlier)
+	b.add(wire.OpExpire, wire.WriteTTL, &call{key: key, expiry: ttlMs(ttl)},
+		opts, optIfNoExpiry|optIfExpiry|optIfLater|optIfEarlier)
 }
 
 // Persist adds a Persist.
 func (b *Batch) Persist(key string) {
-	cl := call{key: key}
-	b.add(wire.OpPersist, &cl, nil, 0)
+	b.add(wire.OpPersist, 0, &call{key: key}, nil, 0)
 }
 
-func (b *Batch) add(op wire.Op, cl *call, opts []Option, allowed optionKind) {
+func (b *Batch) add(op wire.Op, flags uint8, cl *call, opts []Option, allowed optionKind) {
 	cl.req.Op = op
+	cl.req.OpFlags = flags
 	if err := cl.apply(opts, allowed); err != nil {
 		b.err = cmp.Or(b.err, err)
 		return

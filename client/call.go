@@ -93,6 +93,8 @@ const largeFrame = 16 << 10
 func (cl *call) reset() {
 	cl.req.Flags = 0
 	cl.req.OpFlags = 0
+	cl.req.Acks = 0
+	cl.req.Durability = 0
 	cl.key = ""
 	cl.name = ""
 	cl.tag = nil
@@ -246,10 +248,10 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 			cl.req.Consistency = wire.Bounded
 			cl.req.ConsistencyArg = o.n
 		case optDurability:
-			cl.setDurability()
+			cl.req.Flags |= wire.FlagDurability
 			cl.req.Durability = wire.Durability(o.n)
 		case optAcks:
-			cl.setDurability()
+			cl.req.Flags |= wire.FlagDurability
 			cl.req.Acks = wire.Acks(o.n)
 		case optReceipt:
 			cl.req.Flags |= wire.FlagReceipt | wire.FlagTiming
@@ -270,16 +272,6 @@ func (cl *call) fillPrevious() error {
 	found, value, err := wire.DecodeOld(cl.dst)
 	*cl.previous = Previous{Found: found, Value: value}
 	return err
-}
-
-// setDurability sets the durability flag. The first time, it also clears old values from an earlier use of
-// the pooled call.
-func (cl *call) setDurability() {
-	if cl.req.Flags&wire.FlagDurability == 0 {
-		cl.req.Flags |= wire.FlagDurability
-		cl.req.Acks = wire.AcksDefault
-		cl.req.Durability = wire.DurabilityDefault
-	}
 }
 
 func (cl *call) invalidArgument(message string) error {

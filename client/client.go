@@ -29,11 +29,8 @@ func (c *Client) Get(ctx context.Context, key string, opts ...Option) ([]byte, e
 func (c *Client) get(ctx context.Context, key string, dst []byte, opts []Option) ([]byte, error) {
 	cl := c.begin(wire.OpGet, c.stored(key))
 	defer c.release(cl)
-	if err := cl.apply(opts, readOptions); err != nil {
-		return dst, err
-	}
 	cl.dst = dst
-	if err := c.do(ctx, cl); err != nil {
+	if err := c.doWith(ctx, cl, opts, readOptions); err != nil {
 		return dst, err
 	}
 	return cl.dst, nil
@@ -50,11 +47,8 @@ func (c *Client) GetInto(ctx context.Context, key string, dst []byte, opts ...Op
 func (c *Client) GetEntry(ctx context.Context, key string, opts ...Option) (Entry, error) {
 	cl := c.begin(wire.OpGet, c.stored(key))
 	defer c.release(cl)
-	if err := cl.apply(opts, readOptions); err != nil {
-		return Entry{}, err
-	}
 	cl.req.OpFlags |= wire.GetMeta
-	if err := c.do(ctx, cl); err != nil {
+	if err := c.doWith(ctx, cl, opts, readOptions); err != nil {
 		return Entry{}, err
 	}
 	var meta wire.EntryMeta
@@ -71,15 +65,15 @@ func (c *Client) GetEntry(ctx context.Context, key string, opts ...Option) (Entr
 func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Option) (version uint64, err error) {
 	cl := c.begin(wire.OpPut, c.stored(key))
 	defer c.release(cl)
-	if err := cl.apply(opts, putOptions); err != nil {
-		return 0, err
-	}
 	cl.value = value
-	return c.doWrite(ctx, cl)
+	return c.doWrite(ctx, cl, opts, putOptions)
 }
 
-// doWrite executes a PUT or DELETE and returns the new version.
-func (c *Client) doWrite(ctx context.Context, cl *call) (version uint64, err error) {
+// doWrite is doWith for a PUT, DELETE or EXPIRE. It returns the new version.
+func (c *Client) doWrite(ctx context.Context, cl *call, opts []Option, allowed optionKind) (version uint64, err error) {
+	if err := cl.apply(opts, allowed); err != nil {
+		return 0, err
+	}
 	if cl.previous == nil {
 		cl.dst = cl.scratch[:0]
 	}
@@ -108,13 +102,10 @@ func (c *Client) CompareAndPut(
 ) (newVersion uint64, err error) {
 	cl := c.begin(wire.OpPut, c.stored(key))
 	defer c.release(cl)
-	if err := cl.apply(opts, writeOptions|optTTL|optExpireAt|optKeepTTL|optPrevious); err != nil {
-		return 0, err
-	}
 	cl.req.OpFlags |= wire.WriteIfVersion
 	cl.ifVersion = version
 	cl.value = value
-	return c.doWrite(ctx, cl)
+	return c.doWrite(ctx, cl, opts, writeOptions|optTTL|optExpireAt|optKeepTTL|optPrevious)
 }
 
 // Delete removes the entry of key and reports whether there was one. Options:
@@ -122,10 +113,7 @@ func (c *Client) CompareAndPut(
 func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (deleted bool, err error) {
 	cl := c.begin(wire.OpDelete, c.stored(key))
 	defer c.release(cl)
-	if err := cl.apply(opts, writeOptions|optIfVersion|optPrevious); err != nil {
-		return false, err
-	}
-	_, err = c.doWrite(ctx, cl)
+	_, err = c.doWrite(ctx, cl, opts, writeOptions|optIfVersion|optPrevious)
 	if errors.Is(err, ErrNotFound) {
 		return false, nil
 	}
@@ -137,12 +125,9 @@ func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (delete
 func (c *Client) Increment(ctx context.Context, key string, delta int64, opts ...Option) (int64, error) {
 	cl := c.begin(wire.OpIncrement, c.stored(key))
 	defer c.release(cl)
-	if err := cl.apply(opts, writeOptions|optTTL|optExpireAt); err != nil {
-		return 0, err
-	}
 	cl.delta = delta
 	cl.dst = cl.scratch[:0]
-	if err := c.do(ctx, cl); err != nil {
+	if err := c.doWith(ctx, cl, opts, writeOptions|optTTL|optExpireAt); err != nil {
 		return 0, err
 	}
 	sum, err := wire.DecodeInt(cl.dst)

@@ -62,12 +62,8 @@ func listPartitions(cl *call, leaders []*node) {
 func (c *Client) Flush(ctx context.Context, opts ...Option) error {
 	cl := c.begin(wire.OpFlush, "")
 	defer c.release(cl)
-	if err := cl.apply(c.inDatabase(opts), writeOptions|optDatabase); err != nil {
-		return err
-	}
 	cl.partition = 0 // any node could do it, and would ask the leader of this partition
-	cl.dst = cl.scratch[:0]
-	return c.do(ctx, cl)
+	return c.doWith(ctx, cl, c.inDatabase(opts), writeOptions|optDatabase)
 }
 
 // Stats returns the statistics of one node as JSON. WithNode selects the node.
@@ -91,19 +87,13 @@ func (c *Client) Snapshot(ctx context.Context, opts ...Option) error {
 	}
 	calls := []*call{first}
 	if r := c.routes.Load(); r != nil && first.target == nil {
-		for _, n := range distinct(r.nodes) {
-			if first.target == nil {
-				first.target = n
-				continue
+		for i, n := range distinct(r.nodes) {
+			if i > 0 {
+				calls = append(calls, c.begin(wire.OpSnapshot, ""))
 			}
-			cl := c.begin(wire.OpSnapshot, "")
-			cl.req.OpFlags = first.req.OpFlags
-			cl.target = n
-			calls = append(calls, cl)
+			calls[i].req.OpFlags = first.req.OpFlags
+			calls[i].target = n
 		}
-	}
-	for _, cl := range calls {
-		cl.dst = cl.scratch[:0]
 	}
 	defer c.releaseAll(calls)
 	failed := slices.DeleteFunc(c.doAll(ctx, calls), func(err error) bool { return err == nil })

@@ -21,6 +21,14 @@ func (c *Client) do(ctx context.Context, cl *call) error {
 	return err
 }
 
+// doWith applies the caller's options to the call, and executes it.
+func (c *Client) doWith(ctx context.Context, cl *call, opts []Option, allowed optionKind) error {
+	if err := cl.apply(opts, allowed); err != nil {
+		return err
+	}
+	return c.do(ctx, cl)
+}
+
 // execute is do without the observer.
 func (c *Client) execute(ctx context.Context, cl *call) error {
 	deadline, ok := c.applyDeadline(ctx, cl)

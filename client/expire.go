@@ -16,12 +16,9 @@ const NoExpiry time.Duration = -1
 func (c *Client) TTL(ctx context.Context, key string, opts ...Option) (time.Duration, error) {
 	cl := c.begin(wire.OpGet, c.stored(key))
 	defer c.release(cl)
-	if err := cl.apply(opts, readOptions); err != nil {
-		return 0, err
-	}
 	cl.req.OpFlags |= wire.GetMeta | wire.GetNoValue
 	cl.dst = cl.scratch[:0]
-	if err := c.do(ctx, cl); err != nil {
+	if err := c.doWith(ctx, cl, opts, readOptions); err != nil {
 		return 0, err
 	}
 	var meta wire.EntryMeta
@@ -56,10 +53,7 @@ func (c *Client) expire(ctx context.Context, key string, when Option, opts []Opt
 	if err := cl.apply([]Option{when}, optTTL|optExpireAt); err != nil {
 		return 0, err
 	}
-	if err := cl.apply(opts, writeOptions|optIfNoExpiry|optIfExpiry|optIfLater|optIfEarlier); err != nil {
-		return 0, err
-	}
-	return c.doWrite(ctx, cl)
+	return c.doWrite(ctx, cl, opts, writeOptions|optIfNoExpiry|optIfExpiry|optIfLater|optIfEarlier)
 }
 
 // GetAndExpire returns the value of key and sets its time to live to ttl, in one step. Use it for
@@ -89,11 +83,9 @@ func (c *Client) GetAndExpire(
 func (c *Client) Persist(ctx context.Context, key string, opts ...Option) (version uint64, err error) {
 	cl := c.begin(wire.OpPersist, c.stored(key))
 	defer c.release(cl)
-	if err := cl.apply(opts, writeOptions); err != nil {
-		return 0, err
-	}
 	cl.dst = cl.scratch[:0]
-	if err := c.do(ctx, cl); err != nil && !errors.Is(err, ErrConditionFailed) { // it has no expiry
+	err = c.doWith(ctx, cl, opts, writeOptions)
+	if err != nil && !errors.Is(err, ErrConditionFailed) { // it has no expiry
 		return 0, err
 	}
 	return cl.version, nil

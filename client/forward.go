@@ -166,30 +166,15 @@ func (c rawClient) ForwardTo(ctx context.Context, nodeID string, req *wire.Reque
 	cl := c.rawCall(AnyPartition, req)
 	defer c.release(cl)
 	if c.routes.Load() != nil { // otherwise there is only one server
-		cl.target = c.nodeWithID(nodeID)
+		cl.target = c.nodeNamed(nodeID)
 		if cl.target == nil {
 			return nil, ErrUnavailable
 		}
 		cl.singleAttempt = true
 		awaitConnections(ctx, []*node{cl.target})
 	}
-	cl.dst = cl.scratch[:0]
 	err := c.do(ctx, cl)
-	return bytes.Clone(cl.dst), err
-}
-
-// nodeWithID returns a node of the topology, or nil.
-func (c *Client) nodeWithID(id string) *node {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if r := c.routes.Load(); r != nil {
-		for i, n := range r.nodes {
-			if c.topology.Nodes[i].ID == id {
-				return n
-			}
-		}
-	}
-	return nil
+	return cl.dst, err
 }
 
 // Offer contains the values that a server has announced in its handshake. A proxy can announce the

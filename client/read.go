@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
@@ -74,9 +75,7 @@ func (r *reader) reserveInWindow() {
 		r.start = 0
 	}
 	if r.end == len(r.buf) {
-		grown := make([]byte, 2*len(r.buf))
-		copy(grown, r.buf)
-		r.buf = grown
+		r.buf = append(r.buf, make([]byte, len(r.buf))...)
 	}
 }
 
@@ -192,7 +191,9 @@ func (r *reader) claim(frame []byte) (*call, error) {
 		s.Release(cl.req.Sequence)
 		cl.session = nil
 		if len(frame) > smallReplyBytes {
-			cn.signalReplyBudget()
+			// Wake the write that has waited longest for the reply budget. Otherwise the receiver of this
+			// reply would use up the budget again with its next write.
+			timeutil.Signal(cn.replyBudgetFreed)
 		}
 	}
 	return cl, nil

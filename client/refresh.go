@@ -33,7 +33,7 @@ func (c *Client) refreshLoop() {
 			pause.Reset()
 		}
 		before := c.topologyChanges()
-		c.refresh(c.ctx)
+		c.refresh()
 		last = time.Now()
 		if c.topologyChanges() != before {
 			pause.Reset()
@@ -53,13 +53,10 @@ func (c *Client) topologyChanges() uint64 {
 
 // refresh asks one node after the other until one answers. If none can be asked, it connects to the
 // addresses in Options again.
-func (c *Client) refresh(ctx context.Context) bool {
+func (c *Client) refresh() {
 	for _, n := range c.reachableNodes() {
-		if c.requestTopology(ctx, n) {
-			return true
-		}
-		if ctx.Err() != nil {
-			return false
+		if c.requestTopology(c.ctx, n) || c.isClosed() {
+			return
 		}
 	}
 	if c.routes.Load() != nil {
@@ -67,7 +64,6 @@ func (c *Client) refresh(ctx context.Context) bool {
 			n.start()
 		}
 	}
-	return false
 }
 
 // requestTopology requests the topology from a node and reports whether the node answered.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
@@ -18,12 +17,6 @@ const smallReplyBytes = 4 << 10
 // reply. A full queue is BUSY too, but that reply has a time to wait.
 func (cl *call) exceedsReplyBudget() bool {
 	return cl.repliedWith(wire.Busy) && cl.retryAfter() == 0
-}
-
-// signalReplyBudget wakes the write that has waited longest, after a large reply has arrived. Otherwise the
-// receiver of that reply would use up the budget again with its next write.
-func (cn *conn) signalReplyBudget() {
-	timeutil.Signal(cn.replyBudgetFreed)
 }
 
 // awaitReplyBudget waits before the next attempt of a write that has been retried since began. It returns

@@ -68,7 +68,7 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 		if !again {
 			return err
 		}
-		if !pause.Sleep(ctx, txnPauses()) {
+		if !pause.Sleep(ctx, txnPauses) {
 			return tx.annotate(&Error{
 				Status:  statusTimeout,
 				Cause:   ctx.Err(),
@@ -78,10 +78,8 @@ func (c *Client) Transact(ctx context.Context, fn func(tx *Txn) error) error {
 	}
 }
 
-// txnPauses are the pauses after another client has changed a key.
-func txnPauses() backoff.Bounds {
-	return backoff.Bounds{First: 100 * time.Microsecond, Last: 50 * time.Millisecond}
-}
+// txnPauses are the pauses after another client has changed a key. Read only.
+var txnPauses = backoff.Bounds{First: 100 * time.Microsecond, Last: 50 * time.Millisecond}
 
 // end commits the collected writes, if fn has returned no error. again is true if another client
 // has changed a key.

@@ -128,8 +128,10 @@ func (o *Options) setDatabase(number string) error {
 	return nil
 }
 
-// set takes a parameter of a URL that is not about TLS.
-func (o *Options) set(name, value string) (known bool, err error) {
+var errUnknownParameter = errors.New("there is no parameter")
+
+// set takes a parameter of a URL. Those of TLS go to secure.
+func (o *Options) set(name, value string, secure *urlTLS) (err error) {
 	switch name {
 	case "db":
 		err = o.setDatabase(value)
@@ -150,9 +152,9 @@ func (o *Options) set(name, value string) (known bool, err error) {
 	case "no_sessions":
 		o.NoSessions, err = strconv.ParseBool(value)
 	default:
-		return false, nil
+		err = secure.set(name, value)
 	}
-	return true, err
+	return err
 }
 
 func (o *Options) setParameters(values url.Values, wantsTLS bool) error {
@@ -161,12 +163,9 @@ func (o *Options) setParameters(values url.Values, wantsTLS bool) error {
 		if len(list) > 1 {
 			return errURL("the parameter %q is there twice", name)
 		}
-		known, err := o.set(name, list[0])
-		if !known {
-			known, err = secure.set(name, list[0])
-		}
-		if !known {
-			return errURL("there is no parameter %q", name)
+		err := o.set(name, list[0], &secure)
+		if err == errUnknownParameter {
+			return errURL("%v %q", err, name)
 		}
 		if err != nil {
 			return errURL("the parameter %s: %w", name, err)
@@ -184,21 +183,21 @@ type urlTLS struct {
 	settings    tls.Config
 }
 
-func (u *urlTLS) set(name, value string) (known bool, err error) {
+func (u *urlTLS) set(name, value string) (err error) {
 	switch name {
 	case "tls":
 		on, err := strconv.ParseBool(value)
 		u.wanted = u.wanted || on
 		u.off = !on
-		return true, err
+		return err
 	case "tls_ca":
 		certificates, err := os.ReadFile(value)
 		if err != nil {
-			return true, err
+			return err
 		}
 		u.settings.RootCAs = x509.NewCertPool()
 		if !u.settings.RootCAs.AppendCertsFromPEM(certificates) {
-			return true, errors.New("the file has no certificate")
+			return errors.New("the file has no certificate")
 		}
 	case "tls_cert":
 		u.cert = value
@@ -209,10 +208,10 @@ func (u *urlTLS) set(name, value string) (known bool, err error) {
 	case "skip_verify":
 		u.settings.InsecureSkipVerify, err = strconv.ParseBool(value)
 	default:
-		return false, nil
+		return errUnknownParameter
 	}
 	u.wanted = true
-	return true, err
+	return err
 }
 
 func (u *urlTLS) config() (*tls.Config, error) {

@@ -46,7 +46,7 @@ type measured struct {
 
 func startMeasured(t *testing.T, nodes int) *measured {
 	t.Parallel()
-	settings, err := config.Load(smallMemory, nil, nil)
+	settings, err := config.ServerTable().Load(smallMemory, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -87,15 +87,15 @@ func acquire(ctx context.Context, db *client.Client, keys []string, prefix strin
 			}
 			continue
 		}
-		if err := awaitRelease(ctx, changes, keys, o.ttl()); err != nil {
+		if err := awaitRelease(ctx, changes, o.ttl()); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// awaitRelease waits until one of the keys may be free. The time is limited, because the watch may
+// awaitRelease waits until a watched lock may be free. The time is limited, because the watch may
 // miss a change.
-func awaitRelease(ctx context.Context, changes *client.Watcher, keys []string, most time.Duration) error {
+func awaitRelease(ctx context.Context, changes *client.Watcher, most time.Duration) error {
 	waiting, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	for c, err := range changes.Changes(waiting) {

@@ -119,7 +119,6 @@ func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Ran
 		defer stop()
 		return loader.Load(ctx, &slowRecords{large, next}, loader.LoadOptions{
 			Store:     loader.StoreIn(db, false),
-			Retry:     loader.Retry,
 			BatchSize: 1 + rng.IntN(16),
 		}, &loader.Progress{})
 	}

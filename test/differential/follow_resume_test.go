@@ -38,7 +38,7 @@ func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 			for _, value := range []string{"first", "second", "third"} {
 				f := follow.New(follow.Options{
 					Source: source, Target: target, Client: db, Tell: t.Logf,
-					Load: loader.LoadOptions{Store: loader.StoreIn(db, false), Retry: loader.Retry},
+					Load: loader.LoadOptions{Store: loader.StoreIn(db, false)},
 				})
 				ctx, cancel := context.WithCancel(t.Context())
 				ended := make(chan error)

@@ -63,7 +63,7 @@ func followGenerated(t *testing.T, program string) {
 	run(100)
 	f := follow.New(follow.Options{
 		Source: source, Target: target, Client: db, Tell: t.Logf,
-		Load: loader.LoadOptions{Store: loader.StoreIn(db, false), Retry: loader.Retry},
+		Load: loader.LoadOptions{Store: loader.StoreIn(db, false)},
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)

@@ -308,7 +308,7 @@ func TestLoad_DoesNotCallItsOwnWritesPresentWhenItRepeatsABatch(t *testing.T) {
 				failure = nil
 				return err
 			},
-			Retry: loader.Retry, Concurrency: 1, Now: time.Now,
+			Concurrency: 1, Now: time.Now,
 			OnPresent: func(key []byte) { present = append(present, string(key)) },
 		}, new(loader.Progress)))
 		if fmt.Sprint(present) != "[kept]" {

@@ -46,7 +46,7 @@ const DefaultAddress = "127.0.0.1:8342"
 
 // session is the state that all lines of a shell share: the settings and the connections.
 type session struct {
-	env       *Env
+	*Env
 	shell     bool // the lines come from standard input
 	prompting bool // a person types them
 	conn      connection
@@ -87,10 +87,9 @@ type connection struct {
 	noAuthWarning   bool
 }
 
-// app runs one command line.
+// app runs one command line of a session.
 type app struct {
-	env     *Env
-	session *session
+	*session
 	json    bool
 	noColor bool
 	verbose bool // of the commands that show a cluster
@@ -104,7 +103,7 @@ type app struct {
 
 // Run runs the command in env.Args and returns the exit code.
 func Run(ctx context.Context, env *Env) int {
-	s := &session{env: env}
+	s := &session{Env: env}
 	defer s.close()
 	s.base = ctx
 	ctx, s.release = env.Interruptible(ctx)
@@ -114,26 +113,22 @@ func Run(ctx context.Context, env *Env) int {
 
 // run runs one command line.
 func (s *session) run(ctx context.Context, args []string) int {
-	a := &app{env: s.env, session: s}
+	a := &app{session: s}
 	root := newRoot(a)
-	root.SetOut(s.env.Out) // the commands for completion remember it
+	root.SetOut(s.Out) // the commands for completion remember it
 	args, err := forCobra(completeRoot(root), args)
 	if err != nil {
 		return a.report(err)
 	}
 	root.SetArgs(append([]string{}, args...)) // nil would mean the arguments of the process
-	root.SetIn(s.env.In)
-	root.SetErr(s.env.Err)
+	root.SetIn(s.In)
+	root.SetErr(s.Err)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitOK
 	}
 	if cmd != nil {
 		a.command = strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), "vega-client"))
-	}
-	var usage *usageError
-	if errors.As(err, &usage) && usage.command == "" {
-		usage.command = a.command
 	}
 	var silent *silentError
 	e, explained := errors.AsType[*explanation](err)
@@ -147,7 +142,7 @@ func (s *session) run(ctx context.Context, args []string) int {
 // tree returns the commands of the shell, to look at.
 func (s *session) tree() *cobra.Command {
 	if s.commands == nil {
-		s.commands = completeRoot(newRoot(&app{env: s.env, session: &session{env: s.env, shell: true}}))
+		s.commands = completeRoot(newRoot(&app{session: &session{Env: s.Env, shell: true}}))
 	}
 	return s.commands
 }
@@ -184,11 +179,11 @@ func (s *session) bindConnection(flags *pflag.FlagSet) {
 
 // bindOutput defines the flags that every command has, also in the shell.
 func (a *app) bindOutput(flags *pflag.FlagSet) {
-	usual := cmp.Or(a.session.conn.timeout, 5*time.Second) // in the shell: the timeout with which it was started
+	usual := cmp.Or(a.conn.timeout, 5*time.Second) // in the shell: the timeout with which it was started
 	flags.DurationVar(&a.timeout, "timeout", usual,
 		"time limit for each request; Redis commands have none unless it is set")
 	flags.BoolVar(&a.json, "json", false, "print results and errors as JSON, one object per line")
-	flags.BoolVar(&a.noColor, "no-color", a.env.Getenv("NO_COLOR") != "", "no colours (env NO_COLOR)")
+	flags.BoolVar(&a.noColor, "no-color", a.Getenv("NO_COLOR") != "", "no colours (env NO_COLOR)")
 }
 
 // db returns the client for all databases. The first call connects.
@@ -196,33 +191,32 @@ func (a *app) db(ctx context.Context) (*client.Client, error) { return a.open(ct
 
 // selectedDB returns the client for the database of -n or SELECT.
 func (a *app) selectedDB(ctx context.Context) (*client.Client, error) {
-	return a.open(ctx, a.session.conn.database)
+	return a.open(ctx, a.conn.database)
 }
 
 func (a *app) open(ctx context.Context, database int) (*client.Client, error) {
-	s := a.session
-	if s.clientTimeout != a.timeout || s.clientDatabase != database {
-		s.closeClient() // this line of the shell needs other options
+	if a.clientTimeout != a.timeout || a.clientDatabase != database {
+		a.closeClient() // this line of the shell needs other options
 	}
-	if s.client != nil {
-		return s.client, nil
+	if a.client != nil {
+		return a.client, nil
 	}
-	s.clientTimeout = a.timeout
-	s.clientDatabase = database
-	options, err := s.options(a.timeout)
+	a.clientTimeout = a.timeout
+	a.clientDatabase = database
+	options, err := a.options(a.timeout)
 	if err != nil {
 		return nil, err
 	}
 	options.Database = database
-	s.client, err = client.Open(ctx, options) // DialTimeout limits the time for each address
-	return s.client, err
+	a.client, err = client.Open(ctx, options) // DialTimeout limits the time for each address
+	return a.client, err
 }
 
 // options converts the flags to options of the Go client.
 func (s *session) options(timeout time.Duration) (client.Options, error) {
 	o := client.Options{
 		Addresses: strings.Split(s.conn.address, ","), Username: s.conn.user, Name: "vega-client",
-		Timeout: timeout, Connections: s.conn.connections, Dial: s.env.Dial,
+		Timeout: timeout, Connections: s.conn.connections, Dial: s.Dial,
 		DialTimeout: max(timeout, s.conn.timeout), // a line of the shell with a short timeout needs a new connection
 	}
 	for i, address := range o.Addresses {

@@ -96,7 +96,7 @@ func (a *app) openPast(ctx context.Context, place string) (*undo.Past, *archive.
 func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, target undo.Target) (*undo.Plan, error) {
 	plan, err := past.Plan(ctx, target)
 	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
-		hint := status.ChangeLogReach(reachOf(past), a.env.Now())
+		hint := status.ChangeLogReach(reachOf(past), a.Now())
 		if r != nil && len(r.Gaps()) > 0 {
 			hint = "history --archive lists the gaps; undo --archive restores a moment outside of them"
 		}
@@ -129,9 +129,7 @@ func (a *app) latestBackup(ctx context.Context, r *archive.Reader) (b *backup.Ba
 	if err != nil {
 		return nil, func() {}, err
 	}
-	if !a.json {
-		a.note("restoring", plan.Describe())
-	}
+	a.informf("restoring %s", plan.Describe())
 	return a.temporaryBackup(ctx, plan, undo.Selection{})
 }
 

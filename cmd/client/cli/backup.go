@@ -76,7 +76,7 @@ func localPaths(paths ...string) error {
 			return usagef("the path is empty")
 		}
 		if err := vfs.CheckLocal(path); err != nil {
-			return &usageError{err: err}
+			return usageError{err}
 		}
 	}
 	return nil
@@ -93,14 +93,14 @@ type backupJob struct {
 // backupFolder returns the folder of a path or an s3:// URL.
 func (a *app) backupFolder(ctx context.Context, place string) (backup.Folder, error) {
 	if err := backup.CheckPlace(place); err != nil {
-		return nil, &usageError{err: err}
+		return nil, usageError{err}
 	}
 	if !backup.IsObjectURL(place) {
 		return backup.Local(vfs.OS(), place), localPaths(place)
 	}
 	dir, err := s3.Open(ctx, place)
 	if errors.Is(err, s3.ErrInvalid) {
-		return nil, &usageError{err: err}
+		return nil, usageError{err}
 	}
 	return dir, err
 }
@@ -120,10 +120,10 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 		return err
 	}
 	job.options.Program = "vega-client " + version.Build()
-	job.options.Now = a.env.Now
+	job.options.Now = a.Now
 	show, stop := a.backupProgress("backed up")
 	job.options.Progress = show
-	begin := a.env.Now()
+	begin := a.Now()
 	var m *backup.Manifest
 	if job.keep > 0 {
 		dir, m, err = backup.TakeNext(ctx, db, dir, job.keep, job.options)
@@ -145,7 +145,7 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 		}
 		return err
 	}
-	took := a.env.since(begin)
+	took := a.since(begin)
 	words := fmt.Sprintf("%s with %s (%s) backed up to %s in %s\nposition in the change feed: %s",
 		countOf(m.Partitions, "partition"), countOf(m.Entries, "entry"),
 		byteSize(m.Bytes), dir, span(took), m.Position)
@@ -172,8 +172,8 @@ func writeMetrics(path string, m *backup.Manifest) error {
 
 // resumeHint prints how to continue an interrupted backup, if that is possible.
 func (a *app) resumeHint(dir backup.Folder) {
-	if _, err := backup.Open(dir); errors.Is(err, backup.ErrIncomplete) && !a.json {
-		a.notef("%v; --resume continues the backup", err)
+	if _, err := backup.Open(dir); errors.Is(err, backup.ErrIncomplete) {
+		a.informf("%v; --resume continues the backup", err)
 	}
 }
 
@@ -270,9 +270,7 @@ func (a *app) reportProblems(problems []error, text, hint string) error {
 			a.notef("… and %s more", status.Thousands(len(problems)-most))
 			break
 		}
-		if !a.json {
-			a.note(problem)
-		}
+		a.informf("%v", problem)
 	}
 	if a.json {
 		text += ": " + problems[0].Error()

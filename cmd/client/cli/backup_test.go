@@ -153,7 +153,7 @@ func TestBackup_InterruptedBackupIsSaidToBeOne(t *testing.T) {
 	w := serve(t, partitions(2))
 	dir := filepath.Join(t.TempDir(), "b")
 	ctx, cancel := context.WithCancel(t.Context())
-	db := &app{env: w.build(nil, nil, nil), session: &session{env: w.build(nil, nil, nil)}, timeout: time.Minute}
+	db := &app{session: &session{Env: w.build(nil, nil, nil)}, timeout: time.Minute}
 	db.session.conn.address = w.env["VEGA_ADDR"]
 	c, err := db.db(t.Context())
 	if err != nil {

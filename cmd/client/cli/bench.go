@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,6 @@ type benchFlags struct {
 	load, noLoad, keep bool
 	plot               string
 	config             workload.Config
-	durationWasDefault bool
 }
 
 // Protocols that bench can use.
@@ -66,9 +66,11 @@ code is 9. The load continues while the server restarts.`,
   vega-client bench --batch 100 --value-size 64-1024
   vega-client bench --workload a --duration 1m --verify      kill the server during the run`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			b.durationWasDefault = !cmd.Flags().Changed("duration")
+			if b.config.Count > 0 && !cmd.Flags().Changed("duration") {
+				b.config.Duration = 0 // only the count ends the run
+			}
 			if !cmd.Flags().Changed("seed") {
-				b.config.Seed = a.env.Seed() >> 12 // small enough to be exact in JSON and easy to type
+				b.config.Seed = a.Seed() >> 12 // small enough to be exact in JSON and easy to type
 			}
 			if err := b.complete(); err != nil {
 				return err
@@ -117,12 +119,12 @@ func (b *benchFlags) complete() error {
 	var err error
 	c.Mix, err = workload.ParseMix(b.mix)
 	if err != nil {
-		return &usageError{err: err}
+		return usageError{err}
 	}
 	if b.distribution != "" {
 		c.Distribution, err = workload.ParseDistribution(b.distribution)
 		if err != nil {
-			return &usageError{err: err}
+			return usageError{err}
 		}
 	}
 	c.ValueSizes, err = workload.ParseSizes(b.valueSize)
@@ -144,11 +146,8 @@ func (b *benchFlags) complete() error {
 	c.Load = b.load && !b.noLoad
 	c.Clean = c.Load && !b.keep
 	c.Classify = classify
-	if b.durationWasDefault && c.Count > 0 {
-		c.Duration = 0 // only the count ends the run
-	}
 	if err := c.Check(); err != nil {
-		return &usageError{err: err}
+		return usageError{err}
 	}
 	return nil
 }
@@ -158,10 +157,7 @@ func classify(err error) string {
 	if failed, ok := errors.AsType[*client.Error](err); ok {
 		return failed.Status.String()
 	}
-	if refusal, ok := errors.AsType[resp.ServerError](err); ok {
-		return refusal.Class()
-	}
-	return deepest(err)
+	return cmp.Or(resp.ErrorClass(err), deepest(err))
 }
 
 func (a *app) bench(ctx context.Context, b *benchFlags) error {
@@ -172,10 +168,8 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	defer target.Close()
 	line := a.statusLine()
 	b.config.OnTick = func(t workload.Tick) { a.showTick(line, t) }
-	if !a.json {
-		a.note(a.errStyle().dim(fmt.Sprintf("workload %s on %s, %s protocol, seed %d",
-			b.config.Mix.Name, a.session.conn.address, b.protocol, b.config.Seed)))
-	}
+	a.informf(a.errStyle().dim("workload %s on %s, %s protocol, seed %d"),
+		b.config.Mix.Name, a.conn.address, b.protocol, b.config.Seed)
 	report, err := workload.Run(ctx, target, b.config)
 	line.wipe()
 	if report == nil {
@@ -183,10 +177,10 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	}
 	s := &report.Settings
 	s.Protocol = b.protocol
-	s.Address = a.session.conn.address
+	s.Address = a.conn.address
 	s.Connections = b.connections
 	if a.json {
-		writeJSON(a.env.Out, report)
+		writeJSON(a.Out, report)
 	} else if writeErr := a.print(reportText(report, a.outStyle())); writeErr != nil {
 		return writeErr
 	}
@@ -209,10 +203,10 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 
 func (a *app) benchTarget(ctx context.Context, b *benchFlags) (workload.Target, error) {
 	if b.protocol == protocolNative {
-		if b.connections > 0 && a.session.client != nil {
+		if b.connections > 0 && a.client != nil {
 			return nil, usagef("--connections is not possible in the shell, because all commands share its connections")
 		}
-		a.session.conn.connections = b.connections
+		a.conn.connections = b.connections
 		db, err := a.db(ctx)
 		if err != nil {
 			return nil, err
@@ -248,8 +242,6 @@ func (a *app) writePlot(name string, report *workload.Report) error {
 	if err := createFile(name, func(w io.Writer) error { return workload.WritePlot(w, report) }); err != nil {
 		return fmt.Errorf("--plot %s: %w", name, err)
 	}
-	if !a.json {
-		a.notef("latency chart written to %s", name)
-	}
+	a.informf("latency chart written to %s", name)
 	return nil
 }

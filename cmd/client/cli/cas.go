@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,19 +15,19 @@ import (
 
 // casFlags are the flags of cas for the value and its expiry.
 type casFlags struct {
-	ttl     ttlFlag
-	at      timeFlag
+	ttl     time.Duration
+	at      time.Time
 	keepTTL bool
 	file    string
 }
 
 func (p *casFlags) options() []client.Option {
 	var o []client.Option
-	if p.ttl.d > 0 {
-		o = append(o, client.WithTTL(p.ttl.d))
+	if p.ttl > 0 {
+		o = append(o, client.WithTTL(p.ttl))
 	}
-	if !p.at.t.IsZero() {
-		o = append(o, client.WithExpireAt(p.at.t))
+	if !p.at.IsZero() {
+		o = append(o, client.WithExpireAt(p.at))
 	}
 	if p.keepTTL {
 		o = append(o, client.KeepTTL())
@@ -36,28 +37,33 @@ func (p *casFlags) options() []client.Option {
 
 func (p *casFlags) bind(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.Var(&p.ttl, "ttl", "let the entry expire after `TTL`: 90s, 15m, 24h, 7d or seconds")
-	f.Var(&p.at, "expire-at", "let the entry expire at `TIME`: 2030-01-31T12:00:00Z or unix seconds")
+	ttlVar(f, &p.ttl, "let the entry expire after `TTL`: 90s, 15m, 24h, 7d or seconds")
+	f.Func("expire-at", "let the entry expire at `TIME`: 2030-01-31T12:00:00Z or unix seconds",
+		func(s string) (err error) {
+			p.at, err = parseTime(s)
+			return err
+		})
 	f.BoolVar(&p.keepTTL, "keep-ttl", false, "keep the expiry of an existing entry")
 	f.StringVar(&p.file, "file", "", "take the value from `FILE`; - is standard input")
 	exclusive(cmd, "ttl", "expire-at", "keep-ttl")
 }
 
-// value returns the value for cas: from the argument at position i, from standard input, or from a file.
-func (a *app) value(args []string, i int, file string) ([]byte, error) {
+// casValue returns the value for cas: from VALUE, from standard input, or from a file. args are the
+// arguments after VERSION.
+func (a *app) casValue(args []string, file string) ([]byte, error) {
 	switch {
-	case len(args) > i && file != "":
+	case len(args) > 0 && file != "":
 		return nil, usagef("use either the argument VALUE or --file, not both")
-	case len(args) <= i && file == "":
+	case len(args) == 0 && file == "":
 		return nil, usagef("VALUE is missing (or --file FILE, or - for standard input)")
-	case len(args) > i && args[i] != "-":
-		return []byte(args[i]), nil
+	case len(args) > 0 && args[0] != "-":
+		return []byte(args[0]), nil
 	case file != "" && file != "-":
 		return os.ReadFile(file)
-	case a.session.shell:
+	case a.shell:
 		return nil, usagef("the shell cannot read a value from standard input: use --file FILE")
 	}
-	value, err := io.ReadAll(a.env.In)
+	value, err := io.ReadAll(a.In)
 	if err != nil {
 		return nil, fmt.Errorf("read the value from standard input: %w", err)
 	}
@@ -81,7 +87,7 @@ present version.`,
 			if err != nil {
 				return usagef("VERSION %q is not a number", args[1])
 			}
-			value, err := a.value(args, 2, p.file)
+			value, err := a.casValue(args[2:], p.file)
 			if err != nil {
 				return err
 			}
@@ -91,7 +97,7 @@ present version.`,
 			}
 			version, err := db.CompareAndPut(cmd.Context(), args[0], seen, value, p.options()...)
 			if err != nil {
-				return fmt.Errorf("%s: %w", resp.OneLine([]byte(args[0])), err)
+				return fmt.Errorf("%s: %w", resp.OneLine(args[0]), err)
 			}
 			fields := keyFields(args[0])
 			fields["version"] = version

@@ -1,9 +1,9 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -62,7 +62,7 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 			if err != nil {
 				return err
 			}
-			return a.printChanges(ctx, w, limit)
+			return printStream(w.Changes(ctx), limit, func(c *client.Change, _ int) error { return a.printChange(c, w) })
 		},
 	}
 	f := cmd.Flags()
@@ -72,18 +72,19 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 	return cmd
 }
 
-// printChanges prints the changes of a watch. limit is their maximum number; 0: no limit.
-func (a *app) printChanges(ctx context.Context, w *client.Watcher, limit int) error {
-	printed := 0
-	for change, err := range w.Changes(ctx) {
+// printStream prints changes or transactions as they arrive. limit is their maximum number; 0: no limit.
+// print gets the number of each one, from 1.
+func printStream[T any](stream iter.Seq2[T, error], limit int, print func(item *T, n int) error) error {
+	n := 0
+	for item, err := range stream {
 		if err != nil {
 			return err
 		}
-		if err := a.printChange(&change, w); err != nil {
+		n++
+		if err := print(&item, n); err != nil {
 			return errors.Join(errCannotPrint, err)
 		}
-		printed++
-		if printed == limit {
+		if n == limit {
 			break
 		}
 	}
@@ -128,11 +129,11 @@ func (a *app) printChange(c *client.Change, w *client.Watcher) error {
 	if why := whyLeftOut(c); why != "" {
 		value = []byte("(" + why + ")")
 	}
-	if a.env.OutTerminal {
+	if a.OutTerminal {
 		s := a.outStyle()
 		return a.printf("%s  %s  %s\n",
-			s.dim(fmt.Sprintf("%-8s", c.Type)), s.cyan(resp.OneLine([]byte(c.Key))),
-			shorten(resp.OneLine(value), max(a.env.Width()-len(c.Key)-12, 20)))
+			s.dim(fmt.Sprintf("%-8s", c.Type)), s.cyan(resp.OneLine(c.Key)),
+			shorten(resp.OneLine(value), max(a.Width()-len(c.Key)-12, 20)))
 	}
 	return a.printf("%s\t%s\t%s\n", c.Type, appendEscaped(nil, []byte(c.Key)), appendEscaped(nil, value))
 }

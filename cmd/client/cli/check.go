@@ -77,7 +77,7 @@ check finds a problem with them.`,
   vega-client check --duration 0                        until Ctrl-C`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("seed") {
-				f.seed = a.env.Seed() >> 12 // small enough to be exact in JSON and easy to type
+				f.seed = a.Seed() >> 12 // small enough to be exact in JSON and easy to type
 			}
 			o, err := f.options(a)
 			if err != nil {
@@ -127,7 +127,7 @@ func (f *checkFlags) options(a *app) (o checker.Options, err error) {
 		return o, usagef("--duration and --rate must not be negative, --max-age must be above zero")
 	}
 	// Use a new prefix for each run. Old keys of a run with the same seed would look like lost writes.
-	f.prefix += fmt.Sprintf("%d-%s:", f.seed, strconv.FormatInt(a.env.Now().UnixMilli(), 36))
+	f.prefix += fmt.Sprintf("%d-%s:", f.seed, strconv.FormatInt(a.Now().UnixMilli(), 36))
 	w := history.Workload{
 		Seed: f.seed, Clients: f.callers, Keys: f.keys, Levels: []history.Level{level}, MaxAge: f.maxAge,
 		Timeout: a.timeout, Prefix: f.prefix,
@@ -157,18 +157,15 @@ func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error
 			note(string(p))
 		}
 	}
-	if !a.json {
-		a.note(
-			a.errStyle().dim(fmt.Sprintf("checking %s, %s reads, keys %s…, seed %d; Ctrl-C stops and checks",
-				a.session.conn.address, f.consistency, f.prefix, f.seed)))
-	}
+	a.informf(a.errStyle().dim("checking %s, %s reads, keys %s…, seed %d; Ctrl-C stops and checks"),
+		a.conn.address, f.consistency, f.prefix, f.seed)
 	r, err := checker.Run(ctx, db, o)
 	line.wipe()
 	if err != nil {
 		return err
 	}
 	if a.json {
-		writeJSON(a.env.Out, checkJSON(f, r))
+		writeJSON(a.Out, checkJSON(f, r))
 	} else {
 		a.print(checkText(f, r, a.outStyle()))
 	}
@@ -180,7 +177,7 @@ func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error
 
 // anyNodeDialer returns a function that connects to a random node in the Redis protocol.
 func (a *app) anyNodeDialer(db *client.Client) (func(context.Context) (net.Conn, error), error) {
-	o, err := a.session.options(a.timeout)
+	o, err := a.options(a.timeout)
 	return func(ctx context.Context) (net.Conn, error) {
 		addresses := slices.Clone(o.Addresses)
 		if t, err := db.Topology(ctx); err == nil && len(t.Nodes) > 1 {

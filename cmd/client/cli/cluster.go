@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -65,8 +66,8 @@ func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (
 		text, err = db.Admin(ctx, body)
 	}
 	// The cluster refuses a removal by force until it is sure that the node is down.
-	giveUp := a.env.Now().Add(15 * time.Second)
-	for request.Force && errors.Is(err, client.ErrInvalidArgument) && a.env.Now().Before(giveUp) {
+	giveUp := a.Now().Add(15 * time.Second)
+	for request.Force && errors.Is(err, client.ErrInvalidArgument) && a.Now().Before(giveUp) {
 		if !a.seemsDown(ctx, request.Node) || !timeutil.Sleep(ctx, 200*time.Millisecond) {
 			break
 		}
@@ -82,10 +83,10 @@ func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (
 }
 
 // clusterStatus requests the status of the cluster.
-func (a *app) clusterStatus(ctx context.Context) (*wire.ClusterStatus, error) {
+func (a *app) clusterStatus(ctx context.Context) (*view, error) {
 	var st wire.ClusterStatus
 	_, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &st)
-	return &st, err
+	return newView(&st), err
 }
 
 // resolve finds the node for a NODE argument. A name or an address can match several nodes, for example one
@@ -132,13 +133,28 @@ func describes(n *wire.NodeStatus, arg string) bool {
 
 // findNode requests the status and finds the node in it.
 func (a *app) findNode(ctx context.Context, name string) (*view, *wire.NodeStatus, error) {
-	st, err := a.clusterStatus(ctx)
+	v, err := a.clusterStatus(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	v := newView(st)
 	n, err := resolve(v, name)
 	return v, n, err
+}
+
+// findPartition requests the status, and looks up the arguments PARTITION [NODE] in it. n is nil without a NODE.
+func (a *app) findPartition(ctx context.Context, args []string) (v *view, number int, n *wire.NodeStatus, err error) {
+	number, err = strconv.Atoi(args[0])
+	if err != nil || number < 0 {
+		return nil, 0, nil, usagef("PARTITION %q is not the number of a partition", args[0])
+	}
+	v, err = a.clusterStatus(ctx)
+	if err == nil && len(args) > 1 {
+		n, err = resolve(v, args[1])
+	}
+	if err == nil && number >= len(v.Status.Partitions) {
+		err = usagef("PARTITION %d: the cluster has partitions 0 to %d", number, len(v.Status.Partitions)-1)
+	}
+	return v, number, n, err
 }
 
 // change sends a request and prints the result. It prints done if something has changed, and already if

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -45,8 +44,8 @@ func (a *app) warn(v *view, request *wire.AdminRequest) {
 // until that is done.
 func (a *app) begin(ctx context.Context, request wire.AdminRequest, done, already, until, command string) error {
 	err := a.change(ctx, request, done, already)
-	if err == nil && !a.json {
-		a.notef("to see the progress: vega-client cluster status; to wait until %s: vega-client cluster %s",
+	if err == nil {
+		a.informf("to see the progress: vega-client cluster status; to wait until %s: vega-client cluster %s",
 			until, command)
 	}
 	return err
@@ -60,7 +59,7 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 	}
 	node := request.Node
 	remove := request.Op == wire.AdminRemove
-	begin := a.env.Now()
+	begin := a.Now()
 	total := 0
 	began := false
 	undone := false
@@ -78,22 +77,22 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 			return false, name + " has not started"
 		}
 		total = max(total, n.Replicas)
-		return n.Replicas == 0 && n.Leads == 0 && !remove, drainText(v, n, total, a.env.since(begin))
+		return n.Replicas == 0 && n.Leads == 0 && !remove, drainText(v, n, total, a.since(begin))
 	})
 	switch {
 	case undone:
 		return notYet(name + " is no longer being emptied: somebody has cancelled this")
 	case err != nil:
-		if ctx.Err() != nil && !a.json {
+		if ctx.Err() != nil {
 			undo := "; vega-client cluster undrain " + name + " cancels it"
 			if request.Force {
 				undo = ""
 			}
-			a.notef("it continues without this command%s", undo)
+			a.informf("it continues without this command%s", undo)
 		}
 		return err
 	}
-	took := a.env.since(begin)
+	took := a.since(begin)
 	format := "%s is empty: %s moved in %s"
 	switch {
 	case request.Force:
@@ -175,11 +174,11 @@ again, or restore a backup.`,
 // seemsDown reports whether a node does not answer. The cluster needs some more seconds until it is
 // sure, and refuses to remove the node by force before that.
 func (a *app) seemsDown(ctx context.Context, node string) bool {
-	st, err := a.clusterStatus(ctx)
+	v, err := a.clusterStatus(ctx)
 	if err != nil {
 		return false
 	}
-	n := newView(st).Node(node)
+	n := v.Node(node)
 	return n != nil && n.State == wire.NodeDown
 }
 
@@ -215,16 +214,9 @@ may move the leadership again to balance the nodes.`,
 		Example: `  vega-client cluster transfer 12 db3
   vega-client cluster transfer 12 10.0.0.3:8342`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := strconv.Atoi(args[0])
-			if err != nil || p < 0 {
-				return usagef("PARTITION %q is not the number of a partition", args[0])
-			}
-			v, n, err := a.findNode(cmd.Context(), args[1])
+			_, p, n, err := a.findPartition(cmd.Context(), args)
 			if err != nil {
 				return err
-			}
-			if p >= len(v.Status.Partitions) {
-				return usagef("PARTITION %d: the cluster has partitions 0 to %d", p, len(v.Status.Partitions)-1)
 			}
 			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminTransfer, Node: n.ID, Partition: &p},
 				fmt.Sprintf("the leadership of partition %d moves to %s", p, n.Name),
@@ -246,16 +238,9 @@ by itself: see "vega-client cluster settings auto-split".`,
 		Example: `  vega-client cluster split 3 --wait`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			p, err := strconv.Atoi(args[0])
-			if err != nil || p < 0 {
-				return usagef("PARTITION %q is not the number of a partition", args[0])
-			}
-			before, err := a.clusterStatus(ctx)
+			before, p, _, err := a.findPartition(ctx, args)
 			if err != nil {
 				return err
-			}
-			if p >= len(before.Partitions) {
-				return usagef("PARTITION %d: the cluster has partitions 0 to %d", p, len(before.Partitions)-1)
 			}
 			words := fmt.Sprintf("partition %d is being split:", p)
 			err = a.change(ctx,
@@ -263,16 +248,16 @@ by itself: see "vega-client cluster settings auto-split".`,
 			if err != nil || !wait.on {
 				return err
 			}
-			begin := a.env.Now()
+			begin := a.Now()
 			err = a.waitFor(ctx, wait.within, func(v *view) (bool, string) {
 				return p < len(v.Status.Partitions) &&
-						v.Status.Partitions[p].Slots != before.Partitions[p].Slots,
+						v.Status.Partitions[p].Slots != before.Status.Partitions[p].Slots,
 					fmt.Sprintf("partition %d is being split", p)
 			})
 			if err != nil {
 				return err
 			}
-			words = fmt.Sprintf("partition %d was split in %s", p, span(a.env.since(begin)))
+			words = fmt.Sprintf("partition %d was split in %s", p, span(a.since(begin)))
 			return a.printResult(words, map[string]any{"partition": p})
 		},
 	}
@@ -294,12 +279,12 @@ starts it now.`,
   vega-client cluster rebalance --wait`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			st, err := a.clusterStatus(ctx)
+			v, err := a.clusterStatus(ctx)
 			if err != nil {
 				return err
 			}
 			request := wire.AdminRequest{Op: wire.AdminRebalance}
-			a.warn(newView(st), &request)
+			a.warn(v, &request)
 			if !wait.on {
 				words := "the cluster checks the placement and starts the necessary moves"
 				return a.begin(ctx, request, words, words,
@@ -308,7 +293,7 @@ starts it now.`,
 			if _, err := a.admin(ctx, request, new(wire.AdminReply)); err != nil {
 				return err
 			}
-			return a.waitForBalance(ctx, wait.within, st)
+			return a.waitForBalance(ctx, wait.within, v.Status)
 		},
 	}
 	wait.bind(cmd, "wait until no more moves are necessary")
@@ -320,7 +305,7 @@ starts it now.`,
 const pollsWithoutMoves = 4
 
 func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *wire.ClusterStatus) error {
-	begin := a.env.Now()
+	begin := a.Now()
 	moved := 0
 	withoutMoves := 0
 	err := a.waitFor(ctx, within, func(v *view) (bool, string) {
@@ -346,7 +331,7 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 		return err
 	}
 	words := fmt.Sprintf("the cluster is balanced: %s moved in %s",
-		countOf(moved, "replica"), span(a.env.since(begin)))
+		countOf(moved, "replica"), span(a.since(begin)))
 	if moved == 0 {
 		words = "the cluster is balanced: no moves were necessary"
 	}

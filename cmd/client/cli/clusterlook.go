@@ -38,22 +38,22 @@ With --wait, the command waits until the cluster is healthy. With --check, the e
   vega-client --json cluster status | jq '.nodes[].state'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !wait.on {
-				st, err := a.clusterStatus(cmd.Context())
+				v, err := a.clusterStatus(cmd.Context())
 				if err == nil {
-					err = a.printStatus(st)
+					err = a.printStatus(v)
 				}
-				if err == nil && check && !new(status.Judge(st)).Passes() {
+				if err == nil && check && !new(status.Judge(v.Status)).Passes() {
 					err = &silentError{exitNotYet}
 				}
 				return err
 			}
-			var last *wire.ClusterStatus // the status that ended the wait
+			var last *view // the status that ended the wait
 			err := a.waitFor(cmd.Context(), wait.within, func(v *view) (bool, string) {
-				last = v.Status
-				h := status.Judge(last)
+				last = v
+				h := status.Judge(v.Status)
 				return h.Verdict == status.Healthy, h.Line()
 			})
-			if last != nil && (err == nil || explain(err, "").Exit == exitNotYet) {
+			if last != nil && (err == nil || a.explain(err).Exit == exitNotYet) {
 				err = errors.Join(err, a.printStatus(last))
 			}
 			return err
@@ -64,11 +64,8 @@ With --wait, the command waits until the cluster is healthy. With --check, the e
 	return cmd
 }
 
-func (a *app) printStatus(st *wire.ClusterStatus) error {
-	if a.json {
-		return a.printJSON(st)
-	}
-	return a.print(statusText(newView(st), a.layout(), a.env.Now()))
+func (a *app) printStatus(v *view) error {
+	return a.printEither(statusText(v, a.layout(), a.Now()), v.Status)
 }
 
 // statusText returns the whole status as text.
@@ -89,8 +86,8 @@ type layout struct {
 
 // layout returns the layout of standard output. In a pipe, nothing is shortened.
 func (a *app) layout() layout {
-	if a.env.OutTerminal {
-		return layout{a.outStyle(), a.env.Width(), a.verbose}
+	if a.OutTerminal {
+		return layout{a.outStyle(), a.Width(), a.verbose}
 	}
 	return layout{width: math.MaxInt, verbose: a.verbose}
 }
@@ -111,14 +108,14 @@ object with more fields, such as its peer address and admin address.`,
 		Example: `  vega-client cluster nodes
   vega-client --json cluster nodes | jq -r 'select(.state == "down") | .name'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.clusterStatus(cmd.Context())
+			v, err := a.clusterStatus(cmd.Context())
 			if err != nil {
 				return err
 			}
 			if a.json {
-				return printEach(a, st.Nodes)
+				return printEach(a, v.Status.Nodes)
 			}
-			return a.print(newView(st).nodesTable(a.layout(), a.env.Now()))
+			return a.print(v.nodesTable(a.layout(), a.Now()))
 		},
 	}
 }
@@ -136,11 +133,10 @@ has no vote yet. ! marks a replica on a node that is down.`,
   vega-client cluster partitions --node db3
   vega-client --json cluster partitions | jq -r 'select(.moving) | .number'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			st, err := a.clusterStatus(cmd.Context())
+			v, err := a.clusterStatus(cmd.Context())
 			if err != nil {
 				return err
 			}
-			v := newView(st)
 			on := ""
 			if node != "" {
 				n, err := resolve(v, node)
@@ -150,7 +146,7 @@ has no vote yet. ! marks a replica on a node that is down.`,
 				on = n.ID
 			}
 			var chosen []*wire.PartitionStatus
-			for _, p := range st.Partitions {
+			for _, p := range v.Status.Partitions {
 				_, state := v.PartitionState(&p)
 				isOnNode := on == "" || status.HasReplica(&p, on)
 				hasProblem := state != status.Healthy || p.Moving
@@ -202,17 +198,17 @@ const (
 func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*view) (bool, string)) error {
 	line := a.statusLine()
 	defer line.wipe()
-	begin := a.env.Now()
+	begin := a.Now()
 	lastGood := begin
 	last := ""
 	for {
-		st, err := a.clusterStatus(ctx)
-		now := a.env.Now()
+		v, err := a.clusterStatus(ctx)
+		now := a.Now()
 		switch {
 		case err == nil:
 			lastGood = now
 			var done bool
-			if done, last = check(newView(st)); done {
+			if done, last = check(v); done {
 				return nil
 			}
 			line.show(last)

@@ -58,10 +58,10 @@ At least one user must be an administrator: be on, and have the right to ACL SET
 const maxDocument = 2 << 20
 
 func (a *app) readDocument(name string) ([]byte, error) {
-	if name == "-" && a.session.shell {
+	if name == "-" && a.shell {
 		return nil, usagef("the shell cannot read users from standard input: use a file")
 	}
-	source := a.env.In
+	source := a.In
 	if name != "-" {
 		f, err := os.Open(name)
 		if err != nil {
@@ -93,7 +93,7 @@ func (a *app) printUsers(reply *wire.AdminUsersReply) error {
 	}
 	var rows [][]cell
 	for _, u := range reply.Users {
-		row := plainCells(resp.OneLine([]byte(u.Name)), u.Login, resp.OneLine([]byte(u.Rules)))
+		row := plainCells(resp.OneLine(u.Name), u.Login, resp.OneLine(u.Rules))
 		row[0].paint = style.bold
 		rows = append(rows, row)
 	}
@@ -107,13 +107,13 @@ func (a *app) tellUsers(ctx context.Context) {
 	_, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminUsers}, &reply)
 	if err != nil { // for example at a router, or for a user who may only write
 		reply.Summary = "see vega-client cluster users"
-		reply.Open = a.session.anonymous()
+		reply.Open = a.anonymous()
 	}
 	if a.json {
-		writeJSON(a.env.Err, map[string]any{"users": reply.Summary, "open": reply.Open})
+		writeJSON(a.Err, map[string]any{"users": reply.Summary, "open": reply.Open})
 		return
 	}
-	a.notef("Users are not copied. Those of this cluster apply: %s", resp.OneLine([]byte(reply.Summary)))
+	a.notef("Users are not copied. Those of this cluster apply: %s", resp.OneLine(reply.Summary))
 	if reply.Open {
 		a.note("warning: clients can use this data without a password; " +
 			"vega-client cluster users --set FILE changes that")

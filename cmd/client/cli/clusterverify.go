@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,7 +50,7 @@ func (a *app) verifyReplicas(ctx context.Context, within time.Duration) (last *v
 	if err != nil {
 		return nil, err
 	}
-	start := a.env.Now()
+	start := a.Now()
 	err = a.waitFor(ctx, within, func(v *view) (bool, string) {
 		last = v
 		done := 0
@@ -62,7 +61,7 @@ func (a *app) verifyReplicas(ctx context.Context, within time.Duration) (last *v
 			}
 		}
 		text := fmt.Sprintf("%d of %s checked", done, countOf(total, "partition"))
-		return done == total, withProgress(text, float64(done)/float64(total), a.env.since(start))
+		return done == total, withProgress(text, float64(done)/float64(total), a.since(start))
 	})
 	return last, err
 }
@@ -129,12 +128,7 @@ cluster transfer, and replace the others one by one with --force.`,
 		Example: `  vega-client cluster replace 3 db2 --wait
   vega-client cluster transfer 3 db1 && vega-client cluster replace 3 db2 --force --wait`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			number, err := strconv.Atoi(args[0])
-			if err != nil || number < 0 {
-				return usagef("PARTITION %q is not the number of a partition", args[0])
-			}
-			request := wire.AdminRequest{Op: wire.AdminReplace, Partition: &number, Force: force}
-			return a.replaceReplica(cmd.Context(), request, args[1], wait)
+			return a.replaceReplica(cmd.Context(), args, force, wait)
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "replace the replica even if no majority differs from it")
@@ -142,16 +136,12 @@ cluster transfer, and replace the others one by one with --force.`,
 	return cmd
 }
 
-func (a *app) replaceReplica(ctx context.Context, request wire.AdminRequest, node string, wait waitFlags) error {
-	before, n, err := a.findNode(ctx, node)
+func (a *app) replaceReplica(ctx context.Context, args []string, force bool, wait waitFlags) error {
+	before, number, n, err := a.findPartition(ctx, args)
 	if err != nil {
 		return err
 	}
-	number := *request.Partition
-	if number >= len(before.Status.Partitions) {
-		return usagef("PARTITION %d: the cluster has partitions 0 to %d", number, len(before.Status.Partitions)-1)
-	}
-	request.Node = n.ID
+	request := wire.AdminRequest{Op: wire.AdminReplace, Node: n.ID, Partition: &number, Force: force}
 	subject := fmt.Sprintf("the replica of partition %d on %s", number, n.Name)
 	progress := subject + " is being replaced"
 	if !wait.on {

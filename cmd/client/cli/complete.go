@@ -82,17 +82,6 @@ func startingWith(names []string, word string) (found []string) {
 	return slices.Compact(found)
 }
 
-func commandNames(root *cobra.Command) []string {
-	var names []string
-	for _, c := range root.Commands() {
-		if c.IsAvailableCommand() || c.Name() == "help" {
-			names = append(names, c.Name())
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
 func flagNames(cmd *cobra.Command) []string {
 	names := []string{"--help"}
 	add := func(f *pflag.Flag) {
@@ -127,4 +116,14 @@ func fileNames(word string) []string {
 		}
 	}
 	return out
+}
+
+// commandNames returns the visible subcommands. cobra sorts them by name.
+func commandNames(parent *cobra.Command) (names []string) {
+	for _, c := range parent.Commands() {
+		if c.IsAvailableCommand() || c.Name() == "help" {
+			names = append(names, c.Name())
+		}
+	}
+	return names
 }

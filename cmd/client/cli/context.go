@@ -45,12 +45,12 @@ func (s *session) fillConnection(flags *pflag.FlagSet) error {
 	}
 	for _, name := range connectionFlags {
 		variable := "VEGA_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
-		value := s.env.Getenv(variable)
+		value := s.Getenv(variable)
 		source := variable
 		switch {
 		case flags.Changed(name):
 			continue
-		case name == "password-file" && s.env.Getenv("VEGA_PASSWORD") != "":
+		case name == "password-file" && s.Getenv("VEGA_PASSWORD") != "":
 			continue // a variable, like VEGA_PASSWORD_FILE
 		case value == "":
 			value = context[name]
@@ -68,7 +68,7 @@ func (s *session) fillConnection(flags *pflag.FlagSet) error {
 
 // context returns the settings of the context that the user chose; none without a settings file.
 func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
-	chosen := cmp.Or(flags.Lookup("context").Value.String(), s.env.Getenv("VEGA_CONTEXT"))
+	chosen := cmp.Or(flags.Lookup("context").Value.String(), s.Getenv("VEGA_CONTEXT"))
 	file, err := s.readSettings()
 	if errors.Is(err, fs.ErrNotExist) && chosen == "" {
 		return nil, nil
@@ -97,7 +97,7 @@ func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 			settings[key] = filepath.Join(filepath.Dir(file.path), settings[key])
 		}
 	}
-	if flags.Changed("user") || s.env.Getenv("VEGA_USER") != "" {
+	if flags.Changed("user") || s.Getenv("VEGA_USER") != "" {
 		delete(settings, "password-file") // it is another user's
 	}
 	return settings, nil
@@ -106,10 +106,10 @@ func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 // readSettings reads vegadb/client.toml in the user's folder for settings, or the file that
 // VEGA_CLIENT_CONFIG names.
 func (s *session) readSettings() (*settingsFile, error) {
-	path := s.env.Getenv("VEGA_CLIENT_CONFIG")
+	path := s.Getenv("VEGA_CLIENT_CONFIG")
 	if path == "" {
-		folder := s.env.Getenv("XDG_CONFIG_HOME")
-		if home := s.env.Getenv("HOME"); folder == "" && home != "" {
+		folder := s.Getenv("XDG_CONFIG_HOME")
+		if home := s.Getenv("HOME"); folder == "" && home != "" {
 			folder = filepath.Join(home, ".config")
 		}
 		if folder == "" {

@@ -19,7 +19,7 @@ const manual = "../../../docs/client.md"
 
 // commands returns the tree's commands, without cobra's own.
 func commands() []*cobra.Command {
-	root := newRoot(&app{env: world{}.build(nil, nil, nil), session: &session{env: world{}.build(nil, nil, nil)}})
+	root := newRoot(&app{session: &session{Env: world{}.build(nil, nil, nil)}})
 	return root.Commands()
 }
 
@@ -98,9 +98,17 @@ func TestManual_KnowsEveryCommandAndExitCode(t *testing.T) {
 			t.Errorf("%s does not mention the command %s", manual, name)
 		}
 	}
-	for _, e := range ExitCodes() {
-		if row := fmt.Sprintf("| %d | %s |", e.Code, e.Meaning); !strings.Contains(string(text), row) {
-			t.Errorf("%s lacks the row %s", manual, row)
+	source, err := os.ReadFile("exit.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	codes := regexp.MustCompile(`(?m)^\t(exit\w+) += (\d+)`).FindAllStringSubmatch(string(source), -1)
+	if len(codes) == 0 {
+		t.Fatal("found no exit codes in exit.go")
+	}
+	for _, code := range codes {
+		if !strings.Contains(string(text), "\n| "+code[2]+" | ") {
+			t.Errorf("%s has no row for the exit code %s (%s)", manual, code[2], code[1])
 		}
 	}
 }

@@ -64,7 +64,7 @@ func dumpFormat(name, file string) (loader.Format, error) {
 		f, err = loader.DetectFormat(file)
 	}
 	if err != nil {
-		return f, &usageError{err: err}
+		return f, usageError{err}
 	}
 	switch f {
 	case loader.Auto:
@@ -91,7 +91,7 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 	}
 	var out *loader.Output
 	if name == "-" {
-		out, err = loader.NewOutput(a.env.Out, name, f)
+		out, err = loader.NewOutput(a.Out, name, f)
 	} else {
 		out, err = loader.Create(name, f)
 	}
@@ -104,7 +104,7 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 	if err != nil {
 		return errors.Join(err, out.Abort())
 	}
-	begin := a.env.Now()
+	begin := a.Now()
 	n, err := a.dumpEntries(ctx, db, out, prefix, limit, total)
 	if err != nil {
 		return errors.Join(err, out.Abort())
@@ -116,7 +116,7 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 		a.notef("hashes or streams use newer features, so only Redis %s and later load this file; "+
 			"Valkey 9 needs --format valkey", version)
 	}
-	return a.summary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.env.since(begin),
+	return a.summary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.since(begin),
 		fmt.Sprintf("dumped %s to %s", countOf(n, "entry"), name), "")
 }
 
@@ -129,11 +129,7 @@ func (a *app) dumpEntries(
 		return progressText("entries", n, float64(n)/float64(max(total, 1)), total > 0, elapsed)
 	})
 	defer stop()
-	var options []client.Option
-	if prefix != "" {
-		options = append(options, client.WithPrefix(prefix))
-	}
-	for e, err := range loader.Entries(ctx, db, options...) {
+	for e, err := range loader.Entries(ctx, db, client.WithPrefix(prefix)) {
 		if err == nil {
 			err = out.Write(toRecord(&e))
 		}
@@ -154,9 +150,9 @@ func (a *app) summary(fields map[string]any, n int64, took time.Duration, head, 
 		fields["seconds"] = math.Round(took.Seconds()*1000) / 1000
 		fields["per_s"] = perSecond
 		// The summary must not be part of a dump on standard output.
-		w := a.env.Out
+		w := a.Out
 		if fields["file"] == "-" && fields["dumped"] != nil {
-			w = a.env.Err
+			w = a.Err
 		}
 		writeJSON(w, fields)
 		return nil

@@ -20,7 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-// The exit codes of vega-client.
+// The exit codes of vega-client. A test checks that the manual lists each of them.
 const (
 	exitOK          = 0
 	exitError       = 1   // any other error
@@ -37,42 +37,12 @@ const (
 	exitInterrupted = 130 // ended by Ctrl-C
 )
 
-// ExitCode describes one exit code, for the manual.
-type ExitCode struct {
-	Code    int
-	Meaning string
-}
-
-// ExitCodes lists all exit codes.
-func ExitCodes() []ExitCode {
-	return []ExitCode{
-		{exitOK, "success"},
-		{exitError, "any other error, such as an error reply to a Redis command"},
-		{exitUsage, "the command line is invalid; nothing was sent"},
-		{exitNotFound, "the node or setting does not exist"},
-		{exitCondition, "a condition is not met (cas), a restore or a switch-over is refused, " +
-			"or a survey finds something missing"},
-		{exitUnknown, "a write was sent and its outcome is unknown: it may have taken effect"},
-		{exitUnreachable, "no server could be reached; nothing was done"},
-		{exitDenied, "wrong credentials, or the user does not have this right"},
-		{exitBusy, "refused or timed out, and nothing was executed: a retry is safe"},
-		{exitCheck, "a verification found wrong or lost data (bench --verify, check, backup verify, cluster verify)"},
-		{exitNotYet, "the cluster is not in the requested state (cluster --check, --within)"},
-		{exitUndecided, "a check has no verdict"},
-		{exitInterrupted, "ended by Ctrl-C"},
-	}
-}
-
 // usageError is an error in the command line.
-type usageError struct {
-	err     error
-	command string // command whose --help helps
-}
+type usageError struct{ error }
 
-func (e *usageError) Error() string { return e.err.Error() }
-func (e *usageError) Unwrap() error { return e.err }
+func (e usageError) Unwrap() error { return e.error }
 
-func usagef(format string, args ...any) error { return &usageError{err: fmt.Errorf(format, args...)} }
+func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
 // checkFailed means that a verification has found wrong or lost data.
 func checkFailed(text, hint string) error {
@@ -159,14 +129,13 @@ func statusCode(err error) int {
 }
 
 // explain converts an error into an exit code, a message and a hint.
-func explain(err error, address string) explanation {
+func (a *app) explain(err error) explanation {
 	if e, ok := errors.AsType[*explanation](err); ok {
 		return *e
 	}
-	if usage, ok := errors.AsType[*usageError](err); ok {
-		e := explanation{Exit: exitUsage, Status: "USAGE", Message: usage.Error()}
-		e.Hint = "see: " + strings.TrimSpace("vega-client "+usage.command) + " --help"
-		return e
+	if usage, ok := errors.AsType[usageError](err); ok {
+		hint := "see: " + strings.TrimSpace("vega-client "+a.command) + " --help"
+		return explanation{Exit: exitUsage, Status: "USAGE", Message: usage.Error(), Hint: hint}
 	}
 	e := explanation{Exit: statusCode(err), Status: "ERROR", Message: plainMessage(err)}
 	var failed *client.Error
@@ -178,7 +147,7 @@ func explain(err error, address string) explanation {
 	}
 	if e.Exit == exitUnreachable {
 		e.Status = "UNAVAILABLE"
-		e.Message = fmt.Sprintf("cannot reach %s: %s", address, deepest(err))
+		e.Message = fmt.Sprintf("cannot reach %s: %s", a.conn.address, deepest(err))
 	}
 	e.Hint = hint(err, e.Exit)
 	return e
@@ -307,13 +276,13 @@ func (a *app) report(err error) int {
 	case errors.Is(err, syscall.EPIPE) && !errors.As(err, new(*net.OpError)): // a lost server is a failure
 		return exitOK // the reader of the output has closed it, as in: scan | head
 	}
-	e := explain(err, a.session.conn.address)
+	e := a.explain(err)
 	if e.Exit == exitDenied && a.command != "" {
 		e.Message = refusedOperation.ReplaceAllString(e.Message, "$1'"+a.command+"'")
 	}
-	a.session.broken = e.endsScript || (e.Exit == exitUnreachable && a.session.client == nil)
+	a.broken = e.endsScript || (e.Exit == exitUnreachable && a.client == nil)
 	if a.json {
-		writeJSON(a.env.Err, map[string]explanation{"error": e})
+		writeJSON(a.Err, map[string]explanation{"error": e})
 		return e.Exit
 	}
 	if e.Exit == exitInterrupted {
@@ -328,10 +297,10 @@ func (a *app) report(err error) int {
 		return e.Exit
 	}
 	name := "vega-client: "
-	if a.session.shell {
+	if a.shell {
 		name = ""
 	}
-	if e.isReply && !a.session.replies.raw {
+	if e.isReply && !a.replies.raw {
 		name = ""
 		e.Message = "(error) " + e.Message
 	}

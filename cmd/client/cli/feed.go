@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -19,25 +18,12 @@ func (a *app) printFeed(ctx context.Context, db *client.Client, options []client
 	if err != nil {
 		return err
 	}
-	n := 0
-	for t, err := range feed.Transactions(ctx) {
-		if err != nil {
-			return err
-		}
-		n++
+	return printStream(feed.Transactions(ctx), limit, func(t *client.Transaction, n int) error {
 		if a.json {
-			err = a.printJSON(transactionJSON(&t, feed.Position()))
-		} else {
-			err = a.printTransaction(&t, n)
+			return a.printJSON(transactionJSON(t, feed.Position()))
 		}
-		if err != nil {
-			return errors.Join(errCannotPrint, err)
-		}
-		if n == limit {
-			break
-		}
-	}
-	return nil
+		return a.printTransaction(t, n)
+	})
 }
 
 type feedLine struct {
@@ -79,7 +65,7 @@ func (a *app) printTransaction(t *client.Transaction, n int) error {
 		if c.Database >= 0 {
 			db = strconv.Itoa(c.Database)
 		}
-		if !a.env.OutTerminal {
+		if !a.OutTerminal {
 			out = fmt.Appendf(out, "%d\t%s", n, db)
 			for _, arg := range c.Args {
 				out = appendEscaped(append(out, '\t'), arg)
@@ -89,11 +75,11 @@ func (a *app) printTransaction(t *client.Transaction, n int) error {
 		}
 		head := fmt.Sprintf("%s  #%d  db %s ", t.Time.Format(time.TimeOnly), n, db)
 		words := ""
-		for _, arg := range c.Args[:min(len(c.Args), a.env.Width())] {
-			words += " " + resp.OneLine(arg[:min(len(arg), a.env.Width())])
+		for _, arg := range c.Args[:min(len(c.Args), a.Width())] {
+			words += " " + resp.OneLine(arg[:min(len(arg), a.Width())])
 		}
-		out = fmt.Appendf(out, "%s%s\n", a.outStyle().dim(head), shorten(words, max(a.env.Width()-len(head), 20)))
+		out = fmt.Appendf(out, "%s%s\n", a.outStyle().dim(head), shorten(words, max(a.Width()-len(head), 20)))
 	}
-	_, err := a.env.Out.Write(out)
+	_, err := a.Out.Write(out)
 	return err
 }

@@ -16,33 +16,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// sourceFlags are how to reach the old server.
-type sourceFlags struct{ files connection }
-
-func (s *sourceFlags) bind(cmd *cobra.Command) {
+// bindSourceFlags defines the flags for TLS to the old server.
+func (c *connection) bindSourceFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&s.files.caFile, "source-ca", "", "CA certificates of the old server, in `FILE` (PEM)")
-	f.StringVar(&s.files.certFile, "source-cert", "", "client certificate `FILE` for the old server (PEM)")
-	f.StringVar(&s.files.keyFile, "source-key", "", "key `FILE` of that certificate (PEM)")
+	f.StringVar(&c.caFile, "source-ca", "", "CA certificates of the old server, in `FILE` (PEM)")
+	f.StringVar(&c.certFile, "source-cert", "", "client certificate `FILE` for the old server (PEM)")
+	f.StringVar(&c.keyFile, "source-key", "", "key `FILE` of that certificate (PEM)")
 }
 
 // source reads the address of the old server. Its password can also be in REDISCLI_AUTH, which
 // other users do not see.
-func (a *app) source(text string, s *sourceFlags) (server redis.Server, err error) {
+func (a *app) source(text string, flags *connection) (server redis.Server, err error) {
 	if server, err = redis.ParseURL(text); err != nil {
-		return server, &usageError{err: err}
+		return server, usageError{err}
 	}
 	if server.Password == "" {
-		server.Password = a.env.Getenv("REDISCLI_AUTH")
+		server.Password = a.Getenv("REDISCLI_AUTH")
 	}
-	config, err := s.files.tls()
+	config, err := flags.tls()
 	server.TLS = cmp.Or(config, server.TLS)
 	return server, err
 }
 
 // redisNode returns how to reach a node of VegaDB with Redis's protocol.
 func (a *app) redisNode() (s redis.Server, err error) {
-	o, err := a.session.options(a.timeout)
+	o, err := a.options(a.timeout)
 	if err != nil {
 		return s, err
 	}
@@ -50,7 +48,7 @@ func (a *app) redisNode() (s redis.Server, err error) {
 }
 
 func (a *app) followCommand() *cobra.Command {
-	var source sourceFlags
+	var source connection
 	var replace, change, verify bool
 	var switching follow.SwitchOptions
 	var sample int
@@ -120,7 +118,7 @@ exchanges the roles; if the source is lost, use vega-client promote. --json prin
 			return a.follow(ctx, server, shards, target, replace)
 		},
 	}
-	source.bind(cmd)
+	source.bindSourceFlags(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&replace, "replace", false, "delete what VegaDB has before the first copy")
 	f.BoolVar(&change, "switch", false,
@@ -145,7 +143,7 @@ func (a *app) follow(ctx context.Context, source redis.Server, shards []follow.S
 	line := a.statusLine()
 	m := follow.Migration{Options: follow.Options{
 		Source: source, Target: target, Client: db, Replace: replace,
-		Load: loader.LoadOptions{Store: loader.StoreIn(db, false), Retry: loader.Retry, Concurrency: 8},
+		Load: loader.LoadOptions{Store: loader.StoreIn(db, false), Concurrency: 8},
 		Tell: line.notef,
 	}}
 	stop := line.update(func(time.Duration) string { return followText(m.Followers()) })

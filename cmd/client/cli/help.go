@@ -23,7 +23,7 @@ func (a *app) helpCommand() *cobra.Command {
   vega-client help cluster status`,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			switch {
-			case len(words) == 0 && a.session.shell:
+			case len(words) == 0 && a.shell:
 				return a.shellHelp(cmd.Root())
 			case len(words) == 0:
 				return cmd.Root().Help()
@@ -36,7 +36,7 @@ func (a *app) helpCommand() *cobra.Command {
 }
 
 func (a *app) shellHelp(root *cobra.Command) error {
-	width := a.env.Width()
+	width := a.Width()
 	return a.printf(`Type a Redis command, such as SET greeting hello. Tab completes it.
 Ctrl-R searches the history, Ctrl-C stops a command, and quit or Ctrl-D leaves.
 
@@ -85,7 +85,7 @@ func (a *app) commandHelp(root *cobra.Command, words []string) error {
 	own, rest, err := root.Find(words)
 	isOwn := err == nil && own != root && len(rest) == 0
 	if !isOwn && spec == nil {
-		return usagef("there is no command %q; %s", strings.Join(words, " "), a.session.similarCommands(words[0]))
+		return usagef("there is no command %q; %s", strings.Join(words, " "), a.similarCommands(words[0]))
 	}
 	var out strings.Builder
 	if isOwn {

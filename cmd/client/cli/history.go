@@ -51,28 +51,25 @@ func (a *app) listHistory(ctx context.Context, place string) error {
 		return err
 	}
 	fields := map[string]any{"history": reachOf(past), "events": slices.Concat([]undo.Event{}, events)}
-	lines := []string{status.ChangeLogReach(reachOf(past), a.env.Now())}
+	lines := []string{status.ChangeLogReach(reachOf(past), a.Now())}
 	if archived != nil {
 		for _, gap := range archived.Gaps() {
 			lines = append(lines, gap.Error())
 		}
 		fields["gaps"] = lines[1:]
 	}
-	if a.json {
-		return a.printJSON(fields)
-	}
 	head := strings.Join(lines, "\n") + "\n\n"
 	var rows [][]cell
 	for _, e := range events {
-		user := resp.OneLine([]byte(cmp.Or(e.User, "–")))
-		from := resp.OneLine([]byte(cmp.Or(e.Client, "–")))
+		user := resp.OneLine(cmp.Or(e.User, "–"))
+		from := resp.OneLine(cmp.Or(e.Client, "–"))
 		rows = append(rows, plainCells(strconv.FormatUint(e.ID, 10), preciseTime(e.Time), e.Command, user, from))
 	}
 	if len(rows) == 0 {
-		return a.print(head + "  no flushes or swaps\n")
+		return a.printEither(head+"  no flushes or swaps\n", fields)
 	}
-	return a.print(head + a.layout().table([]column{
+	return a.printEither(head+a.layout().table([]column{
 		{head: "id"}, leftAligned("time"), leftAligned("command"), leftAligned("user"),
 		flexible("client", 15),
-	}, rows))
+	}, rows), fields)
 }

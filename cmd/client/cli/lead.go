@@ -22,7 +22,7 @@ machines reach needs one.`,
   redis-cli -h old replicaof 10.0.0.5 6390`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			password := a.env.Getenv("REDISCLI_AUTH")
+			password := a.Getenv("REDISCLI_AUTH")
 			host, _, err := net.SplitHostPort(args[0])
 			if err != nil {
 				return usagef("%v: write HOST:PORT, for example 127.0.0.1:6390", err)

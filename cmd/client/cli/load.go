@@ -23,7 +23,6 @@ type loadFlags struct {
 	format, onError string
 	reader          loader.Options
 	load            loader.LoadOptions
-	ttl             ttlFlag
 	ifAbsent        bool
 }
 
@@ -58,7 +57,7 @@ with which --skip it can continue.`,
 			if err := l.complete(); err != nil {
 				return err
 			}
-			a.session.conn.connections = loadConnections
+			a.conn.connections = loadConnections
 			for _, name := range args {
 				if err := localPaths(name); err != nil && name != "-" {
 					return err
@@ -77,7 +76,7 @@ with which --skip it can continue.`,
 	f.StringVar(&l.reader.ValueColumn, "value-column", "", "`FIELD` of JSONL with the value; . is the whole line")
 	f.BoolVar(&l.reader.EmptyValues, "empty-values", false, "plain lines: store empty values instead of line numbers")
 	f.StringVar(&l.load.Prefix, "prefix", "", "put `PREFIX` before every key")
-	f.Var(&l.ttl, "ttl", "let records without an expiry expire after `TTL`")
+	ttlVar(f, &l.load.TTL, "let records without an expiry expire after `TTL`")
 	f.BoolVar(&l.ifAbsent, "if-absent", false, "do not replace existing entries")
 	f.StringVar(&l.onError, "on-error", "stop", "after an invalid line or a refused record: `stop|skip`")
 	f.IntVar(&l.load.Concurrency, "concurrency", 8, "number of batches in progress at the same time")
@@ -91,7 +90,7 @@ with which --skip it can continue.`,
 func (l *loadFlags) complete() error {
 	f, err := loader.ParseFormat(l.format)
 	if err != nil {
-		return &usageError{err: err}
+		return usageError{err}
 	}
 	l.reader.Format = f
 	switch l.onError {
@@ -104,7 +103,6 @@ func (l *loadFlags) complete() error {
 	if l.load.Concurrency < 1 || l.load.BatchSize < 1 || l.reader.MaxRecordBytes < 1 {
 		return usagef("--concurrency, --batch and --max-line-bytes must be above zero")
 	}
-	l.load.TTL = l.ttl.d
 	return nil
 }
 
@@ -125,8 +123,8 @@ func checkInput(file *os.File) (size int64, err error) {
 }
 
 func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
-	source := io.Reader(nil)
-	size := int64(0)
+	var source io.Reader
+	var size int64
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
@@ -138,10 +136,10 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		source = file
-	} else if a.session.shell {
+	} else if a.shell {
 		return usagef("the shell cannot load from standard input: use a file")
 	} else {
-		source = interruptible(ctx, a.env.In)
+		source = interruptible(ctx, a.In)
 	}
 	reader := l.reader
 	reader.Name = name
@@ -160,20 +158,19 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	}
 	var p loader.Progress
 	line := a.statusLine()
-	begin := a.env.Now()
+	begin := a.Now()
 	o := l.load
 	o.Name = name
 	o.Store = loader.StoreIn(db, l.ifAbsent)
-	o.Retry = loader.Retry
-	o.Now = a.env.Now
+	o.Now = a.Now
 	o.OnBad = a.badLines(line, name)
 	stop := line.update(func(elapsed time.Duration) string {
-		share := float64(in.Consumed()) / float64(max(size, 1))
+		share := float64(in.Consumed.Load()) / float64(max(size, 1))
 		return progressText("records", p.Loaded.Load(), share, size > 0, elapsed)
 	})
 	err = loader.Load(ctx, in, o, &p)
 	stop()
-	sumErr := a.loadSummary(name, in.Format, &p, a.env.since(begin))
+	sumErr := a.loadSummary(name, in.Format, &p, a.since(begin))
 	if sure := p.Sure(); err != nil && sure > 0 {
 		advice := fmt.Sprintf("to continue there: --skip %d", sure)
 		switch {
@@ -189,10 +186,10 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		return &loader.PartialError{Err: err, Advice: advice}
 	}
 	if snapshot, ok := in.Reader.(*loader.RDBReader); ok && err == nil {
-		for _, what := range snapshot.LeftOut() {
+		for _, what := range snapshot.File.LeftOut {
 			a.note("left out:", what)
 		}
-		err = a.loadFunctions(ctx, snapshot.Libraries(), !l.ifAbsent)
+		err = a.loadFunctions(ctx, snapshot.File.Libraries, !l.ifAbsent)
 	}
 	return errors.Join(err, sumErr)
 }

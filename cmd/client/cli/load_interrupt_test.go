@@ -10,7 +10,7 @@ import (
 
 func TestLoad_InterruptedLoadTellsHowToContinue(t *testing.T) {
 	var out strings.Builder
-	a := &app{env: &Env{Err: &out}, session: &session{}}
+	a := &app{session: &session{Env: &Env{Err: &out}}}
 	if code := a.report(&loader.PartialError{Err: context.Canceled, Advice: "go on"}); code != exitInterrupted || out.String() != "interrupted; go on\n" {
 		t.Errorf("exit code %d, %q", code, out.String())
 	}

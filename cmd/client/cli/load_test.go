@@ -132,7 +132,7 @@ func TestReport_TakesOnlyAClosedOutputForSuccess(t *testing.T) {
 		exitOK:          &os.PathError{Op: "write", Path: "/dev/stdout", Err: syscall.EPIPE},
 		exitUnreachable: &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE},
 	} {
-		a := &app{env: world{}.build(io.Discard, io.Discard, nil), session: &session{}}
+		a := &app{session: &session{Env: world{}.build(io.Discard, io.Discard, nil)}}
 		if code := a.report(err); code != want {
 			t.Errorf("%v: exit code %d, not %d", err, code, want)
 		}

@@ -13,24 +13,18 @@ import (
 )
 
 func toRecord(e *client.Entry) *loader.Record {
-	r := &loader.Record{Key: []byte(e.Key), Value: e.Value, Version: e.Version, Typed: e.Typed}
-	if !e.ExpiresAt.IsZero() {
-		r.ExpireAt = e.ExpiresAt.UnixMilli()
-	}
-	return r
+	expireAt := max(e.ExpiresAt.UnixMilli(), 0) // the zero time is before 1970
+	return &loader.Record{Key: []byte(e.Key), Value: e.Value, Version: e.Version, Typed: e.Typed, ExpireAt: expireAt}
 }
 
 // printDone prints the result of a write: a sentence on a terminal, and only the value in a pipe. So
 // v=$(vega-client cas …) stores the version in v.
 func (a *app) printDone(words, bare string, fields map[string]any) error {
-	if a.json {
-		return a.printJSON(fields)
-	}
 	text := bare
-	if a.env.OutTerminal {
+	if a.OutTerminal {
 		text = a.outStyle().green("OK") + " " + words
 	}
-	return a.printf("%s\n", text)
+	return a.printEither(text+"\n", fields)
 }
 
 // keyFields returns JSON fields with the key, in base64 if necessary.
@@ -64,17 +58,25 @@ func (a *app) printResult(words string, fields map[string]any) error {
 	return a.printDone(words, words, fields)
 }
 
+// printEither prints the text, or with --json the value.
+func (a *app) printEither(text string, value any) error {
+	if a.json {
+		return a.printJSON(value)
+	}
+	return a.print(text)
+}
+
 func (a *app) print(text string) error { return a.printf("%s", text) }
 
 func (a *app) printf(format string, args ...any) error {
-	_, err := fmt.Fprintf(a.env.Out, format, args...)
+	_, err := fmt.Fprintf(a.Out, format, args...)
 	return err
 }
 
 // notef writes a line to standard error.
-func (a *app) notef(format string, args ...any) { fmt.Fprintf(a.env.Err, format+"\n", args...) }
+func (s *session) notef(format string, args ...any) { fmt.Fprintf(s.Err, format+"\n", args...) }
 
-func (a *app) printJSON(v any) error { return writeJSON(a.env.Out, v) }
+func (a *app) printJSON(v any) error { return writeJSON(a.Out, v) }
 
 // printEach prints a line of JSON for each item.
 func printEach[T any](a *app, items []T) error {
@@ -96,7 +98,14 @@ func createFile(name string, write func(io.Writer) error) error {
 }
 
 // note prints its values as a line on standard error.
-func (a *app) note(values ...any) { fmt.Fprintln(a.env.Err, values...) }
+func (s *session) note(values ...any) { fmt.Fprintln(s.Err, values...) }
+
+// informf is notef for a line that is left out with --json.
+func (a *app) informf(format string, args ...any) {
+	if !a.json {
+		a.notef(format, args...)
+	}
+}
 
 // warnf prints a warning on standard error.
 func (a *app) warnf(format string, args ...any) {

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"strings"
 	"sync"
 	"time"
@@ -15,15 +14,13 @@ import (
 // nothing.
 type statusLine struct {
 	mu    sync.Mutex
-	w     io.Writer
+	env   *Env
 	on    bool
-	width func() int
-	now   func() time.Time
 	shown bool // a line is visible; guarded by mu
 }
 
 func (a *app) statusLine() *statusLine {
-	return &statusLine{w: a.env.Err, on: a.env.ErrTerminal && !a.json, width: a.env.Width, now: a.env.Now}
+	return &statusLine{env: a.Env, on: a.ErrTerminal && !a.json}
 }
 
 func (l *statusLine) show(text string) {
@@ -32,10 +29,10 @@ func (l *statusLine) show(text string) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if w := l.width(); w > 1 {
+	if w := l.env.Width(); w > 1 {
 		text = fmt.Sprintf("%.*s", w-1, text)
 	}
-	fmt.Fprintf(l.w, "\r\x1b[K%s", text)
+	fmt.Fprintf(l.env.Err, "\r\x1b[K%s", text)
 	l.shown = true
 }
 
@@ -61,7 +58,7 @@ func (l *statusLine) replace(text string) {
 		text = "\r\x1b[K" + text
 	}
 	l.shown = false
-	fmt.Fprint(l.w, text)
+	fmt.Fprint(l.env.Err, text)
 }
 
 // bar returns a progress bar for a share from 0 to 1.
@@ -104,8 +101,8 @@ func withProgress(text string, share float64, elapsed time.Duration) string {
 
 // update shows a new text five times a second, until stop is called. stop wipes the line.
 func (l *statusLine) update(text func(elapsed time.Duration) string) (stop func()) {
-	begin := l.now()
-	end := timeutil.Every(200*time.Millisecond, func() { l.show(text(l.now().Sub(begin))) })
+	begin := l.env.Now()
+	end := timeutil.Every(200*time.Millisecond, func() { l.show(text(l.env.since(begin))) })
 	return func() {
 		end()
 		l.wipe()

@@ -33,7 +33,7 @@ func specOf(words []string) (spec *command.Spec, length int) {
 func (a *app) redisCommand(ctx context.Context, words []string) error {
 	f := &a.sending
 	if f.lastFromInput {
-		last, err := io.ReadAll(interruptible(ctx, a.env.In))
+		last, err := io.ReadAll(interruptible(ctx, a.In))
 		if err != nil {
 			return fmt.Errorf("read the last argument from standard input: %w", err)
 		}
@@ -52,11 +52,10 @@ func (a *app) redisCommand(ctx context.Context, words []string) error {
 
 // send sends a Redis command and prints its reply. It never repeats a command.
 func (a *app) send(ctx context.Context, words []string) error {
-	s := a.session
 	// A person may have been idle during a restart of the server.
-	mayReconnect := s.prompting && s.remote.conn != nil && !s.remote.inTransaction()
-	if mayReconnect && s.remote.closedByServer() {
-		s.remote.close()
+	mayReconnect := a.prompting && a.remote.conn != nil && !a.remote.inTransaction()
+	if mayReconnect && a.remote.closedByServer() {
+		a.remote.close()
 	}
 	if err := a.connect(ctx); err != nil {
 		return err
@@ -66,13 +65,12 @@ func (a *app) send(ctx context.Context, words []string) error {
 
 // connect opens the connection for Redis commands, unless it is open.
 func (a *app) connect(ctx context.Context) error {
-	s := a.session
-	if s.remote.conn != nil {
+	if a.remote.conn != nil {
 		return nil
 	}
-	r, err := s.dial(ctx, a.timeout)
+	r, err := a.dial(ctx, a.timeout)
 	if err == nil {
-		s.remote = r
+		a.remote = r
 	}
 	return err
 }
@@ -82,7 +80,7 @@ const printBytes = 64 << 10
 
 // exchange sends a command on the open connection, and prints all that the server sends for it.
 func (a *app) exchange(ctx context.Context, words []string) error {
-	r := &a.session.remote
+	r := &a.remote
 	defer context.AfterFunc(ctx, r.abort)()
 	spec, _ := specOf(words)
 	var deadline time.Time
@@ -111,16 +109,16 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 		if !isPush || strings.HasSuffix(name, "subscribe") {
 			repliesLeft--
 		}
-		if !isPush && !endless && a.session.track(words, &reply) != nil {
+		if !isPush && !endless && a.track(words, &reply) != nil {
 			r.close() // the next command connects again
 		}
 		if reply.Err() != nil {
-			return a.session.replyError(string(reply.Bulk), words)
+			return a.replyError(string(reply.Bulk), words)
 		}
 		if endless && first {
 			defer r.close() // the connection accepts no other commands now
 			_ = r.conn.SetDeadline(time.Time{})
-			if a.env.OutTerminal && a.env.ErrTerminal {
+			if a.OutTerminal && a.ErrTerminal {
 				a.note(a.errStyle().dim("Reading messages. Ctrl-C stops it."))
 			}
 		}
@@ -134,10 +132,10 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 // printReply prints a reply in parts, so that Ctrl-C can stop a long one.
 func (a *app) printReply(ctx context.Context, spec *command.Spec, reply *resp.Value) error {
 	for part := range slices.Chunk(a.formatReply(spec, reply), printBytes) {
-		if _, err := a.env.Out.Write(part); err != nil {
+		if _, err := a.Out.Write(part); err != nil {
 			return err
 		}
-		if a.env.OutTerminal && len(part) == printBytes && ctx.Err() != nil {
+		if a.OutTerminal && len(part) == printBytes && ctx.Err() != nil {
 			return a.lost(ctx, spec, ctx.Err())
 		}
 	}
@@ -160,7 +158,7 @@ func mayWrite(spec *command.Spec) bool {
 
 // lost closes a connection on which a command got no reply, and returns the error for the user.
 func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
-	r := &a.session.remote
+	r := &a.remote
 	is := func(name string) bool { return spec != nil && spec.Name == name }
 	queuing := r.inMulti && !is("exec")
 	wasInTransaction := r.inTransaction()

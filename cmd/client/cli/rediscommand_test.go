@@ -20,7 +20,7 @@ import (
 )
 
 func TestRedisCommands_AllOfTheTableReachTheServer(t *testing.T) {
-	root := (&session{env: world{}.build(nil, nil, nil)}).tree()
+	root := (&session{Env: world{}.build(nil, nil, nil)}).tree()
 	for id := range types.Table().MaxID() + 1 {
 		spec := types.Table().ByID(uint16(id))
 		words := append(strings.Split(strings.ToUpper(spec.FullName()), "|"), "0")
@@ -78,7 +78,7 @@ func servesAllData(t *testing.T, w world) {
 }
 
 func TestRestore_IsTheCommandOfRedisWithAKeyAndAValue(t *testing.T) {
-	tree := (&session{env: world{}.build(nil, nil, nil), shell: true}).tree()
+	tree := (&session{Env: world{}.build(nil, nil, nil), shell: true}).tree()
 	for line, want := range map[string]bool{
 		"restore k 0 payload":         true,
 		"restore k 0":                 true, // with -x
@@ -161,8 +161,8 @@ func TestReplies_AreReadableRawOrJSON(t *testing.T) {
 			t.Fatalf("ReadValue(%q) returned %v, want a reply", c.reply, err)
 		}
 		for i, want := range []string{c.readable, c.raw, c.json} {
-			s := &session{replies: replyFormat{raw: i == 1, between: "\n", after: "\n"}}
-			a := &app{env: &Env{}, session: s, json: i == 2}
+			s := &session{Env: &Env{}, replies: replyFormat{raw: i == 1, between: "\n", after: "\n"}}
+			a := &app{session: s, json: i == 2}
 			if got := string(a.formatReply(nil, &v)); got != want+"\n" {
 				t.Errorf("%q: %q, want %q", c.reply, got, want)
 			}

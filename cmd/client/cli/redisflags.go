@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -27,7 +26,7 @@ type sendFlags struct {
 // bindRedisFlags defines the flags that apply only to Redis commands, before the command.
 func (a *app) bindRedisFlags(flags *pflag.FlagSet) {
 	f := &a.sending
-	r := &a.session.replies
+	r := &a.replies
 	flags.BoolVarP(&f.lastFromInput, "stdin", "x", false, "read the last argument from standard input")
 	flags.IntVarP(&f.repeat, "repeat", "r", 1, "send the command `N` times; -1: until Ctrl-C")
 	flags.Float64VarP(&f.intervalSeconds, "interval", "i", 0, "wait `SECONDS` between the repetitions")
@@ -93,8 +92,7 @@ func (s *session) applyAddressFlags() error {
 		return usagef("-n %d: a database is a number from 0 to %d", c.database, database.Count-1)
 	}
 	if c.hasPassword && !c.noAuthWarning {
-		fmt.Fprintln(s.env.Err,
-			"vega-client: warning: other users can see a password on the command line; VEGA_PASSWORD is safer")
+		s.note("vega-client: warning: other users can see a password on the command line; VEGA_PASSWORD is safer")
 	}
 	if c.host != "" || c.port != "" {
 		first, _, _ := strings.Cut(c.address, ",")
@@ -112,7 +110,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	if words := cmd.Flags().Args(); cmd.Name() == "cluster" && len(words) > 0 {
 		return unknownCommand(cmd, words[0]) // the first mistake: the flag may be right for the command that was meant
 	}
-	return &usageError{err: err}
+	return usageError{err}
 }
 
 // isRedisCommand reports whether words go to the server as they are. The others are a command of this

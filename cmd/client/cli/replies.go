@@ -41,7 +41,7 @@ var textCommands = []string{
 
 // formatReply returns a reply as it is printed. It may change v. spec may be nil.
 func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
-	f := &a.session.replies
+	f := &a.replies
 	ofTextCommand := spec != nil && slices.Contains(textCommands, spec.FullName())
 	isText := v.Kind == '=' || (v.Kind == '$' && ofTextCommand)
 	switch {

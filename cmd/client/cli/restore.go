@@ -93,7 +93,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		return refused(err.Error(), "nothing was written")
 	}
 	subject := fmt.Sprintf("restore a backup of cluster %.8s", b.ClusterID)
-	_, err = loader.Announce(ctx, db, subject, b.NextVersionOffset(a.env.Now()))
+	_, err = loader.Announce(ctx, db, subject, b.NextVersionOffset(a.Now()))
 	if errors.Is(err, client.ErrPermission) {
 		a.warnf("only an administrator can raise the versions of keys, so fencing tokens may fall")
 	} else if err != nil {
@@ -109,14 +109,14 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	defer stop()
 	var p loader.Progress
 	line := a.statusLine()
-	begin := a.env.Now()
+	begin := a.Now()
 	end := line.update(func(elapsed time.Duration) string {
 		done := p.Loaded.Load() + p.Expired.Load()
 		return progressText("entries", done, float64(done)/float64(max(b.Entries, 1)), true, elapsed)
 	})
 	in := &backupReader{next: next}
 	err = loader.Load(ctx, in, loader.LoadOptions{
-		Store: storeEntries(db), Retry: loader.Retry, Concurrency: r.concurrency, Name: dir, Now: a.env.Now,
+		Store: storeEntries(db), Concurrency: r.concurrency, Name: dir, Now: a.Now,
 	}, &p)
 	end()
 	if err == nil {
@@ -130,8 +130,8 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		if bad, ok := errors.AsType[*loader.LineError](err); ok {
 			err = bad.Err // a backup has no lines to name
 		}
-		if n := p.Loaded.Load(); n > 0 && !a.json {
-			a.notef("%s of %s entries were restored; repeat the command with --overwrite",
+		if n := p.Loaded.Load(); n > 0 {
+			a.informf("%s of %s entries were restored; repeat the command with --overwrite",
 				status.Thousands(n), status.Thousands(b.Entries))
 		}
 		return err
@@ -140,7 +140,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	if count, err := db.Count(ctx); err == nil {
 		gone = max(p.Loaded.Load()-count, 0)
 	}
-	return a.restoreSummary(dir, b.Libraries(), gone, &p, a.env.since(begin))
+	return a.restoreSummary(dir, b.Libraries(), gone, &p, a.since(begin))
 }
 
 // storeEntries is like loader.StoreIn, but its errors name the key.

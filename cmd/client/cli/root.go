@@ -38,18 +38,17 @@ the lines of standard input as commands.`,
 		SilenceUsage:  true,
 		Args:          cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			s := a.session
-			a.hasTimeLimit = s.conn.hasTimeLimit || cmd.Flags().Changed("timeout")
-			if !s.shell {
-				s.replies.choose(a.env.OutTerminal, a.json)
+			a.hasTimeLimit = a.conn.hasTimeLimit || cmd.Flags().Changed("timeout")
+			if !a.shell {
+				a.replies.choose(a.OutTerminal, a.json)
 			}
 			switch {
 			case len(words) > 0:
 				return a.redisCommand(cmd.Context(), words)
-			case s.shell:
+			case a.shell:
 				return cmd.Help()
 			}
-			return s.interactive(cmd.Context(), a)
+			return a.interactive(cmd.Context())
 		},
 	}
 	root.SetGlobalNormalizationFunc(redisFlagNames)
@@ -64,15 +63,15 @@ the lines of standard input as commands.`,
 	flags := root.PersistentFlags()
 	flags.SortFlags = false
 	root.Flags().SortFlags = false
-	if a.session.shell {
+	if a.shell {
 		a.sending.repeat = 1
 		root.Example = ""
 		root.CompletionOptions.DisableDefaultCmd = true
 	} else {
-		a.session.bindConnection(flags)
+		a.bindConnection(flags)
 		a.bindRedisFlags(root.Flags())
 	}
-	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.session.prepare(cmd) }
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.prepare(cmd) }
 	a.bindOutput(flags)
 	flags.Bool("help", false, "describe the command") // without -h, which is the host
 	for group, commands := range map[string][]*cobra.Command{

@@ -51,16 +51,14 @@ object as in a dump. With a cursor as its argument, scan is the Redis command.`,
 			if limit > 0 {
 				pageSize = min(pageSize, limit)
 			}
-			options := []client.Option{client.WithPageSize(pageSize)}
-			if prefix != "" {
-				options = append(options, client.WithPrefix(prefix))
-			}
+			options := []client.Option{client.WithPageSize(pageSize), client.WithPrefix(prefix)}
 			if keysOnly {
 				options = append(options, client.WithKeysOnly())
 			}
-			w := newEntryWriter(a, keysOnly, valuesOnly)
+			w := &entryWriter{app: a, out: bufio.NewWriterSize(a.Out, 64<<10), keys: !valuesOnly, values: !keysOnly}
+			w.jsonl, _ = loader.NewWriter(w.out, loader.JSONL) // JSONL is always supported
 			err = w.writeAll(loader.Entries(cmd.Context(), db, options...), limit, func(key []byte) bool {
-				inOtherDatabase := a.session.conn.database == 0 && !database.Plain(key)
+				inOtherDatabase := a.conn.database == 0 && !database.Plain(key)
 				return !inOtherDatabase && compiled.Match(key)
 			})
 			return cmp.Or(err, w.out.Flush())
@@ -81,17 +79,8 @@ object as in a dump. With a cursor as its argument, scan is the Redis command.`,
 type entryWriter struct {
 	*app
 	out          *bufio.Writer
-	jsonl        loader.Writer // nil without --json
+	jsonl        loader.Writer // for --json
 	keys, values bool
-	escaped      []byte
-}
-
-func newEntryWriter(a *app, keysOnly, valuesOnly bool) *entryWriter {
-	w := &entryWriter{app: a, out: bufio.NewWriterSize(a.env.Out, 64<<10), keys: !valuesOnly, values: !keysOnly}
-	if a.json {
-		w.jsonl, _ = loader.NewWriter(w.out, loader.JSONL) // JSONL is always supported
-	}
-	return w
 }
 
 // writeAll writes the entries with a wanted key. limit is their maximum number; 0: no limit.
@@ -105,7 +94,7 @@ func (w *entryWriter) writeAll(entries iter.Seq2[client.Entry, error], limit int
 			continue
 		}
 		err = w.write(&e)
-		if err == nil && w.env.OutTerminal {
+		if err == nil && w.OutTerminal {
 			err = w.out.Flush() // a person sees each entry as it arrives
 		}
 		written++
@@ -125,7 +114,7 @@ func (w *entryWriter) write(e *client.Entry) error {
 	case e.Typed:
 		e.Value = []byte(loader.Describe(e.Value))
 	}
-	if w.env.OutTerminal {
+	if w.OutTerminal {
 		return w.writeShort(e)
 	}
 	return w.writeEscaped(e)
@@ -134,9 +123,9 @@ func (w *entryWriter) write(e *client.Entry) error {
 // writeShort writes an entry for a person. It shortens the value to the width of the terminal.
 func (w *entryWriter) writeShort(e *client.Entry) error {
 	var parts []string
-	width := w.env.Width()
+	width := w.Width()
 	if w.keys {
-		key := resp.OneLine([]byte(e.Key))
+		key := resp.OneLine(e.Key)
 		parts = append(parts, w.outStyle().cyan(key))
 		width -= utf8.RuneCountInString(key) + 2
 	}
@@ -149,18 +138,17 @@ func (w *entryWriter) writeShort(e *client.Entry) error {
 
 // writeEscaped writes an entry for a program: key, tab, value.
 func (w *entryWriter) writeEscaped(e *client.Entry) error {
-	w.escaped = w.escaped[:0]
+	line := w.out.AvailableBuffer()
 	if w.keys {
-		w.escaped = appendEscaped(w.escaped, []byte(e.Key))
+		line = appendEscaped(line, []byte(e.Key))
 	}
 	if w.keys && w.values {
-		w.escaped = append(w.escaped, '\t')
+		line = append(line, '\t')
 	}
 	if w.values {
-		w.escaped = appendEscaped(w.escaped, e.Value)
+		line = appendEscaped(line, e.Value)
 	}
-	w.escaped = append(w.escaped, '\n')
-	_, err := w.out.Write(w.escaped)
+	_, err := w.out.Write(append(line, '\n'))
 	return err
 }
 

@@ -13,19 +13,18 @@ const maxSearchColumns = 32
 // searchTable returns the RESP3 reply of FT.SEARCH or FT.AGGREGATE as a table. It returns false
 // for any other reply, such as one with a cursor.
 func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
-	results := mapValue(reply, "results").Elements
-	total := mapValue(reply, "total_results")
-	if total.Kind != ':' || len(mapValue(reply, "warning").Elements) > 0 {
+	results := reply.Field("results").Elements
+	total := reply.Field("total_results")
+	if reply.Kind != '%' || total.Kind != ':' || len(reply.Field("warning").Elements) > 0 {
 		return "", false
 	}
 	var columns []column
 	rows := make([][]cell, len(results))
-	for i := range results {
-		result := &results[i]
+	for i, result := range results {
 		// A document may have a field that is also named "id" or "score", and gets a second column.
 		var own []column
 		for _, name := range []string{"id", "score", "sortkey"} {
-			if v := mapValue(result, name); v.Kind != 0 {
+			if v := result.Field(name); v.Kind != 0 {
 				own = append(own, leftAligned(name))
 				rows[i] = append(rows[i], cell{text: cellText(v)})
 			}
@@ -33,8 +32,8 @@ func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 		if i == 0 {
 			columns = own
 		}
-		for pair := range slices.Chunk(mapValue(result, "extra_attributes").Elements, 2) {
-			c := flexible(cellText(&pair[0]), 8)
+		for pair := range slices.Chunk(result.Field("extra_attributes").Elements, 2) {
+			c := flexible(cellText(pair[0]), 8)
 			at := slices.Index(columns, c)
 			if at < 0 {
 				at = len(columns)
@@ -44,7 +43,7 @@ func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 				return "", false
 			}
 			rows[i] = padded(rows[i], at+1)
-			rows[i][at].text = cellText(&pair[1])
+			rows[i][at].text = cellText(pair[1])
 		}
 	}
 	for i := range rows {
@@ -60,23 +59,13 @@ func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 	return text + l.dim("("+count+")") + "\n", true
 }
 
-// mapValue returns the value with this name in a map, or else the zero value.
-func mapValue(m *resp.Value, name string) *resp.Value {
-	for i := 0; m.Kind == '%' && i+1 < len(m.Elements); i += 2 {
-		if string(m.Elements[i].Bulk) == name {
-			return &m.Elements[i+1]
-		}
-	}
-	return &resp.Value{}
-}
-
 func padded(row []cell, length int) []cell {
 	return append(row, make([]cell, max(0, length-len(row)))...)
 }
 
-func cellText(v *resp.Value) string {
+func cellText(v resp.Value) string {
 	if v.Null {
 		return ""
 	}
-	return resp.OneLine(appendRaw(nil, v, ", "))
+	return resp.OneLine(appendRaw(nil, &v, ", "))
 }

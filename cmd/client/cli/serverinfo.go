@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"runtime"
 
 	"github.com/spf13/cobra"
@@ -15,15 +16,9 @@ func (a *app) versionCommand() *cobra.Command {
 		Short:   "Print the version of this program",
 		Example: `  vega-client version`,
 		RunE: func(*cobra.Command, []string) error {
-			if a.json {
-				return a.printJSON(map[string]string{
-					"version":  version.Build(),
-					"go":       runtime.Version(),
-					"platform": runtime.GOOS + "/" + runtime.GOARCH,
-				})
-			}
-			return a.printf("vega-client %s (%s %s/%s)\n",
-				version.Build(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			platform := runtime.GOOS + "/" + runtime.GOARCH
+			return a.printEither(fmt.Sprintf("vega-client %s (%s %s)\n", version.Build(), runtime.Version(), platform),
+				map[string]string{"version": version.Build(), "go": runtime.Version(), "platform": platform})
 		},
 	}
 }

@@ -18,14 +18,14 @@ import (
 
 // interactive runs vega-client without a command. On a terminal it starts a shell; otherwise it runs the
 // lines of standard input.
-func (s *session) interactive(ctx context.Context, a *app) error {
-	s.shell = true
-	s.conn.timeout = a.timeout
-	s.conn.hasTimeLimit = a.hasTimeLimit
-	if !s.env.InTerminal {
-		return s.script(ctx, a)
+func (a *app) interactive(ctx context.Context) error {
+	a.shell = true
+	a.conn.timeout = a.timeout
+	a.conn.hasTimeLimit = a.hasTimeLimit
+	if !a.InTerminal {
+		return a.script(ctx)
 	}
-	return s.prompt(ctx, a)
+	return a.prompt(ctx)
 }
 
 // splitWords splits a line by the rules of redis-cli. A line that begins with # is a comment.
@@ -48,8 +48,7 @@ func splitWords(line string) (words []string, err error) {
 
 // runLine runs the words of a line with the flags of the shell, and returns the exit code.
 func (a *app) runLine(ctx context.Context, words []string) int {
-	s := a.session
-	s.broken = false
+	a.broken = false
 	times := 1
 	if n, err := strconv.Atoi(words[0]); err == nil && n > 0 && len(words) > 1 {
 		// 3 INCR visits
@@ -65,8 +64,8 @@ func (a *app) runLine(ctx context.Context, words []string) int {
 	}
 	code := exitOK
 	for i := 0; i < times && code == exitOK; i++ {
-		if strings.HasPrefix(words[0], "-") || !isRedisCommand(s.tree(), words) {
-			code = s.run(ctx, slices.Concat(flags, words))
+		if strings.HasPrefix(words[0], "-") || !isRedisCommand(a.tree(), words) {
+			code = a.run(ctx, slices.Concat(flags, words))
 		} else if err := a.send(ctx, words); err != nil {
 			code = a.report(err)
 		}
@@ -79,8 +78,8 @@ const maxScriptLine = 64 << 20
 
 // script runs the lines of standard input. It continues after a failed line, unless the connection
 // has failed. The first failure sets the exit code.
-func (s *session) script(ctx context.Context, a *app) error {
-	lines := bufio.NewScanner(interruptible(ctx, s.env.In))
+func (a *app) script(ctx context.Context) error {
+	lines := bufio.NewScanner(interruptible(ctx, a.In))
 	lines.Buffer(make([]byte, 64<<10), maxScriptLine)
 	code := exitOK
 	number := 0
@@ -88,7 +87,7 @@ func (s *session) script(ctx context.Context, a *app) error {
 		number++
 		words, err := splitWords(lines.Text())
 		if err != nil {
-			fmt.Fprintf(s.env.Err, "line %d: %v\n", number, err)
+			a.notef("line %d: %v", number, err)
 			code = cmp.Or(code, exitUsage)
 			continue
 		}
@@ -100,10 +99,10 @@ func (s *session) script(ctx context.Context, a *app) error {
 		}
 		lineCode := a.runLine(ctx, words)
 		if lineCode != exitOK {
-			fmt.Fprintf(s.env.Err, "  in line %d: %s\n", number, words[0])
+			a.notef("  in line %d: %s", number, words[0])
 		}
 		code = cmp.Or(code, lineCode)
-		if s.broken {
+		if a.broken {
 			break
 		}
 	}
@@ -121,8 +120,8 @@ func isQuit(word string) bool {
 }
 
 // prompt runs the interactive shell.
-func (s *session) prompt(ctx context.Context, a *app) error {
-	s.prompting = true
+func (a *app) prompt(ctx context.Context) error {
+	a.prompting = true
 	// Connect first, so that a wrong address is reported before the first command.
 	if err := a.connect(ctx); err != nil {
 		return err
@@ -131,21 +130,21 @@ func (s *session) prompt(ctx context.Context, a *app) error {
 		return err
 	}
 	// From now on, Ctrl-C ends a line, not the shell.
-	s.release()
-	ctx = s.base
-	aids := typingAids{history: loadHistory(historyFile(s.env.Getenv)), complete: s.complete}
+	a.release()
+	ctx = a.base
+	aids := typingAids{history: loadHistory(historyFile(a.Getenv)), complete: a.complete}
 	if !a.noColor { // without colours, a hint would look like typed text
-		aids.hint = s.hint
+		aids.hint = a.hint
 	}
-	readLine := s.env.NewLineEditor(aids)
+	readLine := a.NewLineEditor(aids)
 	aborted := 0
 	for {
-		line, err := readLine(s.promptText())
+		line, err := readLine(a.promptText())
 		switch {
 		case errors.Is(err, errLineAborted):
 			aborted++
 			if aborted == 2 {
-				fmt.Fprintln(s.env.Err, "quit or Ctrl-D ends the shell")
+				a.note("quit or Ctrl-D ends the shell")
 			}
 			continue
 		case errors.Is(err, io.EOF):
@@ -154,7 +153,7 @@ func (s *session) prompt(ctx context.Context, a *app) error {
 			return fmt.Errorf("read a line: %w", err)
 		}
 		aborted = 0
-		if !s.line(ctx, a, aids.history, line) {
+		if !a.line(ctx, aids.history, line) {
 			return nil
 		}
 	}
@@ -173,7 +172,7 @@ func (s *session) promptText() string {
 }
 
 // line runs one line. It returns false if the shell must end.
-func (s *session) line(ctx context.Context, a *app, typed *lineHistory, line string) bool {
+func (a *app) line(ctx context.Context, typed *lineHistory, line string) bool {
 	words, err := splitWords(line)
 	if err == nil && len(words) == 0 {
 		return true
@@ -181,26 +180,26 @@ func (s *session) line(ctx context.Context, a *app, typed *lineHistory, line str
 	// As in other shells, a line with a leading space is not stored.
 	if !strings.HasPrefix(line, " ") && !mayHavePassword(line) {
 		if saveErr := typed.add(strings.TrimRight(line, " ")); saveErr != nil && err == nil {
-			fmt.Fprintf(s.env.Err, "the history cannot be stored: %v\n", saveErr)
+			a.notef("the history cannot be stored: %v", saveErr)
 		}
 	}
 	if err != nil {
-		fmt.Fprintln(s.env.Err, err)
+		a.note(err)
 		return true
 	}
 	if isQuit(words[0]) {
 		return false
 	}
 	if strings.EqualFold(words[0], "clear") {
-		fmt.Fprint(s.env.Out, "\x1b[H\x1b[2J")
+		fmt.Fprint(a.Out, "\x1b[H\x1b[2J")
 		return true
 	}
-	lineCtx, stop := s.env.Interruptible(ctx)
+	lineCtx, stop := a.Interruptible(ctx)
 	defer stop()
-	begin := s.env.Now()
+	begin := a.Now()
 	a.runLine(lineCtx, words)
-	if took := s.env.since(begin); took > time.Second && s.env.ErrTerminal {
-		fmt.Fprintf(s.env.Err, "(%s)\n", span(took))
+	if took := a.since(begin); took > time.Second && a.ErrTerminal {
+		a.notef("(%s)", span(took))
 	}
 	return true
 }

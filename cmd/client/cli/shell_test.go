@@ -97,7 +97,7 @@ func TestShell_KeepsItsStateOverALostConnection(t *testing.T) {
 }
 
 func TestHints_ShowTheArgumentsThatAreLeft(t *testing.T) {
-	s := &session{env: world{}.build(nil, nil, nil)}
+	s := &session{Env: world{}.build(nil, nil, nil)}
 	for line, want := range map[string]string{
 		"hset":                      " key field value [field value ...]",
 		"HSET k ":                   "field value [field value ...]",
@@ -167,7 +167,7 @@ func TestCompletion_OffersCommandsFlagsAndFiles(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "dir"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	s := &session{env: world{}.build(nil, nil, nil), shell: true}
+	s := &session{Env: world{}.build(nil, nil, nil), shell: true}
 	for before, want := range map[string][]string{
 		"pers":                       {"persist "},
 		"HGETA":                      {"HGETALL "},

@@ -17,16 +17,16 @@ import (
 )
 
 // openBoth connects to the source of a standby and to the standby. The caller closes source.
-func (a *app) openBoth(ctx context.Context, url string, flags *sourceFlags) (source, target *client.Client, err error) {
+func (a *app) openBoth(ctx context.Context, url string, flags *connection) (source, target *client.Client, err error) {
 	o, err := client.ParseURL(url)
 	if err != nil {
-		return nil, nil, &usageError{err: err}
+		return nil, nil, usageError{err}
 	}
-	if o.Database != 0 || a.session.conn.database != 0 {
+	if o.Database != 0 || a.conn.database != 0 {
 		return nil, nil, usagef("a standby has all databases: name none")
 	}
-	o.Password = cmp.Or(o.Password, a.env.Getenv("REDISCLI_AUTH"))
-	config, err := flags.files.tls()
+	o.Password = cmp.Or(o.Password, a.Getenv("REDISCLI_AUTH"))
+	config, err := flags.tls()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -61,8 +61,7 @@ func preciseTime(t time.Time) string {
 func (a *app) followCluster(ctx context.Context, source, target *client.Client, replace bool) error {
 	a.tellUsers(ctx)
 	line := a.statusLine()
-	f := &standby.Follower{Source: source, Target: target, Replace: replace}
-	f.Tell = line.notef
+	f := &standby.Follower{Source: source, Target: target, Replace: replace, Tell: line.notef}
 	stop := timeutil.Every(time.Second, func() { a.showStandby(line, f.Status()) })
 	err := f.Run(ctx)
 	stop()
@@ -81,7 +80,7 @@ func (a *app) followCluster(ctx context.Context, source, target *client.Client, 
 }
 
 func (a *app) showStandby(line *statusLine, s standby.Status) {
-	lag := max(a.env.since(s.Complete), 0)
+	lag := max(a.since(s.Complete), 0)
 	switch {
 	case a.json:
 		out := standbyLine{s.Copying, s.Keys, s.Transactions, preciseTime(s.Complete), nil}
@@ -141,14 +140,6 @@ func (a *app) promote(ctx context.Context, force bool) error {
 		return err
 	}
 	defer a.tellUsers(ctx)
-	if a.json {
-		return a.printJSON(struct {
-			Complete string   `json:"complete,omitempty"`
-			Position string   `json:"position,omitempty"`
-			Silent   []string `json:"silent,omitempty"`
-			Users    string   `json:"differing_users,omitempty"`
-		}{preciseTime(p.Complete), p.Position, p.Silent, p.DifferingUsers})
-	}
 	text := "The cluster takes writes now.\n"
 	if !p.Complete.IsZero() {
 		text += fmt.Sprintf("It has every write that its source acknowledged before %s, and maybe some later ones.\n",
@@ -161,5 +152,10 @@ func (a *app) promote(ctx context.Context, force bool) error {
 	for _, node := range p.Silent {
 		text += fmt.Sprintf("A node has not answered: %s\n", node)
 	}
-	return a.print(text)
+	return a.printEither(text, struct {
+		Complete string   `json:"complete,omitempty"`
+		Position string   `json:"position,omitempty"`
+		Silent   []string `json:"silent,omitempty"`
+		Users    string   `json:"differing_users,omitempty"`
+	}{preciseTime(p.Complete), p.Position, p.Silent, p.DifferingUsers})
 }

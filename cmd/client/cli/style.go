@@ -7,8 +7,8 @@ import (
 // style adds colours to text, if they are on.
 type style struct{ on bool }
 
-func (a *app) outStyle() style { return style{a.env.OutTerminal && !a.noColor} }
-func (a *app) errStyle() style { return style{a.env.ErrTerminal && !a.noColor} }
+func (a *app) outStyle() style { return style{a.OutTerminal && !a.noColor} }
+func (a *app) errStyle() style { return style{a.ErrTerminal && !a.noColor} }
 
 func (s style) paint(code, text string) string {
 	if !s.on || text == "" {

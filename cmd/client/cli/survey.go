@@ -13,7 +13,7 @@ import (
 )
 
 func (a *app) surveyCommand() *cobra.Command {
-	var source sourceFlags
+	var source connection
 	var o survey.Options
 	var maxValue string
 	cmd := &cobra.Command{
@@ -41,7 +41,7 @@ code is 4 if a report says "missing".`,
 			return a.survey(cmd.Context(), shards, o)
 		},
 	}
-	source.bind(cmd)
+	source.bindSourceFlags(cmd)
 	cmd.Flags().IntVar(&o.Sample, "sample", 10000, "look at `N` random keys")
 	cmd.Flags().StringVar(&maxValue, "max-value-bytes", "64MiB",
 		"check all keys against this `SIZE`, the setting of VegaDB; 0: check none, which is faster")
@@ -64,7 +64,7 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 			continue
 		}
 		if len(shards) > 1 {
-			fmt.Fprintln(a.env.Out, a.outStyle().bold(shard.Server.Address))
+			a.print(a.outStyle().bold(shard.Server.Address) + "\n")
 		}
 		a.printSurvey(r)
 		if len(shards) > 1 {

@@ -9,10 +9,8 @@ import (
 type column struct {
 	head string
 	left bool // align left, for text; numbers are aligned right
-	// If the table is too wide, the cells of flexible columns are shortened, but not below least
-	// characters.
-	flexible bool
-	least    int
+	// If the table is too wide, the cells are shortened, but not below least characters. 0: never.
+	least int
 }
 
 // cell is a text with its colour. The colour does not count for the width.
@@ -86,7 +84,7 @@ func fit(columns []column, widths []int, width int) {
 	for ; total > width; total-- {
 		widest := -1
 		for i := range columns {
-			canShrink := columns[i].flexible && widths[i] > max(columns[i].least, 1)
+			canShrink := columns[i].least > 0 && widths[i] > columns[i].least
 			if canShrink && (widest < 0 || widths[i] > widths[widest]) {
 				widest = i
 			}
@@ -102,5 +100,5 @@ func leftAligned(head string) column { return column{head: head, left: true} }
 
 // flexible returns a column of text that a narrow terminal shortens, down to least characters.
 func flexible(head string, least int) column {
-	return column{head: head, left: true, flexible: true, least: least}
+	return column{head: head, left: true, least: least}
 }

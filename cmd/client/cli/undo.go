@@ -58,7 +58,7 @@ backup of the selected keys in the directory for temporary files (TMPDIR).`,
   vega-client undo --archive s3://my-bucket/vegadb --before last --into /backups/b`,
 		Args: exactly(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := job.check(a.session.conn.database); err != nil {
+			if err := job.check(a.conn.database); err != nil {
 				return err
 			}
 			return a.undo(cmd.Context(), &job)
@@ -143,12 +143,12 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 	if err != nil {
 		return err
 	}
-	target, err := job.target(ctx, past, a.env.Now())
+	target, err := job.target(ctx, past, a.Now())
 	if err != nil {
 		return err
 	}
 	if !past.Allows(target) {
-		return refused("that moment is older than the setting history", status.ChangeLogReach(reachOf(past), a.env.Now()))
+		return refused("that moment is older than the setting history", status.ChangeLogReach(reachOf(past), a.Now()))
 	}
 	readOnly := job.dryRun || job.into != ""
 	release, err := past.Retain(ctx, target, readOnly)
@@ -194,7 +194,7 @@ func (a *app) writePlan(
 ) (*backup.Backup, error) {
 	show, stop := a.backupProgress("replayed")
 	defer stop()
-	o := backup.Options{Program: "vega-client " + version.Build(), Now: a.env.Now, Progress: show}
+	o := backup.Options{Program: "vega-client " + version.Build(), Now: a.Now, Progress: show}
 	if _, err := plan.Write(ctx, dir, only, o); err != nil {
 		return nil, err
 	}
@@ -247,23 +247,20 @@ func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Pla
 		return progressText("entries", p.Loaded.Load(), 0, false, elapsed)
 	})
 	counts, err := putback.Put(ctx, db, b, putback.Options{
-		Only: job.only, Mode: job.mode(), DryRun: job.dryRun, Now: a.env.Now, Progress: &p,
+		Only: job.only, Mode: job.mode(), DryRun: job.dryRun, Now: a.Now, Progress: &p,
 	})
 	end()
 	if err != nil {
 		return fmt.Errorf("after %s: %w; the command can be repeated", countOf(p.Loaded.Load(), "key"), err)
 	}
-	if a.json {
-		kept := []map[string]any{}
-		for _, stored := range counts.Kept {
-			db, key := database.Split([]byte(stored))
-			kept = append(kept, map[string]any{"database": db, "key": string(key)})
-		}
-		return a.printJSON(map[string]any{
-			"moment": momentOf(plan, b), "keys": counts, "kept": kept, "dry_run": job.dryRun,
-		})
+	kept := []map[string]any{}
+	for _, stored := range counts.Kept {
+		db, key := database.Split([]byte(stored))
+		kept = append(kept, map[string]any{"database": db, "key": string(key)})
 	}
-	return a.print(plan.Describe() + "\n" + job.summary(counts))
+	return a.printEither(plan.Describe()+"\n"+job.summary(counts), map[string]any{
+		"moment": momentOf(plan, b), "keys": counts, "kept": kept, "dry_run": job.dryRun,
+	})
 }
 
 // summary returns one line for each kind of key, with its count and the action taken.

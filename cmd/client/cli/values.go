@@ -7,24 +7,15 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/spf13/pflag"
 )
 
-// ttlFlag is a time to live: 90s, 15m, 24h, 7d, or a number of seconds.
-type ttlFlag struct{ d time.Duration }
-
-func (f *ttlFlag) Type() string { return "TTL" }
-
-func (f *ttlFlag) String() string {
-	if f.d == 0 {
-		return ""
-	}
-	return f.d.String()
-}
-
-func (f *ttlFlag) Set(s string) error {
-	d, err := parseTTL(s)
-	f.d = d
-	return err
+// ttlVar defines the flag --ttl, a time to live: 90s, 15m, 24h, 7d, or a number of seconds.
+func ttlVar(flags *pflag.FlagSet, ttl *time.Duration, usage string) {
+	flags.Func("ttl", usage, func(s string) (err error) {
+		*ttl, err = parseTTL(s)
+		return err
+	})
 }
 
 func parseTTL(s string) (time.Duration, error) {
@@ -48,29 +39,16 @@ func parseTTL(s string) (time.Duration, error) {
 	return d, nil
 }
 
-// timeFlag is a time in RFC 3339 or in unix seconds.
-type timeFlag struct{ t time.Time }
-
-func (f *timeFlag) Type() string { return "TIME" }
-
-func (f *timeFlag) String() string {
-	if f.t.IsZero() {
-		return ""
-	}
-	return f.t.Format(time.RFC3339)
-}
-
-func (f *timeFlag) Set(s string) error {
+// parseTime parses a time in RFC 3339 or in unix seconds.
+func parseTime(s string) (time.Time, error) {
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
-		f.t = time.Unix(n, 0)
-		return nil
+		return time.Unix(n, 0), nil
 	}
 	t, err := time.Parse(time.RFC3339, s)
 	if err != nil {
-		return fmt.Errorf("%q is not a time such as 2030-01-31T12:00:00Z or unix seconds", s)
+		return t, fmt.Errorf("%q is not a time such as 2030-01-31T12:00:00Z or unix seconds", s)
 	}
-	f.t = t
-	return nil
+	return t, nil
 }
 
 // span formats a duration with at most two units.

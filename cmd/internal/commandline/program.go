@@ -15,14 +15,10 @@ import (
 
 // Program is a program with settings of type T. Its name is the name of its Table.
 type Program[T any] struct {
+	Process
 	Table *config.Table[T]
 	Short string // description in one line
 	Help  Help
-
-	Environ        []string // as from os.Environ
-	ReadFile       func(string) ([]byte, error)
-	Stdin          io.Reader // nil: standard input of the process
-	Stdout, Stderr io.Writer
 
 	// Origins says where each setting comes from. The root command sets it before it runs the program.
 	Origins config.Origins

@@ -23,13 +23,13 @@ func run(args, environ []string, ran func(config.Server) error) (code int, out, 
 	var stdout, stderr bytes.Buffer
 	p := &Program[config.Server]{
 		Table: config.ServerTable(), Short: "a test", Help: Help{Usage: "USAGE\n", Examples: "EXAMPLES\n", Flags: "  --more n\n"},
-		Environ: environ, Stdout: &stdout, Stderr: &stderr,
-		ReadFile: func(path string) ([]byte, error) {
-			if path != "f.toml" {
-				return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
-			}
-			return []byte("partitions = 8\n"), nil
-		},
+		Process: Process{Environ: environ, Stdout: &stdout, Stderr: &stderr,
+			ReadFile: func(path string) ([]byte, error) {
+				if path != "f.toml" {
+					return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
+				}
+				return []byte("partitions = 8\n"), nil
+			}},
 	}
 	root := p.Root(func(_ *cobra.Command, c config.Server) error { return ran(c) })
 	root.AddCommand(p.Config("LONG", "EXAMPLE"), p.Version(""))
@@ -165,8 +165,7 @@ func TestProgram_ReloadIsLogged(t *testing.T) {
 func TestLog_IsOfTheFormAndLevelThatTheSettingsSay(t *testing.T) {
 	for format, want := range map[string]string{"text": "level=WARN msg=b", "json": `"msg":"b"`} {
 		var out bytes.Buffer
-		level := new(slog.LevelVar)
-		logger := NewLogger(&out, &config.Server{LogFormat: format, LogLevel: "warn"}, level)
+		logger, level := NewLogger(&out, &config.Server{LogFormat: format, LogLevel: "warn"})
 		logger.Info("a")
 		logger.Warn("b")
 		level.Set(slog.LevelInfo)

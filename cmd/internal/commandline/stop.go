@@ -39,8 +39,7 @@ func (s *Stop) Run(why string, close func(context.Context) error) error {
 	closed := make(chan error, 1)
 	go func() { closed <- close(ctx) }()
 	limit := s.Timeout + closeAllowance
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
+	deadline := time.After(limit)
 	began := time.Now()
 	for {
 		select {
@@ -54,7 +53,7 @@ func (s *Stop) Run(why string, close func(context.Context) error) error {
 			if sig != syscall.SIGHUP && time.Since(began) >= SameStop {
 				return errors.New("ended immediately after the second signal; " + s.AtOnce)
 			}
-		case <-deadline.C:
+		case <-deadline:
 			return fmt.Errorf("not stopped within %s; ended anyway%s", limit, s.GivenUp)
 		}
 	}
@@ -69,12 +68,13 @@ func Reload(logger *slog.Logger, reload func() error) {
 	logger.Info("the files were read again")
 }
 
-// NewLogger returns the log with the settings in c, and sets level to the configured level.
-func NewLogger(w io.Writer, c *config.Server, level *slog.LevelVar) *slog.Logger {
+// NewLogger returns the log with the settings in c, and the variable that holds its level.
+func NewLogger(w io.Writer, c *config.Server) (*slog.Logger, *slog.LevelVar) {
+	level := new(slog.LevelVar)
 	level.Set(config.SlogLevel(c.LogLevel))
 	opts := &slog.HandlerOptions{Level: level}
 	if c.LogFormat == "json" {
-		return slog.New(slog.NewJSONHandler(w, opts))
+		return slog.New(slog.NewJSONHandler(w, opts)), level
 	}
-	return slog.New(slog.NewTextHandler(w, opts))
+	return slog.New(slog.NewTextHandler(w, opts)), level
 }

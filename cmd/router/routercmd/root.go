@@ -13,7 +13,7 @@ func Run(env *Env) int {
 		Table:   config.RouterTable(),
 		Short:   "a proxy to a VegaDB cluster for clients without cluster support",
 		Help:    help(),
-		Environ: env.Environ, ReadFile: env.ReadFile, Stdout: env.Stdout, Stderr: env.Stderr,
+		Process: env.Process,
 	}
 	root := p.Root(func(_ *cobra.Command, s config.Router) error { return run(env, s, p.Origins) })
 	root.AddCommand(p.Config(

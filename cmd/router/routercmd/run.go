@@ -3,7 +3,6 @@ package routercmd
 import (
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"syscall"
 
@@ -15,7 +14,7 @@ import (
 
 // run runs a router until a signal ends it.
 func run(env *Env, s config.Router, from config.Origins) error {
-	logger := commandline.NewLogger(env.Stderr, &s.Front, new(slog.LevelVar))
+	logger, _ := commandline.NewLogger(env.Stderr, &s.Front)
 	if cgroup := commandline.CgroupMemory(env.ReadFile); cgroup > 0 {
 		s.Front.FitBuffers(cgroup/2, from)
 	}

@@ -52,9 +52,11 @@ type world struct {
 func newWorld(args ...string) *world {
 	w := &world{signals: make(chan os.Signal), close: func() error { return nil }}
 	w.Env = Env{
-		Args: args, Stdout: &w.out, Stderr: &w.err, Signals: w.signals,
-		ReadFile: func(path string) ([]byte, error) {
-			return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
+		Process: commandline.Process{
+			Args: args, Stdout: &w.out, Stderr: &w.err, Signals: w.signals,
+			ReadFile: func(path string) ([]byte, error) {
+				return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
+			},
 		},
 		Start: func(o app.RouterOptions) (Router, error) {
 			w.options = o

@@ -33,8 +33,7 @@ func runDev(env *Env, c config.Server, n int, keep bool) error {
 	if err != nil {
 		return err
 	}
-	level := new(slog.LevelVar)
-	logger := commandline.NewLogger(env.Stderr, &c, level)
+	logger, level := commandline.NewLogger(env.Stderr, &c)
 	if c.LogLevel == config.Default().LogLevel {
 		level.Set(slog.LevelWarn) // the normal log of a cluster is too long for a first try
 	}

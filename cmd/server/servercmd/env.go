@@ -3,26 +3,19 @@ package servercmd
 import (
 	"context"
 	"io"
-	"os"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// Env is the environment of a command: arguments, variables, streams and signals. Tests replace it.
+// Env is the environment of a command. Tests replace it.
 type Env struct {
-	Name     string   // of the program, without its directory
-	Args     []string // without the name of the program
-	Environ  []string // as from os.Environ
-	Stdin    io.Reader
-	Stdout   io.Writer
-	Stderr   io.Writer
-	ReadFile func(string) ([]byte, error)
-	FS       vfs.FS
+	commandline.Process
+	Name string // of the program, without its directory
+	FS   vfs.FS
 
-	// Signals delivers SIGINT, SIGTERM and SIGHUP.
-	Signals <-chan os.Signal
 	// Exit ends the process immediately. It is used when the server must not continue, for example after a
 	// failed fsync.
 	Exit func(code int)

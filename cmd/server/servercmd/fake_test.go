@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
@@ -103,15 +104,18 @@ type world struct {
 func newWorld(args ...string) *world {
 	w := &world{signals: make(chan os.Signal, 4), node: newFakeNode(), files: map[string]string{}, exits: make(chan int, 1)}
 	w.Env = Env{
-		Args: args, Stdin: strings.NewReader(""), Stdout: &w.out, Stderr: &w.err, FS: vfs.NewMem(), Signals: w.signals,
+		Process: commandline.Process{
+			Args: args, Stdin: strings.NewReader(""), Stdout: &w.out, Stderr: &w.err, Signals: w.signals,
+			ReadFile: func(path string) ([]byte, error) {
+				if text, ok := w.files[path]; ok {
+					return []byte(text), nil
+				}
+				return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
+			},
+		},
+		FS:       vfs.NewMem(),
 		Exit:     func(code int) { w.exits <- code },
 		Terminal: func(io.Writer) bool { return false },
-		ReadFile: func(path string) ([]byte, error) {
-			if text, ok := w.files[path]; ok {
-				return []byte(text), nil
-			}
-			return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
-		},
 		Launch: func(c vegadb.Config) (Node, error) {
 			w.node.cfg = c
 			return w.node, nil

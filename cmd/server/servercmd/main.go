@@ -3,13 +3,12 @@ package servercmd
 import (
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"syscall"
 
 	"golang.org/x/term"
 
 	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
@@ -19,12 +18,8 @@ func Main() int { return MainWith(vegadb.Launch) }
 // MainWith is Main with another function that starts the node. A server for tests uses it to replace the
 // node's disk and clock.
 func MainWith(launch func(vegadb.Config) (*vegadb.Node, error)) int {
-	signals := make(chan os.Signal, 4)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	env := &Env{
-		Name: filepath.Base(os.Args[0]), Args: os.Args[1:], Environ: os.Environ(),
-		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
-		ReadFile: os.ReadFile, FS: vfs.OS(), Signals: signals, Exit: os.Exit,
+		Process: commandline.OS(), Name: filepath.Base(os.Args[0]), FS: vfs.OS(), Exit: os.Exit,
 		Terminal: func(w io.Writer) bool {
 			f, ok := w.(*os.File)
 			return ok && term.IsTerminal(int(f.Fd()))

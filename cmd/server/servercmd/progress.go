@@ -15,8 +15,8 @@ type progressLine struct {
 	w        io.Writer
 	terminal bool
 	logger   *slog.Logger
-	ticker   *time.Ticker
-	width    int // of the line on the terminal
+	tick     <-chan time.Time // delivers when show should be called; nil after end
+	width    int              // of the line on the terminal
 }
 
 const (
@@ -29,15 +29,7 @@ func newProgressLine(w io.Writer, terminal bool, logger *slog.Logger) *progressL
 	if terminal {
 		every = terminalEvery
 	}
-	return &progressLine{w: w, terminal: terminal, logger: logger, ticker: time.NewTicker(every)}
-}
-
-// tick returns a channel that says when to call show. After end, it delivers nothing.
-func (p *progressLine) tick() <-chan time.Time {
-	if p.ticker == nil {
-		return nil
-	}
-	return p.ticker.C
+	return &progressLine{w: w, terminal: terminal, logger: logger, tick: time.Tick(every)}
 }
 
 // show updates the progress: done of total bytes (0: unknown) of what are loaded.
@@ -67,12 +59,9 @@ func (p *progressLine) show(what string, done, total int64) {
 
 // end removes the line. More calls have no effect.
 func (p *progressLine) end() {
-	if p.ticker == nil {
-		return
-	}
-	p.ticker.Stop()
-	p.ticker = nil
 	if p.width > 0 {
 		fmt.Fprintf(p.w, "\r%*s\r", p.width, "")
 	}
+	p.tick = nil
+	p.width = 0
 }

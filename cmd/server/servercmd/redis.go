@@ -144,8 +144,7 @@ func (r *redisStart) launch(c vegadb.Config) (Node, error) {
 // logNotes logs which of Redis's settings have no effect. It does so at every log level, because many
 // start files set loglevel warning.
 func (r *redisStart) logNotes(c *config.Server) {
-	level := new(slog.LevelVar)
-	logger := commandline.NewLogger(r.env.Stderr, c, level)
+	logger, level := commandline.NewLogger(r.env.Stderr, c)
 	level.Set(slog.LevelInfo)
 	unneeded := map[string]bool{}
 	for _, line := range r.result.Lines {

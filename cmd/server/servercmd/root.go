@@ -19,7 +19,7 @@ func Run(env *Env) int {
 		Table:   config.ServerTable(),
 		Short:   "a node of VegaDB, the durable in-memory key-value store",
 		Help:    help(),
-		Environ: env.Environ, ReadFile: env.ReadFile, Stdin: env.Stdin, Stdout: env.Stdout, Stderr: env.Stderr,
+		Process: env.Process,
 	}
 	var dev *int
 	var importing, timeline *string

@@ -31,21 +31,16 @@ type running struct {
 // file; "": none. cfg has the settings and the data to import.
 func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) error {
 	c := cfg.Server
-	level := new(slog.LevelVar)
-	r := &running{
-		env:      env,
-		settings: c,
-		logger:   commandline.NewLogger(env.Stderr, &c, level),
-		asked:    make(chan struct{}, 1),
-	}
+	logger, level := commandline.NewLogger(env.Stderr, &c)
+	r := &running{env: env, settings: c, logger: logger, asked: make(chan struct{}, 1)}
 	started := time.Now()
 	start := c
 	if cgroup := commandline.CgroupMemory(env.ReadFile); cgroup > 0 {
 		c.FitContainer(cgroup, from)
-		r.logger.Info("the default limits follow the memory limit of the cgroup", "cgroup_limit", cgroup,
+		logger.Info("the default limits follow the memory limit of the cgroup", "cgroup_limit", cgroup,
 			"memory_limit", c.MemoryLimit, "buffer_limit", c.BufferLimit, "max_value_bytes", c.MaxValueBytes)
 		if most := c.MostClusterMemory(); most > cgroup {
-			r.logger.Warn("the limits add up to more than the cgroup allows, so the kernel may kill the server "+
+			logger.Warn("the limits add up to more than the cgroup allows, so the kernel may kill the server "+
 				"under load: lower memory-limit or buffer-limit", "most_memory", most)
 		}
 		r.settings = c
@@ -62,12 +57,12 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	cfg.Server = c
 	cfg.ObjectStore = s3.Open
 	cfg.OnRewrite = rewriter(file, start, c)
-	cfg.Logger = r.logger
+	cfg.Logger = logger
 	cfg.OnFatal = env.fatal
 	cfg.OnShutdown = func() { timeutil.Signal(r.asked) }
 	// systemctl start must return now, because the operator may start the nodes one after another.
 	cfg.OnWaitForCluster = func() {
-		commandline.NotifyReady(env.Environ, r.logger, "waiting for the other nodes of --join")
+		commandline.NotifyReady(env.Environ, logger, "waiting for the other nodes of --join")
 	}
 	cfg.OnSettings = func(_, now *config.Server) error {
 		level.Set(config.SlogLevel(now.LogLevel))
@@ -86,7 +81,7 @@ func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) er
 	if c.LogFormat == "text" {
 		writeBanner(env.Stdout, c, node)
 	} else {
-		r.logger.Info("listening", "version", vegadb.Build(), "addr", node.Addr(), "admin_addr", node.AdminAddr(),
+		logger.Info("listening", "version", vegadb.Build(), "addr", node.Addr(), "admin_addr", node.AdminAddr(),
 			"data_dir", c.DataDir, "in_memory", c.InMemory, "fsync", c.Fsync)
 	}
 	return r.loop(started)
@@ -156,7 +151,7 @@ func (r *running) loop(started time.Time) error {
 			if r.settings.LogFormat == "text" {
 				writeReady(r.env.Stdout, r.settings, r.node, time.Since(started))
 			}
-		case <-shown.tick():
+		case <-shown.tick:
 			shown.show(r.node.Progress())
 		case <-r.asked:
 			return r.stop("a client's SHUTDOWN")

@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
 const (
@@ -20,18 +22,14 @@ const (
 // not match. Watch therefore logs an error only if the second attempt fails as well.
 func (c *Certificates) Watch(ctx context.Context, logger *slog.Logger) {
 	logger = logger.With("certificate", c.files.Cert)
-	tick := time.NewTicker(reloadInterval)
-	defer tick.Stop()
 	var warned time.Time // zero: not yet
 	for failures := 0; ; {
 		if time.Until(c.Expires()) < warnBefore && time.Since(warned) >= warningInterval {
 			warned = time.Now()
 			c.warn(logger)
 		}
-		select {
-		case <-ctx.Done():
+		if !timeutil.Sleep(ctx, reloadInterval) {
 			return
-		case <-tick.C:
 		}
 		changed, err := c.reload()
 		if err == nil {

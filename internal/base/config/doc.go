@@ -21,8 +21,8 @@
 //
 //   - Set(String()) of every setting gives the same value, so the output of `vega-server config` is a valid
 //     configuration file.
-//   - Load returns either settings that Validate accepts, or an error of one line.
-//   - No setting contains a secret. Passwords are in the users file, as hashes.
+//   - Table.Resolve returns either settings that Validate accepts, or an error of one line.
+//   - Only requirepass contains a secret. FileText hides it, and no error quotes it.
 //
 // Left out: watching the file for changes (use CONFIG SET or a restart), nested tables in the file, and
 // settings that only tests need.

@@ -29,11 +29,6 @@ type Origins map[string]Origin
 // file. It is not a setting, so a file cannot refer to another file.
 const FileFlag = "config"
 
-// Load is Table.Load for the server's settings.
-func Load(args, env []string, readFile func(string) ([]byte, error)) (Server, error) {
-	return ServerTable().Load(args, env, readFile)
-}
-
 // Load computes the settings from defaults, file, environment and flags; each overrides the one before it.
 // args is the command line without the program's name. env has the form of os.Environ. The path of the file
 // comes from --config or VEGA_CONFIG; without them no file is read.
@@ -95,9 +90,9 @@ func (t *Table[T]) Resolve(
 		}
 	}
 	for _, s := range t.Rows {
-		if text, ok := vars[t.Env(s)]; ok {
+		if text, ok := vars[t.variable(s.Name)]; ok {
 			if err := s.bind(&c).Set(text); err != nil {
-				return none, nil, fmt.Errorf("%s: %w", t.Env(s), err)
+				return none, nil, fmt.Errorf("%s: %w", t.variable(s.Name), err)
 			}
 			from[s.Name] = FromEnv
 		}
@@ -133,7 +128,7 @@ func (t *Table[T]) FilePath(flags *pflag.FlagSet, env []string) string {
 func (t *Table[T]) readEnv(flags *pflag.FlagSet, env []string) (vars map[string]string, file string, err error) {
 	known := map[string]bool{}
 	for _, s := range t.Rows {
-		known[t.Env(s)] = true
+		known[t.variable(s.Name)] = true
 	}
 	vars = map[string]string{}
 	for _, e := range env {

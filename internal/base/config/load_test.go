@@ -39,7 +39,7 @@ func TestLoad_FlagsOverrideEnvironmentOverridesFileOverridesDefault(t *testing.T
 		{"config flag over config variable", []string{"--config", "f"}, []string{"VEGA_CONFIG=missing"}, 8},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c, err := Load(tc.args, tc.env, files(map[string]string{"f": file}))
+			c, err := ServerTable().Load(tc.args, tc.env, files(map[string]string{"f": file}))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -80,7 +80,7 @@ func TestLoad_EverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) 
 			name := companions[s.Name][i]
 			text := companions[s.Name][i+1]
 			args = append(args, "--"+name+"="+text)
-			env = append(env, ServerTable().Env(Lookup(name))+"="+text)
+			env = append(env, ServerTable().variable(Lookup(name).Name)+"="+text)
 			line(name, text)
 			if err := Lookup(name).Set(&want, text); err != nil {
 				t.Fatal(err)
@@ -91,14 +91,18 @@ func TestLoad_EverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) 
 		}
 		line(s.Name, s.Get(&want)) // the canonical form must read back too
 		for way, load := range map[string]func() (Server, error){
-			"flag": func() (Server, error) { return Load(append(args, "--"+s.Name, s.Example), nil, files(nil)) },
-			"env":  func() (Server, error) { return Load(nil, append(env, ServerTable().Env(s)+"="+s.Example), files(nil)) },
+			"flag": func() (Server, error) {
+				return ServerTable().Load(append(args, "--"+s.Name, s.Example), nil, files(nil))
+			},
+			"env": func() (Server, error) {
+				return ServerTable().Load(nil, append(env, ServerTable().variable(s.Name)+"="+s.Example), files(nil))
+			},
 			"file": func() (Server, error) {
-				return Load([]string{"--config=f"}, nil, files(map[string]string{"f": file.String()}))
+				return ServerTable().Load([]string{"--config=f"}, nil, files(map[string]string{"f": file.String()}))
 			},
 		} {
 			if s.Type() == "bool" && way == "flag" {
-				load = func() (Server, error) { return Load(append(args, "--"+s.Name), nil, files(nil)) }
+				load = func() (Server, error) { return ServerTable().Load(append(args, "--"+s.Name), nil, files(nil)) }
 			}
 			got, err := load()
 			if err != nil {
@@ -111,14 +115,14 @@ func TestLoad_EverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) 
 }
 
 func TestLoad_FileTakesBareNumbersAndBooleans(t *testing.T) {
-	c, err := Load([]string{"--config=f"}, nil, files(map[string]string{
+	c, err := ServerTable().Load([]string{"--config=f"}, nil, files(map[string]string{
 		"f": "in-memory = true\nmemory-limit = 1073741824\nidle-timeout = 90\ntls-min-version = 1.2\n",
 	}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !c.InMemory || c.MemoryLimit != 1<<30 || c.IdleTimeout.Seconds() != 90 || c.TLSMinVersion != "1.2" {
-		t.Errorf("Load() = %+v, want in-memory, 1 GiB, an idle timeout of 90 s and TLS 1.2", c)
+		t.Errorf("ServerTable().Load() = %+v, want in-memory, 1 GiB, an idle timeout of 90 s and TLS 1.2", c)
 	}
 }
 
@@ -168,7 +172,7 @@ func TestLoad_EachMistakeIsOneLineThatNamesIt(t *testing.T) {
 			if tc.file != "" {
 				args = append(args, "--config=f")
 			}
-			_, err := Load(args, tc.env, files(map[string]string{"f": tc.file}))
+			_, err := ServerTable().Load(args, tc.env, files(map[string]string{"f": tc.file}))
 			if err == nil {
 				t.Fatal("no error")
 			}
@@ -185,18 +189,18 @@ func TestLoad_EachMistakeIsOneLineThatNamesIt(t *testing.T) {
 }
 
 func TestLoad_MissingFileIsRecognisable(t *testing.T) {
-	if _, err := Load([]string{"--config=missing"}, nil, files(nil)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := ServerTable().Load([]string{"--config=missing"}, nil, files(nil)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("%v does not wrap fs.ErrNotExist", err)
 	}
 }
 
 func TestLoad_VariablesOfOthersAreIgnored(t *testing.T) {
-	c, err := Load(nil, []string{
+	c, err := ServerTable().Load(nil, []string{
 		"VEGA_ADDR=a:8342,b:8342", "VEGA_USER=u", "VEGA_PASSWORD=x", "VEGA_PASSWORD_FILE=p", "VEGA_TLS_CA=ca.crt", "VEGA_CONTEXT=shop", "VEGA_SERVICE_HOST=10.0.0.1", "VEGA_SERVICE_PORT=8342", "VEGA_PORT=tcp://10.0.0.1:8342",
 		"VEGA_PORT_8342_TCP_ADDR=10.0.0.1", "VEGA_DB_SERVICE_PORT_DATA=8342", "VEGA_DB_PORT=tcp://x", "VEGAS=1", "HOME=/root", "odd",
 	}, files(nil))
 	if err != nil || c != Default() {
-		t.Errorf("Load() returned error %v and %+v, want the defaults", err, c)
+		t.Errorf("ServerTable().Load() returned error %v and %+v, want the defaults", err, c)
 	}
 }
 

@@ -166,9 +166,9 @@ func IsTuning(name string) bool {
 	return slices.ContainsFunc(tuningParameters(), func(p Pair) bool { return p.Name == name })
 }
 
-// parameters returns the parameters of the table for CONFIG GET whose name match accepts: first every
+// Parameters returns the parameters of the table for CONFIG GET whose name match accepts: first every
 // setting in its canonical form, then the Redis names with values in Redis's form.
-func (t *Table[T]) parameters(c *T, match func(name string) bool) []Pair {
+func (t *Table[T]) Parameters(c *T, match func(name string) bool) []Pair {
 	var own, redis []Pair
 	for _, s := range t.Rows {
 		if match(s.Name) && s.Redis != s.Name {
@@ -187,7 +187,7 @@ func (t *Table[T]) parameters(c *T, match func(name string) bool) []Pair {
 //
 // The result can contain a password: requirepass, as in Redis.
 func Parameters(c *Server, match func(name string) bool) []Pair {
-	out := ServerTable().parameters(c, match)
+	out := ServerTable().Parameters(c, match)
 	for _, d := range derivedParameters() {
 		if match(d.name) {
 			out = append(out, Pair{d.name, d.get(c)})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -78,6 +79,6 @@ func BindHost(addresses []string) (host string, others []string) {
 
 // IsLoopback reports whether only this machine can reach a host.
 func IsLoopback(host string) bool {
-	local, _ := loopback(net.JoinHostPort(host, "0"))
-	return local
+	ip, err := netip.ParseAddr(host)
+	return strings.EqualFold(host, "localhost") || (err == nil && ip.Unmap().IsLoopback())
 }

@@ -74,7 +74,7 @@ func shownDefault[T any](s *SettingOf[T], c *T) string {
 // password or with a known one.
 const hiddenPassword = "<hidden>"
 
-// FileText returns c as a configuration file, which Load reads back to the same settings. With from, each
+// FileText returns c as a configuration file, which Resolve reads back to the same settings. With from, each
 // line has a comment with the source of the value. A password is replaced by hiddenPassword.
 func (t *Table[T]) FileText(c *T, from Origins) string {
 	var b strings.Builder
@@ -101,15 +101,14 @@ func (t *Table[T]) FileText(c *T, from Origins) string {
 }
 
 // ChangedText is FileText with only the settings that differ from their defaults, and with passwords.
-func (t *Table[T]) ChangedText(c *T) string {
-	var b strings.Builder
-	defaults := t.defaults()
-	for _, s := range t.Rows {
-		if s.Get(c) != s.Get(&defaults) {
-			fmt.Fprintf(&b, "%s = %s\n", s.Name, tomlValue(s.bind(c)))
-		}
+func (t *Table[T]) ChangedText(c *T) string { return tomlLines(t.Differing(c, new(t.defaults())), c) }
+
+// tomlLines returns a line of a configuration file for each row.
+func tomlLines[T any](rows []*SettingOf[T], c *T) (text string) {
+	for _, s := range rows {
+		text += s.Name + " = " + tomlValue(s.bind(c)) + "\n"
 	}
-	return b.String()
+	return text
 }
 
 // tomlValue writes numbers and booleans without quotes, and all other values as strings. TOML and Go have

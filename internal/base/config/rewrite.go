@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/pelletier/go-toml/v2/unstable"
 )
@@ -19,12 +20,7 @@ func (t *Table[T]) Rewrite(path string, data []byte, c *T) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows := map[string]*SettingOf[T]{}
-	for _, s := range t.Rows {
-		if s.Get(&old) != s.Get(c) {
-			rows[s.Name] = s
-		}
-	}
+	rows := t.Differing(&old, c) // those that are not written yet
 	var out bytes.Buffer
 	written := 0 // bytes of data
 	var p unstable.Parser
@@ -36,32 +32,30 @@ func (t *Table[T]) Rewrite(path string, data []byte, c *T) ([]byte, error) {
 		key := e.Key()
 		key.Next()
 		name := string(key.Node().Data)
-		if s := rows[name]; s != nil {
+		if i := slices.Index(rows, t.row(name)); i >= 0 {
 			at := e.Value().Raw
 			out.Write(data[written:at.Offset])
-			out.WriteString(tomlValue(s.bind(c)))
+			out.WriteString(tomlValue(rows[i].bind(c)))
 			written = int(at.Offset + at.Length)
-			delete(rows, name)
+			rows = slices.Delete(rows, i, i+1)
 		}
 	}
 	out.Write(data[written:])
 	if len(rows) > 0 {
-		t.appendRows(&out, rows, c)
+		appendLines(&out, tomlLines(rows, c))
 	}
 	again := t.defaults()
 	if _, err := t.ApplyFile(&again, path, out.Bytes()); err != nil {
 		return nil, err
 	}
-	for _, s := range t.Rows {
-		if s.Get(&again) != s.Get(c) {
-			return nil, fmt.Errorf("%s: cannot change %s among the %d settings of this file", path, s.Name, len(names))
-		}
+	if wrong := t.Differing(&again, c); len(wrong) > 0 {
+		return nil, fmt.Errorf("%s: cannot change %s among the %d settings of this file", path, wrong[0].Name, len(names))
 	}
 	return out.Bytes(), nil
 }
 
-// appendRows adds settings at the end of a file.
-func (t *Table[T]) appendRows(out *bytes.Buffer, rows map[string]*SettingOf[T], c *T) {
+// appendLines adds settings at the end of a file.
+func appendLines(out *bytes.Buffer, lines string) {
 	if text := out.Bytes(); len(text) > 0 && text[len(text)-1] != '\n' {
 		out.WriteByte('\n')
 	}
@@ -71,9 +65,5 @@ func (t *Table[T]) appendRows(out *bytes.Buffer, rows map[string]*SettingOf[T], 
 		}
 		out.WriteString(rewritten)
 	}
-	for _, s := range t.Rows {
-		if rows[s.Name] != nil {
-			fmt.Fprintf(out, "%s = %s\n", s.Name, tomlValue(s.bind(c)))
-		}
-	}
+	out.WriteString(lines)
 }

@@ -186,9 +186,3 @@ func (r *Router) Validate() error {
 
 // UsesTLS reports whether the router connects to the nodes with TLS.
 func (r *Router) UsesTLS() bool { return r.ClusterTLS || r.ClusterTLSCA != "" }
-
-// RouterParameters returns the parameters of a router for CONFIG GET whose name match accepts: first
-// settings in their canonical form, then the Redis names.
-func RouterParameters(r *Router, match func(name string) bool) []Pair {
-	return RouterTable().parameters(r, match)
-}

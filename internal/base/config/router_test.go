@@ -89,7 +89,7 @@ func TestRouter_MistakesAreOneLineThatNamesThem(t *testing.T) {
 }
 
 func TestRouter_ServerAndRouterLeaveEachOthersVariablesAlone(t *testing.T) {
-	if _, err := Load(nil, []string{"VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_NONSENSE=1"}, files(nil)); err != nil {
+	if _, err := ServerTable().Load(nil, []string{"VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_NONSENSE=1"}, files(nil)); err != nil {
 		t.Errorf("server: %v", err)
 	}
 	env := []string{"VEGA_ADDR=1", "VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_SERVICE_HOST=10.0.0.1", "VEGA_ROUTER_PORT=tcp://10.0.0.1:8350"}
@@ -111,7 +111,7 @@ func TestRouter_NoRouterSettingHoldsASecret(t *testing.T) {
 func TestRouter_ParametersSpeakRedisUnderRedisNames(t *testing.T) {
 	r := DefaultRouter()
 	got := map[string]string{}
-	for _, p := range RouterParameters(&r, func(string) bool { return true }) {
+	for _, p := range RouterTable().Parameters(&r, func(string) bool { return true }) {
 		if _, twice := got[p.Name]; twice {
 			t.Errorf("%s is listed twice", p.Name)
 		}

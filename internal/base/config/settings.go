@@ -19,11 +19,6 @@ const (
 // headingMain is the heading of the settings in Table.Main.
 const headingMain = "The settings that matter most"
 
-// Groups returns the headings in order.
-func Groups() []string {
-	return []string{groupListen, groupData, groupCluster, groupLog, groupSecurity, groupLimits, groupProcess}
-}
-
 const (
 	maxSize     = math.MaxInt64
 	maxDuration = 365 * 24 * time.Hour

@@ -51,7 +51,7 @@ func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
 func TestSettings_TableIsWellFormed(t *testing.T) {
 	names := map[string]bool{FileFlag: true}
 	groups := map[string]bool{}
-	for _, g := range Groups() {
+	for _, g := range ServerTable().Groups {
 		groups[g] = true
 	}
 	for _, d := range derivedParameters() {

@@ -6,46 +6,34 @@ import (
 	"math/bits"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
-// sizeUnit is a suffix with its factor.
-type sizeUnit struct {
-	suffix string
-	factor uint64
-}
-
-// sizeUnits returns the suffixes that ParseSize accepts, longest first. As in a redis.conf, single letters
+// sizeUnits has the factor of each suffix that ParseSize accepts. As in a redis.conf, single letters
 // are powers of 1000 and "kb", "mb", "gb" are powers of 1024. The IEC names ("KiB", "MiB", "GiB") are
-// unambiguous; FormatSize writes these.
-func sizeUnits() []sizeUnit {
-	return []sizeUnit{
-		{"kib", 1 << 10}, {"mib", 1 << 20}, {"gib", 1 << 30}, {"tib", 1 << 40},
-		{"kb", 1 << 10}, {"mb", 1 << 20}, {"gb", 1 << 30}, {"tb", 1 << 40},
-		{"k", 1e3}, {"m", 1e6}, {"g", 1e9}, {"t", 1e12},
-		{"b", 1},
-	}
+// unambiguous; FormatSize writes these. Read only.
+var sizeUnits = map[string]uint64{
+	"kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
+	"kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30, "tb": 1 << 40,
+	"k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12,
+	"b": 1, "": 1,
 }
 
 // ParseSize parses a number of bytes, such as "1048576", "64MiB", "1.5GiB", "100mb" or "1g". It refuses
 // negative numbers and numbers that do not fit into an int64.
 func ParseSize(text string) (int64, error) {
-	s := strings.ToLower(strings.TrimSpace(text))
-	factor := uint64(1)
-	for _, u := range sizeUnits() {
-		if rest, ok := strings.CutSuffix(s, u.suffix); ok {
-			s = strings.TrimSpace(rest)
-			factor = u.factor
-			break
-		}
-	}
-	if n, err := strconv.ParseUint(s, 10, 64); err == nil {
+	lower := strings.ToLower(strings.TrimSpace(text))
+	number := strings.TrimRightFunc(lower, unicode.IsLetter)
+	factor, knownUnit := sizeUnits[lower[len(number):]]
+	s := strings.TrimSpace(number)
+	if n, err := strconv.ParseUint(s, 10, 64); err == nil && knownUnit {
 		hi, lo := bits.Mul64(n, factor)
 		if hi != 0 || lo > math.MaxInt64 {
 			return 0, fmt.Errorf("size %q is too large", excerpt(text))
 		}
 		return int64(lo), nil
 	}
-	if whole, frac, ok := strings.Cut(s, "."); ok && digits(whole) && digits(frac) && len(s) <= 24 {
+	if whole, frac, ok := strings.Cut(s, "."); ok && knownUnit && digits(whole) && digits(frac) && len(s) <= 24 {
 		f, err := strconv.ParseFloat(s, 64)
 		if b := f * float64(factor); err == nil && b < 1<<62 {
 			return int64(b), nil

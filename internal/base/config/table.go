@@ -1,6 +1,9 @@
 package config
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Table contains the settings of one program, and the program's names in texts about them.
 type Table[T any] struct {
@@ -19,7 +22,8 @@ type Table[T any] struct {
 // ServerTable returns the table of vega-server.
 func ServerTable() *Table[Server] {
 	return &Table[Server]{
-		Program: "vega-server", EnvPrefix: EnvPrefix, Groups: Groups(), Rows: Settings(),
+		Program: "vega-server", EnvPrefix: EnvPrefix, Rows: Settings(),
+		Groups: []string{groupListen, groupData, groupCluster, groupLog, groupSecurity, groupLimits, groupProcess},
 		Main: []string{
 			"addr", "data-dir", "memory-limit", "eviction", "fsync",
 			"requirepass", "users-file", "peer-addr", "join", "cluster-secret-file",
@@ -32,10 +36,7 @@ func ServerTable() *Table[Server] {
 // a command that sees only a part of the settings of a running program.
 func (t *Table[T]) SkipValidation() { t.validate = func(*T) error { return nil } }
 
-// Env returns the environment variable of a setting, for example VEGA_MEMORY_LIMIT.
-func (t *Table[T]) Env(s *SettingOf[T]) string { return t.variable(s.Name) }
-
-// variable returns the environment variable for the name of a flag.
+// variable returns the environment variable for the name of a flag, for example VEGA_MEMORY_LIMIT.
 func (t *Table[T]) variable(name string) string {
 	return t.EnvPrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
@@ -48,6 +49,11 @@ func (t *Table[T]) row(name string) *SettingOf[T] {
 		}
 	}
 	return nil
+}
+
+// Differing returns the settings whose values in a and b differ.
+func (t *Table[T]) Differing(a, b *T) []*SettingOf[T] {
+	return slices.DeleteFunc(slices.Clone(t.Rows), func(s *SettingOf[T]) bool { return s.Get(a) == s.Get(b) })
 }
 
 // checkRows checks the limits of each setting.

@@ -71,15 +71,13 @@ func (c *crash) cloneDir(d *memDir) *memDir {
 	for _, name := range sortedKeys(entries) {
 		switch child := entries[name].(type) {
 		case *memDir:
-			sub := c.cloneDir(child)
-			clone.entries[name] = sub
-			clone.durable[name] = sub
+			clone.entries[name] = c.cloneDir(child)
 		case *memNode:
 			n := c.cloneNode(child)
 			n.links++
 			clone.entries[name] = n
-			clone.durable[name] = n
 		}
+		clone.durable[name] = clone.entries[name]
 	}
 	return clone
 }

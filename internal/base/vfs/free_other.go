@@ -4,6 +4,6 @@ package vfs
 
 import "math"
 
-// freeBytes returns a huge number, because this system has no call for the free space. Callers use the
+// Free returns a huge number, because this system has no call for the free space. Callers use the
 // result only to warn early.
-func freeBytes(string) (uint64, error) { return math.MaxUint64, nil }
+func (osFS) Free(string) (uint64, error) { return math.MaxUint64, nil }

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func freeBytes(dir string) (uint64, error) {
+func (osFS) Free(dir string) (uint64, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return 0, fmt.Errorf("free space of %s: %w", dir, err)

@@ -136,57 +136,62 @@ type injectFile struct {
 	hook func(Op) error
 }
 
+// ask calls the hook for an operation on n bytes of the file at an offset.
+func (f *injectFile) ask(kind Kind, off int64, n int) error {
+	return f.hook(Op{Kind: kind, Name: f.Name(), Off: off, Len: n})
+}
+
 func (f *injectFile) Read(p []byte) (int, error) {
-	if err := f.hook(Op{Kind: OpRead, Name: f.Name(), Off: -1, Len: len(p)}); err != nil {
+	if err := f.ask(OpRead, -1, len(p)); err != nil {
 		return 0, err
 	}
 	return f.File.Read(p)
 }
 
 func (f *injectFile) ReadAt(p []byte, off int64) (int, error) {
-	if err := f.hook(Op{Kind: OpRead, Name: f.Name(), Off: off, Len: len(p)}); err != nil {
+	if err := f.ask(OpRead, off, len(p)); err != nil {
 		return 0, err
 	}
 	return f.File.ReadAt(p, off)
 }
 
 func (f *injectFile) Write(p []byte) (int, error) {
-	if err := f.hook(Op{Kind: OpWrite, Name: f.Name(), Off: -1, Len: len(p)}); err != nil {
+	if err := f.ask(OpWrite, -1, len(p)); err != nil {
 		return 0, err
 	}
 	return f.File.Write(p)
 }
 
 func (f *injectFile) WriteAt(p []byte, off int64) (int, error) {
-	if err := f.hook(Op{Kind: OpWrite, Name: f.Name(), Off: off, Len: len(p)}); err != nil {
+	if err := f.ask(OpWrite, off, len(p)); err != nil {
 		return 0, err
 	}
 	return f.File.WriteAt(p, off)
 }
 
 func (f *injectFile) Sync() error {
-	if err := f.hook(Op{Kind: OpSync, Name: f.Name()}); err != nil {
+	if err := f.ask(OpSync, 0, 0); err != nil {
 		return err
 	}
 	return f.File.Sync()
 }
 
 func (f *injectFile) Truncate(size int64) error {
-	if err := f.hook(Op{Kind: OpTruncate, Name: f.Name(), Off: size}); err != nil {
+	if err := f.ask(OpTruncate, size, 0); err != nil {
 		return err
 	}
 	return f.File.Truncate(size)
 }
 
 func (f *injectFile) Allocate(off, n int64) error {
-	if err := f.hook(Op{Kind: OpAllocate, Name: f.Name(), Off: off, Len: int(n)}); err != nil {
+	if err := f.ask(OpAllocate, off, int(n)); err != nil {
 		return err
 	}
 	return f.File.Allocate(off, n)
 }
 
 func (f *injectFile) Close() error {
-	if err := f.hook(Op{Kind: OpClose, Name: f.Name()}); err != nil {
+	if err := f.ask(OpClose, 0, 0); err != nil {
 		return err
 	}
 	return f.File.Close()

@@ -17,7 +17,7 @@ import (
 type Mem struct {
 	mu    sync.Mutex // guards everything below, and the nodes
 	root  *memDir
-	ops   []*dirChange    // directory changes not yet synced, oldest first
+	ops   []dirChange     // directory changes not yet synced, oldest first
 	locks map[string]bool // names of files that are locked
 	limit int64           // maximum number of bytes in all files together
 	used  int64           // number of bytes in all files together

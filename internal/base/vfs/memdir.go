@@ -12,7 +12,7 @@ type memDir struct {
 }
 
 // dirChange is one atomic change of directory entries.
-type dirChange struct{ links []link }
+type dirChange []link
 
 // link sets a name in a directory to child, or removes it if child is nil.
 type link struct {
@@ -42,7 +42,7 @@ func (m *Mem) change(links ...link) {
 			n.links++
 		}
 	}
-	m.ops = append(m.ops, &dirChange{links: links})
+	m.ops = append(m.ops, links)
 }
 
 // SyncDir implements [FS].
@@ -55,7 +55,7 @@ func (m *Mem) SyncDir(dir string) error {
 	}
 	kept := m.ops[:0]
 	for _, op := range m.ops {
-		if slices.ContainsFunc(op.links, func(l link) bool { return l.dir == d }) {
+		if slices.ContainsFunc(op, func(l link) bool { return l.dir == d }) {
 			op.makeDurable(func(d *memDir) map[string]any { return d.durable })
 		} else {
 			kept = append(kept, op)
@@ -67,8 +67,8 @@ func (m *Mem) SyncDir(dir string) error {
 
 // makeDurable applies the change to the durable entries of its directories. The function entries returns
 // these.
-func (c *dirChange) makeDurable(entries func(*memDir) map[string]any) {
-	for _, l := range c.links {
+func (c dirChange) makeDurable(entries func(*memDir) map[string]any) {
+	for _, l := range c {
 		if l.child == nil {
 			delete(entries(l.dir), l.name)
 		} else {

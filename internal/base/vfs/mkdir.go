@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // MkdirAllSync creates a directory and its parents, and makes the new names durable. It syncs the name of
@@ -26,8 +27,8 @@ func MkdirAllSync(fs FS, dir string) error {
 	if err := fs.MkdirAll(dir); err != nil {
 		return err
 	}
-	for i := len(parents) - 1; i >= 0; i-- {
-		if err := fs.SyncDir(parents[i]); err != nil {
+	for _, parent := range slices.Backward(parents) {
+		if err := fs.SyncDir(parent); err != nil {
 			return err
 		}
 	}

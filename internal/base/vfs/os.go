@@ -84,8 +84,6 @@ func (osFS) Lock(name string) (io.Closer, error) {
 	return f, nil
 }
 
-func (osFS) Free(dir string) (uint64, error) { return freeBytes(dir) }
-
 // osFile adds the methods that os.File does not have.
 type osFile struct {
 	*os.File

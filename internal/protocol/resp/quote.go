@@ -34,7 +34,8 @@ func plain(b []byte) bool {
 }
 
 // OneLine is like Readable, but also quotes line breaks and tabs.
-func OneLine(b []byte) string {
+func OneLine[S string | []byte](text S) string {
+	b := []byte(text)
 	if plain(b) && !bytes.ContainsAny(b, "\n\t") {
 		return string(b)
 	}

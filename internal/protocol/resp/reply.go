@@ -120,6 +120,12 @@ func (e ServerError) Class() string {
 	return class
 }
 
+// ErrorClass returns the Class of the error reply in err's chain, or "" if there is none.
+func ErrorClass(err error) string {
+	reply, _ := errors.AsType[ServerError](err)
+	return reply.Class()
+}
+
 // Err returns the error if the reply is one, as a ServerError.
 func (r *Reply) Err() error {
 	if r.Kind == '-' || r.Kind == '!' {

@@ -159,6 +159,17 @@ type Value struct {
 	Elements []Value // of an aggregate; names and values of a map alternate
 }
 
+// Field returns the value with a name in a map, or in an array of alternating names and values. It returns
+// the zero Value if the name is absent.
+func (v Value) Field(name string) Value {
+	for i := 1; i < len(v.Elements); i += 2 {
+		if string(v.Elements[i-1].Bulk) == name {
+			return v.Elements[i]
+		}
+	}
+	return Value{}
+}
+
 // maxDepth is the depth of nested arrays that ReadValue accepts. COMMAND and XINFO have the deepest replies.
 const maxDepth = 16
 

@@ -131,7 +131,7 @@ func (d *download) send(conn *session.Session, piece []byte, err error) {
 	conn.Postponed = false
 	switch {
 	case !t.begun:
-		out.Errf("%s", resp.OneLine([]byte(err.Error())))
+		out.Errf("%s", resp.OneLine(err.Error()))
 	case err == io.EOF:
 		out.Buf = append(out.Buf, t.mark...)
 		conn.Closing = true

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/changelog"
@@ -78,11 +79,12 @@ type Archiver struct {
 	stopping chan struct{}
 	running  sync.WaitGroup
 
+	uploaded, failures, gaps atomic.Uint64 // see Counts
+
 	mu       sync.Mutex
 	place    string       // guarded by mu; of the jobs
 	jobs     map[int]job  // guarded by mu; by partition, or one of the following numbers; nil before Start
 	heads    map[int]head // guarded by mu; for the next report
-	counts   Counts       // guarded by mu
 	warnedAt int64        // guarded by mu; unix ms
 }
 
@@ -221,13 +223,6 @@ func (a *Archiver) forget(id int) {
 	delete(a.jobs, id)
 }
 
-func (a *Archiver) count(more Counts) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.counts.Bytes += more.Bytes
-	a.counts.Gaps += more.Gaps
-}
-
 // endRound stores the result of a job's round. It logs an error unless that was done recently.
 func (a *Archiver) endRound(id int, err error) {
 	if errors.Is(err, context.Canceled) {
@@ -238,7 +233,7 @@ func (a *Archiver) endRound(id int, err error) {
 		if err == nil {
 			return
 		}
-		a.counts.Failures++
+		a.failures.Add(1)
 		if now := a.o.Node.Now(); now-a.warnedAt >= warnEvery.Milliseconds() {
 			a.warnedAt = now
 			a.o.Logger.Warn("the archive is not up to date; the node keeps trying", "place", a.place, "err", err)
@@ -248,9 +243,7 @@ func (a *Archiver) endRound(id int, err error) {
 
 // Counts returns the current totals.
 func (a *Archiver) Counts() Counts {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.counts
+	return Counts{a.uploaded.Load(), a.failures.Load(), a.gaps.Load()}
 }
 
 // Status describes the uploads of this node; nil: the cluster has no archive.

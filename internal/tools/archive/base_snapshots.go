@@ -130,7 +130,7 @@ func (s *session) uploadSnapshot(partition int, atLeast uint64) (Base, error) {
 		return copyAll(s.ctx, out, f, base.Bytes)
 	})
 	if err == nil {
-		s.count(Counts{Bytes: uint64(base.Bytes)})
+		s.uploaded.Add(uint64(base.Bytes))
 	}
 	return base, err
 }

@@ -96,7 +96,7 @@ func (s *session) open(place string) (err error) {
 	case lost && slices.Contains(s.node.Led(), 0):
 		// Only one node does this. The others thereby notice if they see another folder.
 		s.o.Logger.Warn("the archive has lost its marker, and perhaps all objects: it starts again", "place", place)
-		s.count(Counts{Gaps: 1})
+		s.gaps.Add(1)
 		if err := putMarker(s.root, own); err != nil {
 			return err
 		}

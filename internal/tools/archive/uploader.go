@@ -192,7 +192,7 @@ func (u *uploader) check() error {
 	if intact {
 		return nil
 	}
-	u.count(Counts{Gaps: 1})
+	u.gaps.Add(1)
 	u.bases.newest = baseName{}
 	u.restart(chapter{start: u.cursor})
 	return fmt.Errorf("partition %d has lost an object, and gets a new base snapshot", u.partition)
@@ -263,7 +263,7 @@ func (u *uploader) skipGap() error {
 	}
 	u.o.Logger.Warn("this node lacks records for the archive: it has a gap, unless an earlier leader uploads them",
 		"partition", u.partition, "after", u.cursor, "up_to", next)
-	u.count(Counts{Gaps: 1})
+	u.gaps.Add(1)
 	u.restart(chapter{start: next})
 	return nil
 }
@@ -330,7 +330,7 @@ func (u *uploader) uploadNext() (atEnd bool, err error) {
 	if err := u.put(o.path(u.partition), b.block); err != nil {
 		return false, err
 	}
-	u.count(Counts{Bytes: uint64(o.bytes)})
+	u.uploaded.Add(uint64(o.bytes))
 	u.cursor = o.last
 	u.objects++
 	return atEnd, nil

@@ -38,7 +38,7 @@ func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
 	begun := t.o.Now()
 	var pause backoff.Pause
 	for {
-		payload, err := function(ctx, t.db, []byte("DUMP"))
+		payload, err := function(ctx, t.db, "FUNCTION", "DUMP")
 		final := err == nil || errors.Is(err, client.ErrPermission)
 		if final || t.o.Now().Sub(begun) > t.o.RetryTimeout || !pause.Sleep(ctx, pauses) {
 			return payload, err
@@ -59,7 +59,7 @@ func (b *Backup) RestoreFunctions(ctx context.Context, db Cluster, replace bool)
 	if replace {
 		policy = "REPLACE"
 	}
-	_, err := function(ctx, db, []byte("RESTORE"), b.Functions, []byte(policy))
+	_, err := function(ctx, db, "FUNCTION", "RESTORE", string(b.Functions), policy)
 	switch {
 	case err == nil:
 		return nil
@@ -69,10 +69,9 @@ func (b *Backup) RestoreFunctions(ctx context.Context, db Cluster, replace bool)
 	return fmt.Errorf("restore the function libraries: %w", err)
 }
 
-// function executes a subcommand of FUNCTION and returns its reply. The protocol treats all of
-// them as writes.
-func function(ctx context.Context, db Cluster, args ...[]byte) ([]byte, error) {
-	reply, err := db.DoRaw(ctx, append([][]byte{[]byte("FUNCTION")}, args...), false, 2)
+// function executes a FUNCTION command and returns its reply. The protocol treats all of them as writes.
+func function(ctx context.Context, db Cluster, words ...string) ([]byte, error) {
+	reply, err := db.DoRaw(ctx, resp.Args(words...), false, 2)
 	if err != nil {
 		return nil, err
 	}

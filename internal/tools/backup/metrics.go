@@ -5,17 +5,14 @@ import "fmt"
 // Metrics returns the metrics of a complete backup in Prometheus's text format, for the
 // textfile collector of node_exporter.
 func (m *Manifest) Metrics() (text []byte) {
-	for _, metric := range []struct {
-		name, help string
-		value      int64
-	}{
-		{"vegadb_backup_last_success_timestamp_seconds", "Start of the latest backup that is complete. It contains every write acknowledged before.", m.Begun.Unix()},
-		{"vegadb_backup_duration_seconds", "Duration of this backup.", int64(m.Completed.Sub(m.Begun).Seconds())},
-		{"vegadb_backup_entries", "Entries in this backup.", int64(m.Entries)},
-		{"vegadb_backup_bytes", "Size of this backup.", m.Bytes},
-	} {
+	add := func(name, help string, value int64) {
 		text = fmt.Appendf(text, "# HELP %[1]s %[2]s\n# TYPE %[1]s gauge\n%[1]s{cluster=%[3]q} %[4]d\n",
-			metric.name, metric.help, m.ClusterID, metric.value)
+			name, help, m.ClusterID, value)
 	}
+	add("vegadb_backup_last_success_timestamp_seconds",
+		"Start of the latest backup that is complete. It contains every write acknowledged before.", m.Begun.Unix())
+	add("vegadb_backup_duration_seconds", "Duration of this backup.", int64(m.Completed.Sub(m.Begun).Seconds()))
+	add("vegadb_backup_entries", "Entries in this backup.", int64(m.Entries))
+	add("vegadb_backup_bytes", "Size of this backup.", m.Bytes)
 	return text
 }

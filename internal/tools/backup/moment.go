@@ -46,7 +46,7 @@ func (t *taker) atOneMoment(ctx context.Context, receive func(context.Context) e
 
 // fixMoment begins a backup of all partitions, and forgets the files of an earlier moment.
 func (t *taker) fixMoment(ctx context.Context) error {
-	piece, err := (&reception{t: t, piece: wire.BackupPiece{Token: t.m.Token}}).ask(ctx, wire.BackupAll)
+	piece, err := t.newReception(0).ask(ctx, wire.BackupAll)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (t *taker) askMissing(ctx context.Context, flags uint8) {
 		}
 		body := wire.BackupBody{Partition: uint32(partition), Token: t.m.Token}
 		req := wire.Request{Op: wire.OpBackup, OpFlags: flags, Body: body.Append(nil)}
-		_, _, _ = (&reception{t: t, partition: partition}).askOnce(ctx, releaseWithin, &req)
+		_, _, _ = t.newReception(partition).askOnce(ctx, releaseWithin, &req)
 	}
 }
 

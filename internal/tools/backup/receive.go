@@ -34,11 +34,10 @@ var errGone = errors.New("the node has closed the backup")
 
 // receive writes and verifies the file of one partition.
 func (t *taker) receive(ctx context.Context, partition int) (*File, error) {
-	r := &reception{t: t, partition: partition, sum: sha256.New()}
+	r := t.newReception(partition)
 	taken := t.timestamp()
 	err := t.dir.Put(fileName(partition), func(out io.Writer) error {
-		r.out = out
-		return r.run(ctx)
+		return r.run(ctx, out)
 	})
 	if err != nil {
 		t.received(-r.off)
@@ -56,14 +55,18 @@ func (t *taker) receive(ctx context.Context, partition int) (*File, error) {
 type reception struct {
 	t         *taker
 	partition int
-	out       io.Writer
 	sum       hash.Hash
 	off       int64
 	piece     wire.BackupPiece // last piece; all pieces have the same token, size, index and entries
 }
 
-func (r *reception) run(ctx context.Context) error {
-	r.piece.Token = r.t.m.Token
+// newReception starts at the beginning of a partition's file of the current moment.
+func (t *taker) newReception(partition int) *reception {
+	return &reception{t: t, partition: partition, sum: sha256.New(), piece: wire.BackupPiece{Token: t.m.Token}}
+}
+
+// run copies the whole file to out.
+func (r *reception) run(ctx context.Context, out io.Writer) error {
 	for {
 		piece, err := r.ask(ctx, 0)
 		if err != nil {
@@ -82,24 +85,17 @@ func (r *reception) run(ctx context.Context) error {
 				uint64(r.off)+uint64(len(piece.Data)), piece.Size)
 		}
 		r.piece = piece
-		if err := r.write(piece.Data); err != nil {
+		if _, err := out.Write(piece.Data); err != nil {
 			return err
 		}
+		r.sum.Write(piece.Data)
+		r.off += int64(len(piece.Data))
+		r.t.received(int64(len(piece.Data)))
 		if uint64(r.off) == piece.Size {
 			_, _ = r.ask(ctx, wire.BackupEnd) // optional: the node would close the backup after a timeout
 			return nil
 		}
 	}
-}
-
-func (r *reception) write(data []byte) error {
-	if _, err := r.out.Write(data); err != nil {
-		return err
-	}
-	r.sum.Write(data)
-	r.off += int64(len(data))
-	r.t.received(int64(len(data)))
-	return nil
 }
 
 // ask sends one request, and retries after temporary errors, such as a failed leader or a busy node.

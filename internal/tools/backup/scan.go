@@ -6,7 +6,6 @@ import (
 	"io"
 
 	"github.com/prakashpandey/vegadb/internal/base/database"
-	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
@@ -34,7 +33,7 @@ func Scan(ctx context.Context, db Cluster, o Options, each func(Entry) error) (*
 
 // scan reads the file of a partition where it is.
 func (t *taker) scan(ctx context.Context, partition int, each func(Entry) error) (*File, error) {
-	r := &reception{t: t, partition: partition, piece: wire.BackupPiece{Token: t.m.Token}}
+	r := t.newReception(partition)
 	in, err := OpenPieces(fileName(partition), func(offset int64) ([]byte, int64, error) {
 		r.off = offset
 		piece, err := r.ask(ctx, 0)
@@ -46,8 +45,7 @@ func (t *taker) scan(ctx context.Context, partition int, each func(Entry) error)
 	if err != nil {
 		return nil, err
 	}
-	f := &File{Partition: partition, Name: in.Name(), Index: r.piece.Index, Entries: r.piece.Entries,
-		Timeline: changelog.Timeline(r.piece.Timeline), Bytes: int64(r.piece.Size)}
+	f := r.announced()
 	if err := walk(ctx, in, t.m, f, each); err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package backup
 import (
 	"archive/tar"
 	"context"
-	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -79,10 +78,9 @@ func (t *taker) oneAtATime(ctx context.Context, receive receiver) error {
 // stream adds the file of a partition to the archive.
 func (t *taker) stream(ctx context.Context, archive *tar.Writer, partition int) (*File, error) {
 	taken := t.timestamp()
-	out := &member{archive: archive, header: tar.Header{Name: fileName(partition), Mode: 0o600, ModTime: taken}}
-	r := &reception{t: t, partition: partition, out: out, sum: sha256.New()}
-	out.r = r
-	err := r.run(ctx)
+	r := t.newReception(partition)
+	out := &member{archive: archive, header: tar.Header{Name: fileName(partition), Mode: 0o600, ModTime: taken}, r: r}
+	err := r.run(ctx, out)
 	if err == nil {
 		return r.file(taken), nil
 	}
@@ -131,9 +129,16 @@ func (m *member) pad() error {
 	return nil
 }
 
-// file describes what was received.
-func (r *reception) file(taken time.Time) *File {
+// announced describes the file as the node has announced it.
+func (r *reception) announced() *File {
 	return &File{Partition: r.partition, Name: fileName(r.partition), Index: r.piece.Index, Entries: r.piece.Entries,
-		Timeline: changelog.Timeline(r.piece.Timeline), Bytes: r.off, SHA256: hex.EncodeToString(r.sum.Sum(nil)),
-		Taken: taken}
+		Timeline: changelog.Timeline(r.piece.Timeline), Bytes: int64(r.piece.Size)}
+}
+
+// file describes the file after run has received all of it.
+func (r *reception) file(taken time.Time) *File {
+	f := r.announced()
+	f.SHA256 = hex.EncodeToString(r.sum.Sum(nil))
+	f.Taken = taken
+	return f
 }

@@ -65,17 +65,16 @@ func Take(ctx context.Context, db Cluster, dir Folder, o Options) (*Manifest, er
 
 // newTaker applies the defaults of the options.
 func newTaker(db Cluster, dir Folder, o Options) *taker {
-	t := &taker{db: db, dir: dir, o: o, m: &Manifest{}}
-	if t.o.Parallel <= 0 {
-		t.o.Parallel = 2
+	if o.Parallel <= 0 {
+		o.Parallel = 2
 	}
-	if t.o.RetryTimeout <= 0 {
-		t.o.RetryTimeout = time.Minute
+	if o.RetryTimeout <= 0 {
+		o.RetryTimeout = time.Minute
 	}
-	if t.o.Now == nil {
-		t.o.Now = time.Now
+	if o.Now == nil {
+		o.Now = time.Now
 	}
-	return t
+	return &taker{db: db, dir: dir, o: o, m: &Manifest{}}
 }
 
 func (t *taker) newManifest(topology *client.Topology) *Manifest {

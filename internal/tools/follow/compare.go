@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/database"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
@@ -52,6 +53,9 @@ type comparison struct {
 	result Compared
 	tell   func(keys int64)
 
+	// shard returns the old server that has a key of the side that is being compared.
+	shard func(key string) int
+
 	database          int  // that all connections have selected
 	withoutReadCounts bool // see omitsReadCounts
 }
@@ -88,12 +92,14 @@ func Compare(
 		c.result.Missing = append(c.result.Missing, s.omitted...)
 	}
 	for i := range shards {
-		if err := c.side(c.old[i], sample, func(string) int { return i }, c.keys); err != nil {
+		c.shard = func(string) int { return i }
+		if err := c.side(c.old[i], sample, c.keys); err != nil {
 			return c.result, err
 		}
 	}
 	if sample == 0 {
-		err = c.side(c.vega, 0, c.shardOf, c.additional)
+		c.shard = c.shardOf
+		err = c.side(c.vega, 0, c.additional)
 	}
 	return c.result, err
 }
@@ -142,17 +148,14 @@ func (c *comparison) shardOf(key string) int {
 	return 0
 }
 
-// compare compares keys of a database. shard returns the old server that has a key.
-type compare func(db int, keys []string, shard func(key string) int) error
-
-// side compares keys that one side has.
-func (c *comparison) side(from *redis.Conn, sample int, shard func(key string) int, these compare) error {
+// side passes keys that one side has to compare, one database after the other.
+func (c *comparison) side(from *redis.Conn, sample int, compare func(keys []string) error) error {
 	info, err := from.Do("INFO", "keyspace")
 	if err != nil {
 		return err
 	}
-	c.result.Missing = append(c.result.Missing, furtherDatabases(info.Bulk)...)
-	sizes, total := databases(string(info.Bulk))
+	sizes, total, further := databases(info.Bulk)
+	c.result.Missing = append(c.result.Missing, further...)
 	for db, size := range sizes {
 		if size == 0 {
 			continue
@@ -161,9 +164,9 @@ func (c *comparison) side(from *redis.Conn, sample int, shard func(key string) i
 			return err
 		}
 		if sample == 0 || total <= int64(sample) {
-			err = from.Scan(func(keys []resp.Value) error { return these(db, texts(keys), shard) })
+			err = from.Scan(func(keys []string) error { return compare(slices.DeleteFunc(keys, isState)) })
 		} else {
-			err = c.some(from, db, int((int64(sample)*size+total-1)/total), shard)
+			err = c.some(from, int((int64(sample)*size+total-1)/total))
 		}
 		if err != nil {
 			return err
@@ -186,51 +189,48 @@ func (c *comparison) choose(db int) error {
 	return nil
 }
 
-// databases returns the number of keys of each database.
-func databases(info string) (sizes [16]int64, total int64) {
-	for line := range strings.Lines(info) {
-		var db int
+// databases reads the number of keys of each database from INFO keyspace. further has the databases that
+// VegaDB lacks. MOVE and COPY fill them without a SELECT that a Follower would notice.
+func databases(info []byte) (sizes [database.Count]int64, total int64, further []Omission) {
+	for line := range strings.Lines(string(info)) {
+		var db uint
 		var keys int64
-		if n, _ := fmt.Sscanf(line, "db%d:keys=%d", &db, &keys); n == 2 && db < len(sizes) {
+		switch n, _ := fmt.Sscanf(line, "db%d:keys=%d", &db, &keys); {
+		case n < 2:
+		case db < database.Count:
 			sizes[db] = keys
 			total += keys
+		case keys > 0:
+			further = append(further, omissionf("database %d has %d keys, and VegaDB has the databases 0 to %d",
+				db, keys, database.Count-1))
 		}
 	}
-	return sizes, total
+	return sizes, total, further
 }
 
 // some draws n random keys, and compares each different one once.
-func (c *comparison) some(from *redis.Conn, db, n int, shard func(string) int) error {
+func (c *comparison) some(from *redis.Conn, n int) error {
 	seen := make(map[string]bool)
 	for ; n > 0; n -= compareBatch {
 		keys, err := from.RandomKeys(min(n, compareBatch), seen)
 		if err != nil {
 			return err
 		}
-		if err := c.keys(db, slices.DeleteFunc(keys, isState), shard); err != nil {
+		if err := c.keys(slices.DeleteFunc(keys, isState)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func texts(values []resp.Value) (list []string) {
-	for i := range values {
-		if key := string(values[i].Bulk); !isState(key) {
-			list = append(list, key)
-		}
-	}
-	return list
-}
-
 // additional compares those keys of VegaDB that the old servers do not have. The others were compared before.
-func (c *comparison) additional(db int, keys []string, shard func(string) int) error {
+func (c *comparison) additional(keys []string) error {
 	for _, key := range keys {
-		c.old[shard(key)].Send("PTTL", key)
+		c.old[c.shard(key)].Send("PTTL", key)
 	}
 	var only []string
 	for _, key := range keys {
-		ttl, err := c.old[shard(key)].Answer()
+		ttl, err := c.old[c.shard(key)].Answer()
 		if err != nil {
 			return err
 		}
@@ -238,17 +238,17 @@ func (c *comparison) additional(db int, keys []string, shard func(string) int) e
 			only = append(only, key)
 		}
 	}
-	return c.keys(db, only, shard)
+	return c.keys(only)
 }
 
 // keys compares keys until they are equal, or have been different for too long.
-func (c *comparison) keys(db int, keys []string, shard func(string) int) error {
+func (c *comparison) keys(keys []string) error {
 	// No client can read a key that a primary has in the slot of another one.
-	keys = slices.DeleteFunc(keys, func(key string) bool { return shard(key) != c.shardOf(key) })
+	keys = slices.DeleteFunc(keys, func(key string) bool { return c.shard(key) != c.shardOf(key) })
 	c.result.Keys += int64(len(keys))
 	c.tell(c.result.Keys)
 	for batch := range slices.Chunk(keys, compareBatch) {
-		if err := c.compareUntilEqual(db, batch, shard); err != nil {
+		if err := c.compareUntilEqual(batch); err != nil {
 			return err
 		}
 		if len(c.result.Differences) >= maxDifferences {
@@ -259,11 +259,11 @@ func (c *comparison) keys(db int, keys []string, shard func(string) int) error {
 }
 
 // compareUntilEqual compares a batch of keys again and again, and adds those that are never equal to the result.
-func (c *comparison) compareUntilEqual(db int, keys []string, shard func(string) int) error {
+func (c *comparison) compareUntilEqual(keys []string) error {
 	last := map[string]uint32{}
 	changes := map[string]int{}
 	for attempt := 1; ; attempt++ {
-		different, err := c.batch(db, keys, shard)
+		different, err := c.batch(keys)
 		if err != nil || len(different) == 0 {
 			return err
 		}
@@ -292,28 +292,27 @@ func (c *comparison) compareUntilEqual(db int, keys []string, shard func(string)
 }
 
 // batch compares keys once.
-func (c *comparison) batch(db int, keys []string, shard func(string) int) (different []Difference, err error) {
+func (c *comparison) batch(keys []string) (different []Difference, err error) {
 	for _, key := range keys {
-		for _, conn := range []*redis.Conn{c.old[shard(key)], c.vega} {
+		for _, conn := range []*redis.Conn{c.old[c.shard(key)], c.vega} {
 			conn.Send("DUMP", key)
 			conn.Send("PTTL", key)
 		}
 	}
 	now := time.Now()
-	var got [2][2]resp.Value
 	for _, key := range keys {
-		for i, conn := range []*redis.Conn{c.old[shard(key)], c.vega} {
-			for j := range got[i] {
-				got[i][j], err = conn.Answer()
-				if err != nil {
-					return nil, err
-				}
-			}
+		old, err := c.old[c.shard(key)].Answers(2)
+		if err != nil {
+			return nil, err
 		}
-		if what := c.differs(&got[0], &got[1], time.Since(now)); what != "" {
-			d := Difference{Database: db, Key: key, What: what}
-			if !got[1][0].Null {
-				d.old = crc32.ChecksumIEEE(got[0][0].Bulk)
+		vega, err := c.vega.Answers(2)
+		if err != nil {
+			return nil, err
+		}
+		if what := c.differs(old, vega, time.Since(now)); what != "" {
+			d := Difference{Database: c.database, Key: key, What: what}
+			if !vega[0].Null {
+				d.old = crc32.ChecksumIEEE(old[0].Bulk)
 			}
 			different = append(different, d)
 		}
@@ -323,7 +322,7 @@ func (c *comparison) batch(db int, keys []string, shard func(string) int) (diffe
 
 // differs says what is different between the old server's and VegaDB's value and time to live,
 // which were read within a time.
-func (c *comparison) differs(old, vega *[2]resp.Value, within time.Duration) string {
+func (c *comparison) differs(old, vega []resp.Value, within time.Duration) string {
 	switch {
 	case old[0].Null && vega[0].Null:
 		return ""

@@ -85,12 +85,14 @@ func New(o Options) *Follower {
 // Run follows until the context ends, after a switch-over (ErrSwitched), or until an error that
 // does not go away by itself. It connects again to both servers whenever that is necessary. It also
 // ends when slots move: see Migration.
-func (f *Follower) Run(ctx context.Context) error {
+func (f *Follower) Run(ctx context.Context) (err error) {
 	f.ctx = ctx
-	if err := f.open(); err != nil {
+	f.target, err = openTarget(ctx, &f.o.Target, &f.status.applied)
+	if err != nil {
 		return err
 	}
-	defer f.close()
+	defer f.repairs.source.close()
+	defer func() { f.target.close() }() // reopenIfEnded replaces it
 	if err := f.readState(); err != nil {
 		return err
 	}
@@ -133,16 +135,6 @@ func sourceError(err error) error {
 func cannotFollow(err error) error {
 	return fatalError{fmt.Errorf("the old server cannot be followed: %w; "+
 		"docs/migrate.md says what follow needs, and how to load a snapshot instead", err)}
-}
-
-func (f *Follower) open() (err error) {
-	f.target, err = openTarget(f.ctx, &f.o.Target, &f.status.applied)
-	return err
-}
-
-func (f *Follower) close() {
-	f.target.close()
-	f.repairs.source.close()
 }
 
 // follow uses one connection to the old server.
@@ -236,10 +228,8 @@ func (f *Follower) maintain() error {
 	if err := f.ctx.Err(); err != nil {
 		return err
 	}
-	if f.target.ended() {
-		if err := f.reopen(); err != nil {
-			return err
-		}
+	if err := f.reopenIfEnded(); err != nil {
+		return err
 	}
 	if err := f.handleFailures(); err != nil {
 		return err
@@ -258,9 +248,13 @@ func (f *Follower) maintain() error {
 	return f.saveState()
 }
 
-// reopen connects to VegaDB again. All commands without a reply have failed by then, so their keys are fetched.
-func (f *Follower) reopen() error {
+// reopenIfEnded connects to VegaDB again if the connection has ended. All commands without a reply have
+// failed by then, so their keys are fetched.
+func (f *Follower) reopenIfEnded() error {
 	old := f.target
+	if !old.ended() {
+		return nil
+	}
 	old.close()
 	f.o.Tell("the connection to VegaDB has ended: %v", old.err)
 	var pause backoff.Pause

@@ -1,7 +1,6 @@
 package follow
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -132,13 +131,12 @@ func (r *repairs) fetch(ctx context.Context) error {
 	}
 	batch := r.nextBatch()
 	values, offset, err := r.ask(batch)
-	refusal, refused := errors.AsType[resp.ServerError](err)
-	switch {
+	switch class := resp.ErrorClass(err); {
 	case err == nil:
-	case !refused:
+	case !isRefusal(err):
 		r.source.close()
 		return err
-	case refusal.Class() == "MOVED", refusal.Class() == "ASK":
+	case class == "MOVED", class == "ASK":
 		return errMoved
 	case !r.relative && strings.Contains(err.Error(), "unknown command"):
 		r.relative = true // before Redis 7
@@ -184,17 +182,11 @@ func (r *repairs) ask(keys []databaseKey) (values []restored, offset int64, err 
 	}
 	c.Send("INFO", "replication")
 	c.Send("EXEC")
-	var answer resp.Value
-	var refusal error // the first one has the reason, and the last is only EXECABORT
-	for range n + 3 {
-		if answer, err = c.Answer(); err != nil && answer.Kind != '-' {
-			return nil, 0, err
-		}
-		refusal = cmp.Or(refusal, err)
+	replies, err := c.Answers(n + 3)
+	if err != nil { // the first refusal has the reason, and the last is only EXECABORT
+		return nil, 0, err
 	}
-	if refusal != nil {
-		return nil, 0, refusal
-	}
+	answer := replies[n+2]
 	if len(answer.Elements) != n+1 {
 		return nil, 0, fmt.Errorf("the old server answered EXEC with %s", answer.Describe())
 	}
@@ -207,11 +199,10 @@ func (r *repairs) ask(keys []databaseKey) (values []restored, offset int64, err 
 		if err := payload.Err(); err != nil {
 			return nil, 0, err
 		}
-		v := restored{payload: payload.Bulk}
-		if payload.Null {
-			v.payload = nil
+		v := restored{expireAt: max(expiry.N, 0)}
+		if !payload.Null {
+			v.payload = payload.Bulk
 		}
-		v.expireAt = max(expiry.N, 0)
 		if r.relative && expiry.N >= 0 {
 			v.expireAt += nowMs()
 		}

@@ -55,10 +55,12 @@ func TestRepair_StateWaitsForRepairs(t *testing.T) {
 	f.ctx = t.Context()
 	f.id = "history"
 	f.offset = 200
-	if err := f.open(); err != nil {
+	var err error
+	f.target, err = openTarget(f.ctx, &f.o.Target, &f.status.applied)
+	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.close()
+	defer f.target.close()
 	key := databaseKey{0, "k"}
 	f.repairs.wrong[key], f.repairs.fetched = 150, []restored{{databaseKey: key, offset: 150, payload: []byte("value")}}
 	f.target.applied.Store(f.offset)

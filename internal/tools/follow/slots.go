@@ -156,11 +156,9 @@ func movesAtomically(c *redis.Conn) bool {
 	}
 	jobs, _ := c.Do("CLUSTER", "GETSLOTMIGRATIONS")
 	for _, job := range jobs.Elements {
-		for pair := range slices.Chunk(job.Elements, 2) {
-			state := string(pair[len(pair)-1].Bulk)
-			if string(pair[0].Bulk) == "state" && state != "success" && state != "failed" && state != "cancelled" {
-				return true
-			}
+		state := string(job.Field("state").Bulk)
+		if state != "" && state != "success" && state != "failed" && state != "cancelled" {
+			return true
 		}
 	}
 	return false

@@ -45,7 +45,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	if err := loader.Load(f.ctx, &noting{snapshot, f, in}, o, &f.Progress); err != nil {
 		return nil, err
 	}
-	rest = snapshot.Ahead()
+	rest = snapshot.File.Rest()
 	if n := len(link.Mark); n > 0 {
 		missing := make([]byte, max(n-len(rest), 0))
 		_, err := io.ReadFull(body, missing)
@@ -54,7 +54,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 		}
 		rest = rest[n:]
 	}
-	if err := f.finishSnapshot(snapshot); err != nil {
+	if err := f.finishSnapshot(snapshot.File); err != nil {
 		return nil, err
 	}
 	f.id = link.ID
@@ -67,13 +67,13 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 
 // finishSnapshot handles the parts of a snapshot that are not keys: it sends the functions, and
 // reports the data of modules.
-func (f *Follower) finishSnapshot(snapshot *loader.RDBReader) error {
-	for _, library := range snapshot.Libraries() {
+func (f *Follower) finishSnapshot(snapshot *rdb.Reader) error {
+	for _, library := range snapshot.Libraries {
 		var load request
 		load.replace(append(resp.Args("FUNCTION", "LOAD", "REPLACE"), library)...)
 		f.send(sent{unit: unit{requests: []request{load}}, replies: 1})
 	}
-	for _, what := range snapshot.LeftOut() {
+	for _, what := range snapshot.LeftOut {
 		f.omitOther("%s", what)
 	}
 	f.target.drain() // the first state must name the libraries that VegaDB refuses
@@ -85,10 +85,8 @@ func (f *Follower) awaitCapacity() error {
 	if err := f.invalidateState(); err != nil {
 		return err
 	}
-	if f.target.ended() {
-		if err := f.reopen(); err != nil {
-			return err
-		}
+	if err := f.reopenIfEnded(); err != nil {
+		return err
 	}
 	n, err := f.o.Client.Count(f.ctx)
 	switch {
@@ -177,7 +175,7 @@ func (n *noting) Read(r *loader.Record) error {
 	case err != nil: // the connection is not the cause, so each further snapshot would fail, too
 		return fatalError{err}
 	}
-	if at := n.Soonest(); at != 0 {
+	if at := n.File.Soonest(); at != 0 {
 		n.f.expiries.store(placeOf(r.Key), at, r.Typed && rdb.FieldsExpire(r.Value))
 	}
 	return nil

@@ -30,7 +30,7 @@ const memoryBytes = 32 << 20
 
 func newSpool() *spool { return &spool{arrived: make(chan struct{}, 1)} }
 
-// Write takes p over: the caller must not change it afterwards.
+// write takes p over: the caller must not change it afterwards.
 func (s *spool) write(p []byte) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,13 +105,6 @@ func (s *spool) Read(p []byte) (int, error) {
 			return n, err
 		}
 	}
-}
-
-// waiting returns the number of bytes that were not read yet.
-func (s *spool) waiting() int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return int64(s.size) + s.at - s.read
 }
 
 func (s *spool) close() {

@@ -42,7 +42,7 @@ func TestSpool_KeepsTheOrder(t *testing.T) {
 		}
 		got += n
 	}
-	if n := s.waiting(); n != 0 {
+	if n := int64(s.size) + s.at - s.read; n != 0 {
 		t.Errorf("%d bytes are left", n)
 	}
 }

@@ -1,7 +1,6 @@
 package follow
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -24,7 +23,8 @@ func (s *switchOver) countKeys() error {
 		if err != nil {
 			return err
 		}
-		s.Missing = append(s.Missing, furtherDatabases(info.Bulk)...)
+		_, _, further := databases(info.Bulk)
+		s.Missing = append(s.Missing, further...)
 		for db := range lasting {
 			lasting[db] += lastingKeys(infoField(info.Bulk, "db"+strconv.Itoa(db)))
 		}
@@ -49,19 +49,6 @@ func (s *switchOver) countKeys() error {
 		}
 	}
 	return nil
-}
-
-// furtherDatabases returns the databases in INFO keyspace that VegaDB does not have. MOVE and COPY
-// fill them without a SELECT that a Follower would notice.
-func furtherDatabases(info []byte) (missing []Omission) {
-	for line := range strings.Lines(string(info)) {
-		var db, keys int64
-		if n, _ := fmt.Sscanf(line, "db%d:keys=%d", &db, &keys); n == 2 && db >= database.Count && keys > 0 {
-			missing = append(missing, omissionf("database %d has %d keys, and VegaDB has the databases 0 to %d",
-				db, keys, database.Count-1))
-		}
-	}
-	return missing
 }
 
 // lastingKeys returns a lower bound for the keys that never expire, from a line of INFO keyspace.
@@ -107,18 +94,13 @@ func foreignKeys(c *redis.Conn, db int, own []SlotRange) (int64, error) {
 	return sumReplies(c, sent)
 }
 
-// sumReplies reads n replies, also after a refusal, and adds up the integers among them.
-func sumReplies(c *redis.Conn, n int) (sum int64, refusal error) {
-	for range n {
-		v, err := c.Answer()
-		switch {
-		case isRefusal(err):
-			refusal = err
-		case err != nil:
-			return 0, err
-		case v.Kind == ':':
+// sumReplies reads n replies, and adds up the integers among them.
+func sumReplies(c *redis.Conn, n int) (sum int64, err error) {
+	replies, err := c.Answers(n)
+	for _, v := range replies {
+		if v.Kind == ':' {
 			sum += v.N
 		}
 	}
-	return sum, refusal
+	return sum, err
 }

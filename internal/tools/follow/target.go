@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -170,7 +171,6 @@ func (t *target) reply(s *sent) (err error) {
 		return errLost
 	}
 	for range s.replies {
-		var refused resp.ServerError
 		var one error
 		if s.state {
 			var v resp.Value
@@ -180,15 +180,13 @@ func (t *target) reply(s *sent) (err error) {
 		} else {
 			one = t.conn.Skip()
 		}
-		if one != nil && !errors.As(one, &refused) {
+		if one != nil && !isRefusal(one) {
 			t.mu.Lock()
 			t.err = one
 			t.mu.Unlock()
 			return one
 		}
-		if err == nil {
-			err = one
-		}
+		err = cmp.Or(err, one)
 	}
 	return err
 }

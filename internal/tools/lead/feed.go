@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"sync"
@@ -42,40 +43,32 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 	}
 	r.o.Tell("replica %s: %d keys sent in %v; now it follows",
 		r.conn.RemoteAddr(), n, time.Since(began).Round(time.Millisecond))
-	ping := time.NewTicker(pingEvery)
-	defer ping.Stop()
+	ping := time.Tick(pingEvery)
 	for {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-ping.C:
+		case <-ping:
 			r.send("PING")
 		case <-queue.ready:
 			if err := r.sendChanges(ctx, queue.take()); err != nil {
 				return err
 			}
 		}
-		if err := r.flush(); err != nil {
+		if err := r.w.Flush(); err != nil {
 			return err
 		}
 	}
 }
 
-func (r *replica) flush() error {
-	if err := r.conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
-		return err
-	}
-	return r.w.Flush()
-}
-
-// deadlineWriter renews the write deadline before each write, so that a large snapshot does not time out.
-type deadlineWriter struct{ r *replica }
+// deadlineWriter gives each write its own time limit, because a snapshot may take any time.
+type deadlineWriter struct{ conn net.Conn }
 
 func (d deadlineWriter) Write(p []byte) (int, error) {
-	if err := d.r.conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
+	if err := d.conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
 		return 0, err
 	}
-	return d.r.w.Write(p)
+	return d.conn.Write(p)
 }
 
 // sendSnapshot sends all keys as an RDB file, and returns their number. The length is not known in advance,
@@ -85,14 +78,14 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, err er
 		return 0, errors.New("the replica is older than Redis 4")
 	}
 	mark := randomName()
-	out := deadlineWriter{r}
-	if _, err := fmt.Fprintf(out, "+FULLRESYNC %s 0\r\n$EOF:%s\r\n", randomName(), mark); err != nil {
+	if _, err := fmt.Fprintf(r.w, "+FULLRESYNC %s 0\r\n$EOF:%s\r\n", randomName(), mark); err != nil {
 		return 0, err
 	}
-	w := rdb.NewWriter(out)
+	newWriter := rdb.NewWriter
 	if r.valkey {
-		w = rdb.NewValkeyWriter(out)
+		newWriter = rdb.NewValkeyWriter
 	}
+	w := newWriter(r.w)
 	if err := r.addFunctions(ctx, w); err != nil {
 		return 0, err
 	}
@@ -116,10 +109,10 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, err er
 	if err := w.Close(); err != nil {
 		return n, err
 	}
-	if _, err := out.Write([]byte(mark)); err != nil {
+	if _, err := r.w.WriteString(mark); err != nil {
 		return n, err
 	}
-	return n, r.flush()
+	return n, r.w.Flush()
 }
 
 // addFunctions adds the function libraries to a snapshot. A replica deletes its own when it loads the snapshot.
@@ -132,15 +125,11 @@ func (r *replica) addFunctions(ctx context.Context, w *rdb.Writer) error {
 	return w.AddLibraries(all)
 }
 
-func unixMs(t time.Time) int64 {
-	if t.IsZero() {
-		return 0
-	}
-	return t.UnixMilli()
-}
+// unixMs returns 0 for the zero time, which is before 1970.
+func unixMs(t time.Time) int64 { return max(t.UnixMilli(), 0) }
 
 func (r *replica) send(args ...string) {
-	_, _ = r.w.Write(resp.AppendCommand(nil, args)) // flush returns the error
+	_, _ = r.w.Write(resp.AppendCommand(nil, args)) // Flush returns the error
 }
 
 // sendChanges sends the new state of the changed keys.

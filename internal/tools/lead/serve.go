@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
@@ -45,7 +46,9 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 			return err
 		}
 		all.Go(func() {
-			r := &replica{o: &o, conn: conn, w: bufio.NewWriterSize(conn, 256<<10), loaded: make(chan struct{}, 1)}
+			r := &replica{
+				o: &o, conn: conn, w: bufio.NewWriterSize(deadlineWriter{conn}, 256<<10), loaded: make(chan struct{}, 1),
+			}
 			err := r.serve(ctx)
 			switch {
 			case ctx.Err() != nil || !r.synced:
@@ -120,8 +123,8 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 	reply := "+OK\r\n"
 	switch {
 	case r.synced:
-		if is("replconf") && len(args) > 1 && resp.EqualFold(args[1], "ack") && len(r.loaded) == 0 {
-			r.loaded <- struct{}{}
+		if is("replconf") && len(args) > 1 && resp.EqualFold(args[1], "ack") {
+			timeutil.Signal(r.loaded)
 		}
 		return nil
 	case is("auth"):

@@ -2,7 +2,7 @@
 // `vega-client dump`.
 //
 //	in, err := loader.NewInput(file, loader.Options{Name: "users.jsonl"})
-//	err = loader.Load(ctx, in, loader.LoadOptions{Store: loader.StoreIn(db, false), Retry: loader.Retry}, &progress)
+//	err = loader.Load(ctx, in, loader.LoadOptions{Store: loader.StoreIn(db, false)}, &progress)
 //
 // # Formats
 //

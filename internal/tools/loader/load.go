@@ -2,6 +2,7 @@ package loader
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,7 +38,7 @@ type LoadOptions struct {
 	// OnPresent receives the key of each record with ErrPresent, like OnBad. May be nil.
 	OnPresent func(key []byte)
 	// Retry returns whether a batch that failed with err may be stored again, and after which pause.
-	// attempt counts from 1. nil: never.
+	// attempt counts from 1. nil: the function Retry.
 	Retry func(err error, attempt int) (time.Duration, bool)
 	// Name is the name of the input for messages.
 	Name string
@@ -100,16 +101,15 @@ func (p *Progress) stored(first int64) {
 // Load stores all records of in. It returns when every record that was read has been stored or has failed.
 // p counts meanwhile. If an invalid line stops the load, the error is its *LineError.
 func Load(ctx context.Context, in Reader, o LoadOptions, p *Progress) error {
+	o.Concurrency = cmp.Or(o.Concurrency, 4)
+	o.BatchSize = cmp.Or(o.BatchSize, 256)
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	if o.Retry == nil {
+		o.Retry = Retry
+	}
 	l := &load{o: o, p: p}
-	if l.o.Concurrency <= 0 {
-		l.o.Concurrency = 4
-	}
-	if l.o.BatchSize <= 0 {
-		l.o.BatchSize = 256
-	}
-	if l.o.Now == nil {
-		l.o.Now = time.Now
-	}
 	ctx, l.cancel = context.WithCancelCause(ctx)
 	defer l.cancel(nil)
 	full := make(chan *batch)
@@ -149,39 +149,27 @@ type load struct {
 type batch struct {
 	records []Record
 	bytes   []byte
-	ends    []int // ends of the key and the value of each record in bytes
 	first   int64 // records before the batch
 }
 
 func (b *batch) reset() {
 	b.records = b.records[:0]
 	b.bytes = b.bytes[:0]
-	b.ends = b.ends[:0]
 }
 
-func (b *batch) add(prefix string, r *Record) {
+// add copies a record. When bytes grows, the earlier records keep its old array.
+func (b *batch) add(prefix string, r Record) {
+	start := len(b.bytes)
 	if prefix == "" {
 		b.bytes = append(b.bytes, r.Key...)
 	} else { // the key stays in its database
 		db, key := database.Split(r.Key)
 		b.bytes = database.AppendKey(b.bytes, db, append([]byte(prefix), key...))
 	}
-	b.ends = append(b.ends, len(b.bytes))
+	r.Key = slices.Clip(b.bytes[start:])
 	b.bytes = append(b.bytes, r.Value...)
-	b.ends = append(b.ends, len(b.bytes))
-	b.records = append(b.records, *r)
-}
-
-// seal sets the slices of the records, because their bytes no longer move.
-func (b *batch) seal() {
-	start := 0
-	for i := range b.records {
-		key := b.ends[2*i]
-		value := b.ends[2*i+1]
-		b.records[i].Key = b.bytes[start:key:key]
-		b.records[i].Value = b.bytes[key:value:value]
-		start = value
-	}
+	r.Value = slices.Clip(b.bytes[start+len(r.Key):])
+	b.records = append(b.records, r)
 }
 
 // read converts the input to batches. Only read uses the reader.
@@ -193,7 +181,6 @@ func (l *load) read(ctx context.Context, in Reader, full chan<- *batch) error {
 		if len(b.records) == 0 {
 			return true
 		}
-		b.seal()
 		l.p.begin(b.first, n)
 		select {
 		case full <- b:
@@ -237,7 +224,7 @@ func (l *load) read(ctx context.Context, in Reader, full chan<- *batch) error {
 		if !l.normalizeExpiry(&r) {
 			continue
 		}
-		b.add(l.o.Prefix, &r)
+		b.add(l.o.Prefix, r)
 		if len(b.records) >= l.o.BatchSize || len(b.bytes) >= batchBytes {
 			if !send() {
 				return nil
@@ -307,11 +294,7 @@ func (l *load) store(ctx context.Context, b *batch) {
 		if err == nil {
 			break
 		}
-		wait := time.Duration(0)
-		again := false
-		if l.o.Retry != nil {
-			wait, again = l.o.Retry(err, attempt)
-		}
+		wait, again := l.o.Retry(err, attempt)
 		if !again || !timeutil.Sleep(ctx, wait) {
 			first := &b.records[0]
 			last := &b.records[len(b.records)-1]

@@ -18,13 +18,11 @@ type Input struct {
 	// Format is the detected or chosen format, never Auto.
 	Format Format
 
-	consumed     atomic.Int64
+	// Consumed counts the bytes that were read from the source; for compressed input, the compressed bytes.
+	Consumed atomic.Int64
+
 	decompressor io.Closer // nil: the input is not compressed
 }
-
-// Consumed returns the number of bytes read from the source so far; for compressed input, the number of
-// compressed bytes. It is safe for concurrent use.
-func (in *Input) Consumed() int64 { return in.consumed.Load() }
 
 // Close frees the resources of the decompression. It does not close the source.
 func (in *Input) Close() error {
@@ -38,7 +36,7 @@ func (in *Input) Close() error {
 // Format Auto it chooses the format by content and name: see detect.
 func NewInput(src io.Reader, o Options) (*Input, error) {
 	in := &Input{}
-	plain, err := in.decompress(bufio.NewReaderSize(CountingReader{src, &in.consumed}, 64<<10))
+	plain, err := in.decompress(bufio.NewReaderSize(CountingReader{src, &in.Consumed}, 64<<10))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", o.Name, err)
 	}

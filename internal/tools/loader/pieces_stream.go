@@ -20,13 +20,13 @@ func (k *remoteKey) stream() *rdb.Stream {
 		return nil
 	}
 	s := &rdb.Stream{
-		Last:       k.streamID(named(info, "last-generated-id")),
-		MaxDeleted: k.streamID(named(info, "max-deleted-entry-id")),
-		Added:      uint64(named(info, "entries-added").N),
+		Last:       k.streamID(info.Field("last-generated-id")),
+		MaxDeleted: k.streamID(info.Field("max-deleted-entry-id")),
+		Added:      uint64(info.Field("entries-added").N),
 	}
-	for _, about := range named(info, "groups").Elements {
+	for _, about := range info.Field("groups").Elements {
 		g := k.group(about)
-		if pending := named(about, "pending").Elements; len(pending) > 0 {
+		if pending := about.Field("pending").Elements; len(pending) > 0 {
 			k.readPending(&g, pending[0], s.Last)
 		}
 		s.Groups = append(s.Groups, g)
@@ -41,7 +41,7 @@ func (k *remoteKey) stream() *rdb.Stream {
 
 // producers reads the idempotent requests of the entries up to an ID. info is the reply of XINFO STREAM.
 func (k *remoteKey) producers(info resp.Value, last rdb.StreamID) *rdb.Producers {
-	number := func(name string) uint64 { return uint64(named(info, name).N) }
+	number := func(name string) uint64 { return uint64(info.Field(name).N) }
 	p := &rdb.Producers{
 		Seconds: number("idmp-duration"), MaxRequests: number("idmp-maxsize"),
 		Added: number("iids-added"), Duplicates: number("iids-duplicates"),
@@ -73,15 +73,15 @@ func (k *remoteKey) producers(info resp.Value, last rdb.StreamID) *rdb.Producers
 
 // group converts a group of XINFO STREAM FULL, without its pending entries.
 func (k *remoteKey) group(about resp.Value) rdb.Group {
-	g := rdb.Group{Name: named(about, "name").Bulk, Last: k.streamID(named(about, "last-delivered-id")), Read: -1}
-	if read := named(about, "entries-read"); read.Kind == ':' {
+	g := rdb.Group{Name: about.Field("name").Bulk, Last: k.streamID(about.Field("last-delivered-id")), Read: -1}
+	if read := about.Field("entries-read"); read.Kind == ':' {
 		g.Read = read.N
 	}
-	for _, c := range named(about, "consumers").Elements {
+	for _, c := range about.Field("consumers").Elements {
 		g.Consumers = append(g.Consumers, rdb.Consumer{
-			Name:   named(c, "name").Bulk,
-			Seen:   named(c, "seen-time").N,
-			Active: named(c, "active-time").N,
+			Name:   c.Field("name").Bulk,
+			Seen:   c.Field("seen-time").N,
+			Active: c.Field("active-time").N,
 		})
 	}
 	return g
@@ -181,14 +181,4 @@ func nth(array resp.Value, i int) resp.Value {
 		return resp.Value{}
 	}
 	return array.Elements[i]
-}
-
-// named returns a value of an array of names and values, or an empty value if the name is absent.
-func named(pairs resp.Value, name string) resp.Value {
-	for i := 0; i < len(pairs.Elements); i += 2 {
-		if string(pairs.Elements[i].Bulk) == name {
-			return nth(pairs, i+1)
-		}
-	}
-	return resp.Value{}
 }

@@ -11,8 +11,10 @@ import (
 
 // RDBReader reads a snapshot file of Redis or Valkey.
 type RDBReader struct {
+	// File has the parts of the snapshot that are not keys, as far as it was read. It is nil before the first Read.
+	File *rdb.Reader
+
 	in    io.Reader
-	file  *rdb.Reader // nil: the signature was not read yet
 	key   []byte
 	value []byte
 	whole bool // nothing may follow the snapshot
@@ -21,27 +23,15 @@ type RDBReader struct {
 // NewRDBReader returns a reader of the snapshot in in.
 func NewRDBReader(in io.Reader) *RDBReader { return &RDBReader{in: in} }
 
-// Libraries returns the sources of the functions that were read so far.
-func (r *RDBReader) Libraries() [][]byte { return r.file.Libraries }
-
-// LeftOut describes the data of modules that was skipped so far.
-func (r *RDBReader) LeftOut() []string { return r.file.LeftOut }
-
-// Ahead returns what was read behind the snapshot.
-func (r *RDBReader) Ahead() []byte { return r.file.Rest() }
-
-// Soonest returns when the last record, or the first field of it, expires, in unix ms; 0: never.
-func (r *RDBReader) Soonest() int64 { return r.file.Soonest() }
-
 // Read implements Reader.
 func (r *RDBReader) Read(out *Record) (err error) {
-	if r.file == nil {
-		r.file, err = rdb.NewReader(r.in)
+	if r.File == nil {
+		r.File, err = rdb.NewReader(r.in)
 		if err != nil {
 			return err
 		}
 	}
-	f := r.file
+	f := r.File
 	if !f.Next() {
 		if f.Err() != nil {
 			return f.Err()

@@ -36,8 +36,7 @@ func TestRDB_SnapshotForRedisHasEachKeyOnce(t *testing.T) {
 
 func TestRDB_PrefixLeavesAKeyInItsDatabase(t *testing.T) {
 	var b batch
-	b.add("old:", &Record{Key: database.AppendKey(nil, 3, []byte("a"))})
-	b.seal()
+	b.add("old:", Record{Key: database.AppendKey(nil, 3, []byte("a"))})
 	if db, key := database.Split(b.records[0].Key); db != 3 || string(key) != "old:a" {
 		t.Errorf("database %d, key %q", db, key)
 	}

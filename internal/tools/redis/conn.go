@@ -29,7 +29,7 @@ const defaultTimeout = 5 * time.Second
 type Conn struct {
 	net.Conn
 	*resp.ReplyReader
-	w       resp.Writer
+	out     []byte // commands that Flush has not sent yet
 	timeout time.Duration
 	end     func() bool
 }
@@ -92,33 +92,29 @@ func (c *Conn) Close() error {
 
 // Send puts a command into the output buffer.
 func (c *Conn) Send(args ...string) {
-	c.w.Buf = resp.AppendCommand(c.w.Buf, args)
+	c.out = resp.AppendCommand(c.out, args)
 }
 
 // SendBytes is Send for arguments that are bytes.
 func (c *Conn) SendBytes(name string, args ...[]byte) {
-	c.w.Array(1 + len(args))
-	c.w.BulkString(name)
-	for _, arg := range args {
-		c.w.Bulk(arg)
-	}
+	c.out = resp.AppendCommand(c.out, append([][]byte{[]byte(name)}, args...))
 }
 
 // SendRaw puts whole commands, as they are on the wire, into the output buffer.
-func (c *Conn) SendRaw(commands []byte) { c.w.Buf = append(c.w.Buf, commands...) }
+func (c *Conn) SendRaw(commands []byte) { c.out = append(c.out, commands...) }
 
 // Buffered returns the number of bytes that Flush would send.
-func (c *Conn) Buffered() int { return len(c.w.Buf) }
+func (c *Conn) Buffered() int { return len(c.out) }
 
 // Flush sends the output buffer.
 func (c *Conn) Flush() error {
-	if len(c.w.Buf) == 0 {
+	if len(c.out) == 0 {
 		return nil
 	}
-	_, err := c.Write(c.w.Buf)
-	c.w.Buf = c.w.Buf[:0]
-	if cap(c.w.Buf) > 4<<20 {
-		c.w.Buf = nil
+	_, err := c.Write(c.out)
+	c.out = c.out[:0]
+	if cap(c.out) > 4<<20 {
+		c.out = nil
 	}
 	return err
 }
@@ -144,6 +140,20 @@ func (c *Conn) Answer() (v resp.Value, err error) {
 		return v, err
 	}
 	return v, cmp.Or(c.SetDeadline(time.Time{}), v.Err())
+}
+
+// Answers is Answer for n replies. After an error reply it reads the others, too, and returns all of them with
+// the first such error. After any other error it returns no replies.
+func (c *Conn) Answers(n int) (all []resp.Value, refusal error) {
+	for range n {
+		v, err := c.Answer()
+		if err != nil && v.Err() == nil {
+			return nil, err
+		}
+		all = append(all, v)
+		refusal = cmp.Or(refusal, err)
+	}
+	return all, refusal
 }
 
 // Setting returns the value of a setting.
@@ -173,11 +183,11 @@ func (c *Conn) RandomKeys(n int, seen map[string]bool) (keys []string, err error
 	for range n {
 		c.Send("RANDOMKEY")
 	}
-	for range n {
-		key, err := c.Answer()
-		if err != nil {
-			return nil, err
-		}
+	replies, err := c.Answers(n)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range replies {
 		if text := string(key.Bulk); !key.Null && !seen[text] {
 			seen[text] = true
 			keys = append(keys, text)
@@ -187,7 +197,7 @@ func (c *Conn) RandomKeys(n int, seen map[string]bool) (keys []string, err error
 }
 
 // Scan passes all keys of the selected database to each, a page at a time.
-func (c *Conn) Scan(each func(keys []resp.Value) error) error {
+func (c *Conn) Scan(each func(keys []string) error) error {
 	for cursor := "0"; ; {
 		page, err := c.Do("SCAN", cursor, "COUNT", "1000")
 		if err != nil {
@@ -197,7 +207,11 @@ func (c *Conn) Scan(each func(keys []resp.Value) error) error {
 			return fmt.Errorf("SCAN was answered with %s", page.Describe())
 		}
 		cursor = string(page.Elements[0].Bulk)
-		if err := each(page.Elements[1].Elements); err != nil || cursor == "0" {
+		var keys []string
+		for _, key := range page.Elements[1].Elements {
+			keys = append(keys, string(key.Bulk))
+		}
+		if err := each(keys); err != nil || cursor == "0" {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -28,17 +29,13 @@ func ParseURL(text string) (s Server, err error) {
 	default:
 		return s, fmt.Errorf("%s:// is no address of a Redis: write redis://host:port, or rediss:// for TLS", u.Scheme)
 	}
-	port := u.Port()
-	if port == "" {
-		port = "6379"
-	}
 	switch {
 	case u.Hostname() == "":
 		return s, fmt.Errorf("the address has no host: write redis://host:port")
 	case strings.Trim(u.Path, "/0") != "":
 		return s, fmt.Errorf("%s chooses a database, but a server is always read as a whole: leave it out", u.Path)
 	}
-	s.Address = net.JoinHostPort(u.Hostname(), port)
+	s.Address = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "6379"))
 	s.Username = u.User.Username()
 	s.Password, _ = u.User.Password()
 	if s.Username == "default" {

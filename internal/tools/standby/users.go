@@ -27,7 +27,7 @@ func (f *Follower) compareUsers(ctx context.Context) error {
 		}
 	}
 	names := auth.DifferingUsers(users[0].Document, users[1].Document)
-	names = fmt.Sprintf("%.1000s", resp.OneLine([]byte(names)))
+	names = fmt.Sprintf("%.1000s", resp.OneLine(names))
 	if names == f.reportedUsers {
 		return nil
 	}

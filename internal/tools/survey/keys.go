@@ -57,9 +57,9 @@ func (k *keyCheck) database(db int) error {
 	return k.c.Scan(k.page)
 }
 
-func (k *keyCheck) page(keys []resp.Value) error {
+func (k *keyCheck) page(keys []string) error {
 	for _, key := range keys {
-		k.c.Send("TYPE", string(key.Bulk))
+		k.c.Send("TYPE", key)
 	}
 	types, err := k.replies(len(keys))
 	if err != nil {
@@ -67,15 +67,15 @@ func (k *keyCheck) page(keys []resp.Value) error {
 	}
 	for i, key := range keys {
 		if string(types[i].Bulk) == "string" {
-			k.c.Send("STRLEN", string(key.Bulk))
+			k.c.Send("STRLEN", key)
 		} else { // exact up to so many elements; for more, the server would stand still too long
-			k.c.Send("MEMORY", "USAGE", string(key.Bulk), "SAMPLES", "10000")
+			k.c.Send("MEMORY", "USAGE", key, "SAMPLES", "10000")
 		}
 	}
 	sizes, err := k.replies(len(keys))
 	for i := 0; i < len(keys) && err == nil; i++ {
 		if types[i].Err() == nil { // else MOVED: no client can read the key
-			err = k.check(string(keys[i].Bulk), string(types[i].Bulk), sizes[i].N)
+			err = k.check(keys[i], string(types[i].Bulk), sizes[i].N)
 		}
 	}
 	return err
@@ -89,7 +89,7 @@ func (k *keyCheck) replies(n int) (all []resp.Value, refusal error) {
 		if err != nil && v.Kind != '-' {
 			return nil, err
 		}
-		if refused, ok := err.(resp.ServerError); ok && (refused.Class() == "NOPERM" || refused.Class() == "ERR") {
+		if class := resp.ErrorClass(err); class == "NOPERM" || class == "ERR" {
 			refusal = err
 		}
 		all = append(all, v)

@@ -71,13 +71,9 @@ func (s *survey) look(keys []string, m *measurement) error {
 		s.c.Send("DUMP", key)
 	}
 	for _, key := range keys {
-		var answers [4]resp.Value
-		for i := range answers {
-			var err error
-			answers[i], err = s.c.Answer()
-			if err != nil {
-				return err
-			}
+		answers, err := s.c.Answers(4)
+		if err != nil {
+			return err
 		}
 		if payload := answers[3]; !payload.Null { // else it has expired
 			m.add(key, string(answers[0].Bulk), string(answers[1].Bulk), answers[2].N, payload.Bulk)

@@ -121,7 +121,7 @@ func load(
 	in := &oldEntries{Options: o, next: next, unmatched: present}
 	var late Counts // of keys that were missing, but exist when they are written
 	err := loader.Load(ctx, in, loader.LoadOptions{
-		Name: "the old state", Store: loader.StoreIn(db, o.Mode == KeepPresent), Retry: loader.Retry,
+		Name: "the old state", Store: loader.StoreIn(db, o.Mode == KeepPresent),
 		Concurrency: putConcurrency, Now: o.Now,
 		OnPresent: func(key []byte) {
 			late.Present++
