@@ -142,7 +142,7 @@ func (c *Client) canSendNatively(name string, places []int) bool {
 	return len(places) > 0 || (slices.Contains(scriptCommands, name) && c.prefix == "")
 }
 
-// describe tells the client the script and the keys of a command.
+// describe records the script and the keys of a command in the call, for routing.
 func (c *Client) describe(cl *call, name string, words []string, places []int) {
 	if len(words) > 1 && slices.Contains(scriptCommands, name) {
 		c.noteScript(cl, viewOf(words[1]))

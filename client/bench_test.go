@@ -48,7 +48,7 @@ func benchClient(b *testing.B) *Client {
 	return c
 }
 
-// goroutineCounts are the loads that matter: a lone caller, a small service, and
+// goroutineCounts are the loads that matter: a single caller, a small service, and
 // many.
 func goroutineCounts() []int { return []int{1, 50, 1000} }
 
@@ -89,8 +89,8 @@ func BenchmarkPut(b *testing.B) {
 	}
 }
 
-// BenchmarkPutInCluster adds routing and, but for plain, a session to each write. The
-// server does nothing: what differs is the client's (and 32 bytes on the wire).
+// BenchmarkPutInCluster adds routing and, except in the plain case, a session to each write. The
+// server does nothing: any difference is the client's work, plus 32 bytes on the wire.
 func BenchmarkPutInCluster(b *testing.B) {
 	keys := benchKeys()
 	value := make([]byte, 64)

@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// bubble runs f in a bubble of its own with a client on a server over a pipe.
-// Time stands still unless everybody waits.
+// bubble runs f in a new synctest bubble with a client on a server over a pipe.
+// Time advances only while all goroutines are blocked.
 func bubble(t *testing.T, f func(t *testing.T, s *fakeServer, c *Client), change ...func(*Options)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -27,7 +27,7 @@ func bubble(t *testing.T, f func(t *testing.T, s *fakeServer, c *Client), change
 }
 
 // swallow lets the server take requests of one operation without answering. The
-// frames swallowed are answered by the function returned.
+// returned function answers these requests.
 func swallow(s *fakeServer, op wire.Op) (answer func()) {
 	var mu sync.Mutex
 	var session *fakeSession
@@ -133,7 +133,7 @@ func TestCancel_EndsACallWhoseReplyIsOutstanding(t *testing.T) {
 			if !errors.Is(err, context.Canceled) {
 				t.Error(err)
 			}
-			// The connection lives on, and the late reply reaches nobody.
+			// The connection stays open, and the late reply reaches no caller.
 			s.behave()
 			_, err = c.Put(context.Background(), "other", []byte("mine"))
 			must(t, err)
@@ -149,7 +149,7 @@ func TestCancel_EndsACallWhoseReplyIsOutstanding(t *testing.T) {
 	})
 }
 
-func TestCancel_LateReplyNeverReachesACallThatTookThePlace(t *testing.T) {
+func TestCancel_LateReplyNeverReachesALaterCall(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		answer := swallow(s, wire.OpGet)
 		var wg sync.WaitGroup
@@ -199,7 +199,7 @@ func TestCancel_EndsACallThatWaitsForTheWindow(t *testing.T) {
 		go func() { _, err := c.Put(context.Background(), "second", nil); result <- err }()
 		synctest.Wait()
 		cancel()
-		// It never left: the outcome is known.
+		// The request was never sent, so the outcome is known.
 		wantErr(t, <-result, ErrCanceled)
 		ctx, cancel = context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
@@ -261,7 +261,7 @@ func TestWindow_BytesInFlightAreBounded(t *testing.T) {
 		s.behave()
 		answer()
 		wg.Wait()
-		// Larger than the bound: alone, but not never.
+		// A request above the limit is still sent, but alone.
 		_, err := c.Put(context.Background(), "k", make([]byte, 100_000))
 		must(t, err)
 	}, func(o *Options) { o.MaxInFlightBytes = 2000 })
@@ -362,7 +362,7 @@ func TestTimeout_NegativeTimeoutMeansNone(t *testing.T) {
 	}, func(o *Options) { o.Timeout = -1 })
 }
 
-func TestTimeout_SilentServerIsGivenUp(t *testing.T) {
+func TestTimeout_ClosesTheConnectionToASilentServer(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		began := time.Now()
 		s.on(func(*fakeSession, *wire.Request) bool { return s.accepted.Load() == 1 })

@@ -282,7 +282,7 @@ func TestOptions_ThatDoNotApplyAreRefused(t *testing.T) {
 	wantErr(t, err, ErrInvalidArgument)
 }
 
-func TestOptions_HeaderOptionsTravel(t *testing.T) {
+func TestOptions_HeaderOptionsReachTheServer(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s)
 	seen := make(chan wire.Request, 1)
@@ -310,7 +310,7 @@ func TestOptions_HeaderOptionsTravel(t *testing.T) {
 	if r = <-seen; r.Consistency != wire.Bounded || r.ConsistencyArg != 2000 || r.Flags&wire.FlagDeadline != 0 {
 		t.Fatalf("the server got %+v, want a bounded read of 2000 ms without a deadline", r)
 	}
-	// Nothing of the last call clings to the pooled object.
+	// The pooled object keeps no state of the last call.
 	_, err = c.Get(context.Background(), "k", WithDurability(SyncAlways))
 	wantErr(t, err, ErrInvalidArgument)
 	_, err = c.Get(context.Background(), "k")
@@ -466,7 +466,7 @@ func TestValidation_WhatTheServerWouldRefuseIsNotSent(t *testing.T) {
 	must(t, err)
 }
 
-func TestError_TextSaysWhatWhereAndWhy(t *testing.T) {
+func TestError_TextHasOperationNodeAndCause(t *testing.T) {
 	e := &Error{Op: "PUT", Key: "k\n", Node: "h:1", Status: Status(wire.Busy), Message: "queue is full",
 		RetryAfter: 20 * time.Millisecond, Cause: context.DeadlineExceeded}
 	want := `vegadb: PUT "k\n" on h:1: BUSY: queue is full: context deadline exceeded (retry after 20ms)`

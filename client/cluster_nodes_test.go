@@ -89,7 +89,7 @@ func TestSeeds_AreDialledAgainWhenNoMemberIsReachable(t *testing.T) {
 	})
 }
 
-func TestTopology_LoneServerBecomesACluster(t *testing.T) {
+func TestTopology_SingleServerBecomesACluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fc := newFakeCluster(t, 3, 3)
 		fc.members = []int{0}
@@ -110,7 +110,7 @@ func TestTopology_LoneServerBecomesACluster(t *testing.T) {
 		fc.lead(1, 1)
 		_, err = c.Put(context.Background(), fc.keyIn(1), nil) // the refusal makes the client fetch the topology
 		must(t, err)
-		// A batch that was meant for a lone server is split when items are refused.
+		// A batch that was meant for a single server is split when items are refused.
 		synctest.Wait()
 		c.mu.Lock()
 		c.routes.Store(nil)

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-func TestRelaxedReads_GoToReplicasOfTheOwnZone(t *testing.T) {
+func TestRelaxedReads_GoToReplicasInTheSameZone(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.mu.Lock()
 		fc.epoch = 2
@@ -42,7 +42,7 @@ func TestRelaxedReads_GoToReplicasOfTheOwnZone(t *testing.T) {
 		if n := count(); n[0] != 60 || n[1] == 0 || n[2] == 0 || n[1]+n[2] != 60 {
 			t.Errorf("the nodes executed %v reads, want 60 on the leader and 60 spread over the followers", n)
 		}
-		// With the zone out, the others serve.
+		// While the zone is down, other replicas answer.
 		fc.kill(1)
 		fc.kill(2)
 		synctest.Wait()
@@ -78,8 +78,8 @@ func TestRelaxedReads_ReplicaThatRefusesARelaxedReadSendsItToTheLeader(t *testin
 	})
 }
 
-// A replica that has stood still for a while still takes the leader for it whose death the others have long got over.
-func TestRelaxedReads_LeaderThatIsDeadIsNotBelievedInAgainstTheTopology(t *testing.T) {
+// A replica that was paused still names a dead leader, which the other nodes replaced long ago.
+func TestRelaxedReads_RedirectToADeadLeaderDoesNotOverrideTheTopology(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(0)
 		fc.kill(2)
@@ -161,7 +161,7 @@ func TestSessionReads_AskForWhatTheClientHasSeen(t *testing.T) {
 		fc.applied[0] += 100 // the writes of another client
 		newest := fc.applied[0]
 		fc.mu.Unlock()
-		read(key) // its reply tells the index
+		read(key) // its reply has the index
 		read(key)
 		_, err = c.GetBatch(ctx, []string{key, other, key}, WithConsistency(SessionReads))
 		must(t, err)

@@ -66,7 +66,7 @@ func TestRouting_OneConnectionPerNode(t *testing.T) {
 	})
 }
 
-func TestRouting_LeaderNamedByARefusalIsAskedAtOnce(t *testing.T) {
+func TestRouting_RedirectIsFollowedImmediately(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.pushing = false
 		fc.lead(1, 0, 3)
@@ -77,7 +77,7 @@ func TestRouting_LeaderNamedByARefusalIsAskedAtOnce(t *testing.T) {
 			t.Errorf("took %v, %d refusals", time.Since(began), fc.refusals())
 		}
 		time.Sleep(2 * retry.RefreshPauses.Last)
-		// The whole map was refreshed behind it: the other partition needs no refusal.
+		// The redirect has refreshed the whole topology, so the other partition needs no redirect.
 		_, err = c.Put(context.Background(), fc.keyIn(3), nil)
 		must(t, err)
 		if n := fc.refusals(); n != 1 {

@@ -54,7 +54,7 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 	})
 }
 
-func TestDo_RefusesWhatIsNoCommand(t *testing.T) {
+func TestDo_RefusesInvalidCommands(t *testing.T) {
 	c := open(t, newFakeServer(t))
 	ctx := context.Background()
 	get := [][]byte{[]byte("GET"), []byte("k")}

@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer is at its best with -race.
+// TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer is most useful with -race.
 func TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer(t *testing.T) {
 	t.Parallel()
 	s := newFakeServer(t)
@@ -50,9 +50,9 @@ func TestConcurrency_ManyGoroutinesEachGetTheirOwnAnswer(t *testing.T) {
 	wg.Wait()
 }
 
-// TestConcurrency_CancellingAmongManyDisturbsNobody cancels at random moments, on purpose
+// TestConcurrency_CancellingDoesNotAffectOtherCalls cancels at random moments, on purpose
 // including the very moment of the reply, over connections that break.
-func TestConcurrency_CancellingAmongManyDisturbsNobody(t *testing.T) {
+func TestConcurrency_CancellingDoesNotAffectOtherCalls(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s, func(o *Options) { o.MaxInFlight = 50 })
 	stop := make(chan struct{})
@@ -99,7 +99,7 @@ func TestConcurrency_CancellingAmongManyDisturbsNobody(t *testing.T) {
 					t.Error(err)
 				}
 				cancel()
-				// A write of unknown outcome may come late; let it not meet the next.
+				// A write of unknown outcome may be executed late, and must not overlap with the next one.
 				if err != nil {
 					key = fmt.Sprint("key", g, "-", i)
 				}
@@ -146,7 +146,7 @@ func TestConcurrency_NoSlotIsLost(t *testing.T) {
 	}
 }
 
-// staticServer answers every request at once and without allocating.
+// staticServer answers every request immediately and without allocating.
 func staticServer(t testing.TB, value []byte) *fakeServer {
 	s := newFakeServer(t)
 	s.on(func(fs *fakeSession, r *wire.Request) bool {

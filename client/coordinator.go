@@ -40,7 +40,7 @@ func (c *Client) redirectToCoordinator(cl *call) {
 	}
 }
 
-// noteScript tells the client that a call runs a script, which may be known to need the coordinator.
+// noteScript records that a call runs a script, which may be known to need the coordinator.
 func (c *Client) noteScript(cl *call, name []byte) {
 	cl.script = name
 	if c.routes.Load() != nil && c.crossPartitionScripts.Has(name, time.Now().UnixMilli()) {
@@ -48,7 +48,7 @@ func (c *Client) noteScript(cl *call, name []byte) {
 	}
 }
 
-// noteKeys tells the client the stored keys of a call. Call it after the options are applied.
+// noteKeys routes a call by its stored keys. Call it after the options are applied.
 func (c *Client) noteKeys(cl *call, keys []string) {
 	r := c.routes.Load()
 	if r == nil || len(keys) < 2 {

@@ -12,8 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// start runs a node for the examples and returns a client of it, and what ends
-// both. In your program a vega-server runs somewhere and Open is all there is.
+// start runs a node for the examples and returns a client of it, and a function that stops
+// both. Your program only needs Open, with the address of a running vega-server.
 func start() (*client.Client, func()) {
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr = "127.0.0.1:0"
@@ -78,7 +78,7 @@ func ExampleClient_Put() {
 	// true
 }
 
-// A read, a decision and a write that only holds if nobody came in between.
+// A read, a decision and a write that takes effect only if no other client wrote in between.
 func ExampleClient_CompareAndPut() {
 	c, stop := start()
 	defer stop()
@@ -125,7 +125,7 @@ func ExampleClient_Batch() {
 	defer stop()
 	ctx := context.Background()
 
-	// The tag in braces brings keys to one partition: applied together.
+	// The tag in braces puts the keys into one partition, so the writes are atomic.
 	var b client.Batch
 	b.Put("{order:7}:state", []byte("paid"))
 	b.Increment("{order:7}:changes", 1)

@@ -140,7 +140,7 @@ func ExampleClient_Transact() {
 	// sold out
 }
 
-// A condition on several writes at once: they happen only if nobody else has taken the lock since.
+// A condition on several writes: they happen only if no other client has taken the lock since.
 func ExampleTxn_Require() {
 	c, stop := start()
 	defer stop()
@@ -175,7 +175,7 @@ func ExampleGather() {
 	// Output: [Ann Bob] <nil>
 }
 
-// A session that lives as long as it is used, and can be changed by several requests at once.
+// A session that lives as long as it is used, and can be changed by concurrent requests.
 func ExampleClient_GetAndExpire() {
 	c, stop := start()
 	defer stop()

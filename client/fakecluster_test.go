@@ -17,8 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// fakeCluster is several fakeServers over one store. What one of them leads, the
-// others refuse. It remembers sessions as a real one does, and complains about
+// fakeCluster is several fakeServers over one store. Only the leader of a partition serves it; the
+// others refuse. It remembers sessions as a real one does, and fails the test for
 // clients that break their side of the contract.
 type fakeCluster struct {
 	t     testing.TB
@@ -112,7 +112,7 @@ func (fc *fakeCluster) stop() {
 	}
 }
 
-// clusterBubble runs f in a bubble of its own with a client of a cluster.
+// clusterBubble runs f in a new synctest bubble with a client of a cluster.
 func clusterBubble(t *testing.T, nodes, partitions int, f func(t *testing.T, fc *fakeCluster, c *Client), change ...func(*Options)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -125,7 +125,7 @@ func clusterBubble(t *testing.T, nodes, partitions int, f func(t *testing.T, fc 
 	})
 }
 
-// open connects a client by way of the first node.
+// open connects a client through the first node.
 func (fc *fakeCluster) open(t testing.TB, change ...func(*Options)) *Client {
 	t.Helper()
 	opts := Options{Addresses: []string{fakeAddress(0)}, Dial: fc.dial}
@@ -137,7 +137,7 @@ func (fc *fakeCluster) open(t testing.TB, change ...func(*Options)) *Client {
 	return c
 }
 
-// topology is what every node says. Needs mu.
+// topology returns the topology that every node reports. Needs mu.
 func (fc *fakeCluster) topology() *wire.Topology {
 	t := &wire.Topology{Epoch: fc.epoch, ClusterID: "c", Firsts: fc.slots.Firsts()}
 	index := map[int]uint16{}
@@ -210,7 +210,7 @@ func (fc *fakeCluster) push() {
 	}
 }
 
-// kill ends a node's connections and refuses new ones; revive takes that back.
+// kill ends a node's connections and refuses new ones; revive undoes that.
 func (fc *fakeCluster) kill(node int) {
 	fc.mu.Lock()
 	fc.down[node] = true
@@ -224,7 +224,7 @@ func (fc *fakeCluster) revive(node int) {
 	delete(fc.down, node)
 }
 
-// hang lets a node take requests without answering; unhang lets it go on with them.
+// hang lets a node take requests without answering; unhang lets it answer them.
 func (fc *fakeCluster) hang(node int) {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
@@ -248,7 +248,7 @@ func (fc *fakeCluster) on(before func(int, *fakeSession, *wire.Request) bool, af
 	fc.after = after
 }
 
-// partitionOf returns that of a request, -1 if it has none.
+// partitionOf returns the partition of a request, or -1 if it has none.
 func (fc *fakeCluster) partitionOf(r *wire.Request) int {
 	key := []byte(nil)
 	switch r.Op {
@@ -294,8 +294,8 @@ func (fc *fakeCluster) handle(node int, fs *fakeSession, r *wire.Request) bool {
 	return true
 }
 
-// check complains about a sequence number that stands for two writes, and about a
-// write that comes although its client has declared to have its outcome. (What is read
+// check fails the test if two writes share a sequence number, or for a
+// write that arrives after its client has acknowledged the outcome. (A request that is read
 // from a connection after it has hung or was closed may be as late as that.)
 func (fc *fakeCluster) check(r *wire.Request) {
 	if r.Flags&wire.FlagSession == 0 {
@@ -367,7 +367,7 @@ func (fc *fakeCluster) refuse(fs *fakeSession, r *wire.Request, p int) {
 	fs.out = wire.AppendNotLeader(fs.out, r.ID, leader, fc.epoch, "not here")
 }
 
-// once answers a write of a session: by executing it, or as the first time. Needs mu.
+// once executes a write of a session, or repeats the reply to its first attempt. Needs mu.
 func (fc *fakeCluster) once(w fakeWrite, r *wire.Request, execute func() []byte, out []byte) []byte {
 	if created := binary.BigEndian.Uint64(r.Session[:]); created+600_000 <= uint64(time.Now().UnixMilli()) {
 		return wire.AppendErrorReply(out, r.ID, wire.SessionExpired, 0, "too old")
@@ -474,7 +474,7 @@ func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) 
 }
 
 // executeScan serves a page of the cursor's partition; the cursor's lower half is a
-// position, plus a number that tells nodes apart. Needs mu.
+// position, plus a number that identifies the node. Needs mu.
 func (fc *fakeCluster) executeScan(node int, fs *fakeSession, r *wire.Request) {
 	var b wire.ScanBody
 	must(fc.t, b.Decode(r.Body, &fs.lim))
@@ -571,7 +571,7 @@ func dialer(address func(string) string, dial func(context.Context, string, stri
 	return func(ctx context.Context, network, a string) (net.Conn, error) { return dial(ctx, network, address(a)) }
 }
 
-// split gives the upper half of a partition's slots to a new one with another leader. Its log goes on at the index of the split.
+// split gives the upper half of a partition's slots to a new one with another leader. Its log continues at the index of the split.
 func (fc *fakeCluster) split(p, leader int) (into int) {
 	fc.mu.Lock()
 	firsts := make([]uint16, fc.slots.Len())

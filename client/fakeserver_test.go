@@ -78,7 +78,7 @@ func (s *fakeSession) write(b []byte, greeting bool) error {
 	return err
 }
 
-// push sends a frame on every connection that has been greeted.
+// push sends a frame on every connection that has completed the handshake.
 func (s *fakeServer) push(frame []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,7 +101,7 @@ func newFakeServer(t testing.TB) *fakeServer {
 }
 
 // newPipeServer returns a server without a socket: connect with dialPipe. It
-// lives in a bubble of testing/synctest, where time is the test's own.
+// lives in a bubble of testing/synctest, which has a simulated clock.
 func newPipeServer(t testing.TB) *fakeServer {
 	return &fakeServer{t: t, entries: map[string]fakeEntry{}, conns: map[net.Conn]*fakeSession{}}
 }
@@ -135,7 +135,7 @@ func (s *fakeServer) address() string {
 	return s.listener.Addr().String()
 }
 
-// stop ends the listener and every connection at once.
+// stop ends the listener and every connection immediately.
 func (s *fakeServer) stop() {
 	if s.listener != nil {
 		s.listener.Close()
@@ -277,7 +277,7 @@ func (s *fakeSession) request(buf []byte) (int, error) {
 	return n, nil
 }
 
-// execute carries out one request and appends its reply.
+// execute executes one request and appends its reply.
 func (s *fakeSession) execute(r *wire.Request, lim *wire.Limits) {
 	s.server.mu.Lock()
 	defer s.server.mu.Unlock()

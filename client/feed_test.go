@@ -187,7 +187,7 @@ func TestFeed_RefusesWhatItCannotDeliver(t *testing.T) {
 	})
 }
 
-func TestFeed_GoesOnThroughASplitAndAFailover(t *testing.T) {
+func TestFeed_ContinuesThroughASplitAndAFailover(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
 		direct := newFeedUser(t, "", cluster.Addrs()...)

@@ -75,7 +75,7 @@ func TestForward_ReturnsRefusalsAsReplies(t *testing.T) {
 	})
 }
 
-func TestForward_TellsWhatItCannotKnow(t *testing.T) {
+func TestForward_ReportsAnUnknownOutcome(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		must(t, c.Ping(t.Context()))
 		s.on(func(fs *fakeSession, _ *wire.Request) bool {
@@ -88,7 +88,7 @@ func TestForward_TellsWhatItCannotKnow(t *testing.T) {
 	})
 }
 
-func TestOffer_IsWhatTheServerHasTold(t *testing.T) {
+func TestOffer_MatchesTheServersHandshake(t *testing.T) {
 	s := newFakeServer(t)
 	now := uint64(time.Now().Add(-time.Hour).UnixMilli())
 	s.hello = func(h wire.ClientHello) wire.ServerHello {

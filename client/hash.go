@@ -67,7 +67,7 @@ func (h Hash) Set(ctx context.Context, field, value string) error {
 	return noResult(write(ctx, h.collection, asNothing, "HSET", h.key, field, value))
 }
 
-// SetMany stores the values of several fields at once. The others stay.
+// SetMany stores the values of several fields atomically. The others stay.
 func (h Hash) SetMany(ctx context.Context, fields map[string]string) error {
 	return noResult(write(ctx, h.collection, asNothing, withList(pairs(fields), "HSET", h.key)...))
 }

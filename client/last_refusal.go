@@ -23,7 +23,7 @@ type lastRefusal struct {
 	took   time.Duration
 }
 
-// newLastRefusal is called after the first attempt. bounded says that the deadline of ctx is the caller's.
+// newLastRefusal is called after the first attempt. bounded is true if the deadline of ctx is the caller's.
 func (c *Client) newLastRefusal(ctx context.Context, cl *call, bounded bool) lastRefusal {
 	r := lastRefusal{timeout: c.opts.Timeout}
 	if bounded {

@@ -77,7 +77,7 @@ func TestSplit_CountIncludesAPartitionThatWasJustSplitOff(t *testing.T) {
 	})
 }
 
-// The earlier pages of a scan may have come through another proxy, which alone has heard of the split.
+// The earlier pages of a scan may have come through another proxy, and only that proxy knows of the split.
 func TestSplit_ProxyContinuesAScanInAPartitionThatItDoesNotKnow(t *testing.T) {
 	for _, want := range []struct {
 		partition, keys int

@@ -28,7 +28,7 @@ func TestOpen_RefusesBadOptions(t *testing.T) {
 	}
 }
 
-func TestOpen_SaysWhyItFailed(t *testing.T) {
+func TestOpen_ReportsWhyItFailed(t *testing.T) {
 	s := newFakeServer(t)
 	ctx := context.Background()
 	s.hello = func(h wire.ClientHello) wire.ServerHello {
@@ -126,7 +126,7 @@ func TestOpen_AnotherClustersServerIsRefused(t *testing.T) {
 	}
 }
 
-func TestOpen_PassesOverANodeThatIsLoading(t *testing.T) {
+func TestOpen_SkipsANodeThatIsLoading(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, _ *Client) {
 		fc.lead(1, 0)
 		fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {

@@ -81,8 +81,8 @@ type Durability uint8
 
 const (
 	SyncAlways   = Durability(wire.DurabilityAlways)   // after it is on disk
-	SyncEverySec = Durability(wire.DurabilityEverySec) // at once; it is on disk within about a second
-	SyncNever    = Durability(wire.DurabilityNever)    // at once; the operating system decides when it is on disk
+	SyncEverySec = Durability(wire.DurabilityEverySec) // immediately; it is on disk within about a second
+	SyncNever    = Durability(wire.DurabilityNever)    // immediately; the operating system decides when it is on disk
 )
 
 // Acks decides which replicas must have a write before it is acknowledged.

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestOptions_DocumentedDefaultsAreTheOnesInUse holds the comments of Options to the constants.
+// TestOptions_DocumentedDefaultsAreTheOnesInUse compares the comments of Options with the constants.
 func TestOptions_DocumentedDefaultsAreTheOnesInUse(t *testing.T) {
 	source, err := os.ReadFile("options.go")
 	if err != nil {

@@ -193,7 +193,7 @@ func countsOnce(t *testing.T, cluster *vegadb.DevCluster) {
 					t.Errorf("list-%d: %d %v, want %d", w, got, err, n)
 					return
 				}
-				// What this client has written it reads, from whatever replica.
+				// The client reads its own writes from any replica.
 				if v, err := c.Get(context.Background(), key, WithConsistency(SessionReads)); string(v) != fmt.Sprint(n) || err != nil {
 					t.Errorf("%s: read %q %v, want %d", key, v, err, n)
 					return

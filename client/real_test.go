@@ -141,7 +141,7 @@ func TestRealServer_ServesTheClientOverTLS(t *testing.T) {
 	}
 }
 
-// certificate makes one for 127.0.0.1, signed by itself.
+// certificate returns a self-signed certificate for 127.0.0.1.
 func certificate(t *testing.T, dir string) (certFile, keyFile string, pool *x509.CertPool) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(t, err)

@@ -92,7 +92,7 @@ func TestSession_WriteWhoseReplyWasLostInAFailoverTakesEffectOnce(t *testing.T) 
 func TestSession_LostWriteIsUnknownWhenTheDeadlineEndsFirst(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		loseReplies(fc, wire.OpIncrement, 1)
-		fc.kill(0) // nobody there to repeat it to, once it is lost
+		fc.kill(0) // no node is left for a retry when the reply is lost
 		fc.kill(2)
 		fc.on(nil, func(node int, fs *fakeSession, r *wire.Request) {
 			if r.Op == wire.OpIncrement {
@@ -294,7 +294,7 @@ func sessionsSeen(fc *fakeCluster) func() []wire.Request {
 	}
 }
 
-func TestSessions_AreNumberedFromOneAndTellTheServersTime(t *testing.T) {
+func TestSessions_AreNumberedFromOneAndCarryTheServersTime(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ahead := 17 * time.Minute // the server's clock
 		fc.nodes[0].hello = func(h wire.ClientHello) wire.ServerHello {

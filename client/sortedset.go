@@ -76,7 +76,7 @@ func (s SortedSet) Add(ctx context.Context, member string, score float64) error 
 	return s.AddMany(ctx, Scored{member, score})
 }
 
-// AddMany stores several members at once.
+// AddMany stores several members atomically.
 func (s SortedSet) AddMany(ctx context.Context, members ...Scored) error {
 	return noResult(write(ctx, s.collection, asNothing, withList(scores(members), "ZADD", s.key)...))
 }

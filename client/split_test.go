@@ -186,7 +186,7 @@ func TestBatch_WaitsForTheNewLeaderOfAPart(t *testing.T) {
 	}
 }
 
-func TestBatch_OfWhichAPartFailedSaysWhich(t *testing.T) {
+func TestBatch_ResultsShowWhichPartFailed(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
@@ -334,7 +334,7 @@ func TestScan_StartsAPartitionOverWhenItsNodeIsLost(t *testing.T) {
 	}
 }
 
-func TestScan_DoesNotStartOverForEver(t *testing.T) {
+func TestScan_LimitsItsRestarts(t *testing.T) {
 	clusterBubble(t, 1, 2, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
 		for i := range 40 {

@@ -22,7 +22,7 @@ type Publication struct {
 	Gap bool
 }
 
-// Subscription receives the messages of channels, on a connection of its own. Use its Messages in one
+// Subscription receives the messages of channels, on a dedicated connection. Use its Messages in one
 // goroutine; Close is safe for concurrent use.
 type Subscription struct {
 	c       *Client

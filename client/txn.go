@@ -31,7 +31,7 @@ type txnKey struct {
 }
 
 // Transact executes a transaction. fn reads what it needs and decides; then all its writes happen
-// at once, or none of them:
+// atomically, or none of them does:
 //
 //	err := c.Transact(ctx, func(tx *client.Txn) error {
 //		stock, err := tx.Hash("{shop}stock").Get(ctx, "tea")
@@ -48,7 +48,7 @@ type txnKey struct {
 //
 // Reads need a context and return the current data. Writes are only collected; a *Later has the
 // result after the commit. If another client has changed one of the keys that fn has read, nothing
-// is written, and Transact calls fn again. So fn must not have effects of its own. If it returns an
+// is written, and Transact calls fn again. So fn must not have side effects. If it returns an
 // error, Transact returns it, and nothing is written.
 //
 // If one of the writes fails, for example with ErrWrongType, none happens. ErrTimeout means that

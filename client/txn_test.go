@@ -113,7 +113,7 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 	})
 }
 
-// Money moves between accounts while others add them up. Nobody may ever see another sum.
+// Money moves between accounts while others add them up. Every reader must see the same sum.
 func TestTransactions_AreSerializable(t *testing.T) {
 	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {

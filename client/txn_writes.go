@@ -10,7 +10,7 @@ import (
 
 // Require lets the transaction take effect only if the entry of key still has this version; 0 means
 // "no entry". Otherwise Transact returns ErrVersionMismatch, with the current version in
-// Error.Version, and does not call the function again. It is a condition on all writes at once.
+// Error.Version, and does not call the function again. It is a condition on all writes.
 // Example: the version of a lock proves that no other client has taken it since.
 func (tx *Txn) Require(key string, version uint64) {
 	k := tx.keyState(tx.c.stored(key))

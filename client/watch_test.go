@@ -161,7 +161,7 @@ func TestWatcher_ContinuesAfterARestart(t *testing.T) {
 	expectChanges(t, w, "created k 1", "modified k 2 was 1", "modified k 3 was 2")
 }
 
-func TestWatcher_ThatDoesNotReadIsTold(t *testing.T) {
+func TestWatcher_ThatDoesNotReadGetsAnError(t *testing.T) {
 	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{vegadbtest.Start(t).Addr()}})
 	must(t, err)
 	defer c.Close()

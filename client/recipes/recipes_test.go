@@ -105,7 +105,7 @@ func TestLock_HolderLearnsThatItsLockIsLost(t *testing.T) {
 	})
 }
 
-func TestSemaphore_HasSoManyPlaces(t *testing.T) {
+func TestSemaphore_LimitsTheNumberOfHolders(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		db := open(t)
@@ -167,7 +167,7 @@ func TestElection_NextLeaderFollows(t *testing.T) {
 	})
 }
 
-// A holder that was killed, or paused for longer than its time to live, renews nothing. Without its client it does not either.
+// A holder that was killed, or paused for longer than its time to live, renews nothing. Closing its client has the same effect.
 func TestLeases_PlacesAndTermsOfDeadHoldersPassOn(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

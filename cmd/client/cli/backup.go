@@ -161,7 +161,7 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 }
 
 // writeMetrics replaces a file that node_exporter may read at any time. The temporary name does not
-// end in .prom, so node_exporter ignores it. node_exporter has a user of its own, so everybody may
+// end in .prom, so node_exporter ignores it. node_exporter runs as another user, so all users may
 // read the file.
 func writeMetrics(path string, m *backup.Manifest) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {

@@ -51,7 +51,7 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 	from.run(t, "--json", "backup", "verify", dir).want(t, exitOK, `~"whole":true`, "")
 	for _, n := range []int{1, 7, 32} {
 		to := serve(t, partitions(n))
-		// What expires while the backup lies there is left out.
+		// Entries that have expired since the backup are left out.
 		for deadline := time.Now().Add(time.Minute); ; {
 			r := from.run(t, "ttl", "dying")
 			if r.out == "-2\n" {
@@ -76,7 +76,7 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 }
 
 // Fault 34: a backup restored into another cluster is refused on the cluster's id
-// unless it is asked for.
+// unless a flag allows it.
 func TestRestore_IntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
 	from := serve(t, partitions(3))
 	dir := filepath.Join(t.TempDir(), "b")
@@ -92,7 +92,7 @@ func TestRestore_IntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
 	to.run(t, "--json", "restore", dir, "--overwrite").want(t, exitCondition, "", `~"status":"REFUSED"`)
 	to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1 entry ")
 
-	// Its own cluster takes it back, once it is said that it may overwrite.
+	// The original cluster accepts the backup with --overwrite.
 	from.run(t, "set", "k", "new").want(t, exitOK, "OK\n", "")
 	from.run(t, "set", "other", "stays").want(t, exitOK, "~\n", "")
 	from.run(t, "restore", dir).want(t, exitCondition, "", "~the cluster is not empty: it holds 2 entries")
@@ -149,7 +149,7 @@ func TestRestore_DamagedBackupIsNamedAndNothingIsWritten(t *testing.T) {
 	to.run(t, "--json", "backup", "verify", dir).want(t, exitCheck, "", `~"status":"CHECK_FAILED"`)
 }
 
-func TestBackup_InterruptedBackupIsSaidToBeOne(t *testing.T) {
+func TestBackup_InterruptedBackupIsReportedAsIncomplete(t *testing.T) {
 	w := serve(t, partitions(2))
 	dir := filepath.Join(t.TempDir(), "b")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -247,7 +247,7 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 	from.run(t, "backup", folder, "--keep", "3", "--resume").want(t, exitUsage, "", "~--resume needs")
 }
 
-func TestRestore_SaysIfACacheHasEvictedItsEntries(t *testing.T) {
+func TestRestore_ReportsEvictedEntries(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		from := serve(t, partitions(1))
 		dir := filepath.Join(t.TempDir(), "b")

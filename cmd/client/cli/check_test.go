@@ -97,7 +97,7 @@ func TestCheck_CatchesALostWrite(t *testing.T) {
 	}
 }
 
-// deleteOne deletes the first counter it sees: the next increment tells.
+// deleteOne deletes the first counter it sees: the next increment reveals the loss.
 func deleteOne(ctx context.Context, c *client.Client) error {
 	for {
 		for e, err := range c.Scan(ctx, client.WithPrefix("check:"), client.WithKeysOnly()) {
@@ -130,7 +130,7 @@ func TestCheck_EndsWithCtrlCAndJudges(t *testing.T) {
 	}
 }
 
-func TestCheck_RefusesNonsense(t *testing.T) {
+func TestCheck_RefusesInvalidFlags(t *testing.T) {
 	for _, c := range []struct{ flag, value, text string }{
 		{"--consistency", "eventual", "~use linearizable, lease, session, bounded or local"},
 		{"--judge", "me", "~use level or linearizable"},

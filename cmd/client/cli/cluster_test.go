@@ -67,7 +67,7 @@ func TestNodes_ClaimsNoKeysMemoryOrLagOfANodeThatIsDown(t *testing.T) {
 	}
 }
 
-func TestStatus_SaysWhatIsWrong(t *testing.T) {
+func TestStatus_ReportsProblems(t *testing.T) {
 	f, w := newFakeCluster(t)
 	for _, c := range []struct {
 		name string
@@ -213,7 +213,7 @@ func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
 	w.run(t, "--json", "cluster", "drain", "").want(t, exitNotFound, "", `~"status":"NOT_FOUND"`)
 }
 
-func TestCluster_ChangesAreAskedForAndSaid(t *testing.T) {
+func TestCluster_ChangesAreRequestedAndReported(t *testing.T) {
 	f, w := newFakeCluster(t)
 	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "db3 is being drained\n", "~warning: without it the cluster has 2 nodes: each partition will have 2 replicas instead of 3\n"+
 		"to see the progress: vega-client cluster status; to wait until it is empty: vega-client cluster drain db3 --wait\n")
@@ -292,7 +292,7 @@ func TestDrain_WaitsUntilTheNodeIsEmpty(t *testing.T) {
 	})
 }
 
-func TestRemoveByForce_WaitsUntilTheCopiesAreMadeAnew(t *testing.T) {
+func TestRemoveByForce_WaitsUntilTheReplicasAreRebuilt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		f, w := newFakeCluster(t)
@@ -313,7 +313,7 @@ func TestRemoveByForce_WaitsUntilTheCopiesAreMadeAnew(t *testing.T) {
 	})
 }
 
-func TestDrain_ThatIsTakenBackEndsTheWaitForIt(t *testing.T) {
+func TestDrain_WaitEndsWhenTheDrainIsCancelled(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		f, w := newFakeCluster(t)
@@ -329,7 +329,7 @@ func TestDrain_ThatIsTakenBackEndsTheWaitForIt(t *testing.T) {
 	})
 }
 
-func TestCluster_PauseIsSaidWhereItHoldsThingsUp(t *testing.T) {
+func TestCluster_PauseIsReportedWhereItDelaysMoves(t *testing.T) {
 	t.Parallel()
 	f, w := newFakeCluster(t)
 	f.change(func(f *fakeCluster) { f.status.Paused = true })
@@ -340,7 +340,7 @@ func TestCluster_PauseIsSaidWhereItHoldsThingsUp(t *testing.T) {
 	w.run(t, "cluster", "remove", "db3", "--wait", "--within", "1ms").want(t, exitNotYet, "", warning)
 }
 
-func TestCluster_StatesOfNodesAreShownWithTheTimeByTheClusterSClock(t *testing.T) {
+func TestCluster_AgesOfNodeStatesUseTheClustersClock(t *testing.T) {
 	f, w := newFakeCluster(t)
 	const now = 1_800_000_000_000
 	for _, c := range []struct {
@@ -369,7 +369,7 @@ func TestCluster_StatesOfNodesAreShownWithTheTimeByTheClusterSClock(t *testing.T
 			t.Errorf("%s: cluster nodes printed %q, want %q in it", c.name, r.out, c.want)
 		}
 	}
-	// Copies are not missed that a node which is being emptied does not have to hold.
+	// Replicas on a node that is being drained do not count as missing.
 	st := threeNodes()
 	st.Nodes[2].State = wire.NodeDown
 	st.Nodes[2].Draining = true

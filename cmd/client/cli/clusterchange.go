@@ -40,7 +40,7 @@ func (a *app) warn(v *view, request *wire.AdminRequest) {
 	}
 }
 
-// begin is change for work that the cluster does in the background. It also says which command waits
+// begin is change for work that the cluster does in the background. It also prints which command waits
 // until that is done.
 func (a *app) begin(ctx context.Context, request wire.AdminRequest, done, already, until, command string) error {
 	err := a.change(ctx, request, done, already)

@@ -142,7 +142,7 @@ func TestCommands_UnreachableServerIsNamedWithWhatToTry(t *testing.T) {
 	world{}.run(t, "--addr", address, "bench", "--protocol", "resp").want(t, exitUnreachable, "", "~connection refused")
 }
 
-func TestCommands_SilentAddressIsNamedOrPassedOver(t *testing.T) {
+func TestCommands_SilentAddressIsNamedOrSkipped(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // never accepts
 	if err != nil {

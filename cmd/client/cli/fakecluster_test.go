@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// fakeCluster is a server that knows ADMIN and nothing else of use. Its state is
+// fakeCluster is a server that implements only ADMIN. Its state is
 // a status that tests change.
 type fakeCluster struct {
 	t        testing.TB
@@ -32,7 +32,7 @@ type fakeCluster struct {
 	settings map[string]string    // guarded by mu
 }
 
-// Ids of the fake cluster's nodes; the first two begin alike.
+// Ids of the fake cluster's nodes; the first two have the same prefix.
 const (
 	nodeA = "3f2a11c0a1b2c3d4e5f60718293a4b5c"
 	nodeB = "3f2a99d1a1b2c3d4e5f60718293a4b5c"

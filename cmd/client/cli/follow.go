@@ -218,7 +218,7 @@ func (a *app) printMissing(missing []follow.Omission) {
 	}
 }
 
-// printFence says whether an old primary refuses writes, and what would end that.
+// printFence prints whether an old primary refuses writes, and what would end that.
 func (a *app) printFence(f *follow.Fence) {
 	if f.Err != nil {
 		a.printf("%s still accepts writes, which VegaDB does not get (%v): stop the applications that "+

@@ -36,7 +36,7 @@ func (l *statusLine) show(text string) {
 	l.shown = true
 }
 
-// showOrPrint updates the status line. Without a terminal, it prints the text as a line of its own.
+// showOrPrint updates the status line. Without a terminal, it prints the text as a separate line.
 func (a *app) showOrPrint(line *statusLine, text string) {
 	if line.on {
 		line.show(text)

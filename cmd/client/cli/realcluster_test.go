@@ -54,7 +54,7 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		}
 		w.run(t, "cluster", "status", "--wait", "--within", "2m").want(t, exitOK, "~is healthy", "")
 
-		// Back into a node alone, and into the cluster itself.
+		// Restore into a single node, and into the cluster itself.
 		to := serve(t, partitions(3))
 		to.run(t, "restore", dir+"2", "--into-other-cluster").want(t, exitOK, "", "~restored 1,003 entries (")
 		to.run(t, "get", "later").want(t, exitOK, "entry\n", "")

@@ -142,7 +142,7 @@ func (a *app) printReply(ctx context.Context, spec *command.Spec, reply *resp.Va
 	return nil
 }
 
-// waits reports whether a command has a time limit of its own.
+// waits reports whether a command has its own time limit.
 func waits(spec *command.Spec) bool {
 	return spec != nil && (spec.Flags&command.FlagBlocking != 0 || strings.HasPrefix(spec.Name, "wait"))
 }

@@ -69,7 +69,7 @@ func TestRedisCommands_RestrictedUserReachesItsKeysAtEveryNode(t *testing.T) {
 	})
 }
 
-// servesAllData checks that one node of a cluster stands for all, in all databases.
+// servesAllData checks that one node of a cluster serves all data, in all databases.
 func servesAllData(t *testing.T, w world) {
 	w.stdin = "select 2\nmset a 1 b 2 c 3 d 4\nmget a b c d\ndbsize\nmulti\nincr a\nexec\nflushdb\n"
 	w.run(t).want(t, exitOK, "OK\nOK\n1\n2\n3\n4\n4\nOK\nQUEUED\n2\nOK\n", "")

@@ -16,10 +16,10 @@ import (
 
 // The command line of redis-cli: its flags, and which words are a Redis command.
 
-// sendFlags say how the Redis command of the command line is sent.
+// sendFlags control how the Redis command of the command line is sent.
 type sendFlags struct {
 	lastFromInput   bool
-	repeat          int // negative: for ever
+	repeat          int // negative: forever
 	intervalSeconds float64
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-func TestAddresses_StartingNodeIsPassedOver(t *testing.T) {
+func TestAddresses_StartingNodeIsSkipped(t *testing.T) {
 	t.Parallel()
 	for _, password := range []string{"", "pw"} {
 		bubble.Test(t, func(t *testing.T) {

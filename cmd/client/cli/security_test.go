@@ -61,7 +61,7 @@ func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 	w.run(t, "--timeout", "1m", "--user", "reader", "get", "k").want(t, exitOK, "~(nil)", "")
 }
 
-func TestTLSIs_Verified(t *testing.T) {
+func TestTLS_IsVerified(t *testing.T) {
 	dir := t.TempDir()
 	cert, key := selfSigned(t, dir)
 	w := serve(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey = cert, key })

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-func TestShell_LinesOfAPipeAreCarriedOut(t *testing.T) {
+func TestShell_RunsTheLinesOfAPipe(t *testing.T) {
 	w := serve(t)
 	w.stdin = "set k \"a b\"\n\n# a comment\nGET k\nincr k\n2 incrby n -2\nset 'open\nquit\nset never done\n"
 	r := w.run(t)
@@ -28,7 +28,7 @@ func TestShell_LinesOfAPipeAreCarriedOut(t *testing.T) {
 	w.run(t).want(t, exitError, "", "~in line 1")
 }
 
-func TestShell_CarriesOutLinesUntilQuit(t *testing.T) {
+func TestShell_RunsLinesUntilQuit(t *testing.T) {
 	state := t.TempDir()
 	w := serve(t)
 	w.terminal = true
@@ -61,7 +61,7 @@ func TestShell_CarriesOutLinesUntilQuit(t *testing.T) {
 	}
 }
 
-func TestShell_EndsAtCtrlDAndTellsWhenTheServerIsNotThere(t *testing.T) {
+func TestShell_EndsAtCtrlDAndReportsAnUnreachableServer(t *testing.T) {
 	w := serve(t)
 	w.terminal = true
 	w.editor = &fakeEditor{}
@@ -70,7 +70,7 @@ func TestShell_EndsAtCtrlDAndTellsWhenTheServerIsNotThere(t *testing.T) {
 		want(t, exitUnreachable, "", "~cannot reach 127.0.0.1:1")
 }
 
-func TestShell_LineOfTheShellMayHaveATimeoutOfItsOwn(t *testing.T) {
+func TestShell_EachLineMaySetItsTimeout(t *testing.T) {
 	w := serve(t)
 	w.env["VEGA_ADDR"], _ = relayWithout(t, w.env["VEGA_ADDR"], "unanswered")
 	w.stdin = "set k v\n--timeout 20s get k\n--timeout 1ms get unanswered\nget k\n"

@@ -228,7 +228,7 @@ func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error
 	})
 }
 
-// functionsNote says which function libraries a backup of an earlier state has.
+// functionsNote describes which function libraries a backup of an earlier state has.
 func functionsNote(b *backup.Backup) string {
 	if b.Functions == nil {
 		return "it has no function libraries: they have no change log, and there are none now"

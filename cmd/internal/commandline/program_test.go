@@ -48,7 +48,7 @@ func TestProgram_RunsWithTheSettingsInEffect(t *testing.T) {
 	}
 }
 
-func TestProgram_WhatGoesWrongIsOneLineAndExitCode1(t *testing.T) {
+func TestProgram_ErrorsAreOneLineAndExitCode1(t *testing.T) {
 	for name, tc := range map[string]struct {
 		args []string
 		err  error
@@ -87,7 +87,7 @@ func TestHelp_IsMadeOfTheProgramsTextsItsCommandsAndItsSettings(t *testing.T) {
 	}
 }
 
-func TestProgram_ConfigAndVersionPrintWhatTheySay(t *testing.T) {
+func TestProgram_PrintsItsConfigAndVersion(t *testing.T) {
 	code, out, _ := run([]string{"config", "--config=f.toml"}, nil, nil)
 	if code != 0 || !strings.Contains(out, "partitions = 8") || !strings.Contains(out, "# file") {
 		t.Errorf("exit code %d: %s", code, out)
@@ -121,7 +121,7 @@ func TestProgram_StoppingHasTheTimeItIsGiven(t *testing.T) {
 	})
 }
 
-func TestProgram_WhatDoesNotStopIsGivenUp(t *testing.T) {
+func TestProgram_StopGivesUpAfterItsTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _, signals := stopping()
 		never := make(chan struct{})
@@ -162,7 +162,7 @@ func TestProgram_ReloadIsLogged(t *testing.T) {
 	}
 }
 
-func TestLog_IsOfTheFormAndLevelThatTheSettingsSay(t *testing.T) {
+func TestLog_HasTheConfiguredFormatAndLevel(t *testing.T) {
 	for format, want := range map[string]string{"text": "level=WARN msg=b", "json": `"msg":"b"`} {
 		var out bytes.Buffer
 		logger, level := NewLogger(&out, &config.Server{LogFormat: format, LogLevel: "warn"})

@@ -9,7 +9,7 @@
 //
 //   - An error is one line on standard error that starts with "vega-router: ", with exit code 1.
 //   - SIGTERM and SIGINT stop a running router with exit code 0, after all requests are answered or
-//     shutdown-timeout has passed. A second signal ends it at once.
+//     shutdown-timeout has passed. A second signal ends it immediately.
 //   - SIGHUP reads the users file and the certificates again, and never stops the router.
 //   - Standard output holds only the requested output. The log and errors go to standard error.
 //

@@ -38,7 +38,7 @@ func (b *buffer) String() string {
 	return b.text.String()
 }
 
-// world is an Env with a fake router, and what came out.
+// world is an Env with a fake router, and captures the output.
 type world struct {
 	Env
 	out, err buffer
@@ -115,7 +115,7 @@ func TestSIGHUP_ReloadsAndNeverEndsTheRouter(t *testing.T) {
 	})
 }
 
-func TestSignals_SecondSignalEndsItAtOnce(t *testing.T) {
+func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--cluster=a:1")
 		never := make(chan struct{})

@@ -92,7 +92,7 @@ func TestVersion_IsPrinted(t *testing.T) {
 	}
 }
 
-func TestHashPassword_MakesWhatTheUsersFileWants(t *testing.T) {
+func TestHashPassword_PrintsARuleForTheUsersFile(t *testing.T) {
 	ask := func(answers ...string) func() (string, error) {
 		return func() (string, error) {
 			a := answers[0]

@@ -26,7 +26,7 @@ func newDataDir(t *testing.T, fs vfs.FS) {
 	}
 }
 
-func TestCheckAndRepair_AcceptADirectoryInOrder(t *testing.T) {
+func TestCheckAndRepair_AcceptAHealthyDirectory(t *testing.T) {
 	for _, args := range [][]string{{"check", "d"}, {"repair", "d"}, {"repair", "d", "--apply"}} {
 		w := newWorld(args...)
 		newDataDir(t, w.FS)

@@ -14,7 +14,7 @@
 //   - An error is one line on standard error that starts with "vega-server: ", with exit code 1. Nothing
 //     was changed then.
 //   - SIGTERM and SIGINT stop a running server with exit code 0. This takes at most shutdown-timeout plus
-//     the time to write the log to disk. A second signal ends it at once.
+//     the time to write the log to disk. A second signal ends it immediately.
 //   - SIGHUP reads the users file and the TLS certificates again, and never stops the server.
 //   - Standard output holds only the requested output. The log, progress and errors go to standard error.
 //

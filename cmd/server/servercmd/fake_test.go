@@ -35,10 +35,10 @@ func (b *buffer) String() string {
 	return b.text.String()
 }
 
-// fakeNode is a Node that does what its fields say.
+// fakeNode is a Node whose fields define its behaviour.
 type fakeNode struct {
 	loaded    chan error            // WaitReady returns the value that is sent
-	close     func() error          // nil: Close succeeds at once
+	close     func() error          // nil: Close succeeds immediately
 	reload    func() error          // nil: Reload succeeds
 	reloads   chan struct{}         // one per Reload
 	progress  func() (int64, int64) // nil: 0 of 0
@@ -91,7 +91,7 @@ func (n *fakeNode) Close(context.Context) error {
 	return nil
 }
 
-// world is an Env whose outside the test holds.
+// world is an Env whose files, streams and signals the test controls.
 type world struct {
 	Env
 	out, err buffer

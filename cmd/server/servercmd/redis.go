@@ -32,7 +32,7 @@ type redisStart struct {
 	result       *redisconf.Result
 	volume       volume
 	staysDurable bool // although Redis would keep its data only in memory
-	adminMayMove bool // the arguments are those of Redis, and nobody has chosen an admin address
+	adminMayMove bool // the arguments are those of Redis, and no admin address was set
 }
 
 // hasRedisName reports whether the program was started through a link with the name of Redis or Valkey.
@@ -95,7 +95,7 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 }
 
 // chooseStorage decides where Redis's files are, where the data directory is, and whether the server uses it.
-// isDefault says that nobody has named a directory, and inMemory that the server's own setting is on.
+// isDefault is true if no directory was set, and inMemory if the server's own setting is on.
 func (r *redisStart) chooseStorage(c *config.Server, isDefault, inMemory bool) {
 	r.volume = volume{fs: r.env.FS, names: r.result, dir: cmp.Or(r.result.Dir, c.DataDir)}
 	if !isDefault {

@@ -79,7 +79,7 @@ func TestShutdown_ByAClientEndsTheServer(t *testing.T) {
 	})
 }
 
-func TestSignals_SecondSignalEndsItAtOnce(t *testing.T) {
+func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
 		never := make(chan struct{})
@@ -226,7 +226,7 @@ func TestLogLevel_FollowsConfigSet(t *testing.T) {
 	})
 }
 
-func TestBanner_SaysWhereAndWhatIsPromised(t *testing.T) {
+func TestBanner_ShowsAddressesAndDurability(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(*config.Server)
 		want   []string

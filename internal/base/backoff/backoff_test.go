@@ -30,7 +30,7 @@ func TestPauses_DoubleUpToTheLongestAndLastBetweenHalfAndAllOfIt(t *testing.T) {
 	}
 }
 
-func TestPause_GoesOnFromWhereItIsWithOtherBounds(t *testing.T) {
+func TestPause_KeepsGrowingWhenItsBoundsChange(t *testing.T) {
 	var p Pause
 	for range 20 {
 		p.Take((Bounds{time.Millisecond, time.Minute}), 0)

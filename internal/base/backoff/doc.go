@@ -4,6 +4,6 @@
 //	for try() != nil && pause.Sleep(ctx, backoff.Bounds{First: time.Millisecond, Last: time.Second}) {
 //	}
 //
-// Code without a clock of its own calls Next or Take, and waits by itself. Package retry decides which
+// Code without a clock calls Next or Take, and waits by itself. Package retry decides which
 // requests a client may repeat.
 package backoff

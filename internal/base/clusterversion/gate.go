@@ -48,7 +48,7 @@ func (g *Gate) Refusal(feature string, needed Version) error {
 	return fmt.Errorf("%s needs cluster version %d: %s", feature, needed, Advice(nodes))
 }
 
-// Advice says what to do about the nodes that keep a cluster at an old version.
+// Advice returns what to do about the nodes that keep a cluster at an old version.
 func Advice(nodes []string) string {
 	switch len(nodes) {
 	case 0:

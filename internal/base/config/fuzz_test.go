@@ -7,7 +7,7 @@ import (
 )
 
 // FuzzFile promises that no file makes the parser panic, take more than a
-// fixed amount of memory, answer in more than one line, or leave behind
+// fixed amount of memory, return an error of several lines, or leave behind
 // settings that Validate would have refused.
 func FuzzFile(f *testing.F) {
 	var all strings.Builder

@@ -34,7 +34,7 @@ func (c *Server) HeapBytes() int64 {
 	return buffers + idleBuffers + 2*max(c.LogQueueBytes, c.MaxValueBytes) + changeLog + programBytes - codeBytes
 }
 
-// FitContainer lowers the limits that nobody has set, so that MostClusterMemory fits into a container
+// FitContainer lowers the limits that were not set, so that MostClusterMemory fits into a container
 // of this size in bytes. The data gets what the other limits leave, but at least an eighth. A standalone node gets
 // the same limits, because it may become a cluster.
 func (c *Server) FitContainer(bytes int64, from Origins) {
@@ -48,7 +48,7 @@ func (c *Server) FitContainer(bytes int64, from Origins) {
 }
 
 // FitBuffers lowers buffer-limit to a number of bytes, and the limits that must fit into it. It changes only
-// settings that nobody has set, and leaves room for the others.
+// settings that were not set, and leaves room for the others.
 func (c *Server) FitBuffers(bytes int64, from Origins) {
 	lowerDefault(&c.MaxValueBytes, from["max-value-bytes"], bytes/requestCopies)
 	lowerDefault(&c.OutputLimit, from["output-limit"], max(bytes/2, c.MaxValueBytes+queryOverheadBytes))

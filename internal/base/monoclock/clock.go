@@ -79,7 +79,7 @@ func (l *Clock) Jumped() int64 {
 }
 
 // Ago returns a time, in unix ms, that is at least age ago by the wall clock and by the monotonic clock. Use it to
-// delete by age. If the wall clock was set in either direction, nobody knows which reading is right. So Ago uses the
+// delete by age. If the wall clock was set in either direction, it is unknown which reading is right. So Ago uses the
 // one that deletes less, until age has passed. It only notices settings during which it or Jumped was called.
 func (l *Clock) Ago(age time.Duration) int64 {
 	wall, mono := l.read()

@@ -45,7 +45,7 @@ func Signal(c chan<- struct{}) {
 	}
 }
 
-// Every calls do once in each period, on a goroutine of its own. stop waits for its end.
+// Every calls do once in each period, on a separate goroutine. stop waits for its end.
 func Every(period time.Duration, do func()) (stop func()) {
 	quit := make(chan struct{})
 	var running sync.WaitGroup

@@ -9,7 +9,7 @@ import (
 )
 
 // OutOfDescriptors reports whether a file could not be opened because the process or the system has
-// too many open files. That passes, and says nothing about the disk.
+// too many open files. The shortage is temporary, and does not mean that the disk has failed.
 func OutOfDescriptors(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

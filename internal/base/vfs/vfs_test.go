@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// TestImplementations_Agree puts every file system through the same questions: what passes on Mem must mean the same
+// TestImplementations_Agree runs the same checks on every file system: a test that passes on Mem must also hold
 // on a real disk.
 func TestImplementations_Agree(t *testing.T) {
 	roots := map[string]func(t *testing.T) (FS, string){

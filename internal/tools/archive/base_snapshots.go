@@ -20,7 +20,7 @@ const (
 	basePause = 3 * time.Second
 )
 
-// baseUploads is the state of a partition's base snapshots. A snapshot is uploaded by a goroutine of its own, so that
+// baseUploads is the state of a partition's base snapshots. A snapshot is uploaded by a separate goroutine, so that
 // the records do not wait for it.
 type baseUploads struct {
 	newest  baseName

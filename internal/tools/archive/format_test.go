@@ -61,7 +61,7 @@ func (o overtaken) Put(name string, write func(io.Writer) error) error {
 	return o.Folder.Put(name, write)
 }
 
-func TestClaim_OfTwoClustersAtOnceLeavesOneOwner(t *testing.T) {
+func TestClaim_ConcurrentClaimsLeaveOneOwner(t *testing.T) {
 	dir := backup.Local(vfs.NewMem(), "/archive")
 	markerOf := func(digit string) marker {
 		return marker{Format: formatName, Version: 1, ClusterID: strings.Repeat(digit, clusterDigits), Partitions: 1}

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// head says how far the archive has a partition.
+// head records how far the archive has a partition.
 type head struct {
 	Index   uint64
 	Lineage changelog.Lineage

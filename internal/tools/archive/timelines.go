@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// Each partition has a lineage of its own, but a restore needs one timeline for the whole cluster. So the reports
+// Each partition has its own lineage, but a restore needs one timeline for the whole cluster. So the reports
 // are first grouped: a group has the processes between a start of all nodes and their next stop. A later group
 // continues an earlier one if its logs have all that the earlier one has archived. If no group continues all
 // others, the archive has a fork.
@@ -98,7 +98,7 @@ func (t *timeline) endsOnSingleNode() bool {
 }
 
 // functions returns the paths of the newest function libraries in ascending order. Each leader of partition 0 has
-// uploaded a copy of its own.
+// uploaded its own copy.
 func (t *timeline) functions() (paths []string) {
 	for _, r := range t.reports {
 		paths = append(paths, r.Functions)

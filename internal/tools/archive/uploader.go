@@ -279,7 +279,7 @@ func (u *uploader) restart(c chapter) {
 	u.markIncomplete()
 }
 
-// markIncomplete tells the status that the partition cannot be restored up to the present, until advance is called.
+// markIncomplete shows in the status that the partition's latest state cannot be restored, until advance is called.
 func (u *uploader) markIncomplete() {
 	u.update(u.partition, func(j *job) {
 		j.whole = false

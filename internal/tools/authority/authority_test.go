@@ -176,7 +176,7 @@ func TestAuthority_ACAIsNeverReplaced(t *testing.T) {
 	}
 }
 
-func TestAuthority_NamesThatAreNoFoldersAreRefused(t *testing.T) {
+func TestAuthority_InvalidFolderNamesAreRefused(t *testing.T) {
 	a := open(t, t.TempDir(), time.Now())
 	for _, name := range []string{"", "../x", "a/b", "clients", ".", "-x"} {
 		if a.Node(name, nil) == nil {

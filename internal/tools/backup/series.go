@@ -128,7 +128,7 @@ func removeOld(dir Folder, clusterID string, keep int) error {
 
 // remove removes a backup, or returns ErrNotEmpty if there are other files in its folder. First
 // it marks the backup as incomplete, and it removes the mark last. So after a crash in between,
-// nobody takes the rest for a backup, and a later call of removeIncomplete finds it.
+// the rest cannot be mistaken for a backup, and a later call of removeIncomplete finds it.
 func remove(dir Folder) error {
 	names, err := dir.List()
 	if err != nil {

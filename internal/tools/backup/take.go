@@ -182,7 +182,7 @@ func (t *taker) giveUp(ctx context.Context, err error) error {
 }
 
 // undo reverts the changes of begin. If another file of the backup is left, it leaves the partial
-// manifest too: without one, nobody could tell to what the file belongs.
+// manifest too: without one, the file could not be identified.
 func (t *taker) undo() error {
 	names, err := t.dir.List()
 	if err != nil {

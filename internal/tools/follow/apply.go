@@ -239,7 +239,7 @@ func (f *Follower) restoreDue() {
 }
 
 // loadValue stores a value whose RESTORE has failed in the way of the first copy, which sends large
-// collections in pieces and tells a refused value from a passing error.
+// collections in pieces and distinguishes a refused value from a temporary error.
 func (f *Follower) loadValue(v *restored) {
 	f.target.drain()
 	record := loader.Record{Key: database.AppendKey(nil, v.db, []byte(v.key)), ExpireAt: v.expireAt}

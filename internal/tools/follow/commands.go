@@ -16,7 +16,7 @@ type request struct {
 	args [][]byte
 	raw  []byte
 	db   int // the database in which it was executed
-	// inexact says that the old server may have done something else: Redis 8.8 logs a wrong ID
+	// inexact is true if the old server may have done something else: Redis 8.8 logs a wrong ID
 	// for "MINID ~" with ACKED or DELREF.
 	inexact bool
 }

@@ -320,7 +320,7 @@ func (c *comparison) batch(keys []string) (different []Difference, err error) {
 	return different, nil
 }
 
-// differs says what is different between the old server's and VegaDB's value and time to live,
+// differs describes what is different between the old server's and VegaDB's value and time to live,
 // which were read within a time.
 func (c *comparison) differs(old, vega []resp.Value, within time.Duration) string {
 	switch {

@@ -40,5 +40,5 @@
 //
 // # Left out
 //
-// Following a move of slots key by key. A [Migration] copies the primaries concerned anew.
+// Following a move of slots key by key. A [Migration] copies the affected primaries again.
 package follow

@@ -106,7 +106,7 @@ func (e *expiries) note(r *request, places []databaseKey) (before int64) {
 const keepExpiry = math.MinInt64
 
 // expiryOf returns when the first key of a command expires afterwards: 0 for never, keepExpiry, or
-// a negative time if fields of it expire. replaces says that the result does not depend on what was
+// a negative time if fields of it expire. replaces is true if the result does not depend on what was
 // there before.
 func expiryOf(r *request) (at int64, replaces bool) {
 	number := func(i int) int64 {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestExpiry_TellsUntilWhenCommandsMustArrive gives commands one after the other. The number is the time before which VegaDB must execute the command.
-func TestExpiry_TellsUntilWhenCommandsMustArrive(t *testing.T) {
+// TestExpiry_ReturnsTheDeadlineOfEachCommand gives commands one after the other. The number is the time before which VegaDB must execute the command.
+func TestExpiry_ReturnsTheDeadlineOfEachCommand(t *testing.T) {
 	e := newExpiries()
 	for _, step := range []struct {
 		command string

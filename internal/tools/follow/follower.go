@@ -20,7 +20,7 @@ type Options struct {
 	Source redis.Server
 	Target redis.Server   // VegaDB: the client port of any node, or a router
 	Client *client.Client // the same VegaDB
-	// Load is for the snapshot: how to store records, and how many at once.
+	// Load is for the snapshot: how to store records, and how many concurrently.
 	Load loader.LoadOptions
 	// Replace deletes what VegaDB has at the beginning. Without it, the first copy needs an empty VegaDB.
 	Replace bool
@@ -175,12 +175,12 @@ func (f *Follower) follow() error {
 	return f.stream(newCommands(in, rest, f.offset, f.database))
 }
 
-// acknowledge tells the old server all the time which writes VegaDB has, so that its WAIT command
+// acknowledge keeps reporting to the old server which writes VegaDB has, so that its WAIT command
 // means VegaDB. The server sends nothing after a snapshot until it gets such a message.
 func (f *Follower) acknowledge(link *redis.Link, stop chan struct{}) {
 	for range timeutil.Ticks(stop, 100*time.Millisecond) {
 		if link.Acknowledge(f.status.applied.Load()) != nil {
-			return // the reading side tells the error
+			return // the reading side reports the error
 		}
 	}
 }

@@ -48,7 +48,7 @@ func refusing(t *testing.T, answer chan struct{}) redis.Server {
 	return redis.Server{Address: l.Addr().String()}
 }
 
-// A Follower that ends now would never look at the key again if the state were behind it.
+// If the state advanced past the key, a restarted Follower would never repair it.
 func TestRepair_StateWaitsForRepairs(t *testing.T) {
 	answer := make(chan struct{})
 	f := New(Options{Target: refusing(t, answer), Tell: t.Logf})

@@ -38,7 +38,7 @@ func (f *Follower) Status() Status {
 	}
 }
 
-// Watch measures the lag until the context ends. Run it on a goroutine of its own, beside Run.
+// Watch measures the lag until the context ends. Run it on a separate goroutine, beside Run.
 func (f *Follower) Watch(ctx context.Context) {
 	type moment struct {
 		offset int64
@@ -50,7 +50,7 @@ func (f *Follower) Watch(ctx context.Context) {
 	for range timeutil.Ticks(ctx.Done(), 200*time.Millisecond) {
 		offset, err := source.offset(ctx)
 		if err != nil {
-			continue // Run tells about it
+			continue // Run reports it
 		}
 		now := time.Now()
 		open = append(open, moment{offset, now})

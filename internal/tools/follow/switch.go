@@ -28,7 +28,7 @@ type Switched struct {
 var (
 	// ErrMissing refuses a switch-over because VegaDB lacks data: see Switched.Missing.
 	ErrMissing = errors.New("VegaDB does not have all data")
-	// ErrNoFence refuses a switch-over because an old server would go on accepting writes.
+	// ErrNoFence refuses a switch-over because an old server would keep accepting writes.
 	ErrNoFence = errors.New("the old server cannot be told to refuse writes")
 )
 

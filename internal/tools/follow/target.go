@@ -30,7 +30,7 @@ type failure struct {
 	err error
 }
 
-// target sends commands to VegaDB in one pipeline. Its replies are read by a goroutine of its own.
+// target sends commands to VegaDB in one pipeline. Its replies are read by a separate goroutine.
 type target struct {
 	conn     *redis.Conn
 	database int

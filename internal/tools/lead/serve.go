@@ -53,7 +53,7 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 			switch {
 			case ctx.Err() != nil || !r.synced:
 			case errors.Is(err, client.ErrPermission), errors.Is(err, client.ErrUnauthenticated):
-				cancel(err) // each replica would connect again for ever
+				cancel(err) // each replica would reconnect forever
 			case err == io.EOF: // not errors.Is: the feed can fail with an EOF from VegaDB
 				o.Tell("replica %s has disconnected", conn.RemoteAddr())
 			default:

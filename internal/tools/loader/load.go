@@ -84,7 +84,7 @@ func (p *Progress) Sure() int64 {
 	return p.read
 }
 
-// begin notes that records from first up to read are on their way.
+// begin records that the records from first up to read are in flight.
 func (p *Progress) begin(first, read int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

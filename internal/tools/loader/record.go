@@ -11,10 +11,10 @@ import (
 type Record struct {
 	Key   []byte
 	Value []byte
-	// Typed says that the value is a hash, a list or of another type, and that Value is what DUMP
+	// Typed is true if the value is a hash, a list or of another type. Value is then what DUMP
 	// returns for it.
 	Typed bool
-	// Accepted says that a node has had the value, as in a backup. It is then stored even if max-value-bytes
+	// Accepted is true if a node has stored the value before, as in a backup. It is then stored even if max-value-bytes
 	// is lower now.
 	Accepted bool
 	// ExpireAt is the expiry time in unix milliseconds; 0: never.

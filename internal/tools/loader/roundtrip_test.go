@@ -42,7 +42,7 @@ func readAll(t rapid.TB, text []byte, o Options) (records []Record, bad []*LineE
 	}
 }
 
-// anyBytes draws what hurts: line breaks, quotes, separators, NUL, bytes that are not UTF-8.
+// anyBytes draws troublesome bytes: line breaks, quotes, separators, NUL, bytes that are not UTF-8.
 func anyBytes() *rapid.Generator[[]byte] {
 	return rapid.OneOf(
 		rapid.SliceOfN(rapid.Byte(), 0, 40),

@@ -16,7 +16,7 @@ import (
 // Link is a connection on which a server sends its data and writes, as to a replica.
 type Link struct {
 	*Conn
-	// Full says that a snapshot comes first: the server could not continue.
+	// Full is true if a snapshot comes first: the server could not continue.
 	Full   bool
 	ID     string // the server's replication id
 	Offset int64  // bytes of the replication stream before the first command that follows
@@ -119,7 +119,7 @@ func (l *Link) snapshot() error {
 // writes a snapshot, and PING every 10 s afterwards.
 const syncTimeout = 60 * time.Second
 
-// line reads a line. Empty ones only say that the server is alive.
+// line reads a line. Empty ones are keepalives.
 func (l *Link) line() (string, error) {
 	for {
 		if err := l.SetReadDeadline(time.Now().Add(syncTimeout)); err != nil {

@@ -22,7 +22,7 @@ func TestDirectives_AllOfRedisAndValkeyAreKnown(t *testing.T) {
 	}
 }
 
-func TestDirectives_ConvertedOnesGetAVerdictOfTheirOwn(t *testing.T) {
+func TestDirectives_ConvertedOnesGetASpecificVerdict(t *testing.T) {
 	const tls = "tls-port 1;tls-cert-file c;tls-key-file k;"
 	values := map[string]string{
 		"appendonly": "no", "appendfsync": "always", "protected-mode": "yes", "save": "1 1", "rename-command": "get ''",

@@ -10,7 +10,7 @@ import (
 
 const alwaysTCP = "VegaDB always has a TCP port: use one on loopback, or protect it with a password"
 
-// convertNetwork converts the address, TLS and the Unix socket. open says that the user default needs no password.
+// convertNetwork converts the address, TLS and the Unix socket. open is true if the user default needs no password.
 func (c *converter) convertNetwork(open bool) {
 	port, needsCertificate := c.convertPorts()
 	socketLine, socket := c.text("unixsocket", "")

@@ -111,7 +111,7 @@ var unneeded = []struct{ reason, names string }{
 		vset-force-single-threaded-execution`},
 }
 
-// converted has the directives that the converter handles with code of their own.
+// converted has the directives that the converter handles with special code.
 const converted = `
 	aclfile appenddirname appendfilename appendfsync appendonly availability-zone bf-error-rate
 	bf-expansion-factor bf-initial-size bind client-output-buffer-limit databases dbfilename dir

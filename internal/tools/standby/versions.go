@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-// A standby has log indexes of its own, so its versions must be raised before it takes writes. It keeps a version
+// A standby has its own log indexes, so its versions must be raised before it takes writes. It keeps a version
 // offset that is not below its source's. So Promote can find the next one without the source.
 
 // copyVersionOffset raises the version offset of one cluster to that of another.

@@ -102,7 +102,7 @@ func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) 
 }
 
 func (s *survey) number(name string) int64 {
-	n, _ := strconv.ParseInt(s.info[name], 10, 64) // 0 if the server does not tell it
+	n, _ := strconv.ParseInt(s.info[name], 10, 64) // 0 if the server does not report it
 	return n
 }
 

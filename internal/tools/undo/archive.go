@@ -34,7 +34,7 @@ func (a archivedEvents) Read(_ context.Context, partition int, after uint64) (ch
 }
 
 // lateInArchive returns the partitions whose base snapshot may have a part of a transaction after the cut. The
-// records cannot tell, because the other parts may never have been uploaded. So each base snapshot says what it
+// records cannot tell, because the other parts may never have been uploaded. So each base snapshot lists what it
 // needs.
 func (p *Plan) lateInArchive() (late []int) {
 	cut := byPartition(p.Cut)
@@ -66,7 +66,7 @@ func (p *Plan) Complete() (moment time.Time, limited bool) {
 	return time.UnixMilli(complete).UTC(), complete < p.target.time
 }
 
-// Describe says which state the plan makes.
+// Describe names the state that the plan restores.
 func (p *Plan) Describe() string {
 	moment, limited := p.Complete()
 	switch {
@@ -87,7 +87,7 @@ func (p *Plan) Describe() string {
 // usualDelay is more than the partitions of an archive differ while all uploads work.
 const usualDelay = 5 * time.Second
 
-// Warning says why the state from an archive may not be what the operator expects; "": there is no reason.
+// Warning explains why the state from an archive may not be what the operator expects; "": there is no reason.
 func (p *Plan) Warning() string {
 	warning := p.lagWarning()
 	if p.past.archive != nil && p.past.archive.LacksReports {

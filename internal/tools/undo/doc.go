@@ -14,7 +14,7 @@
 //
 // The base snapshots are from different moments. So one of them may have a part of a transaction whose other parts are
 // after the cut. Plan looks beyond the cut for that, and then begins again with an older base snapshot. An archive may
-// lack these parts, so its base snapshots say how far the other partitions must reach (FromArchive).
+// lack these parts, so its base snapshots record how far the other partitions must reach (FromArchive).
 //
 // Write replays one partition at a time, so it needs the memory of the largest. A partition that was split
 // off after its parent's base snapshot begins with a copy of the parent's keys, and needs the memory of both.

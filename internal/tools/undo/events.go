@@ -20,7 +20,7 @@ type Event struct {
 	ID      uint64    `json:"id"` // the index of its record in partition 0
 	Time    time.Time `json:"time"`
 	Command string    `json:"command"` // such as "FLUSHDB 3"
-	// GapFollows says that the change log lacks records after it, so that it may not be the last event.
+	// GapFollows is true if the change log lacks records after the event, so it may not be the last event.
 	GapFollows bool `json:"gap_follows,omitempty"`
 	// User and Client are empty if the node that had the request does not answer, or has lost it in a crash.
 	User   string `json:"user,omitempty"`

@@ -92,7 +92,7 @@ func (p *Past) hasGapAfter(partition int, index uint64) (gap bool) {
 func (p *Past) Allows(target Target) bool { return target.time >= p.Oldest }
 
 // Retain asks the nodes to keep what a restore to the target needs, for at most an hour. They may still
-// run out of disk space. release ends that, also for earlier runs with the same target and readOnly.
+// run out of disk space. release ends the hold, also for earlier runs with the same target and readOnly.
 // An archive needs no hold.
 func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (release func(), err error) {
 	source, ok := p.Source.(*running)

@@ -40,7 +40,7 @@ func (t Target) allows(b *changelog.BaseSnapshot) bool {
 	return b.Time <= t.time && !includesEvent
 }
 
-// Plan says how to make a state. Its records have been read once.
+// Plan describes how to restore a state. Its records have been read once.
 type Plan struct {
 	Cut changelog.Position
 	// Time is that of the last write in the state; zero: it has none.

@@ -64,7 +64,7 @@ func (p *Plan) Write(
 	}
 }
 
-// baseError says that a base snapshot cannot be read.
+// baseError means that a base snapshot cannot be read.
 type baseError struct {
 	base changelog.BaseSnapshot
 	error

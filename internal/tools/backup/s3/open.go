@@ -24,9 +24,9 @@ import (
 const (
 	// stallTime is how long a connection may make no progress.
 	stallTime = time.Minute
-	// cleanUpTime is how long requests go on after the end of Open's context.
+	// cleanUpTime is how long requests continue after the end of Open's context.
 	cleanUpTime = 3 * time.Second
-	// roleTime limits a request for the credentials of a role. Outside of a cloud, nobody answers it.
+	// roleTime limits a request for the credentials of a role. Outside of a cloud, it gets no answer.
 	roleTime = 5 * time.Second
 )
 
@@ -34,7 +34,7 @@ const (
 // a password.
 var ErrInvalid = errors.New("cannot use object storage")
 
-// Open returns the folder s3://BUCKET/PREFIX. It does not contact the store yet. Requests go on for three
+// Open returns the folder s3://BUCKET/PREFIX. It does not contact the store yet. Requests continue for three
 // seconds after the end of ctx, so that an interrupted backup can still write its partial manifest.
 func Open(ctx context.Context, place string) (backup.Folder, error) {
 	bucket, prefix, err := parseURL(place)

@@ -16,7 +16,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// Mode says what Put does with the keys that exist now.
+// Mode selects what Put does with the keys that exist now.
 type Mode int
 
 // The values of Mode.
@@ -49,7 +49,7 @@ type Counts struct {
 	// Gone is how many keys fewer than expected exist at the end. They were evicted, have expired, or were deleted
 	// by clients. Keys that clients create meanwhile hide as many.
 	Gone int `json:"gone"`
-	// Kept has up to MaxKept of the present keys, if they have kept their values. They are sorted, as stored.
+	// Kept has up to MaxKept of the existing keys, if they have kept their values. They are sorted, as stored.
 	Kept []string `json:"-"`
 }
 
