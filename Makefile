@@ -64,7 +64,7 @@ install: ## after build: copy the programs, systemd units and examples to PREFIX
 # Without the simulator's build tag, most of package world would count as unused. Target lint checks it.
 .PHONY: staticcheck
 staticcheck: ## staticcheck on the main module and its tests
-	$(GO) run $(STATICCHECK) -tags '$(TAGS)' $$($(GO) list ./... | grep -v '/sim/world$$')
+	$(GO) run $(STATICCHECK) -tags long $$($(GO) list ./... | grep -v '/sim/world$$')
 
 .PHONY: lint
 lint: ## gofmt, vet, staticcheck, and a build for other systems
@@ -74,7 +74,7 @@ lint: ## gofmt, vet, staticcheck, and a build for other systems
 	$(GO) vet -tags faketime,mutants $(SIMULATED)
 	$(GO) -C bench vet ./...
 	$(GO) -C examples/opentelemetry vet ./...
-	$(MAKE) staticcheck TAGS=long
+	$(MAKE) staticcheck
 	$(GO) run $(STATICCHECK) -tags faketime,mutants,long $(SIMULATED)
 	cd bench && $(GO) run $(STATICCHECK) ./...
 	GOOS=darwin GOARCH=arm64 $(GO) build ./...
