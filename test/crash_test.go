@@ -97,7 +97,7 @@ func (c *crasher) script() bool {
 func (c *crasher) run(rules ...faultfs.Rule) (killed bool, ops int64) {
 	c.n.Kill()
 	c.base.write(c.t, c.n.DataDir())
-	if err := c.n.ForgetPower(); err != nil {
+	if err := faultfs.Forget(c.n.DataDir()); err != nil {
 		c.t.Fatal(err)
 	}
 	c.may = map[string][]string{}
@@ -106,8 +106,8 @@ func (c *crasher) run(rules ...faultfs.Rule) (killed bool, ops int64) {
 	}
 	c.n.Order(faultfs.Orders{Rules: rules})
 	if c.script() {
-		if r, err := c.n.Report(); err == nil { // otherwise work in the background has reached the boundary just now
-			return false, r.Ops
+		if ops, err := c.n.DiskOps(); err == nil { // otherwise work in the background has reached the boundary just now
+			return false, ops
 		}
 	}
 	code, err := c.n.ExpectExit(within(c.t))

@@ -47,7 +47,7 @@ type scenario struct {
 // shortest is the time limit of a test without -lasting.
 const shortest = 2 * time.Minute
 
-func (s scenario) run(t *testing.T) (*clustertest.Cluster, clustertest.Tormented) {
+func (s scenario) run(t *testing.T) (*clustertest.Cluster, history.Report) {
 	t.Helper()
 	seed := cmp.Or(*seedSet, suite.Seed(t))
 	replay := fmt.Sprintf("go test -tags long ./test -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)

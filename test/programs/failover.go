@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 )
 
@@ -90,7 +89,7 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 			if err != nil {
 				return 0, err
 			}
-			defer syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+			defer killGroup(cmd)
 			if role == "produce" {
 				go func() { produced <- cmd.Wait() }()
 			}
@@ -152,18 +151,7 @@ func newQueue(o options, dir, name string) (*queue, error) {
 
 // start starts the producer or the worker.
 func (q *queue) start(o options, addr, role string) (*exec.Cmd, error) {
-	log, err := os.Create(filepath.Join(q.dir, role+".log"))
-	if err != nil {
-		return nil, err
-	}
-	defer log.Close()
-	cmd := exec.Command(q.command[0], append(q.command[1:], role)...)
-	cmd.Dir = q.dir
-	cmd.Stdout = log
-	cmd.Stderr = log
-	cmd.Env = environment(o, addr)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	return cmd, cmd.Start()
+	return startClient(o, addr, filepath.Join(q.dir, role+".log"), append(q.command, role))
 }
 
 // works returns an error until the first job has run.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -89,7 +88,7 @@ func run(ctx context.Context, o options) error {
 
 // runPrograms runs each program on each server, and compares the results with those in the docs.
 func runPrograms(ctx context.Context, o options, programs []program, servers []*server) error {
-	recorded, err := readRecord()
+	record, err := os.ReadFile(docs)
 	if err != nil {
 		return err
 	}
@@ -102,7 +101,8 @@ func runPrograms(ctx context.Context, o options, programs []program, servers []*
 				return err
 			}
 			p.Results = append(p.Results, r)
-			if !r.Pass && slices.Contains(recorded[p.Name], s.name) {
+			// The record has no results for the server of --addr.
+			if !r.Pass && o.addr == "" && passedBefore(record, p.Name, s.name) {
 				worse = append(worse, p.Name+" ("+s.name+")")
 			}
 		}

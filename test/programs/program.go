@@ -162,27 +162,17 @@ func (p *program) run(ctx context.Context, addr string, o options) (result, erro
 	defer os.RemoveAll(dir)
 	ctx, cancel := context.WithTimeout(ctx, o.limit)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, p.command[0], p.command[1:]...)
-	// A file, not a pipe: Run would wait until the workers that a program starts have closed the pipe.
-	output, err := os.Create(filepath.Join(dir, "output"))
-	if err != nil {
-		return result{}, err
-	}
-	defer output.Close()
-	cmd.Dir = dir
-	cmd.Stdout = output
-	cmd.Stderr = output
-	cmd.Env = environment(o, addr)
-	// A group of its own: the workers end with it.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	log := filepath.Join(dir, "output")
 	began := time.Now()
-	err = cmd.Run()
-	if cmd.Process == nil {
+	cmd, err := startClient(o, addr, log, p.command)
+	if err != nil {
 		return result{}, fmt.Errorf("%w (install.sh installs what the programs need)", err)
 	}
-	syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-	text, readErr := os.ReadFile(output.Name())
+	stop := context.AfterFunc(ctx, func() { killGroup(cmd) })
+	err = cmd.Wait()
+	stop()
+	killGroup(cmd)
+	text, readErr := os.ReadFile(log)
 	if readErr != nil {
 		return result{}, readErr
 	}
@@ -194,13 +184,29 @@ func (p *program) run(ctx context.Context, addr string, o options) (result, erro
 	return r, nil
 }
 
-// environment is the environment of a program that uses the server at addr.
-func environment(o options, addr string) []string {
+// startClient starts a command that uses the server at addr. It runs in the folder of its log, and in a new
+// process group, which the caller ends with killGroup.
+func startClient(o options, addr, log string, command []string) (*exec.Cmd, error) {
+	// A file, not a pipe: Wait would wait until the workers that a program starts have closed the pipe.
+	output, err := os.Create(log)
+	if err != nil {
+		return nil, err
+	}
+	defer output.Close()
+	cmd := exec.Command(command[0], command[1:]...)
+	cmd.Dir = filepath.Dir(log)
+	cmd.Stdout = output
+	cmd.Stderr = output
 	host, port, _ := net.SplitHostPort(addr)
-	return append(os.Environ(), "REDIS_HOST="+host, "REDIS_PORT="+port, "REDIS_URL=redis://"+addr,
+	cmd.Env = append(os.Environ(), "REDIS_HOST="+host, "REDIS_PORT="+port, "REDIS_URL=redis://"+addr,
 		"PATH="+filepath.Join(o.tools, "tools/bin")+":"+os.Getenv("PATH"),
 		"GEM_PATH="+filepath.Join(o.tools, "debian/usr/share/rubygems-integration/all"))
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	return cmd, cmd.Start()
 }
+
+// killGroup ends a client and the workers that it has started.
+func killGroup(cmd *exec.Cmd) { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 
 // why is the reason for a failure: the line with FAIL, or the last line.
 func (r result) why() string {

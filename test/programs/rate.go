@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 )
 
@@ -47,7 +46,7 @@ func (q *queue) rate(ctx context.Context, o options, addr string, underLoad func
 			return 0, err
 		}
 		defer cmd.Wait()
-		defer syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+		defer killGroup(cmd)
 	}
 	if err := wait(ctx, q.name, q.works); err != nil {
 		return 0, err

@@ -26,16 +26,14 @@ func (p *program) print() {
 }
 
 func printSums(programs []program) {
-	passed := map[string]int{}
-	for _, p := range programs {
-		for _, r := range p.Results {
-			if r.Pass {
-				passed[r.Server]++
+	for i, r := range programs[0].Results {
+		passed := 0
+		for _, p := range programs {
+			if p.Results[i].Pass {
+				passed++
 			}
 		}
-	}
-	for _, r := range programs[0].Results {
-		fmt.Printf("%s: %d of %d programs pass\n", r.Server, passed[r.Server], len(programs))
+		fmt.Printf("%s: %d of %d programs pass\n", r.Server, passed, len(programs))
 	}
 }
 
@@ -46,26 +44,13 @@ const (
 	end   = "<!-- programs:end -->"
 )
 
-var row = regexp.MustCompile(`(?m)^\| ([a-z0-9-]+) \|.*`)
-
 // failureMark is the note in the row of a program that fails on a server.
 func failureMark(server string) string { return " **Fails: " + server + ".**" }
 
-// readRecord returns the servers on which each program passes according to the docs.
-func readRecord() (map[string][]string, error) {
-	text, err := os.ReadFile(docs)
-	if err != nil {
-		return nil, err
-	}
-	record := map[string][]string{}
-	for _, cells := range row.FindAllStringSubmatch(string(text), -1) {
-		for _, server := range []string{oneNode, cluster} {
-			if !strings.Contains(cells[0], failureMark(server)) {
-				record[cells[1]] = append(record[cells[1]], server)
-			}
-		}
-	}
-	return record, nil
+// passedBefore reports whether the record has a row for the program, without a failure on the server.
+func passedBefore(record []byte, program, server string) bool {
+	row := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(program) + ` \|.*`).Find(record)
+	return row != nil && !strings.Contains(string(row), failureMark(server))
 }
 
 // writeRecord replaces the table in the docs.

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
@@ -76,7 +77,7 @@ func failover(ctx context.Context, b *bench, s *side) (round, error) {
 	return func() ([]sample, error) {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 		defer cancel()
-		db, err := s.cluster.OpenClient(ctx)
+		db, err := client.Open(ctx, s.cluster.ClientOptions())
 		if err != nil {
 			return nil, err
 		}

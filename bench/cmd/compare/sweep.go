@@ -114,9 +114,6 @@ func (c sweepCase) send(line string, first, n int) (requests int, err error) {
 			requests++
 		}
 	}
-	err = c.conn.Flush()
-	for i := 0; i < requests && err == nil; i++ {
-		_, err = c.conn.Answer()
-	}
+	_, err = c.conn.Answers(requests)
 	return requests, err
 }

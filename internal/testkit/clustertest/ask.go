@@ -47,9 +47,9 @@ func (n *Node) Command(ctx context.Context, req wire.AdminRequest, reply any) er
 }
 
 // Status returns the state of the cluster as known to this node.
-func (n *Node) Status(ctx context.Context) (wire.ClusterStatus, error) {
-	var s wire.ClusterStatus
-	return s, n.Command(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &s)
+func (n *Node) Status(ctx context.Context) (s wire.ClusterStatus, err error) {
+	err = n.Command(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &s)
+	return s, err
 }
 
 // leads reports whether this node believes that it is the leader of a partition. An error counts as no.

@@ -210,21 +210,19 @@ func (c *Cluster) address(n *Node) error {
 }
 
 // join adds the flags with which the nodes find each other.
-func (c *Cluster) join(n *Node) error {
+func (c *Cluster) join(n *Node) (err error) {
 	n.args = append(n.args, "--peer-addr", n.Peer, "--replicas", strconv.Itoa(cmp.Or(c.options.Replicas, 3)))
 	if c.options.Network == Direct {
 		n.args = append(n.args, "--cluster-secret-file", filepath.Join(c.dir, "cluster.secret"))
 	} else { // proxies read who calls; namespaces keep other processes out
 		n.args = append(n.args, "--allow-no-auth")
 	}
-	advertised, err := c.Network.advertise(n)
+	n.reached, err = c.Network.advertise(n)
 	if err != nil {
 		return err
 	}
-	n.reached = n.Peer
-	if advertised != "" {
-		n.reached = advertised
-		n.args = append(n.args, "--advertise-peer-addr", advertised)
+	if n.reached != n.Peer {
+		n.args = append(n.args, "--advertise-peer-addr", n.reached)
 	}
 	var seeds []string
 	for _, other := range c.Nodes() {
@@ -256,9 +254,7 @@ func (c *Cluster) Event(format string, args ...any) {
 // Close kills all nodes and deletes their files. A node that has ended without a request is an error.
 func (c *Cluster) Close() (err error) {
 	for _, n := range c.Nodes() {
-		if how, ended := n.endedByItself(); ended {
-			err = errors.Join(err, fmt.Errorf("%s has ended by itself: %s\n%s", n, how, n.Log(logLines)))
-		}
+		err = errors.Join(err, n.unexpectedExit())
 		if n.disk != nil {
 			err = errors.Join(err, n.disk.thaw()) // a process on a frozen disk cannot be killed
 		}
@@ -267,7 +263,7 @@ func (c *Cluster) Close() (err error) {
 			n.commander.Close() // an error would be about a socket that goes anyhow
 		}
 		if n.disk != nil {
-			err = errors.Join(err, n.disk.close())
+			err = errors.Join(err, command("umount", n.disk.dir))
 		}
 		defer n.releasePorts() // only when no node calls them any more
 	}

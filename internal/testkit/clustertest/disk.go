@@ -18,7 +18,8 @@ import (
 
 // disk is a separate file system for one node: ext4 in a file.
 type disk struct {
-	backingFile, dir string
+	dir     string // the mount point
+	ballast string // the file that fills it
 
 	mu     sync.Mutex
 	thawer *exec.Cmd // the process that will thaw it, nil while it is not frozen; guarded by mu
@@ -31,20 +32,18 @@ const mountPrefix = "vegadb-disk-"
 // newDisk creates and mounts a file system of about this size.
 func newDisk(under string, size int64) (*disk, error) {
 	sweepMounts()
-	d := &disk{
-		backingFile: filepath.Join(under, "disk.img"),
-		dir:         filepath.Join(under, mountPrefix+strconv.Itoa(os.Getpid())),
-	}
-	err := errors.Join(os.WriteFile(d.backingFile, nil, 0o600), os.Truncate(d.backingFile, size), os.Mkdir(d.dir, 0o700))
+	image := filepath.Join(under, "disk.img")
+	dir := filepath.Join(under, mountPrefix+strconv.Itoa(os.Getpid()))
+	err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size), os.Mkdir(dir, 0o700))
 	if err != nil {
 		return nil, err
 	}
 	// Reserve no blocks for root, and leave no initialization for later.
-	err = command("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", d.backingFile)
+	err = command("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
 	if err != nil {
 		return nil, err
 	}
-	return d, command("mount", "-o", "loop", d.backingFile, d.dir)
+	return &disk{dir: dir, ballast: filepath.Join(dir, "ballast")}, command("mount", "-o", "loop", image, dir)
 }
 
 func canMount() error {
@@ -67,11 +66,9 @@ func command(name string, args ...string) error {
 	return nil
 }
 
-func (d *disk) ballast() string { return filepath.Join(d.dir, "ballast") }
-
 // fill uses all free space.
 func (d *disk) fill() error {
-	f, err := os.OpenFile(d.ballast(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	f, err := os.OpenFile(d.ballast, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
@@ -92,7 +89,7 @@ func (d *disk) fill() error {
 
 // free frees the space again.
 func (d *disk) free() error {
-	return os.RemoveAll(d.ballast())
+	return os.RemoveAll(d.ballast)
 }
 
 // freeze makes every write and fsync wait until thaw, or until the time is over, even if this process dies.
@@ -130,11 +127,6 @@ func (d *disk) thaw() error {
 	err := d.thawer.Wait()
 	d.thawer = nil
 	return err
-}
-
-func (d *disk) close() error {
-	err := d.thaw()
-	return errors.Join(err, command("umount", d.dir))
 }
 
 // sweepMounts unmounts the disks of killed test processes.

@@ -38,12 +38,12 @@ func (n *Node) Order(o faultfs.Orders) error {
 	return nil
 }
 
-// Report returns the effects of the orders so far.
-func (n *Node) Report() (faultfs.Report, error) {
+// DiskOps returns how many operations of the current process have changed the state after a power cut.
+func (n *Node) DiskOps() (int64, error) {
 	if n.commander == nil {
-		return faultfs.Report{}, fmt.Errorf("%s: %w", n, errNotFaulty)
+		return 0, fmt.Errorf("%s: %w", n, errNotFaulty)
 	}
-	return n.commander.Report()
+	return n.commander.Ops()
 }
 
 // CutPower kills the process and simulates a power cut in its data directory: synced data stays and, with
@@ -104,6 +104,3 @@ func ClockOff(pick Pick, during, by time.Duration) Fault {
 		return correct, n.Order(faultfs.Orders{ClockMs: by.Milliseconds()})
 	})
 }
-
-// ForgetPower marks everything in the data directory as synced. The node must not be running.
-func (n *Node) ForgetPower() error { return faultfs.Forget(n.dataDir) }

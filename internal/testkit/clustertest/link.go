@@ -16,46 +16,15 @@ import (
 
 // Link is one direction between two nodes of a Proxied network, with its faults. It is safe for concurrent use.
 type Link struct {
-	mu   sync.Mutex
-	open chan struct{} // closed while bytes may pass; guarded by mu
-
-	delay atomic.Int64 // a time.Duration
-	rate  atomic.Int64 // bytes per second; 0: no limit
+	blocked atomic.Bool  // no bytes pass; they arrive when the block ends
+	delay   atomic.Int64 // a time.Duration
+	rate    atomic.Int64 // bytes per second; 0: no limit
 
 	relays  sync.Map     // its keys are the *relay that use the link
 	largest atomic.Int64 // bytes that may pass in one read; 0: any number
 
 	shuffling atomic.Bool  // frames are repeated and reordered
 	frames    atomic.Int64 // number of repeated or reordered frames
-}
-
-func newLink() *Link {
-	l := &Link{open: make(chan struct{})}
-	close(l.open)
-	return l
-}
-
-func (l *Link) hold() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if isClosed(l.open) {
-		l.open = make(chan struct{})
-	}
-}
-
-func (l *Link) release() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !isClosed(l.open) {
-		close(l.open)
-	}
-}
-
-// opened returns a channel that is closed when bytes may pass.
-func (l *Link) opened() <-chan struct{} {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.open
 }
 
 // Slow delays the data, and limits it to a number of bytes per second. Zeros end that.
@@ -72,15 +41,6 @@ func (l *Link) Swallow(bytes int64) { l.largest.Store(bytes) }
 func (l *Link) Reset() {
 	for r := range l.relays.Range {
 		r.(*relay).cut()
-	}
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
 	}
 }
 
@@ -174,20 +134,14 @@ func (r *relay) deliver(to net.Conn, way <-chan piece) {
 
 // ripe waits until a piece may arrive. It returns false if the connection breaks first.
 func (r *relay) ripe(p piece) bool {
-	if r.ctx.Err() != nil {
-		return false
-	}
 	pause := time.Until(p.due)
 	if rate := r.link.rate.Load(); rate > 0 {
 		pause = max(pause, 0) + time.Duration(len(p.bytes))*time.Second/time.Duration(rate)
 	}
-	if pause > 0 && !timeutil.Sleep(r.ctx, pause) {
-		return false
+	if pause > 0 {
+		timeutil.Sleep(r.ctx, pause)
 	}
-	select {
-	case <-r.link.opened():
-		return true
-	case <-r.ctx.Done():
-		return false
+	for r.link.blocked.Load() && timeutil.Sleep(r.ctx, pollEvery) {
 	}
+	return r.ctx.Err() == nil
 }

@@ -80,13 +80,12 @@ func (m *mesh) serve(caller net.Conn, to *Node) {
 	if err != nil {
 		return
 	}
-	defer called.Close()
 	r := &relay{link: link, ends: [2]net.Conn{caller, called}}
 	r.ctx, r.cancel = context.WithCancel(m.ctx)
 	defer context.AfterFunc(m.ctx, r.cut)()
 	link.relays.Store(r, nil)
 	defer link.relays.Delete(r)
-	r.run(hello)
+	r.run(hello) // closes both connections
 }
 
 // who returns the number of the node that sent the hello. It returns 0 if the node is unknown or uses TLS.
@@ -110,7 +109,7 @@ func (m *mesh) link(from, to int) *Link {
 	defer m.mu.Unlock()
 	l := m.links[[2]int{from, to}]
 	if l == nil {
-		l = newLink()
+		l = new(Link)
 		m.links[[2]int{from, to}] = l
 	}
 	return l
@@ -120,12 +119,12 @@ func (m *mesh) link(from, to int) *Link {
 func (c *Cluster) Link(from, to *Node) *Link { return c.Network.(*mesh).link(from.Number, to.Number) }
 
 func (m *mesh) Block(from, to int) error {
-	m.link(from, to).hold()
+	m.link(from, to).blocked.Store(true)
 	return nil
 }
 
 func (m *mesh) Unblock(from, to int) error {
-	m.link(from, to).release()
+	m.link(from, to).blocked.Store(false)
 	return nil
 }
 

@@ -26,7 +26,7 @@ type Network interface {
 	prepare(n int) error               // called before a node's first start
 	host(n int) string                 // IP address of the node
 	enter(n *Node) []string            // command prefix that runs a command in the node's network
-	advertise(n *Node) (string, error) // address for peers instead of n.Peer; empty: n.Peer
+	advertise(n *Node) (string, error) // address at which the peers reach the node
 	close()
 }
 
@@ -47,10 +47,10 @@ func newNetwork(kind NetworkKind) (Network, error) {
 // direct is a Network without faults.
 type direct struct{}
 
-func (direct) Block(int, int) error            { return errNoFaults }
-func (direct) Unblock(int, int) error          { return nil }
-func (direct) prepare(int) error               { return nil }
-func (direct) host(int) string                 { return "127.0.0.1" }
-func (direct) enter(*Node) []string            { return nil }
-func (direct) advertise(*Node) (string, error) { return "", nil }
-func (direct) close()                          {}
+func (direct) Block(int, int) error              { return errNoFaults }
+func (direct) Unblock(int, int) error            { return nil }
+func (direct) prepare(int) error                 { return nil }
+func (direct) host(int) string                   { return "127.0.0.1" }
+func (direct) enter(*Node) []string              { return nil }
+func (direct) advertise(n *Node) (string, error) { return n.Peer, nil }
+func (direct) close()                            {}

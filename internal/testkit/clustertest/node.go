@@ -107,20 +107,16 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		if !n.Running() {
 			return Stop(fmt.Errorf("%s has ended:\n%s", n, n.Log(20)))
 		}
-		return n.ready(ctx)
+		ctx, cancel := context.WithTimeout(ctx, askWithin)
+		defer cancel()
+		_, err := Fetch(ctx, n.Admin+"/readyz")
+		return err
 	})
 	if err != nil {
 		return fmt.Errorf("%s is not ready: %w", n, err)
 	}
 	n.served.Store(true)
 	return nil
-}
-
-func (n *Node) ready(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	_, err := Fetch(ctx, n.Admin+"/readyz")
-	return err
 }
 
 // Fetch returns the page at an HTTP address such as "127.0.0.1:8343/metrics". A status other than 200 is an error.
@@ -166,7 +162,7 @@ func (n *Node) Retire() {
 }
 
 // Wipe deletes the node's data directory. The node must not be running.
-func (n *Node) Wipe() error { return errors.Join(os.RemoveAll(n.dataDir), n.ForgetPower()) }
+func (n *Node) Wipe() error { return errors.Join(os.RemoveAll(n.dataDir), faultfs.Forget(n.dataDir)) }
 
 // Terminate asks the server to stop (SIGTERM) and waits until it has stopped. An exit code other than 0 is
 // an error.
@@ -205,14 +201,14 @@ func (n *Node) signal(s syscall.Signal) error {
 	return nil
 }
 
-// endedByItself reports whether the process has ended without a request, and how.
-func (n *Node) endedByItself() (string, bool) {
+// unexpectedExit returns an error if the process has ended without a request.
+func (n *Node) unexpectedExit() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.process == nil || n.asked || !n.process.Ended() {
-		return "", false
+		return nil
 	}
-	return fmt.Sprint(n.process.cmd.ProcessState), true
+	return fmt.Errorf("%s has ended by itself: %s\n%s", n, n.process.cmd.ProcessState, n.Log(logLines))
 }
 
 // ExpectExit waits until the process ends without a request, for example because its disk fails, and returns the exit

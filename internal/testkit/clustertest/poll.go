@@ -17,8 +17,6 @@ const pollEvery = 10 * time.Millisecond
 // stopError ends a Poll.
 type stopError struct{ error }
 
-func (e stopError) Unwrap() error { return e.error }
-
 // Stop marks an error that waiting cannot solve.
 func Stop(err error) error { return stopError{err} }
 

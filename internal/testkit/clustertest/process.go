@@ -51,7 +51,14 @@ func StartProgram(command, env []string, output *os.File) (*Program, error) {
 func (p *Program) Signal(s syscall.Signal) error { return p.cmd.Process.Signal(s) }
 
 // Ended reports whether the process has ended.
-func (p *Program) Ended() bool { return isClosed(p.done) }
+func (p *Program) Ended() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
 
 // Wait waits until the process has ended, and returns its result as exec.Cmd.Wait does.
 func (p *Program) Wait() error {

@@ -65,14 +65,14 @@ func TestServer_UnexpectedExitIsDetected(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})
 	n := c.Node(1)
-	if how, ended := n.endedByItself(); ended {
-		t.Fatalf("endedByItself() = %q for a running server, want false", how)
+	if err := n.unexpectedExit(); err != nil {
+		t.Fatalf("unexpectedExit() = %v for a running server, want nil", err)
 	}
 	p := n.process
 	p.cmd.Process.Kill() // bypasses Node, so that the exit is unexpected
 	<-p.done
-	if _, ended := n.endedByItself(); !ended {
-		t.Error("endedByItself() = false for a killed server")
+	if n.unexpectedExit() == nil {
+		t.Error("unexpectedExit() = nil for a killed server, want an error")
 	}
 	if err := n.Start(t.Context()); err != nil {
 		t.Error(err)

@@ -20,7 +20,7 @@ func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 		stream = binary.LittleEndian.AppendUint32(stream, uint32(len(payload)))
 		stream = append(stream, "sum!"+payload...)
 	}
-	l := newLink()
+	l := new(Link)
 	s := newShuffler(l, stream[:helloPeek])
 	l.shuffling.Store(true)
 	out := slices.Clone(stream[:helloPeek])

@@ -68,9 +68,8 @@ func MetaLeader(ctx context.Context, c *Cluster, _ *rand.Rand) (leader *Node, er
 }
 
 // Status returns the state of the cluster from the first running node that answers.
-func (c *Cluster) Status(ctx context.Context) (wire.ClusterStatus, error) {
-	var s wire.ClusterStatus
-	err := c.Command(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &s)
+func (c *Cluster) Status(ctx context.Context) (s wire.ClusterStatus, err error) {
+	err = c.Command(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &s)
 	return s, err
 }
 

@@ -16,7 +16,7 @@ import (
 // Client returns a client of the cluster, which is closed at the end of the test.
 func (c *Cluster) Client(t testing.TB) *client.Client {
 	t.Helper()
-	return openClient(t, c.clientOptions())
+	return openClient(t, c.ClientOptions())
 }
 
 func openClient(t testing.TB, o client.Options) *client.Client {
@@ -31,11 +31,6 @@ func openClient(t testing.TB, o client.Options) *client.Client {
 	return cl
 }
 
-// OpenClient returns a client of the cluster. The caller closes it.
-func (c *Cluster) OpenClient(ctx context.Context) (*client.Client, error) {
-	return client.Open(ctx, c.clientOptions())
-}
-
 // Addrs returns the addresses of the nodes' client ports.
 func (c *Cluster) Addrs() (addresses []string) {
 	for _, n := range c.Nodes() {
@@ -44,7 +39,8 @@ func (c *Cluster) Addrs() (addresses []string) {
 	return addresses
 }
 
-func (c *Cluster) clientOptions() client.Options {
+// ClientOptions returns the options for a client of the cluster.
+func (c *Cluster) ClientOptions() client.Options {
 	// A short timeout, because tests often connect to dead nodes.
 	return client.Options{Addresses: c.Addrs(), DialTimeout: 2 * time.Second, NoSessions: !c.options.Sessions}
 }

@@ -25,13 +25,6 @@ import (
 // artifactsEnv is the directory for illegal histories.
 const artifactsEnv = "VEGADB_TEST_ARTIFACTS"
 
-// Tormented is the result of a Torment.
-type Tormented struct {
-	history.Report
-	History history.History
-	Faults  int // number of injected faults
-}
-
 // enough is the minimum number of successful operations of a Torment: without load, it would prove nothing.
 const enough = 100
 
@@ -39,7 +32,7 @@ const enough = 100
 // once more, and fails the test if the history is not legal. It returns the result for further checks.
 // Several nemeses run in parallel. If all of them have a Count, the workload ends with them, or later if
 // fewer than enough operations have succeeded: the machine may be busy.
-func (c *Cluster) Torment(t testing.TB, w history.Workload, during time.Duration, nemeses ...Nemesis) Tormented {
+func (c *Cluster) Torment(t testing.TB, w history.Workload, during time.Duration, nemeses ...Nemesis) history.Report {
 	t.Helper()
 	rec := history.NewRecorder(history.Monotonic())
 	ctx, cancel := context.WithTimeout(t.Context(), during)
@@ -59,8 +52,8 @@ func (c *Cluster) Torment(t testing.TB, w history.Workload, during time.Duration
 		t.Errorf("clustertest: only %d operations succeeded", n)
 	}
 	c.ReadAll(t, rec)
-	r := Tormented{c.Check(t, rec), rec.History(), struck}
-	t.Logf("%d faults; %s", struck, r.Report)
+	r := c.Check(t, rec)
+	t.Logf("%d faults; %s", struck, r)
 	return r
 }
 
@@ -95,7 +88,7 @@ func (c *Cluster) stores(t testing.TB, clients int) []history.Store {
 	t.Helper()
 	var stores []history.Store
 	for i := range cmp.Or(clients, 8) {
-		o := c.clientOptions()
+		o := c.ClientOptions()
 		if c.options.LossyClients > 0 {
 			o.Dial = lossyDial(rand.New(rand.NewPCG(uint64(i), 0x1055)), c.options.LossyClients)
 		}
@@ -121,13 +114,13 @@ func (c *Cluster) Check(t testing.TB, rec *history.Recorder) history.Report {
 	r := history.Check(h, history.Options{Slack: 50 * time.Millisecond})
 	if r.Verdict != history.Legal {
 		t.Errorf("clustertest: the history is not legal but %s", r)
-		c.keep(t, r)
+		saveProblems(t, r)
 	}
 	return r
 }
 
-// keep writes the problems to the directory in artifactsEnv.
-func (c *Cluster) keep(t testing.TB, r history.Report) {
+// saveProblems writes the problems to the directory in artifactsEnv.
+func saveProblems(t testing.TB, r history.Report) {
 	dir := os.Getenv(artifactsEnv)
 	if dir == "" {
 		t.Logf("set %s to a directory to get these histories as JSON and HTML", artifactsEnv)

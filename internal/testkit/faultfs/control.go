@@ -61,7 +61,8 @@ func Connect(socket, root string) (World, error) {
 	}, nil
 }
 
-// obey reads one message of the test, and answers with a Report. The message is new orders, or null.
+// obey reads one message of the test, and answers with the number of operations. The message is new
+// orders, or null.
 func obey(in *json.Decoder, out *json.Encoder, r *rules) error {
 	var o *Orders
 	if err := in.Decode(&o); err != nil {
@@ -70,7 +71,7 @@ func obey(in *json.Decoder, out *json.Encoder, r *rules) error {
 	if o != nil {
 		r.set(*o)
 	}
-	return out.Encode(r.report())
+	return out.Encode(r.count())
 }
 
 // Commander is the test's end of the socket. It gives orders to one server, and to each process that
@@ -129,25 +130,24 @@ func (c *Commander) drop() {
 	}
 }
 
-// errNoProcess is the error of Report if no process is running.
+// errNoProcess is the error of Ops if no process is running.
 var errNoProcess = errors.New("faultfs: no process has asked for orders, or it has ended")
 
 // exchange sends new orders, or nil for none, and returns the answer. Requires mu.
-func (c *Commander) exchange(o *Orders) (Report, error) {
-	var r Report
+func (c *Commander) exchange(o *Orders) (ops int64, err error) {
 	if c.conn == nil {
-		return r, errNoProcess
+		return 0, errNoProcess
 	}
 	c.conn.SetDeadline(time.Now().Add(askWithin))
-	err := json.NewEncoder(c.conn).Encode(o)
+	err = json.NewEncoder(c.conn).Encode(o)
 	if err == nil {
-		err = c.in.Decode(&r)
+		err = c.in.Decode(&ops)
 	}
 	if err != nil {
 		c.drop()
-		return r, fmt.Errorf("%w: %w", errNoProcess, err)
+		return 0, fmt.Errorf("%w: %w", errNoProcess, err)
 	}
-	return r, nil
+	return ops, nil
 }
 
 // Order replaces all earlier orders. The new ones are active when it returns. If no process is running,
@@ -159,8 +159,8 @@ func (c *Commander) Order(o Orders) {
 	c.exchange(&o) // after an error, the next process gets them
 }
 
-// Report returns the effects of the orders so far.
-func (c *Commander) Report() (Report, error) {
+// Ops returns how many operations of the current process have changed the state after a power cut.
+func (c *Commander) Ops() (int64, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.exchange(nil)

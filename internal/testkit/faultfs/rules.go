@@ -54,11 +54,6 @@ type Orders struct {
 	ClockMs int64 // difference between the wall clock and the true time
 }
 
-// Report has the server's counters.
-type Report struct {
-	Ops int64 // operations since the start of the process that change the state after a power cut
-}
-
 // rules are the active orders. Every operation of the file system calls the hooks.
 type rules struct {
 	root string
@@ -85,10 +80,11 @@ func (r *rules) set(o Orders) {
 	r.seen = make([]int64, len(o.Rules))
 }
 
-func (r *rules) report() Report {
+// count returns the number of operations so far that change the state after a power cut.
+func (r *rules) count() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return Report{Ops: r.ops}
+	return r.ops
 }
 
 // clockOff returns the difference between the wall clock and the true time.

@@ -58,9 +58,9 @@ func TestRules_ApplyOnlyToMatchingOperations(t *testing.T) {
 			t.Errorf("Sync of a file that matches no rule returned %v, want nil", err)
 		}
 	}
-	r, err := c.Report()
-	if err != nil || r.Ops != 9 {
-		t.Errorf("Report() = %+v, %v, want 9 operations", r, err)
+	ops, err := c.Ops()
+	if err != nil || ops != 9 {
+		t.Errorf("Ops() = %d, %v, want 9", ops, err)
 	}
 	for _, f := range []vfs.File{f, other} {
 		if err := f.Close(); err != nil {

@@ -6,7 +6,7 @@
 //	work.Stop()
 //	work.CheckPoints(past, 100)            // random restore points
 //	err := work.CheckAt(state, target)     // a restore to a time
-//	err = work.Check(state, since, until) // any other state, such as that of Scan
+//	err = work.Check(state, since, until) // any other state, such as that of a standby
 //
 // The servers must have the clock of the test's machine.
 package traffic

@@ -12,7 +12,6 @@ import (
 
 	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
-	"github.com/prakashpandey/vegadb/internal/tools/backup"
 	"github.com/prakashpandey/vegadb/internal/tools/checker"
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
@@ -141,11 +140,4 @@ func (w *Traffic) CheckAt(s checker.State, target time.Time) error {
 // faults, it is about 100 ms before target.
 func (w *Traffic) AppliedBy(target time.Time) time.Time {
 	return w.Began.Add(w.applyLag.By(target.Sub(w.Began) - ClockError))
-}
-
-// Scan returns the state of a running cluster at one moment. A change of a leader may cause an error.
-func Scan(ctx context.Context, db *client.Client) (checker.State, error) {
-	s := checker.State{}
-	_, err := backup.Scan(ctx, db, backup.Options{}, s.Add)
-	return s, err
 }

@@ -69,7 +69,8 @@ func run(ctx context.Context) error {
 	defer end()
 	var lines []string // of the recordings
 	for _, e := range experiments.All() {
-		picture, err := draw(tab, fmt.Sprintf("http://%s/?%d#/%d", l.Addr(), e.Number, e.Number))
+		url := fmt.Sprintf("http://%s/?%d#/%d", l.Addr(), e.Number, e.Number)
+		picture, err := play(tab, url, 768, chromedp.Evaluate[string]("window.lab.picture()"))
 		if err != nil {
 			return fmt.Errorf("experiment %d: %w", e.Number, err)
 		}
@@ -90,45 +91,34 @@ func run(ctx context.Context) error {
 	if err := os.WriteFile(recorded, []byte("{\n"+strings.Join(lines, ",\n")+"\n}\n"), 0o644); err != nil {
 		return err
 	}
-	return photograph(tab, fmt.Sprintf("http://%s/?photo#/5", l.Addr()))
-}
-
-// draw plays an experiment's first run to its end, and returns the diagram.
-func draw(ctx context.Context, url string) (string, error) {
-	if err := play(ctx, url, 1180, 768); err != nil {
-		return "", err
-	}
-	return chromedp.Run(ctx, chromedp.Evaluate[string]("window.lab.picture()"))
-}
-
-// play opens an experiment with reduced motion, so that its run jumps to the end.
-func play(ctx context.Context, url string, width, height int64) error {
-	if err := chromedp.Do(ctx, chromedp.EmulateViewport(width, height)); err != nil {
+	// The picture of the laboratory for the README.
+	png, err := play(tab, fmt.Sprintf("http://%s/?photo#/5", l.Addr()), 700, chromedp.CaptureScreenshot())
+	if err != nil {
 		return err
+	}
+	return os.WriteFile(filepath.Join(pages, "laboratory.png"), png, 0o644)
+}
+
+// play opens an experiment with reduced motion, so that its first run jumps to the end. It then returns the
+// result of capture.
+func play[T any](ctx context.Context, url string, height int64, capture chromedp.Action[T]) (none T, err error) {
+	if err := chromedp.Do(ctx, chromedp.EmulateViewport(1180, height)); err != nil {
+		return none, err
 	}
 	calm := emulation.SetEmulatedMediaParams{
 		Features: []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}},
 	}
 	if _, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, calm); err != nil {
-		return err
+		return none, err
 	}
 	if err := chromedp.Do(ctx, chromedp.Navigate(url), chromedp.Click(chromedp.CSS("[data-guess]"))); err != nil {
-		return err
+		return none, err
 	}
-	_, err := chromedp.Run(ctx, chromedp.Poll[any]("window.lab.ended", chromedp.WithPollingTimeout(time.Minute)))
-	return err
-}
-
-// photograph writes the picture of the laboratory for the README.
-func photograph(ctx context.Context, url string) error {
-	if err := play(ctx, url, 1180, 700); err != nil {
-		return err
-	}
-	png, err := chromedp.Run(ctx, chromedp.CaptureScreenshot())
+	_, err = chromedp.Run(ctx, chromedp.Poll[any]("window.lab.ended", chromedp.WithPollingTimeout(time.Minute)))
 	if err != nil {
-		return err
+		return none, err
 	}
-	return os.WriteFile(filepath.Join(pages, "laboratory.png"), png, 0o644)
+	return chromedp.Run(ctx, capture)
 }
 
 // hidden are the parts of a diagram that only the page needs.

@@ -42,11 +42,9 @@ var Programs = map[string]Program{
 
 // Run runs a program, prints its steps, and exits with 1 if it fails.
 func Run(name, addr string) {
-	last := "start"
-	step = func(name string) { last = name; fmt.Println("ok", name) }
 	defer func() {
 		if why := recover(); why != nil {
-			fmt.Printf("FAIL after %q: %v\n", last, why)
+			fmt.Printf("FAIL after %q: %v\n", lastStep, why)
 			os.Exit(1)
 		}
 	}()
@@ -66,13 +64,15 @@ func Version(module string) string {
 	return "unknown"
 }
 
-var step func(name string) // set by Run
+// lastStep is the name of the last comparison that has passed. A process runs only one program.
+var lastStep = "start"
 
 func equal(name string, got, want any) {
 	if !reflect.DeepEqual(got, want) {
 		panic(fmt.Sprintf("%s: got %v, want %v", name, got, want))
 	}
-	step(name)
+	lastStep = name
+	fmt.Println("ok", name)
 }
 
 func check(err error) {

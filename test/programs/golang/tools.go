@@ -135,13 +135,15 @@ func redisExporter(addr string) {
 		CheckSingleKeys: "db0=a",
 	}))
 	server := httptest.NewServer(e)
-	metrics := page(http.DefaultClient, server.URL+"/metrics")
 	// INFO counts the keys of this node's replica, and a follower applies a write a moment after the leader.
-	for end := time.Now().Add(5 * time.Second); !strings.Contains(metrics, `redis_db_keys{db="db0"} 2`) &&
-		time.Now().Before(end); {
-		time.Sleep(10 * time.Millisecond)
+	var metrics string
+	repeat(func() error {
 		metrics = page(http.DefaultClient, server.URL+"/metrics")
-	}
+		if !strings.Contains(metrics, `redis_db_keys{db="db0"} 2`) {
+			return errors.New("the metrics do not count 2 keys")
+		}
+		return nil
+	})
 	for _, want := range []string{
 		"redis_up 1", `redis_exporter_last_scrape_error{err=""} 0`,
 		`redis_db_keys{db="db0"} 2`, "redis_connected_clients ", "redis_memory_used_bytes ",
