@@ -95,9 +95,16 @@ func (c *Conn) Send(args ...string) {
 	c.out = resp.AppendCommand(c.out, args)
 }
 
-// SendBytes is Send for arguments that are bytes.
+// SendBytes is Send for arguments that are bytes. It does not allocate, because vega-client bench calls it for
+// each request.
 func (c *Conn) SendBytes(name string, args ...[]byte) {
-	c.out = resp.AppendCommand(c.out, append([][]byte{[]byte(name)}, args...))
+	w := resp.Writer{Buf: c.out}
+	w.Array(1 + len(args))
+	w.BulkString(name)
+	for _, arg := range args {
+		w.Bulk(arg)
+	}
+	c.out = w.Buf
 }
 
 // SendRaw puts whole commands, as they are on the wire, into the output buffer.
