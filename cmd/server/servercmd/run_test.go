@@ -131,6 +131,7 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 		want string
 	}{
 		"bad setting":     {[]string{"--partitions=-1"}, nil, "--partitions"},
+		"swapped letters": {[]string{"--prot", "1"}, nil, `did you mean "port"?`},
 		"unknown flag":    {[]string{"--fsink=always"}, nil, `did you mean "fsync"?`},
 		"unknown command": {[]string{"chek"}, nil, `unknown command "chek"`},
 		"variable":        {nil, func(w *world) { w.Environ = []string{"VEGA_FSYNCH=always"} }, "VEGA_FSYNC"},

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -175,7 +176,8 @@ func (t *Table[T]) FlagError(err error) error {
 		if short := unknown.GetSpecifiedShortnames(); short != "" {
 			return fmt.Errorf("unknown flag -%s in -%s (see --help)", name, short)
 		}
-		return fmt.Errorf("unknown flag --%s%s", name, t.suggestion(name, asWritten, FileFlag))
+		hint := t.suggestion(name, asWritten, FileFlag, "bind", "port", "help")
+		return fmt.Errorf("unknown flag --%s%s", name, cmp.Or(hint, " (see --help)"))
 	}
 	var bad *pflag.InvalidValueError
 	if errors.As(err, &bad) {

@@ -135,7 +135,8 @@ func TestLoad_EachMistakeIsOneLineThatNamesIt(t *testing.T) {
 		want []string
 	}{
 		{name: "unknown flag", args: []string{"--memroy-limit=1g"}, want: []string{"--memroy-limit", `did you mean "memory-limit"?`}},
-		{name: "unknown flag, nothing near", args: []string{"--zzzzzzzzzzzz=1"}, want: []string{"unknown flag --zzzzzzzzzzzz"}},
+		{name: "unknown flag, nothing near", args: []string{"--zzzzzzzz=1"}, want: []string{"--zzzzzzzz (see --help)"}},
+		{name: "nearly a flag that is no setting", args: []string{"--bnid=*"}, want: []string{`did you mean "bind"?`}},
 		{name: "unknown shorthand", args: []string{"-x"}, want: []string{"-x"}},
 		{name: "stray argument", args: []string{"8342"}, want: []string{`"8342"`}},
 		{name: "flag without value", args: []string{"--addr"}, want: []string{"--addr needs a value"}},
