@@ -69,10 +69,14 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 		})
 		work.Go(func() {
 			if err := f.Run(ctx); ctx.Err() == nil {
-				t.Errorf("following has ended: %v", err)
+				t.Errorf("Run() = %v, want the follower to run until the end of the test", err)
+				cancel()
 			}
 		})
 		for round := 1; f.Status().Phase != follow.Following; round++ {
+			if ctx.Err() != nil {
+				return // the follower has reported its error
+			}
 			write(round)
 		}
 		write(-1)
