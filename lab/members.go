@@ -27,7 +27,7 @@ func (t *narrator) onMembers(m world.Members) {
 	switch voters, before := listed(m.Voters), listed(old.Voters); {
 	case len(m.Outgoing) > 0:
 		t.step("odd", code,
-			"The change begins. Until it is complete, "+
+			"The change starts. Until it is complete, "+
 				"each decision needs **two majorities**: one of %s, and one of %s.",
 			before, voters)
 	case len(old.Outgoing) > 0:

@@ -51,7 +51,7 @@ var rules = map[string]rule{
 			"A partition belongs to the next point, clockwise.",
 		"It brings four points of its own, and takes the partitions that lie just before them."},
 	"balanced": {placeBalanced, "ring.Place",
-		"VegaDB begins with a ring that has 64 points for each node, and skips nodes that are full.",
+		"VegaDB starts with a ring that has 64 points for each node, and skips nodes that are full.",
 		"It takes partitions from the nodes that have the most, until the shares are even."},
 	"modulo": {placeModulo, "partition % nodes",
 		"The nodes take turns: partition 1 goes to node 1, partition 2 to node 2, and so on.",

@@ -98,7 +98,7 @@ func (t *narrator) tellRecovery(n *nodeView) {
 		steps[len(steps)-1].Text += fmt.Sprintf(" Node %d starts, too.", n.at)
 		return
 	}
-	from := choose(n.snapshot > 0, "its newest **snapshot**", "the snapshot with which the cluster began")
+	from := choose(n.snapshot > 0, "its newest **snapshot**", "the snapshot with which the cluster started")
 	entries := choose(n.replayed == 1, "entry", "entries")
 	if t.bulk > 0 { // there is room for the details
 		t.step("", "datadir.Open", "%s starts again. Its memory is empty. What it knew is on its disk.", n)

@@ -125,7 +125,7 @@ func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 	if before == "vote" && how == "vote" && term > termBefore {
 		n.seeks = "again"
 		t.detail(0, "odd", "raft campaign",
-			"%s has not won, and begins **term %d**. Each further attempt raises its term again.", n, term)
+			"%s has not won, and starts **term %d**. Each further attempt raises its term again.", n, term)
 		return
 	}
 	if before == how || (before == "again" && how == "vote") {
@@ -143,7 +143,7 @@ func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 		asked = "Enough others would vote for it. "
 	}
 	t.detail(0, "odd", "raft campaign",
-		"%s has heard no leader for a while. %sIt begins **term %d**, and asks for votes.", n, asked, term)
+		"%s has heard no leader for a while. %sIt starts **term %d**, and asks for votes.", n, asked, term)
 }
 
 // tellRole adds that a node becomes the leader or stops leading.

@@ -68,7 +68,7 @@ var measures = map[string]func(t *narrator) string{
 		}
 		switch {
 		case most < 100:
-			return "at once"
+			return "instantly"
 		case most < 500:
 			return seconds(most)
 		}

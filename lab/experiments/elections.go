@@ -29,13 +29,13 @@ func elections() *Experiment {
 		Intro: "**Node 2 is cut off.** The two others are a majority and go on without it. " +
 			"After two seconds it is back, and Ana is still writing. " +
 			"All the time, node 2 has heard no leader, and has tried to become one.",
-		Suppose: "Suppose that a node begins an election as soon as it hears no leader. " +
+		Suppose: "Suppose that a node starts an election as soon as it hears no leader. " +
 			"VegaDB has a safeguard here, and it is turned off for this run.",
 		Question: "Who notices that node 2 is back?",
 		Options:  []string{"nobody", "only node 2", "Ana, too"},
 		Answer:   "Ana, too",
 		Corner:   "A node that hears no leader",
-		Rows:     []string{"begins an election", "asks first whether it could win (**pre-vote**)"},
+		Rows:     []string{"starts an election", "asks first whether it could win (**pre-vote**)"},
 		Tags:     []Tag{Unsafe, Product},
 		Cols:     []string{"away for 2 s", "away for 0.3 s"},
 		Run:      notes(),
@@ -48,15 +48,15 @@ func elections() *Experiment {
 		Findings: [][]Finding{
 			{
 				{"> 0.5 s", true, "wait", "bad", "Ana has to wait for an election.",
-					"Alone, node 2 had begun a new **term**. When the leader heard of " +
+					"Alone, node 2 had started a new **term**. When the leader heard of " +
 						"the newer term, it had to stop leading, though nothing was wrong with it."},
-				{"at once", true, "no wait", "good", "Nobody notices.",
-					"A node waits for half a second or more before it begins an election. It was back before that."},
+				{"instantly", true, "no wait", "good", "Nobody notices.",
+					"A node waits for half a second or more before it starts an election. It was back before that."},
 			}, {
-				{"at once", true, "no wait", "good", "Nobody notices.",
-					"Node 2 asked “would you vote for me?”, and nobody answered. So it began " +
+				{"instantly", true, "no wait", "good", "Nobody notices.",
+					"Node 2 asked “would you vote for me?”, and nobody answered. So it started " +
 						"no new term, and came back as a follower that has missed something."},
-				{"at once", true, "no wait", "good", "Nobody notices.", "It was back before it asked anybody."},
+				{"instantly", true, "no wait", "good", "Nobody notices.", "It was back before it asked anybody."},
 			},
 		},
 		Moral: "A **term** is a number that only grows, " +
@@ -81,13 +81,13 @@ func halfPartition() *Experiment {
 		Hello: "Three nodes keep Ana's notes. Node 1 is the **leader**.",
 		Intro: "One cable breaks: **node 1 and node 2 do not hear each other any more**. Node 3 still hears both. " +
 			"Node 2 hears no leader, and thinks that there is none. After two seconds the cable is repaired.",
-		Suppose: "Suppose that a node begins an election as soon as it hears no leader. " +
+		Suppose: "Suppose that a node starts an election as soon as it hears no leader. " +
 			"VegaDB has a safeguard here, and it is turned off for this run.",
 		Question: "Who leads while the cable is broken?",
 		Options:  []string{"node 1", "node 2", "nobody", "they take turns"},
 		Answer:   "node 1",
 		Corner:   "A node that hears no leader",
-		Rows:     []string{"begins an election", "asks first whether it could win (**pre-vote**)"},
+		Rows:     []string{"starts an election", "asks first whether it could win (**pre-vote**)"},
 		Tags:     []Tag{Unsafe, Product},
 		Cols:     []string{"cable to the leader", "cable between followers"},
 		Run:      notes(),
@@ -103,19 +103,19 @@ func halfPartition() *Experiment {
 					"Node 1, until the cable is repaired. Then Ana has to wait.",
 					"Node 3 still heard its leader, and gave node 2 no vote. But node 2 had counted " +
 						"its **term** up, and with the repaired cable the leader heard of it."},
-				{"at once", true, "no wait", "good", "Node 1, all the time.",
+				{"instantly", true, "no wait", "good", "Node 1, all the time.",
 					"Followers do not talk to each other. Neither of them has noticed anything."},
 			}, {
-				{"at once", true, "no wait", "good", "Node 1, all the time.",
+				{"instantly", true, "no wait", "good", "Node 1, all the time.",
 					"Node 2 asked node 3: “would you vote for me?” " +
 						"Node 3 still heard its leader, and ignored the question."},
-				{"at once", true, "no wait", "good", "Node 1, all the time.",
+				{"instantly", true, "no wait", "good", "Node 1, all the time.",
 					"Followers do not talk to each other. Neither of them has noticed anything."},
 			},
 		},
 		Moral: "“Is the leader there?” has no single answer: node 2 says no, node 3 says yes, " +
 			"and both are right. Partial failures of a network have stopped real clusters for hours. " +
-			"Two rules help: ask before you begin an election, and do not vote against a leader that you hear.",
+			"Two rules help: ask before you start an election, and do not vote against a leader that you hear.",
 		Code: []Source{
 			{"internal/cluster/raftgroup/host.go", "Host.raftConfig", "turns pre-vote on"},
 			{"internal/cluster/raftgroup/receive.go", "replica.acceptable", "refuses a vote while a leader is heard"},

@@ -18,7 +18,7 @@ const (
 	preVote = "would you vote for me?"
 )
 
-func atOnce(r run) bool       { return r.lastRead().Ms < 10 }
+func isInstant(r run) bool    { return r.lastRead().Ms < 10 }
 func afterTimeout(r run) bool { return r.lastRead().Ms >= 400 }
 func asksMajority(r run) bool { return r.sent(1, anyone, "still leader?", since(100)) }
 func undisturbed(r run) bool  { return r.longestMs() < 100 && r.leads(1, always) }
@@ -72,7 +72,7 @@ var findings = map[int]claims{
 		"the old one is made the same": func(r run) bool { return len(r.card(1, end).Log) == 0 },
 	},
 	2: {
-		"at once":              atOnce,
+		"instantly":            isInstant,
 		"It shows what it has": func(r run) bool { return r.arrived(2, ben, r.card(2, end).Value, since(400)) },
 		"was told “done”":      func(r run) bool { return r.told(ana, "done", r.marks(ana, "reply", always)[0].At) },
 		"Node 2 last heard from the leader 0.3 seconds ago": func(r run) bool {
@@ -105,8 +105,8 @@ var findings = map[int]claims{
 		},
 		"after a long wait":     afterTimeout,
 		"had changed the price": func(r run) bool { return r.marked(ben, "reply", period{100, 2400}) },
-		"The lease had run out": func(r run) bool { return !atOnce(r) && !r.arrived(1, ben, "10", since(100)) },
-		"does not have to ask":  atOnce,
+		"The lease had run out": func(r run) bool { return !isInstant(r) && !r.arrived(1, ben, "10", since(100)) },
+		"does not have to ask":  isInstant,
 		"Ana had been told that the price is 12": func(r run) bool {
 			return r.marked(ana, "reply", period{2400, 2500}) && r.lastRead().Old
 		},
@@ -120,10 +120,10 @@ var findings = map[int]claims{
 		"can only say: **unknown**":       unknown,
 	},
 	6: {
-		"Ana has to wait":        func(r run) bool { return r.longestMs() > 500 },
-		"node 2 had begun a new": func(r run) bool { return r.card(2, 2099).Term > r.card(1, 2099).Term },
-		"it had to stop leading": func(r run) bool { return r.leads(1, until(2099)) && !r.leads(1, always) },
-		"Nobody notices":         undisturbed,
+		"Ana has to wait":          func(r run) bool { return r.longestMs() > 500 },
+		"node 2 had started a new": func(r run) bool { return r.card(2, 2099).Term > r.card(1, 2099).Term },
+		"it had to stop leading":   func(r run) bool { return r.leads(1, until(2099)) && !r.leads(1, always) },
+		"Nobody notices":           undisturbed,
 		"It was back before": func(r run) bool {
 			return !r.sent(2, anyone, preVote, always) && r.card(2, end).Term == r.card(2, 0).Term
 		},

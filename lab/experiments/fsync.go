@@ -23,7 +23,7 @@ func fsync() *Experiment {
 			"when the system decides (`never`)", "once a second (`everysec`)", "before they answer (`always`)",
 		},
 		Tags: []Tag{Choice, Choice, Product},
-		Cols: []string{"power fails at once", "2 s later"},
+		Cols: []string{"power fails immediately", "2 s later"},
 		Run: lab.Order{
 			Seed: 3, Nodes: 3, People: []string{"Ana"}, Key: "note", Nothing: "no note",
 			Words: map[string]lab.Verb{

@@ -14,13 +14,13 @@ func membership() *Experiment {
 			"two of nodes 1, 2 and 3 decided. Afterwards, two of nodes 1, 2 and 4. " +
 			"In this very moment **the network splits**: nodes 1 and 4 hear each other, and so do " +
 			"nodes 2 and 3. Ana writes ten notes. Then node 1 fails, and the network is repaired.",
-		Suppose: "Suppose that the list of nodes changes **at once**. " +
+		Suppose: "Suppose that the list of nodes changes **in one step**. " +
 			"VegaDB has a safeguard here, and it is turned off for this run.",
 		Question: "Ana had 3 notes before. What does she see?",
 		Options:  []string{"3 notes", "13 notes", "no answer"},
 		Answer:   "no answer",
 		Corner:   "The list of nodes changes",
-		Rows:     []string{"at once", "in two steps"},
+		Rows:     []string{"in one step", "in two steps"},
 		Tags:     []Tag{Unsafe, Product},
 		Cols:     []string{"the network splits", "the network holds"},
 		Run: lab.Order{
@@ -76,7 +76,7 @@ func membership() *Experiment {
 		Moral: "A majority is only safe if all nodes use the same list. " +
 			"So the list changes like data, through the log. " +
 			"In between there is a **joint configuration**: the old list and the new one both have to agree. " +
-			"A new node begins as a **learner**. It gets its copy first, and its vote last.",
+			"A new node starts as a **learner**. It gets its copy first, and its vote last.",
 		Code: []Source{
 			{"internal/cluster/raftgroup/reconfigure.go", "replica.applyConfChange", "takes over a new configuration"},
 			{"internal/cluster/reconfig/mover.go", "Mover.Drive", "decides the next step of a change"},

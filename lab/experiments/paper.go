@@ -67,7 +67,7 @@ var papers = []Paper{
 				"Many reads share one question. This is called **ReadIndex**.",
 			"A **lease** saves the question. Each “yes” is also a promise not to vote for anybody " +
 				"else for a while. As long as that lasts, nobody else can lead, " +
-				"and the leader answers at once. The price is an assumption: " +
+				"and the leader answers immediately. The price is an assumption: " +
 				"that clocks run about equally fast. VegaDB allows for a difference of ten percent.",
 		},
 		Mutants: []string{"local-read", "long-lease"},
@@ -94,7 +94,7 @@ var papers = []Paper{
 		Behind: []string{
 			"Each election has a number, its **term**. A node votes once in a term, " +
 				"so a term has one leader at most. And a node that hears of a newer term " +
-				"follows it at once: that is how an old leader learns that it is one.",
+				"follows it immediately: that is how an old leader learns that it is one.",
 			"The rule has a side effect. A node that is cut off cannot win, but it can count. " +
 				"When it is back, its term is the highest, and the leader, " +
 				"which everybody could reach all the time, steps down. **Pre-vote** asks first: " +
@@ -110,7 +110,7 @@ var papers = []Paper{
 			"We like to think that the network works or does not. Real networks fail in part: " +
 				"one cable, one rule in a firewall, one direction. " +
 				"Then two nodes disagree about whether a third one is alive, and both are right.",
-			"Two rules keep the cluster calm. A node asks before it begins an election, and a node that " +
+			"Two rules keep the cluster calm. A node asks before it starts an election, and a node that " +
 				"hears its leader refuses to help another one. The second rule is also what makes leases safe.",
 		},
 		Mutants: []string{"vote-after-restart"},

@@ -61,7 +61,7 @@ func partition() *Experiment {
 			}, {
 				{"12", true, "later", "good", "12: the latest price.", "The lease had run out long " +
 					"before anybody else could lead. Without a lease, node 1 has to ask a majority again."},
-				{"10", true, "at once", "good", "10, at once. And it is the latest.",
+				{"10", true, "instantly", "good", "10, instantly. And it is the latest.",
 					"A moment ago, a majority promised node 1 to wait before the next election. " +
 						"This promise is the **lease**. While it lasts, node 1 does not have to ask."},
 			}, {

@@ -53,9 +53,9 @@ func readLevels() *Experiment {
 		},
 		Findings: [][]Finding{
 			{
-				{"home", true, "at once", "odd", "An old value, at once.", "Node 2 does not know that " +
+				{"home", true, "instantly", "odd", "An old value, instantly.", "Node 2 does not know that " +
 					"it is cut off. It shows what it has. That is allowed: any copy was good enough."},
-				{"home", true, "at once", "odd", "Ana does not see her own change.", "She set it, was told “done”, " +
+				{"home", true, "instantly", "odd", "Ana does not see her own change.", "She set it, was told “done”, " +
 					"and now sees “home” again. Users report that as a bug. It is what “any copy” means."},
 			}, {
 				{"away", true, "after 0.4 s", "good", "The new value.", "Node 2 last heard from the leader " +
@@ -63,7 +63,7 @@ func readLevels() *Experiment {
 				{"away", true, "after 0.4 s", "good", "The new value.",
 					"Node 2 last heard from the leader 0.3 seconds ago. A little earlier, it would have shown “home”."},
 			}, {
-				{"home", true, "at once", "odd", "Old, and no promise is broken.",
+				{"home", true, "instantly", "odd", "Old, and no promise is broken.",
 					"Ben has never seen “away”. For him, time does not run backwards."},
 				{"away", true, "after 0.4 s", "good", "Ana sees her own change.",
 					"Her app says how far she has seen. Node 2 is behind that and does not answer. " +
@@ -71,7 +71,7 @@ func readLevels() *Experiment {
 			}, {
 				{"away", true, "the latest", "good", "The latest, without a question.",
 					"Only the leader can know it. A majority has just promised to choose no " +
-						"other leader for a moment: that is its **lease**. So it answers at once."},
+						"other leader for a moment: that is its **lease**. So it answers instantly."},
 				{"away", true, "the latest", "good", "The latest, without a question.",
 					"A lease is right as long as the nodes' clocks run about equally fast. " +
 						"Experiment 4 is about that."},

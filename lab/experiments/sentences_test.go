@@ -168,10 +168,10 @@ var meanings = map[string]func(s said) bool{
 	`Enough others would vote for it`: func(s said) bool {
 		return s.arrived(anyone, anyone, "yes", period{s.at - 100, s.at})
 	},
-	`It begins term (\d+), and asks for votes`: func(s said) bool {
+	`It starts term (\d+), and asks for votes`: func(s said) bool {
 		return s.sent(anyone, anyone, "vote for me in term "+s.groups[1], s.now())
 	},
-	`Node (\d) has not won, and begins term (\d+)`: func(s said) bool {
+	`Node (\d) has not won, and starts term (\d+)`: func(s said) bool {
 		return s.nodeBefore().Role != "leader" && s.sent(s.who(1), anyone, "vote for me in term "+s.groups[2], s.now())
 	},
 	`Each further attempt raises its term again`: explains,
@@ -229,8 +229,8 @@ var meanings = map[string]func(s said) bool{
 	// Members.
 	`The operator removes node (3) from the cluster`: func(s said) bool { return s.node().Role != "spare" },
 	`The new node becomes a learner: .*`:             func(s said) bool { return !s.marked(4, "leads", until(s.at)) },
-	`(From one moment to the next, nodes 1, 2 and 4 decide, .*|The change begins)`: func(s said) bool {
-		return s.marked(4, "leads", s.now()) && (s.order.Bug == "") == (s.groups[1] == "The change begins")
+	`(From one moment to the next, nodes 1, 2 and 4 decide, .*|The change starts)`: func(s said) bool {
+		return s.marked(4, "leads", s.now()) && (s.order.Bug == "") == (s.groups[1] == "The change starts")
 	},
 	`From now on nodes 1, 2 and 4 decide`: func(s said) bool { return s.marked(3, "odd", until(s.at)) },
 
@@ -238,7 +238,7 @@ var meanings = map[string]func(s said) bool{
 	`Node (\d) starts(?: again|, too)`: func(s said) bool {
 		return s.marked(s.who(1), "start", period{s.at - 100, s.at + 100})
 	},
-	`It loads (its newest snapshot|the snapshot with which the cluster began), and then reads \d+ entr(?:y|ies) from its log`: func(s said) bool {
+	`It loads (its newest snapshot|the snapshot with which the cluster started), and then reads \d+ entr(?:y|ies) from its log`: func(s said) bool {
 		starts := s.marks(anyone, "start", until(s.at))
 		return s.marked(starts[len(starts)-1].Place, "snap", until(s.at)) == (s.groups[1] == "its newest snapshot")
 	},
@@ -295,7 +295,7 @@ var meanings = map[string]func(s said) bool{
 	`Was the request lost, or the answer\?|It refuses to answer|There is no answer|It stops leading: .*`: explains,
 	`Until it is complete, .*|The change is complete|Its message: .*|Its memory is empty`:                explains,
 	`What it knew is on its disk|It does not need the log .*|Each node does that when .*`:                explains,
-	`VegaDB begins with a ring .*|Now one more node takes turns, .*`:                                     explains,
+	`VegaDB starts with a ring .*|Now one more node takes turns, .*`:                                     explains,
 }
 
 // accountNode has the leader of each account's partition.

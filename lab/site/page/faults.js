@@ -17,7 +17,7 @@ function complete({ peer, text, ...f }, order) {
   return f;
 }
 
-// list shows the faults of an order in an element. Each change goes into the order at once.
+// list shows the faults of an order in an element. Each change goes into the order immediately.
 export function list(box, order) {
   const faults = order.scenario.faults ??= [];
   const nodes = Object.fromEntries(Array.from({ length: order.nodes + (order.spares ?? 0) }, (_, i) => [i + 1, `node ${i + 1}`]));

@@ -8,7 +8,7 @@ import { checker } from './experiment.js';
 
 const notes = document.getElementById('notes');
 const bugs = {
-  '': 'none', 'local-read': 'a leader answers reads without asking anybody', 'repeat-as-new': 'a client forgets the number of a request', 'no-pre-vote': 'elections begin without a question',
+  '': 'none', 'local-read': 'a leader answers reads without asking anybody', 'repeat-as-new': 'a client forgets the number of a request', 'no-pre-vote': 'elections start without a pre-vote',
   'no-checksum': 'nobody compares checksums', 'early-ack': 'nodes say “done” before it is on disk', 'skipped-fsync': 'the disk is never asked to keep anything',
   'long-lease': 'a leader believes in its lease for too long',
 };
@@ -52,7 +52,7 @@ function form() {
   notes.innerHTML = `<p class="eyebrow">Free play</p><h1>${order.flags ? 'A seed of the test suite' : 'Your own experiment'}</h1>
     <form id="free">${order.flags ? `<label>Flags of the simulator<input name="flags" value="${escape(order.flags)}"></label>` : `
       <div class="row"><label>Nodes${order.spares ? ` (+${Number(order.spares)} spare)` : ''}<select name="nodes">${options({ 1: 1, 3: 3, 5: 5, [order.nodes]: order.nodes }, order.nodes)}</select></label>
-        <label>Written to disk<select name="fsync">${options({ '': 'at once', everysec: 'each second', never: 'some time' }, order.fsync)}</select></label>
+        <label>Written to disk<select name="fsync">${options({ '': 'immediately', everysec: 'each second', never: 'some time' }, order.fsync)}</select></label>
         <label>Seed<input name="seed" type="number" min="1" value="${Number(order.seed) || 1}"></label></div>
       <label>Who does what<textarea name="script" rows="5" spellcheck="false" aria-describedby="help">${escape(write(order))}</textarea></label>
       <fieldset><legend>What breaks</legend><ul id="faults"></ul><p id="add"></p></fieldset>
