@@ -1,0 +1,194 @@
+package app_test
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// commandArgs decodes the body of a COMMAND.
+func commandArgs(t testing.TB, req *wire.Request) (args []string, proto int) {
+	var in wire.CommandArgs
+	if err := in.Decode(req.Body); err != nil {
+		t.Errorf("COMMAND cannot be decoded: %v", err)
+		return nil, 2
+	}
+	for {
+		arg, ok, err := in.Next()
+		if err != nil {
+			t.Errorf("COMMAND cannot be decoded: %v", err)
+		}
+		if !ok {
+			return args, int(in.RESPVersion)
+		}
+		args = append(args, string(arg))
+	}
+}
+
+// command executes a Redis command. f.mu is held.
+func (f *fakeCluster) command(partition int, req *wire.Request) []byte {
+	_, proto := commandArgs(f.t, req)
+	commands, inTransaction := commandsOf(f.t, req)
+	var replies [][]byte
+	writes := slices.ContainsFunc(commands, func(args []string) bool { return !isRead(args) })
+	isQuery := func(arg string) bool { return arg == "FT.SEARCH" || arg == "FT.AGGREGATE" || arg == "FT.INFO" }
+	if len(commands) == 1 && slices.ContainsFunc(commands[0], isQuery) { // inside VEGA AS
+		writes = false
+	}
+	if storesReply := writes || req.OpFlags&wire.CommandJob != 0; storesReply != req.Writes() {
+		f.t.Errorf("%q was sent with the flag reads %v", commands, !req.Writes())
+	}
+	for i, args := range commands {
+		if i > 0 && f.spans(args) { // a bundle of such commands belongs to the partition of its first key
+			partition = f.slots.Of([]byte(args[1]))
+		}
+		replies = append(replies, f.execute(partition, args, proto))
+	}
+	if !inTransaction {
+		return replies[0]
+	}
+	return request.Array(replies)
+}
+
+// resolve returns a command, or nil, and its arguments.
+func resolve(args []string) (spec *command.Spec, raw [][]byte) {
+	for _, arg := range args {
+		raw = append(raw, []byte(arg))
+	}
+	spec, _ = types.Table().Resolve(raw)
+	return spec, raw
+}
+
+func isRead(args []string) bool {
+	spec, _ := resolve(args)
+	return spec != nil && spec.Kind == command.KindRead
+}
+
+// spans reports whether the keys of a valid command are in several partitions.
+func (f *fakeCluster) spans(args []string) bool {
+	spec, raw := resolve(args)
+	keys := spec.KeysOf(raw)
+	for i := range keys.Len() {
+		if f.slots.Of(keys.At(i)) != f.slots.Of(keys.At(0)) {
+			return true
+		}
+	}
+	return false
+}
+
+// commandsOf returns the command of a request, or those of its transaction.
+func commandsOf(t testing.TB, req *wire.Request) (commands [][]string, inTransaction bool) {
+	args, _ := commandArgs(t, req)
+	if len(args) < 3 || args[0] != "vega" || args[1] != "exec" {
+		return [][]string{args}, false
+	}
+	keys, _ := strconv.Atoi(args[2])
+	for args = args[3+2*keys:]; len(args) > 0; {
+		n, _ := strconv.Atoi(args[0])
+		commands = append(commands, args[1:1+n])
+		args = args[1+n:]
+	}
+	return commands, true
+}
+
+// execute executes one command of a request. f.mu is held.
+func (f *fakeCluster) execute(partition int, args []string, proto int) []byte {
+	f.executed = append(f.executed, strings.Join(args, " "))
+	w := &resp.Writer{Proto: proto}
+	raw := make([][]byte, len(args))
+	for i, arg := range args {
+		raw[i] = []byte(arg)
+	}
+	spec, err := types.Table().Resolve(raw)
+	if err != nil {
+		f.t.Errorf("Resolve(%q) failed: %v", args, err)
+		return nil
+	}
+	if keys := spec.KeysOf(raw); keys.Len() > 0 && f.shown == nil {
+		if p := f.slots.Of(keys.At(0)); p != partition {
+			f.t.Errorf("%q came to partition %d, its first key is in %d", args, partition, p)
+		}
+	}
+	value := ""
+	found := false
+	if len(args) > 1 {
+		value, found = f.data[args[1]]
+	}
+	bulk := func(value string, found bool) {
+		if !found {
+			w.Null()
+			return
+		}
+		w.BulkString(value)
+	}
+	switch spec.Name {
+	case "get", "getrange":
+		bulk(value, found)
+	case "set":
+		f.data[args[1]] = args[2]
+		w.OK()
+	case "append":
+		f.data[args[1]] = value + args[2]
+		w.Int(int64(len(value) + len(args[2])))
+	case "incr":
+		n, err := strconv.ParseInt("0"+value, 10, 64)
+		if err != nil {
+			w.Errorf("ERR", "value is not an integer or out of range")
+			break
+		}
+		f.data[args[1]] = strconv.FormatInt(n+1, 10)
+		w.Int(n + 1)
+	case "eval": // a script with an argument appends it to its key
+		if len(args) != 5 {
+			w.Errorf("ERR", "the fake does not know '%s'", args[0])
+			break
+		}
+		f.data[args[3]] += args[4]
+		w.Int(int64(len(f.data[args[3]])))
+	case "strlen":
+		w.Int(int64(len(value)))
+	case "del", "unlink", "exists", "touch":
+		n := 0
+		for _, key := range args[1:] {
+			if _, ok := f.data[key]; ok {
+				n++
+			}
+			if spec.Kind == command.KindWrite {
+				delete(f.data, key)
+			}
+		}
+		w.Int(int64(n))
+	case "mget":
+		w.Array(len(args) - 1)
+		for _, key := range args[1:] {
+			value, found := f.data[key]
+			bulk(value, found)
+		}
+	case "mset":
+		for i := 1; i < len(args); i += 2 {
+			f.data[args[i]] = args[i+1]
+		}
+		w.OK()
+	default:
+		w.Errorf("ERR", "the fake does not know '%s'", args[0])
+	}
+	return w.Buf
+}
+
+// appendCommand appends the body of a COMMAND request.
+func appendCommand(dst []byte, proto int, args [][]byte) []byte {
+	start := len(dst)
+	dst = wire.BeginCommand(dst, uint8(proto))
+	for _, arg := range args {
+		dst = wire.AppendSized(dst, arg)
+	}
+	wire.FinishCommand(dst, start, len(args))
+	return dst
+}

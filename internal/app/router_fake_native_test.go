@@ -1,0 +1,167 @@
+package app_test
+
+import (
+	"sort"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+)
+
+// native executes an operation of the native protocol. f.mu is held.
+func (f *fakeCluster) native(partition int, req *wire.Request, reply *wire.Response) (err error) {
+	lim := wire.DefaultLimits()
+	if req.Flags&wire.FlagReceipt != 0 {
+		reply.Flags |= wire.ReplyReceipt | wire.ReplyIndex
+		reply.Term = uint64(partition + 1)
+		reply.Consistency = wire.Linearizable
+		reply.Acks = wire.AcksQuorum
+		reply.Durability = wire.DurabilityAlways
+		reply.Index = 1000 + uint64(partition)
+	}
+	switch req.Op {
+	case wire.OpScan:
+		reply.Body, err = f.scan(partition, req, &lim)
+		return err
+	case wire.OpGetBatch:
+		var keys wire.Keys
+		if err := keys.Decode(req.Body, &lim); err != nil {
+			return err
+		}
+		body := wire.BeginBatch(nil)
+		for {
+			key, ok, err := keys.Next(&lim)
+			if err != nil || !ok {
+				wire.FinishBatch(body, 0, keys.Len())
+				reply.Body = body
+				return err
+			}
+			status, version, value := f.one(partition, wire.OpGet, 0, key)
+			body = wire.AppendItem(body, status, version, value)
+		}
+	case wire.OpWriteBatch:
+		var items wire.WriteItems
+		if err := items.Decode(req.Body, &lim); err != nil {
+			return err
+		}
+		body := wire.BeginBatch(nil)
+		for {
+			var item wire.WriteItem
+			ok, err := items.Next(&item)
+			if err != nil || !ok {
+				wire.FinishBatch(body, 0, items.Len())
+				reply.Body = body
+				return err
+			}
+			status, version, value := f.one(partition, item.Op, item.OpFlags, item.Body)
+			body = wire.AppendItem(body, status, version, value)
+		}
+	}
+	reply.Status, reply.Version, reply.Body = f.one(partition, req.Op, req.OpFlags, req.Body)
+	if reply.Version != 0 {
+		reply.Flags |= wire.ReplyVersion
+	}
+	return nil
+}
+
+// one executes an operation on one key. f.mu is held.
+func (f *fakeCluster) one(partition int, op wire.Op, flags uint8, body []byte) (status wire.Status, version uint64, out []byte) {
+	lim := wire.DefaultLimits()
+	check := func(key []byte) string {
+		if p := f.slots.Of(key); p != partition {
+			f.t.Errorf("%v of %q came to partition %d, the key is in %d", op, key, partition, p)
+		}
+		return string(key)
+	}
+	switch op {
+	case wire.OpGet:
+		value, ok := f.data[check(body)]
+		if !ok {
+			return wire.NotFound, 0, nil
+		}
+		return wire.OK, 1, []byte(value)
+	case wire.OpPut:
+		var b wire.PutBody
+		if err := b.Decode(flags, body, &lim); err != nil {
+			return wire.StatusOf(err), 0, nil
+		}
+		f.data[check(b.Key)] = string(b.Value)
+	case wire.OpDelete:
+		var b wire.DeleteBody
+		if err := b.Decode(flags, body, &lim); err != nil {
+			return wire.StatusOf(err), 0, nil
+		}
+		if _, ok := f.data[check(b.Key)]; !ok {
+			return wire.NotFound, 0, nil
+		}
+		delete(f.data, string(b.Key))
+	case wire.OpIncrement:
+		var b wire.IncrementBody
+		if err := b.Decode(flags, body, &lim); err != nil {
+			return wire.StatusOf(err), 0, nil
+		}
+		n, _ := strconv.ParseInt(f.data[check(b.Key)], 10, 64)
+		f.data[string(b.Key)] = strconv.FormatInt(n+b.Delta, 10)
+		out = wire.AppendInt(nil, n+b.Delta)
+	case wire.OpExpire:
+		var b wire.ExpireBody
+		if err := b.Decode(flags, body, &lim); err != nil {
+			return wire.StatusOf(err), 0, nil
+		}
+		check(b.Key)
+	case wire.OpPersist:
+		check(body)
+	default:
+		f.t.Errorf("%v came to the cluster", op)
+		return wire.Unsupported, 0, nil
+	}
+	f.version++
+	return wire.OK, f.version, out
+}
+
+// scan lists the keys of one partition in alphabetical order; the cursor counts them.
+func (f *fakeCluster) scan(partition int, req *wire.Request, lim *wire.Limits) ([]byte, error) {
+	var scan wire.ScanBody
+	if err := scan.Decode(req.Body, lim); err != nil {
+		return nil, err
+	}
+	if partitionOf(scan.Cursor) != partition {
+		f.t.Errorf("cursor %#x came to partition %d", scan.Cursor, partition)
+	}
+	var keys []string
+	for key := range f.data {
+		if f.slots.Of([]byte(key)) == partition {
+			keys = append(keys, key)
+		}
+	}
+	sort.Strings(keys)
+	at := int(scan.Cursor & (begun - 1) >> spareBits)
+	page := wire.BeginScanPage(nil)
+	n := 0
+	for ; at < len(keys) && n < int(scan.Limit); at++ {
+		if !strings.HasPrefix(keys[at], string(scan.Prefix)) || !wire.ScanWants(req.OpFlags, store.KindString) {
+			continue
+		}
+		if req.OpFlags&wire.ScanKeysOnly != 0 {
+			page = wire.AppendSized(page, []byte(keys[at]))
+		} else {
+			page = wire.AppendScanEntry(page, []byte(keys[at]), []byte(f.data[keys[at]]), 1, 0)
+		}
+		n++
+	}
+	next := startOf(partition) | begun | uint64(at)<<spareBits
+	if at >= len(keys) {
+		if next = startOf(partition + 1); partition+1 >= f.slots.Len() {
+			next = 0
+		}
+	}
+	wire.FinishScanPage(page, 0, next, n)
+	return page, nil
+}
+
+// A cursor's upper bits are the partition that comes next, the lower ones a place in it (docs/protocol.md, SCAN).
+const cursorBits, begun, spareBits = 48, 1 << 34, 9
+
+func startOf(partition int) uint64  { return uint64(partition) << cursorBits }
+func partitionOf(cursor uint64) int { return int(cursor >> cursorBits) }

@@ -1,0 +1,281 @@
+package auth
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+)
+
+func TestFile_AnEditReachesAllNodesAndNoOldFileUndoesIt(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+		first := r.add(opsWith("a"), "")
+		second := r.add(opsWith("a"), "")
+		second.edit(opsWith("b"))
+		apply(second)
+		r.want("ops", "b")
+		apply(first)
+		r.want("ops", "b")
+		for _, password := range []string{"b", "c"} { // the same edit, then the next one
+			first.edit(opsWith(password))
+			apply(first)
+			r.want("ops", password)
+			first.wantProblem("")
+		}
+	})
+}
+
+func TestFile_AnEditThatWouldUndoAChangeIsAnErrorUntilAPersonDecides(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+		file := opsWith("a") + "user former on >a\n"
+		first := r.add(file, "")
+		second := r.add(file, "")
+		first.set("ops resetpass >b")
+		for range 2 {
+			for _, n := range r.nodes {
+				n.edit(opsWith("a"))
+				apply(n)
+				n.wantProblem("would remove former, change the login of ops")
+			}
+			r.want("ops", "b")
+			r.want("former", "a")
+		}
+		must(t, first.Load(t.Context(), everybody))
+		r.want("former", "")
+		first.wantProblem("")
+		second.wantProblem("")
+		if log := first.log.String(); !strings.Contains(log, `changes="remove former, change the login of ops"`) {
+			t.Errorf("ACL LOAD logs: %s", log)
+		}
+		second.edit(opsWith("a") + "user app on >c\n")
+		apply(second)
+		r.want("app", "c")
+	})
+}
+
+func TestFile_CanBeEditedAfterACLSave(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+		n := r.add(opsWith("a"), "")
+		n.set("app on >b")
+		must(t, n.Save(t.Context()))
+		n.set("unsaved on >b")
+		must(t, n.Load(t.Context(), everybody))
+		r.want("app", "b")
+		r.want("unsaved", "")
+		n.set("app >c")
+		must(t, n.Save(t.Context()))
+		n.edit(opsWith("a"))
+		apply(n)
+		r.want("app", "")
+	})
+}
+
+func TestFile_NeverOpensTheClusterOrLocksItsAdministratorsOut(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+		const ops = "user ops on >a ~* &* +@all\n"
+		n := r.add("user default on >a ~* +@all\n"+ops, "")
+		for file, problem := range map[string]string{
+			"user default on nopass ~* +@all\n": "no password",
+			"":                                  "no administrator",
+		} {
+			n.edit(file)
+			apply(n)
+			n.wantProblem(problem)
+			r.want(DefaultName, "a")
+		}
+		n.edit(ops)
+		apply(n)
+		n.wantProblem("")
+		r.want(DefaultName, "")
+
+		n.settings.UsersFile = ""
+		n.restart()
+		r.want(DefaultName, "")
+		r.want("ops", "a")
+	})
+}
+
+func TestFile_AnEditThatAClientHasUndoneIsNotAppliedAgain(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		first := r.add(opsWith("a"), "")
+		running := r.add(opsWith("a"), "")
+		down := r.add(opsWith("a"), "")
+		down.cutOff = true
+		for _, n := range r.nodes {
+			n.edit(opsWith("a") + "user tmp on >a\n")
+		}
+		first.restart()
+		_, err := first.Delete(t.Context(), everybody, []string{"tmp"})
+		must(t, err)
+		for range 2 {
+			running.restart()
+			running.wantProblem("")
+			down.restart()
+			down.reconnect()
+			down.wantProblem("may have applied this edit before")
+			r.want("tmp", "")
+		}
+	})
+}
+
+func TestFile_EachEditCanBeAppliedAtAnotherNode(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+		r.add(opsWith("a"), "")
+		r.add(opsWith("a"), "")
+		for i, password := range []string{"b", "a", "c"} {
+			for _, n := range r.nodes {
+				n.edit(opsWith(password))
+			}
+			apply(r.nodes[i%2])
+			synctest.Wait()
+			r.want("ops", password)
+		}
+	})
+}
+
+func TestFile_WithoutItsLineDefaultGainsNoRights(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+		const ops = "user ops on >a ~* &* +@all\n"
+		n := r.add("user default on nopass +ping\n"+ops, "")
+		n.edit(ops)
+		apply(n)
+		r.want(DefaultName, "")
+	})
+}
+
+func TestRecord_IfItIsDamagedAnEditIsAnError(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		n := r.add(opsWith("a"), "")
+		n.record = "nonsense"
+		n.edit(opsWith("b"))
+		for range 2 {
+			n.restart()
+			n.wantProblem("damaged")
+		}
+	})
+}
+
+// Under systemd, a node sees a copy of its file from its start. So it never sees that the cluster has got the
+// edit that it will find next.
+func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
+	edited := opsWith("a") + "user visitor on >a ~* &* +@all\n"
+	for name, meanwhile := range map[string]func(*testNode){
+		"the node runs":                    func(*testNode) {},
+		"it restarts with its old file":    (*testNode).restart,
+		"it has a record of release 0.1.0": nil,
+	} {
+		bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+			t.Log(name)
+			first := r.add(opsWith("a"), "")
+			late := r.add(opsWith("a"), "")
+			first.edit(edited)
+			apply(first)
+			r.want("visitor", "a")
+			_, err := first.Delete(t.Context(), everybody, []string{"visitor"})
+			must(t, err)
+			synctest.Wait()
+			if meanwhile == nil {
+				late.record = regexp.MustCompile("# changed .*\n").ReplaceAllString(late.record, "")
+				apply = (*testNode).restart
+			} else {
+				meanwhile(late)
+			}
+			late.edit(edited)
+			for range 2 {
+				apply(late)
+				late.wantProblem("It would add visitor")
+				r.want("visitor", "")
+			}
+
+			late.edit(opsWith("a"))
+			apply(late)
+			late.edit(opsWith("b")) // a new edit of another user
+			apply(late)
+			late.wantProblem("")
+			r.want("ops", "b")
+		})
+	}
+}
+
+func TestFile_DeletedUserDoesNotReturnAfterOtherEditsOrALoad(t *testing.T) {
+	const bob, visitor = "user bob on >b\n", "user visitor on >a ~* &* +@all\n"
+	for name, meanwhile := range map[string]func(t *testing.T, late *testNode) (file string){
+		"ACL LOAD reads the old file": func(t *testing.T, late *testNode) string {
+			must(t, late.Load(t.Context(), everybody))
+			return opsWith("a")
+		},
+		"another edit arrives first": func(_ *testing.T, late *testNode) string {
+			late.edit(opsWith("a") + bob)
+			late.restart()
+			return opsWith("a") + bob
+		},
+	} {
+		inBubble(t, func(t *testing.T, r *register) {
+			t.Log(name)
+			first := r.add(opsWith("a"), "")
+			late := r.add(opsWith("a"), "")
+			first.edit(opsWith("a") + visitor)
+			first.restart()
+			_, err := first.Delete(t.Context(), everybody, []string{"visitor"})
+			must(t, err)
+			synctest.Wait()
+			late.edit(meanwhile(t, late) + visitor)
+			late.restart()
+			late.wantProblem("It would add visitor")
+			r.want("visitor", "")
+		})
+	}
+}
+
+func TestFile_TemporaryUsersDoNotBlockOtherEdits(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+		n := r.add(opsWith("a"), "")
+		for i := range 200 {
+			name := "temporary-" + strconv.Itoa(i)
+			n.set(name + " on")
+			_, err := n.Delete(t.Context(), everybody, []string{name})
+			must(t, err)
+		}
+		synctest.Wait()
+		n.edit(opsWith("a") + "user app on >c\n")
+		apply(n)
+		n.wantProblem("")
+		r.want("app", "c")
+	})
+}
+
+func TestFile_NoEditIsAppliedAfterRevisionsThatTheNodeHasSkipped(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		first := r.add(opsWith("a"), "")
+		late := r.add(opsWith("a"), "")
+		late.cutOff = true
+		first.set("ops resetpass >b")
+		first.set("ops resetpass >a")
+		late.applied = len(r.revisions) // by a snapshot
+		late.edit(opsWith("b"))
+		late.restart()
+		late.reconnect()
+		late.wantProblem("may have applied this edit before")
+		r.want("ops", "a")
+	})
+}
+
+func TestFile_AfterAChangedPasswordIsRefusedUntilItHasThatPassword(t *testing.T) {
+	bothWays(t, func(t *testing.T, r *register, apply func(*testNode)) {
+		const app = "user app on >c\n"
+		n := r.add(opsWith("a"), "")
+		n.set("ops resetpass >b")
+		n.edit(opsWith("a") + app)
+		apply(n)
+		n.wantProblem("Correct the file")
+		if strings.Contains(n.Problem(), "ACL LOAD") {
+			t.Errorf("the advice would bring back the old password: %s", n.Problem())
+		}
+		n.edit(opsWith("b") + app)
+		apply(n)
+		n.wantProblem("")
+		r.want("ops", "b")
+		r.want("app", "c")
+	})
+}

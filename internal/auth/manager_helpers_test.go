@@ -1,0 +1,181 @@
+package auth
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// register stands for the meta group: the revisions of the users, and the nodes that get them.
+type register struct {
+	t         *testing.T
+	mu        sync.Mutex
+	revisions []string
+	nodes     []*testNode
+}
+
+// testNode is a machine with a users file and a data directory. It implements Store.
+type testNode struct {
+	*Manager
+	r        *register
+	files    vfs.FS
+	settings config.Server
+	log      strings.Builder
+	stop     func()
+	ended    chan error // gets the result of Run
+
+	applied int    // revision of its replica
+	record  string // the file USERS
+	cutOff  bool
+}
+
+func inBubble(t *testing.T, test func(*testing.T, *register)) {
+	synctest.Test(t, func(t *testing.T) { test(t, &register{t: t}) })
+}
+
+// add starts a new node. file and password may be empty. The first node begins the cluster.
+func (r *register) add(file, password string) *testNode {
+	n := &testNode{r: r, files: vfs.NewMem(), stop: func() {}}
+	n.settings = config.Server{RequirePass: password, ACLPasswordHash: config.HashSHA256}
+	if len(r.nodes) > 0 {
+		n.settings.Join = "first:1"
+	}
+	if file != "" {
+		n.edit(file)
+	}
+	r.nodes = append(r.nodes, n)
+	r.t.Cleanup(func() { n.stop() })
+	n.restart()
+	return n
+}
+
+func (n *testNode) edit(file string) {
+	n.settings.UsersFile = "users.acl"
+	writeFile(n.r.t, n.files, "users.acl", file)
+}
+
+func (n *testNode) restart() {
+	n.stop()
+	synctest.Wait()
+	n.log.Reset()
+	m, err := NewManager(types.Table(), n.files, new(n.settings), slog.New(slog.NewTextHandler(&n.log, nil)))
+	must(n.r.t, err)
+	n.Manager = m
+	m.Attach(n)
+	if len(n.r.revisions) == 0 {
+		n.r.revisions = []string{m.FirstUsers()}
+	}
+	if n.applied > 0 {
+		m.Changed(n.r.revisions[n.applied-1], uint64(n.applied))
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	n.stop = cancel
+	n.ended = make(chan error, 1)
+	go func(ended chan<- error) { ended <- m.Run(ctx) }(n.ended)
+	synctest.Wait()
+}
+
+// reconnect ends cutOff, and waits for a starting node to notice.
+func (n *testNode) reconnect() {
+	n.r.mu.Lock()
+	n.cutOff = false
+	n.r.mu.Unlock()
+	<-time.After(time.Second)
+	synctest.Wait()
+}
+
+// deliver lets all nodes apply the revisions. The caller holds mu.
+func (r *register) deliver() {
+	for _, n := range r.nodes {
+		for ; !n.cutOff && n.applied < len(r.revisions); n.applied++ {
+			n.Changed(r.revisions[n.applied], uint64(n.applied+1))
+		}
+	}
+}
+
+func (n *testNode) SyncUsers(context.Context) error {
+	n.r.mu.Lock()
+	defer n.r.mu.Unlock()
+	if n.cutOff {
+		return errors.New("no majority")
+	}
+	n.r.deliver()
+	return nil
+}
+
+func (n *testNode) SwapUsers(_ context.Context, seen uint64, document string) (bool, error) {
+	n.r.mu.Lock()
+	defer n.r.mu.Unlock()
+	defer n.r.deliver()
+	if int(seen) != len(n.r.revisions) {
+		return false, nil
+	}
+	n.r.revisions = append(n.r.revisions, document)
+	return true, nil
+}
+
+func (n *testNode) LoadUsersRecord() (string, error)     { return n.record, nil }
+func (n *testNode) NewOperatorPassword() (string, error) { return "from-the-disk", nil }
+
+func (n *testNode) SaveUsersRecord(_ context.Context, lines string) error {
+	n.record = lines
+	return nil
+}
+
+// set executes ACL SETUSER.
+func (n *testNode) set(line string) {
+	n.r.t.Helper()
+	words := strings.Fields(line)
+	must(n.r.t, n.SetUser(context.Background(), everybody, words[0], words[1:]))
+	synctest.Wait()
+}
+
+// want checks at all nodes with which of the passwords a, b and c a user logs in.
+func (r *register) want(name, passwords string) {
+	r.t.Helper()
+	for i, n := range r.nodes {
+		accepted := ""
+		for _, password := range []string{"a", "b", "c"} {
+			if _, err := n.Authenticate(name, password); err == nil {
+				accepted += password
+			}
+		}
+		if accepted != passwords {
+			r.t.Errorf("node %d lets %s in with %q, want %q", i, name, accepted, passwords)
+		}
+	}
+}
+
+// wantProblem checks that Problem contains a text, or is empty.
+func (n *testNode) wantProblem(text string) {
+	n.r.t.Helper()
+	synctest.Wait()
+	if got := n.Problem(); !strings.Contains(got, text) || (text == "" && got != "") {
+		n.r.t.Errorf("the problem is %q, want %q", got, text)
+	}
+}
+
+func opsWith(password string) string {
+	return "user default off\nuser ops on >" + password + " ~* &* +@all\n"
+}
+
+// bothWays runs a test with a restart and with SIGHUP as the way to apply a file.
+func bothWays(t *testing.T, test func(t *testing.T, r *register, apply func(*testNode))) {
+	inBubble(t, func(t *testing.T, r *register) { test(t, r, (*testNode).restart) })
+	inBubble(t, func(t *testing.T, r *register) {
+		test(t, r, func(n *testNode) {
+			if err := n.Reload(t.Context()); (err != nil) != (n.Problem() != "") {
+				t.Errorf("the error is %v, but the problem %q", err, n.Problem())
+			}
+		})
+	})
+}

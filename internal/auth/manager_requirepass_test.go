@@ -1,0 +1,100 @@
+package auth
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestRequirePass_IsAppliedWhenItIsEditedAndNeverReturnsByItself(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		first := r.add("", "")
+		second := r.add("", "")
+		for _, n := range r.nodes {
+			n.settings.RequirePass = "a"
+			n.restart()
+			r.want(DefaultName, "a")
+		}
+		first.set("app on")
+		live := first.settings
+		live.RequirePass = "b"
+		first.Configure(&live)
+		must(t, first.RequirePass(t.Context(), everybody, "b"))
+		for _, password := range []string{"a", "", "b"} { // as before, forgotten, and after CONFIG REWRITE
+			first.settings.RequirePass = password
+			first.restart()
+			r.want(DefaultName, "b")
+			first.wantProblem("")
+		}
+		second.settings.RequirePass = "c"
+		second.restart()
+		second.wantProblem("CONFIG SET requirepass")
+		r.want(DefaultName, "b")
+	})
+}
+
+func TestRequirePass_IsAppliedAfterAClientHasAddedAUser(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		n := r.add("", "")
+		n.set("app on >a")
+		for _, password := range []string{"b", "c", "c"} {
+			n.settings.RequirePass = password
+			n.restart()
+			n.wantProblem("")
+			r.want(DefaultName, password)
+			r.want("app", "a")
+		}
+	})
+}
+
+func TestRequirePass_WithASaltedHashIsNoEdit(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *register) {
+		n := r.add("user default on #"+hash(t, "a")+" ~* &* +@all", "")
+		n.settings.UsersFile = ""
+		n.settings.RequirePass = "a"
+		n.restart()
+		if len(r.revisions) != 1 {
+			t.Errorf("the users have changed: %q", r.revisions)
+		}
+	})
+}
+
+func TestRequirePass_AfterConfigSet(t *testing.T) {
+	const file = "user ops on >a ~* &* +@all\n"
+	// A letter is a restart with that setting. The node begins with a, and CONFIG SET has made it b.
+	for steps, want := range map[string]string{
+		"save edit": "b", "save edit a": "b", "load edit a": "b", "replace a": "b",
+		"rewrite a": "b", "rewrite b": "b", "rewrite c": "c", "rewrite edit b": "b", "rewrite set-a b": "a",
+	} {
+		inBubble(t, func(t *testing.T, r *register) {
+			t.Log(steps)
+			n := r.add(file, "a")
+			for step := range strings.FieldsSeq("set-b " + steps) {
+				switch step {
+				case "set-a", "set-b":
+					live := n.settings
+					live.RequirePass = step[len("set-"):]
+					n.Configure(&live)
+					must(t, n.RequirePass(t.Context(), everybody, live.RequirePass))
+				case "save":
+					must(t, n.Save(t.Context()))
+				case "load":
+					must(t, n.Load(t.Context(), everybody))
+				case "replace":
+					_, err := n.Replace(t.Context(), everybody, file)
+					must(t, err)
+				case "rewrite":
+					n.Rewritten(t.Context())
+				case "edit":
+					n.edit(file + "user app on >a\n")
+					must(t, n.Reload(t.Context()))
+					r.want("app", "a")
+				default:
+					n.settings.RequirePass = step
+					n.restart()
+				}
+				n.wantProblem("")
+			}
+			r.want(DefaultName, want)
+		})
+	}
+}

@@ -1,0 +1,184 @@
+package tools
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// A base of partition 1 has its part of a transaction. The other part is lost with the nodes.
+func TestRestore_UsesNoBaseWithAPartOfALostTransaction(t *testing.T) {
+	for name, nodes := range map[string]int{"a single node": 1, "a cluster": 2, "a node joins": 1} {
+		bubble.Run(t, name, func(t *testing.T) {
+			w := newWorld(t)
+			mode := inprocess.StandaloneIfAlone(nodes)
+			if name == "a node joins" {
+				mode = func(*vegadb.Config) {}
+			}
+			cluster := vegadbtest.StartCluster(t, nodes, w.useStore, mode)
+			w.connect(cluster.Addrs()...)
+			w.set("archive", place)
+			w.awaitUploads()
+			suite.EventuallySucceeds(w, func() error { return w.tryWrite("whole") })
+			suite.EventuallySucceeds(w, func() error {
+				if got, err := w.valuesAt(undo.Latest()); got != "[whole] [whole]" {
+					return fmt.Errorf("%s, %v", got, err)
+				}
+				return nil
+			})
+			w.refuse("p00000")
+			suite.EventuallySucceeds(w, func() error { return w.tryWrite("torn") })
+			if name == "a node joins" {
+				must(cluster.Add())
+				must(0, cluster.WaitSettled(t.Context()))
+			}
+			written := time.Now().Add(traffic.ClockError).UnixMilli()
+			w.set("archive-keep", "1s")
+			suite.EventuallySucceeds(w, func() error {
+				_, _ = w.db.Put(t.Context(), "{a}more", nil) // a base needs new records
+				isNew := func(f file) bool { return must(strconv.ParseInt(strings.Split(f.name, "-")[3], 10, 64)) > written }
+				if !slices.ContainsFunc(w.files(1, ".base"), isNew) {
+					return errors.New("partition 1 has no new base")
+				}
+				return nil
+			})
+			w.expect(undo.Latest(), "whole")
+		})
+	}
+}
+
+func TestReader_NamesAMissingOrDamagedObject(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		node := w.start(t.TempDir())
+		w.set("archive", place)
+		w.awaitUploads()
+		for _, value := range []string{"1", "2"} {
+			w.write(value)
+			w.awaitUploads()
+		}
+		vegadbtest.Stop(t, node)
+		objects := w.files(1, ".records")
+		newest := objects[len(objects)-1]
+		named := must(w.dir.Sub("progress").List())[0]
+		for text, f := range map[string]file{"lacks its newest records": newest, "progress lacks": {w.dir.Sub("progress"), named}} {
+			content := f.read()
+			must(0, f.dir.Remove(f.name))
+			w.expectError(w.problems(), text)
+			f.replace(content)
+		}
+
+		f := objects[len(objects)-2]
+		content := f.read()
+		for name, damaged := range map[string][]byte{
+			"cut": content[:len(content)-1], "empty": nil, "of another partition": w.files(0, ".records")[1].read(),
+			"changed": slices.Concat(content[:5], []byte{content[5] ^ 1}, content[6:]),
+		} {
+			t.Log(name)
+			f.replace(damaged)
+			_, err := w.valuesAt(undo.Latest())
+			w.expectError(err, f.dir.Path(f.name)+" is damaged")
+			w.expectError(w.problems(), f.dir.Path(f.name)+" is damaged")
+		}
+		must(0, f.dir.Remove(f.name))
+		_, err := w.valuesAt(undo.Latest())
+		w.expectError(err, "partition 1 has a gap")
+		w.expectError(w.problems(), "partition 1 has a gap")
+
+		for _, f := range w.files(1, ".records") {
+			must(0, f.dir.Remove(f.name))
+		}
+		_, err = w.valuesAt(undo.Latest())
+		w.expectError(err, "partition 1 has a gap")
+		w.expectError(w.problems(), "partition 1 has no base")
+	})
+}
+
+func TestReader_NamesAChildWithoutObjects(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.connect(vegadbtest.StartCluster(t, 3, w.useStore).Addrs()...)
+		w.set("archive", place)
+		w.write("before")
+		w.awaitUploads()
+		child := len(w.open().Ends)
+		w.refuse(fmt.Sprintf("p%05d", child))
+		split(w, w.db, 0)
+		suite.EventuallySucceeds(w, func() error {
+			if err := w.problems(); !strings.Contains(fmt.Sprint(err), fmt.Sprint("partition ", child)) {
+				return fmt.Errorf("the problems are: %v", err)
+			}
+			return nil
+		})
+		if w.latest().Warning() == "" {
+			t.Error("a restore does not say that it may lack writes")
+		}
+	})
+}
+
+func TestRestore_NamesTheLastMomentThatAllPartitionsHave(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		bubble.Run(t, fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			w := newWorld(t)
+			w.connect(vegadbtest.StartCluster(t, nodes, w.useStore, inprocess.StandaloneIfAlone(nodes)).Addrs()...)
+			w.set("archive", place)
+			w.write("1")
+			w.awaitUploads()
+			idleSince := time.Now()
+			w.do("SET", "b", "2")
+			suite.EventuallySucceeds(w, func() error {
+				if moment, _ := w.latest().Complete(); !moment.After(idleSince) {
+					return errors.New("the idle partition holds the moment back")
+				}
+				return nil
+			})
+
+			w.refuse("p00001")
+			w.do("SET", "a", "lost")
+			lostAt := time.Now().Add(traffic.ClockError)
+			w.awaitProblem(errDown.Error())
+			suite.EventuallySucceeds(w, func() error {
+				w.do("SET", "b", "later")
+				plan := w.latest()
+				if moment, limited := plan.Complete(); !limited || moment.After(lostAt) {
+					t.Fatalf("the restore names %v, but lacks a write of %v", moment, lostAt)
+				}
+				text := plan.Describe() + plan.Warning()
+				if !strings.Contains(text, "some have later writes") || !strings.Contains(text, "partitions [1]") {
+					return errors.New(text)
+				}
+				return nil
+			})
+		})
+	}
+}
+
+func TestRestore_WarnsIfTheReportsAreLost(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		node := w.start(t.TempDir())
+		w.set("archive", place)
+		w.write("1")
+		w.awaitUploads()
+		vegadbtest.Stop(t, node)
+		removeAll(w.dir.Sub("progress"))
+		if warning := w.latest().Warning(); !strings.Contains(warning, "timelines") {
+			t.Errorf("the warning is %q", warning)
+		}
+	})
+}

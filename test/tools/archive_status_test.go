@@ -1,0 +1,104 @@
+package tools
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.connect(vegadbtest.StartCluster(t, 3, w.useStore).Addrs()...)
+		w.write("before")
+		split(w, w.db, 0)
+		w.inject(func(path string) error {
+			if strings.Contains(path, "p00002") && strings.HasSuffix(path, ".snap") {
+				return errDown
+			}
+			return nil
+		})
+		w.set("archive", place)
+		suite.EventuallySucceeds(w, func() error {
+			if len(w.files(0, ".base")) == 0 {
+				return errors.New("the parent has no base")
+			}
+			return nil
+		})
+		w.awaitError("upload a base snapshot of partition 2")
+		for end := time.Now().Add(1500 * time.Millisecond); time.Now().Before(end); { // one round of each partition
+			w.awaitStatus(func(s *wire.ArchiveStatus) bool {
+				if s.Complete {
+					t.Fatal("the status calls an archive whole that cannot be restored")
+				}
+				return true
+			})
+		}
+		w.heal()
+		w.awaitUploads()
+		w.expect(undo.Latest(), "before")
+	})
+}
+
+func TestStatus_FailsUntilALostObjectIsReplaced(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start(t.TempDir())
+		w.set("archive", place)
+		w.write("1")
+		w.awaitUploads()
+		w.refuse(".snap")
+		removeAll(w.dir.Sub("p00001"))
+		w.awaitProblem("partition 1")
+		w.heal()
+		w.awaitUploads()
+		w.expect(undo.Latest(), "1")
+	})
+}
+
+func TestStatus_FailsUntilANewPlaceHasItsFirstUploads(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.start(t.TempDir())
+		w.write("1")
+		w.set("archive", place)
+		w.awaitStatus(func(s *wire.ArchiveStatus) bool { return s.Problem == "" })
+		w.expect(undo.Latest(), "1")
+	})
+}
+
+// Each node has a folder of its own with the marker, as after a lost mount. So each one finds all that it has uploaded.
+func TestStatus_FailsIfTheNodesSeeDifferentFolders(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		open := func(context.Context, string) (backup.Folder, error) {
+			claimed := must(w.dir.List())
+			if len(claimed) == 0 {
+				return w.dir, nil
+			}
+			own := backup.Local(vfs.NewMem(), "/archive")
+			must(own.Make())
+			file{own, claimed[0]}.replace(file{w.dir, claimed[0]}.read())
+			return own, nil
+		}
+		cluster := vegadbtest.StartCluster(t, 2, w.useStore, func(c *vegadb.Config) { c.ObjectStore = open })
+		w.connect(cluster.Addrs()...)
+		w.set("archive", place)
+		w.awaitProblem("all nodes must see the same place")
+	})
+}
