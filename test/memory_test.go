@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/pflag"
+
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
@@ -46,7 +48,10 @@ type measured struct {
 
 func startMeasured(t *testing.T, nodes int) *measured {
 	t.Parallel()
-	settings, err := config.ServerTable().Load(smallMemory, nil, nil)
+	flags := pflag.NewFlagSet("", pflag.PanicOnError)
+	config.ServerTable().AddFlags(flags)
+	flags.Parse(smallMemory)
+	settings, _, err := config.ServerTable().Resolve(flags, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -231,7 +231,9 @@ func TestConfig_PrintsWhatWouldBeInEffect(t *testing.T) {
 
 func TestPackagedSettings_AreRight(t *testing.T) {
 	path := filepath.Join("..", "..", "..", "packaging", "vega-router.toml")
-	if _, err := config.RouterTable().Load([]string{"--config", path}, nil, os.ReadFile); err != nil {
-		t.Error(err)
+	w := newWorld("config", "--config", path)
+	w.ReadFile = os.ReadFile
+	if code := Run(&w.Env); code != 0 {
+		t.Errorf("Run(config --config %s) = %d with the error %q, want 0", path, code, w.err.String())
 	}
 }

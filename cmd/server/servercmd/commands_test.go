@@ -54,7 +54,7 @@ func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 			t.Errorf("code %d, and %q is missing in\n%s", code, want, w.err.String())
 		}
 	}
-	c, err := config.ServerTable().Load([]string{"--config=x"}, nil, func(string) ([]byte, error) { return []byte(w.out.String()), nil })
+	c, err := loadSettings([]string{"--config=x"}, nil, func(string) ([]byte, error) { return []byte(w.out.String()), nil })
 	if err != nil || c.MemoryLimit != 1<<30 || !c.InMemory || c.UsersFile != users {
 		t.Errorf("Load() of the converted file returned %v and %+v, want 1 GiB, in-memory and the users file", err, c)
 	}
@@ -79,7 +79,7 @@ func TestConfig_PrintsAFileThatGivesTheSameSettings(t *testing.T) {
 			t.Errorf("%q is missing in\n%s", want, text)
 		}
 	}
-	c, err := config.ServerTable().Load([]string{"--config=x"}, nil, func(string) ([]byte, error) { return []byte(text), nil })
+	c, err := loadSettings([]string{"--config=x"}, nil, func(string) ([]byte, error) { return []byte(text), nil })
 	if err != nil || c.Partitions != 8 || c.Fsync != "never" || c.MemoryLimit != 1<<30 {
 		t.Errorf("Load() of the printed settings returned %v and %+v, want 8 partitions, fsync never and 1 GiB", err, c)
 	}
@@ -146,7 +146,7 @@ func TestHashPassword_PrintsARuleForTheUsersFile(t *testing.T) {
 }
 
 func TestExamples_ConfigurationLoads(t *testing.T) {
-	c, err := config.ServerTable().Load([]string{"--config", filepath.Join("..", "..", "..", "packaging", "vega-server.toml")}, nil, os.ReadFile)
+	c, err := loadSettings([]string{"--config", filepath.Join("..", "..", "..", "packaging", "vega-server.toml")}, nil, os.ReadFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -192,7 +192,7 @@ func TestExamples_DropInForAClusterIsAccepted(t *testing.T) {
 			environ = append(environ, variable)
 		}
 	}
-	c, err := config.ServerTable().Load([]string{"--data-dir", "/var/lib/vegadb"}, environ, os.ReadFile)
+	c, err := loadSettings([]string{"--data-dir", "/var/lib/vegadb"}, environ, os.ReadFile)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,8 +11,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/cmd/internal/commandline"
+	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
@@ -152,4 +155,14 @@ func (n *fakeNode) Users() (summary string, open bool) {
 		return "ops", false
 	}
 	return "default (no password)", true
+}
+
+// loadSettings returns the settings of a command line without a command.
+func loadSettings(args, env []string, readFile func(string) ([]byte, error)) (c config.Server, err error) {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	config.ServerTable().AddFlags(flags)
+	if err = flags.Parse(args); err == nil {
+		c, _, err = config.ServerTable().Resolve(flags, env, readFile)
+	}
+	return c, err
 }

@@ -70,7 +70,7 @@ func TestRedisCommandLine_ChangesOnlyWhatItNames(t *testing.T) {
 		for setting := range strings.FieldsSeq(want) {
 			flags = append(flags, "--"+setting)
 		}
-		wanted, err := config.ServerTable().Load(flags, imageDefaults, nil)
+		wanted, err := loadSettings(flags, imageDefaults, nil)
 		if got := w.node.cfg.Server; err != nil || got != wanted {
 			t.Errorf("%s: got the settings\n%swant %s (%v)", args, config.ServerTable().ChangedText(&got), want, err)
 		}

@@ -65,7 +65,7 @@ func TestFitContainer_KeepsSettingsAndStaysValid(t *testing.T) {
 		{"--buffer-limit", "300MiB", "--log-queue-bytes", "32MiB"},
 	} {
 		for _, container := range []int64{32 << 20, 512 << 20, 64 << 30} {
-			given, err := ServerTable().Load(args, nil, nil)
+			given, err := loadSettings(ServerTable(), args, nil, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

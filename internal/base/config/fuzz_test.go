@@ -23,7 +23,7 @@ func FuzzFile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		got, err := ServerTable().Load([]string{"--config=f"}, nil, files(map[string]string{"f": string(data)}))
+		got, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{"f": string(data)}))
 		runtime.ReadMemStats(&after)
 		if spent := after.TotalAlloc - before.TotalAlloc; spent > allocationCeiling {
 			t.Errorf("%d bytes of file cost %d bytes of memory", len(data), spent)
@@ -64,7 +64,7 @@ func TestLoad_HostileFilesCostLittle(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, err := ServerTable().Load([]string{"--config=f"}, nil, files(map[string]string{"f": text}))
+		_, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{"f": text}))
 		runtime.ReadMemStats(&after)
 		if spent := after.TotalAlloc - before.TotalAlloc; spent > allocationCeiling {
 			t.Errorf("%s: %d bytes of file cost %d MiB", name, len(text), spent>>20)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -30,24 +29,6 @@ type Origins map[string]Origin
 // file. It is not a setting, so a file cannot refer to another file.
 const FileFlag = "config"
 
-// Load computes the settings from defaults, file, environment and flags; each overrides the one before it.
-// args is the command line without the program's name. env has the form of os.Environ. The path of the file
-// comes from --config or VEGA_CONFIG; without them no file is read.
-func (t *Table[T]) Load(args, env []string, readFile func(string) ([]byte, error)) (c T, err error) {
-	flags := pflag.NewFlagSet(t.Program, pflag.ContinueOnError)
-	flags.SetOutput(io.Discard)
-	flags.Usage = func() {}
-	t.AddFlags(flags)
-	if err := flags.Parse(args); err != nil {
-		return c, t.FlagError(err)
-	}
-	if flags.NArg() > 0 {
-		return c, fmt.Errorf("unexpected argument %q: write settings as --name value", flags.Arg(0))
-	}
-	c, _, err = t.Resolve(flags, env, readFile)
-	return c, err
-}
-
 // AddFlags registers a flag for every setting, and --config. Resolve reads the values later.
 func (t *Table[T]) AddFlags(flags *pflag.FlagSet) {
 	flags.String(FileFlag, "", "TOML file of settings")
@@ -62,8 +43,10 @@ func (t *Table[T]) AddFlags(flags *pflag.FlagSet) {
 	t.addRedisFlags(flags)
 }
 
-// Resolve is Load for flags that AddFlags has registered and the caller has parsed. It also returns the
-// source of each value.
+// Resolve computes the settings from defaults, file, environment and flags; each overrides the one before it.
+// It also returns the source of each value. The caller has registered flags with AddFlags, and parsed them.
+// env has the form of os.Environ. The path of the file comes from --config or VEGA_CONFIG; without them no
+// file is read.
 func (t *Table[T]) Resolve(
 	flags *pflag.FlagSet, env []string, readFile func(string) ([]byte, error),
 ) (none T, _ Origins, _ error) {

@@ -60,7 +60,7 @@ func TestPrintedSettings_ReadBackToTheSame(t *testing.T) {
 	c.InMemory = true
 	c.IdleTimeout = 90 * time.Second
 	text := ServerTable().FileText(&c, Origins{"data-dir": FromFlag})
-	got, err := ServerTable().Load([]string{"--config=f"}, nil, files(map[string]string{"f": text}))
+	got, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{"f": text}))
 	if err != nil || got != c {
 		t.Errorf("%v\n got %+v\nwant %+v\n%s", err, got, c, text)
 	}
@@ -77,12 +77,12 @@ func TestRequirePass_IsNeitherPrintedNorQuoted(t *testing.T) {
 		t.Error(text)
 	}
 	for _, file := range []string{text, `requirepass = "hunter2\n"`, `requirepass = hunter2`, `requirepass = "hunter2`} {
-		_, err := ServerTable().Load([]string{"--config=f"}, nil, files(map[string]string{"f": file}))
+		_, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{"f": file}))
 		if err == nil || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("ServerTable().Load(%.30q) returned error %v, want one without the password", file, err)
+			t.Errorf("loadSettings(%.30q) returned error %v, want one without the password", file, err)
 		}
 	}
-	if _, err := ServerTable().Load([]string{"--requirepass=hunter2\n"}, nil, files(nil)); err == nil ||
+	if _, err := loadSettings(ServerTable(), []string{"--requirepass=hunter2\n"}, nil, files(nil)); err == nil ||
 		strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("as a flag: %v", err)
 	}

@@ -12,7 +12,7 @@ func TestRouter_DefaultsNeedOnlyTheCluster(t *testing.T) {
 	if err := r.Validate(); err == nil || !strings.Contains(err.Error(), "--cluster") {
 		t.Errorf("without a cluster: %v", err)
 	}
-	got, err := RouterTable().Load([]string{"--cluster", "a:1, b:2,"}, nil, files(nil))
+	got, err := loadSettings(RouterTable(), []string{"--cluster", "a:1, b:2,"}, nil, files(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestRouter_EveryRouterSettingCanBeAFlagAVariableAndALineOfAFile(t *testing.
 		if s.Name != "cluster" {
 			args = append(args, "--cluster=n:1")
 		}
-		want, err := table.Load(append(args, "--"+s.Name+"="+s.Example), nil, files(nil))
+		want, err := loadSettings(table, append(args, "--"+s.Name+"="+s.Example), nil, files(nil))
 		if err != nil {
 			t.Errorf("%s as a flag: %v", s.Name, err)
 			continue
@@ -53,12 +53,12 @@ func TestRouter_EveryRouterSettingCanBeAFlagAVariableAndALineOfAFile(t *testing.
 		if want == defaults {
 			t.Errorf("%s changes nothing", s.Name)
 		}
-		byEnv, err := table.Load(args, []string{"VEGA_ROUTER_" + strings.ToUpper(strings.ReplaceAll(s.Name, "-", "_")) + "=" + s.Example}, files(nil))
+		byEnv, err := loadSettings(table, args, []string{"VEGA_ROUTER_" + strings.ToUpper(strings.ReplaceAll(s.Name, "-", "_")) + "=" + s.Example}, files(nil))
 		if err != nil || byEnv != want {
 			t.Errorf("%s by the environment: %v\n got %+v\nwant %+v", s.Name, err, byEnv, want)
 		}
 		text := strings.Replace(table.FileText(&want, nil), hiddenPassword, `"`+s.Example+`"`, 1)
-		byFile, err := table.Load([]string{"--config=f"}, nil, files(map[string]string{"f": text}))
+		byFile, err := loadSettings(table, []string{"--config=f"}, nil, files(map[string]string{"f": text}))
 		if err != nil || byFile != want {
 			t.Errorf("%s by a file: %v\n got %+v\nwant %+v", s.Name, err, byFile, want)
 		}
@@ -81,7 +81,7 @@ func TestRouter_MistakesAreOneLineThatNamesThem(t *testing.T) {
 		{"unknown variable", nil, []string{"VEGA_ROUTER_CLUSTR=a:1"}, "VEGA_ROUTER_CLUSTER"},
 		{"output smaller than a value", []string{"--cluster=a:1", "--output-limit=1MiB"}, nil, "output-limit"},
 	} {
-		_, err := RouterTable().Load(tc.args, tc.env, files(nil))
+		_, err := loadSettings(RouterTable(), tc.args, tc.env, files(nil))
 		if err == nil || !strings.Contains(err.Error(), tc.want) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s: %v, want one line with %q", tc.name, err, tc.want)
 		}
@@ -89,11 +89,11 @@ func TestRouter_MistakesAreOneLineThatNamesThem(t *testing.T) {
 }
 
 func TestRouter_ServerAndRouterLeaveEachOthersVariablesAlone(t *testing.T) {
-	if _, err := ServerTable().Load(nil, []string{"VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_NONSENSE=1"}, files(nil)); err != nil {
+	if _, err := loadSettings(ServerTable(), nil, []string{"VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_NONSENSE=1"}, files(nil)); err != nil {
 		t.Errorf("server: %v", err)
 	}
 	env := []string{"VEGA_ADDR=1", "VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_SERVICE_HOST=10.0.0.1", "VEGA_ROUTER_PORT=tcp://10.0.0.1:8350"}
-	if r, err := RouterTable().Load(nil, env, files(nil)); err != nil || r.Cluster != "a:1" || r.Front.Addr != "127.0.0.1:8350" {
+	if r, err := loadSettings(RouterTable(), nil, env, files(nil)); err != nil || r.Cluster != "a:1" || r.Front.Addr != "127.0.0.1:8350" {
 		t.Errorf("router: %v, %+v", err, r)
 	}
 }
