@@ -194,10 +194,13 @@ func (w *Transactions) record(t listappend.Txn, steps []step) {
 	defer w.mu.Unlock()
 	for _, s := range steps {
 		t.Ops = append(t.Ops, s.Op)
-		if !s.Reads() && s.key.kind == textKey && t.Outcome == history.OK {
-			s.key.text = s.text
+		if s.Reads() || s.key.kind != textKey {
+			continue
 		}
-		if !s.Reads() && s.key.kind == textKey && t.Outcome == history.Unknown {
+		switch t.Outcome {
+		case history.OK:
+			s.key.text = s.text
+		case history.Unknown:
 			s.key.retired = true // its owner no longer knows its value
 		}
 	}

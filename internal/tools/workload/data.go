@@ -52,11 +52,6 @@ func appendKey(dst []byte, record int64, size int) []byte {
 	return append(dst, number...)
 }
 
-// keySizeNeeded returns the length of the longest key among records.
-func keySizeNeeded(records int64) int {
-	return len(appendKey(nil, max(records-1, 0), 0))
-}
-
 // A verifiable value is checksum(key) | checksum(body) | body, each checksum a
 // CRC-32C in four bytes, little-endian.
 const checksumBytes = 8
@@ -83,10 +78,6 @@ func newPool(seed uint64, sizes Sizes) []byte {
 	return pool
 }
 
-func newValues(sizes Sizes, verify bool, rng *rand.Rand, pool []byte) *values {
-	return &values{sizes: sizes, verify: verify, rng: rng, pool: pool}
-}
-
 // reset reuses the memory of the values generated so far.
 func (v *values) reset() { v.buf = v.buf[:0] }
 
@@ -96,13 +87,14 @@ func (v *values) next(key []byte) []byte {
 	if v.sizes.Max > size {
 		size += v.rng.IntN(v.sizes.Max - size + 1)
 	}
-	if !v.verify {
-		start := v.rng.IntN(len(v.pool) - size + 1)
-		return v.pool[start : start+size : start+size]
+	if v.verify {
+		size = max(size, checksumBytes) - checksumBytes
 	}
-	size = max(size, checksumBytes) - checksumBytes
 	start := v.rng.IntN(len(v.pool) - size + 1)
-	body := v.pool[start : start+size]
+	body := v.pool[start : start+size : start+size]
+	if !v.verify {
+		return body
+	}
 	at := len(v.buf)
 	v.buf = binary.LittleEndian.AppendUint32(v.buf, crc32.Checksum(key, castagnoli))
 	v.buf = binary.LittleEndian.AppendUint32(v.buf, crc32.Checksum(body, castagnoli))

@@ -18,8 +18,8 @@ func TestKeys_AreDistinctAndHaveTheRequestedSize(t *testing.T) {
 	if got := string(appendKey(nil, 123456, 6)); got != "user123456" {
 		t.Fatal(got)
 	}
-	if keySizeNeeded(1001) != len("user1000") {
-		t.Fatal(keySizeNeeded(1001))
+	if got := newReport(&Config{Records: 1001, KeySize: 5}).Settings.KeySize; got != len("user1000") {
+		t.Errorf("the report of 1001 records has the key size %d, want that of user1000", got)
 	}
 }
 
@@ -40,7 +40,8 @@ func TestSizes_Parse(t *testing.T) {
 func TestVerification_DetectsEveryChange(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		sizes := Sizes{checksumBytes, 200}
-		v := newValues(sizes, true, rand.New(rand.NewPCG(1, rapid.Uint64().Draw(t, "seed"))), newPool(1, sizes))
+		rng := rand.New(rand.NewPCG(1, rapid.Uint64().Draw(t, "seed")))
+		v := &values{sizes: sizes, verify: true, rng: rng, pool: newPool(1, sizes)}
 		key := rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "key")
 		value := bytes.Clone(v.next(key))
 		if err := v.check(key, value); err != nil {

@@ -89,21 +89,15 @@ func parseShares(s string) (Mix, error) {
 }
 
 // draw chooses a random kind for the next request.
-func (m *Mix) draw(rng *rand.Rand) Kind {
+func (m *Mix) draw(rng *rand.Rand) (kind Kind) {
 	u := rng.Float64()
-	for k := range kinds - 1 {
-		u -= m.Shares[k]
-		if u < 0 {
-			return k
+	for k := range kinds {
+		if u >= 0 && m.has(k) { // if rounding leaves a remainder, the last kind with a share gets it
+			kind = k
+			u -= m.Shares[k]
 		}
 	}
-	// Use the last kind with a share, so that rounding cannot produce a kind without a share.
-	for k := kinds - 1; k > 0; k-- {
-		if m.Shares[k] > 0 {
-			return k
-		}
-	}
-	return Read
+	return kind
 }
 
 // has reports whether the mix contains requests of kind k.

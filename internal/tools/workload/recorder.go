@@ -20,9 +20,7 @@ func newHistogram() *hdrhistogram.Histogram {
 
 // recorder collects measurements. Callers write to different shards, so that they do not wait for each
 // other; drain empties the shards.
-type recorder struct {
-	shards []recorderShard
-}
+type recorder []recorderShard
 
 // tally contains the measurements of a period.
 type tally struct {
@@ -39,17 +37,14 @@ type recorderShard struct {
 	_     [64]byte
 }
 
-func newRecorder(shards int) *recorder {
-	r := &recorder{shards: make([]recorderShard, shards)}
-	for i := range r.shards {
-		r.shards[i].now = &tally{}
-		r.shards[i].spare = &tally{}
+func newRecorder(shards int) recorder {
+	r := make(recorder, shards)
+	for i := range r {
+		r[i].now = &tally{}
+		r[i].spare = &tally{}
 	}
 	return r
 }
-
-// shard returns the shard of caller i.
-func (r *recorder) shard(i int) *recorderShard { return &r.shards[i%len(r.shards)] }
 
 // record adds n records that were sent in `samples` requests with latency d each.
 func (s *recorderShard) record(k Kind, d time.Duration, n, samples int64) {
@@ -80,9 +75,9 @@ func (s *recorderShard) failure(class string) {
 }
 
 // drain moves all measurements into t. Only one goroutine may call it.
-func (r *recorder) drain(t *tally) {
-	for i := range r.shards {
-		s := &r.shards[i]
+func (r recorder) drain(t *tally) {
+	for i := range r {
+		s := &r[i]
 		s.mu.Lock()
 		s.now, s.spare = s.spare, s.now
 		s.mu.Unlock()

@@ -99,9 +99,10 @@ func newReport(c *Config) *Report {
 			shares[k.String()] = c.Mix.Shares[k]
 		}
 	}
+	longestKey := appendKey(nil, c.Records-1, c.KeySize)
 	return &Report{Settings: Settings{
 		Workload: c.Mix.Name, Shares: shares, Distribution: c.Distribution, Records: c.Records,
-		KeySize: max(c.KeySize, keySizeNeeded(c.Records)), ValueSize: c.ValueSizes.String(),
+		KeySize: len(longestKey), ValueSize: c.ValueSizes.String(),
 		Callers: c.Callers, Batch: c.Batch, Pipeline: c.Pipeline, Rate: c.Rate,
 		WarmupS: c.Warmup.Seconds(), DurationS: c.Duration.Seconds(), Count: c.Count,
 		Verify: c.Verify, Seed: c.Seed,

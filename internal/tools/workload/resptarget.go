@@ -146,10 +146,7 @@ func (c *respConn) exchange(read func() error) error {
 	if err != nil {
 		_ = c.conn.Close() // ends the writer
 	}
-	if writeErr := <-written; err == nil {
-		err = writeErr
-	}
-	return err
+	return cmp.Or(err, <-written)
 }
 
 func failAll(ops []Op, err error) {

@@ -43,7 +43,7 @@ const maxShards = 8
 // run is the state of one call of Run.
 type run struct {
 	cfg      Config
-	recorder *recorder
+	recorder recorder
 	records  *records
 	receipts *receipts // nil: no verification
 	pool     []byte
@@ -65,8 +65,8 @@ func (r *run) openCallers(ctx context.Context, target Target) error {
 		r.callers = append(r.callers, &caller{
 			run: r, index: i, conn: conn, rng: rng,
 			chooser: newChooser(r.cfg.Distribution, rng, r.cfg.Records),
-			values:  newValues(r.cfg.ValueSizes, r.cfg.Verify, rng, r.pool),
-			shard:   r.recorder.shard(i),
+			values:  &values{sizes: r.cfg.ValueSizes, verify: r.cfg.Verify, rng: rng, pool: r.pool},
+			shard:   &r.recorder[i%maxShards],
 		})
 	}
 	return nil
@@ -171,11 +171,10 @@ func (r *run) phase(ctx context.Context, name Phase, of int64, limit time.Durati
 	go func() { callers.Wait(); close(finished) }()
 
 	w := &watch{run: r, name: name, of: of, start: start, lastTick: start, lastSuccess: start, out: &outcome{}}
-	ticker := time.NewTicker(tickInterval)
-	defer ticker.Stop()
+	ticks := time.Tick(tickInterval)
 	for {
 		select {
-		case now := <-ticker.C:
+		case now := <-ticks:
 			if err := w.tick(now, false); err != nil {
 				giveUp(err)
 			}
