@@ -43,7 +43,7 @@ func newCrasher(t *testing.T) *crasher {
 		c.snapshot()
 	}
 	c.n.Kill()
-	c.base = readFiles(t, c.n.DataDir())
+	c.base = readFiles(t, c.n.DataDir)
 	for key, values := range c.may {
 		c.was[key] = slices.Clone(values)
 	}
@@ -96,8 +96,8 @@ func (c *crasher) script() bool {
 // many operations it made.
 func (c *crasher) run(rules ...faultfs.Rule) (killed bool, ops int64) {
 	c.n.Kill()
-	c.base.write(c.t, c.n.DataDir())
-	if err := faultfs.Forget(c.n.DataDir()); err != nil {
+	c.base.write(c.t, c.n.DataDir)
+	if err := faultfs.Forget(c.n.DataDir); err != nil {
 		c.t.Fatal(err)
 	}
 	c.may = map[string][]string{}

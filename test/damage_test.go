@@ -134,7 +134,7 @@ func checked(t *testing.T, dir string) (ok bool, said string) {
 // twice: nothing wears off.
 func refused(t *testing.T, n *clustertest.Node, names ...string) {
 	t.Helper()
-	before := readFiles(t, n.DataDir())
+	before := readFiles(t, n.DataDir)
 	for range 2 {
 		if err := n.Launch(); err != nil {
 			t.Fatal(err)
@@ -152,7 +152,7 @@ func refused(t *testing.T, n *clustertest.Node, names ...string) {
 				t.Errorf("the refusal does not name %q: %s", name, said)
 			}
 		}
-		if wrong := before.differences(readFiles(t, n.DataDir())); wrong != "" {
+		if wrong := before.differences(readFiles(t, n.DataDir)); wrong != "" {
 			t.Errorf("the refused start has changed %s", wrong)
 		}
 	}
@@ -211,7 +211,7 @@ func TestDamage_BuiltServerCutsATornLastRecordAndNothingElse(t *testing.T) {
 	puts(t, n, "before", "stays")
 	puts(t, n, "last", "torn")
 	n.Kill()
-	with := readFiles(t, n.DataDir())
+	with := readFiles(t, n.DataDir)
 	log := with[firstSegment]
 	begin, end := batchWith(t, log, "torn")
 	end = len(strings.TrimRight(log[:end], "\x00")) // zeros at the end of the checksum are there without a write
@@ -223,8 +223,8 @@ func TestDamage_BuiltServerCutsATornLastRecordAndNothingElse(t *testing.T) {
 		}
 	}
 	for _, k := range cuts {
-		with.but(firstSegment, log[:k]+strings.Repeat("\x00", len(log)-k)).write(t, n.DataDir())
-		if ok, said := checked(t, n.DataDir()); !ok {
+		with.but(firstSegment, log[:k]+strings.Repeat("\x00", len(log)-k)).write(t, n.DataDir)
+		if ok, said := checked(t, n.DataDir); !ok {
 			t.Errorf("cut at %d of %d to %d: check: %s", k, begin, end, said)
 		}
 		if err := n.Start(within(t)); err != nil {
@@ -255,7 +255,7 @@ func filled(t *testing.T, n *clustertest.Node) (all files, one, two [2]int, valu
 		puts(t, n, key, values[key])
 	}
 	n.Kill()
-	all = readFiles(t, n.DataDir())
+	all = readFiles(t, n.DataDir)
 	one[0], one[1] = batchWith(t, all[firstSegment], "key-15")
 	two[0], two[1] = batchWith(t, all[firstSegment], "key-19")
 	return all, one, two, values
@@ -281,14 +281,14 @@ func TestDamage_BuiltServerRefusesADamagedLogAndNamesThePlace(t *testing.T) {
 	}
 	for name, damaged := range damages {
 		t.Log(name)
-		all.but(firstSegment, damaged).write(t, n.DataDir())
-		path := filepath.Join(n.DataDir(), firstSegment)
+		all.but(firstSegment, damaged).write(t, n.DataDir)
+		path := filepath.Join(n.DataDir, firstSegment)
 		refused(t, n, path, "vega-server check")
-		if ok, said := checked(t, n.DataDir()); ok || !strings.Contains(said, path) {
+		if ok, said := checked(t, n.DataDir); ok || !strings.Contains(said, path) {
 			t.Errorf("check: %v %s", ok, said)
 		}
 	}
-	all.write(t, n.DataDir())
+	all.write(t, n.DataDir)
 	if err := n.Start(within(t)); err != nil {
 		t.Fatal(err)
 	}

@@ -47,7 +47,7 @@ func damagedSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Ran
 			return nil
 		})
 	}
-	paths, err := filepath.Glob(filepath.Join(n.DataDir(), "snapshots", "*.snap"))
+	paths, err := filepath.Glob(filepath.Join(n.DataDir, "snapshots", "*.snap"))
 	half := rng.Uint64()
 	for _, path := range paths {
 		var partition uint
@@ -75,7 +75,7 @@ func TestHeal_DamagedSnapshotsAreMadeUpForByTheOtherNodes(t *testing.T) {
 	}.run(t)
 	healed := 0
 	for _, n := range c.Nodes() {
-		healed += len(readFiles(t, n.DataDir()).named("damaged/*.bad"))
+		healed += len(readFiles(t, n.DataDir).named("damaged/*.bad"))
 	}
 	if healed == 0 {
 		t.Error("nothing was damaged beyond what a node could mend by itself: the test proves nothing")

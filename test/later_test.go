@@ -35,7 +35,7 @@ func reworded(text, old, fresh string) string {
 func appended(t *testing.T, n *clustertest.Node, payload string) {
 	t.Helper()
 	var last wal.Record
-	l, err := wal.Open(wal.Options{FS: vfs.OS(), Dir: filepath.Join(n.DataDir(), "log"), SegmentBytes: 4 << 20, MaxRecordBytes: 1 << 20}, func(r wal.Record) error {
+	l, err := wal.Open(wal.Options{FS: vfs.OS(), Dir: filepath.Join(n.DataDir, "log"), SegmentBytes: 4 << 20, MaxRecordBytes: 1 << 20}, func(r wal.Record) error {
 		if r.Group > 0 {
 			last = r
 		}
@@ -60,7 +60,7 @@ func TestFormat_BuiltServerRefusesWhatALaterVersionWrote(t *testing.T) {
 	n := c.Node(1)
 	all := snapshotRounds(t, c, 1, 100)
 	n.Kill()
-	whole := readFiles(t, n.DataDir())
+	whole := readFiles(t, n.DataDir)
 	snap := whole.newest()[0]
 	for what, later := range map[string]struct {
 		file, text, says string
@@ -73,9 +73,9 @@ func TestFormat_BuiltServerRefusesWhatALaterVersionWrote(t *testing.T) {
 	} {
 		t.Log(what)
 		if later.file != "" {
-			whole.but(later.file, later.text).write(t, n.DataDir())
+			whole.but(later.file, later.text).write(t, n.DataDir)
 		} else {
-			whole.write(t, n.DataDir())
+			whole.write(t, n.DataDir)
 			appended(t, n, later.text)
 			if err := n.Launch(); err != nil { // it ends what it has opened of the log by a mark, once
 				t.Fatal(err)
@@ -86,7 +86,7 @@ func TestFormat_BuiltServerRefusesWhatALaterVersionWrote(t *testing.T) {
 		}
 		refused(t, n, later.says)
 	}
-	whole.write(t, n.DataDir())
+	whole.write(t, n.DataDir)
 	if err := n.Start(within(t)); err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ func TestLimits_BuiltServerRefusesWhatItCannotKeepWithoutATrace(t *testing.T) {
 			t.Errorf("Put of %s = %v, want ErrTooLarge", what, err)
 		}
 	}
-	for name, text := range readFiles(t, n.DataDir()) {
+	for name, text := range readFiles(t, n.DataDir) {
 		if strings.Contains(text, mark) {
 			t.Errorf("what was refused is in %s", name)
 		}

@@ -17,7 +17,7 @@ func TestMembers_NodeThatLostItsLogRefusesToStart(t *testing.T) {
 	mustPut(t, cl, "k", "before")
 	n := c.Node(3)
 	n.Kill()
-	if err := os.RemoveAll(filepath.Join(n.DataDir(), "log")); err != nil {
+	if err := os.RemoveAll(filepath.Join(n.DataDir, "log")); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Launch(); err != nil {

@@ -21,9 +21,9 @@ func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
 	n := c.Node(3)
 	all := snapshotRounds(t, c, 2, 500)
 	n.Kill()
-	whole := readFiles(t, n.DataDir())
+	whole := readFiles(t, n.DataDir)
 	name := whole.newest()[0]
-	whole.but(name, damaged(whole[name])).write(t, n.DataDir())
+	whole.but(name, damaged(whole[name])).write(t, n.DataDir)
 	c.Event("%s of %s is damaged", name, n)
 	mustPut(t, cl, "k", "beside a damaged snapshot")
 	if err := n.Start(within(t)); err != nil {
@@ -33,11 +33,11 @@ func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
 	follows(t, n, "k", "beside a damaged snapshot")
 
 	n.Kill()
-	whole = readFiles(t, n.DataDir())
+	whole = readFiles(t, n.DataDir)
 	logs := whole.named("log/*.wal")
 	name = logs[len(logs)-1]
 	end := len(strings.TrimRight(whole[name], "\x00"))
-	whole.but(name, flipped(whole[name], 4096+(end-4096)/2, 3)).write(t, n.DataDir())
+	whole.but(name, flipped(whole[name], 4096+(end-4096)/2, 3)).write(t, n.DataDir)
 	c.Event("%s of %s is damaged", name, n)
 	if err := n.Launch(); err != nil {
 		t.Fatal(err)
@@ -58,7 +58,7 @@ func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
 	case err != nil:
 		t.Fatal(err)
 	case ended:
-		if code, err := n.ExpectExit(within(t)); err != nil || code != 1 || !strings.Contains(n.Log(1), filepath.Join(n.DataDir(), name)) {
+		if code, err := n.ExpectExit(within(t)); err != nil || code != 1 || !strings.Contains(n.Log(1), filepath.Join(n.DataDir, name)) {
 			t.Errorf("it ended with %d: %s", code, n.Log(1))
 		}
 	default:

@@ -50,23 +50,23 @@ func TestSnapshot_BuiltServerMakesUpForDamagedNewestSnapshots(t *testing.T) {
 	n := c.Node(1)
 	all := snapshotRounds(t, c, 3, 2000)
 	n.Kill()
-	whole := readFiles(t, n.DataDir())
+	whole := readFiles(t, n.DataDir)
 	bad := whole
 	for _, name := range whole.newest() {
 		bad = bad.but(name, damaged(whole[name]))
 	}
-	bad.write(t, n.DataDir())
-	if ok, said := checked(t, n.DataDir()); ok || !strings.Contains(said, filepath.Join(n.DataDir(), whole.newest()[0])) {
+	bad.write(t, n.DataDir)
+	if ok, said := checked(t, n.DataDir); ok || !strings.Contains(said, filepath.Join(n.DataDir, whole.newest()[0])) {
 		t.Errorf("check: %v %s", ok, said)
 	}
-	if wrong := bad.differences(readFiles(t, n.DataDir())); wrong != "" {
+	if wrong := bad.differences(readFiles(t, n.DataDir)); wrong != "" {
 		t.Errorf("check has changed %s", wrong)
 	}
 	if err := n.Start(within(t)); err != nil {
 		t.Fatal(err)
 	}
 	shows(t, n, all)
-	if aside := readFiles(t, n.DataDir()).named("snapshots/*.bad"); len(aside) == 0 {
+	if aside := readFiles(t, n.DataDir).named("snapshots/*.bad"); len(aside) == 0 {
 		t.Error("no damaged snapshot was set aside")
 	}
 }
@@ -80,17 +80,17 @@ func TestSnapshot_BuiltServerWithoutAnyGoodSnapshotRefusesToStart(t *testing.T) 
 			t.Fatal("the log was never shortened: nothing is proved")
 		}
 		snapshotRounds(t, c, 1, 8000)
-		if _, err := os.Stat(filepath.Join(n.DataDir(), firstSegment)); errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(filepath.Join(n.DataDir, firstSegment)); errors.Is(err, os.ErrNotExist) {
 			break
 		}
 	}
 	n.Kill()
-	bad := readFiles(t, n.DataDir())
+	bad := readFiles(t, n.DataDir)
 	for _, name := range bad.named("snapshots/*.snap") {
 		bad = bad.but(name, damaged(bad[name]))
 	}
-	bad.write(t, n.DataDir())
-	if ok, said := checked(t, n.DataDir()); ok {
+	bad.write(t, n.DataDir)
+	if ok, said := checked(t, n.DataDir); ok {
 		t.Errorf("check finds nothing: %s", said)
 	}
 	if err := n.Launch(); err != nil {
@@ -101,7 +101,7 @@ func TestSnapshot_BuiltServerWithoutAnyGoodSnapshotRefusesToStart(t *testing.T) 
 	}
 	// The first start has set the damaged ones aside; nothing changes any more.
 	refused(t, n, "group ", "vega-server check")
-	if kept := readFiles(t, n.DataDir()).named("snapshots/*.bad"); len(kept) == 0 {
+	if kept := readFiles(t, n.DataDir).named("snapshots/*.bad"); len(kept) == 0 {
 		t.Error("the damaged snapshots are gone: they are evidence and are to be kept")
 	}
 }

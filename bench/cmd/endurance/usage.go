@@ -49,7 +49,7 @@ func watchUsage(ctx context.Context, c *clustertest.Cluster, length time.Duratio
 					highest[name] = max(highest[name], value)
 				}
 			}
-			highest[diskBytes] = max(highest[diskBytes], sizeOfFiles(n.DataDir()))
+			highest[diskBytes] = max(highest[diskBytes], sizeOfFiles(n.DataDir))
 		}
 	}
 	return used

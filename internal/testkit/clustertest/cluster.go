@@ -162,14 +162,14 @@ func (c *Cluster) newNode() (*Node, error) {
 	if err := os.Mkdir(n.dir, 0o700); err != nil {
 		return nil, err
 	}
-	n.dataDir = filepath.Join(n.dir, "data")
+	n.DataDir = filepath.Join(n.dir, "data")
 	if c.options.DiskBytes > 0 {
 		var err error
 		n.disk, err = newDisk(n.dir, c.options.DiskBytes)
 		if err != nil {
 			return nil, err
 		}
-		n.dataDir = filepath.Join(n.disk.dir, "data")
+		n.DataDir = filepath.Join(n.disk.dir, "data")
 	}
 	if err := c.Network.prepare(n.Number); err != nil {
 		return nil, err
@@ -197,7 +197,7 @@ func (c *Cluster) address(n *Node) error {
 	n.RedisCluster = at(3) // the default
 	n.args = []string{"--addr", n.Addr, "--admin-addr", n.Admin}
 	if !slices.Contains(c.options.Args, "--in-memory") {
-		n.args = append(n.args, "--data-dir", n.dataDir, "--fsync", cmp.Or(c.options.Fsync, "always"))
+		n.args = append(n.args, "--data-dir", n.DataDir, "--fsync", cmp.Or(c.options.Fsync, "always"))
 	}
 	if c.options.Partitions > 0 {
 		n.args = append(n.args, "--partitions", strconv.Itoa(c.options.Partitions))

@@ -9,6 +9,7 @@ import (
 	oldrand "math/rand"
 	"math/rand/v2"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
@@ -54,9 +55,9 @@ func (n *Node) CutPower(rng *rand.Rand) error {
 	}
 	n.Kill()
 	if rng == nil {
-		return faultfs.Cut(n.dataDir, nil)
+		return faultfs.Cut(n.DataDir, nil)
 	}
-	return faultfs.Cut(n.dataDir, oldrand.New(oldrand.NewSource(rng.Int64())))
+	return faultfs.Cut(n.DataDir, oldrand.New(oldrand.NewSource(rng.Int64())))
 }
 
 // PowerCut simulates a power cut of a node.
@@ -81,7 +82,7 @@ func PowerCutOfAll(down time.Duration) Fault {
 func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error) {
 	c.Event("power cut: %v", nodes)
 	for _, n := range nodes {
-		n.current(true).Signal(killed)
+		n.current(true).Signal(syscall.SIGKILL)
 	}
 	for _, n := range nodes {
 		err = errors.Join(err, n.CutPower(rng))

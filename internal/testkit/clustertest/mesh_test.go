@@ -33,8 +33,9 @@ func peer(t *testing.T, m *mesh, number int) (advertised string) {
 			}()
 		}
 	}()
-	n := &Node{Number: number, Peer: l.Addr().String(), dataDir: t.TempDir()}
-	if err := os.WriteFile(filepath.Join(n.dataDir, "VEGA"), []byte("vega-directory 1\nnode "+identity(number)+"\n"), 0o600); err != nil {
+	n := &Node{Number: number, Peer: l.Addr().String(), DataDir: t.TempDir()}
+	if err := os.WriteFile(filepath.Join(n.DataDir, "VEGA"), []byte("vega-directory 1\nnode "+identity(number)+"\n"),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
 	if advertised, err = m.advertise(n); err != nil {

@@ -28,13 +28,13 @@ type Node struct {
 	Peer   string // of the peer port
 
 	RedisCluster string // of the Redis Cluster port
+	DataDir      string
 
 	cluster *Cluster
 	binary  string // path of its program; changes only while the node is stopped
 	reached string // peer address that other nodes get
 	dir     string // directory of its log file and its disk
-	dataDir string
-	disk    *disk // nil: no separate disk
+	disk    *disk  // nil: no separate disk
 	args    []string
 
 	releasePorts func()
@@ -54,7 +54,7 @@ func (n *Node) String() string { return fmt.Sprintf("node %d", n.Number) }
 // ID returns the node's id, 32 hexadecimal digits, from its data directory.
 func (n *Node) ID() (string, error) {
 	const manifest = "VEGA"
-	text, err := os.ReadFile(filepath.Join(n.dataDir, manifest))
+	text, err := os.ReadFile(filepath.Join(n.DataDir, manifest))
 	if err != nil {
 		return "", err
 	}
@@ -162,7 +162,7 @@ func (n *Node) Retire() {
 }
 
 // Wipe deletes the node's data directory. The node must not be running.
-func (n *Node) Wipe() error { return errors.Join(os.RemoveAll(n.dataDir), faultfs.Forget(n.dataDir)) }
+func (n *Node) Wipe() error { return errors.Join(os.RemoveAll(n.DataDir), faultfs.Forget(n.DataDir)) }
 
 // Terminate asks the server to stop (SIGTERM) and waits until it has stopped. An exit code other than 0 is
 // an error.
@@ -256,6 +256,3 @@ func (n *Node) onDisk(do func(*disk) error) error {
 	}
 	return nil
 }
-
-// DataDir returns the node's data directory.
-func (n *Node) DataDir() string { return n.dataDir }

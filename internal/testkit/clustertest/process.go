@@ -18,9 +18,6 @@ type Program struct {
 	err  error         // result; valid after done is closed
 }
 
-// killed is the signal that ends a process immediately.
-const killed = syscall.SIGKILL
-
 // StartProgram runs a command with additional environment variables, and writes its output to a file.
 func StartProgram(command, env []string, output *os.File) (*Program, error) {
 	p := &Program{cmd: exec.Command(command[0], command[1:]...), done: make(chan struct{})}
@@ -69,7 +66,7 @@ func (p *Program) Wait() error {
 // kill ends the process with SIGKILL and waits for its end. p may be nil.
 func (p *Program) kill() {
 	if p != nil {
-		p.Signal(killed) // an error means that it has already ended
+		p.Signal(syscall.SIGKILL) // an error means that it has already ended
 		<-p.done
 	}
 }
