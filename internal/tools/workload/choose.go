@@ -28,23 +28,22 @@ func ParseDistribution(s string) (Distribution, error) {
 type chooser struct {
 	kind Distribution
 	rng  *rand.Rand
-	zipf zipf
 	// Zipfian only: number of records loaded at the start. Only these are chosen.
 	loaded  int64
 	scatter permutation
 }
 
 func newChooser(d Distribution, rng *rand.Rand, loaded int64) *chooser {
-	return &chooser{kind: d, rng: rng, zipf: newZipf(ZipfExponent), loaded: loaded, scatter: newPermutation(loaded)}
+	return &chooser{kind: d, rng: rng, loaded: loaded, scatter: newPermutation(loaded)}
 }
 
 // next chooses one of n ≥ 1 records. n never decreases.
 func (c *chooser) next(n int64) int64 {
 	switch c.kind {
 	case Zipfian:
-		return c.scatter.of(c.zipf.draw(c.rng, c.loaded))
+		return c.scatter.of(drawZipf(c.rng, c.loaded))
 	case Latest:
-		return n - 1 - c.zipf.draw(c.rng, n)
+		return n - 1 - drawZipf(c.rng, n)
 	default:
 		return c.rng.Int64N(n)
 	}

@@ -12,11 +12,10 @@ import (
 
 func TestZipfian_RanksFollowZipfsLaw(t *testing.T) {
 	const n, draws = 1000, 2_000_000
-	z := newZipf(ZipfExponent)
 	rng := rand.New(rand.NewPCG(1, 2))
 	var counts [n]int
 	for range draws {
-		counts[z.draw(rng, n)]++
+		counts[drawZipf(rng, n)]++
 	}
 	sum := 0.0
 	for rank := 1; rank <= n; rank++ {
@@ -35,13 +34,12 @@ func TestZipfian_RanksFollowZipfsLaw(t *testing.T) {
 }
 
 func TestZipfian_IsRightForHugeAndTinyNumbersOfRecords(t *testing.T) {
-	z := newZipf(ZipfExponent)
 	rng := rand.New(rand.NewPCG(3, 4))
 	for _, n := range []int64{1, 2, 3, 1e6, 1e12} {
 		const draws = 200_000
 		first := 0
 		for range draws {
-			rank := z.draw(rng, n)
+			rank := drawZipf(rng, n)
 			if rank < 0 || rank >= n {
 				t.Fatalf("rank %d of %d", rank, n)
 			}

@@ -6,41 +6,33 @@ import (
 	"math/rand/v2"
 )
 
-// ZipfExponent is the exponent of the zipfian distribution, as in YCSB.
+// ZipfExponent is the exponent s of the zipfian distribution, as in YCSB.
 const ZipfExponent = 0.99
 
-// zipf generates random ranks 0 ≤ r < n with probability proportional to 1/(r+1)^s, by
+// Constants of drawZipf. Read only.
+var (
+	zipfHatStart = zipfIntegral(1.5) - 1
+	// A rank this close to its x needs no further test.
+	zipfAccept = 2 - zipfInverse(zipfIntegral(2.5)-math.Pow(2, -ZipfExponent))
+)
+
+// zipfIntegral returns H(x) = ∫ from 1 to x of t^−s dt.
+func zipfIntegral(x float64) float64 { return (math.Pow(x, 1-ZipfExponent) - 1) / (1 - ZipfExponent) }
+
+// zipfInverse returns H⁻¹(y).
+func zipfInverse(y float64) float64 { return math.Pow(1+y*(1-ZipfExponent), 1/(1-ZipfExponent)) }
+
+// drawZipf returns a random rank 0 ≤ r < n with probability proportional to 1/(r+1)^s, by
 // rejection-inversion (Hörmann and Derflinger, "Rejection-inversion to generate variates from monotone
 // discrete distributions", ACM TOMACS 6(3), 1996). It needs no table and no sum over n, so n may change
-// with every call.
-type zipf struct {
-	s      float64
-	h1     float64 // H(1.5) − 1: where the hat begins
-	accept float64 // ranks this close to their x need no further test
-}
-
-// newZipf returns a zipf with exponent s > 0, s ≠ 1.
-func newZipf(s float64) zipf {
-	z := zipf{s: s}
-	z.h1 = z.integral(1.5) - 1
-	z.accept = 2 - z.inverse(z.integral(2.5)-math.Pow(2, -s))
-	return z
-}
-
-// integral returns H(x) = ∫ from 1 to x of t^−s dt.
-func (z *zipf) integral(x float64) float64 { return (math.Pow(x, 1-z.s) - 1) / (1 - z.s) }
-
-// inverse returns H⁻¹(y).
-func (z *zipf) inverse(y float64) float64 { return math.Pow(1+y*(1-z.s), 1/(1-z.s)) }
-
-// draw returns a random rank. n ≥ 1.
-func (z *zipf) draw(rng *rand.Rand, n int64) int64 {
-	hn := z.integral(float64(n) + 0.5)
+// with every call. n ≥ 1.
+func drawZipf(rng *rand.Rand, n int64) int64 {
+	hn := zipfIntegral(float64(n) + 0.5)
 	for {
-		u := hn + rng.Float64()*(z.h1-hn)
-		x := z.inverse(u)
+		u := hn + rng.Float64()*(zipfHatStart-hn)
+		x := zipfInverse(u)
 		k := min(max(math.Floor(x+0.5), 1), float64(n))
-		if k-x <= z.accept || u >= z.integral(k+0.5)-math.Pow(k, -z.s) {
+		if k-x <= zipfAccept || u >= zipfIntegral(k+0.5)-math.Pow(k, -ZipfExponent) {
 			return int64(k) - 1
 		}
 	}
