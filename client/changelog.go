@@ -251,7 +251,9 @@ func (h *historyReader) askLeader(ctx context.Context, flags uint8, body wire.Hi
 }
 
 // askAll returns the reply of any node that has the records; nil: none.
-func (h *historyReader) askAll(ctx context.Context, flags uint8, body wire.HistoryBody) (reply []byte, allAnswered bool) {
+func (h *historyReader) askAll(
+	ctx context.Context, flags uint8, body wire.HistoryBody,
+) (reply []byte, allAnswered bool) {
 	c := h.c
 	ctx, cancel := context.WithTimeout(ctx, h.timeout())
 	defer cancel()

@@ -486,7 +486,8 @@ func TestError_TextHasOperationNodeAndCause(t *testing.T) {
 func TestError_EveryStatusHasAnErrorToTestFor(t *testing.T) {
 	sentinels := []error{ErrNotFound, ErrAlreadyExists, ErrConditionFailed, ErrVersionMismatch, ErrInvalidArgument, ErrWrongType,
 		ErrNotInteger, ErrOverflow, ErrTooLarge, ErrUnsupported, ErrUnauthenticated, ErrPermission, ErrBusy, ErrMemoryLimit, ErrNoSpace,
-		ErrReadOnly, ErrNoReplicas, ErrTimeout, ErrUnknownOutcome, ErrUnavailable, ErrCorrupt, ErrCompacted, ErrOtherTimeline, ErrInternal, ErrProtocol, ErrCanceled, ErrClosed}
+		ErrReadOnly, ErrNoReplicas, ErrTimeout, ErrUnknownOutcome, ErrUnavailable, ErrCorrupt, ErrCompacted,
+		ErrOtherTimeline, ErrInternal, ErrProtocol, ErrCanceled, ErrClosed}
 	for _, info := range wire.Statuses() {
 		matches := 0
 		for _, s := range sentinels {

@@ -571,7 +571,8 @@ func dialer(address func(string) string, dial func(context.Context, string, stri
 	return func(ctx context.Context, network, a string) (net.Conn, error) { return dial(ctx, network, address(a)) }
 }
 
-// split gives the upper half of a partition's slots to a new one with another leader. Its log continues at the index of the split.
+// split gives the upper half of a partition's slots to a new one with another leader. Its log continues at the
+// index of the split.
 func (fc *fakeCluster) split(p, leader int) (into int) {
 	fc.mu.Lock()
 	firsts := make([]uint16, fc.slots.Len())

@@ -98,7 +98,9 @@ const MaxOrderedBytes = 1 << 20
 func (c rawClient) Send(partition int, lane uint32, req *wire.Request, reply *wire.Response, to rawclient.Receiver) {
 	cl := c.rawCall(partition, req)
 	cl.dst = reply.Body[:0]
-	cl.detached = detached{client: c.Client, to: to, reply: reply, lane: lane, inOrder: len(req.Body) <= MaxOrderedBytes}
+	cl.detached = detached{
+		client: c.Client, to: to, reply: reply, lane: lane, inOrder: len(req.Body) <= MaxOrderedBytes,
+	}
 	c.sweeper.setTimeout(cl, false)
 	if c.launch(context.Background(), cl) == nil {
 		c.deliver(cl)

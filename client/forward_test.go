@@ -68,7 +68,8 @@ func TestForward_ReturnsRefusalsAsReplies(t *testing.T) {
 		}
 		_, err := c.Put(t.Context(), "k", []byte("v"))
 		must(t, err)
-		must(t, rawclient.Of(c).Forward(t.Context(), AnyPartition, &wire.Request{Op: wire.OpGet, Body: []byte("k")}, &reply))
+		must(t, rawclient.Of(c).Forward(t.Context(), AnyPartition,
+			&wire.Request{Op: wire.OpGet, Body: []byte("k")}, &reply))
 		if reply.Status != wire.OK || string(reply.Body) != "v" || reply.Flags != wire.ReplyVersion {
 			t.Errorf("Forward(GET) stored %+v, want the value v with a version", reply)
 		}

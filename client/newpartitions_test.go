@@ -46,7 +46,8 @@ func TestSplit_VisitsOfAllPartitionsLearnOfASplit(t *testing.T) {
 		},
 		"backup": func(t *testing.T, fc *fakeCluster, c *Client) int {
 			answer(fc, wire.OpBackup, nothing)
-			must(t, rawclient.Of(c).Forward(t.Context(), 0, &wire.Request{Op: wire.OpBackup, Body: new(wire.BackupBody).Append(nil)}, new(wire.Response)))
+			must(t, rawclient.Of(c).Forward(t.Context(), 0,
+				&wire.Request{Op: wire.OpBackup, Body: new(wire.BackupBody).Append(nil)}, new(wire.Response)))
 			topology, err := c.Topology(t.Context())
 			must(t, err)
 			return len(topology.Partitions)

@@ -161,7 +161,8 @@ func TestDo_AnErrorOfOneAttemptIsUnknownAfterALostReply(t *testing.T) {
 			for _, flags = range []wire.ReplyFlags{wire.ReplyRetryAfter, 0} {
 				lose = lost
 				_, err := c.DoRaw(context.Background(), [][]byte{[]byte("FCALL"), []byte("f")}, false, 2)
-				if unknown := lost && flags != 0; errors.Is(err, ErrUnknownOutcome) != unknown || (!unknown && err != nil) {
+				if unknown := lost && flags != 0; errors.Is(err, ErrUnknownOutcome) != unknown ||
+					(!unknown && err != nil) {
 					t.Errorf("lost %v, flags %v: %v", lost, flags, err)
 				}
 			}

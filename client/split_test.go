@@ -88,7 +88,8 @@ func TestGetBatchInto_ReusesItsBufferAndShowsNothingOld(t *testing.T) {
 				t.Fatalf("%d results for %d keys", len(results), len(keys))
 			}
 			for i, r := range results {
-				if found := keys[i] != "absent"; r.Found() != found || (found && string(r.Value) != keys[i]) || (!found && r.Value != nil) {
+				if found := keys[i] != "absent"; r.Found() != found || (found && string(r.Value) != keys[i]) ||
+					(!found && r.Value != nil) {
 					t.Errorf("the result for %s is %+v, want the key as its value unless it is absent", keys[i], r)
 				}
 			}

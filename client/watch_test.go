@@ -189,7 +189,8 @@ func TestWatcher_NeedsTheRightToAllItsKeys(t *testing.T) {
 	must(t, err)
 	defer c.Close()
 	for prefix, may := range map[string]bool{"shop:": true, "shop:cart:": true, "shop": false, "": false, "bank:": false} {
-		if _, err := c.WatchPrefix(t.Context(), prefix); (err == nil) != may || (!may && !errors.Is(err, ErrPermission)) {
+		if _, err := c.WatchPrefix(t.Context(), prefix); (err == nil) != may ||
+			(!may && !errors.Is(err, ErrPermission)) {
 			t.Errorf("WatchPrefix(%q) returned %v, want permission: %v", prefix, err, may)
 		}
 	}

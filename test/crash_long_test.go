@@ -71,8 +71,9 @@ func TestCrash_BuiltServerCrashedBetweenSnapshotAndTruncationHasNoGap(t *testing
 	c.intact("power cut at the end")
 }
 
-// Clients count up and know what each reply must be, so that an increment that was skipped or applied twice shows immediately. The
-// node is killed when records are durable and their replies have not left, and in the middle of the replay that follows.
+// Clients count up and know what each reply must be, so that an increment that was skipped or applied twice
+// shows immediately. The node is killed when records are durable and their replies have not left, and in the
+// middle of the replay that follows.
 func TestCrash_BuiltServerCrashedBetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
 	t.Parallel()
 	rng := drawn(t)

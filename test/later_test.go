@@ -35,7 +35,8 @@ func reworded(text, old, fresh string) string {
 func appended(t *testing.T, n *clustertest.Node, payload string) {
 	t.Helper()
 	var last wal.Record
-	l, err := wal.Open(wal.Options{FS: vfs.OS(), Dir: filepath.Join(n.DataDir, "log"), SegmentBytes: 4 << 20, MaxRecordBytes: 1 << 20}, func(r wal.Record) error {
+	l, err := wal.Open(wal.Options{FS: vfs.OS(), Dir: filepath.Join(n.DataDir, "log"),
+		SegmentBytes: 4 << 20, MaxRecordBytes: 1 << 20}, func(r wal.Record) error {
 		if r.Group > 0 {
 			last = r
 		}

@@ -55,7 +55,8 @@ func startMeasured(t *testing.T, nodes int) *measured {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Standalone: nodes == 1, Fsync: "never", Args: smallMemory})
+	c := clustertest.Start(t,
+		clustertest.Options{Nodes: nodes, Standalone: nodes == 1, Fsync: "never", Args: smallMemory})
 	m := &measured{t: t, node: c.Node(1), most: settings.MostMemory(), single: nodes == 1}
 	m.addr = m.node.Addr
 	m.lastError.Store(new(error))

@@ -58,7 +58,8 @@ func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
 	case err != nil:
 		t.Fatal(err)
 	case ended:
-		if code, err := n.ExpectExit(within(t)); err != nil || code != 1 || !strings.Contains(n.Log(1), filepath.Join(n.DataDir, name)) {
+		if code, err := n.ExpectExit(within(t)); err != nil || code != 1 ||
+			!strings.Contains(n.Log(1), filepath.Join(n.DataDir, name)) {
 			t.Errorf("it ended with %d: %s", code, n.Log(1))
 		}
 	default:

@@ -73,7 +73,8 @@ func TestSystemd_NodeStartsWithoutTheOtherNodes(t *testing.T) {
 		t.Errorf("the status of the first node is %q, want that it waits for the others", status)
 	}
 	second, _ := startNode(1)
-	wait := exec.CommandContext(t.Context(), clustertest.Client(t), "--addr", address(2), "cluster", "status", "--wait", "--within", "1m")
+	wait := exec.CommandContext(t.Context(), clustertest.Client(t), "--addr", address(2),
+		"cluster", "status", "--wait", "--within", "1m")
 	if output, err := wait.CombinedOutput(); err != nil {
 		t.Fatalf("the nodes have not formed a cluster: %v\n%s", err, output)
 	}

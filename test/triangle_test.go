@@ -111,7 +111,8 @@ func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 		if got.gap > 20*time.Second || got.answered == 0 {
 			t.Errorf("no connection between %v: service stood still: %v", cut, got)
 		}
-		if len(cut) > 1 && got.gap < 200*time.Millisecond { // a node without any connection stays the leader for a while, but commits nothing
+		if len(cut) > 1 && got.gap < 200*time.Millisecond {
+			// A node without any connection stays the leader for a while, but commits nothing.
 			t.Errorf("no connection between %v: nobody has noticed: nothing is cut", cut)
 		}
 	}

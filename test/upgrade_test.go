@@ -123,14 +123,16 @@ func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *tes
 		senders.Go(func() { u.sendNewWrites(ctx, addr) })
 	}
 	steps := u.steps()
-	next := clustertest.Fault{Name: "next step", Inject: func(context.Context, *clustertest.Cluster, *rand.Rand) (clustertest.Heal, error) {
-		step := steps[0]
-		steps = steps[1:]
-		return step, nil
-	}}
+	next := clustertest.Fault{Name: "next step",
+		Inject: func(context.Context, *clustertest.Cluster, *rand.Rand) (clustertest.Heal, error) {
+			step := steps[0]
+			steps = steps[1:]
+			return step, nil
+		}}
 	seed := cmp.Or(*seedSet, suite.Seed(t))
 	load := history.Workload{Seed: seed, Levels: allLevels, Pause: 2 * time.Millisecond}
-	u.cluster.Torment(t, load, 20*time.Minute, clustertest.Nemesis{Seed: seed, Faults: []clustertest.Fault{next}, Count: len(steps)})
+	u.cluster.Torment(t, load, 20*time.Minute,
+		clustertest.Nemesis{Seed: seed, Faults: []clustertest.Fault{next}, Count: len(steps)})
 	stop()
 	senders.Wait()
 	t.Logf("from version %d to %d: %v", u.from, clusterversion.Newest, u.outcomes)
@@ -271,7 +273,7 @@ func (u *upgrade) expectOrdinaryIndexKey(ctx context.Context) error {
 		return fmt.Errorf("KEYS has %d keys (%v), want the one of the old release", len(keys.Elements), err)
 	}
 	if _, err := inSpareDatabase(ctx, u.router, create); err == nil || !strings.Contains(err.Error(), "RENAME") {
-		return fmt.Errorf("FT.CREATE beside the key of the old release: got the error %v, want advice to rename it", err)
+		return fmt.Errorf("FT.CREATE beside the key of the old release: got %v, want advice to rename it", err)
 	}
 	value, err := inSpareDatabase(ctx, u.router, "RENAME "+database.IndexTag+" renamed", create, "GET renamed")
 	if err == nil && string(value.Bulk) != "mine" {
@@ -306,7 +308,9 @@ func (u *upgrade) expectAcceptance(ctx context.Context) error {
 	return u.expectReplies(ctx, u.addresses(), (*newWrite).ranAsNew)
 }
 
-func (u *upgrade) expectReplies(ctx context.Context, addresses []string, ok func(w *newWrite, reply string) bool) error {
+func (u *upgrade) expectReplies(
+	ctx context.Context, addresses []string, ok func(w *newWrite, reply string) bool,
+) error {
 	return clustertest.Poll(ctx, func() error {
 		for _, addr := range addresses {
 			for _, w := range newWrites {

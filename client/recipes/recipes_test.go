@@ -167,7 +167,8 @@ func TestElection_NextLeaderFollows(t *testing.T) {
 	})
 }
 
-// A holder that was killed, or paused for longer than its time to live, renews nothing. Closing its client has the same effect.
+// A holder that was killed, or paused for longer than its time to live, renews nothing. Closing its client has
+// the same effect.
 func TestLeases_PlacesAndTermsOfDeadHoldersPassOn(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

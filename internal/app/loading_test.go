@@ -139,7 +139,8 @@ func TestLoading_NoRequestAtAnyPortReachesTheData(t *testing.T) {
 				if password != "" {
 					exchange(conn, []string{"AUTH", password})
 				}
-				if got := exchange(conn, []string{"MGET", "k", "b"}); strings.Join(strings.Fields(got), " ") != "precious 1" {
+				got := exchange(conn, []string{"MGET", "k", "b"})
+				if strings.Join(strings.Fields(got), " ") != "precious 1" {
 					t.Errorf("after the recovery, MGET returns %q, want the stored values", got)
 				}
 			})
@@ -228,11 +229,13 @@ func (n *startingNode) sendEveryNativeOperation(port string, addr net.Addr) {
 
 func (n *startingNode) requestEveryPage() {
 	for _, request := range []string{
-		"GET /healthz", "GET /readyz", "GET /metrics", "GET /api/v1/stats", "GET /console/cluster", "GET /console/activity",
+		"GET /healthz", "GET /readyz", "GET /metrics", "GET /api/v1/stats", "GET /console/cluster",
+		"GET /console/activity",
 		"POST /console/keys", "POST /console/command", "POST /console/admin", "POST /console/backup",
 	} {
 		method, path, _ := strings.Cut(request, " ")
-		r, _ := http.NewRequestWithContext(n.t.Context(), method, "http://"+n.AdminAddr()+path, strings.NewReader(`{"line":"GET k"}`))
+		r, _ := http.NewRequestWithContext(n.t.Context(), method, "http://"+n.AdminAddr()+path,
+			strings.NewReader(`{"line":"GET k"}`))
 		r.Header.Set("Content-Type", "application/json")
 		r.Close = true
 		reply, err := http.DefaultClient.Do(r)

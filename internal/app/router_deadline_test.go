@@ -33,7 +33,8 @@ func TestScript_OfANativeClientGetsRequestTimeoutAtMost(t *testing.T) {
 	}
 	defer c.Close()
 	body := appendCommand(nil, 2, [][]byte{[]byte("eval"), []byte("return 1"), []byte("0")})
-	if err := rawclient.Of(c).Forward(ctx, 0, &wire.Request{Op: wire.OpCommand, Body: body}, new(wire.Response)); err != nil {
+	if err := rawclient.Of(c).Forward(ctx, 0, &wire.Request{Op: wire.OpCommand, Body: body},
+		new(wire.Response)); err != nil {
 		t.Fatal(err)
 	}
 	if got := <-left; got <= 0 || got > timeout {

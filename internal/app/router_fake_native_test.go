@@ -66,7 +66,9 @@ func (f *fakeCluster) native(partition int, req *wire.Request, reply *wire.Respo
 }
 
 // one executes an operation on one key. f.mu is held.
-func (f *fakeCluster) one(partition int, op wire.Op, flags uint8, body []byte) (status wire.Status, version uint64, out []byte) {
+func (f *fakeCluster) one(
+	partition int, op wire.Op, flags uint8, body []byte,
+) (status wire.Status, version uint64, out []byte) {
 	lim := wire.DefaultLimits()
 	check := func(key []byte) string {
 		if p := f.slots.Of(key); p != partition {

@@ -150,7 +150,9 @@ func TestLimits_OutputAboveTheLimitEndsTheConnection(t *testing.T) {
 	}
 	close(b.release)
 	r.wantClosedFor(metrics.ClosedOutputLimit)
-	r.eventually("the log names the reason", func() bool { return strings.Contains(r.log.String(), "output-limit is 16777216") })
+	r.eventually("the log names the reason", func() bool {
+		return strings.Contains(r.log.String(), "output-limit is 16777216")
+	})
 }
 
 // The router stops reading when much input is queued behind a slow request.

@@ -99,7 +99,8 @@ func TestNative_HandshakeDescribesTheCluster(t *testing.T) {
 	r := startRouter(t, newFakeCluster(t), func(s *config.Router) { s.Front.MaxValueBytes = 1 << 20 })
 	before := time.Now().UnixMilli()
 	h := r.native().hello
-	if h.Status != wire.OK || h.Version != 1 || h.ClusterID != "fake" || h.NodeID != r.Facts().Router.ID || h.Features != wire.FeatureSessions ||
+	if h.Status != wire.OK || h.Version != 1 || h.ClusterID != "fake" || h.NodeID != r.Facts().Router.ID ||
+		h.Features != wire.FeatureSessions ||
 		h.Limits.MaxValue != 1<<20 || h.Limits.MaxInFlight != 4096 || int64(h.TimeMs) < before || h.ServerVersion != vegadb.Build() {
 		t.Errorf("the handshake reply is %+v, want the cluster's id and limits, and the router's id, time and build", h)
 	}
@@ -274,7 +275,8 @@ func TestNative_BatchIsSplitByPartitionInItsSession(t *testing.T) {
 		t.Fatalf("%+v with %d items", reply, len(results))
 	}
 	for i, r := range results {
-		if r.Status != wire.OK || r.Version == 0 || (i%2 == 1 && string(r.Body) != string(wire.AppendInt(nil, int64(i)))) {
+		if r.Status != wire.OK || r.Version == 0 ||
+			(i%2 == 1 && string(r.Body) != string(wire.AppendInt(nil, int64(i)))) {
 			t.Errorf("item %d: %+v", i, r)
 		}
 	}

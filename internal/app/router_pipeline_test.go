@@ -308,7 +308,9 @@ func TestPipeline_ReadsThatWaitAreSentAsOneRequest(t *testing.T) {
 	b.wait(t)
 	for i := range 5 {
 		c.send("GET k")
-		r.eventually("the router has accepted the read", func() bool { return r.Server().Stats().InFlight == int64(2+i) })
+		r.eventually("the router has accepted the read", func() bool {
+			return r.Server().Stats().InFlight == int64(2+i)
+		})
 	}
 	close(b.release)
 	for _, want := range []string{"OK", "1", "1", "1", "1", "1"} {

@@ -217,7 +217,8 @@ func TestDelegation_GivesOnlyTheRightsThatAllUsersOnTheWayHave(t *testing.T) {
 			"EVAL s 0": "ok", "EVAL_RO s 0": "command eval_ro",
 		})
 		if u.MayAdmin() || u.SeesKey([]byte("a")) || u.SeesKey([]byte("c")) || !u.SeesKey([]byte("b")) {
-			t.Errorf("the delegated rights are %q, want access to the key b only, and no administration", u.Delegation())
+			t.Errorf("the delegated rights are %q, want access to the key b only, and no administration",
+				u.Delegation())
 		}
 	}
 	if _, err := node.Delegated("u", [][]byte{[]byte(">slow")}); err == nil {

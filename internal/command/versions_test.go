@@ -56,9 +56,15 @@ func laterTable(t *testing.T) *Table {
 	typ := completeType("t.size")
 	typ.Introduced = clusterversion.V2
 	typ.Commands = append(typ.Commands, InGroup("things", []*Spec{
-		{Name: "t.mark", Flags: FlagWrite, KeyFlags: "OW", Syntax: "key value [QUIET] [LOUD]", NewOptions: loud, Do: mark},
+		{
+			Name: "t.mark", Flags: FlagWrite, KeyFlags: "OW", Syntax: "key value [QUIET] [LOUD]",
+			NewOptions: loud, Do: mark,
+		},
 		{Name: "t.plain", Like: "t.mark", Syntax: "key value [LOUD]"},
-		{Name: "t.move", Flags: FlagWrite, KeyFlags: "RW", LastKey: 2, Syntax: "key key", Do: move, Introduced: clusterversion.V2},
+		{
+			Name: "t.move", Flags: FlagWrite, KeyFlags: "RW", LastKey: 2, Syntax: "key key",
+			Do: move, Introduced: clusterversion.V2,
+		},
 	})...)
 	table, err := NewTable([]*Type{typ})
 	if err != nil {
@@ -116,7 +122,8 @@ func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.
 	} {
 		effects.Reset(0)
 		var reply string
-		if err := a.Apply(data, uint64(i+1), c.entry, SinkFunc(func(_ int, r *Result) { reply = string(r.Bytes) })); err != nil {
+		if err := a.Apply(data, uint64(i+1), c.entry,
+			SinkFunc(func(_ int, r *Result) { reply = string(r.Bytes) })); err != nil {
 			t.Fatal(err)
 		}
 		var got []string

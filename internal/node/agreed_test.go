@@ -40,7 +40,8 @@ func TestAgreedVersion_NodesOfTwoVersionsServeTogetherUntilAllSpeakTheNewerOne(t
 			c.start(i)
 			// Any node may lead the meta group, so the test does not wait for the controller.
 			view := c.nodes[i].meta.View()
-			if op := c.nodes[i].network.RaiseVersion(view); i < 2 && (op != nil || metagroup.AgreedVersion(view) != clusterversion.Oldest) {
+			if op := c.nodes[i].network.RaiseVersion(view); i < 2 &&
+				(op != nil || metagroup.AgreedVersion(view) != clusterversion.Oldest) {
 				t.Fatalf("after %d of 3 upgrades, version %d is agreed on, and the upgraded node would propose %v", i+1, metagroup.AgreedVersion(view), op)
 			}
 			c.settled(3)

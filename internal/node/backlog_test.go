@@ -79,7 +79,9 @@ func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForSpace(t *testing.T) {
 			}
 		}
 		release()
-		suite.Eventually(t, "the snapshot is accepted once there is space", func() bool { return s.to(t.Context(), n) == nil })
+		suite.Eventually(t, "the snapshot is accepted once there is space", func() bool {
+			return s.to(t.Context(), n) == nil
+		})
 	})
 }
 

@@ -95,6 +95,8 @@ func TestBootstrap_SingleNodeAtTheAddressOfAnotherClustersNodeTakesNoWrites(t *t
 		}
 		c.nodes[1].Close()
 		c.nodes[2].Close()
-		suite.Eventually(t, "the node serves once its address is no longer claimed", func() bool { return n.status.Detached() == "" })
+		suite.Eventually(t, "the node serves once its address is no longer claimed", func() bool {
+			return n.status.Detached() == ""
+		})
 	})
 }

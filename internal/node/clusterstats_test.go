@@ -95,11 +95,14 @@ func TestClusterStats_NodeOutOfTouchIsDetached(t *testing.T) {
 		suite.Eventually(t, "the node is removed", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
-			_, err := left.Admin(ctx, []byte(fmt.Sprintf(`{"op":"remove","node":%q,"force":true}`, gone.nodeID.String())))
+			_, err := left.Admin(ctx,
+				[]byte(fmt.Sprintf(`{"op":"remove","node":%q,"force":true}`, gone.nodeID.String())))
 			return err == nil
 		})
 		c.start(2)
-		suite.Eventually(t, "the removed node knows of its removal", func() bool { return strings.Contains(c.nodes[2].status.Detached(), "removed") })
+		suite.Eventually(t, "the removed node knows of its removal", func() bool {
+			return strings.Contains(c.nodes[2].status.Detached(), "removed")
+		})
 	})
 }
 

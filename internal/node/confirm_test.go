@@ -26,7 +26,8 @@ func TestConfirm_SyncedWriteSurvivesAPowerCutUnderEveryPolicy(t *testing.T) {
 			report, err := wal.Check(c.disks[i].CrashClone(nil), "data/log")
 			kept, _ := wal.Check(c.disks[i], "data/log")
 			if err != nil || report.Batches != kept.Batches {
-				t.Errorf("after a power cut, node %d has %d of %d batches, and the error %v", i, report.Batches, kept.Batches, err)
+				t.Errorf("after a power cut, node %d has %d of %d batches, and the error %v",
+					i, report.Batches, kept.Batches, err)
 			}
 		}
 	})

@@ -34,7 +34,8 @@ func startsInBothModesWith(t *testing.T, disk *vfs.Mem, want string) {
 		n := open(t, modeOptions(t, disk.CrashClone(nil), raft))
 		for _, p := range n.set.Present() {
 			if err := n.set.Reader.AwaitRead(t.Context(), p); err != nil || p.IsStandalone() == raft {
-				t.Errorf("with a peer address: %v; partition %d has mode %d, and a read gets %v", raft, p.Number, p.Mode(), err)
+				t.Errorf("with a peer address: %v; partition %d has mode %d, and a read gets %v",
+					raft, p.Number, p.Mode(), err)
 			}
 		}
 		if got := contents(n); got != want {

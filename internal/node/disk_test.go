@@ -190,7 +190,8 @@ func fullDisk(t *testing.T, policy wal.SyncPolicy) {
 func TestDisk_NewNodeReportsAFullDisk(t *testing.T) {
 	disk := vfs.NewMem()
 	disk.SetLimit(1000)
-	if err := refused(t, disk); (!errors.Is(err, wal.ErrNoSpace) && !errors.Is(err, syscall.ENOSPC)) || !strings.Contains(err.Error(), "space") {
+	if err := refused(t, disk); (!errors.Is(err, wal.ErrNoSpace) && !errors.Is(err, syscall.ENOSPC)) ||
+		!strings.Contains(err.Error(), "space") {
 		t.Errorf("refused with: %v", err)
 	}
 	disk.SetLimit(math.MaxInt64)
@@ -237,7 +238,8 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 					holds(t, disk.CrashClone(nil), wal.Always, canonical(model))
 					s.clear()
 					snapshotNow(t, n)
-					if left := files(t, disk, "snapshots", ".tmp"); len(left) > 1 || (len(left) == 1 && kind != vfs.OpRemove) {
+					if left := files(t, disk, "snapshots", ".tmp"); len(left) > 1 ||
+						(len(left) == 1 && kind != vfs.OpRemove) {
 						t.Errorf("unfinished files stay: %v", left)
 					}
 					closeNode(t, n)

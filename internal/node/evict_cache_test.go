@@ -115,7 +115,8 @@ func (c *cacheNodes) churn(n *Node, kind, prefix string, keys int) {
 		for _, other := range c.all {
 			evicted += other.set.Limiter.Evictor.Evicted.Load()
 		}
-		if data := n.set.Limiter.Usage.Data(); (evicted > 0 && data < cacheLimit/10*9) || data > memory.Ceiling(cacheLimit) {
+		if data := n.set.Limiter.Usage.Data(); (evicted > 0 && data < cacheLimit/10*9) ||
+			data > memory.Ceiling(cacheLimit) {
 			c.t.Fatalf("after %d writes and %d evictions, the cache has %d bytes", i, evicted, data)
 		}
 	}

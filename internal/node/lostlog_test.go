@@ -80,7 +80,9 @@ func afterCompany(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 		pl := c.nodes[node].meta.View().Group(0)
 		return len(pl.Actual) == 3 && pl.Converged() && !slices.ContainsFunc(pl.Actual, func(r meta.Replica) bool { return r.Role != meta.Voter })
 	})
-	suite.Eventually(t, "the founder has recorded that it has peers", func() bool { return c.nodes[0].dir.LowWatermarks()[0] > 0 })
+	suite.Eventually(t, "the founder has recorded that it has peers", func() bool {
+		return c.nodes[0].dir.LowWatermarks()[0] > 0
+	})
 	disk = c.disks[node].CrashClone(nil)
 	for i, n := range c.nodes {
 		c.nodes[i] = nil
@@ -156,7 +158,8 @@ func loseRecords(t *testing.T, rounds int) {
 			for to := from + 1; to <= len(segments); to++ {
 				for _, anew := range []bool{false, true} {
 					all := to-from == len(segments)
-					if (anew && !all) || (all && what == "all but VEGA") || (rounds == 0 && all && what != "nothing else" && what != "partitions" && what != "meta") {
+					if (anew && !all) || (all && what == "all but VEGA") ||
+						(rounds == 0 && all && what != "nothing else" && what != "partitions" && what != "meta") {
 						continue // like a new directory, or one that never had peers
 					}
 					disk := whole.CrashClone(nil)

@@ -53,13 +53,26 @@ func TestReplay_DetectsALogThatLacksTheNodesState(t *testing.T) {
 	}{
 		{"a new node", recoveredNode{}, nil, nil, nil, "", statusStandalone},
 		{"one that has joined and has heard nothing yet", recoveredNode{Joined: true}, nil, nil, nil, "", statusAbsent},
-		{"a member", recoveredNode{Joined: true, HadPeers: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3)}, nil, "", statusRaft},
+		{
+			"a member", recoveredNode{Joined: true, HadPeers: true}, []wal.Record{stateRecord(0, 3)},
+			[]wal.Record{stateRecord(1, 3)}, nil, "", statusRaft,
+		},
 		{"one whose replica was removed", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3), raftgroup.GoneRecord(1, 3)}, nil, "", statusAbsent},
-		{"a founder whose replica was removed", recoveredNode{HadPeers: true}, []wal.Record{stateRecord(0, 1)}, []wal.Record{stateRecord(1, 1), raftgroup.GoneRecord(1, 1)}, nil, "", statusAbsent},
+		{
+			"a founder whose replica was removed", recoveredNode{HadPeers: true}, []wal.Record{stateRecord(0, 1)},
+			[]wal.Record{stateRecord(1, 1), raftgroup.GoneRecord(1, 1)}, nil, "", statusAbsent,
+		},
 		{"a partition with peers, and no meta group", recoveredNode{}, nil, []wal.Record{stateRecord(1, 3)}, nil, lost, statusRaft},
 		{"a removed replica, and no meta group", recoveredNode{}, nil, []wal.Record{raftgroup.GoneRecord(1, 3)}, nil, lost, statusAbsent},
-		{"others rely on it, and nothing is left", recoveredNode{HadPeers: true}, nil, nil, nil, lost, statusStandalone},
-		{"the cluster knows others", recoveredNode{HadPeers: true, View: reportedView()}, []wal.Record{stateRecord(0, 1)}, nil, nil, "the cluster has recorded its configuration at index 4", statusStandalone},
+		{
+			"others rely on it, and nothing is left", recoveredNode{HadPeers: true}, nil, nil,
+			nil, lost, statusStandalone,
+		},
+		{
+			"the cluster knows others", recoveredNode{HadPeers: true, View: reportedView()},
+			[]wal.Record{stateRecord(0, 1)}, nil, nil,
+			"the cluster has recorded its configuration at index 4", statusStandalone,
+		},
 		{"a snapshot of a later replica than the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{raftgroup.GoneRecord(1, 3)},
 			[]raftgroup.Replica{{ID: 5, Node: recoveredID, Role: raftgroup.Voter}}, "its snapshot contains replica 5", statusAbsent},
 		{"one whose damaged replica was set apart", recoveredNode{Joined: true, Damaged: func(uint32) bool { return true }}, []wal.Record{stateRecord(0, 3)}, nil, nil, "", statusDamaged},
@@ -106,7 +119,9 @@ func TestReplay_MustReachTheHighestKnownIndex(t *testing.T) {
 		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}}, 6, false},
 		{snapshot.Loaded{Group: 1, Meta: snapshot.Meta{Index: 5, Term: 1}, MustReach: 6}, 0, false},
 	} {
-		err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), datadir.RecoverGroup(&c.loaded, c.mark, false)}, noQuarantine)
+		err := finishRecovery([]*datadir.GroupRecovery{
+			recoveredFrom(t, 0), datadir.RecoverGroup(&c.loaded, c.mark, false),
+		}, noQuarantine)
 		if err == nil != c.complete {
 			t.Errorf("%+v, low watermark %d: %v", c.loaded, c.mark, err)
 		}
@@ -133,7 +148,8 @@ func TestReplay_PartitionIsQuarantinedOnlyIfTheMetaGroupIsComplete(t *testing.T)
 		t.Error("finishRecovery succeeded with an incomplete meta group, want an error")
 	}
 	refused := func(int, error) error { return errors.New("nobody else has it") }
-	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, refused); err == nil || !strings.Contains(err.Error(), "nobody else has it") {
+	if err := finishRecovery([]*datadir.GroupRecovery{recoveredFrom(t, 0), incomplete(1)}, refused); err == nil ||
+		!strings.Contains(err.Error(), "nobody else has it") {
 		t.Errorf("finishRecovery error = %v, want the error of the callback", err)
 	}
 }

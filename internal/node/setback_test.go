@@ -236,13 +236,15 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 					if !strings.Contains(contents(c.nodes[0]), "acknowledged") {
 						t.Errorf("the halted replica holds %q, want the acknowledged write", contents(c.nodes[0]))
 					}
-					if _, err := c.nodes[0].set.Reader.BeginRead(c.nodes[0].set.Partitions()[0], wire.Local, 0, nil); err == nil {
+					if _, err := c.nodes[0].set.Reader.BeginRead(c.nodes[0].set.Partitions()[0],
+						wire.Local, 0, nil); err == nil {
 						t.Error("the halted replica serves reads")
 					}
 					c.stop(0)
 				}
 				if after := filesOf(t, c.disks[0], 1); !maps.Equal(after, before) {
-					t.Errorf("the snapshots are %v, want the unchanged %v", slices.Sorted(maps.Keys(after)), slices.Sorted(maps.Keys(before)))
+					t.Errorf("the snapshots are %v, want the unchanged %v",
+						slices.Sorted(maps.Keys(after)), slices.Sorted(maps.Keys(before)))
 				}
 				if after := files(t, c.disks[0], "log", ""); !slices.Contains(after, segments[0]) {
 					t.Errorf("the log has the files %v, want it to keep %s", after, segments[0])

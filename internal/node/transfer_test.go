@@ -130,7 +130,8 @@ func TestTransfer_ToANodeWithoutAReplicaIsNotWorthARetryAtAnyNode(t *testing.T) 
 				if e, ok := errors.AsType[*wire.Error](err); ok && strings.Contains(e.Text, "no voting replica") {
 					refusals++
 					if e.Status.Retry() == wire.RetrySafe {
-						t.Errorf("the transfer failed with %v: %s; want a status that clients do not retry", e.Status, e.Text)
+						t.Errorf("the transfer failed with %v: %s; want a status that clients do not retry",
+							e.Status, e.Text)
 					}
 				}
 			}

@@ -183,8 +183,10 @@ func TestVerify_ReplicasFromTheLogASnapshotAndARestartAreEqual(t *testing.T) {
 		first := c.nodes[0]
 		for _, lifetime := range []int64{100, 3_600_000} {
 			key := fmt.Sprint("expires-", lifetime)
-			entry := command.AppendPut(command.Begin(nil), []byte(key), nil, command.PutOp{ExpireAt: first.Now() + lifetime})
-			if _, err := first.set.Writer.Submit(first.set.Partition([]byte(key)), first.Now(), entry, nil); err != nil {
+			entry := command.AppendPut(command.Begin(nil), []byte(key), nil,
+				command.PutOp{ExpireAt: first.Now() + lifetime})
+			if _, err := first.set.Writer.Submit(first.set.Partition([]byte(key)), first.Now(),
+				entry, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -225,7 +227,8 @@ func TestVerify_RunsAfterAnUpgradeAndNeverBeforeVersion2(t *testing.T) {
 			{Op: wire.AdminSettings, Key: "verify-interval", Value: "1s"},
 			{Op: wire.AdminReplace, Partition: new(0), Node: c.ids[1].String(), Force: true},
 		} {
-			if _, err := c.nodes[0].Admin(t.Context(), r.Append(nil)); err == nil || !strings.Contains(err.Error(), last) {
+			if _, err := c.nodes[0].Admin(t.Context(), r.Append(nil)); err == nil ||
+				!strings.Contains(err.Error(), last) {
 				t.Errorf("%s returns %v, want an error that names %s", r.Op, err, last)
 			}
 		}

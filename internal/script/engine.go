@@ -56,8 +56,10 @@ func New(o Options) *Engine {
 	return &Engine{
 		options: o,
 		natives: newNatives(),
-		cache:   &cache{limit: o.CacheBytes, changed: o.CacheChanged, flushes: o.Flushes, scripts: map[string]*cached{}},
-		idle:    make([]atomic.Pointer[machine], o.IdleVMs),
+		cache: &cache{
+			limit: o.CacheBytes, changed: o.CacheChanged, flushes: o.Flushes, scripts: map[string]*cached{},
+		},
+		idle: make([]atomic.Pointer[machine], o.IdleVMs),
 	}
 }
 

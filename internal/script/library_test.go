@@ -99,7 +99,8 @@ func TestFunctions_HaveAttributes(t *testing.T) {
 	f := loadFunction(t, e, "redis.register_function{function_name='f', description='d', flags={'allow-oom', 'no-writes'}, callback=function() end}")
 	flags := f.Flags()
 	if names := strings.Join(flags.Names(), " "); f.Name != "f" || f.Description != "d" || names != "no-writes allow-oom" {
-		t.Fatalf("got the function %+v with the flags %q, want name f, description d, no-writes and allow-oom", f, names)
+		t.Fatalf("got the function %+v with the flags %q, want name f, description d, no-writes and allow-oom",
+			f, names)
 	}
 }
 

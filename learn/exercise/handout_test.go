@@ -14,7 +14,9 @@ import (
 // That each stub compiles is tested in main_test.go.
 func TestHandout_HasNoSolutions(t *testing.T) {
 	inCopy(t)
-	secrets := []string{".git/HEAD", "marks.csv", "learn/07-ring/attempt-1.txt", "learn/07-ring/placement/placement.go~"}
+	secrets := []string{
+		".git/HEAD", "marks.csv", "learn/07-ring/attempt-1.txt", "learn/07-ring/placement/placement.go~",
+	}
 	for _, name := range secrets {
 		os.MkdirAll(filepath.Dir(name), 0o755)
 		write(t, name, []byte("secret"))
@@ -83,7 +85,9 @@ func TestGrade_RunsTheTeachersTestsOnTheStudentsCode(t *testing.T) {
 	t.Chdir(root)
 	var out strings.Builder
 	err := run([]string{"grade", student, "1", "2", "7"}, &out)
-	for _, want := range []string{"step  1  FAIL", "big-endian", "step  2  pass", "exited before", "1 of 3 steps pass"} {
+	for _, want := range []string{
+		"step  1  FAIL", "big-endian", "step  2  pass", "exited before", "1 of 3 steps pass",
+	} {
 		if err == nil || !strings.Contains(out.String(), want) {
 			t.Fatalf("want an error and a report with %q, and got %v:\n%s", want, err, &out)
 		}

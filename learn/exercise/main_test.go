@@ -92,7 +92,8 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		text := string(output)
 		if err == nil || !strings.Contains(text, advice[s.number]) || strings.Contains(text, "panic") ||
 			strings.Contains(text, "build failed") || strings.Contains(text, "# github.com") {
-			t.Errorf("step %d: want a failure with the advice %q, and got %v:\n%s", s.number, advice[s.number], err, text)
+			t.Errorf("step %d: want a failure with the advice %q, and got %v:\n%s",
+				s.number, advice[s.number], err, text)
 		}
 
 		if got := mustRun(t, number, "solution"); got != solution || !bytes.Contains(original, []byte(got)) {

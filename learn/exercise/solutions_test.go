@@ -48,7 +48,10 @@ var mistakes = []mistake{
 			return protocol.Failure(protocol.Refused, err)
 		}
 		return protocol.Failure(protocol.Unknown, err)`}},
-	{"4", "leaks the connection", "still open", []string{"c.disconnect()\n		return", "c.conn = nil\n		return"}},
+	{
+		"4", "leaks the connection", "still open",
+		[]string{"c.disconnect()\n		return", "c.conn = nil\n		return"},
+	},
 	{"4", "dials without a timeout", "Dial with c.timeout", []string{
 		`DialTimeout("tcp", c.address, c.timeout)`, `Dial("tcp", c.address)`}},
 	{"5", "always returns OK", "Return the reply of s.table.Do", []string{
@@ -72,17 +75,21 @@ var mistakes = []mistake{
 		"i = (i + 1) % len(route.nodes) {", "i = min(i+1, len(route.nodes)-1) {"}},
 	{"8", "counts pauses instead of time", "until the clock shows", []string{
 		"deadline := time.Now().Add(r.timeout)", "left := r.timeout",
-		"time.Now().After(deadline)", "left <= 0", "time.Sleep(retryPause)", "time.Sleep(retryPause)\nleft -= retryPause"}},
+		"time.Now().After(deadline)", "left <= 0", "time.Sleep(retryPause)",
+		"time.Sleep(retryPause)\nleft -= retryPause"}},
 	{"8", "repeats a read forever", "stop after r.timeout", []string{
 		"time.Now().After(deadline)", "(reply.Status == protocol.Refused && time.Now().After(deadline))"}},
 	{"8", "sleeps before the first attempt", "Sleep only between two attempts", []string{
 		"		time.Sleep(retryPause)\n", "", "		reply := route", "time.Sleep(retryPause)\nreply := route"}},
 	{"9", "reads locally at the leader", "whether it still leads", []string{
 		"	member Member\n", "	member Member\nleads func() bool\n",
-		"	r.member = member\n", "r.member = member\nr.leads = func() bool { return member.(*raftgroup.Member).Leader() == config.Self }\n",
-		"		var reply protocol.Reply\n", "if r.leads() {\nreturn r.table.Do(request)\n}\nvar reply protocol.Reply\n"}},
+		"	r.member = member\n",
+		"r.member = member\nr.leads = func() bool { return member.(*raftgroup.Member).Leader() == config.Self }\n",
+		"		var reply protocol.Reply\n",
+		"if r.leads() {\nreturn r.table.Do(request)\n}\nvar reply protocol.Reply\n"}},
 	{"9", "reads before the barrier", "not before", []string{
-		"var reply protocol.Reply", "reply := r.table.Do(request)", "func() { reply = r.table.Do(request) }", "func() {}"}},
+		"var reply protocol.Reply", "reply := r.table.Do(request)", "func() { reply = r.table.Do(request) }",
+		"func() {}"}},
 	{"9", "executes a write twice", "Do not repeat it", []string{
 		"return result.(protocol.Reply)", "_ = result\nreturn r.table.Do(request)"}},
 	{"10", "collects an endless line", "a line that never ends", []string{"r.ReadSlice(", "r.ReadBytes("}},

@@ -38,7 +38,8 @@ func TestFind_ShrinksAFailureToItsCauses(t *testing.T) {
 		t.Fatalf("got %+v, want a failure with a request, a crash and a restart", result)
 	}
 	page := result.HTML(result.Rule)
-	if !strings.Contains(page, "&lt;hello&gt;") || strings.Contains(page, "<hello>") || strings.Contains(page, "<value>") {
+	if !strings.Contains(page, "&lt;hello&gt;") || strings.Contains(page, "<hello>") ||
+		strings.Contains(page, "<value>") {
 		t.Errorf("the page should show the message and the rule, both escaped:\n%s", page)
 	}
 }

@@ -111,7 +111,8 @@ func TestSeeded_DeadlockEndsTheProgram(t *testing.T) {
 	run(t, 1, "clock")
 	text, err := seeded.Command(t.Context(), 1, program, "deadlock").CombinedOutput()
 	if err == nil || !strings.Contains(string(text), "all goroutines are asleep") {
-		t.Errorf("a deadlocked program ended with %v and printed %s, want the runtime's report of a deadlock", err, text)
+		t.Errorf("a deadlocked program ended with %v and printed %s, want the runtime's report of a deadlock",
+			err, text)
 	}
 }
 

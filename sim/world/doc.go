@@ -95,7 +95,7 @@
 //	pubsub        a message arrives at most once, in the order of its connection; when the faults have ended, all arrive
 //	pipelines     the writes, transactions and scripts of a connection to a client port take effect once and in
 //	              order, and none after one with an unknown outcome that has not
-//	logins        a node that starts never accepts a replaced password or a deleted user, and never refuses the current one
+//	logins        a starting node accepts the current password, and never a replaced one or a deleted user
 //	expiry        an entry is visible until a node's clock has reached its time, and not after all clocks or the log have
 //	batches       the writes to one partition become visible together, and once
 //	scans         a scan returns each entry that exists all the time, and none that was deleted before
@@ -110,7 +110,7 @@
 //	              loses objects and refuses a node. It forks after a rewind, and only then
 //	standby       the same holds for a standby whenever its status calls it usable. After its promotion, it has the
 //	              data of the first cluster
-//	rewind        after all disks were set back, a feed continues only if it has seen no lost write. A standby notices it.
+//	rewind        after all disks were set back, a feed that has seen a lost write stops. A standby notices it.
 //	              If only one node is set back, the status names it
 //	retention     on small disks, the oldest moment that the status promises is restored, and with enough space it is as
 //	              old as the setting history. After BGREWRITEAOF, no file of any node has a deleted value

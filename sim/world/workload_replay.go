@@ -60,7 +60,8 @@ func (w *World) mayLoseChangeLog() bool {
 		featureMembers, featureHealthy, featureForming, featureEmptyVolumes, featureLongOutage, featureWiped,
 		featureWrongClock,
 	}
-	return slices.ContainsFunc(harmfulFaults, w.has) || slices.ContainsFunc(harmfulFeatures, w.cfg.uses) || w.skew != skew{}
+	return slices.ContainsFunc(harmfulFaults, w.has) || slices.ContainsFunc(harmfulFeatures, w.cfg.uses) ||
+		w.skew != skew{}
 }
 
 // readerEnded checks the reason why a reader of the change log has ended, and reports whether that is a gap.
@@ -164,7 +165,8 @@ func (l *replay) compare(want map[string]client.Entry) (err error) {
 			withEntry(l.tables[number], key, func(_ *store.Stripe, _ uint64, e *store.Entry) {
 				delete(unseen, string(key))
 				if w, found := want[string(key)]; !l.matches(e, w, found) {
-					err = fmt.Errorf("it has %q in version %d with %.80q, and the cluster %+v", key, e.Version, valueOf(e), w)
+					err = fmt.Errorf("it has %q in version %d with %.80q, and the cluster %+v",
+						key, e.Version, valueOf(e), w)
 				}
 			})
 		}

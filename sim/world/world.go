@@ -38,7 +38,7 @@ type World struct {
 	skew      skew
 
 	operator        *operator
-	outside         seeded.Machine            // runs work that must outlive the node that started it, such as its restart
+	outside         seeded.Machine            // runs work that outlives the node that started it, such as its restart
 	faultEnders     []func()                  // each ends a fault
 	victim          *machine                  // see mayLose
 	placed          *wire.ClusterStatus       // when the cluster last converged

@@ -94,7 +94,8 @@ func TestFaults_FaultThatIsMissingOrUnprovedIsNoticed(t *testing.T) {
 	if wrong := faultProblems(sound, packages); len(wrong) > 0 {
 		t.Fatalf("unexpected: %v", wrong)
 	}
-	const row, tests = "| **7** a fault | holds | `TestTorn`, `TestLost` | node `Torn`, test `Lo\\|st` |", "`TestTorn`, `TestLost`"
+	const row = "| **7** a fault | holds | `TestTorn`, `TestLost` | node `Torn`, test `Lo\\|st` |"
+	const tests = "`TestTorn`, `TestLost`"
 	for name, instead := range map[string]string{
 		"missing":             "",
 		"twice":               row + "\n" + row,

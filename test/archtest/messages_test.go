@@ -59,12 +59,14 @@ func TestMessagesBetweenNodes_ChangeOnlyWithTheVersionOfThePeerProtocol(t *testi
 	case clusterversion.Newest == clusterversion.Released:
 		t.Errorf("what nodes send each other has changed:\n%sA release has this version, so add one to package clusterversion", difference(list, now))
 	case *updateMessages:
-		if err := os.WriteFile(messagesFile, fmt.Appendf(nil, "version %d\n%s", clusterversion.Newest, now), 0o644); err != nil {
+		if err := os.WriteFile(messagesFile, fmt.Appendf(nil, "version %d\n%s", clusterversion.Newest, now),
+			0o644); err != nil {
 			t.Fatal(err)
 		}
 	default:
 		t.Errorf("what nodes send each other has changed:\n%sSend it only at cluster version %d, and record it: "+
-			"go test ./test/archtest -run MessagesBetweenNodes -update-messages", difference(list, now), clusterversion.Newest)
+			"go test ./test/archtest -run MessagesBetweenNodes -update-messages",
+			difference(list, now), clusterversion.Newest)
 	}
 }
 

@@ -62,13 +62,15 @@ func (p project) compose(args ...string) string {
 func (p project) up() {
 	p.t.Helper()
 	var output strings.Builder
-	up := exec.CommandContext(p.t.Context(), p.command[0], slices.Concat(p.command[1:], []string{"up", "--detach", "--wait"})...)
+	up := exec.CommandContext(p.t.Context(), p.command[0],
+		slices.Concat(p.command[1:], []string{"up", "--detach", "--wait"})...)
 	up.Stdout = &output
 	up.Stderr = &output
 	ended := make(chan error, 1)
 	go func() { ended <- up.Run() }()
 	suite.Eventually(p.t, "docker-compose up has ended", func() bool {
-		for _, id := range strings.Fields(podman(p.t, "ps", "--quiet", "--filter", "label=com.docker.compose.project")) {
+		for _, id := range strings.Fields(podman(p.t, "ps", "--quiet", "--filter",
+			"label=com.docker.compose.project")) {
 			execute(p.t, *podmanPath, "healthcheck", "run", id)
 		}
 		return len(ended) > 0

@@ -51,7 +51,8 @@ func TestUser_IsNeverRoot(t *testing.T) {
 // that the files of that release stay readable.
 func TestVolume_OfTheFirstReleaseKeepsItsDataAndItsOwner(t *testing.T) {
 	volume := " --volume " + directory(t, 65532) + ":/data"
-	old := run(t, "--user 65532:65532"+volume, strings.Fields("vega-server --addr 0.0.0.0:8342 --data-dir /data --allow-no-auth")...)
+	old := run(t, "--user 65532:65532"+volume,
+		strings.Fields("vega-server --addr 0.0.0.0:8342 --data-dir /data --allow-no-auth")...)
 	old.awaitHealthy()
 	old.wantChecks(check{"vega-client -p 8342 set k old", 0, "OK"})
 	old.stop()
@@ -123,8 +124,9 @@ func TestHealthChecks_BehaveAsWithRedis(t *testing.T) {
 }
 
 func TestHealthChecks_WorkWithTLS(t *testing.T) {
-	c := run(t, "", "sh", "-c", "vega-server certs /tmp/certs n=localhost && exec redis-server --port 0 --tls-port 6379 "+
-		"--tls-cert-file /tmp/certs/n/server.crt --tls-key-file /tmp/certs/n/server.key --tls-auth-clients no")
+	c := run(t, "", "sh", "-c",
+		"vega-server certs /tmp/certs n=localhost && exec redis-server --port 0 --tls-port 6379 "+
+			"--tls-cert-file /tmp/certs/n/server.crt --tls-key-file /tmp/certs/n/server.key --tls-auth-clients no")
 	c.awaitHealthy()
 	c.wantChecks(
 		check{"nc -z 127.0.0.1 6379", 0, ""},

@@ -73,7 +73,9 @@ type container struct {
 // run starts the container image. options are flags of podman run, separated by spaces.
 func run(t *testing.T, options string, command ...string) container {
 	t.Helper()
-	c := container{t, podman(t, slices.Concat([]string{"create"}, strings.Fields(options), []string{"vegadb"}, command)...)}
+	c := container{
+		t, podman(t, slices.Concat([]string{"create"}, strings.Fields(options), []string{"vegadb"}, command)...),
+	}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("the container's log:\n%s", c.log())

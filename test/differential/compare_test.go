@@ -129,7 +129,8 @@ func withoutIdle(r reply) reply {
 func sameText(a, b string) bool {
 	x, err1 := strconv.ParseFloat(a, 64)
 	y, err2 := strconv.ParseFloat(b, 64)
-	return a == b || (err1 == nil && err2 == nil && len(a) > 15 && strings.Contains(a, ".") && math.Abs(x-y) <= 1e-15*math.Abs(x))
+	return a == b ||
+		(err1 == nil && err2 == nil && len(a) > 15 && strings.Contains(a, ".") && math.Abs(x-y) <= 1e-15*math.Abs(x))
 }
 
 // isTime reports whether element i is an idle time or the time of a delivery: the value of a field with such a name, or

@@ -275,7 +275,8 @@ func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) 
 			} {
 				err := c.proxy.Do(ctx, args...).Err()
 				if err == nil || !strings.HasPrefix(err.Error(), "ERR a value is too large to change its partition") {
-					t.Errorf("%q returned %v, want an error that the value is too large to change its partition", args, err)
+					t.Errorf("%q returned %v, want an error that the value is too large to change its partition",
+						args, err)
 				}
 				if n, err := c.proxy.Exists(ctx, to, to+"2").Result(); n != 0 || err != nil {
 					t.Fatalf("%q has written %d keys: %v", args, n, err)

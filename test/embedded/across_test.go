@@ -83,7 +83,9 @@ func TestPartitions_DoNotShowAtTheClientPort(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range suite.Size([]int{3}, []int{3, 5}) {
-			cluster := vegadbtest.StartCluster(t, nodes, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) { c.Partitions = spreadPartitions })
+			cluster := vegadbtest.StartCluster(t, nodes, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) {
+				c.Partitions = spreadPartitions
+			})
 			keepLeadersSpread(t, cluster)
 			router := inprocess.StartRouter(t, cluster.Addrs()).Addr()
 			ports := map[string]string{"last node": cluster.Nodes()[nodes-1].Addr()}

@@ -214,7 +214,8 @@ func TestForming_ClusterTakesNoWriteUntilItSurvivesTheLossOfANode(t *testing.T) 
 				t.Errorf("a transaction at %s gets %q, want NOREPLICAS", address, replies)
 			}
 		}
-		db, err := client.Open(t.Context(), client.Options{Addresses: []string{addrOf(0)}, Dial: m.network.Start("10.0.1.2").DialContext})
+		db, err := client.Open(t.Context(),
+			client.Options{Addresses: []string{addrOf(0)}, Dial: m.network.Start("10.0.1.2").DialContext})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -222,7 +223,8 @@ func TestForming_ClusterTakesNoWriteUntilItSurvivesTheLossOfANode(t *testing.T) 
 		if _, err := db.Put(t.Context(), "a", nil); !errors.Is(err, client.ErrNoReplicas) {
 			t.Errorf("Put returns %v, want ErrNoReplicas", err)
 		}
-		if line, state := m.health(0), m.nodes[0].State(); !strings.HasPrefix(line, "unavailable: the new cluster") || state.Ready {
+		if line, state := m.health(0), m.nodes[0].State(); !strings.HasPrefix(line, "unavailable: the new cluster") ||
+			state.Ready {
 			t.Errorf("the status is %q and the state %+v, want a cluster that is forming and not ready", line, state)
 		}
 
@@ -419,7 +421,9 @@ func TestReady_DeadLeaderMakesNoOtherNodeOrRouterUnready(t *testing.T) {
 		m.kill(2)
 		for range 200 {
 			time.Sleep(100 * time.Millisecond)
-			for _, state := range []string{m.nodes[0].State().Reason, m.nodes[1].State().Reason, router.State().Reason} {
+			for _, state := range []string{
+				m.nodes[0].State().Reason, m.nodes[1].State().Reason, router.State().Reason,
+			} {
 				if state != "" {
 					t.Fatalf("a node or the router is not ready: %s", state)
 				}

@@ -172,7 +172,8 @@ func TestManyKeys_MakeAReadSlowEvenIfItCountsNoWork(t *testing.T) {
 				}
 				key := newSlowKey(a)
 				key.work = 0
-				text := strings.NewReplacer("BLOCK 10 ", "", "<$k>", "<"+key.name+">", "<$s>", "<"+key.name+">").Replace(r.text)
+				text := strings.NewReplacer("BLOCK 10 ", "",
+					"<$k>", "<"+key.name+">", "<$s>", "<"+key.name+">").Replace(r.text)
 				request := expandKeys(text, command.CheckpointSteps+1, func(int) string { return a })
 				key.during(t, slow, request, otherWrites(other, a, b))
 			}

@@ -197,7 +197,8 @@ func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 
 		read := readInStream(0)
 		reply := wire.Response{}
-		if err := rawclient.Of(proxy).ForwardAgain(t.Context(), 0, &read, &reply); err != nil || string(reply.Body) != "$1\r\n1\r\n" {
+		if err := rawclient.Of(proxy).ForwardAgain(t.Context(), 0, &read, &reply); err != nil ||
+			string(reply.Body) != "$1\r\n1\r\n" {
 			t.Errorf("a repeated read: %v, %q, %v", reply.Status, reply.Body, err)
 		}
 	})

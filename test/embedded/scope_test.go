@@ -96,7 +96,10 @@ type scopeProbe struct {
 
 var scopeProbes = []scopeProbe{
 	{proves: "client|setname client|getname", change: "CLIENT SETNAME a", look: "CLIENT GETNAME"},
-	{proves: "client|setinfo client|info", change: "CLIENT SETINFO lib-name a", look: "CLIENT INFO", only: `lib-name=\S*`},
+	{
+		proves: "client|setinfo client|info", change: "CLIENT SETINFO lib-name a",
+		look: "CLIENT INFO", only: `lib-name=\S*`,
+	},
 	{proves: "client|capa", change: "CLIENT CAPA redirect", look: "CLIENT INFO", only: `capa=\S*`},
 	{proves: "select", change: "SELECT 1", look: "CLIENT INFO", only: `db=\d+`},
 	{proves: "client|tracking client|trackinginfo", change: "CLIENT TRACKING ON", look: "CLIENT TRACKINGINFO"},
@@ -109,7 +112,8 @@ var scopeProbes = []scopeProbe{
 	{proves: "config|resetstat", change: "LOLWUT; CONFIG RESETSTAT; LOLWUT; LOLWUT; LOLWUT",
 		look: "INFO commandstats", only: `cmdstat_lolwut:calls=\d+`},
 	{proves: "acl|log", change: "AUTH nobody wrong", look: "ACL LOG", only: `object AUTH`},
-	{proves: "hotkeys|start hotkeys|get", change: "HOTKEYS START METRICS 1 CPU", look: "HOTKEYS GET", only: `tracking-active 1`,
+	{proves: "hotkeys|start hotkeys|get", change: "HOTKEYS START METRICS 1 CPU", look: "HOTKEYS GET",
+		only:  `tracking-active 1`,
 		after: "HOTKEYS STOP; HOTKEYS RESET"},
 
 	{proves: "dbsize", change: "SET k v", look: "DBSIZE", after: "DEL k"},
@@ -122,8 +126,14 @@ var scopeProbes = []scopeProbe{
 	{proves: "ft.dropindex", before: createIndex, change: "FT.DROPINDEX idx", look: "FT._LIST"},
 	{proves: "script|load script|exists", change: "SCRIPT LOAD " + oneScript, look: "SCRIPT EXISTS " + oneDigest,
 		after: "SCRIPT FLUSH"},
-	{proves: "script|show", change: "EVAL " + oneScript + " 0", look: "SCRIPT SHOW " + oneDigest, after: "SCRIPT FLUSH"},
-	{proves: "script|flush", before: "EVAL " + oneScript + " 0", change: "SCRIPT FLUSH", look: "EVALSHA " + oneDigest + " 1 k"},
+	{
+		proves: "script|show", change: "EVAL " + oneScript + " 0", look: "SCRIPT SHOW " + oneDigest,
+		after: "SCRIPT FLUSH",
+	},
+	{
+		proves: "script|flush", before: "EVAL " + oneScript + " 0", change: "SCRIPT FLUSH",
+		look: "EVALSHA " + oneDigest + " 1 k",
+	},
 	{proves: "function|load function|list", change: "FUNCTION LOAD " + oneLibrary, look: "FUNCTION LIST",
 		after: "FUNCTION FLUSH"},
 	{proves: "function|delete function|dump", before: "FUNCTION LOAD " + oneLibrary, change: "FUNCTION DELETE lib",
@@ -274,7 +284,8 @@ var exampleArguments = map[string]string{
 	"cluster|keyslot": "k", "cluster|replicas": "a", "cluster|slaves": "a", "cluster|countkeysinslot": "1",
 	"cluster|getkeysinslot": "1 1", "cluster|slot-stats": "SLOTSRANGE 0 1",
 	"sentinel|master": "other", "sentinel|get-master-addr-by-name": "other", "sentinel|replicas": "mymaster",
-	"sentinel|slaves": "mymaster", "sentinel|sentinels": "other", "sentinel|ckquorum": "other", "sentinel|failover": "other",
+	"sentinel|slaves": "mymaster", "sentinel|sentinels": "other", "sentinel|ckquorum": "other",
+	"sentinel|failover": "other",
 }
 
 // differingReplies are the commands whose replies may differ between servers although their scope is not the node.
@@ -361,7 +372,8 @@ func TestClientKill_EndsAUsersConnectionsEverywhere(t *testing.T) {
 func TestClientKill_ReachesAClientThatPosesAsARouterWithAnOldPassword(t *testing.T) {
 	withPool(t, func(p *pool) {
 		admin := dialRESP3(p.t, p.addrs[0], "ACL SETUSER ops on >old ~* &* +@all")
-		inprocess.Open(p.t, client.Options{Addresses: p.Addrs(), Username: "ops", Password: "old", Name: wire.RouterName})
+		inprocess.Open(p.t,
+			client.Options{Addresses: p.Addrs(), Username: "ops", Password: "old", Name: wire.RouterName})
 		time.Sleep(time.Second)
 		admin.expect("CLIENT KILL USER ops", "0")
 		admin.expect("ACL SETUSER ops resetpass >new", "OK")
@@ -424,7 +436,8 @@ func TestClientPause_StopsWritesAtEveryNodeAndRouter(t *testing.T) {
 		dialRESP3(p.t, p.addrs[0], "CLIENT UNPAUSE")
 		for i, c := range writers {
 			if got := wordsOf(c.conn.Receive()); got != "OK" || time.Since(began) > 10*time.Second {
-				p.t.Errorf("server %d answered %q after %v, want OK without the rest of the pause", i, got, time.Since(began))
+				p.t.Errorf("server %d answered %q after %v, want OK without the rest of the pause",
+					i, got, time.Since(began))
 			}
 		}
 	})
@@ -481,7 +494,9 @@ func (p *pool) restart(i int) {
 func TestScript_IsKnownEverywhereHoweverItHasArrived(t *testing.T) {
 	withPool(t, func(p *pool) {
 		source := strconv.Quote(counterScript)
-		for _, lines := range []string{"SCRIPT LOAD " + source, "MULTI; SCRIPT LOAD " + source + "; EXEC", "EVAL " + source + " 1 k"} {
+		for _, lines := range []string{
+			"SCRIPT LOAD " + source, "MULTI; SCRIPT LOAD " + source + "; EXEC", "EVAL " + source + " 1 k",
+		} {
 			for _, addr := range []string{p.addrs[1], p.addrs[poolNodes]} {
 				runAll(dialRESP3(p.t, addr), lines)
 				p.expectCounter("1", p.addrs...)
@@ -496,7 +511,9 @@ func TestScriptLoad_ReachesNodesThatAreDownOrRestartOrJoin(t *testing.T) {
 	withPool(t, func(p *pool) {
 		p.must(p.Stop(p.t.Context(), 2))
 		c := dialRESP3(p.t, p.addrs[poolNodes])
-		soon(p.t, script.Digest(counterScript), func() string { return c.ask("SCRIPT LOAD " + strconv.Quote(counterScript)) })
+		soon(p.t, script.Digest(counterScript), func() string {
+			return c.ask("SCRIPT LOAD " + strconv.Quote(counterScript))
+		})
 		p.restart(2)
 		for i := range poolNodes { // no cache has the script afterwards
 			p.must(p.Stop(p.t.Context(), i))
@@ -518,7 +535,8 @@ func TestScriptLoad_OfAScriptThatIsTooLargeToStoreReachesAllCaches(t *testing.T)
 			p.t.Fatalf("SCRIPT LOAD: %s", reply)
 		}
 		for i, c := range p.dialAll() {
-			if info := c.ask("INFO everything"); i < poolNodes && !strings.Contains(info, "number_of_cached_scripts:1") {
+			if info := c.ask("INFO everything"); i < poolNodes &&
+				!strings.Contains(info, "number_of_cached_scripts:1") {
 				p.t.Errorf("node %d does not have the script in its cache", i)
 			}
 			c.expect("EVALSHA "+script.Digest(source)+" 1 k", "1")

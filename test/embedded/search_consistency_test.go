@@ -130,7 +130,8 @@ func TestSearch_FailsIfAPartitionIsMissing(t *testing.T) {
 			reply, _ := alone.ask(fmt.Sprint("FT.SEARCH numbers * TIMEOUT ", timeout.Milliseconds()))
 			took := time.Since(start)
 			if reply[0] != '-' || took < timeout || took > timeout+time.Second {
-				t.Errorf("without a majority, the search returned %s after %v, want an error after %v", reply, took, timeout)
+				t.Errorf("without a majority, the search returned %s after %v, want an error after %v",
+					reply, took, timeout)
 			}
 		}
 	})
@@ -141,7 +142,9 @@ func TestSearch_NamesTheRequestTimeoutOfARouter(t *testing.T) {
 	t.Parallel()
 	node := vegadbtest.Start(t).Addr()
 	dialRESP3(t, node, "CONFIG SET work-limit 2000000000", createNumbers).expect("HSET doc:1 t a,a,a,a", "1")
-	router := inprocess.StartRouter(t, []string{node}, func(r *config.Router) { r.RequestTimeout = 300 * time.Millisecond })
+	router := inprocess.StartRouter(t, []string{node}, func(r *config.Router) {
+		r.RequestTimeout = 300 * time.Millisecond
+	})
 	endless := "FT.AGGREGATE numbers * APPLY split(@t) AS l GROUPBY 30" + strings.Repeat(" @l", 30) + patiently
 	if reply, _ := dialPlain(t, router.Addr()).ask(endless); !strings.Contains(reply, "request-timeout") {
 		t.Errorf("a query that outlasts request-timeout returned %s, want an error that names the setting", reply)
@@ -185,7 +188,8 @@ func TestSearch_SeesWholeTransactionsAcrossPartitions(t *testing.T) {
 				searchers = append(searchers, newSearcher(t, addr, 0))
 			}
 			for i := 0; i < 30 || transfers.Load() < 100; i++ {
-				searchers[i%nodes].expect("[1 [sum 1200]]", "FT.AGGREGATE numbers * GROUPBY 0 REDUCE SUM 1 @n AS sum"+patiently)
+				searchers[i%nodes].expect("[1 [sum 1200]]",
+					"FT.AGGREGATE numbers * GROUPBY 0 REDUCE SUM 1 @n AS sum"+patiently)
 			}
 		})
 	}
@@ -204,7 +208,8 @@ func TestSearch_AnswersAsOneNodeWithMoreNodesThanReplicas(t *testing.T) {
 		for _, c := range []searcher{alone, ports[0]} {
 			c.expect("OK", createNumbers)
 			for i := range documents {
-				c.expect("2", "HSET doc:%d n %d t %s", i, i%7, strings.Repeat("red,", i%5)+strings.Repeat("blue,", i%3+1))
+				c.expect("2", "HSET doc:%d n %d t %s",
+					i, i%7, strings.Repeat("red,", i%5)+strings.Repeat("blue,", i%3+1))
 			}
 		}
 		for _, command := range []string{
@@ -339,7 +344,9 @@ func TestSearch_CountsAgainstTheLimits(t *testing.T) {
 		c.expect("OK", "CONFIG SET maxmemory 0")
 		c.expect(fmt.Sprintf("[%d]", documents), "FT.SEARCH second * LIMIT 0 0")
 		c.expect("OK", "FT.DROPINDEX second")
-		suite.Eventually(t, "the second index is freed", func() bool { return server.IndexBytes() == facts.Indexes[0].Bytes })
+		suite.Eventually(t, "the second index is freed", func() bool {
+			return server.IndexBytes() == facts.Indexes[0].Bytes
+		})
 
 		// Evicting a quarter of the keys frees a quarter of the index, too. That is enough.
 		c.expect("OK", "CONFIG SET maxmemory-policy allkeys-random")

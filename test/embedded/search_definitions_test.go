@@ -99,7 +99,8 @@ func TestDefinitions_NeverShow(t *testing.T) {
 			}
 			break
 		}
-		if got := c.ask("SORT " + last + " BY nosort GET {vegadb:*}:" + database.IndexKeyName[len("{vegadb:indexes}:"):]); strings.Contains(got, "SCHEMA") {
+		pattern := "{vegadb:*}:" + database.IndexKeyName[len("{vegadb:indexes}:"):]
+		if got := c.ask("SORT " + last + " BY nosort GET " + pattern); strings.Contains(got, "SCHEMA") {
 			t.Errorf("SORT shows the definitions: %q", got)
 		}
 	})
@@ -141,7 +142,8 @@ func TestDefinitions_NeedTheRightToReadTheWholePrefix(t *testing.T) {
 		logInAsApp(t, addr).expectAll(
 			"FT.CREATE all SCHEMA n NUMERIC", "~NOPERM", "FT.CREATE own PREFIX 1 own:a SCHEMA n NUMERIC", "OK",
 			"FT._LIST", "idx own",
-			"FT.ALTER wide SCHEMA ADD t TAG", "~NOPERM", "FT.ALIASADD al wide", "~NOPERM", "FT.DROPINDEX wide", "~NOPERM",
+			"FT.ALTER wide SCHEMA ADD t TAG", "~NOPERM", "FT.ALIASADD al wide", "~NOPERM",
+			"FT.DROPINDEX wide", "~NOPERM",
 			"FT.SEARCH wide *", "~NOPERM", "FT.AGGREGATE wide *", "~NOPERM", "FT.INFO wide", "~NOPERM",
 			"FT.SEARCH idx *", "~total_results 0", "FT.DROPINDEX idx DD", "~NOPERM", "FT.DROPINDEX own DD", "OK",
 			"VEGA AS RULES 2 a b SELECT 1 FT._LIST", "~NOPERM",
@@ -217,7 +219,8 @@ func TestDefinitions_KeepConcurrentChangesAtDifferentServers(t *testing.T) {
 			all.Go(func() {
 				replies[i] = c.ask("FT.CREATE same SCHEMA n NUMERIC")
 				for _, line := range []string{
-					"FT.CREATE dropped# SCHEMA t TEXT", "FT.ALTER idx SCHEMA ADD f# TAG", "FT.CREATE kept# SCHEMA t TEXT",
+					"FT.CREATE dropped# SCHEMA t TEXT", "FT.ALTER idx SCHEMA ADD f# TAG",
+					"FT.CREATE kept# SCHEMA t TEXT",
 					"FT.ALIASADD a# idx", "FT.ALIASUPDATE a# dropped#", "FT.ALIASADD b# idx", "FT.ALIASDEL b#",
 					"FT.DROP a# KEEPDOCS",
 				} {

@@ -43,7 +43,8 @@ func nativeCounter(c *client.Client, opts ...client.Option) counter {
 	}
 }
 
-// pairCounter increments two entries together, which are often in different partitions, and checks that they stay equal.
+// pairCounter increments two entries together, which are often in different partitions, and checks that they
+// stay equal.
 func pairCounter(c redis.UniversalClient) counter {
 	pair := func(key string) (string, string) { return key, "other-" + key }
 	return counter{

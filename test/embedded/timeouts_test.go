@@ -260,7 +260,8 @@ func TestBlockingPop_ReportsAnUnknownOutcomeWhenItsClientStopsWaiting(t *testing
 				admin.expect("CLIENT UNBLOCK "+id, "1")
 			}
 			reply := c.conn.Receive()
-			if took := time.Since(began); !strings.Contains(reply, "may or may not") || (took-wait).Abs() > time.Second {
+			if took := time.Since(began); !strings.Contains(reply, "may or may not") ||
+				(took-wait).Abs() > time.Second {
 				t.Errorf("got %q after %v, want an unknown outcome after %v", reply, took, wait)
 			}
 		})

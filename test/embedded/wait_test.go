@@ -133,12 +133,15 @@ func TestWait_FollowsASplitAfterTheWrite(t *testing.T) {
 func TestWait_BlocksLikeOtherCommands(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		for name, node := range map[string]*vegadb.Node{"standalone": vegadbtest.Start(t), "Raft": vegadbtest.StartCluster(t, 1).Nodes()[0]} {
+		for name, node := range map[string]*vegadb.Node{
+			"standalone": vegadbtest.Start(t), "Raft": vegadbtest.StartCluster(t, 1).Nodes()[0],
+		} {
 			c := dialPlain(t, node.Addr())
 			other := redisClient(t, node)
 			awaitBlocked := func(n int) {
 				suite.EventuallySucceeds(t, func() error {
-					if info := other.Info(t.Context(), "clients").Val(); !strings.Contains(info, fmt.Sprint("blocked_clients:", n)) {
+					info := other.Info(t.Context(), "clients").Val()
+					if !strings.Contains(info, fmt.Sprint("blocked_clients:", n)) {
 						return errors.New(name + ": " + info)
 					}
 					return nil

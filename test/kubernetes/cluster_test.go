@@ -159,6 +159,7 @@ func (n *network) writeSecrets() {
 	hash.Stdin = strings.NewReader("secret\n")
 	hashed, err := hash.Output()
 	n.must(err)
-	n.must(os.WriteFile(filepath.Join(secrets, "users.acl"), []byte("user default off\nuser ops on ~* &* +@all "+string(hashed)), 0o600))
+	n.must(os.WriteFile(filepath.Join(secrets, "users.acl"),
+		[]byte("user default off\nuser ops on ~* &* +@all "+string(hashed)), 0o600))
 	n.must(os.WriteFile(filepath.Join(secrets, "ops.password"), []byte("secret\n"), 0o600))
 }

@@ -97,7 +97,8 @@ func TestManifests_FitTogether(t *testing.T) {
 		if s.Spec.Selector["app"] != template.Labels["app"] {
 			t.Errorf("the service %s selects %v", s.Name, s.Spec.Selector)
 		}
-		headless = headless || (s.Name == m.set.Spec.ServiceName && s.Spec.ClusterIP == core.ClusterIPNone && s.Spec.PublishNotReadyAddresses)
+		headless = headless || (s.Name == m.set.Spec.ServiceName && s.Spec.ClusterIP == core.ClusterIPNone &&
+			s.Spec.PublishNotReadyAddresses)
 	}
 	if !headless {
 		t.Errorf("%s is no headless service with the names of pods that are not ready", m.set.Spec.ServiceName)

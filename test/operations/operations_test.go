@@ -171,7 +171,8 @@ func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 func (p *player) play(machine string, b *markdown.Block, c markdown.Command) {
 	p.t.Helper()
 	want := masked(strings.Join(c.Output, "\n"))
-	fails := len(c.Output) > 0 && (strings.HasPrefix(c.Output[0], "vega-client: ") || strings.HasPrefix(c.Output[0], "(error) "))
+	fails := len(c.Output) > 0 &&
+		(strings.HasPrefix(c.Output[0], "vega-client: ") || strings.HasPrefix(c.Output[0], "(error) "))
 	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit)
 	defer cancel()
 	err := clustertest.Poll(ctx, func() error {

@@ -78,7 +78,8 @@ func (p *player) startOlderRelease() {
 	settings, err := os.ReadFile(filepath.Join(*older, "packaging/vega-server-cluster.conf"))
 	p.w.must(err)
 	home := filepath.Join(p.w.root(operator), "home")
-	p.w.must(os.WriteFile(filepath.Join(home, "vega-server-cluster.conf"), []byte(p.w.nets.Replace(string(settings))), 0o600))
+	p.w.must(os.WriteFile(filepath.Join(home, "vega-server-cluster.conf"),
+		[]byte(p.w.nets.Replace(string(settings))), 0o600))
 	p.playSection("Start a cluster")
 
 	p.sh(operator, p.loginToCluster()+" VEGA_TIMEOUT=1m")

@@ -48,7 +48,9 @@ func TestRestore_UsesNoBaseWithAPartOfALostTransaction(t *testing.T) {
 			w.set("archive-keep", "1s")
 			suite.EventuallySucceeds(w, func() error {
 				_, _ = w.db.Put(t.Context(), "{a}more", nil) // a base needs new records
-				isNew := func(f file) bool { return must(strconv.ParseInt(strings.Split(f.name, "-")[3], 10, 64)) > written }
+				isNew := func(f file) bool {
+					return must(strconv.ParseInt(strings.Split(f.name, "-")[3], 10, 64)) > written
+				}
 				if !slices.ContainsFunc(w.files(1, ".base"), isNew) {
 					return errors.New("partition 1 has no new base")
 				}
@@ -74,7 +76,9 @@ func TestReader_NamesAMissingOrDamagedObject(t *testing.T) {
 		objects := w.files(1, ".records")
 		newest := objects[len(objects)-1]
 		named := must(w.dir.Sub("progress").List())[0]
-		for text, f := range map[string]file{"lacks its newest records": newest, "progress lacks": {w.dir.Sub("progress"), named}} {
+		for text, f := range map[string]file{
+			"lacks its newest records": newest, "progress lacks": {w.dir.Sub("progress"), named},
+		} {
 			content := f.read()
 			must(0, f.dir.Remove(f.name))
 			w.expectError(w.problems(), text)

@@ -61,7 +61,9 @@ func TestRestore_AcceptsWhatANodeHasAccepted(t *testing.T) {
 	for e, err := range open(t, fs, "/b").All(t.Context()) {
 		if err == nil {
 			record := loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed}
-			err = store(t.Context(), []loader.Record{record}, func(_ int, err error) { t.Errorf("the restore refused the key %.6s: %.200v", e.Key, err) })
+			err = store(t.Context(), []loader.Record{record}, func(_ int, err error) {
+				t.Errorf("the restore refused the key %.6s: %.200v", e.Key, err)
+			})
 		}
 		if err != nil {
 			t.Fatalf("restoring the key %.6s failed: %.200v", e.Key, err)

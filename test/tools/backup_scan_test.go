@@ -139,17 +139,18 @@ func TestScan_NeverMixesTwoMoments(t *testing.T) {
 	for partition, want := range []error{nil, backup.ErrInterrupted} {
 		lost := false
 		entries := 0
-		_, err := backup.Scan(t.Context(), hooked(db, func(p int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
-			if lost || p != partition || body.Offset == 0 {
-				return false, nil
-			}
-			lost = true
-			*reply = wire.Response{Status: wire.NotFound}
-			return true, nil
-		}), backup.Options{}, func(backup.Entry) error {
-			entries++
-			return nil
-		})
+		_, err := backup.Scan(t.Context(),
+			hooked(db, func(p int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
+				if lost || p != partition || body.Offset == 0 {
+					return false, nil
+				}
+				lost = true
+				*reply = wire.Response{Status: wire.NotFound}
+				return true, nil
+			}), backup.Options{}, func(backup.Entry) error {
+				entries++
+				return nil
+			})
 		if !errors.Is(err, want) || (err == nil && entries != 50) {
 			t.Errorf("partition %d loses its image: %d entries, %v", partition, entries, err)
 		}

@@ -45,14 +45,15 @@ func TestArchive_IsABackupAlsoWhenLeadersChange(t *testing.T) {
 	want := fill(t, db, 300)
 	var forgotten atomic.Int64
 	var archive bytes.Buffer
-	m, err := backup.Stream(t.Context(), hooked(db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
-		if body.Offset > 600 && forgotten.Load() < 6 {
-			forgotten.Add(1)
-			*reply = wire.Response{Status: wire.NotFound}
-			return true, nil
-		}
-		return false, nil
-	}), &archive, backup.Options{})
+	m, err := backup.Stream(t.Context(),
+		hooked(db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
+			if body.Offset > 600 && forgotten.Load() < 6 {
+				forgotten.Add(1)
+				*reply = wire.Response{Status: wire.NotFound}
+				return true, nil
+			}
+			return false, nil
+		}), &archive, backup.Options{})
 	if err != nil || forgotten.Load() != 6 || m.Entries != 300 {
 		t.Fatalf("%v, %d interruptions, %+v", err, forgotten.Load(), m)
 	}

@@ -118,12 +118,13 @@ func resume(t *testing.T, db backup.Cluster, fs vfs.FS) string {
 	t.Helper()
 	var mu sync.Mutex
 	asked := map[int]bool{}
-	_, err := backup.Take(t.Context(), hooked(db, func(partition int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
-		mu.Lock()
-		defer mu.Unlock()
-		asked[partition] = true
-		return false, nil
-	}), backup.Local(fs, "/b"), backup.Options{Resume: true})
+	_, err := backup.Take(t.Context(),
+		hooked(db, func(partition int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			asked[partition] = true
+			return false, nil
+		}), backup.Local(fs, "/b"), backup.Options{Resume: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -188,21 +189,22 @@ func TestBackup_OutlivesLeadersThatChange(t *testing.T) {
 	want := fill(t, db, suite.Size(180, 300))
 	fs := vfs.NewMem()
 	var n, forgotten, busy atomic.Int64
-	_, err := backup.Take(t.Context(), hooked(db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
-		switch i := n.Add(1); {
-		case body.Offset > 0 && i%9 == 0 && forgotten.Load() < 6:
-			forgotten.Add(1)
-			*reply = wire.Response{Status: wire.NotFound}
-			return true, nil
-		case i%4 == 0:
-			busy.Add(1)
-			*reply = wire.Response{Status: wire.Busy, Body: []byte("busy")}
-			return true, nil
-		case i%5 == 0:
-			return true, &client.Error{Status: client.Status(wire.Unavailable)}
-		}
-		return false, nil
-	}), backup.Local(fs, "/b"), backup.Options{})
+	_, err := backup.Take(t.Context(),
+		hooked(db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
+			switch i := n.Add(1); {
+			case body.Offset > 0 && i%9 == 0 && forgotten.Load() < 6:
+				forgotten.Add(1)
+				*reply = wire.Response{Status: wire.NotFound}
+				return true, nil
+			case i%4 == 0:
+				busy.Add(1)
+				*reply = wire.Response{Status: wire.Busy, Body: []byte("busy")}
+				return true, nil
+			case i%5 == 0:
+				return true, &client.Error{Status: client.Status(wire.Unavailable)}
+			}
+			return false, nil
+		}), backup.Local(fs, "/b"), backup.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,9 +233,10 @@ func TestBackup_EndsWhenAPartitionCannotBeServed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()
-			_, err := backup.Take(t.Context(), hooked(db, func(p int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
-				return p == 1, answer(reply)
-			}), backup.Local(fs, "/b"), backup.Options{RetryTimeout: time.Millisecond, Parallel: 1})
+			_, err := backup.Take(t.Context(),
+				hooked(db, func(p int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
+					return p == 1, answer(reply)
+				}), backup.Local(fs, "/b"), backup.Options{RetryTimeout: time.Millisecond, Parallel: 1})
 			if err == nil || !strings.Contains(err.Error(), "partition 1: ") {
 				t.Errorf("Take returned %v, want an error that names partition 1", err)
 			}
@@ -260,10 +263,11 @@ func TestBackup_ThatCannotBeginLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, dir := range []string{"/there", "/new"} {
-		_, err := backup.Take(t.Context(), hooked(db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
-			*reply = wire.Response{Status: wire.PermissionDenied}
-			return true, nil
-		}), backup.Local(fs, dir), backup.Options{})
+		_, err := backup.Take(t.Context(),
+			hooked(db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
+				*reply = wire.Response{Status: wire.PermissionDenied}
+				return true, nil
+			}), backup.Local(fs, dir), backup.Options{})
 		if !errors.Is(err, client.ErrPermission) {
 			t.Errorf("Take to %s returned %v, want ErrPermission", dir, err)
 		}

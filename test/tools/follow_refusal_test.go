@@ -110,7 +110,8 @@ func TestSurvey_NamesWhatEndsFollowing(t *testing.T) {
 		}
 		r, err := survey.Take(t.Context(), old.Server, survey.Options{MaxValueBytes: 1024})
 		if err != nil || r.Keys != c.keys || !strings.Contains(fmt.Sprint(r.Missing), c.missing) {
-			t.Errorf("with the replies %q, survey.Take = %+v, %v; want %d keys, and %q as missing", c.replies, r, err, c.keys, c.missing)
+			t.Errorf("with the replies %q, survey.Take = %+v, %v; want %d keys, and %q as missing",
+				c.replies, r, err, c.keys, c.missing)
 		}
 	}
 }

@@ -89,7 +89,9 @@ func TestReleasedLog_ReplayGivesTheDataThatTheReleaseHad(t *testing.T) {
 			sinceStart := time.Until(time.UnixMilli(want.EndMs))
 			node := newWorld(t).start(dir+"/data", smallLog, func(c *vegadb.Config) {
 				c.Partitions = 1
-				c.Machine = &vnode.Machine{Network: bubble.Network(t), Clock: func() time.Time { return time.Now().Add(sinceStart) }}
+				c.Machine = &vnode.Machine{Network: bubble.Network(t), Clock: func() time.Time {
+					return time.Now().Add(sinceStart)
+				}}
 			})
 			got := map[string]recordedKey{}
 			for _, k := range dumpKeys(dial(t, node.Addr()), want.EndMs) {
@@ -103,7 +105,8 @@ func TestReleasedLog_ReplayGivesTheDataThatTheReleaseHad(t *testing.T) {
 				replayed, found := got[k.name()]
 				same := found && types.Table().Equal(must(rdb.Restore(k.Dump)), must(rdb.Restore(replayed.Dump)))
 				if !same || replayed.ExpireAt != k.ExpireAt {
-					t.Errorf("%s is %q and expires at %d, want %q and %d", k.name(), replayed.Dump, replayed.ExpireAt, k.Dump, k.ExpireAt)
+					t.Errorf("%s is %q and expires at %d, want %q and %d",
+						k.name(), replayed.Dump, replayed.ExpireAt, k.Dump, k.ExpireAt)
 				}
 				delete(got, k.name())
 			}
@@ -155,7 +158,8 @@ func recordReleasedLog(t *testing.T, path string) {
 	dir := t.TempDir()
 	address := "127.0.0.1:" + strconv.Itoa(testports.Take(t, 4))
 	server := exec.Command(*recordLog, "--addr", address, "--admin-addr", "", "--data-dir", dir+"/data",
-		"--partitions", "1", "--log-segment-bytes", "4194304", "--max-value-bytes", "65536", "--history", "0", "--log-level", "warn")
+		"--partitions", "1", "--log-segment-bytes", "4194304", "--max-value-bytes", "65536",
+		"--history", "0", "--log-level", "warn")
 	server.Stderr = os.Stderr
 	must(0, server.Start())
 	defer server.Process.Kill()

@@ -79,7 +79,8 @@ func TestIndexes_ReturnWithTheUndoOfAFlush(t *testing.T) {
 				putback.Exact:       "[lost recreated]",
 			} {
 				o := putback.Options{Mode: putback.Mode(mode), Now: time.Now}
-				if counts := must(putback.Put(t.Context(), n.db, open(t, fs, "/b"), o)); counts.Missing+counts.Gone != 0 {
+				counts := must(putback.Put(t.Context(), n.db, open(t, fs, "/b"), o))
+				if counts.Missing+counts.Gone != 0 {
 					t.Errorf("the undo counts %+v, want no keys", counts)
 				}
 				expectIndexes(t, n.db, fmt.Sprintf("after %v and an undo in mode %d", flush, mode), want)
@@ -130,7 +131,8 @@ func TestSwitch_NamesEachSearchIndexUntilItIsDropped(t *testing.T) {
 	old := startOld(t)
 	old.write("HSET book:1 t title")
 	m := startMove(t, old.Server)
-	old.writeAs(nil, "FT._CREATEIFNX books SCHEMA t TEXT", "_FT._CREATEIFNX films SCHEMA t TEXT", "FT.ALIASUPDATE a books")
+	old.writeAs(nil, "FT._CREATEIFNX books SCHEMA t TEXT", "_FT._CREATEIFNX films SCHEMA t TEXT",
+		"FT.ALIASUPDATE a books")
 	m.expectMissing(`index "books"`, `index "films"`)
 	old.writeAs(nil, "FT._DROPINDEXIFX books", "MULTI", "_FT._DROPINDEXIFX films _FORCEKEEPDOCS", "EXEC")
 	m.expectEqual()

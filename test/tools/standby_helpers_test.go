@@ -26,7 +26,8 @@ const waitLimit = 2 * time.Minute
 // start starts a cluster, which may have one node.
 func start(t *testing.T, nodes, partitions int, options ...func(*vegadb.Config)) (*vegadb.DevCluster, *client.Client) {
 	t.Helper()
-	c := vegadbtest.StartCluster(t, nodes, append(options, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) { c.Partitions = partitions })...)
+	c := vegadbtest.StartCluster(t, nodes,
+		append(options, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) { c.Partitions = partitions })...)
 	return c, connect(t, c.Addrs()...)
 }
 

@@ -68,7 +68,8 @@ func TestSurvey_NamesLargeKeysOutsideOfItsSample(t *testing.T) {
 		}
 		if len(r.Missing) != 2 || !strings.HasPrefix(r.Missing[0], `database 0, key "bitmap"`) ||
 			!strings.HasPrefix(r.Missing[1], `database 3, key "jobs"`) {
-			t.Errorf("the survey reports %q as missing and %q as different, want bitmap and jobs as missing", r.Missing, r.Differs)
+			t.Errorf("the survey reports %q as missing and %q as different, want bitmap and jobs as missing",
+				r.Missing, r.Differs)
 		}
 	})
 }

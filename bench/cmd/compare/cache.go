@@ -33,11 +33,18 @@ func cacheRows() []row {
 	}
 	// As behind a load balancer, two thirds of the requests arrive at a follower.
 	threeNodes := []test{
-		{work: "SET of 100 kB, 12 connections", load: inTurn(set(100_000, 12, 160, atLeader), set(100_000, 12, 320, atFollower))},
-		{work: "SET of 1 MB, 6 connections", load: inTurn(set(1_000_000, 6, 16, atLeader), set(1_000_000, 6, 32, atFollower))},
+		{
+			work: "SET of 100 kB, 12 connections",
+			load: inTurn(set(100_000, 12, 160, atLeader), set(100_000, 12, 320, atFollower)),
+		},
+		{
+			work: "SET of 1 MB, 6 connections",
+			load: inTurn(set(1_000_000, 6, 16, atLeader), set(1_000_000, 6, 32, atFollower)),
+		},
 	}
 	sketches := inTurn(
-		step{commands{text: "COPY start sketch REPLACE", fill: "PFADD start __rand_int__", numbers: 2000, connections: 1, pipeline: 1}, 1},
+		step{commands{text: "COPY start sketch REPLACE", fill: "PFADD start __rand_int__",
+			numbers: 2000, connections: 1, pipeline: 1}, 1},
 		step{commands{text: "PFADD sketch __rand_int__", numbers: 1e9, connections: 4, pipeline: 50}, 10_000},
 	)
 	intersections := inTurn(step{commands{
@@ -46,10 +53,13 @@ func cacheRows() []row {
 	}, 1000})
 	var traces []test
 	for _, policy := range []string{"allkeys-lru", "allkeys-lfu"} {
-		for _, t := range []trace{{name: "mixed sizes"}, {name: "scans", scan: 1200}, {name: "a shifting hot set", shift: 3000}} {
+		for _, t := range []trace{
+			{name: "mixed sizes"}, {name: "scans", scan: 1200}, {name: "a shifting hot set", shift: 3000},
+		} {
 			t.policy = policy
 			// Two points more than 66 % are 1.03 times as many. With fewer misses, the target is stricter.
-			traces = append(traces, test{work: policy + ": " + t.name, load: t.load, targets: targets{misses: {ratio: 1.03}}})
+			traces = append(traces,
+				test{work: policy + ": " + t.name, load: t.load, targets: targets{misses: {ratio: 1.03}}})
 		}
 	}
 	mean := func(work string, ratio float64) test {

@@ -47,7 +47,8 @@ func TestRunTest_StartsEachRoundWithAnotherSide(t *testing.T) {
 	sides := []*side{{name: "a"}, {name: "b"}}
 	first, err := b.runTest(t.Context(), counting, sides)
 	if err != nil || order != "abba" || !slices.Equal(first[0].sides[0].values, series{1, 4}) {
-		t.Fatalf("runTest ran the sides in the order %q and returned %v, %v; want abba, and the values 1 and 4 for the first side", order, first, err)
+		t.Fatalf("runTest ran the sides in the order %q and returned %v, %v; want abba, and 1 and 4 for the first side",
+			order, first, err)
 	}
 	second, _ := b.runTest(t.Context(), counting, sides)
 	mean := geometricMeans(test{}, append(first, second...))[0].sides[0].values

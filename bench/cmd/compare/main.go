@@ -63,7 +63,8 @@ func main() {
 	flag.StringVar(&b.libraries, "libraries", repository+"/dist/programs", "where to install asynq and BullMQ")
 	flag.StringVar(&b.profiles, "server-profiles", "", "run no peers, and write CPU profiles into this folder")
 	flag.BoolVar(&b.updateDocs, "update-docs", false, "write the results into docs/performance.md and README.md")
-	flag.TextVar(&b.only, "only", regexp.MustCompile(""), "run only the tests whose description matches this regular expression")
+	flag.TextVar(&b.only, "only", regexp.MustCompile(""),
+		"run only the tests whose description matches this regular expression")
 	flag.Parse()
 	if *list {
 		for _, r := range allRows() {

@@ -28,7 +28,8 @@ func (a *app) openArchive(ctx context.Context, place string) (*archive.Reader, e
 	}
 	r, err := archive.Open(ctx, dir, a.timeline)
 	if errors.Is(err, archive.ErrFork) {
-		return nil, checkFailed(err.Error(), "name one with --timeline, or choose one permanently with: vega-client backup choose")
+		return nil, checkFailed(err.Error(),
+			"name one with --timeline, or choose one permanently with: vega-client backup choose")
 	}
 	return r, err
 }

@@ -160,7 +160,8 @@ func TestBackup_InterruptedBackupIsReportedAsIncomplete(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := backup.Take(ctx, interrupted(c, cancel), backup.Local(vfs.OS(), dir), backup.Options{Parallel: 1}); err == nil {
+	if _, err := backup.Take(ctx, interrupted(c, cancel), backup.Local(vfs.OS(), dir),
+		backup.Options{Parallel: 1}); err == nil {
 		t.Fatal("not interrupted")
 	}
 	w.run(t, "restore", dir).want(t, exitCheck, "", "~contains an incomplete backup of ")

@@ -62,7 +62,9 @@ tab, key, tab, value. The cluster remembers these changes for 10 minutes after t
 			if err != nil {
 				return err
 			}
-			return printStream(w.Changes(ctx), limit, func(c *client.Change, _ int) error { return a.printChange(c, w) })
+			return printStream(w.Changes(ctx), limit, func(c *client.Change, _ int) error {
+				return a.printChange(c, w)
+			})
 		},
 	}
 	f := cmd.Flags()

@@ -215,8 +215,10 @@ func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
 
 func TestCluster_ChangesAreRequestedAndReported(t *testing.T) {
 	f, w := newFakeCluster(t)
-	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "db3 is being drained\n", "~warning: without it the cluster has 2 nodes: each partition will have 2 replicas instead of 3\n"+
-		"to see the progress: vega-client cluster status; to wait until it is empty: vega-client cluster drain db3 --wait\n")
+	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "db3 is being drained\n",
+		"~warning: without it the cluster has 2 nodes: each partition will have 2 replicas instead of 3\n"+
+			"to see the progress: vega-client cluster status; "+
+			"to wait until it is empty: vega-client cluster drain db3 --wait\n")
 	w.run(t, "cluster", "drain", "db3").want(t, exitOK, "~was being drained already", "~warning")
 	w.run(t, "cluster", "undrain", "db3").want(t, exitOK, "~may hold replicas again", "")
 	w.run(t, "cluster", "pause").want(t, exitOK, "placement is paused\n", "")

@@ -32,7 +32,8 @@ func TestClusterVerify_ClaimsOnlyWhatWasCompared(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.run(t, "cluster", "verify").want(t, exitUndecided,
-			"~partition 5 was not checked on node3: its node does not answer", "~not all replicas were checked in 6 of 6")
+			"~partition 5 was not checked on node3: its node does not answer",
+			"~not all replicas were checked in 6 of 6")
 		w.run(t, "cluster", "status").want(t, exitOK, "~could not compare all replicas of partitions 0–5", "")
 
 		serve(t).run(t, "cluster", "verify").want(t, exitError, "", "~node")
@@ -43,14 +44,17 @@ func TestClusterVerify_DifferenceFailsTheCommandAndTheStatus(t *testing.T) {
 	f, w := newFakeCluster(t)
 	f.mu.Lock()
 	f.status.Partitions[3].Verification = wire.Verification{TimeMs: 1, Differing: []string{nodeB}}
-	f.status.Partitions[4].Verification = wire.Verification{TimeMs: 1, Differing: []string{nodeA, nodeC}, NoMajority: true}
+	f.status.Partitions[4].Verification = wire.Verification{
+		TimeMs: 1, Differing: []string{nodeA, nodeC}, NoMajority: true,
+	}
 	f.mu.Unlock()
 	const minority = "~partition 3 has different data on db2 than on the majority of its replicas: " +
 		"run vega-client cluster replace 3 db2"
 	w.run(t, "cluster", "verify").want(t, exitCheck, minority, "~replicas differ in 2 of 8 partitions")
 	w.run(t, "--json", "cluster", "verify").want(t, exitCheck, `~{"partition":3,"result":"different"`, "~CHECK_FAILED")
 	w.run(t, "cluster", "status", "--check").want(t, exitNotYet, minority, "")
-	w.run(t, "cluster", "status", "--check").want(t, exitNotYet, "~partition 4 differ, and no majority agrees (db1, db3)", "")
+	w.run(t, "cluster", "status", "--check").want(t, exitNotYet,
+		"~partition 4 differ, and no majority agrees (db1, db3)", "")
 	w.run(t, "cluster", "partitions", "--problems").want(t, exitOK, "~replicas differ", "")
 
 	f.mu.Lock()

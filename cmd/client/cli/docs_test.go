@@ -82,7 +82,8 @@ func everyCommand() map[string]*cobra.Command {
 func TestDocs_EveryCommandHasExamples(t *testing.T) {
 	for name, c := range everyCommand() {
 		top := !strings.Contains(name, " ")
-		if (!strings.Contains(c.Example, "vega-client "+name) && !(top && strings.Contains(c.Example, "vega-client "))) || c.Short == "" || (top && c.GroupID == "") {
+		if (!strings.Contains(c.Example, "vega-client "+name) &&
+			!(top && strings.Contains(c.Example, "vega-client "))) || c.Short == "" || (top && c.GroupID == "") {
 			t.Errorf("%s: an example, a short text or a group is missing", name)
 		}
 	}

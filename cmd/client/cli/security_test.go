@@ -70,7 +70,9 @@ func TestTLS_IsVerified(t *testing.T) {
 	w.run(t, "--tls-ca", cert, "--tls-server-name", "elsewhere", "get", "k").want(t, exitUnreachable, "", "~--tls-server-name")
 	w.run(t, "--tls-ca", key, "get", "k").want(t, exitError, "", "~no PEM certificate")
 	w.run(t, "--tls-ca", cert, "bench", "--protocol", "resp", "--records", "10", "--count", "10", "-c", "1").want(t, exitOK, "~run ", "~")
-	for _, command := range [][]string{{"get", "k"}, {"-3", "get", "k"}, {"-a", "secret", "get", "k"}, {"cluster", "status"}} {
+	for _, command := range [][]string{
+		{"get", "k"}, {"-3", "get", "k"}, {"-a", "secret", "get", "k"}, {"cluster", "status"},
+	} {
 		got := w.run(t, command...)
 		got.want(t, exitUnreachable, "", "~this port requires TLS")
 		got.want(t, exitUnreachable, "", "~use --tls")

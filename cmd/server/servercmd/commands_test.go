@@ -54,7 +54,9 @@ func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 			t.Errorf("code %d, and %q is missing in\n%s", code, want, w.err.String())
 		}
 	}
-	c, err := loadSettings([]string{"--config=x"}, nil, func(string) ([]byte, error) { return []byte(w.out.String()), nil })
+	c, err := loadSettings([]string{"--config=x"}, nil, func(string) ([]byte, error) {
+		return []byte(w.out.String()), nil
+	})
 	if err != nil || c.MemoryLimit != 1<<30 || !c.InMemory || c.UsersFile != users {
 		t.Errorf("Load() of the converted file returned %v and %+v, want 1 GiB, in-memory and the users file", err, c)
 	}
@@ -87,7 +89,8 @@ func TestConfig_PrintsAFileThatGivesTheSameSettings(t *testing.T) {
 
 func TestVersion_IsPrinted(t *testing.T) {
 	w := newWorld("version")
-	if code := Run(&w.Env); code != 0 || !strings.HasPrefix(w.out.String(), "vega-server "+vegadb.Build()+" (cluster version ") {
+	if code := Run(&w.Env); code != 0 ||
+		!strings.HasPrefix(w.out.String(), "vega-server "+vegadb.Build()+" (cluster version ") {
 		t.Errorf("Run() = %d with output %q, want 0 and the version", code, w.out.String())
 	}
 }
@@ -146,7 +149,8 @@ func TestHashPassword_PrintsARuleForTheUsersFile(t *testing.T) {
 }
 
 func TestExamples_ConfigurationLoads(t *testing.T) {
-	c, err := loadSettings([]string{"--config", filepath.Join("..", "..", "..", "packaging", "vega-server.toml")}, nil, os.ReadFile)
+	c, err := loadSettings([]string{"--config", filepath.Join("..", "..", "..", "packaging", "vega-server.toml")},
+		nil, os.ReadFile)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -76,7 +76,8 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 		from["addr"] = config.FromRedis // --port and --bind also change their part of --addr
 	}
 	for _, line := range r.result.Lines { // a line counts as a choice also if it repeats the default
-		if s := config.Lookup(line.Name); s != nil && line.Verdict == redisconf.Taken && from[s.Name] != config.FromFlag {
+		s := config.Lookup(line.Name)
+		if s != nil && line.Verdict == redisconf.Taken && from[s.Name] != config.FromFlag {
 			from[s.Name] = config.FromRedis
 		}
 	}
@@ -125,7 +126,8 @@ func (r *redisStart) readFile(path string) ([]byte, error) {
 // foreignVariables set a password in the containers of Bitnami and Redis Stack. Redis itself ignores them,
 // and many files define them only for a health check, so they cannot stop the start. Read only.
 var foreignVariables = []string{
-	"REDIS_PASSWORD", "REDIS_PASSWORD_FILE", "REDIS_EXTRA_FLAGS", "REDIS_ARGS", "VALKEY_PASSWORD", "VALKEY_PASSWORD_FILE",
+	"REDIS_PASSWORD", "REDIS_PASSWORD_FILE", "REDIS_EXTRA_FLAGS", "REDIS_ARGS",
+	"VALKEY_PASSWORD", "VALKEY_PASSWORD_FILE",
 }
 
 // launch starts a node. Redis has no admin port, so several servers with different ports can share a machine.
@@ -152,7 +154,8 @@ func (r *redisStart) logNotes(c *config.Server) {
 		case redisconf.NotNeeded:
 			unneeded[line.Name] = true
 		case redisconf.Lowered:
-			logger.Warn("this setting of Redis is lowered to VegaDB's maximum", "setting", line.Name, "now", line.Reason)
+			logger.Warn("this setting of Redis is lowered to VegaDB's maximum",
+				"setting", line.Name, "now", line.Reason)
 		case redisconf.NotPossible:
 			logger.Warn("this setting of Redis is ignored", "setting", line.Name, "reason", line.Reason)
 			fallthrough

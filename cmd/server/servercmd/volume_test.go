@@ -149,7 +149,8 @@ func TestVolume_FailedImportLeavesNothingAndIsRepeated(t *testing.T) {
 	v := newVolume(t)
 	whole := snapshot("old", library)
 	for text, want := range map[string]string{
-		"": "not a snapshot file", whole[:len(whole)-10]: "ends too early", snapshot("old", "("): "import the functions",
+		"": "not a snapshot file", whole[:len(whole)-10]: "ends too early",
+		snapshot("old", "("): "import the functions",
 	} {
 		v.write("dump.rdb", text, 0)
 		v.expect("", "PING", want)

@@ -23,7 +23,8 @@ func FuzzFile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		got, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{"f": string(data)}))
+		got, err := loadSettings(ServerTable(), []string{"--config=f"}, nil,
+			files(map[string]string{"f": string(data)}))
 		runtime.ReadMemStats(&after)
 		if spent := after.TotalAlloc - before.TotalAlloc; spent > allocationCeiling {
 			t.Errorf("%d bytes of file cost %d bytes of memory", len(data), spent)

@@ -106,14 +106,18 @@ func TestLoad_EverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) 
 				return loadSettings(ServerTable(), append(args, "--"+s.Name, s.Example), nil, files(nil))
 			},
 			"env": func() (Server, error) {
-				return loadSettings(ServerTable(), nil, append(env, ServerTable().variable(s.Name)+"="+s.Example), files(nil))
+				return loadSettings(ServerTable(), nil, append(env, ServerTable().variable(s.Name)+"="+s.Example),
+					files(nil))
 			},
 			"file": func() (Server, error) {
-				return loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{"f": file.String()}))
+				return loadSettings(ServerTable(), []string{"--config=f"}, nil,
+					files(map[string]string{"f": file.String()}))
 			},
 		} {
 			if s.Type() == "bool" && way == "flag" {
-				load = func() (Server, error) { return loadSettings(ServerTable(), append(args, "--"+s.Name), nil, files(nil)) }
+				load = func() (Server, error) {
+					return loadSettings(ServerTable(), append(args, "--"+s.Name), nil, files(nil))
+				}
 			}
 			got, err := load()
 			if err != nil {
@@ -200,7 +204,8 @@ func TestLoad_EachMistakeIsOneLineThatNamesIt(t *testing.T) {
 }
 
 func TestLoad_MissingFileIsRecognisable(t *testing.T) {
-	if _, err := loadSettings(ServerTable(), []string{"--config=missing"}, nil, files(nil)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := loadSettings(ServerTable(), []string{"--config=missing"}, nil,
+		files(nil)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("%v does not wrap fs.ErrNotExist", err)
 	}
 }

@@ -6,7 +6,8 @@ import (
 )
 
 func TestLoad_TakesTheFlagsOfRedis(t *testing.T) {
-	c, err := loadSettings(ServerTable(), strings.Fields("--port 6379 --maxmemory 2gb --maxmemory-policy allkeys-lru --unixsocketperm 770"), nil, nil)
+	c, err := loadSettings(ServerTable(),
+		strings.Fields("--port 6379 --maxmemory 2gb --maxmemory-policy allkeys-lru --unixsocketperm 770"), nil, nil)
 	if err != nil || c.Addr != "127.0.0.1:6379" || c.MemoryLimit != 2<<30 || c.Eviction != "allkeys-lru" || c.UnixSocketMode != 0o770 {
 		t.Errorf("loadSettings() = %+v, %v, want the settings of Redis's flags", c, err)
 	}
@@ -14,7 +15,8 @@ func TestLoad_TakesTheFlagsOfRedis(t *testing.T) {
 		"127.0.0.1 -::1": "127.0.0.1:7000", "::1": "[::1]:7000", "* -::*": "0.0.0.0:7000", "10.0.0.1": "10.0.0.1:7000",
 		"10.0.0.1 10.0.0.2": "--bind: give one address, or * for all", "": "--bind: give one address, or * for all",
 	} {
-		c, err := loadSettings(ServerTable(), []string{"--allow-no-auth", "--bind", bind}, []string{"VEGA_ADDR=localhost:7000"}, nil)
+		c, err := loadSettings(ServerTable(), []string{"--allow-no-auth", "--bind", bind},
+			[]string{"VEGA_ADDR=localhost:7000"}, nil)
 		got := c.Addr
 		if err != nil {
 			got = err.Error()
@@ -26,7 +28,8 @@ func TestLoad_TakesTheFlagsOfRedis(t *testing.T) {
 	for args, want := range map[string]string{
 		"--bind 0.0.0.0": "no password is set", "--port 65536": "--port", "--port 1 --addr 127.0.0.1:2": "without --bind",
 	} {
-		if _, err := loadSettings(ServerTable(), strings.Fields(args), nil, nil); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := loadSettings(ServerTable(), strings.Fields(args), nil, nil); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("loadSettings(%s) returned error %v, want one with %q", args, err, want)
 		}
 	}

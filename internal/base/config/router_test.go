@@ -53,7 +53,8 @@ func TestRouter_EveryRouterSettingCanBeAFlagAVariableAndALineOfAFile(t *testing.
 		if want == defaults {
 			t.Errorf("%s changes nothing", s.Name)
 		}
-		byEnv, err := loadSettings(table, args, []string{"VEGA_ROUTER_" + strings.ToUpper(strings.ReplaceAll(s.Name, "-", "_")) + "=" + s.Example}, files(nil))
+		byEnv, err := loadSettings(table, args, []string{"VEGA_ROUTER_" +
+			strings.ToUpper(strings.ReplaceAll(s.Name, "-", "_")) + "=" + s.Example}, files(nil))
 		if err != nil || byEnv != want {
 			t.Errorf("%s by the environment: %v\n got %+v\nwant %+v", s.Name, err, byEnv, want)
 		}
@@ -89,11 +90,13 @@ func TestRouter_MistakesAreOneLineThatNamesThem(t *testing.T) {
 }
 
 func TestRouter_ServerAndRouterLeaveEachOthersVariablesAlone(t *testing.T) {
-	if _, err := loadSettings(ServerTable(), nil, []string{"VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_NONSENSE=1"}, files(nil)); err != nil {
+	if _, err := loadSettings(ServerTable(), nil, []string{"VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_NONSENSE=1"},
+		files(nil)); err != nil {
 		t.Errorf("server: %v", err)
 	}
 	env := []string{"VEGA_ADDR=1", "VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_SERVICE_HOST=10.0.0.1", "VEGA_ROUTER_PORT=tcp://10.0.0.1:8350"}
-	if r, err := loadSettings(RouterTable(), nil, env, files(nil)); err != nil || r.Cluster != "a:1" || r.Front.Addr != "127.0.0.1:8350" {
+	if r, err := loadSettings(RouterTable(), nil, env, files(nil)); err != nil ||
+		r.Cluster != "a:1" || r.Front.Addr != "127.0.0.1:8350" {
 		t.Errorf("router: %v, %+v", err, r)
 	}
 }

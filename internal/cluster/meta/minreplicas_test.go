@@ -160,7 +160,8 @@ func TestPlan_NewNodeTakesThePlaceOfTheMemberThatHadItsAddress(t *testing.T) {
 	successor := s.succeed()
 	s.run(200)
 	if s.Member(nodeID(2)) != nil || !onNode(votersOf(s.Meta.Actual), successor.ID) {
-		t.Fatalf("the members are %v, and the meta group is %v; want the successor instead of node 2", s.Members, s.Meta.Actual)
+		t.Fatalf("the members are %v, and the meta group is %v; want the successor instead of node 2",
+			s.Members, s.Meta.Actual)
 	}
 }
 

@@ -47,7 +47,7 @@ const (
 	Active   MemberState = iota // has replicas
 	Draining                    // its replicas are being moved away; it stays a member
 	Leaving                     // its replicas are being moved away; then it is removed
-	Removed                     // removed by force: its replicas are replaced immediately, its id is already a tombstone
+	Removed                     // by force: its replicas are replaced immediately, its id is already a tombstone
 )
 
 var memberStates = []string{"active", "draining", "leaving", "removed"}

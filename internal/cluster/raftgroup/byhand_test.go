@@ -98,7 +98,8 @@ func (b *byHand) work() {
 			}
 		}
 		for _, l := range b.fx.Large {
-			if err := DecodeMessages(slices.Concat(l.Parts...), func(m *Message) { b.out = append(b.out, m.Raft) }); err != nil {
+			if err := DecodeMessages(slices.Concat(l.Parts...),
+				func(m *Message) { b.out = append(b.out, m.Raft) }); err != nil {
 				b.t.Fatal(err)
 			}
 		}

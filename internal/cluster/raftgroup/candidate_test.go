@@ -73,8 +73,8 @@ func TestCandidate_WhoDoesNotStandAnyMoreAsksForNoVotes(t *testing.T) {
 	}
 }
 
-// TestCandidate_IsolatedReplicaKeepsItsTerm: it asks first whether it could win. With a higher term, one that was cut off for a while would
-// make a leader step down that serves everybody else.
+// TestCandidate_IsolatedReplicaKeepsItsTerm: it asks first whether it could win. With a higher term, one that
+// was cut off for a while would make a leader step down that serves everybody else.
 func TestCandidate_IsolatedReplicaKeepsItsTerm(t *testing.T) {
 	b := newByHand(t, voters(3), nil)
 	term := b.status().Term

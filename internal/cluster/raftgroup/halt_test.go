@@ -71,7 +71,8 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 		{"a lineage that starts later", withLineage(branch{Timeline: 8, From: 9}), false},
 		{"the same term on another timeline", withLineage(branch{Timeline: 1}, branch{Timeline: 8, From: 2}), true},
 		{"a snapshot of this history", func(b *byHand) {
-			b.h.CheckSnapshot(testGroup, 3, 20, 3, fixedHistory{{Timeline: 7, From: 2}, {Timeline: 8, From: 5}}.Summary())
+			b.h.CheckSnapshot(testGroup, 3, 20, 3,
+				fixedHistory{{Timeline: 7, From: 2}, {Timeline: 8, From: 5}}.Summary())
 		}, false},
 		{"a snapshot of another history", func(b *byHand) {
 			b.h.CheckSnapshot(testGroup, 3, 20, 3, fixedHistory{{Timeline: 1}, {Timeline: 8, From: 4}}.Summary())

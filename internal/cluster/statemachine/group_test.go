@@ -88,7 +88,8 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		}
 		other := session
 		other.ID[9]++
-		apply(now+hour, command.AppendIncr(command.BeginSession(nil, other), []byte("other"), 1, 0)) // refused; the session is forgotten
+		// refused; the session is forgotten
+		apply(now+hour, command.AppendIncr(command.BeginSession(nil, other), []byte("other"), 1, 0))
 		if swept {
 			tab.Sweep(now+hour, 1000)
 		}

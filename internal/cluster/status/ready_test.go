@@ -12,7 +12,8 @@ func trio() *wire.ClusterStatus {
 	ids := func() []string { return []string{"a", "b", "c"} }
 	st := &wire.ClusterStatus{Node: "c", Replicas: 3, MinReplicas: 2, Meta: wire.MetaStatus{Leader: "a", Voters: ids()}}
 	for _, id := range ids() {
-		st.Nodes = append(st.Nodes, wire.NodeStatus{ID: id, Name: id, PeerAddr: id + ":1", State: wire.NodeActive, Replicas: 2})
+		st.Nodes = append(st.Nodes,
+			wire.NodeStatus{ID: id, Name: id, PeerAddr: id + ":1", State: wire.NodeActive, Replicas: 2})
 	}
 	for number := range 2 {
 		p := wire.PartitionStatus{Number: number, Leader: "a", Commit: 9, Voters: ids(), Target: ids()}
@@ -41,8 +42,11 @@ func TestJudge_HealthyPromisesToSurviveTheLossOfANode(t *testing.T) {
 			"healthy, but cannot survive the loss of a node"},
 		{"a drain has begun", func(st *wire.ClusterStatus) { st.Nodes[2].State = wire.NodeDraining },
 			"healthy, but cannot survive the loss of a node"},
-		{"forming", func(st *wire.ClusterStatus) { st.Forming = 3 }, "unavailable: the new cluster takes no writes until 3"},
-		{"below the minimum", func(st *wire.ClusterStatus) { st.Partitions[1].Replicas = st.Partitions[1].Replicas[:1] },
+		{"forming", func(st *wire.ClusterStatus) { st.Forming = 3 },
+			"unavailable: the new cluster takes no writes until 3"},
+		{"below the minimum", func(st *wire.ClusterStatus) {
+			st.Partitions[1].Replicas = st.Partitions[1].Replicas[:1]
+		},
 			"unavailable: 1 partition with fewer voters than min-replicas"},
 		{"the third vote is not settled", func(st *wire.ClusterStatus) { st.Partitions[0].Voters = []string{"a", "b"} },
 			"degraded: 1 partition with fewer live replicas"},
@@ -50,7 +54,8 @@ func TestJudge_HealthyPromisesToSurviveTheLossOfANode(t *testing.T) {
 			"degraded: the meta group has fewer live voters"},
 		{"a removed node votes in the meta group", func(st *wire.ClusterStatus) { st.Meta.Voters[2] = "gone" },
 			"degraded: the meta group has fewer live voters"},
-		{"a disk is full", func(st *wire.ClusterStatus) { st.Nodes[1].DiskFails = true }, "degraded: the disk of node b"},
+		{"a disk is full", func(st *wire.ClusterStatus) { st.Nodes[1].DiskFails = true },
+			"degraded: the disk of node b"},
 		{"a link is broken", func(st *wire.ClusterStatus) {
 			st.Nodes[0].Unreachable = []string{"b"}
 			st.Nodes[1].Unreachable = []string{"a"}
@@ -59,7 +64,8 @@ func TestJudge_HealthyPromisesToSurviveTheLossOfANode(t *testing.T) {
 		st := trio()
 		c.change(st)
 		h := Judge(st)
-		if got := h.Line(); !strings.HasPrefix(got, c.want) || (c.want == "healthy" && got != c.want) || len(h.Reasons) > 1 {
+		if got := h.Line(); !strings.HasPrefix(got, c.want) || (c.want == "healthy" && got != c.want) ||
+			len(h.Reasons) > 1 {
 			t.Errorf("%s: the line is %q, want one that starts with %q and has one reason at most", c.name, got, c.want)
 		}
 	}

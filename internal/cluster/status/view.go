@@ -131,7 +131,9 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 		return "no leader", Unavailable
 	case v.Status.Forming > 0 || c.voters < v.Status.MinReplicas:
 		return "too few replicas for writes", Unavailable
-	case slices.ContainsFunc(v.Status.Nodes, func(n wire.NodeStatus) bool { return slices.Contains(n.Halted, p.Number) }):
+	case slices.ContainsFunc(v.Status.Nodes, func(n wire.NodeStatus) bool {
+		return slices.Contains(n.Halted, p.Number)
+	}):
 		return "a replica has halted", Degraded
 	case len(p.Verification.Differing) > 0:
 		return "replicas differ", Degraded

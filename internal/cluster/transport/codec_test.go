@@ -226,7 +226,8 @@ func FuzzSnapshotBody(f *testing.F) {
 			if err == nil && size >= 0 && n != size {
 				t.Fatalf("%d bytes of %d taken for complete", n, size)
 			}
-			if _, again := body.Read(make([]byte, 1)); (err == nil && again != io.EOF) || (err != nil && !errors.Is(again, err)) {
+			if _, again := body.Read(make([]byte, 1)); (err == nil && again != io.EOF) ||
+				(err != nil && !errors.Is(again, err)) {
 				t.Fatalf("first %v, then %v", err, again)
 			}
 		})

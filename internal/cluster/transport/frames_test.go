@@ -220,7 +220,8 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 			conns.Go(func() {
 				defer c.Close()
 				if _, err := readHello(c); err == nil {
-					c.Write((&answer{version: clusterversion.Oldest, node: nodeID(3), cluster: testCluster}).append(nil))
+					c.Write((&answer{version: clusterversion.Oldest, node: nodeID(3),
+						cluster: testCluster}).append(nil))
 					io.Copy(io.Discard, c)
 				}
 			})

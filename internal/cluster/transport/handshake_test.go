@@ -29,7 +29,8 @@ func TestHandshake_EveryRefusalSendsItsReason(t *testing.T) {
 		code   RefusalCode
 		text   string
 	}{
-		"a version from the future":    {func(h *hello) { h.lowest, h.highest = clusterversion.Newest+1, 99 }, WrongVersion, "upgrade this node first"},
+		"a version from the future": {func(h *hello) { h.lowest, h.highest = clusterversion.Newest+1, 99 },
+			WrongVersion, "upgrade this node first"},
 		"a version that is too old":    {func(h *hello) { h.lowest, h.highest = 0, 0 }, WrongVersion, "this cluster needs 1: start this node with a newer release"},
 		"no node id":                   {func(h *hello) { h.from = ring.NodeID{} }, BadRequest, "node id"},
 		"an unknown purpose":           {func(h *hello) { h.purpose = 9 }, BadRequest, "purpose"},
@@ -102,8 +103,10 @@ func TestHandshake_DialledSideMustBeWhoItIsTakenFor(t *testing.T) {
 		answer answer
 		want   string
 	}{
-		"another node":         {answer{version: clusterversion.Oldest, node: nodeID(8), cluster: testCluster}, "not node " + nodeID(3).String()},
-		"another cluster":      {answer{version: clusterversion.Oldest, node: nodeID(3), cluster: ring.NodeID{1}}, "another cluster"},
+		"another node": {answer{version: clusterversion.Oldest, node: nodeID(8), cluster: testCluster},
+			"not node " + nodeID(3).String()},
+		"another cluster": {answer{version: clusterversion.Oldest, node: nodeID(3), cluster: ring.NodeID{1}},
+			"another cluster"},
 		"a version not wanted": {answer{version: 99, node: nodeID(3), cluster: testCluster}, "version 99"},
 	} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -333,7 +336,8 @@ func TestHandshake_ConnectionsBeyondTheLimitAreRefusedWithAReason(t *testing.T) 
 		h    hello
 		want RefusalCode
 	}{{h, 0}, {h, Busy}, {outsider, 0}, {outsider, Busy}, {call, 0}, {call, Busy}} {
-		if a := shake(t, dialRaw(t, z.Addr()), step.h); a.code != step.want || (a.code == Busy && !strings.Contains(a.text, "limit")) {
+		if a := shake(t, dialRaw(t, z.Addr()), step.h); a.code != step.want ||
+			(a.code == Busy && !strings.Contains(a.text, "limit")) {
 			t.Errorf("step %d: %v %q", i, a.code, a.text)
 		}
 	}
@@ -412,7 +416,8 @@ func TestHandshake_NodesSpeakTheHighestVersionThatBothKnow(t *testing.T) {
 	newer := startNode(t, b, 2, func(o *Options) { o.NewestVersion = clusterversion.Newest + 1 })
 	sendUntilHeard(t, older, newer, "hello")
 	sendUntilHeard(t, newer, older, "hello")
-	if a, z := older.Version(newer.id), newer.Version(older.id); a != clusterversion.Oldest || z != clusterversion.Oldest {
+	if a, z := older.Version(newer.id), newer.Version(older.id); a != clusterversion.Oldest ||
+		z != clusterversion.Oldest {
 		t.Errorf("they speak versions %d and %d, want %d", a, z, clusterversion.Oldest)
 	}
 	if v := newer.Version(nodeID(9)); v != 0 {

@@ -218,7 +218,10 @@ func dialRaw(t *testing.T, addr string) net.Conn {
 
 // validHello is one that the node takes.
 func validHello(to *testNode, what purpose) hello {
-	return hello{lowest: clusterversion.Oldest, highest: clusterversion.Newest, purpose: what, cluster: testCluster, from: nodeID(0xee), to: to.id, boot: 9}
+	return hello{
+		lowest: clusterversion.Oldest, highest: clusterversion.Newest, purpose: what,
+		cluster: testCluster, from: nodeID(0xee), to: to.id, boot: 9,
+	}
 }
 
 // shake says hello and returns the answer.

@@ -46,7 +46,8 @@ func TestQueue_GivesWhatItTookAndKeepsToItsLimit(t *testing.T) {
 			"add a large one": func(t *rapid.T) {
 				data := bytes.Repeat([]byte{7}, rapid.IntRange(1, 2*limit).Draw(t, "size"))
 				fits := large+largeTaken+len(data) <= uncopiedFactor*limit
-				if result := q.addLarge([]byte("head"), data[:len(data)/2], data[len(data)/2:]); (result == added) != fits {
+				if result := q.addLarge([]byte("head"), data[:len(data)/2],
+					data[len(data)/2:]); (result == added) != fits {
 					t.Fatalf("%d bytes: %v", len(data), result)
 				}
 				if !fits {

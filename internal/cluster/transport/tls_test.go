@@ -146,10 +146,12 @@ func TestTLS_NodesOfAForeignCAOrWithoutTLSAreRefusedBothWays(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := startNode(t, b, 1, change)
-			if _, err := a.CallNode(t.Context(), z.id, 1, nil); err == nil || (!strings.Contains(err.Error(), "TLS") && !strings.Contains(err.Error(), "tls")) {
+			if _, err := a.CallNode(t.Context(), z.id, 1, nil); err == nil ||
+				(!strings.Contains(err.Error(), "TLS") && !strings.Contains(err.Error(), "tls")) {
 				t.Errorf("it calls us: %v", err)
 			}
-			if _, err := z.CallNode(t.Context(), a.id, 1, nil); err == nil || (!strings.Contains(err.Error(), "TLS") && !strings.Contains(err.Error(), "tls")) {
+			if _, err := z.CallNode(t.Context(), a.id, 1, nil); err == nil ||
+				(!strings.Contains(err.Error(), "TLS") && !strings.Contains(err.Error(), "tls")) {
 				t.Errorf("we call it: %v", err)
 			}
 		})

@@ -29,7 +29,8 @@ func TestExecute_RequestsBecomeCommandsOfTheMetaGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		loop := raftgroup.NewLoop(raftgroup.Options{})
 		r := metagroup.New(loop, rand.Reader, nowMs)
-		runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3))
+		runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9},
+			meta.Member{Describe: meta.Describe{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3))
 		a := Executor{
 			Meta: r, Archive: archive{errors.New("another cluster uses it")},
 			Halted: func(uint32) bool { return false },

@@ -25,7 +25,8 @@ func start(t *testing.T) (*metagroup.Replica, *peers.Network) {
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	self := ring.NodeID{1}
 	r := metagroup.New(loop, rand.Reader, nowMs)
-	runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: self, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3))
+	runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9},
+		meta.Member{Describe: meta.Describe{ID: self, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3))
 	return r, peers.NewNetwork(meta.Describe{ID: self}, r, nil, nil, nil)
 }
 
@@ -64,7 +65,9 @@ func TestUsers_SwapNeedsTheCurrentRevisionAndPublishesTheResult(t *testing.T) {
 		r, network := start(t)
 		published := ""
 		seen := r.View().UsersRevision
-		u := Users{Local: peers.Local{Meta: r, Network: network}, Changed: func(document string, _ uint64) { published = document }}
+		u := Users{Local: peers.Local{Meta: r, Network: network}, Changed: func(document string, _ uint64) {
+			published = document
+		}}
 		for _, document := range []string{"first", "too late"} {
 			swapped, err := u.SwapUsers(t.Context(), seen, document)
 			if err != nil || swapped != (document == "first") || published != "first" {

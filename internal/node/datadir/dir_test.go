@@ -161,7 +161,8 @@ func TestDirectory_NewerFormatIsRefusedWithItsOwnError(t *testing.T) {
 		r, err := Check(fs, testDir)
 		check(t, err)
 		if r.Verdict != Damaged || r.Startable || !strings.Contains(lines(&r), "or a later one") {
-			t.Errorf("%s: the report is %s, want a damaged directory that cannot start, and a hint at a later version", file, lines(&r))
+			t.Errorf("%s: the report is %s, want a damaged directory that cannot start, and a hint at a later version",
+				file, lines(&r))
 		}
 	}
 }
@@ -317,7 +318,8 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 		if created != nil && d.Manifest != created.Manifest {
 			t.Errorf("%s: the directory has become %+v", at, d.Manifest)
 		}
-		if f := d.LowWatermarks(); (!maps.Equal(f, durable) && !maps.Equal(f, low) && !maps.Equal(f, high)) || f[1] < durable[1] {
+		if f := d.LowWatermarks(); (!maps.Equal(f, durable) && !maps.Equal(f, low) && !maps.Equal(f, high)) ||
+			f[1] < durable[1] {
 			t.Errorf("%s: low watermarks are %v, durable were %v", at, f, durable)
 		}
 		for _, sub := range []string{d.LogDir(), d.SnapshotDir()} {

@@ -15,7 +15,8 @@ func TestJoin_DirectoryRecordsTheClusterThatItJoins(t *testing.T) {
 	w := want(16, 1)
 	w.Cluster = ID{7, 7}
 	d := open(t, fs, w)
-	if d.Cluster != w.Cluster || d.Node == (ID{}) || d.Joined != d.Manifest.Created || d.Joined.IsZero() || !d.HadPeers() {
+	if d.Cluster != w.Cluster || d.Node == (ID{}) || d.Joined != d.Manifest.Created ||
+		d.Joined.IsZero() || !d.HadPeers() {
 		t.Errorf("created %+v", d.Manifest)
 	}
 	check(t, d.Close())

@@ -136,7 +136,8 @@ func TestCheck_ReportOfAStandaloneNodeListsNoGroups(t *testing.T) {
 	r, err := Check(fs, testDir)
 	check(t, err)
 	if len(r.Groups) != 2 || r.Groups[0].Kind != Standalone || r.Groups[0].Last != 45 || strings.Contains(lines(&r), "standalone") {
-		t.Errorf("the groups are %+v, want 2, the first standalone up to index 45, and none in the text:\n%s", r.Groups, lines(&r))
+		t.Errorf("the groups are %+v, want 2, the first standalone up to index 45, and none in the text:\n%s",
+			r.Groups, lines(&r))
 	}
 }
 
@@ -306,7 +307,8 @@ func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.
 	r, err := Check(fs, testDir)
 	check(t, err)
 	if text := lines(&r); r.Verdict != Damaged || r.Startable || !strings.Contains(text, "group 1: raft") || !strings.Contains(text, letOthersReplace) {
-		t.Errorf("the verdict is %+v, want Damaged, not startable, and the advice to replace group 1; report:\n%s", r.Verdict, text)
+		t.Errorf("the verdict is %+v, want Damaged, not startable, and the advice to replace group 1; report:\n%s",
+			r.Verdict, text)
 	}
 	if repaired, err := Repair(fs, testDir, Options{Apply: true}); repaired.Applied {
 		t.Errorf("Repair changed the directory (error %v), want a refusal", err)
@@ -351,7 +353,8 @@ func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 			r, err := Check(fs, testDir)
 			check(t, err)
 			if r.Verdict != Damaged || !r.Startable || !strings.Contains(lines(&r), c.says) {
-				t.Errorf("want a damaged but startable directory with the expected finding; Check reports\n%s", lines(&r))
+				t.Errorf("want a damaged but startable directory with the expected finding; Check reports\n%s",
+					lines(&r))
 			}
 			_, err = Repair(fs, testDir, Options{Apply: true})
 			check(t, err)

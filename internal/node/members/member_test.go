@@ -51,7 +51,8 @@ func TestBootstrap_NameForSeveralNodesIsNoSeed(t *testing.T) {
 	first := startSearch(t, addrs[0], seeds)
 	startSearch(t, addrs[1], seeds)
 	if _, err := first.querySeeds(t.Context()); err != nil || first.failed[2] == nil || !strings.Contains(first.failed[2].Error(), "are the same node") {
-		t.Errorf("querySeeds error = %v, failed seeds %v; want no error, and the third seed refused as a duplicate", err, first.failed)
+		t.Errorf("querySeeds error = %v, failed seeds %v; want no error, and the third seed refused as a duplicate",
+			err, first.failed)
 	}
 }
 
@@ -61,7 +62,8 @@ func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 		founder := found(t, listen(t, seeds[2], ring.NodeID{}))
 		startSearch(t, seeds[0], seeds)
 		var want datadir.Want
-		if _, err := newSearch(t, seeds[1], seeds).Find(false, &want); err != nil || want.Cluster != founder.Dir.Cluster {
+		if _, err := newSearch(t, seeds[1], seeds).Find(false, &want); err != nil ||
+			want.Cluster != founder.Dir.Cluster {
 			t.Fatalf("Find: %+v, error %v; want the founder's cluster", want, err)
 		}
 		joiner := listen(t, seeds[1], want.Cluster, seeds...)

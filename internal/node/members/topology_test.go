@@ -47,7 +47,8 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 		now, second := c.Topology()
 		p := now.Partitions[0]
 		if second <= first || told != 1 || p.Term != 7 || now.Nodes[p.Leader].Address != joiner.Network.Describe().Addr {
-			t.Errorf("topology %d after %d, %d notifications: %+v; want a higher number, 1 notification and the new leader", second, first, told, now)
+			t.Errorf("topology %d after %d, %d notifications: %+v; "+
+				"want a higher number, 1 notification and the new leader", second, first, told, now)
 		}
 	})
 }

@@ -170,9 +170,10 @@ func (a *ClientAccount) withFairShare(kind int, free int64) int64 {
 // followerFull reports whether another node with a replica of the partition cannot store more large replies.
 func (a *ClientAccount) followerFull() bool {
 	others := a.node.peers
-	return others.AnyHasFlag(peers.RepliesFull) && slices.ContainsFunc(a.group.Replicas(), func(r raftgroup.Replica) bool {
-		return others.AliveWithFlag(r.Node, peers.RepliesFull)
-	})
+	return others.AnyHasFlag(peers.RepliesFull) &&
+		slices.ContainsFunc(a.group.Replicas(), func(r raftgroup.Replica) bool {
+			return others.AliveWithFlag(r.Node, peers.RepliesFull)
+		})
 }
 
 // SetBudget writes the budget into an entry that has its timestamp, if the entry can add memory for clients.

@@ -18,7 +18,8 @@ import (
 )
 
 func firstState() *meta.State {
-	return meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3)
+	return meta.Bootstrap(ring.NodeID{9},
+		meta.Member{Describe: meta.Describe{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3)
 }
 
 func start(t *testing.T) (r *Replica, stop func()) {

@@ -30,7 +30,8 @@ func TestFollowerRead_EndsInTimeAlthoughTheWorkerHangs(t *testing.T) {
 			t.Fatalf("BeginRead = %+v, %v; want a grant that waits at the follower", grant, err)
 		}
 		if err := <-answer; err == nil || time.Since(began) != followerReadTimeout {
-			t.Fatalf("the read returned after %v with %v, want an error after %v", time.Since(began), err, followerReadTimeout)
+			t.Fatalf("the read returned after %v with %v, want an error after %v",
+				time.Since(began), err, followerReadTimeout)
 		}
 		time.Sleep(time.Hour)
 		if r.Follows(p) {

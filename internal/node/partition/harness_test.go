@@ -19,7 +19,9 @@ var self, other = ring.NodeID{1}, ring.NodeID{2}
 
 // newSet returns two ready standalone partitions in memory. Their Raft loop does not run.
 func newSet(t *testing.T, adjust ...func(*Config)) *Set {
-	view := &meta.State{Members: []meta.Member{{Describe: meta.Describe{ID: self}}, {Describe: meta.Describe{ID: other, Addr: "other:6379"}}}}
+	view := &meta.State{Members: []meta.Member{
+		{Describe: meta.Describe{ID: self}}, {Describe: meta.Describe{ID: other, Addr: "other:6379"}},
+	}}
 	c := Config{
 		Commands: types.Table(), Memory: store.NewMemory(0), Standby: new(standby.State),
 		Clock:    &monoclock.Clock{Wall: time.Now, Start: time.Now()},

@@ -52,7 +52,10 @@ func TestAdmit_RefusedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 		want    error
 	}{
 		{"the node closes", func(s *Set) { s.SetReady(false) }, wal.ErrClosed},
-		{"its address is claimed", func(s *Set) { pretendRaft(s, true); s.Own.AddressClaimed.Swap(true) }, ErrAddressClaimed},
+		{
+			"its address is claimed", func(s *Set) { pretendRaft(s, true); s.Own.AddressClaimed.Swap(true) },
+			ErrAddressClaimed,
+		},
 		{"a standby", func(s *Set) {
 			s.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
 		}, standby.ErrReadOnly},

@@ -18,8 +18,9 @@
 //
 // # Goroutines and locks
 //
-// The node runs Starts.Run, and the package starts no goroutine. Those of the transport call the handlers. Only the Raft loop writes Own and
-// sends gossip. A write can check Own.HasFlag and States.AnyHasFlag without a lock.
+// The node runs Starts.Run, and the package starts no goroutine. Those of the transport call the handlers. Only
+// the Raft loop writes Own and sends gossip. A write can check Own.HasFlag and States.AnyHasFlag without a
+// lock.
 //
 //	relayer.receiving → Leaders.mu, States.mu
 //	relayer.mu → States.mu, the transport's locks

@@ -52,7 +52,8 @@ func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { network.Close() })
-		state.Members = append(state.Members, meta.Member{Describe: meta.Describe{ID: self.ID, Boot: 1, PeerAddr: network.PeerAddr()}})
+		state.Members = append(state.Members,
+			meta.Member{Describe: meta.Describe{ID: self.ID, Boot: 1, PeerAddr: network.PeerAddr()}})
 		nodes = append(nodes, n)
 	}
 	for _, n := range nodes {

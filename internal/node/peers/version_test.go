@@ -34,7 +34,8 @@ func TestKinds_EachOneThatRelease010LacksHasAVersion(t *testing.T) {
 			found++
 			kind, _ := strconv.Atoi(spec.Values[0].(*ast.BasicLit).Value)
 			if slices.Contains(kinds.first, kind) == (kinds.newer[kind] > clusterversion.V1) {
-				t.Errorf("%s has version %d: list exactly the new kinds in newer%ss", spec.Names[0], kinds.newer[kind], kinds.prefix)
+				t.Errorf("%s has version %d: list exactly the new kinds in newer%ss",
+					spec.Names[0], kinds.newer[kind], kinds.prefix)
 			}
 			return true
 		})

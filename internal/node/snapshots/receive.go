@@ -95,7 +95,8 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 			return err
 		}
 		if h.Group > 0 {
-			r.store.Partitions.OfGroup(h.Group).Track().Seal(ctx) // a start will not replay the entries before this snapshot
+			// A start will not replay the entries before this snapshot.
+			r.store.Partitions.OfGroup(h.Group).Track().Seal(ctx)
 		}
 		// The replica's first hard state was appended before the Raft loop answered. It must be durable now:
 		// recovery takes a snapshot of a Raft group without a hard state as proof of lost votes.

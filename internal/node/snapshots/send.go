@@ -69,7 +69,8 @@ type sendProgress struct {
 // NewSender returns the Sender of a node with a data directory.
 func NewSender(files *Store, o SenderOptions) *Sender {
 	return &Sender{
-		SenderOptions: o, store: files, slots: make(chan struct{}, maxSending), offers: make([]offerState, len(files.groups)),
+		SenderOptions: o, store: files, slots: make(chan struct{}, maxSending),
+		offers: make([]offerState, len(files.groups)),
 	}
 }
 

@@ -29,6 +29,7 @@ func TestStore_DropLeavesNothingOfAReplica(t *testing.T) {
 	check(t, errors.Join(err, s.saveLowWatermarks(map[uint32]uint64{1: 1})))
 	check(t, s.Drop(p))
 	if len(indexesOnDisk(t, s)) > 0 || s.Newest(1) > 0 || p.Table.Len() > 0 || len(s.Dir.LowWatermarks()) > 0 {
-		t.Errorf("files %v, newest %d, %d keys, marks %v", indexesOnDisk(t, s), s.Newest(1), p.Table.Len(), s.Dir.LowWatermarks())
+		t.Errorf("files %v, newest %d, %d keys, marks %v",
+			indexesOnDisk(t, s), s.Newest(1), p.Table.Len(), s.Dir.LowWatermarks())
 	}
 }

@@ -62,7 +62,9 @@ const retryAfter = time.Second
 
 // New returns a Splitter, which answers peers.CallSplitReady from now on.
 func New(c Config) *Splitter {
-	s := &Splitter{Config: c, all: c.Partitions.Partitions(), copies: map[int]*earlyCopy{}, notBefore: map[int]time.Time{}}
+	s := &Splitter{
+		Config: c, all: c.Partitions.Partitions(), copies: map[int]*earlyCopy{}, notBefore: map[int]time.Time{},
+	}
 	c.Network.HandleCall(peers.CallSplitReady, s.handleReady)
 	return s
 }

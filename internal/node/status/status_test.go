@@ -21,7 +21,8 @@ var self, second, third = ring.NodeID{1}, ring.NodeID{2}, ring.NodeID{3}
 // its peers.
 func threeNodes() observer {
 	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: self, Name: "db1"}}, 2, 3)
-	view.Members = append(view.Members, meta.Member{Describe: meta.Describe{ID: second, Name: "db2"}}, meta.Member{Describe: meta.Describe{ID: third, Name: "db3"}})
+	view.Members = append(view.Members, meta.Member{Describe: meta.Describe{ID: second, Name: "db2"}},
+		meta.Member{Describe: meta.Describe{ID: third, Name: "db3"}})
 	replicas := []meta.Replica{{Node: self, ID: 1}, {Node: second, ID: 2}, {Node: third, ID: 3}}
 	for i := range view.Placements {
 		view.Placements[i] = meta.Placement{Target: replicas, Actual: replicas, NextID: 4}

@@ -32,7 +32,9 @@ func newSweepBench(t *testing.T) *sweepBench {
 	state := new(standby.State)
 	set := partition.NewSet(partition.Config{
 		Commands: types.Table(), Memory: store.NewMemory(0), Clock: clock, Standby: state, Own: new(peers.Own),
-		Founding: 1, MaxPartitions: 1, Fatal: func(doing string, err error) { t.Errorf("fatal error: cannot %s: %v", doing, err) },
+		Founding: 1, MaxPartitions: 1, Fatal: func(doing string, err error) {
+			t.Errorf("fatal error: cannot %s: %v", doing, err)
+		},
 	})
 	set.SetReady(true)
 	t.Cleanup(set.CloseTables)
@@ -201,7 +203,8 @@ func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T
 		}}
 		b.catchUp([]*partition.Partition{b.p}, began)
 		if took := b.now.Sub(began); took != c.want+stepTakes || b.Expired.Load() == 0 {
-			t.Errorf("%s: the round took %v and deleted %d keys, want it to end after %v", c.name, took, b.Expired.Load(), c.want)
+			t.Errorf("%s: the round took %v and deleted %d keys, want it to end after %v",
+				c.name, took, b.Expired.Load(), c.want)
 		}
 	}
 }

@@ -77,8 +77,14 @@ func TestNextPartition_IsTheOneThatHasWaitedLongest(t *testing.T) {
 	}{
 		{"all are done", func(*meta.State) {}, later, none},
 		{"a new round", func(s *meta.State) { s.VerifyRound++ }, start, 0},
-		{"an unfinished round", func(s *meta.State) { s.VerifyRound++; s.Placements[2].Verification.Round-- }, start, 2},
-		{"a known difference", func(s *meta.State) { s.Placements[1].Verification.Suspects = []uint64{2} }, later, none},
+		{
+			"an unfinished round", func(s *meta.State) { s.VerifyRound++; s.Placements[2].Verification.Round-- },
+			start, 2,
+		},
+		{
+			"a known difference", func(s *meta.State) { s.Placements[1].Verification.Suspects = []uint64{2} },
+			later, none,
+		},
 		{"a suspect has left", func(s *meta.State) { s.Placements[1].Verification.Suspects = []uint64{7} }, start, 1},
 		{"just skipped", skip, later - 1, none},
 		{"skipped a while ago", skip, later, 1},

@@ -46,7 +46,9 @@ func withoutCount(text []byte) []byte {
 }
 
 func (s *Stream) equal(t *Stream) bool {
-	sameEntry := func(x, y StreamEntry) bool { return x.ID == y.ID && slices.EqualFunc(x.Fields, y.Fields, bytes.Equal) }
+	sameEntry := func(x, y StreamEntry) bool {
+		return x.ID == y.ID && slices.EqualFunc(x.Fields, y.Fields, bytes.Equal)
+	}
 	sameGroup := func(x, y Group) bool {
 		// Some versions never count more reads than the stream has had entries.
 		sameRead := min(x.Read, int64(s.Added)) == min(y.Read, int64(s.Added))

@@ -369,10 +369,13 @@ func TestSkipper_EndsExactlyAfterTheCommandHoweverItIsDivided(t *testing.T) {
 			done = ended
 		}
 		if !done || consumed != len(command) {
-			t.Errorf("in pieces of %d bytes: skipped %d bytes (complete: %v), want %d", step, consumed, done, len(command))
+			t.Errorf("in pieces of %d bytes: skipped %d bytes (complete: %v), want %d",
+				step, consumed, done, len(command))
 		}
 	}
-	for _, invalid := range []string{"*1\r\n:3\r\n", "*1\r\n$-1\r\n", "*1\r\n$x\r\n", "*1\r\n$9223372036854775807\r\n"} {
+	for _, invalid := range []string{
+		"*1\r\n:3\r\n", "*1\r\n$-1\r\n", "*1\r\n$x\r\n", "*1\r\n$9223372036854775807\r\n",
+	} {
 		if _, _, err := new(Skipper).Skip([]byte(invalid)); err == nil {
 			t.Errorf("Skip(%q) returns no error", invalid)
 		}

@@ -270,7 +270,8 @@ func TestHeaders_RoundTrip(t *testing.T) {
 	known := Ops()
 	property.Check(t, func(t *rapid.T) {
 		op := known[rapid.IntRange(0, len(known)-1).Draw(t, "op")]
-		r := Request{Op: op, OpFlags: rapid.Uint8().Draw(t, "opflags") & ops[op].flags, ID: rapid.Uint32().Draw(t, "id"),
+		r := Request{Op: op, OpFlags: rapid.Uint8().Draw(t, "opflags") & ops[op].flags,
+			ID:    rapid.Uint32().Draw(t, "id"),
 			Flags: Flags(rapid.Uint16().Draw(t, "flags")) & knownFlags}
 		if r.Flags&FlagDeadline != 0 {
 			r.DeadlineMs = rapid.Uint32().Draw(t, "deadline")

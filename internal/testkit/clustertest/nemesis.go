@@ -111,7 +111,8 @@ func Kill(pick Pick, down time.Duration) Fault {
 // Terminate stops a node cleanly and later starts it again.
 func Terminate(pick Pick, down time.Duration) Fault {
 	return onNode("stop", pick, down, func(n *Node) (Heal, error) {
-		ctx, cancel := context.WithTimeout(context.Background(), stopWithin) // the end of the test must not interrupt it
+		// The end of the test must not interrupt it.
+		ctx, cancel := context.WithTimeout(context.Background(), stopWithin)
 		defer cancel()
 		return n.Start, n.Terminate(ctx)
 	})

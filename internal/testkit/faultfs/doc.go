@@ -10,7 +10,8 @@
 // orders stay active.
 //
 //	c, err := faultfs.Listen(socket)
-//	c.Order(faultfs.Orders{Rules: []faultfs.Rule{{Kinds: []vfs.Kind{vfs.OpSync}, Action: faultfs.Fail, Errno: syscall.EIO}}})
+//	rule := faultfs.Rule{Kinds: []vfs.Kind{vfs.OpSync}, Action: faultfs.Fail, Errno: syscall.EIO}
+//	c.Order(faultfs.Orders{Rules: []faultfs.Rule{rule}})
 //
 // # What it can do
 //

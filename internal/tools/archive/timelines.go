@@ -59,7 +59,8 @@ func (t *timeline) add(r *report) {
 		t.named = r
 	}
 	for partition, h := range r.Heads {
-		if known := t.heads[partition]; h.Index > known.Index || (h.Index == known.Index && h.Complete >= known.Complete) {
+		if known := t.heads[partition]; h.Index > known.Index ||
+			(h.Index == known.Index && h.Complete >= known.Complete) {
 			t.heads[partition] = h
 		}
 	}

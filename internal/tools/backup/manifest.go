@@ -39,7 +39,7 @@ type File struct {
 	Index     uint64             `json:"index"`              // index of the partition's log up to which the file contains all changes
 	Timeline  changelog.Timeline `json:"timeline,omitempty"` // of that index
 	Entries   uint64             `json:"entries"`
-	Hidden    uint64             `json:"hidden,omitempty"` // of Entries: definitions of search indexes, if the file was verified
+	Hidden    uint64             `json:"hidden,omitempty"` // of Entries: definitions of search indexes, if verified
 	Bytes     int64              `json:"bytes"`
 	SHA256    string             `json:"sha256"` // hexadecimal
 	Taken     time.Time          `json:"taken"`
@@ -157,7 +157,9 @@ func parseManifest(text []byte) (*Manifest, error) {
 
 // find returns the index in Files at which the file of a partition is, or belongs.
 func (m *Manifest) find(partition int) (at int, found bool) {
-	return slices.BinarySearchFunc(m.Files, partition, func(f File, partition int) int { return f.Partition - partition })
+	return slices.BinarySearchFunc(m.Files, partition, func(f File, partition int) int {
+		return f.Partition - partition
+	})
 }
 
 // add inserts a file in the order of partitions.

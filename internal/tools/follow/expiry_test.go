@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestExpiry_ReturnsTheDeadlineOfEachCommand gives commands one after the other. The number is the time before which VegaDB must execute the command.
+// TestExpiry_ReturnsTheDeadlineOfEachCommand gives commands one after the other. The number is the time before
+// which VegaDB must execute the command.
 func TestExpiry_ReturnsTheDeadlineOfEachCommand(t *testing.T) {
 	e := newExpiries()
 	for _, step := range []struct {

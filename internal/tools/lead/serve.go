@@ -47,7 +47,8 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 		}
 		all.Go(func() {
 			r := &replica{
-				o: &o, conn: conn, w: bufio.NewWriterSize(deadlineWriter{conn}, 256<<10), loaded: make(chan struct{}, 1),
+				o: &o, conn: conn, w: bufio.NewWriterSize(deadlineWriter{conn}, 256<<10),
+				loaded: make(chan struct{}, 1),
 			}
 			err := r.serve(ctx)
 			switch {

@@ -44,7 +44,8 @@ func manyPieces(t rdb.Type) *rdb.Value {
 			v.Elements = append(v.Elements, rdb.Element{Key: text, Value: text[3:], ExpireAt: int64(i%2) * (farFuture + int64(i))})
 		case rdb.StreamType:
 			v.Stream = s
-			s.Entries = append(s.Entries, rdb.StreamEntry{ID: rdb.StreamID{Ms: uint64(i + 1)}, Fields: [][]byte{text[:1], text}})
+			s.Entries = append(s.Entries,
+				rdb.StreamEntry{ID: rdb.StreamID{Ms: uint64(i + 1)}, Fields: [][]byte{text[:1], text}})
 		}
 	}
 	return v

@@ -41,7 +41,8 @@ func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) 
 			continue
 		}
 		line := parseFlag(args[i])
-		if line.unclosedQuote { // Apply reports it. The server's own error would quote the argument, which may be a password
+		if line.unclosedQuote {
+			// Apply reports it. The server's own error would quote the argument, which may be a password.
 			l.flags = append(l.flags, line)
 			continue
 		}

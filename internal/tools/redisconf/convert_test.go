@@ -60,7 +60,10 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 		{"aof-load-truncated yes;unixsocketperm 0;stream-idmp-maxsize 100;stream-idmp-duration 5", local, "---!", ""},
 		{"in-memory yes;allow-no-auth yes", local, "!!", ""},
 		{"daemonize no;daemonize yes;logfile '';replicaof a 1;repl-timeout 3", local, "-!-!-", ""},
-		{"loadmodule /m/rejson.so;loadmodule /m/redisearch.so;loadmodule /m/redistimeseries.so;loglevel warning", local + " log-level=warn", "--!t", ""},
+		{
+			"loadmodule /m/rejson.so;loadmodule /m/redisearch.so;loadmodule /m/redistimeseries.so;loglevel warning",
+			local + " log-level=warn", "--!t", "",
+		},
 		{"loadmodule redisbloom.so;loadmodule redisbloom.so ERROR_RATE 0.0001;loadmodule rejson.so a 1", local, "-!!", ""},
 		{"bf-error-rate 0.010;bf-initial-size 100;bf-initial-size 5;bf-expansion-factor 0", local, "--!!", ""},
 		{"proto-max-bulk-len 512mb", local + " max-value-bytes=512MiB max-query-bytes=524352KiB output-limit=524352KiB buffer-limit=2GiB", "t", ""},
@@ -74,7 +77,10 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 
 		{"bind 127.0.0.1 -::1;port 7000", "addr=127.0.0.1:7000", "tt", ""},
 		{"bind 10.0.0.1", local, "t", "no password"},
-		{"bind * -::*;protected-mode no", "addr=0.0.0.0:6379 protected-mode=no", "tt", "other machines can use all data"},
+		{
+			"bind * -::*;protected-mode no", "addr=0.0.0.0:6379 protected-mode=no", "tt",
+			"other machines can use all data",
+		},
 		{"protected-mode no;requirepass \"a\\x41\"", "addr=0.0.0.0:6379 users-file=users.acl", "-t", ""},
 		{"bind 127.0.0.1 10.0.0.1;requirepass p", "addr=10.0.0.1:6379 users-file=users.acl", "!t", ""},
 		{"port 0;protected-mode no;dir /d;unixsocket s;unixsocketperm 770", "unix-socket=/d/s unix-socket-mode=770 data-dir=/d/vega-data", "!-ttt", "no TCP port"},
@@ -184,7 +190,8 @@ func FuzzConvert(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if s := r.Settings; (s.InMemory || s.AllowNoAuth || s.Unprotected() || s.Fsync != config.FsyncAlways) && len(r.Warnings) == 0 {
+		if s := r.Settings; (s.InMemory || s.AllowNoAuth || s.Unprotected() || s.Fsync != config.FsyncAlways) &&
+			len(r.Warnings) == 0 {
 			t.Errorf("no warning for %+v", s)
 		}
 		for _, line := range r.Lines {

@@ -53,7 +53,8 @@ func TestPFAdd_InPlaceGivesTheBytesOfACopy(t *testing.T) {
 		var reply string
 		events := x.Events(func() { reply = pfadd(x, elements) })
 		if reply != wantReply || events != wantEvents {
-			t.Fatalf("PFADD from %d replied %q with the events %q, want %q with %q", from, reply, events, wantReply, wantEvents)
+			t.Fatalf("PFADD from %d replied %q with the events %q, want %q with %q",
+				from, reply, events, wantReply, wantEvents)
 		}
 		if x.Line("GET sketch") != bulk(value) {
 			t.Fatalf("after PFADD from %d, the value differs from the result of Add", from)

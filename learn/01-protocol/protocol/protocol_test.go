@@ -18,7 +18,10 @@ func TestReadFrame_FindsTheBordersHoweverTheBytesArrive(t *testing.T) {
 	}{
 		{strings.NewReader(stream), "Read 4 bytes, take them as a big-endian length, and read exactly so many more."},
 		{iotest.OneByteReader(strings.NewReader(stream)), "Here each Read returns one byte. Use io.ReadFull."},
-		{iotest.DataErrReader(strings.NewReader(stream)), "A Read may return bytes and io.EOF together. Use io.ReadFull."},
+		{
+			iotest.DataErrReader(strings.NewReader(stream)),
+			"A Read may return bytes and io.EOF together. Use io.ReadFull.",
+		},
 	} {
 		for _, want := range []string{"one", "", "three"} {
 			if got, err := ReadFrame(c.network); string(got) != want || err != nil {
@@ -65,7 +68,8 @@ func TestReadFrame_AllocatesNothingForAHugeLength(t *testing.T) {
 		_, err := ReadFrame(strings.NewReader(header))
 		runtime.ReadMemStats(&after)
 		if !errors.Is(err, ErrTooLarge) {
-			t.Fatalf("for the header %q, the error is %v; want ErrTooLarge.\nThe length is an unsigned number.", header, err)
+			t.Fatalf("for the header %q, the error is %v; want ErrTooLarge.\nThe length is an unsigned number.",
+				header, err)
 		}
 		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 1<<20 {
 			t.Fatalf("four bytes made ReadFrame allocate %d.\nCheck the length before you allocate.", allocated)
@@ -76,7 +80,8 @@ func TestReadFrame_AllocatesNothingForAHugeLength(t *testing.T) {
 func TestReadFrame_PassesOnAnErrorOfTheNetwork(t *testing.T) {
 	broken := errors.New("the network is broken")
 	for _, start := range []string{"", "\x00\x00", "\x00\x00\x00\x03o"} {
-		if _, err := ReadFrame(io.MultiReader(strings.NewReader(start), iotest.ErrReader(broken))); !errors.Is(err, broken) {
+		_, err := ReadFrame(io.MultiReader(strings.NewReader(start), iotest.ErrReader(broken)))
+		if !errors.Is(err, broken) {
 			t.Fatalf("Read fails after %q, and ReadFrame returns: %v.\n"+
 				"Return the reader's error. A timeout is not the end of the stream.", start, err)
 		}

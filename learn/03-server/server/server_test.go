@@ -109,7 +109,8 @@ func TestServeConn_DropsAClientThatDoesNotRead(t *testing.T) {
 		send(conn, get)
 		if err := result(); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) > idleTimeout {
 			t.Fatalf("the client never reads its reply, and after %v the result is: %v.\n"+
-				"Writing needs the deadline too: use SetDeadline, and return the error of WriteFrame.", time.Since(start), err)
+				"Writing needs the deadline too: use SetDeadline, and return the error of WriteFrame.",
+				time.Since(start), err)
 		}
 	})
 }

@@ -63,7 +63,10 @@ func TestRouter_RepeatsOnlyWhatIsSafe(t *testing.T) {
 		{protocol.Get, [3]protocol.Status{notFound, ok, ok}, "0 | 0", "NotFound is an answer: use reply.Executed."},
 		{protocol.Put, [3]protocol.Status{refused, refused, ok}, "0 1 2 | 2",
 			"After Refused, try the next node. Keep the one that works in route.preferred, and begin there."},
-		{protocol.Delete, [3]protocol.Status{refused, notFound, ok}, "0 1 | 1", "A node that answers NotFound works, too."},
+		{
+			protocol.Delete, [3]protocol.Status{refused, notFound, ok}, "0 1 | 1",
+			"A node that answers NotFound works, too.",
+		},
 		{protocol.Get, [3]protocol.Status{unknown, ok, ok}, "0 1 | 1", "A Get changes nothing: repeat it after Unknown."},
 		{protocol.Put, [3]protocol.Status{unknown, ok, ok}, "0 | 1",
 			"Never repeat a write after Unknown. When you give up, make the next node the preferred one."},
@@ -109,7 +112,8 @@ func TestRouter_GoesOnFromTheLastNodeToTheFirst(t *testing.T) {
 		for _, i := range []int{2, 0, 2, 1} {
 			leader = nodes[i]
 			if reply := r.Do(protocol.Request{Op: protocol.Put, Key: "sky"}); reply.Status != protocol.OK {
-				t.Fatalf("now only node %d works, and the reply is: %v.\nAfter the last node comes the first.", i, reply)
+				t.Fatalf("now only node %d works, and the reply is: %v.\nAfter the last node comes the first.",
+					i, reply)
 			}
 		}
 		start := time.Now()

@@ -39,12 +39,18 @@ func TestReadCommand_FindsEachCommandHoweverTheBytesArrive(t *testing.T) {
 		words  []string
 		advice string
 	}{
-		{[]string{"GET", "sky"}, "An array starts with * and the number of words. Each word starts with $ and its length."},
+		{
+			[]string{"GET", "sky"},
+			"An array starts with * and the number of words. Each word starts with $ and its length.",
+		},
 		{[]string{"SET", "", " a b "}, "A word may be empty, and may contain spaces."},
 		{[]string{"SET", "k", "\r\none\r\n$3\r\n\x00\xff\r\n"}, "A word may contain any bytes. Read it by its length."},
 		{nil, "An empty array is a command without words."},
 		{slices.Repeat([]string{"w"}, MaxWords), "A command of exactly MaxWords words is allowed."},
-		{[]string{strings.Repeat("x", MaxWordBytes)}, "A word may have MaxWordBytes bytes, more than one Read returns."},
+		{
+			[]string{strings.Repeat("x", MaxWordBytes)},
+			"A word may have MaxWordBytes bytes, more than one Read returns.",
+		},
 	}
 	stream := ""
 	for _, c := range cases {
@@ -104,7 +110,10 @@ func TestEncode_WritesEachKindOfReply(t *testing.T) {
 		{Reply{Kind: Simple, Text: "OK"}, "+OK\r\n", "A simple string starts with +."},
 		{Reply{Kind: Error, Text: "ERR no"}, "-ERR no\r\n", "An error starts with -."},
 		{Reply{Kind: Integer, Number: -12}, ":-12\r\n", "An integer starts with a colon."},
-		{Reply{Kind: Bulk, Text: "é\r\n"}, "$4\r\né\r\n\r\n", "A bulk string has its length in bytes, and is unchanged."},
+		{
+			Reply{Kind: Bulk, Text: "é\r\n"}, "$4\r\né\r\n\r\n",
+			"A bulk string has its length in bytes, and is unchanged.",
+		},
 		{Reply{Kind: Bulk}, "$0\r\n\r\n", "An empty value is a value."},
 		{Reply{Kind: Null}, "$-1\r\n", "A missing value has the length -1, and no second line."},
 		{Reply{Kind: Error, Text: "a\r\n+OK"}, "-a  +OK\r\n", "A line break would end the error early: use spaces."},

@@ -307,7 +307,8 @@ func (g *grader) checkLast(id int, key string) string {
 		if g.writes[i].amount == want.amount {
 			rule = ruleTie
 		}
-		g.world.Fail(rule, "Node %d has %s = %s, but it has heard of %s.", id, key, describe(g.writes[i]), describe(want))
+		g.world.Fail(rule, "Node %d has %s = %s, but it has heard of %s.",
+			id, key, describe(g.writes[i]), describe(want))
 	}
 	return got
 }
@@ -322,7 +323,8 @@ func (g *grader) checkVersions(id int, key string) string {
 	}
 	for _, i := range heard {
 		if w := g.writes[i]; replacement(i) < 0 && !slices.Contains(got, w.value) {
-			g.world.Fail(ruleKeep, "%s. It has heard of %s, which %s wrote at node %d, and of no write that replaces it.%s",
+			g.world.Fail(ruleKeep,
+				"%s. It has heard of %s, which %s wrote at node %d, and of no write that replaces it.%s",
 				has(), w.value, w.client, w.node, g.lossHint(id, key, w))
 		}
 	}

@@ -198,7 +198,8 @@ func (r *replication) Tick() {
 			continue
 		}
 		r.Send(raft.Message{
-			Kind: raft.Append, To: peer, PrevIndex: prev, PrevTerm: r.Log[prev].Term, Entries: entries, Commit: r.Commit,
+			Kind: raft.Append, To: peer, PrevIndex: prev, PrevTerm: r.Log[prev].Term,
+			Entries: entries, Commit: r.Commit,
 		})
 	}
 }
