@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
@@ -90,7 +91,7 @@ func (a *Authority) Node(name string, hosts []string) error {
 	if !names.MatchString(name) || name == "clients" {
 		return fmt.Errorf("%q cannot be the name of a node's folder: use letters, digits, dots and hyphens", name)
 	}
-	if err := os.MkdirAll(filepath.Join(a.dir, name), 0o700); err != nil {
+	if err := os.MkdirAll(a.path(name), 0o700); err != nil {
 		return err
 	}
 	err := a.ensure(filepath.Join(name, "server"), clientsCA, name, append(slices.Clone(hosts), local...), server)
@@ -135,7 +136,7 @@ func (a *Authority) Renew(within time.Duration) ([]Certificate, error) {
 		if err != nil {
 			return err
 		}
-		file = file[:len(file)-len(".crt")]
+		file = strings.TrimSuffix(file, ".crt")
 		inFolder := filepath.Dir(file) != "."
 		if inFolder && (filepath.Base(file) == "peers-ca" || filepath.Base(file) == "clients-ca") {
 			return nil // a node's copy

@@ -177,7 +177,6 @@ func (r *Result) work(ctx context.Context, c *client.Client, rec *history.Record
 		stop := timeutil.Every(time.Second, func() { o.OnTick(count.tick()) })
 		defer stop()
 	}
-	begin := rec.Now()
 	// The first history that is full ends the work of all.
 	both, end := context.WithCancel(working)
 	var others sync.WaitGroup
@@ -191,7 +190,7 @@ func (r *Result) work(ctx context.Context, c *client.Client, rec *history.Record
 	r.Full = working.Err() == nil
 	end()
 	others.Wait()
-	r.Took = rec.Now() - begin
+	r.Took = rec.Now() - count.began
 	r.Silence = count.longest(rec.Now())
 }
 

@@ -25,7 +25,7 @@ func (s store) Do(ctx context.Context, op history.Op) history.Reply {
 	case history.Delete:
 		found, err := s.c.Delete(ctx, op.Key, client.WithReceipt(&r))
 		reply := written(r, err)
-		reply.Found = found && err == nil
+		reply.Found = found
 		if !found {
 			reply.Version = 0
 		}

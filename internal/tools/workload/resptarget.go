@@ -66,7 +66,6 @@ type respConn struct {
 	args   [][]byte    // of a batch
 	cursor []byte      // where the next scan continues
 	page   [][]byte    // keys returned by scans whose values are still to be read
-	single [1]respJob
 }
 
 func (c *respConn) connect(ctx context.Context) (err error) {
@@ -87,8 +86,7 @@ func (c *respConn) Close() error {
 
 // Do executes ops; see Conn.
 func (c *respConn) Do(ctx context.Context, ops []Op, batch bool) {
-	c.single[0] = respJob{ops: ops, batch: batch}
-	c.do(ctx, c.single[:])
+	c.do(ctx, []respJob{{ops: ops, batch: batch}})
 }
 
 // respJob contains the ops of one caller. Their requests are adjacent in the pipeline.
