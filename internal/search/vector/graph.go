@@ -3,8 +3,11 @@ package vector
 import (
 	"math"
 	"slices"
+	"unsafe"
 
 	"github.com/tphakala/simd/i8"
+
+	"github.com/prakashpandey/vegadb/internal/base/prefetch"
 )
 
 // A candidate is an estimated distance and a slot in one number, so that candidates sort fast.
@@ -41,9 +44,15 @@ type scratch struct {
 // dots returns the dot products of a code with the codes in the slots.
 func (x *Index) dots(s *scratch, c *code, slots []uint32) []int32 {
 	s.work += len(slots)
+	// A comparison is quick, unless it waits for memory. So request all nodes together, and then all their codes.
+	for _, slot := range slots {
+		prefetch.Line(unsafe.Pointer(&x.nodes[slot]))
+	}
 	s.rows = s.rows[:0]
 	for _, slot := range slots {
-		s.rows = append(s.rows, x.nodes[slot].bytes)
+		row := x.nodes[slot].bytes
+		prefetch.Lines(unsafe.Pointer(unsafe.SliceData(row)), 3) // the processor continues a longer code by itself
+		s.rows = append(s.rows, row)
 	}
 	s.products = slices.Grow(s.products[:0], len(slots))[:len(slots)]
 	i8.DotProductBatch(s.products, s.rows, c.bytes)
@@ -71,44 +80,67 @@ func (x *Index) walk(s *scratch, target *code, ef int) []candidate {
 		s.visited = make([]uint8, len(x.nodes)*9/8)
 		s.epoch = 1
 	}
-	visit := func(slot uint32) {
-		if s.visited[slot] != s.epoch && x.nodes[slot].linked {
-			s.visited[slot] = s.epoch
-			s.slots = append(s.slots, slot)
-		}
-	}
 
 	// Start from an even sample. Steps of the golden ratio have no period that data could share.
 	s.slots = s.slots[:0]
 	starts := int(math.Sqrt(float64(x.linked)))
 	for i := 0; len(s.slots) < starts && i < 4*len(x.nodes); i++ {
-		visit(uint32(uint64(uint32(i)*0x9E3779B9) * uint64(len(x.nodes)) >> 32))
+		slot := uint32(uint64(uint32(i)*0x9E3779B9) * uint64(len(x.nodes)) >> 32)
+		if x.nodes[slot].linked && s.visited[slot] != s.epoch {
+			s.visited[slot] = s.epoch
+			s.slots = append(s.slots, slot)
+		}
 	}
 
 	best := s.best[:0]
 	next := 0 // all candidates before it are expanded
 	for {
 		for _, c := range x.measure(s, target, s.slots) {
-			if len(best) == ef && c > best[ef-1] {
+			isTooFar := len(best) == ef && c > best[ef-1]
+			if isTooFar || x.unlinked(c.slot()) {
 				continue
 			}
-			at, _ := slices.BinarySearch(best, c)
-			best = slices.Insert(best[:min(len(best), ef-1)], at, c)
+			prefetch.Line(unsafe.Pointer(&x.extras[c.slot()]))
+			if len(best) < ef {
+				best = append(best, 0)
+			}
+			at := len(best) - 1
+			for ; at > 0 && best[at-1] > c; at-- {
+				best[at] = best[at-1]
+			}
+			best[at] = c
 			next = min(next, at)
 		}
 		for next < len(best) && best[next]&expanded != 0 {
 			next++
 		}
-		s.slots = s.slots[:0]
 		if next == len(best) {
+			s.slots = s.slots[:0]
 			s.best = best
 			return best
 		}
 		best[next] |= expanded
-		for _, slot := range x.nodes[best[next].slot()].links {
-			visit(slot)
+		s.visit(x.extras[best[next].slot()].links)
+		if next+1 < len(best) {
+			likelyNext := x.extras[best[next+1].slot()].links
+			prefetch.Lines(unsafe.Pointer(unsafe.SliceData(likelyNext)), 2)
 		}
 	}
+}
+
+// visit sets s.slots to those of the links that the walk has not visited yet, and marks them.
+// It writes each link unconditionally, because the processor could not predict a branch here.
+func (s *scratch) visit(links []uint32) {
+	slots := append(s.slots[:0], links...)
+	n := 0
+	for _, slot := range links {
+		slots[n] = slot
+		if s.visited[slot] != s.epoch {
+			n++
+		}
+		s.visited[slot] = s.epoch
+	}
+	s.slots = slots[:n]
 }
 
 // Link brings the graph up to date for at most n pending vectors, and reports whether more are
@@ -132,27 +164,27 @@ func (x *Index) insert(s *scratch, slot uint32) {
 	// Half of EFConstruction was measured to give the recall that Redis has with all of it.
 	ef := min(max(x.EFConstruction/2, x.degree), 1000)
 	n := &x.nodes[slot]
-	n.links = make([]uint32, 0, x.degree)
-	x.chooseLinks(s, n, x.walk(s, &n.code, ef))
+	links := x.chooseLinks(s, make([]uint32, 0, x.degree), x.walk(s, &n.code, ef))
+	x.extras[slot].links = links
 	n.linked = true
 	x.linked++
-	for _, neighbour := range n.links {
+	for _, neighbour := range links {
 		x.addLink(s, neighbour, slot)
 	}
 }
 
-// chooseLinks links a node to those of the sorted candidates that lie in different directions:
+// chooseLinks appends to an empty slice those of a node's sorted candidates that lie in different directions:
 // it skips a candidate that is nearer to a chosen one than to the node (algorithm 4 of the paper).
-func (x *Index) chooseLinks(s *scratch, n *node, candidates []candidate) {
-	n.links = n.links[:0]
+func (x *Index) chooseLinks(s *scratch, links []uint32, candidates []candidate) []uint32 {
 	for _, c := range candidates {
-		if len(n.links) == x.degree*3/4 { // leaves room, so that addLink rarely has to choose again
-			return
+		if len(links) == x.degree*3/4 { // leaves room, so that addLink rarely has to choose again
+			break
 		}
-		if !x.isCovered(s, c, n.links) {
-			n.links = append(n.links, c.slot())
+		if !x.isCovered(s, c, links) {
+			links = append(links, c.slot())
 		}
 	}
+	return links
 }
 
 func (x *Index) isCovered(s *scratch, c candidate, chosen []uint32) bool {
@@ -165,33 +197,33 @@ func (x *Index) isCovered(s *scratch, c candidate, chosen []uint32) bool {
 }
 
 func (x *Index) addLink(s *scratch, from, to uint32) {
-	n := &x.nodes[from]
-	if slices.Contains(n.links, to) {
+	links := x.extras[from].links
+	if slices.Contains(links, to) {
 		return
 	}
-	if len(n.links) == x.degree {
-		neighbours := slices.DeleteFunc(n.links, x.unlinked)
-		s.best = append(s.best[:0], x.measure(s, &n.code, neighbours)...)
+	if len(links) == x.degree {
+		neighbours := slices.DeleteFunc(links, x.unlinked)
+		s.best = append(s.best[:0], x.measure(s, &x.nodes[from].code, neighbours)...)
 		slices.Sort(s.best)
-		x.chooseLinks(s, n, s.best)
+		links = x.chooseLinks(s, links[:0], s.best)
 	}
-	n.links = append(n.links, to)
+	x.extras[from].links = append(links, to)
 }
 
 // remove takes a deleted node out of the graph. To close the hole, it links each of the node's
 // neighbours with the nearest other neighbour that it has no link to yet.
 func (x *Index) remove(s *scratch, slot uint32) {
-	neighbours := slices.DeleteFunc(x.nodes[slot].links, x.unlinked)
+	neighbours := slices.DeleteFunc(x.extras[slot].links, x.unlinked)
 	x.release(slot)
 	x.linked--
 	for _, from := range neighbours {
-		n := &x.nodes[from]
+		n := &x.extras[from]
 		n.links = slices.DeleteFunc(n.links, x.unlinked)
 		s.slots = slices.DeleteFunc(append(s.slots[:0], neighbours...), func(to uint32) bool {
 			return to == from || slices.Contains(n.links, to)
 		})
 		if len(s.slots) > 0 {
-			to := slices.Min(x.measure(s, &n.code, s.slots)).slot()
+			to := slices.Min(x.measure(s, &x.nodes[from].code, s.slots)).slot()
 			x.addLink(s, from, to)
 			x.addLink(s, to, from)
 		}

@@ -15,6 +15,7 @@ type Index struct {
 	degree       int // the most links of a node; 0 without a graph
 
 	nodes   []node   // by slot; slot 0 is never used, and means "none"
+	extras  []extra  // by slot
 	first   []uint32 // by document: the slot of its first vector
 	free    []uint32 // unused slots
 	vectors int      // that are not deleted
@@ -25,21 +26,25 @@ type Index struct {
 	scratch sync.Pool // of *scratch
 }
 
-// A node is one vector.
+// A node is one vector. It fills one cache line, because a search reads a node for each comparison.
 type node struct {
 	code
-	links  []uint32
 	doc    uint32
 	next   uint32 // the slot of the document's next vector
 	live   bool   // not deleted
 	linked bool
-	copy   []byte // with KeepVectors
+}
+
+// extra has the fields of a node that few of the comparisons need.
+type extra struct {
+	links []uint32
+	copy  []byte // with KeepVectors
 }
 
 // New returns an empty index. It keeps M and EFConstruction within limits, so that neither a
 // node's size nor the time of one step of Link can be unreasonable.
 func New(o Options) *Index {
-	x := &Index{Options: o, innerProduct: o.Metric == InnerProduct, nodes: make([]node, 1)}
+	x := &Index{Options: o, innerProduct: o.Metric == InnerProduct, nodes: make([]node, 1), extras: make([]extra, 1)}
 	if o.M > 0 {
 		x.degree = 2 * min(max(o.M, 4), 128)
 	}
@@ -50,7 +55,7 @@ func New(o Options) *Index {
 // Bytes estimates the memory of the index. It falls as soon as a vector is deleted: Link frees
 // the rest, and the few bytes of an empty slot are reused.
 func (x *Index) Bytes() int64 {
-	each := int(unsafe.Sizeof(node{})) + x.Dimension + 16 + 4*x.degree
+	each := int(unsafe.Sizeof(node{})+unsafe.Sizeof(extra{})) + x.Dimension + 16 + 4*x.degree
 	if x.KeepVectors {
 		each += x.Dimension * x.copyType().Size()
 	}
@@ -100,6 +105,7 @@ func (x *Index) allocate() uint32 {
 		x.free = x.free[:n-1]
 	} else {
 		x.nodes = append(x.nodes, node{})
+		x.extras = append(x.extras, extra{})
 	}
 	x.vectors++
 	if x.degree > 0 {
@@ -110,9 +116,9 @@ func (x *Index) allocate() uint32 {
 
 func (x *Index) store(slot, doc uint32, c code, v []float64) {
 	n := &x.nodes[slot]
-	*n = node{code: c, doc: doc, live: true, links: n.links, linked: n.linked}
+	*n = node{code: c, doc: doc, live: true, linked: n.linked}
 	if x.KeepVectors {
-		n.copy = x.copyOf(v)
+		x.extras[slot].copy = x.copyOf(v)
 	}
 }
 
@@ -129,5 +135,6 @@ func (x *Index) delete(slot uint32) {
 
 func (x *Index) release(slot uint32) {
 	x.nodes[slot] = node{}
+	x.extras[slot] = extra{}
 	x.free = append(x.free, slot)
 }

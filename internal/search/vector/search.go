@@ -245,7 +245,7 @@ func (s *search) distance(n *node) float64 {
 		return nearest
 	}
 	for slot := s.x.first[n.doc]; slot != 0; slot = s.x.nodes[slot].next {
-		compare(o.copyType(), s.x.nodes[slot].copy)
+		compare(o.copyType(), s.x.extras[slot].copy)
 	}
 	return nearest
 }

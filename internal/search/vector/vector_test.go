@@ -271,7 +271,7 @@ func TestGraph_IsTheSameOnAllProcessors(t *testing.T) {
 		hits := m.Nearest(q, 3)
 		fmt.Fprint(digest, hits)
 	}
-	for _, n := range m.nodes {
+	for _, n := range m.extras {
 		fmt.Fprint(digest, n.links)
 	}
 	if got, want := digest.Sum32(), uint32(0x401e7bb6); got != want {

@@ -5,6 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/base/prefetch"
 )
 
 // newSegment makes an empty segment that is in no directory entry yet.
@@ -161,7 +162,7 @@ func (s *shard) fetch(g segment, bucket int) {
 	if bucket < s.ranges+s.stash {
 		for _, ref := range g.bucket(bucket).refs {
 			if ref != 0 {
-				prefetch(s.addr(ref))
+				prefetch.Line(s.addr(ref))
 			}
 		}
 	}

@@ -1,6 +1,10 @@
 package store
 
-import "unsafe"
+import (
+	"unsafe"
+
+	"github.com/prakashpandey/vegadb/internal/base/prefetch"
+)
 
 // tree is a counted B+tree: inner nodes contain the number of elements below each child, so
 // elements can be found by their place, too. A node with several references (a view, a copy, a
@@ -86,9 +90,9 @@ func (t *tree) descend(x *target, p *path) {
 		n = t.nodes.node(p.leaf)
 	}
 	if t.order.hashed() {
-		prefetchLines(n.p, 3)
+		prefetch.Lines(n.p, 3)
 	} else {
-		prefetchLines(n.p, firstLines)
+		prefetch.Lines(n.p, firstLines)
 	}
 }
 
@@ -170,14 +174,14 @@ func lastUpTo(kids *[1 << 12]child, l int, key uint64) int {
 func narrow(kids *[1 << 12]child, l int, key uint64) (lo, hi int) {
 	width := (l + 15) / 16
 	for i := width; i < l; i += width {
-		prefetch(unsafe.Pointer(&kids[i]))
+		prefetch.Line(unsafe.Pointer(&kids[i]))
 	}
 	lo = 1
 	for i := width; i < l && kids[i].key <= key; i += width {
 		lo = i + 1
 	}
 	hi = min((lo-1)/width*width+width, l)
-	prefetchLines(unsafe.Pointer(&kids[lo-1]), (width+3)/4)
+	prefetch.Lines(unsafe.Pointer(&kids[lo-1]), (width+3)/4)
 	return lo, hi
 }
 

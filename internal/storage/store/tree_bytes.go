@@ -1,5 +1,7 @@
 package store
 
+import "github.com/prakashpandey/vegadb/internal/base/prefetch"
+
 // A tree counts the bytes of all nodes that it reaches, also of those that it shares with a copy or
 // a view. The tree would need them if it were loaded from a snapshot: see Memory.Data.
 
@@ -47,7 +49,7 @@ func (h *nodeHeap) subtreeBytes(ref uint32) int64 {
 		return bytes
 	}
 	for i := range n.len() { // so that the cache misses overlap
-		prefetch(h.node(n.child(i)).p)
+		prefetch.Line(h.node(n.child(i)).p)
 	}
 	for i := range n.len() {
 		bytes += h.subtreeBytes(n.child(i))

@@ -1,5 +1,7 @@
 package store
 
+import "github.com/prakashpandey/vegadb/internal/base/prefetch"
+
 // own copies those nodes of a path that have other references, from the root down. Then the path's
 // nodes may be changed.
 func (t *tree) own(p *path) {
@@ -23,7 +25,7 @@ func (t *tree) copyInner(ref uint32) uint32 {
 	l := old.len()
 	to, n := t.newInner(old.children()[:l], l, old.level())
 	for i := range l { // so that the cache misses overlap
-		prefetch(t.nodes.node(n.child(i)).p)
+		prefetch.Line(t.nodes.node(n.child(i)).p)
 	}
 	for i := range l {
 		t.log.retain(t.nodes, n.child(i))

@@ -3,6 +3,8 @@ package store
 import (
 	"bytes"
 	"unsafe"
+
+	"github.com/prakashpandey/vegadb/internal/base/prefetch"
 )
 
 // PrefetchAtOnce is the greatest number of elements for PrefetchElements.
@@ -60,7 +62,7 @@ func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step in
 	for range h.node(r.main).level() {
 		for i := range all {
 			d := &all[i]
-			prefetchLines(unsafe.Pointer(&d.at.children()[max(guess(d.hash, d.lo, d.hi, d.at.len())-4, 0)]), 3)
+			prefetch.Lines(unsafe.Pointer(&d.at.children()[max(guess(d.hash, d.lo, d.hi, d.at.len())-4, 0)]), 3)
 		}
 		for i := range all {
 			all[i].down(h)
@@ -81,7 +83,7 @@ func (d *descent) inLeaf(o order) {
 		pos = max(guess(d.hash, d.lo, d.hi, n.len())-nearBy/2, 0)
 		lines = 4
 	}
-	prefetchLines(unsafe.Pointer(unsafe.SliceData(n.elem(o, pos))), lines)
+	prefetch.Lines(unsafe.Pointer(unsafe.SliceData(n.elem(o, pos))), lines)
 }
 
 // down goes to the child that probably has the element.
@@ -99,5 +101,5 @@ func (d *descent) down(nodes *nodeHeap) {
 		lines = 4 // tags and starts
 	}
 	d.at = nodes.node(kids[i].ref)
-	prefetchLines(d.at.p, lines)
+	prefetch.Lines(d.at.p, lines)
 }
