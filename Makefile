@@ -246,7 +246,7 @@ pgo: ## record a new CPU profile, with which releases of vega-server are optimiz
 	CGO_ENABLED=0 $(GO) build -trimpath -o "$$dir/vega-server" ./cmd/server && \
 	$(GO) -C bench run ./cmd/compare --server "$$dir/vega-server" --server-profiles "$$dir" --each 1s --rounds 1 \
 		--rows resp-p16,native,native-batch,fsync-always,types,scripts,lua,quorum-writes,linearizable-reads,limiter,queue,pipelined-writes,pipelined-reads,follower && \
-	$(GO) tool pprof -proto -output $(PGO) "$$dir"/*.pprof
+	$(GO) -C "$$dir" tool pprof -proto -output $(abspath $(PGO)) vega-server "$$dir"/*.pprof # a relative name keeps the folder out of the profile
 
 .PHONY: release
 release: ## all files of a release in dist/release: archives, deb, rpm, SBOM, checksums (ARGS="--snapshot" for any commit; micromamba installs GoReleaser)

@@ -64,6 +64,9 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 				w := worldIn(t, dir)
 				test(w, dir)
 				w.expectReleasedValues()
+				if filepath.Base(release) != "0.1.0.zip" { // that release has no search
+					expectIndexes(t, w.db, "in the files of the release", "[released]")
+				}
 			})
 		}
 		read("single node", func(w *world, dir string) {
@@ -138,6 +141,7 @@ func (w *world) writeReleasedData(nodes ...*vegadb.Node) {
 	must(0, w.db.Flush(w.Context()))
 	w.do("FUNCTION", "LOAD", archivedLibrary)
 	must(dial(w.T, nodes[0].Addr()).Do("ACL", "SETUSER", "shop", "on", ">password", "~shop:*", "+get"))
+	run(w.T, w.db, createIndex("released"))
 	w.writeReleasedValues("snapshot:")
 	time.Sleep(time.Second) // on the bubble's clock: the followers apply the writes
 	for _, n := range nodes {

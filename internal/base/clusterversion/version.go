@@ -15,5 +15,5 @@ const (
 	// Newest is the highest version that this build supports.
 	Newest = V2
 	// Released is the version of the latest release. Its meaning must never change.
-	Released = V1
+	Released = V2
 )
