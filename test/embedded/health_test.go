@@ -454,6 +454,28 @@ func TestReady_RouterThatIsCutFromALeaderIsNotReady(t *testing.T) {
 	})
 }
 
+func TestBroadcast_ReadsOutlastAMachineThatFallsSilent(t *testing.T) {
+	for silent := range 3 {
+		t.Run(fmt.Sprint(silent), func(t *testing.T) {
+			onMachines(t, func(t *testing.T, m *machines) {
+				m.form()
+				conn := realredis.Dial(t, addrOf((silent+1)%3))
+				conn.Do("PUBSUB", "NUMPAT") // connects the nodes
+				for other := range 3 {
+					m.setLink(hostOf(silent), hostOf(other), simnet.Path{Cut: other != silent})
+				}
+				if got := conn.Do("PUBSUB", "NUMPAT"); got != ":0\r\n" {
+					t.Errorf("PUBSUB NUMPAT = %q, want 0", got)
+				}
+				got := realredis.Dial(t, addrOf(silent)).Do("PUBSUB", "NUMPAT")
+				if !strings.HasPrefix(got, "-") {
+					t.Errorf("at the node that is cut off, PUBSUB NUMPAT = %q, want an error", got)
+				}
+			})
+		})
+	}
+}
+
 func TestBroadcast_NamesARouterThatIsCutFromTheNode(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -341,11 +342,30 @@ func TestBroadcast_NamesAServerThatItCannotReach(t *testing.T) {
 		node.expect("CLIENT KILL ID 1", "0") // a router that has stopped in order is not missed
 
 		p.must(p.Stop(p.t.Context(), 2))
-		expectNamed("node "+p.addrs[2], "PUBSUB NUMPAT", "CLIENT LIST", "CLIENT UNBLOCK 1", "SCRIPT KILL")
+		expectNamed("node "+p.addrs[2], "CLIENT UNBLOCK 1", "SCRIPT KILL")
 		// A node that is known to be down has no clients to count, but it would miss a change.
 		soon(p.t, "0", func() string { return node.ask("PUBSUB NUMPAT") })
 		expectNamed("node "+p.addrs[2], "CLIENT KILL ID 1", "CLIENT PAUSE 0", "CONFIG SET maxmemory 0")
 	})
+}
+
+// A worker of RQ calls CLIENT LIST when it starts, and ends if that fails.
+func TestBroadcast_ReadsOutlastTheFailureOfAnyNode(t *testing.T) {
+	for failed := range poolNodes {
+		t.Run(strconv.Itoa(failed), func(t *testing.T) {
+			withPool(t, func(p *pool) {
+				node := dialRESP3(p.t, p.addrs[(failed+1)%poolNodes], "CLIENT SETNAME worker")
+				router := dialRESP3(p.t, p.addrs[poolNodes])
+				p.must(p.Stop(p.t.Context(), failed))
+				var asking sync.WaitGroup
+				asking.Go(func() { router.expect("PUBSUB NUMPAT", "0") })
+				if got := node.ask("CLIENT LIST"); !strings.Contains(got, "name=worker") {
+					p.t.Errorf("CLIENT LIST = %q, want the client named worker", got)
+				}
+				asking.Wait()
+			})
+		})
+	}
 }
 
 func TestClientKill_EndsAUsersConnectionsEverywhere(t *testing.T) {

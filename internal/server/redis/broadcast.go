@@ -4,13 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
@@ -53,12 +56,15 @@ const (
 	evenIfDown
 	// bestEffort makes it no error that a process does not answer.
 	bestEffort
+	// untilDown repeats a command that only reads until each node has answered or is known to be down. So a failover
+	// delays it, like a command on keys, instead of failing it.
+	untilDown
 )
 
 // broadcastCommands returns the commands by their full names.
 func broadcastCommands() map[string]*broadcastCommand {
 	return map[string]*broadcastCommand{
-		"client|list":          {here: listClients, join: proxy.Concat},
+		"client|list":          {here: listClients, join: proxy.Concat, reach: untilDown},
 		"client|unblock":       {here: unblockClient, join: proxy.Sum, oneClient: true},
 		"client|kill":          {here: killClients, join: proxy.Sum, reach: evenIfDown},
 		"client|pause":         {here: pauseClients, join: proxy.AnyOK, reach: evenIfDown},
@@ -72,11 +78,11 @@ func broadcastCommands() map[string]*broadcastCommand {
 		"config|set":           {here: setHere, everywhere: setEverywhere, reach: nodesOnly},
 		"config|get":           {here: getHere, everywhere: getWithNodes, reach: nodesOnly},
 		"config|rewrite":       {here: rewriteHere, join: proxy.AnyOK, reach: nodesOnly | evenIfDown},
-		"pubsub|channels":      {here: listChannels, join: proxy.Union, lists: true},
-		"pubsub|shardchannels": {here: listChannels, join: proxy.Union, lists: true},
-		"pubsub|numsub":        {here: countSubscribers, join: proxy.Sum},
-		"pubsub|shardnumsub":   {here: countSubscribers, join: proxy.Sum},
-		"pubsub|numpat":        {here: countPatterns, join: proxy.Sum},
+		"pubsub|channels":      {here: listChannels, join: proxy.Union, lists: true, reach: untilDown},
+		"pubsub|shardchannels": {here: listChannels, join: proxy.Union, lists: true, reach: untilDown},
+		"pubsub|numsub":        {here: countSubscribers, join: proxy.Sum, reach: untilDown},
+		"pubsub|shardnumsub":   {here: countSubscribers, join: proxy.Sum, reach: untilDown},
+		"pubsub|numpat":        {here: countPatterns, join: proxy.Sum, reach: untilDown},
 	}
 }
 
@@ -193,11 +199,52 @@ func (s *Service) recipients(ctx context.Context, to reach) (all []recipient, er
 	members, err := s.Cluster.Members(ctx)
 	for _, m := range members {
 		ask := func(ctx context.Context, proto int, args [][]byte) ([]byte, error) {
+			if to&untilDown != 0 {
+				return s.askUntilDown(ctx, m, commandRequest(proto, args))
+			}
 			return m.Forward(ctx, commandRequest(proto, args))
 		}
 		all = append(all, recipient{"node " + m.Address, m.State == wire.NodeDown, ask})
 	}
 	return all, err
+}
+
+// askUntilDown sends a request to a node until it answers. It returns errDown as soon as the node is known to be down.
+func (s *Service) askUntilDown(ctx context.Context, node proxy.Member, req *wire.Request) ([]byte, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		for timeutil.Sleep(ctx, pollRetry) {
+			if s.isDown(node.ID) {
+				cancel(errDown)
+			}
+		}
+	}()
+	for {
+		reply, err := node.Forward(ctx, req)
+		if err == nil || err == proxy.ErrNeedsUpgrade {
+			return reply, err
+		}
+		if timeutil.Sleep(ctx, pollRetry) {
+			continue
+		}
+		if context.Cause(ctx) == errDown {
+			return nil, errDown
+		}
+		return nil, err
+	}
+}
+
+// isDown reports whether this node sees another one as down, which is seconds before the topology says so. If most
+// nodes look down, it is more likely that this one is cut off.
+func (s *Service) isDown(nodeID string) bool {
+	c := s.Local.Stats().Cluster
+	if c == nil || c.CountMembers(wire.NodeDown) >= c.CountMembers(wire.NodeActive) {
+		return false
+	}
+	return slices.ContainsFunc(c.Members, func(m stats.Member) bool {
+		return m.ID == nodeID && m.State == wire.NodeDown
+	})
 }
 
 // executeHere executes the share of this process in a broadcast.
@@ -211,9 +258,12 @@ func (s *Service) executeHere(_ context.Context, proto int, args [][]byte) ([]by
 	return w.Buf, nil
 }
 
-// broadcastTimeout is how long a process has for its reply. With the default of request-timeout, the error that names
-// the process reaches a router before that gives up.
-const broadcastTimeout = 3 * time.Second
+// A process has these times for its reply. With the default of request-timeout, the error that names the process
+// reaches a router before that gives up.
+const (
+	broadcastTimeout = 3 * time.Second
+	untilDownTimeout = 4 * time.Second // a node counts as down after three seconds of silence
+)
 
 var errDown = wire.NewError(wire.Unavailable, "it is down")
 
@@ -221,7 +271,11 @@ var errDown = wire.NewError(wire.Unavailable, "it is down")
 // error, there is at least one. The error names each process that must answer and has not, or that has refused a
 // command which another has executed. A process that has not answered may still execute the command.
 func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach) ([][]byte, *resp.Error) {
-	ctx, cancel := context.WithTimeout(ctx, broadcastTimeout)
+	timeout := broadcastTimeout
+	if to&untilDown != 0 {
+		timeout = untilDownTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	all, err := s.recipients(ctx, to)
 	if err != nil {
@@ -249,7 +303,7 @@ func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach
 	var arrived [][]byte
 	confirmed := 0
 	for i, r := range all {
-		excused := to&bestEffort != 0 || (r.down && to&evenIfDown == 0)
+		excused := to&bestEffort != 0 || (errs[i] == errDown && to&evenIfDown == 0)
 		if errs[i] != nil {
 			if !excused {
 				problems = append(problems, r.name+": "+proxy.RESPError(errs[i]).Text)
