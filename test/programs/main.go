@@ -111,7 +111,9 @@ func runPrograms(ctx context.Context, o options, programs []program, servers []*
 	printSums(programs)
 	if o.updateDocs {
 		info, err := servers[0].client.InfoMap(ctx, "server").Result()
-		return errors.Join(err, writeRecord(programs, info["Server"]["vegadb_version"]))
+		if err := errors.Join(err, writeRecord(programs, info["Server"]["vegadb_version"])); err != nil {
+			return err
+		}
 	}
 	if len(worse) > 0 {
 		return fmt.Errorf("passed before, fail now: %s", strings.Join(worse, ", "))
