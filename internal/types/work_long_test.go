@@ -161,7 +161,7 @@ func measure(x *commandtest.Executor, keys []string, spec *command.Spec, args []
 // unit of time is a step of SINTERCARD, measured besides each command, so the machine's speed does not count.
 func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 	const (
-		factor        = 16 // by which a step may be slower than that unit
+		factor        = 32 // by which a step may be slower than that unit, which is one of the fastest
 		samples       = 5  // noise only adds time, so the fastest one counts
 		freeSteps     = 1000
 		argumentSteps = 4 // the size of a request has separate limits

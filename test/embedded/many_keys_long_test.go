@@ -30,6 +30,8 @@ func manyKeyForms(r manyKeyRequest) []string {
 	switch r.spec.Name {
 	case "watch":
 		return []string{r.text + ";MULTI;GET $aown;EXEC"}
+	case "eval": // in a cluster, the script of a user who may write goes into the log like a write
+		return []string{"AUTH reader any;" + r.text + ";AUTH default any"}
 	case "exists": // the way of a read does not depend on its command
 		return []string{
 			r.text,
@@ -123,6 +125,7 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 			tagOf := func(i int) string { return setup.tags[i%len(setup.tags)] }
 			slow := dialPatient(t, addr)
 			other := dialPatient(t, addr)
+			slow("ACL SETUSER reader on nopass ~* +@read +eval")
 			slow("XGROUP CREATE " + a + "stream g 0 MKSTREAM")
 			for first := 0; first < keys; first += 500 {
 				mset := "MSET"

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/invariants"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/changelog"
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
@@ -276,8 +277,9 @@ func TestApply_AllocatesNothingAndWakesAReader(t *testing.T) {
 		g.track.Flush()
 	}
 	<-changed
-	if n := testing.AllocsPerRun(1, func() { g.put(900, key) }); n != 0 {
-		t.Errorf("%v allocations in 900 writes", n)
+	allocations := testing.AllocsPerRun(1, func() { g.put(900, key) })
+	if allocations != 0 && !invariants.Enabled { // assertions allocate
+		t.Errorf("900 writes made %v allocations, want 0", allocations)
 	}
 }
 
