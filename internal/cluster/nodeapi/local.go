@@ -147,6 +147,9 @@ type Scripts interface {
 type Admin interface {
 	// Stats is fast enough to be called every second.
 	Stats() stats.Facts
+	// SeesAsDown reports whether a member is removed or silent, while this node hears from a majority. It does
+	// not block, and changes seconds before the topology does.
+	SeesAsDown(nodeID string) bool
 	// Execute executes an encoded wire.AdminRequest. Errors: ErrNotClustered and others.
 	Execute(ctx context.Context, request []byte) (reply []byte, err error)
 	// NoteFlush records the user and the client address of a flush or a swap. It does not block.

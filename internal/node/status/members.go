@@ -3,10 +3,33 @@ package status
 import (
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
+
+// SeesAsDown implements nodeapi.Admin. If half of the members are silent, this node may be the one that is cut off.
+func (c *Collector) SeesAsDown(nodeID string) bool {
+	k := c.Cluster
+	if k == nil || k.Meta.View() == nil {
+		return false
+	}
+	members, heard := 0, 0
+	for _, m := range k.Meta.View().Members {
+		if m.State == meta.Removed {
+			continue
+		}
+		members++
+		if m.ID == k.Network.Self() || k.Peers.Alive(m.ID, m.Boot) {
+			if m.ID.String() == nodeID {
+				return false
+			}
+			heard++
+		}
+	}
+	return 2*heard > members
+}
 
 // addMembers adds the members to the statistics, and counts the partitions that lack a leader or replicas. t has the
 // leaders that this node reports to its clients.

@@ -118,3 +118,5 @@ func (a admin) Execute(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 func (a admin) Stats() stats.Facts { return a.node.Status().Stats() }
+
+func (a admin) SeesAsDown(nodeID string) bool { return a.node.Status().SeesAsDown(nodeID) }

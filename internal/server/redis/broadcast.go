@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
-	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/request"
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
@@ -215,7 +213,7 @@ func (s *Service) askUntilDown(ctx context.Context, node proxy.Member, req *wire
 	defer cancel(nil)
 	go func() {
 		for timeutil.Sleep(ctx, pollRetry) {
-			if s.isDown(node.ID) {
+			if s.HasNode() && s.Local.Admin.SeesAsDown(node.ID) {
 				cancel(errDown)
 			}
 		}
@@ -233,18 +231,6 @@ func (s *Service) askUntilDown(ctx context.Context, node proxy.Member, req *wire
 		}
 		return nil, err
 	}
-}
-
-// isDown reports whether this node sees another one as down, which is seconds before the topology says so. If most
-// nodes look down, it is more likely that this one is cut off.
-func (s *Service) isDown(nodeID string) bool {
-	c := s.Local.Stats().Cluster
-	if c == nil || c.CountMembers(wire.NodeDown) >= c.CountMembers(wire.NodeActive) {
-		return false
-	}
-	return slices.ContainsFunc(c.Members, func(m stats.Member) bool {
-		return m.ID == nodeID && m.State == wire.NodeDown
-	})
 }
 
 // executeHere executes the share of this process in a broadcast.
