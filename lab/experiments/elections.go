@@ -14,7 +14,7 @@ func notes() lab.Order {
 			"incr notes": {Mark: "writes", Message: "note", Sentence: "{who} writes one note after the other."},
 		},
 		Scenario: &world.Scenario{
-			EndMs:   5000,
+			EndMs:   8000, // leaves time for several failed elections
 			Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "notes", Times: 170, EachMs: 20}}},
 		},
 	}
