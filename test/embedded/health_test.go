@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/app"
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/testnet"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
@@ -474,6 +475,32 @@ func TestBroadcast_ReadsOutlastAMachineThatFallsSilent(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestBroadcast_ReadsDoNotWaitForANodeToLoad(t *testing.T) {
+	onMachines(t, func(t *testing.T, m *machines) {
+		m.form()
+		m.want(addrOf(0), "SAVE", "+OK")
+		m.kill(0)
+		release := make(chan struct{})
+		defer close(release)
+		m.adjust = func(_ int, c *vegadb.Config) {
+			c.Machine.FS = vfs.Inject(vfs.OS(), func(op vfs.Op) error {
+				if op.Kind == vfs.OpRead && strings.Contains(op.Name, "p00001-") {
+					<-release
+				}
+				return nil
+			})
+		}
+		if err := m.launch(0); err != nil {
+			t.Fatal(err)
+		}
+		for range 3 {
+			time.Sleep(time.Second)
+			m.want(addrOf(0), "PUBSUB|NUMPAT", "-LOADING")
+			m.want(addrOf(1), "PUBSUB|NUMPAT", ":0")
+		}
+	})
 }
 
 func TestBroadcast_NamesARouterThatIsCutFromTheNode(t *testing.T) {

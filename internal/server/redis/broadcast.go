@@ -259,6 +259,9 @@ var errDown = wire.NewError(wire.Unavailable, "it is down")
 func (s *Service) askAll(ctx context.Context, proto int, args [][]byte, to reach) ([][]byte, *resp.Error) {
 	timeout := broadcastTimeout
 	if to&untilDown != 0 {
+		if s.HasNode() && s.HasProxy() && !s.Local.Ready() {
+			return nil, session.ErrLoading // this node would refuse each attempt
+		}
 		timeout = untilDownTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
