@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -26,6 +27,7 @@ import (
 
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
+	debug.SetGCPercent(400) // the heap is small, so the default would collect very often
 	goleak.VerifyTestMain(m)
 }
 

@@ -145,7 +145,7 @@ func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 			})
 		}
 
-		for p := range 4 {
+		for p := range suite.Size(2, 4) {
 			work(t, &done)
 			if reply, err := admin.Admin(t.Context(), fmt.Appendf(nil, `{"op":"split","partition":%d}`, p)); err != nil {
 				t.Fatalf("split partition %d: %s %v", p, reply, err)
