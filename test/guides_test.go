@@ -5,7 +5,6 @@ package test
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 	"github.com/prakashpandey/vegadb/internal/testkit/markdown"
+	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 )
 
 // These tests follow the pages for newcomers, as a reader would. Package operations does the same
@@ -174,30 +174,9 @@ func runInOneShell(t *testing.T, commands []markdown.Command) []string {
 	return outputs
 }
 
-// reservePorts finds 100 free ports below the range that the system hands out, and returns their common
-// first digits. It listens on the first port until the test ends, so that other tests skip the range.
+// reservePorts takes 100 ports that differ only in their last two digits, and returns the other digits.
 func reservePorts(t *testing.T) string {
 	t.Helper()
-	isFree := func(from, to int) bool {
-		for port := from; port < to; port++ {
-			listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-			if err != nil {
-				return false
-			}
-			listener.Close()
-		}
-		return true
-	}
-	for first := 25000; first < 32000; first += 100 {
-		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", first))
-		if err != nil {
-			continue
-		}
-		t.Cleanup(func() { listener.Close() })
-		if isFree(first+1, first+100) {
-			return fmt.Sprint(first / 100)
-		}
-	}
-	t.Fatal("there is no range of 100 free ports")
-	return ""
+	first := testports.Take(t, 200) // any such range contains a whole hundred
+	return fmt.Sprint(first/100 + 1)
 }
