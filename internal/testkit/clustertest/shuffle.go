@@ -26,6 +26,8 @@ type shuffler struct {
 	buf    []byte
 	passed int    // bytes of the hello that have passed
 	kept   []byte // a frame that will be sent after the next one
+	// greeted is set when the first frame has passed. That frame completes the handshake, so it stays first.
+	greeted bool
 }
 
 // newShuffler returns the shuffler for a stream that begins with these bytes of a hello, or nil if the
@@ -63,9 +65,10 @@ func (s *shuffler) pass(b []byte) (out []byte) {
 // frame appends the output for one frame.
 func (s *shuffler) frame(out, frame []byte) []byte {
 	draw := 10
-	if s.link.shuffling.Load() {
+	if s.greeted && s.link.shuffling.Load() {
 		draw = s.rng.IntN(10)
 	}
+	s.greeted = true
 	switch {
 	case draw == 0:
 		s.link.frames.Add(1)
