@@ -144,17 +144,21 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 				// The first attempt of XREADGROUP is a write, and in a cluster, so is the last attempt of a pop.
 				onlyWaits := r.spec.Wait != nil && r.spec.Name != "xreadgroup" && setup.name == "standalone"
 				isWrite := r.spec.Kind == command.KindWrite && !onlyWaits
+				probes := writes
+				if isWrite { // other writes would cause conflicts, and each further attempt would add its time
+					probes = []string{"PING"}
+				}
 				for i, form := range manyKeyForms(r) {
 					t.Run(fmt.Sprint(r.spec.Name, i), func(t *testing.T) {
 						var lines []string
 						for text := range strings.SplitSeq(form, ";") {
 							lines = append(lines, expandKeys(text, n, tagOf))
 						}
-						wait, total := longestWait(t, slow, other, lines, writes)
+						wait, total := longestWait(t, slow, other, lines, probes)
 						for try := 1; try < samples && !isWrite && wait > mostWait; try++ {
-							wait, total = longestWait(t, slow, other, lines, writes)
+							wait, total = longestWait(t, slow, other, lines, probes)
 						}
-						t.Logf("%v in all, and a write has waited for %v", total, wait)
+						t.Logf("%v in all, and a probe has waited for %v", total, wait)
 						if isWrite && total > mostForWrite {
 							t.Errorf("%s takes %v, want at most %v", form, total, mostForWrite)
 						} else if !isWrite && wait > mostWait {
