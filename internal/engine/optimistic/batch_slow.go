@@ -113,6 +113,9 @@ func (b *batch) abort(err error) error {
 // runLua implements supervisor. A script that raises an error keeps its earlier writes, as in Redis. A script
 // that is killed does not.
 func (b *batch) runLua(w *resp.Writer, s *script.Script, in script.Input, call request.Command) error {
+	if !b.MayContinue(argumentSteps * len(call.Args)) { // the script cannot be interrupted while it fills KEYS and ARGV
+		return b.ws.abortErr
+	}
 	e := b.runner
 	m := &b.ws.memory
 	run := &b.scriptRun

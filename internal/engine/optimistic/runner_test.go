@@ -175,3 +175,29 @@ func TestLane_CommitsItsWaitingJobsInOrderAsOneEntry(t *testing.T) {
 		}
 	})
 }
+
+func TestLane_DoesNotWaitForAScriptWithManyArguments(t *testing.T) {
+	inBothModes(t, func(t *testing.T, f *fixture) {
+		release := make(chan struct{})
+		f.onPing = func() { <-release }
+		large := f.eval(`redis.call('PING'); return #ARGV`, "{lane}large")
+		large.Commands[0].Args = append(large.Commands[0].Args, make([][]byte, 100_000)...)
+		f.start(t, large)
+		f.conn.Flush()
+		synctest.Wait() // no time passes, so only its arguments can show that the script is slow
+
+		other := &fixture{Runner: f.Runner, client: enginetest.NewClient(f.Dataset)}
+		other.conn = f.Connect(other.client, other.client.Finish)
+		other.start(t, other.eval(`return redis.call('SET', KEYS[1], 1)`, "{lane}small"))
+		other.conn.Flush()
+		synctest.Wait()
+		if value, _ := enginetest.Lookup(f.Dataset, "{lane}small"); value != "1" {
+			t.Errorf("while the large script runs, the key of another client's script is %q, want 1", value)
+		}
+		close(release)
+		if got, want := f.next(), ":100000"; got != want {
+			t.Errorf("the large script returns %q, want %q", got, want)
+		}
+		other.next()
+	})
+}

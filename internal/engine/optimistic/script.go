@@ -21,8 +21,11 @@ var (
 	errNoClusterFlag    = resp.Err("Can not run script on cluster, 'no-cluster' flag is set.")
 )
 
-// compileSteps is the work of compiling one byte of a script, in the steps of command.Limits.
-const compileSteps = 4
+// The work before a script runs, in the steps of command.Limits.
+const (
+	compileSteps  = 4 // to compile one byte of its source
+	argumentSteps = 4 // to pass one key or argument to Lua
+)
 
 // runScript executes EVAL script numkeys [key...] [arg...] or one of its relatives, such as FCALL. The
 // script begins in the database of its keys.
