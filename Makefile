@@ -100,9 +100,12 @@ check: lint test-race ## beside `go test ./...`: lint, the race detector, assert
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants -from 1"
 
 .PHONY: check-all
+# This test runs alone. On a busy machine a very large write is attempted several times, which it would count.
+check-all: TIMED_TEST := ManyKeys_DelayNoWrite
 check-all: export RAPID_SEED := $(or $(RAPID_SEED),$(shell date +%s))
 check-all: check test-packaging test-container test-browser ## before a release: check, packaging, the container image, browsers, the long form of the tests and the exercises, with fresh seeds
-	$(GO) test -count=1 -timeout 1h -tags long ./...
+	$(GO) test -count=1 -timeout 1h -tags long -skip '$(TIMED_TEST)' ./...
+	$(GO) test -count=1 -timeout 1h -tags long -run '$(TIMED_TEST)' ./test/embedded
 	$(GO) run ./sim/mutants/run $$(grep -oh 'mutants/run -v [a-z-]*' docs/tour.md lab/lessons/*.md | cut -d' ' -f3 | sort -u)
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants"
 
