@@ -94,7 +94,7 @@ func TestRealServer_KeepsWhatItAcknowledgedOverARestart(t *testing.T) {
 
 func TestRealServer_ChecksUsersAndPrefixes(t *testing.T) {
 	t.Parallel()
-	hash, err := auth.Hash("s3cret")
+	hash, err := auth.HashIterations("s3cret", 10_000)
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "users.acl")
 	users := fmt.Sprintf("user default off\nuser ann on %s #%s\n", authtest.Writer("app:"), hash)

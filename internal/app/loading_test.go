@@ -45,6 +45,7 @@ func holdInRecovery(t *testing.T, peerAddr, password string) *startingNode {
 	cfg.UnixSocket = filepath.Join(shortTempDir(t), "s")
 	cfg.PeerAddr = peerAddr
 	cfg.RequirePass = password
+	cfg.ACLPasswordHash = config.HashSHA256
 	cfg.Console = config.ConsoleWrite
 	disk := vfs.NewMem()
 	cfg.Machine = &node.Machine{FS: disk, Network: network.OS()}

@@ -70,6 +70,7 @@ type harnessOptions struct {
 func newHarness(t testing.TB, o harnessOptions) *harness {
 	t.Helper()
 	settings := config.Default()
+	settings.ACLPasswordHash = config.HashSHA256 // PBKDF2 would take most of a second for each login
 	settings.Partitions = 8
 	if o.settings != nil {
 		o.settings(&settings)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"runtime/debug"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -11,5 +12,6 @@ import (
 // Every goroutine that a test of this package starts has ended with it.
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
+	debug.SetGCPercent(400) // the heap is small, so the default would collect very often
 	goleak.VerifyTestMain(m)
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"runtime/debug"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
@@ -8,5 +9,6 @@ import (
 
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
+	debug.SetGCPercent(400) // the heap is small, so the default would collect very often
 	m.Run()
 }

@@ -52,7 +52,7 @@ func TestRedisCommands_RunFromAScript(t *testing.T) {
 
 func TestRedisCommands_RestrictedUserReachesItsKeysAtEveryNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		addresses := vegadbtest.StartCluster(t, 3).Addrs()
+		addresses := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.ACLPasswordHash = "sha256" }).Addrs()
 		for _, address := range addresses {
 			admin := world{flags: []string{"--addr", address, "--timeout", "1m"}}
 			admin.run(t, "mset", "a:1", "x", "b:1", "y").want(t, exitOK, "OK\n", "")
@@ -95,7 +95,7 @@ func TestRestore_IsTheCommandOfRedisWithAKeyAndAValue(t *testing.T) {
 }
 
 func TestRedisFlags_NameServerUserAndDatabase(t *testing.T) {
-	hash, err := auth.Hash("right")
+	hash, err := auth.HashIterations("right", 10_000)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,7 +27,7 @@ import (
 
 func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 	dir := t.TempDir()
-	hash, err := auth.Hash("right")
+	hash, err := auth.HashIterations("right", 10_000)
 	if err != nil {
 		t.Fatal(err)
 	}
