@@ -8,7 +8,7 @@ COMMIT      := $(shell test -z "$$(git status --porcelain 2>/dev/null)" && git r
 STAMP       ?= -X github.com/prakashpandey/vegadb/internal/base/version.commit=$(COMMIT)
 PGO         ?= packaging/vega-server.pgo
 TIME        ?= 30s
-FROM        ?= 5f104624
+FROM        ?= 3a7ece03
 PREFIX      ?= /usr/local
 ARGS        ?=
 RUN         ?= .
@@ -119,14 +119,14 @@ test-race: ## the packages with most concurrency under the race detector (needs 
 test-cluster: ## built servers under kills, cut networks and bad disks, TIME for each test (RUN=Undo_ TIME=2m SEED=1; RUN=Replicas_ ARGS="-scripts 100000"); Linux, root, iproute2
 	@for tool in ip mkfs.ext4 fsfreeze; do command -v $$tool >/dev/null || { echo "test-cluster needs $$tool (packages iproute2, e2fsprogs, util-linux)"; exit 1; }; done
 	VEGADB_TEST_REQUIRE=1 $(GO) test -count=1 -timeout 0 -v ./internal/testkit/clustertest -run '$(RUN)'
-	VEGADB_TEST_REQUIRE=1 $(GO) test -tags long -count=1 -timeout 0 -v -p 1 -parallel 1 ./test -lasting $(TIME) -seed $(SEED) -run '$(RUN)' $(ARGS)
+	VEGADB_TEST_REQUIRE=1 $(GO) test -tags long -count=1 -timeout 0 -v -p 1 -parallel 1 ./test/faults -lasting $(TIME) -seed $(SEED) -run '$(RUN)' $(ARGS)
 
 .PHONY: test-upgrade
-test-upgrade: ## a rolling upgrade from the build of another commit: with kills, new commands and a rollback, then as docs/operations.md describes it (FROM=5f104624; Linux, root, iproute2)
+test-upgrade: ## a rolling upgrade from the build of another commit: with kills, new commands and a rollback, then as docs/operations.md describes it (FROM=3a7ece03; Linux, root, iproute2)
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	git archive --output "$$dir/source.tar" $(FROM) && tar -xf "$$dir/source.tar" -C "$$dir" && \
 	(cd "$$dir" && CGO_ENABLED=0 $(GO) build -o . ./cmd/vega-server ./cmd/vega-client ./cmd/vega-router) && \
-	$(GO) test -tags long -count=1 -timeout 30m -v ./test -run RollingUpgrade -older "$$dir/vega-server" -seed $(SEED) && \
+	$(GO) test -tags long -count=1 -timeout 30m -v ./test/faults -run RollingUpgrade -older "$$dir/vega-server" -seed $(SEED) && \
 	$(GO) test -tags operations,upgrade -count=1 -timeout 30m -v ./test/operations -run Upgrade_ -older "$$dir"
 
 .PHONY: test-browser

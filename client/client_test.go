@@ -45,6 +45,9 @@ func open(t testing.TB, s *fakeServer, change ...func(*Options)) *Client {
 // honest, and of a real one, without and with TLS.
 func eachServer(t *testing.T, f func(t *testing.T, c *Client)) {
 	t.Run("fake", func(t *testing.T) { f(t, open(t, newFakeServer(t))) })
+	if StartRealNode == nil { // only the integration tests have real nodes
+		return
+	}
 	real := func(t *testing.T, secure bool) {
 		address, security := StartRealNode(t, secure)
 		c, err := Open(context.Background(), Options{Addresses: []string{address}, TLS: security})

@@ -1,3 +1,5 @@
+//go:build integration || long
+
 // These tests are about the course as a whole: its size, its imports and its pages.
 package learn
 

@@ -5,7 +5,7 @@ package main
 import (
 	"os"
 
-	"github.com/prakashpandey/vegadb/cmd/client/cli"
+	"github.com/prakashpandey/vegadb/internal/cli/clientcmd"
 )
 
-func main() { os.Exit(cli.Main()) }
+func main() { os.Exit(clientcmd.Main()) }

@@ -4,7 +4,7 @@ package main
 import (
 	"os"
 
-	"github.com/prakashpandey/vegadb/cmd/router/routercmd"
+	"github.com/prakashpandey/vegadb/internal/cli/routercmd"
 )
 
 func main() { os.Exit(routercmd.Main()) }

@@ -4,7 +4,7 @@ package main
 import (
 	"os"
 
-	"github.com/prakashpandey/vegadb/cmd/server/servercmd"
+	"github.com/prakashpandey/vegadb/internal/cli/servercmd"
 )
 
 func main() { os.Exit(servercmd.Main()) }

@@ -19,7 +19,7 @@ var (
 	testName  = regexp.MustCompile("`((?:Test|Fuzz)[A-Z0-9]\\w*)`")
 	faultRow  = regexp.MustCompile(`^\| \*\*(\d+)\*\* `)
 	runTests  = regexp.MustCompile("(\\w+) `([^`]+)`") // of the column "command"
-	elsewhere = map[string]string{"test": "test", "client": "client"}
+	elsewhere = map[string]string{"test": "test/faults", "client": "client"}
 )
 
 // testsOfModule returns the packages of each test function.

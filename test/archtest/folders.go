@@ -14,14 +14,11 @@ const common = "base/... protocol/..."
 // longest pattern that matches a package applies, so a new package gets the rule of its folder.
 var mayImport = map[string]string{
 	// Programs and public packages.
-	"cmd/...":        "",
-	"cmd/server/...": ". auth auth cmd/server/... cmd/internal/... cluster/... node/... server/... tools/... types",
-	"cmd/router/...": "cmd/router/... cmd/internal/... app",
-	"cmd/client/...": "cmd/client/... client cluster/status command command/syntax changelog tools/... types",
-
-	"cmd/vega-server": "cmd/server/...",
-	"cmd/vega-router": "cmd/router/...",
-	"cmd/vega-client": "cmd/client/...",
+	"cmd/...":       "cli/clientcmd cli/routercmd cli/servercmd",
+	"cli/...":       "",
+	"cli/servercmd": ". auth cli/commandline cluster/... node/... server/... tools/... types",
+	"cli/routercmd": "cli/commandline app",
+	"cli/clientcmd": "client cluster/status command command/syntax changelog tools/... types",
 
 	".":          "app cluster/status node server/admin tools/backup",
 	"vegadbtest": ". node",
@@ -145,7 +142,7 @@ var mayImport = map[string]string{
 	// Tests and helpers for the build.
 	"testkit/...":          testedProduct + "testkit/... vegadbtest",
 	"testkit/enginetest":   testedProduct + "testkit/... auth engine/dataset request script",
-	"testkit/faultyserver": ". cmd/server/servercmd node testkit/faultfs",
+	"testkit/faultyserver": ". cli/servercmd node testkit/faultfs",
 	"sim/...":              testedProduct + "testkit/... sim/...",
 	"lab/...":              testedProduct + "testkit/... sim/... lab/...",
 	"test/...":             "",

@@ -8,8 +8,8 @@ import (
 	"os"
 
 	"github.com/prakashpandey/vegadb"
-	"github.com/prakashpandey/vegadb/cmd/server/servercmd"
 	"github.com/prakashpandey/vegadb/internal/base/network"
+	"github.com/prakashpandey/vegadb/internal/cli/servercmd"
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )

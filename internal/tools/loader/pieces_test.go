@@ -1,3 +1,5 @@
+//go:build integration || long
+
 package loader
 
 import (
@@ -11,8 +13,6 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
-
-const farFuture = 4_000_000_000_000
 
 func openNode(t *testing.T) *client.Client {
 	node := vegadbtest.Start(t)

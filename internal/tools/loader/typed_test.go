@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
+const farFuture = 4_000_000_000_000
+
 // Lines with values of all types, as dump writes them.
 const typedLines = `{"key":"l","value_type":"list","value":["a","","b"],"expire_at_ms":4000000000000}
 {"key":"s","value_type":"set","value":["m\n"]}

@@ -1,0 +1,62 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+)
+
+func TestArchive_ServesHistoryUndoVerifyAndRestore(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		dataDir := t.TempDir()
+		place := filepath.Join(t.TempDir(), "archive")
+		w := serve(t, func(c *vegadb.Config) {
+			c.InMemory = false
+			c.DataDir = dataDir
+			c.Fsync = "never"
+			c.Partitions = 1
+		})
+		other := serve(t)
+		other.run(t, "history", "--archive", place).want(t, exitError, "", "~has no archive")
+		w.run(t, "cluster", "settings", "archive", place).want(t, exitOK, "~"+place, "")
+		w.run(t, "mset", "a", "old", "b", "old")
+		w.run(t, "function", "load", "#!lua name=lib\nredis.register_function('f', function() return 7 end)")
+		w.run(t, "flushall")
+		w.run(t, "set", "a", "new")
+		restored := func() bool {
+			other.run(t, "restore", place, "--into-other-cluster", "--overwrite")
+			return other.run(t, "get", "a").out == "new\n" && other.run(t, "fcall", "f", "0").out == "7\n" &&
+				strings.Contains(other.run(t, "history", "--archive", place).out, "FLUSHALL  default") &&
+				strings.Contains(w.run(t, "cluster", "status").out, "archive "+place+" is at most")
+		}
+		for deadline := time.Now().Add(3 * time.Minute); !restored(); time.Sleep(100 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatal("the archive lacks the last write, the function or the flush")
+			}
+		}
+		other.run(t, "restore", place).want(t, exitCondition, "", "~--into-other-cluster")
+		other.run(t, "backup", "verify", place).want(t, exitOK, "~has no gap and no damage", "")
+		other.run(t, "backup", "verify", place).want(t, exitOK, "~the last moment that all partitions have", "")
+		other.run(t, "backup", "choose", place, "0000abcd").want(t, exitError, "", "~has no timeline 0000abcd")
+
+		undo := []string{"undo", "--archive", place, "--before", "last"}
+		other.run(t, undo...).want(t, exitCondition, "", "~from another cluster")
+		other.run(t, append(undo, "--into", filepath.Join(t.TempDir(), "b"))...).want(t, exitOK, "~2 entries", "")
+		w.run(t, append(undo, "--dry-run")...).want(t, exitOK, "~missing now: 1 key", "")
+
+		flushes, _ := filepath.Glob(filepath.Join(place, "p00000", "*", "*.events"))
+		if err := os.Truncate(flushes[0], 10); err != nil {
+			t.Fatal(err)
+		}
+		other.run(t, "backup", "verify", place).want(t, exitCheck, "", "~"+flushes[0]+" is damaged")
+		other.run(t, "restore", place, "--into-other-cluster", "--overwrite").
+			want(t, exitCheck, "", "~"+flushes[0]+" is damaged")
+	})
+}

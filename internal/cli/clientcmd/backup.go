@@ -1,0 +1,279 @@
+package clientcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
+)
+
+const s3Help = `DIR can be s3://BUCKET/PREFIX. Credentials come from AWS_ACCESS_KEY_ID and
+AWS_SECRET_ACCESS_KEY, from ~/.aws/credentials, or from the role of the machine or pod. For
+another store than Amazon's, set AWS_ENDPOINT_URL.`
+
+func (a *app) backupCommand() *cobra.Command {
+	job := backupJob{options: backup.Options{Parallel: 2}}
+	cmd := &cobra.Command{
+		Use:   "backup DIR",
+		Short: "Back up all data into a directory while clients are served",
+		Long: `Back up a single server or a whole cluster into DIR. DIR must be empty or must not exist.
+Clients are served meanwhile. The backup is the state of all partitions at one moment, and it
+includes every write that was acknowledged before the command started. Function libraries
+are included. The user must be an administrator.
+
+DIR/BACKUP.json is written last. Without it, a backup is incomplete, and --resume continues
+it. The nodes keep its moment for a minute; after that, --resume receives all files again.
+
+With --keep N, DIR is a directory of backups. Each run adds one, named after its time
+(DIR/2030-01-31T040000Z), and removes older ones only after the new one is complete. N of
+them are left. The systemd timer vega-backup.timer uses this.
+
+` + s3Help,
+		Example: `  vega-client backup /backups/2030-01-31
+  vega-client backup /backups/2030-01-31 --resume
+  vega-client backup /backups --keep 14
+  vega-client backup s3://my-bucket/vegadb --keep 14
+  vega-client backup verify /backups/2030-01-31`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			job.dir = args[0]
+			switch {
+			case job.options.Parallel < 1:
+				return usagef("--parallel must be at least 1")
+			case cmd.Flags().Changed("keep") && job.keep < 1:
+				return usagef("--keep must be at least 1")
+			case job.keep > 0 && job.options.Resume:
+				return usagef("--resume needs the directory of one backup, and --keep a directory of backups")
+			}
+			return a.backup(cmd.Context(), job)
+		},
+	}
+	cmd.Flags().BoolVar(&job.options.Resume, "resume", false, "continue an interrupted backup")
+	cmd.Flags().IntVar(&job.options.Parallel, "parallel", job.options.Parallel, "receive `N` partitions at a time")
+	cmd.Flags().IntVar(&job.keep, "keep", 0, "add a backup to those in DIR, then keep the newest `N`")
+	cmd.Flags().StringVar(&job.metrics, "metrics-file", "",
+		"after success, write time and size to `FILE` for node_exporter's textfile collector")
+	verify := a.backupVerifyCommand()
+	a.addTimelineFlag(verify)
+	cmd.AddCommand(verify, a.backupChooseCommand())
+	return cmd
+}
+
+// localPaths refuses URLs and "-" where a command needs files or directories.
+func localPaths(paths ...string) error {
+	for _, path := range paths {
+		if path == "" { // probably a variable of the shell that is not set
+			return usagef("the path is empty")
+		}
+		if err := vfs.CheckLocal(path); err != nil {
+			return usageError{err}
+		}
+	}
+	return nil
+}
+
+// backupJob is one run of backup.
+type backupJob struct {
+	dir     string
+	keep    int    // 0: dir is the directory of this backup alone
+	metrics string // file for node_exporter; "": none
+	options backup.Options
+}
+
+// backupFolder returns the folder of a path or an s3:// URL.
+func (a *app) backupFolder(ctx context.Context, place string) (backup.Folder, error) {
+	if err := backup.CheckPlace(place); err != nil {
+		return nil, usageError{err}
+	}
+	if !backup.IsObjectURL(place) {
+		return backup.Local(vfs.OS(), place), localPaths(place)
+	}
+	dir, err := s3.Open(ctx, place)
+	if errors.Is(err, s3.ErrInvalid) {
+		return nil, usageError{err}
+	}
+	return dir, err
+}
+
+func (a *app) backup(ctx context.Context, job backupJob) error {
+	if job.metrics != "" {
+		if err := localPaths(job.metrics); err != nil {
+			return err
+		}
+	}
+	dir, err := a.backupFolder(ctx, job.dir)
+	if err != nil {
+		return err
+	}
+	db, err := a.db(ctx)
+	if err != nil {
+		return err
+	}
+	job.options.Program = "vega-client " + version.Build()
+	job.options.Now = a.Now
+	show, stop := a.backupProgress("backed up")
+	job.options.Progress = show
+	begin := a.Now()
+	var m *backup.Manifest
+	if job.keep > 0 {
+		dir, m, err = backup.TakeNext(ctx, db, dir, job.keep, job.options)
+	} else {
+		m, err = backup.Take(ctx, db, dir, job.options)
+	}
+	stop()
+	if m != nil && job.metrics != "" {
+		err = errors.Join(err, writeMetrics(job.metrics, m))
+	}
+	switch {
+	case errors.Is(err, backup.ErrIncomplete):
+		return usagef("%w: continue it (--resume), or choose another directory", err)
+	case errors.Is(err, backup.ErrComplete), errors.Is(err, backup.ErrNotEmpty):
+		return usagef("%w: choose another directory", err)
+	case err != nil:
+		if job.keep == 0 {
+			a.resumeHint(dir)
+		}
+		return err
+	}
+	took := a.since(begin)
+	words := fmt.Sprintf("%s with %s (%s) backed up to %s in %s\nposition in the change feed: %s",
+		countOf(m.Partitions, "partition"), countOf(m.Entries, "entry"),
+		byteSize(m.Bytes), dir, span(took), m.Position)
+	return a.printResult(words, map[string]any{
+		"dir":        dir.String(),
+		"cluster_id": m.ClusterID,
+		"position":   m.Position,
+		"partitions": m.Partitions,
+		"entries":    m.Entries,
+		"bytes":      m.Bytes,
+		"seconds":    took.Truncate(time.Millisecond).Seconds(),
+	})
+}
+
+// writeMetrics replaces a file that node_exporter may read at any time. The temporary name does not
+// end in .prom, so node_exporter ignores it. node_exporter runs as another user, so all users may
+// read the file.
+func writeMetrics(path string, m *backup.Manifest) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	return vfs.ReplaceOSFile(path, m.Metrics(), 0o644)
+}
+
+// resumeHint prints how to continue an interrupted backup, if that is possible.
+func (a *app) resumeHint(dir backup.Folder) {
+	if _, err := backup.Open(dir); errors.Is(err, backup.ErrIncomplete) {
+		a.informf("%v; --resume continues the backup", err)
+	}
+}
+
+// backupProgress shows the progress of a backup or its verification. show may be called from any goroutine.
+func (a *app) backupProgress(verb string) (show func(backup.Progress), stop func()) {
+	var last atomic.Pointer[backup.Progress]
+	last.Store(new(backup.Progress))
+	stop = a.statusLine().update(func(elapsed time.Duration) string {
+		p := last.Load()
+		text := fmt.Sprintf("%d of %s %s, %s, %s/s", p.Partitions, countOf(p.Of, "partition"), verb,
+			byteSize(p.Bytes), byteSize(float64(p.Bytes)/max(elapsed.Seconds(), 0.001)))
+		return withProgress(text, float64(p.Partitions)/float64(max(p.Of, 1)), elapsed)
+	})
+	return func(p backup.Progress) { last.Store(&p) }, stop
+}
+
+func (a *app) backupVerifyCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "verify DIR",
+		Short: "Read a backup from end to end and check every byte",
+		Long: `Read all files of a backup and compare them with their checksums. This needs no server.
+If files are damaged or missing, they are listed, and the exit code is 9. DIR can also be
+an archive (cluster settings archive). Its gaps are listed, too, and a fork fails the check.
+The result names the last moment that all partitions have.
+
+` + s3Help,
+		Example: `  vega-client backup verify /backups/2030-01-31`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := cmd.Context()
+			b, r, err := a.openBackupOrArchive(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			if r != nil {
+				return a.verifyArchive(ctx, r, args[0])
+			}
+			if err := a.verifyBackup(ctx, b, args[0]); err != nil {
+				return err
+			}
+			words := fmt.Sprintf("%s of cluster %s, taken %s, is complete and correct: %s, %s, %s",
+				args[0], b.ClusterID[:status.ShortID],
+				b.Begun.Format(time.DateTime+" MST"), countOf(b.Partitions, "partition"),
+				countOf(b.Entries, "entry"), byteSize(b.Bytes))
+			return a.printResult(words, map[string]any{
+				"dir":        args[0],
+				"cluster_id": b.ClusterID,
+				"partitions": b.Partitions,
+				"entries":    b.Entries,
+				"bytes":      b.Bytes,
+				"begun":      b.Begun,
+				"completed":  b.Completed,
+				"whole":      true,
+			})
+		},
+	}
+}
+
+// openBackup opens a backup and returns clear errors if there is none.
+func (a *app) openBackup(ctx context.Context, place string) (*backup.Backup, error) {
+	dir, err := a.backupFolder(ctx, place)
+	if err != nil {
+		return nil, err
+	}
+	b, err := backup.Open(dir)
+	switch {
+	case errors.Is(err, backup.ErrIncomplete):
+		return nil, checkFailed(err.Error(), "vega-client backup DIR --resume continues it")
+	case errors.Is(err, backup.ErrDamaged):
+		return nil, checkFailed(err.Error(), backupHint)
+	}
+	return b, err
+}
+
+const backupHint = "do not use this backup: use another one, and check where it is stored"
+
+// verifyBackup reads all files and reports the damaged ones.
+func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) error {
+	show, stop := a.backupProgress("verified")
+	problems, err := b.Verify(ctx, show)
+	stop()
+	if err != nil || len(problems) == 0 {
+		return err
+	}
+	text := fmt.Sprintf("%s: %s of %s damaged, missing or unreadable",
+		dir, countOf(len(problems), "file"), status.Thousands(len(b.Files)))
+	return a.reportProblems(problems, text, backupHint)
+}
+
+// reportProblems prints the first problems, and returns an error with their summary.
+func (a *app) reportProblems(problems []error, text, hint string) error {
+	const most = 20
+	for i, problem := range problems {
+		if i == most {
+			a.notef("… and %s more", status.Thousands(len(problems)-most))
+			break
+		}
+		a.informf("%v", problem)
+	}
+	if a.json {
+		text += ": " + problems[0].Error()
+	}
+	return checkFailed(text, hint)
+}

@@ -1,0 +1,265 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/rawclient"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+)
+
+func partitions(n int) func(*vegadb.Config) {
+	return func(c *vegadb.Config) { c.Partitions = n }
+}
+
+// someData fills a node with data that is hard to copy correctly.
+func someData(t *testing.T, w world) {
+	t.Helper()
+	var lines strings.Builder
+	for i := range 1000 {
+		lines.WriteString(jsonLine("key-"+strconv.Itoa(i), strings.Repeat("v", i%300)))
+	}
+	in := w
+	in.stdin = lines.String()
+	in.run(t, "load", "-", "--format", "jsonl").want(t, exitOK, "", "~loaded 1,000 records")
+	w.run(t, "set", "bytes\x00\xff", "\xfe\r\n\",\t").want(t, exitOK, "~\n", "")
+	w.run(t, "set", "short", "lived", "EX", "3590").want(t, exitOK, "~\n", "")
+	w.run(t, "set", "dying", "soon", "PX", "300").want(t, exitOK, "~\n", "")
+}
+
+func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
+	t.Parallel()
+	from := serve(t, partitions(7))
+	dir := filepath.Join(t.TempDir(), "sub", "backup")
+	someData(t, from)
+	in := from
+	in.stdin = `{"key":"a list","value_type":"list","value":["first","second"]}` + "\n"
+	in.run(t, "load", "-", "--format", "jsonl").want(t, exitOK, "", "~loaded 1 record")
+	from.run(t, "backup", dir).want(t, exitOK, "~7 partitions with 1,00", "")
+	from.run(t, "backup", "verify", dir).want(t, exitOK, "~is complete and correct: 7 partitions, 1,00", "")
+	from.run(t, "--json", "backup", "verify", dir).want(t, exitOK, `~"whole":true`, "")
+	for _, n := range []int{1, 7, 32} {
+		to := serve(t, partitions(n))
+		// Entries that have expired since the backup are left out.
+		for deadline := time.Now().Add(time.Minute); ; {
+			r := from.run(t, "ttl", "dying")
+			if r.out == "-2\n" {
+				break
+			}
+			if time.Now().After(deadline) {
+				t.Fatal(r)
+			}
+		}
+		to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1,003 entries (")
+		to.run(t, "dbsize").want(t, exitOK, "1003\n", "")
+		to.run(t, "dump", "-", "--prefix", "a list").want(t, exitOK, `~"value":["first","second"]`, "~")
+		to.run(t, "get", "key-299").want(t, exitOK, strings.Repeat("v", 299)+"\n", "")
+		to.run(t, "get", "key-0").want(t, exitOK, "\n", "")
+		to.run(t, "get", "bytes\x00\xff").want(t, exitOK, "\xfe\r\n\",\t\n", "")
+		to.run(t, "ttl", "short").want(t, exitOK, "~35", "")
+		to.run(t, "ttl", "key-1").want(t, exitOK, "-1\n", "")
+		// Once more: nothing changes.
+		to.run(t, "--json", "restore", dir, "--into-other-cluster", "--overwrite").want(t, exitOK, `~"restored":1003`, `~"open":true`)
+		to.run(t, "dbsize").want(t, exitOK, "1003\n", "")
+	}
+}
+
+// Fault 34: a backup restored into another cluster is refused on the cluster's id
+// unless a flag allows it.
+func TestRestore_IntoAnotherClusterIsRefusedUnlessAskedFor(t *testing.T) {
+	from := serve(t, partitions(3))
+	dir := filepath.Join(t.TempDir(), "b")
+	from.run(t, "set", "k", "old").want(t, exitOK, "OK\n", "")
+	from.run(t, "backup", dir).want(t, exitOK, "~", "")
+	to := serve(t, partitions(3))
+	r := to.run(t, "restore", dir)
+	_, verified, _ := strings.Cut(from.run(t, "backup", "verify", dir).out, " of cluster ")
+	id, _, _ := strings.Cut(verified, ",")
+	r.want(t, exitCondition, "", "~the backup is from cluster "+id+", but this is cluster ")
+	r.want(t, exitCondition, "", "~--into-other-cluster")
+	to.run(t, "dbsize").want(t, exitOK, "0\n", "")
+	to.run(t, "--json", "restore", dir, "--overwrite").want(t, exitCondition, "", `~"status":"REFUSED"`)
+	to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1 entry ")
+
+	// The original cluster accepts the backup with --overwrite.
+	from.run(t, "set", "k", "new").want(t, exitOK, "OK\n", "")
+	from.run(t, "set", "other", "stays").want(t, exitOK, "~\n", "")
+	from.run(t, "restore", dir).want(t, exitCondition, "", "~the cluster is not empty: it holds 2 entries")
+	from.run(t, "get", "k").want(t, exitOK, "new\n", "")
+	from.run(t, "restore", dir, "--overwrite").want(t, exitOK, "", "~restored 1 entry ")
+	from.run(t, "get", "k").want(t, exitOK, "old\n", "")
+	from.run(t, "get", "other").want(t, exitOK, "stays\n", "")
+}
+
+func TestRestore_KeepsTheOtherSearchIndexes(t *testing.T) {
+	from := serve(t)
+	to := serve(t)
+	dir := filepath.Join(t.TempDir(), "b")
+	from.run(t, "ft.create", "old", "schema", "t", "text").want(t, exitOK, "OK\n", "")
+	from.run(t, "ft.create", "both", "schema", "ofBackup", "text").want(t, exitOK, "OK\n", "")
+	from.run(t, "backup", dir).want(t, exitOK, "~", "")
+	to.run(t, "ft.create", "new", "schema", "t", "text").want(t, exitOK, "OK\n", "")
+	to.run(t, "ft.create", "both", "schema", "ofTarget", "text").want(t, exitOK, "OK\n", "")
+
+	to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 0 entries")
+	to.run(t, "ft._list").want(t, exitOK, "new\nboth\nold\n", "")
+	to.run(t, "ft.info", "both").want(t, exitOK, "~ofTarget", "")
+	to.run(t, "restore", dir, "--into-other-cluster", "--overwrite").want(t, exitOK, "", "~restored")
+	to.run(t, "ft._list").want(t, exitOK, "old\nboth\nnew\n", "")
+	to.run(t, "ft.info", "both").want(t, exitOK, "~ofBackup", "")
+}
+
+func TestRestore_DamagedBackupIsNamedAndNothingIsWritten(t *testing.T) {
+	from := serve(t, partitions(4))
+	dir := filepath.Join(t.TempDir(), "b")
+	someData(t, from)
+	from.run(t, "backup", dir).want(t, exitOK, "~", "")
+	last := filepath.Join(dir, "partition-00003.snap")
+	gone := filepath.Join(dir, "partition-00002.snap")
+	text, err := os.ReadFile(last)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text[len(text)/2] ^= 1
+	if err := os.WriteFile(last, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(gone); err != nil {
+		t.Fatal(err)
+	}
+	to := serve(t, partitions(4))
+	for _, args := range [][]string{{"backup", "verify", dir}, {"restore", dir, "--into-other-cluster"}} {
+		r := to.run(t, args...)
+		r.want(t, exitCheck, "", "~"+last+" is damaged")
+		r.want(t, exitCheck, "", "~"+gone+" is missing")
+		r.want(t, exitCheck, "", "~2 files of 4 damaged, missing or unreadable")
+	}
+	to.run(t, "dbsize").want(t, exitOK, "0\n", "")
+	to.run(t, "--json", "backup", "verify", dir).want(t, exitCheck, "", `~"status":"CHECK_FAILED"`)
+}
+
+func TestBackup_InterruptedBackupIsReportedAsIncomplete(t *testing.T) {
+	w := serve(t, partitions(2))
+	dir := filepath.Join(t.TempDir(), "b")
+	ctx, cancel := context.WithCancel(t.Context())
+	db := &app{session: &session{Env: w.build(nil, nil, nil)}, timeout: time.Minute}
+	db.session.conn.address = w.env["VEGA_ADDR"]
+	c, err := db.db(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := backup.Take(ctx, interrupted(c, cancel), backup.Local(vfs.OS(), dir),
+		backup.Options{Parallel: 1}); err == nil {
+		t.Fatal("not interrupted")
+	}
+	w.run(t, "restore", dir).want(t, exitCheck, "", "~contains an incomplete backup of ")
+	w.run(t, "backup", "verify", dir).want(t, exitCheck, "", "~1 of 2 partitions")
+	w.run(t, "backup", dir).want(t, exitUsage, "", "~--resume")
+	w.run(t, "backup", dir, "--resume").want(t, exitOK, "~2 partitions with 0 entries", "")
+	w.run(t, "backup", dir).want(t, exitUsage, "", "~already contains a complete backup: choose another directory")
+	w.run(t, "restore", t.TempDir()).want(t, exitError, "", "~contains no backup")
+	w.run(t, "backup", filepath.Dir(dir)).want(t, exitUsage, "", "~is not empty")
+}
+
+// interrupted returns a cluster that calls ctrlC at the first request for partition 1.
+func interrupted(db *client.Client, ctrlC func()) backup.Cluster {
+	return struct {
+		*client.Client
+		rawclient.Handle
+	}{db, rawclient.NewHandle(interruptingAPI{rawclient.Of(db), ctrlC})}
+}
+
+type interruptingAPI struct {
+	rawclient.API
+	ctrlC func()
+}
+
+func (c interruptingAPI) Forward(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error {
+	if partition == 1 {
+		c.ctrlC()
+	}
+	return c.API.Forward(ctx, partition, req, reply)
+}
+
+func TestBackup_ManifestsAreForMachinesToo(t *testing.T) {
+	w := serve(t, partitions(2))
+	dir := filepath.Join(t.TempDir(), "b")
+	w.run(t, "set", "k", "v").want(t, exitOK, "OK\n", "")
+	w.run(t, "--json", "backup", dir, "--parallel", "1").want(t, exitOK, `~"entries":1,"partitions":2`, "")
+	text, err := os.ReadFile(filepath.Join(dir, "BACKUP.json"))
+	var m struct {
+		Files []struct{ Name, SHA256 string }
+	}
+	if err != nil || json.Unmarshal(text, &m) != nil || len(m.Files) != 2 || len(m.Files[0].SHA256) != 64 {
+		t.Errorf("reading the manifest returned %v and %s, want two files with checksums", err, text)
+	}
+}
+
+func TestRestore_IgnoresALowerValueLimitAndNamesARefusedEntry(t *testing.T) {
+	from := serve(t, func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 })
+	dir := filepath.Join(t.TempDir(), "b")
+	from.stdin = strings.Repeat("x", 3<<19)
+	from.run(t, "-x", "set", "large").want(t, exitOK, "OK\n", "")
+	from.run(t, "backup", dir).want(t, exitOK, "~", "")
+	to := serve(t) // its limit is 1 MiB
+	to.run(t, "restore", dir, "--into-other-cluster").want(t, exitOK, "", "~restored 1 entry")
+	to.run(t, "strlen", "large").want(t, exitOK, "1572864\n", "")
+	to.run(t, "acl", "setuser", "default", "resetkeys", "~other")
+	r := to.run(t, "restore", dir, "--into-other-cluster", "--overwrite")
+	if r.code == exitOK || !strings.Contains(r.err, "entry large: ") {
+		t.Errorf("without the right to the key: %+v", r)
+	}
+}
+
+func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
+	from := serve(t, partitions(2))
+	dir := t.TempDir()
+	folder := filepath.Join(dir, "backups")
+	metrics := filepath.Join(dir, "textfile", "vegadb-backup.prom")
+	from.run(t, "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitOK, "~2 partitions with ", "")
+	text, err := os.ReadFile(metrics)
+	if err != nil || !strings.Contains(string(text), "vegadb_backup_last_success_timestamp_seconds{") {
+		t.Errorf("reading the metrics returned %v and %s, want the time of the last success", err, text)
+	}
+	if info, err := os.Stat(metrics); err != nil || info.Mode().Perm() != 0o644 {
+		t.Errorf("node_exporter cannot read it: %v %v", info, err)
+	}
+	if files, err := os.ReadDir(filepath.Dir(metrics)); err != nil || len(files) != 1 {
+		t.Errorf("temporary files are left: %v %v", files, err)
+	}
+	// A failure leaves the metrics as they were, so their age grows.
+	world{flags: []string{"--addr", "127.0.0.1:1", "--timeout", "100ms"}}.run(t, "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitUnreachable, "", "~")
+	if after, err := os.ReadFile(metrics); err != nil || string(after) != string(text) {
+		t.Errorf("reading the metrics returned %v and %s, want them unchanged", err, after)
+	}
+	from.run(t, "backup", folder, "--keep", "0").want(t, exitUsage, "", "~--keep must be at least 1")
+	from.run(t, "backup", folder, "--keep", "3", "--resume").want(t, exitUsage, "", "~--resume needs")
+}
+
+func TestRestore_ReportsEvictedEntries(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		from := serve(t, partitions(1))
+		dir := filepath.Join(t.TempDir(), "b")
+		for i := range 60 {
+			from.run(t, "setrange", strconv.Itoa(i), "100000", "x")
+		}
+		from.run(t, "backup", dir).want(t, exitOK, "~60 entries", "")
+		cache := serve(t, partitions(1), func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 4<<20, "allkeys-lru" })
+		cache.run(t, "restore", dir, "--into-other-cluster", "--concurrency", "1").
+			want(t, exitOK, "", "~evicted at the memory limit")
+	})
+}

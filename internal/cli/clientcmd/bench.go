@@ -1,0 +1,247 @@
+package clientcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/workload"
+)
+
+// benchFlags are the flags of bench.
+type benchFlags struct {
+	mix, distribution  string
+	valueSize          string
+	protocol           string
+	connections        int
+	load, noLoad, keep bool
+	plot               string
+	config             workload.Config
+}
+
+// Protocols that bench can use.
+const (
+	protocolNative = "native"
+	protocolRESP   = "resp"
+)
+
+func (a *app) benchCommand() *cobra.Command {
+	var b benchFlags
+	cmd := &cobra.Command{
+		Use:   "bench",
+		Short: "Send requests to the server and measure how fast it answers",
+		Long: `Send requests to the server and measure how fast it answers. The mixes of requests are
+those of the Yahoo! Cloud Serving Benchmark (YCSB):
+
+  a  50 % reads, 50 % updates           d  95 % reads of the latest, 5 % inserts
+  b  95 % reads,  5 % updates           e  95 % scans, 5 % inserts
+  c  reads only                         f  50 % reads, 50 % read-modify-writes
+
+First the records are loaded (--no-load skips this), then the mix runs. At the end they are
+deleted (--keep leaves them, for later runs with --no-load).
+
+By default each caller sends its next request when the last one is answered. With --rate,
+requests have fixed start times. If the server is slow, a request waits for its turn, and
+that time counts as latency.
+
+--protocol resp runs the same load against Redis, Valkey or VegaDB's RESP port. Then each
+caller has its own connection, unless --connections is lower.
+
+--verify checks each value against its checksum and each version against the acknowledged
+ones. At the end it reads all records again. If an acknowledged write is lost, the exit
+code is 9. The load continues while the server restarts.`,
+		Example: `  vega-client bench
+  vega-client bench --workload b --records 1000000 --callers 256 --duration 60s --plot b.svg
+  vega-client bench --workload read=90,update=10 --distribution uniform --rate 50000
+  vega-client bench --protocol resp --addr 127.0.0.1:6379 --callers 50 --pipeline 16
+  vega-client bench --batch 100 --value-size 64-1024
+  vega-client bench --workload a --duration 1m --verify      kill the server during the run`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if b.config.Count > 0 && !cmd.Flags().Changed("duration") {
+				b.config.Duration = 0 // only the count ends the run
+			}
+			if !cmd.Flags().Changed("seed") {
+				b.config.Seed = a.Seed() >> 12 // small enough to be exact in JSON and easy to type
+			}
+			if err := b.complete(); err != nil {
+				return err
+			}
+			return a.bench(cmd.Context(), &b)
+		},
+	}
+	b.bind(cmd)
+	return cmd
+}
+
+func (b *benchFlags) bind(cmd *cobra.Command) {
+	f := cmd.Flags()
+	c := &b.config
+	f.StringVarP(&b.mix, "workload", "w", "a", "`MIX`: a letter from a to f, or percentages such as read=90,update=10")
+	f.Int64Var(&c.Records, "records", 100_000, "number of records")
+	f.StringVar(&b.distribution, "distribution", "",
+		"`which` records are used most: uniform, zipfian or latest (default: depends on the mix)")
+	f.IntVar(&c.KeySize, "key-size", 16, "size of a key in bytes")
+	f.StringVar(&b.valueSize, "value-size", "100", "size of a value in bytes, or a range such as 64-1024")
+	f.IntVarP(&c.Callers, "callers", "c", 64,
+		"number of goroutines; each sends one request (batch, pipeline) at a time")
+	f.DurationVarP(&c.Duration, "duration", "d", 10*time.Second, "duration of the measurement")
+	f.Int64Var(&c.Count, "count", 0, "stop after this number of requests")
+	f.DurationVar(&c.Warmup, "warmup", 0, "run the mix for this time before measuring")
+	f.Float64Var(&c.Rate, "rate", 0, "requests per second at fixed times; 0: as fast as replies arrive")
+	f.StringVar(&b.protocol, "protocol", protocolNative, "`native|resp`")
+	f.IntVar(&b.connections, "connections", 0, "number of connections (default: native 1, resp one per caller)")
+	f.IntVar(&c.Batch, "batch", 1, "records per request: batches of the native protocol, MGET and MSET")
+	f.IntVar(&c.Pipeline, "pipeline", 1,
+		"requests that a caller sends before it waits for replies (only resp: "+
+			"the native client does this automatically)")
+	f.BoolVar(&b.load, "load", true, "load the records first")
+	f.BoolVar(&b.noLoad, "no-load", false, "the records are already loaded")
+	f.BoolVar(&b.keep, "keep", false, "do not delete the records at the end")
+	f.BoolVar(&c.Verify, "verify", false, "check all reads, and all records at the end (exit code 9)")
+	f.Uint64Var(&c.Seed, "seed", 0, "use the seed of an earlier run to repeat its requests (default: random, printed)")
+	f.StringVar(&b.plot, "plot", "", "write a latency chart to `FILE`.svg")
+	exclusive(cmd, "batch", "pipeline")
+	exclusive(cmd, "load", "no-load")
+}
+
+// complete fills b.config from the flags.
+func (b *benchFlags) complete() error {
+	c := &b.config
+	var err error
+	c.Mix, err = workload.ParseMix(b.mix)
+	if err != nil {
+		return usageError{err}
+	}
+	if b.distribution != "" {
+		c.Distribution, err = workload.ParseDistribution(b.distribution)
+		if err != nil {
+			return usageError{err}
+		}
+	}
+	c.ValueSizes, err = workload.ParseSizes(b.valueSize)
+	if err != nil {
+		return usagef("--value-size: %v", err)
+	}
+	switch {
+	case b.protocol != protocolNative && b.protocol != protocolRESP:
+		return usagef("--protocol %s: use native or resp", b.protocol)
+	case b.protocol == protocolNative && c.Pipeline > 1:
+		return usagef("--pipeline needs --protocol resp: the native client pipelines automatically; use more --callers")
+	case b.plot != "" && !strings.HasSuffix(strings.ToLower(b.plot), ".svg"):
+		return usagef("--plot %s: the name must end in .svg", b.plot)
+	case b.connections < 0 || c.Count < 0 || c.Duration < 0 || c.Warmup < 0:
+		return usagef("--connections, --count, --duration and --warmup must not be negative")
+	case c.Batch < 1 || c.Pipeline < 1:
+		return usagef("--batch and --pipeline must be above zero")
+	}
+	c.Load = b.load && !b.noLoad
+	c.Clean = c.Load && !b.keep
+	c.Classify = classify
+	if err := c.Check(); err != nil {
+		return usageError{err}
+	}
+	return nil
+}
+
+// classify returns the error class for the report.
+func classify(err error) string {
+	if failed, ok := errors.AsType[*client.Error](err); ok {
+		return failed.Status.String()
+	}
+	return cmp.Or(resp.ErrorClass(err), deepest(err))
+}
+
+func (a *app) bench(ctx context.Context, b *benchFlags) error {
+	target, err := a.benchTarget(ctx, b)
+	if err != nil {
+		return err
+	}
+	defer target.Close()
+	line := a.statusLine()
+	b.config.OnTick = func(t workload.Tick) { a.showTick(line, t) }
+	a.informf(a.errStyle().dim("workload %s on %s, %s protocol, seed %d"),
+		b.config.Mix.Name, a.conn.address, b.protocol, b.config.Seed)
+	report, err := workload.Run(ctx, target, b.config)
+	line.wipe()
+	if report == nil {
+		return err
+	}
+	s := &report.Settings
+	s.Protocol = b.protocol
+	s.Address = a.conn.address
+	s.Connections = b.connections
+	if a.json {
+		writeJSON(a.Out, report)
+	} else if writeErr := a.print(reportText(report, a.outStyle())); writeErr != nil {
+		return writeErr
+	}
+	if plotErr := a.writePlot(b.plot, report); plotErr != nil {
+		return errors.Join(err, plotErr)
+	}
+	switch {
+	case err != nil:
+		return err
+	case report.Violations.Count > 0:
+		return checkFailed(
+			fmt.Sprintf("the verification failed for %s reads", status.Thousands(report.Violations.Count)),
+			"acknowledged data was lost or changed: "+
+				"keep the server's data directory and its log, and report this as a bug")
+	case report.Interrupted:
+		return &silentError{exitInterrupted} // the report already says it
+	}
+	return nil
+}
+
+func (a *app) benchTarget(ctx context.Context, b *benchFlags) (workload.Target, error) {
+	if b.protocol == protocolNative {
+		if b.connections > 0 && a.client != nil {
+			return nil, usagef("--connections is not possible in the shell, because all commands share its connections")
+		}
+		a.conn.connections = b.connections
+		db, err := a.db(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return workload.Native{Client: db}, nil
+	}
+	server, err := a.redisNode()
+	return workload.NewRESP(server, b.connections, b.config.Callers), err
+}
+
+// showTick updates the live line. If standard error is not a terminal, it prints one line per second of the
+// measured run.
+func (a *app) showTick(line *statusLine, t workload.Tick) {
+	text := fmt.Sprintf("%-6s %4.0f s  %10s/s", t.Phase, t.Elapsed.Seconds(), status.Thousands(int64(t.Rate)))
+	if t.P50 > 0 {
+		text += fmt.Sprintf("   p50 %s   p99 %s", milliseconds(float64(t.P50)/1e3), milliseconds(float64(t.P99)/1e3))
+	}
+	if t.Of > 0 {
+		text += fmt.Sprintf("   %s %3.0f %%", bar(float64(t.Done)/float64(t.Of)), 100*float64(t.Done)/float64(t.Of))
+	}
+	if t.Errors > 0 {
+		text += a.errStyle().red(fmt.Sprintf("   %s errors", status.Thousands(t.Errors)))
+	}
+	if line.on || !t.Last {
+		a.showOrPrint(line, text)
+	}
+}
+
+func (a *app) writePlot(name string, report *workload.Report) error {
+	if name == "" || report.Run == nil || report.Run.All.Count == 0 {
+		return nil
+	}
+	if err := createFile(name, func(w io.Writer) error { return workload.WritePlot(w, report) }); err != nil {
+		return fmt.Errorf("--plot %s: %w", name, err)
+	}
+	a.informf("latency chart written to %s", name)
+	return nil
+}

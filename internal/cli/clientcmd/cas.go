@@ -1,0 +1,109 @@
+package clientcmd
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// casFlags are the flags of cas for the value and its expiry.
+type casFlags struct {
+	ttl     time.Duration
+	at      time.Time
+	keepTTL bool
+	file    string
+}
+
+func (p *casFlags) options() []client.Option {
+	var o []client.Option
+	if p.ttl > 0 {
+		o = append(o, client.WithTTL(p.ttl))
+	}
+	if !p.at.IsZero() {
+		o = append(o, client.WithExpireAt(p.at))
+	}
+	if p.keepTTL {
+		o = append(o, client.KeepTTL())
+	}
+	return o
+}
+
+func (p *casFlags) bind(cmd *cobra.Command) {
+	f := cmd.Flags()
+	ttlVar(f, &p.ttl, "let the entry expire after `TTL`: 90s, 15m, 24h, 7d or seconds")
+	f.Func("expire-at", "let the entry expire at `TIME`: 2030-01-31T12:00:00Z or unix seconds",
+		func(s string) (err error) {
+			p.at, err = parseTime(s)
+			return err
+		})
+	f.BoolVar(&p.keepTTL, "keep-ttl", false, "keep the expiry of an existing entry")
+	f.StringVar(&p.file, "file", "", "take the value from `FILE`; - is standard input")
+	exclusive(cmd, "ttl", "expire-at", "keep-ttl")
+}
+
+// casValue returns the value for cas: from VALUE, from standard input, or from a file. args are the
+// arguments after VERSION.
+func (a *app) casValue(args []string, file string) ([]byte, error) {
+	switch {
+	case len(args) > 0 && file != "":
+		return nil, usagef("use either the argument VALUE or --file, not both")
+	case len(args) == 0 && file == "":
+		return nil, usagef("VALUE is missing (or --file FILE, or - for standard input)")
+	case len(args) > 0 && args[0] != "-":
+		return []byte(args[0]), nil
+	case file != "" && file != "-":
+		return os.ReadFile(file)
+	case a.shell:
+		return nil, usagef("the shell cannot read a value from standard input: use --file FILE")
+	}
+	value, err := io.ReadAll(a.In)
+	if err != nil {
+		return nil, fmt.Errorf("read the value from standard input: %w", err)
+	}
+	return value, nil
+}
+
+func (a *app) casCommand() *cobra.Command {
+	var p casFlags
+	cmd := &cobra.Command{
+		Use:   "cas KEY VERSION [VALUE]",
+		Short: "Store a value if the entry still has a version (compare and set)",
+		Long: `Store a value only if the entry still has the given version. Version 0 means: only if the key
+does not exist. If the version is different, the exit code is 4, and the message contains the
+present version.`,
+		Example: `  vega-client vega version counter      shows the version, here 17
+  vega-client cas counter 17 "new value"
+  vega-client cas leader 0 me --ttl 10s`,
+		Args: between(2, "KEY", "VERSION", "VALUE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			seen, err := strconv.ParseUint(args[1], 10, 64)
+			if err != nil {
+				return usagef("VERSION %q is not a number", args[1])
+			}
+			value, err := a.casValue(args[2:], p.file)
+			if err != nil {
+				return err
+			}
+			db, err := a.selectedDB(cmd.Context())
+			if err != nil {
+				return err
+			}
+			version, err := db.CompareAndPut(cmd.Context(), args[0], seen, value, p.options()...)
+			if err != nil {
+				return fmt.Errorf("%s: %w", resp.OneLine(args[0]), err)
+			}
+			fields := keyFields(args[0])
+			fields["version"] = version
+			return a.printDone(fmt.Sprint("version ", version), fmt.Sprint(version), fields)
+		},
+	}
+	p.bind(cmd)
+	return cmd
+}

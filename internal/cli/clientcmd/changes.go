@@ -1,0 +1,141 @@
+package clientcmd
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+func (a *app) changesCommand() *cobra.Command {
+	var prefix, from string
+	var limit int
+	cmd := &cobra.Command{
+		Use:   "changes [KEY]",
+		Short: "Follow all changes, or those of a key or prefix",
+		Long: `Print changes as they happen: every change once, also while nodes fail. With --json, each line has a
+position: --from POSITION continues behind it.
+
+Without a key, print the transactions of all databases as Redis commands. In a pipe, each command is one
+line: the number of its transaction, the database and the arguments, with tabs between them. With --json,
+each transaction is one line. The nodes keep these changes for an hour by default.
+
+With a key or a prefix, each change is one line in a pipe: created, modified, deleted, expired or cleared,
+tab, key, tab, value. The cluster remembers these changes for 10 minutes after the last look.`,
+		Example: `  vega-client changes --json
+  vega-client changes --prefix job:
+  vega-client changes config --json --from 17`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("prefix") {
+				return exactly()(cmd, args)
+			}
+			return between(0, "KEY")(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := cmd.Context()
+			if limit < 0 {
+				return usagef("--limit must be above zero")
+			}
+			db, err := a.selectedDB(ctx)
+			if err != nil {
+				return err
+			}
+			var options []client.Option
+			if from != "" {
+				options = append(options, client.After(from))
+			}
+			if len(args) == 0 && !cmd.Flags().Changed("prefix") {
+				return a.printFeed(ctx, db, options, limit)
+			}
+			watch := db.WatchPrefix
+			key := prefix
+			if len(args) > 0 {
+				watch = db.Watch
+				key = args[0]
+			}
+			w, err := watch(ctx, key, options...)
+			if err != nil {
+				return err
+			}
+			return printStream(w.Changes(ctx), limit, func(c *client.Change, _ int) error {
+				return a.printChange(c, w)
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&prefix, "prefix", "", "all keys that start with `PREFIX`, instead of one key")
+	f.StringVar(&from, "from", "", "continue behind `POSITION`, or for a key behind a version")
+	f.IntVar(&limit, "limit", 0, "stop after `N` changes or transactions")
+	return cmd
+}
+
+// printStream prints changes or transactions as they arrive. limit is their maximum number; 0: no limit.
+// print gets the number of each one, from 1.
+func printStream[T any](stream iter.Seq2[T, error], limit int, print func(item *T, n int) error) error {
+	n := 0
+	for item, err := range stream {
+		if err != nil {
+			return err
+		}
+		n++
+		if err := print(&item, n); err != nil {
+			return errors.Join(errCannotPrint, err)
+		}
+		if n == limit {
+			break
+		}
+	}
+	return nil
+}
+
+var errCannotPrint = errors.New("the changes cannot be printed")
+
+// whyLeftOut returns the reason why a change has no value, or "".
+func whyLeftOut(c *client.Change) string {
+	switch {
+	case c.Typed:
+		return "not a byte string"
+	case c.LeftOut:
+		return "more than 1 MiB"
+	}
+	return ""
+}
+
+func changeJSON(c *client.Change, position string) map[string]any {
+	fields := keyFields(c.Key)
+	fields["type"] = c.Type.String()
+	fields["version"] = c.Version
+	fields["position"] = position
+	switch why := whyLeftOut(c); {
+	case why != "":
+		fields["value_left_out"] = why
+	case c.Value == nil:
+	case utf8.Valid(c.Value):
+		fields["value"] = string(c.Value)
+	default:
+		fields["value_base64"] = c.Value // package json encodes it
+	}
+	return fields
+}
+
+func (a *app) printChange(c *client.Change, w *client.Watcher) error {
+	if a.json {
+		return a.printJSON(changeJSON(c, w.Position()))
+	}
+	value := c.Value
+	if why := whyLeftOut(c); why != "" {
+		value = []byte("(" + why + ")")
+	}
+	if a.OutTerminal {
+		s := a.outStyle()
+		return a.printf("%s  %s  %s\n",
+			s.dim(fmt.Sprintf("%-8s", c.Type)), s.cyan(resp.OneLine(c.Key)),
+			shorten(resp.OneLine(value), max(a.Width()-len(c.Key)-12, 20)))
+	}
+	return a.printf("%s\t%s\t%s\n", c.Type, appendEscaped(nil, []byte(c.Key)), appendEscaped(nil, value))
+}

@@ -1,0 +1,77 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+)
+
+func TestChanges_PrintsChanges(t *testing.T) {
+	w := serve(t)
+	w.run(t, "changes", "k", "--from", "0").want(t, exitError, "", "~COMPACTED")
+	w.run(t, "changes", "--from", "x").want(t, exitError, "", "~is not a position")
+	w.run(t, "changes", "k", "--prefix", "k").want(t, exitUsage, "", "~argument")
+	w.run(t, "changes", "k", "--from", "x").want(t, exitError, "", "~is not a position")
+	done := make(chan result)
+	go func() { done <- w.run(t, "changes", "k", "--limit", "1") }()
+	for watched := false; !watched; { // until the watch is in place
+		w.run(t, "set", "k", "a\tb")
+		select {
+		case r := <-done:
+			r.want(t, exitOK, "~\tk\ta\\tb\n", "")
+			watched = true
+		default:
+		}
+	}
+	set := func(value string) (version string) {
+		w.run(t, "set", "k", value)
+		return strings.TrimSpace(w.run(t, "vega", "version", "k").out)
+	}
+	first := set("c")
+	second := set("d")
+	w.run(t, "--json", "changes", "k", "--from", first, "--limit", "1").want(t, exitOK,
+		fmt.Sprintf(`{"key":"k","position":"%s@00000001","type":"modified","value":"d","version":%s}`+"\n", second, second), "")
+}
+
+func TestChanges_PrintsTransactionsAndSaysThatAHashIsLeftOut(t *testing.T) {
+	w := serve(t, func(c *vegadb.Config) {
+		c.InMemory = false
+		c.DataDir = t.TempDir()
+		c.Fsync = "never"
+		c.Partitions = 2
+	})
+	// first runs a command until changes has printed a line.
+	first := func(args ...string) result {
+		done := make(chan result)
+		go func() { done <- w.run(t, append([]string{"--json", "changes", "--limit", "1"}, args...)...) }()
+		for n := 0; ; n++ {
+			w.run(t, "hset", "h", "f", fmt.Sprint(n))
+			select {
+			case r := <-done:
+				return r
+			default:
+			}
+		}
+	}
+	first("h").want(t, exitOK, `~"value_left_out":"not a byte string"`, "")
+	first().want(t, exitOK, `~"args":["HSET","h","f",`, "")
+
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{w.env["VEGA_ADDR"]}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	feed, err := db.Feed(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.run(t, "-n", "2", "mset", "b", "x\ty", "a", "\xff")
+	from := []string{"changes", "--limit", "1", "--from", feed.Position()}
+	w.run(t, from...).want(t, exitOK, "~1\t2\tSET\tb\tx\\ty\n1\t2\tSET\ta\t", "")
+	w.run(t, append(from, "--json")...).want(t, exitOK, `~"args_base64":["U0VU","YQ==","/w=="]}],"position":"`, "")
+}

@@ -1,0 +1,264 @@
+package clientcmd
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+// checkFlags are the flags of check.
+type checkFlags struct {
+	consistency string
+	duration    time.Duration
+	callers     int
+	keys        int
+	rate        float64
+	maxAge      time.Duration
+	judge       string
+	prefix      string
+	seed        uint64
+	keep        bool
+	txns        bool
+	historyFile string
+	htmlFile    string
+}
+
+// Values of --judge: which finding sets the exit code.
+const (
+	judgeLevel  = "level"
+	judgeStrict = "linearizable"
+)
+
+func (a *app) checkCommand() *cobra.Command {
+	var f checkFlags
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Check that the server keeps its guarantees while you cause faults",
+		Long: `Check that the server or the cluster keeps its guarantees.
+
+Callers put, get, delete, compare-and-put and increment keys with a new prefix, and record
+every reply. Meanwhile you can cause faults: kill a node, pause it, cut its network, or let
+a new node join. At the end, every key is read again and the history is checked:
+
+  legal      the guarantees explain every reply
+  illegal    they do not: the shortest history that shows this is printed (exit code 9)
+  unknown    the search has reached its limits (exit code 11)
+
+--consistency sets the level of the reads, and each level has its own guarantee. Linearizable
+and lease reads return the latest write, session reads at least what their caller has seen,
+bounded reads nothing older than --max-age, and local reads any earlier write. For the last
+three, the report also says whether the reads were linearizable by chance. With
+--judge linearizable, that decides the exit code.
+
+--transactions adds as many callers that send requests with several keys: EXEC, WATCH, Transact,
+scripts, MSET, MGET, RENAME, LMOVE and BLPOP. These must be strictly serializable. A hash tag
+in --prefix keeps their keys in one partition.
+
+Ctrl-C ends the work early and checks the history so far. The keys are deleted unless the
+check finds a problem with them.`,
+		Example: `  vega-client check
+  vega-client check --duration 1m                       and kill -9 a node meanwhile
+  vega-client check --transactions
+  vega-client check --consistency local --judge linearizable --duration 1m
+  vega-client check --rate 0 --callers 64 --keys 32 --history history.json
+  vega-client check --duration 0                        until Ctrl-C`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !cmd.Flags().Changed("seed") {
+				f.seed = a.Seed() >> 12 // small enough to be exact in JSON and easy to type
+			}
+			o, err := f.options(a)
+			if err != nil {
+				return err
+			}
+			return a.check(cmd.Context(), &f, o)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.consistency, "consistency", "linearizable",
+		"`LEVEL` of the reads: linearizable, lease, session, bounded or local")
+	flags.DurationVarP(&f.duration, "duration", "d", 10*time.Second, "duration of the work; 0: until Ctrl-C")
+	flags.IntVarP(&f.callers, "callers", "c", 8, "number of goroutines; each sends one request at a time")
+	flags.IntVar(&f.keys, "keys", 8, "number of registers, and also of counters, in use at the same time")
+	flags.Float64Var(&f.rate, "rate", 1000,
+		"approximate requests per second of all callers; 0: as fast as replies arrive")
+	flags.DurationVar(&f.maxAge, "max-age", time.Second, "maximum age of a bounded read")
+	flags.StringVar(&f.judge, "judge", judgeLevel,
+		"`WHAT` sets the exit code: level (the guarantee of the reads' level) or linearizable")
+	flags.StringVar(&f.prefix, "prefix", "check:", "`PREFIX` of the keys; the run adds its seed and time")
+	flags.Uint64Var(&f.seed, "seed", 0,
+		"use the seed of an earlier run to repeat its requests (default: random, printed)")
+	flags.BoolVar(&f.txns, "transactions", false, "also check requests with several keys")
+	flags.BoolVar(&f.keep, "keep", false, "do not delete the keys at the end")
+	flags.StringVar(&f.historyFile, "history", "", "write all requests and replies to `FILE`, one JSON object per line")
+	flags.StringVar(&f.htmlFile, "html", "", "write a picture of the first illegal history to `FILE`, for a browser")
+	return cmd
+}
+
+func (f *checkFlags) options(a *app) (o checker.Options, err error) {
+	var level history.Level
+	switch f.consistency {
+	case "linearizable":
+	case "lease", "session", "bounded", "local":
+		level = history.Level(f.consistency)
+	default:
+		return o, usagef("--consistency %s: use linearizable, lease, session, bounded or local", f.consistency)
+	}
+	switch {
+	case f.judge != judgeLevel && f.judge != judgeStrict:
+		return o, usagef("--judge %s: use %s or %s", f.judge, judgeLevel, judgeStrict)
+	case f.callers < 1 || f.callers > 1000:
+		return o, usagef("--callers %d: from 1 to 1000", f.callers)
+	case f.keys < 1 || f.keys > 10_000:
+		return o, usagef("--keys %d: from 1 to 10000", f.keys)
+	case f.duration < 0 || f.rate < 0 || f.maxAge <= 0:
+		return o, usagef("--duration and --rate must not be negative, --max-age must be above zero")
+	}
+	// Use a new prefix for each run. Old keys of a run with the same seed would look like lost writes.
+	f.prefix += fmt.Sprintf("%d-%s:", f.seed, strconv.FormatInt(a.Now().UnixMilli(), 36))
+	w := history.Workload{
+		Seed: f.seed, Clients: f.callers, Keys: f.keys, Levels: []history.Level{level}, MaxAge: f.maxAge,
+		Timeout: a.timeout, Prefix: f.prefix,
+	}
+	if f.rate > 0 {
+		w.Pause = time.Duration(float64(f.callers) / f.rate * float64(time.Second))
+	}
+	return checker.Options{Workload: w, For: f.duration, Keep: f.keep}, nil
+}
+
+func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error {
+	db, err := a.db(ctx)
+	if err != nil {
+		return err
+	}
+	if f.txns {
+		o.Dial, err = a.anyNodeDialer(db)
+		if err != nil {
+			return err
+		}
+	}
+	line := a.statusLine()
+	note := func(text string) { a.showOrPrint(line, text) }
+	o.OnTick = func(t checker.Tick) { note(a.checkTick(t, f.duration)) }
+	o.OnPhase = func(p checker.Phase) {
+		if p != checker.Working {
+			note(string(p))
+		}
+	}
+	a.informf(a.errStyle().dim("checking %s, %s reads, keys %s…, seed %d; Ctrl-C stops and checks"),
+		a.conn.address, f.consistency, f.prefix, f.seed)
+	r, err := checker.Run(ctx, db, o)
+	line.wipe()
+	if err != nil {
+		return err
+	}
+	if a.json {
+		writeJSON(a.Out, checkJSON(f, r))
+	} else {
+		a.print(checkText(f, r, a.outStyle()))
+	}
+	if err := f.writeFiles(r); err != nil {
+		return err
+	}
+	return f.judged(r)
+}
+
+// anyNodeDialer returns a function that connects to a random node in the Redis protocol.
+func (a *app) anyNodeDialer(db *client.Client) (func(context.Context) (net.Conn, error), error) {
+	o, err := a.options(a.timeout)
+	return func(ctx context.Context) (net.Conn, error) {
+		addresses := slices.Clone(o.Addresses)
+		if t, err := db.Topology(ctx); err == nil && len(t.Nodes) > 1 {
+			for _, n := range t.Nodes {
+				addresses = append(addresses, n.Address)
+			}
+		}
+		server := redisServer(o, addresses[rand.IntN(len(addresses))])
+		r, err := dialOne(ctx, &server, [][]string{{"PING"}})
+		if err != nil {
+			return nil, err
+		}
+		return r.conn.Conn, nil
+	}, err
+}
+
+// judged returns an error with the exit code that --judge asks for.
+func (f *checkFlags) judged(r *checker.Result) error {
+	switch verdict := f.verdict(r); {
+	case verdict == history.Illegal:
+		return &silentError{exitCheck}
+	case verdict != history.Legal || r.Unread > 0:
+		return &silentError{exitUndecided}
+	}
+	return nil
+}
+
+// verdict returns the worse one of the verdicts on single keys and on transactions.
+func (f *checkFlags) verdict(r *checker.Result) history.Verdict {
+	verdict := f.decides(r).Verdict
+	if r.Transactions != nil && r.Transactions.Verdict != history.Legal && verdict != history.Illegal {
+		return r.Transactions.Verdict
+	}
+	return verdict
+}
+
+func (f *checkFlags) decides(r *checker.Result) *history.Report {
+	if f.judge == judgeStrict && r.AsLinearizable != nil {
+		return r.AsLinearizable
+	}
+	return &r.Promised
+}
+
+func (a *app) checkTick(t checker.Tick, of time.Duration) string {
+	text := fmt.Sprintf("%4.0f s  %s ok, %s failed, %s unknown",
+		t.Elapsed.Seconds(), status.Thousands(t.OK), status.Thousands(t.Failed), status.Thousands(t.Unknown))
+	if of > 0 {
+		text = bar(float64(t.Elapsed)/float64(of)) + "  " + text
+	}
+	if t.Silent > 0 {
+		text += a.errStyle().yellow(fmt.Sprintf("  no answer for %.0f s", t.Silent.Seconds()))
+	}
+	return text
+}
+
+// writeFiles writes the files that the flags ask for.
+func (f *checkFlags) writeFiles(r *checker.Result) error {
+	if f.historyFile != "" {
+		if err := createFile(f.historyFile, func(w io.Writer) error { return writeHistory(w, r) }); err != nil {
+			return fmt.Errorf("--history: %w", err)
+		}
+	}
+	problems := f.decides(r).Problems
+	if f.htmlFile == "" || len(problems) == 0 {
+		return nil
+	}
+	if err := createFile(f.htmlFile, problems[0].WriteHTML); err != nil {
+		return fmt.Errorf("--html: %w", err)
+	}
+	return nil
+}
+
+func writeHistory(w io.Writer, r *checker.Result) error {
+	out := bufio.NewWriter(w) // it keeps the first error for Flush
+	for _, op := range r.History {
+		writeJSON(out, op)
+	}
+	if r.Transactions != nil {
+		for _, t := range r.Transactions.History {
+			writeJSON(out, t)
+		}
+	}
+	return out.Flush()
+}

@@ -1,0 +1,147 @@
+package clientcmd
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+// checkText returns the result of a check as text.
+func checkText(f *checkFlags, r *checker.Result, s style) string {
+	var out strings.Builder
+	fmt.Fprintf(&out,
+		"%s operations on %s keys in %s by %d callers, %s reads: %s ok, %s failed, %s with unknown outcome\n",
+		status.Thousands(r.Promised.Ops), status.Thousands(r.Promised.Keys),
+		inSeconds(r.Took.Seconds()), f.callers, f.consistency,
+		status.Thousands(r.Promised.OK), status.Thousands(r.Promised.Failed),
+		status.Thousands(r.Promised.Unknown))
+	fmt.Fprintf(&out, "longest time without an answer: %s\n", r.Silence.Round(time.Millisecond))
+	if r.Full {
+		out.WriteString(
+			"the work ended early because the history was full: use a lower --rate or a shorter --duration\n")
+	}
+	if r.Unread > 0 {
+		out.WriteString(s.yellow(fmt.Sprintf("%s keys could not be read at the end: writes to them may be missing\n",
+			status.Thousands(r.Unread))))
+	}
+	fmt.Fprintf(&out, "%s: %s\n", verdictText(r.Promised.Verdict, s), promised(f, r.Promised.Verdict))
+	writeProblems(&out, &r.Promised)
+	if strict := r.AsLinearizable; strict != nil {
+		switch strict.Verdict {
+		case history.Legal:
+			out.WriteString("the reads were also linearizable\n")
+		case history.Illegal:
+			fmt.Fprintf(&out, "%s; %s reads do not guarantee that. Example:\n",
+				s.bold("not linearizable"), f.consistency)
+			example := *strict
+			example.MoreProblems += max(len(strict.Problems)-1, 0)
+			example.Problems = strict.Problems[:min(1, len(strict.Problems))]
+			writeProblems(&out, &example)
+		default:
+			out.WriteString("it is unknown whether the reads were linearizable\n")
+		}
+	}
+	if r.Transactions != nil {
+		writeTransactions(&out, r.Transactions, s)
+	}
+	writeRest(&out, f, r)
+	return out.String()
+}
+
+func writeTransactions(out *strings.Builder, r *checker.TransactionReport, s style) {
+	total := r.Total()
+	fmt.Fprintf(out, "transactions: %s ok, %s failed, %s with unknown outcome\n",
+		status.Thousands(total.OK), status.Thousands(total.Failed), status.Thousands(total.Unknown))
+	if forms := r.Untested(); len(forms) > 0 {
+		out.WriteString(s.yellow("never successful, and so not checked: "+strings.Join(forms, ", ")) + "\n")
+	}
+	fmt.Fprintf(out, "%s: %s\n", verdictText(r.Verdict, s),
+		withVerdict("transactions are strictly serializable", r.Verdict))
+	out.WriteString(r.Evidence())
+}
+
+func verdictText(v history.Verdict, s style) string {
+	switch v {
+	case history.Legal:
+		return s.green("legal")
+	case history.Illegal:
+		return s.red("illegal")
+	}
+	return s.yellow("unknown")
+}
+
+// promised describes the guarantee that the verdict is about.
+func promised(f *checkFlags, v history.Verdict) string {
+	level := map[string]string{
+		"linearizable": "writes and reads are linearizable",
+		"lease":        "writes and lease reads are linearizable",
+		"session":      "writes are linearizable, and reads return at least what their caller has seen",
+		"bounded":      fmt.Sprintf("writes are linearizable, and reads are at most %s old", f.maxAge),
+		"local":        "writes are linearizable, and reads return values that were written",
+	}[f.consistency]
+	return withVerdict(level, v)
+}
+
+func withVerdict(guarantee string, v history.Verdict) string {
+	switch v {
+	case history.Legal:
+		return guarantee
+	case history.Illegal:
+		return "it does not hold that " + guarantee
+	}
+	return "the search was given up; whether " + guarantee + " is not known"
+}
+
+func writeProblems(out *strings.Builder, r *history.Report) {
+	for _, p := range r.Problems {
+		out.WriteString(p.String())
+	}
+	if r.MoreProblems > 0 {
+		fmt.Fprintf(out, "and %s more\n", status.Thousands(r.MoreProblems))
+	}
+	if len(r.Undecided) > 0 {
+		fmt.Fprintf(out, "given up for %s\n", strings.Join(r.Undecided, ", "))
+	}
+}
+
+// writeRest lists what the check has left on the server, and the command that repeats it.
+func writeRest(out *strings.Builder, f *checkFlags, r *checker.Result) {
+	if r.Left > 0 {
+		why := ""
+		if r.Clean != nil {
+			why = ": " + plainMessage(r.Clean)
+		}
+		fmt.Fprintf(out, "%s keys that start with %s are left in the store%s\n",
+			status.Thousands(r.Left), f.prefix, why)
+	}
+	fmt.Fprintf(out, "seed %d\n", f.seed)
+}
+
+// checkJSON returns the result of a check for programs.
+func checkJSON(f *checkFlags, r *checker.Result) any {
+	return struct {
+		Verdict        history.Verdict `json:"verdict"`
+		Consistency    string          `json:"consistency"`
+		Judge          string          `json:"judge"`
+		Seconds        float64         `json:"seconds"`
+		LongestSilence float64         `json:"longest_silence_ms"`
+		Full           bool            `json:"history_full"`
+		Unread         int             `json:"unread"`
+		Left           int             `json:"keys_left"`
+		Prefix         string          `json:"prefix"`
+		Seed           uint64          `json:"seed"`
+		Callers        int             `json:"callers"`
+		Promised       history.Report  `json:"promised"`
+		AsLinearizable *history.Report `json:"as_linearizable,omitempty"`
+
+		Transactions *checker.TransactionReport `json:"transactions,omitempty"`
+	}{
+		f.verdict(r), f.consistency, f.judge, r.Took.Seconds(),
+		float64(r.Silence.Microseconds()) / 1e3, r.Full, r.Unread, r.Left,
+		f.prefix, f.seed, f.callers, r.Promised, r.AsLinearizable, r.Transactions,
+	}
+}

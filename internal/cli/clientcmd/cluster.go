@@ -1,0 +1,179 @@
+package clientcmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// clusterCommand returns the cluster command with its subcommands.
+func (a *app) clusterCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "cluster",
+		Short: "Show or change a cluster: nodes, placement, shared settings",
+		Long: `Show or change a cluster: nodes, placement of replicas, shared settings. A single server
+is a cluster of one node, so status, settings and users work there, too. backup, restore,
+history and undo are commands of their own.
+
+Any node can execute these commands. --addr accepts several addresses, separated by commas,
+and uses the first that answers. The user must be an administrator.
+
+A NODE is a name as in cluster nodes, an address (host:port), or at least 4 digits of an id.`,
+		Example: `  vega-client cluster status
+  vega-client cluster drain db3 --wait
+  vega-client cluster settings archive s3://my-bucket/vegadb`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return unknownCommand(cmd, args[0])
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(
+		a.withVerbose(a.clusterStatusCommand()), a.withVerbose(a.clusterNodesCommand()),
+		a.withVerbose(a.clusterPartitionsCommand()),
+		a.clusterDrainCommand(), a.clusterUndrainCommand(), a.clusterRemoveCommand(),
+		a.clusterTransferCommand(), a.clusterSplitCommand(), a.clusterVerifyCommand(), a.clusterReplaceCommand(),
+		a.clusterRebalanceCommand(), a.clusterPauseCommand(), a.clusterResumeCommand(),
+		a.clusterSettingsCommand(), a.clusterUsersCommand(), a.clusterTokenCommand(),
+	)
+	return cmd
+}
+
+// admin sends an administrative request. It repeats the request if the reply is lost, because repeating has
+// no further effect.
+func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (json.RawMessage, error) {
+	db, err := a.db(ctx)
+	if err != nil {
+		return nil, err
+	}
+	body := request.Append(nil)
+	text, err := db.Admin(ctx, body)
+	if errors.Is(err, client.ErrUnknownOutcome) && ctx.Err() == nil {
+		text, err = db.Admin(ctx, body)
+	}
+	// The cluster refuses a removal by force until it is sure that the node is down.
+	giveUp := a.Now().Add(15 * time.Second)
+	for request.Force && errors.Is(err, client.ErrInvalidArgument) && a.Now().Before(giveUp) {
+		if !a.seemsDown(ctx, request.Node) || !timeutil.Sleep(ctx, 200*time.Millisecond) {
+			break
+		}
+		text, err = db.Admin(ctx, body)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(text, reply); err != nil {
+		return nil, fmt.Errorf("the server's reply to %s is not the expected JSON: %w", request.Op, err)
+	}
+	return text, nil
+}
+
+// clusterStatus requests the status of the cluster.
+func (a *app) clusterStatus(ctx context.Context) (*view, error) {
+	var st wire.ClusterStatus
+	_, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminStatus}, &st)
+	return newView(&st), err
+}
+
+// resolve finds the node for a NODE argument. A name or an address can match several nodes, for example one
+// that is down and its replacement.
+func resolve(v *view, arg string) (*wire.NodeStatus, error) {
+	var found *wire.NodeStatus
+	var all, candidates []string
+	for i := range v.Status.Nodes {
+		n := &v.Status.Nodes[i]
+		all = append(all, n.Name)
+		if describes(n, arg) {
+			found = n
+			candidates = append(candidates, fmt.Sprintf("%s (%s, %s)", n.Name, n.Addr, n.State))
+		}
+	}
+	switch len(candidates) {
+	case 0:
+		return nil, notFoundf("there is no node %q; the nodes are %s (a node whose removal is complete is not listed)",
+			arg, strings.Join(all, ", "))
+	case 1:
+		return found, nil
+	}
+	return nil, notFoundf("%q may be %s: give one of these names", arg, strings.Join(candidates, " or "))
+}
+
+// leastIDDigits keeps a short name such as db1 from matching the id of another node.
+const leastIDDigits = 4
+
+// describes reports whether a NODE argument describes a node. It accepts each form that meta.State.NameOf may
+// give the node's name, so a name from an earlier status still works when other nodes have come or gone.
+func describes(n *wire.NodeStatus, arg string) bool {
+	name, _, _ := strings.Cut(n.Name, "/")
+	name, _, _ = strings.Cut(name, ":")
+	_, port, _ := net.SplitHostPort(n.Addr)
+	before, digits, _ := strings.Cut(arg, "/")
+	switch {
+	case before == name, before == name+":"+port:
+		return strings.HasPrefix(n.ID, digits)
+	case strings.Contains(arg, ":"):
+		return n.State != wire.NodeRemoved && slices.Contains([]string{n.Addr, n.PeerAddr, n.AdminAddr}, arg)
+	}
+	return len(arg) >= leastIDDigits && strings.HasPrefix(n.ID, strings.ToLower(arg))
+}
+
+// findNode requests the status and finds the node in it.
+func (a *app) findNode(ctx context.Context, name string) (*view, *wire.NodeStatus, error) {
+	v, err := a.clusterStatus(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	n, err := resolve(v, name)
+	return v, n, err
+}
+
+// findPartition requests the status, and looks up the arguments PARTITION [NODE] in it. n is nil without a NODE.
+func (a *app) findPartition(ctx context.Context, args []string) (v *view, number int, n *wire.NodeStatus, err error) {
+	number, err = strconv.Atoi(args[0])
+	if err != nil || number < 0 {
+		return nil, 0, nil, usagef("PARTITION %q is not the number of a partition", args[0])
+	}
+	v, err = a.clusterStatus(ctx)
+	if err == nil && len(args) > 1 {
+		n, err = resolve(v, args[1])
+	}
+	if err == nil && number >= len(v.Status.Partitions) {
+		err = usagef("PARTITION %d: the cluster has partitions 0 to %d", number, len(v.Status.Partitions)-1)
+	}
+	return v, number, n, err
+}
+
+// change sends a request and prints the result. It prints done if something has changed, and already if
+// not. If done ends with a colon, the server's details follow.
+func (a *app) change(ctx context.Context, request wire.AdminRequest, done, already string) error {
+	var reply wire.AdminReply
+	text, err := a.admin(ctx, request, &reply)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return a.printf("%s\n", text)
+	}
+	words, more := strings.CutSuffix(done, ":")
+	switch {
+	case !reply.Changed:
+		words = already
+	case more && reply.Message != "":
+		words += ": " + reply.Message
+	}
+	return a.printResult(words, nil)
+}

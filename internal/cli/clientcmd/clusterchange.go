@@ -1,0 +1,442 @@
+package clientcmd
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func (a *app) clusterDrainCommand() *cobra.Command {
+	var wait waitFlags
+	cmd := &cobra.Command{
+		Use:   "drain NODE",
+		Short: "Move a node's replicas elsewhere; it stays a member",
+		Long: `Move all replicas and leaderships of a node to other nodes, for example before a longer service
+of its machine. The node stays a member, and clients are not interrupted. The cluster does the
+work, so you may interrupt this command; undrain cancels the drain. To remove a node instead,
+use remove.`,
+		Example: `  vega-client cluster drain db3 --wait
+  vega-client cluster drain 10.0.0.3:8342`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.emptyNode(cmd.Context(), args[0], wire.AdminRequest{Op: wire.AdminDrain}, wait)
+		},
+	}
+	wait.bind(cmd, "wait until the node has no replicas")
+	return cmd
+}
+
+// warn prints what an administrator should know before a request.
+func (a *app) warn(v *view, request *wire.AdminRequest) {
+	if a.json {
+		return
+	}
+	for _, text := range v.Warnings(request) {
+		a.warnf("%s", text)
+	}
+}
+
+// begin is change for work that the cluster does in the background. It also prints which command waits
+// until that is done.
+func (a *app) begin(ctx context.Context, request wire.AdminRequest, done, already, until, command string) error {
+	err := a.change(ctx, request, done, already)
+	if err == nil {
+		a.informf("to see the progress: vega-client cluster status; to wait until %s: vega-client cluster %s",
+			until, command)
+	}
+	return err
+}
+
+// changeAndWait requests a drain or a removal. It shows the progress until the node is empty, or until it
+// is no longer a member and other nodes have all replicas.
+func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name string, within time.Duration) error {
+	if _, err := a.admin(ctx, request, new(wire.AdminReply)); err != nil {
+		return err
+	}
+	node := request.Node
+	remove := request.Op == wire.AdminRemove
+	begin := a.Now()
+	total := 0
+	began := false
+	undone := false
+	err := a.waitFor(ctx, within, func(v *view) (bool, string) {
+		n := v.Node(node)
+		switch {
+		case n == nil:
+			return true, ""
+		case !status.MayHold(n):
+			began = true
+		case began:
+			undone = true
+			return true, ""
+		default: // the node that has answered does not know about the request yet
+			return false, name + " has not started"
+		}
+		total = max(total, n.Replicas)
+		return n.Replicas == 0 && n.Leads == 0 && !remove, drainText(v, n, total, a.since(begin))
+	})
+	switch {
+	case undone:
+		return notYet(name + " is no longer being emptied: somebody has cancelled this")
+	case err != nil:
+		if ctx.Err() != nil {
+			undo := "; vega-client cluster undrain " + name + " cancels it"
+			if request.Force {
+				undo = ""
+			}
+			a.informf("it continues without this command%s", undo)
+		}
+		return err
+	}
+	took := a.since(begin)
+	format := "%s is empty: %s moved in %s"
+	switch {
+	case request.Force:
+		format = "%s is no longer a member: %s created in %s"
+	case remove:
+		format = "%s is no longer a member: %s moved in %s"
+	}
+	words := fmt.Sprintf(format, name, countOf(total, "replica"), span(took))
+	return a.printResult(words, map[string]any{
+		"node":           node,
+		"name":           name,
+		"replicas_moved": total,
+		"seconds":        took.Truncate(time.Millisecond).Seconds(),
+	})
+}
+
+// drainText returns the progress line of a drain.
+func drainText(v *view, n *wire.NodeStatus, total int, elapsed time.Duration) string {
+	done := float64(total - n.Replicas)
+	rate := int64(0)
+	for _, m := range v.Status.Moves {
+		if m.From == n.ID {
+			done += min(max(m.Percent, 0), 100) / 100
+			rate += m.BytesPerSecond
+		}
+	}
+	share := min(done/float64(max(total, 1)), 1)
+	text := fmt.Sprintf("%s of %s left", status.Thousands(n.Replicas), countOf(total, "replica"))
+	if rate > 0 {
+		text += ", " + byteSize(rate) + "/s"
+	}
+	text = withProgress(text, share, elapsed)
+	if v.Status.Paused {
+		text += " (placement is paused)"
+	}
+	return text
+}
+
+func (a *app) clusterUndrainCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "undrain NODE",
+		Short:   "Cancel a drain: the node may hold replicas again",
+		Example: `  vega-client cluster undrain db3`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			_, n, err := a.findNode(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminUndrain, Node: n.ID},
+				n.Name+" may hold replicas again", n.Name+" was not being drained")
+		},
+	}
+}
+
+func (a *app) clusterRemoveCommand() *cobra.Command {
+	var force bool
+	var wait waitFlags
+	cmd := &cobra.Command{
+		Use:   "remove NODE",
+		Short: "Remove a node from the cluster permanently",
+		Long: `Move all replicas of a node to other nodes, as drain does, and then end its membership. The
+node's id can never be used again: to come back, its machine needs an empty data directory.
+
+With --force, a node that is down and will not come back is removed immediately, for example if its
+disk is lost. Its partitions get new replicas from the remaining copies. With --wait, the command
+waits until that is done. If a partition has no majority left, this does not help: start the node
+again, or restore a backup.`,
+		Example: `  vega-client cluster remove db3 --wait
+  vega-client cluster remove db3 --force     its disk is lost`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.emptyNode(cmd.Context(), args[0], wire.AdminRequest{Op: wire.AdminRemove, Force: force}, wait)
+		},
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "remove it immediately: the node is down and will not come back")
+	wait.bind(cmd, "wait until the node is no longer a member and other nodes have its replicas")
+	return cmd
+}
+
+// seemsDown reports whether a node does not answer. The cluster needs some more seconds until it is
+// sure, and refuses to remove the node by force before that.
+func (a *app) seemsDown(ctx context.Context, node string) bool {
+	v, err := a.clusterStatus(ctx)
+	if err != nil {
+		return false
+	}
+	n := v.Node(node)
+	return n != nil && n.State == wire.NodeDown
+}
+
+// emptyNode sends a request that drains or removes the node that the user has named.
+func (a *app) emptyNode(ctx context.Context, node string, request wire.AdminRequest, wait waitFlags) error {
+	v, n, err := a.findNode(ctx, node)
+	if err != nil {
+		return err
+	}
+	request.Node = n.ID
+	a.warn(v, &request)
+	switch name := n.Name; {
+	case wait.on:
+		return a.changeAndWait(ctx, request, name, wait.within)
+	case request.Op == wire.AdminDrain:
+		return a.begin(ctx, request, name+" is being drained:", name+" was being drained already",
+			"it is empty", "drain "+name+" --wait")
+	case request.Force:
+		return a.begin(ctx, request, name+" is no longer a member:", name+" was not a member",
+			"all replicas exist again", "status --wait")
+	default:
+		return a.begin(ctx, request, name+" is being removed:", name+" was being removed already",
+			"it is no longer a member", "remove "+name+" --wait")
+	}
+}
+
+func (a *app) clusterTransferCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "transfer PARTITION NODE",
+		Short: "Transfer the leadership of a partition to a node",
+		Long: `Make a node the leader of a partition. It must have an up-to-date replica. Later, the cluster
+may move the leadership again to balance the nodes.`,
+		Example: `  vega-client cluster transfer 12 db3
+  vega-client cluster transfer 12 10.0.0.3:8342`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			_, p, n, err := a.findPartition(cmd.Context(), args)
+			if err != nil {
+				return err
+			}
+			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminTransfer, Node: n.ID, Partition: &p},
+				fmt.Sprintf("the leadership of partition %d moves to %s", p, n.Name),
+				fmt.Sprintf("partition %d was already led by %s", p, n.Name))
+		},
+	}
+}
+
+func (a *app) clusterSplitCommand() *cobra.Command {
+	var force bool
+	var wait waitFlags
+	cmd := &cobra.Command{
+		Use:   "split PARTITION",
+		Short: "Split a partition into two",
+		Long: `Give the upper half of a partition's slots to a new partition, so that more nodes can share the
+work. The nodes copy the entries in the background, and requests only wait for an
+election. A split cannot be undone. A cluster that began without --partitions splits them
+by itself: see "vega-client cluster settings auto-split".`,
+		Example: `  vega-client cluster split 3 --wait`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx := cmd.Context()
+			before, p, _, err := a.findPartition(ctx, args)
+			if err != nil {
+				return err
+			}
+			words := fmt.Sprintf("partition %d is being split:", p)
+			err = a.change(ctx,
+				wire.AdminRequest{Op: wire.AdminSplit, Partition: &p, Force: force}, words, words)
+			if err != nil || !wait.on {
+				return err
+			}
+			begin := a.Now()
+			err = a.waitFor(ctx, wait.within, func(v *view) (bool, string) {
+				return p < len(v.Status.Partitions) &&
+						v.Status.Partitions[p].Slots != before.Status.Partitions[p].Slots,
+					fmt.Sprintf("partition %d is being split", p)
+			})
+			if err != nil {
+				return err
+			}
+			words = fmt.Sprintf("partition %d was split in %s", p, span(a.since(begin)))
+			return a.printResult(words, map[string]any{"partition": p})
+		},
+	}
+	wait.bind(cmd, "wait until the new partition has a leader")
+	cmd.Flags().BoolVar(&force, "force", false,
+		"split the only partition of a cluster: afterwards, transactions across partitions are slower")
+	return cmd
+}
+
+func (a *app) clusterRebalanceCommand() *cobra.Command {
+	var wait waitFlags
+	cmd := &cobra.Command{
+		Use:   "rebalance",
+		Short: "Balance replicas and leaders over the nodes now",
+		Long: `Compare the placement of replicas and leaders with the ideal one, and start the necessary moves.
+The cluster does this automatically at regular intervals and when nodes come and go. This command
+starts it now.`,
+		Example: `  vega-client cluster rebalance
+  vega-client cluster rebalance --wait`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			ctx := cmd.Context()
+			v, err := a.clusterStatus(ctx)
+			if err != nil {
+				return err
+			}
+			request := wire.AdminRequest{Op: wire.AdminRebalance}
+			a.warn(v, &request)
+			if !wait.on {
+				words := "the cluster checks the placement and starts the necessary moves"
+				return a.begin(ctx, request, words, words,
+					"no more moves are necessary", "rebalance --wait")
+			}
+			if _, err := a.admin(ctx, request, new(wire.AdminReply)); err != nil {
+				return err
+			}
+			return a.waitForBalance(ctx, wait.within, v.Status)
+		},
+	}
+	wait.bind(cmd, "wait until no more moves are necessary")
+	return cmd
+}
+
+// pollsWithoutMoves is how many requests in a row must show no moves. There may be a short time without moves
+// between two of them.
+const pollsWithoutMoves = 4
+
+func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *wire.ClusterStatus) error {
+	begin := a.Now()
+	moved := 0
+	withoutMoves := 0
+	err := a.waitFor(ctx, within, func(v *view) (bool, string) {
+		moving := 0
+		for _, p := range v.Status.Partitions {
+			if p.Moving {
+				moving++
+			}
+		}
+		moving = max(moving, len(v.Status.Moves))
+		moved = movedReplicas(before, v.Status)
+		text := fmt.Sprintf("%s moved, %s on the move", countOf(moved, "replica"), countOf(moving, "partition"))
+		if v.Status.Paused {
+			text += " (placement is paused)"
+		}
+		withoutMoves++
+		if moving > 0 {
+			withoutMoves = 0
+		}
+		return withoutMoves == pollsWithoutMoves, text
+	})
+	if err != nil {
+		return err
+	}
+	words := fmt.Sprintf("the cluster is balanced: %s moved in %s",
+		countOf(moved, "replica"), span(a.since(begin)))
+	if moved == 0 {
+		words = "the cluster is balanced: no moves were necessary"
+	}
+	return a.printResult(words, map[string]any{"replicas_moved": moved})
+}
+
+// movedReplicas counts the replicas on nodes that had no replica of the same partition before. The cluster
+// moves only a few partitions at a time, so no single status shows all moves.
+func movedReplicas(before, now *wire.ClusterStatus) (count int) {
+	for i := range min(len(before.Partitions), len(now.Partitions)) {
+		for _, r := range now.Partitions[i].Replicas {
+			if !status.HasReplica(&before.Partitions[i], r.Node) {
+				count++
+			}
+		}
+	}
+	return count
+}
+
+func (a *app) clusterPauseCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "pause",
+		Short: "Stop all moves of replicas until resume, for maintenance",
+		Long: `Move no replicas until resume, not even for drains. Leaders still change when nodes come and go,
+so reads and writes work.`,
+		Example: `  vega-client cluster pause`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminPause},
+				"placement is paused", "placement was already paused")
+		},
+	}
+}
+
+func (a *app) clusterResumeCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "resume",
+		Short:   "Continue moves after a pause",
+		Example: `  vega-client cluster resume`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminResume},
+				"placement continues", "placement was not paused")
+		},
+	}
+}
+
+func (a *app) clusterSettingsCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "settings [KEY [VALUE]]",
+		Short: "List the settings that all nodes share, or set one",
+		Long: `List the settings that all nodes share, print one, or set one. A change applies to all nodes and
+is permanent. The settings of a single node are in its configuration file.`,
+		Example: `  vega-client cluster settings
+  vega-client cluster settings replicas
+  vega-client cluster settings replicas 5`,
+		Args: between(0, "KEY", "VALUE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request := wire.AdminRequest{Op: wire.AdminSettings}
+			if len(args) == 2 {
+				request.Key = args[0]
+				request.Value = args[1]
+			}
+			var reply wire.AdminSettingsReply
+			if _, err := a.admin(cmd.Context(), request, &reply); err != nil {
+				return err
+			}
+			return a.printSettings(&reply, args)
+		},
+	}
+}
+
+func (a *app) printSettings(reply *wire.AdminSettingsReply, args []string) error {
+	if len(args) == 0 {
+		return a.printSettingsTable(reply)
+	}
+	for _, s := range reply.Settings {
+		if s.Key != args[0] {
+			continue
+		}
+		switch {
+		case a.json:
+			return a.printJSON(s)
+		case len(args) == 1:
+			return a.printf("%s\n", s.Value)
+		case !reply.Changed:
+			return a.printDone(s.Key+" was "+s.Value+" already", s.Value, nil)
+		}
+		return a.printDone(s.Key+" is "+s.Value+" on every node", s.Value, nil)
+	}
+	return notFoundf("there is no setting %q; vega-client cluster settings lists them", args[0])
+}
+
+func (a *app) printSettingsTable(reply *wire.AdminSettingsReply) error {
+	if a.json {
+		return printEach(a, reply.Settings)
+	}
+	columns := []column{leftAligned("setting"), flexible("value", 10),
+		flexible("default", 8), flexible("is", 20)}
+	var rows [][]cell
+	for _, s := range reply.Settings {
+		row := plainCells(s.Key, s.Value, s.Default, s.Describe)
+		row[0].paint = style.bold
+		if s.Value != s.Default {
+			row[1].paint = style.cyan
+		}
+		rows = append(rows, row)
+	}
+	return a.print(a.layout().table(columns, rows))
+}

@@ -1,0 +1,239 @@
+package clientcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func (a *app) clusterStatusCommand() *cobra.Command {
+	var check bool
+	var wait waitFlags
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Print the state of the cluster, its nodes, and moves in progress",
+		Long: `Print the state of the cluster, its nodes, and the replicas that are being moved:
+
+  healthy      every partition works and has all its replicas. The cluster survives the loss
+               of any one node, unless the same line says that it is too small for that
+  degraded     every partition works, but nodes, replicas or links are missing, or replicas differ
+  unavailable  some partition does not work, or a new cluster does not take writes yet
+
+If writes have crossed partitions in the last minute, it also lists the scripts and keys
+that did so most often, each with a hash tag that would keep its keys in one partition.
+
+With --wait, the command waits until the cluster is healthy. With --check, the exit code is
+10 unless it is healthy, and also if undo, the archive or the standby cannot be used.`,
+		Example: `  vega-client cluster status
+  vega-client cluster status --check || alert
+  vega-client cluster status --wait --within 5m      before you restart the next node
+  vega-client --json cluster status | jq '.nodes[].state'`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !wait.on {
+				v, err := a.clusterStatus(cmd.Context())
+				if err == nil {
+					err = a.printStatus(v)
+				}
+				if err == nil && check && !new(status.Judge(v.Status)).Passes() {
+					err = &silentError{exitNotYet}
+				}
+				return err
+			}
+			var last *view // the status that ended the wait
+			err := a.waitFor(cmd.Context(), wait.within, func(v *view) (bool, string) {
+				last = v
+				h := status.Judge(v.Status)
+				return h.Verdict == status.Healthy, h.Line()
+			})
+			if last != nil && (err == nil || a.explain(err).Exit == exitNotYet) {
+				err = errors.Join(err, a.printStatus(last))
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&check, "check", false, "exit code 10 unless the cluster is healthy and its safety nets work")
+	wait.bind(cmd, "wait until the cluster is healthy")
+	return cmd
+}
+
+func (a *app) printStatus(v *view) error {
+	return a.printEither(statusText(v, a.layout(), a.Now()), v.Status)
+}
+
+// statusText returns the whole status as text.
+func statusText(v *view, l layout, now time.Time) string {
+	text := v.summaryText(l, status.Judge(v.Status)) + "\n" + v.nodesTable(l, now)
+	if len(v.Status.Moves) > 0 {
+		text += "\n" + v.movesTable(l)
+	}
+	return text + v.transactionsText(l)
+}
+
+// layout describes the output for a table.
+type layout struct {
+	style
+	width   int
+	verbose bool // with ids, epochs, terms and protocol versions
+}
+
+// layout returns the layout of standard output. In a pipe, nothing is shortened.
+func (a *app) layout() layout {
+	if a.OutTerminal {
+		return layout{a.outStyle(), a.Width(), a.verbose}
+	}
+	return layout{width: math.MaxInt, verbose: a.verbose}
+}
+
+// withVerbose adds the flag --verbose to a command.
+func (a *app) withVerbose(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolVar(&a.verbose, "verbose", false, "also print internal numbers, such as ids and terms")
+	return cmd
+}
+
+func (a *app) clusterNodesCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "nodes",
+		Short: "List the nodes",
+		Long: `List the nodes. The columns show how many partitions a node leads and holds, its entries and
+memory, and how many log entries it has not applied yet (lag). With --json, each node is an
+object with more fields, such as its peer address and admin address.`,
+		Example: `  vega-client cluster nodes
+  vega-client --json cluster nodes | jq -r 'select(.state == "down") | .name'`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			v, err := a.clusterStatus(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if a.json {
+				return printEach(a, v.Status.Nodes)
+			}
+			return a.print(v.nodesTable(a.layout(), a.Now()))
+		},
+	}
+}
+
+func (a *app) clusterPartitionsCommand() *cobra.Command {
+	var node string
+	var problems bool
+	cmd := &cobra.Command{
+		Use:   "partitions",
+		Short: "List the partitions and where their replicas are",
+		Long: `List the partitions with their slots, leader, followers and state. + marks a learner, which
+has no vote yet. ! marks a replica on a node that is down.`,
+		Example: `  vega-client cluster partitions
+  vega-client cluster partitions --problems
+  vega-client cluster partitions --node db3
+  vega-client --json cluster partitions | jq -r 'select(.moving) | .number'`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			v, err := a.clusterStatus(cmd.Context())
+			if err != nil {
+				return err
+			}
+			on := ""
+			if node != "" {
+				n, err := resolve(v, node)
+				if err != nil {
+					return err
+				}
+				on = n.ID
+			}
+			var chosen []*wire.PartitionStatus
+			for _, p := range v.Status.Partitions {
+				_, state := v.PartitionState(&p)
+				isOnNode := on == "" || status.HasReplica(&p, on)
+				hasProblem := state != status.Healthy || p.Moving
+				if isOnNode && (hasProblem || !problems) {
+					chosen = append(chosen, &p)
+				}
+			}
+			switch {
+			case a.json:
+				return printEach(a, chosen)
+			case len(chosen) == 0:
+				return a.print("none\n")
+			}
+			return a.print(v.partitionsTable(a.layout(), chosen))
+		},
+	}
+	cmd.Flags().StringVar(&node, "node", "", "only partitions with a replica on `NODE`")
+	cmd.Flags().BoolVar(&problems, "problems", false, "only partitions with a problem")
+	return cmd
+}
+
+// waitFlags are the flags of a command that can wait for the cluster.
+type waitFlags struct {
+	on     bool
+	within time.Duration // 0: no limit
+}
+
+func (w *waitFlags) bind(cmd *cobra.Command, help string) {
+	cmd.Flags().BoolVar(&w.on, "wait", false, help)
+	cmd.Flags().DurationVar(&w.within, "within", 0,
+		"wait no longer than `DURATION` (exit code 10 then; the cluster goes on)")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if w.within > 0 && !w.on {
+			return usagef("--within is the time limit for --wait: use both")
+		}
+		return nil
+	}
+}
+
+const (
+	// pollEvery is the interval at which a wait requests the status.
+	pollEvery = 500 * time.Millisecond
+	// pollTimeout is how long requests may fail before a wait gives up. Nodes may be restarting.
+	pollTimeout = 30 * time.Second
+)
+
+// waitFor requests the status again and again until check returns true. On a terminal it shows the text
+// that check returns. within 0 means no time limit.
+func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*view) (bool, string)) error {
+	line := a.statusLine()
+	defer line.wipe()
+	begin := a.Now()
+	lastGood := begin
+	last := ""
+	for {
+		v, err := a.clusterStatus(ctx)
+		now := a.Now()
+		switch {
+		case err == nil:
+			lastGood = now
+			var done bool
+			if done, last = check(v); done {
+				return nil
+			}
+			line.show(last)
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case !transient(err) || now.Sub(lastGood) > pollTimeout:
+			return err
+		default:
+			last = "no answer for " + span(now.Sub(lastGood).Truncate(time.Second)) + ": " + plainMessage(err)
+			line.show(last)
+		}
+		if within > 0 && now.Sub(begin) >= within {
+			return notYet(fmt.Sprintf("not yet after %s: %s", span(within), withoutBar(last)))
+		}
+		if !timeutil.Sleep(ctx, pollEvery) {
+			return ctx.Err()
+		}
+	}
+}
+
+// transient reports whether the request may succeed if it is repeated.
+func transient(err error) bool {
+	switch statusCode(err) {
+	case exitUnreachable, exitBusy, exitUnknown:
+		return true
+	}
+	return false
+}

@@ -1,0 +1,121 @@
+package clientcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func (a *app) clusterUsersCommand() *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use:   "users",
+		Short: "List the users that all nodes share, or replace them",
+		Long: `List the users with their rules. --set FILE replaces all users with those in an ACL file
+(vega-server hash-password creates the password hashes). The change applies to all nodes.
+At least one user must be an administrator: be on, and have the right to ACL SETUSER.`,
+		Example: `  vega-client cluster users
+  vega-client cluster users --set users.acl
+  generate-users | vega-client cluster users --set -`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			request := wire.AdminRequest{Op: wire.AdminUsers}
+			if file != "" {
+				text, err := a.readDocument(file)
+				if err != nil {
+					return err
+				}
+				request.Document = string(text)
+			}
+			var reply wire.AdminUsersReply
+			if _, err := a.admin(cmd.Context(), request, &reply); err != nil {
+				return err
+			}
+			if file != "" && !a.json {
+				words := countOf(len(reply.Users), "user") + " on every node"
+				if reply.Open {
+					words += "; clients need no password"
+				}
+				if !reply.Changed {
+					words = "nothing changed: the cluster already has these users"
+				}
+				return a.printResult(words, nil)
+			}
+			return a.printUsers(&reply)
+		},
+	}
+	cmd.Flags().StringVar(&file, "set", "", "replace all users by those of `FILE`; - is standard input")
+	return cmd
+}
+
+// maxDocument limits how much is read. A users file must be smaller.
+const maxDocument = 2 << 20
+
+func (a *app) readDocument(name string) ([]byte, error) {
+	if name == "-" && a.shell {
+		return nil, usagef("the shell cannot read users from standard input: use a file")
+	}
+	source := a.In
+	if name != "-" {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		source = f
+	}
+	text, err := io.ReadAll(io.LimitReader(source, maxDocument+1))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("read the users from %s: %w", name, err)
+	case len(text) > maxDocument:
+		return nil, fmt.Errorf("%s is too large for a users file", name)
+	case len(strings.TrimSpace(string(text))) == 0:
+		return nil, fmt.Errorf("%s is empty: it must contain at least one user", name)
+	}
+	return text, nil
+}
+
+func (a *app) printUsers(reply *wire.AdminUsersReply) error {
+	if a.json {
+		return printEach(a, reply.Users)
+	}
+	columns := []column{
+		leftAligned("user"),
+		leftAligned("login"),
+		flexible("rules", 10),
+	}
+	var rows [][]cell
+	for _, u := range reply.Users {
+		row := plainCells(resp.OneLine(u.Name), u.Login, resp.OneLine(u.Rules))
+		row[0].paint = style.bold
+		rows = append(rows, row)
+	}
+	return a.print(a.layout().table(columns, rows))
+}
+
+// tellUsers prints which users can access the data of a restore or a standby. Users are not copied with
+// the data, and its source may have had passwords. The data is there in any case, so it returns no error.
+func (a *app) tellUsers(ctx context.Context) {
+	var reply wire.AdminUsersReply
+	_, err := a.admin(ctx, wire.AdminRequest{Op: wire.AdminUsers}, &reply)
+	if err != nil { // for example at a router, or for a user who may only write
+		reply.Summary = "see vega-client cluster users"
+		reply.Open = a.anonymous()
+	}
+	if a.json {
+		writeJSON(a.Err, map[string]any{"users": reply.Summary, "open": reply.Open})
+		return
+	}
+	a.notef("Users are not copied. Those of this cluster apply: %s", resp.OneLine(reply.Summary))
+	if reply.Open {
+		a.note("warning: clients can use this data without a password; " +
+			"vega-client cluster users --set FILE changes that")
+	}
+}

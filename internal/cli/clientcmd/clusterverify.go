@@ -1,0 +1,174 @@
+package clientcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+func (a *app) clusterVerifyCommand() *cobra.Command {
+	var within time.Duration
+	cmd := &cobra.Command{
+		Use:   "verify",
+		Short: "Check that all replicas hold the same data",
+		Long: `Check that all replicas hold the same data. The replicas of each partition hash their keys at
+the same position of the log, and the cluster compares the hashes. This runs in the background,
+one partition at a time. It changes no data, and clients do not wait for it. The cluster also
+runs this check after an upgrade, and once per verify-interval (see cluster settings).
+
+The exit code is 0 if all replicas are equal, and 9 if any differ. It is 11 if no difference was
+found but a replica could not be checked, for example because its node is down.`,
+		Example: `  vega-client cluster verify
+  vega-client cluster verify --within 10m
+  vega-client --json cluster verify | jq 'select(.result != "equal")'`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			v, err := a.verifyReplicas(cmd.Context(), within)
+			if err != nil {
+				return err
+			}
+			return a.printVerification(v)
+		},
+	}
+	cmd.Flags().DurationVar(&within, "within", 0,
+		"wait no longer than `DURATION` (exit code 10 then; the cluster goes on)")
+	return cmd
+}
+
+// verifyReplicas starts a round of comparisons, and returns the first status that has all results.
+func (a *app) verifyReplicas(ctx context.Context, within time.Duration) (last *view, err error) {
+	var reply wire.AdminVerifyReply
+	_, err = a.admin(ctx, wire.AdminRequest{Op: wire.AdminVerify}, &reply)
+	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Message == wire.ErrAdminOp.Text {
+		return nil, fmt.Errorf("the node at %s runs release 0.1.0: upgrade it, and all others", refusal.Node)
+	}
+	if err != nil {
+		return nil, err
+	}
+	start := a.Now()
+	err = a.waitFor(ctx, within, func(v *view) (bool, string) {
+		last = v
+		done := 0
+		total := len(v.Status.Partitions)
+		for _, p := range v.Status.Partitions {
+			if p.Verification.Round >= reply.Round {
+				done++
+			}
+		}
+		text := fmt.Sprintf("%d of %s checked", done, countOf(total, "partition"))
+		return done == total, withProgress(text, float64(done)/float64(total), a.since(start))
+	})
+	return last, err
+}
+
+// partitionResult is a line of cluster verify --json.
+type partitionResult struct {
+	Partition int    `json:"partition"`
+	Result    string `json:"result"` // equal, different or incomplete
+	wire.Verification
+}
+
+func (a *app) printVerification(v *view) error {
+	var results []partitionResult
+	var details string
+	counts := map[string]int{}
+	for _, p := range v.Status.Partitions {
+		result := "equal"
+		for _, r := range p.Verification.Unchecked {
+			result = "incomplete"
+			details += fmt.Sprintf("partition %d was not checked on %s: %s\n", p.Number, v.Name(r.Node), r.Reason)
+		}
+		if text := v.ReplicaDifference(&p); text != "" {
+			result = "different"
+			details += text + "\n"
+		}
+		counts[result]++
+		results = append(results, partitionResult{p.Number, result, p.Verification})
+	}
+	var err error
+	if a.json {
+		err = printEach(a, results)
+	} else {
+		err = a.print(details)
+	}
+	total := countOf(len(results), "partition")
+	switch {
+	case err != nil:
+		return err
+	case counts["different"] > 0:
+		return checkFailed(fmt.Sprintf("replicas differ in %d of %s", counts["different"], total), "")
+	case counts["incomplete"] > 0:
+		text := fmt.Sprintf("no difference was found, but not all replicas were checked in %d of %s",
+			counts["incomplete"], total)
+		return &explanation{Exit: exitUndecided, Status: "INCOMPLETE", Message: text}
+	case a.json:
+		return nil
+	}
+	return a.printResult("all replicas are equal in "+total, nil)
+}
+
+func (a *app) clusterReplaceCommand() *cobra.Command {
+	var force bool
+	var wait waitFlags
+	cmd := &cobra.Command{
+		Use:   "replace PARTITION NODE",
+		Short: "Replace a replica whose data differs with a fresh copy",
+		Long: `Delete a node's replica of one partition, and copy the data again from the partition's leader.
+Use it when cluster verify has found that replica in the minority. If the replica is the leader,
+it first hands over the leadership. The replacement waits until all other replicas are up, and
+the partition has one replica fewer until the copy is complete.
+
+If no majority agrees, you must decide which replica is right. Make its node the leader with
+cluster transfer, and replace the others one by one with --force.`,
+		Example: `  vega-client cluster replace 3 db2 --wait
+  vega-client cluster transfer 3 db1 && vega-client cluster replace 3 db2 --force --wait`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.replaceReplica(cmd.Context(), args, force, wait)
+		},
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "replace the replica even if no majority differs from it")
+	wait.bind(cmd, "wait until the new replica has the data")
+	return cmd
+}
+
+func (a *app) replaceReplica(ctx context.Context, args []string, force bool, wait waitFlags) error {
+	before, number, n, err := a.findPartition(ctx, args)
+	if err != nil {
+		return err
+	}
+	request := wire.AdminRequest{Op: wire.AdminReplace, Node: n.ID, Partition: &number, Force: force}
+	subject := fmt.Sprintf("the replica of partition %d on %s", number, n.Name)
+	progress := subject + " is being replaced"
+	if !wait.on {
+		return a.change(ctx, request, progress, progress)
+	}
+	if _, err := a.admin(ctx, request, new(wire.AdminReply)); err != nil {
+		return err
+	}
+	old := replicaOn(before, number, n.ID)
+	err = a.waitFor(ctx, wait.within, func(v *view) (bool, string) {
+		r := replicaOn(v, number, n.ID)
+		return r.ID > old.ID && r.Role == wire.ReplicaVoter, progress
+	})
+	if err != nil {
+		return err
+	}
+	return a.printResult(subject+" was replaced", map[string]any{"partition": number, "node": n.ID})
+}
+
+// replicaOn returns a node's replica of a partition, or the zero value.
+func replicaOn(v *view, partition int, node string) wire.ReplicaStatus {
+	if partition < len(v.Status.Partitions) {
+		for _, r := range v.Status.Partitions[partition].Replicas {
+			if r.Node == node {
+				return r
+			}
+		}
+	}
+	return wire.ReplicaStatus{}
+}

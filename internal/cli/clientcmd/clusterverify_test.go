@@ -1,0 +1,66 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+)
+
+func TestClusterVerify_ClaimsOnlyWhatWasCompared(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, w := serveCluster(t, 3)
+		someData(t, w)
+		w.run(t, "cluster", "verify").want(t, exitOK, "all replicas are equal in 6 partitions\n", "")
+		if r := w.run(t, "--json", "cluster", "verify"); strings.Count(r.out, `"result":"equal"`) != 6 {
+			t.Errorf("the output is %q, want six equal partitions", r.out)
+		}
+
+		router := inprocess.StartRouter(t, c.Addrs())
+		w.run(t, "--addr", router.Addr(), "cluster", "verify").want(t, exitOK, "~all replicas are equal", "")
+
+		w.run(t, "cluster", "replace", "2", "node2").want(t, exitError, "", "~use --force")
+		w.run(t, "cluster", "replace", "6", "node2").want(t, exitUsage, "", "~partitions 0 to 5")
+		w.run(t, "cluster", "replace", "2", "node2", "--force", "--wait").
+			want(t, exitOK, "the replica of partition 2 on node2 was replaced\n", "")
+		w.run(t, "cluster", "verify").want(t, exitOK, "~all replicas are equal", "")
+
+		if err := c.Stop(t.Context(), 2); err != nil {
+			t.Fatal(err)
+		}
+		w.run(t, "cluster", "verify").want(t, exitUndecided,
+			"~partition 5 was not checked on node3: its node does not answer",
+			"~not all replicas were checked in 6 of 6")
+		w.run(t, "cluster", "status").want(t, exitOK, "~could not compare all replicas of partitions 0–5", "")
+
+		serve(t).run(t, "cluster", "verify").want(t, exitError, "", "~node")
+	})
+}
+
+func TestClusterVerify_DifferenceFailsTheCommandAndTheStatus(t *testing.T) {
+	f, w := newFakeCluster(t)
+	f.mu.Lock()
+	f.status.Partitions[3].Verification = wire.Verification{TimeMs: 1, Differing: []string{nodeB}}
+	f.status.Partitions[4].Verification = wire.Verification{
+		TimeMs: 1, Differing: []string{nodeA, nodeC}, NoMajority: true,
+	}
+	f.mu.Unlock()
+	const minority = "~partition 3 has different data on db2 than on the majority of its replicas: " +
+		"run vega-client cluster replace 3 db2"
+	w.run(t, "cluster", "verify").want(t, exitCheck, minority, "~replicas differ in 2 of 8 partitions")
+	w.run(t, "--json", "cluster", "verify").want(t, exitCheck, `~{"partition":3,"result":"different"`, "~CHECK_FAILED")
+	w.run(t, "cluster", "status", "--check").want(t, exitNotYet, minority, "")
+	w.run(t, "cluster", "status", "--check").want(t, exitNotYet,
+		"~partition 4 differ, and no majority agrees (db1, db3)", "")
+	w.run(t, "cluster", "partitions", "--problems").want(t, exitOK, "~replicas differ", "")
+
+	f.mu.Lock()
+	f.refuse = wire.ErrAdminOp
+	f.mu.Unlock()
+	w.run(t, "cluster", "verify").want(t, exitError, "", "~runs release 0.1.0: upgrade it")
+}

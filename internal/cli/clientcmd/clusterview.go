@@ -1,0 +1,321 @@
+package clientcmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// view is a status, prepared for display.
+type view struct{ *status.View }
+
+func newView(st *wire.ClusterStatus) *view { return &view{status.New(st)} }
+
+// verdict paints text in the colour of a verdict.
+func (s style) verdict(v status.Verdict, text string) string {
+	switch v {
+	case status.Unavailable:
+		return s.red(text)
+	case status.Degraded:
+		return s.yellow(text)
+	}
+	return s.green(text)
+}
+
+// summaryText returns the first lines of a status.
+func (v *view) summaryText(s layout, h status.Health) string {
+	st := v.Status
+	var out strings.Builder
+	fmt.Fprintf(&out, "the cluster is %s%s\n", s.verdict(h.Verdict, h.Verdict.String()), s.yellow(h.Caveat()))
+	if s.verbose {
+		fmt.Fprintf(&out, "  id %s, epoch %d\n", st.ClusterID, st.Epoch)
+	}
+	keys := int64(0)
+	bytes := int64(0)
+	members := 0
+	for i := range st.Partitions {
+		keys += st.Partitions[i].Keys
+	}
+	for _, n := range st.Nodes {
+		if n.State != wire.NodeRemoved {
+			members++
+			bytes += n.Bytes
+		}
+	}
+	fmt.Fprintf(&out, "  %s, %s, %s wanted of each; %s, %s of memory\n", countOf(members, "node"),
+		countOf(len(st.Partitions), "partition"), countOf(max(st.Replicas, 1), "replica"),
+		countOf(keys, "key"), byteSize(bytes))
+	leader := v.nameOr(st.Meta.Leader, "nobody")
+	voters := make([]string, len(st.Meta.Voters))
+	for i, id := range st.Meta.Voters {
+		voters[i] = v.Name(id)
+	}
+	slices.Sort(voters)
+	fmt.Fprintf(&out, "  meta group led by %s, voters %s; cluster version %d\n",
+		leader, strings.Join(voters, " "), st.PeerProtocol)
+	if st.ChangeLog != nil {
+		fmt.Fprintf(&out, "  %s\n", status.ChangeLogReach(st.ChangeLog, time.UnixMilli(st.TimeMs)))
+	}
+	if st.Archive != nil {
+		fmt.Fprintf(&out, "  %s\n", status.Archive(st.Archive))
+	}
+	if st.Standby != nil {
+		fmt.Fprintf(&out, "  %s\n", status.Standby(st.Standby, time.UnixMilli(st.TimeMs)))
+		fmt.Fprintf(&out, "  %s\n", status.StandbyUsers(st.Standby.DifferingUsers))
+	}
+	for _, r := range h.Reasons {
+		fmt.Fprintf(&out, "  %s %s\n", s.verdict(r.Verdict, "!"), r.Text)
+	}
+	for _, text := range h.Problems {
+		fmt.Fprintf(&out, "  %s %s\n", s.red("!"), text)
+	}
+	for _, text := range h.Notes {
+		fmt.Fprintf(&out, "  %s %s\n", s.cyan("·"), text)
+	}
+	return out.String()
+}
+
+// nodesTable lists all nodes. It omits columns without information.
+func (v *view) nodesTable(l layout, now time.Time) string {
+	columns := []column{
+		leftAligned("node"), flexible("address", 15),
+		flexible("zone", 4), flexible("state", 8),
+		{head: "leads"}, {head: "replicas"}, {head: "keys"}, {head: "memory"}, {head: "lag"}, {head: "joined"},
+		flexible("version", 7), leftAligned("id"),
+	}
+	var rows [][]cell
+	zones := false
+	joined := false
+	for i := range v.Status.Nodes {
+		n := &v.Status.Nodes[i]
+		zones = zones || n.Zone != ""
+		joined = joined || n.Joined > 0
+		keys := compact(n.Keys)
+		memory := byteSize(n.Bytes)
+		lag := compact(int64(n.AppliedLag))
+		if n.State == wire.NodeDown {
+			// only the node itself knows them
+			keys = "–"
+			memory = "–"
+			lag = "–"
+		}
+		row := plainCells(n.Name, cmp.Or(n.Addr, "–"), n.Zone, n.State,
+			status.Thousands(n.Leads), status.Thousands(n.Replicas),
+			keys, memory, lag, v.joined(n, now), n.Version, n.ID)
+		row[0].paint = style.bold
+		row[3] = v.nodeState(n, now)
+		rows = append(rows, row)
+	}
+	if !l.verbose {
+		columns = omit(columns, rows, 11)
+	}
+	if !joined {
+		columns = omit(columns, rows, 9)
+	}
+	if !zones {
+		columns = omit(columns, rows, 2)
+	}
+	return l.table(columns, rows)
+}
+
+// omit deletes a column from the rows, and returns the remaining columns.
+func omit(columns []column, rows [][]cell, at int) []column {
+	for i := range rows {
+		rows[i] = slices.Delete(rows[i], at, at+1)
+	}
+	return slices.Delete(columns, at, at+1)
+}
+
+// joined returns how long ago a node became a member.
+func (v *view) joined(n *wire.NodeStatus, now time.Time) string {
+	if n.Joined == 0 {
+		return "–"
+	}
+	return v.since(n.Joined, now) + " ago"
+}
+
+func (v *view) nodeState(n *wire.NodeStatus, now time.Time) cell {
+	c := cell{text: n.State}
+	since := ""
+	if n.Since > 0 {
+		since = " " + v.since(n.Since, now)
+	}
+	switch n.State {
+	case wire.NodeActive:
+		c.paint = style.green
+	case wire.NodeDown:
+		c.paint = style.red
+		c.text += since
+		if n.Draining {
+			c.text += ", " + emptying(n)
+		}
+	case wire.NodeDraining:
+		c.paint = style.yellow
+		c.text = emptying(n) + since
+	case wire.NodeJoining:
+		c.paint = style.yellow
+		c.text += since
+	case wire.NodeRemoved:
+		c.paint = style.dim
+	}
+	return c
+}
+
+// emptying returns the reason why a node is being emptied.
+func emptying(n *wire.NodeStatus) string {
+	if n.Leaving {
+		return "leaving"
+	}
+	return wire.NodeDraining
+}
+
+// partitionsTable lists the partitions for which keep returns true.
+func (v *view) partitionsTable(l layout, partitions []*wire.PartitionStatus) string {
+	columns := []column{
+		{head: "partition"},
+		{head: "slots"},
+		leftAligned("leader"),
+		{head: "term"},
+		{head: "keys"},
+		{head: "memory"},
+		flexible("followers", 9),
+		leftAligned("state"),
+	}
+	var rows [][]cell
+	for _, p := range partitions {
+		row := plainCells(strconv.Itoa(p.Number), status.Slots(p),
+			v.nameOr(p.Leader, "–"), strconv.FormatUint(p.Term, 10),
+			compact(p.Keys), byteSize(p.Bytes), v.followers(p), "")
+		text, state := v.PartitionState(p)
+		row[7] = cell{text, func(s style, text string) string { return s.verdict(state, text) }}
+		rows = append(rows, row)
+	}
+	if !l.verbose {
+		columns = omit(columns, rows, 3)
+	}
+	return l.table(columns, rows)
+}
+
+// followers lists all replicas except the leader. + marks a learner, and ! a replica that is damaged or on
+// a node that is down.
+func (v *view) followers(p *wire.PartitionStatus) string {
+	var list []string
+	for _, r := range p.Replicas {
+		if r.Node == p.Leader {
+			continue
+		}
+		mark := ""
+		switch {
+		case v.Down(r.Node), v.Damaged(p.Number, r.Node):
+			mark = "!"
+		case r.Role == wire.ReplicaLearner:
+			mark = "+"
+		}
+		list = append(list, mark+v.Name(r.Node))
+	}
+	return strings.Join(list, " ")
+}
+
+// movesTable lists the first moves.
+func (v *view) movesTable(l layout) string {
+	const most = 20
+	moves := v.Status.Moves
+	columns := []column{
+		{head: "partition"},
+		leftAligned("from"),
+		leftAligned("to"),
+		flexible("step", 8),
+		leftAligned(""),
+		{head: "done"},
+		{head: "moved"},
+		{head: "rate"},
+		{head: "left"},
+	}
+	var rows [][]cell
+	for _, m := range moves[:min(len(moves), most)] {
+		left := "–"
+		moved := "–"
+		switch {
+		case m.SecondsLeft > 0 && m.Percent < 100:
+			left = span(time.Duration(m.SecondsLeft) * time.Second)
+		case m.SecondsLeft == 0:
+			left = "< 1s"
+		}
+		if m.BytesTotal > 0 {
+			moved = byteSize(m.BytesDone) + " of " + byteSize(m.BytesTotal)
+		}
+		row := plainCells(strconv.Itoa(m.Partition), v.nameOr(m.From, "–"), v.nameOr(m.To, "–"), m.Step,
+			shortBar(m.Percent/100), fmt.Sprintf("%.0f %%", m.Percent),
+			moved, byteSize(m.BytesPerSecond)+"/s", left)
+		row[4].paint = style.cyan
+		rows = append(rows, row)
+	}
+	text := l.table(columns, rows)
+	if more := len(moves) - most; more > 0 {
+		text += fmt.Sprintf("  … and %s more\n", status.Thousands(more))
+	}
+	return text
+}
+
+// transactionsText describes the transactions across partitions, if there are any.
+func (v *view) transactionsText(l layout) string {
+	lines := v.Transactions()
+	if len(lines) == 0 || len(v.Status.Partitions) == 1 {
+		return ""
+	}
+	text := fmt.Sprintf("\ntransactions across partitions\n  %s\n", strings.Join(lines, "\n  "))
+	t := v.Status.Transactions
+	var rows [][]cell
+	for _, c := range t.CrossPartition {
+		row := plainCells(c.Request, status.Percent(c.Writes, t.Recent.Across),
+			cmp.Or(strings.Join(c.Keys, " "), "–"), cmp.Or(strings.Join(c.Tagged, " "), "–"))
+		row[3].paint = style.cyan
+		rows = append(rows, row)
+	}
+	if len(rows) > 0 {
+		text += "\n" + l.table([]column{
+			flexible("crosses most", 15),
+			{head: "share"},
+			flexible("keys", 12),
+			flexible("with a hash tag", 15),
+		}, rows)
+	}
+	return text
+}
+
+// compact formats a number with few characters.
+func compact(n int64) string {
+	switch {
+	case n < 10_000_000:
+		return status.Thousands(n)
+	case n < 10_000_000_000:
+		return fmt.Sprintf("%.1f M", float64(n)/1e6)
+	}
+	return fmt.Sprintf("%.1f G", float64(n)/1e9)
+}
+
+// shortBar is a progress bar for a table.
+func shortBar(share float64) string {
+	const width = 8
+	full := int(min(max(share, 0), 1) * width)
+	return strings.Repeat("█", full) + strings.Repeat("░", width-full)
+}
+
+// nameOr returns the name of a node, or none if id is empty.
+func (v *view) nameOr(id, none string) string {
+	if id == "" {
+		return none
+	}
+	return v.Name(id)
+}
+
+// since formats the time since a moment in unix ms, in whole seconds.
+func (v *view) since(ms int64, now time.Time) string {
+	return span(max(v.Now(now).Sub(time.UnixMilli(ms)).Truncate(time.Second), time.Second))
+}

@@ -1,0 +1,277 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"bytes"
+	"encoding/json"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// serve starts a node and returns a world whose commands go to it.
+func serve(t testing.TB, options ...func(*vegadb.Config)) world {
+	node := vegadbtest.Start(t, options...)
+	return world{env: map[string]string{"VEGA_ADDR": node.Addr()}}
+}
+
+// serveTLS is serve with TLS.
+func serveTLS(t testing.TB) world {
+	cert, key := selfSigned(t, t.TempDir())
+	w := serve(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey = cert, key })
+	w.flags = []string{"--tls-ca", cert}
+	return w
+}
+
+func TestCommands_PrintPlainTextToAPipe(t *testing.T) {
+	t.Run("plain", func(t *testing.T) { commandsToAPipe(t, serve(t)) })
+	t.Run("TLS", func(t *testing.T) { commandsToAPipe(t, serveTLS(t)) })
+}
+
+func commandsToAPipe(t *testing.T, w world) {
+	w.run(t, "cas", "greeting", "0", "x").want(t, exitOK, "1\n", "")
+	w.run(t, "vega", "version", "greeting").want(t, exitOK, "1\n", "")
+	now := strings.TrimSpace(w.run(t, "CAS", "greeting", "1", "y", "--ttl", "3590s").out)
+	w.run(t, "ttl", "greeting").want(t, exitOK, "~35", "")
+	w.run(t, "cas", "greeting", "1", "z").want(t, exitCondition, "", "~greeting: the entry now has version "+now)
+	w.run(t, "cas", "fresh", "7", "z").want(t, exitCondition, "", "~the key does not exist")
+	w.run(t, "version").want(t, exitOK, "~vega-client ", "")
+}
+
+func TestCommands_PrintJSON(t *testing.T) {
+	w := serve(t)
+	w.run(t, "--json", "cas", "k", "0", "v").want(t, exitOK, `{"key":"k","version":1}`+"\n", "")
+	w.run(t, "--json", "scan").want(t, exitOK, `{"key":"k","value":"v","version":1}`+"\n", "")
+	w.run(t, "scan", "--keys-only", "--json").want(t, exitOK, `{"key":"k"}`+"\n", "")
+	w.run(t, "--json", "cas", "\xff", "0", "\xfe").want(t, exitOK, `~{"key_base64":"/w=="`, "")
+	w.run(t, "--json", "scan").want(t, exitOK, `~{"key_base64":"/w==","value_base64":"/g=="`, "")
+	w.run(t, "--json", "cas").want(t, exitUsage, "", `~"exit":2,"status":"USAGE"`)
+}
+
+func TestCommands_OnATerminalOutputIsReadable(t *testing.T) {
+	w := serve(t)
+	w.terminal = true
+	w.run(t, "cas", "k", "0", "v").want(t, exitOK, "\x1b[32mOK\x1b[0m version 1\n", "")
+	w.run(t, "lpop", "k").want(t, exitError, "", "~\x1b[31m(error) WRONGTYPE")
+	w.run(t, "--no-color", "get", "nope").want(t, exitOK, "(nil)\n", "")
+	w.env["NO_COLOR"] = "1"
+	w.run(t, "scan", "--prefix", "k").want(t, exitOK, "k  v\n", "")
+}
+
+func TestCommands_ValuesComeFromStandardInputAndFiles(t *testing.T) {
+	w := serve(t)
+	w.stdin = "from\x00stdin\n"
+	w.run(t, "cas", "a", "0", "-").want(t, exitOK, "1\n", "")
+	w.run(t, "-x", "append", "a").want(t, exitOK, "22\n", "")
+	w.run(t, "-D", "", "get", "a").want(t, exitOK, w.stdin+w.stdin, "")
+	name := filepath.Join(t.TempDir(), "value")
+	write(t, name, "from a file", 0o600)
+	w.run(t, "cas", "b", "0", "--file", name).want(t, exitOK, "~\n", "")
+	w.run(t, "get", "b").want(t, exitOK, "from a file\n", "")
+	w.run(t, "cas", "b", "0", "--file", name+".nope").want(t, exitError, "", "~no such file")
+}
+
+func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
+	w := world{env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}} // nothing must be sent there
+	for _, c := range []struct {
+		message string
+		args    []string
+	}{
+		{"want s3://BUCKET/PREFIX", []string{"backup", "s3://key:secret@bucket/x"}},
+		{"URLs (gs://…) are not supported: give a local path or s3://", []string{"backup", "verify", "gs://bucket/x"}},
+		{"URLs (https://…) are not supported", []string{"load", "https://example.com/dump.rdb"}},
+		{"URLs (s3://…) are not supported", []string{"dump", "s3://bucket/x.rdb"}},
+		{"the path is empty", []string{"backup", ""}},
+		{"other machines (me@nas:…)", []string{"backup", "me@nas:/backups"}},
+		{"other machines (10.0.0.7:…)", []string{"dump", "10.0.0.7:x.rdb"}},
+		{"--max-value-bytes: ", []string{"survey", "redis://127.0.0.1:1", "--max-value-bytes", "much"}},
+		{"is not supported here", []string{"backup", "-"}},
+		{"is not supported here", []string{"restore", "-"}},
+		{"write --addr before the command", []string{"del", "k", "--addr", "db:1"}},
+		{"a database is a number from 0 to 15", []string{"-n", "16", "get", "k"}},
+		{"--url: it does not begin with", []string{"-u", "http://db", "get", "k"}},
+		{"load cannot be limited to database 3", []string{"-n", "3", "load", "x"}},
+		{"no command \"gte\"; did you mean get?", []string{"help", "gte"}},
+		{"DUMP in capitals", []string{"dump", "user:1"}},
+		{"DUMP in capitals", []string{"-n", "2", "dump", "user:1"}},
+		{"KEY is missing", []string{"cas"}},
+		{`unexpected argument "b"`, []string{"changes", "a", "b"}},
+		{"unknown flag: --nope", []string{"--nope", "get", "k"}},
+		{"VALUE is missing", []string{"cas", "k", "0"}},
+		{"not both", []string{"cas", "k", "0", "v", "--file", "x"}},
+		{"VERSION \"x\" is not a number", []string{"cas", "k", "x", "v"}},
+		{"is not a time to live", []string{"cas", "k", "0", "v", "--ttl", "soon"}},
+		{"--keys-only and --values-only cannot be used together", []string{"scan", "--keys-only", "--values-only"}},
+		{"--ttl and --keep-ttl cannot be used together", []string{"cas", "k", "0", "v", "--ttl", "1s", "--keep-ttl"}},
+		{"unknown workload", []string{"bench", "--workload", "z"}},
+		{"native client pipelines automatically", []string{"bench", "--pipeline", "4"}},
+		{"must end in .svg", []string{"bench", "--plot", "x.gif"}},
+		{"at least one record", []string{"bench", "--records", "0"}},
+		{"unknown format", []string{"load", "x", "--format", "xml"}},
+		{"use stop or skip", []string{"load", "x", "--on-error", "explode"}},
+		{"FILE is missing", []string{"load"}},
+		{"plain lines cannot hold values", []string{"dump", "x.txt"}},
+		{"has no port", []string{"--addr", "localhost", "get", "k"}},
+		{"needs a password", []string{"--user", "me", "get", "k"}},
+		{"must be used together", []string{"--cert", "x", "get", "k"}},
+	} {
+		r := w.run(t, c.args...)
+		r.want(t, exitUsage, "", "~"+c.message)
+		if !strings.Contains(r.err, "see: vega-client") || !strings.Contains(r.err, "--help") {
+			t.Errorf("%q: no pointer to the help: %s", c.args, r.err)
+		}
+	}
+}
+
+func TestCommands_UnreachableServerIsNamedWithWhatToTry(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := l.Addr().String()
+	_ = l.Close()
+	r := world{}.run(t, "--addr", address, "get", "k")
+	r.want(t, exitUnreachable, "", "~cannot reach "+address+": connection refused")
+	r.want(t, exitUnreachable, "", "~vega-server")
+	const badName = "no..host:8342" // the resolver refuses it without a query
+	world{}.run(t, "--addr", badName, "get", "k").want(t, exitUnreachable, "", "~cannot reach "+badName)
+	world{}.run(t, "--addr", address, "bench", "--protocol", "resp").want(t, exitUnreachable, "", "~connection refused")
+}
+
+func TestCommands_SilentAddressIsNamedOrSkipped(t *testing.T) {
+	t.Parallel()
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // never accepts
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	address := silent.Addr().String()
+	r := world{}.run(t, "--addr", address, "--timeout", "50ms", "get", "k")
+	r.want(t, exitUnreachable, "", "~cannot reach "+address)
+	r.want(t, exitUnreachable, "", "~--timeout")
+	both := address + "," + vegadbtest.Start(t).Addr()
+	world{}.run(t, "--addr", both, "get", "k").want(t, exitOK, "\n", "")
+}
+
+func TestScan_ToAPipeKeepsOneEntryPerLine(t *testing.T) {
+	w := serve(t)
+	w.run(t, "set", "a\tb", "line 1\nline 2").want(t, exitOK, "~\n", "")
+	w.run(t, "scan").want(t, exitOK, `a\tb`+"\t"+`line 1\nline 2`+"\n", "")
+	w.run(t, "scan", "--keys-only").want(t, exitOK, `a\tb`+"\n", "")
+	w.run(t, "scan", "--values-only").want(t, exitOK, `line 1\nline 2`+"\n", "")
+	for i := range 30 {
+		w.run(t, "set", "many:"+strings.Repeat("x", i), "v")
+	}
+	if r := w.run(t, "scan", "--prefix", "many:", "--limit", "7", "--keys-only"); strings.Count(r.out, "\n") != 7 {
+		t.Errorf("scan --limit 7 printed %q, want 7 lines", r.out)
+	}
+	if r := w.run(t, "scan", "--prefix", "many:", "--page-size", "4"); strings.Count(r.out, "\n") != 30 {
+		t.Errorf("scan --page-size 4 printed %q, want 30 lines", r.out)
+	}
+}
+
+func TestDumpAndLoad_CarryEverythingOver(t *testing.T) {
+	from := serve(t)
+	dir := t.TempDir()
+	from.run(t, "set", "text", "größe ☃")
+	from.run(t, "set", "bytes\x00\xff", "\xfe\r\n\",\t")
+	from.run(t, "set", "short", "lived", "EX", "3590")
+	for _, name := range []string{"a.jsonl", "a.jsonl.gz", "a.jsonl.zst", "a.rdb"} {
+		file := filepath.Join(dir, name)
+		from.run(t, "dump", file).want(t, exitOK, "", "~dumped 3 entries to ")
+		to := serve(t)
+		to.run(t, "load", file).want(t, exitOK, "", "~loaded 3 records")
+		to.run(t, "get", "text").want(t, exitOK, "größe ☃\n", "")
+		to.run(t, "get", "bytes\x00\xff").want(t, exitOK, "\xfe\r\n\",\t\n", "")
+		to.run(t, "ttl", "short").want(t, exitOK, "~35", "")
+	}
+	from.run(t, "dump", "-", "--prefix", "te").want(t, exitOK, `{"key":"text","value":"größe ☃","version":1}`+"\n", "~dumped 1 entry ")
+	from.run(t, "--json", "dump", filepath.Join(dir, "b.jsonl")).want(t, exitOK, `~"dumped":3`, "")
+	from.run(t, "dump", filepath.Join(dir, "no", "such.jsonl")).want(t, exitError, "", "~no such file")
+}
+
+func TestLoad_NamesBadLines(t *testing.T) {
+	w := serve(t)
+	w.stdin = jsonLine("a", "1") + "bad\n" + jsonLine("c", "3")
+	w.run(t, "load", "-", "--format", "jsonl").want(t, exitError, "", "~-:2: not a JSON object")
+	w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip").want(t, exitOK, "", "~skipped -:2: not a JSON object")
+	w.run(t, "get", "c").want(t, exitOK, "3\n", "")
+	w.run(t, "--json", "load", "-", "--format", "jsonl", "--on-error", "skip").want(t, exitOK, `~"loaded":2`, "~skipped")
+	w.stdin = strings.Repeat("bad\n", 50)
+	if r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip"); strings.Count(r.err, "\n") != 22 || !strings.Contains(r.err, "counted, but not printed") {
+		t.Errorf("load --on-error skip printed %q, want 22 lines with the skipped records and a summary", r.err)
+	}
+	w.stdin = jsonLine("big", strings.Repeat("x", 2<<20)) + jsonLine("small", "1") // the node's limit is 1 MiB
+	r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip")
+	r.want(t, exitOK, "", "~loaded 1 record ")
+	r.want(t, exitOK, "", "~skipped -:1: TOO_LARGE")
+	w.run(t, "load", "/no/such/file").want(t, exitError, "", "~no such file")
+}
+
+func TestLoad_TakesPrefixTTLAndIfAbsent(t *testing.T) {
+	w := serve(t)
+	w.run(t, "set", "w:apple", "kept")
+	w.stdin = "apple\nbanana\n"
+	w.run(t, "load", "-", "--prefix", "w:", "--ttl", "3590s", "--if-absent").want(t, exitOK, "", "~1 left out: the keys exist")
+	w.run(t, "get", "w:apple").want(t, exitOK, "kept\n", "")
+	w.run(t, "get", "w:banana").want(t, exitOK, "2\n", "")
+	w.run(t, "ttl", "w:banana").want(t, exitOK, "~35", "")
+}
+
+func TestBench_ReportsAndVerifies(t *testing.T) {
+	w := serve(t)
+	plot := filepath.Join(t.TempDir(), "latency.svg")
+	for _, args := range [][]string{
+		{"--workload", "a", "--plot", plot}, {"--workload", "d", "--protocol", "resp", "--pipeline", "4"},
+		{"--workload", "e", "--warmup", "50ms"}, {"--workload", "f", "--batch", "10"}, {"--workload", "e", "--protocol", "resp"},
+	} {
+		args = append([]string{"bench", "--records", "300", "--count", "2000", "--callers", "4", "--verify", "--seed", "7"}, args...)
+		r := w.run(t, args...)
+		r.want(t, exitOK, "~verified: every acknowledged write is there", "~seed 7")
+		r.want(t, exitOK, "~run     2,000 requests in ", "~")
+		if strings.Contains(r.out, "errors:") {
+			t.Errorf("bench %q printed %s, want no errors", args, r.out)
+		}
+	}
+	if text, err := os.ReadFile(plot); err != nil || !bytes.HasPrefix(text, []byte("<svg")) {
+		t.Errorf("reading the plot returned %v and %.40q, want SVG", err, text)
+	}
+	w.run(t, "dbsize").want(t, exitOK, "0\n", "")
+	w.run(t, "bench", "--records", "300", "--count", "10", "--keep").want(t, exitOK, "~run ", "~")
+	w.run(t, "dbsize").want(t, exitOK, "300\n", "")
+	r := w.run(t, "--json", "bench", "--records", "300", "--count", "500", "--no-load")
+	var report struct {
+		Settings struct {
+			Seed     uint64 `json:"seed"`
+			Protocol string `json:"protocol"`
+		} `json:"settings"`
+		Run struct {
+			Ops int64 `json:"ops"`
+		} `json:"run"`
+	}
+	if err := json.Unmarshal([]byte(r.out), &report); err != nil || report.Run.Ops != 500 || report.Settings.Seed != 42 || report.Settings.Protocol != "native" {
+		t.Errorf("decoding bench --json returned %v and %+v from %.200s, want 500 operations with seed 42",
+			err, report, r.out)
+	}
+}
+
+func TestScan_ShowsTheElementsOfCollections(t *testing.T) {
+	w := serve(t)
+	w.run(t, "xadd", "events", "1-1", "sensor", "a")
+	w.run(t, "hset", "user", "name", "Ada")
+	w.run(t, "scan", "--pattern", "*r").want(t, exitOK, "user\t"+`hash {"name":"Ada"}`+"\n", "")
+	w.run(t, "scan", "--prefix", "events", "--values-only").want(t, exitOK, `stream {"1-1":{"sensor":"a"}}`+"\n", "")
+}
+
+func TestSurvey_FailsIfSomethingIsMissing(t *testing.T) {
+	w := serve(t)
+	w.run(t, "set", "k", strings.Repeat("v", 2000))
+	w.run(t, "survey", w.env["VEGA_ADDR"]).want(t, exitOK, "~with 1 key", "")
+	w.run(t, "survey", w.env["VEGA_ADDR"], "--max-value-bytes", "1KiB").want(t, exitCondition, "~missing: ", "")
+}

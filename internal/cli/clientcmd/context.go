@@ -1,0 +1,129 @@
+package clientcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+	"github.com/spf13/pflag"
+)
+
+// connectionFlags can also be set by a variable, VEGA_TLS_CA for --tls-ca, and by a context of the
+// settings file. A flag overrides a variable, and a variable overrides the context.
+var connectionFlags = []string{
+	"addr", "user", "password-file", "tls", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "timeout",
+}
+
+// settingsFile names contexts: sets of connection flags, each for one cluster.
+//
+//	context = "test"             # the one that is used without --context
+//
+//	[contexts.test]
+//	addr = "10.0.0.1:8342,10.0.0.2:8342"
+//	tls-ca = "test-ca.crt"       # relative to the settings file
+type settingsFile struct {
+	path     string
+	Context  string                    `toml:"context"`
+	Contexts map[string]map[string]any `toml:"contexts"`
+}
+
+// fillConnection sets the connection flags that the command line does not have.
+func (s *session) fillConnection(flags *pflag.FlagSet) error {
+	if err := s.conn.applyURL(flags); err != nil {
+		return err
+	}
+	context, err := s.context(flags)
+	if err != nil {
+		return err
+	}
+	for _, name := range connectionFlags {
+		variable := "VEGA_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+		value := s.Getenv(variable)
+		source := variable
+		switch {
+		case flags.Changed(name):
+			continue
+		case name == "password-file" && s.Getenv("VEGA_PASSWORD") != "":
+			continue // a variable, like VEGA_PASSWORD_FILE
+		case value == "":
+			value = context[name]
+			source = "the context's " + name
+		}
+		if value == "" {
+			continue
+		}
+		if err := flags.Set(name, value); err != nil {
+			return usagef("%s: %v", source, err)
+		}
+	}
+	return s.applyAddressFlags()
+}
+
+// context returns the settings of the context that the user chose; none without a settings file.
+func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
+	chosen := cmp.Or(flags.Lookup("context").Value.String(), s.Getenv("VEGA_CONTEXT"))
+	file, err := s.readSettings()
+	if errors.Is(err, fs.ErrNotExist) && chosen == "" {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, usagef("the client's settings: %v", err)
+	}
+	name := cmp.Or(chosen, file.Context)
+	if name == "" {
+		return nil, nil
+	}
+	context, ok := file.Contexts[name]
+	if !ok {
+		return nil, usagef("%s has no context %q; it has: %s",
+			file.path, name, strings.Join(slices.Sorted(maps.Keys(file.Contexts)), ", "))
+	}
+	settings := map[string]string{}
+	for key, value := range context {
+		if !slices.Contains(connectionFlags, key) {
+			return nil, usagef("%s, context %s: unknown setting %q; there are: %s",
+				file.path, name, key, strings.Join(connectionFlags, ", "))
+		}
+		settings[key] = fmt.Sprint(value)
+		isFile := strings.HasSuffix(key, "-file") || key == "tls-ca" || key == "tls-cert" || key == "tls-key"
+		if isFile && !filepath.IsAbs(settings[key]) {
+			settings[key] = filepath.Join(filepath.Dir(file.path), settings[key])
+		}
+	}
+	if flags.Changed("user") || s.Getenv("VEGA_USER") != "" {
+		delete(settings, "password-file") // it is another user's
+	}
+	return settings, nil
+}
+
+// readSettings reads vegadb/client.toml in the user's folder for settings, or the file that
+// VEGA_CLIENT_CONFIG names.
+func (s *session) readSettings() (*settingsFile, error) {
+	path := s.Getenv("VEGA_CLIENT_CONFIG")
+	if path == "" {
+		folder := s.Getenv("XDG_CONFIG_HOME")
+		if home := s.Getenv("HOME"); folder == "" && home != "" {
+			folder = filepath.Join(home, ".config")
+		}
+		if folder == "" {
+			return nil, fs.ErrNotExist
+		}
+		path = filepath.Join(folder, "vegadb", "client.toml")
+	}
+	content, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	file := &settingsFile{path: path}
+	if err := toml.Unmarshal(content, file); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return file, nil
+}

@@ -1,0 +1,49 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+)
+
+func TestContext_HasTheSettingsOfOneCluster(t *testing.T) {
+	dir := t.TempDir()
+	cert, key := selfSigned(t, dir)
+	w := serve(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey = cert, key })
+	addr := w.env["VEGA_ADDR"]
+	settings := filepath.Join(dir, "client.toml")
+	write(t, settings, `context = "here"
+[contexts.here]
+addr = "`+addr+`"
+tls-ca = "cert.pem"
+timeout = "7s"
+[contexts.elsewhere]
+addr = "127.0.0.1:1"
+timeout = "100ms"
+[contexts.wrong]
+adr = "x"
+`, 0o600)
+	w.env = map[string]string{"VEGA_CLIENT_CONFIG": settings}
+	w.run(t, "set", "k", "v").want(t, exitOK, "OK\n", "")
+	w.run(t, "--context", "elsewhere", "get", "k").want(t, exitUnreachable, "", "~127.0.0.1:1")
+	w.run(t, "--context", "elsewhere", "--addr", addr, "--tls-ca", cert, "--timeout", "5s", "get", "k").want(t, exitOK, "v\n", "")
+	w.run(t, "--context", "nowhere", "get", "k").want(t, exitUsage, "", "~it has: elsewhere, here, wrong")
+	w.run(t, "--context", "wrong", "get", "k").want(t, exitUsage, "", `~unknown setting "adr"`)
+
+	w.env["VEGA_CONTEXT"] = "elsewhere"
+	w.env["VEGA_ADDR"] = addr
+	w.env["VEGA_TLS_CA"] = cert
+	w.env["VEGA_TIMEOUT"] = "5s"
+	w.run(t, "get", "k").want(t, exitOK, "v\n", "")
+	w.env["VEGA_TIMEOUT"] = "soon"
+	w.run(t, "get", "k").want(t, exitUsage, "", "~VEGA_TIMEOUT")
+
+	write(t, settings, "context = ", 0o600)
+	w.run(t, "get", "k").want(t, exitUsage, "", "~client.toml")
+	w.env = map[string]string{"VEGA_ADDR": addr, "VEGA_TLS_CA": cert, "HOME": t.TempDir()}
+	w.run(t, "get", "k").want(t, exitOK, "v\n", "")
+	w.run(t, "--context", "here", "get", "k").want(t, exitUsage, "", "~client.toml")
+}

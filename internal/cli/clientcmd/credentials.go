@@ -1,0 +1,79 @@
+package clientcmd
+
+import (
+	"crypto/tls"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/base/certs"
+)
+
+// password returns the password from the command line, a file, the environment or the terminal.
+func (s *session) password() (password string, err error) {
+	if s.conn.hasPassword {
+		return s.conn.password, nil
+	}
+	if s.conn.passwordFile != "" {
+		return s.readPasswordFile()
+	}
+	if p := s.Getenv("VEGA_PASSWORD"); p != "" {
+		return p, nil
+	}
+	if s.conn.user == "" {
+		return "", nil
+	}
+	if !s.InTerminal || !s.ErrTerminal {
+		return "", usagef("--user %s needs a password: set VEGA_PASSWORD or use --password-file", s.conn.user)
+	}
+	password, err = s.ReadPassword(fmt.Sprintf("Password of %s at %s: ", s.conn.user, s.conn.address))
+	s.conn.password = password
+	s.conn.hasPassword = err == nil
+	return password, err
+}
+
+func (s *session) readPasswordFile() (string, error) {
+	name := s.conn.passwordFile
+	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o007 != 0 && !s.warned {
+		s.warned = true
+		s.notef("vega-client: warning: other users can read %s; use: chmod 600 %s", name, name)
+	}
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return "", fmt.Errorf("--password-file: %w", err)
+	}
+	line, _, _ := strings.Cut(string(text), "\n")
+	return strings.TrimSuffix(line, "\r"), nil
+}
+
+// tls returns the TLS configuration, or nil if no flag asks for TLS.
+func (c *connection) tls() (*tls.Config, error) {
+	if !c.useTLS && c.caFile == "" && c.certFile == "" && c.serverName == "" {
+		return c.urlTLS, nil
+	}
+	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: c.serverName}
+	if c.caFile != "" {
+		var err error
+		config.RootCAs, err = certs.ReadPool(c.caFile)
+		if err != nil {
+			return nil, fmt.Errorf("--tls-ca: %w", err)
+		}
+	}
+	if (c.certFile == "") != (c.keyFile == "") {
+		return nil, usagef("--tls-cert and --tls-key must be used together")
+	}
+	if c.certFile != "" {
+		pair, err := tls.LoadX509KeyPair(c.certFile, c.keyFile)
+		if err != nil {
+			return nil, fmt.Errorf("--tls-cert: %w", err)
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	return config, nil
+}
+
+// anonymous reports whether the session connects without a password.
+func (s *session) anonymous() bool {
+	password, err := s.password()
+	return password == "" && err == nil
+}

@@ -1,0 +1,170 @@
+package clientcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+)
+
+func (a *app) dumpCommand() *cobra.Command {
+	var format, prefix string
+	var limit int64
+	cmd := &cobra.Command{
+		Use:   "dump FILE",
+		Short: "Write entries to a file",
+		Long: `Write all entries, or those with a prefix, to FILE. The format is JSONL (one object per line
+with key, value, version and expiry) or RDB, which Redis and Valkey load as their snapshot.
+It follows from the file's name or from --format. If the name ends in .gz or .zst, the file
+is compressed. FILE - is standard output.
+
+The file appears only when it is complete. Entries that are written during the dump may or
+may not be in it. For the state of one moment, use vega-client backup.`,
+		Example: `  vega-client dump backup.jsonl.gz
+  vega-client dump users.jsonl --prefix user:
+  vega-client dump - | jq -r .key
+  vega-client dump dump.rdb           # then start redis-server in this folder`,
+		Args: cobra.MatchAll(exactly("FILE"), func(cmd *cobra.Command, args []string) error {
+			if !strings.ContainsAny(args[0], `./\`) && args[0] != "-" && !cmd.Flags().Changed("format") {
+				return usagef("write ./%s for a file, or DUMP in capitals for the Redis command", args[0])
+			}
+			return nil
+		}),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f, err := dumpFormat(format, args[0])
+			if err != nil {
+				return err
+			}
+			if err := localPaths(args[0]); err != nil && args[0] != "-" {
+				return err
+			}
+			return a.dump(cmd.Context(), args[0], f, prefix, limit)
+		},
+	}
+	cmd.Flags().StringVar(&format, "format", "auto",
+		"`FORMAT`: jsonl, rdb or valkey (rdb for Valkey 9); auto: by the file's name")
+	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that start with `PREFIX`")
+	cmd.Flags().Int64Var(&limit, "limit", 0, "stop after `N` entries")
+	return cmd
+}
+
+// dumpFormat returns the format for a file. The default is JSONL, which stores everything.
+func dumpFormat(name, file string) (loader.Format, error) {
+	f, err := loader.ParseFormat(name)
+	if f == loader.Auto {
+		f, err = loader.DetectFormat(file)
+	}
+	if err != nil {
+		return f, usageError{err}
+	}
+	switch f {
+	case loader.Auto:
+		f = loader.JSONL
+	case loader.Lines:
+		return f, usagef("plain lines cannot hold values: use a .jsonl or .rdb file, or --format")
+	}
+	return f, nil
+}
+
+func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix string, limit int64) error {
+	db, err := a.db(ctx)
+	if err != nil {
+		return err
+	}
+	total := int64(0) // 0: unknown
+	if prefix == "" {
+		if total, err = db.Count(ctx); err != nil {
+			return err
+		}
+		if limit > 0 {
+			total = min(total, limit)
+		}
+	}
+	var out *loader.Output
+	if name == "-" {
+		out, err = loader.NewOutput(a.Out, name, f)
+	} else {
+		out, err = loader.Create(name, f)
+	}
+	if err != nil {
+		return err
+	}
+	if prefix == "" {
+		err = a.dumpFunctions(ctx, out)
+	}
+	if err != nil {
+		return errors.Join(err, out.Abort())
+	}
+	begin := a.Now()
+	n, err := a.dumpEntries(ctx, db, out, prefix, limit, total)
+	if err != nil {
+		return errors.Join(err, out.Abort())
+	}
+	if err := out.Commit(); err != nil {
+		return fmt.Errorf("finish %s: %w", name, err)
+	}
+	if version := out.OldestRedis(); version != "" {
+		a.notef("hashes or streams use newer features, so only Redis %s and later load this file; "+
+			"Valkey 9 needs --format valkey", version)
+	}
+	return a.summary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.since(begin),
+		fmt.Sprintf("dumped %s to %s", countOf(n, "entry"), name), "")
+}
+
+func (a *app) dumpEntries(
+	ctx context.Context, db *client.Client, out loader.Writer, prefix string, limit, total int64,
+) (int64, error) {
+	var done atomic.Int64
+	stop := a.statusLine().update(func(elapsed time.Duration) string {
+		n := done.Load()
+		return progressText("entries", n, float64(n)/float64(max(total, 1)), total > 0, elapsed)
+	})
+	defer stop()
+	for e, err := range loader.Entries(ctx, db, client.WithPrefix(prefix)) {
+		if err == nil {
+			err = out.Write(toRecord(&e))
+		}
+		if err != nil {
+			return done.Load(), err
+		}
+		if done.Add(1) == limit {
+			break
+		}
+	}
+	return done.Load(), nil
+}
+
+// summary ends dump and load with one line of text on standard error, or with JSON.
+func (a *app) summary(fields map[string]any, n int64, took time.Duration, head, tail string) error {
+	perSecond := math.Round(float64(n) / max(took.Seconds(), 1e-3))
+	if a.json {
+		fields["seconds"] = math.Round(took.Seconds()*1000) / 1000
+		fields["per_s"] = perSecond
+		// The summary must not be part of a dump on standard output.
+		w := a.Out
+		if fields["file"] == "-" && fields["dumped"] != nil {
+			w = a.Err
+		}
+		writeJSON(w, fields)
+		return nil
+	}
+	a.notef("%s in %s: %s per second%s", head, span(took), status.Thousands(int64(perSecond)), tail)
+	return nil
+}
+
+// mention returns "; 3 bad" for a summary, or nothing if n is 0.
+func mention(n int64, format string) string {
+	if n == 0 {
+		return ""
+	}
+	return "; " + fmt.Sprintf(format, status.Thousands(n))
+}

@@ -1,0 +1,144 @@
+package clientcmd
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/nyaosorg/go-readline-ny"
+	"github.com/nyaosorg/go-readline-ny/keys"
+	"golang.org/x/term"
+)
+
+// typingAids are the history, completion and hints for the line editor.
+type typingAids struct {
+	history *lineHistory
+	// complete returns candidates for the last word before the cursor. head is the text before that word.
+	complete func(beforeCursor string) (head string, candidates []string)
+	// hint returns the text to show behind a line; nil: none.
+	hint func(line string) string
+}
+
+// lineEditor reads a line from a terminal. It returns io.EOF at Ctrl-D and errLineAborted at Ctrl-C.
+type lineEditor func(prompt string) (string, error)
+
+var errLineAborted = errors.New("line aborted")
+
+// newLineEditor returns an editor for the terminal of the process. The terminal is in raw mode only while
+// the user types a line, so Ctrl-C reaches a running command as a signal.
+func newLineEditor(aids typingAids) lineEditor {
+	input := bufio.NewReader(os.Stdin)
+	if os.Getenv("TERM") == "dumb" || !isTerminal(os.Stdout) {
+		return func(prompt string) (string, error) {
+			_, _ = io.WriteString(os.Stderr, prompt) // the line can be read without it
+			line, err := input.ReadString('\n')
+			return strings.TrimRight(line, "\r\n"), err
+		}
+	}
+	editor := &readline.Editor{History: aids.history, Tty: &rawTerminal{input: input}}
+	editor.LineFeedWriter = func(_ readline.Result, w io.Writer) (int, error) {
+		return io.WriteString(w, "\r\n")
+	}
+	editor.OnAfterRender = func(b *readline.Buffer, width int) {
+		if aids.hint != nil && b.Cursor == len(b.Buffer) && width > 1 {
+			_, _ = b.Out.WriteString(style{on: true}.dim(shorten(aids.hint(b.String()), width)))
+		}
+	}
+	editor.BindKey(keys.CtrlI, readline.AnonymousCommand(func(_ context.Context, b *readline.Buffer) readline.Result {
+		completeWord(b, aids.complete)
+		return readline.CONTINUE
+	}))
+	for key, result := range map[keys.Code]readline.Result{
+		keys.CtrlM: readline.ENTER, keys.CtrlJ: readline.ENTER, keys.CtrlC: readline.INTR,
+	} {
+		editor.BindKey(key, readline.AnonymousCommand(func(ctx context.Context, b *readline.Buffer) readline.Result {
+			readline.CmdEndOfLine.Call(ctx, b)
+			_, _ = b.Out.WriteString("\x1b[K") // erases the hint
+			return result
+		}))
+	}
+	return func(prompt string) (string, error) {
+		editor.PromptWriter = func(w io.Writer) (int, error) { return io.WriteString(w, prompt) }
+		line, err := editor.ReadLine(context.Background())
+		if errors.Is(err, readline.CtrlC) {
+			return "", errLineAborted
+		}
+		return line, err
+	}
+}
+
+// completeWord extends the word before the cursor as far as all candidates agree, or else lists them.
+func completeWord(b *readline.Buffer, complete func(string) (string, []string)) {
+	before := b.SubString(0, b.Cursor)
+	head, candidates := complete(before)
+	if len(candidates) == 0 {
+		return
+	}
+	common := candidates[0]
+	for _, c := range candidates {
+		for !strings.HasPrefix(c, common) {
+			common = common[:len(common)-1]
+		}
+	}
+	if common = strings.ToValidUTF8(common, ""); len(head+common) > len(before) {
+		b.ReplaceAndRepaint(0, head+common)
+		return
+	}
+	list := "\x1b[K\n" + inColumns(candidates, terminalWidth())
+	_, _ = b.Out.WriteString(strings.ReplaceAll(list, "\n", "\r\n"))
+	b.RepaintAll()
+}
+
+// rawTerminal gives the editor the keys of standard input. The library's own reader leaves raw mode between
+// two reads, and cuts characters at the end of its buffer, which damages long pasted text.
+type rawTerminal struct {
+	input  *bufio.Reader
+	before *term.State // nil: not in raw mode
+}
+
+func (t *rawTerminal) IsOpen() bool { return t.before != nil }
+
+func (t *rawTerminal) Open(func(width, height int)) (err error) {
+	t.before, err = term.MakeRaw(int(os.Stdin.Fd()))
+	return err
+}
+
+func (t *rawTerminal) Close() error {
+	before := t.before
+	t.before = nil
+	return term.Restore(int(os.Stdin.Fd()), before)
+}
+
+func (t *rawTerminal) Size() (width, height int, err error) {
+	width, height = terminalSize()
+	return width, height, nil
+}
+
+// GetKey returns one character, or the escape sequence of a key.
+func (t *rawTerminal) GetKey() (key string, err error) {
+	for {
+		r, _, err := t.input.ReadRune()
+		if err != nil {
+			return "", err
+		}
+		key += string(r)
+		isParameter := strings.HasPrefix(key, "\x1b[") && r >= '0' && r <= '?'
+		if key != "\x1b" && key != "\x1b[" && key != "\x1bO" && !isParameter {
+			return usualKey(key), nil
+		}
+	}
+}
+
+// usualKey returns the sequence that the library knows for a key that terminals send in several ways.
+func usualKey(key string) string {
+	switch key {
+	case "\x1b[1~", "\x1b[7~":
+		return string(keys.Home)
+	case "\x1b[4~", "\x1b[8~":
+		return string(keys.End)
+	}
+	return strings.Replace(key, "\x1bO", "\x1b[", 1)
+}

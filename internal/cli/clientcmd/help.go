@@ -1,0 +1,152 @@
+package clientcmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/syntax"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// Help comes from the table of commands that the server is built from, so it needs no connection.
+
+func (a *app) helpCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "help [COMMAND | @GROUP]",
+		Short: "Describe a command, or a group of Redis commands",
+		Example: `  vega-client help hset
+  vega-client help @list
+  vega-client help cluster status`,
+		RunE: func(cmd *cobra.Command, words []string) error {
+			switch {
+			case len(words) == 0 && a.shell:
+				return a.shellHelp(cmd.Root())
+			case len(words) == 0:
+				return cmd.Root().Help()
+			case strings.HasPrefix(words[0], "@"):
+				return a.groupHelp(strings.ToLower(words[0][1:]))
+			}
+			return a.commandHelp(cmd.Root(), strings.Fields(strings.ToLower(strings.Join(words, " "))))
+		},
+	}
+}
+
+func (a *app) shellHelp(root *cobra.Command) error {
+	width := a.Width()
+	return a.printf(`Type a Redis command, such as SET greeting hello. Tab completes it.
+Ctrl-R searches the history, Ctrl-C stops a command, and quit or Ctrl-D leaves.
+
+help COMMAND describes a command, and help @GROUP lists these Redis commands:
+%s
+Commands of vega-client itself:
+%s`, inColumns(groupNames(), width), inColumns(commandNames(root), width))
+}
+
+func (a *app) groupHelp(group string) error {
+	var out strings.Builder
+	for _, spec := range types.Table().All() {
+		if spec.Group == group {
+			a.listCommand(&out, spec)
+		}
+	}
+	if out.Len() == 0 {
+		return usagef("there is no group @%s; there are: %s", group, strings.Join(groupNames(), " "))
+	}
+	return a.print(out.String())
+}
+
+func groupNames() (names []string) {
+	for _, g := range types.Table().Groups() {
+		names = append(names, "@"+g.Name)
+	}
+	return names
+}
+
+// listCommand writes the syntax and summary of a command, or those of its subcommands.
+func (a *app) listCommand(out *strings.Builder, spec *command.Spec) {
+	for _, sub := range spec.Subs {
+		a.listCommand(out, sub)
+	}
+	if len(spec.Subs) == 0 {
+		fmt.Fprintf(out, "%s\n    %s\n", a.outStyle().bold(usageOf(spec)), spec.Summary)
+	}
+}
+
+// commandHelp describes the program's command and the Redis command with a name. SCAN is both.
+func (a *app) commandHelp(root *cobra.Command, words []string) error {
+	if len(words) == 0 {
+		return usagef("COMMAND is empty")
+	}
+	spec, length := specOf(words)
+	own, rest, err := root.Find(words)
+	isOwn := err == nil && own != root && len(rest) == 0
+	if !isOwn && spec == nil {
+		return usagef("there is no command %q; %s", strings.Join(words, " "), a.similarCommands(words[0]))
+	}
+	var out strings.Builder
+	if isOwn {
+		if err := own.Help(); err != nil || spec == nil || length < len(words) {
+			return err
+		}
+		out.WriteString("\nRedis:\n")
+	}
+	a.listCommand(&out, spec)
+	if len(spec.Subs) == 0 {
+		fmt.Fprintf(&out, "    %s\n", a.outStyle().dim(fmt.Sprintf("Time: %s. See also: help @%s",
+			strings.TrimSuffix(spec.Complexity, "."), spec.Group)))
+	}
+	return a.print(out.String())
+}
+
+// usageOf returns a command with its arguments: "HGET key field".
+func usageOf(spec *command.Spec) string {
+	name := strings.ToUpper(strings.ReplaceAll(spec.FullName(), "|", " "))
+	return strings.TrimSpace(name + " " + syntax.Print(spec.Args))
+}
+
+// similarCommands returns a hint for a word that is no command.
+func (s *session) similarCommands(word string) string {
+	word = strings.ToLower(word)
+	usual := map[string]string{
+		"put": "set", "delete": "del", "rm": "del", "count": "dbsize", "snapshot": "bgsave", "stats": "info",
+		"status": "cluster status", "settings": "cluster settings",
+	}
+	names := &cobra.Command{SuggestionsMinimumDistance: 1}
+	for _, name := range s.firstWords() {
+		names.AddCommand(&cobra.Command{Use: name, Run: func(*cobra.Command, []string) {}})
+	}
+	similar := names.SuggestionsFor(word)
+	for i := 0; i+1 < len(word); i++ { // two letters that are swapped count as two mistakes
+		if swapped := word[:i] + word[i+1:i+2] + word[i:i+1] + word[i+2:]; subcommand(names, swapped) != nil {
+			similar = []string{swapped}
+		}
+	}
+	if name, ok := usual[word]; ok {
+		similar = []string{name}
+	}
+	if len(similar) == 0 {
+		return "help lists the commands"
+	}
+	return "did you mean " + strings.Join(similar[:min(3, len(similar))], " or ") + "?"
+}
+
+// inColumns arranges words in lines of at most width characters.
+func inColumns(words []string, width int) string {
+	longest := 0
+	for _, word := range words {
+		longest = max(longest, len(word))
+	}
+	var out strings.Builder
+	for line := range slices.Chunk(words, max(1, (width-1)/(longest+2))) {
+		text := ""
+		for _, word := range line {
+			text += fmt.Sprintf("  %-*s", longest, word)
+		}
+		out.WriteString(strings.TrimRight(text, " ") + "\n")
+	}
+	return out.String()
+}

@@ -1,0 +1,242 @@
+package clientcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+)
+
+// loadConnections is the number of connections of load. The server works on several at the same time.
+const loadConnections = 4
+
+// loadFlags are the flags of load.
+type loadFlags struct {
+	format, onError string
+	reader          loader.Options
+	load            loader.LoadOptions
+	ifAbsent        bool
+}
+
+func (a *app) loadCommand() *cobra.Command {
+	var l loadFlags
+	cmd := &cobra.Command{
+		Use:   "load FILE...",
+		Short: "Store the records of files",
+		Long: `Store records from files. The formats are JSONL, snapshots of Redis and Valkey (RDB) with all
+their types, and plain lines: each line is a key, and its line number is the value. Compressed
+files (gzip, zstd) are detected. FILE - is standard input. Append-only files are refused: load
+the snapshot of a BGSAVE, or use follow.
+
+--key-column and --value-column select other fields of JSONL than key and value.
+--value-column . stores the whole line.
+
+Records are stored in batches, several at the same time. If a batch is interrupted, for example
+because the server restarts, it is stored again; this is safe. If a load ends with an error, it says
+with which --skip it can continue.`,
+		Example: `  vega-client load backup.jsonl.gz
+  vega-client load /var/lib/redis/dump.rdb
+  vega-client load /usr/share/dict/words --prefix word: --format lines
+  vega-client load events.jsonl --key-column id --value-column . --ttl 7d
+  generate | vega-client load - --format jsonl`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return usagef("FILE is missing; - is standard input")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := l.complete(); err != nil {
+				return err
+			}
+			a.conn.connections = loadConnections
+			for _, name := range args {
+				if err := localPaths(name); err != nil && name != "-" {
+					return err
+				}
+				if err := a.loadFile(cmd.Context(), name, &l); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&l.format, "format", "auto",
+		"`FORMAT`: jsonl, rdb or lines; auto: by the file's first bytes and its name")
+	f.StringVar(&l.reader.KeyColumn, "key-column", "", "`FIELD` of JSONL with the key")
+	f.StringVar(&l.reader.ValueColumn, "value-column", "", "`FIELD` of JSONL with the value; . is the whole line")
+	f.BoolVar(&l.reader.EmptyValues, "empty-values", false, "plain lines: store empty values instead of line numbers")
+	f.StringVar(&l.load.Prefix, "prefix", "", "put `PREFIX` before every key")
+	ttlVar(f, &l.load.TTL, "let records without an expiry expire after `TTL`")
+	f.BoolVar(&l.ifAbsent, "if-absent", false, "do not replace existing entries")
+	f.StringVar(&l.onError, "on-error", "stop", "after an invalid line or a refused record: `stop|skip`")
+	f.IntVar(&l.load.Concurrency, "concurrency", 8, "number of batches in progress at the same time")
+	f.Int64Var(&l.load.Skip, "skip", 0, "leave out the first `N` records, which an interrupted load has stored")
+	f.IntVar(&l.load.BatchSize, "batch", 1024, "records per batch")
+	f.IntVar(&l.reader.MaxRecordBytes, "max-line-bytes",
+		loader.DefaultMaxRecordBytes, "maximum size of a line or record")
+	return cmd
+}
+
+func (l *loadFlags) complete() error {
+	f, err := loader.ParseFormat(l.format)
+	if err != nil {
+		return usageError{err}
+	}
+	l.reader.Format = f
+	switch l.onError {
+	case "stop":
+	case "skip":
+		l.load.SkipBad = true
+	default:
+		return usagef("--on-error %s: use stop or skip", l.onError)
+	}
+	if l.load.Concurrency < 1 || l.load.BatchSize < 1 || l.reader.MaxRecordBytes < 1 {
+		return usagef("--concurrency, --batch and --max-line-bytes must be above zero")
+	}
+	return nil
+}
+
+// checkInput refuses a file that must not be loaded. It returns the size, or 0 for a pipe.
+func checkInput(file *os.File) (size int64, err error) {
+	info, err := file.Stat()
+	switch {
+	case err != nil:
+		return 0, err
+	case info.IsDir():
+		return 0, fmt.Errorf("this is a directory. A backup needs vega-client restore, and %w", rdb.ErrAppendOnly)
+	case !info.Mode().IsRegular():
+		return 0, nil
+	case loader.CommandsFollow(file, info.Size()):
+		return 0, rdb.ErrAppendOnly
+	}
+	return info.Size(), nil
+}
+
+func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
+	var source io.Reader
+	var size int64
+	if name != "-" {
+		file, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		size, err = checkInput(file)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		source = file
+	} else if a.shell {
+		return usagef("the shell cannot load from standard input: use a file")
+	} else {
+		source = interruptible(ctx, a.In)
+	}
+	reader := l.reader
+	reader.Name = name
+	in, err := loader.NewInput(source, reader)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	db, err := a.db(ctx)
+	if err != nil {
+		return err
+	}
+	// For other users, a load is only a series of writes.
+	if _, err := loader.Announce(ctx, db, "load "+name, 0); err != nil && !errors.Is(err, client.ErrPermission) {
+		return err
+	}
+	var p loader.Progress
+	line := a.statusLine()
+	begin := a.Now()
+	o := l.load
+	o.Name = name
+	o.Store = loader.StoreIn(db, l.ifAbsent)
+	o.Now = a.Now
+	o.OnBad = a.badLines(line, name)
+	stop := line.update(func(elapsed time.Duration) string {
+		share := float64(in.Consumed.Load()) / float64(max(size, 1))
+		return progressText("records", p.Loaded.Load(), share, size > 0, elapsed)
+	})
+	err = loader.Load(ctx, in, o, &p)
+	stop()
+	sumErr := a.loadSummary(name, in.Format, &p, a.since(begin))
+	if sure := p.Sure(); err != nil && sure > 0 {
+		advice := fmt.Sprintf("to continue there: --skip %d", sure)
+		switch {
+		case errors.Is(err, rdb.ErrAppendOnly):
+			advice = "the loaded keys lack the later writes: delete them"
+		case errors.Is(err, rdb.ErrDamaged):
+			advice = "any loaded key or value may be wrong: delete them, and load an intact copy of the file"
+		case errors.As(err, new(rdb.UnsupportedError)): // --skip does not get past such a record
+			advice = "VegaDB has only the keys before it"
+		case errors.Is(err, rdb.ErrCutOff):
+			advice = "VegaDB has only a part of the data: load a complete copy of the file"
+		}
+		return &loader.PartialError{Err: err, Advice: advice}
+	}
+	if snapshot, ok := in.Reader.(*loader.RDBReader); ok && err == nil {
+		for _, what := range snapshot.File.LeftOut {
+			a.note("left out:", what)
+		}
+		err = a.loadFunctions(ctx, snapshot.File.Libraries, !l.ifAbsent)
+	}
+	return errors.Join(err, sumErr)
+}
+
+func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took time.Duration) error {
+	n := p.Loaded.Load()
+	bad := p.Bad.Load()
+	expired := p.Expired.Load()
+	present := p.Present.Load()
+	fields := map[string]any{
+		"file":    name,
+		"format":  f,
+		"loaded":  n,
+		"skipped": bad,
+		"expired": expired,
+		"present": present,
+		"bytes":   p.Bytes.Load(),
+	}
+	return a.summary(fields, n, took,
+		fmt.Sprintf("%s: loaded %s (%s)", name, countOf(n, "record"), byteSize(p.Bytes.Load())),
+		mention(bad, "%s bad")+mention(expired, "%s left out: expired")+mention(present, "%s left out: the keys exist"))
+}
+
+// badLines prints invalid lines, up to a limit.
+func (a *app) badLines(line *statusLine, name string) func(error) {
+	const most = 20
+	n := 0
+	return func(err error) {
+		n++
+		switch {
+		case n <= most:
+			line.notef("%s", a.errStyle().yellow("skipped ")+plainMessage(err))
+		case n == most+1:
+			line.notef("%s", a.errStyle().yellow(fmt.Sprintf("%s: further invalid lines are counted, but not printed",
+				name)))
+		}
+	}
+}
+
+// interruptible returns a reader that ends with ctx, even if a read of r waits for a terminal or a pipe.
+// The goroutine that reads from r then stays until the process ends.
+func interruptible(ctx context.Context, r io.Reader) io.Reader {
+	in, out := io.Pipe()
+	go func() {
+		_, err := io.Copy(out, r)
+		_ = out.CloseWithError(err) // never fails; nil means end of file
+	}()
+	context.AfterFunc(ctx, func() { _ = in.CloseWithError(ctx.Err()) })
+	return in
+}

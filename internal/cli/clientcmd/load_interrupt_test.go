@@ -1,0 +1,19 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+)
+
+func TestLoad_InterruptedLoadTellsHowToContinue(t *testing.T) {
+	var out strings.Builder
+	a := &app{session: &session{Env: &Env{Err: &out}}}
+	if code := a.report(&loader.PartialError{Err: context.Canceled, Advice: "go on"}); code != exitInterrupted || out.String() != "interrupted; go on\n" {
+		t.Errorf("exit code %d, %q", code, out.String())
+	}
+}

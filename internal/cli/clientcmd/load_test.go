@@ -1,0 +1,142 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+)
+
+// A snapshot with n = 1, and a command.
+const (
+	snapshotOfN = "REDIS0009\x00\x01n\x011\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	incrN       = "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n"
+)
+
+func fileWith(t *testing.T, dir, name, content string) string {
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func gzipped(t *testing.T, content string) string {
+	var b bytes.Buffer
+	z := gzip.NewWriter(&b)
+	_, err := z.Write([]byte(content))
+	if err := errors.Join(err, z.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return b.String()
+}
+
+func jsonLine(key, value string) string { return fmt.Sprintf(`{"key":%q,"value":%q}`+"\n", key, value) }
+
+func TestLoad_JudgesAFileByItsContentAndAccountsForEveryByte(t *testing.T) {
+	w := serve(t)
+	dir := t.TempDir()
+	for _, c := range []struct {
+		name, content, message string
+		code                   int
+	}{
+		{"snapshot.csv", snapshotOfN, "1 record", exitOK},
+		{"with a mark.rdb", snapshotOfN + strings.Repeat("0f", 20), "1 record", exitOK},
+		{"dump.rdb.gz", gzipped(t, snapshotOfN+incrN), "the loaded keys lack the later writes", exitError},
+		{"flipped.rdb", snapshotOfN[:22] + "\x01", "any loaded key or value may be wrong", exitError},
+		{"twice.rdb", snapshotOfN + snapshotOfN, "at byte 23: unknown data", exitError},
+		{"dump.rdb.xz", "\xfd7zXZ\x00\x00", "binary data", exitError},
+	} {
+		w.run(t, "flushall")
+		w.run(t, "load", fileWith(t, dir, c.name, c.content)).want(t, c.code, "", "~"+c.message)
+		if c.code == exitOK {
+			w.run(t, "get", "n").want(t, exitOK, "1\n", "")
+		}
+	}
+}
+
+func TestAppendOnlyFiles_AreRefusedBeforeTheFirstKey(t *testing.T) {
+	const advice = "BGSAVE, or use vega-client follow"
+	w := serve(t)
+	dir := t.TempDir()
+	files := []string{
+		dir,
+		fileWith(t, dir, "without a mark", snapshotOfN+incrN),
+		fileWith(t, dir, "a.1.incr.aof", ""),
+		fileWith(t, dir, "a.1.base.rdb", snapshotOfN),
+	}
+	for name, content := range map[string]string{
+		"commands.txt": incrN,
+		"timestamps":   "#TS:1\r\n" + incrN,
+		"manifest":     "file a.1.incr.aof seq 1 type i\n",
+		"preamble":     "REDIS0009\xfa\x0caof-preamble\xc0\x01" + snapshotOfN[9:] + incrN,
+		"dump.rdb":     "REDIS0010\xfa\x08aof-base\xc0\x01" + snapshotOfN[9:],
+	} {
+		files = append(files, fileWith(t, dir, name, content))
+		w.stdin = gzipped(t, content)
+		w.run(t, "load", "-", "--on-error", "skip").want(t, exitError, "", "~"+advice)
+	}
+	for _, file := range files {
+		w.run(t, "load", file).want(t, exitError, "", "~"+advice)
+		w.run(t, "load", file, "--format", "rdb").want(t, exitError, "", "~"+advice)
+		refusesImport(t, file, advice)
+	}
+	w.run(t, "dbsize").want(t, exitOK, "0\n", "")
+}
+
+func TestDumpAndLoad_RefuseCSVAndTSV(t *testing.T) {
+	const refusal = "~CSV and TSV are not supported: use JSONL"
+	w := serve(t)
+	for _, format := range []string{"csv", "tsv"} {
+		file := fileWith(t, t.TempDir(), "users."+format, "key,value\n")
+		w.run(t, "load", file).want(t, exitError, "", refusal)
+		w.run(t, "load", "-", "--format", format).want(t, exitUsage, "", refusal)
+		w.run(t, "dump", file+".gz").want(t, exitUsage, "", refusal)
+	}
+	w.run(t, "dbsize").want(t, exitOK, "0\n", "")
+}
+
+func TestImport_RefusesFilesThatItCannotReadWhole(t *testing.T) {
+	refusesImport(t, fileWith(t, t.TempDir(), "dump.rdb", snapshotOfN+"more"), "unknown data")
+	refusesImport(t, "gs://bucket/dump.rdb", "URLs")
+}
+
+func refusesImport(t *testing.T, file, want string) {
+	t.Helper()
+	cfg := vegadb.DefaultConfig()
+	cfg.Addr = "127.0.0.1:0"
+	cfg.AdminAddr = ""
+	cfg.RedisClusterAddr = "none"
+	cfg.DataDir = t.TempDir()
+	cfg.Import = file
+	node, err := vegadb.Start(cfg)
+	if err == nil {
+		err = node.Close(t.Context())
+	}
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("loading %s returned %v, want an error with %q", file, err, want)
+	}
+}
+
+func TestReport_TakesOnlyAClosedOutputForSuccess(t *testing.T) {
+	for want, err := range map[int]error{
+		exitOK:          &os.PathError{Op: "write", Path: "/dev/stdout", Err: syscall.EPIPE},
+		exitUnreachable: &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE},
+	} {
+		a := &app{session: &session{Env: world{}.build(io.Discard, io.Discard, nil)}}
+		if code := a.report(err); code != want {
+			t.Errorf("%v: exit code %d, not %d", err, code, want)
+		}
+	}
+}

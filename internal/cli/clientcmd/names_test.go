@@ -1,0 +1,93 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"bytes"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// sharedLog is the log of several nodes.
+type sharedLog struct {
+	mu   sync.Mutex
+	text bytes.Buffer // guarded by mu
+}
+
+func (l *sharedLog) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(line)
+}
+
+func (l *sharedLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+func TestNames_FollowANodeThroughItsDeathRenamingAndReplacement(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		join := ""
+		var log sharedLog
+		start := func(name, disk, addr string) *vegadb.Node {
+			return vegadbtest.Start(t, func(c *vegadb.Config) {
+				c.Name = name
+				c.Addr = addr
+				c.PeerAddr = "127.0.0.1:0"
+				c.Join = join
+				c.InMemory = false
+				c.DataDir = filepath.Join(dir, disk)
+				c.ClusterSecretFile = filepath.Join(dir, "secret")
+				c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			})
+		}
+		first := start("pc", "1", "127.0.0.1:7012")
+		join = first.PeerAddr()
+		start("pc", "2", "127.0.0.1:7022")
+		third := start("old", "3", "127.0.0.1:7032")
+		w := world{env: map[string]string{"VEGA_ADDR": first.Addr()}}
+		shows := func(text string) {
+			t.Helper()
+			suite.Eventually(t, "the status has "+text, func() bool {
+				return strings.Contains(w.run(t, "cluster", "status").out, text)
+			})
+		}
+		shows("voters old pc:7012 pc:7022")
+		w.run(t, "cluster", "drain", "pc").want(t, exitNotFound, "", `~"pc" may be pc:7012 (127.0.0.1:7012, `)
+		w.run(t, "cluster", "remove", "pc:7022", "--force").want(t, exitError, "", "~the node pc:7022 is up")
+
+		vegadbtest.Stop(t, third)
+		shows("node old is down")
+		w.run(t, "cluster", "transfer", "0", "old").want(t, exitError, "", "~the node old does not answer")
+		if n := strings.Count(log.String(), `subject="transfer old"`); n != 1 {
+			t.Errorf("the log has %d transfers to the dead node", n)
+		}
+		third = start("db3", "3", "127.0.0.1:7032")
+		shows("voters db3 pc:7012 pc:7022")
+
+		dead := "db3/" + third.Facts().Node.NodeID[:4]
+		vegadbtest.Stop(t, third)
+		start("db3", "new", "127.0.0.1:7032")
+		shows("node " + dead + " is down")
+		w.run(t, "cluster", "remove", "db3", "--force").want(t, exitNotFound, "", "~"+dead+" (127.0.0.1:7032, down)")
+		w.run(t, "cluster", "remove", dead, "--force", "--wait").want(t, exitOK, "~"+dead+" is no longer a member", "")
+		shows("voters db3 pc:7012 pc:7022")
+
+		for _, line := range []string{`msg="lost the connection to a peer" peer=old`, `subject="remove ` + dead} {
+			if !strings.Contains(log.String(), line) {
+				t.Errorf("the log lacks %s:\n%s", line, log.String())
+			}
+		}
+	})
+}

@@ -1,0 +1,110 @@
+package clientcmd
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+)
+
+// statusLine is a line at the bottom of a terminal that is updated in place. Without a terminal it prints
+// nothing.
+type statusLine struct {
+	mu    sync.Mutex
+	env   *Env
+	on    bool
+	shown bool // a line is visible; guarded by mu
+}
+
+func (a *app) statusLine() *statusLine {
+	return &statusLine{env: a.Env, on: a.ErrTerminal && !a.json}
+}
+
+func (l *statusLine) show(text string) {
+	if !l.on {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if w := l.env.Width(); w > 1 {
+		text = fmt.Sprintf("%.*s", w-1, text)
+	}
+	fmt.Fprintf(l.env.Err, "\r\x1b[K%s", text)
+	l.shown = true
+}
+
+// showOrPrint updates the status line. Without a terminal, it prints the text as a separate line.
+func (a *app) showOrPrint(line *statusLine, text string) {
+	if line.on {
+		line.show(text)
+	} else if !a.json {
+		a.note(strings.TrimRight(text, " "))
+	}
+}
+
+// notef prints a permanent line above the status line.
+func (l *statusLine) notef(format string, args ...any) { l.replace(fmt.Sprintf(format+"\n", args...)) }
+
+func (l *statusLine) wipe() { l.replace("") }
+
+// replace removes the status line, and prints a text in its place.
+func (l *statusLine) replace(text string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.shown {
+		text = "\r\x1b[K" + text
+	}
+	l.shown = false
+	fmt.Fprint(l.env.Err, text)
+}
+
+// bar returns a progress bar for a share from 0 to 1.
+func bar(share float64) string {
+	const width = 24
+	share = min(max(share, 0), 1)
+	eighths := int(share * width * 8)
+	full := eighths / 8
+	rest := eighths % 8
+	b := strings.Repeat("█", full)
+	if rest > 0 {
+		b += string([]rune("▏▎▍▌▋▊▉")[rest-1])
+		full++
+	}
+	return b + strings.Repeat("░", width-full)
+}
+
+// withoutBar removes the progress bar from the start of a status line.
+func withoutBar(text string) string { return strings.TrimLeft(text, "█▏▎▍▌▋▊▉░ ") }
+
+// progressText returns a status line with the count and its rate. If the end is known, it also has a
+// progress bar and the remaining time.
+func progressText(what string, done int64, share float64, known bool, elapsed time.Duration) string {
+	rate := float64(done) / max(elapsed.Seconds(), 0.001)
+	text := fmt.Sprintf("%s %s, %s/s", status.Thousands(done), what, status.Thousands(int64(rate)))
+	if known {
+		return withProgress(text, share, elapsed)
+	}
+	return text
+}
+
+// withProgress puts a progress bar before a text, and the remaining time behind it.
+func withProgress(text string, share float64, elapsed time.Duration) string {
+	if share > 0.02 && share < 1 {
+		remaining := time.Duration(float64(elapsed) * (1 - share) / share)
+		text += ", " + span(remaining.Round(time.Second)) + " to go"
+	}
+	return fmt.Sprintf("%s %3.0f %%  %s", bar(share), share*100, text)
+}
+
+// update shows a new text five times a second, until stop is called. stop wipes the line.
+func (l *statusLine) update(text func(elapsed time.Duration) string) (stop func()) {
+	begin := l.env.Now()
+	end := timeutil.Every(200*time.Millisecond, func() { l.show(text(l.env.since(begin))) })
+	return func() {
+		end()
+		l.wipe()
+	}
+}

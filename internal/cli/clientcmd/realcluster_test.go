@@ -1,0 +1,96 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"context"
+	"encoding/json"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+// serveCluster starts n nodes in this process and returns a world whose commands go
+// to them.
+func serveCluster(t testing.TB, n int) (*vegadb.DevCluster, world) {
+	t.Helper()
+	c := vegadbtest.StartCluster(t, n, func(c *vegadb.Config) { c.Partitions, c.Fsync, c.AdminAddr = 6, "always", "127.0.0.1:0" })
+	return c, world{env: map[string]string{"VEGA_ADDR": strings.Join(c.Addrs(), ",")}}
+}
+
+// TestCommands_WorkOnARealCluster goes through the life of a cluster as a user would.
+func TestCommands_WorkOnARealCluster(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, w := serveCluster(t, 3)
+		dir := filepath.Join(t.TempDir(), "backup")
+		w.run(t, "cluster", "status", "--wait", "--within", "1m").want(t, exitOK, "~is healthy", "")
+		servesAllData(t, w)
+		someData(t, w)
+		for deadline := time.Now().Add(time.Minute); w.run(t, "ttl", "dying").out != "-2\n"; {
+			if time.Now().After(deadline) {
+				t.Fatal("dying lives on")
+			}
+		}
+
+		// A backup while it serves, and again when a node is gone.
+		w.run(t, "backup", dir).want(t, exitOK, "~6 partitions with 1,00", "")
+		stop, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := c.Stop(stop, 2); err != nil {
+			t.Fatal(err)
+		}
+		w.run(t, "set", "later", "entry").want(t, exitOK, "~\n", "")
+		w.run(t, "backup", dir+"2").want(t, exitOK, "~6 partitions with 1,00", "")
+		w.run(t, "backup", "verify", dir+"2").want(t, exitOK, "~is complete and correct: 6 partitions", "")
+		w.run(t, "cluster", "status", "--check").want(t, exitNotYet, "~node node3 is down", "")
+		if _, err := c.Restart(2); err != nil {
+			t.Fatal(err)
+		}
+		w.run(t, "cluster", "status", "--wait", "--within", "2m").want(t, exitOK, "~is healthy", "")
+
+		// Restore into a single node, and into the cluster itself.
+		to := serve(t, partitions(3))
+		to.run(t, "restore", dir+"2", "--into-other-cluster").want(t, exitOK, "", "~restored 1,003 entries (")
+		to.run(t, "get", "later").want(t, exitOK, "entry\n", "")
+		to.run(t, "get", "key-299").want(t, exitOK, strings.Repeat("v", 299)+"\n", "")
+		w.run(t, "set", "later", "changed").want(t, exitOK, "~\n", "")
+		w.run(t, "del", "key-299").want(t, exitOK, "1\n", "")
+		w.run(t, "restore", dir+"2").want(t, exitCondition, "", "~the cluster is not empty")
+		w.run(t, "restore", dir+"2", "--overwrite").want(t, exitOK, "", "~restored 1,003 entries (")
+		w.run(t, "get", "later").want(t, exitOK, "entry\n", "")
+		w.run(t, "get", "key-299").want(t, exitOK, strings.Repeat("v", 299)+"\n", "")
+		w.run(t, "dbsize").want(t, exitOK, "1003\n", "")
+
+		// Grow, hand over, shrink.
+		added, err := c.Add()
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.run(t, "cluster", "rebalance", "--wait").want(t, exitOK, "~the cluster is balanced", "")
+		w.run(t, "cluster", "status", "--wait", "--within", "2m").want(t, exitOK, "~4 nodes", "")
+		r := w.run(t, "--json", "cluster", "partitions", "--node", "node4")
+		var p wire.PartitionStatus
+		if err := json.NewDecoder(strings.NewReader(r.out)).Decode(&p); err != nil || len(p.Replicas) != 3 {
+			t.Fatalf("decoding a partition returned %v and %+v (stderr %q), want 3 replicas", err, p, r.err)
+		}
+		w.run(t, "cluster", "transfer", strconv.Itoa(p.Number), "node4").want(t, exitOK, "~partition ", "")
+		w.run(t, "cluster", "remove", added.Addr(), "--wait", "--within", "2m").want(t, exitOK, "~is no longer a member", "")
+		w.run(t, "cluster", "status", "--wait", "--within", "2m").want(t, exitOK, "~3 nodes", "")
+		w.run(t, "dbsize").want(t, exitOK, "1003\n", "")
+
+		w.run(t, "cluster", "settings", "replicas", "2").want(t, exitOK, "2\n", "")
+		w.run(t, "cluster", "settings", "replicas").want(t, exitOK, "2\n", "")
+		w.run(t, "cluster", "settings", "nonsense", "2").want(t, exitError, "", "~there is no setting")
+		w.run(t, "cluster", "pause").want(t, exitOK, "placement is paused\n", "")
+		w.run(t, "cluster", "resume").want(t, exitOK, "placement continues\n", "")
+		w.run(t, "cluster", "users").want(t, exitOK, "~default  nopass  ~* &* +@all", "")
+	})
+}

@@ -1,0 +1,230 @@
+package clientcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// specOf returns the Redis command that words begin with, and the number of words in its name. It
+// returns nil if this program does not know the command; a newer server may.
+func specOf(words []string) (spec *command.Spec, length int) {
+	spec = types.Table().Lookup([]byte(words[0]))
+	if spec != nil && len(words) > 1 {
+		if sub := spec.Sub([]byte(words[1])); sub != nil {
+			return sub, 2
+		}
+	}
+	return spec, 1
+}
+
+// redisCommand runs the Redis command of the command line, with the flags -x, -r and -i.
+func (a *app) redisCommand(ctx context.Context, words []string) error {
+	f := &a.sending
+	if f.lastFromInput {
+		last, err := io.ReadAll(interruptible(ctx, a.In))
+		if err != nil {
+			return fmt.Errorf("read the last argument from standard input: %w", err)
+		}
+		words = append(words, string(last))
+	}
+	for i := 0; i != f.repeat; i++ {
+		if i > 0 && !timeutil.Sleep(ctx, time.Duration(f.intervalSeconds*float64(time.Second))) {
+			return ctx.Err()
+		}
+		if err := a.send(ctx, words); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// send sends a Redis command and prints its reply. It never repeats a command.
+func (a *app) send(ctx context.Context, words []string) error {
+	// A person may have been idle during a restart of the server.
+	mayReconnect := a.prompting && a.remote.conn != nil && !a.remote.inTransaction()
+	if mayReconnect && a.remote.closedByServer() {
+		a.remote.close()
+	}
+	if err := a.connect(ctx); err != nil {
+		return err
+	}
+	return a.exchange(ctx, words)
+}
+
+// connect opens the connection for Redis commands, unless it is open.
+func (a *app) connect(ctx context.Context) error {
+	if a.remote.conn != nil {
+		return nil
+	}
+	r, err := a.dial(ctx, a.timeout)
+	if err == nil {
+		a.remote = r
+	}
+	return err
+}
+
+// printBytes is the part of a reply after which Ctrl-C can stop the printing to a terminal.
+const printBytes = 64 << 10
+
+// exchange sends a command on the open connection, and prints all that the server sends for it.
+func (a *app) exchange(ctx context.Context, words []string) error {
+	r := &a.remote
+	defer context.AfterFunc(ctx, r.abort)()
+	spec, _ := specOf(words)
+	var deadline time.Time
+	if a.hasTimeLimit && !waits(spec) {
+		deadline = time.Now().Add(a.timeout)
+	}
+	_ = r.conn.SetDeadline(deadline) // a closed connection fails below
+	r.conn.Send(words...)
+	if err := r.conn.Flush(); err != nil {
+		return a.lost(ctx, spec, err)
+	}
+
+	// Inside MULTI, every command has the single reply QUEUED.
+	name := strings.ToLower(words[0])
+	endless := !r.inMulti && slices.Contains([]string{"subscribe", "psubscribe", "ssubscribe", "monitor"}, name)
+	repliesLeft := 1
+	if !r.inMulti && strings.HasSuffix(name, "unsubscribe") {
+		repliesLeft = max(1, len(words)-1) // one for each channel
+	}
+	for first := true; repliesLeft > 0 || endless; first = false {
+		reply, err := r.conn.ReadValue()
+		if err != nil {
+			return a.lost(ctx, spec, err)
+		}
+		isPush := reply.Kind == '>'
+		if !isPush || strings.HasSuffix(name, "subscribe") {
+			repliesLeft--
+		}
+		if !isPush && !endless && a.track(words, &reply) != nil {
+			r.close() // the next command connects again
+		}
+		if reply.Err() != nil {
+			return a.replyError(string(reply.Bulk), words)
+		}
+		if endless && first {
+			defer r.close() // the connection accepts no other commands now
+			_ = r.conn.SetDeadline(time.Time{})
+			if a.OutTerminal && a.ErrTerminal {
+				a.note(a.errStyle().dim("Reading messages. Ctrl-C stops it."))
+			}
+		}
+		if err := a.printReply(ctx, spec, &reply); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// printReply prints a reply in parts, so that Ctrl-C can stop a long one.
+func (a *app) printReply(ctx context.Context, spec *command.Spec, reply *resp.Value) error {
+	for part := range slices.Chunk(a.formatReply(spec, reply), printBytes) {
+		if _, err := a.Out.Write(part); err != nil {
+			return err
+		}
+		if a.OutTerminal && len(part) == printBytes && ctx.Err() != nil {
+			return a.lost(ctx, spec, ctx.Err())
+		}
+	}
+	return nil
+}
+
+// waits reports whether a command has its own time limit.
+func waits(spec *command.Spec) bool {
+	return spec != nil && (spec.Flags&command.FlagBlocking != 0 || strings.HasPrefix(spec.Name, "wait"))
+}
+
+// mayWrite reports whether a command can change data or settings.
+func mayWrite(spec *command.Spec) bool {
+	if spec == nil {
+		return true
+	} // a newer server may know the command
+	flagged := spec.Flags&(command.FlagWrite|command.FlagAdmin) != 0 && spec.Name != "monitor"
+	return flagged || spec.Kind == command.KindEngine || spec.Name == "exec" || spec.Name == "publish"
+}
+
+// lost closes a connection on which a command got no reply, and returns the error for the user.
+func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
+	r := &a.remote
+	is := func(name string) bool { return spec != nil && spec.Name == name }
+	queuing := r.inMulti && !is("exec")
+	wasInTransaction := r.inTransaction()
+	r.close()
+	timedOut := errors.Is(cause, os.ErrDeadlineExceeded)
+	interrupted := ctx.Err() != nil
+	closedByServer := !timedOut && !interrupted
+	if is("shutdown") && !queuing && closedByServer {
+		return nil // a server that stops does not reply
+	}
+	e := &explanation{Exit: exitUnreachable, Status: "UNAVAILABLE", endsScript: true}
+	e.Message = fmt.Sprintf("the connection to %s was lost: %s", r.address, deepest(cause))
+	safeToInterrupt := (waits(spec) || !mayWrite(spec)) && !wasInTransaction
+	switch {
+	case interrupted && safeToInterrupt:
+		return ctx.Err()
+	case interrupted:
+		e.Exit = exitInterrupted
+		e.Message = "interrupted"
+	case timedOut:
+		e.Exit = exitBusy
+		e.Status = "TIMEOUT"
+		e.Message = fmt.Sprintf("no reply from %s within %s", r.address, a.timeout)
+	}
+	switch {
+	case mayWrite(spec) && !queuing:
+		e.Exit = exitUnknown
+		e.Status = "UNKNOWN_OUTCOME"
+		e.Message += "; the command may or may not have taken effect"
+	case wasInTransaction:
+		e.Message += "; the transaction is discarded"
+	}
+	return e
+}
+
+// replyError returns the error for an error reply. words is the command; nil: one of the setup.
+func (s *session) replyError(text string, words []string) error {
+	class := resp.ServerError(text).Class()
+	e := &explanation{Exit: exitError, Status: class, Message: printable(text), isReply: true}
+	// After a failed SELECT or MULTI, the next lines would have another effect than intended.
+	e.endsScript = words == nil || (!s.remote.inMulti &&
+		slices.Contains([]string{"select", "multi", "watch"}, strings.ToLower(words[0])))
+	switch {
+	case wire.UnknownText(text) == text:
+		e.Exit = exitUnknown
+	case class == "NOAUTH" || class == "WRONGPASS":
+		e.Exit = exitDenied
+		e.Hint = loginHint
+		if s.prompting {
+			e.Hint = "log in with: AUTH USER PASSWORD"
+		}
+	case class == "NOPERM":
+		e.Exit = exitDenied
+	case slices.Contains([]string{"BUSY", "CLUSTERDOWN", "LOADING", "MISCONF", "NOREPLICAS", "OOM", "TRYAGAIN"}, class):
+		e.Exit = exitBusy
+	case class == "CROSSSLOT":
+		e.Hint = "the keys need a common {tag}"
+	case words == nil:
+	case strings.HasPrefix(text, "ERR unknown command"):
+		e.Hint = s.similarCommands(words[0])
+	case strings.HasPrefix(text, "ERR wrong number of arguments"), text == "ERR syntax error":
+		if spec, _ := specOf(words); spec != nil && len(spec.Subs) > 0 {
+			e.Hint = "help " + spec.Name + " lists the subcommands"
+		} else if spec != nil {
+			e.Hint = "usage: " + usageOf(spec)
+		}
+	}
+	return e
+}

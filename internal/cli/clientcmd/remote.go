@@ -1,0 +1,257 @@
+package clientcmd
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+)
+
+// remote is the connection for Redis commands, with the state that commands have given it. The zero
+// value is not connected.
+type remote struct {
+	conn    *redis.Conn
+	abort   context.CancelFunc // closes conn; any goroutine may call it
+	address string
+
+	inMulti  bool
+	watching bool
+	queued   [][]string // the commands since MULTI; only SELECT has its arguments
+}
+
+func (r *remote) close() {
+	if r.conn != nil {
+		r.abort()
+	}
+	*r = remote{address: r.address}
+}
+
+// inTransaction reports whether the next commands depend on the connection being the same.
+func (r *remote) inTransaction() bool { return r.inMulti || r.watching }
+
+// closedByServer reports whether the server has closed the idle connection, for example in a restart.
+func (r *remote) closedByServer() bool {
+	_ = r.conn.SetReadDeadline(time.Now().Add(time.Millisecond)) // a closed connection fails below
+	err := r.conn.Await()
+	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// nextAddressAfter is how long an address may be silent before the next one is tried, too.
+const nextAddressAfter = time.Second
+
+// dial connects to the first address that serves, or else to a node that is starting: some commands work
+// there. A node of a cluster forwards commands to the others, so no command is redirected.
+func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, error) {
+	o, err := s.options(timeout)
+	if err != nil {
+		return remote{}, err
+	}
+	type attempt struct {
+		remote
+		starting bool
+		err      error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // ends the slower attempts
+	attempts := make(chan attempt)
+	setup := s.setupCommands()
+	mustProbe := len(o.Addresses) > 1 && o.Password == "" // a login shows that the node has started
+	try := func(address string) {
+		server := redisServer(o, address)
+		r, err := dialOne(ctx, &server, setup)
+		starting := err == nil && mustProbe && r.isStarting(ctx)
+		select {
+		case attempts <- attempt{r, starting, err}:
+		case <-ctx.Done():
+			r.close()
+		}
+	}
+	var spare remote  // the connection to a starting node
+	var refusal error // of a node that is out of service
+	for started, failed := 0, 0; failed < len(o.Addresses); {
+		if started < len(o.Addresses) {
+			go try(o.Addresses[started])
+			started++
+		}
+		select {
+		case a := <-attempts:
+			reply, refused := errors.AsType[resp.ServerError](a.err)
+			switch {
+			case a.err == nil:
+				spare.close()
+				if !a.starting {
+					return a.remote, nil
+				}
+				spare = a.remote
+			case !refused || requiresTLS(string(reply)):
+				err = a.err
+			case isOutOfService(reply):
+				refusal = s.replyError(string(reply), nil)
+			default: // other nodes would refuse, too
+				spare.close()
+				return remote{}, s.replyError(string(reply), nil)
+			}
+			failed++
+		case <-time.After(nextAddressAfter):
+		case <-ctx.Done():
+			spare.close()
+			return remote{}, ctx.Err()
+		}
+	}
+	switch {
+	case spare.conn != nil:
+		return spare, nil
+	case refusal != nil:
+		return remote{}, refusal
+	}
+	return remote{}, &client.Error{Op: "CONNECT", Status: client.Status(wire.Unavailable), Cause: err}
+}
+
+// isOutOfService reports whether an error reply to a login or to INFO comes from a node that is starting, or
+// was removed from its cluster.
+func isOutOfService(reply resp.ServerError) bool {
+	return reply.Class() == "LOADING" || reply.Class() == "CLUSTERDOWN"
+}
+
+// isStarting reports whether the node has not begun to serve data. PING does not show that, because a node
+// without a majority may answer it.
+func (r *remote) isStarting(ctx context.Context) bool {
+	defer context.AfterFunc(ctx, r.abort)()
+	info, err := r.conn.Do("INFO", "persistence")
+	if reply, ok := errors.AsType[resp.ServerError](err); ok {
+		return isOutOfService(reply)
+	}
+	return err != nil || strings.Contains(string(info.Bulk), "\nloading:1")
+}
+
+// redisServer returns how to reach an address in Redis's protocol, with the options of the Go client.
+func redisServer(o client.Options, address string) redis.Server {
+	return redis.Server{
+		Address: address, Username: o.Username, Password: o.Password, TLS: o.TLS, Timeout: o.DialTimeout,
+		Dialer: o.Dial,
+	}
+}
+
+// dialOne connects to one server. ctx limits the dialling; the connection outlives it.
+func dialOne(ctx context.Context, server *redis.Server, setup [][]string) (remote, error) {
+	life, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer context.AfterFunc(ctx, abort)()
+	conn, err := server.Dial(life)
+	if err == nil {
+		err = prepare(conn, setup)
+	}
+	if err != nil {
+		abort()
+		return remote{}, err
+	}
+	return remote{conn: conn, abort: abort, address: server.Address}, nil
+}
+
+// setupCommands returns the commands that give a new connection the session's state.
+func (s *session) setupCommands() (commands [][]string) {
+	if s.replies.version == 3 {
+		commands = append(commands, []string{"HELLO", "3"})
+	}
+	commands = append(commands, []string{"PING"}) // shows that the server answers
+	if s.conn.database != 0 {
+		commands = append(commands, []string{"SELECT", strconv.Itoa(s.conn.database)})
+	}
+	return commands
+}
+
+// prepare sends setup commands. Only SELECT must succeed: the others are refused before AUTH, and by
+// servers that are older or no VegaDB. A TLS port closes the connection after its refusal.
+func prepare(conn *redis.Conn, commands [][]string) error {
+	for _, words := range commands {
+		reply, err := conn.Do(words...)
+		if err == nil {
+			continue
+		}
+		connectionFailed := reply.Err() == nil || requiresTLS(err.Error())
+		if connectionFailed || words[0] == "SELECT" {
+			return err
+		}
+	}
+	return nil
+}
+
+// track follows the state of the connection after a command was answered, so that the prompt shows it
+// and a new connection gets it again.
+func (s *session) track(words []string, reply *resp.Value) error {
+	r := &s.remote
+	name := strings.ToLower(words[0])
+	endsTransaction := (name == "exec" || name == "discard") && !isArityError(reply)
+	switch {
+	case r.inMulti && endsTransaction:
+		s.endTransaction(reply.Elements)
+	case reply.Err() != nil:
+	case name == "reset":
+		s.conn.database = 0
+		s.logInAs("", "")
+		s.remote.close()
+	case r.inMulti && name == "select":
+		r.queued = append(r.queued, words)
+	case r.inMulti:
+		r.queued = append(r.queued, nil)
+	case name == "multi":
+		r.inMulti = true
+	case name == "watch", name == "unwatch":
+		r.watching = name == "watch"
+	case name == "select":
+		s.selected(words)
+	case name == "auth" && len(words) == 2:
+		return s.loggedIn("", words[1])
+	case name == "auth" && len(words) == 3:
+		return s.loggedIn(words[1], words[2])
+	case name == "hello" && len(words) > 1:
+		s.replies.version, _ = strconv.Atoi(words[1]) // the server has accepted the number
+		for i := 2; i+2 < len(words); i += 2 {
+			if strings.EqualFold(words[i], "auth") {
+				return s.loggedIn(words[i+1], words[i+2])
+			}
+		}
+	}
+	return nil
+}
+
+// endTransaction applies each queued SELECT that has succeeded. results are those of EXEC.
+func (s *session) endTransaction(results []resp.Value) {
+	r := &s.remote
+	for i := range min(len(results), len(r.queued)) {
+		if r.queued[i] != nil && results[i].Err() == nil {
+			s.selected(r.queued[i])
+		}
+	}
+	r.inMulti = false
+	r.watching = false
+	r.queued = nil
+}
+
+func isArityError(reply *resp.Value) bool {
+	return reply.Err() != nil && strings.HasPrefix(string(reply.Bulk), "ERR wrong number of arguments")
+}
+
+func (s *session) selected(words []string) {
+	s.conn.database, _ = strconv.Atoi(words[1]) // the server has accepted the number
+}
+
+// loggedIn repeats the setup, which the server has refused to a client without a user.
+func (s *session) loggedIn(user, password string) error {
+	s.logInAs(user, password)
+	return prepare(s.remote.conn, s.setupCommands())
+}
+
+// logInAs sets the credentials of all later connections.
+func (s *session) logInAs(user, password string) {
+	s.conn.user = user
+	s.conn.password = password
+	s.conn.hasPassword = true
+	s.closeClient()
+}

@@ -1,0 +1,50 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestAddresses_StartingNodeIsSkipped(t *testing.T) {
+	t.Parallel()
+	for _, password := range []string{"", "pw"} {
+		bubble.Test(t, func(t *testing.T) {
+			users := func(c *vegadb.Config) {
+				c.Partitions = 1
+				c.ACLPasswordHash = "sha256"
+				if password != "" {
+					c.UsersFile = filepath.Join(t.TempDir(), "users.acl")
+					if err := os.WriteFile(c.UsersFile, []byte("user default on >pw ~* +@all\n"), 0o600); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			cluster := vegadbtest.StartCluster(t, 3, users)
+			for i := range 3 {
+				if err := cluster.Stop(t.Context(), i); err != nil {
+					t.Fatal(err)
+				}
+			}
+			alone, err := cluster.Restart(0) // it waits for a majority
+			if err != nil {
+				t.Fatal(err)
+			}
+			starting := alone.Addr()
+			serving := vegadbtest.Start(t, users).Addr()
+			dead := "127.0.0.1:1"
+			w := world{env: map[string]string{"VEGA_PASSWORD": password}}
+			w.run(t, "--addr", starting+","+serving, "set", "k", "v").want(t, exitOK, "OK\n", "")
+			w.run(t, "--addr", starting+","+dead, "get", "k").want(t, exitBusy, "", "~LOADING")
+			if password == "" {
+				w.run(t, "--addr", starting+","+dead, "info").want(t, exitOK, "~loading:1", "")
+			}
+		})
+	}
+}

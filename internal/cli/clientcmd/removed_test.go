@@ -1,0 +1,46 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestRemovedNode_NamesItsRemovalBeforeAndAfterARestart(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := vegadbtest.StartCluster(t, 4, func(c *vegadb.Config) { c.Partitions = 1 })
+		member := cluster.Addrs()[0]
+		removed := cluster.Nodes()[3]
+		var w world
+		if r := w.run(t, "--addr", member, "cluster", "remove", removed.Addr(), "--wait"); r.code != exitOK {
+			t.Fatalf("cluster remove --wait returned %+v, want exit code 0", r)
+		}
+		refuses := func() {
+			t.Helper()
+			suite.Eventually(t, "the node knows it", func() bool { return strings.Contains(removed.State().Reason, "removed") })
+			w.run(t, "--addr", removed.Addr(), "get", "k").want(t, exitBusy, "", "~CLUSTERDOWN this node was removed")
+		}
+		refuses()
+
+		err := cluster.Stop(t.Context(), 3)
+		if err == nil {
+			removed, err = cluster.Restart(3)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		refuses()
+		w.run(t, "--addr", removed.Addr(), "cluster", "pause").want(t, exitBusy, "", "~use the address of another node")
+		w.run(t, "--addr", removed.Addr()+","+member, "set", "k", "v").want(t, exitOK, "OK\n", "")
+		// These use the Go client.
+		w.run(t, "--addr", removed.Addr()+","+member, "scan").want(t, exitOK, "~k", "")
+		w.run(t, "--addr", removed.Addr()+","+member, "cluster", "resume").want(t, exitOK, "~", "")
+	})
+}

@@ -1,0 +1,233 @@
+package clientcmd
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// replyFormat holds the flags for the replies of Redis commands.
+type replyFormat struct {
+	raw, readable  bool
+	between, after string // of raw replies
+	resp2, resp3   bool
+	version        int // of RESP; HELLO changes it
+}
+
+// choose completes the format. Scripts get RESP2, as from redis-cli. People and JSON get RESP3, in which a
+// hash is a map.
+func (f *replyFormat) choose(terminal, asJSON bool) {
+	f.raw = f.raw || (!terminal && !f.readable)
+	f.version = 2
+	prefersMaps := asJSON || (terminal && !f.raw)
+	if f.resp3 || (prefersMaps && !f.resp2) {
+		f.version = 3
+	}
+}
+
+// textCommands reply with lines for people, which are printed without quotes. Read only.
+var textCommands = []string{
+	"info", "lolwut", "client|info", "client|list", "cluster|info", "cluster|nodes", "latency|doctor",
+	"latency|graph", "memory|doctor", "memory|malloc-stats", "vega|info",
+}
+
+// formatReply returns a reply as it is printed. It may change v. spec may be nil.
+func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
+	f := &a.replies
+	ofTextCommand := spec != nil && slices.Contains(textCommands, spec.FullName())
+	isText := v.Kind == '=' || (v.Kind == '$' && ofTextCommand)
+	switch {
+	case a.json:
+		return append(appendJSON(nil, v), '\n')
+	case isText && f.raw:
+		return textOf(v)
+	case isText:
+		return []byte(strings.TrimRight(printable(string(textOf(v))), "\n") + "\n")
+	case f.raw:
+		return append(appendRaw(nil, v, f.between), f.after...)
+	}
+	if spec != nil && (spec.Name == "ft.search" || spec.Name == "ft.aggregate") {
+		if table, ok := a.layout().searchTable(v); ok {
+			return []byte(table)
+		}
+	}
+	indentJSON(v, spec != nil && slices.Contains(jsonCommands, spec.Name))
+	return appendReadable(nil, v, "", a.outStyle())
+}
+
+// textOf returns the text of a reply that is no aggregate.
+func textOf(v *resp.Value) []byte {
+	switch {
+	case v.Kind == ':':
+		return strconv.AppendInt(nil, v.N, 10)
+	case v.Kind == '#' && string(v.Bulk) == "t":
+		return []byte("(true)")
+	case v.Kind == '#':
+		return []byte("(false)")
+	case v.Kind == '=':
+		_, text, _ := bytes.Cut(v.Bulk, []byte(":")) // after the name of its format
+		return text
+	}
+	return v.Bulk
+}
+
+// printable removes carriage returns, and replaces other characters that could control the terminal.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r == '\r':
+			return -1
+		case unicode.IsControl(r) && r != '\n' && r != '\t':
+			return utf8.RuneError
+		}
+		return r
+	}, text)
+}
+
+// appendRaw appends the bytes of all values, without their structure.
+func appendRaw(dst []byte, v *resp.Value, between string) []byte {
+	dst = append(dst, textOf(v)...)
+	if v.Err() != nil {
+		dst = append(dst, '\n')
+	}
+	for i := range v.Elements {
+		switch {
+		case v.Kind == '%' && i%2 == 1:
+			dst = append(dst, ' ')
+		case i > 0:
+			dst = append(dst, between...)
+		}
+		dst = appendRaw(dst, &v.Elements[i], between)
+	}
+	return dst
+}
+
+// appendReadable appends a reply for people, with a line end. All lines but the first begin with indent.
+func appendReadable(dst []byte, v *resp.Value, indent string, s style) []byte {
+	if len(v.Elements) == 0 {
+		return append(dst, strings.ReplaceAll(describe(v, s), "\n", "\n"+indent)+"\n"...)
+	}
+	mark := ")"
+	step := 1
+	switch v.Kind {
+	case '~':
+		mark = "~"
+	case '%':
+		mark = "#"
+		step = 2
+	}
+	width := len(strconv.Itoa(len(v.Elements) / step))
+	inner := indent + strings.Repeat(" ", width+2)
+	for i := 0; i < len(v.Elements); i += step {
+		if i > 0 {
+			dst = append(dst, indent...)
+		}
+		dst = append(dst, s.dim(fmt.Sprintf("%*d%s", width, i/step+1, mark))+" "...)
+		dst = appendReadable(dst, &v.Elements[i], inner, s)
+		if step == 1 {
+			continue
+		}
+		value := &v.Elements[i+1]
+		dst = append(dst[:len(dst)-1], " => "...)
+		if spansLines(value) {
+			dst = append(dst, "\n"+inner...)
+		}
+		dst = appendReadable(dst, value, inner, s)
+	}
+	return dst
+}
+
+func spansLines(v *resp.Value) bool {
+	switch n := len(v.Elements); {
+	case n == 0:
+		return v.Kind == kindJSON && slices.Contains(v.Bulk, '\n')
+	case n == 1, n == 2 && v.Kind == '%':
+		return spansLines(&v.Elements[n-1])
+	}
+	return true
+}
+
+// describe returns a reply without elements, for people.
+func describe(v *resp.Value, s style) string {
+	if v.Null {
+		return s.dim("(nil)")
+	}
+	text := printable(string(textOf(v)))
+	switch v.Kind {
+	case '$':
+		return resp.Quote(v.Bulk)
+	case ':':
+		return s.dim("(integer)") + " " + text
+	case ',':
+		return s.dim("(double)") + " " + text
+	case '(':
+		return s.dim("(big number)") + " " + text
+	case '-', '!':
+		return s.red("(error) " + text)
+	case '*', '>':
+		return s.dim("(empty array)")
+	case '%':
+		return s.dim("(empty hash)")
+	case '~':
+		return s.dim("(empty set)")
+	}
+	return text
+}
+
+// appendJSON appends a reply as JSON. Bytes that are not UTF-8 become {"base64":…}, or a quoted text
+// if they name a field.
+func appendJSON(dst []byte, v *resp.Value) []byte {
+	text := textOf(v)
+	switch {
+	case v.Null:
+		return append(dst, "null"...)
+	case v.Kind == '#':
+		return strconv.AppendBool(dst, string(v.Bulk) == "t")
+	case v.Kind == ':', (v.Kind == ',' || v.Kind == '(') && json.Valid(text): // not inf and nan
+		return append(dst, text...)
+	case v.Err() != nil:
+		return appendMarshalled(dst, map[string]string{"error": string(text)})
+	case v.Kind == '%':
+		return append(appendJSONElements(append(dst, '{'), v), '}')
+	case v.Kind == '*', v.Kind == '~', v.Kind == '>':
+		return append(appendJSONElements(append(dst, '['), v), ']')
+	case !utf8.Valid(text):
+		return appendMarshalled(dst, map[string][]byte{"base64": text})
+	}
+	return appendMarshalled(dst, string(text))
+}
+
+func appendJSONElements(dst []byte, v *resp.Value) []byte {
+	for i := range v.Elements {
+		e := &v.Elements[i]
+		if v.Kind == '%' && i%2 == 1 {
+			dst = appendJSON(append(dst, ':'), e)
+			continue
+		}
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		if v.Kind != '%' {
+			dst = appendJSON(dst, e)
+		} else if name := appendRaw(nil, e, " "); utf8.Valid(name) {
+			dst = appendMarshalled(dst, string(name))
+		} else {
+			dst = appendMarshalled(dst, resp.Quote(name))
+		}
+	}
+	return dst
+}
+
+func appendMarshalled(dst []byte, v any) []byte {
+	out := bytes.NewBuffer(dst)
+	writeJSON(out, v)
+	return bytes.TrimSuffix(out.Bytes(), []byte("\n"))
+}

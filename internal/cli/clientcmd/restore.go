@@ -1,0 +1,217 @@
+package clientcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
+)
+
+// restoreFlags are the flags of restore.
+type restoreFlags struct {
+	otherCluster, overwrite bool
+	concurrency             int
+}
+
+func (a *app) restoreCommand() *cobra.Command {
+	var r restoreFlags
+	cmd := &cobra.Command{
+		Use:   "restore DIR",
+		Short: "Write a backup's entries into a server or a cluster",
+		Long: `Write the entries and function libraries of a backup into a server or a cluster of any size.
+All files are verified first; if one is damaged, nothing is written. Entries keep their
+expiry, and each appears whole. All versions in the cluster rise above those of the backup,
+so fencing tokens stay valid. Expired entries are skipped. If a restore was interrupted,
+repeat it with --overwrite.
+
+Two flags prevent mistakes. If the backup belongs to another cluster, --into-other-cluster
+is needed. If the cluster already has entries, --overwrite is needed: entries with the same
+key are replaced, and all others stay. The same goes for search indexes with the same name.
+
+DIR can also be an archive (cluster settings archive). Its newest state is then first
+written to the directory for temporary files (TMPDIR).
+
+With a key, a time to live and a value, or in capitals, RESTORE is the command of Redis.
+
+` + s3Help,
+		Example: `  vega-client restore /backups/2030-01-31 --into-other-cluster    into a new cluster
+  vega-client restore /backups/2030-01-31 --overwrite             back to what it was`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if r.concurrency < 1 {
+				return usagef("--concurrency must be at least 1")
+			}
+			return a.restore(cmd.Context(), args[0], &r)
+		},
+	}
+	cmd.Flags().BoolVar(&r.otherCluster, "into-other-cluster", false,
+		"restore although the backup belongs to another cluster")
+	cmd.Flags().BoolVar(&r.overwrite, "overwrite", false,
+		"restore although the cluster has entries; the backup replaces entries with the same key")
+	cmd.Flags().IntVar(&r.concurrency, "concurrency", 8, "number of batches in progress at the same time")
+	a.addTimelineFlag(cmd)
+	return cmd
+}
+
+func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
+	b, archived, err := a.openBackupOrArchive(ctx, dir)
+	if err != nil {
+		return err
+	}
+	db, err := a.db(ctx)
+	if err != nil {
+		return err
+	}
+	if archived != nil {
+		b = &backup.Backup{Manifest: backup.Manifest{ClusterID: archived.ClusterID}}
+	}
+	if err := mayRestore(ctx, db, b, r); err != nil {
+		return err
+	}
+	if archived != nil {
+		var remove func()
+		b, remove, err = a.latestBackup(ctx, archived)
+		defer remove()
+		if err != nil {
+			return err
+		}
+	}
+	if err := a.verifyBackup(ctx, b, dir); err != nil {
+		return err
+	}
+	if err := b.Readable(); err != nil {
+		return refused(err.Error(), "nothing was written")
+	}
+	subject := fmt.Sprintf("restore a backup of cluster %.8s", b.ClusterID)
+	_, err = loader.Announce(ctx, db, subject, b.NextVersionOffset(a.Now()))
+	if errors.Is(err, client.ErrPermission) {
+		a.warnf("only an administrator can raise the versions of keys, so fencing tokens may fall")
+	} else if err != nil {
+		return fmt.Errorf("raise the versions of keys: %w", err)
+	}
+	if err := b.RestoreFunctions(ctx, db, r.overwrite); errors.Is(err, backup.ErrLibraryExists) {
+		return refused(err.Error(), "with --overwrite, the backup replaces libraries with the same name")
+	} else if err != nil {
+		return err
+	}
+	a.tellUsers(ctx) // before the first entry, so that an interrupted restore has said it, too
+	next, stop := iter.Pull2(b.All(ctx))
+	defer stop()
+	var p loader.Progress
+	line := a.statusLine()
+	begin := a.Now()
+	end := line.update(func(elapsed time.Duration) string {
+		done := p.Loaded.Load() + p.Expired.Load()
+		return progressText("entries", done, float64(done)/float64(max(b.Entries, 1)), true, elapsed)
+	})
+	in := &backupReader{next: next}
+	err = loader.Load(ctx, in, loader.LoadOptions{
+		Store: storeEntries(db), Concurrency: r.concurrency, Name: dir, Now: a.Now,
+	}, &p)
+	end()
+	if err == nil {
+		mode := putback.KeepPresent
+		if r.overwrite {
+			mode = putback.Overwrite
+		}
+		err = in.indexes.Put(ctx, db, mode)
+	}
+	if err != nil {
+		if bad, ok := errors.AsType[*loader.LineError](err); ok {
+			err = bad.Err // a backup has no lines to name
+		}
+		if n := p.Loaded.Load(); n > 0 {
+			a.informf("%s of %s entries were restored; repeat the command with --overwrite",
+				status.Thousands(n), status.Thousands(b.Entries))
+		}
+		return err
+	}
+	var gone int64 // the keys that the cluster has had before may hide as many
+	if count, err := db.Count(ctx); err == nil {
+		gone = max(p.Loaded.Load()-count, 0)
+	}
+	return a.restoreSummary(dir, b.Libraries(), gone, &p, a.since(begin))
+}
+
+// storeEntries is like loader.StoreIn, but its errors name the key.
+func storeEntries(db *client.Client) loader.Store {
+	store := loader.StoreIn(db, false)
+	return func(ctx context.Context, records []loader.Record, fail func(int, error)) error {
+		return store(ctx, records, func(i int, err error) {
+			fail(i, fmt.Errorf("entry %s: %w", shorten(resp.OneLine(records[i].Key), 60), err))
+		})
+	}
+}
+
+// mayRestore checks whether the backup may be restored into this cluster. It needs only the manifest.
+func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *restoreFlags) error {
+	topology, err := db.Topology(ctx)
+	if err != nil {
+		return err
+	}
+	if err := b.Fits(topology.ClusterID); err != nil && !r.otherCluster {
+		return refused(err.Error(), "to restore anyway, use --into-other-cluster")
+	}
+	if r.overwrite {
+		return nil
+	}
+	for _, err := range db.Scan(ctx, client.WithKeysOnly(), client.WithAllTypes(), client.WithPageSize(1)) {
+		if err != nil {
+			return err
+		}
+		n, err := db.Count(ctx)
+		if err != nil {
+			return err
+		}
+		return refused(fmt.Sprintf("the cluster is not empty: it holds %s", countOf(max(n, 1), "entry")),
+			"with --overwrite, the backup replaces entries with the same key")
+	}
+	return nil
+}
+
+func (a *app) restoreSummary(dir string, libraries int, gone int64, p *loader.Progress, took time.Duration) error {
+	n := p.Loaded.Load()
+	expired := p.Expired.Load()
+	fields := map[string]any{"dir": dir, "restored": n, "expired": expired, "libraries": libraries,
+		"gone": gone, "bytes": p.Bytes.Load()}
+	tail := mention(expired, "%s left out: expired") +
+		mention(gone, "but %s gone meanwhile: evicted at the memory limit, expired or deleted")
+	if libraries > 0 {
+		tail = "; " + countOf(libraries, "function library") + tail
+	}
+	return a.summary(fields, n, took,
+		fmt.Sprintf("%s: restored %s (%s)", dir, countOf(n, "entry"), byteSize(p.Bytes.Load())), tail)
+}
+
+// backupReader returns the entries of a backup as records. It puts the definitions of search indexes aside.
+type backupReader struct {
+	next    func() (backup.Entry, error, bool)
+	indexes putback.Indexes
+}
+
+func (r *backupReader) Read(rec *loader.Record) error {
+	e, err, ok := r.next()
+	switch {
+	case !ok:
+		return io.EOF
+	case errors.Is(err, backup.ErrDamaged):
+		// The file was correct when it was verified, so it has changed since.
+		return checkFailed(err.Error(), backupHint)
+	case err != nil:
+		return err
+	case r.indexes.Take(e):
+		return r.Read(rec)
+	}
+	*rec = loader.Record{Key: e.Key, Value: e.Value, Typed: e.Typed, Accepted: true, ExpireAt: e.ExpireAt}
+	return nil
+}

@@ -1,0 +1,156 @@
+package clientcmd
+
+import (
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/internal/base/version"
+)
+
+// Groups of commands in --help.
+const (
+	groupData   = "data"
+	groupBulk   = "bulk"
+	groupBackup = "backup"
+	groupServer = "server"
+)
+
+// newRoot returns the command tree for one command line.
+func newRoot(a *app) *cobra.Command {
+	root := &cobra.Command{
+		Use:     "vega-client",
+		Short:   "Command line client of VegaDB",
+		Version: version.Build(),
+		Long: `vega-client sends commands to a VegaDB node, cluster or router: every Redis command, in any
+case, and the commands below. Flags come before a Redis command. "help hset" describes one.
+
+Without a command it starts an interactive shell. If standard input is not a terminal, it runs
+the lines of standard input as commands.`,
+		Example: `  vega-client                               the shell
+  vega-client set greeting "hello, world"
+  vega-client -h db1 -p 8342 --json hgetall user:1
+  vega-client -x set photo < photo.jpg
+  echo 'incr visits' | vega-client
+  vega-client bench --workload b --callers 256 --plot latency.svg`,
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		Args:          cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, words []string) error {
+			a.hasTimeLimit = a.conn.hasTimeLimit || cmd.Flags().Changed("timeout")
+			if !a.shell {
+				a.replies.choose(a.OutTerminal, a.json)
+			}
+			switch {
+			case len(words) > 0:
+				return a.redisCommand(cmd.Context(), words)
+			case a.shell:
+				return cmd.Help()
+			}
+			return a.interactive(cmd.Context())
+		},
+	}
+	root.SetGlobalNormalizationFunc(redisFlagNames)
+	root.SetFlagErrorFunc(flagError)
+	root.AddGroup(
+		&cobra.Group{ID: groupData, Title: "Keys and values:"},
+		&cobra.Group{ID: groupBulk, Title: "Files and load:"},
+		&cobra.Group{ID: groupBackup, Title: "Backups and undo:"},
+		&cobra.Group{ID: groupServer, Title: "Server and cluster:"},
+	)
+	plainHelp(root)
+	flags := root.PersistentFlags()
+	flags.SortFlags = false
+	root.Flags().SortFlags = false
+	if a.shell {
+		a.sending.repeat = 1
+		root.Example = ""
+		root.CompletionOptions.DisableDefaultCmd = true
+	} else {
+		a.bindConnection(flags)
+		a.bindRedisFlags(root.Flags())
+	}
+	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return a.prepare(cmd) }
+	a.bindOutput(flags)
+	flags.Bool("help", false, "describe the command") // without -h, which is the host
+	for group, commands := range map[string][]*cobra.Command{
+		groupData: {a.scanCommand(), a.changesCommand(), a.casCommand()},
+		groupBulk: {
+			a.dumpCommand(), a.loadCommand(), a.surveyCommand(), a.followCommand(), a.promoteCommand(),
+			a.leadCommand(), a.benchCommand(), a.checkCommand(),
+		},
+		groupBackup: {a.backupCommand(), a.restoreCommand(), a.historyCommand(), a.undoCommand()},
+		groupServer: {a.clusterCommand(), a.versionCommand(), a.licensesCommand()},
+	} {
+		for _, c := range commands {
+			c.GroupID = group
+			completeCommand(c)
+			root.AddCommand(c)
+		}
+	}
+	root.SetHelpCommand(a.helpCommand())
+	return root
+}
+
+// completeRoot adds the commands and flags that cobra would add only when it executes a line.
+func completeRoot(root *cobra.Command) *cobra.Command {
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd()
+	root.InitDefaultVersionFlag()
+	return root
+}
+
+// prepare completes and checks the connection's settings before a command runs.
+func (s *session) prepare(cmd *cobra.Command) error {
+	if !s.shell {
+		if err := s.fillConnection(cmd.Flags()); err != nil {
+			return err
+		}
+	}
+	if s.remote.inMulti && cmd.HasParent() && cmd.Name() != "help" {
+		return usagef("%s is no Redis command, so it cannot be part of a transaction", cmd.Name())
+	}
+	if cmd.GroupID == groupBulk && s.conn.database != 0 {
+		return usagef("%s cannot be limited to database %d", cmd.Name(), s.conn.database)
+	}
+	return nil
+}
+
+// plainHelp removes "[=true|false]" from the help of boolean flags, which pflag adds.
+func plainHelp(root *cobra.Command) {
+	const noise = "[=true|false]"
+	usual := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		out := cmd.OutOrStdout()
+		var text strings.Builder
+		cmd.SetOut(&text)
+		usual(cmd, args)
+		cmd.SetOut(out)
+		_, _ = io.WriteString(out, strings.ReplaceAll(text.String(), noise, strings.Repeat(" ", len(noise))))
+	})
+}
+
+// unknownCommand returns the error for a name that is no subcommand of parent.
+func unknownCommand(parent *cobra.Command, name string) error {
+	if own := subcommand(parent.Root(), name); own != nil && own.GroupID == groupBackup {
+		return usagef("%s is no subcommand of %s; did you mean vega-client %[1]s?", name, parent.Name())
+	}
+	parent.SuggestionsMinimumDistance = 2
+	if s := parent.SuggestionsFor(name); len(s) > 0 {
+		return usagef("unknown command %q; did you mean %s?", name, strings.Join(s, " or "))
+	}
+	return usagef("unknown command %q", name)
+}
+
+// completeCommand sets what a command and its subcommands have in common. Help lists the flags in the order of
+// their declaration. Without Args, a command takes the arguments in its Use: "drain NODE" takes exactly one.
+func completeCommand(c *cobra.Command) {
+	c.Flags().SortFlags = false
+	if c.Args == nil {
+		c.Args = exactly(strings.Fields(c.Use)[1:]...)
+	}
+	for _, sub := range c.Commands() {
+		completeCommand(sub)
+	}
+}

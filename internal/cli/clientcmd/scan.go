@@ -1,0 +1,162 @@
+package clientcmd
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/protocol/glob"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+)
+
+func (a *app) scanCommand() *cobra.Command {
+	var prefix, pattern string
+	var limit, pageSize int
+	var keysOnly, valuesOnly bool
+	cmd := &cobra.Command{
+		Use:   "scan",
+		Short: "List entries",
+		Long: `List entries in no particular order, as they arrive. In a pipe, each entry is one line: key,
+tab, value. Special bytes are written as \t \n \r \\ and \xHH. Hashes, lists and other types
+are written as their type and JSON. With --json, each entry is an
+object as in a dump. With a cursor as its argument, scan is the Redis command.`,
+		Example: `  vega-client scan --prefix user: --limit 20
+  vega-client scan --keys-only | wc -l
+  vega-client scan --prefix user: --values-only
+  vega-client --json scan --prefix user: | jq -r .key`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if limit < 0 || pageSize < 1 {
+				return usagef("--limit and --page-size must be above zero")
+			}
+			compiled, invalid := glob.Compile([]byte(pattern))
+			if invalid != nil {
+				return usagef("--pattern: %v", invalid)
+			}
+			if prefix == "" {
+				prefix = string(glob.LiteralPrefix([]byte(pattern)))
+			}
+			db, err := a.selectedDB(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if limit > 0 {
+				pageSize = min(pageSize, limit)
+			}
+			options := []client.Option{client.WithPageSize(pageSize), client.WithPrefix(prefix)}
+			if keysOnly {
+				options = append(options, client.WithKeysOnly())
+			}
+			w := &entryWriter{app: a, out: bufio.NewWriterSize(a.Out, 64<<10), keys: !valuesOnly, values: !keysOnly}
+			w.jsonl, _ = loader.NewWriter(w.out, loader.JSONL) // JSONL is always supported
+			err = w.writeAll(loader.Entries(cmd.Context(), db, options...), limit, func(key []byte) bool {
+				inOtherDatabase := a.conn.database == 0 && !database.Plain(key)
+				return !inOtherDatabase && compiled.Match(key)
+			})
+			return cmp.Or(err, w.out.Flush())
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&prefix, "prefix", "", "only keys that start with `PREFIX`")
+	f.StringVar(&pattern, "pattern", "*", "only keys that match `PATTERN`, such as user:*:name")
+	f.IntVar(&limit, "limit", 0, "stop after `N` entries")
+	f.BoolVar(&keysOnly, "keys-only", false, "only the keys; values are not fetched")
+	f.BoolVar(&valuesOnly, "values-only", false, "only the values")
+	f.IntVar(&pageSize, "page-size", 1000, "fetch `N` entries at a time")
+	exclusive(cmd, "keys-only", "values-only")
+	return cmd
+}
+
+// entryWriter prints entries as they arrive.
+type entryWriter struct {
+	*app
+	out          *bufio.Writer
+	jsonl        loader.Writer // for --json
+	keys, values bool
+}
+
+// writeAll writes the entries with a wanted key. limit is their maximum number; 0: no limit.
+func (w *entryWriter) writeAll(entries iter.Seq2[client.Entry, error], limit int, wanted func([]byte) bool) error {
+	written := 0
+	for e, err := range entries {
+		if err != nil {
+			return err
+		}
+		if !wanted([]byte(e.Key)) {
+			continue
+		}
+		err = w.write(&e)
+		if err == nil && w.OutTerminal {
+			err = w.out.Flush() // a person sees each entry as it arrives
+		}
+		written++
+		if err != nil || written == limit {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *entryWriter) write(e *client.Entry) error {
+	switch {
+	case w.json && !w.values:
+		return writeJSON(w.out, keyFields(e.Key))
+	case w.json:
+		return errors.Join(w.jsonl.Write(toRecord(e)), w.jsonl.Flush())
+	case e.Typed:
+		e.Value = []byte(loader.Describe(e.Value))
+	}
+	if w.OutTerminal {
+		return w.writeShort(e)
+	}
+	return w.writeEscaped(e)
+}
+
+// writeShort writes an entry for a person. It shortens the value to the width of the terminal.
+func (w *entryWriter) writeShort(e *client.Entry) error {
+	var parts []string
+	width := w.Width()
+	if w.keys {
+		key := resp.OneLine(e.Key)
+		parts = append(parts, w.outStyle().cyan(key))
+		width -= utf8.RuneCountInString(key) + 2
+	}
+	if w.values {
+		parts = append(parts, shorten(resp.OneLine(e.Value), max(width, 20)))
+	}
+	_, err := fmt.Fprintln(w.out, strings.Join(parts, "  "))
+	return err
+}
+
+// writeEscaped writes an entry for a program: key, tab, value.
+func (w *entryWriter) writeEscaped(e *client.Entry) error {
+	line := w.out.AvailableBuffer()
+	if w.keys {
+		line = appendEscaped(line, []byte(e.Key))
+	}
+	if w.keys && w.values {
+		line = append(line, '\t')
+	}
+	if w.values {
+		line = appendEscaped(line, e.Value)
+	}
+	_, err := w.out.Write(append(line, '\n'))
+	return err
+}
+
+// shorten cuts s to most characters, so that an entry fits into one line.
+func shorten(s string, most int) string {
+	runes := []rune(s)
+	if len(runes) <= most {
+		return s
+	}
+	return string(runes[:most-1]) + "…"
+}

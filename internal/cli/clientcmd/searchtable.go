@@ -1,0 +1,71 @@
+package clientcmd
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// maxSearchColumns is the most columns that are still easier to read than a nested reply.
+const maxSearchColumns = 32
+
+// searchTable returns the RESP3 reply of FT.SEARCH or FT.AGGREGATE as a table. It returns false
+// for any other reply, such as one with a cursor.
+func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
+	results := reply.Field("results").Elements
+	total := reply.Field("total_results")
+	if reply.Kind != '%' || total.Kind != ':' || len(reply.Field("warning").Elements) > 0 {
+		return "", false
+	}
+	var columns []column
+	rows := make([][]cell, len(results))
+	for i, result := range results {
+		// A document may have a field that is also named "id" or "score", and gets a second column.
+		var own []column
+		for _, name := range []string{"id", "score", "sortkey"} {
+			if v := result.Field(name); v.Kind != 0 {
+				own = append(own, leftAligned(name))
+				rows[i] = append(rows[i], cell{text: cellText(v)})
+			}
+		}
+		if i == 0 {
+			columns = own
+		}
+		for pair := range slices.Chunk(result.Field("extra_attributes").Elements, 2) {
+			c := flexible(cellText(pair[0]), 8)
+			at := slices.Index(columns, c)
+			if at < 0 {
+				at = len(columns)
+				columns = append(columns, c)
+			}
+			if at >= maxSearchColumns {
+				return "", false
+			}
+			rows[i] = padded(rows[i], at+1)
+			rows[i][at].text = cellText(pair[1])
+		}
+	}
+	for i := range rows {
+		rows[i] = padded(rows[i], len(columns))[:len(columns)]
+	}
+	if len(columns) > 0 {
+		text = l.table(columns, rows)
+	}
+	count := countOf(total.N, "result")
+	if int64(len(rows)) != total.N {
+		count = fmt.Sprintf("%d of %s", len(rows), count)
+	}
+	return text + l.dim("("+count+")") + "\n", true
+}
+
+func padded(row []cell, length int) []cell {
+	return append(row, make([]cell, max(0, length-len(row)))...)
+}
+
+func cellText(v resp.Value) string {
+	if v.Null {
+		return ""
+	}
+	return resp.OneLine(appendRaw(nil, &v, ", "))
+}

@@ -1,0 +1,155 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"fmt"
+	"log/slog"
+	"math/big"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
+	dir := t.TempDir()
+	hash, err := auth.HashIterations("right", 10_000)
+	if err != nil {
+		t.Fatal(err)
+	}
+	users := filepath.Join(dir, "users.acl")
+	write(t, users, fmt.Sprintf("user default off\nuser reader on %s #%s\nuser shop on ~shop:* +set #%[2]s\n", authtest.Reader(""), hash), 0o600)
+	w := serve(t, func(c *vegadb.Config) { c.UsersFile = users })
+
+	w.run(t, "--timeout", "1m", "get", "k").want(t, exitDenied, "", "~VEGA_PASSWORD")
+	w.env["VEGA_PASSWORD"] = "wrong"
+	w.run(t, "--timeout", "1m", "--user", "reader", "get", "k").want(t, exitDenied, "", "~WRONGPASS")
+	w.env["VEGA_PASSWORD"] = "right"
+	w.run(t, "--timeout", "1m", "--user", "reader", "get", "k").want(t, exitOK, "\n", "")
+	w.run(t, "--timeout", "1m", "--user", "reader", "set", "k", "v").want(t, exitDenied, "", "~NOPERM")
+	w.run(t, "--timeout", "1m", "--user", "reader", "cas", "k", "0", "v").want(t, exitDenied, "", "~to run the 'cas' command (it needs +set)")
+	for _, want := range []string{`~user shop may not run 'cas' on the key "k"`, "~needs a rule ~PATTERN"} {
+		w.run(t, "--timeout", "1m", "--user", "shop", "cas", "k", "0", "v").want(t, exitDenied, "", want)
+	}
+	w.run(t, "--timeout", "1m", "--user", "reader", "bench", "--protocol", "resp", "--no-load", "--records", "10", "--count", "10", "-c", "1", "-w", "c").want(t, exitOK, "~run ", "~")
+
+	delete(w.env, "VEGA_PASSWORD")
+	secret := filepath.Join(dir, "password")
+	write(t, secret, "right\n", 0o600)
+	w.run(t, "--timeout", "1m", "--user", "reader", "--password-file", secret, "get", "k").want(t, exitOK, "\n", "")
+	if err := os.Chmod(secret, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	w.run(t, "--timeout", "1m", "--user", "reader", "--password-file", secret, "get", "k").want(t, exitOK, "\n", "~warning: other users can read")
+
+	w.terminal = true
+	w.password = "right"
+	w.run(t, "--timeout", "1m", "--user", "reader", "get", "k").want(t, exitOK, "~(nil)", "")
+}
+
+func TestTLS_IsVerified(t *testing.T) {
+	dir := t.TempDir()
+	cert, key := selfSigned(t, dir)
+	w := serve(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey = cert, key })
+	w.run(t, "--tls-ca", cert, "set", "k", "v").want(t, exitOK, "OK\n", "")
+	w.run(t, "--tls", "get", "k").want(t, exitUnreachable, "", "~--tls-ca FILE")
+	w.run(t, "--tls-ca", cert, "--tls-server-name", "elsewhere", "get", "k").want(t, exitUnreachable, "", "~--tls-server-name")
+	w.run(t, "--tls-ca", key, "get", "k").want(t, exitError, "", "~no PEM certificate")
+	w.run(t, "--tls-ca", cert, "bench", "--protocol", "resp", "--records", "10", "--count", "10", "-c", "1").want(t, exitOK, "~run ", "~")
+	for _, command := range [][]string{
+		{"get", "k"}, {"-3", "get", "k"}, {"-a", "secret", "get", "k"}, {"cluster", "status"},
+	} {
+		got := w.run(t, command...)
+		got.want(t, exitUnreachable, "", "~this port requires TLS")
+		got.want(t, exitUnreachable, "", "~use --tls")
+	}
+	plain := serve(t)
+	plain.run(t, "--tls-ca", cert, "--timeout", "3s", "get", "k").want(t, exitUnreachable, "", "~cannot reach")
+}
+
+func write(t testing.TB, name, text string, mode os.FileMode) {
+	t.Helper()
+	if err := os.WriteFile(name, []byte(text), mode); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// selfSigned makes a certificate for 127.0.0.1.
+func selfSigned(t testing.TB, dir string) (certFile, keyFile string) {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "vegadb test"},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true,
+		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	certFile = filepath.Join(dir, "cert.pem")
+	keyFile = filepath.Join(dir, "key.pem")
+	write(t, certFile, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), 0o600)
+	write(t, keyFile, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})), 0o600)
+	return certFile, keyFile
+}
+
+func TestRestoreAndPromote_SayWhichUsersApply(t *testing.T) {
+	for password, want := range map[string]string{
+		"":  "~apply: default (no password)\nwarning: clients can use this data without a password",
+		"p": "~Users are not copied. Those of this cluster apply: default\n",
+	} {
+		dir := filepath.Join(t.TempDir(), "backup")
+		w := serve(t, func(c *vegadb.Config) {
+			c.InMemory = false
+			c.DataDir = t.TempDir()
+			c.RequirePass = password
+			c.ACLPasswordHash = "sha256"
+		})
+		w.env["VEGA_PASSWORD"] = password
+		w.run(t, "backup", dir).want(t, exitOK, "~backed up", "")
+		w.run(t, "restore", dir).want(t, exitOK, "", want)
+
+		db := inprocess.Open(t, client.Options{Addresses: []string{w.env["VEGA_ADDR"]}, Password: password})
+		if _, err := db.Admin(t.Context(), []byte(`{"op":"standby","value":"on"}`)); err != nil {
+			t.Fatal(err)
+		}
+		w.run(t, "promote", "--force").want(t, exitOK, "~takes writes now", want)
+
+		var log strings.Builder
+		vegadbtest.Stop(t, vegadbtest.Start(t, func(c *vegadb.Config) {
+			c.Import = dir
+			c.RequirePass = password
+			c.ACLPasswordHash = "sha256"
+			c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		}))
+		warned := strings.Contains(log.String(), "without a password")
+		if !strings.Contains(log.String(), "an import brings no users") || warned != (password == "") {
+			t.Errorf("--import logs: %s", &log)
+		}
+	}
+}

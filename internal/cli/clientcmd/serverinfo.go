@@ -1,0 +1,35 @@
+package clientcmd
+
+import (
+	"fmt"
+	"runtime"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/internal/base/licenses"
+	"github.com/prakashpandey/vegadb/internal/base/version"
+)
+
+func (a *app) versionCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "version",
+		Short:   "Print the version of this program",
+		Example: `  vega-client version`,
+		RunE: func(*cobra.Command, []string) error {
+			platform := runtime.GOOS + "/" + runtime.GOARCH
+			return a.printEither(fmt.Sprintf("vega-client %s (%s %s)\n", version.Build(), runtime.Version(), platform),
+				map[string]string{"version": version.Build(), "go": runtime.Version(), "platform": platform})
+		},
+	}
+}
+
+func (a *app) licensesCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "licenses",
+		Short:   "Print the licences of this program and of its libraries",
+		Example: `  vega-client licenses`,
+		RunE: func(*cobra.Command, []string) error {
+			return a.print(licenses.Text())
+		},
+	}
+}

@@ -1,0 +1,205 @@
+package clientcmd
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+)
+
+// interactive runs vega-client without a command. On a terminal it starts a shell; otherwise it runs the
+// lines of standard input.
+func (a *app) interactive(ctx context.Context) error {
+	a.shell = true
+	a.conn.timeout = a.timeout
+	a.conn.hasTimeLimit = a.hasTimeLimit
+	if !a.InTerminal {
+		return a.script(ctx)
+	}
+	return a.prompt(ctx)
+}
+
+// splitWords splits a line by the rules of redis-cli. A line that begins with # is a comment.
+func splitWords(line string) (words []string, err error) {
+	if strings.HasPrefix(strings.TrimSpace(line), "#") {
+		return nil, nil
+	}
+	if strings.Contains(line, "\x00") {
+		return nil, usagef(`the line has a zero byte: write it as "\x00"`)
+	}
+	parts, ok := resp.SplitWords([]byte(line))
+	if !ok {
+		return nil, usagef("a closing quote is missing, or a space after it")
+	}
+	for _, part := range parts {
+		words = append(words, string(part))
+	}
+	return words, nil
+}
+
+// runLine runs the words of a line with the flags of the shell, and returns the exit code.
+func (a *app) runLine(ctx context.Context, words []string) int {
+	a.broken = false
+	times := 1
+	if n, err := strconv.Atoi(words[0]); err == nil && n > 0 && len(words) > 1 {
+		// 3 INCR visits
+		times = n
+		words = words[1:]
+	}
+	var flags []string
+	if a.json {
+		flags = append(flags, "--json")
+	}
+	if a.noColor {
+		flags = append(flags, "--no-color")
+	}
+	code := exitOK
+	for i := 0; i < times && code == exitOK; i++ {
+		if strings.HasPrefix(words[0], "-") || !isRedisCommand(a.tree(), words) {
+			code = a.run(ctx, slices.Concat(flags, words))
+		} else if err := a.send(ctx, words); err != nil {
+			code = a.report(err)
+		}
+	}
+	return code
+}
+
+// maxScriptLine is the maximum length of a line in a pipe.
+const maxScriptLine = 64 << 20
+
+// script runs the lines of standard input. It continues after a failed line, unless the connection
+// has failed. The first failure sets the exit code.
+func (a *app) script(ctx context.Context) error {
+	lines := bufio.NewScanner(interruptible(ctx, a.In))
+	lines.Buffer(make([]byte, 64<<10), maxScriptLine)
+	code := exitOK
+	number := 0
+	for lines.Scan() && ctx.Err() == nil {
+		number++
+		words, err := splitWords(lines.Text())
+		if err != nil {
+			a.notef("line %d: %v", number, err)
+			code = cmp.Or(code, exitUsage)
+			continue
+		}
+		if len(words) == 0 {
+			continue
+		}
+		if isQuit(words[0]) {
+			break
+		}
+		lineCode := a.runLine(ctx, words)
+		if lineCode != exitOK {
+			a.notef("  in line %d: %s", number, words[0])
+		}
+		code = cmp.Or(code, lineCode)
+		if a.broken {
+			break
+		}
+	}
+	if err := lines.Err(); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("standard input, line %d: %w", number+1, err)
+	}
+	if code != exitOK {
+		return &silentError{code}
+	}
+	return ctx.Err()
+}
+
+func isQuit(word string) bool {
+	return strings.EqualFold(word, "quit") || strings.EqualFold(word, "exit")
+}
+
+// prompt runs the interactive shell.
+func (a *app) prompt(ctx context.Context) error {
+	a.prompting = true
+	// Connect first, so that a wrong address is reported before the first command.
+	if err := a.connect(ctx); err != nil {
+		return err
+	}
+	if err := a.printf("vega-client %s. Type a Redis command, help, or quit.\n", version.Build()); err != nil {
+		return err
+	}
+	// From now on, Ctrl-C ends a line, not the shell.
+	a.release()
+	ctx = a.base
+	aids := typingAids{history: loadHistory(historyFile(a.Getenv)), complete: a.complete}
+	if !a.noColor { // without colours, a hint would look like typed text
+		aids.hint = a.hint
+	}
+	readLine := a.NewLineEditor(aids)
+	aborted := 0
+	for {
+		line, err := readLine(a.promptText())
+		switch {
+		case errors.Is(err, errLineAborted):
+			aborted++
+			if aborted == 2 {
+				a.note("quit or Ctrl-D ends the shell")
+			}
+			continue
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return fmt.Errorf("read a line: %w", err)
+		}
+		aborted = 0
+		if !a.line(ctx, aids.history, line) {
+			return nil
+		}
+	}
+}
+
+// promptText shows the server, the database and an open transaction: "127.0.0.1:8342[3](TX)> ".
+func (s *session) promptText() string {
+	text := s.remote.address
+	if s.conn.database != 0 {
+		text += fmt.Sprintf("[%d]", s.conn.database)
+	}
+	if s.remote.inMulti {
+		text += "(TX)"
+	}
+	return text + "> "
+}
+
+// line runs one line. It returns false if the shell must end.
+func (a *app) line(ctx context.Context, typed *lineHistory, line string) bool {
+	words, err := splitWords(line)
+	if err == nil && len(words) == 0 {
+		return true
+	}
+	// As in other shells, a line with a leading space is not stored.
+	if !strings.HasPrefix(line, " ") && !mayHavePassword(line) {
+		if saveErr := typed.add(strings.TrimRight(line, " ")); saveErr != nil && err == nil {
+			a.notef("the history cannot be stored: %v", saveErr)
+		}
+	}
+	if err != nil {
+		a.note(err)
+		return true
+	}
+	if isQuit(words[0]) {
+		return false
+	}
+	if strings.EqualFold(words[0], "clear") {
+		fmt.Fprint(a.Out, "\x1b[H\x1b[2J")
+		return true
+	}
+	lineCtx, stop := a.Interruptible(ctx)
+	defer stop()
+	begin := a.Now()
+	a.runLine(lineCtx, words)
+	if took := a.since(begin); took > time.Second && a.ErrTerminal {
+		a.notef("(%s)", span(took))
+	}
+	return true
+}

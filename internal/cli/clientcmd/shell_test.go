@@ -1,0 +1,216 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"bytes"
+	"net"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+func TestShell_RunsTheLinesOfAPipe(t *testing.T) {
+	w := serve(t)
+	w.stdin = "set k \"a b\"\n\n# a comment\nGET k\nincr k\n2 incrby n -2\nset 'open\nquit\nset never done\n"
+	r := w.run(t)
+	r.want(t, exitError, "OK\na b\n-2\n-4\n", "~out of range\n  in line 5: incr\n")
+	r.want(t, exitError, "~", "~line 7: a closing quote is missing")
+	w.run(t, "exists", "never").want(t, exitOK, "0\n", "")
+	w.stdin = "cas k2 0 v\nget k2\n"
+	w.run(t, "--json").want(t, exitOK, `~}`+"\n"+`"v"`+"\n", "")
+	w.stdin = "cas k 0 -\n"
+	w.run(t).want(t, exitUsage, "", "~the shell cannot read a value from standard input")
+	w.stdin = "multi\ncas k3 0 v\ndiscard\nexists k3\n"
+	w.run(t).want(t, exitUsage, "OK\nOK\n0\n", "~cannot be part of a transaction")
+	w.stdin = "select 99\ndel k\n"
+	w.run(t).want(t, exitError, "", "~in line 1")
+}
+
+func TestShell_RunsLinesUntilQuit(t *testing.T) {
+	state := t.TempDir()
+	w := serve(t)
+	w.terminal = true
+	w.env["XDG_STATE_HOME"] = state
+	w.env["NO_COLOR"] = "1"
+	w.editor = &fakeEditor{lines: []string{
+		`set k "a b"`, "^C", "get k", "", "gte k", "hset k", " set secret value", "AUTH me secret", "help INCR",
+		"help", "help @set", "help scan", "^C", "^C", "exit", "get k",
+	}}
+	r := w.run(t)
+	r.want(t, exitOK, "~OK\n\"a b\"\n", "~did you mean get?")
+	r.want(t, exitOK, "~INCR key\n    ", "~quit or Ctrl-D ends the shell")
+	r.want(t, exitOK, "~@hash", "~usage: HSET key field value [field value ...]")
+	for _, help := range []string{"SADD key member", "--keys-only", "SCAN cursor"} {
+		r.want(t, exitOK, "~"+help, "~")
+	}
+	if len(w.editor.lines) != 1 {
+		t.Errorf("the shell did not end at exit: %q", w.editor.lines)
+	}
+	if !strings.HasSuffix(w.editor.prompts[0], "> ") || !strings.Contains(w.editor.prompts[0], w.env["VEGA_ADDR"]) {
+		t.Errorf("prompt %q", w.editor.prompts[0])
+	}
+	name := filepath.Join(state, "vegadb", "client_history")
+	text, err := os.ReadFile(name)
+	if err != nil || strings.Contains(string(text), "secret") || !strings.Contains(string(text), `set k "a b"`) {
+		t.Errorf("history: %v %q", err, text)
+	}
+	if info, err := os.Stat(name); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("history: %v, mode %v: lines hold values", err, info.Mode())
+	}
+}
+
+func TestShell_EndsAtCtrlDAndReportsAnUnreachableServer(t *testing.T) {
+	w := serve(t)
+	w.terminal = true
+	w.editor = &fakeEditor{}
+	w.run(t).want(t, exitOK, "~Type a Redis command", "")
+	world{terminal: true, editor: &fakeEditor{}, env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}}.run(t).
+		want(t, exitUnreachable, "", "~cannot reach 127.0.0.1:1")
+}
+
+func TestShell_EachLineMaySetItsTimeout(t *testing.T) {
+	w := serve(t)
+	w.env["VEGA_ADDR"], _ = relayWithout(t, w.env["VEGA_ADDR"], "unanswered")
+	w.stdin = "set k v\n--timeout 20s get k\n--timeout 1ms get unanswered\nget k\n"
+	w.run(t, "--timeout", "1h").want(t, exitBusy, "OK\nv\n", "~within 1ms\n  in line 3")
+	w.stdin = "set k v\n--timeout 1ms incr unanswered\n"
+	w.run(t).want(t, exitUnknown, "OK\n", "~may or may not have taken effect")
+}
+
+func TestShell_KeepsItsStateOverALostConnection(t *testing.T) {
+	w := serve(t)
+	var disconnect func()
+	w.env["VEGA_ADDR"], disconnect = relayWithout(t, w.env["VEGA_ADDR"], "unanswered")
+	w.terminal = true
+	w.env["NO_COLOR"] = "1"
+	w.editor = &fakeEditor{
+		lines:  []string{"select 3", "multi", "select 4", "set k four", "exec", "get k", "MULTI", "del k", "exists k"},
+		before: map[string]func(){"get k": disconnect, "del k": disconnect},
+	}
+	w.run(t).want(t, exitOK, "~1) OK\n2) OK\n\"four\"\nOK\n(integer) 1\n", "~the transaction is discarded")
+	prompts := strings.ReplaceAll(strings.Join(w.editor.prompts, ""), w.env["VEGA_ADDR"], "")
+	if want := "> [3]> [3](TX)> [3](TX)> [3](TX)> [4]> [4]> [4](TX)> [4]> [4]> "; prompts != want {
+		t.Errorf("prompts %q, want %q", prompts, want)
+	}
+}
+
+func TestHints_ShowTheArgumentsThatAreLeft(t *testing.T) {
+	s := &session{Env: world{}.build(nil, nil, nil)}
+	for line, want := range map[string]string{
+		"hset":                      " key field value [field value ...]",
+		"HSET k ":                   "field value [field value ...]",
+		"hset k f v f2":             " value [field value ...]",
+		`get "a b" `:                "",
+		"scan 0 count ":             "count [MATCH pattern] [TYPE type]",
+		"scan 0 type hash count 5 ": "[MATCH pattern]",
+		"client setname ":           "connection-name",
+		"cas k ":                    "VERSION [VALUE]",
+		"nonsense ":                 "",
+	} {
+		if got := s.hint(line); got != want {
+			t.Errorf("%q: %q, want %q", line, got, want)
+		}
+	}
+}
+
+// relayWithout returns an address that leads to a server, but drops the requests that contain a word.
+// disconnect closes the newest connection.
+func relayWithout(t *testing.T, server, word string) (address string, disconnect func()) {
+	var newest atomic.Value
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	relay := func(from, to net.Conn) {
+		defer to.Close()
+		buf := make([]byte, 64<<10)
+		for n, err := from.Read(buf); err == nil; n, err = from.Read(buf) {
+			if !bytes.Contains(buf[:n], []byte(word)) {
+				to.Write(buf[:n])
+			}
+		}
+	}
+	go func() {
+		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
+			if out, err := net.Dial("tcp", server); err == nil {
+				newest.Store(in)
+				go relay(in, out)
+				go relay(out, in)
+			}
+		}
+	}()
+	return l.Addr().String(), func() { newest.Load().(net.Conn).Close() }
+}
+
+func TestShell_QuitMayBeInCapitals(t *testing.T) {
+	w := serve(t)
+	w.stdin = "QUIT\nget missing\n"
+	w.run(t).want(t, exitOK, "", "")
+}
+
+func TestShell_ConnectionFlagsBelongToTheSession(t *testing.T) {
+	w := serve(t)
+	w.stdin = "scan --addr 127.0.0.1:1\n"
+	w.run(t).want(t, exitUsage, "", "~unknown flag: --addr")
+}
+
+func TestCompletion_OffersCommandsFlagsAndFiles(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"data.csv", "data.tsv", "other"} {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Mkdir(filepath.Join(dir, "dir"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	s := &session{Env: world{}.build(nil, nil, nil), shell: true}
+	for before, want := range map[string][]string{
+		"pers":                       {"persist "},
+		"HGETA":                      {"HGETALL "},
+		"qu":                         {"quit "},
+		"help @ha":                   {"@hash "},
+		"client setn":                {"setname "},
+		"cluster res":                {"resume "},
+		"und":                        {"undo "},
+		"undo --dr":                  {"--dry-run "},
+		"restore " + dir + "/di":     {dir + "/dir/"},
+		"set k v ex 1 N":             {"NX "},
+		"set k v nx x":               nil,
+		"scan --pre":                 {"--prefix "},
+		"scan --prefix a --k":        {"--keys-only "},
+		"scan --js":                  {"--json "},
+		"get k":                      nil,
+		"nonsense ":                  nil,
+		"load " + dir + "/da":        {dir + "/data.csv ", dir + "/data.tsv "},
+		"dump " + dir + "/di":        {dir + "/dir/"},
+		"bench --plot " + dir + "/o": {dir + "/other "},
+	} {
+		head, got := s.complete(before)
+		if !strings.HasPrefix(before, head) || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: %q + %q, want %q", before, head, got, want)
+		}
+	}
+	if _, all := s.complete(""); len(all) < 18 {
+		t.Errorf("an empty line offers %q", all)
+	}
+}
+
+func TestHistory_FollowsTheXDGDirectories(t *testing.T) {
+	for _, c := range []struct{ state, home, want string }{
+		{"/s", "/h", "/s/vegadb/client_history"},
+		{"", "/h", "/h/.local/state/vegadb/client_history"},
+		{"relative", "/h", "/h/.local/state/vegadb/client_history"},
+		{"", "", ""},
+	} {
+		got := historyFile(func(name string) string { return map[string]string{"XDG_STATE_HOME": c.state, "HOME": c.home}[name] })
+		if got != c.want {
+			t.Errorf("historyFile() for %+v = %q, want %q", c, got, c.want)
+		}
+	}
+}

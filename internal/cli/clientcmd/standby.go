@@ -1,0 +1,161 @@
+package clientcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
+	"github.com/prakashpandey/vegadb/internal/tools/standby"
+)
+
+// openBoth connects to the source of a standby and to the standby. The caller closes source.
+func (a *app) openBoth(ctx context.Context, url string, flags *connection) (source, target *client.Client, err error) {
+	o, err := client.ParseURL(url)
+	if err != nil {
+		return nil, nil, usageError{err}
+	}
+	if o.Database != 0 || a.conn.database != 0 {
+		return nil, nil, usagef("a standby has all databases: name none")
+	}
+	o.Password = cmp.Or(o.Password, a.Getenv("REDISCLI_AUTH"))
+	config, err := flags.tls()
+	if err != nil {
+		return nil, nil, err
+	}
+	o.TLS = cmp.Or(config, o.TLS)
+	if target, err = a.db(ctx); err != nil {
+		return nil, nil, err
+	}
+	if source, err = client.Open(ctx, o); err != nil {
+		return nil, nil, fmt.Errorf("the source: %w", err)
+	}
+	return source, target, nil
+}
+
+// standbyLine is a line of follow --json.
+type standbyLine struct {
+	Copying      bool     `json:"copying"`
+	Keys         int64    `json:"copied_keys"`
+	Transactions int64    `json:"transactions"`
+	Complete     string   `json:"complete,omitempty"`
+	LagSeconds   *float64 `json:"lag_seconds,omitempty"`
+}
+
+// preciseTime returns "" for the zero time.
+func preciseTime(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return archive.FormatTime(t.UnixMilli())
+}
+
+// followCluster keeps a standby equal to its source until the promotion.
+func (a *app) followCluster(ctx context.Context, source, target *client.Client, replace bool) error {
+	a.tellUsers(ctx)
+	line := a.statusLine()
+	f := &standby.Follower{Source: source, Target: target, Replace: replace, Tell: line.notef}
+	stop := timeutil.Every(time.Second, func() { a.showStandby(line, f.Status()) })
+	err := f.Run(ctx)
+	stop()
+	line.wipe()
+	switch {
+	case errors.Is(err, standby.ErrNotEmpty):
+		return refused(err.Error(), "--replace deletes it")
+	case errors.Is(err, standby.ErrWasPromoted):
+		return refused(err.Error(), "stop this follower; --replace deletes the data, and makes it a standby again")
+	case errors.Is(err, standby.ErrNeedsCopy):
+		return refused(err.Error(), "it keeps its data; --replace deletes that and makes a new copy")
+	case err == nil:
+		line.notef("the standby was promoted")
+	}
+	return err
+}
+
+func (a *app) showStandby(line *statusLine, s standby.Status) {
+	lag := max(a.since(s.Complete), 0)
+	switch {
+	case a.json:
+		out := standbyLine{s.Copying, s.Keys, s.Transactions, preciseTime(s.Complete), nil}
+		if !s.Complete.IsZero() {
+			out.LagSeconds = new(lag.Round(time.Millisecond).Seconds())
+		}
+		_ = a.printJSON(out) // the standby matters more than its status
+	case s.Copying:
+		line.show(fmt.Sprintf("copying: %s keys", status.Thousands(s.Keys)))
+	case s.Complete.IsZero():
+		line.show("connecting")
+	default:
+		line.show(fmt.Sprintf("following: %s transactions, at most %v behind",
+			status.Thousands(s.Transactions), lag.Round(100*time.Millisecond)))
+	}
+}
+
+func (a *app) switchClusters(ctx context.Context, source, target *client.Client, limit time.Duration) error {
+	paused, err := standby.Switch(ctx, source, target, limit)
+	if err != nil {
+		return err
+	}
+	defer a.tellUsers(ctx)
+	if a.json {
+		return a.printJSON(map[string]float64{"paused_seconds": paused.Seconds()})
+	}
+	return a.printf(`The standby has every write of its source, and takes writes now. Neither took any for %v.
+Now change the address in your applications: the source answers their writes with READONLY.
+`, paused.Round(time.Millisecond))
+}
+
+func (a *app) promoteCommand() *cobra.Command {
+	var force bool
+	cmd := &cobra.Command{
+		Use:   "promote",
+		Short: "Let a standby take writes",
+		Long: `Let a standby take writes after the loss of its source, and say up to which moment it has the
+data. Its vega-client follow ends. The source is not asked: make sure that no application writes
+there any more. While the source works, follow --switch loses nothing.`,
+		Example: "  vega-client --addr standby:8342 promote",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.promote(cmd.Context(), force) },
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "promote although the first copy is not complete")
+	return cmd
+}
+
+func (a *app) promote(ctx context.Context, force bool) error {
+	db, err := a.db(ctx)
+	if err != nil {
+		return err
+	}
+	p, err := standby.Promote(ctx, db, force)
+	switch {
+	case errors.Is(err, standby.ErrIncomplete):
+		return refused(err.Error(), "--force promotes the keys that have arrived")
+	case err != nil:
+		return err
+	}
+	defer a.tellUsers(ctx)
+	text := "The cluster takes writes now.\n"
+	if !p.Complete.IsZero() {
+		text += fmt.Sprintf("It has every write that its source acknowledged before %s, and maybe some later ones.\n",
+			preciseTime(p.Complete))
+	}
+	if p.Position != "" {
+		text += fmt.Sprintf("If the source returns, this lists the rest there: vega-client changes --from %s\n", p.Position)
+	}
+	text += fmt.Sprintf("The %s\n", status.StandbyUsers(p.DifferingUsers))
+	for _, node := range p.Silent {
+		text += fmt.Sprintf("A node has not answered: %s\n", node)
+	}
+	return a.printEither(text, struct {
+		Complete string   `json:"complete,omitempty"`
+		Position string   `json:"position,omitempty"`
+		Silent   []string `json:"silent,omitempty"`
+		Users    string   `json:"differing_users,omitempty"`
+	}{preciseTime(p.Complete), p.Position, p.Silent, p.DifferingUsers})
+}

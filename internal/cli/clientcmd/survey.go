@@ -1,0 +1,123 @@
+package clientcmd
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/tools/follow"
+	"github.com/prakashpandey/vegadb/internal/tools/survey"
+)
+
+func (a *app) surveyCommand() *cobra.Command {
+	var source connection
+	var o survey.Options
+	var maxValue string
+	cmd := &cobra.Command{
+		Use:   "survey URL",
+		Short: "Tell what moving from a Redis or Valkey will be like",
+		Long: `Look at a running Redis or Valkey, and tell what VegaDB lacks, what differs, how much memory it
+needs for the same data, and how long the first copy takes. Nothing is changed, and no VegaDB is
+needed. Of a cluster, the address of one node is enough: each primary gets a report. The exit
+code is 4 if a report says "missing".`,
+		Example: `  vega-client survey redis://old:6379`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			size, err := config.ParseSize(maxValue)
+			if err != nil {
+				return usagef("--max-value-bytes: %v", err)
+			}
+			o.MaxValueBytes = size
+			server, err := a.source(args[0], &source)
+			if err != nil {
+				return err
+			}
+			shards, err := follow.Shards(cmd.Context(), server)
+			if err != nil {
+				return err
+			}
+			return a.survey(cmd.Context(), shards, o)
+		},
+	}
+	source.bindSourceFlags(cmd)
+	cmd.Flags().IntVar(&o.Sample, "sample", 10000, "look at `N` random keys")
+	cmd.Flags().StringVar(&maxValue, "max-value-bytes", "64MiB",
+		"check all keys against this `SIZE`, the setting of VegaDB; 0: check none, which is faster")
+	return cmd
+}
+
+// survey reports on each server, and on a cluster as a whole.
+func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Options) error {
+	var all survey.Report
+	for _, shard := range shards {
+		r, err := survey.Take(ctx, shard.Server, o)
+		if err != nil {
+			return fmt.Errorf("%s: %w", shard.Server.Address, err)
+		}
+		all.Missing = append(all.Missing, r.Missing...)
+		if a.json {
+			if err := a.printJSON(r); err != nil {
+				return err
+			}
+			continue
+		}
+		if len(shards) > 1 {
+			a.print(a.outStyle().bold(shard.Server.Address) + "\n")
+		}
+		a.printSurvey(r)
+		if len(shards) > 1 {
+			a.print("\n")
+		}
+		all.Keys += r.Keys
+		all.Needed += r.Needed
+		all.Copying += r.Copying
+	}
+	if len(shards) > 1 && !a.json && all.Keys >= 0 {
+		a.printf(
+			"The whole cluster has %s. VegaDB needs about %s for them, "+
+				"on each node that has all of them, and the first copy takes %s.\n",
+			countOf(all.Keys, "key"), byteSize(all.Needed), roughly(all.Copying))
+	}
+	if len(all.Missing) > 0 {
+		return &silentError{exitCondition}
+	}
+	return nil
+}
+
+func (a *app) printSurvey(r *survey.Report) {
+	s := a.outStyle()
+	if r.Keys < 0 {
+		a.print(r.Program + ", which does not count its keys\n")
+	} else {
+		a.printf("%s with %s, %s of data\n", r.Program, countOf(r.Keys, "key"), byteSize(r.Memory))
+	}
+	if r.Sampled > 0 {
+		a.printf(
+			"VegaDB needs about %s for the same data on each node that has all of it. "+
+				"The first copy takes %s.\n(from %s)\n\n",
+			byteSize(r.Needed), roughly(r.Copying), countOf(r.Sampled, "random key"))
+		for _, t := range r.Types {
+			a.printf("  %5.1f %%  %s (%s), the largest has %s as a DUMP: %.60q\n",
+				100*float64(t.Keys)/float64(r.Sampled), t.Name, t.Encoding, byteSize(t.Largest), t.LargestKey)
+		}
+	}
+	for _, part := range []struct {
+		title string
+		lines []string
+	}{{s.red("missing"), r.Missing}, {s.yellow("different"), r.Differs}, {s.green("works"), r.Works}} {
+		for _, line := range part.lines {
+			a.printf("\n%s: %s", part.title, line)
+		}
+	}
+	a.print("\n")
+}
+
+// roughly describes an estimated duration.
+func roughly(d time.Duration) string {
+	if d < time.Second {
+		return "less than a second"
+	}
+	return "about " + span(d.Round(time.Second))
+}

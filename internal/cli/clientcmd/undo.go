@@ -1,0 +1,305 @@
+package clientcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/loader"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
+)
+
+// undoJob is one run of undo.
+type undoJob struct {
+	to, before       string
+	into, archive    string
+	only             undo.Selection
+	overwrite, exact bool
+	dryRun           bool
+}
+
+func (a *app) undoCommand() *cobra.Command {
+	var job undoJob
+	cmd := &cobra.Command{
+		Use:   "undo (--to TIME | --before EVENT)",
+		Short: "Bring back the keys of an earlier moment",
+		Long: `Make the state of an earlier moment from the change log on the nodes' disks. No transaction
+is torn, and the state before a flush or a swap is exact. vega-client history lists the events.
+
+The keys go into the running server or cluster, not at one moment. Without --overwrite or
+--exact, only missing keys are written. As with any write, a full cache evicts others for
+them. With --into, the data stays as it is, and the state becomes a backup for vega-client
+restore or vega-server --import. With --archive and --into, no server is needed.
+
+Functions, users and settings have no change log. The cluster keeps them, and a backup gets
+the newest functions.
+
+After an interrupted run, or one with --prefix or --database, the nodes keep the change log
+for another run: for an hour, or until a run for all keys has succeeded.
+
+The client needs the memory of the largest partition. Without --into, it also keeps a
+backup of the selected keys in the directory for temporary files (TMPDIR).`,
+		Example: `  vega-client undo --before last --dry-run        what would come back?
+  vega-client undo --before 4711                  undo the flush with this id
+  vega-client undo --to 5m --prefix cart: --overwrite
+  vega-client undo --to 2030-01-31T04:00:00Z --into /backups/at-four
+  vega-client undo --archive s3://my-bucket/vegadb --before last --into /backups/b`,
+		Args: exactly(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := job.check(a.conn.database); err != nil {
+				return err
+			}
+			return a.undo(cmd.Context(), &job)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&job.to, "to", "", "the state at `TIME`: 2030-01-31T04:00:00Z, or an age such as 5m")
+	f.StringVar(&job.before, "before", "", "the state just before `EVENT`: its id, or last")
+	f.StringArrayVar(&job.only.Prefixes, "prefix", nil, "only keys that begin with `TEXT`; may be repeated")
+	f.IntSliceVar(&job.only.Databases, "database", nil, "only the keys of database `N`; may be repeated")
+	f.BoolVar(&job.overwrite, "overwrite", false, "also give existing keys their old values")
+	f.BoolVar(&job.exact, "exact", false, "as --overwrite, and delete the selected keys that did not exist then")
+	f.BoolVar(&job.dryRun, "dry-run", false, "only count the keys")
+	f.StringVar(&job.into, "into", "", "write a backup to `DIR` or s3://BUCKET/PREFIX instead")
+	f.StringVar(&job.archive, "archive", "", archiveFlagHelp)
+	a.addTimelineFlag(cmd)
+	return cmd
+}
+
+func (j *undoJob) check(selected int) error {
+	switch {
+	case (j.to == "") == (j.before == ""):
+		return usagef("give either --to or --before; vega-client history lists the events")
+	case j.into != "" && (j.overwrite || j.exact || j.dryRun):
+		return usagef("--into does not change the cluster: leave out --overwrite, --exact and --dry-run")
+	case selected != 0:
+		return usagef("use --database instead of -n")
+	case slices.Contains(j.only.Prefixes, ""): // probably a variable of the shell that is not set
+		return usagef("a prefix is empty")
+	case slices.ContainsFunc(j.only.Databases, func(n int) bool { return n < 0 || n >= database.Count }):
+		return usagef("a database is a number from 0 to %d", database.Count-1)
+	}
+	return nil
+}
+
+func (j *undoJob) mode() putback.Mode {
+	switch {
+	case j.exact:
+		return putback.Exact
+	case j.overwrite:
+		return putback.Overwrite
+	}
+	return putback.KeepPresent
+}
+
+// target returns the state that --to or --before names.
+func (j *undoJob) target(ctx context.Context, past *undo.Past, now time.Time) (undo.Target, error) {
+	if j.to != "" {
+		at, err := time.Parse(time.RFC3339, j.to)
+		if age, notAnAge := time.ParseDuration(j.to); notAnAge == nil {
+			at = now.Add(-age)
+			err = nil
+		}
+		if err != nil || at.After(now) {
+			return undo.Target{}, usagef("--to %s: want a past time, such as 2030-01-31T04:00:00Z or 5m", j.to)
+		}
+		return undo.At(at), nil
+	}
+	events, err := past.Events(ctx)
+	if err != nil {
+		return undo.Target{}, err
+	}
+	for _, e := range slices.Backward(events) {
+		switch {
+		case j.before == "last" && e.GapFollows:
+			hint := "a later one may be in the gap: give an id from vega-client history"
+			return undo.Target{}, refused("the change log has a gap after the last known flush or swap", hint)
+		case j.before == "last", j.before == strconv.FormatUint(e.ID, 10):
+			return e.Before(), nil
+		}
+	}
+	missing := "flush or swap"
+	if j.before != "last" {
+		missing = "event " + j.before
+	}
+	hint := "see vega-client history; for any other mistake, give a time such as --to 5m"
+	return undo.Target{}, refused("the change log has no "+missing, hint)
+}
+
+func (a *app) undo(ctx context.Context, job *undoJob) error {
+	past, archived, err := a.openPast(ctx, job.archive)
+	if err != nil {
+		return err
+	}
+	target, err := job.target(ctx, past, a.Now())
+	if err != nil {
+		return err
+	}
+	if !past.Allows(target) {
+		return refused("that moment is older than the setting history", status.ChangeLogReach(reachOf(past), a.Now()))
+	}
+	readOnly := job.dryRun || job.into != ""
+	release, err := past.Retain(ctx, target, readOnly)
+	if err != nil {
+		return err
+	}
+	err = a.undoTo(ctx, job, past, archived, target)
+	// After a failure, or after only some keys, another run may follow.
+	if readOnly || (err == nil && len(job.only.Prefixes)+len(job.only.Databases) == 0) {
+		release()
+	}
+	return err
+}
+
+func (a *app) undoTo(
+	ctx context.Context, job *undoJob, past *undo.Past, archived *archive.Reader, target undo.Target,
+) error {
+	plan, err := a.plan(ctx, past, archived, target)
+	if err != nil {
+		return err
+	}
+	if job.into != "" {
+		return a.undoInto(ctx, plan, job)
+	}
+	db, err := a.db(ctx)
+	if err != nil {
+		return err
+	}
+	if archived != nil {
+		topology, err := db.Topology(ctx)
+		if err != nil {
+			return err
+		}
+		if topology.ClusterID != archived.ClusterID {
+			return refused("the archive is from another cluster", "use --into, and then vega-client restore")
+		}
+	}
+	return a.undoInPlace(ctx, db, plan, job)
+}
+
+func (a *app) writePlan(
+	ctx context.Context, plan *undo.Plan, dir backup.Folder, only undo.Selection,
+) (*backup.Backup, error) {
+	show, stop := a.backupProgress("replayed")
+	defer stop()
+	o := backup.Options{Program: "vega-client " + version.Build(), Now: a.Now, Progress: show}
+	if _, err := plan.Write(ctx, dir, only, o); err != nil {
+		return nil, err
+	}
+	for _, err := range plan.Unreadable {
+		a.warnf("another base snapshot was used: %v", err)
+	}
+	return backup.Open(dir)
+}
+
+// momentOf returns the moment that Plan.Describe names.
+func momentOf(plan *undo.Plan, b *backup.Backup) time.Time {
+	if moment, limited := plan.Complete(); limited {
+		return moment
+	}
+	return b.Moment
+}
+
+func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error {
+	dir, err := a.backupFolder(ctx, job.into)
+	if err != nil {
+		return err
+	}
+	b, err := a.writePlan(ctx, plan, dir, job.only)
+	if err != nil {
+		return err
+	}
+	words := fmt.Sprintf("%s is in %s: %s", plan.Describe(), job.into, countOf(b.Entries, "entry"))
+	words += "\n" + functionsNote(b)
+	return a.printResult(words, map[string]any{
+		"dir": job.into, "moment": momentOf(plan, b), "entries": b.Entries, "bytes": b.Bytes,
+	})
+}
+
+// functionsNote describes which function libraries a backup of an earlier state has.
+func functionsNote(b *backup.Backup) string {
+	if b.Functions == nil {
+		return "it has no function libraries: they have no change log, and there are none now"
+	}
+	return "it has the newest function libraries, because they have no change log"
+}
+
+func (a *app) undoInPlace(ctx context.Context, db *client.Client, plan *undo.Plan, job *undoJob) error {
+	b, remove, err := a.temporaryBackup(ctx, plan, job.only)
+	defer remove()
+	if err != nil {
+		return err
+	}
+	var p loader.Progress
+	end := a.statusLine().update(func(elapsed time.Duration) string {
+		return progressText("entries", p.Loaded.Load(), 0, false, elapsed)
+	})
+	counts, err := putback.Put(ctx, db, b, putback.Options{
+		Only: job.only, Mode: job.mode(), DryRun: job.dryRun, Now: a.Now, Progress: &p,
+	})
+	end()
+	if err != nil {
+		return fmt.Errorf("after %s: %w; the command can be repeated", countOf(p.Loaded.Load(), "key"), err)
+	}
+	kept := []map[string]any{}
+	for _, stored := range counts.Kept {
+		db, key := database.Split([]byte(stored))
+		kept = append(kept, map[string]any{"database": db, "key": string(key)})
+	}
+	return a.printEither(plan.Describe()+"\n"+job.summary(counts), map[string]any{
+		"moment": momentOf(plan, b), "keys": counts, "kept": kept, "dry_run": job.dryRun,
+	})
+}
+
+// summary returns one line for each kind of key, with its count and the action taken.
+func (j *undoJob) summary(c putback.Counts) string {
+	var out strings.Builder
+	add := func(n int, kind string, changed bool, change, otherwise string) {
+		if changed && j.dryRun {
+			otherwise = "would be " + change
+		} else if changed {
+			otherwise = change
+		}
+		fmt.Fprintf(&out, "  %s: %s, %s\n", kind, countOf(n, "key"), otherwise)
+	}
+	add(c.Missing, "missing now", true, "written", "")
+	add(c.Present, "still there", j.mode() != putback.KeepPresent, "replaced", "kept (see --overwrite)")
+	out.WriteString(keptKeys(c))
+	add(c.Newer, "made later", j.exact, "deleted", "kept (see --exact)")
+	if c.Expired > 0 {
+		add(c.Expired, "expired", false, "", "left out")
+	}
+	if c.Gone > 0 {
+		add(c.Gone, "but gone meanwhile", false, "", "evicted at the memory limit, expired or deleted")
+	}
+	return out.String()
+}
+
+// keptKeys returns a line for each of the first keys that have not got their old values.
+func keptKeys(c putback.Counts) (lines string) {
+	const most = 20
+	for _, stored := range c.Kept[:min(len(c.Kept), most)] {
+		db, key := database.Split([]byte(stored))
+		lines += fmt.Sprintf("    %.100q", key)
+		if db != 0 {
+			lines += fmt.Sprintf(" in database %d", db)
+		}
+		lines += "\n"
+	}
+	if len(c.Kept) > most {
+		lines += fmt.Sprintf("    and %d more; --json names up to %d\n", c.Present-most, putback.MaxKept)
+	}
+	return lines
+}

@@ -1,0 +1,146 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+)
+
+func TestUndo_BringsBackWhatAFlushHasDeleted(t *testing.T) {
+	dir := t.TempDir()
+	w := serve(t, func(c *vegadb.Config) {
+		c.InMemory = false
+		c.DataDir = dir
+		c.Fsync = "never"
+		c.Partitions = 2
+	})
+	undo := func(args ...string) result {
+		return w.run(t, append([]string{"undo", "--before", "last"}, args...)...)
+	}
+	undo().want(t, exitCondition, "", "~the change log has no flush or swap\n")
+	w.run(t, "mset", "a:1", "old", "a:2", "old", "b:1", "old")
+	w.run(t, "-n", "3", "hset", "a:h", "f", "old")
+	w.run(t, "flushall")
+	w.run(t, "mset", "a:2", "new", "a:3", "new")
+	w.run(t, "history").want(t, exitOK, "~FLUSHALL  default", "")
+
+	undo("--dry-run", "--exact").want(t, exitOK, "~missing now: 3 keys, would be written\n"+
+		"  still there: 1 key, would be replaced\n  made later: 1 key, would be deleted\n", "")
+	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "\nnew\nnew\n\n", "")
+	undo("--prefix", "a:", "--database", "0").want(t, exitOK, "~missing now: 1 key, written", "")
+	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nnew\nnew\n\n", "")
+	w.run(t, "-n", "3", "exists", "a:h").want(t, exitOK, "0\n", "")
+	w.run(t, "cluster", "status", "--check").want(t, exitOK, "~an undo holds the change log", "")
+	undo("--exact").want(t, exitOK, "~made later: 1 key, deleted", "")
+	w.run(t, "--json", "cluster", "status").want(t, exitOK, `~"history":{"since_ms":0}`, "")
+	w.run(t, "mget", "a:1", "a:2", "a:3", "b:1").want(t, exitOK, "old\nold\n\nold\n", "")
+	w.run(t, "-n", "3", "hget", "a:h", "f").want(t, exitOK, "old\n", "")
+
+	into := filepath.Join(t.TempDir(), "before")
+	undo("--into", into).want(t, exitOK, "~4 entries\nit has no function libraries", "")
+	w.run(t, "backup", "verify", into).want(t, exitOK, "~complete and correct", "")
+	w.run(t, "undo", "--to", "-5m").want(t, exitUsage, "", "~want a past time")
+
+	lost, _ := filepath.Glob(filepath.Join(dir, "history", "p00001-*"))
+	for _, path := range lost {
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	undo().want(t, exitCondition, "", "~partition 1 has a gap")
+}
+
+func TestUndo_FindsAFlushInAScript(t *testing.T) {
+	dir := t.TempDir()
+	w := serve(t, func(c *vegadb.Config) {
+		c.InMemory = false
+		c.DataDir = dir
+		c.Fsync = "never"
+		c.Partitions = 4
+	})
+	w.run(t, "flushall")
+	w.run(t, "set", "a", "old")
+	w.run(t, "eval", "redis.call('FLUSHDB') redis.call('SET', 'a', 'new')", "0").want(t, exitOK, "\n", "")
+	w.run(t, "mset", "b", "new", "c", "new")
+	w.run(t, "set", "d", "new")
+	w.run(t, "set", "e", "new")
+	w.run(t, "flushall", "nonsense") // it fails
+	w.run(t, "history").want(t, exitOK, "~FLUSHDB 0 (script or transaction)  default", "")
+	w.run(t, "undo", "--before", "last", "--exact").want(t, exitOK, "~made later: 4 keys, deleted", "")
+	w.run(t, "get", "a").want(t, exitOK, "old\n", "")
+}
+
+// fillScript writes 700 keys of 4 KB, which take more than half of a memory limit of 4 MiB.
+const fillScript = `for i = 1, 700 do redis.call('SET', ARGV[1] .. i, string.rep('x', 4000)) end`
+
+func TestUndo_AtTheMemoryLimit(t *testing.T) {
+	for _, tc := range []struct{ name, eviction, flag, want string }{
+		{"exact deletes first", "noeviction", "--exact", "~made later: 700 keys, deleted\n"},
+		{"evictions are reported", "allkeys-lru", "--overwrite", "~but gone meanwhile"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			dir := t.TempDir()
+			w := serve(t, func(c *vegadb.Config) {
+				c.InMemory = false
+				c.DataDir = dir
+				c.Fsync = "never"
+				c.Partitions = 1
+				c.MemoryLimit = 4 << 20
+				c.Eviction = tc.eviction
+			})
+			w.run(t, "eval", fillScript, "0", "old").want(t, exitOK, "\n", "")
+			w.run(t, "swapdb", "0", "1").want(t, exitOK, "OK\n", "")
+			w.run(t, "undo", "--before", "last", tc.flag).want(t, exitOK, tc.want, "")
+		})
+	}
+}
+
+func TestUndo_NamesKeptKeysAndLeavesAnAuditLine(t *testing.T) {
+	dir := t.TempDir()
+	log := filepath.Join(t.TempDir(), "log")
+	file, err := os.Create(log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { file.Close() })
+	w := serve(t, func(c *vegadb.Config) {
+		c.InMemory = false
+		c.DataDir = dir
+		c.Fsync = "never"
+		c.Partitions = 1
+		c.Logger = slog.New(slog.NewTextHandler(file, nil))
+	})
+	w.run(t, "-n", "3", "rpush", "queue", "1", "2")
+	w.run(t, "flushall")
+	w.run(t, "-n", "3", "rpush", "queue", "3")
+	undo := []string{"undo", "--before", "last"}
+	w.run(t, undo...).want(t, exitOK, "~1 key, kept (see --overwrite)\n    \"queue\" in database 3\n", "")
+	w.run(t, append(undo, "--json")...).want(t, exitOK, `~"kept":[{"database":3,"key":"queue"}]`, "")
+	w.run(t, append(undo, "--exact", "--dry-run")...)
+	w.run(t, append(undo, "--overwrite")...)
+
+	saved := filepath.Join(t.TempDir(), "saved")
+	lines := filepath.Join(t.TempDir(), "keys.txt")
+	if err := os.WriteFile(lines, []byte("key\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w.run(t, "load", lines)
+	w.run(t, "backup", saved)
+	w.run(t, "restore", saved, "--overwrite")
+	if r := w.run(t, "vega", "version", "key"); len(r.out) < len("1000000000") {
+		t.Errorf("the version after a restore has no margin: %s", r.out)
+	}
+	text, _ := os.ReadFile(log)
+	for subject, want := range map[string]int{"undo": 3, "undo --overwrite": 1, "undo --exact": 0, "load": 1, "restore": 1} {
+		line := regexp.MustCompile(`subject="?` + subject + `.* user=default remote=127`)
+		if got := len(line.FindAll(text, -1)); got != want {
+			t.Errorf("%d lines about %s, want %d:\n%s", got, subject, want, text)
+		}
+	}
+}

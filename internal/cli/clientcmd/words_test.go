@@ -1,0 +1,65 @@
+//go:build integration || long
+
+package clientcmd
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/property"
+	"pgregory.net/rapid"
+)
+
+func TestWords_LinesAreSplitAsRedisCliDoes(t *testing.T) {
+	for line, want := range map[string][]string{
+		`   `:                nil,
+		` # a comment`:       nil,
+		`sort k get # alpha`: {"sort", "k", "get", "#", "alpha"},
+		`set k '' "\xff \n"`: {"set", "k", "", "\xff \n"},
+		`keys a\*`:           {"keys", `a\*`},
+	} {
+		got, err := splitWords(line)
+		if err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %q, %v; want %q", line, got, err, want)
+		}
+	}
+	for _, bad := range []string{`set "k`, `set 'k'v`, "del a\x00b"} {
+		if got, err := splitWords(bad); err == nil {
+			t.Errorf("%s: split into %q", bad, got)
+		}
+	}
+}
+
+func TestWords_WhatIsShownQuotedCanBeTypedBack(t *testing.T) {
+	property.Check(t, func(t *rapid.T) {
+		b := rapid.OneOf(rapid.SliceOf(rapid.Byte()), rapid.Map(rapid.String(), func(s string) []byte { return []byte(s) })).Draw(t, "bytes")
+		for _, shown := range []string{resp.Quote(b), resp.OneLine(b)} {
+			if shown != string(b) { // plain text may need quotes of its own for blanks
+				got, err := splitWords("get " + shown)
+				if err != nil || len(got) != 2 || got[1] != string(b) {
+					t.Fatalf("%q was shown as %s and read as %q, %v", b, shown, got, err)
+				}
+			}
+		}
+	})
+}
+
+func TestWords_BytesAreShownSoThatTheyCannotBeMistaken(t *testing.T) {
+	for in, want := range map[string]string{
+		"hello":        "hello",
+		"größe ☃":      "größe ☃",
+		"{\n \"a\": 1": "{\n \"a\": 1",
+		"":             `""`,
+		"\x00\xff":     `"\x00\xff"`,
+		`"quoted"`:     `"\"quoted\""`,
+		" leading":     `" leading"`,
+		"end\n":        `"end\n"`,
+		"\x1b[31mred":  `"\x1b[31mred"`, // no escape sequence reaches the terminal
+		"a\u202eb":     `"a\xe2\x80\xaeb"`,
+	} {
+		if got := resp.Readable([]byte(in)); got != want {
+			t.Errorf("%q: %s, want %s", in, got, want)
+		}
+	}
+}

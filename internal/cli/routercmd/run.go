@@ -1,0 +1,66 @@
+package routercmd
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"syscall"
+
+	"github.com/prakashpandey/vegadb/internal/app"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/version"
+	"github.com/prakashpandey/vegadb/internal/cli/commandline"
+)
+
+// run runs a router until a signal ends it.
+func run(env *Env, s config.Router, from config.Origins) error {
+	logger, _ := commandline.NewLogger(env.Stderr, &s.Front)
+	if cgroup := commandline.CgroupMemory(env.ReadFile); cgroup > 0 {
+		s.Front.FitBuffers(cgroup/2, from)
+	}
+	defer commandline.LimitHeap(s.HeapBytes)()
+	r, err := env.Start(app.RouterOptions{Settings: s, Logger: logger})
+	if err != nil {
+		return err
+	}
+	if s.Front.LogFormat == "text" {
+		writeBanner(env.Stdout, &s, r)
+	} else {
+		logger.Info("listening",
+			"version", version.Build(), "addr", r.Addr(), "admin_addr", r.AdminAddr(), "cluster", s.Cluster)
+	}
+	commandline.NotifyReady(env.Environ, logger, "running")
+	stop := commandline.Stop{
+		Timeout: s.Front.ShutdownTimeout, Signals: env.Signals, Logger: logger,
+		AtOnce: "clients with unanswered requests do not know their outcome",
+	}
+	for sig := range env.Signals {
+		if sig != syscall.SIGHUP {
+			return stop.Run(sig.String(), r.Close)
+		}
+		commandline.Reload(logger, r.Reload)
+	}
+	return stop.Run("no signals", r.Close)
+}
+
+// writeBanner prints the addresses of the router and of the cluster.
+func writeBanner(w io.Writer, s *config.Router, r Router) {
+	fmt.Fprintf(w, "VegaDB router %s\n", version.Build())
+	protocols := "native protocol and RESP"
+	if s.Front.TLSCert != "" {
+		protocols += ", over TLS"
+	}
+	fmt.Fprintf(w, "  data     %s (%s)\n", r.Addr(), protocols)
+	if a := r.AdminAddr(); a != "" {
+		fmt.Fprintf(w, "  admin    http://%s\n", a)
+	}
+	cluster := s.Cluster
+	if s.UsesTLS() {
+		cluster += " (TLS)"
+	}
+	fmt.Fprintf(w, "  cluster  %s\n", cluster)
+	fmt.Fprintln(w, "  users    those of the cluster")
+	if _, port, err := net.SplitHostPort(r.Addr()); err == nil && s.Front.TLSCert == "" && s.ClusterUser == "" {
+		fmt.Fprintf(w, "Try, and stop it with Ctrl-C:\n  redis-cli -p %s\n", port)
+	}
+}

@@ -1,0 +1,209 @@
+package servercmd
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/auth"
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+var update = flag.Bool("update", false, "rewrite the golden files")
+
+func TestHelp_NamesCommandsExamplesAndEverySetting(t *testing.T) {
+	for name, args := range map[string][]string{"help": {"--help"}, "help-repair": {"repair", "--help"}} {
+		w := newWorld(args...)
+		if code := Run(&w.Env); code != 0 || w.err.String() != "" {
+			t.Fatalf("exit code %d: %s", code, w.err.String())
+		}
+		path := filepath.Join("testdata", name+".golden")
+		if *update {
+			if err := os.WriteFile(path, []byte(w.out.String()), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		want, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if w.out.String() != string(want) {
+			t.Errorf("%s is out of date: run go test ./internal/cli/servercmd -update\n%s", path, w.out.String())
+		}
+	}
+}
+
+func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
+	users := filepath.Join(t.TempDir(), "users.acl")
+	convert := func() (*world, int) {
+		w := newWorld("config", "--from", "redis.conf", "--users-file", users)
+		w.files["redis.conf"] = "maxmemory 1gb\nrename-command FLUSHALL ''\nsave ''\ndaemonize yes\n"
+		return w, Run(&w.Env)
+	}
+	w, code := convert()
+	for _, want := range []string{
+		"redis.conf:1: maxmemory: taken: memory-limit = 1GiB\n", "warning: durability is off", "1 of 4 lines are not possible",
+	} {
+		if code != 1 || !strings.Contains(w.err.String(), want) {
+			t.Errorf("code %d, and %q is missing in\n%s", code, want, w.err.String())
+		}
+	}
+	c, err := loadSettings([]string{"--config=x"}, nil, func(string) ([]byte, error) {
+		return []byte(w.out.String()), nil
+	})
+	if err != nil || c.MemoryLimit != 1<<30 || !c.InMemory || c.UsersFile != users {
+		t.Errorf("Load() of the converted file returned %v and %+v, want 1 GiB, in-memory and the users file", err, c)
+	}
+	if text, err := os.ReadFile(users); err != nil || !strings.Contains(string(text), "-flushall") {
+		t.Errorf("reading the users file returned %q, %v, want the rule -flushall", text, err)
+	}
+	if w, code := convert(); code != 1 || w.out.String() != "" || !strings.Contains(w.err.String(), "exists and was not changed: name a new file") {
+		t.Errorf("a second time: code %d, %s", code, w.err.String())
+	}
+}
+
+func TestConfig_PrintsAFileThatGivesTheSameSettings(t *testing.T) {
+	w := newWorld("config", "--config=f", "--fsync=never")
+	w.files["f"] = "partitions = 8\n"
+	w.Environ = []string{"VEGA_MEMORY_LIMIT=1GiB"}
+	if code := Run(&w.Env); code != 0 {
+		t.Fatal(w.err.String())
+	}
+	text := w.out.String()
+	for _, want := range []string{"# flag", "# file", "# environment", "# default"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing in\n%s", want, text)
+		}
+	}
+	c, err := loadSettings([]string{"--config=x"}, nil, func(string) ([]byte, error) { return []byte(text), nil })
+	if err != nil || c.Partitions != 8 || c.Fsync != "never" || c.MemoryLimit != 1<<30 {
+		t.Errorf("Load() of the printed settings returned %v and %+v, want 8 partitions, fsync never and 1 GiB", err, c)
+	}
+}
+
+func TestVersion_IsPrinted(t *testing.T) {
+	w := newWorld("version")
+	if code := Run(&w.Env); code != 0 ||
+		!strings.HasPrefix(w.out.String(), "vega-server "+vegadb.Build()+" (cluster version ") {
+		t.Errorf("Run() = %d with output %q, want 0 and the version", code, w.out.String())
+	}
+}
+
+func TestHashPassword_PrintsARuleForTheUsersFile(t *testing.T) {
+	ask := func(answers ...string) func() (string, error) {
+		return func() (string, error) {
+			a := answers[0]
+			answers = answers[1:]
+			return a, nil
+		}
+	}
+	for name, tc := range map[string]struct {
+		set  func(*world)
+		fail string
+	}{
+		"pipe":             {func(w *world) { w.Stdin = strings.NewReader("s3cret\nrest") }, ""},
+		"pipe, no newline": {func(w *world) { w.Stdin = strings.NewReader("s3cret") }, ""},
+		"terminal":         {func(w *world) { w.ReadPassword = ask("s3cret", "s3cret") }, ""},
+		"typing slip":      {func(w *world) { w.ReadPassword = ask("s3cret", "s3cert") }, "differ"},
+		"nothing":          {func(w *world) {}, "empty"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld("hash-password")
+			tc.set(w)
+			code := Run(&w.Env)
+			if tc.fail != "" {
+				if code != 1 || !strings.Contains(w.err.String(), tc.fail) || w.out.String() != "" {
+					t.Errorf("Run() = %d with output %q and errors %q, want 1 and only the error %q",
+						code, w.out.String(), w.err.String(), tc.fail)
+				}
+				return
+			}
+			if code != 0 || strings.Count(w.out.String(), "\n") != 1 {
+				t.Fatalf("Run() = %d with output %q and errors %q, want 0 and one line",
+					code, w.out.String(), w.err.String())
+			}
+			if strings.Contains(w.out.String()+w.err.String(), "s3cret") {
+				t.Error("the password is shown")
+			}
+			f, err := w.FS.Create("users")
+			if err != nil {
+				t.Fatal(err)
+			}
+			fmt.Fprintf(f, "user default off\nuser a on %s %s\n", authtest.Admin, strings.TrimSpace(w.out.String()))
+			f.Close()
+			users, err := auth.NewManager(types.Table(), w.FS, &config.Server{UsersFile: "users", InMemory: true}, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := users.Authenticate("a", "s3cret"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestExamples_ConfigurationLoads(t *testing.T) {
+	c, err := loadSettings([]string{"--config", filepath.Join("..", "..", "..", "packaging", "vega-server.toml")},
+		nil, os.ReadFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.DataDir != "/var/lib/vegadb" {
+		t.Errorf("data-dir is %s", c.DataDir)
+	}
+}
+
+func TestExamples_UsersFileIsAccepted(t *testing.T) {
+	data, err := os.ReadFile(filepath.Join("..", "..", "..", "packaging", "users.acl"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := newWorld()
+	f, err := w.FS.Create("users")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Write(data)
+	f.Close()
+	users, err := auth.NewManager(types.Table(), w.FS, &config.Server{UsersFile: "users", InMemory: true}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, may := range map[string][2]bool{"default": {}, "shop": {true, false}, "ops": {true, true}} {
+		if u, err := users.Authenticate(name, "change-me"); err != nil {
+			t.Errorf("the password that the file's comment names does not work for %s", name)
+		} else if u.MayWrite() != may[0] || u.MayAdmin() != may[1] {
+			t.Errorf("%s is %+v", name, u)
+		}
+	}
+}
+
+// The drop-in's variables have to be settings, and together make a node that may start.
+func TestExamples_DropInForAClusterIsAccepted(t *testing.T) {
+	data, err := os.ReadFile(filepath.Join("..", "..", "..", "packaging", "vega-server-cluster.conf"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var environ []string
+	for line := range strings.Lines(string(data)) {
+		if variable, ok := strings.CutPrefix(strings.TrimSpace(line), "Environment="); ok {
+			environ = append(environ, variable)
+		}
+	}
+	c, err := loadSettings([]string{"--data-dir", "/var/lib/vegadb"}, environ, os.ReadFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Validate(); err != nil {
+		t.Error(err)
+	}
+	if c.Join == "" || c.PeerTLSCA == "" || c.UsersFile == "" {
+		t.Errorf("%d variables, and they set too little: %+v", len(environ), c)
+	}
+}

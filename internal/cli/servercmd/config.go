@@ -1,0 +1,106 @@
+package servercmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cli/commandline"
+	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
+)
+
+func newConfig(env *Env, p *commandline.Program[config.Server], redis *redisconf.CommandLine) *cobra.Command {
+	cmd := p.Config(
+		`Prints the settings that a server with the same flags, environment and file would use. The output is a
+configuration file, and says where each setting comes from. The value of requirepass is hidden: put it
+back before you use the file. No server is started.
+
+With --from, it converts the configuration of a Redis or Valkey instead. Standard error says for each line
+whether it is taken, not needed or not possible. If one is not possible, the exit code is 1. Users go into a
+new file, which --users-file names (default: users.acl).`,
+		"  vega-server config --memory-limit 2GiB > vega-server.toml\n"+
+			"  vega-server config --config vega-server.toml\n"+
+			"  vega-server config --from /etc/redis/redis.conf > vega-server.toml")
+	from := cmd.Flags().String("from", "", "configuration file of Redis or Valkey to convert")
+	printSettings := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if !cmd.Flags().Changed("from") {
+			return printSettings(cmd, args)
+		}
+		if redis.Given() {
+			return errors.New("--from converts only the file: give the other arguments to the server")
+		}
+		usersFile := "users.acl"
+		cmd.Flags().Visit(func(f *pflag.Flag) {
+			if f.Name == "users-file" {
+				usersFile = f.Value.String()
+			} else if f.Name != "from" {
+				err = fmt.Errorf("--from and --%s: convert first, and give this flag to the server", f.Name)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		return convertConfig(env, *from, usersFile)
+	}
+	return cmd
+}
+
+// convertConfig executes config --from.
+func convertConfig(env *Env, from, usersFile string) error {
+	usersFile, err := filepath.Abs(usersFile)
+	if err != nil {
+		return err
+	}
+	r, err := redisconf.Convert(from, redisconf.Options{ReadFile: env.ReadFile, Glob: filepath.Glob, UsersFile: usersFile})
+	if err != nil {
+		return err
+	}
+	if r.Users != "" {
+		if err := createUsersFile(usersFile, r.Users); err != nil {
+			return err
+		}
+	}
+	var header strings.Builder
+	fmt.Fprintf(&header, "# Converted from %q\n", from)
+	impossible := 0
+	for _, line := range r.Lines {
+		fmt.Fprintln(env.Stderr, line)
+		if line.Verdict == redisconf.NotPossible {
+			impossible++
+		}
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintln(env.Stderr, "warning:", warning)
+		fmt.Fprintln(&header, "# Warning:", warning)
+	}
+	if _, err := io.WriteString(env.Stdout, header.String()+config.ServerTable().ChangedText(&r.Settings)); err != nil {
+		return err
+	}
+	if impossible > 0 {
+		return fmt.Errorf("the configuration is written, but %d of %d lines are not possible", impossible, len(r.Lines))
+	}
+	return nil
+}
+
+// createUsersFile writes a file that only its owner can read. It never replaces one.
+func createUsersFile(path, text string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		// It may well be the aclfile of the running Redis.
+		return fmt.Errorf("%s exists and was not changed: name a new file for the users with --users-file", path)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Close())
+}

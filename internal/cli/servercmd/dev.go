@@ -1,0 +1,114 @@
+package servercmd
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cli/commandline"
+	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
+)
+
+// maxDev is the maximum number of nodes for --dev. They all run in this process.
+const maxDev = 9
+
+// devTimeout limits the time until the nodes have formed a cluster.
+const devTimeout = time.Minute
+
+// runDev runs n nodes in this process until a signal stops them.
+func runDev(env *Env, c config.Server, n int, keep bool) error {
+	if n < 1 || n > maxDev {
+		return fmt.Errorf("--dev %d: a number of nodes from 1 to %d", n, maxDev)
+	}
+	if c.InMemory {
+		return fmt.Errorf("--dev: in-memory nodes cannot form a cluster; without --data-dir, the data is temporary")
+	}
+	port, err := devPort(c.Addr)
+	if err != nil {
+		return err
+	}
+	logger, level := commandline.NewLogger(env.Stderr, &c)
+	if c.LogLevel == config.Default().LogLevel {
+		level.Set(slog.LevelWarn) // the normal log of a cluster is too long for a first try
+	}
+	cfg := vegadb.DevConfig{Port: port, Node: vegadb.Config{Server: c, Logger: logger, OnFatal: env.fatal}}
+	cfg.Node.ObjectStore = s3.Open
+	if keep {
+		cfg.Dir = c.DataDir
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), devTimeout)
+	defer cancel()
+	started := time.Now()
+	cluster, err := vegadb.StartDevCluster(ctx, n, cfg)
+	if err != nil {
+		return err
+	}
+	writeDevBanner(env, c, cluster, keep, time.Since(started))
+	for sig := range env.Signals {
+		if sig != syscall.SIGHUP {
+			break
+		}
+		for _, node := range cluster.Nodes() {
+			commandline.Reload(logger, node.Reload)
+		}
+	}
+	level.Set(slog.LevelError) // each node would warn that it loses the others
+	ctx, cancelStop := context.WithTimeout(context.Background(), c.ShutdownTimeout)
+	defer cancelStop()
+	return cluster.Close(ctx)
+}
+
+// devPort returns the client port of the first node.
+func devPort(addr string) (int, error) {
+	host, text, err := net.SplitHostPort(addr)
+	if err != nil {
+		return 0, err
+	}
+	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		return 0, fmt.Errorf("--dev: the nodes must have a loopback address; %s is not one", addr)
+	}
+	return strconv.Atoi(text)
+}
+
+func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep bool, took time.Duration) {
+	w := env.Stdout
+	fmt.Fprintf(w, "VegaDB %s: a cluster of %d nodes in one process, for experiments\n",
+		vegadb.Build(), len(cluster.Nodes()))
+	for _, node := range cluster.Nodes() {
+		fmt.Fprintf(w, "  %-8s %s", node.Facts().Node.Name, node.Addr())
+		if a := node.RedisClusterAddr(); a != "" {
+			fmt.Fprintf(w, ", Redis Cluster %s", a)
+		}
+		if a := node.AdminAddr(); a != "" {
+			fmt.Fprintf(w, ", %s%s", c.AdminScheme(), a)
+		}
+		fmt.Fprintf(w, ", peers %s\n", node.PeerAddr())
+	}
+	fmt.Fprintf(w, "  ports    the first port of any node has all data\n")
+	if keep {
+		fmt.Fprintf(w, "  files    %s\n", c.DataDir)
+	} else {
+		fmt.Fprintf(w, "  files    temporary; --data-dir keeps them\n")
+	}
+	replicas := min(c.Replicas, len(cluster.Nodes()))
+	partitions := cluster.Nodes()[0].Facts().Node.Partitions
+	if partitions > 1 {
+		fmt.Fprintf(w, "  keys     spread over %d partitions, each on %d nodes\n", partitions, replicas)
+	} else if c.Partitions == 0 {
+		fmt.Fprintf(w, "  keys     in one partition, which is fastest; --dev 5 spreads them over the nodes\n")
+	}
+	fmt.Fprintf(w, "  promise  a write is on the disks of %d of %d nodes before its reply (fsync %s)\n",
+		replicas/2+1, replicas, c.Fsync)
+	fmt.Fprintf(w, "Ready after %s.", took.Round(time.Millisecond))
+	client := writeExamples(w, cluster.Nodes()[0], true)
+	if partitions > 1 {
+		fmt.Fprintf(w, "To see which nodes get which keys:\n"+
+			"  %s bench --records 10000 --duration 1s --keep\n  %s cluster partitions\n", client, client)
+	}
+}

@@ -1,0 +1,75 @@
+package servercmd
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cli/commandline"
+)
+
+// healthTimeout is less than the 30 s that Docker gives a health check.
+const healthTimeout = 5 * time.Second
+
+func newHealth(env *Env) *cobra.Command {
+	table := config.ServerTable()
+	table.SkipValidation() // in a container, it has the server's variables but not its flags
+	cmd := &cobra.Command{
+		Use:   "health [settings]",
+		Short: "check whether a server on this machine can serve clients",
+		Long: `Requests /readyz from the server that has the same admin-addr, and prints the answer. The exit code is 0 if the server can serve
+clients. This is the HEALTHCHECK of the container image.`,
+		Example: "  vega-server health\n  vega-server health --admin-addr 127.0.0.1:7001",
+		Args:    commandline.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			settings, _, err := table.Resolve(cmd.Flags(), env.Environ, env.ReadFile)
+			if err != nil {
+				return err
+			}
+			return checkHealth(cmd.Context(), env.Stdout, settings.AdminScheme(), settings.AdminAddr)
+		},
+	}
+	table.AddFlags(cmd.Flags())
+	return cmd
+}
+
+func checkHealth(ctx context.Context, out io.Writer, scheme, addr string) error {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return errors.New("the server has no admin-addr, so its health is unknown")
+	}
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = "localhost"
+	}
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+net.JoinHostPort(host, port)+"/readyz", nil)
+	if err != nil {
+		return err
+	}
+	// The request has no secret, and the certificate is for the server's public name, not for localhost.
+	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}
+	reply, err := transport.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer reply.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(reply.Body, 4096))
+	if err != nil {
+		return err
+	}
+	if reply.StatusCode != http.StatusOK {
+		return fmt.Errorf("not ready: %s", strings.TrimSpace(string(text)))
+	}
+	_, err = fmt.Fprintln(out, strings.TrimSpace(string(text)))
+	return err
+}

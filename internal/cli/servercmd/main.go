@@ -1,0 +1,42 @@
+package servercmd
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/term"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cli/commandline"
+)
+
+// Main runs the command of this process and returns the exit code.
+func Main() int { return MainWith(vegadb.Launch) }
+
+// MainWith is Main with another function that starts the node. A server for tests uses it to replace the
+// node's disk and clock.
+func MainWith(launch func(vegadb.Config) (*vegadb.Node, error)) int {
+	env := &Env{
+		Process: commandline.OS(), Name: filepath.Base(os.Args[0]), FS: vfs.OS(), Exit: os.Exit,
+		Terminal: func(w io.Writer) bool {
+			f, ok := w.(*os.File)
+			return ok && term.IsTerminal(int(f.Fd()))
+		},
+		Launch: func(c vegadb.Config) (Node, error) {
+			node, err := launch(c)
+			if err != nil {
+				return nil, err // a nil *vegadb.Node in the interface would not equal nil
+			}
+			return node, nil
+		},
+	}
+	if stdin := int(os.Stdin.Fd()); term.IsTerminal(stdin) {
+		env.ReadPassword = func() (string, error) {
+			text, err := term.ReadPassword(stdin)
+			return string(text), err
+		}
+	}
+	return Run(env)
+}

@@ -1,0 +1,96 @@
+package servercmd
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cli/commandline"
+	rediscmd "github.com/prakashpandey/vegadb/internal/server/redis"
+)
+
+// Run runs the command in env.Args and returns the exit code.
+func Run(env *Env) int {
+	p := &commandline.Program[config.Server]{
+		Table:   config.ServerTable(),
+		Short:   "a node of VegaDB, the durable in-memory key-value store",
+		Help:    help(),
+		Process: env.Process,
+	}
+	var dev *int
+	var importing, timeline *string
+	redis := &redisStart{env: env}
+	p.Table.Adjust = redis.adjust
+	root := p.Root(func(cmd *cobra.Command, c config.Server) error {
+		redis.logNotes(&c)
+		if cmd.Flags().Changed("dev") {
+			if *importing != "" {
+				return errors.New(
+					"--import and --dev: import into a single node, or load the file with vega-client load")
+			}
+			c.DataDir = redis.volume.dir // as it was given: it holds the nodes' directories, and no files of Redis
+			return runDev(env, c, *dev, cmd.Flags().Changed("data-dir") || redis.result.Dir != "")
+		}
+		// A single Redis uses only its own port, and another server may need the one for Redis Cluster.
+		// Flags such as --port do not count, because release 0.1.0 takes them too, and opens both ports.
+		if env.hasRedisName() && !c.HasPeers() && p.Origins["redis-cluster-addr"] == config.FromDefault {
+			c.RedisClusterAddr = config.RedisClusterNone
+		}
+		cfg := vegadb.Config{Server: c, Import: *importing, ImportTimeline: *timeline}
+		if err := redis.volume.plan(&cfg); err != nil {
+			return err
+		}
+		serverEnv := *env
+		serverEnv.Launch = redis.launch
+		return runServer(&serverEnv, cfg, p.Origins, p.Table.FilePath(cmd.Flags(), env.Environ))
+	})
+	dev = root.Flags().Int("dev", 0, "run this number of nodes in this process, on loopback, as one cluster")
+	importing = root.Flags().String("import", "",
+		"begin with the data of a backup or an archive, or of a snapshot file of Redis or Valkey: a path or s3://…")
+	timeline = root.Flags().String("import-timeline", "", "with --import of an archive that has forked: the timeline")
+	root.AddCommand(newCheck(env), newRepair(env), newRecover(env),
+		newHashPassword(env), newCerts(env), newHealth(env), newConfig(env, p, &redis.commandLine),
+		p.Version(fmt.Sprintf("cluster version %d", clusterversion.Newest)), p.Licenses())
+	if env.hasRedisName() { // scripts look for "v="
+		root.SetVersionTemplate("Redis server v=" + rediscmd.Version + " (vega-server {{.Version}})\n")
+	}
+	return p.Execute(root, redis.split(root, env.Args))
+}
+
+// help returns the part of vega-server --help that is not generated from the settings.
+func help() commandline.Help {
+	return commandline.Help{
+		Usage: `vega-server runs a node of VegaDB.
+
+Usage:
+  vega-server [settings]              run a node
+  vega-server [redis.conf] [flags]    run a node with the command line of redis-server
+  vega-server COMMAND [arguments]     see vega-server COMMAND --help
+`,
+		Examples: `  vega-server                                           durable, on loopback, data in ./vega-data
+  vega-server --in-memory --addr 127.0.0.1:7000         a cache
+  vega-server --fsync everysec --memory-limit 2GiB      faster writes, a second at risk
+  vega-server --config /etc/vegadb/vega-server.toml     settings from a file
+  VEGA_LOG_FORMAT=json vega-server                      settings from the environment
+  vega-server redis.conf --appendonly yes               in place of a Redis or Valkey, with its dump.rdb
+  vega-server config --from redis.conf > vega.toml      settings from those of a Redis or Valkey
+  vega-server --import /var/lib/redis/dump.rdb          a new node with the data of a Redis or Valkey
+  vega-server --import s3://my-bucket/vegadb/monday     a new node with the data of a backup
+  vega-server --dev 3                                   a cluster of three nodes in one process
+  vega-server --peer-addr 10.0.0.2:8344 --join 10.0.0.1:8344 --cluster-secret-file cluster.secret …
+                                                        one more node of a cluster
+
+Every setting can be a flag, a line of the file (memory-limit = "2GiB") or a
+variable (VEGA_MEMORY_LIMIT=2GiB); a flag overrides a variable, and a variable overrides the file.
+`,
+		Flags: `  --dev n                             run n nodes in this process, on loopback, as one cluster, for experiments. Data is
+                                      temporary without --data-dir; --addr is the address of the first node
+  --import file                       begin with the data of a snapshot file of Redis or Valkey. The data directory must be new
+  --import-timeline id                with --import of an archive that has forked: the timeline to take
+`,
+	}
+}

@@ -1,0 +1,183 @@
+package servercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/cli/commandline"
+	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
+)
+
+// running is a node that was launched and has not stopped yet.
+type running struct {
+	env      *Env
+	settings config.Server
+	logger   *slog.Logger
+	node     Node
+	asked    chan struct{} // a client has sent SHUTDOWN
+	early    []os.Signal   // signals that arrived before the launch was complete
+}
+
+// runServer runs a node until a signal, a client or a failure stops it. file is the configuration
+// file; "": none. cfg has the settings and the data to import.
+func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) error {
+	c := cfg.Server
+	logger, level := commandline.NewLogger(env.Stderr, &c)
+	r := &running{env: env, settings: c, logger: logger, asked: make(chan struct{}, 1)}
+	started := time.Now()
+	start := c
+	if cgroup := commandline.CgroupMemory(env.ReadFile); cgroup > 0 {
+		c.FitContainer(cgroup, from)
+		logger.Info("the default limits follow the memory limit of the cgroup", "cgroup_limit", cgroup,
+			"memory_limit", c.MemoryLimit, "buffer_limit", c.BufferLimit, "max_value_bytes", c.MaxValueBytes)
+		if most := c.MostClusterMemory(); most > cgroup {
+			logger.Warn("the limits add up to more than the cgroup allows, so the kernel may kill the server "+
+				"under load: lower memory-limit or buffer-limit", "most_memory", most)
+		}
+		r.settings = c
+	}
+	var heap atomic.Int64
+	heap.Store(c.HeapBytes())
+	var launched atomic.Pointer[Node]
+	defer commandline.LimitHeap(func() int64 {
+		if node := launched.Load(); node != nil {
+			return heap.Load() + (*node).IndexBytes() // they count against memory-limit, but are on the heap
+		}
+		return heap.Load()
+	})()
+	cfg.Server = c
+	cfg.ObjectStore = s3.Open
+	cfg.OnRewrite = rewriter(file, start, c)
+	cfg.Logger = logger
+	cfg.OnFatal = env.fatal
+	cfg.OnShutdown = func() { timeutil.Signal(r.asked) }
+	// systemctl start must return now, because the operator may start the nodes one after another.
+	cfg.OnWaitForCluster = func() {
+		commandline.NotifyReady(env.Environ, logger, "waiting for the other nodes of --join")
+	}
+	cfg.OnSettings = func(_, now *config.Server) error {
+		level.Set(config.SlogLevel(now.LogLevel))
+		heap.Store(now.HeapBytes())
+		return nil
+	}
+	node, err := r.launch(cfg)
+	if errors.Is(err, errStopped) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	r.node = node
+	launched.Store(&node)
+	if c.LogFormat == "text" {
+		writeBanner(env.Stdout, c, node)
+	} else {
+		logger.Info("listening", "version", vegadb.Build(), "addr", node.Addr(), "admin_addr", node.AdminAddr(),
+			"data_dir", c.DataDir, "in_memory", c.InMemory, "fsync", c.Fsync)
+	}
+	return r.loop(started)
+}
+
+// errStopped is the error of a start that a signal has interrupted.
+var errStopped = errors.New("stopped before it had started")
+
+// startGrace is how long a start may continue after a signal. Most starts complete in that time, and the
+// node then stops normally.
+const startGrace = time.Second
+
+// launch starts the node. This can take long, for example if the node must wait for a member of the cluster
+// that it joins. After a signal, launch waits only for startGrace, and then the process ends. That has the
+// same effect as killing the process.
+func (r *running) launch(c vegadb.Config) (Node, error) {
+	type outcome struct {
+		node Node
+		err  error
+	}
+	launched := make(chan outcome, 1)
+	go func() {
+		node, err := r.env.Launch(c)
+		launched <- outcome{node, err}
+	}()
+	var grace <-chan time.Time // nil: no signal yet
+	for {
+		select {
+		case o := <-launched:
+			return o.node, o.err
+		case sig := <-r.env.Signals:
+			r.early = append(r.early, sig)
+			if sig != syscall.SIGHUP && grace == nil {
+				grace = time.After(startGrace)
+			}
+		case <-grace:
+			r.logger.Info("stopped before it had started")
+			return nil, errStopped
+		}
+	}
+}
+
+// loop handles signals until a signal or a failed load ends the node.
+func (r *running) loop(started time.Time) error {
+	loaded := make(chan error, 1)
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() { loaded <- r.node.WaitReady(ctx) }()
+
+	shown := newProgressLine(r.env.Stderr, r.env.Terminal(r.env.Stderr), r.logger)
+	defer shown.end()
+	for _, sig := range r.early {
+		if sig != syscall.SIGHUP {
+			return r.stop(sig.String())
+		}
+		commandline.Reload(r.logger, r.node.Reload)
+	}
+	for {
+		select {
+		case err := <-loaded:
+			shown.end()
+			if err != nil {
+				return errors.Join(err, r.node.Close(ctx))
+			}
+			loaded = nil
+			commandline.NotifyReady(r.env.Environ, r.logger, "running")
+			if r.settings.LogFormat == "text" {
+				writeReady(r.env.Stdout, r.settings, r.node, time.Since(started))
+			}
+		case <-shown.tick:
+			shown.show(r.node.Progress())
+		case <-r.asked:
+			return r.stop("a client's SHUTDOWN")
+		case sig := <-r.env.Signals:
+			if sig != syscall.SIGHUP {
+				shown.end()
+				return r.stop(sig.String())
+			}
+			commandline.Reload(r.logger, r.node.Reload)
+		}
+	}
+}
+
+// stop stops the node normally, or immediately after a second signal.
+func (r *running) stop(why string) error {
+	s := commandline.Stop{
+		Timeout: r.settings.ShutdownTimeout, Signals: r.env.Signals, Logger: r.logger,
+		AtOnce:  "writes acknowledged under fsync always are on disk",
+		GivenUp: "; writes acknowledged under fsync always are on disk",
+	}
+	return s.Run(why, r.node.Close)
+}
+
+// fatal ends the process after an error from which a node cannot recover.
+func (env *Env) fatal(err error) {
+	fmt.Fprintf(env.Stderr, "vega-server: stopped, because continuing could lose data: %s\n",
+		commandline.OneLine(err.Error()))
+	env.Exit(1)
+}

@@ -1,0 +1,91 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
+	"github.com/prakashpandey/vegadb/internal/tools/archive"
+	"github.com/prakashpandey/vegadb/internal/tools/backup"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/undo"
+)
+
+// awaitArchive waits until the archive has all writes so far, and returns the time of the call.
+func awaitArchive(t *testing.T, c *clustertest.Cluster) time.Time {
+	t.Helper()
+	since := time.Now()
+	err := clustertest.Poll(within(t), func() error {
+		waited := time.Since(since) - traffic.ClockError
+		s, err := c.Status(t.Context())
+		if a := s.Archive; err == nil && (a == nil || !a.Complete || a.LagMs > waited.Milliseconds()) {
+			err = fmt.Errorf("the archive: %+v", a)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return since
+}
+
+// checkArchive destroys all nodes under load, after kills and splits.
+func checkArchive(t *testing.T, o clustertest.Options) {
+	seed := cmp.Or(*seedSet, suite.Seed(t))
+	t.Logf("go test -tags long ./test/faults -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
+	place := filepath.Join(t.TempDir(), "archive")
+	c := clustertest.Start(t, o)
+	request := wire.AdminRequest{Op: wire.AdminSettings, Key: "archive", Value: place}
+	err := clustertest.Poll(within(t), func() error { return c.Command(t.Context(), request, new(wire.AdminSettingsReply)) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitArchive(t, c)
+	pause := max(5*time.Millisecond, *lasting/5000)
+	work := traffic.Start(t, c.Client(t), traffic.Options{Seed: seed, RESP: c.Addrs(), Pause: pause})
+	work.Await(50)
+	killAndSplit(t, c, seed)
+	work.Await(50)
+	archived := awaitArchive(t, c)
+	work.Await(100)
+	for _, n := range c.Nodes() {
+		n.Retire()
+	}
+	work.Halt()
+
+	r, err := archive.Open(t.Context(), backup.Local(vfs.OS(), place), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	state, err := checker.Restored(t.Context(), undo.FromArchive(r), undo.Latest())
+	if err == nil {
+		err = work.Check(state, work.AppliedBy(archived), time.Now())
+	}
+	if err != nil {
+		t.Fatal("the newest state:", err)
+	}
+	if problems, err := r.Verify(t.Context(), nil); err != nil || len(problems) > 0 {
+		t.Fatalf("Verify = %v, %v; want no problems", problems, err)
+	}
+	work.Ended = archived
+	work.CheckPoints(undo.FromArchive(r), 100)
+}
+
+func TestArchive_RestoresPrefixesOfADestroyedCluster(t *testing.T) {
+	t.Parallel()
+	checkArchive(t, clustertest.Options{Nodes: 3, Partitions: 3})
+}
+
+func TestArchive_RestoresPrefixesOfADestroyedSingleNode(t *testing.T) {
+	t.Parallel()
+	checkArchive(t, clustertest.Options{Partitions: 4})
+}

@@ -1,0 +1,55 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+func TestClock_ClusterWhoseClocksJumpKeepsItsPromises(t *testing.T) {
+	t.Parallel()
+	options := three
+	options.Faulty = true
+	scenario{
+		options: options, workload: history.Workload{Levels: allLevels},
+		faults: []clustertest.Fault{
+			clustertest.ClockOff(clustertest.AnyLeader, 500*time.Millisecond, time.Hour),
+			clustertest.ClockOff(clustertest.AnyLeader, 500*time.Millisecond, -time.Hour),
+			clustertest.ClockOff(clustertest.MetaLeader, 500*time.Millisecond, 10*time.Minute),
+		},
+		beside: []clustertest.Fault{clustertest.Kill(clustertest.AnyLeader, 100*time.Millisecond)},
+		count:  3, calm: 300 * time.Millisecond,
+	}.run(t)
+}
+
+// While one of three clocks is a year ahead, keys expire by it. As soon as it is right, a key lives until the time that was asked for.
+func TestClock_WritesAreNormalOnceAWrongClockIsCorrected(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		c := clustertest.Start(t, clustertest.Options{Nodes: nodes, Standalone: nodes == 1, Faulty: true})
+		cl := c.Client(t)
+		write := func(when string) {
+			for i := range 20 {
+				if _, err := cl.Put(within(t), fmt.Sprint(when, i), nil, client.WithExpireAt(time.Now().Add(10*time.Minute))); err != nil {
+					t.Errorf("%d nodes, %s: %v", nodes, when, err)
+				}
+			}
+		}
+		c.Node(1).Order(faultfs.Orders{ClockMs: (365 * 24 * time.Hour).Milliseconds()})
+		write("ahead")
+		c.Node(1).Order(faultfs.Orders{})
+		write("corrected")
+		for i := range 20 {
+			if _, err := cl.Get(within(t), fmt.Sprint("corrected", i)); err != nil {
+				t.Errorf("%d nodes: key %d, which was written with a correct clock to live for ten minutes: %v", nodes, i, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,109 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+func TestCluster_WithABadNetworkKeepsItsPromises(t *testing.T) {
+	t.Parallel()
+	scenario{
+		options: three, workload: history.Workload{Levels: allLevels},
+		faults: []clustertest.Fault{
+			clustertest.Isolate(clustertest.AnyLeader, 2*time.Second),
+			clustertest.Mute(clustertest.AnyLeader, 2*time.Second),
+			clustertest.Deafen(clustertest.AnyLeader, 2*time.Second),
+			clustertest.Triangle(clustertest.AnyLeader, 2*time.Second),
+			clustertest.Flap(clustertest.AnyNode, 3*time.Second, 300*time.Millisecond),
+			clustertest.Lossy(2*time.Second, 100*time.Millisecond),
+		},
+		count: 3,
+	}.run(t)
+}
+
+func TestCluster_WhoseNodesPauseKeepsItsPromises(t *testing.T) {
+	t.Parallel()
+	scenario{
+		options: three, workload: history.Workload{Levels: allLevels},
+		faults: []clustertest.Fault{
+			clustertest.Pause(clustertest.AnyLeader, 2*time.Second),
+			clustertest.Stutter(clustertest.AnyLeader, 2*time.Second, 40*time.Millisecond),
+		},
+		count: 3,
+	}.run(t)
+}
+
+func TestSession_WritesRepeatedUnderASessionTakeEffectOnce(t *testing.T) {
+	t.Parallel()
+	options := three
+	options.Sessions = true
+	options.LossyClients = 300 * time.Millisecond
+	_, r := scenario{
+		options: options,
+		// Time enough to learn the outcome, whatever happens.
+		workload: history.Workload{Timeout: 30 * time.Second, Mix: history.Mix{Get: 2, Put: 1, CompareAndPut: 2, Increment: 5}},
+		faults: []clustertest.Fault{
+			clustertest.Kill(clustertest.AnyLeader, 300*time.Millisecond),
+			clustertest.Pause(clustertest.AnyLeader, 1500*time.Millisecond),
+			clustertest.Transfer(),
+		},
+		count: 3,
+	}.run(t)
+	if r.Unknown > 0 {
+		t.Errorf("%d writes of unknown outcome, though each had time to be repeated", r.Unknown)
+	}
+}
+
+func TestCluster_LeadershipMovedUnderLoadLosesNothing(t *testing.T) {
+	t.Parallel()
+	scenario{
+		options: three, workload: history.Workload{Levels: allLevels},
+		faults: []clustertest.Fault{clustertest.Transfer()},
+		count:  10, calm: 200 * time.Millisecond,
+	}.run(t)
+}
+
+func TestRollingRestart_UnderLoadRefusesNothing(t *testing.T) {
+	t.Parallel()
+	options := three
+	options.Sessions = true
+	_, r := scenario{
+		options: options, workload: history.Workload{Levels: allLevels, Timeout: 20 * time.Second},
+		faults: []clustertest.Fault{clustertest.RollingRestart()},
+		count:  1,
+	}.run(t)
+	if r.Failed > 0 || r.Unknown > 0 {
+		t.Errorf("%d operations failed and %d are of unknown outcome, though a majority was there at all times", r.Failed, r.Unknown)
+	}
+}
+
+func TestCluster_NodesReplacedUnderLoadAndKillsLoseNothing(t *testing.T) {
+	t.Parallel()
+	scenario{
+		options: three, workload: history.Workload{Levels: allLevels},
+		faults: []clustertest.Fault{clustertest.Replacement(clustertest.AnyNode)},
+		beside: []clustertest.Fault{clustertest.Kill(clustertest.AnyNode, 300*time.Millisecond)},
+		count:  1, calm: time.Second,
+	}.run(t)
+}
+
+func TestCluster_FiveNodesSplitAndReplacedKeepTheirPromises(t *testing.T) {
+	onlyLasting(t)
+	t.Parallel()
+	scenario{
+		options:  clustertest.Options{Nodes: 5, Network: clustertest.Proxied},
+		workload: history.Workload{Levels: allLevels},
+		faults: []clustertest.Fault{
+			clustertest.Split(2 * time.Second),
+			clustertest.Isolate(clustertest.MetaLeader, 2*time.Second),
+			clustertest.Triangle(clustertest.AnyLeader, 2*time.Second),
+		},
+		beside: []clustertest.Fault{clustertest.Replacement(clustertest.AnyNode)},
+		count:  1, calm: time.Second,
+	}.run(t)
+}

@@ -1,0 +1,157 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
+)
+
+func TestCrash_BuiltServerCrashedAtABoundaryHoldsWhatItAcknowledged(t *testing.T) {
+	t.Parallel()
+	c := newCrasher(t)
+	_, ops := c.run()
+	boundaries := []int64{ops - 1}
+	for range 6 {
+		boundaries = append(boundaries, c.rng.Int64N(ops))
+	}
+	if *lasting > 0 {
+		boundaries = nil
+		for n := range ops {
+			boundaries = append(boundaries, n)
+		}
+	}
+	struck := 0
+	for _, skip := range boundaries {
+		killed, _ := c.run(faultfs.Rule{Skip: skip, Action: faultfs.Kill})
+		if !killed {
+			continue // the script takes one way or the other
+		}
+		struck++
+		when := fmt.Sprintf("killed before operation %d of about %d", skip+1, ops)
+		c.intact(when + c.cutOrNot())
+	}
+	c.n.Kill() // the last orders may still end it
+	t.Logf("%d crashes at boundaries of about %d", struck, ops)
+	if struck < len(boundaries)/2 {
+		t.Errorf("of %d boundaries only %d were reached", len(boundaries), struck)
+	}
+}
+
+func TestCrash_BuiltServerCrashedBetweenSnapshotAndTruncationHasNoGap(t *testing.T) {
+	t.Parallel()
+	c := newCrasher(t)
+	steps := []faultfs.Rule{
+		{Kinds: []vfs.Kind{vfs.OpRename}, Path: "snapshots/*.snap"},
+		{Kinds: []vfs.Kind{vfs.OpRename}, Path: "snapshots/*.snap", After: true, Skip: 1}, // before the directory is synced
+		{Kinds: []vfs.Kind{vfs.OpSyncDir}, Path: "snapshots", After: true, Skip: 1},
+		{Kinds: []vfs.Kind{vfs.OpRename}, Path: "FLOORS", Skip: 1},
+		{Kinds: []vfs.Kind{vfs.OpRename}, Path: "FLOORS", Skip: 1, After: true},
+		{Kinds: []vfs.Kind{vfs.OpRemove}, Path: "log/*.wal"},
+		{Kinds: []vfs.Kind{vfs.OpSyncDir}, Path: "log", After: true, Skip: 1},
+		{Kinds: []vfs.Kind{vfs.OpRemove}, Path: "snapshots/*"},
+	}
+	for _, step := range steps {
+		step.Action = faultfs.Kill
+		when := fmt.Sprintf("killed at %v of %s, after it: %v", step.Kinds, step.Path, step.After)
+		if killed, _ := c.run(step); !killed {
+			t.Errorf("%s: the script does not come there", when)
+			continue
+		}
+		c.intact(when + c.cutOrNot())
+	}
+	c.run()
+	if err := c.n.CutPower(nil); err != nil {
+		t.Fatal(err)
+	}
+	c.intact("power cut at the end")
+}
+
+// Clients count up and know what each reply must be, so that an increment that was skipped or applied twice
+// shows immediately. The node is killed when records are durable and their replies have not left, and in the
+// middle of the replay that follows.
+func TestCrash_BuiltServerCrashedBetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
+	t.Parallel()
+	rng := drawn(t)
+	options := smallFiles
+	options.Sessions = true
+	c := clustertest.Start(t, options)
+	n := c.Node(1)
+	var counters []*counter
+	for i := range 4 {
+		counters = append(counters, nativeCounter(t, n.Addr, i))
+	}
+	stop := countUp(t, counters)
+	rounds := 5
+	if *lasting > 0 {
+		rounds = 100
+	}
+	replays := 0
+	for range rounds {
+		n.Order(faultfs.Orders{Rules: []faultfs.Rule{
+			{Kinds: []vfs.Kind{vfs.OpSync}, Path: "log/*", After: true, Skip: rng.Int64N(50), Action: faultfs.Kill},
+		}})
+		if _, err := n.ExpectExit(within(t)); err != nil {
+			t.Fatal(err)
+		}
+		c.Event("%s was killed after an fsync", n)
+		if rng.IntN(2) == 0 {
+			if err := n.CutPower(rng); err != nil {
+				t.Fatal(err)
+			}
+		}
+		n.Order(faultfs.Orders{Rules: []faultfs.Rule{
+			{Kinds: []vfs.Kind{vfs.OpRead, vfs.OpWrite, vfs.OpSync}, Path: "log/*", Skip: rng.Int64N(8), Action: faultfs.Kill},
+		}})
+		if err := n.Launch(); err != nil {
+			t.Fatal(err)
+		}
+		if n.WaitReady(within(t)) != nil {
+			replays++
+			c.Event("%s was killed while it replayed", n)
+		}
+		n.Kill() // it may have been quicker
+		n.Order(faultfs.Orders{})
+		if err := n.Start(within(t)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stop()
+	if replays == 0 {
+		t.Error("it was never killed while it replayed: nothing is proved")
+	}
+	cl := c.Client(t)
+	for _, k := range counters {
+		if got, err := cl.Increment(within(t), k.name, 0); err != nil || got != k.n {
+			t.Errorf("%s was counted up %d times and is %d, %v", k.name, k.n, got, err)
+		}
+	}
+}
+
+func TestCrash_ClusterGoesOnWhenAnFsyncOfItsLeaderFails(t *testing.T) {
+	t.Parallel()
+	options := three
+	options.Faulty = true
+	c := clustertest.Start(t, options)
+	cl := c.Client(t)
+	leader := settle(t, c, cl, "k")
+	all := fill(within(t), t, cl, 50, 100)
+	c.Event("an fsync of %s fails", leader)
+	if err := leader.Order(failsOnce); err != nil {
+		t.Fatal(err)
+	}
+	took := mustPut(t, cl, "k", "after")
+	t.Logf("a write took %v", took)
+	endsWithReason(t, leader)
+	mustPut(t, cl, "k", "meanwhile")
+	leader.Order(faultfs.Orders{})
+	if err := leader.Start(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	all["k"] = "meanwhile"
+	holds(t, leader, all)
+}

@@ -1,0 +1,71 @@
+//go:build linux && long
+
+package faults
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+func TestDisk_FullAndStalledDisksUnderLoadBreakNoPromise(t *testing.T) {
+	t.Parallel()
+	scenario{
+		options:  clustertest.Options{DiskBytes: diskBytes},
+		workload: history.Workload{ValueSize: 16 << 10, Timeout: time.Second, Mix: history.Mix{Get: 2, Put: 6, CompareAndPut: 2}},
+		faults: []clustertest.Fault{
+			clustertest.FullDisk(clustertest.AnyNode, time.Second),
+			clustertest.StalledDisk(clustertest.AnyNode, 500*time.Millisecond),
+		},
+		count: 3, calm: 200 * time.Millisecond,
+	}.run(t)
+}
+
+func TestStalledDisk_LeaderWhoseDiskStallsStopsNobodyAndAnswersNothingStale(t *testing.T) {
+	onlyLasting(t)
+	t.Parallel()
+	options := three
+	options.DiskBytes = diskBytes
+	c := clustertest.Start(t, options)
+	cl := c.Client(t)
+	leader := settle(t, c, cl, "k")
+	c.Event("the disk of %s stalls", leader)
+	if err := leader.FreezeDisk(waitLimit); err != nil {
+		t.Fatal(err)
+	}
+	took := mustPut(t, cl, "k", "after")
+	t.Logf("a write took %s", took.Round(time.Millisecond))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	defer cancel()
+	for ctx.Err() == nil {
+		for _, level := range []wire.Consistency{wire.Linearizable, wire.Lease} {
+			if r, err := leader.Get(ctx, "k", level); err == nil && r.Status == wire.OK && string(r.Body) != "after" {
+				t.Fatalf("a stale read, level %d: %q", level, r.Body)
+			}
+		}
+	}
+	if err := leader.ThawDisk(); err != nil {
+		t.Fatal(err)
+	}
+	follows(t, leader, "k", "after")
+}
+
+func TestDisk_ClusterWithFullAndStalledDisksKeepsItsPromises(t *testing.T) {
+	onlyLasting(t)
+	t.Parallel()
+	options := three
+	options.DiskBytes = 4 * diskBytes // room for logs that grow while no snapshot can be written
+	scenario{
+		options:  options,
+		workload: history.Workload{ValueSize: 2 << 10, Levels: allLevels},
+		faults: []clustertest.Fault{
+			clustertest.FullDisk(clustertest.AnyLeader, time.Second),
+			clustertest.StalledDisk(clustertest.AnyLeader, 2*time.Second),
+		},
+		count: 3,
+	}.run(t)
+}

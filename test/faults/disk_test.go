@@ -1,0 +1,93 @@
+//go:build linux && (integration || long)
+
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// diskBytes is enough for the log's segments and little more.
+const diskBytes = 48 << 20
+
+func TestFullDisk_NodeWithAFullDiskRefusesWritesAnswersReadsAndRecovers(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{DiskBytes: diskBytes})
+	cl := c.Client(t)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
+	defer cancel()
+	if err := c.Node(1).FillDisk(); err != nil {
+		t.Fatal(err)
+	}
+	acknowledged := -1
+	value := make([]byte, 64<<10)
+	var err error
+	for i := 0; err == nil; i++ { // the segment that is there has space left
+		if _, err = cl.Put(ctx, fmt.Sprint("k", i), value); err == nil {
+			acknowledged = i
+		}
+	}
+	if !errors.Is(err, client.ErrNoSpace) {
+		t.Fatalf("on a full disk: %v", err)
+	}
+	for i := range acknowledged + 1 {
+		if got, err := cl.Get(ctx, fmt.Sprint("k", i)); err != nil || len(got) != len(value) {
+			t.Fatalf("read on a full disk: %v", err)
+		}
+	}
+	if err := c.Node(1).FreeDisk(); err != nil {
+		t.Fatal(err)
+	}
+	err = clustertest.Poll(ctx, func() error {
+		_, err := cl.Put(ctx, "after", value)
+		return err
+	})
+	if err != nil {
+		t.Errorf("after there is space again: %v", err)
+	}
+	if err := c.Node(1).Restart(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := cl.Get(ctx, fmt.Sprint("k", acknowledged)); err != nil || len(got) != len(value) {
+		t.Errorf("after a restart: %v", err)
+	}
+}
+
+func TestStalledDisk_NodeWithAStalledDiskAcknowledgesNothingAndAnswersReads(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{DiskBytes: diskBytes})
+	cl := c.Client(t)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
+	defer cancel()
+	if _, err := cl.Put(ctx, "other", []byte("value")); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Node(1).FreezeDisk(waitLimit); err != nil {
+		t.Fatal(err)
+	}
+	brief, cancelBrief := context.WithTimeout(ctx, 2*time.Second)
+	defer cancelBrief()
+	if _, err := cl.Put(brief, "k", []byte("meanwhile")); !errors.Is(err, client.ErrUnknownOutcome) {
+		t.Errorf("a write on a stalled disk: %v", err)
+	}
+	if got, err := cl.Get(ctx, "other"); err != nil || string(got) != "value" {
+		t.Errorf("a read on a stalled disk: %q, %v", got, err)
+	}
+	brief, cancelBrief = context.WithTimeout(ctx, time.Second)
+	defer cancelBrief()
+	if got, err := cl.Get(brief, "k"); err == nil {
+		t.Errorf("a read has seen a write that is not durable: %q", got)
+	}
+	if err := c.Node(1).ThawDisk(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := cl.Put(ctx, "k", []byte("after")); err != nil {
+		t.Error(err)
+	}
+}

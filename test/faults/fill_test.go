@@ -1,0 +1,59 @@
+//go:build unix && (integration || long)
+
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// fill writes keys under load until ctx ends or there are n, and returns what must be there.
+func fill(ctx context.Context, t *testing.T, cl *client.Client, n, size int) map[string]string {
+	t.Helper()
+	const writers = 8
+	written := make([]map[string]string, writers)
+	var wg sync.WaitGroup
+	for w := range writers {
+		written[w] = make(map[string]string)
+		wg.Go(func() {
+			for i := w; i < n; i += writers {
+				key := fmt.Sprint("fill-", i)
+				value := fmt.Sprintf("%d-%s", i, strings.Repeat("x", size))
+				if _, err := cl.Put(ctx, key, []byte(value)); err == nil {
+					written[w][key] = value
+				} else if ctx.Err() == nil && !errors.Is(err, client.ErrUnknownOutcome) {
+					t.Errorf("put: %v", err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	all := make(map[string]string)
+	for _, m := range written {
+		for k, v := range m {
+			all[k] = v
+		}
+	}
+	return all
+}
+
+// snapshots has every node write snapshots, so that the log before them goes.
+func snapshots(t *testing.T, c *clustertest.Cluster) {
+	t.Helper()
+	for _, n := range c.Nodes() {
+		if !n.Running() {
+			continue
+		}
+		if r, err := n.Ask(within(t), wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait}); err != nil || r.Status != wire.OK {
+			t.Fatalf("%s: snapshot: %s %s, %v", n, r.Status, r.Body, err)
+		}
+	}
+}

@@ -1,0 +1,137 @@
+//go:build linux && long
+
+package faults
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// TestFullDisks_OfAClusterStopWritesAndNothingElse fills the disk of a leader, then those of all nodes, restarts one of
+// them, and gives the space back.
+func TestFullDisks_OfAClusterStopWritesAndNothingElse(t *testing.T) {
+	t.Parallel()
+	options := three
+	options.DiskBytes = diskBytes
+	c := clustertest.Start(t, options)
+	cl := c.Client(t)
+	held := map[string][]byte{}
+	put := func(i int) error {
+		key := fmt.Sprint("k", i)
+		value := bytes.Repeat([]byte{byte(i)}, 32<<10)
+		ctx := within(t)
+		for {
+			_, err := cl.Put(ctx, key, value)
+			if errors.Is(err, client.ErrUnknownOutcome) && ctx.Err() == nil {
+				continue // a change of leader, on a busy machine; the write is the same each time
+			}
+			if err == nil {
+				held[key] = value
+			}
+			return err
+		}
+	}
+	readAll := func(when string) {
+		t.Helper()
+		for key, value := range held {
+			got, err := cl.Get(within(t), key)
+			if err != nil || !bytes.Equal(got, value) {
+				t.Fatalf("%s: a linearizable read of %s: %d bytes, %v", when, key, len(got), err)
+			}
+		}
+	}
+
+	leader := settle(t, c, cl, "k")
+	c.Event("the disk of %s is full", leader)
+	if err := leader.FillDisk(); err != nil {
+		t.Fatal(err)
+	}
+	i := 0
+	for ; i < 200; i++ { // more than a segment
+		if err := put(i); err != nil {
+			t.Fatalf("write %d beside one full disk: %v", i, err)
+		}
+	}
+	readAll("one disk is full")
+
+	c.Event("all disks are full")
+	err := error(nil)
+	for last := i + 2*diskBytes/(32<<10); err == nil && i < last; i++ {
+		for _, n := range c.Nodes() { // each time, because the history gives its space to the log
+			if err := n.FillDisk(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		err = put(i)
+	}
+	if !errors.Is(err, client.ErrNoSpace) {
+		t.Fatalf("a write on full disks: %v", err)
+	}
+	began := time.Now()
+	for j := range 10 {
+		if err := put(i + j); err != nil && !errors.Is(err, client.ErrNoSpace) {
+			t.Errorf("a write on full disks: %v", err)
+		}
+	}
+	t.Logf("ten further writes were answered within %v", time.Since(began))
+	readAll("all disks are full")
+	some := "k0"
+	for _, n := range c.Nodes() {
+		for _, level := range []wire.Consistency{wire.Local, wire.Bounded, wire.Lease} {
+			r, err := n.Get(within(t), some, level)
+			if err == nil && r.Status == wire.OK && !bytes.Equal(r.Body, held[some]) {
+				t.Errorf("%s, level %v: another value", n, level)
+			}
+			if level == wire.Local && (err != nil || r.Status != wire.OK) {
+				t.Errorf("%s answers no local read: %v", n, err)
+			}
+		}
+	}
+
+	if leader, err = c.LeaderOf(within(t), some); err != nil {
+		t.Fatal(err)
+	}
+	c.Event("%s restarts on its full disk", leader)
+	if err := leader.Restart(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	readAll("one was restarted")
+
+	c.Event("there is space again")
+	for _, n := range c.Nodes() {
+		if err := n.FreeDisk(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if took := mustPut(t, cl, "after", "after"); took > 25*time.Second { // a failed snapshot is tried again after 30 s
+		t.Errorf("the first write took %v", took)
+	} else {
+		c.Event("a write was taken after %v", took)
+	}
+	readAll("there is space again")
+	c.Event("the end")
+}
+
+// TestFullDisk_LogsThatFillTheirDisksAreShortened writes several times what the disks hold, with snapshots that are not due for
+// the log's size.
+func TestFullDisk_LogsThatFillTheirDisksAreShortened(t *testing.T) {
+	onlyLasting(t)
+	t.Parallel()
+	options := three
+	options.DiskBytes = diskBytes
+	options.Args = []string{"--snapshot-log-bytes", "1GiB"}
+	c := clustertest.Start(t, options)
+	cl := c.Client(t)
+	longest := time.Duration(0)
+	for i := range 3 * diskBytes / (256 << 10) {
+		longest = max(longest, mustPut(t, cl, fmt.Sprint("k", i%16), string(bytes.Repeat([]byte{byte(i)}, 256<<10))))
+	}
+	t.Logf("the longest wait for a write: %v", longest)
+}

@@ -1,0 +1,100 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// holds waits until a node shows all of these as a replica.
+func holds(t *testing.T, n *clustertest.Node, all map[string]string) {
+	t.Helper()
+	ctx := within(t)
+	for key, value := range all {
+		err := clustertest.Poll(ctx, func() error {
+			r, err := n.Get(ctx, key, wire.Local)
+			if err == nil && (r.Status != wire.OK || string(r.Body) != value) {
+				err = fmt.Errorf("%s: %s shows %s, %.10q and not %.10q", key, n, r.Status, r.Body, value)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// lagging makes a cluster of three of which the third node has slept while the others have written more than their
+// logs keep.
+func lagging(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, all map[string]string) {
+	t.Helper()
+	options := three
+	options.Fsync = "everysec"
+	options.Args = []string{"--log-level", "debug"} // which tells of snapshots that are installed
+	c = clustertest.Start(t, options)
+	n = c.Node(3)
+	n.Kill()
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
+	defer cancel()
+	cl := c.Client(t)
+	mustPut(t, cl, "fill-0", "") // somebody leads again
+	all = make(map[string]string)
+	for range 3 {
+		for k, v := range fill(ctx, t, cl, 800, 4000) {
+			all[k] = v
+		}
+		snapshots(t, c)
+	}
+	return c, n, all
+}
+
+func TestLaggingReplica_BehindTheLogIsCaughtUpThroughKills(t *testing.T) {
+	t.Parallel()
+	c, n, all := lagging(t)
+	rng := rand.New(rand.NewPCG(23, 1))
+	for range 4 { // somewhere between the start and the last snapshot that is installed
+		if err := n.Launch(); err != nil {
+			t.Fatal(err)
+		}
+		elapse(t, time.Duration(rng.Int64N(int64(400*time.Millisecond))))
+		n.Kill()
+	}
+	if err := n.Start(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	holds(t, n, all)
+	if !strings.Contains(n.Log(10_000), "a snapshot was installed") {
+		t.Error("it was caught up without a snapshot: nothing is proved")
+	}
+	if err := c.WaitSettled(within(t)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestLaggingReplica_SnapshotsCloseTogetherHarmNobody(t *testing.T) {
+	onlyLasting(t)
+	t.Parallel()
+	c, n, all := lagging(t)
+	if err := n.Launch(); err != nil {
+		t.Fatal(err)
+	}
+	cl := c.Client(t)
+	for i := range 5 { // while it is sent one, there is a newer one
+		for k, v := range fill(within(t), t, cl, 100, 4000+i) {
+			all[k] = v
+		}
+		snapshots(t, c)
+	}
+	if err := n.WaitReady(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	holds(t, n, all)
+}

@@ -1,0 +1,59 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"bytes"
+	"context"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// Each value takes six seconds to reach a follower, longer than any time-out between nodes. Heartbeats must not wait for it.
+func TestLargeValue_OnASlowNetworkCostsNoElection(t *testing.T) {
+	t.Parallel()
+	const (
+		values         = 2
+		valueBytes     = 12 << 20
+		bytesPerSecond = valueBytes / 6
+	)
+	options := three
+	options.Server = *older
+	options.Partitions = 4
+	options.Args = []string{"--max-value-bytes", "16MiB", "--log-segment-bytes", "64MiB", "--snapshot-log-bytes", "1GiB"}
+	c := clustertest.Start(t, options)
+	for _, from := range c.Nodes() {
+		for _, to := range c.Others(from) {
+			c.Link(from, to).Slow(0, bytesPerSecond)
+		}
+	}
+	before := electionsSoFar(t, c)
+	cl := c.Client(t)
+	value := bytes.Repeat([]byte("v"), valueBytes)
+	for range values {
+		ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
+		_, err := cl.Put(ctx, "large", value)
+		cancel()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	// A busy machine may cost some. When heartbeats wait, each value costs several for each partition.
+	if elections := electionsSoFar(t, c) - before; elections > 3*options.Partitions {
+		t.Errorf("%d elections while %d values were written", elections, values)
+	}
+}
+
+// electionsSoFar is the sum of the partitions' terms, which grows with each election.
+func electionsSoFar(t *testing.T, c *clustertest.Cluster) (sum int) {
+	t.Helper()
+	s, err := c.Status(within(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range s.Partitions {
+		sum += int(p.Term)
+	}
+	return sum
+}

@@ -1,0 +1,105 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+func TestLeader_PausedLeaderWithReadsQueuedAnswersNothingStale(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, three)
+	cl := c.Client(t)
+	leader := settle(t, c, cl, "k")
+	if err := leader.Pause(); err != nil {
+		t.Fatal(err)
+	}
+	// Reads that were called before the write below may show what was there before; these replies do not count. They
+	// are there to be in the queue.
+	ctx := within(t)
+	var asked sync.WaitGroup
+	ask := func(level wire.Consistency, counts bool) {
+		asked.Go(func() {
+			r, err := leader.Get(ctx, "k", level)
+			if counts && err == nil && r.Status == wire.OK && string(r.Body) != "after" {
+				t.Errorf("a stale read, level %d: %q", level, r.Body)
+			}
+		})
+	}
+	for range 20 {
+		ask(wire.Linearizable, false)
+	}
+	took := mustPut(t, cl, "k", "after")
+	t.Logf("the others took a write after %s", took.Round(time.Millisecond))
+	for range 20 {
+		ask(wire.Linearizable, true)
+		ask(wire.Lease, true)
+	}
+	if err := leader.Resume(); err != nil {
+		t.Fatal(err)
+	}
+	asked.Wait()
+	follows(t, leader, "k", "after")
+}
+
+func TestLeader_NodeThatIsCutOffOrFlapsDisturbsNoGroupThatOthersLead(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, three)
+	victim := c.Node(3)
+	disturbsNothing(t, c, victim, func() {
+		for _, cutOff := range []time.Duration{3 * time.Second, 200 * time.Millisecond, 200 * time.Millisecond, 900 * time.Millisecond} {
+			heal := isolate(t, c, victim)
+			elapse(t, cutOff)
+			heal()
+			elapse(t, 200*time.Millisecond)
+		}
+	})
+}
+
+func TestLeader_ServiceGoesOnWithOneDirectionOrOneSideCut(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, three)
+	cl := c.Client(t)
+	const leader, one, two = 0, 1, 2
+	for i, cut := range []struct {
+		name string
+		cuts [][2]int
+	}{
+		{"the leader is not heard by one", [][2]int{{leader, one}}},
+		{"the leader does not hear one", [][2]int{{one, leader}}},
+		{"the leader is heard by nobody", [][2]int{{leader, one}, {leader, two}}},
+		{"the leader hears nobody", [][2]int{{one, leader}, {two, leader}}},
+		{"the leader and one other do not talk", [][2]int{{leader, one}, {one, leader}}},
+		{"the two others do not talk", [][2]int{{one, two}, {two, one}}},
+	} {
+		if err := c.WaitSettled(within(t)); err != nil {
+			t.Fatal(err)
+		}
+		leads := settle(t, c, cl, "k")
+		nodes := append([]*clustertest.Node{leads}, c.Others(leads)...)
+		c.Event("%s (%s leads)", cut.name, leads)
+		for _, d := range cut.cuts {
+			if err := c.Network.Block(nodes[d[0]].Number, nodes[d[1]].Number); err != nil {
+				t.Fatal(err)
+			}
+		}
+		first := mustPut(t, cl, "k", fmt.Sprint("first ", i))
+		elapse(t, time.Second) // elections, if there are any
+		later := mustPut(t, cl, "k", fmt.Sprint("later ", i))
+		t.Logf("%s: a write took %s, and %s a second later", cut.name, first.Round(time.Millisecond), later.Round(time.Millisecond))
+		if got, err := cl.Get(within(t), "k"); err != nil || string(got) != fmt.Sprint("later ", i) {
+			t.Errorf("%s: Get = %q, %v; want the latest write", cut.name, got, err)
+		}
+		for _, d := range cut.cuts {
+			if err := c.Network.Unblock(nodes[d[0]].Number, nodes[d[1]].Number); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}

@@ -1,0 +1,178 @@
+//go:build unix && (integration || long)
+
+package faults
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// settle writes a key and returns the node that leads its partition.
+func settle(t *testing.T, c *clustertest.Cluster, cl *client.Client, key string) *clustertest.Node {
+	t.Helper()
+	ctx := within(t)
+	mustPut(t, cl, key, "before")
+	leader, err := c.LeaderOf(ctx, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return leader
+}
+
+// mustPut writes, however often it takes, and returns how long that was.
+func mustPut(t *testing.T, cl *client.Client, key, value string) time.Duration {
+	t.Helper()
+	ctx := within(t)
+	began := time.Now()
+	err := clustertest.Poll(ctx, func() error {
+		once, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		_, err := cl.Put(once, key, []byte(value))
+		return err
+	})
+	if err != nil {
+		t.Fatalf("nobody takes a write: %v", err)
+	}
+	return time.Since(began)
+}
+
+// isolate cuts a node off from all others until heal is called.
+func isolate(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) (heal func()) {
+	t.Helper()
+	each := func(do func(from, to int) error) {
+		for _, o := range c.Nodes() {
+			if o == n {
+				continue
+			}
+			for _, err := range []error{do(n.Number, o.Number), do(o.Number, n.Number)} {
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+	}
+	c.Event("%s is cut off", n)
+	each(c.Network.Block)
+	return func() {
+		c.Event("%s is back", n)
+		each(c.Network.Unblock)
+	}
+}
+
+func TestLeader_CutOffCommitsNothingAndAnswersNoLinearizableRead(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, three)
+	cl := c.Client(t)
+	leader := settle(t, c, cl, "k")
+	heal := isolate(t, c, leader)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var asked sync.WaitGroup
+	for i := range 4 {
+		asked.Go(func() {
+			if r, err := leader.Put(ctx, "k", fmt.Sprint("cut off ", i)); err == nil && r.Status == wire.OK {
+				t.Errorf("it has acknowledged a write: version %d", r.Version)
+			}
+		})
+		asked.Go(func() {
+			if r, err := leader.Get(ctx, "k", wire.Linearizable); err == nil && r.Status == wire.OK {
+				t.Errorf("it has answered a linearizable read: %q", r.Body)
+			}
+		})
+	}
+	took := mustPut(t, cl, "k", "after")
+	t.Logf("the others took a write after %s", took.Round(time.Millisecond))
+	time.AfterFunc(2*time.Second, cancel)
+	for ctx.Err() == nil {
+		if r, err := leader.Get(ctx, "k", wire.Linearizable); err == nil && r.Status == wire.OK {
+			t.Fatalf("it has answered a linearizable read: %q", r.Body)
+		}
+	}
+	asked.Wait()
+	heal()
+	if got, err := cl.Get(within(t), "k"); err != nil || string(got) != "after" {
+		t.Errorf("at the end: %q, %v", got, err)
+	}
+	follows(t, leader, "k", "after")
+}
+
+// follows waits until a node shows a value as a replica.
+func follows(t *testing.T, n *clustertest.Node, key, value string) {
+	t.Helper()
+	ctx := within(t)
+	err := clustertest.Poll(ctx, func() error {
+		r, err := n.Get(ctx, key, wire.Local)
+		if err == nil && (r.Status != wire.OK || string(r.Body) != value) {
+			err = fmt.Errorf("%s shows %s, %q and not %q", n, r.Status, r.Body, value)
+		}
+		return err
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+// terms returns the terms of all partitions.
+func terms(t *testing.T, c *clustertest.Cluster) (of []uint64, leaders []string) {
+	t.Helper()
+	ctx := within(t)
+	if err := c.WaitSettled(ctx); err != nil {
+		t.Fatal(err)
+	}
+	s, err := c.Status(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range s.Partitions {
+		of = append(of, p.Term)
+		leaders = append(leaders, p.Leader)
+	}
+	return of, leaders
+}
+
+// disturbsNothing fails the test if act starts elections in partitions that victim does not lead. A busy machine may
+// cause an election, too; therefore only a node that disturbs the others in each of several attempts fails.
+func disturbsNothing(t *testing.T, c *clustertest.Cluster, victim *clustertest.Node, act func()) {
+	t.Helper()
+	id, err := victim.ID()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 5 {
+		before, leaders := terms(t, c)
+		act()
+		after, _ := terms(t, c)
+		others := 0
+		disturbed := 0
+		for p := range before {
+			if leaders[p] == id {
+				continue
+			}
+			others++
+			if after[p] != before[p] {
+				disturbed++
+			}
+		}
+		if others > 0 && disturbed == 0 {
+			return
+		}
+		t.Logf("%d of %d partitions that other nodes lead have had an election", disturbed, others)
+	}
+	t.Errorf("%s disturbs the others", victim)
+}
+
+// elapse lets time pass: that something does not happen can only be seen in time.
+func elapse(t *testing.T, d time.Duration) {
+	t.Helper()
+	select {
+	case <-time.After(d):
+	case <-t.Context().Done():
+	}
+}

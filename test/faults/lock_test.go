@@ -1,0 +1,184 @@
+//go:build unix && (integration || long)
+
+package faults
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/client/recipes"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// holderEnv makes this test's program a lock holder: the addresses of the cluster.
+const holderEnv = "VEGADB_TEST_LOCK_HOLDER"
+
+// lease is how long the lock lasts without being renewed.
+var lease = recipes.Options{TTL: 3 * time.Second}
+
+// holdLockIfAsked is the lock holder, a process of its own. It takes the lock, remembers the version of what the lock
+// guards, and writes that when it is told to, as somebody who believes to hold the lock still.
+func holdLockIfAsked() {
+	addresses := os.Getenv(holderEnv)
+	if addresses == "" {
+		return
+	}
+	err := holdLock(strings.Split(addresses, ","))
+	if err != nil {
+		fmt.Println("failed:", err)
+		os.Exit(1)
+	}
+	os.Exit(0)
+}
+
+func holdLock(addresses []string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
+	defer cancel()
+	cl, err := client.Open(ctx, client.Options{Addresses: addresses, Timeout: waitLimit})
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	lock, err := recipes.Acquire(ctx, cl, "lock", lease)
+	if err != nil {
+		return err
+	}
+	guarded, err := cl.GetEntry(ctx, "guarded")
+	if err != nil {
+		return err
+	}
+	fmt.Println("locked")
+	if _, err := bufio.NewReader(os.Stdin).ReadString('\n'); err != nil {
+		return err
+	}
+	_, err = cl.CompareAndPut(ctx, "guarded", guarded.Version, []byte("by the first"))
+	fmt.Println("written:", verdict(err))
+	<-lock.Context().Done()
+	fmt.Println("lock:", context.Cause(lock.Context()))
+	return nil
+}
+
+func verdict(err error) string {
+	switch {
+	case err == nil:
+		return "done"
+	case errors.Is(err, client.ErrVersionMismatch):
+		return "refused"
+	}
+	return err.Error()
+}
+
+// stop stops a child, and returns when it has come to a stop.
+func stop(t *testing.T, child *os.Process) {
+	t.Helper()
+	if err := child.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	err := clustertest.Poll(within(t), func() error {
+		var now syscall.WaitStatus
+		if _, err := syscall.Wait4(child.Pid, &now, syscall.WUNTRACED|syscall.WNOHANG, nil); err != nil {
+			return clustertest.Stop(err)
+		}
+		if !now.Stopped() {
+			return errors.New("it goes on after SIGSTOP")
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// startHolder starts a process that takes the lock and reads what it guards.
+func startHolder(t *testing.T, c *clustertest.Cluster) (holder *exec.Cmd, orders io.Writer, says *bufio.Reader) {
+	t.Helper()
+	var addresses []string
+	for _, n := range c.Nodes() {
+		addresses = append(addresses, n.Addr)
+	}
+	holder = exec.CommandContext(t.Context(), os.Args[0], "-test.run=^$")
+	holder.Env = append(os.Environ(), holderEnv+"="+strings.Join(addresses, ","))
+	orders, err := holder.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := holder.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := holder.Start(); err != nil {
+		t.Fatal(err)
+	}
+	says = bufio.NewReader(out)
+	if line, err := says.ReadString('\n'); line != "locked\n" {
+		t.Fatalf("the holder says %q, %v", line, err)
+	}
+	return holder, orders, says
+}
+
+// The holder is stopped past its lease, another takes the lock and writes, and the first goes on where it was.
+func TestLock_HolderPausedPastItsLeaseIsRefused(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, three)
+	cl := c.Client(t)
+	mustPut(t, cl, "guarded", "by nobody")
+	holder, orders, says := startHolder(t, c)
+	stop(t, holder.Process)
+	c.Event("the holder is stopped")
+	if _, err := io.WriteString(orders, "write\n"); err != nil {
+		t.Fatal(err)
+	}
+	second, err := recipes.Acquire(within(t), cl, "lock", recipes.Options{TTL: waitLimit, Owner: "second"})
+	if err != nil {
+		t.Fatalf("the lease does not end: %v", err)
+	}
+	c.Event("the lock is taken")
+	mustPut(t, cl, "guarded", "by the second")
+	if err := holder.Process.Signal(syscall.SIGCONT); err != nil {
+		t.Fatal(err)
+	}
+	rest, err := io.ReadAll(says)
+	if err := errors.Join(err, holder.Wait()); err != nil || string(rest) != "written: refused\nlock: the lock is lost\n" {
+		t.Errorf("the holder says %q, %v", rest, err)
+	}
+	if got, err := cl.Get(within(t), "guarded"); err != nil || string(got) != "by the second" {
+		t.Errorf("it is %q, %v", got, err)
+	}
+	if owner, _, err := recipes.Leader(within(t), cl, "lock"); owner != "second" || second.Context().Err() != nil {
+		t.Errorf("the lock is that of %q, %v, %v", owner, err, context.Cause(second.Context()))
+	}
+}
+
+func TestLock_OfAKilledHolderIsFreeSoon(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, three)
+	cl := c.Client(t)
+	mustPut(t, cl, "guarded", "by nobody")
+	holder, _, _ := startHolder(t, c)
+	before, err := cl.GetEntry(within(t), "lock")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := holder.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	next, err := recipes.Acquire(within(t), cl, "lock", recipes.Options{TTL: waitLimit})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if next.Token() <= before.Version {
+		t.Errorf("token %d after version %d", next.Token(), before.Version)
+	}
+	next.Release()
+	_ = holder.Wait() // it was killed
+}

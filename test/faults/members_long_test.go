@@ -1,0 +1,86 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+func TestMembers_WipedNodeComesBackUnderANewIdentityOnly(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, three)
+	cl := c.Client(t)
+	n := c.Node(3)
+	old, err := n.ID()
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustPut(t, cl, "k", "before")
+	n.Kill()
+	if err := n.Wipe(); err != nil {
+		t.Fatal(err)
+	}
+	mustPut(t, cl, "k", "meanwhile")
+	// It is refused as long as its address is believed to be that of a node that lives.
+	err = clustertest.Poll(within(t), func() error { return n.Start(within(t)) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	fresh, err := n.ID()
+	if err != nil || fresh == old {
+		t.Fatalf("it has the identity %s again, whose votes it has forgotten (%v)", fresh, err)
+	}
+	err = clustertest.Poll(within(t), func() error {
+		return c.Command(within(t), wire.AdminRequest{Op: wire.AdminRemove, Node: old, Force: true}, nil)
+	})
+	if err != nil {
+		t.Fatalf("remove what it was before: %v", err)
+	}
+	if err := c.WaitSettled(within(t)); err != nil {
+		t.Error(err)
+	}
+	follows(t, n, "k", "meanwhile")
+}
+
+func TestMembers_RemovedNodeThatReturnsDisturbsNothing(t *testing.T) {
+	t.Parallel()
+	options := three
+	options.Nodes = 4
+	c := clustertest.Start(t, options)
+	cl := c.Client(t)
+	n := c.Node(4)
+	for _, err := range []error{c.Drain(within(t), n), c.Remove(within(t), n, false)} {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.Kill()
+	disturbsNothing(t, c, n, func() {
+		n.Kill() // in the second attempt
+		if err := n.Launch(); err != nil {
+			t.Fatal(err)
+		}
+		for range 10 {
+			mustPut(t, cl, "k", "while it is back")
+			elapse(t, 200*time.Millisecond)
+		}
+	})
+	s, err := c.Status(within(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, err := n.ID()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, member := range s.Nodes {
+		if member.ID == id && member.State != wire.NodeRemoved {
+			t.Errorf("it is a member again: %s", member.State)
+		}
+	}
+	n.Kill() // it may have ended by itself as well
+}

@@ -1,0 +1,31 @@
+//go:build unix && (integration || long)
+
+package faults
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+func TestMembers_NodeThatLostItsLogRefusesToStart(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, three)
+	cl := c.Client(t)
+	mustPut(t, cl, "k", "before")
+	n := c.Node(3)
+	n.Kill()
+	if err := os.RemoveAll(filepath.Join(n.DataDir, "log")); err != nil {
+		t.Fatal(err)
+	}
+	if err := n.Launch(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.ExpectExit(within(t)); err != nil {
+		t.Error(err)
+	}
+	t.Log(n.Log(1))
+	mustPut(t, cl, "k", "after")
+}

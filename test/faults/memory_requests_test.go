@@ -1,0 +1,182 @@
+//go:build linux && long
+
+package faults
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/command/syntax"
+)
+
+// The requests of memory_test.go. They are small, and ask for much: one large element many times,
+// or large counts and offsets.
+
+const (
+	elementBytes = 500_000
+	repetitions  = 600 // times elementBytes is about twice the formula
+)
+
+var element = strings.Repeat("x", elementBytes)
+
+// keyOfGroup names the key for the commands of a group. Other groups get each of them.
+var keyOfGroup = map[string]string{
+	"string": "{m}string", "bitmap": "{m}string", "hash": "{m}hash", "list": "{m}list", "set": "{m}set",
+	"sorted-set": "{m}zset", "geo": "{m}zset", "stream": "{m}stream", "hyperloglog": "{m}hll",
+	"bf": "{m}bloom",
+}
+
+// fillKey returns the commands that give a key one large element, and a small one named "a".
+func fillKey(key string) [][]string {
+	return append([][]string{{"DEL", key, "{m}result"}}, map[string][][]string{
+		"{m}string": {{"SET", key, element}},
+		"{m}hash":   {{"HSET", key, "a", element}},
+		"{m}list":   {{"RPUSH", key, element, "a"}},
+		"{m}set":    {{"SADD", key, element, "a"}},
+		"{m}zset":   {{"GEOADD", key, "1", "1", element, "1", "1", "a"}},
+		"{m}stream": {{"XADD", key, "1", "a", element}, {"XGROUP", "CREATE", key, "a", "0"},
+			{"XREADGROUP", "GROUP", "a", "a", "STREAMS", key, ">"}},
+		"{m}hll":   {{"PFADD", key, "a"}},
+		"{m}bloom": {{"BF.INSERT", key, "CAPACITY", "400000", "ITEMS", "a"}},
+	}[key]...)
+}
+
+// shape selects one of the requests that the syntax of a command allows.
+type shape struct {
+	key    string
+	number string // for counts, offsets and lengths
+	option int    // the optional argument or the choice that is used; 0: none; -1: all optional ones
+	seen   int    // optional arguments and choices so far
+}
+
+// words returns the words of one argument. A list is repeated.
+func (s *shape) words(a syntax.Arg) []string {
+	if a.Optional {
+		if s.seen++; s.option != s.seen && s.option != -1 {
+			return nil
+		}
+	}
+	var words []string
+	if a.Token != "" {
+		words = append(words, a.Token)
+	}
+	var value []string
+	switch a.Type {
+	case syntax.Token:
+	case syntax.Block:
+		value = s.list(a.Args)
+	case syntax.OneOf:
+		chosen := a.Args[0]
+		for _, other := range a.Args[1:] {
+			if s.seen++; s.option == s.seen {
+				chosen = other
+			}
+		}
+		value = s.words(chosen)
+	default:
+		value = []string{s.word(a)}
+	}
+	if !a.Multiple {
+		return append(words, value...)
+	}
+	return append(words, slices.Repeat(value, repetitions)...)
+}
+
+func (s *shape) list(args []syntax.Arg) (words []string) {
+	for _, a := range args {
+		words = append(words, s.words(a)...)
+	}
+	return words
+}
+
+// plainWords are values that make a request valid, by the argument's name.
+var plainWords = map[string]string{
+	"numkeys": strconv.Itoa(repetitions), "numfields": strconv.Itoa(repetitions), "numids": strconv.Itoa(repetitions),
+	"timeout": "0.001", "milliseconds": "1", "cursor": "0", "min": "-inf", "max": "+inf", "id": "1", "encoding": "u8",
+	"min-idle-time": "0", "longitude": "1", "latitude": "1", "score": "1", "bit": "1", "weight": "1", "unit": "km",
+	"numreplicas": "0", "numlocal": "0", "script": "return {unpack(ARGV)}",
+}
+
+func (s *shape) word(a syntax.Arg) string {
+	switch {
+	case a.Type == syntax.Key && (strings.HasPrefix(a.Name, "dest") || a.Name == "dst" || a.Name == "newkey"):
+		return "{m}result"
+	case a.Type == syntax.Key:
+		return s.key
+	case plainWords[a.Name] != "":
+		return plainWords[a.Name]
+	case a.Name == "start":
+		return "0"
+	case a.Type == syntax.Pattern && a.Token == "GET":
+		return "#"
+	case a.Type == syntax.Pattern:
+		return "*"
+	case a.Type == syntax.String && a.Name != "end" && a.Name != "offset":
+		return "a"
+	}
+	return s.number
+}
+
+// amplifying returns requests for a command and a key. The short form has those with no option and
+// with all options, and with each option that adds the first number or a list.
+func amplifying(spec *command.Spec, key string, long bool) (requests [][]string) {
+	numbers := []string{"300000000", "-600"}
+	if long {
+		numbers = append(numbers, "-300000000", "4000000", "4294967295", "9223372036854775807")
+	}
+	seen := map[string]bool{}
+	for _, number := range numbers {
+		plain := (&shape{key: key, number: number}).list(spec.Args)
+		for option, options := -1, 0; option <= options; option++ {
+			s := shape{key: key, number: number, option: option}
+			words := append(strings.Split(spec.FullName(), "|"), s.list(spec.Args)...)
+			options = max(options, s.seen)
+			amplifies := len(words) > len(plain)+repetitions ||
+				(slices.Contains(words, number) && !slices.Contains(plain, number))
+			if line := strings.Join(words, " "); !seen[line] && (long || option <= 0 || amplifies) {
+				seen[line] = true
+				requests = append(requests, words)
+			}
+		}
+	}
+	return requests
+}
+
+// listFunctions is a script that returns the names of all functions that scripts can call.
+const listFunctions = `local names = {}
+for name, v in pairs(_G) do
+	if type(v) == 'function' then names[#names + 1] = name end
+	if type(v) == 'table' and name ~= '_G' and name ~= 'server' then
+		for field, f in pairs(v) do
+			if type(f) == 'function' then names[#names + 1] = name .. '.' .. field end
+		end
+	end
+end
+return names`
+
+// callFunction returns a script that calls a function with arguments, and keeps all results. In
+// them, s is a large string, t has s many times, and wide has a small table many times.
+func callFunction(name, arguments string, long bool) string {
+	calls := 1
+	result := "#kept"
+	if long {
+		calls = 20
+		result = "kept"
+	}
+	return fmt.Sprintf(`local s, t, wide, kept = ('x'):rep(%d), {}, {1}, {}
+for i = 1, %d do t[i] = s end
+t[#t] = 1 -- otherwise table.sort compares for seconds
+for i = 1, 14 do wide = {wide, wide, wide, wide} end
+for i = 1, %d do kept[i] = {pcall(%s, %s)} end
+return %s`, elementBytes, repetitions, calls, name, arguments, result)
+}
+
+// scriptArguments are tried with each function.
+var scriptArguments = []string{
+	"t", "wide", "unpack(t)", "s, 600", "t, s", "s, '.+', ('%0'):rep(600)", "('%q'):rep(600), unpack(t)",
+	"('s'):rep(600), unpack(t)", "'ECHO', unpack(t)", "'PUBLISH', 'a', s", "('f(function() end)'):rep(2e4)",
+	"'[' .. ('{},'):rep(1e5) .. '1]'", "{}, 60000, 1",
+}

@@ -1,0 +1,257 @@
+//go:build linux && long
+
+package faults
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// These tests hold the resident memory of a server below the formula of docs/operations.md. With
+// -lasting they try more requests, also in transactions and scripts: make test-cluster RUN=Memory_ TIME=1s.
+
+var smallMemory = []string{
+	"--memory-limit", "8MiB", "--buffer-limit", "16MiB", "--output-limit", "8MiB",
+	"--max-value-bytes", "1MiB", "--log-queue-bytes", "2MiB", "--log-level", "error",
+}
+
+// measured is a server with smallMemory.
+type measured struct {
+	single    bool // the node has no peers
+	t         *testing.T
+	node      *clustertest.Node
+	addr      string // that requests are sent to
+	most      int64  // by the formula
+	highest   int64
+	lastError atomic.Pointer[error] // the last error reply
+}
+
+func startMeasured(t *testing.T, nodes int) *measured {
+	t.Parallel()
+	flags := pflag.NewFlagSet("", pflag.PanicOnError)
+	config.ServerTable().AddFlags(flags)
+	flags.Parse(smallMemory)
+	settings, _, err := config.ServerTable().Resolve(flags, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := clustertest.Start(t,
+		clustertest.Options{Nodes: nodes, Standalone: nodes == 1, Fsync: "never", Args: smallMemory})
+	m := &measured{t: t, node: c.Node(1), most: settings.MostMemory(), single: nodes == 1}
+	m.addr = m.node.Addr
+	m.lastError.Store(new(error))
+	t.Cleanup(func() { t.Logf("at most %d MiB were resident, of %d", m.highest>>20, m.most>>20) })
+	return m
+}
+
+var peakLine = regexp.MustCompile(`VmHWM:\s*(\d+) kB`)
+
+// check fails the test if the server has had more memory than the formula allows.
+func (m *measured) check(what string) {
+	m.t.Helper()
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.node.Pid()))
+	found := peakLine.FindSubmatch(status)
+	if found == nil {
+		m.t.Fatalf("%.200s: the server has ended: %v\n%s", what, err, m.node.Log(30))
+	}
+	peak, _ := strconv.ParseInt(string(found[1]), 10, 64)
+	m.highest = max(m.highest, peak<<10)
+	if peak<<10 <= m.most {
+		return
+	}
+	m.t.Errorf("%.100s: %d MiB were resident, and the formula allows %d", what, peak>>10, m.most>>20)
+	if err := m.node.Restart(within(m.t)); err != nil { // so that the next request is judged alone
+		m.t.Fatal(err)
+	}
+}
+
+// send opens a connection and sends requests. The server may close it at any time.
+func (m *measured) send(requests ...[]string) net.Conn {
+	conn, err := net.Dial("tcp", m.addr)
+	if err != nil {
+		m.t.Error(err)
+		conn, _ = net.Pipe()
+	}
+	conn.SetDeadline(time.Now().Add(time.Minute))
+	out := bufio.NewWriter(conn)
+	for _, words := range requests {
+		fmt.Fprintf(out, "*%d\r\n", len(words))
+		for _, word := range words {
+			fmt.Fprintf(out, "$%d\r\n%s\r\n", len(word), word)
+		}
+	}
+	out.Flush()
+	return conn
+}
+
+// run executes requests on a new connection, and returns how many replies were not errors.
+func (m *measured) run(requests ...[]string) (succeeded int) {
+	conn := m.send(append(slices.Clone(requests), []string{"QUIT"})...)
+	defer conn.Close()
+	for replies := resp.NewReplyReader(conn); ; {
+		switch err := replies.Skip(); {
+		case err == nil:
+			succeeded++
+		case errors.Is(err, os.ErrDeadlineExceeded):
+			m.t.Errorf("%.200q: no reply", requests[len(requests)-1])
+			return 0
+		case !errors.As(err, new(resp.ServerError)):
+			return succeeded - 1 // without QUIT
+		default:
+			m.lastError.Store(&err)
+		}
+	}
+}
+
+// disturbing are the commands that would end the test or change its conditions.
+var disturbing = []string{"shutdown", "client|pause", "wait", "waitaof", "acl|setuser", "migrate"}
+
+func allCommands() (all []*command.Spec) {
+	for _, spec := range types.Table().All() {
+		all = append(append(all, spec), spec.Subs...)
+	}
+	return slices.DeleteFunc(all, func(s *command.Spec) bool { return slices.Contains(disturbing, s.FullName()) })
+}
+
+func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
+	m := startMeasured(t, 1)
+	long := *lasting > 0
+	everyKey := slices.Compact(slices.Sorted(maps.Values(keyOfGroup)))
+	tried := 0
+	valid := 0
+	for _, spec := range allCommands() {
+		keys := everyKey
+		if key := keyOfGroup[spec.Group]; key != "" {
+			keys = []string{key}
+		} else if spec.Kind == command.KindServer || (!long && spec.Group == "scripting") {
+			keys = []string{"{m}string"}
+		} else if !long {
+			keys = []string{"{m}string", "{m}list"}
+		}
+		for _, key := range keys {
+			filled := false
+			for _, words := range amplifying(spec, key, long) {
+				ways := [][][]string{{words}}
+				if long {
+					ways = append(ways, [][]string{{"MULTI"}, words, words, words, {"EXEC"}},
+						[][]string{append([]string{"EVAL", "return redis.call(unpack(ARGV))", "0"}, words...)})
+				}
+				for i, requests := range ways {
+					if !filled {
+						m.run(fillKey(key)...)
+					}
+					succeeded := m.run(requests...)
+					filled = succeeded == 0 || spec.Flags&command.FlagWrite == 0
+					if i == 0 {
+						tried++
+						valid += min(succeeded, 1)
+					}
+					m.check(fmt.Sprint(requests))
+				}
+			}
+		}
+	}
+	for _, sub := range []string{"INFO", "DOCS"} { // these need more repetitions
+		m.run(append([]string{"COMMAND", sub}, slices.Repeat([]string{"acl"}, 80_000)...))
+		m.check("COMMAND " + sub)
+	}
+	t.Logf("%d of %d requests were executed", valid, tried)
+	if valid < tried/3 {
+		t.Error("the generator makes too few valid requests")
+	}
+}
+
+func TestMemory_StaysBelowTheFormulaForEveryScriptFunction(t *testing.T) {
+	m := startMeasured(t, 1)
+	conn := m.send([]string{"EVAL", listFunctions, "0"})
+	defer conn.Close()
+	names, err := resp.NewReplyReader(conn).ReadValue()
+	if err != nil || len(names.Elements) < 100 {
+		t.Fatalf("%d functions, %v", len(names.Elements), err)
+	}
+	for _, name := range names.Elements {
+		for _, arguments := range scriptArguments {
+			m.run([]string{"EVAL", callFunction(string(name.Bulk), arguments, *lasting > 0), "0"})
+			m.check(fmt.Sprintf("%s(%s)", name.Bulk, arguments))
+		}
+	}
+}
+
+func TestMemory_StaysBelowTheFormulaWithManyClients(t *testing.T) {
+	t.Parallel()
+	t.Run("single node", func(t *testing.T) { manyClients(t, startMeasured(t, 1)) })
+	if *lasting > 0 { // few writes are executed, so the cluster's part of the formula stays unused
+		t.Run("cluster", func(t *testing.T) { manyClients(t, startMeasured(t, 3)) })
+	}
+}
+
+func manyClients(t *testing.T, m *measured) {
+	clients := 60
+	if *lasting > 0 {
+		clients = 200 // buffer-limit allows 682, and those of earlier loads may still be closing
+	}
+	m.run(append(fillKey("{m}string"), fillKey("{m}hash")...)...)
+	get := []string{"GET", "{m}string"}
+	key := element[:60_000]
+	for i := range 60 {
+		m.run([]string{"SET", key + strconv.Itoa(i), ""})
+	}
+	many := func(n int, words ...string) [][]string { return slices.Repeat([][]string{words}, n) }
+	times := func(n int, word string) []string { return slices.Repeat([]string{word}, n) }
+	const script = "local t = {} for i = 1, 40 do t[i] = ('x'):rep(1e5) end return t"
+	loads := map[string][][]string{
+		"unread replies":          many(40, get...),
+		"large replies":           many(2, append([]string{"HMGET", "{m}hash"}, times(14, "a")...)...),
+		"replies of writes":       many(4, "GETEX", "{m}string", "PERSIST"),
+		"lists of keys":           many(2, "KEYS", "*"),
+		"open transactions":       append(many(1, "MULTI"), many(3, "SET", "k", element)...),
+		"replies of transactions": slices.Concat(many(1, "MULTI"), many(14, get...), many(1, "EXEC")),
+		"watched keys":            many(20, "WATCH", key),
+		"blocked commands":        many(1, slices.Concat([]string{"BLPOP"}, times(20, key), []string{"0"})...),
+		"many arguments":          many(1, slices.Concat([]string{"BLPOP"}, times(30_000, ""), []string{"0"})...),
+		"subscriptions":           many(1, append([]string{"SUBSCRIBE"}, key+"1", key+"2", key+"3")...),
+		"scripts":                 many(1, "EVAL", script, "0"),
+		"compilations":            many(1, "SCRIPT", "LOAD", strings.Repeat("f(function() end)", 200)+"("),
+	}
+	small := [][]string{{"SET", "small", "1"}}
+	if m.single { // in a cluster, waiting behind all scripts can exceed request-timeout
+		small = append(small, []string{"EVAL", "return 1", "0"})
+	}
+	for _, name := range slices.Sorted(maps.Keys(loads)) {
+		conns := make([]net.Conn, clients)
+		var sending sync.WaitGroup
+		for i := range conns {
+			sending.Go(func() { conns[i] = m.send(loads[name]...) })
+		}
+		sending.Wait()
+		for range 3 { // each takes a turn of the server
+			if m.run(small...) != len(small) {
+				t.Errorf("%s: small requests of another client fail: %v", name, *m.lastError.Load())
+			}
+		}
+		for _, conn := range conns {
+			conn.Close()
+		}
+		m.check(name)
+	}
+}

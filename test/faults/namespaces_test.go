@@ -1,0 +1,27 @@
+//go:build linux && long
+
+package faults
+
+import (
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+)
+
+func TestNamespaces_ClusterWhosePacketsAreDroppedKeepsItsPromises(t *testing.T) {
+	onlyLasting(t)
+	t.Parallel()
+	options := three
+	options.Network = clustertest.Namespaces
+	scenario{
+		options: options, workload: history.Workload{Levels: allLevels},
+		faults: []clustertest.Fault{
+			clustertest.Isolate(clustertest.AnyLeader, 2*time.Second),
+			clustertest.Mute(clustertest.AnyLeader, 2*time.Second),
+			clustertest.Triangle(clustertest.AnyLeader, 2*time.Second),
+		},
+		count: 2,
+	}.run(t)
+}

@@ -1,0 +1,118 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+func setLeaders(t *testing.T, c *clustertest.Cluster, value string) error {
+	t.Helper()
+	request := wire.AdminRequest{Op: wire.AdminSettings, Key: "leaders", Value: value}
+	return c.Command(within(t), request, new(wire.AdminSettingsReply))
+}
+
+// awaitStatus waits until check accepts the status of the cluster.
+func awaitStatus(t *testing.T, c *clustertest.Cluster, check func(*wire.ClusterStatus) error) {
+	t.Helper()
+	ctx := within(t)
+	err := clustertest.Poll(ctx, func() error {
+		s, err := c.Status(ctx)
+		if err != nil {
+			return err
+		}
+		return check(&s)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// ledBy accepts a status in which so many running nodes lead all partitions.
+func ledBy(nodes int) func(*wire.ClusterStatus) error {
+	return func(s *wire.ClusterStatus) error {
+		var leads []int
+		sum := 0
+		for _, n := range s.Nodes {
+			if n.Leads > 0 {
+				leads = append(leads, n.Leads)
+				sum += n.Leads
+			}
+		}
+		if len(leads) != nodes || sum != len(s.Partitions) {
+			return fmt.Errorf("the nodes lead %v partitions; want %d nodes", leads, nodes)
+		}
+		return nil
+	}
+}
+
+// apart is a script that counts two keys up. a and b are in different partitions.
+const apart = "EVAL \"redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])\" 2 @:a @:b\r\n"
+
+func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
+	if err := setLeaders(t, c, "together"); err != nil {
+		t.Fatal(err)
+	}
+	awaitStatus(t, c, ledBy(1))
+	coordinator := func() *clustertest.Node {
+		n, err := c.Leader(within(t), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return n
+	}
+	first := coordinator()
+	first.Kill()
+	awaitStatus(t, c, ledBy(1))
+	if err := first.Start(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.WaitSettled(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	awaitStatus(t, c, ledBy(1))
+
+	drained := coordinator()
+	if err := c.Drain(within(t), drained); err != nil {
+		t.Fatal(err)
+	}
+	awaitStatus(t, c, ledBy(1))
+	if err := setLeaders(t, c, "spread"); err != nil {
+		t.Fatal(err)
+	}
+	awaitStatus(t, c, ledBy(2))
+	if coordinator() == drained {
+		t.Errorf("%s is drained and still the coordinator", drained)
+	}
+}
+
+// It takes a minute, because the setting waits that long.
+func TestLeaders_AutoColocateWhileWritesCross(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
+	k := redisCounter(t, startRouter(t, c).Addr(), 0, apart, ":%d")
+	if c.PartitionOf(k.name+":a") == c.PartitionOf(k.name+":b") {
+		t.Fatal("the keys are in one partition")
+	}
+	stop := countUp(t, []*counter{k})
+	defer stop()
+	awaitStatus(t, c, ledBy(3))
+	awaitStatus(t, c, ledBy(1))
+	awaitStatus(t, c, func(s *wire.ClusterStatus) error {
+		got := s.Transactions
+		if !got.LeadersTogether || got.Recent.Across == 0 || got.Recent.Locks == 0 || len(got.CrossPartition) != 1 ||
+			!strings.HasPrefix(got.CrossPartition[0].Request, "script ") ||
+			!slices.Equal(got.CrossPartition[0].Tagged, []string{"{*}:*"}) {
+			return fmt.Errorf("the status has %+v", got)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,206 @@
+//go:build unix && (integration || long)
+
+package faults
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/app"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// startRouter starts a router in front of a cluster.
+func startRouter(t *testing.T, c *clustertest.Cluster) *app.Router {
+	t.Helper()
+	s := config.DefaultRouter()
+	s.Front.Addr = "127.0.0.1:0"
+	s.Front.AdminAddr = ""
+	s.RequestTimeout = waitLimit
+	var addrs []string
+	for _, n := range c.Nodes() {
+		addrs = append(addrs, n.Addr)
+	}
+	s.Cluster = strings.Join(addrs, ",")
+	r, err := app.StartRouter(app.RouterOptions{Settings: s})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
+		defer cancel()
+		if err := r.Close(ctx); err != nil {
+			t.Errorf("router: %v", err)
+		}
+	})
+	err = clustertest.Poll(within(t), func() error {
+		if s := r.State(); !s.Ready {
+			return fmt.Errorf("router: %s", s.What)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// counter is a client that counts one key up, alone, and knows what every reply must be.
+type counter struct {
+	name string
+	next func(want int64) error
+	n    int64
+}
+
+// countUp counts all of them up, each on a goroutine, until stop is called; that waits for them.
+func countUp(t *testing.T, counters []*counter) (stop func()) {
+	done := make(chan struct{})
+	var all sync.WaitGroup
+	for _, k := range counters {
+		all.Go(func() {
+			for {
+				select {
+				case <-done:
+					return
+				default:
+				}
+				if err := k.next(k.n + 1); err != nil {
+					t.Errorf("the next increment of %s failed: %v", k.name, err)
+					return
+				}
+				k.n++
+			}
+		})
+	}
+	return func() {
+		close(done)
+		all.Wait()
+	}
+}
+
+// Through two routers: a write that was repeated, by whichever
+// router, under whichever leader, counts once. So does a transaction of the Go client, also without a router.
+func TestRouter_ThroughRoutersEveryWriteCountsOnceWhileNodesAreKilled(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
+	routers := []*app.Router{startRouter(t, c), startRouter(t, c)}
+	var counters []*counter
+	for i := range 4 {
+		addr := routers[i%2].Addr()
+		counters = append(counters, nativeCounter(t, addr, i), redisCounter(t, addr, i, "INCR @\r\n", ":%d"))
+		if i < 2 {
+			counters = append(counters, transactionCounter(t, addr, i), transactionCounter(t, c.Nodes()[i].Addr, 10+i))
+			counters = append(counters, redisCounter(t, addr, 10+i, "EVAL \"return redis.call('incr', KEYS[1])\" 1 @\r\n", ":%d"),
+				redisCounter(t, addr, 20+i, "MULTI\r\nINCR @\r\nEXEC\r\n", "+OK", "+QUEUED", "*1", ":%d"))
+		}
+	}
+	stop := countUp(t, counters)
+	until := time.Now().Add(*lasting)
+	for round := 0; round < 3 || time.Now().Before(until); round++ {
+		n := c.Nodes()[round%3]
+		c.Event("%s is killed", n)
+		n.Kill()
+		if err := n.Start(within(t)); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.WaitSettled(within(t)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stop()
+	db := c.Client(t)
+	for _, k := range counters {
+		if got, err := db.Increment(within(t), k.name, 0); err != nil || got != k.n || k.n == 0 {
+			t.Errorf("%s was counted up %d times and is %d (%v)", k.name, k.n, got, err)
+		}
+	}
+}
+
+// transactionCounter counts a key and a list up together, by the current value.
+func transactionCounter(t *testing.T, addr string, i int) *counter {
+	t.Helper()
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Timeout: waitLimit})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	name := fmt.Sprintf("transaction-%d", i)
+	return &counter{name: name, next: func(want int64) error {
+		var length *client.Later[int64]
+		err := db.Transact(t.Context(), func(tx *client.Txn) error {
+			value, err := tx.Get(t.Context(), name)
+			if err != nil && !errors.Is(err, client.ErrNotFound) {
+				return err
+			}
+			n, _ := strconv.ParseInt(string(value), 10, 64)
+			if n != want-1 {
+				return fmt.Errorf("counted to %d, want %d", n, want-1)
+			}
+			tx.Put(name, strconv.AppendInt(nil, want, 10))
+			length = tx.List("{" + name + "}list").PushRight("x")
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		if n, err := length.Result(); n != want {
+			return fmt.Errorf("the list has %d elements, want %d: %w", n, want, err)
+		}
+		return nil
+	}}
+}
+
+func nativeCounter(t *testing.T, addr string, i int) *counter {
+	t.Helper()
+	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Timeout: waitLimit})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	name := fmt.Sprintf("native-%d", i)
+	return &counter{name: name, next: func(want int64) error {
+		got, err := db.Increment(t.Context(), name, 1)
+		if err == nil && got != want {
+			err = fmt.Errorf("counted to %d, want %d", got, want)
+		}
+		return err
+	}}
+}
+
+// redisCounter counts with a request in which @ stands for the key. replies are the lines of its reply, with %d for the new value.
+func redisCounter(t *testing.T, addr string, i int, request string, replies ...string) *counter {
+	t.Helper()
+	conn, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	in := bufio.NewReader(conn)
+	name := fmt.Sprintf("redis-%d", i)
+	return &counter{name: name, next: func(want int64) error {
+		conn.SetDeadline(time.Now().Add(2 * waitLimit))
+		if _, err := fmt.Fprint(conn, strings.ReplaceAll(request, "@", name)); err != nil {
+			return err
+		}
+		for _, reply := range replies {
+			got, err := in.ReadString('\n')
+			if err != nil {
+				return err
+			}
+			if line := strings.Replace(reply, "%d", strconv.FormatInt(want, 10), 1); got != line+"\r\n" {
+				return fmt.Errorf("reply %q, want %q", got, line)
+			}
+		}
+		return nil
+	}}
+}

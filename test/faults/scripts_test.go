@@ -1,0 +1,201 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// scriptCommands are what random scripts consist of. K is a key, any of which can have any type, V a value, and N a number.
+var scriptCommands = []string{
+	"'SET', K, V", "'SET', K, V, 'PX', 90000000 + N", "'APPEND', K, V", "'INCRBY', K, N", "'INCRBYFLOAT', K, N / 7", "'SETRANGE', K, N, V", "'GETDEL', K", "'DEL', K", "'RENAME', K, K",
+	"'PEXPIRE', K, 90000000 + N", "'PERSIST', K", "'COPY', K, K, 'REPLACE'", "'HSET', K, V, V, N, V", "'HINCRBY', K, V, N", "'HDEL', K, V", "'RPUSH', K, V, N, V", "'LPUSH', K, V", "'LPOP', K, N",
+	"'LMOVE', K, K, 'LEFT', 'RIGHT'", "'LREM', K, 0, V", "'SADD', K, V, N, V", "'SPOP', K", "'SMOVE', K, K, V", "'SUNIONSTORE', K, K, K", "'ZADD', K, N, V, N / 3, V", "'ZINCRBY', K, N, V",
+	"'ZPOPMIN', K", "'ZUNIONSTORE', K, 2, K, K", "'XADD', K, '*', V, N", "'XTRIM', K, 'MAXLEN', N", "'PFADD', K, V, N", "'SETBIT', K, N, N % 2", "'SORT', K, 'ALPHA', 'STORE', K",
+	"'SET', K, redis.call('TIME')[2]", "'SET', K, math.random(N + 1)", "'RPUSH', K, redis.pcall('SRANDMEMBER', K) or V",
+}
+
+const (
+	scriptKeys     = 20   // of each hash tag
+	scriptsPerKill = 1000 // in the long form
+)
+
+var scriptWord = regexp.MustCompile(`\b[KVN]\b`)
+
+// randomScript returns a script of several commands on keys with one hash tag. Commands may fail; the script goes on.
+func randomScript(r *rand.Rand, tag int) string {
+	var b strings.Builder
+	for range 1 + r.IntN(5) {
+		b.WriteString(scriptWord.ReplaceAllStringFunc(scriptCommands[r.IntN(len(scriptCommands))], func(word string) string {
+			switch word {
+			case "K":
+				return fmt.Sprintf("'{%d}%d'", tag, r.IntN(scriptKeys))
+			case "V":
+				return fmt.Sprintf("'v%d'", r.IntN(30))
+			default:
+				return fmt.Sprint(r.IntN(100))
+			}
+		}))
+		b.WriteByte('\n')
+	}
+	lines := strings.Split(strings.TrimSpace(b.String()), "\n")
+	return "redis.pcall(" + strings.Join(lines, ") redis.pcall(") + ") return 1"
+}
+
+var scripts = flag.Int64("scripts", 0, "how many random scripts the test of replicas executes at least")
+
+// Scripts run on the leader, and the other replicas get their effects. Whoever is killed, all replicas must have the same data at the end.
+func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
+	t.Parallel()
+	seed := cmp.Or(*seedSet, suite.Seed(t))
+	t.Logf("seed %d", seed)
+	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
+	stop := make(chan struct{})
+	var clients sync.WaitGroup
+	var executed atomic.Int64
+	for i := range 8 {
+		addr := startRouter(t, c).Addr()
+		clients.Go(func() {
+			r := rand.New(rand.NewPCG(seed, uint64(i)))
+			conn := dialRESP(t, addr)
+			for {
+				select {
+				case <-stop:
+					return
+				default:
+				}
+				tag := r.IntN(4)
+				switch reply := conn.do("EVAL", randomScript(r, tag), "1", fmt.Sprintf("{%d}0", tag)); {
+				case reply == ":1\r\n":
+					executed.Add(1)
+				case !strings.HasPrefix(reply, "-"):
+					t.Errorf("a script returns %q", reply)
+					return
+				}
+			}
+		})
+	}
+	until := time.Now().Add(*lasting)
+	kills := 0
+	for round := 0; round < 2 || executed.Load() < *scripts || time.Now().Before(until); round++ {
+		err := clustertest.Poll(within(t), func() error { // time without a fault
+			if n := executed.Load(); n < min(*scripts, int64(round)*scriptsPerKill) {
+				return fmt.Errorf("only %d scripts were executed", n)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		n := c.Nodes()[round%3]
+		c.Event("%s is killed", n)
+		n.Kill()
+		kills++
+		if err := n.Start(within(t)); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.WaitSettled(within(t)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	close(stop)
+	clients.Wait()
+	t.Logf("%d scripts, %d kills", executed.Load(), kills)
+	var hashes []string
+	err := clustertest.Poll(within(t), func() error { // until all have applied everything
+		hashes = nil
+		for _, n := range c.Nodes() {
+			hashes = append(hashes, contentHash(t, n.Addr))
+		}
+		if hashes[0] != hashes[1] || hashes[1] != hashes[2] {
+			return fmt.Errorf("the replicas differ: %v", hashes)
+		}
+		return nil
+	})
+	if err != nil || executed.Load() == 0 {
+		t.Errorf("after %d scripts: %v", executed.Load(), err)
+	}
+}
+
+// contentHash returns a hash of all keys with their expiry, as this node has them.
+func contentHash(t *testing.T, addr string) string {
+	conn := dialRESP(t, addr)
+	defer conn.Close()
+	conn.do("READONLY")
+	conn.do("VEGA", "CONSISTENCY", "local")
+	h := sha256.New()
+	for tag := range 4 {
+		for i := range scriptKeys {
+			key := fmt.Sprintf("{%d}%d", tag, i)
+			for _, command := range []string{"DUMP", "PEXPIRETIME"} {
+				reply := conn.do(command, key)
+				if strings.HasPrefix(reply, "-") {
+					return reply
+				}
+				fmt.Fprintf(h, "%s %s", key, reply)
+			}
+		}
+	}
+	return hex.EncodeToString(h.Sum(nil)[:8])
+}
+
+// respConn is a connection to a RESP port.
+type respConn struct {
+	net.Conn
+	t *testing.T
+}
+
+func dialRESP(t *testing.T, addr string) respConn {
+	conn, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return respConn{conn, t}
+}
+
+// do returns the whole reply to a command: a line, or a string.
+func (c respConn) do(args ...string) string {
+	request := fmt.Sprintf("*%d\r\n", len(args))
+	for _, arg := range args {
+		request += fmt.Sprintf("$%d\r\n%s\r\n", len(arg), arg)
+	}
+	c.SetDeadline(time.Now().Add(2 * waitLimit))
+	_, err := c.Write([]byte(request))
+	var reply []byte
+	buf := make([]byte, 64<<10)
+	for err == nil && !complete(reply) {
+		var n int
+		n, err = c.Read(buf)
+		reply = append(reply, buf[:n]...)
+	}
+	if err != nil {
+		c.t.Errorf("reading the reply to %.40q failed: %v", args, err)
+	}
+	return string(reply)
+}
+
+func complete(reply []byte) bool {
+	line, rest, found := strings.Cut(string(reply), "\r\n")
+	if !found || line[0] != '$' {
+		return found
+	}
+	n, _ := resp.ParseInt([]byte(line[1:]))
+	return n < 0 || int64(len(rest)) >= n+2
+}

@@ -1,0 +1,69 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// One node of a cluster is damaged while it is down: in a newest snapshot, then in the middle of its log. It comes back
+// with what all hold or ends and says why, and the others go on.
+func TestSnapshot_ClusterGoesOnWithADamagedNode(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, three)
+	cl := c.Client(t)
+	n := c.Node(3)
+	all := snapshotRounds(t, c, 2, 500)
+	n.Kill()
+	whole := readFiles(t, n.DataDir)
+	name := whole.newest()[0]
+	whole.but(name, damaged(whole[name])).write(t, n.DataDir)
+	c.Event("%s of %s is damaged", name, n)
+	mustPut(t, cl, "k", "beside a damaged snapshot")
+	if err := n.Start(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	holds(t, n, all)
+	follows(t, n, "k", "beside a damaged snapshot")
+
+	n.Kill()
+	whole = readFiles(t, n.DataDir)
+	logs := whole.named("log/*.wal")
+	name = logs[len(logs)-1]
+	end := len(strings.TrimRight(whole[name], "\x00"))
+	whole.but(name, flipped(whole[name], 4096+(end-4096)/2, 3)).write(t, n.DataDir)
+	c.Event("%s of %s is damaged", name, n)
+	if err := n.Launch(); err != nil {
+		t.Fatal(err)
+	}
+	mustPut(t, cl, "k", "beside a damaged log")
+	ended := false
+	err := clustertest.Poll(within(t), func() error {
+		if ended = !n.Running(); ended {
+			return nil
+		}
+		r, err := n.Get(within(t), "k", wire.Local)
+		if err == nil && (r.Status != wire.OK || string(r.Body) != "beside a damaged log") {
+			err = fmt.Errorf("it shows %s %q", r.Status, r.Body)
+		}
+		return err
+	})
+	switch {
+	case err != nil:
+		t.Fatal(err)
+	case ended:
+		if code, err := n.ExpectExit(within(t)); err != nil || code != 1 ||
+			!strings.Contains(n.Log(1), filepath.Join(n.DataDir, name)) {
+			t.Errorf("it ended with %d: %s", code, n.Log(1))
+		}
+	default:
+		holds(t, n, all)
+	}
+	mustPut(t, cl, "k", "after")
+}

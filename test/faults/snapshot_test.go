@@ -1,0 +1,107 @@
+//go:build unix && (integration || long)
+
+package faults
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// snapshotRounds writes rounds of entries, each followed by snapshots of all partitions, and some after the last.
+func snapshotRounds(t *testing.T, c *clustertest.Cluster, rounds, size int) map[string]string {
+	t.Helper()
+	cl := c.Client(t)
+	all := map[string]string{}
+	for round := range rounds + 1 {
+		for k, v := range fill(within(t), t, cl, 200, size+round) { // the same keys, with other values
+			all[k] = v
+		}
+		if round < rounds {
+			snapshots(t, c)
+		}
+	}
+	return all
+}
+
+// newest returns the newest snapshot of each partition.
+func (f files) newest() []string {
+	of := map[string]string{}
+	for _, name := range f.named("snapshots/*.snap") { // sorted by partition, then by index
+		of[strings.Split(filepath.Base(name), "-")[0]] = name
+	}
+	var names []string
+	for _, name := range of {
+		names = append(names, name)
+	}
+	return names
+}
+
+// damaged is text with a bit flipped in the middle.
+func damaged(text string) string { return flipped(text, len(text)/2, 3) }
+
+func TestSnapshot_BuiltServerMakesUpForDamagedNewestSnapshots(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Fsync: "everysec"})
+	n := c.Node(1)
+	all := snapshotRounds(t, c, 3, 2000)
+	n.Kill()
+	whole := readFiles(t, n.DataDir)
+	bad := whole
+	for _, name := range whole.newest() {
+		bad = bad.but(name, damaged(whole[name]))
+	}
+	bad.write(t, n.DataDir)
+	if ok, said := checked(t, n.DataDir); ok || !strings.Contains(said, filepath.Join(n.DataDir, whole.newest()[0])) {
+		t.Errorf("check: %v %s", ok, said)
+	}
+	if wrong := bad.differences(readFiles(t, n.DataDir)); wrong != "" {
+		t.Errorf("check has changed %s", wrong)
+	}
+	if err := n.Start(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	shows(t, n, all)
+	if aside := readFiles(t, n.DataDir).named("snapshots/*.bad"); len(aside) == 0 {
+		t.Error("no damaged snapshot was set aside")
+	}
+}
+
+func TestSnapshot_BuiltServerWithoutAnyGoodSnapshotRefusesToStart(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Fsync: "everysec"})
+	n := c.Node(1)
+	for rounds := 0; ; rounds++ {
+		if rounds == 20 {
+			t.Fatal("the log was never shortened: nothing is proved")
+		}
+		snapshotRounds(t, c, 1, 8000)
+		if _, err := os.Stat(filepath.Join(n.DataDir, firstSegment)); errors.Is(err, os.ErrNotExist) {
+			break
+		}
+	}
+	n.Kill()
+	bad := readFiles(t, n.DataDir)
+	for _, name := range bad.named("snapshots/*.snap") {
+		bad = bad.but(name, damaged(bad[name]))
+	}
+	bad.write(t, n.DataDir)
+	if ok, said := checked(t, n.DataDir); ok {
+		t.Errorf("check finds nothing: %s", said)
+	}
+	if err := n.Launch(); err != nil {
+		t.Fatal(err)
+	}
+	if code, err := n.ExpectExit(within(t)); err != nil || code != 1 {
+		t.Fatalf("exit code %d, %v", code, err)
+	}
+	// The first start has set the damaged ones aside; nothing changes any more.
+	refused(t, n, "group ", "vega-server check")
+	if kept := readFiles(t, n.DataDir).named("snapshots/*.bad"); len(kept) == 0 {
+		t.Error("the damaged snapshots are gone: they are evidence and are to be kept")
+	}
+}

@@ -1,0 +1,253 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
+	"github.com/prakashpandey/vegadb/internal/tools/checker"
+	"github.com/prakashpandey/vegadb/internal/tools/standby"
+)
+
+// sites are a cluster under load and its standby.
+type sites struct {
+	t             *testing.T
+	first, second *clustertest.Cluster
+	work          *traffic.Traffic
+	db            *client.Client // of second
+}
+
+func addressesOf(c *clustertest.Cluster) string {
+	var all []string
+	for _, n := range c.Nodes() {
+		all = append(all, n.Addr)
+	}
+	return strings.Join(all, ",")
+}
+
+// client returns a vega-client of the standby.
+func (s *sites) client(ctx context.Context, args ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, clustertest.Client(s.t), append([]string{"--addr", addressesOf(s.second)}, args...)...)
+}
+
+func (s *sites) url() string { return "vega://" + addressesOf(s.first) }
+
+// follow runs vega-client follow, and kills it again and again while kills is not over. It returns when the
+// follower ends by itself.
+func (s *sites) follow(kills context.Context, rng *rand.Rand) {
+	log, err := os.Create(filepath.Join(s.t.TempDir(), "follow.log"))
+	if err != nil {
+		s.t.Error(err)
+		return
+	}
+	defer log.Close()
+	for started := 1; s.t.Context().Err() == nil; started++ {
+		ctx, kill := context.WithCancel(s.t.Context())
+		timer := time.AfterFunc(2*time.Second+time.Duration(rng.Int64N(int64(4*time.Second))), func() {
+			if kills.Err() == nil {
+				kill()
+			}
+		})
+		cmd := s.client(ctx, "follow", s.url())
+		cmd.Stderr = log
+		err := cmd.Run()
+		killed := ctx.Err() != nil
+		timer.Stop()
+		kill()
+		const unreachable = 6 // its exit code if a single node is down at its start
+		if !killed && cmd.ProcessState.ExitCode() != unreachable {
+			if text, _ := os.ReadFile(log.Name()); err != nil {
+				s.t.Errorf("the follower has ended: %v\n%s", err, text)
+			}
+			s.t.Logf("the follower was started %d times", started)
+			return
+		}
+	}
+}
+
+// moment is what the standby has shown, with the time up to which it has claimed to have all writes.
+type moment struct {
+	state        checker.State
+	since, until time.Time
+}
+
+// readAll returns all keys as a client of the standby sees them. It is much faster than a backup.
+func (s *sites) readAll(ctx context.Context) (checker.State, error) {
+	reply, err := s.db.Do(ctx, "EVAL_RO", `local all = {}
+		for _, key in ipairs(redis.call('KEYS', '*')) do
+			local isList = redis.call('TYPE', key).ok == 'list'
+			all[#all + 1] = {key, isList and redis.call('LRANGE', key, 0, -1) or redis.call('GET', key)}
+		end
+		return all`, 0)
+	if err != nil {
+		return nil, err
+	}
+	state := checker.State{}
+	for _, pair := range reply.([]any) {
+		key := pair.([]any)[0].(string)
+		switch value := pair.([]any)[1].(type) {
+		case string:
+			state[key] = strings.Split(value, ",")
+		case []any:
+			for _, element := range value {
+				state[key] = append(state[key], element.(string))
+			}
+		}
+	}
+	return state, nil
+}
+
+// look returns an error until the first copy is complete.
+func (s *sites) look(ctx context.Context) (m moment, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a new attempt is faster than the wait for a node
+	defer cancel()
+	if m.state, err = s.readAll(ctx); err != nil {
+		return m, err
+	}
+	m.until = time.Now()
+	var claim struct {
+		Complete int64 `json:"complete_ms"`
+	}
+	text := strings.Join(m.state[standby.Key], ",")
+	delete(m.state, standby.Key)
+	if json.Unmarshal([]byte(text), &claim) != nil || claim.Complete == 0 {
+		return m, fmt.Errorf("the state of the standby is %q", text)
+	}
+	m.since = time.UnixMilli(claim.Complete).Add(-traffic.ClockError)
+	return m, nil
+}
+
+// awaitFollower waits until the standby has the writes up to now.
+func (s *sites) awaitFollower() {
+	s.t.Helper()
+	now := time.Now()
+	err := clustertest.Poll(within(s.t), func() error {
+		m, err := s.look(within(s.t))
+		if err == nil && m.since.Before(now) {
+			err = fmt.Errorf("the standby is at %v", m.since)
+		}
+		return err
+	})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// checkStandby looks at a standby at 100 random moments or more, while nodes of both sites and the follower are
+// killed, and partitions are split. end promotes the standby, and returns up to when it claims to have all writes.
+func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sites) time.Time) {
+	seed := cmp.Or(*seedSet, suite.Seed(t))
+	t.Logf("go test -tags long ./test/faults -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
+	clustertest.Client(t) // builds it, before any time limit runs
+	s := &sites{t: t, first: clustertest.Start(t, first), second: clustertest.Start(t, second)}
+	s.db = s.second.Client(t)
+	pause := max(10*time.Millisecond, *lasting/5000) // each moment is checked against the whole history
+	s.work = traffic.Start(t, s.first.Client(t), traffic.Options{Seed: seed, RESP: s.first.Addrs(), Pause: pause})
+	s.work.Await(50)
+
+	faults, calm := context.WithCancel(t.Context())
+	defer calm()
+	var follower, looker sync.WaitGroup
+	t.Cleanup(follower.Wait)
+	t.Cleanup(looker.Wait)
+	follower.Go(func() { s.follow(faults, rand.New(rand.NewPCG(seed, 1))) })
+	s.awaitFollower()
+	var moments []moment
+	var count atomic.Int64
+	looker.Go(func() {
+		rng := rand.New(rand.NewPCG(seed, 2))
+		for timeutil.Sleep(faults, time.Duration(rng.Int64N(int64(max(40*time.Millisecond, *lasting/100))))) {
+			if m, err := s.look(faults); err == nil {
+				moments = append(moments, m)
+				count.Add(1)
+			}
+		}
+	})
+	for round := uint64(0); count.Load() < 100; round++ {
+		if t.Failed() || round == 30 {
+			t.Fatalf("only %d moments", count.Load())
+		}
+		var both sync.WaitGroup
+		if round%4 == 0 { // otherwise the standby would seldom answer
+			both.Go(func() { killAndSplit(t, s.second, seed+1000*round+500) })
+		}
+		both.Go(func() { killAndSplit(t, s.first, seed+1000*round) })
+		both.Wait()
+		t.Logf("%d moments so far", count.Load())
+	}
+	calm()
+	looker.Wait()
+	s.awaitFollower()
+	complete := end(s)
+	follower.Wait()
+
+	last := moment{since: complete, until: time.Now()}
+	if err := clustertest.Poll(within(t), func() (err error) {
+		last.state, err = s.readAll(within(t))
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	different := 0
+	for i, m := range append(moments, last) {
+		if err := s.work.Check(m.state, m.since, m.until); err != nil {
+			t.Fatalf("moment %d of %d, at %v: %v", i, len(moments), m.until.Sub(s.work.Began), err)
+		}
+		if i == 0 || !maps.EqualFunc(moments[i-1].state, m.state, slices.Equal) {
+			different++
+		}
+	}
+	t.Logf("%d moments with %d different states", len(moments)+1, different)
+}
+
+func TestStandby_ShowsPrefixesUnderKillsAndSplitsUntilASwitch(t *testing.T) {
+	t.Parallel()
+	checkStandby(t, clustertest.Options{Nodes: 3, Partitions: 3}, clustertest.Options{Nodes: 3, Partitions: 2},
+		func(s *sites) time.Time {
+			err := clustertest.Poll(within(t), func() error { // a node may not be known to be back yet
+				text, err := s.client(within(t), "follow", s.url(), "--switch").CombinedOutput()
+				t.Logf("%s", text)
+				return err
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.work.Stop()
+			return s.work.Ended // so no acknowledged write may be missing
+		})
+}
+
+func TestStandby_ShowsPrefixesUnderKillsUntilItsSourceIsLost(t *testing.T) {
+	t.Parallel()
+	checkStandby(t, clustertest.Options{Partitions: 4}, clustertest.Options{Partitions: 3}, func(s *sites) time.Time {
+		s.first.Node(1).Kill()
+		lost := time.Now()
+		text, err := s.client(within(t), "promote", "--json").Output()
+		var result struct{ Complete time.Time }
+		if err := cmp.Or(err, json.Unmarshal(text, &result)); err != nil || result.Complete.IsZero() {
+			t.Fatalf("promote --json printed %s with the error %v, want the time up to which it is complete", text, err)
+		}
+		t.Logf("it has the writes up to %v before the loss", lost.Sub(result.Complete))
+		s.work.Halt()
+		return result.Complete.Add(-traffic.ClockError)
+	})
+}

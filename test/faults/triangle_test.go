@@ -1,0 +1,119 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// served is what clients got of a cluster for a while.
+type served struct {
+	asked, answered int
+	gap             time.Duration // the longest during which a partition has answered nothing
+}
+
+func (s served) String() string {
+	return fmt.Sprintf("%d of %d requests answered (%.2f %%), the longest gap of a partition %v",
+		s.answered, s.asked, 100*float64(s.answered)/float64(s.asked), s.gap.Round(time.Millisecond))
+}
+
+// oneOfEach returns a key of each partition.
+func oneOfEach(c *clustertest.Cluster, partitions int) []string {
+	keys := make([]string, partitions)
+	for i, found := 0, 0; found < partitions; i++ {
+		key := fmt.Sprint("triangle-", i)
+		if p := c.PartitionOf(key); keys[p] == "" {
+			keys[p] = key
+			found++
+		}
+	}
+	return keys
+}
+
+// serve lets a client for each partition write and read in turn, each with a second at most, until ctx ends.
+func serve(ctx context.Context, cl *client.Client, keys []string) served {
+	var mu sync.Mutex
+	var all served
+	var clients sync.WaitGroup
+	for _, key := range keys {
+		clients.Go(func() {
+			asked := 0
+			answered := 0
+			gap := time.Duration(0)
+			last := time.Now()
+			for i := 0; ctx.Err() == nil; i++ {
+				once, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+				err := error(nil)
+				if i%2 == 0 {
+					_, err = cl.Put(once, key, []byte("value"))
+				} else {
+					_, err = cl.Get(once, key)
+				}
+				cancel()
+				now := time.Now()
+				if asked++; err == nil {
+					answered++
+					gap = max(gap, now.Sub(last))
+					last = now
+				}
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all.asked += asked
+			all.answered += answered
+			all.gap = max(all.gap, gap, time.Since(last))
+		})
+	}
+	clients.Wait()
+	return all
+}
+
+// Two of three nodes do not hear each other, while both talk with the third; at the end one is cut off from both, for
+// comparison. What is demanded here leaves room for a busy machine.
+func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, three)
+	cl := c.Client(t)
+	keys := oneOfEach(c, 8)
+	during := 600 * time.Millisecond
+	if *lasting > 0 {
+		during = *lasting
+	}
+	for _, cut := range [][][2]int{nil, {{1, 2}}, {{1, 3}}, {{2, 3}}, {{1, 2}, {1, 3}}} {
+		if err := c.WaitSettled(within(t)); err != nil {
+			t.Fatal(err)
+		}
+		for _, key := range keys {
+			mustPut(t, cl, key, "before")
+		}
+		each := func(do func(from, to int) error) {
+			for _, pair := range cut {
+				if err := errors.Join(do(pair[0], pair[1]), do(pair[1], pair[0])); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		c.Event("no connection between %v", cut)
+		ctx, cancel := context.WithTimeout(t.Context(), during)
+		each(c.Network.Block)
+		got := serve(ctx, cl, keys)
+		cancel()
+		each(c.Network.Unblock)
+		t.Logf("no connection between %v for %v: %v", cut, during, got)
+		if got.gap > 20*time.Second || got.answered == 0 {
+			t.Errorf("no connection between %v: service stood still: %v", cut, got)
+		}
+		if len(cut) > 1 && got.gap < 200*time.Millisecond {
+			// A node without any connection stays the leader for a while, but commits nothing.
+			t.Errorf("no connection between %v: nobody has noticed: nothing is cut", cut)
+		}
+	}
+}

@@ -1,0 +1,93 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
+)
+
+// killAndSplit kills nodes, splits partitions and has snapshots written, all at the same time. It goes on for
+// -lasting or a few seconds, and until there has been a kill and a split. A single node does not split.
+func killAndSplit(t *testing.T, c *clustertest.Cluster, seed uint64) {
+	t.Helper()
+	partitions := func() int {
+		s, _ := c.Status(t.Context()) // 0 while no node answers
+		return len(s.Partitions)
+	}
+	kills := clustertest.Nemesis{Pause: time.Second, Faults: []clustertest.Fault{
+		clustertest.Kill(clustertest.AnyNode, 300*time.Millisecond),
+	}}
+	others := []clustertest.Nemesis{{Faults: []clustertest.Fault{clustertest.Snapshots()}}}
+	goal := 0
+	if len(c.Nodes()) > 1 {
+		goal = partitions() + 1
+		kills.Faults = append(kills.Faults, clustertest.Kill(clustertest.AnyLeader, 1500*time.Millisecond))
+		others = append(others, clustertest.Nemesis{
+			Faults: []clustertest.Fault{clustertest.PartitionSplit()}, Pause: max(time.Second, *lasting/20),
+		})
+	}
+	var all sync.WaitGroup
+	defer all.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	for i, n := range others {
+		n.Seed = seed + uint64(i)
+		all.Go(func() {
+			if _, err := n.Run(ctx, c); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	kills.Count = 1
+	end := time.Now().Add(cmp.Or(*lasting, 6*time.Second))
+	count := 0
+	for ; count == 0 || time.Now().Before(end); count++ {
+		kills.Seed = seed + uint64(len(others)+count)
+		if _, err := kills.Run(ctx, c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	err := clustertest.Poll(within(t), func() error {
+		if partitions() < goal {
+			return errors.New("no partition is split")
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("%d kills, and %d partitions at the end", count, partitions())
+}
+
+func checkRestorePoints(t *testing.T, o clustertest.Options) {
+	seed := cmp.Or(*seedSet, suite.Seed(t))
+	t.Logf("go test -tags long ./test/faults -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
+	c := clustertest.Start(t, o)
+	db := c.Client(t)
+	pause := max(5*time.Millisecond, *lasting/5000) // each point is checked against the whole history
+	work := traffic.Start(t, db, traffic.Options{Seed: seed, RESP: c.Addrs(), Pause: pause})
+	work.Await(50)
+	killAndSplit(t, c, seed)
+	work.Await(50)
+	work.Stop()
+	work.CheckUndo(db, 100)
+}
+
+func TestUndo_RestoresPrefixesOfAClusterUnderKillsAndSplits(t *testing.T) {
+	t.Parallel()
+	checkRestorePoints(t, clustertest.Options{Nodes: 3, Partitions: 3})
+}
+
+func TestUndo_RestoresPrefixesOfASingleNodeUnderKills(t *testing.T) {
+	t.Parallel()
+	checkRestorePoints(t, clustertest.Options{Partitions: 4})
+}

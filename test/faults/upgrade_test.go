@@ -1,0 +1,459 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"cmp"
+	"context"
+	cryptorand "crypto/rand"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/base/database"
+	"github.com/prakashpandey/vegadb/internal/base/timeutil"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/tools/history"
+	"github.com/prakashpandey/vegadb/internal/tools/redis"
+)
+
+// The clients and the judgement are those of `vega-client check`.
+func TestRollingUpgrade_UnderLoadRefusesNothing(t *testing.T) {
+	if *older == "" {
+		t.Skip("only with -older: see make test-upgrade")
+	}
+	options := three
+	options.Server = *older
+	options.Sessions = true
+	_, r := scenario{
+		options: options, workload: history.Workload{Levels: allLevels, Timeout: 20 * time.Second},
+		faults: []clustertest.Fault{clustertest.RollingUpgrade(clustertest.Server(t))},
+		count:  1,
+	}.run(t)
+	if r.Failed > 0 || r.Unknown > 0 {
+		t.Errorf("%d operations failed and %d are of unknown outcome, though a majority was there at all times", r.Failed, r.Unknown)
+	}
+}
+
+// newWrites has a request for each write that a release has added or changed. KEY stands for a new key.
+// Add a row whenever you add a command, an option or a command.Fix.
+var newWrites = []newWrite{
+	{version: clusterversion.V2, name: "new command",
+		request: []string{"RESTORE-ASKING", "KEY", "0", dumpOf("v")}, read: "GET", after: "v"},
+	{version: clusterversion.V2, name: "new option",
+		request: strings.Fields("JSON.MERGE KEY $ 1 FORMAT JSON"), read: "JSON.GET", after: "1"},
+	{version: clusterversion.V2, name: "new option in a script",
+		request: []string{"EVAL", "return redis.call('JSON.MERGE', KEYS[1], '$', 1, 'FORMAT', 'JSON')", "1", "KEY"},
+		read:    "JSON.GET", after: "1", oldLeaderRuns: true},
+	{version: clusterversion.V2, name: "fixed write", isFix: true,
+		setup: strings.Fields("JSON.SET KEY $ 9223372036854775807"), request: strings.Fields("JSON.NUMINCRBY KEY . 1"),
+		read: "JSON.GET", before: "9223372036854775808", after: "9223372036854775807", newError: "numeric overflow"},
+	{version: clusterversion.V2, name: "fixed filter", isFix: true,
+		setup: strings.Fields("JSON.SET KEY $ [[1]]"), request: strings.Fields("JSON.SET KEY $[?(@<=@)] 2"),
+		read: "JSON.GET", before: "[2]", after: "[[1]]", newError: "wrong static path"},
+	{version: clusterversion.V2, name: "search index", // KEY is the name of the index, so the key stays absent
+		request: strings.Fields("FT.CREATE KEY PREFIX 1 indexed: SCHEMA n NUMERIC"), read: "GET"},
+}
+
+type newWrite struct {
+	version        clusterversion.Version
+	name           string
+	setup, request []string
+	// read is the command that shows the key. before and after are its replies if the request ran
+	// below the version, and at the version. A missing key is "".
+	read, before, after string
+	isFix               bool   // older versions execute the request too
+	newError            string // is in the reply at the version; "": the request succeeds
+	oldLeaderRuns       bool   // only the leader sees the new feature, and an old one cannot name nodes
+}
+
+func dumpOf(text string) string {
+	return string(rdb.Dump(&rdb.Value{Type: rdb.String, Text: []byte(text)}))
+}
+
+// upgrade is a cluster on its way from one release to the next, with clients that send newWrites.
+type upgrade struct {
+	t        *testing.T
+	cluster  *clustertest.Cluster
+	newer    string
+	from     clusterversion.Version
+	router   string      // the address of a router of the new release
+	complete atomic.Bool // the upgrade of the last node has started
+
+	mu       sync.Mutex
+	expected map[string]expectedKey // guarded by mu
+	outcomes map[string]int         // counts them by the name of the write; guarded by mu
+}
+
+type expectedKey struct{ read, want string }
+
+func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *testing.T) {
+	if *older == "" {
+		t.Skip("only with -older: see make test-upgrade")
+	}
+	options := three
+	options.Server = *older
+	options.Sessions = true
+	u := &upgrade{t: t, newer: clustertest.Server(t), expected: map[string]expectedKey{}, outcomes: map[string]int{}}
+	routerProgram := clustertest.Router(t)
+	u.cluster = clustertest.Start(t, options)
+	status, err := u.cluster.Status(within(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	u.from = clusterversion.Version(status.PeerProtocol)
+	u.startRouter(routerProgram)
+
+	ctx, stop := context.WithCancel(t.Context())
+	var senders sync.WaitGroup
+	for _, addr := range u.addresses() {
+		senders.Go(func() { u.sendNewWrites(ctx, addr) })
+	}
+	steps := u.steps()
+	next := clustertest.Fault{Name: "next step",
+		Inject: func(context.Context, *clustertest.Cluster, *rand.Rand) (clustertest.Heal, error) {
+			step := steps[0]
+			steps = steps[1:]
+			return step, nil
+		}}
+	seed := cmp.Or(*seedSet, suite.Seed(t))
+	load := history.Workload{Seed: seed, Levels: allLevels, Pause: 2 * time.Millisecond}
+	u.cluster.Torment(t, load, 20*time.Minute,
+		clustertest.Nemesis{Seed: seed, Faults: []clustertest.Fault{next}, Count: len(steps)})
+	stop()
+	senders.Wait()
+	t.Logf("from version %d to %d: %v", u.from, clusterversion.Newest, u.outcomes)
+	u.checkReplicas()
+}
+
+// steps returns the course of the upgrade.
+func (u *upgrade) steps() []clustertest.Heal {
+	a := u.cluster.Node(1)
+	b := u.cluster.Node(2)
+	c := u.cluster.Node(3)
+	return []clustertest.Heal{
+		u.storeIndexKey,
+		u.crash(a, *older),
+		u.crash(a, u.newer), // the new build replays the log of the old one
+		u.crash(b, *older),
+		u.restart(b, u.newer),
+		u.leadAll(a),
+		u.expectRefusals(c, a, b),
+		u.expectPartialBroadcasts(c, a, b),
+		u.crash(c, *older), // it catches up with entries of the new build
+
+		u.crash(a, *older), // the rollback: the old build replays the log of the new one
+		u.restart(b, *older),
+		u.restart(b, u.newer),
+		u.restart(c, u.newer),
+		u.leadAll(a), // new nodes forward to an old leader
+		u.expectRefusals(a, b, c),
+
+		func(context.Context) error { u.complete.Store(true); return nil },
+		u.restart(a, u.newer),
+		u.expectAcceptance,
+		u.expectScriptsEverywhere,
+		u.expectMinReplicas,
+		u.expectOrdinaryIndexKey,
+		u.crash(b, u.newer),
+		u.expectNoWayBack(c),
+		u.crash(a, u.newer),
+	}
+}
+
+func (u *upgrade) restart(n *clustertest.Node, program string) clustertest.Heal {
+	return func(ctx context.Context) error {
+		u.cluster.Event("%s starts as %s", n, program)
+		return cmp.Or(n.Upgrade(ctx, program), u.cluster.WaitSettled(ctx))
+	}
+}
+
+func (u *upgrade) crash(n *clustertest.Node, program string) clustertest.Heal {
+	return func(ctx context.Context) error {
+		n.Kill()
+		return u.restart(n, program)(ctx)
+	}
+}
+
+// leadAll makes a node the leader of all partitions.
+func (u *upgrade) leadAll(n *clustertest.Node) clustertest.Heal {
+	return func(ctx context.Context) error {
+		return clustertest.Poll(ctx, func() error {
+			id, idErr := n.ID()
+			status, err := u.cluster.Status(ctx)
+			for _, p := range status.Partitions {
+				if p.Leader != id {
+					transfer := wire.AdminRequest{Op: wire.AdminTransfer, Partition: &p.Number, Node: id}
+					err = errors.Join(err, u.cluster.Command(ctx, transfer, nil))
+				}
+			}
+			return errors.Join(idErr, err)
+		})
+	}
+}
+
+// expectRefusals waits until the upgraded nodes and the router name the old node in their refusals.
+func (u *upgrade) expectRefusals(old *clustertest.Node, upgraded ...*clustertest.Node) clustertest.Heal {
+	addresses := []string{u.router}
+	for _, n := range upgraded {
+		addresses = append(addresses, n.Addr)
+	}
+	return func(ctx context.Context) error {
+		status, err := u.cluster.Status(ctx)
+		at := slices.IndexFunc(status.Nodes, func(n wire.NodeStatus) bool { return n.Addr == old.Addr })
+		if err != nil || at < 0 {
+			return fmt.Errorf("%s is not in the status: %w", old, err)
+		}
+		return u.expectReplies(ctx, addresses, func(w *newWrite, reply string) bool {
+			named := strings.HasSuffix(reply, ": upgrade node "+status.Nodes[at].Name)
+			return named || w.isFix || w.oldLeaderRuns
+		})
+	}
+}
+
+// expectPartialBroadcasts checks that scripts work at the upgraded nodes, without an entry in the meta group that the
+// old node could not apply, and that CLIENT KILL names the old node.
+func (u *upgrade) expectPartialBroadcasts(old *clustertest.Node, upgraded ...*clustertest.Node) clustertest.Heal {
+	return func(ctx context.Context) error {
+		if u.from >= clusterversion.V2 {
+			return nil
+		}
+		return clustertest.Poll(ctx, func() error {
+			_, err := (&redis.Server{Address: upgraded[0].Addr}).Do(ctx, "CLIENT", "KILL", "ID", "1000000")
+			if err == nil || !strings.Contains(err.Error(), old.Addr+": it needs an upgrade") {
+				return fmt.Errorf("CLIENT KILL: got the error %v, want one that names %s", err, old)
+			}
+			return loadAndRun(ctx, upgraded[0].Addr, upgraded[1].Addr, u.router)
+		})
+	}
+}
+
+func (u *upgrade) expectScriptsEverywhere(ctx context.Context) error {
+	return clustertest.Poll(ctx, func() error { return loadAndRun(ctx, u.router, u.addresses()...) })
+}
+
+// inSpareDatabase executes commands in a database that no other step uses. It returns the reply to the last one.
+func inSpareDatabase(ctx context.Context, addr string, lines ...string) (reply resp.Value, err error) {
+	conn, err := (&redis.Server{Address: addr, Timeout: waitLimit}).Dial(ctx)
+	if err != nil {
+		return reply, err
+	}
+	defer conn.Close()
+	for _, line := range append([]string{"SELECT 7"}, lines...) {
+		if reply, err = conn.Do(strings.Fields(line)...); err != nil {
+			return reply, fmt.Errorf("%s: %w", line, err)
+		}
+	}
+	return reply, nil
+}
+
+// storeIndexKey lets the old release store a key whose name is now the hash tag of the definitions of indexes.
+func (u *upgrade) storeIndexKey(ctx context.Context) error {
+	_, err := inSpareDatabase(ctx, u.cluster.Node(1).Addr, "SET "+database.IndexTag+" mine")
+	return err
+}
+
+// expectOrdinaryIndexKey checks that the key of storeIndexKey is visible, and that FT.CREATE works only after a RENAME.
+func (u *upgrade) expectOrdinaryIndexKey(ctx context.Context) error {
+	const create = "FT.CREATE idx SCHEMA n NUMERIC"
+	if keys, err := inSpareDatabase(ctx, u.router, "KEYS *"); err != nil || len(keys.Elements) != 1 {
+		return fmt.Errorf("KEYS has %d keys (%v), want the one of the old release", len(keys.Elements), err)
+	}
+	if _, err := inSpareDatabase(ctx, u.router, create); err == nil || !strings.Contains(err.Error(), "RENAME") {
+		return fmt.Errorf("FT.CREATE beside the key of the old release: got %v, want advice to rename it", err)
+	}
+	value, err := inSpareDatabase(ctx, u.router, "RENAME "+database.IndexTag+" renamed", create, "GET renamed")
+	if err == nil && string(value.Bulk) != "mine" {
+		return fmt.Errorf("the renamed key has the value %q, want mine", value.Bulk)
+	}
+	return err
+}
+
+// expectMinReplicas waits until the upgraded cluster has raised min-replicas by itself.
+func (u *upgrade) expectMinReplicas(ctx context.Context) error {
+	return clustertest.Poll(ctx, func() error {
+		status, err := u.cluster.Status(ctx)
+		if err == nil && status.MinReplicas != 2 {
+			return fmt.Errorf("min-replicas is %d, want 2", status.MinReplicas)
+		}
+		return err
+	})
+}
+
+// loadAndRun loads a new script at one address, and runs it at others.
+func loadAndRun(ctx context.Context, at string, others ...string) error {
+	source := "return 1 -- " + cryptorand.Text()
+	_, err := (&redis.Server{Address: at}).Do(ctx, "SCRIPT", "LOAD", source)
+	for _, addr := range others {
+		_, runErr := (&redis.Server{Address: addr}).Do(ctx, "EVALSHA", script.Digest(source), "1", addr)
+		err = cmp.Or(err, runErr)
+	}
+	return err
+}
+
+func (u *upgrade) expectAcceptance(ctx context.Context) error {
+	return u.expectReplies(ctx, u.addresses(), (*newWrite).ranAsNew)
+}
+
+func (u *upgrade) expectReplies(
+	ctx context.Context, addresses []string, ok func(w *newWrite, reply string) bool,
+) error {
+	return clustertest.Poll(ctx, func() error {
+		for _, addr := range addresses {
+			for _, w := range newWrites {
+				if w.version <= u.from {
+					continue
+				}
+				if reply := u.send(ctx, addr, &w); !ok(&w, reply) {
+					return fmt.Errorf("at %s, the %s has the reply %q", addr, w.name, reply)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// expectNoWayBack starts the old build after the version was raised. It must not serve, and must
+// leave the data directory usable.
+func (u *upgrade) expectNoWayBack(n *clustertest.Node) clustertest.Heal {
+	return func(ctx context.Context) error {
+		if u.from == clusterversion.Newest {
+			return nil
+		}
+		n.Kill()
+		starting, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		if n.Upgrade(starting, *older) == nil {
+			return fmt.Errorf("%s is ready with the old build, after the version was raised", n)
+		}
+		u.t.Logf("the old build ends its log with:\n%s", n.Log(2))
+		return u.crash(n, u.newer)(ctx)
+	}
+}
+
+func (u *upgrade) startRouter(program string) {
+	router, err := clustertest.NewDaemon(u.t.TempDir())
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	u.t.Cleanup(func() { _ = router.Close() })
+	nodes := strings.Join(u.addresses()[:len(u.cluster.Nodes())], ",")
+	router.Command = []string{program, "--cluster", nodes, "--addr", router.Addr, "--admin-addr=127.0.0.1:0"}
+	if err := router.Start(within(u.t)); err != nil {
+		u.t.Fatal(err)
+	}
+	u.router = router.Addr
+}
+
+// addresses returns those of the nodes, and that of the router.
+func (u *upgrade) addresses() (all []string) {
+	for _, n := range u.cluster.Nodes() {
+		all = append(all, n.Addr)
+	}
+	return append(all, u.router)
+}
+
+func (u *upgrade) sendNewWrites(ctx context.Context, addr string) {
+	for timeutil.Sleep(ctx, 50*time.Millisecond) {
+		for _, w := range newWrites {
+			if w.version > u.from {
+				u.send(ctx, addr, &w)
+			}
+		}
+	}
+}
+
+func (w *newWrite) ranAsNew(reply string) bool {
+	if w.newError == "" {
+		return reply == "OK"
+	}
+	return strings.Contains(reply, w.newError)
+}
+
+// send sends a write with a new key, and notes what the key must hold. It returns the error, or "OK".
+func (u *upgrade) send(ctx context.Context, addr string, w *newWrite) (reply string) {
+	key := "new:" + cryptorand.Text()
+	do := func(request []string) error {
+		request = slices.Clone(request)
+		request[slices.Index(request, "KEY")] = key
+		_, err := (&redis.Server{Address: addr, Timeout: 20 * time.Second}).Do(ctx, request...)
+		return err
+	}
+	if w.setup != nil {
+		if err := do(w.setup); err != nil {
+			return err.Error()
+		}
+	}
+	reply = "OK"
+	if err := do(w.request); err != nil {
+		reply = err.Error()
+	}
+
+	outcome := ""
+	want := w.before
+	switch {
+	case w.ranAsNew(reply):
+		outcome = "ran as new"
+		want = w.after
+		if !u.complete.Load() {
+			u.t.Errorf("at %s, the %s has the reply %q before the last node is upgraded", addr, w.name, reply)
+		}
+	case reply == "OK":
+		outcome = "ran as before"
+	case strings.Contains(reply, "needs cluster version"):
+		outcome = "refused"
+	case unknownToOldBuild.MatchString(reply):
+		outcome = "refused by an old node"
+	default:
+		return reply // a node was down, so the outcome is unknown
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.expected[key] = expectedKey{w.read, want}
+	u.outcomes[w.name+" "+outcome]++
+	return reply
+}
+
+var unknownToOldBuild = regexp.MustCompile(`(?i)unknown (redis )?command|wrong number of arg|syntax error`)
+
+// checkReplicas compares the keys of newWrites with their replies on every node, and the replicas with each other.
+func (u *upgrade) checkReplicas() {
+	t := u.t
+	for _, n := range u.cluster.Nodes() {
+		conn, err := (&redis.Server{Address: n.Addr, Timeout: waitLimit}).Dial(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if _, err := conn.Do("VEGA", "CONSISTENCY", "LOCAL"); err != nil {
+			t.Fatal(err)
+		}
+		err = clustertest.Poll(within(t), func() error { // a follower may lag
+			for key, e := range u.expected {
+				if got, err := conn.Do(e.read, key); err != nil || string(got.Bulk) != e.want {
+					return fmt.Errorf("%s %s is %q (%v), want %q", e.read, key, got.Bulk, err, e.want)
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			t.Errorf("the check of %s failed: %v", n, err)
+		}
+	}
+	if code, said := vegaClient(t, u.cluster, "cluster", "verify"); code != 0 {
+		t.Errorf("cluster verify has the exit code %d, want 0: %s", code, said)
+	}
+}

@@ -1,0 +1,158 @@
+//go:build unix && long
+
+package faults
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// killAll kills all nodes at the same moment, and starts them again.
+func killAll() clustertest.Fault {
+	return clustertest.Fault{Name: "kill all nodes", For: 200 * time.Millisecond,
+		Inject: func(_ context.Context, c *clustertest.Cluster, _ *rand.Rand) (func(context.Context) error, error) {
+			for _, n := range c.Nodes() {
+				n.Kill()
+			}
+			return func(ctx context.Context) error {
+				errs := make([]error, len(c.Nodes()))
+				var all sync.WaitGroup
+				for i, n := range c.Nodes() {
+					all.Go(func() { errs[i] = n.Start(ctx) })
+				}
+				all.Wait()
+				return errors.Join(errs...)
+			}, nil
+		}}
+}
+
+// saveAll lets all nodes write snapshots, so that a restart begins with one.
+func saveAll(cl *client.Client) clustertest.Fault {
+	return clustertest.Fault{Name: "snapshot", Inject: func(ctx context.Context, _ *clustertest.Cluster, _ *rand.Rand) (func(context.Context) error, error) {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		_ = cl.Snapshot(ctx, client.WithWait()) // a node may be down
+		return nil, nil
+	}}
+}
+
+// Counters are counted up while leaders are killed, restarted and changed. Their watchers see every number once and in order, also one that
+// restarts from its last position again and again.
+func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
+	t.Parallel()
+	options := three
+	options.Sessions = true
+	c := clustertest.Start(t, options)
+	cl := c.Client(t)
+	seed := cmp.Or(*seedSet, suite.Seed(t))
+	t.Logf("seed %d", seed)
+
+	const counters = 4
+	key := func(i int) string { return "counter-" + strconv.Itoa(i) }
+	first, err := cl.Watch(within(t), key(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	every, err := cl.WatchPrefix(within(t), "counter-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var watchers, writers sync.WaitGroup
+	watchers.Go(func() { (&counting{t: t, last: map[string]int{}, left: 1}).follow(first, nil) })
+	watchers.Go(func() {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		all := &counting{t: t, last: map[string]int{}, left: counters}
+		for w := every; all.follow(w, func() bool { return rng.IntN(50) > 0 }); {
+			var err error
+			if w, err = cl.WatchPrefix(within(t), "counter-", client.After(w.Position())); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+
+	stop := make(chan struct{})
+	for i := range counters {
+		writers.Go(func() {
+			last := int64(0)
+			for ctx := t.Context(); ; last++ {
+				select {
+				case <-stop:
+					if _, err := cl.Put(ctx, key(i), []byte("end "+strconv.FormatInt(last, 10))); err != nil {
+						t.Error(err)
+					}
+					return
+				case <-time.After(time.Millisecond):
+				}
+				if n, err := cl.Increment(ctx, key(i), 1); err != nil || n != last+1 {
+					t.Errorf("%s: %d after %d, %v", key(i), n, last, err)
+					return
+				}
+			}
+		})
+	}
+	nemesis := clustertest.Nemesis{Seed: seed, Count: 8, Faults: []clustertest.Fault{
+		clustertest.Kill(clustertest.AnyLeader, 300*time.Millisecond), clustertest.Kill(clustertest.AnyLeader, 300*time.Millisecond),
+		clustertest.Transfer(), clustertest.Terminate(clustertest.AnyNode, 300*time.Millisecond), killAll(), saveAll(cl),
+	}}
+	during := waitLimit
+	if *lasting > 0 {
+		nemesis.Count = 0
+		during = *lasting
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), during)
+	defer cancel()
+	if _, err := nemesis.Run(ctx, c); err != nil {
+		t.Error(err)
+	}
+	close(stop)
+	writers.Wait()
+	c.Event("the writers have ended")
+	watchers.Wait()
+	c.Event("the watchers have ended")
+}
+
+// counting is what a watcher knows of some counters.
+type counting struct {
+	t    *testing.T
+	last map[string]int
+	left int // counters that have not ended
+}
+
+// follow checks the changes until all counters have ended, or until more returns false. It then returns true.
+func (c *counting) follow(w *client.Watcher, more func() bool) (again bool) {
+	for change, err := range w.Changes(c.t.Context()) {
+		if err != nil {
+			c.t.Errorf("the changes end: %v", err)
+			return false
+		}
+		last := c.last[change.Key]
+		number, ends := strings.CutPrefix(string(change.Value), "end ")
+		if n, err := strconv.Atoi(number); err != nil || (ends && n != last) || (!ends && n != last+1) {
+			c.t.Errorf("%s: %q after %d", change.Key, change.Value, last)
+			return false
+		}
+		if ends {
+			if c.left--; c.left == 0 {
+				return false
+			}
+			continue
+		}
+		c.last[change.Key]++
+		if more != nil && !more() {
+			return true
+		}
+	}
+	return false
+}

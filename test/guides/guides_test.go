@@ -1,0 +1,191 @@
+//go:build unix && (integration || long)
+
+// Package guides follows the pages for newcomers, as a reader would. Package operations does the
+// same for docs/operations.md.
+package guides
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/markdown"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/testkit/testports"
+)
+
+func TestMain(m *testing.M) {
+	suite.Overlap(8)
+	os.Exit(clustertest.Main(m))
+}
+
+// introductoryPages has each page, with a script that creates what its reader already has.
+var introductoryPages = map[string]string{
+	"README.md":               "",
+	"docs/getting-started.md": "",
+	"docs/testing.md":         "",
+	"docs/faq.md":             "",
+	"docs/search.md":          "",
+	"docs/replace-redis.md": `mkdir redis-data
+./vega-server --in-memory
+./vega-client set greeting hello
+./vega-client dump redis-data/dump.rdb`,
+}
+
+func TestGuides_CommandsWorkAsPrinted(t *testing.T) {
+	t.Parallel()
+	for page, setup := range introductoryPages {
+		t.Run(page, func(t *testing.T) {
+			t.Parallel()
+			commands := []markdown.Command{{Text: cmp.Or(setup, "true")}}
+			for _, block := range markdown.Read(t, filepath.Join("..", "..", page)) {
+				isShell := block.Language == "sh" || block.Language == "console"
+				// `make test-container` builds and runs the container image.
+				if isShell && !strings.HasPrefix(block.Lines[0], "docker ") {
+					commands = append(commands, block.Commands()...)
+				}
+			}
+			if len(commands) == 1 {
+				t.Fatal("the page has no commands")
+			}
+			for i, got := range runInOneShell(t, commands) {
+				if c := commands[i]; c.Compared && !outputPattern(c.Output).MatchString(got) {
+					t.Errorf("%s printed:\n%s\nbut the page shows:\n%s", c.Text, got, strings.Join(c.Output, "\n"))
+				}
+			}
+		})
+	}
+}
+
+func TestGuides_GoExamplesAreRealTests(t *testing.T) {
+	tests, err := os.ReadFile("../../vegadbtest/guide_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, block := range markdown.Read(t, "../../docs/testing.md") {
+		if block.Language == "go" && !strings.Contains(string(tests), strings.Join(block.Lines, "\n")) {
+			t.Errorf("docs/testing.md:%d: this example is not in vegadbtest/guide_test.go", block.Line)
+		}
+	}
+}
+
+func TestGuides_ReadmeStaysShort(t *testing.T) {
+	text, err := os.ReadFile("../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if words := len(strings.Fields(string(text))); words > 1000 {
+		t.Errorf("the README has %d words, want at most 1,000", words)
+	}
+}
+
+// outputPattern matches the output that a page shows. A line "…" stands for any lines.
+func outputPattern(lines []string) *regexp.Regexp {
+	pattern := ""
+	for _, line := range lines {
+		if line == "…" {
+			pattern += `(.*\n)*`
+		} else {
+			pattern += regexp.QuoteMeta(line) + `\n`
+		}
+	}
+	return regexp.MustCompile("^" + pattern + "$")
+}
+
+// shellPrelude prepares the reader's shell. Its go command hands out the programs that the tests
+// have built already, and does not run the tests again. The client prints as it does on a terminal.
+const shellPrelude = `set -e
+cat > .client <<'END'
+#!/bin/sh
+case "$1" in cluster | dump | undo) exec "$CLIENT" "$@" ;; esac
+exec "$CLIENT" --no-raw -3 "$@"
+END
+chmod +x .client
+go() {
+	case "$*" in
+	"build -o vega-server ./cmd/server/main.go") ln -sf "$SERVER" vega-server ;;
+	"build -o vega-client ./cmd/client/main.go") ln -sf .client vega-client ;;
+	"run ./cmd/server") exec "$SERVER" ;;
+	"test ./...") ;;
+	*) echo "the test does not know: go $*"; return 1 ;;
+	esac
+}
+ln -s "$SERVER" vega-server
+ln -s .client vega-client
+stop_server() {
+	if [ -n "$server" ]; then kill "$server"; wait "$server"; fi
+	server=
+}
+wait_for_server() {
+	server=$!
+	until grep -qs '^Ready' "$1"; do kill -0 "$server"; sleep 0.05; done
+}
+`
+
+// foregroundServer matches a line that starts a server, which the reader leaves running in a terminal
+// of its own. The pages say to stop it before the next one starts.
+var foregroundServer = regexp.MustCompile(`(?m)^(\./vega-server|go run \./cmd/server)\b[^#\n]*`)
+
+// pagePort matches the ports in the pages. Their last two digits differ, so they fit in a range of 100.
+var pagePort = regexp.MustCompile(`\b(?:83|70|63)(\d\d|\$\{n\}\d)\b`)
+
+// runInOneShell runs commands in a new directory and on free ports, and returns the output of each.
+func runInOneShell(t *testing.T, commands []markdown.Command) []string {
+	t.Helper()
+	script := shellPrelude
+	for i, c := range commands {
+		inBackground := fmt.Sprintf("stop_server; $0 > .server%d 2>&1 & wait_for_server .server%[1]d ", i)
+		text := foregroundServer.ReplaceAllString(c.Text, inBackground)
+		script += fmt.Sprintf("{\n%s\n} > .output%d 2>&1\n", text, i)
+	}
+	script += "stop_server\n"
+	hundreds := reservePorts(t)
+
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	shell := exec.CommandContext(ctx, "sh", "-c", pagePort.ReplaceAllString(script, hundreds+"$1"))
+	shell.Dir = t.TempDir()
+	shell.Env = []string{
+		"PATH=" + os.Getenv("PATH"), "HOME=" + shell.Dir, "TMPDIR=" + shell.Dir,
+		"SERVER=" + clustertest.Server(t), "CLIENT=" + clustertest.Client(t),
+		"VEGA_ADDR=127.0.0.1:" + hundreds + "42", "VEGA_ADMIN_ADDR=127.0.0.1:" + hundreds + "43",
+		"VEGA_PROXY_TIMEOUT=1m", "VEGA_TIMEOUT=1m", "VEGA_SHUTDOWN_TIMEOUT=1m", // the machine may be busy
+	}
+	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := shell.Start(); err != nil {
+		t.Fatal(err)
+	}
+	failure := shell.Wait()
+	syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // the servers that are still in the background
+
+	outputs := make([]string, len(commands))
+	for i, c := range commands {
+		output, err := os.ReadFile(filepath.Join(shell.Dir, fmt.Sprint(".output", i)))
+		if err != nil {
+			break // an earlier command has failed
+		}
+		serverOutput, _ := os.ReadFile(filepath.Join(shell.Dir, fmt.Sprint(".server", i))) // if it starts one
+		t.Logf("$ %s\n%s%s", c.Text, output, serverOutput)
+		outputs[i] = string(output)
+	}
+	if failure != nil {
+		t.Fatalf("the last command above has failed: %v", failure)
+	}
+	return outputs
+}
+
+// reservePorts takes 100 ports that differ only in their last two digits, and returns the other digits.
+func reservePorts(t *testing.T) string {
+	t.Helper()
+	first := testports.Take(t, 200) // any such range contains a whole hundred
+	return fmt.Sprint(first/100 + 1)
+}

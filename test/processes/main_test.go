@@ -1,0 +1,22 @@
+//go:build unix && (integration || long)
+
+// Package processes tests the built programs as the operating system sees them: flags, signals, exit
+// codes and notifications for systemd.
+package processes
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// waitLimit is the timeout for anything that a test waits for. It is long, because the machine may be busy.
+const waitLimit = 2 * time.Minute
+
+func TestMain(m *testing.M) {
+	suite.Overlap(8)
+	os.Exit(clustertest.Main(m))
+}

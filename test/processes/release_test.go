@@ -1,0 +1,32 @@
+//go:build unix && (integration || long)
+
+package processes
+
+import (
+	"bytes"
+	"os"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
+)
+
+// What makes disks and clocks fail is in no server that is released.
+func TestRelease_ReleasedServerCannotBeMadeToFail(t *testing.T) {
+	t.Parallel()
+	for _, server := range []struct {
+		path  string
+		fails bool
+	}{
+		{clustertest.Server(t), false},
+		{clustertest.FaultyServer(t), true},
+	} {
+		program, err := os.ReadFile(server.path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if has := bytes.Contains(program, []byte(faultfs.Variable)); has != server.fails {
+			t.Errorf("%s knows %s: %v, want %v", server.path, faultfs.Variable, has, server.fails)
+		}
+	}
+}

@@ -1,0 +1,115 @@
+//go:build unix && (integration || long)
+
+package processes
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os/exec"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+)
+
+// The built program as people run it: it starts before the cluster, answers, reloads and
+// ends in an orderly way.
+func TestRouter_RunsAsAProcess(t *testing.T) {
+	t.Parallel()
+	path := clustertest.Router(t)
+	node := start(t, clustertest.Server(t), "--in-memory")
+	cmd := exec.Command(path, "--cluster", node.addr, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0")
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	stdout, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	t.Cleanup(func() { cmd.Process.Kill() })
+	data, admin := addresses(t, stdout)
+	go func() {
+		io.Copy(io.Discard, stdout)
+		ended <- cmd.Wait()
+	}()
+	deadline := time.After(waitLimit)
+	for !ready(t, admin) {
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-deadline:
+			t.Fatalf("not ready: %s", stderr.String())
+		}
+	}
+	conn, err := net.Dial("tcp", data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(waitLimit))
+	in := bufio.NewReader(conn)
+	fmt.Fprintf(conn, "SET k v\r\nSTRLEN k\r\n")
+	for _, want := range []string{"+OK\r\n", ":1\r\n"} {
+		if got, err := in.ReadString('\n'); err != nil || got != want {
+			t.Errorf("%q, %v; want %q", got, err, want)
+		}
+	}
+	if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if rest, err := io.ReadAll(in); err != nil || len(rest) > 0 {
+		t.Errorf("%q, %v; want the end", rest, err)
+	}
+	select {
+	case err := <-ended:
+		if err != nil {
+			t.Errorf("it ended with %v: %s", err, stderr.String())
+		}
+	case <-time.After(waitLimit):
+		t.Fatal("it does not end")
+	}
+	if !strings.Contains(stderr.String(), "stopped") {
+		t.Errorf("log: %s", stderr.String())
+	}
+}
+
+// addresses reads from the banner where the router listens.
+func addresses(t *testing.T, stdout io.Reader) (data, admin string) {
+	t.Helper()
+	in := bufio.NewScanner(stdout)
+	for (data == "" || admin == "") && in.Scan() {
+		if m := regexp.MustCompile(`^ +data +(\S+)`).FindStringSubmatch(in.Text()); m != nil {
+			data = m[1]
+		}
+		if m := regexp.MustCompile(`^ +admin +(\S+)`).FindStringSubmatch(in.Text()); m != nil {
+			admin = m[1]
+		}
+	}
+	if data == "" || admin == "" {
+		t.Fatal("the banner names no addresses")
+	}
+	return data, admin
+}
+
+func ready(t *testing.T, admin string) bool {
+	t.Helper()
+	client := http.Client{Timeout: waitLimit}
+	resp, err := client.Get(admin + "/readyz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	resp.Body.Close()
+	return resp.StatusCode == http.StatusOK
+}

@@ -1,0 +1,88 @@
+//go:build integration || long
+
+package processes
+
+import (
+	"crypto/rand"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
+	"github.com/prakashpandey/vegadb/internal/testkit/testports"
+)
+
+// startService starts a program as systemd does with Type=notify: it returns when the program has
+// reported that it is ready. It returns the program's status text.
+func startService(t *testing.T, command ...string) (*clustertest.Program, string) {
+	t.Helper()
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	socket := &net.UnixAddr{Net: "unixgram", Name: "@vega-notify-" + rand.Text()}
+	notifications, err := net.ListenUnixgram("unixgram", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { notifications.Close() })
+	program, err := clustertest.StartProgram(command, []string{"NOTIFY_SOCKET=" + socket.Name}, log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { kill(program) })
+	notifications.SetReadDeadline(time.Now().Add(waitLimit))
+	message := make([]byte, 256)
+	n, err := notifications.Read(message)
+	status, ready := strings.CutPrefix(string(message[:n]), "READY=1\nSTATUS=")
+	if !ready {
+		text, _ := os.ReadFile(log.Name())
+		t.Fatalf("the program sent %q (%v), want READY=1 and a status. Its log:\n%s", message[:n], err, text)
+	}
+	return program, status
+}
+
+func kill(program *clustertest.Program) {
+	program.Signal(syscall.SIGKILL)
+	program.Wait()
+}
+
+func TestSystemd_RouterStartsWithoutItsCluster(t *testing.T) {
+	t.Parallel()
+	startService(t, clustertest.Router(t), "--cluster=127.0.0.1:1", "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0")
+}
+
+// An operator starts the nodes one after another, so no start may wait for a later one.
+func TestSystemd_NodeStartsWithoutTheOtherNodes(t *testing.T) {
+	t.Parallel()
+	port := testports.Take(t, 4)
+	dir := t.TempDir()
+	address := func(i int) string { return fmt.Sprint("127.0.0.1:", port+i) }
+	startNode := func(i int) (*clustertest.Program, string) {
+		return startService(t, clustertest.Server(t), "--allow-no-auth", "--admin-addr=127.0.0.1:0",
+			"--redis-cluster-addr=none", "--addr", address(2+i), "--peer-addr", address(i),
+			"--join", address(0)+","+address(1), "--data-dir", filepath.Join(dir, fmt.Sprint(i)))
+	}
+	first, status := startNode(0)
+	if !strings.Contains(status, "waiting for the other nodes") {
+		t.Errorf("the status of the first node is %q, want that it waits for the others", status)
+	}
+	second, _ := startNode(1)
+	wait := exec.CommandContext(t.Context(), clustertest.Client(t), "--addr", address(2),
+		"cluster", "status", "--wait", "--within", "1m")
+	if output, err := wait.CombinedOutput(); err != nil {
+		t.Fatalf("the nodes have not formed a cluster: %v\n%s", err, output)
+	}
+	kill(first)
+	kill(second)
+	if _, status := startNode(0); status != "running" {
+		t.Errorf("the status after a restart without a majority is %q, want running", status)
+	}
+}
