@@ -1,0 +1,78 @@
+package resptest
+
+import (
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+)
+
+func TestMatch_TellsAllKindsOfRepliesApart(t *testing.T) {
+	cases := []struct {
+		reply string
+		want  any
+	}{
+		{":1\r\n", 1},
+		{":12\r\n", 12},
+		{"$1\r\n1\r\n", "1"},
+		{"$0\r\n\r\n", ""},
+		{"$2\r\nOK\r\n", "OK"},
+		{"+OK\r\n", "+OK"},
+		{"-ERR no\r\n", "-ERR no"},
+		{"-ERR no such key\r\n", "-ERR no such..."},
+		{"-BUSY try later\r\n", Contains("try")},
+		{"$-1\r\n", nil},
+		{"*-1\r\n", NilArray},
+		{"*0\r\n", []any{}},
+		{"*1\r\n:1\r\n", []any{AnyInt}},
+		{">1\r\n:1\r\n", Push{1}},
+		{"*2\r\n:1\r\n*0\r\n", []any{1, Any}},
+		{"*2\r\n:1\r\n-ERR\r\n", []any{1, "-ERR"}},
+	}
+	for i, a := range cases {
+		for j, b := range cases {
+			if got := Match(a.reply, b.want); got != (i == j) {
+				t.Errorf("Match(%q, %#v) = %v, want %v", a.reply, b.want, got, i == j)
+			}
+		}
+	}
+}
+
+func TestCommand_SplitsOnlyItsFirstArgument(t *testing.T) {
+	got := Command(`X "a b"`, "c d", 1, []string{""})
+	if want := "*5\r\n$1\r\nX\r\n$3\r\na b\r\n$3\r\nc d\r\n$1\r\n1\r\n$0\r\n\r\n"; got != want {
+		t.Errorf("Command() = %q, want %q", got, want)
+	}
+}
+
+// failures counts the failed checks of a test.
+type failures struct {
+	testing.TB
+	count int
+}
+
+func (f *failures) Fatalf(string, ...any) { f.count++ }
+
+func TestClient_ChecksFailOnAWrongReply(t *testing.T) {
+	for name, check := range map[string]func(c *Client){
+		"Want":         func(c *Client) { c.Want("+OK", "PING") },
+		"WantNext":     func(c *Client) { c.WantNext("+first", "+second", Any) },
+		"WantWords":    func(c *Client) { c.WantWords("OK", "PING") },
+		"WantMessages": func(c *Client) { c.WantMessages("second") },
+		"WantClosed":   func(c *Client) { c.WantClosed() },
+		"Int":          func(c *Client) { c.Int("PING") },
+		"Pipelined":    func(c *Client) { c.Pipelined(func(p *Pipeline) { p.Want("+OK", "PING") }) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			conn, server := net.Pipe()
+			defer conn.Close()
+			go io.Copy(io.Discard, server)
+			go io.WriteString(server, "+first\r\n+second\r\n")
+			failed := &failures{TB: t}
+			check(New(failed, conn))
+			if failed.count != 1 {
+				t.Errorf("%s failed %d times, want once", name, failed.count)
+			}
+		})
+	}
+}

@@ -1,0 +1,142 @@
+package resptest
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// Check ends the test unless replies consists of exactly the wanted ones.
+func Check(t testing.TB, replies string, want ...any) {
+	t.Helper()
+	if !Match(replies, want...) {
+		t.Fatalf("got the replies %.400q, want %.400s", replies, fmt.Sprint(want))
+	}
+}
+
+// Want executes a command and checks its reply.
+func (c *Client) Want(want any, command ...any) {
+	c.T.Helper()
+	c.check(command, c.Do(command...), want)
+}
+
+func (c *Client) check(command []any, reply string, want any) {
+	c.T.Helper()
+	if !Match(reply, want) {
+		c.T.Fatalf("%.200s returned %.400q, want %.400s", fmt.Sprint(command), reply, fmt.Sprint(want))
+	}
+}
+
+// WantNext checks the next replies or messages.
+func (c *Client) WantNext(want ...any) {
+	c.T.Helper()
+	for _, w := range want {
+		Check(c.T, c.Receive(), w)
+	}
+}
+
+// Next returns the [Format] of the next reply, which must not be lost.
+func (c *Client) Next() string {
+	c.T.Helper()
+	reply, err := c.TryReceive()
+	if err != nil {
+		c.T.Fatalf("reading a reply: %v", err)
+	}
+	return Format(reply)
+}
+
+// Int executes a command whose reply must be a number.
+func (c *Client) Int(command ...any) int {
+	c.T.Helper()
+	reply := c.Do(command...)
+	n, err := strconv.Atoi(Format(reply))
+	if err != nil {
+		c.T.Fatalf("%.200s returned %.400q, want a number", fmt.Sprint(command), reply)
+	}
+	return n
+}
+
+// WantClosed discards replies until the server closes the connection.
+func (c *Client) WantClosed() {
+	c.T.Helper()
+	if n, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
+		c.T.Fatalf("the connection is still open after %v and %d bytes", c.Timeout, n)
+	}
+}
+
+// Pipeline collects the commands of [Client.Pipelined].
+type Pipeline struct {
+	commands [][]any
+	wants    []any
+}
+
+// Want adds a command and the reply that it must get.
+func (p *Pipeline) Want(want any, command ...any) {
+	p.commands = append(p.commands, command)
+	p.wants = append(p.wants, want)
+}
+
+// Pipelined sends the commands that add collects with one write, and then checks their replies.
+func (c *Client) Pipelined(add func(p *Pipeline)) {
+	c.T.Helper()
+	var p Pipeline
+	add(&p)
+	var input strings.Builder
+	for _, command := range p.commands {
+		input.WriteString(encode(command))
+	}
+	c.SendRaw(input.String())
+	for i, command := range p.commands {
+		c.check(command, c.Receive(), p.wants[i])
+	}
+}
+
+// Words executes a command, and returns the [Words] of its reply. It sets push messages aside in Pushes.
+func (c *Client) Words(command ...any) string {
+	reply := c.Do(command...)
+	for reply[0] == '>' {
+		c.Pushes = append(c.Pushes, Words(reply))
+		reply = c.Receive()
+	}
+	return Words(reply)
+}
+
+// WantWords checks the result of [Client.Words]. It suits connections that get push messages at any time.
+func (c *Client) WantWords(want string, command ...any) {
+	c.T.Helper()
+	if got := c.Words(command...); got != want {
+		c.T.Fatalf("%.200s returned %.400q, want %.400q", fmt.Sprint(command), got, want)
+	}
+}
+
+// Until waits for a message or reply with these [Words], and returns the words of those before it. It
+// starts with Pushes.
+func (c *Client) Until(want string) (before []string) {
+	c.T.Helper()
+	for !slices.Contains(c.Pushes, want) {
+		message, err := c.TryReceive()
+		if err != nil {
+			c.T.Fatalf("waiting for %q after %q: %v", want, c.Pushes, err)
+		}
+		c.Pushes = append(c.Pushes, Words(message))
+	}
+	i := slices.Index(c.Pushes, want)
+	before = slices.Clip(c.Pushes[:i])
+	c.Pushes = c.Pushes[i+1:]
+	return before
+}
+
+// WantMessages checks the [Words] of the next messages or replies. It starts with Pushes.
+func (c *Client) WantMessages(want ...string) {
+	c.T.Helper()
+	for _, message := range want {
+		if before := c.Until(message); len(before) > 0 {
+			c.T.Fatalf("got %q before %q", before, message)
+		}
+	}
+}
