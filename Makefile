@@ -12,6 +12,7 @@ FROM        ?= 3a7ece03
 PREFIX      ?= /usr/local
 ARGS        ?=
 RUN         ?= .
+PACKAGES    ?= ./...
 ROWS        ?= all
 ROUNDS      ?= 5
 SEED        ?= 0
@@ -28,6 +29,10 @@ CONTAINERS  ?= $(CURDIR)/dist/containers
 COMPOSE     ?= $(CURDIR)/dist/compose
 PROGRAMS    ?= $(CURDIR)/dist/programs
 ACTIONLINT  ?= $(CURDIR)/dist/actionlint
+
+# go test succeeds if it finds no test. These commands fail then.
+REQUIRE_TESTS = scripts/require-tests.sh
+TEST          = $(REQUIRE_TESTS) $(GO) test
 
 INSTALLED  = $(DESTDIR)$(PREFIX)
 MONITORING = $(addprefix packaging/monitoring/,prometheus.yml vegadb-rules.yml grafana-dashboard.json)
@@ -91,12 +96,16 @@ lint-workflows: $(ACTIONLINT)/bin/actionlint ## actionlint on the GitHub workflo
 vulncheck: ## known vulnerabilities in Go and the dependencies (downloads Go's vulnerability database)
 	$(GO) run $(GOVULNCHECK) ./...
 
+.PHONY: test-integration
+test-integration: ## go test ./... and the tests of whole servers and programs (PACKAGES=./test/embedded RUN=Scan_)
+	$(TEST) -tags integration $(if $(filter-out .,$(RUN)),-run '$(RUN)') $(ARGS) $(PACKAGES)
+
 .PHONY: check
-check: lint test-race ## beside `go test ./...`: lint, the race detector, assertions, the other modules, the simulator with 200 clusters; all with fixed seeds
-	$(GO) test -tags invariants,long ./internal/storage/... ./internal/cluster/... ./internal/node
-	$(GO) -C bench test ./...
+check: lint test-race ## beside test-integration: lint, the race detector, assertions, the other modules, the simulator with 200 clusters; all with fixed seeds
+	$(TEST) -tags invariants,long ./internal/storage/... ./internal/cluster/... ./internal/node
+	$(GO) -C bench test -count=1 ./...
 	$(GO) -C examples/opentelemetry test ./...
-	$(GO) test -tags simulator ./sim/seeded ./sim/runner ./lab/...
+	$(TEST) -tags simulator ./sim/seeded ./sim/runner ./lab/...
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants -from 1"
 
 .PHONY: check-all
@@ -104,30 +113,31 @@ check: lint test-race ## beside `go test ./...`: lint, the race detector, assert
 check-all: TIMED_TEST := ManyKeys_DelayNoWrite
 check-all: export RAPID_SEED := $(or $(RAPID_SEED),$(shell date +%s))
 check-all: check test-packaging test-container test-browser ## before a release: check, packaging, the container image, browsers, the long form of the tests and the exercises, with fresh seeds
-	$(GO) test -count=1 -timeout 1h -tags long -skip '$(TIMED_TEST)' ./...
-	$(GO) test -count=1 -timeout 1h -tags long -run '$(TIMED_TEST)' ./test/embedded
+	$(TEST) -count=1 -timeout 1h -tags long -skip '$(TIMED_TEST)' ./...
+	$(TEST) -count=1 -timeout 1h -tags long -run '$(TIMED_TEST)' ./test/embedded
 	$(GO) run ./sim/mutants/run $$(grep -oh 'mutants/run -v [a-z-]*' docs/tour.md lab/lessons/*.md | cut -d' ' -f3 | sort -u)
 	$(MAKE) sim SEEDS=200 WORKERS=2 ARGS="-tags invariants"
 
 .PHONY: test-race
 test-race: ## the packages with most concurrency under the race detector (needs a C compiler; RACE=./... for all)
-	CGO_ENABLED=1 $(GO) test -race -tags invariants -timeout 30m $(RACE)
-	CGO_ENABLED=1 $(GO) test -race -tags invariants -run LargeValues ./test/embedded
-	CGO_ENABLED=1 $(GO) test -race -tags invariants -run 'Writers|Copies|WhatStays|AtOnce' ./internal/storage/store
+	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -timeout 30m $(RACE)
+	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run LargeValues ./test/embedded
+	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run 'Writers|Copies|Remaining|AtOnce' ./internal/storage/store
 
 .PHONY: test-cluster
 test-cluster: ## built servers under kills, cut networks and bad disks, TIME for each test (RUN=Undo_ TIME=2m SEED=1; RUN=Replicas_ ARGS="-scripts 100000"); Linux, root, iproute2
 	@for tool in ip mkfs.ext4 fsfreeze; do command -v $$tool >/dev/null || { echo "test-cluster needs $$tool (packages iproute2, e2fsprogs, util-linux)"; exit 1; }; done
-	VEGADB_TEST_REQUIRE=1 $(GO) test -count=1 -timeout 0 -v ./internal/testkit/clustertest -run '$(RUN)'
-	VEGADB_TEST_REQUIRE=1 $(GO) test -tags long -count=1 -timeout 0 -v -p 1 -parallel 1 ./test/faults -lasting $(TIME) -seed $(SEED) -run '$(RUN)' $(ARGS)
+	VEGADB_TEST_REQUIRE=1 $(REQUIRE_TESTS) sh -c "\
+		$(GO) test -tags integration -count=1 -timeout 0 -v ./internal/testkit/clustertest ./test/processes -run '$(RUN)' && \
+		$(GO) test -tags long -count=1 -timeout 0 -v -p 1 -parallel 1 ./test/faults -lasting $(TIME) -seed $(SEED) -run '$(RUN)' $(ARGS)"
 
 .PHONY: test-upgrade
 test-upgrade: ## a rolling upgrade from the build of another commit: with kills, new commands and a rollback, then as docs/operations.md describes it (FROM=3a7ece03; Linux, root, iproute2)
 	@dir="$$(mktemp -d)"; trap 'rm -rf "$$dir"' EXIT; \
 	git archive --output "$$dir/source.tar" $(FROM) && tar -xf "$$dir/source.tar" -C "$$dir" && \
 	(cd "$$dir" && CGO_ENABLED=0 $(GO) build -o . ./cmd/vega-server ./cmd/vega-client ./cmd/vega-router) && \
-	$(GO) test -tags long -count=1 -timeout 30m -v ./test/faults -run RollingUpgrade -older "$$dir/vega-server" -seed $(SEED) && \
-	$(GO) test -tags operations,upgrade -count=1 -timeout 30m -v ./test/operations -run Upgrade_ -older "$$dir"
+	$(TEST) -tags long -count=1 -timeout 30m -v ./test/faults -run RollingUpgrade -older "$$dir/vega-server" -seed $(SEED) && \
+	$(TEST) -tags operations,upgrade -count=1 -timeout 30m -v ./test/operations -run Upgrade_ -older "$$dir"
 
 .PHONY: test-browser
 test-browser: ## the console and the laboratory in Chromium, every experiment to its verdict; it installs Chromium on Debian (root) if there is none
@@ -138,12 +148,12 @@ test-browser: ## the console and the laboratory in Chromium, every experiment to
 .PHONY: test-packaging
 test-packaging: ## the release, the alerts in a real Prometheus, every command of docs/operations.md, and the pods for Kubernetes (Debian, root, iproute2, micromamba)
 	$(GO) vet -tags release ./test/release
-	$(GO) test -count=1 -timeout 30m -tags release ./test/release
+	$(TEST) -count=1 -timeout 30m -tags release ./test/release
 	@command -v prometheus >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq prometheus; }
 	cd packaging/monitoring && promtool check config --syntax-only prometheus.yml && promtool test rules vegadb-rules-test.yml
-	$(GO) test -count=1 -tags prometheus ./packaging/monitoring
+	$(TEST) -count=1 -tags prometheus ./packaging/monitoring
 	$(GO) vet -tags operations ./test/operations
-	$(GO) test -count=1 -timeout 30m -tags operations ./test/operations
+	$(TEST) -count=1 -timeout 30m -tags operations ./test/operations
 	$(GO) -C test/kubernetes vet ./...
 	$(GO) -C test/kubernetes test -count=1 -timeout 30m ./...
 
@@ -156,8 +166,9 @@ $(REDIS_7)/bin/redis-server:
 
 .PHONY: test-redis
 test-redis: $(REDIS)/bin/redis-server $(REDIS_7)/bin/redis-server ## CHECKS generated commands and scripts in VegaDB and in real servers of Redis (SEED=1234 CHECKS=1; RUN=Commands_; NODES=3: in a cluster; micromamba)
-	REDIS_SERVER=$(REDIS)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis -v ./test/differential -sequences $(CHECKS) -seed $(SEED) -nodes $(NODES) -run '$(RUN)'
-	REDIS_SERVER=$(REDIS_7)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis ./internal/script -rapid.checks $(CHECKS) -nodes $(NODES) -run '$(RUN)'
+	$(REQUIRE_TESTS) sh -c "\
+		REDIS_SERVER=$(REDIS)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis -v ./test/differential -sequences $(CHECKS) -seed $(SEED) -nodes $(NODES) -run '$(RUN)' && \
+		REDIS_SERVER=$(REDIS_7)/bin/redis-server $(GO) test -count=1 -timeout 0 -tags redis ./internal/script -rapid.checks $(CHECKS) -nodes $(NODES) -run '$(RUN)'"
 
 $(COMPOSE)/bin/docker-compose:
 	micromamba create -y -q -p $(COMPOSE) -c conda-forge docker-compose
@@ -165,7 +176,7 @@ $(COMPOSE)/bin/docker-compose:
 .PHONY: test-container
 test-container: $(REDIS)/bin/redis-server $(COMPOSE)/bin/docker-compose ## build the container image, start it as 13 public projects start Redis, and run the compose files (RUN=Compose_; Debian, root, micromamba)
 	test/container/build.sh $(CONTAINERS)
-	$(GO) test -count=1 -timeout 30m -tags container -v ./test/container -run '$(RUN)' \
+	$(TEST) -count=1 -timeout 30m -tags container -v ./test/container -run '$(RUN)' \
 		-podman $(CONTAINERS)/podman -redis $(REDIS)/bin/redis-server -compose $(COMPOSE)/bin/docker-compose
 
 $(OLD_SERVERS)/node:
@@ -178,22 +189,22 @@ $(SEAWEED)/bin/weed:
 test-migrate: $(OLD_SERVERS)/node ## VegaDB exchanges KEYS keys with real servers of Redis and Valkey (OLD), follows them while connections break, and replaces them (CHECKS, SEED; micromamba, npm)
 	for s in $(OLD); do test -d $(OLD_SERVERS)/$$s || micromamba create -y -q -p $(OLD_SERVERS)/$$s -c conda-forge $$s || exit 1; done
 	MIGRATE_SERVERS=$$(for s in $(OLD); do printf %s: $(OLD_SERVERS)/$$s/bin/$${s%%=*}; done) \
-	MIGRATE_NODE_MODULES=$(OLD_SERVERS)/node/node_modules $(GO) test -count=1 -timeout 0 -tags redis -v ./test/differential \
+	MIGRATE_NODE_MODULES=$(OLD_SERVERS)/node/node_modules $(TEST) -count=1 -timeout 0 -tags redis -v ./test/differential \
 		-run 'Follow|Switch|Files|EveryKeyMoves' -sequences $(CHECKS) -seed $(SEED) -keys $(KEYS) $(ARGS)
 
 .PHONY: test-s3
 test-s3: $(SEAWEED)/bin/weed ## backups and an archive in a real SeaweedFS, with cut connections and damaged objects (micromamba installs it in SEAWEED if it is missing)
-	WEED=$(SEAWEED)/bin/weed $(GO) test -count=1 -tags seaweedfs -v ./internal/tools/backup/s3
+	WEED=$(SEAWEED)/bin/weed $(TEST) -count=1 -tags seaweedfs -v ./internal/tools/backup/s3
 
 .PHONY: test-valkey
 test-valkey: ## Valkey's own tests, which scripts/valkey-suite.sh installs in VALKEY (Debian, micromamba, tclsh; FILES="type/hash type/zset" ONLY=name; NODES=3: a cluster with 12 partitions)
 	@command -v tclsh >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq tcl; }
 	scripts/valkey-suite.sh $(VALKEY)
-	VALKEY_SUITE=$(VALKEY) $(GO) test -count=1 -timeout 0 -tags valkey -v ./test/valkey -files '$(FILES)' -only '$(ONLY)' -nodes $(NODES)
+	VALKEY_SUITE=$(VALKEY) $(TEST) -count=1 -timeout 0 -tags valkey -v ./test/valkey -files '$(FILES)' -only '$(ONLY)' -nodes $(NODES)
 
 .PHONY: test-goredis
 test-goredis: ## the tests of the library go-redis, on one node and on a cluster (AT=node or cluster; ONLY=name)
-	$(GO) test -count=1 -timeout 0 -tags goredis -v ./test/goredis -at '$(AT)' -only '$(ONLY)' $(ARGS)
+	$(TEST) -count=1 -timeout 0 -tags goredis -v ./test/goredis -at '$(AT)' -only '$(ONLY)' $(ARGS)
 
 .PHONY: programs
 programs: ## real programs that people run on Redis, on one node, on a cluster, and while one grows into the other (ARGS="bullmq celery-tasks"; ARGS="--addr HOST:PORT": on a Redis; Debian, micromamba, cc)
@@ -217,7 +228,7 @@ sim: ## simulated clusters: SEEDS of them, or fresh ones for TIME, in WORKERS pr
 # Not in the list, because it takes minutes and up to 14 GiB: see docs/scaling.md.
 .PHONY: sim-scale
 sim-scale:
-	$(GO) test -count=1 -timeout 0 -v -tags simulator,scale -run '^TestScale_' ./sim/runner
+	$(TEST) -count=1 -timeout 0 -v -tags simulator,scale -run '^TestScale_' ./sim/runner
 
 .PHONY: mutants
 mutants: ## put each known bug into the product, and check that its test fails (ARGS="-v NAME", "-seeds 50" or "-update-docs")

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/sources"
 	"github.com/prakashpandey/vegadb/internal/testkit/testports"
 )
 
@@ -41,8 +42,8 @@ func steps(t *testing.T) []string {
 	return folders
 }
 
-// sources returns the Go files in and below dir, without tests.
-func sources(t *testing.T, dir string) (paths []string) {
+// goFiles returns the Go files in and below dir, without tests.
+func goFiles(t *testing.T, dir string) (paths []string) {
 	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
 			paths = append(paths, path)
@@ -75,7 +76,7 @@ func linesOfCode(t *testing.T, paths []string) (total int) {
 func TestCourse_HasAtMost1500LinesInEachPart(t *testing.T) {
 	var partOne, partTwo []string
 	for _, step := range steps(t)[:9] {
-		partOne = append(partOne, sources(t, step)...)
+		partOne = append(partOne, goFiles(t, step)...)
 	}
 	wholeFile := regexp.MustCompile(`\{\d+, "(.+)", "(.+)", ""\}`)
 	for _, row := range wholeFile.FindAllStringSubmatch(read(t, "exercise/steps.go"), -1) {
@@ -92,7 +93,7 @@ func TestCourse_HasAtMost1500LinesInEachPart(t *testing.T) {
 
 func TestSteps_BuildOnEarlierOnesAndAtFirstOnlyOnTheStandardLibrary(t *testing.T) {
 	for i, step := range steps(t) {
-		for _, path := range sources(t, step) {
+		for _, path := range goFiles(t, step) {
 			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
 			if err != nil {
 				t.Fatal(err)
@@ -132,7 +133,7 @@ func TestPages_QuoteTheSource(t *testing.T) {
 		for _, excerpt := range excerpts {
 			pattern := regexp.MustCompile("(?m)^" + gap.ReplaceAllString(regexp.QuoteMeta(excerpt), `(.*\n)*?`))
 			found := false
-			for _, path := range sources(t, ".") {
+			for _, path := range goFiles(t, ".") {
 				found = found || pattern.MatchString(read(t, path))
 			}
 			if !found {
@@ -144,7 +145,7 @@ func TestPages_QuoteTheSource(t *testing.T) {
 
 func TestPages_NameOnlyCodeThatExists(t *testing.T) {
 	var code strings.Builder
-	for _, path := range sources(t, ".") {
+	for _, path := range goFiles(t, ".") {
 		code.WriteString(read(t, path))
 	}
 	name := regexp.MustCompile("`([a-zA-Z]\\w*(?:\\.\\w+)+|[a-zA-Z]*[a-z][A-Z]\\w*)[`(]") // a.b, or camel case
@@ -162,6 +163,9 @@ func TestPages_NameOnlyCodeThatExists(t *testing.T) {
 //
 // Output that differs from run to run is in blocks marked "text". That is all of step 9, which has kill_test.go.
 func TestPages_ShowTheRealOutput(t *testing.T) {
+	if err := sources.Track(".", "./..."); err != nil {
+		t.Fatal(err)
+	}
 	bin := t.TempDir()
 	build := exec.Command("go", "build", "-o", bin)
 	repeatable := append(steps(t)[:8], "14-gossip")

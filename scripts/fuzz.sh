@@ -20,14 +20,17 @@ while read -r package dir; do
 	for target in $(grep -hoE '^func Fuzz[A-Za-z0-9_]+' "$dir"/*_test.go 2>/dev/null | cut -d' ' -f2); do
 		targets=$((targets + 1))
 		echo "fuzz $target  ($package, $time)"
-		if ! go test -run '^$' -fuzz "^${target}\$" -fuzztime "$time" "$package" >"$log" 2>&1 </dev/null; then
+		if ! go test -tags integration -run '^$' -fuzz "^${target}\$" -fuzztime "$time" "$package" >"$log" 2>&1 </dev/null; then
 			if grep -q 'Failing input written to' "$log" || ! grep -q 'context deadline exceeded' "$log"; then
 				cat "$log"
 				failed=$((failed + 1))
 			fi
+		elif ! grep -q '^fuzz: elapsed' "$log"; then
+			echo "$target did not run: does it need a build tag?"
+			failed=$((failed + 1))
 		fi
 	done
-done < <(go list -f '{{.ImportPath}} {{.Dir}}' "${packages[@]}")
+done < <(go list -tags integration -f '{{.ImportPath}} {{.Dir}}' "${packages[@]}")
 
 echo "fuzz: $targets targets, $failed failed"
 [ "$failed" -eq 0 ]

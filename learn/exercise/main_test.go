@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/sources"
 )
 
 // inCopy moves the test into a copy of the folder learn, and returns the root of the real repository.
@@ -72,6 +74,9 @@ func TestExercise_LeavesCodeThatCompilesAndATestThatHelps(t *testing.T) {
 		14: "must send its state to exactly one other node",
 	}
 	root := inCopy(t)
+	if err := sources.Track(root, "-test", "./learn/..."); err != nil {
+		t.Fatal(err)
+	}
 	for _, s := range steps {
 		number := fmt.Sprint(s.number)
 		file := s.path(s.file)

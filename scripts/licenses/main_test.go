@@ -4,9 +4,13 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/licenses"
+	"github.com/prakashpandey/vegadb/internal/testkit/sources"
 )
 
 func TestLicenses_ProgramsCarryTheLicencesOfTheirLibraries(t *testing.T) {
+	if err := sources.Track("../..", "./cmd/..."); err != nil {
+		t.Fatal(err)
+	}
 	want, err := collect("../..")
 	if err != nil {
 		t.Fatal(err)

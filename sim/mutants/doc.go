@@ -11,6 +11,8 @@
 //	+++ b/internal/cluster/statemachine/apply.go
 //	@@ ...
 //
+// For an integration test, write -tags integration before -run.
+//
 // The test must fail with the patch. The line Simulator is optional: it has the flags of the simulated
 // clusters that find the bug soonest. The command in the folder run checks both, without changing the source.
 // To study a bug in an editor or a debugger, use git apply, and afterwards git apply -R.

@@ -18,6 +18,7 @@ type Mutant struct {
 	Text      string   // of its file
 	Test      string   // the name of a test that fails with the bug
 	Package   string   // of that test, such as ./internal/node
+	Tag       string   // the build tag that the test needs, or ""
 	Simulator []string // flags of the simulator; nil if no simulated cluster is known to find the bug
 
 	root  string
@@ -25,7 +26,7 @@ type Mutant struct {
 }
 
 // header matches a patch up to its diff.
-var header = regexp.MustCompile(`^(?:.+\n)+\nTest: go test -run (\w+) (\./\S+)\n(?:Simulator: (.+)\n)?\n`)
+var header = regexp.MustCompile(`^(?:.+\n)+\nTest: go test (?:-tags (\w+) )?-run (\w+) (\./\S+)\n(?:Simulator: (.+)\n)?\n`)
 
 // Load reads all mutants of the module in the folder root, in the order of their names.
 func Load(root string) (all []*Mutant, err error) {
@@ -52,10 +53,11 @@ func (m *Mutant) parse() (err error) {
 	if fields == nil {
 		return errors.New("the header is not as in sim/mutants/doc.go")
 	}
-	m.Test = fields[1]
-	m.Package = fields[2]
-	if fields[3] != "" {
-		m.Simulator = strings.Fields(fields[3])
+	m.Tag = fields[1]
+	m.Test = fields[2]
+	m.Package = fields[3]
+	if fields[4] != "" {
+		m.Simulator = strings.Fields(fields[4])
 	}
 	m.hunks, err = parseDiff(strings.TrimPrefix(m.Text, fields[0]))
 	return err

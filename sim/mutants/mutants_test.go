@@ -1,6 +1,7 @@
 package mutants
 
 import (
+	"go/build"
 	"go/parser"
 	"go/token"
 	"maps"
@@ -41,11 +42,24 @@ func contain(t *testing.T, pattern, expression string) bool {
 	})
 }
 
+// runsItsTest reports whether the command in a mutant's header would find its test.
+func runsItsTest(t *testing.T, m *Mutant) bool {
+	t.Helper()
+	linux := build.Default
+	linux.GOOS = "linux"
+	linux.BuildTags = []string{m.Tag}
+	pkg, err := linux.ImportDir(filepath.Join(root, m.Package), 0)
+	return err == nil && slices.ContainsFunc(append(pkg.TestGoFiles, pkg.XTestGoFiles...), func(file string) bool {
+		return contain(t, m.Package+"/"+file, "func "+m.Test+`\(`)
+	})
+}
+
 func TestPatches_ApplyAndNameATestThatExists(t *testing.T) {
 	for _, m := range load(t) {
 		patch := Folder + "/" + m.Name + ".patch"
-		if !contain(t, m.Package+"/*_test.go", "func "+m.Test+`\(`) {
-			t.Errorf("%s: %s has no %s. Name the test that finds this bug now.", patch, m.Package, m.Test)
+		if !runsItsTest(t, m) {
+			t.Errorf("%s: with the build tag %q, %s has no %s. Name the test that finds this bug now.",
+				patch, m.Tag, m.Package, m.Test)
 		}
 		files, err := m.Apply()
 		if err != nil {

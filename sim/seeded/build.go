@@ -19,6 +19,7 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/testkit/sources"
 )
 
 // ErrUnsupported is returned by Build if this package does not know the runtime of the installed Go.
@@ -84,7 +85,7 @@ func build(ctx context.Context, env, tags []string, replace map[string]string, a
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s with the seeded runtime: %w\n%s", args[len(args)-1], err, text)
 	}
-	return nil
+	return sources.Track("", "-tags", strings.Join(tags, ","), args[len(args)-1])
 }
 
 // awaitOtherBuilds returns a lock that makes other builds wait; nil if there can be none. Go's cache shares only

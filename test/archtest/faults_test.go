@@ -84,7 +84,7 @@ func TestFaults_EachFaultHasTestsAndACommandThatRunsThem(t *testing.T) {
 }
 
 func TestFaults_FaultThatIsMissingOrUnprovedIsNoticed(t *testing.T) {
-	packages := map[string][]string{"TestTorn": {"internal/node"}, "TestLost": {"test"}}
+	packages := map[string][]string{"TestTorn": {"internal/node"}, "TestLost": {"test/faults"}}
 	var rows strings.Builder
 	rows.WriteString("| fault | guarantee | test | command |\n| --- | --- | --- | --- |\n")
 	for i := range faults {

@@ -59,10 +59,12 @@ func withLargeValues(c *vegadb.Config) { c.MaxValueBytes = vegadb.DefaultConfig(
 
 func TestSuite_PassesExceptForTheListedTests(t *testing.T) {
 	program, dir := buildSuite(t)
+	found := false
 	for _, place := range places {
 		if *at != "" && *at != place.name {
 			continue
 		}
+		found = true
 		t.Run(place.name, func(t *testing.T) {
 			address := *server
 			if address == "" {
@@ -70,6 +72,9 @@ func TestSuite_PassesExceptForTheListedTests(t *testing.T) {
 			}
 			judge(t, runSuite(t, program, dir, address), readExceptions(t, place.name))
 		})
+	}
+	if !found {
+		t.Errorf("-at is %q, want node or cluster", *at)
 	}
 }
 

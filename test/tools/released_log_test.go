@@ -34,7 +34,7 @@ import (
 // testdata/logs/N.zip has a data directory without a snapshot, which the real server of the release with
 // cluster version N has written, and the data that this server had. Never record a published one again.
 //
-//	go test ./test/tools -run ReleasedLog_ -record-log /path/to/vega-server
+//	go test -tags integration ./test/tools -run ReleasedLog_ -record-log /path/to/vega-server
 //
 // The server gets the conformance cases of all types, valid or not, and moreWrites. After each write,
 // COPY saves the keys in another database, so the final data shows the result of every single write.

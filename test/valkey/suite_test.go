@@ -92,6 +92,9 @@ func TestSuite_WhatPassesOnValkeyPasses(t *testing.T) {
 			possible += count
 		})
 	}
+	if possible == 0 {
+		t.Errorf("no test of %q matches %q and passes on Valkey", *files, *only)
+	}
 	t.Logf("%d of %d tests pass", passed, possible)
 }
 

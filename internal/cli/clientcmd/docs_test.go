@@ -43,7 +43,7 @@ func TestHelp_IsAsReviewed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(golden) != all.String() {
-		t.Errorf("the help differs from %s; if it is meant to: go test ./internal/cli/clientcmd -update", name)
+		t.Errorf("the help differs from %s; if it is meant to: go test -tags integration ./internal/cli/clientcmd -update", name)
 	}
 }
 

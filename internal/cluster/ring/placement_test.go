@@ -342,19 +342,27 @@ func TestPlace_IsMoreEvenThanTheCircleAloneAndMovesNoMoreThanItMust(t *testing.T
 	}
 }
 
-// Run with -v for the figures of docs/decisions.
+// The figures for 20 nodes are those of docs/decisions/0009-placement.md.
 func TestPlacement_HasTheDocumentedFigures(t *testing.T) {
-	for _, n := range []int{3, 4, 6, 10, 20, 50} {
-		const partitions, replicas = 256, 3
-		members := equals(n+1, 1)
-		before := Place(members[:n], partitions, replicas, nil)
-		held, firsts := counts(before)
-		after := Place(members, partitions, replicas, before)
-		heldAfter, _ := counts(after)
-		left := Place(members[1:], partitions, replicas, after)
-		t.Logf("%2d nodes: replicas %d to %d, firsts %d to %d; one joins: %d of %d move (1/%d is %d), %d firsts; one of %d leaves with %d: %d move",
-			n, least(held), most(held), least(firsts), most(firsts), moved(before, after), partitions*replicas, n+1,
-			partitions*replicas/(n+1), firstsMoved(before, after), n+1, heldAfter[members[0].ID], moved(after, left))
+	const partitions, replicas = 256, 3
+	for _, c := range []struct{ nodes, least, most int }{
+		{3, 192, 192}, {4, 153, 154}, {6, 109, 110}, {10, 69, 70}, {20, 36, 37}, {50, 15, 16},
+	} {
+		members := equals(c.nodes+1, 1)
+		before := Place(members[:c.nodes], partitions, replicas, nil)
+		joined := Place(members, partitions, replicas, before)
+		if got := moved(before, joined); got != c.least {
+			t.Errorf("a node joins %d others: %d replicas move, want its %d", c.nodes, got, c.least)
+		}
+		held, _ := counts(joined)
+		if least(held) != c.least || most(held) != c.most {
+			t.Errorf("%d nodes hold %d to %d replicas each, want %d to %d",
+				len(members), least(held), most(held), c.least, c.most)
+		}
+		left := Place(members[1:], partitions, replicas, joined)
+		if got, want := moved(joined, left), held[members[0].ID]; got != want {
+			t.Errorf("a node leaves %d others: %d replicas move, want its %d", c.nodes, got, want)
+		}
 	}
 }
 

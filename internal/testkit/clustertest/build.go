@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
+	"github.com/prakashpandey/vegadb/internal/testkit/sources"
 )
 
 // The programs. Each is built when the first test needs it, and kept until Main returns.
@@ -78,7 +79,7 @@ func build(name, source string) (string, error) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build ./%s: %w\n%s", source, err, out)
 	}
-	return path, nil
+	return path, sources.Track(cmd.Dir, "-tags", tags, "./"+source)
 }
 
 // buildOnce returns a function that builds a program at its first call.

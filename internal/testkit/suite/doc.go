@@ -1,7 +1,13 @@
 // Package suite has what all tests share: a quick and a long form, a seed, and waiting for a condition.
 //
-// `go test ./...` runs the quick form. The build tag long selects the long form, which
-// `make check-all` runs.
+// The tests run in three forms, each of which includes the one before:
+//
+//	go test ./...           no build tag   unit tests, the course, and a few smoke tests
+//	make test-integration   integration    also the tests of whole servers and built programs
+//	make check-all          long           more rounds, larger data, and the slowest tests
+//
+// So an integration test has the constraint `integration || long`. Put it only on test files, so that
+// the first two forms share all compiled packages.
 //
 // A test that repeats something takes its count from [Size]:
 //

@@ -76,7 +76,7 @@ func (t *trials) runTest(m *mutants.Mutant, program string, replace map[string]s
 	}
 	// Neither vet nor debug information is worth its time here.
 	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", t.path("overlay.json"),
-		"-o", program, m.Package)
+		"-tags", m.Tag, "-o", program, m.Package)
 	if output, err := build.CombinedOutput(); err != nil {
 		return string(output), fmt.Errorf("the build fails: %w", err)
 	}

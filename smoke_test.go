@@ -1,0 +1,165 @@
+package vegadb_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prakashpandey/vegadb"
+	"github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// These tests prove the main job from end to end in go test ./..., on a simulated clock, network and
+// disk. The integration tests do the same with real processes.
+
+func TestNode_RecoversItsDataAfterAPowerCut(t *testing.T) {
+	onNetwork(t, func(t *testing.T, network *simnet.Network) {
+		m := newMachine(network, 1)
+		m.start(t)
+		db := connect(t, m)
+		writeKeys(t, db, "before")
+
+		m.cutPower()
+		m.start(t)
+		wantKeys(t, db, "before")
+	})
+}
+
+func TestCluster_SurvivesTheLossOfItsLeader(t *testing.T) {
+	onNetwork(t, func(t *testing.T, network *simnet.Network) {
+		var machines []*machine
+		for i := range 3 {
+			m := newMachine(network, i+1)
+			m.cfg.PeerAddr = m.host + ":8344"
+			if i > 0 {
+				m.cfg.Join = machines[0].cfg.PeerAddr
+			}
+			m.start(t)
+			machines = append(machines, m)
+		}
+		db := connect(t, machines...)
+		leader := awaitLeader(t, db, machines)
+		writeKeys(t, db, "before")
+
+		leader.cutPower()
+		wantKeys(t, db, "before")
+		writeKeys(t, db, "after")
+		wantKeys(t, db, "after")
+	})
+}
+
+func onNetwork(t *testing.T, test func(*testing.T, *simnet.Network)) {
+	synctest.Test(t, func(t *testing.T) {
+		network := simnet.New(1)
+		t.Cleanup(func() {
+			time.Sleep(time.Minute) // lets sleeping goroutines end
+			network.Close()
+		})
+		test(t, network)
+	})
+}
+
+// machine runs a node with one partition.
+type machine struct {
+	network *simnet.Network
+	host    string
+	disk    *vfs.Mem
+	cfg     vegadb.Config
+	node    *vegadb.Node // nil while the power is off
+}
+
+func newMachine(network *simnet.Network, number int) *machine {
+	host := fmt.Sprint("192.0.2.", number)
+	cfg := vegadb.DefaultConfig()
+	cfg.Addr = host + ":8342"
+	cfg.AdminAddr = ""
+	cfg.AllowNoAuth = true
+	cfg.DataDir = "/data"
+	cfg.Partitions = 1
+	cfg.LogSegmentBytes = 1 << 20
+	cfg.MaxValueBytes = 64 << 10
+	cfg.OnFatal = func(error) {} // a disk without power fails
+	return &machine{network: network, host: host, disk: vfs.NewMem(), cfg: cfg}
+}
+
+func (m *machine) start(t *testing.T) {
+	t.Helper()
+	m.cfg.Machine = &node.Machine{FS: m.disk, Network: m.network.Start(m.host)}
+	started, err := vegadb.Start(m.cfg)
+	if err != nil {
+		t.Fatalf("Start: %v", err)
+	}
+	m.node = started
+	t.Cleanup(m.cutPower)
+}
+
+// cutPower ends the node without a last message, and drops all that it has not synced to disk.
+func (m *machine) cutPower() {
+	if m.node == nil {
+		return
+	}
+	m.network.PowerOff(m.host)
+	m.disk = m.disk.CutPower(nil)
+	_ = m.node.Close(context.Background()) // only frees its goroutines and memory
+	m.node = nil
+}
+
+func connect(t *testing.T, machines ...*machine) *client.Client {
+	t.Helper()
+	options := client.Options{Timeout: time.Minute, Dial: machines[0].network.Start("192.0.2.9").DialContext}
+	for _, m := range machines {
+		options.Addresses = append(options.Addresses, m.cfg.Addr)
+	}
+	db, err := client.Open(t.Context(), options)
+	if err != nil {
+		t.Fatalf("Open: %v", err)
+	}
+	t.Cleanup(func() { db.Close() })
+	return db
+}
+
+// awaitLeader waits until each machine has a replica, and returns the leader.
+func awaitLeader(t *testing.T, db *client.Client, machines []*machine) *machine {
+	t.Helper()
+	var st wire.ClusterStatus
+	suite.Eventually(t, "each machine has a replica", func() bool {
+		st = wire.ClusterStatus{}
+		reply, err := db.Admin(t.Context(), (&wire.AdminRequest{Op: wire.AdminStatus}).Append(nil))
+		if err != nil || json.Unmarshal(reply, &st) != nil {
+			return false
+		}
+		return status.Converged(&st) == nil && len(st.Partitions[0].Voters) == len(machines)
+	})
+	leader := st.Nodes[slices.IndexFunc(st.Nodes, func(n wire.NodeStatus) bool { return n.Leads > 0 })]
+	return machines[slices.IndexFunc(machines, func(m *machine) bool { return m.cfg.Addr == leader.Addr })]
+}
+
+const smokeKeys = 50
+
+func writeKeys(t *testing.T, db *client.Client, value string) {
+	t.Helper()
+	for i := range smokeKeys {
+		if _, err := db.Put(t.Context(), fmt.Sprint("key:", i), []byte(value)); err != nil {
+			t.Fatalf("Put(key:%d): %v", i, err)
+		}
+	}
+}
+
+func wantKeys(t *testing.T, db *client.Client, want string) {
+	t.Helper()
+	for i := range smokeKeys {
+		if got, err := db.Get(t.Context(), fmt.Sprint("key:", i)); err != nil || string(got) != want {
+			t.Fatalf("Get(key:%d) = %q, %v, want %q", i, got, err, want)
+		}
+	}
+}

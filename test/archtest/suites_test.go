@@ -1,0 +1,96 @@
+package archtest
+
+import (
+	"go/build"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// mayLinkAServer lists the packages whose default tests may contain a whole server. Each of them
+// adds several seconds to go test ./..., and runs again after nearly every edit.
+const mayLinkAServer = ". vegadbtest test/sixways cli/servercmd learn/..."
+
+// defaultImports returns what each package imports without build tags, and what its tests import.
+func defaultImports(t *testing.T) (ofCode, ofTests map[string][]string) {
+	files, err := moduleFiles()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ofCode = map[string][]string{}
+	ofTests = map[string][]string{}
+	for _, f := range files {
+		included, err := build.Default.MatchFile(filepath.Split(filepath.Join(root, f.Path)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !included {
+			continue
+		}
+		imports := ofCode
+		if f.Test {
+			imports = ofTests
+		}
+		for _, path := range f.Imports {
+			name, _ := relative(path)
+			imports[f.Package] = append(imports[f.Package], name)
+		}
+	}
+	return ofCode, ofTests
+}
+
+func TestDefaultTests_LinkFewServersAndNoGoRedis(t *testing.T) {
+	ofCode, ofTests := defaultImports(t)
+	for pkg, imports := range ofTests {
+		linked := map[string]bool{}
+		for queue := append(imports, pkg); len(queue) > 0; queue = queue[1:] {
+			if next := queue[0]; !linked[next] {
+				linked[next] = true
+				queue = append(queue, ofCode[next]...)
+			}
+		}
+		if linked["github.com/redis/go-redis/v9"] {
+			t.Errorf("the tests of %s import go-redis: use resptest, or the build tag integration", pkg)
+		}
+		if linked["internal/app"] && !matches(mayLinkAServer, pkg) {
+			t.Errorf("the tests of %s contain a whole server: give them the build tag integration", pkg)
+		}
+	}
+}
+
+var (
+	runFlag       = regexp.MustCompile(` -run[ =]'?([^' \n]+)`)
+	requiresTests = regexp.MustCompile(`\$\((TEST|REQUIRE_TESTS)\)|require-tests\.sh`)
+)
+
+func TestTargets_FailIfTheySelectNoTest(t *testing.T) {
+	tests := slices.Collect(maps.Keys(testsOfModule(t)))
+	files, err := filepath.Glob(filepath.Join(root, ".github/workflows/*"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range append(files, filepath.Join(root, "Makefile"), filepath.Join(root, ".ci/run")) {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for command := range strings.Lines(strings.ReplaceAll(string(text), "\\\n", " ")) {
+			for _, flag := range runFlag.FindAllStringSubmatch(command, -1) {
+				if !requiresTests.MatchString(command) {
+					t.Errorf("%s: run this command with scripts/require-tests.sh: %s", file, command)
+				}
+				// The script cannot tell whether each alternative of a pattern has matched.
+				for pattern := range strings.SplitSeq(flag[1], "|") {
+					isVariable := strings.Contains(pattern, "$(")
+					if !isVariable && !slices.ContainsFunc(tests, regexp.MustCompile(pattern).MatchString) {
+						t.Errorf("%s: -run %s matches no test", file, pattern)
+					}
+				}
+			}
+		}
+	}
+}
