@@ -89,7 +89,7 @@ var mayImport = map[string]string{
 	"node/traffic": "cluster/coordinator cluster/crosspartition cluster/meta cluster/ring node/memory " +
 		"node/metagroup node/partition node/peers storage/store",
 
-	"node/snapshots": "cluster/... changelog command node/datadir node/metagroup node/partition " +
+	"node/snapshots": "cluster/... changelog command node/datadir node/memory node/metagroup node/partition " +
 		"node/peers node/recorder node/sideload storage/...",
 	"node/copies/...": "cluster/... changelog command node/datadir node/metagroup node/partition node/peers " +
 		"node/recorder node/snapshots node/standby storage/...",
@@ -99,7 +99,7 @@ var mayImport = map[string]string{
 	"node/catalog":  "cluster/meta command node/datadir node/metagroup node/partition node/peers node/standby",
 	"node/admin":    "cluster/... node/catalog node/members node/metagroup node/peers node/verifier",
 	"node/verifier": "cluster/meta cluster/ring command node/metagroup node/partition node/peers storage/...",
-	"node/replicas": "cluster/... node/datadir node/metagroup node/partition node/peers node/sideload " +
+	"node/replicas": "cluster/... command node/datadir node/metagroup node/partition node/peers node/sideload " +
 		"node/split/fork storage/...",
 	"node/metagroup": "cluster/... command",
 	"node/peers":     "cluster/... node/datadir node/metagroup",

@@ -32,7 +32,7 @@ var messages = []struct{ dir, names string }{
 	{"internal/node/members", `^(clusterInfo|verdict|joinReply|peerInfo)$`},
 	{"internal/node/replicas", `^(damagedBytes|transferRequest)$`},
 	{"internal/node/verifier", `^(hashRequest|hashReply)$`},
-	{"internal/node/snapshots", `^transferHeader$`},
+	{"internal/node/snapshots", `^(transferHeader|RoomRequest|roomReply)$`},
 	{"internal/cluster/raftgroup", `^(isPeerMessage$|msg[A-Z]|type[A-Z]|Record[A-Z][a-z]+$|roundEntry$)`},
 	{"internal/cluster/meta", `^(newOps|envelope|CommandVersion|StateVersion|Describe|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Remove|Forget|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|SetLibraries|Library|SetReplicas|Replica|StartVerification|RecordHashes|ReplicaHash|ReplaceReplica|AddScript|FlushScripts)$`},
 	{"internal/cluster/statemachine", `^stateFormat$`},

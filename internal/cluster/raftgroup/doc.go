@@ -75,6 +75,7 @@
 //	the loop         loop, inbox, full_disk
 //	the groups       host, replica, effects, receive, ordered, status, stats, memlog
 //	bad networks     impeded: a leader that cannot commit steps down, although its heartbeats arrive
+//	bad followers    stuck: a follower answers heartbeats, but takes no entries
 //	reads            reads, lease
 //	membership       configuration, reconfigure, snapshots
 //	formats          records, hardstate, message

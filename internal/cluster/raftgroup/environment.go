@@ -3,6 +3,8 @@ package raftgroup
 import (
 	"context"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
@@ -20,6 +22,9 @@ type Environment struct {
 	Disk       DiskMonitor
 	// Snapshots may be nil only if every replica keeps its whole log in memory, as a Member does.
 	Snapshots Snapshots
+	// AdmitEntries returns how many of a leader's entries a follower has memory for. commit is the leader's
+	// commit index. The leader sends the other entries again. It is not called for the meta group.
+	AdmitEntries func(group uint32, entries []*raftpb.Entry, commit uint64) int
 }
 
 // Log is the write-ahead log that all groups of a node share. It is a *wal.Log, except in tests. Open it with

@@ -166,14 +166,7 @@ func (w *logWriter) mustDrop(m *Message) bool {
 
 // limitEntries removes the writes in a message from a partition's leader if they would use the
 // second half of the reserve. Without that half, the log could never be truncated (see above).
-//
-// The message itself is still useful. The answer shows the leader up to which index both logs are
-// the same, and the committed entries up to there can be applied here. Snapshots then include them,
-// so the log can be truncated.
 func (w *logWriter) limitEntries(m *Message) {
-	if m.Group == MetaGroup || m.Raft.GetType() != raftpb.MsgApp {
-		return
-	}
 	entries := m.Raft.GetEntries()
 	write := slices.IndexFunc(entries, func(e *raftpb.Entry) bool {
 		return e.GetType() == raftpb.EntryNormal && len(e.Data) > 0 && !w.host.traits(m.Group, e.Data).Essential

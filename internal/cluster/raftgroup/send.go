@@ -63,6 +63,7 @@ func (r *replica) send(m *raftpb.Message, fx *Effects) {
 		}
 		return
 	}
+	r.shortenProbe(m)
 	copiesAll := !slices.ContainsFunc(m.GetEntries(), isUncopied)
 	if copiesAll && r.isForSpare(m) {
 		r.host.spare.add(node, r.group, m)
@@ -168,11 +169,12 @@ func (l *Loop) receive(f Frame) {
 		if l.mustDrop(m) {
 			return
 		}
-		l.limitEntries(m)
 		if m.Round == nil && l.host.replicas[m.Group] == nil {
 			l.env.Supervisor.UnknownGroup(m)
 		}
-		l.host.Receive(f.From, m)
+		if l.limitAppend(m) {
+			l.host.Receive(f.From, m)
+		}
 	})
 	if err != nil {
 		l.o.Logger.Error("a frame from a peer cannot be read", "peer", f.From, "err", err)

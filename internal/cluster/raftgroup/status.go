@@ -43,6 +43,7 @@ type Progress struct {
 	Probing  bool // the leader is finding out which entries it has
 	// CaughtUp is set if the replica receives entries normally and lacks only a few.
 	CaughtUp bool
+	Stuck    bool // see StuckMs
 }
 
 // Groups calls f with the number of each group that has a replica on this node, in ascending order.
@@ -105,6 +106,7 @@ func (h *Host) Progress(group uint32, f func(Progress)) {
 			ID: id, Match: pr.Match, Active: active, Learner: typ == raft.ProgressTypeLearner,
 			Snapshot: pr.State == tracker.StateSnapshot, Probing: pr.State == tracker.StateProbe,
 			CaughtUp: active && pr.State == tracker.StateReplicate && pr.Match+caughtUpWithin >= commit,
+			Stuck:    r.isStuck(id),
 		})
 	})
 }
@@ -113,13 +115,18 @@ func (h *Host) Progress(group uint32, f func(Progress)) {
 func (r *replica) recordActive() {
 	if r.role != raft.StateLeader {
 		clear(r.lastActive)
+		clear(r.paces)
 		return
 	}
 	maps.DeleteFunc(r.lastActive, func(id uint64, at int64) bool { return at < r.host.now-r.activeMs(id) })
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if pr.RecentActive && id != r.id {
+		if id == r.id {
+			return
+		}
+		if pr.RecentActive {
 			r.lastActive[id] = r.host.now
 		}
+		r.recordPace(id, &pr)
 	})
 }
 

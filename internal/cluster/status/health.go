@@ -196,6 +196,10 @@ func (h *Health) judgeNodes(v *View) {
 			h.because(Degraded, "node %s has damaged replicas, which the other nodes will replace: %s",
 				n.Name, partitionList(n.Damaged))
 		}
+		if n.OutOfMemory {
+			h.because(Degraded, "node %s has stopped replicating, because the data does not fit into its memory: "+
+				"raise its memory-limit, or delete data", n.Name)
+		}
 		if n.DiskFails {
 			h.because(Degraded, "the disk of node %s is full, or does not respond", n.Name)
 		}

@@ -172,7 +172,7 @@ func (a *ClientAccount) followerFull() bool {
 	others := a.node.peers
 	return others.AnyHasFlag(peers.RepliesFull) &&
 		slices.ContainsFunc(a.group.Replicas(), func(r raftgroup.Replica) bool {
-			return others.AliveWithFlag(r.Node, peers.RepliesFull)
+			return others.HasFlag(r.Node, peers.RepliesFull)
 		})
 }
 

@@ -2,6 +2,7 @@
 //
 //	Limiter        the setting memory-limit: decides whether a write may add data
 //	Admission      the limiter's view of one partition: what its proposed writes will add
+//	Intake         stops a follower that returns to more data than it can hold
 //	Expiry         lets the sweeper delete expired keys before a write is refused or a key is evicted
 //	Evictor        the setting eviction: deletes keys at the limit
 //	ClientBudget   the setting buffer-limit: limits stored replies, sessions and watched keys
@@ -29,9 +30,9 @@
 // As in Redis, the first check does not apply to a script with the flag allow-oom, nor after the first
 // write of a script. A cluster stops such scripts when a follower has 4/3 of its limit.
 //
-// A follower must apply every entry that its leader has committed, even above its own limit. So each
+// A follower must apply every entry that it has taken, even above its own limit. So each
 // node broadcasts the state of its memory ([Limiter.Flags]), and a leader refuses, delays or evicts on
-// behalf of all replicas. Decision 0047 has the reasons for the way of evicting.
+// behalf of all replicas that keep up. Decision 0047 has the reasons for the way of evicting.
 //
 // # Memory for clients
 //

@@ -255,18 +255,33 @@ func (e *Evictor) round() bool {
 
 // peerTarget is the size to which this node shrinks the partitions that it shares with a peer above its limit.
 type peerTarget struct {
-	bytes int64
-	setAt int64 // peers.States.NowMs
+	bytes     int64
+	setAt     int64 // peers.States.NowMs
+	reachedAt int64 // when the evictions for it were committed; 0: not yet
 }
 
-// lowerTargetAfterMs is how long a peer has to apply evictions and to report that they were enough.
-const lowerTargetAfterMs = 200
+const (
+	// lowerTargetAfterMs is how long a peer has to apply evictions and to report that they were enough.
+	lowerTargetAfterMs = 200
+	// maxLagForStepMs is the lag above which a peer's first report may be about keys that are long gone.
+	maxLagForStepMs = 1000
+)
+
+// mayStep reports whether a peer that is above its limit has all earlier evictions. t is its target, or zero.
+func (e *Evictor) mayStep(peer ring.NodeID, t peerTarget) bool {
+	syncedAt := e.peers.SyncedAt(peer)
+	if t.setAt == 0 {
+		return e.peers.NowMs()-syncedAt <= maxLagForStepMs
+	}
+	hasEvictions := t.reachedAt != 0 && syncedAt > t.reachedAt
+	return hasEvictions && e.peers.LastHeard(peer) > t.setAt+lowerTargetAfterMs
+}
 
 // peerShortage returns the bytes to evict for another node, and the partitions of which it has a replica.
 //
 // A peer's flag lags behind, so evicting until it clears could empty the cache. Instead, the leader keeps
 // these partitions one step below the size that they had when the flag appeared. It takes another step
-// only after a while, and only if it has heard from the peer since. A dead node needs no memory.
+// only when the peer has the evictions of the last one, and is still above its limit.
 func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need int64) {
 	// During a split, sizes count some keys twice. The size of a stalled partition cannot be read.
 	if stalled || slices.ContainsFunc(all, func(s Source) bool { return s.HasMovedKeys }) {
@@ -277,20 +292,25 @@ func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need 
 	for i := 0; view != nil && i < len(view.Members); i++ {
 		id := view.Members[i].ID
 		flags := e.peers.Flags(id)
-		if flags&peers.OverMemory == 0 || e.peers.Silent(id) {
+		if flags&peers.OverMemory == 0 {
 			delete(e.targets, id)
 			continue
 		}
 		shared, data := sharedWith(id, all)
 		t, known := e.targets[id]
-		// Take a step if the peer has no target yet, or is still above its limit after the target was reached.
-		if !known || (data <= t.bytes && e.peers.LastHeard(id) > t.setAt+lowerTargetAfterMs) {
+		reached := known && data <= t.bytes
+		if reached && t.reachedAt == 0 {
+			t.reachedAt = e.peers.NowMs()
+		}
+		if (!known || reached) && e.mayStep(id, t) {
 			step := data << stepOf(flags) / stepsPerData
 			credit := min(step, e.surplus)
 			e.surplus -= credit
-			t = peerTarget{data - step + credit, e.peers.NowMs()}
-			e.targets[id] = t
+			t = peerTarget{bytes: data - step + credit, setAt: e.peers.NowMs()}
+		} else if !known {
+			t = peerTarget{bytes: data, setAt: e.peers.NowMs()}
 		}
+		e.targets[id] = t
 		if len(shared) > 0 && data-t.bytes > need {
 			from = shared
 			need = data - t.bytes

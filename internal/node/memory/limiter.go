@@ -40,6 +40,7 @@ type Limiter struct {
 	Expiry  *Expiry
 	Evictor *Evictor
 	Clients *ClientBudget
+	Intake  *Intake
 	// OnChange is called after SetMemoryLimit, so that the node broadcasts Flags immediately. It may be nil.
 	OnChange func()
 
@@ -70,7 +71,7 @@ func New(usage *store.Memory, parts Partitions, others *peers.States, view func(
 	}
 	return &Limiter{
 		Usage: usage, Expiry: expiry, Evictor: evictor, Clients: &ClientBudget{peers: others},
-		tables: parts, peers: others, view: view,
+		Intake: &Intake{usage: usage}, tables: parts, peers: others, view: view,
 	}
 }
 

@@ -177,6 +177,67 @@ func TestEvictor_TakesOneStepForAFullFollowerAndNoneForADeadOne(t *testing.T) {
 	})
 }
 
+func TestEvictor_TakesTheNextStepOnlyWhenTheFollowerHasTheLastOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newFakeNode(t, 0)
+		n.Evictor.SetEviction("allkeys-random")
+		n.fill("key", testLimit)
+		for _, step := range []struct{ lagMs, wantPercent int64 }{{0, 75}, {1000, 75}, {2000, 75}, {0, 56}} {
+			time.Sleep(time.Second)
+			n.followerReports(peers.OverMemory | largestStep<<peers.StepShift)
+			n.peers.SetLags(map[ring.NodeID]raftgroup.Lag{follower.Node: {Ms: step.lagMs}})
+			for n.Evictor.round() {
+			}
+			if got := n.Usage.Data() * 100 / testLimit; got < step.wantPercent-5 || got > step.wantPercent+1 {
+				t.Fatalf("with a lag of %d ms, %d %% are left, want %d %%", step.lagMs, got, step.wantPercent)
+			}
+		}
+	})
+}
+
+func TestAdmission_IgnoresAFullFollowerThatIsStuckOrSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newFakeNode(t, testLimit)
+		n.followerReports(peers.OverMemory)
+		for _, c := range []struct {
+			name    string
+			silence time.Duration
+			lag     raftgroup.Lag
+			refuses bool
+		}{
+			{"up to date", 0, raftgroup.Lag{}, true},
+			{"stuck", 0, raftgroup.Lag{Ms: 5000, Stuck: true}, false},
+			{"advancing again", 0, raftgroup.Lag{Ms: 5000}, true},
+			{"silent", peers.SilentMs * time.Millisecond, raftgroup.Lag{}, false},
+		} {
+			time.Sleep(c.silence)
+			n.peers.SetLags(map[ring.NodeID]raftgroup.Lag{follower.Node: c.lag})
+			if got := n.FollowersRefuse(n); got != c.refuses {
+				t.Errorf("the follower is %s: FollowersRefuse = %v, want %v", c.name, got, c.refuses)
+			}
+		}
+	})
+}
+
+func TestIntake_TakesTheWritesInFlightEvenWhilePaused(t *testing.T) {
+	n := newFakeNode(t, testLimit)
+	n.fill("key", 2*testLimit) // as if the limit had been lowered
+	if err := n.Intake.AdmitCommitted(1); err != ErrNoRoom || !n.Intake.Paused() {
+		t.Fatalf("AdmitCommitted = %v, want ErrNoRoom and a pause", err)
+	}
+	n.Intake.SetOutdated(true)
+	if flags := n.Flags(); flags != 0 {
+		t.Errorf("an outdated node reports the flags %b, want none", flags)
+	}
+	if err := n.Intake.AdmitUncommitted(); err != nil {
+		t.Errorf("AdmitUncommitted = %v right after the pause, want nil", err)
+	}
+	n.fill("more", 2*testLimit*5/4)
+	if err := n.Intake.AdmitUncommitted(); err != ErrNoRoom {
+		t.Errorf("AdmitUncommitted = %v after another quarter, want ErrNoRoom", err)
+	}
+}
+
 func TestAdmission_DelaysWritesWhileProposedOnesWouldExceedTheLimit(t *testing.T) {
 	n := newFakeNode(t, testLimit)
 	a := n.NewAdmission(n, types.Table())

@@ -25,6 +25,9 @@ func stepOf(flags uint16) byte { return min(byte(flags)>>peers.StepShift, larges
 
 // Flags returns the state of this node's memory, which the node broadcasts to its peers.
 func (l *Limiter) Flags() (flags uint16) {
+	if l.Intake.Outdated() {
+		return 0
+	}
 	evictionLags := farOver(l.Usage) && l.Evictor.enabled()
 	if l.Usage.UnderPressure() || l.awaitsExpiry() || evictionLags {
 		flags = peers.Pressure
@@ -73,7 +76,7 @@ func (l *Limiter) PlacementFull(partition int) bool {
 		return false
 	}
 	for _, r := range view.Placements[partition].Target {
-		if l.peers.AliveWithFlag(r.Node, peers.OverMemory) {
+		if l.peers.HasFlag(r.Node, peers.OverMemory) {
 			return true
 		}
 	}
@@ -95,17 +98,14 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 	evicts := l.Evictor.freesMemory()
 	for _, other := range replicas {
 		flags := l.peers.Flags(other.Node)
-		silent := l.peers.Silent(other.Node)
 		full := flags&peers.OverMemory != 0 && !evicts
 		overfull := stepOf(flags) >= overfullStep && !l.belowMinimum()
 		switch {
-		case silent && l.Evictor.enabled(): // nothing is evicted for a dead node: see Evictor.peerShortage
 		case full && l.Expiry.outdatesFlags():
 			err = errFreeing
 		case full && (!checked || overfull):
 			l.Refused.Add(1)
 			return ErrLimit
-		case silent:
 		case full && l.Evictor.enabled(): // nothing can be evicted, so waiting would not help
 		case flags&peers.Pressure != 0, evicts && stepOf(flags) >= laggingStep:
 			err = wal.BusyError("a follower has reached its memory-limit, and is freeing memory; try again, or raise it")

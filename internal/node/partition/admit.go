@@ -186,7 +186,8 @@ func (w *Writer) spaceFor(p *Partition) error {
 		Full:       full,
 		FullMs:     s.raftLoop.NowMs() - s.Own.DiskFullSince.Load(),
 		TransferMs: 2 * reconfig.TransferInterval.Milliseconds(),
-		PeerFull:   func(node ring.NodeID) bool { return s.Peers.HasFlag(node, peers.DiskFull) },
+		// A silent node cannot store the write either.
+		PeerFull: func(node ring.NodeID) bool { return s.Peers.HasFlag(node, peers.DiskFull) || s.Peers.Silent(node) },
 	}
 	err := disks.Refusal(p.raft.Configuration())
 	if err == wal.ErrNoSpace {

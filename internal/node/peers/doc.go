@@ -11,6 +11,9 @@
 //	          It also finds links that are broken between two running nodes (links.go)
 //	Starts    refuses a peer that was set back to an old copy of its data directory. Only this state is on disk
 //
+// Outdated reports decide nothing: [States.Flags] omits those of a peer that is silent or stuck. Only Starts and
+// the version gate remember an absent node (docs/decisions/0121-outdated-reports.md).
+//
 // For example, a part adds a call with a number in kinds.go and these lines:
 //
 //	network.HandleCall(CallUsage, answer)            // in its constructor

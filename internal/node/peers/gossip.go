@@ -82,9 +82,9 @@ func (g *Gossip) CountOverdueScripts(delta int32) {
 	}
 }
 
-// PeerHasOverdueScript reports whether another node has reported such a script, and is not silent. g may be nil.
+// PeerHasOverdueScript reports whether another node has reported such a script. g may be nil.
 func (g *Gossip) PeerHasOverdueScript() bool {
-	return g != nil && g.states.anyAliveHasFlag(ScriptOverdue)
+	return g != nil && g.states.AnyHasFlag(ScriptOverdue)
 }
 
 // SetFlags gives the bits of mask in Own the values that they have in flags. If that is a change, it informs

@@ -36,6 +36,7 @@ const (
 	CallStandby         = 17 // the node's state as part of a standby cluster
 	CallForget          = 20 // remove deleted values from the node's files
 	CallHash            = 21 // the hash of a replica at a log index
+	CallSnapshotRoom    = 26 // does the node have memory for a snapshot?
 )
 
 // The cluster version of each kind that is newer than version 1. Read only.
@@ -43,7 +44,7 @@ var (
 	newerFrames = [256]clusterversion.Version{
 		FrameStarts: clusterversion.V2, FrameUnreachable: clusterversion.V2, FrameBrokenLink: clusterversion.V2,
 	}
-	newerCalls = [256]clusterversion.Version{CallHash: clusterversion.V2}
+	newerCalls = [256]clusterversion.Version{CallHash: clusterversion.V2, CallSnapshotRoom: clusterversion.V3}
 )
 
 // Flags that a node reports about itself, as 16 bits.

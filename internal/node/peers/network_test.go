@@ -167,8 +167,10 @@ func TestStates_DamageCountsOnceALeaderWithoutVotersHasSteppedDown(t *testing.T)
 	synctest.Test(t, func(t *testing.T) {
 		s := NewStates()
 		r := raftgroup.Replica{ID: 7, Node: ring.NodeID{9}}
+		s.Connected(r.Node, 1)
 		s.SetDamaged(r.Node, map[uint32]uint64{1: 7})
 		time.Sleep(DamageReportDelay - time.Millisecond)
+		s.Connected(r.Node, 1)
 		s.SetDamaged(r.Node, map[uint32]uint64{1: 7}) // it is broadcast every second
 		if s.IsDamaged(1, r) {
 			t.Error("IsDamaged = true too early")
@@ -177,6 +179,11 @@ func TestStates_DamageCountsOnceALeaderWithoutVotersHasSteppedDown(t *testing.T)
 		if !s.IsDamaged(1, r) || s.IsDamaged(2, r) || s.IsDamaged(1, raftgroup.Replica{ID: 8, Node: r.Node}) {
 			t.Error("want IsDamaged to be true for the reported replica only")
 		}
+		time.Sleep(SilentMs * time.Millisecond)
+		if s.IsDamaged(1, r) {
+			t.Error("IsDamaged = true for a silent node, want false")
+		}
+		s.Connected(r.Node, 1)
 		s.SetDamaged(r.Node, nil)
 		if s.IsDamaged(1, r) {
 			t.Error("IsDamaged = true after the node has withdrawn its report, want false")

@@ -17,6 +17,26 @@ func (s *Supervisor) reportMemory() {
 	}
 }
 
+// checkProgress decides whose reports are outdated: those of stuck followers, and this node's own.
+func (s *Supervisor) checkProgress() {
+	host := s.Loop.Host()
+	s.Peers.SetLags(host.Lags())
+
+	limiter := s.Partitions.Limiter
+	paused := limiter.Intake.Paused()
+	limiter.Intake.SetOutdated(paused || host.Stuck() || s.Own.HasFlag(peers.DiskFull|peers.DiskStalled))
+	if !s.Gossip.SetFlag(peers.OutOfMemory, paused) {
+		return
+	}
+	if paused {
+		s.Logger.Error("the data does not fit into this node's memory, so its replicas have stopped taking entries",
+			"usedBytes", limiter.Usage.Data(), "limitBytes", limiter.Usage.Limit(),
+			"do", "raise memory-limit on this node, or delete data; it then resumes by itself")
+	} else {
+		s.Logger.Info("the replicas of this node no longer wait for memory")
+	}
+}
+
 // Full is called when this node's disk becomes full or has space again.
 func (s *Supervisor) Full(full bool, freeBytes int64) {
 	if full {

@@ -136,6 +136,8 @@ func TestReceiveDamaged_PassesWellFormedFramesOn(t *testing.T) {
 		s.Peers = peers.NewStates()
 		s.Mover = new(Mover)
 		frame := le.AppendUint64([]byte{1, 0, 0, 0}, 7)
+		s.Peers.Connected(second, 1)
+		s.Peers.Connected(third, 1)
 		s.ReceiveDamaged(second, frame)
 		s.ReceiveDamaged(third, frame[1:])
 		time.Sleep(peers.DamageReportDelay) // on the simulated clock

@@ -12,6 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 	"github.com/prakashpandey/vegadb/internal/cluster/reconfig"
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 	"github.com/prakashpandey/vegadb/internal/node/split/fork"
@@ -52,11 +53,17 @@ type Supervisor struct {
 	// OfferSnapshot is called in each pass for each replica that a split has made. If the group has no leader,
 	// it sends a snapshot to the replicas that have missed the split.
 	OfferSnapshot func(st *raftgroup.Status, now time.Time)
+	// OfferCatchUp is called in each pass for each partition that this node leads. It sends a snapshot to
+	// followers that have memory for the current data, but not for the entries that lead there.
+	OfferCatchUp func(st *raftgroup.Status)
+	// Estimator is for AdmitEntries.
+	Estimator *command.Estimator
 	// Fatal reports an error after which the process must end.
 	Fatal func(doing string, err error)
 
-	view      *meta.State // at the last pass
-	splitting bool        // view has a split that has not happened yet
+	backlogs  map[uint32]backlog // by group
+	view      *meta.State        // at the last pass
+	splitting bool               // view has a split that has not happened yet
 }
 
 // Wake asks for a pass over the groups soon, for example because the meta state has changed.
@@ -83,6 +90,7 @@ func (s *Supervisor) Changed(group uint32) {
 // also does the periodic work of all groups: splits, moves, leader transfers, and the removal of replicas.
 func (s *Supervisor) Maintain() {
 	s.Gossip.Maintain()
+	s.releaseBacklogs()
 	s.reportMemory()
 	now := time.Now()
 	if !s.Mover.schedule.begin(now, len(s.Partitions.Present())) {
@@ -93,6 +101,7 @@ func (s *Supervisor) Maintain() {
 		return
 	}
 	s.checkImpeded()
+	s.checkProgress()
 	s.maintainGroups(view, now)
 }
 
@@ -114,6 +123,9 @@ func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
 		}
 		if splitOff && !st.Halted {
 			s.OfferSnapshot(&st, now)
+		}
+		if st.Leads && group > 0 {
+			s.OfferCatchUp(&st)
 		}
 		// A partition without Actual is new, and the meta state does not have its replicas yet.
 		placementKnown := s.Meta.Current() && len(pl.Actual) > 0

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prakashpandey/vegadb/internal/base/longlock"
 	"github.com/prakashpandey/vegadb/internal/base/monoclock"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
@@ -53,13 +54,19 @@ type Receiver struct {
 	store *Store
 	// accepted has the snapshots that a group has accepted, and will install next. Only the Raft loop uses it.
 	accepted map[uint32]snapshot.Info
+	// announced has the size in the last RoomRequest of each group, until its snapshot arrives.
+	announced []atomic.Int64
+	reserving longlock.Mutex // held by reserveMemory
 
 	received, failed, receivedBytes, installed atomic.Uint64
 }
 
 // NewReceiver returns the Receiver of a node with a data directory.
 func NewReceiver(files *Store, o ReceiverOptions) *Receiver {
-	return &Receiver{ReceiverOptions: o, store: files, accepted: map[uint32]snapshot.Info{}}
+	return &Receiver{
+		ReceiverOptions: o, store: files, accepted: map[uint32]snapshot.Info{},
+		announced: make([]atomic.Int64, len(files.groups)),
+	}
 }
 
 // Receive is the peers.SnapshotHandler of a node. It puts the file in place only if the replica needs it. The
@@ -78,6 +85,8 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 	var conf *raftgroup.Configuration
 	release := func() {}
 	defer func() { release() }()
+	var reserved int64
+	defer func() { r.releaseMemory(h.Group, reserved) }()
 	info, err := r.save(ctx, h.Group, size, body, func(ctx context.Context, info snapshot.Info) error {
 		g, err := groupOf(info.Meta)
 		if err != nil {
@@ -86,6 +95,9 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 		conf = g.Configuration()
 		lineage := g.Lineage().Append(nil)
 		r.Loop.Do(func() { r.Loop.Host().CheckSnapshot(h.Group, h.Term, info.Index, info.Term, lineage) })
+		if reserved, err = r.reserveMemory(ctx, info); err != nil {
+			return err
+		}
 		if h.Group > 0 {
 			publishing := &r.store.groups[h.Group].publishing
 			publishing.Lock()

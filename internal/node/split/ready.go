@@ -15,11 +15,11 @@ import (
 // is the number of the child as a uvarint. The answer is one byte: 1 if the split need not wait for the node.
 
 // awaitPeers sets allReady when this node leads the parent, and no other replica is still copying. A replica
-// that does not answer cannot delay the split.
+// that does not answer, or is stuck, cannot delay the split.
 func (s *Splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 	request := binary.AppendUvarint(nil, uint64(c.Into))
 	copying := func(r raftgroup.Replica) bool {
-		if r.Node == s.Network.Self() || s.Peers.Silent(r.Node) {
+		if r.Node == s.Network.Self() || !s.Peers.KeepsUp(r.Node) {
 			return false
 		}
 		call, cancel := context.WithTimeout(ctx, peers.CallTimeout)
@@ -51,7 +51,7 @@ func (s *Splitter) handleReady(_ context.Context, body []byte) ([]byte, error) {
 			ready = !pl.AwaitsSplit() || !s.mayCopy(s.all[pl.From.Partition], int(child))
 		}
 	})
-	if ready {
+	if ready || s.Partitions.Limiter.Intake.Outdated() {
 		return []byte{1}, nil
 	}
 	return []byte{0}, nil

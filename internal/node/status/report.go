@@ -59,6 +59,7 @@ func (c *Collector) Report() Report {
 	if k.UsersProblem != nil {
 		node.UsersProblem = k.UsersProblem()
 	}
+	node.OutOfMemory = k.Own.HasFlag(peers.OutOfMemory)
 	node.DiskFails = k.Own.HasFlag(peers.DiskFull | peers.DiskStalled)
 	ends, _ := k.Gossip.BrokenLinks()
 	for _, id := range ends {

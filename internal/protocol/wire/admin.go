@@ -277,6 +277,8 @@ type NodeStatus struct {
 	Damaged []int `json:"damaged,omitempty"`
 	// Unreachable are the nodes that this node cannot reach, although other nodes can.
 	Unreachable []string `json:"unreachable,omitempty"`
+	// OutOfMemory is set if the node's replicas take no more entries, because the data exceeds its memory limit.
+	OutOfMemory bool `json:"out_of_memory,omitempty"`
 	// DiskFails is set if the node's disk is full or does not respond.
 	DiskFails bool `json:"disk_fails,omitempty"`
 	// Halted are the partitions whose replica on this node has halted, because it contradicts its leader.

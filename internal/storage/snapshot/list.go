@@ -19,6 +19,7 @@ type Info struct {
 	Expired uint64 // entries left out because they had expired as of Timestamp
 	MaxKind uint8  // the largest store.Entry.Kind; set by Write and Verify
 	Hidden  uint64 // entries with the definitions of search indexes; set by Verify
+	Payload int64  // bytes of all keys and values without compression; set by Write and Verify
 
 	// Err is set by List if the header or footer is invalid. Then only Group and Index of Meta are set,
 	// taken from the file name.

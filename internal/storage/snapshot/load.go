@@ -87,6 +87,7 @@ func (r *fileReader) verify(ctx context.Context, duty *DutyCycle) (Info, error) 
 	info := r.info()
 	look := func(e *store.Entry) error {
 		info.MaxKind = max(info.MaxKind, e.Kind)
+		info.Payload += int64(len(e.Key) + len(e.Value))
 		if database.IsDefinitions(e.Key, e.Value) {
 			info.Hidden++
 		}

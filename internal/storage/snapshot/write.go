@@ -147,6 +147,7 @@ func encode(ctx context.Context, f output, h header, img Source, o *WriteOptions
 		Created: h.created,
 		Expired: w.foot.expired,
 		MaxKind: w.maxKind,
+		Payload: w.payload,
 	}
 	info.Entries = w.foot.entries
 	return info, nil
@@ -177,6 +178,7 @@ func (w *fileWriter) addAll(img Source) error {
 				continue
 			}
 			w.maxKind = max(w.maxKind, e.Kind)
+			w.payload += int64(len(e.Key) + len(e.Value))
 			if err := w.add(e); err != nil {
 				return err
 			}

@@ -21,6 +21,7 @@ type fileWriter struct {
 	duty  *DutyCycle
 
 	maxKind uint8 // see Info.MaxKind
+	payload int64 // see Info.Payload
 
 	// raw and packed start with space for a block header, so that a block needs one write and no copy.
 	raw    []byte

@@ -1,0 +1,85 @@
+package memory
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+)
+
+// Intake limits the entries and snapshots that a node takes from its leaders.
+//
+// Leaders refuse writes on behalf of their followers, but not for one that is away or stuck. Such a node can
+// return to more data than it can hold. It then catches up only as far as the [Ceiling], and pauses. The leaders
+// keep offering the next entry and a current snapshot, so the node resumes as soon as one of them fits.
+type Intake struct {
+	usage       *store.Memory
+	reserved    atomic.Int64 // bytes for entries and snapshots that are taken, but not applied yet
+	pausedUntil atomic.Pointer[time.Time]
+	// outdatedAt is the size of the data when the node became outdated, and at least 1. 0: it is not outdated.
+	outdatedAt atomic.Int64
+}
+
+// ErrNoRoom means that an entry or a snapshot would take the data too far above the memory limit.
+var ErrNoRoom = errors.New("the data does not fit into the memory-limit of this replica's node")
+
+// errReserved means that the decision depends on entries or snapshots that are not applied yet.
+const errReserved = wal.BusyError("earlier entries may use up memory-limit")
+
+// pauseAfterRefusal is how long a node counts as paused. Leaders repeat their offers more often than that.
+const pauseAfterRefusal = 3 * time.Second
+
+// Limited reports whether there is a memory limit. Without one, Intake refuses nothing.
+func (in *Intake) Limited() bool { return in.usage.Limit() >= MinLimit }
+
+// Paused reports whether the node has recently refused an entry or a snapshot.
+func (in *Intake) Paused() bool { return isAhead(in.pausedUntil.Load()) }
+
+func (in *Intake) refuse() error {
+	in.pausedUntil.Store(new(time.Now().Add(pauseAfterRefusal)))
+	return ErrNoRoom
+}
+
+// AdmitCommitted decides about a committed entry or a snapshot that adds at least some bytes. It returns
+// nil, ErrNoRoom, or wal.ErrBusy if the caller should ask again after the reservations have ended.
+func (in *Intake) AdmitCommitted(growth int64) error {
+	reserved := in.reserved.Load()
+	switch {
+	case !in.Limited() || in.usage.Data()+reserved+growth <= Ceiling(in.usage.Limit()):
+		return nil
+	case reserved > 0:
+		return errReserved
+	}
+	return in.refuse()
+}
+
+// Reserve counts bytes as used until a call with the negative number.
+func (in *Intake) Reserve(bytes int64) { in.reserved.Add(bytes) }
+
+// AdmitUncommitted decides about a new write that adds data, and returns nil or ErrNoRoom. Its leader has
+// already considered this node's memory, unless the node is outdated.
+//
+// Even an outdated node takes another eighth, for the writes that were in flight. If a majority refused one
+// of them, it would block the deletions behind it in the log.
+func (in *Intake) AdmitUncommitted() error {
+	bound := max(in.outdatedAt.Load(), Ceiling(in.usage.Limit()))
+	if in.Limited() && in.Outdated() && in.usage.Data() > bound+bound/8 {
+		return in.refuse()
+	}
+	return nil
+}
+
+// SetOutdated records whether some replicas on this node cannot follow their leaders. The size of their data
+// then says nothing about the cluster's data, so the node reports no shortage of memory.
+func (in *Intake) SetOutdated(outdated bool) {
+	if outdated {
+		in.outdatedAt.CompareAndSwap(0, max(in.usage.Data(), 1))
+	} else {
+		in.outdatedAt.Store(0)
+	}
+}
+
+// Outdated returns the argument of SetOutdated.
+func (in *Intake) Outdated() bool { return in.outdatedAt.Load() != 0 }

@@ -1,0 +1,186 @@
+//go:build integration || long
+
+package node
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/memory"
+	"github.com/prakashpandey/vegadb/internal/node/peers"
+	"github.com/prakashpandey/vegadb/internal/protocol/stats"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+const (
+	smallNode   = 2 // the only node with a memory limit
+	smallLimit  = 2 << 20
+	fillerBytes = 8000
+	// tooManyFillers is the number of keys that take twice the small node's limit.
+	tooManyFillers = 2 * smallLimit / fillerBytes
+)
+
+// unequalCluster has three nodes, of which one has little memory.
+type unequalCluster struct {
+	*testCluster
+	cache *cacheNodes
+}
+
+func startUnequal(t *testing.T) unequalCluster {
+	c := startPeers(t, 3, wal.Always)
+	c.settled(3)
+	c.opts[smallNode].MemoryLimit = smallLimit
+	c.nodes[smallNode].set.Limiter.SetMemoryLimit(smallLimit)
+	return unequalCluster{c, &cacheNodes{t, c.nodes, func(key string) *Node { return c.leader(c.partitionOf(key)) }}}
+}
+
+func fillerKey(i int) string { return fmt.Sprint("filler-", i) }
+
+// onFillers runs a command, with %s for the key, on a number of keys.
+func (c unequalCluster) onFillers(count int, format string) {
+	c.t.Helper()
+	for i := range count {
+		c.cache.write(fillerKey(i), fmt.Sprintf(format, fillerKey(i)))
+	}
+}
+
+func (c unequalCluster) deleteFillers(count int) {
+	c.t.Helper()
+	for i := range count {
+		entry := command.AppendDelete(command.Begin(nil), []byte(fillerKey(i)), command.DeleteOp{})
+		suite.EventuallySucceeds(c.t, func() error { return c.cache.try(fillerKey(i), entry) })
+	}
+}
+
+var setFiller = "set %s " + strings.Repeat("x", fillerBytes)
+
+func (c unequalCluster) wantWritesInAllPartitions() {
+	c.t.Helper()
+	for number := range c.nodes[0].set.Present() {
+		if err := c.tryPut(c.keyOf(number), "v"); err != nil {
+			c.t.Errorf("a write to partition %d failed: %v", number, err)
+		}
+	}
+}
+
+// smallNodeFaults keep the small node from applying entries for the rest of a test.
+var smallNodeFaults = map[string]func(unequalCluster){
+	"dead node": func(c unequalCluster) { c.stop(smallNode) },
+	"hung disk": func(c unequalCluster) { c.t.Cleanup(c.hooks[smallNode].hangLog()) },
+	"halted replicas": func(c unequalCluster) {
+		n := c.nodes[smallNode]
+		n.loop.DoAndWait(func() {
+			n.loop.Host().Groups(func(group uint32) {
+				if st, _ := n.loop.Host().Status(group); group > 0 && !st.Leads {
+					n.loop.Host().Halt(group)
+				}
+			})
+			n.gossip.SetFlag(peers.Stopping, true) // so that it leads nothing
+		})
+	},
+}
+
+func TestOutdatedReport_StopsNoWrites(t *testing.T) {
+	t.Parallel()
+	for name, inject := range smallNodeFaults {
+		bubble.Run(t, name, func(t *testing.T) {
+			c := startUnequal(t)
+			for i := 0; ; i++ {
+				key := fillerKey(i)
+				if err := c.cache.try(key, callEntry(t, fmt.Sprintf(setFiller, key))); errors.Is(err, memory.ErrLimit) {
+					break
+				} else if i == tooManyFillers {
+					t.Fatal("the cluster ignores the limit of a healthy follower")
+				}
+			}
+			inject(c)
+			c.deleteFillers(1)
+			time.Sleep(8 * time.Second)
+			c.wantWritesInAllPartitions()
+		})
+	}
+}
+
+func TestOutdatedReport_DoesNotDrainTheCache(t *testing.T) {
+	t.Parallel()
+	for name, inject := range smallNodeFaults {
+		bubble.Run(t, name, func(t *testing.T) {
+			c := startUnequal(t)
+			small := c.nodes[smallNode].set.Limiter
+			small.SetMemoryLimit(0)
+			c.onFillers(tooManyFillers/2, setFiller)
+			small.SetMemoryLimit(small.Usage.Data() / 10 * 9)
+			time.Sleep(time.Second)
+			before := c.nodes[0].Keys()
+
+			inject(c)
+			for _, n := range c.nodes[:smallNode] {
+				n.set.Limiter.Evictor.SetEviction("allkeys-random")
+			}
+			time.Sleep(30 * time.Second)
+			if after := c.nodes[0].Keys(); after < before*9/10 {
+				t.Errorf("%d of %d keys are left, want at least 90 %%", after, before)
+			}
+		})
+	}
+}
+
+func TestReturningReplica_PausesUntilTheDataFits(t *testing.T) {
+	t.Parallel()
+	missedWrites := map[string]string{
+		// The leaders keep the short entries of SETRANGE in memory, but not the long ones of SET.
+		"log":      "setrange %s " + strconv.Itoa(fillerBytes) + " x",
+		"snapshot": setFiller,
+	}
+	remedies := map[string]func(unequalCluster){
+		"deletions":    func(c unequalCluster) { c.deleteFillers(tooManyFillers * 7 / 8) },
+		"higher limit": func(c unequalCluster) { c.nodes[smallNode].set.Limiter.SetMemoryLimit(8 * smallLimit) },
+	}
+	for missed, write := range missedWrites {
+		for name, remedy := range remedies {
+			bubble.Run(t, missed+", "+name, func(t *testing.T) {
+				c := startUnequal(t)
+				c.stop(smallNode)
+				c.onFillers(tooManyFillers, write)
+				c.start(smallNode)
+				time.Sleep(10 * time.Second)
+				c.wantPaused()
+				c.wantWritesInAllPartitions()
+
+				remedy(c)
+				suite.Eventually(t, "the cluster is healthy", func() bool {
+					return status.Judge(c.nodes[0].status.ClusterStatus(t.Context())).Verdict == status.Healthy
+				})
+				c.wantAllEqual(c.verify())
+			})
+		}
+	}
+}
+
+// wantPaused checks that the small node stays near its limit, says so, and gets no useless snapshots.
+func (c unequalCluster) wantPaused() {
+	c.t.Helper()
+	small := c.nodes[smallNode]
+	var before, after stats.Transfers
+	small.receiver.AddStats(&before)
+	time.Sleep(10 * time.Second)
+	small.receiver.AddStats(&after)
+	if after != before {
+		c.t.Errorf("the paused node still gets snapshots: %+v, then %+v", before, after)
+	}
+	if data := small.set.Limiter.Usage.Data(); data > smallLimit*3/2 {
+		c.t.Errorf("the node has taken %d bytes, and its limit is %d", data, smallLimit)
+	}
+	health := status.Judge(c.nodes[0].status.ClusterStatus(c.t.Context()))
+	if !strings.Contains(fmt.Sprint(health), "raise its memory-limit") {
+		c.t.Errorf("the status is %v, want advice about the memory limit", health)
+	}
+}
