@@ -38,7 +38,7 @@ INSTALLED  = $(DESTDIR)$(PREFIX)
 MONITORING = $(addprefix packaging/monitoring/,prometheus.yml vegadb-rules.yml grafana-dashboard.json)
 
 # Packages with goroutines that share memory; the race detector is slow, so it runs where it can find something.
-RACE ?= ./client ./internal/server ./internal/server/session ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
+RACE ?= ./client ./internal/engine ./internal/server ./internal/server/session ./internal/server/netloop ./internal/server/console ./internal/server/pubsub ./internal/storage/wal ./internal/cluster/transport \
        ./internal/base/buffers ./internal/base/vfs ./internal/node/recorder
 
 # Packages with files that only the simulator compiles. Without its build tag, most of package world would count as unused.

@@ -1,75 +1,65 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // The texts are those of Redis 7.4.
 func TestClientControl_AnswersAsRedisDoes(t *testing.T) {
-	c := newHarness(t, harnessOptions{}).connect()
-	for _, test := range []struct{ request, want string }{
-		{"CLIENT KILL 1.1.1.1:1", "-ERR No such client\r\n"},
-		{"CLIENT KILL ID 99999", ":0\r\n"},
-		{"CLIENT KILL ID x", "-ERR client-id should be greater than 0\r\n"},
-		{"CLIENT KILL ID 1 x", "-ERR syntax error\r\n"},
-		{"CLIENT IMPORT-SOURCE ON", "-ERR Server is not in import mode\r\n"},
-		{"CLIENT KILL TYPE x", "-ERR Unknown client type 'x'\r\n"},
-		{"CLIENT KILL USER nosuch", "-ERR No such user 'nosuch'\r\n"},
-		{"CLIENT KILL SKIPME x", "-ERR syntax error\r\n"},
-		{"CLIENT KILL MAXAGE x", "-ERR maxage is not an integer or out of range\r\n"},
-		{"CLIENT KILL USER default", ":0\r\n"}, // not itself
-		{"CLIENT PAUSE x", "-ERR timeout is not an integer or out of range\r\n"},
-		{"CLIENT PAUSE -1", "-ERR timeout is negative\r\n"},
-		{"CLIENT PAUSE 1 x", "-ERR CLIENT PAUSE mode must be WRITE or ALL\r\n"},
-		{"CLIENT NO-EVICT ON", "+OK\r\n"},
-		{"CLIENT NO-TOUCH x", "-ERR syntax error\r\n"},
-		{"CLIENT GETREDIR", ":-1\r\n"},
-		{"CLIENT LIST TYPE pubsub", "$0\r\n\r\n"},
-	} {
-		if got := c.send(test.request + "\r\n"); got != test.want {
-			t.Errorf("%s: %q, want %q", test.request, got, test.want)
-		}
-	}
-	c.send("CLIENT KILL SKIPME no TYPE normal\r\n")
-	if !c.ses.Closing {
+	c := harness.New(t, harness.Options{}).Connect()
+	c.Want("-ERR No such client", "CLIENT KILL 1.1.1.1:1")
+	c.Want(0, "CLIENT KILL ID 99999")
+	c.Want("-ERR client-id should be greater than 0", "CLIENT KILL ID x")
+	c.Want("-ERR syntax error", "CLIENT KILL ID 1 x")
+	c.Want("-ERR Server is not in import mode", "CLIENT IMPORT-SOURCE ON")
+	c.Want("-ERR Unknown client type 'x'", "CLIENT KILL TYPE x")
+	c.Want("-ERR No such user 'nosuch'", "CLIENT KILL USER nosuch")
+	c.Want("-ERR syntax error", "CLIENT KILL SKIPME x")
+	c.Want("-ERR maxage is not an integer or out of range", "CLIENT KILL MAXAGE x")
+	c.Want(0, "CLIENT KILL USER default") // not itself
+	c.Want("-ERR timeout is not an integer or out of range", "CLIENT PAUSE x")
+	c.Want("-ERR timeout is negative", "CLIENT PAUSE -1")
+	c.Want("-ERR CLIENT PAUSE mode must be WRITE or ALL", "CLIENT PAUSE 1 x")
+	c.Want("+OK", "CLIENT NO-EVICT ON")
+	c.Want("-ERR syntax error", "CLIENT NO-TOUCH x")
+	c.Want(-1, "CLIENT GETREDIR")
+	c.Want("", "CLIENT LIST TYPE pubsub")
+	c.Exchange(resptest.Inline("CLIENT KILL SKIPME no TYPE normal"))
+	if !c.Session.Closing {
 		t.Error("a client that kills itself stays")
 	}
 }
 
 func TestClientKill_DisconnectsTheClient(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
-		h := newHarness(t, harnessOptions{})
-		h.listen(driver)
-		victim := h.dial()
-		admin := h.dial()
-		write(t, victim, "CLIENT ID\r\n")
-		id := 0
-		if _, err := fmt.Fscanf(victim, ":%d\r\n", &id); err != nil {
-			t.Fatal(err)
-		}
-		write(t, admin, fmt.Sprintf("CLIENT KILL ID %d\r\n", id))
+		h := harness.New(t, harness.Options{})
+		listen(h, driver)
+		victim := dialRESP(h)
+		dialRESP(h).Want(1, "CLIENT KILL ID", victim.Int("CLIENT ID"))
 		if n, err := victim.Read(make([]byte, 10)); err == nil {
 			t.Errorf("%d bytes after CLIENT KILL", n)
 		}
+		victim.WantClosed()
 	})
 }
 
 func TestMonitor_ShowsTheCommandsOfOthers(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	watching := h.connect()
-	other := h.connect()
-	if got := watching.send("MONITOR\r\n"); got != "+OK\r\n" {
-		t.Fatal(got)
-	}
-	other.send("SELECT 2\r\nSET k \"a\\r\\n\"\r\nAUTH secret\r\nCONFIG GET save\r\nMULTI\r\nGET k\r\nDISCARD\r\n")
-	watching.ses.Complete(<-watching.delivered)
-	watching.collect()
-	lines := strings.Split(strings.TrimSuffix(watching.take(), "\r\n"), "\r\n")
+	h := harness.New(t, harness.Options{})
+	watching := h.Connect()
+	other := h.Connect()
+	watching.Want("+OK", "MONITOR")
+	other.DoAll("SELECT 2", "SET k \"a\\r\\n\"", "AUTH secret", "CONFIG GET save", "MULTI", "GET k", "DISCARD")
+	watching.Session.Complete(<-watching.Delivered)
+	watching.Collect()
+	lines := strings.Split(strings.TrimSuffix(watching.Take(), "\r\n"), "\r\n")
 	want := []string{`"SELECT" "2"`, `"SET" "k" "a\r\n"`, `"MULTI"`, `"DISCARD"`}
 	if len(lines) != len(want) {
 		t.Fatalf("MONITOR showed %q, want %q", lines, want)
@@ -79,14 +69,14 @@ func TestMonitor_ShowsTheCommandsOfOthers(t *testing.T) {
 			t.Errorf("%q, want %s", lines[i], want[i])
 		}
 	}
-	other.send("EVAL \"return redis.call('GET', KEYS[1])\" 1 k\r\n")
-	watching.ses.Complete(<-watching.delivered)
-	watching.collect()
-	if text := watching.take(); !strings.Contains(text, ` [2 lua] "GET" "k"`) {
+	other.Do(`EVAL "return redis.call('GET', KEYS[1])" 1 k`)
+	watching.Session.Complete(<-watching.Delivered)
+	watching.Collect()
+	if text := watching.Take(); !strings.Contains(text, ` [2 lua] "GET" "k"`) {
 		t.Errorf("a command of a script: %q", text)
 	}
-	watching.send("RESET\r\n")
-	if other.send("GET k\r\n"); h.srv.redis.Hooks.Active.Load() {
+	watching.Do("RESET")
+	if other.Do("GET k"); h.Server.Redis().Hooks.Active.Load() {
 		t.Error("after RESET, commands are still shown")
 	}
 }
@@ -94,39 +84,48 @@ func TestMonitor_ShowsTheCommandsOfOthers(t *testing.T) {
 func TestClientPause_PausedClientsCountAsBlocked(t *testing.T) {
 	t.Parallel()
 	onDrivers(t, func(t *testing.T, driver string) {
-		h := newHarness(t, harnessOptions{})
-		h.listen(driver)
-		admin := h.talker(t)
-		writer := h.talker(t)
-		admin.asks("CLIENT PAUSE 10000000000000 WRITE\r\n", "+OK")
-		writer.say("SET a 1\r\n")
-		h.awaitBlocked(1)
-		admin.asks("CLIENT UNPAUSE\r\n", "+OK")
-		writer.hears("+OK")
-		h.awaitBlocked(0)
+		h := harness.New(t, harness.Options{})
+		listen(h, driver)
+		admin := dialRESP(h)
+		writer := dialRESP(h)
+		admin.Want("+OK", "CLIENT PAUSE 10000000000000 WRITE")
+		writer.Send("SET a 1")
+		h.AwaitBlocked(1)
+		admin.Want("+OK", "CLIENT UNPAUSE")
+		writer.WantNext("+OK")
+		h.AwaitBlocked(0)
 
-		admin.asks("CLIENT PAUSE 10000000000000 WRITE\r\n", "+OK")
-		writer.say("SET a 2\r\n")
-		h.awaitBlocked(1)
-		if took := h.stop(timeout); took > timeout/2 {
+		admin.Want("+OK", "CLIENT PAUSE 10000000000000 WRITE")
+		writer.Send("SET a 2")
+		h.AwaitBlocked(1)
+		if took := stop(h, harness.Timeout); took > harness.Timeout/2 {
 			t.Errorf("with a paused client, the server stopped after %v", took)
 		}
-		writer.hears("-")
+		writer.WantNext("-...")
 	})
 }
 
 func TestClientPause_MakesClientsWait(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
-		h := newHarness(t, harnessOptions{})
-		h.listen(driver)
-		admin := h.dial()
+		h := harness.New(t, harness.Options{})
+		listen(h, driver)
+
 		began := time.Now()
-		ask(t, h.dial(), "CLIENT PAUSE 100 WRITE\r\nGET a\r\nSET a 1\r\nGET a\r\n", "+OK", "$-1", "+OK", "$1", "1")
+		pipeline(h, func(p *resptest.Pipeline) {
+			p.Want("+OK", "CLIENT PAUSE 100 WRITE")
+			p.Want(nil, "GET a")
+			p.Want("+OK", "SET a 1")
+			p.Want("1", "GET a")
+		})
 		if took := time.Since(began); took < 100*time.Millisecond {
 			t.Errorf("the write has waited for %v", took)
 		}
 		began = time.Now()
-		ask(t, admin, "CLIENT PAUSE 100000\r\nCLIENT UNPAUSE\r\nGET a\r\n", "+OK", "+OK", "$1", "1")
+		pipeline(h, func(p *resptest.Pipeline) {
+			p.Want("+OK", "CLIENT PAUSE 100000")
+			p.Want("+OK", "CLIENT UNPAUSE")
+			p.Want("1", "GET a")
+		})
 		if took := time.Since(began); took > 50*time.Second {
 			t.Errorf("after UNPAUSE, a read has waited for %v", took)
 		}

@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"regexp"
@@ -9,14 +9,17 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 func TestClientList_TakesTheFiltersOfValkey(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	h.connect().send("CLIENT SETNAME idle\r\nCLIENT SETINFO lib-name x\r\nCLIENT CAPA other redirect\r\n")
-	h.clock.Advance(time.Minute)
-	h.connect().send("CLIENT SETNAME busy\r\nCLIENT SETINFO lib-ver 1\r\nSELECT 3\r\nCLIENT TRACKING ON\r\nMULTI\r\n")
-	c := h.connect()
+	h := harness.New(t, harness.Options{})
+	h.Connect().DoAll("CLIENT SETNAME idle", "CLIENT SETINFO lib-name x", "CLIENT CAPA other redirect")
+	h.Clock.Advance(time.Minute)
+	h.Connect().DoAll("CLIENT SETNAME busy", "CLIENT SETINFO lib-ver 1", "SELECT 3", "CLIENT TRACKING ON", "MULTI")
+	c := h.Connect()
 	names := regexp.MustCompile(` name=(\w*)`)
 	for filter, want := range map[string]string{
 		"NAME busy": "busy;", "NOT-NAME busy": "idle;;", `NAME ""`: "", "IDLE 60": "idle;", "IDLE 61": "",
@@ -30,7 +33,7 @@ func TestClientList_TakesTheFiltersOfValkey(t *testing.T) {
 		"IDLE 0":       "-ERR idle should be greater than 0\r\n",
 		"NOT-MAXAGE 1": "-ERR syntax error\r\n",
 	} {
-		got := c.send("CLIENT LIST " + filter + "\r\n")
+		got := c.Do("CLIENT LIST " + filter)
 		if got[0] != '-' {
 			var found strings.Builder
 			for _, match := range names.FindAllStringSubmatch(got, -1) {
@@ -42,42 +45,42 @@ func TestClientList_TakesTheFiltersOfValkey(t *testing.T) {
 			t.Errorf("%s: %q, want %q", filter, got, want)
 		}
 	}
-	if got := c.send("CLIENT KILL ID 1 2 NOT-NAME idle\r\n"); got != ":1\r\n" {
-		t.Errorf("CLIENT KILL with ID and NOT-NAME returned %q, want 1", got)
-	}
+	c.Want(1, "CLIENT KILL ID 1 2 NOT-NAME idle")
 }
 
 func TestShutdown_SafeKeepsTheMajorities(t *testing.T) {
 	stopped := false
-	h, p := clustered(t, harnessOptions{server: func(o *Options) {
+	h, p := harness.NewWithPeer(t, harness.Options{Server: func(o *server.Options) {
 		withProxy(t, o)
 		o.Shutdown = func() { stopped = true }
 	}})
-	p.name = nodeIDs[0]
+	p.NodeID = nodeIDs[0]
 	topology := threeNodes(8)
 	topology.Nodes[2].State = wire.StateDown
-	p.change(topology)
-	c := h.connect()
-	if got := c.send("SHUTDOWN SAFE FAILOVER\r\n"); !strings.Contains(got, "8 partitions would have no majority") || stopped {
+	p.SetTopology(topology)
+	c := h.Connect()
+	if got := c.Exchange(resptest.Inline("SHUTDOWN SAFE FAILOVER")); !strings.Contains(got,
+		"8 partitions would have no majority") || stopped {
 		t.Fatalf("SHUTDOWN SAFE returned %q (stopped: %v), want a refusal that names 8 partitions", got, stopped)
 	}
-	p.change(threeNodes(8))
-	if got := c.send("SHUTDOWN SAFE FAILOVER\r\n"); !stopped {
+	p.SetTopology(threeNodes(8))
+	if got := c.Exchange(resptest.Inline("SHUTDOWN SAFE FAILOVER")); !stopped {
 		t.Errorf("SHUTDOWN SAFE returned %q, want the node to stop", got)
 	}
 }
 
 func TestShutdown_SaveKeepsAnInMemoryNodeRunningUnlessForced(t *testing.T) {
 	stopped := false
-	h, _ := clustered(t, harnessOptions{server: func(o *Options) {
+	h, _ := harness.NewWithPeer(t, harness.Options{Server: func(o *server.Options) {
 		withProxy(t, o)
 		o.Shutdown = func() { stopped = true }
 	}})
-	c := h.connect()
-	if got := c.send("SHUTDOWN SAVE\r\n"); !strings.Contains(got, "cannot write snapshots") || stopped {
+	c := h.Connect()
+	if got := c.Exchange(resptest.Inline("SHUTDOWN SAVE")); !strings.Contains(got, "cannot write snapshots") ||
+		stopped {
 		t.Fatalf("got %q and stopped: %t, want an error from a running server", got, stopped)
 	}
-	if got := h.connect().send("SHUTDOWN SAVE FORCE\r\n"); !stopped {
+	if got := h.Connect().Exchange(resptest.Inline("SHUTDOWN SAVE FORCE")); !stopped {
 		t.Errorf("got %q, want the server to stop", got)
 	}
 }

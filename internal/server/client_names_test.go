@@ -1,53 +1,36 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
-	"strings"
 	"testing"
 
-	"github.com/prakashpandey/vegadb/internal/protocol/resp"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 func TestClientSetName_RemembersOnlyValidNames(t *testing.T) {
-	c := newHarness(t, harnessOptions{}).connect()
-	do := func(args ...string) string { return c.send(string(resp.AppendCommand(nil, args))) }
-	expect := func(prefix string, args ...string) {
-		t.Helper()
-		if got := do(args...); !strings.HasPrefix(got, prefix) {
-			t.Errorf("%q = %q, want a reply that starts with %q", args, got, prefix)
-		}
-	}
-
-	expect("$-1", "CLIENT", "GETNAME")
-	expect("+OK", "CLIENT", "SETNAME", "me")
-	expect("+OK", "CLIENT", "SETINFO", "LIB-NAME", "lib")
-	expect("+OK", "CLIENT", "SETINFO", "lib-ver", "1")
+	c := harness.New(t, harness.Options{}).Connect()
+	c.Want(nil, "CLIENT GETNAME")
+	c.Want("+OK", "CLIENT SETNAME me")
+	c.Want("+OK", "CLIENT SETINFO LIB-NAME lib")
+	c.Want("+OK", "CLIENT SETINFO lib-ver 1")
 	for _, name := range []string{"a b", "a\n", "é", "\x7f"} {
-		expect("-ERR Client names cannot contain spaces", "CLIENT", "SETNAME", name)
-		expect("-ERR lib-ver cannot contain spaces", "CLIENT", "SETINFO", "lib-ver", name)
+		c.Want("-ERR Client names cannot contain spaces...", "CLIENT SETNAME", name)
+		c.Want("-ERR lib-ver cannot contain spaces...", "CLIENT SETINFO lib-ver", name)
 	}
-	expect("-ERR Unrecognized option 'lib-age'", "CLIENT", "SETINFO", "lib-age", "3")
-
-	expect("$2\r\nme\r\n", "CLIENT", "GETNAME")
-	if got, want := do("CLIENT", "INFO"), " lib-name=lib lib-ver=1 "; !strings.Contains(got, want) {
-		t.Errorf("CLIENT INFO = %q, want it to contain %q", got, want)
-	}
+	c.Want("-ERR Unrecognized option 'lib-age'", "CLIENT SETINFO lib-age 3")
+	c.Want("me", "CLIENT GETNAME")
+	c.Want(resptest.Contains(" lib-name=lib lib-ver=1 "), "CLIENT INFO")
 }
 
 func TestAuth_TakesAPasswordAndAnOptionalName(t *testing.T) {
-	c := newHarness(t, harnessOptions{}).connect()
-	for _, step := range []struct{ command, want string }{
-		{"ACL SETUSER ann on >hers +@all", "+OK\r\n"},
-		{"ACL SETUSER default >secret", "+OK\r\n"},
-		{"AUTH ann hers", "+OK\r\n"},
-		{"ACL WHOAMI", "$3\r\nann\r\n"},
-		{"AUTH secret", "+OK\r\n"},
-		{"ACL WHOAMI", "$7\r\ndefault\r\n"},
-		{"AUTH a b c", "-ERR syntax error\r\n"},
-	} {
-		if got := c.send(step.command + "\r\n"); got != step.want {
-			t.Errorf("%s = %q, want %q", step.command, got, step.want)
-		}
-	}
+	c := harness.New(t, harness.Options{}).Connect()
+	c.Want("+OK", "ACL SETUSER ann on >hers +@all")
+	c.Want("+OK", "ACL SETUSER default >secret")
+	c.Want("+OK", "AUTH ann hers")
+	c.Want("ann", "ACL WHOAMI")
+	c.Want("+OK", "AUTH secret")
+	c.Want("default", "ACL WHOAMI")
+	c.Want("-ERR syntax error", "AUTH a b c")
 }

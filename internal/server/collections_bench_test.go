@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"fmt"
@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// BenchmarkCollections sends pipelines of 100 commands, with the work of the rows about data types in bench. It reports CPU time, which other
+// BenchmarkCollections sends pipelines of 100 commands, with the work of the rows about data types in
+// bench. It reports CPU time, which other
 // programs disturb less than the duration. Run it with -benchtime 10000x for a million commands.
 func BenchmarkCollections(b *testing.B) {
 	const value = " v-23456789abcdefghijklmnopqrstuv"
@@ -33,16 +36,16 @@ func BenchmarkCollections(b *testing.B) {
 		{"ZADD", "", "ZADD big 1# members:#", 1_000_000},
 	} {
 		b.Run(work.name, func(b *testing.B) {
-			c := newHarness(b, harnessOptions{}).connect()
+			c := harness.New(b, harness.Options{}).Connect()
 			for _, pipeline := range pipelinesOf(work.fill, work.numbers) {
-				c.ses.Input(pipeline)
-				c.sent()
+				c.Session.Input(pipeline)
+				c.Discard()
 			}
 			pipelines := pipelinesOf(work.request, work.numbers)
 			user, system := metrics.CPUSeconds()
 			for i := 0; b.Loop(); i++ {
-				c.ses.Input(pipelines[i%len(pipelines)])
-				c.sent()
+				c.Session.Input(pipelines[i%len(pipelines)])
+				c.Discard()
 			}
 			userAfter, systemAfter := metrics.CPUSeconds()
 			b.ReportMetric((userAfter-user+systemAfter-system)*1e9/float64(b.N)/100, "cpu-ns/command")
@@ -55,14 +58,10 @@ func pipelinesOf(request string, numbers int) (all [][]byte) {
 	if request == "" {
 		return nil
 	}
-	words := strings.Fields(strings.ReplaceAll(request, "#", "############"))
-	form := fmt.Sprintf("*%d\r\n", len(words))
-	for _, w := range words {
-		form += fmt.Sprintf("$%d\r\n%s\r\n", len(w), strings.Replace(w, "############", "%012[1]d", 1))
-	}
 	all = make([][]byte, numbers/100)
 	for i := range numbers {
-		all[i/100] = fmt.Appendf(all[i/100], form, uint64(i)*2_654_435_761%uint64(numbers))
+		number := fmt.Sprintf("%012d", uint64(i)*2_654_435_761%uint64(numbers))
+		all[i/100] = append(all[i/100], resptest.Command(strings.ReplaceAll(request, "#", number))...)
 	}
 	return all
 }

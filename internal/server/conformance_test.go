@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"fmt"
@@ -13,22 +13,23 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
 // TestConformance_SessionsAnswerAsRedisDoes puts the conformance cases of package types to
 // sessions of nodes that keep their data in each way.
 func TestConformance_SessionsAnswerAsRedisDoes(t *testing.T) {
 	t.Parallel()
-	for name, o := range policies() {
+	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
 			commandtest.WalkConformance(t, "../types", func(t *testing.T, path string) {
-				conns := [2]*testConn{}
+				conns := [2]*harness.Conn{}
 				for i := range conns {
-					if o.fs != nil {
-						o.fs = vfs.NewMem()
+					if o.FS != nil {
+						o.FS = vfs.NewMem()
 					}
-					conns[i] = newHarness(t, o).connect()
-					conns[i].send(fmt.Sprintf("HELLO %d\r\n", i+2))
+					conns[i] = harness.New(t, o).Connect()
+					conns[i].Do(fmt.Sprintf("HELLO %d", i+2))
 				}
 				datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 					if d.Cmd == "advance" {
@@ -36,15 +37,15 @@ func TestConformance_SessionsAnswerAsRedisDoes(t *testing.T) {
 						if err != nil {
 							d.Fatalf(t, "%v", err)
 						}
-						conns[0].h.clock.Advance(by)
-						conns[1].h.clock.Advance(by)
+						conns[0].Harness.Clock.Advance(by)
+						conns[1].Harness.Clock.Advance(by)
 						return ""
 					}
 					var out strings.Builder
 					for line := range strings.Lines(d.Input) {
 						line = strings.TrimSuffix(line, "\n") + "\r\n"
-						two := conns[0].send(line)
-						three := conns[1].send(line)
+						two := conns[0].Exchange(line)
+						three := conns[1].Exchange(line)
 						out.WriteString(strconv.Quote(two))
 						if two != three {
 							out.WriteString(" | " + strconv.Quote(three))

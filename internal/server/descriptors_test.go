@@ -1,20 +1,21 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
 func TestMaxConnections_StaysWithinTheLimitOnOpenFiles(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	h.srv.Shared.Descriptors = netloop.DivideDescriptors(20)
+	h := harness.New(t, harness.Options{})
+	h.Server.Descriptors = netloop.DivideDescriptors(20)
 	for range 10 {
-		h.connect()
+		h.Connect()
 	}
-	if got := h.srv.Shared.MaxConnections(h.srv.Shared.Live.Current()); got != 10 {
+	if got := h.Server.MaxConnections(h.Server.Live.Current()); got != 10 {
 		t.Errorf("%d connections are allowed, want 10", got)
 	}
 }

@@ -25,5 +25,5 @@
 // Stop lets all sessions answer their earlier requests, and waits for all of these goroutines. When its
 // context ends, it closes the remaining connections.
 //
-// The tests of this package use the assembled server, mostly without sockets (harness_test.go).
+// The tests of this package cover protocols, sessions and connections. Those of what requests do are in package engine.
 package server

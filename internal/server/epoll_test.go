@@ -1,6 +1,6 @@
 //go:build linux && (integration || long)
 
-package server
+package server_test
 
 import (
 	"fmt"
@@ -10,11 +10,13 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/server/session"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
-	"golang.org/x/sys/unix"
 )
 
 func openDescriptors(t *testing.T) (n int, what []string) {
@@ -33,13 +35,13 @@ func openDescriptors(t *testing.T) (n int, what []string) {
 // TestEventLoop_NoDescriptorIsLeaked leaves connections in every state when the server stops.
 func TestEventLoop_NoDescriptorIsLeaked(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
-		h := newHarness(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.Always})
-		h.connect().send(fmt.Sprintf("SET big %s\r\n", strings.Repeat("x", 60<<10)))
+		h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.Always})
+		h.Connect().Do(fmt.Sprintf("SET big %s", strings.Repeat("x", 60<<10)))
 		before, _ := openDescriptors(t)
-		h.listen(driver)
+		listen(h, driver)
 		var conns []io.Closer
 		for i := range 200 {
-			conn := h.dial()
+			conn := dial(h)
 			switch i % 5 {
 			case 1:
 				write(t, conn, "*2\r\n$3\r\nGET\r\n$100\r\nhalf")
@@ -54,14 +56,16 @@ func TestEventLoop_NoDescriptorIsLeaked(t *testing.T) {
 			}
 			conns = append(conns, conn)
 		}
-		h.await("they are open", func() bool { return h.srv.Stats().Accepted > 160 }) // a reset one may have gone unseen
-		h.stop(timeout)
+		// a reset one may have gone unseen
+		suite.Eventually(t, "they are open", func() bool { return h.Server.Stats().Accepted > 160 })
+		stop(h, harness.Timeout)
 		for _, conn := range conns {
 			conn.Close()
 		}
-		h.await("all descriptors are closed", func() bool {
+		suite.Eventually(t, "all descriptors are closed", func() bool {
 			n, what := openDescriptors(t)
-			return n <= before || strings.Count(strings.Join(what, " "), "socket:")+strings.Count(strings.Join(what, " "), "eventfd") == 0
+			return n <= before || strings.Count(strings.Join(what, " "),
+				"socket:")+strings.Count(strings.Join(what, " "), "eventfd") == 0
 		})
 	})
 }
@@ -75,10 +79,11 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := min(suite.Size(1000, 2000), int(limit.Cur)/2-200)
-	h := newHarness(t, harnessOptions{dir: t.TempDir(), policy: wal.Always})
-	h.listen("loops")
-	addr := &unix.SockaddrInet4{Port: int(h.srv.Addr().Port()), Addr: [4]byte{127, 0, 0, 1}}
-	work := []byte(strings.Repeat("SET key value\r\n", 100) + "MGET a b c d\r\n*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$10\r\n01234")
+	h := harness.New(t, harness.Options{Dir: t.TempDir(), Policy: wal.Always})
+	listen(h, "loops")
+	addr := &unix.SockaddrInet4{Port: int(h.Server.Addr().Port()), Addr: [4]byte{127, 0, 0, 1}}
+	work := []byte(strings.Repeat("SET key value\r\n", 100) +
+		"MGET a b c d\r\n*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$10\r\n01234")
 	rest := []byte("56789\r\n")
 	var fds []int
 	defer func() {
@@ -101,13 +106,13 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 			}
 		}
 	}
-	defer func() { t.Logf("%d of %d commands were served", h.srv.Stats().Calls, 102*n) }()
-	h.await("all has been served", func() bool { return h.srv.Stats().Calls == uint64(102*n) })
+	defer func() { t.Logf("%d of %d commands were served", h.Server.Stats().Calls, 102*n) }()
+	suite.Eventually(t, "all has been served", func() bool { return h.Server.Stats().Calls == uint64(102*n) })
 	working := memoryInUse()
-	h.clock.Advance(2 * session.TrimAfter)
-	h.srv.Shared.ReapAll(h.srv.Shared.NowMs())
+	h.Clock.Advance(2 * session.TrimAfter)
+	h.Server.ReapAll(h.Server.NowMs())
 	trimmed := make(chan struct{})
-	for _, ses := range h.srv.Shared.Sessions.Open() { // behind what the reaper has posted
+	for _, ses := range h.Server.Sessions.Open() { // behind what the reaper has posted
 		ses.Link.(*session.Connection).Socket.Do(func() { trimmed <- struct{}{} })
 		<-trimmed
 	}
@@ -117,9 +122,10 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 		unix.Close(fd)
 	}
 	fds = nil
-	h.await("all connections are closed", func() bool { return len(h.srv.Shared.Sessions.Open()) == 0 })
+	suite.Eventually(t, "all connections are closed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
 	before := memoryInUse()
-	t.Logf("%d connections hold %d bytes each, %d right after work", n, (idle-before)/int64(n), (working-before)/int64(n))
+	t.Logf("%d connections hold %d bytes each, %d right after work", n, (idle-before)/int64(n),
+		(working-before)/int64(n))
 	if (idle-before)/int64(n) > each {
 		t.Errorf("an idle connection holds %d bytes, more than %d", (idle-before)/int64(n), each)
 	}

@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"bytes"
@@ -14,7 +14,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
 // What one fuzzed input may allocate in all, over its whole run. It bounds what a
@@ -37,43 +39,44 @@ func FuzzSession(f *testing.F) {
 		if len(data) > 16<<10 {
 			return
 		}
-		o := harnessOptions{}
+		o := harness.Options{}
 		if seed&1 != 0 {
-			o.server = func(so *Options) { so.UserManager = users }
+			o.Server = func(so *server.Options) { so.UserManager = users }
 		}
 		if seed&4 != 0 {
-			o.peer = newPeer()
+			o.Peer = harness.NewPeer()
 		}
-		h := newHarness(t, o)
-		if o.peer != nil {
-			o.peer.quiet = true
-			o.peer.elsewhere("10.0.0.2:7000", 2)
-			o.peer.work(t, rand.New(rand.NewPCG(seed, 1)))
+		h := harness.New(t, o)
+		if o.Peer != nil {
+			o.Peer.Quiet = true
+			o.Peer.SetLeader("10.0.0.2:7000", 2)
+			o.Peer.AutoComplete(t, rand.New(rand.NewPCG(seed, 1)))
 		}
 		if seed&2 != 0 { // commands are looked at ahead
-			for i := range aheadFrom>>20 + 1 {
-				h.preload(fmt.Sprint("preloaded-", i), 1<<20)
+			for i := range harness.PrefetchBytes>>20 + 1 {
+				h.Preload(fmt.Sprint("preloaded-", i), 1<<20)
 			}
 		}
-		c := h.connect()
+		c := h.Connect()
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		input := bytes.Clone(data)
 		rng := rand.New(rand.NewPCG(seed, 0))
 		var out []byte
-		for len(input) > 0 && !c.ses.Closing {
+		for len(input) > 0 && !c.Session.Closing {
 			n := 1 + rng.IntN(len(input))
-			c.ses.Input(input[:n])
+			c.Session.Input(input[:n])
 			clear(input[:n]) // it is not the session's to keep
 			input = input[n:]
-			c.settle()
-			out = append(out, c.take()...)
+			c.Settle()
+			out = append(out, c.Take()...)
 		}
 		runtime.ReadMemStats(&after)
 		if got, most := after.TotalAlloc-before.TotalAlloc, fuzzAllocBase+fuzzAllocPerInput*uint64(len(data))+fuzzAllocPerOutput*uint64(len(out)); got > most {
-			t.Errorf("%d bytes of input and %d of output took %d bytes of memory, more than %d", len(data), len(out), got, most)
+			t.Errorf("%d bytes of input and %d of output took %d bytes of memory, more than %d", len(data),
+				len(out), got, most)
 		}
-		if err := wellFormed(c.ses.Protocol, out); err != nil {
+		if err := wellFormed(c.Session.Protocol, out); err != nil {
 			t.Errorf("%v in %.300q", err, out)
 		}
 	})
@@ -82,27 +85,39 @@ func FuzzSession(f *testing.F) {
 // sessionInputs returns examples of what clients send.
 func sessionInputs() []string {
 	hello := string((&wire.ClientHello{MinVersion: 1, MaxVersion: 1, ClientName: "fuzz"}).Append(nil))
-	login := string((&wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root", Password: "root"}).Append(nil))
+	login := string((&wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root",
+		Password: "root"}).Append(nil))
 	return []string{
-		"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$5\r\nhello\r\n*2\r\n$3\r\nGET\r\n$1\r\na\r\n", "SET a 1\r\nINCR a\r\nMGET a b\r\nMSET a 1 b 2\r\nDEL a b\r\n",
-		"HELLO 3\r\nMGET a b\r\nCONFIG GET *\r\nHELLO 2 AUTH root root SETNAME x\r\n", "AUTH root root\r\nKEYS *\r\nSCAN 0 MATCH a* COUNT 5 TYPE string\r\nDBSIZE\r\nFLUSHALL\r\nRESET\r\nQUIT\r\n",
+		"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$5\r\nhello\r\n*2\r\n$3\r\nGET\r\n$1\r\na\r\n",
+		"SET a 1\r\nINCR a\r\nMGET a b\r\nMSET a 1 b 2\r\nDEL a b\r\n",
+		"HELLO 3\r\nMGET a b\r\nCONFIG GET *\r\nHELLO 2 AUTH root root SETNAME x\r\n",
+		"AUTH root root\r\nKEYS *\r\nSCAN 0 MATCH a* COUNT 5 TYPE string\r\nDBSIZE\r\nFLUSHALL\r\nRESET\r\nQUIT\r\n",
 		"COMMAND DOCS get\r\nCOMMAND INFO set\r\nCOMMAND COUNT\r\nCLIENT LIST\r\nCLIENT INFO\r\nCLIENT SETNAME x\r\nINFO all\r\nTIME\r\n",
 		"CLUSTER SLOTS\r\nCLUSTER SHARDS\r\nCLUSTER NODES\r\nCLUSTER GETKEYSINSLOT 1 5\r\nSELECT 1\r\nECHO x\r\nSHUTDOWN NOSAVE\r\nSAVE\r\nBGSAVE\r\n",
 		"SET a b EX 10 GET\r\nGETEX a PERSIST\r\nEXPIRE a 5 NX\r\nTTL a\r\nAPPEND a xyz\r\nSTRLEN a\r\nGETDEL a\r\nOBJECT ENCODING a\r\n", "GET / HTTP/1.1\r\n\r\n", "*1\r\n$99999999999\r\n", "*-1\r\n\r\n\r\n*0\r\nPING\r\n",
-		hello + string(frameOf(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "k", "v", 0, 0))) + string(frameOf(2, wire.OpGet, wire.GetMeta, []byte("k"))),
-		hello + string(frameOf(3, wire.OpWriteBatch, 0, writeBatchBody(writeItem{op: wire.OpIncrement, body: wire.AppendIncrement(nil, 0, "n", 1, 0)}))) + string(batchOfGets(3)),
-		hello + string(frameOf(4, wire.OpScan, 0, wire.AppendScan(nil, 0, 10, "k"))) + string(frameOf(5, wire.OpStats, 0, nil)) + string(frameOf(6, wire.OpTopology, 0, nil)),
-		hello + string(frameOf(7, wire.OpFlush, 0, nil)) + string(frameOf(8, wire.OpSnapshot, 1, nil)) + string(frameOf(9, 250, 0, nil)),
-		hello + string(commandFrame(11, 0, 2, "SET", "k", "v")) + string(commandFrame(12, wire.CommandReads, 3, "MGET", "k", "{k}2")) + string(frameOf(13, wire.OpAdmin, 0, []byte(`{"op":"status"}`))),
-		hello + string((&wire.Request{Op: wire.OpPut, ID: 14, Flags: 0x7f, Sequence: 1, Epoch: 0, DeadlineMs: 50, Body: wire.AppendPut(nil, 0, "k", "v", 0, 0)}).Append(nil)),
-		hello + string((&wire.Request{Op: wire.OpGet, ID: 15, Flags: 0x6a, Consistency: wire.SessionReads, Body: []byte("k")}).Append(nil)) + string(batchOfGets(5)),
+		hello + string(harness.Frame(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "k", "v", 0, 0))) +
+			string(harness.Frame(2, wire.OpGet, wire.GetMeta, []byte("k"))),
+		hello + string(harness.Frame(3, wire.OpWriteBatch, 0,
+			harness.WriteBatchBody(harness.WriteItem{Op: wire.OpIncrement,
+				Body: wire.AppendIncrement(nil, 0, "n", 1, 0)}))) + string(batchOfGets(3)),
+		hello + string(harness.Frame(4, wire.OpScan, 0, wire.AppendScan(nil, 0, 10, "k"))) +
+			string(harness.Frame(5, wire.OpStats, 0, nil)) + string(harness.Frame(6, wire.OpTopology, 0, nil)),
+		hello + string(harness.Frame(7, wire.OpFlush, 0, nil)) +
+			string(harness.Frame(8, wire.OpSnapshot, 1, nil)) + string(harness.Frame(9, 250, 0, nil)),
+		hello + string(commandFrame(11, 0, 2, "SET", "k", "v")) +
+			string(commandFrame(12, wire.CommandReads, 3, "MGET", "k", "{k}2")) +
+			string(harness.Frame(13, wire.OpAdmin, 0, []byte(`{"op":"status"}`))),
+		hello + string((&wire.Request{Op: wire.OpPut, ID: 14, Flags: 0x7f, Sequence: 1, Epoch: 0, DeadlineMs: 50,
+			Body: wire.AppendPut(nil, 0, "k", "v", 0, 0)}).Append(nil)),
+		hello + string((&wire.Request{Op: wire.OpGet, ID: 15, Flags: 0x6a, Consistency: wire.SessionReads,
+			Body: []byte("k")}).Append(nil)) + string(batchOfGets(5)),
 		"READONLY\r\nGET a\r\nVEGA CONSISTENCY bounded 5\r\nGET a\r\nVEGA CONSISTENCY session\r\nMGET {a}1 {a}2\r\nVEGA INFO\r\nVEGA HELP\r\nREADWRITE\r\nASKING\r\nCLUSTER REPLICAS x\r\nCLUSTER LINKS\r\nCLUSTER MYSHARDID\r\n",
-		login + string(frameOf(10, wire.OpPing, 0, []byte("x"))), "\xd6VDB\xff\xff\xff\xff",
+		login + string(harness.Frame(10, wire.OpPing, 0, []byte("x"))), "\xd6VDB\xff\xff\xff\xff",
 	}
 }
 
 func commandFrame(id uint32, flags, version uint8, args ...string) []byte {
-	r := commandOf(flags, version, args...)
+	r := harness.Command(flags, version, args...)
 	r.ID = id
 	return r.Append(nil)
 }

@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"fmt"
@@ -18,9 +18,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/server/redis"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
@@ -30,7 +33,8 @@ func testUsers(t testing.TB) (users *auth.Manager, path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "users.acl")
 	writeUsers(t, path, [][2]string{
-		{"root", authtest.Admin}, {"viewer", authtest.Reader("")}, {"shop", authtest.Writer("shop:")}, {"default", authtest.Writer("")},
+		{"root", authtest.Admin}, {"viewer", authtest.Reader("")}, {"shop", authtest.Writer("shop:")},
+		{"default", authtest.Writer("")},
 	})
 	users, err := auth.NewManager(types.Table(), vfs.OS(), &config.Server{UsersFile: path, InMemory: true}, nil)
 	if err != nil {
@@ -68,36 +72,35 @@ func writeUsers(t testing.TB, path string, users [][2]string) {
 }
 
 // rewriteUsers leaves one user in the users file and has it read again.
-func (h *harness) rewriteUsers(name, rest string) {
-	h.t.Helper()
-	writeUsers(h.t, h.users, [][2]string{{name, rest}})
-	if err := h.srv.Shared.UserManager.Reload(h.t.Context()); err != nil {
-		h.t.Fatal(err)
+func rewriteUsers(h *harness.Harness, name, rest string) {
+	h.T.Helper()
+	writeUsers(h.T, h.UsersFile, [][2]string{{name, rest}})
+	if err := h.Server.UserManager.Reload(h.T.Context()); err != nil {
+		h.T.Fatal(err)
 	}
 }
 
-func guarded(t *testing.T, o harnessOptions) *harness {
+func guarded(t *testing.T, o harness.Options) *harness.Harness {
 	users, path := testUsers(t)
-	o.server = func(so *Options) { so.UserManager = users }
-	h := newHarness(t, o)
-	h.users = path
+	o.Server = func(so *server.Options) { so.UserManager = users }
+	h := harness.New(t, o)
+	h.UsersFile = path
 	return h
 }
 
 func TestAuth_OnlyAuthenticationIsServedBeforeAuthentication(t *testing.T) {
-	h := guarded(t, harnessOptions{})
-	for _, command := range []string{"GET a", "SET a 1", "INFO", "CONFIG GET *", "CLIENT LIST", "COMMAND", "KEYS *", "SHUTDOWN", "PING", "CLUSTER SLOTS", "FLUSHALL", "HELLO 3"} {
-		if got := h.connect().send(command + "\r\n"); !strings.HasPrefix(got, "-NOAUTH ") {
+	h := guarded(t, harness.Options{})
+	for _, command := range []string{"GET a", "SET a 1", "INFO", "CONFIG GET *", "CLIENT LIST", "COMMAND",
+		"KEYS *", "SHUTDOWN", "PING", "CLUSTER SLOTS", "FLUSHALL", "HELLO 3"} {
+		if got := h.Connect().Do(command); !strings.HasPrefix(got, "-NOAUTH ") {
 			t.Errorf("%s before authentication: %.80q", command, got)
 		}
 	}
-	if got := h.connect().send("QUIT\r\n"); got != "+OK\r\n" {
-		t.Errorf("QUIT: %q", got)
-	}
+	h.Connect().Want("+OK", "QUIT")
 }
 
 func TestAuth_LimitsBeforeAuthenticationAreTight(t *testing.T) {
-	h := guarded(t, harnessOptions{})
+	h := guarded(t, harness.Options{})
 	for name, input := range map[string]string{
 		"11 arguments":      "*11\r\n",
 		"an argument 16 K":  "*2\r\n$4\r\nAUTH\r\n$16385\r\n",
@@ -106,66 +109,59 @@ func TestAuth_LimitsBeforeAuthenticationAreTight(t *testing.T) {
 		"an endless line":   strings.Repeat("A", 1<<20),
 		"endless questions": strings.Repeat("GET a\r\n", 1000),
 	} {
-		c := h.connect()
-		c.ses.Input([]byte(input))
+		c := h.Connect()
+		c.Session.Input([]byte(input))
 		if name == "a negative count" { // no arguments: Redis ignores it as well
 			continue
 		}
-		if !c.ses.Closing {
-			t.Errorf("%s: the connection stays open, output %.80q", name, c.take())
+		if !c.Session.Closing {
+			t.Errorf("%s: the connection stays open, output %.80q", name, c.Take())
 		}
-		if out := c.take(); len(out) > 2*redis.UnauthenticatedOutput {
+		if out := c.Take(); len(out) > 2*redis.UnauthenticatedOutput {
 			t.Errorf("%s: %d bytes of output", name, len(out))
 		}
 	}
 }
 
 func TestAuth_OpensWhatTheRoleAllows(t *testing.T) {
-	for name, o := range policies() {
+	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
 			h := guarded(t, o)
-			as := func(user string) *testConn {
-				c := h.connect()
+			as := func(user string) *harness.Conn {
+				c := h.Connect()
 				// Sent in one write: the command behind AUTH waits for its outcome.
-				if got := c.send("AUTH " + user + " " + user + "\r\nPING\r\n"); got != "+OK\r\n+PONG\r\n" {
-					t.Fatalf("AUTH as %s: %q", user, got)
-				}
+				resptest.Check(t, c.DoAll("AUTH "+user+" "+user, "PING"), "+OK", "+PONG")
 				return c
 			}
 			root := as("root")
 			shop := as("shop")
 			viewer := as("viewer")
-			expect := func(c *testConn, command, prefix string) {
-				t.Helper()
-				if got := c.send(command + "\r\n"); !strings.HasPrefix(got, prefix) {
-					t.Errorf("%s: %.80q, want %s…", command, got, prefix)
-				}
-			}
-			expect(root, "SET other 1", "+OK")
-			expect(root, "CONFIG GET maxmemory", "*2")
-			expect(shop, "SET shop:1 x", "+OK")
-			expect(shop, "SET other 2", "-NOPERM")
-			expect(shop, "MSET shop:1 a other b", "-NOPERM")
-			expect(shop, "MGET shop:1 other", "-NOPERM")
-			expect(shop, "FLUSHALL", "-NOPERM")
-			expect(shop, "KEYS *", "*1\r\n$6\r\nshop:1")
-			expect(shop, "CONFIG GET *", "-NOPERM")
-			expect(shop, "SHUTDOWN", "-NOPERM")
-			expect(viewer, "GET other", "$1\r\n1")
-			expect(viewer, "SET other 3", "-NOPERM")
-			expect(viewer, "DEL other", "-NOPERM")
-			expect(viewer, "BGSAVE", "-NOPERM")
-			expect(viewer, "RESET", "+RESET")
-			expect(viewer, "GET other", "-NOAUTH")
+
+			root.Want("+OK", "SET other 1")
+			root.Want([]any{"maxmemory", resptest.Any}, "CONFIG GET maxmemory")
+			shop.Want("+OK", "SET shop:1 x")
+			shop.Want("-NOPERM...", "SET other 2")
+			shop.Want("-NOPERM...", "MSET shop:1 a other b")
+			shop.Want("-NOPERM...", "MGET shop:1 other")
+			shop.Want("-NOPERM...", "FLUSHALL")
+			shop.Want([]any{"shop:1"}, "KEYS *")
+			shop.Want("-NOPERM...", "CONFIG GET *")
+			shop.Want("-NOPERM...", "SHUTDOWN")
+			viewer.Want("1", "GET other")
+			viewer.Want("-NOPERM...", "SET other 3")
+			viewer.Want("-NOPERM...", "DEL other")
+			viewer.Want("-NOPERM...", "BGSAVE")
+			viewer.Want("+RESET", "RESET")
+			viewer.Want("-NOAUTH...", "GET other")
 		})
 	}
 }
 
 func TestAuth_WrongPasswordsAreRefusedAndLimited(t *testing.T) {
-	h := guarded(t, harnessOptions{settings: func(c *config.Server) { c.AuthFailuresPerMinute = 5 }})
+	h := guarded(t, harness.Options{Settings: func(c *config.Server) { c.AuthFailuresPerMinute = 5 }})
 	limited := 0
 	for i := range 10 {
-		switch got := h.connect().send(fmt.Sprintf("AUTH root wrong-%d\r\n", i)); {
+		switch got := h.Connect().Do(fmt.Sprintf("AUTH root wrong-%d", i)); {
 		case strings.HasPrefix(got, "-ERR too many failed logins"):
 			limited++
 		case got != "-WRONGPASS invalid username-password pair or user is disabled.\r\n":
@@ -175,11 +171,9 @@ func TestAuth_WrongPasswordsAreRefusedAndLimited(t *testing.T) {
 	if limited != 5 {
 		t.Errorf("%d of 10 wrong passwords were turned away unheard, want 5", limited)
 	}
-	h.clock.Advance(time.Minute)
-	if got := h.connect().send("AUTH root root\r\n"); got != "+OK\r\n" {
-		t.Errorf("the right password a minute later: %q", got)
-	}
-	if st := h.srv.Stats(); st.AuthFailures != 10 {
+	h.Clock.Advance(time.Minute)
+	h.Connect().Want("+OK", "AUTH root root")
+	if st := h.Server.Stats(); st.AuthFailures != 10 {
 		t.Errorf("%d failures counted, want 10", st.AuthFailures)
 	}
 }
@@ -187,26 +181,26 @@ func TestAuth_WrongPasswordsAreRefusedAndLimited(t *testing.T) {
 func TestAuth_StalePasswordLocksNobodyOutAndALockoutIsReported(t *testing.T) {
 	var log strings.Builder
 	users, _ := testUsers(t)
-	h := newHarness(t, harnessOptions{
-		settings: func(c *config.Server) { c.AuthFailuresPerMinute = 2 },
-		server: func(o *Options) {
+	h := harness.New(t, harness.Options{
+		Settings: func(c *config.Server) { c.AuthFailuresPerMinute = 2 },
+		Server: func(o *server.Options) {
 			o.UserManager = users
 			o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		},
 	})
-	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root", Password: "stale"}
+	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root",
+		Password: "stale"}
 	for range 5 {
-		for _, input := range []string{"AUTH root stale\r\n", "HELLO 3 AUTH root stale\r\n", string(hello.Append(nil))} {
-			h.connect().send(input)
+		for _, input := range []string{"AUTH root stale\r\n", "HELLO 3 AUTH root stale\r\n",
+			string(hello.Append(nil))} {
+			h.Connect().Exchange(input)
 		}
 	}
-	if got := h.connect().send("AUTH root root\r\n"); got != "+OK\r\n" {
-		t.Errorf("beside one stale password, the right one gets %q, want OK", got)
-	}
+	h.Connect().Want("+OK", "AUTH root root")
 	for _, password := range []string{"guess", "another-guess", "root"} {
-		h.connect().send("AUTH root " + password + "\r\n")
+		h.Connect().Do("AUTH root " + password)
 	}
-	lockouts := h.srv.Stats().AuthLockouts
+	lockouts := h.Server.Stats().AuthLockouts
 	lines := strings.Count(log.String(), "is locked out")
 	if lockouts != 2 || lines != 1 || strings.Contains(log.String(), "guess") {
 		t.Errorf("%d refusals are counted, want 2, and one line without a password in the log:\n%s", lockouts, &log)
@@ -214,43 +208,34 @@ func TestAuth_StalePasswordLocksNobodyOutAndALockoutIsReported(t *testing.T) {
 }
 
 func TestAuth_NativeHandshakeChecksCredentials(t *testing.T) {
-	h := guarded(t, harnessOptions{})
+	h := guarded(t, harness.Options{})
 	for password, want := range map[string]wire.Status{"root": wire.OK, "wrong": wire.Unauthenticated} {
-		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root", Password: password}
-		c := h.connect()
-		reply := parseServerHello(t, c.send(string(hello.Append(nil))))
-		if reply.Status != want || c.ses.Closing != (want != wire.OK) {
-			t.Errorf("password %q: status %v, closing %v", password, reply.Status, c.ses.Closing)
+		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Auth: wire.AuthPassword, Username: "root",
+			Password: password}
+		c := h.Connect()
+		reply := harness.ParseServerHello(t, c.Exchange(string(hello.Append(nil))))
+		if reply.Status != want || c.Session.Closing != (want != wire.OK) {
+			t.Errorf("password %q: status %v, closing %v", password, reply.Status, c.Session.Closing)
 		}
 	}
 	anonymous := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
-	if reply := parseServerHello(t, h.connect().send(string(anonymous.Append(nil)))); reply.Status != wire.Unauthenticated {
+	reply := harness.ParseServerHello(t, h.Connect().Exchange(string(anonymous.Append(nil))))
+	if reply.Status != wire.Unauthenticated {
 		t.Errorf("without credentials: %v", reply.Status)
 	}
 	future := wire.ClientHello{MinVersion: 7, MaxVersion: 9}
-	if reply := parseServerHello(t, h.connect().send(string(future.Append(nil)))); reply.Status != wire.UnsupportedVersion {
+	reply = harness.ParseServerHello(t, h.Connect().Exchange(string(future.Append(nil))))
+	if reply.Status != wire.UnsupportedVersion {
 		t.Errorf("a future version: %v", reply.Status)
 	}
 }
 
-func parseServerHello(t *testing.T, out string) (reply wire.ServerHello) {
-	t.Helper()
-	payload, n, err := wire.ParseHello([]byte(out))
-	if err != nil || n == 0 {
-		t.Fatalf("no hello in %q: %v", out, err)
-	}
-	if err := reply.Decode(payload); err != nil {
-		t.Fatal(err)
-	}
-	return reply
-}
-
 // reaped advances the clock and says why the session was cut off, if it was.
-func (h *harness) reaped(c *testConn, after time.Duration) string {
-	before := h.srv.Stats().Closed
-	h.clock.Advance(after)
-	h.srv.Shared.Reap(c.ses, h.srv.Shared.NowMs())
-	for reason, n := range h.srv.Stats().Closed {
+func reaped(h *harness.Harness, c *harness.Conn, after time.Duration) string {
+	before := h.Server.Stats().Closed
+	h.Clock.Advance(after)
+	h.Server.Reap(c.Session, h.Server.NowMs())
+	for reason, n := range h.Server.Stats().Closed {
 		if n > before[reason] {
 			return reason
 		}
@@ -259,123 +244,123 @@ func (h *harness) reaped(c *testConn, after time.Duration) string {
 }
 
 func TestHandshakeTimeout_StandsStillWhileThePasswordIsChecked(t *testing.T) {
-	h := guarded(t, harnessOptions{})
+	h := guarded(t, harness.Options{})
 	checking := make(chan struct{})
 	goOn := make(chan struct{})
 	hold := sync.OnceFunc(func() { close(checking); <-goOn })
 	var armed atomic.Bool
-	h.srv.Shared.LoginLimiter = auth.NewLimiter(10, func() time.Time { // each check asks for the time
+	h.Server.LoginLimiter = auth.NewLimiter(10, func() time.Time { // each check asks for the time
 		if armed.Load() {
 			hold()
 		}
 		return time.Now()
 	}, nil)
 	armed.Store(true)
-	c := h.connect()
-	c.input("AUTH root wrong\r\n")
+	c := h.Connect()
+	c.Try("AUTH root wrong")
 	<-checking
-	if got := h.reaped(c, 20*time.Second); got != "" {
+	if got := reaped(h, c, 20*time.Second); got != "" {
 		t.Errorf("cut off during the check: %s", got)
 	}
 	close(goOn)
-	c.settle()
-	if got := h.reaped(c, 4*time.Second); got != "" {
+	c.Settle()
+	if got := reaped(h, c, 4*time.Second); got != "" {
 		t.Errorf("cut off 4 s after the check: %s", got)
 	}
-	if got := h.reaped(c, 2*time.Second); got != "handshake_timeout" {
+	if got := reaped(h, c, 2*time.Second); got != "handshake_timeout" {
 		t.Errorf("6 s after the check: %q", got)
 	}
 }
 
 func TestLimits_SlowPeersAreCutOff(t *testing.T) {
-	h := guarded(t, harnessOptions{settings: func(c *config.Server) { c.IdleTimeout = time.Hour }})
-	silent := h.connect()
-	if got := h.reaped(silent, 4*time.Second); got != "" {
+	h := guarded(t, harness.Options{Settings: func(c *config.Server) { c.IdleTimeout = time.Hour }})
+	silent := h.Connect()
+	if got := reaped(h, silent, 4*time.Second); got != "" {
 		t.Errorf("cut off after 4 s: %s", got)
 	}
-	if got := h.reaped(silent, 2*time.Second); got != "handshake_timeout" {
+	if got := reaped(h, silent, 2*time.Second); got != "handshake_timeout" {
 		t.Errorf("not authenticated after 6 s: %q", got)
 	}
 
-	dripping := h.connect()
-	dripping.send("AUTH root root\r\n")
+	dripping := h.Connect()
+	dripping.Do("AUTH root root")
 	for range 10 { // a byte now and then does not buy more time: the deadline is for the whole frame
-		dripping.send("*")
-		h.clock.Advance(2 * time.Second)
+		dripping.Exchange("*")
+		h.Clock.Advance(2 * time.Second)
 	}
-	if got := h.reaped(dripping, 11*time.Second); got != "frame_timeout" && !dripping.ses.Closing {
+	if got := reaped(h, dripping, 11*time.Second); got != "frame_timeout" && !dripping.Session.Closing {
 		t.Errorf("a command incomplete for 31 s: %q", got)
 	}
 
-	idle := h.connect()
-	idle.send("AUTH root root\r\n")
-	if got := h.reaped(idle, 59*time.Minute); got != "" {
+	idle := h.Connect()
+	idle.Do("AUTH root root")
+	if got := reaped(h, idle, 59*time.Minute); got != "" {
 		t.Errorf("idle for 59 minutes: %q", got)
 	}
-	if got := h.reaped(idle, 2*time.Minute); got != "idle_timeout" {
+	if got := reaped(h, idle, 2*time.Minute); got != "idle_timeout" {
 		t.Errorf("idle for 61 minutes: %q", got)
 	}
 }
 
 func TestLimits_RepliesThatNobodyReadsAreBounded(t *testing.T) {
 	const mib = 1 << 20
-	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 10*mib, 15*mib }})
-	a := h.connect()
-	b := h.connect()
-	small := h.connect()
+	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.OutputLimit, c.BufferLimit = 10*mib, 15*mib }})
+	a := h.Connect()
+	b := h.Connect()
+	small := h.Connect()
 	var heldA, heldB, heldSmall int
-	a.ses.ChargeOutput(&heldA, 7*mib)
-	if a.ses.CheckOutput(heldA, false); a.ses.Closing {
+	a.Session.ChargeOutput(&heldA, 7*mib)
+	if a.Session.CheckOutput(heldA, false); a.Session.Closing {
 		t.Error("closed below the limit")
 	}
-	b.ses.ChargeOutput(&heldB, 9*mib)
-	small.ses.ChargeOutput(&heldSmall, 100)
-	if small.ses.CheckOutput(heldSmall, false); small.ses.Closing {
+	b.Session.ChargeOutput(&heldB, 9*mib)
+	small.Session.ChargeOutput(&heldSmall, 100)
+	if small.Session.CheckOutput(heldSmall, false); small.Session.Closing {
 		t.Error("closed for the replies of others")
 	}
-	if b.ses.CheckOutput(heldB, false); !b.ses.Closing {
+	if b.Session.CheckOutput(heldB, false); !b.Session.Closing {
 		t.Error("16 MiB in all are within a total of 15")
 	}
-	b.ses.ChargeOutput(&heldB, 0)
-	a.ses.ChargeOutput(&heldA, 10*mib+1)
-	if a.ses.CheckOutput(heldA, true); !a.ses.Closing {
+	b.Session.ChargeOutput(&heldB, 0)
+	a.Session.ChargeOutput(&heldA, 10*mib+1)
+	if a.Session.CheckOutput(heldA, true); !a.Session.Closing {
 		t.Error("one byte more is within output-limit")
 	}
-	a.ses.ChargeOutput(&heldA, 0)
+	a.Session.ChargeOutput(&heldA, 0)
 
-	slow := h.connect()
-	slow.ses.CheckOutput(10, false)
-	h.clock.Advance(29 * time.Second)
-	slow.ses.CheckOutput(10, true) // the client has read some output, which restarts the deadline
-	if got := h.reaped(slow, 29*time.Second); got != "" {
+	slow := h.Connect()
+	slow.Session.CheckOutput(10, false)
+	h.Clock.Advance(29 * time.Second)
+	slow.Session.CheckOutput(10, true) // the client has read some output, which restarts the deadline
+	if got := reaped(h, slow, 29*time.Second); got != "" {
 		t.Errorf("cut off although it reads: %s", got)
 	}
-	if got := h.reaped(slow, 2*time.Second); got != "write_timeout" {
+	if got := reaped(h, slow, 2*time.Second); got != "write_timeout" {
 		t.Errorf("nothing read for 31 s: %q", got)
 	}
 }
 
 func TestLimits_ConnectionsAreLimitedInAllAndPerAddress(t *testing.T) {
-	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MaxConnections, c.MaxConnectionsPerAddress = 5, 3 }})
-	var open []*testConn
+	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MaxConnections, c.MaxConnectionsPerAddress = 5, 3 }})
+	var open []*harness.Conn
 	for range 3 {
-		open = append(open, h.connect())
+		open = append(open, h.Connect())
 	}
-	addr := open[0].ses.RemoteAddr
-	if ses, why := h.srv.Shared.Admit(addr, addr, open[0]); ses != nil || why != metrics.ClosedTooManyFromAddress {
+	addr := open[0].Session.RemoteAddr
+	if ses, why := h.Server.Admit(addr, addr, open[0]); ses != nil || why != metrics.ClosedTooManyFromAddress {
 		t.Errorf("a fourth connection of one address: %v", why.String())
 	}
-	h.srv.Shared.Remove(open[0].ses)
-	if ses, _ := h.srv.Shared.Admit(addr, addr, open[0]); ses == nil {
+	h.Server.Remove(open[0].Session)
+	if ses, _ := h.Server.Admit(addr, addr, open[0]); ses == nil {
 		t.Error("a closed connection still counts")
 	}
 }
 
 func TestLimits_NativeFramesPastTheLimitEndTheConnection(t *testing.T) {
-	c := newHarness(t, harnessOptions{}).connect()
+	c := harness.New(t, harness.Options{}).Connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
-	c.send(string(hello.Append(nil)))
-	out := c.send("\xff\xff\xff\xff")
+	c.Exchange(string(hello.Append(nil)))
+	out := c.Exchange("\xff\xff\xff\xff")
 	var reply wire.Response
 	frame, n, err := wire.ParseFrame([]byte(out), 1<<20)
 	if err != nil || n == 0 {
@@ -384,46 +369,23 @@ func TestLimits_NativeFramesPastTheLimitEndTheConnection(t *testing.T) {
 	if err := reply.Decode(frame); err != nil || reply.ID != 0 || reply.Status != wire.TooLarge {
 		t.Errorf("last words: %+v, %v", reply, err)
 	}
-	if !c.ses.Closing {
+	if !c.Session.Closing {
 		t.Error("the connection stays open")
 	}
 }
 
-func TestKeys_DoesNotHoldUpOtherClients(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	busy := h.connect()
-	other := h.connect()
-	for i := range 5000 {
-		busy.send(fmt.Sprintf("SET key-%d x\r\n", i))
-	}
-	busy.ses.Input([]byte("KEYS *\r\nPING\r\n"))
-	if got := busy.take(); got != "" {
-		t.Errorf("KEYS was answered on the session's own goroutine: %.40q", got)
-	}
-	if got := other.send("PING\r\n"); got != "+PONG\r\n" {
-		t.Errorf("meanwhile: %q", got)
-	}
-	busy.settle()
-	if got := busy.take(); !strings.HasPrefix(got, "*5000\r\n") || !strings.HasSuffix(got, "+PONG\r\n") {
-		t.Errorf("KEYS: %.40q … %q", got, got[max(0, len(got)-20):])
-	}
-}
-
 func TestValueLimit_AdmitsValuesUpToItAndNoLarger(t *testing.T) {
-	h := newHarness(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.Always, settings: func(c *config.Server) { c.MaxValueBytes = 256 << 10 }})
+	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.Always,
+		Settings: func(c *config.Server) { c.MaxValueBytes = 256 << 10 }})
 	for _, size := range []int{0, 1, 256<<10 - 1, 256 << 10} {
-		c := h.connect()
-		value := strings.Repeat("v", size)
-		got := c.send(fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\nSTRLEN k\r\n", size, value))
-		if want := fmt.Sprintf("+OK\r\n:%d\r\n", size); got != want {
-			t.Errorf("%d bytes: %.80q", size, got)
-		}
+		c := h.Connect()
+		c.SetLarge("k", size)
+		c.Want(size, "STRLEN k")
 	}
-	c := h.connect()
-	if got := c.send(fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n", 256<<10+1)); !strings.HasPrefix(got, "-ERR Protocol error: invalid bulk length") {
-		t.Errorf("one byte too many: %.80q", got)
-	}
-	if got := h.connect().send(fmt.Sprintf("APPEND k %s\r\nSTRLEN k\r\n", strings.Repeat("x", 1000))); !strings.Contains(got, "-ERR string exceeds maximum allowed size") || !strings.HasSuffix(got, ":262144\r\n") {
-		t.Errorf("APPEND past the limit: %.80q", got)
-	}
+	c := h.Connect()
+	resptest.Check(t, c.Exchange(fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n", 256<<10+1)),
+		"-ERR Protocol error: invalid bulk length...")
+	c = h.Connect()
+	c.Want("-ERR string exceeds maximum allowed size...", "APPEND k", strings.Repeat("x", 1000))
+	c.Want(256<<10, "STRLEN k")
 }

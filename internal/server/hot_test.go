@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"fmt"
@@ -9,20 +9,22 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	c := h.connect()
-	c.send("GET before\r\n")
-	if found := h.srv.HotKeys(); len(found) != 0 {
+	h := harness.New(t, harness.Options{})
+	c := h.Connect()
+	c.Do("GET before")
+	if found := h.Server.HotKeys(); len(found) != 0 {
 		t.Fatalf("%+v was counted although nobody looked", found)
 	}
 	for i := range 200 {
-		c.send(strings.Repeat("GET hot\r\n", 80) + "SET warm x\r\nSET warm x\r\nSET warm x\r\nSET warm x\r\nSET warm x\r\nSET warm x\r\nSET warm x\r\nSET warm x\r\n" +
+		c.Exchange(strings.Repeat("GET hot\r\n", 80) + strings.Repeat("SET warm x\r\n", 8) +
 			fmt.Sprintf("GET rare:%d\r\nMGET rare:a%d rare:b%d\r\n", i, i, i))
 	}
-	found := h.srv.HotKeys()
+	found := h.Server.HotKeys()
 	if len(found) < 2 || string(found[0].Key) != "hot" || string(found[1].Key) != "warm" {
 		t.Fatalf("HotKeys() = %+v, want hot, then warm", found)
 	}
@@ -34,25 +36,26 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 		t.Errorf("%.0f writes of warm", writes)
 	}
 
-	h.clock.Advance(31 * time.Second)
-	c.send(strings.Repeat("GET hot\r\n", 1000))
-	if h.srv.Shared.HotKeySampler.Sampling() {
+	h.Clock.Advance(31 * time.Second)
+	c.Exchange(strings.Repeat("GET hot\r\n", 1000))
+	if h.Server.HotKeySampler.Sampling() {
 		t.Error("commands are still counted after everybody has gone")
 	}
-	if found := h.srv.HotKeys(); len(found) != 0 {
+	if found := h.Server.HotKeys(); len(found) != 0 {
 		t.Errorf("old counts are shown: %+v", found)
 	}
 }
 
 func TestSlowCommands_RemembersTheLastOnes(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	c := h.connect()
-	slowKept := h.srv.Shared.Live.Current().SlowKept
+	h := harness.New(t, harness.Options{})
+	c := h.Connect()
+	slowKept := h.Server.Live.Current().SlowKept
 	for i := range slowKept + 5 {
-		h.srv.Shared.NoteSlow(c.ses, fmt.Sprint("command", i), nil, metrics.ShortKey{}, time.Second)
+		h.Server.NoteSlow(c.Session, fmt.Sprint("command", i), nil, metrics.ShortKey{}, time.Second)
 	}
-	kept := h.srv.SlowLog.Commands()
-	if len(kept) != slowKept || kept[0].Command != fmt.Sprint("command", slowKept+4) || kept[slowKept-1].Command != "command5" || kept[0].Seconds != 1 {
+	kept := h.Server.SlowLog.Commands()
+	if len(kept) != slowKept || kept[0].Command != fmt.Sprint("command", slowKept+4) ||
+		kept[slowKept-1].Command != "command5" || kept[0].Seconds != 1 {
 		t.Errorf("%d commands from %+v to %+v", len(kept), kept[0], kept[len(kept)-1])
 	}
 }
@@ -61,19 +64,19 @@ func TestSlowCommands_RemembersTheLastOnes(t *testing.T) {
 func BenchmarkCountingHotKeys(b *testing.B) {
 	for _, on := range []bool{false, true} {
 		b.Run(fmt.Sprintf("on=%t", on), func(b *testing.B) {
-			h := newHarness(b, harnessOptions{})
-			c := h.connect()
+			h := harness.New(b, harness.Options{})
+			c := h.Connect()
 			var batch []byte
 			for i := range 1000 {
-				batch = fmt.Appendf(batch, "*2\r\n$3\r\nGET\r\n$8\r\nkey:%04d\r\n", i*i%1000)
+				batch = append(batch, resptest.Command("GET", fmt.Sprintf("key:%04d", i*i%1000))...)
 			}
 			if on {
-				h.srv.HotKeys()
+				h.Server.HotKeys()
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				c.ses.Input(batch)
-				c.sent()
+				c.Session.Input(batch)
+				c.Discard()
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/1000, "ns/command")
 		})

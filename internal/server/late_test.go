@@ -1,20 +1,22 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
-	"bufio"
 	"net"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // seconds returns the sum of a command's latencies, and its calls.
-func seconds(h *harness, command string) (float64, uint64) {
-	for _, c := range h.srv.Stats().Commands {
+func seconds(h *harness.Harness, command string) (float64, uint64) {
+	for _, c := range h.Server.Stats().Commands {
 		if c.Name == command {
 			return c.Latency.SumSeconds, c.Calls
 		}
@@ -24,28 +26,23 @@ func seconds(h *harness, command string) (float64, uint64) {
 
 func TestLatency_OfAWriteIncludesTheDisk(t *testing.T) {
 	const stalled = 30 * time.Millisecond
-	disk := newStallingDisk()
-	h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
-	h.listen("loops")
-	writer := h.dial()
-	reader := h.dial()
-	release := disk.stall()
+	disk := harness.NewStallingDisk()
+	h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
+	listen(h, "loops")
+	writer := dialRESP(h)
+	reader := dialRESP(h)
+	release := disk.Stall()
 	defer release()
-	write(t, writer, "SET k v\r\n")
-	h.await("the reply waits", func() bool { return h.srv.Stats().OutputBytes > 0 })
+	writer.Send("SET k v")
+	suite.Eventually(t, "the reply waits", func() bool { return h.Server.Stats().OutputBytes > 0 })
 	began := time.Now()
-	write(t, reader, "GET absent\r\n")
-	if line, err := bufio.NewReader(reader).ReadString('\n'); line != "$-1\r\n" {
-		t.Fatalf("the reader received %q, %v, want nil", line, err)
-	}
+	reader.Want(nil, "GET absent")
 	if _, calls := seconds(h, "set"); calls != 0 {
 		t.Errorf("%d writes are counted before their replies", calls)
 	}
-	h.await("the disk has stalled long enough", func() bool { return time.Since(began) > stalled })
+	suite.Eventually(t, "the disk has stalled long enough", func() bool { return time.Since(began) > stalled })
 	release()
-	if line, err := bufio.NewReader(writer).ReadString('\n'); line != "+OK\r\n" {
-		t.Fatalf("the writer received %q, %v, want OK", line, err)
-	}
+	writer.WantNext("+OK")
 	writing, calls := seconds(h, "set")
 	if calls != 1 || writing < stalled.Seconds() {
 		t.Errorf("%d writes took %.4f s, and the disk %v", calls, writing, stalled)
@@ -56,16 +53,13 @@ func TestLatency_OfAWriteIncludesTheDisk(t *testing.T) {
 }
 
 func TestLatency_CommandsOfTheConsoleAreNotPartOfTheLoad(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	h.listen("loops")
+	h := harness.New(t, harness.Options{})
+	listen(h, "loops")
 	here, there := net.Pipe()
 	defer here.Close()
-	h.srv.ServeUser(there, h.srv.Addr(), auth.Everybody())
-	go here.Write([]byte("GET absent\r\n"))
-	if line, err := bufio.NewReader(here).ReadString('\n'); line != "$-1\r\n" {
-		t.Fatalf("the reader received %q, %v, want nil", line, err)
-	}
-	if s := h.srv.Stats(); s.Calls != 0 || s.Misses != 0 {
+	h.Server.ServeUser(there, h.Server.Addr(), auth.Everybody())
+	resptest.New(t, here).Want(nil, "GET absent")
+	if s := h.Server.Stats(); s.Calls != 0 || s.Misses != 0 {
 		t.Errorf("%d calls, %d misses", s.Calls, s.Misses)
 	}
 }

@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"bufio"
@@ -19,7 +19,10 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // keepSending writes until the connection ends.
@@ -34,13 +37,13 @@ func keepSending(conn net.Conn, text string) {
 // A reset would destroy the error on its way to a client that has more to say.
 func TestLinger_ClientCanReadWhyItsConnectionEnds(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
-		h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MaxConnections = 1 }})
-		h.listen(driver)
+		h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MaxConnections = 1 }})
+		listen(h, driver)
 		for _, test := range []struct{ name, first, want string }{
 			{"protocol error", "*1\r\nx\r\n", "-ERR Protocol error: expected '$', got 'x'\r\n"},
 			{"quit", "QUIT\r\n", "+OK\r\n"},
 		} {
-			conn := h.dial()
+			conn := dial(h)
 			write(t, conn, test.first)
 			go keepSending(conn, strings.Repeat("PING\r\n", 100))
 			time.Sleep(20 * time.Millisecond) // the client reads late: what it sends meets a connection that is over
@@ -48,11 +51,11 @@ func TestLinger_ClientCanReadWhyItsConnectionEnds(t *testing.T) {
 				t.Errorf("%s: the client read %q, %v, want %q and EOF", test.name, out, err, test.want)
 			}
 			conn.Close()
-			h.await("the connection has gone", func() bool { return len(h.srv.Shared.Sessions.Open()) == 0 })
+			suite.Eventually(t, "the connection has gone", func() bool { return len(h.Server.Sessions.Open()) == 0 })
 		}
-		h.dial()
-		h.await("the first connection is in", func() bool { return len(h.srv.Shared.Sessions.Open()) == 1 })
-		other := h.dial()
+		dial(h)
+		suite.Eventually(t, "the first connection is in", func() bool { return len(h.Server.Sessions.Open()) == 1 })
+		other := dial(h)
 		write(t, other, "PING\r\n")
 		if out, err := io.ReadAll(other); !strings.HasPrefix(string(out), "-ERR max number of clients") || err != nil {
 			t.Errorf("one connection too many: %q, %v", out, err)
@@ -61,7 +64,7 @@ func TestLinger_ClientCanReadWhyItsConnectionEnds(t *testing.T) {
 }
 
 // withTLS gives a server a certificate.
-func withTLS(t *testing.T) func(*Options) {
+func withTLS(t *testing.T) func(*server.Options) {
 	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -71,15 +74,15 @@ func withTLS(t *testing.T) func(*Options) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return func(o *Options) {
+	return func(o *server.Options) {
 		o.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}}}
 	}
 }
 
 func TestLinger_ClientCanReadWhyItsConnectionEndsOverTLS(t *testing.T) {
-	h := newHarness(t, harnessOptions{server: withTLS(t)})
-	h.listen("")
-	conn := tls.Client(h.dial(), &tls.Config{InsecureSkipVerify: true})
+	h := harness.New(t, harness.Options{Server: withTLS(t)})
+	listen(h, "")
+	conn := tls.Client(dial(h), &tls.Config{InsecureSkipVerify: true})
 	write(t, conn, "*1\r\nx\r\n")
 	go keepSending(conn, strings.Repeat("PING\r\n", 100))
 	time.Sleep(20 * time.Millisecond) // the client reads late, as above
@@ -88,16 +91,17 @@ func TestLinger_ClientCanReadWhyItsConnectionEndsOverTLS(t *testing.T) {
 	}
 }
 
-// Clients that always have commands under way get a reply for each one that was executed, and then the connection's end.
+// Clients that always have commands under way get a reply for each one that was executed, and then the
+// connection's end.
 func TestStop_LosesNoReply(t *testing.T) {
 	const clients, batch, batches = 16, 50, 4
 	onDrivers(t, func(t *testing.T, driver string) {
-		h := newHarness(t, harnessOptions{})
-		h.listen(driver)
+		h := harness.New(t, harness.Options{})
+		listen(h, driver)
 		var replies [clients]atomic.Int64
 		var wg sync.WaitGroup
 		for c := range clients {
-			conn := h.dial()
+			conn := dial(h)
 			room := make(chan struct{}, batches)
 			gone := make(chan struct{})
 			wg.Go(func() {
@@ -130,7 +134,7 @@ func TestStop_LosesNoReply(t *testing.T) {
 				}
 			})
 		}
-		h.await("every client is served", func() bool {
+		suite.Eventually(t, "every client is served", func() bool {
 			for c := range replies {
 				if replies[c].Load() < 10*batch {
 					return false
@@ -138,10 +142,10 @@ func TestStop_LosesNoReply(t *testing.T) {
 			}
 			return true
 		})
-		h.stop(timeout)
+		stop(h, harness.Timeout)
 		wg.Wait()
 		for c := range replies {
-			if executed, got := h.counter(fmt.Sprintf("n%d", c)), replies[c].Load(); executed != got {
+			if executed, got := counter(h, fmt.Sprintf("n%d", c)), replies[c].Load(); executed != got {
 				t.Errorf("client %d: %d commands were executed, %d answered", c, executed, got)
 			}
 		}
@@ -149,8 +153,8 @@ func TestStop_LosesNoReply(t *testing.T) {
 }
 
 // counter reads an integer from the table, past sessions.
-func (h *harness) counter(key string) (n int64) {
-	p := h.engine().partition([]byte(key))
+func counter(h *harness.Harness, key string) (n int64) {
+	p := h.Engine.Partition([]byte(key))
 	hash := p.Table.Hash([]byte(key))
 	stripe := p.Table.Stripe(hash)
 	stripe.Lock()
@@ -165,18 +169,14 @@ func (h *harness) counter(key string) (n int64) {
 // Connections of a pool that nobody reads from must not delay a restart.
 func TestStop_DoesNotWaitForIdleConnections(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
-		h := newHarness(t, harnessOptions{})
-		h.listen(driver)
-		conn := h.dial()
-		write(t, conn, "PING\r\n")
-		if _, err := io.ReadFull(conn, make([]byte, len("+PONG\r\n"))); err != nil {
-			t.Fatal(err)
-		}
-		h.clock.Advance(2 * time.Second)
-		if idle := h.srv.Shared.NowMs() - h.srv.Shared.Sessions.Open()[0].Status.LastActive.Load(); idle < 2000 {
+		h := harness.New(t, harness.Options{})
+		listen(h, driver)
+		dialRESP(h).Want("+PONG", "PING")
+		h.Clock.Advance(2 * time.Second)
+		if idle := h.Server.NowMs() - h.Server.Sessions.Open()[0].Status.LastActive.Load(); idle < 2000 {
 			t.Error("the session counts as busy")
 		}
-		if h.stop(timeout); len(h.srv.Shared.Sessions.Open()) != 0 {
+		if stop(h, harness.Timeout); len(h.Server.Sessions.Open()) != 0 {
 			t.Error("a connection is left")
 		}
 	})

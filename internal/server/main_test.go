@@ -1,9 +1,8 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
-	"runtime/debug"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -14,6 +13,6 @@ import (
 // Every goroutine that a test of this package starts has ended with it.
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
-	debug.SetGCPercent(400) // the heap is small, so the default would collect very often
+	suite.CollectLessOften()
 	goleak.VerifyTestMain(m)
 }

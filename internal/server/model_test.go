@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"fmt"
@@ -12,7 +12,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // model is what a session must look like from outside: commands one after another
@@ -39,8 +41,6 @@ func newModel(data map[string]string) *model {
 	return m
 }
 
-func bulk(s string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(s), s) }
-
 func integer(n int) string { return fmt.Sprintf(":%d\r\n", n) }
 
 const (
@@ -51,7 +51,7 @@ const (
 
 func (m *model) get(key string) string {
 	if v, ok := m.data[key]; ok {
-		return bulk(v)
+		return resptest.Bulk(v)
 	}
 	return modelNil
 }
@@ -127,11 +127,11 @@ func (m *model) do(args []string) string {
 		}
 		return modelOK
 	case "MGET":
-		out := fmt.Sprintf("*%d\r\n", len(args)-1)
+		var values []string
 		for _, k := range args[1:] {
-			out += m.get(k)
+			values = append(values, m.get(k))
 		}
-		return out
+		return resptest.Array(values...)
 	case "EXPIRE":
 		if !m.has(args[1]) {
 			return integer(0)
@@ -158,12 +158,12 @@ func (m *model) doServer(args []string) string {
 	case "PING":
 		return "+PONG\r\n"
 	case "ECHO":
-		return bulk(args[1])
+		return resptest.Bulk(args[1])
 	case "DBSIZE":
 		return integer(len(m.data))
 	case "KEYS":
 		if m.has(args[1]) {
-			return "*1\r\n" + bulk(args[1])
+			return "*1\r\n" + resptest.Bulk(args[1])
 		}
 		return "*0\r\n"
 	case "FLUSHDB":
@@ -183,7 +183,7 @@ func (m *model) doServer(args []string) string {
 		if m.name == "" {
 			return modelNil
 		}
-		return bulk(m.name)
+		return resptest.Bulk(m.name)
 	case "RESET":
 		m.name = ""
 		m.modelDatabase = m.all[0]
@@ -231,14 +231,17 @@ func drawCommand(t *rapid.T) []string {
 		if rapid.IntRange(0, 20).Draw(t, "large") == 0 {
 			return strings.Repeat("v", rapid.SampledFrom([]int{5000, 90_000, 180_000}).Draw(t, "size"))
 		}
-		return rapid.SampledFrom([]string{"1", "2", "xyz", "", "long enough to be a value", "\r\n*1\r\n"}).Draw(t, "value")
+		return rapid.SampledFrom([]string{"1", "2", "xyz", "", "long enough to be a value", "\r\n*1\r\n"}).Draw(t,
+			"value")
 	}
 	keys := func() []string {
 		return rapid.SliceOfN(rapid.Custom(func(*rapid.T) string { return key() }), 1, 5).Draw(t, "keys")
 	}
 	name := rapid.SampledFrom([]string{
-		"SET", "SET", "SET", "GET", "GET", "GET", "INCR", "INCR", "INCR", "DEL", "MSET", "MGET", "SETGET", "SETNX", "GETDEL", "APPEND", "STRLEN", "EXISTS",
-		"EXPIRE", "PERSIST", "TTL", "PING", "ECHO", "DBSIZE", "KEYS", "FLUSHALL", "FLUSHDB", "SETNAME", "GETNAME", "RESET", "SELECT", "SELECT", "AUTH", "GETX", "TWO",
+		"SET", "SET", "SET", "GET", "GET", "GET", "INCR", "INCR", "INCR", "DEL", "MSET", "MGET", "SETGET", "SETNX",
+		"GETDEL", "APPEND", "STRLEN", "EXISTS",
+		"EXPIRE", "PERSIST", "TTL", "PING", "ECHO", "DBSIZE", "KEYS", "FLUSHALL", "FLUSHDB", "SETNAME", "GETNAME",
+		"RESET", "SELECT", "SELECT", "AUTH", "GETX", "TWO",
 	}).Draw(t, "command")
 	switch name {
 	case "SET", "SETGET", "SETNX", "APPEND":
@@ -272,30 +275,27 @@ func appendCommand(dst []byte, args []string, line bool) []byte {
 	if line && len(text) < 10_000 && len(strings.Fields(text)) == len(args) && !strings.Contains(text, "\n") {
 		return append(append(dst, text...), "\r\n"...)
 	}
-	dst = fmt.Appendf(dst, "*%d\r\n", len(args))
-	for _, arg := range args {
-		dst = append(dst, bulk(arg)...)
-	}
-	return dst
+	return append(dst, resptest.Command(args)...)
 }
 
 // TestPipelines_AreAnsweredAsIfOneByOne sends random pipelines, cut at random, while
 // finished writes come back and output is taken at random moments.
 func TestPipelines_AreAnsweredAsIfOneByOne(t *testing.T) {
-	for name, o := range policies() {
-		for _, ballast := range []int{0, aheadFrom} { // with it, commands are looked at ahead
+	for name, o := range harness.Policies() {
+		for _, ballast := range []int{0, harness.PrefetchBytes} { // with it, commands are looked at ahead
 			t.Run(fmt.Sprint(name, "/ballast=", ballast), func(t *testing.T) {
-				h := newHarness(t, o)
+				h := harness.New(t, o)
 				base := newModel(nil)
 				for i := range ballast / (500 << 10) {
 					base.set(fmt.Sprint("ballast-", i), strings.Repeat("b", 512<<10))
-					h.connect().setLarge(fmt.Sprint("ballast-", i), 512<<10)
+					h.Connect().SetLarge(fmt.Sprint("ballast-", i), 512<<10)
 				}
 				property.Check(t, func(rt *rapid.T) {
-					c := h.connect()
-					defer h.srv.Shared.Remove(c.ses)
+					c := h.Connect()
+					defer h.Server.Remove(c.Session)
 					m := newModel(base.data)
-					c.send("SELECT 1\r\nFLUSHDB\r\nSELECT 2\r\nFLUSHDB\r\nSELECT 0\r\nDEL " + strings.Join(modelKeys, " ") + "\r\n")
+					c.DoAll("SELECT 1", "FLUSHDB", "SELECT 2", "FLUSHDB", "SELECT 0",
+						"DEL "+strings.Join(modelKeys, " "))
 					var input []byte
 					var want strings.Builder
 					var asked []string
@@ -309,13 +309,14 @@ func TestPipelines_AreAnsweredAsIfOneByOne(t *testing.T) {
 						asked = append(asked, fmt.Sprintf("%.60q", args))
 					}
 					rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(rt, "interleaving"), 0))
-					got := c.drive(rng, input)
+					got := drive(c, rng, input)
 					if got != want.String() {
 						at := 0
 						for at < min(len(got), want.Len()) && got[at] == want.String()[at] {
 							at++
 						}
-						rt.Fatalf("after %d bytes of replies: %.100q, want %.100q\n%s", at, got[at:], want.String()[at:], strings.Join(asked, "\n"))
+						rt.Fatalf("after %d bytes of replies: %.100q, want %.100q\n%s", at, got[at:],
+							want.String()[at:], strings.Join(asked, "\n"))
 					}
 				})
 			})
@@ -325,31 +326,31 @@ func TestPipelines_AreAnsweredAsIfOneByOne(t *testing.T) {
 
 // drive gives the session input in random pieces, mixed with what else a driver
 // does, and returns all its output.
-func (c *testConn) drive(rng *rand.Rand, input []byte) string {
+func drive(c *harness.Conn, rng *rand.Rand, input []byte) string {
 	for len(input) > 0 {
 		switch rng.IntN(5) {
 		case 0, 1:
 			n := min(len(input), 1+rng.IntN(1<<rng.IntN(20)))
-			c.ses.Input(input[:n])
+			c.Session.Input(input[:n])
 			clear(input[:n]) // the session may not keep it
 			input = input[n:]
 		case 2:
 			select {
-			case w := <-c.delivered:
-				c.ses.Complete(w)
+			case w := <-c.Delivered:
+				c.Session.Complete(w)
 			default:
 			}
 		case 3:
-			c.ses.Resume()
-			c.flushLog()
+			c.Session.Resume()
+			c.FlushLog()
 		case 4:
-			c.flushLog()
-			c.collect()
+			c.FlushLog()
+			c.Collect()
 		}
 	}
-	c.settle()
-	if c.ses.Queue.Open != 0 || c.ses.Paused || c.ses.Queue.Head != nil {
-		c.h.t.Fatalf("%d waits, parked %v at the end", c.ses.Queue.Open, c.ses.Paused)
+	c.Settle()
+	if c.Session.Queue.Open != 0 || c.Session.Paused || c.Session.Queue.Head != nil {
+		c.T.Fatalf("%d waits, parked %v at the end", c.Session.Queue.Open, c.Session.Paused)
 	}
-	return c.take()
+	return c.Take()
 }

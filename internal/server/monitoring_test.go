@@ -1,125 +1,187 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
+	"bytes"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 func TestSlowLog_HasTheWordsOfRequests(t *testing.T) {
-	c := newHarness(t, harnessOptions{}).connect()
+	h := harness.New(t, harness.Options{})
+	c := h.Connect()
 	long := strings.Repeat("v", 130)
-	c.send("CONFIG SET slowlog-log-slower-than 0\r\nCLIENT SETNAME me\r\nSLOWLOG RESET\r\n")
-	c.send("SET k " + long + "\r\nRPUSH l" + strings.Repeat(" e", 40) + "\r\nCONFIG SET save secret\r\nCONFIG SET slowlog-log-slower-than -1\r\nGET k\r\n")
+	c.DoAll("CONFIG SET slowlog-log-slower-than 0", "CLIENT SETNAME me", "SLOWLOG RESET")
+	c.DoAll(
+		"SET k "+long,
+		"RPUSH l"+strings.Repeat(" e", 40),
+		"CONFIG SET save secret",
+		"CONFIG SET slowlog-log-slower-than -1", // turns the log off
+		"GET k",
+	)
+
 	var got []string
-	for _, s := range c.ses.Shared.SlowLog.Commands() {
-		got = append(got, strings.Join(s.Args, " "))
+	for _, entry := range slices.Backward(h.Server.SlowLog.Commands()) {
+		got = append(got, strings.Join(entry.Args, " "))
 	}
 	want := []string{
-		"CONFIG SET (redacted) (redacted)", "RPUSH l" + strings.Repeat(" e", 29) + " ... (11 more arguments)", "SET k " + long[:128] + "... (2 more bytes)",
+		"SLOWLOG RESET",
+		"SET k " + long[:128] + "... (2 more bytes)",
+		"RPUSH l" + strings.Repeat(" e", 29) + " ... (11 more arguments)",
+		"CONFIG SET (redacted) (redacted)",
 	}
-	if len(got) < 3 || !slices.Equal(got[len(got)-4:len(got)-1], want) {
-		t.Errorf("got %q", got)
+	if !slices.Equal(got, want) {
+		t.Errorf("the slow log has %q, want %q", got, want)
 	}
-	if got := c.send("CONFIG SET slowlog-max-len 1 slowlog-log-slower-than 0\r\nGET k\r\nSLOWLOG LEN\r\n"); !strings.HasSuffix(got, ":1\r\n") {
-		t.Errorf("SLOWLOG LEN with slowlog-max-len 1 returned %q, want 1", got)
-	}
+
+	c.Want("+OK", "CONFIG SET slowlog-max-len 1 slowlog-log-slower-than 0")
+	c.Want(long, "GET k")
+	c.Want(1, "SLOWLOG LEN")
 }
 
 func TestSlowLog_DoesNotCountEarlierCommandsOfAPipeline(t *testing.T) {
-	h, p := clustered(t, harnessOptions{})
-	c := h.connect()
-	c.send("CONFIG SET slowlog-log-slower-than 0\r\n")
-	c.ses.Meter.Batch.Began = time.Now().Add(-time.Hour) // the command before has taken so long
-	c.ses.FrontEnd.Consume([]byte("SET k v\r\n"))
-	p.commit(1)
-	c.settle()
-	slow := h.srv.SlowLog.Commands()
-	if last := slow[slices.IndexFunc(slow, func(s metrics.LoggedCommand) bool { return slices.Contains(s.Args, "k") })]; last.Seconds >= time.Hour.Seconds() {
-		t.Errorf("the slow log entry is %+v, want a duration of less than an hour", last)
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	c.Want("+OK", "CONFIG SET slowlog-log-slower-than 0")
+
+	// SET is in a pipeline whose earlier commands have taken an hour.
+	c.Session.Meter.Batch.Began = time.Now().Add(-time.Hour)
+	c.Session.FrontEnd.Consume([]byte(resptest.Inline("SET k v")))
+	p.Commit(1)
+	c.WantNext("+OK")
+
+	log := h.Server.SlowLog.Commands()
+	i := slices.IndexFunc(log, func(entry metrics.LoggedCommand) bool { return slices.Contains(entry.Args, "k") })
+	if i < 0 || log[i].Seconds >= time.Hour.Seconds() {
+		t.Errorf("the slow log has %+v, want a SET of less than an hour", log)
 	}
 }
 
 // The texts and shapes are those of Redis 7.4.
 func TestMonitoringCommands_AnswerAsRedisDoes(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	c := h.connect()
-	h.srv.Shared.NoteSlow(c.ses, "get set", nil, metrics.ShortKey{}, 150*time.Millisecond)
-	h.srv.Shared.NoteSlow(c.ses, "keys", nil, metrics.ShortKey{}, 200*time.Millisecond)
-	for _, test := range []struct{ request, want string }{
-		{"ROLE", "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n"},
-		{"WAIT 1 1", ":0\r\n"},
-		{"WAIT x 0", "-ERR value is not an integer or out of range\r\n"},
-		{"WAIT 1 -1", "-ERR timeout is negative\r\n"},
-		{"WAIT 0 10000000000000", ":0\r\n"},
-		{"WAIT 0 9223372036854775807", "-ERR timeout is out of range\r\n"},
-		{"WAIT 1 x", "-ERR timeout is not an integer or out of range\r\n"},
-		{"WAITAOF 0 0 0", "*2\r\n:0\r\n:0\r\n"},
-		{"WAITAOF 1 0 0", "-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.\r\n"},
-		{"WAITAOF 2 0 0", "-ERR value is out of range, value must between 0 and 1\r\n"},
-		{"SLOWLOG LEN", ":2\r\n"},
-		{"SLOWLOG GET 1", "*1\r\n*6\r\n:2\r\n:1700000000\r\n:200000\r\n*1\r\n$4\r\nkeys\r\n$14\r\n127.0.0.1:4000\r\n$0\r\n\r\n"},
-		{"SLOWLOG GET -2", "-ERR count should be greater than or equal to -1\r\n"},
-		{"LATENCY LATEST", "*1\r\n*4\r\n$7\r\ncommand\r\n:1700000000\r\n:200\r\n:200\r\n"},
-		{"LATENCY HISTORY command", "*2\r\n*2\r\n:1700000000\r\n:150\r\n*2\r\n:1700000000\r\n:200\r\n"},
-		{"LATENCY HISTORY fork", "*0\r\n"},
-		{"LATENCY RESET fork", ":0\r\n"},
-		{"LATENCY RESET", ":1\r\n"},
-		{"LATENCY LATEST", "*0\r\n"},
-		{"LATENCY HISTOGRAM nosuch", "*0\r\n"},
-		{"SLOWLOG RESET", "+OK\r\n"},
-		{"SLOWLOG LEN", ":0\r\n"},
-		{"SET a b", "+OK\r\n"},
-		{"MEMORY USAGE a", ":26\r\n"},
-		{"MEMORY USAGE none", "$-1\r\n"},
-		{"MEMORY USAGE a SAMPLES -1", "-ERR syntax error\r\n"},
-		{"MEMORY USAGE a b", "-ERR syntax error\r\n"},
-		{"MEMORY PURGE", "+OK\r\n"},
-	} {
-		if got := c.send(test.request + "\r\n"); got != test.want {
-			t.Errorf("%s: %q, want %q", test.request, got, test.want)
-		}
+	// run gives each test a new node that has seen two slow commands.
+	run := func(name string, test func(c *harness.Conn)) {
+		t.Run(name, func(t *testing.T) {
+			h := harness.New(t, harness.Options{})
+			c := h.Connect()
+			h.Server.NoteSlow(c.Session, "get set", nil, metrics.ShortKey{}, 150*time.Millisecond)
+			h.Server.NoteSlow(c.Session, "keys", nil, metrics.ShortKey{}, 200*time.Millisecond)
+			test(c)
+		})
 	}
-	if got := c.send("LATENCY HISTOGRAM set\r\n"); !strings.HasPrefix(got, "*2\r\n$3\r\nset\r\n*4\r\n$5\r\ncalls\r\n:1\r\n$14\r\nhistogram_usec\r\n*2\r\n") {
-		t.Errorf("LATENCY HISTOGRAM set returned %q, want one call in one bucket", got)
-	}
-	if got := c.send("RPUSH l 0123456789 0123456789\r\nMEMORY USAGE l\r\n"); got != ":2\r\n:47\r\n" {
-		t.Errorf("a list: %q", got)
-	}
-	if got := c.send("MEMORY STATS\r\nMEMORY DOCTOR\r\nLATENCY DOCTOR\r\nINFO\r\n"); !strings.Contains(got, "keys.count\r\n:2\r\n") || strings.Contains(got, "-ERR") {
-		t.Errorf("MEMORY, LATENCY and INFO returned %q, want a count of 2 keys and no error", got)
-	}
+
+	run("replication", func(c *harness.Conn) {
+		c.Want([]any{"master", 0, []any{}}, "ROLE")
+		c.Want(0, "WAIT 1 1")
+		c.Want(0, "WAIT 0 10000000000000")
+		c.Want("-ERR value is not an integer or out of range", "WAIT x 0")
+		c.Want("-ERR timeout is negative", "WAIT 1 -1")
+		c.Want("-ERR timeout is out of range", "WAIT 0 9223372036854775807")
+		c.Want("-ERR timeout is not an integer or out of range", "WAIT 1 x")
+		c.Want([]any{0, 0}, "WAITAOF 0 0 0")
+		c.Want("-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.", "WAITAOF 1 0 0")
+		c.Want("-ERR value is out of range, value must between 0 and 1", "WAITAOF 2 0 0")
+	})
+
+	run("SLOWLOG", func(c *harness.Conn) {
+		c.Want(2, "SLOWLOG LEN")
+		c.Want([]any{logEntry(2, 200_000, "keys")}, "SLOWLOG GET 1")
+		c.Want("-ERR count should be greater than or equal to -1", "SLOWLOG GET -2")
+		c.Want("+OK", "SLOWLOG RESET")
+		c.Want(0, "SLOWLOG LEN")
+	})
+
+	run("LATENCY", func(c *harness.Conn) {
+		const now = harness.StartUnix
+		c.Want([]any{[]any{"command", now, 200, 200}}, "LATENCY LATEST")
+		c.Want([]any{[]any{now, 150}, []any{now, 200}}, "LATENCY HISTORY command")
+		c.Want([]any{}, "LATENCY HISTORY fork")
+		c.Want(0, "LATENCY RESET fork")
+		c.Want(1, "LATENCY RESET")
+		c.Want([]any{}, "LATENCY LATEST")
+		c.Want(resptest.Any, "LATENCY DOCTOR")
+
+		c.Want("+OK", "SET a b")
+		oneBucket := []any{resptest.AnyInt, 1}
+		c.Want([]any{"set", []any{"calls", 1, "histogram_usec", oneBucket}}, "LATENCY HISTOGRAM set")
+		c.Want([]any{}, "LATENCY HISTOGRAM nosuch")
+	})
+
+	run("MEMORY", func(c *harness.Conn) {
+		c.Want("+OK", "SET a b")
+		c.Want(2, "RPUSH l 0123456789 0123456789")
+		c.Want(26, "MEMORY USAGE a")
+		c.Want(47, "MEMORY USAGE l")
+		c.Want(nil, "MEMORY USAGE none")
+		c.Want("-ERR syntax error", "MEMORY USAGE a SAMPLES -1")
+		c.Want("-ERR syntax error", "MEMORY USAGE a b")
+		c.Want("+OK", "MEMORY PURGE")
+		c.Want(resptest.Contains("keys.count\r\n:2\r\n"), "MEMORY STATS")
+		c.Want(resptest.Any, "MEMORY DOCTOR")
+		c.Want(resptest.Any, "INFO")
+	})
 }
 
 func TestWaitAOF_WaitsForTheDisk(t *testing.T) {
-	h := newHarness(t, harnessOptions{dir: "data", fs: vfs.NewMem(), policy: wal.EverySec})
-	if got := h.connect().send("SET a b\r\nWAITAOF 1 0 0\r\n"); got != "+OK\r\n*2\r\n:1\r\n:0\r\n" {
-		t.Errorf("SET and WAITAOF 1 0 0 returned %q, want OK and [1 0]", got)
-	}
+	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.EverySec})
+	h.Connect().Pipelined(func(p *resptest.Pipeline) {
+		p.Want("+OK", "SET a b")
+		p.Want([]any{1, 0}, "WAITAOF 1 0 0")
+	})
 }
 
 func TestMigrate_ShowsItsLoginInNoLogAndToNoMonitor(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	watching := h.connect()
-	c := h.connect()
-	c.send("CONFIG SET slowlog-log-slower-than 0 commandlog-request-larger-than 1\r\n")
-	watching.send("MONITOR\r\n")
-	c.send("MIGRATE host 1 k 0 1 COPY auth secret\r\n")
-	c.send("MIGRATE host 1 \"\" 0 1 AUTH2 secret secret KEYS k\r\n")
-	watching.ses.Complete(<-watching.delivered)
-	watching.collect()
-	for _, text := range []string{
-		watching.take(), c.send("SLOWLOG GET\r\n"), c.send("COMMANDLOG GET 10 large-request\r\n"),
+	h := harness.New(t, harness.Options{})
+	monitor := h.Connect()
+	c := h.Connect()
+	c.Want("+OK", "CONFIG SET slowlog-log-slower-than 0 commandlog-request-larger-than 1")
+	monitor.Want("+OK", "MONITOR")
+	c.Want("+NOKEY", "MIGRATE host 1 k 0 1 COPY auth secret")
+	c.Want("+NOKEY", `MIGRATE host 1 "" 0 1 AUTH2 secret secret KEYS k`)
+
+	for place, shown := range map[string]string{
+		"MONITOR":    monitor.Pushed(),
+		"SLOWLOG":    c.Do("SLOWLOG GET"),
+		"COMMANDLOG": c.Do("COMMANDLOG GET 10 large-request"),
 	} {
-		if strings.Contains(text, "secret") || !strings.Contains(text, "AUTH2") || !strings.Contains(text, "KEYS") {
-			t.Errorf("the command is shown as %q, want AUTH2 and KEYS but no password", text)
+		if strings.Contains(shown, "secret") {
+			t.Errorf("%s shows the password: %q", place, shown)
 		}
+		if !strings.Contains(shown, "AUTH2") || !strings.Contains(shown, "KEYS") {
+			t.Errorf("%s shows %q, want the options AUTH2 and KEYS", place, shown)
+		}
+	}
+}
+
+func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
+	var log bytes.Buffer
+	h := harness.New(t, harness.Options{Server: func(o *server.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) }})
+	c := h.Connect()
+	c.DoAll("PING", "SET secret-key secret-value")
+	if log.Len() > 0 {
+		t.Errorf("quick commands: %s", log.String())
+	}
+	c.Session.Meter.Batch.Begin()
+	c.Session.Meter.Batch.Began = time.Now().Add(-2 * metrics.SlowAfter)
+	c.Session.FrontEnd.Consume([]byte("MGET secret-key\r\n"))
+	c.Session.Meter.EndBatch()
+	if line := log.String(); !strings.Contains(line, `msg="slow command" command=mget`) ||
+		!strings.Contains(line, "client=1") || strings.Contains(line, "secret") {
+		t.Errorf("the log has %s, want a slow mget of client 1 without its arguments", line)
+	}
+	h.Server.NoteSlow(c.Session, "get", nil, metrics.ShortKey{}, time.Second)
+	if lines := strings.Count(log.String(), "\n"); lines != 1 {
+		t.Errorf("%d lines within a second", lines)
 	}
 }

@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"fmt"
@@ -11,29 +11,30 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
 // backup sends one BACKUP.
-func (c *testConn) backup(flags uint8, b wire.BackupBody) (wire.Response, wire.BackupPiece) {
-	c.h.t.Helper()
-	r := c.do(wire.OpBackup, flags, b.Append(nil))
+func backup(c *harness.Conn, flags uint8, b wire.BackupBody) (wire.Response, wire.BackupPiece) {
+	c.T.Helper()
+	r := c.Call(wire.OpBackup, flags, b.Append(nil))
 	var piece wire.BackupPiece
 	if r.Status == wire.OK {
 		if err := piece.Decode(r.Body); err != nil {
-			c.h.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 	}
 	return r, piece
 }
 
 // backupAll reads a partition's whole file and loads it.
-func (c *testConn) backupAll(token uint64, partition int, most uint32) map[string]string {
-	t := c.h.t
+func backupAll(c *harness.Conn, token uint64, partition int, most uint32) map[string]string {
+	t := c.T
 	t.Helper()
 	var all []byte
 	b := wire.BackupBody{Partition: uint32(partition), Token: token, Most: most}
 	for {
-		r, piece := c.backup(0, b)
+		r, piece := backup(c, 0, b)
 		if r.Status != wire.OK || (most > 0 && len(piece.Data) > int(most)) {
 			t.Fatalf("%v %.100q, %d bytes", r.Status, r.Body, len(piece.Data))
 		}
@@ -47,7 +48,8 @@ func (c *testConn) backupAll(token uint64, partition int, most uint32) map[strin
 			break
 		}
 	}
-	if r, piece := c.backup(wire.BackupEnd, wire.BackupBody{Partition: b.Partition, Token: token}); r.Status != wire.OK || len(piece.Data) != 0 {
+	r, piece := backup(c, wire.BackupEnd, wire.BackupBody{Partition: b.Partition, Token: token})
+	if r.Status != wire.OK || len(piece.Data) != 0 {
 		t.Errorf("end: %v %q", r.Status, r.Body)
 	}
 	fs := vfs.NewMem()
@@ -69,18 +71,18 @@ func (c *testConn) backupAll(token uint64, partition int, most uint32) map[strin
 }
 
 func TestNativeBackups_HoldWhatWasAcknowledged(t *testing.T) {
-	onNativePolicies(t, func(t *testing.T, c *testConn) {
+	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		want := map[string]string{}
 		for i := range 300 {
 			key := fmt.Sprintf("key-%d", i)
-			c.put(key, key)
+			c.Put(key, key)
 			want[key] = key
 		}
 		for _, most := range []uint32{0, 100, 5000} {
 			got := map[string]string{}
-			_, begun := c.backup(wire.BackupAll, wire.BackupBody{})
-			for p := range c.h.engine().present() {
-				for k, v := range c.backupAll(begun.Token, p, most) {
+			_, begun := backup(c, wire.BackupAll, wire.BackupBody{})
+			for p := range c.Harness.Engine.Present() {
+				for k, v := range backupAll(c, begun.Token, p, most) {
 					got[k] = v
 				}
 			}
@@ -92,22 +94,23 @@ func TestNativeBackups_HoldWhatWasAcknowledged(t *testing.T) {
 }
 
 func TestNativeBackups_AreRefusedWithAReason(t *testing.T) {
-	onNativePolicies(t, func(t *testing.T, c *testConn) {
-		r, _ := c.backup(0, wire.BackupBody{Partition: 8})
-		expect(t, "no such partition", r, wire.InvalidArgument, "")
-		r, _ = c.backup(0, wire.BackupBody{Token: 7, Offset: 1})
-		expect(t, "no such token", r, wire.NotFound, "")
-		r, _ = c.backup(wire.BackupEnd, wire.BackupBody{Token: 7})
+	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
+		r, _ := backup(c, 0, wire.BackupBody{Partition: 8})
+		harness.WantReply(t, "no such partition", r, wire.InvalidArgument, "")
+		r, _ = backup(c, 0, wire.BackupBody{Token: 7, Offset: 1})
+		harness.WantReply(t, "no such token", r, wire.NotFound, "")
+		r, _ = backup(c, wire.BackupEnd, wire.BackupBody{Token: 7})
 		if r.Status != wire.OK {
 			t.Errorf("the end of nothing: %v", r.Status)
 		}
-		expect(t, "a short body", c.do(wire.OpBackup, 0, []byte("x")), wire.InvalidArgument, "")
-		_, piece := c.backup(wire.BackupAll, wire.BackupBody{})
-		if r, piece = c.backup(0, wire.BackupBody{Token: piece.Token, Offset: 1 << 40}); r.Status != wire.OK || len(piece.Data) != 0 {
+		harness.WantReply(t, "a short body", c.Call(wire.OpBackup, 0, []byte("x")), wire.InvalidArgument, "")
+		_, piece := backup(c, wire.BackupAll, wire.BackupBody{})
+		if r, piece = backup(c, 0, wire.BackupBody{Token: piece.Token, Offset: 1 << 40}); r.Status != wire.OK ||
+			len(piece.Data) != 0 {
 			t.Fatalf("behind the end: %v", r.Status)
 		}
 		for range 100 {
-			r, _ = c.backup(wire.BackupAll, wire.BackupBody{})
+			r, _ = backup(c, wire.BackupAll, wire.BackupBody{})
 		}
 		if r.Status != nodeapi.ErrBackupBusy.Status {
 			t.Errorf("too many: %v", r.Status)

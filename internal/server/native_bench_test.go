@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"fmt"
@@ -8,21 +8,8 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
-
-// connectNative opens a session that has shaken hands.
-func (h *harness) connectNative() *testConn {
-	c := h.connect()
-	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
-	c.send(string(hello.Append(nil)))
-	return c
-}
-
-// frameOf returns the frame of a request.
-func frameOf(id uint32, op wire.Op, opFlags uint8, body []byte) []byte {
-	req := wire.Request{Op: op, OpFlags: opFlags, ID: id, Body: body}
-	return req.Append(nil)
-}
 
 func batchOfPuts(n int) []byte {
 	body := wire.BeginBatch(nil)
@@ -33,7 +20,7 @@ func batchOfPuts(n int) []byte {
 		wire.FinishWriteItem(body, start)
 	}
 	wire.FinishBatch(body, 0, n)
-	return frameOf(1, wire.OpWriteBatch, 0, body)
+	return harness.Frame(1, wire.OpWriteBatch, 0, body)
 }
 
 func batchOfGets(n int) []byte {
@@ -42,16 +29,16 @@ func batchOfGets(n int) []byte {
 		body = wire.AppendSized(body, fmt.Sprintf("key:%012d", rand.IntN(100_000)))
 	}
 	wire.FinishBatch(body, 0, n)
-	return frameOf(2, wire.OpGetBatch, 0, body)
+	return harness.Frame(2, wire.OpGetBatch, 0, body)
 }
 
 func BenchmarkNativeBatchOf100(b *testing.B) {
 	for name, makeBatch := range map[string]func(int) []byte{"GET": batchOfGets, "PUT": batchOfPuts} {
 		b.Run(name, func(b *testing.B) {
-			c := newHarness(b, harnessOptions{}).connectNative()
+			c := harness.New(b, harness.Options{}).ConnectNative()
 			for range 1000 {
-				c.ses.Input(batchOfPuts(100))
-				c.sent()
+				c.Session.Input(batchOfPuts(100))
+				c.Discard()
 			}
 			var frames [64][]byte
 			for i := range frames {
@@ -60,8 +47,8 @@ func BenchmarkNativeBatchOf100(b *testing.B) {
 			b.ReportAllocs()
 			i := 0
 			for b.Loop() {
-				c.ses.Input(frames[i%len(frames)])
-				c.sent()
+				c.Session.Input(frames[i%len(frames)])
+				c.Discard()
 				i++
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/100, "ns/key")

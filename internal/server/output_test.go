@@ -1,11 +1,10 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"bytes"
 	"crypto/tls"
-	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -13,6 +12,9 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // Many clients do: both sides would only write if the server stopped reading.
@@ -20,19 +22,19 @@ func TestOutput_ClientMayWriteItsWholePipelineBeforeItReads(t *testing.T) {
 	t.Parallel()
 	const size, gets = 4 << 10, 20_000 // 80 MiB: more than the kernel's buffers hold
 	onDrivers(t, func(t *testing.T, driver string) {
-		h := newHarness(t, harnessOptions{})
-		h.preload("k", size)
-		h.listen(driver)
-		conn := h.dial()
+		h := harness.New(t, harness.Options{})
+		h.Preload("k", size)
+		listen(h, driver)
+		conn := dial(h)
 		write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 400)+"\r\n", gets))
-		want := fmt.Appendf(nil, "$%d\r\n%s\r\n", size, make([]byte, size))
+		want := []byte(resptest.Bulk(make([]byte, size)))
 		got := make([]byte, len(want))
 		for i := range gets {
 			if _, err := io.ReadFull(conn, got); err != nil || !bytes.Equal(got, want) {
 				t.Fatalf("reply %d: %.40q, %v", i, got, err)
 			}
 		}
-		h.await("nothing is held", func() bool { return h.srv.Stats().OutputBytes == 0 })
+		suite.Eventually(t, "nothing is held", func() bool { return h.Server.Stats().OutputBytes == 0 })
 	})
 }
 
@@ -49,23 +51,25 @@ func TestOutput_PipelineWhoseRepliesExceedTheLimitIsToldSo(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			onDrivers(t, func(t *testing.T, driver string) {
-				h := newHarness(t, harnessOptions{settings: test.settings})
-				h.preload("k", size)
-				h.listen(driver)
-				conn := h.dial()
+				h := harness.New(t, harness.Options{Settings: test.settings})
+				h.Preload("k", size)
+				listen(h, driver)
+				conn := dial(h)
 				write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 400)+"\r\n", gets))
-				h.await("the refusal", func() bool { return h.srv.Shared.Counters.Closed[test.reason].Load() > 0 })
-				if held := h.srv.Stats().OutputBytes; held < 3<<20 || held > 12<<20 {
+				suite.Eventually(t, "the refusal",
+					func() bool { return h.Server.Counters.Closed[test.reason].Load() > 0 })
+				if held := h.Server.Stats().OutputBytes; held < 3<<20 || held > 12<<20 {
 					t.Errorf("%d bytes count as held, want 3 to 12 MiB", held)
 				}
 				out, err := io.ReadAll(conn)
-				reply := len(fmt.Sprintf("$%d\r\n\r\n", size)) + size
+				reply := len(resptest.Bulk(make([]byte, size)))
 				whole := len(out) / reply
 				last := string(out[whole*reply:])
-				if err != nil || whole == 0 || whole >= gets || !strings.HasPrefix(last, "-ERR ") || !strings.Contains(last, name+" ") || !strings.HasSuffix(last, "\r\n") {
+				if err != nil || whole == 0 || whole >= gets || !strings.HasPrefix(last, "-ERR ") ||
+					!strings.Contains(last, name+" ") || !strings.HasSuffix(last, "\r\n") {
 					t.Errorf("%d replies, then %q, %v", whole, last, err)
 				}
-				if n := h.srv.Shared.Counters.Closed[test.reason].Load(); n != 1 {
+				if n := h.Server.Counters.Closed[test.reason].Load(); n != 1 {
 					t.Errorf("%d connections are counted as closed for %s", n, test.reason)
 				}
 			})
@@ -80,23 +84,24 @@ func TestOutput_LimitsHoldOverTLS(t *testing.T) {
 		metrics.ClosedOutputLimit:  func(c *config.Server) { c.OutputLimit = 4 << 20 },
 		metrics.ClosedWriteTimeout: func(c *config.Server) { c.WriteTimeout = time.Second },
 	} {
-		h := newHarness(t, harnessOptions{settings: settings, server: withTLS(t)})
-		h.preload("k", size)
-		h.listen("loops")
-		conn := tls.Client(h.dial(), &tls.Config{InsecureSkipVerify: true})
+		h := harness.New(t, harness.Options{Settings: settings, Server: withTLS(t)})
+		h.Preload("k", size)
+		listen(h, "loops")
+		conn := tls.Client(dial(h), &tls.Config{InsecureSkipVerify: true})
 		write(t, conn, strings.Repeat("GET k"+strings.Repeat(" ", 800)+"\r\n", gets)) // more than PauseInput
-		h.await("the limit", func() bool {
-			if reason == metrics.ClosedWriteTimeout && h.srv.Stats().OutputBytes > 0 {
-				h.clock.Advance(100 * time.Millisecond)
-				h.srv.Shared.ReapAll(h.srv.Shared.NowMs())
+		suite.Eventually(t, "the limit", func() bool {
+			if reason == metrics.ClosedWriteTimeout && h.Server.Stats().OutputBytes > 0 {
+				h.Clock.Advance(100 * time.Millisecond)
+				h.Server.ReapAll(h.Server.NowMs())
 			}
-			return h.srv.Shared.Counters.Closed[reason].Load() > 0
+			return h.Server.Counters.Closed[reason].Load() > 0
 		})
 		out, err := io.ReadAll(conn)
-		if len(out) >= size*gets || (reason == metrics.ClosedOutputLimit && (err != nil || !bytes.Contains(out, []byte("-ERR ")))) {
+		if len(out) >= size*gets ||
+			(reason == metrics.ClosedOutputLimit && (err != nil || !bytes.Contains(out, []byte("-ERR ")))) {
 			t.Errorf("%v: %d bytes, %v", reason, len(out), err)
 		}
 		conn.Close()
-		h.await("nothing is held", func() bool { return h.srv.Stats().OutputBytes == 0 })
+		suite.Eventually(t, "nothing is held", func() bool { return h.Server.Stats().OutputBytes == 0 })
 	}
 }

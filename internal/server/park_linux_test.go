@@ -1,15 +1,17 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
-	"io"
 	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/server/session"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // parkedLoops returns the number of event loops that wait in Go's network poller.
@@ -29,41 +31,36 @@ func epollDescriptors(t *testing.T) int {
 }
 
 // onOneLoop serves h with one event loop, and returns a function that makes it take a turn.
-func onOneLoop(t *testing.T, h *harness) (ping func()) {
-	h.srv.driver = netloop.New(h.srv.Shared.DriverOptions(session.ClientPort), 1)
-	h.listen("loops")
-	conn := h.dial()
-	return func() {
-		write(t, conn, "PING\r\n")
-		if _, err := io.ReadFull(conn, make([]byte, len("+PONG\r\n"))); err != nil {
-			t.Fatal(err)
-		}
-	}
+func onOneLoop(t *testing.T, h *harness.Harness) (ping func()) {
+	h.Server.SetDriver(netloop.New(h.Server.DriverOptions(session.ClientPort), 1))
+	listen(h, "loops")
+	c := dialRESP(h)
+	return func() { c.Want("+PONG", "PING") }
 }
 
 func TestEventLoop_OfAClusterKeepsNoProcessorWhileIdle(t *testing.T) {
-	h, _ := clustered(t, harnessOptions{server: func(o *Options) { withProxy(t, o) }})
+	h, _ := harness.NewWithPeer(t, harness.Options{Server: func(o *server.Options) { withProxy(t, o) }})
 	before := epollDescriptors(t)
 	ping := onOneLoop(t, h)
 	for range 3 {
-		h.await("the loop is parked", func() bool { return parkedLoops() > 0 })
+		suite.Eventually(t, "the loop is parked", func() bool { return parkedLoops() > 0 })
 		ping()
 	}
-	h.stop(timeout)
+	stop(h, harness.Timeout)
 	if after := epollDescriptors(t); after > before {
 		t.Errorf("%d epoll descriptors before, %d after", before, after)
 	}
 }
 
 func TestEventLoop_OfASingleNodeParksOnlyWhileDataIsLoaded(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	loading := h.beforeLoad()
+	h := harness.New(t, harness.Options{})
+	loading := beforeLoad(h)
 	ping := onOneLoop(t, h)
-	h.await("the loop is parked", func() bool { return parkedLoops() > 0 })
+	suite.Eventually(t, "the loop is parked", func() bool { return parkedLoops() > 0 })
 	during := epollDescriptors(t)
 	if err := loading.Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	ping()
-	h.await("the loop has left Go's poller", func() bool { return epollDescriptors(t) < during })
+	suite.Eventually(t, "the loop has left Go's poller", func() bool { return epollDescriptors(t) < during })
 }

@@ -1,5 +1,5 @@
 //go:build !race && (integration || long)
 
-package server
+package server_test
 
 const raceDetector = false

@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"sync/atomic"
@@ -8,11 +8,14 @@ import (
 	"time"
 
 	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // reportedEngine knows of overdue scripts only by reports, as a client port does of those on other nodes.
 type reportedEngine struct {
-	testEngine
+	request.Engine
 	overdue atomic.Bool
 }
 
@@ -20,21 +23,24 @@ func (e *reportedEngine) ScriptOverdue(bool) bool { return e.overdue.Load() }
 
 func TestBusy_EndsForAClientWithTheReplyToItsScript(t *testing.T) {
 	reported := new(reportedEngine)
-	h := newHarness(t, harnessOptions{server: func(o *Options) {
+	h := harness.New(t, harness.Options{Server: func(o *server.Options) {
 		plain := o.NewEngine
 		o.NewEngine = func(env request.Environment) request.Engine {
-			reported.testEngine = plain(env).(testEngine)
+			reported.Engine = plain(env)
 			return reported
 		}
 	}})
-	h.listen("streams")
-	runner := h.talker(t)
-	other := h.talker(t)
-	runner.say("EVAL \"while true do end\" 0\r\nPING\r\n")
-	h.await("the script runs", func() bool { return reported.Running.Len() == 1 })
+	listen(h, "streams")
+	runner := dialRESP(h)
+	other := dialRESP(h)
+	runner.SendAll(`EVAL "while true do end" 0`, "PING")
+	h.AwaitScripts(1)
 	reported.overdue.Store(true)
-	other.asks("PING\r\nSCRIPT KILL\r\n", "-BUSY", "+OK")
-	runner.hears("-ERR", "+PONG")
-	h.clock.Advance(time.Second) // by now, the report is about another script
-	runner.asks("PING\r\n", "-BUSY")
+	other.Pipelined(func(p *resptest.Pipeline) {
+		p.Want("-BUSY...", "PING")
+		p.Want("+OK", "SCRIPT KILL")
+	})
+	runner.WantNext("-ERR...", "+PONG")
+	h.Clock.Advance(time.Second) // by now, the report is about another script
+	runner.Want("-BUSY...", "PING")
 }

@@ -1,30 +1,28 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"strings"
 	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 func TestSentinel_AnswersForASingleNode(t *testing.T) {
-	c := newHarness(t, harnessOptions{}).connect() // at 127.0.0.1:4000
-	for request, want := range map[string]string{
-		"SENTINEL get-master-addr-by-name mymaster": "*2\r\n$9\r\n127.0.0.1\r\n$4\r\n4000\r\n",
-		"SENTINEL get-master-addr-by-name other":    "*-1\r\n",
-		"SENTINEL MASTER other":                     "-ERR No such master with that name\r\n",
-		"SENTINEL SENTINELS other":                  "-ERR No such master with that name\r\n",
-		"SENTINEL SENTINELS mymaster":               "*0\r\n",
-		"SENTINEL REPLICAS mymaster":                "*0\r\n",
-		"SENTINEL CKQUORUM mymaster":                "+OK 1 usable Sentinels. Quorum and failover authorization can be reached\r\n",
-		"SENTINEL FAILOVER mymaster":                "-NOGOODSLAVE No suitable replica to promote\r\n",
-		"SENTINEL nothing":                          "-ERR unknown subcommand 'nothing'. Try SENTINEL HELP.\r\n",
-	} {
-		if got := c.send(request + "\r\n"); got != want {
-			t.Errorf("%s: %q, want %q", request, got, want)
-		}
-	}
-	if got := c.send("CONFIG SET sentinel-names \"\"\r\nSENTINEL MASTERS\r\n"); !strings.HasPrefix(got, "+OK\r\n-ERR unknown command") {
+	c := harness.New(t, harness.Options{}).Connect() // at 127.0.0.1:4000
+	c.Want([]any{"127.0.0.1", "4000"}, "SENTINEL get-master-addr-by-name mymaster")
+	c.Want(resptest.NilArray, "SENTINEL get-master-addr-by-name other")
+	c.Want("-ERR No such master with that name", "SENTINEL MASTER other")
+	c.Want("-ERR No such master with that name", "SENTINEL SENTINELS other")
+	c.Want([]any{}, "SENTINEL SENTINELS mymaster")
+	c.Want([]any{}, "SENTINEL REPLICAS mymaster")
+	c.Want("+OK 1 usable Sentinels. Quorum and failover authorization can be reached", "SENTINEL CKQUORUM mymaster")
+	c.Want("-NOGOODSLAVE No suitable replica to promote", "SENTINEL FAILOVER mymaster")
+	c.Want("-ERR unknown subcommand 'nothing'. Try SENTINEL HELP.", "SENTINEL nothing")
+	if got := c.DoAll(`CONFIG SET sentinel-names ""`, "SENTINEL MASTERS"); !strings.HasPrefix(got,
+		"+OK\r\n-ERR unknown command") {
 		t.Errorf("without names: %q", got)
 	}
 }

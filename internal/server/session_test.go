@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"fmt"
@@ -13,53 +13,57 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// policies are the ways a node keeps data, each of which takes its own way
-// through the session.
-func policies() map[string]harnessOptions {
-	return map[string]harnessOptions{
-		"in-memory": {},
-		"always":    {dir: "data", fs: vfs.NewMem(), policy: wal.Always},
-		"everysec":  {dir: "data", fs: vfs.NewMem(), policy: wal.EverySec},
-	}
-}
-
 func TestSession_RepliesComeInTheOrderOfRequests(t *testing.T) {
-	script := "SET a 1\r\nGET a\r\nINCR a\r\nNOSUCH\r\nINCR a\r\nINCRBY a x\r\nGET a\r\nPING\r\nDEL a b\r\nMSET x 1 y 2 z 3\r\nMGET x y z w\r\nKEYS x\r\nSET q 1\r\nGET q\r\nDBSIZE\r\n"
-	want := "+OK\r\n$1\r\n1\r\n:2\r\n-ERR unknown command 'NOSUCH', with args beginning with: \r\n:3\r\n-ERR value is not an integer or out of range\r\n$1\r\n3\r\n+PONG\r\n:1\r\n+OK\r\n*4\r\n$1\r\n1\r\n$1\r\n2\r\n$1\r\n3\r\n$-1\r\n*1\r\n$1\r\nx\r\n+OK\r\n$1\r\n1\r\n:4\r\n"
-	for name, o := range policies() {
+	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
-			if got := newHarness(t, o).connect().send(script); got != want {
-				t.Errorf("got\n%q\nwant\n%q", got, want)
-			}
+			harness.New(t, o).Connect().Pipelined(func(p *resptest.Pipeline) {
+				p.Want("+OK", "SET a 1")
+				p.Want("1", "GET a")
+				p.Want(2, "INCR a")
+				p.Want("-ERR unknown command 'NOSUCH', with args beginning with: ", "NOSUCH")
+				p.Want(3, "INCR a")
+				p.Want("-ERR value is not an integer or out of range", "INCRBY a x")
+				p.Want("3", "GET a")
+				p.Want("+PONG", "PING")
+				p.Want(1, "DEL a b")
+				p.Want("+OK", "MSET x 1 y 2 z 3")
+				p.Want([]any{"1", "2", "3", nil}, "MGET x y z w")
+				p.Want([]any{"x"}, "KEYS x")
+				p.Want("+OK", "SET q 1")
+				p.Want("1", "GET q")
+				p.Want(4, "DBSIZE")
+			})
 		})
 	}
 }
 
 func TestSession_OutcomeDoesNotDependOnHowInputIsSplit(t *testing.T) {
 	script := "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$5\r\nhello\r\nGET a\r\n*2\r\n$6\r\nSTRLEN\r\n$1\r\na\r\nSET \"b c\" 'd e'\r\nGET \"b c\"\r\nMSET p 1 q 2\r\nMGET p q\r\nDEL a p q\r\n"
-	for name, o := range policies() {
+	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
-			want := newHarness(t, o).connect().send(script)
-			if o.fs != nil {
-				o.fs = vfs.NewMem()
+			want := harness.New(t, o).Connect().Exchange(script)
+			if o.FS != nil {
+				o.FS = vfs.NewMem()
 			}
-			h := newHarness(t, o)
+			h := harness.New(t, o)
 			for i := range len(script) {
-				c := h.connect()
-				c.send("FLUSHALL\r\n")
-				if got := c.send(script[:i]) + c.send(script[i:]); got != want {
+				c := h.Connect()
+				c.Do("FLUSHALL")
+				if got := c.Exchange(script[:i]) + c.Exchange(script[i:]); got != want {
 					t.Fatalf("split at %d: got %q, want %q", i, got, want)
 				}
 			}
 			seed := suite.Seed(t)
 			rng := rand.New(rand.NewPCG(seed, 0))
 			for range 20 {
-				c := h.connect()
-				c.send("FLUSHALL\r\n")
-				if got := c.sendSplit(rng, script); got != want {
+				c := h.Connect()
+				c.Do("FLUSHALL")
+				if got := sendSplit(c, rng, script); got != want {
 					t.Fatalf("seed %d: got %q, want %q", seed, got, want)
 				}
 			}
@@ -69,14 +73,14 @@ func TestSession_OutcomeDoesNotDependOnHowInputIsSplit(t *testing.T) {
 
 func TestPipeline_OfVeryManyCommandsInOneWriteIsAnswered(t *testing.T) {
 	n := suite.Size(50_000, 1_000_000)
-	for name, o := range policies() {
+	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
-			c := newHarness(t, o).connect()
-			out := c.send(strings.Repeat("INCR n\r\n", n/2) + strings.Repeat("PING\r\n", n/2))
+			c := harness.New(t, o).Connect()
+			out := c.Exchange(strings.Repeat("INCR n\r\n", n/2) + strings.Repeat("PING\r\n", n/2))
 			if got := strings.Count(out, "\r\n"); got != n {
 				t.Fatalf("%d replies, want %d", got, n)
 			}
-			if got, want := c.send("INCRBY n 0\r\n"), fmt.Sprintf(":%d\r\n", n/2); got != want {
+			if got, want := c.Do("INCRBY n 0"), fmt.Sprintf(":%d\r\n", n/2); got != want {
 				t.Fatalf("counter is %q", got)
 			}
 		})
@@ -84,36 +88,41 @@ func TestPipeline_OfVeryManyCommandsInOneWriteIsAnswered(t *testing.T) {
 }
 
 func TestHotPath_AllocatesNothing(t *testing.T) {
-	for name, o := range map[string]harnessOptions{"in-memory": {}, "everysec": {dir: t.TempDir(), policy: wal.EverySec}} {
+	for name, o := range map[string]harness.Options{"in-memory": {},
+		"everysec": {Dir: t.TempDir(), Policy: wal.EverySec}} {
 		t.Run(name, func(t *testing.T) {
-			h := newHarness(t, o)
-			allocatesNothing(t, h.connect(), hotRESP()...)
-			allocatesNothing(t, h.connectNative(), hotNative()...)
+			h := harness.New(t, o)
+			allocatesNothing(t, h.Connect(), hotRESP()...)
+			allocatesNothing(t, h.ConnectNative(), hotNative()...)
 		})
 	}
 }
 
 func hotRESP() [][]byte {
-	return [][]byte{[]byte("*3\r\n$3\r\nSET\r\n$16\r\nkey:000000000001\r\n$8\r\nabcdefgh\r\n"), []byte("*2\r\n$3\r\nGET\r\n$16\r\nkey:000000000001\r\n")}
+	return [][]byte{
+		[]byte(resptest.Command("SET key:000000000001 abcdefgh")),
+		[]byte(resptest.Command("GET key:000000000001")),
+	}
 }
 
 func hotNative() [][]byte {
-	read := commandOf(wire.CommandReads, 2, "GET", "key:000000000001")
-	write := commandOf(0, 2, "SET", "key:000000000001", "abcdefgh")
+	read := harness.Command(wire.CommandReads, 2, "GET", "key:000000000001")
+	write := harness.Command(0, 2, "SET", "key:000000000001", "abcdefgh")
 	read.ID = 3
 	write.ID = 4
-	return [][]byte{frameOf(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "key:000000000001", "abcdefgh", 0, 0)), frameOf(2, wire.OpGet, 0, []byte("key:000000000001")), read.Append(nil), write.Append(nil)}
+	return [][]byte{harness.Frame(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "key:000000000001", "abcdefgh", 0, 0)),
+		harness.Frame(2, wire.OpGet, 0, []byte("key:000000000001")), read.Append(nil), write.Append(nil)}
 }
 
 // allocatesNothing gives a session each request many times.
-func allocatesNothing(t *testing.T, c *testConn, requests ...[]byte) {
+func allocatesNothing(t *testing.T, c *harness.Conn, requests ...[]byte) {
 	t.Helper()
 	for _, request := range requests {
 		allocs := testing.AllocsPerRun(2000, func() {
-			c.ses.Input(request)
-			c.bring()
-			c.flushLog()
-			c.sent()
+			c.Session.Input(request)
+			c.Poll()
+			c.FlushLog()
+			c.Discard()
 		})
 		// Assertions may allocate, and under the race detector a sync.Pool drops items at random.
 		if allocs != 0 && !invariants.Enabled && !raceDetector {
@@ -124,29 +133,31 @@ func allocatesNothing(t *testing.T, c *testConn, requests ...[]byte) {
 
 // With peers, reads do not allocate, whether or not they wait for their read barrier.
 func TestGet_AllocatesNothingInACluster(t *testing.T) {
-	h, p := clustered(t, harnessOptions{})
-	h.preload("key:000000000001", 8)
-	c := h.connect()
-	n := h.connectNative()
-	c.input("VEGA CONSISTENCY local\r\n")
-	get := wire.Request{Op: wire.OpGet, ID: 1, Body: []byte("key:000000000001"), Flags: wire.FlagConsistency, Consistency: wire.Local}
-	p.quiet = true
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	h.Preload("key:000000000001", 8)
+	c := h.Connect()
+	n := h.ConnectNative()
+	c.Try("VEGA CONSISTENCY local")
+	get := wire.Request{Op: wire.OpGet, ID: 1, Body: []byte("key:000000000001"), Flags: wire.FlagConsistency,
+		Consistency: wire.Local}
+	p.Quiet = true
 	allocatesNothing(t, c, hotRESP()[1])
 	allocatesNothing(t, n, get.Append(nil))
-	p.atOnce = true
-	c.input("VEGA CONSISTENCY linearizable\r\n")
+	p.AutoGrant = true
+	c.Try("VEGA CONSISTENCY linearizable")
 	allocatesNothing(t, c, hotRESP()[1])
 	allocatesNothing(t, n, hotNative()[1])
 }
 
 func TestCallStats_EveryCallIsCountedOnce(t *testing.T) {
-	for name, o := range policies() {
+	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
-			h := newHarness(t, o)
-			c := h.connect()
-			c.send("SET a 1\r\nGET a\r\nGET b\r\nINCR a\r\nINCR a\r\nSET x\r\nKEYS *\r\nMSET a 1 b 2\r\nSET word w\r\nINCR word\r\n")
+			h := harness.New(t, o)
+			c := h.Connect()
+			c.DoAll("SET a 1", "GET a", "GET b", "INCR a", "INCR a", "SET x", "KEYS *", "MSET a 1 b 2",
+				"SET word w", "INCR word")
 			got := map[string][2]uint64{}
-			for _, st := range h.srv.Stats().Commands {
+			for _, st := range h.Server.Stats().Commands {
 				got[st.Name] = [2]uint64{st.Calls, st.Errors}
 			}
 			want := map[string][2]uint64{"set": {2, 0}, "get": {2, 0}, "incr": {3, 1}, "keys": {1, 0}, "mset": {1, 0}}
@@ -157,43 +168,23 @@ func TestCallStats_EveryCallIsCountedOnce(t *testing.T) {
 	}
 }
 
-func TestMemoryLimit_WritesPastItAreRefusedAndReadsGoOn(t *testing.T) {
-	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
-	c := h.connect()
-	value := strings.Repeat("x", 10_000)
-	refused := false
-	for i := range 1000 {
-		reply := c.send("SET k" + strings.Repeat("k", i%50) + string(rune('a'+i%26)) + string(rune('a'+i/26%26)) + " " + value + "\r\n")
-		if strings.HasPrefix(reply, "-OOM command not allowed when used memory > 'maxmemory'.") {
-			refused = true
-			break
-		}
-	}
-	if !refused {
-		t.Fatal("10 MB went into 1 MiB")
-	}
-	if got := c.send("GET kaa\r\nDEL kaa\r\n"); !strings.HasPrefix(got, "$") || strings.HasPrefix(got, "$-1") {
-		t.Errorf("reads and deletes stop at the limit: %.40q", got)
-	}
-}
-
 // BenchmarkReadWithPeers is a pipeline of reads on a node that has peers: with leave at
 // once, and with leave that comes while the session goes on.
 func BenchmarkReadWithPeers(b *testing.B) {
 	for _, level := range []string{"local", "linearizable"} {
 		b.Run(level, func(b *testing.B) {
-			h, p := clustered(b, harnessOptions{})
-			h.preload("key:000000000001", 64)
-			p.quiet = true
-			p.atOnce = true
-			c := h.connect()
-			c.input("VEGA CONSISTENCY " + level + "\r\n")
+			h, p := harness.NewWithPeer(b, harness.Options{})
+			h.Preload("key:000000000001", 64)
+			p.Quiet = true
+			p.AutoGrant = true
+			c := h.Connect()
+			c.Try("VEGA CONSISTENCY " + level)
 			batch := []byte(strings.Repeat(string(hotRESP()[1]), 100))
 			b.ReportAllocs()
 			for b.Loop() {
-				c.ses.Input(batch)
-				c.bring()
-				c.sent()
+				c.Session.Input(batch)
+				c.Poll()
+				c.Discard()
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/100, "ns/command")
 		})
@@ -202,16 +193,16 @@ func BenchmarkReadWithPeers(b *testing.B) {
 
 func BenchmarkSession(b *testing.B) {
 	for name, request := range map[string]string{
-		"GET": "*2\r\n$3\r\nGET\r\n$16\r\nkey:000000000001\r\n",
-		"SET": "*3\r\n$3\r\nSET\r\n$16\r\nkey:000000000001\r\n$64\r\n" + strings.Repeat("v", 64) + "\r\n",
+		"GET": resptest.Command("GET key:000000000001"),
+		"SET": resptest.Command("SET key:000000000001", strings.Repeat("v", 64)),
 	} {
 		b.Run(name+"/pipeline=100", func(b *testing.B) {
-			c := newHarness(b, harnessOptions{}).connect()
+			c := harness.New(b, harness.Options{}).Connect()
 			batch := []byte(strings.Repeat(request, 100))
 			b.ReportAllocs()
 			for b.Loop() {
-				c.ses.Input(batch)
-				c.sent()
+				c.Session.Input(batch)
+				c.Discard()
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/100, "ns/command")
 		})
@@ -222,17 +213,13 @@ func BenchmarkSession(b *testing.B) {
 // cost is that of waiting for memory.
 func BenchmarkPipelineOfScatteredKeys(b *testing.B) {
 	const keys = 1_000_000
-	c := newHarness(b, harnessOptions{settings: func(c *config.Server) { c.Partitions = 64 }}).connect()
+	c := harness.New(b, harness.Options{Settings: func(c *config.Server) { c.Partitions = 64 }}).Connect()
 	batches := func(command string, value string, n, count int) [][]byte {
 		var all [][]byte
 		for range count {
 			var batch strings.Builder
 			for range n {
-				if value == "" {
-					fmt.Fprintf(&batch, "*2\r\n$3\r\n%s\r\n$16\r\nkey:%012d\r\n", command, rand.IntN(keys))
-				} else {
-					fmt.Fprintf(&batch, "*3\r\n$3\r\n%s\r\n$16\r\nkey:%012d\r\n$64\r\n%s\r\n", command, rand.IntN(keys), value)
-				}
+				batch.WriteString(resptest.Command(fmt.Sprintf("%s key:%012d %s", command, rand.IntN(keys), value)))
 			}
 			all = append(all, []byte(batch.String()))
 		}
@@ -240,8 +227,8 @@ func BenchmarkPipelineOfScatteredKeys(b *testing.B) {
 	}
 	value := strings.Repeat("v", 64)
 	for i := range keys {
-		c.ses.Input(fmt.Appendf(nil, "*3\r\n$3\r\nSET\r\n$16\r\nkey:%012d\r\n$64\r\n%s\r\n", i, value))
-		c.sent()
+		c.Send("SET", fmt.Sprintf("key:%012d", i), value)
+		c.Discard()
 	}
 	for _, n := range []int{16, 100} {
 		for command, value := range map[string]string{"GET": "", "SET": value} {
@@ -250,8 +237,8 @@ func BenchmarkPipelineOfScatteredKeys(b *testing.B) {
 				b.ReportAllocs()
 				i := 0
 				for b.Loop() {
-					c.ses.Input(requests[i%len(requests)])
-					c.sent()
+					c.Session.Input(requests[i%len(requests)])
+					c.Discard()
 					i++
 				}
 				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(n), "ns/command")
@@ -261,9 +248,10 @@ func BenchmarkPipelineOfScatteredKeys(b *testing.B) {
 }
 
 func TestReset_ForgetsTheNameAndNotTheLibrary(t *testing.T) {
-	c := newHarness(t, harnessOptions{}).connect()
-	c.input("CLIENT SETNAME me\r\nCLIENT SETINFO lib-name x\r\nCLIENT SETINFO lib-ver 2\r\nHELLO 3\r\n")
-	if got := c.input("RESET\r\nCLIENT INFO\r\n"); !strings.Contains(got, " name= ") || !strings.Contains(got, " resp=2 lib-name=x lib-ver=2 ") {
+	c := harness.New(t, harness.Options{}).Connect()
+	c.Try("CLIENT SETNAME me", "CLIENT SETINFO lib-name x", "CLIENT SETINFO lib-ver 2", "HELLO 3")
+	if got := c.Try("RESET", "CLIENT INFO"); !strings.Contains(got, " name= ") ||
+		!strings.Contains(got, " resp=2 lib-name=x lib-ver=2 ") {
 		t.Errorf("after RESET: %q", got)
 	}
 }

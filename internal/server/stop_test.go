@@ -1,9 +1,8 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -18,33 +17,37 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// repliesTo returns the size of the replies to INCRs of one key, and to GETs that see at least as many digits as the last one.
+// repliesTo returns the size of the replies to INCRs of one key, and to GETs that see at least as many
+// digits as the last one.
 func repliesTo(increments, reads int) (size int64) {
 	for i := range increments {
 		size += int64(len(fmt.Sprintf(":%d\r\n", i+1)))
 	}
-	digits := len(strconv.Itoa(increments))
-	return size + int64(reads*len(fmt.Sprintf("$%d\r\n%d\r\n", digits, increments)))
+	return size + int64(reads*len(resptest.Bulk(strconv.Itoa(increments))))
 }
 
 func TestStop_AnswersWhatIsInFlight(t *testing.T) {
 	t.Parallel()
 	const writes = 200
 	onDrivers(t, func(t *testing.T, driver string) {
-		disk := newStallingDisk()
-		h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
-		h.listen(driver)
-		conn := h.dial()
-		idle := h.dial()
-		h.await("both connections are accepted", func() bool { return len(h.srv.Shared.Sessions.Open()) == 2 })
-		release := disk.stall()
+		disk := harness.NewStallingDisk()
+		h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
+		listen(h, driver)
+		conn := dial(h)
+		idle := dial(h)
+		suite.Eventually(t, "both connections are accepted", func() bool { return len(h.Server.Sessions.Open()) == 2 })
+		release := disk.Stall()
 		defer release()
 		write(t, conn, strings.Repeat("INCR n\r\n", writes)+"GET n\r\n")
-		h.await("the writes wait for the disk", func() bool { return h.srv.Stats().OutputBytes == repliesTo(writes, 1) })
+		suite.Eventually(t, "the writes wait for the disk",
+			func() bool { return h.Server.Stats().OutputBytes == repliesTo(writes, 1) })
 		stopped := make(chan struct{})
-		go func() { defer close(stopped); h.stop(timeout) }()
+		go func() { defer close(stopped); stop(h, harness.Timeout) }()
 		if out, err := io.ReadAll(idle); len(out) > 0 || err != nil {
 			t.Errorf("an idle connection: %q, %v", out, err)
 		}
@@ -55,11 +58,12 @@ func TestStop_AnswersWhatIsInFlight(t *testing.T) {
 		}
 		release()
 		out, err := io.ReadAll(conn)
-		if !strings.HasSuffix(string(out), ":200\r\n$3\r\n200\r\n") || strings.Count(string(out), "\n") != writes+2 || err != nil {
+		if !strings.HasSuffix(string(out), ":200\r\n$3\r\n200\r\n") ||
+			strings.Count(string(out), "\n") != writes+2 || err != nil {
 			t.Errorf("replies end with %q, %v", out[max(0, len(out)-40):], err)
 		}
 		<-stopped
-		if _, err := net.DialTimeout("tcp", h.srv.Addr().String(), timeout); err == nil {
+		if _, err := net.DialTimeout("tcp", h.Server.Addr().String(), harness.Timeout); err == nil {
 			t.Error("a connection was accepted after the end")
 		}
 	})
@@ -72,37 +76,29 @@ func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
 	const clients = 20
 	onDrivers(t, func(t *testing.T, driver string) {
 		disk := vfs.NewMem()
-		h := newHarness(t, harnessOptions{dir: "data", fs: disk, policy: wal.Always})
-		h.listen(driver)
+		h := harness.New(t, harness.Options{Dir: "data", FS: disk, Policy: wal.Always})
+		listen(h, driver)
 		var told [clients]int
 		var wg sync.WaitGroup
 		for c := range clients {
-			conn := h.dial()
+			conn := dialRESP(h)
 			wg.Go(func() {
-				in := bufio.NewReader(conn)
-				for i := 1; ; i++ {
-					if _, err := fmt.Fprintf(conn, "SET client-%d %d\r\n", c, i); err != nil {
-						return
-					}
-					if line, _ := in.ReadString('\n'); line != "+OK\r\n" {
-						return
-					}
+				for i := 1; resptest.Match(conn.Do("SET", fmt.Sprint("client-", c), i), "+OK"); i++ {
 					told[c] = i
 				}
 			})
 		}
-		h.await("work is done", func() bool { return h.srv.Stats().Calls > 500 })
-		if took := h.stop(timeout); took > 20*time.Second {
+		suite.Eventually(t, "work is done", func() bool { return h.Server.Stats().Calls > 500 })
+		if took := stop(h, harness.Timeout); took > 20*time.Second {
 			t.Errorf("stopping took %v", took)
 		}
 		after := disk.CrashClone(nil) // the power goes: what is not synced is lost
 		wg.Wait()
-		c := newHarness(t, harnessOptions{dir: "data", fs: after, policy: wal.Always}).connect()
+		c := harness.New(t, harness.Options{Dir: "data", FS: after, Policy: wal.Always}).Connect()
 		for i, n := range told {
-			got := c.send(fmt.Sprintf("GET client-%d\r\n", i))
-			var length, have int
-			fmt.Sscanf(got, "$%d\r\n%d\r\n", &length, &have)
-			if have != n && have != n+1 { // one more may have been written and not told
+			got := c.Do(fmt.Sprintf("GET client-%d", i))
+			have, _ := strconv.Atoi(resptest.Words(got)) // 0 if the key is absent
+			if have != n && have != n+1 {                // one more may have been written and not told
 				t.Errorf("client %d was told %d, the disk has %q", i, n, got)
 			}
 		}
@@ -114,14 +110,14 @@ func TestStop_DoesNotWaitForPeersThatDoNotRead(t *testing.T) {
 	t.Parallel()
 	onDrivers(t, func(t *testing.T, driver string) {
 		t.Parallel()
-		h := newHarness(t, harnessOptions{})
-		h.listen(driver)
-		h.connect().send(fmt.Sprintf("SET big %s\r\n", strings.Repeat("x", 60<<10)))
-		conn := h.dial()
+		h := harness.New(t, harness.Options{})
+		listen(h, driver)
+		h.Connect().Do(fmt.Sprintf("SET big %s", strings.Repeat("x", 60<<10)))
+		conn := dial(h)
 		conn.SetReadBuffer(16 << 10)
 		write(t, conn, strings.Repeat("GET big\r\n", 300))
-		h.await("output piles up", func() bool { return h.srv.Stats().OutputBytes > 0 })
-		if took := h.stop(timeout); took < netloop.StopTimeout || took > netloop.StopTimeout+20*time.Second {
+		suite.Eventually(t, "output piles up", func() bool { return h.Server.Stats().OutputBytes > 0 })
+		if took := stop(h, harness.Timeout); took < netloop.StopTimeout || took > netloop.StopTimeout+20*time.Second {
 			t.Errorf("stopping took %v, patience is %v", took, netloop.StopTimeout)
 		}
 	})
@@ -129,17 +125,17 @@ func TestStop_DoesNotWaitForPeersThatDoNotRead(t *testing.T) {
 
 func TestStop_WhenTheTimeIsUpEndsWhatStillWaits(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
-		disk := newStallingDisk()
-		h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
-		h.listen(driver)
-		release := disk.stall()
+		disk := harness.NewStallingDisk()
+		h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
+		listen(h, driver)
+		release := disk.Stall()
 		defer release()
-		conn := h.dial()
+		conn := dial(h)
 		write(t, conn, "SET a 1\r\n")
-		h.await("the write waits", func() bool { return h.srv.Stats().OutputBytes > 0 })
+		suite.Eventually(t, "the write waits", func() bool { return h.Server.Stats().OutputBytes > 0 })
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
-		if err := h.srv.Stop(ctx); err == nil {
+		if err := h.Server.Stop(ctx); err == nil {
 			t.Error("a stop that ran out of time calls itself a success")
 		}
 		if out, _ := io.ReadAll(conn); len(out) > 0 {
@@ -153,44 +149,45 @@ func TestStop_WhenTheTimeIsUpEndsWhatStillWaits(t *testing.T) {
 func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 	const size, gets = 512 << 10, 40
 	onDrivers(t, func(t *testing.T, driver string) {
-		h, p := clustered(t, harnessOptions{})
-		h.preload("k", size)
-		h.listen(driver)
+		h, p := harness.NewWithPeer(t, harness.Options{})
+		h.Preload("k", size)
+		listen(h, driver)
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 		frames := string(hello.Append(nil))
 		for i := range gets {
-			frames += string(frameOf(uint32(i), wire.OpGet, 0, []byte("k")))
+			frames += string(harness.Frame(uint32(i), wire.OpGet, 0, []byte("k")))
 		}
 		for name, input := range map[string]string{"resp": strings.Repeat("GET k\r\n", gets), "native": frames} {
 			for _, leave := range []bool{false, true} {
-				conn := h.dial()
+				conn := dial(h)
 				conn.SetReadBuffer(4 << 10)
 				write(t, conn, input)
-				h.await("the reads wait", func() bool {
-					reads, _ := p.waiting()
-					return reads > 0 && (name == "resp" || h.srv.Shared.InFlight.Load() == gets)
+				suite.Eventually(t, "the reads wait", func() bool {
+					reads, _ := p.Waiting()
+					return reads > 0 && (name == "resp" || h.Server.InFlight.Load() == gets)
 				})
 				grant := func() {
-					for reads, _ := p.waiting(); reads > 0; reads-- { // one for each input
-						p.grant(0, nil)
+					for reads, _ := p.Waiting(); reads > 0; reads-- { // one for each input
+						p.Grant(0, nil)
 					}
 				}
 				if leave {
 					grant()
-					h.await("the output is full", func() bool {
+					suite.Eventually(t, "the output is full", func() bool {
 						if name == "resp" { // its reads wait in the input
-							return h.srv.Shared.Unsent.Load() > 0
+							return h.Server.Unsent.Load() > 0
 						}
-						return h.srv.Shared.InFlight.Load() < gets && h.srv.Shared.InFlight.Load() > 0
+						return h.Server.InFlight.Load() < gets && h.Server.InFlight.Load() > 0
 					})
 				}
 				conn.SetLinger(0)
 				conn.Close()
-				h.await("the connection has gone", func() bool { return len(h.srv.Shared.Sessions.Open()) == 0 })
+				suite.Eventually(t, "the connection has gone",
+					func() bool { return len(h.Server.Sessions.Open()) == 0 })
 				if !leave {
 					grant()
 				}
-				h.await(name+": nothing is in flight", func() bool { return h.srv.Shared.InFlight.Load() == 0 })
+				suite.Eventually(t, name+": nothing is in flight", func() bool { return h.Server.InFlight.Load() == 0 })
 			}
 		}
 	})
@@ -199,27 +196,25 @@ func TestStop_NoReadStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 // A connection that goes away while its writes wait must not leave them counted.
 func TestStop_NothingStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
-		disk := newStallingDisk()
-		h := newHarness(t, harnessOptions{dir: "data", fs: disk.fs(), policy: wal.Always})
-		h.listen(driver)
-		release := disk.stall()
+		disk := harness.NewStallingDisk()
+		h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
+		listen(h, driver)
+		release := disk.Stall()
 		defer release()
 		var conns []*net.TCPConn
 		for range 5 {
-			conn := h.dial()
+			conn := dial(h)
 			write(t, conn, strings.Repeat("INCR n\r\n", 10)+"GET n\r\n")
 			conns = append(conns, conn)
 		}
-		h.await("the writes wait", func() bool { return h.srv.Stats().OutputBytes == repliesTo(50, 5) })
+		suite.Eventually(t, "the writes wait", func() bool { return h.Server.Stats().OutputBytes == repliesTo(50, 5) })
 		for _, conn := range conns {
 			conn.SetLinger(0)
 			conn.Close()
 		}
-		h.await("the connections have gone", func() bool { return len(h.srv.Shared.Sessions.Open()) == 0 })
+		suite.Eventually(t, "the connections have gone", func() bool { return len(h.Server.Sessions.Open()) == 0 })
 		release()
-		h.await("no output is counted", func() bool { return h.srv.Stats().OutputBytes == 0 })
-		if got := h.connect().send("GET n\r\n"); got != "$2\r\n50\r\n" {
-			t.Errorf("the writes had been accepted, and the counter is %q", got)
-		}
+		suite.Eventually(t, "no output is counted", func() bool { return h.Server.Stats().OutputBytes == 0 })
+		h.Connect().Want("50", "GET n")
 	})
 }

@@ -1,6 +1,6 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"encoding/json"
@@ -9,7 +9,10 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 func TestTracing_CommandsOfATracedClientBecomeSpans(t *testing.T) {
@@ -30,10 +33,16 @@ func TestTracing_CommandsOfATracedClientBecomeSpans(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := newHarness(t, harnessOptions{server: func(o *Options) { o.Traces = traces }})
-	h.listen("loops")
-	h.talker(t).asks("GET before\r\nVEGA TRACE 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01\r\nSET a 1\r\nVEGA TRACE\r\nGET after\r\nVEGA TRACE x\r\n",
-		"$-1", "+OK", "+OK", "+OK", "$-1", "-ERR not a trace context")
+	h := harness.New(t, harness.Options{Server: func(o *server.Options) { o.Traces = traces }})
+	listen(h, "loops")
+	dialRESP(h).Pipelined(func(p *resptest.Pipeline) {
+		p.Want(nil, "GET before")
+		p.Want("+OK", "VEGA TRACE 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01")
+		p.Want("+OK", "SET a 1")
+		p.Want("+OK", "VEGA TRACE")
+		p.Want(nil, "GET after")
+		p.Want("-ERR not a trace context...", "VEGA TRACE x")
+	})
 	traces.Close(t.Context())
 	want := span{"4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7", "SET"}
 	if spans := <-got; len(spans) != 1 || spans[0] != want {

@@ -1,124 +1,167 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+func invalidation(key string) resptest.Push { return resptest.Push{"invalidate", []any{key}} }
+
+// A message that must not be sent would arrive in the place of the next wanted one.
 func TestClientTracking_ClientsAreToldWhichOfTheirKeysHaveChanged(t *testing.T) {
-	onServers(t, func(t *testing.T, h *harness) {
-		c := h.talker(t)
-		other := h.talker(t)
-		c.asks("HELLO 3\r\nECHO ready\r\n", "%")
-		for line := ""; line != "ready\r\n"; {
-			line, _ = c.in.ReadString('\n')
+	onServers(t, func(t *testing.T, h *harness.Harness) {
+		c := dialRESP(h, "HELLO 3")
+		writer := dialRESP(h)
+		for _, mode := range []struct {
+			options string
+			check   func(c, writer *resptest.Client)
+		}{
+			{"", checkDefaultTracking},
+			{"optin", checkOptInTracking},
+			{"optout", checkOptOutTracking},
+			{"bcast prefix user: noloop", checkBroadcastTracking},
+		} {
+			c.Want("+OK", "CLIENT TRACKING off")
+			c.Want("+OK", "CLIENT TRACKING on "+mode.options)
+			mode.check(c, writer)
 		}
-		invalidated := func(key string) { c.t.Helper(); c.hears(">2", "invalidate", "*1", key) }
-		c.asks("CLIENT TRACKING on\r\nSET a 1\r\nGET a\r\nGET b\r\n", "+OK", "+OK", "1", "_")
-		other.asks("SET a 2\r\n", "+OK")
-		invalidated("a")
-		other.asks("SET a 3\r\nRPUSH b x\r\n", "+OK", ":1") // a was told once, and not read since
-		invalidated("b")
 
-		// The reply to the client's own write comes first.
-		c.asks("GET own\r\nSET own 1\r\n", "_", "+OK")
-		invalidated("own")
-
-		// A transaction's reads count, and changes between other keys come before a reply that could show them.
-		c.asks("MULTI\r\nPTTL a\r\nGET a\r\nEXEC\r\n", "+OK", "+QUEUED", "+QUEUED", "*2", ":-1", "3")
-		other.asks("DEL a\r\n", ":1")
-		invalidated("a")
-
-		c.asks("GET a\r\n", "_")
-		other.asks("SET a 1 PX 1\r\n", "+OK")
-		invalidated("a")
-		c.asks("GET k\r\n", "_")
-		other.asks("FLUSHALL\r\n", "+OK")
-		c.hears(">2", "invalidate", "_")
-
-		c.asks("CLIENT TRACKING off\r\nCLIENT TRACKING on optin\r\nGET a\r\nCLIENT CACHING yes\r\nGET b\r\nGET c\r\n", "+OK", "+OK", "_", "+OK", "_", "_")
-		other.asks("MSET a 1 c 1\r\nSET b 1\r\n", "+OK", "+OK")
-		invalidated("b")
-		c.asks("CLIENT TRACKING off\r\nCLIENT TRACKING on optout\r\nCLIENT CACHING no\r\nGET skipped\r\nGET cached\r\n", "+OK", "+OK", "+OK", "_", "_")
-		other.asks("SET skipped 1\r\nSET cached 1\r\n", "+OK", "+OK")
-		invalidated("cached")
-		c.asks("CLIENT TRACKING off\r\nCLIENT TRACKING on bcast prefix user: noloop\r\nSET user:1 x\r\n", "+OK", "+OK", "+OK")
-		other.asks("MSET a 1 user:2 1\r\n", "+OK")
-		invalidated("user:2")
-		c.asks("CLIENT TRACKING on bcast prefix us\r\n", "-ERR Prefix 'us' overlaps with an existing prefix 'user:'")
-		c.asks("RESET\r\nCLIENT GETREDIR\r\n", "+RESET", ":-1")
-		if n := h.srv.Shared.Hub.TrackingClients(); n != 0 {
-			t.Errorf("%d clients are tracked", n)
+		c.Want("+RESET", "RESET")
+		c.Want(-1, "CLIENT GETREDIR")
+		if n := h.Server.Hub.TrackingClients(); n != 0 {
+			t.Errorf("%d clients are tracked after RESET, want none", n)
 		}
 	})
 }
 
+func checkDefaultTracking(c, writer *resptest.Client) {
+	c.SendAll("SET a 1", "GET a", "GET b")
+	c.WantNext("+OK", "1", nil)
+	writer.Want("+OK", "SET a 2")
+	c.WantNext(invalidation("a"))
+
+	// A key is invalidated once, until the client reads it again.
+	writer.Want("+OK", "SET a 3")
+	writer.Want(1, "RPUSH b x")
+	c.WantNext(invalidation("b"))
+
+	// The reply to the client's own write comes first.
+	c.SendAll("GET own", "SET own 1")
+	c.WantNext(nil, "+OK", invalidation("own"))
+
+	// Reads in a transaction count.
+	c.SendAll("MULTI", "PTTL a", "GET a", "EXEC")
+	c.WantNext("+OK", "+QUEUED", "+QUEUED", []any{-1, "3"})
+	writer.Want(1, "DEL a")
+	c.WantNext(invalidation("a"))
+
+	// So do reads of absent keys.
+	c.Want(nil, "GET a")
+	writer.Want("+OK", "SET a 1 PX 1")
+	c.WantNext(invalidation("a"))
+
+	// A flush invalidates all keys with one message.
+	c.Want(nil, "GET k")
+	writer.Want("+OK", "FLUSHALL")
+	c.WantNext(resptest.Push{"invalidate", nil})
+}
+
+func checkOptInTracking(c, writer *resptest.Client) {
+	c.SendAll("GET before", "CLIENT CACHING yes", "GET chosen", "GET after")
+	c.WantNext(nil, "+OK", nil, nil)
+	writer.Want("+OK", "MSET before 1 after 1")
+	writer.Want("+OK", "SET chosen 1")
+	c.WantNext(invalidation("chosen"))
+}
+
+func checkOptOutTracking(c, writer *resptest.Client) {
+	c.SendAll("CLIENT CACHING no", "GET skipped", "GET cached")
+	c.WantNext("+OK", nil, nil)
+	writer.Want("+OK", "SET skipped 1")
+	writer.Want("+OK", "SET cached 1")
+	c.WantNext(invalidation("cached"))
+}
+
+func checkBroadcastTracking(c, writer *resptest.Client) {
+	c.Want("+OK", "SET user:own x")
+	writer.Want("+OK", "MSET a 1 user:other 1")
+	c.WantNext(invalidation("user:other"))
+	c.Want("-ERR Prefix 'us' overlaps with an existing prefix 'user:'...", "CLIENT TRACKING on bcast prefix us")
+}
+
 func TestClientTracking_RedirectedInvalidationPrecedesTheNextReplyOfItsTarget(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	target := h.connect()
-	c := h.connect()
-	target.send("HELLO 3\r\n")
-	c.send(fmt.Sprintf("CLIENT TRACKING ON REDIRECT %d\r\nGET k\r\nSET k 1\r\n", target.ses.ID))
-	target.ses.Input([]byte("PING\r\n")) // the driver has read this before it has delivered the signal
-	target.collect()
-	if got := target.take(); got != ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n+PONG\r\n" {
-		t.Errorf("the target of the redirection received %q, want an invalidation of k and PONG", got)
-	}
+	h := harness.New(t, harness.Options{})
+	target := h.Connect()
+	c := h.Connect()
+	target.Want(resptest.Any, "HELLO 3")
+	c.Want("+OK", "CLIENT TRACKING ON REDIRECT", target.Session.ID)
+	c.Want(nil, "GET k")
+	c.Want("+OK", "SET k 1")
+
+	target.Send("PING") // the session gets this input before the signal that a message waits
+	resptest.Check(t, target.Take(), invalidation("k"), "+PONG")
 }
 
 func TestClientTracking_InvalidationsOfARESP2ClientGoToAnother(t *testing.T) {
-	onServers(t, func(t *testing.T, h *harness) {
-		c := h.talker(t)
-		listener := h.talker(t)
-		other := h.talker(t)
-		listener.asks("SUBSCRIBE __redis__:invalidate\r\n", "*3", "subscribe", "__redis__", ":1")
-		id := uint64(0)
-		for _, ses := range h.srv.Shared.Sessions.Open() {
-			if ses.Status.Subscribed.Load() {
-				id = ses.ID
-			}
-		}
-		c.asks(fmt.Sprintf("CLIENT TRACKING on REDIRECT %d\r\nGET a\r\n", id), "+OK", "$-1")
-		other.asks("SET a 1\r\n", "+OK")
-		listener.hears("*3", "message", "__redis__:invalidate", "*1", "a")
-		c.asks("CLIENT TRACKING on REDIRECT 123456\r\nCLIENT TRACKING on OPTIN OPTOUT\r\nCLIENT TRACKING on PREFIX a\r\nCLIENT CACHING yes\r\n", "-ERR The client ID", "-ERR You can't specify both", "-ERR PREFIX option", "-ERR CLIENT CACHING can be called")
+	const channel = "__redis__:invalidate"
+	onServers(t, func(t *testing.T, h *harness.Harness) {
+		target := dialRESP(h)
+		id := target.Int("CLIENT ID")
+		target.Want([]any{"subscribe", channel, 1}, "SUBSCRIBE", channel)
+
+		c := dialRESP(h)
+		c.Want("+OK", "CLIENT TRACKING on REDIRECT", id)
+		c.Want(nil, "GET a")
+		dialRESP(h).Want("+OK", "SET a 1")
+		target.WantNext([]any{"message", channel, []any{"a"}})
+
+		c.Want("-ERR The client ID...", "CLIENT TRACKING on REDIRECT 123456")
+		c.Want("-ERR You can't specify both...", "CLIENT TRACKING on OPTIN OPTOUT")
+		c.Want("-ERR PREFIX option...", "CLIENT TRACKING on PREFIX a")
+		c.Want("-ERR CLIENT CACHING can be called...", "CLIENT CACHING yes")
 	})
 }
 
 func TestKeyspaceEvents_ChangesOfKeysArePublished(t *testing.T) {
 	t.Parallel()
-	onServers(t, func(t *testing.T, h *harness) {
-		c := h.talker(t)
-		other := h.talker(t)
-		other.asks("CONFIG SET notify-keyspace-events KEA\r\nCONFIG GET notify-keyspace-events\r\n", "+OK", "*2", "notify", "AKE")
-		c.asks("PSUBSCRIBE __key*\r\n", "*3", "psubscribe", "__key", ":1")
-		for _, test := range []struct {
-			request string
-			events  []string
-		}{
-			{"SET a 1 EX 100", []string{"set", "expire"}},
-			{"INCR a", []string{"incrby"}},
-			{"DEL a none", []string{"del"}},
-			{"RPUSH l 1 2", []string{"rpush"}},
-			{"BLPOP l 0", []string{"lpop"}},
-			{"RPOP l", []string{"rpop", "del"}},
-			{"PEXPIRE none 1", nil},
-		} {
-			other.say(test.request + "\r\nECHO end\r\n")
-			for line := ""; line != "end\r\n"; {
-				line, _ = other.in.ReadString('\n')
-			}
-			for _, event := range test.events {
-				c.hears("*4", "pmessage", "__key", "__keyspace@0__:", event, "*4", "pmessage", "__key", "__keyevent@0__:"+event, "")
+	const pattern = "__key*"
+	onServers(t, func(t *testing.T, h *harness.Harness) {
+		c := dialRESP(h)
+		c.Want("+OK", "CONFIG SET notify-keyspace-events KEA")
+		c.Want([]any{"notify-keyspace-events", "AKE"}, "CONFIG GET notify-keyspace-events")
+		subscriber := dialRESP(h)
+		subscriber.Want([]any{"psubscribe", pattern, 1}, "PSUBSCRIBE", pattern)
+		wantEvents := func(key string, events ...string) {
+			t.Helper()
+			for _, event := range events {
+				subscriber.WantNext([]any{"pmessage", pattern, "__keyspace@0__:" + key, event})
+				subscriber.WantNext([]any{"pmessage", pattern, "__keyevent@0__:" + event, key})
 			}
 		}
-		other.asks("SET e 1 PX 5\r\n", "+OK")
-		c.hears("*4", "pmessage", "__key", "__keyspace@0__:e", "set", "*4", "pmessage", "__key", "__keyevent@0__:set", "e")
-		c.hears("*4", "pmessage", "__key", "__keyspace@0__:e", "expire", "*4", "pmessage", "__key", "__keyevent@0__:expire", "e")
-		h.clock.Advance(time.Second)
-		c.hears("*4", "pmessage", "__key", "__keyspace@0__:e", "expired", "*4", "pmessage", "__key", "__keyevent@0__:expired", "e")
+
+		c.Want("+OK", "SET a 1 EX 100")
+		wantEvents("a", "set", "expire")
+		c.Want(2, "INCR a")
+		wantEvents("a", "incrby")
+		c.Want(1, "DEL a none")
+		wantEvents("a", "del")
+
+		c.Want(2, "RPUSH l 1 2")
+		wantEvents("l", "rpush")
+		c.Want([]any{"l", "1"}, "BLPOP l 0")
+		wantEvents("l", "lpop")
+		c.Want("2", "RPOP l")
+		wantEvents("l", "rpop", "del")
+
+		c.Want(0, "PEXPIRE none 1") // causes no event
+		c.Want("+OK", "SET e 1 PX 5")
+		wantEvents("e", "set", "expire")
+		h.Clock.Advance(time.Second)
+		wantEvents("e", "expired")
 	})
 }

@@ -1,236 +1,215 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
-	"bufio"
-	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/prakashpandey/vegadb/internal/auth/authtest"
 	"github.com/prakashpandey/vegadb/internal/base/config"
-	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// ask sends requests in one write and compares all that comes back up to the connection's end.
-func ask(t *testing.T, conn *net.TCPConn, requests string, want ...string) {
-	t.Helper()
-	write(t, conn, requests)
-	if err := conn.CloseWrite(); err != nil {
-		t.Fatal(err)
-	}
-	out, err := io.ReadAll(conn)
-	if err != nil {
-		t.Error(err)
-	}
-	got := strings.Split(strings.TrimSuffix(string(out), "\r\n"), "\r\n")
-	for i := range max(len(got), len(want)) {
-		if i >= len(got) || i >= len(want) || !strings.HasPrefix(got[i], want[i]) {
-			t.Fatalf("after %q:\n%q, want\n%q", requests, got, want)
-		}
-	}
-}
-
 func TestExec_AnswersAsRedisDoes(t *testing.T) {
-	onDrivers(t, func(t *testing.T, driver string) {
-		for name, o := range policies() {
-			t.Run(name, func(t *testing.T) {
-				h := newHarness(t, o)
-				h.listen(driver)
-				for _, test := range []struct {
-					requests string
-					want     []string
-				}{
-					{"MULTI\r\nSET a 1\r\nINCR a\r\nGET a\r\nGET none\r\nEXEC\r\nGET a\r\n",
-						[]string{"+OK", "+QUEUED", "+QUEUED", "+QUEUED", "+QUEUED", "*4", "+OK", ":2", "$1", "2", "$-1", "$1", "2"}},
-					{"MULTI\r\nMSET a x b y c z\r\nMGET c none a\r\nEXISTS a b none\r\nDEL a b none\r\nPING\r\nECHO hi\r\nEXEC\r\n",
-						[]string{"+OK", "+QUEUED", "+QUEUED", "+QUEUED", "+QUEUED", "+QUEUED", "+QUEUED", "*6", "+OK", "*3", "$1", "z", "$-1", "$1", "x", ":2", ":2", "+PONG", "$2", "hi"}},
-					// An error at execution concerns one command, one at queueing all of them.
-					{"MULTI\r\nSET s x\r\nINCR s\r\nSET s y\r\nEXEC\r\nGET s\r\n",
-						[]string{"+OK", "+QUEUED", "+QUEUED", "+QUEUED", "*3", "+OK", "-ERR value is not an integer", "+OK", "$1", "y"}},
-					{"MULTI\r\nSET s z\r\nNOSUCH\r\nGET\r\nEXEC\r\nGET s\r\n",
-						[]string{"+OK", "+QUEUED", "-ERR unknown command", "-ERR wrong number", "-EXECABORT", "$1", "y"}},
-					{"RPUSH list a\r\nMULTI\r\nTYPE list\r\nTYPE s\r\nGET list\r\nDEL list\r\nEXEC\r\n",
-						[]string{":1", "+OK", "+QUEUED", "+QUEUED", "+QUEUED", "+QUEUED", "*4", "+list", "+string", "-WRONGTYPE", ":1"}},
-					{"MULTI\r\nSET c 1\r\nCONFIG GET databases\r\nEXEC\r\n", []string{"+OK", "+QUEUED", "+QUEUED", "*2", "+OK", "*2", "$9", "databases", "$2", "16"}},
-					{"MULTI\r\nSET c 2\r\nCLIENT ID\r\nEVAL \"return 1\" 0\r\nEXEC\r\nGET c\r\n", []string{"+OK", "+QUEUED", "+QUEUED", "+QUEUED", "*3", "+OK", ":", ":1", "$1", "2"}},
-					{"MULTI\r\nSAVE\r\nEXEC\r\n", []string{"+OK", "-ERR Command not allowed inside a transaction", "-EXECABORT"}},
-					{"MULTI\r\nMULTI\r\nWATCH s\r\nSET s w\r\nEXEC\r\n", []string{"+OK", "-ERR MULTI calls can not be nested", "-ERR WATCH inside MULTI", "+QUEUED", "*1", "+OK"}},
-					{"MULTI\r\nSET s 1\r\nDISCARD\r\nGET s\r\nEXEC\r\nDISCARD\r\n", []string{"+OK", "+QUEUED", "+OK", "$1", "w", "-ERR EXEC without MULTI", "-ERR DISCARD without MULTI"}},
-					{"MULTI\r\nSET s 1\r\nRESET\r\nGET s\r\nMULTI\r\nEXEC\r\n", []string{"+OK", "+QUEUED", "+RESET", "$1", "w", "+OK", "*0"}},
-					{"MULTI\r\nSET s 1\r\nQUIT\r\nGET s\r\n", []string{"+OK", "+QUEUED", "+OK"}},
-					{"WATCH s none\r\nMULTI\r\nSET s 1\r\nEXEC\r\nGET s\r\n", []string{"+OK", "+OK", "+QUEUED", "*1", "+OK", "$1", "1"}},
-					{"WATCH s\r\nSET s 2\r\nMULTI\r\nSET s 3\r\nSET t 3\r\nEXEC\r\nGET s\r\nGET t\r\n", []string{"+OK", "+OK", "+OK", "+QUEUED", "+QUEUED", "*-1", "$1", "2", "$-1"}},
-					{"WATCH s\r\nSET s 4\r\nUNWATCH\r\nMULTI\r\nSET s 5\r\nEXEC\r\n", []string{"+OK", "+OK", "+OK", "+OK", "+QUEUED", "*1", "+OK"}},
-					{"WATCH none\r\nSET none 1\r\nMULTI\r\nEXEC\r\nDEL none\r\n", []string{"+OK", "+OK", "+OK", "*-1", ":1"}},
-					// EXEC forgets the watched keys, whatever came of it.
-					{"WATCH s\r\nMULTI\r\nEXEC\r\nSET s 6\r\nMULTI\r\nGET s\r\nEXEC\r\n", []string{"+OK", "+OK", "*0", "+OK", "+OK", "+QUEUED", "*1", "$1", "6"}},
-				} {
-					ask(t, h.dial(), test.requests, test.want...)
-				}
-			})
-		}
+	onServers(t, func(t *testing.T, h *harness.Harness) {
+		// Each part uses the keys that the earlier ones have left.
+		checkQueuedCommands(h)
+		checkTransactionControl(h)
+		checkWatch(h)
 	})
 }
 
-// VEGA EXEC keeps what the other commands have written if one fails, as EXEC does. VEGA COMMIT does not.
-func TestVegaExec_RunsATransactionInOneRequest(t *testing.T) {
-	onDrivers(t, func(t *testing.T, driver string) {
-		h := newHarness(t, harnessOptions{})
-		h.listen(driver)
-		ask(t, h.dial(), "VEGA COMMIT 2 a 0 list * 3 SET a 1 3 RPUSH list x 2 GET a\r\n", "*3", "+OK", ":1", "$1", "1")
-		ask(t, h.dial(), "VEGA COMMIT 1 a 0 3 SET a 2\r\nGET a\r\n", "*-1", "$1", "1")
-		ask(t, h.dial(), "VEGA COMMIT 2 a * list * 3 SET a 2 2 INCR list 3 SET a 3\r\nGET a\r\n", "-WRONGTYPE", "$1", "1")
-		ask(t, h.dial(), "VEGA EXEC 2 a * list * 3 SET a 2 2 INCR list\r\nGET a\r\n", "*2", "+OK", "-WRONGTYPE", "$1", "2")
-		ask(t, h.dial(), "VEGA COMMIT 1 a *\r\nVEGA COMMIT 1 a 0\r\n", "*0", "*-1")
+func checkQueuedCommands(h *harness.Harness) {
+	// Commands see the writes before them.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "SET a 1")
+		p.Want("+QUEUED", "INCR a")
+		p.Want("+QUEUED", "GET a")
+		p.Want("+QUEUED", "GET none")
+		p.Want([]any{"+OK", 2, "2", nil}, "EXEC")
+		p.Want("2", "GET a")
+	})
+
+	// Commands may have several keys, or none.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "MSET a x b y c z")
+		p.Want("+QUEUED", "MGET c none a")
+		p.Want("+QUEUED", "EXISTS a b none")
+		p.Want("+QUEUED", "DEL a b none")
+		p.Want("+QUEUED", "PING")
+		p.Want("+QUEUED", "ECHO hi")
+		p.Want([]any{"+OK", []any{"z", nil, "x"}, 2, 2, "+PONG", "hi"}, "EXEC")
+	})
+
+	// An error during EXEC concerns one command.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "SET s x")
+		p.Want("+QUEUED", "INCR s")
+		p.Want("+QUEUED", "SET s y")
+		p.Want([]any{"+OK", "-ERR value is not an integer...", "+OK"}, "EXEC")
+		p.Want("y", "GET s")
+	})
+
+	// An error while queueing aborts the whole transaction.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "SET s z")
+		p.Want("-ERR unknown command...", "NOSUCH")
+		p.Want("-ERR wrong number...", "GET")
+		p.Want("-EXECABORT...", "EXEC")
+		p.Want("y", "GET s")
+	})
+
+	// A key of the wrong type is an error during EXEC.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want(1, "RPUSH list a")
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "TYPE list")
+		p.Want("+QUEUED", "TYPE s")
+		p.Want("+QUEUED", "GET list")
+		p.Want("+QUEUED", "DEL list")
+		p.Want([]any{"+list", "+string", "-WRONGTYPE...", 1}, "EXEC")
+	})
+
+	// Commands about the server can be queued,
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "SET c 1")
+		p.Want("+QUEUED", "CONFIG GET databases")
+		p.Want([]any{"+OK", []any{"databases", "16"}}, "EXEC")
+	})
+
+	// also beside a script,
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "SET c 2")
+		p.Want("+QUEUED", "CLIENT ID")
+		p.Want("+QUEUED", `EVAL "return 1" 0`)
+		p.Want([]any{"+OK", resptest.AnyInt, 1}, "EXEC")
+		p.Want("2", "GET c")
+	})
+
+	// but SAVE cannot.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "MULTI")
+		p.Want("-ERR Command not allowed inside a transaction...", "SAVE")
+		p.Want("-EXECABORT...", "EXEC")
 	})
 }
 
-// More commands than are executed in one go, while data is large enough for commands to be looked at ahead, and behind
-// writes that wait for the disk.
-func TestExec_RunsALongTransaction(t *testing.T) {
-	const n = 5000
-	onDrivers(t, func(t *testing.T, driver string) {
-		for name, o := range policies() {
-			t.Run(name, func(t *testing.T) {
-				h := newHarness(t, o)
-				h.preload("large", aheadFrom+1)
-				h.listen(driver)
-				want := []string{":1", "+OK"}
-				for range n {
-					want = append(want, "+QUEUED")
-				}
-				want = append(want, "*5000")
-				for i := range n {
-					want = append(want, fmt.Sprint(":", i+2))
-				}
-				ask(t, h.dial(), "INCR n\r\nMULTI\r\n"+strings.Repeat("INCR n\r\n", n)+"EXEC\r\nINCR n\r\n", append(want, fmt.Sprint(":", n+2))...)
-			})
-		}
+func checkTransactionControl(h *harness.Harness) {
+	// MULTI and WATCH are refused in a transaction, and do not abort it.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "MULTI")
+		p.Want("-ERR MULTI calls can not be nested...", "MULTI")
+		p.Want("-ERR WATCH inside MULTI...", "WATCH s")
+		p.Want("+QUEUED", "SET s w")
+		p.Want([]any{"+OK"}, "EXEC")
 	})
+
+	// DISCARD drops the queued commands.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "SET s 1")
+		p.Want("+OK", "DISCARD")
+		p.Want("w", "GET s")
+		p.Want("-ERR EXEC without MULTI...", "EXEC")
+		p.Want("-ERR DISCARD without MULTI...", "DISCARD")
+	})
+
+	// So does RESET.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "SET s 1")
+		p.Want("+RESET", "RESET")
+		p.Want("w", "GET s")
+		p.Want("+OK", "MULTI")
+		p.Want([]any{}, "EXEC")
+	})
+
+	// QUIT is not queued.
+	c := dialRESP(h)
+	c.SendAll("MULTI", "SET s 1", "QUIT", "GET s")
+	rest, err := io.ReadAll(c)
+	if err != nil {
+		h.T.Fatal(err)
+	}
+	resptest.Check(h.T, string(rest), "+OK", "+QUEUED", "+OK")
 }
 
-// Money moves between accounts of different partitions. Every transaction must see the same sum, and none may be lost to another
-// that has watched the same accounts.
-func TestExec_TransactionsAreAtomicForEachOther(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	h.listen("streams")
-	const accounts, moves = 4, 200
-	var work sync.WaitGroup
-	for range 3 {
-		conn := h.dial()
-		work.Go(func() {
-			r := bufio.NewReader(conn)
-			line := func(requests string) (last string) {
-				fmt.Fprint(conn, requests)
-				for range strings.Count(requests, "\r\n") {
-					last, _ = r.ReadString('\n')
-				}
-				return strings.TrimSpace(last)
-			}
-			rng := rand.New(rand.NewPCG(1, 2))
-			for done := 0; done < moves; {
-				from := rng.IntN(accounts)
-				to := rng.IntN(accounts)
-				line(fmt.Sprintf("WATCH a%d a%d\r\n", from, to))
-				// Three replies of one line each, then the array.
-				if line(fmt.Sprintf("MULTI\r\nDECR a%d\r\nINCR a%d\r\nEXEC\r\n", from, to)) == "*2" {
-					r.ReadString('\n')
-					r.ReadString('\n')
-					done++
-				}
-				line("MULTI\r\n")
-				for i := range accounts {
-					line(fmt.Sprintf("INCRBY a%d 0\r\n", i))
-				}
-				if got := line("EXEC\r\n"); got != fmt.Sprint("*", accounts) {
-					t.Errorf("EXEC: %s", got)
-					return
-				}
-				sum := 0
-				for range accounts {
-					reply, _ := r.ReadString('\n')
-					var n int
-					if _, err := fmt.Sscanf(reply, ":%d", &n); err != nil {
-						t.Errorf("the reply is %q, want an integer: %v", reply, err)
-						return
-					}
-					sum += n
-				}
-				if sum != 0 {
-					t.Errorf("the accounts hold %d together", sum)
-					return
-				}
-			}
-		})
-	}
-	work.Wait()
-}
+func checkWatch(h *harness.Harness) {
+	// EXEC runs if the watched keys are unchanged.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "WATCH s none")
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "SET s 1")
+		p.Want([]any{"+OK"}, "EXEC")
+		p.Want("1", "GET s")
+	})
 
-// A command locks all its keys before it touches the first, so that no other command can see half of it, or show it half of itself.
-func TestMultiKeyCommands_AreAtomic(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	stripe := func(key string) *store.Stripe {
-		table := h.engine().partition([]byte(key)).Table
-		return table.Stripe(table.Hash([]byte(key)))
-	}
-	keyIn := func(partition int) string {
-		for i := 0; ; i++ {
-			if key := fmt.Sprint("k", i); h.engine().partition([]byte(key)).Number == partition {
-				return key
-			}
-		}
-	}
-	first := keyIn(0)
-	last := keyIn(len(h.engine().node.PartitionSet().Partitions()) - 1)
-	for _, command := range []string{"MSET " + last + " 1 " + first + " 1\r\n", "MGET " + last + " " + first + "\r\n", "DEL " + last + " " + first + "\r\n"} {
-		c := h.connect()
-		done := make(chan string)
-		stripe(last).Lock()
-		go func() { done <- c.send(command) }()
-		for deadline := time.Now().Add(timeout); stripe(first).TryLock(); time.Sleep(10 * time.Microsecond) {
-			stripe(first).Unlock()
-			if time.Now().After(deadline) {
-				t.Fatalf("%s waits for one key without having locked the other", command)
-			}
-		}
-		stripe(last).Unlock()
-		if got := <-done; strings.HasPrefix(got, "-") {
-			t.Errorf("%s returned %s, want no error", command, got)
-		}
-	}
-}
+	// The client's own write aborts it,
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "WATCH s")
+		p.Want("+OK", "SET s 2")
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "SET s 3")
+		p.Want("+QUEUED", "SET t 3")
+		p.Want(resptest.NilArray, "EXEC")
+		p.Want("2", "GET s")
+		p.Want(nil, "GET t")
+	})
 
-func TestExec_RepliesOfATransactionAreBounded(t *testing.T) {
-	h := newHarness(t, harnessOptions{settings: func(c *config.Server) { c.OutputLimit = 1 << 20 }})
-	c := h.connect()
-	c.send("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$600000\r\n" + strings.Repeat("x", 600000) + "\r\n")
-	if got := words(c.send("MULTI\r\nMGET k k k k\r\nINCR n\r\nEXEC\r\n")); !strings.HasPrefix(got, "+OK +QUEUED +QUEUED *2 -ERR the values exceed output-limit") || !strings.HasSuffix(got, " :1") {
-		t.Errorf("values above output-limit: %.300s", got)
-	}
-	if got := words(c.send("MULTI\r\nSTRLEN k\r\nEXISTS k\r\nSTRLEN k\r\nGET n\r\nEXEC\r\n")); !strings.HasSuffix(got, "*4 :600000 :1 :600000 1") {
-		t.Errorf("small replies about large values: %.300s", got)
-	}
+	// unless UNWATCH follows.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "WATCH s")
+		p.Want("+OK", "SET s 4")
+		p.Want("+OK", "UNWATCH")
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "SET s 5")
+		p.Want([]any{"+OK"}, "EXEC")
+	})
+
+	// Creating a watched key is a change, even for an empty transaction.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "WATCH none")
+		p.Want("+OK", "SET none 1")
+		p.Want("+OK", "MULTI")
+		p.Want(resptest.NilArray, "EXEC")
+		p.Want(1, "DEL none")
+	})
+
+	// EXEC forgets the watched keys.
+	pipeline(h, func(p *resptest.Pipeline) {
+		p.Want("+OK", "WATCH s")
+		p.Want("+OK", "MULTI")
+		p.Want([]any{}, "EXEC")
+		p.Want("+OK", "SET s 6")
+		p.Want("+OK", "MULTI")
+		p.Want("+QUEUED", "GET s")
+		p.Want([]any{"6"}, "EXEC")
+	})
 }
 
 func TestExec_IsBoundedAndNeedsItsRightsAtTheEnd(t *testing.T) {
-	h := guarded(t, harnessOptions{settings: func(c *config.Server) { c.MaxQueryBytes = 1 << 20 }})
-	c := h.connect()
-	c.send("AUTH shop shop\r\nMULTI\r\nSET shop:1 v\r\n")
-	h.rewriteUsers("shop", authtest.Reader(""))
-	if got := c.send("EXEC\r\nGET shop:1\r\n"); !strings.HasPrefix(got, "-EXECABORT Transaction discarded because of: NOPERM") || !strings.HasSuffix(got, "\r\n$-1\r\n") {
-		t.Errorf("EXEC of a user who may only read by now: %q", got)
-	}
+	h := guarded(t, harness.Options{Settings: func(c *config.Server) { c.MaxQueryBytes = 1 << 20 }})
+	c := h.Connect()
+	c.Want("+OK", "AUTH shop shop")
+	c.Want("+OK", "MULTI")
+	c.Want("+QUEUED", "SET shop:1 v")
+	rewriteUsers(h, "shop", authtest.Reader(""))
+	c.Want("-EXECABORT Transaction discarded because of: NOPERM...", "EXEC")
+	c.Want(nil, "GET shop:1")
+
+	// Watched keys count towards the size of a transaction.
 	key := "shop:" + strings.Repeat("k", 300<<10)
-	for i, want := range []string{"+OK", "+OK", "+OK", "-ERR the transaction is too large"} {
-		if got := c.send(fmt.Sprintf("*2\r\n$5\r\nWATCH\r\n$%d\r\n%s\r\n", len(key), key)); !strings.HasPrefix(got, want) {
-			t.Errorf("WATCH %d of a large key: %.100q, want %s", i, got, want)
-		}
+	for range 3 {
+		c.Want("+OK", "WATCH", key)
 	}
+	c.Want("-ERR the transaction is too large...", "WATCH", key)
 }

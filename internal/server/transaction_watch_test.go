@@ -1,32 +1,34 @@
 //go:build integration || long
 
-package server
+package server_test
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
-	const aborted = "+OK\r\n+QUEUED\r\n*-1\r\n"
-	for name, move := range map[string]func(*peer){
-		"another leader":  func(p *peer) { p.elsewhere("10.0.0.2:7000", 0) },
-		"without address": func(p *peer) { p.elsewhere("", 0) },
-		"no leader":       func(p *peer) { p.leaderless(0) },
+	aborted := []any{"+OK", "+QUEUED", resptest.NilArray}
+	for name, move := range map[string]func(*harness.Peer){
+		"another leader":  func(p *harness.Peer) { p.SetLeader("10.0.0.2:7000", 0) },
+		"without address": func(p *harness.Peer) { p.SetLeader("", 0) },
+		"no leader":       func(p *harness.Peer) { p.RemoveLeader(0) },
 	} {
 		for _, command := range []string{"SET @ 1", "GET @", "EVAL return(1) 1 @"} {
-			h, p := clustered(t, harnessOptions{})
-			c := h.connect()
-			key := h.keyIn(0)
-			transaction := "MULTI\r\n" + strings.ReplaceAll(command, "@", key) + "\r\nEXEC\r\n"
-			c.input("WATCH " + key + "\r\n")
+			h, p := harness.NewWithPeer(t, harness.Options{})
+			c := h.Connect()
+			key := h.KeyIn(0)
+			transaction := resptest.Inline("MULTI", strings.ReplaceAll(command, "@", key), "EXEC")
+			c.Try("WATCH " + key)
 			move(p)
-			if got := c.input(transaction); got != aborted {
+			if got := c.TryRaw(transaction); !resptest.Match(got, aborted...) {
 				t.Errorf("%s, %s: the transaction returned %q, want %q", name, command, got, aborted)
 			}
-			if got := c.input(transaction); !strings.Contains(got, "-EXECABORT") {
+			if got := c.TryRaw(transaction); !strings.Contains(got, "-EXECABORT") {
 				t.Errorf("%s, %s, without WATCH: %q", name, command, got)
 			}
 		}
@@ -34,17 +36,17 @@ func TestExec_AnswersNilInPlaceOfARedirection(t *testing.T) {
 }
 
 func TestExec_AnswersNilOnlyIfNothingWasExecuted(t *testing.T) {
-	h, p := clustered(t, harnessOptions{})
-	c := h.connect()
-	key := h.keyIn(0)
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	key := h.KeyIn(0)
 	for fault, want := range map[error]string{
 		&partition.NotLeaderError{Addr: "10.0.0.2:7000"}: "*-1\r\n",
 		partition.ErrNoLeader:                            "*-1\r\n",
 		partition.ErrUnknownOutcome:                      "-ERR leadership was lost, and the write may or may not have taken effect\r\n",
 	} {
-		c.input("WATCH " + key + "\r\nMULTI\r\nSET " + key + " 1\r\nEXEC\r\n")
-		p.fail(fault)
-		if got := c.ready(); got != want {
+		c.Try("WATCH "+key, "MULTI", "SET "+key+" 1", "EXEC")
+		p.Fail(fault)
+		if got := c.Ready(); got != want {
 			t.Errorf("with the fault %v, the transaction returned %q, want %q", fault, got, want)
 		}
 	}
@@ -52,19 +54,17 @@ func TestExec_AnswersNilOnlyIfNothingWasExecuted(t *testing.T) {
 
 func TestWatch_ARedirectionBeforeMultiIsAnErrorOnce(t *testing.T) {
 	for _, command := range []string{"GET", "INCR", "WATCH"} {
-		h, p := clustered(t, harnessOptions{})
-		c := h.connect()
-		key := h.keyIn(0)
-		other := h.keyIn(1)
-		c.input("WATCH " + key + "\r\n")
-		p.elsewhere("10.0.0.2:7000", 0, 1)
+		h, p := harness.NewWithPeer(t, harness.Options{})
+		c := h.Connect()
+		key := h.KeyIn(0)
+		other := h.KeyIn(1)
+		c.Try("WATCH " + key)
+		p.SetLeader("10.0.0.2:7000", 0, 1)
 		for _, step := range [][2]string{{other, "-MOVED "}, {key, "-ERR the leader"}, {key, "-MOVED "}} {
-			if got := c.input(command + " " + step[0] + "\r\n"); !strings.HasPrefix(got, step[1]) {
+			if got := c.Try(command + " " + step[0]); !strings.HasPrefix(got, step[1]) {
 				t.Errorf("%s %s: %q, want %q", command, step[0], got, step[1])
 			}
 		}
-		if got := c.input("MULTI\r\nSET " + other + " 1\r\nEXEC\r\n"); got != "+OK\r\n+QUEUED\r\n*-1\r\n" {
-			t.Errorf("the transaction after the redirection: %q", got)
-		}
+		resptest.Check(t, c.Try("MULTI", "SET "+other+" 1", "EXEC"), "+OK", "+QUEUED", resptest.NilArray)
 	}
 }

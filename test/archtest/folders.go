@@ -140,6 +140,8 @@ var mayImport = map[string]string{
 	"learn/killtest":     "learn/... testkit/... tools/history",
 
 	// Tests and helpers for the build.
+	"testkit/enginetest/harness": testedProduct + "testkit/... engine/... request server/...",
+
 	"testkit/...":          testedProduct + "testkit/... vegadbtest",
 	"testkit/enginetest":   testedProduct + "testkit/... auth engine/dataset request script",
 	"testkit/faultyserver": ". cli/servercmd node testkit/faultfs",

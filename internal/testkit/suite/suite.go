@@ -6,6 +6,7 @@ import (
 	"flag"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"testing"
 	"time"
@@ -63,3 +64,7 @@ func Overlap(n int) {
 		panic(err)
 	}
 }
+
+// CollectLessOften lowers the rate of garbage collection. Tests that start nodes have a small heap and allocate
+// much, so the default rate would collect very often. Call it in TestMain.
+func CollectLessOften() { debug.SetGCPercent(400) }

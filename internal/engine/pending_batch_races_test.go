@@ -1,13 +1,10 @@
-//go:build integration || long
-
-package server
+package engine_test
 
 import (
 	"context"
 	"errors"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -22,8 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/storage/store"
-	"github.com/prakashpandey/vegadb/internal/storage/wal"
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
@@ -31,46 +28,48 @@ import (
 // It uses the real clock, because a read that waits for a stripe would stop a simulated one.
 func TestPendingBatch_ReadLooksAtTheLocksWhileItHoldsItsStripes(t *testing.T) {
 	l := newLockedPartition(t) // not parallel: it looks for the reader among all goroutines
-	l.send("MSET #a old #b old").expect(t, "+OK")
+	l.send("MSET #a old #b old").WantNext("+OK")
 	table := l.partition.Table
 	stripe := table.Stripe(table.Hash([]byte(l.tag + "a")))
 	stripe.Lock()
 	reading := l.send("MGET #a #b")
 	stacks := make([]byte, 8<<20)
-	l.await("the read waits for the stripe", func() bool {
+	suite.Eventually(t, "the read waits for the stripe", func() bool {
 		return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "read.(*executor).lock")
 	})
 	body := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
-	body.Execute(l.node.Now(), command.AppendPut(nil, []byte(l.tag+"a"), []byte("new"), command.PutOp{}), 1)
+	body.Execute(l.Node.Now(), command.AppendPut(nil, []byte(l.tag+"a"), []byte("new"), command.PutOp{}), 1)
 	l.id.Counter++
 	l.participate(&txn.Prepare{ID: l.id, Participants: []int{1}, Body: body.Entry()})
 	stripe.Unlock()
-	l.send("INCR #free").expect(t, ":1") // it passes through the log, so the read has had its chance
+	l.send("INCR #free").WantNext(1) // it passes through the log, so the read has had its chance
 	l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
-	reading.expect(t, "new old")
+	reading.WantNext([]any{"new", "old"})
 }
 
 // noCopies is a remote.Workspace that drops the values.
 type noCopies struct{}
 
-func (noCopies) Table() *store.Table                     { return nil }
-func (noCopies) BeginSlowStep() error                    { return nil }
+func (noCopies) Table() *store.Table { return nil }
+
+func (noCopies) BeginSlowStep() error { return nil }
+
 func (noCopies) Replace(string, int, func() error) error { return nil }
 
 func TestSecondStep_FindsEachChangeSinceTheFirst(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		l := newLockedPartition(t)
-		l.send("SET #a old").expect(t, "+OK")
-		view := remote.NewClient(l.engine().Dataset, func() {}).NewView(noCopies{})
+		l.send("SET #a old").WantNext("+OK")
+		view := remote.NewClient(l.Engine.Dataset, func() {}).NewView(noCopies{})
 		defer view.End()
 		isCurrent := func(name string, meanwhile func()) bool {
 			key := l.tag + name
 			var version uint64
-			l.await("the first step succeeds", func() bool {
+			suite.Eventually(t, "the first step succeeds", func() bool {
 				view.Begin()
 				var err error
-				version, err = view.Copy(1, key, l.node.Now())
+				version, err = view.Copy(1, key, l.Node.Now())
 				return err == nil // a slow machine may exceed the view's patience
 			})
 			meanwhile()
@@ -81,12 +80,12 @@ func TestSecondStep_FindsEachChangeSinceTheFirst(t *testing.T) {
 			return current
 		}
 		for _, name := range []string{"a", "absent"} {
-			l.await("an unchanged key is confirmed", func() bool { return isCurrent(name, func() {}) })
+			suite.Eventually(t, "an unchanged key is confirmed", func() bool { return isCurrent(name, func() {}) })
 		}
-		if isCurrent("a", func() { l.send("SET #a changed").expect(t, "+OK") }) {
+		if isCurrent("a", func() { l.send("SET #a changed").WantNext("+OK") }) {
 			t.Error("a key that was written counts as unchanged")
 		}
-		if isCurrent("absent", func() { l.send("SET #absent 1; DEL #absent").expect(t, "+OK :1") }) {
+		if isCurrent("absent", func() { l.send("SET #absent 1; DEL #absent").WantNext("+OK", 1) }) {
 			t.Error("a key that has come and gone counts as unchanged")
 		}
 		if isCurrent("a", l.prepare) {
@@ -99,18 +98,13 @@ func TestSecondStep_FindsEachChangeSinceTheFirst(t *testing.T) {
 func TestJobAcross_IsNotRepeatedInAnotherBranch(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		s, _ := coordinatorOf(t)
-		var keys []string // of the first three partitions
-		for i := 0; len(keys) < 3; i++ {
-			if key := strconv.Itoa(i); engineOf(s).partition([]byte(key)).Number == len(keys) {
-				keys = append(keys, key)
-			}
-		}
+		s := leaderOf(newCluster(t), 0)
+		keys := []string{s.KeyIn(0), s.KeyIn(1), s.KeyIn(2)}
 		const script = `
 local n = redis.call('INCR', KEYS[1])
 redis.call('SET', KEYS[1 + n], 'written')
 return n`
-		c := newNativeClient(t, s)
+		c := newNativeClient(s)
 		for attempt := 1; attempt <= 2; attempt++ {
 			if got := c.do(1, append([]string{"EVAL", script, "3"}, keys...)...); got != ":1\r\n" {
 				t.Fatalf("attempt %d: %q", attempt, got)
@@ -123,12 +117,12 @@ return n`
 func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		s, n := coordinatorOf(t)
-		h := &harness{t: t}
+		s := leaderOf(newCluster(t), 0)
+		n := s.Node
 		flush := func() bool { return n.Keyspace().Flush(t.Context(), 0) == nil }
-		h.await("a flush succeeds", flush)
+		suite.Eventually(t, "a flush succeeds", flush)
 
-		view := remote.NewClient(engineOf(s).Dataset, func() {}).NewView(noCopies{})
+		view := remote.NewClient(s.Engine.Dataset, func() {}).NewView(noCopies{})
 		defer view.End() // only then, as for an endless script
 		view.Begin()
 		view.Reserve(&remote.LockRequest{Keys: map[int][]string{1: nil}, Whole: true, Slow: true, MayWrite: true})
@@ -140,18 +134,17 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 			t.Error("the flush has begun a batch before its turn")
 		}
 		if suite.Long {
-			h.await("the flush succeeds after the reservation", flush)
+			suite.Eventually(t, "the flush succeeds after the reservation", flush)
 		}
 	})
 }
 
 func TestListing_StopsNoWritesWhileItWaitsForAnotherPartition(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		servers := realCluster(t, wal.EverySec) // not parallel: it looks for the listing among all goroutines
-		h := &harness{t: t}
+		servers := newCluster(t) // not parallel: it looks for the listing among all goroutines
 		var views [2]*remote.View
 		for i := range views {
-			views[i] = remote.NewClient(engineOf(servers[i]).Dataset, func() {}).NewView(noCopies{})
+			views[i] = remote.NewClient(servers[i].Engine.Dataset, func() {}).NewView(noCopies{})
 			views[i].Begin()
 			defer views[i].End()
 		}
@@ -161,33 +154,33 @@ func TestListing_StopsNoWritesWhileItWaitsForAnotherPartition(t *testing.T) {
 		began := time.Now()
 		var reserved atomic.Bool
 		go func() {
-			listing.Reserve(&remote.LockRequest{Keys: map[int][]string{0: nil, 1: nil}, Whole: true, Slow: true, MayWrite: true})
+			listing.Reserve(&remote.LockRequest{Keys: map[int][]string{0: nil, 1: nil}, Whole: true, Slow: true,
+				MayWrite: true})
 			reserved.Store(true)
 		}()
 
 		stacks := make([]byte, 8<<20)
-		h.await("the listing waits at the leader", func() bool {
+		suite.Eventually(t, "the listing waits at the leader", func() bool {
 			all := string(stacks[:runtime.Stack(stacks, true)])
 			return strings.Contains(all, "engine/reserve.(*Table).A") || reserved.Load()
 		})
 		for _, s := range servers {
-			if engineOf(s).Partitions[0].WriteLocked() && time.Since(began) < reserve.Longest/2 {
+			if s.Engine.Partitions[0].WriteLocked() && time.Since(began) < reserve.Longest/2 {
 				t.Error("partition 0 refuses writes, although the listing cannot run yet")
 			}
 		}
 		earlier.End()
-		h.await("the listing has its reservation", reserved.Load)
+		suite.Eventually(t, "the listing has its reservation", reserved.Load)
 	})
 }
 
 func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		h := &harness{t: t}
-		var first *Server // the coordinator
+		var first *harness.Harness // the coordinator
 		var other *node.Node
-		for _, s := range realCluster(t, wal.EverySec) {
-			n := engineOf(s).node.(*node.Node)
+		for _, s := range newCluster(t) {
+			n := s.Node
 			if first == nil && n.PartitionSet().Reader.Leads(n.PartitionSet().Partitions()[0]) {
 				first = s
 			} else {
@@ -198,43 +191,35 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 		if first == nil || partition < 1 {
 			t.Fatal("the leaders are not in their places")
 		}
-		view := remote.NewClient(engineOf(first).Dataset, func() {}).NewView(noCopies{})
+		view := remote.NewClient(first.Engine.Dataset, func() {}).NewView(noCopies{})
 		view.Begin()
 		defer view.End()
 		began := time.Now()
-		view.Reserve(&remote.LockRequest{Keys: map[int][]string{partition: nil}, Whole: true, Slow: true, MayWrite: true})
+		view.Reserve(&remote.LockRequest{Keys: map[int][]string{partition: nil}, Whole: true, Slow: true,
+			MayWrite: true})
 		if !other.PartitionSet().Partitions()[partition].WriteLocked() && time.Since(began) < reserve.Longest {
 			t.Fatal("the partition is not reserved")
 		}
 
-		engineOf(first).node.(*node.Node).HandOver(t.Context())
+		first.Node.HandOver(t.Context())
 		inTime := time.Since(began) < reserve.Longest/4 // on a slower machine, it may expire first
-		h.await("the reservation ends", func() bool { return !other.PartitionSet().Partitions()[partition].WriteLocked() })
+		suite.Eventually(t, "the reservation ends",
+			func() bool { return !other.PartitionSet().Partitions()[partition].WriteLocked() })
 		if inTime && time.Since(began) >= reserve.Longest {
 			t.Error("the reservation has lasted until it expired")
 		}
 	})
 }
 
-// coordinatorOf starts a cluster, and returns the leader of partition 0.
-func coordinatorOf(t *testing.T) (*Server, *node.Node) {
-	for _, s := range realCluster(t, wal.EverySec) {
-		if n := engineOf(s).node.(*node.Node); n.PartitionSet().Reader.Leads(n.PartitionSet().Partitions()[0]) {
-			return s, n
-		}
-	}
-	t.Fatal("partition 0 has no leader")
-	return nil, nil
-}
-
 // No version shows that a key was created, so only a reservation protects a listing.
 func TestListing_IsNotCommittedWithoutItsReservation(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		s, n := coordinatorOf(t)
-		view := remote.NewClient(engineOf(s).Dataset, func() {}).NewView(noCopies{})
+		s := leaderOf(newCluster(t), 0)
+		n := s.Node
+		view := remote.NewClient(s.Engine.Dataset, func() {}).NewView(noCopies{})
 		defer view.End()
-		(&harness{t: t}).await("the partition votes no", func() bool {
+		suite.Eventually(t, "the partition votes no", func() bool {
 			view.Begin()
 			err := view.Commit([]partition.Part{{Partition: n.PartitionSet().Partitions()[1]}}, true, nil)
 			if err == nil {

@@ -1,6 +1,4 @@
-//go:build integration || long
-
-package server
+package engine_test
 
 import (
 	"fmt"
@@ -9,16 +7,18 @@ import (
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // A single node runs most of these scripts in place, so it is the model.
 func TestEval_LongStringThatIsCopiedOnDemandGivesTheSameReplies(t *testing.T) {
 	const length = 40_000
 	rng := rand.New(rand.NewPCG(1, 2))
-	h, p := clustered(t, harnessOptions{})
-	p.work(t, rand.New(rand.NewPCG(3, 4)))
-	leader := h.connect()
-	model := newHarness(t, harnessOptions{}).connect()
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	p.AutoComplete(t, rand.New(rand.NewPCG(3, 4)))
+	leader := h.Connect()
+	model := harness.New(t, harness.Options{}).Connect()
 	place := func() int { return rng.IntN(length+2000)/512*512 + rng.IntN(5) } // near the borders of pages
 	calls := []func() string{
 		func() string { return fmt.Sprintf("'GETBIT', k, %d", 8*place()+rng.IntN(8)) },
@@ -47,17 +47,18 @@ func TestEval_LongStringThatIsCopiedOnDemandGivesTheSameReplies(t *testing.T) {
 		for i := range value {
 			value[i] = byte(rng.Uint32())
 		}
-		requests := []string{asRequest("SET", "{a}k", string(value)), asRequest("RPUSH", "{a}klist", "k")}
+		requests := []string{resptest.Command("SET", "{a}k", string(value)), resptest.Command("RPUSH", "{a}klist", "k")}
 		for range 3 {
 			var script []string
 			for range 6 {
 				script = append(script, "redis.pcall("+calls[rng.IntN(len(calls))]()+")")
 			}
-			requests = append(requests, asRequest("EVAL", "local k = KEYS[1] return {"+strings.Join(script, ", ")+"}", "1", "{a}k"))
+			requests = append(requests,
+				resptest.Command("EVAL", "local k = KEYS[1] return {"+strings.Join(script, ", ")+"}", "1", "{a}k"))
 		}
-		requests = append(requests, asRequest("MGET", "{a}k", "{a}k2"), asRequest("DEL", "{a}klist"))
+		requests = append(requests, resptest.Command("MGET", "{a}k", "{a}k2"), resptest.Command("DEL", "{a}klist"))
 		for _, r := range requests {
-			if got, want := leader.send(r), model.send(r); got != want {
+			if got, want := leader.Exchange(r), model.Exchange(r); got != want {
 				t.Fatalf("round %d, %.600q: got %.300q, want %.300q", round, r, got, want)
 			}
 		}
@@ -65,17 +66,15 @@ func TestEval_LongStringThatIsCopiedOnDemandGivesTheSameReplies(t *testing.T) {
 }
 
 func TestEval_InAClusterCopiesOnlyTheUsedPartsOfALongString(t *testing.T) {
-	h, p := clustered(t, harnessOptions{settings: func(s *config.Server) { s.BufferLimit = 8 << 20 }})
-	p.work(t, rand.New(rand.NewPCG(1, 2)))
-	h.preload("bits", 16<<20)
-	c := h.connect()
+	h, p := harness.NewWithPeer(t, harness.Options{Settings: func(s *config.Server) { s.BufferLimit = 8 << 20 }})
+	p.AutoComplete(t, rand.New(rand.NewPCG(1, 2)))
+	h.Preload("bits", 16<<20)
+	c := h.Connect()
 	const script = `redis.call('SETBIT', KEYS[1], 100000000, 1) redis.call('EXPIRE', KEYS[1], 100)
 		return redis.call('GETBIT', KEYS[1], 100000000) + redis.call('GETBIT', KEYS[1], 5)`
-	if got := c.send(asRequest("EVAL", script, "1", "bits")); got != ":1\r\n" {
-		t.Errorf("a string that is larger than buffer-limit: got %q", got)
-	}
+	c.Want(1, "EVAL", script, "1", "bits")
 	const whole = "redis.call('SETBIT', KEYS[1], 7, 1) return redis.pcall('DIGEST', KEYS[1])"
-	if got := c.send(asRequest("EVAL", whole, "1", "bits")); !strings.Contains(got, "buffer-limit") {
+	if got := c.Do("EVAL", whole, "1", "bits"); !strings.Contains(got, "buffer-limit") {
 		t.Errorf("the whole string is copied without a charge: got %q", got)
 	}
 }
@@ -83,14 +82,14 @@ func TestEval_InAClusterCopiesOnlyTheUsedPartsOfALongString(t *testing.T) {
 func TestLane_BatchesInFlightShareAPartialCopy(t *testing.T) {
 	l := newPipedLane(t)
 	l.eval("return r('SETRANGE', '{a}s', 0, string.rep('7', 50000))")
-	l.finish(":50000")
+	l.finish(50000)
 	l.eval("return r('SETRANGE', '{a}s', 1000, '12')")
 	l.appended(1)
 	l.eval("r('APPEND', '{a}s', '3') return tonumber(r('GETRANGE', '{a}s', 999, 1002))")
 	l.appended(2)
-	l.peer.commit(1)
+	l.peer.Commit(1)
 	l.eval("r('INCR', '{a}n') return tonumber(r('GETRANGE', '{a}s', -3, -1))")
 	l.appended(2)
-	l.finish(":50000 :7127 :773")
+	l.finish(50000, 7127, 773)
 	l.wantEntries(4)
 }

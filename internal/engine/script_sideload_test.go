@@ -1,6 +1,4 @@
-//go:build integration || long
-
-package server
+package engine_test
 
 import (
 	"fmt"
@@ -10,51 +8,55 @@ import (
 
 	"github.com/prakashpandey/vegadb/internal/base/config"
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
-	"github.com/prakashpandey/vegadb/internal/node"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // fillLarge repeats a command, with each number below n in the place of %d.
-func fillLarge(c *testConn, command string, n int) {
+func fillLarge(c *harness.Conn, command string, n int) {
 	var b strings.Builder
 	for i := range n {
 		fmt.Fprintf(&b, command+"\r\n", i)
 	}
-	c.send(b.String())
+	c.Exchange(b.String())
 }
 
-// A node with several partitions answers like a node with one, also after a power cut. Its log gets no whole collections.
+// A node with several partitions answers like a node with one, also after a power cut. Its log gets no
+// whole collections.
 func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *testing.T) {
 	const copyElements, resultElements = 2048, 32 << 10 // the largest collections that go into the log
 	disk := vfs.NewMem()
-	h := newHarness(t, harnessOptions{dir: "data", fs: disk, policy: wal.Always})
-	several := h.connect()
-	one := newHarness(t, harnessOptions{settings: func(s *config.Server) { s.Partitions = 1 }}).connect()
-	for _, c := range []*testConn{several, one} {
-		for _, command := range []string{"RPUSH {a}l %d", "RPUSH {b}l %d", "ZADD {a}z 1 %d", "HSET {a}h %d v", "XADD {a}x * n %d", "XADD {b}x * n %d"} {
+	h := harness.New(t, harness.Options{Dir: "data", FS: disk, Policy: wal.Always})
+	several := h.Connect()
+	one := harness.New(t, harness.Options{Settings: func(s *config.Server) { s.Partitions = 1 }}).Connect()
+	for _, c := range []*harness.Conn{several, one} {
+		for _, command := range []string{"RPUSH {a}l %d", "RPUSH {b}l %d", "ZADD {a}z 1 %d", "HSET {a}h %d v",
+			"XADD {a}x * n %d", "XADD {b}x * n %d"} {
 			fillLarge(c, command, copyElements+100)
 		}
 		fillLarge(c, "SADD {a}s %d", resultElements+100)
 	}
-	if h.engine().partition([]byte("a")) == h.engine().partition([]byte("b")) {
+	if h.Engine.Partition([]byte("a")) == h.Engine.Partition([]byte("b")) {
 		t.Fatal("the keys are in one partition")
 	}
 	same := func(request string) {
 		t.Helper()
 		request = strings.ReplaceAll(request, "; ", "\r\n") + "\r\n"
-		if got, want := several.send(request), one.send(request); got != want || strings.HasPrefix(got, "-") {
+		if got, want := several.Exchange(request), one.Exchange(request); got != want || strings.HasPrefix(got, "-") {
 			t.Fatalf("%q: %.200q, want %.200q", request, got, want)
 		}
 	}
-	logged := func() uint64 { return h.engine().node.(*node.Node).Status().Stats().Log.RecordBytes }
+	logged := func() uint64 { return h.Node.Status().Stats().Log.RecordBytes }
 	for _, request := range []string{
-		"LMOVE {a}l {b}l LEFT RIGHT", "RPOPLPUSH {a}l {b}l", "BLMOVE {b}l {a}l RIGHT RIGHT 0", "LMPOP 2 {b}no {a}l RIGHT COUNT 3",
+		"LMOVE {a}l {b}l LEFT RIGHT", "RPOPLPUSH {a}l {b}l", "BLMOVE {b}l {a}l RIGHT RIGHT 0",
+		"LMPOP 2 {b}no {a}l RIGHT COUNT 3",
 		"ZMPOP 2 {b}no {a}z MAX COUNT 2", "MULTI; BLPOP {b}no {a}l 0; BZPOPMIN {b}no {a}z 0; EXEC",
 		"XGROUP CREATE {a}x g 0; XGROUP CREATE {b}x g 0; XREADGROUP GROUP g c COUNT 2 STREAMS {a}x {b}x > >",
 		"LMOVEM {a}l {b}l LEFT LEFT COUNT 3 OBO; LMOVEM {b}l {a}l RIGHT LEFT EXACTLY 2 BULK",
 		"XREADGROUP GROUP g d COUNT 3 MAXCOUNT 4 CLAIM 0 STREAMS {a}x {b}x > >; XREADGROUP GROUP g e MAXSIZE 1 STREAMS {a}x {b}x > >",
-		"EXPIRE {a}h 1000; RENAME {a}h {b}h; HSET {b}h 1 w; RENAME {b}h {b}i; RENAMENX {b}i {c}h", "COPY {a}z {b}z; ZREM {b}z 7", "COPY {a}x {c}x",
+		"EXPIRE {a}h 1000; RENAME {a}h {b}h; HSET {b}h 1 w; RENAME {b}h {b}i; RENAMENX {b}i {c}h",
+		"COPY {a}z {b}z; ZREM {b}z 7", "COPY {a}x {c}x",
 		"MULTI; RENAME {a}l {c}l; RENAME {b}l {a}l; RENAME {c}l {b}l; LPOP {b}l; EXEC",
 		"SUNIONSTORE {b}s {a}s {c}no", "SREM {b}s 5; SMOVE {a}s {b}s 5", "MULTI; SADD {a}s new; COPY {a}s {c}s; EXEC",
 	} {
@@ -69,22 +71,22 @@ func TestEval_LargeCollectionsStayOutOfTheLogWhenKeysAreInSeveralPartitions(t *t
 				same(fmt.Sprintf("DUMP %s%c; TTL %[1]s%c", tag, kind))
 			}
 		}
-		several = newHarness(t, harnessOptions{dir: "data", fs: disk.CrashClone(nil), policy: wal.Always}).connect()
+		several = harness.New(t, harness.Options{Dir: "data", FS: disk.CrashClone(nil), Policy: wal.Always}).Connect()
 	}
 }
 
 // Each run copies a path of the tree. The sweeper alone frees only some hundred of them in a second.
 func TestEval_ScriptsOnALargeCollectionLeaveNoGarbageBehind(t *testing.T) {
 	rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
-	h := newHarness(t, harnessOptions{})
-	c := h.connect()
+	h := harness.New(t, harness.Options{})
+	c := h.Connect()
 	fillLarge(c, "RPUSH l %0100d", 4000)
-	memory := h.engine().node.(*node.Node).PartitionSet().Limiter.Usage
+	memory := h.Node.PartitionSet().Limiter.Usage
 	before := memory.Used()
 	for range 1000 {
-		c.send(fmt.Sprintf("EVAL \"redis.call('LSET', KEYS[1], %d, 'x')\" 1 l\r\n", rng.IntN(4000)))
+		c.Do(fmt.Sprintf(`EVAL "redis.call('LSET', KEYS[1], %d, 'x')" 1 l`, rng.IntN(4000)))
 	}
-	if after := memory.Used(); after > before+before/4 || !strings.Contains(c.send("LRANGE l 0 -1\r\n"), "x") {
+	if after := memory.Used(); after > before+before/4 || !strings.Contains(c.Do("LRANGE l 0 -1"), "x") {
 		t.Errorf("%d bytes before the scripts, %d after them", before, after)
 	}
 }

@@ -1,24 +1,23 @@
-//go:build integration || long
-
-package server
+package engine_test
 
 import (
 	"encoding/binary"
 	"log/slog"
-	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
 // pipedLane is a connection to a leader whose commits the test decides. Its keys are in one partition.
 type pipedLane struct {
-	*testConn
-	t      *testing.T
-	peer   *peer
+	*harness.Conn
+	peer   *harness.Peer
 	logged *lineCounter
 }
 
@@ -32,85 +31,81 @@ func (c *lineCounter) Write(line []byte) (int, error) {
 
 func newPipedLane(t *testing.T) *pipedLane {
 	logged := new(lineCounter)
-	h, p := clustered(t, harnessOptions{server: func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(logged, nil)) }})
+	h, p := harness.NewWithPeer(t,
+		harness.Options{Server: func(o *server.Options) { o.Logger = slog.New(slog.NewTextHandler(logged, nil)) }})
 	t.Cleanup(func() { // a test that fails must not leave the lane waiting
-		p.elsewhere("gone:1", 0, 1, 2, 3, 4, 5, 6, 7)
-		for _, writes := p.waiting(); writes > 0; writes-- {
-			p.fail(partition.ErrUnknownOutcome)
+		p.SetLeader("gone:1", 0, 1, 2, 3, 4, 5, 6, 7)
+		for _, writes := p.Waiting(); writes > 0; writes-- {
+			p.Fail(partition.ErrUnknownOutcome)
 		}
 	})
-	c := h.connect()
+	c := h.Connect()
 	for range 16 { // a connection may have more scripts pending once its replies have been small
-		c.send(asRequest("EVAL", "return 1", "1", "{a}"))
+		c.Do("EVAL", "return 1", "1", "{a}")
 	}
-	return &pipedLane{c, t, p, logged}
+	return &pipedLane{c, p, logged}
 }
 
-// appended waits until n entries are in flight, and gives them their indexes as Raft does.
+// appended waits until n entries are in flight, and gives the last one its index as Raft does.
 func (l *pipedLane) appended(n int) {
-	l.t.Helper()
-	suite.Eventually(l.t, "an entry", func() bool { _, writes := l.peer.waiting(); return writes >= n })
-	l.peer.mu.Lock()
-	defer l.peer.mu.Unlock()
-	if len(l.peer.writes) != n {
-		l.t.Errorf("%d entries are in flight, want %d", len(l.peer.writes), n)
+	l.T.Helper()
+	var writes int
+	suite.Eventually(l.T, "an entry", func() bool {
+		_, writes = l.peer.Waiting()
+		return writes >= n
+	})
+	if writes != n {
+		l.T.Fatalf("%d entries are in flight, want %d", writes, n)
 	}
-	part := l.peer.writes[n-1].parts[0]
-	if w, ok := part.Sink.(partition.OrderedWaiter); ok {
-		w.Appended(part.Partition.State().Index+uint64(n), 1)
-	}
+	l.peer.Append()
 }
 
 // eval sends a script without waiting for its reply. In the script, r is redis.call.
 func (l *pipedLane) eval(script string) {
-	l.ses.Input([]byte(asRequest("EVAL", "local r = redis.call "+script, "1", "{a}")))
+	l.Send("EVAL", "local r = redis.call "+script, "1", "{a}")
 }
 
 // evalAndAwaitRun is eval, and waits until the script has run once.
 func (l *pipedLane) evalAndAwaitRun(script string) {
 	before := l.logged.Load()
 	l.eval("redis.log(redis.LOG_WARNING, 'runs') " + script)
-	suite.Eventually(l.t, "the script", func() bool { return l.logged.Load() > before })
+	suite.Eventually(l.T, "the script", func() bool { return l.logged.Load() > before })
 }
 
 // idle gives the lane time for something that it must not do: a script in another partition runs meanwhile.
 func (l *pipedLane) idle() {
-	c := l.h.connect()
+	c := l.Harness.Connect()
 	for range 20 {
-		c.send(asRequest("EVAL", "return 1", "1", "{b}"))
+		c.Do("EVAL", "return 1", "1", "{b}")
 	}
 }
 
 // other proposes a command of another client. It is the n-th entry in flight.
 func (l *pipedLane) other(n int, args ...string) {
-	l.h.connect().input(asRequest(args...))
+	l.Harness.Connect().TryRaw(resptest.Command(args))
 	l.appended(n)
 }
 
-// finish commits everything, and compares the replies. Their lines are separated by spaces.
-func (l *pipedLane) finish(want string) {
-	l.t.Helper()
+// finish commits everything, and checks the replies.
+func (l *pipedLane) finish(want ...any) {
+	l.T.Helper()
 	got := ""
-	suite.Eventually(l.t, "the replies", func() bool {
-		if reads, writes := l.peer.waiting(); writes > 0 {
-			l.peer.commit(1)
+	suite.Eventually(l.T, "the replies", func() bool {
+		if reads, writes := l.peer.Waiting(); writes > 0 {
+			l.peer.Commit(1)
 		} else if reads > 0 {
-			l.peer.grant(0, nil)
+			l.peer.Grant(0, nil)
 		}
-		got += l.ready()
-		return l.ses.Queue.Open == 0
+		got += l.Ready()
+		return l.Session.Queue.Open == 0
 	})
-	if got = strings.Join(strings.Fields(got+l.take()), " "); got != want {
-		l.t.Errorf("the replies are %q, want %q", got, want)
-	}
+	resptest.Check(l.T, got+l.Take(), want...)
 }
 
-func (l *pipedLane) wantEntries(n int) {
-	l.t.Helper()
-	l.peer.mu.Lock()
-	defer l.peer.mu.Unlock()
-	if len(l.peer.entries) != n {
-		l.t.Errorf("%d entries were proposed, want %d", len(l.peer.entries), n)
+func (l *pipedLane) wantEntries(want int) {
+	l.T.Helper()
+	if got := l.peer.Proposed(); got != want {
+		l.T.Errorf("%d entries were proposed, want %d", got, want)
 	}
 }
 
@@ -122,10 +117,10 @@ func TestLane_ProposesTheNextBatchBeforeTheLastOneIsCommitted(t *testing.T) {
 	l.appended(2)
 	l.eval("return r('INCR', '{a}n') + 10 * r('EXISTS', '{a}gone') + 100 * r('LLEN', '{a}list')")
 	l.appended(3)
-	if got := l.ready(); got != "" {
+	if got := l.Ready(); got != "" {
 		t.Errorf("%q is answered before its commit", got)
 	}
-	l.finish(":1 :5 :103")
+	l.finish(1, 5, 103)
 	l.wantEntries(3)
 }
 
@@ -140,7 +135,7 @@ func TestLane_LimitsTheBatchesInFlight(t *testing.T) {
 		l.idle()
 	}
 	l.wantEntries(8)
-	l.finish(":1 :2 :3 :4 :5 :6 :7 :8 :9 :10 :11")
+	l.finish(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
 }
 
 func TestLane_LimitsTheBytesInFlight(t *testing.T) {
@@ -153,7 +148,7 @@ func TestLane_LimitsTheBytesInFlight(t *testing.T) {
 	l.eval(large)
 	l.idle()
 	l.wantEntries(2)
-	l.finish(":1500001 :1500001 :1500001")
+	l.finish(1500001, 1500001, 1500001)
 }
 
 func TestLane_BatchFailsWithTheOneBeforeIt(t *testing.T) {
@@ -162,24 +157,24 @@ func TestLane_BatchFailsWithTheOneBeforeIt(t *testing.T) {
 	t.Run("that has written another key", func(t *testing.T) {
 		l := newPipedLane(t)
 		l.eval("return r('SETNX', '{a}lock', 1)")
-		l.finish(":1")
+		l.finish(1)
 		l.other(1, "DEL", "{a}lock")
 		l.eval("r('INCR', '{a}n') return r('DEL', '{a}lock')")
 		l.appended(2)
 		l.eval(claim)
 		l.appended(3)
-		l.finish(":0 :1")
+		l.finish(0, 1)
 	})
 	t.Run("that has only deleted", func(t *testing.T) {
 		l := newPipedLane(t)
 		l.eval("return r('SETNX', '{a}lock', 1)")
-		l.finish(":1")
+		l.finish(1)
 		l.other(1, "DEL", "{a}lock")
 		l.eval("return r('DEL', '{a}lock')")
 		l.appended(2)
 		l.eval(claim)
 		l.idle()
-		l.finish(":0 :1")
+		l.finish(0, 1)
 	})
 }
 
@@ -190,7 +185,7 @@ func TestLane_ChecksTheIndexThatRaftHasGiven(t *testing.T) {
 	l.appended(2)
 	l.eval("return r('INCR', '{a}n')")
 	l.appended(3)
-	l.finish(":101 :102")
+	l.finish(101, 102)
 }
 
 func TestLane_ReadWaitsForTheWritesThatItHasSeenAndStaysOutOfTheLog(t *testing.T) {
@@ -199,15 +194,15 @@ func TestLane_ReadWaitsForTheWritesThatItHasSeenAndStaysOutOfTheLog(t *testing.T
 	l.eval("return r('INCR', '{a}n')")
 	l.appended(2)
 	l.evalAndAwaitRun("return tonumber(r('GET', '{a}n'))")
-	l.finish(":101 :101")
+	l.finish(101, 101)
 
 	l.eval("return r('INCR', '{a}n')")
 	l.appended(1)
 	l.evalAndAwaitRun("return tonumber(r('GET', '{a}n'))")
-	if got := l.ready(); got != "" {
+	if got := l.Ready(); got != "" {
 		t.Errorf("%q is answered before its commit", got)
 	}
-	l.finish(":102 :102")
+	l.finish(102, 102)
 	l.wantEntries(4) // SET, the first INCR twice, the second one
 }
 
@@ -217,15 +212,15 @@ func TestLane_BatchThatOnlyStoresRepliesHoldsNobodyUp(t *testing.T) {
 	l.eval("return r('INCR', '{a}n')")
 	l.appended(2)
 
-	poll := commandOf(0, 2, "EVAL", "return redis.call('GET', KEYS[1])", "1", "{a}queue")
+	poll := harness.Command(0, 2, "EVAL", "return redis.call('GET', KEYS[1])", "1", "{a}queue")
 	poll.Flags = wire.FlagSession
 	poll.Sequence = 1
-	binary.BigEndian.PutUint64(poll.Session[:], uint64(l.h.srv.Shared.NowMs()))
-	l.h.connectNative().ask(poll)
+	binary.BigEndian.PutUint64(poll.Session[:], uint64(l.Harness.Server.NowMs()))
+	l.Harness.ConnectNative().TryRequest(poll)
 	l.appended(3)
 
 	// This one must still fail with the first script.
 	l.eval("return r('INCR', '{a}other') + r('INCR', '{a}n')")
 	l.appended(4)
-	l.finish(":101 :103")
+	l.finish(101, 103)
 }

@@ -1,6 +1,4 @@
-//go:build integration || long
-
-package server
+package engine_test
 
 import (
 	"fmt"
@@ -17,17 +15,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 	"github.com/prakashpandey/vegadb/internal/command/commandtest"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/server"
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
 // tablesOf returns everything that the tables have about each key.
-func tablesOf(h *harness) map[string]string {
+func tablesOf(h *harness.Harness) map[string]string {
 	all := map[string]string{}
-	for _, p := range h.engine().present() {
+	for _, p := range h.Engine.Present() {
 		view := p.Table.NewView()
 		for entries := view.Next(nil); len(entries) > 0; entries = view.Next(entries[:0]) {
 			for _, e := range entries {
-				all[string(e.Key)] += fmt.Sprintf("kind %d version %d expires %d %q", e.Kind, e.Version, e.ExpireAt, e.Value)
+				all[string(e.Key)] += fmt.Sprintf("kind %d version %d expires %d %q", e.Kind, e.Version,
+					e.ExpireAt, e.Value)
 			}
 		}
 		view.Close()
@@ -35,24 +37,23 @@ func tablesOf(h *harness) map[string]string {
 	return all
 }
 
-func (h *harness) undone() uint64 { return h.engine().UndoneAttempts() }
-
 // Each command of the conformance files runs in a transaction that needs a workspace. PING lets its direct
 // attempt commit. ECHO has it undone, so that a job executes the command a second time.
 func TestInPlaceAttempt_HasTheEffectOfAJobAndOfItsLogEntry(t *testing.T) {
 	t.Parallel()
 	var commands, undone uint64
 	commandtest.WalkConformance(t, "../types", func(t *testing.T, path string) {
-		options := harnessOptions{dir: "/data", fs: vfs.NewMem(), policy: wal.Never}
+		options := harness.Options{Dir: "/data", FS: vfs.NewMem(), Policy: wal.Never}
 		var before map[string]string
 		t.Run("run", func(t *testing.T) {
-			h := newHarness(t, options)
-			direct := h.connect()
-			job := newHarness(t, harnessOptions{}).connect()
+			h := harness.New(t, options)
+			direct := h.Connect()
+			job := harness.New(t, harness.Options{}).Connect()
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				for line := range strings.Lines(d.Input) {
 					line = "MULTI\r\n" + strings.TrimSuffix(line, "\n")
-					got, want := direct.send(line+"\r\nPING x\r\nEXEC\r\n"), job.send(line+"\r\nECHO x\r\nEXEC\r\n")
+					got, want := direct.Exchange(resptest.Inline(line, "PING x",
+						"EXEC")), job.Exchange(resptest.Inline(line, "ECHO x", "EXEC"))
 					if got != want && !strings.Contains(strings.ToUpper(line), "RAND") {
 						t.Errorf("%q: %q, but a job answers %q", line, got, want)
 					}
@@ -61,9 +62,9 @@ func TestInPlaceAttempt_HasTheEffectOfAJobAndOfItsLogEntry(t *testing.T) {
 				return d.Expected
 			})
 			before = tablesOf(h)
-			undone += h.undone()
+			undone += h.Engine.UndoneAttempts()
 		})
-		if after := tablesOf(newHarness(t, options)); !maps.Equal(before, after) {
+		if after := tablesOf(harness.New(t, options)); !maps.Equal(before, after) {
 			for key := range maps.Keys(before) {
 				if before[key] != after[key] {
 					t.Errorf("%q was %.200s\nafter a restart: %.200s", key, before[key], after[key])
@@ -85,72 +86,64 @@ return redis.call('GET', 'n')`
 
 func TestInPlaceAttempt_ObserversSeeNothingThatIsUndone(t *testing.T) {
 	for name, test := range map[string]struct {
-		count  string
+		count  int
 		undone uint64 // at least; a pause of the process can undo a short script, too
-	}{"short": {"1", 0}, "long": {"300000", 1}} {
+	}{"short": {1, 0}, "long": {300_000, 1}} {
 		t.Run(name, func(t *testing.T) {
-			h, c := scriptClient(t, harnessOptions{})
-			ctx := t.Context()
-			c.Set(ctx, "old", 1, 0)
-			c.ScriptLoad(ctx, writeThen)
-			c.ConfigSet(ctx, "notify-keyspace-events", "EA")
-			subscriber := c.PSubscribe(ctx, "*")
-			defer subscriber.Close()
-			if _, err := subscriber.Receive(ctx); err != nil {
-				t.Fatal(err)
+			h := harness.New(t, harness.Options{})
+			c := h.Connect()
+			c.Want("+OK", "SET old 1")
+			c.Want(resptest.Any, "SCRIPT LOAD", writeThen)
+			c.Want("+OK", "CONFIG SET notify-keyspace-events EA")
+			subscriber := subscribeToAll(h)
+
+			c.Want("1", "EVAL", writeThen, 0, test.count)
+			if undone := h.Engine.UndoneAttempts(); undone < test.undone {
+				t.Errorf("%d attempts were undone, want at least %d", undone, test.undone)
 			}
-			if got, err := c.Eval(ctx, writeThen, nil, test.count).Int(); got != 1 || h.undone() < test.undone {
-				t.Errorf("the script answers %d, %v, and %d attempts were undone", got, err, h.undone())
+			var channels []string
+			for _, m := range takeMessages(subscriber, c) {
+				channels = append(channels, strings.TrimPrefix(m.channel, "__keyevent@0__:"))
 			}
-			c.Publish(ctx, "end", "")
-			var heard []string
-			for !slices.Contains(heard, "end") {
-				m, err := subscriber.ReceiveMessage(ctx)
-				if err != nil {
-					t.Fatal(err)
-				}
-				heard = append(heard, strings.TrimPrefix(m.Channel, "__keyevent@0__:"))
+			slices.Sort(channels) // a job's partitions are applied in the order of their numbers
+			if want := []string{"del", "incrby", "news", "rpush"}; !slices.Equal(channels, want) {
+				t.Errorf("the subscriber got messages on %q, want %q", channels, want)
 			}
-			slices.Sort(heard) // a job's partitions are applied in the order of their numbers
-			if got := strings.Join(heard, " "); got != "del end incrby news rpush" {
-				t.Errorf("the subscriber hears: %s", got)
-			}
-			if info := c.Info(ctx, "commandstats").Val(); !strings.Contains(info, "cmdstat_rpush:calls=1,") {
-				t.Errorf("the statistics are %s", info)
-			}
+			c.Want(resptest.Contains("cmdstat_rpush:calls=1,"), "INFO commandstats")
 		})
 	}
 }
 
 func TestInPlaceAttempt_IsUndoneIfTheLogRefusesIt(t *testing.T) {
-	h := newHarness(t, harnessOptions{dir: "/data", fs: vfs.NewMem(), policy: wal.Never})
-	c := h.connect()
+	h := harness.New(t, harness.Options{Dir: "/data", FS: vfs.NewMem(), Policy: wal.Never})
+	c := h.Connect()
 	const script = "redis.call('SET', 'filler', string.rep('x', 50000)) return redis.call('INCR', 'n')"
-	c.send(asRequest("SCRIPT", "LOAD", script))
+	c.Do("SCRIPT", "LOAD", script)
 	// One pipeline writes more than the log's queue takes.
-	replies := strings.Fields(c.send(strings.Repeat(asRequest("EVAL", script, "0"), 200)))
+	replies := strings.Fields(c.Exchange(strings.Repeat(resptest.Command("EVAL", script, "0"), 200)))
 	for i, reply := range replies {
 		if reply != fmt.Sprint(":", i+1) {
 			t.Fatalf("script %d answers %s", i+1, reply)
 		}
 	}
-	if len(replies) != 200 || h.undone() == 0 {
-		t.Errorf("%d replies, and %d attempts were undone", len(replies), h.undone())
+	if len(replies) != 200 || h.Engine.UndoneAttempts() == 0 {
+		t.Errorf("%d replies, and %d attempts were undone", len(replies), h.Engine.UndoneAttempts())
 	}
 }
 
 // Scripts lock undeclared keys in opposite orders, beside readers of both keys.
 func TestInPlaceAttempt_NeitherDeadlocksNorShowsHalfOfAScript(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
+	h := harness.New(t, harness.Options{})
 	const move = "redis.call('DECR', ARGV[1]) redis.call('INCR', ARGV[2]) return 1"
-	h.connect().send("MSET a 0 b 0\r\n" + asRequest("SCRIPT", "LOAD", move))
+	h.Connect().Exchange("MSET a 0 b 0\r\n" + resptest.Command("SCRIPT", "LOAD", move))
 	var all sync.WaitGroup
 	for _, keys := range [][]string{{"a", "b"}, {"b", "a"}, {"a", "b"}, {"b", "a"}} {
-		c := h.connect()
+		c := h.Connect()
 		all.Go(func() {
 			for range 300 {
-				reply := strings.Fields(words(c.send(asRequest("EVAL", move, "0", keys[0], keys[1]) + "MGET b a\r\n")))
-				if len(reply) != 4 || strings.TrimPrefix(reply[2], "-") != strings.TrimPrefix(reply[3], "-") {
+				reply := resptest.Strings(c.Exchange(resptest.Command("EVAL", move, "0", keys[0], keys[1]) +
+					"MGET b a\r\n"))
+				if len(reply) != 3 || strings.TrimPrefix(reply[1], "-") != strings.TrimPrefix(reply[2], "-") {
 					t.Errorf("a reader sees %v", reply)
 					return
 				}
@@ -158,24 +151,22 @@ func TestInPlaceAttempt_NeitherDeadlocksNorShowsHalfOfAScript(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if got := words(h.connect().send("MGET a b\r\n")); got != "*2 0 0" {
-		t.Errorf("in the end: %s", got)
-	}
+	h.Connect().Want([]any{"0", "0"}, "MGET a b")
 }
 
 func TestInPlaceAttempt_IsSkippedForAWhileAfterItWasWasted(t *testing.T) {
-	h := newHarness(t, harnessOptions{})
-	c := h.connect()
-	c.send(asRequest("SCRIPT", "LOAD", writeThen))
+	h := harness.New(t, harness.Options{})
+	c := h.Connect()
+	c.Do("SCRIPT", "LOAD", writeThen)
 	for range 5 {
-		c.send(asRequest("EVAL", writeThen, "0", "150000"))
+		c.Do("EVAL", writeThen, "0", "150000")
 	}
 	// The attempts were runs 1, 2 and 5. The last one is followed by four jobs.
-	before := h.undone()
+	before := h.Engine.UndoneAttempts()
 	for range 100 {
-		c.send(asRequest("EVAL", writeThen, "0", "1"))
+		c.Do("EVAL", writeThen, "0", "1")
 	}
-	if jobs := h.undone() - before; jobs < 4 || jobs > 50 {
+	if jobs := h.Engine.UndoneAttempts() - before; jobs < 4 || jobs > 50 {
 		t.Errorf("%d of 100 short runs were jobs", jobs)
 	}
 }
@@ -183,33 +174,33 @@ func TestInPlaceAttempt_IsSkippedForAWhileAfterItWasWasted(t *testing.T) {
 // A restart checks the session of an entry at the entry's time. The attempt must not use the older time of
 // an idle partition instead.
 func TestInPlaceAttempt_OfAnExpiredSessionIsNotAcknowledgedAndThenLost(t *testing.T) {
-	options := harnessOptions{dir: "/data", fs: vfs.NewMem(), policy: wal.Never}
+	options := harness.Options{Dir: "/data", FS: vfs.NewMem(), Policy: wal.Never}
 	var before map[string]string
 	t.Run("run", func(t *testing.T) {
-		h := newHarness(t, options)
-		c := h.connectNative()
-		req := c.numbered(1, "EVAL", "return redis.call('INCR', KEYS[1])", "1", "n")
-		expect(t, "the first write", c.roundTrip(req), wire.OK, ":1\r\n")
-		h.clock.Advance(command.SessionLifetime)
+		h := harness.New(t, options)
+		c := h.ConnectNative()
+		req := c.Numbered(1, "EVAL", "return redis.call('INCR', KEYS[1])", "1", "n")
+		harness.WantReply(t, "the first write", c.RoundTrip(req), wire.OK, ":1\r\n")
+		h.Clock.Advance(command.SessionLifetime)
 		req.Sequence++
-		if r := c.roundTrip(req); r.Status != wire.SessionExpired {
+		if r := c.RoundTrip(req); r.Status != wire.SessionExpired {
 			t.Errorf("the write of the expired session gets %v %q", r.Status, r.Body)
 		}
 		before = tablesOf(h)
 	})
-	if after := tablesOf(newHarness(t, options)); !maps.Equal(before, after) {
+	if after := tablesOf(harness.New(t, options)); !maps.Equal(before, after) {
 		t.Errorf("%v before the restart, %v after it", before, after)
 	}
 }
 
 func TestInPlaceAttempt_LongPipelineDoesNotShortenExpiryTimes(t *testing.T) {
-	var h *harness
+	var h *harness.Harness
 	passes := false
-	h = newHarness(t, harnessOptions{server: func(o *Options) {
+	h = harness.New(t, harness.Options{Server: func(o *server.Options) {
 		clock := o.Clock
 		o.Clock = func() time.Time { // each TIME takes 20 ms
 			if passes {
-				h.clock.Advance(20 * time.Millisecond)
+				h.Clock.Advance(20 * time.Millisecond)
 			}
 			return clock()
 		}
@@ -218,11 +209,11 @@ func TestInPlaceAttempt_LongPipelineDoesNotShortenExpiryTimes(t *testing.T) {
 local now = redis.call('TIME')
 redis.call('SET', 'lock', 'x', 'PX', 500)
 return redis.call('PEXPIRETIME', 'lock') - now[1] * 1000 - math.floor(now[2] / 1000) > 300`
-	c := h.connect()
-	c.send(asRequest("SCRIPT", "LOAD", script))
+	c := h.Connect()
+	c.Do("SCRIPT", "LOAD", script)
 	passes = true
 	const n = 30
-	if got := c.send(strings.Repeat(asRequest("EVAL", script, "0"), n)); got != strings.Repeat(":1\r\n", n) {
+	if got := c.Exchange(strings.Repeat(resptest.Command("EVAL", script, "0"), n)); got != strings.Repeat(":1\r\n", n) {
 		t.Errorf("some locks last less than 300 of their 500 ms: %q", got)
 	}
 }

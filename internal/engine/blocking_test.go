@@ -1,0 +1,326 @@
+package engine_test
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+func TestBlockingCommands_WaitForAnElement(t *testing.T) {
+	entry := func(key, id string) []any { return []any{streamEntry(key, id, []any{"f", "v"})} }
+	cases := []struct {
+		request string
+		writes  []string
+		want    any
+	}{
+		{"BLPOP a b 0", []string{"RPUSH b 1 2"}, []any{"b", "1"}},
+		{"BRPOP a b 0", []string{"RPUSH a 1 2"}, []any{"a", "2"}},
+		{"BLMOVE a b LEFT RIGHT 0", []string{"RPUSH a 1 2"}, "1"},
+		{"BRPOPLPUSH a b 0", []string{"RPUSH a 1 2"}, "2"},
+		{"BLMOVEM a b LEFT RIGHT 0 COUNT 3 BULK", []string{"RPUSH a 1 2"}, []any{"1", "2"}},
+		{"BLMOVEM a b LEFT RIGHT 0 EXACTLY 3 BULK", []string{"RPUSH a 1", "RPUSH a 2", "RPUSH a 3 4"},
+			[]any{"1", "2", "3"}},
+		{"BLMPOP 0 2 a b LEFT COUNT 2", []string{"RPUSH b 1 2 3"}, []any{"b", []any{"1", "2"}}},
+		{"BZPOPMIN a b 0", []string{"ZADD b 2 y 1.5 x"}, []any{"b", "x", "1.5"}},
+		{"BZPOPMAX a b 0", []string{"ZADD b 2 y 1.5 x"}, []any{"b", "y", "2"}},
+		{"BZMPOP 0 1 a MAX COUNT 2", []string{"ZADD a 2 y 1.5 x"},
+			[]any{"a", []any{[]any{"y", "2"}, []any{"x", "1.5"}}}},
+		{"XREAD BLOCK 0 STREAMS a b $ $", []string{"XADD b 5-1 f v"}, entry("b", "5-1")},
+		{"XREAD BLOCK 0 STREAMS a 5-1", []string{"XADD a 5-1 f old", "XADD a 5-2 f v"}, entry("a", "5-2")},
+		{"BLPOP a 0", []string{`EVAL "redis.call('del', 'a') return redis.call('rpush', 'a', 3)" 1 a`},
+			[]any{"a", "3"}},
+		{"BLPOP a 0", []string{"MULTI", "RPUSH a 1", "RPUSH a 2", "EXEC"}, []any{"a", "1"}},
+		// A value of another type does not end the wait.
+		{"BLPOP a 0", []string{"SADD b 1", "ZADD a 1 x", "DEL a", "RPUSH a 1"}, []any{"a", "1"}},
+		{"BLPOP a 0", []string{"SELECT 1", "RPUSH a 1", "SWAPDB 0 1", "SELECT 0"}, []any{"a", "1"}},
+	}
+	onPolicies(t, func(t *testing.T, h *harness.Harness) {
+		writer := h.Dial()
+		for _, test := range cases {
+			t.Log(test.request, test.writes)
+			c := h.Dial()
+			writer.Want(resptest.AnyInt, "DEL a b")
+			c.SendAll(test.request, "PING")
+			h.AwaitBlocked(1)
+			writer.DoAll(test.writes...)
+			c.WantNext(test.want, "+PONG")
+		}
+	})
+}
+
+func TestBLMoveM_WaitingForMoreElementsDelaysNoOtherClient(t *testing.T) {
+	onPolicies(t, func(t *testing.T, h *harness.Harness) {
+		batch := h.Dial()
+		single := h.Dial()
+		other := h.Dial()
+		batch.Send("BLMOVEM a b LEFT RIGHT 0 EXACTLY 2 BULK")
+		h.AwaitBlocked(1)
+		single.Send("BLPOP a 0")
+		h.AwaitBlocked(2)
+		other.Want(1, "RPUSH a 1")
+		single.WantNext([]any{"a", "1"})
+		other.Pipelined(func(p *resptest.Pipeline) {
+			p.Want(1, "RPUSH a 2")
+			p.Want(2, "RPUSH a 3")
+		})
+		batch.WantNext([]any{"2", "3"})
+	})
+}
+
+// streamEntry is the part of XREAD's reply for a stream with one entry.
+func streamEntry(key string, entry ...any) []any { return []any{key, []any{entry}} }
+
+func TestXReadGroup_WaitsUntilAnEntryCanBeClaimed(t *testing.T) {
+	claimed := func(idleMs any, deliveries int) []any {
+		return []any{streamEntry("s", "1-1", []any{"f", "v"}, idleMs, deliveries)}
+	}
+	onPolicies(t, func(t *testing.T, h *harness.Harness) {
+		c := h.Dial()
+		other := h.Dial()
+		other.Want("1-1", "XADD s 1-1 f v")
+		other.Want("+OK", "XGROUP CREATE s g $")
+		other.Want([]any{"1-1"}, "XCLAIM s g a 0 1-1 FORCE JUSTID")
+
+		c.Send("XREADGROUP GROUP g b BLOCK 0 CLAIM 5 STREAMS s >")
+		h.AwaitBlocked(1)
+		h.Clock.Advance(5 * time.Millisecond) // no key changes
+		c.WantNext(claimed(5, 1))
+		h.AwaitBlocked(0)
+
+		c.Send("XREADGROUP GROUP g c BLOCK 0 CLAIM 9223372036854775807 STREAMS s >")
+		h.AwaitBlocked(1)
+		other.Want(1, "XNACK s g FAIL IDS 1 1-1")
+		c.WantNext(claimed(resptest.AnyInt, 2))
+	})
+}
+
+func TestBlockingCommands_AnswerImmediatelyIfTheyCan(t *testing.T) {
+	onPolicies(t, func(t *testing.T, h *harness.Harness) {
+		c := h.Dial()
+		c.Pipelined(func(p *resptest.Pipeline) {
+			p.Want(5, "RPUSH a 1 2 3 4 5")
+			p.Want("+OK", "SET s x")
+		})
+		c.Pipelined(func(p *resptest.Pipeline) {
+			p.Want([]any{"a", "1"}, "BLPOP none a 0")
+			p.Want([]any{"a", "5"}, "BRPOP a none 0")
+			p.Want([]any{"a", "2"}, "BLPOP a s 0")
+		})
+		c.Pipelined(func(p *resptest.Pipeline) {
+			p.Want("-WRONGTYPE...", "BLPOP none s a 0")
+			p.Want("-ERR timeout is not a float...", "BLPOP a x")
+			p.Want("-ERR timeout is negative...", "BLPOP a -1")
+			p.Want("-ERR timeout is out of range...", "BLPOP a 0x7FFFFFFFFFFFFF")
+			p.Want("-ERR syntax...", "BLMPOP 0 1 none UP")
+		})
+		// They never wait in transactions and scripts.
+		c.Pipelined(func(p *resptest.Pipeline) {
+			p.Want("+OK", "MULTI")
+			p.Want("+QUEUED", "BLPOP none 0")
+			p.Want("+QUEUED", "BLPOP a none 0")
+			p.Want("+QUEUED", "BLMOVE none a LEFT LEFT 0")
+			p.Want([]any{resptest.NilArray, []any{"a", "3"}, nil}, "EXEC")
+		})
+		c.Want(nil, `EVAL "return redis.call('blpop', 'none', 0)" 1 none`)
+		c.Want([]any{"a", "4"}, `EVAL "return redis.call('blpop', 'a', 0)" 1 a`)
+	})
+}
+
+func TestBLPop_ServesClientsInOrderOfArrival(t *testing.T) {
+	onPolicies(t, func(t *testing.T, h *harness.Harness) {
+		const n = 20
+		other := h.Dial()
+		var clients [n]*resptest.Client
+		for i := range clients {
+			clients[i] = h.Dial()
+			// A client counts as blocked a moment before it has its place in the queues. Its own key shows when it has.
+			clients[i].Send(fmt.Sprintf("BLPOP a b own-%d 0", i))
+			suite.Eventually(t, fmt.Sprint("the place of client ", i), func() bool {
+				keys, _ := h.Engine.AwaitedKeys(0)
+				return keys == i+3
+			})
+		}
+		for i := 0; i < n; i += 2 {
+			other.Want(resptest.AnyInt, fmt.Sprintf("RPUSH a %d %d", i, i+1))
+			for k := i; k < i+2; k++ { // both clients are woken, and either may be the first to get an element
+				clients[k].WantNext([]any{"a", resptest.Any})
+			}
+		}
+		other.Want(0, "LLEN a")
+	})
+}
+
+func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	other := h.Connect()
+	wait := func() {
+		t.Helper()
+		if got := c.Try("BLPOP a 0"); got != "" {
+			t.Fatalf("BLPOP on an empty list returned %q, want it to block", got)
+		}
+	}
+	push := func() {
+		other.Try("RPUSH a 1")
+		p.Commit(1)
+		other.Ready()
+	}
+	wait()
+	push()
+	c.Ready() // it was woken, and has proposed to remove the element
+	p.Commit(1)
+	resptest.Check(t, c.Ready(), []any{"a", "1"})
+
+	wait()
+	push()
+	other.Try("LPOP a")
+	c.Ready()
+	p.Commit(2) // the other client was faster
+	if got := c.Ready(); got != "" {
+		t.Fatalf("the blocked client received %q, want no reply yet", got)
+	}
+	push()
+	c.Ready()
+	p.Fail(partition.ErrUnknownOutcome, h.Engine.Partition([]byte("a")).Number)
+	if got := c.Ready(); !strings.HasPrefix(got, "-UNKNOWN") && !strings.HasPrefix(got, "-ERR") {
+		t.Errorf("the blocked client received %q, want UNKNOWN or ERR", got)
+	}
+	p.Node.PartitionSet().Writer.Submit(h.Engine.Partition([]byte("a")), h.Server.NowMs(),
+		command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
+
+	wait()
+	p.SetLeader("10.0.0.2:8342", h.Engine.Partition([]byte("a")).Number)
+	h.Server.CheckLeaders()
+	resptest.Check(t, c.Ready(), "-MOVED ...")
+	p.SetLeader("", h.Engine.Partition([]byte("a")).Number)
+	delete(p.LeaderErrors, h.Engine.Partition([]byte("a")).Number)
+	wait()
+	p.RemoveLeader(h.Engine.Partition([]byte("a")).Number)
+	h.Server.CheckLeaders()
+	resptest.Check(t, c.Ready(), "-UNBLOCKED ...")
+	if n := h.Server.BlockedClients.Load(); n != 0 {
+		t.Errorf("%d clients are still blocked", n)
+	}
+}
+
+func TestXRead_ConsumersWaitForEntries(t *testing.T) {
+	onPolicies(t, func(t *testing.T, h *harness.Harness) {
+		other := h.Dial()
+		other.Want("+OK", "XGROUP CREATE s g $ MKSTREAM")
+		c := h.Dial()
+		d := h.Dial()
+		c.Send("XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS s >")
+		h.AwaitBlocked(1)
+		d.Send("XREADGROUP GROUP g d COUNT 1 BLOCK 0 STREAMS s >")
+		h.AwaitBlocked(2)
+		other.Pipelined(func(p *resptest.Pipeline) {
+			p.Want("1-1", "XADD s 1-1 f 1")
+			p.Want("1-2", "XADD s 1-2 f 2")
+		})
+		c.WantNext([]any{[]any{"s", []any{[]any{"1-...", []any{"f", resptest.Any}}}}})
+		d.WantNext([]any{[]any{"s", []any{[]any{"1-...", []any{"f", resptest.Any}}}}})
+		c.Want(resptest.NilArray, "XREADGROUP GROUP g c BLOCK 5 STREAMS s >")
+		c.Send("XREADGROUP GROUP g c BLOCK 0 STREAMS s >")
+		h.AwaitBlocked(1)
+		other.Want(1, "DEL s")
+		c.WantNext("-NOGROUP...")
+	})
+}
+
+func TestExec_DoesNotOvertakeAWokenMoveToAWatchedKey(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	busy := h.InjectBusyLog()
+	mover := h.Dial()
+	watcher := h.Dial()
+	wantExec := func(want any) {
+		t.Helper()
+		watcher.SendAll("MULTI", "GET other", "EXEC")
+		watcher.WantNext("+OK", "+QUEUED", want)
+	}
+	mover.Send("BRPOPLPUSH {t}from {t}to 0")
+	h.AwaitBlocked(1)
+	watcher.Want("+OK", "WATCH {t}to")
+	wantExec([]any{nil})
+
+	watcher.Want("+OK", "WATCH {t}to")
+	busy.After.Store(1)
+	busy.Refusals.Store(math.MaxInt32) // the move stays on its way
+	h.Dial().Want(1, "LPUSH {t}from a")
+	wantExec(resptest.NilArray)
+
+	busy.Refusals.Store(0)
+	mover.WantNext("a")
+	watcher.Want("+OK", "WATCH {t}to")
+	wantExec([]any{nil})
+}
+
+// The element is kept for an earlier client, whose pop is lost. So the list was never empty.
+func TestBLPop_TimeoutDoesNotRelyOnTheUncommittedPopOfAnother(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	first := h.Connect()
+	second := h.Connect()
+	pusher := h.Connect()
+	first.Try("BLPOP a 0")
+	pusher.Try("RPUSH a 1")
+	p.Commit(1)
+	pusher.Ready()
+	first.Ready() // it has proposed to remove the element
+
+	got := second.Try("BLPOP a 0.01")
+	suite.Eventually(t, "a reply or an attempt of the second client", func() bool {
+		got += second.Ready()
+		_, writes := p.Waiting()
+		return got != "" || writes == 2
+	})
+	if got != "" {
+		t.Fatalf("%q, although the list has an element", got)
+	}
+	p.Fail(partition.ErrUnknownOutcome)
+	p.Commit(1)
+	resptest.Check(t, second.Ready(), []any{"a", "1"})
+}
+
+func TestBLMove_TimesOutAlthoughTheMemoryHasRunOutMeanwhile(t *testing.T) {
+	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
+	c := h.Connect()
+	other := h.Connect()
+	id := c.Int("CLIENT ID")
+	got := c.Try("BLMOVE a b LEFT RIGHT 0")
+	for i := 0; !strings.HasPrefix(other.Do(fmt.Sprintf("SET k%d %010000d", i, 0)), "-OOM"); i++ {
+		if i == 1000 {
+			t.Fatal("the memory does not run out")
+		}
+	}
+	other.Want(1, "CLIENT UNBLOCK", id, "TIMEOUT")
+	suite.Eventually(t, "the reply", func() bool {
+		got += c.Ready()
+		return got != ""
+	})
+	resptest.Check(t, got, resptest.NilArray)
+}
+
+func TestBLPop_TimesOutAlthoughTheUserHasLostTheKeyMeanwhile(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	root := h.Connect()
+	c := h.Connect()
+	root.Do("ACL SETUSER bob on nopass ~a +@all")
+	c.Do("AUTH bob any")
+	id := c.Int("CLIENT ID")
+	got := c.Try("BLPOP a 0")
+	root.Do("ACL SETUSER bob resetkeys")
+	root.Want(1, "CLIENT UNBLOCK", id, "TIMEOUT")
+	suite.Eventually(t, "the reply", func() bool {
+		got += c.Ready()
+		return got != ""
+	})
+	resptest.Check(t, got, resptest.NilArray)
+}

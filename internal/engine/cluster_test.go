@@ -1,0 +1,285 @@
+package engine_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	c.Try("SET a 1", "SET b 1", "GET a", "GET b", "SET a 2", "GET a")
+	if reads, writes := p.Waiting(); reads != 0 || writes != 2 {
+		t.Fatalf("%d reads and %d writes are under way, want the 2 writes", reads, writes)
+	}
+	p.Commit(2)
+	resptest.Check(t, c.Ready(), "+OK", "+OK")
+	if reads, writes := p.Waiting(); reads != 1 || writes != 0 {
+		t.Fatalf("%d reads and %d writes are under way, want the first read", reads, writes)
+	}
+	p.Grant(0, nil)
+	c.Poll()
+	p.Grant(0, nil) // the session does not look ahead at inline commands
+	resptest.Check(t, c.Ready(), "1", "1")
+	p.Commit(1)
+	c.Poll()
+	p.Grant(0, nil)
+	resptest.Check(t, c.Ready(), "+OK", "2")
+}
+
+// Copies of what was asked are bounded as well.
+func TestCluster_ReadsThatWaitHoldABoundedAmount(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	const maxReadBytes = 1 << 20
+	key := strings.Repeat("k", 60<<10)
+	for name, conn := range map[string]*harness.Conn{"resp": h.Connect(), "native": h.ConnectNative()} {
+		for i := range 100 {
+			if name == "resp" {
+				conn.Send("GET", key)
+			} else {
+				conn.Session.Input(harness.Frame(uint32(i), wire.OpGet, 0, []byte(key[:60<<10])))
+			}
+		}
+		least := maxReadBytes
+		most := maxReadBytes + len(key)
+		if name == "resp" { // they wait in the input
+			least = 0
+			most = 0
+		}
+		if held := conn.CopiedBytes(); held < least || held > most {
+			t.Errorf("%s: %d bytes are held", name, held)
+		}
+		for conn.Session.Queue.Open > 0 || conn.Session.Paused {
+			for reads, _ := p.Waiting(); reads > 0; reads, _ = p.Waiting() {
+				p.Grant(0, nil)
+			}
+			conn.Poll()
+		}
+		if conn.CopiedBytes() != 0 {
+			t.Errorf("%s: %d bytes stay counted", name, conn.CopiedBytes())
+		}
+	}
+}
+
+// A node that does not lead the key's partition must not refuse for want of memory
+// what the leader has room for.
+func TestCluster_FullNodeSendsWritesToTheLeader(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{Settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
+	h.Preload("much", 2<<20)
+	c := h.Connect()
+	n := h.ConnectNative()
+	here := h.KeyIn(0)
+	there := h.KeyIn(1)
+	p.SetLeader("10.0.0.2:7000", 1)
+	resptest.Check(t, c.Try("SET "+there+" v"), "-MOVED ...")
+	resptest.Check(t, c.Try("SET "+here+" v"), "-OOM ...")
+	harness.WantReply(t, "there", n.Put(there, "v"), wire.NotLeader, "")
+	harness.WantReply(t, "here", n.Put(here, "v"), wire.MemoryLimit, "")
+}
+
+func TestCluster_WriteDuringALeaderTransferWaitsForItsRedirection(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	p.Transferring.Store(true)
+	c := h.Connect()
+	if got := c.Try("SET a 1"); got != "" {
+		t.Fatalf("%q before the next leader is known", got)
+	}
+	p.Fail(&partition.NotLeaderError{Addr: "10.0.0.2:7000"})
+	if got, want := c.Ready(), fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("a"))); got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestCluster_WritesThatFailAreAnsweredByWhatIsKnown(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	elsewhere := &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}
+	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("a")))
+	for _, step := range []struct {
+		command string
+		fault   error
+		want    string
+	}{
+		{"SET a 1", elsewhere, moved},
+		{"DEL {a}1 {a}2", elsewhere, moved},
+		{"INCR a", partition.ErrNoLeader, "-CLUSTERDOWN " + partition.ErrNoLeader.Error() + "\r\n"},
+		{"MSET {a}1 1 {a}2 2", partition.ErrUnknownOutcome, "-ERR " + partition.ErrUnknownOutcome.Error() + "\r\n"},
+		{"GETEX a EX 5", partition.ErrUnknownOutcome, "-ERR " + partition.ErrUnknownOutcome.Error() + "\r\n"},
+	} {
+		if got := c.Try(step.command); got != "" {
+			t.Errorf("%s: %q before it has failed", step.command, got)
+		}
+		p.Fail(step.fault)
+		if got := c.Ready(); got != step.want {
+			t.Errorf("%s: %q, want %q", step.command, got, step.want)
+		}
+	}
+	c.Try("SET a 1", "SET a 2", "SET a 3")
+	p.Fail(partition.ErrUnknownOutcome)
+	p.Commit(2)
+	resptest.Check(t, c.Ready(), "-ERR "+partition.ErrUnknownOutcome.Error(), "+OK", "+OK")
+}
+
+// A replica that has got leave for a read may be replaced, or go, before the read's
+// turn comes.
+func TestCluster_ReadThatHasWaitedIsNotExecutedOnWhatIsBeingReplaced(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	n := h.ConnectNative()
+	h.Preload("k", 3)
+	part := h.Engine.Partition([]byte("k")).Number
+	for what, happens := range map[string]func(){
+		"replaced": func() { p.EndReadError = partition.ErrNotHere },
+		"gone":     func() { p.NoReplica[part] = true },
+		"elsewhere": func() {
+			p.NoReplica[part] = true
+			p.EndReadError = &partition.NotLeaderError{Addr: "10.0.0.2:7000"}
+			p.SetLeader("10.0.0.2:7000", part)
+		},
+	} {
+		p.EndReadError = nil
+		clear(p.NoReplica)
+		clear(p.LeaderErrors)
+		c.Send("STRLEN k")
+		n.Session.Input(harness.Frame(1, wire.OpGet, 0, []byte("k")))
+		p.Grant(0, nil)
+		p.Grant(0, nil)
+		happens()
+		text := c.Ready()
+		reply := wire.Response{}
+		n.Poll()
+		if reply = n.One(n.Frames()); what == "elsewhere" {
+			if text != fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))) ||
+				reply.Status != wire.NotLeader {
+				t.Errorf("%s: the replies are %q and %+v, want MOVED and NOT_LEADER", what, text, reply)
+			}
+		} else if text != "-CLUSTERDOWN "+string(reply.Body)+"\r\n" || reply.Status != wire.Unavailable {
+			t.Errorf("%s: the replies are %q and %+v, want CLUSTERDOWN and UNAVAILABLE with one text", what, text,
+				reply)
+		}
+	}
+}
+
+func TestLease_ThatEndsMeanwhileIsNotShown(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	n := h.ConnectNative()
+	c.Try("SET k secret")
+	p.Commit(1)
+	c.Ready()
+	c.Try("VEGA CONSISTENCY lease")
+	lease := wire.Request{Op: wire.OpGet, Body: []byte("k"), Flags: wire.FlagConsistency, Consistency: wire.Lease}
+	resptest.Check(t, c.Try("GET k"), "secret")
+	harness.WantReply(t, "with the lease", n.RoundTrip(lease), wire.OK, "secret")
+	p.EndReadError = &partition.NotLeaderError{Addr: "10.0.0.2:7000"}
+	got, want := c.Try("GET k",
+		"MGET k"), strings.Repeat(fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))), 2)
+	if got != want {
+		t.Errorf("without: %q", got)
+	}
+	harness.WantReply(t, "without", n.RoundTrip(lease), wire.NotLeader, "")
+	lease.Op = wire.OpGetBatch
+	lease.Body = harness.KeysBody("k", "l")
+	harness.WantReply(t, "a batch without", n.RoundTrip(lease), wire.NotLeader, "")
+	lease.Op = wire.OpScan
+	lease.Body = wire.AppendScan(nil, 0, 10, "")
+	harness.WantReply(t, "a scan without", n.RoundTrip(lease), wire.NotLeader, "")
+}
+
+// At level session a connection sees what it has written and seen before, on a
+// replica that is behind as well.
+func TestSession_RemembersWhatItHasSeen(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	key := h.KeyIn(3)
+	part := h.Node.PartitionSet().Partitions()[3]
+	write := func(n int) {
+		for i := range n {
+			c.Try(fmt.Sprintf("SET %s %d", key, i))
+			p.Commit(1)
+			c.Ready()
+		}
+	}
+	write(3)
+	c.Try("VEGA CONSISTENCY session", "GET "+key)
+	if asked := p.TakeBarriers(); len(asked) != 1 ||
+		asked[0] != (harness.ReadBarrier{Partition: 3, Level: wire.SessionReads, Arg: part.State().Index}) {
+		t.Errorf("after writes before the level was chosen: %v, index %d", asked, part.State().Index)
+	}
+	write(2)
+	c.Try("GET " + key)
+	if asked := p.TakeBarriers(); len(asked) != 1 || asked[0].Arg != part.State().Index || asked[0].Arg < 5 {
+		t.Errorf("after further writes: %v, index %d", asked, part.State().Index)
+	}
+	c.Try("GET " + h.KeyIn(4))
+	if asked := p.TakeBarriers(); len(asked) != 1 || asked[0].Arg != 0 {
+		t.Errorf("of a partition it has nothing of: %v", asked)
+	}
+}
+
+func TestCluster_ScansAndCountsExtendToWhatTheNodeLeads(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	for i := range 8 {
+		for j := range 10 {
+			h.Preload(fmt.Sprintf("{%s}%d", h.KeyIn(i), j), 1)
+		}
+	}
+	p.SetLeader("10.0.0.2:7000", 0, 3, 7)
+	p.NoReplica[3] = true
+	c := h.Connect()
+	scan := func() (keys int) {
+		for cursor := "0"; ; {
+			got := resptest.Strings(c.Try("SCAN " + cursor + " COUNT 7"))
+			for _, field := range got {
+				if strings.HasPrefix(field, "{") {
+					keys++
+				}
+			}
+			if cursor = got[0]; cursor == "0" {
+				return keys
+			}
+		}
+	}
+	check := func(what string, want int) {
+		t.Helper()
+		if got := c.Try("DBSIZE"); got != fmt.Sprintf(":%d\r\n", want) {
+			t.Errorf("%s: DBSIZE %q, want %d", what, got, want)
+		}
+		if got := strings.Count(c.Do("KEYS *"), "{"); got != want {
+			t.Errorf("%s: KEYS %d, want %d", what, got, want)
+		}
+		if got := scan(); got != want {
+			t.Errorf("%s: SCAN %d, want %d", what, got, want)
+		}
+	}
+	check("as a leader", 50)
+	c.Try("READONLY")
+	check("with replicas", 70)
+	c.Try("READWRITE")
+	check("without again", 50)
+	p.RemoveLeader(4) // perhaps this node is cut off: nothing is left out without a word
+	for _, command := range []string{"DBSIZE", "KEYS *", "SCAN 0 COUNT 1000"} {
+		if got := c.Do(command); !strings.HasPrefix(got, "-CLUSTERDOWN The leaders of some partitions are unknown") {
+			t.Errorf("%s returned %q, want CLUSTERDOWN because of unknown leaders", command, got)
+		}
+	}
+	if got := c.Try("SCAN 0 COUNT 10"); !strings.HasPrefix(got, "*2\r\n") {
+		t.Errorf("a page of what has a leader: %q", got)
+	}
+	c.Try("READONLY")
+	check("with replicas, one of them without a leader", 70)
+	c.Try("READWRITE")
+	p.SetLeader("10.0.0.2:7000", 4)
+	check("found again", 40)
+	for partition, want := range map[int]int{0: 10, 1: 10, 3: 0} {
+		c.Want(want, "CLUSTER COUNTKEYSINSLOT", ring.Slot([]byte(h.KeyIn(partition))))
+	}
+}

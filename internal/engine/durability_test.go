@@ -1,0 +1,188 @@
+package engine_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// TestDurability_WriteMayAskForMoreDurabilityThanTheNodeHas cuts the power right after the
+// reply: what asked for always must be there, whatever the node's policy is.
+func TestDurability_WriteMayAskForMoreDurabilityThanTheNodeHas(t *testing.T) {
+	batch := wire.BeginBatch(nil)
+	for _, key := range []string{"batched-1", "batched-2"} {
+		start := len(batch)
+		batch = wire.BeginWriteItem(batch, wire.OpPut, 0)
+		batch = wire.AppendPut(batch, 0, key, "kept", 0, 0)
+		wire.FinishWriteItem(batch, start)
+	}
+	wire.FinishBatch(batch, 0, 2)
+	for _, policy := range []wal.SyncPolicy{wal.EverySec, wal.Never} {
+		t.Run(policy.String(), func(t *testing.T) {
+			disk := vfs.NewMem()
+			c := harness.New(t, harness.Options{Dir: "data", FS: disk, Policy: policy}).ConnectNative()
+			for _, req := range []wire.Request{
+				{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, "single", "kept", 0, 0)},
+				{Op: wire.OpWriteBatch, Body: batch},
+			} {
+				req.ID = 7
+				req.Flags = wire.FlagDurability | wire.FlagReceipt
+				req.Durability = wire.DurabilityAlways
+				reply := parseReply(t, c.Exchange(string(req.Append(nil))))
+				if reply.Status != wire.OK || reply.Durability != wire.DurabilityAlways {
+					t.Fatalf("%v: %v, durability %v", req.Op, reply.Status, reply.Durability)
+				}
+			}
+			after := harness.New(t, harness.Options{Dir: "data", FS: disk.CrashClone(nil), Policy: policy}).Connect()
+			after.Pipelined(func(p *resptest.Pipeline) {
+				p.Want("kept", "GET single")
+				p.Want("kept", "GET batched-1")
+				p.Want("kept", "GET batched-2")
+			})
+		})
+	}
+	t.Run("in-memory", func(t *testing.T) {
+		c := harness.New(t, harness.Options{}).ConnectNative()
+		req := wire.Request{Op: wire.OpPut, ID: 7, Flags: wire.FlagDurability, Durability: wire.DurabilityAlways,
+			Body: wire.AppendPut(nil, 0, "k", "v", 0, 0)}
+		if reply := parseReply(t, c.Exchange(string(req.Append(nil)))); reply.Status != wire.Unsupported {
+			t.Errorf("a node without a disk promises durability: %v", reply.Status)
+		}
+	})
+}
+
+func parseReply(t *testing.T, out string) (reply wire.Response) {
+	t.Helper()
+	frame, n, err := wire.ParseFrame([]byte(out), 1<<20)
+	if err != nil || n == 0 {
+		t.Fatalf("no reply in %q: %v", out, err)
+	}
+	if err := reply.Decode(frame); err != nil {
+		t.Fatal(err)
+	}
+	return reply
+}
+
+// TestDurability_NoReplyShowsAWriteBeforeItIsDurable hangs an fsync. Until it ends, no kind of read over
+// either protocol may show
+// that a key was set, created, deleted or replaced by one that has expired. Other keys are served meanwhile.
+func TestDurability_NoReplyShowsAWriteBeforeItIsDurable(t *testing.T) {
+	disk := harness.NewStallingDisk()
+	h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
+	h.Connect().Want("+OK", "MSET set old deleted old expired old other value")
+	release := disk.Stall()
+	defer release()
+	writer := h.Connect()
+	got := writer.BeforeSync(resptest.Inline("SET set new", "SET created new", "DEL deleted", "SET expired new PX 10"))
+	if got != "" {
+		t.Fatalf("a write was answered before it was durable: %q", got)
+	}
+	h.Clock.Advance(time.Second)
+	reads := map[string]any{ // with their replies after the fsync
+		"GET set":              "new",
+		"GET created":          "new",
+		"GET deleted":          nil,
+		"GET expired":          nil,
+		"STRLEN set":           3,
+		"TTL created":          -1,
+		"EXISTS deleted":       0,
+		"MGET other created":   []any{"value", "new"},
+		"EXISTS other expired": 1,
+		"DBSIZE":               resptest.AnyInt,
+		"KEYS o*":              []any{"other"},
+		"SCAN 0 COUNT 1000":    resptest.Any,
+		"SETNX set x":          0,
+	}
+	replies := map[*harness.Conn]any{}
+	for read, reply := range reads {
+		c := h.Connect()
+		if got := c.BeforeSync(resptest.Inline(read)); got != "" {
+			t.Errorf("%s was answered before the fsync: %q", read, got)
+		}
+		replies[c] = reply
+	}
+	var waiting []*harness.Conn
+	batch := harness.KeysBody("other", "deleted")
+	for what, req := range map[string]wire.Request{
+		"GET set":         {Op: wire.OpGet, Body: []byte("set")},
+		"GET deleted":     {Op: wire.OpGet, Body: []byte("deleted")},
+		"GET expired":     {Op: wire.OpGet, Body: []byte("expired")},
+		"GETBATCH":        {Op: wire.OpGetBatch, Body: batch},
+		"SCAN":            {Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 1000, "")},
+		"COUNT":           {Op: wire.OpCount},
+		"COMMAND":         harness.Command(0, 2, "GET", "created"),
+		"the log's index": {Op: wire.OpGet, Body: []byte(sibling(h, "set")), Flags: wire.FlagReceipt},
+	} {
+		c := h.ConnectNative()
+		if got := c.BeforeSync(string(req.Append(nil))); got != "" {
+			t.Errorf("native %s was answered before the fsync: %q", what, got)
+		}
+		waiting = append(waiting, c)
+	}
+
+	resptest.Check(t, h.Connect().BeforeSync(resptest.Inline("GET other", "GET absent", "PING")), "value", nil, "+PONG")
+	// Native replies have no order: this one does not wait for the write before it on the same connection.
+	native := h.ConnectNative()
+	put := harness.Frame(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "put", "new", 0, 0))
+	get := harness.Frame(2, wire.OpGet, 0, []byte("other"))
+	out := native.BeforeSync(string(put) + string(get) + string(put) + string(get))
+	for range 2 {
+		frame, n, err := wire.ParseFrame([]byte(out), 1<<20)
+		if err != nil || n == 0 {
+			t.Fatalf("no reply of a read beside a write: %q, %v", out, err)
+		}
+		if _, id := wire.PeekReply(frame); id != 2 {
+			t.Errorf("the reply of request %d was sent before the fsync", id)
+		}
+		out = out[n:]
+	}
+	if out != "" {
+		t.Errorf("%d bytes too many were sent before the fsync", len(out))
+	}
+
+	// The handshake comes first, also if the client has sent requests with its own.
+	hasty := h.Connect()
+	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
+	harness.ParseServerHello(t, hasty.BeforeSync(string(hello.Append(nil))+string(put)+string(get)))
+
+	release()
+	for c, reply := range replies {
+		c.WantNext(reply)
+	}
+	for i, c := range append(waiting, writer, native, hasty) {
+		if c.Exchange("") == "" {
+			t.Errorf("connection %d has no reply after the fsync", i)
+		}
+	}
+}
+
+// sibling returns a key without a value in the partition of another key.
+func sibling(h *harness.Harness, key string) string {
+	for i := 0; ; i++ {
+		if other := fmt.Sprint("sibling-", i); h.Engine.Partition([]byte(other)) == h.Engine.Partition([]byte(key)) {
+			return other
+		}
+	}
+}
+
+// The client has lost its connection while the reply to its first attempt waited for the disk.
+func TestDurability_RepeatedScriptIsNotAnsweredBeforeItsFirstAttemptIsDurable(t *testing.T) {
+	disk := harness.NewStallingDisk()
+	h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
+	first := h.ConnectNative()
+	second := h.ConnectNative()
+	release := disk.Stall()
+	defer release()
+	req := first.Numbered(1, "EVAL", "return redis.call('INCR', KEYS[1])", "1", "k")
+	for i, c := range []*harness.Conn{first, second} {
+		if got := c.BeforeSync(string(req.Append(nil))); got != "" {
+			t.Errorf("attempt %d was answered before the fsync: %q", i+1, got)
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package engine_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+)
+
+// The numbers are those of Redis 8.
+func TestInfo_EachKeyOfAReadIsOneHitOrMiss(t *testing.T) {
+	c := harness.New(t, harness.Options{}).Connect()
+	c.DoAll("SET s 12", "RPUSH l 1 2", "SADD {z}t a", "ZADD {z}z 1 a", "SET w_1 1")
+	counts := regexp.MustCompile(`keyspace_hits:\d+\r\nkeyspace_misses:\d+`)
+	for _, test := range []struct {
+		request      string
+		hits, misses int
+	}{
+		{"MGET s s absent", 2, 1},
+		{"BITFIELD_RO s GET u8 0 GET u8 8", 1, 0},
+		{"SORT l", 1, 0},
+		{"SORT_RO absent", 0, 1},
+		{"SORT_RO l BY w_*", 2, 1},
+		{"ZINTER 2 {z}z {z}t", 2, 0},
+		{"ZINTERCARD 2 {z}z absent", 1, 1},
+		{"ZDIFF 2 {z}z {z}t", 2, 0},
+		{"ZUNION 2 {z}z absent", 1, 1},
+	} {
+		c.Do("CONFIG RESETSTAT")
+		c.Do(test.request)
+		want := fmt.Sprintf("keyspace_hits:%d\r\nkeyspace_misses:%d", test.hits, test.misses)
+		if got := counts.FindString(c.Do("INFO stats")); got != want {
+			t.Errorf("%s: %q, want %q", test.request, got, want)
+		}
+	}
+}
+
+// The replies in this file are those of Redis 8.8.
+
+func TestInfo_CountsTheHitsAndMissesOfRedis(t *testing.T) {
+	c := harness.New(t, harness.Options{}).Connect()
+	c.Do("XADD x 1-1 f v")
+	for request, want := range map[string]string{
+		"XREAD STREAMS x none 0 0": "keyspace_hits:2\r\nkeyspace_misses:2\r\n",
+		"MEMORY USAGE x":           "keyspace_hits:0\r\nkeyspace_misses:0\r\n",
+		"MEMORY USAGE none":        "keyspace_hits:0\r\nkeyspace_misses:0\r\n",
+	} {
+		for _, way := range []string{
+			"%s", "MULTI\r\n%s\r\nEXEC", "MULTI\r\nDEL {x}a\r\n%s\r\nEXEC",
+			`EVAL "return redis.call(unpack(ARGV))" 0 %s`,
+		} {
+			c.DoAll("CONFIG RESETSTAT", fmt.Sprintf(way, request))
+			if info := c.Do("INFO stats"); !strings.Contains(info, want) {
+				t.Errorf("%q as %q: %.45q", request, way, info[strings.Index(info, "keyspace_hits"):])
+			}
+		}
+	}
+}

@@ -1,0 +1,185 @@
+package engine_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// entriesOf returns the number of log entries in all partitions.
+func entriesOf(h *harness.Harness) (n uint64) {
+	for _, p := range h.Engine.Present() {
+		n += p.State().Index
+	}
+	return n
+}
+
+func TestExec_WritesNoEntryIfItOnlyReads(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	c := h.Connect()
+	c.DoAll("HSET item name tea", "SET a 1", "SET b 2")
+	before := entriesOf(h)
+	resptest.Check(t, exec(c, "HGET item name", "MGET a b c", "EXISTS a b"), []any{"tea", []any{"1", "2", nil}, 2})
+	resptest.Check(t, exec(c, "SORT none", "BITFIELD a GET u8 0"), []any{[]any{}, []any{49}})
+	c.Want("+OK", "WATCH a b")
+	resptest.Check(t, exec(c, "GET a"), []any{"1"})
+	c.Want("+OK", "WATCH a")
+	resptest.Check(t, exec(c), []any{})
+	if added := entriesOf(h) - before; added != 0 {
+		t.Errorf("reads have added %d entries to the log", added)
+	}
+
+	// Without an entry, it still notices the change of a watched key.
+	c.Want("+OK", "WATCH b")
+	h.Connect().Want("+OK", "SET b 3")
+	resptest.Check(t, exec(c, "GET a"), resptest.NilArray)
+}
+
+func TestLimits_HoldAloneInTransactionsAndInScripts(t *testing.T) {
+	h := harness.New(t, harness.Options{Settings: func(c *config.Server) {
+		c.OutputLimit = 64 << 10
+		c.WorkLimit = 100_000
+		c.MemoryLimit = 16 << 20
+	}})
+	c := h.Connect()
+	for i := range 200 {
+		member := fmt.Sprint(strings.Repeat("v", 500), i)
+		c.DoAll("RPUSH {k}list "+member, "ZADD {k}sorted 1 "+member)
+	}
+	for line, want := range map[string]string{
+		"LPOP {k}list 200":              "output-limit",
+		"LRANGE {k}list 0 -1":           "output-limit",
+		"SETRANGE {k}result 30000000 x": "memory",
+		"ZUNIONSTORE {k}result 100" + strings.Repeat(" {k}sorted", 100): "work-limit",
+		"ZUNIONSTORE other 100" + strings.Repeat(" {k}sorted", 100):     "work-limit",
+		"ZUNION 100" + strings.Repeat(" {k}sorted", 100):                "work-limit",
+	} {
+		for way, request := range map[string]string{
+			"alone":       line,
+			"transaction": "MULTI\r\nINCR {k}n\r\n" + line + "\r\nEXEC",
+			"job":         "MULTI\r\nEVAL return(1) 0\r\n" + line + "\r\nEXEC",
+			"script":      `EVAL "redis.call('INCR', '{k}n') return redis.pcall(unpack(ARGV))" 0 ` + line,
+		} {
+			if got := c.DoAll(request); !strings.Contains(got, want) {
+				t.Errorf("%.30s (%s) returned %.200q, want %q", line, way, got, want)
+			}
+			if got := resptest.Words(c.DoAll("LLEN {k}list", "EXISTS {k}result other")); got != "200 0" {
+				t.Fatalf("%.30s, %s has changed the data: %s", line, way, got)
+			}
+		}
+	}
+}
+
+func TestExec_SharesTheLimitOnRepliesAmongPartitions(t *testing.T) {
+	const limit = 64 << 10
+	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.OutputLimit = limit }})
+	c := h.Connect()
+	request := "MULTI\r\n"
+	for _, key := range []string{"slow", "fast"} { // in two partitions
+		c.Do("HSET " + key + " f " + strings.Repeat("v", 1000))
+		request += "HGETEX " + key + " FIELDS 50" + strings.Repeat(" f", 50) + "\r\n"
+	}
+	if got := c.Exchange(request + "EXEC\r\n"); len(got) > limit || !strings.Contains(got, "exceed output-limit") {
+		t.Errorf("%d bytes: %.100q", len(got), got)
+	}
+}
+
+func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
+	const size = 100 << 10
+	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.OutputLimit = 1 << 20 }})
+	c := h.Connect()
+	c.SetLarge("k", size)
+	if got := c.Do("MGET" + strings.Repeat(" k", 5)); len(got) < 5*size {
+		t.Errorf("5 values: %.80q", got)
+	}
+	c.Pipelined(func(p *resptest.Pipeline) {
+		p.Want("-ERR the values exceed output-limit: request fewer keys at once", "MGET"+strings.Repeat(" k", 20_000))
+		p.Want("+PONG", "PING")
+	})
+	h.Server.Limits.MaxFrame = 1 << 20
+	n := h.ConnectNative()
+	body := wire.BeginBatch(nil)
+	for range 11 {
+		body = wire.AppendSized(body, "k")
+	}
+	wire.FinishBatch(body, 0, 11)
+	if r := n.RoundTrip(wire.Request{Op: wire.OpGetBatch, Body: body}); r.Status != wire.TooLarge {
+		t.Errorf("GETBATCH of more than a frame: %v", r.Status)
+	}
+	if r := n.RoundTrip(wire.Request{Op: wire.OpGet, Body: []byte("absent")}); r.Status != wire.NotFound {
+		t.Errorf("after it: %v", r.Status)
+	}
+}
+
+// A proxy gets its replies in native frames. A write must not take effect if its reply cannot be sent.
+func TestBackpressure_RepliesOfWritesFitIntoAFrame(t *testing.T) {
+	const size = 400 << 10
+	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.Partitions = 1 }})
+	h.Server.Limits.MaxFrame = 1 << 20
+	c := h.Connect()
+	n := h.ConnectNative()
+	c.SetLarge("k", size)
+	c.Do(`EVAL "for i = 1, 3 do redis.call('RPUSH', 'l', redis.call('GET', 'k')) end" 0`)
+	long := regexp.MustCompile(`\$409600\r\n[^\r]*`)
+	for _, test := range []struct{ request, want string }{
+		{"LPOP l 3", "refused "},
+		{"VEGA EXEC 0 3 LPOP l 3 2 LLEN l", "*2 refused :3 "},
+		{"VEGA EXEC 0 2 INCR n 2 GET k 2 GET k 2 GET k", "*4 :1 value value refused "},
+		{"VEGA COMMIT 0 2 INCR n 2 GET k 2 GET k 2 GET k", "refused "},
+		{"VEGA EXEC 0 2 GET k 2 GET k 3 LPOP l 1 2 GET n", "*4 value refused *1 value $1 1 "},
+	} {
+		r := n.RoundTrip(harness.Command(0, 2, strings.Fields(test.request)...))
+		got := long.ReplaceAllString(string(r.Body), "value")
+		got = strings.NewReplacer("-"+command.ErrReplyLimit.Error(), "refused", "\r\n", " ").Replace(got)
+		if got != test.want {
+			t.Errorf("%s: %v %.200q, want %q", test.request, r.Status, got, test.want)
+		}
+	}
+}
+
+func TestBackpressure_ScansOfLargeValuesComeInPagesThatFit(t *testing.T) {
+	const keys, size = 60, 300 << 10
+	h := harness.New(t, harness.Options{})
+	h.Server.Limits.MaxFrame = 2 << 20
+	c := h.Connect()
+	for i := range keys {
+		c.SetLarge(fmt.Sprintf("large-%d", i), size)
+	}
+	n := h.ConnectNative()
+	for _, flags := range []uint8{0, wire.ScanKeysOnly} {
+		seen := n.ScanAll(flags, "large-", 1000)
+		if len(seen) != keys {
+			t.Errorf("flags %d: %d of %d keys", flags, len(seen), keys)
+		}
+	}
+	if n.LargestReply > 2<<20 {
+		t.Errorf("a page of %d bytes", n.LargestReply)
+	}
+	h.Server.Limits.MaxFrame = 200 << 10
+	scan := wire.Request{Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 10, "large-")}
+	if r := n.RoundTrip(scan); r.Status != wire.TooLarge {
+		t.Errorf("one entry larger than a frame: %v", r.Status)
+	}
+	scan.OpFlags = wire.ScanKeysOnly
+	if r := n.RoundTrip(scan); r.Status != wire.OK {
+		t.Errorf("its key alone: %v", r.Status)
+	}
+}
+
+func TestWatch_RefusesLongKeys(t *testing.T) {
+	const maxWatchedKeyBytes = 2 << 10
+	c := harness.New(t, harness.Options{}).ConnectNative()
+	for size, want := range map[int]wire.Status{maxWatchedKeyBytes: wire.OK, maxWatchedKeyBytes + 1: wire.TooLarge} {
+		body := wire.WatchBody{Key: []byte(strings.Repeat("k", size))}
+		if r := c.Call(wire.OpWatch, wire.WatchBegin, body.Append(nil)); r.Status != want {
+			t.Errorf("%d bytes: %v", size, r.Status)
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package engine_test
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+func TestKeys_EmptyPatternMatchesTheEmptyKeyOnly(t *testing.T) {
+	c := harness.New(t, harness.Options{}).Connect()
+	c.Want("+OK", "SET a 1")
+	c.Want([]any{}, "KEYS", "")
+	c.Want([]any{"0", []any{}}, "SCAN 0 MATCH", "")
+}
+
+// A page of SCAN compares a bounded number of bytes, whatever COUNT says. With many partitions, none of
+// them has enough keys to end a page.
+func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
+	const keys, length = 300, 50 << 10
+	for _, partitions := range []int{1, 256} {
+		h := harness.New(t, harness.Options{Settings: func(s *config.Server) { s.Partitions = partitions }})
+		for i := range keys {
+			h.Preload(fmt.Sprintf("%s%03d", strings.Repeat("a", length), i), 1)
+		}
+		c := h.Connect()
+		cursor := "0"
+		pages := 0
+		for ; pages == 0 || cursor != "0"; pages++ {
+			reply := c.Do("SCAN " + cursor + " MATCH a*a COUNT 10000")
+			if strings.Contains(reply, "aaa") {
+				t.Fatal("a key matches that ends with a digit")
+			}
+			cursor = resptest.Strings(reply)[0]
+		}
+		if least := keys * length / (2 * request.ScanPageBytes); pages < least {
+			t.Errorf("%d partitions: %d pages for %d bytes of keys, want at least %d",
+				partitions, pages, keys*length, least)
+		}
+	}
+}
+
+// After a split, the old partition's table has copies of the moved entries for a while.
+func TestScan_ListingsLeaveOutEntriesThatHaveMoved(t *testing.T) {
+	h, _ := harness.NewWithPeer(t, harness.Options{})
+	h.Preload("stays", 1)
+	h.Preload("moves", 1)
+	c := h.Connect()
+	before := h.Server.Slots.Load()
+	moved := ring.Slot([]byte("moves"))
+	after, err := before.Split(moved, before.Len())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if after.Of([]byte("stays")) == before.Len() {
+		t.Fatal("both keys move")
+	}
+	for command, want := range map[string]any{
+		"KEYS *":            []any{"stays"},
+		"SCAN 0 COUNT 1000": []any{"0", []any{"stays"}},
+		"RANDOMKEY":         "stays",
+	} {
+		h.Server.Slots.Store(before)
+		if got := c.Do(command); command != "RANDOMKEY" && strings.Count(got, "s\r\n") != 2 {
+			t.Errorf("%s before the split: %q", command, got)
+		}
+		h.Server.Slots.Store(after)
+		c.Want(want, command)
+	}
+	h.Server.Slots.Store(before)
+}
+
+// A client that takes cursors for floating-point numbers sees every key, also in the last of as many partitions as
+// there can be, and while the table grows.
+func TestScan_WithRoundedCursorsShowsEveryKeyAndEnds(t *testing.T) {
+	const keys = 3000
+	for _, partitions := range []int{1, 8, 4096} {
+		h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.Partitions = partitions }})
+		for i := range keys {
+			h.Preload(fmt.Sprintf("key-%d", i), 1)
+		}
+		c := h.Connect()
+		seen := map[string]bool{}
+		cursor := 0.0
+		pages := 0
+		for ; pages < 4*keys+2*partitions; pages++ {
+			reply := c.Do(fmt.Sprintf("SCAN %.0f COUNT 7", cursor))
+			for _, key := range resptest.Strings(reply) {
+				if strings.HasPrefix(key, "key-") {
+					seen[key] = true
+				}
+			}
+			resptest.Check(t, reply, []any{resptest.Any, resptest.Any})
+			next := resptest.Strings(reply)[0]
+			if cursor, _ = strconv.ParseFloat(next, 64); cursor == 0 {
+				break
+			}
+			if exact, _ := strconv.ParseUint(next, 10, 64); exact >= 1<<53 {
+				t.Fatalf("%d partitions: cursor %d is above 2^53-1", partitions, exact)
+			}
+			h.Preload(fmt.Sprintf("more-%d-%d", partitions, pages), 1)
+		}
+		if cursor != 0 || len(seen) != keys {
+			t.Errorf("%d partitions: %d of %d keys after %d pages, cursor %.0f", partitions, len(seen), keys,
+				pages, cursor)
+		}
+	}
+}
+
+func TestScan_LargestCursorIsANumberThatJavaScriptHolds(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	c := h.Connect()
+	c.Want("-ERR invalid cursor", "SCAN 9007199254740992")
+}
+
+func TestKeys_DoesNotHoldUpOtherClients(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	busy := h.Connect()
+	other := h.Connect()
+	for i := range 5000 {
+		busy.Do(fmt.Sprintf("SET key-%d x", i))
+	}
+	busy.SendAll("KEYS *", "PING")
+	if got := busy.Take(); got != "" {
+		t.Errorf("KEYS was answered on the session's own goroutine: %.40q", got)
+	}
+	other.Want("+PONG", "PING")
+	busy.WantNext(slices.Repeat([]any{"key-..."}, 5000), "+PONG")
+}

@@ -1,0 +1,124 @@
+package engine_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+func TestCopy_CountsTheMemoryThatARestartNeeds(t *testing.T) {
+	const limit = 4 << 20
+	var single, apart, chain string
+	for i := 1; i <= 20; i++ {
+		single += fmt.Sprintf("COPY {a}0 {a}%d\r\n", i)
+		apart += fmt.Sprintf("COPY {a}0 {b}%d\r\n", i)
+		chain += fmt.Sprintf("COPY {a}%d {a}%d\r\n", i-1, i)
+	}
+	for name, request := range map[string]string{
+		"commands":             single,
+		"to another partition": apart,
+		"transaction":          "MULTI\r\n" + chain + "EXEC\r\n",
+		"script": resptest.Command("EVAL",
+			"for i = 1, 20 do redis.call('COPY', '{a}0', '{b}' .. i) end", "0"),
+		"one large copy": "COPY {a}0 {a}1\r\n" +
+			resptest.Command("EVAL", "for i = 2, 9 do redis.call('COPY', '{a}0', '{a}' .. i) end", "0"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			disk := vfs.NewMem()
+			options := harness.Options{Dir: "data", FS: disk, Policy: wal.Always,
+				Settings: func(s *config.Server) { s.MemoryLimit = limit }}
+			h := harness.New(t, options)
+			c := h.Connect()
+			fillLarge(c, "RPUSH {a}0 %01000d", 600)
+			if reply := c.Exchange(request); !strings.Contains(reply, "-OOM") {
+				t.Errorf("20 copies of 600 KB fit in 4 MiB: %.200q", reply)
+			}
+			c.Want("+OK", "RENAME {a}0 {b}0") // needs no memory
+			c.Want("+OK", "SAVE")
+			options.FS = disk.CrashClone(nil)
+			before := h.Node.PartitionSet().Limiter.Usage.Data()
+			after := harness.New(t, options).Node.PartitionSet().Limiter.Usage.Data()
+			if after > before+before/8 || after > limit+limit/4 {
+				t.Errorf("%d bytes before a restart, %d after it", before, after)
+			}
+		})
+	}
+}
+
+// compressedZeros returns a payload of DUMP for a list with one element, or a string, of 1 + 264 × runs zeros.
+func compressedZeros(list bool, runs int) string {
+	length := func(n int) string { return string([]byte{0x80, byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}) }
+	lzf := "\x00\x00" + strings.Repeat("\xe0\xff\x00", runs)
+	raw := "\x00"
+	if list {
+		raw = "\x01\x01"
+	}
+	return string(rdb.Seal([]byte(raw+"\xc3"+length(len(lzf))+length(1+264*runs)+lzf), 10))
+}
+
+func TestWrites_StoreOnlyWhatARestoreAccepts(t *testing.T) {
+	const maxValue = 600_000
+	c := harness.New(t, harness.Options{Settings: func(s *config.Server) { s.MaxValueBytes = maxValue }}).Connect()
+	longest := strings.Repeat("k", wire.MaxKeyBytes)
+	for _, db := range []int{3, 0} {
+		c.Want("+OK", "SELECT", db)
+		c.Want("+OK", "SET", longest, "v")
+	}
+
+	tooLong := longest + "k"
+	const keyError = resptest.Contains("key is longer")
+	c.Want("+OK", "SET a 1")
+	c.Want(keyError, "SET", tooLong, "v")
+	c.Want(keyError, "MSET b 1", tooLong, "v")
+	c.Want(keyError, "RENAME a", tooLong)
+	c.Want(keyError, "SUNIONSTORE", tooLong, "s")
+	c.Want(keyError, "EVAL", "return redis.call('INCR', ARGV[1])", 0, tooLong)
+	c.Want("+OK", "MULTI")
+	c.Want(keyError, "LPUSH", tooLong, "v")
+	c.Want("-EXECABORT...", "EXEC")
+
+	// Commands that cannot create the key accept it.
+	c.Want(0, "DEL", tooLong)
+	c.Want(nil, "GET", tooLong)
+	c.Want("-ERR no such key", "RENAME", tooLong, "b")
+
+	const valueError = resptest.Contains("max-value-bytes")
+	c.Want(valueError, "EVAL", "return redis.call('SET', 'b', string.rep('v', ARGV[1]))", 0, maxValue+1)
+	c.Want(valueError, "EVAL", "return redis.call('HSET', 'h', 'f', string.rep('v', ARGV[1]))", 0, maxValue+1)
+	c.Want(resptest.Contains("exceeds maximum"), "SETRANGE b", maxValue, "v")
+
+	c.Want("+OK", "RESTORE b 0", compressedZeros(false, 2000))
+	c.Want(528_001, "STRLEN b")
+	c.Want("longer than "+valueError, "RESTORE c 0", compressedZeros(false, 3000))
+	c.Want("longer than "+valueError, "RESTORE c 0", compressedZeros(true, 3000))
+	c.Want(resptest.Contains("expands"), "RESTORE c 0", compressedZeros(true, 100_000))
+}
+
+func TestMemoryLimit_WritesPastItAreRefusedAndReadsGoOn(t *testing.T) {
+	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MemoryLimit = 1 << 20 }})
+	c := h.Connect()
+	value := strings.Repeat("x", 10_000)
+	refused := false
+	for i := range 1000 {
+		reply := c.Do("SET k" + strings.Repeat("k", i%50) + string(rune('a'+i%26)) + string(rune('a'+i/26%26)) +
+			" " + value)
+		if strings.HasPrefix(reply, "-OOM command not allowed when used memory > 'maxmemory'.") {
+			refused = true
+			break
+		}
+	}
+	if !refused {
+		t.Fatal("10 MB went into 1 MiB")
+	}
+	if got := c.DoAll("GET kaa", "DEL kaa"); !strings.HasPrefix(got, "$") || strings.HasPrefix(got, "$-1") {
+		t.Errorf("reads and deletes stop at the limit: %.40q", got)
+	}
+}

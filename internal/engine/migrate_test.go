@@ -1,0 +1,36 @@
+package engine_test
+
+import (
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+)
+
+func TestMigrate_KeepsKeysWithoutConfirmation(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	go func() {
+		for {
+			conn, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			_, _ = io.WriteString(conn, "+OK\r\n+OK\r\n") // to SELECT and the first key
+			go func() {
+				_, _ = io.Copy(io.Discard, conn)
+				conn.Close()
+			}()
+		}
+	}()
+	at := strings.Replace(ln.Addr().String(), ":", " ", 1)
+	c := harness.New(t, harness.Options{}).Connect()
+	c.Want("+OK", "MSET a 1 b 2")
+	c.Want("-IOERR error or timeout reading to target instance", "MIGRATE "+at+` "" 0 200 KEYS a b`)
+	c.Want([]any{nil, "2"}, "MGET a b")
+}

@@ -1,0 +1,256 @@
+package engine_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+)
+
+func TestNative_PutsHonourTheirConditions(t *testing.T) {
+	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
+		put := func(flags uint8, value string, expiry, version uint64) wire.Response {
+			return c.Call(wire.OpPut, flags, wire.AppendPut(nil, flags, "k", value, expiry, version))
+		}
+		get := func() wire.Response { return c.Call(wire.OpGet, 0, []byte("k")) }
+		harness.WantReply(t, "if present, absent", put(wire.WriteIfPresent, "x", 0, 0), wire.NotFound, "")
+		harness.WantReply(t, "if version 0, absent", put(wire.WriteIfVersion, "one", 0, 0), wire.OK, "")
+		harness.WantReply(t, "if absent, present", put(wire.WriteIfAbsent, "x", 0, 0), wire.AlreadyExists, "")
+		version := get().Version
+		wrong := put(wire.WriteIfVersion, "x", 0, version+1)
+		harness.WantReply(t, "if another version", wrong, wire.VersionMismatch, "")
+		if wrong.Version != version {
+			t.Errorf("the mismatch names version %d, it is %d", wrong.Version, version)
+		}
+		right := put(wire.WriteIfVersion, "two", 0, version)
+		harness.WantReply(t, "if its version", right, wire.OK, "")
+		if now := get(); string(now.Body) != "two" || now.Version != right.Version || right.Version <= version {
+			t.Errorf("after it: %q, version %d; the write said %d, before it was %d", now.Body, now.Version,
+				right.Version, version)
+		}
+		harness.WantReply(t, "return old", put(wire.WriteReturnOld, "three", 0, 0), wire.OK, "\x01two")
+		harness.WantReply(t, "a condition that fails returns the value",
+			put(wire.WriteIfAbsent|wire.WriteReturnOld, "x", 0, 0), wire.AlreadyExists, "\x01three")
+		harness.WantReply(t, "conflicting conditions", put(wire.WriteIfAbsent|wire.WriteIfPresent, "x", 0, 0),
+			wire.InvalidArgument, "")
+		harness.WantReply(t, "with TTL", put(wire.WriteTTL, "four", 10_000, 0), wire.OK, "")
+		harness.WantReply(t, "keep TTL", put(wire.WriteKeepTTL, "five", 0, 0), wire.OK, "")
+		c.Harness.Clock.Advance(9 * time.Second)
+		harness.WantReply(t, "after 9 s", get(), wire.OK, "five")
+		c.Harness.Clock.Advance(2 * time.Second)
+		harness.WantReply(t, "after 11 s", get(), wire.NotFound, "")
+		past := uint64(c.Harness.Clock.Now().UnixMilli() - 1)
+		put(0, "six", 0, 0)
+		harness.WantReply(t, "an instant in the past", put(wire.WriteExpireAt, "x", past, 0), wire.OK, "")
+		harness.WantReply(t, "deletes", get(), wire.NotFound, "")
+	})
+}
+
+func TestNative_GetTellsMeta(t *testing.T) {
+	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
+		c.Call(wire.OpPut, wire.WriteTTL, wire.AppendPut(nil, wire.WriteTTL, "k", "value", 5000, 0))
+		c.Put("for-ever", "")
+		for flags, rest := range map[uint8]string{wire.GetMeta: "value", wire.GetMeta | wire.GetNoValue: ""} {
+			r := c.Call(wire.OpGet, flags, []byte("k"))
+			var m wire.EntryMeta
+			value, err := m.Decode(r.Body)
+			if err != nil || string(value) != rest || m.RemainingMs != 5000 || m.ValueLen != 5 ||
+				m.ExpireAt != uint64(c.Harness.Clock.Now().UnixMilli()+5000) {
+				t.Errorf("flags %d: %+v, %q, %v", flags, m, value, err)
+			}
+		}
+		var m wire.EntryMeta
+		if _, err := m.Decode(c.Call(wire.OpGet, wire.GetMeta, []byte("for-ever")).Body); err != nil ||
+			m.RemainingMs != -1 || m.ExpireAt != 0 || m.ValueLen != 0 {
+			t.Errorf("without expiry: %+v, %v", m, err)
+		}
+		harness.WantReply(t, "absent", c.Call(wire.OpGet, wire.GetMeta, []byte("nothing")), wire.NotFound, "")
+		harness.WantReply(t, "an empty key", c.Put("", "empty"), wire.OK, "")
+		harness.WantReply(t, "an empty key", c.Call(wire.OpGet, 0, nil), wire.OK, "empty")
+	})
+}
+
+func TestNative_DeletesIncrementsExpiresAndPersists(t *testing.T) {
+	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
+		version := c.Put("d", "v").Version
+		harness.WantReply(t, "delete another version",
+			c.Call(wire.OpDelete, wire.WriteIfVersion, wire.AppendDelete(nil, wire.WriteIfVersion, "d", version+7)),
+			wire.VersionMismatch, "")
+		harness.WantReply(t, "delete its version, return old",
+			c.Call(wire.OpDelete, wire.WriteIfVersion|wire.WriteReturnOld,
+				wire.AppendDelete(nil, wire.WriteIfVersion|wire.WriteReturnOld, "d", version)), wire.OK, "\x01v")
+		harness.WantReply(t, "delete what is gone", c.Call(wire.OpDelete, 0, wire.AppendDelete(nil, 0, "d", 0)),
+			wire.NotFound, "")
+
+		incr := func(delta int64, flags uint8, expiry uint64) wire.Response {
+			return c.Call(wire.OpIncrement, flags, wire.AppendIncrement(nil, flags, "n", delta, expiry))
+		}
+		harness.WantReply(t, "creates with expiry", incr(5, wire.WriteTTL, 3000), wire.OK,
+			string(wire.AppendInt(nil, 5)))
+		harness.WantReply(t, "keeps the expiry", incr(-7, wire.WriteTTL, 90_000), wire.OK,
+			string(wire.AppendInt(nil, -2)))
+		c.Harness.Clock.Advance(4 * time.Second)
+		harness.WantReply(t, "starts over", incr(1, 0, 0), wire.OK, string(wire.AppendInt(nil, 1)))
+		harness.WantReply(t, "overflow", incr(1<<63-1, 0, 0), wire.Overflow, "")
+		c.Put("word", "w")
+		harness.WantReply(t, "not a number",
+			c.Call(wire.OpIncrement, 0, wire.AppendIncrement(nil, 0, "word", 1, 0)), wire.NotInteger, "")
+
+		expire := func(flags uint8, ms uint64) wire.Status {
+			return c.Call(wire.OpExpire, flags|wire.WriteTTL, wire.AppendExpire(nil, "word", ms)).Status
+		}
+		for i, step := range []struct {
+			flags uint8
+			ms    uint64
+			want  wire.Status
+		}{
+			{wire.ExpireIfSome, 1000, wire.ConditionFailed}, {wire.ExpireIfLater, 1000, wire.ConditionFailed},
+			{wire.ExpireIfEarlier, 9000, wire.OK}, {wire.ExpireIfNone, 1000, wire.ConditionFailed},
+			{wire.ExpireIfLater, 5000, wire.ConditionFailed}, {wire.ExpireIfLater, 9500, wire.OK},
+			{wire.ExpireIfEarlier, 9600, wire.ConditionFailed}, {wire.ExpireIfSome, 8000, wire.OK},
+		} {
+			if got := expire(step.flags, step.ms); got != step.want {
+				t.Errorf("EXPIRE %d: %v, want %v", i, got, step.want)
+			}
+		}
+		harness.WantReply(t, "persist", c.Call(wire.OpPersist, 0, []byte("word")), wire.OK, "")
+		harness.WantReply(t, "persist again", c.Call(wire.OpPersist, 0, []byte("word")), wire.ConditionFailed, "")
+		harness.WantReply(t, "persist nothing", c.Call(wire.OpPersist, 0, []byte("gone")), wire.NotFound, "")
+		harness.WantReply(t, "expire nothing",
+			c.Call(wire.OpExpire, wire.WriteTTL, wire.AppendExpire(nil, "gone", 5)), wire.NotFound, "")
+		harness.WantReply(t, "expire without saying what the time is",
+			c.Call(wire.OpExpire, 0, wire.AppendExpire(nil, "word", 5)), wire.InvalidArgument, "")
+	})
+}
+
+func TestNative_BatchesKeepTheOrderOfTheirItems(t *testing.T) {
+	const keys = 200
+	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
+		put := func(key, value string) harness.WriteItem {
+			return harness.WriteItem{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, key, value, 0, 0)}
+		}
+		var items []harness.WriteItem
+		gets := wire.BeginBatch(nil)
+		for i := range keys { // over all partitions, each key twice: the later one wins
+			items = append(items, put(fmt.Sprint("key-", i), "early"),
+				put(fmt.Sprint("key-", (i*7)%keys), fmt.Sprint("late-", (i*7)%keys)))
+			gets = wire.AppendSized(gets, fmt.Sprint("key-", i))
+		}
+		for i := range keys {
+			items = append(items, put(fmt.Sprint("key-", i), fmt.Sprint("last-", i)))
+		}
+		gets = wire.AppendSized(gets, "absent")
+		wire.FinishBatch(gets, 0, keys+1)
+		items = append(items,
+			harness.WriteItem{Op: wire.OpIncrement, Body: wire.AppendIncrement(nil, 0, "counter", 4, 0)},
+			harness.WriteItem{Op: wire.OpIncrement, Body: wire.AppendIncrement(nil, 0, "counter", 5, 0)},
+			harness.WriteItem{Op: wire.OpDelete, Body: wire.AppendDelete(nil, 0, "absent", 0)},
+			harness.WriteItem{Op: wire.OpIncrement, Body: wire.AppendIncrement(nil, 0, "key-0", 1, 0)})
+		got := harness.ItemResults(t, c.Call(wire.OpWriteBatch, 0, harness.WriteBatchBody(items...)))
+		if len(got) != len(items) {
+			t.Fatalf("%d results for %d items", len(got), len(items))
+		}
+		for i := range 3 * keys {
+			if got[i].Status != wire.OK || got[i].Version == 0 {
+				t.Errorf("item %d: %+v", i, got[i])
+			}
+		}
+		for i, want := range []wire.ItemResult{
+			{Status: wire.OK, Body: wire.AppendInt(nil, 4)}, {Status: wire.OK, Body: wire.AppendInt(nil, 9)},
+			{Status: wire.NotFound}, {Status: wire.NotInteger},
+		} {
+			if g := got[3*keys+i]; g.Status != want.Status || string(g.Body) != string(want.Body) {
+				t.Errorf("item %d: %+v, want %+v", 3*keys+i, g, want)
+			}
+		}
+		read := harness.ItemResults(t, c.Call(wire.OpGetBatch, 0, gets))
+		for i := range keys {
+			if want := fmt.Sprint("last-", i); string(read[i].Body) != want ||
+				read[i].Version != got[2*keys+i].Version {
+				t.Errorf("key %d: %+v, want %q of version %d", i, read[i], want, got[2*keys+i].Version)
+			}
+		}
+		if read[keys].Status != wire.NotFound {
+			t.Errorf("an absent key: %+v", read[keys])
+		}
+		if empty := harness.ItemResults(t, c.Call(wire.OpWriteBatch, 0, harness.WriteBatchBody())); len(empty) != 0 {
+			t.Errorf("an empty batch: %+v", empty)
+		}
+		malformed := harness.WriteBatchBody(put("not-written", "x"), harness.WriteItem{Op: wire.OpPut, Body: []byte{1}})
+		if r := c.Call(wire.OpWriteBatch, 0, malformed); r.Status != wire.InvalidArgument {
+			t.Errorf("a malformed item: %v", r.Status)
+		}
+		harness.WantReply(t, "its neighbour", c.Call(wire.OpGet, 0, []byte("not-written")), wire.NotFound, "")
+		harness.WantReply(t, "a read in a batch",
+			c.Call(wire.OpWriteBatch, 0,
+				harness.WriteBatchBody(harness.WriteItem{Op: wire.OpGet, Body: []byte("k")})), wire.InvalidArgument, "")
+	})
+}
+
+// The keys of a batch pass through a pipeline of three groups, which prefetches only if there is much data.
+func TestNative_ReadBatchesOfEverySizeAnswerEachKeyInOrder(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	h.Preload("ballast", 2*harness.PrefetchBytes)
+	c := h.ConnectNative()
+	if !c.Session.Backend.WantsPrefetch() {
+		t.Fatal("nothing is prefetched")
+	}
+	gets := wire.BeginBatch(nil)
+	for n := range 30 {
+		wire.FinishBatch(gets, 0, n)
+		got := harness.ItemResults(t, c.Call(wire.OpGetBatch, 0, gets))
+		if len(got) != n {
+			t.Fatalf("%d results for %d keys", len(got), n)
+		}
+		for i := range got {
+			if string(got[i].Body) != fmt.Sprint(i) {
+				t.Errorf("key %d of %d: %q", i, n, got[i].Body)
+			}
+		}
+		wire.FinishBatch(gets, 0, n+1)
+		gets = wire.AppendSized(gets, fmt.Sprint("key-", n))
+		harness.WantReply(t, "a last key that is cut off", c.Call(wire.OpGetBatch, 0, gets[:len(gets)-1]),
+			wire.InvalidArgument, "")
+		c.Put(fmt.Sprint("key-", n), fmt.Sprint(n))
+	}
+}
+
+func TestNative_ScansFindEveryKeyOnce(t *testing.T) {
+	const keys = 3000
+	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
+		var items []harness.WriteItem
+		for i := range keys {
+			for _, prefix := range []string{"a:", "b:"} {
+				items = append(items, harness.WriteItem{Op: wire.OpPut,
+					Body: wire.AppendPut(nil, 0, fmt.Sprint(prefix, i), "value", 0, 0)})
+			}
+		}
+		harness.ItemResults(t, c.Call(wire.OpWriteBatch, 0, harness.WriteBatchBody(items...)))
+		for _, flags := range []uint8{0, wire.ScanKeysOnly} {
+			for _, limit := range []uint32{1, 7, 100, 0} {
+				if limit == 1 && flags == 0 {
+					continue
+				}
+				seen := c.ScanAll(flags, "a:", limit)
+				for i := range keys {
+					if seen[fmt.Sprint("a:", i)] != 1 {
+						t.Fatalf("limit %d: key %d came %d times", limit, i, seen[fmt.Sprint("a:", i)])
+					}
+				}
+				if len(seen) != keys {
+					t.Errorf("limit %d: %d keys, want %d", limit, len(seen), keys)
+				}
+			}
+		}
+		harness.WantReply(t, "COUNT", c.Call(wire.OpCount, 0, nil), wire.OK, string(wire.AppendInt(nil, 2*keys)))
+		harness.WantReply(t, "FLUSH", c.Call(wire.OpFlush, 0, nil), wire.OK, "")
+		harness.WantReply(t, "COUNT", c.Call(wire.OpCount, 0, nil), wire.OK, string(wire.AppendInt(nil, 0)))
+		for _, cursor := range []uint64{1, 1<<48 - 1, 1 << 48, 1 << 60, 1<<64 - 1} { // nobody gave these
+			if r := c.Call(wire.OpScan, 0, wire.AppendScan(nil, cursor, 10, "")); r.Status != wire.OK {
+				t.Errorf("cursor %d: %v", cursor, r.Status)
+			}
+		}
+	})
+}

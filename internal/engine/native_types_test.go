@@ -1,0 +1,83 @@
+package engine_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+)
+
+// putOther stores a value that is not a byte string. No command can create one yet.
+func putOther(h *harness.Harness, key string) {
+	p := h.Engine.Partition([]byte(key))
+	hash := p.Table.Hash([]byte(key))
+	stripe := p.Table.Stripe(hash)
+	stripe.Lock()
+	defer stripe.Unlock()
+	stripe.Put(hash, []byte(key), []byte("packed"), store.Meta{Version: 7, Kind: 1})
+}
+
+func TestNative_ReadsRefuseValuesOfOtherTypes(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	c := h.ConnectNative()
+	h.Preload("text", 3)
+	putOther(h, "other")
+	if r := c.Call(wire.OpGet, 0, []byte("other")); r.Status != wire.WrongType ||
+		strings.Contains(string(r.Body), "packed") {
+		t.Errorf("GET: %+v", r)
+	}
+	if r := c.Call(wire.OpGet, wire.GetNoValue|wire.GetMeta, []byte("other")); r.Status != wire.OK || r.Version != 7 {
+		t.Errorf("GET without the value: %+v", r)
+	}
+	var items wire.ItemResults
+	if err := items.Decode(c.Call(wire.OpGetBatch, 0, harness.KeysBody("other", "text")).Body); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []wire.Status{wire.WrongType, wire.OK} {
+		var item wire.ItemResult
+		if ok, err := items.Next(&item); !ok || err != nil || item.Status != want {
+			t.Errorf("GETBATCH: %+v, %v, want %v", item, err, want)
+		}
+	}
+	if r := c.Call(wire.OpScan, 0, wire.AppendScan(nil, 0, 100, "")); r.Status != wire.WrongType {
+		t.Errorf("SCAN: %+v", r)
+	}
+	if r := c.Call(wire.OpScan, 0, wire.AppendScan(nil, 0, 100, "te")); r.Status != wire.OK {
+		t.Errorf("SCAN of other keys: %+v", r)
+	}
+	if r := c.Call(wire.OpScan, wire.ScanKeysOnly, wire.AppendScan(nil, 0, 100, "")); r.Status != wire.OK ||
+		!strings.Contains(string(r.Body), "other") {
+		t.Errorf("SCAN of keys: %+v", r)
+	}
+	for kind, want := range map[uint8]string{store.KindString: "text", store.KindHash: "other", store.KindList: ""} {
+		r := c.Call(wire.OpScan, wire.ScanKeysOnly|wire.ScanOfKind(kind), wire.AppendScan(nil, 0, 100, ""))
+		for _, key := range []string{"text", "other"} {
+			if strings.Contains(string(r.Body), key) != (key == want) {
+				t.Errorf("SCAN of kind %d: %+v, want %q", kind, r, want)
+			}
+		}
+	}
+}
+
+// A replica that may no longer be read must not tell the type of a value either.
+func TestNative_TypeErrorNeedsPermissionToRead(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.ConnectNative()
+	key := h.KeyIn(0)
+	putOther(h, key)
+	for name, req := range map[string]wire.Request{"GET": {Op: wire.OpGet, Body: []byte(key)},
+		"SCAN": {Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 100, "")}} {
+		for leave, want := range map[error]wire.Status{nil: wire.WrongType,
+			error(&partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}): wire.NotLeader} {
+			c.TryRequest(req)
+			p.Grant(0, leave)
+			c.Poll()
+			if r := c.One(c.Frames()); r.Status != want {
+				t.Errorf("%s with permission %v: %+v", name, leave, r)
+			}
+		}
+	}
+}

@@ -1,0 +1,40 @@
+package engine_test
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+)
+
+func TestKeyspaceEvents_CommandsCauseTheEventsOfRedis(t *testing.T) {
+	recorded, err := os.ReadFile("testdata/events.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := harness.New(t, harness.Options{})
+	c := h.Connect()
+	c.Want("+OK", "CONFIG SET notify-keyspace-events AKmn")
+	subscriber := subscribeToAll(h)
+	for line := range strings.Lines(string(recorded)) {
+		request, want, ok := strings.Cut(line, " =>")
+		if !ok {
+			continue
+		}
+		args := strings.Fields(request)
+		for i, word := range args {
+			if len(word) == 1 && "a" <= word && word <= "z" {
+				args[i] = "{one}" + word // all keys in one partition
+			}
+		}
+		c.Do(args)
+		var events []string
+		for _, m := range takeMessages(subscriber, c) {
+			events = append(events, m.payload+" "+m.channel[len(m.channel)-1:])
+		}
+		if got, want := strings.Join(events, ", "), strings.TrimSpace(want); got != want {
+			t.Errorf("%s caused the events %q, want %q", request, got, want)
+		}
+	}
+}

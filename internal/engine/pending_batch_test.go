@@ -1,0 +1,116 @@
+package engine_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
+	"github.com/prakashpandey/vegadb/internal/cluster/txn"
+	"github.com/prakashpandey/vegadb/internal/command"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// lockedPartition is a partition's leader, at which the test acts as the coordinator.
+type lockedPartition struct {
+	*harness.Harness
+	partition *partition.Partition
+	tag       string // of its keys
+	id        txn.ID
+}
+
+func newLockedPartition(t *testing.T) *lockedPartition {
+	h := leaderOf(newCluster(t), 1) // the real coordinator looks only at partition 0
+	return &lockedPartition{Harness: h, partition: h.Engine.Present()[1], tag: "{" + h.KeyIn(1) + "}",
+		id: txn.ID{Epoch: 1}}
+}
+
+func (l *lockedPartition) participate(m txn.Message) {
+	l.T.Helper()
+	done := make(chan error, 1)
+	err := l.Node.PartitionSet().Writer.Participate(l.partition, m, nil, func(a txn.Answer, err error) {
+		if err == nil && a.Verdict != txn.Yes {
+			err = fmt.Errorf("the answer is %v", a.Verdict)
+		}
+		done <- err
+	})
+	if err == nil {
+		err = <-done
+	}
+	if err != nil {
+		l.T.Fatal(err)
+	}
+}
+
+// prepare prepares a batch that finds the key "absent" absent, sets "a" to "new" and pushes "new" to "list".
+func (l *lockedPartition) prepare() {
+	body := command.NewCommit(command.MaxValueBytes, clusterversion.V1)
+	body.Check([]byte(l.tag+"absent"), 0)
+	ops := command.AppendPut(nil, []byte(l.tag+"a"), []byte("new"), command.PutOp{})
+	ops = command.AppendCall(ops, [][]byte{[]byte("rpush"), []byte(l.tag + "list"), []byte("new")})
+	body.Execute(l.Node.Now(), ops, 2)
+	l.id.Counter++
+	l.participate(&txn.Prepare{ID: l.id, Participants: []int{1}, Body: body.Entry()})
+}
+
+// send starts a pipeline on a new connection. Semicolons separate the commands, and # stands for the hash tag.
+func (l *lockedPartition) send(commands string) *resptest.Client {
+	c := l.Dial()
+	c.SendAll(strings.Split(strings.ReplaceAll(commands, "#", l.tag), "; ")...)
+	return c
+}
+
+// A batch is acknowledged before FINISH. So each request that begins while it is pending must see its writes.
+func TestPendingBatch_RequestsOnItsKeysWaitAndOthersGoOn(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		l := newLockedPartition(t)
+		check := func(commands string, want ...any) {
+			t.Helper()
+			reset := l.send("DEL #list #other #absent #c; MSET #a old #b old #free 0; RPUSH #other a")
+			reset.WantNext(resptest.AnyInt, "+OK", 1)
+			l.prepare()
+			waiting := l.send(commands)
+			// These pass through the log, so the waiting request has had its chance to run too early.
+			l.send("INCR #free; GET #absent; INCR #free; GET #b").WantNext(1, nil, 2, "old")
+			l.send(`EVAL "return redis.call('INCR', KEYS[1])" 1 #free`).WantNext(3)
+			l.send("READONLY; GET #a").WantNext("+OK", "old")
+			l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
+			waiting.WantNext(want...)
+		}
+		list := l.tag + "list"
+		check("GET #a", "new")
+		check("MGET #b #a; GET #b", []any{"old", "new"}, "old")
+		check("MULTI; GET #b; GET #a; EXEC", "+OK", "+QUEUED", "+QUEUED", []any{"old", "new"})
+		check("WATCH #a; GET #a; MULTI; SET #b 1; EXEC", "+OK", "new", "+OK", "+QUEUED", []any{"+OK"})
+		check("SORT #other BY nosort GET #*", []any{"new"})
+		check("DBSIZE", 5)
+		check("KEYS *list", []any{list})
+		check("SCAN 0 MATCH *list COUNT 1000", []any{"0", []any{list}})
+		check("BLPOP #list #other 0.001", []any{list, "new"})
+		check("APPEND #a !; GET #a", 4, "new!")
+		check("SET #a 1; SETNX #absent 1; RENAME #absent #c; SET #c 2; GET #c", "+OK", 1, "+OK", "+OK", "2")
+		check(`EVAL "return redis.call('GET', KEYS[1])" 1 #a`, "new")
+		check(`EVAL "return redis.call('APPEND', KEYS[1], '!')" 1 #a; GET #a`, 4, "new!")
+	})
+}
+
+func TestPendingBatch_ScriptsThatWaitTooLongGetClusterDown(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		l := newLockedPartition(t)
+		l.prepare()
+		var waiting []*resptest.Client
+		for range 3 {
+			waiting = append(waiting, l.send(`EVAL "return redis.pcall('APPEND', KEYS[1], '!')" 1 #a`))
+		}
+		for _, c := range waiting {
+			c.WantNext("-CLUSTERDOWN...")
+		}
+		l.participate(&txn.Finish{Epoch: 1, ID: l.id, Commit: true})
+		l.send("GET #a").WantNext("new")
+	})
+}

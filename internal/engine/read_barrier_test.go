@@ -1,0 +1,191 @@
+package engine_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/cluster/ring"
+	"github.com/prakashpandey/vegadb/internal/node/partition"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// wantReadBarriers checks which partitions were asked for a read barrier since the last call.
+func wantReadBarriers(p *harness.Peer, t *testing.T, partitions ...int) {
+	t.Helper()
+	var got []int
+	for _, asked := range p.TakeBarriers() {
+		got = append(got, asked.Partition)
+	}
+	if !slices.Equal(got, partitions) {
+		t.Fatalf("permits were requested for the partitions %v, want %v", got, partitions)
+	}
+}
+
+func TestReadBarrier_IsSharedByTheReadsOfAPipeline(t *testing.T) {
+	for _, ballast := range []int{1, 2 * harness.PrefetchBytes} {
+		h, p := harness.NewWithPeer(t, harness.Options{})
+		h.Preload("ballast", ballast)
+		c := h.Connect()
+		a := h.KeyIn(0)
+		b := h.KeyIn(1)
+		d := h.KeyIn(2)
+		h.Preload(a, 1)
+		round := resptest.Commands("GET "+a, "HGET "+b+" f", "MGET {"+d+"}1 {"+d+"}2", "TTL "+a)
+		if got := c.TryRaw(strings.Repeat(round, 25) + resptest.Commands("GET d e")); got != "" {
+			t.Fatalf("answered without a permit: %q", got)
+		}
+		wantReadBarriers(p, t, 0, 1, 2)
+		p.Grant(2, nil)
+		p.Grant(1, nil)
+		if got := c.Ready(); got != "" {
+			t.Fatalf("%q went out before the first reply", got)
+		}
+		p.Grant(0, nil)
+		want := slices.Repeat([]any{"\x00", nil, []any{nil, nil}, -1}, 25)
+		resptest.Check(t, c.Ready(), append(want, "-ERR wrong number of arguments for 'get' command")...)
+		wantReadBarriers(p, t)
+		if !c.Session.Idle() || h.Server.InFlight.Load() != 0 {
+			t.Errorf("idle %v, %d in flight", c.Session.Idle(), h.Server.InFlight.Load())
+		}
+	}
+}
+
+func TestReadBarrier_IsSharedByTheFramesOfAnInput(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	h.Preload("ballast", 2*harness.PrefetchBytes)
+	c := h.ConnectNative()
+	var input []byte
+	for i := range 100 {
+		input = append(input, harness.Frame(uint32(i), wire.OpGet, 0, []byte(h.KeyIn(i%2)))...)
+	}
+	c.Session.Input(input)
+	wantReadBarriers(p, t, 0, 1)
+	c.Session.Input(input)
+	wantReadBarriers(p, t, 0, 1)
+	for _, step := range []struct {
+		readBarrier int
+		err         error
+		want        wire.Status
+	}{{1, nil, wire.NotFound}, {0, partition.ErrNoLeader, wire.Unavailable}, {0, nil, wire.NotFound},
+		{0, nil, wire.NotFound}} {
+		p.Grant(step.readBarrier, step.err)
+		c.Poll()
+		replies := c.Frames()
+		if len(replies) != 50 ||
+			slices.ContainsFunc(replies, func(r wire.Response) bool { return r.Status != step.want }) {
+			t.Fatalf("one permit has ended %d reads, want 50 with %v: %+v", len(replies), step.want, replies)
+		}
+	}
+	if !c.Session.Idle() || c.CopiedBytes() != 0 {
+		t.Errorf("idle %v, %d bytes held", c.Session.Idle(), c.CopiedBytes())
+	}
+}
+
+func TestReadBarrier_CoversNoReadThatArrivesLater(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	get := resptest.Commands("GET " + h.KeyIn(0))
+	c.TryRaw(get + get + get[:9])
+	c.TryRaw(get[9:] + get) // while the first two wait
+	for range 2 {
+		wantReadBarriers(p, t, 0)
+		p.Grant(0, nil)
+		resptest.Check(t, c.Ready(), nil, nil)
+	}
+	if got := c.TryRaw(get); got != "" {
+		t.Errorf("the permit of an earlier input has answered %q", got)
+	}
+}
+
+func TestReadBarrier_CoversNoReadBehindAWrite(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	a := h.KeyIn(0)
+	b := h.KeyIn(1)
+	c.TryRaw(resptest.Commands("GET "+a, "SET "+b+" 1", "GET "+a, "GET "+b))
+	wantReadBarriers(p, t, 0)
+	p.Grant(0, nil)
+	c.Poll()
+	p.Commit(1)
+	resptest.Check(t, c.Ready(), nil, "+OK")
+	wantReadBarriers(p, t, 0, 1)
+	p.Grant(0, nil)
+	p.Grant(0, nil)
+	resptest.Check(t, c.Ready(), nil, "1")
+}
+
+// Otherwise a write between the read barrier and the subscription would be neither read nor announced.
+func TestReadBarrier_CoversNoReadBehindASubscription(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	c.Try("HELLO 3")
+	get := "GET " + h.KeyIn(0)
+	c.TryRaw(resptest.Commands(get, "SUBSCRIBE changes", get))
+	wantReadBarriers(p, t, 0)
+	p.Grant(0, nil)
+	c.Poll()
+	wantReadBarriers(p, t, 0)
+}
+
+func TestReadBarrier_ReadThatWaitsCountsOnceForAutomaticSplits(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	c.TryRaw(resptest.Commands("GET " + h.KeyIn(0)))
+	p.Grant(0, nil)
+	if got, n := c.Ready(), p.Samples.Load(); got != "$-1\r\n" || n != 1 {
+		t.Errorf("%q, counted %d times", got, n)
+	}
+}
+
+// The client may have read a write at a follower that the leader has not applied yet.
+func TestReadBarrier_OfAForwardedSessionReadIncludesAllCommittedWrites(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	h.Connect().Try("CONFIG SET read-consistency session")
+	c := h.ConnectNative()
+	c.Session.State.FromNode = true
+	c.Session.Input(harness.Frame(1, wire.OpGet, 0, []byte(h.KeyIn(0))))
+	if asked := p.TakeBarriers(); !slices.Equal(asked, []harness.ReadBarrier{{Partition: 0, Level: wire.Lease}}) {
+		t.Errorf("asked for %v, want a lease", asked)
+	}
+}
+
+func TestReadBarrier_FailureReachesEachReadOfItsPartition(t *testing.T) {
+	elsewhere := &partition.NotLeaderError{Addr: "10.0.0.2:7000"}
+	for name, fail := range map[string]func(p *harness.Peer){
+		"refused": func(p *harness.Peer) { p.Grant(0, elsewhere) },
+		"replaced": func(p *harness.Peer) {
+			p.Grant(0, nil)
+			p.EndReadError = elsewhere
+		},
+	} {
+		h, p := harness.NewWithPeer(t, harness.Options{})
+		c := h.Connect()
+		h.Preload("k", 3)
+		c.TryRaw(resptest.Commands("GET k", "GET k", "STRLEN k"))
+		fail(p)
+		want := strings.Repeat(fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))), 3)
+		if got := c.Ready(); got != want {
+			t.Errorf("%s: %q, want %q", name, got, want)
+		}
+	}
+}
+
+// The lease may have ended while the client has not taken its replies.
+func TestReadBarrier_OfALeaseIsRequestedAgainAfterAPause(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	c := h.Connect()
+	key := h.KeyIn(0)
+	h.Preload(key, 2<<20)
+	c.Try("VEGA CONSISTENCY lease")
+	c.Session.Input([]byte(resptest.Commands("STRLEN "+key, "GET "+key, "STRLEN "+key)))
+	wantReadBarriers(p, t, 0)
+	h.Clock.Advance(time.Second)
+	c.Discard()
+	c.Poll()
+	wantReadBarriers(p, t, 0)
+}

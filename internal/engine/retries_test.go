@@ -1,0 +1,208 @@
+package engine_test
+
+import (
+	"crypto/sha1"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// The steps share one cluster, each with client sessions of its own.
+func TestSessions_ExecuteRepeatedWritesOnceInARealCluster(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := harness.Cluster(t, harness.Options{
+			Policy:   wal.EverySec,
+			Settings: func(c *config.Server) { c.MaxValueBytes = 1 << 20 },
+		}, nil)[0]
+		plain := s.Connect()
+		key, _ := ledKey(t, s)
+		sessions := byte(0)
+		connect := func() *nativeClient {
+			plain.Want(resptest.AnyInt, "DEL", key)
+			c := newNativeClient(s)
+			sessions++
+			c.session[8] = sessions
+			return c
+		}
+		const pop = "return redis.call('LPOP', KEYS[1])"
+		pops := map[string][]string{
+			"command": {"LPOP", key, "1"},
+			"script":  {"EVAL", pop, "1", key},
+			"script that writes the job": {"EVAL",
+				"local j = redis.call('LPOP', KEYS[1]) redis.call('SET', '{'..KEYS[1]..'}', j) return j", "1", key},
+			"transaction": {"VEGA", "EXEC", "1", key, "*", "2", "LPOP", key, "2", "LLEN", key},
+			"writes":      {"VEGA", "EXEC", "1", key, "*", "2", "LPOP", key, "2", "PERSIST", key},
+		}
+		for name, request := range pops {
+			bubble.Step(t, "a large reply is stored, or nothing is executed: "+name, func(t *testing.T) {
+				c := connect()
+				job := strings.Repeat("j", 900<<10)
+				for sequence := uint64(1); ; sequence++ {
+					plain.Want(resptest.AnyInt, "RPUSH", key, job)
+					first := c.do(sequence, request...)
+					if strings.HasPrefix(first, "BUSY") && sequence > 1 {
+						break
+					}
+					if again := c.do(sequence, request...); !strings.Contains(first, job) || again != first ||
+						sequence > 30 {
+						t.Fatalf("write %d: %.80q, and then %.80q", sequence, first, again)
+					}
+				}
+				if n := plain.Int("LLEN", key); n != 1 {
+					t.Errorf("the queue has %d jobs after a refusal", n)
+				}
+				plain.Want(2, "LPUSH", key, "small")
+				if got := c.do(40, request...); !strings.Contains(got, "small") {
+					t.Errorf("a small job: %.80q", got)
+				}
+				c.acknowledged = 40
+				if got := c.do(41, request...); !strings.Contains(got, job) {
+					t.Errorf("after the acknowledgement: %.80q", got)
+				}
+				c.acknowledged = 41
+				c.do(42, "DEL", key)
+			})
+		}
+
+		bubble.Step(t, "writes whose replies are too large together are not executed", func(t *testing.T) {
+			c := connect()
+			request := []string{"VEGA", "EXEC", "1", key, "*"}
+			for range 7 {
+				plain.Want(resptest.AnyInt, "RPUSH", key, strings.Repeat("j", 900<<10))
+				request = append(request, "2", "LPOP", key)
+			}
+			got := c.do(1, request...)
+			left := plain.Int("LLEN", key)
+			if !strings.HasPrefix(got, "-ERR the replies") || left != 7 {
+				t.Errorf("%.80q, and %d jobs are left", got, left)
+			}
+		})
+
+		const set = "return redis.call('SET', KEYS[1], 1)"
+		load := func(name string) func() {
+			return func() { plain.Want(name, "FUNCTION LOAD", library(name, name, set)) }
+		}
+		for name, c := range map[string]struct {
+			request []string
+			repair  func()
+		}{
+			"FCALL":          {[]string{"FCALL", "a", "1", key}, load("a")},
+			"FCALL in MULTI": {[]string{"VEGA", "EXEC", "1", key, "*", "4", "FCALL", "b", "1", key}, load("b")},
+			"VEGA COMMIT":    {[]string{"VEGA", "COMMIT", "1", key, "*", "4", "FCALL", "c", "1", key}, load("c")},
+			"EVALSHA": {
+				[]string{"EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte(set))), "1", key},
+				func() { plain.Want(resptest.Any, "SCRIPT LOAD", set) },
+			},
+		} {
+			bubble.Step(t, "no attempt writes after an error: "+name, func(t *testing.T) {
+				client := connect()
+				first := client.do(1, c.request...)
+				c.repair()
+				late := client.do(1, c.request...)
+				if late != first || plain.Int("EXISTS", key) != 0 {
+					t.Errorf("%q, and then %q", first, late)
+				}
+				if got := client.do(2, c.request...); !strings.Contains(got, "+OK") {
+					t.Errorf("a new request: %q", got)
+				}
+			})
+		}
+
+		bubble.Step(t, "an error that is not stored says so", func(t *testing.T) {
+			c := connect()
+			for i, step := range []struct {
+				request []string
+				stored  bool
+			}{
+				{[]string{"FCALL", "none", "1", key}, true},
+				{[]string{"LSET", key, "0", "x"}, true},
+				{[]string{"FCALL", "none", "0"}, false},
+				{[]string{"FUNCTION", "DELETE", "none"}, false},
+			} {
+				got := c.do(uint64(i+1), step.request...)
+				if stored := c.flags&wire.ReplyRetryAfter == 0; got[0] != '-' || stored != step.stored {
+					t.Errorf("%q: %q, stored %v", step.request, got, stored)
+				}
+			}
+		})
+	})
+}
+
+// A client may repeat a script after the node was restarted with a peer address. A standalone node stores the reply
+// with the first declared key, or in partition 0. A cluster stores it with the first key that the script uses.
+func TestScript_RetryAfterARestartWithAPeerAddressIsNotExecutedAgain(t *testing.T) {
+	for _, declaresKey := range []bool{false, true} {
+		disk := vfs.NewMem()
+		h := harness.New(t, harness.Options{Dir: "data", FS: disk, Policy: wal.Always})
+		used := h.KeyIn(3)
+		args := []string{"EVAL", fmt.Sprintf("return redis.call('INCR', '%s')", used), "0"}
+		if declaresKey {
+			args = append(args[:2], "1", h.KeyIn(2))
+		}
+		c := h.ConnectNative()
+		script := c.Numbered(1, args...)
+		harness.WantReply(t, "the first attempt", c.RoundTrip(script), wire.OK, ":1\r\n")
+
+		h, p := harness.NewWithPeer(t, harness.Options{Dir: "data", FS: disk.CrashClone(nil), Policy: wal.Always})
+		h.RedisCluster = false
+		p.AutoComplete(t, rand.New(rand.NewPCG(1, 2)))
+		script.OpFlags |= wire.CommandRetry
+		retry := h.ConnectNative().RoundTrip(script)
+		if string(retry.Body) != ":1\r\n" && retry.Status != wire.NeedsCoordinator {
+			t.Errorf("with a declared key: %v; the retry gets %v %q, want the first reply or the coordinator",
+				declaresKey, retry.Status, retry.Body)
+		}
+		if len(p.Entries) > 0 {
+			t.Errorf("with a declared key: %v; the retry has written %d entries", declaresKey, len(p.Entries))
+		}
+	}
+}
+
+// A client of the client port whose leader was killed repeats its BLPOP at the next one. The list is empty
+// by then, because the element was removed for it.
+func TestNative_RepeatedPopGetsTheSameElement(t *testing.T) {
+	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
+		harness.WantReply(t, "push", c.RoundTrip(harness.Command(0, 2, "RPUSH", "jobs", "a")), wire.OK, ":1\r\n")
+		for _, try := range []string{"first", "repeated"} {
+			harness.WantReply(t, try, c.RoundTrip(c.Numbered(1, "BLPOP", "jobs", "0")), wire.OK,
+				resptest.Array(resptest.Bulk("jobs"), resptest.Bulk("a")))
+		}
+		harness.WantReply(t, "another", c.RoundTrip(c.Numbered(2, "BLPOP", "jobs", "0")), wire.OK, "*-1\r\n")
+	})
+}
+
+// A node that takes over from a killed leader does not know the leader's scripts. An EVALSHA that the
+// client repeats there must not get NOSCRIPT if it
+// was executed, because EVAL follows that.
+func TestNative_RepeatedScriptThatTheNodeDoesNotKnowIsNotExecutedAgain(t *testing.T) {
+	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
+		scripts := c.Harness.Connect()
+		sha := scripts.Words("SCRIPT LOAD", "return redis.call('INCR', KEYS[1])")
+		first := c.Numbered(1, "EVALSHA", sha, "1", "n")
+		harness.WantReply(t, "first", c.RoundTrip(first), wire.OK, ":1\r\n")
+		scripts.Do("SCRIPT FLUSH")
+		harness.WantReply(t, "repeated", c.RoundTrip(first), wire.OK, ":1\r\n")
+		harness.WantReply(t, "another", c.RoundTrip(c.Numbered(2, "EVALSHA", sha, "1", "n")), wire.OK,
+			"-NOSCRIPT No matching script. Please use EVAL.\r\n")
+		harness.WantReply(t, "value", c.Call(wire.OpGet, 0, []byte("n")), wire.OK, "1")
+	})
+}
+
+func TestJob_ThatAStoppingNodeRefusesCanBeRepeated(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	c := h.ConnectNative()
+	h.Engine.Cancel()
+	if r := c.RoundTrip(harness.Command(0, 2, "EVAL", "while true do end", "0")); r.Status != wire.ShuttingDown {
+		t.Errorf("a native client gets %q with the status %v", r.Body, r.Status)
+	}
+}

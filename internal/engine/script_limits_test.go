@@ -1,0 +1,131 @@
+package engine_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/auth/authtest"
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/script"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+func TestEval_ThatListsKeysCannotStopWritesForLong(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	h.Engine.SetTimeouts(0, 20*time.Millisecond)
+	c := h.Connect()
+	const source = "redis.call('SET', 'mine', 1) while not redis.pcall('KEYS', '*').err do end"
+	c.Want("-ERR nothing was written: other writes wait for a script...", "EVAL", source, 0)
+	c.Want(1, "SETNX mine 2")
+}
+
+func TestEval_WithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	c := h.Connect()
+	runner := h.Connect()
+	subscriber := subscribeToAll(h)
+	c.Want("+OK", "CONFIG SET lua-time-limit 1 list-max-ziplist-size 5")
+	c.Want("+OK", "MULTI")
+
+	runner.Send("EVAL", "redis.call('PUBLISH', 'news', 'killed') while true do end", 0)
+	suite.Eventually(t, "an overdue script", func() bool { return h.Engine.ScriptOverdue(false) })
+	c.Want("-EXECABORT Transaction discarded because of: BUSY...", "EXEC")
+	c.Want("-BUSY...", "PING")
+
+	c.Want("+OK", "SCRIPT KILL")
+	runner.WantNext("-ERR Script killed...")
+	c.Want(resptest.Contains("errorstat_EXECABORT:count=1\r\n"), "INFO errorstats")
+	if got := takeMessages(subscriber, c); len(got) > 0 {
+		t.Errorf("the killed script has published %q", got)
+	}
+}
+
+func TestKeys_InAReadersScriptStopsWritesOnlyForAMoment(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	h.Engine.SetTimeouts(time.Hour, time.Hour)
+	reader := connectWithRights(h, authtest.Reader(""))
+	writer := h.Connect()
+	reader.Send(`EVAL "while not redis.pcall('KEYS', '*').err do end" 0`)
+	suite.Eventually(t, "a running script", func() bool { return h.Engine.Running.Len() == 1 })
+	suite.Eventually(t, "a write ends the script", func() bool {
+		writer.Want("+OK", "SET k v")
+		return len(reader.Delivered) > 0
+	})
+	if got := reader.Pushed(); !strings.Contains(got, "may only read") {
+		t.Errorf("the script: %s", got)
+	}
+}
+
+func TestScript_IsEndedWhenOthersWaitForIt(t *testing.T) {
+	const slow = "for i = 1, 3e6 do end return 1" // a short script needs no slot
+	for name, test := range map[string]struct {
+		keys    []string
+		endless int
+	}{
+		"for its lane": {keys: []string{"k"}, endless: 1},
+		"for a slot":   {endless: script.Concurrency()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := harness.New(t, harness.Options{})
+			h.Engine.SetTimeouts(time.Hour, 0)
+			ended := make(chan string, test.endless)
+			for range test.endless {
+				c := h.Dial()
+				go func() { ended <- c.Do("EVAL", "while true do end", len(test.keys), test.keys) }()
+			}
+			h.AwaitScripts(test.endless)
+			h.Engine.SetTimeouts(10*time.Millisecond, 0)
+
+			// An endless script takes its slot only when it has run for a while. Until then, this one may get it.
+			c := h.Connect()
+			suite.Eventually(t, "the end of an endless script", func() bool {
+				c.Do("EVAL", slow, len(test.keys), test.keys)
+				return len(ended) > 0
+			})
+			c.Want(1, "EVAL", slow, len(test.keys), test.keys)
+			resptest.Check(t, <-ended, resptest.Contains("the script or transaction was ended without a write, "+
+				"because it ran for too long while other requests waited for it"))
+		})
+	}
+}
+
+func TestScript_EndedByItsDeadlineNamesTheSetting(t *testing.T) {
+	c := harness.New(t, harness.Options{}).ConnectNative()
+	endless := harness.Command(0, 2, "EVAL", "redis.call('SET', 'k', 1) while true do end", "0")
+	endless.Flags = wire.FlagDeadline
+	endless.DeadlineMs = 1
+	reply := string(c.RoundTrip(endless).Body)
+	if !strings.Contains(reply, "without a write") || !strings.Contains(reply, "proxy-timeout") {
+		t.Errorf("the endless script returned %q, want it stopped without a write by proxy-timeout", reply)
+	}
+	harness.WantReply(t, "its write", c.Call(wire.OpGet, 0, []byte("k")), wire.NotFound, "")
+}
+
+func TestScript_CountsWhatItsCommandsKeep(t *testing.T) {
+	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MaxValueBytes = 1 << 20 }})
+	c := h.Connect()
+	idle := h.Server.Buffers.Used()
+	for _, call := range []string{
+		"'PUBLISH', 'c', s", "'EXISTS', s .. i", "'SET', 'k', s", "'SETRANGE', 'k' .. i, 1e6, 'x'",
+	} {
+		source := "local s = ('x'):rep(5e4) redis.call('SET', 'first', 1) " +
+			"for i = 1, 2000 do redis.pcall(" + call + ") end"
+		c.Want("-ERR not enough memory...", "EVAL", source, 0)
+		c.Want(0, "DBSIZE")
+		c.Want("+OK", "SCRIPT FLUSH")
+		if used := h.Server.Buffers.Used(); used > idle+1<<10 { // SLOWLOG may have it
+			t.Errorf("%s: %d bytes stay charged", call, used-idle)
+		}
+		idle = h.Server.Buffers.Used()
+	}
+}
+
+func TestScript_CanUseTheLargestValue(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	h.Preload("k", int(config.Default().MaxValueBytes))
+	h.Connect().Want(67108864, "EVAL", "return #redis.call('GET', 'k')", "0")
+}

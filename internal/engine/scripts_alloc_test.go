@@ -1,0 +1,27 @@
+//go:build !race
+
+package engine_test
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// With the race detector, a sync.Pool drops some of its contents.
+func TestLane_ScriptsOfABatchAllocateNothingOfTheirOwn(t *testing.T) {
+	h, p := harness.NewWithPeer(t, harness.Options{})
+	p.AutoComplete(t, rand.New(rand.NewPCG(1, 2)))
+	c := h.Connect()
+	const scripts = 200
+	requests := strings.Repeat(resptest.Command("EVAL", "return redis.call('INCR', KEYS[1])", "1", "n"), scripts)
+	for range 5 {
+		c.Exchange(requests)
+	}
+	if n := testing.AllocsPerRun(10, func() { c.Exchange(requests) }) / scripts; n > 0.9 { // each batch has some
+		t.Errorf("%.1f allocations for each script", n)
+	}
+}

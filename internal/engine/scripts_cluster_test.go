@@ -1,0 +1,199 @@
+package engine_test
+
+import (
+	"encoding/binary"
+	"fmt"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+)
+
+// ledKey returns a key whose partition this server leads, and the partition's number.
+func ledKey(t *testing.T, s *harness.Harness) (key string, partition int) {
+	for i := range 1000 {
+		key = fmt.Sprint("k", i)
+		if p := s.Engine.Partition([]byte(key)); s.Node.PartitionSet().Reader.Leads(p) {
+			return key, p.Number
+		}
+	}
+	t.Fatal("the node leads nothing")
+	return "", 0
+}
+
+func TestEval_ScriptsThatOnlyReadAddNothingToTheLogOfACluster(t *testing.T) {
+	t.Parallel()
+	const source = `
+		if redis.call('GET', KEYS[1]) == 'x' then redis.call('DEL', KEYS[1]) end
+		return redis.call('STRLEN', KEYS[1])`
+	bubble.Test(t, func(t *testing.T) {
+		h := newCluster(t)[0]
+		key, partition := ledKey(t, h)
+		h.Connect().Want("+OK", "SET", key, 0)
+		p := h.Engine.Present()[partition]
+		before := p.State().Index
+		clients := []*resptest.Client{h.Dial(), h.Dial(), h.Dial(), h.Dial()}
+		for range 25 {
+			for _, c := range clients {
+				c.Send("EVAL", source, 1, key)
+			}
+			for _, c := range clients {
+				c.WantNext(1)
+			}
+		}
+		if added := p.State().Index - before; added > 5 { // entries of Raft itself
+			t.Errorf("100 scripts that only read have added %d entries", added)
+		}
+	})
+}
+
+// nativeClient sends the requests of one client session. A request with the same sequence number is a retry.
+type nativeClient struct {
+	conn         *harness.Conn
+	session      [16]byte
+	acknowledged uint64
+	flags        wire.ReplyFlags // of the last reply
+}
+
+func newNativeClient(h *harness.Harness) *nativeClient {
+	c := &nativeClient{conn: h.ConnectNative()}
+	binary.BigEndian.PutUint64(c.session[:], uint64(h.Server.NowMs()))
+	return c
+}
+
+func (c *nativeClient) do(sequence uint64, args ...string) string {
+	req := harness.Command(0, 2, args...)
+
+	req.Flags = wire.FlagSession
+	req.Sequence = sequence
+	req.Session = c.session
+	req.Acknowledged = c.acknowledged
+	r := c.conn.RoundTrip(req)
+	c.flags = r.Flags
+	if r.Status != wire.OK {
+		return r.Status.String() + ": " + string(r.Body)
+	}
+	return string(r.Body)
+}
+
+// The first attempt of an EVALSHA was executed in a partition that only the script has known. The next
+// leader does not know the script.
+func TestEval_RepeatedScriptWithoutKeysIsNotExecutedAgain(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		servers := newCluster(t)
+		s := servers[0]
+		key, _ := ledKey(t, s)
+		scripts := s.Connect()
+		sha := scripts.Words("SCRIPT LOAD", "return redis.call('INCR', '"+key+"')")
+		c := newNativeClient(s)
+		resptest.Check(t, c.do(1, "EVALSHA", sha, "0"), 1)
+		scripts.Want("+OK", "SCRIPT FLUSH")
+		resptest.Check(t, c.do(1, "EVALSHA", sha, "0"), 1)
+		resptest.Check(t, c.do(2, "EVALSHA", sha, "0"), "-NOSCRIPT ...")
+	})
+}
+
+// A script decides by what it finds. Its second attempt finds what the first one has written, and must
+// give the reply of the first.
+func TestEval_RepeatedScriptThatNowOnlyReadsGetsTheFirstReply(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		servers := newCluster(t)
+		key, _ := ledKey(t, servers[0])
+		c := newNativeClient(servers[0])
+		for _, try := range []string{"first", "repeated"} {
+			got := c.do(1, "EVAL",
+				"if redis.call('EXISTS', KEYS[1]) == 1 then return 'taken' end redis.call('SET', KEYS[1], 1) return 'mine'", "1", key)
+			if got != resptest.Bulk("mine") {
+				t.Errorf("%s: EVAL returned %q, want mine", try, got)
+			}
+		}
+	})
+}
+
+// A client gives up an attempt and sends the script again, on another connection. The first attempt
+// arrives later, when it would find something else.
+func TestEval_LateFirstAttemptOfAScriptWritesNothing(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		servers := newCluster(t)
+		key, _ := ledKey(t, servers[0])
+		c := newNativeClient(servers[0])
+		c.do(1, "SET", key, "other")
+		lock := []string{"EVAL",
+			"if redis.call('EXISTS', KEYS[1]) == 1 then return 'taken' end redis.call('SET', KEYS[1], 'mine') return 'mine'", "1", key}
+		resptest.Check(t, c.do(2, lock...), "taken")
+		c.do(3, "DEL", key)
+		resptest.Check(t, c.do(2, lock...), "taken")
+		resptest.Check(t, c.do(4, "EXISTS", key), 0)
+	})
+}
+
+func TestExec_LateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		servers := newCluster(t)
+		key, _ := ledKey(t, servers[0])
+		c := newNativeClient(servers[0])
+		c.do(1, "SET", key, "no number")
+		commit := []string{"VEGA", "COMMIT", "1", key, "*", "3", "APPEND", key, "1", "2", "INCR", key}
+		repeated := c.do(2, commit...)
+		if got := c.do(3, "GETDEL", key); got != resptest.Bulk("no number") || repeated[0] != '-' {
+			t.Fatalf("the reply is %q, and the value %q", repeated, got)
+		}
+		if got := c.do(2, commit...); got != repeated {
+			t.Errorf("first: %q", got)
+		}
+		resptest.Check(t, c.do(4, "EXISTS", key), 0)
+	})
+}
+
+func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
+	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem()})
+	// The other scripts declare the key of this one, so they form a batch while it runs.
+	first := h.Dial()
+	first.Send("EVAL", "for i = 1, 3000000 do end return redis.call('SET', KEYS[1], 1)", 1, "{a}0")
+	h.AwaitScripts(1)
+
+	const source = "for i = 1, 3 do redis.call('SET', KEYS[1] .. i, string.rep('x', ARGV[1])) end"
+	wants := map[*resptest.Client]any{first: "+OK"}
+	for i := range 20 {
+		c := h.Dial()
+		size := 10
+		wants[c] = nil
+		if i%7 == 3 {
+			size = 400 << 10 // three such values exceed the largest record
+			wants[c] = "-..."
+		}
+		c.Send("EVAL", source, 2, fmt.Sprint("{a}", i+1), "{a}0", size)
+	}
+	for c, want := range wants {
+		c.WantNext(want)
+	}
+}
+
+// The reply to a change of the libraries is lost, and the client sends it again to another node.
+func TestFunction_RepeatedChangeOfFunctionsTakesEffectOnce(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		cluster := newCluster(t)
+		single := harness.New(t, harness.Options{})
+		for _, pair := range [][2]*harness.Harness{{cluster[0], cluster[1]}, {single, single}} {
+			first := newNativeClient(pair[0])
+			second := newNativeClient(pair[1])
+			second.session = first.session
+			source := library("lib", "f", "")
+			resptest.Check(t, first.do(1, "FUNCTION", "LOAD", source), "lib")
+			resptest.Check(t, second.do(1, "FUNCTION", "LOAD", source), "lib")
+			resptest.Check(t, first.do(2, "FUNCTION", "LOAD", source), "-ERR Library 'lib' already exists")
+			resptest.Check(t, first.do(3, "FUNCTION", "DELETE", "lib"), "+OK")
+			resptest.Check(t, second.do(3, "FUNCTION", "DELETE", "lib"), "+OK")
+			resptest.Check(t, first.do(1, "FUNCTION", "LOAD", source), "lib")
+			resptest.Check(t, first.do(4, "FUNCTION", "LIST"), []any{})
+		}
+	})
+}

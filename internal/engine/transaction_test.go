@@ -1,0 +1,172 @@
+package engine_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
+	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+)
+
+// VEGA EXEC keeps what the other commands have written if one fails, as EXEC does. VEGA COMMIT does not.
+func TestVegaExec_RunsATransactionInOneRequest(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	h.Connect().Want([]any{"+OK", 1, "1"}, "VEGA COMMIT 2 a 0 list * 3 SET a 1 3 RPUSH list x 2 GET a")
+	h.Connect().Pipelined(func(p *resptest.Pipeline) {
+		p.Want(resptest.NilArray, "VEGA COMMIT 1 a 0 3 SET a 2")
+		p.Want("1", "GET a")
+	})
+	h.Connect().Pipelined(func(p *resptest.Pipeline) {
+		p.Want("-WRONGTYPE...", "VEGA COMMIT 2 a * list * 3 SET a 2 2 INCR list 3 SET a 3")
+		p.Want("1", "GET a")
+	})
+	h.Connect().Pipelined(func(p *resptest.Pipeline) {
+		p.Want([]any{"+OK", "-WRONGTYPE..."}, "VEGA EXEC 2 a * list * 3 SET a 2 2 INCR list")
+		p.Want("2", "GET a")
+	})
+	h.Connect().Pipelined(func(p *resptest.Pipeline) {
+		p.Want([]any{}, "VEGA COMMIT 1 a *")
+		p.Want(resptest.NilArray, "VEGA COMMIT 1 a 0")
+	})
+}
+
+// The transaction has more commands than a session executes in one turn. It follows a write that waits for the disk,
+// and the node has enough data to prefetch keys.
+func TestExec_RunsALongTransaction(t *testing.T) {
+	const n = 5000
+	onPolicies(t, func(t *testing.T, h *harness.Harness) {
+		h.Preload("large", harness.PrefetchBytes+1)
+		h.Dial().Pipelined(func(p *resptest.Pipeline) {
+			p.Want(1, "INCR n")
+			p.Want("+OK", "MULTI")
+			var results []any
+			for i := range n {
+				p.Want("+QUEUED", "INCR n")
+				results = append(results, i+2)
+			}
+			p.Want(results, "EXEC")
+			p.Want(n+2, "INCR n")
+		})
+	})
+}
+
+// Clients move money between accounts of different partitions. Every transaction must see that their sum is zero.
+func TestExec_TransactionsAreAtomicForEachOther(t *testing.T) {
+	const clients, accounts, moves = 3, 4, 200
+	var readAll []string
+	for i := range accounts {
+		readAll = append(readAll, fmt.Sprintf("INCRBY a%d 0", i))
+	}
+	h := harness.New(t, harness.Options{})
+	for range clients {
+		c := h.Connect()
+		t.Run("client", func(t *testing.T) {
+			t.Parallel()
+			c.T = t
+			rng := rand.New(rand.NewPCG(1, 2)) // the same for all clients, so that they conflict
+			for moved := 0; moved < moves; {
+				from := fmt.Sprint("a", rng.IntN(accounts))
+				to := fmt.Sprint("a", rng.IntN(accounts))
+				c.Want("+OK", "WATCH", from, to)
+				if reply := exec(c, "DECR "+from, "INCR "+to); !resptest.Match(reply, resptest.NilArray) {
+					resptest.Check(t, reply, []any{resptest.AnyInt, resptest.AnyInt})
+					moved++
+				}
+				if balances := resptest.Strings(exec(c, readAll...)); len(balances) != accounts ||
+					sumOf(t, balances) != 0 {
+					t.Fatalf("the balances are %v, want %d whose sum is 0", balances, accounts)
+				}
+			}
+		})
+	}
+}
+
+func sumOf(t *testing.T, numbers []string) (sum int) {
+	for _, number := range numbers {
+		n, err := strconv.Atoi(number)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sum += n
+	}
+	return sum
+}
+
+// A command locks all its keys before it touches the first one. So while it waits for the stripe of one key, it
+// holds the stripes that come earlier in the lock order.
+func TestMultiKeyCommands_AreAtomic(t *testing.T) {
+	h := harness.New(t, harness.Options{})
+	stripeOf := func(key string) *store.Stripe {
+		table := h.Engine.Partition([]byte(key)).Table
+		return table.Stripe(table.Hash([]byte(key)))
+	}
+	isLocked := func(key string) bool {
+		if !stripeOf(key).TryLock() {
+			return true
+		}
+		stripeOf(key).Unlock()
+		return false
+	}
+	first := h.KeyIn(0)
+	last := h.KeyIn(len(h.Engine.Present()) - 1)
+	c := h.Dial()
+	for _, command := range [][]string{{"MSET", last, "1", first, "1"}, {"MGET", last, first}, {"DEL", last, first}} {
+		stripeOf(last).Lock()
+		c.Send(command)
+		suite.Eventually(t, command[0]+" locks its other key", func() bool { return isLocked(first) })
+		stripeOf(last).Unlock()
+		c.WantNext(resptest.Any)
+	}
+}
+
+func TestExec_RepliesOfATransactionAreBounded(t *testing.T) {
+	const size = 600_000
+	c := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.OutputLimit = 1 << 20 }}).Connect()
+	c.SetLarge("k", size)
+	resptest.Check(t, exec(c, "MGET k k k k", "INCR n"), []any{"-ERR the values exceed output-limit...", 1})
+
+	// Small replies about large values are within the limit.
+	resptest.Check(t, exec(c, "STRLEN k", "EXISTS k", "STRLEN k", "GET n"), []any{size, 1, size, "1"})
+}
+
+// A data type works in every way in which a client can use it.
+func TestCollections_WorkEverywhere(t *testing.T) {
+	onPolicies(t, func(t *testing.T, h *harness.Harness) {
+		h.Connect().Pipelined(func(p *resptest.Pipeline) {
+			p.Want(2, "HSET h a 1 b 2")
+			p.Want("2", "HGET h b")
+			p.Want(nil, "HGET h c")
+			p.Want("+hash", "TYPE h")
+		})
+		h.Connect().Pipelined(func(p *resptest.Pipeline) {
+			p.Want("+OK", "SET s x")
+			p.Want("-WRONGTYPE...", "HGET s a")
+			p.Want("-WRONGTYPE...", "HSET s a 1")
+			p.Want("-WRONGTYPE...", "GET h")
+			p.Want("-WRONGTYPE...", "INCR h")
+		})
+		h.Connect().Pipelined(func(p *resptest.Pipeline) {
+			p.Want("+OK", "MULTI")
+			p.Want("+QUEUED", "HSET h a 3")
+			p.Want("+QUEUED", "HGET h a")
+			p.Want("+QUEUED", "HGET s a")
+			p.Want([]any{0, "3", "-WRONGTYPE..."}, "EXEC")
+		})
+		h.Connect().Pipelined(func(p *resptest.Pipeline) {
+			p.Want("4", `EVAL "redis.call('hset', 'h', 'a', 4) return redis.call('hget', 'h', 'a')" 0`)
+			p.Want("4", "HGET h a")
+		})
+		h.Connect().Pipelined(func(p *resptest.Pipeline) {
+			p.Want(1, "PEXPIRE h 100000")
+			p.Want(1, "HSET h c 1")
+			p.Want(1, "EXPIRE h -1")
+			p.Want(nil, "HGET h a")
+			p.Want(0, "DEL h")
+		})
+	})
+}

@@ -1,0 +1,228 @@
+package harness
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/prakashpandey/vegadb/internal/base/config"
+	"github.com/prakashpandey/vegadb/internal/base/vfs"
+	"github.com/prakashpandey/vegadb/internal/cluster/status"
+	"github.com/prakashpandey/vegadb/internal/engine"
+	"github.com/prakashpandey/vegadb/internal/node"
+	"github.com/prakashpandey/vegadb/internal/request"
+	"github.com/prakashpandey/vegadb/internal/server"
+	"github.com/prakashpandey/vegadb/internal/server/local"
+	"github.com/prakashpandey/vegadb/internal/storage/store"
+	"github.com/prakashpandey/vegadb/internal/storage/wal"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/suite"
+	"github.com/prakashpandey/vegadb/internal/types"
+)
+
+// Timeout limits each wait for something that should happen immediately.
+const Timeout = time.Minute
+
+// PrefetchBytes is the amount of data above which the engine prefetches the keys of a pipeline.
+const PrefetchBytes = 4 << 20
+
+// Harness is a node with its engine and its front ends.
+type Harness struct {
+	T      testing.TB
+	Node   *node.Node
+	Engine *engine.Engine
+	// Server has the front ends and the state of their sessions. The harness never starts it.
+	Server *server.Server
+	// Clock is the node's wall clock. It is nil in a [Cluster], which uses time.Now.
+	Clock *Clock
+	// RedisCluster makes Connect return clients of the Redis Cluster port.
+	RedisCluster bool
+	// UsersFile is the path of the users file, if the test has set one up.
+	UsersFile string
+}
+
+// Options configure a Harness. The zero value is a standalone in-memory node with 8 partitions.
+type Options struct {
+	Dir          string // "": in memory
+	FS           vfs.FS
+	Policy       wal.SyncPolicy
+	SegmentBytes int64 // of the log; 0: 4 MiB
+	Settings     func(*config.Server)
+	Server       func(*server.Options)
+	Peer         *Peer // if set, it stands in for Raft
+}
+
+// Policies returns options for each way in which a node keeps data. Each has its own path for replies.
+func Policies() map[string]Options {
+	return map[string]Options{
+		"in-memory": {},
+		"always":    {Dir: "data", FS: vfs.NewMem(), Policy: wal.Always},
+		"everysec":  {Dir: "data", FS: vfs.NewMem(), Policy: wal.EverySec},
+	}
+}
+
+func (o Options) settings() config.Server {
+	settings := config.Default()
+	settings.ACLPasswordHash = config.HashSHA256 // PBKDF2 would take most of a second for each login
+	settings.Partitions = 8
+	if o.Settings != nil {
+		o.Settings(&settings)
+	}
+	return settings
+}
+
+func (o Options) nodeOptions(t testing.TB) node.Options {
+	settings := o.settings()
+	return node.Options{
+		Commands:        types.Table(),
+		Machine:         node.Machine{FS: o.FS},
+		Dir:             o.Dir,
+		Partitions:      settings.Partitions,
+		Durability:      o.Policy,
+		MemoryLimit:     settings.MemoryLimit,
+		LogSegmentBytes: cmp.Or(o.SegmentBytes, 4<<20),
+		MaxRecordBytes:  1 << 20,
+		LogQueueBytes:   4 << 20,
+		OnFatal:         func(err error) { t.Errorf("the node has failed: %v", err) },
+	}
+}
+
+// New opens a node, and closes it when the test ends.
+func New(t testing.TB, o Options) *Harness {
+	t.Helper()
+	h := &Harness{T: t, Clock: NewClock(), RedisCluster: o.Peer != nil}
+	options := o.nodeOptions(t)
+	options.Clock = h.Clock.Now
+	h.open(options)
+	h.load()
+	h.assemble(o, h.Clock.Now)
+	return h
+}
+
+// Cluster opens three nodes that run Raft on the test's network, with disks in memory, and waits until they
+// have settled. If listen is not nil, it starts each server and returns its two client addresses.
+func Cluster(t testing.TB, o Options, listen func(*Harness) (client, redisCluster string)) (nodes [3]*Harness) {
+	t.Helper()
+	o.Dir = "data"
+	o.SegmentBytes = 1 << 20
+	for i := range nodes {
+		options := o.nodeOptions(t)
+		options.Machine = node.Machine{FS: vfs.NewMem(), Network: bubble.Network(t)}
+		options.Cluster = &node.ClusterOptions{PeerAddr: "127.0.0.1:0", Replicas: len(nodes), Version: "test"}
+		if i > 0 {
+			options.Cluster.Join = []string{nodes[0].Node.Network().PeerAddr()}
+			options.Partitions = 0
+		}
+		h := &Harness{T: t}
+		h.open(options)
+		h.assemble(o, time.Now)
+		client := fmt.Sprint("127.0.0.1:", 10+i) // nothing listens there
+		redisCluster := fmt.Sprint("127.0.0.1:", 20+i)
+		if listen != nil {
+			client, redisCluster = listen(h)
+		}
+		h.Node.Network().Advertise(client, redisCluster, "")
+		h.load()
+		nodes[i] = h
+	}
+	for _, h := range slices.Backward(nodes[:]) {
+		suite.EventuallySucceeds(t, func() error {
+			return status.Converged(h.Node.Status().ClusterStatus(t.Context()))
+		})
+	}
+	return nodes
+}
+
+func (h *Harness) open(options node.Options) {
+	n, err := node.Open(options)
+	if err != nil {
+		h.T.Fatal(err)
+	}
+	h.Node = n
+	h.T.Cleanup(func() {
+		if err := n.Close(); err != nil {
+			h.T.Errorf("closing the node: %v", err)
+		}
+	})
+}
+
+func (h *Harness) load() {
+	if err := h.Node.Load(h.T.Context()); err != nil {
+		h.T.Fatal(err)
+	}
+}
+
+// assemble creates the engine and the front ends.
+func (h *Harness) assemble(o Options, clock func() time.Time) {
+	n := h.Node
+	options := server.Options{
+		Network:  bubble.Network(h.T),
+		Commands: types.Table(),
+		Live:     config.NewLive(o.settings()),
+		Clock:    clock,
+		Logger:   slog.New(slog.DiscardHandler),
+		Version:  "test",
+		Facts:    func() any { return n.Status().Stats() },
+		Local:    local.New(n, n.PartitionSet().Reader, n.TopologyCache()),
+		NewEngine: func(env request.Environment) request.Engine {
+			h.Engine = engine.New(n, env)
+			return h.Engine
+		},
+	}
+	if p := o.Peer; p != nil {
+		p.Node = n
+		options.Local = local.New(p, p, p)
+		options.NewEngine = func(env request.Environment) request.Engine {
+			h.Engine = engine.New(p, env)
+			h.Engine.Submitter = p
+			h.Engine.Leadership = p
+			return h.Engine
+		}
+	}
+	if o.Server != nil {
+		o.Server(&options)
+	}
+	h.Server = server.New(options)
+	h.T.Cleanup(func() {
+		h.Server.Cancel()
+		h.Server.Background.Wait()
+		h.Server.Hub.Close()
+		h.Engine.Close()
+	})
+}
+
+// Preload puts a string of zeros into the table, bypassing the engine and the log.
+func (h *Harness) Preload(key string, size int) {
+	table := h.Engine.Partition([]byte(key)).Table
+	hash := table.Hash([]byte(key))
+	stripe := table.Stripe(hash)
+	stripe.Lock()
+	defer stripe.Unlock()
+	stripe.Put(hash, []byte(key), make([]byte, size), store.Meta{Version: 1})
+}
+
+// KeyIn returns a key of a partition.
+func (h *Harness) KeyIn(partition int) string {
+	for i := range 1 << 16 {
+		if key := fmt.Sprint("k", i); h.Engine.Partition([]byte(key)).Number == partition {
+			return key
+		}
+	}
+	h.T.Fatalf("found no key of partition %d", partition)
+	return ""
+}
+
+// AwaitBlocked waits until exactly n clients are blocked.
+func (h *Harness) AwaitBlocked(n int64) {
+	h.T.Helper()
+	suite.Eventually(h.T, fmt.Sprint(n, " blocked clients"), func() bool { return h.Server.BlockedClients.Load() == n })
+}
+
+// AwaitScripts waits until exactly n scripts are running.
+func (h *Harness) AwaitScripts(n int) {
+	h.T.Helper()
+	suite.Eventually(h.T, fmt.Sprint(n, " running scripts"), func() bool { return h.Engine.Running.Len() == n })
+}

@@ -1,0 +1,213 @@
+package harness
+
+import (
+	"encoding/binary"
+	"testing"
+
+	"github.com/prakashpandey/vegadb/internal/protocol/wire"
+)
+
+// ConnectNative opens a session that has shaken hands.
+func (h *Harness) ConnectNative() *Conn {
+	c := h.Connect()
+	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
+	c.Exchange(string(hello.Append(nil)))
+	return c
+}
+
+// Frame returns the frame of a request.
+func Frame(id uint32, op wire.Op, opFlags uint8, body []byte) []byte {
+	req := wire.Request{Op: op, OpFlags: opFlags, ID: id, Body: body}
+	return req.Append(nil)
+}
+
+// Command is the request of a COMMAND.
+func Command(flags uint8, version uint8, args ...string) wire.Request {
+	body := wire.BeginCommand(nil, version)
+	for _, arg := range args {
+		body = wire.AppendSized(body, arg)
+	}
+	wire.FinishCommand(body, 0, len(args))
+	return wire.Request{Op: wire.OpCommand, OpFlags: flags, Body: body}
+}
+
+// KeysBody returns the body of a GETBATCH.
+func KeysBody(keys ...string) []byte {
+	body := wire.BeginBatch(nil)
+	for _, k := range keys {
+		body = wire.AppendSized(body, k)
+	}
+	wire.FinishBatch(body, 0, len(keys))
+	return body
+}
+
+// WriteItem is one write of a batch.
+type WriteItem struct {
+	Op    wire.Op
+	Flags uint8
+	Body  []byte
+}
+
+// WriteBatchBody returns the body of a WRITEBATCH.
+func WriteBatchBody(items ...WriteItem) []byte {
+	body := wire.BeginBatch(nil)
+	for _, item := range items {
+		start := len(body)
+		body = append(wire.BeginWriteItem(body, item.Op, item.Flags), item.Body...)
+		wire.FinishWriteItem(body, start)
+	}
+	wire.FinishBatch(body, 0, len(items))
+	return body
+}
+
+// Numbered returns a COMMAND with a sequence number of a session. Equal numbers are repetitions. The clock
+// must not move between them.
+func (c *Conn) Numbered(sequence uint64, args ...string) wire.Request {
+	req := Command(0, 2, args...)
+	req.Flags = wire.FlagSession
+	req.Sequence = sequence
+	binary.BigEndian.PutUint64(req.Session[:], uint64(c.Harness.Clock.Now().UnixMilli()))
+	return req
+}
+
+// RoundTrip sends one request and returns its reply, whose body is a copy.
+func (c *Conn) RoundTrip(req wire.Request) (reply wire.Response) {
+	c.T.Helper()
+	c.lastID++
+	req.ID = c.lastID
+	out := c.Exchange(string(req.Append(nil)))
+	frame, n, err := wire.ParseFrame([]byte(out), c.Harness.Server.Limits.MaxFrame)
+	if err != nil || n != len(out) {
+		c.T.Fatalf("%v: %d bytes of output are not one frame: %v", req.Op, len(out), err)
+	}
+	if err := reply.Decode(frame); err != nil || reply.ID != req.ID {
+		c.T.Fatalf("the reply to %v is %+v, %v, want one with ID %d", req.Op, reply, err, req.ID)
+	}
+	c.LargestReply = max(c.LargestReply, n)
+	return reply
+}
+
+// Call sends one request without header fields.
+func (c *Conn) Call(op wire.Op, flags uint8, body []byte) wire.Response {
+	c.T.Helper()
+	return c.RoundTrip(wire.Request{Op: op, OpFlags: flags, Body: body})
+}
+
+// Put sets a key.
+func (c *Conn) Put(key, value string) wire.Response {
+	c.T.Helper()
+	return c.Call(wire.OpPut, 0, wire.AppendPut(nil, 0, key, value, 0, 0))
+}
+
+// TryRequest sends a native request, and returns the replies that are ready without waiting.
+func (c *Conn) TryRequest(req wire.Request) []wire.Response {
+	c.T.Helper()
+	c.lastID++
+	req.ID = c.lastID
+	c.Session.Input(req.Append(nil))
+	c.Poll()
+	return c.Frames()
+}
+
+// Frames parses the output of a native session.
+func (c *Conn) Frames() (replies []wire.Response) {
+	c.T.Helper()
+	out := []byte(c.Take())
+	for len(out) > 0 {
+		frame, n, err := wire.ParseFrame(out, c.Harness.Server.Limits.MaxFrame)
+		if err != nil || n == 0 {
+			c.T.Fatalf("%d bytes of output are no frame: %v", len(out), err)
+		}
+		var r wire.Response
+		if err := r.Decode(frame); err != nil {
+			c.T.Fatal(err)
+		}
+		replies = append(replies, r)
+		out = out[n:]
+	}
+	return replies
+}
+
+// One expects exactly one reply.
+func (c *Conn) One(replies []wire.Response) wire.Response {
+	c.T.Helper()
+	if len(replies) != 1 {
+		c.T.Fatalf("%d replies, want one: %+v", len(replies), replies)
+	}
+	return replies[0]
+}
+
+// ScanAll walks a whole scan and says how often each key came.
+func (c *Conn) ScanAll(flags uint8, prefix string, limit uint32) map[string]int {
+	c.T.Helper()
+	seen := map[string]int{}
+	for cursor := uint64(0); ; {
+		r := c.Call(wire.OpScan, flags, wire.AppendScan(nil, cursor, limit, prefix))
+		var page wire.ScanPage
+		if err := page.Decode(flags, r.Body); err != nil || r.Status != wire.OK {
+			c.T.Fatalf("page at %d: %v, %v %s", cursor, err, r.Status, r.Body)
+		}
+		var e wire.ScanEntry
+		for {
+			ok, err := page.Next(&e)
+			if err != nil {
+				c.T.Fatal(err)
+			}
+			if !ok {
+				break
+			}
+			seen[string(e.Key)]++
+		}
+		if cursor = page.NextCursor; cursor == 0 {
+			return seen
+		}
+	}
+}
+
+// WantReply checks status and body of a reply.
+func WantReply(t *testing.T, what string, r wire.Response, status wire.Status, body string) {
+	t.Helper()
+	if r.Status != status || (status < 16 && string(r.Body) != body) {
+		t.Errorf("%s: %v %q, want %v %q", what, r.Status, r.Body, status, body)
+	}
+}
+
+// ItemResults decodes the reply to a batch.
+func ItemResults(t *testing.T, r wire.Response) (all []wire.ItemResult) {
+	t.Helper()
+	var results wire.ItemResults
+	if err := results.Decode(r.Body); err != nil || r.Status != wire.OK {
+		t.Fatalf("the reply is %v %q (decoding error: %v), want OK with results", r.Status, r.Body, err)
+	}
+	for {
+		var item wire.ItemResult
+		ok, err := results.Next(&item)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !ok {
+			return all
+		}
+		all = append(all, item)
+	}
+}
+
+// ParseServerHello decodes the start of a native session's output.
+func ParseServerHello(t *testing.T, out string) (reply wire.ServerHello) {
+	t.Helper()
+	payload, n, err := wire.ParseHello([]byte(out))
+	if err != nil || n == 0 {
+		t.Fatalf("no hello in %q: %v", out, err)
+	}
+	if err := reply.Decode(payload); err != nil {
+		t.Fatal(err)
+	}
+	return reply
+}
+
+// OnNativePolicies runs a test with a native connection under each durability.
+func OnNativePolicies(t *testing.T, test func(t *testing.T, c *Conn)) {
+	for name, o := range Policies() {
+		t.Run(name, func(t *testing.T) { test(t, New(t, o).ConnectNative()) })
+	}
+}
