@@ -4,90 +4,125 @@ package faults
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"testing"
 	"time"
 
+	"github.com/prakashpandey/vegadb/client"
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// A wrong MTU somewhere: heartbeats pass, entries do not.
+// With a wrong MTU, a node's heartbeats arrive but its large log entries do not. It looks healthy, yet cannot commit
+// as a leader. It must give up its partitions, and take them back less and less often.
 func TestMTU_NodeWhoseLargePacketsVanishGetsNoLeadershipBack(t *testing.T) {
 	t.Parallel()
-	const largest, valueBytes = 4 << 10, 16 << 10
+	// A preferred leader that wants its partitions gets them within this time.
+	const handBackTime = 3 * time.Second
+
+	f := startWrongMTU(t)
+	f.writeLargeValues()
+	f.awaitNoLeadership()
+
+	comebacks := 0
+	watchUntil := time.Now().Add(2 * handBackTime)
+	for time.Now().Before(watchUntil) {
+		f.writeLargeValues()
+		led := f.partitionsLed()
+		if led == 0 {
+			continue
+		}
+		f.cluster.Event("the node leads %d partitions again", led)
+		comebacks++
+		// Each backoff that has ended allows one comeback. The current one stands for an election that the node may
+		// win on a busy machine.
+		elapsed := time.Since(f.began)
+		if allowed := backoffsWithin(elapsed); comebacks > allowed {
+			t.Fatalf("the node got partitions back %d times in %v, want at most %d", comebacks, elapsed, allowed)
+		}
+		watchUntil = time.Now().Add(4 * handBackTime)
+		f.awaitNoLeadership()
+	}
+}
+
+// backoffsWithin returns how many backoffs a node can have started. After each failure as a leader, it declines to
+// lead for twice as long as before.
+func backoffsWithin(elapsed time.Duration) (count int) {
+	const (
+		timeToNotice = 3 * time.Second // that it cannot commit
+		firstBackoff = 10 * time.Second
+	)
+	for backoff := firstBackoff; elapsed > 0; backoff *= 2 {
+		elapsed -= timeToNotice + backoff
+		count++
+	}
+	return count
+}
+
+// largestPacket is the size above which the packets of the faulty node are lost.
+const largestPacket = 4 << 10
+
+// wrongMTU is a cluster of three nodes, one of which cannot send large packets.
+type wrongMTU struct {
+	t       *testing.T
+	cluster *clustertest.Cluster
+	client  *client.Client
+	nodeID  string // of the faulty node
+	began   time.Time
+}
+
+func startWrongMTU(t *testing.T) *wrongMTU {
 	options := three
 	options.Server = *older
 	c := clustertest.Start(t, options)
-	bad := c.Node(1)
-	began := time.Now()
-	for _, to := range c.Others(bad) {
-		c.Link(bad, to).Swallow(largest)
-	}
-	c.Event("large packets of %s vanish", bad)
-	cl := c.Client(t)
-	value := bytes.Repeat([]byte("v"), valueBytes)
-	round := func() (longest time.Duration) {
-		for i := range 4 * options.Nodes * 8 {
-			ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
-			began := time.Now()
-			_, err := cl.Put(ctx, fmt.Sprint("key-", i), value)
-			cancel()
-			if err != nil {
-				c.Event("put: %v", err) // by then another node should lead the partition
-			}
-			longest = max(longest, time.Since(began))
-		}
-		return longest
-	}
-	c.Event("the first writes took up to %v", round())
-	id, err := bad.ID()
+	faulty := c.Node(1)
+	id, err := faulty.ID()
 	if err != nil {
 		t.Fatal(err)
 	}
-	leads := func() (n int) {
-		s, err := c.Status(within(t))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, p := range s.Partitions {
-			if p.Leader == id {
-				n++
-			}
-		}
-		return n
+	for _, peer := range c.Others(faulty) {
+		c.Link(faulty, peer).Swallow(largestPacket)
 	}
-	lost := func() error {
-		if n := leads(); n > 0 {
-			round() // only a write shows a leader that it cannot commit
-			return fmt.Errorf("it leads %d partitions", n)
+	c.Event("large packets of %s vanish", faulty)
+	return &wrongMTU{t: t, cluster: c, nodeID: id, began: time.Now(), client: c.Client(t)}
+}
+
+// writeLargeValues writes to all partitions. Only a write shows a leader that it cannot commit, so some may fail.
+func (f *wrongMTU) writeLargeValues() {
+	const keys = 96
+	value := bytes.Repeat([]byte("v"), 4*largestPacket)
+	for i := range keys {
+		if _, err := f.client.Put(within(f.t), fmt.Sprint("key-", i), value); err != nil {
+			f.cluster.Event("put: %v", err)
 		}
-		return nil
 	}
-	if err := clustertest.Poll(within(t), lost); err != nil {
-		t.Fatal(err)
+}
+
+// partitionsLed returns the number of partitions that the faulty node leads.
+func (f *wrongMTU) partitionsLed() (led int) {
+	status, err := f.cluster.Status(within(f.t))
+	if err != nil {
+		f.t.Fatal(err)
 	}
-	// Leaderships are handed to the preferred nodes within three seconds, if those want them. The node needs 3 s to notice the fault, and then
-	// wants none for 10 s, the next time for 20 s, and so on. On a busy machine it may also win an election, once.
-	allowed := func() (n int) {
-		for left, pause := time.Since(began), 10*time.Second; left > 0; left, pause = left-3*time.Second-pause, 2*pause {
-			n++
+	for _, p := range status.Partitions {
+		if p.Leader == f.nodeID {
+			led++
 		}
-		return n
 	}
-	for won, end := 0, time.Now().Add(6*time.Second); time.Now().Before(end); {
-		longest := round()
-		n := leads()
-		if n == 0 {
-			continue
+	return led
+}
+
+// awaitNoLeadership writes until the faulty node leads no partition.
+func (f *wrongMTU) awaitNoLeadership() {
+	f.t.Helper()
+	err := clustertest.Poll(within(f.t), func() error {
+		led := f.partitionsLed()
+		if led == 0 {
+			return nil
 		}
-		c.Event("it leads %d partitions again, and a write took %v", n, longest)
-		if won++; won > allowed() {
-			t.Fatal("it gets partitions back again and again")
-		}
-		end = time.Now().Add(12 * time.Second)
-		if err := clustertest.Poll(within(t), lost); err != nil {
-			t.Fatal(err)
-		}
+		f.writeLargeValues()
+		return fmt.Errorf("the faulty node still leads %d partitions", led)
+	})
+	if err != nil {
+		f.t.Fatal(err)
 	}
 }

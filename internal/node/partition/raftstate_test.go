@@ -26,97 +26,160 @@ var (
 	emptyStatus    = &raftgroup.Status{Term: 3, Conf: raftgroup.Among()}
 )
 
-func TestReadState_EachLevelHasItsConditions(t *testing.T) {
-	for _, c := range []struct {
-		name   string
-		is     func(r *RaftState)
-		level  wire.Consistency
-		arg    uint64
-		unled  func() bool
-		answer readAnswer
-		grant  ReadGrant // with readNow but for its mark
-	}{
-		{"a follower", func(r *RaftState) { r.SetStatus(followerStatus) }, wire.Linearizable, noArg, unled, readNotLeader, ReadGrant{}},
-		{"a leader", func(r *RaftState) { r.SetStatus(leaderStatus) }, wire.Linearizable, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable}},
-		{"one that hands over", func(r *RaftState) { r.BeginTransfer(readTime) }, wire.Linearizable, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable}},
-		{"one that has handed over, and it is known to whom", func(r *RaftState) { r.BeginTransfer(readTime) }, wire.Linearizable, noArg, led, readNotLeader, ReadGrant{}},
-		{"one that handed over long ago", func(r *RaftState) { r.BeginTransfer(readTime - 1) }, wire.Linearizable, noArg, unled, readNotLeader, ReadGrant{}},
-		{"a leader without a lease", func(r *RaftState) { r.SetStatus(leaderStatus) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
-		{"a leader with a lease", func(r *RaftState) { r.SetStatus(leaderStatus); r.SetLease(readTime + leaseMarginMs + 1) }, wire.Lease, noArg, unled, readNow, ReadGrant{Recheck: true, Level: wire.Lease}},
-		{"a lease that is about to end", func(r *RaftState) { r.SetStatus(leaderStatus); r.SetLease(readTime + leaseMarginMs) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
-		{"a lease that was given up", func(r *RaftState) { r.SetStatus(leaderStatus); r.SetLease(readTime * 2); r.SetLease(0) }, wire.Lease, noArg, unled, readWait, ReadGrant{Wait: true, Level: wire.Linearizable, lease: true}},
-		{"a follower's own", func(r *RaftState) { r.SetStatus(followerStatus) }, wire.Local, noArg, unled, readNow, ReadGrant{Recheck: true, Level: wire.Local}},
-		{"one that is empty", func(r *RaftState) { r.SetStatus(emptyStatus) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
-		{"one that has begun empty", func(r *RaftState) { r.Start(0, &raftgroup.Configuration{}, 0) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
-		{"one that is about to install a snapshot", func(r *RaftState) { r.SetStatus(&raftgroup.Status{Conf: oneVoter, Installing: true}) }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
-		{"one that is being replaced", func(r *RaftState) { r.SetStatus(followerStatus); r.BeginReplace() }, wire.Local, noArg, unled, readNotHere, ReadGrant{}},
-		{"one that has what the client has seen", func(r *RaftState) { r.Start(7, &raftgroup.Configuration{Voters: []uint64{1}}, 0) }, wire.SessionReads, 7, unled, readNow, ReadGrant{Recheck: true, Level: wire.SessionReads}},
-		{"one that has not", func(r *RaftState) { r.Start(6, &raftgroup.Configuration{Voters: []uint64{1}}, 0) }, wire.SessionReads, 7, unled, readWait, ReadGrant{Wait: true, Level: wire.SessionReads, mark: 7}},
-		{"one of an unknown age", func(r *RaftState) { r.SetStatus(followerStatus) }, wire.Bounded, 1 << 40, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
-		{"one that is fresh enough", func(r *RaftState) { r.SetStatus(followerStatus); r.shared.SetFresh(readTime - 50) }, wire.Bounded, 50, unled, readNow, ReadGrant{Recheck: true, Level: wire.Bounded}},
-		{"one that is not", func(r *RaftState) { r.SetStatus(followerStatus); r.shared.SetFresh(readTime - 51) }, wire.Bounded, 50, unled, readWait, ReadGrant{Wait: true, Level: wire.Bounded}},
-	} {
-		var r RaftState
-		r.nowMs = atReadTime
-		r.leaderUnknown = c.unled
-		c.is(&r)
-		answer, g := r.Begin(c.level, c.arg)
-		if answer == readNow {
-			g.mark = 0
-		}
-		if answer != c.answer || g != c.grant {
-			t.Errorf("%s: Begin(%v) = %d, %+v; want %d, %+v", c.name, c.level, answer, g, c.answer, c.grant)
-		}
+// stateWith returns the state of a replica that knows of no other leader. Its clock stands at readTime.
+func stateWith(status *raftgroup.Status) *RaftState {
+	r := &RaftState{nowMs: atReadTime, leaderUnknown: unled}
+	if status != nil {
+		r.SetStatus(status)
 	}
+	return r
+}
+
+func leaderWithLease(until int64) *RaftState {
+	r := stateWith(leaderStatus)
+	r.SetLease(until)
+	return r
+}
+
+// readOutcome has the results of RaftState.Begin.
+type readOutcome struct {
+	answer readAnswer
+	grant  ReadGrant
+}
+
+func readsNow(level wire.Consistency) readOutcome {
+	return readOutcome{readNow, ReadGrant{Recheck: true, Level: level}}
+}
+
+func waitsFor(level wire.Consistency) readOutcome {
+	return readOutcome{readWait, ReadGrant{Wait: true, Level: level}}
+}
+
+func checkBegin(t *testing.T, r *RaftState, level wire.Consistency, arg uint64, want readOutcome) {
+	t.Helper()
+	answer, grant := r.Begin(level, arg)
+	if answer == readNow {
+		grant.mark = 0 // only End uses it
+	}
+	if got := (readOutcome{answer, grant}); got != want {
+		t.Errorf("Begin(%v, %d) = %+v, want %+v", level, arg, got, want)
+	}
+}
+
+func TestReadState_EachLevelHasItsConditions(t *testing.T) {
+	notLeader := readOutcome{answer: readNotLeader}
+	notHere := readOutcome{answer: readNotHere}
+
+	t.Run("linearizable needs the leader", func(t *testing.T) {
+		checkBegin(t, stateWith(followerStatus), wire.Linearizable, noArg, notLeader)
+		checkBegin(t, stateWith(leaderStatus), wire.Linearizable, noArg, waitsFor(wire.Linearizable))
+	})
+
+	t.Run("linearizable waits during a leader transfer", func(t *testing.T) {
+		r := stateWith(nil)
+		r.BeginTransfer(readTime)
+		checkBegin(t, r, wire.Linearizable, noArg, waitsFor(wire.Linearizable))
+		r.leaderUnknown = led
+		checkBegin(t, r, wire.Linearizable, noArg, notLeader)
+
+		overdue := stateWith(nil)
+		overdue.BeginTransfer(readTime - 1)
+		checkBegin(t, overdue, wire.Linearizable, noArg, notLeader)
+	})
+
+	t.Run("lease needs more time left than the margin", func(t *testing.T) {
+		renews := waitsFor(wire.Linearizable)
+		renews.grant.lease = true
+		checkBegin(t, stateWith(leaderStatus), wire.Lease, noArg, renews)
+		checkBegin(t, leaderWithLease(readTime+leaseMarginMs), wire.Lease, noArg, renews)
+		checkBegin(t, leaderWithLease(readTime+leaseMarginMs+1), wire.Lease, noArg, readsNow(wire.Lease))
+
+		givenUp := leaderWithLease(2 * readTime)
+		givenUp.SetLease(0)
+		checkBegin(t, givenUp, wire.Lease, noArg, renews)
+	})
+
+	t.Run("local needs a replica with data", func(t *testing.T) {
+		checkBegin(t, stateWith(followerStatus), wire.Local, noArg, readsNow(wire.Local))
+		checkBegin(t, stateWith(emptyStatus), wire.Local, noArg, notHere)
+		checkBegin(t, stateWith(&raftgroup.Status{Conf: oneVoter, Installing: true}), wire.Local, noArg, notHere)
+
+		startedEmpty := stateWith(nil)
+		startedEmpty.Start(0, &raftgroup.Configuration{}, 0)
+		checkBegin(t, startedEmpty, wire.Local, noArg, notHere)
+
+		replaced := stateWith(followerStatus)
+		replaced.BeginReplace()
+		checkBegin(t, replaced, wire.Local, noArg, notHere)
+	})
+
+	t.Run("session needs the index that the client has seen", func(t *testing.T) {
+		const applied = 7
+		r := stateWith(nil)
+		r.Start(applied, &raftgroup.Configuration{Voters: []uint64{1}}, 0)
+		checkBegin(t, r, wire.SessionReads, applied, readsNow(wire.SessionReads))
+
+		catchesUp := waitsFor(wire.SessionReads)
+		catchesUp.grant.mark = applied + 1
+		checkBegin(t, r, wire.SessionReads, applied+1, catchesUp)
+	})
+
+	t.Run("bounded needs a known age within the bound", func(t *testing.T) {
+		const ageMs, anyAge = 50, 1 << 40
+		r := stateWith(followerStatus)
+		checkBegin(t, r, wire.Bounded, anyAge, waitsFor(wire.Bounded))
+		r.shared.SetFresh(readTime - ageMs)
+		checkBegin(t, r, wire.Bounded, ageMs, readsNow(wire.Bounded))
+		checkBegin(t, r, wire.Bounded, ageMs-1, waitsFor(wire.Bounded))
+	})
 }
 
 func TestReadState_ResultIsReturnedOnlyIfTheGrantStillHolds(t *testing.T) {
-	for _, c := range []struct {
-		level   wire.Consistency
-		name    string
-		happens func(r *RaftState)
-		want    readAnswer
-	}{
-		{wire.Lease, "nothing", func(*RaftState) {}, readNow},
-		{wire.Lease, "the lease is renewed", func(r *RaftState) { r.SetLease(3 * readTime) }, readNow},
-		{wire.Lease, "the lease is given up", func(r *RaftState) { r.SetLease(0) }, readNotLeader},
-		{wire.Lease, "leadership is lost", func(r *RaftState) { r.SetStatus(followerStatus) }, readNotLeader},
-		{wire.Lease, "leadership is lost and won again", func(r *RaftState) { r.SetStatus(&raftgroup.Status{Term: 5, Leads: true, Conf: oneVoter}) }, readNotLeader},
-		{wire.Local, "nothing", func(*RaftState) {}, readNow},
-		{wire.Local, "leadership is lost", func(r *RaftState) { r.SetStatus(followerStatus) }, readNow},
-		{wire.Local, "a snapshot begins to replace it", func(r *RaftState) { r.BeginReplace() }, readNotHere},
-		{wire.Local, "a snapshot has replaced it", func(r *RaftState) { r.BeginReplace(); r.SetStatus(followerStatus) }, readNotHere},
-		{wire.Local, "it is dropped", func(r *RaftState) { r.Drop() }, readNotHere},
-	} {
-		var r RaftState
-		r.nowMs = atReadTime
-		r.leaderUnknown = unled
-		r.SetStatus(leaderStatus)
-		r.SetLease(2 * readTime)
-		answer, g := r.Begin(c.level, noArg)
+	// check lets events happen to a leader during a read.
+	check := func(level wire.Consistency, want readAnswer, events ...func(*RaftState)) {
+		t.Helper()
+		r := leaderWithLease(2 * readTime)
+		answer, grant := r.Begin(level, noArg)
 		if answer != readNow {
-			t.Fatalf("Begin(%v) = %d, want readNow", c.level, answer)
+			t.Fatalf("Begin(%v) = %d, want readNow", level, answer)
 		}
-		c.happens(&r)
-		if got := r.End(g); got != c.want {
-			t.Errorf("%v, %s: %d, want %d", c.level, c.name, got, c.want)
+		for _, event := range events {
+			event(r)
+		}
+		if got := r.End(grant); got != want {
+			t.Errorf("End() at level %v = %d, want %d", level, got, want)
 		}
 	}
+	renewLease := func(r *RaftState) { r.SetLease(3 * readTime) }
+	giveUpLease := func(r *RaftState) { r.SetLease(0) }
+	follow := func(r *RaftState) { r.SetStatus(followerStatus) }
+	leadLaterTerm := func(r *RaftState) { r.SetStatus(&raftgroup.Status{Term: 5, Leads: true, Conf: oneVoter}) }
+	installSnapshot := func(r *RaftState) { r.BeginReplace() }
+	drop := func(r *RaftState) { r.Drop() }
+
+	check(wire.Lease, readNow)
+	check(wire.Lease, readNow, renewLease)
+	check(wire.Lease, readNotLeader, giveUpLease)
+	check(wire.Lease, readNotLeader, follow)
+	check(wire.Lease, readNotLeader, leadLaterTerm)
+
+	check(wire.Local, readNow)
+	check(wire.Local, readNow, follow)
+	check(wire.Local, readNotHere, installSnapshot)
+	check(wire.Local, readNotHere, installSnapshot, follow)
+	check(wire.Local, readNotHere, drop)
 }
 
 func TestReadState_ChecksOfAReadAllocateNothing(t *testing.T) {
-	var r RaftState
-	r.nowMs = atReadTime
-	r.leaderUnknown = unled
-	r.SetStatus(leaderStatus)
-	r.SetLease(2 * readTime)
+	r := leaderWithLease(2 * readTime)
 	r.shared.SetFresh(readTime)
 	for _, level := range []wire.Consistency{wire.Linearizable, wire.Lease, wire.SessionReads, wire.Bounded, wire.Local} {
-		if n := testing.AllocsPerRun(100, func() {
+		allocs := testing.AllocsPerRun(100, func() {
 			_, g := r.Begin(level, noArg)
 			r.End(g)
-		}); n != 0 {
-			t.Errorf("%v: %v allocations", level, n)
+		})
+		if allocs != 0 {
+			t.Errorf("a read at level %v makes %v allocations, want none", level, allocs)
 		}
 	}
 }
@@ -124,11 +187,7 @@ func TestReadState_ChecksOfAReadAllocateNothing(t *testing.T) {
 func BenchmarkReadState(b *testing.B) {
 	for _, level := range []wire.Consistency{wire.Lease, wire.Local} {
 		b.Run(fmt.Sprintf("level=%d", level), func(b *testing.B) {
-			var r RaftState
-			r.nowMs = atReadTime
-			r.leaderUnknown = unled
-			r.SetStatus(leaderStatus)
-			r.SetLease(2 * readTime)
+			r := leaderWithLease(2 * readTime)
 			b.ReportAllocs()
 			for b.Loop() {
 				_, g := r.Begin(level, noArg)

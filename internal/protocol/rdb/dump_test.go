@@ -3,11 +3,9 @@ package rdb
 import (
 	"bytes"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -18,173 +16,263 @@ func TestChecksum_IsThatOfRedis(t *testing.T) {
 	}
 }
 
-// text describes a value in one line.
-func text(v *Value) string {
-	names := [...]string{"string", "list", "set", "sorted", "hash", "stream"}
-	var parts []string
-	for _, e := range v.Elements {
-		s := string(e.Key)
-		switch v.Type {
-		case List:
-			s = string(e.Value)
-		case Sorted:
-			s += "=" + strconv.FormatFloat(e.Score, 'g', -1, 64)
-		case Hash:
-			s += "=" + string(e.Value)
-		}
-		if e.ExpireAt != 0 {
-			s += fmt.Sprintf("@%d", e.ExpireAt)
-		}
-		parts = append(parts, s)
+// formatValue describes a value in the notation of testdata/dumps.tsv, such as "hash f=v|n=4".
+func formatValue(v *Value) string {
+	switch v.Type {
+	case List:
+		return "list " + strings.Join(formatElements(v), "|")
+	case Set:
+		return "set " + joinSorted(formatElements(v))
+	case Hash:
+		return "hash " + joinSorted(formatElements(v))
+	case Sorted:
+		return "sorted " + strings.Join(formatElements(v), "|")
 	}
-	if v.Type == Set || v.Type == Hash || (v.Type == Sorted && len(v.Elements) == 2) { // no order
-		slices.Sort(parts)
+	if v.Stream != nil {
+		return "stream " + formatStream(v.Stream)
 	}
-	s := names[v.Type] + " " + string(v.Text) + strings.Join(parts, "|")
-	if v.Stream == nil {
-		return s
-	}
-	id := func(id StreamID) string { return fmt.Sprintf("%d-%d", id.Ms, id.Seq) }
-	for i, e := range v.Stream.Entries {
-		if i > 0 {
-			s += "|"
-		}
-		s += id(e.ID) + ":"
-		for i := 0; i < len(e.Fields); i += 2 {
-			if i > 0 {
-				s += ","
-			}
-			s += fmt.Sprintf("%s=%s", e.Fields[i], e.Fields[i+1])
-		}
-	}
-	s += fmt.Sprintf(" last %s deleted %s added %d", id(v.Stream.Last), id(v.Stream.MaxDeleted), v.Stream.Added)
-	for _, g := range v.Stream.Groups {
-		s += fmt.Sprintf("; group %s last %s read %d", g.Name, id(g.Last), g.Read)
-		for _, p := range g.Pending {
-			s += fmt.Sprintf(" %s:%s", g.Consumers[p.Consumer].Name, id(p.ID))
-		}
-	}
-	return s
+	return "string " + string(v.Text)
 }
 
-func TestDump_ReadsValuesOfRealServers(t *testing.T) {
+func joinSorted(elements []string) string {
+	slices.Sort(elements)
+	return strings.Join(elements, "|")
+}
+
+func formatElements(v *Value) (all []string) {
+	for _, e := range v.Elements {
+		var text string
+		switch v.Type {
+		case List:
+			text = string(e.Value)
+		case Set:
+			text = string(e.Key)
+		case Sorted:
+			text = fmt.Sprintf("%s=%g", e.Key, e.Score)
+		case Hash:
+			text = fmt.Sprintf("%s=%s", e.Key, e.Value)
+		}
+		if e.ExpireAt != 0 {
+			text += fmt.Sprintf("@%d", e.ExpireAt)
+		}
+		all = append(all, text)
+	}
+	return all
+}
+
+func formatStream(s *Stream) string {
+	id := func(id StreamID) string { return fmt.Sprintf("%d-%d", id.Ms, id.Seq) }
+	var entries []string
+	for _, e := range s.Entries {
+		var fields []string
+		for pair := range slices.Chunk(e.Fields, 2) {
+			fields = append(fields, fmt.Sprintf("%s=%s", pair[0], pair[1]))
+		}
+		entries = append(entries, id(e.ID)+":"+strings.Join(fields, ","))
+	}
+	text := strings.Join(entries, "|")
+	text += fmt.Sprintf(" last %s deleted %s added %d", id(s.Last), id(s.MaxDeleted), s.Added)
+	for _, g := range s.Groups {
+		text += fmt.Sprintf("; group %s last %s read %d", g.Name, id(g.Last), g.Read)
+		for _, p := range g.Pending {
+			text += fmt.Sprintf(" %s:%s", g.Consumers[p.Consumer].Name, id(p.ID))
+		}
+	}
+	return text
+}
+
+// sealedVersion is the RDB version of the payloads that these tests make up.
+const sealedVersion = 10
+
+// mustRestore decodes a payload of DUMP, and checks its value.
+func mustRestore(t *testing.T, payload []byte, want string) *Value {
+	t.Helper()
+	v, err := Restore(payload)
+	if err != nil {
+		t.Fatalf("Restore(%x) failed: %v", payload, err)
+	}
+	if got := formatValue(v); got != want {
+		t.Fatalf("Restore(%x) = %s, want %s", payload, got, want)
+	}
+	return v
+}
+
+// checkSkip checks that the decoder finds the end of a value without decoding it. raw starts with the type's code.
+func checkSkip(t *testing.T, raw []byte) {
+	t.Helper()
+	shape := shapeOf(raw[0])
+	d := decoder{b: raw[1:]}
+	d.skip(shape)
+	if d.err != nil || len(d.b) > 0 {
+		t.Errorf("skipping the shape %q left %d bytes and the error %v, want neither", shape, len(d.b), d.err)
+	}
+}
+
+// recordedDump is a reply of a real server to DUMP.
+type recordedDump struct {
+	server, value string
+	payload       []byte
+}
+
+func readRecordedDumps(t *testing.T) (dumps []recordedDump) {
 	file, err := os.ReadFile("testdata/dumps.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(file)) {
-		fields := strings.Split(strings.TrimSpace(line), "\t")
-		if len(fields) != 3 {
+		if strings.HasPrefix(line, "#") {
 			continue
 		}
-		payload, err := hex.DecodeString(fields[2])
+		columns := strings.Split(strings.TrimSpace(line), "\t")
+		if len(columns) != 3 {
+			t.Fatalf("the line %q has %d columns, want 3", line, len(columns))
+		}
+		payload, err := hex.DecodeString(columns[2])
 		if err != nil {
 			t.Fatal(err)
 		}
-		v, err := Restore(payload)
-		if err != nil {
-			t.Errorf("Restore of %s %s failed: %v", fields[0], fields[1], err)
-			continue
-		}
-		if got := text(v); got != fields[1] {
-			t.Errorf("%s: %s, want %s", fields[0], got, fields[1])
-		}
-		if d := (&decoder{b: payload[1 : len(payload)-trailerBytes]}); !ends(d, payload[0]) {
-			t.Errorf("%s: the shape %q leaves %d bytes, %v", fields[1], shapeOf(payload[0]), len(d.b), d.err)
-		}
-		again, err := Restore(Dump(v))
-		if err != nil || text(again) != fields[1] {
-			t.Errorf("%s, %s: written and read again: %v", fields[0], fields[1], err)
-		}
-		for n := range payload { // cut anywhere, behind a correct checksum
-			if v, err := Restore(Seal(bytes.Clone(payload[:max(n-trailerBytes, 1)]), 10)); err == nil && n > trailerBytes && n < len(payload) {
-				t.Errorf("%s: cut at %d of %d bytes, it is %s", fields[1], n, len(payload), text(v))
+		dumps = append(dumps, recordedDump{server: columns[0], value: columns[1], payload: payload})
+	}
+	return dumps
+}
+
+func TestDump_ReadsValuesOfRealServers(t *testing.T) {
+	for _, dump := range readRecordedDumps(t) {
+		t.Run(fmt.Sprintf("%s/%.20s", dump.server, dump.value), func(t *testing.T) {
+			v := mustRestore(t, dump.payload, dump.value)
+			mustRestore(t, Dump(v), dump.value)
+
+			raw := dump.payload[:len(dump.payload)-trailerBytes]
+			checkSkip(t, raw)
+
+			// A truncated value is refused even if its checksum is correct.
+			for size := 1; size < len(raw); size++ {
+				if v, err := Restore(Seal(bytes.Clone(raw[:size]), sealedVersion)); err == nil {
+					t.Errorf("%d of %d bytes were restored as %s, want an error", size, len(raw), formatValue(v))
+				}
 			}
-		}
+		})
 	}
 }
 
-func TestFile_IsReadAsItWasWritten(t *testing.T) {
-	var file bytes.Buffer
-	w := NewWriter(&file)
-	values := []*Value{
-		{Text: []byte("v")},
-		{Type: Hash, Elements: []Element{{Key: []byte("f"), Value: []byte("v"), ExpireAt: 4e12}, {Key: []byte("g")}}},
-	}
-	for i, v := range values {
-		if err := w.Add(i, fmt.Append(nil, "key", i), int64(i)*5000, Dump(v)); err != nil {
+// fileEntry is a key in an RDB file.
+type fileEntry struct {
+	database int
+	key      string
+	expireAt int64
+	value    *Value
+}
+
+func writeEntries(t *testing.T, w *Writer, entries ...fileEntry) {
+	t.Helper()
+	for _, e := range entries {
+		if err := w.Add(e.database, []byte(e.key), e.expireAt, Dump(e.value)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
-	r, err := NewReader(bytes.NewReader(file.Bytes()))
+}
+
+func openFile(t *testing.T, file []byte) *Reader {
+	t.Helper()
+	r, err := NewReader(bytes.NewReader(file))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, v := range values {
-		if !r.Next() || string(r.Key) != fmt.Sprint("key", i) || r.Database != i || r.ExpireAt != int64(i)*5000 {
-			t.Errorf("key %d: %+v, %v", i, r, r.Err())
-			continue
-		}
-		if got, err := r.Value(); err != nil || text(got) != text(v) {
-			t.Errorf("key %d: %v, %v", i, got, err)
-		}
-		if again, err := Restore(Seal(bytes.Clone(r.Raw), timesVersion)); err != nil || text(again) != text(v) {
-			t.Errorf("the raw value of key %d: %v", i, err)
-		}
+	return r
+}
+
+func checkNextEntry(t *testing.T, r *Reader, want fileEntry) {
+	t.Helper()
+	if !r.Next() {
+		t.Fatalf("the file ends before the key %s, with the error %v", want.key, r.Err())
 	}
-	if r.Next() || r.Err() != nil {
-		t.Errorf("at the end: %v", r.Err())
+	if r.Database != want.database || string(r.Key) != want.key || r.ExpireAt != want.expireAt {
+		t.Errorf("got database %d, key %s and expiry %d, want %+v", r.Database, r.Key, r.ExpireAt, want)
 	}
-	for n := range file.Len() {
-		r, err := NewReader(bytes.NewReader(file.Bytes()[:n]))
-		for err == nil && r.Next() {
-		}
-		if err == nil && r.Err() == nil {
-			t.Errorf("cut at %d of %d bytes: no error", n, file.Len())
-		}
+	v, err := r.Value()
+	if err != nil {
+		t.Fatalf("decoding the value of %s: %v", want.key, err)
 	}
-	var other bytes.Buffer
-	w = NewValkeyWriter(&other)
-	if err := errors.Join(w.Add(0, []byte("h"), 0, Dump(values[1])), w.Close()); err != nil {
-		t.Fatal(err)
+	if got := formatValue(v); got != formatValue(want.value) {
+		t.Errorf("the value of %s is %s, want %s", want.key, got, formatValue(want.value))
 	}
-	if r, err = NewReader(&other); err != nil || !r.Valkey || !r.Next() || r.Raw[0] != codeHashValkey {
-		t.Errorf("for Valkey: %v, %+v", err, r)
-	} else if got, err := r.Value(); err != nil || text(got) != text(values[1]) {
-		t.Errorf("for Valkey: %v, %v", got, err)
+}
+
+// readToEnd returns the first error in a file.
+func readToEnd(file []byte) error {
+	r, err := NewReader(bytes.NewReader(file))
+	if err != nil {
+		return err
 	}
-	damaged := bytes.Clone(file.Bytes())
-	damaged[len(damaged)-12] ^= 1
-	r, _ = NewReader(bytes.NewReader(damaged))
 	for r.Next() {
 	}
-	if r.Err() == nil {
-		t.Error("damage is not found")
-	}
+	return r.Err()
 }
 
-// ends reports whether the value of a type ends where its shape says.
-func ends(d *decoder, code uint8) bool {
-	d.skip(shapeOf(code))
-	return d.err == nil && len(d.b) == 0
+func TestFile_IsReadAsItWasWritten(t *testing.T) {
+	fields := []Element{{Key: []byte("f"), Value: []byte("v"), ExpireAt: 4e12}, {Key: []byte("g")}}
+	hash := fileEntry{database: 1, key: "hash", expireAt: 5000, value: &Value{Type: Hash, Elements: fields}}
+	entries := []fileEntry{{key: "string", value: &Value{Text: []byte("v")}}, hash}
+	var written bytes.Buffer
+	writeEntries(t, NewWriter(&written), entries...)
+	file := written.Bytes()
+
+	t.Run("for Redis", func(t *testing.T) {
+		r := openFile(t, file)
+		for _, e := range entries {
+			checkNextEntry(t, r, e)
+			mustRestore(t, Seal(bytes.Clone(r.Raw), timesVersion), formatValue(e.value))
+		}
+		if more := r.Next(); more || r.Err() != nil {
+			t.Errorf("after the last key, Next() = %v with the error %v, want a clean end", more, r.Err())
+		}
+	})
+
+	// Valkey has its own encoding for hashes whose fields expire.
+	t.Run("for Valkey", func(t *testing.T) {
+		var written bytes.Buffer
+		writeEntries(t, NewValkeyWriter(&written), hash)
+		r := openFile(t, written.Bytes())
+		checkNextEntry(t, r, hash)
+		if !r.Valkey || r.Raw[0] != codeHashValkey {
+			t.Errorf("got Valkey = %v and the type %d, want true and %d", r.Valkey, r.Raw[0], codeHashValkey)
+		}
+	})
+
+	t.Run("truncated", func(t *testing.T) {
+		for size := range len(file) {
+			if readToEnd(file[:size]) == nil {
+				t.Errorf("%d of %d bytes were read without an error", size, len(file))
+			}
+		}
+	})
+
+	t.Run("damaged", func(t *testing.T) {
+		const endBytes = 9 // the end marker and the checksum
+		damaged := bytes.Clone(file)
+		damaged[len(file)-endBytes-3] ^= 1 // in the last field of the hash
+		if readToEnd(damaged) == nil {
+			t.Error("a file with a flipped bit was read without an error")
+		}
+	})
 }
 
+// Every value that Restore accepts survives another round trip, and can be skipped.
 func FuzzRestore(f *testing.F) {
-	f.Add(Dump(&Value{Type: Set, Elements: []Element{{Key: []byte("a")}}}))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if len(b) == 0 {
+	seed := Dump(&Value{Type: Set, Elements: []Element{{Key: []byte("a")}}})
+	f.Add(seed[:len(seed)-trailerBytes])
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		if len(raw) == 0 {
 			return
 		}
-		if v, err := Restore(Seal(bytes.Clone(b), 10)); err == nil {
-			if again, err := Restore(Dump(v)); err != nil || text(again) != text(v) {
-				t.Errorf("%s becomes %v, %v", text(v), again, err)
-			}
-			if !ends(&decoder{b: b[1:]}, b[0]) {
-				t.Errorf("%s has another shape than %q", text(v), shapeOf(b[0]))
-			}
+		v, err := Restore(Seal(bytes.Clone(raw), sealedVersion))
+		if err != nil {
+			return
 		}
+		mustRestore(t, Dump(v), formatValue(v))
+		checkSkip(t, raw)
 	})
 }

@@ -18,106 +18,234 @@ type records struct {
 
 func (s records) Read(_ context.Context, partition int, after uint64) (changelog.Page, error) {
 	page := changelog.Page{After: after, Last: after}
-	if all := s.all[partition]; after < uint64(len(all)) {
-		if all[after] == nil {
-			return page, &changelog.GapError{Partition: partition, After: after}
-		}
-		page.Last++
-		if batch := all[after].Batch; batch.ID != (changelog.BatchID{}) && batch.Members == nil {
-			page.Passed = batch.ID
-			return page, nil
-		}
-		page.Records = []changelog.Record{*all[after]}
-		page.Records[0].Index = page.Last
+	log := s.all[partition]
+	if after >= uint64(len(log)) {
+		return page, nil
+	}
+	if log[after] == gap {
+		return page, &changelog.GapError{Partition: partition, After: after}
+	}
+	page.Last++
+	record := *log[after]
+	record.Index = page.Last
+	if dropped := record.Batch.ID != (changelog.BatchID{}) && record.Batch.Members == nil; dropped {
+		page.Passed = record.Batch.ID
+	} else {
+		page.Records = []changelog.Record{record}
 	}
 	return page, nil
 }
 
+// gap stands for a record that is missing in a log.
+var gap *changelog.Record
+
+func writeAt(second int64) *changelog.Record { return &changelog.Record{Time: second * 1000} }
+
+// partAt is one partition's part of a batch across partitions.
+func partAt(second int64, batch changelog.Batch) *changelog.Record {
+	return &changelog.Record{Time: second * 1000, Batch: batch}
+}
+
+// splitAt creates partition 1.
+func splitAt(second int64) *changelog.Record {
+	return &changelog.Record{Time: second * 1000, Split: changelog.Split{Into: 1, At: 8192}}
+}
+
+// baseAt describes a base snapshot.
+type baseAt struct {
+	partition int
+	index     uint64
+	second    int64
+	passed    changelog.BatchID // the last batch that it includes
+	children  []int
+}
+
+// planCase is the history of a cluster, and the cut that restores it to a target.
+type planCase struct {
+	roots     int                   // the number of partitions before any split
+	logs      [][]*changelog.Record // by partition; the first record has index 1
+	bases     []baseAt
+	lastBatch changelog.BatchID
+	wantCut   string // "/partition:index,..."
+	wantGap   bool
+}
+
+func (c planCase) past() *Past {
+	past := &Past{Source: records{all: c.logs}}
+	past.Roots = c.roots
+	for _, base := range c.bases {
+		past.Bases = append(past.Bases, changelog.BaseSnapshot{
+			Cursor:   changelog.Cursor{Partition: base.partition, Index: base.index, Passed: base.passed},
+			Time:     base.second * 1000,
+			Created:  base.second * 1000,
+			Children: base.children,
+		})
+	}
+	for partition, log := range c.logs {
+		end := changelog.Cursor{Partition: partition, Index: uint64(len(log)), Passed: c.lastBatch}
+		past.Ends = append(past.Ends, end)
+	}
+	return past
+}
+
+func (c planCase) check(t *testing.T, past *Past, target Target) {
+	t.Helper()
+	plan, err := past.Plan(t.Context(), target)
+	if c.wantGap {
+		if _, isGap := errors.AsType[*changelog.GapError](err); !isGap {
+			t.Errorf("Plan() = %+v, %v, want a GapError", plan, err)
+		}
+		return
+	}
+	if err != nil {
+		t.Fatalf("Plan() failed: %v", err)
+	}
+	if got := plan.Cut.Text(""); got != c.wantCut {
+		t.Errorf("Plan() has the cut %s, want %s", got, c.wantCut)
+	}
+}
+
 func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
-	const second = 1000
-	write := func(at int64) *changelog.Record { return &changelog.Record{Time: at * second} }
-	part := func(at int64, b changelog.Batch) *changelog.Record {
-		return &changelog.Record{Time: at * second, Batch: b}
-	}
-	base := func(partition int, index uint64, at int64, passed changelog.BatchID, children ...int) changelog.BaseSnapshot {
-		cursor := changelog.Cursor{Partition: partition, Index: index, Passed: passed}
-		return changelog.BaseSnapshot{Cursor: cursor, Time: at * second, Created: at * second, Children: children}
-	}
+	target := At(time.Unix(20, 0))
+	// A cluster identifies a batch by its ID, and a single node by the indexes of its parts.
 	id := changelog.BatchID{Epoch: 1, Counter: 5}
-	none := changelog.BatchID{}
 	ofCluster := changelog.Batch{ID: id, Members: []changelog.Member{{Partition: 0}, {Partition: 1}}}
-	flush := changelog.Batch{ID: changelog.BatchID{Epoch: 1, Counter: 6}, Members: ofCluster.Members}
 	ofNode := changelog.Batch{Members: []changelog.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}}}
-	split := &changelog.Record{Time: 21 * second, Split: changelog.Split{Into: 1, At: 8192}}
-	for name, c := range map[string]struct {
-		roots   int
-		records [][]*changelog.Record
-		bases   []changelog.BaseSnapshot
-		passed  changelog.BatchID
-		want    string // the cut at second 20; "": a gap
-	}{
-		"a base snapshot has a part of a batch that ends much later": {2,
-			[][]*changelog.Record{{write(1), part(2, ofCluster), write(15)}, {write(16), write(30), part(60, ofCluster)}},
-			[]changelog.BaseSnapshot{base(0, 2, 2, id)}, id, "0:1,1:1"},
-		"the same on a single node": {2,
-			[][]*changelog.Record{{write(1), part(20, ofNode)}, {write(16), write(21), part(21, ofNode)}},
-			[]changelog.BaseSnapshot{base(0, 2, 20, none)}, none, "0:1,1:1"},
-		"the same after the clock was set back": {2,
-			[][]*changelog.Record{{write(50), part(52, ofNode), write(19)}, {write(50), write(51), part(52, ofNode)}},
-			[]changelog.BaseSnapshot{base(0, 3, 19, none)}, none, "0:0,1:0"},
-		"a partition without a base snapshot has only read in a later batch": {2,
-			[][]*changelog.Record{{write(1), part(30, ofCluster)}, {write(2), write(25), part(30, changelog.Batch{ID: id})}},
-			[]changelog.BaseSnapshot{base(0, 1, 1, none)}, id, "0:1,1:1"},
-		"a gap long after the target": {2,
-			[][]*changelog.Record{{write(1), write(30), nil, write(50)}, {write(2), write(31)}},
-			[]changelog.BaseSnapshot{base(0, 1, 1, none)}, none, "0:1,1:1"},
-		"a flush, a gap and a split after the target": {2,
-			[][]*changelog.Record{{part(1, ofCluster), part(30, flush), nil}, {part(1, ofCluster), part(30, flush)}, {nil}},
-			[]changelog.BaseSnapshot{base(0, 1, 1, id), base(1, 1, 1, id)}, flush.ID, "0:1,1:1"},
-		"a child's clock is behind its split": {1,
-			[][]*changelog.Record{{write(1), split}, {nil, nil, write(19)}},
-			[]changelog.BaseSnapshot{base(1, 3, 19, none)}, none, "0:1"},
-		"a child has no base snapshot": {1,
-			[][]*changelog.Record{{write(1), {Time: second, Split: split.Split}, write(3)}, {nil, nil, write(19), write(22)}},
-			[]changelog.BaseSnapshot{base(0, 3, 3, none, 1)}, none, "0:3,1:3"},
-		"a base snapshot is after the target": {1,
-			[][]*changelog.Record{{write(1), write(30)}}, []changelog.BaseSnapshot{base(0, 2, 30, none)}, none, "0:1"},
-		"a gap before the base snapshot": {1,
-			[][]*changelog.Record{{nil, write(2), write(3), write(30)}}, []changelog.BaseSnapshot{base(0, 2, 2, none)}, none, "0:3"},
-		"a gap after the base snapshot": {1,
-			[][]*changelog.Record{{write(1), nil, write(3), write(30)}}, []changelog.BaseSnapshot{base(0, 1, 1, none)}, none, ""},
+	onlyRead := changelog.Batch{ID: id}
+	flush := changelog.Batch{ID: changelog.BatchID{Epoch: 1, Counter: 6}, Members: ofCluster.Members}
+
+	for name, c := range map[string]planCase{
+		"a base snapshot has a part of a batch that ends much later": {
+			roots: 2,
+			logs: [][]*changelog.Record{
+				{writeAt(1), partAt(2, ofCluster), writeAt(15)},
+				{writeAt(16), writeAt(30), partAt(60, ofCluster)},
+			},
+			bases:     []baseAt{{partition: 0, index: 2, second: 2, passed: id}},
+			lastBatch: id,
+			wantCut:   "/0:1,1:1",
+		},
+		"the same on a single node": {
+			roots: 2,
+			logs: [][]*changelog.Record{
+				{writeAt(1), partAt(20, ofNode)},
+				{writeAt(16), writeAt(21), partAt(21, ofNode)},
+			},
+			bases:   []baseAt{{partition: 0, index: 2, second: 20}},
+			wantCut: "/0:1,1:1",
+		},
+		"the same after the clock was set back": {
+			roots: 2,
+			logs: [][]*changelog.Record{
+				{writeAt(50), partAt(52, ofNode), writeAt(19)},
+				{writeAt(50), writeAt(51), partAt(52, ofNode)},
+			},
+			bases:   []baseAt{{partition: 0, index: 3, second: 19}},
+			wantCut: "/0:0,1:0",
+		},
+		"a partition without a base snapshot has only read in a later batch": {
+			roots: 2,
+			logs: [][]*changelog.Record{
+				{writeAt(1), partAt(30, ofCluster)},
+				{writeAt(2), writeAt(25), partAt(30, onlyRead)},
+			},
+			bases:     []baseAt{{partition: 0, index: 1, second: 1}},
+			lastBatch: id,
+			wantCut:   "/0:1,1:1",
+		},
+		"a gap long after the target": {
+			roots: 2,
+			logs: [][]*changelog.Record{
+				{writeAt(1), writeAt(30), gap, writeAt(50)},
+				{writeAt(2), writeAt(31)},
+			},
+			bases:   []baseAt{{partition: 0, index: 1, second: 1}},
+			wantCut: "/0:1,1:1",
+		},
+		"a flush, a gap and a split after the target": {
+			roots: 2,
+			logs: [][]*changelog.Record{
+				{partAt(1, ofCluster), partAt(30, flush), gap},
+				{partAt(1, ofCluster), partAt(30, flush)},
+				{gap},
+			},
+			bases: []baseAt{
+				{partition: 0, index: 1, second: 1, passed: id},
+				{partition: 1, index: 1, second: 1, passed: id},
+			},
+			lastBatch: flush.ID,
+			wantCut:   "/0:1,1:1",
+		},
+		"a child's clock is behind its split": {
+			roots: 1,
+			logs: [][]*changelog.Record{
+				{writeAt(1), splitAt(21)},
+				{gap, gap, writeAt(19)},
+			},
+			bases:   []baseAt{{partition: 1, index: 3, second: 19}},
+			wantCut: "/0:1",
+		},
+		"a child has no base snapshot": {
+			roots: 1,
+			logs: [][]*changelog.Record{
+				{writeAt(1), splitAt(1), writeAt(3)},
+				{gap, gap, writeAt(19), writeAt(22)},
+			},
+			bases:   []baseAt{{partition: 0, index: 3, second: 3, children: []int{1}}},
+			wantCut: "/0:3,1:3",
+		},
+		"a base snapshot is after the target": {
+			roots: 1,
+			logs: [][]*changelog.Record{
+				{writeAt(1), writeAt(30)},
+			},
+			bases:   []baseAt{{partition: 0, index: 2, second: 30}},
+			wantCut: "/0:1",
+		},
+		"a gap before the base snapshot": {
+			roots: 1,
+			logs: [][]*changelog.Record{
+				{gap, writeAt(2), writeAt(3), writeAt(30)},
+			},
+			bases:   []baseAt{{partition: 0, index: 2, second: 2}},
+			wantCut: "/0:3",
+		},
+		"a gap after the base snapshot": {
+			roots: 1,
+			logs: [][]*changelog.Record{
+				{writeAt(1), gap, writeAt(3), writeAt(30)},
+			},
+			bases:   []baseAt{{partition: 0, index: 1, second: 1}},
+			wantGap: true,
+		},
 	} {
-		past := &Past{Source: records{all: c.records}, Inventory: changelog.Inventory{Roots: c.roots, Bases: c.bases}}
-		for partition, all := range c.records {
-			past.Ends = append(past.Ends, changelog.Cursor{Partition: partition, Index: uint64(len(all)), Passed: c.passed})
-		}
-		plan, err := past.Plan(t.Context(), At(time.UnixMilli(20*second)))
-		_, gap := errors.AsType[*changelog.GapError](err)
-		if gap != (c.want == "") || (!gap && (err != nil || plan.Cut.Text("") != "/"+c.want)) {
-			t.Errorf("%s: %+v, %v; want %q", name, plan, err, c.want)
-		}
+		t.Run(name, func(t *testing.T) { c.check(t, c.past(), target) })
 	}
 }
 
 // The base snapshot of partition 1 has the time of the flush. From there, nothing stops the partition before its gap.
 func TestPlan_TakesNoBaseFromRightAfterTheEvent(t *testing.T) {
 	id := changelog.BatchID{Epoch: 1, Counter: 5}
-	for _, batch := range []changelog.Batch{
-		{ID: id, Members: []changelog.Member{{Partition: 0}, {Partition: 1}}},
-		{Members: []changelog.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 2}}},
+	for name, batch := range map[string]changelog.Batch{
+		"cluster":     {ID: id, Members: []changelog.Member{{Partition: 0}, {Partition: 1}}},
+		"single node": {Members: []changelog.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 2}}},
 	} {
-		write := &changelog.Record{Time: 1}
-		flush := &changelog.Record{Time: 2, Batch: batch}
-		past := &Past{
-			Source: records{all: [][]*changelog.Record{{write, flush}, {write, flush, nil}}},
-			Ends:   changelog.Position{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}},
-		}
-		past.Roots = 2
-		past.Bases = []changelog.BaseSnapshot{{Cursor: changelog.Cursor{Partition: 1, Index: 2, Passed: batch.ID}, Time: 2}}
-		events, _ := appendEvent(nil, &changelog.Record{Index: 2, Time: 2, Batch: batch})
-		plan, err := past.Plan(t.Context(), events[0].Before())
-		if err != nil || plan.Cut.Text("") != "/0:1,1:1" {
-			t.Errorf("Plan() before %+v = %+v, %v, want the cut /0:1,1:1", batch, plan, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			flush := partAt(2, batch)
+			flush.Index = 2
+			c := planCase{
+				roots: 2,
+				logs: [][]*changelog.Record{
+					{writeAt(1), flush},
+					{writeAt(1), flush, gap},
+				},
+				bases:   []baseAt{{partition: 1, index: 2, second: 2, passed: batch.ID}},
+				wantCut: "/0:1,1:1",
+			}
+			past := c.past()
+			past.Bases[0].Created = 0 // so only its time can rule it out
+			events, _ := appendEvent(nil, flush)
+			c.check(t, past, events[0].Before())
+		})
 	}
 }
